@@ -337,12 +337,32 @@ func setDisk() work {
 			{"badger, SyncWrites", set(badgerOnDisk, true)},
 			{"badger WriteBatch", func(ctx context.Context, e *env) (figures, error) { return byDisk(ctx, e, setBatches) }},
 		},
-		targets: []target{
-			{text: "kv beside badger, 100 bytes, 8 goroutines", of: ref{name, "kv", figure}, per: ref{name, "badger", figure}, limit: 1.5},
-			{text: "the same, flushed before it is acknowledged", of: ref{name, "kv, SyncAlways", figure}, per: ref{name, "badger, SyncWrites", figure}, limit: 1.5},
-			{text: "kv beside a WriteBatch of badger for each 64 writes", of: ref{name, "kv", figure}, per: ref{name, "badger WriteBatch", figure}, onlyTells: true},
-		},
+		targets: append(setDiskTargets(name), target{
+			text: "kv beside a WriteBatch of badger for each 64 writes", onlyTells: true,
+			of: ref{name, "kv", figure}, per: ref{name, "badger WriteBatch", figure},
+		}),
 	}
+}
+
+// setDiskTargets compares with Badger at each size. A single writer shares its commit with nobody,
+// and has no target.
+func setDiskTargets(name string) (all []target) {
+	for _, size := range []int{100, 1024} {
+		for _, g := range []int{1, 8, 64} {
+			figure := fmt.Sprintf("ops/s %s g=%d", sizeName(size, ""), g)
+			all = append(all, target{
+				text: fmt.Sprintf("kv beside badger, %d bytes, %d writing", size, g),
+				of:   ref{name, "kv", figure}, per: ref{name, "badger", figure},
+				limit: 1, onlyTells: g == 1,
+			}, target{
+				text:  "the same, flushed before it is acknowledged",
+				of:    ref{name, "kv, SyncAlways", figure},
+				per:   ref{name, "badger, SyncWrites", figure},
+				limit: 2, onlyTells: g == 1,
+			})
+		}
+	}
+	return all
 }
 
 // setBatches sets in batches of Badger, each goroutine in its own. That is what Badger has for

@@ -273,7 +273,9 @@ func (b *builder) finish() (*delta, error) {
 		if err := b.write(r, true); err != nil {
 			break
 		}
-		maps.Copy(d.shards, r.d.shards) // no two runs have a shard in common
+		for _, s := range r.d.used {
+			*d.shard(s) = *r.d.shards[s] // no two runs have a shard in common
+		}
 		maps.Copy(d.counts, r.d.counts)
 	}
 	if b.err != nil {

@@ -65,36 +65,17 @@ const (
 // entries of the failed run are no longer in the queue, and a base that moved on would claim to
 // hold them.
 func (e *Engine) run() bool {
-	if e.queue.failure() != nil {
+	c := e.cur.Load()
+	if e.queue.failure() != nil || e.queue.idleAt(c.base.LSN) {
 		return false
 	}
-	c := e.cur.Load()
-	b := c.begin()
-	defer func() { b.discard() }()
-	var taken []*logEntry
-	var cost, bytes int64
-	count := 0
-	for {
-		entry := e.queue.take(func(en *logEntry) bool {
-			return len(taken) == 0 ||
-				cost+en.cost <= maxRun && b.fits(count+len(en.changes), en.cost, 0)
-		})
-		if entry == nil {
-			break
-		}
-		taken = append(taken, entry)
-		cost += entry.cost
-		count += len(entry.changes)
-		bytes += entry.size
-		for i := range entry.changes {
-			ch := &entry.changes[i]
-			if err := b.put(ch, false); err != nil {
-				e.fail(fmt.Errorf("add record %d to a transaction: %w", entry.lsn, err))
-				return false
-			}
-			sd := b.d.shard(slotOf(ch.key).Shard())
-			sd.changed = &entry.lsn
-		}
+	b := c.beginWith(e.delta)
+	defer b.discard()
+	defer e.delta.reset()
+	taken, bytes, err := e.gather(b, make([]*logEntry, 0, 64))
+	if err != nil {
+		e.fail(err)
+		return false
 	}
 	e.taken = len(taken)
 	lsn := e.queue.reached()
@@ -105,14 +86,41 @@ func (e *Engine) run() bool {
 		e.fail(err)
 		return false
 	}
+	// The writers need not wait for settle: until then, pends says the same as the database.
+	e.queue.commit(lsn, bytes)
 	for _, entry := range taken {
 		for i := range entry.changes {
 			ch := &entry.changes[i]
 			e.shards[slotOf(ch.key).Shard()].settle(ch, e.known)
 		}
 	}
-	e.queue.commit(lsn, bytes)
 	return true
+}
+
+// gather moves the entries of the next run from the queue into a batch. It appends them to taken,
+// and also returns their size.
+func (e *Engine) gather(b *batch, taken []*logEntry) (_ []*logEntry, bytes int64, err error) {
+	cost, count := int64(0), 0
+	for {
+		entry := e.queue.take(func(en *logEntry) bool {
+			return len(taken) == 0 ||
+				cost+en.cost <= maxRun && b.fits(count+len(en.changes), en.cost, 0)
+		})
+		if entry == nil {
+			return taken, bytes, nil
+		}
+		taken = append(taken, entry)
+		cost += entry.cost
+		count += len(entry.changes)
+		bytes += entry.size
+		for i := range entry.changes {
+			ch := &entry.changes[i]
+			if err := b.put(ch, false); err != nil {
+				return nil, 0, fmt.Errorf("add record %d to a transaction: %w", entry.lsn, err)
+			}
+			b.d.shard(slotOf(ch.key).Shard()).changed = &entry.lsn
+		}
+	}
 }
 
 func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {
@@ -125,6 +133,7 @@ func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {
 	if err := b.commitBase(lsn); err != nil {
 		return fmt.Errorf("commit up to record %d: %w", lsn, diskError(e.o.Dir, err))
 	}
+	e.writeBack.count(b.long)
 	if c.run%discardEvery == 0 {
 		c.letGo()
 	}

@@ -112,8 +112,11 @@ const maxLong = 8 << 20
 
 // begin starts a transaction. It reads everything that was committed, even what readers do not see
 // yet.
-func (c *content) begin() *batch {
-	b := &batch{c: c, d: newDelta()}
+func (c *content) begin() *batch { return c.beginWith(newDelta()) }
+
+// beginWith is begin for a caller that has a delta.
+func (c *content) beginWith(d *delta) *batch {
+	b := &batch{c: c, d: d}
 	b.d.tells = c.watches.Load()
 	b.renew()
 	return b

@@ -48,8 +48,13 @@ type Engine struct {
 	overdue   atomic.Int64
 	installNS atomic.Int64
 	space     space
-	glance    glance // only the committer uses it
-	taken     int    // entries in the last run; only the committer uses it
+	writeBack writeBack
+
+	// Only the committer uses the following fields.
+
+	glance glance
+	taken  int    // entries in the last run
+	delta  *delta // empty between two runs, which share its memory
 }
 
 var _ storage.Durable = (*Engine)(nil)
@@ -142,7 +147,7 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if e.closed.Load() {
 		return storage.ErrClosed
 	}
-	entry := &logEntry{lsn: lsn, changes: make([]change, len(recs))}
+	entry := newLogEntry(lsn, len(recs))
 	for i := range recs {
 		sh := &e.shards[recs[i].Slot.Shard()]
 		if last := cluster.LSN(sh.last.Load()); lsn < last {

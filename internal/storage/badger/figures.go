@@ -58,10 +58,12 @@ func (f *figures) tombBytes() (n int64) {
 // delta is what one or more transactions change in the figures. It is applied when readers begin to
 // see these transactions.
 type delta struct {
-	shards map[cluster.Shard]*shardDelta
+	shards [cluster.NumShards]*shardDelta
+	used   []cluster.Shard        // the shards that are not nil
 	counts map[cluster.Slot]int32 // the change in each slot where a key came to life or died
 	tells  bool                   // born collects the keys that come to life
 	born   []string
+	spare  []*shardDelta // empty ones, left by reset
 }
 
 type shardDelta struct {
@@ -84,16 +86,35 @@ type indexOp struct {
 }
 
 func newDelta() *delta {
-	return &delta{shards: map[cluster.Shard]*shardDelta{}, counts: map[cluster.Slot]int32{}}
+	return &delta{counts: map[cluster.Slot]int32{}}
 }
 
 func (d *delta) shard(s cluster.Shard) *shardDelta {
 	sd := d.shards[s]
-	if sd == nil {
-		sd = &shardDelta{}
-		d.shards[s] = sd
+	if sd != nil {
+		return sd
 	}
+	if n := len(d.spare) - 1; n >= 0 {
+		sd, d.spare = d.spare[n], d.spare[:n]
+	} else {
+		sd = &shardDelta{}
+	}
+	d.shards[s], d.used = sd, append(d.used, s)
 	return sd
+}
+
+// reset empties the delta, and keeps its memory for the shards.
+func (d *delta) reset() {
+	for _, s := range d.used {
+		*d.shards[s] = shardDelta{}
+		d.spare = append(d.spare, d.shards[s])
+		d.shards[s] = nil
+	}
+	d.used = d.used[:0]
+	if len(d.counts) > 0 { // it may be large, and clear would cost that much each time
+		d.counts = map[cluster.Slot]int32{}
+	}
+	d.born = nil
 }
 
 // gatherLimit is how many index operations a delta gathers for one shard. If there are more, the
@@ -150,8 +171,8 @@ func (f *figures) apply(d *delta) {
 	for slot, n := range d.counts {
 		f.counts[slot] += n
 	}
-	for s, sd := range d.shards {
-		sh := &f.shards[s]
+	for _, s := range d.used {
+		sh, sd := &f.shards[s], d.shards[s]
 		sd.kept(sh)
 		sh.live += sd.live
 		sh.tombBytes += sd.tombBytes

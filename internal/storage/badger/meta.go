@@ -88,7 +88,7 @@ const turn = cluster.NumShards / ringSize
 
 // ring returns the entry of the next run, with the figures as they are after the delta.
 func (f *figures) ring(run, seq uint64, lsn cluster.LSN, d *delta) ringEntry {
-	r := ringEntry{run: run, seq: seq, lsn: lsn, shards: make([]ringShard, 0, turn+len(d.shards))}
+	r := ringEntry{run: run, seq: seq, lsn: lsn, shards: make([]ringShard, 0, turn+len(d.used))}
 	add := func(s cluster.Shard) {
 		sh := f.shards[s]
 		if sd := d.shards[s]; sd != nil {
@@ -100,7 +100,7 @@ func (f *figures) ring(run, seq uint64, lsn cluster.LSN, d *delta) ringEntry {
 	for i := range cluster.Shard(turn) {
 		add(first + i)
 	}
-	for s := range d.shards {
+	for _, s := range d.used {
 		if s-first >= turn {
 			add(s)
 		}

@@ -97,10 +97,12 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	}
 	e.cur.Store(c)
 	e.restart(c.base)
+	e.delta, e.writeBack.due = newDelta(), make(chan struct{}, 1)
 	go e.committer()
 	if d.path != "" {
 		e.wg.Go(e.sweeper)
 		e.wg.Go(e.watchSpace)
+		e.wg.Go(e.writeBackLogs)
 	}
 	return nil
 }

@@ -13,8 +13,17 @@ import (
 type logEntry struct {
 	lsn     cluster.LSN
 	changes []change
-	cost    int64 // roughly what Badger counts for it
-	size    int64 // of the encoded records
+	cost    int64     // roughly what Badger counts for it
+	size    int64     // of the encoded records
+	one     [1]change // most entries have one change, which then needs no allocation of its own
+}
+
+func newLogEntry(lsn cluster.LSN, changes int) *logEntry {
+	e := &logEntry{lsn: lsn}
+	if e.changes = e.one[:]; changes != 1 {
+		e.changes = make([]change, changes)
+	}
+	return e
 }
 
 // queue holds what was applied and is not committed yet. Many goroutines add entries, nearly in the
@@ -95,6 +104,13 @@ func (q *queue) skip(lsn cluster.LSN) {
 	}
 	q.skipped = max(q.skipped, lsn)
 	q.highest = max(q.highest, lsn)
+}
+
+// idleAt reports whether a base at that LSN has nothing to commit.
+func (q *queue) idleAt(base cluster.LSN) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.waiting) == 0 && q.skipped <= base && q.next == base+1
 }
 
 // take returns the next entry, if it is there and fit accepts it for the run. Otherwise it returns
