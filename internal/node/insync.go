@@ -191,6 +191,16 @@ func (g *reign) requires(id cluster.MemberID) bool {
 	return g.required[id] != nil
 }
 
+// admits reports whether the member is in the in-sync set or on its way there. A member may be
+// required and be neither: its entry was given up while the outcome of the proposal was unknown.
+// Nothing proposes such a member until it catches up again.
+func (g *reign) admits(id cluster.MemberID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := g.required[id]
+	return r != nil && (r.inView || r.growing)
+}
+
 // counts reports whether the latest view that this reign has seen shows the member in sync.
 func (g *reign) counts(id cluster.MemberID) bool {
 	g.mu.Lock()

@@ -107,7 +107,7 @@ func (p *proposals) readmit(r *reign) {
 	for _, s := range p.n.sessions.list() {
 		acked := cluster.LSN(s.acked.Load())
 		if s.reign == r && s.inStep.Load() && acked >= end &&
-			!r.requires(s.member) && !r.isGone(s.member) {
+			!r.admits(s.member) && !r.isGone(s.member) {
 			p.inStep(r, s.member)
 			r.ack(s.member, acked, p.n.now())
 		}
@@ -175,7 +175,7 @@ func (p *proposals) inStep(r *reign, id cluster.MemberID) {
 func (p *proposals) grows(r *reign, id cluster.MemberID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if gr, ok := p.grow[id]; ok && gr.reign == r && r.requires(id) {
+	if gr, ok := p.grow[id]; ok && gr.reign == r && r.admits(id) {
 		return false
 	}
 	// A member that is on its way must be required. It may be in grow and not be required any more:

@@ -299,7 +299,7 @@ func (s *session) heardAck(m ack) {
 	if m.InStep && !s.inStep.Swap(true) {
 		s.reign.unthrottle(s)
 		n.proposals.inStep(s.reign, s.member)
-	} else if m.InStep && !s.reign.requires(s.member) && n.ring.distance(m.LSN) <= logFrame {
+	} else if m.InStep && !s.reign.admits(s.member) && n.ring.distance(m.LSN) <= logFrame {
 		// The member was removed from the set while this link was silent, and is back on the same
 		// link. So no new link will report that it has caught up.
 		n.proposals.inStep(s.reign, s.member)
