@@ -95,6 +95,8 @@ func TestKnownInEngine(t *testing.T) {
 		e.Unlock(slot.Shard())
 		check(t, err)
 		check(t, e.Flush(t.Context()))
+		// The committer releases writers first, and notes their keys before it takes a job.
+		check(t, e.do(func(*content) error { return nil }))
 	}
 	expect := func(when string, kind entryKind, entries, tombs int64) {
 		t.Helper()
@@ -105,8 +107,10 @@ func TestKnownInEngine(t *testing.T) {
 		c := e.cur.Load()
 		f, err := c.recount(c.readSeq.Load())
 		check(t, err)
-		if s.Entries != entries || s.Tombstones != tombs || int64(e.Count(slot)) != entries || s.LiveBytes != f.live() {
-			t.Errorf("%s: %+v, count %d, and there are %d bytes; want %d entries and %d tombstones", when, s, e.Count(slot), f.live(), entries, tombs)
+		if s.Entries != entries || s.Tombstones != tombs || int64(e.Count(slot)) != entries ||
+			s.LiveBytes != f.live() {
+			t.Errorf("%s: %+v, count %d, and there are %d bytes; want %d entries and %d tombstones",
+				when, s, e.Count(slot), f.live(), entries, tombs)
 		}
 	}
 	expect("nothing written", kindUnknown, 0, 0)
