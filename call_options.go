@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -288,34 +287,3 @@ func (o writeVersion) applyWrite(w *writeConfig) {
 // A write that changes nothing gets the version of what it has seen of its keys. That is the zero
 // version if they have left no trace.
 func WriteVersion(v *Version) WriteOption { return writeVersion{v} }
-
-type after struct{ key []byte }
-
-func (a after) applyScan(o *node.ScanOptions) {
-	o.Clash = o.Clash || o.After != nil && !bytes.Equal(o.After, a.key)
-	o.After = a.key
-}
-
-// After makes a scan begin behind a key. To continue an earlier scan, pass the last key that it
-// yielded, with the same prefix.
-func After(cursor []byte) ScanOption { return after{cursor} }
-
-type limit int
-
-func (l limit) applyScan(o *node.ScanOptions) {
-	o.Clash = o.Clash || o.Limit != 0 && o.Limit != int(l)
-	o.Limit = int(l)
-}
-
-// Limit ends a scan after n entries. 0 means no limit.
-func Limit(n int) ScanOption { return limit(n) }
-
-type inSlot cluster.Slot
-
-func (s inSlot) applyScan(o *node.ScanOptions) {
-	o.Clash = o.Clash || o.Slot >= 0 && o.Slot != int(s)
-	o.Slot = int(s)
-}
-
-// InSlot makes a scan read one slot only.
-func InSlot(s cluster.Slot) ScanOption { return inSlot(s) }

@@ -104,7 +104,9 @@ func standaloneView(n cluster.NodeInfo, b storage.Base) (cluster.View, error) {
 	restart := cluster.Transition{Kind: cluster.Failover, ID: cluster.NewTransitionID()}
 	g := cluster.Group{ID: b.History.Group, Version: 1, Epoch: last.Epoch, Reign: last.ID, First: last.First, Slots: cluster.AllSlots(),
 		Members: []cluster.Member{{MemberID: me, InSync: true, Kind: n.Kind, Since: 1}}, Transition: restart}
-	v := cluster.View{Version: 1, Nodes: map[cluster.NodeID]cluster.NodeInfo{n.ID: n}, Groups: map[cluster.GroupID]cluster.Group{g.ID: g}}
+	v := cluster.View{Version: 1, Level: cluster.MaxLevel,
+		Nodes:  map[cluster.NodeID]cluster.NodeInfo{n.ID: n},
+		Groups: map[cluster.GroupID]cluster.Group{g.ID: g}}
 	return v.Apply(cluster.Promote{On: g.On(), ID: restart.ID, Primary: me, Reign: cluster.NewReignID(), First: max(b.LSN, last.First) + 1,
 		InSync: []cluster.MemberID{me}})
 }

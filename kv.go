@@ -3,8 +3,6 @@ package kv
 import (
 	"context"
 	"errors"
-	"iter"
-	"math"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -20,10 +18,14 @@ type Node struct {
 // Item is what a key holds. The caller that receives an Item owns its byte slices.
 type Item struct {
 	Key       []byte
-	Value     []byte // never nil
+	Value     []byte // nil only with KeysOnly, or if the key holds nothing
 	Version   Version
 	ExpiresAt time.Time // zero: it never expires
 }
+
+// Exists reports whether the key holds something. Only GetMany and Update give out Items for which
+// it is false.
+func (it Item) Exists() bool { return !it.Version.IsZero() }
 
 // standaloneLease is the longest possible lease. No other node can ask for it.
 const standaloneLease = cluster.MaxLease
@@ -245,33 +247,6 @@ func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Versio
 		return c.ends(Version{}, err)
 	}
 	return c.ends(n.n.Write(ctx, b.ops, c.config.opts))
-}
-
-// Scan yields the entries whose keys have the prefix. It goes slot by slot, and within a slot in
-// the order of the keys.
-//
-// A scan is not a snapshot. It reads one page at a time, and the slots of a page one after the
-// other. Each entry is what its key held at some moment of the scan, but two entries may be from
-// different moments. If a batch is written during the scan, the scan may show a part of it.
-//
-// An error ends the scan, and is the last thing that it yields. The caller may stop at any time,
-// and continue later with After.
-func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {
-	return func(yield func(Item, error) bool) {
-		o := &node.ScanOptions{Slot: -1}
-		for _, opt := range opts {
-			opt.applyScan(o)
-		}
-		if o.Limit < 0 || o.Limit > math.MaxInt32 {
-			o.Limit = 0
-		}
-		n.n.Scan(ctx, prefix, *o, func(it node.Item, err error) bool {
-			if err != nil {
-				return yield(Item{}, exported(err))
-			}
-			return yield(item(it), nil)
-		})
-	}
 }
 
 // Ready waits until the node can be expected to answer requests, itself or by forwarding them. So

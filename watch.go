@@ -103,6 +103,7 @@ type WatchOption interface{ applyWatch(*watchConfig) }
 
 type watchConfig struct {
 	progress time.Duration
+	keysOnly bool
 	clash    bool
 }
 

@@ -17,7 +17,13 @@ import "context"
 //
 //   - A member that comes back as another process raises the version of its group. So what the
 //     former process has proposed is refused if it arrives late.
-const MaxLevel uint32 = 2
+//
+// Level 3 adds:
+//
+//   - Receipts of writes that happen once, and the mark of evictable entries, in logs and stores.
+//   - Requests for counters, for reads of many keys, for more kinds of scans, and for watches at
+//     other groups.
+const MaxLevel uint32 = 3
 
 // Knower is implemented by coordinators that can raise the feature level safely. They refuse
 // SetLevel until every node of the view has reported that it knows the new level. The reports are

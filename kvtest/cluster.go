@@ -26,6 +26,7 @@ type Cluster struct {
 	open         func(*transport.Network, cluster.Options) Coordinators
 	coordinators Coordinators
 	disk         bool
+	group        bool // made by NewGroup
 	nodes        []*member
 }
 
@@ -122,7 +123,8 @@ func ID(i int) string { return fmt.Sprintf("n%d", i+1) }
 
 func (c *Cluster) start(i int, dir string) {
 	c.t.Helper()
-	m := &member{dir: dir, transport: c.Network.Node(cluster.NodeID(ID(i))), door: newDoor(c.coordinators.Of(i))}
+	m := &member{dir: dir, transport: c.Network.Node(cluster.NodeID(ID(i))),
+		door: newDoor(c.coordinators.Of(i))}
 	o := kv.Options{ID: ID(i), Transport: m.transport, Coordinator: m.door, Dir: dir}
 	if c.configure != nil {
 		c.configure(i, &o)
@@ -168,7 +170,7 @@ func (c *Cluster) Kill(i int) {
 
 // Restart opens a node again under its ID, after Kill or Close. The node is empty if its data was
 // in memory. With OnDisk it has what its directory holds. If the old node still counts as alive,
-// Restart waits until it does not.
+// Restart waits until it does not. After NewGroup, it also waits until the node is in sync again.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	old := c.nodes[i]
@@ -183,6 +185,9 @@ func (c *Cluster) Restart(i int) {
 		}
 	}
 	c.start(i, old.dir)
+	if c.group {
+		c.join(i)
+	}
 }
 
 // SetQuorum makes the coordinator answer no node, or answer all again.

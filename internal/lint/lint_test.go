@@ -68,6 +68,8 @@ var lintArrows = map[string][]string{
 	"internal/sim":                 {"..."},
 	"internal/storage/storagetest": {"cluster", "internal/record", "internal/storage"},
 	"internal/testcluster":         {"..."},
+	"kvcache":                      {"", "cluster", "internal/clock"},
+	"kvlock":                       {"", "cluster", "internal/clock"},
 	"kvhttp":                       {"", "cluster", "replica"},
 	"kvtest":                       {"", "cluster", "internal/dircopy", "replica", "transport"},
 	"replica/gen":                  {"replica"},

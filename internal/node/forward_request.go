@@ -105,41 +105,6 @@ func (n *Node) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o 
 	return it, nil
 }
 
-func (n *Node) forwardWrite(ctx context.Context, ops []Op, o WriteOptions) (cluster.Version, error) {
-	i := n.routes.Load().apart(ops)
-	if i > 0 {
-		i = n.latestRoutes().apart(ops)
-	}
-	if i > 0 {
-		return cluster.Version{}, fmt.Errorf("%w: slots %d and %d; give the keys one {tag}",
-			ErrCrossGroup, ops[0].slot, ops[i].slot)
-	}
-	t, err := n.forwardTo(ops[0].slot, o.hops, o.LocalOnly)
-	if err != nil {
-		return cluster.Version{}, err
-	}
-	e := newRequest(opsSize(ops) + opWire*len(ops))
-	e.bool(o.Local)
-	e.u8(o.hops + 1)
-	e.ops(ops)
-	d, err := n.call(ctx, t, reqWrite, e)
-	defer d.release()
-	if !d.came {
-		return cluster.Version{}, err
-	}
-	return d.written(err)
-}
-
-// written returns the outcome of a write from its answer. An answer that does not decode may have
-// said anything, so the write is unconfirmed.
-func (a *answered) written(err error) (cluster.Version, error) {
-	v := a.version()
-	if derr := a.end(); derr != nil {
-		return cluster.Version{}, both(ErrUnconfirmed, derr)
-	}
-	return v, err
-}
-
 func (n *Node) forwardScan(
 	ctx context.Context, prefix []byte, slot, last int, after []byte, limit int, o ReadOptions,
 ) (Page, error) {
@@ -249,8 +214,8 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 	}
 }
 
-// lost returns the error of a request whose answer will not come. A write may have happened, and is
-// never sent again.
+// lost returns the error of a request whose answer will not come. A write may have happened. It is
+// sent again only if it has an ID.
 func lost(kind requestKind, t target, cause error) error {
 	if kind == reqWrite {
 		return fmt.Errorf("%w: the connection to node %q was lost: %w", ErrUnconfirmed, t.node, cause)

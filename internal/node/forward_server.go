@@ -287,18 +287,6 @@ func (n *Node) answerGet(ctx context.Context, d *decoder, e *encoder) error {
 	return nil
 }
 
-func (n *Node) answerWrite(ctx context.Context, d *decoder, e *encoder) error {
-	o := WriteOptions{Local: d.bool(), hops: d.u8()}
-	ops := d.ops()
-	if err := d.end(); err != nil {
-		return err
-	}
-	v, err := n.Write(ctx, ops, o)
-	e.outcome(err)
-	e.version(v)
-	return nil
-}
-
 func (n *Node) answerScan(ctx context.Context, d *decoder, e *encoder) error {
 	o := d.readOptions()
 	prefix, slot, last, after, limit := d.bytes(), int(d.u16()), int(d.u16()), d.bytes(), int(d.u16())

@@ -2,10 +2,43 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 )
+
+// callsLevel is the feature level from which all nodes know receipts, evictable entries, and the
+// requests that came with them.
+const callsLevel = 3
+
+// hasLevel reports whether the cluster is at callsLevel.
+func (n *Node) hasLevel() bool {
+	return n.routes.Load().level >= callsLevel || n.coord.View().Level >= callsLevel
+}
+
+// needLevel returns ErrInvalid unless the cluster is at callsLevel. what names the call or option.
+// A new cluster raises its level by itself just after its founding, and a node that has just started
+// may have no view yet. So needLevel waits for as long as a request waits for a primary.
+func (n *Node) needLevel(ctx context.Context, what string) error {
+	if n.hasLevel() {
+		return nil
+	}
+	retry := n.newRequestRetry(0)
+	ctx, cancel := context.WithTimeout(ctx, retry.limit())
+	defer cancel()
+	err := n.waitState(ctx, func(*snapshot) bool { return n.hasLevel() })
+	v := n.coord.View()
+	switch {
+	case err == nil || errors.Is(err, ErrClosed):
+		return err
+	case len(v.Groups) == 0:
+		return fmt.Errorf("%w: this node knows of no group yet", ErrNoOwner)
+	}
+	return fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
+		"upgrade all nodes, then propose cluster.SetLevel", ErrInvalid, what, callsLevel, v.Level)
+}
 
 // tellLevel reports which feature level this node knows, until the cluster is at that level. The
 // coordinator raises the level only when every node has reported that it knows it. tellLevel

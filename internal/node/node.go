@@ -37,6 +37,7 @@ type Node struct {
 	sync      syncStatus
 	retry     retry
 	counters  counters
+	evict     evictor
 	applied   event         // the base has advanced, or is known to be fresher
 	stateMove event         // the state, the view or the served slots have changed
 	admin     chan struct{} // holds a token while one of the operator's commands runs
@@ -142,6 +143,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.loops.Go(func() error { return n.tellLevel(n.ctx) })
 	n.loops.Go(func() error { return n.callRoll(n.ctx) })
 	n.loops.Go(func() error { return n.housekeep(n.ctx) })
+	n.loops.Go(func() error { return n.sweepReceipts(n.ctx) })
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
 	if err := n.announceFirst(ctx); err != nil {
 		n.Close()

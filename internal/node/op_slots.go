@@ -141,17 +141,16 @@ func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) 
 	defer n.clearFor(r, slots)()
 	last := cluster.LSN(0)
 	for slot := range slots.All() {
-		for n.engine.Count(slot) > 0 {
+		for {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			entries, _, err := n.engine.Scan(slot, nil, nil, 1024, pageBytes)
+			recs, err := n.someDeletions(slot)
 			if err != nil {
 				return n.readFault(err)
 			}
-			recs := make([]record.Record, len(entries))
-			for i, e := range entries {
-				recs[i] = record.Record{Slot: slot, Key: e.Key, Tombstone: true}
+			if len(recs) == 0 {
+				break
 			}
 			n.engine.Lock(slot.Shard())
 			// If somebody has written to the slot since the scan, that writer knew that the slot
@@ -169,4 +168,22 @@ func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) 
 		}
 	}
 	return r.wait(ctx, max(last, n.ring.last()))
+}
+
+// someDeletions returns tombstones for some receipts or entries of a slot, and none if it is empty.
+// The slot's cutoff stays: it only rises.
+func (n *Node) someDeletions(slot cluster.Slot) (recs []record.Record, err error) {
+	const most = 1024
+	keys, err := n.engine.ReceiptKeys(slot, most)
+	for _, key := range keys {
+		recs = append(recs, record.Record{Slot: slot, Key: key, Tombstone: true})
+	}
+	if err != nil || len(recs) > 0 || n.engine.Count(slot) == 0 {
+		return recs, err
+	}
+	entries, _, err := n.engine.Scan(slot, nil, nil, most, pageBytes)
+	for _, e := range entries {
+		recs = append(recs, record.Record{Slot: slot, Key: e.Key, Tombstone: true})
+	}
+	return recs, err
 }

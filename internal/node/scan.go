@@ -14,9 +14,10 @@ import (
 // ScanOptions tell which entries a scan yields.
 type ScanOptions struct {
 	ReadOptions
-	After []byte // cursor: only entries after this key
-	Slot  int    // only this slot; -1: all
-	Limit int    // 0: none
+	After    []byte // cursor: only entries after this key
+	Slot     int    // only this slot; -1: all
+	Limit    int    // 0: none
+	KeysOnly bool
 }
 
 // Page is a sequence of entries from one slot or several, in the order of a scan.

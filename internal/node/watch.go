@@ -297,7 +297,7 @@ func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Ev
 		v := w.n.nameOf(h, lsn)
 		before := len(out)
 		for i := w.skip; i < len(recs); i++ {
-			if r := &recs[i]; bytes.HasPrefix(r.Key, w.prefix) {
+			if r := &recs[i]; bytes.HasPrefix(r.Key, w.prefix) && !record.Hidden(r.Slot, r.Key) {
 				out = append(out, Event{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value),
 					Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
 					Next: Position{From: WatchAfter, Version: v, Skip: i + 1}})

@@ -10,15 +10,6 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// appendOps calls appendOnce. If the store is full, it drops old tombstones and tries once more.
-func (n *Node) appendOps(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
-	lsn, seen, err = n.appendOnce(r, ops, sc)
-	if errors.Is(err, ErrFull) && n.makeRoom(r, sc.need) {
-		return n.appendOnce(r, ops, sc)
-	}
-	return lsn, seen, err
-}
-
 // appendOnce checks the conditions, appends one entry and applies it, under the locks of the shards
 // concerned. It returns the LSN of the entry (0 if there was nothing to write), and the highest LSN
 // that the outcome depends on.

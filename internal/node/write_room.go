@@ -1,6 +1,20 @@
 package node
 
-import "github.com/hessonite/kv/internal/storage"
+import (
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// appendOps calls appendOnce. If the store is full, it drops old tombstones and tries once more.
+func (n *Node) appendOps(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+	lsn, seen, err = n.appendOnce(r, ops, sc)
+	if errors.Is(err, ErrFull) && n.makeRoom(r, sc.need) {
+		return n.appendOnce(r, ops, sc)
+	}
+	return lsn, seen, err
+}
 
 // makeRoom frees what deletions have left, and then drops tombstones before their time, the oldest
 // first. It reports whether there is then room for a write of size bytes. If a replica is away for

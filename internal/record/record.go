@@ -24,6 +24,7 @@ const (
 	slotMask      = 1<<14 - 1
 	flagTombstone = 1 << 14
 	flagExpires   = 1 << 15
+	flagEvictable = 1 << 63
 )
 
 // ErrCorrupt is what every decoding error matches.
@@ -34,6 +35,7 @@ type Record struct {
 	LSN       cluster.LSN
 	Slot      cluster.Slot
 	Tombstone bool
+	Evictable bool  // the primary may delete the entry to make room. Never set for a tombstone
 	ExpiresAt int64 // Unix time in ms; 0: never. Always 0 for a tombstone
 	Key       []byte
 	Value     []byte // nil for a tombstone
@@ -51,16 +53,20 @@ func (r *Record) Size() int {
 // Append appends the encoding of the record:
 //
 //	uint16 slot | tombstone<<14 | expires<<15
-//	uint16 length of the key, uint32 length of the value, uint64 LSN
+//	uint16 length of the key, uint32 length of the value | evictable<<31, uint64 LSN
 //	[int64 expiry in ms]  key  value                    (all little endian)
 func Append(dst []byte, r *Record) []byte {
 	n, size := len(dst), r.Size()
 	dst = slices.Grow(dst, size)[:n+size]
 	b := dst[n:]
-	word := uint64(r.Slot&slotMask) | uint64(uint16(len(r.Key)))<<16 | uint64(uint32(len(r.Value)))<<32
+	word := uint64(r.Slot&slotMask) | uint64(uint16(len(r.Key)))<<16 |
+		uint64(uint32(len(r.Value)))<<32
 	at := HeaderSize
 	if r.Tombstone {
 		word |= flagTombstone
+	}
+	if r.Evictable {
+		word |= flagEvictable
 	}
 	if r.ExpiresAt != 0 {
 		word |= flagExpires
@@ -84,18 +90,19 @@ func Decode(b []byte) (Record, int, error) {
 	}
 	w := binary.LittleEndian.Uint16(b)
 	klen := int(binary.LittleEndian.Uint16(b[2:]))
-	vlen := int(binary.LittleEndian.Uint32(b[4:]))
+	vlen := HeadOf(b).valueLen()
 	r := Record{
 		LSN:       cluster.LSN(binary.LittleEndian.Uint64(b[8:])),
 		Slot:      cluster.Slot(w & slotMask),
 		Tombstone: w&flagTombstone != 0,
+		Evictable: HeadOf(b).Evictable(),
 	}
 	n := HeaderSize
 	if klen == 0 || klen > MaxKey || vlen > MaxValue {
 		return Record{}, 0, fmt.Errorf("%w: key of %d bytes, value of %d", ErrCorrupt, klen, vlen)
 	}
-	if r.Tombstone && (vlen != 0 || w&flagExpires != 0) {
-		return Record{}, 0, fmt.Errorf("%w: tombstone with a value or an expiry", ErrCorrupt)
+	if r.Tombstone && (vlen != 0 || w&flagExpires != 0 || r.Evictable) {
+		return Record{}, 0, fmt.Errorf("%w: tombstone with a value, expiry or mark", ErrCorrupt)
 	}
 	if w&flagExpires != 0 {
 		if len(b) < n+ExpirySize {
@@ -118,8 +125,11 @@ func Decode(b []byte) (Record, int, error) {
 	return r, n + vlen, nil
 }
 
-// Verify returns an error unless the record's key lies in its slot.
+// Verify returns an error unless the record's key lies in its slot, or is a hidden key of that slot.
 func (r *Record) Verify() error {
+	if Hidden(r.Slot, r.Key) {
+		return r.verifyHidden()
+	}
 	if s := cluster.KeySlot(r.Key); s != r.Slot {
 		return fmt.Errorf("%w: key of slot %d in a record of slot %d", ErrCorrupt, s, r.Slot)
 	}

@@ -13,11 +13,12 @@ import (
 func Trusted(b []byte) (Record, int) {
 	w := binary.LittleEndian.Uint16(b)
 	klen := int(binary.LittleEndian.Uint16(b[2:]))
-	vlen := int(binary.LittleEndian.Uint32(b[4:]))
+	vlen := HeadOf(b).valueLen()
 	r := Record{
 		LSN:       cluster.LSN(binary.LittleEndian.Uint64(b[8:])),
 		Slot:      cluster.Slot(w & slotMask),
 		Tombstone: w&flagTombstone != 0,
+		Evictable: HeadOf(b).Evictable(),
 	}
 	n := HeaderSize
 	if w&flagExpires != 0 {
@@ -47,6 +48,9 @@ func (h Head) Tombstone() bool { return h&flagTombstone != 0 }
 // Expires reports whether the record has an expiry.
 func (h Head) Expires() bool { return h&flagExpires != 0 }
 
+// Evictable reports whether the entry may be deleted to make room.
+func (h Head) Evictable() bool { return h&flagEvictable != 0 }
+
 // Key returns the offset of the key in the record, and the key's length.
 func (h Head) Key() (offset, length int) {
 	return HeaderSize + int(h>>15&1)*ExpirySize, int(h >> 16 & 0xffff)
@@ -54,8 +58,10 @@ func (h Head) Key() (offset, length int) {
 
 // Size returns the length of the whole record.
 func (h Head) Size() int {
-	return HeaderSize + int(h>>15&1)*ExpirySize + int(h>>16&0xffff) + int(h>>32)
+	return HeaderSize + int(h>>15&1)*ExpirySize + int(h>>16&0xffff) + h.valueLen()
 }
+
+func (h Head) valueLen() int { return int(h &^ flagEvictable >> 32) }
 
 // KeyOf returns the key of the record at the start of b. It is a part of b.
 func KeyOf(b []byte) []byte {

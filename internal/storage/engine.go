@@ -35,6 +35,7 @@ type Entry struct {
 	ExpiresAt int64 // Unix time in ms; 0: never. The engine does not check it
 	// Tombstone: the key was deleted at LSN, and the horizon has not passed that. Value is nil.
 	Tombstone bool
+	Evictable bool // the primary may delete it to make room
 }
 
 // Base tells which prefix of which history a store holds.
@@ -53,6 +54,8 @@ type ShardLSNs [cluster.NumShards]cluster.LSN
 // need the caller to hold a lock. No method waits for I/O while it holds a shard's lock. The caller
 // owns everything that is returned, unless the method says otherwise.
 type Engine interface {
+	Receipts
+
 	Kind() cluster.StoreKind
 
 	// Lock takes the lock of a shard; Unlock releases it.
@@ -243,6 +246,7 @@ type StagePosition struct {
 // Stats are the engine's figures.
 type Stats struct {
 	Entries    int64
+	Hidden     int64 // receipts and cutoffs; Entries and LiveBytes leave them out
 	Tombstones int64
 	LiveBytes  int64 // valid encoded records, tombstones included
 	MarkBytes  int64 // size of the tombstones, as Purge counts it

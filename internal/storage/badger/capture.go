@@ -241,6 +241,7 @@ func (p *capture) take(b *storage.Block, it *badger.Item, key []byte) error {
 		verr := it.Value(func(v []byte) error {
 			var r record.Record
 			var body []byte
+			r.Evictable = meta&flagEvictable != 0
 			if r.LSN, r.ExpiresAt, body, err = decodeHeader(meta, v); err != nil || r.LSN <= above {
 				return nil
 			}

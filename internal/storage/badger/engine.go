@@ -278,13 +278,15 @@ func (e *Engine) Stats() storage.Stats {
 	c.mu.RLock()
 	for i := range c.fig.shards {
 		sh := &c.fig.shards[i]
-		s.Entries += sh.entries
+		s.Entries += sh.entries - sh.hidden.count
+		s.Hidden += sh.hidden.count
 		s.Tombstones += sh.tombs
-		s.LiveBytes += sh.live
+		s.LiveBytes += sh.live - sh.hidden.bytes
+		s.Bytes += sh.live
 		s.MarkBytes += sh.tombBytes
 	}
 	c.mu.RUnlock()
-	s.Bytes = s.LiveBytes + e.staged.Load() + e.queue.pending()
+	s.Bytes += e.staged.Load() + e.queue.pending()
 	return s
 }
 

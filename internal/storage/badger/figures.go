@@ -19,6 +19,7 @@ type shardFigures struct {
 	due        index // by expiry
 	graves     index // tombstones by LSN
 	filling    *filling
+	hidden     hidden
 }
 
 // figures are the figures of all shards and slots.
@@ -76,6 +77,7 @@ type shardDelta struct {
 	tombBytes  int64
 	due        []indexOp
 	graves     []indexOp
+	hidden     hidden
 	lazy       bool // too much changes in the indexes: they have to be filled again
 }
 
@@ -126,6 +128,9 @@ func (d *delta) replace(key []byte, from, to entryState) {
 	slot := slotOf(key)
 	sd := d.shard(slot.Shard())
 	switch lived, lives := from.kind == kindEntry, to.kind == kindEntry; {
+	case isHidden(key):
+		sd.hidden.note(key, from, -1)
+		sd.hidden.note(key, to, +1)
 	case lived && !lives:
 		d.counts[slot]--
 	case lives && !lived:
@@ -175,6 +180,7 @@ func (f *figures) apply(d *delta) {
 		sh, sd := &f.shards[s], d.shards[s]
 		sd.kept(sh)
 		sh.live += sd.live
+		sh.hidden.add(&sd.hidden)
 		sh.tombBytes += sd.tombBytes
 		if sh.filling != nil {
 			sh.filling.note(sd)

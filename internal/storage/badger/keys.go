@@ -22,6 +22,7 @@ const (
 	flagTombstone = 1 << iota
 	flagExpires
 	flagLong // the value is in the value log
+	flagEvictable
 )
 
 // valueThreshold is the size from which on a value, with its header, goes to the value log. In a
@@ -74,6 +75,9 @@ func newChange(lsn cluster.LSN, r *record.Record) change {
 	if r.ExpiresAt != 0 {
 		c.meta |= flagExpires
 	}
+	if r.Evictable {
+		c.meta |= flagEvictable
+	}
 	klen := slotSize + len(r.Key)
 	vlen := headerOf(c.meta) + len(r.Value)
 	if vlen >= valueThreshold {
@@ -99,6 +103,7 @@ func (c *change) entry() storage.Entry {
 		LSN:       c.lsn,
 		ExpiresAt: c.expiresAt,
 		Tombstone: c.meta&flagTombstone != 0,
+		Evictable: c.meta&flagEvictable != 0,
 	}
 	if !e.Tombstone {
 		e.Value = c.value[headerOf(c.meta):]

@@ -203,10 +203,14 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *figures) error {
 			sh.graves.add(item{uint64(st.lsn), string(key)})
 			return
 		}
+		sh.entries++
+		if isHidden(key) {
+			sh.hidden.note(key, st, +1)
+			return
+		}
 		if c.known != nil {
 			c.known.fill(key, st)
 		}
-		sh.entries++
 		f.counts[slotOf(key)]++
 		if st.expiresAt != 0 {
 			sh.due.add(item{uint64(st.expiresAt), string(key)})

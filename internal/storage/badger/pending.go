@@ -87,9 +87,9 @@ func (sh *shardLock) add(ch *change, known *known) {
 			ch.prev = known.get(ch.key)
 		}
 	}
-	if ch.prev.kind == kindTombstone || ch.prev.kind == kindNone {
-		// A purge may remove a tombstone before the commit, so the committer has to look for
-		// itself.
+	if ch.prev.kind == kindTombstone || ch.prev.kind == kindNone || isHidden(ch.key) {
+		// A tombstone or a receipt may be removed before the commit, so the committer has to look
+		// for itself.
 		ch.prev = entryState{}
 	}
 	if sh.pends.m == nil {
@@ -125,7 +125,9 @@ func (sh *shardLock) settle(ch *change, known *known) {
 	defer sh.pends.mu.Unlock()
 	if sh.pends.m[string(ch.key)] == ch {
 		delete(sh.pends.m, string(ch.key))
-		known.note(ch.key, ch.state())
+		if !isHidden(ch.key) {
+			known.note(ch.key, ch.state())
+		}
 	}
 }
 

@@ -61,6 +61,7 @@ func (c *content) getOnce(key, dst []byte) (out storage.Entry, state entryState,
 // that is large enough.
 func (c *content) entryOf(it *badger.Item, dst []byte) (out storage.Entry, state entryState, err error) {
 	meta := it.UserMeta()
+	out.Evictable = meta&flagEvictable != 0
 	verr := it.Value(func(v []byte) error {
 		var body []byte
 		if out.LSN, out.ExpiresAt, body, err = decodeHeader(meta, v); err != nil {
@@ -111,6 +112,10 @@ func (c *content) scan(slot cluster.Slot, prefix, after []byte, limit, size int)
 	defer it.Close()
 	for it.Seek(p.next(start)); it.Valid(); {
 		x := it.Item()
+		if isHidden(x.Key()) {
+			it.Seek(behind(hiddenRange(slot)))
+			continue
+		}
 		if x.UserMeta()&flagTombstone != 0 {
 			p.skip()
 			it.Next()

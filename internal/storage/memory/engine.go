@@ -91,7 +91,7 @@ type shard struct {
 	looks int
 
 	buildMu sync.Mutex // held while a slot is sorted; lock it before mu
-	_       [cacheLine / 2]byte
+	_       [8]byte    // fills the last line of the cache
 }
 
 // New returns an empty engine. Options that are not valid are replaced by their defaults.
@@ -125,6 +125,7 @@ func entry(raw []byte) storage.Entry {
 	r, _ := record.Trusted(raw)
 	return storage.Entry{
 		Key: r.Key, Value: r.Value, LSN: r.LSN, ExpiresAt: r.ExpiresAt, Tombstone: r.Tombstone,
+		Evictable: r.Evictable,
 	}
 }
 
@@ -268,7 +269,8 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 		return storage.Entry{}, false, nil
 	}
 	r, _ := record.Trusted(raw)
-	out := storage.Entry{LSN: r.LSN, ExpiresAt: r.ExpiresAt, Tombstone: r.Tombstone}
+	out := storage.Entry{LSN: r.LSN, ExpiresAt: r.ExpiresAt, Tombstone: r.Tombstone,
+		Evictable: r.Evictable}
 	if !r.Tombstone {
 		if cap(dst) < len(r.Value) || dst == nil {
 			dst = make([]byte, len(r.Value))
@@ -298,9 +300,10 @@ func (e *Engine) Stats() storage.Stats {
 	for i := range e.shards {
 		sh := &e.shards[i]
 		sh.mu.RLock()
-		s.Entries += int64(sh.entries)
+		s.Entries += int64(sh.entries) - sh.hidden.count
+		s.Hidden += sh.hidden.count
 		s.Tombstones += int64(sh.tombs)
-		s.LiveBytes += sh.live
+		s.LiveBytes += sh.live - sh.hidden.bytes
 		s.MarkBytes += sh.tombBytes
 		s.Written += sh.written
 		s.Moved += sh.moved

@@ -93,7 +93,7 @@ func (t *table) listSegment(r *roster, tag uint32) {
 			continue
 		}
 		t.looked++
-		if h := record.HeadOf(t.at(at)); !h.Tombstone() {
+		if h := record.HeadOf(t.at(at)); visible(t.at(at)) {
 			t.list(r, h.Slot(), at.tag(), t.counts[h.Slot()%cluster.SlotsPerShard])
 		}
 	}
@@ -127,7 +127,7 @@ func (t *table) sortTag(o *sortedSlot, slot cluster.Slot, tag uint32) {
 			continue
 		}
 		t.looked++
-		if raw := t.at(refs[i]); record.HeadOf(raw).Slot() == slot && !record.HeadOf(raw).Tombstone() {
+		if raw := t.at(refs[i]); record.HeadOf(raw).Slot() == slot && visible(raw) {
 			t.rank(o, record.KeyOf(raw))
 		}
 	}

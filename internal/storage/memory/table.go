@@ -50,6 +50,7 @@ type table struct {
 
 	due    dueHeap
 	graves graves
+	hidden hidden
 	looked int64 // records that were read to sort slots
 }
 
@@ -161,6 +162,10 @@ func (t *table) enter(r *record.Record, size int, hash uint64, at ref) {
 		return
 	}
 	t.entries++
+	if record.Hidden(r.Slot, r.Key) {
+		t.countHidden(r.Slot, r.Key, size, +1)
+		return
+	}
 	if !wasThere {
 		t.counts[r.Slot%cluster.SlotsPerShard]++
 		if t.orders != nil {
@@ -176,17 +181,22 @@ func (t *table) enter(r *record.Record, size int, hash uint64, at ref) {
 }
 
 // kill marks a record as dead to which the index no longer points. It updates the table's figures,
-// except for the number of entries in the slot. It returns whether the record was an entry and not
-// a tombstone, and the entry's expiry.
+// except for the number of entries in the slot. It returns whether the record counted there,
+// and the entry's expiry.
 func (t *table) kill(old ref) (entry bool, expiry int64) {
 	raw := t.at(old)
 	h := record.HeadOf(raw)
 	size := h.Size()
 	t.live -= int64(size)
-	if h.Tombstone() {
+	switch {
+	case h.Tombstone():
 		t.tombs--
 		t.tombBytes -= int64(size)
-	} else {
+	case record.Hidden(h.Slot(), record.KeyOf(raw)):
+		t.entries--
+		t.countHidden(h.Slot(), record.KeyOf(raw), size, -1)
+	default:
+		entry = true
 		t.entries--
 		if h.Expires() {
 			t.expiring--
@@ -194,14 +204,14 @@ func (t *table) kill(old ref) (entry bool, expiry int64) {
 		}
 	}
 	t.bury(t.blocks[old.number()], old.offset(), size)
-	return !h.Tombstone(), expiry
+	return entry, expiry
 }
 
 // remove removes an entry or a tombstone without a trace. old is its ref, and place is where that
 // stands in its segment.
 func (t *table) remove(place uint32, old ref) {
 	t.index.segment(old.tag()).remove(place)
-	if r, _ := record.Trusted(t.at(old)); !r.Tombstone {
+	if r, _ := record.Trusted(t.at(old)); visible(t.at(old)) {
 		t.counts[r.Slot%cluster.SlotsPerShard]--
 		if t.orders != nil {
 			t.unsort(r.Slot, r.Key)

@@ -1,0 +1,4 @@
+package node
+
+// evictor is the state of eviction.
+type evictor struct{}

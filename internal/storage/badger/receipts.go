@@ -1,0 +1,197 @@
+package badger
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// isHidden reports whether a key of data is that of a hidden record.
+func isHidden(key []byte) bool { return record.Hidden(slotOf(key), key[slotSize:]) }
+
+// hiddenRange returns the prefix of a slot's hidden keys in the database.
+func hiddenRange(slot cluster.Slot) []byte {
+	return dataKey(nil, slot, []byte(record.HiddenPrefix(slot)))
+}
+
+// hidden holds the figures of a shard's hidden entries, or a change of them.
+type hidden struct {
+	count, bytes int64
+	periods      map[cluster.Slot]period // of the slots that may have receipts
+}
+
+// period contains the times of all receipts of a slot. Only DropReceipts narrows it.
+type period struct{ first, last int64 }
+
+// note counts what a hidden key has come to hold (n is 1), or no longer holds (n is -1).
+func (h *hidden) note(key []byte, st entryState, n int64) {
+	if st.kind != kindEntry {
+		return
+	}
+	h.count += n
+	h.bytes += n * int64(st.size)
+	if at, ok := record.ReceiptTime(key[slotSize:]); ok && n > 0 {
+		h.widen(slotOf(key), period{at, at})
+	}
+}
+
+func (h *hidden) add(change *hidden) {
+	h.count += change.count
+	h.bytes += change.bytes
+	for slot, p := range change.periods {
+		h.widen(slot, p)
+	}
+}
+
+func (h *hidden) widen(slot cluster.Slot, p period) {
+	if old, ok := h.periods[slot]; ok {
+		p = period{min(p.first, old.first), max(p.last, old.last)}
+	} else if h.periods == nil {
+		h.periods = map[cluster.Slot]period{}
+	}
+	h.periods[slot] = p
+}
+
+// DueReceipts implements storage.Receipts.
+func (e *Engine) DueReceipts(now int64) (due []storage.DueSlot) {
+	c := e.cur.Load()
+	c.mu.RLock()
+	for i := range c.fig.shards {
+		for slot, p := range c.fig.shards[i].hidden.periods {
+			if p.first <= now {
+				due = append(due, storage.DueSlot{Slot: slot, Cutoff: min(now, p.last)})
+			}
+		}
+	}
+	c.mu.RUnlock()
+	slices.SortFunc(due, func(a, b storage.DueSlot) int { return cmp.Compare(a.Slot, b.Slot) })
+	return due
+}
+
+// storedReceipt is a receipt in the database.
+type storedReceipt struct {
+	key   []byte // with the slot
+	state entryState
+}
+
+// noReceipt stands for the time of the next receipt if there is none.
+const noReceipt = math.MaxInt64
+
+// receipts returns up to limit receipts of a slot whose time is at most until, and the time of the
+// next one. It begins at the slot's period, because Badger would be slow to pass the deleted keys
+// before that.
+func (c *content) receipts(
+	slot cluster.Slot, until int64, limit int,
+) (list []storedReceipt, next int64, err error) {
+	pin := c.pins.begin()
+	defer c.pins.end(pin)
+	c.mu.RLock()
+	p, ok := c.fig.shards[slot.Shard()].hidden.periods[slot]
+	c.mu.RUnlock()
+	if next = noReceipt; !ok {
+		return nil, next, nil
+	}
+	from := dataKey(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.first)))
+	err = c.eachUntil(slot.Shard(), from, c.readSeq.Load(), func(key []byte, st entryState) bool {
+		at, _ := record.ReceiptTime(key[slotSize:])
+		switch {
+		case slotOf(key) != slot || !isHidden(key):
+			return false
+		case st.kind != kindEntry:
+		case at > until || len(list) == limit:
+			next = at
+			return false
+		default:
+			list = append(list, storedReceipt{bytes.Clone(key), st})
+		}
+		return true
+	})
+	return list, next, err
+}
+
+// ReceiptKeys implements storage.Receipts.
+func (e *Engine) ReceiptKeys(slot cluster.Slot, max int) (keys [][]byte, err error) {
+	c, err := e.use()
+	if err != nil {
+		return nil, err
+	}
+	defer c.release()
+	list, _, err := c.receipts(slot, noReceipt, max)
+	for _, r := range list {
+		keys = append(keys, r.key[slotSize:])
+	}
+	return keys, err
+}
+
+// DropReceipts implements storage.Receipts. Others can commit between two steps.
+func (e *Engine) DropReceipts(slots []storage.DueSlot) error {
+	for len(slots) > 0 {
+		if err := e.do(func(c *content) (err error) {
+			if slots, err = c.dropReceipts(slots); err != nil {
+				return fmt.Errorf("drop receipts: %w", diskError(e.o.Dir, err))
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// slotCost is the work of looking at a slot, counted in removed keys.
+const slotCost = 8
+
+// dropReceipts commits one step of DropReceipts, and returns the slots that are left.
+func (c *content) dropReceipts(slots []storage.DueSlot) ([]storage.DueSlot, error) {
+	b := c.begin()
+	defer b.discard()
+	firsts, removed := map[cluster.Slot]int64{}, false
+	for budget := purgeStep; budget > 0 && len(slots) > 0; budget -= slotCost {
+		slot := slots[0].Slot
+		cutoff, _, err := c.get(dataKey(nil, slot, record.CutoffKey(slot)), nil)
+		if err != nil {
+			return nil, err
+		}
+		list, next, err := c.receipts(slot, record.CutoffTime(cutoff.Value), budget)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range list {
+			if err := b.remove(r.key, r.state); err != nil {
+				return nil, err
+			}
+			removed = true
+		}
+		firsts[slot] = next
+		if budget -= len(list); budget > 0 {
+			slots = slots[1:]
+		}
+	}
+	if removed {
+		if err := b.commitBase(c.base.LSN); err != nil {
+			return nil, err
+		}
+	}
+	c.narrow(firsts)
+	return slots, nil
+}
+
+// narrow notes the time of the first receipt that is left in some slots.
+func (c *content) narrow(firsts map[cluster.Slot]int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for slot, first := range firsts {
+		periods := c.fig.shards[slot.Shard()].hidden.periods
+		if first == noReceipt {
+			delete(periods, slot)
+		} else {
+			periods[slot] = period{first, periods[slot].last}
+		}
+	}
+}
