@@ -3,8 +3,8 @@ package kv
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"iter"
-	"math"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node"
@@ -21,21 +21,78 @@ import (
 // and continue later with After.
 func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
-		o := &node.ScanOptions{Slot: -1}
-		for _, opt := range opts {
-			opt.applyScan(o)
-		}
-		if o.Limit < 0 || o.Limit > math.MaxInt32 {
-			o.Limit = 0
-		}
-		n.n.Scan(ctx, prefix, *o, func(it node.Item, err error) bool {
+		o := scanOptions(opts)
+		n.n.Scan(ctx, prefix, o, func(it node.Item, err error) bool {
 			if err != nil {
 				return yield(Item{}, exported(err))
 			}
-			return yield(item(it), nil)
+			out := item(it)
+			if o.KeysOnly {
+				out.Value = nil
+			}
+			return yield(out, nil)
 		})
 	}
 }
+
+func scanOptions(opts []ScanOption) node.ScanOptions {
+	o := node.ScanOptions{Slot: -1}
+	for _, opt := range opts {
+		opt.applyScan(&o)
+	}
+	return o
+}
+
+// Count returns how many entries Scan would yield with the same arguments. They are counted where
+// they are stored. It is no snapshot either: what is added or deleted meanwhile may count or not.
+//
+// Count needs feature level 3, and fails with ErrInvalid below it.
+func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
+	count, err := n.n.Count(ctx, prefix, scanOptions(opts))
+	return count, exported(err)
+}
+
+// DeletePrefix deletes the entries that Scan would yield with the same arguments, and returns how
+// many it has found. It deletes them in batches, and waits for the in-sync set. It is not atomic:
+// what is written meanwhile may be left or deleted.
+//
+// After an error, the number is of the entries that are known to be gone. More may be gone if the
+// error matches ErrUnconfirmed. Call it again to delete the rest.
+//
+// The primary decides what is deleted, so Stale, AtLeast and EarlierData are ErrInvalid. So is an
+// empty prefix, which would delete everything.
+func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
+	for _, opt := range opts {
+		switch opt.(type) {
+		case stale, atLeast, foreign:
+			return 0, fmt.Errorf("%w: Stale, AtLeast and EarlierData do not fit DeletePrefix",
+				ErrInvalid)
+		}
+	}
+	count, err := n.n.DeletePrefix(ctx, prefix, scanOptions(opts))
+	return count, exported(err)
+}
+
+type between struct{ from, to []byte }
+
+func (b between) applyScan(o *node.ScanOptions) {
+	same := bytes.Equal(o.From, b.from) && bytes.Equal(o.To, b.to) && (o.To == nil) == (b.to == nil)
+	o.Clash = o.Clash || o.Between && !same
+	o.Between, o.From, o.To = true, b.from, b.to
+}
+
+// Between limits a scan to the keys k with from <= k < to, in each slot. The bounds are whole keys,
+// with the prefix, and are compared byte by byte. nil is no bound. It needs feature level 3.
+func Between(from, to []byte) ScanOption { return between{from, to} }
+
+type reverse struct{}
+
+func (reverse) applyScan(o *node.ScanOptions) { o.Reverse = true }
+
+// Reverse makes a scan go backwards, through the slots and through the keys of each. After goes on
+// in that direction. The keys are in order as a whole only if they have one {tag}. It needs feature
+// level 3.
+func Reverse() ScanOption { return reverse{} }
 
 type after struct{ key []byte }
 
@@ -79,5 +136,6 @@ type keysOnly struct{}
 func (keysOnly) applyScan(o *node.ScanOptions) { o.KeysOnly = true }
 func (keysOnly) applyWatch(c *watchConfig)     { c.keysOnly = true }
 
-// KeysOnly leaves the values out of a scan or a watch. Value is nil, and is not sent between nodes.
+// KeysOnly leaves the values out of a scan or a watch. Value is nil. From feature level 3 on, it is
+// not sent between nodes either.
 func KeysOnly() ScanWatchOption { return keysOnly{} }

@@ -35,6 +35,8 @@ const (
 	reqGet requestKind = iota + 1
 	reqWrite
 	reqScan
+	reqSelect  // a scan with more options, or a count; from callsLevel on
+	reqGetMany // from callsLevel on
 )
 
 // forwardTo returns the node to which a request is forwarded, or an error that says why it is not.
@@ -103,41 +105,6 @@ func (n *Node) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o 
 	it.Value = append([]byte{}, it.Value...)
 	it.Key = key
 	return it, nil
-}
-
-func (n *Node) forwardScan(
-	ctx context.Context, prefix []byte, slot, last int, after []byte, limit int, o ReadOptions,
-) (Page, error) {
-	t, err := n.forwardTo(cluster.Slot(slot), o.hops, o.LocalOnly)
-	if err != nil {
-		return Page{}, err
-	}
-	o.hops++
-	e := newRequest(len(prefix) + len(after))
-	e.readOptions(o)
-	e.bytes(prefix)
-	e.u16(uint16(slot))
-	e.u16(uint16(last))
-	e.bytes(after)
-	e.u16(uint16(limit))
-	d, err := n.call(ctx, t, reqScan, e) // not released: the items are parts of its frame
-	if err != nil {
-		return Page{}, err
-	}
-	p := Page{Next: int(d.u16()), After: append([]byte(nil), d.bytes()...)}
-	for range d.uvar() {
-		if d.err != nil {
-			break
-		}
-		p.Items = append(p.Items, d.item())
-	}
-	if err := d.end(); err != nil {
-		return Page{}, err
-	}
-	if p.Next < slot || (p.Next == slot && len(p.After) == 0) {
-		return Page{}, fmt.Errorf("%w: a page that makes no progress", errWire)
-	}
-	return p, nil
 }
 
 // requestHead is the length of a request's head: its kind, the time that is left, the version of

@@ -204,8 +204,10 @@ func (n *Node) answerRequest(ctx context.Context, f transport.Frame) (transport.
 		err = n.answerGet(ctx, &d, &e)
 	case kind == reqWrite:
 		err = n.answerWrite(ctx, &d, &e)
-	case kind == reqScan:
-		err = n.answerScan(ctx, &d, &e)
+	case kind == reqScan || kind == reqSelect:
+		err = n.answerScan(ctx, kind, &d, &e)
+	case kind == reqGetMany:
+		err = n.answerGetMany(ctx, &d, &e)
 	default:
 		err = fmt.Errorf("%w: request of kind %d", errWire, kind)
 	}
@@ -283,28 +285,6 @@ func (n *Node) answerGet(ctx context.Context, d *decoder, e *encoder) error {
 		it.Key = nil
 		e.b = slices.Grow(e.b, len(it.Value)+answerRoom)
 		e.item(&it)
-	}
-	return nil
-}
-
-func (n *Node) answerScan(ctx context.Context, d *decoder, e *encoder) error {
-	o := d.readOptions()
-	prefix, slot, last, after, limit := d.bytes(), int(d.u16()), int(d.u16()), d.bytes(), int(d.u16())
-	if slot >= cluster.NumSlots || last >= cluster.NumSlots || limit > pageItems || limit == 0 {
-		d.fail("slot or limit out of range")
-	}
-	if err := d.end(); err != nil {
-		return err
-	}
-	p, err := n.scanPage(ctx, prefix, slot, last, after, limit, o)
-	if !e.outcome(err) {
-		return nil
-	}
-	e.u16(uint16(p.Next))
-	e.bytes(p.After)
-	e.uvar(uint64(len(p.Items)))
-	for i := range p.Items {
-		e.item(&p.Items[i])
 	}
 	return nil
 }

@@ -192,7 +192,7 @@ func goldenWrite(ops ...Op) func(context.Context, *Node) (string, error) {
 
 func goldenScan(ctx context.Context, n *Node) (string, error) {
 	slot := int(cluster.KeySlot([]byte("{g}")))
-	p, err := n.forwardScan(ctx, []byte("{g}"), slot, slot, nil, 10, ReadOptions{})
+	p, err := n.forwardScan(ctx, &pageQuery{prefix: []byte("{g}"), slot: slot, last: slot, limit: 10})
 	var out strings.Builder
 	for _, it := range p.Items {
 		out.WriteString(goldenItem(it))

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
@@ -31,11 +32,25 @@ func (e *emptyOnce) Get(slot cluster.Slot, key, dst []byte) (storage.Entry, bool
 	return e.Engine.Get(slot, key, dst)
 }
 
-func (e *emptyOnce) Scan(slot cluster.Slot, prefix, after []byte, limit, bytes int) ([]storage.Entry, bool, error) {
+func (e *emptyOnce) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry, bool, error) {
 	if e.once() {
 		return nil, false, nil
 	}
-	return e.Engine.Scan(slot, prefix, after, limit, bytes)
+	return e.Engine.Select(slot, q)
+}
+
+func (e *emptyOnce) GetMany(keys []storage.Key, bytes int) ([]storage.Entry, error) {
+	if e.once() {
+		return []storage.Entry{{Tombstone: true}}, nil
+	}
+	return e.Engine.GetMany(keys, bytes)
+}
+
+func (e *emptyOnce) Tally(q storage.TallyQuery) (storage.Tally, error) {
+	if e.once() {
+		return storage.Tally{}, nil
+	}
+	return e.Engine.Tally(q)
 }
 
 // TestReadersLookAgain: a slot goes and comes back while a read of it is under way. That it was
@@ -72,6 +87,17 @@ func TestReadersLookAgain(t *testing.T) {
 			"Get, linearizable": func() ([]byte, error) {
 				it, err := n.Get(t.Context(), k, nil, ReadOptions{Linearizable: true})
 				return it.Value, err
+			},
+			"GetMany": func() ([]byte, error) {
+				items, err := n.GetMany(t.Context(), [][]byte{k}, ReadOptions{})
+				if err != nil {
+					return nil, err
+				}
+				return items[0].Value, nil
+			},
+			"Count": func() ([]byte, error) {
+				count, err := n.Count(t.Context(), k, ScanOptions{Slot: int(slot)})
+				return bytes.Repeat([]byte("v"), count), err
 			},
 			"Scan": func() (v []byte, err error) {
 				n.Scan(t.Context(), k, ScanOptions{Slot: -1}, func(it Item, e error) bool { v, err = it.Value, e; return true })

@@ -4,69 +4,36 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
+	"iter"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// ScanOptions tell which entries a scan yields.
-type ScanOptions struct {
-	ReadOptions
-	After    []byte // cursor: only entries after this key
-	Slot     int    // only this slot; -1: all
-	Limit    int    // 0: none
-	KeysOnly bool
-}
-
-// Page is a sequence of entries from one slot or several, in the order of a scan.
+// Page is a sequence of entries from one slot or several, in the order of a scan. One group holds
+// them all.
 type Page struct {
 	Items []Item
-	Next  int // slot to continue with; above the last one when the scan is complete
+	Count int // in the place of Items, for a count
+	Next  int // slot to continue with; beyond the last one when the scan is complete
 	After []byte
 }
 
-// A page ends with the entry that makes it as large as pageBytes. With that entry, even if it has the
-// largest value, it still has to fit into a frame.
+// A page ends with the entry that makes it as large as pageBytes. With that entry, even if it has
+// the largest value, it still has to fit into a frame.
 const (
 	pageItems = 256
+	pageKeys  = 1024 // in the place of pageItems, if there are no values
 	pageBytes = 768 << 10
 )
 
 // Scan yields entries with a prefix, slot by slot, and in each slot in the order of their keys.
 // Each entry of a linearizable scan is linearizable by itself. A page may show a part of a batch,
 // because its slots are read one after the other.
-func (n *Node) Scan(ctx context.Context, prefix []byte, o ScanOptions, yield func(Item, error) bool) {
-	if len(prefix) > record.MaxKey || len(o.After) > record.MaxKey || o.Slot >= cluster.NumSlots {
-		yield(Item{}, fmt.Errorf("%w: prefix, cursor or slot of a scan", ErrInvalid))
-		return
-	}
-	if err := o.check(); err != nil {
-		yield(Item{}, err)
-		return
-	}
-	prefix = bytes.Clone(prefix) // the caller may use its buffer again while it reads the entries
-	slot, last, after := 0, cluster.NumSlots-1, o.After
-	if o.Slot >= 0 {
-		slot, last = o.Slot, o.Slot
-	} else {
-		if len(after) > 0 {
-			slot = int(cluster.KeySlot(after))
-		}
-		if only, ok := cluster.PrefixSlot(prefix); ok { // all keys with that prefix are in one slot
-			if last = int(only); slot < last {
-				slot, after = last, nil
-			}
-		}
-	}
-	left := o.Limit
-	for slot <= last {
-		want := pageItems
-		if o.Limit > 0 {
-			want = min(want, left)
-		}
-		p, err := n.scanPage(ctx, prefix, slot, last, after, want, o.ReadOptions)
+func (n *Node) Scan(
+	ctx context.Context, prefix []byte, o ScanOptions, yield func(Item, error) bool,
+) {
+	for p, err := range n.pages(ctx, prefix, o) {
 		if err != nil {
 			yield(Item{}, err)
 			return
@@ -75,20 +42,37 @@ func (n *Node) Scan(ctx context.Context, prefix []byte, o ScanOptions, yield fun
 			if !yield(it, nil) {
 				return
 			}
-			if left--; o.Limit > 0 && left == 0 {
+		}
+	}
+}
+
+// pages yields the pages of a scan. An error is the last thing that it yields.
+func (n *Node) pages(ctx context.Context, prefix []byte, o ScanOptions) iter.Seq2[Page, error] {
+	return func(yield func(Page, error) bool) {
+		q, err := o.firstPage(prefix)
+		if what := q.newFeature(); err == nil && what != "" {
+			err = n.needLevel(ctx, what)
+		}
+		if err != nil {
+			yield(Page{}, err)
+			return
+		}
+		for left := o.most(); left > 0 && q.reaches(q.slot); {
+			q.limit = min(left, q.maxLimit())
+			p, err := n.scanPage(ctx, &q)
+			if !yield(p, err) || err != nil {
 				return
 			}
+			left -= len(p.Items) + p.Count
+			q.slot, q.after = p.Next, p.After
 		}
-		slot, after = p.Next, p.After
 	}
 }
 
 // scanPage returns the next page from a slot on, from the node that serves the slot.
-func (n *Node) scanPage(
-	ctx context.Context, prefix []byte, slot, last int, after []byte, limit int, o ReadOptions,
-) (Page, error) {
-	for p := n.newRequestRetry(o.hops); ; {
-		page, err := n.scanOnce(ctx, &p, prefix, slot, last, after, limit, o)
+func (n *Node) scanPage(ctx context.Context, q *pageQuery) (Page, error) {
+	for p := n.newRequestRetry(q.read.hops); ; {
+		page, err := n.scanOnce(ctx, &p, q)
 		if err == nil {
 			return page, nil
 		}
@@ -98,35 +82,28 @@ func (n *Node) scanPage(
 	}
 }
 
-func (n *Node) scanOnce(
-	ctx context.Context, patience *requestRetry, prefix []byte, slot, last int, after []byte,
-	limit int, o ReadOptions,
-) (Page, error) {
+func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuery) (Page, error) {
 	if err := ctx.Err(); err != nil {
 		return Page{}, err
 	}
-	for {
-		if s := n.serving.Load(); s != nil && s.slots.has(cluster.Slot(slot)) {
-			p, err := n.scanHere(ctx, s, prefix, slot, last, after, limit, o)
+	for slot, o := cluster.Slot(q.slot), q.read; ; {
+		if s := n.serving.Load(); s != nil && s.slots.has(slot) {
+			p, err := n.scanHere(ctx, s, q)
 			if err == errLookAgain {
 				continue
 			}
 			return p, err
 		}
-		if here, err := n.readsHere(ctx, cluster.Slot(slot), o); err != nil {
+		if here, err := n.readsHere(ctx, slot, o); err != nil {
 			return Page{}, err
 		} else if !here {
 			patience.away()
-			return n.forwardScan(ctx, prefix, slot, last, after, limit, o)
+			return n.forwardScan(ctx, q)
 		}
 		own := n.routes.Load()
-		me, _ := own.to(cluster.Slot(slot))
-		has := func(s int) bool {
-			t, ok := own.to(cluster.Slot(s))
-			return o.Foreign || (ok && t.group == me.group)
-		}
-		p, err := n.page(ctx, nil, has, prefix, slot, last, after, limit)
-		if (o.Foreign || n.routes.Load() == own) && n.replicates(cluster.Slot(slot), o) {
+		has := func(s cluster.Slot) bool { return o.Foreign || own.owner[s] == own.owner[slot] }
+		p, err := n.page(ctx, nil, has, q)
+		if (o.Foreign || n.routes.Load() == own) && n.replicates(slot, o) {
 			return p, err
 		}
 	}
@@ -134,74 +111,103 @@ func (n *Node) scanOnce(
 
 // scanHere reads a page as primary. It takes the log's end after it has read the page, so that a
 // linearizable scan waits for everything that the page shows.
-func (n *Node) scanHere(
-	ctx context.Context, s *ownership, prefix []byte, slot, last int, after []byte, limit int,
-	o ReadOptions,
-) (Page, error) {
-	if !o.AtLeast.IsZero() {
-		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
+func (n *Node) scanHere(ctx context.Context, s *ownership, q *pageQuery) (Page, error) {
+	if !q.read.AtLeast.IsZero() {
+		if err := n.servesVersion(ctx, s, q.read.AtLeast); err != nil {
 			return Page{}, err
 		}
 	}
-	has := func(i int) bool { return s.slots.has(cluster.Slot(i)) }
-	p, err := n.page(ctx, s.reign, has, prefix, slot, last, after, limit)
+	p, err := n.page(ctx, s.reign, s.slots.has, q)
 	if err != nil {
 		return Page{}, err
 	}
 	// On disk, readers see a record a moment before the log shows it.
 	_, end := n.ring.bounds()
 	end = max(end, n.engine.Base().LSN)
-	if err := n.answers(ctx, s, end, o); err != nil {
+	if err := n.answers(ctx, s, end, q.read); err != nil {
 		return Page{}, err
 	}
 	return p, nil
 }
 
-// page collects entries of neighbouring slots that this node has, up to a limit. A primary (r is
-// not nil) leaves out entries that have expired, after it has appended their deletions.
+// pager makes one page from this node's store.
+type pager struct {
+	Page
+	n    *Node
+	r    *reign // nil unless the node reads as primary
+	q    *pageQuery
+	has  func(cluster.Slot) bool // whether the node may answer for a slot
+	now  int64                   // entries have expired up to this time; 0 without a reign
+	gone cluster.LSN             // of the last deletion of an expired entry
+}
+
+// page collects or counts entries of neighbouring slots that this node has, up to a limit. A
+// primary (r is not nil) leaves out entries that have expired, after it has appended their
+// deletions.
 func (n *Node) page(
-	ctx context.Context, r *reign, has func(int) bool, prefix []byte, slot, last int, after []byte,
-	limit int,
-) (Page, error) {
-	p, full := Page{}, false
-	now, size, gone := n.wall(), 0, cluster.LSN(0)
-	for ; slot <= last && has(slot); slot, after = slot+1, nil {
-		if n.engine.Count(cluster.Slot(slot)) == 0 {
+	ctx context.Context, r *reign, has func(cluster.Slot) bool, q *pageQuery,
+) (_ Page, err error) {
+	p := pager{Page: Page{Next: q.slot}, n: n, r: r, q: q, has: has}
+	if r != nil {
+		p.now = n.wall()
+	}
+	if q.count {
+		err = p.count(ctx)
+	} else {
+		err = p.collect(ctx)
+	}
+	if err == nil && p.gone > 0 {
+		err = r.waitHere(ctx, p.gone)
+	}
+	return p.Page, err
+}
+
+// goesOn reports whether the slot Next can be part of the page.
+func (p *pager) goesOn() bool { return p.q.reaches(p.Next) && p.has(cluster.Slot(p.Next)) }
+
+// collect fills the page with items.
+func (p *pager) collect(ctx context.Context) error {
+	q, keys, size := p.q, p.q.keys(), 0
+	for after := q.after; p.goesOn(); p.Next, after = p.Next+q.step(), nil {
+		slot := cluster.Slot(p.Next)
+		if p.n.engine.Count(slot) == 0 {
 			continue
 		}
-		entries, more, err := n.engine.Scan(cluster.Slot(slot), prefix, after, limit-len(p.Items),
-			pageBytes-size)
+		entries, more, err := p.n.engine.Select(slot, storage.Query{
+			Range: keys.After(after, q.reverse), Reverse: q.reverse, KeysOnly: q.keysOnly,
+			Limit: q.limit - len(p.Items), Bytes: pageBytes - size,
+		})
 		if err != nil {
-			return Page{}, n.readFault(err)
+			return p.n.readFault(err)
 		}
-		full = more
 		for _, e := range entries {
 			after = e.Key
-			if r != nil && e.ExpiresAt != 0 && e.ExpiresAt <= now {
-				shown, lsn, err := n.expireShown(ctx, r, cluster.Slot(slot), &e)
-				if err != nil {
-					return Page{}, err
-				}
-				if gone = max(gone, lsn); !shown {
-					continue
-				}
+			if shown, err := p.shows(ctx, slot, &e); err != nil {
+				return err
+			} else if shown {
+				p.Items = append(p.Items, Item{Key: e.Key, Value: e.Value,
+					Version: p.n.versionAt(p.r, e.LSN), ExpiresAt: e.ExpiresAt})
+				size += len(e.Key) + len(e.Value)
 			}
-			p.Items = append(p.Items, Item{Key: e.Key, Value: e.Value,
-				Version: n.versionAt(r, e.LSN), ExpiresAt: e.ExpiresAt})
-			size += len(e.Key) + len(e.Value)
 		}
-		if full {
-			p.Next, p.After = slot, bytes.Clone(after) // the caller may change the key that it gets
+		if more {
+			p.After = bytes.Clone(after) // the caller may change the key that it gets
 			break
 		}
 	}
-	if !full {
-		p.Next = slot
+	return nil
+}
+
+// shows reports whether an entry belongs to the page. It may replace e, as expireShown does.
+func (p *pager) shows(ctx context.Context, slot cluster.Slot, e *storage.Entry) (bool, error) {
+	if e.ExpiresAt == 0 || e.ExpiresAt > p.now {
+		return true, nil
 	}
-	if gone > 0 {
-		return p, r.waitHere(ctx, gone)
+	shown, lsn, err := p.n.expireShown(ctx, p.r, slot, e)
+	if p.gone = max(p.gone, lsn); p.q.keysOnly {
+		e.Value = nil
 	}
-	return p, nil
+	return shown, err
 }
 
 // expireShown handles an entry of a scan that has expired. If the entry is gone, shown is false,

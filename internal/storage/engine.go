@@ -23,6 +23,8 @@ var (
 	ErrSpoiled = errors.New("staging store is spoiled")
 	// ErrCorrupt: the data does not decode, or does not belong where it came.
 	ErrCorrupt = errors.New("corrupt data")
+	// ErrTooMuch: the answer would be larger than the caller allows.
+	ErrTooMuch = errors.New("the values are too large")
 	// ErrClosed: the engine was closed.
 	ErrClosed = errors.New("engine closed")
 )
@@ -54,6 +56,7 @@ type ShardLSNs [cluster.NumShards]cluster.LSN
 // need the caller to hold a lock. No method waits for I/O while it holds a shard's lock. The caller
 // owns everything that is returned, unless the method says otherwise.
 type Engine interface {
+	Queries
 	Receipts
 
 	Kind() cluster.StoreKind

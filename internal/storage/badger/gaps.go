@@ -155,7 +155,7 @@ type passing struct {
 	g    *slotGaps
 	scan *gapScan
 
-	from  string    // where the present series of dead keys began
+	from  string    // where the present series of dead keys began; backwards, its upper end
 	since time.Time // when it began
 	dead  int
 	total int // dead keys that the scan has passed
@@ -218,19 +218,48 @@ func (p *passing) jump() []byte {
 	return nil
 }
 
-// alive ends a series of dead keys, at a live key or at the end of the scan. After a long series it
-// notes a gap, or starts watching the slot.
-func (p *passing) alive(at []byte) {
-	if p.dead < gapKeys && time.Since(p.since) < gapTime {
-		return
+// beginBelow is begin for a scan that goes backwards.
+func (p *passing) beginBelow(live []byte) {
+	p.since, p.dead = time.Now(), 0
+	if p.g != nil {
+		p.from = string(live)
 	}
+}
+
+// jumpBack returns the start of a gap that reaches up to a key. It returns nil if none is known.
+func (p *passing) jumpBack(key []byte) []byte {
+	if p.g == nil {
+		return nil
+	}
+	p.c.mu.RLock()
+	defer p.c.mu.RUnlock()
+	for _, x := range p.g.list {
+		if x.from < string(key) && string(key) <= x.to && x.seq <= p.seq {
+			return []byte(x.from)
+		}
+	}
+	return nil
+}
+
+// alive ends a series of dead keys, at a live key or at the end of the scan.
+func (p *passing) alive(at []byte) {
+	if p.long() {
+		p.note(p.from, string(at))
+	}
+}
+
+// long reports whether the present series of dead keys is worth a note.
+func (p *passing) long() bool { return p.dead >= gapKeys || time.Since(p.since) >= gapTime }
+
+// note notes a gap that the scan has passed, or starts watching the slot.
+func (p *passing) note(from, to string) {
 	if p.g == nil {
 		p.c.watchSlot(p.slot)
 		return
 	}
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
-	n := gap{p.from, string(at), p.seq}
+	n := gap{from, to, p.seq}
 	for _, key := range p.scan.born {
 		if key >= n.from {
 			n.to = min(n.to, key)

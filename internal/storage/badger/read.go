@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -47,6 +46,12 @@ func (c *content) getOnce(key, dst []byte) (out storage.Entry, state entryState,
 	defer c.guard(faults(), &err)
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
+	return c.getIn(txn, key, dst)
+}
+
+func (c *content) getIn(
+	txn *badger.Txn, key, dst []byte,
+) (out storage.Entry, state entryState, err error) {
 	it, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return out, entryState{kind: kindNone}, nil
@@ -85,61 +90,31 @@ func (c *content) entryOf(it *badger.Item, dst []byte) (out storage.Entry, state
 	return out, state, errors.Join(verr, err)
 }
 
-// Scan implements storage.Engine.
-func (e *Engine) Scan(slot cluster.Slot, prefix, after []byte, limit, size int) (out []storage.Entry, more bool, err error) {
+// GetMany implements storage.Queries. It reads all keys in one transaction.
+func (e *Engine) GetMany(keys []storage.Key, bytes int) (_ []storage.Entry, err error) {
 	c, err := e.use()
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	defer c.release()
-	return c.scan(slot, prefix, after, limit, size)
-}
-
-func (c *content) scan(slot cluster.Slot, prefix, after []byte, limit, size int) (out []storage.Entry, more bool, err error) {
 	defer c.guard(faults(), &err)
-	pin := c.pins.begin()
-	defer c.pins.end(pin)
-	full := dataKey(nil, slot, prefix)
-	start := full
-	if after != nil && bytes.Compare(after, prefix) > 0 {
-		start = append(dataKey(nil, slot, after), 0) // the first key that can come after it
-	}
-	p := c.pass(slot, start)
-	defer p.end()
-	txn := c.read(p.seq)
+	defer c.pins.end(c.pins.begin())
+	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: full})
-	defer it.Close()
-	for it.Seek(p.next(start)); it.Valid(); {
-		x := it.Item()
-		if isHidden(x.Key()) {
-			it.Seek(behind(hiddenRange(slot)))
-			continue
+	out := make([]storage.Entry, len(keys))
+	var full []byte
+	for i, k := range keys {
+		full = dataKey(full[:0], k.Slot, k.Key)
+		var state entryState
+		if out[i], state, err = c.getIn(txn, full, nil); err != nil {
+			return nil, fmt.Errorf("read a key of slot %d: %w", k.Slot, err)
 		}
-		if x.UserMeta()&flagTombstone != 0 {
-			p.skip()
-			it.Next()
-			continue
-		}
-		p.alive(x.Key())
-		en, _, err := c.entryOf(x, nil)
-		if err != nil {
-			return nil, false, fmt.Errorf("scan slot %d: %w", slot, err)
-		}
-		en.Key = bytes.Clone(x.Key()[slotSize:])
-		out = append(out, en)
-		if size -= len(en.Key) + len(en.Value); size <= 0 || len(out) >= limit {
-			return out, true, nil
-		}
-		p.begin(x.Key())
-		if to := p.jump(); to != nil {
-			it.Seek(to)
-		} else {
-			it.Next()
+		out[i].Tombstone = state.kind != kindEntry
+		if bytes -= len(out[i].Value); bytes < 0 {
+			return nil, storage.ErrTooMuch
 		}
 	}
-	p.alive(behind(full))
-	return out, false, nil
+	return out, nil
 }
 
 // Count implements storage.Engine.

@@ -95,11 +95,16 @@ func (t *table) sorted(slot cluster.Slot) *sortedSlot {
 	return nil
 }
 
-// Scan implements storage.Engine. It holds the shard's lock while it finds the records of the page,
-// not while it copies them.
+// Scan implements storage.Engine.
 func (e *Engine) Scan(
 	slot cluster.Slot, prefix, after []byte, limit, size int,
-) (entries []storage.Entry, more bool, err error) {
+) ([]storage.Entry, bool, error) {
+	return e.Select(slot, storage.ScanQuery(prefix, after, limit, size))
+}
+
+// Select implements storage.Queries. It holds the shard's lock while it finds the records of the
+// page, not while it copies them.
+func (e *Engine) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry, bool, error) {
 	sh := e.shard(slot)
 	for {
 		if e.closed.Load() {
@@ -107,9 +112,9 @@ func (e *Engine) Scan(
 		}
 		sh.mu.RLock()
 		if o := sh.sorted(slot); o != nil {
-			raws, more := sh.page(o, prefix, after, limit, size)
+			raws, more := sh.page(o, q)
 			sh.mu.RUnlock()
-			return copyEntries(raws), more, nil
+			return copyEntries(raws, q.KeysOnly), more, nil
 		}
 		if sh.counts[slot%cluster.SlotsPerShard] == 0 {
 			sh.mu.RUnlock()
@@ -121,63 +126,82 @@ func (e *Engine) Scan(
 }
 
 // page finds the records of one page.
-func (t *table) page(
-	o *sortedSlot, prefix, after []byte, limit, size int,
-) (raws [][]byte, more bool) {
+func (t *table) page(o *sortedSlot, q storage.Query) (raws [][]byte, more bool) {
 	o.idle.Store(0)
-	from := string(prefix)
-	strict := false
-	if after != nil && bytes.Compare(after, prefix) >= 0 {
-		from, strict = string(after), true
-	}
-	o.keys.Ascend(from, func(key string) bool {
-		if strict && key == from {
-			return true
-		}
-		if len(key) < len(prefix) || key[:len(prefix)] != string(prefix) {
-			return false
-		}
+	o.each(&q.Range, q.Reverse, func(key string) bool {
 		k := []byte(key)
 		if raw, ok := t.get(t.hash(k), k); ok {
 			raws = append(raws, raw)
-			size -= record.SizeOf(raw)
+			if q.KeysOnly {
+				q.Bytes -= len(key)
+			} else {
+				q.Bytes -= record.SizeOf(raw)
+			}
 		}
-		more = len(raws) >= limit || size <= 0
+		more = len(raws) >= q.Limit || q.Bytes <= 0
 		return !more
 	})
 	return raws, more
 }
 
-// smallValue is the size up to which values share one allocation with the rest of their page.
-const smallValue = 4 << 10
+// each calls f with the keys of a range, until f returns false.
+func (o *sortedSlot) each(r *storage.Range, reverse bool, f func(key string) bool) {
+	switch {
+	case !reverse:
+		o.keys.Ascend(string(r.From), func(key string) bool {
+			return (r.To == nil || key < string(r.To)) && f(key)
+		})
+	case r.To == nil:
+		o.keys.Reverse(func(key string) bool { return key >= string(r.From) && f(key) })
+	default:
+		o.keys.Descend(string(r.To), func(key string) bool {
+			return key == string(r.To) || key >= string(r.From) && f(key)
+		})
+	}
+}
 
 // copyEntries returns the entries that the records hold. They are copies, which belong to the
 // caller.
-func copyEntries(raws [][]byte) []storage.Entry {
+func copyEntries(raws [][]byte, keysOnly bool) []storage.Entry {
 	if len(raws) == 0 {
 		return nil
 	}
+	out := make([]storage.Entry, len(raws))
+	for i, raw := range raws {
+		if out[i] = entry(raw); keysOnly {
+			out[i].Value = nil
+		}
+	}
+	detach(out)
+	return out
+}
+
+// smallValue is the size up to which values share one allocation with the rest of their page.
+const smallValue = 4 << 10
+
+// detach replaces keys and values by copies. What is nil stays nil.
+func detach(entries []storage.Entry) {
 	total := 0
-	for _, raw := range raws {
-		total += len(record.KeyOf(raw))
-		if r, _ := record.Trusted(raw); len(r.Value) <= smallValue {
-			total += len(r.Value)
+	for i := range entries {
+		total += len(entries[i].Key)
+		if n := len(entries[i].Value); n <= smallValue {
+			total += n
 		}
 	}
 	arena := make([]byte, 0, total)
-	out := make([]storage.Entry, len(raws))
-	for i, raw := range raws {
-		out[i] = entry(raw)
-		n := len(arena)
-		arena = append(arena, out[i].Key...)
-		out[i].Key = arena[n:len(arena):len(arena)]
-		if v := out[i].Value; len(v) > smallValue {
-			out[i].Value = bytes.Clone(v)
+	keep := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
+		arena = append(arena, b...)
+		return arena[len(arena)-len(b) : len(arena) : len(arena)]
+	}
+	for i := range entries {
+		e := &entries[i]
+		if e.Key = keep(e.Key); len(e.Value) > smallValue {
+			e.Value = bytes.Clone(e.Value)
 		} else {
-			n = len(arena)
-			arena = append(arena, v...)
-			out[i].Value = arena[n:len(arena):len(arena)]
+			e.Value = keep(e.Value)
 		}
 	}
-	return out
 }

@@ -72,3 +72,18 @@ func (f flushed) Stage(p storage.StagePlan) (storage.Staging, error) {
 	f.flush()
 	return f.DurableSnapshotter.Stage(p)
 }
+
+func (f flushed) GetMany(keys []storage.Key, bytes int) ([]storage.Entry, error) {
+	f.flush()
+	return f.DurableSnapshotter.GetMany(keys, bytes)
+}
+
+func (f flushed) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry, bool, error) {
+	f.flush()
+	return f.DurableSnapshotter.Select(slot, q)
+}
+
+func (f flushed) Tally(q storage.TallyQuery) (storage.Tally, error) {
+	f.flush()
+	return f.DurableSnapshotter.Tally(q)
+}

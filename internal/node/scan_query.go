@@ -1,0 +1,111 @@
+package node
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// ScanOptions tell which entries a scan yields.
+type ScanOptions struct {
+	ReadOptions
+	After    []byte // cursor: only entries after this key, in the scan's direction
+	Slot     int    // only this slot; -1: all
+	Limit    int    // 0 or less: none
+	KeysOnly bool
+	Reverse  bool
+	Between  bool   // From and To were given
+	From, To []byte // only keys with From <= key < To; nil: no bound
+	count    bool   // the pages have numbers, and no items
+}
+
+// most returns how many entries the scan yields at most.
+func (o *ScanOptions) most() int {
+	if o.Limit <= 0 {
+		return math.MaxInt
+	}
+	return o.Limit
+}
+
+// pageQuery asks for one page of a scan.
+type pageQuery struct {
+	read             ReadOptions
+	prefix, from, to []byte
+	slot, last       int    // the first and the last slot, in the scan's direction
+	after            []byte // cursor in the first slot
+	limit            int
+
+	between, reverse, keysOnly, count bool
+}
+
+// firstPage checks the options, and returns the query with which the scan begins, without a limit.
+func (o *ScanOptions) firstPage(prefix []byte) (pageQuery, error) {
+	longest := max(len(prefix), len(o.After), len(o.From), len(o.To))
+	if longest > record.MaxKey || o.Slot >= cluster.NumSlots {
+		return pageQuery{}, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", ErrInvalid)
+	}
+	q := pageQuery{
+		read: o.ReadOptions, last: cluster.NumSlots - 1, after: o.After,
+		between: o.Between, reverse: o.Reverse, keysOnly: o.KeysOnly, count: o.count,
+		// The caller may use its buffers again while it reads the entries.
+		prefix: bytes.Clone(prefix), from: bytes.Clone(o.From), to: bytes.Clone(o.To),
+	}
+	if q.reverse {
+		q.slot, q.last = q.last, q.slot
+	}
+	if len(q.after) > 0 {
+		q.slot = int(cluster.KeySlot(q.after))
+	}
+	if o.Slot >= 0 {
+		q.slot, q.last = o.Slot, o.Slot
+	} else if only, ok := cluster.PrefixSlot(prefix); ok { // all its keys are in one slot
+		if q.last = int(only); q.slot != q.last && q.reaches(q.slot) {
+			q.slot, q.after = q.last, nil
+		}
+	}
+	return q, o.check()
+}
+
+// newFeature names what the query needs callsLevel for, if anything.
+func (q *pageQuery) newFeature() string {
+	switch {
+	case q.count:
+		return "Count"
+	case q.between:
+		return "Between"
+	case q.reverse:
+		return "Reverse"
+	}
+	return ""
+}
+
+// step returns what leads from one slot to the next.
+func (q *pageQuery) step() int {
+	if q.reverse {
+		return -1
+	}
+	return 1
+}
+
+// reaches reports whether a slot is not beyond the last one.
+func (q *pageQuery) reaches(slot int) bool { return (q.last-slot)*q.step() >= 0 }
+
+// keys returns the range that the scan reads in each slot, without regard to the cursor.
+func (q *pageQuery) keys() storage.Range {
+	return storage.PrefixRange(q.prefix).Between(q.from, q.to)
+}
+
+// maxLimit returns how many entries one page may stand for.
+func (q *pageQuery) maxLimit() int {
+	switch {
+	case q.count:
+		return math.MaxInt
+	case q.keysOnly:
+		return pageKeys
+	}
+	return pageItems
+}

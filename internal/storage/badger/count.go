@@ -1,0 +1,164 @@
+package badger
+
+import (
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+const (
+	// fewOutside: if a large slot has at most so many keys outside a range, it is cheaper to count
+	// those, and to take them from the slot's figure.
+	fewOutside = 256
+	// seekSteps is about how many steps of an iterator cost as much as one seek.
+	seekSteps = 8
+)
+
+// counting is a count of one shard. Its slots share an iterator: most slots have so few keys that
+// making one would be most of the work.
+type counting struct {
+	c   *content
+	q   storage.TallyQuery
+	out storage.Tally
+
+	// These are of the moment at which the iterator reads.
+	counts  [cluster.SlotsPerShard]int32
+	watched [cluster.SlotsPerShard]bool
+	due     bool // an entry of the shard may have expired
+
+	it     *badger.Iterator
+	sought bool // it stands before or at the first key of the next slot
+	keys   keyRange
+}
+
+// Tally implements storage.Queries.
+func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
+	c, err := e.use()
+	if err != nil {
+		return storage.Tally{}, err
+	}
+	defer c.release()
+	defer c.guard(faults(), &err)
+	defer c.pins.end(c.pins.begin())
+	n := counting{c: c, q: q}
+	seq, total := n.readFigures()
+	switch {
+	case total == 0 || q.IsEmpty():
+		return storage.Tally{}, nil
+	case q.IsAll() && !n.due:
+		return storage.Tally{Count: total}, nil
+	}
+	txn := c.read(seq)
+	defer txn.Discard()
+	n.it = txn.NewIterator(badger.IteratorOptions{Prefix: shardPrefix(q.Shard)})
+	defer n.it.Close()
+	for slot := range q.Slots() {
+		if err := n.slot(slot); err != nil {
+			return storage.Tally{}, fmt.Errorf("count slot %d: %w", slot, err)
+		}
+	}
+	return n.out, nil
+}
+
+// readFigures notes the figures. It returns their sequence number, and how many entries the slots
+// hold.
+func (n *counting) readFigures() (seq uint64, total int) {
+	c := n.c
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for slot := range n.q.Slots() {
+		i := slot % cluster.SlotsPerShard
+		n.counts[i], n.watched[i] = c.fig.counts[slot], c.gaps[slot] != nil
+		total += int(n.counts[i])
+	}
+	first, ok, spent := c.fig.shards[n.q.Shard].due.first()
+	n.due = n.q.Now > 0 && (spent || ok && first.order <= uint64(n.q.Now))
+	return c.readSeq.Load(), total
+}
+
+// slot counts one slot.
+func (n *counting) slot(slot cluster.Slot) error {
+	all := int(n.counts[slot%cluster.SlotsPerShard])
+	if all == 0 || n.out.Done(&n.q) {
+		return nil
+	}
+	n.keys.set(slot, &n.q.Range)
+	if all > 2*fewOutside && !n.due {
+		if others, ok := n.outside(slot); ok {
+			n.out.Count += all - others
+			return nil
+		}
+	}
+	if n.watched[slot%cluster.SlotsPerShard] {
+		return n.c.visit(slot, &n.q.Range, false, n.add)
+	}
+	dead := 0
+	for n.advance(n.keys.from); before(n.it, n.keys.to); {
+		switch x := n.it.Item(); {
+		case isHidden(x.Key()):
+			n.advance(behind(hiddenRange(slot)))
+			continue
+		case x.UserMeta()&flagTombstone != 0:
+			if dead++; dead == gapKeys {
+				n.c.watchSlot(slot)
+			}
+		default:
+			if goOn, err := n.add(x); !goOn || err != nil {
+				return err
+			}
+		}
+		n.it.Next()
+	}
+	return nil
+}
+
+// add counts a live item. It reads the item's header only if it may have expired.
+func (n *counting) add(x *badger.Item) (goOn bool, err error) {
+	expiresAt := int64(0)
+	if n.due && x.UserMeta()&flagExpires != 0 {
+		e, err := bareEntry(x)
+		if err != nil {
+			return false, err
+		}
+		expiresAt = e.ExpiresAt
+	}
+	return n.out.Add(&n.q, slotOf(x.Key()), x.Key()[slotSize:], expiresAt), nil
+}
+
+// advance moves the iterator forward, to the first key that is not less than key.
+func (n *counting) advance(key []byte) {
+	for i := 0; n.sought && i < seekSteps; i++ {
+		if !before(n.it, key) {
+			return
+		}
+		n.it.Next()
+	}
+	n.it.Seek(key)
+	n.sought = true
+}
+
+// outside counts the entries of a slot that are not in the range. It gives up if there are many.
+func (n *counting) outside(slot cluster.Slot) (count int, ok bool) {
+	n.sought = false
+	var whole keyRange
+	whole.set(slot, &storage.Range{})
+	steps := 0
+	for _, k := range [...]keyRange{{whole.from, n.keys.from}, {n.keys.to, whole.to}} {
+		for n.it.Seek(k.from); before(n.it, k.to); steps++ {
+			switch x := n.it.Item(); {
+			case steps == fewOutside:
+				return 0, false
+			case isHidden(x.Key()):
+				n.it.Seek(behind(hiddenRange(slot)))
+				continue
+			case x.UserMeta()&flagTombstone == 0:
+				count++
+			}
+			n.it.Next()
+		}
+	}
+	return count, true
+}

@@ -1,0 +1,165 @@
+package badger
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// Scan implements storage.Engine.
+func (e *Engine) Scan(
+	slot cluster.Slot, prefix, after []byte, limit, size int,
+) ([]storage.Entry, bool, error) {
+	return e.Select(slot, storage.ScanQuery(prefix, after, limit, size))
+}
+
+// Select implements storage.Queries.
+func (e *Engine) Select(
+	slot cluster.Slot, q storage.Query,
+) (out []storage.Entry, more bool, err error) {
+	c, err := e.use()
+	if err != nil {
+		return nil, false, err
+	}
+	defer c.release()
+	err = c.visit(slot, &q.Range, q.Reverse, func(x *badger.Item) (goOn bool, err error) {
+		var en storage.Entry
+		if q.KeysOnly {
+			en, err = bareEntry(x)
+		} else {
+			en, _, err = c.entryOf(x, nil)
+		}
+		en.Key = bytes.Clone(x.Key()[slotSize:])
+		out = append(out, en)
+		q.Bytes -= len(en.Key) + len(en.Value)
+		more = q.Bytes <= 0 || len(out) >= q.Limit
+		return !more, err
+	})
+	if err != nil {
+		return nil, false, fmt.Errorf("scan slot %d: %w", slot, err)
+	}
+	return out, more, nil
+}
+
+// bareEntry returns the entry that a live item holds, without key and value.
+func bareEntry(x *badger.Item) (out storage.Entry, err error) {
+	out.Evictable = x.UserMeta()&flagEvictable != 0
+	err = x.Value(func(v []byte) (err error) {
+		out.LSN, out.ExpiresAt, _, err = decodeHeader(x.UserMeta(), v)
+		return err
+	})
+	return out, err
+}
+
+// keyRange is a range of keys of data. to itself is not in it.
+type keyRange struct{ from, to []byte }
+
+// set makes it a range of one slot. It uses the memory of the earlier bounds.
+func (k *keyRange) set(slot cluster.Slot, r *storage.Range) {
+	k.from = dataKey(k.from[:0], slot, r.From)
+	if r.To == nil {
+		slot++
+	}
+	k.to = dataKey(k.to[:0], slot, r.To)
+}
+
+// visitor gets the items of a scan, until it returns false or an error.
+type visitor func(*badger.Item) (goOn bool, err error)
+
+// visit calls f with the entries that users see in a range of a slot. It uses and notes gaps.
+func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f visitor) (err error) {
+	if r.IsEmpty() {
+		return nil
+	}
+	defer c.guard(faults(), &err)
+	defer c.pins.end(c.pins.begin())
+	var k keyRange
+	k.set(slot, r)
+	start, prefix, run := k.from, r.Prefix, (*passing).ascend
+	if reverse {
+		// It may begin at the key k.to. If that lacked the prefix, the iterator would end there.
+		start, prefix, run = k.to, nil, (*passing).descend
+	}
+	p := c.pass(slot, start)
+	defer p.end()
+	txn := c.read(p.seq)
+	defer txn.Discard()
+	o := badger.IteratorOptions{Prefix: dataKey(nil, slot, prefix), Reverse: reverse}
+	it := txn.NewIterator(o)
+	defer it.Close()
+	return run(p, it, k, f)
+}
+
+func (p *passing) ascend(it *badger.Iterator, k keyRange, f visitor) error {
+	for it.Seek(p.next(k.from)); before(it, k.to); {
+		switch x := it.Item(); {
+		case isHidden(x.Key()):
+			it.Seek(behind(hiddenRange(p.slot)))
+		case x.UserMeta()&flagTombstone != 0:
+			p.skip()
+			it.Next()
+		default:
+			p.alive(x.Key())
+			if goOn, err := f(x); !goOn || err != nil {
+				return err
+			}
+			p.begin(x.Key())
+			if to := p.jump(); to != nil {
+				it.Seek(to)
+			} else {
+				it.Next()
+			}
+		}
+	}
+	p.alive(k.to)
+	return nil
+}
+
+func (p *passing) descend(it *badger.Iterator, k keyRange, f visitor) error {
+	if from := p.jumpBack(k.to); from != nil {
+		k.to = from
+	}
+	for seekBelow(it, k.to); it.Valid() && bytes.Compare(it.Item().Key(), k.from) >= 0; {
+		x := it.Item()
+		switch {
+		case isHidden(x.Key()):
+			seekBelow(it, hiddenRange(p.slot))
+			continue
+		case x.UserMeta()&flagTombstone != 0:
+			p.skip()
+		default:
+			if p.long() {
+				p.note(string(x.Key())+"\x00", p.from)
+			}
+			if goOn, err := f(x); !goOn || err != nil {
+				return err
+			}
+			p.beginBelow(x.Key())
+		}
+		if from := p.jumpBack(x.Key()); from != nil {
+			seekBelow(it, from)
+		} else {
+			it.Next()
+		}
+	}
+	if p.long() {
+		p.note(string(k.from), p.from)
+	}
+	return nil
+}
+
+// before reports whether an iterator stands at a key that is less than end.
+func before(it *badger.Iterator, end []byte) bool {
+	return it.Valid() && bytes.Compare(it.Item().Key(), end) < 0
+}
+
+// seekBelow moves a reverse iterator to the greatest key that is less than end.
+func seekBelow(it *badger.Iterator, end []byte) {
+	if it.Seek(end); it.Valid() && bytes.Equal(it.Item().Key(), end) {
+		it.Next()
+	}
+}

@@ -1,0 +1,141 @@
+package memory
+
+import (
+	"runtime"
+	"sort"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// sortShare: if the slots of a count hold less than one in so many of their shard's records, they
+// are sorted as for a scan. Otherwise each count of a few keys would read the whole shard again.
+const sortShare = 16
+
+// Tally implements storage.Queries. The figures or the order of a slot answer where they can. For
+// all other slots it walks the shard's index once.
+func (e *Engine) Tally(q storage.TallyQuery) (storage.Tally, error) {
+	sh := &e.shards[q.Shard]
+	if slot, ok := sh.worthSorting(&q); ok {
+		sh.build(slot)
+	}
+	for {
+		t, ok := sh.tally(q)
+		if e.closed.Load() {
+			return storage.Tally{}, storage.ErrClosed
+		}
+		if ok {
+			return t, nil
+		}
+	}
+}
+
+// worthSorting returns the only slot of a query, if that is small and has no order yet.
+func (sh *shard) worthSorting(q *storage.TallyQuery) (cluster.Slot, bool) {
+	if q.Mask&(q.Mask-1) != 0 {
+		return 0, false
+	}
+	sh.mu.RLock()
+	defer sh.mu.RUnlock()
+	for slot := range q.Slots() {
+		n := int(sh.counts[slot%cluster.SlotsPerShard])
+		if n > 0 && n*sortShare < sh.entries+sh.tombs && sh.sorted(slot) == nil {
+			return slot, true
+		}
+	}
+	return 0, false
+}
+
+// tally counts. It releases the lock after each segment of the index, and returns false if the
+// shard's content was replaced meanwhile.
+func (sh *shard) tally(q storage.TallyQuery) (t storage.Tally, ok bool) {
+	sh.mu.RLock()
+	defer sh.mu.RUnlock()
+	for slot := range q.Slots() {
+		if sh.tallySlot(&q, slot, &t) {
+			q.Mask &^= slotBit(slot)
+		}
+	}
+	generation := sh.generation
+	for tag := uint32(0); q.Mask != 0 && tag < 1<<tagBits && !t.Done(&q); {
+		sh.tallyRefs(&q, sh.index.refs(tag), &t)
+		tag = sh.index.next(tag)
+		sh.mu.RUnlock()
+		sh.mu.RLock()
+		if sh.generation != generation {
+			return t, false
+		}
+	}
+	return t, true
+}
+
+// tallySlot counts a slot without reading its records. It returns false if that is not possible.
+func (sh *shard) tallySlot(q *storage.TallyQuery, slot cluster.Slot, t *storage.Tally) bool {
+	n := int(sh.counts[slot%cluster.SlotsPerShard])
+	if n > 0 && !q.IsAll() {
+		o := sh.sorted(slot)
+		if o == nil {
+			return false
+		}
+		n = o.count(&q.Range)
+	}
+	if n > 0 && sh.nextDue.Load() <= q.Now {
+		return false
+	}
+	t.Count += n
+	return true
+}
+
+// count returns how many keys lie in a range.
+func (o *sortedSlot) count(r *storage.Range) int {
+	if o.idle.Load() != 0 {
+		o.idle.Store(0)
+	}
+	first, end := 0, o.keys.Len()
+	if key, _ := o.keys.Min(); key < string(r.From) {
+		first = o.below(r.From)
+	}
+	if key, _ := o.keys.Max(); r.To != nil && key >= string(r.To) {
+		end = o.below(r.To)
+	}
+	return max(0, end-first)
+}
+
+// below returns how many keys are less than a bound.
+func (o *sortedSlot) below(bound []byte) int {
+	return sort.Search(o.keys.Len(), func(i int) bool {
+		key, _ := o.keys.GetAt(i)
+		return key >= string(bound)
+	})
+}
+
+// tallyRefs counts the entries of one segment of the index.
+func (t *table) tallyRefs(q *storage.TallyQuery, refs []ref, out *storage.Tally) {
+	const step = 128
+	for ; len(refs) > 0; refs = refs[min(step, len(refs)):] {
+		var used [step]ref
+		n := 0
+		for _, at := range refs[:min(step, len(refs))] {
+			if used[n] = at; at != 0 {
+				n++
+			}
+		}
+		// The records are scattered over memory. This loop reads them all before any is needed, so
+		// that the processor waits for them together.
+		touched := byte(0)
+		for _, at := range used[:n] {
+			raw := t.at(at)
+			touched |= raw[0] | raw[min(2*record.HeaderSize, len(raw)-1)]
+		}
+		runtime.KeepAlive(touched)
+		for _, at := range used[:n] {
+			raw := t.at(at)
+			h, key := record.HeadOf(raw), record.KeyOf(raw)
+			if !h.Tombstone() && q.Mask&slotBit(h.Slot()) != 0 && q.Has(key) &&
+				!record.Hidden(h.Slot(), key) {
+				out.Add(q, h.Slot(), key, record.ExpiryOf(raw))
+			}
+		}
+	}
+}
