@@ -4,84 +4,43 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node"
 )
 
 // Event is one committed change of a key. With the option Progress, an Event may also report only
 // how far a watch has come. The caller that receives an Event owns its byte slices.
 type Event struct {
-	Key       []byte // nil: no key was changed, only Position has moved
-	Value     []byte // never nil for a key that was set
+	Key       []byte // nil: no key was changed; see Reset, Complete and Progress
+	Value     []byte // never nil for a key that was set, except with KeysOnly
 	Version   Version
 	ExpiresAt time.Time // zero: it never expires
 	// Deleted is set if the key was deleted or has expired. It is also set if the slot left the
 	// group and came back without the key.
 	Deleted bool
-	next    node.Position
+	// Reset and Complete are the markers of Follow: a new copy begins, and that copy is whole.
+	Reset, Complete bool
+	next            node.Position
 }
 
-// Position returns the position from which a Watch continues after this event.
-func (e Event) Position() Position { return position(e.next) }
-
-// Position is a place in the log of a group: Now, Start, or the value of Event.Position or
-// GapError.Resume. It is a string that can be stored anywhere, and means the same on every member
-// of the group.
-type Position string
-
-const (
-	// Now is the position after the last change that is committed, as far as the node knows.
-	Now Position = "now"
-	// Start is the position before the first change that the group ever made. Once that change is
-	// no longer in the log, a Watch from Start ends with a *GapError. Its Resume is the position
-	// from which to watch for what a scan does not show.
-	Start Position = "start"
-)
-
-// position returns the text of a node.Position. That is a version. If only a part of its log entry
-// was delivered, a plus sign and the number of delivered records follow.
-func position(p node.Position) Position {
-	switch {
-	case p.From == node.WatchStart:
-		return Start
-	case p.From == node.WatchNow:
-		return Now
-	case p.Skip > 0:
-		return Position(p.Version.String() + "+" + strconv.Itoa(p.Skip))
+// Position returns the position from which a Watch continues after this event. Follow has none from
+// Reset until Complete, and the result is empty.
+func (e Event) Position() Position {
+	if e.Reset {
+		return ""
 	}
-	return Position(p.Version.String())
-}
-
-func (p Position) parse() (node.Position, error) {
-	switch p {
-	case Now:
-		return node.Position{From: node.WatchNow}, nil
-	case Start:
-		return node.Position{From: node.WatchStart}, nil
-	}
-	text, skip, part := strings.Cut(string(p), "+")
-	v, err := cluster.ParseVersion(text)
-	out := node.Position{From: node.WatchAfter, Version: v}
-	if part && err == nil {
-		out.Skip, err = strconv.Atoi(skip)
-	}
-	if err != nil || v.IsZero() || out.Skip < 0 || position(out) != p {
-		return out, fmt.Errorf("%w: %q is not a position; use Now, Start, Event.Position or GapError.Resume", ErrInvalid, string(p))
-	}
-	return out, nil
+	return position(e.next)
 }
 
 // GapError ends a Watch that cannot continue without leaving changes out, because they are not in
-// the node's log any more. There are four causes:
+// the node's log any more. The causes are:
 //
 //   - The consumer was slower than the log is long (Options.LogBytes).
 //   - The node has restarted, with an empty log.
 //   - The node has replaced its data by that of another node.
 //   - A forced failover has dropped the position.
+//   - With AllGroups: a group has ended, or slots have gone to another group.
 //
 // To continue, scan with Linearizable, then Watch from Resume. The scan has shown everything that
 // is older than Resume, and a key that it does not show is gone. The Watch may yield an event again
@@ -98,14 +57,39 @@ func (e *GapError) Error() string { return (&node.GapError{Why: e.Why}).Error() 
 // Is makes a GapError match ErrVersionGone.
 func (e *GapError) Is(target error) bool { return target == ErrVersionGone }
 
-// WatchOption is an option of Watch.
+// WatchOption is an option of Watch and Follow.
 type WatchOption interface{ applyWatch(*watchConfig) }
 
 type watchConfig struct {
-	progress time.Duration
-	keysOnly bool
-	clash    bool
+	progress  time.Duration
+	keysOnly  bool
+	allGroups bool
+	clash     bool
 }
+
+func watchOptions(opts []WatchOption) (node.WatchOptions, error) {
+	var c watchConfig
+	for _, o := range opts {
+		o.applyWatch(&c)
+	}
+	if c.clash {
+		return node.WatchOptions{}, fmt.Errorf(
+			"%w: options that contradict one another: more than one Progress", ErrInvalid)
+	}
+	return node.WatchOptions{Progress: c.progress, KeysOnly: c.keysOnly, AllGroups: c.allGroups}, nil
+}
+
+type allGroups struct{}
+
+func (allGroups) applyWatch(c *watchConfig) { c.allGroups = true }
+
+// AllGroups makes Watch cover every group, also those that appear later. It works on any node, even
+// one that is in no group. The changes of each group are in order, but not those of several.
+//
+// The watch reads the logs of the primaries, and waits for a group that has none. Slots that go to
+// another group leave their keys behind without a deletion, so that is a *GapError. Below feature
+// level 3, AllGroups is ErrInvalid.
+func AllGroups() WatchOption { return allGroups{} }
 
 type progress time.Duration
 
@@ -129,37 +113,70 @@ func Progress(every time.Duration) WatchOption { return progress(every) }
 // Every change that Watch yields is on all members of the in-sync set, and survives every failover
 // that is not forced. The changes of one batch have one Version and follow each other. A change of
 // the expiry is a change. Watch covers the group that this node belongs to. For keys of several
-// groups, watch on a member of each.
+// groups, use AllGroups.
 //
 // A watch ends when ctx does, when the node leaves its group, fails or is closed, or with a
 // *GapError. The error is the last thing that it yields. The events are read from the node's log,
 // so a slow consumer costs no memory and holds nobody up.
-func (n *Node) Watch(ctx context.Context, prefix []byte, from Position, opts ...WatchOption) iter.Seq2[Event, error] {
+func (n *Node) Watch(
+	ctx context.Context, prefix []byte, from Position, opts ...WatchOption,
+) iter.Seq2[Event, error] {
+	o, err := watchOptions(opts)
+	if err != nil {
+		return noEvents(err)
+	}
+	p, err := from.parseFor(o.AllGroups)
+	if err != nil {
+		return noEvents(err)
+	}
+	return events(n.n.Watch(ctx, prefix, p, o), o.KeysOnly)
+}
+
+// Follow yields the entries with a prefix and then their changes, for a caller that keeps a copy:
+//
+//  1. An event with Reset: begin with an empty copy.
+//  2. The entries, and the changes that were made while they were read. Apply them in order.
+//  3. An event with Complete: the copy is now what each group held at one moment.
+//  4. Every later change, as Watch with AllGroups yields it. The copy moves only forward.
+//
+// After a gap, or a failover before Complete, it begins again with Reset. To get as far as
+// Complete, the log (Options.LogBytes) must hold what is written while the entries are read.
+//
+// Follow works on any node, and covers all groups. It never copies only a part: it waits while a
+// slot of the prefix has no owner or no primary. It ends when ctx does, when the node is closed, or
+// when the node's storage has failed and no other can serve. The error is the last thing that it
+// yields. Below feature level 3, it ends with ErrCrossGroup unless this node's own group holds the
+// whole prefix.
+func (n *Node) Follow(
+	ctx context.Context, prefix []byte, opts ...WatchOption,
+) iter.Seq2[Event, error] {
+	o, err := watchOptions(opts)
+	if err != nil {
+		return noEvents(err)
+	}
+	return events(n.n.Follow(ctx, prefix, o), o.KeysOnly)
+}
+
+func noEvents(err error) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) { yield(Event{}, err) }
+}
+
+func events(inner iter.Seq2[node.Event, error], keysOnly bool) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		p, err := from.parse()
-		if err != nil {
-			yield(Event{}, err)
-			return
-		}
-		var c watchConfig
-		for _, o := range opts {
-			o.applyWatch(&c)
-		}
-		if c.clash {
-			yield(Event{}, fmt.Errorf("%w: options that contradict one another: more than one Progress", ErrInvalid))
-			return
-		}
-		for e, err := range n.n.Watch(ctx, prefix, p, c.progress) {
-			if !yield(event(e), exported(err)) {
+		for e, err := range inner {
+			if !yield(event(e, keysOnly), exported(err)) {
 				return
 			}
 		}
 	}
 }
 
-func event(e node.Event) Event {
-	out := Event{Key: e.Key, Value: e.Value, Version: e.Version, Deleted: e.Deleted, next: e.Next}
-	if e.Key != nil && !e.Deleted && out.Value == nil {
+func event(e node.Event, keysOnly bool) Event {
+	out := Event{Key: e.Key, Value: e.Value, Version: e.Version, Deleted: e.Deleted,
+		Reset: e.Reset, Complete: e.Complete, next: e.Next}
+	if keysOnly {
+		out.Value = nil
+	} else if e.Key != nil && !e.Deleted && out.Value == nil {
 		out.Value = []byte{}
 	}
 	if e.ExpiresAt != 0 {

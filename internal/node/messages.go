@@ -14,6 +14,7 @@ const (
 	protoReplicate  transport.Protocol = "replicate"  // a replica's link: offers, answers, log
 	protoCheckpoint transport.Protocol = "checkpoint" // shards of one round of an attempt
 	protoRequest    transport.Protocol = "request"    // forwarded reads and writes
+	protoWatch      transport.Protocol = "watch"      // a group's changes; from callsLevel on
 )
 
 // messageKind is the first byte of a frame's head on a replication link.

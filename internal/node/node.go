@@ -131,6 +131,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.remove = append(n.remove,
 			t.Handle(protoReplicate, n.serveReplica),
 			t.Handle(protoCheckpoint, n.serveCheckpoint),
+			t.Handle(protoWatch, n.serveWatch),
 			t.Handle(protoRequest, n.serveRequests))
 	}
 	if n.disk != nil {

@@ -30,6 +30,8 @@ type Event struct {
 	Version   cluster.Version
 	ExpiresAt int64 // Unix ms; 0: never
 	Deleted   bool
+	Reset     bool     // of Follow: a new copy begins
+	Complete  bool     // of Follow: the copy is whole
 	Next      Position // where a watch goes on after this event
 }
 
@@ -39,15 +41,28 @@ type Position struct {
 	Version cluster.Version // WatchAfter: everything up to this version was delivered
 	// If Skip is not 0, only the first Skip records of that entry were delivered.
 	Skip int
+	// Places is set for a watch over all groups. With WatchAfter, the fields above replace the place
+	// of Version's group, so an event needs no list of its own. See List.
+	Places *Places
+}
+
+// WatchOptions tell what a watch covers and yields.
+type WatchOptions struct {
+	// If Progress is not 0, a watch also yields events without a key, about that often. They tell
+	// how far it has come. None is yielded if that is no news.
+	Progress  time.Duration
+	KeysOnly  bool
+	AllGroups bool
 }
 
 // WatchFrom tells where a watch begins.
 type WatchFrom uint8
 
 const (
-	WatchNow   WatchFrom = iota // with the next change
-	WatchStart                  // with the first change that the group ever made
-	WatchAfter                  // after a Version
+	WatchNow     WatchFrom = iota // with the next change
+	WatchStart                    // with the first change that the group ever made
+	WatchAfter                    // after a Version
+	WatchNowhere                  // no watch can go on from a copy that is not complete
 )
 
 // GapError reports that the log no longer has all changes since a position. After a scan, a watch
@@ -70,91 +85,125 @@ const watchRead = 64 << 10
 
 // watch is the state of a running watch.
 type watch struct {
-	n      *Node
-	prefix []byte
-	group  cluster.GroupID
-	at     cluster.LSN     // everything up to this LSN was delivered
-	skip   int             // this many records of the next entry were delivered too
-	part   cluster.Version // version of that entry; zero if skip is 0
-	last   cluster.Version // version of the record at at; zero before the first one
-	told   cluster.Version // the last version that was yielded
-	wake   chan struct{}
+	n        *Node
+	prefix   []byte
+	keysOnly bool
+	from     Position
+	only     cluster.GroupID // if not zero, the group that the node must be in
+	begun    bool            // from was found in the log
+	passed   int64           // bytes of log that were decoded
+	group    cluster.GroupID
+	at       cluster.LSN     // everything up to this LSN was delivered
+	skip     int             // this many records of the next entry were delivered too
+	part     cluster.Version // version of that entry; zero if skip is 0
+	last     cluster.Version // version of the record at at; zero before the first one
+	wake     chan struct{}
 	// leased is closed when there may be a lease again. It is nil if the lease was not missing.
 	leased <-chan struct{}
 	recs   []record.Record
 }
 
-// Watch yields the changes of this node's group to keys with a prefix, in the order of the log, as
-// they are committed. It ends when ctx ends, when the node cannot go on, or when the caller stops.
-// If there is an error, it is the last thing that is yielded.
-//
-// If progress is not 0, Watch also yields events without a key, about that often. They tell how far
-// the watch has come. None is yielded if that is no news.
-func (n *Node) Watch(
-	ctx context.Context, prefix []byte, from Position, progress time.Duration,
+func (n *Node) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
+	return &watch{n: n, prefix: prefix, from: from, keysOnly: keysOnly,
+		wake: make(chan struct{}, 1)}
+}
+
+func (w *watch) close() { w.n.ring.forget(w.wake) }
+
+// errConsumerLeft ends a watch whose consumer has left its loop.
+var errConsumerLeft = errors.New("the consumer has stopped")
+
+// events returns the sequence of what run yields, followed by the error that ended it.
+func (n *Node) events(
+	ctx context.Context, run func(context.Context, func(Event) bool) error,
 ) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		ctx, end := n.untilClosed(ctx)
 		defer end()
-		w := &watch{n: n, prefix: bytes.Clone(prefix), wake: make(chan struct{}, 1)}
-		defer n.ring.forget(w.wake)
-		var tick <-chan time.Time
-		if progress > 0 {
-			t := time.NewTicker(progress)
-			defer t.Stop()
-			tick = t.C
-		}
-		begun := false
-		for {
-			moved, committed := n.stateMove.wait(), n.ring.commits.wait()
-			var events []Event
-			var err error
-			if !begun {
-				begun, err = w.begin(from)
-			}
-			at := w.at
-			if err == nil && begun {
-				events, err = w.next()
-			}
-			for i := range events {
-				w.told = events[i].Version
-				if !yield(events[i], nil) {
-					return
-				}
-			}
-			if err == nil && ctx.Err() != nil {
-				err = context.Cause(ctx)
-			}
-			if err != nil {
-				yield(Event{}, err)
-				return
-			}
-			if w.at != at {
-				continue
-			}
-			select {
-			case <-moved:
-			case <-committed:
-			case <-w.wake:
-			case <-w.leased:
-			case <-tick:
-				if !w.progress(yield) {
-					return
-				}
-			case <-ctx.Done():
-			}
+		if err := run(ctx, func(e Event) bool { return yield(e, nil) }); err != errConsumerLeft {
+			yield(Event{}, err)
 		}
 	}
 }
 
-// progress yields how far the watch has come, unless the caller knows already. It returns false if
-// the caller stops.
-func (w *watch) progress(yield func(Event, error) bool) bool {
-	if w.last == w.told {
-		return true
+// Watch yields the changes to keys with a prefix, in the order of the log, as they are committed.
+// It ends when ctx ends, when the node cannot go on, or when the caller stops. If there is an
+// error, it is the last thing that is yielded.
+func (n *Node) Watch(
+	ctx context.Context, prefix []byte, from Position, o WatchOptions,
+) iter.Seq2[Event, error] {
+	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
+		if o.AllGroups {
+			return n.watchGroups(ctx, bytes.Clone(prefix), from, o, yield)
+		}
+		w := n.newWatch(bytes.Clone(prefix), from, o.KeysOnly)
+		defer w.close()
+		var told cluster.Version
+		for tick := time.Tick(o.Progress); ; {
+			events, due, err := w.poll(ctx, tick)
+			if err != nil {
+				return err
+			}
+			if due && len(events) == 0 && w.last != told {
+				events = []Event{{Version: w.last, Next: w.position()}}
+			}
+			for _, e := range events {
+				if told = e.Version; !yield(e) {
+					return errConsumerLeft
+				}
+			}
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+		}
+	})
+}
+
+// poll waits until the watch has begun or moved, and returns the events on the way. It also returns
+// at a tick, and then due is set.
+func (w *watch) poll(
+	ctx context.Context, tick <-chan time.Time,
+) (events []Event, due bool, err error) {
+	for {
+		moved, committed := w.n.stateMove.wait(), w.n.ring.commits.wait()
+		if !w.begun {
+			w.begun, err = w.begin(w.from)
+			if err != nil || w.begun && w.from.From == WatchNow {
+				return nil, false, err
+			}
+		}
+		if at := w.at; w.begun {
+			if events, err = w.next(); err != nil || w.at != at {
+				select {
+				case <-tick:
+					due = true
+				default:
+				}
+				return events, due, err
+			}
+		}
+		select {
+		case <-moved:
+		case <-committed:
+		case <-w.wake:
+		case <-w.leased:
+		case <-tick:
+			return nil, true, nil
+		case <-ctx.Done():
+			return nil, false, context.Cause(ctx)
+		}
 	}
-	w.told = w.last
-	return yield(Event{Version: w.last, Next: Position{From: WatchAfter, Version: w.last}}, nil)
+}
+
+// position returns how far the watch has come.
+func (w *watch) position() Position {
+	switch {
+	case !w.begun || w.skip > 0:
+		return w.from
+	case w.last.IsZero():
+		return Position{From: WatchStart}
+	}
+	return Position{From: WatchAfter, Version: w.last}
 }
 
 // begin finds the place in the log where the watch begins. It returns false while this node cannot
@@ -167,7 +216,9 @@ func (w *watch) begin(from Position) (bool, error) {
 	case replica.Unassigned, replica.Failed, replica.Closed:
 		return false, w.stopped(s)
 	}
-	w.group = s.machine.Group
+	if w.group = s.machine.Group; !w.only.IsZero() && w.group != w.only {
+		return false, fmt.Errorf("%w: this node is not in group %s", ErrNoOwner, w.only)
+	}
 	limit, ok := w.limit(s)
 	if !ok {
 		return false, nil
@@ -298,6 +349,9 @@ func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Ev
 		before := len(out)
 		for i := w.skip; i < len(recs); i++ {
 			if r := &recs[i]; bytes.HasPrefix(r.Key, w.prefix) && !record.Hidden(r.Slot, r.Key) {
+				if w.keysOnly {
+					r.Value = nil
+				}
 				out = append(out, Event{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value),
 					Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
 					Next: Position{From: WatchAfter, Version: v, Skip: i + 1}})
@@ -307,7 +361,7 @@ func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Ev
 			out[len(out)-1].Next.Skip = 0 // the rest of the entry has nothing to deliver
 		}
 		w.at, w.last, w.skip, w.part = lsn, v, 0, cluster.Version{}
-		b = b[size:]
+		b, w.passed = b[size:], w.passed+int64(size)
 	}
 	return out, nil
 }

@@ -1,0 +1,229 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+	"github.com/hessonite/kv/transport"
+)
+
+// A feed brings the changes of one group to a watch over all groups. It is an ordinary watch at
+// the group's primary. If that is another node, the feed has a stream of its own, so a slow
+// consumer holds up no request. It falls behind the primary's log instead.
+
+// feed passes a group's changes to deliver, from one primary after the other.
+func (n *Node) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+	for pause := (watchPause{n: n}); ; {
+		moved := n.stateMove.wait()
+		err := n.feedOnce(ctx, r, func(b feedBatch) error {
+			if b.At != r.From {
+				r.From, pause.last = b.At, 0
+			}
+			return deliver(b)
+		})
+		if _, gap := errors.AsType[*GapError](err); gap {
+			return err
+		}
+		if err := pause.after(ctx, err, moved); err != nil {
+			return err
+		}
+		n.log.Debug("a watch connects again", "group", r.Group.String(), "error", err)
+	}
+}
+
+// feeder returns the node to ask for a group's changes. Below the feature level no other node can
+// be asked.
+func (n *Node) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
+	id := v.Groups[g].Primary.Node
+	if !n.hasLevel() {
+		id = n.cfg.ID
+	}
+	return transport.Peer{ID: id, Addr: v.Nodes[id].Addr}
+}
+
+// feedOnce carries out a request at one node, for as long as that is the one to ask.
+func (n *Node) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+	from := n.feeder(n.coord.View(), r.Group)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	wg.Go(func() {
+		defer cancel()
+		_ = n.waitView(ctx, func(v cluster.View) bool { return n.feeder(v, r.Group) != from })
+	})
+	switch {
+	case from.ID == "":
+		return fmt.Errorf("%w: group %s has no primary", ErrNoOwner, r.Group)
+	case from.ID == n.cfg.ID:
+		err := n.feedHere(ctx, r, deliver)
+		if errors.Is(err, ErrStorage) && ctx.Err() == nil && !(n.hasLevel() && n.hasSuccessor()) {
+			return lasting{err}
+		}
+		return err
+	case n.cfg.Transport == nil:
+		return lasting{fmt.Errorf("%w: node %q cannot be watched without a Transport",
+			ErrInvalid, from.ID)}
+	}
+	if err := n.feedFrom(ctx, from, r, deliver); err != nil {
+		return fmt.Errorf("watch at node %q: %w", from.ID, err)
+	}
+	return nil
+}
+
+// feedFrom carries out a request at another node.
+func (n *Node) feedFrom(
+	ctx context.Context, from transport.Peer, r feedRequest, deliver func(feedBatch) error,
+) error {
+	opening, cancel := context.WithTimeout(ctx, n.cfg.ConnectTimeout)
+	defer cancel()
+	s, err := n.cfg.Transport.Dial(opening, from, protoWatch)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	if err := s.Send(opening, transport.Frame{Body: r.encode()}); err != nil {
+		return err
+	}
+	for {
+		f, err := n.recvFeed(ctx, s)
+		if err != nil {
+			return err
+		}
+		b, err := decodeFeedBatch(f.Body, r.Group)
+		f.Release()
+		if err != nil {
+			return err
+		}
+		if err := deliver(b); err != nil || r.From.From == WatchNow {
+			return err
+		}
+	}
+}
+
+// recvFeed receives a frame. It gives up when not a byte has come for LinkTimeout.
+func (n *Node) recvFeed(ctx context.Context, s transport.Stream) (transport.Frame, error) {
+	arrived := func() int64 { return 0 }
+	if c, ok := s.(transport.ArrivalCounter); ok {
+		arrived = c.Arrived
+	}
+	for {
+		before := arrived()
+		silence, cancel := context.WithTimeout(ctx, n.cfg.LinkTimeout)
+		f, err := s.Recv(silence)
+		late := silence.Err() != nil && ctx.Err() == nil
+		cancel()
+		if err == nil || !late {
+			return f, err
+		}
+		if arrived() == before {
+			return f, errHangs
+		}
+	}
+}
+
+// serveWatch handles the stream of another node's feed.
+func (n *Node) serveWatch(s transport.Stream) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(n.ctx)
+	defer cancel()
+	f, err := n.recvFeed(ctx, s)
+	if err != nil {
+		return
+	}
+	r, err := decodeFeedRequest(f.Body)
+	f.Release()
+	if err != nil {
+		n.log.Warn("a peer sent a malformed request", "peer", s.Peer().ID, "error", err)
+		return
+	}
+	wg.Go(func() {
+		defer cancel()
+		_, _ = s.Recv(ctx) // nothing more comes but the end of the stream
+	})
+	err = n.feedHere(ctx, r, func(b feedBatch) error {
+		return s.Send(ctx, transport.Frame{Body: b.encode()})
+	})
+	if err != nil {
+		_ = s.Send(ctx, transport.Frame{Body: encodeFeedEnd(err)})
+	}
+	_ = s.CloseWrite() // if the last frame is lost, the peer asks again
+}
+
+// feedHere carries out a request on this node's log.
+func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+	w := n.newWatch(r.Prefix, r.From, r.KeysOnly)
+	defer w.close()
+	w.only = r.Group
+	if r.From.From == WatchNow {
+		b, err := w.commitPoint(ctx)
+		if err != nil {
+			return err
+		}
+		return deliver(b)
+	}
+	beat := time.NewTicker(max(r.Beat, time.Millisecond))
+	defer beat.Stop()
+	for ctx.Err() == nil {
+		before := w.at
+		events, due, err := w.poll(ctx, beat.C)
+		if err != nil {
+			return err
+		}
+		// The position that the watcher has must stay well within the log, or a failover would be a
+		// gap for keys that have not even changed.
+		due = due || w.passed > n.cfg.LogBytes/8 || before < r.Tell && r.Tell <= w.at
+		if len(events) == 0 && !due {
+			continue
+		}
+		w.passed = 0
+		b := feedBatch{Epoch: n.state.Load().machine.Epoch, At: w.position(), Events: events}
+		if err := deliver(b); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// commitPoint returns a committed position that is not before anything that a linearizable read has
+// shown before the call.
+func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
+	n := w.n
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.LinkTimeout)
+	defer cancel()
+	if _, _, err := w.poll(ctx, nil); err != nil {
+		return feedBatch{}, err
+	}
+	s := n.state.Load()
+	var least cluster.LSN
+	var err error
+	if s.reign != nil && s.machine.State != replica.Following {
+		err = n.confirm(ctx, s.reign, n.ring.last())
+	} else {
+		err = n.waitFresh(ctx, 0)
+		least = n.engine.Base().LSN
+	}
+	for err == nil {
+		moved, committed := n.stateMove.wait(), n.ring.commits.wait()
+		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
+			return feedBatch{}, errLookAgain
+		}
+		if w.at >= least {
+			return feedBatch{Epoch: s.machine.Epoch, At: w.position(),
+				Slots: n.coord.View().Groups[w.group].Slots}, nil
+		}
+		select {
+		case <-moved:
+		case <-committed:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	return feedBatch{}, err
+}

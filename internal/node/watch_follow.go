@@ -1,0 +1,117 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Follow asks each group for its commit point, scans, asks again, and watches from the first point.
+// The copy is complete at the second one. The highest version of the scan would not do: the scan
+// also shows deletions, by leaving keys out, and these have no version in it.
+
+// errCopyInDoubt makes Follow begin again. A forced failover may have dropped what the scan has
+// shown, and no event would correct that. Once the copy is complete, the position tells.
+var errCopyInDoubt = errors.New("the primary of a slot has changed while the keys were copied")
+
+// Follow yields the entries with a prefix and then their changes. It begins again after a gap.
+func (n *Node) Follow(ctx context.Context, prefix []byte, o WatchOptions) iter.Seq2[Event, error] {
+	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
+		if err := checkWatchPrefix(prefix); err != nil {
+			return err
+		}
+		prefix := bytes.Clone(prefix)
+		for pause := (watchPause{n: n}); ; {
+			err := n.newGroupsWatch(prefix, o, func(e Event) bool {
+				if e.Complete {
+					pause.last = 0
+				}
+				return yield(e)
+			}).follow(ctx)
+			if err == errConsumerLeft {
+				return err
+			}
+			if err := pause.after(ctx, err, n.stateMove.wait()); err != nil {
+				return err
+			}
+			n.log.Debug("Follow begins again", "error", err)
+		}
+	})
+}
+
+// follow makes one copy, and keeps it up to date for as long as it can.
+func (w *groupsWatch) follow(ctx context.Context) error {
+	v, err := w.coveringView(ctx)
+	if err != nil {
+		return err
+	}
+	if w.at, err = w.n.askPlaces(ctx, v, w.slots); err != nil {
+		return err
+	}
+	if !w.yield(Event{Reset: true}) {
+		return errConsumerLeft
+	}
+	if err := w.copyEntries(ctx); err != nil {
+		return err
+	}
+	after, err := w.n.askPlaces(ctx, v, w.slots)
+	if err != nil {
+		return err
+	}
+	w.goals = map[cluster.GroupID]Place{}
+	for _, p := range after.Groups {
+		switch before := w.at.of(p.Group); {
+		case p.epoch != before.epoch:
+			return errCopyInDoubt
+		case p.At != before.At:
+			w.goals[p.Group] = p
+		}
+	}
+	return w.run(ctx)
+}
+
+// coveringView returns the present view if, by that view, all keys with the prefix can be followed.
+func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
+	v := w.n.coord.View()
+	// A node that has just started knows neither groups nor the level.
+	if len(v.Groups) > 0 && !w.n.holdsAll(v, w.slots) {
+		if err := w.n.needLevel(ctx, "Follow at other groups"); errors.Is(err, ErrInvalid) {
+			return v, lasting{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
+				"and the cluster's feature level is too low to watch at others", ErrCrossGroup)}
+		} else if err != nil {
+			return v, err
+		}
+	}
+	for slot := range v.Unowned().Intersect(w.slots).All() {
+		return v, &MovedError{Slot: slot}
+	}
+	return v, nil
+}
+
+// holdsAll reports whether this node's group owns all of the slots.
+func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
+	g, _, listed := membership(v, n.member())
+	return listed && slots.Minus(g.Slots).IsEmpty()
+}
+
+// copyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
+func (w *groupsWatch) copyEntries(ctx context.Context) (err error) {
+	o := ScanOptions{ReadOptions: ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
+	w.n.Scan(ctx, w.prefix, o, func(it Item, failed error) bool {
+		switch {
+		case failed != nil:
+			err = failed
+		case !w.at.of(it.Version.Group()).Slots.Has(cluster.KeySlot(it.Key)):
+			err = errCopyInDoubt
+		case !w.yield(Event{Key: it.Key, Value: it.Value, Version: it.Version,
+			ExpiresAt: it.ExpiresAt, Next: Position{From: WatchNowhere}}):
+			err = errConsumerLeft
+		}
+		return err == nil
+	})
+	return err
+}

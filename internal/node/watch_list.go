@@ -1,0 +1,217 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Places is the position of a watch over all groups. Events share it, so it is never changed.
+type Places struct {
+	View   uint64  // version of the view that the list agrees with
+	Groups []Place // sorted by group
+}
+
+// Place is how far a watch has come in one group.
+type Place struct {
+	Group cluster.GroupID
+	// Slots are those that the group was seen to own. Released ones stay. If another group gets one
+	// of them, keys have vanished, and no log says so.
+	Slots cluster.SlotSet
+	// At is WatchNow if the group was not asked, because it held nothing that was watched.
+	At    Position
+	epoch cluster.Epoch // in which the group told At; not part of a stored position
+}
+
+// List returns the places of a position that has Places.
+func (p Position) List() *Places {
+	if p.From != WatchAfter {
+		return p.Places
+	}
+	return p.Places.moved(p.Version.Group(),
+		Position{From: WatchAfter, Version: p.Version, Skip: p.Skip})
+}
+
+func (l *Places) find(g cluster.GroupID) (int, bool) {
+	return slices.BinarySearchFunc(l.Groups, g,
+		func(p Place, g cluster.GroupID) int { return bytes.Compare(p.Group[:], g[:]) })
+}
+
+// of returns the place in a group, or the zero Place.
+func (l *Places) of(g cluster.GroupID) Place {
+	if i, ok := l.find(g); ok {
+		return l.Groups[i]
+	}
+	return Place{}
+}
+
+// with returns a copy of the list that has p.
+func (l *Places) with(p Place) *Places {
+	out := &Places{View: l.View, Groups: slices.Clone(l.Groups)}
+	if i, ok := l.find(p.Group); ok {
+		out.Groups[i] = p
+	} else {
+		out.Groups = slices.Insert(out.Groups, i, p)
+	}
+	return out
+}
+
+// moved returns the list with another position in one group.
+func (l *Places) moved(g cluster.GroupID, to Position) *Places {
+	p := l.of(g)
+	if p.At == to {
+		return l
+	}
+	p.At = to
+	return l.with(p)
+}
+
+// others returns the slots of all groups but one.
+func (l *Places) others(g cluster.GroupID) (s cluster.SlotSet) {
+	for _, p := range l.Groups {
+		if p.Group != g {
+			s = s.Union(p.Slots)
+		}
+	}
+	return s
+}
+
+// under returns the list for a later view, or a GapError if the logs do not tell all that has
+// happened to the watched slots. A group that has appeared is watched from its start.
+func (l *Places) under(v cluster.View, watched cluster.SlotSet) (*Places, error) {
+	for _, p := range l.Groups {
+		if _, ok := v.Groups[p.Group]; !ok && p.Slots.Overlaps(watched) {
+			return nil, &GapError{Why: fmt.Sprintf("group %s has ended", p.Group)}
+		}
+	}
+	out := &Places{View: v.Version}
+	for _, id := range v.GroupIDs() {
+		p, owns := l.of(id), v.Groups[id].Slots
+		if p.Group.IsZero() {
+			p = Place{Group: id, At: Position{From: WatchStart}}
+		}
+		got := owns.Minus(p.Slots).Intersect(watched)
+		if !got.IsEmpty() && got.Overlaps(l.others(id)) {
+			return nil, &GapError{Why: fmt.Sprintf("slots have gone to group %s", id)}
+		}
+		if p.Slots = p.Slots.Union(owns); p.At.From == WatchNow && p.Slots.Overlaps(watched) {
+			return nil, &GapError{Why: fmt.Sprintf("the position does not cover group %s", id)}
+		}
+		out = out.with(p)
+	}
+	return out, nil
+}
+
+// prefixSlots returns the slots in which keys with a prefix can be.
+func prefixSlots(prefix []byte) cluster.SlotSet {
+	if only, ok := cluster.PrefixSlot(prefix); ok {
+		return cluster.Slots(only, only)
+	}
+	return cluster.AllSlots()
+}
+
+// Position returns where a watch from WatchNow would begin. It waits as long as a request does.
+func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
+	ctx, end := n.untilClosed(ctx)
+	defer end()
+	if o.AllGroups {
+		if err := n.needLevel(ctx, "AllGroups"); err != nil {
+			return Position{}, err
+		}
+	}
+	patience := n.newRequestRetry(0)
+	ctx, cancel := context.WithTimeoutCause(ctx, patience.limit(), both(ErrNoOwner, errNotThere))
+	defer cancel()
+	if o.AllGroups {
+		l, err := n.waitPlaces(ctx, cluster.AllSlots())
+		return Position{Places: l}, err
+	}
+	w := n.newWatch(nil, Position{From: WatchNow}, true)
+	defer w.close()
+	_, _, err := w.poll(ctx, nil)
+	return w.position(), err
+}
+
+// waitPlaces repeats askPlaces until all groups have answered.
+func (n *Node) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
+	for pause := (watchPause{n: n}); ; {
+		moved := n.stateMove.wait()
+		l, err := n.askPlaces(ctx, n.coord.View(), watched)
+		if err == nil {
+			return l, nil
+		}
+		if err := pause.after(ctx, err, moved); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// askPlaces asks each group that owns watched slots for its commit point.
+func (n *Node) askPlaces(
+	ctx context.Context, v cluster.View, watched cluster.SlotSet,
+) (*Places, error) {
+	if n.ctx.Err() != nil {
+		return nil, ErrClosed
+	}
+	l := &Places{View: v.Version}
+	for id, g := range v.Groups {
+		l = l.with(Place{Group: id, Slots: g.Slots})
+	}
+	all, ctx := errgroup.WithContext(ctx)
+	for i := range l.Groups {
+		p := &l.Groups[i]
+		if !p.Slots.Overlaps(watched) {
+			continue
+		}
+		all.Go(func() error {
+			return n.feedOnce(ctx, feedRequest{Group: p.Group}, func(b feedBatch) error {
+				if !b.Slots.Intersect(watched).Equal(p.Slots.Intersect(watched)) {
+					return fmt.Errorf("%w: the views differ on group %s", ErrNoOwner, p.Group)
+				}
+				p.At, p.epoch = b.At, b.Epoch
+				return nil
+			})
+		})
+	}
+	return l, all.Wait()
+}
+
+// lasting marks an error that another try would meet again.
+type lasting struct{ error }
+
+func (e lasting) Unwrap() error { return e.error }
+
+// watchPause is the growing wait between the tries of a watch.
+type watchPause struct {
+	n    *Node
+	last time.Duration
+}
+
+// after waits after a try has failed, at most until moved is closed. It returns an error if there
+// is to be no other try.
+func (p *watchPause) after(ctx context.Context, cause error, moved <-chan struct{}) error {
+	if _, ok := errors.AsType[lasting](cause); ok {
+		return cause
+	}
+	p.last = max(min(2*p.last, p.n.lease.keeper.Lease()/2), p.n.cfg.RetryMin, time.Millisecond)
+	t := time.NewTimer(p.last)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-moved:
+	case <-ctx.Done():
+	}
+	end := context.Cause(ctx)
+	if end == nil || errors.Is(cause, end) || errors.Is(cause, ctx.Err()) {
+		return end
+	}
+	// Only the text: that another node is closed must not look as if this one were.
+	return fmt.Errorf("%w; the last try: %v", end, cause)
+}
