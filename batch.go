@@ -39,6 +39,9 @@ func (b *Batch) add(op node.Op) {
 	if op.Value != nil {
 		op.Value = b.clone(op.Value)
 	}
+	if op.Old != nil {
+		op.Old = b.clone(op.Old)
+	}
 	b.ops = append(b.ops, op)
 }
 
@@ -56,10 +59,16 @@ func (b *Batch) clone(p []byte) []byte {
 	return b.bytes[begin:len(b.bytes):len(b.bytes)]
 }
 
-// Set adds an operation that sets a key. It accepts a condition and an expiry. With any other
-// option Write fails with ErrInvalid.
+// Set adds an operation that sets a key. It accepts a condition, an expiry and Evictable. With any
+// other option Write fails with ErrInvalid.
 func (b *Batch) Set(key, value []byte, opts ...WriteOption) {
-	b.with(node.Op{Kind: node.OpSet, Key: key, Value: value}, opts, aCondition|anExpiry)
+	b.with(node.Op{Kind: node.OpSet, Key: key, Value: value}, opts, aCondition|ofValues)
+}
+
+// Add adds an operation that adds delta to the integer that a key holds, as Node.Add does. It
+// accepts the same options as Set. Write does not repeat a batch by itself: give it Once for that.
+func (b *Batch) Add(key []byte, delta int64, opts ...WriteOption) {
+	b.with(node.Op{Kind: node.OpAdd, Key: key, Delta: delta}, opts, aCondition|ofValues)
 }
 
 // Delete adds an operation that deletes a key. It is not an error if the key holds nothing. Delete
@@ -93,6 +102,16 @@ func (b *Batch) Persist(key []byte) { b.add(node.Op{Kind: node.OpExpire, Key: ke
 // version means that the key holds nothing.
 func (b *Batch) Require(key []byte, v Version) {
 	b.add(node.Op{Kind: node.OpRequire, Cond: node.CondVersion, Key: key, Version: v})
+}
+
+// RequireValue adds a condition: Write fails with ErrConflict unless the key holds exactly value. If
+// value is nil, the key must hold nothing.
+func (b *Batch) RequireValue(key, value []byte) {
+	op := node.Op{Kind: node.OpRequire, Cond: node.CondValue, Key: key, Old: value}
+	if value == nil {
+		op.Cond = node.CondAbsent
+	}
+	b.add(op)
 }
 
 // Reset empties the batch for reuse. It keeps up to 64 KiB of the memory for keys and values.

@@ -26,11 +26,13 @@ type ReadOption interface {
 // WriteOption changes one write. Without options a write has no condition, and is acknowledged when
 // every member of the in-sync set has applied it.
 //
-// Conditions (IfAbsent, IfExists, IfVersion) and expiries (TTL, ExpireAt, KeepTTL) concern one key.
-// Set and Batch.Set accept both. Delete and Batch.Delete accept a condition, but no expiry.
-// CompareAndSet accepts an expiry, and has a condition of its own. Write accepts neither.
+// Conditions (IfAbsent, IfExists, IfVersion), expiries (TTL, ExpireAt, KeepTTL) and Evictable
+// concern one key. Set and Add accept them all, also in a Batch. Delete, Expire and Persist accept
+// only a condition. CompareAndSet has a condition of its own, and accepts the rest. Write and Update
+// accept none of them.
 //
-// All other options concern a whole call, and the operations of a Batch do not accept them.
+// All other options concern a whole call, and the operations of a Batch do not accept them. Update
+// does not accept Once.
 //
 // A write fails with ErrInvalid, and has not happened, if an option does not fit, if there is a
 // second condition, or if options contradict each other.
@@ -48,6 +50,7 @@ type ReadScanOption interface {
 type writeConfig struct {
 	op      node.Op
 	opts    node.WriteOptions
+	request node.Request
 	version *Version // where WriteVersion wants the version
 	given   choices
 	clash   choices // given more than once, with different values
@@ -62,11 +65,17 @@ const (
 	anAcknowledgement
 	aPlace // LocalOnly
 	aVersion
+	anID
+	anEviction
 
-	ofCalls = anAcknowledgement | aPlace | aVersion // the others concern a key
+	ofCalls  = anAcknowledgement | aPlace | aVersion | anID
+	ofValues = anExpiry | anEviction
 )
 
-var choiceNames = [...]string{"condition", "expiry", "kind of acknowledgement", "LocalOnly", "WriteVersion"}
+var choiceNames = [...]string{
+	"condition", "expiry", "kind of acknowledgement", "LocalOnly", "WriteVersion", "Once",
+	"Evictable",
+}
 
 func (c choices) String() string {
 	var names []string
@@ -95,7 +104,8 @@ func (w *writeConfig) apply(opts []WriteOption, fits choices) error {
 		return fmt.Errorf("%w: options that do not fit this call: %v", ErrInvalid, odd)
 	}
 	if w.clash != 0 {
-		return fmt.Errorf("%w: options that contradict one another: more than one %v", ErrInvalid, w.clash)
+		return fmt.Errorf("%w: options that contradict one another: more than one %v",
+			ErrInvalid, w.clash)
 	}
 	return nil
 }
@@ -228,6 +238,19 @@ func (keepTTL) applyWrite(w *writeConfig) {
 // expiry.
 func KeepTTL() WriteOption { return keepTTL{} }
 
+type evictable struct{}
+
+func (evictable) applyWrite(w *writeConfig) {
+	w.choose(anEviction, true)
+	w.op.Evictable = true
+}
+
+// Evictable lets the primary delete the entry when Options.MaxMemory is nearly used up. Entries that
+// were not read for a long time go first. Entries without this mark are never evicted.
+//
+// A Set without the option removes the mark. Add, Expire, Persist and Touch keep it.
+func Evictable() WriteOption { return evictable{} }
+
 type condition node.Cond
 
 func (c condition) applyWrite(w *writeConfig) {
@@ -281,9 +304,9 @@ func (o writeVersion) applyWrite(w *writeConfig) {
 // WriteVersion stores the version of the write in *v, and replaces whatever was there.
 //
 // After ErrUnconfirmed, *v is the version that the write has if it happened. It is the zero version
-// if that is not known, because the write was forwarded and no answer came. After any other error
-// it is the zero version.
+// if that is not known, because the write was forwarded and no answer came, or because it has an ID
+// and may have been tried several times. After any other error it is the zero version.
 //
 // A write that changes nothing gets the version of what it has seen of its keys. That is the zero
-// version if they have left no trace.
+// version if they have left no trace. With Once it gets a new version.
 func WriteVersion(v *Version) WriteOption { return writeVersion{v} }

@@ -22,6 +22,10 @@ var (
 	// key and decide again. From Failover and HandOver it means that another node has become the
 	// primary, or that the hand-over was cancelled.
 	ErrConflict = node.ErrConflict
+	// ErrNotInteger means that Add found something other than a decimal int64. Do not retry.
+	ErrNotInteger = node.ErrNotInteger
+	// ErrOverflow means that the sum of an Add does not fit into an int64. Do not retry.
+	ErrOverflow = node.ErrOverflow
 	// ErrCrossGroup means that no single group holds all keys of a batch. Give the keys one {tag}.
 	ErrCrossGroup = node.ErrCrossGroup
 	// ErrNoOwner means that no node can be asked for the slot now. The slot is not assigned, its
@@ -45,8 +49,8 @@ var (
 	ErrNotEnoughReplicas = node.ErrNotEnoughReplicas
 	// ErrUnconfirmed means that the operation may have happened, or may still happen. The error
 	// also matches what prevented the confirmation, such as the context's error. Repeat a write
-	// only with IfVersion or another condition. If the repeated write fails with an error other
-	// than ErrConflict, the first one may have happened all the same.
+	// only with the same Once, or with a condition such as IfVersion. If a write with a condition
+	// then fails with an error other than ErrConflict, the first one may have happened all the same.
 	ErrUnconfirmed = node.ErrUnconfirmed
 	// ErrTooLarge means that a key, value or batch is above the limits. Do not retry.
 	ErrTooLarge = node.ErrTooLarge
@@ -76,7 +80,8 @@ var (
 	ErrDisk = storage.ErrDisk
 	// ErrVersionGone means that a Version is not in the history that this node has. A failover has
 	// dropped it, or it is of another group. From Backup it may also mean that deletions since that
-	// version are forgotten. Do not retry with that version.
+	// version are forgotten. Do not retry with that version. Together with ErrUnconfirmed it
+	// means that the outcome of a write can no longer be learned. Do not repeat that write.
 	ErrVersionGone = node.ErrVersionGone
 	// ErrClosed means that the node was closed.
 	ErrClosed = node.ErrClosed

@@ -13,6 +13,7 @@ import (
 type Node struct {
 	n     *node.Node
 	owned cluster.Coordinator // only in a standalone node
+	turns turns               // of Updates
 }
 
 // Item is what a key holds. The caller that receives an Item owns its byte slices.
@@ -53,7 +54,8 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	n := &Node{}
 	c, inc := o.Coordinator, cluster.NewIncarnation()
 	if c == nil {
-		v, err := standaloneView(cluster.NodeInfo{ID: me.Node, Incarnation: inc, Store: me.Store, Kind: engine.Kind()}, engine.Base())
+		info := cluster.NodeInfo{ID: me.Node, Incarnation: inc, Store: me.Store, Kind: engine.Kind()}
+		v, err := standaloneView(info, engine.Base())
 		if err != nil {
 			_ = engine.Close()
 			return nil, exported(err)
@@ -195,7 +197,8 @@ func readOptions(opts []ReadOption) node.ReadOptions {
 // Set sets the value of a key. The caller may reuse key and value when Set returns. Set removes an
 // existing expiry, unless KeepTTL is given.
 func (n *Node) Set(ctx context.Context, key, value []byte, opts ...WriteOption) error {
-	return n.one(ctx, node.Op{Kind: node.OpSet, Key: key, Value: value}, opts, ofCalls|aCondition|anExpiry)
+	op := node.Op{Kind: node.OpSet, Key: key, Value: value}
+	return n.one(ctx, op, opts, ofCalls|aCondition|ofValues)
 }
 
 // Delete deletes a key. It is not an error if the key holds nothing, unless a condition requires
@@ -211,7 +214,7 @@ func (n *Node) CompareAndSet(ctx context.Context, key, old, new []byte, opts ...
 	if old == nil {
 		op.Cond = node.CondAbsent
 	}
-	return n.one(ctx, op, opts, ofCalls|anExpiry)
+	return n.one(ctx, op, opts, ofCalls|ofValues)
 }
 
 // one runs a single operation. The call that holds it is pooled, so that a write allocates nothing.
@@ -234,7 +237,7 @@ func (n *Node) one(ctx context.Context, op node.Op, opts []WriteOption, fits cho
 // Write applies the operations of a batch, all or none, and returns their version. One group must
 // hold all keys, or Write fails with ErrCrossGroup. An empty batch does nothing.
 //
-// Write accepts the options AckInSync, AckLocal, LocalOnly and WriteVersion. Conditions and
+// Write accepts the options AckInSync, AckLocal, LocalOnly, Once and WriteVersion. Conditions and
 // expiries are options of the batch's operations.
 func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Version, error) {
 	c := callPool.Get().(*call)

@@ -27,6 +27,8 @@ var (
 	ErrClosed            = errors.New("node is closed")
 	ErrInvalid           = errors.New("invalid argument")
 	ErrBadBackup         = errors.New("bad backup")
+	ErrNotInteger        = errors.New("value is not an integer")
+	ErrOverflow          = errors.New("sum does not fit into 64 bits")
 )
 
 // Package kv has its own types MovedError, ConflictError and OpError with the same fields, and
@@ -90,8 +92,8 @@ func (e *OpError) Error() string {
 
 func (e *OpError) Unwrap() error { return e.Err }
 
-// nothingAt returns an ErrNotFound that names the key, because a write may have many keys.
-func nothingAt(key []byte) error { return fmt.Errorf("%w: %q", ErrNotFound, key) }
+// atKey returns an error of a kind that names the key, because a write may have many keys.
+func atKey(kind error, key []byte) error { return fmt.Errorf("%w: %q", kind, key) }
 
 // both returns an error that matches both the kind that callers look for, and its cause.
 func both(kind, cause error) error {

@@ -16,6 +16,7 @@ var wireErrors = [...]error{
 	ErrBusy, ErrNotEnoughReplicas, ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage,
 	ErrVersionGone, ErrClosed, ErrInvalid,
 	context.Canceled, context.DeadlineExceeded, storage.ErrDisk, storage.ErrDamaged,
+	ErrNotInteger, ErrOverflow,
 }
 
 // remoteError is an error that another node returned. It matches the sentinels that the original
@@ -172,11 +173,18 @@ func (d *decoder) readOptions() (o ReadOptions) {
 // opWire is the approximate size of an encoded operation without its key and values.
 const opWire = 64
 
+// opEvictable is added to the kind of an operation that has the option Evictable.
+const opEvictable OpKind = 0x80
+
 func (e *encoder) ops(ops []Op) {
 	e.uvar(uint64(len(ops)))
 	for i := range ops {
 		op := &ops[i]
-		e.u8(uint8(op.Kind))
+		kind := op.Kind
+		if op.Evictable {
+			kind |= opEvictable
+		}
+		e.u8(uint8(kind))
 		e.u8(uint8(op.Cond))
 		e.bool(op.KeepTTL)
 		e.bytes(op.Key)
@@ -185,6 +193,9 @@ func (e *encoder) ops(ops []Op) {
 		e.u64(uint64(op.ExpiresAt))
 		e.u64(uint64(op.TTL))
 		e.version(op.Version)
+		if op.Kind == OpAdd {
+			e.u64(uint64(op.Delta))
+		}
 	}
 }
 
@@ -200,7 +211,12 @@ func (d *decoder) ops() []Op {
 		ops[i] = Op{Kind: OpKind(d.u8()), Cond: Cond(d.u8()), KeepTTL: d.bool(), Key: d.bytes(),
 			Value: d.bytes(), Old: d.bytes(),
 			ExpiresAt: int64(d.u64()), TTL: int64(d.u64()), Version: d.version()}
-		if ops[i].Kind > OpRequire || ops[i].Cond > CondValue {
+		op := &ops[i]
+		op.Kind, op.Evictable = op.Kind&^opEvictable, op.Kind&opEvictable != 0
+		if op.Kind == OpAdd {
+			op.Delta = int64(d.u64())
+		}
+		if op.Kind > OpAdd || op.Cond > CondValue {
 			d.fail("unknown operation")
 		}
 	}

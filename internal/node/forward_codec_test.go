@@ -73,7 +73,7 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 func TestWireErrorsOrder(t *testing.T) {
 	want := []error{ErrNotFound, ErrConflict, ErrCrossGroup, ErrNoOwner, ErrRecovering, ErrFenced, ErrNoQuorum, ErrBusy, ErrNotEnoughReplicas,
 		ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage, ErrVersionGone, ErrClosed, ErrInvalid, context.Canceled, context.DeadlineExceeded,
-		storage.ErrDisk, storage.ErrDamaged}
+		storage.ErrDisk, storage.ErrDamaged, ErrNotInteger, ErrOverflow}
 	for i, s := range want {
 		if wireErrors[i] != s {
 			t.Errorf("bit %d is %v, it was %v", i, wireErrors[i], s)

@@ -132,7 +132,7 @@ func TestMalformedAnswerToAWrite(t *testing.T) {
 		if !a.bool() {
 			err = a.error()
 		}
-		if v, err := a.written(err); !errors.Is(err, ErrUnconfirmed) || !v.IsZero() {
+		if v, err := a.written(err, nil); !errors.Is(err, ErrUnconfirmed) || !v.IsZero() {
 			t.Errorf("%v: %v, %v", b, v, err)
 		}
 	}

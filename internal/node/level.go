@@ -40,6 +40,9 @@ func (n *Node) needLevel(ctx context.Context, what string) error {
 		"upgrade all nodes, then propose cluster.SetLevel", ErrInvalid, what, callsLevel, v.Level)
 }
 
+// NeedLevel is needLevel for calls that package kv puts together.
+func (n *Node) NeedLevel(ctx context.Context, what string) error { return n.needLevel(ctx, what) }
+
 // tellLevel reports which feature level this node knows, until the cluster is at that level. The
 // coordinator raises the level only when every node has reported that it knows it. tellLevel
 // repeats the report once per lease, because a coordinator keeps reports in memory only, and

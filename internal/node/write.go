@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 
@@ -32,6 +31,7 @@ const (
 	OpDelete
 	OpExpire  // change the expiry of the present value; ErrNotFound if there is none
 	OpRequire // change nothing, only check the condition
+	OpAdd     // add Delta to the decimal integer that the key holds
 )
 
 // Cond is a condition of an operation: what its key must hold.
@@ -50,11 +50,13 @@ type Op struct {
 	Kind      OpKind
 	Cond      Cond
 	KeepTTL   bool // OpSet: keep the present expiry
+	Evictable bool // OpSet, and OpAdd if it makes the key
 	Key       []byte
 	Value     []byte
 	Old       []byte
 	ExpiresAt int64 // Unix ms; 0: never
 	TTL       int64 // ms from the moment of the write; used if ExpiresAt is 0
+	Delta     int64
 	Version   cluster.Version
 	slot      cluster.Slot
 }
@@ -63,10 +65,12 @@ type Op struct {
 type WriteOptions struct {
 	Local     bool // AckLocal: do not wait for the in-sync set
 	LocalOnly bool
+	Request   *Request // nil: the write has no ID, and its version is all that the caller learns
 	hops      uint8
 }
 
-func checkOps(ops []Op) error {
+// checkOps checks the limits and notes the slots. room is what the log entry needs besides.
+func checkOps(ops []Op, room int) error {
 	if len(ops) == 0 {
 		return nil
 	}
@@ -74,7 +78,7 @@ func checkOps(ops []Op) error {
 		return fmt.Errorf("%w: %d operations, a batch has at most %d",
 			ErrTooLarge, len(ops), MaxBatchOps)
 	}
-	total, encoded := 0, entryHeader
+	total, encoded := 0, entryHeader+room
 	for i := range ops {
 		op := &ops[i]
 		if len(op.Key) == 0 {
@@ -97,6 +101,9 @@ func checkOps(ops []Op) error {
 				ErrTooLarge, len(op.Old), record.MaxValue)
 		}
 		total += batchCost(op.Key, op.Value)
+		if op.Kind == OpAdd {
+			total, encoded = total+maxDigits, encoded+maxDigits
+		}
 		op.slot = cluster.KeySlot(op.Key)
 	}
 	return checkSize(len(ops), total, encoded)
@@ -126,8 +133,8 @@ func checkSize(ops, total, encoded int) error {
 
 // checkRecords is checkSize for the records that operations have led to. They may be larger than the
 // operations: a new expiry is written together with the value that the key holds.
-func checkRecords(recs []record.Record) error {
-	total, encoded := 0, entryHeader
+func checkRecords(recs []record.Record, room int) error {
+	total, encoded := 0, entryHeader+room
 	for i := range recs {
 		total += batchCost(recs[i].Key, recs[i].Value)
 		encoded += recs[i].Size()
@@ -140,14 +147,51 @@ func checkRecords(recs []record.Record) error {
 // they may have happened; if the returned version is not zero, it is theirs in that case. After any
 // other error they have not happened.
 func (n *Node) Write(ctx context.Context, ops []Op, o WriteOptions) (cluster.Version, error) {
-	if err := checkOps(ops); err != nil {
+	if err := checkOps(ops, o.Request.room()); err != nil {
 		return cluster.Version{}, err
+	}
+	if o.Request.hasID() && o.hops == 0 {
+		if err := o.Request.checkID(ops); err != nil {
+			return cluster.Version{}, err
+		}
 	}
 	if len(ops) == 0 {
 		return cluster.Version{}, nil
 	}
+	if o.hops > 0 { // the sender has checked the level, and repeats the write if need be
+		return n.deliver(ctx, ops, o)
+	}
+	if what := newIn(ops, o.Request); what != "" {
+		if err := n.needLevel(ctx, what); err != nil {
+			return cluster.Version{}, o.Request.failed(err)
+		}
+	}
+	if o.Request.hasID() {
+		return n.writeExactlyOnce(ctx, ops, o)
+	}
+	return n.deliver(ctx, ops, o)
+}
+
+// newIn names a part of a write that needs callsLevel. It returns "" if there is none.
+func newIn(ops []Op, q *Request) string {
+	for i := range ops {
+		switch {
+		case ops[i].Kind == OpAdd:
+			return "Add"
+		case ops[i].Evictable:
+			return "Evictable"
+		}
+	}
+	if q != nil {
+		return "Once"
+	}
+	return ""
+}
+
+// deliver brings a write to its primary. It tries again only while it knows that nothing happened.
+func (n *Node) deliver(ctx context.Context, ops []Op, o WriteOptions) (cluster.Version, error) {
 	for p := n.newRequestRetry(o.hops); ; {
-		v, err := n.writeOnce(ctx, &p, ops, o)
+		v, err := n.tryWrite(ctx, &p, ops, o)
 		if err == nil {
 			return v, nil
 		}
@@ -157,7 +201,9 @@ func (n *Node) Write(ctx context.Context, ops []Op, o WriteOptions) (cluster.Ver
 	}
 }
 
-func (n *Node) writeOnce(ctx context.Context, p *requestRetry, ops []Op, o WriteOptions) (cluster.Version, error) {
+func (n *Node) tryWrite(
+	ctx context.Context, p *requestRetry, ops []Op, o WriteOptions,
+) (cluster.Version, error) {
 	s := n.serving.Load()
 	for s != nil && !s.write && ownsAll(s.slots, ops) { // a hand-over holds writes
 		if err := n.waitServing(ctx, s); err != nil {
@@ -165,7 +211,11 @@ func (n *Node) writeOnce(ctx context.Context, p *requestRetry, ops []Op, o Write
 		}
 		s = n.serving.Load()
 	}
-	if s == nil || !ownsAll(s.slots, ops) {
+	away := s == nil || !ownsAll(s.slots, ops)
+	if o.hops == 0 && o.Request.hasID() {
+		n.prepareTry(o.Request, ops, away)
+	}
+	if away {
 		p.away()
 		return n.forwardWrite(ctx, ops, o)
 	}
@@ -198,10 +248,11 @@ func ownsAll(m *slotMap, ops []Op) bool {
 
 // scratch is memory that one write needs besides its operations.
 type scratch struct {
-	recs  []record.Record
-	one   [1]record.Record
-	index map[string]int // of recs by key, in large batches
-	need  int            // how much room the records took or needed
+	recs    []record.Record
+	one     [1]record.Record
+	index   map[string]int // of recs by key, in large batches
+	need    int            // how much room the records took or needed
+	request *Request       // of the write; may be nil
 }
 
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
@@ -240,7 +291,9 @@ func (sc *scratch) find(key []byte) int {
 }
 
 // writeHere carries out operations on this node as primary.
-func (n *Node) writeHere(ctx context.Context, r *reign, ops []Op, o WriteOptions) (cluster.Version, error) {
+func (n *Node) writeHere(
+	ctx context.Context, r *reign, ops []Op, o WriteOptions,
+) (cluster.Version, error) {
 	if err := ctx.Err(); err != nil {
 		return cluster.Version{}, err
 	}
@@ -253,15 +306,21 @@ func (n *Node) writeHere(ctx context.Context, r *reign, ops []Op, o WriteOptions
 		}
 	}
 	sc := scratchPool.Get().(*scratch)
+	sc.request = o.Request
 	lsn, seen, err := n.appendOps(r, ops, sc)
 	sc.reset()
+	sc.request = nil
 	scratchPool.Put(sc)
 	switch {
-	case err != nil && lsn > 0:
+	case err == nil && lsn > 0:
+		return n.confirmWritten(ctx, r, lsn, o)
+	case err == nil:
+		return n.confirmUnchanged(ctx, r, seen, o)
+	case lsn > 0:
 		// The entry is in the log, and replicas may have it, but this node's store could not apply
 		// it.
 		return r.version(lsn), both(ErrUnconfirmed, err)
-	case errors.Is(err, ErrConflict) || errors.Is(err, ErrNotFound):
+	case isRefusal(err):
 		// This answer tells what a key holds, or that it holds nothing. So it has to be as reliable
 		// as a linearizable read.
 		if werr := n.confirm(ctx, r, seen); werr != nil {
@@ -269,29 +328,44 @@ func (n *Node) writeHere(ctx context.Context, r *reign, ops []Op, o WriteOptions
 			return cluster.Version{}, cmp.Or(without(werr, ErrUnconfirmed), ErrFenced)
 		}
 		return cluster.Version{}, err
-	case err != nil:
-		return cluster.Version{}, err
 	}
-	// If lsn is 0, there was nothing to write, and all conditions are met. The version is that of
-	// the newest record that was looked at.
-	if lsn == 0 {
-		v := cluster.Version{}
-		if seen > 0 {
-			v = n.versionAt(r, seen)
-		}
-		return v, n.confirm(ctx, r, seen)
+	return cluster.Version{}, err
+}
+
+// confirmUnchanged answers a write that had nothing to append: it changes nothing, or an earlier try
+// has done it. The version is that of the newest record that was looked at.
+func (n *Node) confirmUnchanged(
+	ctx context.Context, r *reign, seen cluster.LSN, o WriteOptions,
+) (v cluster.Version, err error) {
+	if seen > 0 {
+		v = n.versionAt(r, seen)
 	}
-	v := cluster.NewVersion(r.group, r.epoch, lsn)
+	if err := n.confirm(ctx, r, seen); err != nil || !o.Request.hasID() {
+		return v, err
+	}
+	return v, n.stillEnough(r, o)
+}
+
+// confirmWritten answers a write that was appended at lsn.
+func (n *Node) confirmWritten(
+	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions,
+) (cluster.Version, error) {
+	v := r.version(lsn)
 	if err := n.acknowledge(ctx, r, lsn, o); err != nil {
 		return v, err
 	}
 	if !n.hasLease(r) && lsn > r.drainedTo() {
 		return v, both(ErrUnconfirmed, ErrFenced)
 	}
+	return v, n.stillEnough(r, o)
+}
+
+// stillEnough returns an error if the in-sync set has become too small while a write waited.
+func (n *Node) stillEnough(r *reign, o WriteOptions) error {
 	if need := n.cfg.MinInSync; !o.Local && need > 1 && r.members() < need {
-		return v, both(ErrUnconfirmed, ErrNotEnoughReplicas)
+		return both(ErrUnconfirmed, ErrNotEnoughReplicas)
 	}
-	return v, nil
+	return nil
 }
 
 // acknowledge waits until every member that must have the record has it. The caller checks the

@@ -1,0 +1,32 @@
+package kv
+
+import (
+	"context"
+	"time"
+
+	"github.com/hessonite/kv/internal/node"
+)
+
+// Expire makes what a key holds expire after d. Zero or less counts as one millisecond. It fails
+// with ErrNotFound if the key holds nothing.
+func (n *Node) Expire(ctx context.Context, key []byte, d time.Duration, opts ...WriteOption) error {
+	op := node.Op{Kind: node.OpExpire, Key: key, TTL: max(millis(d), 1)}
+	return n.one(ctx, op, opts, ofCalls|aCondition)
+}
+
+// Persist removes the expiry of a key. It fails with ErrNotFound if the key holds nothing.
+func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) error {
+	return n.one(ctx, node.Op{Kind: node.OpExpire, Key: key}, opts, ofCalls|aCondition)
+}
+
+// Touch is a linearizable Lookup that prolongs the entry, as a session with a sliding expiry needs
+// it. The entry then expires d from now by this node's clock, or up to a tenth of d earlier. So most
+// calls write nothing. Touch never shortens the life of an entry, and leaves one alone that does not
+// expire. It may be repeated after any error.
+func (n *Node) Touch(ctx context.Context, key []byte, d time.Duration) (Item, error) {
+	it, err := n.n.Touch(ctx, key, millis(d))
+	if err != nil {
+		return Item{}, exported(err)
+	}
+	return item(it), nil
+}

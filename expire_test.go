@@ -1,0 +1,42 @@
+package kv_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	kv "github.com/hessonite/kv"
+)
+
+func TestExpirePersistTouch(t *testing.T) {
+	hereAndThere(t, func(t *testing.T, ctx context.Context, n *kv.Node) {
+		k := []byte("k")
+		touch := func(d time.Duration, want time.Time) {
+			t.Helper()
+			got, err := n.Touch(ctx, k, d)
+			must(t, err)
+			stored, err := n.Lookup(ctx, k)
+			must(t, err)
+			if string(got.Value) != "v" || got.Version != stored.Version ||
+				!got.ExpiresAt.Equal(want) || !stored.ExpiresAt.Equal(want) {
+				t.Fatalf("got %+v, stored is %+v; want it to expire at %v", got, stored, want)
+			}
+		}
+		in := func(d time.Duration) time.Time { return time.Now().Add(d).Truncate(time.Millisecond) }
+		wantRefusal(t, n.Expire(ctx, k, time.Second), kv.ErrNotFound)
+		wantRefusal(t, n.Persist(ctx, k), kv.ErrNotFound)
+		must(t, n.Set(ctx, k, []byte("v")))
+		must(t, n.Expire(ctx, k, 10*time.Second))
+		touch(time.Second, in(10*time.Second))
+		time.Sleep(time.Second)
+		touch(10*time.Second, in(9*time.Second))
+		time.Sleep(time.Millisecond)
+		touch(10*time.Second, in(10*time.Second))
+		wantRefusal(t, n.Persist(ctx, k, kv.IfAbsent()), kv.ErrConflict)
+		must(t, n.Persist(ctx, k))
+		touch(time.Second, time.Time{})
+		must(t, n.Expire(ctx, k, -1))
+		time.Sleep(time.Millisecond)
+		wantRefusal(t, errorOf(n.Touch(ctx, k, time.Second)), kv.ErrNotFound)
+	})
+}

@@ -1,0 +1,150 @@
+package node
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// A receipt is a hidden record with the outcome of a write that has an ID. It is in the same log
+// entry and the same slot as what the write has changed. So every store has both or neither. Its
+// value is:
+//
+//	uint64 hash of what is written
+//	0, varint sum                                            the write was carried out
+//	1 + index in refusals, uint16 operation, key, [version]  it was refused; a conflict has a version
+
+// receiptRoom is enough for the receipt of a write that was carried out.
+const receiptRoom = 64
+
+// refusals are the errors that depend on what a store holds. Receipts store their indexes, so new
+// ones are added at the end.
+var refusals = [...]error{ErrConflict, ErrNotFound, ErrNotInteger, ErrOverflow, ErrInvalid}
+
+func refusalIndex(err error) int {
+	return slices.IndexFunc(refusals[:], func(r error) bool { return errors.Is(err, r) })
+}
+
+// isRefusal reports whether an error is the final answer of a primary.
+func isRefusal(err error) bool { return refusalIndex(err) >= 0 && !errors.Is(err, ErrUnconfirmed) }
+
+var (
+	errTooOld = fmt.Errorf("%w: the request is too old, or clocks differ; do not repeat it (%w)",
+		ErrUnconfirmed, ErrVersionGone)
+	errOtherWrite = fmt.Errorf("%w: the request ID was used for another write", ErrInvalid)
+	errOtherClock = errors.New("the primary's clock differs from that of this node")
+)
+
+// hashOps returns a hash of what operations write. It leaves out conditions and expiries, which a
+// caller may compute anew for each try. Receipts store it, so it must not change between releases.
+func hashOps(ops []Op) uint64 {
+	h := sha256.New()
+	var buf [sha256.Size]byte
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind == OpRequire {
+			continue
+		}
+		head := append(buf[:0], byte(op.Kind))
+		head = binary.LittleEndian.AppendUint64(head, uint64(op.Delta))
+		head = binary.LittleEndian.AppendUint32(head, uint32(len(op.Key)))
+		h.Write(binary.LittleEndian.AppendUint32(head, uint32(len(op.Value))))
+		h.Write(op.Key)
+		h.Write(op.Value)
+	}
+	return binary.LittleEndian.Uint64(h.Sum(buf[:0]))
+}
+
+// receipt returns the receipt of a write that was carried out, or refused.
+func (q *Request) receipt(ops []Op, refusal error) record.Record {
+	e := encoder{b: make([]byte, 0, 8+1+binary.MaxVarintLen64)}
+	e.u64(q.hash)
+	e.u8(uint8(1 + refusalIndex(refusal)))
+	if refusal == nil {
+		e.b = binary.AppendVarint(e.b, q.Sum)
+	} else {
+		e.u16(uint16(q.Refused))
+		e.bytes(ops[q.Refused].Key)
+	}
+	if conflict, ok := errors.AsType[*ConflictError](refusal); ok {
+		e.version(conflict.Current)
+	}
+	slot := ops[0].slot
+	return record.Record{Slot: slot, Key: record.ReceiptKey(slot, q.name), Value: e.b}
+}
+
+// outcome returns what the value of a receipt says, and stores its results in q.
+func (q *Request) outcome(value []byte) (refusal error) {
+	d := decoder{b: value}
+	hash, kind := d.u64(), int(d.u8())
+	switch {
+	case kind == 0:
+		zigzag := d.uvar()
+		q.Sum = int64(zigzag>>1) ^ -int64(zigzag&1)
+	case kind > len(refusals):
+		d.fail("unknown outcome")
+	case errors.Is(refusals[kind-1], ErrConflict):
+		q.Refused = int(d.u16())
+		refusal = &ConflictError{Key: bytes.Clone(d.bytes()), Current: d.version()}
+	default:
+		q.Refused = int(d.u16())
+		refusal = atKey(refusals[kind-1], d.bytes())
+	}
+	if err := d.end(); err != nil {
+		return fmt.Errorf("%w: the receipt cannot be read (%w): %w",
+			ErrUnconfirmed, ErrVersionGone, err)
+	}
+	if hash != q.hash {
+		return errOtherWrite
+	}
+	return refusal
+}
+
+// recallLocked looks for an earlier try of a write. If it finds one, it returns its LSN and its
+// outcome. If it returns neither an LSN nor an error, the write is to be carried out now.
+func (n *Node) recallLocked(r *reign, slot cluster.Slot, q *Request) (cluster.LSN, error) {
+	// The receipt comes first. If it has just been dropped, the cutoff then shows that.
+	if e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.name)); ok && !e.Tombstone {
+		return e.LSN, q.outcome(e.Value)
+	}
+	if v := q.tried; !v.IsZero() {
+		switch h := n.engine.Base().History; {
+		case v.Group() != r.group || len(h.Reigns) == 0 || h.Reigns[0].Epoch > v.Epoch():
+			return 0, errTooOld
+		case r.epoch < v.Epoch(): // this node does not know yet that it was replaced
+			return 0, ErrFenced
+		case h.Contains(v):
+			return v.LSN(), nil
+		}
+	}
+	return 0, q.checkAge(n.wall(), n.cutoffLocked(slot))
+}
+
+// checkAge decides whether a write without a receipt may be carried out. Only the cutoff is needed
+// to keep it from happening twice. The clock bounds how long its receipt takes up room.
+func (q *Request) checkAge(now, cutoff int64) error {
+	until := q.name.Time()
+	if q.Source == GivenID {
+		age := now - (until - keptGiven.Milliseconds())
+		if until <= cutoff || max(age, -age) > maxIDAge.Milliseconds() {
+			return errTooOld
+		}
+		return nil
+	}
+	kept, left := keptDrawn.Milliseconds(), until-max(now, cutoff)
+	switch {
+	case !q.sent && (left < kept*3/4 || left > 2*kept):
+		// No other try has this name, so the sender can draw one that fits this node's clock.
+		q.wanted = max(now, cutoff) + kept
+		return errOtherClock
+	case until <= cutoff || max(left, -left) > maxIDAge.Milliseconds():
+		return errTooOld
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package node
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// decideLocked turns operations into the records of sc. It returns the highest LSN that the outcome
+// depends on, and the refusal if an operation cannot be carried out. A refusal may tell that an
+// expired entry is gone. Then sc holds the deletion of that entry, and otherwise nothing.
+func (n *Node) decideLocked(r *reign, ops []Op, sc *scratch) (seen cluster.LSN, refusal error) {
+	now := int64(0)
+	sc.reset()
+	for i := range ops {
+		op := &ops[i]
+		if now == 0 && (!op.blind() || op.TTL != 0) {
+			now = n.wall()
+		}
+		var cur storage.Entry
+		ok := false
+		switch {
+		case !op.blind():
+			cur, ok = n.lookLocked(op, sc)
+			seen = max(seen, cur.LSN)
+		case n.disk != nil:
+			// An engine on disk may have to look up the old entry in any case. It is better to do
+			// that here than during its commit.
+			n.disk.Sight(op.slot, op.Key)
+		}
+		alive := ok && !cur.Tombstone && (cur.ExpiresAt == 0 || cur.ExpiresAt > now)
+		if refusal = n.check(r, op, cur, alive); refusal == nil {
+			refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive)
+		}
+		if refusal == nil {
+			continue
+		}
+		sc.reset()
+		if entryExpired(cur, ok, alive) {
+			sc.add(record.Record{Slot: op.slot, Key: op.Key, Tombstone: true}, 1)
+		}
+		if sc.request != nil {
+			sc.request.Refused = i
+		}
+		break
+	}
+	return seen, refusal
+}
+
+// carryOut adds the record of an operation whose condition is met. of is the number of operations.
+// cur is what the key holds, if ok.
+func (sc *scratch) carryOut(op *Op, of int, now int64, cur *storage.Entry, ok, alive bool) error {
+	rec := record.Record{Slot: op.slot, Key: op.Key}
+	switch op.Kind {
+	case OpRequire:
+		// If the batch depends on an entry being gone, the deletion goes into the same log entry.
+		if rec.Tombstone = entryExpired(*cur, ok, alive); !rec.Tombstone {
+			return nil
+		}
+	case OpDelete:
+		if rec.Tombstone = ok && !cur.Tombstone; !rec.Tombstone {
+			return nil
+		}
+	case OpSet:
+		rec.Value, rec.ExpiresAt, rec.Evictable = op.Value, op.expiry(now, *cur, alive), op.Evictable
+	case OpExpire:
+		if !alive {
+			return atKey(ErrNotFound, op.Key)
+		}
+		rec.Value, rec.ExpiresAt, rec.Evictable = cur.Value, op.expiry(now, *cur, false), cur.Evictable
+	case OpAdd:
+		sum := op.Delta
+		rec.ExpiresAt, rec.Evictable = op.expiry(now, *cur, false), op.Evictable
+		if alive {
+			var err error
+			if sum, err = addTo(cur.Value, op.Delta); err != nil {
+				return atKey(err, op.Key)
+			}
+			rec.ExpiresAt, rec.Evictable = cur.ExpiresAt, cur.Evictable
+		}
+		rec.Value = strconv.AppendInt(nil, sum, 10)
+		if sc.request != nil {
+			sc.request.Sum = sum
+		}
+	}
+	// A log entry has only one record of a key: what the key holds in the end.
+	if j := sc.find(op.Key); j >= 0 {
+		sc.recs[j] = rec
+	} else {
+		sc.add(rec, of)
+	}
+	return nil
+}
+
+// maxDigits is the length of the longest int64 in decimal.
+const maxDigits = len("-9223372036854775808")
+
+// addTo adds delta to a decimal integer. Like Redis, it accepts only the form that it would write
+// itself. So "007" stays the text that it is.
+func addTo(value []byte, delta int64) (int64, error) {
+	if len(value) > maxDigits {
+		return 0, ErrNotInteger
+	}
+	var buf [maxDigits]byte
+	old, err := strconv.ParseInt(string(value), 10, 64)
+	if err != nil || !bytes.Equal(value, strconv.AppendInt(buf[:0], old, 10)) {
+		return 0, ErrNotInteger
+	}
+	sum := old + delta
+	if sum > old != (delta > 0) {
+		return 0, ErrOverflow
+	}
+	return sum, nil
+}
+
+// entryExpired reports whether the store still has an entry that has expired. An entry with LSN 0
+// is not in the store: an earlier operation of the same batch would write it.
+func entryExpired(cur storage.Entry, ok, alive bool) bool {
+	return ok && !cur.Tombstone && !alive && cur.LSN != 0
+}
+
+// lookLocked returns what a key holds for an operation: what an earlier operation of the same batch
+// wrote, or else what the log says.
+func (n *Node) lookLocked(op *Op, sc *scratch) (storage.Entry, bool) {
+	if j := sc.find(op.Key); j >= 0 {
+		b := &sc.recs[j]
+		return storage.Entry{Key: b.Key, Value: b.Value, ExpiresAt: b.ExpiresAt,
+			Tombstone: b.Tombstone, Evictable: b.Evictable}, true
+	}
+	return n.engine.Current(op.slot, op.Key)
+}
+
+// blind reports whether the operation does the same, whatever its key holds.
+func (op *Op) blind() bool { return op.Kind == OpSet && op.Cond == CondNone && !op.KeepTTL }
+
+// check returns a ConflictError if the key does not hold what the operation's condition demands.
+func (n *Node) check(r *reign, op *Op, cur storage.Entry, alive bool) error {
+	met := true
+	switch op.Cond {
+	case CondAbsent:
+		met = !alive
+	case CondExists:
+		met = alive
+	case CondValue:
+		met = alive && bytes.Equal(cur.Value, op.Old)
+	case CondVersion:
+		if op.Version.IsZero() {
+			met = !alive
+		} else {
+			met = alive && n.versionAt(r, cur.LSN) == op.Version
+		}
+	}
+	if met {
+		return nil
+	}
+	e := &ConflictError{Key: bytes.Clone(op.Key)}
+	if alive {
+		e.Current = n.versionAt(r, cur.LSN)
+	}
+	return e
+}
+
+func (op *Op) expiry(now int64, cur storage.Entry, alive bool) int64 {
+	switch {
+	case op.ExpiresAt != 0:
+		return op.ExpiresAt
+	case op.TTL != 0:
+		return now + op.TTL
+	case op.KeepTTL && alive:
+		return cur.ExpiresAt
+	}
+	return 0
+}

@@ -1,0 +1,78 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/internal/node"
+)
+
+// Update changes a key depending on what it holds. f gets the entry and an empty batch, and adds
+// what is to happen. If the key holds nothing, old.Exists is false. The batch may also change other
+// keys of the same slot. If it stays empty, Update returns the version that f has seen.
+//
+// If another writer changes the key first, f runs again. So f must have no effect except on b, and
+// on variables that it sets anew each time. What its last run has added happens once, also in a
+// failover. After ErrUnconfirmed it has happened once or not at all.
+//
+// An error of f is returned as it is, and nothing has happened. If a condition that f has added is
+// not met, Update fails with ErrConflict.
+//
+// Many Updates of one key hold each other up, and those far from the primary wait longest. For a
+// counter, use Add. Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
+func (n *Node) Update(
+	ctx context.Context, key []byte, f func(old Item, b *Batch) error, opts ...WriteOption,
+) (Version, error) {
+	c := callPool.Get().(*call)
+	defer c.recycle()
+	if err := c.config.apply(opts, ofCalls&^anID); err != nil {
+		return c.ends(Version{}, err)
+	}
+	if f == nil {
+		return c.ends(Version{}, fmt.Errorf("%w: Update without a function", ErrInvalid))
+	}
+	if err := n.n.NeedLevel(ctx, "Update"); err != nil {
+		return c.ends(Version{}, err)
+	}
+	place := turn{of: &n.turns, key: key}
+	defer place.leave()
+	var b Batch
+	for lost := false; ; lost = true {
+		place.wait(ctx, lost)
+		old, err := n.committed(ctx, key, c.config.opts.LocalOnly)
+		if err != nil {
+			return c.ends(Version{}, err)
+		}
+		b.Reset()
+		if err := f(old, &b); err != nil {
+			v, _ := c.ends(Version{}, nil)
+			return v, err
+		}
+		if b.fault != nil || b.Len() == 0 {
+			return c.ends(old.Version, b.fault)
+		}
+		unchanged := node.Op{Kind: node.OpRequire, Cond: node.CondVersion, Key: key,
+			Version: old.Version}
+		q := &c.config.request
+		*q, c.config.opts.Request = node.Request{Source: node.DrawnID}, q
+		v, err := n.n.Write(ctx, slices.Insert(b.ops, 0, unchanged), c.config.opts)
+		if !errors.Is(err, ErrConflict) || q.Refused != 0 {
+			return c.ends(v, err)
+		}
+	}
+}
+
+// committed returns what a key holds, or that it holds nothing. A failover cannot undo it, so the
+// caller of Update can rely on what f concludes from it.
+func (n *Node) committed(ctx context.Context, key []byte, localOnly bool) (Item, error) {
+	if err := ctx.Err(); err != nil {
+		return Item{}, err
+	}
+	it, err := n.n.Get(ctx, key, nil, node.ReadOptions{Linearizable: true, LocalOnly: localOnly})
+	if errors.Is(err, ErrNotFound) {
+		return Item{Key: key}, nil
+	}
+	return item(it), err
+}
