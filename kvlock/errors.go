@@ -1,0 +1,54 @@
+package kvlock
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// Errors of this package. Match them with errors.Is. All others are those of package kv.
+var (
+	// ErrHeld means that TryAcquire found the lock taken, by this process or another.
+	ErrHeld = errors.New("kvlock: the lock is held")
+	// ErrLost is the cause of a lock's context if somebody else may hold the lock by now. From
+	// TryAcquire it means that the lock expired before the store had confirmed it: try again.
+	ErrLost = errors.New("kvlock: the lock may be lost")
+)
+
+// retryPause follows a failed request. It is short, since the node itself waits for a primary.
+const retryPause = 50 * time.Millisecond
+
+// final reports whether another try would end in the same error.
+func final(err error) bool {
+	for _, e := range [...]error{
+		kv.ErrConflict, kv.ErrClosed, kv.ErrInvalid, kv.ErrNotInteger, kv.ErrOverflow,
+	} {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// retry calls f until it succeeds, its error is final, or ctx ends. It returns the last result.
+func retry(ctx context.Context, f func(context.Context) error) error {
+	for {
+		if err := f(ctx); err == nil || final(err) || !pause(ctx, retryPause, nil) {
+			return err
+		}
+	}
+}
+
+// pause waits for d or for wake, and reports whether ctx still lasts.
+func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,52 @@
+package kvlock
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+)
+
+// maxName leaves room in a key for the name, its tag, and the text around them.
+const maxName = kv.MaxKeySize/2 - 16
+
+// keys are where a lock is stored. Their form must never change: processes of different releases
+// have to exclude each other.
+type keys struct {
+	lock  []byte // holds the holder's random value, and expires
+	token []byte // holds the last token
+}
+
+func keysOf(name string) (keys, error) {
+	switch {
+	case name == "":
+		return keys{}, fmt.Errorf("%w: a lock needs a name", kv.ErrInvalid)
+	case len(name) > maxName:
+		return keys{}, fmt.Errorf("%w: a lock's name of %d bytes, at most %d",
+			kv.ErrTooLarge, len(name), maxName)
+	}
+	stem := "kvlock:{" + tagOf(name) + "}" + name
+	return keys{lock: []byte(stem + ":lock"), token: []byte(stem + ":token")}, nil
+}
+
+// tagOf returns a tag that leads to the slot of name.
+func tagOf(name string) string {
+	_, rest, _ := strings.Cut(name, "{")
+	if tag, _, closed := strings.Cut(rest, "}"); closed && tag != "" {
+		return tag
+	}
+	if !strings.Contains(name, "}") {
+		return name
+	}
+	// The whole name decides, but no tag can hold a closing brace. The lowest number with the same
+	// slot stands in. Each slot has one of at most six digits.
+	slot := cluster.KeySlot([]byte(name))
+	var room [8]byte
+	for i := int64(0); ; i++ {
+		if tag := strconv.AppendInt(room[:0], i, 10); cluster.KeySlot(tag) == slot {
+			return string(tag)
+		}
+	}
+}

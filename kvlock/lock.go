@@ -1,0 +1,124 @@
+package kvlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/replica"
+)
+
+// maxNap bounds each wait of a holder. Timers stand still while the machine is suspended, so only a
+// look at the clock shows how much time has passed.
+const maxNap = time.Second
+
+// Lock is a lock that was acquired. It is renewed each third of its TTL, until it is released or
+// lost, or its node is closed. Its methods are safe for concurrent use.
+type Lock struct {
+	claim   *claim
+	ctx     context.Context
+	end     context.CancelCauseFunc
+	since   atomic.Int64 // a reading of the clock from before the last good renewal
+	gone    atomic.Bool  // the store is known not to have this lock any more
+	keepers sync.WaitGroup
+}
+
+// hold keeps the lock that a claim has taken.
+func hold(ctx context.Context, c *claim, since time.Duration) *Lock {
+	l := &Lock{claim: c}
+	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	l.since.Store(int64(since))
+	stopObserving := c.node.Observe(func(t replica.Transition) {
+		if t.To.State == replica.Closed {
+			l.end(ErrLost)
+		}
+	})
+	l.keepers.Go(l.keepRenewing)
+	// A goroutine of its own, so that a renewal that hangs cannot delay the end.
+	l.keepers.Go(func() {
+		defer stopObserving()
+		if l.awaitAge(c.safeFor()) {
+			l.end(ErrLost)
+		}
+	})
+	return l
+}
+
+func (l *Lock) keepRenewing() {
+	for l.awaitAge(l.claim.renewAfter()) {
+		since := l.claim.clock.Now()
+		if retry(l.ctx, l.claim.renew) != nil {
+			l.end(ErrLost)
+			return
+		}
+		l.since.Store(int64(since))
+	}
+}
+
+// awaitAge waits until the last good renewal is that old. It returns false if the lock ends first.
+func (l *Lock) awaitAge(age time.Duration) bool {
+	for l.ctx.Err() == nil {
+		since := time.Duration(l.since.Load())
+		left := age - (l.claim.clock.Now() - since)
+		if left <= 0 {
+			return true
+		}
+		pause(l.ctx, min(left, maxNap), nil)
+	}
+	return false
+}
+
+func (l *Lock) lost() bool { return errors.Is(context.Cause(l.ctx), ErrLost) }
+
+// Context returns a context that ends when the lock is released or may be lost. context.Cause is
+// ErrLost if it may be lost, and context.Canceled after Release. The context has the values of the
+// one that the lock was acquired with. That it ends in time depends on clocks: see the package's
+// documentation.
+func (l *Lock) Context() context.Context { return l.ctx }
+
+// Token returns a number that is higher than that of every earlier holder, not always by one. Pass
+// it to whatever the lock protects outside the store, and let that refuse lower ones than it has
+// seen.
+func (l *Lock) Token() uint64 { return l.claim.token }
+
+// Guard adds a condition to b: the batch is applied only while the lock is held, and fails with
+// kv.ErrConflict otherwise. It may be written through any node. Give its keys the {tag} of the
+// lock's name: "{jobs}next" for a lock named "jobs" or "{jobs}leader".
+func (l *Lock) Guard(b *kv.Batch) { b.RequireValue(l.claim.keys.lock, l.claim.value) }
+
+// Release ends the lock's context and its renewals, then frees the lock for others. It returns nil
+// also if the lock was lost, and may be called again. Call it before the node is closed.
+//
+// Release tries until ctx ends, for one TTL at most. It tries for a second even if ctx ends earlier,
+// so that it can be deferred. After an error the lock expires by itself.
+func (l *Lock) Release(ctx context.Context) error {
+	l.end(nil)
+	l.keepers.Wait()
+	if l.gone.Load() {
+		return nil
+	}
+	// A lock that counts as lost may still be in the store, so that one is worth a short try too.
+	err := l.free(context.WithoutCancel(ctx), cleanUpFor)
+	if err == nil || l.lost() {
+		return nil
+	}
+	if rest := l.claim.ttl - cleanUpFor; rest > 0 && ctx.Err() == nil && l.free(ctx, rest) == nil {
+		return nil
+	}
+	return fmt.Errorf("release %q: %w", l.claim.keys.lock, err)
+}
+
+// free tries for so long to get this lock out of the store.
+func (l *Lock) free(ctx context.Context, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err := retry(ctx, l.claim.remove); err != nil && !errors.Is(err, kv.ErrConflict) {
+		return err
+	}
+	l.gone.Store(true)
+	return nil
+}

@@ -1,0 +1,60 @@
+package kvlock
+
+import (
+	"context"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+)
+
+const (
+	// A waiter looks at the lock by itself too, since a watch can miss a release or hear it late.
+	minLook = 10 * time.Millisecond
+	maxLook = time.Second
+	// watchPause follows a watch that has ended, and bounds the wait for its position.
+	watchPause = maxLook / 4
+)
+
+// nextLook returns how long to wait for a lock that expires at that time. A look makes the primary
+// delete it then, without a wait for the next sweep. If the time has passed, the clock of this
+// machine is ahead, and the waits grow again.
+func nextLook(expires time.Time) time.Duration {
+	return min(max(time.Until(expires).Abs(), minLook), maxLook)
+}
+
+// watch signals whenever the lock may have become free, until ctx ends.
+func (t target) watch(ctx context.Context, wake chan<- struct{}) {
+	signal := func() {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	}
+	for again := true; again; again = pause(ctx, watchPause, nil) {
+		from, opts := t.position(ctx)
+		signal() // for a release between the last look and this position
+		for e, err := range t.node.Watch(ctx, t.keys.lock, from, opts...) {
+			if err != nil || e.Deleted {
+				signal()
+			}
+		}
+	}
+}
+
+// position returns where a watch of the lock begins, and its options. A member of the lock's group
+// reads its own log, which costs the primary nothing.
+func (t target) position(ctx context.Context) (kv.Position, []kv.WatchOption) {
+	var opts []kv.WatchOption
+	g, ok := t.node.View().Owner(cluster.KeySlot(t.keys.lock))
+	if !ok || g.ID != t.node.Status().Group {
+		opts = append(opts, kv.AllGroups())
+	}
+	ctx, cancel := context.WithTimeout(ctx, watchPause)
+	defer cancel()
+	from, err := t.node.Position(ctx, opts...)
+	if err != nil {
+		return kv.Now, opts // the group that does not answer may be another one
+	}
+	return from, opts
+}
