@@ -239,9 +239,9 @@ func (c *Coordinator) enter() {
 }
 
 // takePart does the periodic tasks of a voter. It returns when to call it again: after pause, if
-// some voter has not yet heard of this voter's disk.
+// some voter has not yet heard of this voter's disk, or the leader may lack its feature level.
 func (c *Coordinator) takePart(self raft.Server, listed bool, pause time.Duration) time.Duration {
-	if c.introduce(listed) {
+	if c.introduce(listed) && !c.levelIsDue() {
 		pause = meetAgain
 	}
 	if time.Since(c.placed) >= meetAgain {

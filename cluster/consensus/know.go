@@ -29,6 +29,7 @@ func (l *leadership) nodeKnows(body []byte) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	defer l.heard()
 	return l.ctl.Know(l.c.fsm.latest(), node, inc, level, l.c.clock.Now())
 }
 
@@ -40,7 +41,7 @@ func (l *leadership) raiseLevel(v cluster.View, now time.Duration) time.Duration
 	if v.Level >= l.c.opts.level || !l.c.isYoung() {
 		return cluster.Never
 	}
-	if now >= l.raise {
+	if l.reported.Swap(false) || now >= l.raise {
 		ctx, cancel := context.WithTimeout(l.ctx, l.c.patience())
 		defer cancel()
 		// The command is refused until all know the level.
@@ -48,6 +49,11 @@ func (l *leadership) raiseLevel(v cluster.View, now time.Duration) time.Duration
 		l.raise = now + l.c.opts.Cluster.Lease
 	}
 	return l.raise
+}
+
+// levelIsDue reports whether this is a new cluster that has yet to raise its feature level.
+func (c *Coordinator) levelIsDue() bool {
+	return c.fsm.latest().Level < c.opts.level && (c.isYoung() || c.fsm.current().IsZero())
 }
 
 // isYoung reports whether no older release has ever decided anything in this cluster.
@@ -73,6 +79,14 @@ func (l *leadership) voterKnows(id string, level uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.knows[id] = level
+	l.heard()
+}
+
+// heard makes raiseLevel try again at once, because the report may be the last one that was missing.
+// Calls such as Add wait for the level, and a node that dies first would hold it back.
+func (l *leadership) heard() {
+	l.reported.Store(true)
+	l.look()
 }
 
 // permitLevel refuses a feature level that some voter may not know: that voter would skip what it

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -35,6 +36,8 @@ type leadership struct {
 
 	// raise is when to propose the next feature level again. Only the goroutine of run uses it.
 	raise time.Duration
+	// reported is set if a node or voter has reported its level since the last proposal.
+	reported atomic.Bool
 }
 
 // want is a request for a lease that waits for the next tick.

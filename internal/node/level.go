@@ -37,7 +37,8 @@ func (n *Node) needLevel(ctx context.Context, what string) error {
 		return fmt.Errorf("%w: this node knows of no group yet", ErrNoOwner)
 	}
 	return fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
-		"upgrade all nodes, then propose cluster.SetLevel", ErrInvalid, what, callsLevel, v.Level)
+		"a new cluster gets there once all its hosts run, an upgraded one by cluster.SetLevel",
+		ErrInvalid, what, callsLevel, v.Level)
 }
 
 // NeedLevel is needLevel for calls that package kv puts together.
@@ -50,6 +51,10 @@ func (n *Node) NeedLevel(ctx context.Context, what string) error { return n.need
 func (n *Node) tellLevel(ctx context.Context) error {
 	k, ok := n.coord.(cluster.Knower)
 	if !ok {
+		return nil
+	}
+	// The coordinator takes reports only from processes that it knows.
+	if n.waitState(ctx, func(*snapshot) bool { return n.announced() }) != nil {
 		return nil
 	}
 	every := n.lease.keeper.Lease()
