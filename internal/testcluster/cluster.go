@@ -24,6 +24,18 @@ var (
 // New is kvtest.NewCluster with the engine and the coordinator that the flags select.
 func New(t testing.TB, n int, opts ...kvtest.Option) *kvtest.Cluster {
 	t.Helper()
+	return kvtest.NewCluster(t, n, withFlags(t, opts)...)
+}
+
+// NewGroup is the same for kvtest.NewGroup. It also waits until voters have raised the level.
+func NewGroup(t testing.TB, n int, opts ...kvtest.Option) *kvtest.Cluster {
+	t.Helper()
+	c := kvtest.NewGroup(t, n, withFlags(t, opts)...)
+	each(c, func(i int, _ kv.Status) bool { return c.Node(i).View().Level == cluster.MaxLevel })
+	return c
+}
+
+func withFlags(t testing.TB, opts []kvtest.Option) []kvtest.Option {
 	if *onDisk {
 		opts = append(opts, kvtest.OnDisk())
 	}
@@ -33,7 +45,7 @@ func New(t testing.TB, n int, opts ...kvtest.Option) *kvtest.Cluster {
 				return newVoters(t, network, o)
 			}))
 	}
-	return kvtest.NewCluster(t, n, opts...)
+	return opts
 }
 
 // Bubble runs a test in virtual time.

@@ -1,0 +1,59 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+)
+
+func sampleRequest() (*Request, []Op) {
+	ops := []Op{{Kind: OpAdd, Key: []byte("k"), Delta: -2, Evictable: true}}
+	return &Request{Source: DrawnID, name: record.ReceiptID{15: 9}.At(258), hash: hashOps(ops),
+		sent: true, tried: cluster.NewVersion(cluster.GroupID{1}, 2, 3)}, ops
+}
+
+// Stores hold receipts, and other releases read requests, so these bytes must not change.
+func TestGoldenReceipts(t *testing.T) {
+	q, ops := sampleRequest()
+	q.Sum = -3
+	for i, c := range [][2]any{
+		{q.receipt(ops, nil).Key, "7b617d000000000000010200000000000000000009"},
+		{q.receipt(ops, nil).Value, "ac2dddada46c603e0005"},
+		{q.receipt(ops, ErrOverflow).Value, "ac2dddada46c603e040000016b"},
+		{encoded(func(e *encoder) { e.request(q) }), "0101" +
+			"00000000010200000000000000000009ac2dddada46c603e" +
+			"0100000000000000000000000000000002000000000000000300000000000000"},
+	} {
+		if got := fmt.Sprintf("%x", c[0]); got != c[1] {
+			t.Errorf("%d: %s", i, got)
+		}
+	}
+}
+
+// FuzzReceipt reads bytes as a receipt, and as the ID of a forwarded write.
+func FuzzReceipt(f *testing.F) {
+	q, ops := sampleRequest()
+	f.Add(encoded(func(e *encoder) { e.request(q) }))
+	for _, refusal := range []error{nil, ErrOverflow, &ConflictError{Current: q.tried}} {
+		f.Add(q.receipt(ops, refusal).Value)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		q, _ := sampleRequest()
+		var err error
+		fuzzFrugal(t, len(b), func() { err = q.outcome(b) })
+		if err != nil && !isRefusal(err) && !errors.Is(err, ErrUnconfirmed) {
+			t.Fatalf("an error that allows a second write: %v", err)
+		}
+		d := decoder{b: b}
+		if q = d.request(); d.end() == nil {
+			d = decoder{b: encoded(func(e *encoder) { e.request(q) })}
+			if again := d.request(); !reflect.DeepEqual(q, again) {
+				t.Fatalf("%+v became %+v", q, again)
+			}
+		}
+	})
+}
