@@ -42,13 +42,18 @@ type Options struct {
 	// MaxMemory limits the bytes that entries and their index take. Above it, writes fail with
 	// ErrFull, but deletions succeed. With Dir it limits the entries on the disk. LogBytes come on
 	// top. 0 means no limit.
+	//
+	// From 15/16 of the limit on, a primary deletes entries that were written with Evictable. Such
+	// entries fill any limit, so a node that has them may exceed it during a sync or a Restore: it
+	// then holds the old and the new data, at most three times the limit.
 	MaxMemory int64
 	// LogBytes is the size of the log that replicas catch up from. A replica that is further behind
 	// gets a delta. With Dir, records that are not committed yet come on top. Default 16 MiB.
 	LogBytes int64
 	// TombstoneBytes limits the room for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
-	// early if a write would find no room in MaxMemory otherwise. Default 16 MiB.
+	// early if a write would find no room in MaxMemory otherwise, and down to 1/64 of MaxMemory
+	// before entries are evicted. Default 16 MiB.
 	TombstoneBytes int64
 	// SyncBytesPerSecond limits syncs, backups and restores together, in each direction. The log to
 	// replicas that have caught up is not limited, because writers wait for it. 0 means no limit.

@@ -47,6 +47,7 @@ type Status struct {
 	Written   int64         // bytes written to the store since Open
 	Moved     int64         // bytes that the cleaner of the store in memory has moved since Open
 	ExpiryLag time.Duration // how long the removal of the oldest expired entry is overdue
+	Evicted   int64         // entries that this node has evicted as primary since Open
 	// DiskFree is the number of free bytes on the disk of Dir, and DiskBytes the number that Dir
 	// takes. Both are 0 in memory. DiskFull says that so little is free that writes are refused:
 	// see docs/troubleshooting.md.
@@ -137,6 +138,7 @@ func status(s node.Status) Status {
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes, DiskFull: s.Engine.DiskFull,
 		InstallPause: time.Duration(s.Engine.InstallNS), WriteRate: s.WriteRate,
 		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull, SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed,
+		Evicted:     s.Evicted,
 		DroppedTail: s.DroppedTail, StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents, Transitions: s.Transitions, Entered: s.Entered,
 	}
 	out.Sync = SyncStatus{

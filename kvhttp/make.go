@@ -41,6 +41,7 @@ func report(p picture, h *history) Report {
 		Sync:  syncReport(s.Sync),
 		Store: StoreReport{Keys: s.Keys, Tombstones: s.Tombstones, LiveBytes: s.LiveBytes, MemoryBytes: s.Memory, LogBytes: s.LogBytes,
 			DiskFreeBytes: s.DiskFree, DiskBytes: s.DiskBytes, DiskFull: s.DiskFull,
+			Evicted:      s.Evicted,
 			WrittenBytes: s.Written, MovedBytes: s.Moved, ExpiryLagSeconds: s.ExpiryLag.Seconds(), InstallPauseSeconds: s.InstallPause.Seconds(),
 			WriteRate: s.WriteRate},
 		Counters: CounterReport{SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull, SyncsDone: s.SyncsDone,

@@ -160,6 +160,7 @@ type StoreReport struct {
 	DiskFull         bool    `json:"disk_full"`       // so little is free that writes are refused
 	WrittenBytes     int64   `json:"written_bytes"`   // since the node was opened
 	MovedBytes       int64   `json:"moved_bytes"`     // by the cleaner in memory, since then
+	Evicted          int64   `json:"evicted"`         // entries, as primary, since then
 	ExpiryLagSeconds float64 `json:"expiry_lag_seconds"`
 	// InstallPauseSeconds is how long readers had to wait at the last switch to a synced store.
 	InstallPauseSeconds float64 `json:"install_pause_seconds"`

@@ -34,6 +34,7 @@ func ofAPrimary() kv.Status {
 			{ID: "n4", Lag: 1000},
 		},
 		Keys: 101, Tombstones: 102, LiveBytes: 103, Memory: 104, LogBytes: 105, Written: 106, Moved: 107, ExpiryLag: 108 * time.Millisecond,
+		Evicted:   131,
 		WriteRate: 109, SyncsLog: 110, SyncsDelta: 111, SyncsFull: 112, StaleMessages: 113, StaleEvents: 114, Transitions: 115,
 		Entered: map[replica.State]uint64{replica.Unassigned: 1, replica.Fenced: 2, replica.Primary: 3, replica.Draining: 4},
 	}

@@ -11,8 +11,11 @@ import (
 )
 
 // housekeep expires entries while this node is primary, drops old tombstones, and frees memory that
-// only bursts of writes need.
+// only bursts of writes need. It also starts eviction.
 func (n *Node) housekeep(ctx context.Context) error {
+	if c, ok := n.cache(); ok {
+		n.background(func(ctx context.Context) { n.keepRoom(ctx, c) })
+	}
 	const every = 250 * time.Millisecond
 	var rest time.Time // no search for expired entries before this time
 	passed := 0

@@ -177,6 +177,7 @@ type Status struct {
 	SyncsDone     uint64
 	SyncsFailed   uint64
 	DroppedTail   uint64
+	Evicted       int64
 	ViewVersion   uint64
 	WriteRate     int64 // bytes per second that writers are limited to; 0: no limit
 }
@@ -201,6 +202,7 @@ func (n *Node) Status() Status {
 	s.SyncsLog, s.SyncsDelta, s.SyncsFull = c.syncLog.Load(), c.syncDelta.Load(), c.syncFull.Load()
 	s.SyncsDone, s.SyncsFailed = c.syncDone.Load(), c.syncFailed.Load()
 	s.DroppedTail, s.Entered = c.droppedTail.Load(), c.statesEntered()
+	s.Evicted = n.evict.count.Load()
 	g, ok := v.Groups[snap.machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()

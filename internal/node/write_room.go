@@ -1,28 +1,107 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// appendOps calls appendOnce. If the store is full, it drops old tombstones and tries once more.
+// vainRounds is how often a writer may find nothing to evict before it gives up. Once is not enough:
+// the room may belong to evictable entries that are being written at that moment.
+const vainRounds = 3
+
 func (n *Node) appendOps(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
-	lsn, seen, err = n.appendOnce(r, ops, sc)
-	if errors.Is(err, ErrFull) && n.makeRoom(r, sc.need) {
-		return n.appendOnce(r, ops, sc)
+	return n.appendWithin(context.Background(), r, ops, sc)
+}
+
+// appendWithin calls appendOnce. If the store is full, it makes room and tries again.
+func (n *Node) appendWithin(
+	ctx context.Context, r *reign, ops []Op, sc *scratch,
+) (lsn, seen cluster.LSN, err error) {
+	if !n.evict.starved.Load() {
+		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, ErrFull) {
+			return lsn, seen, err
+		}
 	}
-	return lsn, seen, err
+	if err := n.lockRoom(ctx); err != nil {
+		return 0, 0, err
+	}
+	defer n.unlockRoom()
+	defer n.evict.starved.Store(false)
+	for round, vain := 0, 0; ; round++ {
+		// In the first round, the write may find the room that the last one has made.
+		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, ErrFull) || vain == vainRounds {
+			return lsn, seen, err
+		}
+		c, evicts := n.cacheFor(sc.need)
+		if !evicts {
+			if n.makeRoom(r, sc.need) {
+				return n.appendOnce(r, ops, sc)
+			}
+			return lsn, seen, err
+		}
+		freed, failed := n.evictFor(ctx, c, r, sc.need, round)
+		if failed != nil {
+			// Whatever became of the evictions, the write has not happened.
+			return 0, 0, cmp.Or(without(failed, ErrUnconfirmed), ErrFenced)
+		}
+		if !freed && !n.makeRoom(r, sc.need) {
+			vain++
+		}
+	}
+}
+
+// lockRoom waits until nobody else makes room.
+func (n *Node) lockRoom(ctx context.Context) error {
+	select {
+	case n.makesRoom <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (n *Node) unlockRoom() { <-n.makesRoom }
+
+// cacheFor returns the cache if eviction may make room for size bytes. A write that cannot fit in
+// any case must not empty it.
+func (n *Node) cacheFor(size int) (cache, bool) {
+	c, ok := n.cache()
+	return c, ok && c.Budget().Caches() && !n.engine.Stats().DiskFull &&
+		c.Usage().Kept+int64(size) <= c.limit
+}
+
+// evictFor evicts for a write of size bytes that has found no room: the write is large, or keepRoom
+// has fallen behind. It reports whether it has freed something.
+func (n *Node) evictFor(ctx context.Context, c cache, r *reign, size, round int) (bool, error) {
+	if round > 0 {
+		// Other writers have taken the room, or what takes it is not committed yet.
+		n.evict.starved.Store(true)
+		for s := range cluster.NumShards { // wait for the writes that are under way
+			n.engine.Lock(cluster.Shard(s))
+			n.engine.Unlock(cluster.Shard(s))
+		}
+		if err := n.waitForLog(ctx, r); err != nil {
+			return false, err
+		}
+	}
+	s := n.serving.Load()
+	if s == nil || s.reign != r {
+		return false, both(ErrNoOwner, errGateClosed)
+	}
+	before := n.evict.count.Load()
+	all, err := n.evictRun(ctx, c, s, max(0, c.Held()+int64(size)-c.limit)+c.run())
+	return all || n.evict.count.Load() != before, err
 }
 
 // makeRoom frees what deletions have left, and then drops tombstones before their time, the oldest
 // first. It reports whether there is then room for a write of size bytes. If a replica is away for
 // longer than the remaining tombstones reach back, it needs a larger sync when it returns. That is
-// better than to refuse a write although everything was deleted.
+// better than to refuse a write although everything was deleted. The caller has called lockRoom.
 func (n *Node) makeRoom(r *reign, size int) bool {
-	n.makesRoom <- struct{}{} // one at a time: the next one finds the room that this one made
-	defer func() { <-n.makesRoom }()
 	limit := min(r.committed(), n.sessions.pinned())
 	s := n.engine.Stats()
 	if s.DiskFull { // tombstones are not what fills the disk

@@ -88,6 +88,9 @@ func (e *Engine) run() bool {
 	}
 	// The writers need not wait for settle: until then, pends says the same as the database.
 	e.queue.commit(lsn, bytes)
+	if e.budget.Caches() {
+		e.budget.Holds(e.Held())
+	}
 	for _, entry := range taken {
 		for i := range entry.changes {
 			ch := &entry.changes[i]

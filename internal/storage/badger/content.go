@@ -220,7 +220,7 @@ func (c *content) look(txn *badger.Txn, key []byte, wantLSN bool) (s entryState,
 // stateOf returns the state of an item, as look does.
 func (c *content) stateOf(it *badger.Item, wantLSN bool) (s entryState, err error) {
 	meta := it.UserMeta()
-	s.kind = kindEntry
+	s.kind, s.evictable = kindEntry, meta&flagEvictable != 0
 	if meta&flagTombstone != 0 {
 		s.kind = kindTombstone
 	}

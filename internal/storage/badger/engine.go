@@ -39,6 +39,8 @@ type Engine struct {
 
 	stagings stagings
 	passed   duePass // only Due uses it
+	hand     hand    // only Victims uses it
+	budget   *storage.Budget
 	stalls   *stalls
 	files    *descriptors
 
@@ -114,7 +116,8 @@ func (e *Engine) Reserve(bytes int) error {
 	// Add first, and read what is held afterwards: of two writers, at least one then sees the
 	// other.
 	reserved := e.reserved.Add(int64(bytes))
-	if held := e.held() + reserved - int64(bytes); held+int64(bytes) > e.o.MaxBytes {
+	held := e.Held() + e.budget.Staged(e.staged.Load()) + reserved - int64(bytes)
+	if held+int64(bytes) > e.o.MaxBytes {
 		e.reserved.Add(-int64(bytes))
 		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; delete keys or raise the limit",
 			storage.ErrFull, held, bytes, e.o.MaxBytes)
@@ -129,15 +132,15 @@ func (e *Engine) Release(bytes int) {
 	}
 }
 
-// held returns how many bytes of records there are. Records that are being committed at this moment
+// Held implements storage.Evicter. Records that are being committed at this moment
 // may count twice, but always count.
-func (e *Engine) held() int64 {
+func (e *Engine) Held() int64 {
 	pending := e.queue.pending()
 	c := e.cur.Load()
 	c.mu.RLock()
 	live := c.fig.live()
 	c.mu.RUnlock()
-	return live + e.staged.Load() + pending
+	return live + pending
 }
 
 // Apply implements storage.Engine. It only adds the entry to the queue. The committer takes entries
@@ -158,6 +161,9 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 		*ch = newChange(lsn, &recs[i])
 		entry.cost += int64(len(ch.key) + len(ch.value) + 24)
 		entry.size += int64(ch.size)
+		if recs[i].Evictable {
+			e.budget.SawEvictable()
+		}
 	}
 	for i := range recs {
 		sh := &e.shards[recs[i].Slot.Shard()]

@@ -20,6 +20,7 @@ type shardFigures struct {
 	graves     index // tombstones by LSN
 	filling    *filling
 	hidden     hidden
+	cached     cached
 }
 
 // figures are the figures of all shards and slots.
@@ -78,6 +79,7 @@ type shardDelta struct {
 	due        []indexOp
 	graves     []indexOp
 	hidden     hidden
+	cached     cached
 	lazy       bool // too much changes in the indexes: they have to be filled again
 }
 
@@ -166,8 +168,9 @@ func (sd *shardDelta) count(key []byte, s entryState, n int64) {
 		return
 	}
 	sd.entries += n
+	sd.cached.note(key, s, n)
 	if s.expiresAt != 0 && !sd.lazy {
-		sd.due = append(sd.due, indexOp{item{uint64(s.expiresAt), string(key)}, n > 0})
+		sd.due = append(sd.due, indexOp{dueItem(key, s), n > 0})
 	}
 }
 
@@ -180,6 +183,7 @@ func (f *figures) apply(d *delta) {
 		sh, sd := &f.shards[s], d.shards[s]
 		sd.kept(sh)
 		sh.live += sd.live
+		sh.cached.add(&sd.cached)
 		sh.hidden.add(&sd.hidden)
 		sh.tombBytes += sd.tombBytes
 		if sh.filling != nil {

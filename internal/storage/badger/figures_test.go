@@ -63,6 +63,10 @@ func recounted(t *testing.T, e *Engine) {
 	check(t, err)
 	for i := range f.shards {
 		has, there := &c.fig.shards[i], &f.shards[i]
+		if a, b := has.cached, there.cached; a.count != b.count || a.bytes != b.bytes ||
+			a.expiring != b.expiring || b.slots != nil && *a.slots != *b.slots {
+			t.Errorf("shard %d: evictable entries are %+v, want %+v", i, a, b)
+		}
 		if has.entries != there.entries || has.tombs != there.tombs || has.live != there.live || has.tombBytes != there.tombBytes {
 			t.Errorf("shard %d: %d entries, %d tombstones, of %d and %d bytes; there are %d and %d, of %d and %d", i,
 				has.entries, has.tombs, has.live, has.tombBytes, there.entries, there.tombs, there.live, there.tombBytes)

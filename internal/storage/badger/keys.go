@@ -114,6 +114,7 @@ func (c *change) entry() storage.Entry {
 // state returns the state of the key after the change.
 func (c *change) state() entryState {
 	s := entryState{kind: kindEntry, lsn: c.lsn, expiresAt: c.expiresAt, size: c.size}
+	s.evictable = c.meta&flagEvictable != 0
 	if c.meta&flagTombstone != 0 {
 		s.kind = kindTombstone
 	}
@@ -123,6 +124,7 @@ func (c *change) state() entryState {
 // entryState is what the engine needs to know about the entry that a change replaces.
 type entryState struct {
 	kind      entryKind
+	evictable bool
 	lsn       cluster.LSN
 	expiresAt int64
 	size      int // of the encoded record

@@ -27,6 +27,8 @@ const (
 	knownParts   = 64
 	knownMaxSets = 512 // of a part; the number of sets is always a power of two
 	knownWays    = 8
+
+	knownEvictable = 1 << 31 // in the size of an evictable entry
 )
 
 // knownPart has a lock of its own, which is the last to be taken: the caller holds the lock of a
@@ -102,7 +104,14 @@ func (k *known) get(key []byte) entryState {
 	if i < 0 {
 		return entryState{}
 	}
-	return entryState{kind: kindEntry, expiresAt: s.due[i], size: int(s.size[i])}
+	return s.state(i)
+}
+
+func (s *knownSet) state(i int) entryState {
+	return entryState{
+		kind: kindEntry, expiresAt: s.due[i],
+		size: int(s.size[i] &^ knownEvictable), evictable: s.size[i]&knownEvictable != 0,
+	}
 }
 
 // note notes what was committed for a key.
@@ -157,6 +166,9 @@ func (p *knownPart) put(key knownKey, st entryState) {
 		s.next++
 	}
 	s.hash[i], s.check[i], s.due[i], s.size[i] = key.hash, key.check, st.expiresAt, uint32(st.size)
+	if st.evictable {
+		s.size[i] |= knownEvictable
+	}
 }
 
 // grow doubles the number of sets. The keys of one set are spread over two, so there is room.
@@ -167,7 +179,7 @@ func (p *knownPart) grow() {
 		for i, size := range old[n].size {
 			if size != 0 {
 				key := knownKey{old[n].hash[i], old[n].check[i]}
-				p.put(key, entryState{expiresAt: old[n].due[i], size: int(size)})
+				p.put(key, old[n].state(i))
 			}
 		}
 	}

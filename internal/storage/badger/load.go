@@ -204,6 +204,7 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *figures) error {
 			return
 		}
 		sh.entries++
+		sh.cached.note(key, st, +1)
 		if isHidden(key) {
 			sh.hidden.note(key, st, +1)
 			return
@@ -213,7 +214,7 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *figures) error {
 		}
 		f.counts[slotOf(key)]++
 		if st.expiresAt != 0 {
-			sh.due.add(item{uint64(st.expiresAt), string(key)})
+			sh.due.add(dueItem(key, st))
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
@@ -32,14 +33,15 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{
-		o:     o,
-		log:   o.Logger,
-		dir:   d,
-		known: newKnown(),
-		work:  make(chan func()),
-		wake:  make(chan struct{}, 1),
-		quit:  make(chan struct{}),
-		done:  make(chan struct{}),
+		budget: storage.NewBudget(o.MaxBytes),
+		o:      o,
+		log:    o.Logger,
+		dir:    d,
+		known:  newKnown(),
+		work:   make(chan func()),
+		wake:   make(chan struct{}, 1),
+		quit:   make(chan struct{}),
+		done:   make(chan struct{}),
 	}
 	e.stalls = newStalls(o.Dir, e.stalled)
 	e.files = &descriptors{lock: d.lock, log: o.Logger}

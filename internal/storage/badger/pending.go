@@ -150,6 +150,7 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 		e.fail(err)
 		return storage.Entry{}, false
 	}
+	state.evictable = out.Evictable
 	sh.see(state)
 	if state.kind == kindNone {
 		return storage.Entry{}, false
@@ -169,4 +170,5 @@ func (e *Engine) restart(base storage.Base) {
 		sh.pends.mu.Unlock()
 	}
 	e.queue.restart(base.LSN, base.History)
+	e.noteBase()
 }

@@ -64,7 +64,7 @@ func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st 
 		case st.kind == kindTombstone:
 			graves.add(item{uint64(st.lsn), string(key)})
 		case st.expiresAt != 0:
-			due.add(item{uint64(st.expiresAt), string(key)})
+			due.add(dueItem(key, st))
 			if each != nil && !each(key, st) {
 				at = bytes.Clone(key)
 				return false

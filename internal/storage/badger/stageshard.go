@@ -59,6 +59,7 @@ func (sh *stagedShard) block(data, token []byte) error {
 	if err != nil {
 		return err
 	}
+	sh.s.e.noteStaged(data)
 	if len(data) > 0 {
 		if sh.direct() {
 			err = sh.s.enterShard(sh.Number, data)

@@ -103,7 +103,7 @@ func (s *staging) apart() bool { return s.name != "" }
 
 // stageRoom returns ErrFull if there is no room for that many bytes beside the base.
 func (e *Engine) stageRoom(bytes int64) error {
-	if held := e.held(); e.o.MaxBytes > 0 && held+bytes > e.o.MaxBytes {
+	if held := e.Held() + e.staged.Load(); !e.budget.FitsSync(held + bytes) {
 		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; raise the limit",
 			storage.ErrFull, held, bytes, e.o.MaxBytes)
 	}

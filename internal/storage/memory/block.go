@@ -10,6 +10,7 @@ import (
 
 const (
 	minBlock      = 4 << 10
+	tinyBlock     = 1 << 10 // replaces minBlock under a limit of a few MiB
 	maxBlock      = 1 << offsetBits
 	blockOverhead = 200 // bytes that a block takes besides its data and its list of dead records
 	// blocksPerShard is about how many blocks a shard has before its new blocks get larger.
@@ -17,8 +18,8 @@ const (
 )
 
 // block is a sequence of encoded records. What data and dead contain never changes: both only grow.
-// data grows only while the block is the active one. (A large record has a block of its own, which
-// is never active and gets only this record.)
+// data grows only while the block is the active one, or one of those beside it (see cached). A large
+// record has a block of its own, which gets only this record.
 type block struct {
 	data []byte
 	// dead lists the offsets of the dead records, in no particular order. Records that the cleaner
@@ -29,6 +30,7 @@ type block struct {
 	seq       uint64
 	number    uint32
 	low, high cluster.LSN // lowest and highest LSN of its records, including dead ones
+	cache     *blockCache // nil if it never had an entry that can be evicted
 	gone      bool        // released; table.order may still list it
 }
 
@@ -63,8 +65,9 @@ func (t *table) release(b *block) {
 	t.blocks[b.number], t.datas[b.number] = nil, nil
 	t.free = append(t.free, b.number)
 	t.dead -= int64(b.deadBytes)
-	t.grow(-int64(cap(b.data)) - blockOverhead - int64(4*cap(b.dead)))
-	b.data, b.dead = nil, nil // t.order still lists the block
+	t.grow(-int64(cap(b.data)) - blockOverhead - int64(4*cap(b.dead)) - b.cache.size())
+	b.data, b.dead, b.cache = nil, nil, nil // t.order still lists the block
+	t.cached.close(b)
 	if t.active == b {
 		t.active = nil
 	}

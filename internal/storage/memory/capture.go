@@ -104,6 +104,7 @@ func (t *table) capture(c *capture, last token) {
 	if b := t.active; b != nil && b.seq != t.seq {
 		t.seal() // the next write must have a higher position than everything that is captured
 	}
+	t.cached.survivors, t.cached.tombstones = nil, nil // for the same reason
 	above := c.token.above
 	i, _ := slices.BinarySearchFunc(t.order, last.seq, func(b *block, seq uint64) int {
 		if b.seq < seq {

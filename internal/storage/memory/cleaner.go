@@ -75,12 +75,16 @@ func (t *table) pick(among, share int) bool {
 			best = b
 		}
 	}
-	t.victim, t.off = best, 0
-	if best == nil {
-		return false
+	if t.victim = nil; best != nil {
+		t.choose(best)
 	}
-	t.known = newDeadSet(best.dead, len(best.data))
-	return true
+	return best != nil
+}
+
+// choose makes a block the victim. It must not be the active one.
+func (t *table) choose(b *block) {
+	t.cached.close(b)
+	t.victim, t.off, t.known = b, 0, newDeadSet(b.dead, len(b.data))
 }
 
 // survivor is a record that was live when its block was chosen as the victim.
@@ -142,12 +146,16 @@ func (t *table) move(v *block, c survivor, raw []byte) error {
 	if !ok {
 		return nil
 	}
-	b, err := t.room(c.size)
+	b, err := t.roomForMoved(v, c.size)
 	if err != nil {
 		return err
 	}
+	from := refs[i]
 	refs[i] = makeRef(tagOf(c.hash), b.number, len(b.data))
 	t.extend(b, append(b.data, raw...), record.LSNOf(raw))
+	if record.HeadOf(raw).Evictable() {
+		t.readmit(refs[i], from, c.size)
+	}
 	t.moved += int64(c.size)
 	t.spend(v, c.size)
 	return nil

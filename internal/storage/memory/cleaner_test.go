@@ -87,7 +87,7 @@ func checkTable(t testing.TB, sh *shard) {
 			t.Fatalf("block %d counts %d dead bytes and %d records, has %d and %d", b.seq, b.deadBytes, b.entries, deadBytes, n)
 		}
 		dead += int64(deadBytes)
-		held += int64(cap(b.data)) + blockOverhead + int64(4*cap(b.dead))
+		held += int64(cap(b.data)) + blockOverhead + int64(4*cap(b.dead)) + b.cache.size()
 	}
 	if live != sh.live || dead != sh.dead || records != sh.entries+sh.tombs || gone != sh.gone {
 		t.Fatalf("table counts %d live, %d dead bytes, %d records, %d gone; there are %d, %d, %d, %d",

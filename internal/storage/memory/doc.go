@@ -17,6 +17,14 @@
 // there, because that makes cleaning cheap. Once the shard is at rest, Settle cleans on, until few
 // are left.
 //
+// # Eviction
+//
+// The order of eviction is SIEVE, by blocks. Get sets a bit beside the block of an evictable entry.
+// A hand goes over the blocks of all shards, from old to new. It clears the bits, and names the
+// entries without one as victims. When the node has deleted these, the cleaner moves the survivors
+// to a block that counts as passed. So they are safe until the next pass, while new entries that
+// nobody reads go in this one.
+//
 // # Captures
 //
 // The content of a block never changes. Records are only added at the end of a block, and offsets

@@ -31,10 +31,10 @@ func (o Options) settings() settings {
 	}
 	// On average, the active block of each shard is half full. Together, these blocks should take
 	// only a small part of MaxMemory.
-	for o.MaxMemory > 0 && size > minBlock && int64(size)*cluster.NumShards > o.MaxMemory/8 {
+	for o.MaxMemory > 0 && size > tinyBlock && int64(size)*cluster.NumShards > o.MaxMemory/8 {
 		size /= 2
 	}
-	return settings{seed: maphash.MakeSeed(), blockSize: size}
+	return settings{seed: maphash.MakeSeed(), blockSize: size, budget: storage.NewBudget(o.MaxMemory)}
 }
 
 // cacheLine is the size of a cache line in bytes. Processors slow each other down if they write to
@@ -61,6 +61,7 @@ type Engine struct {
 	installNS atomic.Int64
 	dueFrom   atomic.Uint32 // the shard at which the next Due starts
 	settler   settler
+	hand      hand
 	squeezed  atomic.Uint64 // LSN at which Squeeze has freed all that it can; 0: it may free more
 
 	// baseMu is held while the base is replaced. So what is reported of the base as a whole is that
@@ -91,7 +92,7 @@ type shard struct {
 	looks int
 
 	buildMu sync.Mutex // held while a slot is sorted; lock it before mu
-	_       [8]byte    // fills the last line of the cache
+	_       [40]byte   // fills the last line of the cache
 }
 
 // New returns an empty engine. Options that are not valid are replaced by their defaults.
@@ -147,7 +148,7 @@ func (e *Engine) Reserve(bytes int) error {
 	}
 	// Add first: of two concurrent writers, at least one then sees what the other has reserved.
 	reserved := e.reserved.Add(int64(bytes))
-	held := e.held.Load() + e.staged.Load() + reserved - int64(bytes)
+	held := e.held.Load() + e.cfg.budget.Staged(e.staged.Load()) + reserved - int64(bytes)
 	if held+int64(bytes)+int64(e.cfg.blockSize) > e.max {
 		e.reserved.Add(-int64(bytes))
 		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; "+
@@ -196,6 +197,9 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 		}
 	}
 	e.Skip(lsn)
+	if b := e.cfg.budget; b.Caches() {
+		b.Holds(e.held.Load())
+	}
 	return nil
 }
 
@@ -263,7 +267,7 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 	sh := e.shard(slot)
 	hash := maphash.Bytes(e.cfg.seed, key)
 	sh.mu.RLock()
-	raw, ok := sh.get(hash, key)
+	raw, ok := sh.read(hash, key)
 	sh.mu.RUnlock()
 	if !ok {
 		return storage.Entry{}, false, nil

@@ -20,7 +20,8 @@ func (a dueItem) compare(b dueItem) int {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.hash, b.hash))
 }
 
-const dueChunk = 256
+// dueChunk is small, because each shard with an expiry takes a chunk, however low the limit is.
+const dueChunk = 32
 
 // dueHeap is a binary heap of items, with the earliest on top. It grows in chunks, so that it never
 // has to copy much at once.

@@ -37,7 +37,7 @@ func (e *Engine) lookUp(keys []storage.Key) []storage.Entry {
 	}
 	for i, k := range keys {
 		sh := e.shard(k.Slot)
-		if raw, ok := sh.get(hashes[i], k.Key); ok {
+		if raw, ok := sh.read(hashes[i], k.Key); ok {
 			out[i] = entry(raw)
 			out[i].Key = nil
 		} else {

@@ -35,7 +35,7 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 		return nil, storage.ErrClosed
 	}
 	if e.max > 0 {
-		if held := e.held.Load() + e.staged.Load(); held+p.Bytes > e.max {
+		if held := e.held.Load() + e.staged.Load(); !e.cfg.budget.FitsSync(held + p.Bytes) {
 			return nil, fmt.Errorf("%w: %d bytes held and %d expected do not fit into %d; "+
 				"raise MaxMemory", storage.ErrFull, held, p.Bytes, e.max)
 		}
@@ -89,7 +89,7 @@ func (s *staging) Block(shard cluster.Shard, data, token []byte) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if e := s.e; e.max > 0 && e.held.Load()+e.staged.Load()+int64(len(data)) > e.max {
+	if e := s.e; !e.cfg.budget.FitsSync(e.held.Load() + e.staged.Load() + int64(len(data))) {
 		return fmt.Errorf("%w: a block of %d bytes for shard %d; raise MaxMemory",
 			storage.ErrFull, len(data), shard)
 	}

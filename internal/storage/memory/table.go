@@ -7,12 +7,14 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // settings apply to all tables of an engine.
 type settings struct {
 	seed      maphash.Seed
 	blockSize int
+	budget    *storage.Budget
 }
 
 // table is the content of one shard, in the base or in a staging store. It has no lock of its own:
@@ -51,6 +53,7 @@ type table struct {
 	due    dueHeap
 	graves graves
 	hidden hidden
+	cached cached
 	looked int64 // records that were read to sort slots
 }
 
@@ -120,9 +123,24 @@ func (t *table) get(hash uint64, key []byte) ([]byte, bool) {
 	return t.at(refs[i]), true
 }
 
+// read is get for a user. It notes that an evictable entry was read. The read lock is enough.
+func (t *table) read(hash uint64, key []byte) ([]byte, bool) {
+	refs, i, ok := t.find(hash, key)
+	if !ok {
+		return nil, false
+	}
+	raw := t.at(refs[i])
+	if record.HeadOf(raw).Evictable() {
+		if c := t.blocks[refs[i].number()].cache; c != nil {
+			c.setRead(refs[i].offset())
+		}
+	}
+	return raw, true
+}
+
 // put appends a record of the given size, and makes it the newest of its key.
 func (t *table) put(r *record.Record, size int) error {
-	b, err := t.room(size)
+	b, err := t.roomForNew(r, size)
 	if err != nil {
 		return err
 	}
@@ -143,8 +161,14 @@ func (t *table) enter(r *record.Record, size int, hash uint64, at ref) {
 	if found {
 		old := refs[i]
 		refs[i] = at
+		if r.Evictable {
+			t.admit(at, old)
+		}
 		wasThere, oldExpiry = t.kill(old)
 	} else {
+		if r.Evictable {
+			t.admit(at, 0)
+		}
 		if n := t.index.insert(at); n != 0 {
 			t.grow(int64(n))
 		}
@@ -198,6 +222,9 @@ func (t *table) kill(old ref) (entry bool, expiry int64) {
 	default:
 		entry = true
 		t.entries--
+		if h.Evictable() {
+			t.dismiss(t.blocks[old.number()], size)
+		}
 		if h.Expires() {
 			t.expiring--
 			expiry = record.ExpiryOf(raw)

@@ -1,0 +1,85 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/replica"
+)
+
+// choosy is an engine that lets a test act after victims were chosen, or fail there.
+type choosy struct {
+	*memory.Engine
+	chosen func([]storage.Victim) error
+}
+
+func (e *choosy) Victims(slots *storage.SlotMask, want int64) ([]storage.Victim, error) {
+	victims, _ := e.Engine.Victims(slots, want)
+	if err := e.chosen(victims); err != nil {
+		return nil, err
+	}
+	return victims, nil
+}
+
+// untilChosen fills a cache until it has called chosen once, from the background.
+func untilChosen(t *testing.T, chosen func(*Node, []storage.Victim) error) *Node {
+	coordinator := cluster.NewMemory()
+	t.Cleanup(func() { coordinator.Close() })
+	e := &choosy{Engine: memory.New(memory.Options{MaxMemory: 1 << 20})}
+	n, called := openAlone(t, e, coordinator, clock.New()), false
+	t.Cleanup(func() { n.Close() })
+	e.chosen = func(victims []storage.Victim) error {
+		if called {
+			return nil
+		}
+		called = true
+		return chosen(n, victims)
+	}
+	if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+		t.Fatal(err)
+	}
+	for i := 0; !called; i++ {
+		if e.Held() > 1<<20/32*31 {
+			t.Fatal("eviction has not begun ahead of the limit")
+		}
+		op := Op{Key: fmt.Appendf(nil, "{t}%d", i), Value: make([]byte, 200), Evictable: true}
+		if _, err := n.Write(t.Context(), []Op{op}, WriteOptions{}); err != nil &&
+			!errors.Is(err, ErrUnconfirmed) {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+	}
+	return n
+}
+
+func TestKeyWrittenAfterItWasChosenStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var victims []storage.Victim
+		n := untilChosen(t, func(n *Node, chosen []storage.Victim) error {
+			victims = chosen
+			ops := []Op{{Key: chosen[0].Key}, {Key: chosen[1].Key, Evictable: true}}
+			_, err := n.Write(t.Context(), ops, WriteOptions{})
+			return err
+		})
+		for i, want := range []error{nil, nil, ErrNotFound} {
+			if _, err := n.Get(t.Context(), victims[i].Key, nil, ReadOptions{}); !errors.Is(err, want) {
+				t.Errorf("victim %d: %v, want %v", i, err, want)
+			}
+		}
+	})
+}
+
+func TestFaultWhileVictimsAreChosen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := untilChosen(t, func(*Node, []storage.Victim) error { return storage.ErrCorrupt })
+		if s := n.Status(); s.Machine.State != replica.Failed || !errors.Is(s.Cause, ErrStorage) {
+			t.Errorf("the node is %v: %v", s.Machine.State, s.Cause)
+		}
+	})
+}
