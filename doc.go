@@ -20,4 +20,20 @@
 // and one table defines every transition between states. Every state that waits has a deadline and
 // a way out. If a primary dies before its checkpoint has arrived, the replica is again what it was
 // before, with the data that it had. It can then be assigned slots, read and written.
+//
+// # Calls by task
+//
+//   - Read: [Node.Get], [Node.AppendGet], [Node.Lookup], [Node.GetMany].
+//   - Write: [Node.Set], [Node.Delete], and [Node.Write] for a [Batch]. [Once] makes each safe to
+//     repeat.
+//   - Change what is there: [Node.Add], [Node.Update], [Node.CompareAndSet].
+//   - Let entries go: [TTL], [Node.Expire], [Node.Persist], [Node.Touch], [Evictable].
+//   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix].
+//   - Hear of changes: [Node.Follow], [Node.Watch], [Node.Position].
+//   - Build a cluster: [Node.Join], [Node.AssignSlots], [Node.ReleaseSlots], [Node.Replicate].
+//   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],
+//     [Node.Reset], [Node.Backup], [Restore].
+//   - Inspect a node: [Node.Ready], [Node.Status], [Node.View], [Node.Wait], [Node.Observe].
+//
+// Package kvlock has locks and elections, kvcache a typed cache, and kvtest clusters for tests.
 package kv

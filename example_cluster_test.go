@@ -380,14 +380,9 @@ func ExampleNode_Observe() {
 // A test of a service. In a bubble of testing/synctest, leases and time-outs take no real time.
 func TestFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := kvtest.NewCluster(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
+		c := kvtest.NewGroup(t, 3) // node 0 is the primary, the others are in sync
 		ctx, cancel := c.Context()
 		defer cancel()
-		for i := range c.Len() {
-			if err := c.Node(i).Join(ctx, "orders"); err != nil {
-				t.Fatal(err)
-			}
-		}
 		if err := c.Node(0).Set(ctx, []byte("k"), []byte("v")); err != nil {
 			t.Fatal(err)
 		}

@@ -1,8 +1,8 @@
 // Package kvtest makes whole clusters for tests in one call. A cluster has nodes in memory, an
 // in-process network with faults, and an in-process coordinator.
 //
-//	c := kvtest.NewCluster(t, 3)
-//	p, r := c.Node(0), c.Node(1)
+//	c := kvtest.NewGroup(t, 3)
+//	primary, replica := c.Node(0), c.Node(1)
 //
 // It works inside a testing/synctest bubble, where hours of leases and time-outs take no time, and
 // outside of one. Everything is closed when the test ends. That waits for the goroutines of the

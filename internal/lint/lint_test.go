@@ -69,7 +69,7 @@ var lintArrows = map[string][]string{
 	"internal/storage/storagetest": {"cluster", "internal/record", "internal/storage"},
 	"internal/testcluster":         {"..."},
 	"kvcache":                      {"", "cluster", "internal/clock"},
-	"kvlock":                       {"", "cluster", "internal/clock"},
+	"kvlock":                       {"", "cluster", "internal/clock", "replica"},
 	"kvhttp":                       {"", "cluster", "replica"},
 	"kvtest":                       {"", "cluster", "internal/dircopy", "replica", "transport"},
 	"replica/gen":                  {"replica"},
