@@ -1,15 +1,25 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// pageCount ends the page of a count, with the shard that reaches it. So a failover does not make a
-// long count start over.
-const pageCount = 1 << 20
+const (
+	// pageCount ends the page of a count, with the round that reaches it. So a failover does not
+	// make a long count start over.
+	pageCount = 1 << 20
+	// On disk, a count without a small limit reads so many shards in a round, with so many
+	// goroutines at most. Otherwise a round is one shard.
+	roundShards  = 32
+	roundWorkers = 4
+)
 
 // Count returns how many entries Scan would yield.
 func (n *Node) Count(ctx context.Context, prefix []byte, o ScanOptions) (int, error) {
@@ -24,22 +34,22 @@ func (n *Node) Count(ctx context.Context, prefix []byte, o ScanOptions) (int, er
 	return total, nil
 }
 
-// count counts the entries of the page, shard by shard.
+// count counts the entries of the page, round by round.
 func (p *pager) count(ctx context.Context) error {
-	q, keys := p.q, p.q.keys()
-	for after := q.after; p.goesOn() && p.Count < min(q.limit, pageCount); after = nil {
-		if err := ctx.Err(); err != nil {
-			return err
+	q, keys, shards := p.q, p.q.keys(), 1
+	if p.n.disk != nil && q.limit > pageCount {
+		shards = roundShards
+	}
+	var round []storage.TallyQuery
+	for after := q.after; p.goesOn() && p.Count < min(q.limit, pageCount); {
+		for round = round[:0]; p.goesOn() && len(round) < shards; after = nil {
+			round = append(round, p.nextShard(keys, after))
 		}
-		t := storage.TallyQuery{Range: keys.After(after, q.reverse), Now: p.now,
-			Shard: cluster.Slot(p.Next).Shard(), Limit: q.limit - p.Count}
-		for p.goesOn() && cluster.Slot(p.Next).Shard() == t.Shard {
-			t.Mask |= 1 << (p.Next % cluster.SlotsPerShard)
-			if p.Next += q.step(); len(after) > 0 {
-				break // the cursor is of the first slot only
-			}
+		tallies, err := p.n.tally(ctx, round)
+		for i := 0; err == nil && i < len(round); i++ {
+			err = p.addTally(ctx, round[i], tallies[i])
 		}
-		if err := p.countShard(ctx, t); err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -47,11 +57,42 @@ func (p *pager) count(ctx context.Context) error {
 	return nil
 }
 
-func (p *pager) countShard(ctx context.Context, q storage.TallyQuery) error {
-	t, err := p.n.engine.Tally(q)
-	if err != nil {
-		return p.n.readFault(err)
+// nextShard moves Next over slots of one shard, and returns the query that counts them.
+func (p *pager) nextShard(keys storage.Range, after []byte) storage.TallyQuery {
+	t := storage.TallyQuery{Range: keys.After(after, p.q.reverse), Now: p.now,
+		Shard: cluster.Slot(p.Next).Shard(), Limit: p.q.limit - p.Count}
+	for p.goesOn() && cluster.Slot(p.Next).Shard() == t.Shard {
+		t.Mask |= 1 << (p.Next % cluster.SlotsPerShard)
+		if p.Next += p.q.step(); len(after) > 0 {
+			break // the cursor is of the first slot only
+		}
 	}
+	return t
+}
+
+// tally runs the queries of a round. The calling goroutine is one of the workers.
+func (n *Node) tally(ctx context.Context, round []storage.TallyQuery) ([]storage.Tally, error) {
+	out, errs := make([]storage.Tally, len(round)), make([]error, len(round))
+	var taken atomic.Int32
+	work := func() {
+		for i := taken.Add(1) - 1; int(i) < len(round) && ctx.Err() == nil; i = taken.Add(1) - 1 {
+			out[i], errs[i] = n.engine.Tally(round[i])
+		}
+	}
+	var wg sync.WaitGroup
+	for i := 1; i < min(len(round), roundWorkers) && i < runtime.GOMAXPROCS(0); i++ {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return nil, n.readFault(err)
+	}
+	return out, ctx.Err()
+}
+
+// addTally adds the result of a query to the page, and deals with what has expired.
+func (p *pager) addTally(ctx context.Context, q storage.TallyQuery, t storage.Tally) error {
 	if t.GaveUp {
 		for slot := range q.Slots() {
 			if err := p.countKeys(ctx, slot, q.Range); err != nil {

@@ -1,9 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/internal/record"
 )
@@ -13,6 +17,10 @@ const (
 	_ = uint(MaxBatchBytes - pageBytes - record.MaxKey)
 	_ = uint(MaxBatchOps - pageKeys)
 )
+
+// deleteBatches is how many batches of one DeletePrefix are under way, while it reads the next
+// page. So the primary prepares one while it commits another.
+const deleteBatches = 3
 
 // DeletePrefix deletes what Scan would yield, one batch for each page. It returns how many of these
 // entries are known to be gone. Scans and batches are all it needs, so it works at every feature
@@ -24,22 +32,35 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (
 	// A default scan would miss a key whose deletion is not confirmed, such as that of an earlier
 	// call that has failed. A failover could then bring the key back after this call has succeeded.
 	o.Linearizable, o.KeysOnly = true, true
-	total := 0
-	var ops []Op
-	for p, err := range n.pages(ctx, prefix, o) {
-		if err != nil {
-			return total, err
+	var total atomic.Int64
+	var unconfirmed atomic.Bool
+	var scanErr error
+	// A batch that fails ends the scan. It does not end other batches: their outcome would be lost.
+	g, scanning := errgroup.WithContext(ctx)
+	g.SetLimit(deleteBatches)
+	for p, err := range n.pages(scanning, prefix, o) {
+		if scanErr = err; err != nil {
+			break
 		}
-		ops = ops[:0]
-		for i := range p.Items {
-			ops = append(ops, Op{Kind: OpDelete, Key: p.Items[i].Key})
+		ops := make([]Op, len(p.Items))
+		for i := range ops {
+			ops[i] = Op{Kind: OpDelete, Key: p.Items[i].Key}
 		}
-		gone, err := n.deleteAll(ctx, ops, WriteOptions{LocalOnly: o.LocalOnly})
-		if total += gone; err != nil {
-			return total, err
-		}
+		g.Go(func() error {
+			if err := scanning.Err(); err != nil {
+				return err
+			}
+			gone, err := n.deleteAll(ctx, ops, WriteOptions{LocalOnly: o.LocalOnly})
+			total.Add(int64(gone))
+			unconfirmed.CompareAndSwap(false, errors.Is(err, ErrUnconfirmed))
+			return err
+		})
 	}
-	return total, nil
+	err := cmp.Or(g.Wait(), scanErr)
+	if unconfirmed.Load() && !errors.Is(err, ErrUnconfirmed) {
+		err = both(ErrUnconfirmed, err)
+	}
+	return int(total.Load()), err
 }
 
 // deleteAll writes deletions, and returns how many were acknowledged. If some of their slots have

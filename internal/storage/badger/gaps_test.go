@@ -199,3 +199,33 @@ func TestScansWhileKeysComeAndGo(t *testing.T) {
 	over.Store(true)
 	wg.Wait()
 }
+
+// The top of a stack is found without passing all that were above it, and nothing is missed that
+// comes to life among them.
+func TestStackWithGaps(t *testing.T) {
+	l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: -1})}
+	defer l.e.Close()
+	var keys []string
+	for i := range 4 * gapKeys {
+		keys = append(keys, fmt.Sprintf("%04d", i))
+	}
+	l.write(false, keys...)
+	l.write(true, keys[1:]...)
+	q := storage.Query{Range: storage.PrefixRange([]byte("{q}")), Reverse: true, Limit: 1, Bytes: 1}
+	c := l.e.cur.Load()
+	for _, top := range []string{"0000", "0001", "0500", "2000"} {
+		l.write(false, top)
+		check(t, l.e.Flush(t.Context()))
+		for range 3 {
+			c.visited.Store(0)
+			page, _, err := l.e.Select(gapSlot, q)
+			if err != nil || len(page) != 1 || string(page[0].Value) != top {
+				t.Fatalf("the top is %v, %v; want %s", page, err, top)
+			}
+		}
+		if n := c.visited.Load(); n > 0 {
+			t.Errorf("a scan passes %d dead keys above %s", n, top)
+		}
+	}
+	l.first("0000")
+}
