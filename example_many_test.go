@@ -10,7 +10,10 @@ import (
 
 func ExampleNode_GetMany() {
 	ctx := context.Background()
-	n := open(ctx)
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer n.Close()
 	_ = n.Set(ctx, []byte("user:1"), []byte("Ada"))
 
@@ -28,7 +31,10 @@ func ExampleNode_GetMany() {
 
 func ExampleNode_DeletePrefix() {
 	ctx := context.Background()
-	n := open(ctx)
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
 	defer n.Close()
 	for _, year := range []string{"2023", "2024", "2025"} {
 		_ = n.Set(ctx, []byte("{log}:"+year), nil)

@@ -70,6 +70,7 @@ func TestManyRefusals(t *testing.T) {
 		must(t, n.Set(ctx, k, long))
 		tooLarge(existing(n.GetMany(ctx, slices.Repeat([][]byte{k}, 2048))))
 
+		synctest.Wait() // a replica answers only when it has the view that its primary has
 		var moved *kv.MovedError
 		if _, err := n.DeletePrefix(ctx, k, kv.LocalOnly()); !errors.As(err, &moved) {
 			t.Errorf("DeletePrefix at a replica: %v", err)
@@ -100,6 +101,7 @@ func TestGetManySeesWholeBatches(t *testing.T) {
 	onBothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
 		c := kvtest.NewGroup(t, 2, opts...)
 		keys := setMany(t, c.Node(0), "k", 20)
+		synctest.Wait() // a replica answers only when it has the view that its primary has
 		var readers atomic.Int32
 		var wg sync.WaitGroup
 		defer wg.Wait()
