@@ -1,0 +1,52 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// A job's key says when it is due. The {tag} keeps all keys in one slot, and so in order.
+const prefix = "{jobs}due/"
+
+func due(t time.Time) []byte    { return fmt.Appendf(nil, "%s%019d/", prefix, t.UnixNano()) }
+func newKey(t time.Time) []byte { return append(due(t), rand.Text()...) }
+
+// Put adds a job.
+func Put(ctx context.Context, n *kv.Node, body []byte) error {
+	return n.Set(ctx, newKey(time.Now()), body, kv.Once(kv.NewRequestID()))
+}
+
+// Take leases the oldest job that is due: it moves the job to a key that is due after the lease.
+// kv.ErrNotFound means that no job is due.
+func Take(ctx context.Context, n *kv.Node, lease time.Duration) (job kv.Item, err error) {
+	for job.Key == nil && err == nil {
+		err = kv.ErrNotFound
+		untilNow := kv.Between(nil, due(time.Now().Add(time.Nanosecond)))
+		for first, scanErr := range n.Scan(ctx, []byte(prefix), untilNow, kv.Limit(1)) {
+			if scanErr != nil {
+				return job, scanErr
+			}
+			_, err = n.Update(ctx, first.Key, func(old kv.Item, b *kv.Batch) error {
+				if job = (kv.Item{}); old.Exists() { // otherwise another worker was faster
+					job = kv.Item{Key: newKey(time.Now().Add(lease)), Value: old.Value}
+					b.Delete(old.Key)
+					b.Set(job.Key, job.Value)
+				}
+				return nil
+			})
+		}
+	}
+	return job, err
+}
+
+// Finish removes a job and writes its result in one step. The result's keys need the tag {jobs}.
+// kv.ErrConflict means that another worker has taken the job, and nothing was written.
+func Finish(ctx context.Context, n *kv.Node, job kv.Item, result *kv.Batch) error {
+	result.Delete(job.Key, kv.IfExists())
+	_, err := n.Write(ctx, result, kv.Once(kv.NewRequestID()))
+	return err
+}
