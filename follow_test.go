@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -199,6 +201,78 @@ func TestFollowDropsWhatAForcedFailoverDrops(t *testing.T) {
 			w.want("reset", "b=kept", "complete")
 		})
 	}
+}
+
+// The failover comes after the scan and both commit points, but before the log between them.
+func TestFollowFailoverJustBeforeComplete(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, ctx := newCluster(t, 3), within(t, time.Minute)
+		p := primary(t, c, 0)
+		r := follow(t, c, 1, 0)
+		w := newTap(t, c.Node(2).Follow(ctx, nil))
+		w.want("reset")
+		c.Network.Partition("n1", "n2")
+		enact(t, p, "b=dropped")
+		c.Network.Intercept(func(_, _ cluster.NodeID, p transport.Protocol, f *transport.Frame) (
+			pass transport.Verdict,
+		) {
+			if p == "watch" && strings.Contains(string(f.Body), "dropped") {
+				f.Body = nil
+			}
+			return pass
+		})
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { w.want("b=dropped", "reset", "complete") })
+		time.Sleep(time.Second)
+		c.Kill(0)
+		_, err := r.Failover(ctx, kv.FailoverOptions{Force: true})
+		must(t, err)
+	})
+}
+
+func TestFollowEndsWithTheOnlyDisk(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var broken atomic.Bool
+		c := newCluster(t, 1, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
+			testcluster.SetCommit(o, func() error {
+				if broken.Load() {
+					return errPlanned
+				}
+				return nil
+			})
+		}))
+		n, ctx := primary(t, c, 0), within(t, time.Minute)
+		w := newTap(t, n.Follow(ctx, nil))
+		w.want("reset", "complete")
+		broken.Store(true)
+		_ = n.Set(ctx, []byte("k"), nil)
+		w.ends(kv.ErrStorage)
+	})
+}
+
+func TestFollowOverTCP(t *testing.T) {
+	ctx, coordinator := within(t, time.Minute), cluster.NewMemory(cluster.WithLease(time.Minute))
+	defer coordinator.Close()
+	var nodes []*kv.Node
+	for _, id := range []cluster.NodeID{"n1", "n2"} {
+		tr, err := transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: id, ClusterID: "c"})
+		must(t, err)
+		defer tr.Close()
+		n, err := kv.Open(ctx, kv.Options{ID: string(id), Transport: tr, Coordinator: coordinator,
+			LinkTimeout: time.Minute})
+		must(t, err)
+		defer n.Close()
+		nodes = append(nodes, n)
+	}
+	must(t, nodes[0].Join(ctx, "main"))
+	enact(t, nodes[0], "a=1")
+	w := newTap(t, nodes[1].Follow(ctx, nil))
+	w.want("reset", "a=1", "complete")
+	fill(t, nodes[0], "k", 200, 5000)
+	enact(t, nodes[0], "-a")
+	w.until("-a")
+	w.holds(nodes[0])
 }
 
 func TestFollowWhileSlotsMove(t *testing.T) {

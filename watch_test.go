@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -25,7 +26,7 @@ func tapAll(t *testing.T, n *kv.Node, prefix string, opts ...kv.WatchOption) *ta
 func tapAllFrom(
 	t *testing.T, n *kv.Node, prefix string, at kv.Position, opts ...kv.WatchOption,
 ) *tap {
-	ctx := within(t, 2*time.Minute)
+	ctx := within(t, time.Minute)
 	return newTap(t, n.Watch(ctx, []byte(prefix), at, append(opts, kv.AllGroups())...))
 }
 
@@ -97,7 +98,7 @@ func TestAllGroupsGoesOnFromEveryEvent(t *testing.T) {
 
 func TestAllGroupsWhileGroupsComeAndGo(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 3)
+		c := kvtest.NewCluster(t, 3) // in memory, so that a restart ends a group
 		n, ofB := c.Node(2), cluster.Slots(0, 4095)
 		giveSlots(t, c, 0, cluster.Slots(0, 8191))
 		w := tapAll(t, n, "")

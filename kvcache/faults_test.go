@@ -153,9 +153,12 @@ func TestMoreThanTheStoreHolds(t *testing.T) {
 			Decode: func(b []byte) (int, error) { return len(b), nil }})
 		wantValue(t, c, "huge", gives(17<<20), 17<<20)
 		for i := range 300 {
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond)
 			wantValue(t, c, fmt.Sprint(i), gives(100_000), 100_000)
 		}
+		time.Sleep(time.Second)
+		wantValue(t, c, "last", gives(100_000), 100_000)
+		wantValue(t, c, "last", gives(1), 100_000) // older ones have made room
 	})
 }
 

@@ -79,10 +79,13 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 	v := w.n.coord.View()
 	// A node that has just started knows neither groups nor the level.
 	if len(v.Groups) > 0 && !w.n.holdsAll(v, w.slots) {
-		if err := w.n.needLevel(ctx, "Follow at other groups"); errors.Is(err, ErrInvalid) {
-			return v, lasting{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
+		err := w.n.needLevel(ctx, "Follow at other groups")
+		v = w.n.coord.View() // the node may have joined its group during that wait
+		if errors.Is(err, ErrInvalid) && !w.n.holdsAll(v, w.slots) {
+			err = lasting{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
 				"and the cluster's feature level is too low to watch at others", ErrCrossGroup)}
-		} else if err != nil {
+		}
+		if err != nil {
 			return v, err
 		}
 	}
