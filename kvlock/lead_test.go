@@ -71,7 +71,11 @@ func TestTakeOverAfterAShutdown(t *testing.T) {
 		is(t, c.Node(i).Shutdown(t.Context()), nil)
 		took := (<-next).Sub(stopped)
 		t.Logf("%v of virtual time", took)
-		if took < 0 || took > 100*time.Millisecond { // with the hand-over of a primary
+		limit := atOnce
+		if i == primary {
+			limit = maxLook / 4 // the store's hand-over comes in between
+		}
+		if took < 0 || took > limit {
 			t.Error("the next leader did not take over at once")
 		}
 		is(t, stopNext(), context.Canceled)

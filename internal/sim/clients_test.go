@@ -54,6 +54,8 @@ func (w *trial) startClients() {
 	for i := range 3 {
 		w.client(uint64(35+i), 20*time.Millisecond, w.queue)
 	}
+	w.startCounters()
+	w.startContenders()
 }
 
 // client does something again and again, with a pause, until the run ends.

@@ -46,6 +46,9 @@ type totals struct {
 	reigns  int
 	open    int // registers of which porcupine could not tell
 	pairs   map[pair]int
+
+	counts, guarded [failed + 1]int // by outcome
+	locks, lost     int
 }
 
 func (t *totals) add(w *trial) {
@@ -69,6 +72,14 @@ func (t *totals) add(w *trial) {
 			t.ops[op.Output.(returned).result()]++
 		}
 	}
+	for _, c := range slices.Concat(w.counters.add.calls, w.counters.update.calls, w.counters.once.calls) {
+		t.counts[c.outcome]++
+	}
+	for _, d := range w.locks.deeds {
+		t.guarded[d.outcome]++
+	}
+	t.locks += len(w.locks.all)
+	t.lost += w.locks.lost
 }
 
 func (t *totals) String() string {
@@ -80,6 +91,10 @@ func (t *totals) String() string {
 	for _, f := range slices.Sorted(maps.Keys(t.faults)) {
 		fmt.Fprintf(&b, " %s %d", f, t.faults[f])
 	}
+	fmt.Fprintf(&b, "; counter calls: %d done, %d unknown; locks: %d checked, %d lost",
+		t.counts[done], t.counts[unknown], t.locks, t.lost)
+	fmt.Fprintf(&b, "; guarded batches: %d done, %d refused, %d unknown",
+		t.guarded[done], t.guarded[conflict], t.guarded[unknown])
 	return b.String()
 }
 

@@ -21,7 +21,8 @@
 // All the while clients write and read: registers, with conditions and with an expiry; batches that
 // move money; keys written once, and the watch that follows them from node to node; pairs of keys,
 // one after the other; what they wrote themselves, through another node; what is at most so old;
-// and keys that are set and deleted once.
+// and keys that are set and deleted once. Others count with Add, Update and Once
+// (counters_test.go), or contend for a lock and write guarded batches (locks_test.go).
 //
 // In some plans slots wander to copies that are out of date (wander_test.go). In others links are
 // narrow and values large, or the rate of a sync is limited and values take longer than a link may
@@ -39,9 +40,10 @@
 // (porcupine, with writes of unknown outcome kept as such), nothing acknowledged is lost, what was
 // refused did not happen, batches are whole, no two writes have one version and a later write has a
 // later one, replicas show prefixes and nothing older than was asked for, a backup is one prefix, a
-// watch shows each change once and in order. When the faults have ended: within a minute all nodes
-// are at rest with the help of a patient operator, replicas equal their primary byte for byte, and
-// when everything is closed no goroutine is left.
+// watch shows each change once and in order. No call counts twice, a call with Once always gets its
+// first answer, no guarded batch is applied after its lock was lost, and tokens only increase. When
+// the faults have ended: within a minute all nodes are at rest with the help of a patient operator,
+// replicas equal their primary byte for byte, and when everything is closed no goroutine is left.
 //
 // # Using it
 //

@@ -64,6 +64,8 @@ type trial struct {
 	consumer *consumer
 	deleted  int // keys of setAndDelete
 	backups  backups
+	counters counters
+	locks    locks
 	voters   *voters // nil without Raft
 
 	clients   sync.WaitGroup
@@ -105,6 +107,8 @@ func (w *trial) run(t *testing.T) {
 	case w.plan.wander:
 		w.finishWandering()
 	default:
+		w.finishCounting()
+		w.finishLocking()
 		w.finalReads()
 		w.lostRelease()
 	}
