@@ -18,7 +18,7 @@ const (
 	routeShare = 32
 	// A pass also ends when it has seen passLength times as many bytes as the cache has. While no new
 	// entry is read, the hand never catches up, and would leave old ones behind it for ever.
-	passLength = 4
+	passLength = 16
 	// After so many passes without a victim, readers are faster than the hand, and it spares nothing.
 	patientPasses = 3
 )
