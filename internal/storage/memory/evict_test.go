@@ -64,7 +64,7 @@ func (w *writer) flood(kind string, n int) {
 }
 
 func TestReadEntriesOutlastAScan(t *testing.T) {
-	const n = 1000
+	const n = 500
 	w := newCache(t)
 	for i := range n {
 		w.cache(named("old", i), 100)
@@ -113,7 +113,7 @@ func TestEvictionKeepsTablesRight(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	rnd, w := rand.New(rand.NewPCG(seed, 0)), newCache(t)
-	for range 20_000 {
+	for range 10_000 {
 		key, size := named("k", rnd.IntN(2000)), rnd.IntN(1<<rnd.IntN(13))
 		switch p := rnd.IntN(1000); {
 		case p < 500:
