@@ -2,6 +2,7 @@ package kv_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"sync"
 	"testing"
@@ -196,6 +197,14 @@ func TestEvictionWithASilentReplica(t *testing.T) {
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, long := c.Node(0), string(bytes.Repeat([]byte("x"), 8000))
 		c.Network.Hang("n1", "n2")
+		var err error
+		for i, ctx := 0, within(t, time.Second); err == nil && i < 1000; i++ {
+			err = p.Set(ctx, key(long, i), nil, kv.Evictable(), kv.AckLocal())
+		}
+		if keys := p.Status().Keys; !errors.Is(err, context.DeadlineExceeded) ||
+			errors.Is(err, kv.ErrUnconfirmed) || keys < 80 {
+			t.Errorf("%v, with %d keys left", err, keys)
+		}
 		pour(t, p, long, 200, 0, kv.Evictable(), kv.AckLocal())
 		c.Network.Heal()
 		inStep(t, p, c.Node(1))

@@ -307,7 +307,7 @@ func (n *Node) writeHere(
 	}
 	sc := scratchPool.Get().(*scratch)
 	sc.request = o.Request
-	lsn, seen, err := n.appendOps(r, ops, sc)
+	lsn, seen, err := n.appendOps(ctx, r, ops, sc)
 	sc.reset()
 	sc.request = nil
 	scratchPool.Put(sc)

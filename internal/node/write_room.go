@@ -13,12 +13,8 @@ import (
 // the room may belong to evictable entries that are being written at that moment.
 const vainRounds = 3
 
-func (n *Node) appendOps(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
-	return n.appendWithin(context.Background(), r, ops, sc)
-}
-
-// appendWithin calls appendOnce. If the store is full, it makes room and tries again.
-func (n *Node) appendWithin(
+// appendOps calls appendOnce. If the store is full, it makes room and tries again.
+func (n *Node) appendOps(
 	ctx context.Context, r *reign, ops []Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	if !n.evict.starved.Load() {
