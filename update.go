@@ -20,8 +20,11 @@ import (
 // An error of f is returned as it is, and nothing has happened. If a condition that f has added is
 // not met, Update fails with ErrConflict.
 //
-// Many Updates of one key hold each other up, and those far from the primary wait longest. For a
-// counter, use Add. Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
+// Many Updates of one key hold each other up. On a node that is not the primary, an Update succeeds
+// only if no other node changes the key for a round trip; it tries until ctx ends. For a counter,
+// use Add.
+//
+// Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
 func (n *Node) Update(
 	ctx context.Context, key []byte, f func(old Item, b *Batch) error, opts ...WriteOption,
 ) (Version, error) {
@@ -39,14 +42,22 @@ func (n *Node) Update(
 	place := turn{of: &n.turns, key: key}
 	defer place.leave()
 	var b Batch
-	for lost := false; ; lost = true {
+	// A linearizable read waits for the commit, and by then a busy key has changed again. So after a
+	// lost try Update reads without waiting. The condition of the write makes that safe.
+	for lost, committed := false, true; ; lost = true {
 		place.wait(ctx, lost)
-		old, err := n.committed(ctx, key, c.config.opts.LocalOnly)
+		old, err := n.held(ctx, key,
+			node.ReadOptions{Linearizable: committed, LocalOnly: c.config.opts.LocalOnly})
 		if err != nil {
 			return c.ends(Version{}, err)
 		}
 		b.Reset()
-		if err := f(old, &b); err != nil {
+		err = f(old, &b)
+		if !committed && (err != nil || b.Len() == 0) {
+			committed = true // no write confirms what f has seen, and a failover could undo it
+			continue
+		}
+		if err != nil {
 			v, _ := c.ends(Version{}, nil)
 			return v, err
 		}
@@ -61,16 +72,16 @@ func (n *Node) Update(
 		if !errors.Is(err, ErrConflict) || q.Refused != 0 {
 			return c.ends(v, err)
 		}
+		committed = false
 	}
 }
 
-// committed returns what a key holds, or that it holds nothing. A failover cannot undo it, so the
-// caller of Update can rely on what f concludes from it.
-func (n *Node) committed(ctx context.Context, key []byte, localOnly bool) (Item, error) {
+// held returns what a key holds, or that it holds nothing.
+func (n *Node) held(ctx context.Context, key []byte, o node.ReadOptions) (Item, error) {
 	if err := ctx.Err(); err != nil {
 		return Item{}, err
 	}
-	it, err := n.n.Get(ctx, key, nil, node.ReadOptions{Linearizable: true, LocalOnly: localOnly})
+	it, err := n.n.Get(ctx, key, nil, o)
 	if errors.Is(err, ErrNotFound) {
 		return Item{Key: key}, nil
 	}

@@ -2,12 +2,14 @@ package kv_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvtest"
 )
 
 func TestUpdate(t *testing.T) {
@@ -76,6 +78,46 @@ func TestUpdatesTakeTurns(t *testing.T) {
 		wantSum(t, n, "k", 0, callers-2)
 		if wg.Wait(); runs.Load() > 2*callers {
 			t.Errorf("%d runs for %d callers", runs.Load(), callers)
+		}
+	})
+}
+
+// At the primary an Update gets through while others keep changing the key. What it reports without
+// a write is committed, although it does not wait for that before a write.
+func TestUpdateOfABusyKey(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, k := kvtest.NewGroup(t, 2), []byte("k")
+		c.Network.Delay("n1", "n2", time.Millisecond)
+		n, busy := c.Node(0), within(t, 200*time.Millisecond)
+		var wg sync.WaitGroup
+		for range 4 {
+			wg.Go(func() {
+				for errorOf(n.Add(busy, k, 1)) == nil {
+					time.Sleep(10 * time.Microsecond)
+				}
+			})
+			time.Sleep(400 * time.Microsecond)
+		}
+		_, err := n.Update(busy, k, func(_ kv.Item, b *kv.Batch) error { b.Delete(k); return nil })
+		wg.Wait()
+		must(t, err)
+
+		runs := 0
+		_, err = n.Update(within(t, 100*time.Millisecond), k, func(_ kv.Item, b *kv.Batch) error {
+			if runs++; runs > 1 {
+				c.Network.Stall("n1", "n2")
+				return errPlanned
+			}
+			must(t, n.Set(t.Context(), k, []byte("makes the first run lose"), kv.AckLocal()))
+			wg.Go(func() {
+				time.Sleep(time.Millisecond * 3 / 2)
+				_ = n.Set(t.Context(), k, []byte("is never committed"), kv.AckLocal())
+			})
+			b.Delete(k)
+			return nil
+		})
+		if wg.Wait(); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("after %d runs: %v", runs, err)
 		}
 	})
 }
