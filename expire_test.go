@@ -2,10 +2,12 @@ package kv_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvtest"
 )
 
 func TestExpirePersistTouch(t *testing.T) {
@@ -38,5 +40,25 @@ func TestExpirePersistTouch(t *testing.T) {
 		must(t, n.Expire(ctx, k, -1))
 		time.Sleep(time.Millisecond)
 		wantRefusal(t, errorOf(n.Touch(ctx, k, time.Second)), kv.ErrNotFound)
+	})
+}
+
+// Touch gets through although the key changes all the time.
+func TestTouchOfABusyKey(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, k := kvtest.NewGroup(t, 2), []byte("k")
+		c.Network.Delay("n1", "n2", 5*time.Millisecond)
+		wantSum(t, c.Node(0), "k", 1, 1, kv.TTL(time.Minute))
+		ctx := within(t, time.Second)
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				_, _ = c.Node(0).Add(ctx, k, 1)
+			}
+		})
+		it, err := c.Node(1).Touch(ctx, k, time.Hour)
+		if wg.Wait(); err != nil || time.Until(it.ExpiresAt) < 59*time.Minute {
+			t.Errorf("%+v, %v", it, err)
+		}
 	})
 }

@@ -216,7 +216,7 @@ func (d *decoder) ops() []Op {
 		if op.Kind == OpAdd {
 			op.Delta = int64(d.u64())
 		}
-		if op.Kind > OpAdd || op.Cond > CondValue {
+		if op.Kind > OpProlong || op.Cond > CondValue {
 			d.fail("unknown operation")
 		}
 	}

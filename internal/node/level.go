@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
 )
 
 // callsLevel is the feature level from which all nodes know receipts, evictable entries, and the
@@ -26,19 +27,37 @@ func (n *Node) needLevel(ctx context.Context, what string) error {
 		return nil
 	}
 	retry := n.newRequestRetry(0)
-	ctx, cancel := context.WithTimeout(ctx, retry.limit())
+	wait, cancel := context.WithTimeout(ctx, retry.limit())
 	defer cancel()
-	err := n.waitState(ctx, func(*snapshot) bool { return n.hasLevel() })
+	err := n.waitState(wait, func(*snapshot) bool { return n.hasLevel() })
 	v := n.coord.View()
 	switch {
 	case err == nil || errors.Is(err, ErrClosed):
 		return err
-	case len(v.Groups) == 0:
-		return fmt.Errorf("%w: this node knows of no group yet", ErrNoOwner)
+	case len(v.Nodes) == 0:
+		return fmt.Errorf("%w: this node has not heard of its cluster yet", ErrNoOwner)
 	}
-	return fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
+	return both(fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
 		"a new cluster gets there once all its hosts run, an upgraded one by cluster.SetLevel",
-		ErrInvalid, what, callsLevel, v.Level)
+		ErrInvalid, what, callsLevel, v.Level), ctx.Err())
+}
+
+// needLevelFor is needLevel for a block of a backup, if older releases cannot read its records.
+func (n *Node) needLevelFor(ctx context.Context, block []byte) error {
+	if n.hasLevel() {
+		return nil
+	}
+	for len(block) > 0 {
+		r, size, err := record.Decode(block)
+		if err != nil {
+			break // the staging store reports it
+		}
+		if r.Evictable || record.Hidden(r.Slot, r.Key) {
+			return n.needLevel(ctx, "a backup with receipts or evictable entries")
+		}
+		block = block[size:]
+	}
+	return nil
 }
 
 // NeedLevel is needLevel for calls that package kv puts together.

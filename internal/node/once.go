@@ -75,8 +75,7 @@ func (q *Request) room() int {
 
 // failed returns the error for the caller. That one try has failed says nothing of earlier ones.
 func (q *Request) failed(err error) error {
-	if q == nil || q.Source != GivenID && !q.unsure ||
-		errors.Is(err, ErrUnconfirmed) || errors.Is(err, ErrInvalid) {
+	if q == nil || q.Source != GivenID && !q.unsure || errors.Is(err, ErrUnconfirmed) {
 		return err
 	}
 	return both(ErrUnconfirmed, err)

@@ -151,6 +151,9 @@ func (rs *restoring) read(ctx context.Context, r io.Reader) error {
 			if err := rs.n.syncLimit.wait(ctx, len(sec.Data)); err != nil {
 				return context.Cause(ctx)
 			}
+			if err := rs.n.needLevelFor(ctx, sec.Data); err != nil {
+				return err
+			}
 		}
 		if err := rs.n.using(func() error { return rs.take(&sec, &sum) }); err != nil {
 			return restoreFault(&checkpoint.FileError{Offset: at.Size, Section: at.Sections,

@@ -17,8 +17,8 @@ import (
 // value is:
 //
 //	uint64 hash of what is written
-//	0, varint sum                                            the write was carried out
-//	1 + index in refusals, uint16 operation, key, [version]  it was refused; a conflict has a version
+//	0, varint sum                                       the write was carried out
+//	1 + index in refusals, uint16 operation, [version]  it was refused; a conflict has a version
 
 // receiptRoom is enough for the receipt of a write that was carried out.
 const receiptRoom = 64
@@ -70,7 +70,6 @@ func (q *Request) receipt(ops []Op, refusal error) record.Record {
 		e.b = binary.AppendVarint(e.b, q.Sum)
 	} else {
 		e.u16(uint16(q.Refused))
-		e.bytes(ops[q.Refused].Key)
 	}
 	if conflict, ok := errors.AsType[*ConflictError](refusal); ok {
 		e.version(conflict.Current)
@@ -79,9 +78,14 @@ func (q *Request) receipt(ops []Op, refusal error) record.Record {
 	return record.Record{Slot: slot, Key: record.ReceiptKey(slot, q.name), Value: e.b}
 }
 
-// outcome returns what the value of a receipt says, and stores its results in q.
-func (q *Request) outcome(value []byte) (refusal error) {
+// outcome returns what the value of a receipt says, and stores its results in q. The key that a
+// refusal names comes from ops: it may be long, and such a receipt is written even in a full store.
+func (q *Request) outcome(value []byte, ops []Op) (refusal error) {
 	d := decoder{b: value}
+	key := func() []byte {
+		q.Refused = min(int(d.u16()), len(ops)-1)
+		return ops[q.Refused].Key
+	}
 	hash, kind := d.u64(), int(d.u8())
 	switch {
 	case kind == 0:
@@ -90,11 +94,9 @@ func (q *Request) outcome(value []byte) (refusal error) {
 	case kind > len(refusals):
 		d.fail("unknown outcome")
 	case errors.Is(refusals[kind-1], ErrConflict):
-		q.Refused = int(d.u16())
-		refusal = &ConflictError{Key: bytes.Clone(d.bytes()), Current: d.version()}
+		refusal = &ConflictError{Key: bytes.Clone(key()), Current: d.version()}
 	default:
-		q.Refused = int(d.u16())
-		refusal = atKey(refusals[kind-1], d.bytes())
+		refusal = atKey(refusals[kind-1], key())
 	}
 	if err := d.end(); err != nil {
 		return fmt.Errorf("%w: the receipt cannot be read (%w): %w",
@@ -108,10 +110,11 @@ func (q *Request) outcome(value []byte) (refusal error) {
 
 // recallLocked looks for an earlier try of a write. If it finds one, it returns its LSN and its
 // outcome. If it returns neither an LSN nor an error, the write is to be carried out now.
-func (n *Node) recallLocked(r *reign, slot cluster.Slot, q *Request) (cluster.LSN, error) {
+func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error) {
+	slot := ops[0].slot
 	// The receipt comes first. If it has just been dropped, the cutoff then shows that.
 	if e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.name)); ok && !e.Tombstone {
-		return e.LSN, q.outcome(e.Value)
+		return e.LSN, q.outcome(e.Value, ops)
 	}
 	if v := q.tried; !v.IsZero() {
 		switch h := n.engine.Base().History; {

@@ -30,12 +30,34 @@ func (n *Node) sweepReceipts(ctx context.Context) error {
 		if s := n.state.Load().machine.State; s != replica.Primary && s != replica.Following {
 			continue
 		}
-		due := n.engine.DueReceipts(n.wall())
+		if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
+			continue
+		}
+		now := n.wall()
+		due := append(n.engine.DueReceipts(now), n.dueAhead(now)...)
 		if s := n.serving.Load(); s != nil && len(due) > 0 {
 			n.raiseCutoffs(ctx, s, due)
 		}
 		n.tidied(n.engine.DropReceipts(due))
 	}
+}
+
+// dueAhead returns the slots whose cutoff lies far in the future, because a clock was ahead. New
+// receipts have to lie behind the cutoff, and would pile up until then. So such a cutoff moves on by
+// itself, at half the speed of the clock, which catches up with it in the end.
+func (n *Node) dueAhead(now int64) (due []storage.DueSlot) {
+	const endOfTime = 1<<48 - 2 // times in IDs have 48 bits
+	for _, last := range n.engine.DueReceipts(endOfTime) {
+		if last.Cutoff <= now+(keptGiven+maxIDAge).Milliseconds() {
+			continue
+		}
+		e, _, _ := n.engine.Get(last.Slot, record.CutoffKey(last.Slot), nil)
+		if cutoff := record.CutoffTime(e.Value); cutoff > now {
+			last.Cutoff = min(last.Cutoff, cutoff+sweepEvery.Milliseconds()/2)
+			due = append(due, last)
+		}
+	}
+	return due
 }
 
 // raiseCutoffs raises the cutoffs of the slots that this node serves, and waits until its store has

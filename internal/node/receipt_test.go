@@ -23,7 +23,7 @@ func TestGoldenReceipts(t *testing.T) {
 	for i, c := range [][2]any{
 		{q.receipt(ops, nil).Key, "7b617d000000000000010200000000000000000009"},
 		{q.receipt(ops, nil).Value, "ac2dddada46c603e0005"},
-		{q.receipt(ops, ErrOverflow).Value, "ac2dddada46c603e040000016b"},
+		{q.receipt(ops, ErrOverflow).Value, "ac2dddada46c603e040000"},
 		{encoded(func(e *encoder) { e.request(q) }), "0101" +
 			"00000000010200000000000000000009ac2dddada46c603e" +
 			"0100000000000000000000000000000002000000000000000300000000000000"},
@@ -44,7 +44,7 @@ func FuzzReceipt(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, _ := sampleRequest()
 		var err error
-		fuzzFrugal(t, len(b), func() { err = q.outcome(b) })
+		fuzzFrugal(t, len(b), func() { err = q.outcome(b, ops) })
 		if err != nil && !isRefusal(err) && !errors.Is(err, ErrUnconfirmed) {
 			t.Fatalf("an error that allows a second write: %v", err)
 		}

@@ -32,6 +32,7 @@ const (
 	OpExpire  // change the expiry of the present value; ErrNotFound if there is none
 	OpRequire // change nothing, only check the condition
 	OpAdd     // add Delta to the decimal integer that the key holds
+	OpProlong // OpExpire, unless the value would expire later anyway, or never
 )
 
 // Cond is a condition of an operation: what its key must hold.

@@ -45,9 +45,9 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	if s == nil || s.reign != r || !ownsAll(s.slots, ops) {
 		return 0, 0, both(ErrNoOwner, errGateClosed)
 	}
-	q, slot := sc.request, ops[0].slot
+	q := sc.request
 	if q.leavesReceipt() {
-		if seen, err := n.recallLocked(r, slot, q); seen > 0 || err != nil {
+		if seen, err := n.recallLocked(r, ops, q); seen > 0 || err != nil {
 			return 0, seen, err
 		}
 	}
@@ -103,6 +103,9 @@ func (n *Node) refuseLocked(
 	r *reign, ops []Op, sc *scratch, seen cluster.LSN, refusal error,
 ) (cluster.LSN, error) {
 	if q := sc.request; q.leavesReceipt() && q.mayHaveTwin() {
+		if sc.need = 0; n.engine.Reserve(0) != nil {
+			return 0, fmt.Errorf("%w: the disk cannot take the receipt of a refusal", ErrFull)
+		}
 		sc.recs = append(sc.recs, q.receipt(ops, refusal))
 	}
 	if len(sc.recs) == 0 {

@@ -66,9 +66,12 @@ func (sc *scratch) carryOut(op *Op, of int, now int64, cur *storage.Entry, ok, a
 		}
 	case OpSet:
 		rec.Value, rec.ExpiresAt, rec.Evictable = op.Value, op.expiry(now, *cur, alive), op.Evictable
-	case OpExpire:
+	case OpExpire, OpProlong:
 		if !alive {
 			return atKey(ErrNotFound, op.Key)
+		}
+		if op.Kind == OpProlong && (cur.ExpiresAt == 0 || cur.ExpiresAt >= op.ExpiresAt) {
+			return nil
 		}
 		rec.Value, rec.ExpiresAt, rec.Evictable = cur.Value, op.expiry(now, *cur, false), cur.Evictable
 	case OpAdd:

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testcluster"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -202,7 +204,8 @@ func TestEverydayWritesNeedTheLevel(t *testing.T) {
 			"Once":      n.Delete(ctx, k, kv.Once(kv.NewRequestID())),
 			"Evictable": n.Set(ctx, k, nil, kv.Evictable()),
 		} {
-			if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), name+" needs feature") {
+			if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), name+" needs feature") ||
+				errors.Is(err, kv.ErrUnconfirmed) != (name == "Once") {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -225,6 +228,71 @@ func TestNewClusterCanCountAtOnce(t *testing.T) {
 			c.kill(lead)
 			ctx, n := within(t, time.Minute), c.nodes[(lead+1)%3]
 			must(t, n.Set(ctx, []byte("k"), nil, kv.Once(kv.NewRequestID())))
+		})
+	}
+}
+
+// A clock that was ahead for a while leaves a cutoff in the future. Later receipts lie behind it, and
+// must not pile up until that time.
+func TestReceiptsAfterAClockWasAhead(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		c := kvtest.NewGroup(t, 2, shiftedWall(0, &ahead))
+		ahead.Store(int64(24 * time.Hour))
+		addOne(t, c.Node(1), 1)
+		time.Sleep(80 * time.Second)
+		ahead.Store(0)
+		for i := range int64(500) {
+			addOne(t, c.Node(1), 2+i)
+		}
+		before := c.Node(1).Status().Memory
+		time.Sleep(150 * time.Second)
+		for i := range 2 {
+			if after := c.Node(i).Status().Memory; after > before/3 {
+				t.Errorf("node %d still holds %d of %d bytes", i, after, before)
+			}
+		}
+	})
+}
+
+// Receipts are not written or dropped on a disk that has no room, where that would fail the node.
+func TestReceiptsOnAFullDisk(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var free, ahead atomic.Int64
+		free.Store(1 << 40)
+		n := kvtest.NewGroup(t, 1, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
+			testcluster.SetFree(o, func() (int64, error) { return free.Load(), nil })
+			testcluster.SetWall(o, func() time.Time {
+				return time.Now().Add(time.Duration(ahead.Load()))
+			})
+		})).Node(0)
+		addOne(t, n, 1, kv.Once(kv.NewRequestID()))
+		free.Store(1 << 20)
+		time.Sleep(3 * time.Second)
+		err := n.Persist(within(t, time.Second), []byte("none"), kv.Once(kv.NewRequestID()))
+		ahead.Store(int64(time.Hour))
+		time.Sleep(11 * time.Second)
+		if s := n.Status().State; !errors.Is(err, kv.ErrFull) || s != replica.Primary {
+			t.Errorf("the node is %v, and the refusal was: %v", s, err)
+		}
+	})
+}
+
+func TestRestoreNeedsTheLevel(t *testing.T) {
+	for _, option := range []func() kv.WriteOption{
+		kv.Evictable, func() kv.WriteOption { return kv.Once(kv.NewRequestID()) },
+	} {
+		bubble(t, func(t *testing.T) {
+			from, ctx := kvtest.NewGroup(t, 1).Node(0), within(t, time.Minute)
+			addOne(t, from, 1, option())
+			var file bytes.Buffer
+			_, err := from.Backup(ctx, &file, kv.Version{})
+			must(t, err)
+			old := cluster.WithView(cluster.View{Version: 1, Level: 2})
+			to := kvtest.NewCluster(t, 1, kvtest.WithCoordinator(old)).Node(0)
+			if _, err = kv.Restore(ctx, to, &file); !errors.Is(err, kv.ErrInvalid) {
+				t.Errorf("restore below the level: %v", err)
+			}
 		})
 	}
 }

@@ -19,6 +19,6 @@ type Receipts interface {
 type DueSlot struct {
 	Slot cluster.Slot
 	// Cutoff covers these receipts. It is not later than the latest receipt that the slot has held,
-	// so a clock that jumps ahead does not take the cutoff with it.
+	// so a clock that is ahead takes the cutoff with it only in slots that are written meanwhile.
 	Cutoff int64
 }
