@@ -189,15 +189,16 @@ func clusterCountKeys(c *client, args [][]byte) {
 		c.fail("ERR Invalid slot")
 		return
 	}
-	n := int64(0)
-	for _, err := range c.s.slotKeys(c.ctx, slot, 0) {
-		if err != nil {
-			c.failed(err)
-			return
-		}
-		n++
+	if !c.s.ownSlots().Has(slot) {
+		c.int(0)
+		return
 	}
-	c.int(n)
+	n, err := c.s.store().Count(c.ctx, nil, c.s.ownData(), kv.InSlot(slot))
+	if err != nil {
+		c.failed(err)
+		return
+	}
+	c.int(int64(n))
 }
 
 func clusterGetKeys(c *client, args [][]byte) {
@@ -208,31 +209,16 @@ func clusterGetKeys(c *client, args [][]byte) {
 		return
 	}
 	var keys []string
-	if n > 0 {
-		for k, err := range c.s.slotKeys(c.ctx, slot, int(min(n, 1<<30))) {
+	if n > 0 && c.s.ownSlots().Has(slot) {
+		for it, err := range c.s.scanSlot(c.ctx, c.s.ownData(), slot, nil, int(min(n, 1<<30))) {
 			if err != nil {
 				c.failed(err)
 				return
 			}
-			keys = append(keys, k)
+			keys = append(keys, string(it.Key))
 		}
 	}
 	c.bulks(keys...)
-}
-
-// slotKeys yields the keys of a slot that this node has, up to a limit; 0 is none. Those of other
-// groups it has none of.
-func (s *server) slotKeys(ctx context.Context, slot cluster.Slot, limit int) func(func(string, error) bool) {
-	return func(yield func(string, error) bool) {
-		if !s.ownSlots().Has(slot) {
-			return
-		}
-		for it, err := range s.scanSlot(ctx, slot, nil, limit) {
-			if !yield(string(it.Key), err) {
-				return
-			}
-		}
-	}
 }
 
 // CLUSTER MEET finds that a node is in the cluster already, or says how it gets there.

@@ -3,30 +3,24 @@ package main
 import (
 	"math"
 	"strconv"
-
-	"github.com/hessonite/kv"
 )
 
 // add adds to the integer in a key, and answers the sum.
 func (c *client) add(key []byte, by int64) {
-	var sum int64
-	_, _, ok := c.update(key, func(old kv.Item, found bool) change {
-		var n int64
-		if found {
-			var err error
-			if n, err = parseInt(old.Value); err != nil {
-				return change{fault: notInteger}
-			}
-		}
-		if by > 0 && n > math.MaxInt64-by || by < 0 && n < math.MinInt64-by {
-			return change{fault: "ERR increment or decrement would overflow"}
-		}
-		sum = n + by
-		return change{value: strconv.AppendInt(nil, sum, 10), opts: []kv.WriteOption{kv.KeepTTL()}}
-	})
-	if ok {
-		c.int(sum)
+	st, turn := c.s.store(), withOthers
+	if _, updates := st.(fallback); updates {
+		turn = byItself
 	}
+	var sum int64
+	err := c.s.turns.pass(c.ctx, key, turn, func() (err error) {
+		sum, err = st.Add(c.ctx, key, by, c.writes...)
+		return err
+	})
+	if err != nil {
+		c.failed(err)
+		return
+	}
+	c.int(sum)
 }
 
 // parseInt reads an integer as Redis does: no sign of plus, no leading zeros, nothing around it.

@@ -66,6 +66,10 @@ func (s *server) explain(err error) string {
 			return fmt.Sprintf("MOVED %d %s", moved.Slot, addr)
 		}
 		return "TRYAGAIN the slot's server has not told yet where its clients connect"
+	case errors.Is(err, kv.ErrNotInteger):
+		return notInteger
+	case errors.Is(err, kv.ErrOverflow):
+		return "ERR increment or decrement would overflow"
 	case errors.Is(err, kv.ErrNoOwner):
 		return notServed
 	case errors.Is(err, kv.ErrCrossGroup):

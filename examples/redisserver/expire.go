@@ -83,54 +83,55 @@ func (c *client) expire(args [][]byte, unit int64, absolute bool) {
 	if !absolute {
 		then = now.Add(duration(n * unit))
 	}
-	c.change(args[1], func(b *kv.Batch, old kv.Item) bool {
-		if !o.allows(old.ExpiresAt, then) {
-			return false
-		}
-		if left := then.Sub(now); left > 0 {
-			b.Expire(args[1], left)
-		} else {
-			b.Delete(args[1])
-		}
-		return true
-	})
-}
-
-func cmdPersist(c *client, args [][]byte) {
-	c.change(args[1], func(b *kv.Batch, old kv.Item) bool {
-		b.Persist(args[1])
-		return !old.ExpiresAt.IsZero()
-	})
-}
-
-// change lets a batch be filled with a change of a key that exists, and carries it out if the key
-// is still what it was; it answers 1 if it has, and 0 if there was nothing to change.
-func (c *client) change(key []byte, fill func(b *kv.Batch, old kv.Item) bool) {
-	for {
-		old, err := c.s.node.Lookup(c.ctx, key, readOf(c.s)...)
-		if errors.Is(err, kv.ErrNotFound) {
-			c.flag(false)
-			return
-		}
-		if err != nil {
-			c.failed(err)
-			return
-		}
-		var b kv.Batch
-		b.Require(key, old.Version)
-		if !fill(&b, old) {
-			c.flag(false)
-			return
-		}
-		_, err = c.s.node.Write(c.ctx, &b, c.writes...)
+	key, left := args[1], then.Sub(now)
+	if o == (condition{}) && left > 0 {
+		c.expireAfter(key, left)
+		return
+	}
+	c.change(key, func(old kv.Item, b *kv.Batch) {
 		switch {
-		case err == nil:
-			c.flag(true)
-			return
-		case errors.Is(err, kv.ErrUnconfirmed) || !errors.Is(err, kv.ErrConflict) && !errors.Is(err, kv.ErrNotFound) || c.ctx.Err() != nil:
-			c.failed(err)
-			return
+		case !o.allows(old.ExpiresAt, then):
+		case left > 0:
+			b.Expire(key, left)
+		default:
+			b.Delete(key)
 		}
+	})
+}
+
+// expireAfter answers 1 if the key has got the expiry, and 0 if it holds nothing.
+func (c *client) expireAfter(key []byte, d time.Duration) {
+	err := c.s.turns.pass(c.ctx, key, withOthers, func() error {
+		return c.s.node.Expire(c.ctx, key, d, c.writes...)
+	})
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		c.failed(err)
+		return
+	}
+	c.flag(err == nil)
+}
+
+// PERSIST answers whether there was an expiry, which Node.Persist does not tell.
+func cmdPersist(c *client, args [][]byte) {
+	c.change(args[1], func(old kv.Item, b *kv.Batch) {
+		if !old.ExpiresAt.IsZero() {
+			b.Persist(args[1])
+		}
+	})
+}
+
+// change updates a key if it exists. It answers 1 if fill has changed something, and otherwise 0.
+func (c *client) change(key []byte, fill func(old kv.Item, b *kv.Batch)) {
+	changed := false
+	_, ok := c.update(key, func(old kv.Item, b *kv.Batch) {
+		before := b.Len()
+		if old.Exists() {
+			fill(old, b)
+		}
+		changed = b.Len() > before
+	})
+	if ok {
+		c.flag(changed)
 	}
 }
 

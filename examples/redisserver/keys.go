@@ -143,9 +143,9 @@ func cmdFlushAll(c *client, args [][]byte) {
 		}
 		return err == nil
 	}
-	size := 0
+	size, own := 0, c.s.ownData()
 	for slot := range c.s.ownSlots().All() {
-		for it, err := range c.s.scanSlot(c.ctx, slot, nil, 0) {
+		for it, err := range c.s.scanSlot(c.ctx, own, slot, nil, 0) {
 			if err != nil {
 				c.failed(err)
 				return

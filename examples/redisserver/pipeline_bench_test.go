@@ -40,8 +40,13 @@ func (e *endless) Close() error { return nil }
 // BenchmarkPipeline is what a request costs, without the network: 16 that come together, as
 // redis-benchmark -P 16 sends them.
 func BenchmarkPipeline(b *testing.B) {
+	const key = "key:__rand_int__"
 	value := strings.Repeat("x", 100)
-	for name, words := range map[string][]string{"get": {"GET", "key:__rand_int__"}, "set": {"SET", "key:__rand_int__", value}} {
+	for name, words := range map[string][]string{
+		"get": {"GET", key}, "set": {"SET", key, value}, "getset": {"GETSET", key, value},
+		"incr": {"INCR", "counter"}, "expire": {"EXPIRE", key, "1000"},
+		"mget": {"MGET", key, key, key, key, key, key, key, key},
+	} {
 		for _, args := range [][]string{nil, {"-id", "n1", "-bootstrap"}} {
 			kind := "alone"
 			if args != nil {
@@ -54,7 +59,7 @@ func BenchmarkPipeline(b *testing.B) {
 						b.Fatal(err)
 					}
 				}
-				if err := s.node.Set(b.Context(), []byte(words[1]), []byte(value)); err != nil {
+				if err := s.node.Set(b.Context(), []byte(key), []byte(value)); err != nil {
 					b.Fatal(err)
 				}
 				e := &endless{requests: bytes.Repeat(encode(words...), 16), n: (b.N + 15) / 16}

@@ -26,27 +26,31 @@ func (s *server) ownSlots() cluster.SlotSet {
 	return g.Slots
 }
 
-// scanSlot yields the entries of a slot that this node holds, in the order of their keys: as
-// primary what it serves, otherwise what it has.
-func (s *server) scanSlot(ctx context.Context, slot cluster.Slot, after []byte, limit int) iter.Seq2[kv.Item, error] {
-	opts := []kv.ScanOption{kv.InSlot(slot), kv.Limit(limit)}
+// ownData returns the option to scan what this node holds: as primary what it serves, otherwise
+// what it has. It costs more than the scan of an empty slot, so a command asks only once.
+func (s *server) ownData() kv.ScanOption {
+	if s.cfg.clustered() && s.node.Status().Role == replica.RoleReplica {
+		return kv.EarlierData()
+	}
+	return kv.LocalOnly()
+}
+
+// scanSlot yields the entries of a slot in the order of their keys, without values.
+func (s *server) scanSlot(
+	ctx context.Context, own kv.ScanOption, slot cluster.Slot, after []byte, limit int,
+) iter.Seq2[kv.Item, error] {
+	opts := []kv.ScanOption{own, kv.InSlot(slot), kv.Limit(limit), kv.KeysOnly()}
 	if len(after) > 0 {
 		opts = append(opts, kv.After(after))
-	}
-	if s.cfg.clustered() {
-		if s.node.Status().Role == replica.RoleReplica {
-			opts = append(opts, kv.EarlierData())
-		} else {
-			opts = append(opts, kv.LocalOnly())
-		}
 	}
 	return s.node.Scan(ctx, nil, opts...)
 }
 
 func cmdKeys(c *client, args [][]byte) {
 	var keys [][]byte
+	own := c.s.ownData()
 	for slot := range c.s.ownSlots().All() {
-		for it, err := range c.s.scanSlot(c.ctx, slot, nil, 0) {
+		for it, err := range c.s.scanSlot(c.ctx, own, slot, nil, 0) {
 			if err != nil {
 				c.failed(err)
 				return
@@ -168,7 +172,7 @@ func cmdScan(c *client, args [][]byte) {
 
 // scan looks at so many entries, from a place on, and says where it stopped: 0 at the end.
 func (s *server) scan(ctx context.Context, from cluster.Slot, after []byte, o scanning) (keys [][]byte, next uint64, err error) {
-	seen := 0
+	seen, own := 0, s.ownData()
 	for slot := range s.ownSlots().All() {
 		if slot < from {
 			continue
@@ -179,7 +183,7 @@ func (s *server) scan(ctx context.Context, from cluster.Slot, after []byte, o sc
 		if seen >= o.count {
 			return keys, s.cursors.keep(slot, nil), nil
 		}
-		for it, err := range s.scanSlot(ctx, slot, after, o.count-seen) {
+		for it, err := range s.scanSlot(ctx, own, slot, after, o.count-seen) {
 			if err != nil {
 				return nil, 0, err
 			}

@@ -1,9 +1,9 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,24 +56,27 @@ func cmdStrlen(c *client, args [][]byte) {
 	}
 }
 
-// MGET reads key by key: each value was there at some moment of the command.
 func cmdMGet(c *client, args [][]byte) {
-	values := make([][]byte, len(args)-1)
-	for i, k := range args[1:] {
-		v, err := c.s.node.Get(c.ctx, k, c.reads()...)
-		if err != nil && !errors.Is(err, kv.ErrNotFound) {
-			c.failed(err)
-			return
-		}
-		values[i] = v // nil if there is none
+	items, err := c.s.store().GetMany(c.ctx, args[1:], c.reads()...)
+	if errors.Is(err, kv.ErrTooLarge) { // Redis has no such limit
+		items, err = fallback{c.s}.GetMany(c.ctx, args[1:], c.reads()...)
 	}
-	c.array(len(values))
-	for _, v := range values {
-		if v == nil {
-			c.null()
-		} else {
-			c.value(v)
-		}
+	if err != nil {
+		c.failed(err)
+		return
+	}
+	c.array(len(items))
+	for _, it := range items {
+		c.item(it)
+	}
+}
+
+// item answers what a key holds, or that it holds nothing.
+func (c *client) item(it kv.Item) {
+	if it.Exists() {
+		c.value(it.Value)
+	} else {
+		c.null()
 	}
 }
 
@@ -205,94 +208,54 @@ func cmdSet(c *client, args [][]byte) {
 
 // setGet is SET with GET: it answers the old value, whether it sets the new one or not.
 func (c *client) setGet(key, value []byte, o setting) {
-	old, found, ok := c.update(key, func(_ kv.Item, found bool) change {
-		if found && o.nx || !found && o.xx {
-			return change{keep: true}
+	old, ok := c.update(key, func(old kv.Item, b *kv.Batch) {
+		if old.Exists() && o.nx || !old.Exists() && o.xx {
+			return
 		}
-		o := o
-		o.nx, o.xx = false, false
-		return change{value: value, opts: o.options(nil)}
+		b.Set(key, value, o.options(nil)...)
 	})
-	c.old(old, found, ok)
-}
-
-// old answers what an update found.
-func (c *client) old(old kv.Item, found, ok bool) {
-	switch {
-	case !ok:
-	case found:
-		c.value(old.Value)
-	default:
-		c.null()
+	if ok {
+		c.item(old)
 	}
 }
 
 func cmdGetSet(c *client, args [][]byte) { c.setGet(args[1], args[2], setting{}) }
 
 func cmdGetDel(c *client, args [][]byte) {
-	c.old(c.update(args[1], func(_ kv.Item, found bool) change { return change{keep: !found, remove: true} }))
+	old, ok := c.update(args[1], func(old kv.Item, b *kv.Batch) {
+		if old.Exists() {
+			b.Delete(args[1])
+		}
+	})
+	if ok {
+		c.item(old)
+	}
 }
 
 func cmdAppend(c *client, args [][]byte) {
-	length := 0
-	_, _, ok := c.update(args[1], func(old kv.Item, _ bool) change {
-		length = len(old.Value) + len(args[2])
-		value := append(append(make([]byte, 0, length), old.Value...), args[2]...)
-		return change{value: value, opts: []kv.WriteOption{kv.KeepTTL()}}
+	old, ok := c.update(args[1], func(old kv.Item, b *kv.Batch) {
+		b.Set(args[1], slices.Concat(old.Value, args[2]), kv.KeepTTL())
 	})
 	if ok {
-		c.int(int64(length))
+		c.int(int64(len(old.Value) + len(args[2])))
 	}
 }
 
-// change is what an update does to a key.
-type change struct {
-	keep   bool // nothing
-	remove bool
-	value  []byte
-	opts   []kv.WriteOption
-	fault  string // nothing, and this is the answer
-}
-
-// update reads a key, and changes it if nobody else has meanwhile: otherwise it begins again. It
-// returns what it found; if ok is false it has answered the client.
-func (c *client) update(key []byte, decide func(old kv.Item, found bool) change) (old kv.Item, found, ok bool) {
-	leave, err := c.s.turns.enter(c.ctx, key)
+// update changes a key depending on what it holds, and returns what it held. If ok is false, it has
+// answered the client with an error.
+func (c *client) update(key []byte, fill func(old kv.Item, b *kv.Batch)) (held kv.Item, ok bool) {
+	err := c.s.turns.pass(c.ctx, key, byItself, func() error {
+		_, err := c.s.store().Update(c.ctx, key, func(old kv.Item, b *kv.Batch) error {
+			held = old
+			fill(old, b)
+			return nil
+		}, c.writes...)
+		return err
+	})
 	if err != nil {
 		c.failed(err)
-		return old, false, false
 	}
-	defer leave()
-	for {
-		old, err = c.s.node.Lookup(c.ctx, key, readOf(c.s)...)
-		found = err == nil
-		if err != nil && !errors.Is(err, kv.ErrNotFound) {
-			c.failed(err)
-			return old, false, false
-		}
-		d := decide(old, found)
-		switch {
-		case d.fault != "":
-			c.fail(d.fault)
-			return old, found, false
-		case d.keep:
-			return old, found, true
-		}
-		opts := append(d.opts, c.writes...)
-		opts = append(opts, kv.IfVersion(old.Version))
-		if d.remove {
-			err = c.s.node.Delete(c.ctx, key, opts...)
-		} else {
-			err = c.s.node.Set(c.ctx, key, d.value, opts...)
-		}
-		if err == nil {
-			return old, found, true
-		}
-		if !errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrUnconfirmed) || c.ctx.Err() != nil {
-			c.failed(err)
-			return old, false, false
-		}
-	}
+	return held, err == nil
 }
 
 // readOf are the options of a read that a write depends on: never of a replica.
@@ -301,28 +264,4 @@ func readOf(s *server) []kv.ReadOption {
 		return readHere
 	}
 	return nil
-}
-
-// turnstile lets updates of a key in, one at a time, so that clients of one server that count in
-// the same key do not chase each other. It is no lock: what makes an update right is its condition.
-type turnstile struct{ stripes [64]chan struct{} }
-
-func (t *turnstile) open() {
-	for i := range t.stripes {
-		t.stripes[i] = make(chan struct{}, 1)
-	}
-}
-
-func (t *turnstile) enter(ctx context.Context, key []byte) (leave func(), err error) {
-	h := uint32(2166136261)
-	for _, b := range key { // FNV-1a
-		h = (h ^ uint32(b)) * 16777619
-	}
-	ch := t.stripes[h%uint32(len(t.stripes))]
-	select {
-	case ch <- struct{}{}:
-		return func() { <-ch }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }

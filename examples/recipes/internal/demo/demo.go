@@ -24,7 +24,8 @@ type Group struct {
 func Run(show func(ctx context.Context, g *Group)) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	network, coordinator := transport.NewNetwork(), cluster.NewMemory(cluster.WithAutoFailover(true))
+	network := transport.NewNetwork()
+	coordinator := cluster.NewMemory(cluster.WithAutoFailover(true))
 	defer coordinator.Close()
 	var nodes []*kv.Node
 	for _, id := range []string{"primary", "a", "b"} {

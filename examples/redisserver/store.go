@@ -1,0 +1,101 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"math"
+	"strconv"
+
+	"github.com/hessonite/kv"
+)
+
+// storeLevel is the feature level that a node needs for the calls of store.
+const storeLevel = 3
+
+// store holds the calls of kv.Node that an upgraded cluster refuses until its level is raised.
+type store interface {
+	Add(context.Context, []byte, int64, ...kv.WriteOption) (int64, error)
+	Update(context.Context, []byte, updateFunc, ...kv.WriteOption) (kv.Version, error)
+	GetMany(context.Context, [][]byte, ...kv.ReadOption) ([]kv.Item, error)
+	Count(context.Context, []byte, ...kv.ScanOption) (int, error)
+}
+
+type updateFunc = func(old kv.Item, b *kv.Batch) error
+
+// store returns the node, or its fallback. It asks for the level first, because a call would wait
+// for seconds before it is refused.
+func (s *server) store() store {
+	if s.cfg.clustered() && s.node.View().Level < storeLevel {
+		return fallback{s}
+	}
+	return s.node
+}
+
+// fallback is a store for every feature level, as far as the commands need one. It stores the same
+// values as the node, but never repeats a write whose outcome is unknown.
+type fallback struct{ s *server }
+
+func (f fallback) Add(
+	ctx context.Context, key []byte, by int64, opts ...kv.WriteOption,
+) (sum int64, err error) {
+	_, err = f.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
+		n, err := parseInt(old.Value)
+		switch {
+		case err != nil && old.Exists():
+			return kv.ErrNotInteger
+		case by > 0 && n > math.MaxInt64-by, by < 0 && n < math.MinInt64-by:
+			return kv.ErrOverflow
+		}
+		sum = n + by
+		b.Set(key, strconv.AppendInt(nil, sum, 10), kv.KeepTTL())
+		return nil
+	}, opts...)
+	return sum, err
+}
+
+// Update takes every conflict for the work of another writer. So the conditions that fill adds must
+// hold for the entry that it got.
+func (f fallback) Update(
+	ctx context.Context, key []byte, fill updateFunc, opts ...kv.WriteOption,
+) (kv.Version, error) {
+	for {
+		old, err := f.s.node.Lookup(ctx, key, readOf(f.s)...)
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			return kv.Version{}, err
+		}
+		var b kv.Batch
+		b.Require(key, old.Version)
+		if err := fill(old, &b); err != nil || b.Len() == 1 {
+			return old.Version, err
+		}
+		v, err := f.s.node.Write(ctx, &b, opts...)
+		if !errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrUnconfirmed) {
+			return v, err
+		}
+	}
+}
+
+// GetMany reads key by key: each value was there at some moment of the call.
+func (f fallback) GetMany(
+	ctx context.Context, keys [][]byte, opts ...kv.ReadOption,
+) (items []kv.Item, err error) {
+	items = make([]kv.Item, len(keys))
+	for i, key := range keys {
+		items[i], err = f.s.node.Lookup(ctx, key, opts...)
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			return nil, err
+		}
+	}
+	return items, nil
+}
+
+func (f fallback) Count(ctx context.Context, prefix []byte, opts ...kv.ScanOption) (int, error) {
+	n := 0
+	for _, err := range f.s.node.Scan(ctx, prefix, opts...) {
+		if err != nil {
+			return 0, err
+		}
+		n++
+	}
+	return n, nil
+}
