@@ -222,11 +222,11 @@ func self(t *testing.T) string {
 }
 
 // runBatch runs seeds that follow each other in a process of its own, and reports whether none
-// failed. It leaves out the seeds that failed once: their failure would count for the whole batch.
+// failed.
 func runBatch(t *testing.T, binary, plan string, seeds []uint64) (out []byte, ok bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), batchTimeout+time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary, "-test.run", "TestSeeds$/^seed=", "-test.failfast", "-test.timeout", batchTimeout.String(),
+	cmd := exec.CommandContext(ctx, binary, "-test.run", "TestSeeds$", "-test.failfast", "-test.timeout", batchTimeout.String(),
 		"-first", fmt.Sprint(seeds[0]), "-seeds", fmt.Sprint(len(seeds)), "-plan", plan)
 	cmd.WaitDelay = time.Second
 	cmd.Env = append(os.Environ(), "TMPDIR="+fastDir(t))
