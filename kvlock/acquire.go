@@ -20,7 +20,7 @@ const (
 // Acquire waits until it has the lock with that name. Waiters get it in no particular order, and a
 // lock is not reentrant. ctx bounds the wait, not the life of the lock: call Release.
 //
-// ttl is how long the lock outlives a holder that has died. It is at least a second. A lock survives
+// ttl is how long the lock outlives a holder that has died. It is a second or more. A lock survives
 // an outage of half its ttl, so ten seconds outlast a failover with default options.
 //
 // Acquire goes on through failovers and outages. It fails when ctx ends or the node is closed, with
@@ -98,25 +98,11 @@ func (s *seeker) try(ctx context.Context) (*Lock, error) {
 	case err != nil:
 		return nil, err
 	}
-	if since, err = s.freshen(ctx, c, since); err != nil {
+	if since, err = c.freshen(ctx, since); err != nil {
 		s.doubtful = c
 		return nil, err
 	}
 	return hold(ctx, c, since), nil
-}
-
-// freshen renews a claim that took long to be confirmed, as in a failover. Otherwise the caller
-// could get a lock that has expired already.
-func (s *seeker) freshen(ctx context.Context, c *claim, since time.Duration) (time.Duration, error) {
-	now := s.clock.Now()
-	if now-since < s.renewAfter() {
-		return since, nil
-	}
-	err := c.renew(ctx)
-	if errors.Is(err, kv.ErrConflict) || err == nil && s.clock.Now()-now >= s.safeFor() {
-		return 0, ErrLost
-	}
-	return now, err
 }
 
 func (s *seeker) clearDoubt(ctx context.Context) error {

@@ -71,6 +71,20 @@ func (c *claim) renew(ctx context.Context) error {
 	return c.node.CompareAndSet(ctx, c.keys.lock, c.value, c.value, kv.TTL(c.ttl))
 }
 
+// freshen renews a claim that took long to be confirmed, as in a failover. Otherwise the caller
+// could get a lock that has expired already.
+func (c *claim) freshen(ctx context.Context, since time.Duration) (time.Duration, error) {
+	now := c.clock.Now()
+	if now-since < c.renewAfter() {
+		return since, nil
+	}
+	err := c.renew(ctx)
+	if errors.Is(err, kv.ErrConflict) || err == nil && c.clock.Now()-now >= c.safeFor() {
+		return 0, ErrLost
+	}
+	return now, err
+}
+
 // remove frees the lock if this claim has it, and fails with ErrConflict otherwise.
 func (c *claim) remove(ctx context.Context) error {
 	var b kv.Batch

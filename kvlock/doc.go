@@ -16,7 +16,7 @@
 // own clock, from before the last renewal, and then ends [Lock.Context]. That happens before
 // anybody else gets the lock, provided that:
 //
-//   - the wall clocks of the nodes that may be primary agree to a tenth of the TTL, and do not jump;
+//   - the wall clocks of nodes that may be primary agree to a tenth of the TTL, and do not jump;
 //   - the holder's process runs. One that was stopped may act for a moment before it notices. After
 //     a suspend of the machine that is up to a second on Linux, and up to the TTL elsewhere.
 //

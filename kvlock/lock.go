@@ -93,7 +93,7 @@ func (l *Lock) Guard(b *kv.Batch) { b.RequireValue(l.claim.keys.lock, l.claim.va
 // Release ends the lock's context and its renewals, then frees the lock for others. It returns nil
 // also if the lock was lost, and may be called again. Call it before the node is closed.
 //
-// Release tries until ctx ends, for one TTL at most. It tries for a second even if ctx ends earlier,
+// Release tries until ctx ends, for one TTL at most. It tries for a second even if ctx ends sooner,
 // so that it can be deferred. After an error the lock expires by itself.
 func (l *Lock) Release(ctx context.Context) error {
 	l.end(nil)

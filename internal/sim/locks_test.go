@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/kvlock"
 )
 
-// Two clients contend for one lock. They write guarded batches without a look at the lock's context,
+// Two clients contend for one lock. They write guarded batches without a look at its context,
 // and also with the lock that they had before, as a process does that was stopped for long. Each
 // batch sets a key of its own, so the store shows in the end which were applied, and in what order.
 
@@ -122,7 +122,8 @@ func (w *trial) writeGuarded(r *rand.Rand, l *kvlock.Lock) {
 		return
 	}
 	s.mu.Lock()
-	d := &deed{key: mainKey("deed"+lockName, len(s.deeds)), token: l.Token(), late: l.Token() <= s.over}
+	key := mainKey("deed"+lockName, len(s.deeds))
+	d := &deed{key: key, token: l.Token(), late: l.Token() <= s.over}
 	s.deeds = append(s.deeds, d)
 	s.mu.Unlock()
 	var b kv.Batch
