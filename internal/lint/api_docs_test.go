@@ -69,6 +69,7 @@ func compiled(t *testing.T) string {
 		"example*_test.go", "kvtest/example_test.go", "kvhttp/example_test.go", "kvprom/example_test.go", "examples/*/main.go",
 		"kvcache/example_test.go",
 		"internal/scenario/operations_steps_test.go",
+		"examples/recipes/*/recipe.go",
 	} {
 		files, err := filepath.Glob(pattern)
 		must(t, err)
