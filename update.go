@@ -11,7 +11,8 @@ import (
 
 // Update changes a key depending on what it holds. f gets the entry and an empty batch, and adds
 // what is to happen. If the key holds nothing, old.Exists is false. The batch may also change other
-// keys of the same slot. If it stays empty, Update returns the version that f has seen.
+// keys of the same slot. If it stays empty, Update returns the version that f has seen. As
+// always, b.Set removes the expiry and the mark of an entry, unless it gets KeepTTL and Evictable.
 //
 // If another writer changes the key first, f runs again. So f must have no effect except on b, and
 // on variables that it sets anew each time. What its last run has added happens once, also in a

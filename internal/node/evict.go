@@ -52,6 +52,12 @@ func (n *Node) cache() (cache, bool) {
 	return cache{e, e.Budget().Limit()}, true
 }
 
+// evicts reports whether this node has a limit, and has seen an evictable entry.
+func (n *Node) evicts() bool {
+	c, ok := n.cache()
+	return ok && c.Budget().Caches()
+}
+
 // high returns how many bytes the store may hold before eviction begins.
 func (c cache) high() int64 { return c.limit - c.limit/freeShare }
 

@@ -141,6 +141,9 @@ type answer struct {
 	Bytes   int64       // expected in this round; an estimate
 	Entries int64
 	Plans   [cluster.NumShards]plan
+	// Cache: the primary evicts, so its data fills any limit. It is sent only if it is set, from
+	// callsLevel on.
+	Cache bool
 }
 
 func (a *answer) encode() []byte {
@@ -162,6 +165,9 @@ func (a *answer) encode() []byte {
 		e.bool(p.Resume)
 		e.uvar(uint64(p.Above))
 	}
+	if a.Cache {
+		e.bool(true)
+	}
 	return e.b
 }
 
@@ -175,6 +181,9 @@ func decodeAnswer(d *decoder) (*answer, error) {
 			d.fail("unknown kind of staging")
 		}
 		p.Stream, p.Resume, p.Above = d.bool(), d.bool(), cluster.LSN(d.uvar())
+	}
+	if a.Cache = len(d.b) > 0; a.Cache && !d.bool() {
+		d.fail("a flag that is not set")
 	}
 	if a.Bytes < 0 || a.Entries < 0 {
 		d.fail("negative size")

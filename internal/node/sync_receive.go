@@ -38,6 +38,9 @@ func (a *attempt) prepare(ans *answer) error {
 		return nil
 	}
 	a.parked.drop()
+	if c, ok := a.n.cache(); ok && ans.Cache {
+		c.Budget().SawEvictable() // otherwise the old data would leave no room for the sync
+	}
 	p := storage.StagePlan{History: ans.History, Bytes: ans.Bytes}
 	for i := range p.Kinds {
 		p.Kinds[i] = ans.Plans[i].Kind

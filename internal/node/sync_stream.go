@@ -59,6 +59,7 @@ func (n *Node) decide(s *session, o *offer) *answer {
 		stats := n.engine.Stats()
 		a.Bytes = stats.LiveBytes * full / cluster.NumShards
 		a.Entries = stats.Entries * full / cluster.NumShards
+		a.Cache = n.evicts() && n.hasLevel()
 		n.startRound(s, o, a)
 	}
 	return a
@@ -71,9 +72,9 @@ func (n *Node) startRound(s *session, o *offer, a *answer) {
 	a.Round = 1
 	if prev != nil {
 		a.Round = prev.id + 1
-		if a.Round > 3 && prev.sent.Load() > 0 {
+		if prev.sent.Load() > 0 {
 			rate := float64(prev.sent.Load()) / max(time.Since(prev.begun).Seconds(), 1e-3)
-			s.reign.throttle(s, int64(rate/2))
+			n.throttleForRound(s, a.Round, int64(rate))
 		}
 	}
 	s.round.Store(&round{id: a.Round, ans: a, offer: o, begun: time.Now()})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
@@ -17,7 +18,7 @@ const vainRounds = 3
 func (n *Node) appendOps(
 	ctx context.Context, r *reign, ops []Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
-	if !n.evict.starved.Load() {
+	if !n.evict.starved.Load() || onlyDeletes(ops) {
 		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, ErrFull) {
 			return lsn, seen, err
 		}
@@ -48,6 +49,11 @@ func (n *Node) appendOps(
 			vain++
 		}
 	}
+}
+
+// onlyDeletes reports whether all operations are deletions, which need not wait for room.
+func onlyDeletes(ops []Op) bool {
+	return !slices.ContainsFunc(ops, func(op Op) bool { return op.Kind != OpDelete })
 }
 
 // lockRoom waits until nobody else makes room.
