@@ -28,6 +28,7 @@ func FuzzRestoreRecords(f *testing.F) {
 		e := memory.New(memory.Options{MaxMemory: 64 << 20})
 		defer e.Close()
 		n := &Node{engine: e}
+		n.routes.Store(&routes{level: callsLevel})
 		rs := &restoring{n: n}
 		for i, data := range [][]byte{first, second} {
 			err := rs.read(context.Background(), bytes.NewReader(fileOf(t, data, cluster.Shard(shard), cluster.LSN(10*i), cluster.LSN(10*i+10))))
