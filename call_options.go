@@ -249,6 +249,8 @@ func (evictable) applyWrite(w *writeConfig) {
 // were not read for a long time go first. Entries without this mark are never evicted.
 //
 // A Set without the option removes the mark. Add, Expire, Persist and Touch keep it.
+//
+// A full cache keeps few tombstones, so an incremental Backup soon fails with ErrVersionGone.
 func Evictable() WriteOption { return evictable{} }
 
 type condition node.Cond

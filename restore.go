@@ -41,7 +41,8 @@ type RestoreResult struct {
 // A restore happens as a whole or not at all. Restore fails with ErrBadBackup if a file is not a
 // backup, is damaged or cut off, or is out of order. It fails with ErrFull if there is no room for
 // the old and the new data beside each other. It also fails if a Reader does, if ctx ends, or if
-// the node is closed. In all these cases nothing has changed.
+// the node is closed. In all these cases nothing has changed. With evictable entries, old and new
+// data together may exceed Options.MaxMemory, up to three times.
 //
 // An error that matches ErrUnconfirmed means that the coordinator does not answer. A node of a
 // cluster has then kept what it held, but may still get another store ID. Try again.

@@ -202,7 +202,8 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	if _, err := decodesOffer(o.encode()); !errors.Is(err, errWire) {
 		t.Errorf("unknown kind of staging: %v", err)
 	}
-	for _, op := range []Op{{Kind: OpProlong + 1, Key: []byte("k")}, {Cond: CondValue + 1, Key: []byte("k")}} {
+	for _, op := range []Op{{Kind: OpProlong + 1, Key: []byte("k")},
+		{Cond: CondValue + 1, Key: []byte("k")}} {
 		if _, err := decodesOps(encoded(func(e *encoder) { e.ops([]Op{op}) })); !errors.Is(err, errWire) {
 			t.Errorf("unknown operation %d/%d: %v", op.Kind, op.Cond, err)
 		}

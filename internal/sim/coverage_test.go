@@ -72,7 +72,8 @@ func (t *totals) add(w *trial) {
 			t.ops[op.Output.(returned).result()]++
 		}
 	}
-	for _, c := range slices.Concat(w.counters.add.calls, w.counters.update.calls, w.counters.once.calls) {
+	for _, c := range slices.Concat(w.counters.add.calls, w.counters.update.calls,
+		w.counters.once.calls) {
 		t.counts[c.outcome]++
 	}
 	for _, d := range w.locks.deeds {
