@@ -33,6 +33,13 @@ func (c *client) failed(err error) {
 		c.awaitPrimary(string(moved.NodeID))
 		c.activity.sentOn.Store(true)
 	}
+	if errors.Is(err, kv.ErrRecovering) {
+		// After a hand-over all replicas lack their link for a moment. A client that is told so at
+		// once uses up its few tries on them.
+		if s := c.s.node.Status(); s.State == replica.Stale || s.State == replica.Resyncing {
+			c.awaitPrimary(s.Primary)
+		}
+	}
 	c.fail(c.s.explain(err))
 }
 
