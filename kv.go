@@ -13,7 +13,7 @@ import (
 type Node struct {
 	n     *node.Node
 	owned cluster.Coordinator // only in a standalone node
-	turns turns               // of Updates
+	turns *turns              // of Updates
 }
 
 // Item is what a key holds. The caller that receives an Item owns its byte slices.
@@ -51,7 +51,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	if err != nil {
 		return nil, exported(err)
 	}
-	n := &Node{}
+	n := &Node{turns: new(turns)}
 	c, inc := o.Coordinator, cluster.NewIncarnation()
 	if c == nil {
 		info := cluster.NodeInfo{ID: me.Node, Incarnation: inc, Store: me.Store, Kind: engine.Kind()}

@@ -40,7 +40,7 @@ func (n *Node) Update(
 	if err := n.n.NeedLevel(ctx, "Update"); err != nil {
 		return c.ends(Version{}, err)
 	}
-	place := turn{of: &n.turns, key: key}
+	place := turn{of: n.turns, key: key}
 	defer place.leave()
 	var b Batch
 	// A linearizable read waits for the commit, and by then a busy key has changed again. So after a
