@@ -362,7 +362,7 @@ func ExampleNode_Observe() {
 
 	states := make(chan string, 100)
 	stop := n2.Observe(func(t replica.Transition) {
-		if t.From.State != t.To.State {
+		if t.From.State != t.To.State && t.From.State != replica.Opening {
 			states <- fmt.Sprintf("%v to %v by %v", t.From.State, t.To.State, t.Event.Kind)
 		}
 	})
