@@ -2,8 +2,10 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -132,6 +134,8 @@ func (t *tcpTransport) Dial(ctx context.Context, to Peer, p Protocol) (Stream, e
 	switch {
 	case t.ctx.Err() != nil:
 		err = ErrClosed
+	case errors.Is(ctx.Err(), context.DeadlineExceeded): // the text tells how far the dial came
+		err = fmt.Errorf("%w: %s", ctx.Err(), strings.TrimPrefix(err.Error(), ErrUnreachable.Error()+": "))
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	}
@@ -153,8 +157,9 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 	}
 	interrupted := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	s, err := t.introduce(ctx, raw, to, p)
-	if !interrupted() && err == nil { // the deadline was set, so the connection is of no use
-		err = fmt.Errorf("%w: no answer within %v", ErrUnreachable, t.o.HandshakeTimeout)
+	// Once the deadline is set, the connection is of no use.
+	if !interrupted() && (err == nil || errors.Is(err, ErrUnreachable)) {
+		err = fmt.Errorf("%w: it accepts the connection and does not answer: %w", ErrUnreachable, os.ErrDeadlineExceeded)
 	}
 	if err == nil && !s.start(false) {
 		err = ErrClosed

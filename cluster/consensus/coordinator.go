@@ -335,11 +335,7 @@ func (c *Coordinator) takeOver(ctx context.Context) {
 			return
 		}
 		c.log.Warn("cannot take over as the leader yet", "error", err)
-		t := time.NewTimer(c.opts.Timing.Heartbeat)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if !sleep(ctx, c.opts.Timing.Heartbeat) {
 			return
 		}
 	}

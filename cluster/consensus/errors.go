@@ -28,6 +28,10 @@ var (
 	// forgotten what it promised, so it never votes under this ID again. Call RemoveVoter, then
 	// AddVoter with another ID. Until then its coordinator serves its node as one that is no voter.
 	ErrStateLost = errors.New("a voter has lost its state")
+	// ErrMajorityLost means that so many voters have lost their disks that the others are no
+	// majority. Nothing is decided until the disks are back, or Recover has run on one of the voters
+	// that the message names. Explain reports it.
+	ErrMajorityLost = errors.New("a majority of the voters has lost its state")
 	// ErrRemoved means that this voter was removed while it was away. It does not vote. Its
 	// coordinator serves its node as one that is no voter.
 	ErrRemoved = errors.New("removed from the voters")

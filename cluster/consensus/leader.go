@@ -98,7 +98,7 @@ func (c *Coordinator) beginGeneration() error {
 
 // run calls step whenever something has happened or is due.
 func (l *leadership) run() {
-	timer := time.NewTimer(0)
+	timer := stoppedTimer()
 	defer timer.Stop()
 	for {
 		select {
@@ -261,20 +261,13 @@ func (l *leadership) tick() time.Duration { return max(l.ctl.Lease()/50, time.Mi
 // grant answers the requests for leases. All that arrived before a tick share one barrier of that
 // tick.
 func (l *leadership) grant() {
-	pause := time.NewTimer(0)
-	defer pause.Stop()
 	for {
 		select {
 		case <-l.want:
 		case <-l.ctx.Done():
 			return
 		}
-		select {
-		case <-pause.C:
-		case <-l.ctx.Done():
-			return
-		}
-		pause.Reset(l.tick())
+		next := time.Now().Add(l.tick())
 		l.mu.Lock()
 		wants := l.wants
 		l.wants = nil
@@ -284,6 +277,9 @@ func (l *leadership) grant() {
 			err = errNotLeader // this voter leads again, but in another term
 		}
 		l.answer(wants, err)
+		if !sleep(l.ctx, time.Until(next)) {
+			return
+		}
 	}
 }
 

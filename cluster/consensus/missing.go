@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -33,7 +34,9 @@ type absence struct {
 	err  error
 }
 
-func (a absence) String() string {
+func (a absence) Unwrap() error { return a.err }
+
+func (a absence) Error() string {
 	text := a.err.Error()
 	if !strings.Contains(text, a.addr) {
 		text = fmt.Sprintf("voter %q at %s: %s", a.id, a.addr, text)
@@ -155,6 +158,10 @@ func remedy(err error) string {
 		return "give both hosts certificates of authorities that the other one trusts: CertFile and CAFile"
 	case errors.Is(err, transport.ErrWrongPeer):
 		return "correct its ID or address in Peers, or the NodeID there"
+	case errors.Is(err, ErrOtherCluster):
+		return "keep one of the two clusters, and empty the directories of the other one's hosts"
+	case errors.As(err, new(*net.DNSError)):
+		return "its name does not resolve: start it, or correct its address in Peers"
 	case errors.Is(err, transport.ErrNoHandler):
 		return "its process runs; wait until it has opened its coordinator"
 	}
@@ -191,7 +198,7 @@ func (c *Coordinator) Explain() error {
 			}
 		}
 		if a, missing := c.missing.absent(places); missing && string(id) != c.opts.ID {
-			gone = append(gone, a.String())
+			gone = append(gone, a.Error())
 			if errors.Is(a.err, transport.ErrWrongCluster) || c.raft == nil && errors.Is(a.err, transport.ErrWrongPeer) {
 				// A voter of this cluster may still be found by others, whatever its own list says.
 				hopeless++

@@ -53,6 +53,11 @@ type Options struct {
 	// Voter makes the node a voter although Peers does not list it. It waits until AddVoter adds
 	// it.
 	Voter bool
+	// Readmit lets a voter of Peers that has lost its disk come back under the same ID, without an
+	// operator. The remaining majority removes the old voter and admits the new disk, which gets its
+	// vote when it has the log. The old disk never votes in its place. This needs feature level 3.
+	// Without Readmit, such a voter reports ErrStateLost. Set it on all voters.
+	Readmit bool
 	// Generation is the generation of the cluster that the node served before, as Status reported
 	// it. With it, the node never follows another cluster by itself, whichever voter answers first.
 	// Zero means that it has served no cluster. A voter knows the generation from its log. Recover

@@ -1,8 +1,6 @@
 package consensus
 
 import (
-	"time"
-
 	"github.com/hashicorp/raft"
 )
 
@@ -31,7 +29,7 @@ func (c *Coordinator) passOn() {
 	})
 	c.raft.RegisterObserver(o)
 	defer c.raft.DeregisterObserver(o)
-	patience := time.NewTimer(0)
+	patience := stoppedTimer()
 	defer patience.Stop()
 	me := raft.ServerID(c.opts.ID)
 	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(me), Addr: c.network.EncodePeer(me, c.network.LocalAddr())}

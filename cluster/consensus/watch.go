@@ -34,13 +34,26 @@ func (c *Coordinator) watch() {
 }
 
 // rest waits for d, or until the coordinator closes.
-func (c *Coordinator) rest(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-c.ctx.Done():
+func (c *Coordinator) rest(d time.Duration) { sleep(c.ctx, d) }
+
+// sleep waits for d. It returns false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		t := time.NewTimer(d)
+		defer t.Stop()
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+		}
 	}
+	return ctx.Err() == nil
+}
+
+// stoppedTimer returns a timer that waits for Reset.
+func stoppedTimer() *time.Timer {
+	t := time.NewTimer(time.Hour)
+	t.Stop()
+	return t
 }
 
 func (c *Coordinator) watchAt(p transport.Peer) error {
