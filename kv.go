@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
 )
 
@@ -63,6 +64,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		n.owned = cluster.NewMemory(cluster.WithLease(standaloneLease), cluster.WithView(v))
 		c = n.owned
 	}
+	_, hosted := c.(hook.Hosted)
 	inner, err := node.Open(ctx, node.Config{
 		ID:                 me.Node,
 		Engine:             engine,
@@ -73,6 +75,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Logger:             o.Logger,
 		Clock:              o.test.Clock,
 		Standalone:         n.owned != nil,
+		Hosted:             hosted,
 		MinInSync:          o.MinInSync,
 		LogBytes:           o.LogBytes,
 		SyncBytesPerSecond: o.SyncBytesPerSecond,

@@ -41,6 +41,12 @@ func Leading() HealthOption { return healthOption(func(h *healthHandler) { h.lea
 // forwards, or is still catching up, is then not ready.
 func InStep() HealthOption { return healthOption(func(h *healthHandler) { h.inStep = true }) }
 
+// Require adds a condition to readyz: check must return nil. Its error becomes the reason in the
+// report. check runs for each request, and must not wait.
+func Require(check func() error) HealthOption {
+	return healthOption(func(h *healthHandler) { h.checks = append(h.checks, check) })
+}
+
 // KeepFailed makes livez answer 200 for a node whose storage failed.
 //
 // Without it, the supervisor restarts the process, which opens the node again. That ends most
@@ -75,6 +81,7 @@ type healthHandler struct {
 	leading    bool
 	inStep     bool
 	keepFailed bool
+	checks     []func() error
 }
 
 func newHealth(n source, opts ...HealthOption) *healthHandler {
@@ -109,7 +116,8 @@ func (h *healthHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if last == nil {
 		last = p.s.Sync.Err
 	}
-	sendJSON(w, r, code, HealthReport{OK: ok, Reason: reason, ID: p.s.ID, State: p.s.State.String(), Phase: p.s.Phase.String(), Role: p.s.Role.String(),
+	sendJSON(w, r, code, HealthReport{OK: ok, Reason: reason, ID: p.s.ID,
+		State: p.s.State.String(), Phase: p.s.Phase.String(), Role: p.s.Role.String(),
 		CanRead: p.s.CanRead, CanWrite: p.s.CanWrite, Error: text(last)})
 }
 
@@ -124,6 +132,11 @@ func (h *healthHandler) live(p picture) (bool, string) {
 }
 
 func (h *healthHandler) ready(p picture) (bool, string) {
+	for _, check := range h.checks {
+		if err := check(); err != nil {
+			return false, text(err)
+		}
+	}
 	if ok, why := answers(p); !ok {
 		return false, why
 	} else if h.leading && !(p.s.CanRead && p.s.CanWrite) {

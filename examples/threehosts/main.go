@@ -25,18 +25,15 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/transport"
 )
 
 const (
-	clusterID      = "orders"        // nodes of another cluster are refused
-	groupName      = "orders"        // the nodes that hold the same data
 	maxValue       = 1 << 20         // bytes that a client may store under a key
 	requestTimeout = 5 * time.Second // longer than a failover: clients see a pause, no error
-	endTimeout     = 5 * time.Second // for the requests under way, and again for the hand-over
+	endTimeout     = 5 * time.Second // for the requests under way
 )
 
 type config struct {
@@ -47,7 +44,7 @@ func main() {
 	var c config
 	flag.StringVar(&c.id, "id", "", "this node, by its ID in -peers")
 	flag.StringVar(&c.peers, "peers", "", "all three nodes: n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT")
-	flag.StringVar(&c.listen, "listen", "", "address for the other nodes, if not that in -peers")
+	flag.StringVar(&c.listen, "listen", "", "where to accept other nodes (default: by -peers)")
 	flag.StringVar(&c.dir, "dir", "", "directory for this node's data")
 	flag.StringVar(&c.http, "http", "127.0.0.1:8001", "address for clients")
 	flag.StringVar(&c.tls, "tls", "", "directory with ca.pem, ID.pem and ID.key: turns TLS on")
@@ -61,98 +58,54 @@ func main() {
 	}
 }
 
-// run is the service, until ctx ends. What it opens is closed in the opposite order.
+// run is the service, until ctx ends.
 func run(ctx context.Context, c config) error {
-	peers, addr, err := c.parsePeers()
-	if err != nil {
-		return err
-	}
-	if c.dir == "" {
-		return errors.New("-dir is missing")
-	}
-	if c.listen == "" {
-		c.listen = addr
-	}
-	var files transport.TLSFiles
-	if c.tls != "" {
-		files.CAFile = filepath.Join(c.tls, "ca.pem")
-		files.CertFile = filepath.Join(c.tls, c.id+".pem")
-		files.KeyFile = filepath.Join(c.tls, c.id+".key")
-	}
-	log := kv.SlogLogger(slog.Default())
-
-	// The transport connects this node to the others.
-	t, err := transport.ListenTCP(c.listen, transport.TCPOptions{
-		NodeID:    cluster.NodeID(c.id),
-		ClusterID: clusterID,
-		Advertise: addr,
-		TLSFiles:  files,
-		Logger:    log,
+	h, err := kvhost.Open(ctx, kvhost.Options{
+		Cluster: "orders", Peers: strings.Split(c.peers, ","),
+		ID: c.id, Dir: c.dir, Listen: c.listen,
+		TLSFiles: c.tlsFiles(), Logger: kv.SlogLogger(slog.Default()),
 	})
 	if err != nil {
 		return err
 	}
-	defer t.Close()
-
-	// The coordinators of the three hosts decide by majority which node is the primary.
-	coordinator, err := consensus.Open(ctx, consensus.Options{
-		ID:        c.id,
-		Dir:       filepath.Join(c.dir, "raft"),
-		Transport: t,
-		Peers:     peers,
-		Logger:    log,
-	})
-	if err != nil {
-		return err
-	}
-	defer coordinator.Close()
-
-	// The node holds the data.
-	n, err := kv.Open(ctx, kv.Options{
-		ID:          c.id,
-		Dir:         filepath.Join(c.dir, "data"),
-		Transport:   t,
-		Coordinator: coordinator,
-		MinInSync:   2, // no write is acknowledged that only one host has
-		Logger:      log,
-	})
-	if err != nil {
-		return err
-	}
-	defer func() { // a primary hands over to a replica first, so that clients see no failover
-		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTimeout)
-		defer cancel()
-		if err := n.Shutdown(end); err != nil { // to be expected if all hosts stop together
-			slog.Warn("the node did not hand over", "error", err)
-		}
-	}()
-	return serve(ctx, n, c.http)
+	defer h.Close() // a primary hands over first
+	return serve(ctx, h, c.http)
 }
 
-// serve makes the node a member of the group, and answers clients until ctx ends.
-func serve(ctx context.Context, n *kv.Node, addr string) error {
+func (c config) tlsFiles() transport.TLSFiles {
+	if c.tls == "" {
+		return transport.TLSFiles{}
+	}
+	return transport.TLSFiles{
+		CAFile:   filepath.Join(c.tls, "ca.pem"),
+		CertFile: filepath.Join(c.tls, c.id+".pem"),
+		KeyFile:  filepath.Join(c.tls, c.id+".key"),
+	}
+}
+
+// serve answers clients until ctx ends.
+func serve(ctx context.Context, h *kvhost.Host, addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err
 	}
 	server := &http.Server{
-		Handler:      handler(n),
+		Handler:      handler(h.Node(), h.Health()),
 		ReadTimeout:  10 * time.Second,
 		WriteTimeout: 30 * time.Second,
 		IdleTimeout:  time.Minute,
 	}
 	defer server.Close()
 	failed := make(chan error, 1)
-	go func() { failed <- server.Serve(l) }() // before Join: the status page shows how that goes
+	go func() { failed <- server.Serve(l) }() // the status page shows how the start goes
 
-	// The first node that calls Join becomes the primary, the others replicate it.
-	if err := n.Join(ctx, groupName); err != nil {
+	if err := h.Ready(ctx); err != nil {
 		if ctx.Err() != nil { // told to end before it was up
 			return nil
 		}
 		return err
 	}
-	slog.Info("ready", "id", n.Status().ID, "http", l.Addr())
+	slog.Info("ready", "id", h.Node().Status().ID, "http", l.Addr())
 
 	select {
 	case err := <-failed:
@@ -166,14 +119,14 @@ func serve(ctx context.Context, n *kv.Node, addr string) error {
 
 // handler serves the keys to clients, and pages to operators. It asks nobody for a password: a real
 // service authenticates its clients, and serves the pages at an address of their own.
-func handler(n *kv.Node) http.Handler {
+func handler(n *kv.Node, health http.Handler) http.Handler {
 	s, mux := store{n}, http.NewServeMux()
 	mux.Handle("GET /kv/{key}", request(s.get))
 	mux.Handle("PUT /kv/{key}", request(s.put))
 	mux.Handle("DELETE /kv/{key}", request(s.delete))
 	mux.Handle("/status/", http.StripPrefix("/status", kvhttp.Status(n)))
-	mux.Handle("/livez", kvhttp.Health(n))
-	mux.Handle("/readyz", kvhttp.Health(n))
+	mux.Handle("/livez", health)
+	mux.Handle("/readyz", health)
 	return mux
 }
 
@@ -231,22 +184,4 @@ func statusCode(err error) int {
 		return http.StatusInsufficientStorage
 	}
 	return http.StatusServiceUnavailable // nothing has happened: the client may try again
-}
-
-// parsePeers reads the list of nodes, and finds the address of this one in it.
-func (c config) parsePeers() (peers []consensus.Peer, own string, err error) {
-	for p := range strings.SplitSeq(c.peers, ",") {
-		id, addr, ok := strings.Cut(p, "=")
-		if !ok {
-			return nil, "", fmt.Errorf("-peers holds %q, which is not ID=HOST:PORT", p)
-		}
-		if id == c.id {
-			own = addr
-		}
-		peers = append(peers, consensus.Peer{ID: id, Addr: addr})
-	}
-	if own == "" {
-		return nil, "", fmt.Errorf("-id is %q, which -peers does not list", c.id)
-	}
-	return peers, own, nil
 }

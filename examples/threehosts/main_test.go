@@ -235,7 +235,7 @@ func TestStatusCodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	h := handler(n)
+	h := handler(n, kvhttp.Health(n))
 	for _, c := range []struct {
 		method, key string
 		body        io.Reader

@@ -2,4 +2,6 @@
 // the node a clock that runs wrong or an engine that breaks. Nobody else can do that. A Set comes
 // with the transport that a node is opened with (Carrier), and code outside this module cannot name
 // the type. Without a Set, no hook is called.
+//
+// In the same way, package kvhost marks the nodes that it runs (Hosted).
 package hook

@@ -74,6 +74,10 @@ var lintArrows = map[string][]string{
 	"kvtest":                       {"", "cluster", "internal/dircopy", "replica", "transport"},
 	"replica/gen":                  {"replica"},
 	"transport/transporttest":      {"cluster", "transport"},
+
+	"kvhost": {"", "cluster", "cluster/consensus", "internal/disk", "internal/hook",
+		"internal/names", "internal/storage/badger", "kvhttp", "replica", "transport"},
+	"cmd/kvctl": {"kvhost"},
 }
 
 // lintDirect are the direct requirements of this module, and what each is for.

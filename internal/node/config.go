@@ -24,6 +24,9 @@ type Config struct {
 	Logger      hclog.Logger
 	Clock       clock.Clock
 	Standalone  bool // opens a group with all slots for itself
+	// Hosted means that package kvhost runs the node, and builds its group in the background. Open
+	// then does not wait for the coordinator. Requests wait for the first group and for its replicas.
+	Hosted bool
 
 	MinInSync          int   // least number of members in sync for a write; 0 or 1: any
 	LogBytes           int64 // size of the log

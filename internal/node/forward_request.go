@@ -45,11 +45,14 @@ func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (target,
 	if s.machine.State == replica.Closed {
 		return target{}, ErrClosed
 	}
-	t, ok := n.routes.Load().to(slot)
+	r := n.routes.Load()
+	t, ok := r.to(slot)
 	if !ok {
 		t, ok = n.latestRoutes().to(slot)
 	}
 	switch {
+	case !ok && n.cfg.Hosted && len(r.targets) == 0: // the first group is yet to come
+		return target{}, both(&MovedError{Slot: slot}, errNotThere)
 	case !ok:
 		return target{}, &MovedError{Slot: slot}
 	case t.node == "": // the group has no primary at the moment

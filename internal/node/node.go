@@ -146,6 +146,9 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.loops.Go(func() error { return n.housekeep(n.ctx) })
 	n.loops.Go(func() error { return n.sweepReceipts(n.ctx) })
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
+	if cfg.Hosted {
+		return n, nil // proposals announces the node
+	}
 	if err := n.announceFirst(ctx); err != nil {
 		n.Close()
 		return nil, err

@@ -74,9 +74,13 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		return true, nil
 	}
 	s, elsewhere := n.state.Load(), errors.Is(err, errNotThere) || errors.Is(err, errLost)
+	if n.cfg.Hosted && !p.forwarded && errors.Is(err, ErrNotEnoughReplicas) {
+		elsewhere = true // hosts bring replicas by themselves
+	}
 	if not, ok := err.(*notServing); ok {
 		s, err = not.state, not.error
-	} else if !errors.Is(err, ErrFenced) && !errors.Is(err, errGateClosed) && !elsewhere || errors.Is(err, ErrUnconfirmed) {
+	} else if !errors.Is(err, ErrFenced) && !errors.Is(err, errGateClosed) && !elsewhere ||
+		errors.Is(err, ErrUnconfirmed) {
 		return false, err
 	}
 	switch s.machine.State {
@@ -112,7 +116,8 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		if err == errLapsed && n.lease.valid() {
 			return true, nil
 		}
-		if r, serving := n.routes.Load(), n.serving.Load(); n.state.Load() != s || r != p.routes || serving != p.serving {
+		r, serving := n.routes.Load(), n.serving.Load()
+		if n.state.Load() != s || r != p.routes || serving != p.serving {
 			p.routes, p.serving = r, serving
 			return true, nil
 		}

@@ -1,0 +1,100 @@
+package kvhost
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger"
+)
+
+// What a host keeps in Options.Dir.
+const (
+	ownerFile = "host.json"
+	voterDir  = "raft"
+	nodeDir   = "data"
+)
+
+// owner is the content of ownerFile. The voter opens before the node and does not know whose
+// directory it has. Without this file, it would vote with another host's log for a moment.
+type owner struct {
+	Format  int    `json:"format"`
+	Cluster string `json:"cluster"`
+	ID      string `json:"id"`
+	Addr    string `json:"addr"` // as last advertised, for Recover
+}
+
+const (
+	ownerFormat   = 1
+	maxOwnerBytes = 16 << 10
+)
+
+// readOwner returns the owner of a directory, or the zero owner if none is noted.
+func readOwner(dir string) (owner, error) {
+	f, err := os.Open(filepath.Join(dir, ownerFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return owner{}, nil
+	} else if err != nil {
+		return owner{}, fmt.Errorf("%w: %w: %w", kv.ErrStorage, kv.ErrDisk, err)
+	}
+	defer f.Close()
+	o, err := decodeOwner(f)
+	if err != nil {
+		return owner{}, fmt.Errorf("%w: %s: %w", kv.ErrStorage, f.Name(), err)
+	}
+	return o, nil
+}
+
+func decodeOwner(r io.Reader) (o owner, err error) {
+	err = json.NewDecoder(io.LimitReader(r, maxOwnerBytes)).Decode(&o)
+	switch {
+	case o.Format > ownerFormat:
+		return o, fmt.Errorf("%w: a later release wrote it, in format %d", kv.ErrForeign, o.Format)
+	case err != nil || o.Format < 1 || o.Cluster == "" || o.ID == "":
+		return o, fmt.Errorf("%w; remove the file if the directory is this host's", kv.ErrDamaged)
+	}
+	return o, nil
+}
+
+// checkDir refuses a directory that is not this host's. It changes nothing.
+func (c *config) checkDir() error {
+	if c.Dir == "" {
+		return nil
+	}
+	if badger.Exists(c.Dir) {
+		return fmt.Errorf("%w: %w: %s is the directory of a node; a host keeps that in %s",
+			kv.ErrStorage, kv.ErrForeign, c.Dir, filepath.Join(c.Dir, nodeDir))
+	}
+	o, err := readOwner(c.Dir)
+	if o != (owner{}) && (o.Cluster != c.Cluster || o.ID != c.ID) {
+		return fmt.Errorf("%w: %w: %s belongs to host %q of cluster %q, and this is %q of %q",
+			kv.ErrStorage, kv.ErrForeign, c.Dir, o.ID, o.Cluster, c.ID, c.Cluster)
+	}
+	return err
+}
+
+// claimDir notes the owner of the directory. The node must be open: it has then locked the
+// directory, and has checked the owner of one that was made without this package.
+func (c *config) claimDir() error {
+	if c.Dir == "" {
+		return nil
+	}
+	me := owner{Format: ownerFormat, Cluster: c.Cluster, ID: c.ID, Addr: c.Advertise}
+	if old, err := readOwner(c.Dir); err != nil || old == me {
+		return err // without a write, a host can start on a full disk
+	}
+	text, err := json.Marshal(me)
+	if err == nil {
+		err = disk.Replace(disk.OS{}, filepath.Join(c.Dir, ownerFile), append(text, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w: %w", kv.ErrStorage, kv.ErrDisk, err)
+	}
+	return nil
+}

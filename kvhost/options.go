@@ -1,0 +1,164 @@
+package kvhost
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/transport"
+)
+
+// Options configure a host. A peer needs Cluster, Dir and Peers.
+type Options struct {
+	// Cluster is the name of the cluster, the same on every host. Hosts of other clusters are
+	// refused.
+	Cluster string
+	// ID names the host. Default: os.Hostname(), which in a StatefulSet is the name of the pod.
+	ID string
+	// Listen is the address at which the host accepts other hosts, such as ":7000". Default: the
+	// port of Advertise on all interfaces, or Advertise itself if that is a loopback address.
+	Listen string
+	// Advertise is the host:port that other hosts dial. Default: the address that Peers gives for
+	// ID. A host that is no peer must set it.
+	Advertise string
+	// Dir is the directory for the host's data and votes. A peer needs one. It belongs to one ID in
+	// one cluster: Open refuses another's with kv.ErrForeign.
+	Dir string
+	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked up
+	// at each dial. A single peer works too, but survives no failure.
+	Peers []string
+	// TLSFiles turns on mutual TLS between the hosts. Without it, whoever reaches Listen can pass
+	// for a host.
+	TLSFiles transport.TLSFiles
+	// Logger receives the log of all parts. Default: no log.
+	Logger hclog.Logger
+	// Node holds the other options of the node. The host sets ID, Dir, Transport, Coordinator and
+	// Logger, so these must be empty. Two defaults differ: MinInSync is 2 with three or more peers,
+	// and Patience is 10 s.
+	Node kv.Options
+}
+
+// defaultPatience lets a request outlast the start of all hosts.
+const defaultPatience = 10 * time.Second
+
+// config is Options after they were checked, with defaults in place of zero values.
+type config struct {
+	Options
+	peers  []consensus.Peer
+	isPeer bool
+}
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: "+format, append([]any{kv.ErrInvalid}, args...)...)
+}
+
+// newConfig checks the options, and reports all faults at once.
+func newConfig(o Options) (c config, err error) {
+	c.Options = o
+	if c.ID == "" {
+		if c.ID, err = os.Hostname(); err != nil {
+			return c, invalid("Options.ID is empty, and the host has no name: %w", err)
+		}
+	}
+	c.peers, err = parsePeers(o.Peers)
+	for _, p := range c.peers {
+		if p.ID == c.ID {
+			c.isPeer, c.Advertise = true, cmp.Or(c.Advertise, p.Addr)
+		}
+	}
+	if err == nil {
+		err = c.checkPlace()
+	}
+	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode())
+
+	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))
+	c.Node.Patience = cmp.Or(c.Node.Patience, defaultPatience)
+	if c.Node.MinInSync == 0 && len(c.peers) >= 3 {
+		c.Node.MinInSync = 2
+	}
+	if c.Logger == nil {
+		c.Logger = hclog.NewNullLogger()
+	}
+	return c, err
+}
+
+func checkName(field, name string) error {
+	if name == "" {
+		return invalid("Options.%s is empty", field)
+	}
+	if err := names.Check(name); err != nil {
+		return invalid("Options.%s, %w", field, err)
+	}
+	return nil
+}
+
+// parsePeers splits the entries of Options.Peers. The coordinator checks the addresses.
+func parsePeers(list []string) (peers []consensus.Peer, err error) {
+	for _, entry := range list {
+		id, addr, _ := strings.Cut(entry, "=")
+		p := consensus.Peer{ID: strings.TrimSpace(id), Addr: strings.TrimSpace(addr)}
+		if p.ID == "" || p.Addr == "" || strings.ContainsAny(p.Addr, "=,") {
+			return nil, invalid("Options.Peers holds %.300q; each entry is one ID=host:port", entry)
+		}
+		peers = append(peers, p)
+	}
+	if len(peers) == 0 {
+		return nil, invalid("Options.Peers is empty; list three hosts as ID=host:port")
+	}
+	// Founders write the list into their logs, which must be equal.
+	slices.SortFunc(peers, func(a, b consensus.Peer) int { return cmp.Compare(a.ID, b.ID) })
+	return peers, nil
+}
+
+// checkPlace checks what depends on whether the host is a peer.
+func (c *config) checkPlace() error {
+	var ids []string
+	for _, p := range c.peers {
+		ids = append(ids, p.ID)
+		if p.Addr == c.Advertise && p.ID != c.ID {
+			return invalid("Options.Peers gives %s to %q, and this host is %q", p.Addr, p.ID, c.ID)
+		}
+	}
+	switch {
+	case c.isPeer && c.Dir == "":
+		return invalid("Options.Dir is empty; a peer keeps its votes and its data on a disk")
+	case c.Advertise == "":
+		return invalid("this host's ID is %q, and Options.Peers lists %q; correct Options.ID, "+
+			"or set Options.Advertise for a host that only forwards", c.ID, ids)
+	case c.Node.MinInSync > len(ids):
+		return invalid("Options.Node.MinInSync is %d, and only %d peers hold data",
+			c.Node.MinInSync, len(ids))
+	}
+	return nil
+}
+
+func (c *config) checkNode() error {
+	n := c.Node
+	if n.ID != "" || n.Dir != "" || n.Transport != nil || n.Coordinator != nil || n.Logger != nil {
+		return invalid("the host sets ID, Dir, Transport, Coordinator and Logger of " +
+			"Options.Node; leave them empty")
+	}
+	n.ID, n.Dir = c.ID, c.Dir
+	return n.Validate()
+}
+
+// listenFor returns where to listen so that others reach an address. The address itself will not
+// do: its name may not resolve yet, or may stand for a router. But hosts that are tried out on one
+// machine must not be open to the network.
+func listenFor(advertise string) string {
+	host, port, err := net.SplitHostPort(advertise)
+	if err != nil || host == "localhost" || net.ParseIP(host).IsLoopback() {
+		return advertise
+	}
+	return ":" + port
+}

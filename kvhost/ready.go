@@ -1,0 +1,187 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/replica"
+)
+
+const (
+	readyPoll = 10 * time.Millisecond
+	rollCall  = time.Second // how long peers get to answer, and the pause between two calls
+)
+
+// Ready waits until the host serves or forwards reads and writes. A peer must also have its copy in
+// sync, and its vote. So once a restarted peer is ready, the next one may stop.
+//
+// If ctx ends first, the error says what the host waits for. It names each peer that is missing,
+// and why. The host goes on trying. Ready returns early if only an operator can help:
+//
+//   - consensus.ErrMajorityLost: most peers have lost their disks. The error names the command.
+//   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is.
+//   - kv.ErrStorage: the disk has failed.
+//   - kv.ErrClosed: the host is closed.
+func (h *Host) Ready(ctx context.Context) error {
+	why := h.unready()
+	if why == nil {
+		return nil
+	}
+	// When ctx has ended, there is no time left to ask who is missing.
+	asking, stop := context.WithCancel(ctx)
+	missing := make(chan error)
+	go func() { missing <- h.callRoll(asking) }()
+	for why != nil && h.obstacle() == nil && sleep(ctx, readyPoll) {
+		why = h.unready()
+	}
+	stop()
+	absent := <-missing
+	switch why = h.unready(); {
+	case why == nil:
+		return nil
+	case absent != nil && !errors.Is(why, kv.ErrClosed) && !errors.Is(why, kv.ErrInvalid):
+		why = fmt.Errorf("%w: %w", why, absent)
+	}
+	if ctx.Err() != nil {
+		why = alias{why, ctx.Err()}
+	}
+	return fmt.Errorf("host %q is not ready: %w", h.cfg.ID, why)
+}
+
+// callRoll asks for the missing peers until ctx ends. It returns the last complete answer, or else
+// what it has.
+func (h *Host) callRoll(ctx context.Context) (missing error) {
+	for first := ctx.Err() == nil; first || sleep(ctx, rollCall); first = false {
+		call, cancel := context.WithTimeout(ctx, rollCall)
+		if err := h.coord.Missing(call); first || ctx.Err() == nil {
+			missing = err
+		}
+		cancel()
+	}
+	return missing
+}
+
+// unready returns why the host is not ready now, or nil. It does not wait.
+func (h *Host) unready() error {
+	if err := h.obstacle(); err != nil {
+		return err
+	}
+	v, s, voter := h.coord.View(), h.node.Status(), h.coord.Status()
+	votes := h.cfg.isPeer && !errors.Is(voter.Err, consensus.ErrRemoved)
+	switch _, known := v.Nodes[cluster.NodeID(s.ID)]; {
+	case voter.Err != nil && !errors.Is(voter.Err, consensus.ErrRemoved):
+		return voter.Err
+	case voter.Leader == "":
+		return kv.ErrNoQuorum
+	case !announced(v, s) && known:
+		return fmt.Errorf("%w: the cluster still knows another process under this ID; "+
+			"if that lasts, two hosts have the same ID", kv.ErrRecovering)
+	case !announced(v, s):
+		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
+	case votes && !voter.Votes:
+		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
+	}
+	if err := unserved(v, h.cfg.Node.MinInSync); err != nil {
+		return err
+	}
+	return h.unsynced(v, s)
+}
+
+// unserved returns why the view lets no host take writes, or nil.
+func unserved(v cluster.View, minInSync int) error {
+	if len(v.Groups) == 0 {
+		return fmt.Errorf("%w: no peer has opened the group yet", kv.ErrNoOwner)
+	}
+	for _, g := range v.Groups {
+		switch inSync := len(g.InSync()); {
+		case g.Slots.IsEmpty():
+		case inSync == 0:
+			return fmt.Errorf("%w: every copy may lack its last writes, as after a loss of power; "+
+				"call Failover with Force on the host with the highest LSN", kv.ErrNoOwner)
+		case g.Primary.IsZero() || g.Transition.Kind == cluster.Failover:
+			return fmt.Errorf("%w: a failover waits for one of %v", kv.ErrNoOwner, g.InSync())
+		case inSync < minInSync:
+			return fmt.Errorf("%w: %d of %d", kv.ErrNotEnoughReplicas, inSync, minInSync)
+		}
+	}
+	return nil
+}
+
+// unsynced returns why the host's own copy does not count yet, or nil.
+func (h *Host) unsynced(v cluster.View, s kv.Status) error {
+	g, member := v.GroupOf(cluster.NodeID(s.ID))
+	m, _ := g.Member(cluster.NodeID(s.ID))
+	switch {
+	case !member && !h.cfg.isPeer, s.CanRead, m.InSync && s.State == replica.Following:
+		return nil
+	case !member && h.lastJoin() != nil:
+		return h.lastJoin()
+	case s.Sync.Running:
+		return fmt.Errorf("%w: it copies the data from %q, %.0f %% so far",
+			kv.ErrRecovering, s.Primary, s.Sync.Percent)
+	case s.Reason != nil:
+		return fmt.Errorf("%w: its node is %v: %w", kv.ErrRecovering, s.State, s.Reason)
+	}
+	return fmt.Errorf("%w: its node is %v, and not in sync yet", kv.ErrRecovering, s.State)
+}
+
+func (h *Host) lastJoin() error {
+	if err := h.joinErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// obstacle returns what keeps the host from being ready until an operator acts, or nil.
+func (h *Host) obstacle() error {
+	switch s := h.node.Status(); {
+	case h.life.Err() != nil || s.State == replica.Closed:
+		return kv.ErrClosed
+	case s.State == replica.Failed:
+		return errors.Join(kv.ErrStorage, s.Reason)
+	}
+	switch err := h.coord.Status().Err; {
+	case errors.Is(err, consensus.ErrDisk), errors.Is(err, consensus.ErrLaterRelease):
+		return alias{err, kv.ErrStorage}
+	}
+	switch err := h.coord.Explain(); {
+	case errors.Is(err, consensus.ErrMajorityLost):
+		return fmt.Errorf("%w; stop one host that has its disk, run there `kvctl recover -dir %s` "+
+			"(with its own directory), and start it again", err, shellWord(h.cfg.Dir))
+	case errors.Is(err, cluster.ErrInvalid):
+		return voterError(err)
+	}
+	if err := h.lastJoin(); errors.Is(err, kv.ErrInvalid) {
+		return err
+	}
+	return nil
+}
+
+// logObstacles logs what needs an operator, because a program need not call Ready.
+func (h *Host) logObstacles() {
+	for told := false; sleep(h.life, time.Second); {
+		err := h.obstacle()
+		if err != nil && !told && !errors.Is(err, kv.ErrClosed) {
+			h.cfg.Logger.Error("this host needs an operator", "error", err)
+		}
+		told = err != nil
+	}
+}
+
+// shellWord returns a directory as one word of a command line.
+func shellWord(dir string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
+	switch {
+	case dir == "":
+		return "DIR"
+	case strings.Trim(dir, plain) == "":
+		return dir
+	}
+	return "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+}

@@ -1,0 +1,41 @@
+package kvhost
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/transport"
+)
+
+// Recover is the way out when a majority of the peers has lost its disks for good. It makes the host
+// in dir the only voter, with the data that it has. `kvctl recover` calls it.
+//
+// Call it for one host only, while that host is closed. Then start the host as always. Peers with
+// empty directories get their votes and the data by themselves. Acknowledged writes that this host
+// had not received are lost; there are none if it was in sync. consensus.Recover has the details.
+//
+// The error matches kv.ErrLocked if the host runs, and consensus.ErrNoState if dir holds no voter.
+func Recover(ctx context.Context, dir string) error {
+	o, err := readOwner(dir)
+	if err != nil {
+		return err
+	}
+	if dir == "" || o == (owner{}) {
+		return fmt.Errorf("%w: %q is not the directory of a host", consensus.ErrNoState, dir)
+	}
+	// The voter only needs its address. Nobody is to reach it yet.
+	t, err := transport.NewNetwork().Listen(transport.MemoryOptions{
+		NodeID: cluster.NodeID(o.ID), ClusterID: o.Cluster, Addr: o.Addr,
+	})
+	if err != nil {
+		return err
+	}
+	defer t.Close()
+	return voterError(consensus.Recover(ctx, consensus.Options{
+		ID: o.ID, Dir: filepath.Join(dir, voterDir), Transport: t, Readmit: true,
+		Peers: []consensus.Peer{{ID: o.ID, Addr: o.Addr}},
+	}))
+}
