@@ -166,8 +166,9 @@ func (m *memory) Close() error {
 
 // run calls step whenever something has happened or is due.
 func (m *memory) run() {
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
+	m.look()
 	for {
 		select {
 		case <-m.done:

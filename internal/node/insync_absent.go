@@ -28,7 +28,7 @@ func (n *Node) callRoll(ctx context.Context) error {
 		return nil
 	}
 	c := rollCall{n: n, from: from, silent: map[cluster.MemberID]bool{}}
-	t := time.NewTimer(0)
+	t := time.NewTimer(time.Hour) // set before each wait
 	defer t.Stop()
 	for {
 		moved := n.stateMove.wait()

@@ -71,8 +71,9 @@ func (k *leaseHolder) holds() bool {
 func (k *leaseHolder) run(ctx context.Context) error {
 	defer k.over.Stop()
 	every := k.keeper.Lease() / 3
-	timer := time.NewTimer(0)
+	timer := time.NewTimer(every)
 	defer timer.Stop()
+	k.kick() // the first heartbeat is sent at once
 	for {
 		select {
 		case <-ctx.Done():

@@ -77,20 +77,20 @@ func (n *Node) tellLevel(ctx context.Context) error {
 		return nil
 	}
 	every := n.lease.keeper.Lease()
-	again := time.NewTimer(0)
+	again := time.NewTimer(every)
 	defer again.Stop()
 	for n.coord.View().Level < cluster.MaxLevel {
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			return nil
-		}
 		tctx, cancel := context.WithTimeout(ctx, every)
 		// An error needs no reaction. A leader of an older release refuses the call, and a new
 		// leader gets the report next time.
 		_ = k.Know(tctx, n.cfg.ID, n.inc, cluster.MaxLevel)
 		cancel()
 		again.Reset(every)
+		select {
+		case <-again.C:
+		case <-ctx.Done():
+			return nil
+		}
 	}
 	return nil
 }

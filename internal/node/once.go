@@ -172,6 +172,12 @@ func (n *Node) isLasting(err error) bool {
 
 // pauseFor waits for d. It returns an error if ctx ends or the node is closed.
 func (n *Node) pauseFor(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		if n.ctx.Err() != nil {
+			return ErrClosed
+		}
+		return ctx.Err()
+	}
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
