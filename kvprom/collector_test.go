@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -97,7 +97,7 @@ func TestDiskWithoutAFreeByte(t *testing.T) {
 // is which.
 func TestExposition(t *testing.T) {
 	for name, status := range map[string]func() kv.Status{"primary": ofAPrimary, "replica": ofAReplica} {
-		synctest.Test(t, func(t *testing.T) {
+		kvtest.Bubble(t, func(t *testing.T) {
 			got, file := exposition(t, status()), filepath.Join("testdata", name+".txt")
 			if *update {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 func TestNetworkMaxFrame(t *testing.T) {

@@ -2,8 +2,9 @@ package transport
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // arrived checks how much of what was sent has arrived by now.

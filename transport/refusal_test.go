@@ -9,10 +9,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // A thousand refusals a second for ten minutes make a line for each reason every ten seconds, which

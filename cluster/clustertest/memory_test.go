@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/clustertest"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 func openMemory(_ testing.TB, o cluster.Options) cluster.Coordinator {

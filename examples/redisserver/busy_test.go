@@ -10,8 +10,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // watchedClient is a client whose other end is returned, with a watchdog that looks at it until the

@@ -9,10 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // watched is a Source of files in a directory, whose time is virtual.

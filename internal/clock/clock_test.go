@@ -3,8 +3,9 @@ package clock
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // TestVirtual: in a bubble the clock runs in the bubble's time, to the nanosecond.

@@ -40,6 +40,7 @@ var lintArrows = map[string][]string{
 	"internal/dircopy":  {"internal/disk"},
 	"internal/disk":     {},
 	"internal/names":    {},
+	"internal/synctest": {},
 	"internal/yield":    {},
 	"cluster":           {"internal/clock", "internal/names"},
 	"internal/record":   {"cluster"},
@@ -60,7 +61,7 @@ var lintArrows = map[string][]string{
 		"internal/storage/..."},
 
 	// These are on top: none of the packages above imports them.
-	"cluster/clustertest":          {"cluster", "internal/clock"},
+	"cluster/clustertest":          {"cluster", "internal/clock", "internal/synctest"},
 	"internal/check":               {"cluster", "replica"},
 	"internal/disk/powerloss":      {"internal/dircopy", "internal/disk"},
 	"internal/lint":                {},
@@ -71,7 +72,7 @@ var lintArrows = map[string][]string{
 	"kvcache":                      {"", "cluster", "internal/clock"},
 	"kvlock":                       {"", "cluster", "internal/clock", "replica"},
 	"kvhttp":                       {"", "cluster", "replica"},
-	"kvtest":                       {"", "cluster", "internal/dircopy", "replica", "transport"},
+	"kvtest":                       {"", "cluster", "internal/dircopy", "internal/synctest", "replica", "transport"},
 	"replica/gen":                  {"replica"},
 	"transport/transporttest":      {"cluster", "transport"},
 

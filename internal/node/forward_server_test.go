@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
 

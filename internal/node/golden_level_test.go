@@ -7,10 +7,10 @@ import (
 	"reflect"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
 

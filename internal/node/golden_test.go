@@ -11,7 +11,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
 

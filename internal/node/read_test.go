@@ -4,13 +4,13 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // countedReads is an engine that counts reads, and fails the next one.

@@ -34,7 +34,6 @@ func eachRelease(t *testing.T, f func(t *testing.T, r compatRelease)) {
 	}
 	for _, name := range releases {
 		t.Run(filepath.Base(filepath.Dir(name)), func(t *testing.T) {
-			t.Parallel()
 			bubble(t, func(t *testing.T) {
 				time.Sleep(time.Until(time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)))
 				f(t, compatRelease{filepath.Dir(name)})

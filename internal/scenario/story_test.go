@@ -27,13 +27,17 @@ var storySteps = []struct {
 	{"after handshake", "answered", 1},
 	{"first block", "block", 1},
 	{"middle", "block", 40},
-	{"after last block", "received", min(max(runtime.GOMAXPROCS(0)/2, 1), 2)}, // once a stream
+	{"after last block", "received", onceAStream},
 	{"before catch-up", "log", 1},
 	{"in catch-up", "entries", 1},
 	{"before the switch", "caughtup", 1},
 	{"in the switch", "install", 1},
 	{"after the switch", "installed", 1},
 }
+
+// onceAStream stands for the number of streams. That depends on the number of processors, which may
+// be another one in a bubble.
+const onceAStream = -1
 
 // stage is where the story is played. It has a primary, a replica, and the two ways for the primary
 // to die.
@@ -71,6 +75,9 @@ type trigger struct {
 }
 
 func newTrigger(step string, nth int) *trigger {
+	if nth == onceAStream {
+		nth = min(max(runtime.GOMAXPROCS(0)/2, 1), 2)
+	}
 	return &trigger{step: step, left: nth, gate: newGate()}
 }
 

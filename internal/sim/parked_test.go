@@ -5,8 +5,9 @@ import (
 	"os"
 	"runtime/pprof"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // TestGates parks a primary and a replica at each gate, under load: virtual time goes on for the

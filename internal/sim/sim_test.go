@@ -8,8 +8,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // defaultSeeds is how many seeds TestSeeds runs unless told otherwise.

@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +24,7 @@ import (
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // written makes a directory with some tables and some long values in it, and closes it.

@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // afterPowerLoss returns the options with which a directory is opened after a loss of power.

@@ -9,12 +9,12 @@ import (
 	"runtime"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // longValues writes long values of a few keys again and again. Every tenth key is written once, and

@@ -4,8 +4,9 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // An install takes longer than Install waits for a disk that has stalled. It happens or it does

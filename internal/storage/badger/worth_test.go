@@ -6,11 +6,11 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // TestWorthRenewing writes values into a model of the value logs, and renews what worthIt says. The
