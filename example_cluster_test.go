@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -379,7 +378,7 @@ func ExampleNode_Observe() {
 
 // A test of a service. In a bubble of testing/synctest, leases and time-outs take no real time.
 func TestFailover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 3) // node 0 is the primary, the others are in sync
 		ctx, cancel := c.Context()
 		defer cancel()

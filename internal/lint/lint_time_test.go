@@ -38,7 +38,7 @@ type lintPlace struct {
 }
 
 // lintBubbles are the calls that run their arguments in a bubble.
-var lintBubbles = []string{"synctest.Test", "bubble", "failover.Test"}
+var lintBubbles = []string{"synctest.Test", "kvtest.Bubble", "bubble", "failover.Test"}
 
 func newLintTime() *lintTime {
 	return &lintTime{fset: token.NewFileSet(), uses: map[types.Object][]lintPlace{},

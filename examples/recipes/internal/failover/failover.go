@@ -5,7 +5,6 @@ import (
 	"context"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -29,7 +28,7 @@ func Test(t *testing.T, hops int, test func(ctx context.Context, t *testing.T, g
 	for i := range hops {
 		delay := time.Duration(i)*hop + hop/2
 		t.Run(delay.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			kvtest.Bubble(t, func(t *testing.T) {
 				network := transport.NewNetwork(transport.WithLatency(hop))
 				c := kvtest.NewGroup(t, 3, kvtest.WithNetwork(network))
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
