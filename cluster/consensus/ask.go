@@ -234,6 +234,15 @@ func (c *Coordinator) link(ctx context.Context, to transport.Peer) (*link, error
 // askPause is the pause before the next try while the leader is not known.
 const askPause = 20 * time.Millisecond
 
+// pauseAfter returns the pause in a search that began at the given time. It grows if the search
+// takes longer than any election, because each try may cost a dial and the lookup of a name.
+func (c *Coordinator) pauseAfter(began time.Time) time.Duration {
+	if time.Since(began) < 2*c.patience() {
+		return askPause
+	}
+	return max(askPause, c.opts.Timing.Heartbeat/4)
+}
+
 // ask returns the answer of the leader. If this coordinator leads, here computes it; otherwise ask
 // sends the request to the leader. ask looks for the leader until ctx ends. It never sends a
 // request again that may have arrived.
@@ -242,6 +251,7 @@ func (c *Coordinator) ask(ctx context.Context, k kind, body []byte, here func(*l
 		return nil, err
 	}
 	var last error
+	began := time.Now()
 	for try := c.turn.Load(); ; try++ {
 		if err := c.ctx.Err(); err != nil {
 			return nil, cluster.ErrClosed
@@ -267,7 +277,7 @@ func (c *Coordinator) ask(ctx context.Context, k kind, body []byte, here func(*l
 		if ctx.Err() != nil {
 			return nil, c.unanswered(ctx.Err(), last)
 		}
-		t := time.NewTimer(askPause)
+		t := time.NewTimer(c.pauseAfter(began))
 		select {
 		case <-t.C:
 		case <-ctx.Done():
@@ -312,8 +322,8 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k kind, bo
 
 // target returns the peer to ask: the leader if it is known, otherwise one voter after the other.
 func (c *Coordinator) target(try uint64) (transport.Peer, bool) {
-	if c.raft != nil {
-		if a, id := c.raft.LeaderWithID(); a != "" && string(id) != c.opts.ID {
+	if c.raft() != nil {
+		if a, id := c.raft().LeaderWithID(); a != "" && nodeOf(id) != c.opts.ID {
 			return peerAt(a), true
 		}
 	}
@@ -329,6 +339,17 @@ func (c *Coordinator) target(try uint64) (transport.Peer, bool) {
 	if len(others) == 0 {
 		return transport.Peer{}, false
 	}
+	// A voter's visits notice when a host that hangs is back, so its requests need not try.
+	if c.raft() != nil && c.opts.Readmit {
+		answers := c.visits.latest()
+		up := slices.DeleteFunc(slices.Clone(others), func(p transport.Peer) bool {
+			v, visited := answers[Peer{string(p.ID), p.Addr}]
+			return !visited || v.err != nil
+		})
+		if len(up) > 0 && c.diskFault() == nil {
+			others = up
+		}
+	}
 	return others[try%uint64(len(others))], true
 }
 
@@ -337,7 +358,7 @@ func (c *Coordinator) target(try uint64) (transport.Peer, bool) {
 // only the first voters, which may be long gone.
 func (c *Coordinator) known() []Peer {
 	all := *c.voters.Load()
-	if c.raft == nil {
+	if c.raft() == nil {
 		return all
 	}
 	if list, err := c.configuration(); err == nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -30,17 +28,29 @@ type Coordinator struct {
 	views cluster.Publisher
 	fsm   *fsm
 
-	raft    *raft.Raft // nil if this is no voter
-	store   *store     // nil without a disk
+	running   atomic.Pointer[raft.Raft] // nil if this is no voter
+	startRaft func() error              // sets running
+	restarted chan struct{}             // running has changed
+	changes   chan struct{}             // holds a token while the leader changes the voters
+	stir      chan struct{}             // a voter without a vote has introduced itself
+	courier   *courier
+	visits    visits
+
+	store   *store // nil without a disk
 	network *raft.NetworkTransport
 	layer   *layer
 	disk    cluster.ID // ID of a voter's disk; zero without a disk
 	// placed is when this voter last compared its entry with the others'. enough is when a majority
-	// of the first voters was first seen ready to found the cluster. Only the goroutine of enter
-	// uses the two.
+	// of the first voters was first seen ready to found the cluster. alone is since when it has
+	// been left out. Only the goroutine of enter uses the three.
+	alone  time.Time
 	placed time.Time
 	enough time.Time
-	// outside is why this voter never votes, or nil.
+	// led is set once a leader has answered this voter's claim.
+	led atomic.Bool
+	// told is the ErrMajorityLost that a voter with state has reported, or nil.
+	told atomic.Pointer[error]
+	// outside is why this voter is not let in, or nil.
 	outside atomic.Pointer[error]
 	// removed is ErrRemoved, or nil.
 	removed atomic.Pointer[error]
@@ -99,6 +109,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	o = o.withDefaults()
 	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(), links: map[transport.Peer]*link{}, stopped: make(chan struct{})}
 	c.stop = sync.OnceFunc(func() { close(c.stopped) })
+	c.restarted, c.changes, c.stir = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	c.voters.Store(&o.Peers)
 	if !o.Generation.IsZero() {
 		c.heard.Store(&o.Generation)
@@ -113,10 +124,11 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		}
 	}
 	c.remove = o.Transport.Handle(protoAsk, c.serve)
-	if c.raft != nil {
+	if c.raft() != nil {
 		c.wg.Go(c.followLeadership)
 		c.wg.Go(c.retire)
 		c.wg.Go(c.enter)
+		c.wg.Go(c.heed)
 	}
 	c.wg.Go(c.watch)
 	c.wg.Go(c.inspect)
@@ -143,161 +155,13 @@ func (c *Coordinator) retire() {
 	}
 	c.askNoMore()
 	c.layer.hangUp()
-	if err := c.raft.Shutdown().Error(); err != nil {
+	if err := errors.Join(c.raft().Shutdown().Error(), c.network.Close()); err != nil {
 		c.log.Error("cannot end Raft", "error", err)
 	}
 }
 
-// Keys in the stable store that belong to this package.
-var (
-	generationKey = []byte("hessonite/generation")
-	recoveredKey  = []byte("hessonite/recovered")
-	foundedKey    = []byte("hessonite/founded")
-)
-
-const (
-	logFile   = "raft.db"
-	keptSnaps = 2
-
-	// maxInFlight allows one request to a voter at a time, so there is no pipeline. Raft's pipeline
-	// can hang: if it is full when its follower answers with a higher term, the goroutine that
-	// fills it waits for ever, and Shutdown waits for that goroutine.
-	maxInFlight = 1
-
-	// snapshotPart is the part of a snapshot for which a voter gets the time of one request. A whole
-	// snapshot gets the sum, so it arrives even over a slow link.
-	snapshotPart = 8 << 10
-
-	// snapshotInterval is how often Raft checks whether the log is due for a snapshot.
-	snapshotInterval = 30 * time.Second
-)
-
-// stores opens the stores in which a voter keeps its state.
-func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotStore, error) {
-	if c.opts.Dir == "" {
-		mem := raft.NewInmemStore()
-		return mem, mem, raft.NewInmemSnapshotStore(), nil
-	}
-	if err := disk.MkdirAll(c.opts.fs, c.opts.Dir); err != nil {
-		return nil, nil, nil, fmt.Errorf("make %s: %w", c.opts.Dir, err)
-	}
-	s, err := openStore(filepath.Join(c.opts.Dir, logFile))
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	s.before = c.opts.beforeWrite
-	c.store = s
-	if err := c.openDisk(); err != nil {
-		return nil, nil, nil, err
-	}
-	c.fsm.keep = func(g cluster.ID) error { return s.Set(generationKey, g[:]) }
-	for _, k := range [][]byte{generationKey, foundedKey} {
-		b, err := s.Get(k)
-		if err != nil {
-			return nil, nil, nil, err
-		}
-		var g cluster.ID
-		if copy(g[:], b) == 0 {
-			continue
-		}
-		if &k[0] == &foundedKey[0] {
-			c.young.Store(&g)
-		} else {
-			c.fsm.generation.Store(&g)
-		}
-	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(c.opts.Dir, keptSnaps, newRaftLog(c.log))
-	if err != nil {
-		return nil, nil, nil, fmt.Errorf("open the snapshots in %s: %w", c.opts.Dir, err)
-	}
-	// bbolt and Raft flush what they write in this directory, but not the directory entries of
-	// their files. A voter whose log has vanished would vote as if it never had before.
-	if err := c.opts.fs.Sync(c.opts.Dir); err != nil {
-		return nil, nil, nil, fmt.Errorf("flush %s: %w", c.opts.Dir, err)
-	}
-	return s, s, snaps, nil
-}
-
-func (o Options) raftConfig() *raft.Config {
-	r := raft.DefaultConfig()
-	r.LocalID = raft.ServerID(o.ID)
-	r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = o.Timing.Heartbeat, o.Timing.Heartbeat, o.Timing.Heartbeat/2
-	r.CommitTimeout = max(o.Timing.Heartbeat/20, time.Millisecond)
-	r.SnapshotInterval = snapshotInterval
-	r.SnapshotThreshold, r.TrailingLogs = o.Timing.Snapshot, o.Timing.Snapshot
-	r.Logger = newRaftLog(o.Logger)
-	r.NoLegacyTelemetry = true
-	r.ShutdownOnRemove = false
-	return r
-}
-
-// openVoter starts Raft. A voter without state takes no part yet: see enter.
-func (c *Coordinator) openVoter() error {
-	logs, stable, snaps, err := c.stores()
-	if err != nil {
-		return err
-	}
-	self := raftAddress(cluster.NodeID(c.opts.ID), c.opts.Transport.Addr())
-	level := func() uint32 { return c.fsm.latest().Level }
-	refusals := &said{last: map[string]*line{}}
-	c.layer = newLayer(c.opts.Transport, self, c.fsm.current, level, func(peer cluster.NodeID, err error) {
-		c.refused(refusals, peer, err)
-	})
-	c.layer.places, c.layer.stalls, c.layer.part = c.places, c.stalls, c.patience()
-	if c.store != nil {
-		c.store.broke = c.loseDisk
-		if err := c.undoHalfABootstrap(snaps); err != nil {
-			c.layer.remove()
-			return err
-		}
-	}
-	c.layer.isFirst = func(id cluster.NodeID) {
-		if l := c.leading.Load(); l != nil {
-			l.voterKnows(string(id), 0) // whatever it reported before it was downgraded
-		}
-	}
-	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer, MaxPool: 3, MaxRPCsInFlight: maxInFlight,
-		Timeout: c.patience(), Logger: newRaftLog(c.log)})
-	c.network.TimeoutScale = snapshotPart
-	config := c.opts.raftConfig()
-	fail := func(err error) error { return errors.Join(err, c.hangUp()) }
-	known, err := raft.HasExistingState(logs, stable, snaps)
-	if err != nil {
-		return fail(fmt.Errorf("look for state: %w", err))
-	}
-	// The key is Raft's. A voter with state has a term.
-	if term, err := stable.GetUint64([]byte("CurrentTerm")); err != nil || known && term == 0 {
-		return fail(errors.Join(err, fmt.Errorf("%w: %s is gone from %s, and snapshots are there; empty the directory", ErrStateLost, logFile, c.opts.Dir)))
-	}
-	alone := len(c.opts.Peers) == 1 || c.opts.old // nobody else can know of a cluster
-	if known || c.store == nil || alone && !c.opts.Voter {
-		c.layer.admit()
-	}
-	if !known && !c.opts.Voter && (c.store == nil || alone) {
-		if err := c.checkName(); err != nil {
-			return fail(err)
-		}
-		if err := raft.BootstrapCluster(config, logs, stable, snaps, c.network, bootstrap(c.opts.Peers)); err != nil {
-			return fail(fmt.Errorf("bootstrap: %w", err))
-		}
-	}
-	// NewRaft panics if there is a gap between its snapshots and its log.
-	err = guarded(func() (err error) {
-		c.raft, err = raft.NewRaft(config, c.fsm, logs, stable, snaps, c.network)
-		return err
-	})
-	if err != nil {
-		return fail(err)
-	}
-	return nil
-}
-
-func bootstrap(peers []Peer) (conf raft.Configuration) {
-	for _, p := range peers {
-		conf.Servers = append(conf.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raftAddress(cluster.NodeID(p.ID), p.Addr)})
-	}
-	return conf
-}
+// raft returns this voter's Raft, or nil if this is no voter.
+func (c *Coordinator) raft() *raft.Raft { return c.running.Load() }
 
 // patience returns how long one step among voters may take before it counts as failed.
 func (c *Coordinator) patience() time.Duration { return 4 * c.opts.Timing.Heartbeat }
@@ -310,7 +174,7 @@ func (c *Coordinator) followLeadership() {
 	defer func() { stop() }()
 	for {
 		select {
-		case leads := <-c.raft.LeaderCh():
+		case leads := <-c.raft().LeaderCh():
 			stop()
 			wg.Wait()
 			stop = func() {}
@@ -320,6 +184,8 @@ func (c *Coordinator) followLeadership() {
 			ctx, cancel := context.WithCancel(c.ctx)
 			stop = cancel
 			wg.Go(func() { c.takeOver(ctx) })
+		case <-c.restarted:
+			stop()
 		case <-c.ctx.Done():
 			return
 		}
@@ -436,7 +302,7 @@ func (c *Coordinator) AddVoter(ctx context.Context, p Peer) error {
 }
 
 // RemoveVoter removes a voter: for good, or to replace it by one with an empty directory and
-// another ID.
+// another ID. With Options.Readmit, a voter of Peers stays removed only while it has its disk.
 func (c *Coordinator) RemoveVoter(ctx context.Context, id string) error {
 	body := encodePeers([]Peer{{ID: id}})
 	_, err := c.ask(ctx, askRemove, body, func(*leadership) ([]byte, error) { return c.changeVoters(ctx, askRemove, body) })
@@ -468,10 +334,10 @@ func (c *Coordinator) Close() error {
 		c.cancel()
 		c.remove()
 		var errs []error
-		if c.raft != nil {
+		if c.raft() != nil {
 			c.askNoMore()
 			c.layer.hangUp()
-			errs = append(errs, c.raft.Shutdown().Error(), c.hangUp())
+			errs = append(errs, c.raft().Shutdown().Error(), c.hangUp())
 		}
 		c.wg.Wait()
 		c.endErr = errors.Join(append(errs, c.closeStore())...)

@@ -37,6 +37,11 @@
 // back at new addresses at the same time. If a voter's own entry in Options.Peers differs from the
 // log, and it answers at that address, it corrects the log.
 //
+// # Voters that lose their disks
+//
+// A vote belongs to a disk. With Options.Readmit, the remaining majority removes the old voter and
+// admits the empty disk as a new one. If no majority remains, Explain reports ErrMajorityLost.
+//
 // # One cluster
 //
 // The first leader draws the cluster's generation. Voters send theirs on each connection and refuse

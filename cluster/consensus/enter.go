@@ -2,10 +2,8 @@ package consensus
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -34,177 +32,15 @@ import (
 //     its vote back when it has the log up to that point. So even if no node remembers the lost
 //     disk, no decision depends on it.
 //
+// With Options.Readmit, the last two cases are one: the disk comes in as a new voter. See readmit.go.
+//
 // A disk is identified by a random ID in its stable store. Voters send each other theirs, and each
 // voter stores what it has heard.
 
-var (
-	diskKey = []byte("hessonite/disk")
-	// metKey is followed by a voter's ID. It holds the generation, and the voter's disk in it.
-	metKey = "hessonite/met/"
-
-	// companionKey is followed by a voter's ID. It holds the disk that the voter had when this one
-	// founded the cluster.
-	companionKey = "hessonite/companion/"
-)
-
-// standing is what a coordinator answers about itself when another one introduces itself.
-type standing struct {
-	generation cluster.ID
-	// founds means that the node is one of the first voters and knows of no cluster, and that it
-	// has no state or founded a cluster together with the voter that asks.
-	founds bool
-	disk   cluster.ID // its own disk; zero without one
-	// met is the disk with which it has met the voter that asks, or zero if it has not met it.
-	met cluster.ID
-	// blank means that the node is one of the first voters, and has founded a cluster but heard
-	// nothing since.
-	blank bool
-	young bool // no older release ever decided anything in its cluster
-}
-
-func (s standing) encode() []byte {
-	says := byte(0)
-	if s.founds {
-		says |= 1
-	}
-	if s.blank {
-		says |= 2
-	}
-	if s.young {
-		says |= 4
-	}
-	return slices.Concat([]byte{says}, s.generation[:], s.disk[:], s.met[:])
-}
-
-func decodeStanding(b []byte) (s standing, err error) {
-	r := reader{b: b}
-	var says [1]byte
-	r.copy(says[:])
-	r.copy(s.generation[:])
-	r.copy(s.disk[:])
-	r.copy(s.met[:])
-	s.founds, s.blank, s.young = says[0]&1 != 0, says[0]&2 != 0, says[0]&4 != 0
-	return s, r.end()
-}
-
-// introduction is what a voter sends about itself. votes is set if it has a vote, or all that it
-// needs for one.
-type introduction struct {
-	id    string
-	disk  cluster.ID
-	votes bool
-	level uint32 // the highest feature level that it knows
-	adds  bool   // it leads, and is about to make the receiver a voter
-}
-
-func (i introduction) encode() []byte {
-	votes := byte(0)
-	if i.votes {
-		votes |= 1
-	}
-	if i.adds {
-		votes |= 2
-	}
-	return binary.AppendUvarint(append(append(appendText(nil, i.id), i.disk[:]...), votes), uint64(i.level))
-}
-
-func decodeIntroduction(b []byte) (i introduction, err error) {
-	r := reader{b: b}
-	i.id = r.text(cluster.MaxNodeID)
-	r.copy(i.disk[:])
-	var votes [1]byte
-	r.copy(votes[:])
-	i.votes, i.adds, i.level = votes[0]&1 != 0, votes[0]&2 != 0, uint32(min(r.uint(), math.MaxUint32))
-	return i, r.end()
-}
-
-// openDisk reads the ID of this voter's disk. The ID is drawn at the first start.
-func (c *Coordinator) openDisk() error {
-	b, err := c.store.Get(diskKey)
-	if err != nil {
-		return err
-	}
-	if copy(c.disk[:], b) == 0 {
-		c.disk = cluster.NewID()
-		return c.store.Set(diskKey, c.disk[:])
-	}
-	return nil
-}
-
-// met returns the disk with which a voter has voted, as far as this voter has heard, or zero.
-func (c *Coordinator) met(id string) (disk cluster.ID) {
-	if c.store == nil {
-		return disk
-	}
-	b, err := c.store.Get([]byte(metKey + id))
-	now := c.fsm.current()
-	if err == nil && len(b) == len(now)+len(disk) && cluster.ID(b[:len(now)]) == now {
-		copy(disk[:], b[len(now):])
-	}
-	return disk
-}
-
-// meet stores the disk of a voter. It keeps the first one that it hears of for each voter.
-func (c *Coordinator) meet(id string, disk cluster.ID) {
-	now := c.fsm.current()
-	if c.store == nil || disk.IsZero() || now.IsZero() || !c.met(id).IsZero() {
-		return
-	}
-	if err := c.store.Set([]byte(metKey+id), append(now[:], disk[:]...)); err != nil {
-		c.log.Error("cannot keep a voter's disk", "voter", id, "error", err)
-	}
-}
-
-// stands answers another voter that introduces itself.
-func (c *Coordinator) stands(body []byte) ([]byte, error) {
-	i, err := decodeIntroduction(body)
-	if err != nil {
-		return nil, err
-	}
-	if i.votes {
-		c.meet(i.id, i.disk)
-	}
-	if i.adds && c.raft != nil {
-		c.layer.admit()
-	}
-	if l := c.leads(); l != nil {
-		l.voterKnows(i.id, i.level)
-	}
-	now := c.fsm.current()
-	s := standing{generation: now, disk: c.disk, met: c.met(i.id), young: c.isYoung()}
-	if c.founder() && now.IsZero() {
-		// An index of 1 means that the only entry is the list of voters.
-		s.founds, s.blank = c.store == nil || !c.hasState() || c.companion(i), c.raft.LastIndex() == 1
-	}
-	return s.encode(), nil
-}
-
-// companion reports whether the voter, with this disk, was there when this one founded the cluster.
-func (c *Coordinator) companion(i introduction) bool {
-	if c.store == nil {
-		return false
-	}
-	b, err := c.store.Get([]byte(companionKey + i.id))
-	return err == nil && !i.disk.IsZero() && string(b) == string(i.disk[:])
-}
-
 // founder reports whether this is one of the first voters.
-func (c *Coordinator) founder() bool { return c.raft != nil && !c.opts.Voter }
+func (c *Coordinator) founder() bool { return c.raft() != nil && !c.opts.Voter }
 
-func (c *Coordinator) hasState() bool { return c.raft != nil && c.raft.LastIndex() > 0 }
-
-// listed returns the entry of a voter in this voter's log, or false if there is none.
-func (c *Coordinator) listed(id string) (raft.Server, bool) {
-	f := c.raft.GetConfiguration()
-	if f.Error() != nil {
-		return raft.Server{}, false
-	}
-	list := f.Configuration().Servers
-	if i := slices.IndexFunc(list, func(s raft.Server) bool { return string(s.ID) == id }); i >= 0 {
-		return list[i], true
-	}
-	return raft.Server{}, false
-}
+func (c *Coordinator) hasState() bool { return c.raft() != nil && c.raft().LastIndex() > 0 }
 
 // meetAgain is how often voters tell each other about their disks.
 const meetAgain = 5 * time.Second
@@ -214,14 +50,19 @@ func (c *Coordinator) enter() {
 	for c.ctx.Err() == nil && c.fsm.halted() == nil && c.diskFault() == nil {
 		pause := c.opts.Timing.Heartbeat / 4
 		var err error
-		switch s, listed := c.listed(c.opts.ID); {
+		switch s, listed := c.own(); {
 		case c.opts.old:
 			return
 		case c.store == nil: // nothing that it promises survives anyway
 			pause = c.takePart(s, listed, pause)
 		case !c.hasState():
 			err = c.begin()
-		case listed && s.Suffrage == raft.Nonvoter: // it has the log up to where it lost its vote
+		case c.seated() && (!listed || s.Suffrage != raft.Voter) && c.removed.Load() == nil:
+			err = c.earnVote(listed)
+		case c.leftOut():
+			c.introduce(false)
+			err = c.claim(wishSeat)
+		case listed && s.Suffrage == raft.Nonvoter && !c.seated(): // it has the log up to where it lost its vote
 			err = c.askIn()
 		default:
 			pause = c.takePart(s, listed, pause)
@@ -234,7 +75,23 @@ func (c *Coordinator) enter() {
 		if err != nil {
 			c.log.Debug("this voter has no vote yet", "error", err)
 		}
-		c.rest(pause)
+		c.idle(pause)
+	}
+}
+
+// idle waits for d. A voter without a vote cuts a long wait short: the majority may be lost.
+func (c *Coordinator) idle(d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	c.rest(min(d, c.opts.Timing.Heartbeat) / 2)
+	stir := c.stir
+	if d < meetAgain {
+		stir = nil
+	}
+	select {
+	case <-t.C:
+	case <-stir:
+	case <-c.ctx.Done():
 	}
 }
 
@@ -243,6 +100,9 @@ func (c *Coordinator) enter() {
 func (c *Coordinator) takePart(self raft.Server, listed bool, pause time.Duration) time.Duration {
 	if c.introduce(listed) && !c.levelIsDue() {
 		pause = meetAgain
+	}
+	if c.readmits() && c.fsm.current().IsZero() {
+		return pause // leftOut looks after it
 	}
 	if time.Since(c.placed) >= meetAgain {
 		c.placed = time.Now()
@@ -267,115 +127,108 @@ func (c *Coordinator) noticeRemoval() {
 	ctx, cancel := context.WithTimeout(c.ctx, c.patience())
 	defer cancel()
 	list, err := c.Voters(ctx)
-	if err != nil || slices.ContainsFunc(list, func(p Peer) bool { return p.ID == c.opts.ID }) {
-		return
+	switch {
+	case err != nil:
+	case !lists(list, c.opts.ID):
+		c.noteRemoval("its node goes on; for another voter, start one with another ID and an empty directory")
+	case c.store != nil && !c.inTouch() && (c.opts.Readmit || c.View().Level >= seatLevel):
+		_ = c.claim(wishNothing) // the node may be listed with another disk; the next round asks again
 	}
-	err = fmt.Errorf("%w: its node goes on; for another voter, start one with another ID and an empty directory", ErrRemoved)
+}
+
+func (c *Coordinator) noteRemoval(advice string) {
+	err := fmt.Errorf("%w: %s", ErrRemoved, advice)
 	c.removed.Store(&err)
 	c.log.Warn("this voter was removed, and does not vote", "id", c.opts.ID, "error", err)
 }
 
-// introduce tells all other voters about this voter's disk, and reports whether all have heard it.
-func (c *Coordinator) introduce(votes bool) bool {
-	list, err := c.configuration()
-	for _, p := range list {
-		if p.ID != c.opts.ID {
-			var s standing
-			var failed error
-			for _, at := range c.places(transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr}) {
-				if s, failed = c.visit(Peer{ID: p.ID, Addr: at.Addr}, votes); failed == nil {
-					break
-				}
+// census is what the other voters tell one without state. It goes by ID, because one voter may
+// answer at two addresses.
+type census struct {
+	fresh      map[string]cluster.ID // first voters that would found with this one, and their disks
+	blank      map[string]bool       // first voters that have just founded
+	either     map[string]bool
+	belongs    bool       // a cluster exists
+	generation cluster.ID // of that cluster, if a voter tells it
+	lost       error      // ErrStateLost, if a voter has met this node with another disk
+}
+
+func (c *Coordinator) census() census {
+	n := census{fresh: map[string]cluster.ID{}, blank: map[string]bool{}, either: map[string]bool{}}
+	if c.founder() {
+		n.fresh[c.opts.ID], n.either[c.opts.ID] = c.disk, true
+	}
+	for p, s := range c.visitAll(c.known(), false) {
+		switch {
+		case errors.Is(s.err, ErrProtocol):
+			n.belongs = true // an older release founds a cluster as soon as it starts
+		case s.err != nil:
+		case !s.generation.IsZero():
+			n.belongs, n.generation = true, s.generation
+			if !s.met.IsZero() && s.met != c.disk {
+				n.lost = stateLost(c.opts.ID)
 			}
-			if failed == nil && votes && s.met.IsZero() && !s.disk.IsZero() {
-				failed = fmt.Errorf("voter %q knows of no cluster yet", p.ID)
+		// One that was found at a seed says nothing about the majority of the first voters.
+		case (s.founds || s.blank) && lists(c.opts.Peers, p.ID):
+			n.either[p.ID] = true
+			if s.blank {
+				n.blank[p.ID] = true
 			}
-			if s.young && s.generation == c.fsm.current() && !c.isYoung() {
-				failed = errors.Join(failed, c.keepYoung(s.generation))
+			if s.founds {
+				n.fresh[p.ID] = s.disk
 			}
-			err = errors.Join(err, failed)
 		}
 	}
-	return err == nil
-}
-
-// visit introduces this voter to another coordinator. It returns ErrProtocol if that runs an older
-// release, which does not know the request.
-func (c *Coordinator) visit(p Peer, votes bool) (standing, error) {
-	return c.tell(p, introduction{id: c.opts.ID, disk: c.disk, votes: votes, level: c.opts.level})
-}
-
-func (c *Coordinator) tell(p Peer, me introduction) (s standing, err error) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.patience())
-	defer cancel()
-	l, err := c.link(ctx, transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr})
-	if err != nil {
-		return s, err
-	}
-	rep, _ := l.ask(ctx, request{kind: askMeet}, me.encode())
-	switch {
-	case rep.err != nil:
-		return s, rep.err
-	case rep.code != codeOK: // an older release: it does not lead, or does not know the request
-		return s, fmt.Errorf("%w: voter %q is of an older release", ErrProtocol, p.ID)
-	}
-	return decodeStanding(rep.body)
+	return n
 }
 
 // begin finds out what an empty directory means, and acts on it.
 func (c *Coordinator) begin() error {
-	// These go by ID, because one voter may answer at two addresses.
-	fresh, blank, belongs := map[string]cluster.ID{}, map[string]bool{}, false
-	if c.founder() {
-		fresh[c.opts.ID] = c.disk
+	n := c.census()
+	if err := c.sawCluster(n.generation); err != nil {
+		return err
 	}
-	for _, p := range c.known() {
-		if p.ID == c.opts.ID {
-			continue
-		}
-		s, err := c.visit(p, false)
-		switch {
-		case errors.Is(err, ErrProtocol):
-			belongs = true // an older release founds a cluster as soon as it starts
-		case err != nil:
-		case !s.met.IsZero() && s.met != c.disk:
-			return stateLost(c.opts.ID)
-		case (s.founds || s.blank) && !slices.ContainsFunc(c.opts.Peers, func(q Peer) bool { return q.ID == p.ID }):
-			// It was found at a seed, so it says nothing about the majority of the first voters.
-		case s.founds || s.blank:
-			if s.blank {
-				blank[p.ID] = true
-			}
-			if s.founds {
-				fresh[p.ID] = s.disk
-			}
-		default:
-			belongs = belongs || !s.generation.IsZero()
-		}
+	all, ready := len(c.opts.Peers), len(n.fresh)
+	if !c.readmits() { // otherwise it lets a majority of others elect a leader, and asks for a seat
+		ready = max(ready, len(n.blank))
 	}
-	half := len(c.opts.Peers) / 2
+	if n.belongs || ready <= all/2 {
+		c.enough = time.Time{}
+	}
 	switch {
-	case belongs:
+	case n.belongs && (c.readmits() || c.seated()):
+		return c.comeIn(n.lost)
+	case n.lost != nil:
+		return n.lost
+	case n.belongs:
 		return c.askIn()
-	case c.founder() && len(blank) == 0 && len(fresh) > half && len(fresh) < len(c.opts.Peers) && c.othersCome():
+	case c.seated(), !c.kept(seenKey).IsZero() && len(n.either) < all:
+		return errors.New("waiting for a voter of the cluster that this one has seen")
+	case !c.founder() || ready <= all/2:
+		return errors.New("a majority of the first voters has to be up to found a cluster")
+	case len(n.blank) == 0 && ready < all && c.othersCome():
 		return errors.New("waiting a moment for the rest of the first voters")
-	case c.founder() && max(len(fresh), len(blank)) > half:
-		if err := c.checkName(); err != nil {
-			return err
+	}
+	return c.found(n.fresh)
+}
+
+// found founds the cluster, with these companions.
+func (c *Coordinator) found(fresh map[string]cluster.ID) error {
+	if err := c.checkName(); err != nil {
+		return err
+	}
+	for id, disk := range fresh {
+		if err := c.store.Set([]byte(companionKey+id), disk[:]); err != nil {
+			return fmt.Errorf("note with whom it founds: %w", err)
 		}
-		for id, disk := range fresh {
-			if err := c.store.Set([]byte(companionKey+id), disk[:]); err != nil {
-				return fmt.Errorf("note with whom it founds: %w", err)
-			}
-		}
-		err := wait(c.ctx, c, func() raft.Future { return c.raft.BootstrapCluster(bootstrap(c.opts.Peers)) })
-		if err == nil || errors.Is(err, raft.ErrCantBootstrap) {
-			c.layer.admit()
-			return nil
-		}
+	}
+	err := wait(c.ctx, c, func() raft.Future { return c.raft().BootstrapCluster(bootstrap(c.opts.Peers)) })
+	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("found the cluster: %w", err)
 	}
-	return errors.New("a majority of the first voters has to be up to found a cluster")
+	c.told.Store(nil)
+	c.layer.admit()
+	return nil
 }
 
 // undoHalfABootstrap lets a voter start over if it died while it founded a cluster. Raft writes the
@@ -447,25 +300,36 @@ func (c *Coordinator) letIn(ctx context.Context, body []byte) error {
 	if err != nil {
 		return err
 	}
-	if old := c.met(i.id); !old.IsZero() && old != i.disk {
+	if level := c.fsm.latest().Level; i.level < level {
+		return fmt.Errorf("%w: voter %q knows level %d, and the cluster is at %d; start a newer program there",
+			cluster.ErrFeatureLevel, i.id, i.level, level)
+	}
+	return c.changing(ctx, func() error { return c.moveIn(ctx, i) })
+}
+
+// moveIn takes the next step for a voter whose seat names no disk.
+func (c *Coordinator) moveIn(ctx context.Context, i introduction) error {
+	id, old := raft.ServerID(i.id), c.met(i.id)
+	if c.readmits() {
+		old = c.firstDisk(i.id)
+	}
+	s, listed := c.listed(i.id)
+	if !old.IsZero() && old != i.disk || listed && s.ID != id {
 		return stateLost(i.id)
 	}
-	id := raft.ServerID(i.id)
-	s, listed := c.listed(i.id)
 	var call func() raft.Future
 	switch {
 	// A companion never voted.
 	case listed && s.Suffrage == raft.Voter && c.met(i.id).IsZero() && !c.companion(i):
-		call = func() raft.Future { return c.raft.DemoteVoter(id, 0, c.patience()) }
+		call = func() raft.Future { return c.raft().DemoteVoter(id, 0, c.patience()) }
 	case listed && s.Suffrage != raft.Voter && i.votes:
-		call = func() raft.Future { return c.raft.AddVoter(id, s.Address, 0, c.patience()) }
-	// The voter already votes with this disk, has yet to get the log, or waits for AddVoter. But
-	// only the current leader can say so.
-	default:
-		call = func() raft.Future { return c.raft.Barrier(c.patience()) }
+		call = func() raft.Future { return c.raft().AddVoter(id, s.Address, 0, c.patience()) }
 	}
-	if err := wait(ctx, c, call); err != nil {
-		return err
+	// Otherwise the voter already votes with this disk, has yet to get the log, or waits for AddVoter.
+	if call != nil {
+		if err := wait(ctx, c, call); err != nil {
+			return err
+		}
 	}
 	if listed {
 		c.meet(i.id, i.disk)
@@ -475,23 +339,28 @@ func (c *Coordinator) letIn(ctx context.Context, body []byte) error {
 
 // invite makes a future voter listen to Raft before it counts for the majority. If the leader had
 // to wait for a voter that does not answer, it would not stay leader for long.
-func (c *Coordinator) invite(ctx context.Context, p Peer) error {
-	s, err := c.visit(p, true)
+// It returns the voter's seat.
+func (c *Coordinator) invite(ctx context.Context, p Peer) (raft.ServerID, error) {
+	seat := raft.ServerID(p.ID)
+	s, err := c.visit(ctx, p, true)
 	if err != nil {
 		// Either it runs an older release, which always listens, or it is not there. The latter
 		// shows when it is dialled.
-		return nil
+		return seat, nil
+	}
+	if c.fsm.latest().Level >= seatLevel && !s.disk.IsZero() && c.checkCandidate(ctx, p, s.disk) == nil {
+		return seatOf(p.ID, s.disk), nil
 	}
 	if old := c.met(p.ID); !old.IsZero() && !s.disk.IsZero() && s.disk != old {
-		return stateLost(p.ID)
+		return seat, stateLost(p.ID)
 	}
 	// It is a known voter at a new address. If it has no state, it comes in by letIn.
 	if _, listed := c.listed(p.ID); listed {
-		return nil
+		return seat, nil
 	}
-	if err := wait(ctx, c, func() raft.Future { return c.raft.Barrier(c.patience()) }); err != nil {
-		return err
+	if err := wait(ctx, c, func() raft.Future { return c.raft().Barrier(c.patience()) }); err != nil {
+		return seat, err
 	}
-	_, err = c.tell(p, introduction{id: c.opts.ID, disk: c.disk, votes: true, level: c.opts.level, adds: true})
-	return err
+	_, err = c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: true, level: c.opts.level, adds: true})
+	return seat, err
 }

@@ -27,6 +27,7 @@ var (
 	// ErrStateLost means that a voter's directory is empty although it has voted before. It has
 	// forgotten what it promised, so it never votes under this ID again. Call RemoveVoter, then
 	// AddVoter with another ID. Until then its coordinator serves its node as one that is no voter.
+	// With Options.Readmit, it lasts only while the cluster cannot admit a new disk, and says why.
 	ErrStateLost = errors.New("a voter has lost its state")
 	// ErrMajorityLost means that so many voters have lost their disks that the others are no
 	// majority. Nothing is decided until the disks are back, or Recover has run on one of the voters

@@ -20,7 +20,7 @@ func Leads(c *Coordinator) bool { return c.leading.Load() != nil }
 // Elected tells when a voter is elected.
 func Elected(c *Coordinator) <-chan raft.Observation {
 	ch := make(chan raft.Observation, 1)
-	c.raft.RegisterObserver(raft.NewObserver(ch, false, func(o *raft.Observation) bool {
+	c.raft().RegisterObserver(raft.NewObserver(ch, false, func(o *raft.Observation) bool {
 		l, ok := o.Data.(raft.LeaderObservation)
 		return ok && string(l.LeaderID) == c.opts.ID
 	}))
@@ -88,9 +88,9 @@ func WriteLater(c *Coordinator, cmd cluster.Command) error {
 	if err != nil {
 		return err
 	}
-	entry := commandEntry(c.raft.CurrentTerm(), b)
+	entry := commandEntry(c.raft().CurrentTerm(), b)
 	entry[0] = LaterKind
-	return c.raft.Apply(entry, c.patience()).Error()
+	return c.raft().Apply(entry, c.patience()).Error()
 }
 
 // Decided is the view that a voter has made of its log.
@@ -156,3 +156,12 @@ func Recovering(dir string) error {
 	next := cluster.NewID()
 	return errors.Join(s.Set(recoveredKey, next[:]), s.Close())
 }
+
+// HasVote reports whether one voter's log gives a vote to the disk of another.
+func HasVote(by, c *Coordinator) bool {
+	s, listed := by.listed(c.opts.ID)
+	return listed && s.ID == c.seat() && s.Suffrage == raft.Voter && c.Status().Votes
+}
+
+// KnowsLevel makes a voter one of a release that knows no higher feature level.
+func KnowsLevel(o *Options, level uint32) { o.level = level }

@@ -86,6 +86,24 @@ func goldenThings(t *testing.T) []goldenThing {
 			return errorOf(code(b[0]), "").(*remote).is, nil
 		}, s})
 	}
+	return append(things, goldenSeats(next, old)...)
+}
+
+func goldenSeats(g, disk cluster.ID) []goldenThing {
+	m, s := claim{Peer{"n1", "host:1"}, disk, wishVote}, seating{g, seatOf("n1", disk)}
+	text := func(b []byte) (any, error) { return string(b), nil }
+	things := []goldenThing{
+		{"claim", m.encode(), func(b []byte) (any, error) { return decodeClaim(b) }, m},
+		{"seating", s.encode(), func(b []byte) (any, error) { return decodeSeating(b) }, s},
+		{"hello to a seat", seatHello(g, disk), func(b []byte) (any, error) {
+			g, disk, err := readSeatHello(b)
+			return []any{g, disk}, err
+		}, []any{g, disk}},
+		{"kinds for seats", []byte{byte(askSeat), byte(askLoss)}, text, "\x0d\x0e"},
+	}
+	for _, name := range []string{string(seatKey), string(seenKey), fellowKey} {
+		things = append(things, goldenThing{"name " + name, []byte(name), text, name})
+	}
 	return things
 }
 

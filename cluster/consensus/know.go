@@ -89,6 +89,13 @@ func (l *leadership) heard() {
 	l.look()
 }
 
+// yetToCome reports whether a first voter of a new cluster has never been seen. With
+// Options.Readmit, the level does not wait for it: it has no state, so it has to ask the leader to
+// let it in, who refuses a program that is too old.
+func (c *Coordinator) yetToCome(id string) bool {
+	return c.readmits() && c.isYoung() && c.fsm.latest().Level == 0 && c.firstDisk(id).IsZero()
+}
+
 // permitLevel refuses a feature level that some voter may not know: that voter would skip what it
 // cannot read.
 func (l *leadership) permitLevel(level uint32) error {
@@ -103,7 +110,8 @@ func (l *leadership) permitLevel(level uint32) error {
 	defer l.mu.Unlock()
 	var lacking []string
 	for _, p := range list {
-		if p.ID != l.c.opts.ID && l.knows[p.ID] < level {
+		known, reported := l.knows[p.ID]
+		if p.ID != l.c.opts.ID && known < level && (reported || !l.c.yetToCome(p.ID)) {
 			lacking = append(lacking, p.ID)
 		}
 	}

@@ -30,23 +30,28 @@ const (
 	protoRaft2 transport.Protocol = "raft2"
 )
 
-// A Raft address consists of the node's ID and its address, because a transport needs both to dial.
+// A Raft address consists of the voter's seat and its address, because it takes both to dial.
 
-func raftAddress(id cluster.NodeID, addr string) raft.ServerAddress {
+func raftAddress[ID cluster.NodeID | raft.ServerID](id ID, addr string) raft.ServerAddress {
 	return raft.ServerAddress(string(id) + "@" + addr)
 }
 
-func peerAt(a raft.ServerAddress) transport.Peer {
-	id, addr := "", string(a)
+func splitAddress(a raft.ServerAddress) (seat raft.ServerID, addr string) {
+	addr = string(a)
 	if i := strings.LastIndexByte(addr, '@'); i >= 0 {
-		id, addr = addr[:i], addr[i+1:]
+		return raft.ServerID(addr[:i]), addr[i+1:]
 	}
-	return transport.Peer{ID: cluster.NodeID(id), Addr: addr}
+	return "", addr
+}
+
+func peerAt(a raft.ServerAddress) transport.Peer {
+	seat, addr := splitAddress(a)
+	return transport.Peer{ID: cluster.NodeID(nodeOf(seat)), Addr: addr}
 }
 
 // layer is a raft.StreamLayer over a transport. The first frame in each direction of a connection
 // carries the cluster's generation. So voters of two clusters that were bootstrapped separately
-// refuse each other.
+// refuse each other. It also carries the disk of the seat that is dialled, if that names one.
 type layer struct {
 	t          transport.Transport
 	self       raft.ServerAddress
@@ -64,6 +69,12 @@ type layer struct {
 	stalls     func() bool   // nothing is sent while it returns true
 	part       time.Duration // the time that a request gets for snapshotPart bytes
 
+	seat func() raft.ServerID // of this voter
+	// vouch decides on a connection to a seat that names no disk.
+	vouch  func(ctx context.Context, p transport.Peer, generation cluster.ID) error
+	ctx    context.Context // for dials and first frames; it ends with hangUp
+	cancel context.CancelFunc
+
 	mu    sync.Mutex // not held while a connection is closed
 	conns map[*conn]struct{}
 	cut   bool // connections are closed at once
@@ -75,6 +86,15 @@ func (l *layer) hangUp() {
 	l.silence()
 	l.mu.Lock()
 	l.cut = true
+	l.mu.Unlock()
+	l.cancel()
+	l.dismiss()
+}
+
+// dismiss undoes admit, and ends all connections.
+func (l *layer) dismiss() {
+	l.admitted.Store(false)
+	l.mu.Lock()
 	all := slices.Collect(maps.Keys(l.conns))
 	l.mu.Unlock()
 	for _, c := range all {
@@ -100,6 +120,10 @@ const helloPatience = 5 * time.Second
 func newLayer(t transport.Transport, self raft.ServerAddress, generation func() cluster.ID, level func() uint32, refused func(cluster.NodeID, error)) *layer {
 	l := &layer{t: t, self: self, generation: generation, level: level, refused: refused, isFirst: func(cluster.NodeID) {}, stalls: func() bool { return false },
 		places: func(p transport.Peer) []transport.Peer { return []transport.Peer{p} }, accepted: make(chan net.Conn), closed: make(chan struct{}), conns: map[*conn]struct{}{}}
+	seat, _ := splitAddress(self)
+	l.seat = func() raft.ServerID { return seat }
+	l.vouch = func(context.Context, transport.Peer, cluster.ID) error { return nil }
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	first := t.Handle(protoRaft, func(s transport.Stream) {
 		if now := l.level(); now > 0 {
 			l.refused(s.Peer().ID, fmt.Errorf("%w: it is of the first release, and the cluster is at level %d; start a newer program there", cluster.ErrFeatureLevel, now))
@@ -133,12 +157,10 @@ func (l *layer) handle(s transport.Stream) {
 	if !l.admitted.Load() || l.mute() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), helloPatience)
+	ctx, cancel := context.WithTimeout(l.ctx, helloPatience)
 	defer cancel()
-	if err := s.Send(ctx, transport.Frame{Head: helloFrame(l.generation())}); err != nil {
-		return
-	}
-	if err := l.check(ctx, s); err != nil {
+	seat := l.seat()
+	if err := l.greet(ctx, s, diskOf(seat)); err != nil {
 		l.refused(s.Peer().ID, err)
 		if s.CloseWrite() == nil { // so that the other end learns of it too
 			_, _ = s.Recv(ctx)
@@ -146,6 +168,10 @@ func (l *layer) handle(s transport.Stream) {
 		return
 	}
 	c := newConn(s, l)
+	if !l.admitted.Load() || l.seat() != seat { // dismiss has missed it
+		_ = c.Close()
+		return
+	}
 	select {
 	case l.accepted <- c:
 		<-c.done
@@ -153,23 +179,53 @@ func (l *layer) handle(s transport.Stream) {
 	}
 }
 
-// check reads the peer's first frame, and returns an error if it belongs to another cluster.
-func (l *layer) check(ctx context.Context, s transport.Stream) error {
+// greet exchanges the first frames. It returns an error if the peer belongs to another cluster, or
+// if the two ends mean different disks.
+func (l *layer) greet(ctx context.Context, s transport.Stream, disk cluster.ID) error {
+	if err := s.Send(ctx, transport.Frame{Head: seatHello(l.generation(), disk)}); err != nil {
+		return err
+	}
 	f, err := s.Recv(ctx)
 	if err != nil {
 		return err
 	}
-	theirs, err := readHello(f.Head)
+	theirs, meant, err := readSeatHello(f.Head)
 	if err != nil {
 		return err
 	}
 	if ours := l.generation(); !ours.IsZero() && !theirs.IsZero() && ours != theirs {
 		return fmt.Errorf("%w: node %q is of generation %s, this node of %s; two clusters that were both bootstrapped cannot become one", ErrOtherCluster, s.Peer().ID, theirs, ours)
 	}
+	switch {
+	case meant != disk:
+		return fmt.Errorf("node %q: %w", s.Peer().ID, errOtherDisk)
+	case disk.IsZero():
+		return l.vouch(ctx, s.Peer(), theirs)
+	}
 	return nil
 }
 
-const helloFormat = 1
+var errOtherDisk = errors.New("the connection is meant for another disk")
+
+const (
+	helloFormat     = 1 // followed by the generation
+	seatHelloFormat = 2 // followed by the generation and a disk
+)
+
+func seatHello(g, disk cluster.ID) []byte {
+	if disk.IsZero() {
+		return helloFrame(g)
+	}
+	return slices.Concat([]byte{seatHelloFormat}, g[:], disk[:])
+}
+
+func readSeatHello(b []byte) (g, disk cluster.ID, err error) {
+	if len(b) == 1+len(g)+len(disk) && b[0] == seatHelloFormat {
+		return cluster.ID(b[1:]), cluster.ID(b[1+len(g):]), nil
+	}
+	g, err = readHello(b)
+	return g, disk, err
+}
 
 func helloFrame(g cluster.ID) []byte { return append([]byte{helloFormat}, g[:]...) }
 
@@ -181,35 +237,25 @@ func readHello(b []byte) (g cluster.ID, err error) {
 	return g, nil
 }
 
-// dialAnywhere dials a voter at each address where it may be. The addresses share the time.
+// dialAnywhere dials a voter at each address where it may be.
 func (l *layer) dialAnywhere(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	var errs []error
-	places := l.places(peerAt(a))
-	for _, p := range places {
-		c, err := l.dialAt(p, timeout/time.Duration(len(places)))
-		if err == nil {
-			return c, nil
-		}
-		errs = append(errs, err)
-	}
-	return nil, errors.Join(errs...)
+	ctx, cancel := context.WithTimeout(l.ctx, timeout)
+	defer cancel()
+	seat, _ := splitAddress(a)
+	return anywhere(ctx, l.places(peerAt(a)), func(ctx context.Context, p transport.Peer) (net.Conn, error) {
+		return l.dialAt(ctx, p, diskOf(seat))
+	}, func(c net.Conn) { _ = c.Close() })
 }
 
-func (l *layer) dialAt(p transport.Peer, timeout time.Duration) (net.Conn, error) {
+func (l *layer) dialAt(ctx context.Context, p transport.Peer, disk cluster.ID) (net.Conn, error) {
 	if l.mute() {
 		return nil, errSilent
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
 	s, first, err := l.dial(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	err = s.Send(ctx, transport.Frame{Head: helloFrame(l.generation())})
-	if err == nil {
-		err = l.check(ctx, s)
-	}
-	if err != nil {
+	if err := l.greet(ctx, s, disk); err != nil {
 		if errors.Is(err, ErrOtherCluster) {
 			l.refused(s.Peer().ID, err)
 		}
@@ -233,7 +279,7 @@ func (l *layer) Accept() (net.Conn, error) {
 }
 
 // Addr implements net.Listener.
-func (l *layer) Addr() net.Addr { return netAddr(l.self) }
+func (l *layer) Addr() net.Addr { return netAddr(raftAddress(l.seat(), peerAt(l.self).Addr)) }
 
 // Close implements net.Listener. Raft itself closes the connections that it has accepted.
 func (l *layer) Close() error {

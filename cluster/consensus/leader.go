@@ -51,14 +51,14 @@ type want struct {
 // lead leads until ctx ends. It first makes sure that this voter knows everything that earlier
 // leaders committed.
 func (c *Coordinator) lead(ctx context.Context) error {
-	term := c.raft.CurrentTerm()
+	term := c.raft().CurrentTerm()
 	if err := c.barrier(); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
 	if err := c.beginGeneration(); err != nil {
 		return err
 	}
-	if c.raft.CurrentTerm() != term {
+	if c.raft().CurrentTerm() != term {
 		return fmt.Errorf("%w: term %d is over", errNotLeader, term)
 	}
 	now := c.clock.Now()
@@ -85,7 +85,7 @@ func (c *Coordinator) beginGeneration() error {
 			return err
 		}
 	}
-	f, done, err := ask(c, func() raft.ApplyFuture { return c.raft.Apply(genesisEntry(cluster.ID{}, next), c.patience()) })
+	f, done, err := ask(c, func() raft.ApplyFuture { return c.raft().Apply(genesisEntry(cluster.ID{}, next), c.patience()) })
 	if err == nil {
 		<-done
 		err = f.Error()
@@ -173,7 +173,7 @@ func (l *leadership) propose(ctx context.Context, cmd cluster.Command) (cluster.
 		release()
 		return cluster.View{}, err
 	}
-	f, done, err := ask(l.c, func() raft.ApplyFuture { return l.c.raft.Apply(commandEntry(l.term, b), l.c.patience()) })
+	f, done, err := ask(l.c, func() raft.ApplyFuture { return l.c.raft().Apply(commandEntry(l.term, b), l.c.patience()) })
 	if err != nil {
 		release()
 		return cluster.View{}, errNotLeader
@@ -273,7 +273,7 @@ func (l *leadership) grant() {
 		l.wants = nil
 		l.mu.Unlock()
 		err := l.c.barrier()
-		if err == nil && l.c.raft.CurrentTerm() != l.term {
+		if err == nil && l.c.raft().CurrentTerm() != l.term {
 			err = errNotLeader // this voter leads again, but in another term
 		}
 		l.answer(wants, err)
@@ -320,10 +320,10 @@ func (l *leadership) release(b cluster.Beat) error {
 // leaseLeft returns how long the last lease of a group may still last.
 func (l *leadership) leaseLeft(ctx context.Context, g cluster.GroupID) (time.Duration, error) {
 	// Another leader may have granted a lease since.
-	if err := wait(ctx, l.c, func() raft.Future { return l.c.raft.Barrier(l.c.patience()) }); err != nil {
+	if err := wait(ctx, l.c, func() raft.Future { return l.c.raft().Barrier(l.c.patience()) }); err != nil {
 		return 0, err
 	}
-	if l.c.raft.CurrentTerm() != l.term {
+	if l.c.raft().CurrentTerm() != l.term {
 		return 0, errNotLeader
 	}
 	l.mu.Lock()
@@ -386,7 +386,7 @@ func wait(ctx context.Context, c *Coordinator, call func() raft.Future) error {
 
 // barrier waits until this voter knows everything that was committed before.
 func (c *Coordinator) barrier() error {
-	f, done, err := ask(c, func() raft.Future { return c.raft.Barrier(c.patience()) })
+	f, done, err := ask(c, func() raft.Future { return c.raft().Barrier(c.patience()) })
 	if err != nil {
 		return err
 	}

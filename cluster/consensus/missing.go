@@ -168,7 +168,8 @@ func remedy(err error) string {
 	return "start it, or correct its address in Peers"
 }
 
-// Explain implements cluster.Explainer.
+// Explain implements cluster.Explainer. On a voter, the error matches ErrMajorityLost if too many
+// voters have lost their disks, and ErrOtherCluster if they belong to another cluster now.
 func (c *Coordinator) Explain() error {
 	if err := cmp.Or(c.fsm.halted(), c.onlyVoterLost()); err != nil {
 		return err
@@ -178,6 +179,9 @@ func (c *Coordinator) Explain() error {
 	}
 	if err := c.outside.Load(); err != nil && errors.Is(*err, errClusterName) {
 		return *err
+	}
+	if err := c.lossHeard(); err != nil {
+		return err
 	}
 	all := c.known()
 	var ids []cluster.NodeID
@@ -199,8 +203,7 @@ func (c *Coordinator) Explain() error {
 		}
 		if a, missing := c.missing.absent(places); missing && string(id) != c.opts.ID {
 			gone = append(gone, a.Error())
-			if errors.Is(a.err, transport.ErrWrongCluster) || c.raft == nil && errors.Is(a.err, transport.ErrWrongPeer) {
-				// A voter of this cluster may still be found by others, whatever its own list says.
+			if c.hopeless(a.err) {
 				hopeless++
 			}
 		}
@@ -213,6 +216,15 @@ func (c *Coordinator) Explain() error {
 	default:
 		return err
 	}
+}
+
+// hopeless reports whether a failed dial shows a mistake in the options.
+func (c *Coordinator) hopeless(err error) bool {
+	if c.opts.Readmit { // hosts come and go, and for a while a name may lead to any other host
+		return errors.Is(err, transport.ErrWrongCluster) && !c.hasState()
+	}
+	// A voter of this cluster may still be found by others, whatever its own list says.
+	return errors.Is(err, transport.ErrWrongCluster) || c.raft() == nil && errors.Is(err, transport.ErrWrongPeer)
 }
 
 // unanswered returns the error for a request for which no leader was found in time.

@@ -1,6 +1,8 @@
 package consensus
 
 import (
+	"time"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -15,25 +17,21 @@ import (
 // Raft's own LeadershipTransfer is not used. It picks one voter, which may be gone, and asks it in
 // a loop without a pause until that voter is known to have the whole log.
 func (c *Coordinator) passOn() {
-	if c.raft == nil || c.raft.State() != raft.Leader {
-		return
-	}
-	f := c.raft.GetConfiguration()
-	if f.Error() != nil {
+	if c.raft() == nil || c.raft().State() != raft.Leader {
 		return
 	}
 	elected := make(chan raft.Observation, 16)
 	o := raft.NewObserver(elected, false, func(o *raft.Observation) bool {
 		l, ok := o.Data.(raft.LeaderObservation)
-		return ok && l.LeaderID != "" && string(l.LeaderID) != c.opts.ID
+		return ok && l.LeaderID != "" && nodeOf(l.LeaderID) != c.opts.ID
 	})
-	c.raft.RegisterObserver(o)
-	defer c.raft.DeregisterObserver(o)
+	c.raft().RegisterObserver(o)
+	defer c.raft().DeregisterObserver(o)
 	patience := stoppedTimer()
 	defer patience.Stop()
-	me := raft.ServerID(c.opts.ID)
+	me := c.seat()
 	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(me), Addr: c.network.EncodePeer(me, c.network.LocalAddr())}
-	for _, s := range f.Configuration().Servers {
+	for _, s := range c.successors() {
 		if s.ID == me || s.Suffrage != raft.Voter {
 			continue
 		}
@@ -48,4 +46,17 @@ func (c *Coordinator) passOn() {
 		case <-patience.C:
 		}
 	}
+}
+
+// successors returns the voters, with those last that have not answered lately: they may hang.
+func (c *Coordinator) successors() []raft.Server {
+	var up, silent []raft.Server
+	for _, s := range c.servers() {
+		if time.Since(c.courier.lastReached(s.ID)) < c.opts.Timing.Heartbeat {
+			up = append(up, s)
+		} else {
+			silent = append(silent, s)
+		}
+	}
+	return append(up, silent...)
 }

@@ -22,7 +22,8 @@ import (
 // decided, because it may have been.
 //
 // Run Recover on one voter only, while its coordinator is closed. Then open the coordinator, and
-// add other voters with AddVoter, each with an empty directory. From then on, voters of the old
+// add other voters with AddVoter, each with an empty directory. With Options.Readmit, those of
+// Options.Peers come in by themselves. From then on, voters of the old
 // generation are refused. Recover returns ErrNoState if there is nothing to recover.
 //
 // Each group is left with an open failover, in an epoch above all that the lost majority can have
@@ -60,7 +61,7 @@ func Recover(ctx context.Context, o Options) (err error) {
 	next := cluster.NewID()
 	young := c.isYoung()
 	_, network := raft.NewInmemTransport(raftAddress(cluster.NodeID(o.ID), o.Transport.Addr()))
-	self := bootstrap([]Peer{{ID: o.ID, Addr: o.Transport.Addr()}})
+	self := bootstrap([]Peer{{ID: string(c.seat()), Addr: o.Transport.Addr()}})
 	if err := raft.RecoverCluster(o.raftConfig(), recovering{c.fsm, next}, logs, stable, snaps, network, self); err != nil {
 		if why := c.fsm.halted(); why != nil { // Raft's error does not wrap its cause
 			err = why

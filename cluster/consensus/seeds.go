@@ -29,7 +29,7 @@ func (c *Coordinator) seek() {
 				c.lookAt(addr)
 			}
 		}
-		if c.raft == nil {
+		if c.raft() == nil {
 			pause = min(2*pause, seekMost)
 		}
 	}

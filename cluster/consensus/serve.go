@@ -75,6 +75,12 @@ func (c *Coordinator) answer(ctx context.Context, r request, body []byte) (code,
 	if c.opts.old && r.kind >= askMeet {
 		return codeOf(ErrProtocol), nil
 	}
+	if r.kind == askLoss {
+		if err := c.loss(); errors.Is(err, ErrMajorityLost) {
+			return codeOK, []byte(err.Error())
+		}
+		return codeOK, nil
+	}
 	if r.kind == askMeet {
 		b, err := c.stands(body)
 		if err != nil {
@@ -99,14 +105,17 @@ func (c *Coordinator) answer(ctx context.Context, r request, body []byte) (code,
 }
 
 func (c *Coordinator) leaderHint() []byte {
-	if c.raft == nil {
+	if c.raft() == nil {
 		return nil
 	}
-	a, id := c.raft.LeaderWithID()
-	if string(id) == c.opts.ID {
+	a, id := c.raft().LeaderWithID()
+	if nodeOf(id) == c.opts.ID {
 		return nil // it does not lead yet, or no longer
 	}
-	return []byte(a)
+	if p := peerAt(a); a != "" {
+		return []byte(raftAddress(p.ID, p.Addr))
+	}
+	return nil
 }
 
 // carryOut carries out the request of another coordinator, as the leader.
@@ -143,6 +152,8 @@ func (c *Coordinator) carryOut(ctx context.Context, l *leadership, k kind, body 
 		return c.changeVoters(ctx, k, body)
 	case askEnter:
 		return nil, c.letIn(ctx, body)
+	case askSeat:
+		return l.giveSeat(ctx, body)
 	case askKnow:
 		return nil, l.nodeKnows(body)
 	case askAlive:
@@ -164,26 +175,42 @@ func (c *Coordinator) changeVoters(ctx context.Context, k kind, body []byte) ([]
 	}
 	p := list[0]
 	if k == askAdd {
-		if err := c.invite(ctx, p); err != nil {
-			return nil, err
-		}
-		if err := c.checkCandidate(p); err != nil {
-			return nil, err
-		}
+		return nil, c.addVoter(ctx, p)
 	}
-	return nil, wait(ctx, c, func() raft.Future {
-		if k == askAdd {
-			return c.raft.AddVoter(raft.ServerID(p.ID), raftAddress(cluster.NodeID(p.ID), p.Addr), 0, c.patience())
+	return nil, c.changing(ctx, func() error {
+		s, listed := c.listed(p.ID)
+		if !listed {
+			return nil
 		}
-		return c.raft.RemoveServer(raft.ServerID(p.ID), 0, c.patience())
+		return wait(ctx, c, func() raft.Future { return c.raft().RemoveServer(s.ID, 0, c.patience()) })
+	})
+}
+
+// addVoter is the leader's side of AddVoter.
+func (c *Coordinator) addVoter(ctx context.Context, p Peer) error {
+	seat, err := c.invite(ctx, p)
+	if err != nil {
+		return err
+	}
+	if err := c.checkCandidate(ctx, p, diskOf(seat)); err != nil {
+		return err
+	}
+	return c.changing(ctx, func() error {
+		if s, listed := c.listed(p.ID); listed && s.ID != seat {
+			return fmt.Errorf("%w: voter %q has another disk now; call RemoveVoter first", cluster.ErrRefused, p.ID)
+		}
+		return wait(ctx, c, func() raft.Future {
+			return c.raft().AddVoter(seat, raftAddress(seat, p.Addr), 0, c.patience())
+		})
 	})
 }
 
 // checkCandidate checks that a new voter is there and belongs to this cluster, before it counts for
 // a majority.
-func (c *Coordinator) checkCandidate(p Peer) error {
-	// Dial this address only.
-	conn, err := c.layer.dialAt(transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr}, c.patience())
+func (c *Coordinator) checkCandidate(ctx context.Context, p Peer, disk cluster.ID) error {
+	ctx, cancel := context.WithTimeout(ctx, c.patience())
+	defer cancel()
+	conn, err := c.layer.dialAt(ctx, p.place(), disk) // this address only
 	if err != nil {
 		if errors.Is(err, ErrOtherCluster) {
 			return err
@@ -195,13 +222,13 @@ func (c *Coordinator) checkCandidate(p Peer) error {
 
 // configuration returns the voters as this voter knows them.
 func (c *Coordinator) configuration() ([]Peer, error) {
-	f := c.raft.GetConfiguration()
+	f := c.raft().GetConfiguration()
 	if err := f.Error(); err != nil {
 		return nil, unavailable(err)
 	}
 	var list []Peer
 	for _, s := range f.Configuration().Servers {
-		list = append(list, Peer{ID: string(s.ID), Addr: peerAt(s.Address).Addr})
+		list = append(list, Peer{ID: nodeOf(s.ID), Addr: peerAt(s.Address).Addr})
 	}
 	return list, nil
 }
@@ -235,8 +262,8 @@ func (c *Coordinator) serveWatch(ctx context.Context, answer func(code, []byte) 
 // inTouch reports whether this voter leads or has heard from its leader recently, and can write down
 // what it hears.
 func (c *Coordinator) inTouch() bool {
-	if c.raft == nil || c.fsm.halted() != nil || c.diskFault() != nil || c.stalls() {
+	if c.raft() == nil || c.fsm.halted() != nil || c.diskFault() != nil || c.stalls() {
 		return false
 	}
-	return c.leading.Load() != nil || c.raft.State() == raft.Leader || time.Since(c.raft.LastContact()) < c.patience()
+	return c.leading.Load() != nil || c.raft().State() == raft.Leader || time.Since(c.raft().LastContact()) < c.patience()
 }

@@ -36,7 +36,7 @@ func (c *Coordinator) Status() Status {
 	if err := c.astray.Load(); err != nil && s.Err == nil {
 		s.Err = *err
 	}
-	if c.raft == nil {
+	if c.raft() == nil {
 		if p := c.leader.Load(); p != nil {
 			s.Leader = string(p.ID)
 		}
@@ -45,15 +45,15 @@ func (c *Coordinator) Status() Status {
 	if err := c.outside.Load(); err != nil && s.Err == nil {
 		s.Err = *err
 	}
-	if own, listed := c.listed(c.opts.ID); listed && c.hasState() && c.diskFault() == nil {
+	if own, listed := c.own(); listed && c.hasState() && c.diskFault() == nil {
 		s.Votes = own.Suffrage == raft.Voter
 	}
 	if err := c.removed.Load(); err != nil {
 		s.Votes, s.Err = false, cmp.Or(s.Err, *err)
 	}
-	_, id := c.raft.LeaderWithID()
-	s.State, s.Leader, s.Term = c.raft.State().String(), string(id), c.raft.CurrentTerm()
-	s.Last, s.Committed, s.Applied = c.raft.LastIndex(), c.raft.CommitIndex(), c.raft.AppliedIndex()
+	_, id := c.raft().LeaderWithID()
+	s.State, s.Leader, s.Term = c.raft().State().String(), nodeOf(id), c.raft().CurrentTerm()
+	s.Last, s.Committed, s.Applied = c.raft().LastIndex(), c.raft().CommitIndex(), c.raft().AppliedIndex()
 	return s
 }
 

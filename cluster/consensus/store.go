@@ -202,6 +202,23 @@ func (s *store) DeleteRange(first, last uint64) error {
 	})
 }
 
+// startOver empties the log and sets a value, in one transaction. Raft must not run meanwhile.
+func (s *store) startOver(key, val []byte) error {
+	first, _ := s.FirstIndex()
+	last, _ := s.LastIndex()
+	return s.update(func(w writer) error {
+		for i := max(first, 1); i <= last; i++ {
+			if err := w.delete(bucketLog, indexKey(i)); err != nil {
+				return err
+			}
+		}
+		return w.put(bucketStable, key, val)
+	}, func() {
+		s.log, s.first, s.last = map[uint64]*raft.Log{}, 0, 0
+		s.values[string(key)] = append([]byte{}, val...)
+	})
+}
+
 // currentTermKey is a key of Raft's. Raft panics if this value cannot be written.
 const currentTermKey = "CurrentTerm"
 

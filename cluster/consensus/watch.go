@@ -14,14 +14,22 @@ import (
 // itself does so only while it is out of touch: because it waits to be added, was removed, or
 // cannot reach the leader. Its node continues to work in the meantime.
 func (c *Coordinator) watch() {
-	if c.raft != nil && c.raft.LastIndex() > 0 {
+	if c.raft() != nil && c.raft().LastIndex() > 0 {
 		c.rest(c.patience()) // it may be in touch by then
 	}
+	began := time.Now()
 	for try := 0; c.ctx.Err() == nil && c.fsm.halted() == nil; try++ {
 		if c.inTouch() {
 			c.rest(c.patience())
+			began = time.Now()
 			continue
 		}
+		// An empty voter does not adopt a generation without a leader: Recover may end it.
+		if c.readmits() && c.generation().IsZero() && !c.led.Load() && c.diskFault() == nil {
+			c.rest(c.pauseAfter(began))
+			continue
+		}
+		version := c.views.View().Version
 		peers := c.known()
 		p := peers[try%len(peers)]
 		if p.ID != c.opts.ID {
@@ -29,7 +37,10 @@ func (c *Coordinator) watch() {
 				c.log.Debug("cannot watch the view at a voter", "peer", p.ID, "error", err)
 			}
 		}
-		c.rest(askPause)
+		if c.views.View().Version != version {
+			began = time.Now()
+		}
+		c.rest(c.pauseAfter(began))
 	}
 }
 
@@ -94,6 +105,9 @@ func (c *Coordinator) shown(p transport.Peer, f transport.Frame) error {
 			c.log.Warn("this node does not follow another cluster; start the voters of its own, or correct the addresses", "error", err)
 		}
 		return err
+	}
+	if g.IsZero() && !c.generation().IsZero() {
+		return nil // its view may be of any cluster
 	}
 	c.astray.Store(nil)
 	if !g.IsZero() {

@@ -32,6 +32,8 @@ const (
 	askEnter // body: an introduction
 	askKnow  // body: a node, its incarnation, and the feature level that it knows
 	askAlive // body: a group; answer: how much longer each member counts as alive
+	askSeat  // body: a claim; answer: a seating
+	askLoss  // answer, by every coordinator: the text of its ErrMajorityLost, or nothing
 )
 
 type code byte

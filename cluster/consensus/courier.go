@@ -1,0 +1,106 @@
+package consensus
+
+import (
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// courier carries Raft's requests, and makes up for two of its habits.
+//
+// Raft doubles its pause after each failure to send entries, up to ten seconds, and nothing cuts
+// that pause short. A voter that was away would get no entries for so long after its return. If the
+// next host is restarted meanwhile, nothing is decided. So courier tries again by itself.
+//
+// Raft also refuses its vote to a candidate that its own log does not list as a voter. A voter that
+// missed the admission of a new disk could never elect it, even if no other has all entries. The
+// algorithm does not need that check, so courier gets a candidate with a new seat past it.
+type courier struct {
+	raft.Transport // without Close, because the connections outlast takeSeat
+	c              *Coordinator
+
+	mu      sync.Mutex
+	reached map[string]time.Time // when each node last answered this leader
+}
+
+var _ raft.WithPreVote = (*courier)(nil)
+
+// AppendEntries implements raft.Transport.
+func (t *courier) AppendEntries(id raft.ServerID, at raft.ServerAddress,
+	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	send := func() error { return t.Transport.AppendEntries(id, at, req, resp) }
+	err := send()
+	// The pauses between heartbeats are short anyway.
+	if heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0; !heartbeat {
+		err = t.insist(err, at, req.Term, send)
+	}
+	if err == nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.reached[nodeOf(id)] = time.Now()
+	}
+	return err
+}
+
+func (t *courier) lastReached(id raft.ServerID) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.reached[nodeOf(id)]
+}
+
+// InstallSnapshot implements raft.Transport. The data can be read only once, so it reports a
+// failure, but not before the voter is back.
+func (t *courier) InstallSnapshot(id raft.ServerID, at raft.ServerAddress,
+	req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	err := t.Transport.InstallSnapshot(id, at, req, resp, data)
+	failed := time.Now()
+	_ = t.insist(err, at, req.Term, func() error {
+		if t.lastReached(id).After(failed) {
+			return nil
+		}
+		return err
+	})
+	return err
+}
+
+// insist repeats what has failed with err, while this voter leads in the term and lists the address.
+func (t *courier) insist(err error, at raft.ServerAddress, term uint64, try func() error) error {
+	c := t.c
+	most := c.opts.Timing.Heartbeat / 2
+	for pause := most / 16; err != nil && sleep(c.ctx, pause); pause = min(2*pause, most) {
+		r := c.raft()
+		if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term ||
+			!slices.ContainsFunc(c.servers(), func(s raft.Server) bool { return s.Address == at }) {
+			break
+		}
+		err = try()
+	}
+	return err
+}
+
+// RequestPreVote implements raft.WithPreVote. The receiver uses the candidate's ID only to look it
+// up in its list, and there it finds its own.
+func (t *courier) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
+	req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	err := t.c.network.RequestPreVote(id, at, req, resp)
+	if err != nil || resp.Granted || !t.c.seated() {
+		return err
+	}
+	again := *req
+	again.ID = []byte(id)
+	return t.c.network.RequestPreVote(id, at, &again, resp)
+}
+
+// RequestVote implements raft.Transport. Without an ID, the receiver does not consult its list. It
+// remembers its vote by the candidate's address, which names the seat.
+func (t *courier) RequestVote(id raft.ServerID, at raft.ServerAddress,
+	req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	sent := *req
+	if t.c.seated() {
+		sent.ID = nil
+	}
+	return t.Transport.RequestVote(id, at, &sent, resp)
+}

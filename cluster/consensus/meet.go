@@ -1,0 +1,206 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+var (
+	diskKey = []byte("hessonite/disk")
+	// metKey is followed by a voter's ID. It holds the generation, and the voter's disk in it.
+	metKey = "hessonite/met/"
+
+	// companionKey is followed by a voter's ID. It holds the disk that the voter had when this one
+	// founded the cluster.
+	companionKey = "hessonite/companion/"
+)
+
+// standing is what a coordinator answers about itself when another one introduces itself.
+type standing struct {
+	generation cluster.ID
+	// founds means that the node is one of the first voters and knows of no cluster, and that it
+	// has no state or founded a cluster together with the voter that asks.
+	founds bool
+	disk   cluster.ID // its own disk; zero without one
+	// met is the disk with which it has met the voter that asks, or zero if it has not met it.
+	met cluster.ID
+	// blank means that the node is one of the first voters, and has founded a cluster but heard
+	// nothing since.
+	blank bool
+	young bool // no older release ever decided anything in its cluster
+}
+
+func (s standing) encode() []byte {
+	says := byte(0)
+	if s.founds {
+		says |= 1
+	}
+	if s.blank {
+		says |= 2
+	}
+	if s.young {
+		says |= 4
+	}
+	return slices.Concat([]byte{says}, s.generation[:], s.disk[:], s.met[:])
+}
+
+func decodeStanding(b []byte) (s standing, err error) {
+	r := reader{b: b}
+	var says [1]byte
+	r.copy(says[:])
+	r.copy(s.generation[:])
+	r.copy(s.disk[:])
+	r.copy(s.met[:])
+	s.founds, s.blank, s.young = says[0]&1 != 0, says[0]&2 != 0, says[0]&4 != 0
+	return s, r.end()
+}
+
+// introduction is what a voter sends about itself. votes is set if it has a vote, or all that it
+// needs for one.
+type introduction struct {
+	id    string
+	disk  cluster.ID
+	votes bool
+	level uint32 // the highest feature level that it knows
+	adds  bool   // it leads, and is about to make the receiver a voter
+}
+
+func (i introduction) encode() []byte {
+	votes := byte(0)
+	if i.votes {
+		votes |= 1
+	}
+	if i.adds {
+		votes |= 2
+	}
+	return binary.AppendUvarint(append(append(appendText(nil, i.id), i.disk[:]...), votes), uint64(i.level))
+}
+
+func decodeIntroduction(b []byte) (i introduction, err error) {
+	r := reader{b: b}
+	i.id = r.text(cluster.MaxNodeID)
+	r.copy(i.disk[:])
+	var votes [1]byte
+	r.copy(votes[:])
+	i.votes, i.adds, i.level = votes[0]&1 != 0, votes[0]&2 != 0, uint32(min(r.uint(), math.MaxUint32))
+	return i, r.end()
+}
+
+// openDisk reads the ID of this voter's disk. The ID is drawn at the first start.
+func (c *Coordinator) openDisk() error {
+	b, err := c.store.Get(diskKey)
+	if err != nil {
+		return err
+	}
+	if copy(c.disk[:], b) == 0 {
+		c.disk = cluster.NewID()
+		return c.store.Set(diskKey, c.disk[:])
+	}
+	return nil
+}
+
+// met returns the disk with which a voter has voted, as far as this voter has heard, or zero.
+func (c *Coordinator) met(id string) (disk cluster.ID) {
+	if c.store == nil {
+		return disk
+	}
+	b, err := c.store.Get([]byte(metKey + id))
+	now := c.fsm.current()
+	if err == nil && len(b) == len(now)+len(disk) && cluster.ID(b[:len(now)]) == now {
+		copy(disk[:], b[len(now):])
+	}
+	return disk
+}
+
+// meet stores the disk of a voter. It keeps the first one that it hears of for each voter.
+func (c *Coordinator) meet(id string, disk cluster.ID) {
+	now := c.fsm.current()
+	if c.store == nil || disk.IsZero() || now.IsZero() || !c.met(id).IsZero() {
+		return
+	}
+	if err := c.store.Set([]byte(metKey+id), append(now[:], disk[:]...)); err != nil {
+		c.log.Error("cannot keep a voter's disk", "voter", id, "error", err)
+	}
+}
+
+// stands answers another voter that introduces itself.
+func (c *Coordinator) stands(body []byte) ([]byte, error) {
+	i, err := decodeIntroduction(body)
+	if err != nil {
+		return nil, err
+	}
+	if i.votes {
+		c.meet(i.id, i.disk)
+	} else {
+		notify(c.stir)
+	}
+	if i.adds && c.raft() != nil {
+		c.layer.admit()
+	}
+	if l := c.leads(); l != nil {
+		l.voterKnows(i.id, i.level)
+	}
+	now := c.fsm.current()
+	s := standing{generation: now, disk: c.disk, met: c.met(i.id), young: c.isYoung()}
+	if c.founder() && now.IsZero() {
+		// An index of 1 means that the only entry is the list of voters.
+		s.founds, s.blank = c.store == nil || !c.hasState() || c.companion(i), c.raft().LastIndex() == 1
+	}
+	return s.encode(), nil
+}
+
+// companion reports whether the voter, with this disk, was there when this one founded the cluster.
+func (c *Coordinator) companion(i introduction) bool {
+	if c.store == nil {
+		return false
+	}
+	b, err := c.store.Get([]byte(companionKey + i.id))
+	return err == nil && !i.disk.IsZero() && string(b) == string(i.disk[:])
+}
+
+// introduce tells all other voters about this voter's disk, and reports whether all have heard it.
+func (c *Coordinator) introduce(votes bool) bool {
+	others := c.others()
+	answers := c.visitAll(slices.DeleteFunc(slices.Clone(c.known()), func(p Peer) bool {
+		return !lists(others, p.ID) && (!c.readmits() || c.inTouch())
+	}), votes)
+	all := true
+	for _, p := range others {
+		s, answered := answerOf(answers, p.ID)
+		if !answered || votes && s.met.IsZero() && !s.disk.IsZero() { // it knows of no cluster yet
+			all = false
+		}
+		if s.young && s.generation == c.fsm.current() && !c.isYoung() && c.keepYoung(s.generation) != nil {
+			all = false
+		}
+	}
+	return all
+}
+
+// visit introduces this voter to another coordinator. It returns ErrProtocol if that runs an older
+// release, which does not know the request.
+func (c *Coordinator) visit(ctx context.Context, p Peer, votes bool) (standing, error) {
+	return c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: votes, level: c.opts.level})
+}
+
+func (c *Coordinator) tell(ctx context.Context, p Peer, me introduction) (s standing, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.patience())
+	defer cancel()
+	l, err := c.link(ctx, p.place())
+	if err != nil {
+		return s, err
+	}
+	rep, _ := l.ask(ctx, request{kind: askMeet}, me.encode())
+	switch {
+	case rep.err != nil:
+		return s, rep.err
+	case rep.code != codeOK: // an older release: it does not lead, or does not know the request
+		return s, fmt.Errorf("%w: voter %q is of an older release", ErrProtocol, p.ID)
+	}
+	return decodeStanding(rep.body)
+}

@@ -1,0 +1,248 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// With Options.Readmit, an empty disk comes in by three entries of the log. The first removes the
+// node's old seat, the second adds the new one without a vote, and the third gives it the vote. The
+// new voter asks until it has its vote, and the leader goes by the log alone. So either of them may
+// die at any point.
+
+// wish is what a voter wants of the leader.
+type wish byte
+
+const (
+	wishNothing wish = iota // it only asks which seat its node has
+	wishSeat                // it belongs to no cluster yet
+	wishVote                // it has the log up to the entry that added its seat
+)
+
+// claim is the body of askSeat.
+type claim struct {
+	Peer
+	disk cluster.ID
+	wish wish
+}
+
+func (m claim) encode() []byte {
+	return append(append(appendText(appendText(nil, m.ID), m.Addr), m.disk[:]...), byte(m.wish))
+}
+
+func decodeClaim(b []byte) (m claim, err error) {
+	r := reader{b: b}
+	m.ID, m.Addr = r.text(cluster.MaxNodeID), r.text(cluster.MaxAddr)
+	r.copy(m.disk[:])
+	var w [1]byte
+	r.copy(w[:])
+	if m.wish = wish(w[0]); m.wish > wishVote || m.disk.IsZero() {
+		return m, fmt.Errorf("%w: a claim of kind %d for disk %s", ErrProtocol, m.wish, m.disk)
+	}
+	return m, r.end()
+}
+
+// seating is the answer to askSeat.
+type seating struct {
+	generation cluster.ID
+	seat       raft.ServerID // of the node that asked; "" if it has none
+}
+
+func (s seating) encode() []byte { return appendText(s.generation[:], string(s.seat)) }
+
+func decodeSeating(b []byte) (s seating, err error) {
+	r := reader{b: b}
+	r.copy(s.generation[:])
+	s.seat = raft.ServerID(r.text(cluster.MaxNodeID + len(seatOf("", cluster.ID{}))))
+	return s, r.end()
+}
+
+// readmits reports whether Options.Readmit applies to this voter.
+func (c *Coordinator) readmits() bool {
+	return c.opts.Readmit && c.store != nil && lists(c.opts.Peers, c.opts.ID)
+}
+
+// comeIn asks the leader of an existing cluster to admit this empty disk. lost is ErrStateLost if a
+// voter remembers another disk of this node.
+func (c *Coordinator) comeIn(lost error) error {
+	err := c.claim(wishSeat)
+	if !errors.Is(err, cluster.ErrFeatureLevel) && !errors.Is(err, ErrProtocol) {
+		return err
+	}
+	// The leader gives no seats. A voter that starts for the first time needs none.
+	if lost == nil && !c.seated() {
+		if lost = c.askIn(); !errors.Is(lost, ErrStateLost) {
+			return lost
+		}
+	}
+	why := fmt.Errorf("%w: voter %q is not admitted yet: %w", ErrStateLost, c.opts.ID, err)
+	if c.outside.Swap(&why) == nil {
+		c.log.Warn("this voter does not vote", "error", why)
+	}
+	c.rest(c.opts.Timing.Heartbeat)
+	return nil
+}
+
+// earnVote takes the next step of a voter that has a seat of its own and no vote.
+func (c *Coordinator) earnVote(listed bool) error {
+	c.introduce(false)
+	switch {
+	case c.fsm.current().IsZero():
+		return c.claim(wishSeat)
+	case listed:
+		return c.claim(wishVote)
+	}
+	return c.claim(wishNothing)
+}
+
+// claim tells the leader what this voter wants, and acts on the answer.
+func (c *Coordinator) claim(w wish) error {
+	ctx, cancel := context.WithTimeout(c.ctx, 2*c.patience())
+	defer cancel()
+	m := claim{Peer{c.opts.ID, c.opts.Transport.Addr()}, c.disk, w}
+	for _, p := range c.opts.Peers {
+		if p.ID == m.ID {
+			m.Peer = p
+		}
+	}
+	b, err := c.ask(ctx, askSeat, m.encode(), func(*leadership) ([]byte, error) {
+		return seating{c.fsm.current(), c.seat()}.encode(), nil
+	})
+	if !errors.Is(err, cluster.ErrUnavailable) && !errors.Is(err, cluster.ErrInvalid) {
+		c.led.Store(true)
+	}
+	if err != nil {
+		return err
+	}
+	s, err := decodeSeating(b)
+	switch {
+	case err != nil:
+		return err
+	case s.seat == seatOf(m.ID, m.disk) && s.generation != c.kept(seatKey) &&
+		(!c.seated() || c.fsm.current().IsZero()):
+		c.outside.Store(nil)
+		return c.takeSeat(s.generation)
+	case s.seat == c.seat() || w == wishSeat:
+	case s.seat == "":
+		c.noteRemoval("its node goes on; AddVoter gives it its vote back")
+	default:
+		c.noteRemoval("another disk has taken its place; start the host with that disk, or with an empty directory")
+	}
+	return nil
+}
+
+// giveSeat is the leader's side of claim.
+func (l *leadership) giveSeat(ctx context.Context, body []byte) ([]byte, error) {
+	c := l.c
+	m, err := decodeClaim(body)
+	if err != nil {
+		return nil, err
+	}
+	seat := seatOf(m.ID, m.disk)
+	s, _ := c.listed(m.ID)
+	isNew := m.wish == wishSeat && s.ID != seat
+	if isNew {
+		if err := l.permitSeat(m); err != nil {
+			return nil, err
+		}
+		if err := c.checkClaim(ctx, m); err != nil {
+			return nil, err
+		}
+	}
+	err = c.changing(ctx, func() error {
+		switch now, _ := c.listed(m.ID); {
+		case now != s:
+			return unavailable(errors.New("the voters have changed meanwhile"))
+		case isNew:
+			return c.replace(ctx, s.ID, m)
+		case m.wish == wishVote && s.ID == seat && s.Suffrage != raft.Voter:
+			return wait(ctx, c, func() raft.Future { return c.raft().AddVoter(seat, s.Address, 0, c.patience()) })
+		}
+		return nil
+	})
+	s, _ = c.listed(m.ID)
+	return seating{c.fsm.current(), s.ID}.encode(), err
+}
+
+// changing calls change while no other change of the voters is under way, and after a majority has
+// confirmed this leader. A change that cannot be committed would still alter who is a majority.
+func (c *Coordinator) changing(ctx context.Context, change func() error) error {
+	select {
+	case c.changes <- struct{}{}:
+		defer func() { <-c.changes }()
+	case <-ctx.Done():
+		return unavailable(ctx.Err())
+	}
+	if err := wait(ctx, c, func() raft.Future { return c.raft().Barrier(c.patience()) }); err != nil {
+		return err
+	}
+	return change()
+}
+
+// permitSeat returns ErrFeatureLevel if this cluster gives the node no seat.
+func (l *leadership) permitSeat(m claim) error {
+	c := l.c
+	_, listed := c.listed(m.ID)
+	switch level := c.fsm.latest().Level; {
+	case m.ID == c.opts.ID:
+		return fmt.Errorf("%w: voter %q runs, and leads", cluster.ErrAlive, m.ID)
+	case !c.opts.Readmit || !listed && !lists(c.opts.Peers, m.ID):
+		return fmt.Errorf("%w: the leader, %q, needs Options.Readmit, and %q in its Peers",
+			cluster.ErrFeatureLevel, c.opts.ID, m.ID)
+	case level >= seatLevel:
+		return nil
+	case c.levelIsDue() && c.clock.Now()-l.from < c.patience():
+		return unavailable(errors.New("the feature level is about to rise"))
+	default:
+		return fmt.Errorf("%w: the cluster is at level %d; upgrade all hosts, and raise it to %d",
+			cluster.ErrFeatureLevel, level, seatLevel)
+	}
+}
+
+// checkClaim makes sure that the disk is there, and that the one that it replaces is not. A request
+// that arrives late, or a second process under one ID, must not remove a voter that works.
+func (c *Coordinator) checkClaim(ctx context.Context, m claim) error {
+	look := func(p Peer, patience time.Duration) error {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		s, err := c.visit(ctx, p, false)
+		if err != nil {
+			return fmt.Errorf("%w: the leader cannot reach voter %q at %s: %w", cluster.ErrRefused, p.ID, p.Addr, err)
+		}
+		if s.disk != m.disk {
+			return fmt.Errorf("%w: voter %q runs at %s with another disk", cluster.ErrAlive, p.ID, p.Addr)
+		}
+		return nil
+	}
+	if s, listed := c.listed(m.ID); listed && peerAt(s.Address).Addr != m.Addr {
+		err := look(Peer{m.ID, peerAt(s.Address).Addr}, c.opts.Timing.Heartbeat)
+		if errors.Is(err, cluster.ErrAlive) {
+			return err
+		}
+	}
+	return look(m.Peer, c.patience())
+}
+
+// replace removes a node's old seat, if it has one, and adds the new one without a vote.
+func (c *Coordinator) replace(ctx context.Context, old raft.ServerID, m claim) error {
+	if old != "" {
+		err := wait(ctx, c, func() raft.Future { return c.raft().RemoveServer(old, 0, c.patience()) })
+		if err != nil {
+			return err
+		}
+	}
+	seat := seatOf(m.ID, m.disk)
+	err := wait(ctx, c, func() raft.Future {
+		return c.raft().AddNonvoter(seat, raftAddress(seat, m.Addr), 0, c.patience())
+	})
+	if err == nil {
+		c.log.Info("a voter with a new disk is admitted, and votes once it has the log", "voter", m.ID)
+	}
+	return err
+}

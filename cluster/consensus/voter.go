@@ -1,0 +1,178 @@
+package consensus
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
+)
+
+// Keys in the stable store that belong to this package.
+var (
+	generationKey = []byte("hessonite/generation")
+	recoveredKey  = []byte("hessonite/recovered")
+	foundedKey    = []byte("hessonite/founded")
+)
+
+const (
+	logFile   = "raft.db"
+	keptSnaps = 2
+
+	// maxInFlight allows one request to a voter at a time, so there is no pipeline. Raft's pipeline
+	// can hang: if it is full when its follower answers with a higher term, the goroutine that
+	// fills it waits for ever, and Shutdown waits for that goroutine.
+	maxInFlight = 1
+
+	// snapshotPart is the part of a snapshot for which a voter gets the time of one request. A whole
+	// snapshot gets the sum, so it arrives even over a slow link.
+	snapshotPart = 8 << 10
+
+	// snapshotInterval is how often Raft checks whether the log is due for a snapshot.
+	snapshotInterval = 30 * time.Second
+)
+
+// stores opens the stores in which a voter keeps its state.
+func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotStore, error) {
+	if c.opts.Dir == "" {
+		mem := raft.NewInmemStore()
+		return mem, mem, raft.NewInmemSnapshotStore(), nil
+	}
+	if err := disk.MkdirAll(c.opts.fs, c.opts.Dir); err != nil {
+		return nil, nil, nil, fmt.Errorf("make %s: %w", c.opts.Dir, err)
+	}
+	s, err := openStore(filepath.Join(c.opts.Dir, logFile))
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	s.before = c.opts.beforeWrite
+	c.store = s
+	if err := c.openDisk(); err != nil {
+		return nil, nil, nil, err
+	}
+	c.fsm.keep = func(g cluster.ID) error { return s.Set(generationKey, g[:]) }
+	for _, k := range [][]byte{generationKey, foundedKey} {
+		b, err := s.Get(k)
+		if err != nil {
+			return nil, nil, nil, err
+		}
+		var g cluster.ID
+		if copy(g[:], b) == 0 {
+			continue
+		}
+		if &k[0] == &foundedKey[0] {
+			c.young.Store(&g)
+		} else {
+			c.fsm.generation.Store(&g)
+		}
+	}
+	snaps, err := raft.NewFileSnapshotStoreWithLogger(c.opts.Dir, keptSnaps, newRaftLog(c.log))
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("open the snapshots in %s: %w", c.opts.Dir, err)
+	}
+	// bbolt and Raft flush what they write in this directory, but not the directory entries of
+	// their files. A voter whose log has vanished would vote as if it never had before.
+	if err := c.opts.fs.Sync(c.opts.Dir); err != nil {
+		return nil, nil, nil, fmt.Errorf("flush %s: %w", c.opts.Dir, err)
+	}
+	return s, s, snaps, nil
+}
+
+func (o Options) raftConfig() *raft.Config {
+	r := raft.DefaultConfig()
+	r.LocalID = raft.ServerID(o.ID)
+	r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = o.Timing.Heartbeat, o.Timing.Heartbeat, o.Timing.Heartbeat/2
+	r.CommitTimeout = max(o.Timing.Heartbeat/20, time.Millisecond)
+	r.SnapshotInterval = snapshotInterval
+	r.SnapshotThreshold, r.TrailingLogs = o.Timing.Snapshot, o.Timing.Snapshot
+	r.Logger = newRaftLog(o.Logger)
+	r.NoLegacyTelemetry = true
+	r.ShutdownOnRemove = false
+	return r
+}
+
+// openVoter starts Raft. A voter without state takes no part yet: see enter.
+func (c *Coordinator) openVoter() error {
+	logs, stable, snaps, err := c.stores()
+	if err != nil {
+		return err
+	}
+	self := raftAddress(cluster.NodeID(c.opts.ID), c.opts.Transport.Addr())
+	level := func() uint32 { return c.fsm.latest().Level }
+	refusals := &said{last: map[string]*line{}}
+	generation := func() cluster.ID { return cmp.Or(c.fsm.current(), c.kept(seatKey)) }
+	c.layer = newLayer(c.opts.Transport, self, generation, level, func(peer cluster.NodeID, err error) {
+		c.refused(refusals, peer, err)
+	})
+	c.layer.places, c.layer.stalls, c.layer.part = c.places, c.stalls, c.patience()
+	c.layer.seat, c.layer.vouch = c.seat, c.vouch
+	if c.store != nil {
+		c.store.broke = c.loseDisk
+		if err := c.undoHalfABootstrap(snaps); err != nil {
+			c.layer.remove()
+			return err
+		}
+	}
+	c.layer.isFirst = func(id cluster.NodeID) {
+		if l := c.leading.Load(); l != nil {
+			l.voterKnows(string(id), 0) // whatever it reported before it was downgraded
+		}
+	}
+	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer, MaxPool: 3, MaxRPCsInFlight: maxInFlight,
+		Timeout: c.patience(), Logger: newRaftLog(c.log)})
+	c.network.TimeoutScale = snapshotPart
+	config := c.opts.raftConfig()
+	fail := func(err error) error { return errors.Join(err, c.hangUp()) }
+	known, err := raft.HasExistingState(logs, stable, snaps)
+	if err != nil {
+		return fail(fmt.Errorf("look for state: %w", err))
+	}
+	// The key is Raft's. A voter with state has a term.
+	if term, err := stable.GetUint64([]byte("CurrentTerm")); err != nil || known && term == 0 {
+		return fail(errors.Join(err, fmt.Errorf("%w: %s is gone from %s, and snapshots are there; empty the directory", ErrStateLost, logFile, c.opts.Dir)))
+	}
+	alone := len(c.opts.Peers) == 1 || c.opts.old // nobody else can know of a cluster
+	if !known && !c.opts.Voter && (c.store == nil || alone) {
+		if err := c.checkName(); err != nil {
+			return fail(err)
+		}
+		if err := raft.BootstrapCluster(config, logs, stable, snaps, c.network, bootstrap(c.opts.Peers)); err != nil {
+			return fail(fmt.Errorf("bootstrap: %w", err))
+		}
+	}
+	c.courier = &courier{Transport: c.network, c: c, reached: map[string]time.Time{}}
+	c.startRaft = func() error { return c.newRaft(logs, stable, snaps) }
+	if err := c.startRaft(); err != nil {
+		return fail(err)
+	}
+	if known || c.seated() || c.store == nil || alone && !c.opts.Voter {
+		c.layer.admit()
+	}
+	return nil
+}
+
+// newRaft starts Raft under this voter's seat.
+func (c *Coordinator) newRaft(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) error {
+	config := c.opts.raftConfig()
+	config.LocalID = c.seat()
+	// NewRaft panics if there is a gap between its snapshots and its log.
+	return guarded(func() error {
+		r, err := raft.NewRaft(config, c.fsm, logs, stable, snaps, c.courier)
+		if err == nil {
+			c.running.Store(r)
+		}
+		return err
+	})
+}
+
+func bootstrap(peers []Peer) (conf raft.Configuration) {
+	for _, p := range peers {
+		conf.Servers = append(conf.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raftAddress(cluster.NodeID(p.ID), p.Addr)})
+	}
+	return conf
+}
