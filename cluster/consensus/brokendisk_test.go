@@ -4,11 +4,11 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // Whichever write of a voter fails: the others decide without it, its coordinator serves its node

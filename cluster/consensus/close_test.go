@@ -2,9 +2,9 @@ package consensus_test
 
 import (
 	"testing"
-	"testing/synctest"
 
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // TestCloseWhileItTakesOver closes a voter at the moment at which it has been elected and asks for

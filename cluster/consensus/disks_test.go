@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 var diskSeeds = flag.Uint64("disk-seeds", 4, "how many seeds TestDisksComeAndGo runs")

@@ -3,10 +3,10 @@ package consensus_test
 import (
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // hanging lets the disk of one voter at a time hang.
