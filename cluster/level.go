@@ -23,6 +23,7 @@ import "context"
 //   - Receipts of writes that happen once, and the mark of evictable entries, in logs and stores.
 //   - Requests for counters, for reads of many keys, for more kinds of scans, and for watches at
 //     other groups.
+//   - Voters whose ID in Raft names their disk (consensus.Options.Readmit).
 const MaxLevel uint32 = 3
 
 // Knower is implemented by coordinators that can raise the feature level safely. They refuse

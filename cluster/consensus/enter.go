@@ -61,7 +61,7 @@ func (c *Coordinator) enter() {
 			err = c.earnVote(listed)
 		case c.leftOut():
 			c.introduce(false)
-			err = c.claim(wishSeat)
+			err = c.comeIn(true)
 		case listed && s.Suffrage == raft.Nonvoter && !c.seated(): // it has the log up to where it lost its vote
 			err = c.askIn()
 		default:
@@ -98,6 +98,9 @@ func (c *Coordinator) idle(d time.Duration) {
 // takePart does the periodic tasks of a voter. It returns when to call it again: after pause, if
 // some voter has not yet heard of this voter's disk, or the leader may lack its feature level.
 func (c *Coordinator) takePart(self raft.Server, listed bool, pause time.Duration) time.Duration {
+	if c.inTouch() {
+		c.outside.Store(nil)
+	}
 	if c.introduce(listed) && !c.levelIsDue() {
 		pause = meetAgain
 	}
@@ -197,7 +200,7 @@ func (c *Coordinator) begin() error {
 	}
 	switch {
 	case n.belongs && (c.readmits() || c.seated()):
-		return c.comeIn(n.lost)
+		return c.comeIn(n.lost != nil)
 	case n.lost != nil:
 		return n.lost
 	case n.belongs:

@@ -33,8 +33,8 @@ var (
 	// majority. Nothing is decided until the disks are back, or Recover has run on one of the voters
 	// that the message names. Explain reports it.
 	ErrMajorityLost = errors.New("a majority of the voters has lost its state")
-	// ErrRemoved means that this voter was removed while it was away. It does not vote. Its
-	// coordinator serves its node as one that is no voter.
+	// ErrRemoved means that this voter was removed while it was away, or that another disk has taken
+	// its place. It does not vote. Its coordinator serves its node as one that is no voter.
 	ErrRemoved = errors.New("removed from the voters")
 	// ErrNoState means that Recover found nothing to recover in the directory.
 	ErrNoState = errors.New("no state")

@@ -68,17 +68,17 @@ func (c *Coordinator) readmits() bool {
 	return c.opts.Readmit && c.store != nil && lists(c.opts.Peers, c.opts.ID)
 }
 
-// comeIn asks the leader of an existing cluster to admit this empty disk. lost is ErrStateLost if a
-// voter remembers another disk of this node.
-func (c *Coordinator) comeIn(lost error) error {
+// comeIn asks the leader of an existing cluster to admit this empty disk. again means that
+// its node is known to have taken part before.
+func (c *Coordinator) comeIn(again bool) error {
 	err := c.claim(wishSeat)
 	if !errors.Is(err, cluster.ErrFeatureLevel) && !errors.Is(err, ErrProtocol) {
 		return err
 	}
 	// The leader gives no seats. A voter that starts for the first time needs none.
-	if lost == nil && !c.seated() {
-		if lost = c.askIn(); !errors.Is(lost, ErrStateLost) {
-			return lost
+	if !again && !c.seated() {
+		if err := c.askIn(); !errors.Is(err, ErrStateLost) {
+			return err
 		}
 	}
 	why := fmt.Errorf("%w: voter %q is not admitted yet: %w", ErrStateLost, c.opts.ID, err)

@@ -46,7 +46,7 @@ func (c *Coordinator) Status() Status {
 		s.Err = *err
 	}
 	if own, listed := c.own(); listed && c.hasState() && c.diskFault() == nil {
-		s.Votes = own.Suffrage == raft.Voter
+		s.Votes = own.Suffrage == raft.Voter && c.outside.Load() == nil
 	}
 	if err := c.removed.Load(); err != nil {
 		s.Votes, s.Err = false, cmp.Or(s.Err, *err)
