@@ -88,9 +88,10 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, error) {
 	o := consensus.Options{
 		ID: h.cfg.ID, Transport: h.transport, Peers: h.cfg.peers, Logger: h.cfg.Logger,
+		Readmit: true,
 	}
 	if h.cfg.isPeer {
-		o.Dir, o.Readmit = filepath.Join(h.cfg.Dir, voterDir), true
+		o.Dir = filepath.Join(h.cfg.Dir, voterDir)
 	}
 	c, err := consensus.Open(ctx, o)
 	return c, voterError(err)
@@ -155,13 +156,29 @@ func (h *Host) shutdown() error {
 	last := h.node.Status()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
+	h.loops.Go(func() {
+		h.waitLeaderless(ctx)
+		cancel()
+	})
 	handErr := h.node.Shutdown(ctx)
+	cancel()
+	h.loops.Wait()
 	err := h.node.Close() // repeats the outcome of closing alone
 	if handErr != nil && err == nil {
 		h.cfg.Logger.Warn("no other host took over", "error", handErr)
 	}
 	h.signOff(last)
 	return errors.Join(err, h.coord.Close(), h.transport.Close())
+}
+
+// waitLeaderless returns when ctx ends, or the voters have had no leader for longer than an election
+// takes. Then the other hosts have stopped too, and no hand-over can be decided.
+func (h *Host) waitLeaderless(ctx context.Context) {
+	for led := time.Now(); time.Since(led) < 2*h.coord.Lease() && sleep(ctx, readyPoll); {
+		if h.coord.Status().Leader != "" {
+			led = time.Now()
+		}
+	}
 }
 
 // signOff removes a host that only forwards from the view. Such hosts often have a new name at each

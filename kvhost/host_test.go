@@ -99,6 +99,21 @@ func TestCloseHandsOver(t *testing.T) {
 	})
 }
 
+func TestCloseDoesNotWaitWithoutVoters(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.start("a", "b", "c")
+		c.count("a", 1)
+		primary, second, third := c.roles()
+		must(c.T, c.up[second].Coordinator().Close())
+		must(c.T, c.up[third].Coordinator().Close())
+		began := time.Now()
+		must(c.T, c.up[primary].Close())
+		if took := time.Since(began); took >= handOverTimeout/2 {
+			c.Errorf("Close took %v", took)
+		}
+	})
+}
+
 func TestEachDiskIsLostInTurn(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")

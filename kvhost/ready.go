@@ -73,9 +73,8 @@ func (h *Host) unready() error {
 		return err
 	}
 	v, s, voter := h.coord.View(), h.node.Status(), h.coord.Status()
-	votes := h.cfg.isPeer && !errors.Is(voter.Err, consensus.ErrRemoved)
 	switch _, known := v.Nodes[cluster.NodeID(s.ID)]; {
-	case voter.Err != nil && !errors.Is(voter.Err, consensus.ErrRemoved):
+	case voter.Err != nil:
 		return voter.Err
 	case voter.Leader == "":
 		return kv.ErrNoQuorum
@@ -84,7 +83,7 @@ func (h *Host) unready() error {
 			"if that lasts, two hosts have the same ID", kv.ErrRecovering)
 	case !announced(v, s):
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
-	case votes && !voter.Votes:
+	case h.cfg.isPeer && !voter.Votes:
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
 	}
 	if err := unserved(v, h.cfg.Node.MinInSync); err != nil {
@@ -156,6 +155,8 @@ func (h *Host) obstacle() error {
 			"(with its own directory), and start it again", err, shellWord(h.cfg.Dir))
 	case errors.Is(err, cluster.ErrInvalid):
 		return voterError(err)
+	case errors.Is(err, consensus.ErrOtherCluster):
+		return alias{err, kv.ErrInvalid}
 	}
 	if err := h.lastJoin(); errors.Is(err, kv.ErrInvalid) {
 		return err
