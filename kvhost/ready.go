@@ -25,6 +25,7 @@ const (
 // and why. The host goes on trying. Ready returns early if only an operator can help:
 //
 //   - consensus.ErrMajorityLost: most peers have lost their disks. The error names the command.
+//   - consensus.ErrRemoved: this peer was removed, or runs with a disk that was replaced.
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is.
 //   - kv.ErrStorage: the disk has failed.
 //   - kv.ErrClosed: the host is closed.
@@ -148,6 +149,8 @@ func (h *Host) obstacle() error {
 	switch err := h.coord.Status().Err; {
 	case errors.Is(err, consensus.ErrDisk), errors.Is(err, consensus.ErrLaterRelease):
 		return alias{err, kv.ErrStorage}
+	case errors.Is(err, consensus.ErrRemoved):
+		return err
 	}
 	switch err := h.coord.Explain(); {
 	case errors.Is(err, consensus.ErrMajorityLost):

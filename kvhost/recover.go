@@ -17,6 +17,11 @@ import (
 // empty directories get their votes and the data by themselves. Acknowledged writes that this host
 // had not received are lost; there are none if it was in sync. consensus.Recover has the details.
 //
+// Empty no directory that still has data: it may hold later writes than this host. If another peer
+// has kept its votes, remove only "raft" in its directory. Start such peers together with this one.
+//
+// If no copy that is left was in sync, the group waits for Node.Failover with Force. Ready says so.
+//
 // The error matches kv.ErrLocked if the host runs, and consensus.ErrNoState if dir holds no voter.
 func Recover(ctx context.Context, dir string) error {
 	o, err := readOwner(dir)

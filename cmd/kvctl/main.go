@@ -28,6 +28,11 @@ refused from then on. Go on only if a majority of the disks is gone for good,
 and do this for no second host.
 Type yes to go on: `
 
+const recovered = `Recovered. Start this host and the other peers together.
+If a peer has kept its old votes, first remove "raft" in its directory.
+Keep "data" on every peer: it may hold later writes than this host.
+`
+
 func main() { os.Exit(run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
 
 // run carries out a command line, and returns the exit status.
@@ -51,7 +56,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 		fmt.Fprintln(errs, "kvctl:", err)
 		return 1
 	}
-	fmt.Fprintln(out, "Recovered. Start this host, then the other peers with empty directories.")
+	fmt.Fprint(out, recovered)
 	return 0
 }
 

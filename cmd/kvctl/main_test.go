@@ -55,7 +55,7 @@ func TestRecoverAsksFirst(t *testing.T) {
 	if generation, _ := startOnce(t, dir, addr); generation != first {
 		t.Fatal("recovered without a yes")
 	}
-	expect(t, 0, "Recovered", "yes\r\n", "recover", "-dir", dir)
+	expect(t, 0, `Keep "data"`, "yes\r\n", "recover", "-dir", dir)
 	if generation, starts := startOnce(t, dir, addr); generation == first || starts != 3 {
 		t.Errorf("generation %v after %v, %d starts", generation, first, starts)
 	}
