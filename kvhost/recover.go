@@ -19,6 +19,7 @@ import (
 //
 // Empty no directory that still has data: it may hold later writes than this host. If another peer
 // has kept its votes, remove only "raft" in its directory. Start such peers together with this one.
+// Restart the hosts that only forward: they stay with the cluster as it was.
 //
 // If no copy that is left was in sync, the group waits for Node.Failover with Force. Ready says so.
 //

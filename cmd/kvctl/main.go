@@ -31,6 +31,7 @@ Type yes to go on: `
 const recovered = `Recovered. Start this host and the other peers together.
 If a peer has kept its old votes, first remove "raft" in its directory.
 Keep "data" on every peer: it may hold later writes than this host.
+Restart the hosts that only forward.
 `
 
 func main() { os.Exit(run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
