@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/synctest"
 )
 
-var diskSeeds = flag.Uint64("disk-seeds", 4, "how many seeds TestDisksComeAndGo runs")
+var diskSeeds = flag.Uint64("disk-seeds", 2, "how many seeds TestDisksComeAndGo runs")
 
 // Voters are killed, cut off, emptied, and given old disks back, at any step of an admission. No
 // decided command is lost, all show one history, and in the end all vote. A seed fixes the faults

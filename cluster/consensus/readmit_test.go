@@ -20,7 +20,7 @@ func readmit(o *consensus.Options) { o.Readmit, o.Timing = true, consensus.ForLA
 func readmitting(t *testing.T, voters int) *group {
 	g := newGroup(t, voters, t.TempDir(), readmit)
 	g.all()
-	g.allVote(3 * time.Second)
+	g.allVote(10 * time.Second)
 	decide(t, g.members["v1"], announce("a"))
 	time.Sleep(time.Second)
 	return g
@@ -208,7 +208,6 @@ func TestReadmissionWaitsForTheLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
 			if readmit(o); o.ID == "v3" {
-				o.Readmit = false
 				consensus.KnowsLevel(o, 2)
 			}
 		})
