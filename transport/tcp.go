@@ -135,7 +135,8 @@ func (t *tcpTransport) Dial(ctx context.Context, to Peer, p Protocol) (Stream, e
 	case t.ctx.Err() != nil:
 		err = ErrClosed
 	case errors.Is(ctx.Err(), context.DeadlineExceeded): // the text tells how far the dial came
-		err = fmt.Errorf("%w: %s", ctx.Err(), strings.TrimPrefix(err.Error(), ErrUnreachable.Error()+": "))
+		err = fmt.Errorf("%w: %s", ctx.Err(),
+			strings.TrimPrefix(err.Error(), ErrUnreachable.Error()+": "))
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	}
@@ -159,7 +160,8 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 	s, err := t.introduce(ctx, raw, to, p)
 	// Once the deadline is set, the connection is of no use.
 	if !interrupted() && (err == nil || errors.Is(err, ErrUnreachable)) {
-		err = fmt.Errorf("%w: it accepts the connection and does not answer: %w", ErrUnreachable, os.ErrDeadlineExceeded)
+		err = fmt.Errorf("%w: it accepts the connection and does not answer: %w", ErrUnreachable,
+			os.ErrDeadlineExceeded)
 	}
 	if err == nil && !s.start(false) {
 		err = ErrClosed

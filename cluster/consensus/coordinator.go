@@ -109,7 +109,8 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	o = o.withDefaults()
 	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(), links: map[transport.Peer]*link{}, stopped: make(chan struct{})}
 	c.stop = sync.OnceFunc(func() { close(c.stopped) })
-	c.restarted, c.changes, c.stir = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
+	c.restarted, c.changes, c.stir = make(chan struct{}, 1), make(chan struct{}, 1),
+		make(chan struct{}, 1)
 	c.voters.Store(&o.Peers)
 	if !o.Generation.IsZero() {
 		c.heard.Store(&o.Generation)

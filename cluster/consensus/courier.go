@@ -66,7 +66,8 @@ func (t *courier) InstallSnapshot(id raft.ServerID, at raft.ServerAddress,
 	return err
 }
 
-// insist repeats what has failed with err, while this voter leads in the term and lists the address.
+// insist repeats what has failed with err, while this voter leads in the term and lists the
+// address.
 func (t *courier) insist(err error, at raft.ServerAddress, term uint64, try func() error) error {
 	c := t.c
 	most := c.opts.Timing.Heartbeat / 2

@@ -50,11 +50,13 @@ type shuffle struct {
 
 func newShuffle(t *testing.T, seed uint64) *shuffle {
 	g := readmitting(t, 3+2*int(seed%2))
-	s := &shuffle{group: g, r: rand.New(rand.NewPCG(seed, 1)), generation: g.members["v1"].Status().Generation,
-		history: map[uint64]string{}, shelf: map[string][]string{}, swapped: map[string]bool{}}
+	s := &shuffle{group: g, r: rand.New(rand.NewPCG(seed, 1)),
+		generation: g.members["v1"].Status().Generation,
+		history:    map[uint64]string{}, shelf: map[string][]string{}, swapped: map[string]bool{}}
 	for i, a := range g.peers {
 		for _, b := range g.peers[:i] {
-			g.network.Delay(cluster.NodeID(a.ID), cluster.NodeID(b.ID), time.Duration(1+s.r.IntN(10))*time.Millisecond)
+			g.network.Delay(cluster.NodeID(a.ID), cluster.NodeID(b.ID),
+				time.Duration(1+s.r.IntN(10))*time.Millisecond)
 		}
 	}
 	return s
@@ -107,7 +109,8 @@ func (s *shuffle) propose(step int) {
 		return
 	}
 	whole := len(s.members) == len(s.peers) && s.voting()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(50+s.r.IntN(500))*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(),
+		time.Duration(50+s.r.IntN(500))*time.Millisecond)
 	defer cancel()
 	cmd := announce(fmt.Sprint("n", step))
 	if v, err := c.Propose(ctx, cmd); err == nil {
@@ -142,7 +145,9 @@ func (s *shuffle) finish() {
 	})
 	decide(s.t, s.members["v1"], announce("last"))
 	for id, c := range s.members {
-		s.until(time.Minute, id+" has the log", func() bool { return consensus.Decided(c).Nodes["last"].ID != "" })
+		s.until(time.Minute, id+" has the log", func() bool {
+			return consensus.Decided(c).Nodes["last"].ID != ""
+		})
 		v := consensus.Decided(c)
 		s.check(c, v)
 		for _, n := range s.decided {

@@ -32,7 +32,8 @@ import (
 //     its vote back when it has the log up to that point. So even if no node remembers the lost
 //     disk, no decision depends on it.
 //
-// With Options.Readmit, the last two cases are one: the disk comes in as a new voter. See readmit.go.
+// With Options.Readmit, the last two cases are one: the disk comes in as a new voter. See
+// readmit.go.
 //
 // A disk is identified by a random ID in its stable store. Voters send each other theirs, and each
 // voter stores what it has heard.
@@ -62,7 +63,8 @@ func (c *Coordinator) enter() {
 		case c.leftOut():
 			c.introduce(false)
 			err = c.comeIn(true)
-		case listed && s.Suffrage == raft.Nonvoter && !c.seated(): // it has the log up to where it lost its vote
+		case listed && s.Suffrage == raft.Nonvoter &&
+			!c.seated(): // it has the log up to where it lost its vote
 			err = c.askIn()
 		default:
 			pause = c.takePart(s, listed, pause)
@@ -225,7 +227,9 @@ func (c *Coordinator) found(fresh map[string]cluster.ID) error {
 			return fmt.Errorf("note with whom it founds: %w", err)
 		}
 	}
-	err := wait(c.ctx, c, func() raft.Future { return c.raft().BootstrapCluster(bootstrap(c.opts.Peers)) })
+	err := wait(c.ctx, c, func() raft.Future {
+		return c.raft().BootstrapCluster(bootstrap(c.opts.Peers))
+	})
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("found the cluster: %w", err)
 	}
@@ -351,7 +355,8 @@ func (c *Coordinator) invite(ctx context.Context, p Peer) (raft.ServerID, error)
 		// shows when it is dialled.
 		return seat, nil
 	}
-	if c.fsm.latest().Level >= seatLevel && !s.disk.IsZero() && c.checkCandidate(ctx, p, s.disk) == nil {
+	if c.fsm.latest().Level >= seatLevel && !s.disk.IsZero() &&
+		c.checkCandidate(ctx, p, s.disk) == nil {
 		return seatOf(p.ID, s.disk), nil
 	}
 	if old := c.met(p.ID); !old.IsZero() && !s.disk.IsZero() && s.disk != old {
@@ -364,6 +369,7 @@ func (c *Coordinator) invite(ctx context.Context, p Peer) (raft.ServerID, error)
 	if err := wait(ctx, c, func() raft.Future { return c.raft().Barrier(c.patience()) }); err != nil {
 		return seat, err
 	}
-	_, err = c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: true, level: c.opts.level, adds: true})
+	_, err = c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: true,
+		level: c.opts.level, adds: true})
 	return seat, err
 }

@@ -242,9 +242,10 @@ func (l *layer) dialAnywhere(a raft.ServerAddress, timeout time.Duration) (net.C
 	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
 	seat, _ := splitAddress(a)
-	return anywhere(ctx, l.places(peerAt(a)), func(ctx context.Context, p transport.Peer) (net.Conn, error) {
-		return l.dialAt(ctx, p, diskOf(seat))
-	}, func(c net.Conn) { _ = c.Close() })
+	return anywhere(ctx, l.places(peerAt(a)),
+		func(ctx context.Context, p transport.Peer) (net.Conn, error) {
+			return l.dialAt(ctx, p, diskOf(seat))
+		}, func(c net.Conn) { _ = c.Close() })
 }
 
 func (l *layer) dialAt(ctx context.Context, p transport.Peer, disk cluster.ID) (net.Conn, error) {

@@ -85,7 +85,9 @@ func (c *Coordinator) beginGeneration() error {
 			return err
 		}
 	}
-	f, done, err := ask(c, func() raft.ApplyFuture { return c.raft().Apply(genesisEntry(cluster.ID{}, next), c.patience()) })
+	f, done, err := ask(c, func() raft.ApplyFuture {
+		return c.raft().Apply(genesisEntry(cluster.ID{}, next), c.patience())
+	})
 	if err == nil {
 		<-done
 		err = f.Error()
@@ -173,7 +175,9 @@ func (l *leadership) propose(ctx context.Context, cmd cluster.Command) (cluster.
 		release()
 		return cluster.View{}, err
 	}
-	f, done, err := ask(l.c, func() raft.ApplyFuture { return l.c.raft().Apply(commandEntry(l.term, b), l.c.patience()) })
+	f, done, err := ask(l.c, func() raft.ApplyFuture {
+		return l.c.raft().Apply(commandEntry(l.term, b), l.c.patience())
+	})
 	if err != nil {
 		release()
 		return cluster.View{}, errNotLeader

@@ -51,18 +51,22 @@ func (c *Coordinator) tally() (t tally) {
 // blocks reports whether the voters other than these are no majority.
 func (t tally) blocks(ids []string) bool { return len(ids) > 0 && t.voters-len(ids) <= t.voters/2 }
 
-// loss returns why the voters in this voter's log can form no majority even if all hosts run, or nil.
+// loss returns why the voters in this voter's log can form no majority even if all hosts run, or
+// nil.
 func (c *Coordinator) loss() error {
 	if c.store == nil || c.fsm.current().IsZero() || c.inTouch() || c.removed.Load() != nil {
 		return nil
 	}
 	t := c.tally()
 	// A disk of this cluster that is in another generation now may have been recovered.
-	moved := slices.ContainsFunc(t.foreign, func(id string) bool { return !slices.Contains(t.lost, id) })
+	moved := slices.ContainsFunc(t.foreign, func(id string) bool {
+		return !slices.Contains(t.lost, id)
+	})
 	switch {
 	case moved && (t.blocks(t.foreign) || t.blocks(t.lost)):
 		return fmt.Errorf("%w: voters %q were recovered, or have founded a cluster, without %q, whose state "+
-			"is untouched; empty the directories on the side that you give up", ErrOtherCluster, t.foreign, t.kept)
+			"is untouched; empty the directories on the side that you give up", ErrOtherCluster,
+			t.foreign, t.kept)
 	case !t.blocks(t.lost):
 		return nil
 	}
@@ -79,7 +83,8 @@ func (c *Coordinator) loss() error {
 			"of this one; to go on with this one, stop them and empty their directories; %s",
 			ErrMajorityLost, t.lost, t.foreign, ErrOtherCluster, advice)
 	}
-	return fmt.Errorf("%w: of %d voters, %q have empty disks; %s", ErrMajorityLost, t.voters, t.lost, advice)
+	return fmt.Errorf("%w: of %d voters, %q have empty disks; %s", ErrMajorityLost, t.voters,
+		t.lost, advice)
 }
 
 // lossHeard returns the loss that this voter sees, or that it was told of while it has no state.
@@ -104,7 +109,8 @@ func (c *Coordinator) heed() {
 			continue
 		}
 		replies := atOnce(holders, c.askLoss)
-		if i := slices.IndexFunc(replies, func(r reply) bool { return r.code == codeOK && len(r.body) > 0 }); i >= 0 {
+		if i := slices.IndexFunc(replies,
+			func(r reply) bool { return r.code == codeOK && len(r.body) > 0 }); i >= 0 {
 			var err error = &remote{text: string(replies[i].body), is: ErrMajorityLost}
 			c.told.Store(&err)
 		} else if slices.ContainsFunc(replies, func(r reply) bool { return r.err == nil }) {

@@ -20,7 +20,8 @@ func (g *group) explains(id string, want error, text string) {
 }
 
 func (g *group) recover(id string) {
-	o := consensus.Options{ID: id, Dir: filepath.Join(g.dir, id), Transport: g.ends[id], Peers: g.peers}
+	o := consensus.Options{ID: id, Dir: filepath.Join(g.dir, id), Transport: g.ends[id],
+		Peers: g.peers}
 	must(g.t, consensus.Recover(within(g.t, time.Minute), o))
 }
 
@@ -81,7 +82,9 @@ func TestSurvivorStaysOutOfASecondCluster(t *testing.T) {
 			g.lose("v1")
 			g.lose("v2")
 			v1, v2 := g.open("v1"), g.open("v2")
-			g.until(time.Minute, "they found", func() bool { return v1.Status().Last > 0 && v2.Status().Last > 0 })
+			g.until(time.Minute, "they found", func() bool {
+				return v1.Status().Last > 0 && v2.Status().Last > 0
+			})
 			if early {
 				g.network.Partition("v1", "v2")
 			} else {

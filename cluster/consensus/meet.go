@@ -175,7 +175,8 @@ func (c *Coordinator) introduce(votes bool) bool {
 		if !answered || votes && s.met.IsZero() && !s.disk.IsZero() { // it knows of no cluster yet
 			all = false
 		}
-		if s.young && s.generation == c.fsm.current() && !c.isYoung() && c.keepYoung(s.generation) != nil {
+		if s.young && s.generation == c.fsm.current() && !c.isYoung() &&
+			c.keepYoung(s.generation) != nil {
 			all = false
 		}
 	}

@@ -224,7 +224,8 @@ func (c *Coordinator) hopeless(err error) bool {
 		return errors.Is(err, transport.ErrWrongCluster) && !c.hasState()
 	}
 	// A voter of this cluster may still be found by others, whatever its own list says.
-	return errors.Is(err, transport.ErrWrongCluster) || c.raft() == nil && errors.Is(err, transport.ErrWrongPeer)
+	return errors.Is(err, transport.ErrWrongCluster) || c.raft() == nil &&
+		errors.Is(err, transport.ErrWrongPeer)
 }
 
 // unanswered returns the error for a request for which no leader was found in time.

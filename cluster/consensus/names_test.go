@@ -38,12 +38,14 @@ type resolving struct {
 	names *names
 }
 
-func (r resolving) Dial(ctx context.Context, to transport.Peer, p transport.Protocol) (transport.Stream, error) {
+func (r resolving) Dial(ctx context.Context, to transport.Peer,
+	p transport.Protocol) (transport.Stream, error) {
 	r.names.lookups.Add(1)
 	switch at, _ := r.names.Load(to.Addr); at {
 	case nil:
 	case unknownName:
-		return nil, fmt.Errorf("%w: %w", transport.ErrUnreachable, &net.DNSError{Err: "no such host", Name: to.Addr})
+		return nil, fmt.Errorf("%w: %w", transport.ErrUnreachable,
+			&net.DNSError{Err: "no such host", Name: to.Addr})
 	case blackHole:
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -58,14 +60,16 @@ func TestNamesLeadAstrayForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, n := readmitting(t, 3), &names{}
 		g.opts = n.use
-		for _, wrong := range [][]string{{"mem://v2", "mem://v3", "mem://v1"}, {unknownName, blackHole, blackHole}} {
+		for _, wrong := range [][]string{{"mem://v2", "mem://v3", "mem://v1"},
+			{unknownName, blackHole, blackHole}} {
 			g.kill("v1", "v2", "v3")
 			for i, p := range g.peers {
 				n.Store(p.Addr, wrong[i])
 			}
 			g.all()
 			f := g.open("f")
-			if _, err := f.Voters(within(t, 10*time.Second)); err == nil || errors.Is(err, cluster.ErrInvalid) {
+			if _, err := f.Voters(within(t, 10*time.Second)); err == nil ||
+				errors.Is(err, cluster.ErrInvalid) {
 				t.Errorf("while the names lead to %q: %v", wrong, err)
 			}
 			n.Clear()
@@ -91,7 +95,8 @@ func TestFirstHostWaitsQuietly(t *testing.T) {
 		mu.Lock()
 		said := log.String()
 		mu.Unlock()
-		if rate := float64(n.lookups.Load()) / wait.Seconds(); strings.Count(said, "\n") != 2 || rate > 30 {
+		if rate := float64(n.lookups.Load()) / wait.Seconds(); strings.Count(said, "\n") != 2 ||
+			rate > 30 {
 			t.Errorf("%.0f dials a second, and the log says:\n%s", rate, said)
 		}
 		g.open("v3")
@@ -112,7 +117,9 @@ func TestVoterThatWasLongAwayCatchesUpAtOnce(t *testing.T) {
 		decide(t, g.members[leader], announce("b"))
 		time.Sleep(23 * time.Second) // Raft's own pause would have just begun
 		c := g.open(away)
-		g.until(time.Second, "it has the log", func() bool { return len(consensus.Decided(c).Nodes) == 2 })
+		g.until(time.Second, "it has the log", func() bool {
+			return len(consensus.Decided(c).Nodes) == 2
+		})
 	})
 }
 
@@ -128,7 +135,8 @@ func TestMissingNamesEachVoterDespiteAQuorum(t *testing.T) {
 		g.network.Hang("v1", "v4")
 		g.kill("v5")
 		err := v1.Missing(t.Context())
-		for _, want := range []string{"v3", "does not resolve", "v4", "does not answer", "v5", "unreachable"} {
+		for _, want := range []string{"v3", "does not resolve", "v4", "does not answer", "v5",
+			"unreachable"} {
 			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "v2") {
 				t.Errorf("want %q: %v", want, err)
 			}
@@ -145,7 +153,8 @@ func TestSecondProcessGetsNoSeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := readmitting(t, 3)
 		for i, p := range g.peers {
-			end, err := g.network.Listen(transport.MemoryOptions{NodeID: cluster.NodeID(p.ID), Addr: "mem://twin"})
+			end, err := g.network.Listen(transport.MemoryOptions{NodeID: cluster.NodeID(p.ID),
+				Addr: "mem://twin"})
 			must(t, err)
 			o := consensus.Options{ID: p.ID, Dir: t.TempDir(), Transport: end, Readmit: true}
 			o.Peers = append(o.Peers, g.peers...)

@@ -132,7 +132,7 @@ func (c *Coordinator) claim(w wish) error {
 	case s.seat == "":
 		c.noteRemoval("its node goes on; AddVoter gives it its vote back")
 	default:
-		c.noteRemoval("another disk has taken its place; start the host with that disk, or with an empty directory")
+		c.noteRemoval("another disk has taken its place; start with that one, or an empty directory")
 	}
 	return nil
 }
@@ -162,7 +162,9 @@ func (l *leadership) giveSeat(ctx context.Context, body []byte) ([]byte, error) 
 		case isNew:
 			return c.replace(ctx, s.ID, m)
 		case m.wish == wishVote && s.ID == seat && s.Suffrage != raft.Voter:
-			return wait(ctx, c, func() raft.Future { return c.raft().AddVoter(seat, s.Address, 0, c.patience()) })
+			return wait(ctx, c, func() raft.Future {
+				return c.raft().AddVoter(seat, s.Address, 0, c.patience())
+			})
 		}
 		return nil
 	})
@@ -213,7 +215,8 @@ func (c *Coordinator) checkClaim(ctx context.Context, m claim) error {
 		defer cancel()
 		s, err := c.visit(ctx, p, false)
 		if err != nil {
-			return fmt.Errorf("%w: the leader cannot reach voter %q at %s: %w", cluster.ErrRefused, p.ID, p.Addr, err)
+			return fmt.Errorf("%w: the leader cannot reach voter %q at %s: %w", cluster.ErrRefused, p.ID,
+				p.Addr, err)
 		}
 		if s.disk != m.disk {
 			return fmt.Errorf("%w: voter %q runs at %s with another disk", cluster.ErrAlive, p.ID, p.Addr)

@@ -56,7 +56,9 @@ func lists(list []Peer, id string) bool {
 	return slices.ContainsFunc(list, func(p Peer) bool { return p.ID == id })
 }
 
-func (p Peer) place() transport.Peer { return transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr} }
+func (p Peer) place() transport.Peer {
+	return transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr}
+}
 
 // atOnce calls f for all elements at the same time, so that a host that hangs delays no other.
 func atOnce[T, R any](list []T, f func(T) R) []R {
@@ -95,7 +97,8 @@ func (c *Coordinator) ping(ctx context.Context, at transport.Peer) error {
 		return err
 	}
 	defer s.Close()
-	f := transport.Frame{Head: request{kind: askVoters, left: left(ctx), generation: c.generation()}.head()}
+	f := transport.Frame{Head: request{kind: askVoters, left: left(ctx),
+		generation: c.generation()}.head()}
 	if err = s.Send(ctx, f); err == nil {
 		f, err = s.Recv(ctx)
 	}

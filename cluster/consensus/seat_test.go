@@ -30,7 +30,8 @@ func FuzzSeats(f *testing.F) {
 			}
 		}
 		peerAt(raft.ServerAddress(b))
-		if id, disk := splitSeat(seatOf(string(b), cluster.ID{3})); id != string(b) || disk != (cluster.ID{3}) {
+		if id, disk := splitSeat(seatOf(string(b), cluster.ID{3})); id != string(b) ||
+			disk != (cluster.ID{3}) {
 			t.Errorf("the seat of %q is read as that of %q, %v", b, id, disk)
 		}
 	})

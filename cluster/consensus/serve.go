@@ -197,7 +197,8 @@ func (c *Coordinator) addVoter(ctx context.Context, p Peer) error {
 	}
 	return c.changing(ctx, func() error {
 		if s, listed := c.listed(p.ID); listed && s.ID != seat {
-			return fmt.Errorf("%w: voter %q has another disk now; call RemoveVoter first", cluster.ErrRefused, p.ID)
+			return fmt.Errorf("%w: voter %q has another disk now; call RemoveVoter first",
+				cluster.ErrRefused, p.ID)
 		}
 		return wait(ctx, c, func() raft.Future {
 			return c.raft().AddVoter(seat, raftAddress(seat, p.Addr), 0, c.patience())
@@ -265,5 +266,6 @@ func (c *Coordinator) inTouch() bool {
 	if c.raft() == nil || c.fsm.halted() != nil || c.diskFault() != nil || c.stalls() {
 		return false
 	}
-	return c.leading.Load() != nil || c.raft().State() == raft.Leader || time.Since(c.raft().LastContact()) < c.patience()
+	return c.leading.Load() != nil || c.raft().State() == raft.Leader ||
+		time.Since(c.raft().LastContact()) < c.patience()
 }

@@ -53,7 +53,8 @@ func (c *Coordinator) Status() Status {
 	}
 	_, id := c.raft().LeaderWithID()
 	s.State, s.Leader, s.Term = c.raft().State().String(), nodeOf(id), c.raft().CurrentTerm()
-	s.Last, s.Committed, s.Applied = c.raft().LastIndex(), c.raft().CommitIndex(), c.raft().AppliedIndex()
+	s.Last, s.Committed, s.Applied = c.raft().LastIndex(), c.raft().CommitIndex(),
+		c.raft().AppliedIndex()
 	return s
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 // Generations keep two clusters apart, but a founder has none until its first leader has drawn one.
-// If two emptied hosts found a cluster, and the survivor of the old one returns in that moment, Raft
-// would take all three for one cluster and mix their logs. So with Options.Readmit, a founder
+// If two emptied hosts found a cluster, and the survivor of the old one returns in that moment,
+// Raft would take all three for one cluster and mix their logs. So with Options.Readmit, a founder
 // without a generation talks only to disks that it came to know while they had none either.
 
 // fellowKey is followed by a voter's ID. It holds the disk with which that voter first connected,
@@ -33,13 +33,15 @@ func (c *Coordinator) firstDisk(id string) cluster.ID {
 // vouch decides on a connection of Raft's with a peer of the given generation.
 func (c *Coordinator) vouch(ctx context.Context, p transport.Peer, theirs cluster.ID) error {
 	id := string(p.ID)
-	founding := c.fsm.current().IsZero() && !c.seated() && c.kept([]byte(companionKey+c.opts.ID)) == c.disk
+	founding := c.fsm.current().IsZero() && !c.seated() &&
+		c.kept([]byte(companionKey+c.opts.ID)) == c.disk
 	if !c.readmits() || !founding && !theirs.IsZero() {
 		return nil
 	}
-	s, err := anywhere(ctx, c.places(p), func(ctx context.Context, at transport.Peer) (standing, error) {
-		return c.visit(ctx, Peer{id, at.Addr}, false)
-	}, func(standing) {})
+	s, err := anywhere(ctx, c.places(p),
+		func(ctx context.Context, at transport.Peer) (standing, error) {
+			return c.visit(ctx, Peer{id, at.Addr}, false)
+		}, func(standing) {})
 	switch known := c.firstDisk(id); {
 	case errors.Is(err, ErrProtocol): // the first release does not tell its disk
 		return nil

@@ -28,7 +28,8 @@ func (v *visits) latest() map[Peer]visited {
 	return maps.Clone(v.last)
 }
 
-// start returns those of the list to which no visit is under way, and forgets all that are not in it.
+// start returns those of the list to which no visit is under way, and forgets all that are not in
+// it.
 func (v *visits) start(list []Peer) (idle []Peer) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -65,7 +66,8 @@ func answerOf(all map[Peer]visited, id string) (standing, bool) {
 // waits only a moment, so that a host that hangs delays nothing. A slow visit goes on, and a later
 // call returns its result.
 func (c *Coordinator) visitAll(list []Peer, votes bool) map[Peer]visited {
-	idle := c.visits.start(slices.DeleteFunc(slices.Clone(list), func(p Peer) bool { return p.ID == c.opts.ID }))
+	idle := c.visits.start(slices.DeleteFunc(slices.Clone(list),
+		func(p Peer) bool { return p.ID == c.opts.ID }))
 	done := make(chan struct{}, len(idle))
 	for _, p := range idle {
 		c.wg.Go(func() {

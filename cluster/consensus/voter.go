@@ -106,9 +106,10 @@ func (c *Coordinator) openVoter() error {
 	level := func() uint32 { return c.fsm.latest().Level }
 	refusals := &said{last: map[string]*line{}}
 	generation := func() cluster.ID { return cmp.Or(c.fsm.current(), c.kept(seatKey)) }
-	c.layer = newLayer(c.opts.Transport, self, generation, level, func(peer cluster.NodeID, err error) {
-		c.refused(refusals, peer, err)
-	})
+	c.layer = newLayer(c.opts.Transport, self, generation, level,
+		func(peer cluster.NodeID, err error) {
+			c.refused(refusals, peer, err)
+		})
 	c.layer.places, c.layer.stalls, c.layer.part = c.places, c.stalls, c.patience()
 	c.layer.seat, c.layer.vouch = c.seat, c.vouch
 	if c.store != nil {
@@ -157,7 +158,8 @@ func (c *Coordinator) openVoter() error {
 }
 
 // newRaft starts Raft under this voter's seat.
-func (c *Coordinator) newRaft(logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) error {
+func (c *Coordinator) newRaft(logs raft.LogStore, stable raft.StableStore,
+	snaps raft.SnapshotStore) error {
 	config := c.opts.raftConfig()
 	config.LocalID = c.seat()
 	// NewRaft panics if there is a gap between its snapshots and its log.
