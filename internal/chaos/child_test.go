@@ -35,6 +35,7 @@ type childArg struct {
 	lives                  int               // how often it was replaced
 	Via                    map[string]string // by the address of a peer: its proxy, where the link begins
 	Asks                   bool              // its parent answers its system calls from the start
+	Host                   *hostArg          // if set, it runs on kvhost
 }
 
 func (a childArg) raftDir() string { return filepath.Join(a.Dir, "raft") }
@@ -79,6 +80,10 @@ func runChild(text string) {
 		}
 	}
 	log := hclog.New(&hclog.LoggerOptions{Output: logFile, Level: hclog.Debug})
+	if a.Host != nil {
+		runHost(a, log)
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	tcp, err := transport.ListenTCP(a.Addr, transport.TCPOptions{NodeID: cluster.NodeID(a.ID), ClusterID: group})
@@ -95,11 +100,22 @@ func runChild(text string) {
 		fail(err)
 	}
 	h := &child{dir: a.Dir, node: n, coord: c, closed: make(chan struct{})}
-	s := rpc.NewServer()
-	if err := s.RegisterName("Node", &service{h}); err != nil {
+	l := offer(a.Control, &service{h})
+	go func() { _ = n.Join(context.Background(), group) }()
+	<-h.closed
+	time.Sleep(50 * time.Millisecond) // for the answer
+	if err := errors.Join(c.Close(), tcp.Close(), l.Close()); err != nil {
 		fail(err)
 	}
-	l, err := net.Listen("tcp", a.Control)
+}
+
+// offer lets the parent call the methods of a service.
+func offer(addr string, service any) net.Listener {
+	s := rpc.NewServer()
+	if err := s.RegisterName("Node", service); err != nil {
+		fail(err)
+	}
+	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		fail(err)
 	}
@@ -112,12 +128,7 @@ func runChild(text string) {
 			go s.ServeConn(conn)
 		}
 	}()
-	go func() { _ = n.Join(context.Background(), group) }()
-	<-h.closed
-	time.Sleep(50 * time.Millisecond) // for the answer
-	if err := errors.Join(c.Close(), tcp.Close(), l.Close()); err != nil {
-		fail(err)
-	}
+	return l
 }
 
 // How a process ends that was told an error. A crash, or log.Fatal of a library, ends it otherwise.

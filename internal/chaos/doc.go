@@ -9,6 +9,9 @@
 // was refused is not, and transfers between accounts happened as a whole, once: the sum is kept.
 // And no two processes say at a time that they serve.
 //
+// TestHostRounds does to a program on kvhost what a deployment does, with no operator: restarts,
+// new addresses, an empty disk. It runs on Linux, where all of 127.0.0.0/8 is at hand.
+//
 // The processes are this package's own test binary. Everything that is drawn at random comes from
 // one seed, which is printed; what the processes' schedulers make of it is not repeated by it.
 // Where there is no SIGSTOP (Windows) there are no tests.
@@ -17,4 +20,6 @@
 //	go test -run TestFaults -duration 10m -seed 7    longer, and with that seed
 //	go test -run TestDiskFaults -diskfaults 1000     system calls on files fail, a thousand times
 //	go test -run TestFailoverTime -failovers 50      how long a failover takes
+//	go test -run TestHostRounds -rounds 100 -v       a hundred rounds; add -timeout 1h
+//	go test -run TestHostStartTime -starts 10 -v     how soon a new cluster serves
 package chaos

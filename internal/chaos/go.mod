@@ -8,6 +8,7 @@ require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hessonite/kv v0.0.0-00010101000000-000000000000
+	golang.org/x/net v0.57.0
 	golang.org/x/sys v0.49.0
 )
 
