@@ -25,13 +25,20 @@ type request struct {
 	began   time.Time
 	took    time.Duration
 	present bool // of a read: the key was acknowledged before it began
+	waking  bool // it began within wakeTime after its host had hung
 	// What was so at some moment of the request. A host that hangs counts as dead, one that got
 	// SIGTERM only as down.
 	hostDown, majorityDown, primaryDead, otherDead bool
 }
 
 // hostState is what the test has done to a host. It is up as soon as Open has returned.
-type hostState struct{ up, dead, primary bool }
+type hostState struct {
+	up, dead, primary bool
+	woke              time.Time // from a hang
+}
+
+// wakeTime is how long a host that has hung may take to notice that its connections were closed.
+const wakeTime = time.Second
 
 // clients send requests to the hosts that are up.
 type clients struct {
@@ -43,6 +50,7 @@ type clients struct {
 	rnd      *rand.Rand // nil until they begin
 	hosts    []hostState
 	sent     int
+	starts   int // of hosts
 	acked    []string
 	waiting  map[*request]chan struct{}
 	answered []*request
@@ -75,10 +83,11 @@ func (c *clients) end() {
 }
 
 // hostIsUp greets a host with a request of each kind, before it is ready.
-func (c *clients) hostIsUp(i int) {
+func (c *clients) hostIsUp(i int, woke time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hosts[i] = hostState{up: true}
+	c.hosts[i] = hostState{up: true, woke: woke}
+	c.starts++
 	if c.rnd != nil {
 		for _, kind := range callKinds {
 			c.send(i, kind)
@@ -131,10 +140,13 @@ func (c *clients) mark(r *request) {
 // send begins a request. The caller holds mu.
 func (c *clients) send(host int, kind string) <-chan struct{} {
 	c.sent++
-	r := &request{host: host, began: time.Now()}
+	r := &request{host: host, began: time.Now(), waking: time.Since(c.hosts[host].woke) < wakeTime}
 	r.Call = Call{Kind: kind, Key: fmt.Sprint("key-", c.sent), ID: kv.NewRequestID()}
 	switch kind {
-	case callAdd, callAddOnce:
+	case callAdd:
+		// A host that dies leaves its own counter in doubt. Those of the others stay exact.
+		r.Key = fmt.Sprintf("count-n%d-%d", host+1, c.starts)
+	case callAddOnce:
 		r.Key = kind
 	case callGet, callGetLin:
 		if n := len(c.acked); n > 0 { // the latest writes are the easiest to lose

@@ -20,13 +20,15 @@ func (r *request) verdict() (text string, kept bool) {
 		return "no answer, its own host has ended", r.hostDown
 	case r.majorityDown:
 		return "error, a majority was down", true
+	case r.hostDown && (r.primaryDead || r.otherDead):
+		return "error, its own host hung", true
 	case r.Kind == callSet && r.Err == "unknown" && r.primaryDead:
 		return "plain Set of unknown outcome, the primary died or hung", true
 	case r.Kind == callSet && r.Err == "unknown" && r.otherDead:
-		// The primary's lease may run out while the voters elect a leader.
+		// After a slow election, the voters' new leader may replace a primary that lives.
 		return "plain Set of unknown outcome, another host died or hung", true
-	case r.hostDown && (r.primaryDead || r.otherDead):
-		return "error, its own host hung", true
+	case r.Kind == callSet && r.Err == "unknown" && r.waking:
+		return "plain Set of unknown outcome, its own host had just hung", true
 	}
 	return "error, a majority was up", false
 }
@@ -74,8 +76,11 @@ func (l *ledger) enter(requests []*request) (longest time.Duration) {
 
 // check verifies that what was acknowledged is in a Dump, and what was refused is not.
 func (l *ledger) check(dump map[string]string) {
-	keys := 0
+	keys, counters := 0, map[string][]*request{}
 	for _, r := range l.requests {
+		if r.Kind == callAdd || r.Kind == callAddOnce {
+			counters[r.Key] = append(counters[r.Key], r)
+		}
 		if r.Kind != callSet && r.Kind != callSetOnce {
 			continue
 		}
@@ -89,15 +94,22 @@ func (l *ledger) check(dump map[string]string) {
 		}
 	}
 	l.f.t.Logf("%d acknowledged keys are on every host", keys)
-	l.checkCounter(callAdd, dump)
-	l.checkCounter(callAddOnce, dump)
+	exact := 0
+	for key, adds := range counters {
+		if l.checkCounter(key, adds, dump) {
+			exact++
+		}
+	}
+	l.f.t.Logf("%d of %d counters had to be exact, among them one of %d Adds with Once",
+		exact, len(counters), len(counters[callAddOnce]))
 }
 
-func (l *ledger) checkCounter(key string, dump map[string]string) {
+// checkCounter verifies that each Add has counted once. It reports whether all outcomes were known.
+func (l *ledger) checkCounter(key string, adds []*request, dump map[string]string) bool {
 	sums, open := map[string]bool{}, 0
-	for _, r := range l.requests {
+	for _, r := range adds {
 		switch {
-		case r.Kind != key, r.Err == "failed":
+		case r.Err == "failed":
 		case r.Err != "":
 			open++
 		case sums[r.Value]:
@@ -107,11 +119,10 @@ func (l *ledger) checkCounter(key string, dump map[string]string) {
 		}
 	}
 	_, value, _ := strings.Cut(dump[key], " ")
-	say := l.f.t.Logf
-	if n, err := strconv.Atoi(value); err != nil || n < len(sums) || n > len(sums)+open {
-		say = l.f.t.Errorf
+	if n, _ := strconv.Atoi(value); n < len(sums) || n > len(sums)+open {
+		l.f.t.Errorf("%s is %q: %d acknowledged, %d of unknown outcome", key, value, len(sums), open)
 	}
-	say("%s has counted to %s: %d acknowledged, %d of unknown outcome", key, value, len(sums), open)
+	return open == 0
 }
 
 func (l *ledger) report() {

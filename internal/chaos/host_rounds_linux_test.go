@@ -106,7 +106,7 @@ func (r *rounds) hang() {
 	r.disturb(syscall.SIGSTOP, i)
 	time.Sleep(r.maxHang >> r.rnd.IntN(3))
 	r.procs[i].signal(syscall.SIGCONT)
-	r.clients.hostIsUp(i)
+	r.clients.hostIsUp(i, time.Now())
 }
 
 // drawKinds returns the kind of each round. All kinds come up before one comes again.

@@ -85,7 +85,7 @@ func (s *site) start(hosts ...int) {
 		s.dns.addrs.Store(s.names[i], s.addrs[i])
 		wg.Go(func() {
 			if errs[i] = s.procs[i].start(); errs[i] == nil {
-				s.clients.hostIsUp(i)
+				s.clients.hostIsUp(i, time.Time{})
 			}
 		})
 	}
