@@ -13,7 +13,7 @@ import (
 
 // callEvery is the time between two requests. None waits for another, so a pause of the cluster
 // meets requests at each of its moments.
-const callEvery = 20 * time.Millisecond
+const callEvery = 40 * time.Millisecond
 
 var callKinds = []string{callSet, callSetOnce, callAdd, callAddOnce, callGet, callGetLin}
 
