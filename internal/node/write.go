@@ -314,7 +314,11 @@ func (n *Node) writeHere(
 	scratchPool.Put(sc)
 	switch {
 	case err == nil && lsn > 0:
-		return n.confirmWritten(ctx, r, lsn, o)
+		v, err := n.confirmWritten(ctx, r, lsn, o)
+		if err != nil {
+			err = n.outlastFence(ctx, r, lsn, o, err)
+		}
+		return v, err
 	case err == nil:
 		return n.confirmUnchanged(ctx, r, seen, o)
 	case lsn > 0:

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+)
+
+// outlastFence gives a second chance to a write that was appended at lsn, and then failed with err.
+//
+// When the host that leads the voters dies, writes wait for its copy, and the primary's lease may
+// run out during the election. A moment later the same reign continues, with the write in its
+// log. A write with an ID finds that out by its next try. Any other waits for it here.
+func (n *Node) outlastFence(
+	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions, err error,
+) error {
+	if !n.cfg.Hosted || o.Local || o.Request.hasID() || !errors.Is(err, ErrFenced) {
+		return err
+	}
+	retry := n.newRequestRetry(0) // the sender of a forwarded write cannot try again
+	ctx, cancel := context.WithTimeout(ctx, retry.limit())
+	defer cancel()
+	for ctx.Err() == nil {
+		moved, renewed := n.stateMove.wait(), n.lease.renewed.wait()
+		if !r.mayContinue(n.state.Load().machine) {
+			break
+		}
+		if n.confirm(ctx, r, lsn) == nil {
+			return n.stillEnough(r, o)
+		}
+		select {
+		case <-moved:
+		case <-renewed:
+		case <-ctx.Done():
+		}
+	}
+	return err
+}
+
+// mayContinue reports whether a node in that state serves in this reign, or would with a lease.
+func (g *reign) mayContinue(m replica.Machine) bool {
+	leads := m.State == replica.Primary || m.State == replica.Draining || m.State == replica.Fenced
+	return leads && m.Group == g.group && m.Epoch == g.epoch
+}
