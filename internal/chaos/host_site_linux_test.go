@@ -117,11 +117,16 @@ func (s *site) stop(sig syscall.Signal, hosts ...int) {
 	}
 }
 
-// await asks until the answer is nil.
+// await asks until the answer is nil. All hosts have to be up.
 func (s *site) await(what string, ask func() error) {
 	s.t.Helper()
 	end := time.Now().Add(time.Minute)
 	for err := ask(); err != nil; err = ask() {
+		for _, p := range s.procs {
+			if p.ended() {
+				s.t.Fatalf("%s has ended by itself: %v", p.id(), p.cmd.ProcessState)
+			}
+		}
 		if time.Now().After(end) {
 			s.t.Fatalf("waited a minute for %s: %v", what, err)
 		}
