@@ -38,7 +38,8 @@ func hostProgram(a childArg, log hclog.Logger) error {
 	return h.Close()
 }
 
-// runHost runs the program as on a machine whose only name server is that of the test.
+// runHost runs the program as on a machine whose only name server is that of the test. Errors
+// of look-ups still name the server of resolv.conf, which is never asked.
 func runHost(a childArg, log hclog.Logger) {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "udp", a.Host.NameServer)

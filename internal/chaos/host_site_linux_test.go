@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -31,8 +32,7 @@ type site struct {
 // newSite prepares n hosts, all of them peers, and starts none. It fills in the Peers and the
 // NameServer of arg.
 func newSite(t *testing.T, n int, arg hostArg) *site {
-	// A process that is killed has no exit code by which to report a race.
-	t.Setenv("GORACE", "halt_on_error=1 atexit_sleep_ms=0")
+	watchRaces(t)
 	s := &site{fleet: &fleet{t: t}, arg: arg, dns: newNameServer(t)}
 	s.arg.NameServer = s.dns.conn.LocalAddr().String()
 	s.last = netip.AddrFrom4([4]byte{127, byte(1 + rand.IntN(200)), byte(rand.IntN(256)), 0})
@@ -50,6 +50,30 @@ func newSite(t *testing.T, n int, arg hostArg) *site {
 	t.Cleanup(s.close)
 	t.Cleanup(s.clients.end)
 	return s
+}
+
+// watchRaces lets the test fail if a host reports a data race. It goes by files, because a process
+// that is killed has no exit code.
+func watchRaces(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "race")
+	t.Setenv("GORACE", "exitcode=0 atexit_sleep_ms=0 log_path="+path)
+	t.Cleanup(func() {
+		files, err := filepath.Glob(path + ".*")
+		must(t, err)
+		for _, file := range files {
+			text, err := os.ReadFile(file)
+			must(t, err)
+			for _, report := range strings.Split(string(text), "WARNING: DATA RACE")[1:] {
+				// When a voter's address changes, hashicorp/raft 1.8.0 overwrites its ID with an
+				// equal string, and reads it elsewhere without the lock.
+				if strings.Contains(report, ":\n  github.com/hashicorp/raft.updateLastAppended()") {
+					t.Log("a host has met the known race in hashicorp/raft")
+				} else {
+					t.Error("a host has a data race:", report)
+				}
+			}
+		}
+	})
 }
 
 // newNames gives each host a name that none has had. The old names resolve no more.
