@@ -317,6 +317,9 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k kind, bo
 	case rep.code != codeOK:
 		return nil, true, errorOf(rep.code, string(rep.body))
 	}
+	if c.raft() == nil { // one that asked the leader first gets no hint
+		c.leader.CompareAndSwap(nil, &to)
+	}
 	return rep.body, true, nil
 }
 

@@ -80,7 +80,7 @@ func (c *Coordinator) loss() error {
 	}
 	if len(t.foreign) > 0 {
 		return fmt.Errorf("%w: voters %q lost their disks, and %q have founded %w since, which lacks the data "+
-			"of this one; to go on with this one, stop them and empty their directories; %s",
+			"of this one; to go on with this one, stop them and empty only their voters' directories; %s",
 			ErrMajorityLost, t.lost, t.foreign, ErrOtherCluster, advice)
 	}
 	return fmt.Errorf("%w: of %d voters, %q have empty disks; %s", ErrMajorityLost, t.voters,

@@ -61,6 +61,10 @@ type Options struct {
 	// With it, a new cluster raises its feature level without waiting for first voters that have
 	// never started. And if another node answers at a voter's address, requests keep trying.
 	Readmit bool
+	// Returning says that this host has been in a cluster, although Dir may be empty. With Readmit,
+	// it then founds another only together with all of Peers, since one that is down may have the
+	// log. Dir keeps a note of that.
+	Returning bool
 	// Generation is the generation of the cluster that the node served before, as Status reported
 	// it. With it, the node never follows another cluster by itself, whichever voter answers first.
 	// Zero means that it has served no cluster. A voter knows the generation from its log. Recover

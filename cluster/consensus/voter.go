@@ -137,6 +137,11 @@ func (c *Coordinator) openVoter() error {
 	if term, err := stable.GetUint64([]byte("CurrentTerm")); err != nil || known && term == 0 {
 		return fail(errors.Join(err, fmt.Errorf("%w: %s is gone from %s, and snapshots are there; empty the directory", ErrStateLost, logFile, c.opts.Dir)))
 	}
+	if !known && c.opts.Returning {
+		if err := c.sawCluster(cluster.NewID()); err != nil { // which one it was is lost
+			return fail(err)
+		}
+	}
 	alone := len(c.opts.Peers) == 1 || c.opts.old // nobody else can know of a cluster
 	if !known && !c.opts.Voter && (c.store == nil || alone) {
 		if err := c.checkName(); err != nil {
