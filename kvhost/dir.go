@@ -73,10 +73,17 @@ func (c *config) checkDir() error {
 	}
 	o, err := readOwner(c.Dir)
 	if o != (owner{}) && (o.Cluster != c.Cluster || o.ID != c.ID) {
-		return fmt.Errorf("%w: %w: %s belongs to host %q of cluster %q, and this is %q of %q",
+		return fmt.Errorf("%w: %w: %s belongs to host %q of cluster %q, and this is %q of %q; "+
+			"correct ID, Cluster or Dir",
 			kv.ErrStorage, kv.ErrForeign, c.Dir, o.ID, o.Cluster, c.ID, c.Cluster)
 	}
 	return err
+}
+
+// lostVotes reports whether the node's directory has outlived the voter's, which is made first.
+func (c *config) lostVotes() bool {
+	files, _ := os.ReadDir(filepath.Join(c.Dir, voterDir)) // the voter reports a faulty disk
+	return len(files) == 0 && badger.Exists(filepath.Join(c.Dir, nodeDir))
 }
 
 // claimDir notes the owner of the directory. The node must be open: it has then locked the

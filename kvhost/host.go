@@ -92,6 +92,7 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 	}
 	if h.cfg.isPeer {
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)
+		o.Returning = h.cfg.lostVotes()
 	}
 	c, err := consensus.Open(ctx, o)
 	return c, voterError(err)

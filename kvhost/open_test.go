@@ -104,16 +104,6 @@ func TestDirectoryOfAnotherIsRefused(t *testing.T) {
 	fails(t, err, kv.ErrDamaged, ownerFile)
 }
 
-func TestShellWord(t *testing.T) {
-	for dir, want := range map[string]string{
-		"/var/lib/a-1": "/var/lib/a-1", "a b": "'a b'", "a'$(x)b": `'a'\''$(x)b'`,
-	} {
-		if got := shellWord(dir); got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	}
-}
-
 func FuzzDecodeOwner(f *testing.F) {
 	f.Add([]byte(`{"format":1,"cluster":"orders","id":"a","addr":"a:1"}`))
 	f.Add([]byte(`{"format":2,"cluster":"orders","id":"a"}`))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -154,8 +153,7 @@ func (h *Host) obstacle() error {
 	}
 	switch err := h.coord.Explain(); {
 	case errors.Is(err, consensus.ErrMajorityLost):
-		return fmt.Errorf("%w; stop one host that has its disk, run there `kvctl recover -dir %s` "+
-			"(with its own directory), and start it again", err, shellWord(h.cfg.Dir))
+		return fmt.Errorf("%w; the command is `kvctl recover -dir DIR`, with that host's Dir", err)
 	case errors.Is(err, cluster.ErrInvalid):
 		return voterError(err)
 	case errors.Is(err, consensus.ErrOtherCluster):
@@ -176,16 +174,4 @@ func (h *Host) logObstacles() {
 		}
 		told = err != nil
 	}
-}
-
-// shellWord returns a directory as one word of a command line.
-func shellWord(dir string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
-	switch {
-	case dir == "":
-		return "DIR"
-	case strings.Trim(dir, plain) == "":
-		return dir
-	}
-	return "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
 }
