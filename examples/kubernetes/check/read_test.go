@@ -1,0 +1,121 @@
+package check
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	networking "k8s.io/api/networking/v1"
+	policy "k8s.io/api/policy/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/json"
+	"sigs.k8s.io/yaml"
+)
+
+const separator = "\n---\n"
+
+type manifests struct {
+	set            apps.StatefulSet
+	peers, clients core.Service
+	budget         policy.PodDisruptionBudget
+	network        networking.NetworkPolicy
+	recover        batch.Job
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	b, err := os.ReadFile(name)
+	must(t, err)
+	return string(b)
+}
+
+// readAll returns all manifests as one text.
+func readAll(t *testing.T) string {
+	names, err := filepath.Glob("../manifests/*")
+	must(t, err)
+	text := readFile(t, "../recover.yaml")
+	for _, name := range names {
+		text += separator + readFile(t, name)
+	}
+	return text
+}
+
+// parse decodes as the API server does: unknown fields, repeated ones and wrong types are errors.
+func parse(text string) (*manifests, error) {
+	m := &manifests{}
+	missing := map[string]any{
+		"apps/v1 StatefulSet store":                &m.set,
+		"v1 Service store":                         &m.peers,
+		"v1 Service store-client":                  &m.clients,
+		"policy/v1 PodDisruptionBudget store":      &m.budget,
+		"networking.k8s.io/v1 NetworkPolicy store": &m.network,
+		"batch/v1 Job store-recover":               &m.recover,
+	}
+	for document := range strings.SplitSeq(text, separator) {
+		b, err := yaml.YAMLToJSONStrict([]byte(document))
+		if err != nil {
+			return nil, err
+		}
+		var head meta.PartialObjectMetadata
+		if err := json.UnmarshalCaseSensitivePreserveInts(b, &head); err != nil {
+			return nil, err
+		}
+		name := head.APIVersion + " " + head.Kind + " " + head.Name
+		if missing[name] == nil {
+			return nil, fmt.Errorf("%s is not expected", name)
+		}
+		strict, err := json.UnmarshalStrict(b, missing[name])
+		if err := errors.Join(append(strict, err)...); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		delete(missing, name)
+	}
+	for name := range missing {
+		return nil, fmt.Errorf("%s is missing", name)
+	}
+	return m, nil
+}
+
+func (m *manifests) pod() core.PodSpec         { return m.set.Spec.Template.Spec }
+func (m *manifests) container() core.Container { return m.pod().Containers[0] }
+
+func (m *manifests) podNames() (names []string) {
+	for i := range *m.set.Spec.Replicas {
+		names = append(names, fmt.Sprintf("%s-%d", m.set.Name, i))
+	}
+	return names
+}
+
+// port returns a named port of the container as ":8080".
+func (m *manifests) port(name intstr.IntOrString) string {
+	for _, p := range m.container().Ports {
+		if p.Name == name.StrVal {
+			return fmt.Sprintf(":%d", p.ContainerPort)
+		}
+	}
+	return "no such port"
+}
+
+// argument returns the value of a flag.
+func argument(c core.Container, name string) string {
+	for _, arg := range c.Args {
+		if value, ok := strings.CutPrefix(arg, "-"+name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}

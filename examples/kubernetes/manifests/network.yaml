@@ -1,0 +1,17 @@
+# Without TLS, whoever reaches the peers' port can read and change everything.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: store
+spec:
+  podSelector:
+    matchLabels: {app: store}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: peers}]
+      from:
+        - podSelector:
+            matchLabels: {app: store}
+    - ports: [{port: http}]
+      from:
+        - podSelector: {} # all pods of this namespace
