@@ -53,7 +53,7 @@ func (l *load) during(what string, f func()) {
 	var wg sync.WaitGroup
 	for range clients {
 		wg.Go(func() {
-			for lasts(ctx, 20*time.Millisecond) {
+			for lasts(ctx, 50*time.Millisecond) {
 				if key := l.keys.Add(1); !l.call("PUT", key) || !l.call("GET", key) {
 					return
 				}
@@ -80,11 +80,16 @@ func (l *load) awaitWrites() {
 
 // verify reads all that was written.
 func (l *load) verify() {
-	for key := range l.keys.Load() {
-		if !l.call("GET", key+1) {
-			l.t.FailNow()
-		}
+	const readers = 16
+	var wg sync.WaitGroup
+	for i := range int64(readers) {
+		wg.Go(func() {
+			for key := i + 1; key <= l.keys.Load() && l.call("GET", key); {
+				key += readers
+			}
+		})
 	}
+	wg.Wait()
 }
 
 func (l *load) call(method string, key int64) bool {

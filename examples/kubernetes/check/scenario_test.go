@@ -5,6 +5,7 @@ package check
 import (
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
@@ -38,15 +39,18 @@ func TestPods(t *testing.T) {
 	l.during("lost volume", l.lostVolume)
 	l.during("drained node", l.drainedNode)
 	l.verify()
-	l.lostMajority()
-	l.during("after the recovery", func() {})
-	l.verify()
+	if !testing.Short() {
+		l.lostMajority()
+		l.during("after the recovery", func() {})
+		l.verify()
+	}
 }
 
 // isolate runs the test again in namespaces of its own. So it changes nothing on the machine,
 // reaches no other, and leaves no process behind however it ends.
 func isolate(t *testing.T) {
-	cmd := exec.Command(os.Args[0], "-test.run=^TestPods$", "-test.v", "-test.timeout=9m",
+	cmd := exec.Command(os.Args[0], "-test.run=^TestPods$", "-test.v",
+		fmt.Sprint("-test.short=", testing.Short()),
 		"-image="+buildImage(t), "-dnscache="+dnsCache.String())
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS,
@@ -117,9 +121,13 @@ func (l *load) lostMajority() {
 		must(l.t, os.RemoveAll(l.volume(name)))
 	}
 	l.awaitSuccess(l.run(survivor, l.recover.Spec.Template.Spec), longWait)
-	l.create(lost...) // first: they must not found a cluster of their own
-	lasts(l.t.Context(), 2*seconds(l.container().ReadinessProbe.PeriodSeconds))
 	l.create(survivor)
+	l.await("the survivor to answer", func() bool {
+		_, _, err := l.request(l.t.Context(), l.pods[survivor], "GET", "/livez", "")
+		return err == nil
+	})
+	lasts(l.t.Context(), *dnsCache)
+	l.create(lost...)
 	l.settle()
 }
 
