@@ -29,6 +29,9 @@ const (
 // Apply cannot know which nodes are alive. The coordinator enforces the rules about that
 // (ErrAlive).
 func (v View) Apply(c Command) (View, error) {
+	if growthIn(c) && v.Level < GrowthLevel {
+		return v, fmt.Errorf("%w: this %s needs level %d", ErrFeatureLevel, c.Name(), GrowthLevel)
+	}
 	next, err := v.apply(c)
 	if err != nil {
 		return v, err
@@ -60,6 +63,12 @@ func (v View) apply(c Command) (View, error) {
 		return v.changeGroup(c.On, func(g *Group) error { return v.promote(g, c) })
 	case Cancel:
 		return v.changeGroup(c.On, func(g *Group) error { return g.cancel(c) })
+	case PlanSplit:
+		return v.changeGroup(c.On, func(g *Group) error { return g.planSplit(c.Plan) })
+	case Split:
+		return v.split(c)
+	case SetCopies:
+		return v.changeGroup(c.On, func(g *Group) error { return g.setCopies(c.Copies) })
 	case Forget:
 		return v.forget(c)
 	case Reset:
@@ -154,7 +163,9 @@ func (v View) releaseSlots(c ReleaseSlots) (View, error) {
 		return v, fmt.Errorf("%w: a release that says where it ended needs level 1", ErrFeatureLevel)
 	}
 	g, changed, err := v.changedGroup(c.On, func(g *Group) error {
-		g.Slots = g.Slots.Minus(c.Slots)
+		if g.Slots = g.Slots.Minus(c.Slots); g.Splitting.fits(g) != nil {
+			g.Splitting = SplitPlan{}
+		}
 		return nil
 	})
 	if err != nil || !changed {
@@ -288,7 +299,8 @@ func (v View) changedGroup(on On, change func(*Group) error) (g Group, changed b
 func (g Group) equal(h Group) bool {
 	return g.ID == h.ID && g.Name == h.Name && g.Version == h.Version && g.Epoch == h.Epoch && g.Reign == h.Reign &&
 		g.First == h.First && g.Primary == h.Primary && g.Opener == h.Opener && g.Transition == h.Transition &&
-		g.Slots.Equal(h.Slots) && slices.Equal(g.Members, h.Members)
+		g.Slots.Equal(h.Slots) && slices.Equal(g.Members, h.Members) &&
+		g.Copies == h.Copies && g.Splitting.Equal(h.Splitting) // Birth never changes
 }
 
 // withNode returns the next view, in which n is known.
@@ -364,9 +376,13 @@ func sortFormer(list []FormerOwner) {
 	slices.SortFunc(list, func(a, b FormerOwner) int { return cmp.Compare(a.Slots.spans[0].first, b.Slots.spans[0].first) })
 }
 
+func (id NodeID) valid() bool {
+	return id != "" && len(id) <= MaxNodeID && utf8.ValidString(string(id))
+}
+
 func (n NodeInfo) check() error {
 	switch {
-	case n.ID == "" || len(n.ID) > MaxNodeID || !utf8.ValidString(string(n.ID)):
+	case !n.ID.valid():
 		return fmt.Errorf("%w: a node ID is UTF-8 of 1 to %d bytes", ErrInvalid, MaxNodeID)
 	case len(n.Addr) > MaxAddr || !utf8.ValidString(n.Addr):
 		return fmt.Errorf("%w: the address of node %q is not UTF-8 of at most %d bytes", ErrInvalid, n.ID, MaxAddr)

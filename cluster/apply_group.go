@@ -117,6 +117,9 @@ func (g *Group) leave(c Leave) error {
 	if err != nil {
 		return err
 	}
+	if err := g.keepsCopies(*m, c.Copies); err != nil {
+		return err
+	}
 	if c.Member == g.Primary {
 		if len(g.Members) > 1 || !g.Slots.IsEmpty() {
 			return fmt.Errorf("%w: %s is the primary of group %s; hand over first, or release its slots when it is alone", ErrRefused, c.Member, g.ID)
@@ -132,6 +135,19 @@ func (g *Group) leave(c Leave) error {
 		return fmt.Errorf("%w: %s is the last member of group %s in sync", ErrRefused, c.Member, g.ID)
 	}
 	g.Members = left
+	return nil
+}
+
+// keepsCopies returns an error if fewer members than copies would be in sync without m.
+func (g *Group) keepsCopies(m Member, copies int) error {
+	stay := len(g.InSync())
+	if m.InSync {
+		stay--
+	}
+	if copies < 0 || stay < copies {
+		return fmt.Errorf("%w: group %s would keep %d members in sync, not %d",
+			ErrRefused, g.ID, stay, copies)
+	}
 	return nil
 }
 

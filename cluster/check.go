@@ -45,6 +45,7 @@ func (v View) checkGroups(bad func(string, ...any)) {
 		}
 		names[g.Name] = id
 		g.check(bad)
+		g.checkGrowth(bad)
 		for _, m := range g.Members {
 			if other, ok := home[m.Node]; ok {
 				bad("node %q is in groups %s and %s", m.Node, other, id)

@@ -16,16 +16,21 @@ var ErrFormat = fmt.Errorf("%w encoding", ErrInvalid)
 //
 // Version 1 is the format of the first release. Version 2 adds one field to each former owner and
 // to a release of slots: the LSN at which the group left the slots. It is used only where such an
-// LSN is known, which is possible from feature level 1 on.
+// LSN is known, which is possible from feature level 1 on. Version 3 adds what GrowthLevel
+// brings, and is likewise used only for values that have some of it.
 
 const (
 	formatVersion = 1
 	formatEnds    = 2
+	formatGrowth  = 3
 )
 
 // formatOf returns the format version to write: the oldest one that can hold all the data.
-func formatOf(ends bool) byte {
-	if ends {
+func formatOf(ends, growth bool) byte {
+	switch {
+	case growth:
+		return formatGrowth
+	case ends:
 		return formatEnds
 	}
 	return formatVersion
@@ -59,10 +64,11 @@ func appendSlots(b []byte, s SlotSet) []byte {
 // that fault. reader allocates no more than a small multiple of the bytes that are there, whatever
 // lengths they announce.
 type reader struct {
-	b    []byte
-	err  error
-	ends bool // the format includes the LSNs at which slots were left
-	left bool // at least one of these LSNs was not zero
+	b      []byte
+	err    error
+	ends   bool // the format includes the LSNs at which slots were left
+	left   bool // at least one of these LSNs was not zero
+	growth bool // the format is formatGrowth
 }
 
 func (r *reader) fail(format string, args ...any) {
@@ -168,8 +174,9 @@ func (r *reader) slots() SlotSet {
 // version reads the format version.
 func (r *reader) version() {
 	v := r.byte()
-	if r.ends = v == formatEnds; r.err == nil && v != formatVersion && !r.ends {
-		r.fail("version %d of the format, this program knows %d and %d", v, formatVersion, formatEnds)
+	r.ends, r.growth = v >= formatEnds, v == formatGrowth
+	if v < formatVersion || v > formatGrowth {
+		r.fail("version %d of the format, this program knows 1 to %d", v, formatGrowth)
 	}
 }
 
@@ -185,7 +192,7 @@ func (r *reader) leftAt() LSN {
 
 // end verifies that no bytes are left over, and that an older format would not have been enough.
 func (r *reader) end() error {
-	if r.err == nil && r.ends && !r.left {
+	if r.err == nil && r.ends && !r.left && !r.growth {
 		r.fail("version %d of the format without need", formatEnds)
 	}
 	if r.err == nil && len(r.b) > 0 {

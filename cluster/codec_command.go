@@ -21,6 +21,9 @@ const (
 	codeForget
 	codeReset
 	codeSetLevel
+	codePlanSplit
+	codeSplit
+	codeSetCopies
 )
 
 // EncodeCommand encodes a command. It returns an error that matches ErrInvalid if the command is
@@ -39,7 +42,7 @@ func EncodeCommand(c Command) ([]byte, error) {
 
 func encodeCommand(c Command) ([]byte, error) {
 	ends := endsIn(c)
-	b := []byte{formatOf(ends)}
+	b := []byte{formatOf(ends, growthIn(c))}
 	switch c := c.(type) {
 	case Announce:
 		return appendNode(append(b, codeAnnounce), c.Node), nil
@@ -67,7 +70,16 @@ func encodeCommand(c Command) ([]byte, error) {
 	case Shrink:
 		return appendMember(appendMember(appendOn(b, codeShrink, c.On), c.By), c.Member), nil
 	case Leave:
-		return appendMember(appendOn(b, codeLeave, c.On), c.Member), nil
+		if b = appendMember(appendOn(b, codeLeave, c.On), c.Member); c.Copies != 0 {
+			b = binary.AppendUvarint(b, uint64(c.Copies))
+		}
+		return b, nil
+	case PlanSplit:
+		return appendPlan(appendOn(b, codePlanSplit, c.On), c.Plan), nil
+	case Split:
+		return appendSplit(b, c), nil
+	case SetCopies:
+		return binary.AppendUvarint(appendOn(b, codeSetCopies, c.On), uint64(c.Copies)), nil
 	case Begin:
 		b = append(appendOn(b, codeBegin, c.On), byte(c.Kind))
 		b = append(b, c.ID[:]...)
@@ -126,6 +138,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	r := reader{b: b}
 	r.version()
 	c := r.command(r.byte())
+	r.needsGrowth(growthIn(c))
 	if err := r.end(); err != nil {
 		return nil, err
 	}
@@ -150,7 +163,13 @@ func (r *reader) command(code byte) Command {
 	case codeShrink:
 		return Shrink{On: r.on(), By: r.member(), Member: r.member()}
 	case codeLeave:
-		return Leave{On: r.on(), Member: r.member()}
+		return Leave{On: r.on(), Member: r.member(), Copies: r.copies()}
+	case codePlanSplit:
+		return PlanSplit{On: r.on(), Plan: r.plan()}
+	case codeSplit:
+		return r.split()
+	case codeSetCopies:
+		return SetCopies{On: r.on(), Copies: r.copies()}
 	case codeBegin:
 		return Begin{On: r.on(), Kind: TransitionKind(r.byte()), ID: TransitionID(r.id()), To: NodeID(r.text(MaxNodeID))}
 	case codePromote:

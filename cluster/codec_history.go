@@ -4,7 +4,8 @@ import "encoding/binary"
 
 // AppendBinary appends the encoding of the history, which DecodeHistory reads. It never fails.
 func (h History) AppendBinary(b []byte) ([]byte, error) {
-	b = append(b, formatVersion)
+	forked := h.forked()
+	b = append(b, formatOf(false, forked))
 	b = append(b, h.Group[:]...)
 	b = binary.AppendUvarint(b, uint64(len(h.Reigns)))
 	var last Reign
@@ -14,6 +15,11 @@ func (h History) AppendBinary(b []byte) ([]byte, error) {
 		b = append(b, r.ID[:]...)
 		b = binary.AppendUvarint(b, uint64(r.First-last.First))
 		b = binary.AppendUvarint(b, uint64(r.Gap))
+		if forked { // runs of reigns have the same group
+			if b = appendBool(b, r.Group != last.Group); r.Group != last.Group {
+				b = append(b, r.Group[:]...)
+			}
+		}
 		last = r
 	}
 	return b, nil
@@ -24,8 +30,8 @@ func (h History) AppendBinary(b []byte) ([]byte, error) {
 // allocations are bounded by the length of b.
 func DecodeHistory(b []byte) (h History, rest []byte, err error) {
 	r := reader{b: b}
-	if r.version(); r.ends {
-		r.fail("version %d of the format, a history has %d", formatEnds, formatVersion)
+	if r.version(); r.ends && !r.growth {
+		r.fail("version %d of the format, which no history has", formatEnds)
 	}
 	h.Group = GroupID(r.id())
 	n := r.count(1 + len(ReignID{}) + 2)
@@ -42,10 +48,11 @@ func DecodeHistory(b []byte) (h History, rest []byte, err error) {
 			ID:    ReignID(r.id()),
 			First: last.First + LSN(r.number()),
 			Gap:   LSN(r.number()),
+			Group: r.reignGroup(last.Group),
 		}
 		h.Reigns[i] = last
 	}
-	if r.err == nil {
+	if r.needsGrowth(h.forked()); r.err == nil {
 		if err := h.Validate(); err != nil {
 			r.fail("%w", err)
 		}
@@ -54,4 +61,16 @@ func DecodeHistory(b []byte) (h History, rest []byte, err error) {
 		return History{}, nil, r.err
 	}
 	return h, r.b, nil
+}
+
+// reignGroup reads the group of a reign. last is that of the reign before it.
+func (r *reader) reignGroup(last GroupID) GroupID {
+	if !r.growth || !r.bool() {
+		return last
+	}
+	id := GroupID(r.id())
+	if id == last {
+		r.fail("the group of a reign is repeated without need")
+	}
+	return id
 }

@@ -106,7 +106,7 @@ func TestCommandCodec(t *testing.T) {
 			t.Errorf("EncodeCommand(%#v) = %x, %v", c, b, err)
 		}
 	}
-	if _, err := DecodeCommand([]byte{3, 1}); !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "version 3") {
+	if _, err := DecodeCommand([]byte{4, 1}); !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "version 4") {
 		t.Errorf("a later format: %v", err)
 	}
 	b, _ := EncodeCommand(Forget{Node: MemberID{"a", StoreID{1}}})

@@ -8,8 +8,9 @@ import (
 
 // EncodeView encodes a view. Equal views have equal encodings.
 func EncodeView(v View) []byte {
-	ends := knowEnds(v.Former)
-	b := []byte{formatOf(ends)}
+	growth := v.grown()
+	ends := growth || knowEnds(v.Former)
+	b := []byte{formatOf(ends, growth)}
 	b = binary.AppendUvarint(b, v.Version)
 	b = binary.AppendUvarint(b, uint64(v.Level))
 	b = binary.AppendUvarint(b, uint64(len(v.Nodes)))
@@ -18,7 +19,9 @@ func EncodeView(v View) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(len(v.Groups)))
 	for _, id := range v.GroupIDs() {
-		b = appendGroup(b, v.Groups[id])
+		if b = appendGroup(b, v.Groups[id]); growth {
+			b = appendGrowth(b, v.Groups[id])
+		}
 	}
 	return appendFormer(b, v.Former, ends)
 }
@@ -89,6 +92,7 @@ func DecodeView(b []byte) (View, error) {
 		v.Groups[g.ID], lastGroup = g, g.ID
 	}
 	v.Former = r.former()
+	r.needsGrowth(v.grown())
 	if err := r.end(); err != nil {
 		return View{}, err
 	}
@@ -173,6 +177,9 @@ func (r *reader) group() Group {
 	}
 	g.Slots = r.slots()
 	g.Transition = Transition{Kind: TransitionKind(r.byte()), ID: TransitionID(r.id()), To: NodeID(r.text(MaxNodeID))}
+	if r.growth {
+		r.growthOf(&g)
+	}
 	return g
 }
 

@@ -1,7 +1,7 @@
 package cluster
 
 // Command is a change of the View. A Coordinator decides it, and View.Apply carries it out. The
-// structs in this file are all the implementations. The set is closed, because every voter must
+// structs of this package are all the implementations. The set is closed, because every voter must
 // apply a log in the same way.
 type Command interface {
 	// Name returns the command's name for logs: one word in lower case.
@@ -95,6 +95,9 @@ type Shrink struct {
 type Leave struct {
 	On
 	Member MemberID
+	// Copies is how many members must stay in sync. Otherwise two planners could each take one of
+	// three copies away. Zero is the only value allowed below GrowthLevel.
+	Copies int
 }
 
 // Begin opens a transition: a failover or a hand-over. A failover replaces an open hand-over.

@@ -262,7 +262,7 @@ func (c *Controller) identify(v View, b Beat, now time.Duration) (*nodeRecord, e
 func (c *Controller) Permit(v, next View, cmd Command, now time.Duration) error {
 	c.observe(v, now)
 	switch cmd := cmd.(type) {
-	case ReleaseSlots:
+	case ReleaseSlots, Split:
 		return nil // the primary stopped serving them before it asked
 	case SetLevel:
 		if cmd.Level > MaxLevel {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -24,6 +25,9 @@ type Reign struct {
 	// held records that were dropped, because LSNs are never reused. Another store may still hold
 	// records of the previous reign in the gap. They are not part of this history.
 	Gap LSN
+	// Group is the group that the reign led, if the history has gone on in another one since: see
+	// Fork. Otherwise it is zero.
+	Group GroupID
 }
 
 // Before returns the LSN of the last record that the reign took over.
@@ -48,6 +52,35 @@ func (h History) Last() (Reign, bool) {
 		return Reign{}, false
 	}
 	return h.Reigns[len(h.Reigns)-1], true
+}
+
+// Fork returns the history under the name of a group that came out of this one by a split. The
+// reigns keep the group that they led, so their records keep their versions.
+func (h History) Fork(group GroupID) History {
+	reigns := slices.Clone(h.Reigns)
+	for i, r := range reigns {
+		if reigns[i].Group = h.GroupOf(r); reigns[i].Group == group {
+			reigns[i].Group = GroupID{}
+		}
+	}
+	return History{Group: group, Reigns: reigns}
+}
+
+func (h History) forked() bool {
+	return slices.ContainsFunc(h.Reigns, func(r Reign) bool { return !r.Group.IsZero() })
+}
+
+// GroupOf returns the group that a reign of this history led.
+func (h History) GroupOf(r Reign) GroupID { return cmp.Or(r.Group, h.Group) }
+
+// VersionAt returns the version of the record with that LSN. A record from before the oldest reign
+// has epoch 0.
+func (h History) VersionAt(lsn LSN) Version {
+	r, ok := h.At(lsn)
+	if !ok && len(h.Reigns) > 0 {
+		r.Group = h.Reigns[0].Group
+	}
+	return NewVersion(h.GroupOf(r), r.Epoch, lsn)
 }
 
 // At returns the reign that led the group when its log had reached the LSN. It returns false for
@@ -93,11 +126,8 @@ func (h History) Append(r Reign) (History, error) {
 
 // Common returns the last LSN up to which two stores hold the same records. One store has this
 // history and ends at ownEnd, the other has the other history and ends at otherEnd. Common returns
-// zero for different groups, and for histories without a common reign.
+// zero for histories without a common reign. Different groups have one only after a split.
 func (h History) Common(other History, ownEnd, otherEnd LSN) LSN {
-	if h.Group != other.Group {
-		return 0
-	}
 	// Epochs increase in both lists: search from the newest to the oldest. Everything before a
 	// common reign is common too, because a reign takes over the whole history of one store.
 	for i, j := len(h.Reigns)-1, len(other.Reigns)-1; i >= 0 && j >= 0; {
@@ -107,7 +137,7 @@ func (h History) Common(other History, ownEnd, otherEnd LSN) LSN {
 			i--
 		case a.Epoch < b.Epoch:
 			j--
-		case a.ID != b.ID:
+		case a.ID != b.ID || h.GroupOf(a) != other.GroupOf(b):
 			i, j = i-1, j-1
 		default:
 			return min(h.end(i, ownEnd), other.end(j, otherEnd))
@@ -120,11 +150,10 @@ func (h History) Common(other History, ownEnd, otherEnd LSN) LSN {
 // reign it also returns true for records that can still become part of it: compare the LSN with the
 // end of the store. It returns false for a version of a reign that the history no longer includes.
 func (h History) Contains(v Version) bool {
-	if v.group != h.Group {
-		return false
-	}
+	// The epoch alone will not do: after a split, both groups go on to the same numbers.
 	i := h.at(v.lsn)
-	return i >= 0 && h.Reigns[i].Epoch == v.epoch && v.lsn <= h.end(i, v.lsn)
+	return i >= 0 && h.GroupOf(h.Reigns[i]) == v.group && h.Reigns[i].Epoch == v.epoch &&
+		v.lsn <= h.end(i, v.lsn)
 }
 
 // Equal reports whether both histories are the same.

@@ -24,7 +24,9 @@ import "context"
 //   - Requests for counters, for reads of many keys, for more kinds of scans, and for watches at
 //     other groups.
 //   - Voters whose ID in Raft names their disk (consensus.Options.Readmit).
-const MaxLevel uint32 = 3
+//
+// Level 4 (GrowthLevel) adds splits of groups, and the placement of copies on hosts.
+const MaxLevel uint32 = 4
 
 // Knower is implemented by coordinators that can raise the feature level safely. They refuse
 // SetLevel until every node of the view has reported that it knows the new level. The reports are

@@ -168,6 +168,12 @@ func (g Group) String() string {
 	if t := g.Transition; t.Kind != NoTransition {
 		fmt.Fprintf(&b, " %s %.8s to %q", t.Kind, t.ID.String(), string(t.To))
 	}
+	if !g.Birth.IsZero() {
+		fmt.Fprintf(&b, " born of %.8s at %d", g.Birth.From[len(g.Birth.From)-1].String(), g.Birth.End)
+	}
+	if p := g.Splitting; !p.IsZero() {
+		fmt.Fprintf(&b, " splitting [%s] to %q", p.Slots, p.To)
+	}
 	for _, m := range g.Members {
 		fmt.Fprintf(&b, " member %s %s", m.MemberID, m.Kind)
 		for _, f := range []struct {

@@ -18,3 +18,9 @@ type Shard uint8
 
 // Shard returns the shard of the slot.
 func (s Slot) Shard() Shard { return Shard(s / SlotsPerShard) }
+
+// Slots returns the slots of the shard.
+func (s Shard) Slots() SlotSet {
+	first := Slot(s) * SlotsPerShard
+	return Slots(first, first+SlotsPerShard-1)
+}

@@ -77,6 +77,12 @@ type Group struct {
 	Members    []Member // includes the primary, sorted by node ID
 	Slots      SlotSet
 	Transition Transition
+
+	Splitting SplitPlan // the split that is intended, if any
+	Birth     Birth
+	// Copies is how many members must be in sync before other groups drop their old copies of this
+	// group's shards. A split sets it for both parts.
+	Copies int
 }
 
 // TransitionKind tells which change of primary is under way in a group.
