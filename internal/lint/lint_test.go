@@ -77,8 +77,11 @@ var lintArrows = map[string][]string{
 	"transport/transporttest":      {"cluster", "transport"},
 
 	"kvhost": {"", "cluster", "cluster/consensus", "internal/disk", "internal/hook",
-		"internal/names", "internal/storage/badger", "kvhttp", "replica", "transport"},
-	"cmd/kvctl": {"kvhost"},
+		"internal/names", "internal/storage/badger", "kvhttp", "replica", "transport",
+		"internal/mux", "internal/node", "kvbalance"},
+	"cmd/kvctl":    {"kvhost"},
+	"kvbalance":    {"", "cluster", "replica"},
+	"internal/mux": {"cluster", "transport"},
 }
 
 // lintDirect are the direct requirements of this module, and what each is for.
