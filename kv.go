@@ -64,7 +64,11 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		n.owned = cluster.NewMemory(cluster.WithLease(standaloneLease), cluster.WithView(v))
 		c = n.owned
 	}
-	_, hosted := c.(hook.Hosted)
+	var host hook.Host
+	carrier, hosted := c.(hook.Hosted)
+	if hosted {
+		host = carrier.Host()
+	}
 	inner, err := node.Open(ctx, node.Config{
 		ID:                 me.Node,
 		Engine:             engine,
@@ -76,6 +80,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Clock:              o.test.Clock,
 		Standalone:         n.owned != nil,
 		Hosted:             hosted,
+		Budget:             host.Budget,
 		MinInSync:          o.MinInSync,
 		LogBytes:           o.LogBytes,
 		SyncBytesPerSecond: o.SyncBytesPerSecond,

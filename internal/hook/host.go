@@ -1,7 +1,11 @@
 package hook
 
+import "github.com/hessonite/kv/internal/node"
+
 // Host is what package kvhost tells a node beyond its options.
-type Host struct{}
+type Host struct {
+	Budget *node.Budget // for the syncs of all nodes of the host
+}
 
 // Hosted is a cluster.Coordinator that brings a Host to the node that uses it.
 type Hosted interface{ Host() Host }

@@ -27,6 +27,7 @@ type Config struct {
 	// Hosted means that package kvhost runs the node, and builds its group in the background. Open
 	// then does not wait for the coordinator. Requests wait for the first group and for its replicas.
 	Hosted bool
+	Budget *Budget // shared with the host's other nodes; nil: SyncBytesPerSecond applies
 
 	MinInSync          int   // least number of members in sync for a write; 0 or 1: any
 	LogBytes           int64 // size of the log

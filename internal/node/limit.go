@@ -67,3 +67,20 @@ func (l *limiter) waitAlive(ctx context.Context, n int, every time.Duration, ali
 	l.mu.Unlock()
 	return err
 }
+
+// Budget limits the syncs of several nodes together, in each direction.
+type Budget struct{ send, receive *limiter }
+
+// NewBudget returns a budget of that many bytes a second. 0 means no limit.
+func NewBudget(bytesPerSecond int64) *Budget {
+	return &Budget{newLimiter(bytesPerSecond), newLimiter(bytesPerSecond)}
+}
+
+// limits returns the limiters of a node: those that it shares, or else its own.
+func (c *Config) limits() (send, receive *limiter) {
+	b := c.Budget
+	if b == nil {
+		b = NewBudget(c.SyncBytesPerSecond)
+	}
+	return b.send, b.receive
+}
