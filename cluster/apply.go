@@ -69,6 +69,12 @@ func (v View) apply(c Command) (View, error) {
 		return v.split(c)
 	case SetCopies:
 		return v.changeGroup(c.On, func(g *Group) error { return g.setCopies(c.Copies) })
+	case PlanMove:
+		return v.changeGroup(c.On, func(g *Group) error { return v.planMove(g, c) })
+	case SetPlacement:
+		return v.setPlacement(c)
+	case SetHost:
+		return v.setHost(c)
 	case Forget:
 		return v.forget(c)
 	case Reset:
@@ -299,7 +305,7 @@ func (v View) changedGroup(on On, change func(*Group) error) (g Group, changed b
 func (g Group) equal(h Group) bool {
 	return g.ID == h.ID && g.Name == h.Name && g.Version == h.Version && g.Epoch == h.Epoch && g.Reign == h.Reign &&
 		g.First == h.First && g.Primary == h.Primary && g.Opener == h.Opener && g.Transition == h.Transition &&
-		g.Slots.Equal(h.Slots) && slices.Equal(g.Members, h.Members) &&
+		g.Slots.Equal(h.Slots) && slices.Equal(g.Members, h.Members) && g.Move.equal(h.Move) &&
 		g.Copies == h.Copies && g.Splitting.Equal(h.Splitting) // Birth never changes
 }
 

@@ -24,6 +24,7 @@ func (v View) Check() error {
 	}
 	v.checkGroups(bad)
 	v.checkFormer(bad)
+	v.checkPlacement(bad)
 	return errors.Join(faults...)
 }
 

@@ -24,6 +24,9 @@ const (
 	codePlanSplit
 	codeSplit
 	codeSetCopies
+	codePlanMove
+	codeSetPlacement
+	codeSetHost
 )
 
 // EncodeCommand encodes a command. It returns an error that matches ErrInvalid if the command is
@@ -80,6 +83,12 @@ func encodeCommand(c Command) ([]byte, error) {
 		return appendSplit(b, c), nil
 	case SetCopies:
 		return binary.AppendUvarint(appendOn(b, codeSetCopies, c.On), uint64(c.Copies)), nil
+	case PlanMove:
+		return appendMove(binary.AppendUvarint(appendOn(b, codePlanMove, c.On), c.View), c.Move), nil
+	case SetPlacement:
+		return appendPlacement(appendPlacement(append(b, codeSetPlacement), c.Old), c.New), nil
+	case SetHost:
+		return appendHost(appendHost(append(b, codeSetHost), c.Old), c.New), nil
 	case Begin:
 		b = append(appendOn(b, codeBegin, c.On), byte(c.Kind))
 		b = append(b, c.ID[:]...)
@@ -170,6 +179,12 @@ func (r *reader) command(code byte) Command {
 		return r.split()
 	case codeSetCopies:
 		return SetCopies{On: r.on(), Copies: r.copies()}
+	case codePlanMove:
+		return PlanMove{On: r.on(), View: r.number(), Move: r.move()}
+	case codeSetPlacement:
+		return SetPlacement{Old: r.placement(), New: r.placement()}
+	case codeSetHost:
+		return SetHost{Old: r.host(), New: r.host()}
 	case codeBegin:
 		return Begin{On: r.on(), Kind: TransitionKind(r.byte()), ID: TransitionID(r.id()), To: NodeID(r.text(MaxNodeID))}
 	case codePromote:

@@ -5,7 +5,7 @@ import "encoding/binary"
 // growthIn reports whether a command needs GrowthLevel, and so formatGrowth.
 func growthIn(c Command) bool {
 	switch c := c.(type) {
-	case PlanSplit, Split, SetCopies:
+	case PlanSplit, Split, SetCopies, PlanMove, SetPlacement, SetHost:
 		return true
 	case Leave:
 		return c.Copies != 0
@@ -16,11 +16,11 @@ func growthIn(c Command) bool {
 // grown reports whether the view needs formatGrowth.
 func (v View) grown() bool {
 	for _, g := range v.Groups {
-		if g.Copies != 0 || !g.Splitting.IsZero() || !g.Birth.IsZero() {
+		if g.Copies != 0 || !g.Splitting.IsZero() || !g.Birth.IsZero() || !g.Move.IsZero() {
 			return true
 		}
 	}
-	return false
+	return v.Placement != Placement{} || len(v.Hosts) > 0
 }
 
 // appendGrowth appends the fields that formatGrowth adds to a group.
@@ -31,7 +31,7 @@ func appendGrowth(b []byte, g Group) []byte {
 		b = append(b, id[:]...)
 	}
 	b = binary.AppendUvarint(appendSlots(b, g.Birth.Slots), uint64(g.Birth.Epoch))
-	return binary.AppendUvarint(b, uint64(g.Birth.End))
+	return appendMove(binary.AppendUvarint(b, uint64(g.Birth.End)), g.Move)
 }
 
 func (r *reader) growthOf(g *Group) {
@@ -40,6 +40,7 @@ func (r *reader) growthOf(g *Group) {
 		g.Birth.From = append(g.Birth.From, GroupID(r.id()))
 	}
 	g.Birth.Slots, g.Birth.Epoch, g.Birth.End = r.slots(), Epoch(r.number()), LSN(r.number())
+	g.Move = r.move()
 }
 
 func appendPlan(b []byte, p SplitPlan) []byte {

@@ -23,7 +23,10 @@ func EncodeView(v View) []byte {
 			b = appendGrowth(b, v.Groups[id])
 		}
 	}
-	return appendFormer(b, v.Former, ends)
+	if b = appendFormer(b, v.Former, ends); growth {
+		b = appendHosts(b, v)
+	}
+	return b
 }
 
 // knowEnds reports whether at least one entry has the LSN at which its slots were left.
@@ -91,7 +94,9 @@ func DecodeView(b []byte) (View, error) {
 		}
 		v.Groups[g.ID], lastGroup = g, g.ID
 	}
-	v.Former = r.former()
+	if v.Former = r.former(); r.growth {
+		r.hostsOf(&v)
+	}
 	r.needsGrowth(v.grown())
 	if err := r.end(); err != nil {
 		return View{}, err

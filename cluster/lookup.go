@@ -138,6 +138,12 @@ func (k TransitionKind) String() string {
 func (v View) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "view %d level %d\n", v.Version, v.Level)
+	if v.Placement != (Placement{}) {
+		fmt.Fprintf(&b, "placement %+v\n", v.Placement)
+	}
+	for _, id := range v.hostIDs() {
+		fmt.Fprintf(&b, "host %+v\n", v.Hosts[id])
+	}
 	for _, id := range v.NodeIDs() {
 		n := v.Nodes[id]
 		fmt.Fprintf(&b, "node %s addr %q incarnation %x %s\n", n.MemberID(), n.Addr, uint64(n.Incarnation), n.Kind)
@@ -170,6 +176,9 @@ func (g Group) String() string {
 	}
 	if !g.Birth.IsZero() {
 		fmt.Fprintf(&b, " born of %.8s at %d", g.Birth.From[len(g.Birth.From)-1].String(), g.Birth.End)
+	}
+	if m := g.Move; !m.IsZero() {
+		fmt.Fprintf(&b, " moving from %q to %q because %q", m.From, m.To, m.Reason)
 	}
 	if p := g.Splitting; !p.IsZero() {
 		fmt.Fprintf(&b, " splitting [%s] to %q", p.Slots, p.To)

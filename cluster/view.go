@@ -8,6 +8,9 @@ type View struct {
 	Nodes   map[NodeID]NodeInfo
 	Groups  map[GroupID]Group
 	Former  []FormerOwner // last owners of the slots that have no owner now
+
+	Placement Placement
+	Hosts     map[string]HostInfo // those that take copies
 }
 
 // StoreKind tells what a restart does to a node's data.
@@ -79,6 +82,7 @@ type Group struct {
 	Transition Transition
 
 	Splitting SplitPlan // the split that is intended, if any
+	Move      Move      // the change of place that is under way, if any
 	Birth     Birth
 	// Copies is how many members must be in sync before other groups drop their old copies of this
 	// group's shards. A split sets it for both parts.

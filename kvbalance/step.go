@@ -1,0 +1,79 @@
+package kvbalance
+
+import (
+	"fmt"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Sizes are the bytes of one copy of each shard.
+type Sizes [cluster.NumShards]int64
+
+// Report is what a host tells the others. It can be sent as JSON.
+type Report struct {
+	Room  int64 // bytes that it can still take; math.MaxInt64 if there is no limit
+	Sizes Sizes // of the shards that it has in sync
+	// Holds lists the nodes that are in no group and have data, with the group that the data is of.
+	Holds map[cluster.NodeID]cluster.GroupID
+	// Dropping lists the groups that it leads and that still hold shards of others, after a split.
+	// A copy that is made now would take those along.
+	Dropping []cluster.GroupID
+}
+
+// Host is what a planner knows of a host, apart from the view.
+type Host struct {
+	Report      // the last one
+	Peer   bool // it is preferred without Spread
+	Away   bool // it does not answer
+	Gone   bool // it has been away for so long that its copies are made anew
+}
+
+// Hosts are the hosts by their IDs. A host of the view that is missing here is away.
+type Hosts map[string]Host
+
+// Kind tells what a Step does.
+type Kind uint8
+
+// Kinds of steps.
+const (
+	Wait     Kind = iota // nothing can be done now; Reason says why
+	Propose              // Command is proposed, as it is
+	Follow               // Node is opened, and becomes a member of Group
+	HandOver             // the primary of Group hands over to Node
+	Split                // the primary of Group splits it, as its Move says
+	Empty                // Node drops its surplus data of Group
+)
+
+// String returns the kind as one word in lower case.
+func (k Kind) String() string {
+	names := [...]string{"wait", "propose", "follow", "handover", "split", "empty"}
+	if int(k) < len(names) {
+		return names[k]
+	}
+	return fmt.Sprintf("Kind(%d)", uint8(k))
+}
+
+// Step is something to do next. It is valid on the view that it was planned on.
+type Step struct {
+	Kind    Kind
+	Host    string          // that takes the step; for Wait, the one that is concerned, if any
+	Group   cluster.GroupID // zero if it concerns no group
+	Node    cluster.NodeID  // "" if it concerns no node
+	Command cluster.Command // for Propose
+	Reason  string          // for people
+}
+
+// String describes the step for people, in one line.
+func (s Step) String() string {
+	text := s.Kind.String()
+	if s.Command != nil {
+		text = s.Command.Name()
+	}
+	if !s.Group.IsZero() {
+		text += fmt.Sprintf(" group %.8s", s.Group.String())
+	}
+	if s.Node != "" {
+		text += fmt.Sprintf(" node %q", s.Node)
+	}
+	return text + ": " + s.Reason
+}
