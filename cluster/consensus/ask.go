@@ -317,7 +317,7 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k kind, bo
 	case rep.code != codeOK:
 		return nil, true, errorOf(rep.code, string(rep.body))
 	}
-	if c.raft() == nil { // one that asked the leader first gets no hint
+	if c.raft() == nil || c.aside() { // one that asked the leader first gets no hint
 		c.leader.CompareAndSwap(nil, &to)
 	}
 	return rep.body, true, nil
@@ -343,7 +343,7 @@ func (c *Coordinator) target(try uint64) (transport.Peer, bool) {
 		return transport.Peer{}, false
 	}
 	// A voter's visits notice when a host that hangs is back, so its requests need not try.
-	if c.raft() != nil && c.opts.Readmit {
+	if c.raft() != nil && c.opts.Readmit && !c.aside() {
 		answers := c.visits.latest()
 		up := slices.DeleteFunc(slices.Clone(others), func(p transport.Peer) bool {
 			v, visited := answers[Peer{string(p.ID), p.Addr}]

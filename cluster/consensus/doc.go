@@ -42,6 +42,10 @@
 // A vote belongs to a disk. With Options.Readmit, the remaining majority removes the old voter and
 // admits the empty disk as a new one. If no majority remains, Explain reports ErrMajorityLost.
 //
+// # Votes that move
+//
+// MoveVotes gives the vote of a node that leaves to one with Options.StandBy, and later back.
+//
 // # One cluster
 //
 // The first leader draws the cluster's generation. Voters send theirs on each connection and refuse

@@ -56,6 +56,8 @@ func (c *Coordinator) enter() {
 			return
 		case c.store == nil: // nothing that it promises survives anyway
 			pause = c.takePart(s, listed, pause)
+		case c.standsBy():
+			pause, err = 2*c.opts.Timing.Heartbeat, c.lookForSeat()
 		case !c.hasState():
 			err = c.begin()
 		case c.seated() && (!listed || s.Suffrage != raft.Voter) && c.removed.Load() == nil:
@@ -135,7 +137,7 @@ func (c *Coordinator) noticeRemoval() {
 	switch {
 	case err != nil:
 	case !lists(list, c.opts.ID):
-		c.noteRemoval("its node goes on; for another voter, start one with another ID and an empty directory")
+		c.noteUnlisted("its node goes on; for another voter, start one with another ID and an empty directory")
 	case c.store != nil && !c.inTouch() && (c.opts.Readmit || c.View().Level >= seatLevel):
 		_ = c.claim(wishNothing) // the node may be listed with another disk; the next round asks again
 	}

@@ -61,6 +61,9 @@ type Options struct {
 	// With it, a new cluster raises its feature level without waiting for first voters that have
 	// never started. And if another node answers at a voter's address, requests keep trying.
 	Readmit bool
+	// StandBy lets MoveVotes give this node a vote, and take it away. Without a vote it follows the
+	// voters as any other node does. It needs Readmit and Dir, and Voter unless Peers lists it.
+	StandBy bool
 	// Returning says that this host has been in a cluster, although Dir may be empty. With Readmit,
 	// it then founds another only together with all of Peers, since one that is down may have the
 	// log. Dir keeps a note of that.
@@ -130,6 +133,9 @@ func (o Options) Validate() error {
 	if !o.votes() && o.Dir != "" && len(o.Peers) > 0 {
 		fault("Options.Dir is set, as for a voter, and Options.Peers lists %s, not %q; correct one of them, or set Options.Voter for one that is added later",
 			peerNames(o.Peers), o.ID)
+	}
+	if o.StandBy && (!o.Readmit || o.Dir == "") {
+		fault("Options.StandBy needs Options.Readmit and Options.Dir")
 	}
 	if o.Timing.Heartbeat != 0 && o.Timing.Heartbeat < 10*time.Millisecond {
 		fault("Options.Timing.Heartbeat is %v; at least 10 ms", o.Timing.Heartbeat)

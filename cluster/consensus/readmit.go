@@ -130,7 +130,7 @@ func (c *Coordinator) claim(w wish) error {
 		return c.takeSeat(s.generation)
 	case s.seat == c.seat() || w == wishSeat:
 	case s.seat == "":
-		c.noteRemoval("its node goes on; AddVoter gives it its vote back")
+		c.noteUnlisted("its node goes on; AddVoter gives it its vote back")
 	default:
 		c.noteRemoval("another disk has taken its place; start with that one, or an empty directory")
 	}

@@ -41,7 +41,7 @@ func (c *Coordinator) Missing(ctx context.Context) error {
 // known.
 func (c *Coordinator) others() (list []Peer) {
 	all := c.known()
-	if c.hasState() {
+	if c.hasState() && !c.standsBy() {
 		all, _ = c.configuration()
 	}
 	for _, p := range all {

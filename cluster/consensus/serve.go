@@ -115,6 +115,9 @@ func (c *Coordinator) leaderHint() []byte {
 	if p := peerAt(a); a != "" {
 		return []byte(raftAddress(p.ID, p.Addr))
 	}
+	if p := c.leader.Load(); p != nil && c.standsBy() { // the caller may know no other voter
+		return []byte(raftAddress(p.ID, p.Addr))
+	}
 	return nil
 }
 

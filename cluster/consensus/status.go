@@ -21,6 +21,8 @@ type Status struct {
 	// Votes means that this voter counts for the majority. A voter that starts for the first time
 	// after the others have founded the cluster gets its vote a moment later, when it has the log.
 	Votes bool
+	// StandsBy means that it has no vote, and needs none now: see Options.StandBy.
+	StandsBy bool
 	// Generation identifies the cluster. It is zero before the first leader.
 	Generation cluster.ID
 	// View is the version of the latest view known here.
@@ -48,11 +50,16 @@ func (c *Coordinator) Status() Status {
 	if own, listed := c.own(); listed && c.hasState() && c.diskFault() == nil {
 		s.Votes = own.Suffrage == raft.Voter && c.outside.Load() == nil
 	}
-	if err := c.removed.Load(); err != nil {
+	if s.StandsBy = c.standsBy(); s.StandsBy {
+		s.Votes = false
+	} else if err := c.removed.Load(); err != nil && err != &errStandsBy {
 		s.Votes, s.Err = false, cmp.Or(s.Err, *err)
 	}
 	_, id := c.raft().LeaderWithID()
 	s.State, s.Leader, s.Term = c.raft().State().String(), nodeOf(id), c.raft().CurrentTerm()
+	if p := c.leader.Load(); p != nil && s.Leader == "" && c.aside() {
+		s.Leader = string(p.ID)
+	}
 	s.Last, s.Committed, s.Applied = c.raft().LastIndex(), c.raft().CommitIndex(),
 		c.raft().AppliedIndex()
 	return s

@@ -1,0 +1,182 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// A stand-in has the vote of a peer that is leaving or gone. A vote moves by three entries of the
+// log. The leader adds a seat without a vote. Its disk finds it there, gets the log, and claims the
+// vote, as in readmit.go. Then the leader removes the old seat. Each step follows from the log
+// alone, so anybody may die at any point.
+
+// errStandsBy is why a voter with Options.StandBy has no vote, if nothing is wrong with that.
+var errStandsBy = errors.New("it stands by")
+
+// MoveVotes takes the next step to move the votes of leaving nodes to able ones. Call it again and
+// again on all voters. It does nothing except on the leader, and from feature level 4 on.
+//
+// able lists nodes with Options.StandBy that run and are to stay, the preferred ones first. A vote
+// is removed only after another was added, and only if a majority of the rest answers. A node of
+// Options.Peers gets its vote back when it is able. So at rest there are as many votes as Peers.
+func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Peer) error {
+	if c.leads() == nil || c.fsm.latest().Level < cluster.GrowthLevel {
+		return nil
+	}
+	before := c.servers()
+	out, in := c.nextMove(before, leaving, able)
+	change := func(f func() error) error {
+		return c.changing(ctx, func() error {
+			if !slices.Equal(before, c.servers()) {
+				return unavailable(errors.New("the voters have changed meanwhile"))
+			}
+			return f()
+		})
+	}
+	switch {
+	case out == c.seat():
+		c.passOn() // a leader that removes itself leaves the others to an election
+	case out != "":
+		return change(func() error { return c.unseat(ctx, out) })
+	case in.ID != "":
+		s, err := c.visit(ctx, in, false)
+		if err != nil {
+			return err
+		}
+		if s.disk.IsZero() || !s.generation.IsZero() && s.generation != c.generation() {
+			return fmt.Errorf("%w: %q has no disk for votes of this cluster", cluster.ErrRefused, in.ID)
+		}
+		return change(func() error { return c.replace(ctx, "", claim{Peer: in, disk: s.disk}) })
+	}
+	return nil
+}
+
+// nextMove returns the seat to remove, or the node to give one, or neither.
+func (c *Coordinator) nextMove(
+	seats []raft.Server, leaving []string, able []Peer,
+) (out raft.ServerID, in Peer) {
+	var going, standIns []raft.ServerID
+	free := slices.Clone(able)
+	for _, s := range seats {
+		id := nodeOf(s.ID)
+		free = slices.DeleteFunc(free, func(p Peer) bool { return p.ID == id })
+		// A voter that an operator has added has no disk in its seat.
+		standsIn := !lists(c.opts.Peers, id) && !diskOf(s.ID).IsZero()
+		switch leaves := slices.Contains(leaving, id); {
+		case s.Suffrage != raft.Voter && len(seats) > len(c.opts.Peers) && !lists(able, id):
+			return s.ID, Peer{}
+		case s.Suffrage != raft.Voter && !leaves:
+			return "", Peer{} // it is getting the log
+		case leaves:
+			going = append(going, s.ID)
+		case standsIn:
+			standIns = append(standIns, s.ID)
+		}
+	}
+	peer := slices.IndexFunc(free, func(p Peer) bool { return lists(c.opts.Peers, p.ID) })
+	switch surplus := len(seats) > len(c.opts.Peers); {
+	case surplus && len(going) > 0:
+		return c.leastNeeded(going), Peer{}
+	case surplus && len(standIns) > 0:
+		return c.leastNeeded(standIns), Peer{}
+	case len(going) > 0 && len(free) > 0, len(standIns) > 0 && peer >= 0:
+		return "", free[max(peer, 0)]
+	}
+	return "", Peer{}
+}
+
+// answers reports whether a seat has answered this leader lately.
+func (c *Coordinator) answers(seat raft.ServerID) bool {
+	return seat == c.seat() || time.Since(c.courier.lastReached(seat)) < c.opts.Timing.Heartbeat
+}
+
+// leastNeeded returns a seat that does not answer, or else the first.
+func (c *Coordinator) leastNeeded(seats []raft.ServerID) raft.ServerID {
+	return seats[max(0, slices.IndexFunc(seats, func(s raft.ServerID) bool { return !c.answers(s) }))]
+}
+
+// unseat removes a seat, if a majority of the other voters answers.
+func (c *Coordinator) unseat(ctx context.Context, seat raft.ServerID) error {
+	voters, up := 0, 0
+	for _, s := range c.servers() {
+		if s.ID != seat && s.Suffrage == raft.Voter {
+			voters++
+			if c.answers(s.ID) {
+				up++
+			}
+		}
+	}
+	if up <= voters/2 {
+		return fmt.Errorf("%w: without %q, only %d of %d voters would answer",
+			cluster.ErrRefused, nodeOf(seat), up, voters)
+	}
+	err := wait(ctx, c, func() raft.Future { return c.raft().RemoveServer(seat, 0, c.patience()) })
+	if err == nil {
+		c.log.Info("a voter is no longer needed, and was removed", "voter", nodeOf(seat))
+	}
+	return err
+}
+
+// standsBy reports whether this voter waits to be given a seat.
+func (c *Coordinator) standsBy() bool {
+	return c.opts.StandBy && (c.opts.Voter && !c.hasState() || c.removed.Load() == &errStandsBy)
+}
+
+// aside reports whether this voter stands by, or will once it has noticed its removal. Raft does
+// not tell it who leads.
+func (c *Coordinator) aside() bool {
+	if !c.opts.StandBy || !c.hasState() || c.standsBy() {
+		return c.standsBy()
+	}
+	_, listed := c.listed(c.opts.ID)
+	return !listed
+}
+
+// lookForSeat takes the seat that the leader has added for this node, if there is one.
+func (c *Coordinator) lookForSeat() error {
+	if c.View().Level < cluster.GrowthLevel {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, c.patience())
+	defer cancel()
+	list, err := c.Voters(ctx)
+	if err != nil || !lists(list, c.opts.ID) {
+		return err
+	}
+	if !c.hasState() {
+		return c.claim(wishSeat) // the seat may be that of a disk that this node has lost
+	}
+	if err := c.claim(wishNothing); err != nil {
+		return err
+	}
+	if c.inTouch() {
+		c.removed.CompareAndSwap(&errStandsBy, nil)
+	}
+	return nil
+}
+
+// noteUnlisted notes that this node has no seat. That is no fault in a stand-in, or in a peer for
+// which there is one.
+func (c *Coordinator) noteUnlisted(advice string) {
+	if c.opts.StandBy {
+		ctx, cancel := context.WithTimeout(c.ctx, c.patience())
+		defer cancel()
+		list, err := c.Voters(ctx)
+		if err != nil {
+			return // the next round asks again
+		}
+		if c.opts.Voter || len(list) >= len(c.opts.Peers) {
+			c.removed.Store(&errStandsBy)
+			c.log.Info("this voter stands by, because others have the votes", "voters", peerNames(list))
+			return
+		}
+	}
+	c.noteRemoval(advice)
+}
