@@ -1,0 +1,155 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/transport"
+)
+
+// electorate is a set of voters that stand by. Each has one letter as its ID.
+type electorate struct {
+	*testing.T
+	net        *transport.Network
+	dir, peers string
+	up         map[string]*Coordinator
+}
+
+func withElectorate(t *testing.T, peers string, f func(*electorate)) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &electorate{t, transport.NewNetwork(), t.TempDir(), peers, map[string]*Coordinator{}}
+		e.start(peers)
+		e.settle("", peers)
+		f(e)
+	})
+}
+
+func (e *electorate) start(ids string) {
+	for id := range strings.SplitSeq(ids, "") {
+		o := Options{ID: id, Dir: filepath.Join(e.dir, id), Transport: e.net.Node(cluster.NodeID(id)),
+			Readmit: true, StandBy: true, Voter: !strings.Contains(e.peers, id)}
+		for p := range strings.SplitSeq(e.peers, "") {
+			o.Peers = append(o.Peers, Peer{p, "mem://" + p})
+		}
+		c, err := Open(e.Context(), o)
+		if err != nil {
+			e.Fatal(err)
+		}
+		e.Cleanup(func() { c.Close(); o.Transport.Close() })
+		e.up[id] = c
+	}
+}
+
+func (e *electorate) kill(id string) {
+	e.net.Kill(cluster.NodeID(id))
+	e.up[id].Close()
+	delete(e.up, id)
+}
+
+// step lets the leader take one step, and returns the nodes that have seats then.
+func (e *electorate) step(leaving string) string {
+	e.Helper()
+	var able []Peer
+	for _, id := range slices.Sorted(maps.Keys(e.up)) {
+		if !strings.Contains(leaving, id) {
+			able = append(able, Peer{id, "mem://" + id})
+		}
+	}
+	var seats []string
+	for _, c := range e.up {
+		if c.leads() == nil {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(e.Context(), 2*time.Second)
+		defer cancel()
+		_ = c.MoveVotes(ctx, strings.Split(leaving, ""), able)
+		margin := 0
+		for _, s := range c.servers() {
+			seats = append(seats, nodeOf(s.ID))
+			if s.Suffrage == raft.Voter && e.up[nodeOf(s.ID)] != nil {
+				margin++
+			} else if s.Suffrage == raft.Voter {
+				margin--
+			}
+		}
+		if margin <= 0 {
+			e.Fatalf("no majority of %v runs", c.servers())
+		}
+		break
+	}
+	slices.Sort(seats)
+	return strings.Join(seats, "")
+}
+
+// settle takes steps until just these nodes have votes, and every node knows its part.
+func (e *electorate) settle(leaving, want string) {
+	e.Helper()
+	for try, good := 0, 0; good < 3; try++ {
+		time.Sleep(500 * time.Millisecond)
+		seats := e.step(leaving)
+		good++
+		for id, c := range e.up {
+			s, votes := c.Status(), strings.Contains(want, id)
+			if seats != want || s.Err != nil || s.Leader == "" || s.Votes != votes || s.StandsBy == votes {
+				good = 0
+				if try > 100 {
+					e.Fatalf("%q have seats, want %q; %s: %#v", seats, want, id, s)
+				}
+			}
+		}
+	}
+}
+
+func TestScenario66VotesMove(t *testing.T) {
+	withElectorate(t, "abc", func(e *electorate) {
+		e.settle("a", "abc") // it has nowhere to go
+		e.start("def")
+		e.settle("", "abc")
+		e.settle("abc", "def") // the leader is among them
+		e.start("g")           // it knows only peers, which have no votes
+		e.settle("abc", "def")
+
+		e.kill("d")
+		if err := os.RemoveAll(filepath.Join(e.dir, "d")); err != nil {
+			e.Fatal(err)
+		}
+		e.start("d")
+		e.settle("abc", "def")
+
+		e.settle("", "abc")
+		e.kill("b")
+		e.settle("b", "acd") // for the second time
+		e.start("b")
+		e.settle("b", "acd")
+		e.settle("", "abc")
+	})
+}
+
+func TestScenario66StandInDies(t *testing.T) {
+	withElectorate(t, "abcde", func(e *electorate) {
+		e.start("fg")
+		e.kill("a")
+		e.kill("b")
+		e.settle("", "abcde")
+		leader := e.up[e.up["c"].Status().Leader]
+		if s, _ := leader.listed("c"); !errors.Is(leader.unseat(e.Context(), s.ID), cluster.ErrRefused) {
+			e.Fatal("a vote was removed that the majority needs")
+		}
+		if seats := e.step("a"); seats != "abcdef" {
+			e.Fatalf("%q have seats", seats)
+		}
+		e.kill("f")
+		e.settle("a", "bcdeg")
+	})
+}
