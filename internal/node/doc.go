@@ -17,6 +17,7 @@
 //   - write, read, scan, watch: requests that this node serves itself.
 //   - forward_: requests that another node serves; request_retry: how long they wait for one.
 //   - op_: the operator's commands.
+//   - split_: what comes before and after the split of a group.
 //   - link_: signs of life, and slow links.
 //
 // docs/architecture.md follows a write, and a sync that fails, through these files.

@@ -134,7 +134,7 @@ func (n *Node) evictRun(ctx context.Context, c cache, s *ownership, want int64) 
 	// Count what is evicted, and not what is held: writers fill the store meanwhile.
 	for want = min(want, c.Held()-target); err == nil && want > 0; {
 		var victims []storage.Victim
-		if victims, err = c.Victims((*storage.SlotMask)(s.slots), want); len(victims) == 0 {
+		if victims, err = c.Victims((*storage.SlotMask)(s.writable), want); len(victims) == 0 {
 			break
 		}
 		bytes, failed := n.evictAll(ctx, r, victims)

@@ -37,6 +37,7 @@ const (
 	reqScan
 	reqSelect  // a scan with more options, or a count; from callsLevel on
 	reqGetMany // from callsLevel on
+	reqSplit   // from cluster.GrowthLevel on
 )
 
 // forwardTo returns the node to which a request is forwarded, or an error that says why it is not.

@@ -206,6 +206,8 @@ func (n *Node) answerRequest(ctx context.Context, f transport.Frame) (transport.
 		err = n.answerWrite(ctx, &d, &e)
 	case kind == reqScan || kind == reqSelect:
 		err = n.answerScan(ctx, kind, &d, &e)
+	case kind == reqSplit:
+		err = n.answerSplit(ctx, &d, &e)
 	case kind == reqGetMany:
 		err = n.answerGetMany(ctx, &d, &e)
 	default:

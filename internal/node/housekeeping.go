@@ -79,7 +79,7 @@ func (n *Node) expireDue(ctx context.Context, r *reign, passed int) int {
 		last := cluster.LSN(0)
 		passed = 0
 		for _, k := range keys {
-			if !s.slots.has(k.Slot) {
+			if !s.writable.has(k.Slot) {
 				passed++
 				continue
 			}

@@ -464,9 +464,5 @@ func (n *Node) versionAt(r *reign, lsn cluster.LSN) cluster.Version {
 	if r != nil && lsn >= r.first {
 		return r.version(lsn)
 	}
-	h := n.engine.Base().History
-	if e, ok := h.At(lsn); ok {
-		return cluster.NewVersion(h.Group, e.Epoch, lsn)
-	}
-	return cluster.NewVersion(h.Group, 0, lsn)
+	return n.engine.Base().History.VersionAt(lsn)
 }

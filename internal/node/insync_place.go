@@ -73,7 +73,7 @@ func (n *Node) placed(s *snapshot, id cluster.GroupID, since uint64) bool {
 	v := n.coord.View()
 	g, m, listed := membership(v, n.member())
 	switch {
-	case s.machine.Group != id || !listed || g.ID != id:
+	case !listed || s.machine.Group != g.ID || !g.Continues(id):
 		return false
 	case s.machine.State == replica.Primary:
 		return true

@@ -18,7 +18,8 @@ import (
 //   - Reset, if a reset was ordered.
 //   - Cancel, for a hand-over of this primary that nobody carries out.
 //   - Confirm and Shrink, if this primary's in-sync set has to change.
-//   - ReleaseSlots, if the outcome of a release is unknown.
+//   - ReleaseSlots and Split, if their outcome is unknown.
+//   - PlanSplit, to withdraw the plan of a split that has failed.
 //
 // It is level-triggered: update computes what is wanted now, and run proposes it.
 type proposals struct {
@@ -89,6 +90,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *reign) {
 		}
 	}
 	want = append(want, n.held.open(v)...)
+	want = append(want, n.withdrawal(v)...)
 	p.mu.Lock()
 	changed := len(want) > 0
 	p.want = want

@@ -271,6 +271,9 @@ type ack struct {
 	LSN    cluster.LSN
 	InStep bool // the replica is Following, and may be taken into the in-sync set
 	Probe  uint64
+	// View is the version of a view that the replica knows. It is sent only if that view shows a
+	// planned split, and so from cluster.GrowthLevel on.
+	View uint64
 }
 
 func (m *ack) encode(kind messageKind) []byte {
@@ -280,11 +283,19 @@ func (m *ack) encode(kind messageKind) []byte {
 	e.u64(uint64(m.LSN))
 	e.bool(m.InStep)
 	e.u64(m.Probe)
+	if m.View != 0 {
+		e.u64(m.View)
+	}
 	return e.b
 }
 
 func decodeAck(d *decoder) (ack, error) {
 	m := ack{stamp: d.stamp(), LSN: cluster.LSN(d.u64()), InStep: d.bool(), Probe: d.u64()}
+	if len(d.b) > 0 {
+		if m.View = d.u64(); m.View == 0 {
+			d.fail("a view that is none")
+		}
+	}
 	return m, d.end()
 }
 

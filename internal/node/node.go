@@ -55,6 +55,9 @@ type Node struct {
 	clearing  atomic.Pointer[clearing]          // slots that are emptied before they are served
 	held      heldSet                           // slots that this node owns but does not serve
 
+	// failedPlan is the plan of a split that has failed, until it is withdrawn.
+	failedPlan atomic.Pointer[cluster.PlanSplit]
+
 	store     atomic.Pointer[cluster.MemberID]
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out

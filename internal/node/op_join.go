@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -93,7 +92,7 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 			Hint: "Reset the node first"}
 	}
 	if own, _, listed := membership(v, n.member()); listed {
-		if own.Name == name {
+		if named, ok := v.GroupNamed(name); ok && own.Continues(named.ID) {
 			return n.waitMember(ctx, own.ID)
 		}
 		if !n.leadsNothing() {
@@ -136,12 +135,7 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 // holds none, or if the view knows the group that it is of. A view that does not know the group is
 // that of a new cluster, in which this may be the only copy.
 func (n *Node) resettable(v cluster.View) bool {
-	group := n.engine.Base().History.Group
-	if _, known := v.Groups[group]; known || n.engine.Stats().Entries == 0 {
-		return true
-	}
-	return slices.ContainsFunc(v.Former,
-		func(f cluster.FormerOwner) bool { return f.Group == group })
+	return v.Knows(n.engine.Base().History.Group) || n.engine.Stats().Entries == 0
 }
 
 // waitMember waits until this node, which the view lists in the group, leads it or is in sync in

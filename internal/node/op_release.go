@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/replica"
@@ -68,22 +69,34 @@ func (n *Node) release(ctx context.Context, h *held) error {
 		if _, err := v.Apply(c); err != nil {
 			return err // refused on this version, and the command is for no other
 		}
-		if v, err = n.tryRelease(ctx, h, c); err != nil {
+		if v, err = n.proposeHeld(ctx, h, c, c.On); err != nil {
 			return err
 		}
 	}
 }
 
-// holdBack waits until nothing more is written to the slots, and until every member in sync has the
-// last record that was assigned before. It returns the LSN of that record.
+// holdBack is endWrites for a release.
 func (n *Node) holdBack(ctx context.Context, h *held) (cluster.LSN, error) {
 	// By then, a member that does not keep up is out of the set.
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.LagTimeout+n.cfg.ProposeTimeout)
 	defer cancel()
-	if err := n.waitState(ctx, func(*snapshot) bool {
-		s := n.serving.Load()
-		return s == nil || !s.slots.any(h.slots)
-	}); err != nil {
+	end, err := n.endWrites(ctx, h)
+	if err != nil && errors.Is(err, ctx.Err()) {
+		return 0, &OpError{Op: "release slots", Err: err,
+			Hint: "nothing has changed; try again", Heals: true}
+	}
+	return end, err
+}
+
+// waitHeld waits until the driver has obeyed the last change of h.
+func (n *Node) waitHeld(ctx context.Context, h *held) error {
+	return n.waitState(ctx, func(*snapshot) bool { return n.held.obeyed.Load() >= h.since })
+}
+
+// endWrites waits until nothing more is written to the slots, and until every member in sync has the
+// last record that was assigned before. It returns the LSN of that record.
+func (n *Node) endWrites(ctx context.Context, h *held) (cluster.LSN, error) {
+	if err := n.waitHeld(ctx, h); err != nil {
 		return 0, err
 	}
 	// A writer that has already checked the slots still holds its shard's lock. Taking each lock
@@ -99,25 +112,25 @@ func (n *Node) holdBack(ctx context.Context, h *held) (cluster.LSN, error) {
 	case errors.Is(err, ErrFenced):
 		return 0, ErrFenced
 	default: // nothing was proposed, so the outcome is known
-		return 0, &OpError{Op: "release slots",
-			Err:  fmt.Errorf("a member in sync does not have the last records yet: %w", ctx.Err()),
-			Hint: "nothing has changed; try again", Heals: true}
+		return 0, fmt.Errorf("a member in sync does not have the last records yet: %w", ctx.Err())
 	}
 }
 
-// tryRelease proposes a command. It returns a view in which the command was decided or is refused
+// proposeHeld proposes a command. It returns a view in which the command was decided or is refused
 // for ever.
-func (n *Node) tryRelease(ctx context.Context, h *held, c cluster.ReleaseSlots) (cluster.View, error) {
+func (n *Node) proposeHeld(
+	ctx context.Context, h *held, c cluster.Command, on cluster.On,
+) (cluster.View, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
-	n.held.try(h, c, false)
+	n.held.try(h, c, on, false)
 	v, err := n.coord.Propose(ctx, c)
 	if err == nil {
 		return v, nil
 	}
-	n.held.try(h, c, true)
+	n.held.try(h, c, on, true)
 	n.drv.kick()
-	werr := n.waitView(ctx, func(v cluster.View) bool { return movedOn(v, c.On) })
+	werr := n.waitView(ctx, func(v cluster.View) bool { return movedOn(v, on) })
 	switch {
 	case werr == nil:
 		return n.coord.View(), nil
@@ -134,15 +147,18 @@ func movedOn(v cluster.View, on cluster.On) bool {
 	return !ok || g.Epoch > on.Epoch || g.Version > on.Version
 }
 
-// held is a set of slots that a reign holds back for one release. Two releases may concern the same
+// held is a set of slots that a reign holds back for one release or split. Two may concern the same
 // slots. Each ends by itself.
 type held struct {
 	slots cluster.SlotSet
 	reign *reign
+	since uint64 // count of the heldSet after the last change of this item; for the caller
 
 	// The mutex of the heldSet guards the fields below.
-	cmd    cluster.ReleaseSlots // the present try; its Group is zero before the first one
-	repeat bool                 // the answer did not tell the outcome
+	reads  bool            // only writes are held so far
+	cmd    cluster.Command // the present try; nil before the first one
+	on     cluster.On      // of cmd
+	repeat bool            // the answer did not tell the outcome
 	// left: the caller no longer waits. Once the outcome is known, the slots are not held any more.
 	left bool
 }
@@ -153,12 +169,15 @@ type heldSet struct {
 	items []*held
 	count uint64 // rises with each change of items
 	known uint64 // version of the view that decided the last entry that was removed
+
+	obeyed atomic.Uint64 // the count by which the node serves
 }
 
+// any reports whether some slots are held back that another group may own by now.
 func (s *heldSet) any() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.items) > 0
+	return slices.ContainsFunc(s.items, func(h *held) bool { return !h.reads })
 }
 
 // settledBy returns the version of the last view by which settle has removed an entry. The node
@@ -174,12 +193,21 @@ func (s *heldSet) add(h *held) {
 	defer s.mu.Unlock()
 	s.items = append(s.items, h)
 	s.count++
+	h.since = s.count
 }
 
-func (s *heldSet) try(h *held, c cluster.ReleaseSlots, repeat bool) {
+// endReads holds back the reads of h too.
+func (s *heldSet) endReads(h *held) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h.cmd, h.repeat = c, repeat
+	s.count++
+	h.reads, h.since = false, s.count
+}
+
+func (s *heldSet) try(h *held, c cluster.Command, on cluster.On, repeat bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h.cmd, h.on, h.repeat = c, on, repeat
 }
 
 func (s *heldSet) leave(h *held) {
@@ -195,7 +223,7 @@ func (s *heldSet) settle(v cluster.View) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := len(s.items)
-	s.items = slices.DeleteFunc(s.items, func(h *held) bool { return h.left && (h.cmd.Group.IsZero() || movedOn(v, h.cmd.On)) })
+	s.items = slices.DeleteFunc(s.items, func(h *held) bool { return h.left && (h.cmd == nil || movedOn(v, h.on)) })
 	if len(s.items) != before {
 		s.count++
 		s.known = v.Version
@@ -215,12 +243,24 @@ func (s *heldSet) of(r *reign) (out cluster.SlotSet) {
 	return out
 }
 
+// unread returns those of them that are not read either.
+func (s *heldSet) unread(r *reign) (out cluster.SlotSet) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, h := range s.items {
+		if h.reign == r && !h.reads {
+			out = out.Union(h.slots)
+		}
+	}
+	return out
+}
+
 // open returns the commands whose outcome neither the view nor an answer has shown.
 func (s *heldSet) open(v cluster.View) (out []wanted) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range s.items {
-		if h.repeat && !movedOn(v, h.cmd.On) {
+		if h.repeat && !movedOn(v, h.on) {
 			out = append(out, wanted{cmd: h.cmd})
 		}
 	}

@@ -136,7 +136,7 @@ func TestHeldSlotsAreASet(t *testing.T) {
 	open, refused := &held{slots: cluster.Slots(0, 10), reign: r}, &held{slots: cluster.Slots(5, 20), reign: r}
 	s.add(open)
 	s.add(refused)
-	s.try(open, cluster.ReleaseSlots{On: on, Slots: open.slots}, true)
+	s.try(open, cluster.ReleaseSlots{On: on, Slots: open.slots}, on, true)
 	s.leave(open)
 	s.leave(refused)
 	before := s.settle(at(5))

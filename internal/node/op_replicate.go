@@ -158,7 +158,12 @@ func (n *Node) hello(ctx context.Context, g cluster.Group, info cluster.NodeInfo
 // waitFollowing waits until the node is in sync (with async, until it has begun to follow), or has
 // given up. since is for waitPlace.
 func (n *Node) waitFollowing(ctx context.Context, g cluster.GroupID, since uint64, async bool) error {
-	in := func(s *snapshot) bool { return s.machine.Group == g && s.machine.State != replica.Unassigned }
+	former := n.state.Load().machine.Group
+	in := func(s *snapshot) bool { // a split may take the node along as soon as it is in sync
+		m := s.machine
+		return m.State != replica.Unassigned &&
+			(m.Group == g || m.Group != former && n.coord.View().Groups[m.Group].Continues(g))
+	}
 	if async {
 		return n.waitState(ctx, in)
 	}

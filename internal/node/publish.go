@@ -51,17 +51,14 @@ func (d *driver) publishServing(v cluster.View) {
 		return
 	}
 	if from.held != d.ownershipKey.held {
-		defer n.stateMove.notify() // somebody may wait until slots are no longer held back
+		defer n.heldChanged(from.held)
 	}
 	d.ownershipKey = from
 	var next *ownership
 	if d.reign != nil && !from.fenced &&
 		(d.m.State == replica.Primary || d.m.State == replica.Draining) {
 		if g, ok := v.Groups[d.reign.group]; ok && g.Epoch == d.reign.epoch && !g.Slots.IsEmpty() {
-			next = &ownership{
-				reign: d.reign, slots: newSlotMap(g.Slots.Minus(n.held.of(d.reign))),
-				write: d.m.State == replica.Primary,
-			}
+			next = d.ownershipOf(g)
 		}
 	}
 	old := n.serving.Load()
@@ -69,7 +66,8 @@ func (d *driver) publishServing(v cluster.View) {
 	case old == nil && next == nil:
 		return
 	case old != nil && next != nil &&
-		old.reign == next.reign && old.write == next.write && *old.slots == *next.slots:
+		old.reign == next.reign && old.write == next.write && *old.slots == *next.slots &&
+		*old.writable == *next.writable:
 		return
 	}
 	n.serving.Store(next)
@@ -79,11 +77,30 @@ func (d *driver) publishServing(v cluster.View) {
 	}
 	// A writer that still relies on the old slots holds the lock of its shard. Taking each lock
 	// once waits for such writers. Every later writer sees the change.
-	for shard, bits := range old.slots {
-		if next == nil || next.reign != old.reign || bits&^next.slots[shard] != 0 {
+	for shard, bits := range old.writable {
+		if next == nil || next.reign != old.reign || bits&^next.writable[shard] != 0 {
 			n.engine.Lock(cluster.Shard(shard))
 			n.engine.Unlock(cluster.Shard(shard))
 		}
+	}
+}
+
+// ownershipOf returns what the reign serves of its group's slots.
+func (d *driver) ownershipOf(g cluster.Group) *ownership {
+	slots := g.Slots.Minus(d.n.held.unread(d.reign))
+	return &ownership{
+		reign: d.reign, write: d.m.State == replica.Primary,
+		slots: newSlotMap(slots), writable: newSlotMap(slots.Minus(d.n.held.of(d.reign))),
+	}
+}
+
+// heldChanged wakes whatever waits for slots to be held back, or to be held back no longer. count is
+// the number of the set by which the node serves now.
+func (n *Node) heldChanged(count uint64) {
+	n.held.obeyed.Store(count)
+	n.stateMove.notify()
+	for _, s := range n.sessions.list() {
+		s.kick()
 	}
 }
 

@@ -248,7 +248,7 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 		return false, nil
 	}
 	if !o.AtLeast.IsZero() {
-		if !o.LocalOnly && n.lacksEpoch(o.AtLeast) {
+		if !o.LocalOnly && n.lacksEpoch(o.AtLeast) || n.mayBeSplitOff(slot, o) {
 			return false, nil // the primary knows whether there is such a version
 		}
 		err := n.waitApplied(ctx, o.AtLeast, func() bool { return n.replicates(slot, o) })
@@ -261,6 +261,9 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 	}
 	if o.Stale > 0 {
 		if err := n.waitFresh(ctx, o.Stale); err != nil {
+			if n.link.parted.Load() != nil || n.state.Load().machine.Group != s.machine.Group {
+				return false, nil // a split has ended the link
+			}
 			return false, err
 		}
 	}
@@ -348,7 +351,7 @@ func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() 
 			return errLookAgain
 		}
 		b := n.engine.Base()
-		if v.Group() != b.History.Group {
+		if v.Group() != b.History.Group && !isPartOf(b.History, v) {
 			return fmt.Errorf("%w: %v is of another group", ErrVersionGone, v)
 		}
 		// A former primary may hold as many records as the new one and more, of which it has yet to

@@ -23,6 +23,18 @@ func (d *driver) reconcile() bool {
 		d.take(queued{ev: replica.Event{Kind: replica.Reset, View: v.Version}})
 		return d.n.resetting.Load() == nil
 	}
+	d.showPlan(v)
+	if g, ok := d.inherits(v); ok {
+		if !d.n.announcedIn(v) { // the view may be older than the store
+			d.n.proposals.update(v, d.m, d.reign)
+			return false
+		}
+		if err := d.takeName(g); err != nil {
+			fault := replica.Event{Kind: replica.StorageFault}
+			d.take(queued{ev: fault, cause: both(ErrStorage, err)})
+			return true
+		}
+	}
 	ev, cause, ok := desired(d.m, v, me, d.n.hasBase)
 	if !ok {
 		d.sealIfAsked(v)

@@ -103,9 +103,10 @@ func (r *routes) names(t target) bool {
 // ownership is what this node has to know to serve a key at once: its reign and its slots. It is
 // replaced as a whole (n.serving), and is nil while the node does not serve.
 type ownership struct {
-	reign *reign
-	slots *slotMap
-	write bool // false while writes are held
+	reign    *reign
+	slots    *slotMap
+	writable *slotMap // slots, without those whose writes a split holds
+	write    bool     // false while a hand-over holds all writes
 }
 
 // shardMask is a set of shards.

@@ -70,6 +70,10 @@ type linkStatus struct {
 	committed cluster.LSN
 	told      commitPoint // for backups and watches
 
+	// parted is the attempt that a split has ended, until another one has caught up. Reads go to the
+	// primary meanwhile.
+	parted atomic.Pointer[attempt]
+
 	lastIO atomic.Int64 // Unix ns of the last frame
 	// served is the version of the view by which the primary serves, as last reported; 0: not
 	// reported.
@@ -116,7 +120,7 @@ func (l *linkStatus) beat(m beat) {
 // known before the first heartbeat of the link, nor from a primary below feature level 1.
 func (l *linkStatus) servedBy() (version uint64, ok bool) {
 	version = l.served.Load()
-	return version, version != 0
+	return version, version != 0 && l.parted.Load() == nil
 }
 
 // commit returns the highest commit point that the primary has reported.

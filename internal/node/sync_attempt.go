@@ -53,6 +53,7 @@ type attempt struct {
 	silent  atomic.Bool         // the link was closed because nothing came
 	ackWake chan struct{}
 	probes  prober
+	knows   atomic.Uint64 // version of the latest view that shows a planned split
 
 	inStep  atomic.Bool
 	end     cluster.LSN // end of the primary's log, as last reported
@@ -157,6 +158,7 @@ func (a *attempt) run(ctx context.Context) error {
 // connect dials the primary that the view names. With untilUp (the node is Stale) it keeps
 // dialling, with backoff, until the primary accepts.
 func (a *attempt) connect(ctx context.Context) error {
+	a.waitFirstPrimary(ctx)
 	for {
 		if d := a.n.retry.wait(); d > 0 && a.untilUp {
 			select {
@@ -258,6 +260,7 @@ func (a *attempt) read(ctx context.Context) error {
 // that repeats the last LSN means that part of the next record has arrived since.
 func (a *attempt) acknowledge(ctx context.Context) error {
 	var told cluster.LSN
+	var shown uint64
 	for first := true; ; {
 		select {
 		case <-a.ackWake:
@@ -269,7 +272,9 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 			continue // nothing is acknowledged before the base has caught up
 		}
 		m := ack{stamp: a.stamp(), LSN: a.n.engine.Base().LSN, InStep: true, Probe: probe}
-		if lives := a.lives.Swap(false); !lives && !first && m.LSN == told && probe == 0 {
+		if knows := a.knows.Load(); knows != shown {
+			m.View, shown = knows, knows
+		} else if lives := a.lives.Swap(false); !lives && !first && m.LSN == told && probe == 0 {
 			continue // the last acknowledgement has reported this already
 		}
 		first, told = false, m.LSN

@@ -65,6 +65,9 @@ func (a *attempt) replay(ctx context.Context, ans *answer) error {
 // read.
 func (a *attempt) caughtUp() {
 	a.inStep.Store(true)
+	if old := a.n.link.parted.Load(); old != a {
+		a.n.link.parted.CompareAndSwap(old, nil)
+	}
 	a.n.retry.forget()
 	a.n.sync.done()
 	a.n.applied.notify()

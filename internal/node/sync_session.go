@@ -52,6 +52,7 @@ type session struct {
 	level  uint32        // the view's feature level as last seen; likewise
 	sent   atomic.Uint64 // LSN up to which log was sent
 	acked  atomic.Uint64
+	knows  atomic.Uint64 // see ack.View
 	large  atomic.Uint64 // LSN of the last entry that was larger than logFrame
 	ackAt  atomic.Int64  // time of the last acknowledgement, Unix ns
 	pinned atomic.Uint64
@@ -119,7 +120,7 @@ func (n *Node) waitToLead(o *offer) {
 	_ = n.waitState(ctx, func(s *snapshot) bool {
 		m := s.machine
 		return m.Group != o.Group || m.Epoch > o.Epoch ||
-			m.Epoch == o.Epoch && m.State != replica.Fenced
+			m.Epoch == o.Epoch && m.State != replica.Fenced && s.seal.Transition.IsZero()
 	})
 }
 
@@ -291,7 +292,10 @@ func (s *session) heardAck(m ack) {
 		return
 	}
 	now := n.now()
-	if m.Probe == 0 && s.inStep.Load() && uint64(m.LSN) == s.acked.Load() && s.receives(m.LSN) {
+	if m.View != 0 {
+		s.knows.Store(m.View)
+	} else if m.Probe == 0 && s.inStep.Load() && uint64(m.LSN) == s.acked.Load() &&
+		s.receives(m.LSN) {
 		s.reign.lives(s.member, now)
 	}
 	s.acked.Store(max(s.acked.Load(), uint64(m.LSN)))
@@ -308,10 +312,15 @@ func (s *session) heardAck(m ack) {
 	n.proposals.acked(s.member)
 	if m.Probe != 0 {
 		s.probe.Store(m.Probe)
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		s.kick()
+	}
+}
+
+// kick makes the session look for a probe to answer.
+func (s *session) kick() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
 	}
 }
 

@@ -206,7 +206,8 @@ func (n *Node) tryWrite(
 	ctx context.Context, p *requestRetry, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
 	s := n.serving.Load()
-	for s != nil && !s.write && ownsAll(s.slots, ops) { // a hand-over holds writes
+	// A hand-over or a split holds writes.
+	for s != nil && (!s.write || !ownsAll(s.writable, ops)) && ownsAll(s.slots, ops) {
 		if err := n.waitServing(ctx, s); err != nil {
 			return cluster.Version{}, err
 		}

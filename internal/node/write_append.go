@@ -42,7 +42,7 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	// The slots may have been released since the caller looked them up (write_gate.go). Then no
 	// condition is checked.
 	s := n.serving.Load()
-	if s == nil || s.reign != r || !ownsAll(s.slots, ops) {
+	if s == nil || s.reign != r || !ownsAll(s.writable, ops) {
 		return 0, 0, both(ErrNoOwner, errGateClosed)
 	}
 	q := sc.request

@@ -12,7 +12,7 @@ import (
 
 // mayAppend reports whether a reign may write to the slots of all records.
 func (n *Node) mayAppend(r *reign, recs []record.Record) bool {
-	if s := n.serving.Load(); s != nil && s.reign == r && hasAll(s.slots, recs) {
+	if s := n.serving.Load(); s != nil && s.reign == r && hasAll(s.writable, recs) {
 		return true
 	}
 	c := n.clearing.Load()

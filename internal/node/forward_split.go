@@ -1,0 +1,73 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// forwardSplit asks the primary of a group to split it. The request is sent once.
+func (n *Node) forwardSplit(
+	ctx context.Context, g cluster.Group, plan cluster.SplitPlan,
+) (cluster.GroupID, error) {
+	b, err := cluster.EncodeCommand(cluster.PlanSplit{On: g.On(), Plan: plan})
+	if err != nil {
+		return cluster.GroupID{}, both(ErrInvalid, err)
+	}
+	e := newRequest(len(b))
+	e.bytes(b)
+	ctx, cancel := context.WithTimeout(ctx, 2*n.splitPatience())
+	defer cancel()
+	v := n.coord.View()
+	n.catchUp(ctx, v.Version) // only a primary that the routes name is dialled
+	to := target{group: g.ID, node: g.Primary.Node, addr: v.Nodes[g.Primary.Node].Addr}
+	d, err := n.call(ctx, to, reqSplit, e)
+	defer d.release()
+	switch {
+	case d.came:
+		return d.splitOutcome(to.node, err)
+	case !errors.Is(err, errNotThere):
+		err = both(ErrUnconfirmed, err)
+	}
+	return cluster.GroupID{}, opError("split", to.node, err)
+}
+
+// splitOutcome decodes what follows the error, or the lack of one, in the answer to a split.
+func (d *decoder) splitOutcome(peer cluster.NodeID, err error) (id cluster.GroupID, _ error) {
+	if err == nil {
+		id = d.id()
+	} else if len(d.b) > 0 { // a node that is closing gives no hint
+		err = &OpError{Op: "split", Peer: peer, Err: err, Hint: d.str(), Heals: d.bool()}
+	}
+	if bad := d.end(); bad != nil {
+		return cluster.GroupID{}, both(ErrUnconfirmed, bad)
+	}
+	return id, err
+}
+
+func (d *decoder) splitRequest() (cluster.PlanSplit, error) {
+	c, err := cluster.DecodeCommand(d.bytes())
+	p, ok := c.(cluster.PlanSplit)
+	if err != nil || !ok {
+		d.fail("no plan of a split")
+	}
+	return p, d.end()
+}
+
+func (n *Node) answerSplit(ctx context.Context, d *decoder, e *encoder) error {
+	p, err := d.splitRequest()
+	if err != nil {
+		return err
+	}
+	id, err := n.splitHere(ctx, p.Group, p.Plan)
+	if op, failed := errors.AsType[*OpError](opError("split", "", err)); failed {
+		e.outcome(op.Err)
+		e.str(op.Hint)
+		e.bool(op.Heals)
+		return nil
+	}
+	e.outcome(nil)
+	e.id(id)
+	return nil
+}

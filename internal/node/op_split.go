@@ -1,0 +1,221 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+)
+
+// A split gives shards to members that have them already. The primary takes these steps:
+//
+//  1. It puts the plan into the view, and waits until the members are ready (split_plan.go).
+//  2. It holds the writes to the shards until every member in sync has the last of them.
+//  3. It stops reading the shards too, and proposes the split. As with a release of slots, only the
+//     view tells the outcome.
+//
+// The members that leave then take over the name of their new group (split_heir.go), which begins
+// by a failover. Later, each group drops the shards of the other (split_drop.go).
+
+// maxHold is the longest that a split holds writes before it proposes, however long a lease is.
+const maxHold = 2500 * time.Millisecond
+
+// errSplitLater marks the error of a try that has changed nothing, and is worth repeating.
+var errSplitLater = errors.New("the group is not ready to split")
+
+// split is the split that this primary is carrying out.
+type split struct {
+	n     *Node
+	reign *reign
+	plan  cluster.SplitPlan
+	id    cluster.GroupID    // of the new group
+	view  uint64             // version of a view that shows the plan
+	own   *cluster.PlanSplit // nil if somebody else has made the plan
+}
+
+// Split carries out a plan in this node's group, and returns the new group once that serves.
+func (n *Node) Split(ctx context.Context, plan cluster.SplitPlan) (id cluster.GroupID, err error) {
+	g, err := n.groupToSplit(ctx, plan)
+	switch {
+	case err != nil:
+	case g.Primary == n.member():
+		id, err = n.splitHere(ctx, g.ID, plan)
+	default:
+		id, err = n.forwardSplit(ctx, g, plan)
+	}
+	if err == nil {
+		err = n.waitBorn(ctx, id)
+	}
+	return id, opError("split", "", err)
+}
+
+// splitPatience is how long a split may wait for members. By then, one that does not keep up is out
+// of the in-sync set.
+func (n *Node) splitPatience() time.Duration {
+	return 2 * (n.cfg.LagTimeout + n.cfg.ProposeTimeout)
+}
+
+// splitHere splits the group that this node leads. It returns when that is decided.
+func (n *Node) splitHere(
+	ctx context.Context, group cluster.GroupID, plan cluster.SplitPlan,
+) (cluster.GroupID, error) {
+	done, err := n.operation("split")
+	if err != nil {
+		return cluster.GroupID{}, err
+	}
+	defer done()
+	s := &split{n: n, plan: plan, id: cluster.NewGroupID()}
+	err = n.soon(ctx, func() (err error) {
+		s.reign, err = n.reignToSplit(group, plan)
+		return err
+	})
+	if err == nil {
+		err = s.announce(ctx)
+	}
+	if err == nil {
+		err = s.run(ctx)
+	}
+	if err != nil {
+		s.withdraw(ctx, err)
+		return cluster.GroupID{}, err
+	}
+	n.log.Info("the group has split", "group", s.id.String(), "slots", plan.Slots.String())
+	return s.id, nil
+}
+
+// reignToSplit returns this node's reign, if that serves all slots of the plan.
+func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*reign, error) {
+	if _, err := n.splitCommand(n.coord.View(), group, plan); err != nil {
+		return nil, err
+	}
+	s := n.serving.Load()
+	if s == nil || !s.write || s.reign.group != group {
+		return nil, fmt.Errorf("%w: this node is %v", ErrFenced, n.state.Load().machine.State)
+	}
+	for slot := range plan.Slots.All() {
+		if !s.writable.has(slot) {
+			return nil, &OpError{Op: "split",
+				Err:  fmt.Errorf("%w: slot %d is held back", ErrBusy, slot),
+				Hint: "an earlier split or release has to end first; see Status"}
+		}
+	}
+	return s.reign, nil
+}
+
+// run tries until the split is decided. Between two tries the writes go on, for a pause that doubles.
+func (s *split) run(ctx context.Context) error {
+	until := time.Now().Add(s.n.splitPatience())
+	for pause := s.n.cfg.RetryMin; ; pause *= 2 {
+		err := s.waitReady(ctx, until)
+		began := time.Now()
+		if err == nil {
+			err = s.try(ctx)
+		}
+		if !errors.Is(err, errSplitLater) {
+			return err
+		}
+		pause = max(pause, time.Since(began))
+		if time.Until(until) < pause {
+			return &OpError{Op: "split", Err: both(ErrBusy, err),
+				Hint: "nothing has changed; try again", Heals: true}
+		}
+		if why := s.n.pauseFor(ctx, pause); why != nil {
+			return both(err, why)
+		}
+	}
+}
+
+// try holds the shards back, and proposes one command for one version of the group.
+func (s *split) try(ctx context.Context) error {
+	n := s.n
+	h := &held{slots: s.plan.Slots, reign: s.reign, reads: true}
+	n.held.add(h)
+	n.drv.kick()
+	defer n.drv.kick()
+	defer n.held.leave(h)
+	end, err := s.hold(ctx, h)
+	if err != nil {
+		return err
+	}
+	c, err := s.command(n.coord.View())
+	if err != nil {
+		return err
+	}
+	c.New, c.End = s.id, end
+	v, err := n.proposeHeld(ctx, h, c, c.On)
+	if err == nil && !v.Knows(s.id) {
+		return both(errSplitLater, errMovedOn)
+	}
+	return err
+}
+
+// hold ends this node's service of the shards. It returns an LSN that every member in sync has, and
+// after which nothing is written to them.
+func (s *split) hold(ctx context.Context, h *held) (cluster.LSN, error) {
+	n := s.n
+	budget := min(n.lease.keeper.Lease()/2, maxHold)
+	ctx, cancel := context.WithTimeout(ctx, budget)
+	defer cancel()
+	end, err := n.endWrites(ctx, h)
+	if err == nil {
+		err = n.cfg.Hooks.step("split held")
+	}
+	if err == nil {
+		n.held.endReads(h)
+		n.drv.kick()
+		err = n.waitHeld(ctx, h)
+	}
+	if err == nil {
+		err = n.cfg.Hooks.step("split stopped")
+	}
+	if ctx.Err() != nil {
+		return 0, fmt.Errorf("%w: the last writes were not confirmed within %v",
+			errSplitLater, budget)
+	}
+	return end, err
+}
+
+// command returns the command for a view, if the split can still be carried out there.
+func (s *split) command(v cluster.View) (cluster.Split, error) {
+	g, now := v.Groups[s.reign.group], s.n.state.Load()
+	switch {
+	case now.machine.State == replica.Closed:
+		return cluster.Split{}, ErrClosed
+	case g.Epoch != s.reign.epoch || now.reign != s.reign || s.reign.fenced.Load():
+		return cluster.Split{}, ErrFenced
+	case v.Version < s.view:
+		return cluster.Split{}, fmt.Errorf("%w: the view lacks the plan", errSplitLater)
+	case !g.Splitting.Equal(s.plan):
+		return cluster.Split{}, fmt.Errorf("%w: the plan was withdrawn", ErrConflict)
+	}
+	return s.n.splitCommand(v, g.ID, s.plan)
+}
+
+// waitBorn waits until a new group has a primary with a lease, and this node routes to it.
+func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
+	ctx, cancel := context.WithTimeout(ctx, n.splitPatience())
+	defer cancel()
+	for pause := time.Millisecond; !n.isServed(ctx, id); pause = min(2*pause, n.cfg.RetryMin) {
+		if err := n.pauseFor(ctx, pause); err != nil {
+			return &OpError{Op: "split", Heals: true,
+				Err:  fmt.Errorf("%w: group %s does not serve yet: %w", ErrUnconfirmed, id, err),
+				Hint: "the split is decided; the group serves as soon as one of its members answers"}
+		}
+	}
+	return nil
+}
+
+func (n *Node) isServed(ctx context.Context, id cluster.GroupID) bool {
+	v := n.coord.View()
+	switch g := v.Groups[id]; {
+	case g.Primary.IsZero() || n.waitRoutes(ctx, v.Version) != nil:
+		return false
+	case g.Primary == n.member():
+		return n.state.Load().machine.State == replica.Primary
+	default:
+		return n.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
+	}
+}

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"context"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+)
+
+// A member that a split has taken into a new group keeps its store and its log. Only the name in its
+// history changes. That is durable before the node seals, offers or leads: otherwise a view that has
+// lost the split would take what the new group wrote for a tail to drop.
+
+// inherits returns this node's group if the store still bears the name of one that it came out of.
+func (d *driver) inherits(v cluster.View) (cluster.Group, bool) {
+	g, m, listed := membership(v, d.n.member())
+	if !listed || g.Birth.IsZero() || d.m.Group == g.ID || d.m.Phase == replica.Installing ||
+		d.m.Info().Reads == replica.ReadNone {
+		return g, false
+	}
+	h := d.n.engine.Base().History
+	// A joining member came after the split. But a disk that has lost its reigns in a power failure
+	// may be all that is left of the group, and is never taken for a base.
+	came := !m.Joining || m.Unsure && len(h.Reigns) == 0
+	return g, came && h.Group != g.ID && g.Continues(h.Group)
+}
+
+// takeName ends the link to the former group, and writes the new one's name into the history.
+func (d *driver) takeName(g cluster.Group) error {
+	n := d.n
+	n.link.parted.Store(d.attempt)
+	d.stopAttempt(d.m.Attempt)
+	if err := n.cfg.Hooks.step("split name"); err != nil {
+		return err
+	}
+	if err := n.flush(n.ctx); err != nil {
+		return err
+	}
+	return n.engine.SetHistory(n.engine.Base().History.Fork(g.ID))
+}
+
+// waitFirstPrimary waits, for a lease at most, while a group that came out of a split has never had a
+// primary. After a dial in vain the attempt would pause, and the first writes would wait for it.
+func (a *attempt) waitFirstPrimary(ctx context.Context) {
+	had := func(v cluster.View) bool {
+		g := v.Groups[a.group]
+		return g.Birth.IsZero() || g.Epoch > g.Birth.Epoch
+	}
+	if !a.untilUp || had(a.n.coord.View()) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.n.lease.keeper.Lease())
+	defer cancel()
+	_ = a.n.waitView(ctx, had)
+}
+
+// mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a split,
+// of which this replica's store knows nothing yet. Only a primary can tell.
+func (n *Node) mayBeSplitOff(slot cluster.Slot, o ReadOptions) bool {
+	h := n.engine.Base().History
+	if o.AtLeast.Group() == h.Group || isPartOf(h, o.AtLeast) {
+		return false
+	}
+	g := n.coord.View().Groups[h.Group]
+	return !o.LocalOnly || g.Splitting.Slots.Has(slot) || !g.Slots.Has(slot)
+}

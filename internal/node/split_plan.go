@@ -1,0 +1,176 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// groupToSplit returns this node's group, if the plan fits it.
+func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster.Group, err error) {
+	if n.ctx.Err() != nil {
+		return g, ErrClosed
+	}
+	if n.cfg.Transport == nil {
+		return g, fmt.Errorf("%w: a node without a transport has no replicas", ErrInvalid)
+	}
+	err = n.soon(ctx, func() error {
+		v, listed := n.coord.View(), false
+		if g, _, listed = membership(v, n.member()); !listed {
+			return fmt.Errorf("%w: this node belongs to no group", ErrInvalid)
+		}
+		_, err := n.splitCommand(v, g.ID, p)
+		return err
+	})
+	return g, cmp.Or(err, ctx.Err())
+}
+
+// soon returns the error of check if that lasts for a lease, or cannot pass. The caller of a command
+// may know a later view than this node does.
+func (n *Node) soon(ctx context.Context, check func() error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease())
+	defer cancel()
+	_ = n.waitState(ctx, func(*snapshot) bool {
+		err = check()
+		return err == nil || errors.Is(err, cluster.ErrInvalid)
+	})
+	return err
+}
+
+// splitCommand returns the command, without its End, that would carry out a plan on a view.
+func (n *Node) splitCommand(
+	v cluster.View, group cluster.GroupID, p cluster.SplitPlan,
+) (c cluster.Split, err error) {
+	g := v.Groups[group]
+	switch {
+	case p.IsZero():
+		return c, fmt.Errorf("%w: no slots and no members (%w)", ErrInvalid, cluster.ErrInvalid)
+	case !g.Splitting.IsZero() && !g.Splitting.Equal(p):
+		return c, &OpError{Op: "split",
+			Err: fmt.Errorf("%w: slots %s are to leave with %q",
+				ErrBusy, g.Splitting.Slots, g.Splitting.To),
+			Hint: "carry out that split, or withdraw it by cluster.PlanSplit"}
+	case g.Primary.IsZero() || g.Transition.Kind != cluster.NoTransition:
+		return c, fmt.Errorf("%w: the group is changing its primary", ErrFenced)
+	}
+	if v, err = v.Apply(cluster.PlanSplit{On: g.On(), Plan: p}); err != nil {
+		return c, both(ErrInvalid, err)
+	}
+	smaller := min(len(p.To), len(g.InSync())-len(p.To))
+	c = cluster.Split{On: v.Groups[group].On(), By: g.Primary, Plan: p, New: cluster.NewGroupID(),
+		Copies: max(smaller, n.cfg.MinInSync, 1)}
+	if _, err = v.Apply(c); err != nil {
+		return c, &OpError{Op: "split", Err: both(ErrInvalid, err),
+			Hint: "Status lists the replicas in sync; each part needs MinInSync members"}
+	}
+	return c, nil
+}
+
+// announce puts the plan into the view, unless it stands there.
+func (s *split) announce(ctx context.Context) error {
+	n := s.n
+	if old := n.failedPlan.Load(); old != nil && old.Plan.Equal(s.plan) {
+		s.own = n.failedPlan.Swap(nil)
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	defer cancel()
+	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
+		g := v.Groups[s.reign.group]
+		if g.Epoch != s.reign.epoch {
+			return nil, ErrFenced
+		}
+		if _, err := n.splitCommand(v, g.ID, s.plan); err != nil || g.Splitting.Equal(s.plan) {
+			return nil, err
+		}
+		s.own = &cluster.PlanSplit{On: g.On(), Plan: s.plan}
+		return *s.own, nil
+	})
+	if err != nil {
+		return cmp.Or(without(err, ErrUnconfirmed), ErrNoQuorum) // a plan alone splits nothing
+	}
+	s.view = v.Version
+	return n.cfg.Hooks.step("split planned")
+}
+
+// withdraw takes back a plan of this node's own, after the split has failed with err. If the caller
+// cannot wait for that, proposals goes on asking.
+func (s *split) withdraw(ctx context.Context, err error) {
+	if s.own == nil {
+		return
+	}
+	n := s.n
+	n.failedPlan.Store(s.own)
+	n.drv.kick()
+	if errors.Is(err, ErrUnconfirmed) {
+		return
+	}
+	_ = n.soon(ctx, func() error {
+		if n.withdrawal(n.coord.View()) != nil {
+			return ErrBusy
+		}
+		return nil
+	})
+}
+
+// withdrawal returns the proposal that takes the plan of a failed split out of the view, if any.
+func (n *Node) withdrawal(v cluster.View) []wanted {
+	p := n.failedPlan.Load()
+	if p == nil {
+		return nil
+	}
+	if g := v.Groups[p.Group]; g.Splitting.Equal(p.Plan) {
+		return []wanted{{cmd: cluster.PlanSplit{On: g.On()}}}
+	}
+	if movedOn(v, p.On) { // until then, the plan may still arrive
+		n.failedPlan.CompareAndSwap(p, nil)
+	}
+	return nil
+}
+
+// waitReady waits until writes can be expected to be held only for a moment. It polls, because an
+// event for each acknowledgement would cost every write something.
+func (s *split) waitReady(ctx context.Context, until time.Time) error {
+	for pause := time.Millisecond; ; pause = min(2*pause, s.n.cfg.RetryMin) {
+		err := s.ready()
+		if !errors.Is(err, errSplitLater) || time.Now().After(until) ||
+			s.n.pauseFor(ctx, pause) != nil {
+			return err
+		}
+	}
+}
+
+// ready returns nil if every member in sync is within a frame of the log's end, and those that are
+// to leave know the plan. One that hears of no views would be left out of the new group's first set.
+func (s *split) ready() error {
+	v := s.n.coord.View()
+	if _, err := s.command(v); err != nil {
+		return err
+	}
+	links := s.n.sessions.list()
+	for _, m := range v.Groups[s.reign.group].InSync() {
+		i := slices.IndexFunc(links, func(l *session) bool { return l.member == m })
+		switch {
+		case m == s.reign.self:
+		case i < 0 || !links[i].inStep.Load() || s.reign.isGone(m):
+			return fmt.Errorf("%w: %q has no link to the primary", errSplitLater, m.Node)
+		case slices.Contains(s.plan.To, m.Node) && links[i].knows.Load() < s.view:
+			return fmt.Errorf("%w: %q has not heard of the plan", errSplitLater, m.Node)
+		case s.n.ring.distance(s.reign.position(m)) > logFrame:
+			return fmt.Errorf("%w: %q is behind", errSplitLater, m.Node)
+		}
+	}
+	return nil
+}
+
+// showPlan lets a replica tell its primary which view it knows, while a split is planned.
+func (d *driver) showPlan(v cluster.View) {
+	a := d.attempt
+	if a != nil && !v.Groups[a.group].Splitting.IsZero() && a.knows.Swap(v.Version) != v.Version {
+		a.wakeAck()
+	}
+}
