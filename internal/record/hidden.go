@@ -9,10 +9,11 @@ import (
 
 // Each slot has a range of keys that users cannot reach. These keys begin with a hash tag that
 // belongs to another shard, so a user's key with the same bytes is stored in that other shard. Logs,
-// syncs and backups carry hidden records like any others. There are two kinds:
+// syncs and backups carry hidden records like any others. There are three kinds:
 //
 //	tag, uint16 slot                            the slot's cutoff; its value is an int64 time
 //	tag, uint16 slot, uint48 time, 10 bytes     a receipt, which is kept until that time
+//	tag, uint16 slot, 1 byte                    a shard's note or mark (sign.go)
 //
 // A receipt holds the outcome of a write that must happen only once. The cutoff only rises. Each
 // node drops the receipts up to the cutoff by itself, without tombstones. Numbers are big endian, so
@@ -76,7 +77,7 @@ func CutoffTime(value []byte) int64 {
 // ReceiptKey returns the key of a receipt.
 func ReceiptKey(slot cluster.Slot, id ReceiptID) []byte { return append(CutoffKey(slot), id[:]...) }
 
-// ReceiptTime returns until when the receipt with a hidden key is kept. For the key of a cutoff it
+// ReceiptTime returns until when the receipt with a hidden key is kept. For any other hidden key it
 // returns false.
 func ReceiptTime(key []byte) (int64, bool) {
 	if len(key) != receiptKeySize {
@@ -86,7 +87,8 @@ func ReceiptTime(key []byte) (int64, bool) {
 }
 
 func (r *Record) verifyHidden() error {
-	known := len(r.Key) == receiptKeySize || len(r.Key) == cutoffKeySize && len(r.Value) == 8
+	known := len(r.Key) == receiptKeySize || len(r.Key) == cutoffKeySize && len(r.Value) == 8 ||
+		r.validSign()
 	if !known || r.ExpiresAt != 0 || r.Evictable ||
 		binary.BigEndian.Uint16(r.Key[len(hiddenTag):]) != uint16(r.Slot) {
 		return fmt.Errorf("%w: malformed hidden record in slot %d", ErrCorrupt, r.Slot)

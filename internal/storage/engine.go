@@ -76,7 +76,7 @@ type Engine interface {
 	Release(bytes int)
 	// Apply applies all records of one log entry. They have the same LSN. The caller holds the
 	// locks of all shards concerned, and LSNs rise in each shard. The engine copies what it keeps.
-	// An error is a storage fault: the reign has to end.
+	// An error is a storage fault: the reign has to end. See Signs for records about a whole shard.
 	Apply(lsn cluster.LSN, recs []record.Record) error
 	// Skip reports that the log has reached lsn, and that nothing below it is left to apply. The
 	// base's LSN is then at least lsn.
@@ -110,6 +110,12 @@ type Engine interface {
 	Scan(slot cluster.Slot, prefix, after []byte, limit, bytes int) (entries []Entry, more bool, err error)
 	// Count returns the number of entries in a slot, without tombstones.
 	Count(slot cluster.Slot) int
+	// Signs returns the note and the mark of a shard, as Get sees them. The caller must not hold the
+	// shard's lock; see CurrentSigns.
+	Signs(shard cluster.Shard) (Signs, error)
+	// ShardBytes returns the size of each shard's encoded entries, without tombstones and hidden
+	// records. The caller holds no shard's lock.
+	ShardBytes() [cluster.NumShards]int64
 
 	// Capture captures a shard as it is at this moment, for streaming. It does not stop writers.
 	Capture(shard cluster.Shard, req CaptureRequest) (Capture, error)
@@ -117,7 +123,7 @@ type Engine interface {
 	Stage(p StagePlan) (Staging, error)
 	// DropSlots removes all entries and tombstones of the slots. The node calls it for data that
 	// does not count: when a group begins with only a part of the node's data, and at the end of a
-	// restore.
+	// restore. A shard's signs go with its first slot.
 	DropSlots(cluster.SlotSet) error
 	// Reset drops all data and the history. LSNs start anew.
 	Reset() error
@@ -249,7 +255,7 @@ type StagePosition struct {
 // Stats are the engine's figures.
 type Stats struct {
 	Entries    int64
-	Hidden     int64 // receipts and cutoffs; Entries and LiveBytes leave them out
+	Hidden     int64 // receipts, cutoffs and signs; Entries and LiveBytes leave them out
 	Tombstones int64
 	LiveBytes  int64 // valid encoded records, tombstones included
 	MarkBytes  int64 // size of the tombstones, as Purge counts it

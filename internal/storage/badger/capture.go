@@ -115,7 +115,7 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 // open starts the pass.
 func (p *capture) open() {
 	p.txn = p.c.read(p.seq)
-	p.it = p.txn.NewIterator(badger.IteratorOptions{Prefix: shardPrefix(p.shard)})
+	p.it = p.c.iterate(p.txn, p.shard, badger.IteratorOptions{Prefix: shardPrefix(p.shard)})
 	p.it.Seek(shardFirst(p.shard))
 }
 

@@ -19,6 +19,7 @@ func (e *Engine) committer() {
 		defer t.Stop()
 		tick = t.C
 	}
+	e.startRemover()
 	var others yield.Turn
 	for {
 		e.queue.tellFault()
@@ -97,6 +98,9 @@ func (e *Engine) run() bool {
 			e.shards[slotOf(ch.key).Shard()].settle(ch, e.known)
 		}
 	}
+	if b.leftovers != nil {
+		e.startRemover()
+	}
 	return true
 }
 
@@ -106,7 +110,7 @@ func (e *Engine) gather(b *batch, taken []*logEntry) (_ []*logEntry, bytes int64
 	cost, count := int64(0), 0
 	for {
 		entry := e.queue.take(func(en *logEntry) bool {
-			return len(taken) == 0 ||
+			return len(taken) == 0 || !en.empties && !taken[0].empties &&
 				cost+en.cost <= maxRun && b.fits(count+len(en.changes), en.cost, 0)
 		})
 		if entry == nil {
@@ -117,13 +121,22 @@ func (e *Engine) gather(b *batch, taken []*logEntry) (_ []*logEntry, bytes int64
 		count += len(entry.changes)
 		bytes += entry.size
 		for i := range entry.changes {
-			ch := &entry.changes[i]
-			if err := b.put(ch, false); err != nil {
+			if err := b.log(&entry.changes[i]); err != nil {
 				return nil, 0, fmt.Errorf("add record %d to a transaction: %w", entry.lsn, err)
 			}
-			b.d.shard(slotOf(ch.key).Shard()).changed = &entry.lsn
 		}
 	}
+}
+
+// log adds a change of the log.
+func (b *batch) log(ch *change) error {
+	if !ch.note {
+		b.d.shard(slotOf(ch.key).Shard()).changed = &ch.lsn
+	}
+	if ch.empties {
+		return b.empty(ch)
+	}
+	return b.put(ch, false)
 }
 
 func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {

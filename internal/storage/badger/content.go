@@ -28,6 +28,8 @@ type content struct {
 	// the base.
 	readSeq atomic.Uint64
 
+	emptied [cluster.NumShards]atomic.Pointer[emptying] // the last emptying of each shard
+
 	kept atomic.Bool // its files must stay: CURRENT may name it, and only the next Open can tell
 
 	// Only the writer uses the following fields.
@@ -44,6 +46,11 @@ type content struct {
 	touched *touched
 	// grounded is set when a level below 0 holds keys of the engine's own; see ground
 	grounded bool
+
+	signed    bool   // the format is signedFormat
+	leftovers voided // as in emptiedKey
+	removal   removal
+	removing  bool // a remover is running
 
 	mu        sync.RWMutex
 	fig       figures
@@ -69,20 +76,16 @@ func newContent(s *store, h *Hooks) *content {
 // format writes the engine's own keys into a new database. The delta says what the database already
 // holds.
 func (c *content) format(d *delta) error {
-	inc := cluster.NewIncarnation()
+	c.id = uint64(cluster.NewIncarnation())
 	b := c.begin()
 	defer b.discard()
 	b.d = d
-	if err := b.set(contentKey, binary.LittleEndian.AppendUint64([]byte{metaFormat}, uint64(inc))); err != nil {
+	if err := b.set(contentKey, binary.LittleEndian.AppendUint64([]byte{metaFormat}, c.id)); err != nil {
 		return err
 	}
 	b.history = &cluster.History{}
 	b.horizons = true
-	if err := b.commitBase(0); err != nil {
-		return err
-	}
-	c.id = uint64(inc)
-	return nil
+	return b.commitBase(0)
 }
 
 // remove deletes the closed database's files, unless CURRENT may name it.
@@ -104,6 +107,9 @@ type batch struct {
 	d        *delta
 	history  *cluster.History // is written when the base moves; nil: it stays
 	horizons bool             // the horizons are written when the base moves
+
+	leftovers voided // are written when the base moves; nil: they stay
+	signed    bool   // it raises the format
 }
 
 // maxLong is how many bytes of long values a transaction takes. It takes more only if a single log
@@ -187,13 +193,21 @@ func (b *batch) replace(key []byte, prev, now entryState) {
 
 // remove deletes a key, whether it holds an entry or a tombstone.
 func (b *batch) remove(key []byte, prev entryState) error {
+	if err := b.erase(key); err != nil {
+		return err
+	}
+	b.replace(key, prev, entryState{kind: kindNone})
+	return nil
+}
+
+// erase deletes a key, and leaves the figures as they are.
+func (b *batch) erase(key []byte) error {
 	b.c.noteWrite(key)
 	b.count++
 	b.size += b.c.cost(key, nil)
 	if err := b.txn.Delete(key); err != nil {
 		return fmt.Errorf("delete in a transaction of %d entries and %d bytes: %w", b.count, b.size, err)
 	}
-	b.replace(key, prev, entryState{kind: kindNone})
 	return nil
 }
 
@@ -203,7 +217,7 @@ func (c *content) look(txn *badger.Txn, key []byte, wantLSN bool) (s entryState,
 	defer c.guard(faults(), &err)
 	for range 3 { // for the same reason as in get
 		var it *badger.Item
-		it, err = txn.Get(key)
+		it, err = c.find(txn, key)
 		if errors.Is(err, badger.ErrKeyNotFound) {
 			return entryState{kind: kindNone}, nil
 		}
@@ -308,6 +322,7 @@ func (b *batch) commit() error {
 		return c.failed
 	}
 	c.seq++
+	c.signed = c.signed || b.signed
 	return nil
 }
 
@@ -341,6 +356,9 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 			return err
 		}
 	}
+	if err := b.noteEmptied(); err != nil {
+		return err
+	}
 	marks := c.marks
 	if c.unset++; c.unset >= marksEvery || b.history != nil {
 		c.unset = 0
@@ -355,6 +373,9 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 		return err
 	}
 	c.run, c.marks = ring.run, marks
+	if b.leftovers != nil {
+		c.setLeftovers(b.leftovers)
+	}
 	c.publish(b.d, lsn, b.history)
 	return nil
 }

@@ -53,7 +53,7 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	}
 	txn := c.read(seq)
 	defer txn.Discard()
-	n.it = txn.NewIterator(badger.IteratorOptions{Prefix: shardPrefix(q.Shard)})
+	n.it = c.iterate(txn, q.Shard, badger.IteratorOptions{Prefix: shardPrefix(q.Shard)})
 	defer n.it.Close()
 	for slot := range q.Slots() {
 		if err := n.slot(slot); err != nil {

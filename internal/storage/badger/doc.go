@@ -39,6 +39,12 @@
 // tombstones. When an index is used up, a pass over the shard fills it again, beside the committer.
 // Scans remember ranges without live keys (gaps).
 //
+// # Emptied shards
+//
+// A log entry that empties shards is one small transaction, however much they hold. It makes all
+// earlier versions of their keys void (emptied.go). A goroutine then has the committer delete these
+// keys in small steps, and goes on with that after a restart (leftovers.go).
+//
 // # Syncs
 //
 // A capture is one pass over a shard's keys at one sequence number. There are two kinds of staging

@@ -150,7 +150,12 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if e.closed.Load() {
 		return storage.ErrClosed
 	}
+	empties, err := storage.Empties(recs)
+	if err != nil {
+		return err
+	}
 	entry := newLogEntry(lsn, len(recs))
+	entry.empties = empties
 	for i := range recs {
 		sh := &e.shards[recs[i].Slot.Shard()]
 		if last := cluster.LSN(sh.last.Load()); lsn < last {

@@ -80,6 +80,7 @@ type shardDelta struct {
 	graves     []indexOp
 	hidden     hidden
 	cached     cached
+	emptied    bool // the shard is emptied first
 	lazy       bool // too much changes in the indexes: they have to be filled again
 }
 
@@ -181,6 +182,10 @@ func (f *figures) apply(d *delta) {
 	}
 	for _, s := range d.used {
 		sh, sd := &f.shards[s], d.shards[s]
+		if sd.emptied { // this also voids a pass that fills the indexes
+			*sh = shardFigures{}
+			clear(f.counts[int(s)*cluster.SlotsPerShard:][:cluster.SlotsPerShard])
+		}
 		sd.kept(sh)
 		sh.live += sd.live
 		sh.cached.add(&sd.cached)
@@ -209,6 +214,9 @@ func (sd *shardDelta) kept(sh *shardFigures) {
 	}
 	if sd.generation != nil {
 		sh.generation = *sd.generation
+	}
+	if sd.emptied {
+		sh.entries, sh.tombs = 0, 0
 	}
 	sh.entries += sd.entries
 	sh.tombs += sd.tombs

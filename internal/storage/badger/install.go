@@ -173,7 +173,10 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	began := time.Now()
 	b := s.on.begin()
 	defer b.discard()
-	if err := b.set(markerKey, m.encode()); err != nil {
+	if err = b.set(markerKey, m.encode()); err == nil && s.signed() {
+		err = b.raiseFormat()
+	}
+	if err != nil {
 		return err
 	}
 	// All that was staged is written once more. If there is no room for that, it must not begin.
@@ -252,7 +255,10 @@ func (s *staging) writePlan(lsn cluster.LSN) (*marker, *plan, error) {
 func (b *batch) carryOut(p *plan, from *spool, conclude func(*plan) error) error {
 	all := func([]byte) bool { return true }
 	var buf []byte
-	var err error
+	err := b.dropPartedNotes(p)
+	if err != nil {
+		return fmt.Errorf("remove notes: %w", err)
+	}
 	for i := range p.shards {
 		s, sh := cluster.Shard(i), &p.shards[i]
 		if sh.full {

@@ -55,6 +55,8 @@ type change struct {
 	value     []byte // with the header
 	size      int    // of the encoded record
 	meta      byte
+	note      bool       // does not count as a change of the shard
+	empties   bool       // as a part of the log, it empties the shard
 	prev      entryState // what it replaces, if that is known
 }
 
@@ -69,6 +71,7 @@ func headerOf(meta byte) int {
 // newChange encodes a record. It copies the key and the value.
 func newChange(lsn cluster.LSN, r *record.Record) change {
 	c := change{lsn: lsn, expiresAt: r.ExpiresAt, size: r.Size()}
+	c.note, c.empties = r.IsNote(), r.Empties()
 	if r.Tombstone {
 		c.meta = flagTombstone
 	}

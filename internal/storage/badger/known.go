@@ -199,7 +199,7 @@ func (k *known) forget() {
 func (e *Engine) Sight(slot cluster.Slot, key []byte) {
 	sh := &e.shards[slot.Shard()]
 	sh.buf = dataKey(sh.buf[:0], slot, key)
-	if len(sh.seen) == maxSeen || sh.pends.get(sh.buf) != nil {
+	if len(sh.seen) == maxSeen || sh.pends.get(sh.buf) != nil || sh.pends.emptying.Load() != nil {
 		return
 	}
 	if state := e.known.get(sh.buf); state.kind != kindUnknown {

@@ -40,6 +40,9 @@ func (c *content) loadFacts(gaps bool) (base ringEntry, err error) {
 	if err := c.loadID(txn); err != nil {
 		return base, err
 	}
+	if err := c.loadLeftovers(txn); err != nil {
+		return base, err
+	}
 	if base, err = c.loadRing(txn, gaps); err != nil {
 		return base, err
 	}
@@ -93,11 +96,11 @@ func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 
 func (c *content) loadID(txn *badger.Txn) error {
 	return get(txn, contentKey, func(v []byte) error {
-		if len(v) != 9 || v[0] != metaFormat {
-			return damaged("content of format %x, this release knows %d",
-				v[:min(len(v), 1)], metaFormat)
+		if len(v) != 9 || v[0] != metaFormat && v[0] != signedFormat {
+			return damaged("content of format %x, this release knows up to %d",
+				v[:min(len(v), 1)], signedFormat)
 		}
-		c.id = binary.LittleEndian.Uint64(v[1:])
+		c.id, c.signed = binary.LittleEndian.Uint64(v[1:]), v[0] == signedFormat
 		return nil
 	})
 }
@@ -233,7 +236,7 @@ func (c *content) eachUntil(s cluster.Shard, from []byte, seq uint64, f func(key
 	defer c.guard(faults(), &err)
 	txn := c.read(seq)
 	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: shardPrefix(s)})
+	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: shardPrefix(s)})
 	defer it.Close()
 	if from == nil {
 		from = shardFirst(s)

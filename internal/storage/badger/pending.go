@@ -37,6 +37,9 @@ const (
 type pends struct {
 	mu sync.Mutex
 	m  map[string]*change
+	// emptying is the last change that empties the shard, until it is committed. Meanwhile, what
+	// the database and known say about the shard is void.
+	emptying atomic.Pointer[change]
 }
 
 func (p *pends) get(key []byte) *change {
@@ -79,9 +82,16 @@ func (sh *shardLock) see(state entryState) {
 func (sh *shardLock) add(ch *change, known *known) {
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
+	if ch.empties {
+		sh.pends.m, sh.seen = nil, sh.seen[:0]
+		sh.pends.emptying.Store(ch)
+		if ch.meta&flagTombstone != 0 {
+			return
+		}
+	}
 	if old := sh.pends.m[string(ch.key)]; old != nil {
 		ch.prev = old.state()
-	} else {
+	} else if sh.pends.emptying.Load() == nil {
 		ch.prev = sh.sighted(ch.key)
 		if ch.prev.kind == kindUnknown {
 			ch.prev = known.get(ch.key)
@@ -110,6 +120,7 @@ func (sh *shardLock) sighted(key []byte) entryState {
 
 // drop removes a refused change from pends, unless a later change has taken its place.
 func (sh *shardLock) drop(ch *change) {
+	sh.pends.emptying.CompareAndSwap(ch, nil)
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
 	if sh.pends.m[string(ch.key)] == ch {
@@ -121,6 +132,10 @@ func (sh *shardLock) drop(ch *change) {
 // same step it notes the change in known, so that a later change finds it in one place or the
 // other.
 func (sh *shardLock) settle(ch *change, known *known) {
+	if ch.empties {
+		known.forget()
+		sh.pends.emptying.CompareAndSwap(ch, nil)
+	}
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
 	if sh.pends.m[string(ch.key)] == ch {
@@ -139,6 +154,9 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	sh.buf = full
 	if ch := sh.pends.get(full); ch != nil {
 		return ch.entry(), true
+	}
+	if sh.pends.emptying.Load() != nil {
+		return storage.Entry{}, false
 	}
 	c, err := e.use()
 	if err != nil {
@@ -167,6 +185,7 @@ func (e *Engine) restart(base storage.Base) {
 		sh.last.Store(0)
 		sh.pends.mu.Lock()
 		sh.pends.m = nil
+		sh.pends.emptying.Store(nil)
 		sh.pends.mu.Unlock()
 	}
 	e.queue.restart(base.LSN, base.History)

@@ -15,6 +15,7 @@ type logEntry struct {
 	changes []change
 	cost    int64     // roughly what Badger counts for it
 	size    int64     // of the encoded records
+	empties bool      // it empties shards, and is a run by itself
 	one     [1]change // most entries have one change, which then needs no allocation of its own
 }
 

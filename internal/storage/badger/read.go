@@ -52,7 +52,7 @@ func (c *content) getOnce(key, dst []byte) (out storage.Entry, state entryState,
 func (c *content) getIn(
 	txn *badger.Txn, key, dst []byte,
 ) (out storage.Entry, state entryState, err error) {
-	it, err := txn.Get(key)
+	it, err := c.find(txn, key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return out, entryState{kind: kindNone}, nil
 	}

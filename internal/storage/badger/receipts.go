@@ -23,6 +23,7 @@ func hiddenRange(slot cluster.Slot) []byte {
 // hidden holds the figures of a shard's hidden entries, or a change of them.
 type hidden struct {
 	count, bytes int64
+	signs        int64                   // how many of them are notes and marks
 	periods      map[cluster.Slot]period // of the slots that may have receipts
 }
 
@@ -34,6 +35,9 @@ func (h *hidden) note(key []byte, st entryState, n int64) {
 	if st.kind != kindEntry {
 		return
 	}
+	if record.IsSign(slotOf(key), key[slotSize:]) {
+		h.signs += n
+	}
 	h.count += n
 	h.bytes += n * int64(st.size)
 	if at, ok := record.ReceiptTime(key[slotSize:]); ok && n > 0 {
@@ -43,6 +47,7 @@ func (h *hidden) note(key []byte, st entryState, n int64) {
 
 func (h *hidden) add(change *hidden) {
 	h.count += change.count
+	h.signs += change.signs
 	h.bytes += change.bytes
 	for slot, p := range change.periods {
 		h.widen(slot, p)
@@ -99,11 +104,11 @@ func (c *content) receipts(
 	}
 	from := dataKey(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.first)))
 	err = c.eachUntil(slot.Shard(), from, c.readSeq.Load(), func(key []byte, st entryState) bool {
-		at, _ := record.ReceiptTime(key[slotSize:])
+		at, receipt := record.ReceiptTime(key[slotSize:])
 		switch {
 		case slotOf(key) != slot || !isHidden(key):
 			return false
-		case st.kind != kindEntry:
+		case st.kind != kindEntry || !receipt:
 		case at > until || len(list) == limit:
 			next = at
 			return false

@@ -188,7 +188,7 @@ func (c *content) eachLong(quit <-chan struct{}, f func(it *badger.Item) error) 
 			return errQuit
 		default:
 		}
-		if !inValueLog(it.Item()) {
+		if !inValueLog(it.Item()) || c.leftOver(txn, it.Item()) {
 			continue
 		}
 		if err := f(it.Item()); err != nil {
@@ -333,7 +333,7 @@ func (c *content) renewSome(found []*badger.Entry, seq uint64) (err error) {
 
 // renewNow looks a key up and writes its value again, unless it has a version above seq.
 func (b *batch) renewNow(key []byte, seq uint64) error {
-	it, err := b.txn.Get(key)
+	it, err := b.c.find(b.txn, key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil
 	}

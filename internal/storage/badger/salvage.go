@@ -31,11 +31,11 @@ import (
 // salvage drops the entries whose values cannot be read, and returns how many there were. It does
 // not trust the figures in the database.
 func (c *content) salvage(cut bool) (dropped int, err error) {
-	holes, err := c.holes()
+	base, err := c.loadFacts(true)
 	if err != nil {
 		return 0, err
 	}
-	base, err := c.loadFacts(true)
+	holes, err := c.holes()
 	if err != nil || len(holes) == 0 && base.seq == c.seq && !cut {
 		return 0, err
 	}
@@ -159,6 +159,9 @@ func (c *content) holes() (keys [][]byte, err error) {
 	for it.Rewind(); it.Valid(); it.Next() {
 		item := it.Item()
 		if key := item.Key(); key[0] == metaPrefix || item.UserMeta()&flagLong == 0 {
+			continue
+		}
+		if c.leftOver(txn, item) { // its value log may have been removed
 			continue
 		}
 		err := item.Value(func(v []byte) error {

@@ -89,7 +89,7 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 	txn := c.read(p.seq)
 	defer txn.Discard()
 	o := badger.IteratorOptions{Prefix: dataKey(nil, slot, prefix), Reverse: reverse}
-	it := txn.NewIterator(o)
+	it := c.iterate(txn, slot.Shard(), o)
 	defer it.Close()
 	return run(p, it, k, f)
 }

@@ -225,6 +225,22 @@ func (s *staging) applyLog(lsn cluster.LSN, recs []record.Record) error {
 	if known, err := s.at.Log(lsn); known || err != nil {
 		return err
 	}
+	empties, err := storage.Empties(recs)
+	if err != nil {
+		return err
+	}
+	if err := s.logEntry(lsn, recs); err != nil {
+		if empties { // a shard may be empty at a position at which it was not
+			return s.spoiled("empty a shard", err)
+		}
+		return fmt.Errorf("stage record %d: %w", lsn, err)
+	}
+	s.at.Raise(lsn)
+	return nil
+}
+
+// logEntry adds the records of a log entry to the shards that lack them.
+func (s *staging) logEntry(lsn cluster.LSN, recs []record.Record) error {
 	var concerned []record.Record
 	for i := range recs {
 		sh := &s.shards[recs[i].Slot.Shard()]
@@ -233,14 +249,15 @@ func (s *staging) applyLog(lsn cluster.LSN, recs []record.Record) error {
 		}
 		r := recs[i]
 		r.LSN = lsn
-		sh.High = max(sh.High, lsn)
-		concerned = append(concerned, r)
+		store, err := sh.Log(sh, &r)
+		if err != nil {
+			return err
+		}
+		if store {
+			concerned = append(concerned, r)
+		}
 	}
-	if err := s.logRecords(concerned); err != nil {
-		return fmt.Errorf("stage record %d: %w", lsn, err)
-	}
-	s.at.Raise(lsn)
-	return nil
+	return s.logRecords(concerned)
 }
 
 // Position implements storage.Staging.

@@ -170,6 +170,10 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if e.closed.Load() {
 		return storage.ErrClosed
 	}
+	empties, err := storage.Empties(recs)
+	if err != nil {
+		return err
+	}
 	for i := range recs {
 		if last := cluster.LSN(e.shard(recs[i].Slot).changed.Load()); lsn < last {
 			return fmt.Errorf("%w: LSN %d after %d in shard %d",
@@ -183,12 +187,19 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 		r := recs[i]
 		r.LSN = lsn
 		sh := e.shard(r.Slot)
+		if empties && r.Empties() {
+			if e.emptyAt(sh, lsn); r.Tombstone {
+				continue
+			}
+		}
 		size := r.Size()
 		if err := sh.put(&r, size); err != nil {
 			return fmt.Errorf("append a record of %d bytes to shard %d: %w", size, r.Slot.Shard(), err)
 		}
 		sh.written += int64(size)
-		sh.changed.Store(uint64(lsn))
+		if !r.IsNote() {
+			sh.changed.Store(uint64(lsn))
+		}
 		if r.ExpiresAt != 0 {
 			sh.setDue()
 		}

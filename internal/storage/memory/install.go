@@ -90,6 +90,7 @@ func (sh *stagedShard) install(base *shard) {
 	} else {
 		high = max(high, cluster.LSN(base.changed.Load()))
 		horizon = max(horizon, sh.Horizon)
+		base.dropNoteAbove(sh.Number, sh.Base)
 		sh.overlay(base)
 	}
 	// If the shard's last change was a deletion, its tombstone may be gone, and then only the

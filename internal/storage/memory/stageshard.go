@@ -76,11 +76,16 @@ func (sh *stagedShard) begin(kind storage.StageKind, lsn, horizon cluster.LSN, r
 	if err := sh.Begin(sh, kind, lsn, horizon, resume); err != nil {
 		return err
 	}
+	sh.needTable()
+	return nil
+}
+
+// needTable gives a full shard its table.
+func (sh *stagedShard) needTable() {
 	if sh.Full && sh.table == nil {
 		t := newTable(&sh.s.e.cfg, &sh.s.held)
 		sh.table = &t
 	}
-	return nil
 }
 
 // block adds a block of the running stream. If a record in it is not valid, block adds none of
@@ -134,7 +139,10 @@ func (sh *stagedShard) finish() error {
 
 // apply applies a record of the log. The shard is complete, and below the record's LSN.
 func (sh *stagedShard) apply(r *record.Record) error {
-	sh.High = max(sh.High, r.LSN)
+	store, err := sh.Log(sh, r)
+	if sh.needTable(); !store {
+		return err
+	}
 	size := r.Size()
 	if sh.Full {
 		return sh.work(func(t *table) error {

@@ -118,6 +118,9 @@ func (s *staging) ApplyLog(lsn cluster.LSN, recs []record.Record) error {
 	if known, err := s.at.Log(lsn); known || err != nil {
 		return err
 	}
+	if _, err := storage.Empties(recs); err != nil {
+		return err
+	}
 	for i := range recs {
 		sh := &s.shards[recs[i].Slot.Shard()]
 		if !s.at.Lacks(sh.Number, lsn) {

@@ -21,7 +21,8 @@ type Shard struct {
 	End        cluster.LSN // the exact position of the shard when it was last complete
 	LSN        cluster.LSN // as Position reports it
 	Horizon    cluster.LSN // the sender's; the highest one, if the shard goes on top of something
-	High       cluster.LSN // the highest of all records
+	High       cluster.LSN // the highest of all records but notes
+	Signed     bool        // a note or a mark has come at some time
 
 	Complete  bool
 	Streaming bool
@@ -112,7 +113,8 @@ func (sh *Shard) Running() error {
 }
 
 // Verify decodes a block of the running stream, and checks that each record belongs to the shard
-// and to the stream. The block may have up to most bytes. Verify returns the highest LSN in it.
+// and to the stream. The block may have up to most bytes. Verify returns the highest LSN of
+// a change in it.
 func (sh *Shard) Verify(data []byte, most int) (high cluster.LSN, err error) {
 	if err := sh.Running(); err != nil {
 		return 0, err
@@ -135,10 +137,33 @@ func (sh *Shard) Verify(data []byte, most int) (high cluster.LSN, err error) {
 			return 0, fmt.Errorf("%w: at byte %d: record %d in a stream that ends at %d",
 				storage.ErrCorrupt, off, r.LSN, sh.Stream)
 		}
-		high = max(high, r.LSN)
+		high = max(high, sh.see(&r))
 		off += n
 	}
 	return high, nil
+}
+
+// see notes whether a record is a sign. It returns its LSN, or 0 if it does not count as a change.
+func (sh *Shard) see(r *record.Record) cluster.LSN {
+	sh.Signed = sh.Signed || record.IsSign(r.Slot, r.Key)
+	if r.IsNote() {
+		return 0
+	}
+	return r.LSN
+}
+
+// Log prepares the shard for a record of the log, and reports whether that has to be stored. A
+// record that empties the shard makes it a full one, which no longer stands on the base.
+func (sh *Shard) Log(c Content, r *record.Record) (store bool, err error) {
+	sh.High = max(sh.High, sh.see(r))
+	if !r.Empties() {
+		return true, nil
+	}
+	if err := c.Clear(); err != nil {
+		return false, err
+	}
+	sh.Full, sh.Whole, sh.Kind, sh.Horizon = true, true, storage.StageFull, r.LSN
+	return !r.Tombstone, nil
 }
 
 // Took notes that a block of the running stream is now a part of the shard. If the stream breaks,

@@ -34,6 +34,16 @@ func (f flushed) Stats() storage.Stats { f.flush(); return f.DurableSnapshotter.
 
 func (f flushed) Count(slot cluster.Slot) int { f.flush(); return f.DurableSnapshotter.Count(slot) }
 
+func (f flushed) Signs(shard cluster.Shard) (storage.Signs, error) {
+	f.flush()
+	return f.DurableSnapshotter.Signs(shard)
+}
+
+func (f flushed) ShardBytes() [cluster.NumShards]int64 {
+	f.flush()
+	return f.DurableSnapshotter.ShardBytes()
+}
+
 func (f flushed) Purge(limit cluster.LSN, keep int64) error {
 	f.flush()
 	return f.DurableSnapshotter.Purge(limit, keep)

@@ -147,6 +147,14 @@ func (n *node) at(lsn cluster.LSN) state {
 
 func (s state) apply(e logEntry) {
 	for _, r := range e.recs {
+		if r.Empties() {
+			maps.DeleteFunc(s, func(_ string, old record.Record) bool {
+				return old.Slot.Shard() == r.Slot.Shard()
+			})
+			if r.Tombstone {
+				continue
+			}
+		}
 		s[string(r.Key)] = r
 	}
 }
@@ -156,7 +164,9 @@ func (n *node) changed(lsn cluster.LSN) (out storage.ShardLSNs) {
 	for _, e := range n.log {
 		if e.lsn <= lsn {
 			for _, r := range e.recs {
-				out[r.Slot.Shard()] = e.lsn
+				if !r.IsNote() {
+					out[r.Slot.Shard()] = e.lsn
+				}
 			}
 		}
 	}
@@ -166,6 +176,7 @@ func (n *node) changed(lsn cluster.LSN) (out storage.ShardLSNs) {
 // check compares an engine with a state, in every way in which an engine can be read.
 func check(t tb, e storage.Engine, want state, keys [][]byte) {
 	t.Helper()
+	checkShards(t, e, want)
 	horizons := e.Horizons()
 	entries, tombs := int64(0), int64(0)
 	perSlot := map[cluster.Slot][]string{}
@@ -289,7 +300,9 @@ func checkScan(t tb, e storage.Engine, slot cluster.Slot, names []string, want s
 func keysOf(s state) [][]byte {
 	var keys [][]byte
 	for _, k := range slices.Sorted(maps.Keys(s)) {
-		keys = append(keys, []byte(k))
+		if r := s[k]; !record.IsSign(r.Slot, r.Key) {
+			keys = append(keys, []byte(k))
+		}
 	}
 	return keys
 }

@@ -21,8 +21,13 @@ func drawValue(t *rapid.T, lsn cluster.LSN) string {
 	return fmt.Sprintf("%d:%s", lsn, bytes.Repeat([]byte{'x'}, size))
 }
 
-// drawWrite draws one write: a set, with or without an expiry, a deletion or a batch.
+// drawWrite draws one write: a set, with or without an expiry, a deletion or a batch. Now and then
+// it is a sign.
 func (n *node) drawWrite(t *rapid.T) {
+	if rapid.IntRange(0, 31).Draw(t, "sign") == 7 {
+		n.drawSign(t)
+		return
+	}
 	one := func() record.Record {
 		key := drawKey(t)
 		if rapid.IntRange(0, 3).Draw(t, "deletes") == 0 {

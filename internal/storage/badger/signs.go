@@ -1,0 +1,85 @@
+package badger
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// signedFormat replaces metaFormat in contentKey with the first note or emptied shard. Releases
+// that know neither would serve what was given away. They refuse this format.
+const signedFormat = 2
+
+// Signs implements storage.Engine. It reads the database only if the shard has a sign.
+func (e *Engine) Signs(shard cluster.Shard) (storage.Signs, error) {
+	c := e.cur.Load()
+	c.mu.RLock()
+	none := c.fig.shards[shard].hidden.signs == 0
+	c.mu.RUnlock()
+	if none && !e.closed.Load() {
+		return storage.Signs{}, nil
+	}
+	return storage.ReadSigns(e, shard)
+}
+
+// ShardBytes implements storage.Engine.
+func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
+	c := e.cur.Load()
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for i := range out {
+		sh := &c.fig.shards[i]
+		out[i] = sh.live - sh.hidden.bytes - sh.tombBytes
+	}
+	return out
+}
+
+// bringsSigns reports whether the batch empties a shard, or changes one that has a sign then.
+func (b *batch) bringsSigns() bool {
+	for _, s := range b.d.used {
+		if sd := b.d.shards[s]; sd.emptied || b.c.fig.shards[s].hidden.signs+sd.hidden.signs > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// raiseFormat lets the transaction change the database's format to signedFormat.
+func (b *batch) raiseFormat() error {
+	b.signed = true
+	return b.set(contentKey, binary.LittleEndian.AppendUint64([]byte{signedFormat}, b.c.id))
+}
+
+// signed reports whether a sign may have been staged.
+func (s *staging) signed() bool {
+	for i := range s.shards {
+		if s.shards[i].Signed {
+			return true
+		}
+	}
+	return false
+}
+
+// dropPartedNotes removes the notes of the base that the plan's history does not have.
+func (b *batch) dropPartedNotes(p *plan) error {
+	base := b.c.base
+	common := min(p.lsn, base.LSN, p.history.Common(base.History, math.MaxUint64, base.LSN))
+	for i := range p.shards {
+		if p.shards[i].full || b.c.fig.shards[i].hidden.signs == 0 {
+			continue
+		}
+		slot, name := record.NoteKey(cluster.Shard(i))
+		key := dataKey(nil, slot, name)
+		st, err := b.c.look(b.txn, key, true)
+		if err == nil && st.lsn > common {
+			err = b.remove(key, st)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
