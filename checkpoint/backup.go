@@ -31,13 +31,11 @@ type Summary struct {
 // Version returns the point in the group's history at which the backup was made. A later backup can
 // be incremental to it.
 func (s Summary) Version() cluster.Version {
-	epoch := cluster.Epoch(0)
-	if r, ok := s.History.At(s.LSN); ok {
-		epoch = r.Epoch
-	} else if len(s.History.Reigns) > 0 {
-		epoch = s.History.Reigns[0].Epoch // nothing was written in the first reign yet
+	r, ok := s.History.At(s.LSN)
+	if !ok && len(s.History.Reigns) > 0 {
+		r = s.History.Reigns[0] // nothing was written in the first reign yet
 	}
-	return cluster.NewVersion(s.History.Group, epoch, s.LSN)
+	return cluster.NewVersion(s.History.GroupOf(r), r.Epoch, s.LSN)
 }
 
 // FileError says where in a file something is wrong. Err says what is wrong. It matches

@@ -75,6 +75,7 @@ func TestCodecs(t *testing.T) {
 	ringCodec.check(t, "ring")
 	horizonsCodec.check(t, "horizons")
 	marksCodec.check(t, "marks")
+	voidedCodec.check(t, "emptied shards")
 	planCodec.check(t, "plan")
 	markerCodec.check(t, "marker")
 	tokenCodec.check(t, "token")

@@ -22,8 +22,8 @@ const (
 	metaFormat = 1
 	// metaReserve is the room that a transaction keeps free for these keys. It is enough for the
 	// longest history and for the figures of all shards, both with their parts (own.go).
-	metaReserve      = 64 << 10
-	metaReserveCount = 64
+	metaReserve      = 96 << 10
+	metaReserveCount = 128
 )
 
 var (

@@ -24,7 +24,10 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 	check(t, err)
 	h := cluster.History{Group: cluster.GroupID{1}}
 	for i := range uint64(cluster.MaxReigns) {
-		h, err = h.Append(cluster.Reign{Epoch: cluster.Epoch(i + 1), ID: cluster.ReignID{1, byte(i), byte(i >> 8)}, First: cluster.LSN(i + 1)})
+		h, err = h.Fork(cluster.NewGroupID()).Append(cluster.Reign{ // as long as a reign gets
+			Epoch: cluster.Epoch(i<<53 + 1), ID: cluster.NewReignID(),
+			First: cluster.LSN(i<<53 + 1), Gap: cluster.LSN(i << 53),
+		})
 		check(t, err)
 	}
 	check(t, e.SetHistory(h))
