@@ -179,7 +179,7 @@ func (w *witness) step(v View, c Command, next View, err error) {
 	for s := range Slots(0, 20).All() {
 		a, had := v.Owner(s)
 		b, has := next.Owner(s)
-		if had && has && a.ID != b.ID {
+		if split, _ := c.(Split); had && has && a.ID != b.ID && b.ID != split.New {
 			t.Fatalf("%#v took slot %d from one group for another", c, s)
 		}
 		if f, ok := next.FormerOwnerOf(s); had && !has && (!ok || f.Group != a.ID || f.Reign != a.Reign) {
@@ -187,7 +187,11 @@ func (w *witness) step(v View, c Command, next View, err error) {
 		}
 	}
 	for id, g := range next.Groups {
-		w.group(v.Groups[id], g, c)
+		old := v.Groups[id]
+		if split, ok := c.(Split); ok && id == split.New && err == nil {
+			old = v.Groups[split.Group]
+		}
+		w.group(old, g, c)
 	}
 }
 

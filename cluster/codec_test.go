@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,7 +84,7 @@ func viewWithEnds(t *testing.T) View {
 }
 
 func TestCommandCodec(t *testing.T) {
-	for _, c := range append(exampleCommands(), commandsWithEnds()...) {
+	for _, c := range slices.Concat(exampleCommands(), commandsWithEnds(), splitCommands()) {
 		b, err := EncodeCommand(c)
 		if err != nil {
 			t.Fatalf("%s: %v", c.Name(), err)
@@ -122,6 +123,7 @@ type SetLevelTwice struct{ SetLevel }
 func TestViewCodec(t *testing.T) {
 	t.Run("format1", func(t *testing.T) { testViewCodec(t, exampleView(t)) })
 	t.Run("format2", func(t *testing.T) { testViewCodec(t, viewWithEnds(t)) })
+	t.Run("format3", func(t *testing.T) { testViewCodec(t, viewWithSplits(t)) })
 }
 
 func testViewCodec(t *testing.T, v View) {
@@ -160,14 +162,14 @@ func fuzzFrugal(t *testing.T, b []byte, decode func()) {
 }
 
 func FuzzDecodeCommand(f *testing.F) {
-	for _, c := range exampleCommands() {
+	for _, c := range append(exampleCommands(), splitCommands()...) {
 		b, err := EncodeCommand(c)
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(b)
 	}
-	v := exampleView(f)
+	views := []View{exampleView(f), viewWithSplits(f)}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var c Command
 		var err error
@@ -181,15 +183,18 @@ func FuzzDecodeCommand(f *testing.F) {
 		if again, err := EncodeCommand(c); err != nil || !bytes.Equal(again, b) {
 			t.Fatalf("%#v has two encodings: %x and %x, %v", c, b, again, err)
 		}
-		next, _ := v.Apply(c)
-		if err := next.Check(); err != nil {
-			t.Fatalf("%#v: %v", c, err)
+		for _, v := range views {
+			next, _ := v.Apply(c)
+			if err := next.Check(); err != nil {
+				t.Fatalf("%#v: %v", c, err)
+			}
 		}
 	})
 }
 
 func FuzzDecodeView(f *testing.F) {
 	f.Add(EncodeView(View{}))
+	f.Add(EncodeView(viewWithSplits(f)))
 	f.Add(EncodeView(exampleView(f)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var v View
@@ -213,6 +218,9 @@ func FuzzDecodeView(f *testing.F) {
 func FuzzDecodeHistory(f *testing.F) {
 	f.Add([]byte{})
 	b, _ := historyOf(f, 1, 10, 25).AppendBinary(nil)
+	f.Add(b)
+	forked, _ := historyOf(f, 1, 10).Fork(GroupID{2}).Append(Reign{Epoch: 3, ID: ReignID{3}, First: 25})
+	b, _ = forked.AppendBinary(nil)
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var h History

@@ -115,9 +115,11 @@ func TestHistoryCommon(t *testing.T) {
 		for i := range stores {
 			stores[i] = &store{h: History{Group: GroupID{1}}, records: map[LSN]ReignID{}}
 		}
-		var epoch Epoch
+		epochs := map[GroupID]Epoch{} // after a split, both groups go on to the same numbers
+		written := map[Version]ReignID{}
 		check := func() {
 			for _, a := range stores {
+				checkVersions(t, a.h, a.records, a.end, written)
 				for _, b := range stores {
 					f := LSN(0) // the last LSN up to which all records are the same
 					for lsn := LSN(1); lsn <= min(a.end, b.end) && a.records[lsn] == b.records[lsn]; lsn++ {
@@ -136,10 +138,15 @@ func TestHistoryCommon(t *testing.T) {
 				}
 			}
 		}
-		for range rapid.IntRange(1, 12).Draw(t, "reigns") {
+		for n := range rapid.IntRange(1, 12).Draw(t, "reigns") {
 			p := rapid.SampledFrom(stores).Draw(t, "primary")
-			epoch++
-			r := Reign{Epoch: epoch, ID: ReignID{byte(epoch)}, First: p.held + 1}
+			if born := (GroupID{2, byte(n)}); rapid.IntRange(0, 3).Draw(t, "split") == 3 {
+				epochs[born] = epochs[p.h.Group]
+				p.h = p.h.Fork(born)
+				check()
+			}
+			epochs[p.h.Group]++
+			r := Reign{Epoch: epochs[p.h.Group], ID: ReignID{byte(n + 1)}, First: p.held + 1}
 			if last, ok := p.h.Last(); ok {
 				r.First = max(r.First, last.First+1)
 			}
@@ -151,6 +158,7 @@ func TestHistoryCommon(t *testing.T) {
 			for range rapid.IntRange(0, 4).Draw(t, "writes") {
 				p.end = max(p.end+1, r.First)
 				p.records[p.end], p.held = r.ID, max(p.held, p.end)
+				written[NewVersion(p.h.Group, r.Epoch, p.end)] = r.ID
 			}
 			for _, s := range stores {
 				if s == p || rapid.Bool().Draw(t, "away") {
@@ -174,6 +182,24 @@ func TestHistoryCommon(t *testing.T) {
 			check()
 		}
 	})
+}
+
+// checkVersions: a history reads back, contains the records of its store and no others, and gives
+// them the versions with which they were written.
+func checkVersions(
+	t *rapid.T, h History, records map[LSN]ReignID, end LSN, written map[Version]ReignID,
+) {
+	b, _ := h.AppendBinary(nil)
+	if d, _, err := DecodeHistory(b); err != nil || !d.Equal(h) {
+		t.Fatalf("%+v reads back as %+v, %v", h, d, err)
+	}
+	for v, reign := range written {
+		has := records[v.LSN()] == reign
+		if v.LSN() <= end && h.Contains(v) != has || has && h.VersionAt(v.LSN()) != v {
+			t.Fatalf("%v: held %t, contained %t, named %v\n%+v",
+				v, has, h.Contains(v), h.VersionAt(v.LSN()), h)
+		}
+	}
 }
 
 func TestHistoryCommonEdges(t *testing.T) {

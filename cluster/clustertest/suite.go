@@ -55,6 +55,7 @@ func Run(t *testing.T, f Factory) {
 		{"AutoFailover", autoFailover},
 		{"HandOver", handOver},
 		{"RestartedPrimary", restartedPrimary},
+		{"Split", split},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if f.Virtual {

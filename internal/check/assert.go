@@ -20,7 +20,7 @@ func (c *Checker) broken(s *state) string {
 		if (info.Recovering || n.has(marked)) && (n.leads() || n.state() == replica.Unassigned) {
 			return fmt.Sprintf("n%d is recovering while %s", i, n.state())
 		}
-		if n.serves() && n.view != 0 && c.views.get(n.view).groups[n.group].slot {
+		if n.serves() && !n.stopped && n.view != 0 && c.views.get(n.view).groups[n.group].slot {
 			if serving >= 0 {
 				return fmt.Sprintf("n%d and n%d both serve the slot", serving, i)
 			}
@@ -40,8 +40,8 @@ func (c *Checker) broken(s *state) string {
 	}
 	for i := range uint8(numNodes) {
 		n := &s.nodes[i]
-		member := v.groups[1].inSync&(1<<i) != 0 && v.stores[i] == n.store
-		if gone := !n.has(alive) && c.cfg.Kinds[i] == cluster.MemoryStore; member && !gone && s.safe != 0 && (n.history != 1 || s.safe&^n.base != 0) {
+		member := v.group().inSync&(1<<i) != 0 && v.stores[i] == n.store
+		if gone := !n.has(alive) && c.cfg.Kinds[i] == cluster.MemoryStore; member && !gone && s.safe != 0 && (n.history != 1 && n.history != v.main || s.safe&^n.base != 0) {
 			return fmt.Sprintf("n%d can be promoted, and lacks a record that was acknowledged or seen", i)
 		}
 	}
@@ -58,7 +58,7 @@ func (c *Checker) rests(s *state) bool {
 		if !n.has(alive) {
 			continue
 		}
-		if !n.has(announced) || n.view != s.view || !n.info().Rests {
+		if !n.has(announced) || n.view != s.view || !n.info().Rests || n.stopped && n.leads() {
 			return false
 		}
 		if n.leads() && !n.has(held) && n.state() != replica.Fenced {
@@ -68,7 +68,7 @@ func (c *Checker) rests(s *state) bool {
 			return false
 		}
 	}
-	g := &v.groups[1]
+	g := v.group()
 	if !g.there || int(g.epoch) >= c.cfg.Epochs {
 		return true // nothing can be said about what a bound cuts off
 	}
@@ -83,7 +83,7 @@ func (c *Checker) rests(s *state) bool {
 	}
 	p := &s.nodes[g.primary-1]
 	if p.has(alive) && p.leads() {
-		return p.group == 1 && p.epoch == g.epoch
+		return p.group == v.main && p.epoch == g.epoch
 	}
 	return !c.promotable(s, v)
 }
@@ -92,7 +92,7 @@ func (c *Checker) rests(s *state) bool {
 func (c *Checker) promotable(s *state, v *view) bool {
 	for i := range uint8(numNodes) {
 		n := &s.nodes[i]
-		if v.groups[1].inSync&(1<<i) != 0 && v.stores[i] == n.store && n.has(alive) && n.group == 1 && n.state() != replica.Failed {
+		if v.group().inSync&(1<<i) != 0 && v.stores[i] == n.store && n.has(alive) && n.group == v.main && n.state() != replica.Failed {
 			return true
 		}
 	}

@@ -23,6 +23,7 @@ type Config struct {
 	InFlight int
 	Reorder  bool    // messages can outlive their attempt
 	Stay     bool    // a node that died stays dead
+	Split    bool    // the group has a second shard, and may give the one with the slot away
 	Only     []uint8 // the kinds of faults and orders that occur; nil: all
 	Defects  Defects
 	MaxState int // larger searches end with an error; 0: 8 million
@@ -39,6 +40,8 @@ type Defects struct {
 	AckStaging     bool                 // a replica acknowledges what is in its staging store
 	SameEpoch      bool                 // a restarted primary gets a lease in its former epoch
 	NoUnion        bool                 // the primary waits only for members that its view shows
+	Resume         bool                 // a primary serves again without knowing whether its split was decided
+	NoName         bool                 // members of a new group leave the old name in their stores
 }
 
 // Start tells where runs begin.
@@ -127,7 +130,9 @@ func (c *Checker) start() (state, error) {
 		if !ok {
 			return s, fmt.Errorf("open group refused")
 		}
-		s.view = next
+		if s.view = next; c.cfg.Split {
+			c.allowSplit(&s)
+		}
 		c.decide(&s, command{s.view, cmdAdd, 1})
 		if c.cfg.Start == Complete {
 			c.decide(&s, command{s.view, cmdAdd, 2})
@@ -139,7 +144,7 @@ func (c *Checker) start() (state, error) {
 		goal := func(s *state) bool { return s.nodes[0].state() == replica.Primary }
 		if c.cfg.Start == Complete {
 			goal = func(s *state) bool {
-				return c.views.get(s.view).groups[1].inSync == 7 && s.nodes[0].view == s.view && s.nodes[1].view == s.view && s.nodes[2].view == s.view
+				return c.views.get(s.view).group().inSync == 7 && s.nodes[0].view == s.view && s.nodes[1].view == s.view && s.nodes[2].view == s.view
 			}
 		}
 		var err error

@@ -44,6 +44,23 @@ var searches = []struct {
 	{Config{Name: "two cuts", Start: Complete, Faults: 2, Epochs: 3, Records: 2, Only: []uint8{stCut, stHang, stShrink}}, false, false},
 	{Config{Name: "commands lost and doubled", Start: Complete, Faults: 1, Orders: 1, Epochs: 2, Records: 1, Only: []uint8{stLose, stDouble, stFailover, stHandOver}}, false, false},
 	{Config{Name: "detach and add", Start: Complete, Orders: 2, Epochs: 2, Records: 1, Only: []uint8{stDetach, stAdd}}, false, false},
+	// One replica, or both, leave with the slot.
+	{splitting("a split", 0, 0), true, false},
+	{splitting("a split and a death", 1, 0, stDie), false, false},
+	{splitting("a split and another fault", 1, 0, stLose, stDouble, stExpire, stCut, stShrink),
+		false, false},
+	{splitting("a split and a failover", 0, 1, stFailover), false, false},
+}
+
+// splitting is the bounds of a split with so many faults and other orders.
+func splitting(name string, faults, orders int, only ...uint8) Config {
+	return Config{Name: name, Start: Complete, Split: true, Faults: faults, Orders: 1 + orders,
+		Epochs: 2, Records: 1, Stay: true, Only: append(only, stPlan)}
+}
+
+func (cfg Config) with(d Defects) Config {
+	cfg.Defects = d
+	return cfg
 }
 
 // TestEveryState visits every state within the bounds. In each, never two nodes serve the slot,
@@ -89,6 +106,8 @@ func TestPlantedDefects(t *testing.T) {
 		{Name: "a staging store acknowledges", Start: Attaching, Records: 2, Epochs: 2, InFlight: 1, Defects: Defects{AckStaging: true}},
 		{Name: "proposed members are not waited for", Start: Attaching, Records: 2, Epochs: 2, InFlight: 1, Defects: Defects{NoUnion: true}},
 		{Name: "a primary serves in its former self's epoch", Start: Attaching, Faults: 1, Records: 1, Epochs: 2, InFlight: 1, Defects: Defects{SameEpoch: true}},
+		splitting("a primary serves while its split is open", 0, 0).with(Defects{Resume: true}),
+		splitting("a store keeps its old name", 0, 0).with(Defects{NoName: true}),
 	} {
 		t.Run(cfg.Name, func(t *testing.T) {
 			if cfg.Kinds == memory {
@@ -141,6 +160,12 @@ func TestModelGetsAnywhere(t *testing.T) {
 			func(c *Checker, s *state) bool {
 				return s.orders == 0 && s.nodes[0].serves() && s.nodes[0].epoch == 1 && c.views.get(s.view).Version >= 10
 			}},
+		{"both parts of a split have a primary, and the new one has what was acknowledged",
+			splitting("", 0, 0),
+			func(_ *Checker, s *state) bool {
+				return s.nodes[0].serves() && s.nodes[1].serves() && s.safe == 1 && s.records[0] == 1 &&
+					s.nodes[2].group == born && s.nodes[2].state() == replica.Following
+			}},
 		{"everybody leads once",
 			Config{Start: Complete, Orders: 2, Epochs: 3, Only: []uint8{stFailover}},
 			func(_ *Checker, s *state) bool { return s.nodes[2].serves() && s.nodes[2].epoch == 3 }},
@@ -175,6 +200,7 @@ func TestRandomWalks(t *testing.T) {
 		{Name: "complete", Start: Complete, Kinds: disks},
 		{Name: "complete in memory", Start: Complete, Kinds: memory},
 		{Name: "attaching", Start: Attaching, Kinds: disks},
+		{Name: "splitting", Start: Complete, Kinds: disks, Split: true},
 		{Name: "mixed", Start: Complete, Kinds: [numNodes]cluster.StoreKind{cluster.MemoryStore, cluster.DiskStore, cluster.MemoryStore}},
 	} {
 		t.Run(cfg.Name, func(t *testing.T) {

@@ -37,6 +37,9 @@
 // open. LSNs are reduced to the order of two records. The model takes for granted that each reign
 // begins above the LSNs of the one before.
 //
+// A group splits once at most. From then on the model follows the part that has the slot: the other
+// part writes nothing and does not fail over. That it drops its copy is left to package sim.
+//
 // # Planted defects
 //
 // [Defects] turn single rules off. The tests plant each of them and expect the search to find it,

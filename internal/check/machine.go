@@ -86,6 +86,9 @@ func (c *Checker) event(s *state, i uint8, ev replica.Event) bool {
 	}
 	was := n.info()
 	n.row, n.group, n.epoch, n.gaveUp = r.fact.row, r.fact.group, r.fact.epoch, r.fact.gaveUp
+	if n.group == born && c.inherits(n, i) && !c.cfg.Defects.NoName {
+		n.history = born
+	}
 	for _, a := range r.actions {
 		c.act(s, i, a)
 	}
@@ -171,6 +174,9 @@ func (c *Checker) learn(s *state, i uint8) {
 			n.require = 0
 		}
 	}
+	if n.stopped && c.views.get(n.view).groups[1].version != c.views.get(s.view).groups[1].version {
+		n.stopped = false
+	}
 	n.view = s.view
 	if x := c.views.get(n.view); x.stores[i] != n.store || x.incs[i] != n.inc {
 		n.clear(announced) // forgotten: the node announces itself again
@@ -252,7 +258,7 @@ func (c *Checker) desired(s *state, i uint8) (replica.Event, bool) {
 		return none, false
 	}
 	if !same || n.leads() || n.epoch < g.epoch {
-		ev.Kind, ev.HasBase = replica.Follow, n.history == home
+		ev.Kind, ev.HasBase = replica.Follow, n.history == home || c.inherits(n, i)
 		return ev, true
 	}
 	return none, false

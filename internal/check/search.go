@@ -208,12 +208,12 @@ func (c *Checker) describe(s *state) string {
 		b.WriteString("] ")
 	}
 	v := c.views.get(s.view)
-	g := &v.groups[1]
+	g := v.group()
 	if g.there {
 		fmt.Fprintf(&b, "view %d: e%d primary n%d in sync %03b members %03b %s", v.Version, g.epoch,
 			int(g.primary)-1, g.inSync, g.members, g.transition)
 	} else {
-		fmt.Fprintf(&b, "view %d: no group 1", v.Version)
+		fmt.Fprintf(&b, "view %d: no group", v.Version)
 	}
 	fmt.Fprintf(&b, ", leases %v, safe %02b", s.lease, s.safe)
 	for _, cmd := range s.commands {

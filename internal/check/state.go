@@ -10,6 +10,12 @@ import (
 // Nodes of the model: n0 is the first primary, n1 and n2 are alike.
 const numNodes = 3
 
+// Groups of the model: the first, one that is opened with the free slot, and one that splits off.
+const (
+	numGroups = 3
+	born      = 3
+)
+
 // Bits of node.flags.
 const (
 	alive     = 1 << iota // the process runs
@@ -28,7 +34,7 @@ type node struct {
 	view    uint16 // number of the view that the node knows; 0: none
 	flags   uint8
 	row     uint8 // index in replica.Rows()
-	group   uint8 // of the machine: 0, 1 or 2
+	group   uint8 // of the machine: 0 to 3
 	epoch   uint8 // of the machine
 	gaveUp  uint8
 	inc     uint8 // incarnation
@@ -38,6 +44,7 @@ type node struct {
 	staging uint8 // records in the staging store, one bit each
 	got     uint8 // complete shards of the staging store, one bit each
 	require uint8 // members that a reign waits for beside those in the view, one bit each
+	stopped bool  // it has proposed a split, and does not serve the slot
 	session [numNodes]session
 }
 
@@ -110,6 +117,8 @@ const (
 	cmdCancel
 	cmdOpen // arg: node; opens the second group with the slot
 	cmdSlots
+	cmdPlan // arg: the members that are to leave, one bit each
+	cmdSplit
 )
 
 // state is one state of the whole model. It has no pointers and no padding, so it can be hashed as
@@ -120,14 +129,13 @@ type state struct {
 	commands [maxCommands]command
 	down     [numNodes][maxMessages]message // to a replica
 	up       [numNodes]message              // an acknowledgement of a replica
-	lease    [2]uint8                       // by group: holder + 1, as far as the coordinator knows
+	lease    [numGroups]uint8               // by group: holder + 1, as far as the coordinator knows
 	seals    [numNodes]uint8                // seals that the controller has: records + 1
 	forced   uint8                          // node + 1 that the operator promotes by force
 	records  [2]uint8                       // epoch that wrote it; 0: not written
 	safe     uint8                          // records acknowledged or seen by a linearizable reader
 	faults   uint8                          // left
 	orders   uint8                          // operator commands left
-	_        uint8
 }
 
 const (
@@ -138,7 +146,7 @@ const (
 var (
 	rows    = replica.Rows()
 	infos   = rowInfos()
-	groups  = [...]cluster.GroupID{1: {0x01}, 2: {0x02}}
+	groups  = [...]cluster.GroupID{1: {0x01}, 2: {0x02}, born: {born}}
 	nodeIDs = [numNodes]cluster.NodeID{"n0", "n1", "n2"}
 )
 
@@ -264,7 +272,7 @@ func (c *Checker) swapped(s *state) state {
 		switch cmd.kind {
 		case cmdPromote:
 			cmd.arg = cmd.arg&0x20 | swapBits(cmd.arg>>2&7)<<2 | swapNode(cmd.arg&3)
-		case cmdBegin, cmdCancel, cmdSlots:
+		case cmdBegin, cmdCancel, cmdSlots, cmdSplit:
 		default:
 			cmd.arg = swapNode(cmd.arg)
 		}
@@ -282,7 +290,8 @@ func (c *Checker) tidy(s *state) {
 		if cmd.kind == 0 || cmd.kind == cmdOpen || cmd.view == s.view {
 			continue
 		}
-		was, now := &c.views.get(cmd.view).groups[1], &c.views.get(s.view).groups[1]
+		on := c.views.get(cmd.view)
+		was, now := on.group(), &c.views.get(s.view).groups[on.main]
 		if now.there && was.version == now.version {
 			continue
 		}

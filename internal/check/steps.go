@@ -41,6 +41,9 @@ const (
 	stDeadline
 	stPatience
 	stLinkLost
+	stStop
+	stSplit
+	stResume
 	numFree
 )
 
@@ -72,6 +75,7 @@ const (
 	stHandOver
 	stOpen
 	stSlots
+	stPlan
 
 	numSteps
 )
@@ -105,6 +109,9 @@ var stepNames = [numSteps]string{
 	stDeadline:        "n%1's deadline passes",
 	stPatience:        "n%1's patience is over",
 	stLinkLost:        "n%1 loses its link",
+	stStop:            "n%1 stops serving the slot",
+	stSplit:           "n%1 proposes the split",
+	stResume:          "n%1 serves the slot again",
 
 	stDie:          "FAULT n%1 dies",
 	stRestart:      "n%1 is started again",
@@ -128,6 +135,7 @@ var stepNames = [numSteps]string{
 	stHandOver: "ORDER hand over to n%1",
 	stOpen:     "ORDER n%1 opens a group with the slot",
 	stSlots:    "ORDER assign the slot",
+	stPlan:     "ORDER split off the members %1, one bit each",
 }
 
 func (st step) String() string {
@@ -220,7 +228,7 @@ func (x *expansion) node(i uint8) {
 			replica.Event{Kind: replica.PatienceOver, View: c.views.get(n.view).Version})
 	}
 	home, v := c.listed(x.from, i)
-	if home == 1 && n.state() == replica.Unassigned && v.since[i] <= n.gaveUp && v.groups[1].primary != i+1 {
+	if home != 0 && home == v.main && n.state() == replica.Unassigned && v.since[i] <= n.gaveUp && v.group().primary != i+1 {
 		x.propose(stLeave, i, 0, command{n.view, cmdLeave, i})
 	}
 }

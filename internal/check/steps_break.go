@@ -61,7 +61,7 @@ func (x *expansion) orders() {
 		return
 	}
 	v := c.views.get(s.view)
-	g := &v.groups[1]
+	g := v.group()
 	if g.there && g.transition == cluster.NoTransition && int(g.epoch) < c.cfg.Epochs {
 		x.order(stFailover, 0, 0,
 			func(s *state) bool { return s.push(command{s.view, cmdBegin, 0}) })
@@ -69,6 +69,7 @@ func (x *expansion) orders() {
 	if g.there && !g.slot && v.Unowned().Has(0) {
 		x.order(stSlots, 0, 0, func(s *state) bool { return s.push(command{s.view, cmdSlots, 0}) })
 	}
+	x.planSplit(v)
 	for i := range uint8(numNodes) {
 		x.ordersFor(i, v, g)
 	}
@@ -131,7 +132,7 @@ func (c *Checker) forget(s *state, i uint8) bool {
 		return false
 	}
 	s.view = next
-	if !c.views.get(next).groups[1].there {
+	if !c.views.get(next).group().there {
 		s.safe = 0
 	}
 	return true

@@ -24,7 +24,7 @@ func (x *expansion) coordinator() {
 		x.fault(stLose, k, 0, func(s *state) { s.commands[k] = command{} })
 		x.fault(stDouble, k, 0, func(s *state) { c.decide(s, s.commands[k]) })
 	}
-	for g := range uint8(2) {
+	for g := range uint8(numGroups) {
 		holder := s.lease[g]
 		if holder != 0 && !s.holds(holder-1, g+1) {
 			// The holder's lease always ends first. The holder counts from before it asked. The
@@ -38,15 +38,15 @@ func (x *expansion) coordinator() {
 // holds reports whether the node counts on a lease of the group.
 func (s *state) holds(i, group uint8) bool { return s.nodes[i].has(held) && s.nodes[i].group == group }
 
-// controller emits the steps of the failover controller for the first group.
+// controller emits the steps of the failover controller for the main group.
 func (x *expansion) controller() {
 	c, s := x.c, x.from
 	v := c.views.get(s.view)
-	g := &v.groups[1]
+	g := v.group()
 	if !g.there || int(g.epoch) >= c.cfg.Epochs {
 		return
 	}
-	over := s.lease[0] == 0 || c.cfg.Defects.NoLeaseWait
+	over := s.lease[v.main-1] == 0 || c.cfg.Defects.NoLeaseWait
 	if g.transition != cluster.Failover {
 		lost := g.primary == 0
 		if !lost {
@@ -54,7 +54,7 @@ func (x *expansion) controller() {
 			lost = !p.has(alive) || v.incs[g.primary-1] != g.opener && !c.cfg.Defects.SameEpoch ||
 				!p.leads() && p.view == s.view && p.canGo() // the primary asks for no lease
 		}
-		if lost && s.lease[0] == 0 {
+		if lost && s.lease[v.main-1] == 0 {
 			x.propose(stBegin, 0, 0, command{s.view, cmdBegin, 0})
 		}
 		return
@@ -90,8 +90,8 @@ func (x *expansion) controller() {
 // where its store ends.
 func (x *expansion) seal(v *view, i uint8) {
 	s, n := x.from, &x.from.nodes[i]
-	g := &v.groups[1]
-	if s.seals[i] != 0 || !n.has(alive) || !n.has(announced) || n.view != s.view || n.group != 1 || v.home[i] != 1 || v.stores[i] != n.store ||
+	g := v.group()
+	if s.seals[i] != 0 || !n.has(alive) || !n.has(announced) || n.view != s.view || n.group != v.main || v.home[i] != v.main || v.stores[i] != n.store ||
 		n.state() == replica.Joining || n.phase() == replica.Installing || n.state() == replica.Failed {
 		return
 	}
@@ -117,20 +117,20 @@ func (c *Checker) decide(s *state, cmd command) {
 	if bad := now.invalid; bad != nil {
 		c.fault("view.Check: %v", bad)
 	}
-	if now.groups[1].transition != cluster.Failover || old.groups[1].transition != cluster.Failover {
+	if now.group().transition != cluster.Failover || old.group().transition != cluster.Failover {
 		s.seals = [numNodes]uint8{}
 	}
-	if now.groups[1].transition != cluster.Failover {
+	if now.group().transition != cluster.Failover {
 		s.forced = 0
 	}
 	if cmd.kind == cmdPromote && cmd.arg&0x20 != 0 {
-		if n := &s.nodes[cmd.arg&3]; n.history == 1 {
+		if n := &s.nodes[cmd.arg&3]; n.history == now.main {
 			s.safe &= n.base // the operator was told what may be lost
 		} else {
 			s.safe = 0
 		}
 	}
-	if !now.groups[1].there {
+	if !now.group().there {
 		s.safe = 0 // the data is given up with the group
 	}
 }
@@ -152,9 +152,10 @@ func (x *expansion) leader(i uint8) {
 	if n.state() == replica.Fenced && n.has(announced) && mine.primary == i+1 && mine.epoch == n.epoch && mine.transition == cluster.NoTransition && x.grants(i) {
 		x.grant(i)
 	}
-	if n.group != 1 {
+	if n.group != c.views.get(n.view).main {
 		return
 	}
+	x.split(i)
 	if n.state() == replica.Primary && n.has(held) && n.has(reign) {
 		x.write(i)
 		x.commit(i)
@@ -204,7 +205,7 @@ func (x *expansion) yield(i uint8) {
 // write emits the step in which a primary that has the slot appends a record to its log.
 func (x *expansion) write(i uint8) {
 	s, n := x.from, &x.from.nodes[i]
-	if !x.c.views.get(n.view).groups[1].slot {
+	if !x.c.views.get(n.view).group().slot || n.stopped {
 		return
 	}
 	for w := range uint8(x.c.cfg.Records) {
@@ -222,7 +223,7 @@ func (x *expansion) write(i uint8) {
 // to a linearizable reader.
 func (x *expansion) required(i uint8) uint8 {
 	n := &x.from.nodes[i]
-	set := x.c.views.get(n.view).groups[1].inSync
+	set := x.c.views.get(n.view).group().inSync
 	if !x.c.cfg.Defects.NoUnion {
 		set |= n.require
 	}
@@ -258,7 +259,7 @@ func (x *expansion) commit(i uint8) {
 func (x *expansion) members(i uint8) {
 	n := &x.from.nodes[i]
 	v := x.c.views.get(n.view)
-	g := &v.groups[1]
+	g := v.group()
 	for j := range uint8(numNodes) {
 		bit := uint8(1) << j
 		switch {

@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/hessonite/kv/cluster"
 )
@@ -21,7 +22,8 @@ type view struct {
 	cluster.View
 	id      uint16
 	swap    uint16 // number of the view with n1 and n2 exchanged; 0: not looked up yet
-	groups  [3]group
+	groups  [numGroups + 1]group
+	main    uint8           // the group that the model follows: the first one, or the one that split off
 	home    [numNodes]uint8 // group that lists the node; 0: none
 	since   [numNodes]uint8
 	stores  [numNodes]uint8 // as announced; 0: unknown
@@ -29,10 +31,13 @@ type view struct {
 	invalid error
 }
 
+func (x *view) group() *group { return &x.groups[x.main] }
+
 // group is one group of a view.
 type group struct {
 	there      bool
 	slot       bool
+	planned    bool // a split is
 	epoch      uint8
 	version    uint8
 	primary    uint8 // node + 1
@@ -80,7 +85,7 @@ func (vs *views) intern(v cluster.View) uint16 {
 		vs.full = true
 		return uint16(len(vs.list) - 1)
 	}
-	x := &view{View: v, id: uint16(len(vs.list)), invalid: v.Check()}
+	x := &view{View: v, id: uint16(len(vs.list)), invalid: v.Check(), main: 1}
 	for id, n := range v.Nodes {
 		x.stores[nodeOf(id)] = n.Store[2]
 		x.incs[nodeOf(id)] = uint8(n.Incarnation)
@@ -89,6 +94,9 @@ func (vs *views) intern(v cluster.View) uint16 {
 		y := &x.groups[id[0]]
 		*y = group{there: true, epoch: uint8(g.Epoch), version: uint8(g.Version),
 			transition: g.Transition.Kind, slot: g.Slots.Has(0)}
+		if y.planned = !g.Splitting.IsZero(); g.Copies != 0 { // only a split sets that
+			x.main = born
+		}
 		if !g.Primary.IsZero() {
 			y.primary, y.opener = nodeOf(g.Primary.Node)+1, uint8(g.Opener)
 		}
@@ -168,6 +176,10 @@ func rename(v cluster.View) cluster.View {
 		g.Primary = renameMember(g.Primary)
 		g.Transition.To = renameNode(g.Transition.To)
 		g.Reign = renameReign(g.Reign)
+		g.Splitting.To = slices.Clone(g.Splitting.To)
+		for k, id := range g.Splitting.To {
+			g.Splitting.To[k] = renameNode(id)
+		}
 		members := g.Members
 		g.Members = nil
 		for i := range uint8(numNodes) {
@@ -225,7 +237,7 @@ func (vs *views) apply(id uint16, key viewCommand, cmd cluster.Command) (uint16,
 // build returns the real command of a proposal.
 func (c *Checker) build(cmd command) (cluster.Command, bool) {
 	x := c.views.get(cmd.view)
-	g := uint8(1)
+	g := x.main
 	if cmd.kind == cmdOpen {
 		n := cmd.arg
 		return cluster.OpenGroup{View: x.Version, Group: groups[2], Label: "second",
@@ -254,6 +266,11 @@ func (c *Checker) build(cmd command) (cluster.Command, bool) {
 		return cluster.Begin{On: on, Kind: cluster.HandOver, ID: tid, To: nodeIDs[cmd.arg]}, true
 	case cmdCancel:
 		return cluster.Cancel{On: on, ID: old.Transition.ID}, true
+	case cmdPlan:
+		return cluster.PlanSplit{On: on, Plan: splitPlan(cmd.arg)}, true
+	case cmdSplit:
+		return cluster.Split{On: on, By: old.Primary, Plan: old.Splitting, New: groups[born], Copies: 1,
+			End: old.First}, true
 	case cmdSlots:
 		return cluster.AddSlots{On: on, Slots: cluster.Slots(0, 0)}, true
 	case cmdPromote:
@@ -273,10 +290,10 @@ func (c *Checker) build(cmd command) (cluster.Command, bool) {
 // String describes a proposal.
 func (cmd command) String() string {
 	name := [...]string{cmdConfirm: "confirm", cmdShrink: "shrink", cmdLeave: "leave",
-		cmdAdd: "add", cmdBegin: "begin failover",
+		cmdAdd: "add", cmdPlan: "plan", cmdSplit: "split", cmdBegin: "begin failover",
 		cmdHandOver: "begin hand-over to", cmdPromote: "promote", cmdCancel: "cancel", cmdOpen: "open group", cmdSlots: "add slots"}[cmd.kind]
 	switch cmd.kind {
-	case cmdBegin, cmdCancel, cmdSlots:
+	case cmdBegin, cmdCancel, cmdSlots, cmdSplit:
 		return name
 	case cmdPromote:
 		return fmt.Sprintf("%s n%d set %03b", name, cmd.arg&3, cmd.arg>>2&7)
