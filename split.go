@@ -35,3 +35,7 @@ func (n *Node) Split(
 	id, err := n.n.Split(ctx, plan)
 	return id, exported(err)
 }
+
+// ShardBytes returns the size of the live entries that this node holds in each shard. After a split
+// that includes shards of the other group, until they are dropped.
+func (n *Node) ShardBytes() [cluster.NumShards]int64 { return n.n.ShardBytes() }

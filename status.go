@@ -33,13 +33,26 @@ type Status struct {
 	Primary string // of the group; "" if there is none
 	View    uint64 // version of the view
 
+	// Holds is the group whose data the store holds, also if the node is Unassigned or Joining.
+	Holds     cluster.GroupID
+	Splitting cluster.SplitPlan // the split of the group that is planned or under way
+	// Held are slots of its group to which this primary takes no writes, until a split or a release
+	// of slots has ended.
+	Held cluster.SlotSet
+	// GivenAway lists slots that the view gives to this group, although its store says that another
+	// group has them. They are not served. That can be left by consensus.Recover.
+	GivenAway []GivenSlots
+
 	Link     LinkStatus
 	Sync     SyncStatus
 	Replicas []ReplicaStatus // of a primary, ordered by ID
 
-	Keys       int64
-	Tombstones int64
-	LiveBytes  int64 // encoded size of live entries and tombstones
+	// Keys counts the entries. In a group that has split, or came out of a split, it counts those in
+	// the group's slots, and LeftoverKeys counts the others until they are dropped.
+	Keys         int64
+	LeftoverKeys int64
+	Tombstones   int64
+	LiveBytes    int64 // encoded size of live entries and tombstones
 	// Memory is the number of bytes held for entries: live ones, dead ones and indexes. With Dir it
 	// is the size of the live entries on the disk, and no memory.
 	Memory    int64
@@ -75,6 +88,12 @@ type Status struct {
 	// Entered counts how often the node came to each state from another one. Steps within a state
 	// count only in Transitions. Every state has its entry. The map is the caller's.
 	Entered map[replica.State]uint64
+}
+
+// GivenSlots names the group that has the data of some slots. Status.Holds shows its nodes.
+type GivenSlots struct {
+	Slots cluster.SlotSet
+	To    cluster.GroupID
 }
 
 // LinkStatus is the health of the link from a replica to its primary, measured on the link itself.
@@ -140,6 +159,11 @@ func status(s node.Status) Status {
 		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull, SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed,
 		Evicted:     s.Evicted,
 		DroppedTail: s.DroppedTail, StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents, Transitions: s.Transitions, Entered: s.Entered,
+	}
+	out.Holds, out.Splitting, out.Held = s.Holds, s.Splitting, s.Held
+	out.LeftoverKeys = s.LeftoverKeys
+	for _, g := range s.GivenAway {
+		out.GivenAway = append(out.GivenAway, GivenSlots(g))
 	}
 	out.Sync = SyncStatus{
 		Attempt: replica.Attempt(s.Sync.Attempt), Kind: s.Sync.Kind, Phase: s.Sync.Phase, TotalBytes: s.Sync.TotalBytes,

@@ -118,8 +118,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, errors.Join(err, n.engine.Close())
 	}
 	n.ring = newRing(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
-	n.sendLimit, n.syncLimit =
-		newLimiter(cfg.SyncBytesPerSecond), newLimiter(cfg.SyncBytesPerSecond)
+	n.sendLimit, n.syncLimit = cfg.limits()
 	n.retry = retry{min: cfg.RetryMin, max: cfg.RetryMax}
 	n.sessions.m = map[cluster.NodeID]*session{}
 	n.clients = newClients(n)

@@ -184,6 +184,7 @@ type Status struct {
 	Evicted       int64
 	ViewVersion   uint64
 	WriteRate     int64 // bytes per second that writers are limited to; 0: no limit
+	SplitStatus
 }
 
 // Status returns the node's status. It holds no lock for long.
@@ -228,6 +229,8 @@ func (n *Node) Status() Status {
 	if io := n.link.lastIO.Load(); io != 0 {
 		s.Link.LastIO = time.Unix(0, io)
 	}
+	s.Holds = base.History.Group
+	n.describeSplit(&s, g, snap.reign)
 	s.Sync = n.sync.snapshot()
 	return s
 }
