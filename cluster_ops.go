@@ -31,6 +31,7 @@ type adopt struct{}
 func (adopt) applyAssign(c *assignConfig) { c.adopt = true }
 
 // Adopt keeps all earlier data that the node holds in the slots, whichever group owned them last.
+// The exception is data that is left over from a Split: see there.
 func Adopt() AssignOption { return adopt{} }
 
 type groupName string
@@ -164,7 +165,8 @@ func (n *Node) Shutdown(ctx context.Context) error {
 // can start with the same call, and restart with it.
 //
 // Join returns nil once the node leads the group, or is in sync so that a failover may choose it.
-// That may have been so before the call.
+// That may have been so before the call. A group that came out of the named one by Split counts as
+// that group.
 //
 // Join tries again until ctx ends if the cause may pass: there is no primary at the moment, a sync
 // breaks, or the coordinator cannot be reached. The log names the cause. If ctx ends while the node

@@ -13,7 +13,7 @@ import (
 // No entry is copied, and all keep their versions. Requests for the slots wait for a moment, and then
 // go to the new group. A batch with keys of both groups fails with ErrCrossGroup from then on. Each
 // group drops its copy of the other one's shards when that group has enough members in sync: as
-// many as the smaller part had at the split.
+// many as the smaller part had at the split. AssignSlots never keeps that copy, even with Adopt.
 //
 // The members must be replicas in sync. Each part needs a shard, and MinInSync members in sync. The
 // cluster must be at cluster.GrowthLevel. Otherwise the error matches ErrInvalid.

@@ -74,6 +74,12 @@ func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (target,
 // whyNot returns why this node does not serve a slot although the view names it as the slot's
 // primary.
 func (n *Node) whyNot(slot cluster.Slot) error {
+	for _, g := range n.barredSlots() {
+		if g.Slots.Has(slot) {
+			return fmt.Errorf("%w: slot %d was given to group %s; see Status.GivenAway",
+				ErrNoOwner, slot, g.To)
+		}
+	}
 	s := n.state.Load()
 	switch s.machine.State {
 	case replica.Closed:

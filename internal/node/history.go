@@ -66,7 +66,7 @@ func (n *Node) beginStore(g cluster.Group) error {
 // and fails.
 func (n *Node) keptFor(g cluster.Group) (cluster.SlotSet, error) {
 	for _, o := range *n.openings.Load() {
-		if o.Group == g.ID {
+		if o.Group == g.ID && o.View != orderNote {
 			return o.Kept, nil
 		}
 	}

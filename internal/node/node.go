@@ -57,6 +57,8 @@ type Node struct {
 
 	// failedPlan is the plan of a split that has failed, until it is withdrawn.
 	failedPlan atomic.Pointer[cluster.PlanSplit]
+	claim      atomic.Pointer[claim]
+	barred     atomic.Pointer[[]GivenSlots] // see barredSlots
 
 	store     atomic.Pointer[cluster.MemberID]
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
@@ -147,6 +149,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.loops.Go(func() error { return n.callRoll(n.ctx) })
 	n.loops.Go(func() error { return n.housekeep(n.ctx) })
 	n.loops.Go(func() error { return n.sweepReceipts(n.ctx) })
+	n.loops.Go(func() error { return n.dropShards(n.ctx) })
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
 	if cfg.Hosted {
 		return n, nil // proposals announces the node

@@ -45,6 +45,9 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 				ErrInvalid, what),
 			Hint: "force another member; Reset this one first only if what it holds may go; EarlierData reads it"}
 	}
+	if why := n.stray(n.coord.View()); why != nil {
+		return FailoverResult{}, &OpError{Op: "failover", Err: why}
+	}
 	if !m.InSync && !force {
 		return FailoverResult{}, &OpError{Op: "failover",
 			Err:  fmt.Errorf("%w: this node is not in sync", ErrInvalid),

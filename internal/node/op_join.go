@@ -91,6 +91,12 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 		return &OpError{Op: "join", Err: fmt.Errorf("%w: %w: %w", errNoJoin, ErrStorage, s.cause),
 			Hint: "Reset the node first"}
 	}
+	if why := n.stray(v); why != nil {
+		if !n.announcedIn(v) {
+			return errOldView
+		}
+		return &OpError{Op: "join", Err: both(errNoJoin, why)}
+	}
 	if own, _, listed := membership(v, n.member()); listed {
 		if named, ok := v.GroupNamed(name); ok && own.Continues(named.ID) {
 			return n.waitMember(ctx, own.ID)

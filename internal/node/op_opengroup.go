@@ -72,9 +72,12 @@ func (n *Node) openGroup(ctx context.Context, slots cluster.SlotSet, label strin
 		// The base moves if this node follows a primary meanwhile. Then the view has changed too.
 		base = n.engine.Base()
 		open.View, open.First = v.Version, base.LSN+1
-		if !adopt {
-			var err error
-			if open.Kept, err = n.adoptable(v, slots); err != nil {
+		signed, err := n.signed(slots)
+		if err != nil {
+			return nil, err
+		}
+		if kept = slots.Minus(signed); !adopt {
+			if open.Kept, err = n.adoptable(v, kept); err != nil {
 				return nil, err
 			}
 			kept = slotsOf(open.Kept)

@@ -34,6 +34,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 	former, _, wasMember := membership(n.coord.View(), n.member())
 	since := n.counters.syncDone.Load()
 	leading := wasMember && n.leadsNothing() // it leads an empty group: nothing to restore
+	idle := n.stray(n.coord.View()) != nil   // nobody has ordered it into its former group
 	if wasMember && former.ID == g.ID && n.state.Load().machine.State != replica.Unassigned {
 		return n.waitFollowing(ctx, g.ID, since, async)
 	}
@@ -50,7 +51,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 		if !ok || now.Primary.Node != primary {
 			return nil, fmt.Errorf("%w: it is not primary any more", ErrNoOwner)
 		}
-		return cluster.AddMember{On: now.On(), Member: n.member()}, nil
+		return cluster.AddMember{On: now.On(), Member: n.member()}, n.noteOrder(g.ID)
 	})
 	if err == nil {
 		if err = n.waitFollowing(ctx, g.ID, since, async); err == nil {
@@ -66,7 +67,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 				Hint: "the node continues to copy the group's data; call Join again to wait for it, or Detach to end that"}
 		}
 	}
-	if rerr := n.putBack(ctx, former, wasMember && !leading, decided.Version); rerr != nil {
+	if rerr := n.putBack(ctx, former, wasMember && !leading && !idle, decided.Version); rerr != nil {
 		return opError("replicate", primary, fmt.Errorf("%w: %w; the former membership is not restored yet: %w",
 			ErrUnconfirmed, err, rerr))
 	}
@@ -225,7 +226,7 @@ func (n *Node) restoreMembership(former cluster.Group, wasMember bool, decided u
 		if !ok || g.Primary.IsZero() {
 			return nil, nil
 		}
-		return cluster.AddMember{On: g.On(), Member: n.member()}, nil
+		return cluster.AddMember{On: g.On(), Member: n.member()}, n.noteOrder(g.ID)
 	})
 	return err
 }

@@ -58,6 +58,8 @@ func (n *Node) addSlots(ctx context.Context, s *snapshot, slots cluster.SlotSet,
 		return Adopted{}, err
 	}
 	base := n.engine.Base()
+	defer n.endClaim(s.machine.Group)
+	var emptied cluster.SlotSet
 	for {
 		v := n.coord.View()
 		g := v.Groups[s.machine.Group]
@@ -65,12 +67,18 @@ func (n *Node) addSlots(ctx context.Context, s *snapshot, slots cluster.SlotSet,
 			return Adopted{}, opError("assign slots", "", err)
 		}
 		fresh := slots.Minus(g.Slots)
+		n.claimSlots(fresh)
+		signed, err := n.clearSigned(ctx, s.reign, g, fresh)
+		if err != nil {
+			return Adopted{}, opError("assign slots", "", err)
+		}
+		emptied = emptied.Union(signed)
+		kept := fresh.Minus(emptied).Minus(leftOver(v, g))
 		// keep names the last owners. If the command is lost, and decided long after yet another
 		// group has owned the slots, the coordinator refuses it.
-		keep, kept := formerly(v, fresh), fresh
+		keep := formerly(v, kept)
 		if !adopt {
-			var err error
-			if keep, err = n.adoptable(v, fresh); err != nil {
+			if keep, err = n.adoptable(v, kept); err != nil {
 				return Adopted{}, err
 			}
 			kept = slotsOf(keep)
@@ -80,7 +88,7 @@ func (n *Node) addSlots(ctx context.Context, s *snapshot, slots cluster.SlotSet,
 		} else if err != nil {
 			return Adopted{}, opError("assign slots", "", err)
 		}
-		v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
+		v, err = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 			g, ok := v.Groups[s.machine.Group]
 			if !ok || g.Epoch != s.machine.Epoch {
 				return nil, ErrFenced

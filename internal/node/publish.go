@@ -53,6 +53,7 @@ func (d *driver) publishServing(v cluster.View) {
 	if from.held != d.ownershipKey.held {
 		defer n.heldChanged(from.held)
 	}
+	d.findBarred(v)
 	d.ownershipKey = from
 	var next *ownership
 	if d.reign != nil && !from.fenced &&
@@ -87,7 +88,7 @@ func (d *driver) publishServing(v cluster.View) {
 
 // ownershipOf returns what the reign serves of its group's slots.
 func (d *driver) ownershipOf(g cluster.Group) *ownership {
-	slots := g.Slots.Minus(d.n.held.unread(d.reign))
+	slots := g.Slots.Minus(d.n.held.unread(d.reign)).Minus(unionOf(d.n.barredSlots()))
 	return &ownership{
 		reign: d.reign, write: d.m.State == replica.Primary,
 		slots: newSlotMap(slots), writable: newSlotMap(slots.Minus(d.n.held.of(d.reign))),

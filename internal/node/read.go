@@ -294,7 +294,7 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 		return false
 	}
 	r := n.routes.Load()
-	if t, ok := r.to(slot); !ok || t.group != s.machine.Group {
+	if t, ok := r.to(slot); !ok || t.group != s.machine.Group || len(n.barredSlots()) > 0 {
 		return false
 	}
 	served, heard := n.link.servedBy()

@@ -23,6 +23,9 @@ func (d *driver) reconcile() bool {
 		d.take(queued{ev: replica.Event{Kind: replica.Reset, View: v.Version}})
 		return d.n.resetting.Load() == nil
 	}
+	if why := d.n.stray(v); why != nil {
+		return d.standAside(v, why)
+	}
 	d.showPlan(v)
 	if g, ok := d.inherits(v); ok {
 		if !d.n.announcedIn(v) { // the view may be older than the store

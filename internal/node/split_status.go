@@ -30,6 +30,7 @@ func hasSplit(g cluster.Group) bool { return g.Copies > 0 }
 func (n *Node) describeSplit(s *Status, g cluster.Group, r *reign) {
 	s.Splitting = cluster.SplitPlan{Slots: g.Splitting.Slots, To: slices.Clone(g.Splitting.To)}
 	s.Held = n.held.of(r).Intersect(g.Slots)
+	s.GivenAway = n.barredSlots()
 	if !hasSplit(g) || s.Holds != g.ID {
 		return
 	}

@@ -124,6 +124,11 @@ func (n *Node) commitLocked(r *reign, recs []record.Record) (cluster.LSN, error)
 	if !n.mayAppend(r, recs) {
 		return 0, both(ErrNoOwner, errGateClosed)
 	}
+	return n.applyLocked(r, recs)
+}
+
+// applyLocked is commitLocked behind the gate.
+func (n *Node) applyLocked(r *reign, recs []record.Record) (cluster.LSN, error) {
 	lsn, err := n.ring.append(r.epoch, recs)
 	if err != nil {
 		return 0, both(ErrFenced, err)

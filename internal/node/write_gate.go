@@ -8,7 +8,8 @@ import (
 // Everything that appends to the log passes this gate, under the locks of the shards concerned:
 // writes, expiry, and the clearing of slots before they are served. To take slots away, the driver
 // first replaces n.serving, and then takes each shard's lock once. From then on nothing more is
-// appended for those slots.
+// appended for those slots. Notes and marks concern shards that the group does not own, and have
+// a check of their own (split_drop.go).
 
 // mayAppend reports whether a reign may write to the slots of all records.
 func (n *Node) mayAppend(r *reign, recs []record.Record) bool {

@@ -1,0 +1,173 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/replica"
+)
+
+// After a split both groups hold all shards. The old group notes at once which ones it has given
+// away. Each group drops those of the other only when that has copies enough of its own. Both steps
+// follow from the view and the store alone, so a later primary takes up what an earlier one has left.
+
+// dropper writes the notes and the marks of one reign.
+type dropper struct {
+	n     *Node
+	reign *reign
+	since [cluster.NumShards]time.Time // when the shard was first seen as taken up; zero: it is not
+}
+
+// dropShards runs a dropper whenever this node leads a part of a split, until ctx ends.
+func (n *Node) dropShards(ctx context.Context) error {
+	var d *dropper
+	t := time.NewTimer(time.Hour) // set before each wait
+	defer t.Stop()
+	for {
+		moved := n.stateMove.wait()
+		var again <-chan time.Time
+		s, v := n.state.Load(), n.coord.View()
+		if s.machine.State != replica.Primary || s.reign == nil || !hasSplit(v.Groups[s.reign.group]) {
+			d = nil
+		} else if d == nil || d.reign != s.reign {
+			d = &dropper{n: n, reign: s.reign}
+		}
+		// Frames of the log name the view of the routes. By that, replicas know not to read the shards.
+		if d != nil && n.routes.Load().version >= v.Version && d.turn(ctx, v) {
+			t.Reset(n.proposals.pace())
+			again = t.C
+		}
+		select {
+		case <-moved:
+		case <-again:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// turn writes what is due on a view. It reports whether more may become due on the same one.
+func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
+	n, g := d.n, v.Groups[d.reign.group]
+	owned, changed, bytes := newSlotMap(g.Slots), n.engine.Changed(), n.engine.ShardBytes()
+	var recs []record.Record
+	for i, since := range d.since {
+		shard := cluster.Shard(i)
+		if d.since[i] = (time.Time{}); owned[i] != 0 {
+			continue
+		}
+		signs, err := n.engine.Signs(shard)
+		if n.tidied(err); err != nil || signs.Mark.LSN != 0 {
+			continue
+		}
+		by, taken := takenUp(v, g.ID, shard)
+		if taken = taken && (changed[i] > 0 || bytes[i] > 0); taken {
+			d.since[i], more = cmp.Or(since, time.Now()), true
+		}
+		if to, ok := heirOf(v, g.ID, shard); ok && signs.Note.From != g.ID {
+			recs = append(recs, record.NewNote(shard, g.ID, to))
+		} else if taken && time.Since(d.since[i]) >= n.cfg.LagTimeout {
+			recs = append(recs, record.NewMark(shard, g.ID, by))
+		}
+	}
+	if len(recs) > 0 {
+		d.write(ctx, v, recs)
+	}
+	return more || len(recs) > 0
+}
+
+// heirOf returns the group that a shard has left with in a split of from, if that group or one that
+// came out of it still owns a part of the shard.
+func heirOf(v cluster.View, from cluster.GroupID, shard cluster.Shard) (cluster.GroupID, bool) {
+	slots := shard.Slots()
+	for _, g := range v.Groups {
+		if !g.Slots.Overlaps(slots) || !g.Birth.Slots.Overlaps(slots) {
+			continue
+		}
+		heir := g.ID
+		for i := len(g.Birth.From) - 1; i >= 0; i-- {
+			if g.Birth.From[i] == from {
+				return heir, true
+			}
+			heir = g.Birth.From[i]
+		}
+	}
+	return cluster.GroupID{}, false
+}
+
+// takenUp reports whether every owner of a shard's slots, and every last owner of its free ones, is
+// another group than self, and needs no other copy. It returns one of these groups.
+func takenUp(
+	v cluster.View, self cluster.GroupID, shard cluster.Shard,
+) (by cluster.GroupID, ok bool) {
+	slots, all := shard.Slots(), true
+	look := func(id cluster.GroupID, has cluster.SlotSet) {
+		if has.Overlaps(slots) {
+			by, all = id, all && id != self && standsAlone(v.Groups[id])
+		}
+	}
+	for id, g := range v.Groups {
+		look(id, g.Slots)
+	}
+	for _, f := range v.Former {
+		look(f.Group, f.Slots)
+	}
+	return by, all && !by.IsZero()
+}
+
+// standsAlone reports whether a group serves with all its copies. Before its first own epoch, a
+// member that counts may still read the log of the former group, and would find the drop there.
+func standsAlone(g cluster.Group) bool {
+	return !g.Primary.IsZero() && g.Transition.Kind == cluster.NoTransition &&
+		len(g.InSync()) >= g.Copies && g.Epoch > g.Birth.Epoch
+}
+
+// write appends one entry with those of the signs that are still allowed under their shards' locks.
+// What fails is left for the next turn.
+func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Record) {
+	n := d.n
+	if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
+		return
+	}
+	shards := shardsOf(recs)
+	shards.each(n.engine.Lock)
+	lsn, dropped, err := d.writeLocked(v, recs)
+	shards.each(n.engine.Unlock)
+	if errors.Is(err, ErrStorage) {
+		n.fault(err)
+	}
+	if err == nil && !dropped.IsEmpty() {
+		n.log.Info("shards that another group has taken up were dropped", "slots", dropped.String())
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.InstallTimeout)
+	defer cancel()
+	_ = d.reign.waitHere(ctx, lsn)
+}
+
+func (d *dropper) writeLocked(
+	v cluster.View, due []record.Record,
+) (lsn cluster.LSN, dropped cluster.SlotSet, err error) {
+	// In this order: a claim ends only when the view shows the outcome of its assignment.
+	claimed := d.n.claim.Load().open(v)
+	if d.n.coord.View().Version != v.Version {
+		return 0, dropped, errMovedOn
+	}
+	var recs []record.Record
+	for _, r := range due {
+		slots := r.Slot.Shard().Slots()
+		if claimed.Overlaps(slots) {
+			continue
+		}
+		if recs = append(recs, r); r.Empties() {
+			dropped = dropped.Union(slots)
+		}
+	}
+	if len(recs) > 0 {
+		lsn, err = d.n.applyLocked(d.reign, recs)
+	}
+	return lsn, dropped, err
+}

@@ -1,0 +1,175 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/replica"
+)
+
+// A shard that bears a note or a mark is outdated or empty, whatever the view says. It is neither
+// served nor adopted. Only an assignment, which empties it, makes it count again.
+
+// givenAway returns those of the slots whose shards bear a mark, or a note that is not void. A note
+// is void in the group that it names, and wherever that group's data has gone since.
+func (n *Node) givenAway(slots cluster.SlotSet) (out []GivenSlots, err error) {
+	h := n.engine.Base().History
+	for shard := range slots.Shards() {
+		s, err := n.engine.Signs(shard)
+		to := s.Mark.To
+		switch {
+		case err != nil:
+			return nil, err
+		case s.Mark.LSN != 0:
+		case s.Note.LSN != 0 && passedThrough(h, s.Note.From) && !passedThrough(h, s.Note.To):
+			to = s.Note.To
+		default:
+			continue
+		}
+		i := slices.IndexFunc(out, func(g GivenSlots) bool { return g.To == to })
+		if i < 0 {
+			i, out = len(out), append(out, GivenSlots{To: to})
+		}
+		out[i].Slots = out[i].Slots.Union(shard.Slots().Intersect(slots))
+	}
+	return out, nil
+}
+
+// passedThrough reports whether a history is that of a group, or has been.
+func passedThrough(h cluster.History, id cluster.GroupID) bool {
+	return h.Group == id ||
+		slices.ContainsFunc(h.Reigns, func(r cluster.Reign) bool { return h.GroupOf(r) == id })
+}
+
+func unionOf(list []GivenSlots) (out cluster.SlotSet) {
+	for _, g := range list {
+		out = out.Union(g.Slots)
+	}
+	return out
+}
+
+// signed returns the slots that givenAway lists.
+func (n *Node) signed(slots cluster.SlotSet) (cluster.SlotSet, error) {
+	list, err := n.givenAway(slots)
+	if err != nil {
+		return cluster.SlotSet{}, n.readFault(err)
+	}
+	return unionOf(list), nil
+}
+
+// leftOver returns the free slots in which a part of a split may hold data that bears no sign yet,
+// and is due to be dropped. Its backups leave that data out, so it is not adopted either.
+func leftOver(v cluster.View, g cluster.Group) (out cluster.SlotSet) {
+	for _, f := range v.Former {
+		if hasSplit(g) && f.Group != g.ID {
+			out = out.Union(f.Slots)
+		}
+	}
+	return out
+}
+
+// barredSlots returns the slots of this node's group that its store has given away.
+func (n *Node) barredSlots() []GivenSlots {
+	if list := n.barred.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// findBarred compares the view with the signs in the store. They disagree if the view has lost a
+// split. While a store is installed, its signs cannot be read without waiting.
+func (d *driver) findBarred(v cluster.View) {
+	if d.m.Phase == replica.Installing {
+		return
+	}
+	n, slots := d.n, v.Groups[d.m.Group].Slots
+	var list []GivenSlots
+	if d.m.Info().Reads >= replica.ReadStale && n.engine.Base().History.Group == d.m.Group {
+		var err error
+		if list, err = n.givenAway(slots); err != nil {
+			n.tidied(err)
+			list = []GivenSlots{{Slots: slots}}
+		}
+	}
+	if len(list) > 0 && d.m.State == replica.Primary && d.ownershipKey.state != replica.Primary {
+		n.log.Warn("slots are not served: they left in a split that the view has lost",
+			"slots", unionOf(list).String(), "to", list[0].To.String())
+	}
+	n.barred.Store(&list)
+}
+
+// claim is a set of slots that this primary is adding to its group. The dropper leaves their shards
+// alone until the outcome is known: a command that was taken for lost may still arrive.
+type claim struct {
+	slots cluster.SlotSet
+	on    cluster.On // no command was for a later version; zero while the call runs
+}
+
+// open returns the slots, unless the view shows the outcome. c may be nil.
+func (c *claim) open(v cluster.View) cluster.SlotSet {
+	if c == nil || !c.on.Group.IsZero() && movedOn(v, c.on) {
+		return cluster.SlotSet{}
+	}
+	return c.slots
+}
+
+// claimSlots adds slots to the claim.
+func (n *Node) claimSlots(slots cluster.SlotSet) {
+	n.claim.Store(&claim{slots: slots.Union(n.claim.Load().open(n.coord.View()))})
+}
+
+// endClaim notes that nothing more is proposed for the claim.
+func (n *Node) endClaim(group cluster.GroupID) {
+	v := n.coord.View()
+	g := v.Groups[group]
+	g.ID = group // it may have ended
+	n.claim.Store(&claim{slots: n.claim.Load().open(v).Minus(g.Slots), on: g.On()})
+}
+
+// clearSigned empties the shards of claimed slots that bear a sign, and returns these slots. The
+// caller waits until the in-sync set has that.
+func (n *Node) clearSigned(
+	ctx context.Context, r *reign, g cluster.Group, slots cluster.SlotSet,
+) (cluster.SlotSet, error) {
+	if hasSplit(g) { // let the store show what the dropper wrote before the claim
+		for s := range slots.Shards() {
+			n.engine.Lock(s)
+			n.engine.Unlock(s)
+		}
+		// The entry of an earlier call that has given up must be committed too.
+		if err := r.wait(ctx, n.ring.last()); err != nil {
+			return cluster.SlotSet{}, err
+		}
+	}
+	signed, err := n.signed(slots)
+	if err != nil || signed.IsEmpty() {
+		return signed, err
+	}
+	var recs []record.Record
+	for s := range signed.Shards() {
+		if own := s.Slots().Intersect(g.Slots); !own.IsEmpty() {
+			return signed, &OpError{Op: "assign slots",
+				Err:  fmt.Errorf("%w: that would empty slots %s too", ErrInvalid, own),
+				Hint: "their shard was given away; release all of it first"}
+		}
+		recs = append(recs, record.NewClear(s))
+	}
+	if err := n.engine.Reserve(0); err != nil {
+		return signed, both(ErrFull, err)
+	}
+	shards := shardsOf(recs)
+	shards.each(n.engine.Lock)
+	lsn, err := n.applyLocked(r, recs)
+	shards.each(n.engine.Unlock)
+	if errors.Is(err, ErrStorage) {
+		n.fault(err)
+	}
+	if err != nil {
+		return signed, err
+	}
+	return signed, r.waitHere(ctx, lsn)
+}

@@ -1,0 +1,82 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/replica"
+)
+
+// After consensus.Recover, the view may have lost a split, or the opening of a group. It then lists
+// nodes in a group that they have left, and a sync would replace the only copies of the lost one. So a
+// node whose data the view knows nothing of takes no part in any group, until an operator orders that.
+
+// orderNote marks such an order among the openings of groups: no view has that version. The note
+// names the group whose data may be replaced.
+const orderNote = restoreNote - 1
+
+// stray returns why this node must not act on its membership in a view, or nil.
+func (n *Node) stray(v cluster.View) error {
+	m := n.state.Load().machine
+	g, _, listed := membership(v, n.member())
+	if !listed || m.Phase == replica.Installing || m.Info().Reads == replica.ReadNone {
+		return nil
+	}
+	h := n.engine.Base().History
+	ordered := func(o storage.Opening) bool {
+		return o.View == orderNote && o.Group == h.Group || o.View != orderNote && o.Group == g.ID
+	}
+	switch {
+	case h.Group == g.ID || h.Group.IsZero() || v.Knows(h.Group),
+		slices.ContainsFunc(*n.openings.Load(), ordered):
+		return nil
+	case passedThrough(h, g.ID): // even without entries: the lost group may have deleted them
+	case !keepsStrays(v, h) || n.engine.Stats().Entries == 0:
+		return nil
+	}
+	return fmt.Errorf("%w: this node holds data of group %s, of which the view knows nothing; "+
+		"Detach and AssignSlots with Adopt keep the data, and Replicate or Reset drops it",
+		ErrInvalid, h.Group)
+}
+
+// keepsStrays reports whether the rule is in force. Earlier releases noted no orders. A view that was
+// recovered may have lost its level too, but a history that has split shows it.
+func keepsStrays(v cluster.View, h cluster.History) bool {
+	return v.Level >= cluster.GrowthLevel || len(h.Reigns) > 0 && !h.Reigns[0].Group.IsZero()
+}
+
+// standAside keeps the node Unassigned, and shows why. It reports whether the machine has changed.
+func (d *driver) standAside(v cluster.View, why error) bool {
+	n, before := d.n, d.m
+	if d.m.State != replica.Unassigned {
+		d.take(queued{ev: replica.Event{Kind: replica.Unlisted, View: v.Version}, view: true})
+	}
+	// A view from before this process may only be late.
+	if was := n.state.Load().cause; n.announcedIn(v) && (was == nil || was.Error() != why.Error()) {
+		n.log.Warn("this node takes no part in its group", "error", why)
+		d.publish(why)
+	}
+	n.proposals.update(v, d.m, d.reign)
+	return d.m != before
+}
+
+// noteOrder notes that this node is ordered to follow a group, whose data may replace its own.
+func (n *Node) noteOrder(group cluster.GroupID) error {
+	h, old := n.engine.Base().History, *n.openings.Load()
+	list := slices.DeleteFunc(slices.Clone(old),
+		func(o storage.Opening) bool { return o.View == orderNote })
+	if h.Group != group && !h.Group.IsZero() {
+		list = append(list, storage.Opening{Group: h.Group, View: orderNote})
+	} else if len(list) == len(old) {
+		return nil
+	}
+	if n.disk != nil && keepsStrays(n.coord.View(), h) {
+		if err := n.disk.SetOpenings(list); err != nil {
+			return both(ErrStorage, err)
+		}
+	}
+	n.openings.Store(&list)
+	return nil
+}
