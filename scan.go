@@ -17,6 +17,8 @@ import (
 // other. Each entry is what its key held at some moment of the scan, but two entries may be from
 // different moments. If a batch is written during the scan, the scan may show a part of it.
 //
+// Without Limit, several groups are asked at a time, and up to eight pages are read ahead.
+//
 // An error ends the scan, and is the last thing that it yields. The caller may stop at any time,
 // and continue later with After.
 func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {

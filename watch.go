@@ -2,10 +2,12 @@ package kv
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node"
 )
 
@@ -40,7 +42,8 @@ func (e Event) Position() Position {
 //   - The node has restarted, with an empty log.
 //   - The node has replaced its data by that of another node.
 //   - A forced failover has dropped the position.
-//   - With AllGroups: a group has ended, or slots have gone to another group.
+//   - With AllGroups: a group has ended, or slots were released and assigned to another group.
+//   - The group has moved, and none of its members was there at the time of the position.
 //
 // To continue, scan with Linearizable, then Watch from Resume. The scan has shown everything that
 // is older than Resume, and a key that it does not show is gone. The Watch may yield an event again
@@ -56,6 +59,27 @@ func (e *GapError) Error() string { return (&node.GapError{Why: e.Why}).Error() 
 
 // Is makes a GapError match ErrVersionGone.
 func (e *GapError) Is(target error) bool { return target == ErrVersionGone }
+
+// SplitError ends the Watch of one group when watched slots have left it by a split. The watch has
+// yielded all changes that this group made to them, so nothing was missed. A watch with AllGroups
+// follows splits by itself.
+//
+// A SplitError matches ErrCrossGroup.
+type SplitError struct {
+	Group  cluster.GroupID // the new group
+	Slots  cluster.SlotSet // that it has taken along
+	Resume Position        // where to continue for the other slots, on a member of the old group
+	// There is where to continue for Slots, on a member of the new group. If this node's view does
+	// not show that group, it is Start, which yields earlier changes again.
+	There Position
+}
+
+func (e *SplitError) Error() string {
+	return (&node.SplitError{Group: e.Group, Slots: e.Slots}).Error()
+}
+
+// Is makes a SplitError match ErrCrossGroup.
+func (e *SplitError) Is(target error) bool { return target == ErrCrossGroup }
 
 // WatchOption is an option of Watch and Follow.
 type WatchOption interface{ applyWatch(*watchConfig) }
@@ -86,9 +110,12 @@ func (allGroups) applyWatch(c *watchConfig) { c.allGroups = true }
 // AllGroups makes Watch cover every group, also those that appear later. It works on any node, even
 // one that is in no group. The changes of each group are in order, but not those of several.
 //
-// The watch reads the logs of the primaries, and waits for a group that has none. Slots that go to
-// another group leave their keys behind without a deletion, so that is a *GapError. Below feature
+// The watch reads the logs of the primaries, and waits for a group that has none. It goes on when
+// groups split or move, with the changes of each key in order. Slots that are released and assigned
+// to another group leave their keys behind without a deletion, so that is a *GapError. Below feature
 // level 3, AllGroups is ErrInvalid.
+//
+// On the node of a kvhost.Host, AllGroups is implied from feature level 4 on.
 func AllGroups() WatchOption { return allGroups{} }
 
 type progress time.Duration
@@ -113,11 +140,11 @@ func Progress(every time.Duration) WatchOption { return progress(every) }
 // Every change that Watch yields is on all members of the in-sync set, and survives every failover
 // that is not forced. The changes of one batch have one Version and follow each other. A change of
 // the expiry is a change. Watch covers the group that this node belongs to. For keys of several
-// groups, use AllGroups.
+// groups, use AllGroups. The node of a kvhost.Host does that by itself.
 //
 // A watch ends when ctx does, when the node leaves its group, fails or is closed, or with a
-// *GapError. The error is the last thing that it yields. The events are read from the node's log,
-// so a slow consumer costs no memory and holds nobody up.
+// *GapError or *SplitError. The error is the last thing that it yields. The events are read from the
+// node's log, so a slow consumer costs no memory and holds nobody up.
 func (n *Node) Watch(
 	ctx context.Context, prefix []byte, from Position, opts ...WatchOption,
 ) iter.Seq2[Event, error] {
@@ -125,7 +152,7 @@ func (n *Node) Watch(
 	if err != nil {
 		return noEvents(err)
 	}
-	p, err := from.parseFor(o.AllGroups)
+	p, err := from.parseFor(o.AllGroups || n.n.Hosted() && from.isList())
 	if err != nil {
 		return noEvents(err)
 	}
@@ -139,8 +166,8 @@ func (n *Node) Watch(
 //  3. An event with Complete: the copy is now what each group held at one moment.
 //  4. Every later change, as Watch with AllGroups yields it. The copy moves only forward.
 //
-// After a gap, or a failover before Complete, it begins again with Reset. To get as far as
-// Complete, the log (Options.LogBytes) must hold what is written while the entries are read.
+// After a gap, or a failover or split before Complete, it begins again with Reset. To get as far
+// as Complete, the log (Options.LogBytes) must hold what is written while the entries are read.
 //
 // Follow works on any node, and covers all groups. It never copies only a part: it waits while a
 // slot of the prefix has no owner or no primary. It ends when ctx does, when the node is closed, or
@@ -164,6 +191,9 @@ func noEvents(err error) iter.Seq2[Event, error] {
 func events(inner iter.Seq2[node.Event, error], keysOnly bool) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for e, err := range inner {
+			if s, ok := errors.AsType[*node.SplitError](err); ok {
+				err = &SplitError{s.Group, s.Slots, position(s.Resume), position(s.There)}
+			}
 			if !yield(event(e, keysOnly), exported(err)) {
 				return
 			}

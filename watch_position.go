@@ -85,6 +85,8 @@ func (p Position) parse() (node.Position, error) {
 // A list is listPrefix, the version of a view, and ";group:slots:position" for each group.
 const listPrefix = "all."
 
+func (p Position) isList() bool { return strings.HasPrefix(string(p), listPrefix) }
+
 func listPosition(l *node.Places) Position {
 	b := strconv.AppendUint([]byte(listPrefix), l.View, 10)
 	for _, p := range l.Groups {
@@ -115,7 +117,7 @@ func (p Position) parseList() (*node.Places, bool) {
 
 // parseFor returns the position for a watch with or without AllGroups.
 func (p Position) parseFor(allGroups bool) (node.Position, error) {
-	if !strings.HasPrefix(string(p), listPrefix) {
+	if !p.isList() {
 		one, err := p.parse()
 		if err == nil && allGroups && one.From == node.WatchAfter {
 			err = fmt.Errorf("%w: the position is of one group; watch without AllGroups", ErrInvalid)

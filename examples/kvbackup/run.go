@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
@@ -58,7 +59,7 @@ func verify(names []string, out, errs io.Writer) int {
 // fits says whether one backup can be restored on top of another.
 func fits(last, next *checkpoint.Summary) string {
 	switch {
-	case next.History.Group != last.History.Group:
+	case next.History.Group != last.History.Group && !splitFrom(last, next):
 		return "does not fit on the one before: another group"
 	case next.Since > last.LSN:
 		return fmt.Sprintf("does not fit on the one before: that ends at LSN %d", last.LSN)
@@ -68,6 +69,12 @@ func fits(last, next *checkpoint.Summary) string {
 		return "does not fit on the one before: a failover has dropped a part of that"
 	}
 	return "fits on the one before"
+}
+
+// splitFrom reports whether the group of next has got all its slots from that of last, by splits.
+func splitFrom(last, next *checkpoint.Summary) bool {
+	ofLast := func(r cluster.Reign) bool { return r.Group == last.History.Group }
+	return slices.ContainsFunc(next.History.Reigns, ofLast) && next.Slots.Minus(last.Slots).IsEmpty()
 }
 
 // info reads a file up to its first shard.

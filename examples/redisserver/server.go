@@ -64,6 +64,7 @@ type server struct {
 	turns     turnstile
 	orders    orders
 	saves     saves
+	moves     migrations
 }
 
 // open opens everything but the service itself; on an error nothing is left open. It returns when
@@ -72,6 +73,7 @@ type server struct {
 func open(ctx context.Context, cfg config, log hclog.Logger) (s *server, err error) {
 	s = &server{cfg: cfg, log: log, started: time.Now(), saves: saves{last: time.Now()}}
 	s.turns.open()
+	s.moves.turn = make(chan struct{}, 1)
 	s.readStale = []kv.ReadOption{kv.LocalOnly(), kv.Stale(cfg.staleReads)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	defer func() {
@@ -122,6 +124,7 @@ func open(ctx context.Context, cfg config, log hclog.Logger) (s *server, err err
 	}
 	if s.peers != nil {
 		s.peers.serveHandOver(func(ctx context.Context, to cluster.NodeID) error { return s.node.HandOver(ctx, string(to)) })
+		s.peers.handle(importProtocol, s.serveImport)
 		s.peers.follow(s.coordinator, cluster.NodeID(cfg.id))
 	}
 	return s, nil

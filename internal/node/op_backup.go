@@ -32,6 +32,7 @@ import (
 // that cleared a slot before the group got it are below the LSN of the backup. On a replica this is
 // true because the replica is in sync. The file also has what the store keeps of slots that the
 // group has released, so that later incremental backups fit. A restore drops that data at its end.
+// What a split has left behind never counts again, and is left out.
 //
 // A failover may drop records that are not on every member in sync. Such records must not be in a
 // backup, but the captures may hold some. So the end of the file is written only when the commit
@@ -41,21 +42,28 @@ import (
 // writes only what has changed since that version. It returns the version of the backup. After an
 // error, w does not hold a backup.
 func (n *Node) Backup(ctx context.Context, w io.Writer, since cluster.Version) (cluster.Version, error) {
-	v, err := n.backup(ctx, w, since)
+	r := backupRequest{Since: since}
+	if n.spansGroups() {
+		return n.backupWhole(ctx, w, r)
+	}
+	v, err := n.backup(ctx, w, r)
 	if err != nil {
 		return cluster.Version{}, opError("backup", "", err)
 	}
 	return v, nil
 }
 
-func (n *Node) backup(ctx context.Context, w io.Writer, since cluster.Version) (cluster.Version, error) {
+func (n *Node) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
 	ctx, done := n.untilClosed(ctx)
 	defer done()
-	b, err := n.captureGroup(ctx, since)
+	b, err := n.captureGroup(ctx, r.Since)
 	if err != nil {
 		return cluster.Version{}, err
 	}
 	defer b.close()
+	if err := r.fits(n.coord.View(), b.sum.History.Group); err != nil {
+		return cluster.Version{}, err
+	}
 	v := b.sum.Version()
 	out := bufio.NewWriterSize(w, 64<<10)
 	if err := b.write(ctx, out); err != nil {
@@ -85,6 +93,7 @@ func (n *Node) captureGroup(ctx context.Context, since cluster.Version) (*backup
 		}
 		if err == nil && now.Equal(slots) {
 			b.sum.Slots = slots
+			b.leaveOutSplits(n.coord.View())
 			return b, nil
 		}
 		b.close()
@@ -206,7 +215,7 @@ func isPartOf(h cluster.History, v cluster.Version) bool {
 		return false
 	}
 	first := h.Reigns[0]
-	return first.Epoch == 1 && v == cluster.NewVersion(h.Group, 1, first.Before())
+	return first.Epoch == 1 && v == cluster.NewVersion(h.GroupOf(first), 1, first.Before())
 }
 
 func (b *backup) close() {
@@ -225,8 +234,8 @@ func (b *backup) write(ctx context.Context, out *bufio.Writer) error {
 	if t, ok := n.cfg.Transport.(transport.Clustered); ok {
 		h.Cluster = t.ClusterID()
 	}
-	for i, c := range b.captures {
-		bytes, entries := c.Extent()
+	for i := range b.captures {
+		bytes, entries := b.captures[i].Extent()
 		h.Bytes, h.Entries = h.Bytes+bytes, h.Entries+entries
 		h.Shards = append(h.Shards, cluster.Shard(i))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/checkpoint"
@@ -185,6 +186,13 @@ func (rs *restoring) take(sec *checkpoint.Section, sum *checkpoint.Summary) erro
 		if rs.staging == nil {
 			return rs.stage(sum)
 		}
+	case checkpoint.SlotsSection:
+		// A file from just after a split may end at a record that both groups have.
+		if lacks := sum.Slots.Minus(rs.last.Slots); sum.Since > 0 && !lacks.IsEmpty() &&
+			sum.History.Group != rs.last.History.Group {
+			return fmt.Errorf("%w: the file before it is of another group, and lacks slots %s",
+				ErrBadBackup, lacks)
+		}
 	case checkpoint.ShardSection:
 		if sum.LSN < rs.last.LSN {
 			return fmt.Errorf("%w: it ends at LSN %d, the file before it at %d; give the files in the order in which they were made",
@@ -213,7 +221,9 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 			ErrBadBackup, next.Since)
 	case rs.staging == nil:
 		return nil
-	case next.History.Group != last.History.Group:
+	case !slices.ContainsFunc(next.History.Reigns, func(r cluster.Reign) bool {
+		return r.Group == last.History.Group // an ancestor
+	}) && next.History.Group != last.History.Group:
 		return fmt.Errorf("%w: it is of group %v, the file before it of group %v",
 			ErrBadBackup, next.History.Group, last.History.Group)
 	case next.Since > last.LSN:

@@ -118,7 +118,7 @@ func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error)
 	}
 	if v := q.tried; !v.IsZero() {
 		switch h := n.engine.Base().History; {
-		case v.Group() != r.group || len(h.Reigns) == 0 || h.Reigns[0].Epoch > v.Epoch():
+		case !canJudge(h, v):
 			return 0, errTooOld
 		case r.epoch < v.Epoch(): // this node does not know yet that it was replaced
 			return 0, ErrFenced
@@ -127,6 +127,17 @@ func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error)
 		}
 	}
 	return 0, q.checkAge(n.wall(), n.cutoffLocked(slot))
+}
+
+// canJudge reports whether a history tells if a try has happened. That holds for tries in its own
+// group, and in an ancestor up to the split: the group has inherited all records of its slots.
+func canJudge(h cluster.History, try cluster.Version) bool {
+	if len(h.Reigns) == 0 || h.Reigns[0].Epoch > try.Epoch() {
+		return false
+	}
+	return try.Group() == h.Group || slices.ContainsFunc(h.Reigns, func(r cluster.Reign) bool {
+		return r.Group == try.Group() && r.Epoch >= try.Epoch()
+	})
 }
 
 // checkAge decides whether a write without a receipt may be carried out. Only the cutoff is needed

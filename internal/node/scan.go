@@ -57,16 +57,28 @@ func (n *Node) pages(ctx context.Context, prefix []byte, o ScanOptions) iter.Seq
 			yield(Page{}, err)
 			return
 		}
-		for left := o.most(); left > 0 && q.reaches(q.slot); {
-			q.limit = min(left, q.maxLimit())
-			p, err := n.scanPage(ctx, &q)
-			if !yield(p, err) || err != nil {
-				return
-			}
-			left -= len(p.Items) + p.Count
-			q.slot, q.after = p.Next, p.After
+		if parts := n.scanParts(q, &o); len(parts) > 1 {
+			n.pagesAhead(ctx, parts, yield)
+		} else {
+			n.pagesFrom(ctx, q, o.most(), yield)
 		}
 	}
+}
+
+// pagesFrom yields pages with so many entries at most. It returns false if the scan is to end.
+func (n *Node) pagesFrom(
+	ctx context.Context, q pageQuery, left int, yield func(Page, error) bool,
+) bool {
+	for left > 0 && q.reaches(q.slot) {
+		q.limit = min(left, q.maxLimit())
+		p, err := n.scanPage(ctx, &q)
+		if !yield(p, err) || err != nil {
+			return false
+		}
+		left -= len(p.Items) + p.Count
+		q.slot, q.after = p.Next, p.After
+	}
+	return true
 }
 
 // scanPage returns the next page from a slot on, from the node that serves the slot.

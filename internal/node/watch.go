@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +90,10 @@ type watch struct {
 	prefix   []byte
 	keysOnly bool
 	from     Position
-	only     cluster.GroupID // if not zero, the group that the node must be in
+	only     cluster.GroupID // of a feed: the group that the node must be in
+	view     uint64          // of a feed: the version of the view that it has last looked at
+	born     cluster.SlotSet // the slots that the group took along from another one
+	given    splitNote       // what the last entry has noted, until that is told
 	begun    bool            // from was found in the log
 	passed   int64           // bytes of log that were decoded
 	group    cluster.GroupID
@@ -133,30 +137,40 @@ func (n *Node) Watch(
 	ctx context.Context, prefix []byte, from Position, o WatchOptions,
 ) iter.Seq2[Event, error] {
 	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
-		if o.AllGroups {
-			return n.watchGroups(ctx, bytes.Clone(prefix), from, o, yield)
-		}
-		w := n.newWatch(bytes.Clone(prefix), from, o.KeysOnly)
-		defer w.close()
-		var told cluster.Version
-		for tick := time.Tick(o.Progress); ; {
-			events, due, err := w.poll(ctx, tick)
-			if err != nil {
+		prefix, from := bytes.Clone(prefix), from
+		if !o.AllGroups && from.Places == nil && !n.spansGroups() {
+			w := n.newWatch(prefix, from, o.KeysOnly)
+			if err := w.run(ctx, o.Progress, yield); err != errSpans {
 				return err
 			}
-			if due && len(events) == 0 && w.last != told {
-				events = []Event{{Version: w.last, Next: w.position()}}
-			}
-			for _, e := range events {
-				if told = e.Version; !yield(e) {
-					return errConsumerLeft
-				}
-			}
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
+			from = w.position()
+		}
+		return n.watchGroups(ctx, prefix, from, o, yield)
+	})
+}
+
+// run yields the changes of the node's own group.
+func (w *watch) run(ctx context.Context, progress time.Duration, yield func(Event) bool) error {
+	defer w.close()
+	var told cluster.Version
+	for tick := time.Tick(progress); ctx.Err() == nil; {
+		events, due, err := w.poll(ctx, tick)
+		if err == nil && due && len(events) == 0 && w.last != told && w.given.to.IsZero() {
+			events = []Event{{Version: w.last, Next: w.position()}}
+		}
+		for _, e := range events {
+			if told = e.Version; !yield(e) {
+				return errConsumerLeft
 			}
 		}
-	})
+		if ctx.Err() == nil && w.n.spansGroups() { // the level has risen
+			return errSpans
+		}
+		if err := cmp.Or(err, w.tellSplit(ctx)); err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
 }
 
 // poll waits until the watch has begun or moved, and returns the events on the way. It also returns
@@ -182,6 +196,9 @@ func (w *watch) poll(
 				return events, due, err
 			}
 		}
+		if w.begun && w.takeView() {
+			return nil, true, nil
+		}
 		select {
 		case <-moved:
 		case <-committed:
@@ -200,7 +217,7 @@ func (w *watch) position() Position {
 	switch {
 	case !w.begun || w.skip > 0:
 		return w.from
-	case w.last.IsZero():
+	case w.last.IsZero() || !w.only.IsZero() && w.last.Group() != w.only:
 		return Position{From: WatchStart}
 	}
 	return Position{From: WatchAfter, Version: w.last}
@@ -224,8 +241,12 @@ func (w *watch) begin(from Position) (bool, error) {
 		return false, nil
 	}
 	h := w.n.engine.Base().History
+	w.born = w.n.coord.View().Groups[w.group].Birth.Slots
 	switch from.From {
 	case WatchStart:
+		if !w.only.IsZero() {
+			w.at = inherited(h)
+		}
 		return true, nil
 	case WatchNow:
 		if w.at = limit; limit > 0 {
@@ -234,7 +255,7 @@ func (w *watch) begin(from Position) (bool, error) {
 		return true, nil
 	}
 	v := from.Version
-	if v.Group() != w.group {
+	if v.Group() != w.group && !isPartOf(h, v) {
 		return false, w.gap(fmt.Sprintf("the position is of group %s, this node is in %s",
 			v.Group(), w.group), h, limit)
 	}
@@ -324,6 +345,9 @@ func (w *watch) next() ([]Event, error) {
 		// committed.
 		return nil, nil
 	}
+	if len(b) > 0 && w.missesEnd(h) {
+		return nil, w.gap("a forced failover has dropped changes from before a split", h, limit)
+	}
 	return w.decode(b, h, limit)
 }
 
@@ -337,18 +361,23 @@ func (w *watch) holdsLease() bool {
 	return w.n.lease.valid()
 }
 
-// decode turns whole entries into events, up to limit.
+// decode turns whole entries into events, up to limit. It stops after the note of a split.
 func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Event, err error) {
-	for len(b) > 0 && entryLSN(b) <= limit {
+	for len(b) > 0 && entryLSN(b) <= limit && w.given.to.IsZero() {
 		lsn, recs, size, err := decodeEntry(b, w.recs[:0])
 		w.recs = recs
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrStorage, err)
 		}
 		v := w.n.nameOf(h, lsn)
-		before := len(out)
+		before, own := len(out), v.Group() == w.group
 		for i := w.skip; i < len(recs); i++ {
-			if r := &recs[i]; bytes.HasPrefix(r.Key, w.prefix) && !record.Hidden(r.Slot, r.Key) {
+			switch r := &recs[i]; {
+			case record.Hidden(r.Slot, r.Key):
+				if own {
+					w.given.add(r)
+				}
+			case bytes.HasPrefix(r.Key, w.prefix) && (own || w.born.Has(r.Slot)):
 				if w.keysOnly {
 					r.Value = nil
 				}
@@ -389,5 +418,5 @@ func (n *Node) nameOf(h cluster.History, lsn cluster.LSN) cluster.Version {
 	if !ok && len(h.Reigns) > 0 {
 		r = h.Reigns[0] // the data with which the group began: isPartOf accepts this version
 	}
-	return cluster.NewVersion(h.Group, r.Epoch, lsn)
+	return cluster.NewVersion(h.GroupOf(r), r.Epoch, lsn)
 }

@@ -15,25 +15,88 @@ import (
 // A feed brings the changes of one group to a watch over all groups. It is an ordinary watch at
 // the group's primary. If that is another node, the feed has a stream of its own, so a slow
 // consumer holds up no request. It falls behind the primary's log instead.
+//
+// A feed has only what the group itself has written. In a group that came out of a split,
+// WatchStart is the place after all that it has inherited.
 
 // feed passes a group's changes to deliver, from one primary after the other.
 func (n *Node) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
-	for pause := (watchPause{n: n}); ; {
+	pause := watchPause{n: n}
+	pass := func(b feedBatch) error {
+		if b.At != r.From {
+			r.From, pause.last = b.At, 0
+		}
+		return deliver(b)
+	}
+	for {
 		moved := n.stateMove.wait()
-		err := n.feedOnce(ctx, r, func(b feedBatch) error {
-			if b.At != r.From {
-				r.From, pause.last = b.At, 0
+		err := n.feedOnce(ctx, r, pass)
+		if gap, ok := errors.AsType[*GapError](err); ok {
+			before := r.From
+			if err = n.bridge(ctx, r, pass); r.From != before {
+				continue
+			} else if err == nil {
+				return gap
 			}
-			return deliver(b)
-		})
-		if _, gap := errors.AsType[*GapError](err); gap {
-			return err
 		}
 		if err := pause.after(ctx, err, moved); err != nil {
 			return err
 		}
 		n.log.Debug("a watch connects again", "group", r.Group.String(), "error", err)
 	}
+}
+
+// bridge asks the replicas for changes that the primary's log lacks. A primary to which the group
+// has just moved has a shorter log than they have. After an error it is not known whether they can
+// help.
+func (n *Node) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+	v := n.coord.View()
+	g := v.Groups[r.Group]
+	if v.Level < cluster.GrowthLevel {
+		return nil
+	}
+	var goal feedBatch
+	err := n.feedOnce(ctx, feedRequest{Group: r.Group}, func(b feedBatch) error {
+		goal = b
+		return nil
+	})
+	r.Tell = goal.At.Version.LSN()
+	for _, m := range g.Members {
+		if err != nil || !m.InSync || m.MemberID == g.Primary {
+			continue
+		}
+		peer := transport.Peer{ID: m.Node, Addr: v.Nodes[m.Node].Addr}
+		if n.bridgeAt(ctx, peer, r, goal.Epoch, deliver) {
+			return nil
+		}
+	}
+	if err == nil && n.coord.View().Groups[r.Group].Epoch != g.Epoch {
+		return errLookAgain
+	}
+	return err
+}
+
+// bridgeAt reads a replica's log up to r.Tell, and reports whether the position has moved.
+func (n *Node) bridgeAt(
+	ctx context.Context, from transport.Peer, r feedRequest, epoch cluster.Epoch,
+	deliver func(feedBatch) error,
+) (moved bool) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.LinkTimeout)
+	defer cancel()
+	_ = n.feedAt(ctx, from, r, func(b feedBatch) error {
+		if b.At == r.From {
+			return nil
+		}
+		// What an earlier epoch shows above the commit point was dropped by force.
+		if b.Epoch != epoch && b.At.Version.LSN() > r.Tell {
+			return errLookAgain
+		}
+		if moved = true; b.At.Version.LSN() >= r.Tell {
+			cancel()
+		}
+		return deliver(b)
+	})
+	return moved
 }
 
 // feeder returns the node to ask for a group's changes. Below the feature level no other node can
@@ -57,6 +120,13 @@ func (n *Node) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBat
 		defer cancel()
 		_ = n.waitView(ctx, func(v cluster.View) bool { return n.feeder(v, r.Group) != from })
 	})
+	return n.feedAt(ctx, from, r, deliver)
+}
+
+// feedAt carries out a request at this node or another one.
+func (n *Node) feedAt(
+	ctx context.Context, from transport.Peer, r feedRequest, deliver func(feedBatch) error,
+) error {
 	switch {
 	case from.ID == "":
 		return fmt.Errorf("%w: group %s has no primary", ErrNoOwner, r.Group)
@@ -80,16 +150,11 @@ func (n *Node) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBat
 func (n *Node) feedFrom(
 	ctx context.Context, from transport.Peer, r feedRequest, deliver func(feedBatch) error,
 ) error {
-	opening, cancel := context.WithTimeout(ctx, n.cfg.ConnectTimeout)
-	defer cancel()
-	s, err := n.cfg.Transport.Dial(opening, from, protoWatch)
+	s, err := n.openFeed(ctx, from, r.encode())
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	if err := s.Send(opening, transport.Frame{Body: r.encode()}); err != nil {
-		return err
-	}
 	for {
 		f, err := n.recvFeed(ctx, s)
 		if err != nil {
@@ -104,6 +169,23 @@ func (n *Node) feedFrom(
 			return err
 		}
 	}
+}
+
+// openFeed opens a stream of protoWatch, and sends its request.
+func (n *Node) openFeed(
+	ctx context.Context, to transport.Peer, request []byte,
+) (transport.Stream, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.ConnectTimeout)
+	defer cancel()
+	s, err := n.cfg.Transport.Dial(ctx, to, protoWatch)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Send(ctx, transport.Frame{Body: request}); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
 }
 
 // recvFeed receives a frame. It gives up when not a byte has come for LinkTimeout.
@@ -127,7 +209,7 @@ func (n *Node) recvFeed(ctx context.Context, s transport.Stream) (transport.Fram
 	}
 }
 
-// serveWatch handles the stream of another node's feed.
+// serveWatch handles the stream of another node's feed, or of its backup.
 func (n *Node) serveWatch(s transport.Stream) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -138,8 +220,9 @@ func (n *Node) serveWatch(s transport.Stream) {
 		return
 	}
 	r, err := decodeFeedRequest(f.Body)
+	backup, isBackup := decodeBackupRequest(f.Body)
 	f.Release()
-	if err != nil {
+	if err != nil && !isBackup {
 		n.log.Warn("a peer sent a malformed request", "peer", s.Peer().ID, "error", err)
 		return
 	}
@@ -147,6 +230,10 @@ func (n *Node) serveWatch(s transport.Stream) {
 		defer cancel()
 		_, _ = s.Recv(ctx) // nothing more comes but the end of the stream
 	})
+	if isBackup {
+		n.serveBackup(ctx, s, backup)
+		return
+	}
 	err = n.feedHere(ctx, r, func(b feedBatch) error {
 		return s.Send(ctx, transport.Frame{Body: b.encode()})
 	})
@@ -160,7 +247,7 @@ func (n *Node) serveWatch(s transport.Stream) {
 func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	w := n.newWatch(r.Prefix, r.From, r.KeysOnly)
 	defer w.close()
-	w.only = r.Group
+	w.only, w.view = r.Group, n.routes.Load().version
 	if r.From.From == WatchNow {
 		b, err := w.commitPoint(ctx)
 		if err != nil {
@@ -177,12 +264,12 @@ func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBat
 			return err
 		}
 		// The position that the watcher has must stay well within the log, or a failover would be a
-		// gap for keys that have not even changed.
+		// gap for keys that have not even changed. After a split it waits for the position.
 		due = due || w.passed > n.cfg.LogBytes/8 || before < r.Tell && r.Tell <= w.at
-		if len(events) == 0 && !due {
+		if len(events) == 0 && !due && w.given.to.IsZero() {
 			continue
 		}
-		w.passed = 0
+		w.passed, w.given = 0, splitNote{}
 		b := feedBatch{Epoch: n.state.Load().machine.Epoch, At: w.position(), Events: events}
 		if err := deliver(b); err != nil {
 			return err

@@ -55,7 +55,7 @@ func (w *groupsWatch) follow(ctx context.Context) error {
 	if !w.yield(Event{Reset: true}) {
 		return errConsumerLeft
 	}
-	if err := w.copyEntries(ctx); err != nil {
+	if err := w.copyEntries(ctx, v); err != nil {
 		return err
 	}
 	after, err := w.n.askPlaces(ctx, v, w.slots)
@@ -102,13 +102,14 @@ func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 }
 
 // copyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
-func (w *groupsWatch) copyEntries(ctx context.Context) (err error) {
+func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := ScanOptions{ReadOptions: ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
+	r := newRoutes(v)
 	w.n.Scan(ctx, w.prefix, o, func(it Item, failed error) bool {
-		switch {
+		switch owner, _ := r.to(cluster.KeySlot(it.Key)); {
 		case failed != nil:
 			err = failed
-		case !w.at.of(it.Version.Group()).Slots.Has(cluster.KeySlot(it.Key)):
+		case !v.Groups[owner.group].Continues(it.Version.Group()):
 			err = errCopyInDoubt
 		case !w.yield(Event{Key: it.Key, Value: it.Value, Version: it.Version,
 			ExpiresAt: it.ExpiresAt, Next: Position{From: WatchNowhere}}):

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,23 +23,30 @@ type groupsWatch struct {
 
 	at, told *Places
 	// goals is where Follow has yet to arrive before its copy is complete. It is nil from then on.
-	goals map[cluster.GroupID]Place
-	// foreign has an entry for each group with a feed: the slots that are known as others'.
-	foreign map[cluster.GroupID]cluster.SlotSet
+	goals   map[cluster.GroupID]Place
+	running map[cluster.GroupID]*groupFeed
 	news    chan groupNews
 	feeds   sync.WaitGroup
+}
+
+// groupFeed is what a groupsWatch knows about one of its feeds.
+type groupFeed struct {
+	stop    context.CancelFunc
+	foreign cluster.SlotSet // the slots that are known as others'
+	ends    []cluster.LSN   // of the splits whose new groups wait for this feed
 }
 
 // groupNews is a batch of a feed, or its end.
 type groupNews struct {
 	feedBatch
 	group cluster.GroupID
+	feed  *groupFeed
 	err   error
 }
 
 func (n *Node) newGroupsWatch(prefix []byte, o WatchOptions, yield func(Event) bool) *groupsWatch {
 	return &groupsWatch{n: n, prefix: prefix, slots: prefixSlots(prefix), o: o, yield: yield,
-		foreign: map[cluster.GroupID]cluster.SlotSet{}, news: make(chan groupNews)}
+		running: map[cluster.GroupID]*groupFeed{}, news: make(chan groupNews)}
 }
 
 func checkWatchPrefix(prefix []byte) error {
@@ -66,6 +74,8 @@ func (n *Node) watchGroups(
 		n.catchUp(ctx, w.at.View) // in an older view a new group would seem to have ended
 	case from.From == WatchStart:
 		w.at = &Places{}
+	case from.From == WatchAfter: // of a host, from before its cluster could have more groups
+		w.at = &Places{Groups: []Place{{Group: from.Version.Group(), Slots: w.slots, At: from}}}
 	default:
 		if w.at, err = n.waitPlaces(ctx, w.slots); err != nil {
 			return err
@@ -99,10 +109,12 @@ func (w *groupsWatch) run(ctx context.Context) error {
 		}
 		select {
 		case news := <-w.news:
-			err = w.take(news)
+			err = w.take(ctx, news)
 		case <-moved:
 			moved = w.n.stateMove.wait()
-			err = w.takeView(ctx)
+			if w.n.coord.View().Version != w.at.View {
+				err = w.takeView(ctx)
+			}
 		case <-tick:
 			if w.goals == nil && w.at != w.told {
 				err = w.tell(Event{})
@@ -124,12 +136,9 @@ func (w *groupsWatch) tell(e Event) error {
 	return nil
 }
 
-// takeView compares the position with the present view, and starts the feeds that are missing.
+// takeView compares the position with the present view, and starts and stops feeds accordingly.
 func (w *groupsWatch) takeView(ctx context.Context) error {
 	v := w.n.coord.View()
-	if v.Version == w.at.View && len(w.foreign) > 0 {
-		return nil
-	}
 	if !w.n.hasLevel() && !w.n.holdsAll(v, w.slots) {
 		return &GapError{Why: "this node's group no longer holds the prefix"}
 	}
@@ -139,18 +148,30 @@ func (w *groupsWatch) takeView(ctx context.Context) error {
 	}
 	w.at = at
 	for _, p := range at.Groups {
-		if !p.Slots.Overlaps(w.slots) {
-			continue
+		f := w.running[p.Group]
+		if p.Slots.Overlaps(w.slots) {
+			if f == nil {
+				f = w.start(ctx, p)
+			}
+			f.foreign, f.ends = at.others(p.Group), nil
+		} else if f != nil { // all that is watched has left by a split
+			f.stop()
+			delete(w.running, p.Group)
+			delete(w.goals, p.Group)
 		}
-		if _, runs := w.foreign[p.Group]; !runs {
-			w.start(ctx, p)
+	}
+	for _, g := range v.Groups {
+		if f := w.running[parentOf(g)]; f != nil && at.awaits(g) {
+			f.ends = append(f.ends, g.Birth.End)
 		}
-		w.foreign[p.Group] = at.others(p.Group)
 	}
 	return nil
 }
 
-func (w *groupsWatch) start(ctx context.Context, p Place) {
+func (w *groupsWatch) start(ctx context.Context, p Place) *groupFeed {
+	ctx, stop := context.WithCancel(ctx)
+	f := &groupFeed{stop: stop}
+	w.running[p.Group] = f
 	r := feedRequest{Group: p.Group, From: p.At, Prefix: w.prefix, KeysOnly: w.o.KeysOnly,
 		Beat: w.n.cfg.LinkTimeout / 4, Tell: w.goals[p.Group].At.Version.LSN()}
 	if w.o.Progress > 0 {
@@ -158,7 +179,7 @@ func (w *groupsWatch) start(ctx context.Context, p Place) {
 	}
 	pass := func(b feedBatch, end error) error {
 		select {
-		case w.news <- groupNews{b, p.Group, end}:
+		case w.news <- groupNews{b, p.Group, f, end}:
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
@@ -167,10 +188,14 @@ func (w *groupsWatch) start(ctx context.Context, p Place) {
 	w.feeds.Go(func() {
 		_ = pass(feedBatch{}, w.n.feed(ctx, r, func(b feedBatch) error { return pass(b, nil) }))
 	})
+	return f
 }
 
 // take yields the events of a batch.
-func (w *groupsWatch) take(b groupNews) error {
+func (w *groupsWatch) take(ctx context.Context, b groupNews) error {
+	if w.running[b.group] != b.feed {
+		return nil
+	}
 	if b.err != nil {
 		return b.err
 	}
@@ -182,7 +207,7 @@ func (w *groupsWatch) take(b groupNews) error {
 			delete(w.goals, b.group)
 		}
 	}
-	foreign := w.foreign[b.group]
+	foreign := b.feed.foreign
 	for _, e := range b.Events {
 		// The view may be late, or skip a slot's way there and back. Two logs have no common order.
 		if !foreign.IsEmpty() && foreign.Has(cluster.KeySlot(e.Key)) {
@@ -198,6 +223,9 @@ func (w *groupsWatch) take(b groupNews) error {
 	w.at = w.at.moved(b.group, b.At)
 	if last := len(b.Events) - 1; last >= 0 && b.Events[last].Next == b.At {
 		w.told = w.at
+	}
+	if slices.ContainsFunc(b.feed.ends, b.At.passed) {
+		return w.takeView(ctx)
 	}
 	return nil
 }

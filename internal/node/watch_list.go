@@ -23,7 +23,8 @@ type Places struct {
 type Place struct {
 	Group cluster.GroupID
 	// Slots are those that the group was seen to own. Released ones stay. If another group gets one
-	// of them, keys have vanished, and no log says so.
+	// of them, keys have vanished, and no log says so. Those of a split stay until At has
+	// passed its end. Only then is the new group listed, so the changes of a key stay in order.
 	Slots cluster.SlotSet
 	// At is WatchNow if the group was not asked, because it held nothing that was watched.
 	At    Position
@@ -86,14 +87,78 @@ func (l *Places) others(g cluster.GroupID) (s cluster.SlotSet) {
 // under returns the list for a later view, or a GapError if the logs do not tell all that has
 // happened to the watched slots. A group that has appeared is watched from its start.
 func (l *Places) under(v cluster.View, watched cluster.SlotSet) (*Places, error) {
+	for {
+		out, err := l.withSlots(v, watched)
+		if err != nil {
+			return nil, err
+		}
+		if l, err = out.withBorn(v, watched); l == out || err != nil {
+			return l, err
+		}
+	}
+}
+
+// awaits reports whether g came out of a split that the list has not passed yet.
+func (l *Places) awaits(g cluster.Group) bool {
+	_, listed := l.find(g.ID)
+	return !listed && !g.Birth.IsZero()
+}
+
+// passed reports whether all records up to an LSN were delivered.
+func (p Position) passed(lsn cluster.LSN) bool {
+	return p.Version.LSN() > lsn || p.Version.LSN() == lsn && p.Skip == 0
+}
+
+// withBorn lists the groups whose turn has come after a split. It returns l if there are none.
+func (l *Places) withBorn(v cluster.View, watched cluster.SlotSet) (*Places, error) {
+	out := l
+	for _, id := range v.GroupIDs() {
+		g := v.Groups[id]
+		if !l.awaits(g) {
+			continue
+		}
+		from, exists := v.Groups[parentOf(g)]
+		parent, born := out.of(from.ID), Place{Group: id, Slots: g.Birth.Slots}
+		switch concerns := born.Slots.Overlaps(watched); {
+		case !exists && concerns:
+			return nil, &GapError{Why: fmt.Sprintf("group %s has ended", parentOf(g))}
+		case !exists:
+			out = out.with(born)
+			continue
+		case l.awaits(from):
+			continue
+		case concerns && !born.Slots.Minus(parent.Slots).IsEmpty(): // they have left it twice
+			return nil, &GapError{Why: fmt.Sprintf("slots have gone to group %s", id)}
+		case parent.At.passed(g.Birth.End):
+			born.At.From = WatchStart
+		case concerns:
+			continue
+		}
+		parent.Slots = parent.Slots.Minus(born.Slots)
+		out = out.with(parent).with(born)
+	}
+	return out, nil
+}
+
+// withSlots is under for the groups that wait for no other one.
+func (l *Places) withSlots(v cluster.View, watched cluster.SlotSet) (*Places, error) {
 	for _, p := range l.Groups {
 		if _, ok := v.Groups[p.Group]; !ok && p.Slots.Overlaps(watched) {
 			return nil, &GapError{Why: fmt.Sprintf("group %s has ended", p.Group)}
 		}
 	}
 	out := &Places{View: v.Version}
+	leaving := map[cluster.GroupID]cluster.SlotSet{}
+	for _, g := range v.Groups {
+		if l.awaits(g) {
+			leaving[parentOf(g)] = leaving[parentOf(g)].Union(g.Birth.Slots)
+		}
+	}
 	for _, id := range v.GroupIDs() {
-		p, owns := l.of(id), v.Groups[id].Slots
+		if l.awaits(v.Groups[id]) {
+			continue
+		}
+		p, owns := l.of(id), v.Groups[id].Slots.Union(leaving[id])
 		if p.Group.IsZero() {
 			p = Place{Group: id, At: Position{From: WatchStart}}
 		}
@@ -129,7 +194,7 @@ func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
 	patience := n.newRequestRetry(0)
 	ctx, cancel := context.WithTimeoutCause(ctx, patience.limit(), both(ErrNoOwner, errNotThere))
 	defer cancel()
-	if o.AllGroups {
+	if o.AllGroups || n.spansGroups() {
 		l, err := n.waitPlaces(ctx, cluster.AllSlots())
 		return Position{Places: l}, err
 	}

@@ -1,0 +1,240 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/transport"
+)
+
+// backupRequest asks a member for a backup. From cluster.GrowthLevel on it may open a stream of
+// protoWatch. It begins with a zero group, which no feedRequest has.
+type backupRequest struct {
+	Group cluster.GroupID // zero: the group of the node
+	Since cluster.Version
+	Whole bool // no other group may have slots
+}
+
+// The first byte of each frame of the answer.
+const (
+	backupBytes  uint8 = iota + 1 // a part of the file; an empty one shows that the sender lives
+	backupDone                    // the version
+	backupFailed                  // the error
+)
+
+// backupFrame bounds the part of a file in one frame.
+const backupFrame = 1 << 20
+
+func (r backupRequest) encode() []byte {
+	var e encoder
+	e.id(cluster.GroupID{})
+	e.id(r.Group)
+	e.version(r.Since)
+	e.bool(r.Whole)
+	return e.b
+}
+
+func decodeBackupRequest(msg []byte) (r backupRequest, ok bool) {
+	d := decoder{b: msg}
+	mark := cluster.GroupID(d.id())
+	r = backupRequest{Group: d.id(), Since: d.version(), Whole: d.bool()}
+	return r, d.end() == nil && mark.IsZero() && !r.Group.IsZero()
+}
+
+// fits returns an error unless a backup of the group is what was asked for.
+func (r backupRequest) fits(v cluster.View, group cluster.GroupID) error {
+	if !r.Group.IsZero() && r.Group != group {
+		return fmt.Errorf("%w: the node has left group %s", ErrRecovering, r.Group)
+	}
+	for id, g := range v.Groups {
+		if r.Whole && id != group && !g.Slots.IsEmpty() {
+			return &OpError{Op: "backup", Hint: "call BackupGroup for each group of the view",
+				Err: fmt.Errorf("%w: a file holds one group, and the cluster has more", ErrCrossGroup)}
+		}
+	}
+	return nil
+}
+
+// backupWhole backs up the only group that has slots.
+func (n *Node) backupWhole(
+	ctx context.Context, w io.Writer, r backupRequest,
+) (cluster.Version, error) {
+	v := n.coord.View()
+	for id, g := range v.Groups {
+		if g.Slots.IsEmpty() {
+			continue
+		}
+		r.Group, r.Whole = id, true
+		if err := r.fits(v, id); err != nil {
+			return cluster.Version{}, err
+		}
+		return n.backupAtMember(ctx, w, r)
+	}
+	return cluster.Version{}, opError("backup", "", fmt.Errorf("%w: no group has slots", ErrNoOwner))
+}
+
+// BackupGroup is Backup for any group. A node that is not in sync with it asks the primary.
+func (n *Node) BackupGroup(
+	ctx context.Context, w io.Writer, group cluster.GroupID, since cluster.Version,
+) (cluster.Version, error) {
+	return n.backupAtMember(ctx, w, backupRequest{Group: group, Since: since})
+}
+
+func (n *Node) backupAtMember(
+	ctx context.Context, w io.Writer, r backupRequest,
+) (at cluster.Version, err error) {
+	ctx, done := n.untilClosed(ctx)
+	defer done()
+	v := n.coord.View()
+	g, known := v.Groups[r.Group]
+	switch m, _ := g.Member(n.cfg.ID); {
+	case n.ctx.Err() != nil:
+		err = ErrClosed
+	case !known:
+		err = fmt.Errorf("%w: there is no group %s", ErrInvalid, r.Group)
+	case m.InSync:
+		at, err = n.backup(ctx, w, r)
+	case v.Level < cluster.GrowthLevel || n.cfg.Transport == nil:
+		err = fmt.Errorf("%w: a backup of another node needs a Transport and feature level %d",
+			ErrInvalid, cluster.GrowthLevel)
+	case g.Primary.IsZero():
+		err = fmt.Errorf("%w: group %s has no primary", ErrRecovering, r.Group)
+	default:
+		at, err = n.fetchBackup(ctx, w, n.feeder(v, r.Group), r)
+	}
+	if err != nil {
+		return cluster.Version{}, opError("backup", "", closedOr(ctx, err))
+	}
+	return at, nil
+}
+
+func (n *Node) fetchBackup(
+	ctx context.Context, w io.Writer, from transport.Peer, r backupRequest,
+) (cluster.Version, error) {
+	lost := func(err error) (cluster.Version, error) {
+		if ctx.Err() != nil {
+			return cluster.Version{}, context.Cause(ctx)
+		}
+		// Only the text: that the other node is closed must not look as if this one were.
+		return cluster.Version{}, fmt.Errorf("%w: node %q: %v", ErrRecovering, from.ID, err)
+	}
+	s, err := n.openFeed(ctx, from, r.encode())
+	if err != nil {
+		return lost(err)
+	}
+	defer s.Close()
+	for in := (backupReceiver{w: w}); ; {
+		f, err := n.recvFeed(ctx, s)
+		if err != nil {
+			return lost(err)
+		}
+		v, err := in.take(f.Body)
+		if f.Release(); err != nil || !v.IsZero() {
+			return v, err
+		}
+	}
+}
+
+// backupReceiver writes a file that comes in frames. It holds the last part back until the sender
+// has succeeded: after an error the file must not be whole.
+type backupReceiver struct {
+	w    io.Writer
+	last []byte
+}
+
+// take returns the version of the backup after the last frame, and zero before.
+func (in *backupReceiver) take(msg []byte) (v cluster.Version, err error) {
+	d := decoder{b: msg}
+	var part []byte
+	switch d.u8() {
+	case backupBytes:
+		part = d.bytes()
+	case backupDone:
+		v = d.version()
+	case backupFailed:
+		return v, d.error()
+	default:
+		d.fail("unknown kind of message")
+	}
+	if err = d.end(); err != nil || len(part) == 0 && v.IsZero() {
+		return cluster.Version{}, err
+	}
+	if len(in.last) > 0 {
+		var wrote int
+		if wrote, err = in.w.Write(in.last); err == nil && wrote < len(in.last) {
+			err = io.ErrShortWrite
+		}
+	}
+	in.last = append(in.last[:0], part...)
+	return v, err
+}
+
+// backupSender is the io.Writer of a backup for another node.
+type backupSender struct {
+	ctx    context.Context
+	frames chan []byte
+}
+
+func (out backupSender) Write(b []byte) (int, error) {
+	for part := range slices.Chunk(b, backupFrame) {
+		select {
+		case out.frames <- backupPart(part):
+		case <-out.ctx.Done():
+			return 0, out.ctx.Err()
+		}
+	}
+	return len(b), nil
+}
+
+func backupPart(part []byte) []byte {
+	e := encoder{b: make([]byte, 0, answerRoom+len(part))}
+	e.u8(backupBytes)
+	e.bytes(part)
+	return e.b
+}
+
+func backupEnd(v cluster.Version, err error) []byte {
+	var e encoder
+	if err != nil {
+		e.u8(backupFailed)
+		e.error(err)
+	} else {
+		e.u8(backupDone)
+		e.version(v)
+	}
+	return e.b
+}
+
+// serveBackup sends a backup to another node. It beats while the backup is throttled, or waits for
+// the commit point.
+func (n *Node) serveBackup(ctx context.Context, s transport.Stream, r backupRequest) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	out, end := backupSender{ctx, make(chan []byte)}, make(chan []byte, 1)
+	wg.Go(func() { end <- backupEnd(n.backup(ctx, out, r)) })
+	beat := time.NewTicker(max(n.cfg.LinkTimeout/4, time.Millisecond))
+	defer beat.Stop()
+	for ended := false; !ended; {
+		var msg []byte
+		select {
+		case msg = <-out.frames:
+		case msg = <-end:
+			ended = true
+		case <-beat.C:
+			msg = backupPart(nil)
+		}
+		if ctx.Err() != nil || s.Send(ctx, transport.Frame{Body: msg}) != nil {
+			return
+		}
+	}
+	// The stream stays until the other node has read it all, and closes it.
+	_ = s.CloseWrite()
+	<-ctx.Done()
+}

@@ -1,0 +1,69 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+type listedBlocks struct {
+	storage.Capture
+	blocks []storage.Block
+}
+
+func (c *listedBlocks) Next() (b storage.Block, err error) {
+	if len(c.blocks) == 0 {
+		return b, io.EOF
+	}
+	b, c.blocks = c.blocks[0], c.blocks[1:]
+	return b, nil
+}
+
+func TestBackupLeavesSignsOut(t *testing.T) {
+	sign := record.NewNote(0, cluster.GroupID{1}, cluster.GroupID{2})
+	note, key := record.Append(nil, &sign), record.Append(nil, &record.Record{Key: []byte("k")})
+	shared := slices.Concat(note, key, note)
+	c := signlessCapture{&listedBlocks{blocks: []storage.Block{
+		{Data: note, Entries: 1}, {Data: shared, Entries: 3}}}}
+	if b, err := c.Next(); !bytes.Equal(b.Data, key) || b.Entries != 1 || !bytes.HasPrefix(shared, note) {
+		t.Errorf("%+v, %v", b, err)
+	}
+}
+
+func TestFailedBackupLacksItsEnd(t *testing.T) {
+	var file bytes.Buffer
+	in := backupReceiver{w: &file}
+	for _, part := range []string{"begin", "end", ""} {
+		_, _ = in.take(backupPart([]byte(part)))
+	}
+	_, err := in.take(backupEnd(cluster.Version{}, ErrFenced))
+	if !errors.Is(err, ErrFenced) || file.String() != "begin" {
+		t.Errorf("%q, %v", &file, err)
+	}
+}
+
+func FuzzBackupMessages(f *testing.F) {
+	v := cluster.NewVersion(cluster.GroupID{7}, 1, 2)
+	f.Add(backupRequest{Group: v.Group(), Since: v, Whole: true}.encode())
+	f.Add(backupPart([]byte("part")))
+	f.Add(backupEnd(v, nil))
+	f.Add(backupEnd(v, ErrFenced))
+	f.Fuzz(func(t *testing.T, msg []byte) {
+		if r, ok := decodeBackupRequest(msg); ok {
+			again, _ := decodeBackupRequest(r.encode())
+			if _, err := decodeFeedRequest(msg); err == nil || again != r {
+				t.Errorf("%+v became %+v; as a feed: %v", r, again, err)
+			}
+		}
+		in := backupReceiver{w: io.Discard}
+		if v, err := in.take(msg); err != nil && !v.IsZero() || len(in.last) > len(msg) {
+			t.Errorf("%v, %v, and %d bytes", v, err, len(in.last))
+		}
+	})
+}

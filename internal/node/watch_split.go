@@ -1,0 +1,132 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// SplitError is documented in package kv.
+type SplitError struct {
+	Group         cluster.GroupID
+	Slots         cluster.SlotSet
+	Resume, There Position
+}
+
+func (e *SplitError) Error() string {
+	return fmt.Sprintf("slots %s have gone to group %s by a split; "+
+		"watch both groups from here on, or use AllGroups", e.Slots, e.Group)
+}
+
+// errSpans ends the watch of one group that is to go on over all groups.
+var errSpans = errors.New("the watch covers all groups from here on")
+
+// Hosted reports whether package kvhost runs the node.
+func (n *Node) Hosted() bool { return n.cfg.Hosted }
+
+// spansGroups reports whether this node stands for the whole cluster. The user of a host has no say
+// in which group its node is, so that must make no difference.
+func (n *Node) spansGroups() bool {
+	return n.cfg.Hosted && n.coord.View().Level >= cluster.GrowthLevel
+}
+
+// splitNote is what one entry of the log says about a split.
+type splitNote struct {
+	to    cluster.GroupID
+	slots cluster.SlotSet
+}
+
+func (s *splitNote) add(r *record.Record) {
+	if r.IsNote() {
+		_, s.to = record.SignGroups(r.Value)
+		s.slots = s.slots.Union(r.Slot.Shard().Slots())
+	}
+}
+
+// tellSplit returns a SplitError if the last entry has noted that watched slots have left. It goes
+// by the note, not by the end in the view: a position may pass that before the split is decided.
+func (w *watch) tellSplit(ctx context.Context) error {
+	note := w.given
+	if w.given = (splitNote{}); note.to.IsZero() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.n.cfg.ProposeTimeout)
+	defer cancel()
+	_ = w.n.waitView(ctx, func(v cluster.View) bool { return v.Knows(note.to) })
+	e := &SplitError{Group: note.to, Slots: note.slots, Resume: w.position(),
+		There: Position{From: WatchStart}}
+	if g, ok := w.n.coord.View().Groups[note.to]; ok {
+		h := w.n.engine.Base().History
+		e.Slots = g.Birth.Slots
+		if end := lastBefore(h, g.Birth); end > 0 {
+			e.There = Position{From: WatchAfter, Version: w.n.nameOf(h, end)}
+		}
+	}
+	// The notes of one split may take several entries. That of the first watched slot counts.
+	for first := range e.Slots.Intersect(prefixSlots(w.prefix)).All() {
+		if !note.slots.Has(first) {
+			break
+		}
+		return e
+	}
+	return nil
+}
+
+// takeView reports whether a feed is to tell its position because the view has changed. A new
+// member, which may soon lead, has no log from before it came.
+func (w *watch) takeView() bool {
+	r, before := w.n.routes.Load(), w.view
+	w.view = r.version
+	return !w.only.IsZero() && r.level >= cluster.GrowthLevel && r.version != before
+}
+
+// inherited returns the LSN up to which a history is that of the group's ancestors.
+func inherited(h cluster.History) cluster.LSN {
+	if i := slices.IndexFunc(h.Reigns, func(r cluster.Reign) bool { return r.Group.IsZero() }); i > 0 {
+		return h.Reigns[i].Before()
+	}
+	return 0
+}
+
+// lastBefore returns the LSN of the last record up to the end of a split, which may lie in a gap.
+func lastBefore(h cluster.History, b cluster.Birth) cluster.LSN {
+	end := b.End
+	for _, r := range slices.Backward(h.Reigns) {
+		if r.Epoch <= b.Epoch && r.First > end {
+			end = min(end, r.Before())
+		}
+	}
+	return end
+}
+
+// missesEnd reports whether the watch has yet to enter a reign that began without all records up
+// to a split. Then the two groups disagree on what the slots held when they were handed on.
+func (w *watch) missesEnd(h cluster.History) bool {
+	if last, _ := h.Last(); last.First <= w.at {
+		return false
+	}
+	for _, g := range w.n.coord.View().Groups {
+		if g.ID != w.group && parentOf(g) != w.group || !g.Birth.Slots.Overlaps(prefixSlots(w.prefix)) {
+			continue
+		}
+		end := lastBefore(h, g.Birth)
+		if slices.ContainsFunc(h.Reigns, func(r cluster.Reign) bool {
+			return r.Epoch > g.Birth.Epoch && r.First > w.at && r.Before() < end
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// parentOf returns the group that g was split from, or zero.
+func parentOf(g cluster.Group) cluster.GroupID {
+	if g.Birth.IsZero() {
+		return cluster.GroupID{}
+	}
+	return g.Birth.From[len(g.Birth.From)-1]
+}
