@@ -64,7 +64,9 @@ type Step struct {
 }
 
 // String describes the step for people, in one line.
-func (s Step) String() string {
+func (s Step) String() string { return s.name() + ": " + s.Reason }
+
+func (s Step) name() string {
 	text := s.Kind.String()
 	if s.Command != nil {
 		text = s.Command.Name()
@@ -75,5 +77,5 @@ func (s Step) String() string {
 	if s.Node != "" {
 		text += fmt.Sprintf(" node %q", s.Node)
 	}
-	return text + ": " + s.Reason
+	return text
 }

@@ -1,0 +1,106 @@
+package kvbalance
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// begin plans that a move is put into the view, if it is its turn.
+func (p *planner) begin(g *group, m cluster.Move) {
+	busy := slices.ContainsFunc(m.To, func(id cluster.NodeID) bool { return p.hostOf(id).in })
+	switch {
+	case p.view.Placement.Paused:
+		p.wait(g, m.From, m.Reason+"; moves are paused")
+	case busy || g.leader.out || p.begun:
+		p.wait(g, m.From, m.Reason+"; another move comes first")
+	default:
+		p.begun, m.Reason = true, clip(m.Reason)
+		p.propose(g, m.To[0], cluster.PlanMove{On: g.On(), View: p.view.Version, Move: m}, m.Reason)
+	}
+}
+
+// end takes the move out of the view. What it leaves behind is trimmed like any extra member.
+func (p *planner) end(g *group, why string) { p.propose(g, "", cluster.PlanMove{On: g.On()}, why) }
+
+// advance plans the next step of the move that is under way.
+func (p *planner) advance(g *group) {
+	m := g.Move
+	if !m.Slots.Minus(g.Slots).IsEmpty() {
+		p.end(g, "the slots have left")
+		return
+	}
+	if why := p.stuck(g); why != "" {
+		p.end(g, "withdrawn: "+why)
+		return
+	}
+	if p.copyNext(g) {
+		return
+	}
+	primary := g.Primary.Node
+	from, leaves := g.Member(m.From)
+	switch {
+	case !m.Slots.IsEmpty() && slices.Contains(m.To, primary):
+		stay := slices.DeleteFunc(slices.Clone(g.Members),
+			func(o cluster.Member) bool { return slices.Contains(m.To, o.Node) })
+		p.relieve(g, stay, "the primary must stay in a split")
+	case !m.Slots.IsEmpty():
+		p.atPrimary(Split, g, m.To[0], m.Reason)
+	case primary == m.From, m.Lead && primary != m.To[0]:
+		p.atPrimary(HandOver, g, m.To[0], m.Reason)
+	case leaves && p.leave(g, from, m.Reason):
+	default:
+		p.end(g, "the move is done")
+	}
+}
+
+// copyNext plans the first copy that the move lacks, and reports whether there is one. They are made
+// one by one, because all come from the primary.
+func (p *planner) copyNext(g *group) bool {
+	for _, id := range g.Move.To {
+		m, member := g.Member(id)
+		data, holds := p.hostOf(id).Holds[id]
+		switch {
+		case m.InSync:
+			continue
+		case member:
+			p.wait(g, id, g.Move.Reason+"; the copy is being made")
+		case holds && data != g.ID:
+			p.wait(g, id, g.Move.Reason+"; the node is emptied first")
+		default:
+			p.steps = append(p.steps,
+				Step{Kind: Follow, Host: id.Host(), Group: g.ID, Node: id, Reason: g.Move.Reason})
+		}
+		return true
+	}
+	return false
+}
+
+// stuck returns why a move cannot go on, or "".
+func (p *planner) stuck(g *group) string {
+	for _, id := range g.Move.To {
+		m, member := g.Member(id)
+		m.Node, m.Joining, m.Restarted = id, true, false // nobody waits for a target to come back
+		if why := p.unwanted(m); why != "" {
+			return why
+		}
+		data, holds := p.hostOf(id).Holds[id]
+		switch {
+		case !m.InSync && p.view.Placement.Paused:
+			return "moves are paused"
+		case !member && (p.member[id] || holds && data != g.ID && !p.surplus(data)):
+			return fmt.Sprintf("node %q has other data", id)
+		}
+	}
+	switch to := g.Move.To; {
+	case g.Move.Slots.IsEmpty():
+	case p.view.Placement.Paused:
+		return "moves are paused"
+	case !p.view.Placement.Spread || len(to) != p.copies || g.Move.Slots.Equal(g.Slots):
+		return "the split is no longer wanted"
+	case len(p.soundHosts(g.Group, to...)) < p.copies:
+		return "the part that stays would lack a copy"
+	}
+	return ""
+}

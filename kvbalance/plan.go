@@ -1,0 +1,234 @@
+package kvbalance
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Plan returns the next steps. It is pure. Take any of them, and plan again on the view that
+// results. The plan is empty when nothing is left to improve, or the view has no Placement. Steps of
+// the kind Wait say what cannot be done, or not yet.
+func Plan(v cluster.View, hosts Hosts, sizes Sizes) []Step {
+	if v.Placement.Copies == 0 {
+		return nil
+	}
+	p := newPlanner(v, hosts, &sizes)
+	// The group with the fewest copies is mended first.
+	urgent := slices.Clone(p.groups)
+	slices.SortStableFunc(urgent, func(a, b *group) int { return len(a.keep) - len(b.keep) })
+	settled := true
+	for _, g := range urgent {
+		settled = p.tend(g) && settled
+	}
+	if settled && v.Placement.Spread {
+		p.balance()
+	}
+	if !v.Placement.Paused {
+		for _, h := range p.hosts {
+			p.emptyNodes(h)
+			p.forget(h)
+		}
+	}
+	return p.steps
+}
+
+// tend plans what one group needs for itself. It returns false while it is open where the group
+// will be. Balancing waits for that, so that a restart moves nothing.
+func (p *planner) tend(g *group) (settled bool) {
+	switch {
+	case !g.Primary.IsZero() && p.hostOf(g.Primary.Node) == nil:
+		p.wait(g, g.Primary.Node, "its primary is on no host that takes part")
+		return true
+	case g.leader == nil:
+		p.wait(g, "", "it waits for a primary")
+	case g.Copies > p.copies:
+		p.propose(g, "", cluster.SetCopies{On: g.On(), Copies: p.copies}, "fewer copies are wanted")
+	case !g.Move.IsZero():
+		p.advance(g)
+		return true
+	case !g.Splitting.IsZero():
+		p.awaitSplit(g)
+	case p.trim(g), p.mend(g):
+	default:
+		i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return !p.sound(m) })
+		if i >= 0 {
+			p.wait(g, g.keep[i].Node, "this copy is away or not in sync")
+		}
+		return i < 0
+	}
+	return false
+}
+
+// awaitSplit leaves an operator's split alone, unless it keeps lost copies from being made anew.
+func (p *planner) awaitSplit(g *group) {
+	for _, m := range g.extra {
+		if p.hostOf(m.Node).Gone && !p.view.Placement.Paused {
+			p.propose(g, "", cluster.PlanSplit{On: g.On()}, "withdrawn: "+p.unwanted(m))
+			return
+		}
+	}
+	p.wait(g, "", "an operator splits it")
+}
+
+// trim plans the next step by which an extra member goes, and reports whether there is one.
+func (p *planner) trim(g *group) bool {
+	for _, m := range slices.Backward(g.extra) {
+		why := cmp.Or(p.unwanted(m), "this copy is one too many")
+		switch {
+		case p.view.Placement.Paused && !isNew(m):
+		case m.MemberID == g.Primary:
+			if p.relieve(g, g.keep, why) {
+				return true
+			}
+		case p.leave(g, m, why):
+			return true
+		}
+	}
+	return false
+}
+
+// relieve plans a hand-over to the sound heir that leads least, and reports whether there is one.
+func (p *planner) relieve(g *group, heirs []cluster.Member, why string) bool {
+	var to cluster.NodeID
+	for _, m := range heirs {
+		if p.sound(m) && (to == "" || p.hostOf(m.Node).leads < p.hostOf(to).leads) {
+			to = m.Node
+		}
+	}
+	if to != "" {
+		p.atPrimary(HandOver, g, to, why)
+	}
+	return to != ""
+}
+
+// leave plans that a replica leaves, if the group can do without it, and reports whether it can.
+// Copies are counted by hosts, which the view does not do. The command's version vouches for that.
+func (p *planner) leave(g *group, m cluster.Member, why string) bool {
+	stay := p.soundHosts(g.Group, m.Node)
+	if len(stay) < p.copies && !isNew(m) && !slices.Contains(stay, p.hostOf(m.Node)) {
+		return false
+	}
+	leave := cluster.Leave{On: g.On(), Member: m.MemberID, Copies: min(len(stay), p.copies)}
+	p.propose(g, m.Node, leave, why)
+	return true
+}
+
+// mend plans a copy that the group lacks. It returns false if it lacks none, or can get none.
+func (p *planner) mend(g *group) bool {
+	if len(g.keep) >= p.copies {
+		return false
+	}
+	move := cluster.Move{Reason: fmt.Sprintf("it has %d of %d copies", len(g.keep), p.copies)}
+	if len(g.extra) > 0 {
+		m := g.extra[len(g.extra)-1]
+		move.From, move.Reason = m.Node, p.misplaced(m)
+	}
+	kept := p.places(g.keep)
+	free := func(h *host) bool { return memberOn(g.Group, h.ID) == "" && p.fits(h, kept) }
+	to := p.emptiest(g, free)
+	if to == nil {
+		p.nowhere(g, move.Reason, slices.ContainsFunc(p.hosts,
+			func(h *host) bool { return h.active() && free(h) }))
+		return false
+	}
+	for _, h := range p.hosts {
+		if p.peersFirst(h, to) < 0 && h.Away && !h.Gone && !h.Draining && free(h) {
+			p.wait(g, move.From, fmt.Sprintf("%s, and peer %q may yet come", move.Reason, h.ID))
+			return true
+		}
+	}
+	move.To = []cluster.NodeID{p.nodeFor(to, g)}
+	p.begin(g, move)
+	return true
+}
+
+func (p *planner) misplaced(m cluster.Member) string {
+	return cmp.Or(p.unwanted(m), "two copies are on one host or in one zone")
+}
+
+// nowhere says which copies of a group have no place.
+func (p *planner) nowhere(g *group, lack string, forRoom bool) {
+	why := "; nowhere to go: every host or zone that is left has a copy"
+	if forRoom {
+		why = fmt.Sprintf("; nowhere to go: no host can take %d bytes now", g.bytes)
+	}
+	for _, m := range g.extra {
+		p.wait(g, m.Node, p.misplaced(m)+why)
+	}
+	if len(g.extra) == 0 {
+		p.wait(g, "", lack+why)
+	}
+}
+
+// emptiest returns the best host for a new copy among those that are ok, or nil.
+func (p *planner) emptiest(g *group, ok func(*host) bool) (best *host) {
+	for _, h := range p.hosts {
+		if h.takes(g) && ok(h) &&
+			(best == nil || cmp.Or(p.peersFirst(h, best), cmp.Compare(h.holds, best.holds)) < 0) {
+			best = h
+		}
+	}
+	return best
+}
+
+// emptyNodes plans what becomes of the data on nodes that are in no group.
+func (p *planner) emptyNodes(h *host) {
+	for _, id := range slices.Sorted(maps.Keys(h.Holds)) {
+		s := Step{Host: h.ID, Group: h.Holds[id], Node: id}
+		switch _, present := p.view.Groups[s.Group]; {
+		case h.Away || p.member[id] || present && p.named[id] == s.Group:
+			continue
+		case p.surplus(s.Group):
+			s.Kind, s.Reason = Empty, "the group has its copies elsewhere"
+		case present:
+			s.Reason = "its data is kept until the group has its copies"
+		default:
+			s.Reason = "its data is of no group of the view, and is kept for an operator"
+		}
+		p.steps = append(p.steps, s)
+	}
+}
+
+// forget removes a host that is gone from the view. Members stay until they are replaced.
+func (p *planner) forget(h *host) {
+	by := slices.IndexFunc(p.hosts, func(h *host) bool { return !h.Away })
+	if !h.Gone || by < 0 {
+		return
+	}
+	s := Step{Kind: Propose, Host: p.hosts[by].ID, Reason: fmt.Sprintf("host %q is gone", h.ID)}
+	nodes := slices.DeleteFunc(p.view.NodeIDs(),
+		func(id cluster.NodeID) bool { return id.Host() != h.ID })
+	for _, id := range nodes {
+		if !p.member[id] {
+			s.Node, s.Command = id, cluster.Forget{Node: p.view.Nodes[id].MemberID()}
+			p.steps = append(p.steps, s)
+		}
+	}
+	if _, listed := p.view.Hosts[h.ID]; listed && len(nodes) == 0 {
+		s.Command = cluster.SetHost{Old: h.HostInfo}
+		p.steps = append(p.steps, s)
+	}
+}
+
+func (p *planner) wait(g *group, node cluster.NodeID, why string) {
+	p.steps = append(p.steps, Step{Host: node.Host(), Group: g.ID, Node: node, Reason: why})
+}
+
+// atPrimary gives a step to the host of the primary. That host reaches the coordinator, and hosts
+// that see the others differently do not take turns at one group.
+func (p *planner) atPrimary(k Kind, g *group, node cluster.NodeID, why string) {
+	p.steps = append(p.steps, Step{Kind: k, Host: g.leader.ID, Group: g.ID, Node: node, Reason: why})
+}
+
+func (p *planner) propose(g *group, node cluster.NodeID, c cluster.Command, why string) {
+	p.atPrimary(Propose, g, node, why)
+	p.steps[len(p.steps)-1].Command = c
+}
+
+// clip makes a text fit into the view.
+func clip(s string) string { return strings.ToValidUTF8(s[:min(len(s), cluster.MaxReason)], "") }

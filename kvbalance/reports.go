@@ -1,0 +1,165 @@
+package kvbalance
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+)
+
+const (
+	askTimeout = 2 * time.Second
+	awayAfter  = 3 * time.Second // one lost answer withdraws no move
+)
+
+// Measure returns the report of a host that has these nodes, and room for so many more bytes.
+func Measure(nodes []*kv.Node, room int64) Report {
+	r := Report{Room: room, Holds: map[cluster.NodeID]cluster.GroupID{}}
+	for _, n := range nodes {
+		r.add(n, n.View())
+	}
+	return r
+}
+
+func (r *Report) add(n *kv.Node, v cluster.View) {
+	s := n.Status()
+	id := cluster.NodeID(s.ID)
+	g, member := v.GroupOf(id)
+	if s.DiskFull {
+		r.Room = 0
+	}
+	if !member && hasData(s) {
+		r.Holds[id] = s.Holds
+	}
+	if m, _ := g.Member(id); !m.InSync {
+		return
+	}
+	bytes := n.ShardBytes()
+	for shard := range g.Slots.Shards() {
+		r.Sizes[shard], bytes[shard] = max(r.Sizes[shard], bytes[shard]), 0
+	}
+	if g.Primary.Node != id {
+		return
+	}
+	for shard := range v.Unowned().Shards() {
+		bytes[shard] = 0 // released slots keep their data
+	}
+	if slices.Max(bytes[:]) > 0 {
+		r.Dropping = append(r.Dropping, g.ID)
+	}
+}
+
+// hasData reports whether a node may hold entries. The count of a failed store proves nothing.
+func hasData(s kv.Status) bool {
+	return s.Keys > 0 || s.State == replica.Failed && !s.Holds.IsZero()
+}
+
+// roll keeps what the hosts have answered.
+type roll struct {
+	mu      sync.Mutex
+	answers map[string]answer
+}
+
+type answer struct {
+	Report
+	heard  bool
+	silent time.Time     // when the first of the calls failed that have all failed since
+	missed time.Duration // from then to the last of them; time in which nobody asked is no absence
+}
+
+// ask calls hosts, all at once, and reports whether all have answered.
+func (r *runner) ask(ctx context.Context, hosts []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	failed := make([]bool, len(hosts))
+	var wg sync.WaitGroup
+	for i, id := range hosts {
+		wg.Go(func() {
+			report, err := r.local.Ask(ctx, id)
+			failed[i] = err != nil
+			r.roll.note(id, report, err)
+		})
+	}
+	wg.Wait()
+	return !slices.Contains(failed, true)
+}
+
+func (r *roll) note(id string, report Report, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch a := r.answers[id]; {
+	case err == nil:
+		r.answers[id] = answer{Report: report, heard: true}
+	case a.silent.IsZero():
+		a.silent = time.Now()
+		r.answers[id] = a
+	default:
+		a.missed = time.Since(a.silent)
+		r.answers[id] = a
+	}
+}
+
+// callRoll asks all hosts again and again, and wakes the runner after each round.
+func (r *runner) callRoll(ctx context.Context) {
+	for {
+		v := r.Coordinator.View()
+		ids := slices.AppendSeq(slices.Clone(r.Peers), maps.Keys(v.Hosts))
+		slices.Sort(ids)
+		if ids = slices.Compact(ids); v.Level >= cluster.GrowthLevel {
+			r.ask(ctx, ids)
+		}
+		r.roll.mu.Lock()
+		maps.DeleteFunc(r.roll.answers,
+			func(id string, _ answer) bool { return !slices.Contains(ids, id) })
+		r.roll.mu.Unlock()
+		signal(r.wake)
+		// Everybody asks everybody, so a large cluster does it less often.
+		if !pause(ctx, max(time.Second, time.Duration(len(ids))*time.Second/10), r.newHost) {
+			return
+		}
+	}
+}
+
+// inputs returns what Plan needs beside the view.
+func (r *runner) inputs(v cluster.View) (Hosts, Sizes) {
+	hosts, sizes := Hosts{}, Sizes{}
+	for _, id := range r.Peers {
+		hosts[id] = Host{Peer: true, Away: true}
+	}
+	r.roll.mu.Lock()
+	answers := maps.Clone(r.roll.answers)
+	r.roll.mu.Unlock()
+	for id, a := range answers {
+		h := Host{Report: a.Report, Peer: hosts[id].Peer, Gone: a.missed >= r.GoneAfter}
+		if h.Away = !a.heard || h.Gone || a.missed >= awayAfter; !h.Away {
+			for s, bytes := range a.Sizes {
+				sizes[s] = max(sizes[s], bytes)
+			}
+		}
+		hosts[id] = h
+	}
+	me := hosts[r.ID]
+	me.Holds, me.Away = r.holds(v), !answers[r.ID].heard || me.Away
+	hosts[r.ID] = me
+	return hosts, sizes
+}
+
+// holds is Report.Holds of this host, fresh and by the view that is planned on. Data is dropped by
+// no other report.
+func (r *runner) holds(v cluster.View) map[cluster.NodeID]cluster.GroupID {
+	out := map[cluster.NodeID]cluster.GroupID{}
+	for id, n := range r.nodes {
+		if _, member := v.GroupOf(id); member {
+			continue
+		}
+		if s := n.Status(); hasData(s) {
+			out[id] = s.Holds
+		}
+	}
+	return out
+}

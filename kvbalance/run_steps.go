@@ -1,0 +1,127 @@
+package kvbalance
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+)
+
+// takeOne takes the first step of this host that works, and reports whether the round is over.
+func (r *runner) takeOne(ctx context.Context, v cluster.View, hosts Hosts, steps []Step) bool {
+	return slices.ContainsFunc(steps, func(s Step) bool {
+		if s.Kind == Wait || s.Host != r.ID {
+			return false
+		}
+		return r.try(ctx, s.name(), s.Reason, func(ctx context.Context) error {
+			if err := r.confirm(ctx, v, hosts, s); err != nil {
+				return err
+			}
+			return r.take(ctx, v, s)
+		})
+	})
+}
+
+// confirm asks the hosts that a step relies on once more, and plans again with their answers. The
+// view and the last reports do not show a host that died, closed or filled up a moment ago.
+func (r *runner) confirm(ctx context.Context, v cluster.View, hosts Hosts, s Step) error {
+	ids := slices.DeleteFunc(reliesOn(v, s), func(id string) bool {
+		h, known := hosts[id]
+		return !known || h.Away
+	})
+	if len(ids) == 0 {
+		return nil
+	}
+	slices.Sort(ids)
+	if ids = slices.Compact(ids); !r.ask(ctx, ids) {
+		return fmt.Errorf("not all of the hosts %q answer", ids)
+	}
+	hosts, sizes := r.inputs(v)
+	if r.Coordinator.View().Groups[s.Group].Version != v.Groups[s.Group].Version ||
+		!slices.ContainsFunc(Plan(v, hosts, sizes), func(t Step) bool { return t.name() == s.name() }) {
+		return cluster.ErrStaleCommand
+	}
+	return nil
+}
+
+// reliesOn returns the hosts that must be there for a step.
+func reliesOn(v cluster.View, s Step) (hosts []string) {
+	move, _ := s.Command.(cluster.PlanMove)
+	leave, leaves := s.Command.(cluster.Leave)
+	if s.Kind == Follow || s.Kind == Propose && !leaves && move.Move.IsZero() {
+		return nil
+	}
+	for _, id := range move.Move.To {
+		hosts = append(hosts, id.Host())
+	}
+	for _, m := range v.Groups[s.Group].InSync() {
+		if m != leave.Member {
+			hosts = append(hosts, m.Node.Host())
+		}
+	}
+	return hosts
+}
+
+func (r *runner) take(ctx context.Context, v cluster.View, s Step) error {
+	g := v.Groups[s.Group]
+	switch primary := r.nodes[g.Primary.Node]; {
+	case s.Kind == Propose:
+		return r.propose(ctx, s.Command)
+	case s.Kind == Follow:
+		return r.follow(ctx, s.Node, g)
+	case s.Kind == Empty:
+		return r.empty(ctx, s.Node)
+	case primary == nil:
+		return fmt.Errorf("node %q: %w", g.Primary.Node, kv.ErrClosed)
+	case s.Kind == HandOver:
+		return primary.HandOver(ctx, string(s.Node))
+	default:
+		var to []string
+		for _, id := range g.Move.To {
+			to = append(to, string(id))
+		}
+		_, err := primary.Split(ctx, g.Move.Slots, to)
+		return err
+	}
+}
+
+// follow makes a node a member, and the node goes by the view. Replicate would ask again on later
+// versions, in which the move may be withdrawn, and it would count as an operator's order.
+func (r *runner) follow(ctx context.Context, id cluster.NodeID, g cluster.Group) error {
+	n, err := r.open(ctx, id)
+	if err != nil {
+		return err
+	}
+	s := n.Status()
+	if hasData(s) && !g.Continues(s.Holds) {
+		return fmt.Errorf("node %q holds data of group %s", id, s.Holds)
+	}
+	member := cluster.MemberID{Node: id, Store: s.StoreID}
+	return r.propose(ctx, cluster.AddMember{On: g.On(), Member: member})
+}
+
+// open returns a node once the view knows it.
+func (r *runner) open(ctx context.Context, id cluster.NodeID) (*kv.Node, error) {
+	n, err := r.local.Open(ctx, id)
+	if err != nil {
+		r.health.opening = err
+		return nil, err
+	}
+	for v := range r.Coordinator.Watch(ctx) {
+		if s := n.Status(); v.Nodes[id].Incarnation == s.Incarnation {
+			return n, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: the view does not know node %q yet", kv.ErrRecovering, id)
+}
+
+func (r *runner) empty(ctx context.Context, id cluster.NodeID) error {
+	n := r.nodes[id]
+	if n.Status().State == replica.Failed && string(id) != r.ID {
+		return r.local.Retire(ctx, id) // its store may not even manage a reset
+	}
+	return n.Reset(ctx)
+}
