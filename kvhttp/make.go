@@ -104,6 +104,7 @@ func replicaReport(m kv.ReplicaStatus) ReplicaReport {
 
 func viewReport(v cluster.View) ViewReport {
 	r := ViewReport{Version: v.Version, Level: v.Level, Groups: []ViewGroupReport{}, Nodes: []ViewNodeReport{}, UnownedSlots: v.Unowned().Len()}
+	r.Placement = placementReport(v)
 	for _, id := range v.GroupIDs() {
 		g := v.Groups[id]
 		out := ViewGroupReport{ID: id.String(), Name: g.Name, Epoch: uint64(g.Epoch), Primary: string(g.Primary.Node), Slots: g.Slots.Len(),

@@ -191,6 +191,8 @@ type ViewReport struct {
 	Groups       []ViewGroupReport `json:"groups"`
 	Nodes        []ViewNodeReport  `json:"nodes"`
 	UnownedSlots int               `json:"unowned_slots"` // slots that no group holds
+	// Placement is null unless hosts place the copies, as those of package kvhost do.
+	Placement *PlacementReport `json:"placement"`
 }
 
 // ViewGroupReport is a group of the view.

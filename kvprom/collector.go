@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 )
 
 // Collector shows one node. It is safe for concurrent use. It works before the node is ready, and
@@ -13,6 +14,8 @@ import (
 type Collector struct {
 	status   func() kv.Status
 	families []described
+	view     func() cluster.View
+	ofView   []*prometheus.Desc // for each of viewFamilies
 }
 
 var _ prometheus.Collector = (*Collector)(nil)
@@ -40,7 +43,11 @@ func WithLabels(labels prometheus.Labels) Option { return withLabels(maps.Clone(
 
 // New returns a collector of a node's metrics, to be registered with a prometheus.Registerer. Use
 // one collector per node and registry. A registry refuses a second one, like any duplicate.
-func New(node *kv.Node, opts ...Option) *Collector { return newCollector(node.Status, opts) }
+func New(node *kv.Node, opts ...Option) *Collector {
+	c := newCollector(node.Status, opts)
+	c.view = node.View
+	return c
+}
 
 func newCollector(status func() kv.Status, opts []Option) *Collector {
 	conf := &config{labels: prometheus.Labels{}}
@@ -48,7 +55,10 @@ func newCollector(status func() kv.Status, opts []Option) *Collector {
 		o.apply(conf)
 	}
 	conf.labels["node"] = status().ID
-	c := &Collector{status: status}
+	c := &Collector{status: status, view: func() cluster.View { return cluster.View{} }}
+	for _, f := range viewFamilies {
+		c.ofView = append(c.ofView, prometheus.NewDesc(f.Name, f.Help, nil, conf.labels))
+	}
 	for i := range families {
 		f := &families[i]
 		c.families = append(c.families, described{f, prometheus.NewDesc(f.Name, f.Help, f.Labels, conf.labels)})
@@ -62,19 +72,33 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, f := range c.families {
 		ch <- f.desc
 	}
+	for _, desc := range c.ofView {
+		ch <- desc
+	}
 }
 
-// Collect implements prometheus.Collector. All metrics that it sends come from one kv.Status.
+// Collect implements prometheus.Collector. All metrics come from one kv.Status and one view.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	s := c.status()
 	for _, f := range c.families {
 		f.collect(&s, func(value float64, labels ...string) {
-			m, err := prometheus.NewConstMetric(f.desc, f.valueType(), value, labels...)
-			if err != nil {
-				// The scrape fails and says why. The program goes on.
-				m = prometheus.NewInvalidMetric(f.desc, err)
-			}
-			ch <- m
+			ch <- metric(f.desc, f.valueType(), value, labels...)
 		})
 	}
+	if v := c.view(); v.Placement.Copies != 0 {
+		for i, f := range viewFamilies {
+			ch <- metric(c.ofView[i], prometheus.GaugeValue, f.value(v))
+		}
+	}
+}
+
+func metric(
+	desc *prometheus.Desc, t prometheus.ValueType, value float64, labels ...string,
+) prometheus.Metric {
+	m, err := prometheus.NewConstMetric(desc, t, value, labels...)
+	if err != nil {
+		// The scrape fails and says why. The program goes on.
+		return prometheus.NewInvalidMetric(desc, err)
+	}
+	return m
 }

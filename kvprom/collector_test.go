@@ -143,7 +143,7 @@ func TestWhatIsShown(t *testing.T) {
 			t.Errorf("%s is shown, but not known", name)
 		}
 	}
-	all := exposition(t, ofAPrimary()) + exposition(t, ofAReplica())
+	all := exposition(t, ofAPrimary()) + exposition(t, ofAReplica()) + whileDraining(t)
 	var bare kv.Status
 	bare.State = replica.Closed
 	least := exposition(t, bare)

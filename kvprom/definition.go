@@ -38,6 +38,9 @@ func Definitions() []Definition {
 		d.Labels = slices.Clone(d.Labels)
 		out = append(out, d)
 	}
+	for _, f := range viewFamilies {
+		out = append(out, f.Definition)
+	}
 	return out
 }
 

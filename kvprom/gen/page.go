@@ -21,6 +21,7 @@ metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 
 The last is an http.Handler, for the path /metrics. All that a scrape shows is of one moment, and a scrape costs the same however many keys there are.
 After Close the node is shown as closed. Nodes of one process go into one registry.
+The nodes of a host come and go: register ` + "`kvprom.NewHost(h.Nodes)`" + ` for all of them.
 
 Every metric has the label **node**, the node's ID. A metric that has something under "only" is left out otherwise: nothing is ever shown as -1,
 or as a 0 that means "not known". The group is in ` + "`hessonite_group_info`" + ` and is joined where it is needed:

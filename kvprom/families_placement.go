@@ -1,0 +1,51 @@
+package kvprom
+
+import "github.com/hessonite/kv/cluster"
+
+// viewFamily is a gauge that is read from the view. All nodes of a cluster show the same.
+type viewFamily struct {
+	Definition
+	value func(cluster.View) float64
+}
+
+func placement(name, help string, value func(cluster.View) float64) viewFamily {
+	return viewFamily{Definition{Topic: "Placement", Name: "hessonite_placement_" + name, Type: Gauge,
+		Help: help, Only: "in a cluster of hosts, from feature level 4 on"}, value}
+}
+
+func tally[K comparable, V any](all map[K]V, counts func(V) bool) (n float64) {
+	for _, v := range all {
+		n += bit(counts(v))
+	}
+	return n
+}
+
+var viewFamilies = []viewFamily{
+	placement("copies", "How many copies of each entry the cluster wants.",
+		func(v cluster.View) float64 { return float64(v.Placement.Copies) }),
+	placement("paused", "1 while an operator has paused moves and splits.",
+		func(v cluster.View) float64 { return bit(v.Placement.Paused) }),
+	placement("moves", "Moves and splits that are under way. The metrics of syncs tell how far.",
+		func(v cluster.View) float64 {
+			return tally(v.Groups, func(g cluster.Group) bool { return !g.Move.IsZero() })
+		}),
+	placement("groups_lacking_copies", "Groups with slots and fewer members in sync than are wanted.",
+		func(v cluster.View) float64 {
+			return tally(v.Groups, func(g cluster.Group) bool {
+				return !g.Slots.IsEmpty() && len(g.InSync()) < v.Placement.Copies
+			})
+		}),
+	placement("copies_to_drain", "Copies that are still on hosts that are drained.",
+		func(v cluster.View) (n float64) {
+			for _, g := range v.Groups {
+				for _, m := range g.Members {
+					n += bit(v.Hosts[m.Node.Host()].Draining)
+				}
+			}
+			return n
+		}),
+	placement("hosts_in_trouble", "Hosts that take no new copy for now, because one has failed there.",
+		func(v cluster.View) float64 {
+			return tally(v.Hosts, func(h cluster.HostInfo) bool { return h.Trouble != "" })
+		}),
+}
