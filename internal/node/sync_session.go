@@ -454,10 +454,11 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 // it is unknown whether slots are released, another group may write to them. So the answer waits
 // until that is known.
 func (s *session) beat() beat {
-	p := uint64(0)
-	if !s.n.held.any() {
-		p = s.probe.Swap(0)
+	p := s.probe.Load() // first: a probe that arrives after the look at the slots is too new for it
+	if p != 0 && s.n.held.any() {
+		p = 0
 	}
+	s.probe.CompareAndSwap(p, 0)
 	_, end := s.n.ring.bounds()
 	if p != 0 && !s.n.lease.valid() {
 		p = 0

@@ -1,0 +1,29 @@
+package node
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+func FuzzSplitMessages(f *testing.F) {
+	plan, _ := cluster.EncodeCommand(cluster.PlanSplit{On: cluster.On{Group: cluster.GroupID{1}},
+		Plan: cluster.SplitPlan{Slots: cluster.Shard(1).Slots(), To: []cluster.NodeID{"b"}}})
+	var request encoder
+	request.bytes(plan)
+	f.Add(request.b)
+	f.Add(make([]byte, len(cluster.GroupID{})))
+	f.Add([]byte("\x04hint\x01"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if _, err := (&decoder{b: b}).splitRequest(); err != nil && !errors.Is(err, errWire) {
+			t.Errorf("as a request: %v", err)
+		}
+		for _, told := range []error{nil, ErrBusy} {
+			id, err := (&decoder{b: b}).splitOutcome("a", told)
+			if !errors.Is(err, told) && !errors.Is(err, ErrUnconfirmed) || err != nil && !id.IsZero() {
+				t.Errorf("after %v: %v, %v", told, id, err)
+			}
+		}
+	})
+}
