@@ -21,17 +21,21 @@ type hosts struct {
 	net *transport.Network
 	dir string
 	up  map[string]*Host
+	// adjust changes the options of all hosts.
+	adjust func(*Options)
 }
 
 func withHosts(t *testing.T, f func(*hosts)) {
 	synctest.Test(t, func(t *testing.T) {
-		f(&hosts{t, transport.NewNetwork(), t.TempDir(), map[string]*Host{}})
+		f(&hosts{t, transport.NewNetwork(), t.TempDir(), map[string]*Host{}, func(*Options) {}})
 	})
 }
 
 func (c *hosts) options(id string) Options {
-	return Options{Cluster: "orders", ID: id, Dir: filepath.Join(c.dir, id),
+	o := Options{Cluster: "orders", ID: id, Dir: filepath.Join(c.dir, id),
 		Peers: []string{"a=a:1", "b=b:1", "c=c:1"}}
+	c.adjust(&o)
+	return o
 }
 
 func (c *hosts) listen(cfg *config) (transport.Transport, error) {

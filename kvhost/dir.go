@@ -16,9 +16,10 @@ import (
 
 // What a host keeps in Options.Dir.
 const (
-	ownerFile = "host.json"
-	voterDir  = "raft"
-	nodeDir   = "data"
+	ownerFile  = "host.json"
+	voterDir   = "raft"
+	nodeDir    = "data"    // of the first node; see dirOf
+	retiredDir = "retired" // of a node, while it is being removed
 )
 
 // owner is the content of ownerFile. The voter opens before the node and does not know whose
@@ -41,7 +42,7 @@ func readOwner(dir string) (owner, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return owner{}, nil
 	} else if err != nil {
-		return owner{}, fmt.Errorf("%w: %w: %w", kv.ErrStorage, kv.ErrDisk, err)
+		return owner{}, diskError(err)
 	}
 	defer f.Close()
 	o, err := decodeOwner(f)
@@ -100,6 +101,10 @@ func (c *config) claimDir() error {
 	if err == nil {
 		err = disk.Replace(disk.OS{}, filepath.Join(c.Dir, ownerFile), append(text, '\n'))
 	}
+	return diskError(err)
+}
+
+func diskError(err error) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w: %w", kv.ErrStorage, kv.ErrDisk, err)
 	}

@@ -4,8 +4,10 @@
 // background the host founds the cluster or joins it, and copies the data. Every host runs the same
 // program with the same Peers, at its first start and at every other.
 //
-// A host that Peers lists is a peer: it votes, and holds a copy of the data on its disk. Any other
-// host holds nothing, and forwards requests.
+// A host that Peers lists is a peer: it founds the cluster, and votes. Every host with a directory
+// can hold copies, and runs one node for each. Package kvbalance decides which. With
+// Options.Spread, a new host takes its share of the data by itself, and Drain empties a host that
+// is to go. A host without a directory only forwards requests.
 //
 // Hosts may start in any order, and their addresses may change. If a peer comes back without its
 // disk, the others admit it as a new voter and send it the data. Only if a majority of the disks is

@@ -13,6 +13,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/mux"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -21,8 +23,14 @@ type Host struct {
 	cfg       config
 	transport transport.Transport
 	coord     *consensus.Coordinator
-	node      *kv.Node
-	joinErr   atomic.Pointer[error] // the outcome of the last try to join
+	mux       *mux.Mux  // of transport, for the nodes
+	shared    hook.Host // by the nodes
+	node      *kv.Node  // the first
+	round     atomic.Pointer[round]
+
+	mu       sync.Mutex
+	nodes    map[int]*kv.Node // by number
+	contacts map[string]contact
 
 	life  context.Context // ends when Close begins
 	end   context.CancelFunc
@@ -63,26 +71,40 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 	if err := errors.Join(ctx.Err(), cfg.checkDir()); err != nil {
 		return nil, err
 	}
-	h := &Host{cfg: cfg}
+	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{}}
+	h.shared.Budget = node.NewBudget(cfg.Node.SyncBytesPerSecond)
 	if h.transport, err = listen(&cfg); err != nil {
 		return nil, err
 	}
+	h.mux = mux.New(h.transport, cluster.NodeID(cfg.ID))
 	if h.coord, err = h.openCoordinator(ctx); err != nil {
-		return nil, errors.Join(err, h.transport.Close())
+		return nil, errors.Join(err, h.mux.Close())
 	}
-	if h.node, err = h.openNode(ctx); err != nil {
-		return nil, errors.Join(err, h.coord.Close(), h.transport.Close())
+	if h.node, err = h.openNode(ctx, 1); err != nil {
+		return nil, errors.Join(err, h.coord.Close(), h.mux.Close())
 	}
 	h.life, h.end = context.WithCancel(context.Background())
 	h.close = sync.OnceValue(h.shutdown)
-	if err := cfg.claimDir(); err != nil {
+	if err = cfg.claimDir(); err == nil {
+		err = h.reopenNodes(ctx)
+	}
+	if err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
-	if cfg.isPeer {
-		h.loops.Go(h.stayMember)
-	}
-	h.loops.Go(h.logObstacles)
+	h.startLoops()
 	return h, nil
+}
+
+func (h *Host) startLoops() {
+	h.round.Store(&round{})
+	if h.cfg.Dir != "" {
+		h.transport.Handle(protoReport, h.serveReports) // closing the transport removes it
+		h.loops.Go(h.balance)
+		h.loops.Go(h.logProgress)
+	}
+	h.loops.Go(h.tendVotes)
+	h.loops.Go(h.warnOfOptions)
+	h.loops.Go(h.logObstacles)
 }
 
 func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, error) {
@@ -90,7 +112,8 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 		ID: h.cfg.ID, Transport: h.transport, Peers: h.cfg.peers, Logger: h.cfg.Logger,
 		Readmit: true,
 	}
-	if h.cfg.isPeer {
+	if h.cfg.Dir != "" {
+		o.StandBy, o.Voter = true, !h.cfg.isPeer
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)
 		o.Returning = h.cfg.lostVotes()
 	}
@@ -120,30 +143,15 @@ type alias struct {
 
 func (a alias) Unwrap() []error { return []error{a.error, a.also} }
 
-// hosted tells a node that a host runs it.
-type hosted struct{ *consensus.Coordinator }
-
-func (hosted) Host() hook.Host { return hook.Host{} }
-
-func (h *Host) openNode(ctx context.Context) (*kv.Node, error) {
-	o := h.cfg.Node
-	o.ID, o.Transport, o.Logger = h.cfg.ID, h.transport, h.cfg.Logger
-	o.Coordinator = hosted{h.coord}
-	if h.cfg.Dir != "" {
-		o.Dir = filepath.Join(h.cfg.Dir, nodeDir)
-	}
-	return kv.Open(ctx, o)
-}
-
 // Node returns the node through which any request may go, also before the host is ready. A request
-// waits for a primary and for enough replicas, up to Options.Node.Patience. The host closes the
-// node.
+// waits for a primary and for enough replicas, up to Options.Node.Patience. It is the same node
+// for the life of the host, wherever copies move. The host closes it.
 func (h *Host) Node() *kv.Node { return h.node }
 
 // Coordinator returns the coordinator, to list, add and remove voters. The host closes it.
 func (h *Host) Coordinator() *consensus.Coordinator { return h.coord }
 
-// Close stops the host. A primary first hands over, for at most 10 s. Then the node, the
+// Close stops the host. Its primaries first hand over, for at most 10 s. Then the nodes, the
 // coordinator and the transport close. Close takes no context, because that of a signal has ended
 // by now. Requests that are under way through this host fail, so stop your own server first.
 //
@@ -161,15 +169,30 @@ func (h *Host) shutdown() error {
 		h.waitLeaderless(ctx)
 		cancel()
 	})
-	handErr := h.node.Shutdown(ctx)
+	handErr := h.shutNodesDown(ctx)
 	cancel()
 	h.loops.Wait()
-	err := h.node.Close() // repeats the outcome of closing alone
+	err := inParallel(h.Nodes(), (*kv.Node).Close) // repeats the outcome of closing alone
 	if handErr != nil && err == nil {
 		h.cfg.Logger.Warn("no other host took over", "error", handErr)
 	}
 	h.signOff(last)
-	return errors.Join(err, h.coord.Close(), h.transport.Close())
+	return errors.Join(err, h.coord.Close(), h.mux.Close())
+}
+
+// shutNodesDown hands all groups over at once. Before a split, a primary may have a replica on its
+// own host. That one closes first, so that it does not take over.
+func (h *Host) shutNodesDown(ctx context.Context) error {
+	var siblings, rest []*kv.Node
+	for _, n := range h.Nodes() {
+		if s := n.Status(); s.Primary != s.ID && cluster.NodeID(s.Primary).Host() == h.cfg.ID {
+			siblings = append(siblings, n)
+		} else {
+			rest = append(rest, n)
+		}
+	}
+	shut := func(n *kv.Node) error { return n.Shutdown(ctx) }
+	return errors.Join(inParallel(siblings, shut), inParallel(rest, shut))
 }
 
 // waitLeaderless returns when ctx ends, or the voters have had no leader for longer than an election
@@ -187,7 +210,8 @@ func (h *Host) waitLeaderless(ctx context.Context) {
 func (h *Host) signOff(s kv.Status) {
 	v := h.coord.View()
 	me := v.Nodes[cluster.NodeID(s.ID)]
-	if _, member := v.GroupOf(me.ID); member || h.cfg.isPeer || me.Incarnation != s.Incarnation {
+	_, member := v.GroupOf(me.ID)
+	if _, holds := v.Hosts[s.ID]; holds || member || h.cfg.isPeer || me.Incarnation != s.Incarnation {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), signOffTimeout)

@@ -36,6 +36,11 @@ func TestWrongOptionsLeaveNothing(t *testing.T) {
 		"leave them empty": func(o *Options) { o.Node.ID = "a" },
 		"MinInSync is 2":   func(o *Options) { o.Node.MinInSync = 2 },
 		"is negative":      func(o *Options) { o.Node.MaxMemory = -1 },
+		"names a node":     func(o *Options) { o.ID = "a#2" },
+		"-1 copies":        func(o *Options) { o.Copies = -1 },
+		"give 2 to":        func(o *Options) { o.Copies, o.Node.MinInSync = 1, 2 },
+		"Options.Zone":     func(o *Options) { o.Zone = "west " },
+		"GoneAfter":        func(o *Options) { o.GoneAfter = -1 },
 		"KeyFile":          func(o *Options) { o.TLSFiles.CAFile = "ca.pem" },
 	} {
 		o := alone(t)
@@ -69,7 +74,7 @@ func TestFailedOpenReleasesEverything(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		o := c.options("a")
 		o.Peers = o.Peers[:1]
-		for _, name := range []string{voterDir + "/raft.db", nodeDir, ownerFile + ".tmp"} {
+		for _, name := range []string{voterDir + "/raft.db", nodeDir, ownerFile + ".tmp", "data#2"} {
 			must(c.T, os.MkdirAll(filepath.Join(o.Dir, name, "in the way"), 0o700))
 			if _, err := open(c.Context(), o, c.listen); err == nil {
 				c.Fatalf("opened in spite of %s", name)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/transport"
@@ -32,24 +33,52 @@ type Options struct {
 	// ID. A host that is no peer must set it.
 	Advertise string
 	// Dir is the directory for the host's data and votes. A peer needs one. It belongs to one ID in
-	// one cluster: Open refuses another's with kv.ErrForeign.
+	// one cluster: Open refuses another's with kv.ErrForeign. Any host with a Dir can be given
+	// copies, and the vote of a peer that is drained or gone. A host without one only forwards.
 	Dir string
 	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked up
 	// at each dial. A single peer works too, but survives no failure.
 	Peers []string
+	// Copies is how many hosts hold each entry. Default: 3, or the number of peers if that is less,
+	// or Node.MinInSync if that is more.
+	//
+	// Copies, Spread and SplitFloor belong to the cluster, which keeps those of its founders. A host
+	// whose options differ goes by the cluster's, and warns. See SetCopies and SetSpread.
+	Copies int
+	// Spread lets every host with a Dir lead its share of the data, in groups that split and move as
+	// needed. The keys of one batch then need the same {tag}. Without Spread, one primary takes all
+	// writes.
+	Spread bool
+	// SplitFloor is the fewest bytes that a split leaves in either part. Default: 16 MiB.
+	SplitFloor int64
+	// Zone names the hosts that may fail together with this one. Copies of an entry go to different
+	// zones, as far as there are enough. Default: a zone of its own.
+	Zone string
+	// GoneAfter is how long another host may be silent before its copies and its vote are replaced.
+	// It should be longer than a reboot. Default: 10 minutes.
+	GoneAfter time.Duration
 	// TLSFiles turns on mutual TLS between the hosts. Without it, whoever reaches Listen can pass
 	// for a host.
 	TLSFiles transport.TLSFiles
 	// Logger receives the log of all parts. Default: no log.
 	Logger hclog.Logger
-	// Node holds the other options of the node. The host sets ID, Dir, Transport, Coordinator and
-	// Logger, so these must be empty. Two defaults differ: MinInSync is 2 with three or more peers,
-	// and Patience is 10 s.
+	// Node holds the other options of the nodes. The host sets ID, Dir, Transport, Coordinator and
+	// Logger, so these must be empty. Two defaults differ: MinInSync is 2 with three or more peers
+	// unless Copies is 1, and Patience is 10 s.
+	//
+	// SyncBytesPerSecond limits all nodes of the host together. MaxMemory, LogBytes and
+	// TombstoneBytes apply to each node, so to each copy of a group. The host as a whole is limited
+	// by its disk.
 	Node kv.Options
 }
 
 // defaultPatience lets a request outlast the start of all hosts.
 const defaultPatience = 10 * time.Second
+
+const (
+	defaultCopies    = 3
+	defaultGoneAfter = 10 * time.Minute
+)
 
 // config is Options after they were checked, with defaults in place of zero values.
 type config struct {
@@ -79,11 +108,13 @@ func newConfig(o Options) (c config, err error) {
 	if err == nil {
 		err = c.checkPlace()
 	}
-	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode())
+	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode(),
+		c.checkGrowth())
 
+	c.GoneAfter = cmp.Or(c.GoneAfter, defaultGoneAfter)
 	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))
 	c.Node.Patience = cmp.Or(c.Node.Patience, defaultPatience)
-	if c.Node.MinInSync == 0 && len(c.peers) >= 3 {
+	if c.Node.MinInSync == 0 && len(c.peers) >= 3 && c.Copies != 1 {
 		c.Node.MinInSync = 2
 	}
 	if c.Logger == nil {
@@ -135,11 +166,39 @@ func (c *config) checkPlace() error {
 	case c.Advertise == "":
 		return invalid("this host's ID is %q, and Options.Peers lists %q; correct Options.ID, "+
 			"or set Options.Advertise for a host that only forwards", c.ID, ids)
-	case c.Node.MinInSync > len(ids):
+	case c.Copies == 0 && c.Node.MinInSync > len(ids):
 		return invalid("Options.Node.MinInSync is %d, and only %d peers hold data",
 			c.Node.MinInSync, len(ids))
 	}
 	return nil
+}
+
+func (c *config) checkGrowth() error {
+	switch host := cluster.NodeID(c.ID).Host(); {
+	case host != c.ID:
+		return invalid("Options.ID is %q, which names a node of host %q", c.ID, host)
+	case c.SplitFloor < 0 || c.GoneAfter < 0:
+		return invalid("Options.SplitFloor or Options.GoneAfter is negative")
+	case len(c.Zone) > cluster.MaxName || names.Check(c.Zone) != nil:
+		return invalid("Options.Zone is %.300q; give a name of at most %d bytes", c.Zone, cluster.MaxName)
+	case c.Copies != 0:
+		return c.checkCopies(c.Copies)
+	}
+	return nil
+}
+
+func (c *config) checkCopies(copies int) error {
+	if least := max(1, c.Node.MinInSync); copies < least || copies > cluster.MaxCopies {
+		return invalid("%d copies; give %d to %d, and no fewer than Options.Node.MinInSync",
+			copies, least, cluster.MaxCopies)
+	}
+	return nil
+}
+
+// placement returns what this host gives a cluster that it founds.
+func (c *config) placement() cluster.Placement {
+	copies := cmp.Or(c.Copies, max(min(defaultCopies, len(c.peers)), c.Node.MinInSync))
+	return cluster.Placement{Copies: copies, Spread: c.Spread, Floor: c.SplitFloor}
 }
 
 func (c *config) checkNode() error {

@@ -1,6 +1,7 @@
 package kvhost
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -17,8 +19,9 @@ const (
 	rollCall  = time.Second // how long peers get to answer, and the pause between two calls
 )
 
-// Ready waits until the host serves or forwards reads and writes. A peer must also have its copy in
-// sync, and its vote. So once a restarted peer is ready, the next one may stop.
+// Ready waits until the host serves or forwards reads and writes. It must also have all its copies
+// in sync, and its vote if it is to have one. So once a restarted host is ready, the next one may
+// stop. A copy that is still moving in does not count.
 //
 // If ctx ends first, the error says what the host waits for. It names each peer that is missing,
 // and why. The host goes on trying. Ready returns early if only an operator can help:
@@ -81,15 +84,23 @@ func (h *Host) unready() error {
 	case !announced(v, s) && known:
 		return fmt.Errorf("%w: the cluster still knows another process under this ID; "+
 			"if that lasts, two hosts have the same ID", kv.ErrRecovering)
-	case !announced(v, s):
+	case !announced(v, s), h.cfg.Dir != "" && v.Placement.Copies != 0 && v.Hosts[s.ID].ID == "":
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
-	case h.cfg.isPeer && !voter.Votes:
+	case h.cfg.isPeer && !voter.Votes && !voter.StandsBy && !v.Hosts[s.ID].Draining:
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
 	}
 	if err := unserved(v, h.cfg.Node.MinInSync); err != nil {
 		return err
 	}
-	return h.unsynced(v, s)
+	if h.cfg.Spread && v.Placement.Copies == 0 && len(v.Former) == 0 && !v.Unowned().IsEmpty() {
+		return fmt.Errorf("%w: the peers have not opened all groups yet", kv.ErrNoOwner)
+	}
+	for _, id := range v.GroupIDs() {
+		if err := h.lacks(v, v.Groups[id]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // unserved returns why the view lets no host take writes, or nil.
@@ -112,35 +123,57 @@ func unserved(v cluster.View, minInSync int) error {
 	return nil
 }
 
-// unsynced returns why the host's own copy does not count yet, or nil.
-func (h *Host) unsynced(v cluster.View, s kv.Status) error {
-	g, member := v.GroupOf(cluster.NodeID(s.ID))
-	m, _ := g.Member(cluster.NodeID(s.ID))
-	switch {
-	case !member && !h.cfg.isPeer, s.CanRead, m.InSync && s.State == replica.Following:
+// announced reports whether the view knows this process. An older view may be far out of date.
+func announced(v cluster.View, s kv.Status) bool {
+	return v.Nodes[cluster.NodeID(s.ID)].Incarnation == s.Incarnation
+}
+
+// lacks returns why the host does not do its part for a group yet, or nil.
+func (h *Host) lacks(v cluster.View, g cluster.Group) error {
+	copies, holds := cmp.Or(v.Placement.Copies, h.cfg.placement().Copies), false
+	for _, m := range g.Members {
+		host, number := mux.Parse(m.Node)
+		if string(host) != h.cfg.ID {
+			continue
+		}
+		holds = true
+		if m.Joining && !m.Restarted && len(g.InSync()) >= copies {
+			continue // a copy that moves in is not missed yet
+		}
+		if err := unsynced(v, m, h.numbered(number)); err != nil {
+			return err
+		}
+	}
+	if holds || !h.cfg.isPeer || len(g.Members) >= copies || g.Slots.IsEmpty() ||
+		v.Hosts[h.cfg.ID].Draining || v.Placement.Paused {
 		return nil
-	case !member && h.lastJoin() != nil:
-		return h.lastJoin()
+	}
+	return cmp.Or(h.round.Load().err,
+		fmt.Errorf("%w: it has no copy of group %s yet", kv.ErrRecovering, g.ID))
+}
+
+// unsynced returns why the copy on a node does not count yet, or nil.
+func unsynced(v cluster.View, m cluster.Member, n *kv.Node) error {
+	if n == nil {
+		return fmt.Errorf("%w: node %q is not open yet", kv.ErrRecovering, m.Node)
+	}
+	s := n.Status()
+	switch {
+	case s.CanRead, m.InSync && announced(v, s) && s.State == replica.Following:
+		return nil
 	case s.Sync.Running:
 		return fmt.Errorf("%w: it copies the data from %q, %.0f %% so far",
 			kv.ErrRecovering, s.Primary, s.Sync.Percent)
 	case s.Reason != nil:
-		return fmt.Errorf("%w: its node is %v: %w", kv.ErrRecovering, s.State, s.Reason)
+		return fmt.Errorf("%w: node %q is %v: %w", kv.ErrRecovering, s.ID, s.State, s.Reason)
 	}
-	return fmt.Errorf("%w: its node is %v, and not in sync yet", kv.ErrRecovering, s.State)
-}
-
-func (h *Host) lastJoin() error {
-	if err := h.joinErr.Load(); err != nil {
-		return *err
-	}
-	return nil
+	return fmt.Errorf("%w: node %q is %v, and not in sync yet", kv.ErrRecovering, s.ID, s.State)
 }
 
 // obstacle returns what keeps the host from being ready until an operator acts, or nil.
 func (h *Host) obstacle() error {
-	switch s := h.node.Status(); {
-	case h.life.Err() != nil || s.State == replica.Closed:
+	switch s := h.telling().Status(); {
+	case h.life.Err() != nil || s.State == replica.Closed && s.ID == h.cfg.ID:
 		return kv.ErrClosed
 	case s.State == replica.Failed:
 		return errors.Join(kv.ErrStorage, s.Reason)
@@ -159,7 +192,8 @@ func (h *Host) obstacle() error {
 	case errors.Is(err, consensus.ErrOtherCluster):
 		return alias{err, kv.ErrInvalid}
 	}
-	if err := h.lastJoin(); errors.Is(err, kv.ErrInvalid) {
+	if err := h.round.Load().err; errors.Is(err, kv.ErrInvalid) &&
+		h.coord.View().Placement.Copies == 0 {
 		return err
 	}
 	return nil

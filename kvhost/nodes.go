@@ -1,0 +1,156 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/mux"
+)
+
+// Nodes returns the nodes that run now, beginning with Node. There is one for each copy that the
+// host holds. The host opens and closes all but the first as copies come and go.
+func (h *Host) Nodes() []*kv.Node {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var all []*kv.Node
+	for _, number := range slices.Sorted(maps.Keys(h.nodes)) {
+		all = append(all, h.nodes[number])
+	}
+	return all
+}
+
+// numbered returns a node if it runs, or nil.
+func (h *Host) numbered(number int) *kv.Node {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.nodes[number]
+}
+
+// hosted tells a node that a host runs it.
+type hosted struct {
+	*consensus.Coordinator
+	shared hook.Host
+}
+
+func (c hosted) Host() hook.Host { return c.shared }
+
+// dirOf returns the directory of a node: "data", "data#2" and so on.
+func (c *config) dirOf(number int) string {
+	return filepath.Join(c.Dir, string(mux.Name(nodeDir, number)))
+}
+
+func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
+	o := h.cfg.Node
+	o.ID, o.Logger = string(mux.Name(cluster.NodeID(h.cfg.ID), number)), h.cfg.Logger
+	o.Transport, o.Coordinator = h.mux.Node(number), hosted{h.coord, h.shared}
+	if number > 1 {
+		o.Logger = o.Logger.Named("node" + strconv.Itoa(number))
+	}
+	if h.cfg.Dir != "" {
+		o.Dir = h.cfg.dirOf(number)
+	}
+	n, err := kv.Open(ctx, o)
+	if err == nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.nodes[number] = n
+	}
+	return n, err
+}
+
+// reopenNodes opens the further nodes that have a directory.
+func (h *Host) reopenNodes(ctx context.Context) error {
+	if h.cfg.Dir == "" {
+		return nil
+	}
+	files, err := os.ReadDir(h.cfg.Dir)
+	if err = errors.Join(err, os.RemoveAll(filepath.Join(h.cfg.Dir, retiredDir))); err != nil {
+		return diskError(err)
+	}
+	return inParallel(files, func(f os.DirEntry) (err error) {
+		if stem, number := mux.Parse(cluster.NodeID(f.Name())); stem == nodeDir && number > 1 {
+			_, err = h.openNode(ctx, number)
+		}
+		return err
+	})
+}
+
+// retireNode closes a further node and removes its directory.
+func (h *Host) retireNode(number int) error {
+	h.mu.Lock()
+	n := h.nodes[number]
+	delete(h.nodes, number)
+	h.mu.Unlock()
+	if n == nil {
+		return nil
+	}
+	closeErr := n.Close() // a store that has failed must go all the same
+	// Half a directory would count as damaged at the next start, so it loses its name first.
+	retired := filepath.Join(h.cfg.Dir, retiredDir)
+	err := errors.Join(os.RemoveAll(retired), os.Rename(h.cfg.dirOf(number), retired),
+		disk.OS{}.Sync(h.cfg.Dir))
+	if err == nil {
+		err = os.RemoveAll(retired)
+	}
+	return errors.Join(closeErr, diskError(err))
+}
+
+// local is the host as package kvbalance sees it.
+type local struct {
+	*Host
+	turn chan struct{} // holds a token while a node is opened or retired
+}
+
+// change calls f with the number of one of the host's nodes, while no other call runs.
+func (l local) change(ctx context.Context, id cluster.NodeID, f func(number int) error) error {
+	host, number := mux.Parse(id)
+	if string(host) != l.cfg.ID {
+		return fmt.Errorf("%w: %q is no node of host %q", kv.ErrInvalid, id, l.cfg.ID)
+	}
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+		return f(number)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Open implements kvbalance.Local.
+func (l local) Open(ctx context.Context, id cluster.NodeID) (n *kv.Node, err error) {
+	err = l.change(ctx, id, func(number int) (err error) {
+		if n = l.numbered(number); n == nil {
+			n, err = l.openNode(ctx, number)
+		}
+		return err
+	})
+	return n, err
+}
+
+// Retire implements kvbalance.Local.
+func (l local) Retire(ctx context.Context, id cluster.NodeID) error {
+	return l.change(ctx, id, l.retireNode)
+}
+
+// inParallel calls f for all elements at once, and returns all errors.
+func inParallel[T any](list []T, f func(T) error) error {
+	errs := make([]error, len(list))
+	var wg sync.WaitGroup
+	for i, v := range list {
+		wg.Go(func() { errs[i] = f(v) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}

@@ -1,0 +1,204 @@
+package kvhost
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvbalance"
+	"github.com/hessonite/kv/transport"
+)
+
+// protoReport answers each frame with the host's report. It is used from cluster.GrowthLevel on.
+const protoReport transport.Protocol = "report"
+
+const (
+	askTimeout     = 2 * time.Second
+	reportIdle     = time.Minute // then a stream or an answer that nobody uses is dropped
+	maxReportBytes = 1 << 20
+	maxShardBytes  = 1 << 48 // so that the planner's sums cannot overflow
+)
+
+// report is what a host tells the others, as JSON.
+type report struct {
+	kvbalance.Report
+	Copying map[cluster.NodeID]float64 // how far its running syncs are, in percent
+}
+
+func decodeReport(b []byte) (r report, err error) {
+	if len(b) > maxReportBytes {
+		return r, fmt.Errorf("a report of %d bytes", len(b))
+	}
+	if err := json.Unmarshal(b, &r); err != nil {
+		return report{}, fmt.Errorf("a malformed report: %w", err)
+	}
+	if slices.Min(r.Sizes[:]) < 0 || slices.Max(r.Sizes[:]) > maxShardBytes {
+		return report{}, errors.New("a report with impossible sizes")
+	}
+	return r, nil
+}
+
+func (h *Host) measure() report {
+	nodes, room := h.Nodes(), int64(math.MaxInt64)
+	if limit := h.cfg.Node.MaxMemory; limit > 0 {
+		room = limit
+	}
+	copying := map[cluster.NodeID]float64{}
+	for _, n := range nodes {
+		s := n.Status()
+		if s.DiskFree > 0 { // otherwise it is not known, or Measure finds the disk full
+			room = min(room, s.DiskFree)
+		}
+		if s.Sync.Running {
+			copying[cluster.NodeID(s.ID)] = s.Sync.Percent
+		}
+	}
+	return report{kvbalance.Measure(nodes, room), copying}
+}
+
+func (h *Host) serveReports(s transport.Stream) {
+	for h.serveReport(s) == nil {
+	}
+}
+
+func (h *Host) serveReport(s transport.Stream) error {
+	ctx, cancel := context.WithTimeout(h.life, reportIdle)
+	defer cancel()
+	f, err := s.Recv(ctx)
+	f.Release()
+	if err = errors.Join(err, ctx.Err()); err != nil {
+		return err
+	}
+	b, err := json.Marshal(h.measure())
+	if err != nil {
+		return err
+	}
+	return s.Send(ctx, transport.Frame{Body: b})
+}
+
+// contact is what this host knows of another from asking it.
+type contact struct {
+	report                  // the last one
+	asked  time.Time        // when the last call ended
+	silent time.Time        // since when all calls have failed; zero if the last one did not
+	idle   transport.Stream // kept for the next call, which saves a handshake
+}
+
+func (c contact) answers() bool { return !c.asked.IsZero() && c.silent.IsZero() }
+
+func (h *Host) contact(id string) contact {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.contacts[id]
+}
+
+// gone reports whether a host has been silent for Options.GoneAfter.
+func (h *Host) gone(id string) bool {
+	c := h.contact(id)
+	return !c.silent.IsZero() && c.asked.Sub(c.silent) >= h.cfg.GoneAfter
+}
+
+// Ask implements kvbalance.Local.
+func (l local) Ask(ctx context.Context, id string) (kvbalance.Report, error) {
+	return l.ask(ctx, id, l.addrOf(id))
+}
+
+// addrOf returns the address of a host, or "" if it is not known.
+func (h *Host) addrOf(id string) string {
+	if n, known := h.coord.View().Nodes[cluster.NodeID(id)]; known {
+		return n.Addr
+	}
+	if i := indexOf(h.cfg.peers, id); i >= 0 {
+		return h.cfg.peers[i].Addr
+	}
+	return ""
+}
+
+// ask gets a fresh report, and notes the outcome.
+func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	r, err := h.fetch(ctx, id, addr)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := h.contacts[id]
+	if c.asked = time.Now(); err == nil {
+		c.report, c.silent = r, time.Time{}
+	} else if c.silent.IsZero() {
+		c.silent = c.asked
+	}
+	h.contacts[id] = c
+	return r.Report, err
+}
+
+func (h *Host) fetch(ctx context.Context, id, addr string) (report, error) {
+	switch {
+	case h.life.Err() != nil:
+		return report{}, kv.ErrClosed
+	case id == h.cfg.ID:
+		return h.measure(), nil
+	case addr == "":
+		return report{}, fmt.Errorf("%w: host %q has no address", transport.ErrUnreachable, id)
+	}
+	if s := h.swapIdle(id, nil); s != nil {
+		if r, err := h.exchange(ctx, id, s); err == nil { // otherwise the host may have restarted
+			return r, nil
+		}
+	}
+	s, err := h.transport.Dial(ctx, transport.Peer{ID: cluster.NodeID(id), Addr: addr}, protoReport)
+	if err != nil {
+		return report{}, err
+	}
+	return h.exchange(ctx, id, s)
+}
+
+// exchange asks for one report. It keeps the stream for the next, or closes it.
+func (h *Host) exchange(ctx context.Context, id string, s transport.Stream) (report, error) {
+	var f transport.Frame
+	err := s.Send(ctx, f)
+	if err == nil {
+		f, err = s.Recv(ctx)
+	}
+	if err != nil {
+		_ = s.Close()
+		return report{}, err
+	}
+	defer f.Release()
+	if other := h.swapIdle(id, s); other != nil {
+		_ = other.Close()
+	}
+	return decodeReport(f.Body)
+}
+
+func (h *Host) swapIdle(id string, s transport.Stream) (old transport.Stream) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := h.contacts[id]
+	old, c.idle = c.idle, s
+	h.contacts[id] = c
+	return old
+}
+
+// dropContacts forgets the hosts that are no longer asked.
+func (h *Host) dropContacts() {
+	var old []contact
+	h.mu.Lock()
+	for id, c := range h.contacts {
+		if time.Since(c.asked) > reportIdle {
+			old = append(old, c)
+			delete(h.contacts, id)
+		}
+	}
+	h.mu.Unlock()
+	for _, c := range old {
+		if c.idle != nil {
+			_ = c.idle.Close()
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package kvhost
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvbalance"
+)
+
+// Status tells what the cluster is doing about the places of its copies, as one host sees it. A
+// host without Dir does not plan: it knows only Placement, Nodes, and Moves by whole copies.
+type Status struct {
+	Placement cluster.Placement // zero below feature level 4
+	Nodes     []kv.Status       // of this host
+	Hosts     []HostStatus      // all that take copies, ordered by ID
+	Moves     []Move            // under way in the whole cluster
+	// Steps is the last plan for the whole cluster, with the reason for each step and each wait. It
+	// is empty when nothing is left to do.
+	Steps []kvbalance.Step
+	Err   error // why steps of this host have failed in the last round; they are tried again
+}
+
+// HostStatus describes a host by the view and by its last report.
+type HostStatus struct {
+	cluster.HostInfo
+	SilentSince  time.Time // zero while it answers
+	Leads, Holds int64     // bytes of the groups that it leads, and that it has in sync
+	Room         int64     // bytes that a further copy may have
+}
+
+// Move is a move or a split that is under way.
+type Move struct {
+	Group cluster.GroupID
+	cluster.Move
+	Percent float64 // how much of the copying is done, from 0 to 100
+}
+
+// Status returns what is in progress, why, and how far it is. It asks no other host, so figures of
+// those are about a second old. The caller must not change the moves and steps.
+func (h *Host) Status() Status {
+	v, last := h.coord.View(), h.round.Load()
+	s := Status{Placement: v.Placement, Moves: h.moves(v), Steps: last.steps, Err: last.err}
+	for _, n := range h.Nodes() {
+		s.Nodes = append(s.Nodes, n.Status())
+	}
+	if h.cfg.Dir != "" {
+		for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
+			s.Hosts = append(s.Hosts, h.hostStatus(v, id))
+		}
+	}
+	return s
+}
+
+func (h *Host) hostStatus(v cluster.View, id string) HostStatus {
+	c := h.contact(id)
+	s := HostStatus{HostInfo: v.Hosts[id], SilentSince: c.silent, Room: c.Room}
+	for _, g := range v.Groups {
+		for shard := range g.Slots.Shards() {
+			if s.Holds += c.Sizes[shard]; g.Primary.Node.Host() == id {
+				s.Leads += c.Sizes[shard]
+			}
+		}
+	}
+	return s
+}
+
+func (h *Host) moves(v cluster.View) (moves []Move) {
+	for _, id := range v.GroupIDs() {
+		g := v.Groups[id]
+		if g.Move.IsZero() {
+			continue
+		}
+		var sum float64
+		for _, to := range g.Move.To {
+			if m, _ := g.Member(to); m.InSync {
+				sum += 100
+			} else {
+				sum += h.contact(to.Host()).Copying[to]
+			}
+		}
+		moves = append(moves, Move{id, g.Move, sum / float64(len(g.Move.To))})
+	}
+	return moves
+}
+
+// logProgress logs long moves of the groups that this host leads, and copies of theirs that have no
+// place. The planner logs the steps.
+func (h *Host) logProgress() {
+	for told := map[cluster.GroupID]bool{}; sleep(h.life, 10*time.Second); {
+		v, stranded := h.coord.View(), map[cluster.GroupID]bool{}
+		leads := func(g cluster.GroupID) bool { return v.Groups[g].Primary.Node.Host() == h.cfg.ID }
+		for _, m := range h.moves(v) {
+			if leads(m.Group) {
+				h.cfg.Logger.Info("a move is under way", "group", m.Group.String(), "to", m.To,
+					"percent", int(m.Percent), "reason", m.Reason)
+			}
+		}
+		for _, s := range h.round.Load().steps {
+			if !isStranded(s) || !leads(s.Group) {
+				continue
+			}
+			if stranded[s.Group] = true; !told[s.Group] {
+				h.cfg.Logger.Warn("a copy has no place", "group", s.Group.String(), "reason", s.Reason)
+			}
+		}
+		told = stranded
+	}
+}

@@ -1,0 +1,82 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/transport"
+)
+
+const voteTimeout = 5 * time.Second
+
+// tendVotes moves the votes of hosts that are drained or gone, until the host closes.
+func (h *Host) tendVotes() {
+	for told := false; sleep(h.life, time.Second); {
+		h.dropContacts()
+		err := h.moveVotes()
+		refused := errors.Is(err, cluster.ErrRefused) // other errors pass with the next election
+		if refused && !told {
+			h.cfg.Logger.Warn("a vote cannot move yet", "error", err)
+		}
+		told = refused
+	}
+}
+
+func (h *Host) moveVotes() error {
+	v := h.coord.View()
+	leads := h.coord.Status().Leader == h.cfg.ID
+	// A host without a log learns only by asking who the voters are by now.
+	if v.Level < cluster.GrowthLevel || !leads && h.cfg.Dir != "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(h.life, voteTimeout)
+	defer cancel()
+	voters, err := h.coord.Voters(ctx)
+	if err != nil || !leads {
+		return err
+	}
+	var leaving []string
+	zones := map[string]int{} // votes that stay
+	for _, p := range voters {
+		if h.leaves(ctx, v, p) {
+			leaving = append(leaving, p.ID)
+		} else if zone := v.Hosts[p.ID].Zone; zone != "" {
+			zones[zone]++
+		}
+	}
+	able := h.ableToVote(v)
+	slices.SortStableFunc(able, func(a, b consensus.Peer) int {
+		return zones[v.Hosts[a.ID].Zone] - zones[v.Hosts[b.ID].Zone]
+	})
+	return h.coord.MoveVotes(ctx, leaving, able)
+}
+
+// leaves reports whether a voter is to give up its vote.
+func (h *Host) leaves(ctx context.Context, v cluster.View, p consensus.Peer) bool {
+	info, listed := v.Hosts[p.ID]
+	if !listed && indexOf(h.cfg.peers, p.ID) < 0 { // the planner does not ask it
+		if _, err := h.ask(ctx, p.ID, p.Addr); errors.Is(err, transport.ErrNoHandler) {
+			return false // it runs without this package
+		}
+	}
+	return !v.Placement.Paused && (info.Draining || h.gone(p.ID))
+}
+
+// ableToVote returns the hosts that answer and are to stay.
+func (h *Host) ableToVote(v cluster.View) (able []consensus.Peer) {
+	for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
+		if info := v.Hosts[id]; !info.Draining && info.Trouble == "" && h.contact(id).answers() {
+			able = append(able, consensus.Peer{ID: id, Addr: h.addrOf(id)})
+		}
+	}
+	return able
+}
+
+func indexOf(list []consensus.Peer, id string) int {
+	return slices.IndexFunc(list, func(p consensus.Peer) bool { return p.ID == id })
+}
