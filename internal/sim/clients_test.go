@@ -27,6 +27,10 @@ func (w *trial) startClients() {
 		w.startWanderers()
 		return
 	}
+	if w.plan.split {
+		w.startGrowthClients()
+		return
+	}
 	for i := range 3 {
 		w.client(uint64(10+i), 50*time.Millisecond, w.useRegister)
 	}
@@ -74,7 +78,7 @@ func (w *trial) client(stream uint64, pause time.Duration, do func(context.Conte
 }
 
 // someone is a random node, if it runs. One that is stopped lets its callers wait.
-func (w *trial) someone(r *rand.Rand) *kv.Node { return w.hosts[r.IntN(simNodes)].node.Load() }
+func (w *trial) someone(r *rand.Rand) *kv.Node { return w.hosts[r.IntN(len(w.hosts))].node.Load() }
 
 // outcomeOf sorts the error of a write. What is neither nil, nor a conflict, nor unknown, has not
 // happened: that is the promise.
@@ -248,6 +252,7 @@ type ledger struct {
 	mu       sync.Mutex
 	lines    []outcome
 	versions map[string]kv.Version // of the acknowledged ones
+	order    []line                // the same, as they were acknowledged
 }
 
 // acked are the keys that were acknowledged by now, and their versions.
@@ -272,6 +277,7 @@ func (w *trial) writeLedger(ctx context.Context, r *rand.Rand, n *kv.Node) {
 			l.versions = map[string]kv.Version{}
 		}
 		l.versions[string(key)] = v
+		l.order = append(l.order, line{key, v, time.Now()})
 	}
 	l.mu.Unlock()
 	if err == nil {

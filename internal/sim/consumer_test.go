@@ -29,16 +29,25 @@ func newConsumer() *consumer {
 func (w *trial) follows(ctx context.Context, _ *rand.Rand, n *kv.Node) {
 	c := w.consumer
 	g, ok := mainGroup(w.newest())
-	if !ok || n.Status().Group != g.ID || c.gap && !w.catchUp(ctx, n) {
+	opts := []kv.WatchOption{kv.Progress(50 * time.Millisecond)}
+	if w.plan.split {
+		opts = append(opts, kv.AllGroups())
+	} else if !ok || n.Status().Group != g.ID {
 		return
 	}
-	for e, err := range n.Watch(ctx, []byte("line-"), c.at, kv.Progress(50*time.Millisecond)) {
+	if c.gap && !w.catchUp(ctx, n) {
+		return
+	}
+	for e, err := range n.Watch(ctx, []byte("line-"), c.at, opts...) {
 		var gap *kv.GapError
 		switch {
 		case errors.As(err, &gap):
 			w.missed(g.ID, gap)
 			return
 		case err != nil:
+			if errors.Is(err, kv.ErrInvalid) && w.plan.split {
+				w.fail("a watch from %s: %v", c.at, err)
+			}
 			return
 		case e.Key != nil:
 			w.event(n, e)
@@ -51,7 +60,8 @@ func (w *trial) follows(ctx context.Context, _ *rand.Rand, n *kv.Node) {
 // speaks of that one.
 func (w *trial) missed(group cluster.GroupID, gap *kv.GapError) {
 	c := w.consumer
-	if v, err := cluster.ParseVersion(string(gap.Resume)); err != nil || v.Group() != group {
+	v, err := cluster.ParseVersion(string(gap.Resume))
+	if !w.plan.split && (err != nil || v.Group() != group) {
 		w.trace.add("consumer: gap in another group: %v", gap)
 		return
 	}
@@ -69,6 +79,9 @@ func (w *trial) catchUp(ctx context.Context, n *kv.Node) bool {
 	l.mu.Unlock()
 	for i := range count {
 		key := mainKey("line", i)
+		if _, ok := w.consumer.shown[string(key)]; ok && w.plan.split {
+			continue // to ask all groups again would take too long
+		}
 		switch _, err := n.Get(ctx, key, kv.Linearizable()); {
 		case err == nil:
 			w.consumer.shown[string(key)] = struct{}{}
@@ -86,7 +99,7 @@ func (w *trial) event(n *kv.Node, e kv.Event) {
 	if _, twice := c.delivered[string(e.Key)]; twice {
 		w.fail("%s delivers %q twice, at %v and before", id, e.Key, e.Version)
 	}
-	if !c.last.IsZero() && !later(e.Version, c.last) {
+	if !w.plan.split && !c.last.IsZero() && !later(e.Version, c.last) {
 		w.fail("%s delivers %q at %v after %v", id, e.Key, e.Version, c.last)
 	}
 	if e.Deleted {
@@ -118,6 +131,7 @@ func (w *trial) finishWatching(lines map[string]bool) {
 			w.fail("the consumer at %v was never shown %q", w.consumer.at, missing)
 			return
 		}
+		time.Sleep(10 * time.Millisecond)
 	}
 	for k := range w.consumer.shown {
 		if !lines[k] && !w.plan.lossy {

@@ -49,6 +49,7 @@ type totals struct {
 
 	counts, guarded [failed + 1]int // by outcome
 	locks, lost     int
+	splits, moves   int
 }
 
 func (t *totals) add(w *trial) {
@@ -80,6 +81,8 @@ func (t *totals) add(w *trial) {
 		t.guarded[d.outcome]++
 	}
 	t.locks += len(w.locks.all)
+	t.splits += max(0, len(w.growth.traced)-1)
+	t.moves += int(w.growth.moves.Load())
 	t.lost += w.locks.lost
 }
 
@@ -96,6 +99,7 @@ func (t *totals) String() string {
 		t.counts[done], t.counts[unknown], t.locks, t.lost)
 	fmt.Fprintf(&b, "; guarded batches: %d done, %d refused, %d unknown",
 		t.guarded[done], t.guarded[conflict], t.guarded[unknown])
+	fmt.Fprintf(&b, "; %d splits, %d moves", t.splits, t.moves)
 	return b.String()
 }
 

@@ -152,7 +152,7 @@ func (d *defect) apply() (map[string]string, error) {
 // find runs seeds with the defect in place, until one finds it.
 func (d *defect) find(t *testing.T, patched map[string]string) {
 	binary := buildPatched(t, patched)
-	first := uint64(1)
+	first := firstOf(d.plan, 1)
 	for ran := 0; ran < d.seeds; {
 		seeds := d.batch(first, min(defectBatch, d.seeds-ran))
 		if out, ok := runBatch(t, binary, d.plan, seeds); !ok {

@@ -14,8 +14,9 @@ var errPlanned = errors.New("planned fault")
 
 // storeFaults are what is wrong with a node's store.
 type storeFaults struct {
-	full   atomic.Bool // no room for writes and syncs
-	broken atomic.Bool // the next Apply fails
+	full    atomic.Bool // no room for writes and syncs
+	broken  atomic.Bool // the next Apply fails
+	written written
 }
 
 func (f *storeFaults) room() error {
@@ -56,6 +57,7 @@ func (e *faultyMemory) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if err := e.f.apply(); err != nil {
 		return err
 	}
+	e.f.written.note(lsn, recs)
 	return e.Snapshotter.Apply(lsn, recs)
 }
 
@@ -76,6 +78,11 @@ func (e *faultyDisk) Reserve(bytes int) error {
 		return err
 	}
 	return e.Durable.Reserve(bytes)
+}
+
+func (e *faultyDisk) Apply(lsn cluster.LSN, recs []record.Record) error {
+	e.f.written.note(lsn, recs)
+	return e.Durable.Apply(lsn, recs)
 }
 
 func (e *faultyDisk) Stage(p storage.StagePlan) (storage.Staging, error) {

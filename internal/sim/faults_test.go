@@ -34,6 +34,10 @@ func (w *trial) does(n int, what, format string, args ...any) {
 
 // fault does one thing to the cluster.
 func (w *trial) fault(n int, r *rand.Rand) {
+	if w.plan.split {
+		w.faultGrowing(n, r)
+		return
+	}
 	if w.castOut(n) || w.cutOffTogether(n) {
 		return
 	}
@@ -54,11 +58,7 @@ func (w *trial) fault(n int, r *rand.Rand) {
 			w.restart(i)
 		}
 	case x < 20:
-		for k := range simNodes {
-			if w.hosts[k].node.Load() == nil {
-				w.restart(k)
-			}
-		}
+		w.restartAll()
 	case x < 26:
 		w.faultHost(n, r, i, j)
 	default:
@@ -202,7 +202,7 @@ func (w *trial) healLinks() {
 // leader is the index of the main group's primary, or -1.
 func (w *trial) leader() int {
 	g, ok := mainGroup(w.newest())
-	for i := range simNodes {
+	for i := range w.hosts {
 		if ok && g.Primary.Node == nodeID(i) {
 			return i
 		}
@@ -227,6 +227,9 @@ func (w *trial) newest() cluster.View {
 // While a transition is open the set may be replaced at any moment: then there is none. Nor is it
 // one that is leaving, and only waits for that to be decided.
 func (w *trial) holder(i int) (cluster.MemberID, bool) {
+	if w.plan.split {
+		return w.sibling(i)
+	}
 	g, ok := mainGroup(w.newest())
 	if !ok || g.Transition.Kind != cluster.NoTransition {
 		return cluster.MemberID{}, false
@@ -270,6 +273,7 @@ func (w *trial) expend(n, i int, what string, do func()) {
 		return
 	}
 	w.heir = heir
+	w.noteHeir(heir)
 	w.does(n, what, " %s; %s has everything", nodeID(i), heir.Node)
 	do()
 }
@@ -322,4 +326,12 @@ func (w *trial) restart(i int) {
 	h.store.broken.Store(false)
 	w.c.Restart(i)
 	h.adopt()
+}
+
+func (w *trial) restartAll() {
+	for i, h := range w.hosts {
+		if h.node.Load() == nil {
+			w.restart(i)
+		}
+	}
 }

@@ -46,6 +46,10 @@ func (f *flaky) Propose(ctx context.Context, c cluster.Command) (cluster.View, e
 	if _, ok := c.(cluster.OpenGroup); ok {
 		x /= 4 // it is rare, and what it is refused for has been prepared
 	}
+	if _, ok := c.(cluster.Split); ok {
+		x /= 4
+		f.w.growth.proposing(ctx)
+	}
 	switch {
 	case x < 0.03: // decided, but the answer is lost
 		_, err := f.Coordinator.Propose(ctx, c)
@@ -76,6 +80,11 @@ func (f *flaky) Watch(ctx context.Context) iter.Seq[cluster.View] {
 			delay(ctx, 10*d)
 		}
 		for v := range f.Coordinator.Watch(ctx) {
+			if f.w.plan.split && f.w.faulty.Load() { // members hear of a split one by one
+				if x, d := f.dice(); x < 0.1 {
+					delay(ctx, d)
+				}
+			}
 			if !yield(v) {
 				return
 			}

@@ -22,13 +22,14 @@ type host struct {
 	clock   atomic.Pointer[clock.Skewed] // of the present process
 	wall    atomic.Int64                 // ns by which its wall clock is off
 	store   storeFaults
-	unheard atomic.Bool             // its next release of slots does not arrive
-	node    atomic.Pointer[kv.Node] // nil while dead
-	stay    stay                    // of whoever watches
-	joins   cluster.Incarnation     // likewise: which was seen joining,
-	joined  int64                   // and since when
-	held    atomic.Int64            // Unix ns of when it last went on after it was stopped
-	ordered atomic.Bool             // a command is under way that was given without a look (wander)
+	unheard atomic.Bool                // its next release of slots does not arrive
+	node    atomic.Pointer[kv.Node]    // nil while dead
+	stay    stay                       // of whoever watches
+	joins   cluster.Incarnation        // likewise: which was seen joining,
+	joined  int64                      // and since when
+	held    atomic.Int64               // Unix ns of when it last went on after it was stopped
+	ordered atomic.Bool                // a command is under way that was given without a look (wander)
+	leaving atomic.Pointer[cluster.On] // on which it was proposed to leave its group (split)
 }
 
 func newHost(w *trial, i int, rate float64) *host { return &host{w: w, i: i, rate: rate} }
@@ -45,7 +46,12 @@ func (h *host) configure(o *kv.Options) {
 	set.Engine = h.store.wrap
 	set.Node.Wall = func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) }
 	set.Node.Step = h.step
-	set.Node.Event = func(m replica.Machine, e replica.Event) { h.w.covered.add(m.Row(), e.Kind) }
+	set.Node.Event = func(m replica.Machine, e replica.Event) {
+		h.w.covered.add(m.Row(), e.Kind)
+		if m.Info().Role != replica.RolePrimary {
+			h.store.written.forget()
+		}
+	}
 	set.Disk.Commit = h.commit
 	o.Transport = &stoppable{Transport: o.Transport, gate: &h.gate, hooks: set}
 	o.Coordinator = &stoppableCoordinator{&flaky{Coordinator: o.Coordinator, w: h.w, h: h}, &h.gate}

@@ -14,6 +14,8 @@ type plan struct {
 	disk      bool // nodes keep their data on Badger
 	lossy     bool // forced failovers and careless kills: acknowledged writes may be lost
 	wander    bool // no slot stays where it is (wander_test.go)
+	split     bool // groups split and move (split_test.go)
+	more      int  // nodes besides the first three
 	auto      bool // automatic failover
 	spare     bool // the spare slots are assigned from the start
 	lease     time.Duration
@@ -72,6 +74,9 @@ func newPlan(seed uint64) plan {
 	for n := range 10 + r.IntN(20) {
 		p.faults = append(p.faults, fault{n: n, wait: between(r, 0, pause)})
 	}
+	if seed >= firstSplitSeed {
+		p.grow(seed, r)
+	}
 	return p
 }
 
@@ -80,7 +85,9 @@ func newPlan(seed uint64) plan {
 func (p plan) has(properties string) bool {
 	for _, name := range strings.FieldsFunc(properties, func(r rune) bool { return r == ',' }) {
 		name, no := strings.CutPrefix(name, "!")
-		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy, "wander": p.wander, "narrow": p.rate > 0, "bulk": p.bulk > 0, "auto": p.auto, "jumps": p.jumps}[name]
+		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy, "wander": p.wander,
+			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
+			"auto": p.auto, "jumps": p.jumps}[name]
 		if !known {
 			panic(fmt.Sprintf("no plan has the property %q", name))
 		}

@@ -44,10 +44,10 @@ func (w *trial) repair() {
 		}
 		h.store.broken.Store(false)
 	}
-	for i, h := range w.hosts {
-		if h.node.Load() == nil {
-			w.restart(i)
-		}
+	w.restartAll()
+	if w.plan.split {
+		w.repairGroups()
+		return
 	}
 	if w.plan.raft {
 		w.voters.replace()
@@ -224,7 +224,7 @@ func (w *trial) level() bool {
 }
 
 func (w *trial) states() (out []string) {
-	for i := range simNodes {
+	for i := range w.hosts {
 		s := w.hosts[i].node.Load().Status()
 		out = append(out, kvtest.ID(i)+" "+s.State.String())
 	}

@@ -16,6 +16,9 @@ import (
 // defaultSeeds is how many seeds TestSeeds runs unless told otherwise.
 const defaultSeeds = 200
 
+// defaultSplits is how many seeds with splits it runs besides, unless a flag selects the seeds.
+const defaultSplits = 12
+
 var (
 	simSeeds = flag.Int("seeds", defaultSeeds, "how many seeds TestSeeds runs, from -first on")
 	simFirst = flag.Uint64("first", 1, "the first seed that TestSeeds runs")
@@ -23,7 +26,7 @@ var (
 	simOnly  = flag.String("only", "", "with -seed: run only these of its faults, as 3,7,12; none: -")
 	simTrace = flag.Bool("trace", false, "print to stderr what happens as it happens, as for a run that does not end")
 	simPairs = flag.Bool("pairs", false, "say at the end which pairs of the table of states and events no run reached")
-	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties: raft, disk, lossy, wander, narrow, bulk, auto, jumps, as raft,!disk")
+	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties: raft, disk, lossy, wander, split, spare, narrow, bulk, auto, jumps, as raft,!disk")
 )
 
 // regressions are seeds that failed once, with what they found. They run first. A seed fixes what
@@ -54,12 +57,22 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	for _, r := range regressions {
+		if !newPlan(r.seed).has(*simPlan) {
+			continue
+		}
 		t.Run(fmt.Sprintf("once failed/seed=%d", r.seed), func(t *testing.T) {
 			t.Parallel()
 			runSeed(t, r.seed)
 		})
 	}
-	for seed, left := *simFirst, *simSeeds; left > 0; seed++ {
+	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
+	if *simPlan == "" && *simFirst == 1 && *simSeeds == defaultSeeds {
+		runSeeds(t, firstOf("split", 1), defaultSplits)
+	}
+}
+
+func runSeeds(t *testing.T, first uint64, count int) {
+	for seed, left := first, count; left > 0; seed++ {
 		if !newPlan(seed).has(*simPlan) {
 			continue
 		}

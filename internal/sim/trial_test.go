@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	simNodes = 3
+	simNodes = 3   // but see plan.more
+	oldKeys  = 150 // are there from the start, and never change
 	// spareFirst and the slots above it hold nothing that is checked for loss: the nemesis assigns
 	// and releases them.
 	spareFirst = cluster.NumSlots - 256
@@ -26,6 +27,7 @@ const (
 	connectTimeout = 500 * time.Millisecond
 	stallTimeout   = time.Second
 	syncPatience   = 3 * time.Second
+	lagTimeout     = 600 * time.Millisecond
 	retryMax       = 300 * time.Millisecond
 )
 
@@ -44,7 +46,7 @@ type trial struct {
 	history history
 	covered coverage
 
-	hosts  [simNodes]*host
+	hosts  []*host
 	faulty atomic.Bool // hooks and coordinators misbehave
 	ending atomic.Bool // the clients are to stop
 
@@ -61,6 +63,7 @@ type trial struct {
 	heir cluster.MemberID
 
 	wander   *wander // in plans that do
+	growth   growth
 	consumer *consumer
 	deleted  int // keys of setAndDelete
 	backups  backups
@@ -99,6 +102,10 @@ func (w *trial) run(t *testing.T) {
 	w.heal()
 	w.operators.Wait()
 	w.repair()
+	if w.plan.split {
+		w.finishGrowing()
+		return
+	}
 	w.ending.Store(true)
 	w.clients.Wait()
 	w.rest()
@@ -116,6 +123,7 @@ func (w *trial) run(t *testing.T) {
 
 func (w *trial) begin(t *testing.T) {
 	w.t, w.danger, w.began, w.consumer, w.wander = t, make(chan struct{}, 1), time.Now(), newConsumer(), newWander()
+	w.growth.begin()
 	w.trace.begin()
 }
 
@@ -137,6 +145,7 @@ func (w *trial) open() {
 		transport.WithDialTimeout(time.Second), transport.WithLatency(p.latency))
 	w.dice.steps, w.dice.answers = w.rng(1), w.rng(2)
 	clocks := w.rng(4)
+	w.hosts = make([]*host, simNodes+p.more)
 	for i := range w.hosts {
 		w.hosts[i] = newHost(w, i, 1+p.drift*(2*clocks.Float64()-1)/2)
 	}
@@ -151,7 +160,7 @@ func (w *trial) open() {
 			return w.voters
 		}))
 	}
-	w.c = kvtest.NewCluster(w.t, simNodes, opts...)
+	w.c = kvtest.NewCluster(w.t, len(w.hosts), opts...)
 	w.narrow()
 	for _, h := range w.hosts {
 		h.adopt()
@@ -163,7 +172,7 @@ func (w *trial) configure(i int, o *kv.Options) {
 	p := w.plan
 	o.LogBytes, o.TombstoneBytes, o.MinInSync, o.SyncBytesPerSecond = p.logBytes, p.tombs, p.minInSync, p.syncRate
 	o.LinkTimeout, o.StallTimeout, o.ConnectTimeout = 500*time.Millisecond, stallTimeout, connectTimeout
-	o.SyncPatience, o.LagTimeout = syncPatience, 600*time.Millisecond
+	o.SyncPatience, o.LagTimeout = syncPatience, lagTimeout
 	o.RetryMin, o.RetryMax = 10*time.Millisecond, retryMax
 	w.hosts[i].configure(o)
 }
@@ -176,7 +185,7 @@ func (w *trial) seedData() {
 	if w.plan.spare {
 		slots = cluster.AllSlots()
 	}
-	if w.plan.wander {
+	if w.plan.wander || w.plan.split {
 		slots = cluster.AllSlots()
 	}
 	_, err := w.c.Node(0).AssignSlots(ctx, slots)
@@ -193,6 +202,9 @@ func (w *trial) seedData() {
 	if w.plan.wander {
 		w.awaitLevel()
 	}
+	if w.plan.split {
+		w.seedGrowth(ctx)
+	}
 }
 
 // fill writes what is there from the start.
@@ -200,7 +212,7 @@ func (w *trial) fill(ctx context.Context) {
 	if w.plan.minInSync > 1 { // without a replica nothing can be written
 		w.follow(1)
 	}
-	for i := range 150 {
+	for i := range oldKeys {
 		must(w.t, w.set(ctx, mainKey("old", i), fmt.Appendf(nil, "%0100d", i)))
 	}
 	for i := range w.plan.bulk {

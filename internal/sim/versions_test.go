@@ -48,6 +48,9 @@ func (w *trial) acked(before, got kv.Version, what string) {
 	if v.of[got] = what; later(got, v.last) {
 		v.last = got
 	}
+	if w.plan.split && got.Group() != before.Group() {
+		return
+	}
 	if !w.plan.lossy && !before.IsZero() && !later(got, before) {
 		w.fail("%s got version %v, although %v (%s) was acknowledged before it began", what, got, before, v.of[before])
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// voters are the coordinators of a cluster on Raft: each node has one that votes, on the node's own
-// transport, so that what happens to the node's links happens to its voter's. The simulation itself
-// has one that asks them.
+// voters are the coordinators of a cluster on Raft: each node has one, on the node's own transport,
+// so that what happens to the node's links happens to its voter's. The first three vote. The
+// simulation itself has one that asks them.
 type voters struct {
 	w       *trial
 	network *transport.Network
@@ -36,7 +36,7 @@ type voters struct {
 
 const (
 	observer = -1
-	extra    = simNodes // a voter without a node, which operators add and remove
+	extra    = -2 // a voter without a node, which operators add and remove
 )
 
 func newVoters(w *trial, network *transport.Network, o cluster.Options, dir string) *voters {

@@ -74,7 +74,7 @@ func (l *lot) now() (key []byte, acked int) {
 // awaitLevel waits until the new cluster has raised its feature level: of what is released before,
 // nobody may know whether a copy is complete.
 func (w *trial) awaitLevel() {
-	for i := range simNodes {
+	for i := range w.hosts {
 		n := w.c.Node(i)
 		must(w.t, n.Wait(within(w.t, time.Minute), func(kv.Status) bool { return n.View().Level == cluster.MaxLevel }))
 	}

@@ -21,7 +21,9 @@ func (w *trial) watch() (stop func()) {
 	wg.Go(func() {
 		last := cluster.Epoch(0)
 		for v := range w.c.Coordinator.Watch(ctx) {
-			if g, ok := mainGroup(v); ok {
+			if w.plan.split {
+				w.traceGroups(v)
+			} else if g, ok := mainGroup(v); ok {
 				if g.Epoch > last {
 					last = g.Epoch
 					w.reigns++
@@ -36,6 +38,10 @@ func (w *trial) watch() (stop func()) {
 		last := map[cluster.Incarnation]kv.SyncStatus{}
 		for ctx.Err() == nil {
 			w.look(last)
+			if w.plan.split {
+				w.lookAtShards()
+				time.Sleep(30 * time.Millisecond) // there is more to look at
+			}
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
@@ -68,7 +74,7 @@ const uncommitted = 64 << 10
 // look checks what must hold at every moment.
 func (w *trial) look(last map[cluster.Incarnation]kv.SyncStatus) {
 	var serving []kv.Status
-	for i := range simNodes {
+	for i := range w.hosts {
 		n := w.hosts[i].awake()
 		if n == nil {
 			continue
@@ -103,7 +109,7 @@ func (w *trial) look(last map[cluster.Incarnation]kv.SyncStatus) {
 			w.fail("%s holds a log of %d bytes, %d are allowed", s.ID, s.LogBytes, room)
 		}
 		w.overdue(i, s)
-		if g, ok := mainGroup(w.newest()); ok && s.CanWrite && s.Group == g.ID {
+		if g, ok := mainGroup(w.newest()); ok && !w.plan.split && s.CanWrite && s.Group == g.ID {
 			serving = append(serving, s)
 		}
 	}
