@@ -71,10 +71,11 @@ func TestDefects(t *testing.T) {
 // lines. A line "-- file: PATH --" before a patch says that it, and those that follow, are of
 // another file than the one named in the header.
 type defect struct {
-	rule    string // the rule that it breaks, with its number
-	text    string // what it breaks, in a sentence
-	plan    string // only seeds of such plans can show it
-	seeds   int    // within how many it must be found
+	rule    string   // the rule that it breaks, with its number
+	text    string   // what it breaks, in a sentence
+	plan    string   // only seeds of such plans can show it
+	seeds   int      // within how many it must be found
+	test    []string // or the package and the name of the test that finds it, if no seed can
 	patches []patch
 }
 
@@ -93,6 +94,8 @@ func parseDefect(text string) (defect, error) {
 			d.text = value
 		case "plan":
 			d.plan = value
+		case "test":
+			d.test = strings.Fields(value)
 		case "file":
 			file = value
 		case "seeds":
@@ -120,8 +123,8 @@ func parseDefect(text string) (defect, error) {
 			return d, fmt.Errorf("a part begins with %q", mark)
 		}
 	}
-	if d.rule == "" || d.text == "" || d.seeds <= 0 || len(d.patches) == 0 {
-		return d, fmt.Errorf("rule, defect, seeds or patch is missing")
+	if d.rule == "" || d.text == "" || (d.seeds > 0) == (len(d.test) == 2) || len(d.patches) == 0 {
+		return d, fmt.Errorf("rule, defect, patch, or one of seeds and test is missing")
 	}
 	newPlan(1).has(d.plan) // panics if there is no such plan
 	return d, nil
@@ -151,7 +154,11 @@ func (d *defect) apply() (map[string]string, error) {
 
 // find runs seeds with the defect in place, until one finds it.
 func (d *defect) find(t *testing.T, patched map[string]string) {
-	binary := buildPatched(t, patched)
+	if d.test != nil {
+		d.findByTest(t, patched)
+		return
+	}
+	binary := buildPatched(t, ".", patched)
 	first := firstOf(d.plan, 1)
 	for ran := 0; ran < d.seeds; {
 		seeds := d.batch(first, min(defectBatch, d.seeds-ran))
@@ -165,6 +172,19 @@ func (d *defect) find(t *testing.T, patched map[string]string) {
 		ran, first = ran+len(seeds), seeds[len(seeds)-1]+1
 	}
 	t.Errorf("rule %s: not found within %d seeds: %s", d.rule, d.seeds, d.text)
+}
+
+// findByTest expects one of the normal tests to fail with the defect in place.
+func (d *defect) findByTest(t *testing.T, patched map[string]string) {
+	dir := filepath.Join(moduleRoot, d.test[0])
+	cmd := exec.CommandContext(t.Context(), buildPatched(t, dir, patched),
+		"-test.run", "^"+d.test[1]+"$", "-test.failfast", "-test.timeout", batchTimeout.String())
+	cmd.Dir = t.TempDir() // a failing property test leaves a file
+	out, _ := cmd.CombinedOutput()
+	if !bytes.Contains(out, []byte("--- FAIL: "+d.test[1])) {
+		t.Fatalf("rule %s: not found by %s: %s\n%.500s", d.rule, d.test[1], d.text, out)
+	}
+	t.Logf("rule %s: found by %s%.200s", d.rule, d.test[1], firstFailure(out))
 }
 
 // confirm is the first failure whose seed does not fail without the defect.
@@ -189,9 +209,9 @@ func (d *defect) batch(first uint64, n int) (seeds []uint64) {
 	return seeds
 }
 
-// buildPatched builds this package's tests with other text in the place of some files of the
+// buildPatched builds a package's tests with other text in the place of some files of the
 // module, and changes nothing there.
-func buildPatched(t *testing.T, patched map[string]string) (binary string) {
+func buildPatched(t *testing.T, pkg string, patched map[string]string) (binary string) {
 	dir := t.TempDir()
 	replace := map[string]string{}
 	for file, text := range patched {
@@ -207,7 +227,8 @@ func buildPatched(t *testing.T, patched map[string]string) (binary string) {
 	binary = filepath.Join(dir, "sim.test")
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "go", "test", "-c", "-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, ".").CombinedOutput()
+	out, err := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-w",
+		"-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, pkg).CombinedOutput()
 	if err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}

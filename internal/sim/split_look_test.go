@@ -3,13 +3,13 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/replica"
 )
 
 // What must hold at every moment of a run with splits.
@@ -110,31 +110,36 @@ func (x *growth) mayDrop(g cluster.Group, slot cluster.Slot) bool {
 func (w *trial) lookAtShards() {
 	for _, h := range w.hosts {
 		n := h.awake()
-		if n == nil {
+		if n == nil || w.t.Failed() {
 			continue
 		}
-		w.growth.see(n.View())
+		if w.growth.see(n.View()); w.lookAtMember(h, n, w.newest()) == nil {
+			continue
+		}
+		// Look again. It counts only if the node is what the view says, and nothing changes meanwhile.
 		v, s := w.newest(), n.Status()
-		g, _ := v.GroupOf(nodeID(h.i))
-		if m, _ := g.Member(nodeID(h.i)); !m.InSync || m.Store != s.StoreID {
-			continue
-		}
-		// What was seen counts only if nothing has changed meanwhile.
-		fail := func(format string, args ...any) {
-			if w.newest().Version == v.Version && n.Status().Transitions == s.Transitions &&
-				!w.t.Failed() {
-				w.fail("%s "+format, append([]any{s.ID}, args...)...)
-			}
-		}
-		for _, l := range w.growth.samples {
-			if slot := cluster.KeySlot(l.key); !w.growth.mayDrop(g, slot) && lacks(n, l.key) {
-				fail("has dropped slot %d, which is still needed", slot)
-			}
-		}
-		if s.Role == replica.RolePrimary && s.Group == g.ID {
-			w.lookAtGiver(h, n, v, g, fail)
+		err := w.lookAtMember(h, n, v)
+		if err != nil && v.Nodes[nodeID(h.i)].Store == s.StoreID && w.newest().Version == v.Version &&
+			n.Status().Transitions == s.Transitions {
+			w.fail("%s %v", s.ID, err)
 		}
 	}
+}
+
+func (w *trial) lookAtMember(h *host, n *kv.Node, v cluster.View) error {
+	g, _ := v.GroupOf(nodeID(h.i))
+	if m, _ := g.Member(nodeID(h.i)); !m.InSync {
+		return nil
+	}
+	for _, l := range w.growth.samples {
+		if slot := cluster.KeySlot(l.key); !w.growth.mayDrop(g, slot) && lacks(n, l.key) {
+			return fmt.Errorf("has dropped slot %d, which is still needed", slot)
+		}
+	}
+	if g.Primary.Node != nodeID(h.i) {
+		return nil
+	}
+	return w.lookAtGiver(h, n, v, g)
 }
 
 // lacks reports whether a node's own store is known not to have a key.
@@ -144,16 +149,14 @@ func lacks(n *kv.Node, key []byte) bool {
 }
 
 // lookAtGiver checks that a primary neither changes nor serves what its group has given away.
-func (w *trial) lookAtGiver(
-	h *host, n *kv.Node, v cluster.View, g cluster.Group, fail func(string, ...any),
-) {
+func (w *trial) lookAtGiver(h *host, n *kv.Node, v cluster.View, g cluster.Group) error {
 	for _, born := range v.Groups {
 		b := born.Birth
 		if b.IsZero() || b.From[len(b.From)-1] != g.ID {
 			continue
 		}
 		if last := h.store.written.in(b.Slots.Intersect(mainSlots())); last > b.End {
-			fail("has written record %d to shards that ended at %d", last, b.End)
+			return fmt.Errorf("has written record %d to shards that ended at %d", last, b.End)
 		}
 	}
 	unheard := n.View().Groups[g.ID].Slots.Minus(g.Slots)
@@ -162,9 +165,10 @@ func (w *trial) lookAtGiver(
 			ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 			_, err := n.Get(ctx, l.key, kv.LocalOnly())
 			if cancel(); err == nil {
-				fail("serves slot %d, which is another group's", slot)
+				return fmt.Errorf("serves slot %d, which is another group's", slot)
 			}
-			return
+			break
 		}
 	}
+	return nil
 }

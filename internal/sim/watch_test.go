@@ -38,9 +38,9 @@ func (w *trial) watch() (stop func()) {
 		last := map[cluster.Incarnation]kv.SyncStatus{}
 		for ctx.Err() == nil {
 			w.look(last)
-			if w.plan.split {
+			for i := 0; w.plan.split && i < 8; i++ { // the status of so many nodes would cost too much
+				time.Sleep(40 * time.Millisecond)
 				w.lookAtShards()
-				time.Sleep(30 * time.Millisecond) // there is more to look at
 			}
 			time.Sleep(20 * time.Millisecond)
 		}
