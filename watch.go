@@ -43,6 +43,7 @@ func (e Event) Position() Position {
 //   - The node has replaced its data by that of another node.
 //   - A forced failover has dropped the position.
 //   - With AllGroups: a group has ended, or slots were released and assigned to another group.
+//   - Shards that a group gave away or dropped were assigned to it again, and begin empty.
 //   - The group has moved, and none of its members was there at the time of the position.
 //
 // To continue, scan with Linearizable, then Watch from Resume. The scan has shown everything that

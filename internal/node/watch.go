@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -187,7 +188,7 @@ func (w *watch) poll(
 			}
 		}
 		if at := w.at; w.begun {
-			if events, err = w.next(); err != nil || w.at != at {
+			if events, err = w.next(); err != nil || w.at != at || !w.given.to.IsZero() {
 				select {
 				case <-tick:
 					due = true
@@ -363,36 +364,50 @@ func (w *watch) holdsLease() bool {
 
 // decode turns whole entries into events, up to limit. It stops after the note of a split.
 func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Event, err error) {
-	for len(b) > 0 && entryLSN(b) <= limit && w.given.to.IsZero() {
+	for from := w.at; len(b) > 0 && entryLSN(b) <= limit && w.given.to.IsZero(); {
 		lsn, recs, size, err := decodeEntry(b, w.recs[:0])
 		w.recs = recs
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrStorage, err)
 		}
 		v := w.n.nameOf(h, lsn)
-		before, own := len(out), v.Group() == w.group
-		for i := w.skip; i < len(recs); i++ {
-			switch r := &recs[i]; {
-			case record.Hidden(r.Slot, r.Key):
-				if own {
-					w.given.add(r)
-				}
-			case bytes.HasPrefix(r.Key, w.prefix) && (own || w.born.Has(r.Slot)):
-				if w.keysOnly {
-					r.Value = nil
-				}
-				out = append(out, Event{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value),
-					Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
-					Next: Position{From: WatchAfter, Version: v, Skip: i + 1}})
+		if v.Group() == w.group && slices.ContainsFunc(recs, w.clears) {
+			if w.at != from {
+				break // what came before is delivered first
 			}
+			return nil, w.gap("slots have come back to the group without their keys", h, limit)
 		}
-		if len(out) > before {
-			out[len(out)-1].Next.Skip = 0 // the rest of the entry has nothing to deliver
-		}
-		w.at, w.last, w.skip, w.part = lsn, v, 0, cluster.Version{}
+		out = w.takeEntry(out, v, recs)
 		b, w.passed = b[size:], w.passed+int64(size)
 	}
 	return out, nil
+}
+
+// takeEntry appends the events of one entry, and moves the position. Of inherited entries it leaves
+// out what has stayed with the other group.
+func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) []Event {
+	before, own := len(out), v.Group() == w.group
+	for i := w.skip; i < len(recs); i++ {
+		switch r := &recs[i]; {
+		case record.Hidden(r.Slot, r.Key):
+			if own && !w.given.add(r) && w.only.IsZero() { // one split is told at a time
+				w.from, w.skip, w.part = Position{From: WatchAfter, Version: v, Skip: i}, i, v
+				return out
+			}
+		case bytes.HasPrefix(r.Key, w.prefix) && (own || w.born.Has(r.Slot)):
+			if w.keysOnly {
+				r.Value = nil
+			}
+			out = append(out, Event{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value),
+				Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
+				Next: Position{From: WatchAfter, Version: v, Skip: i + 1}})
+		}
+	}
+	if len(out) > before {
+		out[len(out)-1].Next.Skip = 0 // the rest of the entry has nothing to deliver
+	}
+	w.at, w.last, w.skip, w.part = v.LSN(), v, 0, cluster.Version{}
+	return out
 }
 
 // again makes the watch look once more without waiting.

@@ -40,11 +40,22 @@ type splitNote struct {
 	slots cluster.SlotSet
 }
 
-func (s *splitNote) add(r *record.Record) {
-	if r.IsNote() {
-		_, s.to = record.SignGroups(r.Value)
-		s.slots = s.slots.Union(r.Slot.Shard().Slots())
+// add takes a hidden record. It returns false for the note of another split.
+func (s *splitNote) add(r *record.Record) bool {
+	if !r.IsNote() {
+		return true
 	}
+	_, to := record.SignGroups(r.Value)
+	if !s.to.IsZero() && to != s.to {
+		return false
+	}
+	s.to, s.slots = to, s.slots.Union(r.Slot.Shard().Slots())
+	return true
+}
+
+// clears reports whether an assignment empties a watched shard by this record, with no deletions.
+func (w *watch) clears(r record.Record) bool {
+	return r.Tombstone && r.Empties() && r.Slot.Shard().Slots().Overlaps(prefixSlots(w.prefix))
 }
 
 // tellSplit returns a SplitError if the last entry has noted that watched slots have left. It goes

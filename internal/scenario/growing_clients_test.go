@@ -32,16 +32,16 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 		leaders, spare := []int{0}, 11
 		for born := 1; born <= 10; born++ {
 			from := leaders[0]
-			follow(t, c, born, from)
+			must(t, c.Node(born).Replicate(cr.ctx, kvtest.ID(from)))
 			cr.during(func() { halve(t, c, from, born) })
 			leaders = append(leaders[1:], from, born)
 			// In turn the old group moves, and the new one.
 			mover := &leaders[len(leaders)-1-born%2]
-			follow(t, c, spare, *mover)
+			must(t, c.Node(spare).Replicate(cr.ctx, kvtest.ID(*mover)))
 			cr.during(func() {
 				must(t, healing(func() error { return c.Node(*mover).HandOver(cr.ctx, kvtest.ID(spare)) }))
 			})
-			inSync(t, c, *mover)
+			allInSync(t, c, *mover)
 			must(t, c.Node(*mover).Detach(cr.ctx))
 			must(t, c.Node(*mover).Reset(cr.ctx))
 			*mover, spare = spare, *mover

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/replica"
 )
 
 // The keys b, c, d and a lie in the four quarters of the slots, in that order.
@@ -32,7 +33,7 @@ func delayLinks(c *kvtest.Cluster, d time.Duration) {
 	}
 }
 
-// halve gives the upper half of a primary's slots to replicas.
+// halve gives the upper half of a primary's slots to replicas, of which the first one leads them.
 func halve(t *testing.T, c *kvtest.Cluster, from int, to ...int) cluster.GroupID {
 	t.Helper()
 	g, _ := c.Node(from).View().GroupOf(cluster.NodeID(kvtest.ID(from)))
@@ -43,8 +44,25 @@ func halve(t *testing.T, c *kvtest.Cluster, from int, to ...int) cluster.GroupID
 	id, err := c.Node(from).Split(within(t, time.Minute),
 		cluster.Slots(slots[len(slots)/2], slots[len(slots)-1]), ids)
 	must(t, err)
-	settle(t, c)
+	allInSync(t, c, to[0])
+	for _, i := range to[1:] { // one that was further ahead may have won
+		if c.Node(i).Status().Role == replica.RolePrimary {
+			must(t, healing(func() error { return c.Node(i).HandOver(t.Context(), ids[0]) }))
+			allInSync(t, c, to[0])
+		}
+	}
 	return id
+}
+
+// allInSync waits until all members of a node's group are in sync, and all nodes know.
+func allInSync(t *testing.T, c *kvtest.Cluster, i int) {
+	t.Helper()
+	c.WaitStatus(i, "a group in sync", func(kv.Status) bool {
+		g, _ := c.Coordinator.View().GroupOf(cluster.NodeID(kvtest.ID(i)))
+		return !g.Primary.IsZero() && g.Transition.Kind == cluster.NoTransition &&
+			len(g.InSync()) == len(g.Members)
+	})
+	settle(t, c)
 }
 
 // toHalve returns a cluster of n nodes, of which the first ones are a group that node 0 leads.
@@ -95,8 +113,6 @@ func TestEveryPositionOutlastsSplits(t *testing.T) {
 		_, err := out.Write(t.Context(), &b)
 		must(t, err)
 		halve(t, c, 0, 2, 3, 4)
-		inSync(t, c, 3)
-		inSync(t, c, 4)
 		halve(t, c, 2, 3, 4) // before the group has written anything
 		if _, err := out.Write(t.Context(), &b); !errors.Is(err, kv.ErrCrossGroup) {
 			t.Errorf("a batch over all parts: %v", err)
@@ -105,7 +121,6 @@ func TestEveryPositionOutlastsSplits(t *testing.T) {
 		must(t, err)
 		setEach(t, out, "a=2 b=2 c=2 d=2")
 		halve(t, c, 0, 1)
-		inSync(t, c, 4)
 		c.Kill(3)
 		_, err = c.Node(4).Failover(within(t, time.Minute), kv.FailoverOptions{})
 		must(t, err)
@@ -158,6 +173,14 @@ func TestWatchOfOneGroupIsToldOfASplit(t *testing.T) {
 		check("{b}=1 {b}=2", p, "{b}", kv.Start)
 		check("{a}=1 {a}=2", p, "{a}", kv.Start, kv.AllGroups())
 		check("{b}=1 {b}=2", r, "{b}", kv.Start, kv.AllGroups())
+
+		must(t, r.ReleaseSlots(t.Context(), told.Slots))
+		settle(t, c)
+		_, err = p.AssignSlots(t.Context(), told.Slots)
+		must(t, err)
+		if got, err := yielded(t, p, "", told.Resume); len(got) != 1 || !errors.Is(err, kv.ErrVersionGone) {
+			t.Errorf("slots that come back empty: %q, %v", eventTexts(got), err)
+		}
 	})
 }
 
