@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/kvcache"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/replica"
 )
 
 // Scenario 63: clients of every kind work through ten splits and ten moves.
@@ -41,6 +42,7 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 			cr.during(func() {
 				must(t, healing(func() error { return c.Node(*mover).HandOver(cr.ctx, kvtest.ID(spare)) }))
 			})
+			c.WaitState(spare, replica.Primary)
 			allInSync(t, c, *mover)
 			must(t, c.Node(*mover).Detach(cr.ctx))
 			must(t, c.Node(*mover).Reset(cr.ctx))

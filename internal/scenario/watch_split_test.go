@@ -48,6 +48,7 @@ func halve(t *testing.T, c *kvtest.Cluster, from int, to ...int) cluster.GroupID
 	for _, i := range to[1:] { // one that was further ahead may have won
 		if c.Node(i).Status().Role == replica.RolePrimary {
 			must(t, healing(func() error { return c.Node(i).HandOver(t.Context(), ids[0]) }))
+			c.WaitState(to[0], replica.Primary)
 			allInSync(t, c, to[0])
 		}
 	}
