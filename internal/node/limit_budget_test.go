@@ -1,0 +1,23 @@
+package node
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/internal/synctest"
+)
+
+func TestNodesShareABudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := Config{SyncBytesPerSecond: 1000, Budget: NewBudget(1000)}, time.Now()
+		for range 10 {
+			send, _ := c.limits()
+			if err := send.wait(t.Context(), 100); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began); took != time.Second-limitBurst {
+			t.Errorf("ten nodes sent the bytes of a second in %v", took)
+		}
+	})
+}
