@@ -306,7 +306,7 @@ func (g Group) equal(h Group) bool {
 	return g.ID == h.ID && g.Name == h.Name && g.Version == h.Version && g.Epoch == h.Epoch && g.Reign == h.Reign &&
 		g.First == h.First && g.Primary == h.Primary && g.Opener == h.Opener && g.Transition == h.Transition &&
 		g.Slots.Equal(h.Slots) && slices.Equal(g.Members, h.Members) && g.Move.equal(h.Move) &&
-		g.Copies == h.Copies && g.Splitting.Equal(h.Splitting) // Birth never changes
+		g.Home == h.Home && g.Copies == h.Copies && g.Splitting.Equal(h.Splitting) // Birth never changes
 }
 
 // withNode returns the next view, in which n is known.

@@ -16,7 +16,8 @@ func growthIn(c Command) bool {
 // grown reports whether the view needs formatGrowth.
 func (v View) grown() bool {
 	for _, g := range v.Groups {
-		if g.Copies != 0 || !g.Splitting.IsZero() || !g.Birth.IsZero() || !g.Move.IsZero() {
+		if g.Copies != 0 || !g.Splitting.IsZero() || !g.Birth.IsZero() || !g.Move.IsZero() ||
+			g.Home != "" {
 			return true
 		}
 	}
@@ -31,7 +32,8 @@ func appendGrowth(b []byte, g Group) []byte {
 		b = append(b, id[:]...)
 	}
 	b = binary.AppendUvarint(appendSlots(b, g.Birth.Slots), uint64(g.Birth.Epoch))
-	return appendMove(binary.AppendUvarint(b, uint64(g.Birth.End)), g.Move)
+	b = appendMove(binary.AppendUvarint(b, uint64(g.Birth.End)), g.Move)
+	return appendText(b, string(g.Home))
 }
 
 func (r *reader) growthOf(g *Group) {
@@ -40,7 +42,7 @@ func (r *reader) growthOf(g *Group) {
 		g.Birth.From = append(g.Birth.From, GroupID(r.id()))
 	}
 	g.Birth.Slots, g.Birth.Epoch, g.Birth.End = r.slots(), Epoch(r.number()), LSN(r.number())
-	g.Move = r.move()
+	g.Move, g.Home = r.move(), NodeID(r.text(MaxNodeID))
 }
 
 func appendPlan(b []byte, p SplitPlan) []byte {

@@ -43,7 +43,7 @@ func (id NodeID) Host() string {
 type Move struct {
 	To     []NodeID // the nodes that are to be in sync; more than one only for a split
 	From   NodeID   // the member that leaves after that, or ""
-	Lead   bool     // the first of To is to lead
+	Lead   bool     // the first of To is to lead; unless this is a split, it becomes Group.Home
 	Slots  SlotSet  // if not empty, the group splits, and these slots leave with To
 	Reason string   // for people
 }
@@ -144,10 +144,13 @@ func (v View) planMove(g *Group, c PlanMove) error {
 		return fmt.Errorf("%w: another move or split of group %s is planned", ErrRefused, g.ID)
 	}
 	m.To = slices.Clone(m.To)
-	if g.Move = m; m.Slots.IsEmpty() {
-		return nil
+	if g.Move = m; !m.Slots.IsEmpty() {
+		return g.planSplit(m.split())
 	}
-	return g.planSplit(m.split())
+	if m.Lead {
+		g.Home = m.To[0]
+	}
+	return nil
 }
 
 func isText(s string, limit int) bool { return len(s) <= limit && utf8.ValidString(s) }
@@ -203,6 +206,9 @@ func (v View) checkPlacement(bad func(string, ...any)) {
 	for id, g := range v.Groups {
 		if err := g.Move.check(); err != nil {
 			bad("group %s: %w", id, err)
+		}
+		if !isText(string(g.Home), MaxNodeID) {
+			bad("group %s: its home is no node ID", id)
 		}
 	}
 }

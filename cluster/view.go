@@ -84,6 +84,9 @@ type Group struct {
 	Splitting SplitPlan // the split that is intended, if any
 	Move      Move      // the change of place that is under way, if any
 	Birth     Birth
+	// Home is the node that the last move chose to lead, or "". With Placement.Spread it gets the
+	// group back after a failover, so that a restart leaves the hosts as even as they were.
+	Home NodeID
 	// Copies is how many members must be in sync before other groups drop their old copies of this
 	// group's shards. A split sets it for both parts.
 	Copies int

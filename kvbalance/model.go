@@ -93,17 +93,20 @@ func (p *planner) addHosts(hosts Hosts) {
 		p.hosts = append(p.hosts, p.byID[id])
 	}
 	// Hosts that are gone or drained count here, so that the loss of a zone does not bend the rule.
-	for p.perZone = 1; ; p.perZone++ {
-		var places []*host
-		for _, h := range p.hosts {
-			if p.fits(h, places) {
-				places = append(places, h)
-			}
-		}
-		if len(places) >= min(p.copies, len(p.hosts)) {
-			return
+	for p.apart(p.hosts) < min(p.copies, len(p.hosts)) {
+		p.perZone++
+	}
+}
+
+// apart returns how many of the hosts can have a copy of one group, up to the copies wanted.
+func (p *planner) apart(hosts []*host) int {
+	var places []*host
+	for _, h := range hosts {
+		if len(places) < p.copies && p.fits(h, places) {
+			places = append(places, h)
 		}
 	}
+	return len(places)
 }
 
 func (p *planner) addGroup(of cluster.Group) {

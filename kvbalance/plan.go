@@ -23,6 +23,7 @@ func Plan(v cluster.View, hosts Hosts, sizes Sizes) []Step {
 	slices.SortStableFunc(urgent, func(a, b *group) int { return len(a.keep) - len(b.keep) })
 	settled := true
 	for _, g := range urgent {
+		p.nowhere(g)
 		settled = p.tend(g) && settled
 	}
 	if settled && v.Placement.Spread {
@@ -53,7 +54,7 @@ func (p *planner) tend(g *group) (settled bool) {
 		return true
 	case !g.Splitting.IsZero():
 		p.awaitSplit(g)
-	case p.trim(g), p.mend(g):
+	case p.trim(g), p.mend(g), p.bringHome(g):
 	default:
 		i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return !p.sound(m) })
 		if i >= 0 {
@@ -113,67 +114,26 @@ func (p *planner) leave(g *group, m cluster.Member, why string) bool {
 	if len(stay) < p.copies && !isNew(m) && !slices.Contains(stay, p.hostOf(m.Node)) {
 		return false
 	}
+	if p.apart(stay) < p.apart(p.soundHosts(g.Group)) {
+		return false // it would cost a zone
+	}
 	leave := cluster.Leave{On: g.On(), Member: m.MemberID, Copies: min(len(stay), p.copies)}
 	p.propose(g, m.Node, leave, why)
 	return true
 }
 
-// mend plans a copy that the group lacks. It returns false if it lacks none, or can get none.
-func (p *planner) mend(g *group) bool {
-	if len(g.keep) >= p.copies {
+// bringHome gives a group back to the node that is to lead it, or makes the primary that node.
+func (p *planner) bringHome(g *group) bool {
+	i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return m.Node == g.Home })
+	switch want := p.view.Placement; {
+	case !want.Spread || want.Paused || g.Home == g.Primary.Node:
 		return false
+	case i < 0:
+		m := cluster.Move{To: []cluster.NodeID{g.Primary.Node}, Lead: true, Reason: "it has no home yet"}
+		p.propose(g, m.To[0], cluster.PlanMove{On: g.On(), View: p.view.Version, Move: m}, m.Reason)
+		return true
 	}
-	move := cluster.Move{Reason: fmt.Sprintf("it has %d of %d copies", len(g.keep), p.copies)}
-	if len(g.extra) > 0 {
-		m := g.extra[len(g.extra)-1]
-		move.From, move.Reason = m.Node, p.misplaced(m)
-	}
-	kept := p.places(g.keep)
-	free := func(h *host) bool { return memberOn(g.Group, h.ID) == "" && p.fits(h, kept) }
-	to := p.emptiest(g, free)
-	if to == nil {
-		p.nowhere(g, move.Reason, slices.ContainsFunc(p.hosts,
-			func(h *host) bool { return h.active() && free(h) }))
-		return false
-	}
-	for _, h := range p.hosts {
-		if p.peersFirst(h, to) < 0 && h.Away && !h.Gone && !h.Draining && free(h) {
-			p.wait(g, move.From, fmt.Sprintf("%s, and peer %q may yet come", move.Reason, h.ID))
-			return true
-		}
-	}
-	move.To = []cluster.NodeID{p.nodeFor(to, g)}
-	p.begin(g, move)
-	return true
-}
-
-func (p *planner) misplaced(m cluster.Member) string {
-	return cmp.Or(p.unwanted(m), "two copies are on one host or in one zone")
-}
-
-// nowhere says which copies of a group have no place.
-func (p *planner) nowhere(g *group, lack string, forRoom bool) {
-	why := "; nowhere to go: every host or zone that is left has a copy"
-	if forRoom {
-		why = fmt.Sprintf("; nowhere to go: no host can take %d bytes now", g.bytes)
-	}
-	for _, m := range g.extra {
-		p.wait(g, m.Node, p.misplaced(m)+why)
-	}
-	if len(g.extra) == 0 {
-		p.wait(g, "", lack+why)
-	}
-}
-
-// emptiest returns the best host for a new copy among those that are ok, or nil.
-func (p *planner) emptiest(g *group, ok func(*host) bool) (best *host) {
-	for _, h := range p.hosts {
-		if h.takes(g) && ok(h) &&
-			(best == nil || cmp.Or(p.peersFirst(h, best), cmp.Compare(h.holds, best.holds)) < 0) {
-			best = h
-		}
-	}
-	return best
+	return !p.hostOf(g.Home).ailing() && p.relieve(g, g.keep[i:i+1], "that node is its home")
 }
 
 // emptyNodes plans what becomes of the data on nodes that are in no group.

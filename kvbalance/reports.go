@@ -153,11 +153,8 @@ func (r *runner) inputs(v cluster.View) (Hosts, Sizes) {
 // no other report.
 func (r *runner) holds(v cluster.View) map[cluster.NodeID]cluster.GroupID {
 	out := map[cluster.NodeID]cluster.GroupID{}
-	for id, n := range r.nodes {
-		if _, member := v.GroupOf(id); member {
-			continue
-		}
-		if s := n.Status(); hasData(s) {
+	for id, s := range r.status {
+		if _, member := v.GroupOf(id); !member && hasData(s) {
 			out[id] = s.Holds
 		}
 	}

@@ -18,6 +18,7 @@ import (
 const (
 	defaultGoneAfter = 10 * time.Minute
 	stepTimeout      = 15 * time.Second
+	roundGap         = 20 * time.Millisecond // views come in bursts
 	retryMin         = 50 * time.Millisecond
 	retryMax         = 10 * time.Second
 )
@@ -45,6 +46,7 @@ func Run(ctx context.Context, l Local, o Options) error {
 	wg.Go(func() { r.watch(ctx) })
 	for ok := true; ok; ok = pause(ctx, r.rest, r.wake) {
 		r.round(ctx)
+		pause(ctx, roundGap, nil)
 	}
 	return nil
 }
@@ -62,9 +64,10 @@ type runner struct {
 	health   health
 
 	// Of the present round.
-	nodes map[cluster.NodeID]*kv.Node
-	errs  []error
-	rest  time.Duration // the longest pause before the next one
+	nodes  map[cluster.NodeID]*kv.Node
+	status map[cluster.NodeID]kv.Status
+	errs   []error
+	rest   time.Duration // the longest pause before the next one
 }
 
 // failure holds a step back that has failed.
@@ -89,12 +92,14 @@ func (r *runner) watch(ctx context.Context) {
 func (r *runner) round(ctx context.Context) {
 	v := r.Coordinator.View()
 	r.nodes, r.errs, r.rest = map[cluster.NodeID]*kv.Node{}, nil, retryMax
+	r.status = map[cluster.NodeID]kv.Status{}
 	for _, n := range r.local.Nodes() {
-		r.nodes[cluster.NodeID(n.Status().ID)] = n
+		s := n.Status()
+		r.nodes[cluster.NodeID(s.ID)], r.status[cluster.NodeID(s.ID)] = n, s
 	}
 	// A view that does not know this process may be far out of date.
-	first := r.nodes[cluster.NodeID(r.ID)]
-	if first == nil || v.Nodes[cluster.NodeID(r.ID)].Incarnation != first.Status().Incarnation {
+	first, open := r.status[cluster.NodeID(r.ID)]
+	if !open || v.Nodes[cluster.NodeID(r.ID)].Incarnation != first.Incarnation {
 		return
 	}
 	if r.began.IsZero() {

@@ -69,8 +69,7 @@ func (h *health) trouble(fault error) string {
 func (r *runner) fault(v cluster.View) error {
 	fault, before := r.health.opening, r.health.incoming
 	r.health.opening, r.health.incoming = nil, map[cluster.NodeID]progress{}
-	for id, n := range r.nodes {
-		s := n.Status()
+	for id, s := range r.status {
 		if s.State == replica.Failed {
 			fault = fmt.Errorf("node %q has failed: %w", id, s.Reason)
 		}
@@ -143,8 +142,8 @@ func (r *runner) tendNodes(ctx context.Context, v cluster.View) bool {
 func (r *runner) retire(ctx context.Context, v cluster.View) bool {
 	before := r.idle
 	r.idle = map[cluster.NodeID]time.Time{}
-	for id, n := range r.nodes {
-		if string(id) != r.ID && !needed(v, id) && !hasData(n.Status()) {
+	for id, s := range r.status {
+		if string(id) != r.ID && !needed(v, id) && !hasData(s) {
 			r.idle[id] = cmp.Or(before[id], time.Now())
 		}
 	}

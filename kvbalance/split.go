@@ -41,7 +41,7 @@ func (b *balancer) split(tooLarge bool) bool {
 func (b *balancer) amount(g *group, to *host) int64 {
 	one, gap := int64(b.lead), g.leader.leads-to.leads
 	if shares := (g.weight + one/2) / one; shares >= 2 {
-		return g.weight / shares * (shares / 2) // halves are cheaper to split again
+		return min(gap/2, g.weight/shares*(shares/2)) // halves are cheaper to split again
 	}
 	// A sliver would cost a group, and help little.
 	return min(gap/2, max(g.leader.leads-one, b.lead.slack()))
