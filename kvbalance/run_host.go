@@ -47,7 +47,7 @@ type progress struct {
 	failed uint64 // the node's count of failed syncs before this copy
 }
 
-// trouble returns the text for the view. It outlasts the fault, which ends when the copy is withdrawn.
+// trouble returns the text for the view. It outlasts the fault, which ends with the move.
 func (h *health) trouble(fault error) string {
 	if fault == nil {
 		if time.Now().After(h.until) {

@@ -1,0 +1,57 @@
+//go:build !race
+
+// With the race detector these tests would take minutes.
+
+package kvbalance
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	tc "github.com/hessonite/kv/internal/testcluster"
+)
+
+func TestRunGrowsAndShrinks(t *testing.T) {
+	tc.Bubble(t, func(t *testing.T) {
+		f := founded(t, true)
+		verify := f.load(1000)
+		f.start(3)
+		f.even(3, 4)
+		f.start(4)
+		f.even(4, 5)
+		f.drain(3, 4)
+		f.even(5, 3)
+		verify()
+		f.until("empty nodes are retired", func(v cluster.View) bool {
+			return len(v.Nodes) == 3*len(v.Groups)+2
+		})
+	})
+}
+
+func source(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Primary.Node }
+func leaver(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Move.From }
+
+func TestScenario64HostsComeAndGo(t *testing.T) {
+	tc.Bubble(t, func(t *testing.T) {
+		f := founded(t, true)
+		verify := f.load(1000)
+		reboot := func(i int) {
+			f.kill(i)
+			time.Sleep(goneAfter / 2)
+			f.start(i)
+		}
+		f.start(3)
+		reboot(f.midMove(target))
+		f.even(3, 4)
+		f.start(4, 5, 6, 7, 8, 9)
+		reboot(f.midMove(source))
+		f.even(4, 10)
+		f.drain(3, 4, 5, 6, 7, 8, 9)
+		f.kill(f.midMove(leaver))
+		f.even(10, 3)
+		verify()
+	})
+}
+
+func TestScenario65CopyStalls(t *testing.T) { cannotTake(t, "stall", "not advanced") }
