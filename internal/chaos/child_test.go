@@ -36,6 +36,7 @@ type childArg struct {
 	Via                    map[string]string // by the address of a peer: its proxy, where the link begins
 	Asks                   bool              // its parent answers its system calls from the start
 	Host                   *hostArg          // if set, it runs on kvhost
+	Advertise              string            // of a host that is no peer
 }
 
 func (a childArg) raftDir() string { return filepath.Join(a.Dir, "raft") }

@@ -22,6 +22,10 @@ import (
 type hostArg struct {
 	Peers      []string
 	NameServer string
+
+	Spread              bool
+	SplitFloor          int64
+	GoneAfter, Patience time.Duration
 }
 
 // hostProgram is all that a service needs besides its own work.
@@ -30,6 +34,8 @@ func hostProgram(a childArg, log hclog.Logger) error {
 	defer stop()
 	h, err := kvhost.Open(ctx, kvhost.Options{
 		Cluster: group, ID: a.ID, Listen: a.Addr, Dir: a.dataDir(), Peers: a.Host.Peers, Logger: log,
+		Advertise: a.Advertise, Spread: a.Host.Spread, SplitFloor: a.Host.SplitFloor,
+		GoneAfter: a.Host.GoneAfter, Node: kv.Options{Patience: a.Host.Patience},
 	})
 	if err != nil {
 		return err
@@ -65,6 +71,7 @@ type hostService struct {
 	service
 	host *kvhost.Host
 	open sync.RWMutex // shared by requests, and taken for good when the work ends
+	load load
 }
 
 // The kinds of Call.

@@ -8,11 +8,14 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // site is a fleet that runs hostProgram. As with real machines, all hosts use one port, and each
@@ -27,13 +30,15 @@ type site struct {
 	last    netip.Addr   // that was given out
 	domains int          // that were given out
 	clients *clients
+	peers   int           // the first so many hosts
+	cpus    []unix.CPUSet // of each host; nil: all share all
 }
 
 // newSite prepares n hosts, all of them peers, and starts none. It fills in the Peers and the
 // NameServer of arg.
-func newSite(t *testing.T, n int, arg hostArg) *site {
+func newSite(t testing.TB, n int, arg hostArg) *site {
 	watchRaces(t)
-	s := &site{fleet: &fleet{t: t}, arg: arg, dns: newNameServer(t)}
+	s := &site{fleet: &fleet{t: t}, arg: arg, dns: newNameServer(t), peers: n}
 	s.arg.NameServer = s.dns.conn.LocalAddr().String()
 	s.last = netip.AddrFrom4([4]byte{127, byte(1 + rand.IntN(200)), byte(rand.IntN(256)), 0})
 	dir, free := t.ArtifactDir(), freeAddrs(t, n+1)
@@ -54,7 +59,7 @@ func newSite(t *testing.T, n int, arg hostArg) *site {
 
 // watchRaces lets the test fail if a host reports a data race. It goes by files, because a process
 // that is killed has no exit code.
-func watchRaces(t *testing.T) {
+func watchRaces(t testing.TB) {
 	path := filepath.Join(t.TempDir(), "race")
 	t.Setenv("GORACE", "exitcode=0 atexit_sleep_ms=0 log_path="+path)
 	t.Cleanup(func() {
@@ -100,7 +105,11 @@ func (s *site) newAddrs() {
 func (s *site) start(hosts ...int) {
 	s.arg.Peers = nil
 	for i, p := range s.procs {
-		s.arg.Peers = append(s.arg.Peers, p.id()+"="+net.JoinHostPort(s.names[i], s.port))
+		if addr := net.JoinHostPort(s.names[i], s.port); i < s.peers {
+			s.arg.Peers = append(s.arg.Peers, p.id()+"="+addr)
+		} else {
+			p.arg.Advertise = addr
+		}
 	}
 	errs := make([]error, len(s.procs))
 	var wg sync.WaitGroup
@@ -108,13 +117,30 @@ func (s *site) start(hosts ...int) {
 		s.procs[i].arg.Addr = net.JoinHostPort(s.addrs[i].String(), s.port)
 		s.dns.addrs.Store(s.names[i], s.addrs[i])
 		wg.Go(func() {
-			if errs[i] = s.procs[i].start(); errs[i] == nil {
+			if errs[i] = s.launch(i); errs[i] == nil {
 				s.clients.hostIsUp(i, time.Time{})
 			}
 		})
 	}
 	wg.Wait()
 	must(s.t, errors.Join(errs...))
+}
+
+// launch starts a host on its processors. A process inherits those of the thread that starts it.
+func (s *site) launch(i int) error {
+	if s.cpus == nil {
+		return s.procs[i].start()
+	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var all unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &all); err != nil {
+		return err
+	}
+	if err := unix.SchedSetaffinity(0, &s.cpus[i]); err != nil {
+		return err
+	}
+	return errors.Join(s.procs[i].start(), unix.SchedSetaffinity(0, &all))
 }
 
 // disturb sends hosts a signal at once, whatever requests they have in their hands.
