@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ type fleet struct {
 
 // proc is one process, over all its lives.
 type proc struct {
+	program string // "": this test binary
+
 	mu      sync.Mutex
 	arg     childArg // of its present life; its ID changes when it is replaced
 	cmd     *exec.Cmd
@@ -116,7 +119,7 @@ func (p *proc) start() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(os.Args[0])
+	cmd := exec.Command(cmp.Or(p.program, os.Args[0]))
 	cmd.Env = append(os.Environ(), childEnv+"="+string(arg))
 	cmd.Stderr = os.Stderr
 	if err := p.breaker.begin(cmd, p.arg.Dir); err != nil {

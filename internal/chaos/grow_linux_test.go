@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"syscall"
 	"testing"
@@ -18,6 +22,7 @@ var (
 	growPause   = flag.Duration("pause", 40*time.Millisecond, "of such a client after each write")
 	growKills   = flag.Int("kills", 1, "how many times TestHostsGrow kills a host")
 	growCalm    = flag.Duration("calm", time.Second, "how long TestHostsGrow works without growth")
+	growRace    = flag.Bool("racehosts", false, "-race applies to the hosts of TestHostsGrow too")
 	growGone    = flag.Duration("gone", 0,
 		"GoneAfter in TestHostsGrow; if set, some killed hosts stay down until they are replaced")
 )
@@ -32,10 +37,10 @@ var growthPhases = []struct {
 	name         string
 	hosts, views int
 }{
-	{"a fourth host", 4, 30},
-	{"a fifth host", 5, 30},
-	{"back to four", 4, 15},
-	{"back to three", 3, 15},
+	{"a fourth host", 4, 60},
+	{"a fifth host", 5, 60},
+	{"back to four", 4, 40},
+	{"back to three", 3, 40},
 }
 
 // cycle takes one new cluster through all phases. Groups do not merge, so a cluster that has been
@@ -62,11 +67,15 @@ func TestHostsGrow(t *testing.T) {
 	if *growEntries == 0 {
 		arg.Patience = time.Minute // the default run has to pass on an overloaded machine
 	}
+	program := hostBinary(t)
 	for n := 0; n == 0 || n*len(growthPhases) < *growKills; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := cycle{
 				growingSite: newGrowingSite(t, mostHosts, entries, arg),
 				rnd:         rand.New(rand.NewPCG(seed, uint64(n))), mended: mended,
+			}
+			for _, p := range c.procs {
+				p.program = program
 			}
 			c.play(*growKills - n*len(growthPhases))
 		})
@@ -77,10 +86,29 @@ func TestHostsGrow(t *testing.T) {
 	}
 }
 
+// hostBinary returns this test binary without the race detector. With it, thirty nodes on a small
+// or busy machine cannot keep their leases.
+func hostBinary(t *testing.T) string {
+	info, ok := debug.ReadBuildInfo()
+	race := debug.BuildSetting{Key: "-race", Value: "true"}
+	if *growRace || !ok || !slices.Contains(info.Settings, race) {
+		return os.Args[0]
+	}
+	path := filepath.Join(t.TempDir(), "host")
+	build := exec.CommandContext(t.Context(),
+		"go", "test", "-c", "-race=false", "-vet=off", "-o", path)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %v\n%s", build, err, out)
+	}
+	return path
+}
+
 func (c *cycle) play(kills int) {
 	defer c.noErrors()
 	c.add(0, 1, 2)
 	began := c.until("the founding", survey.idle).at
+	// One batch may be much of a small cluster. Groups would split for that, before their time.
+	must(c.t, c.procs[0].call("Pause", true, new(int), c.patience()))
 	c.fill()
 	c.t.Logf("%d entries are filled in after %.1f s", c.entries, time.Since(began).Seconds())
 	c.beginClients()
@@ -88,6 +116,7 @@ func (c *cycle) play(kills int) {
 		time.Sleep(*growCalm)
 		return c.until("an idle cluster", survey.idle)
 	})
+	must(c.t, c.procs[0].call("Pause", false, new(int), c.patience()))
 	for i, turn := range c.rnd.Perm(len(growthPhases)) {
 		p := growthPhases[i]
 		var k *kill

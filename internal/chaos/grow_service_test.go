@@ -65,6 +65,14 @@ func writeByGroup(ctx context.Context, node *kv.Node, from, to int) error {
 	return nil
 }
 
+// Pause pauses or resumes moves.
+func (s *hostService) Pause(paused bool, _ *int) error {
+	if paused {
+		return s.host.Pause(context.Background())
+	}
+	return s.host.Resume(context.Background())
+}
+
 // Drain drains a host, and reports whether that is done. It waits only briefly.
 func (s *hostService) Drain(id string, done *bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
