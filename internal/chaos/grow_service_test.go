@@ -14,6 +14,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvbalance"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -78,7 +79,8 @@ func (s *hostService) Drain(id string, done *bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	err := s.host.Drain(ctx, id)
-	if *done = err == nil; ctx.Err() != nil {
+	// A copy has nowhere to go while its only place is slow to answer. The drain goes on.
+	if *done = err == nil; ctx.Err() != nil || errors.Is(err, kvhost.ErrNowhere) {
 		return nil
 	}
 	return err
