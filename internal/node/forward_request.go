@@ -52,7 +52,8 @@ func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (target,
 		t, ok = n.latestRoutes().to(slot)
 	}
 	switch {
-	case !ok && n.cfg.Hosted && len(r.targets) == 0: // the first group is yet to come
+	case !ok && n.cfg.Hosted && (len(r.targets) == 0 || len(n.coord.View().Former) == 0):
+		// The first owner of the slot is yet to come.
 		return target{}, both(&MovedError{Slot: slot}, errNotThere)
 	case !ok:
 		return target{}, &MovedError{Slot: slot}

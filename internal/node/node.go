@@ -59,6 +59,7 @@ type Node struct {
 	failedPlan atomic.Pointer[cluster.PlanSplit]
 	claim      atomic.Pointer[claim]
 	barred     atomic.Pointer[[]GivenSlots] // see barredSlots
+	leftover   atomic.Pointer[leftover]
 
 	store     atomic.Pointer[cluster.MemberID]
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused

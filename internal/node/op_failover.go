@@ -38,6 +38,14 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 			Err:  fmt.Errorf("%w: this node is the primary", ErrInvalid),
 			Hint: "run it on the replica that is to take over"}
 	}
+	if !g.Birth.IsZero() { // the store may be about to take the group's name
+		_ = n.soon(ctx, func() error {
+			if n.state.Load().machine.Group != g.ID {
+				return ErrBusy
+			}
+			return nil
+		})
+	}
 	if what := n.foreign(g); force && what != "" {
 		// It would have to drop that data, and it has no data of its group to lead with.
 		return FailoverResult{}, &OpError{Op: "failover",

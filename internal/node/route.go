@@ -13,8 +13,11 @@ type slotMap [cluster.NumShards]uint64
 func newSlotMap(s cluster.SlotSet) *slotMap {
 	var m slotMap
 	for first, last := range s.Ranges() {
-		for slot := int(first); slot <= int(last); slot++ {
-			m[slot/cluster.SlotsPerShard] |= 1 << (slot % cluster.SlotsPerShard)
+		for at := int(first); at <= int(last); {
+			bit := at % cluster.SlotsPerShard
+			count := min(int(last)+1-at, cluster.SlotsPerShard-bit)
+			m[at/cluster.SlotsPerShard] |= ^uint64(0) >> (cluster.SlotsPerShard - count) << bit
+			at += count
 		}
 	}
 	return &m

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -75,9 +76,25 @@ func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
 		}
 	}
 	if len(recs) > 0 {
+		d.letLeave(ctx, g)
 		d.write(ctx, v, recs)
 	}
 	return more || len(recs) > 0
+}
+
+// letLeave waits a moment for the members that have left to end their links. If the note reached only
+// some of them, one of those would have the longest log, and lead in place of the preferred one.
+func (d *dropper) letLeave(ctx context.Context, g cluster.Group) {
+	left := func(s *session) bool {
+		_, stays := g.Member(s.member.Node)
+		return !stays
+	}
+	const longest = 32 * time.Millisecond
+	for pause := time.Millisecond; pause <= longest; pause *= 2 {
+		if !slices.ContainsFunc(d.n.sessions.list(), left) || d.n.pauseFor(ctx, pause) != nil {
+			return
+		}
+	}
 }
 
 // heirOf returns the group that a shard has left with in a split of from, if that group or one that

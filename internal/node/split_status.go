@@ -34,21 +34,50 @@ func (n *Node) describeSplit(s *Status, g cluster.Group, r *reign) {
 	if !hasSplit(g) || s.Holds != g.ID {
 		return
 	}
-	bytes, owned := n.engine.ShardBytes(), newSlotMap(g.Slots)
-	for i, size := range bytes {
-		if size > 0 && owned[i] != 1<<cluster.SlotsPerShard-1 {
-			s.LeftoverKeys += int64(n.holdsIn(cluster.Shard(i).Slots().Minus(g.Slots)))
+	for range 3 { // again if shards are dropped meanwhile
+		shards := n.leftoverShards(g)
+		known := n.leftover.Load()
+		if known == nil || known.shards != shards {
+			known = n.countLeftover(g, &shards)
+		}
+		s.LeftoverKeys, s.Engine.Entries = known.keys, max(n.engine.Stats().Entries-known.keys, 0)
+		if known.keys == 0 || n.leftoverShards(g) == shards {
+			n.leftover.Store(known)
+			return
 		}
 	}
-	// Count anew, and subtract nothing: the other shards may have been dropped meanwhile.
-	if s.LeftoverKeys == 0 {
-		s.Engine.Entries = n.engine.Stats().Entries
-		return
-	}
-	s.Engine.Entries = 0
-	for shard := range g.Slots.Shards() {
-		if bytes[shard] > 0 {
-			s.Engine.Entries += int64(n.holdsIn(shard.Slots().Intersect(g.Slots)))
+}
+
+// leftover is the number of entries outside the group's slots. It is kept while their shards stay the
+// same, because counting takes a lock for each slot.
+type leftover struct {
+	shards leftoverShards
+	keys   int64
+}
+
+// leftoverShards describes the shards that hold something, and are not wholly the group's.
+type leftoverShards [cluster.NumShards]struct {
+	owned   uint64
+	bytes   int64
+	changed cluster.LSN
+}
+
+func (n *Node) leftoverShards(g cluster.Group) (out leftoverShards) {
+	owned, changed := newSlotMap(g.Slots), n.engine.Changed()
+	for i, bytes := range n.engine.ShardBytes() {
+		if bytes > 0 && owned[i] != 1<<cluster.SlotsPerShard-1 {
+			out[i].owned, out[i].bytes, out[i].changed = owned[i], bytes, changed[i]
 		}
 	}
+	return out
+}
+
+func (n *Node) countLeftover(g cluster.Group, shards *leftoverShards) *leftover {
+	l := &leftover{shards: *shards}
+	for i := range shards {
+		if shards[i].bytes > 0 {
+			l.keys += int64(n.holdsIn(cluster.Shard(i).Slots().Minus(g.Slots)))
+		}
+	}
+	return l
 }

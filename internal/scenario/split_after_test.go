@@ -146,6 +146,13 @@ func TestScenario61AfterTheDrop(t *testing.T) {
 			r.comeBack(slots, r.leader(cluster.AllSlots().Minus(slots)))
 		})
 	}
+	splitCase(t, "a new group adopts no noted shard", func(t *testing.T, r *splitRig) {
+		fill(t, r.Node(0), "a", 40, 20)
+		must(t, r.trySplit())
+		time.Sleep(splitLag / 4)
+		must(t, r.Node(1).Detach(t.Context()))
+		r.comeBack(lowHalf, r.Node(1))
+	})
 	splitCase(t, "an assignment is decided late", func(t *testing.T, r *splitRig) {
 		fill(t, r.Node(0), "a", 40, 20)
 		must(t, r.trySplit())

@@ -92,10 +92,10 @@ func (r *splitRig) crash(i int) {
 	r.Restart(i)
 }
 
-// failOver orders a failover, which may lose against another one.
+// failOver orders a failover, which may lose against another one, or against the split.
 func (r *splitRig) failOver(i int, force bool) {
 	_, err := r.Node(i).Failover(within(r.t, time.Minute), kv.FailoverOptions{Force: force})
-	if !errors.Is(err, kv.ErrConflict) {
+	if !errors.Is(err, kv.ErrConflict) && !errors.Is(err, cluster.ErrUnknownNode) {
 		must(r.t, err)
 	}
 }

@@ -87,7 +87,7 @@ func TestScenario54SplitChangesNoKey(t *testing.T) {
 		must(t, r.Node(1).Set(t.Context(), keyIn(lowHalf), nil, kv.IfVersion(last)))
 		mustMatch(t, r.Node(1).Set(t.Context(), keyIn(lowHalf), nil, kv.IfVersion(last)), kv.ErrConflict)
 		_, err = r.Node(0).Get(t.Context(), keyIn(lowHalf), kv.LocalOnly())
-		if e, ok := errors.AsType[*kv.MovedError](err); !ok || string(e.NodeID) != r.Node(2).Status().Primary {
+		if e, ok := errors.AsType[*kv.MovedError](err); !ok || e.NodeID != "n3" {
 			t.Errorf("LocalOnly: %v", err)
 		}
 	})

@@ -118,7 +118,7 @@ func InSync(t testing.TB, c *kvtest.Cluster, i int) {
 // that its writes wait for.
 func counted(c *kvtest.Cluster, i int) {
 	each(c, func(j int, s kv.Status) bool {
-		return j == i || s.State != replica.Primary ||
+		return j == i || s.State != replica.Primary || s.Group != c.Node(i).Status().Group ||
 			slices.ContainsFunc(s.Replicas, func(r kv.ReplicaStatus) bool {
 				return r.ID == kvtest.ID(i) && r.InSync
 			})
