@@ -66,7 +66,9 @@ func TestPlacementRules(t *testing.T) {
 	late := plan(move)
 	try(SetHost{New: x}, nil)
 	try(late, ErrStaleCommand)
-	try(plan(move), nil)
+	if try(plan(move), nil); v.Groups[s.Group].Home != "x" {
+		t.Fatal(v)
+	}
 	try(plan(split), ErrRefused)
 	for _, m := range []Move{{}, split, {}} {
 		if try(plan(m), nil); !v.Groups[s.Group].Splitting.Equal(m.split()) {

@@ -23,8 +23,8 @@ func (s share) worth(from, to int64) bool {
 	return to < int64(s) && (s.over(from) || to < int64(s)-s.slack())
 }
 
-// gain measures how much more even two loads become if weight goes from one to the other. It is zero
-// for what a few writes could reverse, and for a weight that makes no difference.
+// gain measures how much more even two loads become if weight goes from one to the other. It is
+// zero for what a few writes could reverse, and for a weight that makes no difference.
 func (s share) gain(from, to, weight int64) float64 {
 	if rest := from - to - weight; rest > max(int64(s), weight)/20 && weight > int64(s)/100 {
 		return float64(weight) * float64(rest)

@@ -55,8 +55,8 @@ func (p *planner) advance(g *group) {
 	}
 }
 
-// copyNext plans the first copy that the move lacks, and reports whether there is one. They are made
-// one by one, because all come from the primary.
+// copyNext plans the first copy that the move lacks, and reports whether there is one. They are
+// made one by one, because all come from the primary.
 func (p *planner) copyNext(g *group) bool {
 	for _, id := range g.Move.To {
 		m, member := g.Member(id)
@@ -101,6 +101,15 @@ func (p *planner) stuck(g *group) string {
 		return "the split is no longer wanted"
 	case len(p.soundHosts(g.Group, to...)) < p.copies:
 		return "the part that stays would lack a copy"
+	case p.overshoots(g):
+		return "the sizes have changed, and the split would not help"
 	}
 	return ""
+}
+
+// overshoots reports whether a split would clearly leave its two hosts less even than they are.
+// That happens during a bulk load, and groups do not merge again.
+func (p *planner) overshoots(g *group) bool {
+	_, part := p.measure(g.Move.Slots)
+	return p.hostOf(g.Move.To[0]).leads-g.leader.leads > part+part/2
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // Plan returns the next steps. It is pure. Take any of them, and plan again on the view that
-// results. The plan is empty when nothing is left to improve, or the view has no Placement. Steps of
-// the kind Wait say what cannot be done, or not yet.
+// results. The plan is empty when nothing is left to improve, or the view has no Placement. Steps
+// of the kind Wait say what cannot be done, or not yet.
 func Plan(v cluster.View, hosts Hosts, sizes Sizes) []Step {
 	if v.Placement.Copies == 0 {
 		return nil

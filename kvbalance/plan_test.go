@@ -106,6 +106,18 @@ func TestPlanSplitsNothingInVain(t *testing.T) {
 	}
 }
 
+func TestPlanWithdrawsASplitThatNoLongerHelps(t *testing.T) {
+	w := newWorld(t, 1, 3, 0, spread())
+	even := w.sizes
+	clear(w.sizes[cluster.NumShards/3:])
+	for w.copied == 0 && w.step() {
+	}
+	w.sizes = even
+	if w.rests(); w.copied == 0 || len(w.v.Groups) != 3 {
+		t.Fatal(w.copied, w.v)
+	}
+}
+
 func TestPlanRollingRestartCopiesNothing(t *testing.T) {
 	for _, p := range []cluster.Placement{{Copies: 3}, spread()} {
 		for n := 3; n <= 7; n++ {
