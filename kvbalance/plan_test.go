@@ -206,11 +206,16 @@ func TestPlanPausesAndPaces(t *testing.T) {
 		t.Fatal(w.copied, waits)
 	}
 	w.place(func(p *cluster.Placement) { p.Paused = false })
+	w.rests()
+	for i := range 5 {
+		w.drain(i)
+	}
 	for w.step() {
 		busy := map[string]bool{}
 		for _, g := range w.v.Groups {
-			for _, m := range g.Members {
-				if in, out := "to "+m.Node.Host(), "from "+g.Primary.Node.Host(); m.Joining {
+			for _, id := range g.Move.To {
+				m, _ := g.Member(id)
+				if in, out := "to "+id.Host(), "from "+g.Primary.Node.Host(); !m.InSync {
 					if busy[in] || busy[out] {
 						t.Fatalf("two copies %s or %s:\n%v", in, out, w.v)
 					}
