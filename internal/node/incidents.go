@@ -73,6 +73,11 @@ func (n *Node) logTransition(t replica.Transition) {
 		args = append(args, "cause", t.Cause)
 	}
 	msg, remedy := n.incidents.of(t)
+	if t.Event.Kind == replica.Sealed {
+		if b := n.coord.View().Groups[t.To.Group].Birth; !b.IsZero() && t.To.Epoch == b.Epoch+1 {
+			n.incidents.sealed = false // the failover by which a group begins is no incident
+		}
+	}
 	trying := t.From.State == replica.Resyncing && t.To.State == replica.Stale ||
 		t.To.State == replica.Resyncing
 	switch {

@@ -81,8 +81,10 @@ func (k *leaseHolder) run(ctx context.Context) error {
 		case <-timer.C:
 		case <-k.wake:
 		}
+		// The lease counts from the question, so a slow answer must not put off the next one.
+		began := time.Now()
 		k.leaseBeat(ctx)
-		timer.Reset(every)
+		timer.Reset(max(every-time.Since(began), every/8))
 	}
 }
 
