@@ -17,6 +17,7 @@ type storeFaults struct {
 	full    atomic.Bool // no room for writes and syncs
 	broken  atomic.Bool // the next Apply fails
 	written written
+	engine  atomic.Pointer[storage.Engine] // of the present process
 }
 
 func (f *storeFaults) room() error {
@@ -35,6 +36,7 @@ func (f *storeFaults) apply() error {
 
 // wrap puts the faults before an engine.
 func (f *storeFaults) wrap(e storage.Engine) storage.Engine {
+	f.engine.Store(&e)
 	if d, ok := e.(storage.Durable); ok {
 		return &faultyDisk{Durable: d, f: f}
 	}

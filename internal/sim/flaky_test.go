@@ -95,6 +95,7 @@ func (f *flaky) Watch(ctx context.Context) iter.Seq[cluster.View] {
 func (f *flaky) keeper() cluster.Keeper { return f.Coordinator.(cluster.Keeper) }
 
 func (f *flaky) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
+	f.w.lookAtSeal(f.h, b)
 	if !f.w.faulty.Load() {
 		return f.keeper().Beat(ctx, b)
 	}

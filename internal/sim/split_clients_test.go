@@ -64,10 +64,17 @@ func (w *trial) someLine(r *rand.Rand) line {
 // readLine reads an entry in one of the ways that must show it, whichever group has it now.
 func (w *trial) readLine(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	l := w.someLine(r)
+	for _, h := range w.hosts { // one that has not heard of a split is the most likely to be wrong
+		if late := h.awake(); late != nil && len(late.View().Groups) < len(n.View().Groups) &&
+			r.IntN(2) == 0 {
+			n = late
+		}
+	}
 	age := min(time.Since(l.acked), time.Minute) * 9 / 10 // clocks drift
 	opts := pick(r, nil, []kv.ReadOption{kv.Linearizable()}, []kv.ReadOption{kv.AtLeast(l.version)},
 		[]kv.ReadOption{kv.Stale(age)})
-	ctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond) // other groups may answer
+	// Do not wait long: other groups may answer.
+	ctx, cancel := context.WithTimeout(ctx, pick(r, 100*time.Millisecond, 400*time.Millisecond))
 	defer cancel()
 	if it, ok := w.lookup(ctx, n, l.key, opts...); ok && it.Version != l.version {
 		w.fail("%q was acknowledged at %v, and %s answers %#v with version %q",

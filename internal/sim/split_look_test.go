@@ -172,3 +172,14 @@ func (w *trial) lookAtGiver(h *host, n *kv.Node, v cluster.View, g cluster.Group
 	}
 	return nil
 }
+
+// lookAtSeal checks that a member answers the first failover of a group under that group's name.
+func (w *trial) lookAtSeal(h *host, b cluster.Beat) {
+	if b.Group.IsZero() || b.Sealed.Transition != cluster.TransitionID(b.Group) {
+		return
+	}
+	name := (*h.store.engine.Load()).Base().History.Group
+	if g := w.newest().Groups[b.Group]; g.Epoch == g.Birth.Epoch && name != g.ID && g.Continues(name) {
+		w.fail("%s has sealed itself in group %.6v, and its store is of %.6v", h.id(), g.ID, name)
+	}
+}
