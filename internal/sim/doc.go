@@ -28,9 +28,14 @@
 // narrow and values large, or the rate of a sync is limited and values take longer than a link may
 // be silent (narrow_test.go).
 //
-// In one plan of ten, acknowledged writes may be lost: there the nemesis kills without looking, and
-// operators promote by force. In all others it destroys a store only while another member holds
-// everything.
+// Seeds from 1,000,000 on have four to seven nodes. Their group splits again and again, and copies
+// move from node to node, while faults hit each step of that (split_test.go). There, each key counts
+// once in all groups together, nothing is written to shards that have left, no shard is dropped
+// while it is needed, and all others are in the end. The watch covers all groups.
+//
+// In one of ten plans without splits, acknowledged writes may be lost: there the nemesis kills
+// without looking, and operators promote by force. In all others it destroys a store only while
+// another member holds everything.
 //
 // # What must hold
 //
@@ -47,8 +52,9 @@
 //
 // # Using it
 //
-//	go test ./internal/sim                                  200 seeds
+//	go test ./internal/sim                                  200 seeds, and 12 with splits
 //	go test ./internal/sim -run Seeds -seeds 20000          more
+//	go test ./internal/sim -run Seeds -plan split           only with splits
 //	go test ./internal/sim -run Seeds -seed 17 -count 20    one of them
 //	go test ./internal/sim -run Shrink -v -seed 17          the faults of that seed which it takes to fail
 //	go test ./internal/sim -run Defects -defects -v         planted defects, and the seeds that it takes to find each

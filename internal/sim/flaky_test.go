@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -16,6 +17,9 @@ type flaky struct {
 	cluster.Coordinator
 	w *trial
 	h *host
+
+	mu    sync.Mutex
+	heard cluster.View
 }
 
 var errLostAnswer = errors.New("the answer was lost")
@@ -35,7 +39,7 @@ func delay(ctx context.Context, d time.Duration) {
 	}
 }
 
-func (f *flaky) Propose(ctx context.Context, c cluster.Command) (cluster.View, error) {
+func (f *flaky) propose(ctx context.Context, c cluster.Command) (cluster.View, error) {
 	if _, ok := c.(cluster.ReleaseSlots); ok && f.h.unheard.CompareAndSwap(true, false) {
 		return cluster.View{}, fmt.Errorf("%w: %w", cluster.ErrUnavailable, errLostAnswer)
 	}
@@ -47,8 +51,7 @@ func (f *flaky) Propose(ctx context.Context, c cluster.Command) (cluster.View, e
 		x /= 4 // it is rare, and what it is refused for has been prepared
 	}
 	if _, ok := c.(cluster.Split); ok {
-		x /= 4
-		f.w.growth.proposing(ctx)
+		x /= 2
 	}
 	switch {
 	case x < 0.03: // decided, but the answer is lost
@@ -77,14 +80,16 @@ func (f *flaky) Propose(ctx context.Context, c cluster.Command) (cluster.View, e
 func (f *flaky) Watch(ctx context.Context) iter.Seq[cluster.View] {
 	return func(yield func(cluster.View) bool) {
 		if x, d := f.dice(); f.w.faulty.Load() && x < 0.3 {
-			delay(ctx, 10*d)
+			if !f.w.plan.split { // there it must be over when the faults are
+				d *= 10
+			}
+			delay(ctx, d)
 		}
 		for v := range f.Coordinator.Watch(ctx) {
-			if f.w.plan.split && f.w.faulty.Load() { // members hear of a split one by one
-				if x, d := f.dice(); x < 0.1 {
-					delay(ctx, d)
-				}
+			if d := f.h.deafFor(); d > 0 {
+				delay(ctx, d)
 			}
+			f.hear(v)
 			if !yield(v) {
 				return
 			}

@@ -28,6 +28,7 @@ type host struct {
 	joins   cluster.Incarnation        // likewise: which was seen joining,
 	joined  int64                      // and since when
 	held    atomic.Int64               // Unix ns of when it last went on after it was stopped
+	deaf    atomic.Int64               // Unix ns until which it hears of no new views
 	ordered atomic.Bool                // a command is under way that was given without a look (wander)
 	leaving atomic.Pointer[cluster.On] // on which it was proposed to leave its group (split)
 }

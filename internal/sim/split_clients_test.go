@@ -6,6 +6,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 )
 
 // doomedKeys are there from the start, and are deleted one by one. So a group's old copy of a shard
@@ -30,6 +31,7 @@ func (w *trial) startGrowthClients() {
 		w.client(16+k, 300*ms,
 			func(ctx context.Context, r *rand.Rand, n *kv.Node) { w.transfer(ctx, r, n, b) })
 	}
+	w.client(21, 40*ms, w.readBehind)
 	w.client(22, 400*ms, w.audit)
 	w.client(24, 60*ms, w.fillLog)
 	w.client(25, 200*ms, w.readOwnWrite)
@@ -64,12 +66,6 @@ func (w *trial) someLine(r *rand.Rand) line {
 // readLine reads an entry in one of the ways that must show it, whichever group has it now.
 func (w *trial) readLine(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	l := w.someLine(r)
-	for _, h := range w.hosts { // one that has not heard of a split is the most likely to be wrong
-		if late := h.awake(); late != nil && len(late.View().Groups) < len(n.View().Groups) &&
-			r.IntN(2) == 0 {
-			n = late
-		}
-	}
 	age := min(time.Since(l.acked), time.Minute) * 9 / 10 // clocks drift
 	opts := pick(r, nil, []kv.ReadOption{kv.Linearizable()}, []kv.ReadOption{kv.AtLeast(l.version)},
 		[]kv.ReadOption{kv.Stale(age)})
@@ -79,6 +75,27 @@ func (w *trial) readLine(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	if it, ok := w.lookup(ctx, n, l.key, opts...); ok && it.Version != l.version {
 		w.fail("%q was acknowledged at %v, and %s answers %#v with version %q",
 			l.key, l.version, n.Status().ID, opts, it.Version)
+	}
+}
+
+// readBehind writes to a new group, and reads at a node that has not heard of it, if there is one.
+func (w *trial) readBehind(ctx context.Context, r *rand.Rand, _ *kv.Node) {
+	key, v := mainKey("behind", r.IntN(1000)), w.newest()
+	g, _ := v.Owner(cluster.KeySlot(key))
+	for _, i := range r.Perm(len(w.hosts)) {
+		late, p := w.hosts[i].awake(), w.running(g.Primary.Node)
+		if late == nil || p == nil || late.View().Knows(g.ID) {
+			continue
+		}
+		wrote, err := w.put(ctx, p, key, "new")
+		if err != nil {
+			return
+		}
+		delay(ctx, 2*time.Millisecond)
+		if it, ok := w.lookup(ctx, late, key, kv.Stale(time.Millisecond)); ok && later(wrote, it.Version) {
+			w.fail("%s answers a stale read of %q from a shard that has left", nodeID(i), key)
+		}
+		return
 	}
 }
 

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"time"
@@ -132,34 +133,32 @@ func (w *trial) finishGrowing() {
 }
 
 // splitCalmly splits once more in some runs. Whatever the faults have left behind, it succeeds.
-// Where the log is long, nothing is copied for it, and a watch has no gap.
+// Where the log is long, no watch has a gap. Voters are never calm for certain: they may elect.
 func (w *trial) splitCalmly() {
 	r, ctx := w.rng(6), within(w.t, time.Minute)
 	g := w.someGroup(r)
 	p := w.drawSplit(r, g)
-	if p.IsZero() || r.IntN(3) > 0 {
+	if p.IsZero() || w.plan.raft || w.plan.logBytes < 1<<20 && r.IntN(4) > 0 {
 		return
 	}
-	copied := func() (rounds uint64) {
-		for _, id := range p.To {
-			s := w.running(id).Status()
-			rounds += s.SyncsDelta + s.SyncsFull
-		}
-		return rounds
-	}
-	n, before := w.someone(r), copied()
+	n := w.someone(r)
+	before, err := w.running(g.Primary.Node).Position(ctx)
+	must(w.t, err)
 	from, err := n.Position(ctx, kv.AllGroups())
 	must(w.t, err)
 	w.trace.add("a calm split of %v", p)
 	w.writeCalm(ctx, n, 1)
-	_, err = w.split(ctx, w.running(g.Primary.Node), g, p)
+	id, err := w.split(ctx, w.running(g.Primary.Node), g, p)
 	must(w.t, err)
 	w.writeCalm(ctx, n, 2)
 	if w.plan.logBytes < 1<<20 {
 		return
 	}
-	if copied() != before {
-		w.fail("the members of the new group have not come by the log")
+	heir := w.running(w.newest().Groups[id].Primary.Node)
+	for _, err := range heir.Watch(within(w.t, 10*time.Millisecond), []byte("calm-"), before) {
+		if errors.Is(err, kv.ErrVersionGone) {
+			w.fail("the new group has not kept the log: %v", err)
+		}
 	}
 	w.watchCalm(ctx, n, from)
 }
