@@ -211,17 +211,19 @@ func TestForcedFailoverBehindASplitIsAGap(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := toHalve(t, 3, 3)
 		setEach(t, c.Node(0), "a=1")
+		at, err := c.Node(0).Position(t.Context(), kv.AllGroups())
+		must(t, err)
 		c.Network.Cut(cluster.NodeID(kvtest.ID(0)), cluster.NodeID(kvtest.ID(1)))
 		c.Network.Partition(cluster.NodeID(kvtest.ID(0)), cluster.NodeID(kvtest.ID(1)))
 		setEach(t, c.Node(0), "a=2")
 		halve(t, c, 0, 2)
 		c.Kill(0)
-		_, err := c.Node(1).Failover(within(t, time.Minute), kv.FailoverOptions{Force: true})
+		_, err = c.Node(1).Failover(within(t, time.Minute), kv.FailoverOptions{Force: true})
 		must(t, err)
 		setEach(t, c.Node(1), "b=1")
-		_, err = yielded(t, c.Node(2), "", kv.Start, kv.AllGroups())
+		_, err = yielded(t, c.Node(2), "", at, kv.AllGroups())
 		gap, ok := errors.AsType[*kv.GapError](err)
-		if !ok {
+		if !ok || !strings.Contains(gap.Why, "before a split") {
 			t.Fatal(err)
 		}
 		setEach(t, c.Node(1), "a=3 b=3")
