@@ -34,7 +34,8 @@ type Options struct {
 	// Peers are the IDs of the hosts that found the cluster, the same on every host.
 	Peers []string
 	Name  string // of the first group; required
-	// Placement is what a peer gives a cluster that has none yet. Copies is required.
+	// Placement is what a peer gives a cluster that has none yet. Copies is required. It is
+	// raised if a group has more copies already.
 	Placement cluster.Placement
 	// GoneAfter is how long a host may be away before its copies are made anew. Default: 10 minutes.
 	GoneAfter time.Duration

@@ -54,7 +54,23 @@ func (r *runner) found(ctx context.Context, v cluster.View) bool {
 		lacking && time.Since(r.began) < settleAfter {
 		return joined
 	}
-	return r.decide(ctx, cluster.SetPlacement{New: r.Placement}, "the cluster has none yet")
+	return r.decide(ctx, cluster.SetPlacement{New: r.firstPlacement(v)}, "the cluster has none yet")
+}
+
+// firstPlacement asks for no fewer copies than the hosts have of a group. Earlier releases kept one
+// on every peer, and an upgrade must not drop any.
+func (r *runner) firstPlacement(v cluster.View) cluster.Placement {
+	p := r.Placement
+	for _, g := range v.Groups {
+		hosts := map[string]bool{}
+		for _, m := range g.Members {
+			if id := m.Node.Host(); v.Hosts[id].ID != "" || slices.Contains(r.Peers, id) {
+				hosts[id] = true
+			}
+		}
+		p.Copies = max(p.Copies, min(len(hosts), cluster.MaxCopies))
+	}
+	return p
 }
 
 // partToOpen returns the slots for which this peer should open a group now, and whether any wait.
