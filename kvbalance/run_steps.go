@@ -65,7 +65,22 @@ func reliesOn(v cluster.View, s Step) (hosts []string) {
 	return hosts
 }
 
+// stillLatest returns an error if v is out of date, as on a host that was cut off. Forget and Reset
+// name no version, so the coordinator would not notice. The command changes nothing.
+func (r *runner) stillLatest(ctx context.Context, v cluster.View) error {
+	now, err := r.Coordinator.Propose(ctx, cluster.SetPlacement{Old: v.Placement, New: v.Placement})
+	if err == nil && now.Version != v.Version {
+		return cluster.ErrStaleCommand
+	}
+	return err
+}
+
 func (r *runner) take(ctx context.Context, v cluster.View, s Step) error {
+	if _, forgets := s.Command.(cluster.Forget); forgets || s.Kind == Empty {
+		if err := r.stillLatest(ctx, v); err != nil {
+			return err
+		}
+	}
 	g := v.Groups[s.Group]
 	switch primary := r.nodes[g.Primary.Node]; {
 	case s.Kind == Propose:
