@@ -6,10 +6,11 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/kvtest"
 )
 
 func TestFirstPlacementKeepsTheCopiesThatExist(t *testing.T) {
-	tc.Bubble(t, func(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
 		f := newFleet(t, cluster.Placement{Copies: 3})
 		f.start(3, 4, 5, 6) // no peer runs, so there is no placement yet
 		for i := 3; i <= 6; i++ {

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	tc "github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/kvtest"
 )
 
 func TestRunGrowsAndShrinks(t *testing.T) {
-	tc.Bubble(t, func(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		verify := f.load(1000)
 		f.start(3)
@@ -33,7 +33,7 @@ func source(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Primary
 func leaver(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Move.From }
 
 func TestScenario64HostsComeAndGo(t *testing.T) {
-	tc.Bubble(t, func(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		verify := f.load(1000)
 		reboot := func(i int) {

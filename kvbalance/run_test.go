@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/kvtest"
 )
 
 func founded(t *testing.T, spread bool) *fleet {
@@ -22,7 +23,7 @@ func founded(t *testing.T, spread bool) *fleet {
 }
 
 func bubble(t *testing.T, name string, f func(*testing.T)) {
-	t.Run(name, func(t *testing.T) { tc.Bubble(t, f) })
+	t.Run(name, func(t *testing.T) { kvtest.Bubble(t, f) })
 }
 
 func TestRunFounds(t *testing.T) {
@@ -114,7 +115,7 @@ func (f *fleet) midMove(pick func(cluster.Group, cluster.Member) cluster.NodeID)
 func target(_ cluster.Group, m cluster.Member) cluster.NodeID { return m.Node }
 
 func TestScenario64OneHostComes(t *testing.T) {
-	tc.Bubble(t, func(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
 		f := newFleet(t, cluster.Placement{Copies: 2, Spread: true, Floor: 4 << 10})
 		f.start(0, 1, 2)
 		f.rest()
@@ -165,7 +166,7 @@ func cannotTake(t *testing.T, fault, text string) {
 }
 
 func TestScenario65HostReturnsTooLate(t *testing.T) {
-	tc.Bubble(t, func(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()
 		onDisk := func(o *kv.Options) { o.Dir = dir }
 		f, ctx := newFleet(t, cluster.Placement{Copies: 3}), tc.Within(t, time.Hour)
@@ -192,7 +193,7 @@ func TestScenario65HostReturnsTooLate(t *testing.T) {
 }
 
 func TestRunKeepsDataOfAnUnknownGroup(t *testing.T) {
-	tc.Bubble(t, func(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()
 		n, err := kv.Open(t.Context(), kv.Options{ID: "h01", Dir: dir})
 		tc.Must(t, err)
