@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,23 +18,31 @@ import (
 
 type passing = func() (cluster.View, error)
 
+// mishandle does something to a proposal, and returns what its sender hears.
+func mishandle(how string, pass passing) error {
+	switch how {
+	case "refused":
+		return cluster.ErrRefused
+	case "doubled":
+		_, _ = pass()
+		_, err := pass()
+		return err
+	case "delayed":
+		time.Sleep(time.Second)
+		_, _ = pass()
+	case "answer lost":
+		_, _ = pass()
+	}
+	return cluster.ErrUnavailable
+}
+
 func TestScenario56MessagesOfTheEnd(t *testing.T) {
-	for name, fault := range map[string]func(passing) error{
-		"lost":        func(passing) error { return cluster.ErrUnavailable },
-		"answer lost": func(pass passing) error { _, _ = pass(); return cluster.ErrUnavailable },
-		"doubled":     func(pass passing) error { _, _ = pass(); _, err := pass(); return err },
-		"refused":     func(passing) error { return cluster.ErrRefused },
-		"delayed": func(pass passing) error {
-			time.Sleep(time.Second)
-			_, _ = pass()
-			return cluster.ErrUnavailable
-		},
-	} {
+	for _, name := range []string{"lost", "answer lost", "doubled", "refused", "delayed"} {
 		splitCase(t, name, func(t *testing.T, r *splitRig) {
 			l := r.load(cluster.AllSlots(), 4, 50*time.Millisecond, 0, 1, 2, 3)
 			r.intercept("split", func(_ cluster.Command, pass passing) (cluster.View, error) {
 				r.propose.Store(nil)
-				return cluster.View{}, fault(pass)
+				return cluster.View{}, mishandle(name, pass)
 			})
 			must(t, r.trySplit())
 			l.check(t, r.Node(1))
@@ -100,24 +109,32 @@ func (r *splitRig) failOver(i int, force bool) {
 	}
 }
 
+// suffer brings about a fault, and ends it.
+func (r *splitRig) suffer(fault string) {
+	who, what, _ := strings.Cut(fault, " ")
+	node := map[string]int{"primary": 0, "replica": 1, "heir": 2, "sibling": 3}[who]
+	switch what {
+	case "killed":
+		r.crash(node)
+	case "stopped":
+		r.stop(node)
+	case "promoted", "forced":
+		r.failOver(node, what == "forced")
+	case "lost":
+		r.SetQuorum(false)
+		time.Sleep(2 * cluster.DefaultLease)
+		r.SetQuorum(true)
+	}
+}
+
 func TestScenario58FaultAtEachStep(t *testing.T) {
-	faults := map[string]func(*splitRig){
-		"primary killed":  func(r *splitRig) { r.crash(0) },
-		"heir killed":     func(r *splitRig) { r.crash(2) },
-		"sibling killed":  func(r *splitRig) { r.crash(3) },
-		"primary stopped": func(r *splitRig) { r.stop(0) },
-		"heir stopped":    func(r *splitRig) { r.stop(2) },
-		"sibling stopped": func(r *splitRig) { r.stop(3) },
-		"failover":        func(r *splitRig) { r.failOver(1, false) },
-		"force":           func(r *splitRig) { r.failOver(3, true) },
-		"no quorum": func(r *splitRig) {
-			r.SetQuorum(false)
-			time.Sleep(2 * cluster.DefaultLease)
-			r.SetQuorum(true)
-		},
+	faults := []string{
+		"primary killed", "heir killed", "sibling killed",
+		"primary stopped", "heir stopped", "sibling stopped",
+		"replica promoted", "sibling forced", "quorum lost",
 	}
 	for step, node := range map[string]int{"planned": 0, "held": 0, "stopped": 0, "name": 2} {
-		for name, fault := range faults {
+		for _, name := range faults {
 			splitCase(t, step+"/"+name, func(t *testing.T, r *splitRig) {
 				l := r.load(cluster.AllSlots(), 4, 200*time.Millisecond, 1)
 				time.Sleep(200 * time.Millisecond)
@@ -130,7 +147,7 @@ func TestScenario58FaultAtEachStep(t *testing.T) {
 				var call sync.WaitGroup
 				call.Go(func() { _ = r.trySplit() }) // with any outcome
 				<-reached
-				fault(r)
+				r.suffer(name)
 				call.Wait()
 				r.survives(l)
 			})
