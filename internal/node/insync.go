@@ -47,6 +47,7 @@ type reign struct {
 	outrun   map[cluster.MemberID]int64     // see outran
 	gone     map[cluster.MemberID]bool      // members that are gone; see rollCall
 	inSync   int                            // size of the in-sync set in the view, with this node
+	hosts    int                            // that run the members of that set
 	slowFor  *session                       // the session that writeLimit is for; nil without one
 	waiters  waitHeap                       // requests that wait for the commit point
 	spare    sync.Pool                      // of *waiter
@@ -89,7 +90,7 @@ func (g *reign) observe(group cluster.Group, now time.Time) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.inSync = 0
+	g.inSync, g.hosts = 0, hostsInSync(group)
 	seen := map[cluster.MemberID]bool{}
 	for _, m := range group.Members {
 		if !m.InSync {

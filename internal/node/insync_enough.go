@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/hessonite/kv/cluster"
 )
 
 // enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know of
@@ -11,14 +13,14 @@ import (
 // its entry is unknown here, enoughMembers waits, but no longer than a lease.
 func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 	need := n.cfg.MinInSync
-	if need <= 1 || r.members() >= need {
+	if need <= 1 || n.copies(r) >= need {
 		return nil
 	}
 	wctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease())
 	defer cancel()
 	over := func(s *snapshot) bool { return s.reign != r }
-	err := n.waitState(wctx, func(s *snapshot) bool { return over(s) || r.members() >= need || !r.entering() })
-	switch has := r.members(); {
+	err := n.waitState(wctx, func(s *snapshot) bool { return over(s) || n.copies(r) >= need || !r.entering() })
+	switch has := n.copies(r); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, ErrClosed):
@@ -29,6 +31,25 @@ func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync", ErrNotEnoughReplicas, has, need)
 	}
 	return nil
+}
+
+// copies returns what counts for MinInSync. Before a split, a host may run two members. They share
+// a disk, so they count as one.
+func (n *Node) copies(r *reign) int {
+	if !n.cfg.Hosted {
+		return r.members()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.hosts
+}
+
+func hostsInSync(g cluster.Group) int {
+	hosts := map[string]bool{}
+	for _, m := range g.InSync() {
+		hosts[m.Node.Host()] = true
+	}
+	return len(hosts)
 }
 
 // members returns the size of the in-sync set that the view shows.

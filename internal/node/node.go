@@ -296,7 +296,7 @@ func (n *Node) leaveSet(ctx context.Context) {
 			g.Transition.Kind == cluster.Failover {
 			return nil, nil // if it is not announced, another process runs under this ID already
 		}
-		if n.cfg.Hosted && m.InSync && len(g.InSync()) <= n.cfg.MinInSync {
+		if n.cfg.Hosted && m.InSync && hostsInSync(g) <= n.cfg.MinInSync {
 			// No write succeeds without this node anyway. If all hosts are stopping, it may be back
 			// before the primary, and can take over only from within the set.
 			return nil, nil

@@ -368,7 +368,7 @@ func (n *Node) confirmWritten(
 
 // stillEnough returns an error if the in-sync set has become too small while a write waited.
 func (n *Node) stillEnough(r *reign, o WriteOptions) error {
-	if need := n.cfg.MinInSync; !o.Local && need > 1 && r.members() < need {
+	if need := n.cfg.MinInSync; !o.Local && need > 1 && n.copies(r) < need {
 		return both(ErrUnconfirmed, ErrNotEnoughReplicas)
 	}
 	return nil
