@@ -34,8 +34,9 @@ type Status struct {
 	View    uint64 // version of the view
 
 	// Holds is the group whose data the store holds, also if the node is Unassigned or Joining.
-	Holds     cluster.GroupID
-	Splitting cluster.SplitPlan // the split of the group that is planned or under way
+	Holds      cluster.GroupID
+	HoldsEpoch cluster.Epoch     // the last epoch that this data has seen
+	Splitting  cluster.SplitPlan // the split of the group that is planned or under way
 	// Held are slots of its group to which this primary takes no writes, until a split or a release
 	// of slots has ended.
 	Held cluster.SlotSet
@@ -161,7 +162,7 @@ func status(s node.Status) Status {
 		DroppedTail: s.DroppedTail, StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents, Transitions: s.Transitions, Entered: s.Entered,
 	}
 	out.Holds, out.Splitting, out.Held = s.Holds, s.Splitting, s.Held
-	out.LeftoverKeys = s.LeftoverKeys
+	out.HoldsEpoch, out.LeftoverKeys = s.HoldsEpoch, s.LeftoverKeys
 	for _, g := range s.GivenAway {
 		out.GivenAway = append(out.GivenAway, GivenSlots(g))
 	}

@@ -9,6 +9,7 @@ import (
 // SplitStatus is the part of Status that concerns splits. Package kv documents the fields.
 type SplitStatus struct {
 	Holds        cluster.GroupID
+	HoldsEpoch   cluster.Epoch
 	Splitting    cluster.SplitPlan
 	Held         cluster.SlotSet
 	GivenAway    []GivenSlots

@@ -229,7 +229,8 @@ func (n *Node) Status() Status {
 	if io := n.link.lastIO.Load(); io != 0 {
 		s.Link.LastIO = time.Unix(0, io)
 	}
-	s.Holds = base.History.Group
+	lastReign, _ := base.History.Last()
+	s.Holds, s.HoldsEpoch = base.History.Group, lastReign.Epoch
 	n.describeSplit(&s, g, snap.reign)
 	s.Sync = n.sync.snapshot()
 	return s
