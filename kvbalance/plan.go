@@ -145,6 +145,8 @@ func (p *planner) emptyNodes(h *host) {
 			continue
 		case p.surplus(s.Group):
 			s.Kind, s.Reason = Empty, "the group has its copies elsewhere"
+		case s.Group.IsZero():
+			s.Reason = "its data may have writes that a recovery has lost, and is kept until a Reset"
 		case present:
 			s.Reason = "its data is kept until the group has its copies"
 		default:

@@ -34,7 +34,7 @@ func (r *Report) add(n *kv.Node, v cluster.View) {
 		r.Room = 0
 	}
 	if !member && hasData(s) {
-		r.Holds[id] = s.Holds
+		r.Holds[id] = dataOf(v, s)
 	}
 	if m, _ := g.Member(id); !m.InSync {
 		return
@@ -57,6 +57,20 @@ func (r *Report) add(n *kv.Node, v cluster.View) {
 // hasData reports whether a node may hold entries. The count of a failed store proves nothing.
 func hasData(s kv.Status) bool {
 	return s.Keys > 0 || s.State == replica.Failed && !s.Holds.IsZero()
+}
+
+// recoveryEpochs is what consensus.Recover adds to the epoch of each group.
+const recoveryEpochs = 1 << 32
+
+// dataOf returns the group that the data of a node outside all groups is a copy of. Data from
+// before a recovery is of none: the view may have lost the move that brought it here, and then it
+// has writes that the group lacks.
+func dataOf(v cluster.View, s kv.Status) cluster.GroupID {
+	recovered := s.HoldsEpoch/recoveryEpochs < v.Groups[s.Holds].Epoch/recoveryEpochs
+	if recovered && v.Placement.Copies != 0 {
+		return cluster.GroupID{}
+	}
+	return s.Holds
 }
 
 // roll keeps what the hosts have answered.
@@ -155,7 +169,7 @@ func (r *runner) holds(v cluster.View) map[cluster.NodeID]cluster.GroupID {
 	out := map[cluster.NodeID]cluster.GroupID{}
 	for id, s := range r.status {
 		if _, member := v.GroupOf(id); !member && hasData(s) {
-			out[id] = s.Holds
+			out[id] = dataOf(v, s)
 		}
 	}
 	return out

@@ -14,6 +14,7 @@ type Report struct {
 	Room  int64 // bytes that it can still take; math.MaxInt64 if there is no limit
 	Sizes Sizes // of the shards that it has in sync
 	// Holds lists the nodes that are in no group and have data, with the group that the data is of.
+	// That is zero for data from before a recovery.
 	Holds map[cluster.NodeID]cluster.GroupID
 	// Dropping lists the groups that it leads and that still hold shards of others, after a split.
 	// A copy that is made now would take those along.
