@@ -37,10 +37,10 @@ var growthPhases = []struct {
 	name         string
 	hosts, views int
 }{
-	{"a fourth host", 4, 60},
-	{"a fifth host", 5, 60},
-	{"back to four", 4, 40},
-	{"back to three", 3, 40},
+	{"a fourth host", 4, 75},
+	{"a fifth host", 5, 70},
+	{"back to four", 4, 60},
+	{"back to three", 3, 50},
 }
 
 // cycle takes one new cluster through all phases. Groups do not merge, so a cluster that has been

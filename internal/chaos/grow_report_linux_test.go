@@ -52,7 +52,7 @@ func (s *growingSite) copied() (sum int64) {
 	return sum
 }
 
-// shares returns the bytes that each of the first hosts leads and holds, in percent of an even share.
+// shares returns what each of the first hosts leads and holds, in percent of an even share.
 func (s survey) shares(hosts int) (led, held []int) {
 	var total int64
 	leads, holds := map[string]int64{}, map[string]int64{}
