@@ -29,8 +29,13 @@ func (n *Node) stray(v cluster.View) error {
 		return o.View == orderNote && o.Group == h.Group || o.View != orderNote && o.Group == g.ID
 	}
 	switch {
-	case h.Group == g.ID || h.Group.IsZero() || v.Knows(h.Group),
-		slices.ContainsFunc(*n.openings.Load(), ordered):
+	case h.Group == g.ID || h.Group.IsZero(), slices.ContainsFunc(*n.openings.Load(), ordered):
+		return nil
+	case !g.Continues(h.Group) && predatesRecovery(v, h) && n.engine.Stats().Entries > 0:
+		return fmt.Errorf("%w: this node holds data of group %s, which may have writes that a "+
+			"recovery has lost; Detach keeps the data, and Replicate or Reset drops it",
+			ErrInvalid, h.Group)
+	case v.Knows(h.Group):
 		return nil
 	case passedThrough(h, g.ID): // even without entries: the lost group may have deleted them
 	case !keepsStrays(v, h) || n.engine.Stats().Entries == 0:
@@ -39,6 +44,14 @@ func (n *Node) stray(v cluster.View) error {
 	return fmt.Errorf("%w: this node holds data of group %s, of which the view knows nothing; "+
 		"Detach and AssignSlots with Adopt keep the data, and Replicate or Reset drops it",
 		ErrInvalid, h.Group)
+}
+
+// predatesRecovery reports whether the group of a history was recovered after its last reign. The
+// view may then have lost the move that brought the data here.
+func predatesRecovery(v cluster.View, h cluster.History) bool {
+	const leap = 1 << 32 // what consensus.Recover adds to each epoch
+	last, _ := h.Last()
+	return keepsStrays(v, h) && last.Epoch/leap < v.Groups[h.Group].Epoch/leap
 }
 
 // keepsStrays reports whether the rule is in force. Earlier releases noted no orders. A view that was
