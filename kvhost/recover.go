@@ -17,11 +17,16 @@ import (
 // empty directories get their votes and the data by themselves. Acknowledged writes that this host
 // had not received are lost; there are none if it was in sync. consensus.Recover has the details.
 //
+// Choose a host that had a vote to the end: one that was drained or gone knows only an old view. If
+// it is no peer, first put it into Options.Peers on every host, in place of a lost one. Otherwise
+// the peers never ask it, and found a new, empty cluster.
+//
 // Empty no directory that still has data: it may hold later writes than this host. On every other
 // host that has one, peer or not, remove only "raft" in it. Start those hosts together with this one.
 // Restart the hosts that only forward: they stay with the cluster as it was.
 //
 // If no copy that is left was in sync, the group waits for Node.Failover with Force. Ready says so.
+// Each group needs its own call, on one of its members among Host.Nodes.
 //
 // The error matches kv.ErrLocked if the host runs, and consensus.ErrNoState if dir holds no voter.
 func Recover(ctx context.Context, dir string) error {
