@@ -113,7 +113,7 @@ func unserved(v cluster.View, minInSync int) error {
 		case g.Slots.IsEmpty():
 		case inSync == 0:
 			return fmt.Errorf("%w: every copy may lack its last writes, as after a loss of power; "+
-				"call Failover with Force on the host with the highest LSN", kv.ErrNoOwner)
+				"call Failover with Force on the group's node with the highest LSN", kv.ErrNoOwner)
 		case g.Primary.IsZero() || g.Transition.Kind == cluster.Failover:
 			return fmt.Errorf("%w: a failover waits for one of %v", kv.ErrNoOwner, g.InSync())
 		case inSync < minInSync:

@@ -14,7 +14,7 @@ import (
 // a story that some replicated store has got wrong. It has a test with its number, as ScenarioNN
 // with two digits, in the name of the test or of a subtest. Whoever adds a scenario raises this
 // number.
-const lintScenarios = 52
+const lintScenarios = 66
 
 // Every scenario has a test. The names of subtests are strings, and those of shared suites are in
 // files that are not tests themselves, so all files are searched. Comments do not count.
