@@ -150,9 +150,15 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 	if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
 		return
 	}
+	// In this order: a claim ends only when the view shows the outcome of its assignment. The
+	// coordinator may be anybody's code, so it is not asked under the locks.
+	c := n.claim.Load()
+	if n.coord.View().Version != v.Version {
+		return
+	}
 	shards := shardsOf(recs)
 	shards.each(n.engine.Lock)
-	lsn, dropped, err := d.writeLocked(v, recs)
+	lsn, dropped, err := d.writeLocked(v, c, recs)
 	shards.each(n.engine.Unlock)
 	if errors.Is(err, ErrStorage) {
 		n.fault(err)
@@ -166,11 +172,10 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 }
 
 func (d *dropper) writeLocked(
-	v cluster.View, due []record.Record,
+	v cluster.View, c *claim, due []record.Record,
 ) (lsn cluster.LSN, dropped cluster.SlotSet, err error) {
-	// In this order: a claim ends only when the view shows the outcome of its assignment.
-	claimed := d.n.claim.Load().open(v)
-	if d.n.coord.View().Version != v.Version {
+	claimed := c.open(v)
+	if d.n.claim.Load() != c { // an assignment has begun or ended
 		return 0, dropped, errMovedOn
 	}
 	var recs []record.Record

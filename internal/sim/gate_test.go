@@ -167,10 +167,6 @@ func (c *stoppableCoordinator) Propose(ctx context.Context, cmd cluster.Command)
 }
 
 func (c *stoppableCoordinator) View() cluster.View {
-	// The dropper asks for the view while it holds the locks of shards.
-	if v := c.Coordinator.View(); c.Coordinator.(*flaky).w.plan.split {
-		return v
-	}
 	c.gate.pass(atCoordinator)
 	return c.Coordinator.View()
 }
