@@ -18,8 +18,8 @@ import (
 // that version are forgotten (Options.TombstoneBytes), a failover has dropped the version, or it is
 // of another group. Make a full backup then.
 //
-// After a split, a backup has nothing of the other part. Both parts can continue a backup from before
-// the split, until they drop the other's shards. From then on that is ErrVersionGone.
+// After a split, a backup has nothing of the other part. Both parts can continue a backup from
+// before the split, until they drop the other's shards. From then on that is ErrVersionGone.
 //
 // A backup holds nothing that an automatic or unforced failover could drop. Before Backup writes
 // the end of the file, every member in sync has what is in it. So Backup may wait for a slow
@@ -30,8 +30,9 @@ import (
 // are overwritten during the backup until their shard is written. With a slow w and many writes,
 // that may take as much memory again as the node holds. Options.SyncBytesPerSecond limits the rate.
 //
-// On the node of a kvhost.Host, from feature level 4 on, Backup writes the whole cluster, even if the
-// node holds no copy. If the cluster has several groups, it fails with ErrCrossGroup: use BackupGroup.
+// On the node of a kvhost.Host, from feature level 4 on, Backup writes the whole cluster, even if
+// the node holds no copy. If the cluster has several groups, it fails with ErrCrossGroup: use
+// BackupGroup.
 //
 // When ctx ends, Backup returns after the call of w.Write that is under way. It neither syncs nor
 // closes w. Several backups may run at a time.
@@ -40,8 +41,8 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since Version) (Version,
 	return v, exported(err)
 }
 
-// BackupGroup is Backup for any group of the view, through any node. A node that is not in sync with
-// the group gets the file from the primary, which needs feature level 4.
+// BackupGroup is Backup for any group of the view, through any node. A node that is not in sync
+// with the group gets the file from the primary, which needs feature level 4.
 //
 // The files of several groups are of different moments, and a group may split between them. They
 // hold the whole cluster if their slots, which checkpoint.Verify reports, add up to all.

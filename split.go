@@ -10,17 +10,17 @@ import (
 // with them as a group of their own. The first of them is preferred to lead it. A replica forwards
 // the call to its primary. Split returns the ID of the new group once both groups serve.
 //
-// No entry is copied, and all keep their versions. Requests for the slots wait for a moment, and then
-// go to the new group. A batch with keys of both groups fails with ErrCrossGroup from then on. Each
-// group drops its copy of the other one's shards when that group has enough members in sync: as
-// many as the smaller part had at the split. AssignSlots never keeps that copy, even with Adopt.
+// No entry is copied, and all keep their versions. Requests for the slots wait for a moment, and
+// then go to the new group. A batch with keys of both groups fails with ErrCrossGroup from then on.
+// Each group drops its copy of the other one's shards when that group has enough members in sync:
+// as many as the smaller part had at the split. AssignSlots never keeps that copy, even with Adopt.
 //
 // The members must be replicas in sync. Each part needs a shard, and MinInSync members in sync. The
 // cluster must be at cluster.GrowthLevel. Otherwise the error matches ErrInvalid.
 //
-// Split notes its plan in the view (cluster.Group.Splitting), and withdraws it if it fails. It takes
-// up an equal plan that stands there already, and leaves that in place. Another plan gives ErrBusy.
-// If somebody withdraws the plan, the error matches ErrConflict.
+// Split notes its plan in the view (cluster.Group.Splitting), and withdraws it if it fails. It
+// takes up an equal plan that stands there already, and leaves that in place. Another plan gives
+// ErrBusy. If somebody withdraws the plan, the error matches ErrConflict.
 //
 // An error that matches ErrUnconfirmed means that the split may have happened. If it comes with an
 // ID, it has, but the new group is not known to serve yet. While the outcome is open, the primary

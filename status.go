@@ -48,8 +48,8 @@ type Status struct {
 	Sync     SyncStatus
 	Replicas []ReplicaStatus // of a primary, ordered by ID
 
-	// Keys counts the entries. In a group that has split, or came out of a split, it counts those in
-	// the group's slots, and LeftoverKeys counts the others until they are dropped.
+	// Keys counts the entries. In a group that has split, or came out of a split, it counts those
+	// in the group's slots, and LeftoverKeys counts the others until they are dropped.
 	Keys         int64
 	LeftoverKeys int64
 	Tombstones   int64

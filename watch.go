@@ -113,8 +113,8 @@ func (allGroups) applyWatch(c *watchConfig) { c.allGroups = true }
 //
 // The watch reads the logs of the primaries, and waits for a group that has none. It goes on when
 // groups split or move, with the changes of each key in order. Slots that are released and assigned
-// to another group leave their keys behind without a deletion, so that is a *GapError. Below feature
-// level 3, AllGroups is ErrInvalid.
+// to another group leave their keys behind without a deletion, so that is a *GapError. Below
+// feature level 3, AllGroups is ErrInvalid.
 //
 // On the node of a kvhost.Host, AllGroups is implied from feature level 4 on.
 func AllGroups() WatchOption { return allGroups{} }
@@ -144,8 +144,8 @@ func Progress(every time.Duration) WatchOption { return progress(every) }
 // groups, use AllGroups. The node of a kvhost.Host does that by itself.
 //
 // A watch ends when ctx does, when the node leaves its group, fails or is closed, or with a
-// *GapError or *SplitError. The error is the last thing that it yields. The events are read from the
-// node's log, so a slow consumer costs no memory and holds nobody up.
+// *GapError or *SplitError. The error is the last thing that it yields. The events are read from
+// the node's log, so a slow consumer costs no memory and holds nobody up.
 func (n *Node) Watch(
 	ctx context.Context, prefix []byte, from Position, opts ...WatchOption,
 ) iter.Seq2[Event, error] {

@@ -84,7 +84,8 @@ func encodeCommand(c Command) ([]byte, error) {
 	case SetCopies:
 		return binary.AppendUvarint(appendOn(b, codeSetCopies, c.On), uint64(c.Copies)), nil
 	case PlanMove:
-		return appendMove(binary.AppendUvarint(appendOn(b, codePlanMove, c.On), c.View), c.Move), nil
+		return appendMove(binary.AppendUvarint(appendOn(b, codePlanMove, c.On), c.View),
+			c.Move), nil
 	case SetPlacement:
 		return appendPlacement(appendPlacement(append(b, codeSetPlacement), c.Old), c.New), nil
 	case SetHost:

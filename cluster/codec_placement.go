@@ -35,7 +35,8 @@ func appendPlacement(b []byte, p Placement) []byte {
 }
 
 func (r *reader) placement() Placement {
-	return Placement{Copies: r.copies(), Spread: r.bool(), Paused: r.bool(), Floor: int64(r.number())}
+	return Placement{Copies: r.copies(), Spread: r.bool(), Paused: r.bool(),
+		Floor: int64(r.number())}
 }
 
 func appendHost(b []byte, h HostInfo) []byte {

@@ -107,7 +107,8 @@ func TestCommandCodec(t *testing.T) {
 			t.Errorf("EncodeCommand(%#v) = %x, %v", c, b, err)
 		}
 	}
-	if _, err := DecodeCommand([]byte{4, 1}); !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "version 4") {
+	if _, err := DecodeCommand([]byte{4, 1}); !errors.Is(err, ErrFormat) ||
+		!strings.Contains(err.Error(), "version 4") {
 		t.Errorf("a later format: %v", err)
 	}
 	b, _ := EncodeCommand(Forget{Node: MemberID{"a", StoreID{1}}})
@@ -219,7 +220,8 @@ func FuzzDecodeHistory(f *testing.F) {
 	f.Add([]byte{})
 	b, _ := historyOf(f, 1, 10, 25).AppendBinary(nil)
 	f.Add(b)
-	forked, _ := historyOf(f, 1, 10).Fork(GroupID{2}).Append(Reign{Epoch: 3, ID: ReignID{3}, First: 25})
+	forked, _ := historyOf(f, 1, 10).Fork(GroupID{2}).Append(Reign{Epoch: 3,
+		ID: ReignID{3}, First: 25})
 	b, _ = forked.AppendBinary(nil)
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -175,7 +175,8 @@ func (g Group) String() string {
 		fmt.Fprintf(&b, " %s %.8s to %q", t.Kind, t.ID.String(), string(t.To))
 	}
 	if !g.Birth.IsZero() {
-		fmt.Fprintf(&b, " born of %.8s at %d", g.Birth.From[len(g.Birth.From)-1].String(), g.Birth.End)
+		fmt.Fprintf(&b, " born of %.8s at %d", g.Birth.From[len(g.Birth.From)-1].String(),
+			g.Birth.End)
 	}
 	if m := g.Move; !m.IsZero() {
 		fmt.Fprintf(&b, " moving from %q to %q because %q", m.From, m.To, m.Reason)

@@ -52,7 +52,8 @@ type Move struct {
 func (m Move) IsZero() bool { return m.equal(Move{}) }
 
 func (m Move) equal(o Move) bool {
-	return m.split().Equal(o.split()) && m.From == o.From && m.Lead == o.Lead && m.Reason == o.Reason
+	return m.split().Equal(o.split()) && m.From == o.From && m.Lead == o.Lead &&
+		m.Reason == o.Reason
 }
 
 func (m Move) split() SplitPlan { return SplitPlan{Slots: m.Slots, To: m.To} }

@@ -91,7 +91,8 @@ func FuzzDecodePlacement(f *testing.F) {
 		}
 		if c, err := DecodeCommand(b); err == nil {
 			again, _ := EncodeCommand(c)
-			if v, _ := (View{Level: GrowthLevel}).Apply(c); !bytes.Equal(again, b) || v.Check() != nil {
+			if v, _ := (View{Level: GrowthLevel}).Apply(c); !bytes.Equal(again, b) ||
+				v.Check() != nil {
 				t.Errorf("%+v has a second encoding, or makes a bad view: %v", c, v.Check())
 			}
 		}

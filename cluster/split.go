@@ -214,7 +214,8 @@ func (g Group) checkGrowth(bad func(string, ...any)) {
 		bad("group %s: %w", g.ID, err)
 	}
 	b := g.Birth
-	if b.IsZero() != (b.Epoch == 0) || b.IsZero() != b.Slots.IsEmpty() || b.IsZero() && b.End != 0 ||
+	if b.IsZero() != (b.Epoch == 0) || b.IsZero() != b.Slots.IsEmpty() || b.IsZero() &&
+		b.End != 0 ||
 		b.Epoch > g.Epoch || slices.Contains(b.From, g.ID) || slices.Contains(b.From, GroupID{}) {
 		bad("group %s: born of %v at epoch %d with slots [%s]", g.ID, b.From, b.Epoch, b.Slots)
 	}

@@ -38,7 +38,8 @@ func viewWithSplits(tb testing.TB) View {
 	v, id := viewOfSix(tb), GroupID{9}
 	plan := SplitPlan{Slots: Shard(7).Slots(), To: []NodeID{"f", "e"}}
 	v = applied(tb, v, PlanSplit{v.Groups[id].On(), plan})
-	v = applied(tb, v, Split{v.Groups[id].On(), v.Groups[id].Primary, plan, GroupID{11}, 2, 1 << 40})
+	v = applied(tb, v, Split{v.Groups[id].On(), v.Groups[id].Primary, plan, GroupID{11},
+		2, 1 << 40})
 	return applied(tb, v, PlanSplit{v.Groups[id].On(), splitCommands()[0].(Split).Plan})
 }
 
@@ -47,7 +48,8 @@ func splitCommands() []Command {
 	on := On{Group: GroupID{9}, Epoch: 1, Version: 14}
 	plan := SplitPlan{Slots: Shard(0).Slots().Union(Shard(2).Slots()), To: []NodeID{"d", "c"}}
 	return []Command{
-		Split{On: on, By: MemberID{"a", StoreID{1}}, Plan: plan, New: GroupID{12}, Copies: 2, End: 77},
+		Split{On: on, By: MemberID{"a", StoreID{1}}, Plan: plan, New: GroupID{12},
+			Copies: 2, End: 77},
 		PlanSplit{On: on, Plan: plan},
 		PlanSplit{On: on},
 		SetCopies{On: on, Copies: MaxCopies},
@@ -105,7 +107,8 @@ func (g *commandGen) drawSplitting() Command {
 	case x == 5:
 		return Leave{On: on, Member: g.member(gr), Copies: copies}
 	case x == 4:
-		return rapid.SampledFrom([]Command{SetCopies{on, copies}, PlanSplit{On: on}}).Draw(g.t, "one")
+		return rapid.SampledFrom([]Command{SetCopies{on, copies},
+			PlanSplit{On: on}}).Draw(g.t, "one")
 	case gr.Primary.IsZero() && len(gr.InSync()) > 0 && !g.seldom("no primary"):
 		return Promote{On: on, ID: gr.Transition.ID, Primary: gr.InSync()[0], InSync: gr.InSync(),
 			Reign: ReignID(g.newID()), First: gr.First + 1}
@@ -171,9 +174,12 @@ func (w *witness) twins(v View, c Split, next View) {
 			b.Slots.Equal(c.Plan.Slots) && len(next.Former) == len(v.Former),
 		"whole shards": b.Slots.Len() == len(slices.Collect(b.Slots.Shards()))*SlotsPerShard,
 		"memberships stay": len(both) == len(old.Members) &&
-			!slices.ContainsFunc(both, func(m Member) bool { return !slices.Contains(old.Members, m) }),
+			!slices.ContainsFunc(both, func(m Member) bool {
+				return !slices.Contains(old.Members, m)
+			}),
 		"all who leave are in sync": len(b.InSync()) == len(c.Plan.To),
-		"both have their copies": c.Copies > 0 && min(len(a.InSync()), len(b.InSync())) >= c.Copies &&
+		"both have their copies": c.Copies > 0 &&
+			min(len(a.InSync()), len(b.InSync())) >= c.Copies &&
 			a.Copies == c.Copies && b.Copies == c.Copies,
 		"the same reign": b.Epoch == old.Epoch && b.Reign == old.Reign && b.First == old.First &&
 			b.Opener == old.Opener && a.Primary == old.Primary,

@@ -131,7 +131,8 @@ func (b *balancer) handOver() bool {
 	var best choice
 	for _, g := range b.free {
 		for _, h := range b.places(g.keep) {
-			if gain := b.lead.gain(g.leader.leads, h.leads, g.weight); gain > best.gain && !h.ailing() {
+			if gain := b.lead.gain(g.leader.leads, h.leads, g.weight); gain > best.gain &&
+				!h.ailing() {
 				best = choice{gain: gain, g: g, to: h}
 			}
 		}

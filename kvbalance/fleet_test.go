@@ -83,7 +83,8 @@ func (f *fleet) startWith(i int, configure func(*kv.Options)) *machine {
 	f.machines[i].Store(m)
 	go func() {
 		done <- Run(ctx, m, Options{ID: name(i), Coordinator: m.line(), Name: "test",
-			Peers: []string{name(0), name(1), name(2)}, Placement: f.placement, GoneAfter: goneAfter,
+			Peers: []string{name(0), name(1), name(2)}, Placement: f.placement,
+			GoneAfter: goneAfter,
 			Observe: func(steps []Step, err error) {
 				m.mu.Lock()
 				defer m.mu.Unlock()
@@ -281,7 +282,8 @@ func (f *fleet) rest() cluster.View {
 func (f *fleet) drain(hosts ...int) {
 	for _, i := range hosts {
 		_, err := f.Coordinator.Propose(tc.Within(f.t, time.Minute), cluster.SetHost{
-			Old: f.Coordinator.View().Hosts[name(i)], New: cluster.HostInfo{ID: name(i), Draining: true}})
+			Old: f.Coordinator.View().Hosts[name(i)],
+			New: cluster.HostInfo{ID: name(i), Draining: true}})
 		tc.Must(f.t, err)
 	}
 }

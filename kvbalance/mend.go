@@ -24,7 +24,9 @@ func (p *planner) gaps(g *group) (out []gap) {
 		i := 0
 		if next.to = p.emptiest(g, p.vacant(g, places)); next.to != nil {
 			places = append(places, next.to)
-			i = max(0, slices.IndexFunc(p.places(extra), func(h *host) bool { return !p.fits(h, places) }))
+			i = max(0, slices.IndexFunc(p.places(extra), func(h *host) bool {
+				return !p.fits(h, places)
+			}))
 		}
 		if len(extra) > 0 {
 			next.from = extra[i].Node

@@ -151,7 +151,8 @@ func (p *planner) book(g *group) {
 		stays -= moves
 	}
 	for _, old := range g.Members {
-		if h := p.hostOf(old.Node); h != nil && old.Node != m.From && !slices.Contains(m.To, old.Node) {
+		if h := p.hostOf(old.Node); h != nil && old.Node != m.From &&
+			!slices.Contains(m.To, old.Node) {
 			h.holds += stays
 		}
 	}
@@ -183,7 +184,8 @@ func (p *planner) sortMembers(g *group) {
 			p.peersFirst(p.hostOf(a.Node), p.hostOf(b.Node)))
 	})
 	for _, m := range list {
-		if len(g.keep) < p.copies && p.unwanted(m) == "" && p.fits(p.hostOf(m.Node), p.places(g.keep)) {
+		if len(g.keep) < p.copies && p.unwanted(m) == "" &&
+			p.fits(p.hostOf(m.Node), p.places(g.keep)) {
 			g.keep = append(g.keep, m)
 		} else {
 			g.extra = append(g.extra, m)
@@ -201,7 +203,8 @@ func (p *planner) unwanted(m cluster.Member) string {
 	case h.Away && isNew(m):
 		return fmt.Sprintf("host %q does not answer", h.ID)
 	case h.ailing() && !m.InSync:
-		return fmt.Sprintf("host %q cannot hold the copy: %s", h.ID, cmp.Or(h.Trouble, "it is full"))
+		return fmt.Sprintf("host %q cannot hold the copy: %s",
+			h.ID, cmp.Or(h.Trouble, "it is full"))
 	}
 	return ""
 }

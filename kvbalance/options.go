@@ -37,7 +37,8 @@ type Options struct {
 	// Placement is what a peer gives a cluster that has none yet. Copies is required. It is
 	// raised if a group has more copies already.
 	Placement cluster.Placement
-	// GoneAfter is how long a host may be away before its copies are made anew. Default: 10 minutes.
+	// GoneAfter is how long a host may be away before its copies are made anew. Default: 10
+	// minutes.
 	GoneAfter time.Duration
 	Logger    hclog.Logger
 	// Observe, if set, is called after each round with the plan for the whole cluster, and with the

@@ -129,7 +129,8 @@ func (p *planner) bringHome(g *group) bool {
 	case !want.Spread || want.Paused || g.Home == g.Primary.Node:
 		return false
 	case i < 0:
-		m := cluster.Move{To: []cluster.NodeID{g.Primary.Node}, Lead: true, Reason: "it has no home yet"}
+		m := cluster.Move{To: []cluster.NodeID{g.Primary.Node}, Lead: true,
+			Reason: "it has no home yet"}
 		p.propose(g, m.To[0], cluster.PlanMove{On: g.On(), View: p.view.Version, Move: m}, m.Reason)
 		return true
 	}
@@ -184,7 +185,8 @@ func (p *planner) wait(g *group, node cluster.NodeID, why string) {
 // atPrimary gives a step to the host of the primary. That host reaches the coordinator, and hosts
 // that see the others differently do not take turns at one group.
 func (p *planner) atPrimary(k Kind, g *group, node cluster.NodeID, why string) {
-	p.steps = append(p.steps, Step{Kind: k, Host: g.leader.ID, Group: g.ID, Node: node, Reason: why})
+	p.steps = append(p.steps, Step{Kind: k, Host: g.leader.ID, Group: g.ID, Node: node,
+		Reason: why})
 }
 
 func (p *planner) propose(g *group, node cluster.NodeID, c cluster.Command, why string) {

@@ -16,7 +16,9 @@ var seeds = flag.Uint64("seeds", 25, "the number of random histories that Plan i
 func spread() cluster.Placement { return cluster.Placement{Copies: 3, Spread: true} }
 
 func says(steps []Step, text string) bool {
-	return slices.ContainsFunc(steps, func(s Step) bool { return strings.Contains(s.String(), text) })
+	return slices.ContainsFunc(steps, func(s Step) bool {
+		return strings.Contains(s.String(), text)
+	})
 }
 
 // minimum is what three even copies make it necessary to copy, in units of all data.
@@ -35,7 +37,8 @@ func TestPlanGrowsAndShrinks(t *testing.T) {
 			w.rests()
 			led, held := unevenness(w.v, &w.sizes, n)
 			t.Logf("%d to %d hosts: %d groups, led ±%.0f %%, held ±%.0f %%, copied %.2f, minimum %.2f",
-				have, n, len(w.v.Groups), 100*led, 100*held, float64(w.copied)/(8<<30), minimum(have, n))
+				have, n, len(w.v.Groups), 100*led, 100*held, float64(w.copied)/(8<<30),
+				minimum(have, n))
 			if led > 0.25 || held > 0.25 || len(w.v.Groups) > 3*max(have, n) {
 				t.Errorf("uneven, or too many groups")
 			}
@@ -83,7 +86,9 @@ func (w *world) disturb(i int) {
 	case 4:
 		w.sizes[w.rand.IntN(cluster.NumShards)] = w.rand.Int64N(1 << 29)
 	case 5:
-		w.place(func(p *cluster.Placement) { p.Copies, p.Paused = 1+w.rand.IntN(3), w.rand.IntN(4) == 0 })
+		w.place(func(p *cluster.Placement) {
+			p.Copies, p.Paused = 1+w.rand.IntN(3), w.rand.IntN(4) == 0
+		})
 	default:
 		w.add(i)
 	}
@@ -94,7 +99,8 @@ func TestPlanSplitsNothingInVain(t *testing.T) {
 	for s := range small {
 		small[s] = 300 << 10
 	}
-	for what, sizes := range map[string]Sizes{"empty": {}, "one shard": {7: 1 << 40}, "floor": small} {
+	for what, sizes := range map[string]Sizes{"empty": {}, "one shard": {7: 1 << 40},
+		"floor": small} {
 		w := newWorld(t, 1, 3, 0, spread())
 		w.sizes = sizes
 		for i := range 10 {

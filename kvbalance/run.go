@@ -38,7 +38,8 @@ func Run(ctx context.Context, l Local, o Options) error {
 	}
 	r := &runner{
 		Options: o, local: l, roll: roll{answers: map[string]answer{}},
-		wake: make(chan struct{}, 1), newHost: make(chan struct{}, 1), failures: map[string]failure{},
+		wake: make(chan struct{}, 1), newHost: make(chan struct{}, 1),
+		failures: map[string]failure{},
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -109,7 +110,8 @@ func (r *runner) round(ctx context.Context) {
 		func(_ string, f failure) bool { return time.Since(f.until) > retryMax+stepTimeout })
 	hosts, sizes := r.inputs(v)
 	steps := Plan(v, hosts, sizes)
-	if r.enlist(ctx, v) || r.tendNodes(ctx, v) || r.found(ctx, v) || r.takeOne(ctx, v, hosts, steps) {
+	if r.enlist(ctx, v) || r.tendNodes(ctx, v) || r.found(ctx, v) ||
+		r.takeOne(ctx, v, hosts, steps) {
 		r.rest = retryMin // most steps bring a new view before that
 	}
 	if r.Observe != nil && ctx.Err() == nil {

@@ -17,7 +17,8 @@ import (
 const (
 	retireAfter = 30 * time.Second // until then an empty node waits for the next copy
 	stallAfter  = 2 * time.Minute  // a copy that has not advanced for so long is given up
-	// A host in trouble takes no copy for a time that doubles, since each try may copy a whole group.
+	// A host in trouble takes no copy for a time that doubles, since each try may copy a whole
+	// group.
 	shunMin = 30 * time.Second
 	shunMax = time.Hour
 )
@@ -28,7 +29,8 @@ func (r *runner) enlist(ctx context.Context, v cluster.View) bool {
 	now := cluster.HostInfo{ID: r.ID, Zone: r.Zone, Draining: old.Draining,
 		Trouble: r.health.trouble(r.fault(v))}
 	return v.Level >= cluster.GrowthLevel && now != old &&
-		r.decide(ctx, cluster.SetHost{Old: old, New: now}, cmp.Or(now.Trouble, "this host takes part"))
+		r.decide(ctx, cluster.SetHost{Old: old, New: now},
+			cmp.Or(now.Trouble, "this host takes part"))
 }
 
 // health is what a host has noticed of its own ability to take copies.
@@ -86,7 +88,8 @@ func (r *runner) fault(v cluster.View) error {
 		}
 		r.health.incoming[id] = p
 		switch err := s.Sync.Err; {
-		case s.SyncsFailed > p.failed && (errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrStorage)):
+		case s.SyncsFailed > p.failed &&
+			(errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrStorage)):
 			fault = fmt.Errorf("node %q: %w", id, err)
 		case time.Since(p.since) > stallAfter:
 			fault = fmt.Errorf("the copy to node %q has not advanced for %v", id, stallAfter)
@@ -132,7 +135,8 @@ func (r *runner) tendNodes(ctx context.Context, v cluster.View) bool {
 			return r.health.opening
 		}
 		if member && r.try(ctx, fmt.Sprintf("open node %q", id), "it is a member", reopen) ||
-			!needed(v, id) && r.decide(ctx, cluster.Forget{Node: info.MemberID()}, "it was retired") {
+			!needed(v, id) && r.decide(ctx, cluster.Forget{Node: info.MemberID()},
+				"it was retired") {
 			return true
 		}
 	}

@@ -41,7 +41,8 @@ func (r *runner) confirm(ctx context.Context, v cluster.View, hosts Hosts, s Ste
 	}
 	hosts, sizes := r.inputs(v)
 	if r.Coordinator.View().Groups[s.Group].Version != v.Groups[s.Group].Version ||
-		!slices.ContainsFunc(Plan(v, hosts, sizes), func(t Step) bool { return t.name() == s.name() }) {
+		!slices.ContainsFunc(Plan(v, hosts, sizes),
+			func(t Step) bool { return t.name() == s.name() }) {
 		return cluster.ErrStaleCommand
 	}
 	return nil

@@ -146,7 +146,9 @@ func cannotTake(t *testing.T, fault, text string) {
 			case "memory":
 				o.Dir, o.MaxMemory = "", 100<<10
 			case "disk":
-				tc.SetStep(o, func(string) error { return errors.Join(kv.ErrStorage, tc.ErrPlanned) })
+				tc.SetStep(o, func(string) error {
+					return errors.Join(kv.ErrStorage, tc.ErrPlanned)
+				})
 			default:
 				tc.SetStep(o, func(string) error { copying.Store(true); return tc.ErrPlanned })
 			}
@@ -185,7 +187,8 @@ func TestScenario65HostReturnsTooLate(t *testing.T) {
 		}
 		tc.Must(t, f.front().Delete(ctx, tc.Key("k", 0)))
 		n := f.startWith(1, onDisk).node("h01")
-		if _, err := n.Get(ctx, tc.Key("k", 0), kv.Stale(time.Hour)); !errors.Is(err, kv.ErrNotFound) {
+		if _, err := n.Get(ctx, tc.Key("k", 0), kv.Stale(time.Hour)); !errors.Is(err,
+			kv.ErrNotFound) {
 			t.Errorf("a deleted key: %v", err)
 		}
 		f.until("it is emptied", func(cluster.View) bool { return n.Status().Keys == 0 })

@@ -30,7 +30,8 @@ func (b *balancer) split(tooLarge bool) bool {
 			continue
 		}
 		if hosts := b.placePart(g, to); hosts != nil {
-			b.copyTo(g, cluster.Move{Slots: slots, Lead: true, Reason: b.whyLead(from, to)}, hosts...)
+			b.copyTo(g, cluster.Move{Slots: slots, Lead: true,
+				Reason: b.whyLead(from, to)}, hosts...)
 			return true
 		}
 	}

@@ -157,7 +157,9 @@ func (w *world) byItself(g cluster.Group) func() {
 	case len(alive) == 0:
 		return nil
 	case !slices.Contains(alive, g.Primary):
-		i := slices.IndexFunc(alive, func(m cluster.MemberID) bool { return m.Node == g.Transition.To })
+		i := slices.IndexFunc(alive, func(m cluster.MemberID) bool {
+			return m.Node == g.Transition.To
+		})
 		return func() { w.promote(g, cluster.Failover, alive[max(i, 0)].Node) }
 	}
 	for _, m := range g.Members {
@@ -165,7 +167,10 @@ func (w *world) byItself(g cluster.Group) func() {
 		case m.InSync && h.Away:
 			return func() { w.apply(cluster.Shrink{On: g.On(), By: g.Primary, Member: m.MemberID}) }
 		case !m.InSync && !h.Away && h.Room > 0:
-			return func() { w.apply(cluster.Confirm{On: g.On(), By: g.Primary, Member: m.MemberID}) }
+			return func() {
+				w.apply(cluster.Confirm{On: g.On(), By: g.Primary,
+					Member: m.MemberID})
+			}
 		}
 	}
 	return nil
@@ -210,7 +215,8 @@ func (w *world) take(s Step) {
 	case HandOver:
 		w.promote(g, cluster.HandOver, s.Node)
 	case Split:
-		w.apply(cluster.Split{On: g.On(), By: g.Primary, Plan: g.Splitting, New: born, Copies: copies})
+		w.apply(cluster.Split{On: g.On(), By: g.Primary, Plan: g.Splitting, New: born,
+			Copies: copies})
 	case Empty:
 		delete(holds, s.Node)
 	}

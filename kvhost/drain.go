@@ -120,7 +120,8 @@ func (h *Host) planAfresh(ctx context.Context, v cluster.View) []kvbalance.Step 
 	for id := range v.Hosts {
 		c := h.contact(id)
 		hosts[id] = kvbalance.Host{
-			Report: c.Report, Peer: indexOf(h.cfg.peers, id) >= 0, Away: !c.answers(), Gone: h.gone(id),
+			Report: c.Report, Peer: indexOf(h.cfg.peers, id) >= 0, Away: !c.answers(),
+			Gone: h.gone(id),
 		}
 		for shard, bytes := range c.Sizes {
 			sizes[shard] = max(sizes[shard], bytes)

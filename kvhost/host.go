@@ -195,8 +195,8 @@ func (h *Host) shutNodesDown(ctx context.Context) error {
 	return errors.Join(inParallel(siblings, shut), inParallel(rest, shut))
 }
 
-// waitLeaderless returns when ctx ends, or the voters have had no leader for longer than an election
-// takes. Then the other hosts have stopped too, and no hand-over can be decided.
+// waitLeaderless returns when ctx ends, or the voters have had no leader for longer than an
+// election takes. Then the other hosts have stopped too, and no hand-over can be decided.
 func (h *Host) waitLeaderless(ctx context.Context) {
 	for led := time.Now(); time.Since(led) < 2*h.coord.Lease() && sleep(ctx, readyPoll); {
 		if h.coord.Status().Leader != "" {
@@ -211,7 +211,8 @@ func (h *Host) signOff(s kv.Status) {
 	v := h.coord.View()
 	me := v.Nodes[cluster.NodeID(s.ID)]
 	_, member := v.GroupOf(me.ID)
-	if _, holds := v.Hosts[s.ID]; holds || member || h.cfg.isPeer || me.Incarnation != s.Incarnation {
+	if _, holds := v.Hosts[s.ID]; holds || member || h.cfg.isPeer ||
+		me.Incarnation != s.Incarnation {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), signOffTimeout)

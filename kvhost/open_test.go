@@ -74,7 +74,8 @@ func TestFailedOpenReleasesEverything(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		o := c.options("a")
 		o.Peers = o.Peers[:1]
-		for _, name := range []string{voterDir + "/raft.db", nodeDir, ownerFile + ".tmp", "data#2"} {
+		for _, name := range []string{voterDir + "/raft.db", nodeDir,
+			ownerFile + ".tmp", "data#2"} {
 			must(c.T, os.MkdirAll(filepath.Join(o.Dir, name, "in the way"), 0o700))
 			if _, err := open(c.Context(), o, c.listen); err == nil {
 				c.Fatalf("opened in spite of %s", name)

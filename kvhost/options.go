@@ -36,18 +36,18 @@ type Options struct {
 	// one cluster: Open refuses another's with kv.ErrForeign. Any host with a Dir can be given
 	// copies, and the vote of a peer that is drained or gone. A host without one only forwards.
 	Dir string
-	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked up
-	// at each dial. A single peer works too, but survives no failure.
+	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked
+	// up at each dial. A single peer works too, but survives no failure.
 	Peers []string
 	// Copies is how many hosts hold each entry. Default: 3, or the number of peers if that is less,
 	// or Node.MinInSync if that is more.
 	//
-	// Copies, Spread and SplitFloor belong to the cluster, which keeps those of its founders. A host
-	// whose options differ goes by the cluster's, and warns. See SetCopies and SetSpread.
+	// Copies, Spread and SplitFloor belong to the cluster, which keeps those of its founders. A
+	// host whose options differ goes by the cluster's, and warns. See SetCopies and SetSpread.
 	Copies int
-	// Spread lets every host with a Dir lead its share of the data, in groups that split and move as
-	// needed. The keys of one batch then need the same {tag}. Without Spread, one primary takes all
-	// writes.
+	// Spread lets every host with a Dir lead its share of the data, in groups that split and move
+	// as needed. The keys of one batch then need the same {tag}. Without Spread, one primary takes
+	// all writes.
 	Spread bool
 	// SplitFloor is the fewest bytes that a split leaves in either part. Default: 16 MiB.
 	SplitFloor int64
@@ -180,7 +180,8 @@ func (c *config) checkGrowth() error {
 	case c.SplitFloor < 0 || c.GoneAfter < 0:
 		return invalid("Options.SplitFloor or Options.GoneAfter is negative")
 	case len(c.Zone) > cluster.MaxName || names.Check(c.Zone) != nil:
-		return invalid("Options.Zone is %.300q; give a name of at most %d bytes", c.Zone, cluster.MaxName)
+		return invalid("Options.Zone is %.300q; give a name of at most %d bytes", c.Zone,
+			cluster.MaxName)
 	case c.Copies != 0:
 		return c.checkCopies(c.Copies)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// Recover is the way out when a majority of the peers has lost its disks for good. It makes the host
-// in dir the only voter, with the data of all its nodes. `kvctl recover` calls it.
+// Recover is the way out when a majority of the peers has lost its disks for good. It makes the
+// host in dir the only voter, with the data of all its nodes. `kvctl recover` calls it.
 //
 // Call it for one host only, while that host is closed. Then start the host as always. Peers with
 // empty directories get their votes and the data by themselves. Acknowledged writes that this host
@@ -22,8 +22,8 @@ import (
 // the peers never ask it, and found a new, empty cluster.
 //
 // Empty no directory that still has data: it may hold later writes than this host. On every other
-// host that has one, peer or not, remove only "raft" in it. Start those hosts together with this one.
-// Restart the hosts that only forward: they stay with the cluster as it was.
+// host that has one, peer or not, remove only "raft" in it. Start those hosts together with this
+// one. Restart the hosts that only forward: they stay with the cluster as it was.
 //
 // If no copy that is left was in sync, the group waits for Node.Failover with Force. Ready says so.
 // Each group needs its own call, on one of its members among Host.Nodes.

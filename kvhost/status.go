@@ -103,7 +103,8 @@ func (h *Host) logProgress() {
 				continue
 			}
 			if stranded[s.Group] = true; !told[s.Group] {
-				h.cfg.Logger.Warn("a copy has no place", "group", s.Group.String(), "reason", s.Reason)
+				h.cfg.Logger.Warn("a copy has no place",
+					"group", s.Group.String(), "reason", s.Reason)
 			}
 		}
 		told = stranded

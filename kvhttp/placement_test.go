@@ -17,7 +17,8 @@ func TestMovesAreShown(t *testing.T) {
 	n.v.Groups[g.ID], n.v.Placement = g, cluster.Placement{Copies: 2, Paused: true}
 	n.v.Hosts = map[string]cluster.HostInfo{n.s.ID: {ID: n.s.ID, Draining: true}}
 	for path, words := range map[string][]string{
-		"/":            {"64 slots", "d#2", "1 of 2 in sync", "&lt;too large&gt;", "paused", "draining"},
+		"/": {"64 slots", "d#2", "1 of 2 in sync", "&lt;too large&gt;", "paused",
+			"draining"},
 		"/status.json": {`"copied": 1`, `"draining": true`, `"copies": 1`},
 	} {
 		w := httptest.NewRecorder()

@@ -8,6 +8,6 @@
 // outside of one. Everything is closed when the test ends. That waits for the goroutines of the
 // nodes, so a test does not pass if a node leaves one behind.
 //
-// Begin a bubble with [Bubble] instead of synctest.Test. The race detector of Go 1.26 can crash in a
-// bubble that runs on several processors, and Bubble prevents that. So does go test -race -cpu 1.
+// Begin a bubble with [Bubble] instead of synctest.Test. The race detector of Go 1.26 can crash in
+// a bubble that runs on several processors, and Bubble prevents that. So does go test -race -cpu 1.
 package kvtest

@@ -28,7 +28,8 @@ func TestDialSaysThatThePeerHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	end, err := transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{ClusterID: "c", NodeID: "a"})
+	end, err := transport.ListenTCP("127.0.0.1:0",
+		transport.TCPOptions{ClusterID: "c", NodeID: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,8 @@ func TestDialSaysThatThePeerHangs(t *testing.T) {
 		_, _ = conn.Read(make([]byte, 1))
 	}
 	expire()
-	if err := <-failed; !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "accepts") {
+	if err := <-failed; !errors.Is(err, context.DeadlineExceeded) ||
+		!strings.Contains(err.Error(), "accepts") {
 		t.Errorf("the dial says: %v", err)
 	}
 }

@@ -35,7 +35,9 @@ func split(b *bench) {
 	if g.Primary != r.id() || g.First < 42 || v.Groups[id].Epoch != 1 {
 		b.t.Fatalf("after the split:\n%s", v)
 	}
-	b.until("both have a lease", func(cluster.View) bool { return p.beat().For > 0 && r.beat().For > 0 })
+	b.until("both have a lease", func(cluster.View) bool {
+		return p.beat().For > 0 && r.beat().For > 0
+	})
 	b.refused(cluster.Leave{On: g.On(), Member: s.id(), Copies: 2}, cluster.ErrRefused)
 }
 

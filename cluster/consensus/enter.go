@@ -334,7 +334,8 @@ func (c *Coordinator) moveIn(ctx context.Context, i introduction) error {
 	case listed && s.Suffrage != raft.Voter && i.votes:
 		call = func() raft.Future { return c.raft().AddVoter(id, s.Address, 0, c.patience()) }
 	}
-	// Otherwise the voter already votes with this disk, has yet to get the log, or waits for AddVoter.
+	// Otherwise the voter already votes with this disk, has yet to get the log, or waits for
+	// AddVoter.
 	if call != nil {
 		if err := wait(ctx, c, call); err != nil {
 			return err

@@ -30,11 +30,11 @@ var (
 	// With Options.Readmit, it lasts only while the cluster cannot admit a new disk, and says why.
 	ErrStateLost = errors.New("a voter has lost its state")
 	// ErrMajorityLost means that so many voters have lost their disks that the others are no
-	// majority. Nothing is decided until the disks are back, or Recover has run on one of the voters
-	// that the message names. Explain reports it.
+	// majority. Nothing is decided until the disks are back, or Recover has run on one of the
+	// voters that the message names. Explain reports it.
 	ErrMajorityLost = errors.New("a majority of the voters has lost its state")
-	// ErrRemoved means that this voter was removed while it was away, or that another disk has taken
-	// its place. It does not vote. Its coordinator serves its node as one that is no voter.
+	// ErrRemoved means that this voter was removed while it was away, or that another disk has
+	// taken its place. It does not vote. Its coordinator serves its node as one that is no voter.
 	ErrRemoved = errors.New("removed from the voters")
 	// ErrNoState means that Recover found nothing to recover in the directory.
 	ErrNoState = errors.New("no state")

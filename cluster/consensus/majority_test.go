@@ -95,7 +95,8 @@ func TestSurvivorStaysOutOfASecondCluster(t *testing.T) {
 			g.network.Heal()
 			decide(t, v1, announce("b"))
 			g.explains("v3", consensus.ErrMajorityLost, "have founded another cluster")
-			if s := v3.Status(); s.Generation != was.Generation || s.Last != was.Last || s.View != 0 {
+			if s := v3.Status(); s.Generation != was.Generation || s.Last != was.Last ||
+				s.View != 0 {
 				t.Errorf("the survivor is %v, and was %v", s, was)
 			}
 			if err := v1.Missing(t.Context()); !errors.Is(err, consensus.ErrOtherCluster) {

@@ -78,7 +78,8 @@ func (i introduction) encode() []byte {
 	if i.adds {
 		votes |= 2
 	}
-	return binary.AppendUvarint(append(append(appendText(nil, i.id), i.disk[:]...), votes), uint64(i.level))
+	return binary.AppendUvarint(append(append(appendText(nil, i.id), i.disk[:]...), votes),
+		uint64(i.level))
 }
 
 func decodeIntroduction(b []byte) (i introduction, err error) {
@@ -87,7 +88,8 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 	r.copy(i.disk[:])
 	var votes [1]byte
 	r.copy(votes[:])
-	i.votes, i.adds, i.level = votes[0]&1 != 0, votes[0]&2 != 0, uint32(min(r.uint(), math.MaxUint32))
+	i.votes, i.adds, i.level = votes[0]&1 != 0, votes[0]&2 != 0,
+		uint32(min(r.uint(), math.MaxUint32))
 	return i, r.end()
 }
 
@@ -149,7 +151,8 @@ func (c *Coordinator) stands(body []byte) ([]byte, error) {
 	s := standing{generation: now, disk: c.disk, met: c.met(i.id), young: c.isYoung()}
 	if c.founder() && now.IsZero() {
 		// An index of 1 means that the only entry is the list of voters.
-		s.founds, s.blank = c.store == nil || !c.hasState() || c.companion(i), c.raft().LastIndex() == 1
+		s.founds, s.blank = c.store == nil || !c.hasState() || c.companion(i),
+			c.raft().LastIndex() == 1
 	}
 	return s.encode(), nil
 }
@@ -186,7 +189,8 @@ func (c *Coordinator) introduce(votes bool) bool {
 // visit introduces this voter to another coordinator. It returns ErrProtocol if that runs an older
 // release, which does not know the request.
 func (c *Coordinator) visit(ctx context.Context, p Peer, votes bool) (standing, error) {
-	return c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: votes, level: c.opts.level})
+	return c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: votes,
+		level: c.opts.level})
 }
 
 func (c *Coordinator) tell(ctx context.Context, p Peer, me introduction) (s standing, err error) {

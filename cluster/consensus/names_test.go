@@ -137,7 +137,8 @@ func TestMissingNamesEachVoterDespiteAQuorum(t *testing.T) {
 		err := v1.Missing(t.Context())
 		for _, want := range []string{"v3", "does not resolve", "v4", "does not answer", "v5",
 			"unreachable"} {
-			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "v2") {
+			if err == nil || !strings.Contains(err.Error(), want) ||
+				strings.Contains(err.Error(), "v2") {
 				t.Errorf("want %q: %v", want, err)
 			}
 		}

@@ -54,9 +54,9 @@ type Options struct {
 	// it.
 	Voter bool
 	// Readmit lets a voter of Peers that has lost its disk come back under the same ID, without an
-	// operator. The remaining majority removes the old voter and admits the new disk, which gets its
-	// vote when it has the log. The old disk never votes in its place. This needs feature level 3.
-	// Without Readmit, such a voter reports ErrStateLost. Set it on all hosts.
+	// operator. The remaining majority removes the old voter and admits the new disk, which gets
+	// its vote when it has the log. The old disk never votes in its place. This needs feature level
+	// 3. Without Readmit, such a voter reports ErrStateLost. Set it on all hosts.
 	//
 	// With it, a new cluster raises its feature level without waiting for first voters that have
 	// never started. And if another node answers at a voter's address, requests keep trying.

@@ -215,11 +215,12 @@ func (c *Coordinator) checkClaim(ctx context.Context, m claim) error {
 		defer cancel()
 		s, err := c.visit(ctx, p, false)
 		if err != nil {
-			return fmt.Errorf("%w: the leader cannot reach voter %q at %s: %w", cluster.ErrRefused, p.ID,
-				p.Addr, err)
+			return fmt.Errorf("%w: the leader cannot reach voter %q at %s: %w",
+				cluster.ErrRefused, p.ID, p.Addr, err)
 		}
 		if s.disk != m.disk {
-			return fmt.Errorf("%w: voter %q runs at %s with another disk", cluster.ErrAlive, p.ID, p.Addr)
+			return fmt.Errorf("%w: voter %q runs at %s with another disk",
+				cluster.ErrAlive, p.ID, p.Addr)
 		}
 		return nil
 	}
@@ -235,7 +236,9 @@ func (c *Coordinator) checkClaim(ctx context.Context, m claim) error {
 // replace removes a node's old seat, if it has one, and adds the new one without a vote.
 func (c *Coordinator) replace(ctx context.Context, old raft.ServerID, m claim) error {
 	if old != "" {
-		err := wait(ctx, c, func() raft.Future { return c.raft().RemoveServer(old, 0, c.patience()) })
+		err := wait(ctx, c, func() raft.Future {
+			return c.raft().RemoveServer(old, 0, c.patience())
+		})
 		if err != nil {
 			return err
 		}
@@ -245,7 +248,8 @@ func (c *Coordinator) replace(ctx context.Context, old raft.ServerID, m claim) e
 		return c.raft().AddNonvoter(seat, raftAddress(seat, m.Addr), 0, c.patience())
 	})
 	if err == nil {
-		c.log.Info("a voter with a new disk is admitted, and votes once it has the log", "voter", m.ID)
+		c.log.Info("a voter with a new disk is admitted, and votes once it has the log",
+			"voter", m.ID)
 	}
 	return err
 }

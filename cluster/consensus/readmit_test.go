@@ -193,7 +193,9 @@ func TestEachWriteOfANewDiskFails(t *testing.T) {
 				consensus.FailAt(o, n, func() { reached.Store(true) })
 			}
 			if _, err := g.tryOpen("v1"); err == nil {
-				g.until(10*time.Second, "a write fails", func() bool { return reached.Load() || g.voting() })
+				g.until(10*time.Second, "a write fails", func() bool {
+					return reached.Load() || g.voting()
+				})
 				g.kill("v1")
 			}
 			g.opts = readmit
@@ -234,7 +236,10 @@ func TestTwoFoundersRaiseTheLevel(t *testing.T) {
 		g.open("v2")
 		g.allVote(6 * time.Second)
 		g.network.Heal()
-		g.opts = func(o *consensus.Options) { o.Timing = consensus.ForLAN(); consensus.KnowsLevel(o, 2) }
+		g.opts = func(o *consensus.Options) {
+			o.Timing = consensus.ForLAN()
+			consensus.KnowsLevel(o, 2)
+		}
 		v3 := g.open("v3")
 		time.Sleep(3 * time.Second)
 		if s := v3.Status(); s.Last > 0 {

@@ -25,7 +25,8 @@ func FuzzSeats(f *testing.F) {
 			}
 		}
 		if g, disk, err := readSeatHello(b); err == nil {
-			if g2, disk2, err := readSeatHello(seatHello(g, disk)); err != nil || g2 != g || disk2 != disk {
+			if g2, disk2, err := readSeatHello(seatHello(g, disk)); err != nil || g2 != g ||
+				disk2 != disk {
 				t.Errorf("%x became %v, %v, %v", b, g2, disk2, err)
 			}
 		}

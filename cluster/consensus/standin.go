@@ -51,7 +51,8 @@ func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Pe
 			return err
 		}
 		if s.disk.IsZero() || !s.generation.IsZero() && s.generation != c.generation() {
-			return fmt.Errorf("%w: %q has no disk for votes of this cluster", cluster.ErrRefused, in.ID)
+			return fmt.Errorf("%w: %q has no disk for votes of this cluster",
+				cluster.ErrRefused, in.ID)
 		}
 		return change(func() error { return c.replace(ctx, "", claim{Peer: in, disk: s.disk}) })
 	}
@@ -99,7 +100,8 @@ func (c *Coordinator) answers(seat raft.ServerID) bool {
 
 // leastNeeded returns a seat that does not answer, or else the first.
 func (c *Coordinator) leastNeeded(seats []raft.ServerID) raft.ServerID {
-	return seats[max(0, slices.IndexFunc(seats, func(s raft.ServerID) bool { return !c.answers(s) }))]
+	return seats[max(0, slices.IndexFunc(seats,
+		func(s raft.ServerID) bool { return !c.answers(s) }))]
 }
 
 // unseat removes a seat, if a majority of the other voters answers.
@@ -174,7 +176,8 @@ func (c *Coordinator) noteUnlisted(advice string) {
 		}
 		if c.opts.Voter || len(list) >= len(c.opts.Peers) {
 			c.removed.Store(&errStandsBy)
-			c.log.Info("this voter stands by, because others have the votes", "voters", peerNames(list))
+			c.log.Info("this voter stands by, because others have the votes",
+				"voters", peerNames(list))
 			return
 		}
 	}

@@ -37,8 +37,9 @@ func withElectorate(t *testing.T, peers string, f func(*electorate)) {
 
 func (e *electorate) start(ids string) {
 	for id := range strings.SplitSeq(ids, "") {
-		o := Options{ID: id, Dir: filepath.Join(e.dir, id), Transport: e.net.Node(cluster.NodeID(id)),
-			Readmit: true, StandBy: true, Voter: !strings.Contains(e.peers, id)}
+		o := Options{ID: id, Dir: filepath.Join(e.dir, id),
+			Transport: e.net.Node(cluster.NodeID(id)),
+			Readmit:   true, StandBy: true, Voter: !strings.Contains(e.peers, id)}
 		for p := range strings.SplitSeq(e.peers, "") {
 			o.Peers = append(o.Peers, Peer{p, "mem://" + p})
 		}
@@ -101,7 +102,8 @@ func (e *electorate) settle(leaving, want string) {
 		good++
 		for id, c := range e.up {
 			s, votes := c.Status(), strings.Contains(want, id)
-			if seats != want || s.Err != nil || s.Leader == "" || s.Votes != votes || s.StandsBy == votes {
+			if seats != want || s.Err != nil || s.Leader == "" || s.Votes != votes ||
+				s.StandsBy == votes {
 				good = 0
 				if try > 100 {
 					e.Fatalf("%q have seats, want %q; %s: %#v", seats, want, id, s)
@@ -143,7 +145,8 @@ func TestScenario66StandInDies(t *testing.T) {
 		e.kill("b")
 		e.settle("", "abcde")
 		leader := e.up[e.up["c"].Status().Leader]
-		if s, _ := leader.listed("c"); !errors.Is(leader.unseat(e.Context(), s.ID), cluster.ErrRefused) {
+		if s, _ := leader.listed("c"); !errors.Is(leader.unseat(e.Context(), s.ID),
+			cluster.ErrRefused) {
 			e.Fatal("a vote was removed that the majority needs")
 		}
 		if seats := e.step("a"); seats != "abcdef" {

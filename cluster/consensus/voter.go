@@ -29,8 +29,8 @@ const (
 	// fills it waits for ever, and Shutdown waits for that goroutine.
 	maxInFlight = 1
 
-	// snapshotPart is the part of a snapshot for which a voter gets the time of one request. A whole
-	// snapshot gets the sum, so it arrives even over a slow link.
+	// snapshotPart is the part of a snapshot for which a voter gets the time of one request. A
+	// whole snapshot gets the sum, so it arrives even over a slow link.
 	snapshotPart = 8 << 10
 
 	// snapshotInterval is how often Raft checks whether the log is due for a snapshot.
@@ -86,7 +86,8 @@ func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotSt
 func (o Options) raftConfig() *raft.Config {
 	r := raft.DefaultConfig()
 	r.LocalID = raft.ServerID(o.ID)
-	r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = o.Timing.Heartbeat, o.Timing.Heartbeat, o.Timing.Heartbeat/2
+	r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = o.Timing.Heartbeat,
+		o.Timing.Heartbeat, o.Timing.Heartbeat/2
 	r.CommitTimeout = max(o.Timing.Heartbeat/20, time.Millisecond)
 	r.SnapshotInterval = snapshotInterval
 	r.SnapshotThreshold, r.TrailingLogs = o.Timing.Snapshot, o.Timing.Snapshot
@@ -124,8 +125,8 @@ func (c *Coordinator) openVoter() error {
 			l.voterKnows(string(id), 0) // whatever it reported before it was downgraded
 		}
 	}
-	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer, MaxPool: 3, MaxRPCsInFlight: maxInFlight,
-		Timeout: c.patience(), Logger: newRaftLog(c.log)})
+	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer,
+		MaxPool: 3, MaxRPCsInFlight: maxInFlight, Timeout: c.patience(), Logger: newRaftLog(c.log)})
 	c.network.TimeoutScale = snapshotPart
 	config := c.opts.raftConfig()
 	fail := func(err error) error { return errors.Join(err, c.hangUp()) }
@@ -147,7 +148,8 @@ func (c *Coordinator) openVoter() error {
 		if err := c.checkName(); err != nil {
 			return fail(err)
 		}
-		if err := raft.BootstrapCluster(config, logs, stable, snaps, c.network, bootstrap(c.opts.Peers)); err != nil {
+		if err := raft.BootstrapCluster(config, logs, stable, snaps, c.network,
+			bootstrap(c.opts.Peers)); err != nil {
 			return fail(fmt.Errorf("bootstrap: %w", err))
 		}
 	}
@@ -179,7 +181,8 @@ func (c *Coordinator) newRaft(logs raft.LogStore, stable raft.StableStore,
 
 func bootstrap(peers []Peer) (conf raft.Configuration) {
 	for _, p := range peers {
-		conf.Servers = append(conf.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raftAddress(cluster.NodeID(p.ID), p.Addr)})
+		conf.Servers = append(conf.Servers,
+			raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raftAddress(cluster.NodeID(p.ID), p.Addr)})
 	}
 	return conf
 }

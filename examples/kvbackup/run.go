@@ -74,7 +74,8 @@ func fits(last, next *checkpoint.Summary) string {
 // splitFrom reports whether the group of next has got all its slots from that of last, by splits.
 func splitFrom(last, next *checkpoint.Summary) bool {
 	ofLast := func(r cluster.Reign) bool { return r.Group == last.History.Group }
-	return slices.ContainsFunc(next.History.Reigns, ofLast) && next.Slots.Minus(last.Slots).IsEmpty()
+	return slices.ContainsFunc(next.History.Reigns, ofLast) &&
+		next.Slots.Minus(last.Slots).IsEmpty()
 }
 
 // info reads a file up to its first shard.

@@ -121,7 +121,9 @@ func clusterMigrateSlots(c *client, args [][]byte) {
 
 func (s *server) parseMigrations(args [][]byte) (jobs []*migration, fault string) {
 	is := func(word string) func([]byte) bool {
-		return func(b []byte) bool { return len(b) == len(word) && strings.EqualFold(string(b), word) }
+		return func(b []byte) bool {
+			return len(b) == len(word) && strings.EqualFold(string(b), word)
+		}
 	}
 	for all := (cluster.SlotSet{}); len(args) > 0; {
 		end := slices.IndexFunc(args, is("node"))

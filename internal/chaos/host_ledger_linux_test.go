@@ -121,7 +121,8 @@ func (l *ledger) checkCounter(key string, adds []*request, dump map[string]strin
 	}
 	_, value, _ := strings.Cut(dump[key], " ")
 	if n, _ := strconv.Atoi(value); n < len(sums) || n > len(sums)+open {
-		l.f.t.Errorf("%s is %q: %d acknowledged, %d of unknown outcome", key, value, len(sums), open)
+		l.f.t.Errorf("%s is %q: %d acknowledged, %d of unknown outcome",
+			key, value, len(sums), open)
 	}
 	return open == 0
 }

@@ -33,7 +33,8 @@ func hostProgram(a childArg, log hclog.Logger) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	h, err := kvhost.Open(ctx, kvhost.Options{
-		Cluster: group, ID: a.ID, Listen: a.Addr, Dir: a.dataDir(), Peers: a.Host.Peers, Logger: log,
+		Cluster: group, ID: a.ID, Listen: a.Addr, Dir: a.dataDir(), Peers: a.Host.Peers,
+		Logger:    log,
 		Advertise: a.Advertise, Spread: a.Host.Spread, SplitFloor: a.Host.SplitFloor,
 		GoneAfter: a.Host.GoneAfter, Node: kv.Options{Patience: a.Host.Patience},
 	})

@@ -41,7 +41,8 @@ func (c *Checker) broken(s *state) string {
 	for i := range uint8(numNodes) {
 		n := &s.nodes[i]
 		member := v.group().inSync&(1<<i) != 0 && v.stores[i] == n.store
-		if gone := !n.has(alive) && c.cfg.Kinds[i] == cluster.MemoryStore; member && !gone && s.safe != 0 && (n.history != 1 && n.history != v.main || s.safe&^n.base != 0) {
+		if gone := !n.has(alive) && c.cfg.Kinds[i] == cluster.MemoryStore; member && !gone &&
+			s.safe != 0 && (n.history != 1 && n.history != v.main || s.safe&^n.base != 0) {
 			return fmt.Sprintf("n%d can be promoted, and lacks a record that was acknowledged or seen", i)
 		}
 	}
@@ -92,7 +93,8 @@ func (c *Checker) rests(s *state) bool {
 func (c *Checker) promotable(s *state, v *view) bool {
 	for i := range uint8(numNodes) {
 		n := &s.nodes[i]
-		if v.group().inSync&(1<<i) != 0 && v.stores[i] == n.store && n.has(alive) && n.group == v.main && n.state() != replica.Failed {
+		if v.group().inSync&(1<<i) != 0 && v.stores[i] == n.store && n.has(alive) &&
+			n.group == v.main && n.state() != replica.Failed {
 			return true
 		}
 	}

@@ -144,7 +144,8 @@ func (c *Checker) start() (state, error) {
 		goal := func(s *state) bool { return s.nodes[0].state() == replica.Primary }
 		if c.cfg.Start == Complete {
 			goal = func(s *state) bool {
-				return c.views.get(s.view).group().inSync == 7 && s.nodes[0].view == s.view && s.nodes[1].view == s.view && s.nodes[2].view == s.view
+				return c.views.get(s.view).group().inSync == 7 && s.nodes[0].view == s.view &&
+					s.nodes[1].view == s.view && s.nodes[2].view == s.view
 			}
 		}
 		var err error

@@ -163,7 +163,8 @@ func TestModelGetsAnywhere(t *testing.T) {
 		{"both parts of a split have a primary, and the new one has what was acknowledged",
 			splitting("", 0, 0),
 			func(_ *Checker, s *state) bool {
-				return s.nodes[0].serves() && s.nodes[1].serves() && s.safe == 1 && s.records[0] == 1 &&
+				return s.nodes[0].serves() && s.nodes[1].serves() && s.safe == 1 &&
+					s.records[0] == 1 &&
 					s.nodes[2].group == born && s.nodes[2].state() == replica.Following
 			}},
 		{"everybody leads once",

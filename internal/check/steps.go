@@ -228,7 +228,8 @@ func (x *expansion) node(i uint8) {
 			replica.Event{Kind: replica.PatienceOver, View: c.views.get(n.view).Version})
 	}
 	home, v := c.listed(x.from, i)
-	if home != 0 && home == v.main && n.state() == replica.Unassigned && v.since[i] <= n.gaveUp && v.group().primary != i+1 {
+	if home != 0 && home == v.main && n.state() == replica.Unassigned && v.since[i] <= n.gaveUp &&
+		v.group().primary != i+1 {
 		x.propose(stLeave, i, 0, command{n.view, cmdLeave, i})
 	}
 }

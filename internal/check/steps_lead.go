@@ -91,7 +91,8 @@ func (x *expansion) controller() {
 func (x *expansion) seal(v *view, i uint8) {
 	s, n := x.from, &x.from.nodes[i]
 	g := v.group()
-	if s.seals[i] != 0 || !n.has(alive) || !n.has(announced) || n.view != s.view || n.group != v.main || v.home[i] != v.main || v.stores[i] != n.store ||
+	if s.seals[i] != 0 || !n.has(alive) || !n.has(announced) || n.view != s.view ||
+		n.group != v.main || v.home[i] != v.main || v.stores[i] != n.store ||
 		n.state() == replica.Joining || n.phase() == replica.Installing || n.state() == replica.Failed {
 		return
 	}

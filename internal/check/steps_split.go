@@ -29,7 +29,8 @@ func splitPlan(members uint8) cluster.SplitPlan {
 // planSplit emits the orders to split the first group.
 func (x *expansion) planSplit(v *view) {
 	g := v.group()
-	if !x.c.cfg.Split || v.main != 1 || g.planned || g.primary == 0 || int(g.epoch) >= x.c.cfg.Epochs {
+	if !x.c.cfg.Split || v.main != 1 || g.planned || g.primary == 0 ||
+		int(g.epoch) >= x.c.cfg.Epochs {
 		return
 	}
 	for to := uint8(1); to < 1<<numNodes; to++ {

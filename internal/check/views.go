@@ -269,8 +269,8 @@ func (c *Checker) build(cmd command) (cluster.Command, bool) {
 	case cmdPlan:
 		return cluster.PlanSplit{On: on, Plan: splitPlan(cmd.arg)}, true
 	case cmdSplit:
-		return cluster.Split{On: on, By: old.Primary, Plan: old.Splitting, New: groups[born], Copies: 1,
-			End: old.First}, true
+		return cluster.Split{On: on, By: old.Primary, Plan: old.Splitting,
+			New: groups[born], Copies: 1, End: old.First}, true
 	case cmdSlots:
 		return cluster.AddSlots{On: on, Slots: cluster.Slots(0, 0)}, true
 	case cmdPromote:

@@ -72,9 +72,10 @@ var lintArrows = map[string][]string{
 	"kvcache":                      {"", "cluster", "internal/clock"},
 	"kvlock":                       {"", "cluster", "internal/clock", "replica"},
 	"kvhttp":                       {"", "cluster", "replica"},
-	"kvtest":                       {"", "cluster", "internal/dircopy", "internal/synctest", "replica", "transport"},
-	"replica/gen":                  {"replica"},
-	"transport/transporttest":      {"cluster", "transport"},
+	"kvtest": {"", "cluster", "internal/dircopy", "internal/synctest",
+		"replica", "transport"},
+	"replica/gen":             {"replica"},
+	"transport/transporttest": {"cluster", "transport"},
 
 	"kvhost": {"", "cluster", "cluster/consensus", "internal/disk", "internal/hook",
 		"internal/names", "internal/storage/badger", "kvhttp", "replica", "transport",

@@ -25,7 +25,8 @@ type Config struct {
 	Clock       clock.Clock
 	Standalone  bool // opens a group with all slots for itself
 	// Hosted means that package kvhost runs the node, and builds its group in the background. Open
-	// then does not wait for the coordinator. Requests wait for the first group and for its replicas.
+	// then does not wait for the coordinator. Requests wait for the first group and for its
+	// replicas.
 	Hosted bool
 	Budget *Budget // shared with the host's other nodes; nil: SyncBytesPerSecond applies
 

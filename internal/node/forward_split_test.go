@@ -21,7 +21,8 @@ func FuzzSplitMessages(f *testing.F) {
 		}
 		for _, told := range []error{nil, ErrBusy} {
 			id, err := (&decoder{b: b}).splitOutcome("a", told)
-			if !errors.Is(err, told) && !errors.Is(err, ErrUnconfirmed) || err != nil && !id.IsZero() {
+			if !errors.Is(err, told) && !errors.Is(err, ErrUnconfirmed) || err != nil &&
+				!id.IsZero() {
 				t.Errorf("after %v: %v, %v", told, id, err)
 			}
 		}

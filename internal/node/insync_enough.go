@@ -19,7 +19,9 @@ func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 	wctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease())
 	defer cancel()
 	over := func(s *snapshot) bool { return s.reign != r }
-	err := n.waitState(wctx, func(s *snapshot) bool { return over(s) || n.copies(r) >= need || !r.entering() })
+	err := n.waitState(wctx, func(s *snapshot) bool {
+		return over(s) || n.copies(r) >= need || !r.entering()
+	})
 	switch has := n.copies(r); {
 	case ctx.Err() != nil:
 		return ctx.Err()

@@ -54,7 +54,8 @@ func (r backupRequest) fits(v cluster.View, group cluster.GroupID) error {
 	for id, g := range v.Groups {
 		if r.Whole && id != group && !g.Slots.IsEmpty() {
 			return &OpError{Op: "backup", Hint: "call BackupGroup for each group of the view",
-				Err: fmt.Errorf("%w: a file holds one group, and the cluster has more", ErrCrossGroup)}
+				Err: fmt.Errorf("%w: a file holds one group, and the cluster has more",
+					ErrCrossGroup)}
 		}
 	}
 	return nil
@@ -75,7 +76,8 @@ func (n *Node) backupWhole(
 		}
 		return n.backupAtMember(ctx, w, r)
 	}
-	return cluster.Version{}, opError("backup", "", fmt.Errorf("%w: no group has slots", ErrNoOwner))
+	return cluster.Version{}, opError("backup",
+		"", fmt.Errorf("%w: no group has slots", ErrNoOwner))
 }
 
 // BackupGroup is Backup for any group. A node that is not in sync with it asks the primary.

@@ -31,7 +31,8 @@ func TestBackupLeavesSignsOut(t *testing.T) {
 	shared := slices.Concat(note, key, note)
 	c := signlessCapture{&listedBlocks{blocks: []storage.Block{
 		{Data: note, Entries: 1}, {Data: shared, Entries: 3}}}}
-	if b, err := c.Next(); !bytes.Equal(b.Data, key) || b.Entries != 1 || !bytes.HasPrefix(shared, note) {
+	if b, err := c.Next(); !bytes.Equal(b.Data, key) || b.Entries != 1 ||
+		!bytes.HasPrefix(shared, note) {
 		t.Errorf("%+v, %v", b, err)
 	}
 }

@@ -93,8 +93,8 @@ func (n *Node) waitHeld(ctx context.Context, h *held) error {
 	return n.waitState(ctx, func(*snapshot) bool { return n.held.obeyed.Load() >= h.since })
 }
 
-// endWrites waits until nothing more is written to the slots, and until every member in sync has the
-// last record that was assigned before. It returns the LSN of that record.
+// endWrites waits until nothing more is written to the slots, and until every member in sync has
+// the last record that was assigned before. It returns the LSN of that record.
 func (n *Node) endWrites(ctx context.Context, h *held) (cluster.LSN, error) {
 	if err := n.waitHeld(ctx, h); err != nil {
 		return 0, err

@@ -105,7 +105,8 @@ func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*rei
 	return s.reign, nil
 }
 
-// run tries until the split is decided. Between two tries the writes go on, for a pause that doubles.
+// run tries until the split is decided. Between two tries the writes go on, for a pause that
+// doubles.
 func (s *split) run(ctx context.Context) error {
 	until := time.Now().Add(s.n.splitPatience())
 	for pause := s.n.cfg.RetryMin; ; pause *= 2 {

@@ -95,8 +95,8 @@ func (d *driver) ownershipOf(g cluster.Group) *ownership {
 	}
 }
 
-// heldChanged wakes whatever waits for slots to be held back, or to be held back no longer. count is
-// the number of the set by which the node serves now.
+// heldChanged wakes whatever waits for slots to be held back, or to be held back no longer. count
+// is the number of the set by which the node serves now.
 func (n *Node) heldChanged(count uint64) {
 	n.held.obeyed.Store(count)
 	n.stateMove.notify()

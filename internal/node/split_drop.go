@@ -14,7 +14,8 @@ import (
 
 // After a split both groups hold all shards. The old group notes at once which ones it has given
 // away. Each group drops those of the other only when that has copies enough of its own. Both steps
-// follow from the view and the store alone, so a later primary takes up what an earlier one has left.
+// follow from the view and the store alone, so a later primary takes up what an earlier one has
+// left.
 
 // dropper writes the notes and the marks of one reign.
 type dropper struct {
@@ -32,12 +33,14 @@ func (n *Node) dropShards(ctx context.Context) error {
 		moved := n.stateMove.wait()
 		var again <-chan time.Time
 		s, v := n.state.Load(), n.coord.View()
-		if s.machine.State != replica.Primary || s.reign == nil || !hasSplit(v.Groups[s.reign.group]) {
+		if s.machine.State != replica.Primary || s.reign == nil ||
+			!hasSplit(v.Groups[s.reign.group]) {
 			d = nil
 		} else if d == nil || d.reign != s.reign {
 			d = &dropper{n: n, reign: s.reign}
 		}
-		// Frames of the log name the view of the routes. By that, replicas know not to read the shards.
+		// Frames of the log name the view of the routes. By that, replicas know not to read the
+		// shards.
 		if d != nil && n.routes.Load().version >= v.Version && d.turn(ctx, v) {
 			t.Reset(n.proposals.pace())
 			again = t.C
@@ -82,8 +85,9 @@ func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
 	return more || len(recs) > 0
 }
 
-// letLeave waits a moment for the members that have left to end their links. If the note reached only
-// some of them, one of those would have the longest log, and lead in place of the preferred one.
+// letLeave waits a moment for the members that have left to end their links. If the note reached
+// only some of them, one of those would have the longest log, and lead in place of the preferred
+// one.
 func (d *dropper) letLeave(ctx context.Context, g cluster.Group) {
 	left := func(s *session) bool {
 		_, stays := g.Member(s.member.Node)

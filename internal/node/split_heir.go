@@ -7,9 +7,9 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// A member that a split has taken into a new group keeps its store and its log. Only the name in its
-// history changes. That is durable before the node seals, offers or leads: otherwise a view that has
-// lost the split would take what the new group wrote for a tail to drop.
+// A member that a split has taken into a new group keeps its store and its log. Only the name in
+// its history changes. That is durable before the node seals, offers or leads: otherwise a view
+// that has lost the split would take what the new group wrote for a tail to drop.
 
 // inherits returns this node's group if the store still bears the name of one that it came out of.
 func (d *driver) inherits(v cluster.View) (cluster.Group, bool) {
@@ -39,8 +39,8 @@ func (d *driver) takeName(g cluster.Group) error {
 	return n.engine.SetHistory(n.engine.Base().History.Fork(g.ID))
 }
 
-// waitFirstPrimary waits, for a lease at most, while a group that came out of a split has never had a
-// primary. After a dial in vain the attempt would pause, and the first writes would wait for it.
+// waitFirstPrimary waits, for a lease at most, while a group that came out of a split has never had
+// a primary. After a dial in vain the attempt would pause, and the first writes would wait for it.
 func (a *attempt) waitFirstPrimary(ctx context.Context) {
 	had := func(v cluster.View) bool {
 		g := v.Groups[a.group]
@@ -54,8 +54,8 @@ func (a *attempt) waitFirstPrimary(ctx context.Context) {
 	_ = a.n.waitView(ctx, had)
 }
 
-// mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a split,
-// of which this replica's store knows nothing yet. Only a primary can tell.
+// mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a
+// split, of which this replica's store knows nothing yet. Only a primary can tell.
 func (n *Node) mayBeSplitOff(slot cluster.Slot, o ReadOptions) bool {
 	h := n.engine.Base().History
 	if o.AtLeast.Group() == h.Group || isPartOf(h, o.AtLeast) {

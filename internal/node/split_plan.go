@@ -30,8 +30,8 @@ func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster
 	return g, cmp.Or(err, ctx.Err())
 }
 
-// soon returns the error of check if that lasts for a lease, or cannot pass. The caller of a command
-// may know a later view than this node does.
+// soon returns the error of check if that lasts for a lease, or cannot pass. The caller of a
+// command may know a later view than this node does.
 func (n *Node) soon(ctx context.Context, check func() error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease())
 	defer cancel()
@@ -145,7 +145,8 @@ func (s *split) waitReady(ctx context.Context, until time.Time) error {
 }
 
 // ready returns nil if every member in sync is within a frame of the log's end, and those that are
-// to leave know the plan. One that hears of no views would be left out of the new group's first set.
+// to leave know the plan. One that hears of no views would be left out of the new group's first
+// set.
 func (s *split) ready() error {
 	v := s.n.coord.View()
 	if _, err := s.command(v); err != nil {

@@ -49,8 +49,8 @@ func (n *Node) describeSplit(s *Status, g cluster.Group, r *reign) {
 	}
 }
 
-// leftover is the number of entries outside the group's slots. It is kept while their shards stay the
-// same, because counting takes a lock for each slot.
+// leftover is the number of entries outside the group's slots. It is kept while their shards stay
+// the same, because counting takes a lock for each slot.
 type leftover struct {
 	shards leftoverShards
 	keys   int64

@@ -10,8 +10,9 @@ import (
 )
 
 // After consensus.Recover, the view may have lost a split, or the opening of a group. It then lists
-// nodes in a group that they have left, and a sync would replace the only copies of the lost one. So a
-// node whose data the view knows nothing of takes no part in any group, until an operator orders that.
+// nodes in a group that they have left, and a sync would replace the only copies of the lost one.
+// So a node whose data the view knows nothing of takes no part in any group, until an operator
+// orders that.
 
 // orderNote marks such an order among the openings of groups: no view has that version. The note
 // names the group whose data may be replaced.
@@ -54,8 +55,8 @@ func predatesRecovery(v cluster.View, h cluster.History) bool {
 	return keepsStrays(v, h) && last.Epoch/leap < v.Groups[h.Group].Epoch/leap
 }
 
-// keepsStrays reports whether the rule is in force. Earlier releases noted no orders. A view that was
-// recovered may have lost its level too, but a history that has split shows it.
+// keepsStrays reports whether the rule is in force. Earlier releases noted no orders. A view that
+// was recovered may have lost its level too, but a history that has split shows it.
 func keepsStrays(v cluster.View, h cluster.History) bool {
 	return v.Level >= cluster.GrowthLevel || len(h.Reigns) > 0 && !h.Reigns[0].Group.IsZero()
 }

@@ -70,8 +70,8 @@ type linkStatus struct {
 	committed cluster.LSN
 	told      commitPoint // for backups and watches
 
-	// parted is the attempt that a split has ended, until another one has caught up. Reads go to the
-	// primary meanwhile.
+	// parted is the attempt that a split has ended, until another one has caught up. Reads go to
+	// the primary meanwhile.
 	parted atomic.Pointer[attempt]
 
 	lastIO atomic.Int64 // Unix ns of the last frame

@@ -121,7 +121,8 @@ func (w *watch) missesEnd(h cluster.History) bool {
 		return false
 	}
 	for _, g := range w.n.coord.View().Groups {
-		if g.ID != w.group && parentOf(g) != w.group || !g.Birth.Slots.Overlaps(prefixSlots(w.prefix)) {
+		if g.ID != w.group && parentOf(g) != w.group ||
+			!g.Birth.Slots.Overlaps(prefixSlots(w.prefix)) {
 			continue
 		}
 		end := lastBefore(h, g.Birth)

@@ -9,11 +9,13 @@ import (
 
 func TestTwoSplitsInOneEntryAreToldApart(t *testing.T) {
 	a, b, c := cluster.GroupID{1}, cluster.GroupID{2}, cluster.GroupID{3}
-	recs := []record.Record{record.NewNote(1, a, b), record.NewNote(2, a, b), record.NewNote(3, a, c)}
+	recs := []record.Record{record.NewNote(1, a, b), record.NewNote(2, a, b),
+		record.NewNote(3, a, c)}
 	w, v := watch{group: a, begun: true}, cluster.NewVersion(a, 1, 7)
 	for i, to := range []cluster.GroupID{b, c} {
 		w.given = splitNote{}
-		events, want := w.takeEntry(nil, v, recs), Position{From: WatchAfter, Version: v, Skip: 2 - 2*i}
+		events, want := w.takeEntry(nil, v, recs),
+			Position{From: WatchAfter, Version: v, Skip: 2 - 2*i}
 		if len(events) > 0 || w.given.to != to || w.position() != want {
 			t.Errorf("%v is told at %+v, with %v", w.given.to, w.position(), events)
 		}

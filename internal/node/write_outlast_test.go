@@ -24,8 +24,8 @@ func (hostedCoordinator) Host() hook.Host { return hook.Host{} }
 
 const outlastPatience = 20 * time.Second
 
-// fencedWrite sends a write through a node. The primary n1 loses its lease while the write waits for
-// n3, which is cut off. fencedWrite returns the outcome of the write after then has run.
+// fencedWrite sends a write through a node. The primary n1 loses its lease while the write waits
+// for n3, which is cut off. fencedWrite returns the outcome of the write after then has run.
 func fencedWrite(t *testing.T, through, minInSync int, then func(*kvtest.Cluster)) error {
 	c := kvtest.NewGroup(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false)),
 		kvtest.WithOptions(func(_ int, o *kv.Options) {

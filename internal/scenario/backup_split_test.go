@@ -62,7 +62,8 @@ func TestBackupsAroundASplit(t *testing.T) {
 		must(t, err)
 		old, born := before.Group(), halve(t, c, 0, 1)
 		for i := range c.Len() {
-			if _, err := c.Node(i).Backup(ctx, io.Discard, none); !errors.Is(err, kv.ErrCrossGroup) {
+			if _, err := c.Node(i).Backup(ctx, io.Discard, none); !errors.Is(err,
+				kv.ErrCrossGroup) {
 				t.Errorf("one file for two groups: %v", err)
 			}
 		}
@@ -70,7 +71,8 @@ func TestBackupsAroundASplit(t *testing.T) {
 		setEach(t, out, "a=2 b=2")
 		gives("a=2 d=1", whole.Bytes(), backup(born, before, 1))
 		gives("b=2 c=1", whole.Bytes(), backup(old, before, 1))
-		if _, err := restoredPairs(t, half, backup(old, before, 1)); !errors.Is(err, kv.ErrBadBackup) {
+		if _, err := restoredPairs(t, half, backup(old, before, 1)); !errors.Is(err,
+			kv.ErrBadBackup) {
 			t.Errorf("one part on top of the other: %v", err)
 		}
 		w := startWatch(t, out, "", kv.Now)
@@ -89,7 +91,8 @@ func TestBackupsAroundASplit(t *testing.T) {
 		time.Sleep(time.Second)
 		wantPerKey(t, "across the drop", w.seen(), "a=3 b=3")
 		c.Kill(1)
-		if _, err := out.BackupGroup(ctx, io.Discard, born, none); !errors.Is(err, kv.ErrRecovering) {
+		if _, err := out.BackupGroup(ctx, io.Discard, born, none); !errors.Is(err,
+			kv.ErrRecovering) {
 			t.Errorf("a backup of a dead primary: %v", err)
 		}
 	})

@@ -22,7 +22,9 @@ import (
 // Scenario 63: clients of every kind work through ten splits and ten moves.
 func TestScenario63ClientsDuringGrowth(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 12, kvtest.WithOptions(func(_ int, o *kv.Options) { o.LogBytes = 1 << 20 }))
+		c := newCluster(t, 12, kvtest.WithOptions(func(_ int, o *kv.Options) {
+			o.LogBytes = 1 << 20
+		}))
 		delayLinks(c, 500*time.Microsecond) // so that a step lasts for several requests
 		cr := newClientele(t, c, primary(t, c, 0))
 		watch, copied := cr.watchInPieces(), cr.follow()
@@ -40,7 +42,9 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 			mover := &leaders[len(leaders)-1-born%2]
 			must(t, c.Node(spare).Replicate(cr.ctx, kvtest.ID(*mover)))
 			cr.during(func() {
-				must(t, healing(func() error { return c.Node(*mover).HandOver(cr.ctx, kvtest.ID(spare)) }))
+				must(t, healing(func() error {
+					return c.Node(*mover).HandOver(cr.ctx, kvtest.ID(spare))
+				}))
 			})
 			c.WaitState(spare, replica.Primary)
 			allInSync(t, c, *mover)
@@ -50,7 +54,8 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 		}
 		cr.during(func() {})
 		must(t, lock.Context().Err())
-		if _, err := kvlock.TryAcquire(cr.ctx, c.Node(5), "{a}held", time.Minute); !errors.Is(err, kvlock.ErrHeld) {
+		if _, err := kvlock.TryAcquire(cr.ctx, c.Node(5), "{a}held", time.Minute); !errors.Is(err,
+			kvlock.ErrHeld) {
 			t.Errorf("a lock that is held: %v", err)
 		}
 		time.Sleep(time.Second)
@@ -62,7 +67,8 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 		if !maps.Equal(watch, want) || !maps.Equal(copied, want) {
 			t.Errorf("Watch came to %v, Follow to %v, want %v", watch, copied, want)
 		}
-		if n, err := c.Node(3).DeletePrefix(t.Context(), []byte("n")); n != len(cr.keys) || err != nil {
+		if n, err := c.Node(3).DeletePrefix(t.Context(), []byte("n")); n != len(cr.keys) ||
+			err != nil {
 			t.Errorf("%d keys deleted, %v", n, err)
 		}
 	})
@@ -136,7 +142,11 @@ func (cr *clientele) count(n *kv.Node, k []byte) error {
 		func(o kv.WriteOption) error { return add(3, o) },
 		func(o kv.WriteOption) error { return cr.setLocally(n, k, text(4), o) },
 		func(o kv.WriteOption) error {
-			_, err := n.Update(ctx, k, func(_ kv.Item, b *kv.Batch) error { b.Set(k, text(5)); return nil }, o)
+			_, err := n.Update(ctx, k, func(_ kv.Item,
+				b *kv.Batch) error {
+				b.Set(k, text(5))
+				return nil
+			}, o)
 			return err
 		},
 	} {
@@ -222,7 +232,9 @@ func (cr *clientele) cacher() func(*kv.Node) error {
 		round := cr.rounds
 		err := n.Delete(cr.ctx, []byte("c{a}"))
 		for got := -1; err == nil && got != round; time.Sleep(10 * time.Millisecond) {
-			got, err = cache.Get(cr.ctx, "{a}", func(context.Context) (int, error) { return round, nil })
+			got, err = cache.Get(cr.ctx, "{a}", func(context.Context) (int, error) {
+				return round, nil
+			})
 			err = errors.Join(err, cr.ctx.Err())
 		}
 		return err
@@ -250,7 +262,8 @@ func (cr *clientele) watchInPieces() map[string]int {
 	last := map[string]int{}
 	cr.running.Go(func() {
 		for at, seen := kv.Start, 0; ; {
-			for e, err := range cr.c.Node(seen%cr.c.Len()).Watch(cr.ctx, []byte("n"), at, kv.AllGroups()) {
+			for e, err := range cr.c.Node(seen%cr.c.Len()).Watch(cr.ctx, []byte("n"), at,
+				kv.AllGroups()) {
 				if !cr.takes(last, e, err) {
 					return
 				}

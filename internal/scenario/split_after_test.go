@@ -62,7 +62,9 @@ func TestScenario60AwayDuringTheSplit(t *testing.T) {
 		_, err := r.Node(0).Split(t.Context(), lowHalf, []string{"n2", "n3", "n4"})
 		must(t, err)
 		k := keysOf(lowHalf, "a", 1)[0]
-		r.until("the drop", func() bool { return r.Node(3).ShardBytes()[cluster.KeySlot(k).Shard()] == 0 })
+		r.until("the drop", func() bool {
+			return r.Node(3).ShardBytes()[cluster.KeySlot(k).Shard()] == 0
+		})
 		_, err = r.Node(3).Get(t.Context(), k, kv.Stale(time.Hour))
 		must(t, err)
 		r.CutCoordinator(3, false)
@@ -159,10 +161,11 @@ func TestScenario61AfterTheDrop(t *testing.T) {
 		must(t, r.leader(lowHalf).ReleaseSlots(t.Context(), lowHalf))
 		time.Sleep(2 * splitLag)
 		var late cluster.Command
-		r.intercept(cluster.AddSlots{}.Name(), func(c cluster.Command, _ passing) (cluster.View, error) {
-			late = c
-			return cluster.View{}, cluster.ErrUnavailable
-		})
+		r.intercept(cluster.AddSlots{}.Name(),
+			func(c cluster.Command, _ passing) (cluster.View, error) {
+				late = c
+				return cluster.View{}, cluster.ErrUnavailable
+			})
 		_, err := r.Node(0).AssignSlots(t.Context(), lowHalf)
 		mustMatch(t, err, kv.ErrUnconfirmed)
 		must(t, r.Node(3).Detach(t.Context())) // new views, in which the first group is the same
@@ -180,7 +183,9 @@ func TestScenario62RecoverLosesTheSplit(t *testing.T) {
 	for name, lag := range map[string]time.Duration{"noted": time.Hour, "dropped": splitLag} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				c := newRaftCluster(t, 3, t.TempDir(), false, func(_ int, o *kv.Options) { o.LagTimeout = lag })
+				c := newRaftCluster(t, 3, t.TempDir(), false, func(_ int, o *kv.Options) {
+					o.LagTimeout = lag
+				})
 				born := splitBehindAVoter(t, c)
 				want, old, heir := scanned(t, c.nodes[0]), dump(t, c.nodes[0]), dump(t, c.nodes[1])
 				recoverLastVoter(t, c)

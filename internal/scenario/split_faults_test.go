@@ -71,7 +71,9 @@ func TestScenario56MessagesOfTheEnd(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			r.CutCoordinator(0, false)
 			r.survives(l)
-			r.WaitStatus(0, "without a plan", func(s kv.Status) bool { return s.Splitting.IsZero() })
+			r.WaitStatus(0, "without a plan", func(s kv.Status) bool {
+				return s.Splitting.IsZero()
+			})
 		})
 	}
 }
@@ -173,7 +175,9 @@ func TestScenario58LeadingVoterDies(t *testing.T) {
 				c.joined()
 				lead := c.beside()
 				p, heir := c.nodes[lead], c.nodes[(lead+1)%3]
-				must(t, p.Wait(t.Context(), func(kv.Status) bool { return p.View().Level >= cluster.GrowthLevel }))
+				must(t, p.Wait(t.Context(), func(kv.Status) bool {
+					return p.View().Level >= cluster.GrowthLevel
+				}))
 				fill(t, p, "a", 20, 20)
 				want := dump(t, p)
 				var call sync.WaitGroup
@@ -226,7 +230,8 @@ func TestScenario59CommandsBeforeTheDecision(t *testing.T) {
 			mustMatch(t, err, kv.ErrUnconfirmed)
 			command(t, r.Node(0))
 			time.Sleep(time.Second)
-			if _, err = r.Coordinator.Propose(t.Context(), late.Load().(cluster.Command)); name == "split" {
+			if _, err = r.Coordinator.Propose(t.Context(),
+				late.Load().(cluster.Command)); name == "split" {
 				must(t, err)
 			} else {
 				mustMatch(t, err, cluster.ErrStaleCommand)

@@ -86,7 +86,8 @@ func (r *splitRig) at(i int, step string, f func() error) { r.steps.Store(fmt.Sp
 
 // intercept gives the commands with that name to f.
 func (r *splitRig) intercept(name string, f proposer) {
-	only := proposer(func(c cluster.Command, pass func() (cluster.View, error)) (cluster.View, error) {
+	only := proposer(func(c cluster.Command,
+		pass func() (cluster.View, error)) (cluster.View, error) {
 		if c.Name() == name {
 			return f(c, pass)
 		}
@@ -205,7 +206,8 @@ func (l *splitLoad) check(t *testing.T, n *kv.Node) {
 		t.Fatalf("no write was acknowledged: %v", l.err)
 	}
 	for k, v := range l.acked {
-		if it, err := n.Lookup(t.Context(), []byte(k), kv.Linearizable()); err != nil || it.Version != v {
+		if it, err := n.Lookup(t.Context(), []byte(k), kv.Linearizable()); err != nil ||
+			it.Version != v {
 			t.Fatalf("%s was acknowledged at %v, and is at %v: %v", k, v, it.Version, err)
 		}
 	}

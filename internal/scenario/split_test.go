@@ -85,7 +85,8 @@ func TestScenario54SplitChangesNoKey(t *testing.T) {
 		_, err = r.Node(0).Write(t.Context(), &b)
 		mustMatch(t, err, kv.ErrCrossGroup)
 		must(t, r.Node(1).Set(t.Context(), keyIn(lowHalf), nil, kv.IfVersion(last)))
-		mustMatch(t, r.Node(1).Set(t.Context(), keyIn(lowHalf), nil, kv.IfVersion(last)), kv.ErrConflict)
+		mustMatch(t, r.Node(1).Set(t.Context(), keyIn(lowHalf), nil, kv.IfVersion(last)),
+			kv.ErrConflict)
 		_, err = r.Node(0).Get(t.Context(), keyIn(lowHalf), kv.LocalOnly())
 		if e, ok := errors.AsType[*kv.MovedError](err); !ok || e.NodeID != "n3" {
 			t.Errorf("LocalOnly: %v", err)
@@ -135,7 +136,8 @@ func readKinds(last kv.Version) []kv.ReadScanOption {
 func looksUp(t *testing.T, n *kv.Node, want map[string]string, last kv.Version) {
 	for k, text := range want {
 		for _, kind := range readKinds(last) {
-			if it, err := n.Lookup(t.Context(), []byte(k), kind); err != nil || itemText(it) != text {
+			if it, err := n.Lookup(t.Context(), []byte(k), kind); err != nil ||
+				itemText(it) != text {
 				t.Errorf("%s, %T of %s: %q, %v", n.Status().ID, kind, k, itemText(it), err)
 			}
 		}
@@ -153,7 +155,8 @@ func (r *splitRig) showsAll(want map[string]string, last kv.Version) {
 		for _, kind := range readKinds(last) {
 			count, err := r.Node(i).Count(t.Context(), nil, kind)
 			if got := scanned(t, r.Node(i), kind); !maps.Equal(got, want) || count != len(want) {
-				t.Errorf("%s, %T: %d scanned, %d counted: %v", kvtest.ID(i), kind, len(got), count, err)
+				t.Errorf("%s, %T: %d scanned, %d counted: %v",
+					kvtest.ID(i), kind, len(got), count, err)
 			}
 		}
 	}
@@ -176,7 +179,8 @@ func TestScenario55ShapesOfSplits(t *testing.T) {
 				t.Errorf("n4 does not serve the slots: %+v", s)
 			}
 			r.rest()
-			if got := scanned(t, r.Node(1)); !maps.Equal(got, want) || len(dump(t, r.Node(3))) != 1 {
+			if got := scanned(t, r.Node(1)); !maps.Equal(got, want) ||
+				len(dump(t, r.Node(3))) != 1 {
 				t.Errorf("got %v, want %v, and one of them on n4", got, want)
 			}
 		})
@@ -185,7 +189,8 @@ func TestScenario55ShapesOfSplits(t *testing.T) {
 		l := r.load(cluster.AllSlots(), 16, 2*time.Millisecond, 0, 1, 2, 3)
 		must(t, r.trySplit())
 		errs := make(chan error, 2)
-		for _, slots := range []cluster.SlotSet{cluster.Slots(0, 4095), cluster.Slots(8192, 12287)} {
+		for _, slots := range []cluster.SlotSet{cluster.Slots(0, 4095),
+			cluster.Slots(8192, 12287)} {
 			p := r.leader(slots)
 			go func() {
 				_, err := p.Split(t.Context(), slots, []string{p.Status().Replicas[0].ID})

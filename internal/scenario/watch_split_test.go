@@ -134,7 +134,8 @@ func TestEveryPositionOutlastsSplits(t *testing.T) {
 			wantPerKey(t, "from the start", events, want)
 			for i, e := range events {
 				rest, err := yielded(t, c.Node(i%3), "", e.Position(), all)
-				wantPerKey(t, fmt.Sprint(e.Position(), " until ", err), slices.Concat(events[:i+1], rest), want)
+				wantPerKey(t, fmt.Sprint(e.Position(), " until ", err),
+					slices.Concat(events[:i+1], rest), want)
 			}
 		}
 		got, _ := yielded(t, out, "", middle, all)
@@ -159,7 +160,8 @@ func TestWatchOfOneGroupIsToldOfASplit(t *testing.T) {
 		got, err := yielded(t, p, "", kv.Start)
 		wantEvents(t, "up to the split", got, "{a}=1", "{b}=1")
 		told, ok := errors.AsType[*kv.SplitError](err)
-		if !ok || told.Group != id || told.Slots.Len() != 8192 || !errors.Is(err, kv.ErrCrossGroup) {
+		if !ok || told.Group != id || told.Slots.Len() != 8192 ||
+			!errors.Is(err, kv.ErrCrossGroup) {
 			t.Fatal(err)
 		}
 		setEach(t, p, "{a}=2 {b}=2")
@@ -179,7 +181,8 @@ func TestWatchOfOneGroupIsToldOfASplit(t *testing.T) {
 		settle(t, c)
 		_, err = p.AssignSlots(t.Context(), told.Slots)
 		must(t, err)
-		if got, err := yielded(t, p, "", told.Resume); len(got) != 1 || !errors.Is(err, kv.ErrVersionGone) {
+		if got, err := yielded(t, p, "", told.Resume); len(got) != 1 ||
+			!errors.Is(err, kv.ErrVersionGone) {
 			t.Errorf("slots that come back empty: %q, %v", eventTexts(got), err)
 		}
 	})
@@ -200,7 +203,8 @@ func TestWatchReadsTheLogOfAnOlderMember(t *testing.T) {
 		got, _ := yielded(t, r, "", kv.Start, kv.AllGroups())
 		wantEvents(t, "after the move", got, "a=1", "a=2", "a=3")
 		must(t, p.Detach(t.Context()))
-		if _, err := yielded(t, r, "", kv.Start, kv.AllGroups()); !errors.Is(err, kv.ErrVersionGone) {
+		if _, err := yielded(t, r, "", kv.Start, kv.AllGroups()); !errors.Is(err,
+			kv.ErrVersionGone) {
 			t.Errorf("when no member has the log: %v", err)
 		}
 	})
@@ -287,7 +291,8 @@ func TestScanGoesOnThroughASplit(t *testing.T) {
 		slices.Reverse(back)
 		rest := keys(func() {}, kv.After([]byte(want[99])))
 		if len(want) != 1500 || !slices.Equal(back, want) || !slices.Equal(rest, want[100:]) {
-			t.Errorf("%d keys, %d backwards, %d after the first 100", len(want), len(back), len(rest))
+			t.Errorf("%d keys, %d backwards, %d after the first 100",
+				len(want), len(back), len(rest))
 		}
 		const oneWay = 10 * time.Millisecond
 		delayLinks(c, oneWay)

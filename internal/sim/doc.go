@@ -29,9 +29,9 @@
 // be silent (narrow_test.go).
 //
 // Seeds from 1,000,000 on have four to seven nodes. Their group splits again and again, and copies
-// move from node to node, while faults hit each step of that (split_test.go). There, each key counts
-// once in all groups together, nothing is written to shards that have left, no shard is dropped
-// while it is needed, and all others are in the end. The watch covers all groups.
+// move from node to node, while faults hit each step of that (split_test.go). There, each key
+// counts once in all groups together, nothing is written to shards that have left, no shard is
+// dropped while it is needed, and all others are in the end. The watch covers all groups.
 //
 // In one of ten plans without splits, acknowledged writes may be lost: there the nemesis kills
 // without looking, and operators promote by force. In all others it destroys a store only while

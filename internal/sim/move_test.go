@@ -126,7 +126,8 @@ func (w *trial) sibling(i int) (cluster.MemberID, bool) {
 			goes(m.Node) != goes(nodeID(i)) {
 			continue
 		}
-		if s := n.Status(); s.StoreID == m.Store && g.Continues(s.Group) && s.State != replica.Failed {
+		if s := n.Status(); s.StoreID == m.Store && g.Continues(s.Group) &&
+			s.State != replica.Failed {
 			return m, true
 		}
 	}

@@ -85,8 +85,9 @@ func newPlan(seed uint64) plan {
 func (p plan) has(properties string) bool {
 	for _, name := range strings.FieldsFunc(properties, func(r rune) bool { return r == ',' }) {
 		name, no := strings.CutPrefix(name, "!")
-		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy, "wander": p.wander,
-			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
+		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy,
+			"wander": p.wander,
+			"split":  p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps}[name]
 		if !known {
 			panic(fmt.Sprintf("no plan has the property %q", name))

@@ -92,7 +92,8 @@ func (w *trial) readBehind(ctx context.Context, r *rand.Rand, _ *kv.Node) {
 			return
 		}
 		delay(ctx, 2*time.Millisecond)
-		if it, ok := w.lookup(ctx, late, key, kv.Stale(time.Millisecond)); ok && later(wrote, it.Version) {
+		if it, ok := w.lookup(ctx, late, key, kv.Stale(time.Millisecond)); ok &&
+			later(wrote, it.Version) {
 			w.fail("%s answers a stale read of %q from a shard that has left", nodeID(i), key)
 		}
 		return

@@ -116,10 +116,12 @@ func (w *trial) lookAtShards() {
 		if w.growth.see(n.View()); w.lookAtMember(h, n, w.newest()) == nil {
 			continue
 		}
-		// Look again. It counts only if the node is what the view says, and nothing changes meanwhile.
+		// Look again. It counts only if the node is what the view says, and nothing changes
+		// meanwhile.
 		v, s := w.newest(), n.Status()
 		err := w.lookAtMember(h, n, v)
-		if err != nil && v.Nodes[nodeID(h.i)].Store == s.StoreID && w.newest().Version == v.Version &&
+		if err != nil && v.Nodes[nodeID(h.i)].Store == s.StoreID &&
+			w.newest().Version == v.Version &&
 			n.Status().Transitions == s.Transitions {
 			w.fail("%s %v", s.ID, err)
 		}
@@ -179,7 +181,8 @@ func (w *trial) lookAtSeal(h *host, b cluster.Beat) {
 		return
 	}
 	name := (*h.store.engine.Load()).Base().History.Group
-	if g := w.newest().Groups[b.Group]; g.Epoch == g.Birth.Epoch && name != g.ID && g.Continues(name) {
+	if g := w.newest().Groups[b.Group]; g.Epoch == g.Birth.Epoch && name != g.ID &&
+		g.Continues(name) {
 		w.fail("%s has sealed itself in group %.6v, and its store is of %.6v", h.id(), g.ID, name)
 	}
 }

@@ -110,8 +110,8 @@ type Engine interface {
 	Scan(slot cluster.Slot, prefix, after []byte, limit, bytes int) (entries []Entry, more bool, err error)
 	// Count returns the number of entries in a slot, without tombstones.
 	Count(slot cluster.Slot) int
-	// Signs returns the note and the mark of a shard, as Get sees them. The caller must not hold the
-	// shard's lock; see CurrentSigns.
+	// Signs returns the note and the mark of a shard, as Get sees them. The caller must not hold
+	// the shard's lock; see CurrentSigns.
 	Signs(shard cluster.Shard) (Signs, error)
 	// ShardBytes returns the size of each shard's encoded entries, without tombstones and hidden
 	// records. The caller holds no shard's lock.

@@ -80,7 +80,8 @@ func (c *content) format(d *delta) error {
 	b := c.begin()
 	defer b.discard()
 	b.d = d
-	if err := b.set(contentKey, binary.LittleEndian.AppendUint64([]byte{metaFormat}, c.id)); err != nil {
+	if err := b.set(contentKey, binary.LittleEndian.AppendUint64([]byte{metaFormat},
+		c.id)); err != nil {
 		return err
 	}
 	b.history = &cluster.History{}

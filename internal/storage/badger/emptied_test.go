@@ -56,7 +56,8 @@ func newLeaving(t *testing.T, o Options, entries, size int) *leaving {
 
 func (l *leaving) entry(i, size int) record.Record {
 	key := fmt.Appendf(nil, "{x}%07d", i)
-	return record.Record{Slot: l.slot, Key: key, Value: bytes.Repeat([]byte{1}, size), Evictable: true}
+	return record.Record{Slot: l.slot, Key: key, Value: bytes.Repeat([]byte{1}, size),
+		Evictable: true}
 }
 
 func (l *leaving) mark() record.Record {
@@ -87,7 +88,8 @@ func (l *leaving) has(want int) {
 	for _, reverse := range []bool{false, true} {
 		page, _, err := l.Select(l.slot, storage.Query{Reverse: reverse, Limit: 99, Bytes: 1 << 30})
 		if err != nil || len(page) != want || l.Count(l.slot) != want {
-			l.t.Fatalf("%d entries (%v), %d counted, want %d", len(page), err, l.Count(l.slot), want)
+			l.t.Fatalf("%d entries (%v), %d counted, want %d",
+				len(page), err, l.Count(l.slot), want)
 		}
 	}
 	var mask storage.SlotMask
@@ -96,7 +98,8 @@ func (l *leaving) has(want int) {
 		l.t.Fatalf("%d victims (%v), want %d", len(victims), err, want)
 	}
 	n, err := l.Tally(storage.TallyQuery{
-		Range: storage.PrefixRange([]byte("{x}")), Shard: l.slot.Shard(), Mask: math.MaxUint64, Limit: 99,
+		Range: storage.PrefixRange([]byte("{x}")), Shard: l.slot.Shard(),
+		Mask: math.MaxUint64, Limit: 99,
 	})
 	if err != nil || n.Count != want {
 		l.t.Fatalf("a tally of %d (%v), want %d", n.Count, err, want)
@@ -219,7 +222,8 @@ func TestDroppedValuesAreNotRenewed(t *testing.T) {
 	}
 	// Nor is it a hole after a loss of power, if its value log has been removed.
 	o := afterPowerLoss(l.o, copyOf(t, l.o.Dir))
-	check(t, os.Truncate(valueLogPath(filepath.Join(o.Dir, filepath.Base(c.dir)), 1), valueLogHeader))
+	check(t, os.Truncate(valueLogPath(filepath.Join(o.Dir, filepath.Base(c.dir)), 1),
+		valueLogHeader))
 	if got := openTest(t, o).Base(); got.LSN != l.lsn || len(got.History.Reigns) == 0 {
 		t.Fatalf("the base is %+v after a loss of power", got)
 	}

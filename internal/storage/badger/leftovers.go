@@ -61,7 +61,8 @@ func (e *Engine) remover(c *content) {
 		case err == nil || e.closed.Load() || e.queue.failure() != nil:
 			return
 		default:
-			e.log.Warn("cannot remove the keys of a dropped shard yet", "dir", e.o.Dir, "error", err)
+			e.log.Warn("cannot remove the keys of a dropped shard yet",
+				"dir", e.o.Dir, "error", err)
 			t.Reset(removeRetry)
 		}
 	}

@@ -42,12 +42,14 @@ func (s state) sign(_ cluster.Slot, key []byte) storage.Sign {
 func checkShards(t tb, e storage.Engine, want state) {
 	t.Helper()
 	for _, s := range busyShards() {
-		signs := storage.Signs{Note: want.sign(record.NoteKey(s)), Mark: want.sign(record.MarkKey(s))}
+		signs := storage.Signs{Note: want.sign(record.NoteKey(s)),
+			Mark: want.sign(record.MarkKey(s))}
 		e.Lock(s)
 		current := storage.CurrentSigns(e, s)
 		e.Unlock(s)
 		if got, err := e.Signs(s); err != nil || got != signs || current != signs {
-			t.Fatalf("shard %d has the signs %v (%v), currently %v, want %v", s, got, err, current, signs)
+			t.Fatalf("shard %d has the signs %v (%v), currently %v, want %v",
+				s, got, err, current, signs)
 		}
 		if h := e.Horizons()[s]; h < signs.Mark.LSN {
 			t.Fatalf("shard %d has the horizon %d, below its mark at %d", s, h, signs.Mark.LSN)
@@ -126,7 +128,8 @@ func testScenario61(t *testing.T, open Factory) {
 
 // testStagedMark lets the log drop a shard that was staged before, in each way.
 func testStagedMark(t *testing.T, open Factory) {
-	for _, kind := range []storage.StageKind{storage.StageLog, storage.StageDelta, storage.StageFull} {
+	for _, kind := range []storage.StageKind{storage.StageLog, storage.StageDelta,
+		storage.StageFull} {
 		t.Run(fmt.Sprint(kind), func(t *testing.T) {
 			src, shard := filled(t, open)
 			s := newSyncer(t, src, open(t, 0))
