@@ -61,6 +61,9 @@ func (c *hosts) start(ids ...string) {
 	}
 	for _, id := range ids {
 		must(c.T, c.up[id].Ready(c.within(time.Minute)))
+		if c.up[id].Node().View().Level == 0 {
+			c.Fatalf("%s is ready at feature level 0", id)
+		}
 	}
 }
 

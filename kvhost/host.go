@@ -27,6 +27,7 @@ type Host struct {
 	shared    hook.Host // by the nodes
 	node      *kv.Node  // the first
 	round     atomic.Pointer[round]
+	served    atomic.Pointer[time.Time] // when only the feature level was first seen lacking
 
 	mu       sync.Mutex
 	nodes    map[int]*kv.Node // by number

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 )
 
@@ -79,6 +80,15 @@ func TestWriteWaitsForASecondCopy(t *testing.T) {
 		c.start(second)
 		must(c.T, <-done)
 		c.count(second, 1)
+	})
+}
+
+func TestUpgradedClusterGetsReadyAtLevelZero(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		h := new(Host)
+		fails(c.T, h.awaitsLevel(cluster.View{}), kv.ErrRecovering)
+		time.Sleep(levelPatience)
+		must(c.T, h.awaitsLevel(cluster.View{}))
 	})
 }
 

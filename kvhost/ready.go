@@ -32,20 +32,17 @@ const (
 //   - kv.ErrStorage: the disk has failed.
 //   - kv.ErrClosed: the host is closed.
 func (h *Host) Ready(ctx context.Context) error {
-	why := h.unready()
-	if why == nil {
+	if h.unready() == nil {
 		return nil
 	}
 	// When ctx has ended, there is no time left to ask who is missing.
 	asking, stop := context.WithCancel(ctx)
 	missing := make(chan error)
 	go func() { missing <- h.callRoll(asking) }()
-	for why != nil && h.obstacle() == nil && sleep(ctx, readyPoll) {
-		why = h.unready()
-	}
+	why := h.await(ctx)
 	stop()
 	absent := <-missing
-	switch why = h.unready(); {
+	switch {
 	case why == nil:
 		return nil
 	case absent != nil && !errors.Is(why, kv.ErrClosed) && !errors.Is(why, kv.ErrInvalid):
@@ -55,6 +52,19 @@ func (h *Host) Ready(ctx context.Context) error {
 		why = alias{why, ctx.Err()}
 	}
 	return fmt.Errorf("host %q is not ready: %w", h.cfg.ID, why)
+}
+
+// await returns nil once the host is ready. It returns an obstacle at once, and any other reason
+// when ctx ends.
+func (h *Host) await(ctx context.Context) error {
+	for {
+		if err := h.obstacle(); err != nil {
+			return err
+		}
+		if why := h.unready(); why == nil || !sleep(ctx, readyPoll) {
+			return why
+		}
+	}
 }
 
 // callRoll asks for the missing peers until ctx ends. It returns the last complete answer, or else
@@ -100,7 +110,24 @@ func (h *Host) unready() error {
 			return err
 		}
 	}
-	return nil
+	return h.awaitsLevel(v)
+}
+
+// levelPatience is how long readiness waits for the feature level. An upgraded cluster stays at
+// level 0 until an operator raises it, and must get ready too.
+const levelPatience = 3 * time.Second
+
+// awaitsLevel returns an error while a new cluster is about to raise its feature level. A host that
+// stopped before that would hold the level back, and with it Add, Once and readmission.
+func (h *Host) awaitsLevel(v cluster.View) error {
+	if v.Level > 0 {
+		return nil
+	}
+	h.served.CompareAndSwap(nil, new(time.Now()))
+	if time.Since(*h.served.Load()) >= levelPatience {
+		return nil
+	}
+	return fmt.Errorf("%w: the cluster has not raised its feature level yet", kv.ErrRecovering)
 }
 
 // unserved returns why the view lets no host take writes, or nil.
