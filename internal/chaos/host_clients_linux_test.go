@@ -11,10 +11,6 @@ import (
 	kv "github.com/hessonite/kv"
 )
 
-// callEvery is the time between two requests. None waits for another, so a pause of the cluster
-// meets requests at each of its moments.
-const callEvery = 40 * time.Millisecond
-
 var callKinds = []string{callSet, callSetOnce, callAdd, callAddOnce, callGet, callGetLin}
 
 // request is a Call and what came of it.

@@ -75,6 +75,10 @@ type hostService struct {
 	load load
 }
 
+// callEvery is the time between two requests. None waits for another, so a pause of the cluster
+// meets requests at each of its moments.
+const callEvery = 40 * time.Millisecond
+
 // The kinds of Call.
 const (
 	callSet     = "Set"
