@@ -146,9 +146,7 @@ func Progress(every time.Duration) WatchOption { return progress(every) }
 // A watch ends when ctx does, when the node leaves its group, fails or is closed, or with a
 // *GapError or *SplitError. The error is the last thing that it yields. The events are read from
 // the node's log, so a slow consumer costs no memory and holds nobody up.
-func (n *Node) Watch(
-	ctx context.Context, prefix []byte, from Position, opts ...WatchOption,
-) iter.Seq2[Event, error] {
+func (n *Node) Watch(ctx context.Context, prefix []byte, from Position, opts ...WatchOption) iter.Seq2[Event, error] {
 	o, err := watchOptions(opts)
 	if err != nil {
 		return noEvents(err)
