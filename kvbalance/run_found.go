@@ -10,8 +10,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// A new cluster reaches cluster.GrowthLevel only when all its peers run, and must serve before
-// that. So it is founded without a plan, by commands that every level has.
+// A peer that stops early can keep a new cluster below cluster.GrowthLevel. It must serve all the
+// same, so it is founded without a plan, by commands that every level has.
 
 const (
 	lateAfter   = 500 * time.Millisecond // then others open the group of a peer
