@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -94,6 +95,19 @@ type answer struct {
 	text     string // the reason of a refusal, for people
 }
 
+// refusal returns the error for a dialler that asked for a node, or nil if it was admitted.
+func (a *answer) refusal(asked cluster.NodeID) error {
+	err := a.code.err()
+	if err == nil {
+		return nil
+	}
+	says := strings.TrimPrefix(a.text, err.Error()+": ")
+	if a.code == answerWrongPeer && (asked == "" || asked == a.node) {
+		return misnamed(err, "the peer refuses this node's certificate: %#q", says)
+	}
+	return fmt.Errorf("%w: the peer says: %#q", err, says)
+}
+
 func (h *hello) encode() []byte {
 	b := make([]byte, handshakeHeader, 256)
 	b = binary.BigEndian.AppendUint16(b, h.oldest)
@@ -121,7 +135,8 @@ func decodeHello(payload []byte) (hello, error) {
 		return hello{}, fmt.Errorf("malformed hello: %w", d.err)
 	}
 	if h.node == "" || h.oldest > h.newest || !h.proto.valid() {
-		return hello{}, fmt.Errorf("malformed hello: node %q, versions %d to %d, protocol %q", h.node, h.oldest, h.newest, h.proto)
+		return hello{}, fmt.Errorf("malformed hello: node %q, versions %d to %d, protocol %q",
+			h.node, h.oldest, h.newest, h.proto)
 	}
 	return h, nil
 }

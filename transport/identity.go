@@ -94,14 +94,31 @@ func names(cert *x509.Certificate, clusterID string, id cluster.NodeID) error {
 	}
 	switch {
 	case elsewhere:
-		return fmt.Errorf("%w: the certificate names %s", ErrWrongCluster, certNames(cert))
+		return misnamed(ErrWrongCluster,
+			"the certificate names %s, which is of another cluster: issue one with the URI %s",
+			certNames(cert), NodeURI(clusterID, id))
 	case node:
 	case slices.Contains(cert.DNSNames, string(id)):
 		return nil
 	case len(cert.DNSNames) == 0 && cert.Subject.CommonName == string(id):
 		return nil
 	}
-	return fmt.Errorf("%w: the certificate names %s, not %q: issue one with the URI %s", ErrWrongPeer, certNames(cert), id, NodeURI(clusterID, id))
+	return misnamed(ErrWrongPeer, "the certificate names %s, not %q: issue one with the URI %s",
+		certNames(cert), id, NodeURI(clusterID, id))
+}
+
+// nameError is about the name in a certificate. It matches ErrWrongPeer or ErrWrongCluster, and
+// leaves out their texts. Those blame the peer, but the certificate may be this node's own.
+type nameError struct {
+	kind error
+	text string
+}
+
+func (e *nameError) Error() string { return e.text }
+func (e *nameError) Unwrap() error { return e.kind }
+
+func misnamed(kind error, format string, args ...any) error {
+	return &nameError{kind, fmt.Sprintf(format, args...)}
 }
 
 // maxShownNames limits how many names of a certificate an error shows.

@@ -1,6 +1,9 @@
 package transport
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Stats counts what a transport has done since it was created.
 type Stats struct {
@@ -26,6 +29,10 @@ type Stats struct {
 	// TLSReloaded counts how often changed TCPOptions.TLSFiles were loaded. TLSReloadFailed counts
 	// how often they could not be loaded, so that the previous ones stay in use.
 	TLSReloaded, TLSReloadFailed uint64
+	// CertificateExpires is when the certificate in use expires, or one that vouches for it, if
+	// that is earlier. It is zero without TLS, and if callbacks of TCPOptions.TLS choose the
+	// certificate.
+	CertificateExpires time.Time
 }
 
 // StatsProvider is implemented by transports that keep counts. The TCP transport does.
@@ -45,6 +52,7 @@ type counters struct {
 	reloaded, badReload atomic.Uint64
 	framesIn, framesOut atomic.Uint64
 	bytesIn, bytesOut   atomic.Uint64
+	expires             atomic.Value // a time.Time
 }
 
 func (c *counters) stats() Stats {
@@ -57,6 +65,7 @@ func (c *counters) stats() Stats {
 		Handshakes: c.handshakes.Load(), AcceptFailed: c.acceptFailed.Load(),
 		TLSReloaded: c.reloaded.Load(), TLSReloadFailed: c.badReload.Load(),
 	}
+	s.CertificateExpires, _ = c.expires.Load().(time.Time)
 	for i := range c.refused {
 		s.RefusedFor[i] = c.refused[i].Load()
 		s.Refused += s.RefusedFor[i]

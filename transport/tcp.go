@@ -145,7 +145,8 @@ func (t *tcpTransport) Dial(ctx context.Context, to Peer, p Protocol) (Stream, e
 
 func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStream, error) {
 	if !p.valid() {
-		return nil, fmt.Errorf("%w: a name is 1 to %d bytes of printable ASCII", ErrNoHandler, maxProtocol)
+		return nil, fmt.Errorf("%w: a name is 1 to %d bytes of printable ASCII",
+			ErrNoHandler, maxProtocol)
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.o.HandshakeTimeout)
 	defer cancel()
@@ -174,7 +175,9 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 }
 
 // introduce performs the dialling end's part of the handshake.
-func (t *tcpTransport) introduce(ctx context.Context, raw net.Conn, to Peer, p Protocol) (*tcpStream, error) {
+func (t *tcpTransport) introduce(
+	ctx context.Context, raw net.Conn, to Peer, p Protocol,
+) (*tcpStream, error) {
 	conn, err := t.secureClient(ctx, raw, to)
 	if err != nil {
 		return nil, err
@@ -196,11 +199,12 @@ func (t *tcpTransport) introduce(ctx context.Context, raw net.Conn, to Peer, p P
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
-	if err := a.code.err(); err != nil {
-		return nil, fmt.Errorf("%w: the peer says: %#q", err, strings.TrimPrefix(a.text, err.Error()+": "))
+	if err := a.refusal(to.ID); err != nil {
+		return nil, err
 	}
 	if a.version < t.versions[0] || a.version > t.versions[1] {
-		return nil, fmt.Errorf("%w: it chose %d, this end speaks %d to %d", ErrVersion, a.version, t.versions[0], t.versions[1])
+		return nil, fmt.Errorf("%w: it chose %d, this end speaks %d to %d",
+			ErrVersion, a.version, t.versions[0], t.versions[1])
 	}
 	if to.ID != "" && a.node != to.ID {
 		return nil, fmt.Errorf("%w: it is %s", ErrWrongPeer, a.node)

@@ -16,7 +16,9 @@ type tlsSource func() *tls.Config
 
 // newTLSSource returns a source for the options, in which defaults are filled in. If watch is not
 // nil, the caller runs it until its context ends.
-func newTLSSource(o *TCPOptions, count *counters) (now tlsSource, watch func(context.Context), err error) {
+func newTLSSource(
+	o *TCPOptions, count *counters,
+) (now tlsSource, watch func(context.Context), err error) {
 	switch {
 	case o.TLS != nil:
 		c := o.TLS.Clone()
@@ -25,6 +27,7 @@ func newTLSSource(o *TCPOptions, count *counters) (now tlsSource, watch func(con
 		}
 		// Streams are long, and nobody waits for the first byte of a block.
 		c.DynamicRecordSizingDisabled = true
+		count.expires.Store(expiry(c))
 		return func() *tls.Config { return c }, nil, nil
 	case o.TLSFiles != TLSFiles{}:
 		f, err := openTLSFiles(o, count)
@@ -76,7 +79,8 @@ func clientConfig(base *tls.Config, clusterID string, id cluster.NodeID) *tls.Co
 		}
 		if id != "" {
 			if err := certified(cs, clusterID, id); err != nil {
-				return err
+				// It is the peer's certificate, so the text of the kind is right.
+				return fmt.Errorf("%w: %w", errors.Unwrap(err), err)
 			}
 		}
 		if f := base.VerifyPeerCertificate; f != nil {
@@ -102,7 +106,8 @@ func verifyChain(c *tls.Config, certs []*x509.Certificate) ([][]*x509.Certificat
 	if len(certs) == 0 {
 		return nil, errors.New("the peer showed no certificate")
 	}
-	o := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool(), DNSName: c.ServerName}
+	o := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool(),
+		DNSName: c.ServerName}
 	if c.Time != nil {
 		o.CurrentTime = c.Time()
 	}
@@ -123,7 +128,8 @@ func (t *tcpTransport) secureServer(raw net.Conn) (net.Conn, error) {
 	}
 	conn := tls.Server(raw, t.tls())
 	if err := conn.Handshake(); err != nil { // limited by the deadline of raw
-		if notTLS := (tls.RecordHeaderError{}); errors.As(err, &notTLS) && string(notTLS.RecordHeader[:len(handshakeMagic)]) == handshakeMagic {
+		if notTLS := (tls.RecordHeaderError{}); errors.As(err, &notTLS) &&
+			string(notTLS.RecordHeader[:len(handshakeMagic)]) == handshakeMagic {
 			err = errWantsTLS
 			turnAway(raw, err)
 			return nil, refuse(RefusedPlaintext, err)

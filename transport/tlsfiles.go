@@ -37,16 +37,21 @@ type TLSFiles struct {
 
 // openTLSFiles reads the files for the first time.
 func openTLSFiles(o *TCPOptions, count *counters) (*certfile.Source, error) {
+	var lastRead *tls.Config
 	f, err := certfile.Open(certfile.Options{
 		Cert: o.TLSFiles.CertFile, Key: o.TLSFiles.KeyFile, CA: o.TLSFiles.CAFile,
 		Mutual: true,
 		Fits:   func(cert *x509.Certificate) error { return names(cert, o.ClusterID, o.NodeID) },
-		Config: mutualTLS,
 		Log:    o.Logger,
+		Config: func(own tls.Certificate, authorities *x509.CertPool) *tls.Config {
+			lastRead = mutualTLS(own, authorities)
+			return lastRead
+		},
 		Changed: func(err error) {
 			if err != nil {
 				count.badReload.Add(1)
 			} else {
+				count.expires.Store(expiry(lastRead))
 				count.reloaded.Add(1)
 			}
 		},
@@ -54,6 +59,7 @@ func openTLSFiles(o *TCPOptions, count *counters) (*certfile.Source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLSFiles: %w", err)
 	}
+	count.expires.Store(expiry(lastRead))
 	return f, nil
 }
 
