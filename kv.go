@@ -12,10 +12,14 @@ import (
 
 // Node is one member of a cluster, or a standalone store. Its methods are safe for concurrent use.
 type Node struct {
+	inside
 	n     *node.Node
 	owned cluster.Coordinator // only in a standalone node
 	turns *turns              // of Updates
 }
+
+// inside keeps the name of the embedded field unexported.
+type inside = hook.Inside
 
 // Item is what a key holds. The caller that receives an Item owns its byte slices.
 type Item struct {
@@ -81,6 +85,8 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Standalone:         n.owned != nil,
 		Hosted:             hosted,
 		Budget:             host.Budget,
+		Plan:               host.Plan,
+		StatusURL:          o.StatusURL,
 		MinInSync:          o.MinInSync,
 		LogBytes:           o.LogBytes,
 		SyncBytesPerSecond: o.SyncBytesPerSecond,
@@ -105,7 +111,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		n.closeOwned()
 		return nil, exported(err)
 	}
-	n.n = inner
+	n.n, n.inside = inner, hook.NewInside(inner)
 	if n.owned != nil {
 		if len(n.owned.View().Groups) == 0 {
 			_, err = inner.AssignSlots(ctx, cluster.AllSlots(), "", true)
@@ -269,3 +275,7 @@ func (n *Node) Ready(ctx context.Context) error { return exported(n.n.Ready(ctx)
 
 // View returns the cluster's configuration as this node knows it.
 func (n *Node) View() cluster.View { return n.n.View() }
+
+// Coordinator returns Options.Coordinator, or the one that a standalone node has made for itself.
+// It may be wrapped, so ask it for interfaces such as cluster.QuorumReporter, and not for its type.
+func (n *Node) Coordinator() cluster.Coordinator { return n.n.Coordinator() }

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -35,6 +36,9 @@ type Options struct {
 	// Logger receives every change of state and, at most once a second, the progress of a sync. If
 	// it is nil, the node logs nothing. SlogLogger adapts a logger of log/slog.
 	Logger hclog.Logger
+	// StatusURL is where a browser finds this node's status page, if it has one. The page of the
+	// whole cluster links to it. It begins with http:// or https://, and has no user or password.
+	StatusURL string
 
 	// MinInSync is the number of members in sync, the primary included, that a write needs. With
 	// fewer, a write fails with ErrNotEnoughReplicas. With 0 or 1 the primary alone is enough.
@@ -119,6 +123,9 @@ func (o Options) Validate() error {
 	}
 	if o.Sync != SyncNever && o.Dir == "" {
 		fault("Options.Sync is set, but not Options.Dir; nothing is kept in memory")
+	}
+	if o.StatusURL != "" && !survey.IsLink(o.StatusURL) {
+		fault("Options.StatusURL must look like https://host/path/, without user or password")
 	}
 	if len(o.ID) > cluster.MaxNodeID {
 		fault("Options.ID has %d bytes, at most %d", len(o.ID), cluster.MaxNodeID)

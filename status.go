@@ -13,6 +13,7 @@ type Status struct {
 	ID          string
 	Incarnation cluster.Incarnation
 	StoreID     cluster.StoreID
+	CertExpires time.Time // when the certificate of its transport expires; zero: it has none
 
 	State    replica.State
 	Phase    replica.Phase // of the sync that runs
@@ -62,11 +63,13 @@ type Status struct {
 	Moved     int64         // bytes that the cleaner of the store in memory has moved since Open
 	ExpiryLag time.Duration // how long the removal of the oldest expired entry is overdue
 	Evicted   int64         // entries that this node has evicted as primary since Open
+	Expired   int64         // expired entries that it has removed as primary since Open
 	// DiskFree is the number of free bytes on the disk of Dir, and DiskBytes the number that Dir
 	// takes. Both are 0 in memory. DiskFull says that so little is free that writes are refused:
-	// see docs/troubleshooting.md.
+	// see docs/troubleshooting.md. DiskLow warns of that: less is free than 1 GiB plus a quarter of
+	// DiskBytes.
 	DiskFree, DiskBytes int64
-	DiskFull            bool
+	DiskFull, DiskLow   bool
 	// InstallPause is how long readers had to wait at the last switch to a synced store.
 	InstallPause time.Duration
 	// WriteRate is the rate, in bytes per second, to which writers are slowed down so that a sync
@@ -86,6 +89,9 @@ type Status struct {
 	StaleEvents uint64
 	// Transitions counts the steps of the state machine, those within a state included.
 	Transitions uint64
+	// Flaps counts how often this node's lease ran out, or it lost its link to a primary and caught
+	// up with the same one again. Hand-overs and restarts do not count.
+	Flaps uint64
 	// Entered counts how often the node came to each state from another one. Steps within a state
 	// count only in Transitions. Every state has its entry. The map is the caller's.
 	Entered map[replica.State]uint64
@@ -147,37 +153,40 @@ func (n *Node) Status() Status { return status(n.n.Status()) }
 func status(s node.Status) Status {
 	info := s.Machine.Info()
 	out := Status{
-		ID: string(s.ID), Incarnation: s.Incarnation, StoreID: s.Store,
-		State: s.Machine.State, Phase: s.Machine.Phase, Role: info.Role, Reason: exported(s.Cause), Since: s.Since,
-		CanRead: s.CanRead, CanWrite: s.CanWrite,
-		Group: s.Machine.Group, GroupName: s.GroupName, Slots: s.Slots, Epoch: s.Machine.Epoch, LSN: s.LSN, Commit: s.Commit,
-		Primary: string(s.Primary), View: s.ViewVersion,
-		Link: LinkStatus(s.Link),
-		Keys: s.Engine.Entries, Tombstones: s.Engine.Tombstones, LiveBytes: s.Engine.LiveBytes, Memory: s.Engine.Bytes, LogBytes: s.LogBytes,
-		Written: s.Engine.Written, Moved: s.Engine.Moved, ExpiryLag: time.Duration(s.Engine.Overdue) * time.Millisecond,
-		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes, DiskFull: s.Engine.DiskFull,
+		ID: string(s.ID), Incarnation: s.Incarnation, StoreID: s.Store, CertExpires: s.CertExpires,
+		State: s.Machine.State, Phase: s.Machine.Phase, Role: info.Role, Reason: exported(s.Cause),
+		Since: s.Since, CanRead: s.CanRead, CanWrite: s.CanWrite,
+		Group: s.Machine.Group, GroupName: s.GroupName, Slots: s.Slots, Epoch: s.Machine.Epoch,
+		LSN: s.LSN, Commit: s.Commit, Primary: string(s.Primary), View: s.ViewVersion,
+		Holds: s.Holds, HoldsEpoch: s.HoldsEpoch, Splitting: s.Splitting, Held: s.Held,
+		Link: LinkStatus(s.Link), LeftoverKeys: s.LeftoverKeys, LogBytes: s.LogBytes,
+		Keys: s.Engine.Entries, Tombstones: s.Engine.Tombstones, LiveBytes: s.Engine.LiveBytes,
+		Memory: s.Engine.Bytes, Written: s.Engine.Written, Moved: s.Engine.Moved,
+		ExpiryLag: time.Duration(s.Engine.Overdue) * time.Millisecond, Expired: s.Expired,
+		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
+		DiskFull: s.Engine.DiskFull, DiskLow: s.DiskLow(), Evicted: s.Evicted,
 		InstallPause: time.Duration(s.Engine.InstallNS), WriteRate: s.WriteRate,
-		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull, SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed,
-		Evicted:     s.Evicted,
-		DroppedTail: s.DroppedTail, StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents, Transitions: s.Transitions, Entered: s.Entered,
+		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull,
+		SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed, DroppedTail: s.DroppedTail,
+		StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents,
+		Transitions: s.Transitions, Flaps: s.Flaps, Entered: s.Entered,
 	}
-	out.Holds, out.Splitting, out.Held = s.Holds, s.Splitting, s.Held
-	out.HoldsEpoch, out.LeftoverKeys = s.HoldsEpoch, s.LeftoverKeys
 	for _, g := range s.GivenAway {
 		out.GivenAway = append(out.GivenAway, GivenSlots(g))
 	}
 	out.Sync = SyncStatus{
-		Attempt: replica.Attempt(s.Sync.Attempt), Kind: s.Sync.Kind, Phase: s.Sync.Phase, TotalBytes: s.Sync.TotalBytes,
-		ReadBytes: s.Sync.ReadBytes, LeftBytes: s.Sync.LeftBytes, TotalEntries: s.Sync.TotalEntries, ReadEntries: s.Sync.ReadEntries,
-		Percent: s.Sync.Percent, BytesPerSecond: s.Sync.BytesPerSecond, ETA: s.Sync.ETA, Started: s.Sync.Started, LastIO: s.Sync.LastIO,
+		Attempt: replica.Attempt(s.Sync.Attempt), Kind: s.Sync.Kind, Phase: s.Sync.Phase,
+		TotalBytes: s.Sync.TotalBytes, ReadBytes: s.Sync.ReadBytes, LeftBytes: s.Sync.LeftBytes,
+		TotalEntries: s.Sync.TotalEntries, ReadEntries: s.Sync.ReadEntries,
+		Percent: s.Sync.Percent, BytesPerSecond: s.Sync.BytesPerSecond, ETA: s.Sync.ETA,
+		Started: s.Sync.Started, LastIO: s.Sync.LastIO,
 		Running: s.Sync.Running, Err: exported(s.Sync.Err),
 	}
 	for _, r := range s.Replicas {
-		rs := ReplicaStatus{ID: string(r.Node), StoreID: r.Store, InSync: r.InSync, Linked: r.Linked, LSN: r.LSN, Lag: r.Lag, LagBytes: r.LagBytes}
-		if r.Lag > 0 && r.Linked {
-			rs.LagTime = time.Since(r.LastAck)
-		}
-		out.Replicas = append(out.Replicas, rs)
+		out.Replicas = append(out.Replicas, ReplicaStatus{
+			ID: string(r.Node), StoreID: r.Store, InSync: r.InSync, Linked: r.Linked, LSN: r.LSN,
+			Lag: r.Lag, LagBytes: r.LagBytes, LagTime: r.LagTime(),
+		})
 	}
 	return out
 }

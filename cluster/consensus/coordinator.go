@@ -35,6 +35,7 @@ type Coordinator struct {
 	stir      chan struct{}             // a voter without a vote has introduced itself
 	courier   *courier
 	visits    visits
+	polls     polls
 
 	store   *store // nil without a disk
 	network *raft.NetworkTransport
@@ -124,6 +125,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 			return nil, fmt.Errorf("open voter %q: %w", o.ID, errors.Join(err, c.closeStore()))
 		}
 	}
+	c.answerSurveys() // first, or this voter would look like one of an older release
 	c.remove = o.Transport.Handle(protoAsk, c.serve)
 	if c.raft() != nil {
 		c.wg.Go(c.followLeadership)
@@ -334,6 +336,7 @@ func (c *Coordinator) Close() error {
 		c.views.Close()
 		c.cancel()
 		c.remove()
+		c.polls.remove()
 		var errs []error
 		if c.raft() != nil {
 			c.askNoMore()

@@ -34,7 +34,8 @@ type Status struct {
 
 // Status returns the coordinator's current status.
 func (c *Coordinator) Status() Status {
-	s := Status{State: "Watcher", Generation: c.generation(), View: c.views.View().Version, Err: cmp.Or(c.fsm.halted(), c.diskFault())}
+	s := Status{State: "Watcher", Generation: c.generation(), View: c.views.View().Version,
+		Err: cmp.Or(c.fsm.halted(), c.diskFault())}
 	if err := c.astray.Load(); err != nil && s.Err == nil {
 		s.Err = *err
 	}
@@ -65,9 +66,14 @@ func (c *Coordinator) Status() Status {
 	return s
 }
 
+// Generation returns Status.Generation. By it, nodes notice that they belong to two clusters.
+func (c *Coordinator) Generation() cluster.ID { return c.generation() }
+
 // String returns the status in one line.
 func (s Status) String() string {
-	line := fmt.Sprintf("%s, leader %q, term %d, log to %d, committed %d, applied %d, generation %s, view %d", s.State, s.Leader, s.Term, s.Last, s.Committed, s.Applied, s.Generation, s.View)
+	line := fmt.Sprintf("%s, leader %q, term %d, log to %d, committed %d, applied %d, "+
+		"generation %s, view %d",
+		s.State, s.Leader, s.Term, s.Last, s.Committed, s.Applied, s.Generation, s.View)
 	if s.Err != nil {
 		line += ", " + s.Err.Error()
 	}

@@ -173,6 +173,7 @@ func (c *Coordinator) newRaft(logs raft.LogStore, stable raft.StableStore,
 	return guarded(func() error {
 		r, err := raft.NewRaft(config, c.fsm, logs, stable, snaps, c.courier)
 		if err == nil {
+			c.polls.leaders.follow(r)
 			c.running.Store(r)
 		}
 		return err

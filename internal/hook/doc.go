@@ -3,5 +3,6 @@
 // with the transport that a node is opened with (Carrier), and code outside this module cannot name
 // the type. Without a Set, no hook is called.
 //
-// In the same way, package kvhost marks the nodes that it runs (Hosted).
+// In the same way, package kvhost marks the nodes that it runs (Hosted), and other packages of this
+// module reach the node within a kv.Node (NodeOf).
 package hook

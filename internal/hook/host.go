@@ -1,10 +1,14 @@
 package hook
 
-import "github.com/hessonite/kv/internal/node"
+import (
+	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/survey"
+)
 
 // Host is what package kvhost tells a node beyond its options.
 type Host struct {
 	Budget *node.Budget // for the syncs of all nodes of the host
+	Plan   func() survey.Plan
 }
 
 // Hosted is a cluster.Coordinator that brings a Host to the node that uses it.

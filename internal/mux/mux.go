@@ -72,6 +72,14 @@ func (p port) NodeID() cluster.NodeID { return Name(p.host, p.number) }
 // ClusterID implements transport.Clustered.
 func (p port) ClusterID() string { return p.cluster }
 
+// Stats implements transport.StatsProvider. The figures are those of the whole host.
+func (p port) Stats() transport.Stats {
+	if t, ok := p.outer.(transport.StatsProvider); ok {
+		return t.Stats()
+	}
+	return transport.Stats{}
+}
+
 func numbered(proto transport.Protocol, number int) transport.Protocol {
 	return proto + "#" + transport.Protocol(strconv.Itoa(number))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -29,6 +30,10 @@ type Config struct {
 	// replicas.
 	Hosted bool
 	Budget *Budget // shared with the host's other nodes; nil: SyncBytesPerSecond applies
+
+	// Surveys get these two. Plan is nil without a host.
+	StatusURL string
+	Plan      func() survey.Plan
 
 	MinInSync          int   // least number of members in sync for a write; 0 or 1: any
 	LogBytes           int64 // size of the log

@@ -196,6 +196,8 @@ func (d *driver) moved(from replica.Machine, q queued) {
 	}
 	t := replica.Transition{From: from, To: to, Event: q.ev, Cause: q.cause, At: time.Now()}
 	d.n.counters.moved(from.State, to.State)
+	d.n.counters.flaps.note(t)
+	d.n.noteChange(t)
 	d.n.logTransition(t)
 	d.n.observers.publish(t)
 }

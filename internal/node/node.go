@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -37,6 +38,8 @@ type Node struct {
 	sync      syncStatus
 	retry     retry
 	counters  counters
+	changes   changes
+	surveys   *survey.Rounds[survey.Result]
 	evict     evictor
 	applied   event         // the base has advanced, or is known to be fresher
 	stateMove event         // the state, the view or the served slots have changed
@@ -132,12 +135,16 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.proposals = newProposals(n)
 	n.lease = newLeaseHolder(n, keeper)
 	n.state.Store(&snapshot{since: time.Now()})
+	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {
+		// Surveys begin first and end last, or this node would look like one of an older release.
+		endSurveys := n.answerSurveys(t)
 		n.remove = append(n.remove,
 			t.Handle(protoReplicate, n.serveReplica),
 			t.Handle(protoCheckpoint, n.serveCheckpoint),
 			t.Handle(protoWatch, n.serveWatch),
-			t.Handle(protoRequest, n.serveRequests))
+			t.Handle(protoRequest, n.serveRequests),
+			endSurveys)
 	}
 	if n.disk != nil {
 		n.disk.OnCommit(n.committed)
@@ -229,6 +236,12 @@ func (n *Node) info() cluster.NodeInfo {
 
 func (n *Node) member() cluster.MemberID { return *n.store.Load() }
 func (n *Node) now() time.Time           { return time.Now() }
+
+// Coordinator returns Config.Coordinator.
+func (n *Node) Coordinator() cluster.Coordinator { return n.coord }
+
+// Logger returns Config.Logger.
+func (n *Node) Logger() hclog.Logger { return n.log }
 
 // watchView wakes the driver whenever the view changes.
 func (n *Node) watchView(ctx context.Context) error {

@@ -108,6 +108,7 @@ func (n *Node) heldChanged(count uint64) {
 // publishView takes over the routes of a newer view.
 func (d *driver) publishView(v cluster.View) {
 	d.publishServing(v)
+	d.n.changes.observe(v.Groups[d.m.Group])
 	if r := d.n.routes.Load(); r.version == v.Version {
 		return
 	}

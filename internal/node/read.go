@@ -230,6 +230,9 @@ func (n *Node) expire(r *reign, slot cluster.Slot, key []byte) (lsn cluster.LSN,
 		return cur.LSN, false, nil
 	}
 	lsn, err = n.commitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})
+	if err == nil && !record.Hidden(slot, key) {
+		n.counters.expired.Add(1)
+	}
 	return lsn, err == nil, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
+	"github.com/hessonite/kv/transport"
 )
 
 // counters are the numbers of events that Status reports.
@@ -21,6 +22,8 @@ type counters struct {
 	gotLog, gotStaged    atomic.Uint64
 	syncDone, syncFailed atomic.Uint64
 	droppedTail          atomic.Uint64
+	expired              atomic.Int64
+	flaps                flaps
 	// By state.
 	entered [replica.Closed + 1]atomic.Uint64
 }
@@ -149,6 +152,14 @@ type ReplicaStatus struct {
 	LastAck  time.Time
 }
 
+// LagTime returns the time since the replica's last acknowledgement, if it is behind.
+func (r ReplicaStatus) LagTime() time.Duration {
+	if r.Lag == 0 || !r.Linked {
+		return 0
+	}
+	return time.Since(r.LastAck)
+}
+
 // Status describes the node. Its state and cause are of one moment; other figures may be a little
 // later.
 type Status struct {
@@ -174,6 +185,7 @@ type Status struct {
 	StaleEvents   uint64
 	StaleMessages uint64
 	Transitions   uint64
+	Flaps         uint64
 	Entered       map[replica.State]uint64
 	SyncsLog      uint64
 	SyncsDelta    uint64
@@ -182,9 +194,25 @@ type Status struct {
 	SyncsFailed   uint64
 	DroppedTail   uint64
 	Evicted       int64
+	Expired       int64
+	CertExpires   time.Time
 	ViewVersion   uint64
 	WriteRate     int64 // bytes per second that writers are limited to; 0: no limit
 	SplitStatus
+}
+
+// DiskLow reports whether the disk is full, or soon may be. Compactions need room in proportion to
+// the data.
+func (s *Status) DiskLow() bool {
+	e := &s.Engine
+	return e.DiskFull || e.DiskFree > 0 && e.DiskFree < 1<<30+e.DiskBytes/4
+}
+
+func (n *Node) certExpires() time.Time {
+	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {
+		return t.Stats().CertificateExpires
+	}
+	return time.Time{}
 }
 
 // Status returns the node's status. It holds no lock for long.
@@ -203,11 +231,11 @@ func (n *Node) Status() Status {
 	s.CanWrite = serving != nil && serving.write && n.hasLease(serving.reign)
 	c := &n.counters
 	s.StaleEvents, s.StaleMessages = c.staleEvents.Load(), c.staleMessages.Load()
-	s.Transitions = c.transitions.Load()
+	s.Transitions, s.Flaps = c.transitions.Load(), c.flaps.count.Load()
 	s.SyncsLog, s.SyncsDelta, s.SyncsFull = c.syncLog.Load(), c.syncDelta.Load(), c.syncFull.Load()
 	s.SyncsDone, s.SyncsFailed = c.syncDone.Load(), c.syncFailed.Load()
 	s.DroppedTail, s.Entered = c.droppedTail.Load(), c.statesEntered()
-	s.Evicted = n.evict.count.Load()
+	s.Evicted, s.Expired, s.CertExpires = n.evict.count.Load(), c.expired.Load(), n.certExpires()
 	g, ok := v.Groups[snap.machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()

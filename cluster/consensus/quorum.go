@@ -1,0 +1,191 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+)
+
+var _ cluster.QuorumReporter = (*Coordinator)(nil)
+
+const (
+	pollTimeout = time.Second
+	pollSteps   = 3 // each asks the voters of which the one before has heard
+	// pollSlack is how many entries a voter may lack, because the answers are not of one moment.
+	pollSlack = 64
+)
+
+// polls is the state of Quorum.
+type polls struct {
+	rounds  *survey.Rounds[cluster.Quorum]
+	remove  func()
+	leaders leaders
+	seats   []seatState // as the last round has found them; only a round uses it
+}
+
+// Quorum implements cluster.QuorumReporter. Quorum.Lost matches ErrMajorityLost. A coordinator that
+// is no voter sees changes of leader only from one call to the next.
+func (c *Coordinator) Quorum(ctx context.Context) (cluster.Quorum, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	q, err := c.polls.rounds.Next(ctx)
+	if c.ctx.Err() != nil {
+		return cluster.Quorum{}, cluster.ErrClosed
+	}
+	q.Voters = slices.Clone(q.Voters)
+	return q, err
+}
+
+// poll holds the answers of one round, by the voters' IDs.
+type poll map[string]polled
+
+type polled struct {
+	voterState
+	err error
+}
+
+// pollVoters is one round of Quorum. It also returns how many it has asked.
+func (c *Coordinator) pollVoters(ctx context.Context) (cluster.Quorum, int) {
+	p := poll{c.opts.ID: {voterState: c.describe()}}
+	for step := range pollSteps {
+		var list []Peer
+		for _, s := range c.seatsBy(p) {
+			list = append(list, s.peer())
+		}
+		if step > 0 && p.best().Leader == "" { // the votes may have moved
+			list = slices.Concat(list, c.known(), c.hinted())
+		}
+		c.pollAll(ctx, p, list)
+	}
+	c.polls.seats = c.seatsBy(p)
+	q := p.quorum(c.polls.seats)
+	q.LeaderChanges, q.Err = c.polls.leaders.note(q.Leader, q.Term), c.Status().Err
+	return q, len(p)
+}
+
+// hinted returns the leader that others have named, if any.
+func (c *Coordinator) hinted() []Peer {
+	if p := c.leader.Load(); p != nil {
+		return []Peer{{ID: string(p.ID), Addr: p.Addr}}
+	}
+	return nil
+}
+
+// pollAll asks those of the list that it has not asked yet.
+func (c *Coordinator) pollAll(ctx context.Context, p poll, list []Peer) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	var fresh []Peer
+	for _, peer := range list {
+		if _, asked := p[peer.ID]; !asked && !lists(fresh, peer.ID) {
+			fresh = append(fresh, peer)
+		}
+	}
+	ours := c.generation()
+	for i, a := range atOnce(fresh, func(peer Peer) polled {
+		s, err := anywhere(ctx, c.places(peer.place()), c.askState, func(voterState) {})
+		if !ours.IsZero() && !s.Generation.IsZero() && s.Generation != ours {
+			s = voterState{foreign: true}
+		}
+		return polled{s, err}
+	}) {
+		p[fresh[i].ID] = a
+	}
+}
+
+// seatsBy returns the voters by the best log, or else by the last round, or else by the options.
+func (c *Coordinator) seatsBy(p poll) (seats []seatState) {
+	if seats = p.best().Seats; len(seats) > 0 {
+		return seats
+	}
+	if len(c.polls.seats) > 0 {
+		return c.polls.seats
+	}
+	for _, peer := range c.opts.Peers {
+		seats = append(seats, seatState{Seat: peer.ID, Addr: peer.Addr})
+	}
+	return seats
+}
+
+// best returns the answer with the longest log, from a voter that has a leader if there is one.
+func (p poll) best() (best voterState) {
+	for _, id := range slices.Sorted(maps.Keys(p)) {
+		s := p[id].voterState
+		switch led := s.Leader != ""; {
+		case len(s.Seats) == 0:
+		case led != (best.Leader != ""):
+			if led {
+				best = s
+			}
+		case s.Last >= best.Last:
+			best = s
+		}
+	}
+	return best
+}
+
+func (p poll) quorum(seats []seatState) (q cluster.Quorum) {
+	followers := map[string]int{}
+	for _, s := range seats {
+		v := p.voter(s)
+		if q.Voters = append(q.Voters, v); v.Votes {
+			followers[p[v.ID].Leader]++
+		}
+	}
+	slices.SortFunc(q.Voters, func(a, b cluster.Voter) int { return cmp.Compare(a.ID, b.ID) })
+	_, all := q.Count()
+	for id, n := range followers {
+		if n > all/2 {
+			q.Leader = id
+		}
+	}
+	for _, v := range q.Voters {
+		if a := p[v.ID]; q.Leader == "" || a.Leader == q.Leader {
+			q.Term = max(q.Term, a.Term)
+		}
+		if lost := p[v.ID].Lost; lost != "" && q.Leader == "" {
+			q.Lost = &remote{text: lost, is: ErrMajorityLost}
+		}
+	}
+	for i := range q.Voters {
+		p.compare(&q.Voters[i], q)
+	}
+	return q
+}
+
+// voter returns a voter by its own answer.
+func (p poll) voter(s seatState) cluster.Voter {
+	id := s.peer().ID
+	a, asked := p[id]
+	v := cluster.Voter{ID: id, Addr: s.Addr, Joining: s.Joining, Answers: asked && a.err == nil,
+		Emptied: a.Emptied, Older: a.older, Foreign: a.foreign, Last: a.Last, Err: a.err}
+	if a.foreign {
+		v.Err = ErrOtherCluster
+	} else if a.Err != "" {
+		v.Err = errors.New(a.Err)
+	}
+	// The seat may be that of another disk. An older leader does not name disks.
+	seated := a.older || a.Seat == s.Seat || s.Seat == id
+	v.Votes = a.Votes && seated && !s.Joining && v.Err == nil
+	return v
+}
+
+// compare corrects a voter by what the others have said.
+func (p poll) compare(v *cluster.Voter, q cluster.Quorum) {
+	switch a := p[v.ID]; {
+	case q.Lost != nil && v.Answers && !v.Older && !v.Foreign && a.Generation.IsZero():
+		v.Votes, v.Emptied = false, true
+	case q.Leader == "" || !v.Votes:
+	case a.Leader != q.Leader:
+		v.Votes, v.Err = false, errors.New("it does not hear from the leader")
+	case !v.Older && v.ID != q.Leader && a.Last+pollSlack < p[q.Leader].Committed:
+		v.Votes, v.Err = false, errors.New("it has not caught up with the leader")
+	}
+}

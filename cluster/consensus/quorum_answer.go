@@ -1,0 +1,135 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/transport"
+)
+
+const protoSurvey transport.Protocol = "survey-voter"
+
+// voterState is what a coordinator says about itself. The names of its fields are the wire format.
+type voterState struct {
+	Generation            cluster.ID
+	Seat                  string
+	Seats                 []seatState // as its log has them
+	Leader                string      // from which it hears
+	Term, Last, Committed uint64
+	Votes, Emptied        bool
+	Err                   string
+	Lost                  string // the text of ErrMajorityLost
+
+	older, foreign bool
+}
+
+type seatState struct {
+	Seat, Addr string
+	Joining    bool
+}
+
+func (s seatState) peer() Peer { return Peer{ID: nodeOf(raft.ServerID(s.Seat)), Addr: s.Addr} }
+
+// answerSurveys prepares Quorum, and answers that of others.
+func (c *Coordinator) answerSurveys() {
+	c.polls.rounds, c.polls.remove = survey.NewRounds(c.pollVoters), func() {}
+	if !c.opts.old {
+		c.polls.remove = survey.Serve(c.opts.Transport, protoSurvey,
+			func() []byte { return survey.Encode(c.describe()) })
+	}
+}
+
+func (c *Coordinator) describe() voterState {
+	s := c.Status()
+	d := voterState{Generation: s.Generation, Term: s.Term, Last: s.Last, Committed: s.Committed,
+		Votes: s.Votes, Emptied: errors.Is(s.Err, ErrStateLost), Err: survey.Text(s.Err)}
+	if c.raft() == nil {
+		d.Err = "it was not started as a voter"
+		return d
+	}
+	if d.Seat = string(c.seat()); c.inTouch() {
+		d.Leader = s.Leader
+	}
+	if c.stalls() {
+		d.Err = "its disk does not answer"
+	}
+	if err := c.lossHeard(); errors.Is(err, ErrMajorityLost) {
+		d.Lost = survey.Text(err)
+	}
+	for _, v := range c.servers() {
+		d.Seats = append(d.Seats,
+			seatState{string(v.ID), peerAt(v.Address).Addr, v.Suffrage != raft.Voter})
+	}
+	return d
+}
+
+// askState asks the coordinator at one address for its state.
+func (c *Coordinator) askState(ctx context.Context, at transport.Peer) (voterState, error) {
+	s, err := survey.Ask(ctx, c.opts.Transport, at, protoSurvey, survey.Decode[voterState])
+	if errors.Is(err, transport.ErrNoHandler) {
+		return c.askOlder(ctx, at)
+	}
+	return s, err
+}
+
+// askOlder asks for the voters. In any release the leader lists them, and the others name it.
+func (c *Coordinator) askOlder(ctx context.Context, at transport.Peer) (voterState, error) {
+	l, err := c.link(ctx, at)
+	if err != nil {
+		return voterState{}, err
+	}
+	rep, _ := l.ask(ctx, request{kind: askVoters, generation: c.generation()}, nil)
+	s := voterState{older: true, Votes: true}
+	switch {
+	case rep.err != nil:
+		return voterState{}, rep.err
+	case rep.code == codeOK:
+		list, err := decodePeers(rep.body)
+		for _, p := range list {
+			s.Seats = append(s.Seats, seatState{Seat: p.ID, Addr: p.Addr})
+		}
+		s.Leader = string(at.ID)
+		return s, err
+	case rep.code != codeNotLeader:
+		s.Err = survey.Text(errorOf(rep.code, string(rep.body)))
+	case len(rep.body) > 0:
+		s.Leader = string(peerAt(raft.ServerAddress(rep.body)).ID)
+	}
+	return s, nil
+}
+
+// leaders counts the changes of leader that a coordinator sees.
+type leaders struct {
+	mu      sync.Mutex
+	id      string
+	term    uint64
+	changes uint64
+}
+
+// note notes the leader of a term, if there is one, and returns the count.
+func (l *leaders) note(id string, term uint64) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if id != "" && term >= l.term {
+		if l.id != "" && l.id != id {
+			l.changes++
+		}
+		l.id, l.term = id, term
+	}
+	return l.changes
+}
+
+// follow notes each leader that Raft sees. The observer's filter does that, which saves a goroutine.
+func (l *leaders) follow(r *raft.Raft) {
+	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+		if seen, ok := o.Data.(raft.LeaderObservation); ok {
+			l.note(nodeOf(seen.LeaderID), r.CurrentTerm())
+		}
+		return false
+	}))
+}

@@ -1,0 +1,19 @@
+package consensus
+
+import (
+	"testing"
+
+	"github.com/hessonite/kv/internal/survey"
+)
+
+func FuzzVoterState(f *testing.F) {
+	f.Add([]byte(`{"Seat":"a","Seats":[{"Seat":"a"},{"Seat":"b"}],"Leader":"a","Votes":true}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		s, err := survey.Decode[voterState](b)
+		p := poll{"a": {s, err}}
+		q := p.quorum(p.best().Seats)
+		if voting, all := q.Count(); q.Leader != "" && voting <= all/2 {
+			t.Errorf("a leader without a majority: %+v", q)
+		}
+	})
+}

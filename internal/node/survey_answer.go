@@ -1,0 +1,98 @@
+package node
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/replica"
+	"github.com/hessonite/kv/transport"
+)
+
+const (
+	protoSurvey     transport.Protocol = "survey"
+	protoSurveyView transport.Protocol = "survey-view"
+)
+
+// answerSurveys answers the surveys of other nodes, until remove is called.
+func (n *Node) answerSurveys(t transport.Transport) (remove func()) {
+	state := survey.Serve(t, protoSurvey, func() []byte { return survey.Encode(n.describe()) })
+	view := survey.Serve(t, protoSurveyView, func() []byte { return cluster.EncodeView(n.View()) })
+	return func() {
+		state()
+		view()
+	}
+}
+
+// describe returns this node's answer to a survey.
+func (n *Node) describe() survey.Node {
+	s := n.Status()
+	d := survey.Node{
+		Incarnation: s.Incarnation, URL: n.cfg.StatusURL, MaxLevel: cluster.MaxLevel,
+		View: s.ViewVersion, CertExpires: s.CertExpires, Generation: n.generation(),
+		State: s.Machine.State.String(), Age: time.Since(s.Since), Reason: survey.Text(s.Cause),
+		GaveUp: s.Machine.State == replica.Unassigned && errors.Is(s.Cause, errPatience),
+		Group:  s.Machine.Group, Epoch: s.Machine.Epoch, GivenAway: unionOf(s.GivenAway),
+		Linked: s.Link.Up, SyncErr: survey.Text(s.Sync.Err),
+		Holds: s.Holds, HoldsEpoch: s.HoldsEpoch, LSN: s.LSN,
+		Keys: s.Engine.Entries, Bytes: s.Engine.LiveBytes,
+		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
+		DiskLow: s.DiskLow(), DiskFull: s.Engine.DiskFull,
+		Changes: n.changes.recent(),
+	}
+	n.describeService(&d)
+	for _, r := range s.Replicas {
+		d.Replicas = append(d.Replicas, survey.Replica{Store: r.Store, InSync: r.InSync,
+			Linked: r.Linked, Lag: int64(r.Lag), LagBytes: r.LagBytes, LagTime: r.LagTime()})
+	}
+	if s.Sync.Running {
+		d.Sync = &survey.Sync{Percent: s.Sync.Percent, Left: s.Sync.ETA}
+	}
+	if c, ok := n.cache(); ok {
+		u := c.Usage()
+		if d.Kept, d.Limit = u.Kept, c.limit; u.Evictable == 0 {
+			d.Kept = c.Held() - u.Tombstones // with the index
+		}
+	}
+	if n.cfg.Plan != nil && n.cfg.ID.Host() == string(n.cfg.ID) {
+		d.Plan = n.cfg.Plan()
+	}
+	return d
+}
+
+func (n *Node) generation() cluster.ID {
+	if c, ok := n.coord.(interface{ Generation() cluster.ID }); ok {
+		return c.Generation()
+	}
+	return cluster.ID{}
+}
+
+// describeService goes by what admits requests, and not by the view or the state.
+func (n *Node) describeService(d *survey.Node) {
+	s := n.serving.Load()
+	if s == nil || !n.hasLease(s.reign) {
+		return
+	}
+	d.Reads, d.Lacks = s.slots.set(), max(0, n.cfg.MinInSync-n.copies(s.reign))
+	if s.write {
+		d.Writes = s.writable.set()
+	}
+}
+
+// set is the reverse of newSlotMap.
+func (m *slotMap) set() cluster.SlotSet { return m.setOf(0, cluster.NumSlots-1) }
+
+// setOf joins halves, so that scattered slots do not take quadratic time.
+func (m *slotMap) setOf(first, last cluster.Slot) cluster.SlotSet {
+	for s := first; s < last; s++ {
+		if m.has(s) != m.has(last) {
+			mid := first + (last-first)/2
+			return m.setOf(first, mid).Union(m.setOf(mid+1, last))
+		}
+	}
+	if m.has(last) {
+		return cluster.Slots(first, last)
+	}
+	return cluster.SlotSet{}
+}

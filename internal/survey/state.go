@@ -1,0 +1,110 @@
+package survey
+
+import (
+	"errors"
+	"net/url"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Result is what one node has found out about its cluster.
+type Result struct {
+	At      time.Time
+	By      cluster.NodeID
+	Cluster string
+	View    cluster.View
+	Answers map[cluster.NodeID]Answer // of By, and of each node of View
+	Quorum  *cluster.Quorum           // nil: the coordinator has no voters
+}
+
+// ErrForeign is the Answer.Err of a node whose coordinator is of another generation.
+var ErrForeign = errors.New("it belongs to another cluster")
+
+// Answer is what a node has said, or why it has not.
+type Answer struct {
+	Node
+	// Older means that its release lacks the protocol. Node then says only which process it is, and
+	// what it serves.
+	Older bool
+	Err   error
+}
+
+// Node is what a node says about itself. The names of its fields, and of those within, are the wire
+// format. Ages stand in place of times, because clocks differ.
+type Node struct {
+	Incarnation cluster.Incarnation
+	Generation  cluster.ID // of its coordinator, if that has one
+	URL         string
+	MaxLevel    uint32
+	View        uint64
+	CertExpires time.Time
+
+	State  string
+	Age    time.Duration // of State
+	Reason string
+	GaveUp bool // it has left its group, because its first sync made no progress
+	Group  cluster.GroupID
+	Epoch  cluster.Epoch
+
+	// Reads are the slots that it serves as primary right now. Of these it holds no writes to
+	// Writes, but refuses them while DiskFull is set or Lacks is not 0.
+	Reads, Writes cluster.SlotSet
+	Lacks         int             // members in sync that MinInSync requires, and that are missing
+	GivenAway     cluster.SlotSet // see kv.Status
+	Replicas      []Replica
+	Linked        bool  // to its primary
+	Sync          *Sync // nil unless one runs
+	SyncErr       string
+
+	Holds               cluster.GroupID
+	HoldsEpoch          cluster.Epoch
+	LSN                 cluster.LSN
+	Keys, Bytes         int64
+	Kept, Limit         int64 // bytes that it cannot evict, and MaxMemory
+	DiskFree, DiskBytes int64
+	DiskLow, DiskFull   bool
+
+	Changes []Change
+	Plan    Plan // only from the first node of a host
+}
+
+// Replica is a member as its primary sees it.
+type Replica struct {
+	Store          cluster.StoreID
+	InSync, Linked bool
+	Lag, LagBytes  int64
+	LagTime        time.Duration
+}
+
+// Sync is the progress of a sync.
+type Sync struct {
+	Percent float64
+	Left    time.Duration // negative: not known
+}
+
+// Change is a change of primary that a member has seen.
+type Change struct {
+	Group    cluster.GroupID
+	Epoch    cluster.Epoch // that it opened
+	From, To cluster.NodeID
+	Process  cluster.Incarnation // in which From led
+	Failover bool                // otherwise it was a hand-over
+	Ordered  bool                // an operator began the failover
+	Age      time.Duration
+	Took     time.Duration // negative: not known
+}
+
+// Plan is the outcome of the last round of a host's planner.
+type Plan struct {
+	Next     string // the reason of the first step or wait that is left
+	Stranded string // why a copy has no place
+	Err      string // why a step has failed
+}
+
+// IsLink reports whether a page may link to s, and show it to anybody.
+func IsLink(s string) bool {
+	u, err := url.Parse(s)
+	return err == nil && len(s) <= maxText && u.Host != "" && u.User == nil &&
+		(u.Scheme == "http" || u.Scheme == "https")
+}

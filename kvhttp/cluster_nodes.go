@@ -1,0 +1,168 @@
+package kvhttp
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/replica"
+)
+
+// The conditions of a node that are a problem of their own.
+const (
+	censusSilent  = "no answer"
+	censusFailed  = "failed"
+	censusUnknown = "not admitted"
+	censusGaveUp  = "gave up"
+	censusLeft    = "left its group"
+)
+
+func (c *census) is(id cluster.NodeID, s replica.State) bool {
+	return c.Answers[id].State == s.String()
+}
+
+// runs reports whether a node answers, has not failed, and is the process that the view knows.
+// Another process may have lost what the view says that it has.
+func (c *census) runs(id cluster.NodeID) bool {
+	a, asked := c.Answers[id]
+	return asked && a.Err == nil && a.Incarnation == c.View.Nodes[id].Incarnation &&
+		!c.is(id, replica.Failed) && !c.is(id, replica.Closed)
+}
+
+// link returns a member as its primary sees it.
+func (c *census) link(g cluster.Group, m cluster.Member) survey.Replica {
+	for _, r := range c.Answers[g.Primary.Node].Replicas {
+		if r.Store == m.Store {
+			return r
+		}
+	}
+	return survey.Replica{}
+}
+
+// inStep reports whether the view, a member and its primary agree that it could take over now.
+func (c *census) inStep(g cluster.Group, m cluster.Member) bool {
+	a, link := c.Answers[m.Node], c.link(g, m)
+	if !m.InSync || !c.runs(m.Node) || a.Group != g.ID || a.Epoch != g.Epoch {
+		return false
+	}
+	follows := a.Older || a.Linked && c.is(m.Node, replica.Following)
+	counted := c.Answers[g.Primary.Node].Older || link.InSync && link.Linked
+	return m.MemberID == g.Primary || follows && counted
+}
+
+// syncs reports whether a member is on its way into the in-sync set, and nothing has gone wrong.
+func (c *census) syncs(id cluster.NodeID) bool {
+	a, g := c.Answers[id], c.groupOf[id]
+	return c.runs(g.Primary.Node) && a.Sync != nil && (a.Linked || a.SyncErr == "") &&
+		(c.is(id, replica.Joining) || c.is(id, replica.Resyncing))
+}
+
+// drained reports whether a node's host was drained, and the node has no copy left.
+func (c *census) drained(id cluster.NodeID) bool {
+	return c.View.Hosts[id.Host()].Draining && c.groupOf[id].ID.IsZero()
+}
+
+// condition says in a few words how a node is.
+func (c *census) condition(id cluster.NodeID) (Verdict, string) {
+	a, g := c.Answers[id], c.groupOf[id]
+	m, member := g.Member(id)
+	switch {
+	case errors.Is(a.Err, survey.ErrForeign):
+		return VerdictAct, "other cluster"
+	case c.drained(id):
+		return VerdictOK, "drained"
+	case a.Err != nil && !member && c.hosted() && id.Host() != string(id):
+		return VerdictOK, "retired" // a host closes the further nodes that have no copy
+	case a.Err != nil || c.is(id, replica.Closed):
+		return VerdictWatch, censusSilent
+	case c.is(id, replica.Failed):
+		return VerdictAct, censusFailed
+	case !c.runs(id):
+		return VerdictWatch, censusUnknown
+	case a.DiskFull:
+		return VerdictAct, "disk full"
+	case !member:
+		return c.outsider(id)
+	case m.MemberID == g.Primary:
+		return c.leader(g)
+	case c.inStep(g, m):
+		return VerdictOK, "in sync"
+	case c.syncs(id):
+		return VerdictBusy, fmt.Sprintf("syncing %d %%", int(a.Sync.Percent))
+	case !a.Linked && !a.Older:
+		return VerdictWatch, "no link"
+	}
+	return VerdictWatch, "not in sync"
+}
+
+func (c *census) outsider(id cluster.NodeID) (Verdict, string) {
+	switch a := c.Answers[id]; {
+	case c.View.Hosts[id.Host()].ID != "":
+		return VerdictOK, "spare"
+	case a.GaveUp:
+		return VerdictAct, censusGaveUp
+	case !a.Holds.IsZero():
+		return VerdictWatch, censusLeft
+	}
+	return VerdictOK, "forwards"
+}
+
+func (c *census) leader(g cluster.Group) (Verdict, string) {
+	switch reads, writes := c.service(g); {
+	case g.Slots.IsEmpty():
+		return VerdictOK, "no slots"
+	case g.Transition.Kind == cluster.HandOver:
+		return VerdictBusy, "hands over"
+	case reads.IsEmpty():
+		return VerdictAct, "no lease"
+	case writes.IsEmpty():
+		return VerdictWatch, "read-only"
+	}
+	return VerdictOK, "serves"
+}
+
+func (c *census) node(id cluster.NodeID) ClusterNode {
+	a, g := c.Answers[id], c.groupOf[id]
+	out := ClusterNode{ID: string(id), Host: id.Host(), Role: "none",
+		Answers: a.Err == nil, Older: a.Older, Error: survey.Text(a.Err),
+		Epoch: -1, LSN: -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1,
+		Keys: -1, Bytes: -1, DiskBytes: -1, DiskFreeBytes: -1, MaxLevel: -1}
+	out.Verdict, out.Text = c.condition(id)
+	if info, listed := c.View.Nodes[id]; listed {
+		out.Addr, out.Kind = info.Addr, info.Kind.String()
+	}
+	if m, member := g.Member(id); member {
+		out.Group, out.Role, out.InSync = g.ID.String(), "replica", m.InSync
+		if m.MemberID == g.Primary {
+			out.Role = "primary"
+		} else if r := c.link(g, m); r.Linked {
+			out.LagRecords, out.LagBytes, out.LagSeconds = r.Lag, r.LagBytes, r.LagTime.Seconds()
+		}
+	}
+	if a.Err == nil && !a.Older {
+		c.addAnswer(&out, a.Node)
+	}
+	return out
+}
+
+func (c *census) addAnswer(out *ClusterNode, a survey.Node) {
+	out.State, out.Since = a.State, known(c.At.Add(-a.Age))
+	out.Epoch, out.LSN, out.Keys, out.Bytes = int64(a.HoldsEpoch), int64(a.LSN), a.Keys, a.Bytes
+	out.CertExpires, out.MaxLevel, out.DiskFull = known(a.CertExpires), int(a.MaxLevel), a.DiskFull
+	if a.DiskBytes > 0 || a.DiskFree > 0 || a.DiskFull {
+		out.DiskBytes, out.DiskFreeBytes = a.DiskBytes, a.DiskFree
+	}
+	if survey.IsLink(a.URL) {
+		out.URL = a.URL
+	}
+	if !a.Holds.IsZero() {
+		out.Holds = a.Holds.String()
+	}
+	if out.Verdict.severity() >= VerdictWatch.severity() {
+		if out.Error = a.Reason; out.Role == "replica" && a.State != replica.Following.String() {
+			out.Error = cmp.Or(a.Reason, a.SyncErr)
+		}
+	}
+}
