@@ -11,14 +11,23 @@ import (
 type call struct {
 	ops    [1]node.Op
 	config writeConfig
+	meter  metered
 }
 
 var callPool = sync.Pool{New: func() any { return new(call) }}
+
+// newCall begins a write. The caller calls ends once, and then recycle.
+func (n *Node) newCall() *call {
+	c := callPool.Get().(*call)
+	c.meter = n.meter.Load().begin(aWrite)
+	return c
+}
 
 // ends returns the result of a write. It also stores the version where WriteVersion asked for it,
 // whatever the outcome: otherwise the caller could take the version of an earlier call for this
 // one's. A write that is known not to have happened has no version.
 func (c *call) ends(v Version, err error) (Version, error) {
+	c.meter.end(err)
 	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		v = Version{}
 	}

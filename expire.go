@@ -24,7 +24,9 @@ func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) err
 // calls write nothing. Touch never shortens the life of an entry, and leaves one alone that does not
 // expire. It may be repeated after any error.
 func (n *Node) Touch(ctx context.Context, key []byte, d time.Duration) (Item, error) {
+	r := n.meter.Load().begin(aRead)
 	it, err := n.n.Touch(ctx, key, millis(d))
+	r.end(err)
 	if err != nil {
 		return Item{}, exported(err)
 	}

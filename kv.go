@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -16,6 +17,8 @@ type Node struct {
 	n     *node.Node
 	owned cluster.Coordinator // only in a standalone node
 	turns *turns              // of Updates
+
+	meter atomic.Pointer[meter] // nil until Requests is called
 }
 
 // inside keeps the name of the embedded field unexported.
@@ -151,7 +154,9 @@ func (n *Node) Close() error {
 // Get returns the value of a key, or ErrNotFound if the key holds nothing. The value is never nil,
 // and belongs to the caller.
 func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte, error) {
+	r := n.meter.Load().begin(aRead)
 	v, err := n.n.Value(ctx, key, nil, readOptions(opts))
+	r.end(err)
 	if err != nil {
 		return nil, exported(err)
 	}
@@ -165,7 +170,9 @@ func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte,
 // buffer, which grows if it has no room. After an error it returns dst as it was.
 func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOption) ([]byte, error) {
 	room := dst[len(dst):]
+	r := n.meter.Load().begin(aRead)
 	v, err := n.n.Value(ctx, key, room, readOptions(opts))
+	r.end(err)
 	if err != nil {
 		return dst, exported(err)
 	}
@@ -178,7 +185,9 @@ func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOptio
 // Lookup returns the value of a key with its version and expiry. Item.Key is the key that was
 // passed.
 func (n *Node) Lookup(ctx context.Context, key []byte, opts ...ReadOption) (Item, error) {
+	r := n.meter.Load().begin(aRead)
 	it, err := n.n.Get(ctx, key, nil, readOptions(opts))
+	r.end(err)
 	if err != nil {
 		return Item{}, exported(err)
 	}
@@ -233,7 +242,7 @@ func (n *Node) CompareAndSet(ctx context.Context, key, old, new []byte, opts ...
 
 // one runs a single operation. The call that holds it is pooled, so that a write allocates nothing.
 func (n *Node) one(ctx context.Context, op node.Op, opts []WriteOption, fits choices) error {
-	c := callPool.Get().(*call)
+	c := n.newCall()
 	defer c.recycle()
 	c.ops[0] = op
 	if len(opts) > 0 {
@@ -254,7 +263,7 @@ func (n *Node) one(ctx context.Context, op node.Op, opts []WriteOption, fits cho
 // Write accepts the options AckInSync, AckLocal, LocalOnly, Once and WriteVersion. Conditions and
 // expiries are options of the batch's operations.
 func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Version, error) {
-	c := callPool.Get().(*call)
+	c := n.newCall()
 	defer c.recycle()
 	err := c.config.apply(opts, ofCalls)
 	if err == nil {

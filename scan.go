@@ -24,8 +24,10 @@ import (
 func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		o := scanOptions(opts)
+		r := n.meter.Load().begin(aScan)
 		n.n.Scan(ctx, prefix, o, func(it node.Item, err error) bool {
 			if err != nil {
+				r.end(err)
 				return yield(Item{}, exported(err))
 			}
 			out := item(it)
@@ -50,7 +52,9 @@ func scanOptions(opts []ScanOption) node.ScanOptions {
 //
 // Count needs feature level 3, and fails with ErrInvalid below it.
 func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
+	r := n.meter.Load().begin(aScan)
 	count, err := n.n.Count(ctx, prefix, scanOptions(opts))
+	r.end(err)
 	return count, exported(err)
 }
 
@@ -64,6 +68,13 @@ func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (in
 // The primary decides what is deleted, so Stale, AtLeast and EarlierData are ErrInvalid. So is an
 // empty prefix, which would delete everything.
 func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
+	r := n.meter.Load().begin(aScan)
+	count, err := n.deletePrefix(ctx, prefix, opts)
+	r.end(err)
+	return count, exported(err)
+}
+
+func (n *Node) deletePrefix(ctx context.Context, prefix []byte, opts []ScanOption) (int, error) {
 	for _, opt := range opts {
 		switch opt.(type) {
 		case stale, atLeast, foreign:
@@ -71,8 +82,7 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, opts ...ScanOpti
 				ErrInvalid)
 		}
 	}
-	count, err := n.n.DeletePrefix(ctx, prefix, scanOptions(opts))
-	return count, exported(err)
+	return n.n.DeletePrefix(ctx, prefix, scanOptions(opts))
 }
 
 type between struct{ from, to []byte }

@@ -29,7 +29,7 @@ import (
 func (n *Node) Update(
 	ctx context.Context, key []byte, f func(old Item, b *Batch) error, opts ...WriteOption,
 ) (Version, error) {
-	c := callPool.Get().(*call)
+	c := n.newCall()
 	defer c.recycle()
 	if err := c.config.apply(opts, ofCalls&^anID); err != nil {
 		return c.ends(Version{}, err)
