@@ -1,10 +1,13 @@
-// Kvctl is the operator's tool for hosts of package kvhost.
+// Kvctl is the operator's tool for a cluster. It talks to kvhttp.Admin or kvhost's Host.Admin, which
+// the service mounts. Some commands work on files and directories, without a running node.
 //
 //	go install github.com/hessonite/kv/cmd/kvctl@latest
-//	kvctl recover -dir DIR [-yes]
+//	export KVCTL_ADDR=n1.example.com:8443,n2.example.com:8443 KVCTL_TOKEN_FILE=token
+//	kvctl status
+//	kvctl help
 //
-// recover brings a cluster back after a majority of its peers has lost its disks. It explains what
-// will happen and asks, unless -yes is given.
+// A dangerous command explains what will happen and asks, unless -yes is given.
 //
-// The exit status is 0 after success, 1 after a failure or a refusal, and 2 for wrong arguments.
+// The exit status is 0 after success, 1 after a failure or a refusal, 2 for wrong arguments, and 3
+// if the outcome is unknown. docs/kvctl.md is the manual.
 package main

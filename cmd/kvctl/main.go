@@ -1,83 +1,79 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
-	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/internal/admin"
 )
 
-const usage = `Usage: kvctl recover -dir DIR [-yes]
-
-Brings a cluster back after a majority of its peers has lost its disks.
-Run it for one stopped host that still has its disk.
-
-  -dir DIR   the host's directory (kvhost.Options.Dir)
-  -yes       do not ask
-`
-
-const warning = `The host in %q becomes the only voter of its cluster.
-Writes that it had not received are lost. Peers that kept their old votes are
-refused from then on. Go on only if a majority of the disks is gone for good,
-and do this for no second host.
-Type yes to go on: `
-
-const recovered = `Recovered. Start this host and the other peers together.
-If a peer has kept its old votes, first remove "raft" in its directory.
-Keep "data" on every peer: it may hold later writes than this host.
-Restart the hosts that only forward.
-`
-
-func main() { os.Exit(run(context.Background(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) }
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+}
 
 // run carries out a command line, and returns the exit status.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	dir, yes, err := parse(args)
-	if errors.Is(err, flag.ErrHelp) {
-		fmt.Fprint(out, usage)
-		return 0
-	} else if err != nil {
-		fmt.Fprintf(errs, "kvctl: %v\n\n%s", err, usage)
-		return 2
-	}
-	if !yes {
-		fmt.Fprintf(errs, warning, dir)
-		if line := bufio.NewScanner(in); !line.Scan() || strings.TrimSpace(line.Text()) != "yes" {
-			fmt.Fprintln(errs, "kvctl: nothing was changed")
-			return 1
-		}
-	}
-	if err := kvhost.Recover(ctx, dir); err != nil {
-		fmt.Fprintln(errs, "kvctl:", err)
-		return 1
-	}
-	fmt.Fprint(out, recovered)
-	return 0
+	return (&console{in: in, out: out, errs: errs, getenv: os.Getenv}).run(ctx, args)
 }
 
-func parse(args []string) (dir string, yes bool, err error) {
-	if len(args) == 0 {
-		return "", false, errors.New("no command")
+func (c *console) run(ctx context.Context, args []string) int {
+	if len(args) > 0 && args[0] == completeWord {
+		for _, word := range complete(args[1:]) {
+			fmt.Fprintln(c.out, word)
+		}
+		return 0
 	}
-	switch args[0] {
-	case "recover":
-	case "help", "-h", "-help", "--help":
-		return "", false, flag.ErrHelp
-	default:
-		return "", false, fmt.Errorf("unknown command %q", args[0])
+	cmd, err := findCommand(args)
+	if err == nil {
+		err = c.execute(ctx, cmd, args)
 	}
-	flags := flag.NewFlagSet("recover", flag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	flags.StringVar(&dir, "dir", "", "")
-	flags.BoolVar(&yes, "yes", false, "")
-	if err = flags.Parse(args[1:]); err == nil && (dir == "" || flags.NArg() > 0) {
-		err = errors.New("recover takes one directory, after -dir")
+	return c.exit(cmd, err)
+}
+
+// exitStatus is the error of a command that has said all there is to say.
+type exitStatus int
+
+func (s exitStatus) Error() string { return fmt.Sprint("exit status ", int(s)) }
+
+// usageError is a fault of the command line.
+type usageError struct{ error }
+
+func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
+
+// exit prints the error of a command, and returns its exit status.
+func (c *console) exit(cmd command, err error) int {
+	if status, ok := errors.AsType[exitStatus](err); ok || err == nil {
+		return int(status)
 	}
-	return dir, yes, err
+	c.complain(err.Error())
+	switch {
+	case errors.As(err, new(usageError)) && cmd.name == "":
+		fmt.Fprintln(c.errs, "`kvctl help` lists the commands.")
+		return 2
+	case errors.As(err, new(usageError)):
+		fmt.Fprintf(c.errs, "%s\n`kvctl help %s` has examples.\n", cmd.usage(), cmd.name)
+		return 2
+	case admin.KindOf(err) == admin.Unknown:
+		fmt.Fprint(c.errs, wrap("THE OUTCOME IS UNKNOWN: it may have happened, or may still "+
+			"happen. Look at `kvctl status` before you repeat it.", ""))
+		return 3
+	}
+	return 1
+}
+
+// complain prints a message. It indents further lines, so that none passes for a message.
+func (c *console) complain(message string) {
+	lead := "kvctl: "
+	for line := range strings.SplitSeq(message, "\n") {
+		fmt.Fprintln(c.errs, lead+plain(line))
+		lead = "  "
+	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -34,6 +35,8 @@ func main() {
 	flag.StringVar(&o.Dir, "dir", "", "directory for this host's data")
 	peers := flag.String("peers", "", "all hosts: HOSTNAME=ADDRESS:PORT,…")
 	addr := flag.String("http", "127.0.0.1:8080", "address for clients and probes")
+	admin := flag.String("admin", "127.0.0.1:8081", "address for kvctl, if KVCTL_TOKEN is set")
+	flag.StringVar(&o.Node.StatusURL, "status-url", "", "where browsers find this host's /status/")
 	ca := flag.String("ca", "", "for TLS between the hosts: file with the authority")
 	cert := flag.String("cert", "", "file with this host's certificate")
 	key := flag.String("key", "", "file with its key")
@@ -43,14 +46,14 @@ func main() {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, o, *addr); err != nil {
+	if err := run(ctx, o, *addr, *admin); err != nil {
 		fmt.Fprintln(os.Stderr, "store:", err)
 		os.Exit(1)
 	}
 }
 
 // run serves until ctx ends. It does not wait for Ready: the probes need an answer before that.
-func run(ctx context.Context, o kvhost.Options, addr string) error {
+func run(ctx context.Context, o kvhost.Options, addr, adminAddr string) error {
 	h, err := kvhost.Open(ctx, o)
 	if err != nil {
 		return err
@@ -61,16 +64,15 @@ func run(ctx context.Context, o kvhost.Options, addr string) error {
 		}
 	}()
 
-	server := &http.Server{
-		Addr:         addr,
-		Handler:      handler(h),
-		ReadTimeout:  2 * requestTimeout,
-		WriteTimeout: 3 * requestTimeout,
-		IdleTimeout:  time.Minute,
-	}
+	server := newServer(addr, handler(h))
 	defer server.Close()
-	failed := make(chan error, 1)
+	failed := make(chan error, 2)
 	go func() { failed <- server.ListenAndServe() }()
+	if token := os.Getenv("KVCTL_TOKEN"); token != "" {
+		admin := newServer(adminAddr, h.Admin(kvhttp.AdminOptions{Token: token}))
+		defer admin.Close()
+		go func() { failed <- admin.ListenAndServe() }()
+	}
 	select {
 	case err := <-failed:
 		return err
@@ -79,4 +81,14 @@ func run(ctx context.Context, o kvhost.Options, addr string) error {
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	return server.Shutdown(end) // before the host closes: requests under way need it
+}
+
+func newServer(addr string, h http.Handler) *http.Server {
+	return &http.Server{
+		Addr:         addr,
+		Handler:      h,
+		ReadTimeout:  2 * requestTimeout,
+		WriteTimeout: 3 * requestTimeout,
+		IdleTimeout:  time.Minute,
+	}
 }

@@ -4,7 +4,8 @@
 //	threehosts -id n1 -peers n1=10.0.0.1:7001,n2=10.0.0.2:7001,n3=10.0.0.3:7001 -dir data
 //
 // The data is on disk, and the service goes on when one of the three hosts is down. Clients read
-// and write keys over HTTP, at any node; /status/ shows what the node is doing.
+// and write keys over HTTP, at any node; /status/ shows what the node is doing. With a token in
+// the environment variable KVCTL_TOKEN, kvctl can operate the cluster at the same address.
 // docs/getting-started.md starts three of them on one machine.
 package main
 
@@ -38,6 +39,12 @@ const (
 
 type config struct {
 	id, peers, listen, dir, http, tls string
+
+	advertise, zone   string
+	spread            bool
+	copies, minInSync int
+	splitFloor        int64
+	goneAfter         time.Duration
 }
 
 func main() {
@@ -48,6 +55,13 @@ func main() {
 	flag.StringVar(&c.dir, "dir", "", "directory for this node's data")
 	flag.StringVar(&c.http, "http", "127.0.0.1:8001", "address for clients")
 	flag.StringVar(&c.tls, "tls", "", "directory with ca.pem, ID.pem and ID.key: turns TLS on")
+	flag.StringVar(&c.advertise, "advertise", "", "HOST:PORT of a further host, not in -peers")
+	flag.StringVar(&c.zone, "zone", "", "name of the hosts that may fail together with this one")
+	flag.BoolVar(&c.spread, "spread", false, "in a new cluster, let every host lead its share")
+	flag.IntVar(&c.copies, "copies", 0, "in a new cluster, copies of each entry (default 3)")
+	flag.IntVar(&c.minInSync, "min-in-sync", 0, "copies that a write needs (default 2)")
+	flag.Int64Var(&c.splitFloor, "split-floor", 0, "fewest bytes after a split (default 16 MiB)")
+	flag.DurationVar(&c.goneAfter, "gone-after", 0, "until a silent host is replaced (default 10m)")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -60,16 +74,27 @@ func main() {
 
 // run is the service, until ctx ends.
 func run(ctx context.Context, c config) error {
-	h, err := kvhost.Open(ctx, kvhost.Options{
+	h, err := kvhost.Open(ctx, c.tuned(kvhost.Options{
 		Cluster: "orders", Peers: strings.Split(c.peers, ","),
 		ID: c.id, Dir: c.dir, Listen: c.listen,
 		TLSFiles: c.tlsFiles(), Logger: kv.SlogLogger(slog.Default()),
-	})
+	}))
 	if err != nil {
 		return err
 	}
 	defer h.Close() // a primary hands over first
 	return serve(ctx, h, c.http)
+}
+
+// tuned adds the options that a first cluster can do without.
+func (c config) tuned(o kvhost.Options) kvhost.Options {
+	o.Advertise, o.Zone, o.GoneAfter = c.advertise, c.zone, c.goneAfter
+	o.Spread, o.Copies, o.SplitFloor = c.spread, c.copies, c.splitFloor
+	o.Node.MinInSync = c.minInSync
+	if host, _, _ := net.SplitHostPort(c.http); host != "" && !net.ParseIP(host).IsUnspecified() {
+		o.Node.StatusURL = "http://" + c.http + "/status/"
+	}
+	return o
 }
 
 func (c config) tlsFiles() transport.TLSFiles {
@@ -89,8 +114,10 @@ func serve(ctx context.Context, h *kvhost.Host, addr string) error {
 	if err != nil {
 		return err
 	}
+	mux := handler(h.Node(), h.Health())
+	mux.Handle("/admin/", h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}))
 	server := &http.Server{
-		Handler:      handler(h.Node(), h.Health()),
+		Handler:      mux,
 		ReadTimeout:  10 * time.Second,
 		WriteTimeout: 30 * time.Second,
 		IdleTimeout:  time.Minute,
@@ -99,13 +126,11 @@ func serve(ctx context.Context, h *kvhost.Host, addr string) error {
 	failed := make(chan error, 1)
 	go func() { failed <- server.Serve(l) }() // the status page shows how the start goes
 
-	if err := h.Ready(ctx); err != nil {
-		if ctx.Err() != nil { // told to end before it was up
-			return nil
-		}
-		return err
+	if err := h.Ready(ctx); err == nil {
+		slog.Info("ready", "id", h.Node().Status().ID, "http", l.Addr())
+	} else if ctx.Err() == nil { // it runs on, because the operator needs the pages and kvctl now
+		slog.Error("an operator is needed", "error", err)
 	}
-	slog.Info("ready", "id", h.Node().Status().ID, "http", l.Addr())
 
 	select {
 	case err := <-failed:
@@ -118,8 +143,8 @@ func serve(ctx context.Context, h *kvhost.Host, addr string) error {
 }
 
 // handler serves the keys to clients, and pages to operators. It asks nobody for a password: a real
-// service authenticates its clients, and serves the pages at an address of their own.
-func handler(n *kv.Node, health http.Handler) http.Handler {
+// service authenticates its clients, and serves pages and /admin/ at an address of their own.
+func handler(n *kv.Node, health http.Handler) *http.ServeMux {
 	s, mux := store{n}, http.NewServeMux()
 	mux.Handle("GET /kv/{key}", request(s.get))
 	mux.Handle("PUT /kv/{key}", request(s.put))

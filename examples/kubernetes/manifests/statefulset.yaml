@@ -51,6 +51,11 @@ spec:
             - -dir=/var/lib/store/kv # below the volume's root, which may hold lost+found
           env:
             - {name: GOMEMLIMIT, value: 160MiB} # the rest of the limit is for the files' pages
+            # For `kubectl exec store-0 -- /kvctl status`. Without the secret, nothing listens.
+            - {name: KVCTL_ADDR, value: "127.0.0.1:8081"}
+            - name: KVCTL_TOKEN
+              valueFrom:
+                secretKeyRef: {name: store-admin, key: token, optional: true}
           ports:
             - {name: peers, containerPort: 7000}
             - {name: http, containerPort: 8080}

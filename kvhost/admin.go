@@ -1,0 +1,40 @@
+package kvhost
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvhttp"
+)
+
+// Admin returns the handler that kvctl talks to, as kvhttp.Admin does for a node. It takes orders
+// for all nodes of the host, and those about placement, such as plan and drain.
+func (h *Host) Admin(o kvhttp.AdminOptions) http.Handler {
+	handler := kvhttp.Admin(h.node, o)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler.ServeHTTP(w, r.WithContext(admin.WithHost(r.Context(), administered{h})))
+	})
+}
+
+// administered implements admin.Host.
+type administered struct{ *Host }
+
+func (h administered) CheckCopies(copies int) error { return h.cfg.checkCopies(copies) }
+
+func (h administered) Plan(ctx context.Context, v cluster.View) (p admin.Plan) {
+	for _, step := range h.planAfresh(ctx, v) {
+		p.Steps = append(p.Steps, step.String())
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
+		s := h.hostStatus(v, id)
+		p.Loads = append(p.Loads, admin.Load{
+			HostInfo: s.HostInfo, Answers: s.SilentSince.IsZero(),
+			Leads: s.Leads, Holds: s.Holds, Room: s.Room,
+		})
+	}
+	return p
+}

@@ -1,0 +1,71 @@
+package kvhost
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvhttp"
+)
+
+// order checks and runs an order at host a, as kvctl does. The answers must hold all the words.
+func (c *hosts) order(o admin.Order, words ...string) {
+	c.Helper()
+	post := func(route string) []byte {
+		body, err := json.Marshal(o)
+		must(c.T, err)
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(c.within(5*time.Minute),
+			"POST", admin.Prefix+route, bytes.NewReader(body))
+		r.Header.Set("Authorization", "Bearer secret")
+		c.up["a"].Admin(kvhttp.AdminOptions{Token: "secret"}).ServeHTTP(w, r)
+		return w.Body.Bytes()
+	}
+	var check admin.Check
+	answers := post("check")
+	must(c.T, json.Unmarshal(answers, &check))
+	if o.Basis = check.Basis; o.Basis != "" {
+		answers = append(answers, post("run")...)
+	}
+	for _, word := range words {
+		if !strings.Contains(string(answers), word) {
+			c.Fatalf("%+v: %q is missing in %s", o, word, answers)
+		}
+	}
+}
+
+func TestAdminPlacesCopies(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
+		c.start("a", "b", "c")
+		c.count("a", 1)
+		drain, view := admin.Order{Name: "drain", Target: "c"}, c.up["a"].coord.View
+		c.order(admin.Order{Name: "drain", Target: "x"}, "which are a, b, c")
+		if c.order(drain, "add a host first"); view().Hosts["c"].Draining {
+			c.Fatal("a refused drain has marked the host")
+		}
+		c.start("d")
+		c.order(drain, "remain are a, b, d", "You can stop it")
+		if _, member := view().GroupOf("c"); member {
+			c.Fatal("c has kept its copy")
+		}
+		c.order(admin.Order{Name: "plan"}, "answers, drained")
+
+		c.order(admin.Order{Name: "pause"}, "are paused")
+		c.order(drain, "first run `kvctl resume`")
+		c.order(admin.Order{Name: "undrain", Target: "c"}, "not drained any more")
+		c.order(admin.Order{Name: "copies", Value: "1"}, "MinInSync")
+		c.order(admin.Order{Name: "copies", Value: "2"}, "DROP COPIES", "copies is 2")
+		c.order(admin.Order{Name: "spread", Value: "on"}, "NEVER MERGE", "Spread is on")
+		c.order(admin.Order{Name: "plan"}, "paused until", "After that: ")
+		c.order(admin.Order{Name: "resume"}, "are resumed")
+		if p := view().Placement; p != (cluster.Placement{Copies: 2, Spread: true}) {
+			c.Fatalf("the placement is %+v", p)
+		}
+		c.count("d", 2)
+	})
+}

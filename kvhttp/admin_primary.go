@@ -1,0 +1,155 @@
+package kvhttp
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+)
+
+// This file checks the orders that give a group another primary.
+
+func (o *order) handOver(context.Context) error {
+	to := cluster.NodeID(o.Target)
+	g, err := o.groupLedBy(o.id)
+	if g.Transition.Kind != cluster.NoTransition {
+		return admin.Errorf(admin.Passing, "%s is changing its primary", orderGroup(g))
+	}
+	if now := g.Primary.Node; now != "" && (now == to || to == "" && now != o.id) {
+		o.say("%s leads %s already.", now, orderGroup(g))
+		return nil
+	}
+	if err == nil {
+		err = o.checkSuccessor(g, to)
+	}
+	if err != nil {
+		return err
+	}
+	o.say("%s hands %s over to %s. Writes wait for a moment, and none is lost.",
+		o.id, orderGroup(g), cmp.Or(to, "its best replica"))
+	if o.view.Placement.Spread {
+		o.sayHostsUndo()
+	}
+	o.run = func(ctx context.Context) (string, error) {
+		err := o.node.HandOver(ctx, o.Target)
+		now := o.node.Coordinator().View().Groups[g.ID]
+		return fmt.Sprintf("%s leads %s.", now.Primary.Node, orderGroup(g)), err
+	}
+	return nil
+}
+
+func (o *order) checkSuccessor(g cluster.Group, to cluster.NodeID) error {
+	ready := func(r kv.ReplicaStatus) bool {
+		return r.InSync && r.Linked && (to == "" || r.ID == string(to))
+	}
+	switch _, member := g.Member(to); {
+	case to != "" && !member:
+		return fmt.Errorf("%q is no member of %s", to, orderGroup(g))
+	case len(g.Members) == 1:
+		return fmt.Errorf("%s has no replica", o.id)
+	case !slices.ContainsFunc(o.status.Replicas, ready):
+		return admin.Errorf(admin.Passing, "%s must first be in sync and linked to %s",
+			cmp.Or(to, "a replica"), o.id)
+	case !o.status.CanRead:
+		return admin.Errorf(admin.Passing, "%s does not serve at the moment", o.id)
+	}
+	return nil
+}
+
+func (o *order) failover(context.Context) error {
+	g, err := o.groupOf(o.id)
+	if err != nil {
+		return err
+	}
+	if g.Primary.Node == o.id && g.Transition.Kind == cluster.NoTransition {
+		o.say("%s leads %s already.", o.id, orderGroup(g))
+		return nil
+	}
+	o.warn("%s takes over %s.", o.id, orderGroup(g))
+	o.rely(g.ID, g.Epoch, o.status.StoreID)
+	if err := cmp.Or(o.checkLoss(g), o.checkOldPrimary(g.Primary.Node)); err != nil {
+		return err
+	}
+	o.run = func(ctx context.Context) (string, error) {
+		r, err := o.node.Failover(ctx, kv.FailoverOptions{Force: o.Force, AssertDead: o.AssertDead})
+		loss := "No acknowledged write was lost."
+		if r.Lost {
+			loss = "Acknowledged writes may be missing."
+		}
+		return fmt.Sprintf("%s leads %s in epoch %d. %s", o.id, orderGroup(g), r.Epoch, loss), err
+	}
+	return nil
+}
+
+// checkLoss says what a failover may lose. It refuses a loss that another member would avoid.
+func (o *order) checkLoss(g cluster.Group) error {
+	me, _ := g.Member(o.id)
+	switch sound := o.soundCopies(g, o.id); {
+	case me.InSync:
+		o.say("It is in sync, so no acknowledged write is lost, unless it was made with AckLocal.")
+		if !o.Force {
+			o.say("If another member in sync holds more, that one takes over instead.")
+		}
+		return nil
+	case slices.Contains(sound, g.Primary.Node):
+		return fmt.Errorf("%s is not in sync, and its primary %s runs; let it catch up, "+
+			"then use `kvctl handover`", o.id, g.Primary.Node)
+	case len(sound) > 0:
+		return fmt.Errorf("%s is not in sync, but %s is; `kvctl failover %s` loses nothing",
+			o.id, sound[0], admin.Quote(sound[0]))
+	case !o.Force:
+		return fmt.Errorf("%s is not in sync, and no member in sync answers; bring one back, or see "+
+			"what may be lost: `kvctl failover %s -force -dry-run`", o.id, admin.Quote(o.id))
+	case o.status.Holds != g.ID:
+		o.say("ALL DATA OF THE GROUP MAY BE LOST: %s has no complete copy of it.", o.id)
+	default:
+		o.say("ACKNOWLEDGED WRITES MAY BE LOST: all after record %d of epoch %d, where the data of "+
+			"%s ends.", o.status.LSN, o.status.HoldsEpoch, o.id)
+	}
+	if last := o.status.Link.LastIO; !last.IsZero() {
+		o.note("It last heard from a primary %s ago.", age(o.report.At, last))
+	}
+	o.compareMembers(g)
+	return nil
+}
+
+// compareMembers says who may have what this node lacks.
+func (o *order) compareMembers(g cluster.Group) {
+	me := o.seen(o.id)
+	for _, m := range g.Members {
+		n := o.seen(m.Node)
+		ahead := cmp.Or(cmp.Compare(n.Epoch, me.Epoch), cmp.Compare(n.LSN, me.LSN)) > 0
+		switch {
+		case m.Node == o.id:
+		case m.InSync:
+			o.say("%s was in sync. If it comes back with its data first, nothing is lost.", m.Node)
+		case !n.Answers || n.Older:
+			o.say("%s does not tell what it holds. That may be more.", m.Node)
+		case n.Holds == g.ID.String() && (ahead || me.Holds != n.Holds):
+			o.say("%s HOLDS MORE, up to record %d of epoch %d. Force that one instead.",
+				m.Node, n.LSN, n.Epoch)
+		default:
+			o.say("%s holds no more than %s.", m.Node, o.id)
+		}
+	}
+	o.say("When the others follow %s, they drop the records that it lacks.", o.id)
+}
+
+func (o *order) checkOldPrimary(old cluster.NodeID) error {
+	switch runs := old != o.id && o.answers(old); {
+	case runs && o.AssertDead:
+		return fmt.Errorf("the primary %s is not dead: it answers; leave out -assert-dead", old)
+	case runs:
+		o.say("The primary %s still answers. Writes that wait there end with an unknown outcome. "+
+			"This avoids that:", old)
+		o.say("  kvctl handover %s -to %s", admin.Quote(old), admin.Quote(o.id))
+	case o.AssertDead:
+		o.say("%s does not wait for the old lease. If the old primary is only cut off, TWO "+
+			"PRIMARIES answer until that ends.", o.id)
+	}
+	return nil
+}

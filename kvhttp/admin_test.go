@@ -1,0 +1,126 @@
+package kvhttp
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+)
+
+func adminNode(t *testing.T) *kv.Node {
+	t.Helper()
+	n, err := kv.Open(t.Context(), kv.Options{ID: "n1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = n.Close() })
+	return n
+}
+
+func TestAdminAdmitsOnlyOperators(t *testing.T) {
+	n := adminNode(t)
+	chain := func(name string) []*x509.Certificate {
+		return []*x509.Certificate{{Subject: pkix.Name{CommonName: name}}}
+	}
+	verified := func(name string) *tls.ConnectionState {
+		return &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{chain(name)}}
+	}
+	token := AdminOptions{Token: "secret\n"}
+	cert := AdminOptions{
+		ClientCertificate: func(c *x509.Certificate) bool { return c.Subject.CommonName == "ops" },
+	}
+	for name, c := range map[string]struct {
+		options       AdminOptions
+		token, header string
+		tls           *tls.ConnectionState
+		admitted      bool
+	}{
+		"the token":        {token, "secret", "Accept", nil, true},
+		"the certificate":  {cert, "", admin.Header, verified("ops"), true},
+		"no options":       {AdminOptions{}, "", admin.Header, verified("ops"), false},
+		"a blank token":    {AdminOptions{Token: " "}, "", admin.Header, nil, false},
+		"a shorter token":  {token, "secre", admin.Header, nil, false},
+		"no token at all":  {cert, "", admin.Header, nil, false},
+		"no opt-in":        {token, "", admin.Header, verified("ops"), false},
+		"a node's":         {cert, "", admin.Header, verified("n1"), false},
+		"an old browser":   {cert, "", "Accept", verified("ops"), false},
+		"a page's request": {token, "secret", "Origin", nil, false},
+		"a browser":        {token, "secret", "Sec-Fetch-Site", nil, false},
+		"not verified": {cert, "", admin.Header,
+			&tls.ConnectionState{PeerCertificates: chain("ops")}, false},
+	} {
+		h := Admin(n, c.options)
+		for route := range h.(*adminHandler).routes() {
+			method, path, _ := strings.Cut(route, " ")
+			w, r := httptest.NewRecorder(), httptest.NewRequest(method, admin.Prefix+path, nil)
+			r.Header.Set("Authorization", "Bearer "+c.token)
+			r.Header.Set(c.header, "1")
+			r.TLS = c.tls
+			if h.ServeHTTP(w, r); (w.Code != http.StatusUnauthorized) != c.admitted {
+				t.Errorf("%s, %s: %d %s", name, route, w.Code, w.Body)
+			}
+		}
+	}
+}
+
+func adminCall(h http.Handler, method, path, token, body string) *httptest.ResponseRecorder {
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, strings.NewReader(body))
+	r.Header.Set("Authorization", "Bearer "+token)
+	h.ServeHTTP(w, r)
+	return w
+}
+
+func TestAdminIsMountedAnywhere(t *testing.T) {
+	h := Admin(adminNode(t), AdminOptions{Token: "secret"})
+	for _, strip := range []string{"", "/v1/ops", "/v1/ops/"} {
+		w := adminCall(http.StripPrefix(strip, h), "GET", "/v1/ops/v1/nodes", "secret", "")
+		if !strings.Contains(w.Body.String(), `"n1"`) {
+			t.Errorf("without %q: %s", strip, w.Body)
+		}
+	}
+}
+
+func TestAdminRunsACheckedOrderOnceAndLogsIt(t *testing.T) {
+	var log strings.Builder
+	h := Admin(adminNode(t),
+		AdminOptions{Token: "secret", Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	const reset = `{"name":"reset","node":"n1"`
+	var check admin.Check
+	w := adminCall(h, "POST", "/v1/check", "secret", reset+"}")
+	if err := json.Unmarshal(w.Body.Bytes(), &check); err != nil || !check.Dangerous {
+		t.Fatalf("%s: %v", w.Body, err)
+	}
+	basis := `,"basis":"` + check.Basis + `"}`
+	for _, c := range [][2]string{
+		{reset + "}", `"changed"`},
+		{reset + `,"force":true` + basis, `"changed"`},
+		{`{"name":"level"}`, `"changed"`},
+		{`{"name":"merge"}`, "has no order"},
+		{`{"name":"reset"}`, "it runs n1"},
+		{`{"name":"split"}`, "name the nodes"},
+		{reset + basis, "has dropped"},
+		{reset + basis, `"changed"`},
+	} {
+		w := adminCall(h, "POST", "/v1/run", "secret", c[0])
+		if !strings.Contains(w.Body.String(), c[1]) {
+			t.Errorf("%s: %s", c[0], w.Body)
+		}
+	}
+	for range 100 {
+		adminCall(h, "POST", "/v1/run", "secret of yesterday", "")
+	}
+	all := log.String()
+	if denied := strings.Count(all, "refused an admin request"); denied == 0 || denied > 50 ||
+		strings.Count(all, "order is done: from=") != 1 || strings.Contains(all, "secret") {
+		t.Errorf("the log:\n%s", all)
+	}
+}
