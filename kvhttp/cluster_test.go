@@ -93,7 +93,9 @@ func TestSurveyOfFailovers(t *testing.T) {
 		c.Restart(2)
 		surveyed(t, c.Node(2))
 		c.CutCoordinator(heir, true)
-		c.WaitStatus(2, "another leads", func(s kv.Status) bool { return s.Epoch == 4 })
+		c.WaitStatus(2, "another leads", func(s kv.Status) bool {
+			return s.Primary != kvtest.ID(heir)
+		})
 		c.CutCoordinator(heir, false)
 		surveyShows(t, surveyed(t, c.Node(2)).Events, "dropped out.*n3 died")
 	})
@@ -189,8 +191,8 @@ func TestSurveyOfADiskThatFillsUp(t *testing.T) {
 		leave(0, 50)
 		time.Sleep(30 * time.Second)
 		surveyShows(t, n.Delete(ctx, tc.Key("k", 1)), "even for deletions")
-		if _, err := n.Get(ctx, []byte("ttl")); err == nil {
-			t.Error("an expired entry was read")
+		if _, err := n.Get(ctx, []byte("ttl")); !errors.Is(err, kv.ErrFull) {
+			t.Errorf("a read of the expired entry: %v", err)
 		}
 		surveyed(t, n, "disk_full")
 		leave(0, 9000)

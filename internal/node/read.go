@@ -229,6 +229,9 @@ func (n *Node) expire(r *reign, slot cluster.Slot, key []byte) (lsn cluster.LSN,
 	if cur.ExpiresAt == 0 || cur.ExpiresAt > n.wall() {
 		return cur.LSN, false, nil
 	}
+	if err := n.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
+		return 0, false, both(ErrFull, err)
+	}
 	lsn, err = n.commitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})
 	if err == nil && !record.Hidden(slot, key) {
 		n.counters.expired.Add(1)
