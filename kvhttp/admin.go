@@ -58,6 +58,7 @@ type adminRoute func(http.ResponseWriter, *http.Request) error
 
 func (a *adminHandler) routes() map[string]adminRoute {
 	return map[string]adminRoute{
+		"GET status": a.serveStatus,
 		"GET nodes":  a.serveNodes,
 		"POST check": a.serveCheck,
 		"POST run":   a.serveRun,

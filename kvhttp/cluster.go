@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 
 	kv "github.com/hessonite/kv"
@@ -25,6 +26,14 @@ func Survey(ctx context.Context, n *kv.Node) (ClusterReport, error) {
 		return ClusterReport{}, err
 	}
 	return clusterReport(found), nil
+}
+
+func (a *adminHandler) serveStatus(w http.ResponseWriter, r *http.Request) error {
+	report, err := Survey(r.Context(), a.node)
+	if err == nil {
+		adminReply(w, r, http.StatusOK, report)
+	}
+	return err
 }
 
 // census turns the result of a survey into a report.

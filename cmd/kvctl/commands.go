@@ -12,6 +12,7 @@ import (
 // commands is the table from which kvctl parses, helps and completes.
 func commands() []command {
 	return []command{
+		statusCommand(),
 		joinCommand(), replicateCommand(), detachCommand(), forgetCommand(), resetCommand(),
 		handoverCommand(), failoverCommand(),
 		assignCommand(), releaseCommand(), splitCommand(),
