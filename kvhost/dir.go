@@ -20,6 +20,8 @@ const (
 	voterDir   = "raft"
 	nodeDir    = "data"    // of the first node; see dirOf
 	retiredDir = "retired" // of a node, while it is being removed
+	// restoringDir holds what Restore has made so far.
+	restoringDir = "restoring"
 )
 
 // owner is the content of ownerFile. The voter opens before the node and does not know whose
@@ -35,6 +37,10 @@ const (
 	ownerFormat   = 1
 	maxOwnerBytes = 16 << 10
 )
+
+func (c *config) owner() owner {
+	return owner{Format: ownerFormat, Cluster: c.Cluster, ID: c.ID, Addr: c.Advertise}
+}
 
 // readOwner returns the owner of a directory, or the zero owner if none is noted.
 func readOwner(dir string) (owner, error) {
@@ -72,6 +78,10 @@ func (c *config) checkDir() error {
 		return fmt.Errorf("%w: %w: %s is the directory of a node; a host keeps that in %s",
 			kv.ErrStorage, kv.ErrForeign, c.Dir, filepath.Join(c.Dir, nodeDir))
 	}
+	if _, err := os.Stat(filepath.Join(c.Dir, restoringDir)); err == nil {
+		return fmt.Errorf("%w: %w: a restore into %s has not finished; repeat it",
+			kv.ErrStorage, kv.ErrDamaged, c.Dir)
+	}
 	o, err := readOwner(c.Dir)
 	if o != (owner{}) && (o.Cluster != c.Cluster || o.ID != c.ID) {
 		return fmt.Errorf("%w: %w: %s belongs to host %q of cluster %q, and this is %q of %q; "+
@@ -93,7 +103,7 @@ func (c *config) claimDir() error {
 	if c.Dir == "" {
 		return nil
 	}
-	me := owner{Format: ownerFormat, Cluster: c.Cluster, ID: c.ID, Addr: c.Advertise}
+	me := c.owner()
 	if old, err := readOwner(c.Dir); err != nil || old == me {
 		return err // without a write, a host can start on a full disk
 	}

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/transport"
 )
 
 // Recover is the way out when a majority of the peers has lost its disks for good. It makes the
@@ -19,7 +17,7 @@ import (
 //
 // Choose a host that had a vote to the end: one that was drained or gone knows only an old view. If
 // it is no peer, first put it into Options.Peers on every host, in place of a lost one. Otherwise
-// the peers never ask it, and found a new, empty cluster.
+// Open refuses it with kv.ErrInvalid: the peers would never ask it, and found an empty cluster.
 //
 // Empty no directory that still has data: it may hold later writes than this host. On every other
 // host that has one, peer or not, remove only "raft" in it. Start those hosts together with this
@@ -37,10 +35,7 @@ func Recover(ctx context.Context, dir string) error {
 	if dir == "" || o == (owner{}) {
 		return fmt.Errorf("%w: %q is not the directory of a host", consensus.ErrNoState, dir)
 	}
-	// The voter only needs its address. Nobody is to reach it yet.
-	t, err := transport.NewNetwork().Listen(transport.MemoryOptions{
-		NodeID: cluster.NodeID(o.ID), ClusterID: o.Cluster, Addr: o.Addr,
-	})
+	t, err := o.unreachable()
 	if err != nil {
 		return err
 	}

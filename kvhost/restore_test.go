@@ -2,14 +2,100 @@ package kvhost
 
 import (
 	"bytes"
+	"io"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster/consensus"
 )
 
-// The steps are those of docs/operations.md. An operator takes time between them, in which the hosts
-// must undo nothing.
+// backUp returns a function that opens a backup of all groups.
+func (c *hosts) backUp(id string) func() []GroupBackup {
+	var files [][]byte
+	n := c.up[id].Node()
+	for _, group := range n.View().GroupIDs() {
+		var file bytes.Buffer
+		_, err := n.BackupGroup(c.within(time.Minute), &file, group, kv.Version{})
+		must(c.T, err)
+		files = append(files, file.Bytes())
+	}
+	return func() (groups []GroupBackup) {
+		for _, f := range files {
+			groups = append(groups, GroupBackup{Files: []io.Reader{bytes.NewReader(f)}})
+		}
+		return groups
+	}
+}
+
+func TestRestoreOfSeveralGroups(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Spread = true }
+		c.start("a", "b", "c")
+		c.fill("a")
+		c.count("a", 1)
+		backup, ctx, a := c.backUp("a"), c.Context(), c.options("a")
+		c.count("a", 2)
+		fails(c.T, Restore(ctx, a, backup()...), kv.ErrInvalid, "overwrites nothing")
+		c.loseDisk("a", "b", "c")
+
+		// Not even with the help of a first peer that was left out do the others found a cluster.
+		for _, id := range []string{"b", "c"} {
+			must(c.T, Restore(ctx, c.options(id)))
+			c.open(c.options(id))
+		}
+		fails(c.T, c.open(a).Ready(c.within(15*time.Second)), kv.ErrNoQuorum)
+		c.loseDisk("a")
+
+		fails(c.T, Restore(ctx, a, backup()[0]), kv.ErrBadBackup, "no file holds")
+		fails(c.T, Restore(ctx, a, backup()[0], backup()[0]), kv.ErrBadBackup, "too")
+		_, err := open(ctx, a, c.listen)
+		fails(c.T, err, kv.ErrDamaged, "has not finished")
+		must(c.T, Restore(ctx, a, backup()...))
+		c.start("a")
+		c.settle("a")
+		c.heldBy("abc")
+		c.kill("a")
+		c.count("b", 2)
+		c.checkEntries("c")
+	})
+}
+
+func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.start("a", "b", "c")
+		c.count("a", 1)
+		backup := c.backUp("a")
+		c.loseDisk("a", "b", "c")
+		must(c.T, Restore(c.Context(), c.options("a"), backup()...))
+		c.start("b", "c") // Restore was not called for them
+		err := c.open(c.options("a")).Ready(c.within(time.Minute))
+		fails(c.T, err, consensus.ErrOtherCluster, `["b" "c"]`, "restored")
+		c.loseDisk("b", "c")
+		c.start("b", "c")
+		c.count("b", 2)
+	})
+}
+
+func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
+		c.start("a", "b", "c", "d")
+		must(c.T, c.up["a"].Drain(c.within(time.Minute), "c"))
+		c.settle("a")
+		c.count("a", 1)
+		c.kill("a", "b", "c", "d")
+		c.loseDisk("a", "b")
+		must(c.T, Recover(c.Context(), c.options("d").Dir))
+		_, err := open(c.Context(), c.options("d"), c.listen)
+		fails(c.T, err, kv.ErrInvalid, "put it into Peers")
+		c.adjust = func(o *Options) { o.Peers[2] = "d=d:1" }
+		c.start("d", "a", "b")
+		c.count("a", 2)
+	})
+}
+
+// An operator takes time between the steps, in which the hosts must undo nothing.
 func TestRestoreIntoRunningHosts(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")

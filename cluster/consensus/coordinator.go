@@ -55,6 +55,8 @@ type Coordinator struct {
 	outside atomic.Pointer[error]
 	// removed is ErrRemoved, or nil.
 	removed atomic.Pointer[error]
+	// seatless is when a leader last said that this voter, which stands by, has no seat.
+	seatless atomic.Pointer[time.Time]
 	// astray is the error to report while voters of another cluster answer and none of the right
 	// one does, or nil.
 	astray atomic.Pointer[error]

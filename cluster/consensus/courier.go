@@ -86,6 +86,9 @@ func (t *courier) insist(err error, at raft.ServerAddress, term uint64, try func
 // up in its list, and there it finds its own.
 func (t *courier) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.c.sitsOut() {
+		return errStandsBy
+	}
 	err := t.c.network.RequestPreVote(id, at, req, resp)
 	if err != nil || resp.Granted || !t.c.seated() {
 		return err

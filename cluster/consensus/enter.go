@@ -39,7 +39,9 @@ import (
 // voter stores what it has heard.
 
 // founder reports whether this is one of the first voters.
-func (c *Coordinator) founder() bool { return c.raft() != nil && !c.opts.Voter }
+func (c *Coordinator) founder() bool { return c.raft() != nil && c.mayFound() }
+
+func (c *Coordinator) mayFound() bool { return !c.opts.Voter && c.kept(neverFoundKey).IsZero() }
 
 func (c *Coordinator) hasState() bool { return c.raft() != nil && c.raft().LastIndex() > 0 }
 

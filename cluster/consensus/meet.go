@@ -168,9 +168,9 @@ func (c *Coordinator) companion(i introduction) bool {
 
 // introduce tells all other voters about this voter's disk, and reports whether all have heard it.
 func (c *Coordinator) introduce(votes bool) bool {
-	others := c.others()
+	others, few := c.others(), c.outnumbered()
 	answers := c.visitAll(slices.DeleteFunc(slices.Clone(c.known()), func(p Peer) bool {
-		return !lists(others, p.ID) && (!c.readmits() || c.inTouch())
+		return !lists(others, p.ID) && (!c.readmits() || c.inTouch() && !few)
 	}), votes)
 	all := true
 	for _, p := range others {

@@ -175,7 +175,7 @@ func (c *Coordinator) Explain() error {
 		return err
 	}
 	if c.inTouch() {
-		return nil
+		return c.rivals()
 	}
 	if err := c.outside.Load(); err != nil && errors.Is(*err, errClusterName) {
 		return *err

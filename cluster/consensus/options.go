@@ -68,6 +68,9 @@ type Options struct {
 	// it then founds another only together with all of Peers, since one that is down may have the
 	// log. Dir keeps a note of that.
 	Returning bool
+	// NeverFound keeps a voter of Peers from founding a cluster, and from helping others to. It
+	// waits for one that exists, such as a restored one. It needs Dir, which keeps a note of it.
+	NeverFound bool
 	// Generation is the generation of the cluster that the node served before, as Status reported
 	// it. With it, the node never follows another cluster by itself, whichever voter answers first.
 	// Zero means that it has served no cluster. A voter knows the generation from its log. Recover
@@ -136,6 +139,9 @@ func (o Options) Validate() error {
 	}
 	if o.StandBy && (!o.Readmit || o.Dir == "") {
 		fault("Options.StandBy needs Options.Readmit and Options.Dir")
+	}
+	if o.NeverFound && o.Dir == "" {
+		fault("Options.NeverFound needs Options.Dir")
 	}
 	if o.Timing.Heartbeat != 0 && o.Timing.Heartbeat < 10*time.Millisecond {
 		fault("Options.Timing.Heartbeat is %v; at least 10 ms", o.Timing.Heartbeat)

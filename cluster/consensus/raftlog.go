@@ -46,6 +46,7 @@ var ordinary = []string{
 	"appendEntries rejected, sending older logs", "failed to get previous log", "previous log term mis-match", "clearing log suffix",
 	"heartbeat timeout reached", "Election timeout reached", "no known peers", "not part of stable configuration",
 	"rejecting vote request", "rejecting pre-vote request", "duplicate requestVote from", "new leader elected", "peer has newer term",
+	"failed to get log", // a snapshot has replaced the entry, and the leader sends that
 }
 
 func isOrdinary(msg string) bool {

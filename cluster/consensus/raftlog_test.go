@@ -22,6 +22,7 @@ func TestRaftLog(t *testing.T) {
 				l.Info("entering follower state")
 				l.Error("failed to persist vote", "error", "disk")
 			}
+			l.Error("failed to get log", "index", 1)
 			l.Named("snapshot").Error("failed to persist vote") // one memory for all of them
 			time.Sleep(sayAgain)
 			l.With("k", 1).Error("failed to persist vote")
@@ -38,7 +39,7 @@ func TestRaftLog(t *testing.T) {
 		if got := run(hclog.Info); strings.Join(got, "\n") != strings.Join(want, "\n") {
 			t.Errorf("at INFO:\n%s", strings.Join(got, "\n"))
 		}
-		if got := run(hclog.Debug); len(got) != 9+1+1+2+2 {
+		if got := run(hclog.Debug); len(got) != 9+1+1+1+2+2 {
 			t.Errorf("DEBUG shows %d lines, not all:\n%s", len(got), strings.Join(got, "\n"))
 		}
 	})

@@ -149,8 +149,12 @@ func (c *Coordinator) lookForSeat() error {
 	ctx, cancel := context.WithTimeout(c.ctx, c.patience())
 	defer cancel()
 	list, err := c.Voters(ctx)
-	if err != nil || !lists(list, c.opts.ID) {
+	if err != nil {
 		return err
+	}
+	if !lists(list, c.opts.ID) {
+		c.seatless.Store(new(time.Now()))
+		return nil
 	}
 	if !c.hasState() {
 		return c.claim(wishSeat) // the seat may be that of a disk that this node has lost
@@ -162,6 +166,14 @@ func (c *Coordinator) lookForSeat() error {
 		c.removed.CompareAndSwap(&errStandsBy, nil)
 	}
 	return nil
+}
+
+// sitsOut reports whether a leader has just said that this voter has no seat. Its own log may never
+// show that, and Raft would campaign for ever. The word expires, because the next leader may lack
+// the removal, and this voter may be needed to elect one.
+func (c *Coordinator) sitsOut() bool {
+	at := c.seatless.Load()
+	return at != nil && time.Since(*at) < c.patience()
 }
 
 // noteUnlisted notes that this node has no seat. That is no fault in a stand-in, or in a peer for

@@ -138,6 +138,31 @@ func TestScenario66VotesMove(t *testing.T) {
 	})
 }
 
+func TestRemovedVoterDoesNotCampaign(t *testing.T) {
+	withElectorate(t, "abc", func(e *electorate) {
+		e.start("d")
+		e.kill("c") // so its log never shows the removal
+		e.settle("c", "abd")
+		e.start("c")
+		e.settle("c", "abd")
+		campaigns := func() bool {
+			a, _ := e.up["c"].listed("a")
+			return !errors.Is(e.up["c"].courier.RequestPreVote(a.ID, a.Address,
+				&raft.RequestPreVoteRequest{}, &raft.RequestPreVoteResponse{}), errStandsBy)
+		}
+		time.Sleep(10 * time.Second)
+		if campaigns() {
+			e.Error("it campaigns while the leader says that it has no seat")
+		}
+		e.kill("b")
+		e.kill("d")
+		time.Sleep(10 * time.Second)
+		if !campaigns() {
+			e.Error("it relies on the word of a leader that is gone")
+		}
+	})
+}
+
 func TestScenario66StandInDies(t *testing.T) {
 	withElectorate(t, "abcde", func(e *electorate) {
 		e.start("fg")

@@ -18,6 +18,7 @@ var (
 	generationKey = []byte("hessonite/generation")
 	recoveredKey  = []byte("hessonite/recovered")
 	foundedKey    = []byte("hessonite/founded")
+	neverFoundKey = []byte("hessonite/never-found")
 )
 
 const (
@@ -138,13 +139,13 @@ func (c *Coordinator) openVoter() error {
 	if term, err := stable.GetUint64([]byte("CurrentTerm")); err != nil || known && term == 0 {
 		return fail(errors.Join(err, fmt.Errorf("%w: %s is gone from %s, and snapshots are there; empty the directory", ErrStateLost, logFile, c.opts.Dir)))
 	}
-	if !known && c.opts.Returning {
-		if err := c.sawCluster(cluster.NewID()); err != nil { // which one it was is lost
+	if !known {
+		if err := c.noteOptions(); err != nil {
 			return fail(err)
 		}
 	}
 	alone := len(c.opts.Peers) == 1 || c.opts.old // nobody else can know of a cluster
-	if !known && !c.opts.Voter && (c.store == nil || alone) {
+	if !known && c.mayFound() && (c.store == nil || alone) {
 		if err := c.checkName(); err != nil {
 			return fail(err)
 		}
@@ -158,8 +159,22 @@ func (c *Coordinator) openVoter() error {
 	if err := c.startRaft(); err != nil {
 		return fail(err)
 	}
-	if known || c.seated() || c.store == nil || alone && !c.opts.Voter {
+	if err := c.checkFindable(); err != nil {
+		return fail(errors.Join(err, c.raft().Shutdown().Error()))
+	}
+	if known || c.seated() || c.store == nil || alone && c.mayFound() {
 		c.layer.admit()
+	}
+	return nil
+}
+
+// noteOptions stores the options that keep a voter without state from founding a cluster.
+func (c *Coordinator) noteOptions() error {
+	switch {
+	case c.opts.NeverFound:
+		return c.store.Set(neverFoundKey, c.disk[:])
+	case c.opts.Returning:
+		return c.sawCluster(cluster.NewID()) // which one it was is lost
 	}
 	return nil
 }

@@ -1,0 +1,67 @@
+package badger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Inspection is what Inspect has found.
+type Inspection struct {
+	Node cluster.NodeID
+	// Closed says that the last process closed the directory. Otherwise only the tables were
+	// checked: Badger cannot read its logs without changing them.
+	Closed bool
+	Copied bool
+}
+
+// Inspect checks the directory of a store that is not open, and changes nothing in it. Its errors
+// are those of Open.
+func Inspect(ctx context.Context, dir string) (found Inspection, err error) {
+	if !Exists(dir) {
+		return found, damaged("%s has no %s", dir, metaFile)
+	}
+	d, err := openDirectory(&Options{Dir: dir})
+	if err != nil {
+		return found, err
+	}
+	defer func() { err = errors.Join(err, unlock(d.lock)) }()
+	found = Inspection{Node: d.meta.Node, Closed: d.meta.Clean, Copied: d.left.copied}
+	if !d.meta.Ready {
+		return found, nil
+	}
+	name, err := d.current()
+	if err == nil && name == "" {
+		err = damaged("%s has no %s", d.path, currentFile)
+	}
+	if err == nil {
+		err = d.verify(ctx, name)
+	}
+	if err == nil && found.Closed {
+		err = verifyValues(d.file(name))
+	}
+	return found, err
+}
+
+// verifyValues reads the values that are too long for the tables.
+func verifyValues(dir string) (err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = damaged("%s: %v", dir, r)
+		}
+	}()
+	db, err := badger.OpenManaged(databaseOptions(dir, SyncNever, nil).WithReadOnly(true))
+	if err != nil {
+		return fmt.Errorf("open %s: %w", dir, openError(dir, err))
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	holes, err := newContent(&store{db: db, dir: dir}, &Hooks{}).holes()
+	if err == nil && len(holes) > 0 {
+		err = damaged("%s: values that cannot be read: %d", dir, len(holes))
+	}
+	return err
+}

@@ -1,0 +1,171 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/mux"
+	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/transport"
+)
+
+// GroupBackup is the backup of one group, as Node.BackupGroup wrote it.
+type GroupBackup struct {
+	Name  string      // that the restored group gets; may be empty
+	Files []io.Reader // a full backup, and then the incremental ones in their order
+}
+
+// Restore prepares the empty Options.Dir of a peer, so that the peers start as a new cluster with
+// the data of a backup. `kvctl restore` calls it. Call it on every peer, with the options for Open.
+//
+// The peer whose ID sorts first gets all groups, and needs room for them. Their slots must add up
+// to all. The other peers read no file. They note that they must found no cluster, so the hosts may
+// start in any order. These then place the copies as their options say.
+//
+// If Restore fails or is killed half-way, Open refuses the directory. Call Restore again. The new
+// cluster is at the highest feature level that the calling program knows.
+func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
+	cfg, err := newConfig(o)
+	if err != nil {
+		return err
+	}
+	if !cfg.isPeer {
+		return invalid("%q is no peer; start it with an empty directory", cfg.ID)
+	}
+	cfg.Dir = filepath.Join(o.Dir, restoringDir)
+	if err := beginRestore(o.Dir); err != nil {
+		return err
+	}
+	if err := cfg.restore(ctx, groups); err != nil {
+		return errors.Join(err, emptyDir(cfg.Dir))
+	}
+	return diskError(moveUp(cfg.Dir))
+}
+
+// beginRestore leaves an empty restoringDir in dir, which must hold nothing else.
+func beginRestore(dir string) error {
+	files, _ := os.ReadDir(dir) // MkdirAll reports a faulty disk
+	for _, f := range files {
+		if name := f.Name(); name != restoringDir && name != "lost+found" {
+			return invalid("%s holds %q, and a restore overwrites nothing; "+
+				"stop the host, and move the directory away", dir, name)
+		}
+	}
+	staging := filepath.Join(dir, restoringDir)
+	_, err := consensus.Inspect(filepath.Join(staging, voterDir))
+	if errors.Is(err, consensus.ErrLocked) {
+		return voterError(err) // another restore is at work
+	}
+	if err := disk.MkdirAll(disk.OS{}, staging); err != nil {
+		return diskError(err)
+	}
+	return emptyDir(staging)
+}
+
+func emptyDir(dir string) error {
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, f.Name())))
+	}
+	return diskError(err)
+}
+
+// moveUp moves the content of a directory to the one above, and then removes it. Renaming the whole
+// would not do, because a host's directory is often a mount point.
+func moveUp(dir string) error {
+	above := filepath.Dir(dir)
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		err = errors.Join(err,
+			os.Rename(filepath.Join(dir, f.Name()), filepath.Join(above, f.Name())))
+	}
+	if err = errors.Join(err, disk.OS{}.Sync(above)); err != nil {
+		return err
+	}
+	return errors.Join(os.Remove(dir), disk.OS{}.Sync(above))
+}
+
+// unreachable returns a transport that has a host's address, and that nobody can reach.
+func (o owner) unreachable() (transport.Transport, error) {
+	return transport.NewNetwork().Listen(transport.MemoryOptions{
+		NodeID: cluster.NodeID(o.ID), ClusterID: o.Cluster, Addr: o.Addr,
+	})
+}
+
+// restore runs the host as a cluster of its own, without a planner.
+func (c config) restore(ctx context.Context, groups []GroupBackup) (err error) {
+	c.Node.MinInSync, c.Node.SyncBytesPerSecond = 0, 0
+	h := &Host{cfg: c, nodes: map[int]*kv.Node{}}
+	h.shared.Budget = node.NewBudget(0)
+	if h.transport, err = c.owner().unreachable(); err != nil {
+		return err
+	}
+	h.mux = mux.New(h.transport, cluster.NodeID(c.ID))
+	defer func() { err = errors.Join(err, h.mux.Close()) }()
+	first := c.peers[0].ID == c.ID
+	h.coord, err = consensus.Open(ctx, consensus.Options{
+		ID: c.ID, Dir: filepath.Join(c.Dir, voterDir), Transport: h.transport, Logger: c.Logger,
+		Peers: []consensus.Peer{{ID: c.ID, Addr: c.Advertise}}, NeverFound: !first,
+	})
+	if err != nil {
+		return voterError(err)
+	}
+	if first {
+		err = h.restoreGroups(ctx, groups)
+	}
+	return errors.Join(err, c.claimDir(), inParallel(h.Nodes(), (*kv.Node).Close), h.coord.Close())
+}
+
+// foundTimeout bounds the steps of a single voter, which wait only for its disk.
+const foundTimeout = 2 * time.Minute
+
+func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
+	founding, cancel := context.WithTimeout(ctx, foundTimeout)
+	defer cancel()
+	for h.coord.View().Level < cluster.MaxLevel {
+		if !sleep(founding, readyPoll) {
+			return errors.Join(founding.Err(), h.coord.Explain())
+		}
+	}
+	for i, g := range groups {
+		if err := h.restoreGroup(ctx, i+1, g); err != nil {
+			return fmt.Errorf("group %d of %d: %w", i+1, len(groups), err)
+		}
+	}
+	if lacking := h.coord.View().Unowned(); !lacking.IsEmpty() {
+		return fmt.Errorf("%w: no file holds slots %s", kv.ErrBadBackup, lacking)
+	}
+	return nil
+}
+
+func (h *Host) restoreGroup(ctx context.Context, number int, g GroupBackup) error {
+	if len(g.Files) == 0 {
+		return invalid("it has no file")
+	}
+	n, err := h.openNode(ctx, number)
+	if err != nil {
+		return err
+	}
+	var later []kv.RestoreOption
+	for _, f := range g.Files[1:] {
+		later = append(later, kv.Incremental(f))
+	}
+	result, err := kv.Restore(ctx, n, g.Files[0], later...)
+	if err != nil {
+		return err
+	}
+	if twice := result.Slots.Minus(h.coord.View().Unowned()); !twice.IsEmpty() {
+		return fmt.Errorf("%w: another group holds slots %s too", kv.ErrBadBackup, twice)
+	}
+	_, err = n.AssignSlots(ctx, result.Slots, kv.Adopt(), kv.GroupName(g.Name))
+	return err
+}
