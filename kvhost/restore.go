@@ -41,6 +41,12 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 	if !cfg.isPeer {
 		return invalid("%q is no peer; start it with an empty directory", cfg.ID)
 	}
+	tcp := transport.TCPOptions{
+		NodeID: cluster.NodeID(cfg.ID), ClusterID: cfg.Cluster, Advertise: cfg.Advertise,
+	}
+	if err := tcp.Validate(); err != nil { // the address goes into the voter's log
+		return invalid("%w", err)
+	}
 	cfg.Dir = filepath.Join(o.Dir, restoringDir)
 	if err := beginRestore(o.Dir); err != nil {
 		return err

@@ -70,7 +70,7 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 	if err := n.waitState(ctx, func(s *snapshot) bool { return s.machine.State != replica.Opening }); err != nil {
 		return err
 	}
-	if err := n.mayRestore(); err != nil {
+	if err := n.MayRestore(); err != nil {
 		return err
 	}
 	for i, r := range files {
@@ -81,7 +81,7 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 			return err
 		}
 	}
-	if err := n.mayRestore(); err != nil { // the node's state may have changed meanwhile
+	if err := n.MayRestore(); err != nil { // the node's state may have changed meanwhile
 		return err
 	}
 	if err := n.cfg.Hooks.step("restore"); err != nil {
@@ -98,9 +98,9 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 	return err
 }
 
-// mayRestore returns nil if the node's data may be replaced in its present state. Otherwise the
+// MayRestore returns nil if the node's data may be replaced in its present state. Otherwise the
 // error says how the node gets into such a state.
-func (n *Node) mayRestore() error {
+func (n *Node) MayRestore() error {
 	s := n.state.Load()
 	fail := func(err error, heals bool, hint string) error {
 		return &OpError{Op: "restore", Err: err, Hint: hint, Heals: heals}

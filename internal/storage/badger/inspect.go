@@ -59,7 +59,11 @@ func verifyValues(dir string) (err error) {
 		return fmt.Errorf("open %s: %w", dir, openError(dir, err))
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	holes, err := newContent(&store{db: db, dir: dir}, &Hooks{}).holes()
+	c := newContent(&store{db: db, dir: dir}, &Hooks{})
+	if _, err := c.loadFacts(true); err != nil {
+		return err
+	}
+	holes, err := c.holes()
 	if err == nil && len(holes) > 0 {
 		err = damaged("%s: values that cannot be read: %d", dir, len(holes))
 	}
