@@ -62,6 +62,11 @@ func (a *adminHandler) routes() map[string]adminRoute {
 		"GET nodes":  a.serveNodes,
 		"POST check": a.serveCheck,
 		"POST run":   a.serveRun,
+
+		"GET groups":  a.serveGroups,
+		"GET backup":  a.serveBackup,
+		"GET restore": a.serveRestoreCheck,
+		"PUT restore": a.serveRestore,
 	}
 }
 

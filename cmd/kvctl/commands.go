@@ -19,7 +19,7 @@ func commands() []command {
 		votersCommand(), addVoterCommand(), removeVoterCommand(), levelCommand(),
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
-		recoverCommand(),
+		backupCommand(), verifyCommand(), restoreCommand(), recoverCommand(),
 		helpCommand(), completionCommand(), versionCommand(),
 	}
 }

@@ -2,13 +2,18 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/transport"
 )
 
 // startOnce runs the only peer of a cluster. It returns the generation and the number of starts.
@@ -42,13 +47,54 @@ func expect(t *testing.T, status int, says, input string, args ...string) {
 	}
 }
 
-func TestRecoverAsksFirst(t *testing.T) {
+func unusedAddr(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.Close()
-	dir, addr := t.TempDir(), l.Addr().String()
+	defer l.Close()
+	return l.Addr().String()
+}
+
+func TestRecoverChecksBeforeItAsks(t *testing.T) {
+	t.Chdir(t.TempDir())
+	kvtest.Bubble(t, func(t *testing.T) {
+		d, network := newDesk(t), transport.NewNetwork()
+		open := func(id cluster.NodeID) *consensus.Coordinator {
+			o := consensus.Options{ID: string(id), Dir: string(id), Transport: network.Node(id),
+				Voter: id != "a", Peers: []consensus.Peer{{ID: "a", Addr: "mem://a"}}}
+			c, err := consensus.Open(t.Context(), o)
+			d.must(err)
+			t.Cleanup(func() { c.Close(); o.Transport.Close() })
+			return c
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		a, b := open("a"), open("b")
+		d.must(a.AddVoter(ctx, consensus.Peer{ID: "b", Addr: "mem://b"}))
+		never := meanwhile(func() { t.Error("it has asked") })
+		d.typing(never, "recover -dir b", 1, "in use")
+		d.must(errors.Join(a.Close(), b.Close()))
+		network.Kill("b")
+		d.typing(never, "recover -dir nowhere", 1, "nowhere")
+		d.typing(never, "recover -dir b", 2, "give -id")
+		d.typing(never, "recover -dir b -id c", 2, "give -id")
+		d.must(os.Truncate("a/raft.db", 10000))
+		d.typing(never, "recover -dir a -id a", 1, "damaged")
+
+		d.kvctl("recover -dir b -id b -yes", 0, "voters a, b", "Recovered")
+		snapshot := d.glob("b/snapshots/*/state.bin", 1)[0]
+		d.flip(snapshot)
+		d.kvctl("verify b", 1, "damaged")
+		d.flip(snapshot)
+		if voters, err := open("b").Voters(ctx); err != nil || len(voters) != 1 {
+			t.Fatal(voters, err)
+		}
+	})
+}
+
+func TestRecoverAsksFirst(t *testing.T) {
+	dir, addr := t.TempDir(), unusedAddr(t)
 	first, _ := startOnce(t, dir, addr)
 	expect(t, 1, "nothing was changed", "", "recover", "-dir", dir)
 	expect(t, 1, "nothing was changed", "no\n", "recover", "-dir", dir)

@@ -1,0 +1,210 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvtest"
+)
+
+// The keys "b" and "c" are in the lower half of the slots, and "a" and "d" in the upper.
+
+func (d *desk) glob(pattern string, want int) []string {
+	d.Helper()
+	paths, _ := filepath.Glob(pattern)
+	if len(paths) != want {
+		d.Fatalf("%s: %q, want %d", pattern, paths, want)
+	}
+	return paths
+}
+
+// flip changes the byte in the middle of a file, or changes it back.
+func (d *desk) flip(path string) {
+	b, err := os.ReadFile(path)
+	d.must(err)
+	b[len(b)/2] ^= 1
+	d.must(os.WriteFile(path, b, 0o600))
+}
+
+// onBackup serves a node, and lets f meddle with each request for a file.
+func (d *desk) onBackup(n *kv.Node, f func(http.ResponseWriter) http.ResponseWriter) {
+	d.serve(n.Status().ID, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/backup") {
+			w = f(w)
+		}
+		deskAdmin(n).ServeHTTP(w, r)
+	}))
+}
+
+func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atDesk(t, kvtest.NewGroup, 2, func(d *desk, c *kvtest.Cluster) {
+		n := c.Node(0)
+		d.set(n, "a")
+		d.set(n, "b")
+		split := sync.OnceFunc(func() {
+			if _, err := n.Split(d.Context(), cluster.Slots(8192, 16383), []string{"n2"}); err != nil {
+				d.Error(err)
+			}
+			time.Sleep(time.Minute) // until both parts have dropped the other's shards
+		})
+		d.onBackup(n, func(w http.ResponseWriter) http.ResponseWriter { split(); return w })
+		d.kvctl("backup old", 0, "starting again", "slots 0-8191", "slots 8192-16383")
+		d.kvctl("backup old", 1, "overwrites nothing")
+		d.must(n.Delete(d.Context(), []byte("b")))
+		d.set(n, "c")
+		d.kvctl("backup -since old new", 0, "1 incremental")
+		d.must(os.RemoveAll("old"))
+		d.glob("*", 1)
+		d.checkVerify(d.glob("new/*.backup", 4))
+
+		d.set(n, "d")
+		d.kvctl("restore -to n1 new", 2, "each group")
+		d.kvctl("reset n1 -yes", 0)
+		d.kvctl("restore -to n1,n2 new -yes", 1, "leads a group")
+		d.kvctl("restore -to -,n1 new -yes", 1, "still holds slots 8192-16383")
+		d.kvctl("reset n2 -yes", 0)
+		d.kvctl("restore -to n1,n2 new", 1, "nothing was changed")
+		d.holds(n, 0)
+		d.kvctl("restore -to n1,n2 new -yes", 0)
+		d.checkRestored(n)
+	})
+
+	d, peer := newDesk(t), "a="+unusedAddr(t)
+	d.kvctl("restore -standalone -dir host new", 1, "one group")
+	d.kvctl("restore -cluster shop -id a -peers a=nowhere -dir host new", 1, "nowhere")
+	d.kvctl("restore -cluster shop -id z -peers "+peer+" -dir host new", 1, "lists")
+	d.glob("host", 0)
+	d.kvctl("restore -cluster shop -id a -peers "+peer+" -dir host new", 0, "has the data")
+	d.kvctl("verify host", 0, `"a#2" is intact`, "lists the voters a")
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	h, err := kvhost.Open(ctx, kvhost.Options{Cluster: "shop", ID: "a", Dir: "host",
+		Peers: []string{peer}, Node: kv.Options{Patience: time.Minute}})
+	d.must(err)
+	defer h.Close()
+	d.must(h.Ready(ctx))
+	d.checkRestored(h.Node())
+}
+
+func (d *desk) checkRestored(n *kv.Node) {
+	for key, want := range map[string]error{
+		"a": nil, "b": kv.ErrNotFound, "c": nil, "d": kv.ErrNotFound,
+	} {
+		d.reads(n, key, want)
+	}
+}
+
+// checkVerify takes the full and the incremental file of two groups.
+func (d *desk) checkVerify(files []string) {
+	d.kvctl("verify new", 0, "intact and complete")
+	d.kvctl(fmt.Sprint("verify ", files[3], " ", files[0], " ", files[2]), 0, "complete")
+	d.kvctl("verify "+files[0], 1, "do not hold all slots")
+	d.kvctl("verify "+files[1], 1, "incremental")
+	d.flip(files[2])
+	d.kvctl("verify new", 1, files[2], "at byte")
+	d.kvctl("backup -since new newer", 1, files[2])
+	d.kvctl("restore -to n1,n2 new -yes", 1, files[2])
+	d.flip(files[2])
+	d.must(os.Rename(files[1], "away"))
+	d.kvctl("verify new", 1, files[1])
+	d.must(os.Link(files[3], files[1]))
+	d.kvctl("verify new", 1, "another backup")
+	d.must(os.Rename("away", files[1]))
+}
+
+// halfWriter fails in the middle of the first write.
+type halfWriter struct{ http.ResponseWriter }
+
+func (w halfWriter) Write(b []byte) (int, error) {
+	n, _ := w.ResponseWriter.Write(b[:len(b)/2])
+	return n, errors.New("broken on purpose")
+}
+
+func TestFailedBackupLeavesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atDesk(t, kvtest.NewGroup, 2, func(d *desk, c *kvtest.Cluster) {
+		d.set(c.Node(0), "a")
+		d.onBackup(c.Node(0), func(w http.ResponseWriter) http.ResponseWriter {
+			time.Sleep(backupStall + time.Second)
+			return w
+		})
+		d.kvctl("backup -addr http://n1 out", 1, "stood still")
+		d.onBackup(c.Node(0), func(w http.ResponseWriter) http.ResponseWriter { return halfWriter{w} })
+		d.kvctl("backup -addr http://n1 out", 1, "no backup was made", "broken on purpose")
+		d.kvctl("backup no/such/place", 1, "no backup was made")
+		d.glob("*", 0)
+		d.kvctl("backup out", 0) // from n2
+
+		c.CutCoordinator(1, true)
+		c.Kill(0)
+		time.Sleep(time.Minute)
+		d.kvctl("backup -addr http://n2 cut", 1, "-stale")
+		d.kvctl("backup -addr http://n2 -stale cut", 0, "may be older")
+	})
+}
+
+func TestStandaloneNodeAndItsDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	kvtest.Bubble(t, func(t *testing.T) {
+		d := newDesk(t)
+		open := func(o kv.Options) *kv.Node {
+			n, err := kv.Open(t.Context(), o)
+			d.must(err)
+			t.Cleanup(func() { n.Close() })
+			return n
+		}
+		n := open(kv.Options{ID: "one"})
+		d.serve("one", deskAdmin(n))
+		d.kvctl("backup empty", 0)
+		d.must(n.Set(t.Context(), []byte("long"), make([]byte, 1<<20)))
+		d.kvctl("backup -since empty out", 0)
+		d.set(n, "later")
+		d.kvctl("restore -to one out -yes", 0, "keys: 2")
+		d.holds(n, 1)
+
+		d.kvctl("restore -standalone -dir node out", 0)
+		d.kvctl("restore -standalone -dir node out", 1, "overwrites nothing")
+		d.kvctl("verify node", 0, "is intact")
+		for _, pattern := range []string{"000001.vlog", "000001.sst"} {
+			file := d.glob("node/*/"+pattern, 1)[0]
+			d.flip(file)
+			d.kvctl("verify node", 1, "damaged")
+			d.flip(file)
+		}
+		d.reads(open(kv.Options{Dir: "node"}), "long", nil)
+		d.kvctl("verify node", 1, "in use")
+		d.kvctl("verify "+t.TempDir(), 1, "no node")
+	})
+}
+
+func FuzzManifest(f *testing.F) {
+	for _, name := range []string{"x.backup", "../x", "/x", "..", ""} {
+		f.Add(`{"format":1,"slots":"0-9","groups":[{"files":[{"name":"` + name + `"}]}]}`)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		s, err := decodeManifest(strings.NewReader(text))
+		if err != nil {
+			return
+		}
+		s.describe()
+		for _, g := range s.Groups {
+			for _, file := range g.Files {
+				if file.Name == ".." || strings.Contains(file.Name, "/") {
+					t.Fatalf("%q leads out of the directory", file.Name)
+				}
+			}
+		}
+	})
+}
