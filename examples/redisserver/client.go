@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	acceptPause    = 100 * time.Millisecond // how long no client is accepted after one could not be
-	goodbyeTimeout = 3 * time.Second        // in which a client has to take its last answer when the server ends
+	acceptPause    = 100 * time.Millisecond // after a client could not be accepted
+	goodbyeTimeout = 3 * time.Second        // for a client to take its last answer
 )
 
 // client is a connection. Its commands run one after the other, in a goroutine of its own or in
@@ -36,6 +36,15 @@ type client struct {
 	known    bool // has given the password, or needs none
 	readonly bool // READONLY: replicas may answer
 	closing  bool // after QUIT
+	blocked  bool // in a command that waits
+
+	libName, libVersion string
+	showing             sync.Mutex
+	shown               profile
+
+	multi    *transaction // nil outside of MULTI
+	watching watchedKeys
+	draft    *draft // on which the command runs; nil: on the node
 
 	ctx      context.Context // of the command that runs: ends when it has taken too long
 	cancel   atomic.Pointer[context.CancelFunc]
@@ -54,29 +63,6 @@ type client struct {
 	last     *command // and what it means
 }
 
-// stats count what INFO tells.
-type stats struct {
-	connected             atomic.Int64
-	connections, commands atomic.Int64
-	hits, misses          atomic.Int64
-	errors                atomic.Int64
-}
-
-// counts are what a client adds to them: a million times a second all at once would cost more than
-// a command.
-type counts struct{ commands, hits, misses int64 }
-
-// count adds to the server's what happened since it last did.
-func (c *client) count() {
-	c.s.stats.commands.Add(c.counts.commands)
-	c.s.stats.hits.Add(c.counts.hits)
-	c.s.stats.misses.Add(c.counts.misses)
-	if c.counts.commands > 0 {
-		c.activity.turns.Add(1)
-	}
-	c.counts = counts{}
-}
-
 // serveClients answers clients until ctx ends, and then lets them go.
 func (s *server) serveClients(ctx context.Context) error {
 	end := context.AfterFunc(ctx, func() { s.clients.Close() })
@@ -86,6 +72,7 @@ func (s *server) serveClients(ctx context.Context) error {
 	stop := make(chan struct{})
 	defer close(stop)
 	watching.Go(func() { s.watchdog.run(stop, s.cfg.timeout) })
+	watching.Go(func() { s.stats.measure(stop) })
 	defer s.conns.Wait()
 	defer s.stopLoops()
 	defer s.cancel() // commands that still wait end, and reads too
@@ -105,6 +92,7 @@ func (s *server) serveClients(ctx context.Context) error {
 			}
 			continue
 		case s.stats.connected.Load() >= int64(s.cfg.maxClients):
+			s.stats.rejected.Add(1)
 			_ = conn.SetWriteDeadline(time.Now().Add(acceptPause))
 			_, _ = io.WriteString(conn, "-ERR max number of clients reached\r\n")
 			conn.Close()
@@ -150,13 +138,14 @@ func (s *server) seat(conn net.Conn) bool {
 
 func (s *server) newClient(conn net.Conn) *client {
 	c := &client{s: s, id: s.nextID.Add(1), since: time.Now(), known: s.cfg.password == ""}
-	c.reply = reply{conn: conn, proto: 2, busy: &c.busy}
+	c.reply = reply{conn: conn, proto: 2, busy: &c.busy, sent: &s.stats.sent}
 	c.requests = newRequests(conn)
 	c.writes = []kv.WriteOption{kv.WriteVersion(&c.wrote)}
 	if s.cfg.clustered() {
 		c.writes = append(c.writes, kv.LocalOnly())
 	}
 	c.arm()
+	c.publish()
 	return c
 }
 
@@ -240,7 +229,8 @@ func (c *client) answer() (goesOn bool) {
 // nothing back.
 func (c *client) noteVersion() {
 	now, last := c.wrote, c.version
-	if !now.IsZero() && (now.Group() != last.Group() || now.Epoch() > last.Epoch() || now.Epoch() == last.Epoch() && now.LSN() > last.LSN()) {
+	if !now.IsZero() && (now.Group() != last.Group() || now.Epoch() > last.Epoch() ||
+		now.Epoch() == last.Epoch() && now.LSN() > last.LSN()) {
 		c.version = now
 	}
 }
@@ -273,7 +263,13 @@ func (c *client) leave() {
 func (c *client) watched(f func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
+	c.blocked = true
 	c.count()
+	c.s.stats.blocked.Add(1)
+	defer func() {
+		c.blocked = false
+		c.s.stats.blocked.Add(-1)
+	}()
 	_ = c.flush()
 	var looking sync.WaitGroup
 	if c.requests.buffered() == 0 && (c.socket == nil || c.socket.waits() == nil) {
@@ -295,19 +291,21 @@ func (c *client) run(args [][]byte) {
 	cmd := c.find(args[0])
 	switch {
 	case cmd == nil:
-		c.unknown(args)
+		c.reject(nil, unknownCommand(args))
 	case len(args) < cmd.min() || cmd.arity > 0 && len(args) != cmd.arity:
-		c.wrongNumber(cmd.name)
+		c.reject(cmd, wrongNumber(cmd.name))
 	case !c.known && !cmd.anybody:
-		c.fail("NOAUTH Authentication required.")
+		c.reject(cmd, "NOAUTH Authentication required.")
+	case cmd.subs != nil && cmd.subs.check(args) != "":
+		c.reject(cmd, cmd.subs.check(args))
+	case cmd.first != cmd.last && c.s.cfg.clustered() && !oneSlot(cmd.keys(args)):
+		c.reject(cmd, crossSlot)
+	case c.multi != nil && cmd.inMulti != atOnce:
+		c.timed(false, func() { c.enqueue(cmd, args) })
 	case cmd.slow:
 		c.leave()
 		cmd.run(c, args)
 	default:
-		if keys := cmd.keys(args); len(keys) > 1 && c.s.cfg.clustered() && !oneSlot(keys) {
-			c.fail(crossSlot)
-			return
-		}
 		c.timed(cmd.write, func() { cmd.run(c, args) })
 	}
 }
@@ -335,7 +333,7 @@ func (c *client) find(name []byte) *command {
 	return cmd
 }
 
-func (c *client) unknown(args [][]byte) {
+func unknownCommand(args [][]byte) string {
 	var b strings.Builder
 	for _, a := range args[1:] {
 		if b.Len() > 128 {
@@ -343,7 +341,8 @@ func (c *client) unknown(args [][]byte) {
 		}
 		fmt.Fprintf(&b, "'%.128s' ", a)
 	}
-	c.fail(fmt.Sprintf("ERR unknown command '%.128s', with args beginning with: %s", clean(args[0]), clean([]byte(b.String()))))
+	return fmt.Sprintf("ERR unknown command '%.128s', with args beginning with: %s",
+		clean(args[0]), clean([]byte(b.String())))
 }
 
 // clean makes a client's bytes fit for an error, which is one line.

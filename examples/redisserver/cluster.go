@@ -17,54 +17,47 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// clusterCommand is a subcommand of CLUSTER: the least and the largest number of words behind it
-// (-1: any).
-type clusterCommand struct {
-	min, max int
-	run      func(c *client, args [][]byte) // the words behind it
-}
-
-var clusterCommands = map[string]clusterCommand{
-	"info":                  {0, 0, clusterInfo},
-	"myid":                  {0, 0, func(c *client, _ [][]byte) { c.bulk(redisID(cluster.NodeID(c.s.cfg.id))) }},
-	"nodes":                 {0, 0, clusterNodes},
-	"slots":                 {0, 0, clusterSlots},
-	"shards":                {0, 0, clusterShards},
-	"keyslot":               {1, 1, func(c *client, a [][]byte) { c.int(int64(cluster.KeySlot(a[0]))) }},
-	"countkeysinslot":       {1, 1, clusterCountKeys},
-	"getkeysinslot":         {2, 2, clusterGetKeys},
-	"addslots":              {1, -1, clusterAddSlots},
-	"addslotsrange":         {2, -1, clusterAddSlots},
-	"delslots":              {1, -1, clusterDelSlots},
-	"delslotsrange":         {2, -1, clusterDelSlots},
-	"migrateslots":          {2, -1, clusterMigrateSlots},
-	"getslotmigrations":     {0, 0, clusterGetMigrations},
-	"cancelslotmigrations":  {0, 0, clusterCancelMigrations},
-	"meet":                  {2, 3, clusterMeet},
-	"forget":                {1, 1, clusterForget},
-	"replicate":             {1, 2, clusterReplicate},
-	"replicas":              {1, 1, clusterReplicas},
-	"slaves":                {1, 1, clusterReplicas},
-	"failover":              {0, 1, clusterFailover},
-	"reset":                 {0, 1, clusterReset},
-	"bumpepoch":             {0, 0, clusterBumpEpoch},
-	"count-failure-reports": {1, 1, func(c *client, _ [][]byte) { c.int(0) }},
+var clusterCommands = subcommands{
+	"info":                  {0, 0, clusterInfo, ""},
+	"report":                {0, 0, clusterReport, ""},
+	"myid":                  {0, 0, clusterMyID, ""},
+	"nodes":                 {0, 0, clusterNodes, ""},
+	"slots":                 {0, 0, clusterSlots, ""},
+	"shards":                {0, 0, clusterShards, ""},
+	"keyslot":               {1, 1, clusterKeySlot, "<key>"},
+	"countkeysinslot":       {1, 1, clusterCountKeys, "<slot>"},
+	"getkeysinslot":         {2, 2, clusterGetKeys, "<slot> <count>"},
+	"addslots":              {1, -1, clusterAddSlots, "<slot> ..."},
+	"addslotsrange":         {2, -1, clusterAddSlots, "<first> <last> ..."},
+	"delslots":              {1, -1, clusterDelSlots, "<slot> ..."},
+	"delslotsrange":         {2, -1, clusterDelSlots, "<first> <last> ..."},
+	"migrateslots":          {2, -1, clusterMigrateSlots, "SLOTSRANGE <first> <last> NODE <id>"},
+	"getslotmigrations":     {0, 0, clusterGetMigrations, ""},
+	"cancelslotmigrations":  {0, 0, clusterCancelMigrations, ""},
+	"meet":                  {2, 3, clusterMeet, "<ip> <port>"},
+	"forget":                {1, 1, clusterForget, "<id>"},
+	"replicate":             {1, 2, clusterReplicate, "<id> [SYNC|ASYNC]"},
+	"replicas":              {1, 1, clusterReplicas, "<id>"},
+	"slaves":                {1, 1, clusterReplicas, "<id>"},
+	"failover":              {0, 1, clusterFailover, "[FORCE|TAKEOVER|ABORT]"},
+	"reset":                 {0, 1, clusterReset, "[HARD|SOFT]"},
+	"bumpepoch":             {0, 0, clusterBumpEpoch, ""},
+	"count-failure-reports": {1, 1, func(c *client, _ [][]byte) { c.int(0) }, "<id>"},
 }
 
 func cmdCluster(c *client, args [][]byte) {
-	sub := strings.ToLower(string(args[1][:min(len(args[1]), 32)]))
-	cmd, ok := clusterCommands[sub]
-	switch n := len(args) - 2; {
-	case !ok:
-		c.noSubcommand(args)
-	case n < cmd.min || cmd.max >= 0 && n > cmd.max || strings.HasSuffix(sub, "slotsrange") && n%2 != 0:
+	switch sub := keyword(args[1]); {
+	case strings.HasSuffix(sub, "slotsrange") && len(args)%2 != 0:
 		c.wrongNumber("cluster|" + sub)
 	case !c.s.cfg.clustered():
 		c.fail(notClustered)
-	default:
-		cmd.run(c, append(args[2:len(args):len(args)], args[1])) // its own name behind the words, for those that serve two
+	default: // with its own name behind the words, for those that serve two
+		clusterCommands.run(c, append(args[:len(args):len(args)], args[1]))
 	}
 }
+
+func clusterMyID(c *client, _ [][]byte)       { c.bulk(redisID(cluster.NodeID(c.s.cfg.id))) }
+func clusterKeySlot(c *client, args [][]byte) { c.int(int64(cluster.KeySlot(args[0]))) }
 
 // redisID is the name of a node in the form that Redis' tools expect: 40 hexadecimal digits, always
 // the same for an ID.
@@ -116,7 +109,8 @@ func parseSlots(args [][]byte, ranges bool) (set cluster.SlotSet, fault string) 
 			return set, fault
 		}
 		if first > last {
-			return set, fmt.Sprintf("ERR start slot number %d is greater than end slot number %d", first, last)
+			return set, fmt.Sprintf("ERR start slot number %d is greater than end slot number %d",
+				first, last)
 		}
 		more := cluster.Slots(first, last)
 		if twice := set.Intersect(more); !twice.IsEmpty() {
@@ -130,7 +124,7 @@ func parseSlots(args [][]byte, ranges bool) (set cluster.SlotSet, fault string) 
 }
 
 func isRange(args [][]byte) ([][]byte, bool) {
-	return args[:len(args)-1], strings.HasSuffix(strings.ToLower(string(args[len(args)-1])), "range")
+	return args[:len(args)-1], strings.HasSuffix(keyword(args[len(args)-1]), "range")
 }
 
 func clusterAddSlots(c *client, args [][]byte) {
@@ -236,7 +230,8 @@ func clusterMeet(c *client, args [][]byte) {
 		c.ok()
 		return
 	}
-	c.fail("ERR a node enters the cluster when it is started: start that server with -join " + c.s.peerAddress())
+	c.fail("ERR a node enters the cluster when it is started: start that server with -join " +
+		c.s.peerAddress())
 }
 
 // CLUSTER FORGET is repeated while the node was heard a moment ago, if nobody hears it now. A voter
@@ -305,7 +300,9 @@ func clusterReplicate(c *client, args [][]byte) {
 		return
 	}
 	if async {
-		c.ordered(func(ctx context.Context) error { return s.node.Replicate(ctx, string(n.ID), kv.Async()) })
+		c.ordered(func(ctx context.Context) error {
+			return s.node.Replicate(ctx, string(n.ID), kv.Async())
+		})
 		return
 	}
 	var err error
@@ -339,7 +336,9 @@ func clusterFailover(c *client, args [][]byte) {
 		c.fail("ERR You should send CLUSTER FAILOVER to a replica")
 		return
 	}
-	err := s.orders.run(c.ctx, orderTimeout, func(ctx context.Context) error { return s.takeOver(ctx, o) })
+	err := s.orders.run(c.ctx, orderTimeout, func(ctx context.Context) error {
+		return s.takeOver(ctx, o)
+	})
 	c.done(err)
 }
 
@@ -349,14 +348,16 @@ func clusterFailover(c *client, args [][]byte) {
 func (s *server) takeOver(ctx context.Context, o kv.FailoverOptions) error {
 	primary := cluster.NodeID(s.node.Status().Primary)
 	if _, up := s.peers.of(primary); up && !o.Force {
-		asked, err := s.peers.askHandOver(ctx, transport.Peer{ID: primary, Addr: s.node.View().Nodes[primary].Addr})
+		asked, err := s.peers.askHandOver(ctx,
+			transport.Peer{ID: primary, Addr: s.node.View().Nodes[primary].Addr})
 		switch {
 		case asked && err != nil:
 			return err
 		case asked:
 			return s.node.Wait(ctx, func(st kv.Status) bool { return st.State == replica.Primary })
 		}
-		s.log.Warn("the primary does not answer; taking over without it", "primary", primary, "error", err)
+		s.log.Warn("the primary does not answer; taking over without it",
+			"primary", primary, "error", err)
 	}
 	_, err := s.node.Failover(ctx, o)
 	return err

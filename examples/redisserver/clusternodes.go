@@ -63,12 +63,12 @@ func (p *peer) line() string {
 	if p.self {
 		flags = "myself," + flags
 	}
-	addr, link := p.clients, "connected"
+	addr, link := redisAddress(p.clients), "connected"
 	if !p.up {
 		flags += ",fail?"
 		link = "disconnected"
 	}
-	if addr == "" {
+	if p.clients == "" {
 		flags += ",noaddr"
 		addr = ":0"
 	}
@@ -77,7 +77,9 @@ func (p *peer) line() string {
 		master = redisID(p.group.Primary.Node)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s@%s,,node=%s %s %s 0 0 %d %s", redisID(p.info.ID), addr, cmp.Or(port(p.info.Addr), "0"), url.PathEscape(string(p.info.ID)), flags, master, p.group.Epoch, link)
+	fmt.Fprintf(&b, "%s %s@%s,,node=%s %s %s 0 0 %d %s", redisID(p.info.ID), addr,
+		cmp.Or(port(p.info.Addr), "0"), url.PathEscape(string(p.info.ID)), flags, master,
+		p.group.Epoch, link)
 	if p.primary {
 		for first, last := range p.group.Slots.Ranges() {
 			if b.WriteString(" " + strconv.Itoa(int(first))); last > first {
@@ -184,7 +186,7 @@ func clusterSlots(c *client, _ [][]byte) {
 			c.bulk(host(p.clients))
 			c.int(portNumber(p.clients))
 			c.bulk(redisID(p.info.ID))
-			c.array(0)
+			c.dict(0)
 		}
 	}
 }
@@ -271,9 +273,11 @@ func clusterInfo(c *client, _ [][]byte) {
 		name  string
 		value any
 	}{
-		{"cluster_state", state}, {"cluster_slots_assigned", assigned}, {"cluster_slots_ok", served}, {"cluster_slots_pfail", assigned - served},
-		{"cluster_slots_fail", 0}, {"cluster_known_nodes", len(nodes)}, {"cluster_size", size}, {"cluster_current_epoch", newest},
-		{"cluster_my_epoch", mine}, {"cluster_stats_messages_sent", 0}, {"cluster_stats_messages_received", 0},
+		{"cluster_state", state}, {"cluster_slots_assigned", assigned},
+		{"cluster_slots_ok", served}, {"cluster_slots_pfail", assigned - served},
+		{"cluster_slots_fail", 0}, {"cluster_known_nodes", len(nodes)}, {"cluster_size", size},
+		{"cluster_current_epoch", newest}, {"cluster_my_epoch", mine},
+		{"cluster_stats_messages_sent", 0}, {"cluster_stats_messages_received", 0},
 	} {
 		fmt.Fprintf(&b, "%s:%v\r\n", l.name, l.value)
 	}

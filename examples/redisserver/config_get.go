@@ -7,24 +7,18 @@ import (
 	"strings"
 )
 
-// CONFIG GET pattern … | RESETSTAT
-func cmdConfig(c *client, args [][]byte) {
-	switch sub := strings.ToLower(string(args[1][:min(len(args[1]), 16)])); {
-	case sub == "get" && len(args) == 2:
-		c.wrongNumber("config|get")
-	case sub == "get":
-		c.configGet(args[2:])
-	case sub == "resetstat" && len(args) == 2:
-		c.count()
-		for _, n := range []interface{ Store(int64) }{&c.s.stats.connections, &c.s.stats.commands, &c.s.stats.hits, &c.s.stats.misses, &c.s.stats.errors} {
-			n.Store(0)
-		}
-		c.ok()
-	case sub == "set" || sub == "rewrite":
-		c.fail("ERR settings are given as flags when the server is started; CONFIG " + strings.ToUpper(sub) + " is not supported")
-	default:
-		c.noSubcommand(args)
-	}
+var configCommands = subcommands{
+	"get":       {1, -1, (*client).configGet, "<pattern> [<pattern> ...]"},
+	"resetstat": {0, 0, configResetStat, ""},
+	"set":       configRefused("SET"),
+	"rewrite":   configRefused("REWRITE"),
+}
+
+func configRefused(name string) subcommand {
+	return subcommand{0, -1, func(c *client, _ [][]byte) {
+		c.fail("ERR settings are given as flags when the server is started; CONFIG " + name +
+			" is not supported")
+	}, "is not supported: settings are flags"}
 }
 
 // configGet answers a setting under the name that was asked for, if that was one name and no
@@ -64,6 +58,7 @@ func (s *server) settings() [][2]string {
 		{"cluster-require-full-coverage", "no"},
 		{"databases", "1"},
 		{"dir", s.cfg.dir},
+		{"maxclients", strconv.Itoa(s.cfg.maxClients)},
 		{"maxmemory", strconv.FormatInt(s.cfg.maxMemory, 10)},
 		{"maxmemory-policy", "noeviction"},
 		{"min-replicas-to-write", strconv.Itoa(max(s.cfg.minInSync-1, 0))},
@@ -84,3 +79,6 @@ func port(addr string) string {
 	_, p, _ := net.SplitHostPort(addr)
 	return p
 }
+
+// redisAddress writes an address as Redis does in MOVED and CLUSTER NODES: IPv6 without brackets.
+func redisAddress(addr string) string { return host(addr) + ":" + port(addr) }

@@ -1,24 +1,45 @@
 package main
 
 import (
-	"fmt"
 	"runtime"
 	"strconv"
 	"strings"
 )
 
 var connectionCommands = []command{
-	{name: "ping", arity: -1, flags: "fast", group: "connection", since: "1.0.0", summary: "Returns the server's liveliness response.", run: cmdPing},
-	{name: "echo", arity: 2, flags: "fast", group: "connection", since: "1.0.0", summary: "Returns the given string.", run: func(c *client, a [][]byte) { c.value(a[1]) }},
-	{name: "quit", arity: -1, anybody: true, flags: "fast", group: "connection", since: "1.0.0", summary: "Closes the connection.", run: cmdQuit},
-	{name: "select", arity: 2, flags: "fast", group: "connection", since: "1.0.0", summary: "Changes the selected database.", run: cmdSelect},
-	{name: "hello", arity: -1, anybody: true, flags: "fast", group: "connection", since: "6.0.0", summary: "Handshakes with the Redis server.", run: cmdHello},
-	{name: "auth", arity: -2, anybody: true, flags: "fast", group: "connection", since: "1.0.0", summary: "Authenticates the connection.", run: cmdAuth},
-	{name: "client", arity: -2, flags: "", group: "connection", since: "2.4.0", summary: "A container for client connection commands.", run: cmdClient},
-	{name: "readonly", arity: 1, flags: "fast", group: "cluster", since: "3.0.0", summary: "Enables read-only queries for a connection to a Redis Cluster replica node.", run: cmdReadOnly},
-	{name: "readwrite", arity: 1, flags: "fast", group: "cluster", since: "3.0.0", summary: "Enables read-write queries for a connection to a Redis Cluster replica node.", run: cmdReadWrite},
-	{name: "asking", arity: 1, flags: "fast", group: "cluster", since: "3.0.0", summary: "Signals that a cluster client is following an -ASK redirect.", run: cmdAsking},
-	{name: "command", arity: -1, flags: "", group: "server", since: "2.8.13", summary: "Returns detailed information about all commands.", run: cmdCommand},
+	{name: "ping", arity: -1, flags: "fast",
+		group: "connection", since: "1.0.0", run: cmdPing,
+		summary: "Returns the server's liveliness response."},
+	{name: "echo", arity: 2, flags: "fast",
+		group: "connection", since: "1.0.0", run: func(c *client, a [][]byte) { c.value(a[1]) },
+		summary: "Returns the given string."},
+	{name: "quit", inMulti: atOnce, arity: -1, anybody: true, flags: "fast",
+		group: "connection", since: "1.0.0", run: cmdQuit,
+		summary: "Closes the connection."},
+	{name: "select", arity: 2, flags: "fast",
+		group: "connection", since: "1.0.0", run: cmdSelect,
+		summary: "Changes the selected database."},
+	{name: "hello", inMulti: barred, arity: -1, anybody: true, flags: "fast",
+		group: "connection", since: "6.0.0", run: cmdHello,
+		summary: "Handshakes with the Redis server."},
+	{name: "auth", arity: -2, anybody: true, flags: "fast",
+		group: "connection", since: "1.0.0", run: cmdAuth,
+		summary: "Authenticates the connection."},
+	{name: "client", arity: -2,
+		group: "connection", since: "2.4.0", subs: clientCommands, run: clientCommands.run,
+		summary: "A container for client connection commands."},
+	{name: "readonly", arity: 1, flags: "fast",
+		group: "cluster", since: "3.0.0", run: cmdReadOnly,
+		summary: "Enables read-only queries for a connection to a Redis Cluster replica node."},
+	{name: "readwrite", arity: 1, flags: "fast",
+		group: "cluster", since: "3.0.0", run: cmdReadWrite,
+		summary: "Enables read-write queries for a connection to a Redis Cluster replica node."},
+	{name: "asking", arity: 1, flags: "fast",
+		group: "cluster", since: "3.0.0", run: cmdAsking,
+		summary: "Signals that a cluster client is following an -ASK redirect."},
+	{name: "command", arity: -1,
+		group: "server", since: "2.8.13", subs: commandCommands, run: cmdCommand,
+		summary: "Returns detailed information about all commands."},
 }
 
 func cmdPing(c *client, args [][]byte) {
@@ -71,7 +92,8 @@ func cmdAuth(c *client, args [][]byte) {
 	case len(args) == 3:
 		user = args[1]
 	case c.s.cfg.password == "":
-		c.fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+		c.fail("ERR AUTH <password> called without any password configured for the default user. " +
+			"Are you sure your configuration is correct?")
 		return
 	}
 	if c.authenticate(user, args[len(args)-1]) {
@@ -109,12 +131,15 @@ func cmdHello(c *client, args [][]byte) {
 			}
 			i += 2
 		default:
-			c.fail("ERR Syntax error in HELLO option '" + clean(args[i][:min(len(args[i]), 64)]) + "'")
+			c.fail("ERR Syntax error in HELLO option '" +
+				clean(args[i][:min(len(args[i]), 64)]) + "'")
 			return
 		}
 	}
 	if !c.known {
-		c.fail("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
+		c.fail("NOAUTH HELLO must be called with the client already authenticated, " +
+			"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate " +
+			"the client and select the RESP protocol version at the same time")
 		return
 	}
 	if named {
@@ -149,28 +174,13 @@ func validName(s string) bool {
 	return len(s) <= 1024
 }
 
-// clientCommands are those of CLIENT: the number of words behind each, and what it does.
-var clientCommands = map[string]struct {
-	words int
-	run   func(c *client, args [][]byte)
-}{
-	"id":      {0, func(c *client, _ [][]byte) { c.int(c.id) }},
-	"setname": {1, clientSetName},
-	"getname": {0, clientGetName},
-	"setinfo": {2, clientSetInfo},
-	"info":    {0, clientInfo},
-}
-
-func cmdClient(c *client, args [][]byte) {
-	sub := strings.ToLower(string(args[1][:min(len(args[1]), 16)]))
-	switch cmd, ok := clientCommands[sub]; {
-	case !ok:
-		c.noSubcommand(args)
-	case len(args)-2 != cmd.words:
-		c.wrongNumber("client|" + sub)
-	default:
-		cmd.run(c, args[2:])
-	}
+var clientCommands = subcommands{
+	"id":      {0, 0, func(c *client, _ [][]byte) { c.int(c.id) }, ""},
+	"setname": {1, 1, clientSetName, "<name>"},
+	"getname": {0, 0, clientGetName, ""},
+	"setinfo": {2, 2, clientSetInfo, "(LIB-NAME|LIB-VER) <value>"},
+	"info":    {0, 0, clientInfo, ""},
+	"list":    {0, -1, clientList, "[TYPE <type>|ID <id> [<id> ...]]"},
 }
 
 func clientSetName(c *client, args [][]byte) {
@@ -190,21 +200,19 @@ func clientGetName(c *client, _ [][]byte) {
 	c.bulk(c.name)
 }
 
-// CLIENT SETINFO is checked as Redis does, and kept nowhere.
 func clientSetInfo(c *client, args [][]byte) {
 	switch attr := strings.ToLower(string(args[0][:min(len(args[0]), 16)])); {
 	case attr != "lib-name" && attr != "lib-ver":
 		c.fail("ERR Unrecognized option '" + clean(args[0][:min(len(args[0]), 64)]) + "'")
 	case !validName(string(args[1])):
 		c.fail("ERR " + attr + " cannot contain spaces, newlines or special characters.")
+	case attr == "lib-name":
+		c.libName = string(args[1])
+		c.ok()
 	default:
+		c.libVersion = string(args[1])
 		c.ok()
 	}
-}
-
-func clientInfo(c *client, _ [][]byte) {
-	c.text(fmt.Sprintf("id=%d addr=%s name=%s age=%d db=0 resp=%d readonly=%d\n",
-		c.id, c.conn.RemoteAddr(), c.name, int(sinceSeconds(c.since)), c.proto, btoi(c.readonly)))
 }
 
 func cmdReadOnly(c *client, _ [][]byte) {

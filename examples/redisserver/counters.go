@@ -3,10 +3,21 @@ package main
 import (
 	"math"
 	"strconv"
+
+	"github.com/hessonite/kv"
 )
 
 // add adds to the integer in a key, and answers the sum.
 func (c *client) add(key []byte, by int64) {
+	if c.draft != nil {
+		e := c.draft.read(key)
+		if sum, err := e.add(by); err != nil {
+			c.fail(c.s.explain(err))
+		} else {
+			c.int(sum)
+		}
+		return
+	}
 	st, turn := c.s.store(), withOthers
 	if _, updates := st.(fallback); updates {
 		turn = byItself
@@ -21,6 +32,19 @@ func (c *client) add(key []byte, by int64) {
 		return
 	}
 	c.int(sum)
+}
+
+// add does to a cell what Node.Add does to a key.
+func (e *cell) add(by int64) (sum int64, err error) {
+	n, err := parseInt(e.value)
+	switch {
+	case err != nil && e.exists:
+		return 0, kv.ErrNotInteger
+	case by > 0 && n > math.MaxInt64-by, by < 0 && n < math.MinInt64-by:
+		return 0, kv.ErrOverflow
+	}
+	e.set(strconv.AppendInt(nil, n+by, 10))
+	return n + by, nil
 }
 
 // parseInt reads an integer as Redis does: no sign of plus, no leading zeros, nothing around it.

@@ -6,7 +6,7 @@
 // belongs to it, opened and closed in order (server.go, voters.go); the other servers of the
 // cluster and where their clients' ports are (directory.go); connections and the table of commands
 // (client.go, request.go, reply.go, table.go), and who runs them: a goroutine for each connection,
-// or a loop for many (loop.go, socket.go, poll_linux.go); the commands by kind (strings.go,
-// counters.go, expire.go, keys.go, scan.go, cluster*.go, replication.go, info.go, …); and the live
-// view of a cluster in a terminal (watch.go).
+// or a loop for many (loop.go, socket.go, poll_linux.go); the commands by kind (strings.go, set.go,
+// counters.go, expire.go, keys.go, scan.go, cluster*.go, replication.go, info*.go, …); transactions
+// (multi*.go, draft.go, cell.go); and the live view of a cluster in a terminal (watch.go).
 package main

@@ -12,12 +12,13 @@ import (
 
 // Texts of Redis.
 const (
-	syntaxError   = "ERR syntax error"
-	notInteger    = "ERR value is not an integer or out of range"
-	notServed     = "CLUSTERDOWN Hash slot not served"
-	clusterDown   = "CLUSTERDOWN The cluster is down"
-	loading       = "LOADING Redis is loading the dataset in memory"
-	masterDown    = "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+	syntaxError = "ERR syntax error"
+	notInteger  = "ERR value is not an integer or out of range"
+	notServed   = "CLUSTERDOWN Hash slot not served"
+	clusterDown = "CLUSTERDOWN The cluster is down"
+	loading     = "LOADING Redis is loading the dataset in memory"
+	masterDown  = "MASTERDOWN Link with MASTER is down " +
+		"and replica-serve-stale-data is set to 'no'."
 	noReplicas    = "NOREPLICAS Not enough good replicas to write."
 	outOfMemory   = "OOM command not allowed when used memory > 'maxmemory'."
 	notClustered  = "ERR This instance has cluster support disabled"
@@ -26,7 +27,10 @@ const (
 )
 
 // failed answers an error of the node.
-func (c *client) failed(err error) {
+func (c *client) failed(err error) { c.fail(c.failure(err)) }
+
+// failure returns the answer to an error of the node, when it is time to give it.
+func (c *client) failure(err error) string {
 	c.s.stats.errors.Add(1)
 	var moved *kv.MovedError
 	if errors.As(err, &moved) && moved.NodeID != "" && !errors.Is(err, kv.ErrUnconfirmed) {
@@ -40,7 +44,7 @@ func (c *client) failed(err error) {
 			c.awaitPrimary(s.Primary)
 		}
 	}
-	c.fail(c.s.explain(err))
+	return c.s.explain(err)
 }
 
 // awaitPrimary waits a moment, in a replica that has lost its link, until it follows the primary
@@ -55,7 +59,8 @@ func (c *client) awaitPrimary(id string) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, movedPause)
 	defer cancel()
-	_ = c.s.node.Wait(ctx, func(s kv.Status) bool { return !apart(s) }) // the client is sent there in any case
+	// The client is sent there in any case.
+	_ = c.s.node.Wait(ctx, func(s kv.Status) bool { return !apart(s) })
 }
 
 // movedPause is less than a lease: a primary that is gone is replaced later.
@@ -67,10 +72,11 @@ func (s *server) explain(err error) string {
 	var moved *kv.MovedError
 	switch {
 	case errors.Is(err, kv.ErrUnconfirmed):
-		return "UNCONFIRMED the command may have been carried out, or may yet be: " + clean([]byte(err.Error()))
+		return "UNCONFIRMED the command may have been carried out, or may yet be: " +
+			clean([]byte(err.Error()))
 	case errors.As(err, &moved) && moved.NodeID != "":
 		if addr, _ := s.peers.of(moved.NodeID); addr != "" {
-			return fmt.Sprintf("MOVED %d %s", moved.Slot, addr)
+			return fmt.Sprintf("MOVED %d %s", moved.Slot, redisAddress(addr))
 		}
 		return "TRYAGAIN the slot's server has not told yet where its clients connect"
 	case errors.Is(err, kv.ErrNotInteger):

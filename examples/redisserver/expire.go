@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -15,17 +14,62 @@ const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 
 func duration(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-func cmdExpire(c *client, args [][]byte)    { c.expire(args, 1000, false) }
-func cmdPExpire(c *client, args [][]byte)   { c.expire(args, 1, false) }
-func cmdExpireAt(c *client, args [][]byte)  { c.expire(args, 1000, true) }
-func cmdPExpireAt(c *client, args [][]byte) { c.expire(args, 1, true) }
+// expiry is a time as a command gives it.
+type expiry struct {
+	ms       int64
+	absolute bool // ms counts from 1970, and not from now
+}
+
+func (x expiry) at(now int64) int64 {
+	if x.absolute {
+		return x.ms
+	}
+	return now + x.ms
+}
+
+// parseExpiry reads a number for a command. The unit is a word of SET: ex, px, exat or pxat.
+func parseExpiry(name, unit string, number []byte) (x expiry, fault string) {
+	n, err := parseInt(number)
+	if err != nil {
+		return x, notInteger
+	}
+	factor, most := int64(1), maxMillis
+	if unit[0] == 'e' {
+		factor = 1000
+	}
+	if x.absolute = len(unit) > 2; x.absolute {
+		most = math.MaxInt64
+	}
+	if n > most/factor || n < math.MinInt64/factor {
+		return x, invalidExpiry(name)
+	}
+	x.ms = n * factor
+	return x, ""
+}
+
+// parseLife is parseExpiry for the commands that take only numbers above zero.
+func parseLife(name, unit string, number []byte) (x expiry, fault string) {
+	if x, fault = parseExpiry(name, unit, number); fault == "" && x.ms <= 0 {
+		fault = invalidExpiry(name)
+	}
+	return x, fault
+}
+
+func invalidExpiry(name string) string {
+	return "ERR invalid expire time in '" + name + "' command"
+}
+
+func cmdExpire(c *client, args [][]byte)    { c.expire("expire", "ex", args) }
+func cmdPExpire(c *client, args [][]byte)   { c.expire("pexpire", "px", args) }
+func cmdExpireAt(c *client, args [][]byte)  { c.expire("expireat", "exat", args) }
+func cmdPExpireAt(c *client, args [][]byte) { c.expire("pexpireat", "pxat", args) }
 
 // condition is what may stand behind EXPIRE.
 type condition struct{ nx, xx, gt, lt bool }
 
 func parseCondition(args [][]byte) (o condition, fault string) {
 	for _, a := range args {
-		switch strings.ToLower(string(a[:min(len(a), 8)])) {
+		switch keyword(a) {
 		case "nx":
 			o.nx = true
 		case "xx":
@@ -48,55 +92,32 @@ func parseCondition(args [][]byte) (o condition, fault string) {
 }
 
 // allows reports whether a key that expires at a time (zero: never) may get another one.
-func (o condition) allows(now, then time.Time) bool {
-	never := now.IsZero()
-	switch {
-	case o.nx && !never, o.xx && never, o.gt && (never || !then.After(now)), o.lt && !never && !then.Before(now):
-		return false
+func (o condition) allows(old, next int64) bool {
+	if old == 0 {
+		return !o.xx && !o.gt
 	}
-	return true
+	return !o.nx && (!o.gt || next > old) && (!o.lt || next < old)
 }
 
-// expire gives a key an expiry in units of so many ms, from now on or at a time of the clock. One
-// that is over deletes it.
-func (c *client) expire(args [][]byte, unit int64, absolute bool) {
-	n, err := parseInt(args[2])
-	if err != nil {
-		c.fail(notInteger)
-		return
-	}
+// expire gives a key an expiry. One that is over deletes it.
+func (c *client) expire(name, unit string, args [][]byte) {
+	var x expiry
 	o, fault := parseCondition(args[3:])
-	if fault != "" {
+	if fault == "" {
+		x, fault = parseExpiry(name, unit, args[2])
+	}
+	switch {
+	case fault != "":
 		c.fail(fault)
-		return
+	case o == (condition{}) && !x.absolute && x.ms > 0 && c.draft == nil:
+		c.expireAfter(args[1], duration(x.ms))
+	default:
+		c.change(args[1], func(e *cell) {
+			if now := c.now(); o.allows(e.expires, x.at(now)) {
+				e.expire(x, now)
+			}
+		})
 	}
-	now := time.Now()
-	most := maxMillis // from now on
-	if absolute {
-		most += now.UnixMilli()
-	}
-	if n > most/unit || n < -most/unit {
-		c.fail("ERR invalid expire time in '" + strings.ToLower(string(args[0])) + "' command")
-		return
-	}
-	then := time.UnixMilli(n * unit)
-	if !absolute {
-		then = now.Add(duration(n * unit))
-	}
-	key, left := args[1], then.Sub(now)
-	if o == (condition{}) && left > 0 {
-		c.expireAfter(key, left)
-		return
-	}
-	c.change(key, func(old kv.Item, b *kv.Batch) {
-		switch {
-		case !o.allows(old.ExpiresAt, then):
-		case left > 0:
-			b.Expire(key, left)
-		default:
-			b.Delete(key)
-		}
-	})
 }
 
 // expireAfter answers 1 if the key has got the expiry, and 0 if it holds nothing.
@@ -112,45 +133,38 @@ func (c *client) expireAfter(key []byte, d time.Duration) {
 }
 
 // PERSIST answers whether there was an expiry, which Node.Persist does not tell.
-func cmdPersist(c *client, args [][]byte) {
-	c.change(args[1], func(old kv.Item, b *kv.Batch) {
-		if !old.ExpiresAt.IsZero() {
-			b.Persist(args[1])
-		}
-	})
-}
+func cmdPersist(c *client, args [][]byte) { c.change(args[1], (*cell).persist) }
 
-// change updates a key if it exists. It answers 1 if fill has changed something, and otherwise 0.
-func (c *client) change(key []byte, fill func(old kv.Item, b *kv.Batch)) {
-	changed := false
-	_, ok := c.update(key, func(old kv.Item, b *kv.Batch) {
-		before := b.Len()
-		if old.Exists() {
-			fill(old, b)
+// change updates a key if it exists. It answers 1 if f has changed something, and otherwise 0.
+func (c *client) change(key []byte, f func(e *cell)) {
+	changes := 0
+	old, ok := c.update(key, func(e *cell) {
+		if e.exists {
+			f(e)
 		}
-		changed = b.Len() > before
+		changes = e.changes
 	})
 	if ok {
-		c.flag(changed)
+		c.flag(changes > old.changes)
 	}
 }
 
-func cmdTTL(c *client, args [][]byte) {
-	c.ttl(args[1], func(ms int64) int64 { return ms/1000 + (ms%1000+500)/1000 })
-}
-func cmdPTTL(c *client, args [][]byte) { c.ttl(args[1], func(ms int64) int64 { return ms }) }
+func cmdTTL(c *client, args [][]byte)         { c.ttl(args[1], c.now(), 1000) }
+func cmdPTTL(c *client, args [][]byte)        { c.ttl(args[1], c.now(), 1) }
+func cmdExpireTime(c *client, args [][]byte)  { c.ttl(args[1], 0, 1000) }
+func cmdPExpireTime(c *client, args [][]byte) { c.ttl(args[1], 0, 1) }
 
-// ttl answers how long a key has to live: -1 for ever, -2 if it does not exist.
-func (c *client) ttl(key []byte, in func(ms int64) int64) {
-	it, err := c.s.node.Lookup(c.ctx, key, c.reads()...)
-	switch {
-	case errors.Is(err, kv.ErrNotFound):
+// ttl answers how long after a time a key expires, rounded to units of so many milliseconds: -1 if
+// it never does, -2 if it does not exist.
+func (c *client) ttl(key []byte, since, unit int64) {
+	switch e, ok := c.lookup(key); {
+	case !ok:
+	case !e.exists:
 		c.int(-2)
-	case err != nil:
-		c.failed(err)
-	case it.ExpiresAt.IsZero():
+	case e.expires == 0:
 		c.int(-1)
 	default:
-		c.int(in(max(it.ExpiresAt.UnixMilli()-time.Now().UnixMilli(), 0)))
+		ms := max(e.expires-since, 0)
+		c.int(ms/unit + (ms%unit+unit/2)/unit)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/sha1"
 	"fmt"
 	"os"
 	"runtime"
@@ -19,10 +20,21 @@ import (
 const redisVersion = "7.0.15"
 
 var serverCommands = []command{
-	{name: "info", arity: -1, flags: "", group: "server", since: "1.0.0", summary: "Returns information and statistics about the server.", run: cmdInfo},
-	{name: "config", arity: -2, flags: "", group: "server", since: "2.0.0", summary: "A container for server configuration commands.", run: cmdConfig},
-	{name: "bgsave", arity: -1, flags: "", group: "server", since: "1.0.0", summary: "Asynchronously saves the database to disk.", run: cmdBGSave},
-	{name: "lastsave", arity: 1, flags: "fast", group: "server", since: "1.0.0", summary: "Returns the Unix timestamp of the last successful save to disk.", run: cmdLastSave},
+	{name: "info", arity: -1,
+		group: "server", since: "1.0.0", run: cmdInfo,
+		summary: "Returns information and statistics about the server."},
+	{name: "config", arity: -2,
+		group: "server", since: "2.0.0", subs: configCommands, run: configCommands.run,
+		summary: "A container for server configuration commands."},
+	{name: "time", arity: 1, flags: "fast",
+		group: "server", since: "2.6.0", run: cmdTime,
+		summary: "Returns the time of the server."},
+	{name: "bgsave", arity: -1,
+		group: "server", since: "1.0.0", run: cmdBGSave,
+		summary: "Asynchronously saves the database to disk."},
+	{name: "lastsave", arity: 1, flags: "fast",
+		group: "server", since: "1.0.0", run: cmdLastSave,
+		summary: "Returns the Unix timestamp of the last successful save to disk."},
 }
 
 // section is one of INFO.
@@ -32,8 +44,14 @@ type section struct {
 }
 
 var sections = []section{
-	{"server", infoServer}, {"clients", infoClients}, {"memory", infoMemory}, {"persistence", infoPersistence}, {"stats", infoStats},
-	{"replication", nil}, {"cluster", infoCluster}, {"keyspace", infoKeyspace},
+	{"Server", infoServer}, {"Clients", infoClients}, {"Memory", infoMemory},
+	{"Persistence", infoPersistence}, {"Stats", infoStats}, {"Replication", nil}, {"CPU", infoCPU},
+	{"Cluster", infoCluster}, {"Keyspace", infoKeyspace},
+}
+
+func cmdTime(c *client, _ [][]byte) {
+	now := time.Now()
+	c.bulks(fmt.Sprint(now.Unix()), fmt.Sprint(now.Nanosecond()/1000))
 }
 
 // INFO [section …]
@@ -46,7 +64,7 @@ func cmdInfo(c *client, args [][]byte) {
 	all := len(wanted) == 0 || wanted["all"] || wanted["default"] || wanted["everything"]
 	var b strings.Builder
 	for _, sec := range sections {
-		if !all && !wanted[sec.name] {
+		if !all && !wanted[strings.ToLower(sec.name)] {
 			continue
 		}
 		if b.Len() > 0 {
@@ -56,7 +74,7 @@ func cmdInfo(c *client, args [][]byte) {
 			b.WriteString(c.s.infoReplication())
 			continue
 		}
-		fmt.Fprintf(&b, "# %s\r\n", strings.ToUpper(sec.name[:1])+sec.name[1:])
+		fmt.Fprintf(&b, "# %s\r\n", sec.name)
 		sec.write(c.s, func(name string, value any) { fmt.Fprintf(&b, "%s:%v\r\n", name, value) })
 	}
 	c.text(b.String())
@@ -74,7 +92,7 @@ func infoServer(s *server, line func(string, any)) {
 	line("arch_bits", 32<<(^uint(0)>>63))
 	line("go_version", runtime.Version())
 	line("process_id", os.Getpid())
-	line("run_id", fmt.Sprintf("%v", s.node.Status().Incarnation))
+	line("run_id", fmt.Sprintf("%x", sha1.Sum(fmt.Append(nil, s.node.Status().Incarnation))))
 	line("tcp_port", port(s.clients.Addr().String()))
 	line("uptime_in_seconds", int64(sinceSeconds(s.started)))
 	line("uptime_in_days", int64(sinceSeconds(s.started))/86400)
@@ -84,6 +102,8 @@ func sinceSeconds(t time.Time) float64 { return time.Since(t).Seconds() }
 
 func infoClients(s *server, line func(string, any)) {
 	line("connected_clients", s.stats.connected.Load())
+	line("maxclients", s.cfg.maxClients)
+	line("blocked_clients", s.stats.blocked.Load())
 }
 
 func infoMemory(s *server, line func(string, any)) {
@@ -142,6 +162,12 @@ func infoStats(s *server, line func(string, any)) {
 	st := s.node.Status()
 	line("total_connections_received", s.stats.connections.Load())
 	line("total_commands_processed", s.stats.commands.Load())
+	line("instantaneous_ops_per_sec", s.stats.perSecond.Load())
+	line("total_net_input_bytes", s.stats.received.Load())
+	line("total_net_output_bytes", s.stats.sent.Load())
+	line("rejected_connections", s.stats.rejected.Load())
+	line("expired_keys", st.Expired-s.stats.expiredBefore.Load())
+	line("evicted_keys", st.Evicted-s.stats.evictedBefore.Load())
 	line("keyspace_hits", s.stats.hits.Load())
 	line("keyspace_misses", s.stats.misses.Load())
 	line("unexpected_error_replies", s.stats.errors.Load())
@@ -156,29 +182,27 @@ func infoCluster(s *server, line func(string, any)) {
 	line("cluster_enabled", btoi(s.cfg.clustered()))
 }
 
-func infoKeyspace(s *server, line func(string, any)) {
-	if n := s.node.Status().Keys; n > 0 {
-		line("db0", fmt.Sprintf("keys=%d", n))
-	}
-}
-
 // infoReplication is what the library tells, and where the clients of the others connect.
 func (s *server) infoReplication() string {
 	st := s.node.Status()
 	text := st.Info()
 	for i, r := range linked(st) {
 		addr, _ := s.peers.of(cluster.NodeID(r.ID))
-		text = strings.Replace(text, fmt.Sprintf("slave%d:", i), fmt.Sprintf("slave%d:ip=%s,port=%s,", i, host(addr), port(addr)), 1)
+		text = strings.Replace(text, fmt.Sprintf("slave%d:", i),
+			fmt.Sprintf("slave%d:ip=%s,port=%s,", i, host(addr), port(addr)), 1)
 	}
-	if addr, _ := s.peers.of(cluster.NodeID(st.Primary)); addr != "" && st.Role == replica.RoleReplica {
-		text = strings.Replace(text, "master_id:", fmt.Sprintf("master_host:%s\r\nmaster_port:%s\r\nmaster_id:", host(addr), port(addr)), 1)
+	addr, _ := s.peers.of(cluster.NodeID(st.Primary))
+	if addr != "" && st.Role == replica.RoleReplica {
+		text = strings.Replace(text, "master_id:", fmt.Sprintf(
+			"master_host:%s\r\nmaster_port:%s\r\nmaster_id:", host(addr), port(addr)), 1)
 	}
 	return text
 }
 
 // linked are the replicas that have a link to this primary.
 func linked(s kv.Status) []kv.ReplicaStatus {
-	return slices.DeleteFunc(slices.Clone(s.Replicas), func(r kv.ReplicaStatus) bool { return !r.Linked })
+	return slices.DeleteFunc(slices.Clone(s.Replicas),
+		func(r kv.ReplicaStatus) bool { return !r.Linked })
 }
 
 // role is this server's as Redis names it.

@@ -2,57 +2,132 @@ package main
 
 import (
 	"errors"
-	"strings"
+	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/replica"
 )
 
 var keyCommands = []command{
-	{name: "del", arity: -2, first: 1, last: -1, step: 1, flags: "write", group: "generic", since: "1.0.0", summary: "Deletes one or more keys.", run: cmdDel},
-	{name: "unlink", arity: -2, first: 1, last: -1, step: 1, flags: "write fast", group: "generic", since: "4.0.0", summary: "Asynchronously deletes one or more keys.", run: cmdDel},
-	{name: "exists", arity: -2, first: 1, last: -1, step: 1, flags: "readonly fast", group: "generic", since: "1.0.0", summary: "Determines whether one or more keys exist.", run: cmdExists},
-	{name: "type", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast", group: "generic", since: "1.0.0", summary: "Determines the type of value stored at a key.", run: cmdType},
-	{name: "expire", arity: -3, first: 1, last: 1, step: 1, flags: "write fast", group: "generic", since: "1.0.0", summary: "Sets the expiration time of a key in seconds.", run: cmdExpire},
-	{name: "pexpire", arity: -3, first: 1, last: 1, step: 1, flags: "write fast", group: "generic", since: "2.6.0", summary: "Sets the expiration time of a key in milliseconds.", run: cmdPExpire},
-	{name: "expireat", arity: -3, first: 1, last: 1, step: 1, flags: "write fast", group: "generic", since: "1.2.0", summary: "Sets the expiration time of a key to a Unix timestamp.", run: cmdExpireAt},
-	{name: "pexpireat", arity: -3, first: 1, last: 1, step: 1, flags: "write fast", group: "generic", since: "2.6.0", summary: "Sets the expiration time of a key to a Unix milliseconds timestamp.", run: cmdPExpireAt},
-	{name: "ttl", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast", group: "generic", since: "1.0.0", summary: "Returns the expiration time in seconds of a key.", run: cmdTTL},
-	{name: "pttl", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast", group: "generic", since: "2.6.0", summary: "Returns the expiration time in milliseconds of a key.", run: cmdPTTL},
-	{name: "persist", arity: 2, first: 1, last: 1, step: 1, flags: "write fast", group: "generic", since: "2.2.0", summary: "Removes the expiration time of a key.", run: cmdPersist},
-	{name: "keys", slow: true, arity: 2, flags: "readonly", group: "generic", since: "1.0.0", summary: "Returns all key names that match a pattern.", run: cmdKeys},
-	{name: "scan", slow: true, arity: -2, flags: "readonly", group: "generic", since: "2.8.0", summary: "Iterates over the key names in the database.", run: cmdScan},
-	{name: "dbsize", arity: 1, flags: "readonly fast", group: "server", since: "1.0.0", summary: "Returns the number of keys in the database.", run: cmdDBSize},
-	{name: "flushall", slow: true, arity: -1, flags: "write", group: "server", since: "1.0.0", summary: "Removes all keys from all databases.", run: cmdFlushAll},
-	{name: "flushdb", slow: true, arity: -1, flags: "write", group: "server", since: "1.0.0", summary: "Remove all keys from the current database.", run: cmdFlushAll},
+	{name: "del", arity: -2, first: 1, last: -1, step: 1, flags: "write",
+		group: "generic", since: "1.0.0", run: cmdDel,
+		summary: "Deletes one or more keys."},
+	{name: "unlink", arity: -2, first: 1, last: -1, step: 1, flags: "write fast",
+		group: "generic", since: "4.0.0", run: cmdDel,
+		summary: "Asynchronously deletes one or more keys."},
+	{name: "exists", arity: -2, first: 1, last: -1, step: 1, flags: "readonly fast",
+		group: "generic", since: "1.0.0", run: cmdExists,
+		summary: "Determines whether one or more keys exist."},
+	{name: "type", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast",
+		group: "generic", since: "1.0.0", run: cmdType,
+		summary: "Determines the type of value stored at a key."},
+	{name: "expire", arity: -3, first: 1, last: 1, step: 1, flags: "write fast",
+		group: "generic", since: "1.0.0", run: cmdExpire,
+		summary: "Sets the expiration time of a key in seconds."},
+	{name: "pexpire", arity: -3, first: 1, last: 1, step: 1, flags: "write fast",
+		group: "generic", since: "2.6.0", run: cmdPExpire,
+		summary: "Sets the expiration time of a key in milliseconds."},
+	{name: "expireat", arity: -3, first: 1, last: 1, step: 1, flags: "write fast",
+		group: "generic", since: "1.2.0", run: cmdExpireAt,
+		summary: "Sets the expiration time of a key to a Unix timestamp."},
+	{name: "pexpireat", arity: -3, first: 1, last: 1, step: 1, flags: "write fast",
+		group: "generic", since: "2.6.0", run: cmdPExpireAt,
+		summary: "Sets the expiration time of a key to a Unix milliseconds timestamp."},
+	{name: "ttl", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast",
+		group: "generic", since: "1.0.0", run: cmdTTL,
+		summary: "Returns the expiration time in seconds of a key."},
+	{name: "pttl", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast",
+		group: "generic", since: "2.6.0", run: cmdPTTL,
+		summary: "Returns the expiration time in milliseconds of a key."},
+	{name: "persist", arity: 2, first: 1, last: 1, step: 1, flags: "write fast",
+		group: "generic", since: "2.2.0", run: cmdPersist,
+		summary: "Removes the expiration time of a key."},
+	{name: "expiretime", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast",
+		group: "generic", since: "7.0.0", run: cmdExpireTime,
+		summary: "Returns when a key expires, in Unix seconds."},
+	{name: "pexpiretime", arity: 2, first: 1, last: 1, step: 1, flags: "readonly fast",
+		group: "generic", since: "7.0.0", run: cmdPExpireTime,
+		summary: "Returns when a key expires, in Unix milliseconds."},
+	{name: "touch", arity: -2, first: 1, last: -1, step: 1, flags: "readonly fast",
+		group: "generic", since: "3.2.1", run: cmdExists,
+		summary: "Returns how many of the keys exist."},
+	{name: "rename", arity: 3, first: 1, last: 2, step: 1, flags: "write",
+		group: "generic", since: "1.0.0", run: drafted(cmdRename),
+		summary: "Renames a key, and overwrites the destination."},
+	{name: "renamenx", arity: 3, first: 1, last: 2, step: 1, flags: "write fast",
+		group: "generic", since: "1.0.0", run: drafted(cmdRenameNX),
+		summary: "Renames a key if the destination does not exist."},
+	{name: "copy", arity: -3, first: 1, last: 2, step: 1, flags: "write denyoom",
+		group: "generic", since: "6.2.0", run: drafted(cmdCopy),
+		summary: "Copies a key with its expiry."},
+	{name: "randomkey", inMulti: barred, arity: 1, flags: "readonly",
+		group: "generic", since: "1.0.0", run: cmdRandomKey,
+		summary: "Returns a random key."},
+	{name: "keys", slow: true, arity: 2, flags: "readonly",
+		group: "generic", since: "1.0.0", run: cmdKeys,
+		summary: "Returns all key names that match a pattern."},
+	{name: "scan", slow: true, arity: -2, flags: "readonly",
+		group: "generic", since: "2.8.0", run: cmdScan,
+		summary: "Iterates over the key names in the database."},
+	{name: "dbsize", inMulti: barred, arity: 1, flags: "readonly fast",
+		group: "server", since: "1.0.0", run: cmdDBSize,
+		summary: "Returns the number of keys in the database."},
+	{name: "flushall", slow: true, arity: -1, flags: "write",
+		group: "server", since: "1.0.0", run: cmdFlushAll,
+		summary: "Removes all keys from all databases."},
+	{name: "flushdb", slow: true, arity: -1, flags: "write",
+		group: "server", since: "1.0.0", run: cmdFlushAll,
+		summary: "Remove all keys from the current database."},
 }
 
 // DEL counts what it deletes. Up to delBatch keys are deleted as one: all or none.
 func cmdDel(c *client, args [][]byte) {
-	if len(args) == 2 {
-		switch err := c.s.node.Delete(c.ctx, args[1], append(c.writes[:len(c.writes):len(c.writes)], kv.IfExists())...); {
-		case err == nil:
-			c.flag(true)
-		case errors.Is(err, kv.ErrConflict) && !errors.Is(err, kv.ErrUnconfirmed):
-			c.flag(false)
-		default:
-			c.failed(err)
+	switch {
+	case c.draft != nil:
+		n := 0
+		for _, key := range args[1:] {
+			e := c.draft.read(key)
+			n += btoi(e.exists)
+			e.remove()
+			c.draft.weigh(key)
 		}
-		return
+		c.int(int64(n))
+	case len(args) == 2:
+		c.deleteOne(args[1])
+	default:
+		c.deleteMany(args[1:])
 	}
+}
+
+func (c *client) deleteOne(key []byte) {
+	err := c.s.turns.pass(c.ctx, key, withOthers, func() error {
+		return c.s.node.Delete(c.ctx, key, append(slices.Clip(c.writes), kv.IfExists())...)
+	})
+	if err == nil || errors.Is(err, kv.ErrConflict) && !errors.Is(err, kv.ErrUnconfirmed) {
+		c.flag(err == nil)
+	} else {
+		c.failed(err)
+	}
+}
+
+func (c *client) deleteMany(keys [][]byte) {
 	n := int64(0)
-	for keys := args[1:]; len(keys) > 0; {
+	for len(keys) > 0 {
 		part, size := 0, 0
-		for part < len(keys) && part < delBatch && size < kv.MaxBatchSize/4 { // each key is named twice
+		// The batch names each key twice.
+		for part < len(keys) && part < delBatch && size < kv.MaxBatchSize/4 {
 			size += len(keys[part])
 			part++
 		}
-		deleted, err := c.deleteAll(keys[:part])
+		err := c.s.turns.passAll(c.ctx, keys[:part], withOthers, func() error {
+			deleted, err := c.deleteAll(keys[:part])
+			n += deleted
+			return err
+		})
 		if err != nil {
 			c.failed(err)
 			return
 		}
-		n += deleted
 		keys = keys[part:]
 	}
 	c.int(n)
@@ -76,6 +151,7 @@ func (c *client) deleteAll(keys [][]byte) (n int64, err error) {
 			it, err := c.s.node.Lookup(c.ctx, k, readOf(c.s)...)
 			switch {
 			case errors.Is(err, kv.ErrNotFound):
+				b.Require(k, kv.Version{}) // or DEL could take away half of a transaction
 			case err != nil:
 				return 0, err
 			default:
@@ -85,14 +161,27 @@ func (c *client) deleteAll(keys [][]byte) (n int64, err error) {
 			}
 		}
 		_, err = c.s.node.Write(c.ctx, &b, c.writes...)
-		if err == nil || !errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrUnconfirmed) || c.ctx.Err() != nil {
+		if !errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrUnconfirmed) ||
+			c.ctx.Err() != nil {
 			return n, err
 		}
 	}
 }
 
-// EXISTS counts a key as often as it is named.
+// EXISTS counts a key as often as it is named. It reads at one moment, within the limits of
+// GetMany, so that no transaction shows in part.
 func cmdExists(c *client, args [][]byte) {
+	if len(args) > 2 && c.draft == nil {
+		d := c.newDraft()
+		if d.readAll(args[1:], c.reads()); d.err != nil {
+			c.failed(d.err)
+			return
+		}
+		if d.snapshot {
+			c.draft = d
+			defer func() { c.draft = nil }()
+		}
+	}
 	n := int64(0)
 	for _, k := range args[1:] {
 		_, found, ok := c.get(k)
@@ -119,7 +208,8 @@ func cmdDBSize(c *client, _ [][]byte) { c.int(c.s.node.Status().Keys) }
 
 // FLUSHALL deletes what this node serves, slot by slot: what is written meanwhile may stay.
 func cmdFlushAll(c *client, args [][]byte) {
-	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "sync") && !strings.EqualFold(string(args[1]), "async") {
+	if len(args) > 2 ||
+		len(args) == 2 && keyword(args[1]) != "sync" && keyword(args[1]) != "async" {
 		c.fail(syntaxError)
 		return
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -10,12 +11,14 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/examples/internal/progressbar"
+	"github.com/hessonite/kv/kvhttp"
 )
 
 // picture is a cluster as it was a moment ago.
 type picture struct {
-	from    string            // who told
-	cluster map[string]string // CLUSTER INFO; nil of a server that stands alone
+	from    string                // who told
+	cluster map[string]string     // CLUSTER INFO; nil of a server that stands alone
+	report  *kvhttp.ClusterReport // nil also of an older server
 	nodes   []nodePicture
 }
 
@@ -62,10 +65,10 @@ func parseNode(line string) (nodePicture, error) {
 		return nodePicture{}, fmt.Errorf("malformed line of CLUSTER NODES: %.80q", line)
 	}
 	addr, rest, _ := strings.Cut(f[1], "@")
-	n := nodePicture{id: f[0], name: f[0][:min(len(f[0]), 8)], addr: addr, master: f[3], primary: strings.Contains(f[2], "master"), epoch: f[6],
-		slots: strings.Join(f[8:], ",")}
-	if strings.HasPrefix(addr, ":") {
-		n.addr = ""
+	n := nodePicture{id: f[0], name: f[0][:min(len(f[0]), 8)], master: f[3], epoch: f[6],
+		primary: strings.Contains(f[2], "master"), slots: strings.Join(f[8:], ",")}
+	if i := strings.LastIndex(addr, ":"); i > 0 {
+		n.addr = net.JoinHostPort(strings.Trim(addr[:i], "[]"), addr[i+1:])
 	}
 	if _, name, ok := strings.Cut(rest, "node="); ok {
 		n.name = name
@@ -87,7 +90,9 @@ func (w *watcher) node(n nodePicture, info string) nodePicture {
 		delete(w.last, n.addr)
 		return n
 	}
-	s := kv.SyncStatus{Running: true, Kind: "sync", Phase: n.info["node_state"], ETA: -1, TotalBytes: number(n.info["master_sync_total_bytes"]), ReadBytes: number(n.info["master_sync_read_bytes"])}
+	s := kv.SyncStatus{Running: true, Kind: "sync", Phase: n.info["node_state"], ETA: -1,
+		TotalBytes: number(n.info["master_sync_total_bytes"]),
+		ReadBytes:  number(n.info["master_sync_read_bytes"])}
 	s.Percent, _ = strconv.ParseFloat(n.info["master_sync_perc"], 64)
 	now := sample{s.ReadBytes, time.Now()}
 	if before, ok := w.last[n.addr]; ok && now.read >= before.read && now.at.After(before.at) {
@@ -109,35 +114,45 @@ func number(s string) int64 {
 	return n
 }
 
-// render draws the picture: a line for the cluster, one for each node, and a bar for each that
-// syncs.
+// render draws the picture: the verdict and the problems, a line for each node and each group, and
+// a bar for each sync.
 func (p *picture) render(now time.Time) string {
 	var b strings.Builder
-	if p.cluster == nil {
-		fmt.Fprintf(&b, "a server that stands alone, at %s, %s\n\n", p.from, now.Format(time.TimeOnly))
-	} else {
-		fmt.Fprintf(&b, "cluster %s, %s of 16384 slots served, %s nodes, %s groups, seen from %s at %s\n\n", strings.ToUpper(p.cluster["cluster_state"]),
-			p.cluster["cluster_slots_ok"], p.cluster["cluster_known_nodes"], p.cluster["cluster_size"], p.from, now.Format(time.TimeOnly))
+	b.WriteString(p.summary(now) + "\n" + p.table() + "\n")
+	for _, n := range p.nodes {
+		if n.slots != "" {
+			b.WriteString(fold(fmt.Sprintf("%s  epoch %s, offset %s, slots %s", n.name,
+				dash(n.epoch), dash(n.info["master_repl_offset"]), n.slots)))
+		}
+		if n.sync.Running {
+			b.WriteString(fold(n.name + "  " + progressbar.Line(n.sync)))
+		}
 	}
-	t := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(t, "NODE\tCLIENTS\tROLE\tSTATE\tEPOCH\tOFFSET\tLAG\tKEYS\tMEMORY\tSLOTS")
+	return b.String()
+}
+
+// table lists the nodes. It leaves out columns from the right until it fits.
+func (p *picture) table() string {
 	names := map[string]string{}
 	for _, n := range p.nodes {
 		names[n.id] = n.name
 	}
+	rows := [][]string{{"NODE", "CLIENTS", "ROLE", "STATE", "LAG", "KEYS", "MEMORY"}}
 	for _, n := range p.nodes {
-		fmt.Fprintln(t, strings.Join(p.row(n, names), "\t"))
+		rows = append(rows, p.row(n, names))
 	}
-	_ = t.Flush() // into memory
-	for _, n := range p.nodes {
-		if n.sync.Running {
-			fmt.Fprintf(&b, "\n%s  %s", n.name, progressbar.Line(n.sync))
+	const essential = 4
+	for n := len(rows[0]); ; n-- {
+		var b strings.Builder
+		t := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
+		for _, row := range rows {
+			fmt.Fprintln(t, strings.Join(row[:n], "\t"))
+		}
+		_ = t.Flush() // into memory
+		if text := fold(b.String()); text == b.String() || n == essential {
+			return text
 		}
 	}
-	if strings.HasSuffix(b.String(), "\n") {
-		return b.String()
-	}
-	return b.String() + "\n"
 }
 
 func (p *picture) row(n nodePicture, names map[string]string) []string {
@@ -151,14 +166,14 @@ func (p *picture) row(n nodePicture, names map[string]string) []string {
 		role = "-"
 	}
 	if n.info == nil {
-		return []string{n.name, dash(n.addr), role, "DOWN", n.epoch, "-", "-", "-", "-", dash(n.slots)}
+		return []string{n.name, dash(n.addr), role, "DOWN", "-", "-", "-"}
 	}
 	keys := "0"
 	if db, ok := n.info["db0"]; ok {
 		keys, _, _ = strings.Cut(strings.TrimPrefix(db, "keys="), ",")
 	}
-	return []string{n.name, dash(n.addr), role, dash(n.info["node_state"]), dash(n.epoch), dash(n.info["master_repl_offset"]), p.lag(n), keys,
-		progressbar.Bytes(max(number(n.info["used_memory_dataset"]), 0)), dash(n.slots)}
+	return []string{n.name, dash(n.addr), role, dash(n.info["node_state"]), p.lag(n), keys,
+		progressbar.Bytes(max(number(n.info["used_memory_dataset"]), 0))}
 }
 
 // lag is how many records a replica is behind, by what its primary says.

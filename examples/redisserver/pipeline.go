@@ -22,7 +22,8 @@ type pipeline struct {
 
 // plainSet reports whether a command is a SET without options.
 func plainSet(args [][]byte) bool {
-	return len(args) == 3 && len(args[0]) == 3 && args[0][0]|' ' == 's' && args[0][1]|' ' == 'e' && args[0][2]|' ' == 't'
+	return len(args) == 3 && len(args[0]) == 3 &&
+		args[0][0]|' ' == 's' && args[0][1]|' ' == 'e' && args[0][2]|' ' == 't'
 }
 
 // later takes a SET that others follow; false if it is to be carried out at once.
@@ -32,8 +33,11 @@ func (c *client) later(args [][]byte) bool {
 		return false
 	}
 	size := len(args[1]) + len(args[2])
-	if size > maxPipelineBytes/4 {
+	if size > maxPipelineBytes/4 || c.multi != nil {
 		return false
+	}
+	if len(p.pairs) == 0 {
+		c.find(args[0]) // for CLIENT LIST
 	}
 	if len(p.pairs) == maxPipeline || p.size+size > maxPipelineBytes {
 		c.settle()

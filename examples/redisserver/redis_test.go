@@ -24,7 +24,8 @@ func redisServer(t testing.TB, args ...string) (addr string) {
 	}
 	addr = l.Addr().String()
 	l.Close()
-	cmd := exec.Command("redis-server", append([]string{"--port", port(addr), "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()}, args...)...)
+	cmd := exec.Command("redis-server", append([]string{"--port", port(addr), "--bind", "127.0.0.1",
+		"--save", "", "--dir", t.TempDir()}, args...)...)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("%v (install redis-server)", err)
 	}
@@ -50,7 +51,8 @@ func TestRecordedReplies(t *testing.T) {
 		file string
 		args []string
 	}{
-		{"standalone.txt", nil}, {"resp3.txt", nil}, {"cluster.txt", []string{"--cluster-enabled", "yes"}},
+		{"standalone.txt", nil}, {"resp3.txt", nil}, {"strings.txt", nil}, {"multi.txt", nil},
+		{"cluster.txt", []string{"--cluster-enabled", "yes"}},
 	} {
 		t.Run(strings.TrimSuffix(tt.file, ".txt"), func(t *testing.T) {
 			addr := redisServer(t, tt.args...)
@@ -68,7 +70,8 @@ func TestRecordedReplies(t *testing.T) {
 				case *record:
 					steps[i].reply = reply
 				case reply != steps[i].reply && !excused(steps[i].line, reply, steps[i].reply):
-					t.Errorf("%s\n redis says %q\nrecorded is %q", steps[i].line, reply, steps[i].reply)
+					t.Errorf("%s\n redis says %q\nrecorded is %q",
+						steps[i].line, reply, steps[i].reply)
 				}
 			})
 			if *record {

@@ -14,12 +14,24 @@ import (
 )
 
 var replicationCommands = []command{
-	{name: "wait", arity: 3, slow: true, flags: "blocking", group: "generic", since: "3.0.0", summary: "Blocks until the asynchronous replication of all preceding write commands sent by the connection is completed.", run: cmdWait},
-	{name: "role", arity: 1, flags: "fast", group: "server", since: "2.8.12", summary: "Returns the replication role.", run: cmdRole},
-	{name: "replicaof", arity: 3, slow: true, flags: "admin", group: "server", since: "5.0.0", summary: "Configures a server as replica of another, or promotes it to a master.", run: cmdReplicaOf},
-	{name: "slaveof", arity: 3, slow: true, flags: "admin", group: "server", since: "1.0.0", summary: "Sets a Redis server as a replica of another, or promotes it to being a master.", run: cmdReplicaOf},
-	{name: "failover", arity: -1, slow: true, flags: "admin", group: "server", since: "6.2.0", summary: "Starts a coordinated failover from a server to one of its replicas.", run: cmdFailover},
-	{name: "cluster", arity: -2, slow: true, flags: "", group: "cluster", since: "3.0.0", summary: "A container for Redis Cluster commands.", run: cmdCluster},
+	{name: "wait", arity: 3, slow: true, flags: "blocking",
+		group: "generic", since: "3.0.0", run: cmdWait,
+		summary: "Blocks until replicas have the writes of this connection."},
+	{name: "role", arity: 1, flags: "fast",
+		group: "server", since: "2.8.12", run: cmdRole,
+		summary: "Returns the replication role."},
+	{name: "replicaof", arity: 3, slow: true, flags: "admin",
+		group: "server", since: "5.0.0", run: cmdReplicaOf,
+		summary: "Configures a server as replica of another, or promotes it to a master."},
+	{name: "slaveof", arity: 3, slow: true, flags: "admin",
+		group: "server", since: "1.0.0", run: cmdReplicaOf,
+		summary: "Sets a Redis server as a replica of another, or promotes it to being a master."},
+	{name: "failover", arity: -1, slow: true, flags: "admin",
+		group: "server", since: "6.2.0", run: cmdFailover,
+		summary: "Starts a coordinated failover from a server to one of its replicas."},
+	{name: "cluster", arity: -2, slow: true,
+		group: "cluster", since: "3.0.0", subs: clusterCommands, run: cmdCluster,
+		summary: "A container for Redis Cluster commands."},
 }
 
 // WAIT replicas milliseconds: how many replicas have the last write of this connection.
@@ -38,7 +50,9 @@ func cmdWait(c *client, args [][]byte) {
 		c.fail("ERR timeout is negative")
 		return
 	case c.s.node.Status().Role == replica.RoleReplica:
-		c.fail("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
+		c.fail("ERR WAIT cannot be used with replica instances. Please also note that since " +
+			"Redis 4.0 if a replica is configured to be writable (which is not the default) " +
+			"writes to replicas are just local and are not propagated.")
 		return
 	}
 	n, role := int64(0), replica.RolePrimary
@@ -59,7 +73,8 @@ func cmdWait(c *client, args [][]byte) {
 		})
 	})
 	if role == replica.RoleReplica {
-		c.fail("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
+		c.fail("UNBLOCKED force unblock from blocking operation, " +
+			"instance state changed (master -> replica?)")
 		return
 	}
 	c.int(n)
@@ -103,7 +118,8 @@ func cmdRole(c *client, _ [][]byte) {
 func cmdReplicaOf(c *client, args [][]byte) {
 	s := c.s
 	if !s.cfg.clustered() {
-		c.fail("ERR start the server with -bootstrap or -join: a server that stands alone has nobody to follow")
+		c.fail("ERR start the server with -bootstrap or -join: " +
+			"a server that stands alone has nobody to follow")
 		return
 	}
 	if strings.EqualFold(string(args[1]), "no") && strings.EqualFold(string(args[2]), "one") {
@@ -119,7 +135,9 @@ func cmdReplicaOf(c *client, args [][]byte) {
 		c.fail("ERR no node of this cluster has told that its clients connect there")
 		return
 	}
-	c.ordered(func(ctx context.Context) error { return s.node.Replicate(ctx, string(id), kv.Async()) })
+	c.ordered(func(ctx context.Context) error {
+		return s.node.Replicate(ctx, string(id), kv.Async())
+	})
 }
 
 // ordered carries an operator's command out, within orderTimeout, and answers OK when it has
@@ -220,9 +238,11 @@ func cmdFailover(c *client, args [][]byte) {
 	case len(s.node.Status().Replicas) == 0:
 		c.fail("ERR FAILOVER requires connected replicas.")
 	case o.force && o.to == "":
-		c.fail("ERR FAILOVER with force option requires both a timeout and target HOST and IP options.")
+		c.fail("ERR FAILOVER with force option requires both a timeout " +
+			"and target HOST and IP options.")
 	case o.force:
-		c.fail("ERR a primary never hands over to a replica that lacks acknowledged writes: order CLUSTER FAILOVER FORCE there")
+		c.fail("ERR a primary never hands over to a replica that lacks acknowledged writes: " +
+			"order CLUSTER FAILOVER FORCE there")
 	default:
 		to := cluster.NodeID("")
 		if o.to != "" {
@@ -232,6 +252,8 @@ func cmdFailover(c *client, args [][]byte) {
 				return
 			}
 		}
-		c.done(s.orders.run(c.ctx, o.timeout, func(ctx context.Context) error { return s.node.HandOver(ctx, string(to)) }))
+		c.done(s.orders.run(c.ctx, o.timeout, func(ctx context.Context) error {
+			return s.node.HandOver(ctx, string(to))
+		}))
 	}
 }

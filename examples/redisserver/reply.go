@@ -4,8 +4,10 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/tidwall/redcon"
 )
 
@@ -24,6 +26,8 @@ type reply struct {
 	proto int
 	out   []byte
 	err   error // of the connection: nothing is sent any more
+	held  bool  // the replies are those of a draft, and must not be sent
+	sent  *atomic.Int64
 }
 
 // flush sends what is there, piece by piece: a client that takes nothing for too long is left, a
@@ -32,9 +36,10 @@ func (r *reply) flush() error {
 	for out := r.out; len(out) > 0 && r.err == nil; {
 		piece := out[:min(len(out), maxPiece)]
 		n, before := r.busy.begin(sending)
+		r.sent.Add(int64(len(piece)))
 		_, r.err = r.conn.Write(piece)
 		if !r.busy.end(n, before) && r.err == nil {
-			r.err = os.ErrDeadlineExceeded // at the last moment; the connection may not take the next one
+			r.err = os.ErrDeadlineExceeded // the connection may not take the next piece
 		}
 		out = out[len(piece):]
 	}
@@ -47,10 +52,19 @@ func (r *reply) flush() error {
 // wrote sends what has become much.
 func (r *reply) wrote(out []byte) {
 	if r.out = out; len(out) >= maxPending {
-		_ = r.flush() // the next read fails as well
+		r.spill()
 	}
 }
 
+func (r *reply) spill() {
+	if !r.held {
+		_ = r.flush() // the next read fails as well
+	} else if len(r.out) > maxDraft {
+		r.out, r.err = r.out[:0], kv.ErrTooLarge
+	}
+}
+
+func (r *reply) raw(b []byte)    { r.wrote(append(r.out, b...)) }
 func (r *reply) ok()             { r.simple("OK") }
 func (r *reply) simple(s string) { r.wrote(redcon.AppendString(r.out, s)) }
 func (r *reply) bulk(s string)   { r.wrote(redcon.AppendBulkString(r.out, s)) }
@@ -69,6 +83,15 @@ func (r *reply) null() {
 		return
 	}
 	r.wrote(redcon.AppendNull(r.out))
+}
+
+// nullArray is null where an array was expected.
+func (r *reply) nullArray() {
+	if r.proto >= 3 {
+		r.null()
+		return
+	}
+	r.header('*', -1)
 }
 
 // dict begins a map of so many pairs: for each, write the key and the value.

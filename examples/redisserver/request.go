@@ -13,16 +13,16 @@ import (
 // and for hostile clients after it. (The parser of redcon, which this server encodes replies with,
 // knows none, and a single packet can end the process.)
 const (
-	maxRequest   = kv.MaxValueSize + kv.MaxKeySize + 64<<10 // of one command, all words: the largest value, its key and what stands around them
+	maxRequest   = kv.MaxValueSize + kv.MaxKeySize + 64<<10 // all words of one command
 	maxWords     = 1 << 20
-	maxLine      = 64 << 10 // of a command in one line, as telnet sends it, and of the numbers in front of words
+	maxLine      = 64 << 10 // of an inline command, and of the numbers in front of words
 	wordOverhead = 16       // what a word costs beside its bytes
 
 	strangerWords = 10 // before the password is given, as in Redis
 	strangerBytes = 16 << 10
 
 	firstRead, leastRead = 16 << 10, 4 << 10 // room for what comes
-	growth               = 1 << 20           // memory is taken as bytes come, not as they are announced
+	growth               = 1 << 20           // memory is taken as bytes come
 	keptBuffer           = 1 << 20           // of a client, between two commands
 	keptWords            = 1 << 10
 )
@@ -47,6 +47,8 @@ type requests struct {
 	size  int // of the words so far
 	left  int // words; 0: its first line was not read
 	next  int // size of the word whose line was read; -1: it was not
+
+	received int64 // bytes that the server has not counted yet
 
 	words [][]byte
 	text  []byte // words that came in lines, without quotes and escapes
@@ -88,6 +90,7 @@ func (r *requests) look() error {
 	}
 	n, err := r.in.Read(r.buf[len(r.buf):cap(r.buf)])
 	if r.buf = r.buf[:len(r.buf)+n]; n > 0 {
+		r.received += int64(n)
 		return nil // an error comes again
 	}
 	return err

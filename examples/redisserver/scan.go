@@ -63,6 +63,22 @@ func cmdKeys(c *client, args [][]byte) {
 	c.values(keys)
 }
 
+// RANDOMKEY picks among the first keys that follow a random slot.
+func cmdRandomKey(c *client, _ [][]byte) {
+	for _, from := range []cluster.Slot{rand.N[cluster.Slot](cluster.NumSlots), 0} {
+		keys, _, err := c.s.scan(c.ctx, from, nil, scanning{count: 16})
+		if err != nil {
+			c.failed(err)
+			return
+		}
+		if len(keys) > 0 {
+			c.value(keys[rand.N(len(keys))])
+			return
+		}
+	}
+	c.null()
+}
+
 // cursors remember where scans are within a slot. Redis' cursors are numbers of 64 bits, a place
 // within a slot is a key: the upper 16 bits of a cursor say the slot (plus one), the lower ones
 // which of the last keys that are remembered it stands behind. A cursor that is forgotten goes back
@@ -171,7 +187,9 @@ func cmdScan(c *client, args [][]byte) {
 }
 
 // scan looks at so many entries, from a place on, and says where it stopped: 0 at the end.
-func (s *server) scan(ctx context.Context, from cluster.Slot, after []byte, o scanning) (keys [][]byte, next uint64, err error) {
+func (s *server) scan(
+	ctx context.Context, from cluster.Slot, after []byte, o scanning,
+) (keys [][]byte, next uint64, err error) {
 	seen, own := 0, s.ownData()
 	for slot := range s.ownSlots().All() {
 		if slot < from {

@@ -186,7 +186,8 @@ func start(t testing.TB, args ...string) *running {
 	if err != nil {
 		t.Fatalf("%v: %v", args, err)
 	}
-	if _, err := fmt.Sscanf(line, "ready id=%s listen=%s peer=%s", &r.id, &r.addr, &r.peer); err != nil {
+	_, err = fmt.Sscanf(line, "ready id=%s listen=%s peer=%s", &r.id, &r.addr, &r.peer)
+	if err != nil {
 		t.Fatalf("%q: %v", line, err)
 	}
 	_, r.web, _ = strings.Cut(strings.TrimSpace(line), "http=")
@@ -210,14 +211,14 @@ func TestReplies(t *testing.T) {
 	}{
 		{"standalone.txt", nil},
 		{"resp3.txt", nil},
+		{"strings.txt", nil},
+		{"multi.txt", nil},
 		{"cluster.txt", []string{"-bootstrap", "-id", "n1"}},
 	} {
 		t.Run(strings.TrimSuffix(tt.file, ".txt"), func(t *testing.T) {
 			s := start(t, tt.args...)
 			if len(tt.args) > 0 {
-				if r := talkTo(t, s.addr).do(t, "cluster", "addslotsrange", "0", "16383"); r != "+OK\r\n" {
-					t.Fatal(r)
-				}
+				expect(t, s.addr, okReply, "cluster", "addslotsrange", "0", "16383")
 			}
 			steps := readScript(t, tt.file)
 			play(t, s.addr, steps, func(i int, reply string) {
@@ -237,10 +238,12 @@ func excused(line, got, want string) bool {
 	switch {
 	case strings.HasPrefix(line, "> hello"): // the version and the connection's number
 		return got[0] == want[0] && strings.Count(got, "\r\n") == strings.Count(want, "\r\n")
-	case strings.HasPrefix(line, "> command info get"): // the same but for categories and key specifications, which this server does not describe
-		return strings.HasPrefix(got, "*1\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:1\r\n")
+	case strings.HasPrefix(line, "> command info get"): // categories and key specifications
+		return strings.HasPrefix(got,
+			"*1\r\n*10\r\n$3\r\nget\r\n:2\r\n*2\r\n+readonly\r\n+fast\r\n:1\r\n:1\r\n:1\r\n")
 	case strings.HasPrefix(line, "> role"): // the offset
-		return strings.HasPrefix(got, "*3\r\n$6\r\nmaster\r\n:") && strings.HasSuffix(got, "*0\r\n")
+		return strings.HasPrefix(got, "*3\r\n$6\r\nmaster\r\n:") &&
+			strings.HasSuffix(got, "*0\r\n")
 	}
 	return false
 }

@@ -49,7 +49,7 @@ type server struct {
 	address string       // that clients are told
 
 	ending     atomic.Bool     // it was told to end
-	sendsOn    atomic.Bool     // clients are sent to the primary, also those that a replica may answer
+	sendsOn    atomic.Bool     // all clients are sent to the primary
 	leaving    atomic.Int32    // how connections are closed
 	ctx        context.Context // ends when the server does
 	cancel     context.CancelFunc
@@ -61,6 +61,7 @@ type server struct {
 	readStale []kv.ReadOption // of a client that has said READONLY
 	nextID    atomic.Int64
 	cursors   cursors
+	census    atomic.Pointer[census]
 	turns     turnstile
 	orders    orders
 	saves     saves
@@ -99,35 +100,44 @@ func open(ctx context.Context, cfg config, log hclog.Logger) (s *server, err err
 			return s, fmt.Errorf("-http: %w", err)
 		}
 	}
-	o := kv.Options{ID: cfg.id, Logger: log, MinInSync: cfg.minInSync, SyncBytesPerSecond: cfg.syncRate,
-		SyncPatience: cfg.syncPatience, MaxMemory: cfg.maxMemory}
+	return s, s.openNode(ctx)
+}
+
+func (s *server) openNode(ctx context.Context) (err error) {
+	cfg := &s.cfg
+	o := kv.Options{ID: cfg.id, Logger: s.log, MinInSync: cfg.minInSync, MaxMemory: cfg.maxMemory,
+		SyncBytesPerSecond: cfg.syncRate, SyncPatience: cfg.syncPatience, Sync: cfg.sync,
+		LinkTimeout: cfg.linkTimeout, LagTimeout: cfg.lagTimeout, StatusURL: s.statusURL()}
 	if cfg.dir != "" {
 		o.Dir = filepath.Join(cfg.dir, "data")
-		if err := os.MkdirAll(cfg.dir, 0o700); err != nil { // a node that does not vote keeps the voters there before it opens its data
-			return s, fmt.Errorf("-dir: %w", err)
+		// A node that does not vote keeps the voters there before it opens its data.
+		if err := os.MkdirAll(cfg.dir, 0o700); err != nil {
+			return fmt.Errorf("-dir: %w", err)
 		}
 		if err := removeUnfinished(cfg.dir); err != nil {
-			return s, err
+			return err
 		}
 	}
 	if cfg.clustered() {
 		if err := s.enter(ctx); err != nil {
-			return s, err
+			return err
 		}
 		o.Transport, o.Coordinator = s.transport, s.coordinator
 	}
 	if s.node, err = kv.Open(ctx, o); err != nil {
-		return s, err
+		return err
 	}
 	if s.web != nil {
 		s.pages = s.makePages(s.node) // now: it shows the transitions since then
 	}
 	if s.peers != nil {
-		s.peers.serveHandOver(func(ctx context.Context, to cluster.NodeID) error { return s.node.HandOver(ctx, string(to)) })
+		s.peers.serveHandOver(func(ctx context.Context, to cluster.NodeID) error {
+			return s.node.HandOver(ctx, string(to))
+		})
 		s.peers.handle(importProtocol, s.serveImport)
 		s.peers.follow(s.coordinator, cluster.NodeID(cfg.id))
 	}
-	return s, nil
+	return nil
 }
 
 func listen(addr string, secure *tls.Config) (net.Listener, error) {
@@ -138,8 +148,7 @@ func listen(addr string, secure *tls.Config) (net.Listener, error) {
 	return tls.NewListener(l, secure), nil
 }
 
-// enter opens transport and coordinator, and makes a new voter one.
-func (s *server) enter(ctx context.Context) (err error) {
+func (s *server) openTransport() (err error) {
 	at := s.cfg.peer
 	if at == "" {
 		host, port, err := net.SplitHostPort(s.clients.Addr().String())
@@ -148,13 +157,18 @@ func (s *server) enter(ctx context.Context) (err error) {
 		}
 		n, err := strconv.Atoi(port)
 		if err != nil || n+peerDistance > 65535 {
-			return fmt.Errorf("-peer is missing: port %s and %d more is no port", port, peerDistance)
+			return fmt.Errorf("-peer is missing: port %s and %d more is no port",
+				port, peerDistance)
 		}
 		at = net.JoinHostPort(host, strconv.Itoa(n+peerDistance))
 	}
-	o := transport.TCPOptions{NodeID: cluster.NodeID(s.cfg.id), ClusterID: s.cfg.cluster, Advertise: s.cfg.announcePeer, Logger: s.log}
+	o := transport.TCPOptions{NodeID: cluster.NodeID(s.cfg.id), ClusterID: s.cfg.cluster,
+		Advertise: s.cfg.announcePeer, Logger: s.log,
+		// A silent stream has to outlast the link on it.
+		IdleTimeout: max(transport.DefaultIdleTimeout, s.cfg.linkTimeout+2*time.Second)}
 	if s.cfg.tlsCert != "" {
-		o.TLSFiles = transport.TLSFiles{CertFile: s.cfg.tlsCert, KeyFile: s.cfg.tlsKey, CAFile: s.cfg.tlsCA}
+		o.TLSFiles = transport.TLSFiles{CertFile: s.cfg.tlsCert, KeyFile: s.cfg.tlsKey,
+			CAFile: s.cfg.tlsCA}
 	}
 	if s.transport, err = transport.ListenTCP(at, o); err != nil {
 		if op := (*net.OpError)(nil); errors.As(err, &op) {
@@ -162,12 +176,22 @@ func (s *server) enter(ctx context.Context) (err error) {
 		}
 		return err
 	}
+	return nil
+}
+
+// enter opens transport and coordinator, and makes a new voter one.
+func (s *server) enter(ctx context.Context) (err error) {
+	if err := s.openTransport(); err != nil {
+		return err
+	}
 	self := consensus.Peer{ID: s.cfg.id, Addr: s.transport.Addr()}
 	s.peers = newDirectory(s.transport, s.address, s.log)
 	s.peers.secure = s.cfg.tlsCert != ""
 	s.peers.serve()
-	c := consensus.Options{ID: s.cfg.id, Transport: s.transport, Voter: s.cfg.voter, ManualFailover: !s.cfg.autoFailover, Logger: s.log,
-		Seeds: s.cfg.join}
+	c := consensus.Options{ID: s.cfg.id, Transport: s.transport, Voter: s.cfg.voter,
+		ManualFailover: !s.cfg.autoFailover, Logger: s.log, Seeds: s.cfg.join,
+		Cluster: cluster.Options{Lease: s.cfg.lease},
+		Timing:  consensus.Timing{Heartbeat: s.cfg.heartbeat}}
 	if c.Peers, err = s.firstVoters(ctx, self); err != nil {
 		return err
 	}

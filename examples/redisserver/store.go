@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"math"
-	"strconv"
 
 	"github.com/hessonite/kv"
 )
@@ -38,17 +36,11 @@ type fallback struct{ s *server }
 func (f fallback) Add(
 	ctx context.Context, key []byte, by int64, opts ...kv.WriteOption,
 ) (sum int64, err error) {
-	_, err = f.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
-		n, err := parseInt(old.Value)
-		switch {
-		case err != nil && old.Exists():
-			return kv.ErrNotInteger
-		case by > 0 && n > math.MaxInt64-by, by < 0 && n < math.MinInt64-by:
-			return kv.ErrOverflow
-		}
-		sum = n + by
-		b.Set(key, strconv.AppendInt(nil, sum, 10), kv.KeepTTL())
-		return nil
+	_, err = f.Update(ctx, key, func(old kv.Item, b *kv.Batch) (err error) {
+		e := cellOf(old)
+		sum, err = e.add(by)
+		e.writeTo(b, key)
+		return err
 	}, opts...)
 	return sum, err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 )
@@ -18,7 +19,9 @@ type command struct {
 	group   string
 	since   string
 	summary string
-	write   bool // one of the flags
+	write   bool // it may change keys
+	inMulti inMulti
+	subs    subcommands
 	run     func(c *client, args [][]byte)
 }
 
@@ -31,7 +34,7 @@ func (c *command) min() int {
 
 // keys are the keys among the words of the command.
 func (c *command) keys(args [][]byte) [][]byte {
-	if c.first == 0 || c.first == c.last {
+	if c.first == 0 {
 		return nil
 	}
 	last := c.last
@@ -55,53 +58,62 @@ var (
 )
 
 func init() {
-	for _, c := range slices.Concat(connectionCommands, stringCommands, keyCommands, serverCommands, replicationCommands) {
-		c.write = strings.Contains(c.flags, "write")
+	for _, c := range slices.Concat(connectionCommands, stringCommands, keyCommands, serverCommands,
+		replicationCommands, transactionCommands) {
+		c.write = c.write || strings.Contains(c.flags, "write")
 		commands[c.name] = &c
 		names = append(names, c.name)
 	}
 	slices.Sort(names)
 }
 
-// COMMAND [COUNT | LIST | DOCS [name …] | INFO [name …] | GETKEYS command …]
+var commandCommands = subcommands{
+	"count":   {0, 0, func(c *client, _ [][]byte) { c.int(int64(len(names))) }, ""},
+	"list":    {0, -1, commandList, "[FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <glob>)]"},
+	"docs":    {0, -1, commandDocs, "<name> [<name> ...]"},
+	"info":    {0, -1, commandInfo, "[<name> ...]"},
+	"getkeys": {2, -1, (*client).getKeys, "<command> <arg> [<arg> ...]"},
+}
+
 func cmdCommand(c *client, args [][]byte) {
 	if len(args) == 1 {
-		c.array(len(names))
-		for _, n := range names {
-			c.describe(commands[n])
-		}
+		commandInfo(c, nil)
 		return
 	}
-	switch sub := strings.ToLower(string(args[1])); sub {
-	case "count":
-		if len(args) > 2 {
-			c.wrongNumber("command|count")
-			return
+	commandCommands.run(c, args)
+}
+
+func commandInfo(c *client, args [][]byte) {
+	asked := named(args)
+	c.array(len(asked))
+	for _, n := range asked {
+		if cmd := commands[n]; cmd != nil {
+			c.describe(cmd)
+		} else {
+			c.null()
 		}
-		c.int(int64(len(names)))
-	case "list":
-		c.bulks(names...)
-	case "docs":
-		c.docs(named(args[2:]))
-	case "info":
-		asked := named(args[2:])
-		c.array(len(asked))
-		for _, n := range asked {
-			if cmd := commands[n]; cmd != nil {
-				c.describe(cmd)
-			} else {
-				c.null()
-			}
-		}
-	case "getkeys":
-		if len(args) < 4 {
-			c.wrongNumber("command|getkeys")
-			return
-		}
-		c.getKeys(args[2:])
-	default:
-		c.noSubcommand(args)
 	}
+}
+
+func commandList(c *client, args [][]byte) {
+	if len(args) == 0 {
+		c.bulks(names...)
+		return
+	}
+	if len(args) != 3 || keyword(args[0]) != "filterby" ||
+		!slices.Contains([]string{"module", "aclcat", "pattern"}, keyword(args[1])) {
+		c.fail(syntaxError)
+		return
+	}
+	var found []string
+	by, want := keyword(args[1]), bytes.ToLower(args[2])
+	for _, n := range names {
+		if by == "pattern" && match(want, []byte(n)) ||
+			by == "aclcat" && slices.Contains(commands[n].categories(), keyword(want)) {
+			found = append(found, n)
+		}
+	}
+	c.bulks(found...)
 }
 
 // named are the names in the words, all commands if there are none.
@@ -127,15 +139,44 @@ func (c *client) describe(cmd *command) {
 	c.int(int64(cmd.first))
 	c.int(int64(cmd.last))
 	c.int(int64(cmd.step))
-	c.set(1)
-	c.simple("@" + cmd.group)
-	c.array(0) // tips
-	c.array(0) // key specifications
-	c.array(0) // subcommands
+	categories := cmd.categories()
+	c.set(len(categories))
+	for _, name := range categories {
+		c.simple("@" + name)
+	}
+	c.set(0) // tips
+	c.set(0) // key specifications
+	c.set(0) // subcommands
 }
 
-func (c *client) docs(asked []string) {
-	asked = slices.DeleteFunc(slices.Clone(asked), func(n string) bool { return commands[n] == nil })
+// categories returns those of Redis' access lists that follow from the group and the flags.
+func (c *command) categories() (all []string) {
+	for _, word := range append(strings.Fields(c.flags), c.group) {
+		switch word {
+		case "write", "fast", "admin", "blocking", "string", "connection":
+			all = append(all, word)
+		case "readonly":
+			all = append(all, "read")
+		case "generic":
+			all = append(all, "keyspace")
+		case "transactions":
+			all = append(all, "transaction")
+		}
+	}
+	if !slices.Contains(all, "fast") {
+		all = append(all, "slow")
+	}
+	return all
+}
+
+// COMMAND DOCS needs names. If redis-cli gets the whole list, it drops its own help and its hints,
+// which are better.
+func commandDocs(c *client, args [][]byte) {
+	if len(args) == 0 {
+		c.fail("ERR name the commands; COMMAND LIST shows them")
+		return
+	}
+	asked := slices.DeleteFunc(named(args), func(n string) bool { return commands[n] == nil })
 	c.dict(len(asked))
 	for _, n := range asked {
 		cmd := commands[n]
@@ -157,22 +198,13 @@ func (c *client) getKeys(args [][]byte) {
 	case cmd.first == 0:
 		c.fail("ERR The command has no key arguments")
 	default:
-		one := *cmd
-		if one.first == one.last { // keys leaves out what needs no check
-			c.bulks(string(args[one.first]))
-			return
-		}
-		keys := one.keys(args)
-		c.values(keys)
+		c.values(cmd.keys(args))
 	}
 }
 
 // wrongNumber is the answer to too few or too many words.
-func (c *client) wrongNumber(name string) {
-	c.fail("ERR wrong number of arguments for '" + name + "' command")
+func wrongNumber(name string) string {
+	return "ERR wrong number of arguments for '" + name + "' command"
 }
 
-// noSubcommand is the answer to a word that a command does not know.
-func (c *client) noSubcommand(args [][]byte) {
-	c.fail("ERR unknown subcommand '" + clean(args[1][:min(len(args[1]), 128)]) + "'. Try " + strings.ToUpper(string(args[0])) + " HELP.")
-}
+func (c *client) wrongNumber(name string) { c.fail(wrongNumber(name)) }

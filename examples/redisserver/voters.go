@@ -24,9 +24,11 @@ const (
 	voterTimeout = 10 * time.Second
 	votersPause  = 200 * time.Millisecond // between two tries
 	votersEvery  = 10 * time.Second       // to notice that others have come or moved
-	votersFile   = "voters.json"          // below -dir: the voters when this node last heard of them, itself among them if it ever was one
-	clusterFile  = "cluster.id"           // below -dir: which cluster this node has served; it follows no other
-	votesDir     = "raft"                 // below -dir: what this node has voted
+
+	// Below -dir.
+	votersFile  = "voters.json" // the last known voters, and this node if it ever was one
+	clusterFile = "cluster.id"  // which cluster this node has served; it follows no other
+	votesDir    = "raft"        // what this node has voted
 )
 
 // firstVoters are whom the coordinator asks at first. Of a voter without state of its own they must
@@ -38,16 +40,20 @@ func (s *server) firstVoters(ctx context.Context, self consensus.Peer) ([]consen
 		return nil, err
 	}
 	s.peers.fresh.Store(len(saved) == 0)
-	s.voted = slices.ContainsFunc(saved, func(p consensus.Peer) bool { return p.ID == self.ID })
+	s.voted = isAmong(saved, self.ID)
 	others := func(all []consensus.Peer) []consensus.Peer {
-		return slices.DeleteFunc(slices.Clone(all), func(p consensus.Peer) bool { return p.ID == self.ID })
+		return slices.DeleteFunc(slices.Clone(all),
+			func(p consensus.Peer) bool { return p.ID == self.ID })
 	}
 	switch kept := s.keptVotes(); {
+	case s.cfg.voter && kept && s.voted && len(saved) == 1: // as kvctl recover leaves it
+		return saved, nil
 	case !s.cfg.bootstrap:
 	case len(saved) > 0 && kept:
 		return saved, nil
 	case len(saved) > 0 && len(others(saved)) == 0:
-		return nil, fmt.Errorf("%s was its cluster's only voter, and %s is gone: put it back; or remove %s to found another cluster", self.ID, votesDir, votersFile)
+		return nil, fmt.Errorf("%s was its cluster's only voter, and %s is gone: "+
+			"put it back; or remove %s to found another cluster", self.ID, votesDir, votersFile)
 	case len(saved) > 0:
 		return others(saved), nil
 	case len(s.cfg.join) == 0:
@@ -59,7 +65,8 @@ func (s *server) firstVoters(ctx context.Context, self consensus.Peer) ([]consen
 		}
 		return others(voters), err
 	}
-	if saved = others(saved); len(saved) > 0 { // the others may all be starting as well: nobody waits for anybody
+	// The others may all be starting as well: nobody waits for anybody.
+	if saved = others(saved); len(saved) > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, seedTimeout)
 		defer cancel()
@@ -68,7 +75,7 @@ func (s *server) firstVoters(ctx context.Context, self consensus.Peer) ([]consen
 	switch voters = others(voters); {
 	case err == nil && len(voters) > 0:
 		for _, p := range saved { // those of -join may have founded another cluster
-			if !slices.ContainsFunc(voters, func(v consensus.Peer) bool { return v.ID == p.ID }) {
+			if !isAmong(voters, p.ID) {
 				voters = append(voters, p)
 			}
 		}
@@ -79,9 +86,14 @@ func (s *server) firstVoters(ctx context.Context, self consensus.Peer) ([]consen
 		}
 		return saved, nil
 	case err == nil:
-		err = fmt.Errorf("join: %s is the cluster's only voter: start it with -bootstrap, and with the -dir that it had", self.ID)
+		err = fmt.Errorf("join: %s is the cluster's only voter: "+
+			"start it with -bootstrap, and with the -dir that it had", self.ID)
 	}
 	return nil, err
+}
+
+func isAmong(voters []consensus.Peer, id string) bool {
+	return slices.ContainsFunc(voters, func(p consensus.Peer) bool { return p.ID == id })
 }
 
 // keptVotes reports whether what this node has voted is there.
@@ -103,7 +115,8 @@ func (s *server) savedVoters() (voters []consensus.Peer, err error) {
 		voters, err = parseVoters(b)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; it may be removed if -join names a server that is up", votersFile, err)
+		return nil, fmt.Errorf("%s: %w; it may be removed if -join names a server that is up",
+			votersFile, err)
 	}
 	return voters, nil
 }
@@ -132,7 +145,8 @@ func parseVoters(b []byte) (voters []consensus.Peer, err error) {
 
 func checkVoters(voters []consensus.Peer) error {
 	for _, v := range voters {
-		if v.ID == "" || len(v.ID) > cluster.MaxNodeID || v.Addr == "" || len(v.Addr) > cluster.MaxAddr {
+		if v.ID == "" || len(v.ID) > cluster.MaxNodeID ||
+			v.Addr == "" || len(v.Addr) > cluster.MaxAddr {
 			return errors.New("malformed voter")
 		}
 	}
@@ -170,18 +184,20 @@ func (s *server) followVoters(self consensus.Peer, settled chan<- struct{}) {
 	var saved []consensus.Peer
 	for first := true; s.ctx.Err() == nil; {
 		voters, err := s.askVoters()
-		listed := slices.ContainsFunc(voters, func(p consensus.Peer) bool { return p.ID == self.ID })
+		listed := isAmong(voters, self.ID)
 		switch {
 		case err != nil || !s.cfg.voter || slices.Contains(voters, self):
 			s.voted = s.voted || listed
 		case s.voted && !listed:
 			if first {
-				s.log.Warn("this server was forgotten as a voter and votes no more; for another voter start a server with another -id and an empty -dir", "id", self.ID)
+				s.log.Warn("this server was forgotten as a voter and votes no more; for another "+
+					"voter start a server with another -id and an empty -dir", "id", self.ID)
 			}
 			voters = append(voters, self) // so that the next start knows it too
 		default:
 			if err = s.addVoter(self); errors.Is(err, consensus.ErrStateLost) {
-				s.log.Warn("this server does not vote; start one with another -id and an empty -dir for that", "id", self.ID, "error", err)
+				s.log.Warn("this server does not vote; start one with another -id "+
+					"and an empty -dir for that", "id", self.ID, "error", err)
 				s.voted, err = true, nil
 			}
 			voters = nil // look again
@@ -223,7 +239,7 @@ func (s *server) addVoter(p consensus.Peer) error {
 // dropVoter takes a forgotten node out of the voters, if it is one.
 func (s *server) dropVoter(ctx context.Context, id cluster.NodeID) error {
 	voters, err := s.coordinator.Voters(ctx)
-	if err != nil || !slices.ContainsFunc(voters, func(p consensus.Peer) bool { return p.ID == string(id) }) {
+	if err != nil || !isAmong(voters, string(id)) {
 		return err
 	}
 	return s.coordinator.RemoveVoter(ctx, string(id))

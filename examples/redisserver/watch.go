@@ -22,8 +22,8 @@ const (
 	clearBelow  = "\x1b[J"
 )
 
-// watcher shows a cluster in a terminal. It asks the servers what redis-cli would ask them: CLUSTER
-// NODES and INFO.
+// watcher shows a cluster in a terminal. It asks at the ports for clients: CLUSTER REPORT for the
+// verdict, and CLUSTER NODES and INFO for the table.
 type watcher struct {
 	options redis.Options // of each connection, but the address
 	known   []string      // addresses of clients, those given first
@@ -32,11 +32,12 @@ type watcher struct {
 }
 
 // watch is the program with the argument "status": it returns the exit status. 1: no server
-// answers.
+// answers, or a single look finds that somebody has to act.
 func watch(ctx context.Context, args []string, out, errs io.Writer) int {
 	f := flag.NewFlagSet("redisserver status", flag.ContinueOnError)
 	f.SetOutput(errs)
-	addrs := f.String("addr", "127.0.0.1:7001", "addresses for clients of one server or more, with commas between; the others are found")
+	addrs := f.String("addr", "127.0.0.1:7001",
+		"addresses for clients of one server or more, with commas between; the others are found")
 	every := f.Duration("every", time.Second, "time between two looks")
 	once := f.Bool("once", false, "look once (as when the output is no terminal)")
 	password := f.String("password", os.Getenv("REDISSERVER_PASSWORD"), "password of the servers")
@@ -47,7 +48,8 @@ func watch(ctx context.Context, args []string, out, errs io.Writer) int {
 		return 2
 	}
 	if *every <= 0 || f.NArg() > 0 {
-		fmt.Fprintln(errs, "redisserver: -every must be above zero, and there are no arguments but flags")
+		fmt.Fprintln(errs,
+			"redisserver: -every must be above zero, and there are no arguments but flags")
 		return 2
 	}
 	known, err := statusAddresses(f, *addrs)
@@ -56,9 +58,10 @@ func watch(ctx context.Context, args []string, out, errs io.Writer) int {
 		return 2
 	}
 	redis.SetLogger(silent{}) // it would write into the picture
-	w := &watcher{options: redis.Options{Password: *password, Protocol: 2, MaxRetries: -1, DialTimeout: 2 * time.Second,
-		ReadTimeout: 2 * time.Second, PoolSize: 1, DialerRetries: 1, DisableIdentity: true}, known: known,
-		clients: map[string]*redis.Client{}, last: map[string]sample{}}
+	w := &watcher{known: known, clients: map[string]*redis.Client{}, last: map[string]sample{},
+		options: redis.Options{Password: *password, Protocol: 2, MaxRetries: -1, PoolSize: 1,
+			DialTimeout: 2 * time.Second, ReadTimeout: 2 * time.Second, DialerRetries: 1,
+			DisableIdentity: true}}
 	defer w.close()
 	if *ca != "" {
 		secure, err := rootsOf(*ca)
@@ -110,6 +113,9 @@ func (w *watcher) loop(ctx context.Context, out io.Writer, every time.Duration, 
 			if err == nil {
 				_, err = io.WriteString(out, p.render(time.Now()))
 			}
+			if err == nil && p.verdict() == "FAIL" {
+				err = errors.New("the cluster is not healthy")
+			}
 			return err
 		}
 		text := ""
@@ -123,7 +129,8 @@ func (w *watcher) loop(ctx context.Context, out io.Writer, every time.Duration, 
 			start = clearScreen
 		}
 		// Each line is cleared behind its end, and what was below the last: nothing flickers.
-		if _, err := io.WriteString(out, start+strings.ReplaceAll(text, "\n", clearLine+"\n")+clearBelow); err != nil {
+		text = start + strings.ReplaceAll(text, "\n", clearLine+"\n") + clearBelow
+		if _, err := io.WriteString(out, text); err != nil {
 			return err
 		}
 		select {
@@ -176,6 +183,10 @@ func (w *watcher) look(ctx context.Context) (picture, error) {
 			errs = append(errs, fmt.Errorf("%s: %w", addr, err))
 			continue
 		}
+		if p.report, err = askReport(ctx, c); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", addr, err))
+			continue
+		}
 		p.cluster = fields(printable(state))
 		return p, w.ask(ctx, &p, printable(nodes))
 	}
@@ -184,7 +195,7 @@ func (w *watcher) look(ctx context.Context) (picture, error) {
 
 // ask completes a picture with what each node says of itself. Who does not answer is shown as such.
 func (w *watcher) ask(ctx context.Context, p *picture, lines string) error {
-	for _, l := range strings.Split(strings.TrimSpace(lines), "\n") {
+	for l := range strings.Lines(lines) { // none if the server has started without a quorum
 		n, err := parseNode(l)
 		if err != nil {
 			return err

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv/kvhttp"
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	reportTimeout = 15 * time.Second // a survey waits some seconds for nodes that hang
+	columns       = 80
+)
+
+// CLUSTER REPORT asks all nodes and voters, and answers the JSON of kvctl status.
+func clusterReport(c *client, _ [][]byte) {
+	ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
+	defer cancel()
+	var text []byte
+	report, err := kvhttp.Survey(ctx, c.s.node)
+	if err == nil {
+		text, err = json.Marshal(report)
+	}
+	if err != nil {
+		c.refused(err)
+		return
+	}
+	c.value(text)
+}
+
+// askReport returns nil if the server is of a release without CLUSTER REPORT.
+func askReport(ctx context.Context, c *redis.Client) (report *kvhttp.ClusterReport, err error) {
+	text, err := c.WithTimeout(reportTimeout).Do(ctx, "cluster", "report").Text()
+	if redis.HasErrorPrefix(err, "unknown subcommand") {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &report)
+	}
+	return report, err
+}
+
+func (p *picture) verdict() string {
+	switch r := p.report; {
+	case r == nil && p.cluster["cluster_state"] == "fail", r != nil && !r.Healthy:
+		return "FAIL"
+	case r == nil:
+		return "UNKNOWN"
+	case len(r.Problems) > 0:
+		return "WARN"
+	}
+	return "OK"
+}
+
+// summary says how the cluster is, and what to do about it.
+func (p *picture) summary(now time.Time) string {
+	var b strings.Builder
+	say := func(format string, args ...any) {
+		b.WriteString(fold(oneLine(fmt.Sprintf(format, args...))))
+	}
+	r, seen := p.report, fmt.Sprintf("seen from %s at %s", p.from, now.Format(time.TimeOnly))
+	switch {
+	case p.cluster == nil:
+		return fold("a server that stands alone, " + seen)
+	case r == nil:
+		return fold(fmt.Sprintf("cluster %s, %s, an older server that cannot ask the others",
+			p.verdict(), seen))
+	}
+	say("cluster %s, %d of %d slots served, %d nodes, %d groups", p.verdict(),
+		r.Slots.Served, r.Slots.Total, len(r.Nodes), len(r.Groups))
+	if q := r.Quorum; q != nil {
+		seen = fmt.Sprintf("%d of %d voters, leader %s, %s", q.Voting, len(q.Voters),
+			dash(q.Leader), seen)
+	}
+	say("%s", seen)
+	for _, problem := range r.Problems {
+		b.WriteString("\n")
+		say("! %s %s", problem.Text, problem.Remedy)
+		if problem.Command != "" { // in one line, so that it can be copied
+			b.WriteString("    " + oneLine(problem.Command) + "\n")
+		}
+	}
+	return b.String()
+}
+
+func oneLine(text string) string { return printable(strings.ReplaceAll(text, "\n", " ")) }
+
+// fold breaks lines that are too long for a terminal, if it can behind a blank or a comma.
+func fold(text string) string {
+	var b strings.Builder
+	for line := range strings.Lines(text) {
+		rest, indent := []rune(strings.TrimSuffix(line, "\n")), ""
+		for ; len(indent)+len(rest) > columns; indent = "  " {
+			head := string(rest[:columns-len(indent)])
+			if i := strings.LastIndexAny(head, " ,"); i > 0 {
+				head = head[:i+1]
+			}
+			b.WriteString(indent + strings.TrimRight(head, " ") + "\n")
+			rest = rest[len([]rune(head)):]
+		}
+		b.WriteString(indent + string(rest) + "\n")
+	}
+	return b.String()
+}

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// awaitStatus runs "redisserver status" until it ends with a status, and shows a text.
+func awaitStatus(t *testing.T, addr string, status int, text string) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; {
+		var out, errs strings.Builder
+		got := run(t.Context(), []string{"status", "-addr", addr}, &out, &errs)
+		if got == status && strings.Contains(out.String(), text) {
+			fitsTerminal(t, out.String())
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("status %d, want %d and %q:\n%s%s", got, status, text, &out, &errs)
+		}
+	}
+}
+
+func fitsTerminal(t *testing.T, text string) {
+	t.Helper()
+	for _, l := range strings.Split(text, "\n") {
+		if printable(l) != l || len([]rune(l)) > columns && !strings.HasPrefix(l, "    ") {
+			t.Errorf("not fit for a terminal: %q", l)
+		}
+	}
+}
+
+// A primary that answers, but has lost its voters and so its lease, serves nothing.
+func TestStatusTellsTheTruth(t *testing.T) {
+	voter := start(t, "-id", "voter", "-bootstrap")
+	primary := start(t, "-id", strings.Repeat("n", 40), "-join", voter.peer)
+	other := start(t, "-id", "other", "-join", voter.peer)
+	awaitStatus(t, other.addr, 1, "cluster FAIL, 0 of 16384")
+	expect(t, primary.addr, okReply, "cluster", "addslotsrange", "0", "16383")
+	awaitStatus(t, other.addr, 0, "16384 of 16384")
+	voter.stop()
+	awaitStatus(t, other.addr, 1, "cluster FAIL, 0 of 16384")
+	if err := new(watcher).ask(t.Context(), new(picture), ""); err != nil {
+		t.Errorf("a server that has no view yet: %v", err)
+	}
+}
+
+func FuzzReport(f *testing.F) {
+	f.Add([]byte(`{"quorum":{"leader":"\u0007"},"problems":[{"text":"\u001b[2J","command":"\r"}]}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		p := picture{cluster: map[string]string{}}
+		if json.Unmarshal(b, &p.report) == nil {
+			fitsTerminal(t, p.render(time.Now()))
+		}
+	})
+}
+
+func TestAdminNeedsItsToken(t *testing.T) {
+	const token = "0123456789abcdef0123456789abcdef"
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte(token+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("REDISSERVER_ADMIN_TOKEN", "")
+	closed := start(t, "-http", "127.0.0.1:0")
+	open := start(t, "-http", "127.0.0.1:0", "-admin-token-file", file)
+	for _, s := range []*running{closed, open} {
+		for _, given := range []string{"", "wrong", token} {
+			req, _ := http.NewRequest("GET", "http://"+s.web+"/admin/v1/cluster", nil)
+			req.Header.Set("Authorization", "Bearer "+given)
+			r, err := http.DefaultClient.Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Body.Close()
+			if want := s == open && given == token; want != (r.StatusCode == http.StatusOK) {
+				t.Errorf("token %q: %s, want access: %v", given, r.Status, want)
+			}
+		}
+	}
+}
+
+func TestTimeFlags(t *testing.T) {
+	s := opened(t, "-id", "n1", "-bootstrap", "-dir", t.TempDir(), "-lease", "1500ms",
+		"-sync", "2s", "-link-timeout", "20s", "-lag-timeout", "9s", "-voter-heartbeat", "300ms")
+	if s.coordinator.Lease() != 1500*time.Millisecond || s.cfg.sync != kv.SyncEvery(2*time.Second) {
+		t.Errorf("lease %v, sync %v", s.coordinator.Lease(), s.cfg.sync)
+	}
+	for _, bad := range []string{"-lease 0", "-sync always", "-sync -1ns -dir x", "-sync often",
+		"-link-timeout -1s", "-lag-timeout -1s", "-voter-heartbeat 1ms", "-admin-token-file x"} {
+		args := strings.Fields(bad)
+		_, err := parseFlags(args, io.Discard)
+		if err == nil || !strings.Contains(err.Error(), args[0]) {
+			t.Errorf("%s: %v", bad, err)
+		}
+	}
+}
