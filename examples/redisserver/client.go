@@ -214,7 +214,6 @@ func (c *client) answer() (goesOn bool) {
 		}
 		c.settle()
 		c.run(args)
-		c.noteVersion()
 		if cap(c.buf) > keptBuffer {
 			c.buf = nil
 		}
@@ -307,6 +306,9 @@ func (c *client) run(args [][]byte) {
 		cmd.run(c, args)
 	default:
 		c.timed(cmd.write, func() { cmd.run(c, args) })
+	}
+	if cmd != nil && cmd.write {
+		c.noteVersion()
 	}
 }
 

@@ -449,42 +449,6 @@ func TestWeb(t *testing.T) {
 	}
 }
 
-// The view of a cluster shows nodes, roles, lag, and the bar of a sync.
-func TestWatch(t *testing.T) {
-	n1 := start(t, "-id", "n1", "-bootstrap", "-sync-rate", "1000000")
-	n2 := start(t, "-id", "n2", "-join", n1.peer)
-	expect(t, n1.addr, okReply, "cluster", "addslotsrange", "0", "16383")
-	fill(t, n1.addr, 2000)
-	expect(t, n2.addr, okReply, "cluster", "replicate", "n1")
-	eventually(t, n2.addr, time.Minute, func(r string) bool { return number(fields(r)["master_sync_read_bytes"]) > 0 }, "info")
-	look := func() string {
-		var out, errs strings.Builder
-		if status := run(t.Context(), []string{"status", "-once", "-addr", n2.addr}, &out, &errs); status != 0 {
-			t.Fatalf("%d: %s", status, errs.String())
-		}
-		return out.String()
-	}
-	for _, want := range []string{"cluster OK", "16384 of 16384 slots", "2 nodes", "n1", "primary", "replica of n1", "joining", n2.addr, "0-16383", "\nn2  sync ", "%"} {
-		if got := look(); !strings.Contains(got, want) {
-			t.Errorf("no %q in\n%s", want, got)
-		}
-	}
-	eventually(t, n1.addr, time.Minute, func(r string) bool { return strings.Contains(r, "id=n2,state=online") }, "info", "replication")
-	if got := look(); !strings.Contains(got, "following") || strings.Contains(got, "sync ") {
-		t.Error(got)
-	}
-	n2.stop()
-	var out, errs strings.Builder
-	if status := run(t.Context(), []string{"status", "-addr", n1.addr}, &out, &errs); status != 0 || !strings.Contains(out.String(), "DOWN") {
-		t.Errorf("%d: %s%s", status, out.String(), errs.String())
-	}
-	alone := start(t)
-	out.Reset()
-	if status := run(t.Context(), []string{"status", "-addr", alone.addr}, &out, &errs); status != 0 || !strings.Contains(out.String(), "stands alone") {
-		t.Errorf("%d: %s%s", status, out.String(), errs.String())
-	}
-}
-
 // A server that has ended leaves nothing running.
 func TestNothingIsLeft(t *testing.T) {
 	before := runtime.NumGoroutine()

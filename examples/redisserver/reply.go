@@ -65,7 +65,7 @@ func (r *reply) spill() {
 }
 
 func (r *reply) raw(b []byte)    { r.wrote(append(r.out, b...)) }
-func (r *reply) ok()             { r.simple("OK") }
+func (r *reply) ok()             { r.wrote(append(r.out, "+OK\r\n"...)) }
 func (r *reply) simple(s string) { r.wrote(redcon.AppendString(r.out, s)) }
 func (r *reply) bulk(s string)   { r.wrote(redcon.AppendBulkString(r.out, s)) }
 func (r *reply) value(b []byte)  { r.wrote(redcon.AppendBulk(r.out, b)) }

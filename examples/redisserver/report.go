@@ -46,7 +46,8 @@ func askReport(ctx context.Context, c *redis.Client) (report *kvhttp.ClusterRepo
 
 func (p *picture) verdict() string {
 	switch r := p.report; {
-	case r == nil && p.cluster["cluster_state"] == "fail", r != nil && !r.Healthy:
+	case r == nil && p.cluster["cluster_state"] == "fail",
+		r != nil && r.Verdict == kvhttp.VerdictAct:
 		return "FAIL"
 	case r == nil:
 		return "UNKNOWN"

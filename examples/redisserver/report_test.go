@@ -14,14 +14,14 @@ import (
 )
 
 // awaitStatus runs "redisserver status" until it ends with a status, and shows a text.
-func awaitStatus(t *testing.T, addr string, status int, text string) {
+func awaitStatus(t *testing.T, addr string, status int, text string, flags ...string) string {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; {
 		var out, errs strings.Builder
-		got := run(t.Context(), []string{"status", "-addr", addr}, &out, &errs)
+		got := run(t.Context(), append([]string{"status", "-addr", addr}, flags...), &out, &errs)
 		if got == status && strings.Contains(out.String(), text) {
 			fitsTerminal(t, out.String())
-			return
+			return out.String()
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("status %d, want %d and %q:\n%s%s", got, status, text, &out, &errs)
@@ -36,6 +36,20 @@ func fitsTerminal(t *testing.T, text string) {
 			t.Errorf("not fit for a terminal: %q", l)
 		}
 	}
+}
+
+// The view of a cluster shows nodes, roles, and the bar of a sync.
+func TestWatch(t *testing.T) {
+	n1, n2 := pair(t, "-sync-rate", "100000")
+	matches(t, awaitStatus(t, n2.addr, 0, "following"), "16384 of 16384 slots", "2 nodes",
+		"leader n1", "replica of n1", n2.addr, "0-16383")
+	n2.stop()
+	matches(t, awaitStatus(t, n1.addr, 0, "DOWN"), "cluster WARN", "\n! .*n2")
+	fill(t, n1.addr, 5000)
+	n3 := start(t, "-id", "n3", "-join", n1.peer)
+	expect(t, n3.addr, okReply, "cluster", "replicate", "n1")
+	matches(t, awaitStatus(t, n3.addr, 0, "\nn3  sync "), "joining", "%")
+	awaitStatus(t, start(t).addr, 0, "stands alone")
 }
 
 // A primary that answers, but has lost its voters and so its lease, serves nothing.

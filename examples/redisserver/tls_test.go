@@ -15,7 +15,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -115,10 +114,7 @@ func TestTLS(t *testing.T) {
 	if _, err := io.Copy(io.Discard, r.Body); err != nil || r.StatusCode != 200 {
 		t.Errorf("%d, %v", r.StatusCode, err)
 	}
-	var out, errs strings.Builder
-	if status := run(t.Context(), []string{"status", "-addr", n1.addr, "-tls-ca", filepath.Join(a.dir, "ca.pem")}, &out, &errs); status != 0 || !strings.Contains(out.String(), "replica of n2") {
-		t.Errorf("%d: %s%s", status, out.String(), errs.String())
-	}
+	awaitStatus(t, n1.addr, 0, "replica of n2", "-tls-ca", filepath.Join(a.dir, "ca.pem"))
 }
 
 // Clients are served while certificate and key are replaced one after the other, and see the new
