@@ -62,7 +62,9 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	n := &Node{turns: new(turns)}
 	c, inc := o.Coordinator, cluster.NewIncarnation()
 	if c == nil {
-		info := cluster.NodeInfo{ID: me.Node, Incarnation: inc, Store: me.Store, Kind: engine.Kind()}
+		info := cluster.NodeInfo{
+			ID: me.Node, Incarnation: inc, Store: me.Store, Kind: engine.Kind(),
+		}
 		v, err := standaloneView(info, engine.Base())
 		if err != nil {
 			_ = engine.Close()

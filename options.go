@@ -105,17 +105,20 @@ func (o Options) Validate() error {
 		errs = append(errs, fmt.Errorf("%w: "+format, append([]any{ErrInvalid}, args...)...))
 	}
 	if (o.Transport == nil) != (o.Coordinator == nil) {
-		fault("give Options.Transport and Options.Coordinator together, or neither for a standalone node")
+		fault("give Options.Transport and Options.Coordinator together, " +
+			"or neither for a standalone node")
 	}
 	if t, ok := o.Transport.(transport.Identified); ok && o.ID != "" && string(t.NodeID()) != o.ID {
-		fault("Options.ID is %q, and Options.Transport answers as %q; give both the node's ID", o.ID, t.NodeID())
+		fault("Options.ID is %q, and Options.Transport answers as %q; give both the node's ID",
+			o.ID, t.NodeID())
 	}
 	if o.Coordinator != nil {
 		if o.ID == "" {
 			fault("Options.ID is empty; a node of a cluster needs one")
 		}
 		if _, ok := o.Coordinator.(cluster.Keeper); !ok {
-			fault("Options.Coordinator (%T) grants no leases; it must implement cluster.Keeper", o.Coordinator)
+			fault("Options.Coordinator (%T) grants no leases; it must implement cluster.Keeper",
+				o.Coordinator)
 		}
 	}
 	if o.Sync < SyncAlways {
@@ -134,9 +137,11 @@ func (o Options) Validate() error {
 		name  string
 		value int64
 	}{
-		{"MinInSync", int64(o.MinInSync)}, {"MaxMemory", o.MaxMemory}, {"LogBytes", o.LogBytes}, {"TombstoneBytes", o.TombstoneBytes},
-		{"SyncBytesPerSecond", o.SyncBytesPerSecond}, {"Patience", int64(o.Patience)}, {"SyncPatience", int64(o.SyncPatience)}, {"LagTimeout", int64(o.LagTimeout)},
-		{"LinkTimeout", int64(o.LinkTimeout)}, {"StallTimeout", int64(o.StallTimeout)}, {"ConnectTimeout", int64(o.ConnectTimeout)},
+		{"MinInSync", int64(o.MinInSync)}, {"MaxMemory", o.MaxMemory}, {"LogBytes", o.LogBytes},
+		{"TombstoneBytes", o.TombstoneBytes}, {"SyncBytesPerSecond", o.SyncBytesPerSecond},
+		{"Patience", int64(o.Patience)}, {"SyncPatience", int64(o.SyncPatience)},
+		{"LagTimeout", int64(o.LagTimeout)}, {"LinkTimeout", int64(o.LinkTimeout)},
+		{"StallTimeout", int64(o.StallTimeout)}, {"ConnectTimeout", int64(o.ConnectTimeout)},
 		{"RetryMin", int64(o.RetryMin)}, {"RetryMax", int64(o.RetryMax)},
 	} {
 		if f.value < 0 {

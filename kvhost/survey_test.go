@@ -36,7 +36,7 @@ func TestSurveyWhileVotersAreLost(t *testing.T) {
 		o := c.options("f") // it only forwards, and has never had a view
 		o.Dir, o.Advertise = "", "f:1"
 		c.open(o)
-		c.finds("f", "no_quorum.*Dead:16384")
+		c.finds("f", "no_quorum.*Dead:16384.*Name:orders")
 
 		c.loseDisk("b", "c")
 		c.open(c.options("b"))

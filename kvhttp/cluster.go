@@ -77,6 +77,9 @@ func newCensus(found survey.Result) *census {
 			c.groupOf[m.Node] = v.Groups[id]
 		}
 	}
+	if c.leaderless() && len(c.groups) == 0 { // groups may exist, but nobody knows the view
+		c.out.Slots.Dead, c.out.Slots.Unowned = cluster.NumSlots, 0
+	}
 	first := func(g cluster.Group) int {
 		for s := range g.Slots.All() {
 			return int(s)

@@ -79,6 +79,8 @@ func (c *census) condition(id cluster.NodeID) (Verdict, string) {
 		return VerdictWatch, censusSilent
 	case c.is(id, replica.Failed):
 		return VerdictAct, censusFailed
+	case !c.runs(id) && c.leaderless():
+		return VerdictWatch, "needs a quorum"
 	case !c.runs(id):
 		return VerdictWatch, censusUnknown
 	case a.DiskFull:

@@ -27,7 +27,9 @@ func (c *census) listWork() {
 	for _, id := range c.voters(func(v cluster.Voter) bool { return v.Joining && v.Answers }) {
 		c.work("voter", cluster.Group{}, id, -1, "%s gets the voters' log", id)
 	}
-	if next := c.plan().Next; next != "" && len(c.out.Work) == 0 && !c.View.Placement.Paused {
+	// While a member is away, the planner only waits for it, and the problems say more.
+	next := c.plan().Next
+	if next != "" && len(c.out.Work) == 0 && !c.View.Placement.Paused && c.inSync() {
 		c.work("plan", cluster.Group{}, "", -1, "next: %s", next)
 	}
 }

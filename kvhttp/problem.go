@@ -58,6 +58,9 @@ func (p *Problem) says(format string, args ...any) *Problem {
 
 // because adds the text of an error, if there is one.
 func (p *Problem) because(cause string) *Problem {
+	if _, rest, ok := strings.Cut(cause, ": dial tcp "); ok { // the rest has address and reason
+		cause = rest
+	}
 	if cause != "" {
 		p.Text += " Cause: " + strings.TrimSuffix(cause, ".") + "."
 	}

@@ -10,10 +10,10 @@ import (
 )
 
 func (c *census) checkUnowned() {
-	slots := c.View.Unowned()
-	if slots.IsEmpty() || c.leaderless() && len(c.groups) == 0 { // nobody may know the view
+	if c.out.Slots.Unowned == 0 {
 		return
 	}
+	slots := c.View.Unowned()
 	p := c.problem(VerdictAct, "unowned_slots").
 		says("No group holds %s (%s): requests for them fail.",
 			count(slots.Len(), "slot"), ranges(slots.String()))
@@ -25,7 +25,8 @@ func (c *census) checkUnowned() {
 		p.advises("If the cluster is new and its nodes do not join by themselves, open its group:").
 			run("join", c.By, "GROUP")
 	default:
-		p.advises("Give them to a primary, or to a node without a group:").run("assign NODE unowned")
+		p.advises("Give them to a primary, or to a node without a group:").
+			run("assign NODE unowned")
 	}
 }
 
@@ -154,12 +155,13 @@ func (c *census) checkCopies(g cluster.Group) {
 	for _, m := range g.Members {
 		switch a := c.Answers[m.Node]; {
 		case m.Node == id:
-		case c.inStep(g, m), c.syncs(m.Node) && m.Joining && !m.Restarted: // a first sync is no fault
+			// A first sync is no fault.
+		case c.inStep(g, m), c.syncs(m.Node) && m.Joining && !m.Restarted:
 			spare = spare || !c.hosted() || m.Node.Host() != id.Host()
 		case c.runs(m.Node) && !c.syncs(m.Node) && !slices.Contains(g.Move.To, m.Node):
 			c.problem(VerdictWatch, "not_in_sync", m.Node).
 				says("%s is not in step with its primary %s.", m.Node, id).because(a.Reason).
-				advises("It keeps trying. If this lasts, check its disk, and its network to %s:", id).
+				advises("It keeps trying. If this lasts, check its disk and its link to %s:", id).
 				run("status -wait insync")
 		}
 	}

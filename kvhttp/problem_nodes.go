@@ -50,12 +50,10 @@ func (c *census) checkNode(id cluster.NodeID) {
 				p.Remedy).run("reset", id)
 		}
 	case censusUnknown:
-		if !c.leaderless() {
-			c.problem(VerdictWatch, "unknown_node", id).
-				says("The cluster has not admitted the process that runs as %s.", id).
-				advises("After a start this passes. Otherwise it does not reach the coordinator, " +
-					"or two processes have this ID:").run("status -wait healthy")
-		}
+		c.problem(VerdictWatch, "unknown_node", id).
+			says("The cluster has not admitted the process that runs as %s.", id).
+			advises("After a start this passes. Otherwise it does not reach the coordinator, " +
+				"or two processes have this ID:").run("status -wait healthy")
 	case censusGaveUp:
 		c.problem(VerdictAct, "gave_up", id).
 			says("%s has given up its first sync, and is in no group.", id).because(a.SyncErr).
@@ -115,7 +113,8 @@ func (c *census) checkCertificate(id cluster.NodeID) {
 }
 
 func (c *census) checkReleases() {
-	if older := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Older }); len(older) > 0 {
+	older := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Older })
+	if len(older) > 0 {
 		c.problem(VerdictWatch, "older_release", older...).
 			says("An older release runs on %s. It tells whether it serves, but nothing of its "+
 				"disk or its syncs.", c.list(older)).

@@ -72,7 +72,8 @@ func TestProblemsOfRareStates(t *testing.T) {
 		},
 		"InSync:false H.*gave_up.*And 196 more": func(c c) {
 			for i := range 200 {
-				c.Answers[cluster.NodeID(fmt.Sprint(i))] = survey.Answer{Node: survey.Node{GaveUp: true}}
+				id := cluster.NodeID(fmt.Sprint(i))
+				c.Answers[id] = survey.Answer{Node: survey.Node{GaveUp: true}}
 			}
 		},
 	} {

@@ -124,7 +124,7 @@ func (l *leaders) note(id string, term uint64) uint64 {
 	return l.changes
 }
 
-// follow notes each leader that Raft sees. The observer's filter does that, which saves a goroutine.
+// follow notes each leader that Raft sees. The observer's filter does that, to save a goroutine.
 func (l *leaders) follow(r *raft.Raft) {
 	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		if seen, ok := o.Data.(raft.LeaderObservation); ok {

@@ -43,7 +43,8 @@ func TestQuorumWhileVotersFail(t *testing.T) {
 		}
 		g.hang(next.Leader)
 		for _, v := range g.finds("f", 1, 3).Voters {
-			if v.Answers != (v.ID != first.Leader && v.ID != next.Leader) || v.Answers != (v.Err == nil) {
+			if v.Answers != (v.ID != first.Leader && v.ID != next.Leader) ||
+				v.Answers != (v.Err == nil) {
 				t.Errorf("wrong: %+v", v)
 			}
 		}

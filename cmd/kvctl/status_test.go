@@ -109,7 +109,8 @@ func TestStatusFitsATerminal(t *testing.T) {
 			},
 			Nodes: []kvhttp.ClusterNode{{ID: id, Role: "replica", Text: "left its group",
 				LagRecords: 1 << 40, DiskFreeBytes: 1<<63 - 1, CertExpires: new(time.Now())}},
-			Quorum: &kvhttp.ClusterQuorum{Leader: id, Voters: []kvhttp.ClusterVoter{{ID: id, Addr: id}}},
+			Quorum: &kvhttp.ClusterQuorum{Leader: id,
+				Voters: []kvhttp.ClusterVoter{{ID: id, Addr: id}}},
 			Events: []kvhttp.ClusterEvent{{Text: words}},
 		})
 		for line := range strings.SplitSeq(text, "\n") {

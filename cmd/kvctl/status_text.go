@@ -20,8 +20,11 @@ const (
 func statusText(r kvhttp.ClusterReport) string {
 	p := statusPage{ClusterReport: r}
 	p.paragraph(statusWord(r.Verdict)+": ", r.Text)
-	p.paragraph("", fmt.Sprintf("Cluster %s as %s finds it: view %d, feature level %d.",
-		r.Cluster, r.By, r.View, r.Level))
+	view := fmt.Sprintf("view %d, feature level %d", r.View, r.Level)
+	if r.View == 0 {
+		view = "its groups are not known without a quorum"
+	}
+	p.paragraph("", fmt.Sprintf("Cluster %s as %s finds it: %s.", r.Cluster, r.By, view))
 	p.problems()
 	p.work()
 	p.groups()
@@ -111,7 +114,11 @@ func (p *statusPage) groups() {
 		}
 	}
 	if outside != "" {
-		p.heading("In no group")
+		title := "In no group"
+		if len(p.Groups) == 0 {
+			title = "Nodes"
+		}
+		p.heading("%s", title)
 		p.WriteString(lines[0] + outside)
 	}
 }

@@ -243,7 +243,8 @@ func (d *driver) patienceFired() {
 		return
 	}
 	cfg := d.n.cfg
-	answers := max(cfg.LinkTimeout, cfg.RetryMax+2*cfg.ConnectTimeout) // at least this often, if it lives
+	// A primary that lives answers at least this often.
+	answers := max(cfg.LinkTimeout, cfg.RetryMax+2*cfg.ConnectTimeout)
 	if _, m, listed := membership(d.n.coord.View(), d.n.member()); listed && m.Unsure &&
 		time.Since(time.Unix(0, d.n.link.lastIO.Load())) >= answers {
 		d.joinLimit.Reset(d.n.cfg.SyncPatience)
