@@ -13,18 +13,13 @@ import (
 // after it is closed.
 type Collector struct {
 	status   func() kv.Status
-	families []described
 	view     func() cluster.View
-	ofView   []*prometheus.Desc // for each of viewFamilies
+	requests func() []kv.RequestStats
+	voters   cluster.QuorumReporter      // nil: voters are not shown
+	descs    map[string]*prometheus.Desc // by name
 }
 
 var _ prometheus.Collector = (*Collector)(nil)
-
-// described is a family with the description under which the registry knows it.
-type described struct {
-	*family
-	desc *prometheus.Desc
-}
 
 // Option is an option of New.
 type Option interface{ apply(*config) }
@@ -43,9 +38,13 @@ func WithLabels(labels prometheus.Labels) Option { return withLabels(maps.Clone(
 
 // New returns a collector of a node's metrics, to be registered with a prometheus.Registerer. Use
 // one collector per node and registry. A registry refuses a second one, like any duplicate.
+//
+// From now on the node counts its requests.
 func New(node *kv.Node, opts ...Option) *Collector {
 	c := newCollector(node.Status, opts)
-	c.view = node.View
+	c.view, c.requests = node.View, node.Requests
+	c.voters, _ = node.Coordinator().(cluster.QuorumReporter)
+	node.Requests()
 	return c
 }
 
@@ -55,13 +54,14 @@ func newCollector(status func() kv.Status, opts []Option) *Collector {
 		o.apply(conf)
 	}
 	conf.labels["node"] = status().ID
-	c := &Collector{status: status, view: func() cluster.View { return cluster.View{} }}
-	for _, f := range viewFamilies {
-		c.ofView = append(c.ofView, prometheus.NewDesc(f.Name, f.Help, nil, conf.labels))
+	c := &Collector{
+		status:   status,
+		view:     func() cluster.View { return cluster.View{} },
+		requests: func() []kv.RequestStats { return nil },
+		descs:    map[string]*prometheus.Desc{},
 	}
-	for i := range families {
-		f := &families[i]
-		c.families = append(c.families, described{f, prometheus.NewDesc(f.Name, f.Help, f.Labels, conf.labels)})
+	for _, d := range Definitions() {
+		c.descs[d.Name] = prometheus.NewDesc(d.Name, d.Help, d.Labels, conf.labels)
 	}
 	return c
 }
@@ -69,36 +69,40 @@ func newCollector(status func() kv.Status, opts []Option) *Collector {
 // Describe implements prometheus.Collector. It sends the description of every metric that Collect
 // may ever send.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
-	for _, f := range c.families {
-		ch <- f.desc
-	}
-	for _, desc := range c.ofView {
+	for _, desc := range c.descs {
 		ch <- desc
 	}
 }
 
-// Collect implements prometheus.Collector. All metrics come from one kv.Status and one view.
+// Collect implements prometheus.Collector. It asks the voters, and waits five seconds at most.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
-	s := c.status()
-	for _, f := range c.families {
-		f.collect(&s, func(value float64, labels ...string) {
-			ch <- metric(f.desc, f.valueType(), value, labels...)
-		})
-	}
-	if v := c.view(); v.Placement.Copies != 0 {
-		for i, f := range viewFamilies {
-			ch <- metric(c.ofView[i], prometheus.GaugeValue, f.value(v))
-		}
-	}
+	c.collectNode(ch)
+	c.collectVoters(ch)
 }
 
-func metric(
-	desc *prometheus.Desc, t prometheus.ValueType, value float64, labels ...string,
-) prometheus.Metric {
-	m, err := prometheus.NewConstMetric(desc, t, value, labels...)
-	if err != nil {
-		// The scrape fails and says why. The program goes on.
-		return prometheus.NewInvalidMetric(desc, err)
+// collectNode sends what the node knows without asking anybody.
+func (c *Collector) collectNode(ch chan<- prometheus.Metric) {
+	s := c.status()
+	for _, f := range families {
+		f.collect(&s, c.to(ch, f.Definition))
 	}
-	return m
+	if v := c.view(); v.Placement.Copies != 0 {
+		for _, f := range viewFamilies {
+			c.to(ch, f.Definition)(f.value(v))
+		}
+	}
+	c.collectRequests(ch)
+}
+
+// to returns the function that sends the values of a gauge or a counter.
+func (c *Collector) to(ch chan<- prometheus.Metric, d Definition) put {
+	desc, t := c.descs[d.Name], d.Type.valueType()
+	return func(value float64, labels ...string) {
+		m, err := prometheus.NewConstMetric(desc, t, value, labels...)
+		if err != nil {
+			// The scrape fails and says why. The program goes on.
+			m = prometheus.NewInvalidMetric(desc, err)
+		}
+		ch <- m
+	}
 }

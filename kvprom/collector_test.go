@@ -1,6 +1,7 @@
 package kvprom
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"os"
@@ -34,7 +35,7 @@ func ofAPrimary() kv.Status {
 			{ID: "n4", Lag: 1000},
 		},
 		Keys: 101, Tombstones: 102, LiveBytes: 103, Memory: 104, LogBytes: 105, Written: 106, Moved: 107, ExpiryLag: 108 * time.Millisecond,
-		Evicted:   131,
+		Evicted: 131, Flaps: 132, CertExpires: time.Unix(133, 0),
 		WriteRate: 109, SyncsLog: 110, SyncsDelta: 111, SyncsFull: 112, StaleMessages: 113, StaleEvents: 114, Transitions: 115,
 		Entered: map[replica.State]uint64{replica.Unassigned: 1, replica.Fenced: 2, replica.Primary: 3, replica.Draining: 4},
 	}
@@ -49,10 +50,27 @@ func ofAReplica() kv.Status {
 		Sync: kv.SyncStatus{Attempt: 4, Kind: "delta", Phase: "catching up", TotalBytes: 400, ReadBytes: 100, LeftBytes: 300, TotalEntries: 40,
 			ReadEntries: 10, Percent: 25, BytesPerSecond: 12.5, ETA: 24 * time.Second, Started: now.Add(-8 * time.Second),
 			LastIO: now.Add(-1750 * time.Millisecond), Running: true, Err: errors.New("of the attempt before")},
-		DiskFree: 210, DiskBytes: 211, DiskFull: true,
+		DiskFree: 210, DiskBytes: 211, DiskFull: true, DiskLow: true,
 		InstallPause: 201 * time.Microsecond, SyncsDone: 202, SyncsFailed: 203, DroppedTail: 204,
 		Entered: map[replica.State]uint64{replica.Joining: 205, replica.Stale: 206},
 	}
+}
+
+func someRequests() []kv.RequestStats {
+	return []kv.RequestStats{
+		{Op: "write", Count: 305, Errors: map[string]uint64{"full": 301}, Ended: 304, Seconds: 30.6,
+			Within: map[time.Duration]uint64{250: 302, time.Second: 303}},
+		{Op: "scan", Count: 307},
+	}
+}
+
+type someVoters struct{}
+
+func (someVoters) Quorum(context.Context) (cluster.Quorum, error) {
+	return cluster.Quorum{Leader: "b", Term: 401, LeaderChanges: 402, Voters: []cluster.Voter{
+		{ID: "a", Answers: true, Votes: true}, {ID: "b", Answers: true, Votes: true},
+		{ID: "c"}, {ID: "d", Answers: true, Joining: true},
+	}}, nil
 }
 
 // exposition is what a node with this status shows, as text.
@@ -60,6 +78,10 @@ func exposition(t *testing.T, s kv.Status) string {
 	t.Helper()
 	asked := 0
 	c := newCollector(func() kv.Status { asked++; return s }, nil)
+	c.requests = someRequests
+	if s.State == replica.Primary {
+		c.voters = someVoters{}
+	}
 	asked = 0
 	reg := prometheus.NewPedanticRegistry()
 	if err := reg.Register(c); err != nil {
@@ -148,7 +170,7 @@ func TestWhatIsShown(t *testing.T) {
 	bare.State = replica.Closed
 	least := exposition(t, bare)
 	for _, d := range Definitions() {
-		shown := "\n" + d.Name + "{"
+		shown := "# TYPE " + d.Name + " " + string(d.Type)
 		if !strings.Contains(all, shown) {
 			t.Errorf("%s is never shown", d.Name)
 		}
@@ -181,7 +203,7 @@ func TestLabelThatIsNoText(t *testing.T) {
 // Definitions are the caller's.
 func TestDefinitionsAreCopies(t *testing.T) {
 	Definitions()[0].Labels[0] = "changed"
-	if d := Definitions()[0]; d.Labels[0] != "state" {
+	if d := Definitions()[0]; d.Labels[0] == "changed" {
 		t.Errorf("%+v", d)
 	}
 }

@@ -17,13 +17,15 @@ const (
 	Gauge Type = "gauge"
 	// Counter only goes up, from 0 when the node is opened.
 	Counter Type = "counter"
+	// Histogram has the series _bucket, _sum and _count.
+	Histogram Type = "histogram"
 )
 
 // Definition describes one metric.
 type Definition struct {
 	Topic  string   // heading of the metric in docs/metrics.md
 	Name   string   // with its prefix
-	Type   Type     // Gauge or Counter
+	Type   Type     // Gauge, Counter or Histogram
 	Labels []string // in addition to node, which all metrics have
 	Help   string   // as in the exposition
 	Only   string   // when the metric is shown; empty: always
@@ -32,14 +34,18 @@ type Definition struct {
 // Definitions returns all metrics of a Collector, ordered by topic. The slices belong to the
 // caller.
 func Definitions() []Definition {
-	out := make([]Definition, 0, len(families))
-	for i := range families {
-		d := families[i].Definition
-		d.Labels = slices.Clone(d.Labels)
-		out = append(out, d)
+	out := []Definition{requestsTotal, requestErrors, requestDuration}
+	for _, f := range families {
+		out = append(out, f.Definition)
+	}
+	for _, f := range voterFamilies {
+		out = append(out, f.Definition)
 	}
 	for _, f := range viewFamilies {
 		out = append(out, f.Definition)
+	}
+	for i := range out {
+		out[i].Labels = slices.Clone(out[i].Labels)
 	}
 	return out
 }
@@ -53,15 +59,16 @@ type family struct {
 	collect func(s *kv.Status, put put)
 }
 
-func (f *family) valueType() prometheus.ValueType {
-	if f.Type == Counter {
+func (t Type) valueType() prometheus.ValueType {
+	if t == Counter {
 		return prometheus.CounterValue
 	}
 	return prometheus.GaugeValue
 }
 
 // families are all families, in the order of the documentation.
-var families = slices.Concat(stateFamilies, groupFamilies, linkFamilies, syncFamilies, replicaFamilies, storeFamilies)
+var families = slices.Concat(stateFamilies, groupFamilies, linkFamilies, syncFamilies,
+	replicaFamilies, storeFamilies, tlsFamilies)
 
 // always, when and known return the collect function of a family that has one value.
 

@@ -4,11 +4,10 @@
 //
 // It is a module of its own, so that only services that use Prometheus compile it.
 //
-// A [Collector] stores nothing. Each scrape takes one [kv.Node.Status] and shows that. So all
-// figures of a scrape are from one moment, and a scrape costs the same however many entries the
-// node holds. There is nothing to close, and no goroutine. A node that is closed is shown as
-// closed, as long as its Collector is registered. All nodes of a process go into one registry. The
-// label node tells them apart.
+// A [Collector] stores nothing. Each scrape takes one [kv.Node.Status] and one [kv.Node.Requests],
+// and asks the voters. It costs the same however many entries the node holds. There is nothing to
+// close, and no goroutine. A node that is closed is shown as closed, as long as its Collector is
+// registered. All nodes of a process go into one registry. The label node tells them apart.
 //
 // # Names
 //
@@ -28,13 +27,13 @@
 //
 // # Labels
 //
-// The label node is the node's ID. The labels state, phase, kind and outcome have a fixed set of
-// values each. The label replica is the ID of a replica, as shown by its primary. The group is only
-// in hessonite_group_info, whose value is 1. Join it where it is needed:
+// The label node is the node's ID. The labels op, state, phase, kind and outcome have a fixed set
+// of values each. The labels replica and voter hold the IDs of those. The group is only in
+// hessonite_group_info, whose value is 1. Join it where it is needed:
 //
 //	hessonite_can_write * on (job, instance, node) group_left (group, group_name) hessonite_group_info
 //
-// No label ever holds a key, a slot or an error.
+// No label ever holds a key, a slot or the text of an error.
 //
 // [Definitions] lists all metrics. docs/metrics.md is generated from it. A dashboard and alert
 // rules are in examples/monitoring.

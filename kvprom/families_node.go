@@ -47,8 +47,10 @@ var stateFamilies = []family{
 	{Definition{Topic: "State", Name: "hessonite_state_entered_timestamp_seconds", Type: Gauge,
 		Help: "When the node came to its present state. Seconds since 1970."},
 		always(func(s *kv.Status) float64 { return timestamp(s.Since) })},
-	{Definition{Topic: "State", Name: "hessonite_states_entered_total", Type: Counter, Labels: []string{"state"},
-		Help: "How often the node came to the state from another one: those that are over before the next scrape count too."},
+	{Definition{Topic: "State", Name: "hessonite_states_entered_total", Type: Counter,
+		Labels: []string{"state"},
+		Help: "How often the node came to the state from another one: those that are over before " +
+			"the next scrape count too."},
 		func(s *kv.Status, put put) {
 			for _, st := range states {
 				put(float64(s.Entered[st]), stateLabel(st))
@@ -57,6 +59,10 @@ var stateFamilies = []family{
 	{Definition{Topic: "State", Name: "hessonite_transitions_total", Type: Counter,
 		Help: "Steps of the state machine, those within a state included."},
 		always(func(s *kv.Status) float64 { return float64(s.Transitions) })},
+	{Definition{Topic: "State", Name: "hessonite_flaps_total", Type: Counter,
+		Help: "How often the node's lease ran out, or its link to the same primary broke and " +
+			"came back. Hand-overs and restarts do not count."},
+		always(func(s *kv.Status) float64 { return float64(s.Flaps) })},
 	{Definition{Topic: "State", Name: "hessonite_can_read", Type: Gauge,
 		Help: "1 if the node answers default reads of its slots, else 0."},
 		always(func(s *kv.Status) float64 { return bit(s.CanRead) })},
@@ -76,8 +82,10 @@ func inGroup(s *kv.Status) bool { return !s.Group.IsZero() }
 const ofGroup = "of a node that belongs to a group"
 
 var groupFamilies = []family{
-	{Definition{Topic: "Group", Name: "hessonite_group_info", Type: Gauge, Labels: []string{"group", "group_name"}, Only: ofGroup,
-		Help: "1, with the ID and the name of the group that the node belongs to, for joining with other metrics."},
+	{Definition{Topic: "Group", Name: "hessonite_group_info", Type: Gauge,
+		Labels: []string{"group", "group_name"}, Only: ofGroup,
+		Help: "1, with the ID and the name of the group that the node belongs to, for joining " +
+			"with other metrics."},
 		func(s *kv.Status, put put) {
 			if inGroup(s) {
 				put(1, s.Group.String(), s.GroupName)
@@ -87,17 +95,22 @@ var groupFamilies = []family{
 		Help: "Slots that the group holds, of 16384."},
 		when(inGroup, func(s *kv.Status) float64 { return float64(s.Slots) })},
 	{Definition{Topic: "Group", Name: "hessonite_epoch", Type: Gauge, Only: ofGroup,
-		Help: "Number of the group's reign, as far as the node has heard of it: one more with each primary."},
+		Help: "Number of the group's reign, as far as the node has heard of it: one more with " +
+			"each primary."},
 		when(inGroup, func(s *kv.Status) float64 { return float64(s.Epoch) })},
 	{Definition{Topic: "Group", Name: "hessonite_view_version", Type: Gauge,
-		Help: "Version of the cluster's view that the node has. Nodes that reach the coordinator have the same one."},
+		Help: "Version of the cluster's view that the node has. Nodes that reach the coordinator " +
+			"have the same one."},
 		always(func(s *kv.Status) float64 { return float64(s.View) })},
 	{Definition{Topic: "Group", Name: "hessonite_lsn", Type: Gauge,
 		Help: "Position of the last record in the store."},
 		always(func(s *kv.Status) float64 { return float64(s.LSN) })},
-	{Definition{Topic: "Group", Name: "hessonite_commit_lsn", Type: Gauge, Only: ofGroup + ", while it is known",
-		Help: "Position up to which every member of the in-sync set has applied the log, as far as this node knows: what is above it is not acknowledged yet."},
-		when(func(s *kv.Status) bool { return inGroup(s) && (s.Commit > 0 || s.LSN == 0) }, func(s *kv.Status) float64 { return float64(s.Commit) })},
+	{Definition{Topic: "Group", Name: "hessonite_commit_lsn", Type: Gauge,
+		Only: ofGroup + ", while it is known",
+		Help: "Position up to which every member of the in-sync set has applied the log, as far " +
+			"as this node knows: what is above it is not acknowledged yet."},
+		when(func(s *kv.Status) bool { return inGroup(s) && (s.Commit > 0 || s.LSN == 0) },
+			func(s *kv.Status) float64 { return float64(s.Commit) })},
 }
 
 // onDisk reports whether the node keeps its data on disk.
@@ -114,7 +127,8 @@ var storeFamilies = []family{
 		Help: "Bytes of the entries and tombstones that count, encoded."},
 		always(func(s *kv.Status) float64 { return float64(s.LiveBytes) })},
 	{Definition{Topic: "Store", Name: "hessonite_memory_bytes", Type: Gauge,
-		Help: "Bytes held for entries, live and dead, and their indexes: what MaxMemory limits. Of a node on disk the bytes of the live entries there."},
+		Help: "Bytes held for entries, live and dead, and their indexes: what MaxMemory limits. " +
+			"Of a node on disk the bytes of the live entries there."},
 		always(func(s *kv.Status) float64 { return float64(s.Memory) })},
 	{Definition{Topic: "Store", Name: "hessonite_log_bytes", Type: Gauge,
 		Help: "Bytes held for the log that replicas catch up from."},
@@ -127,22 +141,31 @@ var storeFamilies = []family{
 		when(onDisk, func(s *kv.Status) float64 { return float64(s.DiskBytes) })},
 	{Definition{Topic: "Store", Name: "hessonite_disk_full", Type: Gauge, Only: "on disk",
 		Help: "1 if so few bytes are free that writes are refused."},
-		when(onDisk, func(s *kv.Status) float64 {
-			if s.DiskFull {
-				return 1
-			}
-			return 0
-		})},
+		when(onDisk, func(s *kv.Status) float64 { return bit(s.DiskFull) })},
+	{Definition{Topic: "Store", Name: "hessonite_disk_low", Type: Gauge, Only: "on disk",
+		Help: "1 if so few bytes are free that kvctl status warns."},
+		when(onDisk, func(s *kv.Status) float64 { return bit(s.DiskLow) })},
 	{Definition{Topic: "Store", Name: "hessonite_written_bytes_total", Type: Counter,
 		Help: "Bytes written to the store."},
 		always(func(s *kv.Status) float64 { return float64(s.Written) })},
 	{Definition{Topic: "Store", Name: "hessonite_cleaner_moved_bytes_total", Type: Counter,
-		Help: "Bytes that the cleaner of the store in memory moved, to make room; 0 of a node on disk."},
+		Help: "Bytes that the cleaner of the store in memory moved, to make room; 0 of a node " +
+			"on disk."},
 		always(func(s *kv.Status) float64 { return float64(s.Moved) })},
 	{Definition{Topic: "Store", Name: "hessonite_evicted_entries_total", Type: Counter,
 		Help: "Evictable entries that this node deleted as primary, to stay below MaxMemory."},
 		always(func(s *kv.Status) float64 { return float64(s.Evicted) })},
 	{Definition{Topic: "Store", Name: "hessonite_expiry_lag_seconds", Type: Gauge,
-		Help: "By how much the purge of the oldest expired entry is overdue. Nobody sees such an entry."},
+		Help: "By how much the purge of the oldest expired entry is overdue. Nobody sees such " +
+			"an entry."},
 		always(func(s *kv.Status) float64 { return s.ExpiryLag.Seconds() })},
+}
+
+var tlsFamilies = []family{
+	{Definition{Topic: "TLS", Name: "hessonite_certificate_expiry_timestamp_seconds", Type: Gauge,
+		Only: "with TLS between nodes, unless a callback chooses the certificate",
+		Help: "When the certificate in use expires, or an authority above it if that is earlier. " +
+			"Seconds since 1970."},
+		when(func(s *kv.Status) bool { return !s.CertExpires.IsZero() },
+			func(s *kv.Status) float64 { return timestamp(s.CertExpires) })},
 }

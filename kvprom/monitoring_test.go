@@ -23,7 +23,7 @@ const monitoring = "../examples/monitoring"
 type rule struct {
 	Alert       string            `yaml:"alert"`
 	Expr        string            `yaml:"expr"`
-	For         string            `yaml:"for"`
+	For         string            `yaml:"for,omitempty"`
 	Labels      map[string]string `yaml:"labels"`
 	Annotations map[string]string `yaml:"annotations"`
 }
@@ -157,8 +157,12 @@ func TestParse(t *testing.T) {
 
 // Alerts and dashboard ask for metrics, labels and values that there are.
 func TestMonitoringAsksForWhatThereIs(t *testing.T) {
-	labelsOf := map[string][]string{}
+	labelsOf := map[string][]string{"up": nil}
 	for _, d := range kvprom.Definitions() {
+		if d.Type == kvprom.Histogram {
+			labelsOf[d.Name+"_count"], labelsOf[d.Name+"_sum"] = d.Labels, d.Labels
+			d.Name, d.Labels = d.Name+"_bucket", append(d.Labels, "le")
+		}
 		labelsOf[d.Name] = d.Labels
 	}
 	values := map[string][]string{}
@@ -189,7 +193,7 @@ func TestMonitoringAsksForWhatThereIs(t *testing.T) {
 				t.Errorf("%s: what it asks for has no label %s", where, l)
 			}
 		}
-		for _, l := range []string{"state", "phase", "kind", "outcome"} {
+		for _, l := range []string{"op", "state", "phase", "kind", "outcome"} {
 			for _, v := range q.matchers[l] {
 				if !slices.Contains(values[l], v) {
 					t.Errorf("%s: %s is never %q", where, l, v)
@@ -208,7 +212,8 @@ func TestAlertsExplainThemselves(t *testing.T) {
 	tests := string(read(t, "alerts_test.yml"))
 	for _, r := range alerts(t) {
 		severity := r.Labels["severity"]
-		if r.Annotations["summary"] == "" || len(r.Annotations["description"]) < 50 || len(r.Annotations) != 2 || severity != "critical" && severity != "warning" {
+		if r.Annotations["summary"] == "" || !strings.Contains(r.Annotations["description"], "`kvctl ") ||
+			len(r.Annotations) != 2 || severity != "critical" && severity != "warning" {
 			t.Errorf("%+v", r)
 		}
 		if row := strings.Join(strings.Fields(fmt.Sprintf("| %s | %s | %s |", r.Alert, r.For, severity)), " "); !strings.Contains(page, row) {
@@ -229,6 +234,11 @@ func TestAlertsExplainThemselves(t *testing.T) {
 // Panels do not lie upon each other, say what they show, and name all states and phases.
 func TestDashboardIsWhole(t *testing.T) {
 	all := panels(t)
+	for i, title := range []string{"Requests", "Latency", "Errors"} {
+		if p := all[i+1]; p.Title != title || p.GridPos.Y != 1 {
+			t.Errorf("the dashboard starts with %q where %q belongs", p.Title, title)
+		}
+	}
 	ids := map[int]bool{}
 	taken := map[[2]int]string{}
 	names := map[string]bool{}

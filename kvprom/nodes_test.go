@@ -217,3 +217,50 @@ func TestCostDoesNotDependOnEntries(t *testing.T) {
 		t.Errorf("%v allocations with 20,000 keys, %v with none", many, few)
 	}
 }
+
+func TestFlapsLeaveOutMaintenance(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := kvtest.NewGroup(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
+		flaps := func(want float64, after string) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			s, got := scrape(t, registry(t, c.Node(0), c.Node(1), c.Node(2))), 0.0
+			for i := range c.Len() {
+				got += s[`flaps_total{node="`+kvtest.ID(i)+`"}`]
+			}
+			if got != want {
+				t.Errorf("%v flaps after %s, want %v", got, after, want)
+			}
+		}
+		for range 3 {
+			must(t, c.Node(c.Primary()).HandOver(within(t, time.Minute), ""))
+			flaps(0, "a hand-over")
+			p := c.Primary()
+			must(t, c.Node(p).Shutdown(within(t, time.Minute)))
+			c.Restart(p)
+			flaps(0, "a restart")
+		}
+		p, r := kvtest.ID(c.Primary()), c.Node((c.Primary()+1)%3)
+		must(t, r.Detach(within(t, time.Minute)))
+		must(t, r.Replicate(within(t, time.Minute), p))
+		flaps(0, "Detach and Replicate")
+		c.Network.Cut(cluster.NodeID(p), cluster.NodeID(r.Status().ID))
+		flaps(1, "a broken link")
+		c.SetQuorum(false)
+		flaps(2, "a lost lease")
+	})
+}
+
+func TestRequestsCountBeforeTheFirstScrape(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		_, p, r := pair(t)
+		reg := registry(t, p)
+		must(t, reg.Register(kvprom.NewHost(func() []*kv.Node { return []*kv.Node{r} })))
+		must(t, p.Set(t.Context(), []byte("k"), nil))
+		_, _ = r.Get(t.Context(), []byte("none"))
+		shows(t, scrape(t, reg), map[string]float64{
+			`requests_total{node="n1",op="write"}`: 1, `requests_total{node="n1",op="read"}`: 0,
+			`request_errors_total{kind="not_found",node="n2",op="read"}`: 1,
+		})
+	})
+}

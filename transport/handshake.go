@@ -184,14 +184,16 @@ func readHandshake(r io.Reader) ([]byte, error) {
 		return nil, errSpeaksTLS
 	}
 	if string(head[:len(handshakeMagic)]) != handshakeMagic {
-		return nil, fmt.Errorf("%w: greeting begins with %q", errForeign, head[:len(handshakeMagic)])
+		return nil, fmt.Errorf("%w: greeting begins with %q", errForeign,
+			head[:len(handshakeMagic)])
 	}
 	if _, err := io.ReadFull(r, head[len(handshakeMagic):]); err != nil {
 		return nil, fmt.Errorf("handshake cut in its header: %w", err)
 	}
 	n := int(binary.BigEndian.Uint16(head[4:]))
 	if n > maxHandshake {
-		return nil, fmt.Errorf("handshake of %d bytes, at most %d: %w", n, maxHandshake, ErrTooLarge)
+		return nil, fmt.Errorf("handshake of %d bytes, at most %d: %w", n, maxHandshake,
+			ErrTooLarge)
 	}
 	payload := make([]byte, n)
 	if _, err := io.ReadFull(r, payload); err != nil {

@@ -179,10 +179,13 @@ func (t *tcpTransport) warnAboutTLS() {
 	switch c := t.o.TLS; {
 	case ip != nil && ip.IsLoopback():
 	case t.tls == nil:
-		t.o.Logger.Warn("streams between nodes are neither encrypted nor authenticated: set TLS, or listen on loopback", "addr", t.addr)
+		t.o.Logger.Warn("streams between nodes are neither encrypted nor authenticated: set TLS, "+
+			"or listen on loopback", "addr", t.addr)
 	case c != nil && c.ClientAuth != tls.RequireAndVerifyClientCert:
-		t.o.Logger.Warn("nodes that dial are not authenticated: set ClientAuth to RequireAndVerifyClientCert", "addr", t.addr)
+		t.o.Logger.Warn("nodes that dial are not authenticated: set ClientAuth to "+
+			"RequireAndVerifyClientCert", "addr", t.addr)
 	case c != nil && c.InsecureSkipVerify:
-		t.o.Logger.Warn("nodes that are dialled are not authenticated: do not set InsecureSkipVerify", "addr", t.addr)
+		t.o.Logger.Warn("nodes that are dialled are not authenticated: do not set "+
+			"InsecureSkipVerify", "addr", t.addr)
 	}
 }

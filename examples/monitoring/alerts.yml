@@ -2,6 +2,118 @@
 groups:
   - name: hessonite
     rules:
+      # A job counts if its name says so, or if it has shown a node within a day.
+      - alert: HessoniteTargetDown
+        expr: >-
+          up{job=~".*hessonite.*"} == 0
+          or up == 0 and on (job) last_over_time(hessonite_view_version[1d])
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Prometheus cannot scrape {{ $labels.instance }}.
+          description: >-
+            `kvctl status` shows whether its nodes still answer the others. If not, start the
+            process. If it is gone for good, run `kvctl drain HOST` under kvhost, or else
+            `kvctl forget NODE`, and remove the target.
+
+      - alert: HessoniteAllTargetsDown
+        expr: >-
+          max by (job) (up{job=~".*hessonite.*"}) == 0
+          or max by (job) (up) == 0 and on (job) last_over_time(hessonite_view_version[1d])
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus can scrape no node of {{ $labels.job }}.
+          description: >-
+            No other alert can see this cluster now. If `kvctl status` answers, repair the scraping.
+            Otherwise start the hosts.
+
+      - alert: HessoniteNoQuorum
+        expr: max by (job) (hessonite_quorum) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: The voters of {{ $labels.job }} have no quorum; no slot is served.
+          description: >-
+            `kvctl status` names the voters that are missing. Start them, or repair the network.
+            Only if a majority is gone for good, use `kvctl recover -dir DIR` as docs/operations.md
+            describes it.
+
+      - alert: HessoniteVoterDown
+        expr: >-
+          max by (job, voter) (hessonite_voter_up and on (job, instance, node) hessonite_quorum == 1)
+          == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Voter {{ $labels.voter }} of {{ $labels.job }} does not vote.
+          description: >-
+            `kvctl status` says why. Start it. If it is gone for good, run `kvctl drain HOST` under
+            kvhost, or else `kvctl voters remove ID` and `kvctl voters add ID HOST:PORT`.
+
+      - alert: HessoniteOneVoterShort
+        expr: max by (job) (hessonite_voters_up) == floor(max by (job) (hessonite_voters > 1) / 2) + 1
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: If one more voter of {{ $labels.job }} fails, no slot is served.
+          description: >-
+            Stop no other host. `kvctl voters` lists the voters. Start those that are missing, or
+            bring their number to three or five with `kvctl voters add ID HOST:PORT`.
+
+      - alert: HessoniteLeaderFlaps
+        expr: max by (job) (increase(hessonite_leader_changes_total[15m])) > 6
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The voters of {{ $labels.job }} change their leader again and again.
+          description: >-
+            Each election can interrupt requests. `kvctl status -watch` shows which voter comes and
+            goes. Look at its disk, its load and its network.
+
+      - alert: HessoniteRequestsFail
+        expr: >-
+          sum by (job, instance, node, op) (rate(hessonite_request_errors_total{
+            kind!~"not_found|conflict|moved|invalid|version_gone|canceled"}[1m]))
+          / sum by (job, instance, node, op) (rate(hessonite_requests_total[1m])) > 0.05
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            At node {{ $labels.node }}, {{ $value | humanizePercentage }} of the {{ $labels.op }}s
+            fail.
+          description: >-
+            `kvctl status` names the problem and its remedy. hessonite_request_errors_total has the
+            kind of the errors, and docs/errors.md explains it.
+
+      # A tenth of the writes is slow, or writes begin and none ends, or the log is not confirmed.
+      - alert: HessoniteWritersWait
+        expr: >-
+          histogram_quantile(0.9, sum without (op) (
+            rate(hessonite_request_duration_seconds_bucket{op="write"}[1m]))) > 0.5
+          or sum without (op) (
+            rate(hessonite_requests_total{op="write"}[1m]) > 0
+            and rate(hessonite_request_duration_seconds_count[1m]) == 0)
+          or hessonite_lsn > hessonite_commit_lsn and changes(hessonite_commit_lsn[1m]) == 0
+            and on (job, instance, node) hessonite_state{state="primary"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Writes at node {{ $labels.node }} take more than half a second, or do not end.
+          description: >-
+            A write waits for every member in sync. `kvctl status` shows which one lags. Repair its
+            disk or its network, or take it out with `kvctl drain HOST` under kvhost, or else
+            `kvctl detach NODE`. If none lags, look at the primary's disk, and run
+            `kvctl handover PRIMARY`.
+
       - alert: HessoniteNodeFailed
         expr: hessonite_state{state="failed"} == 1
         labels:
@@ -9,28 +121,75 @@ groups:
         annotations:
           summary: The storage of node {{ $labels.node }} has failed.
           description: >-
-            It serves nothing, and has given its lease back: if it led, its group has failed over or waits for that. Status.Reason and the node's
-            log say why. Mend the disk and start the node again, or call Reset, which drops its data and lets it sync anew.
+            It serves nothing. `kvctl status` says why. Repair the disk and restart the node. If
+            another member has the data, `kvctl reset NODE` drops this copy instead.
 
+      # The nodes of a host share a disk and a certificate, so these alerts are for the process.
       - alert: HessoniteDiskFull
-        expr: hessonite_disk_full == 1
+        expr: max without (node) (hessonite_disk_full) == 1
         labels:
           severity: critical
         annotations:
-          summary: The disk of node {{ $labels.node }} is nearly full; it refuses writes.
+          summary: The disk of {{ $labels.instance }} is nearly full; writes are refused.
           description: >-
-            Make room on the disk, or delete keys: deletions are taken. The node goes on by itself within a second or two. Below half of
-            that room it refuses deletions too, and a replica fails soon after.
+            Make room on the disk, or delete keys. The node then goes on by itself. With still less
+            room it refuses deletions too, and a replica fails. `kvctl status` shows who has room,
+            and `kvctl handover PRIMARY -to NODE` lets that member lead.
+
+      - alert: HessoniteDiskSpaceLow
+        expr: >-
+          min without (node) (
+            hessonite_disk_free_bytes and hessonite_disk_low == 1 and hessonite_disk_full == 0)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left.
+          description: >-
+            Writes are refused below 512 MiB. Make room, or enlarge the disk. `kvctl status` shows
+            the space of all nodes. Under kvhost, add a larger host and run `kvctl drain HOST`.
 
       - alert: HessoniteDiskLow
-        expr: predict_linear(hessonite_disk_free_bytes[6h], 24 * 3600) < 0 and hessonite_disk_full == 0
+        expr: >-
+          min without (node) (
+            predict_linear(hessonite_disk_free_bytes[6h], 24 * 3600) < 0
+            and hessonite_disk_full == 0)
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: The disk of node {{ $labels.node }} will be full within a day.
+          summary: The disk of {{ $labels.instance }} will be full within a day.
           description: >-
-            That is how it has gone for six hours. Make room, or move the node's directory to a larger disk.
+            That is the trend of six hours. Make room, or enlarge the disk, or add a host.
+            `kvctl status` shows the space of all nodes.
+
+      - alert: HessoniteCertificateExpiresSoon
+        expr: >-
+          min without (node) (hessonite_certificate_expiry_timestamp_seconds) - time()
+          < 14 * 86400 >= 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: >-
+            Renew it, or its authority if that ends first. TLSFiles are read again without a
+            restart, and `kvctl status` then stops warning. If not, the log says why the new files
+            were refused.
+
+      - alert: HessoniteCertificateExpires
+        expr: >-
+          min without (node) (hessonite_certificate_expiry_timestamp_seconds) - time()
+          < 86400
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The certificate of {{ $labels.instance }} expires within a day, or has expired.
+          description: >-
+            Other nodes refuse new connections from then on. Renew it now, or its authority if that
+            ends first. Check with `kvctl status`.
 
       - alert: HessoniteFencedPrimary
         expr: hessonite_state{state="fenced"} == 1
@@ -38,15 +197,15 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Node {{ $labels.node }} is named primary and has no lease; its slots are not served.
+          summary: Primary {{ $labels.node }} has no lease; its slots are not served.
           description: >-
-            Look at Status of the coordinators. Without a Leader: start voters or mend the network between them. With one: see whether this node
-            reaches it, whether its process is paused or overloaded, and whether a hand-over waits to be decided. It serves again as soon as it has
-            a lease.
+            `kvctl status` shows whether the voters have a leader. If not, start voters or repair
+            their network. Otherwise see whether this node reaches them, and whether its process is
+            overloaded. It serves again as soon as it has a lease.
 
       - alert: HessoniteGroupWithoutPrimary
         expr: >-
-          sum by (group, group_name) (
+          sum by (job, group, group_name) (
             hessonite_group_info
             * on (job, instance, node) group_left ()
             sum by (job, instance, node) (hessonite_state{state=~"primary|draining"})
@@ -55,69 +214,113 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No node that can be scraped leads group {{ $labels.group_name }} ({{ $labels.group }}); its slots are not served.
+          summary: >-
+            No node that can be scraped leads group {{ $labels.group_name }} ({{ $labels.group }}).
           description: >-
-            The primary is gone, and no member in sync has taken over. With ManualFailover, call Failover on a replica that is in sync. Otherwise bring
-            a member back that was in sync. If there is none and will be none, Failover with Force on the node with the highest hessonite_epoch and then
-            hessonite_lsn: acknowledged writes may be lost.
+            `kvctl status` shows its members. With ManualFailover, run `kvctl failover NODE` for one
+            that is in sync. Otherwise bring one back that was in sync. If none can return,
+            `kvctl failover NODE -force` says what may be lost, and asks.
+
+      # Standalone nodes have no voters. They, and hosts that want one copy, are alone on purpose.
+      - alert: HessoniteNoReplica
+        expr: >-
+          hessonite_replicas == 0 and hessonite_slots > 0
+          and on (job) hessonite_voters
+          unless hessonite_placement_copies == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Primary {{ $labels.node }} has the only copy of its data.
+          description: >-
+            Start another node, and run `kvctl replicate NODE PRIMARY`. Under kvhost, add a host;
+            `kvctl plan` says why no copy is made.
 
       - alert: HessoniteNoInSyncReplica
-        expr: hessonite_replicas > 0 and hessonite_replicas_in_sync == 0
+        expr: >-
+          hessonite_replicas > 0 and hessonite_replicas_in_sync == 0
+          unless hessonite_placement_copies == 1
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: Primary {{ $labels.node }} has replicas, and none is in sync.
           description: >-
-            If this node dies now, nobody can take over without a loss. Do not restart it. Look at hessonite_state and hessonite_master_sync_perc of its
-            replicas: one that syncs will be in sync, one that is stale does not reach this node, one that is gone has to be started.
+            Do not restart it: nobody can take over without a loss. `kvctl status` shows which
+            replicas sync and which have to be started. `kvctl status -wait insync` returns when
+            they are back.
 
+      # The target of a move is one copy more than is wanted, and may take its time.
       - alert: HessoniteReplicaOutOfSync
-        expr: hessonite_replica_in_sync == 0
+        expr: >-
+          hessonite_replica_in_sync == 0
+          unless on (job, instance, node) hessonite_placement_groups_lacking_copies == 0
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: Replica {{ $labels.replica }} of {{ $labels.node }} has not been in sync for a quarter of an hour.
+          summary: >-
+            Replica {{ $labels.replica }} of {{ $labels.node }} has not been in sync for a quarter
+            of an hour.
           description: >-
-            The group bears fewer losses than it was built for. If the replica is gone for ever, Forget it; otherwise see its state, its link and its sync.
-            One that is linked and still does not get in step is slower than the writers: look at its disk.
+            `kvctl status` shows its state and its sync. If it is linked and does not catch up, look
+            at its disk. If it is gone for good, run `kvctl forget NODE`.
+
+      - alert: HessoniteCopiesLacking
+        expr: min by (job) (hessonite_placement_groups_lacking_copies) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Groups of {{ $labels.job }} have fewer copies than are wanted.
+          description: >-
+            `kvctl plan` says what the hosts wait for. Add a host, or make room, or end a pause with
+            `kvctl resume`.
 
       - alert: HessoniteStuckSync
-        expr: hessonite_master_sync_in_progress == 1 and increase(hessonite_master_sync_perc[5m]) < 0.1
+        expr: >-
+          hessonite_master_sync_in_progress == 1
+          and increase(hessonite_master_sync_perc[5m]) < 0.1
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: The sync of node {{ $labels.node }} stands at {{ $value | printf "%.2f" }} more per cent in five minutes.
+          summary: The sync of node {{ $labels.node }} has stood still for five minutes.
           description: >-
-            Bytes or attempts come, or the node would have given up. hessonite_sync_phase says where it stands. Receiving: see its log for failed attempts
-            (no room, time-outs), and SyncBytesPerSecond. Catching up: writes come as fast as the log may go, so raise SyncBytesPerSecond. Installing: the
-            disk is slow. The data that the node had is untouched.
+            `kvctl status -watch` shows the sync, and hessonite_sync_phase its phase. Receiving:
+            look for failed attempts in the node's log. Catching up: raise SyncBytesPerSecond.
+            Installing: the disk is slow. The data that the node had is untouched.
 
       - alert: HessoniteSyncFails
-        expr: increase(hessonite_sync_attempts_total{outcome="failed"}[10m]) > 20
+        expr: >-
+          increase(hessonite_sync_attempts_total{outcome="failed"}[10m]) > 20
+          unless on (job, instance, node) hessonite_state{state=~"following|primary|unassigned"} == 1
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} tries again and again to be in step with its primary, and fails.
+          summary: Node {{ $labels.node }} fails again and again to catch up with its primary.
           description: >-
-            Status.Sync.Err and the node's log say why. ErrFull: make room, or raise MaxMemory. ErrWrongPeer, ErrWrongCluster, ErrVersion of the transport:
-            the configuration is wrong, and this does not heal. Time-outs: the network, or a primary that is gone.
+            `kvctl status` and the node's log say why. If it is full, make room or raise MaxMemory.
+            A wrong peer, cluster or version needs another configuration. After time-outs, check the
+            network and the primary.
 
+      # A node whose last sync was complete has been detached. Hosts try again by themselves.
       - alert: HessoniteReplicaGaveUp
         expr: >-
           hessonite_state{state="unassigned"} == 1
-          and on (job, instance, node) increase(hessonite_sync_attempts_total{outcome="failed"}[30m]) > 0
+          and on (job, instance, node)
+            increase(hessonite_sync_attempts_total{outcome="failed"}[30m]) > 0
+          unless on (job, instance, node)
+            (hessonite_master_sync_perc == 100 or hessonite_placement_copies)
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: Node {{ $labels.node }} gave up its sync, and replicates nobody.
           description: >-
-            It got no byte for SyncPatience. What it held before is still there. Mend the cause that Status.Sync.Err names, then call Replicate or
-            Join again, or start its program again.
+            It got no byte for SyncPatience, and keeps what it held before. Repair the cause that
+            its log names, then run `kvctl replicate NODE PRIMARY`.
 
       - alert: HessoniteLinkDown
         expr: hessonite_link_up == 0
@@ -127,34 +330,25 @@ groups:
         annotations:
           summary: Replica {{ $labels.node }} has no link to its primary.
           description: >-
-            It dials again and again. See whether the primary runs, and the network and the certificates between the two; Status.Sync.Err says what
-            the last attempt met. If no primary is left, HessoniteGroupWithoutPrimary says what to do.
+            It keeps dialling. `kvctl status` shows whether the primary runs. If so, check the
+            network and the certificates between the two.
 
+      # 8388608 is half of the default of LogBytes. Change it with that.
       - alert: HessoniteReplicaLag
         expr: >-
           (hessonite_replica_lag_seconds > 10 or hessonite_replica_lag_bytes > 8388608)
-          unless on (job, replica) label_replace(hessonite_master_sync_in_progress == 1, "replica", "$1", "node", "(.*)")
+          unless on (job, replica)
+            label_replace(hessonite_master_sync_in_progress == 1, "replica", "$1", "node", "(.*)")
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: Replica {{ $labels.replica }} of {{ $labels.node }} lags ({{ $value | humanize }} seconds, or bytes).
+          summary: >-
+            Replica {{ $labels.replica }} of {{ $labels.node }} lags ({{ $value | humanize }}
+            seconds, or bytes).
           description: >-
-            While it is in sync, writers wait for it until LagTimeout takes it out; behind half of the log it will soon need a delta. See its disk, its
-            processor and its network. 8388608 is half of the default of LogBytes: change it with that.
-
-      - alert: HessoniteWritersWait
-        expr: >-
-          hessonite_lsn > hessonite_commit_lsn and changes(hessonite_commit_lsn[1m]) == 0
-          and on (job, instance, node) hessonite_state{state="primary"} == 1
-        for: 30s
-        labels:
-          severity: critical
-        annotations:
-          summary: Primary {{ $labels.node }} has had nothing acknowledged for more than a minute, though there are writes.
-          description: >-
-            A member in sync does not answer, and is not taken out of the set: hessonite_replica_lag_seconds says which. LagTimeout (5 s) should have done
-            that, which needs the coordinator: see whether it has a Leader. End the replica's process if it hangs.
+            Writers wait for it while it is in sync. Look at its disk, its load and its network.
+            `kvctl status -watch` shows whether it catches up.
 
       - alert: HessoniteWritersSlowed
         expr: hessonite_write_limit_bytes_per_second > 0
@@ -162,40 +356,48 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Writers at {{ $labels.node }} have been slowed to {{ $value | humanize1024 }}B/s for a quarter of an hour, for a sync.
+          summary: >-
+            A sync has slowed writers at {{ $labels.node }} to {{ $value | humanize1024 }}B/s for a
+            quarter of an hour.
           description: >-
-            A replica that is slower than the writers is catching up. See its disk and SyncBytesPerSecond, or Forget it and add it again when there are
-            fewer writes.
+            `kvctl status` shows which replica syncs. Look at its disk and at SyncBytesPerSecond. To
+            put the sync off, run `kvctl pause` under kvhost, or else `kvctl detach NODE`.
 
       - alert: HessoniteStateFlaps
-        expr: sum by (job, instance, node) (increase(hessonite_states_entered_total{state=~"stale|fenced"}[15m])) > 8
+        expr: increase(hessonite_flaps_total[15m]) > 8
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} loses its link or its lease again and again ({{ $value | humanize }} times in 15 minutes).
+          summary: Node {{ $labels.node }} loses its link or its lease again and again.
           description: >-
-            Pauses that are longer than LinkTimeout or the lease: the garbage collector, a disk, an overloaded machine, or the network. Mend these, or
-            raise LinkTimeout (alike in the whole group) or Lease.
+            The process, its disk or the network pauses for longer than LinkTimeout or the lease.
+            Repair that, or raise these times on all nodes. If the primary is the cause, run
+            `kvctl handover PRIMARY`.
 
       - alert: HessoniteDroppedTail
         expr: increase(hessonite_dropped_tail_records_total[15m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} dropped {{ $value | humanize }} records that a failover had left behind.
+          summary: >-
+            Node {{ $labels.node }} dropped about {{ $value | printf "%.0f" }} records that a
+            failover had left behind.
           description: >-
-            They were unconfirmed or AckLocal writes, or were lost by a Failover with Force. Nothing is to be done, but somebody may have to know.
+            They were unconfirmed or AckLocal writes, or a forced failover has lost them. Tell the
+            owners of the data. `kvctl status` shows whether the group is whole again.
 
       - alert: HessoniteExpiryLag
-        expr: hessonite_expiry_lag_seconds > 300
+        expr: hessonite_expiry_lag_seconds > 300 and hessonite_can_write == 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Node {{ $labels.node }} purges expired entries late, by {{ $value | humanizeDuration }}.
+          summary: >-
+            Node {{ $labels.node }} purges expired entries late, by {{ $value | humanizeDuration }}.
           description: >-
-            Nobody sees such entries, but they take room. The primary is overloaded, draining, or cannot write: see its disk and hessonite_can_write.
+            Such entries take room. The primary is overloaded, or its disk is slow.
+            `kvctl handover PRIMARY` lets another member do the work.
 
       - alert: HessoniteViewBehind
         expr: hessonite_view_version < on (job) group_left () max by (job) (hessonite_view_version)
@@ -205,4 +407,5 @@ groups:
         annotations:
           summary: Node {{ $labels.node }} has an older view of the cluster than others.
           description: >-
-            It does not reach the coordinator, or its coordinator does not reach the voters: see its network and certificates, and consensus.Status on its host.
+            It does not reach the voters. `kvctl status -addr ADDRESS` with its own address shows
+            whom it reaches. Check its network and its certificate.

@@ -52,8 +52,8 @@ tests:
             exp_annotations:
               summary: The storage of node n1 has failed.
               description: >-
-                It serves nothing, and has given its lease back: if it led, its group has failed over or waits for that. Status.Reason and the node's
-                log say why. Mend the disk and start the node again, or call Reset, which drops its data and lets it sync anew.
+                It serves nothing. `kvctl status` says why. Repair the disk and restart the node.
+                If another member has the data, `kvctl reset NODE` drops this copy instead.
 
   # The disk is nearly full: no waiting. Another one will be within a day, and says so when that has lasted for an hour.
   - interval: 1m
@@ -69,8 +69,8 @@ tests:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 10h
         exp_samples:
-          - {labels: 'ALERTS{alertname="HessoniteDiskFull", alertstate="firing", severity="critical", job="h", instance="a", node="n1"}', value: 1}
-          - {labels: 'ALERTS{alertname="HessoniteDiskLow", alertstate="firing", severity="warning", job="h", instance="b", node="n2"}', value: 1}
+          - {labels: 'ALERTS{alertname="HessoniteDiskFull", alertstate="firing", severity="critical", job="h", instance="a"}', value: 1}
+          - {labels: 'ALERTS{alertname="HessoniteDiskLow", alertstate="firing", severity="warning", job="h", instance="b"}', value: 1}
 
   # The quorum is lost: the primary is fenced. A lease that is lost for a moment is none.
   - interval: 15s
@@ -102,7 +102,7 @@ tests:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 6m30s
         exp_samples:
-          - {labels: 'ALERTS{alertname="HessoniteGroupWithoutPrimary", alertstate="firing", severity="critical", group="g", group_name="orders"}', value: 1}
+          - {labels: 'ALERTS{alertname="HessoniteGroupWithoutPrimary", alertstate="firing", severity="critical", job="h", group="g", group_name="orders"}', value: 1}
 
   # No replica is in sync: the replica restarts at first, and later stays away. A node without replicas is nobody's concern.
   - interval: 15s
@@ -210,7 +210,7 @@ tests:
       - {expr: 'ALERTS', eval_time: 5m, exp_samples: []}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 6m15s, exp_samples: []}
       - expr: 'ALERTS{alertstate="firing"}'
-        eval_time: 8m
+        eval_time: 9m
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteWritersWait", alertstate="firing", severity="critical", job="h", instance="a", node="n1"}', value: 1}
 
@@ -229,8 +229,7 @@ tests:
   # A link that flaps, faster than it is scraped: the gauges show nothing of it.
   - interval: 15s
     input_series:
-      - {series: 'hessonite_states_entered_total{job="h", instance="b", node="n2", state="stale"}', values: '0x20 0+1x40'}
-      - {series: 'hessonite_states_entered_total{job="h", instance="b", node="n2", state="fenced"}', values: '0x60'}
+      - {series: 'hessonite_flaps_total{job="h", instance="b", node="n2"}', values: '0x20 0+1x40'}
       - {series: 'hessonite_link_up{job="h", instance="b", node="n2"}', values: '1x60'}
     promql_expr_test:
       - {expr: 'ALERTS', eval_time: 5m, exp_samples: []}
@@ -245,6 +244,7 @@ tests:
     input_series:
       - {series: 'hessonite_dropped_tail_records_total{job="h", instance="a", node="n1"}', values: '0x20 3x60'}
       - {series: 'hessonite_expiry_lag_seconds{job="h", instance="b", node="n2"}', values: '0x20 0+15x80'}
+      - {series: 'hessonite_can_write{job="h", instance="b", node="n2"}', values: '1x100'}
       - {series: 'hessonite_view_version{job="h", instance="c", node="n3"}', values: '5x20 6x80'}
       - {series: 'hessonite_view_version{job="h", instance="d", node="n4"}', values: '5x100'}
       - {series: 'hessonite_view_version{job="another", instance="e", node="n1"}', values: '80x100'}
@@ -261,3 +261,167 @@ tests:
         eval_time: 22m
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteExpiryLag", alertstate="firing", severity="warning", job="h", instance="b", node="n2"}', value: 1}
+
+  # The only target of a job with any name goes down. Jobs without nodes do not count.
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="shop"}', values: '1x3 0x400'}
+      - {series: 'hessonite_view_version{job="shop"}', values: '1x3 stale'}
+      - {series: 'up{job="mail"}', values: '0x400'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 1m30s
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="HessoniteTargetDown"}', value: 1}
+          - {labels: '{alertname="HessoniteAllTargetsDown"}', value: 1}
+
+  # One target has never answered.
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="hessonite", instance="a"}', values: '0x20'}
+      - {series: 'up{job="hessonite", instance="b"}', values: '1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 1m30s
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="HessoniteTargetDown"}', value: 1}
+
+  # One of three voters goes, then another. Four of five, and one of one, are enough.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_quorum{job="h"}', values: '1x80 0x20'}
+      - {series: 'hessonite_voters{job="h"}', values: '3x100'}
+      - {series: 'hessonite_voters_up{job="h"}', values: '2x80 1x20'}
+      - {series: 'hessonite_voter_up{job="h", voter="c"}', values: '0x100'}
+      - {series: 'hessonite_voters{job="five"}', values: '5x100'}
+      - {series: 'hessonite_voters_up{job="five"}', values: '4x100'}
+      - {series: 'hessonite_voters{job="one"}', values: '1x100'}
+      - {series: 'hessonite_voters_up{job="one"}', values: '1x100'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="HessoniteVoterDown"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="HessoniteVoterDown"}', value: 1}
+          - {labels: '{alertname="HessoniteOneVoterShort"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="HessoniteNoQuorum"}', value: 1}
+
+  # A rolling restart of five voters, and later elections without end.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_leader_changes_total{job="h"}', values: '0x60 0+1x5 5x80 5+1x40'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="HessoniteLeaderFlaps"}', value: 1}
+
+  # Misses are no failures. A failover passes; a full store does not.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_requests_total{op="write"}', values: '0+100x80'}
+      - {series: 'hessonite_request_errors_total{op="write", kind="not_found"}', values: '0+50x80'}
+      - {series: 'hessonite_request_errors_total{op="write", kind="unconfirmed"}', values: '0x10 50x70'}
+      - {series: 'hessonite_request_errors_total{op="write", kind="full"}', values: '0x40 0+10x40'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m15s
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="HessoniteRequestsFail"}', value: 1}
+
+  # The two nodes of a host raise one alert for their disk.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_disk_free_bytes{node="a"}', values: '900000000x40'}
+      - {series: 'hessonite_disk_low{node="a"}', values: '1x40'}
+      - {series: 'hessonite_disk_full{node="a"}', values: '0x40'}
+      - {series: 'hessonite_disk_free_bytes{node="a#2"}', values: '900000000x40'}
+      - {series: 'hessonite_disk_low{node="a#2"}', values: '1x40'}
+      - {series: 'hessonite_disk_full{node="a#2"}', values: '0x40'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="HessoniteDiskSpaceLow"}', value: 1}
+
+  # A certificate has 26 hours left, and is renewed after three.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_certificate_expiry_timestamp_seconds{node="a"}', values: '93600x720 9000000x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 59m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="HessoniteCertificateExpiresSoon"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 150m
+        exp_samples:
+          - {labels: '{alertname="HessoniteCertificateExpires"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 182m
+        exp_samples: []
+
+  # A primary is alone, though three copies are wanted. A standalone node does not count.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_replicas{job="h"}', values: '0x130'}
+      - {series: 'hessonite_slots{job="h"}', values: '16384x130'}
+      - {series: 'hessonite_voters{job="h"}', values: '3x130'}
+      - {series: 'hessonite_placement_copies{job="h"}', values: '3x130'}
+      - {series: 'hessonite_placement_groups_lacking_copies{job="h"}', values: '1x130'}
+      - {series: 'hessonite_replicas{job="alone"}', values: '0x130'}
+      - {series: 'hessonite_slots{job="alone"}', values: '16384x130'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="HessoniteNoReplica"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{alertname="HessoniteNoReplica"}', value: 1}
+          - {labels: '{alertname="HessoniteCopiesLacking"}', value: 1}
+
+  # After failed attempts, the move to a#2 was withdrawn, and n2 caught up and was detached.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_state{node="a#2", state="unassigned"}', values: '0x3 1x40'}
+      - {series: 'hessonite_sync_attempts_total{node="a#2", outcome="failed"}', values: '0 30x40'}
+      - {series: 'hessonite_state{node="n2", state="unassigned"}', values: '0x3 1x40'}
+      - {series: 'hessonite_sync_attempts_total{node="n2", outcome="failed"}', values: '0 30x40'}
+      - {series: 'hessonite_placement_copies{node="a#2"}', values: '3x40'}
+      - {series: 'hessonite_master_sync_perc{node="n2"}', values: '100x40'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: []

@@ -1,4 +1,4 @@
-# What Prometheus needs to know. One job a cluster: HessoniteViewBehind compares the nodes of a job.
+# What Prometheus needs to know. One job a cluster: several alerts compare the nodes of a job.
 rule_files:
   - alerts.yml
 
