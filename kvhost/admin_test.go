@@ -16,6 +16,7 @@ import (
 // order checks and runs an order at host a, as kvctl does. The answers must hold all the words.
 func (c *hosts) order(o admin.Order, words ...string) {
 	c.Helper()
+	time.Sleep(3 * time.Second) // in place of kvctl's patience
 	post := func(route string) []byte {
 		body, err := json.Marshal(o)
 		must(c.T, err)
@@ -49,11 +50,17 @@ func TestAdminPlacesCopies(t *testing.T) {
 			c.Fatal("a refused drain has marked the host")
 		}
 		c.start("d")
+		c.order(admin.Order{Name: "plan"}, "Copies: 3")
+		c.kill("c")
+		time.Sleep(10 * time.Second)
 		c.order(drain, "remain are a, b, d", "You can stop it")
 		if _, member := view().GroupOf("c"); member {
 			c.Fatal("c has kept its copy")
 		}
-		c.order(admin.Order{Name: "plan"}, "answers, drained")
+		c.order(admin.Order{Name: "plan"}, "no answer, drained")
+		if s := c.up["a"].hostStatus(view(), "c"); s.Holds != 0 {
+			c.Fatalf("c is said to hold %d bytes", s.Holds)
+		}
 
 		c.order(admin.Order{Name: "pause"}, "are paused")
 		c.order(drain, "first run `kvctl resume`")

@@ -58,6 +58,10 @@ func (h *Host) hostStatus(v cluster.View, id string) HostStatus {
 	c := h.contact(id)
 	s := HostStatus{HostInfo: v.Hosts[id], SilentSince: c.silent, Room: c.Room}
 	for _, g := range v.Groups {
+		here := func(m cluster.Member) bool { return m.Node.Host() == id }
+		if !slices.ContainsFunc(g.Members, here) {
+			continue // the last report of a silent host may still list the group
+		}
 		for shard := range g.Slots.Shards() {
 			if s.Holds += c.Sizes[shard]; g.Primary.Node.Host() == id {
 				s.Leads += c.Sizes[shard]

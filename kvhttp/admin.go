@@ -158,8 +158,8 @@ func adminError(err error) *admin.Error {
 	case e.Kind != "":
 	case errors.Is(err, kv.ErrUnconfirmed):
 		e.Kind = admin.Unknown
-	case isOp && op.Heals, errors.Is(err, cluster.ErrAlive), errors.Is(err, cluster.ErrStaleCommand),
-		errors.Is(err, cluster.ErrFeatureLevel):
+	case isOp && op.Heals, errors.Is(err, cluster.ErrAlive),
+		errors.Is(err, cluster.ErrStaleCommand), errors.Is(err, cluster.ErrFeatureLevel):
 		e.Kind = admin.Passing
 	default:
 		e.Kind = admin.Failed

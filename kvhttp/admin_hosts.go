@@ -20,6 +20,9 @@ func (o *order) checkPlacement() error {
 	if o.view.Placement.Copies != 0 {
 		return nil
 	}
+	if o.view.Level >= cluster.GrowthLevel {
+		return admin.Errorf(admin.Passing, "the hosts have yet to agree on the placement")
+	}
 	return admin.Errorf(admin.Passing, "the hosts place no copies yet; that needs feature level "+
 		"%d, and the cluster is at %d; after an upgrade, run `kvctl level max`",
 		cluster.GrowthLevel, o.view.Level)
@@ -95,8 +98,8 @@ func (o *order) drain(context.Context) error {
 		return errors.New("moves are paused; first run `kvctl resume`")
 	}
 	if len(others) < p.Copies { // a host that has just started may be missing
-		return admin.Errorf(admin.Passing, "the data of %s has nowhere to go: it needs %s, and the "+
-			"others are %s; add a host first", host, count(p.Copies, "host"), idList(others))
+		return admin.Errorf(admin.Passing, "the data of %s has nowhere to go: it needs %s, and "+
+			"the others are %s; add a host first", host, count(p.Copies, "host"), idList(others))
 	}
 	o.warn("%s gives up its copies, and its vote if it has one. The hosts that remain are %s. "+
 		"Each copy is made anew before the old one is dropped.", host, idList(others))

@@ -28,7 +28,7 @@ func (o *order) join(context.Context) error {
 	case free.IsEmpty():
 		_, err := o.groupCalled(o.Target)
 		if err == nil {
-			err = fmt.Errorf("%s is the ID of a group; use `kvctl replicate` with its primary", name)
+			err = fmt.Errorf("%s is a group's ID; use `kvctl replicate` with its primary", name)
 		}
 		return err
 	case o.status.Keys > 0 || len(o.view.Former) > 0: // the slots may begin without their data
@@ -52,7 +52,7 @@ func (o *order) replicate(context.Context) error {
 	if primary == o.id {
 		return fmt.Errorf("%s cannot replicate itself", o.id)
 	}
-	o.say("%s follows %s, the primary of %s.", o.id, primary, orderGroup(g))
+	o.say("%s will follow %s, the primary of %s.", o.id, primary, orderGroup(g))
 	if own, member := o.view.GroupOf(o.id); own.ID != g.ID {
 		if member {
 			if err := o.checkLeave(own); err != nil {
@@ -109,10 +109,11 @@ func (o *order) reset(context.Context) error {
 			return err
 		}
 	}
-	o.warn("%s DROPS ALL ITS DATA. That cannot be undone.", o.id)
+	o.warn("%s will DROP ALL ITS DATA. That cannot be undone.", o.id)
 	o.noteData()
-	if _, exists := o.view.Groups[o.status.Holds]; !exists && o.status.Keys > 0 {
-		o.say("No group of the cluster has this data. It may be the only copy.")
+	g := o.view.Groups[o.status.Holds]
+	if o.status.Keys > 0 && (g.Slots.IsEmpty() || len(o.soundCopies(g, o.id)) == 0) {
+		o.say("No other node is known to serve this data. It may be the ONLY COPY.")
 	}
 	o.warnOfLeaving(o.id)
 	o.does(o.node.Reset, "%s has dropped its data.", o.id)
@@ -131,7 +132,7 @@ func (o *order) forget(context.Context) error {
 	if _, err := o.view.Apply(cluster.Forget{Node: info.MemberID()}); err != nil {
 		return err
 	}
-	o.warn("The cluster forgets %s. If it comes back, it has its data and no group.", id)
+	o.warn("The cluster will forget %s. If it comes back, it has its data and no group.", id)
 	o.rely(info.Store, info.Incarnation)
 	o.warnOfLeaving(id)
 	if o.isVoter(o.Target) {
@@ -207,7 +208,8 @@ func (o *order) soundCopies(g cluster.Group, but cluster.NodeID) (ids []cluster.
 func (o *order) nodeInfo(id cluster.NodeID) (cluster.NodeInfo, error) {
 	info, known := o.view.Nodes[id]
 	if !known {
-		return info, fmt.Errorf("the cluster has no node %q; it has %s", id, idList(o.view.NodeIDs()))
+		return info, fmt.Errorf("the cluster has no node %q; it has %s",
+			id, idList(o.view.NodeIDs()))
 	}
 	return info, nil
 }

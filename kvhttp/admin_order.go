@@ -175,6 +175,9 @@ func (o *order) catchUp(ctx context.Context) error {
 		return admin.Errorf(admin.Passing, "there is no quorum, so nothing can be decided: "+
 			"%d of %d voters vote, and none leads; see `kvctl status`", q.Voting, len(q.Voters))
 	}
+	if o.node.Coordinator().View().Version >= o.report.View {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, orderViewLimit)
 	defer cancel()
 	for v := range o.node.Coordinator().Watch(ctx) {
@@ -218,7 +221,8 @@ func (o *order) basis() string {
 	if o.run == nil {
 		return ""
 	}
-	all := fmt.Appendf(nil, "%s %q %t %q", orderText(o.Order), o.report.Cluster, o.dangerous, o.facts)
+	all := fmt.Appendf(nil, "%s %q %t %q",
+		orderText(o.Order), o.report.Cluster, o.dangerous, o.facts)
 	return fmt.Sprintf("%x", sha256.Sum256(all))
 }
 
@@ -244,7 +248,9 @@ func (o *order) rely(facts ...any) { o.facts = append(o.facts, fmt.Sprintln(fact
 
 // does sets the action of an order whose result is known beforehand.
 func (o *order) does(f func(context.Context) error, format string, args ...any) {
-	o.run = func(ctx context.Context) (string, error) { return fmt.Sprintf(format, args...), f(ctx) }
+	o.run = func(ctx context.Context) (string, error) {
+		return fmt.Sprintf(format, args...), f(ctx)
+	}
 }
 
 // proposes returns the action that has a command decided.

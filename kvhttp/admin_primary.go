@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/replica"
 )
 
 // This file checks the orders that give a group another primary.
@@ -69,7 +70,10 @@ func (o *order) failover(context.Context) error {
 		o.say("%s leads %s already.", o.id, orderGroup(g))
 		return nil
 	}
-	o.warn("%s takes over %s.", o.id, orderGroup(g))
+	if o.status.State == replica.Failed { // the failover would stop the primary all the same
+		return fmt.Errorf("the storage of %s has failed; choose another member", o.id)
+	}
+	o.warn("%s will take over %s.", o.id, orderGroup(g))
 	o.rely(g.ID, g.Epoch, o.status.StoreID)
 	if err := cmp.Or(o.checkLoss(g), o.checkOldPrimary(g.Primary.Node)); err != nil {
 		return err
@@ -102,13 +106,13 @@ func (o *order) checkLoss(g cluster.Group) error {
 		return fmt.Errorf("%s is not in sync, but %s is; `kvctl failover %s` loses nothing",
 			o.id, sound[0], admin.Quote(sound[0]))
 	case !o.Force:
-		return fmt.Errorf("%s is not in sync, and no member in sync answers; bring one back, or see "+
-			"what may be lost: `kvctl failover %s -force -dry-run`", o.id, admin.Quote(o.id))
-	case o.status.Holds != g.ID:
+		return fmt.Errorf("%s is not in sync, and no member in sync answers; bring one back, or "+
+			"see what may be lost: `kvctl failover %s -force -dry-run`", o.id, admin.Quote(o.id))
+	case !g.Continues(o.status.Holds):
 		o.say("ALL DATA OF THE GROUP MAY BE LOST: %s has no complete copy of it.", o.id)
 	default:
-		o.say("ACKNOWLEDGED WRITES MAY BE LOST: all after record %d of epoch %d, where the data of "+
-			"%s ends.", o.status.LSN, o.status.HoldsEpoch, o.id)
+		o.say("ACKNOWLEDGED WRITES MAY BE LOST: all after record %d of epoch %d, where the data "+
+			"of %s ends.", o.status.LSN, o.status.HoldsEpoch, o.id)
 	}
 	if last := o.status.Link.LastIO; !last.IsZero() {
 		o.note("It last heard from a primary %s ago.", age(o.report.At, last))
@@ -120,6 +124,10 @@ func (o *order) checkLoss(g cluster.Group) error {
 // compareMembers says who may have what this node lacks.
 func (o *order) compareMembers(g cluster.Group) {
 	me := o.seen(o.id)
+	hasCopy := func(n ClusterNode) bool { // after a split, a store may still name the old group
+		id, err := cluster.ParseID(n.Holds)
+		return err == nil && g.Continues(cluster.GroupID(id))
+	}
 	for _, m := range g.Members {
 		n := o.seen(m.Node)
 		ahead := cmp.Or(cmp.Compare(n.Epoch, me.Epoch), cmp.Compare(n.LSN, me.LSN)) > 0
@@ -129,7 +137,7 @@ func (o *order) compareMembers(g cluster.Group) {
 			o.say("%s was in sync. If it comes back with its data first, nothing is lost.", m.Node)
 		case !n.Answers || n.Older:
 			o.say("%s does not tell what it holds. That may be more.", m.Node)
-		case n.Holds == g.ID.String() && (ahead || me.Holds != n.Holds):
+		case hasCopy(n) && (ahead || !hasCopy(me)):
 			o.say("%s HOLDS MORE, up to record %d of epoch %d. Force that one instead.",
 				m.Node, n.LSN, n.Epoch)
 		default:

@@ -94,8 +94,8 @@ func (o *order) release(context.Context) error {
 	if other := slots.Minus(g.Slots); !other.IsEmpty() {
 		return fmt.Errorf("%s does not hold slots %s", orderGroup(g), other)
 	}
-	o.warn("Slots %s leave %s. ALL REQUESTS for their keys FAIL until `kvctl assign` gives them an "+
-		"owner. The data stays on the members.", slots, orderGroup(g))
+	o.warn("Slots %s leave %s. ALL REQUESTS for their keys FAIL until `kvctl assign` gives them "+
+		"an owner. The data stays on the members.", slots, orderGroup(g))
 	o.rely(g.ID)
 	o.sayHostsUndo()
 	o.does(func(ctx context.Context) error { return o.node.ReleaseSlots(ctx, slots) },

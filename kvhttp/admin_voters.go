@@ -58,7 +58,8 @@ func (o *order) noteTable(rows [][]string) {
 
 func (o *order) isVoter(id string) bool {
 	q := o.report.Quorum
-	return q != nil && slices.ContainsFunc(q.Voters, func(v ClusterVoter) bool { return v.ID == id })
+	return q != nil &&
+		slices.ContainsFunc(q.Voters, func(v ClusterVoter) bool { return v.ID == id })
 }
 
 // otherVoters returns the voters without the order's target.
@@ -125,7 +126,7 @@ func (o *order) removeVoter(ctx context.Context) error {
 	case len(q.Voters) == 0:
 		return fmt.Errorf("%s is the last voter", plain(o.Target))
 	}
-	o.warn("%s loses its vote. Its node and its data stay.", plain(o.Target))
+	o.warn("%s will lose its vote. Its node and its data stay.", plain(o.Target))
 	o.does(func(ctx context.Context) error {
 		return untilDecided(ctx, func() error { return c.RemoveVoter(ctx, o.Target) })
 	}, "%s is no voter any more. Take it out of the list of peers on all hosts.", plain(o.Target))

@@ -23,8 +23,8 @@ const (
 	maxToken    = 4096
 )
 
-// access holds the flags that say where the cluster is, and who calls. The token is no flag, because
-// other users can read a command line.
+// access holds the flags that say where the cluster is, and who calls. The token is no flag,
+// because other users can read a command line.
 type access struct {
 	addrs                    []string
 	tokenFile, ca, cert, key string

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -60,6 +61,18 @@ func TestTokenGoesOnlyToTheAddresses(t *testing.T) {
 	})
 }
 
+func TestHangingHostIsPassedOver(t *testing.T) {
+	atDesk(t, kvtest.NewGroup, 3, func(d *desk, _ *kvtest.Cluster) {
+		d.serve("n1", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		}))
+		d.kvctl("level -timeout 5s", 0)
+		d.kvctl("detach n3 -yes -timeout 5s", 0)
+		d.kvctl("forget n3 -patience 10s", 1, "stop it first (trying again")
+	})
+}
+
 func TestAnswersStayText(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		for status, code := range []int{http.StatusOK, http.StatusConflict} {
@@ -100,7 +113,8 @@ func TestClientCertificate(t *testing.T) {
 		kvhttp.Admin(n, kvhttp.AdminOptions{ClientCertificate: cert.Equal}))
 	s.TLS = &tls.Config{
 		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}},
-		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: certfile.Pool([]*x509.Certificate{cert}),
+		ClientAuth:   tls.VerifyClientCertIfGiven,
+		ClientCAs:    certfile.Pool([]*x509.Certificate{cert}),
 	}
 	s.StartTLS()
 	defer s.Close()

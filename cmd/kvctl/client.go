@@ -10,8 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -78,7 +76,8 @@ func (cl *client) send(
 
 func refusalIn(answer *http.Response) error {
 	var e admin.Error
-	if answer.Header.Get(admin.Header) != "" && decodeAnswer(answer.Body, &e) == nil && e.Kind != "" {
+	marked := answer.Header.Get(admin.Header) != ""
+	if marked && decodeAnswer(answer.Body, &e) == nil && e.Kind != "" {
 		return &e
 	}
 	return fmt.Errorf("the answer %.60q is not from an admin handler; check scheme, port and path",
@@ -92,7 +91,9 @@ func decodeAnswer(r io.Reader, into any) error {
 	return nil
 }
 
-func (cl *client) call(ctx context.Context, method, addr, route string, body []byte, into any) error {
+func (cl *client) call(
+	ctx context.Context, method, addr, route string, body []byte, into any,
+) error {
 	answer, err := cl.send(ctx, method, addr, route, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -113,46 +114,4 @@ func (cl *client) post(ctx context.Context, addr, route string, body, into any) 
 		return unsent{err}
 	}
 	return cl.call(ctx, http.MethodPost, addr, route, b, into)
-}
-
-// first returns the first address for which try succeeds, or what went wrong at each. It begins
-// with the last one that did, so that a silent host costs its time-out only once.
-func (cl *client) first(ctx context.Context, try func(addr string) error) (string, error) {
-	var errs []error
-	start := int(cl.lastGood.Load())
-	for step := range cl.addrs {
-		i := (start + step) % len(cl.addrs)
-		err := try(cl.addrs[i])
-		if err == nil {
-			cl.lastGood.Store(int64(i))
-			return cl.addrs[i], nil
-		}
-		if errs = append(errs, fmt.Errorf("%s: %w", cl.addrs[i], err)); ctx.Err() != nil {
-			break
-		}
-	}
-	return "", errors.Join(errs...)
-}
-
-// getAny asks the first address that answers, and returns it.
-func (cl *client) getAny(ctx context.Context, route string, into any) (string, error) {
-	return cl.first(ctx, func(addr string) error { return cl.get(ctx, addr, route, into) })
-}
-
-// find returns the address of the process that runs a node.
-func (cl *client) find(ctx context.Context, node string) (string, error) {
-	others := false
-	addr, err := cl.first(ctx, func(addr string) error {
-		var ids []string
-		if err := cl.get(ctx, addr, "nodes", &ids); err != nil || slices.Contains(ids, node) {
-			return err
-		}
-		others = true
-		return fmt.Errorf("it runs %s", plain(strings.Join(ids, ", ")))
-	})
-	if err != nil && others {
-		err = fmt.Errorf("this must run at node %q; check the ID and that the node runs, or add "+
-			"its address to -addr\n%w", node, err)
-	}
-	return addr, err
 }

@@ -54,7 +54,7 @@ func completionCases() map[string]string {
 		"fail": "failover", "vot": "voters", "voters ": "add remove", "help voters a": "add",
 		"-addr n1:8 spread ": "off on", "spread on ": "", "failover n1 --": "",
 		"failover n1 -f": "-force", "level ": "max", "handover n1 -to ": "",
-		"status -wait ": "healthy insync settled",
+		"status -wait h": "healthy",
 	}
 }
 

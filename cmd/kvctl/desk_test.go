@@ -122,7 +122,9 @@ type meanwhile func()
 func (f meanwhile) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 // yesAfter calls f while kvctl asks, and then agrees once.
-func yesAfter(f func()) io.Reader { return io.MultiReader(meanwhile(f), strings.NewReader("yes\n")) }
+func yesAfter(f func()) io.Reader {
+	return io.MultiReader(meanwhile(f), strings.NewReader("yes\n"))
+}
 
 func (d *desk) must(err error) {
 	d.Helper()

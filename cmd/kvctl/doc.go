@@ -1,5 +1,5 @@
-// Kvctl is the operator's tool for a cluster. It talks to kvhttp.Admin or kvhost's Host.Admin, which
-// the service mounts. Some commands work on files and directories, without a running node.
+// Kvctl is the operator's tool for a cluster. It talks to kvhttp.Admin or kvhost's Host.Admin,
+// which the service mounts. Some commands work on files and directories, without a running node.
 //
 //	go install github.com/hessonite/kv/cmd/kvctl@latest
 //	export KVCTL_ADDR=n1.example.com:8443,n2.example.com:8443 KVCTL_TOKEN_FILE=token

@@ -91,8 +91,11 @@ func (e *errand) attempt(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case check.Basis == "" || e.dryRun:
+	case check.Basis == "":
 		printParagraphs(e.out, check.Text)
+		return nil
+	case e.dryRun:
+		printParagraphs(e.out, append(check.Text, "This was a dry run: nothing was changed."))
 		return nil
 	case check.Basis == e.order.Basis: // the operator has seen it
 	case check.Dangerous:
@@ -113,34 +116,30 @@ func (e *errand) attempt(ctx context.Context) error {
 }
 
 // check finds a process that takes the order, and asks it what would happen.
-func (e *errand) check(ctx context.Context) (addr string, check admin.Check, err error) {
-	ask := func(addr string) error {
+func (e *errand) check(ctx context.Context) (string, admin.Check, error) {
+	type verdict struct {
+		check   admin.Check
+		refusal error
+	}
+	ask := func(ctx context.Context, addr string) (v verdict, err error) {
 		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 		defer cancel()
-		return e.client.post(ctx, addr, "check", e.order, &check)
-	}
-	if e.order.Node != "" {
-		if addr, err = e.client.find(ctx, e.order.Node); err == nil {
-			err = ask(addr)
+		err = e.client.post(ctx, addr, "check", e.order, &v.check)
+		if admin.KindOf(err) == admin.Failed { // the others would say the same
+			return verdict{refusal: err}, nil
 		}
-		return addr, check, err
+		return v, err
 	}
-	var refusal, obstacle error
-	addr, err = e.client.first(ctx, func(addr string) error {
-		err := ask(addr)
-		switch admin.KindOf(err) {
-		case admin.Failed: // the others would say the same
-			refusal = err
-			return nil
-		case admin.Passing: // this process may be the only one that is cut off
-			obstacle = err
-		}
-		return err
-	})
+	if e.order.Node == "" {
+		addr, v, err := firstAnswer(ctx, e.client, ask)
+		return addr, v.check, cmp.Or(err, v.refusal)
+	}
+	addr, err := e.client.find(ctx, e.order.Node)
 	if err != nil {
-		return "", check, cmp.Or(obstacle, err)
+		return "", admin.Check{}, err
 	}
-	return addr, check, refusal
+	v, err := ask(ctx, addr)
+	return addr, v.check, cmp.Or(err, v.refusal)
 }
 
 func (e *errand) carryOut(
@@ -152,6 +151,9 @@ func (e *errand) carryOut(
 	defer cancel()
 	progress.Go(func() { e.showProgress(ctx, addr) })
 	err = e.client.post(ctx, addr, "run", e.order, &result)
+	if err != nil && admin.KindOf(err) == "" {
+		err = fmt.Errorf("%s: %w", addr, err)
+	}
 	return result, unknownUnlessRefused(err)
 }
 

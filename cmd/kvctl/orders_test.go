@@ -35,7 +35,7 @@ func TestOrdersForMembers(t *testing.T) {
 
 		d.typing(strings.NewReader("yes\n"), "detach n3", 0, "In sync after that: n1, n2.")
 		d.kvctl("replicate n3 n2", 1, "REPLACED", "1 key")
-		d.kvctl("reset n3 -yes -dry-run", 0, "DROPS ALL")
+		d.kvctl("reset n3 -yes -dry-run", 0, "DROP ALL", "dry run")
 		d.typing(strings.NewReader("y\n"), "reset n3", 1)
 		d.holds(c.Node(2), 1)
 		d.kvctl("reset n3 -yes", 0)
@@ -58,6 +58,7 @@ func TestOrdersForSlots(t *testing.T) {
 		d.kvctl("assign n2 all -yes", 1, "have an owner")
 		d.kvctl("release n1 all -yes", 0, "FAIL until")
 		d.reads(c.Node(0), "a", kv.ErrNoOwner)
+		d.kvctl("reset n2", 1, "ONLY COPY")
 		d.kvctl("assign n2 unowned", 1, "DELETES")
 		d.kvctl("assign n2 unowned -adopt -name again -yes", 0, "has kept its data")
 		d.kvctl("replicate n3 n2 -yes", 0, "leaves group main")

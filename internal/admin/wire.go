@@ -59,7 +59,7 @@ func ReadOrder(r io.Reader) (o Order, err error) {
 type Check struct {
 	Text      []string      `json:"text"`      // paragraphs; indented ones are not to be wrapped
 	Dangerous bool          `json:"dangerous"` // the operator must agree first
-	Basis     string        `json:"basis"`     // "": there is nothing to run, and Text is the answer
+	Basis     string        `json:"basis"`     // "": nothing is to run, and Text is the answer
 	Limit     time.Duration `json:"limit"`     // after which the handler gives the order up
 }
 
