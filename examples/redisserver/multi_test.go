@@ -143,6 +143,26 @@ func TestTransactionRunsAgain(t *testing.T) {
 	})
 }
 
+// No client can take back the SET of a watched, absent key while EXEC runs.
+func TestDeleteWaitsForExec(t *testing.T) {
+	atEachLevel(t, func(t *testing.T, s *server) {
+		for _, remove := range []string{"del a", "del a a", "getdel a", "rename a {a}b"} {
+			d, other, done := newDialog(t, s), newDialog(t, s), make(chan string, 1)
+			d.want("watch a; multi; get a", queuedReply)
+			get := *commands["get"]
+			get.run = func(*client, [][]byte) {
+				go func() { done <- other.say("set a 1;" + remove) }()
+				if time.Sleep(time.Second); len(done) > 0 {
+					t.Errorf("%s has not waited", remove)
+				}
+			}
+			d.c.multi.calls[0].cmd = &get
+			d.want("exec", changedReply)
+			<-done
+		}
+	})
+}
+
 // Whenever the primary dies or hands over, a transaction happens wholly or not at all, and as its
 // reply says.
 func TestFailoverDuringExec(t *testing.T) {

@@ -117,6 +117,9 @@ func number(s string) int64 {
 // render draws the picture: the verdict and the problems, a line for each node and each group, and
 // a bar for each sync.
 func (p *picture) render(now time.Time) string {
+	if len(p.nodes) == 0 {
+		return p.summary(now)
+	}
 	var b strings.Builder
 	b.WriteString(p.summary(now) + "\n" + p.table() + "\n")
 	for _, n := range p.nodes {

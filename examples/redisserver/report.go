@@ -102,6 +102,9 @@ func fold(text string) string {
 			}
 			b.WriteString(indent + strings.TrimRight(head, " ") + "\n")
 			rest = rest[len([]rune(head)):]
+			if rest[0] == ' ' {
+				rest = rest[1:]
+			}
 		}
 		b.WriteString(indent + string(rest) + "\n")
 	}

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -10,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster/consensus"
 )
 
 // awaitStatus runs "redisserver status" until it ends with a status, and shows a text.
@@ -88,7 +92,7 @@ func TestAdminNeedsItsToken(t *testing.T) {
 	open := start(t, "-http", "127.0.0.1:0", "-admin-token-file", file)
 	for _, s := range []*running{closed, open} {
 		for _, given := range []string{"", "wrong", token} {
-			req, _ := http.NewRequest("GET", "http://"+s.web+"/admin/v1/cluster", nil)
+			req, _ := http.NewRequest("GET", "http://"+s.web+"/admin/v1/status", nil)
 			req.Header.Set("Authorization", "Bearer "+given)
 			r, err := http.DefaultClient.Do(req)
 			if err != nil {
@@ -99,6 +103,23 @@ func TestAdminNeedsItsToken(t *testing.T) {
 				t.Errorf("token %q: %s, want access: %v", given, r.Status, want)
 			}
 		}
+	}
+}
+
+// kvctl may leave a server that has joined as the only voter. It then starts with its usual flags.
+func TestLastVoterStartsAgain(t *testing.T) {
+	s := &server{cfg: config{voter: true, dir: t.TempDir()}, log: hclog.NewNullLogger()}
+	s.peers = newDirectory(nil, "", s.log)
+	self := consensus.Peer{ID: "n2", Addr: "127.0.0.1:17002"}
+	saved, err := json.Marshal([]consensus.Peer{self})
+	if err := errors.Join(err, os.Mkdir(filepath.Join(s.cfg.dir, votesDir), 0o700),
+		os.WriteFile(filepath.Join(s.cfg.dir, votersFile), saved, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // it must not wait for anybody
+	if got, err := s.firstVoters(ctx, self); len(got) != 1 || got[0] != self {
+		t.Errorf("%v, %v", got, err)
 	}
 }
 
