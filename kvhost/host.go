@@ -74,6 +74,7 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 	}
 	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{}}
 	h.shared.Budget = node.NewBudget(cfg.Node.SyncBytesPerSecond)
+	h.shared.Nodes = h.Nodes
 	h.shared.Plan = h.planSummary
 	if h.transport, err = listen(&cfg); err != nil {
 		return nil, err

@@ -20,6 +20,11 @@
 // no JavaScript. It says so when the node does not answer any more. Beside the page is status.json,
 // a [Report].
 //
+// The same handler serves the page of the whole cluster at "cluster", and a [ClusterReport] at
+// cluster.json. That page begins with the problems and their remedies. It then shows the work in
+// progress, the voters, the last failovers, the groups and all nodes. It links to each node that
+// has Options.StatusURL. On a host of package kvhost, "?node=ID" selects another node of the host.
+//
 // [Health] answers two probes. livez says whether the process is of any use. readyz says whether
 // the node will answer a request that is sent to it now, by itself or by forwarding. The body of
 // both is a [HealthReport].

@@ -26,7 +26,8 @@ func Example() {
 	mux.Handle("/livez", kvhttp.Health(n))
 	mux.Handle("/readyz", kvhttp.Health(n))
 
-	server := httptest.NewServer(mux) // in a service: http.Server, on an address that operators reach, and others do not
+	// In a service: http.Server, on an address that operators reach, and others do not.
+	server := httptest.NewServer(mux)
 	defer server.Close()
 	for _, path := range []string{"/debug/kv/", "/debug/kv/status.json", "/livez", "/readyz"} {
 		r, err := http.Get(server.URL + path)
@@ -66,7 +67,7 @@ func ExampleStatus() {
 	fmt.Println(report.Summary.Text)
 	// Output:
 	// Primary ok
-	// n1 is primary of 16,384 slots. It has no replica.
+	// n1 is primary of 16,384 slots. It is standalone.
 }
 
 // A balancer that sends all writes to the primary asks for a node that leads.

@@ -1,35 +1,36 @@
 package kvhttp
 
 import (
-	_ "embed"
-	"html/template"
 	"strings"
-	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/replica"
 )
 
-//go:embed page.html
-var pageText string
-
 // mostRows bounds the tables of groups and of nodes, because the page is for people. The JSON has
 // all rows.
 const mostRows = 100
 
-// page is the data of the template.
+// page is the data of node.html.
 type page struct {
 	Report
-	Diagram  diagram
-	Nexts    []next
-	Phases   []phaseStep
-	Shown    []TransitionReport
-	Groups   []groupRow
-	Nodes    []nodeRow
-	Hidden   int // number of groups and nodes that are not shown
-	Style    template.CSS
-	Script   template.JS
-	Progress bool // the page is mainly about the sync now
+	Frame     frame
+	Diagram   diagram
+	Nexts     []next
+	Phases    []phaseStep
+	Shown     []TransitionReport
+	Groups    []groupRow
+	Nodes     []nodeRow
+	Hidden    int  // number of groups and nodes that are not shown
+	Progress  bool // the page is mainly about the sync now
+	Refuses   bool // the node has its lease, but takes no writes
+	SyncError string
+	Voters    *pageVoters
+}
+
+type pageVoters struct {
+	Voting, All int
+	Leader      string
 }
 
 // phaseStep is a phase of the attempt that runs.
@@ -54,21 +55,6 @@ type nodeRow struct {
 	GroupName string
 }
 
-// parsePage returns the template and two parts of page.html, style and script. They are separate so
-// that the browser can be told their hashes before it has them.
-func parsePage() (t *template.Template, style, script string) {
-	head, rest, _ := strings.Cut(pageText, "{{/* STYLE */}}")
-	style, rest, _ = strings.Cut(rest, "{{/* SCRIPT */}}")
-	script, rest, _ = strings.Cut(rest, "{{/* BODY */}}")
-	t = template.Must(template.New("page").Funcs(template.FuncMap{
-		"grouped": grouped, "size": size, "rate": rate, "span": span, "left": left, "age": age, "sentence": sentence, "short": short,
-		"count": func(n int) string { return grouped(int64(n)) },
-		"clock": func(t time.Time) string { return t.UTC().Format("15:04:05") }, "stamp": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-		"percent": func(f float64) int { return int(f) }, "ranges": ranges, "plain": plain, "apart": apart,
-	}).Parse(head + rest))
-	return t, strings.TrimSpace(style), strings.TrimSpace(script)
-}
-
 // makePage combines a report with what the page shows beside it.
 func makePage(p picture, h *history) page {
 	out := page{Report: report(p, h)}
@@ -89,6 +75,16 @@ func makePage(p picture, h *history) page {
 	out.Progress = out.Sync != nil && p.s.Phase != replica.NoPhase
 	out.Shown = out.Transitions[:min(len(out.Transitions), 16)]
 	out.groups(p.v)
+	out.Refuses = p.s.CanWrite && (p.s.DiskFull || p.lacksMembers())
+	if err := text(p.syncError()); err != out.State.Reason {
+		out.SyncError = err
+	}
+	if p.quorum != nil {
+		voting, all := p.quorum.Count()
+		out.Voters = &pageVoters{voting, all, p.quorum.Leader}
+	}
+	out.Frame = frame{Title: apart(p.s.ID) + ": " + out.State.State, Node: p.s.ID, At: p.now,
+		Verdict: out.Summary.Verdict, Fast: out.Progress}
 	return out
 }
 
@@ -102,7 +98,7 @@ func (p *page) groups(v cluster.View) {
 		if g.Name == "" {
 			name[g.ID] = short(g.ID)
 		}
-		if len(p.Groups) == mostRows && g.ID != own {
+		if len(p.Groups) >= mostRows && g.ID != own {
 			p.Hidden++
 			continue
 		}
@@ -113,7 +109,7 @@ func (p *page) groups(v cluster.View) {
 		p.Groups = append(p.Groups, row)
 	}
 	for _, n := range p.View.Nodes {
-		if len(p.Nodes) == mostRows && n.ID != p.Node.ID {
+		if len(p.Nodes) >= mostRows && n.ID != p.Node.ID {
 			p.Hidden++
 			continue
 		}
@@ -150,8 +146,10 @@ func spans(s cluster.SlotSet) []slotSpan {
 func steps(state replica.State, phase replica.Phase) []phaseStep {
 	var out []phaseStep
 	for _, row := range replica.Rows() {
-		if row.State == state && row.Phase != replica.NoPhase && (row.Phase != replica.Waiting || phase == replica.Waiting) {
-			out = append(out, phaseStep{Name: row.Phase.String(), Lit: row.Phase == phase, Done: row.Phase < phase && phase != replica.Waiting})
+		if row.State == state && row.Phase != replica.NoPhase &&
+			(row.Phase != replica.Waiting || phase == replica.Waiting) {
+			out = append(out, phaseStep{Name: row.Phase.String(), Lit: row.Phase == phase,
+				Done: row.Phase < phase && phase != replica.Waiting})
 		}
 	}
 	return out

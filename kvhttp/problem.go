@@ -62,7 +62,7 @@ func (p *Problem) because(cause string) *Problem {
 		cause = rest
 	}
 	if cause != "" {
-		p.Text += " Cause: " + strings.TrimSuffix(cause, ".") + "."
+		p.Text += " Cause: " + strings.TrimSuffix(readable(cause), ".") + "."
 	}
 	return p
 }

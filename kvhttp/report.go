@@ -64,6 +64,7 @@ type Summary struct {
 	Text    string  `json:"text"`   // what the node is doing
 	Advice  string  `json:"advice"` // what to do
 	Heals   Heals   `json:"heals"`
+	Command string  `json:"command"` // to which Advice leads, quoted for a shell; "" if none
 }
 
 // NodeReport identifies the node.

@@ -1,76 +1,92 @@
 package kvhttp
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
-	"html/template"
 	"net/http"
 	"net/url"
 	"path"
 	"strconv"
 	"strings"
-	"time"
 
 	kv "github.com/hessonite/kv"
 )
 
-// Status returns the handler of a node's status page, and of status.json beside it. The package
-// comment describes both.
+// Status returns the handler of a node's status page. Beside that page it serves status.json, and
+// the whole cluster as cluster and cluster.json. The package comment describes them.
 //
 // Call Status once, right after the node is opened: the page shows the transitions since that call.
 // The handler observes the node until the node is closed, and still answers after that. Mount it at
 // a path that ends in a slash.
-func Status(n *kv.Node) http.Handler { return newStatus(n) }
+func Status(n *kv.Node) http.Handler { return newStatus(liveNode{n}) }
 
-// statusHandler is safe for concurrent use. Its history has a lock, and everything else is only
-// read.
+// statusHandler is safe for concurrent use. Each part that changes guards itself.
 type statusHandler struct {
-	node    source
-	history *history
-	page    *template.Template
-	style   template.CSS
-	script  template.JS
-	policy  string
+	own      watched
+	siblings siblings
+	urls     overviewURLs
+	pages    *pages
 }
 
-func newStatus(n source) *statusHandler {
-	h := &statusHandler{node: n, history: &history{since: time.Now().UTC()}}
-	t, style, script := parsePage()
-	h.page, h.style, h.script = t, template.CSS(style), template.JS(script) //nolint:gosec // both come from page.html
-	// The policy allows only the page's own style and script, and requests to this host, with which
-	// the page refreshes. So the text of an error can do nothing, whatever it contains.
-	h.policy = "default-src 'none'; style-src " + source256(style) + "; script-src " + source256(script) +
-		"; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-	n.Observe(h.history.add)
-	return h
-}
-
-// source256 returns the hash of a text, in the form of a Content-Security-Policy.
-func source256(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+func newStatus(n subject) *statusHandler {
+	return &statusHandler{own: watchNode(n), pages: parsePages(),
+		siblings: siblings{known: map[subject]watched{}}}
 }
 
 func (h *statusHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !readOnly(w, r) {
 		return
 	}
-	switch {
-	case path.Base(r.URL.Path) == "status.json" && !strings.HasSuffix(r.URL.Path, "/"):
-		sendJSON(w, r, http.StatusOK, report(take(h.node), h.history))
-	case strings.HasSuffix(r.URL.Path, "/"):
-		h.sendPage(w, r)
-	case r.URL.Path == "" && lastOf(r.RequestURI) != "":
+	if r.URL.Path == "" && lastOf(r.RequestURI) != "" {
 		// StripPrefix has removed the whole path, and the request lacks the slash that relative
 		// links need. The dot keeps a colon in the name from making it a scheme.
-		w.Header().Set("Location", "./"+lastOf(r.RequestURI)+"/")
+		query := siblingQuery(r.URL.Query().Get("node"))
+		w.Header().Set("Location", "./"+lastOf(r.RequestURI)+"/"+query)
 		w.WriteHeader(http.StatusMovedPermanently)
-	case r.URL.Path == "":
-		h.sendPage(w, r)
+		return
+	}
+	switch _, name := path.Split(r.URL.Path); name {
+	case "", "status.json":
+		h.serveNode(w, r, name != "")
+	case "cluster", "cluster.json":
+		h.serveOverview(w, r, name != "cluster")
 	default:
-		http.Error(w, "only the page, at a path that ends in a slash, and status.json beside it are served here", http.StatusNotFound)
+		http.Error(w, "only the page, at a path that ends in a slash, and status.json, cluster "+
+			"and cluster.json beside it are served here", http.StatusNotFound)
+	}
+}
+
+func (h *statusHandler) serveNode(w http.ResponseWriter, r *http.Request, asJSON bool) {
+	id := r.URL.Query().Get("node")
+	n, ok := h.siblings.find(h.own, id)
+	if !ok {
+		http.Error(w, "this process runs no such node; its copy may have moved to another host",
+			http.StatusNotFound)
+		return
+	}
+	seen := n.examine(r.Context())
+	if asJSON {
+		sendJSON(w, r, http.StatusOK, report(seen, n.history))
+		return
+	}
+	p := makePage(seen, n.history)
+	p.Frame.Sibling = id
+	h.pages.send(w, r, http.StatusOK, "node.html", p)
+}
+
+func (h *statusHandler) serveOverview(w http.ResponseWriter, r *http.Request, asJSON bool) {
+	found, err := h.own.survey(r.Context())
+	switch {
+	case err != nil && asJSON:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	case err != nil:
+		// The page refreshes, so it shows the cluster as soon as the service is back.
+		h.pages.send(w, r, http.StatusServiceUnavailable, "unavailable",
+			overviewWithout(take(h.own), err))
+	case asJSON:
+		sendJSON(w, r, http.StatusOK, found)
+	default:
+		h.urls.complete(found.Nodes)
+		h.pages.send(w, r, http.StatusOK, "cluster.html", makeOverview(found))
 	}
 }
 
@@ -83,18 +99,6 @@ func lastOf(uri string) string {
 	}
 	p := u.EscapedPath()
 	return p[strings.LastIndexByte(p, '/')+1:]
-}
-
-func (h *statusHandler) sendPage(w http.ResponseWriter, r *http.Request) {
-	p := makePage(take(h.node), h.history)
-	p.Style, p.Script = h.style, h.script
-	var b bytes.Buffer // the page is sent as a whole or not at all
-	if err := h.page.Execute(&b, p); err != nil {
-		http.Error(w, "the page could not be made: "+err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Header().Set("Content-Security-Policy", h.policy)
-	send(w, r, http.StatusOK, "text/html; charset=utf-8", b.Bytes())
 }
 
 // readOnly sets the headers of every answer. It refuses every method that could do more than read.

@@ -26,18 +26,23 @@ var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 // Both handlers only read, whatever they are asked for.
 func TestMethods(t *testing.T) {
 	n := in(replica.Row{State: replica.Primary})
-	for path, h := range map[string]http.Handler{"/": newStatus(n), "/status.json": newStatus(n), "/livez": newHealth(n), "/readyz": newHealth(n)} {
-		for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT", "get", "BREW"} {
+	for path, h := range map[string]http.Handler{"/": newStatus(n), "/status.json": newStatus(n),
+		"/cluster": newStatus(n), "/cluster.json": newStatus(n),
+		"/livez": newHealth(n), "/readyz": newHealth(n)} {
+		for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS",
+			"TRACE", "CONNECT", "get", "BREW"} {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest(method, path, nil))
 			if method == "GET" || method == "HEAD" {
-				if w.Code != 200 || w.Header().Get("Content-Length") == "" || (w.Body.Len() > 0) != (method == "GET") {
+				if w.Code != 200 || w.Header().Get("Content-Length") == "" ||
+					(w.Body.Len() > 0) != (method == "GET") {
 					t.Errorf("%s %s: %d with %d bytes", method, path, w.Code, w.Body.Len())
 				}
 			} else if w.Code != 405 || w.Header().Get("Allow") != "GET, HEAD" {
 				t.Errorf("%s %s: %d, Allow %q", method, path, w.Code, w.Header().Get("Allow"))
 			}
-			for name, want := range map[string]string{"Cache-Control": "no-store", "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer"} {
+			for name, want := range map[string]string{"Cache-Control": "no-store",
+				"X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer"} {
 				if got := w.Header().Get(name); got != want {
 					t.Errorf("%s %s: %s is %q", method, path, name, got)
 				}
@@ -54,10 +59,12 @@ func TestPrefixes(t *testing.T) {
 		decoded := strings.ReplaceAll(prefix, "%20", " ")
 		mux.Handle("/", http.StripPrefix(decoded, newStatus(n)))
 		page := get(t, mux, prefix+"/", 200)
-		if !strings.HasPrefix(page.Header().Get("Content-Type"), "text/html") || !strings.Contains(page.Body.String(), `href="status.json"`) {
+		if !strings.HasPrefix(page.Header().Get("Content-Type"), "text/html") ||
+			!strings.Contains(page.Body.String(), `href="status.json"`) {
 			t.Errorf("%q: %v", prefix, page.Header())
 		}
-		if kind := get(t, mux, prefix+"/status.json", 200).Header().Get("Content-Type"); !strings.HasPrefix(kind, "application/json") {
+		kind := get(t, mux, prefix+"/status.json", 200).Header().Get("Content-Type")
+		if !strings.HasPrefix(kind, "application/json") {
 			t.Errorf("%q: %s", prefix, kind)
 		}
 		get(t, mux, prefix+"/favicon.ico", 404)
@@ -70,18 +77,22 @@ func TestPrefixes(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range []string{"/javascript:alert(1)", "/x//evil.example", "/" + `%0d%0aSet-Cookie:%20x`} {
+	for _, path := range []string{"/javascript:alert(1)", "/x//evil.example",
+		"/" + `%0d%0aSet-Cookie:%20x`} {
 		r := httptest.NewRequest(http.MethodGet, path, nil)
 		r.URL.Path = "" // as StripPrefix leaves it
 		w := httptest.NewRecorder()
 		newStatus(n).ServeHTTP(w, r)
-		if to := w.Header().Get("Location"); !strings.HasPrefix(to, "./") || strings.ContainsAny(to[2:len(to)-1], "/\r\n") {
+		if to := w.Header().Get("Location"); !strings.HasPrefix(to, "./") ||
+			strings.ContainsAny(to[2:len(to)-1], "/\r\n") {
 			t.Errorf("%q leads to %q", path, to)
 		}
 	}
 	html := get(t, newStatus(n), "/", 200).Body.String()
-	for _, m := range regexp.MustCompile(`(?:href|src|action)="?([^" >]*)|url\(([^)]*)\)`).FindAllStringSubmatch(html, -1) {
-		if link := m[1] + m[2]; link != "status.json" && !strings.HasPrefix(link, "#") {
+	for _, m := range regexp.MustCompile(`(?:href|src|action)="?([^" >]*)|url\(([^)]*)\)`).
+		FindAllStringSubmatch(html, -1) {
+		if link := m[1] + m[2]; !slices.Contains([]string{"status.json", "cluster", "./"}, link) &&
+			!strings.HasPrefix(link, "#") {
 			t.Errorf("the page asks for %q", link)
 		}
 	}
@@ -99,7 +110,8 @@ func TestPolicyFitsThePage(t *testing.T) {
 		}
 		text, _, _ := strings.Cut(parts[1], "</"+tag+">")
 		if len(text) < 500 || !strings.Contains(policy, tag+"-src "+source256(text)+";") {
-			t.Errorf("<%s> of %d bytes has the hash %s, and the policy is %s", tag, len(text), source256(text), policy)
+			t.Errorf("<%s> of %d bytes has the hash %s, and the policy is %s", tag, len(text),
+				source256(text), policy)
 		}
 	}
 	if !strings.HasPrefix(policy, "default-src 'none';") || strings.Contains(policy, "unsafe") {
@@ -114,7 +126,8 @@ func TestPolicyFitsThePage(t *testing.T) {
 func wellFormed(t *testing.T, html string) string {
 	t.Helper()
 	html = regexp.MustCompile(`(?s)<(style|script)>.*?</(style|script)>`).ReplaceAllString(html, "")
-	html = strings.NewReplacer("<!DOCTYPE html>", "", `role="alert" hidden>`, `role="alert">`, "<ol class=\"log\" reversed>", "<ol>").Replace(html)
+	html = strings.NewReplacer("<!DOCTYPE html>", "", " hidden>", ">",
+		"<ol class=\"log\" reversed>", "<ol>").Replace(html)
 	html = regexp.MustCompile(`<meta[^>]*`).ReplaceAllString(html, "$0/")
 	d := xml.NewDecoder(strings.NewReader(html))
 	d.Entity = xml.HTMLEntity
@@ -145,28 +158,34 @@ func TestEveryState(t *testing.T) {
 			h := newStatus(n)
 			html := get(t, h, "/", 200).Body.String()
 			text := wellFormed(t, html)
-			if m := lit.FindAllStringSubmatch(html, -1); len(m) != 1 || m[0][1] != row.State.String() {
+			if m := lit.FindAllStringSubmatch(html, -1); len(m) != 1 ||
+				m[0][1] != row.State.String() {
 				t.Errorf("lit: %v", m)
 			}
-			if m := pip.FindAllStringSubmatch(html, -1); (row.Phase != replica.NoPhase) != (len(m) == 1 && m[0][1] == row.Phase.String()) {
+			m := pip.FindAllStringSubmatch(html, -1)
+			if (row.Phase != replica.NoPhase) != (len(m) == 1 && m[0][1] == row.Phase.String()) {
 				t.Errorf("phases lit: %v", m)
 			}
-			s := summarize(take(n))
+			s := summarize(n.picture())
 			texts[s.Text+string(s.Verdict)] = true
-			if !strings.HasPrefix(s.Text, "n2 ") || !strings.Contains(text, s.Text) || !strings.Contains(text, s.Advice) || s.Advice == "" {
+			if !strings.HasPrefix(s.Text, "n2 ") || !strings.Contains(text, s.Text) ||
+				!strings.Contains(text, s.Advice) || s.Advice == "" {
 				t.Errorf("%+v", s)
 			}
 			if (s.Verdict == VerdictOK) != (s.Heals == HealsNothing) {
 				t.Errorf("a node that is %s heals %q", s.Verdict, s.Heals)
 			}
-			if strings.Contains(text, "%!") || strings.Contains(text, "<nil>") || strings.Contains(text, "ZgotmplZ") {
+			if strings.Contains(text, "%!") || strings.Contains(text, "<nil>") ||
+				strings.Contains(text, "ZgotmplZ") {
 				t.Errorf("a value of the wrong kind: %s", text)
 			}
-			if bar := strings.Contains(html, `<progress id="progress" max="100" value="42"`); bar != (row.Phase != replica.NoPhase) {
+			bar := strings.Contains(html, `<progress id="progress" max="100" value="42"`)
+			if bar != (row.Phase != replica.NoPhase) {
 				t.Errorf("a progress bar is %v", bar)
 			}
 			var r Report
-			if err := json.Unmarshal(get(t, h, "/status.json", 200).Body.Bytes(), &r); err != nil || r.State.State != row.State.String() || r.Summary != s {
+			if err := json.Unmarshal(get(t, h, "/status.json", 200).Body.Bytes(), &r); err != nil ||
+				r.State.State != row.State.String() || r.Summary != s {
 				t.Errorf("%v: %+v", err, r.State)
 			}
 		})
@@ -181,7 +200,8 @@ func TestEscaping(t *testing.T) {
 	const evil = `<script>alert("evil")</script>'"><img src=x onerror=alert(1)>&lt;`
 	for _, row := range replica.Rows() {
 		n := in(row)
-		n.s.ID, n.s.GroupName, n.s.Reason, n.s.Sync.Err, n.s.Sync.Kind, n.s.Sync.Started = evil, evil, errors.New(evil), errors.New("2"+evil), evil, testTime
+		n.s.ID, n.s.GroupName, n.s.Reason = evil, evil, errors.New(evil)
+		n.s.Sync.Err, n.s.Sync.Kind, n.s.Sync.Started = errors.New("2"+evil), evil, testTime
 		if n.s.Primary != "" {
 			n.s.Primary = evil
 		}
@@ -192,9 +212,11 @@ func TestEscaping(t *testing.T) {
 		g.Members = append(g.Members, cluster.Member{MemberID: cluster.MemberID{Node: evil}})
 		n.v.Groups[testGroup] = g
 		h := newStatus(n)
-		n.watch(replica.Transition{To: replica.Machine{State: row.State, Phase: row.Phase}, Cause: errors.New(evil)})
+		n.watch(replica.Transition{To: replica.Machine{State: row.State, Phase: row.Phase},
+			Cause: errors.New(evil)})
 		html := get(t, h, "/", 200).Body.String()
-		if strings.Count(html, "<script") != 1 || strings.Contains(html, "<img") || strings.Contains(html, `"evil"`) {
+		if strings.Count(html, "<script") != 1 || strings.Contains(html, "<img") ||
+			strings.Contains(html, `"evil"`) {
 			t.Errorf("%v: not escaped", row)
 		}
 		if text := wellFormed(t, html); strings.Count(text, evil) < 6 {
@@ -215,25 +237,33 @@ func golden(t *testing.T, file, got string) {
 	}
 	want, err := os.ReadFile(file)
 	if err != nil || string(want) != got {
-		t.Errorf("%s (%v) is not what there is now; go test -rewrite writes it anew, git diff shows what changed:\n%s", file, err, got)
+		t.Errorf("%s (%v) is not what there is now; go test -rewrite writes it anew, "+
+			"git diff shows what changed:\n%s", file, err, got)
 	}
 }
 
 // Names and meanings of the fields are a promise: a replica that syncs, a primary with one replica
 // away, and a node that knows nothing.
 func TestJSONIsAsPromised(t *testing.T) {
-	syncing, leading, blank := in(replica.Row{State: replica.Joining, Phase: replica.Receiving}), in(replica.Row{State: replica.Primary}), in(replica.Row{State: replica.Opening})
+	syncing, leading, blank := in(replica.Row{State: replica.Joining, Phase: replica.Receiving}),
+		in(replica.Row{State: replica.Primary}), in(replica.Row{State: replica.Opening})
 	syncing.s.Sync.Err = errPlain
 	syncing.s.Link = kv.LinkStatus{Up: true, LastIO: testTime.Add(-time.Second)}
-	leading.s.Replicas = append(leading.s.Replicas, kv.ReplicaStatus{ID: "n3", StoreID: cluster.StoreID{3}, Lag: 42})
+	leading.s.Replicas = append(leading.s.Replicas, kv.ReplicaStatus{ID: "n3",
+		StoreID: cluster.StoreID{3}, Lag: 42})
 	blank.v = cluster.View{}
 	for name, n := range map[string]*fake{"syncing": syncing, "leading": leading, "blank": blank} {
 		h := &history{since: testTime.Add(-time.Hour)}
 		if name == "syncing" {
-			h.add(replica.Transition{From: replica.Machine{State: replica.Unassigned}, To: replica.Machine{State: replica.Joining, Phase: replica.Connecting, Attempt: 3, Epoch: 3},
+			h.add(replica.Transition{From: replica.Machine{State: replica.Unassigned},
+				To: replica.Machine{State: replica.Joining, Phase: replica.Connecting, Attempt: 3,
+					Epoch: 3},
 				Event: replica.Event{Kind: replica.Follow}, At: testTime.Add(-2 * time.Second)})
-			h.add(replica.Transition{From: replica.Machine{State: replica.Joining, Phase: replica.Connecting}, To: replica.Machine{State: replica.Joining, Phase: replica.Waiting, Attempt: 3, Epoch: 3},
-				Event: replica.Event{Kind: replica.AttemptFailed}, Cause: errPlain, At: testTime.Add(-time.Second), Dropped: 2})
+			h.add(replica.Transition{From: replica.Machine{State: replica.Joining,
+				Phase: replica.Connecting}, To: replica.Machine{State: replica.Joining,
+				Phase: replica.Waiting, Attempt: 3, Epoch: 3},
+				Event: replica.Event{Kind: replica.AttemptFailed}, Cause: errPlain,
+				At: testTime.Add(-time.Second), Dropped: 2})
 		}
 		b, err := json.MarshalIndent(report(n.picture(), h), "", "  ")
 		if err != nil {
@@ -261,7 +291,8 @@ func TestFieldsAreDocumented(t *testing.T) {
 		for f := range typ.Fields() {
 			count++
 			name := f.Tag.Get("json")
-			if name == "" || name != strings.ToLower(name) || !strings.Contains(string(b), "`"+name+"`") {
+			if name == "" || name != strings.ToLower(name) ||
+				!strings.Contains(string(b), "`"+name+"`") {
 				t.Errorf("docs/status.md does not tell of %s.%s (%q)", typ.Name(), f.Name, name)
 			}
 			visit(f.Type)
@@ -286,18 +317,21 @@ func TestManyNodes(t *testing.T) {
 	n.v.Nodes["zzz"] = cluster.NodeInfo{ID: "zzz"}
 	h := newStatus(n)
 	html := get(t, h, "/", 200).Body.String()
-	if len(html) > 100<<10 || !strings.Contains(html, "<strong><bdi>zzz</bdi></strong>") || !strings.Contains(html, "902 more") {
+	if len(html) > 100<<10 || !strings.Contains(html, "<strong><bdi>zzz</bdi></strong>") ||
+		!strings.Contains(html, "902 more") {
 		t.Errorf("%d bytes", len(html))
 	}
 	var r Report
-	if err := json.Unmarshal(get(t, h, "/status.json", 200).Body.Bytes(), &r); err != nil || len(r.View.Nodes) != 1003 {
+	if err := json.Unmarshal(get(t, h, "/status.json", 200).Body.Bytes(), &r); err != nil ||
+		len(r.View.Nodes) != 1003 {
 		t.Errorf("%v, %d nodes", err, len(r.View.Nodes))
 	}
 }
 
 // Slots that are scattered make a bar of bounded length.
 func TestSlotBar(t *testing.T) {
-	if got := spans(cluster.Slots(5, 9).Union(cluster.Slots(100, 100))); !slices.Equal(got, []slotSpan{{5, 5}, {100, 1}}) {
+	got := spans(cluster.Slots(5, 9).Union(cluster.Slots(100, 100)))
+	if !slices.Equal(got, []slotSpan{{5, 5}, {100, 1}}) {
 		t.Errorf("%v", got)
 	}
 	var odd cluster.SlotSet
@@ -323,10 +357,12 @@ func TestHistoryIsBounded(t *testing.T) {
 		h.add(tr)
 	}
 	list, gone := h.last()
-	if len(list) != historyLength || cap(h.list) > 2*historyLength || gone != 2*historyLength+5 || list[0].To.Attempt != 3*historyLength-1 {
+	if len(list) != historyLength || cap(h.list) > 2*historyLength || gone != 2*historyLength+5 ||
+		list[0].To.Attempt != 3*historyLength-1 {
 		t.Errorf("%d in the list, %d gone, the newest is %v", len(list), gone, list[0].To)
 	}
-	if !slices.IsSortedFunc(list, func(a, b replica.Transition) int { return int(b.To.Attempt) - int(a.To.Attempt) }) {
+	if !slices.IsSortedFunc(list,
+		func(a, b replica.Transition) int { return int(b.To.Attempt) - int(a.To.Attempt) }) {
 		t.Error("not the newest first")
 	}
 }

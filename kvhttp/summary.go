@@ -1,9 +1,8 @@
 package kvhttp
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	kv "github.com/hessonite/kv"
@@ -19,9 +18,8 @@ const fencedTooLong = 15 * time.Second
 // summarize says what the node is doing, whether that is all right, and what to do.
 func summarize(p picture) Summary {
 	out := judge(p)
-	if p.s.DiskFull && p.s.State != replica.Failed {
-		out = Summary{VerdictAct, fmt.Sprintf("%s has hardly any room on its disk, %s: writes are refused.", p.s.ID, size(p.s.DiskFree)),
-			"Make room on the disk, or delete keys: deletions are taken. It goes on by itself within a second or two.", HealsNo}
+	if p.s.State != replica.Failed && p.s.State != replica.Closed {
+		out = withVoters(p, withDisk(p.s, out))
 	}
 	names := apartIn(p)
 	out.Text, out.Advice = names.Replace(out.Text), names.Replace(out.Advice)
@@ -29,9 +27,11 @@ func summarize(p picture) Summary {
 }
 
 func judge(p picture) Summary {
+	id := p.s.ID
 	switch p.s.State {
 	case replica.Opening:
-		return Summary{VerdictBusy, p.s.ID + " is opening its store.", "Wait. It goes on by itself, and after some seconds without the coordinator too.", HealsYes}
+		return VerdictBusy.says("%s is opening its store.", id).advise(HealsYes,
+			"Wait. It goes on by itself, and after some seconds without the coordinator too.")
 	case replica.Unassigned:
 		return unassigned(p)
 	case replica.Joining:
@@ -39,42 +39,73 @@ func judge(p picture) Summary {
 	case replica.Following:
 		return following(p)
 	case replica.Resyncing:
-		return withError(p.s.Sync.Err, Summary{VerdictBusy, fmt.Sprintf("%s is catching up with %s%s.", p.s.ID, primaryOf(p), percent(p.s.Sync)),
-			"Wait. Until it has caught up, it answers stale reads from the data that it has. Everything else goes to the primary.", HealsYes})
+		return VerdictBusy.
+			says("%s is catching up with %s%s.", id, primaryOf(p), percent(p.s.Sync)).
+			advise(HealsYes, "Wait. Until it has caught up, it answers stale reads from the data "+
+				"that it has. Everything else goes to the primary.").because(p.s.Sync.Err)
 	case replica.Stale:
-		return stale(p)
+		return stale(p).because(p.s.Sync.Err)
 	case replica.Fenced:
 		return fenced(p)
 	case replica.Primary:
 		return leading(p)
 	case replica.Draining:
-		return Summary{VerdictBusy, p.s.ID + " is handing its group over to another member; writes wait meanwhile.",
-			"Wait. It takes seconds at most, and ends by itself either way.", HealsYes}
+		return VerdictBusy.
+			says("%s is handing its group over to another member; writes wait meanwhile.", id).
+			advise(HealsYes, "Wait. It takes seconds at most, and ends by itself either way.")
 	case replica.Failed:
-		return withError(p.s.Reason, Summary{VerdictAct, p.s.ID + " serves nothing of its own: its storage has failed.",
-			"Repair the disk and start the node again, or Reset it, which drops the data that it has. If another member was in sync, that has taken over.", HealsNo})
+		return failedNode(p).because(p.s.Reason)
 	case replica.Closed:
-		return Summary{VerdictAct, p.s.ID + " is closed.", "Start it again, if it was not meant to end. What it has on disk is as it was; what it had in memory goes with the process.", HealsNo}
+		return VerdictAct.says("%s is closed.", id).advise(HealsNo,
+			"Start it again, if it was not meant to end. What it has on disk is as it was; "+
+				"what it had in memory goes with the process.")
 	}
-	return Summary{VerdictWatch, p.s.ID + " is " + p.s.State.String() + ".", "See docs/states.md of the release that runs.", HealsMaybe}
+	return VerdictWatch.says("%s is %v.", id, p.s.State).
+		advise(HealsMaybe, "See docs/states.md of the release that runs.")
+}
+
+// failedNode suggests a reset only if another node leads: else this may be the last copy.
+func failedNode(p picture) Summary {
+	const repair = "Start the node again when its disk is in order."
+	out := VerdictAct.says("%s serves nothing of its own: its storage has failed.", p.s.ID)
+	g, _ := p.v.GroupOf(cluster.NodeID(p.s.ID))
+	if g.Primary.IsZero() || string(g.Primary.Node) == p.s.ID {
+		return out.advise(HealsNo, repair+" Keep its data: no other member has taken over.")
+	}
+	return out.advise(HealsNo, repair+" Or drop its data, if the primary of its group is well.").
+		run("reset", p.s.ID)
 }
 
 func unassigned(p picture) Summary {
 	s := p.s
 	_, listed := p.v.Nodes[cluster.NodeID(s.ID)]
+	_, spare := p.v.Hosts[cluster.NodeID(s.ID).Host()] // its host deals with its data
 	switch {
 	case !listed:
-		return Summary{VerdictWatch, s.ID + " belongs to no group, and the cluster does not know it yet.",
-			"Check that it reaches the coordinator, and that the coordinator has a quorum: it announces itself as soon as it can.", HealsMaybe}
+		return VerdictWatch.says("%s belongs to no group, and the cluster does not know it.", s.ID).
+			advise(HealsMaybe, adviceQuorum+" It announces itself as soon as it can.").run("status")
 	case s.Reason != nil:
-		return withError(s.Reason, Summary{VerdictAct, s.ID + " belongs to no group any more; the data that it had is still there.",
-			"Remove the cause that is named below, then call Replicate or Join again: it does not start again by itself.", HealsNo})
+		return VerdictAct.
+			says("%s belongs to no group any more; the data that it had is still there.", s.ID).
+			advise(HealsNo, "Remove the cause that is named below.").orJoin(p).because(s.Reason)
 	case !forwards(p.v):
-		return Summary{VerdictWatch, s.ID + " belongs to no group, and no group that has a primary holds slots: requests fail.",
-			"Bring back the nodes that held slots, and see that this one knows the right cluster. Call Join only if the cluster is new.", HealsMaybe}
+		out := VerdictWatch.says("%s belongs to no group, and no group that has a primary holds "+
+			"slots: requests fail.", s.ID).advise(HealsMaybe,
+			"Bring back the nodes that held slots, and see that this one knows the right cluster.")
+		if len(p.v.Groups) > 0 || !s.Holds.IsZero() || placedByHosts(p) {
+			return out.run("status")
+		}
+		out.Advice += " Open a first group only if the cluster is new."
+		return out.run("join", s.ID, "GROUP")
+	case !s.Holds.IsZero() && !spare:
+		return VerdictWatch.says("%s was forgotten or has left its group. It only forwards "+
+			"requests, and its data is getting old.", s.ID).
+			advise(HealsNo, "Stop it, if it is meant to go.").orJoin(p)
 	}
-	return Summary{VerdictOK, s.ID + " belongs to no group. It forwards requests to the nodes that hold the slots.",
-		"Nothing, if that is meant. Join or Replicate makes it a member of a group.", HealsNothing}
+	return VerdictOK.
+		says("%s belongs to no group. It forwards requests to the nodes that hold the slots.",
+			s.ID).
+		advise(HealsNothing, "Nothing, if that is meant.").orJoin(p)
 }
 
 // forwards reports whether some node can be asked for slots.
@@ -88,155 +119,86 @@ func forwards(v cluster.View) bool {
 }
 
 func joining(p picture) Summary {
-	from := primaryOf(p)
-	out := Summary{VerdictBusy, "", "Wait. Nothing is replaced before the copy is complete; requests go to the primary meanwhile.", HealsYes}
+	id, from, done := p.s.ID, primaryOf(p), percent(p.s.Sync)
+	out := VerdictBusy.says("%s is copying its data from %s%s.", id, from, done).advise(HealsYes,
+		"Wait. Nothing is replaced before the copy is complete; requests go to the primary "+
+			"meanwhile.")
 	switch p.s.Phase {
 	case replica.Connecting:
-		out.Text = fmt.Sprintf("%s is dialling %s, to become its replica.", p.s.ID, from)
+		out.Text = fmt.Sprintf("%s is dialling %s, to become its replica.", id, from)
 	case replica.CatchingUp:
-		out.Text = fmt.Sprintf("%s has copied %s and replays what was written since%s.", p.s.ID, from, percent(p.s.Sync))
+		out.Text = fmt.Sprintf("%s has copied %s and replays what was written since%s.",
+			id, from, done)
 	case replica.Installing:
-		out.Text = fmt.Sprintf("%s is switching to the data that it has copied from %s%s.", p.s.ID, from, percent(p.s.Sync))
+		out.Text = fmt.Sprintf("%s is switching to the data that it has copied from %s%s.",
+			id, from, done)
 	case replica.Waiting:
-		out = Summary{VerdictWatch, fmt.Sprintf("%s could not copy its data from %s, and tries again in a moment.", p.s.ID, from),
-			"See whether " + from + " runs and can be reached. It tries again by itself, and gives up after SyncPatience without progress.", HealsMaybe}
-	default:
-		out.Text = fmt.Sprintf("%s is copying its data from %s%s.", p.s.ID, from, percent(p.s.Sync))
+		out = VerdictWatch.
+			says("%s could not copy its data from %s, and tries again in a moment.", id, from).
+			advise(HealsMaybe, "See whether "+from+" runs and can be reached. This node gives up "+
+				"if it makes no progress for long.").run("status")
 	}
-	return withError(p.s.Sync.Err, out)
+	return out.because(p.s.Sync.Err)
 }
 
 func following(p picture) Summary {
-	g := p.v.Groups[p.s.Group]
-	me, _ := g.Member(cluster.NodeID(p.s.ID))
+	id, from, g := p.s.ID, primaryOf(p), p.v.Groups[p.s.Group]
+	me, _ := g.Member(cluster.NodeID(id))
 	switch {
 	case g.Transition.Kind != cluster.NoTransition:
-		return Summary{VerdictWatch, fmt.Sprintf("%s follows %s, and its group is changing its primary.", p.s.ID, primaryOf(p)),
-			"Wait. If it lasts for more than some seconds, look at the other members.", HealsMaybe}
+		return VerdictWatch.says("%s follows %s, and its group is changing its primary.", id, from).
+			advise(HealsMaybe, "Wait. If it lasts for more than some seconds, look at the other "+
+				"members.").run("status")
 	case !me.InSync:
-		return Summary{VerdictBusy, fmt.Sprintf("%s follows %s, and does not count as in sync yet.", p.s.ID, primaryOf(p)),
-			"Wait. If it lasts, look at its lag on the status of the primary: it is slower than the writers.", HealsYes}
+		return VerdictBusy.says("%s follows %s, and does not count as in sync yet.", id, from).
+			advise(HealsYes, "Wait. If it lasts, look at its lag on the page of the cluster: "+
+				"it is slower than the writers.")
 	}
-	return Summary{VerdictOK, fmt.Sprintf("%s is in step with its primary, %s.", p.s.ID, primaryOf(p)), "Nothing.", HealsNothing}
+	return VerdictOK.says("%s is in step with its primary, %s.", id, from).
+		advise(HealsNothing, "Nothing.")
 }
 
 func stale(p picture) Summary {
-	out := Summary{VerdictWatch, fmt.Sprintf("%s has lost its primary, %s. It answers stale reads only.", p.s.ID, p.s.Primary),
-		fmt.Sprintf("See whether %s runs and can be reached from here. It dials again by itself. If %[1]s is dead, a failover replaces it; "+
-			"where failover is manual, call Failover on a replica in sync.", p.s.Primary), HealsMaybe}
-	if p.s.Primary == "" {
-		out.Text = p.s.ID + " has no primary to follow. It answers stale reads only."
-		out.Advice = "Bring a member of the group that is in sync back. If there is none left, see “Unplanned failover” in docs/operations.md before you force anything."
+	id, from := p.s.ID, p.s.Primary
+	if from == "" {
+		return VerdictWatch.says("%s has no primary to follow. It answers stale reads only.", id).
+			advise(HealsMaybe, "Bring a member of the group that is in sync back. If there is "+
+				"none left, see “Unplanned failover” in docs/operations.md before you force "+
+				"anything.").run("status")
 	}
-	return withError(p.s.Sync.Err, out)
+	out := VerdictWatch.says("%s has lost its primary, %s. It answers stale reads only.", id, from).
+		advise(HealsMaybe, "See whether "+from+" runs and can be reached from here. If it is "+
+			"dead, a failover replaces it. Where failover is manual, let a replica in sync "+
+			"take over.")
+	if me, _ := p.v.Groups[p.s.Group].Member(cluster.NodeID(id)); me.InSync {
+		return out.run("failover", id)
+	}
+	return out.run("status")
 }
 
 func fenced(p picture) Summary {
-	out := Summary{VerdictWatch, p.s.ID + " is named primary, but has no lease: it refuses writes and linearizable reads.",
-		"Check that it reaches the coordinator, and that the coordinator has a quorum. It goes on by itself then, or follows whoever took over.", HealsMaybe}
+	id := p.s.ID
+	out := VerdictWatch.
+		says("%s is named primary, but has no lease: it refuses writes and linearizable reads.",
+			id).
+		advise(HealsMaybe, adviceQuorum+" It goes on by itself then, or follows whoever took over.")
 	switch p.v.Groups[p.s.Group].Transition.Kind {
 	case cluster.Failover:
-		out.Text = p.s.ID + " does not serve any more: a failover of its group is under way."
-		out.Advice = "Wait. If it does not end within some seconds, no member in sync answers: bring one back."
+		out.Text = id + " does not serve any more: a failover of its group is under way."
+		out.Advice = "Wait. If it does not end within some seconds, no member in sync answers: " +
+			"bring one back."
 	case cluster.HandOver:
-		out.Text = p.s.ID + " does not serve any more: a hand-over of its group is not decided yet."
-		out.Advice = "Wait. It ends when this node reaches the coordinator; if its process ends, a failover replaces it."
+		out.Text = id + " does not serve any more: a hand-over of its group is not decided yet."
+		out.Advice = "Wait. It ends when this node reaches the coordinator; if its process ends, " +
+			"a failover replaces it."
 	}
 	if p.now.Sub(p.s.Since) > fencedTooLong {
 		out.Verdict = VerdictAct
 	}
-	return out
+	return out.run("status")
 }
 
-func leading(p picture) Summary {
-	s := p.s
-	var out, unlinked []string
-	for _, r := range s.Replicas {
-		switch {
-		case !r.InSync:
-			out = append(out, r.ID)
-		case !r.Linked:
-			unlinked = append(unlinked, r.ID)
-		}
-	}
-	what := fmt.Sprintf("%s is primary of %s", s.ID, count(s.Slots, "slot"))
-	switch {
-	case s.Slots == 0:
-		return Summary{VerdictWatch, fmt.Sprintf("%s leads the group %q, which holds no slots.", s.ID, s.GroupName),
-			"AssignSlots gives it some. If it was meant for another group, Join that one.", HealsNo}
-	case !s.CanWrite:
-		return Summary{VerdictWatch, s.ID + " is primary, and its lease is running out.", "Check that it reaches the coordinator, and that the coordinator has a quorum.", HealsMaybe}
-	case len(out) > 0 && len(out) == len(s.Replicas):
-		return Summary{VerdictWatch, what + ", but no replica is in sync: if it died now, nobody could take over without a loss.",
-			"Look at the status of " + strings.Join(out, ", ") + ". A replica that is syncing is in sync by itself when that is done.", HealsMaybe}
-	case len(out) > 0:
-		return Summary{VerdictWatch, fmt.Sprintf("%s, and %d of %s are in sync.", what, len(s.Replicas)-len(out), count(len(s.Replicas), "replica")),
-			"Look at the status of " + strings.Join(out, ", ") + ".", HealsMaybe}
-	case len(unlinked) > 0:
-		return Summary{VerdictWatch, fmt.Sprintf("%s, and has no link from %s: writes wait for it.", what, strings.Join(unlinked, ", ")),
-			"Look at the status of " + strings.Join(unlinked, ", ") + ". A replica that does not come back is removed from the in-sync set, and writes go on.", HealsYes}
-	case s.WriteRate > 0:
-		return Summary{VerdictBusy, what + ", and slows writers down so that a sync can end.", "Wait.", HealsYes}
-	case len(s.Replicas) == 0:
-		return Summary{VerdictOK, what + ". It has no replica.", "Nothing. But nobody takes over if it dies.", HealsNothing}
-	}
-	return Summary{VerdictOK, fmt.Sprintf("%s; %s in sync.", what, allReplicas(len(s.Replicas))), "Nothing.", HealsNothing}
-}
-
-func allReplicas(n int) string {
-	switch n {
-	case 1:
-		return "its replica is"
-	case 2:
-		return "both replicas are"
-	}
-	return fmt.Sprintf("all %d replicas are", n)
-}
-
-// causes says what to do about errors for which the advice of the state is not enough. The first
-// match counts.
-var causes = []struct {
-	err    error
-	advice string
-	heals  Heals
-}{
-	{kv.ErrFull, "There is no room: delete something, make room on the disk, or raise MaxMemory.", HealsNo},
-	{kv.ErrDamaged, "A file is damaged: open an empty directory and let the node follow its primary; without one, restore a backup.", HealsNo},
-	{kv.ErrDisk, "The disk is full, read-only or broken: make room or repair it, and start the node again.", HealsNo},
-	{kv.ErrNoQuorum, "The coordinator does not decide: see that it has a quorum, and that this node reaches it.", HealsMaybe},
-}
-
-// withError adjusts a summary to an error, if the error says better than the state what to do, or
-// whether the problem passes by itself.
-func withError(err error, s Summary) Summary {
-	var op *kv.OpError
-	if errors.As(err, &op) {
-		if op.Hint != "" {
-			s.Advice = sentence(op.Hint) + " " + s.Advice
-		}
-		if op.Heals {
-			s.Heals = HealsYes
-		}
-		return s
-	}
-	for _, c := range causes {
-		if errors.Is(err, c.err) {
-			s.Advice, s.Heals = c.advice+" "+s.Advice, c.heals
-			if c.heals == HealsNo {
-				s.Verdict = VerdictAct
-			}
-			return s
-		}
-	}
-	return s
-}
-
-func primaryOf(p picture) string {
-	if p.s.Primary == "" {
-		return "its primary"
-	}
-	return p.s.Primary
-}
+func primaryOf(p picture) string { return cmp.Or(p.s.Primary, "its primary") }
 
 // percent returns how far a sync has come, or "" if that is not known. If new writes have made the
 // rest longer, the percentage stands still. Then percent returns the bytes that are left.

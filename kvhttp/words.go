@@ -3,6 +3,7 @@ package kvhttp
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -48,6 +49,21 @@ func size(n int64) string {
 		return fmt.Sprintf("%.0f %ciB", f, "KMGTP"[unit])
 	}
 	return fmt.Sprintf("%.1f %ciB", f, "KMGTP"[unit])
+}
+
+// byteCount finds the numbers of bytes in an error of the storage. Only the first number in such a
+// text has a unit.
+var byteCount = regexp.MustCompile(
+	`(^| )\d{4,18} (bytes|more do|more are|expected do|are kept free)\b|fit into \d{4,18}\b`)
+
+// readable gives units to the numbers of bytes in a text. It works on the text, because the error
+// may come from another node.
+func readable(s string) string {
+	return byteCount.ReplaceAllStringFunc(s, func(found string) string {
+		digits := strings.TrimFunc(found, func(r rune) bool { return !unicode.IsDigit(r) })
+		n, _ := strconv.ParseInt(digits, 10, 64) // 18 digits fit
+		return strings.TrimSuffix(strings.Replace(found, digits, size(n), 1), " bytes")
+	})
 }
 
 // rate returns a rate in bytes per second with a unit.

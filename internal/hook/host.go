@@ -9,6 +9,7 @@ import (
 type Host struct {
 	Budget *node.Budget // for the syncs of all nodes of the host
 	Plan   func() survey.Plan
+	Nodes  any // a func() []*kv.Node, for the status pages; this package cannot import kv
 }
 
 // Hosted is a cluster.Coordinator that brings a Host to the node that uses it.

@@ -240,6 +240,9 @@ func (n *Node) now() time.Time           { return time.Now() }
 // Coordinator returns Config.Coordinator.
 func (n *Node) Coordinator() cluster.Coordinator { return n.coord }
 
+// MinInSync returns Config.MinInSync.
+func (n *Node) MinInSync() int { return n.cfg.MinInSync }
+
 // Logger returns Config.Logger.
 func (n *Node) Logger() hclog.Logger { return n.log }
 

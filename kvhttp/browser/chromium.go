@@ -23,8 +23,10 @@ func Chromium(ctx context.Context) (tab context.Context, cancel func(), err erro
 	if err != nil {
 		return nil, nil, fmt.Errorf("no Chromium (Debian: apt-get install chromium): %w", err)
 	}
-	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.Flag("disable-dev-shm-usage", true))
+	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path),
+		chromedp.NoSandbox, chromedp.DisableGPU, chromedp.Flag("disable-dev-shm-usage", true),
+		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true),
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
 	alloc, stop := chromedp.NewExecAllocator(ctx, opts...)
 	tab, end := chromedp.NewContext(alloc)
 	cancel = func() { end(); stop() }
@@ -39,7 +41,9 @@ func Chromium(ctx context.Context) (tab context.Context, cancel func(), err erro
 // text, which the page's policy forbids.)
 func Until(tab context.Context, expression string) error {
 	ok, err := chromedp.Run(tab, chromedp.Evaluate[bool](`new Promise(function (done) {
-		(function look() { if (`+expression+`) { done(true); } else { setTimeout(look, 20); } })();
+		(function look() {
+			if (`+expression+`) { done(true); } else { setTimeout(look, 20); }
+		})();
 	})`, chromedp.EvalAwaitPromise))
 	if err == nil && !ok {
 		err = errors.New("the page went away")

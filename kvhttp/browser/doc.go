@@ -1,9 +1,10 @@
-// Package browser looks at the status page of package kvhttp as people do: in Chromium, at real
-// nodes in real situations.
+// Package browser looks at the pages of package kvhttp as people do: in Chromium, at real nodes in
+// real situations.
 //
 // It is a module of its own, since its tests need Chromium (Debian: apt-get install chromium) and
-// fail without. Scenes are the situations; shots, the command, takes their pictures for the
-// documentation:
+// fail without. One of them takes the pictures of the documentation:
 //
-//	go run -C kvhttp/browser ./shots -o ../../docs/images
+//	go test -C kvhttp/browser -run TestEveryState -shots ../../docs/images
+//
+// With -all it takes every state, on a desktop and a phone, light and dark.
 package browser

@@ -2,9 +2,10 @@ package browser
 
 import (
 	"context"
-	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,9 +16,24 @@ import (
 	"github.com/chromedp/chromedp"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testcluster"
 	"github.com/hessonite/kv/kvhttp"
-	"github.com/hessonite/kv/replica"
 )
+
+// chromium is the one browser of all tests.
+var chromium context.Context
+
+func TestMain(m *testing.M) {
+	first, end, err := Chromium(context.Background())
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	defer end()
+	chromium = first
+	m.Run()
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -26,93 +42,161 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// tab is a tab of a Chromium of its own, for two minutes.
 func tab(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	t.Cleanup(cancel)
-	out, end, err := Chromium(ctx)
-	must(t, err)
+	tab, end := chromedp.NewContext(chromium)
 	t.Cleanup(end)
-	return out
+	must(t, chromedp.Do(tab))
+	tab, cancel := context.WithTimeout(tab, 8*time.Minute)
+	t.Cleanup(cancel)
+	return tab
 }
+
+// longhand lets the tests write $("h1").
+func longhand(js string) string { return strings.ReplaceAll(js, `$("`, `document.querySelector("`) }
 
 // eval is the value of an expression on the page.
 func eval[T any](t *testing.T, tab context.Context, expression string) T {
 	t.Helper()
-	v, err := chromedp.Run(tab, chromedp.Evaluate[T](expression))
-	if err != nil {
-		t.Fatalf("%s: %v", expression, err)
-	}
+	v, err := chromedp.Run(tab, chromedp.Evaluate[T](longhand(expression)))
+	must(t, err)
 	return v
 }
 
-// perform sets a scene, and serves the page of the node that is in it; loaded is told of each time
-// that it is sent.
-func perform(t *testing.T, stage func(testing.TB, func(*kv.Node)) *kv.Node, loaded ...func()) (*kv.Node, string) {
+func until(t *testing.T, tab context.Context, expression string) {
 	t.Helper()
-	pages := map[*kv.Node]http.Handler{}
-	n := stage(t, func(n *kv.Node) { pages[n] = http.StripPrefix("/some/where", kvhttp.Status(n)) })
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		pages[n].ServeHTTP(w, r)
-		for _, tell := range loaded {
-			tell()
+	tab, cancel := context.WithTimeout(tab, time.Minute)
+	defer cancel()
+	must(t, Until(tab, longhand(expression)))
+}
+
+func holds(t *testing.T, tab context.Context, expressions ...string) {
+	t.Helper()
+	for _, e := range expressions {
+		if !eval[bool](t, tab, e) {
+			t.Errorf("not true: %s", e)
 		}
-	}))
+	}
+}
+
+func serve(t *testing.T, h http.Handler) string {
+	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
-	return n, server.URL + "/some/where/"
+	return server.URL
+}
+
+func visit(t *testing.T, h http.Handler, path string) context.Context {
+	url, tab := serve(t, h), tab(t)
+	must(t, chromedp.Do(tab, chromedp.Navigate(url+path)))
+	return tab
+}
+
+func standalone(t *testing.T, id string) (*kv.Node, http.Handler) {
+	n, err := kv.Open(t.Context(), kv.Options{ID: id})
+	must(t, err)
+	t.Cleanup(func() { _ = n.Close() })
+	return n, kvhttp.Status(n)
+}
+
+// projector serves the handler that it was given last.
+type projector struct{ now atomic.Pointer[http.Handler] }
+
+func (p *projector) show(h http.Handler) *projector { p.now.Store(&h); return p }
+
+func (p *projector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	(*p.now.Load()).ServeHTTP(w, r)
 }
 
 // A page that is open while a replica syncs shows the bar rise to the end, without being loaded
 // again.
 func TestPageWatchesASyncReach100(t *testing.T) {
-	n, url := perform(t, Syncing(4<<20, 1))
-	tab := tab(t)
-	must(t, chromedp.Do(tab, chromedp.Navigate(url)))
-	eval[int](t, tab, `window.shown = [], window.told = [], new MutationObserver(function () {
-		var bar = document.getElementById("progress");
-		if (bar && bar.hasAttribute("value")) { shown.push(bar.value); told.push(document.querySelector(".sync").textContent); }
-	}).observe(document.body, {subtree: true, childList: true}), 1`)
-	must(t, Until(tab, `document.title == "n2: Following" && document.body.className == "ok"`))
+	a, steps := album{}, []string{"1", "3", "5", "8"}
+	testcluster.Bubble(t, func(t *testing.T) {
+		s := newStage(t, a)
+		s.adjust = func(o *kv.Options) { o.SyncBytesPerSecond = 512 << 10 }
+		n1, n2 := s.start("n1"), s.start("n2")
+		s.group("orders", cluster.AllSlots(), n1)
+		testcluster.Fill(t, n1.Node, "order", 500, 8<<10)
+		must(t, n2.Replicate(s.ctx, "n1", kv.Async()))
+		for _, tens := range steps {
+			s.keep(tens, n2, "from n1: ["+tens+`-9]\d %`, `of 3.9 MiB .*B/s .* left`)
+		}
+		s.keep("done", n2, "All right")
+	})
+	p := new(projector).show(a[steps[0]])
+	tab := visit(t, p, "/")
+	for _, tens := range steps {
+		p.show(a[tens])
+		until(t, tab, `$("#progress").value >= `+tens+"0")
+	}
+	p.show(a["done"])
+	until(t, tab, `document.title == "n2: Following" && document.body.className == "ok"`)
+	holds(t, tab, `$("#sync").textContent.includes("100 %")`, `$("#progress") === null`,
+		`$(".machine .lit").dataset.state == "Following"`)
+}
 
-	shown, told := eval[[]int](t, tab, `shown`), eval[[]string](t, tab, `told`)
-	steps := slices.Compact(slices.Clone(shown))
-	if !slices.IsSorted(shown) || len(steps) < 5 || shown[len(shown)-1] < 70 {
-		t.Errorf("the bar showed %v", shown)
+// A refresh gives the same page as loading it anew would, from whatever page it starts.
+func TestRefreshEqualsReload(t *testing.T) {
+	a := album{}
+	testcluster.Bubble(t, a.manual)
+	p := new(projector).show(a["cluster-handover"])
+	tab := visit(t, p, "/")
+	for _, name := range []string{"cluster-dead", "status-stale", "status-new-primary"} {
+		p.show(a[name])
+		eval[bool](t, tab, fmt.Sprintf(`window.want = new DOMParser().parseFromString(%q,
+			"text/html"), want.getElementById("pause").hidden = false`, a[name].Body))
+		until(t, tab, `$("main").isEqualNode(want.querySelector("main"))`)
 	}
-	if text := strings.Join(strings.Fields(told[len(told)/2]), " "); !strings.Contains(text, "MiB/s") || !strings.Contains(text, " left") || !strings.Contains(text, " of 48.") {
-		t.Errorf("half-way it said %q", text)
-	}
-	if last := eval[string](t, tab, `document.querySelector('[data-part="sync"]').textContent`); !strings.Contains(last, "100 %") {
-		t.Errorf("at the end: %q", last)
-	}
-	if eval[bool](t, tab, `document.getElementById("progress") !== null`) {
-		t.Error("a bar is left when the sync is done")
-	}
-	if lit := eval[string](t, tab, `Array.from(document.querySelectorAll(".machine .lit")).map(function (g) { return g.dataset.state; }).join()`); lit != "Following" {
-		t.Errorf("lit: %q", lit)
-	}
-	if s := n.Status(); s.Sync.Percent != 100 || s.State != replica.Following {
-		t.Errorf("and the node: %+v", s.Sync)
+}
+
+func TestRefreshLeavesTheReaderAlone(t *testing.T) {
+	n, h := standalone(t, "n1")
+	tab := visit(t, h, "/")
+	eval[bool](t, tab, `$("summary").focus(), getSelection().selectAllChildren($("#facts dt")),
+		$("details").open = true`)
+	must(t, n.Set(t.Context(), []byte("k"), nil))
+	until(t, tab, `$("#facts").textContent.includes("Keys1")`)
+	holds(t, tab, `$("details").open`, `document.activeElement == $("summary")`,
+		`getSelection() == "State"`)
+
+	// The script sets a timer after each round, with or without a refresh.
+	eval[int](t, tab, `pause.click(); const later = setTimeout;
+		setTimeout = (f, ms) => (rounds += f.name == "refresh", later(f, ms)); window.rounds = 0`)
+	must(t, n.Close())
+	until(t, tab, `rounds > 2`)
+	holds(t, tab, `document.title == "n1: Primary"`, `pause.click(), pause.textContent == "Pause"`)
+	until(t, tab, `document.title == "n1: Closed" && document.body.className == "act"`)
+}
+
+func TestPagesLinkToEachOther(t *testing.T) {
+	_, h := standalone(t, "n1")
+	tab := visit(t, http.StripPrefix("/some/where", h), "/some/where")
+	for _, step := range [][2]string{{"nav a", "All right: cluster"}, {"#nodes a", "n1: Primary"}} {
+		url := eval[string](t, tab, fmt.Sprintf(`$(%q).href`, step[0]))
+		must(t, chromedp.Do(tab, chromedp.Navigate(url)))
+		holds(t, tab, fmt.Sprintf(`document.title == %q`, step[1]))
 	}
 }
 
 // Without JavaScript the page says the same, and is loaded again by itself.
 func TestPageWorksWithoutJavaScript(t *testing.T) {
+	_, h := standalone(t, "n1")
 	loads := make(chan struct{}, 100)
-	_, url := perform(t, followed, func() { loads <- struct{}{} })
+	url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if h.ServeHTTP(w, r); r.URL.Path == "/" {
+			loads <- struct{}{}
+		}
+	}))
 	tab := tab(t)
-	_, err := chromedp.Call(tab, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true})
+	_, err := chromedp.Call(tab, emulation.SetScriptExecutionDisabled,
+		emulation.SetScriptExecutionDisabledParams{Value: true})
 	must(t, err)
 	must(t, chromedp.Do(tab, chromedp.Navigate(url)))
 	text, err := chromedp.Run(tab, chromedp.Text("main"))
 	must(t, err)
-	for _, want := range []string{"n2 is in step with its primary, n1.", "What to do", "Following", "Installed"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not on the page: %s", want, text)
-		}
+	if !strings.Contains(text, "n1 is primary") || slices.Contains(strings.Fields(text), "Pause") {
+		t.Errorf("the page says %s", text)
 	}
-	for range 3 {
+	for range 2 {
 		select {
 		case <-loads:
 		case <-time.After(time.Minute):
@@ -123,54 +207,36 @@ func TestPageWorksWithoutJavaScript(t *testing.T) {
 
 // A page that gets no answer says so, over what it last knew, and goes on when there is one again.
 func TestPageSaysThatItIsOld(t *testing.T) {
-	var away atomic.Bool
-	n, err := kv.Open(t.Context(), kv.Options{ID: "n1"})
-	must(t, err)
-	defer n.Close()
-	page := kvhttp.Status(n)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if away.Load() {
-			http.Error(w, "bad gateway", http.StatusBadGateway)
-			return
+	_, h := standalone(t, "n1")
+	p := new(projector).show(h)
+	tab := visit(t, p, "/cluster")
+	until(t, tab, `lost.hidden`)
+	p.show(http.NotFoundHandler())
+	until(t, tab, `!lost.hidden && /No answer since \d\d:/.test(lost.textContent)`)
+	holds(t, tab, `$("h1").textContent.includes("slots are served")`,
+		`getComputedStyle($("main")).filter != "none"`)
+	for _, l := range looks {
+		if faults := l.audit(t, tab); len(faults) > 0 {
+			t.Errorf("%v: %q", l, faults)
 		}
-		page.ServeHTTP(w, r)
-	}))
-	defer server.Close()
-	tab := tab(t)
-	must(t, chromedp.Do(tab, chromedp.Navigate(server.URL+"/")))
-	if !eval[bool](t, tab, `document.getElementById("lost").hidden`) {
-		t.Error("the warning is there from the start")
 	}
-	away.Store(true)
-	must(t, Until(tab, `!document.getElementById("lost").hidden && /No answer for \d+ s/.test(document.getElementById("lost").textContent)`))
-	if !eval[bool](t, tab, `document.querySelector("h1").textContent.startsWith("n1 is primary") && getComputedStyle(document.querySelector("main")).opacity < 1`) {
-		t.Error("what was known is gone, or looks as if it were new")
-	}
-	away.Store(false)
-	must(t, Until(tab, `document.getElementById("lost").hidden && getComputedStyle(document.querySelector("main")).opacity == 1`))
-	must(t, n.Close())
-	must(t, Until(tab, `document.title == "n1: Closed" && document.body.className == "act"`))
+	p.show(h)
+	until(t, tab, `lost.hidden && getComputedStyle($("main")).filter == "none"`)
 }
 
 // Nothing that a node is called, or that an error says, does anything; and nothing of the page
 // itself is refused by its policy.
 func TestPageRunsNothingForeign(t *testing.T) {
-	n, err := kv.Open(t.Context(), kv.Options{ID: `<img src=x onerror="window.evil=1"><script>window.evil=2</script>`})
-	must(t, err)
-	defer n.Close()
-	server := httptest.NewServer(kvhttp.Status(n))
-	defer server.Close()
-	tab := tab(t)
+	_, h := standalone(t, `<img src=x onerror="window.evil=1"><script>window.evil=2</script>`)
+	url, tab := serve(t, h), tab(t)
 	messages, end := context.WithCancel(tab)
 	defer end()
 	console := chromedp.Console(messages)
-	must(t, chromedp.Do(tab, chromedp.Navigate(server.URL+"/")))
-	must(t, Until(tab, `performance.getEntriesByType("resource").length > 1`)) // twice refreshed
-	if !eval[bool](t, tab, `window.evil === undefined && document.querySelector("h1").textContent.startsWith("<img src=x")`) {
-		t.Error("the name of a node was run, or is not shown")
-	}
-	if !eval[bool](t, tab, `getComputedStyle(document.querySelector(".hero")).borderLeftWidth == "8px"`) {
-		t.Error("the page has no style")
+	for _, path := range []string{"/", "/cluster"} {
+		must(t, chromedp.Do(tab, chromedp.Navigate(url+path)))
+		until(t, tab, `performance.getEntriesByType("resource").length > 1`) // twice refreshed
+		holds(t, tab, `window.evil === undefined`, `$("nav").textContent.includes("<img src=x")`,
+			`getComputedStyle($(".hero")).borderLeftWidth == "8px"`)
 	}
 	eval[int](t, tab, `console.log("the end"), 1`)
 	for m, err := range console {
@@ -181,27 +247,5 @@ func TestPageRunsNothingForeign(t *testing.T) {
 		if !strings.Contains(m.URL, "favicon") {
 			t.Errorf("the console says %v", m)
 		}
-	}
-}
-
-// On a phone nothing reaches beyond the screen, in any situation, and what matters is on the first
-// screen.
-func TestPageFitsAPhone(t *testing.T) {
-	tab := tab(t)
-	for _, s := range Scenes() {
-		t.Run(s.Name, func(t *testing.T) {
-			_, url := perform(t, s.Stage)
-			for _, width := range []int64{320, 390, 768, 1400} {
-				_, err := chromedp.Call(tab, emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{Width: width, Height: 800, DeviceScaleFactor: 1, Mobile: width < 500})
-				must(t, err)
-				must(t, chromedp.Do(tab, chromedp.Navigate(url)))
-				var got struct{ Wide, Inner, Advice float64 }
-				b := eval[string](t, tab, `JSON.stringify({Wide: document.documentElement.scrollWidth, Inner: innerWidth, Advice: document.querySelector(".say dd").getBoundingClientRect().bottom})`)
-				must(t, json.Unmarshal([]byte(b), &got))
-				if got.Wide > got.Inner || int64(got.Inner) != width || got.Advice > 800 {
-					t.Errorf("at %d: %+v", width, got)
-				}
-			}
-		})
 	}
 }

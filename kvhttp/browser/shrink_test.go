@@ -1,4 +1,4 @@
-package main
+package browser
 
 import (
 	"bytes"
@@ -26,7 +26,7 @@ func shrink(in []byte) ([]byte, error) {
 			count[at(x, y)]++
 		}
 	}
-	const alike = 0xf0
+	const alike = 0xf8
 	best, sum := map[color.RGBA]color.RGBA{}, map[color.RGBA]int{}
 	for _, c := range slices.SortedFunc(maps.Keys(count), byCount(count)) {
 		near := color.RGBA{c.R & alike, c.G & alike, c.B & alike, c.A}
@@ -62,6 +62,7 @@ func shrink(in []byte) ([]byte, error) {
 // byCount puts the most frequent colours first, and each in the same place whenever it is asked.
 func byCount(count map[color.RGBA]int) func(c, d color.RGBA) int {
 	return func(c, d color.RGBA) int {
-		return cmp.Or(cmp.Compare(count[d], count[c]), cmp.Compare(c.R, d.R), cmp.Compare(c.G, d.G), cmp.Compare(c.B, d.B))
+		return cmp.Or(cmp.Compare(count[d], count[c]),
+			cmp.Compare(c.R, d.R), cmp.Compare(c.G, d.G), cmp.Compare(c.B, d.B))
 	}
 }

@@ -1,0 +1,78 @@
+(function () {
+  "use strict";
+  const lost = document.getElementById("lost"), pause = document.getElementById("pause");
+  const body = document.body;
+  const oldAfter = 8000, giveUpAfter = 15000;
+  let since = Date.now(), failed = 0;
+
+  const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id;
+  const paused = () => body.hasAttribute("data-paused");
+
+  // patch changes only what differs. So the focus, selected text and open parts stay as they are.
+  function patch(old, fresh) {
+    if (old === pause || old.isEqualNode(fresh)) { return; }
+    if (old.nodeType !== Node.ELEMENT_NODE) { old.nodeValue = fresh.nodeValue; return; }
+    for (const name of old.getAttributeNames()) {
+      if (name !== "open" && !fresh.hasAttribute(name)) { old.removeAttribute(name); }
+    }
+    for (const {name, value} of fresh.attributes) {
+      if (old.getAttribute(name) !== value) { old.setAttribute(name, value); }
+    }
+    const rest = Array.from(old.childNodes);
+    for (const child of Array.from(fresh.childNodes)) {
+      // A text must not displace an element that comes before the next text.
+      const at = (child.tagName ? rest : rest.slice(0, 1)).findIndex(n => alike(n, child));
+      if (at < 0) { old.insertBefore(child, rest[0] || null); continue; }
+      rest.splice(0, at).forEach(n => n.remove());
+      patch(rest.shift(), child);
+    }
+    rest.forEach(n => n.remove());
+  }
+
+  function show(next) {
+    if (!next.getElementById("pause")) { throw new Error("another page"); }
+    if (paused()) { return; }
+    // After an upgrade the content may not fit this style and script.
+    const differs = tag =>
+      !Array.from(document.querySelectorAll(tag)).some(
+        own => own.textContent === next.querySelector(tag).textContent);
+    if (differs("style") || differs("footer + script")) { location.reload(); return; }
+    document.title = next.title;
+    body.className = next.body.className;
+    patch(document.querySelector("main"), next.querySelector("main"));
+    since = Date.now();
+    failed = 0;
+    lost.hidden = true;
+    delete body.dataset.lost;
+  }
+
+  // The text names a moment and stays as it is, so that a screen reader says it once.
+  function warn() {
+    if (!lost.hidden) { return; }
+    lost.hidden = false;
+    lost.textContent = "No answer since " + new Date(since).toISOString().slice(11, 19) +
+      " UTC. What you see is old: the process may have ended, or the network is cut.";
+    body.dataset.lost = "";
+  }
+
+  async function refresh() {
+    if (document.hidden || paused()) { setTimeout(refresh, 250); return; }
+    const late = setTimeout(warn, oldAfter);
+    try {
+      // The address may hold a user and a password, which fetch refuses.
+      const answer = await fetch(location.origin + location.pathname + location.search,
+        {cache: "no-store", signal: AbortSignal.timeout(giveUpAfter)});
+      show(new DOMParser().parseFromString(await answer.text(), "text/html"));
+    } catch {
+      if (++failed >= 2) { warn(); }
+    }
+    clearTimeout(late);
+    setTimeout(refresh, body.classList.contains("syncing") ? 500 : 1500);
+  }
+
+  pause.hidden = false;
+  pause.addEventListener("click", () => {
+    pause.textContent = body.toggleAttribute("data-paused") ? "Paused: resume" : "Pause";
+  });
+  setTimeout(refresh, 500);
+})();

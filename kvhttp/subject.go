@@ -1,0 +1,121 @@
+package kvhttp
+
+import (
+	"context"
+	"maps"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
+)
+
+// pageTimeout bounds what a page asks of other processes. The script in the browser waits longer.
+const pageTimeout = 12 * time.Second
+
+// subject is a node that the pages are about.
+type subject interface {
+	source
+	examine(context.Context) picture
+	survey(context.Context) (ClusterReport, error)
+	siblings() []subject // the nodes of its host
+}
+
+type liveNode struct{ *kv.Node }
+
+// examine asks the voters first. That may take a second, and the rest is to be fresh.
+func (n liveNode) examine(ctx context.Context) picture {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	var quorum *cluster.Quorum
+	if voters, ok := n.Coordinator().(cluster.QuorumReporter); ok {
+		if q, err := voters.Quorum(ctx); err == nil {
+			quorum = &q
+		}
+	}
+	p := take(n)
+	p.quorum, p.minInSync = quorum, hook.NodeOf(n.Node).MinInSync()
+	return p
+}
+
+func (n liveNode) survey(ctx context.Context) (ClusterReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	return Survey(ctx, n.Node)
+}
+
+func (n liveNode) siblings() (all []subject) {
+	host, ok := n.Coordinator().(hook.Hosted)
+	if !ok {
+		return nil
+	}
+	if nodes, ok := host.Host().Nodes.(func() []*kv.Node); ok {
+		for _, other := range nodes() {
+			all = append(all, liveNode{other})
+		}
+	}
+	return all
+}
+
+// watched is a node with the transitions that were observed.
+type watched struct {
+	subject
+	history *history
+	stop    func()
+}
+
+func watchNode(n subject) watched {
+	h := &history{since: time.Now().UTC()}
+	return watched{n, h, n.Observe(h.add)}
+}
+
+// siblings keeps the histories of the other nodes of a host. These nodes come and go, so each
+// history begins when the node's page is first asked for.
+type siblings struct {
+	mu    sync.Mutex
+	known map[subject]watched
+}
+
+// find returns the node of own's host that has an ID. "" means own.
+func (s *siblings) find(own watched, id string) (watched, bool) {
+	running := own.siblings()
+	s.mu.Lock()
+	maps.DeleteFunc(s.known, func(n subject, _ watched) bool {
+		return !slices.Contains(running, n)
+	})
+	s.mu.Unlock()
+	if id == "" || id == own.Status().ID {
+		return own, true
+	}
+	for _, n := range running {
+		if n.Status().ID == id {
+			return s.watch(n), true
+		}
+	}
+	return watched{}, false
+}
+
+func (s *siblings) watch(n subject) watched {
+	fresh := watchNode(n) // not under the lock: it calls the node
+	s.mu.Lock()
+	w, ok := s.known[n]
+	if !ok {
+		w, s.known[n] = fresh, fresh
+	}
+	s.mu.Unlock()
+	if ok {
+		fresh.stop()
+	}
+	return w
+}
+
+// siblingQuery returns the query that selects a node, or "" for no ID.
+func siblingQuery(id string) string {
+	if id == "" {
+		return ""
+	}
+	return "?node=" + url.QueryEscape(id)
+}

@@ -1,0 +1,101 @@
+package kvhttp
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// leading judges a node in the state Primary.
+func leading(p picture) Summary {
+	s := p.s
+	switch {
+	case s.Slots == 0:
+		return VerdictWatch.says("%s leads the group %q, which holds no slots.", s.ID, s.GroupName).
+			advise(HealsNo, "If it was meant for another group, let it join that one. "+
+				"Otherwise give it slots.").run("assign", s.ID, "SLOTS")
+	case !s.CanWrite:
+		return VerdictWatch.says("%s is primary, and its lease is running out.", s.ID).
+			advise(HealsMaybe, adviceQuorum).run("status")
+	}
+	what := fmt.Sprintf("%s is primary of %s", s.ID, count(s.Slots, "slot"))
+	out := withoutReplicas(p, what)
+	if len(s.Replicas) > 0 {
+		out = withReplicas(p, what)
+	}
+	if p.lacksMembers() {
+		out.Text = fmt.Sprintf("%s, but refuses writes: they need %d members in sync.",
+			what, p.minInSync)
+		switch out.Verdict {
+		case VerdictOK:
+			out = out.addReplica(p)
+		case VerdictBusy:
+			out.Verdict = VerdictWatch
+			return out
+		}
+		out.Verdict = VerdictAct
+	}
+	return out
+}
+
+func withoutReplicas(p picture, what string) Summary {
+	// Only a standalone node has no address. A warning there could never be ended.
+	if me, listed := p.v.Nodes[cluster.NodeID(p.s.ID)]; listed && me.Addr == "" {
+		return VerdictOK.says("%s. It is standalone.", what).advise(HealsNothing,
+			"Nothing. But a standalone node has no replica: keep backups of what you need.")
+	}
+	return VerdictWatch.says("%s, but has no replica: nobody takes over if it dies.", what).
+		addReplica(p)
+}
+
+func withReplicas(p picture, what string) Summary {
+	var copying, out, unlinked []string
+	for _, r := range p.s.Replicas {
+		m, _ := p.v.Groups[p.s.Group].Member(cluster.NodeID(r.ID))
+		switch {
+		case !r.InSync && r.Linked && m.Joining:
+			copying = append(copying, r.ID)
+		case !r.InSync:
+			out = append(out, r.ID)
+		case !r.Linked:
+			unlinked = append(unlinked, r.ID)
+		}
+	}
+	all := len(p.s.Replicas)
+	good := all - len(out) - len(copying)
+	look := "Look at " + strings.Join(out, ", ") + ". A replica that runs catches up by itself."
+	switch {
+	case len(out) > 0 && good == 0:
+		return VerdictWatch.says("%s, but no replica is in sync: if it died now, nobody could "+
+			"take over without a loss.", what).advise(HealsMaybe, look).run("status")
+	case len(out) > 0:
+		return VerdictWatch.says("%s, and %d of %d replicas are in sync.", what, good, all).
+			advise(HealsMaybe, look).run("status")
+	case len(unlinked) > 0:
+		return VerdictWatch.
+			says("%s, and has no link from %s: writes wait for it.", what,
+				strings.Join(unlinked, ", ")).
+			advise(HealsYes, "See whether it runs. A replica that does not come back is removed "+
+				"from the in-sync set, and writes go on.").run("status")
+	case p.s.WriteRate > 0:
+		return VerdictBusy.says("%s, and slows writers down so that a sync can end.", what).
+			advise(HealsYes, "Wait.")
+	case len(copying) > 0:
+		return VerdictBusy.
+			says("%s, and sends a first copy to %s.", what, strings.Join(copying, ", ")).
+			advise(HealsYes, "Wait. A new replica is in sync when its copy is complete.")
+	}
+	return VerdictOK.says("%s; %s in sync.", what, allReplicas(all)).
+		advise(HealsNothing, "Nothing.")
+}
+
+func allReplicas(n int) string {
+	switch n {
+	case 1:
+		return "its replica is"
+	case 2:
+		return "both replicas are"
+	}
+	return fmt.Sprintf("all %d replicas are", n)
+}
