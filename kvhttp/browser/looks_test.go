@@ -82,8 +82,10 @@ func TestEveryState(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(a)) {
 		mux.Handle("/"+name, a[name])
 		must(t, chromedp.Do(tab, chromedp.Navigate(url+"/"+name)))
-		// Painting takes most of the time, and the audit needs only the layout.
-		eval[int](t, tab, `document.body.style.opacity = 0`)
+		// Painting takes most of the time, and the audit needs only the layout. A page that takes
+		// itself for hidden does not refresh.
+		eval[int](t, tab, `Object.defineProperty(document, "hidden", {value: true});
+			document.body.style.opacity = 0`)
 		for i, l := range looks {
 			if faults := l.audit(t, tab); len(faults) > 0 {
 				t.Errorf("%s, %v: %q", name, l, faults)

@@ -141,10 +141,13 @@ func TestRefreshEqualsReload(t *testing.T) {
 	p := new(projector).show(a["cluster-handover"])
 	tab := visit(t, p, "/")
 	for _, name := range []string{"cluster-dead", "status-stale", "status-new-primary"} {
+		selected := eval[string](t, tab,
+			`$("code") && getSelection().selectAllChildren($("code")), String(getSelection())`)
 		p.show(a[name])
 		eval[bool](t, tab, fmt.Sprintf(`window.want = new DOMParser().parseFromString(%q,
 			"text/html"), want.getElementById("pause").hidden = false`, a[name].Body))
 		until(t, tab, `$("main").isEqualNode(want.querySelector("main"))`)
+		holds(t, tab, fmt.Sprintf(`["", %q].includes(String(getSelection()))`, selected))
 	}
 }
 

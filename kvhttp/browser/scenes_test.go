@@ -15,12 +15,14 @@ import (
 	"github.com/hessonite/kv/internal/testcluster"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/replica"
 )
 
 // play brings real nodes into every state of both pages, and checks what the pages say.
 func play(t *testing.T) album {
 	a := album{}
 	t.Run("alone", func(t *testing.T) { testcluster.Bubble(t, a.alone) })
+	t.Run("first", func(t *testing.T) { testcluster.Bubble(t, a.first) })
 	t.Run("syncs", func(t *testing.T) { testcluster.Bubble(t, a.syncs) })
 	t.Run("manual", func(t *testing.T) { testcluster.Bubble(t, a.manual) })
 	t.Run("voters", func(t *testing.T) { testcluster.Bubble(t, a.voters) })
@@ -38,6 +40,24 @@ func (a album) alone(t *testing.T) {
 	time.Sleep(59*time.Minute + 58*time.Second) // the longest text of a time
 	a.keep(t, "status-closed", h, "Act now", "59 min 58 s ago")
 	a.keep(t, "cluster-unavailable", h, "cannot ask")
+}
+
+// first is the first node of a cluster whose writes need two.
+func (a album) first(t *testing.T) {
+	s := newStage(t, a)
+	s.adjust = func(o *kv.Options) {
+		o.MinInSync = 2
+		testcluster.Hooks(o).Node.Event = func(_ replica.Machine, e replica.Event) {
+			if e.Kind == replica.Opened {
+				time.Sleep(time.Second)
+			}
+		}
+	}
+	n1 := s.start("n1")
+	s.keep("status-opening", n1, "At work", "State Opening")
+	s.group("orders", cluster.AllSlots(), n1)
+	s.keep("status-too-few", n1, "Act now", "need 2 members", "Writes refused")
+	s.keep("cluster-read-only", n1, "Act now", "16,384 read-only")
 }
 
 // syncs takes a replica through each phase of a first sync and of a later one.
@@ -64,13 +84,8 @@ func (a album) syncs(t *testing.T) {
 	s.keep("status-no-replica", n1, "Needs a look", "kvctl replicate NODE n1")
 	s.keep("status-forwarding", n2, "All right", "forwards")
 
-	broken.Store(true)
 	must(t, n2.Replicate(s.ctx, "n1", kv.Async()))
 	s.keep("status-connecting", n2, "State Joining / Connecting")
-	s.keep("status-waiting", n2, "State Joining / Waiting")
-	broken.Store(false)
-	must(t, n2.Detach(s.ctx))
-	must(t, n2.Replicate(s.ctx, "n1", kv.Async()))
 	s.keep("status-syncing", n2, "At work", `from n1: [3-6]\d %`)
 	s.keep("status-first-copy", n1, "At work", "first copy to n2")
 	s.keep("cluster-syncing", n1, "At work", `Work in progress n2 .* \d+ %`)
@@ -86,6 +101,11 @@ func (a album) syncs(t *testing.T) {
 	for _, phase := range []string{"Connecting", "Receiving", "CatchingUp", "Installing"} {
 		s.keep("status-resyncing-"+phase, n2, "State Resyncing / "+phase)
 	}
+
+	broken.Store(true)
+	n3 := s.start("n3")
+	must(t, n3.Replicate(s.ctx, "n1", kv.Async()))
+	s.keep("status-waiting", n3, "State Joining / Waiting")
 }
 
 // manual is a group in which an operator changes the primary.

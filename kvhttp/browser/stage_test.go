@@ -55,7 +55,7 @@ func (a album) keep(t *testing.T, name string, h http.Handler, patterns ...strin
 		url = "/cluster"
 	}
 	end := time.Now().Add(2 * time.Minute)
-	for tick := time.Tick(250 * time.Millisecond); ; <-tick {
+	for tick := time.Tick(170 * time.Millisecond); ; <-tick {
 		a[name] = record(h, url)
 		text := a[name].text()
 		lacks := func(p string) bool { return !regexp.MustCompile(p).MatchString(text) }

@@ -5,7 +5,9 @@
   const oldAfter = 8000, giveUpAfter = 15000;
   let since = Date.now(), failed = 0;
 
-  const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id;
+  // A command that the reader has selected must not turn into another one before it is copied.
+  const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id &&
+    (a.nodeName !== "CODE" || a.textContent === b.textContent);
   const paused = () => body.hasAttribute("data-paused");
 
   // patch changes only what differs. So the focus, selected text and open parts stay as they are.
