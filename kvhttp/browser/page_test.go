@@ -17,6 +17,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testcluster"
 	"github.com/hessonite/kv/kvhttp"
 )
@@ -110,7 +111,7 @@ func (p *projector) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // again.
 func TestPageWatchesASyncReach100(t *testing.T) {
 	a, steps := album{}, []string{"1", "3", "5", "8"}
-	testcluster.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newStage(t, a)
 		s.adjust = func(o *kv.Options) { o.SyncBytesPerSecond = 512 << 10 }
 		n1, n2 := s.start("n1"), s.start("n2")
@@ -137,7 +138,7 @@ func TestPageWatchesASyncReach100(t *testing.T) {
 // A refresh gives the same page as loading it anew would, from whatever page it starts.
 func TestRefreshEqualsReload(t *testing.T) {
 	a := album{}
-	testcluster.Bubble(t, a.manual)
+	synctest.Test(t, func(t *testing.T) { manual(t, a) })
 	p := new(projector).show(a["cluster-handover"])
 	tab := visit(t, p, "/")
 	for _, name := range []string{"cluster-dead", "status-stale", "status-new-primary"} {

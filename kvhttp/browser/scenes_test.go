@@ -12,6 +12,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testcluster"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
@@ -21,18 +22,22 @@ import (
 // play brings real nodes into every state of both pages, and checks what the pages say.
 func play(t *testing.T) album {
 	a := album{}
-	t.Run("alone", func(t *testing.T) { testcluster.Bubble(t, a.alone) })
-	t.Run("first", func(t *testing.T) { testcluster.Bubble(t, a.first) })
-	t.Run("syncs", func(t *testing.T) { testcluster.Bubble(t, a.syncs) })
-	t.Run("manual", func(t *testing.T) { testcluster.Bubble(t, a.manual) })
-	t.Run("voters", func(t *testing.T) { testcluster.Bubble(t, a.voters) })
-	t.Run("disk", func(t *testing.T) { testcluster.Bubble(t, a.disk) })
-	t.Run("large", func(t *testing.T) { testcluster.Bubble(t, a.large) })
-	t.Run("hosts", a.hosts)
+	scene(t, "alone", func(t *testing.T) { alone(t, a) })
+	scene(t, "first", func(t *testing.T) { first(t, a) })
+	scene(t, "syncs", func(t *testing.T) { syncs(t, a) })
+	scene(t, "manual", func(t *testing.T) { manual(t, a) })
+	scene(t, "voters", func(t *testing.T) { voters(t, a) })
+	scene(t, "disk", func(t *testing.T) { disk(t, a) })
+	scene(t, "large", func(t *testing.T) { large(t, a) })
+	t.Run("hosts", func(t *testing.T) { hosts(t, a) })
 	return a
 }
 
-func (a album) alone(t *testing.T) {
+func scene(t *testing.T, name string, f func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
+}
+
+func alone(t *testing.T, a album) {
 	n, h := standalone(t, "n1")
 	a.keep(t, "status-standalone", h, "All right", "standalone")
 	a.keep(t, "cluster-standalone", h, "All right", "1 of 1")
@@ -43,7 +48,7 @@ func (a album) alone(t *testing.T) {
 }
 
 // first is the first node of a cluster whose writes need two.
-func (a album) first(t *testing.T) {
+func first(t *testing.T, a album) {
 	s := newStage(t, a)
 	s.adjust = func(o *kv.Options) {
 		o.MinInSync = 2
@@ -61,7 +66,7 @@ func (a album) first(t *testing.T) {
 }
 
 // syncs takes a replica through each phase of a first sync and of a later one.
-func (a album) syncs(t *testing.T) {
+func syncs(t *testing.T, a album) {
 	s := newStage(t, a)
 	var broken atomic.Bool
 	s.adjust = func(o *kv.Options) {
@@ -109,7 +114,7 @@ func (a album) syncs(t *testing.T) {
 }
 
 // manual is a group in which an operator changes the primary.
-func (a album) manual(t *testing.T) {
+func manual(t *testing.T, a album) {
 	s := newStage(t, a)
 	n1, n2 := s.start("n1"), s.start("n2")
 	s.group("orders", cluster.AllSlots(), n2, n1)
@@ -138,7 +143,7 @@ func (a album) manual(t *testing.T) {
 }
 
 // voters is a cluster on Raft that loses a primary, then its quorum, and then two disks.
-func (a album) voters(t *testing.T) {
+func voters(t *testing.T, a album) {
 	s := newStage(t, a, "n1", "n2", "n3")
 	n1, n2, n3 := s.start("n1"), s.start("n2"), s.start("n3")
 	n4, n5, n6 := s.start("n4"), s.start("n5"), s.start("n6")
@@ -163,7 +168,7 @@ func (a album) voters(t *testing.T) {
 }
 
 // disk is a replica on disk that is forgotten, comes back, and runs out of space.
-func (a album) disk(t *testing.T) {
+func disk(t *testing.T, a album) {
 	s, dir := newStage(t, a), t.TempDir()
 	n1 := s.start("n1")
 	var free atomic.Int64
@@ -195,7 +200,7 @@ func (a album) disk(t *testing.T) {
 }
 
 // large is a cluster of 50 with long names, in which some have died.
-func (a album) large(t *testing.T) {
+func large(t *testing.T, a album) {
 	s := newStage(t, a)
 	var all []*process
 	for i := range 48 {
@@ -218,7 +223,7 @@ func (a album) large(t *testing.T) {
 
 // hosts is a cluster of kvhost over TCP, in real time, that splits its group. The hosts use one
 // port at several loopback addresses. The test holds it at another, so that nobody else gets it.
-func (a album) hosts(t *testing.T) {
+func hosts(t *testing.T, a album) {
 	held, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { _ = held.Close() })
