@@ -55,6 +55,7 @@ func TestOrdersForSlots(t *testing.T) {
 	atDesk(t, kvtest.NewGroup, 4, func(d *desk, c *kvtest.Cluster) {
 		d.set(c.Node(0), "a")
 		d.kvctl("detach n2 -yes", 0)
+		d.set(c.Node(0), "b") // n2 is outdated now, and keeps its data only by -adopt
 		d.kvctl("assign n2 all -yes", 1, "have an owner")
 		d.kvctl("release n1 all -yes", 0, "FAIL until")
 		d.reads(c.Node(0), "a", kv.ErrNoOwner)
