@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +59,9 @@ func TestAdminPlacesCopies(t *testing.T) {
 		if _, member := view().GroupOf("c"); member {
 			c.Fatal("c has kept its copy")
 		}
+		if got := c.voters("a"); got != "abd" {
+			c.Fatalf("the voters are %s", got)
+		}
 		c.order(admin.Order{Name: "plan"}, "no answer, drained")
 		if s := c.up["a"].hostStatus(view(), "c"); s.Holds != 0 {
 			c.Fatalf("c is said to hold %d bytes", s.Holds)
@@ -74,5 +79,43 @@ func TestAdminPlacesCopies(t *testing.T) {
 			c.Fatalf("the placement is %+v", p)
 		}
 		c.count("d", 2)
+	})
+}
+
+// recoverBehind recovers host a, whose view counts it as in sync although it has missed a write.
+// Host c has lost its disk, and b is down.
+func (c *hosts) recoverBehind() {
+	c.start("a", "b", "c")
+	if c.status("a").CanWrite {
+		must(c.T, c.up["a"].Node().HandOver(c.within(time.Minute), "b"))
+	}
+	c.count("a", 1)
+	time.Sleep(time.Second)
+	c.kill("a")
+	time.Sleep(10 * time.Second)
+	c.count("b", 2)
+	c.kill("b")
+	c.loseDisk("c")
+	must(c.T, Recover(c.Context(), c.options("a").Dir))
+	c.open(c.options("a"))
+	time.Sleep(3 * time.Second)
+}
+
+func TestFailoverAfterRecoverPromisesNothing(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.recoverBehind()
+		c.order(admin.Order{Name: "failover", Node: "a"}, "MAY BE LOST", "may be missing")
+	})
+}
+
+func TestForceAfterRecoverPassesOverNoMember(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.recoverBehind()
+		must(c.T, os.RemoveAll(filepath.Join(c.options("b").Dir, voterDir)))
+		c.open(c.options("b"))
+		time.Sleep(10 * time.Second)
+		c.order(admin.Order{Name: "failover", Node: "a", Force: true}, "b may hold more")
+		time.Sleep(30 * time.Second)
+		c.count("a", 3)
 	})
 }

@@ -3,11 +3,11 @@ package kvhttp
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/replica"
 )
 
 // This file checks the orders that change the members of a group.
@@ -24,6 +24,9 @@ func (o *order) join(context.Context) error {
 			o.id, orderGroup(own))
 	case exists:
 		o.say("%s copies the data of group %s, and becomes a replica.", o.id, name)
+		if !g.Continues(o.status.Holds) {
+			o.warnOfReplacing()
+		}
 		o.sayHostsUndo()
 	case free.IsEmpty():
 		_, err := o.groupCalled(o.Target)
@@ -31,7 +34,7 @@ func (o *order) join(context.Context) error {
 			err = fmt.Errorf("%s is a group's ID; use `kvctl replicate` with its primary", name)
 		}
 		return err
-	case o.status.Keys > 0 || len(o.view.Former) > 0: // the slots may begin without their data
+	case o.keys() > 0 || len(o.view.Former) > 0: // the slots may begin without their data
 		o.warn("%s opens group %s with slots %s. They begin empty, unless it holds all that their "+
 			"last owner acknowledged.", o.id, name, free)
 	default:
@@ -59,10 +62,7 @@ func (o *order) replicate(context.Context) error {
 				return err
 			}
 		}
-		if o.status.Keys > 0 {
-			o.warn("The data of %s is REPLACED when the copy is complete.", o.id)
-			o.noteData()
-		}
+		o.warnOfReplacing()
 		o.sayHostsUndo()
 	}
 	result, opts := "is in sync with", []kv.ReplicateOption(nil)
@@ -111,10 +111,7 @@ func (o *order) reset(context.Context) error {
 	}
 	o.warn("%s will DROP ALL ITS DATA. That cannot be undone.", o.id)
 	o.noteData()
-	g := o.view.Groups[o.status.Holds]
-	if o.status.Keys > 0 && (g.Slots.IsEmpty() || len(o.soundCopies(g, o.id)) == 0) {
-		o.say("No other node is known to serve this data. It may be the ONLY COPY.")
-	}
+	o.sayOnlyCopy()
 	o.warnOfLeaving(o.id)
 	o.does(o.node.Reset, "%s has dropped its data.", o.id)
 	return nil
@@ -169,9 +166,27 @@ func (o *order) warnOfLeaving(id cluster.NodeID) {
 	}
 }
 
+// keys counts all entries of the node. After a split, Status.Keys leaves out released slots.
+func (o *order) keys() int64 { return o.status.Keys + o.status.LeftoverKeys }
+
+func (o *order) warnOfReplacing() {
+	if o.keys() > 0 {
+		o.warn("The data of %s is REPLACED when the copy is complete.", o.id)
+		o.noteData()
+		o.sayOnlyCopy()
+	}
+}
+
+func (o *order) sayOnlyCopy() {
+	g := o.view.Groups[o.status.Holds]
+	if o.keys() > 0 && (g.Slots.IsEmpty() || len(o.soundCopies(g, o.id)) == 0) {
+		o.say("No other node is known to serve this data. It may be the ONLY COPY.")
+	}
+}
+
 func (o *order) noteData() {
 	o.rely(o.status.StoreID, o.status.Holds)
-	o.note("%s holds %s (%s).", o.id, count(int(o.status.Keys), "key"), size(o.status.LiveBytes))
+	o.note("%s holds %s (%s).", o.id, count(int(o.keys()), "key"), size(o.status.LiveBytes))
 }
 
 func (o *order) sayHostsUndo() {
@@ -195,10 +210,13 @@ func (o *order) answers(id cluster.NodeID) bool {
 	return n.Answers || n.Older
 }
 
-// soundCopies returns the members of a group, but one, that are in sync and at work.
+// soundCopies returns the members of a group, but one, that are in sync and at work. A process that
+// the view does not know may have lost what the view says that it has.
 func (o *order) soundCopies(g cluster.Group, but cluster.NodeID) (ids []cluster.NodeID) {
 	for _, m := range g.InSync() {
-		if m.Node != but && o.answers(m.Node) && o.seen(m.Node).State != replica.Failed.String() {
+		unfit := slices.Contains([]string{censusSilent, censusFailed, censusUnknown},
+			o.seen(m.Node).Text)
+		if m.Node != but && o.answers(m.Node) && !unfit {
 			ids = append(ids, m.Node)
 		}
 	}

@@ -81,7 +81,7 @@ func (o *order) failover(context.Context) error {
 	o.run = func(ctx context.Context) (string, error) {
 		r, err := o.node.Failover(ctx, kv.FailoverOptions{Force: o.Force, AssertDead: o.AssertDead})
 		loss := "No acknowledged write was lost."
-		if r.Lost {
+		if r.Lost || o.recovered(g) {
 			loss = "Acknowledged writes may be missing."
 		}
 		return fmt.Sprintf("%s leads %s in epoch %d. %s", o.id, orderGroup(g), r.Epoch, loss), err
@@ -89,10 +89,26 @@ func (o *order) failover(context.Context) error {
 	return nil
 }
 
+// recovered reports whether the group is in the failover that consensus.Recover has opened. Its
+// members are in sync only as far as the recovered voter had heard.
+func (o *order) recovered(g cluster.Group) bool {
+	c, ok := o.node.Coordinator().(interface{ Generation() cluster.ID })
+	return ok && g.Transition.Kind == cluster.Failover &&
+		g.Transition.ID == cluster.TransitionID(c.Generation())
+}
+
 // checkLoss says what a failover may lose. It refuses a loss that another member would avoid.
 func (o *order) checkLoss(g cluster.Group) error {
 	me, _ := g.Member(o.id)
 	switch sound := o.soundCopies(g, o.id); {
+	case me.InSync && o.recovered(g):
+		if o.Force && len(sound) > 0 {
+			return fmt.Errorf("the cluster was recovered, so %s may hold more; leave out -force, "+
+				"and the member with the most data takes over", sound[0])
+		}
+		o.say("ACKNOWLEDGED WRITES MAY BE LOST: the cluster was recovered, and %s may have "+
+			"dropped out of sync before that. First start all members that have their data.", o.id)
+		return nil
 	case me.InSync:
 		o.say("It is in sync, so no acknowledged write is lost, unless it was made with AckLocal.")
 		if !o.Force {

@@ -68,7 +68,7 @@ func (o *order) warnOfEarlierData(slots cluster.SlotSet) {
 	former := slices.DeleteFunc(slices.Clone(o.view.Former),
 		func(f cluster.FormerOwner) bool { return !f.Slots.Overlaps(slots) })
 	o.rely(former)
-	switch empty := o.status.Keys+o.status.LeftoverKeys == 0; {
+	switch empty := o.keys() == 0; {
 	case empty && len(former) == 0:
 		return
 	case empty:

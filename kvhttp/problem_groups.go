@@ -144,7 +144,16 @@ func (c *census) failoverWaits(g cluster.Group, p *Problem) {
 
 // lacksCopies reports whether hosts have yet to make a copy of a group.
 func (c *census) lacksCopies(g cluster.Group) bool {
-	return !g.Slots.IsEmpty() && len(g.Members) < c.View.Placement.Copies
+	return !g.Slots.IsEmpty() && memberHosts(g) < c.View.Placement.Copies
+}
+
+// memberHosts counts the copies of a group. Before a split, a host runs several of its members.
+func memberHosts(g cluster.Group) int {
+	hosts := map[string]bool{}
+	for _, m := range g.Members {
+		hosts[m.Node.Host()] = true
+	}
+	return len(hosts)
 }
 
 func (c *census) checkCopies(g cluster.Group) {
@@ -173,7 +182,7 @@ func (c *census) checkCopies(g cluster.Group) {
 	case c.lacksCopies(g) && g.Move.IsZero():
 		c.adviseCopy(g, c.problem(VerdictWatch, "few_copies", id).
 			says("Group %s has %d of %d copies.",
-				c.name(g), len(g.Members), c.View.Placement.Copies))
+				c.name(g), memberHosts(g), c.View.Placement.Copies))
 	}
 }
 

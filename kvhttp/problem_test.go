@@ -70,6 +70,16 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"voter_lost.*kvctl voters remove -- '-yes; x'": func(c c) {
 			c.Quorum.Voters[2] = cluster.Voter{ID: "-yes; x", Answers: true, Emptied: true}
 		},
+		"InSync:false H.*few_copies.*has 2 of 3 copies": func(c c) { // one has lost its disk
+			m := cluster.MemberID{Node: "b#2", Store: cluster.StoreID{3}}
+			c.g.Members = append(c.g.Members, cluster.Member{MemberID: m, InSync: true})
+			c.a.Replicas = append(c.a.Replicas, c.a.Replicas[0])
+			c.a.Replicas[1].Store, c.Answers[m.Node], c.View.Placement.Copies = m.Store, c.b, 3
+		},
+		"majority_lost.*stop a and b.*highest term": func(c c) { // a longer log may be older
+			c.Quorum.Leader, c.Quorum.Lost = "", os.ErrNotExist
+			c.Quorum.Voters[0].Last, c.Quorum.Voters[1].Last = 9, 8
+		},
 		"InSync:false H.*gave_up.*And 196 more": func(c c) {
 			for i := range 200 {
 				id := cluster.NodeID(fmt.Sprint(i))
@@ -81,6 +91,22 @@ func TestProblemsOfRareStates(t *testing.T) {
 		spoil(state)
 		if got := fmt.Sprintf("%+v", state.report()); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%q is missing in %.2000s", want, got)
+		}
+	}
+}
+
+// A process that has restarted may be empty, while the view still counts its former self.
+func TestOrdersCountOnlyCopiesThatRun(t *testing.T) {
+	for want, spoil := range map[string]func(*survey.Answer){
+		"In sync after that: b": func(*survey.Answer) {},
+		"NO OTHER MEMBER":       func(b *survey.Answer) { b.Incarnation++ },
+		"may have the last":     func(b *survey.Answer) { b.State = "Closed" },
+	} {
+		c := newCensusCase()
+		spoil(&c.b)
+		o := &order{report: c.report(), view: c.View}
+		if o.warnOfLeaving("a"); !strings.Contains(o.text[0], want) {
+			t.Errorf("%q is missing in %q", want, o.text)
 		}
 	}
 }

@@ -40,8 +40,8 @@ func (c *census) checkQuorum() {
 		c.problem(VerdictAct, "majority_lost", emptied...).
 			says("The majority of the %s is lost for good: too many have lost their disks (%s). "+
 				"Waiting does not help.", count(all, "voter"), cmp.Or(c.list(emptied), "now down")).
-			advises("Bring those disks back if you can. Otherwise stop %s, and recover the "+
-				"cluster from its directory. Writes that it lacks are lost:", c.survivor()).
+			advises("Bring those disks back if you can. Otherwise %s. Writes that it lacks are "+
+				"lost:", c.recovery()).
 			run("recover -dir DIR")
 	case voting > all/2:
 		c.problem(VerdictAct, "no_leader").
@@ -68,18 +68,16 @@ func (c *census) noQuorum(voting, all int) {
 			cmp.Or(c.list(missing), "the voters")).run("status -wait serving")
 }
 
-// survivor names the voter to recover from.
-func (c *census) survivor() string {
-	var best cluster.Voter
-	for _, v := range c.Quorum.Voters {
-		if !v.Emptied && v.Last > best.Last {
-			best = v
-		}
+// recovery says which voter to recover from. If several have a log, the answers do not tell:
+// the longer one may be of an earlier term, and lack decisions.
+func (c *census) recovery() string {
+	kept := c.voters(func(v cluster.Voter) bool { return !v.Emptied && v.Last > 0 })
+	if len(kept) > 1 {
+		return fmt.Sprintf("stop %s, and recover the cluster from the one whose log ends in the "+
+			`highest term, and then at the highest entry ("kvctl verify DIR")`, c.list(kept))
 	}
-	if best.ID == "" {
-		return "the voter that has kept its disk"
-	}
-	return fmt.Sprintf("%s, whose log is the longest of those that answer", cluster.NodeID(best.ID))
+	return fmt.Sprintf("stop %s, and recover the cluster from its directory",
+		cmp.Or(c.list(kept), "the voter that has kept its disk"))
 }
 
 // checkVoters checks the voters of a cluster that has a quorum.
