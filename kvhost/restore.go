@@ -31,8 +31,9 @@ type GroupBackup struct {
 // to all. The other peers read no file. They note that they must found no cluster, so the hosts may
 // start in any order. These then place the copies as their options say.
 //
-// If Restore fails or is killed half-way, Open refuses the directory. Call Restore again. The new
-// cluster is at the highest feature level that the calling program knows.
+// If Restore fails or is killed half-way, Open refuses the directory. Call Restore again, and empty
+// the directory first if it asks for that. The new cluster is at the highest feature level that the
+// calling program knows.
 func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 	cfg, err := newConfig(o)
 	if err != nil {

@@ -27,6 +27,13 @@ const (
 func (a *adminHandler) serveGroups(w http.ResponseWriter, r *http.Request) error {
 	var groups []admin.Group
 	v := a.node.View()
+	if !v.Unowned().IsEmpty() { // a node that is cut off from the voters may miss their new owner
+		found, err := hook.NodeOf(a.node).Survey(r.Context())
+		if err != nil {
+			return err
+		}
+		v = found.View
+	}
 	for _, id := range v.GroupIDs() {
 		if g := v.Groups[id]; !g.Slots.IsEmpty() {
 			if err := backupIsCurrent(r, a.node, g); err != nil {

@@ -45,6 +45,10 @@ func Inspect(dir string) (_ Stored, err error) {
 	if err = cmp.Or(c.fsm.halted(), err); err != nil {
 		return Stored{}, fmt.Errorf("read %s: %w", dir, err)
 	}
+	if name, index := newestSnapshot(dir); index > end.Index {
+		return Stored{}, fmt.Errorf("%w: snapshot %s in %s cannot be read, and the log does not "+
+			"replace it", ErrDamaged, name, dir)
+	}
 	if end.Index == 0 {
 		return Stored{}, fmt.Errorf("%w: %s was never part of a cluster", ErrNoState, dir)
 	}
@@ -78,6 +82,19 @@ func (c *Coordinator) loadSnapshot(dir string) (none raft.SnapshotMeta, err erro
 		err = fmt.Errorf("snapshot %s: %w", meta.ID, asDamage(fault))
 	}
 	return none, err
+}
+
+// newestSnapshot goes by the names, because Raft does not list a snapshot that it cannot read.
+func newestSnapshot(dir string) (name string, index uint64) {
+	files, _ := os.ReadDir(filepath.Join(dir, "snapshots")) // loadSnapshot reports a faulty disk
+	for _, f := range files {
+		var term, at uint64
+		_, err := fmt.Sscanf(f.Name(), "%d-%d-", &term, &at)
+		if err == nil && at > index && filepath.Ext(f.Name()) != ".tmp" {
+			name, index = f.Name(), at
+		}
+	}
+	return name, index
 }
 
 // replay applies the log after end, and moves end to its last entry.

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/kvhost"
 )
 
@@ -31,14 +34,16 @@ peer whose ID sorts first gets all the data, and the others will wait for it.
 With -cluster, those need no BACKUP. Then start the hosts in any order.
 
 Nodes that you place: -to names a running node without a group for each group,
-in the order that kvctl verify shows. "-" leaves a group out.`,
+in the order that kvctl verify shows. "-" leaves a group out.
+
+A standalone node: give -id if it has one in its options.`,
 		examples: `kvctl restore -id n1 -peers n1=a:7001,n2=b:7001,n3=c:7001 -dir data monday
 kvctl restore -to n1,n4 monday
 kvctl restore -standalone -dir data monday`,
 		setup: func(f *flag.FlagSet) action {
 			var r restoreJob
 			f.StringVar(&r.dir, "dir", "", "restore into `DIR`")
-			f.StringVar(&r.id, "id", "", "the `ID` of this peer")
+			f.StringVar(&r.id, "id", "", "the `ID` of this peer or node")
 			f.StringVar(&r.peers, "peers", "", "the `LIST` of all peers, as the hosts have it")
 			f.StringVar(&r.cluster, "cluster", "", "the cluster's `NAME` (default: as in BACKUP)")
 			f.BoolVar(&r.standalone, "standalone", false, "-dir is that of a standalone node")
@@ -47,6 +52,9 @@ kvctl restore -standalone -dir data monday`,
 		},
 	}
 }
+
+// restoringDir is in a directory until its restore has finished. Package kvhost uses the same name.
+const restoringDir = "restoring"
 
 type restoreJob struct {
 	dir, id, peers, cluster, to string
@@ -137,8 +145,16 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error)
 	for _, f := range files[1:] {
 		later = append(later, kv.Incremental(f))
 	}
-	_, err = kv.Restore(ctx, n, files[0], later...)
-	if err = errors.Join(err, n.Close()); err != nil {
+	// Open refuses a directory with this mark. Without it, an unfinished restore would leave a node
+	// that starts, and is empty.
+	mark := filepath.Join(r.dir, restoringDir)
+	if err = disk.MkdirAll(disk.OS{}, mark); err == nil {
+		_, err = kv.Restore(ctx, n, files[0], later...)
+	}
+	if err = errors.Join(err, n.Close()); err == nil {
+		err = errors.Join(os.Remove(mark), disk.OS{}.Sync(r.dir))
+	}
+	if err != nil {
 		return fmt.Errorf("%w; empty %s before you try again", err, r.dir)
 	}
 	printParagraphs(c.out, []string{r.dir + " has the data. Start the node."})

@@ -65,7 +65,7 @@ func holdsVoter(dir string) bool { return pathExists(dir, "raft.db") || pathExis
 
 // storesIn returns the directories of voters and of nodes: dir itself, or those in it.
 func storesIn(dir string) (voters, nodes []string, err error) {
-	if pathExists(dir, "restoring") {
+	if pathExists(dir, restoringDir) {
 		return nil, nil, fmt.Errorf("a restore into %s has not finished; repeat it", dir)
 	}
 	files, err := os.ReadDir(dir)
