@@ -48,20 +48,30 @@ var lintArrows = map[string][]string{
 	"checkpoint":        {"cluster"},
 	"transport":         {"cluster", "internal/certfile", "internal/yield"},
 
-	"internal/storage":        {"cluster", "internal/record"},
-	"internal/storage/stage":  {"cluster", "internal/record", "internal/storage"},
-	"internal/storage/memory": {"cluster", "internal/record", "internal/storage", "internal/storage/stage"},
-	"internal/storage/badger": {"cluster", "internal/disk", "internal/record", "internal/storage", "internal/storage/stage", "internal/yield", "checkpoint"},
+	"internal/mux":    {"cluster", "transport"},
+	"internal/survey": {"cluster", "transport"},
 
-	"cluster/consensus": {"cluster", "internal/clock", "internal/disk", "internal/names", "transport"},
+	"internal/storage":       {"cluster", "internal/record"},
+	"internal/storage/stage": {"cluster", "internal/record", "internal/storage"},
+	"internal/storage/memory": {"cluster", "internal/record", "internal/storage",
+		"internal/storage/stage"},
+	"internal/storage/badger": {"cluster", "internal/disk", "internal/record", "internal/storage",
+		"internal/storage/stage", "internal/yield", "checkpoint"},
 
-	"internal/node": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/names", "internal/record", "internal/storage", "internal/yield"},
-	"internal/hook": {"internal/clock", "internal/node", "internal/storage", "internal/storage/badger"},
-	"": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/hook", "internal/names", "internal/node",
-		"internal/storage/..."},
+	"cluster/consensus": {"cluster", "internal/clock", "internal/disk", "internal/names",
+		"internal/survey", "transport"},
+
+	"internal/node": {"cluster", "replica", "checkpoint", "transport", "internal/clock",
+		"internal/names", "internal/record", "internal/storage", "internal/survey",
+		"internal/yield"},
+	"internal/hook": {"internal/clock", "internal/node", "internal/storage",
+		"internal/storage/badger", "internal/survey"},
+	"": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/hook",
+		"internal/names", "internal/node", "internal/storage/...", "internal/survey"},
 
 	// These are on top: none of the packages above imports them.
 	"cluster/clustertest":          {"cluster", "internal/clock", "internal/synctest"},
+	"internal/admin":               {"", "cluster"},
 	"internal/check":               {"cluster", "replica"},
 	"internal/disk/powerloss":      {"internal/dircopy", "internal/disk"},
 	"internal/lint":                {},
@@ -69,20 +79,21 @@ var lintArrows = map[string][]string{
 	"internal/sim":                 {"..."},
 	"internal/storage/storagetest": {"cluster", "internal/record", "internal/storage"},
 	"internal/testcluster":         {"..."},
+	"kvbalance":                    {"", "cluster", "replica"},
 	"kvcache":                      {"", "cluster", "internal/clock"},
 	"kvlock":                       {"", "cluster", "internal/clock", "replica"},
-	"kvhttp":                       {"", "cluster", "replica"},
-	"kvtest": {"", "cluster", "internal/dircopy", "internal/synctest",
-		"replica", "transport"},
-	"replica/gen":             {"replica"},
-	"transport/transporttest": {"cluster", "transport"},
+	"replica/gen":                  {"replica"},
+	"transport/transporttest":      {"cluster", "transport"},
 
-	"kvhost": {"", "cluster", "cluster/consensus", "internal/disk", "internal/hook",
-		"internal/names", "internal/storage/badger", "kvhttp", "replica", "transport",
-		"internal/mux", "internal/node", "kvbalance"},
-	"cmd/kvctl":    {"kvhost"},
-	"kvbalance":    {"", "cluster", "replica"},
-	"internal/mux": {"cluster", "transport"},
+	"kvhttp": {"", "cluster", "internal/admin", "internal/hook", "internal/survey", "replica"},
+	"kvtest": {"", "cluster", "internal/dircopy", "internal/synctest", "replica", "transport"},
+	"kvhost": {"", "cluster", "cluster/consensus", "internal/admin", "internal/disk",
+		"internal/hook", "internal/mux", "internal/names", "internal/node",
+		"internal/storage/badger", "internal/survey", "kvbalance", "kvhttp", "replica",
+		"transport"},
+	"cmd/kvctl": {"", "checkpoint", "cluster", "cluster/consensus", "internal/admin",
+		"internal/certfile", "internal/disk", "internal/storage/badger", "kvhost", "kvhttp",
+		"transport"},
 }
 
 // lintDirect are the direct requirements of this module, and what each is for.
@@ -90,7 +101,7 @@ var lintDirect = map[string]string{
 	"github.com/dgraph-io/badger/v4":    "the engine on disk",
 	"github.com/dgraph-io/ristretto/v2": "the buffers of the engine's StreamWriter",
 	"github.com/hashicorp/go-hclog":     "the logger of the API",
-	"github.com/hashicorp/raft":         "cluster/consensus; compiled only by programs that import that",
+	"github.com/hashicorp/raft":         "cluster/consensus, and only its importers compile it",
 	"github.com/tidwall/btree":          "the order of keys in memory",
 	"go.etcd.io/bbolt":                  "cluster/consensus: Raft's log",
 	"golang.org/x/sync":                 "errgroup, semaphore",
@@ -116,11 +127,14 @@ func lintName(path string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(path, lintModule), "/")
 }
 
-func lintOwn(path string) bool { return path == lintModule || strings.HasPrefix(path, lintModule+"/") }
+func lintOwn(path string) bool {
+	return path == lintModule || strings.HasPrefix(path, lintModule+"/")
+}
 
 func lintList(t *testing.T, args ...string) []lintPackage {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"list", "-e", "-json=ImportPath,Name,Dir,Imports,Deps,DepOnly,GoFiles"}, args...)...)
+	const fields = "-json=ImportPath,Name,Dir,Imports,Deps,DepOnly,GoFiles"
+	cmd := exec.Command("go", append([]string{"list", "-e", fields}, args...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -157,14 +171,16 @@ func TestLintArrows(t *testing.T) {
 func lintAllows(allowed []string, name string) bool {
 	return slices.ContainsFunc(allowed, func(a string) bool {
 		below, tree := strings.CutSuffix(a, "...")
-		return a == name || tree && (name == strings.TrimSuffix(below, "/") || strings.HasPrefix(name, below))
+		return a == name ||
+			tree && (name == strings.TrimSuffix(below, "/") || strings.HasPrefix(name, below))
 	})
 }
 
 // Package replica is the core of the design, and is pure: no running clock, network, files,
 // goroutines or stores.
 func TestLintReplicaIsPure(t *testing.T) {
-	allowed := []string{"cmp", "errors", "fmt", "iter", "maps", "math", "math/bits", "slices", "sort", "strconv", "strings", "time",
+	allowed := []string{"cmp", "errors", "fmt", "iter", "maps", "math", "math/bits", "slices",
+		"sort", "strconv", "strings", "time",
 		lintModule + "/cluster"}
 	for _, p := range lintList(t, "./replica") {
 		for _, path := range p.Imports {
@@ -178,9 +194,12 @@ func TestLintReplicaIsPure(t *testing.T) {
 // The packages that everything else builds on need only the standard library. So they can be read,
 // fuzzed and reused alone.
 func TestLintFoundationIsStandard(t *testing.T) {
-	for _, p := range lintList(t, "./cluster", "./replica", "./checkpoint", "./internal/record", "./internal/storage") {
+	low := lintList(t, "./cluster", "./replica", "./checkpoint", "./internal/record",
+		"./internal/storage")
+	for _, p := range low {
 		for _, path := range p.Imports {
-			if first, _, _ := strings.Cut(path, "/"); strings.Contains(first, ".") && !lintOwn(path) {
+			first, _, _ := strings.Cut(path, "/")
+			if strings.Contains(first, ".") && !lintOwn(path) {
 				t.Errorf("%s imports %s", p.ImportPath, path)
 			}
 		}
@@ -190,12 +209,15 @@ func TestLintFoundationIsStandard(t *testing.T) {
 // A service that embeds a node compiles only what a node needs. (Badger imports expvar, and so
 // net/http: docs/limits.md says what that brings.)
 func TestLintRootIsLean(t *testing.T) {
-	banned := []string{"html/template", "text/template", "net/http/pprof", "github.com/hashicorp/raft", "github.com/prometheus/",
-		"github.com/tidwall/redcon", "github.com/redis/", "testing", lintModule + "/cluster/consensus", lintModule + "/kvhttp",
+	banned := []string{"html/template", "text/template", "net/http/pprof",
+		"github.com/hashicorp/raft", "github.com/prometheus/", "github.com/tidwall/redcon",
+		"github.com/redis/", "testing", lintModule + "/cluster/consensus", lintModule + "/kvhttp",
 		lintModule + "/kvtest"}
 	for _, p := range lintList(t, ".") {
 		for _, path := range p.Deps {
-			if slices.ContainsFunc(banned, func(b string) bool { return path == b || strings.HasPrefix(path, strings.TrimSuffix(b, "/")+"/") }) {
+			if slices.ContainsFunc(banned, func(b string) bool {
+				return path == b || strings.HasPrefix(path, strings.TrimSuffix(b, "/")+"/")
+			}) {
 				t.Errorf("a program that imports %s compiles %s", lintModule, path)
 			}
 		}
@@ -230,7 +252,7 @@ func TestLintDirectRequirements(t *testing.T) {
 		t.Errorf("go.mod says go %s, toolchain %q; expected 1.26.0 and none", mod.Go, mod.Toolchain)
 	}
 	if len(mod.Replace) > 0 || len(mod.Exclude) > 0 {
-		t.Error("go.mod has a replace or exclude directive, which modules that import this one ignore")
+		t.Error("go.mod has a replace or exclude directive, which importers of the module ignore")
 	}
 }
 
