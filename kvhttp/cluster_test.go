@@ -197,6 +197,9 @@ func TestSurveyOfADiskThatFillsUp(t *testing.T) {
 		surveyed(t, n, "disk_full")
 		leave(0, 9000)
 		c.WaitStatus(0, "the entry is removed", func(s kv.Status) bool { return s.Expired == 1 })
+		// The replica would fail if its disk filled up before it has that deletion.
+		c.WaitStatus(1, "the replica has it", func(s kv.Status) bool { return s.Keys == 2 })
+		time.Sleep(time.Second)
 
 		leave(1, 50)
 		time.Sleep(2 * time.Second)
