@@ -21,13 +21,16 @@ type Adopted struct {
 // AssignSlots gives unowned slots to this node: to its group if it is primary, or to a new group if
 // it is Unassigned. It returns when the node serves them. Earlier data is kept only if it is all
 // that the slots' last owner acknowledged, or if adopt is set.
-func (n *Node) AssignSlots(ctx context.Context, slots cluster.SlotSet, label string, adopt bool) (Adopted, error) {
+func (n *Node) AssignSlots(
+	ctx context.Context, slots cluster.SlotSet, label string, adopt bool,
+) (Adopted, error) {
 	done, err := n.operation("assign slots")
 	if err != nil {
 		return Adopted{}, err
 	}
 	defer done()
-	if err := n.waitState(ctx, func(s *snapshot) bool { return s.machine.State != replica.Opening }); err != nil {
+	isOpen := func(s *snapshot) bool { return s.machine.State != replica.Opening }
+	if err := n.waitState(ctx, isOpen); err != nil {
 		return Adopted{}, err
 	}
 	switch s := n.state.Load(); s.machine.State {
@@ -53,7 +56,9 @@ func (n *Node) AssignSlots(ctx context.Context, slots cluster.SlotSet, label str
 // that it is not to keep, it deletes that data first. The deletions go through the log, and
 // addSlots waits for them: a member that is promoted after the group has the slots must not find
 // that data either.
-func (n *Node) addSlots(ctx context.Context, s *snapshot, slots cluster.SlotSet, adopt bool) (Adopted, error) {
+func (n *Node) addSlots(
+	ctx context.Context, s *snapshot, slots cluster.SlotSet, adopt bool,
+) (Adopted, error) {
 	if err := n.waitReleased(ctx, s.reign, slots); err != nil {
 		return Adopted{}, err
 	}
@@ -116,7 +121,8 @@ func (n *Node) addSlots(ctx context.Context, s *snapshot, slots cluster.SlotSet,
 func (n *Node) waitReleased(ctx context.Context, r *reign, slots cluster.SlotSet) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
-	if err := n.waitState(ctx, func(*snapshot) bool { return !n.held.of(r).Overlaps(slots) }); err != nil {
+	decided := func(*snapshot) bool { return !n.held.of(r).Overlaps(slots) }
+	if err := n.waitState(ctx, decided); err != nil {
 		return &OpError{Op: "assign slots",
 			Err: fmt.Errorf("%w: it is not decided yet whether these slots are released: %w",
 				ErrBusy, err),
@@ -159,6 +165,9 @@ func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) 
 			}
 			if len(recs) == 0 {
 				break
+			}
+			if err := n.engine.Reserve(0); err != nil { // a commit on a full disk fails the node
+				return both(ErrFull, err)
 			}
 			n.engine.Lock(slot.Shard())
 			// If somebody has written to the slot since the scan, that writer knew that the slot

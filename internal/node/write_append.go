@@ -103,13 +103,14 @@ func (n *Node) refuseLocked(
 	r *reign, ops []Op, sc *scratch, seen cluster.LSN, refusal error,
 ) (cluster.LSN, error) {
 	if q := sc.request; q.leavesReceipt() && q.mayHaveTwin() {
-		if sc.need = 0; n.engine.Reserve(0) != nil {
-			return 0, fmt.Errorf("%w: the disk cannot take the receipt of a refusal", ErrFull)
-		}
 		sc.recs = append(sc.recs, q.receipt(ops, refusal))
 	}
 	if len(sc.recs) == 0 {
 		return seen, refusal
+	}
+	sc.need = 0
+	if err := n.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
+		return 0, both(ErrFull, err)
 	}
 	lsn, err := n.commitLocked(r, sc.recs)
 	if err != nil {
