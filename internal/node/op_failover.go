@@ -51,15 +51,17 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 		return FailoverResult{}, &OpError{Op: "failover",
 			Err: fmt.Errorf("%w: this node has nothing of its group yet, and holds %s",
 				ErrInvalid, what),
-			Hint: "force another member; Reset this one first only if what it holds may go; EarlierData reads it"}
+			Hint: "force another member; Reset this one first only if what it holds may go; " +
+				"EarlierData reads it"}
 	}
 	if why := n.stray(n.coord.View()); why != nil {
 		return FailoverResult{}, &OpError{Op: "failover", Err: why}
 	}
 	if !m.InSync && !force {
 		return FailoverResult{}, &OpError{Op: "failover",
-			Err:  fmt.Errorf("%w: this node is not in sync", ErrInvalid),
-			Hint: "wait until it is, or use Force and accept that acknowledged writes may be missing"}
+			Err: fmt.Errorf("%w: this node is not in sync", ErrInvalid),
+			Hint: "wait until it is, or use Force and accept that " +
+				"acknowledged writes may be missing"}
 	}
 	old := g.Epoch
 	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
@@ -75,11 +77,17 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 	}
 	n.drv.kick()
 	if now := v.Groups[g.ID]; force && now.Epoch == old {
+		// The view that this call began with may have been out of date.
+		member, _ := now.Member(m.Node)
+		m.InSync = m.InSync && member.InSync
 		if err := n.force(ctx, now, m, assertDead); err != nil {
 			return FailoverResult{}, opError("failover", "", err)
 		}
 	}
-	if err := n.waitView(ctx, func(v cluster.View) bool { now, ok := v.Groups[g.ID]; return !ok || now.Epoch > old }); err != nil {
+	if err := n.waitView(ctx, func(v cluster.View) bool {
+		now, ok := v.Groups[g.ID]
+		return !ok || now.Epoch > old
+	}); err != nil {
 		return FailoverResult{}, opError("failover", "", both(ErrUnconfirmed, err))
 	}
 	now := n.coord.View().Groups[g.ID]
@@ -97,7 +105,9 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 
 // force promotes this node with the data that it has, once the old lease is over. It does nothing
 // if the group gets another primary first.
-func (n *Node) force(ctx context.Context, g cluster.Group, m cluster.Member, assertDead bool) error {
+func (n *Node) force(
+	ctx context.Context, g cluster.Group, m cluster.Member, assertDead bool,
+) error {
 	// Wait until this node has obeyed the transition. Its seal cannot show that: a joining node
 	// gives none, because it has no data of the group. It begins with what it holds.
 	if err := n.waitState(ctx, func(s *snapshot) bool {
@@ -117,8 +127,8 @@ func (n *Node) force(ctx context.Context, g cluster.Group, m cluster.Member, ass
 			return nil, nil
 		}
 		return cluster.Promote{On: now.On(), ID: now.Transition.ID, Primary: m.MemberID,
-			Reign: cluster.NewReignID(),
-			First: max(seal.Next, now.First+1), InSync: []cluster.MemberID{m.MemberID}, Force: true}, nil
+			Reign: cluster.NewReignID(), First: max(seal.Next, now.First+1),
+			InSync: []cluster.MemberID{m.MemberID}, Force: true}, nil
 	})
 	return err
 }
