@@ -64,23 +64,25 @@ func (c *Coordinator) loss() error {
 	})
 	switch {
 	case moved && (t.blocks(t.foreign) || t.blocks(t.lost)):
-		return fmt.Errorf("%w: voters %q were recovered, or have founded a cluster, without %q, whose state "+
-			"is untouched; empty the directories on the side that you give up", ErrOtherCluster,
-			t.foreign, t.kept)
+		return fmt.Errorf("%w: voters %q were recovered, or have founded a cluster, without %q, "+
+			"whose state is untouched; empty the directories on the side that you give up",
+			ErrOtherCluster, t.foreign, t.kept)
 	case !t.blocks(t.lost):
 		return nil
 	}
 	advice := fmt.Sprintf("the state is on %q: stop that host and recover there", t.kept[0])
 	if len(t.kept) > 1 {
-		advice = fmt.Sprintf("the state is on %q: stop those hosts, recover on the one with the longest log, "+
+		advice = fmt.Sprintf("the state is on %q: stop those hosts, recover on the one whose log "+
+			"ends in the highest term, and then at the highest entry, "+
 			"and empty the voter's directory on the others", t.kept)
 	}
 	if len(t.silent) > 0 {
 		advice += fmt.Sprintf(" (%q do not answer, and may have state too)", t.silent)
 	}
 	if len(t.foreign) > 0 {
-		return fmt.Errorf("%w: voters %q lost their disks, and %q have founded %w since, which lacks the data "+
-			"of this one; to go on with this one, stop them and empty only their voters' directories; %s",
+		return fmt.Errorf("%w: voters %q lost their disks, and %q have founded %w since, "+
+			"which lacks the data of this one; to go on with this one, stop them and "+
+			"empty only their voters' directories; %s",
 			ErrMajorityLost, t.lost, t.foreign, ErrOtherCluster, advice)
 	}
 	return fmt.Errorf("%w: of %d voters, %q have empty disks; %s", ErrMajorityLost, t.voters,

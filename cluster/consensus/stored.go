@@ -26,7 +26,8 @@ type Stored struct {
 // The error matches ErrLocked, ErrNoState, ErrDamaged or ErrLaterRelease, or is that of the disk.
 func Inspect(dir string) (_ Stored, err error) {
 	path := filepath.Join(dir, logFile)
-	if info, err := os.Stat(path); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+	info, err := os.Stat(path)
+	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		if snaps, _ := os.ReadDir(filepath.Join(dir, "snapshots")); len(snaps) > 0 {
 			return Stored{}, fmt.Errorf("%w: %s holds snapshots, and no log", ErrDamaged, dir)
 		}
@@ -46,8 +47,7 @@ func Inspect(dir string) (_ Stored, err error) {
 		return Stored{}, fmt.Errorf("read %s: %w", dir, err)
 	}
 	if name, index := newestSnapshot(dir); index > end.Index {
-		return Stored{}, fmt.Errorf("%w: snapshot %s in %s cannot be read, and the log does not "+
-			"replace it", ErrDamaged, name, dir)
+		return Stored{}, errLostSnapshot(dir, name)
 	}
 	if end.Index == 0 {
 		return Stored{}, fmt.Errorf("%w: %s was never part of a cluster", ErrNoState, dir)
@@ -90,11 +90,30 @@ func newestSnapshot(dir string) (name string, index uint64) {
 	for _, f := range files {
 		var term, at uint64
 		_, err := fmt.Sscanf(f.Name(), "%d-%d-", &term, &at)
-		if err == nil && at > index && filepath.Ext(f.Name()) != ".tmp" {
+		if err == nil && at >= index && filepath.Ext(f.Name()) != ".tmp" {
 			name, index = f.Name(), at
 		}
 	}
 	return name, index
+}
+
+// checkNewestSnapshot refuses a directory whose latest decisions are only in a snapshot that cannot
+// be read. Raft would go back to an earlier one without an error.
+func checkNewestSnapshot(dir string, snaps raft.SnapshotStore, logs raft.LogStore) error {
+	name, index := newestSnapshot(dir)
+	if last, err := logs.LastIndex(); err != nil || index <= last {
+		return err
+	}
+	_, r, err := snaps.Open(name) // verifies its checksum
+	if err != nil {
+		return fmt.Errorf("%w: %w", errLostSnapshot(dir, name), err)
+	}
+	return r.Close()
+}
+
+func errLostSnapshot(dir, name string) error {
+	return fmt.Errorf("%w: snapshot %s in %s cannot be read, and the log does not replace it",
+		ErrDamaged, name, dir)
 }
 
 // replay applies the log after end, and moves end to its last entry.

@@ -76,6 +76,9 @@ func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotSt
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("open the snapshots in %s: %w", c.opts.Dir, err)
 	}
+	if err := checkNewestSnapshot(c.opts.Dir, snaps, s); err != nil {
+		return nil, nil, nil, err
+	}
 	// bbolt and Raft flush what they write in this directory, but not the directory entries of
 	// their files. A voter whose log has vanished would vote as if it never had before.
 	if err := c.opts.fs.Sync(c.opts.Dir); err != nil {
@@ -137,7 +140,9 @@ func (c *Coordinator) openVoter() error {
 	}
 	// The key is Raft's. A voter with state has a term.
 	if term, err := stable.GetUint64([]byte("CurrentTerm")); err != nil || known && term == 0 {
-		return fail(errors.Join(err, fmt.Errorf("%w: %s is gone from %s, and snapshots are there; empty the directory", ErrStateLost, logFile, c.opts.Dir)))
+		return fail(errors.Join(err, fmt.Errorf(
+			"%w: %s is gone from %s, and snapshots are there; empty the directory",
+			ErrStateLost, logFile, c.opts.Dir)))
 	}
 	if !known {
 		if err := c.noteOptions(); err != nil {
@@ -198,7 +203,8 @@ func (c *Coordinator) newRaft(logs raft.LogStore, stable raft.StableStore,
 func bootstrap(peers []Peer) (conf raft.Configuration) {
 	for _, p := range peers {
 		conf.Servers = append(conf.Servers,
-			raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(p.ID), Address: raftAddress(cluster.NodeID(p.ID), p.Addr)})
+			raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(p.ID),
+				Address: raftAddress(cluster.NodeID(p.ID), p.Addr)})
 	}
 	return conf
 }
