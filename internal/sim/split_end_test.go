@@ -39,7 +39,12 @@ func (w *trial) repairGroups() {
 			}
 		}
 		if free := v.Unowned(); amiss == nil && !free.IsEmpty() {
-			_, err := w.hosts[w.leader()].node.Load().AssignSlots(within(w.t, 5*time.Second), free)
+			main, _ := mainGroup(v) // a later view may show it without a primary
+			n := w.running(main.Primary.Node)
+			if n == nil {
+				w.t.Fatalf("slots %s have lost their group: %v", free, v)
+			}
+			_, err := n.AssignSlots(within(w.t, 5*time.Second), free)
 			return fmt.Errorf("slots %s are free: %v", free, err)
 		}
 		for _, h := range w.hosts {
