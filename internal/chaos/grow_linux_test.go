@@ -21,6 +21,7 @@ var (
 	growClients = flag.Int("clients", 3, "how many clients work in the founders of TestHostsGrow")
 	growPause   = flag.Duration("pause", 40*time.Millisecond, "of such a client after each write")
 	growKills   = flag.Int("kills", 1, "how many times TestHostsGrow kills a host")
+	growAtMost  = flag.Int("phasekills", 1, "how many of these kills one phase has at most")
 	growCalm    = flag.Duration("calm", time.Second, "how long TestHostsGrow works without growth")
 	growRace    = flag.Bool("racehosts", false, "-race applies to the hosts of TestHostsGrow too")
 	growGone    = flag.Duration("gone", 0,
@@ -48,6 +49,7 @@ var growthPhases = []struct {
 type cycle struct {
 	*growingSite
 	rnd     *rand.Rand
+	kills   []kill // that this phase has yet to see, the earliest first
 	phases  []phase
 	outages []period                   // from a kill until the copies were back
 	mended  map[string][]time.Duration // their lengths in all cycles, by what became of the host
@@ -55,7 +57,7 @@ type cycle struct {
 
 // Three hosts with Spread are filled. A fourth and a fifth come, and are drained again, while
 // clients work in all of them. No request fails, nothing acknowledged is lost, and each host leads
-// its share. In each phase a host may be killed; cycles are played until -kills are done.
+// its share. In each phase hosts may be killed; cycles are played until -kills are done.
 //
 // With -artifacts the hosts' logs and directories are kept.
 func TestHostsGrow(t *testing.T) {
@@ -67,8 +69,8 @@ func TestHostsGrow(t *testing.T) {
 	if *growEntries == 0 {
 		arg.Patience = time.Minute // the default run has to pass on an overloaded machine
 	}
-	program := hostBinary(t)
-	for n := 0; n == 0 || n*len(growthPhases) < *growKills; n++ {
+	program, perCycle := hostBinary(t), len(growthPhases)*max(1, *growAtMost)
+	for n := 0; n == 0 || n*perCycle < *growKills; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := cycle{
 				growingSite: newGrowingSite(t, mostHosts, entries, arg),
@@ -77,7 +79,7 @@ func TestHostsGrow(t *testing.T) {
 			for _, p := range c.procs {
 				p.program = program
 			}
-			c.play(*growKills - n*len(growthPhases))
+			c.play(min(perCycle, *growKills-n*perCycle))
 		})
 	}
 	for _, fate := range slices.Sorted(maps.Keys(mended)) {
@@ -119,11 +121,11 @@ func (c *cycle) play(kills int) {
 	must(c.t, c.procs[0].call("Pause", false, new(int), c.patience()))
 	for i, turn := range c.rnd.Perm(len(growthPhases)) {
 		p := growthPhases[i]
-		var k *kill
-		if turn < kills {
-			k = c.drawKill(p.views)
+		for ; turn < kills; turn += len(growthPhases) {
+			c.kills = append(c.kills, c.drawKill(p.views))
 		}
-		c.measure(p.name, p.hosts, func() survey { return c.resize(p.hosts, k) })
+		slices.SortFunc(c.kills, func(a, b kill) int { return cmp.Compare(a.view, b.view) })
+		c.measure(p.name, p.hosts, func() survey { return c.resize(p.hosts) })
 	}
 	must(c.t, c.onAll(func(_ int, p *proc) error {
 		return p.call("End", 0, new(int), c.patience())
@@ -161,11 +163,11 @@ func (c *cycle) measure(name string, hosts int, do func() survey) {
 }
 
 // resize adds or drains one host, so that there are so many.
-func (c *cycle) resize(hosts int, k *kill) survey {
+func (c *cycle) resize(hosts int) survey {
 	if hosts > len(c.up) {
 		c.add(hosts - 1)
 		return c.rest(func(now survey) bool {
-			return c.strike(k, now, hosts) && now.isEven(hosts)
+			return c.strike(now, hosts) && now.isEven(hosts)
 		})
 	}
 	p := c.procs[hosts]
@@ -175,7 +177,7 @@ func (c *cycle) resize(hosts int, k *kill) survey {
 		if info, listed := now.view.Hosts[p.id()]; listed && (!info.Draining || now.idle()) {
 			must(c.t, c.procs[0].call("Drain", p.id(), &drained, c.patience()))
 		}
-		return c.strike(k, now, hosts) && drained && now.isEven(hosts)
+		return c.strike(now, hosts) && drained && now.isEven(hosts)
 	})
 	must(c.t, p.call("End", 0, new(int), c.patience()))
 	cmd := p.cmd
@@ -200,12 +202,11 @@ type kill struct {
 	delay     time.Duration // after that view
 	host      int           // modulo the hosts that run
 	staysDown bool
-	done      bool
 }
 
-func (c *cycle) drawKill(views int) *kill {
+func (c *cycle) drawKill(views int) kill {
 	aCopy := lookEvery + time.Duration(c.entries)*2*time.Microsecond
-	return &kill{
+	return kill{
 		view:  c.look().view.Version + 1 + uint64(c.rnd.IntN(views)),
 		delay: time.Duration(c.rnd.Int64N(int64(aCopy))) >> c.rnd.IntN(8),
 		host:  c.rnd.Int(), staysDown: c.rnd.IntN(2) == 0 && *growGone > 0,
@@ -213,18 +214,19 @@ func (c *cycle) drawKill(views int) *kill {
 }
 
 // strike kills a host when the moment has come, or the phase ends without it. It then waits until
-// the copies and the host are back. It reports whether all that was over before now.
-func (c *cycle) strike(k *kill, now survey, hosts int) bool {
-	if k == nil || k.done {
+// the copies and the host are back. It reports whether all kills were over before now.
+func (c *cycle) strike(now survey, hosts int) bool {
+	if len(c.kills) == 0 {
 		return true
 	}
+	k := c.kills[0]
 	ended := now.idle() && now.isEven(hosts) && now.leaders() == hosts
 	if now.view.Version < k.view && !ended {
 		return false
 	}
 	time.Sleep(k.delay)
 	host, fate, at := k.host%len(c.up), "restarted at once", time.Now()
-	k.done = true
+	c.kills = c.kills[1:]
 	c.procs[host].kill()
 	c.isDown(host)
 	c.t.Logf("  %s, view %d: n%d is killed", at.Format(timeOfDay), now.view.Version, host+1)
@@ -234,7 +236,11 @@ func (c *cycle) strike(k *kill, now survey, hosts int) bool {
 	} else {
 		c.add(host)
 	}
-	end := c.until("the copies", survey.whole).at
+	whole := c.until("the copies", survey.whole)
+	for i := range c.kills { // the views of the repair did not advance the phase
+		c.kills[i].view += max(whole.view.Version, now.view.Version) - now.view.Version
+	}
+	end := whole.at
 	c.t.Logf("  it %s; all groups have their copies after %.1f s", fate, end.Sub(at).Seconds())
 	c.outages = append(c.outages, period{at, end})
 	c.mended[fate] = append(c.mended[fate], end.Sub(at))
