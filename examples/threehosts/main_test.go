@@ -25,7 +25,14 @@ import (
 // argsEnv makes a process of this test binary one of the three hosts: it holds its arguments.
 const argsEnv = "THREEHOSTS_TEST_ARGS"
 
+// programs are what this test binary runs when it is called by one of their names.
+var programs = map[string]func(){"threehosts": main}
+
 func TestMain(m *testing.M) {
+	if program := programs[filepath.Base(os.Args[0])]; program != nil {
+		program()
+		return
+	}
 	if args := os.Getenv(argsEnv); args != "" {
 		os.Args = append(os.Args[:1], strings.Split(args, "\n")...)
 		main()
@@ -66,28 +73,37 @@ func newHosts(t *testing.T, more ...string) []*host {
 	return hosts
 }
 
+// launch makes cmd the process of the host, until the test ends.
+func (h *host) launch(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	log, exited := &logText{ready: make(chan struct{})}, make(chan struct{})
+	cmd.Stderr = log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_ = cmd.Wait()
+		close(exited)
+	}()
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		if <-exited; strings.Contains(log.String(), "DATA RACE") {
+			t.Errorf("%s has a data race", h.id)
+		}
+		if t.Failed() {
+			t.Logf("%s:\n%s", h.id, log)
+		}
+	})
+	h.cmd, h.log, h.exited = cmd, log, exited
+}
+
 // start starts the processes of hosts, and returns when each says that it is ready.
 func start(ctx context.Context, t *testing.T, hosts ...*host) {
 	t.Helper()
 	for _, h := range hosts {
-		log := &logText{ready: make(chan struct{})}
-		cmd, exited := exec.Command(os.Args[0]), make(chan struct{})
+		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), argsEnv+"="+strings.Join(h.args, "\n"))
-		cmd.Stderr = log
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		go func() {
-			_ = cmd.Wait()
-			close(exited)
-		}()
-		t.Cleanup(func() {
-			_ = cmd.Process.Kill()
-			if <-exited; t.Failed() {
-				t.Logf("%s:\n%s", h.id, log)
-			}
-		})
-		h.cmd, h.log, h.exited = cmd, log, exited
+		h.launch(t, cmd)
 	}
 	for _, h := range hosts {
 		select {

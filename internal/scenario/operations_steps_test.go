@@ -16,7 +16,8 @@ import (
 )
 
 // opsHost is one host of a cluster: a node on disk in the group "orders", and its coordinator. Its
-// methods are the procedures of docs/operations.md. operations_test.go runs them in virtual time.
+// methods are the procedures of docs/operations-without-kvhost.md. operations_test.go runs them in
+// virtual time.
 type opsHost struct {
 	id, dir  string
 	peers    []consensus.Peer // the first voters
@@ -85,7 +86,8 @@ func waitHealthy(ctx context.Context, n *kv.Node, members int) error {
 			return false
 		}
 		missing := func(r kv.ReplicaStatus) bool { return !r.InSync || !r.Linked }
-		return s.State == replica.Following || s.State == replica.Primary && !slices.ContainsFunc(s.Replicas, missing)
+		return s.State == replica.Following ||
+			s.State == replica.Primary && !slices.ContainsFunc(s.Replicas, missing)
 	})
 }
 
@@ -113,10 +115,10 @@ func (h *opsHost) promote(ctx context.Context, leader *opsHost) error {
 	c, id, t := h.c, h.id, h.t
 
 	add := func() error { return c.AddVoter(ctx, consensus.Peer{ID: id, Addr: t.Addr()}) }
-	if err := retry(ctx, add, cluster.ErrUnavailable); err != nil { // the outcome is unknown: add it again
+	if err := retry(ctx, add, cluster.ErrUnavailable); err != nil { // unknown: add it again
 		return err
 	}
-	for last := leader.c.Status().Last; c.Status().Applied < last; { // until it has what was decided so far
+	for last := leader.c.Status().Last; c.Status().Applied < last; { // until it has caught up
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
@@ -135,11 +137,11 @@ func (h *opsHost) leave(ctx context.Context, other *opsHost) error {
 		return err
 	}
 	forget := func() error { return other.n.Forget(ctx, id) }
-	if err := retry(ctx, forget, cluster.ErrAlive); err != nil { // it counts as alive for about a lease
+	if err := retry(ctx, forget, cluster.ErrAlive); err != nil { // alive for about a lease
 		return err
 	}
 	remove := func() error { return other.c.RemoveVoter(ctx, id) }
-	if err := retry(ctx, remove, cluster.ErrUnavailable); err != nil { // the outcome is unknown: remove it again
+	if err := retry(ctx, remove, cluster.ErrUnavailable); err != nil { // unknown: remove it again
 		return err
 	}
 	if err := c.Close(); err != nil {

@@ -1,0 +1,77 @@
+//go:build openssl
+
+package main
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// runbook holds the shell commands of a page, by the heading that they stand under.
+type runbook struct {
+	path     string
+	commands map[string][]string
+	prose    string // all other text
+}
+
+func readRunbook(t *testing.T, path string) runbook {
+	t.Helper()
+	page, err := os.ReadFile(path)
+	must(t, err)
+	b := runbook{path: path, commands: map[string][]string{}}
+	var heading, fence, command string
+	for line := range strings.Lines(string(page)) {
+		switch text := strings.TrimSpace(line); {
+		case strings.HasPrefix(text, "```") && fence == "":
+			fence = text
+		case text == "```":
+			fence = ""
+		case fence == "```sh":
+			command += text + "\n"
+			loops := strings.HasPrefix(command, "for ") && text != "done"
+			if !loops && !strings.HasSuffix(text, `\`) {
+				b.commands[heading] = append(b.commands[heading], strings.TrimSpace(command))
+				command = ""
+			}
+		case fence == "" && strings.HasPrefix(line, "#"):
+			heading = strings.TrimLeft(text, "# ")
+		case strings.HasPrefix(text, "kvctl ") && (fence != "" || strings.HasPrefix(line, "    ")):
+			t.Errorf("%s: a command stands outside a block of sh: %s", path, text)
+		default:
+			b.prose += text + " "
+		}
+	}
+	return b
+}
+
+// checkCoverage fails unless every command stands under one of the headings. A command within a
+// sentence must be the beginning of one of those.
+func (b runbook) checkCoverage(t *testing.T, headings []string) {
+	t.Helper()
+	var all []string
+	for heading, commands := range b.commands {
+		if all = append(all, commands...); !slices.Contains(headings, heading) {
+			t.Errorf("%s: no test runs the commands under %q", b.path, heading)
+		}
+	}
+	for _, m := range regexp.MustCompile("`(kvctl [^`]*)`").FindAllStringSubmatch(b.prose, -1) {
+		if !slices.ContainsFunc(all, func(command string) bool { return begins(command, m[1]) }) {
+			t.Errorf("%s: no test runs `%s`", b.path, m[1])
+		}
+	}
+}
+
+// begins reports whether a command begins with these words, or sets the variable that they name.
+func begins(command, words string) bool {
+	return strings.HasPrefix(command+" ", words+" ") || strings.HasPrefix(command, words+"=")
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
