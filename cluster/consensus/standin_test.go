@@ -181,3 +181,24 @@ func TestScenario66StandInDies(t *testing.T) {
 		e.settle("a", "bcdeg")
 	})
 }
+
+// The nodes of a host must not stay on an old view when its vote moves away: a group may be handed
+// over to one of them at that moment.
+func TestRemovedVoterKeepsUpWithTheView(t *testing.T) {
+	withElectorate(t, "abc", func(e *electorate) {
+		e.start("d")
+		e.settle("a", "bcd")
+		for e.step("") != "abc" {
+			time.Sleep(10 * time.Millisecond)
+		}
+		v, err := e.up["b"].Propose(e.Context(), cluster.Announce{
+			Node: cluster.NodeInfo{ID: "n", Incarnation: 1, Store: cluster.NewStoreID()}})
+		if err != nil {
+			e.Fatal(err)
+		}
+		time.Sleep(cluster.ForLAN().Lease / 2)
+		if got := e.up["d"].View().Version; got != v.Version {
+			e.Errorf("the removed voter is at view %d of %d", got, v.Version)
+		}
+	})
+}

@@ -6,21 +6,23 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/transport"
 )
 
 // watch keeps the view up to date by watching a voter that is in touch with its leader. A voter
-// itself does so only while it is out of touch: because it waits to be added, was removed, or
-// cannot reach the leader. Its node continues to work in the meantime.
+// itself does so only while it gets no log: because it waits to be added, was removed, or cannot
+// reach the leader. Its node continues to work in the meantime.
 func (c *Coordinator) watch() {
 	if c.raft() != nil && c.raft().LastIndex() > 0 {
 		c.rest(c.patience()) // it may be in touch by then
 	}
 	began := time.Now()
 	for try := 0; c.ctx.Err() == nil && c.fsm.halted() == nil; try++ {
-		if c.inTouch() {
-			c.rest(c.patience())
+		if c.getsTheLog() {
+			c.rest(c.opts.Timing.Heartbeat / 4) // well within a lease
 			began = time.Now()
 			continue
 		}
@@ -33,7 +35,8 @@ func (c *Coordinator) watch() {
 		peers := c.known()
 		p := peers[try%len(peers)]
 		if p.ID != c.opts.ID {
-			if err := c.watchAt(transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr}); err != nil {
+			err := c.watchAt(transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr})
+			if err != nil {
 				c.log.Debug("cannot watch the view at a voter", "peer", p.ID, "error", err)
 			}
 		}
@@ -42,6 +45,13 @@ func (c *Coordinator) watch() {
 		}
 		c.rest(c.pauseAfter(began))
 	}
+}
+
+// getsTheLog reports whether Raft keeps this voter's view up to date. A leader stops sending to a
+// voter that it removes, often without telling it. That voter counts as in touch for much longer.
+func (c *Coordinator) getsTheLog() bool {
+	return c.inTouch() && (c.raft().State() == raft.Leader ||
+		time.Since(c.raft().LastContact()) < c.opts.Timing.Heartbeat/2)
 }
 
 // rest waits for d, or until the coordinator closes.
@@ -75,10 +85,11 @@ func (c *Coordinator) watchAt(p transport.Peer) error {
 		return err
 	}
 	defer s.Close()
-	if err := s.Send(dctx, transport.Frame{Head: request{kind: askWatch, id: watchID, generation: c.generation()}.head()}); err != nil {
+	ask := request{kind: askWatch, id: watchID, generation: c.generation()}
+	if err := s.Send(dctx, transport.Frame{Head: ask.head()}); err != nil {
 		return err
 	}
-	for w := newWatched(s, c.quiet()); !c.inTouch(); {
+	for w := newWatched(s, c.quiet()); !c.getsTheLog(); {
 		f, err := w.next(c.ctx)
 		if err != nil {
 			return err
@@ -100,9 +111,11 @@ func (c *Coordinator) shown(p transport.Peer, f transport.Frame) error {
 		return err
 	}
 	if now := c.generation(); !now.IsZero() && !g.IsZero() && now != g {
-		err := fmt.Errorf("%w: voter %q is of generation %s, this node of %s", ErrOtherCluster, p.ID, g, now)
+		err := fmt.Errorf("%w: voter %q is of generation %s, this node of %s",
+			ErrOtherCluster, p.ID, g, now)
 		if c.astray.Swap(&err) == nil {
-			c.log.Warn("this node does not follow another cluster; start the voters of its own, or correct the addresses", "error", err)
+			c.log.Warn("this node does not follow another cluster; "+
+				"start the voters of its own, or correct the addresses", "error", err)
 		}
 		return err
 	}
