@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -93,7 +94,7 @@ func (r *runner) take(ctx context.Context, v cluster.View, s Step) error {
 	case primary == nil:
 		return fmt.Errorf("node %q: %w", g.Primary.Node, kv.ErrClosed)
 	case s.Kind == HandOver:
-		return primary.HandOver(ctx, string(s.Node))
+		return handOver(ctx, primary, s.Node)
 	default:
 		var to []string
 		for _, id := range g.Move.To {
@@ -102,6 +103,21 @@ func (r *runner) take(ctx context.Context, v cluster.View, s Step) error {
 		_, err := primary.Split(ctx, g.Move.Slots, to)
 		return err
 	}
+}
+
+// linkPatience is how long after its start a primary waits for the links of its replicas.
+const linkPatience = 5 * time.Second
+
+// handOver lets a new primary wait until its replicas have dialled it. Otherwise the writes that
+// wait for one of them would end as unconfirmed.
+func handOver(ctx context.Context, primary *kv.Node, to cluster.NodeID) error {
+	s := primary.Status()
+	for _, r := range s.Replicas {
+		if r.InSync && !r.Linked && time.Since(s.Since) < linkPatience {
+			return fmt.Errorf("%w: node %q has no link to its primary yet", kv.ErrRecovering, r.ID)
+		}
+	}
+	return primary.HandOver(ctx, string(to))
 }
 
 // follow makes a node a member, and the node goes by the view. Replicate would ask again on later
