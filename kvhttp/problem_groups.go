@@ -64,6 +64,9 @@ func (c *census) deadSlots(g cluster.Group, dead cluster.SlotSet) {
 	case c.Answers[id].Err != nil && slices.ContainsFunc(g.Members, follows):
 		p.advises("Its replicas have not lost it yet. If no failover follows, check the network "+
 			"between %s and %s:", c.By, id).run("status -watch")
+	case heir == "" && slices.ContainsFunc(g.Members, c.starts):
+		p.advises("A member has just started, and may have all data. Wait until the cluster " +
+			"has admitted it:").run("status -wait serving")
 	case heir == "":
 		c.failoverWaits(g, p)
 	case g.Transition.Kind != cluster.NoTransition:
@@ -96,6 +99,12 @@ func (c *census) whyDead(g cluster.Group) string {
 		why = "waits for a decision about them"
 	}
 	return fmt.Sprintf("its primary %s %s", id, why)
+}
+
+// starts reports whether a member answers from a process that the view does not know yet.
+func (c *census) starts(m cluster.Member) bool {
+	a, asked := c.Answers[m.Node]
+	return asked && a.Err == nil && a.Incarnation != c.View.Nodes[m.Node].Incarnation
 }
 
 // heir returns a member that could lead without a loss, or "".

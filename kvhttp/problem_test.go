@@ -64,6 +64,10 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"kvctl release a 0-8191.*Dead:8192": func(c c) {
 			c.a.Reads, c.a.GivenAway = c.g.Slots.Minus(half), half
 		},
+		"Kind:dead_slots.*has just started": func(c c) { // and no advice to restore a backup
+			c.a.Incarnation, c.b.Incarnation = 1, 1
+			c.a.Node, c.b.State = survey.Node{Incarnation: 1}, "Opening"
+		},
 		"Kind:split.*8,192 slots to b.*Percent:100": func(c c) {
 			c.g.Splitting = cluster.SplitPlan{Slots: half, To: []cluster.NodeID{"b"}}
 		},
