@@ -23,7 +23,8 @@ func testsOf(t *testing.T) map[string]bool {
 			return
 		}
 		for _, d := range f.Decls {
-			if fn, ok := d.(*ast.FuncDecl); ok && fn.Recv == nil && strings.HasPrefix(fn.Name.Name, "Test") {
+			fn, ok := d.(*ast.FuncDecl)
+			if ok && fn.Recv == nil && strings.HasPrefix(fn.Name.Name, "Test") {
 				names[fn.Name.Name] = true
 			}
 		}
@@ -47,10 +48,12 @@ func missingTests(page string, tests map[string]bool) (missing []string) {
 // tests check it. Every test that this page and two others name exists.
 func TestGuaranteesNameTests(t *testing.T) {
 	tests := testsOf(t)
-	if missing := missingTests("`TestSeeds`, `TestThatNobodyWrote`.", tests); len(missing) != 1 || missing[0] != "TestThatNobodyWrote" {
-		t.Fatalf("of a page that names one test that is there and one that is not, %q are missing", missing)
+	missing := missingTests("`TestSeeds`, `TestThatNobodyWrote`.", tests)
+	if len(missing) != 1 || missing[0] != "TestThatNobodyWrote" {
+		t.Fatalf("of one test that is there and one that is not, %q are missing", missing)
 	}
-	for _, page := range []string{"docs/guarantees.md", "docs/operations.md", "docs/testing.md"} {
+	for _, page := range []string{"docs/guarantees.md", "docs/operations.md",
+		"docs/operations-without-kvhost.md", "docs/testing.md"} {
 		b, err := os.ReadFile(page)
 		must(t, err)
 		for _, name := range missingTests(string(b), tests) {
@@ -65,7 +68,8 @@ func TestGuaranteesNameTests(t *testing.T) {
 				continue
 			}
 			at := 0
-			for _, part := range []string{"\n**Promised.**", "\n**Mechanism.**", "\n**Assumes.**", "\n**Tests.** `Test"} {
+			for _, part := range []string{"\n**Promised.**", "\n**Mechanism.**", "\n**Assumes.**",
+				"\n**Tests.** `Test"} {
 				i := strings.Index(body[at:], part)
 				if i < 0 {
 					t.Errorf("%s: %q has no %q in its place", page, title, strings.TrimSpace(part))
@@ -80,7 +84,8 @@ func TestGuaranteesNameTests(t *testing.T) {
 // Tests and planted defects cite numbers of rules and scenarios. A page beside them has a line for
 // each number. The table of defects names every defect, with its rule and its number of seeds.
 func TestDocumentsExplainNumbers(t *testing.T) {
-	const defects, scenarios = "internal/sim/testdata/defects/README.md", "internal/scenario/README.md"
+	const defects = "internal/sim/testdata/defects/README.md"
+	const scenarios = "internal/scenario/README.md"
 	listed := map[string][]string{}
 	for _, page := range []string{defects, scenarios} {
 		for _, cells := range rows(t, page) {
@@ -103,7 +108,8 @@ func TestDocumentsExplainNumbers(t *testing.T) {
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		must(t, err)
-		name, m := strings.TrimSuffix(filepath.Base(file), ".txt"), header.FindStringSubmatch(string(text))
+		name := strings.TrimSuffix(filepath.Base(file), ".txt")
+		m := header.FindStringSubmatch(string(text))
 		if m == nil {
 			t.Errorf("%s names no rule, or no seeds after it", file)
 			continue
