@@ -130,16 +130,13 @@ func (c *client) update(key []byte, change func(e *cell)) (held cell, ok bool) {
 		change(e)
 		return held, true
 	}
-	err := c.s.turns.pass(c.ctx, key, byItself, func() error {
-		_, err := c.s.store().Update(c.ctx, key, func(old kv.Item, b *kv.Batch) error {
-			e := cellOf(old)
-			held = e
-			change(&e)
-			e.writeTo(b, key)
-			return nil
-		}, c.writes...)
-		return err
-	})
+	err := c.s.turns.update(c.ctx, c.s.store(), key, func(old kv.Item, b *kv.Batch) error {
+		e := cellOf(old)
+		held = e
+		change(&e)
+		e.writeTo(b, key)
+		return nil
+	}, c.writes)
 	if err != nil {
 		c.failed(err)
 	}

@@ -51,7 +51,8 @@ func TestClients(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS("testdata/clients")); err != nil {
 		t.Fatal(err)
 	}
-	program(t, dir, "", "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund")
+	program(t, dir, "", "npm", "ci", "--prefer-offline", "--ignore-scripts", "--no-audit",
+		"--no-fund")
 	for mode, addr := range map[string]string{"single": spawn(t).addr, "cluster": twoGroups(t)} {
 		programs := map[string][]string{
 			"redis-py":   {"/usr/bin/python3", "redis_py.py"}, // the one that has Debian's packages
@@ -140,7 +141,9 @@ func scrape(t *testing.T, addr string) string {
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
 	web := http.Client{Timeout: time.Minute}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(time.Minute); ; <-tick.C {
 		r, err := web.Get("http://" + l.Addr().String() + "/metrics")
 		if err == nil {
 			defer r.Body.Close()

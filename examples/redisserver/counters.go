@@ -18,20 +18,22 @@ func (c *client) add(key []byte, by int64) {
 		}
 		return
 	}
-	st, turn := c.s.store(), withOthers
-	if _, updates := st.(fallback); updates {
-		turn = byItself
+	if sum, err := c.addInTurn(key, by); err != nil {
+		c.failed(err)
+	} else {
+		c.int(sum)
 	}
-	var sum int64
-	err := c.s.turns.pass(c.ctx, key, turn, func() (err error) {
-		sum, err = st.Add(c.ctx, key, by, c.writes...)
+}
+
+func (c *client) addInTurn(key []byte, by int64) (sum int64, err error) {
+	if st, updates := c.s.store().(fallback); updates {
+		return st.add(c.ctx, key, by, c.writes)
+	}
+	err = c.s.turns.pass(c.ctx, key, withOthers, func() (err error) {
+		sum, err = c.s.node.Add(c.ctx, key, by, c.writes...)
 		return err
 	})
-	if err != nil {
-		c.failed(err)
-		return
-	}
-	c.int(sum)
+	return sum, err
 }
 
 // add does to a cell what Node.Add does to a key.

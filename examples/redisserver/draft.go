@@ -133,7 +133,8 @@ func (c *client) transact(calls []call, w *watchedKeys) (replies [][]byte, err e
 	for _, q := range calls {
 		keys, readOnly = append(keys, q.cmd.keys(q.args)...), readOnly && !q.cmd.write
 	}
-	try := func() error {
+	counted := c.counts
+	err = c.s.turns.passUntilWon(c.ctx, keys, w.turn(), func() error {
 		d := c.newDraft()
 		if readOnly {
 			d.readAll(keys, c.reads())
@@ -143,21 +144,18 @@ func (c *client) transact(calls []call, w *watchedKeys) (replies [][]byte, err e
 		if d.err == nil {
 			d.err = c.requireWatched(w, &b)
 		}
-		return d.commit(&b, c.writes)
-	}
-	for turn, counted := w.turn(), c.counts; ; turn = byItself {
-		if err = c.s.turns.passAll(c.ctx, keys, turn, try); err == nil {
-			return replies, nil
+		err := d.commit(&b, c.writes)
+		if err != nil {
+			c.counts = counted
 		}
-		c.counts = counted
-		conflict, lost := errors.AsType[*kv.ConflictError](err)
-		if !lost || errors.Is(err, kv.ErrUnconfirmed) {
-			return nil, err
+		if conflict, ok := errors.AsType[*kv.ConflictError](err); ok && lost(err) {
+			if _, watched := w.marks[string(conflict.Key)]; watched {
+				return errWatched
+			}
 		}
-		if _, watched := w.marks[string(conflict.Key)]; watched {
-			return nil, errWatched
-		}
-	}
+		return err
+	})
+	return replies, err
 }
 
 // rehearse runs the calls on a draft, and keeps their replies from the client.

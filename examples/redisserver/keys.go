@@ -103,7 +103,7 @@ func (c *client) deleteOne(key []byte) {
 	err := c.s.turns.pass(c.ctx, key, withOthers, func() error {
 		return c.s.node.Delete(c.ctx, key, append(slices.Clip(c.writes), kv.IfExists())...)
 	})
-	if err == nil || errors.Is(err, kv.ErrConflict) && !errors.Is(err, kv.ErrUnconfirmed) {
+	if err == nil || lost(err) {
 		c.flag(err == nil)
 	} else {
 		c.failed(err)
@@ -119,7 +119,7 @@ func (c *client) deleteMany(keys [][]byte) {
 			size += len(keys[part])
 			part++
 		}
-		err := c.s.turns.passAll(c.ctx, keys[:part], withOthers, func() error {
+		err := c.s.turns.passUntilWon(c.ctx, keys[:part], withOthers, func() error {
 			deleted, err := c.deleteAll(keys[:part])
 			n += deleted
 			return err
@@ -136,36 +136,31 @@ func (c *client) deleteMany(keys [][]byte) {
 // delBatch keys, each with a condition, are what one batch takes.
 const delBatch = kv.MaxBatchOps / 2
 
-// deleteAll deletes the keys that exist, as one, if nobody changes them meanwhile; otherwise it
-// begins again.
+// deleteAll deletes the keys that exist, as one, if nobody changes them meanwhile.
 func (c *client) deleteAll(keys [][]byte) (n int64, err error) {
-	for {
-		var b kv.Batch
-		n = 0
-		done := map[string]bool{}
-		for _, k := range keys {
-			if done[string(k)] {
-				continue
-			}
-			done[string(k)] = true
-			it, err := c.s.node.Lookup(c.ctx, k, readOf(c.s)...)
-			switch {
-			case errors.Is(err, kv.ErrNotFound):
-				b.Require(k, kv.Version{}) // or DEL could take away half of a transaction
-			case err != nil:
-				return 0, err
-			default:
-				n++
-				b.Require(k, it.Version)
-				b.Delete(k)
-			}
+	var b kv.Batch
+	done := map[string]bool{}
+	for _, k := range keys {
+		if done[string(k)] {
+			continue
 		}
-		_, err = c.s.node.Write(c.ctx, &b, c.writes...)
-		if !errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrUnconfirmed) ||
-			c.ctx.Err() != nil {
-			return n, err
+		done[string(k)] = true
+		it, err := c.s.node.Lookup(c.ctx, k, readOf(c.s)...)
+		switch {
+		case errors.Is(err, kv.ErrNotFound):
+			b.Require(k, kv.Version{}) // or DEL could take away half of a transaction
+		case err != nil:
+			return 0, err
+		default:
+			n++
+			b.Require(k, it.Version)
+			b.Delete(k)
 		}
 	}
+	if _, err = c.s.node.Write(c.ctx, &b, c.writes...); err != nil {
+		return 0, err
+	}
+	return n, nil
 }
 
 // EXISTS counts a key as often as it is named. It reads at one moment, within the limits of

@@ -148,6 +148,9 @@ func cmdExec(c *client, _ [][]byte) {
 	switch c.discard(); {
 	case t.spoiled:
 		c.fail(discarded + " previous errors.")
+	case watching.incomplete && len(watching.marks) == 0:
+		// A pool may have passed the connection on. Who watches nothing expects no null.
+		c.fail(discarded + ": an earlier WATCH on this connection has failed")
 	case c.s.cfg.clustered() && !t.inOneSlot():
 		c.fail(crossSlot)
 	default:

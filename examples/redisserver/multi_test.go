@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -198,6 +199,25 @@ func TestFailoverDuringExec(t *testing.T) {
 	if unconfirmed == 0 {
 		t.Error("no primary died during an EXEC")
 	}
+}
+
+// After a WATCH that failed, go-redis sends no UNWATCH, and its pool passes the connection on. Who
+// watches nothing expects no null from EXEC. With ioredis it would even look like success.
+func TestExecAfterAFailedWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := kvtest.NewGroup(t, 1)
+		s := serverOn(t, g.Node(0))
+		plain, watching := newDialog(t, s), newDialog(t, s)
+		g.CutCoordinator(0, true)
+		g.WaitState(0, replica.Fenced)
+		plain.want("watch a", "-CLUSTERDOWN")
+		watching.want("watch a", "-CLUSTERDOWN")
+		g.CutCoordinator(0, false)
+		g.WaitState(0, replica.Primary)
+		plain.want("multi; incr b; exec", "-EXECABORT")
+		watching.want("watch b; multi; incr b; exec", changedReply)
+		plain.want("multi; incr b; exec", "*1\r\n:1\r\n")
+	})
 }
 
 func serverOn(t *testing.T, n *kv.Node) *server {

@@ -61,7 +61,7 @@ func (c *client) settle() {
 			return
 		}
 		for _, kv := range p.pairs { // one of them cannot be: which it is they find out alone
-			c.setDone(c.s.node.Set(c.ctx, kv[0], kv[1], c.writes...))
+			c.setDone(c.setKey(kv[0], kv[1], c.writes))
 		}
 	})
 	c.noteVersion()
@@ -74,8 +74,14 @@ func (c *client) setAll() error {
 	for _, kv := range p.pairs {
 		p.batch.Set(kv[0], kv[1])
 	}
-	_, err := c.s.node.Write(c.ctx, &p.batch, c.writes...)
-	return err
+	return c.setKeys(&p.batch, p.keys)
+}
+
+func (p *pipeline) keys() (keys [][]byte) {
+	for _, pair := range p.pairs {
+		keys = append(keys, pair[0])
+	}
+	return keys
 }
 
 func (c *client) setDone(err error) {

@@ -81,7 +81,7 @@ func (o *setting) apply(e *cell, value []byte, now int64) bool {
 
 func cmdSet(c *client, args [][]byte) {
 	if len(args) == 3 && c.draft == nil {
-		c.setDone(c.s.node.Set(c.ctx, args[1], args[2], c.writes...))
+		c.setDone(c.setKey(args[1], args[2], c.writes))
 		return
 	}
 	switch o, fault := parseSet("set", args[3:]); {
@@ -106,7 +106,7 @@ func (c *client) setWith(key, value []byte, o setting) (met, ok bool) {
 	case d != nil:
 		return o.apply(d.replace(key, value), value, d.now), true
 	}
-	err := c.s.node.Set(c.ctx, key, value, o.options(c.writes)...)
+	err := c.setKey(key, value, o.options(c.writes))
 	if err != nil && !errors.Is(err, kv.ErrConflict) {
 		c.failed(err)
 		return false, false
@@ -154,7 +154,8 @@ func cmdMSet(c *client, args [][]byte) {
 	for i := 1; i < len(args); i += 2 {
 		b.Set(args[i], args[i+1])
 	}
-	if _, err := c.s.node.Write(c.ctx, &b, c.writes...); errors.Is(err, kv.ErrTooLarge) {
+	keys := func() [][]byte { return commands["mset"].keys(args) }
+	if err := c.setKeys(&b, keys); errors.Is(err, kv.ErrTooLarge) {
 		c.fail("ERR too much for one atomic command: at most 8192 keys and 1 MiB, " +
 			"or keys and values that are too long")
 	} else {

@@ -12,7 +12,6 @@ const storeLevel = 3
 
 // store holds the calls of kv.Node that an upgraded cluster refuses until its level is raised.
 type store interface {
-	Add(context.Context, []byte, int64, ...kv.WriteOption) (int64, error)
 	Update(context.Context, []byte, updateFunc, ...kv.WriteOption) (kv.Version, error)
 	GetMany(context.Context, [][]byte, ...kv.ReadOption) ([]kv.Item, error)
 	Count(context.Context, []byte, ...kv.ScanOption) (int, error)
@@ -33,15 +32,16 @@ func (s *server) store() store {
 // values as the node, but never repeats a write whose outcome is unknown.
 type fallback struct{ s *server }
 
-func (f fallback) Add(
-	ctx context.Context, key []byte, by int64, opts ...kv.WriteOption,
+// add stands for Node.Add, which needs the level too. It is an update, and takes its turn as one.
+func (f fallback) add(
+	ctx context.Context, key []byte, by int64, opts []kv.WriteOption,
 ) (sum int64, err error) {
-	_, err = f.Update(ctx, key, func(old kv.Item, b *kv.Batch) (err error) {
+	err = f.s.turns.update(ctx, f, key, func(old kv.Item, b *kv.Batch) (err error) {
 		e := cellOf(old)
 		sum, err = e.add(by)
 		e.writeTo(b, key)
 		return err
-	}, opts...)
+	}, opts)
 	return sum, err
 }
 
@@ -61,7 +61,7 @@ func (f fallback) Update(
 			return old.Version, err
 		}
 		v, err := f.s.node.Write(ctx, &b, opts...)
-		if !errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrUnconfirmed) {
+		if !lost(err) {
 			return v, err
 		}
 	}

@@ -2,14 +2,22 @@ package main
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 
+	"github.com/hessonite/kv"
 	"golang.org/x/sync/semaphore"
 )
 
 // turnstile gives an update its turn at a key. An update begins again whenever the key is written
 // after its read, so GETSET might never get through beside a stream of INCRs. The turnstile ensures
 // progress: what makes an update right is its condition. See also watchedKeys.turn.
-type turnstile struct{ stripes [stripes]*semaphore.Weighted }
+type turnstile struct {
+	stripes [stripes]*semaphore.Weighted
+	// losers counts the updates that have lost a try and go on. SET and MSET take turns only while
+	// there are some: a turn would cost them a good part of their time.
+	losers atomic.Int32
+}
 
 const stripes = 64
 
@@ -54,6 +62,69 @@ func (t *turnstile) passAll(ctx context.Context, keys [][]byte, s share, f func(
 		defer stripe.Release(int64(s))
 	}
 	return f()
+}
+
+// passUntilWon is passAll for an update. After a try that was lost, the next has the keys to itself.
+func (t *turnstile) passUntilWon(
+	ctx context.Context, keys [][]byte, first share, try func() error,
+) error {
+	err := t.passAll(ctx, keys, first, try)
+	if !lost(err) {
+		return err
+	}
+	t.losers.Add(1)
+	defer t.losers.Add(-1)
+	for lost(err) {
+		err = t.passAll(ctx, keys, byItself, try)
+	}
+	return err
+}
+
+// lost reports whether another writer came first, so that nothing has happened.
+func lost(err error) bool {
+	return errors.Is(err, kv.ErrConflict) && !errors.Is(err, kv.ErrUnconfirmed)
+}
+
+// update runs Update in its turn. That tries again by itself, and is a loser from then on.
+func (t *turnstile) update(
+	ctx context.Context, st store, key []byte, f updateFunc, opts []kv.WriteOption,
+) error {
+	tries := 0
+	err := t.pass(ctx, key, byItself, func() error {
+		_, err := st.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
+			if tries++; tries == 2 {
+				t.losers.Add(1)
+			}
+			return f(old, b)
+		}, opts...)
+		return err
+	})
+	if tries >= 2 {
+		t.losers.Add(-1)
+	}
+	return err
+}
+
+// setKey is Node.Set, in its turn if it needs one.
+func (c *client) setKey(key, value []byte, opts []kv.WriteOption) error {
+	if c.s.turns.losers.Load() == 0 {
+		return c.s.node.Set(c.ctx, key, value, opts...)
+	}
+	return c.s.turns.pass(c.ctx, key, withOthers, func() error {
+		return c.s.node.Set(c.ctx, key, value, opts...)
+	})
+}
+
+// setKeys writes a batch of Sets, in its turn if it needs one. Only then does it ask for the keys.
+func (c *client) setKeys(b *kv.Batch, keys func() [][]byte) error {
+	write := func() error {
+		_, err := c.s.node.Write(c.ctx, b, c.writes...)
+		return err
+	}
+	if c.s.turns.losers.Load() == 0 {
+		return write()
+	}
+	return c.s.turns.passAll(c.ctx, keys(), withOthers, write)
 }
 
 func stripeOf(key []byte) uint32 {
