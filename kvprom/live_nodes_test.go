@@ -112,18 +112,29 @@ func futileSync(j *job) {
 	}
 }
 
-// endlessSync writes faster than the link of a new replica carries.
+// endlessSync keeps the log some frames ahead of a new replica: for each frame that arrives, it
+// writes another. A writer that goes by the clock would be too fast or too slow on a busy machine.
 func endlessSync(j *job) {
-	c := j.group(2, 1, kvtest.WithNetwork(transport.NewNetwork(transport.WithQueue(16<<10, 4))))
-	p, r := c.Node(0), c.Node(1)
-	c.Network.Rate("n1", "n2", 100<<10)
-	j.fills(p, 10)
+	var c *kvtest.Cluster
+	frame := noise(130 << 10) // two do not fit into one
+	writes := func(step string) error {
+		for range map[string]int{"offer": 12, "entries": 1}[step] {
+			_ = c.Node(0).Set(j.Context(), []byte("k"), frame, kv.AckLocal())
+		}
+		return nil
+	}
+	c = j.group(2, 1, kvtest.WithNetwork(transport.NewNetwork(transport.WithQueue(16<<10, 64))),
+		kvtest.WithOptions(func(i int, o *kv.Options) {
+			if o.LinkTimeout = patience; i == 1 {
+				testcluster.SetStep(o, writes)
+			}
+		}))
+	c.Network.Rate("n1", "n2", 1<<20)
 	j.keeps(func() {
-		_ = p.Set(j.Context(), []byte("k"), noise(15<<10), kv.AckLocal())
-		switch r.Status().State {
+		switch r := c.Node(1); r.Status().State {
 		case replica.Unassigned:
 			_ = r.Replicate(j.Context(), "n1", kv.Async())
-		case replica.Following: // the writer was held up
+		case replica.Following: // writes have failed
 			_ = r.Reset(j.Context())
 		}
 	})

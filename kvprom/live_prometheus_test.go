@@ -23,9 +23,12 @@ import (
 // patience bounds each wait. It is for a machine that is overloaded.
 const patience = 3 * time.Minute
 
-// eventually reports whether ok became true in time.
+// eventually reports whether ok became true in time. Prometheus is another process, and tells
+// nobody.
 func eventually(ok func() bool) bool {
-	for end := time.Now().Add(patience); !ok(); time.Sleep(300 * time.Millisecond) {
+	tick := time.NewTicker(300 * time.Millisecond)
+	defer tick.Stop()
+	for end := time.Now().Add(patience); !ok(); <-tick.C {
 		if time.Now().After(end) {
 			return false
 		}
