@@ -27,7 +27,7 @@ func (h administered) CheckCopies(copies int) error { return h.cfg.checkCopies(c
 
 func (h administered) Plan(ctx context.Context, v cluster.View) (p admin.Plan) {
 	for _, step := range h.planAfresh(ctx, v) {
-		p.Steps = append(p.Steps, step.String())
+		p.Steps = append(p.Steps, describeStep(v, step))
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
 		s := h.hostStatus(v, id)

@@ -73,7 +73,7 @@ func TestAdminPlacesCopies(t *testing.T) {
 		c.order(admin.Order{Name: "copies", Value: "1"}, "MinInSync")
 		c.order(admin.Order{Name: "copies", Value: "2"}, "DROP COPIES", "copies is 2")
 		c.order(admin.Order{Name: "spread", Value: "on"}, "NEVER MERGE", "Spread is on")
-		c.order(admin.Order{Name: "plan"}, "paused until", "After that: ")
+		c.order(admin.Order{Name: "plan"}, "paused until", "After that: ", " group orders")
 		c.order(admin.Order{Name: "resume"}, "are resumed")
 		if p := view().Placement; p != (cluster.Placement{Copies: 2, Spread: true}) {
 			c.Fatalf("the placement is %+v", p)

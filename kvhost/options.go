@@ -165,7 +165,7 @@ func (c *config) checkPlace() error {
 		return invalid("Options.Dir is empty; a peer keeps its votes and its data on a disk")
 	case c.Advertise == "":
 		return invalid("this host's ID is %q, and Options.Peers lists %q; correct Options.ID, "+
-			"or set Options.Advertise for a host that only forwards", c.ID, ids)
+			"or set Options.Advertise for a host that is no peer", c.ID, ids)
 	case c.Copies == 0 && c.Node.MinInSync > len(ids):
 		return invalid("Options.Node.MinInSync is %d, and only %d peers hold data",
 			c.Node.MinInSync, len(ids))

@@ -1,6 +1,13 @@
 package kvhost
 
-import "github.com/hessonite/kv/internal/survey"
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvbalance"
+)
 
 // planSummary tells a survey what the planner has left to do, which the view does not show.
 func (h *Host) planSummary() (p survey.Plan) {
@@ -13,8 +20,43 @@ func (h *Host) planSummary() (p survey.Plan) {
 		if isStranded(s) {
 			p.Stranded = s.Reason
 		} else if p.Next == "" {
-			p.Next = s.Reason
+			p.Next = describeStep(h.coord.View(), s)
 		}
 	}
 	return p
+}
+
+// describeStep says what a step does and why. It names groups as the operator's report does.
+func describeStep(v cluster.View, s kvbalance.Step) string {
+	group := "group " + cmp.Or(v.Groups[s.Group].Name, fmt.Sprintf("%.8s", s.Group.String()))
+	node := string(s.Node)
+	what := group + " changes"
+	switch move, moves := s.Command.(cluster.PlanMove); {
+	case s.Group.IsZero():
+		what = cmp.Or(node, "a host") + " is forgotten"
+		if s.Kind == kvbalance.Wait {
+			what = node + " waits"
+		}
+	case s.Kind == kvbalance.Wait && node != "":
+		what = group + " waits, on " + node
+	case s.Kind == kvbalance.Wait:
+		what = group + " waits"
+	case s.Kind == kvbalance.Follow:
+		what = node + " copies " + group
+	case s.Kind == kvbalance.HandOver:
+		what = node + " takes over " + group
+	case s.Kind == kvbalance.Split:
+		what = group + " splits"
+	case s.Kind == kvbalance.Empty:
+		what = node + " drops its data of " + group
+	case moves && move.Move.IsZero():
+		what = "the move of " + group + " ends"
+	case moves && !move.Move.Slots.IsEmpty():
+		what = "a part of " + group + " moves to " + node
+	case moves:
+		what = group + " moves to " + node
+	case node != "":
+		what = node + " leaves " + group
+	}
+	return what + ": " + s.Reason
 }

@@ -49,7 +49,11 @@ func (o *order) checkSuccessor(g cluster.Group, to cluster.NodeID) error {
 	}
 	switch _, member := g.Member(to); {
 	case to != "" && !member:
-		return fmt.Errorf("%q is no member of %s", to, orderGroup(g))
+		var members []string
+		for _, m := range g.Members {
+			members = append(members, string(m.Node))
+		}
+		return fmt.Errorf("%q is no member of %s, which has %s", to, orderGroup(g), idList(members))
 	case len(g.Members) == 1:
 		return fmt.Errorf("%s has no replica", o.id)
 	case !slices.ContainsFunc(o.status.Replicas, ready):

@@ -41,7 +41,8 @@ func (c *census) checkQuorum() {
 			says("The majority of the %s is lost for good: too many have lost their disks (%s). "+
 				"Waiting does not help.", count(all, "voter"), cmp.Or(c.list(emptied), "now down")).
 			advises("Bring those disks back if you can. Otherwise %s. Writes that it lacks are "+
-				"lost:", c.recovery()).
+				`lost. Follow "For good" in docs/operations.md, which has this step:`,
+				c.recovery()).
 			run("recover -dir DIR")
 	case voting > all/2:
 		c.problem(VerdictAct, "no_leader").

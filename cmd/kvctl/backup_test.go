@@ -88,6 +88,9 @@ func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
 	d.glob("host", 0)
 	d.kvctl("restore -cluster shop -id a -peers "+peer+" -dir host new", 0, "has the data")
 	d.kvctl("verify host", 0, `"a#2" is intact`, "lists the voters a")
+	d.must(os.Rename("host/raft", "away"))
+	d.kvctl("verify host", 0, "no voter's log")
+	d.must(os.Rename("away", "host/raft"))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	h, err := kvhost.Open(ctx, kvhost.Options{Cluster: "shop", ID: "a", Dir: "host",

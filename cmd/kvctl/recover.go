@@ -43,7 +43,7 @@ type recovery struct {
 const (
 	hostRecovered = `Recovered. On every other host that has a directory, remove "raft" in it.
 Keep "data": it may hold later writes than this host.
-If this host is not in Peers, put it there on every host, in place of a lost one.
+If this host is not in Peers, put it there on all hosts, in place of a lost one.
 Start this host first, and the others as soon as it answers.
 Restart the hosts that only forward.
 `
@@ -130,7 +130,8 @@ func (r *recovery) effects() []string {
 				where = "here"
 			}
 		}
-		text = append(text, fmt.Sprintf("  slots %s: in sync %s %v", v.Groups[id].Slots, where, inSync))
+		text = append(text,
+			fmt.Sprintf("  slots %s: in sync %s %v", v.Groups[id].Slots, where, inSync))
 	}
 	if !slices.Contains(storedVoters(r.stored), r.id) {
 		text = append(text, "THIS VOTER WAS REMOVED, and knows nothing of the time since. "+
@@ -151,6 +152,7 @@ func (r *recovery) recoverVoter(ctx context.Context) error {
 	}
 	defer t.Close()
 	return consensus.Recover(ctx, consensus.Options{
-		ID: r.id, Dir: r.voterDir, Transport: t, Peers: []consensus.Peer{{ID: r.id, Addr: r.addr()}},
+		ID: r.id, Dir: r.voterDir, Transport: t,
+		Peers: []consensus.Peer{{ID: r.id, Addr: r.addr()}},
 	})
 }

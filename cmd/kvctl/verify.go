@@ -60,8 +60,11 @@ func verifyBackup(ctx context.Context, c *console, paths ...string) error {
 }
 
 // A part of the files is enough to tell a directory's kind, because the others may be lost.
-func holdsNode(dir string) bool  { return badger.Exists(dir) || pathExists(dir, "CURRENT") }
-func holdsVoter(dir string) bool { return pathExists(dir, "raft.db") || pathExists(dir, "snapshots") }
+func holdsNode(dir string) bool { return badger.Exists(dir) || pathExists(dir, "CURRENT") }
+
+func holdsVoter(dir string) bool {
+	return pathExists(dir, "raft.db") || pathExists(dir, "snapshots")
+}
 
 // storesIn returns the directories of voters and of nodes: dir itself, or those in it.
 func storesIn(dir string) (voters, nodes []string, err error) {
@@ -90,6 +93,9 @@ func verifyStopped(ctx context.Context, c *console, dir string) error {
 	voters, nodes, err := storesIn(dir)
 	if err == nil && len(voters)+len(nodes) == 0 {
 		return fmt.Errorf("%s holds no finished backup, no node and no voter", dir)
+	}
+	if len(voters) == 0 && pathExists(dir, "host.json") {
+		printParagraphs(c.out, []string{dir + ": there is no voter's log."})
 	}
 	for _, path := range voters {
 		switch s, fault := consensus.Inspect(path); {
