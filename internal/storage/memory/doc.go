@@ -44,7 +44,8 @@
 // for as long as the slot is scanned now and then. To find the keys of a slot, the engine has to
 // walk the index of the whole shard. A scan of everything must not do that once for each slot. So
 // the first walk makes a roster, which lists the shard's entries by slot, in four bytes each. When
-// a slot is sorted, its part of the roster is freed.
+// a slot is sorted, its part of the roster is freed. A slot that is tiny beside its shard stays
+// sorted, so only its first scan pays for that walk.
 //
 // # Syncs
 //

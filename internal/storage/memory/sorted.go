@@ -13,7 +13,7 @@ import (
 
 // sortedSlot holds the keys of one slot in order. It is built from the shard's roster when the slot
 // is first scanned. Writers keep it up to date, even while it is still being built (ready is
-// false). It is dropped after many writes without a scan.
+// false). It is dropped after many writes without a scan, unless the slot is tiny beside its shard.
 type sortedSlot struct {
 	keys   *btree.BTreeG[string]
 	ready  bool
@@ -68,8 +68,19 @@ func (t *table) bored(slot cluster.Slot, o *sortedSlot) bool {
 	if !o.ready || o.idle.Add(1) <= 1024+4*int64(o.keys.Len()) {
 		return false
 	}
+	if t.isDwarfed(o) {
+		o.idle.Store(0)
+		return false
+	}
 	t.forget(slot)
 	return true
+}
+
+// isDwarfed reports whether a slot is tiny beside its shard. Its order is kept, because to sort it
+// again would take a walk over the whole shard.
+func (t *table) isDwarfed(o *sortedSlot) bool {
+	const shortWalk, ratio = 16 << 10, 2 * cluster.SlotsPerShard
+	return t.entries > shortWalk && t.entries > ratio*o.keys.Len()
 }
 
 func (t *table) forget(slot cluster.Slot) {
