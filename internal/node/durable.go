@@ -22,7 +22,7 @@ func (n *Node) committed(lsn cluster.LSN, fault error) {
 	if r := n.state.Load().reign; r != nil {
 		r.committedHere(lsn)
 	}
-	n.applied.notify()
+	n.baseAdvanced()
 	if a := n.link.attempt(); a != nil {
 		a.wakeAck()
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
@@ -63,9 +62,15 @@ type ring struct {
 	next    cluster.LSN // the reign that may append assigns no lower LSN
 	floor   cluster.LSN // LSN before the oldest entry in the ring
 	epoch   cluster.Epoch
-	open    bool              // the reign of epoch may append
-	waiting []chan<- struct{} // readers that wait for the next entry
-	commits event             // for watches: the commit point has moved; has a lock of its own
+	open    bool         // the reign of epoch may append
+	waiting []*logReader // readers that wait for the next entry
+	commits event        // for watches: the commit point has moved; has a lock of its own
+}
+
+// logReader is somebody who may wait for the next entry.
+type logReader struct {
+	wake  chan struct{} // has room for one value
+	place int           // 1 + its index in ring.waiting, or 0; guarded by ring.mu
 }
 
 func newRing(limit int64, end cluster.LSN, held bool) *ring {
@@ -201,8 +206,9 @@ func (r *ring) fresh(size int) *chunk {
 // commit.
 func (r *ring) trim() {
 	bytes, first := r.bytes, len(r.chunks)-1
-	for ; first > 0 && r.chunks[first].last > r.shipped && r.chunks[first-1].last > r.shipped; first-- {
+	for first > 0 && r.chunks[first].last > r.shipped && r.chunks[first-1].last > r.shipped {
 		bytes -= int64(cap(r.chunks[first].buf))
+		first--
 	}
 	for bytes > r.limit && first > 0 {
 		old := r.chunks[0]
@@ -219,28 +225,35 @@ func (r *ring) trim() {
 	}
 }
 
-// await arranges for a value on wake when something is appended. Further calls before that change
-// nothing: while nothing is written, a reader looks again with every heartbeat. The caller holds
-// mu.
-func (r *ring) await(wake chan<- struct{}) {
-	if wake != nil && !slices.Contains(r.waiting, wake) {
-		r.waiting = append(r.waiting, wake)
+// await arranges that a reader is woken when something is appended. Further calls before that
+// change nothing: while nothing is written, a reader looks again with every heartbeat. The caller
+// holds mu.
+func (r *ring) await(reader *logReader) {
+	if reader != nil && reader.place == 0 {
+		r.waiting = append(r.waiting, reader)
+		reader.place = len(r.waiting)
 	}
 }
 
 // forget ends the wait of a reader that goes away.
-func (r *ring) forget(wake chan<- struct{}) {
+func (r *ring) forget(reader *logReader) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if i := slices.Index(r.waiting, wake); i >= 0 {
-		r.waiting = slices.Delete(r.waiting, i, i+1)
+	if reader.place == 0 {
+		return
 	}
+	last := len(r.waiting) - 1
+	other := r.waiting[last]
+	r.waiting[reader.place-1], other.place = other, reader.place
+	r.waiting[last], reader.place = nil, 0
+	r.waiting = r.waiting[:last]
 }
 
 func (r *ring) wake() {
 	for _, w := range r.waiting {
+		w.place = 0
 		select {
-		case w <- struct{}{}:
+		case w.wake <- struct{}{}:
 		default:
 		}
 	}
@@ -249,16 +262,16 @@ func (r *ring) wake() {
 }
 
 // read returns the entries above after, up to about max bytes, and the LSN of the last of them. The
-// bytes are those of the ring. If there are no such entries yet, read returns nil and arranges for
-// a value on wake, which must have room for one. If they are gone, it returns errBehind.
-func (r *ring) read(after cluster.LSN, max int, wake chan<- struct{}) ([]byte, cluster.LSN, error) {
+// bytes are those of the ring. If there are no such entries yet, read returns nil and arranges that
+// the reader, if any, is woken. If they are gone, it returns errBehind.
+func (r *ring) read(after cluster.LSN, max int, reader *logReader) ([]byte, cluster.LSN, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if after < r.floor {
 		return nil, 0, errBehind
 	}
 	if after >= r.shipped {
-		r.await(wake)
+		r.await(reader)
 		return nil, after, nil
 	}
 	lo, hi := 0, len(r.chunks)

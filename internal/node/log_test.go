@@ -18,7 +18,8 @@ const testEpoch = 3
 
 // rec is a record of a key with a value of size bytes that depends on the key.
 func rec(key string, size int) record.Record {
-	return record.Record{Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: bytes.Repeat([]byte{key[len(key)-1]}, size)}
+	return record.Record{Slot: cluster.KeySlot([]byte(key)), Key: []byte(key),
+		Value: bytes.Repeat([]byte{key[len(key)-1]}, size)}
 }
 
 func mustAppend(t testing.TB, r *ring, recs ...record.Record) cluster.LSN {
@@ -64,10 +65,12 @@ func drain(t testing.TB, r *ring, after cluster.LSN, max int) []cluster.LSN {
 		}
 		got := lsns(t, b)
 		if got[len(got)-1] != last {
-			t.Fatalf("read above %d says that it ends at %d, it ends at %d", after, last, got[len(got)-1])
+			t.Fatalf("read above %d says that it ends at %d, it ends at %d",
+				after, last, got[len(got)-1])
 		}
 		if len(got) > 1 && len(b) > max {
-			t.Fatalf("read above %d: %d bytes in %d entries, the limit is %d", after, len(b), len(got), max)
+			t.Fatalf("read above %d: %d bytes in %d entries, the limit is %d",
+				after, len(b), len(got), max)
 		}
 		out, after = append(out, got...), last
 	}
@@ -82,8 +85,10 @@ func TestRingReadsFromEveryLSN(t *testing.T) {
 	for after := range cluster.LSN(n + 1) {
 		for _, max := range []int{1, 300, 4 << 10, 1 << 20} {
 			got := drain(t, r, after, max)
-			if len(got) != n-int(after) || (len(got) > 0 && (got[0] != after+1 || got[len(got)-1] != n)) {
-				t.Fatalf("above %d with %d bytes a time: %d entries, %v…", after, max, len(got), got[:min(len(got), 3)])
+			if len(got) != n-int(after) || (len(got) > 0 && (got[0] != after+1 ||
+				got[len(got)-1] != n)) {
+				t.Fatalf("above %d with %d bytes a time: %d entries, %v…",
+					after, max, len(got), got[:min(len(got), 3)])
 			}
 		}
 	}
@@ -121,7 +126,8 @@ func TestRingKeepsWhatMayNotBeReadYet(t *testing.T) {
 		for range 4 * limit / 1000 {
 			mustAppend(t, r, rec("k", 1000))
 			if floor, shipped := r.bounds(); shipped != committed || floor > shipped {
-				t.Fatalf("entries above %d may be read, up to %d; %d are committed", floor, shipped, committed)
+				t.Fatalf("entries above %d may be read, up to %d; %d are committed",
+					floor, shipped, committed)
 			}
 		}
 		if r.size() < 4*limit {
@@ -186,10 +192,11 @@ func TestRingGapAtFirstLSNOfReign(t *testing.T) {
 		mustAppend(t, r, rec("a", 10))
 	}
 	r.openGate(testEpoch, 100)
-	if _, end := r.bounds(); end != 5 { // no record bears an LSN of the gap: nobody may be waited for to reach it
+	// No record bears an LSN of the gap: nobody may be waited for to reach it.
+	if _, end := r.bounds(); end != 5 {
 		t.Fatalf("end %d in the gap", end)
 	}
-	wake := make(chan struct{}, 1)
+	wake := newLogReader()
 	for _, after := range []cluster.LSN{5, 50, 99} { // nothing there yet
 		if b, at, err := r.read(after, 1<<20, wake); b != nil || at != after || err != nil {
 			t.Fatalf("above %d: %d bytes, %d, %v", after, len(b), at, err)
@@ -198,7 +205,7 @@ func TestRingGapAtFirstLSNOfReign(t *testing.T) {
 	if lsn := mustAppend(t, r, rec("b", 10)); lsn != 100 {
 		t.Fatalf("first LSN of the reign is %d", lsn)
 	}
-	<-wake
+	<-wake.wake
 	for _, after := range []cluster.LSN{5, 50, 99} {
 		if got := drain(t, r, after, 1<<20); len(got) != 1 || got[0] != 100 {
 			t.Fatalf("above %d: %v", after, got)
@@ -220,7 +227,8 @@ func TestRingGate(t *testing.T) {
 	}
 	r.openGate(testEpoch, 8)
 	mustAppend(t, r, rec("a", 1))
-	if _, err := r.append(testEpoch+1, []record.Record{rec("a", 1)}); !errors.Is(err, errGateClosed) {
+	if _, err := r.append(testEpoch+1, []record.Record{rec("a",
+		1)}); !errors.Is(err, errGateClosed) {
 		t.Fatalf("append by another epoch: %v", err)
 	}
 	if end := r.closeGate(); end != 8 {
@@ -234,12 +242,12 @@ func TestRingGate(t *testing.T) {
 func TestRingRestart(t *testing.T) {
 	r := openRing(1<<20, 0, 1)
 	mustAppend(t, r, rec("a", 10))
-	wake := make(chan struct{}, 1)
+	wake := newLogReader()
 	if b, _, err := r.read(1, 1, wake); b != nil || err != nil {
 		t.Fatal(b, err)
 	}
 	r.restart(500)
-	<-wake // whoever waited looks again
+	<-wake.wake // whoever waited looks again
 	if _, _, err := r.read(1, 1, nil); !errors.Is(err, errBehind) {
 		t.Fatalf("below the new start: %v", err)
 	}
@@ -254,11 +262,13 @@ func TestRingRestart(t *testing.T) {
 	}
 }
 
+func newLogReader() *logReader { return &logReader{wake: make(chan struct{}, 1)} }
+
 // An idle log is looked at again with every beat: that must not cost memory, and a reader that went
 // away must not be kept.
 func TestRingWaitsOnceForEachReader(t *testing.T) {
 	r := openRing(1<<20, 0, 1)
-	a, b := make(chan struct{}, 1), make(chan struct{}, 1)
+	a, b := newLogReader(), newLogReader()
 	for range 1000 {
 		_, _, _ = r.read(0, 1, a)
 		_, _, _ = r.read(0, 1, b)
@@ -272,8 +282,8 @@ func TestRingWaitsOnceForEachReader(t *testing.T) {
 		t.Fatalf("%d waiting entries of one reader", len(r.waiting))
 	}
 	mustAppend(t, r, rec("x", 1))
-	<-b
-	if len(a) != 0 || len(r.waiting) != 0 {
+	<-b.wake
+	if len(a.wake) != 0 || len(r.waiting) != 0 {
 		t.Fatal("a reader that went away was woken")
 	}
 }
@@ -298,7 +308,8 @@ func TestRingDistance(t *testing.T) {
 	last := total + 1
 	for after := range cluster.LSN(100) {
 		got := r.distance(after)
-		if exact := total * int64(100-after) / 100; got > last || got < exact-200 || got > exact+200 {
+		exact := total * int64(100-after) / 100
+		if got > last || got < exact-200 || got > exact+200 {
 			t.Fatalf("distance above %d is %d, exactly it is %d", after, got, exact)
 		}
 		last = got
@@ -312,7 +323,7 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 	var wg sync.WaitGroup
 	for reader := range 3 {
 		wg.Go(func() {
-			wake := make(chan struct{}, 1)
+			wake := newLogReader()
 			at := cluster.LSN(0)
 			for at < n {
 				b, last, err := r.read(at, 1000*(reader+1), wake)
@@ -321,7 +332,7 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 					continue
 				}
 				if b == nil {
-					<-wake
+					<-wake.wake
 					continue
 				}
 				for len(b) > 0 {
@@ -370,7 +381,8 @@ func TestRingAgainstSlice(t *testing.T) {
 		draw := func() []record.Record {
 			var recs []record.Record
 			for i := range rapid.IntRange(1, 4).Draw(t, "records") {
-				recs = append(recs, rec(fmt.Sprintf("k%d", i), rapid.IntRange(0, 3000).Draw(t, "size")))
+				recs = append(recs, rec(fmt.Sprintf("k%d",
+					i), rapid.IntRange(0, 3000).Draw(t, "size")))
 			}
 			return recs
 		}
@@ -411,7 +423,8 @@ func TestRingAgainstSlice(t *testing.T) {
 					t.Fatalf("end %d, want %d", got, end)
 				}
 				if r.size() > limit && len(r.chunks) > 1 {
-					t.Fatalf("%d bytes in %d chunks, the limit is %d", r.size(), len(r.chunks), limit)
+					t.Fatalf("%d bytes in %d chunks, the limit is %d",
+						r.size(), len(r.chunks), limit)
 				}
 				after := cluster.LSN(rapid.Uint64Range(0, uint64(end)+2).Draw(t, "after"))
 				b, last, err := r.read(after, rapid.IntRange(1, 10000).Draw(t, "max"), nil)
@@ -446,7 +459,8 @@ func TestRingAgainstSlice(t *testing.T) {
 
 func TestDecodeEntryRefuses(t *testing.T) {
 	r := openRing(1<<20, 41, 42)
-	mustAppend(t, r, rec("a", 10), rec("b", 0), record.Record{Slot: cluster.KeySlot([]byte("c")), Key: []byte("c"), Tombstone: true})
+	mustAppend(t, r, rec("a", 10), rec("b",
+		0), record.Record{Slot: cluster.KeySlot([]byte("c")), Key: []byte("c"), Tombstone: true})
 	good, _, err := r.read(41, 1<<20, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -495,7 +509,8 @@ func TestRingUsesChunksAgain(t *testing.T) {
 	reused := 0
 	for lsn := cluster.LSN(0); len(kept) < 40 || reused < 40; {
 		var err error
-		if lsn, err = r.append(testEpoch, []record.Record{rec(fmt.Sprint(lsn), random.IntN(4000))}); err != nil {
+		if lsn, err = r.append(testEpoch, []record.Record{rec(fmt.Sprint(lsn),
+			random.IntN(4000))}); err != nil {
 			t.Fatal(err)
 		}
 		if c := r.chunks[len(r.chunks)-1]; c.marks[0].lsn == lsn { // it is new

@@ -41,7 +41,9 @@ type Node struct {
 	changes   changes
 	surveys   *survey.Rounds[survey.Result]
 	evict     evictor
-	applied   event         // the base has advanced, or is known to be fresher
+	applied   event // the base has advanced, or is known to be fresher
+	awaited   versionWaiters
+	sleepers  sleepers
 	stateMove event         // the state, the view or the served slots have changed
 	admin     chan struct{} // holds a token while one of the operator's commands runs
 	makesRoom chan struct{} // holds a token while tombstones are dropped for a write

@@ -42,7 +42,8 @@ func (o *ReadOptions) check() error {
 		return fmt.Errorf("%w: options that contradict one another: Linearizable and Stale",
 			ErrInvalid)
 	case o.Foreign && (o.Linearizable || o.Stale != 0 || !o.AtLeast.IsZero()):
-		return fmt.Errorf("%w: EarlierData does not go with another kind of read: its age is not known",
+		return fmt.Errorf("%w: EarlierData does not go with another kind of read: "+
+			"its age is not known",
 			ErrInvalid)
 	}
 	return nil
@@ -213,7 +214,9 @@ func (n *Node) readFault(err error) error {
 
 // expire appends the deletion of an entry that has expired. gone is false if the key holds
 // something else now. lsn is the LSN of the key's newest record in the log.
-func (n *Node) expire(r *reign, slot cluster.Slot, key []byte) (lsn cluster.LSN, gone bool, err error) {
+func (n *Node) expire(
+	r *reign, slot cluster.Slot, key []byte,
+) (lsn cluster.LSN, gone bool, err error) {
 	shard := slot.Shard()
 	n.engine.Lock(shard)
 	defer func() {
@@ -351,8 +354,10 @@ func (n *Node) lacksEpoch(v cluster.Version) bool {
 // waitApplied waits until the base has applied a version. It returns errLookAgain as soon as still
 // returns false: then the base may never apply it.
 func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() bool) error {
+	var reached *waiter // nil in the first round, which is the last one for most reads
+	defer func() { n.awaited.remove(reached) }()
 	for {
-		ch, moved := n.applied.wait(), n.stateMove.wait()
+		moved := n.stateMove.wait()
 		if !still() {
 			return errLookAgain
 		}
@@ -366,8 +371,13 @@ func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() 
 		if !n.lacksEpoch(v) && (b.LSN >= v.LSN() || !isPartOf(b.History, v)) {
 			return n.holds(v)
 		}
+		if reached == nil {
+			reached = n.awaited.add(v.LSN())
+			continue // the base may have got there just before
+		}
 		select {
-		case <-ch:
+		case <-reached.done:
+			reached = nil
 		case <-moved:
 		case <-ctx.Done():
 			return fmt.Errorf("wait for version %v: %w", v, ctx.Err())
@@ -385,7 +395,8 @@ func (n *Node) waitFresh(ctx context.Context, max time.Duration) error {
 		ch := n.applied.wait()
 		a := n.link.attempt()
 		if a == nil || !a.inStep.Load() {
-			return fmt.Errorf("%w: no link to the primary; allow a greater age, or read from the primary",
+			return fmt.Errorf("%w: no link to the primary; "+
+				"allow a greater age, or read from the primary",
 				ErrRecovering)
 		}
 		if at, ok := a.probes.fresh(n.engine.Base().LSN); ok && at >= asOf {

@@ -55,7 +55,7 @@ func (a *attempt) replay(ctx context.Context, ans *answer) error {
 		if !a.inStep.Load() {
 			n.sync.replayed(len(body), a.behind)
 		}
-		n.applied.notify()
+		n.baseAdvanced()
 		a.wakeAck()
 	}
 }
@@ -70,7 +70,7 @@ func (a *attempt) caughtUp() {
 	}
 	a.n.retry.forget()
 	a.n.sync.done()
-	a.n.applied.notify()
+	a.n.baseAdvanced()
 	a.wakeAck()
 }
 
@@ -164,7 +164,9 @@ func (a *attempt) continues(last, lsn cluster.LSN) error {
 }
 
 // applyToBase applies entries to the base, in order, and copies them into the node's own log.
-func (a *attempt) applyToBase(ctx context.Context, at cluster.LSN, body []byte) (cluster.LSN, error) {
+func (a *attempt) applyToBase(
+	ctx context.Context, at cluster.LSN, body []byte,
+) (cluster.LSN, error) {
 	n := a.n
 	if n.disk != nil {
 		if err := n.disk.Pace(ctx); err != nil && ctx.Err() == nil {

@@ -366,7 +366,8 @@ func (s *session) send(ctx context.Context, head, body []byte) error {
 func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Ticker) error {
 	n := s.n
 	s.sent.Store(uint64(from))
-	defer n.ring.forget(s.wake)
+	reader := &logReader{wake: s.wake}
+	defer n.ring.forget(reader)
 	if err := s.sendBeat(ctx); err != nil { // the replica learns at once how far the log goes
 		return err
 	}
@@ -381,7 +382,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		// Yield first, so that writers that are about to append share this frame. A frame for all
 		// of them costs the two nodes little more than a frame for one.
 		others.Give()
-		body, last, err := n.ring.read(from, logFrame, s.wake)
+		body, last, err := n.ring.read(from, logFrame, reader)
 		if errors.Is(err, errBehind) {
 			n.log.Info("a replica fell behind the log", "replica", s.member.Node, "lsn", from)
 			s.fellBehind(total, time.Since(began))
@@ -410,7 +411,8 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 				return err
 			}
 			if !s.inStep.Load() {
-				if rate := chase.advance(int64(len(body)), last, m.End, m.Behind, time.Now()); rate > 0 {
+				rate := chase.advance(int64(len(body)), last, m.End, m.Behind, time.Now())
+				if rate > 0 {
 					s.reign.throttle(s, rate)
 					if s.inStep.Load() { // just now: nothing else would lift the limit
 						s.reign.unthrottle(s)

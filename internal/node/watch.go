@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -35,6 +34,8 @@ type Event struct {
 	Reset     bool     // of Follow: a new copy begins
 	Complete  bool     // of Follow: the copy is whole
 	Next      Position // where a watch goes on after this event
+
+	lent bool // Key and Value are parts of the log, and are copied when the event is yielded
 }
 
 // Position is a place in a group's log.
@@ -43,8 +44,8 @@ type Position struct {
 	Version cluster.Version // WatchAfter: everything up to this version was delivered
 	// If Skip is not 0, only the first Skip records of that entry were delivered.
 	Skip int
-	// Places is set for a watch over all groups. With WatchAfter, the fields above replace the place
-	// of Version's group, so an event needs no list of its own. See List.
+	// Places is set for a watch over all groups. With WatchAfter, the fields above replace the
+	// place of Version's group, so an event needs no list of its own. See List.
 	Places *Places
 }
 
@@ -81,9 +82,12 @@ func (e *GapError) Error() string {
 // Is makes a GapError match ErrVersionGone.
 func (e *GapError) Is(target error) bool { return target == ErrVersionGone }
 
-// watchRead is how many bytes of log a watch decodes at a time. It decodes more if a single entry
-// is larger.
-const watchRead = 64 << 10
+// A watch decodes so many bytes of log at a time, and stops at so many events. A single entry may
+// have more of both.
+const (
+	watchRead   = 64 << 10
+	watchEvents = 64
+)
 
 // watch is the state of a running watch.
 type watch struct {
@@ -102,7 +106,11 @@ type watch struct {
 	skip     int             // this many records of the next entry were delivered too
 	part     cluster.Version // version of that entry; zero if skip is 0
 	last     cluster.Version // version of the record at at; zero before the first one
-	wake     chan struct{}
+	tell     cluster.LSN     // of a feed: it does not sleep before it has come so far
+	log      logReader
+	footing  footing // of the last read; zero if that could not check the position
+	busy     bool    // the last entries had events, or the watch could not sleep
+	nap      nap     // guarded by sleepers.mu while the watch sleeps
 	// leased is closed when there may be a lease again. It is nil if the lease was not missing.
 	leased <-chan struct{}
 	recs   []record.Record
@@ -110,10 +118,10 @@ type watch struct {
 
 func (n *Node) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
 	return &watch{n: n, prefix: prefix, from: from, keysOnly: keysOnly,
-		wake: make(chan struct{}, 1)}
+		log: logReader{wake: make(chan struct{}, 1)}}
 }
 
-func (w *watch) close() { w.n.ring.forget(w.wake) }
+func (w *watch) close() { w.n.ring.forget(&w.log) }
 
 // errConsumerLeft ends a watch whose consumer has left its loop.
 var errConsumerLeft = errors.New("the consumer has stopped")
@@ -125,7 +133,13 @@ func (n *Node) events(
 	return func(yield func(Event, error) bool) {
 		ctx, end := n.untilClosed(ctx)
 		defer end()
-		if err := run(ctx, func(e Event) bool { return yield(e, nil) }); err != errConsumerLeft {
+		err := run(ctx, func(e Event) bool {
+			if e.lent {
+				e.Key, e.Value, e.lent = bytes.Clone(e.Key), bytes.Clone(e.Value), false
+			}
+			return yield(e, nil)
+		})
+		if err != errConsumerLeft {
 			yield(Event{}, err)
 		}
 	}
@@ -175,12 +189,12 @@ func (w *watch) run(ctx context.Context, progress time.Duration, yield func(Even
 }
 
 // poll waits until the watch has begun or moved, and returns the events on the way. It also returns
-// at a tick, and then due is set.
+// after a sleep, and at a tick; then due is set.
 func (w *watch) poll(
 	ctx context.Context, tick <-chan time.Time,
 ) (events []Event, due bool, err error) {
 	for {
-		moved, committed := w.n.stateMove.wait(), w.n.ring.commits.wait()
+		s := w.signals(tick)
 		if !w.begun {
 			w.begun, err = w.begin(w.from)
 			if err != nil || w.begun && w.from.From == WatchNow {
@@ -189,6 +203,7 @@ func (w *watch) poll(
 		}
 		if at := w.at; w.begun {
 			if events, err = w.next(); err != nil || w.at != at || !w.given.to.IsZero() {
+				w.busy = len(events) > 0
 				select {
 				case <-tick:
 					due = true
@@ -200,17 +215,44 @@ func (w *watch) poll(
 		if w.begun && w.takeView() {
 			return nil, true, nil
 		}
-		select {
-		case <-moved:
-		case <-committed:
-		case <-w.wake:
-		case <-w.leased:
-		case <-tick:
-			return nil, true, nil
-		case <-ctx.Done():
+		slept := false
+		if w.busy || !w.begun {
+			due = w.wait(ctx, s)
+		} else {
+			slept, due = w.sleep(ctx, s)
+			w.busy = !slept
+		}
+		if ctx.Err() != nil {
 			return nil, false, context.Cause(ctx)
 		}
+		if due || slept {
+			return nil, due, nil
+		}
 	}
+}
+
+// signals end the wait of a watch. It gets them before it looks, so that it misses none.
+type signals struct {
+	moved, committed <-chan struct{}
+	tick             <-chan time.Time
+}
+
+func (w *watch) signals(tick <-chan time.Time) signals {
+	return signals{w.n.stateMove.wait(), w.n.ring.commits.wait(), tick}
+}
+
+// wait waits until there may be more to read, and reports whether a tick came first.
+func (w *watch) wait(ctx context.Context, s signals) (due bool) {
+	select {
+	case <-s.moved:
+	case <-s.committed:
+	case <-w.log.wake:
+	case <-w.leased:
+	case <-s.tick:
+		return true
+	case <-ctx.Done():
+	}
+	return false
 }
 
 // position returns how far the watch has come.
@@ -264,7 +306,8 @@ func (w *watch) begin(from Position) (bool, error) {
 		if r, ok := h.Last(); !ok || r.Epoch < v.Epoch() {
 			return false, nil // this node has not heard of that epoch yet
 		}
-		return false, w.gap(fmt.Sprintf("%v is not in the group's history, a forced failover has dropped it", v), h, limit)
+		return false, w.gap(fmt.Sprintf(
+			"%v is not in the group's history, a forced failover has dropped it", v), h, limit)
 	}
 	w.at, w.last = v.LSN(), v
 	if from.Skip > 0 {
@@ -287,133 +330,10 @@ func (w *watch) stopped(s *snapshot) error {
 	return e
 }
 
-// limit returns the LSN up to which the log may be shown. It returns false in a state in which log
-// and history may not belong together.
-func (w *watch) limit(s *snapshot) (cluster.LSN, bool) {
-	switch {
-	case s.machine.Group != w.group:
-		return 0, false
-	case s.reign != nil && s.reign.group == w.group &&
-		(s.machine.State == replica.Primary || s.machine.State == replica.Draining):
-		return s.reign.committed(), true
-	case s.machine.State == replica.Following:
-		told := w.n.link.commitTold()
-		return min(told.lsn, w.n.engine.Base().LSN), told.epoch == s.machine.Epoch
-	}
-	return 0, false
-}
-
-// next returns the next events, up to a bound. It returns none if there are none yet.
-func (w *watch) next() ([]Event, error) {
-	w.leased = nil
-	s := w.n.state.Load()
-	switch {
-	case s.machine.State == replica.Unassigned || s.machine.State == replica.Failed || s.machine.State == replica.Closed:
-		return nil, w.stopped(s)
-	case s.machine.Group != w.group:
-		return nil, &OpError{Op: "watch",
-			Err:  fmt.Errorf("%w: this node has left group %s", ErrInvalid, w.group),
-			Hint: "watch, from the last position, on a member of the group"}
-	}
-	limit, ok := w.limit(s)
-	if !ok {
-		return nil, nil
-	}
-	h := w.n.engine.Base().History
-	b, _, err := w.n.ring.read(w.at, watchRead, w.wake)
-	if now := w.n.engine.Base().History; w.n.state.Load() != s || !now.Equal(h) {
-		w.again() // what was read may not belong to that history
-		return nil, nil
-	}
-	for _, v := range []cluster.Version{w.last, w.part} {
-		if !v.IsZero() && !isPartOf(h, v) {
-			return nil, w.gap(fmt.Sprintf("%v is not in the group's history any more, a forced failover has dropped it", v), h, limit)
-		}
-	}
-	if errors.Is(err, errBehind) {
-		return nil, w.gap(fmt.Sprintf("record %d is no longer in the log", w.at+1), h, limit)
-	}
-	if len(b) > 0 && entryLSN(b) > limit {
-		// If only this node is required, the commit point is the end of the log, and nothing
-		// announces that it moves. So if it has moved since it was read, look again.
-		if limit, ok = w.limit(s); ok && entryLSN(b) <= limit {
-			w.again()
-		}
-		return nil, nil
-	}
-	if s.reign != nil && len(b) > 0 && !w.holdsLease() {
-		// Without a lease, a forced failover may have dropped what only this node takes for
-		// committed.
-		return nil, nil
-	}
-	if len(b) > 0 && w.missesEnd(h) {
-		return nil, w.gap("a forced failover has dropped changes from before a split", h, limit)
-	}
-	return w.decode(b, h, limit)
-}
-
-// holdsLease reports whether a primary may show what it has read. If not, leased tells when to look
-// again.
-func (w *watch) holdsLease() bool {
-	if w.n.lease.valid() {
-		return true
-	}
-	w.leased = w.n.lease.renewed.wait()
-	return w.n.lease.valid()
-}
-
-// decode turns whole entries into events, up to limit. It stops after the note of a split.
-func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Event, err error) {
-	for from := w.at; len(b) > 0 && entryLSN(b) <= limit && w.given.to.IsZero(); {
-		lsn, recs, size, err := decodeEntry(b, w.recs[:0])
-		w.recs = recs
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrStorage, err)
-		}
-		v := w.n.nameOf(h, lsn)
-		if v.Group() == w.group && slices.ContainsFunc(recs, w.clears) {
-			if w.at != from {
-				break // what came before is delivered first
-			}
-			return nil, w.gap("slots have come back to the group without their keys", h, limit)
-		}
-		out = w.takeEntry(out, v, recs)
-		b, w.passed = b[size:], w.passed+int64(size)
-	}
-	return out, nil
-}
-
-// takeEntry appends the events of one entry, and moves the position. Of inherited entries it leaves
-// out what has stayed with the other group.
-func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) []Event {
-	before, own := len(out), v.Group() == w.group
-	for i := w.skip; i < len(recs); i++ {
-		switch r := &recs[i]; {
-		case record.Hidden(r.Slot, r.Key):
-			if own && !w.given.add(r) && w.only.IsZero() { // one split is told at a time
-				w.from, w.skip, w.part = Position{From: WatchAfter, Version: v, Skip: i}, i, v
-				return out
-			}
-		case bytes.HasPrefix(r.Key, w.prefix) && (own || w.born.Has(r.Slot)):
-			if w.keysOnly {
-				r.Value = nil
-			}
-			out = append(out, Event{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value),
-				Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
-				Next: Position{From: WatchAfter, Version: v, Skip: i + 1}})
-		}
-	}
-	if len(out) > before {
-		out[len(out)-1].Next.Skip = 0 // the rest of the entry has nothing to deliver
-	}
-	w.at, w.last, w.skip, w.part = v.LSN(), v, 0, cluster.Version{}
-	return out
-}
-
 // again makes the watch look once more without waiting.
 func (w *watch) again() {
 	select {
-	case w.wake <- struct{}{}:
+	case w.log.wake <- struct{}{}:
 	default:
 	}
 }

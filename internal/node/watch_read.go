@@ -1,0 +1,157 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/replica"
+)
+
+// How a watch turns the log into events.
+
+// limit returns the LSN up to which the log may be shown. It returns false in a state in which log
+// and history may not belong together.
+func (w *watch) limit(s *snapshot) (cluster.LSN, bool) {
+	switch {
+	case s.machine.Group != w.group:
+		return 0, false
+	case s.reign != nil && s.reign.group == w.group &&
+		(s.machine.State == replica.Primary || s.machine.State == replica.Draining):
+		return s.reign.committed(), true
+	case s.machine.State == replica.Following:
+		told := w.n.link.commitTold()
+		return min(told.lsn, w.n.engine.Base().LSN), told.epoch == s.machine.Epoch
+	}
+	return 0, false
+}
+
+// next returns the next events, up to a bound. It returns none if there are none yet.
+func (w *watch) next() ([]Event, error) {
+	var waits *logReader // a watch that is about to sleep leaves that to the lookout
+	if w.busy {
+		waits = &w.log
+	}
+	b, limit, err := w.read(waits)
+	if len(b) == 0 {
+		return nil, err
+	}
+	h := w.footing.history
+	if w.missesEnd(h) {
+		return nil, w.gap("a forced failover has dropped changes from before a split", h, limit)
+	}
+	return w.decode(b, h, limit)
+}
+
+// read returns the next entries, of which those up to limit may be shown. It returns none if there
+// are none yet.
+func (w *watch) read(waits *logReader) (b []byte, limit cluster.LSN, err error) {
+	w.leased, w.footing = nil, footing{}
+	s := w.n.state.Load()
+	switch {
+	case s.machine.State == replica.Unassigned || s.machine.State == replica.Failed ||
+		s.machine.State == replica.Closed:
+		return nil, 0, w.stopped(s)
+	case s.machine.Group != w.group:
+		return nil, 0, &OpError{Op: "watch",
+			Err:  fmt.Errorf("%w: this node has left group %s", ErrInvalid, w.group),
+			Hint: "watch, from the last position, on a member of the group"}
+	}
+	limit, ok := w.limit(s)
+	if !ok {
+		return nil, 0, nil
+	}
+	h := w.n.engine.Base().History
+	b, _, err = w.n.ring.read(w.at, watchRead, waits)
+	if now := w.n.engine.Base().History; w.n.state.Load() != s || !now.Equal(h) {
+		w.again() // what was read may not belong to that history
+		return nil, 0, nil
+	}
+	for _, v := range []cluster.Version{w.last, w.part} {
+		if !v.IsZero() && !isPartOf(h, v) {
+			return nil, 0, w.gap(fmt.Sprintf("%v is not in the group's history any more, "+
+				"a forced failover has dropped it", v), h, limit)
+		}
+	}
+	if errors.Is(err, errBehind) {
+		return nil, 0, w.gap(fmt.Sprintf("record %d is no longer in the log", w.at+1), h, limit)
+	}
+	w.footing = footing{s, h, limit}
+	if len(b) > 0 && entryLSN(b) > limit {
+		// If only this node is required, the commit point is the end of the log, and nothing
+		// announces that it moves. So if it has moved since it was read, look again.
+		if limit, ok = w.limit(s); ok && entryLSN(b) <= limit {
+			w.again()
+		}
+		return nil, 0, nil
+	}
+	if s.reign != nil && len(b) > 0 && !w.holdsLease() {
+		// Without a lease, a forced failover may have dropped what only this node takes for
+		// committed.
+		return nil, 0, nil
+	}
+	return b, limit, nil
+}
+
+// holdsLease reports whether a primary may show what it has read. If not, leased tells when to look
+// again.
+func (w *watch) holdsLease() bool {
+	if w.n.lease.valid() {
+		return true
+	}
+	w.leased = w.n.lease.renewed.wait()
+	return w.n.lease.valid()
+}
+
+// decode turns whole entries into events, up to limit. It stops after the note of a split.
+func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Event, err error) {
+	for from := w.at; len(b) > 0 && entryLSN(b) <= limit && w.given.to.IsZero(); {
+		lsn, recs, size, err := decodeEntry(b, w.recs[:0])
+		w.recs = recs
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrStorage, err)
+		}
+		v := w.n.nameOf(h, lsn)
+		if v.Group() == w.group && slices.ContainsFunc(recs, w.clears) {
+			if w.at != from {
+				break // what came before is delivered first
+			}
+			return nil, w.gap("slots have come back to the group without their keys", h, limit)
+		}
+		out = w.takeEntry(out, v, recs)
+		if b, w.passed = b[size:], w.passed+int64(size); len(out) >= watchEvents {
+			break
+		}
+	}
+	return out, nil
+}
+
+// takeEntry appends the events of one entry, and moves the position. Of inherited entries it leaves
+// out what has stayed with the other group.
+func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) []Event {
+	before, own := len(out), v.Group() == w.group
+	for i := w.skip; i < len(recs); i++ {
+		switch r := &recs[i]; {
+		case record.Hidden(r.Slot, r.Key):
+			if own && !w.given.add(r) && w.only.IsZero() { // one split is told at a time
+				w.from, w.skip, w.part = Position{From: WatchAfter, Version: v, Skip: i}, i, v
+				return out
+			}
+		case bytes.HasPrefix(r.Key, w.prefix) && (own || w.born.Has(r.Slot)):
+			if w.keysOnly {
+				r.Value = nil
+			}
+			out = append(out, Event{Key: r.Key, Value: r.Value, lent: true,
+				Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
+				Next: Position{From: WatchAfter, Version: v, Skip: i + 1}})
+		}
+	}
+	if len(out) > before {
+		out[len(out)-1].Next.Skip = 0 // the rest of the entry has nothing to deliver
+	}
+	w.at, w.last, w.skip, w.part = v.LSN(), v, 0, cluster.Version{}
+	return out
+}
