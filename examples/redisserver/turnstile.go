@@ -64,7 +64,7 @@ func (t *turnstile) passAll(ctx context.Context, keys [][]byte, s share, f func(
 	return f()
 }
 
-// passUntilWon is passAll for an update. After a try that was lost, the next has the keys to itself.
+// passUntilWon is passAll for an update. After a lost try, the next one has the keys to itself.
 func (t *turnstile) passUntilWon(
 	ctx context.Context, keys [][]byte, first share, try func() error,
 ) error {
