@@ -63,7 +63,8 @@ func backupIsCurrent(r *http.Request, n *kv.Node, g cluster.Group) error {
 	defer cancel()
 	_, err := n.Get(ctx, key)
 	if err == nil || errors.Is(err, kv.ErrNotFound) {
-		err = n.Wait(ctx, func(s kv.Status) bool { return s.Group != g.ID || s.State != replica.Stale })
+		err = n.Wait(ctx,
+			func(s kv.Status) bool { return s.Group != g.ID || s.State != replica.Stale })
 	}
 	if err != nil {
 		return admin.Errorf(admin.Failed, "the primary of slots %s does not answer here (%v); "+
@@ -180,7 +181,8 @@ func (a *adminHandler) serveRestore(w http.ResponseWriter, r *http.Request) erro
 		defer cancel()
 		name := r.URL.Query().Get("name")
 		if _, err := n.AssignSlots(ctx, result.Slots, kv.Adopt(), kv.GroupName(name)); err != nil {
-			return fmt.Errorf("the data is restored, but not served: %w; finish with `kvctl assign "+
+			return fmt.Errorf("the data is restored, but not served: %w; "+
+				"finish with `kvctl assign "+
 				"%s %s -adopt -name %s`", err, admin.Quote(s.ID), result.Slots, admin.Quote(name))
 		}
 	}

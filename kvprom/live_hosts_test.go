@@ -47,7 +47,8 @@ func (j *job) onRaft() raftCluster {
 	}
 	for i, p := range peers {
 		n, err := kv.Open(within(j, patience),
-			kv.Options{ID: p.ID, Transport: ends[i], Coordinator: c.voters[i], Patience: time.Second})
+			kv.Options{ID: p.ID, Transport: ends[i], Coordinator: c.voters[i],
+				Patience: time.Second})
 		must(j, err)
 		j.Cleanup(func() { n.Close() })
 		c.nodes = append(c.nodes, n)
@@ -130,7 +131,8 @@ func (j *job) scrapesHosts(hosts ...*kvhost.Host) {
 
 // hostsGrow shows that a spare host and a slow move raise nothing. Then copies lack.
 func hostsGrow(j *job) {
-	o := kvhost.Options{ID: "a", SplitFloor: 1 << 10, Node: kv.Options{SyncBytesPerSecond: 64 << 10}}
+	o := kvhost.Options{ID: "a", SplitFloor: 1 << 10,
+		Node: kv.Options{SyncBytesPerSecond: 64 << 10}}
 	a, peers := j.host(o)
 	o.ID, o.Peers = "b", peers
 	b, _ := j.host(o)

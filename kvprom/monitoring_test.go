@@ -212,7 +212,8 @@ func TestAlertsExplainThemselves(t *testing.T) {
 	tests := string(read(t, "alerts_test.yml"))
 	for _, r := range alerts(t) {
 		severity := r.Labels["severity"]
-		if r.Annotations["summary"] == "" || !strings.Contains(r.Annotations["description"], "`kvctl ") ||
+		if r.Annotations["summary"] == "" ||
+			!strings.Contains(r.Annotations["description"], "`kvctl ") ||
 			len(r.Annotations) != 2 || severity != "critical" && severity != "warning" {
 			t.Errorf("%+v", r)
 		}

@@ -77,7 +77,8 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 		if err := checkAddr(t.addr); err != nil {
 			l.Close()
 			return nil,
-				fmt.Errorf("others cannot dial the address on which this transport listens: set Advertise: %w", err)
+				fmt.Errorf("others cannot dial the address on which this transport listens: "+
+					"set Advertise: %w", err)
 		}
 	}
 	t.warnAboutTLS()

@@ -56,7 +56,8 @@ type backupJob struct {
 func (b *backupJob) run(ctx context.Context, c *console, args []string) (err error) {
 	target := filepath.Clean(args[0])
 	if pathExists(target) {
-		return fmt.Errorf("%s exists, and a backup overwrites nothing; name a new directory", target)
+		return fmt.Errorf("%s exists, and a backup overwrites nothing; name a new directory",
+			target)
 	}
 	if b.cl, err = c.connect(); err != nil {
 		return err
@@ -167,7 +168,9 @@ func (b *backupJob) fetchGroup(
 }
 
 // download checks a file while it arrives.
-func (b *backupJob) download(ctx context.Context, addr, route, path string) (f backupFile, _ error) {
+func (b *backupJob) download(
+	ctx context.Context, addr, route, path string,
+) (f backupFile, _ error) {
 	ctx, progress, stop := untilStalled(ctx, backupStall)
 	defer stop()
 	answer, err := b.cl.send(ctx, http.MethodGet, addr, route, nil)

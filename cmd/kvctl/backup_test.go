@@ -54,7 +54,8 @@ func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
 		d.set(n, "a")
 		d.set(n, "b")
 		split := sync.OnceFunc(func() {
-			if _, err := n.Split(d.Context(), cluster.Slots(8192, 16383), []string{"n2"}); err != nil {
+			upper := cluster.Slots(8192, 16383)
+			if _, err := n.Split(d.Context(), upper, []string{"n2"}); err != nil {
 				d.Error(err)
 			}
 			time.Sleep(time.Minute) // until both parts have dropped the other's shards
@@ -144,7 +145,8 @@ func TestFailedBackupLeavesNothing(t *testing.T) {
 			return w
 		})
 		d.kvctl("backup -addr http://n1 out", 1, "stood still")
-		d.onBackup(c.Node(0), func(w http.ResponseWriter) http.ResponseWriter { return halfWriter{w} })
+		d.onBackup(c.Node(0),
+			func(w http.ResponseWriter) http.ResponseWriter { return halfWriter{w} })
 		d.kvctl("backup -addr http://n1 out", 1, "no backup was made", "broken on purpose")
 		d.kvctl("backup no/such/place", 1, "no backup was made")
 		d.glob("*", 0)

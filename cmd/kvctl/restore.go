@@ -113,7 +113,8 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 		}
 		groups = append(groups, kvhost.GroupBackup{Name: g.Name, Files: files})
 	}
-	o := kvhost.Options{Cluster: r.cluster, ID: r.id, Dir: r.dir, Peers: strings.Split(r.peers, ",")}
+	o := kvhost.Options{Cluster: r.cluster, ID: r.id, Dir: r.dir,
+		Peers: strings.Split(r.peers, ",")}
 	if err := kvhost.Restore(ctx, o, groups...); err != nil {
 		return err
 	}
@@ -172,7 +173,8 @@ const skipGroup = "-"
 func (r *restoreJob) intoNodes(ctx context.Context, c *console) error {
 	nodes := strings.Split(r.to, ",")
 	if len(nodes) != len(r.set.Groups) {
-		return usagef("-to needs one node for each group: %d, not %d", len(r.set.Groups), len(nodes))
+		return usagef("-to needs one node for each group: %d, not %d",
+			len(r.set.Groups), len(nodes))
 	}
 	cl, err := c.connect()
 	if err != nil {

@@ -68,8 +68,9 @@ func newDrill(t *testing.T, bin string) *drill {
 	t.Cleanup(cancel)
 	return &drill{
 		T: t, ctx: ctx, bin: bin, dir: t.TempDir(),
-		addresses: []string{"10.0.0.", "127.0.1.", ":7001", reservePort(t), ":8001", reservePort(t)},
-		services:  map[string]string{}, running: map[string]*host{},
+		addresses: []string{"10.0.0.", "127.0.1.",
+			":7001", reservePort(t), ":8001", reservePort(t)},
+		services: map[string]string{}, running: map[string]*host{},
 	}
 }
 

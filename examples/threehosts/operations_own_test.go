@@ -126,7 +126,8 @@ func ownBackupAndRestore(d *drill) {
 	d.run("kvctl backup")
 	d.running["n1"].put(d.ctx, d.T, "after the backup")
 	ids := d.roles()
-	for _, order := range []string{"detach", "detach", "reset", "restore", "replicate", "replicate"} {
+	for _, order := range []string{"detach", "detach", "reset", "restore",
+		"replicate", "replicate"} {
 		d.do(cast(d.next("kvctl "+order), ids))
 	}
 	d.run("kvctl status -wait healthy")
