@@ -81,8 +81,10 @@ func (h *host) step(step string) error {
 	w.dice.Lock()
 	x, d := w.dice.steps.Float64(), between(w.dice.steps, time.Millisecond, 400*time.Millisecond)
 	w.dice.Unlock()
+	// A fault at this step fails the store. In memory that may cost a new group its only copy.
+	costsData := step == "split name" && !w.plan.disk
 	switch {
-	case x < w.plan.hookFault:
+	case x < w.plan.hookFault && !costsData:
 		w.trace.add("%s: step %s fails", h.id(), step)
 		return errPlanned
 	case x < w.plan.hookFault+w.plan.hookDelay:

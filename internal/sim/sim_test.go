@@ -42,6 +42,7 @@ var regressions = []struct {
 	{2723, "a large value that was sent again was taken for a sync that does not get on, by this package's own check"},
 	{2937, "a replica lagged while its entry into the in-sync set was lost, and stayed out"},
 	{1005166, "the dropper asked the coordinator for its view while it held the locks of shards"},
+	{1000667, "this package's own fault ended the only member of a new group in memory"},
 	{2583, "a quorum came back just before Open gave up waiting for it, and Open took its own former self for another process"},
 	{17004, "a node that was named primary and never came to lead did not answer the next failover, which stayed open for ever"},
 	{8238, "a Replicate that was cut off had not seen yet that it was decided: the node said that it is no member, and became one"},
