@@ -319,7 +319,7 @@ func TestWatchProgress(t *testing.T) {
 		w := startWatch(t, p, "a", kv.Now, kv.Progress(time.Second))
 		synctest.Wait()
 		must(t, p.Set(ctx, []byte("a"), []byte("1")))
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute + time.Second/2) // a report amid the writes would make two of one
 		for i := range 10 {
 			fill(t, p, "b", 20, 100+i)
 			time.Sleep(2 * time.Second)
