@@ -52,7 +52,16 @@ func damageSnapshot(t *testing.T, dir string, recoveries int, file string) {
 	}
 	newest := slices.DeleteFunc(snapshots(),
 		func(s string) bool { return slices.Contains(older, s) })
-	if err := os.Truncate(filepath.Join(newest[0], file), 10); err != nil {
+	path := filepath.Join(newest[0], file)
+	if err := errors.Join(os.Rename(path, path+".aside"), os.Symlink(file, path)); err != nil {
+		t.Fatal(err)
+	}
+	// A call that the system refuses is no damage: an operator would give up a sound directory.
+	_, err := consensus.Open(t.Context(), o)
+	if err == nil || errors.Is(err, consensus.ErrDamaged) {
+		t.Fatalf("Open, while the file cannot be opened: %v", err)
+	}
+	if err := errors.Join(os.Rename(path+".aside", path), os.Truncate(path, 10)); err != nil {
 		t.Fatal(err)
 	}
 	c, err := consensus.Open(t.Context(), o)

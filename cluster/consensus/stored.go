@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -105,10 +106,13 @@ func checkNewestSnapshot(dir string, snaps raft.SnapshotStore, logs raft.LogStor
 		return err
 	}
 	_, r, err := snaps.Open(name) // verifies its checksum
-	if err != nil {
-		return fmt.Errorf("%w: %w", errLostSnapshot(dir, name), err)
+	switch {
+	case err == nil:
+		return r.Close()
+	case errors.As(err, new(syscall.Errno)) && !errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("read snapshot %s: %w", name, err) // the file itself may be sound
 	}
-	return r.Close()
+	return fmt.Errorf("%w: %w", errLostSnapshot(dir, name), err)
 }
 
 func errLostSnapshot(dir, name string) error {
