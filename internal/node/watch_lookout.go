@@ -55,6 +55,7 @@ func (w *watch) sleep(ctx context.Context, s signals) (slept, due bool) {
 	if !w.fallAsleep() {
 		return false, false
 	}
+	w.recs = nil // they would keep a chunk that has left the log, for as long as the watch sleeps
 	select {
 	case <-s.moved:
 	case <-w.log.wake:
