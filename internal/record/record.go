@@ -50,6 +50,21 @@ func (r *Record) Size() int {
 	return n
 }
 
+// Head returns the first word of the record's encoding.
+func (r *Record) Head() Head {
+	h := Head(r.Slot&slotMask) | Head(uint16(len(r.Key)))<<16 | Head(uint32(len(r.Value)))<<32
+	if r.Tombstone {
+		h |= flagTombstone
+	}
+	if r.Evictable {
+		h |= flagEvictable
+	}
+	if r.ExpiresAt != 0 {
+		h |= flagExpires
+	}
+	return h
+}
+
 // Append appends the encoding of the record:
 //
 //	uint16 slot | tombstone<<14 | expires<<15
@@ -59,21 +74,12 @@ func Append(dst []byte, r *Record) []byte {
 	n, size := len(dst), r.Size()
 	dst = slices.Grow(dst, size)[:n+size]
 	b := dst[n:]
-	word := uint64(r.Slot&slotMask) | uint64(uint16(len(r.Key)))<<16 |
-		uint64(uint32(len(r.Value)))<<32
 	at := HeaderSize
-	if r.Tombstone {
-		word |= flagTombstone
-	}
-	if r.Evictable {
-		word |= flagEvictable
-	}
 	if r.ExpiresAt != 0 {
-		word |= flagExpires
 		binary.LittleEndian.PutUint64(b[HeaderSize:], uint64(r.ExpiresAt))
 		at += ExpirySize
 	}
-	binary.LittleEndian.PutUint64(b, word)
+	binary.LittleEndian.PutUint64(b, uint64(r.Head()))
 	binary.LittleEndian.PutUint64(b[8:], uint64(r.LSN))
 	at += copy(b[at:], r.Key)
 	copy(b[at:], r.Value)
@@ -125,7 +131,7 @@ func Decode(b []byte) (Record, int, error) {
 	return r, n + vlen, nil
 }
 
-// Verify returns an error unless the record's key lies in its slot, or is a hidden key of that slot.
+// Verify returns an error unless the record's key lies in its slot, or is a hidden key of it.
 func (r *Record) Verify() error {
 	if Hidden(r.Slot, r.Key) {
 		return r.verifyHidden()

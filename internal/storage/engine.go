@@ -65,8 +65,8 @@ type Engine interface {
 	Lock(cluster.Shard)
 	Unlock(cluster.Shard)
 	// Current returns what the log says of a key: its newest record, committed or not. It returns
-	// false if there is none, or if its tombstone is gone. Key and Value are valid until Unlock.
-	// The caller holds the shard's lock.
+	// false if there is none, or if its tombstone is gone. Key and Value are valid until Unlock,
+	// or until the key's next record is applied. The caller holds the shard's lock.
 	Current(slot cluster.Slot, key []byte) (Entry, bool)
 	// Reserve reserves room for records of that many encoded bytes (record.Size) in total. The
 	// caller calls Release with the same number when the records are applied, or will not be. If
@@ -107,7 +107,8 @@ type Engine interface {
 	// greater than after (nil: from the start). It returns no tombstones. It stops after limit
 	// entries, or once the entries have at least the given number of bytes. more reports that it
 	// stopped for one of these reasons.
-	Scan(slot cluster.Slot, prefix, after []byte, limit, bytes int) (entries []Entry, more bool, err error)
+	Scan(slot cluster.Slot, prefix, after []byte, limit, bytes int) (
+		entries []Entry, more bool, err error)
 	// Count returns the number of entries in a slot, without tombstones.
 	Count(slot cluster.Slot) int
 	// Signs returns the note and the mark of a shard, as Get sees them. The caller must not hold

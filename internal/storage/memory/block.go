@@ -12,15 +12,24 @@ const (
 	minBlock      = 4 << 10
 	tinyBlock     = 1 << 10 // replaces minBlock under a limit of a few MiB
 	maxBlock      = 1 << offsetBits
-	blockOverhead = 200 // bytes that a block takes besides its data and its list of dead records
+	blockOverhead = 200 // bytes that a block takes besides its data and its lists
 	// blocksPerShard is about how many blocks a shard has before its new blocks get larger.
 	blocksPerShard = 32
 )
 
-// block is a sequence of encoded records. What data and dead contain never changes: both only grow.
-// data grows only while the block is the active one, or one of those beside it (see cached). A large
-// record has a block of its own, which gets only this record.
+// block is a sequence of encoded records. data and dead only grow, and what they contain does not
+// change once the block is frozen. data grows only while the block is the active one, or one of
+// those beside it (see cached). A large record has a block of its own, which gets only this record.
 type block struct {
+	stretches []stretch   // nil while no record was rewritten
+	rewritten cluster.LSN // the highest LSN in stretches
+	rewrites  int64       // how many there were
+	// frozen forbids rewrites, because a capture or another store shares the data. Nothing tells
+	// when that ends, so a block stays frozen.
+	frozen bool
+	gone   bool // released; table.order may still list it
+	number uint32
+
 	data []byte
 	// dead lists the offsets of the dead records, in no particular order. Records that the cleaner
 	// has moved are not in it.
@@ -28,10 +37,14 @@ type block struct {
 	deadBytes int
 	entries   int // records, dead ones included
 	seq       uint64
-	number    uint32
-	low, high cluster.LSN // lowest and highest LSN of its records, including dead ones
+	low, high cluster.LSN // lowest and highest LSN of the records that were appended
 	cache     *blockCache // nil if it never had an entry that can be evicted
-	gone      bool        // released; table.order may still list it
+}
+
+// held returns how much memory the block takes.
+func (b *block) held() int64 {
+	lists := 4*cap(b.dead) + stretchSize*len(b.stretches)
+	return int64(cap(b.data)+blockOverhead+lists) + b.cache.size()
 }
 
 // newBlock adds a block that uses data: an empty slice with room for records, or a slice of
@@ -65,8 +78,8 @@ func (t *table) release(b *block) {
 	t.blocks[b.number], t.datas[b.number] = nil, nil
 	t.free = append(t.free, b.number)
 	t.dead -= int64(b.deadBytes)
-	t.grow(-int64(cap(b.data)) - blockOverhead - int64(4*cap(b.dead)) - b.cache.size())
-	b.data, b.dead, b.cache = nil, nil, nil // t.order still lists the block
+	t.grow(-b.held())
+	b.data, b.dead, b.stretches, b.cache = nil, nil, nil, nil // t.order still lists the block
 	t.cached.close(b)
 	if t.active == b {
 		t.active = nil

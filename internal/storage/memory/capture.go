@@ -25,6 +25,8 @@ type part struct {
 	size    int  // expected bytes in the stream
 	count   int  // expected records in the stream
 	dense   bool // every record has an LSN above the one that the request named (Above)
+	// stretches is set if only rewritten records can belong to the stream.
+	stretches []stretch
 }
 
 // capture is a list of parts. It shares the blocks' data with the table. The garbage collector
@@ -105,6 +107,9 @@ func (t *table) capture(c *capture, last token) {
 		t.seal() // the next write must have a higher position than everything that is captured
 	}
 	t.cached.survivors, t.cached.tombstones = nil, nil // for the same reason
+	for _, b := range t.order {
+		b.frozen = true // for the same reason, also the blocks that the capture leaves out
+	}
 	above := c.token.above
 	i, _ := slices.BinarySearchFunc(t.order, last.seq, func(b *block, seq uint64) int {
 		if b.seq < seq {
@@ -114,7 +119,7 @@ func (t *table) capture(c *capture, last token) {
 	})
 	c.parts = make([]part, 0, len(t.order)-i)
 	for _, b := range t.order[i:] {
-		if b.gone || b.entries == 0 || above > 0 && b.high <= above {
+		if b.gone || b.entries == 0 || above > 0 && max(b.high, b.rewritten) <= above {
 			continue
 		}
 		p := part{data: b.data, dead: b.dead, seq: b.seq, entries: b.entries, dense: b.low > above,
@@ -131,14 +136,30 @@ func (t *table) capture(c *capture, last token) {
 		if p.from == len(p.data) {
 			continue
 		}
+		if above > 0 && b.high <= above {
+			p.stretches = b.stretches
+		}
 		if !p.dense {
-			share := float64(b.high-above) / float64(b.high-b.low+1)
+			share := b.shareAbove(above)
 			p.size, p.count = int(float64(p.size)*share), int(float64(p.count)*share)
 		}
 		c.parts = append(c.parts, p)
 		c.bytes += int64(p.size)
 		c.entries += int64(p.count)
 	}
+}
+
+// shareAbove estimates which share of a block's records is above an LSN. It assumes that appends
+// and rewrites each came at a steady rate.
+func (b *block) shareAbove(lsn cluster.LSN) (share float64) {
+	if b.high > lsn {
+		share = float64(b.high-lsn) / float64(b.high-b.low+1)
+	}
+	if b.rewritten > lsn {
+		rewrites := float64(b.rewrites) * float64(b.rewritten-lsn) / float64(b.rewritten-b.low)
+		share += max(rewrites, 1) / float64(b.entries)
+	}
+	return min(share, 1)
 }
 
 // LSN implements storage.Capture.
@@ -199,8 +220,20 @@ func (c *capture) flush() storage.Block {
 // collected: those that were live, and are above the LSN that the request named.
 func (c *capture) filter(p *part) {
 	dead := newDeadSet(p.dead, len(p.data))
-	run := p.from // the bytes from here to off belong to the stream
-	for off := p.from; off < len(p.data); {
+	if p.stretches == nil {
+		c.filterRange(p, dead, p.from, len(p.data))
+	}
+	for _, s := range p.stretches {
+		if s.high > c.token.above && int(s.end) > p.from {
+			c.filterRange(p, dead, max(int(s.first), p.from), int(s.end))
+		}
+	}
+}
+
+// filterRange is filter for the records from one offset to another.
+func (c *capture) filterRange(p *part, dead deadSet, from, to int) {
+	run := from // the bytes from here to off belong to the stream
+	for off := from; off < to; {
 		size := record.SizeOf(p.data[off:])
 		if dead.has(off) || !p.dense && record.LSNOf(p.data[off:]) <= c.token.above {
 			c.out = append(c.out, p.data[run:off]...)
@@ -210,5 +243,5 @@ func (c *capture) filter(p *part) {
 		}
 		off += size
 	}
-	c.out = append(c.out, p.data[run:]...)
+	c.out = append(c.out, p.data[run:to]...)
 }

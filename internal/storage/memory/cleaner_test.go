@@ -46,6 +46,20 @@ func (w *writer) del(key string) {
 	w.write(record.Record{Key: []byte(key), Tombstone: true})
 }
 
+// checkFindable verifies that a delta would not pass a record over.
+func checkFindable(t testing.TB, b *block, off, size int, lsn cluster.LSN) {
+	if lsn < b.low || lsn > max(b.high, b.rewritten) {
+		t.Fatalf("record %d in a block of %d to %d, rewritten %d", lsn, b.low, b.high, b.rewritten)
+	}
+	if lsn <= b.high {
+		return
+	}
+	s := b.stretches[off>>stretchBits]
+	if lsn > s.high || off < int(s.first) || off+size > int(s.end) {
+		t.Fatalf("record %d at %d is not in its stretch %+v", lsn, off, s)
+	}
+}
+
 // checkTable verifies what the engine knows of its blocks against the blocks themselves.
 func checkTable(t testing.TB, sh *shard) {
 	t.Helper()
@@ -78,16 +92,14 @@ func checkTable(t testing.TB, sh *shard) {
 			} else {
 				deadBytes += size
 			}
-			if r.LSN < b.low || r.LSN > b.high {
-				t.Fatalf("record %d in a block of %d to %d", r.LSN, b.low, b.high)
-			}
+			checkFindable(t, b, off, size, r.LSN)
 			off += size
 		}
 		if deadBytes != b.deadBytes || n != b.entries {
 			t.Fatalf("block %d counts %d dead bytes and %d records, has %d and %d", b.seq, b.deadBytes, b.entries, deadBytes, n)
 		}
 		dead += int64(deadBytes)
-		held += int64(cap(b.data)) + blockOverhead + int64(4*cap(b.dead)) + b.cache.size()
+		held += int64(cap(b.data)+blockOverhead+4*cap(b.dead)+16*len(b.stretches)) + b.cache.size()
 	}
 	if live != sh.live || dead != sh.dead || records != sh.entries+sh.tombs || gone != sh.gone {
 		t.Fatalf("table counts %d live, %d dead bytes, %d records, %d gone; there are %d, %d, %d, %d",
@@ -122,7 +134,7 @@ func TestCleanerKeepsUp(t *testing.T) {
 				if size > 10000 {
 					n = 400
 				}
-				w := &writer{t: t, e: New(Options{})}
+				w := &writer{t: t, e: appendOnly(New(Options{}))}
 				rng := rand.New(rand.NewPCG(1, uint64(size)))
 				key := func(i int) string { return fmt.Sprint("{clean}", i%n) }
 				for i := range n {

@@ -7,8 +7,16 @@
 // look at, and they contain no pointers. An index maps a key's hash to the block and the offset of
 // the key's newest record. It is an extendible hash table with one uint64 for each entry.
 //
-// A record that was overwritten is dead: its offset is added to its block's list of dead records. A
-// deletion is a record too, a tombstone. It lives until the horizon passes it.
+// When a newer record of its key is appended, a record is dead: its offset is added to its block's
+// list of dead records. A deletion is a record too, a tombstone. It lives until the horizon passes
+// it.
+//
+// # Rewrites
+//
+// A record of the same size and kind as the old one is written over it. That leaves nothing dead.
+// The engine appends all the same while a reader copies from the shard without its lock, if the
+// block is frozen (see Captures), and for evictable and hidden entries. A block notes which of its
+// stretches were rewritten and when, so that a delta reads only those.
 //
 // # Cleaning
 //
@@ -27,12 +35,12 @@
 //
 // # Captures
 //
-// The content of a block never changes. Records are only added at the end of a block, and offsets
-// at the end of its list of dead records. So a capture is a list of blocks and of their lengths. It
-// copies no data and holds up no writer. It streams exactly what was live at its moment. Dead
-// records must be left out: if the tombstone of a deleted key is gone, a dead record may be all
-// that is left of the key, and would bring it back. Get also relies on blocks that do not change:
-// it copies a value after it has released the shard's lock.
+// A capture freezes the blocks of its shard, and a block that came with a sync is frozen too. What
+// a frozen block holds never changes. Records are only added at its end, and offsets at the end of
+// its list of dead records. So a capture is a list of blocks and of their lengths. It copies no
+// data and holds up no writer. It streams exactly what was live at its moment. Dead records must be
+// left out: if the tombstone of a deleted key is gone, a dead record may be all that is left of the
+// key, and would bring it back.
 //
 // A position in a shard is the sequence number of a block and an offset in that block. Whatever is
 // written or moved after a capture has a higher position than everything that the capture holds. So

@@ -34,7 +34,8 @@ func (o Options) settings() settings {
 	for o.MaxMemory > 0 && size > tinyBlock && int64(size)*cluster.NumShards > o.MaxMemory/8 {
 		size /= 2
 	}
-	return settings{seed: maphash.MakeSeed(), blockSize: size, budget: storage.NewBudget(o.MaxMemory)}
+	budget := storage.NewBudget(o.MaxMemory)
+	return settings{seed: maphash.MakeSeed(), blockSize: size, budget: budget}
 }
 
 // cacheLine is the size of a cache line in bytes. Processors slow each other down if they write to
@@ -80,8 +81,9 @@ type shard struct {
 	mu sync.RWMutex
 	// pending, if set, captures the shard for a snapshot. lock calls it before anything in the
 	// shard changes. Protected by mu.
-	pending func()
-	changed atomic.Uint64 // LSN of the last change; written under mu
+	pending   func()
+	changed   atomic.Uint64 // LSN of the last change; written under mu
+	borrowers atomic.Int64  // see borrow
 	table
 	generation uint64        // changes when the content is replaced: then older tokens are invalid
 	horizon    atomic.Uint64 // written under mu
@@ -92,7 +94,7 @@ type shard struct {
 	looks int
 
 	buildMu sync.Mutex // held while a slot is sorted; lock it before mu
-	_       [40]byte   // fills the last line of the cache
+	_       [32]byte   // fills the last line of the cache
 }
 
 // New returns an empty engine. Options that are not valid are replaced by their defaults.
@@ -130,8 +132,7 @@ func entry(raw []byte) storage.Entry {
 	}
 }
 
-// Current implements storage.Engine. Key and Value stay valid after Unlock, but must not be
-// changed.
+// Current implements storage.Engine.
 func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	sh := e.shard(slot)
 	raw, ok := sh.get(sh.hash(key), key)
@@ -193,8 +194,8 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 			}
 		}
 		size := r.Size()
-		if err := sh.put(&r, size); err != nil {
-			return fmt.Errorf("append a record of %d bytes to shard %d: %w", size, r.Slot.Shard(), err)
+		if err := sh.put(&r, size, sh.borrowers.Load() == 0); err != nil {
+			return fmt.Errorf("write %d bytes to shard %d: %w", size, r.Slot.Shard(), err)
 		}
 		sh.written += int64(size)
 		if !r.IsNote() {
@@ -202,9 +203,6 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 		}
 		if r.ExpiresAt != 0 {
 			sh.setDue()
-		}
-		if err := sh.clean(size); err != nil {
-			return fmt.Errorf("clean shard %d: %w", r.Slot.Shard(), err)
 		}
 	}
 	e.Skip(lsn)
@@ -279,10 +277,12 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 	hash := maphash.Bytes(e.cfg.seed, key)
 	sh.mu.RLock()
 	raw, ok := sh.read(hash, key)
-	sh.mu.RUnlock()
 	if !ok {
+		sh.mu.RUnlock()
 		return storage.Entry{}, false, nil
 	}
+	sh.borrow()
+	sh.mu.RUnlock()
 	r, _ := record.Trusted(raw)
 	out := storage.Entry{LSN: r.LSN, ExpiresAt: r.ExpiresAt, Tombstone: r.Tombstone,
 		Evictable: r.Evictable}
@@ -293,6 +293,7 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 		out.Value = dst[:len(r.Value)]
 		copy(out.Value, r.Value)
 	}
+	sh.giveBack()
 	return out, true, nil
 }
 

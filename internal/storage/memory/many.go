@@ -9,7 +9,12 @@ import (
 
 // GetMany implements storage.Queries. It copies the values after it has released the locks.
 func (e *Engine) GetMany(keys []storage.Key, bytes int) ([]storage.Entry, error) {
-	out := e.lookUp(keys)
+	var wanted [cluster.NumShards]bool
+	for _, k := range keys {
+		wanted[k.Slot.Shard()] = true
+	}
+	out := e.lookUp(keys, &wanted)
+	defer e.each(&wanted, (*shard).giveBack)
 	if e.closed.Load() {
 		return nil, storage.ErrClosed
 	}
@@ -23,18 +28,13 @@ func (e *Engine) GetMany(keys []storage.Key, bytes int) ([]storage.Entry, error)
 }
 
 // lookUp finds entries while it holds the locks of all their shards. It takes them in ascending
-// order, as writers do. The values are parts of blocks.
-func (e *Engine) lookUp(keys []storage.Key) []storage.Entry {
-	var wanted [cluster.NumShards]bool
+// order, as writers do. The values are parts of blocks, borrowed from these shards.
+func (e *Engine) lookUp(keys []storage.Key, wanted *[cluster.NumShards]bool) []storage.Entry {
 	out, hashes := make([]storage.Entry, len(keys)), make([]uint64, len(keys))
 	for i, k := range keys {
-		wanted[k.Slot.Shard()], hashes[i] = true, maphash.Bytes(e.cfg.seed, k.Key)
+		hashes[i] = maphash.Bytes(e.cfg.seed, k.Key)
 	}
-	for s := range wanted {
-		if wanted[s] {
-			e.shards[s].mu.RLock()
-		}
-	}
+	e.each(wanted, func(sh *shard) { sh.mu.RLock() })
 	for i, k := range keys {
 		sh := e.shard(k.Slot)
 		if raw, ok := sh.read(hashes[i], k.Key); ok {
@@ -44,10 +44,18 @@ func (e *Engine) lookUp(keys []storage.Key) []storage.Entry {
 			out[i].Tombstone = true
 		}
 	}
+	e.each(wanted, func(sh *shard) {
+		sh.borrow()
+		sh.mu.RUnlock()
+	})
+	return out
+}
+
+// each calls f with the wanted shards, in ascending order.
+func (e *Engine) each(wanted *[cluster.NumShards]bool, f func(*shard)) {
 	for s := range wanted {
 		if wanted[s] {
-			e.shards[s].mu.RUnlock()
+			f(&e.shards[s])
 		}
 	}
-	return out
 }

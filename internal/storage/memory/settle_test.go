@@ -14,7 +14,7 @@ import (
 
 // churned is an engine in the steady state of its cleaner, and the values that it holds.
 func churned(t testing.TB, keys, writes, size int) (*writer, map[string]byte) {
-	w := &writer{t: t, e: New(Options{BlockSize: 32 << 10})}
+	w := &writer{t: t, e: appendOnly(New(Options{BlockSize: 32 << 10}))}
 	rng, want := rand.New(rand.NewPCG(5, 5)), map[string]byte{}
 	for i := range keys + writes {
 		k := i

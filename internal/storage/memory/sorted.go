@@ -124,8 +124,11 @@ func (e *Engine) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry, bo
 		sh.mu.RLock()
 		if o := sh.sorted(slot); o != nil {
 			raws, more := sh.page(o, q)
+			sh.borrow()
 			sh.mu.RUnlock()
-			return copyEntries(raws, q.KeysOnly), more, nil
+			entries := copyEntries(raws, q.KeysOnly)
+			sh.giveBack()
+			return entries, more, nil
 		}
 		if sh.counts[slot%cluster.SlotsPerShard] == 0 {
 			sh.mu.RUnlock()

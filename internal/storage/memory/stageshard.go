@@ -145,15 +145,11 @@ func (sh *stagedShard) apply(r *record.Record) error {
 	}
 	size := r.Size()
 	if sh.Full {
-		return sh.work(func(t *table) error {
-			if err := t.put(r, size); err != nil {
-				return err
-			}
-			return t.clean(size)
-		})
+		return sh.work(func(t *table) error { return t.put(r, size, true) })
 	}
 	last := len(sh.chunks) - 1
-	if last < 0 || !sh.chunks[last].log || cap(sh.chunks[last].data)-len(sh.chunks[last].data) < size {
+	if last < 0 || !sh.chunks[last].log ||
+		cap(sh.chunks[last].data)-len(sh.chunks[last].data) < size {
 		want := minBlock
 		if last >= 0 && sh.chunks[last].log {
 			want = min(2*cap(sh.chunks[last].data), sh.s.e.cfg.blockSize)
@@ -198,16 +194,17 @@ func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]grave) error
 	if err != nil {
 		return err
 	}
+	b.frozen = true // in process, the sender's store has the same memory
 	for off := 0; off < len(data); {
 		r, size := record.Trusted(data[off:])
 		b.note(r.LSN)
-		hash := t.hash(r.Key)
-		if r.LSN <= above || !t.newer(hash, &r) {
+		k := t.seek(r.Key)
+		if r.LSN <= above || t.hasNewer(k, r.LSN) {
 			t.bury(b, off, size)
 		} else {
-			t.enter(&r, size, hash, makeRef(tagOf(hash), b.number, off))
+			t.enter(&r, size, k, makeRef(tagOf(k.hash), b.number, off))
 			if r.Tombstone {
-				*graves = append(*graves, grave{r.LSN, hash})
+				*graves = append(*graves, grave{r.LSN, k.hash})
 			}
 		}
 		off += size
@@ -219,28 +216,27 @@ func (t *table) takeCopy(data []byte, above cluster.LSN, graves *[]grave) error 
 	for off := 0; off < len(data); {
 		r, size := record.Trusted(data[off:])
 		off += size
-		hash := t.hash(r.Key)
-		if r.LSN <= above || !t.newer(hash, &r) {
+		k := t.seek(r.Key)
+		if r.LSN <= above || t.hasNewer(k, r.LSN) {
 			continue
 		}
 		b, err := t.room(size)
 		if err != nil {
 			return err
 		}
-		at := makeRef(tagOf(hash), b.number, len(b.data))
+		at := makeRef(tagOf(k.hash), b.number, len(b.data))
 		t.extend(b, record.Append(b.data, &r), r.LSN)
-		t.enter(&r, size, hash, at)
+		t.enter(&r, size, k, at)
 		if r.Tombstone {
-			*graves = append(*graves, grave{r.LSN, hash})
+			*graves = append(*graves, grave{r.LSN, k.hash})
 		}
 	}
 	return nil
 }
 
-// newer reports whether a record is at least as new as what the table has of its key.
-func (t *table) newer(hash uint64, r *record.Record) bool {
-	raw, ok := t.get(hash, r.Key)
-	return !ok || record.LSNOf(raw) <= r.LSN
+// hasNewer reports whether the table has a record of the key above lsn.
+func (t *table) hasNewer(k sought, lsn cluster.LSN) bool {
+	return k.ref != nil && record.LSNOf(t.at(*k.ref)) > lsn
 }
 
 // bring adds graves, in any order. They must be above those that the table has.

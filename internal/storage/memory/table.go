@@ -35,8 +35,8 @@ type table struct {
 	dead    int64 // bytes of dead records in blocks that were not released
 	entries int
 	written int64
-	moved   int64
 	cleaner
+	moved int64
 
 	gauge *atomic.Int64 // bytes held by all tables of the owner
 	held  int64         // bytes held by this one
@@ -113,8 +113,8 @@ func (t *table) locate(want ref) (refs []ref, place uint32, ok bool) {
 	}
 }
 
-// get returns the newest record of a key, encoded. The bytes stay valid for as long as somebody
-// uses them, because the content of a block never changes.
+// get returns the newest record of a key, encoded. The bytes stay as they are while the caller
+// holds the shard's lock, or has called borrow.
 func (t *table) get(hash uint64, key []byte) ([]byte, bool) {
 	refs, i, ok := t.find(hash, key)
 	if !ok {
@@ -138,29 +138,46 @@ func (t *table) read(hash uint64, key []byte) ([]byte, bool) {
 	return raw, true
 }
 
-// put appends a record of the given size, and makes it the newest of its key.
-func (t *table) put(r *record.Record, size int) error {
+// put makes a record of the given size the newest of its key, and does a share of the cleaning. If
+// nobody is reading the table's records (alone), it may take the place of the old one.
+func (t *table) put(r *record.Record, size int, alone bool) error {
+	k := t.seek(r.Key)
+	if k.ref != nil && alone && t.rewrite(*k.ref, r, k.hash) {
+		return nil
+	}
 	b, err := t.roomForNew(r, size)
 	if err != nil {
 		return err
 	}
 	offset := len(b.data)
 	t.extend(b, record.Append(b.data, r), r.LSN)
-	hash := t.hash(r.Key)
-	t.enter(r, size, hash, makeRef(tagOf(hash), b.number, offset))
+	t.enter(r, size, k, makeRef(tagOf(k.hash), b.number, offset))
 	if r.Tombstone {
-		t.dig(grave{r.LSN, hash})
+		t.dig(grave{r.LSN, k.hash})
 	}
-	return nil
+	return t.clean(size)
+}
+
+// sought is what the index says of a key. It is valid until the index changes.
+type sought struct {
+	hash uint64
+	ref  *ref // in the index; nil if the key has none
+}
+
+func (t *table) seek(key []byte) sought {
+	k := sought{hash: t.hash(key)}
+	if refs, i, ok := t.find(k.hash, key); ok {
+		k.ref = &refs[i]
+	}
+	return k
 }
 
 // enter makes the record at a ref the newest of its key.
-func (t *table) enter(r *record.Record, size int, hash uint64, at ref) {
-	refs, i, found := t.find(hash, r.Key)
+func (t *table) enter(r *record.Record, size int, k sought, at ref) {
 	wasThere, oldExpiry := false, int64(0)
-	if found {
-		old := refs[i]
-		refs[i] = at
+	if k.ref != nil {
+		old := *k.ref
+		*k.ref = at
 		if r.Evictable {
 			t.admit(at, old)
 		}
@@ -193,13 +210,13 @@ func (t *table) enter(r *record.Record, size int, hash uint64, at ref) {
 	if !wasThere {
 		t.counts[r.Slot%cluster.SlotsPerShard]++
 		if t.orders != nil {
-			t.sort(r.Slot, r.Key, tagOf(hash))
+			t.sort(r.Slot, r.Key, at.tag())
 		}
 	}
 	if r.ExpiresAt != 0 {
 		t.expiring++
 		if r.ExpiresAt != oldExpiry { // otherwise the heap has it already
-			t.expect(r.ExpiresAt, hash)
+			t.expect(r.ExpiresAt, k.hash)
 		}
 	}
 }
