@@ -1,0 +1,127 @@
+package node
+
+import "github.com/hessonite/kv/cluster"
+
+// logReader is somebody who may wait for the next entry.
+type logReader struct {
+	wake  chan struct{} // has room for one value
+	place int           // 1 + its index in ring.waiting, or 0; guarded by ring.mu
+}
+
+// await arranges that a reader is woken when something is appended. Further calls before that
+// change nothing: while nothing is written, a reader looks again with every heartbeat. The caller
+// holds mu.
+func (r *ring) await(reader *logReader) {
+	if reader != nil && reader.place == 0 {
+		r.waiting = append(r.waiting, reader)
+		reader.place = len(r.waiting)
+	}
+}
+
+// forget ends the wait of a reader that goes away.
+func (r *ring) forget(reader *logReader) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if reader.place == 0 {
+		return
+	}
+	last := len(r.waiting) - 1
+	other := r.waiting[last]
+	r.waiting[reader.place-1], other.place = other, reader.place
+	r.waiting[last], reader.place = nil, 0
+	r.waiting = r.waiting[:last]
+}
+
+func (r *ring) wake() {
+	if len(r.waiting) == 0 {
+		return // without writing to its line of the cache
+	}
+	for _, w := range r.waiting {
+		w.place = 0
+		select {
+		case w.wake <- struct{}{}:
+		default:
+		}
+	}
+	clear(r.waiting)
+	r.waiting = r.waiting[:0]
+}
+
+// read returns the entries above after, up to about max bytes, and the LSN of the last of them. The
+// bytes are those of the ring. If there are no such entries yet, read returns nil and arranges that
+// the reader, if any, is woken. If they are gone, it returns errBehind.
+func (r *ring) read(after cluster.LSN, max int, reader *logReader) ([]byte, cluster.LSN, error) {
+	r.mu.Lock()
+	if after < r.floor {
+		r.mu.Unlock()
+		return nil, 0, errBehind
+	}
+	if after >= r.shipped {
+		r.await(reader)
+		r.mu.Unlock()
+		return nil, after, nil
+	}
+	c := r.chunkAbove(after)
+	c.lent = true
+	b, last := c.cut(c.seek(after), max, r.shipped)
+	fills := c.fills
+	r.mu.Unlock()
+	fills.wait(after, last)
+	return b, last, nil
+}
+
+// chunkAbove returns the first chunk whose last entry is above after. The caller holds mu.
+func (r *ring) chunkAbove(after cluster.LSN) *chunk {
+	lo, hi := 0, len(r.chunks)
+	for lo < hi {
+		mid := (lo + hi) / 2
+		if r.chunks[mid].last > after {
+			hi = mid
+		} else {
+			lo = mid + 1
+		}
+	}
+	return r.chunks[lo]
+}
+
+// seek returns the offset of the first entry above after.
+func (c *chunk) seek(after cluster.LSN) int {
+	if after <= c.prev {
+		return 0
+	}
+	lo, hi := 0, len(c.marks)
+	for lo < hi { // the last mark at or below after
+		mid := (lo + hi) / 2
+		if c.marks[mid].lsn <= after {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	off := 0
+	if lo > 0 {
+		off = c.marks[lo-1].off
+	}
+	for off < len(c.buf) && entryLSN(c.buf[off:]) <= after {
+		off += entrySize(c.buf[off:])
+	}
+	return off
+}
+
+// cut returns whole entries from the offset off on: at least one, and others up to max bytes and to
+// the LSN limit.
+func (c *chunk) cut(off, max int, limit cluster.LSN) ([]byte, cluster.LSN) {
+	if len(c.buf)-off <= max && c.last <= limit {
+		return c.buf[off:len(c.buf):len(c.buf)], c.last
+	}
+	end, last := off, cluster.LSN(0)
+	for end < len(c.buf) {
+		n := entrySize(c.buf[end:])
+		if end > off && (end+n-off > max || entryLSN(c.buf[end:]) > limit) {
+			break
+		}
+		last = entryLSN(c.buf[end:])
+		end += n
+	}
+	return c.buf[off:end:end], last
+}
