@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -165,9 +164,7 @@ func (n *Node) evictAll(ctx context.Context, r *reign, victims []storage.Victim)
 		n.engine.Lock(shard)
 		bytes, err := n.evictLocked(r, victims[:count], recs)
 		n.engine.Unlock(shard)
-		if errors.Is(err, ErrStorage) {
-			n.fault(err)
-		}
+		n.faultOfStore(err)
 		if err != nil {
 			return 0, err
 		}

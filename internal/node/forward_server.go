@@ -25,9 +25,9 @@ func (n *Node) serveRequests(stream transport.Stream) {
 		out.run(ctx)
 		cancel() // the stream is broken: no other answer would arrive
 	})
-	w := workers{jobs: make(chan transport.Frame), run: func(f transport.Frame) {
-		answer, err := n.answerRequest(ctx, f)
-		f.Release()
+	w := workers{jobs: make(chan job), run: func(j job) {
+		answer, err := n.answerRequest(ctx, j)
+		j.frame.Release()
 		if err != nil {
 			n.log.Warn("a peer sent a malformed request", "peer", stream.Peer().ID, "error", err)
 			stream.Close()
@@ -38,21 +38,22 @@ func (n *Node) serveRequests(stream transport.Stream) {
 			n.served.end()
 		}
 	}}
-	var buf []byte
+	quick := &atOnce{n: n}
 	for {
 		f, err := stream.Recv(ctx)
 		if err != nil {
 			break
 		}
 		n.served.begin()
-		if answer, ok := n.answerAtOnce(ctx, f, &buf); ok {
+		answer, j, ok := quick.try(ctx, f)
+		if ok {
 			f.Release()
 			if !out.send(ctx, nil, answer) {
 				n.served.end()
 			}
 			continue
 		}
-		if !w.give(ctx, &wg, f) {
+		if !w.give(ctx, &wg, j) {
 			n.served.end()
 		}
 	}
@@ -63,11 +64,17 @@ func (n *Node) serveRequests(stream transport.Stream) {
 	}
 }
 
+// job is a request for a worker.
+type job struct {
+	frame    transport.Frame
+	appended *appended // if set, the request must not be carried out again, only answered
+}
+
 // workers carries out the requests of one stream. Some of its goroutines stay and take further
 // requests, because a new goroutine has to grow its stack first.
 type workers struct {
-	jobs chan transport.Frame // unbuffered: a frame is sent only to a worker that waits
-	run  func(transport.Frame)
+	jobs chan job // unbuffered: a job is sent only to a worker that waits
+	run  func(job)
 	n    atomic.Int32
 	// idle counts the workers that wait for a request. The goroutine that gives one of them a
 	// request decrements it, so the worker counts as busy from then on.
@@ -78,9 +85,9 @@ type workers struct {
 const idleWorkers = 32
 
 // give hands a request to a worker. It returns false if ctx has ended.
-func (w *workers) give(ctx context.Context, wg *sync.WaitGroup, f transport.Frame) bool {
+func (w *workers) give(ctx context.Context, wg *sync.WaitGroup, j job) bool {
 	select {
-	case w.jobs <- f:
+	case w.jobs <- j:
 		w.idle.Add(-1)
 		return true
 	default:
@@ -89,12 +96,12 @@ func (w *workers) give(ctx context.Context, wg *sync.WaitGroup, f transport.Fram
 		w.n.Add(1)
 		wg.Go(func() {
 			defer w.n.Add(-1)
-			w.work(ctx, f)
+			w.work(ctx, j)
 		})
 		return true
 	}
 	select {
-	case w.jobs <- f:
+	case w.jobs <- j:
 		w.idle.Add(-1)
 		return true
 	case <-ctx.Done():
@@ -102,15 +109,15 @@ func (w *workers) give(ctx context.Context, wg *sync.WaitGroup, f transport.Fram
 	}
 }
 
-func (w *workers) work(ctx context.Context, f transport.Frame) {
+func (w *workers) work(ctx context.Context, j job) {
 	for {
-		w.run(f)
+		w.run(j)
 		if w.idle.Add(1) > idleWorkers { // enough others are idle
 			w.idle.Add(-1)
 			return
 		}
 		select {
-		case f = <-w.jobs:
+		case j = <-w.jobs:
 		case <-ctx.Done():
 			return
 		}
@@ -176,25 +183,39 @@ func (s *inflight) drain(ctx context.Context) {
 	}
 }
 
+// requestHeader is the head of a request.
+type requestHeader struct {
+	kind    requestKind
+	timeout time.Duration // 0: none
+	view    uint64        // the version by which the sender chose this node
+	id      uint64
+}
+
+func decodeRequestHead(b []byte) (requestHeader, error) {
+	d := decoder{b: b}
+	h := requestHeader{requestKind(d.u8()), time.Duration(d.u64()), d.u64(), d.u64()}
+	return h, d.end()
+}
+
 // answerRequest carries out a forwarded request and returns the answer. It returns an error if the
 // request is malformed.
-func (n *Node) answerRequest(ctx context.Context, f transport.Frame) (transport.Frame, error) {
-	h := decoder{b: f.Head}
-	kind, timeout, version, id := requestKind(h.u8()), time.Duration(h.u64()), h.u64(), h.u64()
-	if err := h.end(); err != nil {
+func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error) {
+	h, err := decodeRequestHead(j.frame.Head)
+	if err != nil {
 		return transport.Frame{}, err
 	}
-	if timeout > 0 {
+	if h.timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
+		ctx, cancel = context.WithTimeout(ctx, h.timeout)
 		defer cancel()
 	}
-	n.catchUp(ctx, version)
-	e := encoder{b: make([]byte, 0, answerRoom)}
-	e.u64(id)
-	d := decoder{b: f.Body}
-	var err error
-	switch {
+	n.catchUp(ctx, h.view)
+	e, d := newAnswer(h.id, 0), decoder{b: j.frame.Body}
+	switch kind, w := h.kind, j.appended; {
+	case w != nil:
+		v, err := n.concludeWrite(ctx, w.reign, w.lsn, w.o, w.err)
+		e.outcome(err)
+		e.version(v)
 	case n.served.refuse.Load():
 		e.outcome(ErrClosed)
 		if kind == reqWrite {
@@ -213,49 +234,23 @@ func (n *Node) answerRequest(ctx context.Context, f transport.Frame) (transport.
 	default:
 		err = fmt.Errorf("%w: request of kind %d", errWire, kind)
 	}
-	return transport.Frame{Head: e.b[:8:8], Body: e.b[8:]}, err
-}
-
-// reuseValue is the largest value buffer that is kept for the next value.
-const reuseValue = 64 << 10
-
-// answerAtOnce answers a read that does not have to wait. This node must serve the slot from
-// memory, and the read must not ask for Linearizable or AtLeast. The goroutine that reads the
-// stream answers such a read itself, which costs less than handing it to a worker. In all other
-// cases, faults included, answerAtOnce returns false, and a worker takes the request. buf is for
-// the value.
-func (n *Node) answerAtOnce(ctx context.Context, f transport.Frame, buf *[]byte) (transport.Frame, bool) {
-	h, d := decoder{b: f.Head}, decoder{b: f.Body}
-	kind, _, version, id := requestKind(h.u8()), h.u64(), h.u64(), h.u64()
-	if kind != reqGet || n.disk != nil || n.served.refuse.Load() || n.routes.Load().version < version {
-		return transport.Frame{}, false
-	}
-	o, key := d.readOptions(), d.bytes()
-	if h.end() != nil || d.end() != nil || checkKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
-		return transport.Frame{}, false
-	}
-	slot, s := cluster.KeySlot(key), n.serving.Load()
-	if s == nil || !s.slots.has(slot) {
-		return transport.Frame{}, false
-	}
-	it, err := n.getHere(ctx, s, slot, key, *buf, o)
-	if err != nil && err != ErrNotFound {
-		return transport.Frame{}, false
-	}
-	if err == nil && cap(it.Value) <= reuseValue {
-		*buf = it.Value[:0]
-	}
-	e := encoder{b: make([]byte, 0, answerRoom+len(it.Value)+answerRoom)}
-	e.u64(id)
-	if e.outcome(err) {
-		it.Key = nil
-		e.item(&it)
-	}
-	return transport.Frame{Head: e.b[:8:8], Body: e.b[8:]}, true
+	return e.answer(), err
 }
 
 // answerRoom is enough for the head and most bodies of an answer.
 const answerRoom = 64
+
+// newAnswer begins the answer to a request, with room for size more bytes.
+func newAnswer(id uint64, size int) encoder {
+	e := encoder{b: make([]byte, 0, answerRoom+size)}
+	e.u64(id)
+	return e
+}
+
+// answer returns what newAnswer has begun, as a frame.
+func (e *encoder) answer() transport.Frame {
+	return transport.Frame{Head: e.b[:8:8], Body: e.b[8:]}
+}
 
 // catchUp waits until this node knows the view by which the sender chose it, but no longer than a
 // lease. Without that wait it might send the request back.

@@ -143,7 +143,7 @@ func FuzzRequest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, head, body []byte) {
 		var answer transport.Frame
 		var err error
-		fuzzFrugal(t, len(head)+len(body), func() { answer, err = n.answerRequest(t.Context(), frame(head, body)) })
+		fuzzFrugal(t, len(head)+len(body), func() { answer, err = n.answerRequest(t.Context(), job{frame: frame(head, body)}) })
 		if err != nil {
 			if !errors.Is(err, errWire) {
 				t.Fatalf("an error of no type: %v", err)

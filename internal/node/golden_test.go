@@ -238,7 +238,7 @@ func goldenRequests(t *testing.T, line func(string, []byte)) {
 		var asked, answered transport.Frame
 		_, _ = goldenAsk(t, x, func(f transport.Frame) transport.Frame {
 			asked = f
-			got, err := server.answerRequest(t.Context(), f)
+			got, err := server.answerRequest(t.Context(), job{frame: f})
 			if err != nil {
 				t.Errorf("%s: %v", x.name, err)
 			}
@@ -319,7 +319,7 @@ func TestGoldenRequests(t *testing.T) {
 		server := goldenServer(t)
 		defer server.Close()
 		for _, x := range goldenExchanges() {
-			f, err := server.answerRequest(t.Context(), frame(was[x.name+", head"], was[x.name+", body"]))
+			f, err := server.answerRequest(t.Context(), job{frame: frame(was[x.name+", head"], was[x.name+", body"])})
 			if err != nil || !bytes.Equal(f.Head, was[x.name+", answer's head"]) || !bytes.Equal(steady(t, server, f.Body), was[x.name+", answer"]) {
 				t.Errorf("%s is answered %x, %x, %v", x.name, f.Head, f.Body, err)
 			}

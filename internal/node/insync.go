@@ -37,6 +37,9 @@ type reign struct {
 	drained atomic.Uint64
 	// writeLimit slows writers down while they are faster than a sync. It is nil otherwise.
 	writeLimit atomic.Pointer[limiter]
+	// inSync is the size of the in-sync set in the view, with this node, and hosts is how many
+	// hosts run its members. They are set under mu. Each write may read them, without it.
+	inSync, hosts atomic.Int32
 
 	durable bool // records count as held by this node only once its store has committed them
 
@@ -46,8 +49,6 @@ type reign struct {
 	required map[cluster.MemberID]*required // without this node
 	outrun   map[cluster.MemberID]int64     // see outran
 	gone     map[cluster.MemberID]bool      // members that are gone; see rollCall
-	inSync   int                            // size of the in-sync set in the view, with this node
-	hosts    int                            // that run the members of that set
 	slowFor  *session                       // the session that writeLimit is for; nil without one
 	waiters  waitHeap                       // requests that wait for the commit point
 	spare    sync.Pool                      // of *waiter
@@ -72,7 +73,9 @@ type required struct {
 	repeated bool // proposed on that version before, with an unknown outcome
 }
 
-func newReign(group cluster.Group, self cluster.MemberID, r *ring, durable bool, now time.Time) *reign {
+func newReign(
+	group cluster.Group, self cluster.MemberID, r *ring, durable bool, now time.Time,
+) *reign {
 	_, end := r.bounds()
 	g := &reign{
 		inherited: end, durable: durable, own: end, group: group.ID, epoch: group.Epoch,
@@ -90,14 +93,16 @@ func (g *reign) observe(group cluster.Group, now time.Time) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.inSync, g.hosts = 0, hostsInSync(group)
+	// A write must never count more members than it has waited for. So the figures fall before the
+	// commit point moves, and rise afterwards.
+	size, hosts := int32(len(group.InSync())), int32(hostsInSync(group))
+	g.inSync.Store(min(size, g.inSync.Load()))
+	g.hosts.Store(min(hosts, g.hosts.Load()))
+	defer g.inSync.Store(size)
+	defer g.hosts.Store(hosts)
 	seen := map[cluster.MemberID]bool{}
 	for _, m := range group.Members {
-		if !m.InSync {
-			continue
-		}
-		g.inSync++
-		if m.MemberID == g.self {
+		if !m.InSync || m.MemberID == g.self {
 			continue
 		}
 		seen[m.MemberID] = true
@@ -273,7 +278,7 @@ func (g *reign) isGone(id cluster.MemberID) bool {
 func (g *reign) expects() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.inSync > 1 || len(g.gone) > 0
+	return g.inSync.Load() > 1 || len(g.gone) > 0
 }
 
 // laggards returns the required members that hold up the commit point: those that lack some of the

@@ -8,9 +8,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know of
-// a new member before this node does: its Join may have returned already. So while the outcome of
-// its entry is unknown here, enoughMembers waits, but no longer than a lease.
+// enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know
+// of a new member before this node does: its Join may have returned already. So while the outcome
+// of its entry is unknown here, enoughMembers waits, but no longer than a lease.
 func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 	need := n.cfg.MinInSync
 	if need <= 1 || n.copies(r) >= need {
@@ -30,7 +30,8 @@ func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 	case over(n.state.Load()):
 		return both(ErrNoOwner, errGateClosed) // the request goes to the next primary
 	case has < need:
-		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync", ErrNotEnoughReplicas, has, need)
+		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync",
+			ErrNotEnoughReplicas, has, need)
 	}
 	return nil
 }
@@ -41,9 +42,7 @@ func (n *Node) copies(r *reign) int {
 	if !n.cfg.Hosted {
 		return r.members()
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.hosts
+	return int(r.hosts.Load())
 }
 
 func hostsInSync(g cluster.Group) int {
@@ -55,11 +54,7 @@ func hostsInSync(g cluster.Group) int {
 }
 
 // members returns the size of the in-sync set that the view shows.
-func (g *reign) members() int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.inSync
-}
+func (g *reign) members() int { return int(g.inSync.Load()) }
 
 // entering reports whether a member's entry was proposed, and the view does not show the outcome
 // yet.

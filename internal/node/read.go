@@ -221,9 +221,7 @@ func (n *Node) expire(
 	n.engine.Lock(shard)
 	defer func() {
 		n.engine.Unlock(shard)
-		if errors.Is(err, ErrStorage) {
-			n.fault(err)
-		}
+		n.faultOfStore(err)
 	}()
 	cur, ok := n.engine.Current(slot, key)
 	if !ok || cur.Tombstone {

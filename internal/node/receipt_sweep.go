@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -69,9 +68,7 @@ func (n *Node) raiseCutoffs(ctx context.Context, s *ownership, due []storage.Due
 			continue
 		}
 		lsn, err := n.raiseCutoff(s.reign, d)
-		if errors.Is(err, ErrStorage) {
-			n.fault(err)
-		}
+		n.faultOfStore(err)
 		if err != nil {
 			return
 		}

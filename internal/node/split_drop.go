@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -164,9 +163,7 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 	shards.each(n.engine.Lock)
 	lsn, dropped, err := d.writeLocked(v, c, recs)
 	shards.each(n.engine.Unlock)
-	if errors.Is(err, ErrStorage) {
-		n.fault(err)
-	}
+	n.faultOfStore(err)
 	if err == nil && !dropped.IsEmpty() {
 		n.log.Info("shards that another group has taken up were dropped", "slots", dropped.String())
 	}

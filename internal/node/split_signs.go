@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -165,9 +164,7 @@ func (n *Node) clearSigned(
 	shards.each(n.engine.Lock)
 	lsn, err := n.applyLocked(r, recs)
 	shards.each(n.engine.Unlock)
-	if errors.Is(err, ErrStorage) {
-		n.fault(err)
-	}
+	n.faultOfStore(err)
 	if err != nil {
 		return signed, err
 	}

@@ -119,8 +119,8 @@ func batchCost(key, value []byte) int {
 	return len(key) + len(value)
 }
 
-// checkSize returns ErrTooLarge if so many operations are too much for one entry of the log. total is
-// their cost, and encoded what they take in a frame.
+// checkSize returns ErrTooLarge if so many operations are too much for one entry of the log. total
+// is their cost, and encoded what they take in a frame.
 func checkSize(ops, total, encoded int) error {
 	if encoded > maxEntry {
 		return fmt.Errorf("%w: operations of %d bytes in all, at most %d",
@@ -132,8 +132,8 @@ func checkSize(ops, total, encoded int) error {
 	return nil
 }
 
-// checkRecords is checkSize for the records that operations have led to. They may be larger than the
-// operations: a new expiry is written together with the value that the key holds.
+// checkRecords is checkSize for the records that operations have led to. They may be larger than
+// the operations: a new expiry is written together with the value that the key holds.
 func checkRecords(recs []record.Record, room int) error {
 	total, encoded := 0, entryHeader+room
 	for i := range recs {
@@ -191,6 +191,11 @@ func newIn(ops []Op, q *Request) string {
 
 // deliver brings a write to its primary. It tries again only while it knows that nothing happened.
 func (n *Node) deliver(ctx context.Context, ops []Op, o WriteOptions) (cluster.Version, error) {
+	if s := n.serving.Load(); isPlain(ops, o) && n.takesPlainWrites(s) && ctx.Err() == nil {
+		if lsn, failed := n.appendPlain(s, &ops[0]); lsn > 0 {
+			return n.concludeWrite(ctx, s.reign, lsn, o, failed)
+		}
+	}
 	for p := n.newRequestRetry(o.hops); ; {
 		v, err := n.tryWrite(ctx, &p, ops, o)
 		if err == nil {
@@ -314,18 +319,10 @@ func (n *Node) writeHere(
 	sc.request = nil
 	scratchPool.Put(sc)
 	switch {
-	case err == nil && lsn > 0:
-		v, err := n.confirmWritten(ctx, r, lsn, o)
-		if err != nil {
-			err = n.outlastFence(ctx, r, lsn, o, err)
-		}
-		return v, err
+	case lsn > 0:
+		return n.concludeWrite(ctx, r, lsn, o, err)
 	case err == nil:
 		return n.confirmUnchanged(ctx, r, seen, o)
-	case lsn > 0:
-		// The entry is in the log, and replicas may have it, but this node's store could not apply
-		// it.
-		return r.version(lsn), both(ErrUnconfirmed, err)
 	case isRefusal(err):
 		// This answer tells what a key holds, or that it holds nothing. So it has to be as reliable
 		// as a linearizable read.
@@ -338,8 +335,23 @@ func (n *Node) writeHere(
 	return cluster.Version{}, err
 }
 
-// confirmUnchanged answers a write that had nothing to append: it changes nothing, or an earlier try
-// has done it. The version is that of the newest record that was looked at.
+// concludeWrite answers a write that is in the log at lsn. failed is the error of this node's store
+// if that could not apply it. Replicas may have the write all the same.
+func (n *Node) concludeWrite(
+	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions, failed error,
+) (cluster.Version, error) {
+	if failed != nil {
+		return r.version(lsn), both(ErrUnconfirmed, failed)
+	}
+	v, err := n.confirmWritten(ctx, r, lsn, o)
+	if err != nil {
+		err = n.outlastFence(ctx, r, lsn, o, err)
+	}
+	return v, err
+}
+
+// confirmUnchanged answers a write that had nothing to append: it changes nothing, or an earlier
+// try has done it. The version is that of the newest record that was looked at.
 func (n *Node) confirmUnchanged(
 	ctx context.Context, r *reign, seen cluster.LSN, o WriteOptions,
 ) (v cluster.Version, err error) {

@@ -32,10 +32,15 @@ func (n *Node) appendOnce(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LS
 		lsn, seen, err = n.appendLocked(r, ops, sc)
 		m.each(n.engine.Unlock)
 	}
+	n.faultOfStore(err)
+	return lsn, seen, err
+}
+
+// faultOfStore fails the node if a write has failed in its store. The caller holds no shard's lock.
+func (n *Node) faultOfStore(err error) {
 	if errors.Is(err, ErrStorage) {
 		n.fault(err)
 	}
-	return lsn, seen, err
 }
 
 func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {

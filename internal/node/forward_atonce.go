@@ -1,0 +1,105 @@
+package node
+
+import (
+	"context"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/transport"
+)
+
+// A request that need not wait is carried out by the goroutine that reads its stream. That costs
+// less than handing it to a worker, and the answers to requests that came together leave together.
+// This goroutine must never wait for another node, because all requests of the peer would wait
+// too. So in every other case, faults included, a worker takes the request.
+
+// quickValue is the largest value that is written at once, and the largest buffer that is kept for
+// the next read.
+const quickValue = 64 << 10
+
+// atOnce holds the memory that the quick requests of one stream share.
+type atOnce struct {
+	n     *Node
+	value []byte
+}
+
+// try returns the answer to a request, or else the job that a worker has to do for it.
+func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, job, bool) {
+	n, j := a.n, job{frame: f}
+	h, err := decodeRequestHead(f.Head)
+	s := n.serving.Load()
+	if err != nil || s == nil || n.disk != nil || n.served.refuse.Load() ||
+		n.routes.Load().version < h.view {
+		return transport.Frame{}, j, false
+	}
+	var e encoder
+	switch d := (decoder{b: f.Body}); h.kind {
+	case reqGet:
+		e = a.get(ctx, s, h.id, &d)
+	case reqWrite:
+		e, j.appended = a.set(ctx, s, h.id, &d)
+	}
+	if e.b == nil {
+		return transport.Frame{}, j, false
+	}
+	return e.answer(), job{}, true
+}
+
+// get answers a read of a slot that this node serves, unless it asks for Linearizable or AtLeast.
+func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *decoder) (e encoder) {
+	o, key := d.readOptions(), d.bytes()
+	if d.end() != nil || checkKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
+		return e
+	}
+	slot := cluster.KeySlot(key)
+	if !s.slots.has(slot) {
+		return e
+	}
+	it, err := a.n.getHere(ctx, s, slot, key, a.value, o)
+	if err != nil && err != ErrNotFound {
+		return e
+	}
+	if err == nil && cap(it.Value) <= quickValue {
+		a.value = it.Value[:0]
+	}
+	e = newAnswer(id, len(it.Value)+answerRoom)
+	if e.outcome(err) {
+		it.Key = nil
+		e.item(&it)
+	}
+	return e
+}
+
+// appended is a write that is in the log, and could not be answered at once after all.
+type appended struct {
+	reign *reign
+	lsn   cluster.LSN
+	o     WriteOptions
+	err   error // of the store
+}
+
+// set carries out a plain write that no replica has to acknowledge. If it returns neither an answer
+// nor what it has appended, nothing has happened.
+func (a *atOnce) set(
+	ctx context.Context, s *ownership, id uint64, d *decoder,
+) (e encoder, w *appended) {
+	n, r := a.n, s.reign
+	o := WriteOptions{Local: d.bool(), hops: d.u8()}
+	if !o.Local && !r.solo.Load() || len(d.b) > quickValue || !n.takesPlainWrites(s) {
+		return e, nil
+	}
+	ops := d.ops()
+	if d.end() != nil || !isPlain(ops, o) || o.hops == 0 || checkOps(ops, 0) != nil {
+		return e, nil
+	}
+	lsn, err := n.appendPlain(s, &ops[0])
+	if lsn == 0 {
+		return e, nil
+	}
+	if err != nil || !o.Local && !r.solo.Load() || !n.hasLease(r) || n.stillEnough(r, o) != nil {
+		return e, &appended{r, lsn, o, err}
+	}
+	e = newAnswer(id, 0)
+	e.outcome(nil)
+	e.version(r.version(lsn))
+	return e, nil
+}

@@ -1,0 +1,44 @@
+package node
+
+import "github.com/hessonite/kv/cluster"
+
+// Most writes are one Set without a condition or an ID. In memory, such a write takes a short path
+// into the log, unless something would hold it up. It passes the same gate as any other, and is
+// confirmed in the same way (concludeWrite).
+
+// isPlain reports whether a write can take the short path.
+func isPlain(ops []Op, o WriteOptions) bool {
+	return len(ops) == 1 && ops[0].blind() && o.Request == nil
+}
+
+// takesPlainWrites reports whether a plain write would be appended without a wait. s may be nil.
+func (n *Node) takesPlainWrites(s *ownership) bool {
+	return s != nil && s.write && n.disk == nil && s.reign.writeLimit.Load() == nil &&
+		!n.evict.starved.Load() && (n.cfg.MinInSync <= 1 || n.copies(s.reign) >= n.cfg.MinInSync)
+}
+
+// appendPlain appends and applies a plain write that checkOps has accepted. If it returns no LSN,
+// nothing has happened, and the long path has to find out why. The error is that of the store.
+func (n *Node) appendPlain(s *ownership, op *Op) (lsn cluster.LSN, failed error) {
+	if !s.writable.has(op.slot) {
+		return 0, nil
+	}
+	sc := scratchPool.Get().(*scratch)
+	rec := &sc.one[0]
+	rec.Slot, rec.Key, rec.Value = op.slot, op.Key, op.Value
+	rec.ExpiresAt, rec.Evictable = op.ExpiresAt, op.Evictable
+	shard := op.slot.Shard()
+	n.engine.Lock(shard)
+	if op.ExpiresAt == 0 && op.TTL != 0 {
+		rec.ExpiresAt = n.wall() + op.TTL
+	}
+	if size := rec.Size(); n.serving.Load() == s && n.engine.Reserve(size) == nil {
+		lsn, failed = n.commitLocked(s.reign, sc.one[:])
+		n.engine.Release(size)
+	}
+	n.engine.Unlock(shard)
+	sc.reset()
+	scratchPool.Put(sc)
+	n.faultOfStore(failed)
+	return lsn, failed
+}
