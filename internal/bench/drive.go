@@ -3,9 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"math/bits"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -25,13 +27,18 @@ type drive struct {
 
 // hand is what one goroutine of a drive works with. The buffers are for op to reuse.
 type hand struct {
-	ctx           context.Context // its own, as a request has: a channel that all wait on would be a lock that they share
+	// ctx is its own, as a request's is: a channel that all wait on would be a lock that they share.
+	ctx           context.Context
 	worker        int
 	rnd           *rand.Rand
 	key, val, out []byte
 	slow          latencies
 	did           int
 }
+
+// varied is the size of a value that stands for values of 90 to 110 bytes. Then an overwrite hardly
+// ever fits the place of the old value.
+const varied = -1
 
 // someKey is one of so many keys, in the buffer for it.
 func (h *hand) someKey(keys int) []byte {
@@ -41,6 +48,9 @@ func (h *hand) someKey(keys int) []byte {
 
 // value is a value that differs from the one before, in the buffer for it.
 func (h *hand) value(size, i int) []byte {
+	if size == varied {
+		return h.value(110, i)[:90+h.rnd.IntN(21)]
+	}
 	if len(h.val) != size {
 		h.val = value(size)
 	}
@@ -61,7 +71,7 @@ func (d drive) run(ctx context.Context) (figures, error) {
 	var next atomic.Int64
 	var all sync.WaitGroup
 	var began time.Time
-	gate, cpu := make(chan struct{}), cpuSeconds()
+	gate, cpu, queued := make(chan struct{}), cpuSeconds(), queuedSeconds()
 	for _, h := range hands {
 		all.Go(func() {
 			<-gate
@@ -81,7 +91,12 @@ func (d drive) run(ctx context.Context) (figures, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	return d.figures(hands, took, cpu, &before, &after), nil
+	f := d.figures(hands, took, cpu, &before, &after)
+	if cpu > 0 && !d.untimed {
+		f["busy cores"] = cpu / took.Seconds()
+		f["queued threads"] = (queuedSeconds() - queued) / took.Seconds()
+	}
+	return f, nil
 }
 
 func (d *drive) figures(hands []*hand, took time.Duration, cpu float64, before, after *runtime.MemStats) figures {
@@ -124,6 +139,20 @@ func cpuSeconds() float64 {
 		return 0
 	}
 	return (user + system) / 100
+}
+
+// queuedSeconds is how long threads of this process were ready to run while the kernel gave them no
+// core; 0 where that cannot be read.
+func queuedSeconds() (sum float64) {
+	files, _ := filepath.Glob("/proc/self/task/*/schedstat")
+	for _, file := range files {
+		var ran, queued float64
+		if b, err := os.ReadFile(file); err == nil {
+			_, _ = fmt.Sscan(string(b), &ran, &queued)
+		}
+		sum += queued / 1e9
+	}
+	return sum
 }
 
 // work takes operations a part at a time: a counter that is asked for each would be what is

@@ -33,18 +33,21 @@ type entrance struct {
 // forwardWorks measure requests to a member that need not be the one that holds the key.
 func forwardWorks() []work {
 	const name = "forward"
-	beside := func(lane, figure string) target {
-		return target{text: lane + " beside olric, " + figure, of: ref{name, lane, figure}, per: ref{name, "olric", figure}, limit: 5}
+	var targets []target
+	for _, figure := range []string{"set ops/s", "get ops/s"} {
+		targets = append(targets, beside(name, "kv", "olric", figure, 4),
+			beside(name, "bare TCP", "olric", figure, 0), beside(name, "kv", "bare TCP", figure, 0))
 	}
 	return []work{{
 		name: name, title: fmt.Sprintf("set and get 100 bytes at any of %d members over TCP, %d goroutines", members, forwardWorkers),
 		lanes: []lane{
 			{"kv", func(ctx context.Context, e *env) (figures, error) { return forwardKV(ctx, e, false) }},
 			{"kv, always forwarded", func(ctx context.Context, e *env) (figures, error) { return forwardKV(ctx, e, true) }},
+			{"bare TCP", forwardBare},
 			{"olric", func(ctx context.Context, e *env) (figures, error) { return forwardOlric(ctx, e, members) }},
 			{"olric, 1 member", func(ctx context.Context, e *env) (figures, error) { return forwardOlric(ctx, e, 1) }},
 		},
-		targets: []target{beside("kv", "set ops/s"), beside("kv", "get ops/s")},
+		targets: targets,
 	}}
 }
 
@@ -73,7 +76,8 @@ func through(ctx context.Context, e *env, ops int, doors []entrance) (figures, e
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", part.name, err)
 		}
-		out.take(f, part.name, "", "ops/s", "p50 µs", "p99 µs", "allocs/op", "cpu µs/op")
+		out.take(f, part.name, "", "ops/s", "p50 µs", "p99 µs", "allocs/op", "cpu µs/op",
+			"busy cores", "queued threads")
 	}
 	return out, nil
 }

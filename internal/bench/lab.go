@@ -38,6 +38,12 @@ type target struct {
 	onlyTells bool // the ratio is told; nothing is wanted of it
 }
 
+// beside compares a figure of two lanes of a work. A limit of 0 wants nothing of the ratio.
+func beside(work, lane, other, figure string, limit float64) target {
+	return target{text: lane + " beside " + other, limit: limit, onlyTells: limit == 0,
+		of: ref{work, lane, figure}, per: ref{work, other, figure}}
+}
+
 // ref names a figure: of a lane of a work.
 type ref struct{ work, lane, figure string }
 

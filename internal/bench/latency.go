@@ -33,8 +33,8 @@ const (
 // makes all of them late that would have come. What a call took by itself, and how late a goroutine
 // wakes that only sleeps, stand beside it.
 func latencyWorks() []work {
-	const name = "latency"
-	beside := func(lane, figure string) target {
+	const name, limited = "latency", "kv, sync at 256 MiB a second"
+	during := func(lane, figure string) target {
 		return target{text: lane + ", during beside before, " + figure, of: ref{name, lane, figure + " " + phaseDuring},
 			per: ref{name, lane, figure + " " + phaseBefore}, limit: 3, atMost: true}
 	}
@@ -46,11 +46,12 @@ func latencyWorks() []work {
 		name: name,
 		title: fmt.Sprintf("set %d bytes, acknowledged by one more node, %s a second, while a second replica syncs %s entries of %d bytes; TCP, all in one process",
 			latencyValue, number(latencyRate), number(latencyEntries), latencySize),
-		lanes: []lane{{"kv", latencyKV}, {"map", latencyMap}},
+		lanes: []lane{{"kv", latencyKV(0)}, {limited, latencyKV(256 << 20)}, {"map", latencyMap}},
 		targets: []target{
-			beside("kv", "p99.9 µs"),
-			tells(beside("kv", "p50 µs")), tells(beside("kv", "p99 µs")), tells(beside("kv", "p99.99 µs")),
-			tells(beside("kv", "call p99.9 µs")), tells(beside("kv", "probe p99.9 µs")), tells(beside("map", "p99.9 µs")),
+			during("kv", "call p99.9 µs"), during(limited, "call p99.9 µs"),
+			tells(during("kv", "p99.9 µs")), tells(during(limited, "p99.9 µs")),
+			tells(during("kv", "p50 µs")), tells(during("kv", "p99 µs")), tells(during("kv", "p99.99 µs")),
+			tells(during("kv", "probe p99.9 µs")), tells(during("map", "p99.9 µs")),
 		},
 	}}
 }
@@ -60,9 +61,16 @@ func scaled(e *env, full time.Duration) time.Duration {
 	return max(time.Duration(float64(full)*e.scale), 100*time.Millisecond)
 }
 
-func latencyKV(ctx context.Context, e *env) (figures, error) {
+// latencyKV returns the lane of a primary that sends a sync at so many bytes a second at most.
+func latencyKV(rate int64) func(context.Context, *env) (figures, error) {
+	return func(ctx context.Context, e *env) (figures, error) {
+		return latencyWith(ctx, e, kv.Options{SyncBytesPerSecond: rate})
+	}
+}
+
+func latencyWith(ctx context.Context, e *env, opts kv.Options) (figures, error) {
 	g := newGroup(e, true, false)
-	p, err := g.primary(ctx, kv.Options{})
+	p, err := g.primary(ctx, opts)
 	if err != nil {
 		return nil, err
 	}

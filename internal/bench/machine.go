@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"time"
 )
 
@@ -74,6 +76,14 @@ func memoryCopy(_ context.Context, e *env) (figures, error) {
 		total += copy(dst, src)
 	}
 	return figures{"bytes/s": float64(total) / time.Since(began).Seconds()}, nil
+}
+
+// secondTouch is firstTouch after as much memory has been taken, as a primary takes it before its
+// replica does. A virtual machine may have to ask its host for what comes next.
+func secondTouch(ctx context.Context, e *env) (figures, error) {
+	held := bytes.Repeat([]byte{1}, e.n(copyBytes))
+	defer runtime.KeepAlive(held)
+	return firstTouch(ctx, e)
 }
 
 // firstTouch writes to fresh memory, a block at a time.

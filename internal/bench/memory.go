@@ -29,8 +29,9 @@ func memoryWork() work {
 		name:  name,
 		title: fmt.Sprintf("memory of %s entries of %d bytes after %s random overwrites", number(memoryKeys), memorySize, number(memoryWrites)),
 		lanes: []lane{
-			{"kv", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, random) }},
-			{"kv, skewed", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, skewed) }},
+			{"kv", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, random, memorySize) }},
+			{"kv, skewed", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, skewed, memorySize) }},
+			{"kv, 90 to 110 bytes", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, random, varied) }},
 			{"map", func(ctx context.Context, e *env) (figures, error) { return memoryMap(ctx, e, random) }},
 			{"redis", memoryRedis},
 		},
@@ -38,6 +39,7 @@ func memoryWork() work {
 			{text: "kv beside redis", of: ref{name, "kv", "bytes/entry"}, per: ref{name, "redis", "bytes/entry"}, limit: 1, atMost: true},
 			{text: fmt.Sprintf("kv, %v after the last write, beside redis", memoryRest),
 				of: ref{name, "kv", "bytes/entry at rest"}, per: ref{name, "redis", "bytes/entry"}, limit: 1, atMost: true},
+			beside(name, "kv, 90 to 110 bytes", "redis", "bytes/entry", 0),
 			{text: "kv beside a map", of: ref{name, "kv", "bytes/entry"}, per: ref{name, "map", "bytes/entry"}, onlyTells: true},
 			{text: "kv, skewed beside random", of: ref{name, "kv, skewed", "bytes/entry"}, per: ref{name, "kv", "bytes/entry"}, onlyTells: true},
 		},
@@ -75,27 +77,27 @@ func (b held) since(keys int) figures {
 }
 
 // overwritten writes each key once, and then some of them again and again.
-func overwritten(ctx context.Context, e *env, keys int, choose chooser, set setter, filled func()) error {
-	if err := fill(ctx, keys, memorySize, memoryWorkers, set); err != nil {
+func overwritten(ctx context.Context, e *env, keys, size int, choose chooser, set setter, filled func()) error {
+	if err := fill(ctx, keys, size, memoryWorkers, set); err != nil {
 		return err
 	}
 	filled()
 	next := choose(keys)
 	_, err := drive{workers: memoryWorkers, ops: e.n(memoryWrites), untimed: true, op: func(h *hand, i int) error {
 		h.key = key(h.key, next(h))
-		return set(h.ctx, h.key, h.value(memorySize, i))
+		return set(h.ctx, h.key, h.value(size, i))
 	}}.run(ctx)
 	return err
 }
 
-func memoryKV(ctx context.Context, e *env, choose chooser) (figures, error) {
+func memoryKV(ctx context.Context, e *env, choose chooser, size int) (figures, error) {
 	before, keys := holds(), e.n(memoryKeys)
 	n, err := openAlone(ctx, e)
 	if err != nil {
 		return nil, err
 	}
 	var filled kv.Status
-	err = overwritten(ctx, e, keys, choose, func(ctx context.Context, k, v []byte) error { return n.Set(ctx, k, v) }, func() { filled = n.Status() })
+	err = overwritten(ctx, e, keys, size, choose, func(ctx context.Context, k, v []byte) error { return n.Set(ctx, k, v) }, func() { filled = n.Status() })
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +136,7 @@ func memoryMap(ctx context.Context, e *env, choose chooser) (figures, error) {
 	before, keys := holds(), e.n(memoryKeys)
 	m := newShardedMap()
 	set := func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil }
-	if err := overwritten(ctx, e, keys, choose, set, func() {}); err != nil {
+	if err := overwritten(ctx, e, keys, memorySize, choose, set, func() {}); err != nil {
 		return nil, err
 	}
 	f := before.since(keys)

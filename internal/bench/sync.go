@@ -12,6 +12,8 @@ import (
 const (
 	peakFigure      = "peak memory bytes" // resident, of the process with both nodes
 	twoCopiesFigure = "two copies bytes"  // of keys and values
+	// leastFigure is the program by itself, one log, and two copies of records and full indexes.
+	leastFigure = "least memory bytes"
 )
 
 // syncWorks measure full syncs, from the order to replicate until the replica follows.
@@ -32,7 +34,14 @@ func syncWorks() []work {
 				{text: "in process beside TCP", of: ref{s.name, "kv in process", "entries/s"}, per: ref{s.name, "kv TCP", "entries/s"}, limit: 1.3},
 				{text: "peak memory of both nodes, beside two copies of the data", of: ref{s.name, "kv TCP", peakFigure},
 					per: ref{s.name, "kv TCP", twoCopiesFigure}, limit: 1.3, atMost: true},
+				{text: "the same, beside the least that the formats allow", onlyTells: true,
+					of: ref{s.name, "kv TCP", peakFigure}, per: ref{s.name, "kv TCP", leastFigure}},
 			},
+		}
+		if s.size == 1024 {
+			w.lanes = append(w.lanes, lane{"first touch", secondTouch})
+			w.targets = append(w.targets, beside(s.name, "kv TCP", "first touch", "bytes/s", 0.85),
+				beside(s.name, "first touch", "redis", "bytes/s", 0))
 		}
 		out = append(out, w)
 	}
@@ -40,6 +49,7 @@ func syncWorks() []work {
 }
 
 func syncKV(ctx context.Context, e *env, tcp bool, entries, size int) (figures, error) {
+	program := procStatus("self", "VmRSS")
 	g := newGroup(e, tcp, false)
 	p, err := g.primary(ctx, kv.Options{})
 	if err != nil {
@@ -64,8 +74,11 @@ func syncKV(ctx context.Context, e *env, tcp bool, entries, size int) (figures, 
 		return nil, fmt.Errorf("the replica holds %d entries of %d", s.Keys, entries)
 	}
 	data := float64(entries * (17 + size))
+	const header, index = 16, 8 * 8.0 / 7
+	least := program + float64(p.Status().LogBytes) + 2*(data+float64(entries)*(header+index))
 	return figures{
-		"seconds": took, "entries/s": float64(entries) / took, "bytes/s": data / took,
+		leastFigure: least,
+		"seconds":   took, "entries/s": float64(entries) / took, "bytes/s": data / took,
 		"peak memory/data": peakRSS() / data, peakFigure: peakRSS(), twoCopiesFigure: 2 * data, "install pause ms": s.InstallPause.Seconds() * 1e3,
 	}, nil
 }

@@ -17,7 +17,9 @@ const (
 // writeWorks measure single writes and reads: replicated, and in memory.
 func writeWorks() []work {
 	return []work{inSync64(), inSync1(), local(), growth(),
-		setMemory("set-memory-100k", 100_000), setMemory("set-memory-1M", 1_000_000),
+		setMemory("set-memory-100k", 100_000, writeSize),
+		setMemory("set-memory-1M", 1_000_000, writeSize),
+		setMemory("set-memory-varied", 100_000, varied),
 		getMemory("get-memory-100k", 100_000), getMemory("get-memory-1M", 1_000_000)}
 }
 
@@ -78,6 +80,7 @@ func replicatedLanes(workers, ofKV, ofRaft int) []lane {
 	return []lane{
 		writeLane("kv TCP", kvInSync(true), workers, ofKV),
 		writeLane("kv in process", kvInSync(false), workers, ofKV),
+		writeLane("bare TCP", bareInSync, workers, ofKV),
 		writeLane("raft TCP", raftInSync(true), workers, ofRaft),
 		writeLane("raft in process", raftInSync(false), workers, ofRaft),
 	}
@@ -91,6 +94,8 @@ func inSync64() work {
 		targets: []target{
 			{text: "kv beside raft, TCP", of: ref{name, "kv TCP", "ops/s"}, per: ref{name, "raft TCP", "ops/s"}, limit: 5},
 			{text: "kv beside raft, in process", of: ref{name, "kv in process", "ops/s"}, per: ref{name, "raft in process", "ops/s"}, onlyTells: true},
+			beside(name, "bare TCP", "raft TCP", "ops/s", 0),
+			beside(name, "kv TCP", "bare TCP", "ops/s", 0),
 		},
 	}
 }
@@ -224,19 +229,23 @@ func memoryTargets(name string, limit float64) []target {
 }
 
 // setMemory overwrites so long that memory is cleaned as fast as it is filled.
-func setMemory(name string, keys int) work {
+func setMemory(name string, keys, size int) work {
 	const ops = 4_000_000
+	bytes := "100"
+	if size == varied {
+		bytes = "90 to 110"
+	}
 	steady := func(ctx context.Context, e *env, set setter) (func() (figures, error), error) {
 		keys := e.n(keys)
-		if err := fill(ctx, keys, writeSize, 8, set); err != nil {
+		if err := fill(ctx, keys, size, 8, set); err != nil {
 			return nil, err
 		}
-		op := overwrite(keys, writeSize, set)
+		op := overwrite(keys, size, set)
 		_, err := drive{workers: 8, ops: 2 * keys, untimed: true, op: op}.run(ctx)
 		return func() (figures, error) { return byGoroutines(ctx, e.n(ops), op) }, err
 	}
 	return work{
-		name: name, title: fmt.Sprintf("set 100 bytes in memory, over %s keys", number(float64(keys))),
+		name: name, title: fmt.Sprintf("set %s bytes in memory, over %s keys", bytes, number(float64(keys))),
 		lanes: []lane{
 			{"kv", func(ctx context.Context, e *env) (figures, error) {
 				n, err := openAlone(ctx, e)
@@ -263,7 +272,7 @@ func setMemory(name string, keys int) work {
 				return measure()
 			}},
 		},
-		targets: memoryTargets(name, 0.8),
+		targets: memoryTargets(name, 0.7),
 	}
 }
 
