@@ -140,8 +140,8 @@ type Settler interface {
 	// nothing once all is free. One goroutine at a time calls it, now and then. From what was
 	// written since the last call, the engine sees whether there is time for it.
 	Settle() error
-	// Squeeze frees dead data, whatever that costs, until size bytes can be reserved. It returns false
-	// if there is not enough.
+	// Squeeze frees dead data, whatever that costs, until size bytes can be reserved. It returns
+	// false if there is not enough.
 	Squeeze(size int) (ok bool, err error)
 }
 
