@@ -27,7 +27,8 @@ type drive struct {
 
 // hand is what one goroutine of a drive works with. The buffers are for op to reuse.
 type hand struct {
-	// ctx is its own, as a request's is: a channel that all wait on would be a lock that they share.
+	// ctx is its own, as a request's is: a channel that all wait on would be a lock that they
+	// share.
 	ctx           context.Context
 	worker        int
 	rnd           *rand.Rand
@@ -99,7 +100,9 @@ func (d drive) run(ctx context.Context) (figures, error) {
 	return f, nil
 }
 
-func (d *drive) figures(hands []*hand, took time.Duration, cpu float64, before, after *runtime.MemStats) figures {
+func (d *drive) figures(
+	hands []*hand, took time.Duration, cpu float64, before, after *runtime.MemStats,
+) figures {
 	var slow latencies
 	ops := 0
 	for _, h := range hands {
@@ -115,7 +118,8 @@ func (d *drive) figures(hands []*hand, took time.Duration, cpu float64, before, 
 		f["cpu µs/op"] = cpu * 1e6 / float64(ops)
 	}
 	if !d.untimed {
-		f["p50 µs"], f["p99 µs"], f["p99.9 µs"] = slow.micros(0.5), slow.micros(0.99), slow.micros(0.999)
+		f["p50 µs"], f["p99 µs"] = slow.micros(0.5), slow.micros(0.99)
+		f["p99.9 µs"] = slow.micros(0.999)
 		f["max µs"] = float64(slow.max) / 1e3
 	}
 	return f

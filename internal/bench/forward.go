@@ -39,13 +39,23 @@ func forwardWorks() []work {
 			beside(name, "bare TCP", "olric", figure, 0), beside(name, "kv", "bare TCP", figure, 0))
 	}
 	return []work{{
-		name: name, title: fmt.Sprintf("set and get 100 bytes at any of %d members over TCP, %d goroutines", members, forwardWorkers),
+		name: name,
+		title: fmt.Sprintf("set and get 100 bytes at any of %d members over TCP, %d goroutines",
+			members, forwardWorkers),
 		lanes: []lane{
-			{"kv", func(ctx context.Context, e *env) (figures, error) { return forwardKV(ctx, e, false) }},
-			{"kv, always forwarded", func(ctx context.Context, e *env) (figures, error) { return forwardKV(ctx, e, true) }},
+			{"kv", func(ctx context.Context, e *env) (figures, error) {
+				return forwardKV(ctx, e, false)
+			}},
+			{"kv, always forwarded", func(ctx context.Context, e *env) (figures, error) {
+				return forwardKV(ctx, e, true)
+			}},
 			{"bare TCP", forwardBare},
-			{"olric", func(ctx context.Context, e *env) (figures, error) { return forwardOlric(ctx, e, members) }},
-			{"olric, 1 member", func(ctx context.Context, e *env) (figures, error) { return forwardOlric(ctx, e, 1) }},
+			{"olric", func(ctx context.Context, e *env) (figures, error) {
+				return forwardOlric(ctx, e, members)
+			}},
+			{"olric, 1 member", func(ctx context.Context, e *env) (figures, error) {
+				return forwardOlric(ctx, e, 1)
+			}},
 		},
 		targets: targets,
 	}}
@@ -93,7 +103,8 @@ func forwardKV(ctx context.Context, e *env, always bool) (figures, error) {
 			return nil, err
 		}
 		first, last := i*cluster.NumSlots/members, (i+1)*cluster.NumSlots/members-1
-		if _, err := n.AssignSlots(ctx, cluster.Slots(cluster.Slot(first), cluster.Slot(last))); err != nil {
+		if _, err := n.AssignSlots(ctx,
+			cluster.Slots(cluster.Slot(first), cluster.Slot(last))); err != nil {
 			return nil, fmt.Errorf("assign slots %d to %d: %w", first, last, err)
 		}
 		nodes = append(nodes, n)
@@ -163,7 +174,9 @@ func forwardOlric(ctx context.Context, e *env, count int) (figures, error) {
 }
 
 // openOlric starts a member, which is stopped with the lane, and returns where others find it.
-func openOlric(ctx context.Context, e *env, peers []string) (c *olric.EmbeddedClient, gossip string, err error) {
+func openOlric(
+	ctx context.Context, e *env, peers []string,
+) (c *olric.EmbeddedClient, gossip string, err error) {
 	o := config.New("local")
 	o.BindAddr, o.MemberlistConfig.BindAddr = "127.0.0.1", "127.0.0.1"
 	o.Peers, o.LogLevel, o.LogVerbosity = peers, config.LogLevelError, 1
@@ -222,7 +235,8 @@ func spread(ctx context.Context, c *olric.EmbeddedClient, count int) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w; %d of %d hold partitions (%v)", ctx.Err(), len(holders), count, err)
+			return fmt.Errorf("%w; %d of %d hold partitions (%v)", ctx.Err(), len(holders), count,
+				err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -106,7 +106,8 @@ func runApart(ctx context.Context, w *work, l *lane, scale float64) (outcome, er
 	if err != nil {
 		return outcome{}, err
 	}
-	cmd := exec.CommandContext(ctx, self, "-lane", w.name+"/"+l.name, "-scale", strconv.FormatFloat(scale, 'g', -1, 64))
+	cmd := exec.CommandContext(ctx, self, "-lane", w.name+"/"+l.name, "-scale",
+		strconv.FormatFloat(scale, 'g', -1, 64))
 	cmd.Stderr = os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 10 * time.Second

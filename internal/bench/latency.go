@@ -35,7 +35,8 @@ const (
 func latencyWorks() []work {
 	const name, limited = "latency", "kv, sync at 256 MiB a second"
 	during := func(lane, figure string) target {
-		return target{text: lane + ", during beside before, " + figure, of: ref{name, lane, figure + " " + phaseDuring},
+		return target{text: lane + ", during beside before, " + figure,
+			of:  ref{name, lane, figure + " " + phaseDuring},
 			per: ref{name, lane, figure + " " + phaseBefore}, limit: 3, atMost: true}
 	}
 	tells := func(t target) target {
@@ -44,13 +45,15 @@ func latencyWorks() []work {
 	}
 	return []work{{
 		name: name,
-		title: fmt.Sprintf("set %d bytes, acknowledged by one more node, %s a second, while a second replica syncs %s entries of %d bytes; TCP, all in one process",
+		title: fmt.Sprintf("set %d bytes, acknowledged by one more node, %s a second, "+
+			"while a second replica syncs %s entries of %d bytes; TCP, all in one process",
 			latencyValue, number(latencyRate), number(latencyEntries), latencySize),
 		lanes: []lane{{"kv", latencyKV(0)}, {limited, latencyKV(256 << 20)}, {"map", latencyMap}},
 		targets: []target{
 			during("kv", "call p99.9 µs"), during(limited, "call p99.9 µs"),
 			tells(during("kv", "p99.9 µs")), tells(during(limited, "p99.9 µs")),
-			tells(during("kv", "p50 µs")), tells(during("kv", "p99 µs")), tells(during("kv", "p99.99 µs")),
+			tells(during("kv", "p50 µs")), tells(during("kv", "p99 µs")),
+			tells(during("kv", "p99.99 µs")),
 			tells(during("kv", "probe p99.9 µs")), tells(during("map", "p99.9 µs")),
 		},
 	}}
@@ -101,9 +104,12 @@ func latencyWith(ctx context.Context, e *env, opts kv.Options) (figures, error) 
 }
 
 // syncMeanwhile takes all phases once, with a replica that is new, and gone afterwards.
-func syncMeanwhile(ctx context.Context, g *group, p *kv.Node, id string, s *stage) (took time.Duration, err error) {
+func syncMeanwhile(
+	ctx context.Context, g *group, p *kv.Node, id string, s *stage,
+) (took time.Duration, err error) {
 	own := *g
-	own.e = &env{scale: g.e.scale, dir: g.e.dir} // nothing else may hold the replica: its memory is for the next
+	// nothing else may hold the replica: its memory is for the next
+	own.e = &env{scale: g.e.scale, dir: g.e.dir}
 	defer own.e.clean()
 	r, err := own.open(ctx, id, kv.Options{})
 	if err != nil {
@@ -183,13 +189,17 @@ func (s *stage) pass(ctx context.Context, phase string, d time.Duration) error {
 
 // measurePhases writes keys from the first one on at a steady rate, while play goes through the
 // phases, and says how late writes were in each.
-func measurePhases(ctx context.Context, e *env, first int, set setter, play func(ctx context.Context, s *stage) error) (figures, error) {
+func measurePhases(
+	ctx context.Context, e *env, first int, set setter,
+	play func(ctx context.Context, s *stage) error,
+) (figures, error) {
 	keys := e.n(latencyKeys)
 	write := func(h *hand, i int) error {
 		h.key = key(h.key, first+h.rnd.IntN(keys))
 		return set(h.ctx, h.key, h.value(latencyValue, i))
 	}
-	p := &pacing{writers: latencyWriters, every: time.Second * latencyWriters / latencyRate, op: write}
+	p := &pacing{writers: latencyWriters, every: time.Second * latencyWriters / latencyRate,
+		op: write}
 	s := &stage{e: e}
 	err := p.run(ctx, func(ctx context.Context, began time.Time) error {
 		s.began = began
@@ -215,14 +225,17 @@ func measurePhases(ctx context.Context, e *env, first int, set setter, play func
 }
 
 func tell(f figures, of, phase string, l *latencies) {
-	for name, share := range map[string]float64{"p50": 0.5, "p99": 0.99, "p99.9": 0.999, "p99.99": 0.9999} {
+	for name, share := range map[string]float64{"p50": 0.5, "p99": 0.99, "p99.9": 0.999,
+		"p99.99": 0.9999} {
 		f[of+name+" µs "+phase] = l.micros(share)
 	}
 	f[of+"max µs "+phase] = float64(l.max) / 1e3
 }
 
 // phaseOf are the latencies of what was due in a phase, and how long that was.
-func phaseOf(spans []span, phase string, measure func(lateness) time.Duration, of ...[]lateness) (l *latencies, passed time.Duration) {
+func phaseOf(
+	spans []span, phase string, measure func(lateness) time.Duration, of ...[]lateness,
+) (l *latencies, passed time.Duration) {
 	l = &latencies{}
 	for _, s := range spans {
 		if s.phase != phase {

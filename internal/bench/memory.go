@@ -24,24 +24,39 @@ func memoryWorks() []work { return []work{memoryWork(), idleWork()} }
 
 func memoryWork() work {
 	const name = "memory"
-	random := func(keys int) func(h *hand) int { return func(h *hand) int { return h.rnd.IntN(keys) } }
+	random := func(keys int) func(h *hand) int {
+		return func(h *hand) int { return h.rnd.IntN(keys) }
+	}
 	return work{
-		name:  name,
-		title: fmt.Sprintf("memory of %s entries of %d bytes after %s random overwrites", number(memoryKeys), memorySize, number(memoryWrites)),
+		name: name,
+		title: fmt.Sprintf("memory of %s entries of %d bytes after %s random overwrites",
+			number(memoryKeys), memorySize, number(memoryWrites)),
 		lanes: []lane{
-			{"kv", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, random, memorySize) }},
-			{"kv, skewed", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, skewed, memorySize) }},
-			{"kv, 90 to 110 bytes", func(ctx context.Context, e *env) (figures, error) { return memoryKV(ctx, e, random, varied) }},
-			{"map", func(ctx context.Context, e *env) (figures, error) { return memoryMap(ctx, e, random) }},
+			{"kv", func(ctx context.Context, e *env) (figures, error) {
+				return memoryKV(ctx, e, random, memorySize)
+			}},
+			{"kv, skewed", func(ctx context.Context, e *env) (figures, error) {
+				return memoryKV(ctx, e, skewed, memorySize)
+			}},
+			{"kv, 90 to 110 bytes", func(ctx context.Context, e *env) (figures, error) {
+				return memoryKV(ctx, e, random, varied)
+			}},
+			{"map", func(ctx context.Context, e *env) (figures, error) {
+				return memoryMap(ctx, e, random)
+			}},
 			{"redis", memoryRedis},
 		},
 		targets: []target{
-			{text: "kv beside redis", of: ref{name, "kv", "bytes/entry"}, per: ref{name, "redis", "bytes/entry"}, limit: 1, atMost: true},
+			{text: "kv beside redis", of: ref{name, "kv", "bytes/entry"},
+				per: ref{name, "redis", "bytes/entry"}, limit: 1, atMost: true},
 			{text: fmt.Sprintf("kv, %v after the last write, beside redis", memoryRest),
-				of: ref{name, "kv", "bytes/entry at rest"}, per: ref{name, "redis", "bytes/entry"}, limit: 1, atMost: true},
+				of: ref{name, "kv", "bytes/entry at rest"}, per: ref{name, "redis", "bytes/entry"},
+				limit: 1, atMost: true},
 			beside(name, "kv, 90 to 110 bytes", "redis", "bytes/entry", 0),
-			{text: "kv beside a map", of: ref{name, "kv", "bytes/entry"}, per: ref{name, "map", "bytes/entry"}, onlyTells: true},
-			{text: "kv, skewed beside random", of: ref{name, "kv, skewed", "bytes/entry"}, per: ref{name, "kv", "bytes/entry"}, onlyTells: true},
+			{text: "kv beside a map", of: ref{name, "kv", "bytes/entry"},
+				per: ref{name, "map", "bytes/entry"}, onlyTells: true},
+			{text: "kv, skewed beside random", of: ref{name, "kv, skewed", "bytes/entry"},
+				per: ref{name, "kv", "bytes/entry"}, onlyTells: true},
 		},
 	}
 }
@@ -73,20 +88,24 @@ func holds() held { return held{heap: heapInUse(), rss: procStatus("self", "VmRS
 // collection would hide what was needed in between.
 func (b held) since(keys int) figures {
 	rss := procStatus("self", "VmRSS")
-	return figures{"bytes/entry": (heapInUse() - b.heap) / float64(keys), "RSS bytes/entry": (rss - b.rss) / float64(keys)}
+	return figures{"bytes/entry": (heapInUse() - b.heap) / float64(keys),
+		"RSS bytes/entry": (rss - b.rss) / float64(keys)}
 }
 
 // overwritten writes each key once, and then some of them again and again.
-func overwritten(ctx context.Context, e *env, keys, size int, choose chooser, set setter, filled func()) error {
+func overwritten(
+	ctx context.Context, e *env, keys, size int, choose chooser, set setter, filled func(),
+) error {
 	if err := fill(ctx, keys, size, memoryWorkers, set); err != nil {
 		return err
 	}
 	filled()
 	next := choose(keys)
-	_, err := drive{workers: memoryWorkers, ops: e.n(memoryWrites), untimed: true, op: func(h *hand, i int) error {
-		h.key = key(h.key, next(h))
-		return set(h.ctx, h.key, h.value(size, i))
-	}}.run(ctx)
+	_, err := drive{workers: memoryWorkers, ops: e.n(memoryWrites), untimed: true,
+		op: func(h *hand, i int) error {
+			h.key = key(h.key, next(h))
+			return set(h.ctx, h.key, h.value(size, i))
+		}}.run(ctx)
 	return err
 }
 
@@ -97,7 +116,10 @@ func memoryKV(ctx context.Context, e *env, choose chooser, size int) (figures, e
 		return nil, err
 	}
 	var filled kv.Status
-	err = overwritten(ctx, e, keys, size, choose, func(ctx context.Context, k, v []byte) error { return n.Set(ctx, k, v) }, func() { filled = n.Status() })
+	err = overwritten(ctx, e, keys, size, choose, func(ctx context.Context, k,
+		v []byte) error {
+		return n.Set(ctx, k, v)
+	}, func() { filled = n.Status() })
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +187,8 @@ func memoryRedis(ctx context.Context, e *env) (figures, error) {
 		return nil, err
 	}
 	rss = procStatus(s.pid, "VmRSS") - rss
-	return figures{"bytes/entry": (after - used) / float64(keys), "RSS bytes/entry": rss / float64(keys)}, nil
+	return figures{"bytes/entry": (after - used) / float64(keys),
+		"RSS bytes/entry": rss / float64(keys)}, nil
 }
 
 // idleWork has lanes that are nothing but the limits, so that each can be a target.
@@ -175,12 +198,15 @@ func idleWork() work {
 		return func(context.Context, *env) (figures, error) { return f, nil }
 	}
 	within := func(lane, limit, figure string) target {
-		return target{text: lane + ", " + figure + " beside the limit", of: ref{name, lane, figure}, per: ref{name, limit, figure}, limit: 1, atMost: true}
+		return target{text: lane + ", " + figure + " beside the limit", of: ref{name, lane, figure},
+			per: ref{name, limit, figure}, limit: 1, atMost: true}
 	}
 	return work{
 		name: name, title: "a node that holds nothing and has nothing to do",
 		lanes: []lane{
-			{"memory", func(ctx context.Context, _ *env) (figures, error) { return idle(ctx, kv.Options{}) }},
+			{"memory", func(ctx context.Context, _ *env) (figures, error) {
+				return idle(ctx, kv.Options{})
+			}},
 			{"Badger", func(ctx context.Context, e *env) (figures, error) {
 				return idle(ctx, kv.Options{Dir: filepath.Join(e.dir, "idle")})
 			}},
@@ -188,7 +214,8 @@ func idleWork() work {
 			{"limit Badger", limits(figures{"heap MiB": 24})},
 		},
 		targets: []target{
-			within("memory", "limit", "heap MiB"), within("memory", "limit", "goroutines"), within("memory", "limit", "start ms"),
+			within("memory", "limit", "heap MiB"), within("memory", "limit", "goroutines"),
+			within("memory", "limit", "start ms"),
 			within("Badger", "limit Badger", "heap MiB"),
 		},
 	}

@@ -23,16 +23,26 @@ func syncWorks() []work {
 		name          string
 		entries, size int
 	}{{"sync-1KiB", 1_000_000, 1024}, {"sync-100B", 1_000_000, 100}} {
-		w := work{name: s.name, title: fmt.Sprintf("full sync in memory, %s entries of %d bytes", number(float64(s.entries)), s.size),
+		w := work{name: s.name, title: fmt.Sprintf("full sync in memory, %s entries of %d bytes",
+			number(float64(s.entries)), s.size),
 			lanes: []lane{
-				{"kv TCP", func(ctx context.Context, e *env) (figures, error) { return syncKV(ctx, e, true, s.entries, s.size) }},
-				{"kv in process", func(ctx context.Context, e *env) (figures, error) { return syncKV(ctx, e, false, s.entries, s.size) }},
-				{"redis", func(ctx context.Context, e *env) (figures, error) { return redisSync(ctx, e, s.entries, s.size) }},
+				{"kv TCP", func(ctx context.Context, e *env) (figures, error) {
+					return syncKV(ctx, e, true, s.entries, s.size)
+				}},
+				{"kv in process", func(ctx context.Context, e *env) (figures, error) {
+					return syncKV(ctx, e, false, s.entries, s.size)
+				}},
+				{"redis", func(ctx context.Context, e *env) (figures, error) {
+					return redisSync(ctx, e, s.entries, s.size)
+				}},
 			},
 			targets: []target{
-				{text: s.name + " over TCP beside Redis", of: ref{s.name, "kv TCP", "entries/s"}, per: ref{s.name, "redis", "entries/s"}, limit: 4},
-				{text: "in process beside TCP", of: ref{s.name, "kv in process", "entries/s"}, per: ref{s.name, "kv TCP", "entries/s"}, limit: 1.3},
-				{text: "peak memory of both nodes, beside two copies of the data", of: ref{s.name, "kv TCP", peakFigure},
+				{text: s.name + " over TCP beside Redis", of: ref{s.name, "kv TCP", "entries/s"},
+					per: ref{s.name, "redis", "entries/s"}, limit: 4},
+				{text: "in process beside TCP", of: ref{s.name, "kv in process", "entries/s"},
+					per: ref{s.name, "kv TCP", "entries/s"}, limit: 1.3},
+				{text: "peak memory of both nodes, beside two copies of the data",
+					of:  ref{s.name, "kv TCP", peakFigure},
 					per: ref{s.name, "kv TCP", twoCopiesFigure}, limit: 1.3, atMost: true},
 				{text: "the same, beside the least that the formats allow", onlyTells: true,
 					of: ref{s.name, "kv TCP", peakFigure}, per: ref{s.name, "kv TCP", leastFigure}},
@@ -79,6 +89,7 @@ func syncKV(ctx context.Context, e *env, tcp bool, entries, size int) (figures, 
 	return figures{
 		leastFigure: least,
 		"seconds":   took, "entries/s": float64(entries) / took, "bytes/s": data / took,
-		"peak memory/data": peakRSS() / data, peakFigure: peakRSS(), twoCopiesFigure: 2 * data, "install pause ms": s.InstallPause.Seconds() * 1e3,
+		"peak memory/data": peakRSS() / data, peakFigure: peakRSS(), twoCopiesFigure: 2 * data,
+		"install pause ms": s.InstallPause.Seconds() * 1e3,
 	}, nil
 }

@@ -73,7 +73,9 @@ func writeApart(ctx context.Context, e *env, open opener, workers, ops int) (fig
 }
 
 func writeLane(name string, open opener, workers, ops int) lane {
-	return lane{name, func(ctx context.Context, e *env) (figures, error) { return write(ctx, e, open, workers, ops) }}
+	return lane{name, func(ctx context.Context, e *env) (figures, error) {
+		return write(ctx, e, open, workers, ops)
+	}}
 }
 
 func replicatedLanes(workers, ofKV, ofRaft int) []lane {
@@ -92,8 +94,10 @@ func inSync64() work {
 		name: name, title: "set 100 bytes, acknowledged by one more node, 64 writers",
 		lanes: replicatedLanes(64, 600_000, 300_000),
 		targets: []target{
-			{text: "kv beside raft, TCP", of: ref{name, "kv TCP", "ops/s"}, per: ref{name, "raft TCP", "ops/s"}, limit: 5},
-			{text: "kv beside raft, in process", of: ref{name, "kv in process", "ops/s"}, per: ref{name, "raft in process", "ops/s"}, onlyTells: true},
+			{text: "kv beside raft, TCP", of: ref{name, "kv TCP", "ops/s"},
+				per: ref{name, "raft TCP", "ops/s"}, limit: 5},
+			{text: "kv beside raft, in process", of: ref{name, "kv in process", "ops/s"},
+				per: ref{name, "raft in process", "ops/s"}, onlyTells: true},
 			beside(name, "bare TCP", "raft TCP", "ops/s", 0),
 			beside(name, "kv TCP", "bare TCP", "ops/s", 0),
 		},
@@ -106,8 +110,10 @@ func inSync1() work {
 		name: name, title: "set 100 bytes, acknowledged by one more node, one writer",
 		lanes: replicatedLanes(1, 100_000, 50_000),
 		targets: []target{
-			{text: "raft beside kv, TCP, median latency", of: ref{name, "raft TCP", "p50 µs"}, per: ref{name, "kv TCP", "p50 µs"}, limit: 1.5},
-			{text: "raft beside kv, in process, median latency", of: ref{name, "raft in process", "p50 µs"}, per: ref{name, "kv in process", "p50 µs"}, onlyTells: true},
+			{text: "raft beside kv, TCP, median latency", of: ref{name, "raft TCP", "p50 µs"},
+				per: ref{name, "kv TCP", "p50 µs"}, limit: 1.5},
+			{text: "raft beside kv, in process, median latency", of: ref{name, "raft in process",
+				"p50 µs"}, per: ref{name, "kv in process", "p50 µs"}, onlyTells: true},
 		},
 	}
 }
@@ -117,11 +123,16 @@ func local() work {
 	return work{
 		name: name, title: "set 100 bytes, acknowledged by the primary, 8 writers, TCP",
 		lanes: []lane{
-			{"kv with a replica", func(ctx context.Context, e *env) (figures, error) { return writeLocal(ctx, e, true) }},
-			{"kv alone", func(ctx context.Context, e *env) (figures, error) { return writeLocal(ctx, e, false) }},
+			{"kv with a replica", func(ctx context.Context, e *env) (figures, error) {
+				return writeLocal(ctx, e, true)
+			}},
+			{"kv alone", func(ctx context.Context, e *env) (figures, error) {
+				return writeLocal(ctx, e, false)
+			}},
 		},
 		targets: []target{
-			{text: "with a replica beside without", of: ref{name, "kv with a replica", "ops/s"}, per: ref{name, "kv alone", "ops/s"}, limit: 0.7},
+			{text: "with a replica beside without", of: ref{name, "kv with a replica", "ops/s"},
+				per: ref{name, "kv alone", "ops/s"}, limit: 0.7},
 		},
 	}
 }
@@ -144,9 +155,10 @@ func writeLocal(ctx context.Context, e *env, replicated bool) (figures, error) {
 		}
 		before = r.Status()
 	}
-	f, err := drive{workers: 8, ops: e.n(2_000_000), op: overwrite(keys, writeSize, func(ctx context.Context, k, v []byte) error {
-		return p.Set(ctx, k, v, kv.AckLocal())
-	})}.run(ctx)
+	f, err := drive{workers: 8, ops: e.n(2_000_000),
+		op: overwrite(keys, writeSize, func(ctx context.Context, k, v []byte) error {
+			return p.Set(ctx, k, v, kv.AckLocal())
+		})}.run(ctx)
 	if err != nil || !replicated {
 		return f, err
 	}
@@ -161,7 +173,8 @@ func followed(ctx context.Context, f figures, p, r *kv.Node, before kv.Status) e
 		return fmt.Errorf("the primary has %d replicas, not one", len(s.Replicas))
 	}
 	f["lag records"] = float64(s.Replicas[0].Lag)
-	if err := r.Wait(ctx, func(got kv.Status) bool { return got.LSN >= s.LSN && got.Link.Up }); err != nil {
+	if err := r.Wait(ctx,
+		func(got kv.Status) bool { return got.LSN >= s.LSN && got.Link.Up }); err != nil {
 		return fmt.Errorf("wait for the replica: %w", err)
 	}
 	f["catch-up ms"] = time.Since(began).Seconds() * 1e3
@@ -172,7 +185,8 @@ func followed(ctx context.Context, f figures, p, r *kv.Node, before kv.Status) e
 // growth measures how throughput grows with the number of writers.
 func growth() work {
 	const name = "writes-growth"
-	measure := func(open opener, ofOne, atMost, writers int) func(ctx context.Context, e *env) (figures, error) {
+	measure := func(open opener, ofOne, atMost, writers int) func(ctx context.Context,
+		e *env) (figures, error) {
 		return func(ctx context.Context, e *env) (figures, error) {
 			out := figures{}
 			for w := 1; w <= writers; w *= 2 {
@@ -192,8 +206,10 @@ func growth() work {
 			{"raft TCP", measure(raftInSync(true), 15_000, 150_000, 128)},
 		},
 		targets: []target{
-			{text: "kv, 64 writers beside 1", of: ref{name, "kv TCP", "ops/s w=64"}, per: ref{name, "kv TCP", "ops/s w=1"}, onlyTells: true},
-			{text: "raft, 64 writers beside 1", of: ref{name, "raft TCP", "ops/s w=64"}, per: ref{name, "raft TCP", "ops/s w=1"}, onlyTells: true},
+			{text: "kv, 64 writers beside 1", of: ref{name, "kv TCP", "ops/s w=64"},
+				per: ref{name, "kv TCP", "ops/s w=1"}, onlyTells: true},
+			{text: "raft, 64 writers beside 1", of: ref{name, "raft TCP", "ops/s w=64"},
+				per: ref{name, "raft TCP", "ops/s w=1"}, onlyTells: true},
 		},
 	}
 }
@@ -223,7 +239,8 @@ func byGoroutines(ctx context.Context, ops int, op func(h *hand, i int) error) (
 func memoryTargets(name string, limit float64) []target {
 	var out []target
 	for _, g := range []string{"g=1", "g=8"} {
-		out = append(out, target{text: "kv beside a map, " + g, of: ref{name, "kv", "ops/s " + g}, per: ref{name, "map", "ops/s " + g}, limit: limit})
+		out = append(out, target{text: "kv beside a map, " + g, of: ref{name, "kv", "ops/s " + g},
+			per: ref{name, "map", "ops/s " + g}, limit: limit})
 	}
 	return out
 }
@@ -245,14 +262,16 @@ func setMemory(name string, keys, size int) work {
 		return func() (figures, error) { return byGoroutines(ctx, e.n(ops), op) }, err
 	}
 	return work{
-		name: name, title: fmt.Sprintf("set %s bytes in memory, over %s keys", bytes, number(float64(keys))),
+		name: name, title: fmt.Sprintf("set %s bytes in memory, over %s keys", bytes,
+			number(float64(keys))),
 		lanes: []lane{
 			{"kv", func(ctx context.Context, e *env) (figures, error) {
 				n, err := openAlone(ctx, e)
 				if err != nil {
 					return nil, err
 				}
-				measure, err := steady(ctx, e, func(ctx context.Context, k, v []byte) error { return n.Set(ctx, k, v) })
+				measure, err := steady(ctx, e,
+					func(ctx context.Context, k, v []byte) error { return n.Set(ctx, k, v) })
 				if err != nil {
 					return nil, err
 				}
@@ -265,7 +284,8 @@ func setMemory(name string, keys, size int) work {
 			}},
 			{"map", func(ctx context.Context, e *env) (figures, error) {
 				m := newShardedMap()
-				measure, err := steady(ctx, e, func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil })
+				measure, err := steady(ctx, e,
+					func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil })
 				if err != nil {
 					return nil, err
 				}
@@ -292,7 +312,8 @@ var errWrongSize = errors.New("a value has not the size that was written")
 // getMemory reads keys that are all there.
 func getMemory(name string, keys int) work {
 	const ops = 8_000_000
-	read := func(ctx context.Context, e *env, set setter, get func(h *hand, k []byte) (int, error)) (figures, error) {
+	read := func(ctx context.Context, e *env, set setter,
+		get func(h *hand, k []byte) (int, error)) (figures, error) {
 		keys := e.n(keys)
 		if err := fill(ctx, keys, writeSize, 8, set); err != nil {
 			return nil, err
@@ -305,7 +326,8 @@ func getMemory(name string, keys int) work {
 			return err
 		})
 	}
-	readKV := func(get func(n *kv.Node, h *hand, k []byte) (int, error)) func(ctx context.Context, e *env) (figures, error) {
+	readKV := func(get func(n *kv.Node, h *hand, k []byte) (int, error)) func(ctx context.Context,
+		e *env) (figures, error) {
 		return func(ctx context.Context, e *env) (figures, error) {
 			n, err := openAlone(ctx, e)
 			if err != nil {
@@ -316,7 +338,8 @@ func getMemory(name string, keys int) work {
 		}
 	}
 	return work{
-		name: name, title: fmt.Sprintf("get 100 bytes from memory, of %s keys", number(float64(keys))),
+		name:  name,
+		title: fmt.Sprintf("get 100 bytes from memory, of %s keys", number(float64(keys))),
 		lanes: []lane{
 			{"kv", readKV(func(n *kv.Node, h *hand, k []byte) (int, error) {
 				v, err := n.Get(h.ctx, k)
@@ -325,7 +348,8 @@ func getMemory(name string, keys int) work {
 			{"map", func(ctx context.Context, e *env) (figures, error) {
 				m := newShardedMap()
 				set := func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil }
-				return read(ctx, e, set, func(_ *hand, k []byte) (int, error) { return len(m.Get(k)), nil })
+				return read(ctx, e, set,
+					func(_ *hand, k []byte) (int, error) { return len(m.Get(k)), nil })
 			}},
 			{"kv into a buffer", readKV(func(n *kv.Node, h *hand, k []byte) (int, error) {
 				v, err := n.AppendGet(h.ctx, h.out[:0], k)

@@ -15,8 +15,8 @@ import (
 const (
 	freeShare = 16 // is kept free, so that writers need not wait for eviction
 	runShare  = 64 // is freed in one run, up to maxEvictRun
-	// A full cache leaves a tombstone for each new entry. They may take tombstoneShare. While a sync
-	// needs them, or a replica has not confirmed them, they may take neededShare.
+	// A full cache leaves a tombstone for each new entry. They may take tombstoneShare. While a
+	// sync needs them, or a replica has not confirmed them, they may take neededShare.
 	tombstoneShare = 64
 	neededShare    = 4
 )
@@ -25,8 +25,8 @@ const (
 	maxEvictRun = 1 << 20
 	// evictBatch is how many deletions share an entry of the log. So many of the longest keys fit.
 	evictBatch = MaxBatchBytes / record.MaxKey
-	// A primary cleans instead of evicting while more than primaryDead percent of the live bytes are
-	// dead. A replica cannot evict, so it cleans harder.
+	// A primary cleans instead of evicting while more than primaryDead percent of the live bytes
+	// are dead. A replica cannot evict, so it cleans harder.
 	primaryDead = 12
 	replicaDead = 2
 )
@@ -179,7 +179,9 @@ func (n *Node) evictAll(ctx context.Context, r *reign, victims []storage.Victim)
 
 // evictLocked appends one entry that deletes victims of one shard, and returns their size. A key
 // that was written since it was chosen stays. recs is an empty buffer.
-func (n *Node) evictLocked(r *reign, victims []storage.Victim, recs []record.Record) (int64, error) {
+func (n *Node) evictLocked(
+	r *reign, victims []storage.Victim, recs []record.Record,
+) (int64, error) {
 	bytes := 0
 	for _, v := range victims {
 		if cur, ok := n.engine.Current(v.Slot, v.Key); ok && cur.Evictable && cur.LSN == v.LSN {

@@ -31,12 +31,17 @@ func throughWire(t testing.TB, err error) error {
 func remoteSamples() []error {
 	moved := &MovedError{Slot: 77, NodeID: "n9", Addr: "there:1"}
 	nobody := &MovedError{Slot: 78}
-	conflict := &ConflictError{Key: []byte("k\x00"), Current: cluster.NewVersion(cluster.GroupID{1}, 2, 3)}
+	conflict := &ConflictError{Key: []byte("k\x00"),
+		Current: cluster.NewVersion(cluster.GroupID{1}, 2, 3)}
 	absent := &ConflictError{Key: []byte("k")}
-	out := []error{moved, nobody, conflict, absent, fmt.Errorf("ask again: %w", moved), fmt.Errorf("batch: %w", conflict),
-		both(ErrUnconfirmed, context.DeadlineExceeded), both(ErrUnconfirmed, context.Canceled), errFencedWait, both(ErrUnconfirmed, ErrNotEnoughReplicas),
-		both(ErrFull, storage.ErrFull), both(ErrNoOwner, errGateClosed), both(ErrStorage, errors.New("disk")),
-		fmt.Errorf("%w: %w: %w", ErrUnconfirmed, ErrNoQuorum, cluster.ErrUnavailable), errors.New("something else")}
+	out := []error{moved, nobody, conflict, absent, fmt.Errorf("ask again: %w", moved),
+		fmt.Errorf("batch: %w", conflict),
+		both(ErrUnconfirmed, context.DeadlineExceeded), both(ErrUnconfirmed, context.Canceled),
+		errFencedWait, both(ErrUnconfirmed, ErrNotEnoughReplicas),
+		both(ErrFull, storage.ErrFull), both(ErrNoOwner, errGateClosed),
+		both(ErrStorage, errors.New("disk")),
+		fmt.Errorf("%w: %w: %w", ErrUnconfirmed, ErrNoQuorum,
+			cluster.ErrUnavailable), errors.New("something else")}
 	for _, s := range wireErrors {
 		out = append(out, s, fmt.Errorf("with context: %w", s))
 	}
@@ -54,7 +59,8 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 			}
 			for _, s := range wireErrors {
 				if errors.Is(got, s) != errors.Is(err, s) {
-					t.Errorf("%d hops: %q matches %q: %v, locally %v", hops, err, s, errors.Is(got, s), errors.Is(err, s))
+					t.Errorf("%d hops: %q matches %q: %v, locally %v", hops, err, s,
+						errors.Is(got, s), errors.Is(err, s))
 				}
 			}
 			var m1, m2 *MovedError
@@ -62,7 +68,8 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 				t.Errorf("%d hops: %q: %+v became %+v", hops, err, m1, m2)
 			}
 			var c1, c2 *ConflictError
-			if a, b := errors.As(err, &c1), errors.As(got, &c2); a != b || (a && (string(c1.Key) != string(c2.Key) || c1.Current != c2.Current)) {
+			if a, b := errors.As(err, &c1), errors.As(got, &c2); a != b ||
+				(a && (string(c1.Key) != string(c2.Key) || c1.Current != c2.Current)) {
 				t.Errorf("%d hops: %q: %+v became %+v", hops, err, c1, c2)
 			}
 		}
@@ -71,8 +78,10 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 
 // The order of the sentinels is part of the protocol: it must never change.
 func TestWireErrorsOrder(t *testing.T) {
-	want := []error{ErrNotFound, ErrConflict, ErrCrossGroup, ErrNoOwner, ErrRecovering, ErrFenced, ErrNoQuorum, ErrBusy, ErrNotEnoughReplicas,
-		ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage, ErrVersionGone, ErrClosed, ErrInvalid, context.Canceled, context.DeadlineExceeded,
+	want := []error{ErrNotFound, ErrConflict, ErrCrossGroup, ErrNoOwner, ErrRecovering, ErrFenced,
+		ErrNoQuorum, ErrBusy, ErrNotEnoughReplicas,
+		ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage, ErrVersionGone, ErrClosed,
+		ErrInvalid, context.Canceled, context.DeadlineExceeded,
 		storage.ErrDisk, storage.ErrDamaged, ErrNotInteger, ErrOverflow}
 	for i, s := range want {
 		if wireErrors[i] != s {
@@ -98,7 +107,8 @@ func TestErrorCutShort(t *testing.T) {
 
 // bareNode is a node that serves nothing and runs nothing.
 func bareNode() *Node {
-	n := &Node{cfg: Config{ID: "n1", Timing: Timing{Patience: 1}}, log: hclog.NewNullLogger(), ctx: context.Background(),
+	n := &Node{cfg: Config{ID: "n1", Timing: Timing{Patience: 1}}, log: hclog.NewNullLogger(),
+		ctx:   context.Background(),
 		coord: &fleeting{views: []cluster.View{{}}}}
 	n.lease = &leaseHolder{n: n, keeper: shortLease{}}
 	n.state.Store(&snapshot{machine: replica.Machine{State: replica.Unassigned}})
@@ -141,7 +151,8 @@ func TestRequestsOutOfRange(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := n.answerRequest(t.Context(), job{frame: frame(head(reqScan), scan(0, 1, pageItems))}); err != nil {
+	if _, err := n.answerRequest(t.Context(),
+		job{frame: frame(head(reqScan), scan(0, 1, pageItems))}); err != nil {
 		t.Errorf("a request in range: %v", err)
 	}
 }

@@ -27,7 +27,8 @@ func fuzzFrugal(t *testing.T, came int, f func()) {
 // fuzzMessage holds a decoder against arbitrary bytes: it never panics, its errors are typed, it
 // allocates no more than came, and what it accepts means the same when it is encoded and decoded
 // again.
-func fuzzMessage(f *testing.F, names []string, decode func([]byte) (any, error), encode func(any) []byte) {
+func fuzzMessage(f *testing.F, names []string, decode func([]byte) (any, error),
+	encode func(any) []byte) {
 	for _, m := range testMessages() {
 		for _, n := range names {
 			if m.name == n {
@@ -59,15 +60,18 @@ func fuzzMessage(f *testing.F, names []string, decode func([]byte) (any, error),
 }
 
 func FuzzOffer(f *testing.F) {
-	fuzzMessage(f, []string{"offer", "offer of nothing"}, decodesOffer, func(v any) []byte { return v.(*offer).encode() })
+	fuzzMessage(f, []string{"offer", "offer of nothing"}, decodesOffer,
+		func(v any) []byte { return v.(*offer).encode() })
 }
 
 func FuzzAnswer(f *testing.F) {
-	fuzzMessage(f, []string{"answer"}, decodesAnswer, func(v any) []byte { return v.(*answer).encode() })
+	fuzzMessage(f, []string{"answer"}, decodesAnswer,
+		func(v any) []byte { return v.(*answer).encode() })
 }
 
 func FuzzRefusal(f *testing.F) {
-	fuzzMessage(f, []string{"refusal"}, decodesRefusal, func(v any) []byte { return v.(*refusal).encode() })
+	fuzzMessage(f, []string{"refusal"}, decodesRefusal,
+		func(v any) []byte { return v.(*refusal).encode() })
 }
 
 // A beat may say that the primary is a negative number of bytes ahead: it is encoded as none.
@@ -79,15 +83,18 @@ func FuzzBeat(f *testing.F) {
 		m.Behind = max(m.Behind, 0)
 		return m, err
 	}
-	fuzzMessage(f, []string{"beat"}, decode, func(v any) []byte { m := v.(beat); return m.encode(msgBeat) })
+	fuzzMessage(f, []string{"beat"}, decode,
+		func(v any) []byte { m := v.(beat); return m.encode(msgBeat) })
 }
 
 func FuzzAck(f *testing.F) {
-	fuzzMessage(f, []string{"ack"}, decodesAck, func(v any) []byte { m := v.(ack); return m.encode(msgAck) })
+	fuzzMessage(f, []string{"ack"}, decodesAck,
+		func(v any) []byte { m := v.(ack); return m.encode(msgAck) })
 }
 
 func FuzzOpenStream(f *testing.F) {
-	fuzzMessage(f, []string{"openStream"}, decodesOpen, func(v any) []byte { m := v.(openStream); return m.encode() })
+	fuzzMessage(f, []string{"openStream"}, decodesOpen,
+		func(v any) []byte { m := v.(openStream); return m.encode() })
 }
 
 func FuzzItem(f *testing.F) {
@@ -139,11 +146,13 @@ func FuzzRequest(f *testing.F) {
 		}
 	}
 	n := bareNode()
-	n.routes.Store(&routes{version: math.MaxUint64}) // so that no request comes from a later view, which is waited for
+	// so that no request comes from a later view, which is waited for
+	n.routes.Store(&routes{version: math.MaxUint64})
 	f.Fuzz(func(t *testing.T, head, body []byte) {
 		var answer transport.Frame
 		var err error
-		fuzzFrugal(t, len(head)+len(body), func() { answer, err = n.answerRequest(t.Context(), job{frame: frame(head, body)}) })
+		fuzzFrugal(t, len(head)+len(body),
+			func() { answer, err = n.answerRequest(t.Context(), job{frame: frame(head, body)}) })
 		if err != nil {
 			if !errors.Is(err, errWire) {
 				t.Fatalf("an error of no type: %v", err)
@@ -189,7 +198,8 @@ func FuzzEntry(f *testing.F) {
 				return
 			}
 			if n < entryHeader || n > len(b) || len(recs) == 0 || cap(recs) > len(b)+16 {
-				t.Fatalf("after %d: %d bytes of %d, %d records with room for %d", last, n, len(b), len(recs), cap(recs))
+				t.Fatalf("after %d: %d bytes of %d, %d records with room for %d", last, n, len(b),
+					len(recs), cap(recs))
 			}
 			last, b = lsn, b[n:]
 		}

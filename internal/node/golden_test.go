@@ -83,7 +83,8 @@ func TestGolden(t *testing.T) {
 		}
 	}
 	lsn, recs, n, err := decodeEntry(was["log entry"], nil)
-	if err != nil || lsn != 43 || n != len(was["log entry"]) || !reflect.DeepEqual(recs, goldenRecords(43)) {
+	if err != nil || lsn != 43 || n != len(was["log entry"]) ||
+		!reflect.DeepEqual(recs, goldenRecords(43)) {
 		t.Errorf("the log entry is read as %d, %+v, %v", lsn, recs, err)
 	}
 	for i, want := range remoteSamples() {
@@ -144,8 +145,10 @@ func otherKinds() []message {
 // goldenRecords are of one entry.
 func goldenRecords(lsn cluster.LSN) []record.Record {
 	return []record.Record{
-		{LSN: lsn, Slot: cluster.KeySlot([]byte("{a}1")), Key: []byte("{a}1"), Value: []byte("value")},
-		{LSN: lsn, Slot: cluster.KeySlot([]byte("{a}2")), Key: []byte("{a}2"), Value: []byte{}, ExpiresAt: 1767225600000},
+		{LSN: lsn, Slot: cluster.KeySlot([]byte("{a}1")), Key: []byte("{a}1"),
+			Value: []byte("value")},
+		{LSN: lsn, Slot: cluster.KeySlot([]byte("{a}2")), Key: []byte("{a}2"), Value: []byte{},
+			ExpiresAt: 1767225600000},
 		{LSN: lsn, Slot: cluster.KeySlot([]byte("{a}3")), Key: []byte("{a}3"), Tombstone: true},
 	}
 }
@@ -177,7 +180,8 @@ func goldenGet(key string, o ReadOptions) func(context.Context, *Node) (string, 
 }
 
 func goldenItem(it Item) string {
-	return fmt.Sprintf("%s = %q, version %d %d, until %d; ", it.Key, it.Value, it.Version.Epoch(), it.Version.LSN(), it.ExpiresAt)
+	return fmt.Sprintf("%s = %q, version %d %d, until %d; ", it.Key, it.Value, it.Version.Epoch(),
+		it.Version.LSN(), it.ExpiresAt)
 }
 
 func goldenWrite(ops ...Op) func(context.Context, *Node) (string, error) {
@@ -192,7 +196,8 @@ func goldenWrite(ops ...Op) func(context.Context, *Node) (string, error) {
 
 func goldenScan(ctx context.Context, n *Node) (string, error) {
 	slot := int(cluster.KeySlot([]byte("{g}")))
-	p, err := n.forwardScan(ctx, &pageQuery{prefix: []byte("{g}"), slot: slot, last: slot, limit: 10})
+	p, err := n.forwardScan(ctx,
+		&pageQuery{prefix: []byte("{g}"), slot: slot, last: slot, limit: 10})
 	var out strings.Builder
 	for _, it := range p.Items {
 		out.WriteString(goldenItem(it))
@@ -206,11 +211,16 @@ func goldenExchanges() []goldenExchange {
 	key, other := []byte("{g}key"), []byte("{g}other")
 	none := Op{Key: key, Value: []byte("w"), Cond: CondAbsent}
 	return []goldenExchange{
-		{"write", goldenWrite(Op{Key: key, Value: []byte("value"), ExpiresAt: until}, Op{Key: other, Value: []byte{}}), "version 1 1"},
-		{"write that conflicts", goldenWrite(none), `1, "{g}key" is at ` + cluster.NewVersion(cluster.GroupID{}, 1, 1).String()},
-		{"get", goldenGet("{g}key", ReadOptions{Linearizable: true}), `{g}key = "value", version 1 1, until 1152921504606846976; `},
+		{"write", goldenWrite(Op{Key: key, Value: []byte("value"), ExpiresAt: until},
+			Op{Key: other, Value: []byte{}}), "version 1 1"},
+		{"write that conflicts", goldenWrite(none),
+			`1, "{g}key" is at ` + cluster.NewVersion(cluster.GroupID{}, 1, 1).String()},
+		{"get", goldenGet("{g}key", ReadOptions{Linearizable: true}),
+			`{g}key = "value", version 1 1, until 1152921504606846976; `},
 		{"get of nothing", goldenGet("{g}nothing", ReadOptions{}), "0"},
-		{"scan", goldenScan, `{g}key = "value", version 1 1, until 1152921504606846976; {g}other = "", version 1 1, until 0; next 7234, after ""`},
+		{"scan", goldenScan,
+			`{g}key = "value", version 1 1, until 1152921504606846976; ` +
+				`{g}other = "", version 1 1, until 0; next 7234, after ""`},
 	}
 }
 
@@ -254,9 +264,12 @@ func goldenRequests(t *testing.T, line func(string, []byte)) {
 
 // goldenAsk sends the request of one exchange from a node of its own. answer is what the other side
 // makes of it.
-func goldenAsk(t *testing.T, x goldenExchange, answer func(transport.Frame) transport.Frame) (string, error) {
+func goldenAsk(
+	t *testing.T, x goldenExchange, answer func(transport.Frame) transport.Frame,
+) (string, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // in the head, to the nanosecond: time stands still here
+	// in the head, to the nanosecond: time stands still here
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	network := transport.NewNetwork()
 	from, to := network.Node("n1"), network.Node("n2")
@@ -293,9 +306,11 @@ func goldenServer(t *testing.T) *Node {
 	t.Helper()
 	coordinator := cluster.NewMemory()
 	n, err := Open(t.Context(), Config{
-		ID: "n2", Engine: memory.New(memory.Options{}), Store: cluster.StoreID{2}, Incarnation: 2, Coordinator: coordinator, Logger: hclog.NewNullLogger(),
+		ID: "n2", Engine: memory.New(memory.Options{}), Store: cluster.StoreID{2}, Incarnation: 2,
+		Coordinator: coordinator, Logger: hclog.NewNullLogger(),
 		Clock: clock.New(), Standalone: true, LogBytes: 1 << 20,
-		Timing: Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
+		Timing: Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second,
+			RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -319,8 +334,10 @@ func TestGoldenRequests(t *testing.T) {
 		server := goldenServer(t)
 		defer server.Close()
 		for _, x := range goldenExchanges() {
-			f, err := server.answerRequest(t.Context(), job{frame: frame(was[x.name+", head"], was[x.name+", body"])})
-			if err != nil || !bytes.Equal(f.Head, was[x.name+", answer's head"]) || !bytes.Equal(steady(t, server, f.Body), was[x.name+", answer"]) {
+			f, err := server.answerRequest(t.Context(),
+				job{frame: frame(was[x.name+", head"], was[x.name+", body"])})
+			if err != nil || !bytes.Equal(f.Head, was[x.name+", answer's head"]) ||
+				!bytes.Equal(steady(t, server, f.Body), was[x.name+", answer"]) {
 				t.Errorf("%s is answered %x, %x, %v", x.name, f.Head, f.Body, err)
 			}
 			got, err := goldenAsk(t, x, func(transport.Frame) transport.Frame {

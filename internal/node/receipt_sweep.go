@@ -42,8 +42,8 @@ func (n *Node) sweepReceipts(ctx context.Context) error {
 }
 
 // dueAhead returns the slots whose cutoff lies far in the future, because a clock was ahead. New
-// receipts have to lie behind the cutoff, and would pile up until then. So such a cutoff moves on by
-// itself, at half the speed of the clock, which catches up with it in the end.
+// receipts have to lie behind the cutoff, and would pile up until then. So such a cutoff moves on
+// by itself, at half the speed of the clock, which catches up with it in the end.
 func (n *Node) dueAhead(now int64) (due []storage.DueSlot) {
 	const endOfTime = 1<<48 - 2 // times in IDs have 48 bits
 	for _, last := range n.engine.DueReceipts(endOfTime) {

@@ -84,7 +84,8 @@ func checkTable(t testing.TB, sh *shard) {
 			hash := sh.hash(r.Key)
 			_, _, alive := sh.locate(makeRef(tagOf(hash), b.number, off))
 			if dead := set.has(off) || b == sh.victim && off < sh.off; alive == dead {
-				t.Fatalf("record at %d of block %d: alive %v, listed as dead %v", off, b.seq, alive, dead)
+				t.Fatalf("record at %d of block %d: alive %v, listed as dead %v", off, b.seq, alive,
+					dead)
 			}
 			if alive {
 				live += int64(size)
@@ -96,13 +97,15 @@ func checkTable(t testing.TB, sh *shard) {
 			off += size
 		}
 		if deadBytes != b.deadBytes || n != b.entries {
-			t.Fatalf("block %d counts %d dead bytes and %d records, has %d and %d", b.seq, b.deadBytes, b.entries, deadBytes, n)
+			t.Fatalf("block %d counts %d dead bytes and %d records, has %d and %d", b.seq,
+				b.deadBytes, b.entries, deadBytes, n)
 		}
 		dead += int64(deadBytes)
 		held += int64(cap(b.data)+blockOverhead+4*cap(b.dead)+16*len(b.stretches)) + b.cache.size()
 	}
 	if live != sh.live || dead != sh.dead || records != sh.entries+sh.tombs || gone != sh.gone {
-		t.Fatalf("table counts %d live, %d dead bytes, %d records, %d gone; there are %d, %d, %d, %d",
+		t.Fatalf("table counts %d live, %d dead bytes, %d records, %d gone; "+
+			"there are %d, %d, %d, %d",
 			sh.live, sh.dead, sh.entries+sh.tombs, sh.gone, live, dead, records, gone)
 	}
 	for tag := uint32(0); tag < 1<<tagBits; tag = sh.index.next(tag) {
@@ -145,13 +148,16 @@ func TestCleanerKeepsUp(t *testing.T) {
 					w.set(key(pick(rng, i)), size)
 					if i > 2*n && i%64 == 0 {
 						s := w.e.Stats()
-						worst = max(worst, float64(s.Bytes-24*s.Entries)/float64(s.LiveBytes)) // 24: the index
+						// 24: the index
+						worst = max(worst, float64(s.Bytes-24*s.Entries)/float64(s.LiveBytes))
 					}
 				}
 				s := w.e.Stats()
-				t.Logf("(held-index)/live %.2f, moved/written %.2f", worst, float64(s.Moved)/float64(s.Written))
+				t.Logf("(held-index)/live %.2f, moved/written %.2f", worst,
+					float64(s.Moved)/float64(s.Written))
 				if limit := 1.7; worst > limit && s.LiveBytes > 1<<17 {
-					t.Errorf("%d bytes are held for %d that live (%.2f), want at most %.2f", s.Bytes, s.LiveBytes, worst, limit)
+					t.Errorf("%d bytes are held for %d that live (%.2f), want at most %.2f",
+						s.Bytes, s.LiveBytes, worst, limit)
 				}
 				if w := float64(s.Moved) / float64(s.Written); w > 3 {
 					t.Errorf("%.2f bytes are moved for each that is written", w)
@@ -199,7 +205,8 @@ func TestCaptureOfAHalfCleanedBlock(t *testing.T) {
 			records += b.Entries
 		}
 		if bytes != sh.live || records != sh.entries+sh.tombs {
-			t.Fatalf("capture of %d bytes and %d records, %d and %d live", bytes, records, sh.live, sh.entries+sh.tombs)
+			t.Fatalf("capture of %d bytes and %d records, %d and %d live", bytes, records, sh.live,
+				sh.entries+sh.tombs)
 		}
 		checkTable(t, sh)
 	}

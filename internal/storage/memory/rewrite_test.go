@@ -138,7 +138,8 @@ func TestDeltaOfRewrites(t *testing.T) {
 		req.Token, req.Position = b.Token, c.LSN()
 	}
 	if req.Token == nil || !maps.Equal(got, want) {
-		t.Errorf("%d keys in the delta, want %d; resumed: %v", len(got), len(want), req.Token != nil)
+		t.Errorf("%d keys in the delta, want %d; resumed: %v", len(got), len(want),
+			req.Token != nil)
 	}
 }
 

@@ -57,10 +57,13 @@ func TestSettle(t *testing.T) {
 		checkTable(t, &w.e.shards[i])
 	}
 	t.Logf("%.2f bytes were held for each that lives, %.2f are, after %d calls that moved %.2f",
-		float64(before.Bytes)/float64(before.LiveBytes), float64(after.Bytes)/float64(after.LiveBytes), calls,
+		float64(before.Bytes)/float64(before.LiveBytes),
+		float64(after.Bytes)/float64(after.LiveBytes), calls,
 		float64(after.Moved-before.Moved)/float64(after.LiveBytes))
-	if limit := after.LiveBytes*restPercent/100 + cluster.NumShards*minBlock; w.e.dead() > limit || after.Bytes > before.Bytes*19/20 {
-		t.Errorf("at rest %d bytes are dead, want at most %d; %d are held, before it were %d", w.e.dead(), limit, after.Bytes, before.Bytes)
+	if limit := after.LiveBytes*restPercent/100 + cluster.NumShards*minBlock; w.e.dead() > limit ||
+		after.Bytes > before.Bytes*19/20 {
+		t.Errorf("at rest %d bytes are dead, want at most %d; %d are held, before it were %d",
+			w.e.dead(), limit, after.Bytes, before.Bytes)
 	}
 	for key, v := range want {
 		e, ok, err := w.e.Get(cluster.KeySlot([]byte(key)), []byte(key), nil)
@@ -119,7 +122,8 @@ func TestSettleLeavesSteadyWritesAlone(t *testing.T) {
 		}
 	}
 	s := w.e.Stats()
-	if ratio := float64(s.Moved-before.Moved) / float64(s.Written-before.Written); ratio > 1.2 { // 0.8 without Settle
+	// 0.8 without Settle
+	if ratio := float64(s.Moved-before.Moved) / float64(s.Written-before.Written); ratio > 1.2 {
 		t.Errorf("%.2f bytes are moved for each that is written", ratio)
 	}
 }
@@ -201,7 +205,8 @@ func TestSettleBesideCaptures(t *testing.T) {
 	})
 	wg.Go(func() {
 		for key, v := range want {
-			if e, ok, err := w.e.Get(cluster.KeySlot([]byte(key)), []byte(key), nil); err != nil || !ok || e.Value[0] != v {
+			if e, ok, err := w.e.Get(cluster.KeySlot([]byte(key)), []byte(key), nil); err != nil ||
+				!ok || e.Value[0] != v {
 				t.Errorf("%q: %v, %v", key, ok, err)
 				return
 			}
