@@ -23,19 +23,23 @@ func TestMemoryAtRest(t *testing.T) {
 			if i >= keys {
 				k = rng.IntN(keys)
 			}
-			must(t, n.Set(ctx, key("k", k), value("v", i, size)))
+			// A value of the same size would be overwritten in place, and leave nothing to release.
+			must(t, n.Set(ctx, key("k", k), value("v", i, size+i%16)))
 		}
 		wrote := n.Status()
 		time.Sleep(10 * time.Second)
 		rested := n.Status()
-		if rested.Moved == wrote.Moved || rested.Memory >= wrote.Memory || rested.LiveBytes != wrote.LiveBytes {
-			t.Errorf("memory went to %d from %d, live bytes to %d from %d, %d bytes were moved; want less memory, the same live bytes, and moves",
+		if rested.Moved == wrote.Moved || rested.Memory >= wrote.Memory ||
+			rested.LiveBytes != wrote.LiveBytes {
+			t.Errorf("memory went to %d from %d, live bytes to %d from %d, %d bytes were moved; "+
+				"want less memory, the same live bytes, and moves",
 				rested.Memory, wrote.Memory, rested.LiveBytes, wrote.LiveBytes,
 				rested.Moved-wrote.Moved)
 		}
 		time.Sleep(time.Hour)
 		if s := n.Status(); s.Moved != rested.Moved || s.Memory != rested.Memory {
-			t.Errorf("at rest %d bytes were moved, and %d are held instead of %d", s.Moved-rested.Moved, s.Memory, rested.Memory)
+			t.Errorf("at rest %d bytes were moved, and %d are held instead of %d",
+				s.Moved-rested.Moved, s.Memory, rested.Memory)
 		}
 	})
 }
