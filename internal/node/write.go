@@ -364,7 +364,8 @@ func (n *Node) confirmUnchanged(
 	return v, n.stillEnough(r, o)
 }
 
-// confirmWritten answers a write that was appended at lsn.
+// confirmWritten answers a write that was appended at lsn. atOnce.set answers without it if it sees
+// that nothing here would wait or fail, so a new condition belongs there too.
 func (n *Node) confirmWritten(
 	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions,
 ) (cluster.Version, error) {

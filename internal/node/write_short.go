@@ -1,6 +1,9 @@
 package node
 
-import "github.com/hessonite/kv/cluster"
+import (
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
 
 // Most writes are one Set without a condition or an ID. In memory, such a write takes a short path
 // into the log, unless something would hold it up. It passes the same gate as any other, and is
@@ -29,8 +32,8 @@ func (n *Node) appendPlain(s *ownership, op *Op) (lsn cluster.LSN, failed error)
 	rec.ExpiresAt, rec.Evictable = op.ExpiresAt, op.Evictable
 	shard := op.slot.Shard()
 	n.engine.Lock(shard)
-	if op.ExpiresAt == 0 && op.TTL != 0 {
-		rec.ExpiresAt = n.wall() + op.TTL
+	if op.TTL != 0 { // no other write pays for a look at the clock
+		rec.ExpiresAt = op.expiry(n.wall(), storage.Entry{}, false)
 	}
 	if size := rec.Size(); n.serving.Load() == s && n.engine.Reserve(size) == nil {
 		lsn, failed = n.commitLocked(s.reign, sc.one[:])
