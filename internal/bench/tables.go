@@ -5,19 +5,22 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // tables writes what was measured as Markdown: each work, and all targets.
 func (r *results) tables(all []work, files map[string][]plot) string {
 	var b strings.Builder
-	b.WriteString("# Figures\n\nWritten by `go run . -render` in `internal/bench`: medians over the runs, in brackets the least and the greatest, and their distance\nas a share of the median.\n")
+	b.WriteString("# Figures\n\nWritten by `go run . -render` in `internal/bench`. " +
+		"Each cell has the median of the runs.\nIn brackets are the least, the greatest, " +
+		"and their distance as a share of the median.\n")
 	for i := range all {
 		w := &all[i]
 		m := r.Works[w.name]
 		if m == nil || len(m.Order) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, "\n## %s\n\n%s. %d runs at scale %g, on %s, commit %s, %s.\n\n", w.name, sentence(w.title), m.Runs, m.Scale, m.Machine, m.Commit, m.When.Format("2006-01-02"))
+		fmt.Fprintf(&b, "\n## %s\n\n%s.\n%s\n\n", w.name, sentence(w.title), m.method())
 		for _, p := range files[w.name] {
 			fmt.Fprintf(&b, "![%s](%s)\n\n", p.title, p.file)
 		}
@@ -26,6 +29,19 @@ func (r *results) tables(all []work, files map[string][]plot) string {
 	b.WriteString("\n## Targets\n\n")
 	table(&b, r.targets(all))
 	return b.String()
+}
+
+// method says how a work was measured. A program that runs outside a clone may not know its commit.
+func (m *measured) method() string {
+	runs, commit := fmt.Sprintf("%d runs", m.Runs), ""
+	if m.Runs == 1 {
+		runs = "One run"
+	}
+	if m.Commit != "" {
+		commit = ", commit " + m.Commit
+	}
+	return fmt.Sprintf("%s at scale %g, on %s%s, %s.",
+		runs, m.Scale, m.Machine, commit, m.When.Format(time.DateOnly))
 }
 
 func sentence(s string) string {
@@ -65,7 +81,8 @@ func (r *results) cell(f ref) string {
 	case s.min == s.max:
 		return number(s.median)
 	}
-	return fmt.Sprintf("%s (%s – %s, %.0f %%)", number(s.median), number(s.min), number(s.max), 100*s.spread())
+	return fmt.Sprintf("%s (%s – %s, %.0f %%)",
+		number(s.median), number(s.min), number(s.max), 100*s.spread())
 }
 
 // figuresOf are the names of all figures that a lane of a work has.
