@@ -3,7 +3,9 @@ package badger
 import (
 	"bytes"
 	"slices"
+	"sort"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -14,6 +16,10 @@ import (
 // queue, there are as many dead keys in front of it as there were messages. So when a scan has
 // passed many dead keys, later scans note the ranges without live keys, and leave them out. Writers
 // report each key that comes to life in such a slot.
+//
+// Badger passes its own marks unseen, so only a scan's time tells of them. But a scan also takes
+// long if it loses its processor. So any busy slot may be watched, and that must cost little: a
+// scan shares the content's lock for a moment when it begins, and locks it only to note a gap.
 
 const (
 	// When a scan passes gapKeys dead keys in a row, or takes gapTime for fewer, its slot is
@@ -21,7 +27,7 @@ const (
 	gapKeys = 256
 	gapTime = time.Millisecond
 	// maxGaps is how many ranges are remembered for a slot, and gapSlots how many slots are
-	// watched. gapBorn is how many keys may come to life during a scan that notes a range.
+	// watched. A scan can still note a range if gapBorn keys have come to life meanwhile.
 	maxGaps  = 64
 	gapSlots = 1024
 	gapBorn  = 1024
@@ -29,37 +35,40 @@ const (
 	gapIdle = time.Minute
 )
 
-// gap is a range of keys (with their slot) without a live key, at the sequence number seq and
-// above.
-type gap struct {
-	from, to string // to itself is not in the gap
-	seq      uint64
-}
+// gap is a range of keys (with their slot) without a live key. to itself is not in it.
+type gap struct{ from, to string }
 
-// slotGaps is what is known about a slot that is watched. The content's lock protects it.
+// gapList holds gaps in order. They neither overlap nor touch. Scans read a list without a lock, so
+// it is replaced, and never changed.
+type gapList []gap
+
+// slotGaps is what is known about a slot that is watched.
 type slotGaps struct {
-	list  []gap // in order; they neither overlap nor touch
-	scans map[*gapScan]struct{}
-	used  time.Time
+	scans atomic.Int32 // that are running; it rises only under the content's lock
+	used  atomic.Int64 // when the last one began, in Unix nanoseconds
+
+	// The content's lock protects the rest.
+	list   gapList
+	births int      // counts the keys that have come to life
+	recent []string // the last of those keys; they are kept only for running scans
 }
 
-// gapScan is a scan of a slot that is watched.
-type gapScan struct {
-	born []string // keys that have come to life since it began
-	void bool     // there were more than gapBorn
+// end returns the end of the gap that contains the key, or nil.
+func (l gapList) end(key []byte) []byte {
+	i := sort.Search(len(l), func(i int) bool { return l[i].to > string(key) })
+	if i == len(l) || l[i].from > string(key) {
+		return nil
+	}
+	return []byte(l[i].to)
 }
 
-// at returns the end of the gap that contains the key, if a reader at seq may use that gap.
-func (g *slotGaps) at(key string, seq uint64) (to string, ok bool) {
-	i, found := slices.BinarySearchFunc(g.list, key,
-		func(x gap, key string) int { return strings.Compare(x.from, key) })
-	if !found {
-		i--
+// start returns the start of the gap that reaches up to the key, or nil.
+func (l gapList) start(key []byte) []byte {
+	i := sort.Search(len(l), func(i int) bool { return l[i].to >= string(key) })
+	if i == len(l) || l[i].from >= string(key) {
+		return nil
 	}
-	if i < 0 || g.list[i].to <= key || g.list[i].seq > seq {
-		return "", false
-	}
-	return g.list[i].to, true
+	return []byte(l[i].from)
 }
 
 // add adds a gap, and joins it with those that it overlaps or touches.
@@ -67,11 +76,11 @@ func (g *slotGaps) add(n gap) {
 	if len(g.list) == maxGaps {
 		g.list = nil
 	}
-	g.list = slices.DeleteFunc(g.list, func(x gap) bool {
+	g.list = slices.DeleteFunc(slices.Clone(g.list), func(x gap) bool {
 		if x.to < n.from || n.to < x.from {
 			return false
 		}
-		n = gap{min(n.from, x.from), max(n.to, x.to), max(n.seq, x.seq)}
+		n = gap{min(n.from, x.from), max(n.to, x.to)}
 		return true
 	})
 	i, _ := slices.BinarySearchFunc(g.list, n.from,
@@ -81,13 +90,18 @@ func (g *slotGaps) add(n gap) {
 
 // born notes that a key has come to life.
 func (g *slotGaps) born(key string) {
-	for s := range g.scans {
-		if s.void = s.void || len(s.born) == gapBorn; !s.void {
-			s.born = append(s.born, key)
-		}
+	g.births++
+	if len(g.recent) == 2*gapBorn {
+		g.recent = slices.Delete(g.recent, 0, gapBorn)
+	}
+	if g.scans.Load() > 0 {
+		g.recent = append(g.recent, key)
+	} else {
+		g.recent = nil
 	}
 	for i, x := range g.list {
 		if x.from <= key && key < x.to {
+			g.list = slices.Clone(g.list)
 			g.list[i].to = key // a later scan finds the rest again
 			if key == x.from {
 				g.list = slices.Delete(g.list, i, i+1)
@@ -95,6 +109,21 @@ func (g *slotGaps) born(key string) {
 			return
 		}
 	}
+}
+
+// bornUnseen notes that keys have come to life, and that it is not known which.
+func (g *slotGaps) bornUnseen() {
+	g.births++
+	g.list, g.recent = nil, nil
+}
+
+// bornSince returns the keys that have come to life since g.births was births, if all are known.
+func (g *slotGaps) bornSince(births int) (keys []string, known bool) {
+	first := len(g.recent) - (g.births - births)
+	if first < 0 {
+		return nil, false
+	}
+	return g.recent[first:], true
 }
 
 // live tells the watched slots which keys a delta has brought to life. The caller holds the
@@ -106,10 +135,7 @@ func (c *content) live(d *delta) {
 	if !d.tells { // the delta began before a slot was watched, and has collected no keys
 		for slot := range d.counts {
 			if g := c.gaps[slot]; g != nil {
-				g.list = nil
-				for s := range g.scans {
-					s.void = true
-				}
+				g.bornUnseen()
 			}
 		}
 		return
@@ -131,7 +157,9 @@ func (c *content) watchSlot(slot cluster.Slot) {
 	if c.gaps == nil || len(c.gaps) == gapSlots {
 		c.gaps = map[cluster.Slot]*slotGaps{} // running scans keep theirs, which nobody else sees
 	}
-	c.gaps[slot] = &slotGaps{scans: map[*gapScan]struct{}{}, used: time.Now()}
+	g := &slotGaps{}
+	g.used.Store(time.Now().UnixNano())
+	c.gaps[slot] = g
 	c.watches.Store(true)
 }
 
@@ -140,7 +168,11 @@ func (c *content) forgetGaps() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for slot, g := range c.gaps {
-		if len(g.scans) == 0 && time.Since(g.used) > gapIdle {
+		if g.scans.Load() > 0 {
+			continue
+		}
+		g.recent = nil
+		if time.Since(time.Unix(0, g.used.Load())) > gapIdle {
 			delete(c.gaps, slot)
 		}
 	}
@@ -152,10 +184,12 @@ type passing struct {
 	c    *content
 	slot cluster.Slot
 	seq  uint64 // the scan reads at this sequence number
-	g    *slotGaps
-	scan *gapScan
 
-	from  string    // where the present series of dead keys began; backwards, its upper end
+	g      *slotGaps // nil: the slot is not watched
+	gaps   gapList   // g.list at seq
+	births int       // g.births at seq
+
+	from  []byte    // where the present series of dead keys began; backwards, its upper end
 	since time.Time // when it began
 	dead  int
 	total int // dead keys that the scan has passed
@@ -165,19 +199,20 @@ type passing struct {
 func (c *content) pass(slot cluster.Slot, start []byte) *passing {
 	p := &passing{c: c, slot: slot}
 	if c.watches.Load() {
-		c.mu.Lock()
+		c.mu.RLock()
 		if p.g = c.gaps[slot]; p.g != nil {
-			p.scan, p.g.used = &gapScan{}, time.Now()
-			p.g.scans[p.scan] = struct{}{}
+			p.gaps, p.births = p.g.list, p.g.births
+			p.g.scans.Add(1)
 		}
 		p.seq = c.readSeq.Load()
-		c.mu.Unlock()
+		c.mu.RUnlock()
 	} else {
 		p.seq = c.readSeq.Load()
 	}
 	p.since = time.Now()
 	if p.g != nil {
-		p.from = string(start)
+		p.g.used.Store(p.since.UnixNano())
+		p.from = bytes.Clone(start)
 	}
 	return p
 }
@@ -192,7 +227,7 @@ func (p *passing) skip() {
 func (p *passing) begin(live []byte) {
 	p.since, p.dead = time.Now(), 0
 	if p.g != nil {
-		p.from = string(live) + "\x00"
+		p.from = append(append(p.from[:0], live...), 0)
 	}
 }
 
@@ -206,45 +241,23 @@ func (p *passing) next(start []byte) []byte {
 
 // jump returns the end of a gap that contains the present position. It returns nil if none is
 // known.
-func (p *passing) jump() []byte {
-	if p.g == nil {
-		return nil
-	}
-	p.c.mu.RLock()
-	defer p.c.mu.RUnlock()
-	if to, ok := p.g.at(p.from, p.seq); ok {
-		return []byte(to)
-	}
-	return nil
-}
+func (p *passing) jump() []byte { return p.gaps.end(p.from) }
 
 // beginBelow is begin for a scan that goes backwards.
 func (p *passing) beginBelow(live []byte) {
 	p.since, p.dead = time.Now(), 0
 	if p.g != nil {
-		p.from = string(live)
+		p.from = append(p.from[:0], live...)
 	}
 }
 
 // jumpBack returns the start of a gap that reaches up to a key. It returns nil if none is known.
-func (p *passing) jumpBack(key []byte) []byte {
-	if p.g == nil {
-		return nil
-	}
-	p.c.mu.RLock()
-	defer p.c.mu.RUnlock()
-	for _, x := range p.g.list {
-		if x.from < string(key) && string(key) <= x.to && x.seq <= p.seq {
-			return []byte(x.from)
-		}
-	}
-	return nil
-}
+func (p *passing) jumpBack(key []byte) []byte { return p.gaps.start(key) }
 
 // alive ends a series of dead keys, at a live key or at the end of the scan.
 func (p *passing) alive(at []byte) {
 	if p.long() {
-		p.note(p.from, string(at))
+		p.note(string(p.from), string(at))
 	}
 }
 
@@ -259,13 +272,14 @@ func (p *passing) note(from, to string) {
 	}
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
-	n := gap{from, to, p.seq}
-	for _, key := range p.scan.born {
+	n := gap{from, to}
+	born, known := p.g.bornSince(p.births)
+	for _, key := range born {
 		if key >= n.from {
 			n.to = min(n.to, key)
 		}
 	}
-	if !p.scan.void && n.from < n.to {
+	if known && n.from < n.to {
 		p.g.add(n)
 	}
 }
@@ -274,9 +288,7 @@ func (p *passing) note(from, to string) {
 func (p *passing) end() {
 	p.c.visited.Add(int64(p.total))
 	if p.g != nil {
-		p.c.mu.Lock()
-		delete(p.g.scans, p.scan)
-		p.c.mu.Unlock()
+		p.g.scans.Add(-1)
 	}
 }
 

@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,6 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
@@ -18,7 +20,10 @@ import (
 var gapSlot = cluster.KeySlot([]byte("{q}"))
 
 func TestBehind(t *testing.T) {
-	for prefix, want := range map[string]string{"\x80\x00": "\x80\x01", "\x91\xd1": "\x91\xd2", "\x80\xff\xff": "\x81", "\x80\xff": "\x81", "\x80a\xff": "\x80b"} {
+	for prefix, want := range map[string]string{
+		"\x80\x00": "\x80\x01", "\x91\xd1": "\x91\xd2", "\x80\xff\xff": "\x81", "\x80\xff": "\x81",
+		"\x80a\xff": "\x80b",
+	} {
 		if got := string(behind([]byte(prefix))); got != want {
 			t.Errorf("behind %q lies %q, want %q", prefix, got, want)
 		}
@@ -146,17 +151,20 @@ func TestScansAroundGaps(t *testing.T) {
 			after, limit := name(r.IntN(keys)), 1+r.IntN(50)
 			var want, got []string
 			for i := range keys {
-				if k := name(i); alive[k] && strings.HasPrefix(k, prefix) && k > after && len(want) < limit {
+				k := name(i)
+				if alive[k] && strings.HasPrefix(k, prefix) && k > after && len(want) < limit {
 					want = append(want, k)
 				}
 			}
-			page, _, err := l.e.Scan(gapSlot, []byte("{q}"+prefix), []byte("{q}"+after), limit, 1<<30)
+			page, _, err := l.e.Scan(gapSlot,
+				[]byte("{q}"+prefix), []byte("{q}"+after), limit, 1<<30)
 			check(t, err)
 			for _, en := range page {
 				got = append(got, string(en.Value))
 			}
 			if !slices.Equal(got, want) {
-				t.Fatalf("round %d: %q behind %q: %d entries %.60q, want %d %.60q", round, prefix, after, len(got), got, len(want), want)
+				t.Fatalf("round %d: %q behind %q: %d entries %.60q, want %d %.60q",
+					round, prefix, after, len(got), got, len(want), want)
 			}
 		}
 	}
@@ -180,7 +188,8 @@ func TestScansWhileKeysComeAndGo(t *testing.T) {
 					return
 				}
 				for _, k := range stay {
-					if !slices.ContainsFunc(page, func(e storage.Entry) bool { return bytes.Equal(e.Value, []byte(k)) }) {
+					is := func(e storage.Entry) bool { return string(e.Value) == k }
+					if !slices.ContainsFunc(page, is) {
 						t.Errorf("%s is missing among %d", k, len(page))
 						return
 					}
@@ -228,4 +237,93 @@ func TestStackWithGaps(t *testing.T) {
 		}
 	}
 	l.first("0000")
+}
+
+// A scan that has lost its processor for a moment gets its slot watched. Scans must not exclude
+// each other from then on: on a busy slot, that took half their rate.
+func TestScansOfWatchedSlotShareTheLock(t *testing.T) {
+	l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: -1})}
+	defer l.e.Close()
+	l.write(false, "a", "b", "c")
+	l.first("a")
+	c, all := l.e.cur.Load(), storage.PrefixRange([]byte("{q}"))
+	c.watchSlot(gapSlot)
+	var p *passing
+	locked(t, c.mu.RLocker(), "the start of a scan", func() { p = c.pass(gapSlot, all.From) })
+	locked(t, &c.mu, "a step or the end of a scan", func() {
+		p.begin([]byte("a"))
+		p.jump()
+		p.beginBelow([]byte("a"))
+		p.jumpBack([]byte("a"))
+		p.end()
+	})
+}
+
+// locked calls f while the lock is held, and reports if f waits for it.
+func locked(t *testing.T, mu sync.Locker, what string, f func()) {
+	mu.Lock()
+	unlock := sync.OnceFunc(mu.Unlock)
+	defer unlock()
+	defer time.AfterFunc(30*time.Second, func() {
+		t.Errorf("%s waits for the lock", what)
+		unlock()
+	}).Stop()
+	f()
+}
+
+// A scan does not see a key that comes to life while it runs. The gap that it notes must not hide
+// that key from later scans, however many others follow it.
+func TestKeyBornInGapDuringScan(t *testing.T) {
+	names := func(prefix string, n int) (keys []string) {
+		for i := range n {
+			keys = append(keys, fmt.Sprintf("%s%04d", prefix, i))
+		}
+		return keys
+	}
+	for _, others := range []int{0, gapBorn, 2 * gapBorn, 3 * gapBorn} {
+		t.Run(fmt.Sprint(others), func(t *testing.T) {
+			l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: -1})}
+			defer l.e.Close()
+			l.write(false, append(names("b", 2*gapKeys), "a")...)
+			l.write(true, names("b", 2*gapKeys)...)
+			l.first("a")
+			c, all := l.e.cur.Load(), storage.PrefixRange([]byte("{q}"))
+			c.watchSlot(gapSlot)
+			l.write(false, "a") // no write that began before the watch is left
+			l.first("a")
+			check(t, c.visit(gapSlot, &all, false, func(*badger.Item) (bool, error) {
+				l.write(false, "b0300")
+				for keys := range slices.Chunk(names("c", others), 256) {
+					l.write(false, keys...)
+				}
+				return true, l.e.Flush(t.Context())
+			}))
+			l.write(true, "a")
+			l.first("b0300")
+			page, _, err := l.e.Scan(gapSlot, []byte("{q}b"), nil, 10, 1<<20)
+			if err != nil || len(page) != 1 {
+				t.Errorf("%d entries in the gap, %v; want 1", len(page), err)
+			}
+		})
+	}
+}
+
+// A running scan keeps the gaps that it began with, whatever is learned meanwhile.
+func TestGapListIsNeverChanged(t *testing.T) {
+	var g slotGaps
+	for _, step := range []struct {
+		do   func()
+		want gapList
+	}{
+		{func() { g.add(gap{"m", "p"}) }, gapList{{"m", "p"}}},
+		{func() { g.add(gap{"a", "c"}) }, gapList{{"a", "c"}, {"m", "p"}}},
+		{func() { g.add(gap{"c", "e"}) }, gapList{{"a", "e"}, {"m", "p"}}},
+		{func() { g.born("n") }, gapList{{"a", "e"}, {"m", "n"}}},
+		{func() { g.born("a") }, gapList{{"m", "n"}}},
+	} {
+		kept, was := g.list, slices.Clone(g.list)
+		if step.do(); !slices.Equal(g.list, step.want) || !slices.Equal(kept, was) {
+			t.Fatalf("%v became %v, want %v; a scan is left with %v", was, g.list, step.want, kept)
+		}
+	}
 }

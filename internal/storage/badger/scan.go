@@ -133,7 +133,7 @@ func (p *passing) descend(it *badger.Iterator, k keyRange, f visitor) error {
 			p.skip()
 		default:
 			if p.long() {
-				p.note(string(x.Key())+"\x00", p.from)
+				p.note(string(x.Key())+"\x00", string(p.from))
 			}
 			if goOn, err := f(x); !goOn || err != nil {
 				return err
@@ -147,7 +147,7 @@ func (p *passing) descend(it *badger.Iterator, k keyRange, f visitor) error {
 		}
 	}
 	if p.long() {
-		p.note(string(k.from), p.from)
+		p.note(string(k.from), string(p.from))
 	}
 	return nil
 }
