@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// courier carries Raft's requests, and makes up for two of its habits.
+// courier carries Raft's requests, and makes up for three of its habits.
 //
 // Raft doubles its pause after each failure to send entries, up to ten seconds, and nothing cuts
 // that pause short. A voter that was away would get no entries for so long after its return. If the
@@ -18,6 +18,10 @@ import (
 // Raft also refuses its vote to a candidate that its own log does not list as a voter. A voter that
 // missed the admission of a new disk could never elect it, even if no other has all entries. The
 // algorithm does not need that check, so courier gets a candidate with a new seat past it.
+//
+// And a voter that passOn asks to stand for election can get one more heartbeat while it stores its
+// new term. It is then a candidate that has a leader. If it loses, it never forgets that leader,
+// and refuses its vote to everybody else. So courier makes it a follower again.
 type courier struct {
 	raft.Transport // without Close, because the connections outlast takeSeat
 	c              *Coordinator
@@ -89,6 +93,10 @@ func (t *courier) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	if t.c.sitsOut() {
 		return errStandsBy
 	}
+	if t.candidateHasLeader() {
+		resp.Term, resp.Granted = req.Term+1, false // Raft steps down for a later term
+		return nil
+	}
 	err := t.c.network.RequestPreVote(id, at, req, resp)
 	if err != nil || resp.Granted || !t.c.seated() {
 		return err
@@ -96,6 +104,17 @@ func (t *courier) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	again := *req
 	again.ID = []byte(id)
 	return t.c.network.RequestPreVote(id, at, &again, resp)
+}
+
+// candidateHasLeader looks at the leader first: a heartbeat between the two looks makes an ordinary
+// candidate a follower.
+func (t *courier) candidateHasLeader() bool {
+	r := t.c.raft()
+	if r == nil {
+		return false
+	}
+	leader, _ := r.LeaderWithID()
+	return leader != "" && r.State() == raft.Candidate
 }
 
 // RequestVote implements raft.Transport. Without an ID, the receiver does not consult its list. It
