@@ -78,6 +78,7 @@ func (h *host) launch(t *testing.T, cmd *exec.Cmd) {
 	t.Helper()
 	log, exited := &logText{ready: make(chan struct{})}, make(chan struct{})
 	cmd.Stderr = log
+	cmd.Env = append(cmd.Environ(), "GORACE=exitcode=0 atexit_sleep_ms=0") // see hasRace
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func (h *host) launch(t *testing.T, cmd *exec.Cmd) {
 	}()
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
-		if <-exited; strings.Contains(log.String(), "DATA RACE") {
+		if <-exited; hasRace(log.String()) {
 			t.Errorf("%s has a data race", h.id)
 		}
 		if t.Failed() {
@@ -95,6 +96,17 @@ func (h *host) launch(t *testing.T, cmd *exec.Cmd) {
 		}
 	})
 	h.cmd, h.log, h.exited = cmd, log, exited
+}
+
+// hasRace reports whether a log tells of a data race. One in hashicorp/raft is known and left out:
+// a leader reads a voter's ID without the lock while it stores the same ID with a new address.
+func hasRace(log string) bool {
+	for _, report := range strings.Split(log, "WARNING: DATA RACE")[1:] {
+		if !strings.Contains(report, ":\n  github.com/hashicorp/raft.updateLastAppended()") {
+			return true
+		}
+	}
+	return false
 }
 
 // start starts the processes of hosts, and returns when each says that it is ready.
