@@ -174,10 +174,27 @@ func TestSecondProcessGetsNoSeat(t *testing.T) {
 // A founder that died at once is unknown to the cluster that the others founded later. It comes in.
 func TestFounderThatWasLeftOutComesIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3, t.TempDir(), readmit)
+		// v1 stores nothing after it has founded. Otherwise an election could end before v1 dies,
+		// and the two would have a cluster that rightly refuses the later one.
+		var founded atomic.Pointer[consensus.Coordinator]
+		dead := make(chan struct{})
+		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
+			readmit(o)
+			consensus.StallWrites(o, func() <-chan struct{} {
+				if c := founded.Load(); o.ID == "v1" && c != nil && c.Status().Last > 0 {
+					return dead
+				}
+				return nil
+			})
+		})
 		v1 := g.open("v1")
+		founded.Store(v1)
 		g.open("v2")
 		g.until(time.Minute, "v1 founds", func() bool { return v1.Status().Last > 0 })
+		time.Sleep(time.Second) // long enough for an election
+		g.network.Kill("v1")
+		founded.Store(nil)
+		close(dead)
 		g.kill("v1")
 		g.empty("v2")
 		g.open("v3")
