@@ -308,6 +308,44 @@ func TestKeyBornInGapDuringScan(t *testing.T) {
 	}
 }
 
+// A write that began before any slot was watched has collected no keys. No gap may hide what it
+// brings to life: neither one that was noted before, nor one that a running scan notes afterwards.
+func TestWriteFromBeforeTheWatchEndsAllGaps(t *testing.T) {
+	c := &content{}
+	c.watchSlot(gapSlot)
+	early, late := c.pass(gapSlot, nil), c.pass(gapSlot, nil)
+	if early.note("a", "m"); c.gaps[gapSlot].list.end([]byte("b")) == nil {
+		t.Fatal("no gap was noted")
+	}
+	d := newDelta()
+	d.counts[gapSlot]++
+	c.live(d)
+	if late.note("n", "z"); len(c.gaps[gapSlot].list) > 0 {
+		t.Errorf("the gaps %v may hide a key", c.gaps[gapSlot].list)
+	}
+}
+
+// New keys are kept while a scan may ask for them, and no longer.
+func TestNewKeysAreKeptOnlyForRunningScans(t *testing.T) {
+	c := &content{}
+	c.watchSlot(gapSlot)
+	g := c.gaps[gapSlot]
+	for what, release := range map[string]func(){
+		"a new key": func() { g.born("b") }, "housekeeping": c.forgetGaps,
+	} {
+		p := c.pass(gapSlot, nil)
+		g.born("a")
+		release()
+		if keys, known := g.bornSince(p.births); !known || !slices.Contains(keys, "a") {
+			t.Errorf("after %s, a running scan learns of %q", what, keys)
+		}
+		p.end()
+		if release(); g.recent != nil {
+			t.Errorf("after %s, %q are kept for no scan", what, g.recent)
+		}
+	}
+}
+
 // A running scan keeps the gaps that it began with, whatever is learned meanwhile.
 func TestGapListIsNeverChanged(t *testing.T) {
 	var g slotGaps
