@@ -39,6 +39,7 @@ type Coordinator struct {
 
 	store   *store // nil without a disk
 	network *raft.NetworkTransport
+	inbox   *inbox
 	layer   *layer
 	disk    cluster.ID // ID of a voter's disk; zero without a disk
 	// placed is when this voter last compared its entry with the others'. enough is when a majority
@@ -110,7 +111,8 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
-	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(), links: map[transport.Peer]*link{}, stopped: make(chan struct{})}
+	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(),
+		links: map[transport.Peer]*link{}, stopped: make(chan struct{})}
 	c.stop = sync.OnceFunc(func() { close(c.stopped) })
 	c.restarted, c.changes, c.stir = make(chan struct{}, 1), make(chan struct{}, 1),
 		make(chan struct{}, 1)
@@ -119,7 +121,8 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		c.heard.Store(&o.Generation)
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.fsm = &fsm{views: &c.views, keep: func(cluster.ID) error { return nil }, fault: func(err error) { c.log.Error("storage fault", "error", err) },
+	c.fsm = &fsm{views: &c.views, keep: func(cluster.ID) error { return nil },
+		fault: func(err error) { c.log.Error("storage fault", "error", err) },
 		later: o.later, stop: c.stop}
 	if o.votes() {
 		if err := c.openVoter(); err != nil {
@@ -153,10 +156,12 @@ func (c *Coordinator) retire() {
 		return
 	}
 	if err := c.diskFault(); err != nil {
-		c.log.Error("this voter has stopped; free space on its disk or repair it, and restart its process", "dir", c.opts.Dir, "error", err)
+		c.log.Error("this voter has stopped; free space on its disk or repair it, "+
+			"and restart its process", "dir", c.opts.Dir, "error", err)
 		c.remove()
 	} else {
-		c.log.Error("this voter has stopped; start a newer program on its directory", "error", c.fsm.halted())
+		c.log.Error("this voter has stopped; start a newer program on its directory",
+			"error", c.fsm.halted())
 	}
 	c.askNoMore()
 	c.layer.hangUp()
@@ -239,7 +244,9 @@ func (c *Coordinator) Propose(ctx context.Context, cmd cluster.Command) (cluster
 func (c *Coordinator) View() cluster.View { return c.views.View() }
 
 // Watch implements cluster.Coordinator.
-func (c *Coordinator) Watch(ctx context.Context) iter.Seq[cluster.View] { return c.views.Watch(ctx) }
+func (c *Coordinator) Watch(ctx context.Context) iter.Seq[cluster.View] {
+	return c.views.Watch(ctx)
+}
 
 // Lease implements cluster.Keeper.
 func (c *Coordinator) Lease() time.Duration { return c.opts.Cluster.Lease }
@@ -259,7 +266,8 @@ func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, 
 
 // Release implements cluster.Keeper.
 func (c *Coordinator) Release(ctx context.Context, b cluster.Beat) error {
-	_, err := c.ask(ctx, askRelease, encodeBeat(b), func(l *leadership) ([]byte, error) { return nil, l.release(b) })
+	_, err := c.ask(ctx, askRelease, encodeBeat(b),
+		func(l *leadership) ([]byte, error) { return nil, l.release(b) })
 	return err
 }
 
@@ -302,7 +310,8 @@ func (c *Coordinator) WaitLeaseOver(ctx context.Context, g cluster.GroupID) erro
 // decided. The other voters learn of the change by themselves.
 func (c *Coordinator) AddVoter(ctx context.Context, p Peer) error {
 	body := encodePeers([]Peer{p})
-	_, err := c.ask(ctx, askAdd, body, func(*leadership) ([]byte, error) { return c.changeVoters(ctx, askAdd, body) })
+	_, err := c.ask(ctx, askAdd, body,
+		func(*leadership) ([]byte, error) { return c.changeVoters(ctx, askAdd, body) })
 	return err
 }
 
@@ -310,7 +319,8 @@ func (c *Coordinator) AddVoter(ctx context.Context, p Peer) error {
 // another ID. With Options.Readmit, a voter of Peers stays removed only while it has its disk.
 func (c *Coordinator) RemoveVoter(ctx context.Context, id string) error {
 	body := encodePeers([]Peer{{ID: id}})
-	_, err := c.ask(ctx, askRemove, body, func(*leadership) ([]byte, error) { return c.changeVoters(ctx, askRemove, body) })
+	_, err := c.ask(ctx, askRemove, body,
+		func(*leadership) ([]byte, error) { return c.changeVoters(ctx, askRemove, body) })
 	return err
 }
 
@@ -355,6 +365,7 @@ func (c *Coordinator) Close() error {
 // run. They have to end first, because removing the layer waits for them.
 func (c *Coordinator) hangUp() error {
 	err := c.network.Close()
+	c.inbox.close()
 	c.layer.remove()
 	return err
 }

@@ -19,9 +19,9 @@ import (
 // missed the admission of a new disk could never elect it, even if no other has all entries. The
 // algorithm does not need that check, so courier gets a candidate with a new seat past it.
 //
-// And a voter that passOn asks to stand for election can get one more heartbeat while it stores its
-// new term. It is then a candidate that has a leader. If it loses, it never forgets that leader,
-// and refuses its vote to everybody else. So courier makes it a follower again.
+// And a voter that passOn asks to stand for election stays a candidate for a while if another wins
+// that term. It is then a candidate that has a leader. If that leader dies meanwhile, the candidate
+// never forgets it, and refuses its vote to everybody else. So courier makes it a follower again.
 type courier struct {
 	raft.Transport // without Close, because the connections outlast takeSeat
 	c              *Coordinator
@@ -31,6 +31,12 @@ type courier struct {
 }
 
 var _ raft.WithPreVote = (*courier)(nil)
+
+// Consumer implements raft.Transport.
+func (t *courier) Consumer() <-chan raft.RPC { return t.c.inbox.requests }
+
+// SetHeartbeatHandler implements raft.Transport. The handler is not safe to call: see inbox.
+func (t *courier) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntries implements raft.Transport.
 func (t *courier) AppendEntries(id raft.ServerID, at raft.ServerAddress,
@@ -93,7 +99,7 @@ func (t *courier) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	if t.c.sitsOut() {
 		return errStandsBy
 	}
-	if t.candidateHasLeader() {
+	if t.clingsToLostLeader() {
 		resp.Term, resp.Granted = req.Term+1, false // Raft steps down for a later term
 		return nil
 	}
@@ -106,15 +112,16 @@ func (t *courier) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	return t.c.network.RequestPreVote(id, at, &again, resp)
 }
 
-// candidateHasLeader looks at the leader first: a heartbeat between the two looks makes an ordinary
-// candidate a follower.
-func (t *courier) candidateHasLeader() bool {
+// clingsToLostLeader reports whether this is a candidate whose leader has fallen silent. A leader
+// that lives makes it a follower with its next heartbeat, and would be deposed by a later term.
+func (t *courier) clingsToLostLeader() bool {
 	r := t.c.raft()
 	if r == nil {
 		return false
 	}
 	leader, _ := r.LeaderWithID()
-	return leader != "" && r.State() == raft.Candidate
+	return leader != "" && r.State() == raft.Candidate &&
+		time.Since(r.LastContact()) >= t.c.opts.Timing.Heartbeat
 }
 
 // RequestVote implements raft.Transport. Without an ID, the receiver does not consult its list. It

@@ -89,35 +89,3 @@ func TestFollowersDiskHangs(t *testing.T) {
 		same(t, 2, all...)
 	})
 }
-
-// A leader that closes asks both followers to stand for election, because their disks are slow.
-// Its heartbeats reach them while they store their new terms. They elect a leader all the same.
-func TestLeaderClosesWhileDisksAreSlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var slow atomic.Bool
-		release := make(chan struct{})
-		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
-			o.Timing = consensus.ForLAN()
-			consensus.StallWrites(o, func() <-chan struct{} {
-				if slow.Load() {
-					return release
-				}
-				return nil
-			})
-		})
-		g.all()
-		decide(t, g.members["v2"], announce("a"))
-		time.Sleep(30 * time.Second) // nothing else is written by then
-		old := g.leaderOf(t)
-		slow.Store(true)
-		time.AfterFunc(400*time.Millisecond, func() { close(release) })
-		must(t, g.members[old].Close())
-		delete(g.members, old)
-		time.Sleep(5 * time.Second) // a proposal that reaches the closing leader gets no answer
-		for id, c := range g.members {
-			if _, err := c.Propose(within(t, 30*time.Second), announce(id)); err != nil {
-				t.Errorf("%s gets nothing decided: %v", id, err)
-			}
-		}
-	})
-}

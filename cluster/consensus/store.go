@@ -53,13 +53,16 @@ const lockPatience = time.Second
 
 // openStore opens or creates a file. It returns ErrDamaged if the file is not as it was written.
 func openStore(path string) (*store, error) {
-	s := &store{broke: func(error) {}, before: func() error { return nil }, log: map[uint64]*raft.Log{}, values: map[string][]byte{}}
+	s := &store{broke: func(error) {}, before: func() error { return nil },
+		log: map[uint64]*raft.Log{}, values: map[string][]byte{}}
 	err := guarded(func() (err error) {
-		s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockPatience, FreelistType: bbolt.FreelistMapType, OpenFile: s.openFile})
+		s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockPatience,
+			FreelistType: bbolt.FreelistMapType, OpenFile: s.openFile})
 		return err
 	})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("%w: %s; stop the other process, or name another directory", ErrLocked, path)
+		return nil, fmt.Errorf("%w: %s; stop the other process, or name another directory",
+			ErrLocked, path)
 	}
 	if err != nil && isBlank(path) { // bbolt initialises a file of length zero
 		err = errors.Join(s.letGo(), os.Truncate(path, 0))
@@ -72,7 +75,8 @@ func openStore(path string) (*store, error) {
 	}
 	for _, step := range []func(*os.File) error{checkMetas, checkPages, rewriteMetas, s.load} {
 		if err := step(s.file); err != nil {
-			return nil, errors.Join(fmt.Errorf("read the log %s: %w", path, asDamage(err)), s.Close())
+			return nil, errors.Join(fmt.Errorf("read the log %s: %w", path, asDamage(err)),
+				s.Close())
 		}
 	}
 	return s, nil
@@ -81,7 +85,8 @@ func openStore(path string) (*store, error) {
 // asDamage turns an error into ErrDamaged if bbolt refused a file because of its content. Errors of
 // the operating system are left alone: they contain an error number or a path.
 func asDamage(err error) error {
-	if errors.Is(err, ErrDamaged) || errors.As(err, new(syscall.Errno)) || errors.As(err, new(*os.PathError)) {
+	if errors.Is(err, ErrDamaged) || errors.As(err, new(syscall.Errno)) ||
+		errors.As(err, new(*os.PathError)) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -219,13 +224,20 @@ func (s *store) startOver(key, val []byte) error {
 	})
 }
 
-// currentTermKey is a key of Raft's. Raft panics if this value cannot be written.
-const currentTermKey = "CurrentTerm"
+// These keys are Raft's.
+const (
+	currentTermKey = "CurrentTerm" // Raft panics if this value cannot be written
+	voteTermKey    = "LastVoteTerm"
+	voteForKey     = "LastVoteCand"
+)
 
 // Set implements raft.StableStore. For Raft's current term it reports success even if the write
 // failed. Raft needs that to keep running until it is shut down. It does no harm, because others
 // hear nothing from this voter after a failed write.
 func (s *store) Set(key, val []byte) error {
+	if string(key) == voteTermKey {
+		return s.beginVote(val)
+	}
 	keep := func() { s.values[string(key)] = append([]byte{}, val...) }
 	err := s.update(func(w writer) error { return w.put(bucketStable, key, val) }, keep)
 	if err == nil || string(key) != currentTermKey {
@@ -235,6 +247,17 @@ func (s *store) Set(key, val []byte) error {
 	defer s.mu.Unlock()
 	keep()
 	return nil
+}
+
+// beginVote stores the term of a vote, and forgets the previous candidate in the same transaction.
+// Raft stores the new candidate in a second write. After a crash between the two, the previous one
+// would count as chosen in this term, and get the vote without a look at its log (hashicorp/raft,
+// issue 661). With an empty candidate, the voter gives nobody its vote in this term.
+func (s *store) beginVote(term []byte) error {
+	return s.update(func(w writer) error {
+		return errors.Join(w.put(bucketStable, []byte(voteTermKey), term),
+			w.put(bucketStable, []byte(voteForKey), []byte{}))
+	}, func() { s.values[voteTermKey], s.values[voteForKey] = append([]byte{}, term...), []byte{} })
 }
 
 // Get implements raft.StableStore. It returns an empty slice for a key without a value.

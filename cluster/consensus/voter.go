@@ -132,14 +132,15 @@ func (c *Coordinator) openVoter() error {
 	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer,
 		MaxPool: 3, MaxRPCsInFlight: maxInFlight, Timeout: c.patience(), Logger: newRaftLog(c.log)})
 	c.network.TimeoutScale = snapshotPart
+	c.inbox = openInbox(c.network, c.raft)
 	config := c.opts.raftConfig()
 	fail := func(err error) error { return errors.Join(err, c.hangUp()) }
 	known, err := raft.HasExistingState(logs, stable, snaps)
 	if err != nil {
 		return fail(fmt.Errorf("look for state: %w", err))
 	}
-	// The key is Raft's. A voter with state has a term.
-	if term, err := stable.GetUint64([]byte("CurrentTerm")); err != nil || known && term == 0 {
+	// A voter with state has a term.
+	if term, err := stable.GetUint64([]byte(currentTermKey)); err != nil || known && term == 0 {
 		return fail(errors.Join(err, fmt.Errorf(
 			"%w: %s is gone from %s, and snapshots are there; empty the directory",
 			ErrStateLost, logFile, c.opts.Dir)))

@@ -1,0 +1,169 @@
+package consensus_test
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/synctest"
+)
+
+// quietGroup returns voters that have nothing left to write, with the leader first. Writes of the
+// voters that slow is called for wait until d has passed.
+func quietGroup(t *testing.T, voters int) (g *group, ids []string,
+	slow func(d time.Duration, ids ...string)) {
+	var stalled sync.Map
+	g = newGroup(t, voters, t.TempDir(), func(o *consensus.Options) {
+		o.Timing = consensus.ForLAN()
+		consensus.StallWrites(o, func() <-chan struct{} {
+			until, _ := stalled.Load(o.ID)
+			release, _ := until.(chan struct{})
+			return release
+		})
+	})
+	g.all()
+	decide(t, g.members["v2"], announce("a"))
+	time.Sleep(30 * time.Second)
+	ids = []string{g.leaderOf(t)}
+	for _, p := range g.peers {
+		if p.ID != ids[0] {
+			ids = append(ids, p.ID)
+		}
+	}
+	return g, ids, func(d time.Duration, ids ...string) {
+		release := make(chan struct{})
+		for _, id := range ids {
+			stalled.Store(id, release)
+		}
+		time.AfterFunc(d, func() { close(release) })
+	}
+}
+
+// A leader that closes asks both followers to stand for election, because their disks are slow.
+// Its heartbeats reach them while they store their new terms. They elect a leader all the same.
+func TestLeaderClosesWhileDisksAreSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ids, slow := quietGroup(t, 3)
+		slow(400*time.Millisecond, ids...)
+		g.shut(ids[0])
+		g.allDecide()
+	})
+}
+
+// allDecide checks that every voter that runs gets a command decided.
+func (g *group) allDecide() {
+	g.t.Helper()
+	time.Sleep(5 * time.Second) // a proposal that reaches a closing leader gets no answer
+	for id, c := range g.members {
+		if _, err := c.Propose(within(g.t, 30*time.Second), announce(id)); err != nil {
+			g.t.Errorf("%s gets nothing decided: %v", id, err)
+		}
+	}
+}
+
+// handOverToThird closes the leader of five. The first two voters that it asks are slow, and stay
+// candidates in the term that the third wins.
+func handOverToThird(t *testing.T) (g *group, winner string) {
+	g, ids, slow := quietGroup(t, 5)
+	slow(300*time.Millisecond, ids[1], ids[2])
+	g.shut(ids[0])
+	g.until(200*time.Millisecond, "the losers hear of the winner", func() bool {
+		for _, id := range ids[1:3] {
+			if s := g.members[id].Status(); s.State != "Candidate" || s.Leader != ids[3] {
+				return false
+			}
+		}
+		return true
+	})
+	return g, ids[3]
+}
+
+func TestLosersOfHandOverLeaveTheWinnerAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, winner := handOverToThird(t)
+		was := g.members[winner].Status()
+		time.Sleep(10 * time.Second)
+		if now := g.members[winner].Status(); now.Term != was.Term || now.Leader != winner {
+			t.Errorf("the winner was %v, and is %v", was, now)
+		}
+	})
+}
+
+// The next leader needs the votes of both losers, which still take the winner for their leader.
+func TestWinnerOfHandOverDiesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, winner := handOverToThird(t)
+		g.kill(winner)
+		g.allDecide()
+	})
+}
+
+// Both followers take longer for a write than the leader waits for a sign of life.
+func TestLeaderStaysWhileFollowersWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ids, slow := quietGroup(t, 3)
+		leader := g.members[ids[0]]
+		was := leader.Status()
+		slow(900*time.Millisecond, ids[1:]...)
+		decide(t, leader, announce("b"))
+		time.Sleep(5 * time.Second)
+		if now := leader.Status(); now.Term != was.Term || now.Leader != ids[0] {
+			t.Errorf("the leader was %v, and is %v", was, now)
+		}
+	})
+}
+
+// A leader gets a heartbeat of the next term, and loses its processor before it has stored that
+// term. Meanwhile a request of the term after that arrives. The later term must stay.
+func TestHeartbeatTakesNoTermBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ids, _ := quietGroup(t, 3)
+		leader, other := g.members[ids[0]], g.members[ids[1]]
+		term := leader.Status().Term
+		var paused atomic.Bool
+		resume := make(chan struct{})
+		consensus.OnRole(leader, func(role raft.RaftState) {
+			if role == raft.Follower && paused.CompareAndSwap(false, true) {
+				<-resume
+			}
+		})
+		var wg sync.WaitGroup
+		wg.Go(func() { _ = consensus.SendHeartbeat(other, leader, term+1) })
+		synctest.Wait()
+		wg.Go(func() { _, _ = consensus.AskForVote(other, leader, term+2, 0) })
+		synctest.Wait()
+		close(resume)
+		wg.Wait()
+		if now := leader.Status().Term; !paused.Load() || now != term+2 {
+			t.Errorf("paused %v; the term is %d, want %d", paused.Load(), now, term+2)
+		}
+	})
+}
+
+// Raft stores the term of a vote, and then the candidate. A voter that dies between the two must
+// not take its previous candidate for the one of the new term: that one's log may be too short.
+func TestHalfStoredVoteElectsNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ids, _ := quietGroup(t, 3)
+		voter, stale := g.members[ids[1]], g.members[ids[2]]
+		s := voter.Status()
+		if ok, err := consensus.AskForVote(stale, voter, s.Term+1, s.Term); !ok {
+			t.Fatalf("no vote for a candidate with the whole log: %v", err)
+		}
+		must(t, consensus.StoreHalfAVote(voter, s.Term+5))
+		g.kill(ids[0], ids[1])
+		voter = g.open(ids[1])
+		for range 4 { // the connections from before the restart fail first
+			if ok, err := consensus.AskForVote(stale, voter, s.Term+5, 0); ok {
+				t.Fatal("a vote for a candidate that lacks decided entries")
+			} else if err == nil {
+				return
+			}
+		}
+		t.Error("the voter does not answer")
+	})
+}

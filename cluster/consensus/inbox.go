@@ -1,0 +1,72 @@
+package consensus
+
+import (
+	"context"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// inbox gives all requests of other voters to Raft's main loop.
+//
+// Left to itself, Raft handles a heartbeat on the goroutine of its connection, so that it does not
+// wait for the disk. There it changes the term and the role, with no lock against the main loop. A
+// term can then go back, or a deposed leader can write entries in its successor's term. Either can
+// lose a decided entry (hashicorp/raft, issue 695). So only the main loop changes anything. While
+// it is busy, inbox answers those heartbeats that would change nothing.
+type inbox struct {
+	requests chan raft.RPC
+	raft     func() *raft.Raft // returns nil until Raft runs
+
+	closed <-chan struct{}
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+func openInbox(network raft.Transport, running func() *raft.Raft) *inbox {
+	ctx, cancel := context.WithCancel(context.Background())
+	in := &inbox{requests: make(chan raft.RPC), raft: running, closed: ctx.Done(), cancel: cancel}
+	network.SetHeartbeatHandler(in.heartbeat)
+	in.wg.Go(func() {
+		for {
+			select {
+			case rpc := <-network.Consumer():
+				in.deliver(rpc)
+			case <-in.closed:
+				return
+			}
+		}
+	})
+	return in
+}
+
+// close drops the requests that wait. Closing the network ends the wait for their answers.
+func (in *inbox) close() {
+	in.cancel()
+	in.wg.Wait()
+}
+
+func (in *inbox) deliver(rpc raft.RPC) {
+	select {
+	case in.requests <- rpc:
+	case <-in.closed:
+	}
+}
+
+// heartbeat keeps a slow disk of this voter from costing the leader its majority.
+func (in *inbox) heartbeat(rpc raft.RPC) {
+	select {
+	case in.requests <- rpc:
+		return
+	default:
+	}
+	r, term := in.raft(), rpc.Command.(*raft.AppendEntriesRequest).Term
+	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term {
+		in.deliver(rpc)
+		return
+	}
+	rpc.Respond(&raft.AppendEntriesResponse{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+		Term:      term, LastLog: r.LastIndex(), Success: true,
+	}, nil)
+}
