@@ -102,6 +102,20 @@ func TestWinnerOfHandOverDiesAtOnce(t *testing.T) {
 	})
 }
 
+// The winner of a hand-over needs the loser for its majority, while that still stores its vote.
+func TestSlowLoserOfHandOverKeepsTheWinner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ids, slow := quietGroup(t, 3)
+		term := g.members[ids[0]].Status().Term
+		slow(600*time.Millisecond, ids[1])
+		g.shut(ids[0])
+		time.Sleep(10 * time.Second)
+		if s := g.members[ids[2]].Status(); s.Term != term+1 || s.Leader != ids[2] {
+			t.Errorf("%s should lead in term %d, and is %v", ids[2], term+1, s)
+		}
+	})
+}
+
 // Both followers take longer for a write than the leader waits for a sign of life.
 func TestLeaderStaysWhileFollowersWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

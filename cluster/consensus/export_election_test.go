@@ -41,3 +41,6 @@ func AskForVote(from, to *Coordinator, term, logTerm uint64) (granted bool, err 
 func StoreHalfAVote(c *Coordinator, term uint64) error {
 	return c.store.SetUint64([]byte(voteTermKey), term)
 }
+
+// InTouch reports whether a voter has heard from a leader lately.
+func InTouch(c *Coordinator) bool { return c.inTouch() }

@@ -3,6 +3,8 @@ package consensus
 import (
 	"context"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -13,10 +15,12 @@ import (
 // wait for the disk. There it changes the term and the role, with no lock against the main loop. A
 // term can then go back, or a deposed leader can write entries in its successor's term. Either can
 // lose a decided entry (hashicorp/raft, issue 695). So only the main loop changes anything. While
-// it is busy, inbox answers those heartbeats that would change nothing.
+// it is busy, inbox answers heartbeats in its place. Such an answer tells a leader only that this
+// voter is up and knows no later term. It commits nothing, and no lease rests on it.
 type inbox struct {
 	requests chan raft.RPC
-	raft     func() *raft.Raft // returns nil until Raft runs
+	raft     func() *raft.Raft         // returns nil until Raft runs
+	answered atomic.Pointer[time.Time] // when it last answered in place of the main loop
 
 	closed <-chan struct{}
 	cancel context.CancelFunc
@@ -61,12 +65,21 @@ func (in *inbox) heartbeat(rpc raft.RPC) {
 	default:
 	}
 	r, term := in.raft(), rpc.Command.(*raft.AppendEntriesRequest).Term
-	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term {
+	if r == nil || r.State() == raft.Leader || r.State() == raft.Shutdown ||
+		r.CurrentTerm() > term {
 		in.deliver(rpc)
 		return
 	}
+	now := time.Now()
+	in.answered.Store(&now)
 	rpc.Respond(&raft.AppendEntriesResponse{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
 		Term:      term, LastLog: r.LastIndex(), Success: true,
 	}, nil)
+}
+
+// answeredWithin reports whether a heartbeat came in the last d that Raft does not know of.
+func (in *inbox) answeredWithin(d time.Duration) bool {
+	at := in.answered.Load()
+	return at != nil && time.Since(*at) < d
 }

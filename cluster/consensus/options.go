@@ -103,7 +103,8 @@ type Options struct {
 // Timing holds the timing settings of Raft.
 type Timing struct {
 	// Heartbeat is how long a voter hears nothing from the leader before it stands for election.
-	// Default: 500 ms. At least 10 ms.
+	// Default: 500 ms. At least 10 ms. An election takes several writes in a row, so it should be
+	// at least four times as long as a write to a voter's disk.
 	Heartbeat time.Duration
 	// Snapshot is how many entries the log may hold beyond the last snapshot. Default: 4096.
 	Snapshot uint64
@@ -127,14 +128,17 @@ func (o Options) Validate() error {
 	if o.Transport == nil {
 		fault("Options.Transport is missing")
 	} else if t, ok := o.Transport.(transport.Identified); ok && string(t.NodeID()) != o.ID {
-		fault("Options.ID is %q, and Options.Transport answers as %q; give both the node's ID", o.ID, t.NodeID())
+		fault("Options.ID is %q, and Options.Transport answers as %q; give both the node's ID",
+			o.ID, t.NodeID())
 	}
 	o.checkPeers(fault)
 	if o.votes() && o.Dir == "" && !o.Volatile {
-		fault("Options.Dir is empty; a voter without a disk forgets what it has promised (Volatile allows it, for tests)")
+		fault("Options.Dir is empty; a voter without a disk forgets what it has promised " +
+			"(Volatile allows it, for tests)")
 	}
 	if !o.votes() && o.Dir != "" && len(o.Peers) > 0 {
-		fault("Options.Dir is set, as for a voter, and Options.Peers lists %s, not %q; correct one of them, or set Options.Voter for one that is added later",
+		fault("Options.Dir is set, as for a voter, and Options.Peers lists %s, not %q; "+
+			"correct one of them, or set Options.Voter for one that is added later",
 			peerNames(o.Peers), o.ID)
 	}
 	if o.StandBy && (!o.Readmit || o.Dir == "") {
@@ -164,9 +168,11 @@ func (o Options) checkPeers(fault func(string, ...any)) {
 		other, taken := addrs[p.Addr]
 		switch {
 		case p.ID == "" || p.Addr == "" || ids[p.ID]:
-			fault("Options.Peers holds %q at %q; each voter needs an ID of its own and an address", p.ID, p.Addr)
+			fault("Options.Peers holds %q at %q; each voter needs an ID of its own and an address",
+				p.ID, p.Addr)
 		case taken:
-			fault("Options.Peers has %q and %q at one address, %s; each voter has its own", other, p.ID, p.Addr)
+			fault("Options.Peers has %q and %q at one address, %s; each voter has its own",
+				other, p.ID, p.Addr)
 		default:
 			if err := check(p.Addr); err != nil {
 				fault("Options.Peers, the address of %q: %w", p.ID, err)
@@ -181,7 +187,8 @@ func (o Options) checkPeers(fault func(string, ...any)) {
 	}
 	for _, p := range o.Peers {
 		if !ids[o.ID] && names.Alike(p.ID, o.ID) {
-			fault("Options.Peers lists %q, not %q, which is Options.ID; write both alike", p.ID, o.ID)
+			fault("Options.Peers lists %q, not %q, which is Options.ID; write both alike",
+				p.ID, o.ID)
 		}
 	}
 }

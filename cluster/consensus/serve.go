@@ -69,7 +69,8 @@ func (c *Coordinator) answer(ctx context.Context, r request, body []byte) (code,
 		return codeNotLeader, nil
 	}
 	if ours := c.generation(); !ours.IsZero() && !r.generation.IsZero() && ours != r.generation {
-		err := fmt.Errorf("%w: the request is of generation %s, this voter of %s", ErrOtherCluster, r.generation, ours)
+		err := fmt.Errorf("%w: the request is of generation %s, this voter of %s",
+			ErrOtherCluster, r.generation, ours)
 		return codeOf(err), []byte(err.Error())
 	}
 	if c.opts.old && r.kind >= askMeet {
@@ -122,7 +123,8 @@ func (c *Coordinator) leaderHint() []byte {
 }
 
 // carryOut carries out the request of another coordinator, as the leader.
-func (c *Coordinator) carryOut(ctx context.Context, l *leadership, k kind, body []byte) ([]byte, error) {
+func (c *Coordinator) carryOut(ctx context.Context, l *leadership, k kind,
+	body []byte) ([]byte, error) {
 	switch k {
 	case askPropose:
 		cmd, err := cluster.DecodeCommand(body)
@@ -185,7 +187,9 @@ func (c *Coordinator) changeVoters(ctx context.Context, k kind, body []byte) ([]
 		if !listed {
 			return nil
 		}
-		return wait(ctx, c, func() raft.Future { return c.raft().RemoveServer(s.ID, 0, c.patience()) })
+		return wait(ctx, c, func() raft.Future {
+			return c.raft().RemoveServer(s.ID, 0, c.patience())
+		})
 	})
 }
 
@@ -219,7 +223,8 @@ func (c *Coordinator) checkCandidate(ctx context.Context, p Peer, disk cluster.I
 		if errors.Is(err, ErrOtherCluster) {
 			return err
 		}
-		return fmt.Errorf("%w: voter %q cannot be reached at %s; open it first: %w", cluster.ErrRefused, p.ID, p.Addr, err)
+		return fmt.Errorf("%w: voter %q cannot be reached at %s; open it first: %w",
+			cluster.ErrRefused, p.ID, p.Addr, err)
 	}
 	return conn.Close()
 }
@@ -263,12 +268,12 @@ func (c *Coordinator) serveWatch(ctx context.Context, answer func(code, []byte) 
 	}
 }
 
-// inTouch reports whether this voter leads or has heard from its leader recently, and can write down
-// what it hears.
+// inTouch reports whether this voter leads or has heard from its leader recently, and can write
+// down what it hears.
 func (c *Coordinator) inTouch() bool {
 	if c.raft() == nil || c.fsm.halted() != nil || c.diskFault() != nil || c.stalls() {
 		return false
 	}
 	return c.leading.Load() != nil || c.raft().State() == raft.Leader ||
-		time.Since(c.raft().LastContact()) < c.patience()
+		time.Since(c.raft().LastContact()) < c.patience() || c.inbox.answeredWithin(c.patience())
 }

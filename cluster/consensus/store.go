@@ -154,7 +154,16 @@ func (s *store) GetLog(index uint64, l *raft.Log) error {
 func (s *store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs implements raft.LogStore.
+//
+// After a snapshot from the leader, Raft keeps this voter's old entries and leaves a gap behind
+// them. The last of them may never have been decided, and as a leader this voter would send them to
+// others. So they go before the log continues. The snapshot covers them.
 func (s *store) StoreLogs(logs []*raft.Log) error {
+	if last, _ := s.LastIndex(); len(logs) > 0 && logs[0].Index > last+1 {
+		if err := s.DeleteRange(0, last); err != nil {
+			return err
+		}
+	}
 	return s.update(func(w writer) error {
 		for _, l := range logs {
 			if err := w.put(bucketLog, indexKey(l.Index), encodeEntry(l)); err != nil {

@@ -1,0 +1,60 @@
+package consensus_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/synctest"
+)
+
+// backForASnapshot restarts v3 on a slow link, after the others have dropped what it lacks.
+func backForASnapshot(t *testing.T) (g *group, last uint64) {
+	g = newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
+		readmit(o)
+		o.Timing.Snapshot = 10
+	})
+	g.all()
+	g.allVote(10 * time.Second)
+	g.kill("v3")
+	time.Sleep(5 * time.Second)
+	largeView(t, g.members["v1"], 100)
+	time.Sleep(time.Minute)
+	for _, id := range []cluster.NodeID{"v1", "v2"} {
+		g.network.Rate("v3", id, slowRate)
+	}
+	g.open("v3")
+	return g, g.members["v1"].Status().Last
+}
+
+// Raft's main loop takes no heartbeat while it installs a snapshot. A voter that felt cut off then
+// would ask for a new seat.
+func TestVoterStaysInTouchDuringASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, last := backForASnapshot(t)
+		time.Sleep(5 * time.Second)
+		if v3 := g.members["v3"]; v3.Status().Applied >= last || !consensus.InTouch(v3) {
+			t.Errorf("in touch: %v; %v", consensus.InTouch(v3), v3.Status())
+		}
+	})
+}
+
+// Entries from before a snapshot may never have been decided. As a leader, the voter would send
+// them to others as decided ones.
+func TestNoEntryFromBeforeASnapshotStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, last := backForASnapshot(t)
+		v3 := g.members["v3"]
+		g.until(time.Minute, "it has the snapshot", func() bool { return v3.Status().Last > 50 })
+		decide(t, g.members["v1"], announce("a"))
+		g.until(time.Minute, "it has the log", func() bool { return v3.Status().Applied > last })
+		for range 2 {
+			if n, err := consensus.LogLength(v3); err != nil || n > 50 {
+				t.Errorf("the log spans %d entries: %v", n, err)
+			}
+			g.kill("v3")
+			v3 = g.open("v3")
+		}
+	})
+}
