@@ -27,14 +27,16 @@ type inbox struct {
 	wg     sync.WaitGroup
 }
 
-func openInbox(network raft.Transport, running func() *raft.Raft) *inbox {
+func openInbox(network raft.Transport, log raft.LogStore, running func() *raft.Raft) *inbox {
 	ctx, cancel := context.WithCancel(context.Background())
 	in := &inbox{requests: make(chan raft.RPC), raft: running, closed: ctx.Done(), cancel: cancel}
 	network.SetHeartbeatHandler(in.heartbeat)
 	in.wg.Go(func() {
+		end := snapshotEnd{log: log}
 		for {
 			select {
 			case rpc := <-network.Consumer():
+				end.amend(rpc.Command, running())
 				in.deliver(rpc)
 			case <-in.closed:
 				return

@@ -1,6 +1,7 @@
 package consensus_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,10 +11,15 @@ import (
 )
 
 // backForASnapshot restarts v3 on a slow link, after the others have dropped what it lacks.
-func backForASnapshot(t *testing.T) (g *group, last uint64) {
+func backForASnapshot(t *testing.T, v3 ...func(*consensus.Options)) (g *group, last uint64) {
 	g = newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
 		readmit(o)
 		o.Timing.Snapshot = 10
+		for _, change := range v3 {
+			if o.ID == "v3" {
+				change(o)
+			}
+		}
 	})
 	g.all()
 	g.allVote(10 * time.Second)
@@ -21,6 +27,7 @@ func backForASnapshot(t *testing.T) (g *group, last uint64) {
 	time.Sleep(5 * time.Second)
 	largeView(t, g.members["v1"], 100)
 	time.Sleep(time.Minute)
+	decide(t, g.members["v1"], announce("z")) // one entry follows the snapshot
 	for _, id := range []cluster.NodeID{"v1", "v2"} {
 		g.network.Rate("v3", id, slowRate)
 	}
@@ -56,5 +63,28 @@ func TestNoEntryFromBeforeASnapshotStays(t *testing.T) {
 			g.kill("v3")
 			v3 = g.open("v3")
 		}
+	})
+}
+
+// The first entries after a snapshot are stored so slowly that the leader sends them again. By then
+// the voter's log goes beyond the snapshot, and lacks the entry that the request follows.
+func TestEntriesAfterASnapshotComeTwice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var v3 atomic.Pointer[consensus.Coordinator]
+		g, _ := backForASnapshot(t, func(o *consensus.Options) {
+			consensus.StallWrites(o, func() <-chan struct{} {
+				if c := v3.Load(); c != nil && c.Status().Applied > 50 && v3.Swap(nil) != nil {
+					time.Sleep(3 * time.Second)
+				}
+				return nil
+			})
+		})
+		v3.Store(g.members["v3"])
+		g.until(time.Minute, "a write is slow", func() bool { return v3.Load() == nil })
+		time.Sleep(5 * time.Second)
+		decide(t, g.members["v1"], announce("a"))
+		g.until(5*time.Second, "v3 has the log", func() bool {
+			return g.members["v3"].Status().Applied >= g.members["v1"].Status().Last
+		})
 	})
 }

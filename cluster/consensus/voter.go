@@ -132,7 +132,7 @@ func (c *Coordinator) openVoter() error {
 	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer,
 		MaxPool: 3, MaxRPCsInFlight: maxInFlight, Timeout: c.patience(), Logger: newRaftLog(c.log)})
 	c.network.TimeoutScale = snapshotPart
-	c.inbox = openInbox(c.network, c.raft)
+	c.inbox = openInbox(c.network, logs, c.raft)
 	config := c.opts.raftConfig()
 	fail := func(err error) error { return errors.Join(err, c.hangUp()) }
 	known, err := raft.HasExistingState(logs, stable, snaps)
