@@ -46,8 +46,10 @@ func TestHangUpWithARequestThatWaits(t *testing.T) {
 		if err := b.hangUp(); err != nil {
 			t.Error(err)
 		}
-		if <-asked == nil || <-asked == nil {
-			t.Error("somebody has answered")
+		for range 2 {
+			if err := <-asked; err == nil {
+				t.Error("somebody has answered")
+			}
 		}
 		if err := a.hangUp(); err != nil {
 			t.Error(err)
