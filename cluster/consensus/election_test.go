@@ -44,7 +44,7 @@ func quietGroup(t *testing.T, voters int) (g *group, ids []string,
 }
 
 // A leader that closes asks both followers to stand for election, because their disks are slow.
-// Its heartbeats reach them while they store their new terms. They elect a leader all the same.
+// It sends heartbeats while they store their new terms. They elect a leader all the same.
 func TestLeaderClosesWhileDisksAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, ids, slow := quietGroup(t, 3)

@@ -3,6 +3,7 @@ package consensus_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
@@ -26,6 +27,9 @@ func TestFounderComesBackElsewhere(t *testing.T) {
 			must(t, g.members["v1"].AddVoter(ctx, consensus.Peer{ID: id, Addr: g.ends[id].Addr()}))
 		}
 		decide(t, g.members["v1"], announce("a"))
+		// A new voter that asks to be let in while it is added loses its vote again for a moment.
+		time.Sleep(time.Second)
+		g.allVote(5 * time.Second)
 		must(t, g.members["v1"].Close())
 		must(t, g.ends["v1"].Close())
 		delete(g.members, "v1")

@@ -1,0 +1,51 @@
+package consensus
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/transport"
+)
+
+// Raft's check of the previous entry keeps logs alike. It is left out in one case only.
+func TestOnlyTheEndOfAnAppliedSnapshotGoesUnchecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		end := transport.NewNetwork().Node("v1")
+		defer end.Close()
+		c, err := Open(t.Context(), Options{ID: "v1", Dir: t.TempDir(), Transport: end,
+			Peers: []Peer{{ID: "v1", Addr: end.Addr()}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := c.Voters(t.Context()); err != nil { // it leads then, and has applied entries
+			t.Fatal(err)
+		}
+		const applied, ahead = 2, 1000
+		for name, x := range map[string]struct {
+			snapshot, prev, term, stored uint64
+			entries                      int
+			unchecked                    bool
+		}{
+			"the end":             {applied, applied, 7, 1, 1, true},
+			"another index":       {applied, applied + 1, 7, 1, 1, false},
+			"another term":        {applied, applied, 6, 1, 1, false},
+			"not applied":         {ahead, ahead, 7, 1, 1, false},
+			"an entry to compare": {applied, applied, 7, applied, 1, false},
+			"no entries":          {applied, applied, 7, 1, 0, false},
+		} {
+			e := snapshotEnd{log: raft.NewInmemStore()}
+			if err := e.log.StoreLog(&raft.Log{Index: x.stored}); err != nil {
+				t.Fatal(err)
+			}
+			e.amend(&raft.InstallSnapshotRequest{LastLogIndex: x.snapshot, LastLogTerm: 7}, nil)
+			req := &raft.AppendEntriesRequest{PrevLogEntry: x.prev, PrevLogTerm: x.term,
+				Entries: make([]*raft.Log, x.entries)}
+			if e.amend(req, c.raft()); (req.PrevLogEntry == 0) != x.unchecked {
+				t.Errorf("%s: the request follows entry %d", name, req.PrevLogEntry)
+			}
+		}
+	})
+}
