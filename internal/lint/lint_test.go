@@ -41,6 +41,7 @@ var lintArrows = map[string][]string{
 	"internal/disk":     {},
 	"internal/names":    {},
 	"internal/synctest": {},
+	"internal/testsize": {},
 	"internal/yield":    {},
 	"cluster":           {"internal/clock", "internal/names"},
 	"internal/record":   {"cluster"},

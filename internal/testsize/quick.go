@@ -1,0 +1,5 @@
+//go:build !medium && !long
+
+package testsize
+
+const size = 0
