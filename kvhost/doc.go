@@ -11,7 +11,8 @@
 //
 // Hosts may start in any order, and their addresses may change. If a peer comes back without its
 // disk, the others admit it as a new voter and send it the data. Only if a majority of the disks is
-// lost does an operator have to act: see Recover.
+// lost does an operator have to act: see Recover. Set Options.WaitForAllPeers, so that the emptied
+// peers do not found a new cluster then.
 //
 // Programs that bring their own transport or coordinator use kv.Open instead.
 package kvhost

@@ -21,6 +21,8 @@ func ExampleOpen() {
 		Dir:     "/var/lib/orders",
 		Peers:   []string{"a=a.example:7000", "b=b.example:7000", "c=c.example:7000"},
 		Logger:  kv.SlogLogger(slog.Default()),
+
+		WaitForAllPeers: true, // so that peers that lose their disks found no second cluster
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -118,7 +118,7 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 	if h.cfg.Dir != "" {
 		o.StandBy, o.Voter = true, !h.cfg.isPeer
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)
-		o.Returning = h.cfg.lostVotes()
+		o.Returning = h.cfg.WaitForAllPeers || h.cfg.lostVotes()
 	}
 	c, err := consensus.Open(ctx, o)
 	return c, voterError(err)

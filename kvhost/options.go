@@ -39,6 +39,13 @@ type Options struct {
 	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked
 	// up at each dial. A single peer works too, but survives no failure.
 	Peers []string
+	// WaitForAllPeers lets the peers found a cluster only when every one of them answers and is
+	// empty. Set it on all hosts. Without it, a majority is enough: two peers that have lost their
+	// disks then found a new, empty cluster while the third is down, and only log a warning.
+	//
+	// A cluster that exists needs only a majority either way. A peer that has started with this
+	// option and an empty Dir keeps a note of it there.
+	WaitForAllPeers bool
 	// Copies is how many hosts hold each entry. Default: 3, or the number of peers if that is less,
 	// or Node.MinInSync if that is more.
 	//

@@ -58,6 +58,9 @@ func (g *group) tryOpen(id string) (*consensus.Coordinator, error) {
 			}
 		}
 	}
+	if g.dir != "" { // these tests wait for long, and each heartbeat takes real time
+		o.Timing = consensus.ForLAN()
+	}
 	if g.opts != nil {
 		g.opts(&o)
 	}

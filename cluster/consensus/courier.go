@@ -1,6 +1,8 @@
 package consensus
 
 import (
+	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -9,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// courier carries Raft's requests, and makes up for three of its habits.
+// courier carries Raft's requests, and makes up for four of its habits.
 //
 // Raft doubles its pause after each failure to send entries, up to ten seconds, and nothing cuts
 // that pause short. A voter that was away would get no entries for so long after its return. If the
@@ -19,15 +21,30 @@ import (
 // missed the admission of a new disk could never elect it, even if no other has all entries. The
 // algorithm does not need that check, so courier gets a candidate with a new seat past it.
 //
-// And a voter that passOn asks to stand for election stays a candidate for a while if another wins
+// A voter that passOn asks to stand for election stays a candidate for a while if another wins
 // that term. It is then a candidate that has a leader. If that leader dies meanwhile, the candidate
 // never forgets it, and refuses its vote to everybody else. So courier makes it a follower again.
+//
+// And a voter keeps its undecided entries when it installs a snapshot. If they reach the end of the
+// snapshot, it refuses what follows, and gets the same snapshot again (hashicorp/raft, issue 697).
+// So courier has the leader take a new snapshot, until one ends after those entries.
 type courier struct {
 	raft.Transport // without Close, because the connections outlast takeSeat
 	c              *Coordinator
 
 	mu      sync.Mutex
 	reached map[string]time.Time // when each node last answered this leader
+	// stored is how far each seat has confirmed this leader's log. installed is the end of the last
+	// snapshot that it got.
+	stored, installed map[raft.ServerID]position
+}
+
+// position is an index in the log of the leader of a term.
+type position struct{ term, index uint64 }
+
+func newCourier(c *Coordinator) *courier {
+	return &courier{Transport: c.network, c: c, reached: map[string]time.Time{},
+		stored: map[raft.ServerID]position{}, installed: map[raft.ServerID]position{}}
 }
 
 var _ raft.WithPreVote = (*courier)(nil)
@@ -44,15 +61,28 @@ func (t *courier) AppendEntries(id raft.ServerID, at raft.ServerAddress,
 	send := func() error { return t.Transport.AppendEntries(id, at, req, resp) }
 	err := send()
 	// The pauses between heartbeats are short anyway.
-	if heartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0; !heartbeat {
+	end := req.PrevLogEntry + uint64(len(req.Entries))
+	heartbeat := end == 0
+	if !heartbeat {
 		err = t.insist(err, at, req.Term, send)
 	}
-	if err == nil {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.reached[nodeOf(id)] = time.Now()
+	if err != nil {
+		return err
 	}
-	return err
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.reached[nodeOf(id)] = time.Now()
+	if resp.Success && !heartbeat {
+		t.stored[id] = position{req.Term, end}
+	}
+	return nil
+}
+
+// hasStored reports whether a seat has confirmed the leader's log up to an entry.
+func (t *courier) hasStored(id raft.ServerID, entry position) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.stored[id].term == entry.term && t.stored[id].index >= entry.index
 }
 
 func (t *courier) lastReached(id raft.ServerID) time.Time {
@@ -66,6 +96,9 @@ func (t *courier) lastReached(id raft.ServerID) time.Time {
 func (t *courier) InstallSnapshot(id raft.ServerID, at raft.ServerAddress,
 	req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	err := t.Transport.InstallSnapshot(id, at, req, resp, data)
+	if err == nil && resp.Success && t.installedTwice(id, position{req.Term, req.LastLogIndex}) {
+		t.c.renewSnapshot()
+	}
 	failed := time.Now()
 	_ = t.insist(err, at, req.Term, func() error {
 		if t.lastReached(id).After(failed) {
@@ -74,6 +107,31 @@ func (t *courier) InstallSnapshot(id raft.ServerID, at raft.ServerAddress,
 		return err
 	})
 	return err
+}
+
+// installedTwice notes that a seat has installed a snapshot, and reports whether it had that one.
+func (t *courier) installedTwice(id raft.ServerID, end position) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := t.installed[id]
+	t.installed[id] = end
+	return before == end
+}
+
+// renewSnapshot takes a snapshot. The barrier lets it end later than the last one, even in an idle
+// cluster. That wait is short, because the majority may need the voter that the caller holds up.
+func (c *Coordinator) renewSnapshot() {
+	step := func(limit time.Duration, call func() raft.Future) error {
+		ctx, cancel := context.WithTimeout(c.ctx, limit)
+		defer cancel()
+		return wait(ctx, c, call)
+	}
+	err := errors.Join(
+		step(c.opts.Timing.Heartbeat, func() raft.Future { return c.raft().Barrier(c.patience()) }),
+		step(c.patience(), func() raft.Future { return c.raft().Snapshot() }))
+	if err != nil {
+		c.log.Debug("cannot take a later snapshot yet", "error", err)
+	}
 }
 
 // insist repeats what has failed with err, while this voter leads in the term and lists the

@@ -49,6 +49,7 @@
 // # One cluster
 //
 // The first leader draws the cluster's generation. Voters send theirs on each connection and refuse
-// any other, so two clusters that were bootstrapped separately never merge. Recover is the way out
-// when a majority of the voters is lost for ever. It begins a new generation.
+// any other, so two clusters that were bootstrapped separately never merge. Until a voter knows its
+// generation, the IDs of the disks keep the clusters apart. Recover is the way out when a majority
+// of the voters is lost for ever. It begins a new generation.
 package consensus

@@ -23,8 +23,7 @@ import (
 //     to a cluster. They found one. (If there had been a cluster, its majority would be gone.) A
 //     voter that has just founded a cluster counts as one without state, but only for the voters
 //     with which it founded. Others may have made decisions without it, and have lost their disks
-//     since. So those found only with a majority of voters that have just founded, because one of
-//     them would know of such decisions.
+//     since. So those wait until the founders have elected a leader.
 //   - A cluster exists, and a node of it has met a voter with this ID and another disk. This voter
 //     is refused for good.
 //   - A cluster exists, but no node of it has met this voter with another disk. The leader takes
@@ -194,13 +193,12 @@ func (c *Coordinator) census() census {
 // begin finds out what an empty directory means, and acts on it.
 func (c *Coordinator) begin() error {
 	n := c.census()
-	if err := c.sawCluster(n.generation); err != nil {
-		return err
+	if c.readmits() {
+		if err := c.sawCluster(n.generation); err != nil {
+			return err
+		}
 	}
 	all, ready := len(c.opts.Peers), len(n.fresh)
-	if !c.readmits() { // otherwise it lets a majority of others elect a leader, and asks for a seat
-		ready = max(ready, len(n.blank))
-	}
 	if n.belongs || ready <= all/2 {
 		c.enough = time.Time{}
 	}
@@ -212,21 +210,21 @@ func (c *Coordinator) begin() error {
 	case n.belongs:
 		return c.askIn()
 	case c.seated(), !c.kept(seenKey).IsZero() && len(n.either) < all:
-		return errors.New("waiting for a voter of the cluster that this one has seen")
+		return errors.New("waiting for all peers, because one may have the log of a cluster")
 	case !c.founder() || ready <= all/2:
 		return errors.New("a majority of the first voters has to be up to found a cluster")
 	case len(n.blank) == 0 && ready < all && c.othersCome():
 		return errors.New("waiting a moment for the rest of the first voters")
 	}
-	return c.found(n.fresh)
+	return c.found(n)
 }
 
-// found founds the cluster, with these companions.
-func (c *Coordinator) found(fresh map[string]cluster.ID) error {
+// found founds the cluster, with the fresh voters of a census as companions.
+func (c *Coordinator) found(n census) error {
 	if err := c.checkName(); err != nil {
 		return err
 	}
-	for id, disk := range fresh {
+	for id, disk := range n.fresh {
 		if err := c.store.Set([]byte(companionKey+id), disk[:]); err != nil {
 			return fmt.Errorf("note with whom it founds: %w", err)
 		}
@@ -236,6 +234,14 @@ func (c *Coordinator) found(fresh map[string]cluster.ID) error {
 	})
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("found the cluster: %w", err)
+	}
+	absent := slices.DeleteFunc(slices.Clone(c.opts.Peers),
+		func(p Peer) bool { return n.either[p.ID] })
+	if err == nil && len(absent) > 0 {
+		c.log.Warn("this voter founds a new, empty cluster, although a peer that did not answer "+
+			"may have the data of an earlier one; to rule that out, set "+
+			"kvhost.Options.WaitForAllPeers or consensus.Options.Returning",
+			"voters", peerNames(absent))
 	}
 	c.told.Store(nil)
 	c.layer.admit()
@@ -332,6 +338,9 @@ func (c *Coordinator) moveIn(ctx context.Context, i introduction) error {
 	switch {
 	// A companion never voted.
 	case listed && s.Suffrage == raft.Voter && c.met(i.id).IsZero() && !c.companion(i):
+		if err := c.barrierWithout(ctx, id); err != nil {
+			return err
+		}
 		call = func() raft.Future { return c.raft().DemoteVoter(id, 0, c.patience()) }
 	case listed && s.Suffrage != raft.Voter && i.votes:
 		call = func() raft.Future { return c.raft().AddVoter(id, s.Address, 0, c.patience()) }
@@ -376,5 +385,10 @@ func (c *Coordinator) invite(ctx context.Context, p Peer) (raft.ServerID, error)
 	}
 	_, err = c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: true,
 		level: c.opts.level, adds: true})
+	if err == nil && s.generation.IsZero() && !s.blank {
+		// The vote goes to this disk. Otherwise moveIn would take it away again, and after Recover
+		// vouch would expect the disk with which the node founded.
+		c.meet(p.ID, s.disk)
+	}
 	return seat, err
 }

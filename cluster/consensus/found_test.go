@@ -47,7 +47,7 @@ func TestVotersFoundInAnyOrder(t *testing.T) {
 					g.shut(id)
 				}
 				g.open(id)
-				time.Sleep(time.Duration(r.IntN(60)) * time.Millisecond)
+				time.Sleep(time.Duration(r.IntN(600)) * time.Millisecond)
 			}
 			for _, p := range g.peers {
 				if g.members[p.ID] == nil {

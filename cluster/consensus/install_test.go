@@ -88,3 +88,40 @@ func TestEntriesAfterASnapshotComeTwice(t *testing.T) {
 		})
 	})
 }
+
+// A deposed leader has undecided entries beyond the end of its successor's snapshot.
+func TestUndecidedEntriesReachTheEndOfASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
+			readmit(o)
+			o.Timing.Snapshot = 10
+		})
+		g.all()
+		g.allVote(10 * time.Second)
+		old := g.leaderOf(t)
+		g.network.Isolate(cluster.NodeID(old))
+		consensus.AppendBarriers(g.members[old], 25)
+		time.Sleep(time.Second)
+		g.kill(old)
+		g.network.Heal()
+		leader := g.members[g.leaderOf(t)]
+		largeView(t, leader, 20)
+		time.Sleep(time.Second)
+		for id, c := range g.members {
+			must(t, consensus.TakeSnapshot(c))
+			// Without a delay, virtual time would stand still while the snapshot is sent for ever.
+			g.network.Delay(cluster.NodeID(old), cluster.NodeID(id), 5*time.Millisecond)
+		}
+		for _, p := range g.peers { // the leader still holds a request with the dropped entries
+			if p.ID != old {
+				g.kill(p.ID)
+				leader = g.open(p.ID)
+			}
+		}
+		decide(t, leader, announce("z"))
+		back := g.open(old)
+		g.until(10*time.Second, "it has the log", func() bool {
+			return consensus.Decided(back).Nodes["z"].ID != ""
+		})
+	})
+}

@@ -99,6 +99,9 @@ func TestSurvivorStaysOutOfASecondCluster(t *testing.T) {
 				s.View != 0 {
 				t.Errorf("the survivor is %v, and was %v", s, was)
 			}
+			g.until(time.Second, "v1 has applied the generation", func() bool {
+				return !v1.Generation().IsZero()
+			})
 			if err := v1.Missing(t.Context()); !errors.Is(err, consensus.ErrOtherCluster) {
 				t.Errorf("the second cluster misses: %v", err)
 			}

@@ -27,8 +27,6 @@ func TestFounderComesBackElsewhere(t *testing.T) {
 			must(t, g.members["v1"].AddVoter(ctx, consensus.Peer{ID: id, Addr: g.ends[id].Addr()}))
 		}
 		decide(t, g.members["v1"], announce("a"))
-		// A new voter that asks to be let in while it is added loses its vote again for a moment.
-		time.Sleep(time.Second)
 		g.allVote(5 * time.Second)
 		must(t, g.members["v1"].Close())
 		must(t, g.ends["v1"].Close())
@@ -82,8 +80,7 @@ func TestVotersAreLearnt(t *testing.T) {
 		must(t, g.members[first].Close())
 		g.network.Kill(cluster.NodeID(first))
 		delete(g.members, first)
-		_, err = f.Propose(ctx, announce("a"))
-		must(t, err)
+		decide(t, f, announce("a")) // the first try may meet the link that is just ending
 		same(t, 1, f)
 	})
 }

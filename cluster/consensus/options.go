@@ -64,9 +64,9 @@ type Options struct {
 	// StandBy lets MoveVotes give this node a vote, and take it away. Without a vote it follows the
 	// voters as any other node does. It needs Readmit and Dir, and Voter unless Peers lists it.
 	StandBy bool
-	// Returning says that this host has been in a cluster, although Dir may be empty. With Readmit,
-	// it then founds another only together with all of Peers, since one that is down may have the
-	// log. Dir keeps a note of that.
+	// Returning says that this host may have been in a cluster, although Dir is empty. It then
+	// founds one only when all of Peers answer and know of none, since one that is down may have
+	// the log. It needs Dir, which keeps a note of it.
 	Returning bool
 	// NeverFound keeps a voter of Peers from founding a cluster, and from helping others to. It
 	// waits for one that exists, such as a restored one. It needs Dir, which keeps a note of it.
@@ -97,7 +97,9 @@ type Options struct {
 	// know.
 	old bool
 
-	beforeWrite func() error // for tests: makes writes to the log fail
+	beforeWrite   func() error  // for tests: makes writes to the log fail
+	noFlush       bool          // for tests: writes to the log are not flushed
+	snapshotEvery time.Duration // for tests; 0: snapshotInterval
 }
 
 // Timing holds the timing settings of Raft.

@@ -22,7 +22,10 @@ func TestVoterLosesItsPower(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	few := func(o *consensus.Options) { o.Timing.Snapshot = 10 }
+	few := func(o *consensus.Options) {
+		o.Timing = consensus.ForTests() // in real time
+		o.Timing.Snapshot = 10
+	}
 	g := newGroup(t, 1, filepath.Join(root, "a", "b"), func(o *consensus.Options) {
 		few(o)
 		consensus.OnDisk(o, d)

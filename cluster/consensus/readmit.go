@@ -236,10 +236,7 @@ func (c *Coordinator) checkClaim(ctx context.Context, m claim) error {
 // replace removes a node's old seat, if it has one, and adds the new one without a vote.
 func (c *Coordinator) replace(ctx context.Context, old raft.ServerID, m claim) error {
 	if old != "" {
-		err := wait(ctx, c, func() raft.Future {
-			return c.raft().RemoveServer(old, 0, c.patience())
-		})
-		if err != nil {
+		if err := c.unseat(ctx, old); err != nil {
 			return err
 		}
 	}

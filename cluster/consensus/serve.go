@@ -187,9 +187,7 @@ func (c *Coordinator) changeVoters(ctx context.Context, k kind, body []byte) ([]
 		if !listed {
 			return nil
 		}
-		return wait(ctx, c, func() raft.Future {
-			return c.raft().RemoveServer(s.ID, 0, c.patience())
-		})
+		return c.unseat(ctx, s.ID)
 	})
 }
 

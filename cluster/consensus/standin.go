@@ -24,7 +24,7 @@ var errStandsBy = errors.New("it stands by")
 // again on all voters. It does nothing except on the leader, and from feature level 4 on.
 //
 // able lists nodes with Options.StandBy that run and are to stay, the preferred ones first. A vote
-// is removed only after another was added, and only if a majority of the rest answers. A node of
+// is removed only after another was added, and only if a majority of the rest works. A node of
 // Options.Peers gets its vote back when it is able. So at rest there are as many votes as Peers.
 func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Peer) error {
 	if c.leads() == nil || c.fsm.latest().Level < cluster.GrowthLevel {
@@ -44,7 +44,10 @@ func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Pe
 	case out == c.seat():
 		c.passOn() // a leader that removes itself leaves the others to an election
 	case out != "":
-		return change(func() error { return c.unseat(ctx, out) })
+		if err := change(func() error { return c.unseat(ctx, out) }); err != nil {
+			return err
+		}
+		c.log.Info("a voter is no longer needed, and was removed", "voter", nodeOf(out))
 	case in.ID != "":
 		s, err := c.visit(ctx, in, false)
 		if err != nil {
@@ -102,28 +105,6 @@ func (c *Coordinator) answers(seat raft.ServerID) bool {
 func (c *Coordinator) leastNeeded(seats []raft.ServerID) raft.ServerID {
 	return seats[max(0, slices.IndexFunc(seats,
 		func(s raft.ServerID) bool { return !c.answers(s) }))]
-}
-
-// unseat removes a seat, if a majority of the other voters answers.
-func (c *Coordinator) unseat(ctx context.Context, seat raft.ServerID) error {
-	voters, up := 0, 0
-	for _, s := range c.servers() {
-		if s.ID != seat && s.Suffrage == raft.Voter {
-			voters++
-			if c.answers(s.ID) {
-				up++
-			}
-		}
-	}
-	if up <= voters/2 {
-		return fmt.Errorf("%w: without %q, only %d of %d voters would answer",
-			cluster.ErrRefused, nodeOf(seat), up, voters)
-	}
-	err := wait(ctx, c, func() raft.Future { return c.raft().RemoveServer(seat, 0, c.patience()) })
-	if err == nil {
-		c.log.Info("a voter is no longer needed, and was removed", "voter", nodeOf(seat))
-	}
-	return err
 }
 
 // standsBy reports whether this voter waits to be given a seat.

@@ -13,14 +13,17 @@ import (
 
 // Generations keep two clusters apart, but a founder has none until its first leader has drawn one.
 // If two emptied hosts found a cluster, and the survivor of the old one returns in that moment,
-// Raft would take all three for one cluster and mix their logs. So with Options.Readmit, a founder
-// without a generation talks only to disks that it came to know while they had none either.
+// Raft would take all three for one cluster and mix their logs. So both ends check the other's disk.
+// A founder without a generation talks only to disks that it came to know while they had none
+// either, and to the generation of such a disk. A voter with a generation refuses a peer without
+// one if it knows that node by another disk.
 
 // fellowKey is followed by a voter's ID. It holds the disk with which that voter first connected,
 // while neither of the two had a generation.
 const fellowKey = "hessonite/fellow/"
 
-// seenKey holds the generation of a cluster that this voter saw while it had no state.
+// seenKey holds the generation of a cluster that this voter saw while it had no state. With
+// Options.Returning it holds a random one.
 var seenKey = []byte("hessonite/seen")
 
 var errStranger = errors.New("not a disk with which this voter founded its cluster")
@@ -30,12 +33,17 @@ func (c *Coordinator) firstDisk(id string) cluster.ID {
 	return cmp.Or(c.met(id), c.kept([]byte(fellowKey+id)), c.kept([]byte(companionKey+id)))
 }
 
+// founding reports whether this voter has founded a cluster, and does not know its generation yet.
+func (c *Coordinator) founding() bool {
+	return c.store != nil && c.hasState() && c.fsm.current().IsZero() && !c.seated() &&
+		c.kept([]byte(companionKey+c.opts.ID)) == c.disk
+}
+
 // vouch decides on a connection of Raft's with a peer of the given generation.
 func (c *Coordinator) vouch(ctx context.Context, p transport.Peer, theirs cluster.ID) error {
 	id := string(p.ID)
-	founding := c.fsm.current().IsZero() && !c.seated() &&
-		c.kept([]byte(companionKey+c.opts.ID)) == c.disk
-	if !c.readmits() || !founding && !theirs.IsZero() {
+	founding := c.founding()
+	if c.store == nil || c.opts.old || !founding && !theirs.IsZero() {
 		return nil
 	}
 	s, err := anywhere(ctx, c.places(p),
@@ -51,8 +59,20 @@ func (c *Coordinator) vouch(ctx context.Context, p transport.Peer, theirs cluste
 		return nil
 	case known.IsZero() && theirs.IsZero():
 		return c.store.Set([]byte(fellowKey+id), s.disk[:])
+	case known.IsZero() && c.knowsDiskIn(theirs):
+		return nil
 	}
 	return fmt.Errorf("voter %q: %w", id, errStranger)
+}
+
+// knowsDiskIn reports whether a disk that this founder knows has said that it is in generation g.
+func (c *Coordinator) knowsDiskIn(g cluster.ID) bool {
+	for p, v := range c.visits.latest() {
+		if v.err == nil && v.generation == g && !v.disk.IsZero() && v.disk == c.firstDisk(p.ID) {
+			return true
+		}
+	}
+	return false
 }
 
 // leftOut reports whether this founder has heard nothing for a while from a cluster that exists. It
@@ -70,10 +90,10 @@ func (c *Coordinator) leftOut() bool {
 	return time.Since(c.alone) >= c.patience()
 }
 
-// sawCluster notes that a cluster exists. With Options.Readmit the note is durable: two emptied
-// hosts must not found a cluster when the survivor is stopped for Recover.
+// sawCluster notes on the disk that a cluster exists. Two emptied hosts must not found a cluster
+// when the survivor is stopped for Recover.
 func (c *Coordinator) sawCluster(g cluster.ID) error {
-	if g.IsZero() || !c.readmits() || !c.kept(seenKey).IsZero() {
+	if g.IsZero() || !c.kept(seenKey).IsZero() {
 		return nil
 	}
 	if err := c.store.Set(seenKey, g[:]); err != nil {

@@ -51,7 +51,7 @@ func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotSt
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	s.before = c.opts.beforeWrite
+	s.before, s.db.NoSync = c.opts.beforeWrite, c.opts.noFlush
 	c.store = s
 	if err := c.openDisk(); err != nil {
 		return nil, nil, nil, err
@@ -93,7 +93,7 @@ func (o Options) raftConfig() *raft.Config {
 	r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = o.Timing.Heartbeat,
 		o.Timing.Heartbeat, o.Timing.Heartbeat/2
 	r.CommitTimeout = max(o.Timing.Heartbeat/20, time.Millisecond)
-	r.SnapshotInterval = snapshotInterval
+	r.SnapshotInterval = cmp.Or(o.snapshotEvery, snapshotInterval)
 	r.SnapshotThreshold, r.TrailingLogs = o.Timing.Snapshot, o.Timing.Snapshot
 	r.Logger = newRaftLog(o.Logger)
 	r.NoLegacyTelemetry = true
@@ -160,7 +160,7 @@ func (c *Coordinator) openVoter() error {
 			return fail(fmt.Errorf("bootstrap: %w", err))
 		}
 	}
-	c.courier = &courier{Transport: c.network, c: c, reached: map[string]time.Time{}}
+	c.courier = newCourier(c)
 	c.startRaft = func() error { return c.newRaft(logs, stable, snaps) }
 	if err := c.startRaft(); err != nil {
 		return fail(err)
@@ -179,8 +179,8 @@ func (c *Coordinator) noteOptions() error {
 	switch {
 	case c.opts.NeverFound:
 		return c.store.Set(neverFoundKey, c.disk[:])
-	case c.opts.Returning:
-		return c.sawCluster(cluster.NewID()) // which one it was is lost
+	case c.opts.Returning && c.store != nil:
+		return c.sawCluster(cluster.NewID()) // which one it was is not known
 	}
 	return nil
 }

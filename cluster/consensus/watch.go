@@ -122,6 +122,10 @@ func (c *Coordinator) shown(p transport.Peer, f transport.Frame) error {
 	if g.IsZero() && !c.generation().IsZero() {
 		return nil // its view may be of any cluster
 	}
+	// A survivor's view would hide those of the cluster that this voter founds.
+	if c.founding() && !c.led.Load() && c.diskFault() == nil && !c.knowsDiskIn(g) {
+		return fmt.Errorf("voter %q: %w", p.ID, errStranger)
+	}
 	c.astray.Store(nil)
 	if !g.IsZero() {
 		c.heard.CompareAndSwap(nil, &g)

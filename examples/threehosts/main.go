@@ -75,7 +75,7 @@ func main() {
 // run is the service, until ctx ends.
 func run(ctx context.Context, c config) error {
 	h, err := kvhost.Open(ctx, c.tuned(kvhost.Options{
-		Cluster: "orders", Peers: strings.Split(c.peers, ","),
+		Cluster: "orders", Peers: strings.Split(c.peers, ","), WaitForAllPeers: true,
 		ID: c.id, Dir: c.dir, Listen: c.listen,
 		TLSFiles: c.tlsFiles(), Logger: kv.SlogLogger(slog.Default()),
 	}))

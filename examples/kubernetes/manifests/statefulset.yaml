@@ -5,7 +5,8 @@ metadata:
 spec:
   serviceName: store
   replicas: 3 # as many as -peers lists
-  # No pod is ready without a majority. In order, the second would wait for the first for ever.
+  # No pod is ready without a majority, and the program's WaitForAllPeers needs all pods at the
+  # first start. In order, the second would wait for the first for ever.
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
