@@ -29,7 +29,7 @@ func TestAllVotersMoved(t *testing.T) {
 		g.all()
 		decide(t, g.members["v1"], announce("b"))
 		same(t, 2, g.members["v1"], g.members["v2"], g.members["v3"])
-		time.Sleep(20 * time.Second)
+		settle()
 		list, err := g.members["v1"].Voters(within(t, time.Minute))
 		must(t, err)
 		if !slices.Equal(list, g.peers) {
@@ -48,14 +48,14 @@ func TestWrongAddressIsCorrected(t *testing.T) {
 		g.peers[2].Addr = "mem://nowhere"
 		g.all()
 		decide(t, g.members["v1"], announce("a"))
-		time.Sleep(20 * time.Second)
+		settle()
 		g.peers = right
 		for _, id := range []string{"v3", "v1", "v2"} {
 			g.shut(id)
 			g.open(id)
 			decide(t, g.members["v2"], announce(id))
 		}
-		time.Sleep(20 * time.Second)
+		settle()
 		list, err := g.members["v1"].Voters(within(t, time.Minute))
 		must(t, err)
 		if s := g.members["v3"].Status(); !slices.Equal(list, right) || !s.Votes || s.Err != nil {
@@ -79,7 +79,7 @@ func TestRemovedVoterThatMovedStaysOut(t *testing.T) {
 		must(t, err)
 		g.ends["v3"], g.peers[2].Addr = end, end.Addr()
 		g.open("v3")
-		time.Sleep(30 * time.Second)
+		settle()
 		list, err := g.members["v1"].Voters(within(t, time.Minute))
 		must(t, err)
 		if len(list) != 2 {

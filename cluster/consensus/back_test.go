@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // A voter that was upgraded goes back to the old release. What it said before does not count any
@@ -31,7 +32,7 @@ func TestLevelAfterAVoterWentBack(t *testing.T) {
 			g.open(id)
 			decide(t, g.members["v1"], n)
 		}
-		time.Sleep(20 * time.Second)
+		settle()
 		back := "v1"
 		if g.leaderOf(t) == back {
 			back = "v2"
@@ -39,7 +40,7 @@ func TestLevelAfterAVoterWentBack(t *testing.T) {
 		g.shut(back)
 		old[back] = true
 		g.open(back)
-		time.Sleep(20 * time.Second)
+		settle()
 		l := g.members[g.leaderOf(t)]
 		ctx := within(t, time.Minute)
 		must(t, l.Know(ctx, n.Node.ID, n.Node.Incarnation, 1))
@@ -80,11 +81,11 @@ func TestNewVoterDoesNotRaiseTheLevelOfAnUpgradedCluster(t *testing.T) {
 				break
 			}
 			g.network.Isolate(cluster.NodeID(l)) // nobody is asked to lead in its place: who does is chance
-			time.Sleep(5 * time.Second)
+			time.Sleep(2 * time.Second)
 			g.network.Heal()
 			time.Sleep(time.Second)
 		}
-		for range 30 {
+		for range testsize.Pick(10, 10, 30) {
 			_ = v4.Know(within(t, time.Minute), n.Node.ID, n.Node.Incarnation, 1)
 			time.Sleep(time.Second)
 		}
@@ -139,12 +140,12 @@ func TestVoterWithoutItsLogDoesNotVote(t *testing.T) {
 		for i := range 10 {
 			decide(t, g.members["v1"], announce(string(rune('a'+i))))
 		}
-		time.Sleep(2 * time.Minute) // for snapshots
+		awaitSnapshots()
 		g.shut("v1")
 		must(t, os.Remove(filepath.Join(g.dir, "v1", "raft.db")))
 		c, err := consensus.Open(within(t, time.Minute), consensus.Options{ID: "v1", Dir: filepath.Join(g.dir, "v1"), Transport: g.ends["v1"], Peers: g.peers, Timing: consensus.ForTests()})
 		if err == nil {
-			time.Sleep(20 * time.Second)
+			settle()
 			t.Errorf("it takes part: %v", c.Status())
 			must(t, c.Close())
 		} else if !errors.Is(err, consensus.ErrStateLost) {

@@ -9,13 +9,14 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // Whichever write of a voter fails: the others decide without it, its coordinator serves its node
 // through them, and a start on the same directory brings it back.
 func TestEachWriteOfAVoterFails(t *testing.T) {
 	failed := true
-	for n := 0; failed; n += 1 + n/12 {
+	for n := 0; failed; n += 1 + n/testsize.Pick(3, 4, 12) {
 		failed = false
 		t.Log("write", n)
 		synctest.Test(t, func(t *testing.T) {
@@ -34,7 +35,7 @@ func TestEachWriteOfAVoterFails(t *testing.T) {
 			for i := range 20 {
 				decide(t, g.members["v2"], announce(string(rune('a'+i))))
 			}
-			time.Sleep(time.Minute) // for snapshots
+			awaitSnapshots()
 			if v1 != nil {
 				decide(t, v1, announce("z"))
 				same(t, 21, v1)

@@ -5,13 +5,14 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // TestCloseWhileItTakesOver closes a voter at the moment at which it has been elected and asks for
 // its first barrier. What Raft has in its queue when it is shut down it never answers: Close must
 // not wait for such an answer.
 func TestCloseWhileItTakesOver(t *testing.T) {
-	for range 500 {
+	for range testsize.Pick(100, 200, 500) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newGroup(t, 1, "", nil).open("v1")
 			<-consensus.Elected(c)

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 func within(t testing.TB, d time.Duration) context.Context {
@@ -146,7 +147,7 @@ func TestClosedLeaderEnds(t *testing.T) {
 				g.network.Delay(cluster.NodeID(a.ID), cluster.NodeID(b.ID), 20*time.Millisecond)
 			}
 		}
-		for round := range 15 {
+		for round := range testsize.Pick(3, 5, 15) {
 			old := g.leaderOf(t)
 			c := g.members[old]
 			ctx, cancel := context.WithCancel(context.Background())
@@ -192,7 +193,7 @@ func TestRestart(t *testing.T) {
 				_, err := g.members["v2"].Propose(ctx, announce(fmt.Sprint("n", nodes)))
 				must(t, err)
 			}
-			time.Sleep(2 * time.Minute) // for snapshots
+			awaitSnapshots()
 			same(t, nodes, g.members["v1"], g.members["v2"], g.members["v3"])
 			for _, c := range g.members {
 				must(t, c.Close())
@@ -210,12 +211,15 @@ func TestRestart(t *testing.T) {
 
 // A directory is for one process.
 func TestLocked(t *testing.T) {
-	g := newGroup(t, 1, t.TempDir(), nil)
-	g.all()
-	o := consensus.Options{ID: "v1", Transport: g.ends["v1"], Peers: g.peers, Dir: g.dir + "/v1"}
-	if _, err := consensus.Open(within(t, time.Minute), o); !errors.Is(err, consensus.ErrLocked) {
-		t.Fatalf("opened twice: %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, t.TempDir(), nil)
+		g.all()
+		o := consensus.Options{ID: "v1", Transport: g.ends["v1"], Peers: g.peers, Dir: g.dir + "/v1"}
+		_, err := consensus.Open(within(t, time.Minute), o)
+		if !errors.Is(err, consensus.ErrLocked) {
+			t.Fatalf("opened twice: %v", err)
+		}
+	})
 }
 
 // Voters are added, removed and replaced while the cluster works.

@@ -61,6 +61,7 @@ func (g *group) tryOpen(id string) (*consensus.Coordinator, error) {
 	if g.dir != "" { // these tests wait for long, and each heartbeat takes real time
 		o.Timing = consensus.ForLAN()
 	}
+	consensus.Cheap(&o, snapshotEvery)
 	if g.opts != nil {
 		g.opts(&o)
 	}

@@ -13,12 +13,15 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // aLog is the file of a log with some history, and what it holds.
 func aLog(t testing.TB) (path string, log map[uint64]*raft.Log, values map[string][]byte) {
 	path = filepath.Join(t.TempDir(), "log")
 	s := openTest(t, path)
+	s.db.NoSync = true
 	for i := uint64(1); i <= 400; i++ {
 		l := &raft.Log{Index: i, Term: i / 50, Data: fmt.Appendf(nil, "node n%d is at 10.0.0.%d:7000", i, i%250)}
 		err := errors.Join(s.StoreLog(l), s.SetUint64([]byte("LastVoteTerm"), i))
@@ -71,7 +74,7 @@ func TestDamagedLog(t *testing.T) {
 	if refused > 0 {
 		t.Fatal("it is refused as it was written")
 	}
-	for range 300 {
+	for range testsize.Pick(60, 100, 300) {
 		at, bit := r.IntN(len(whole)), byte(1)<<r.IntN(8)
 		b := append([]byte{}, whole...)
 		b[at] ^= bit
@@ -125,9 +128,9 @@ func TestDamagedPages(t *testing.T) {
 			pages = append(pages, page)
 		}
 	}
-	refused := 0
+	refused, stride := 0, testsize.Pick(13, 7, 1)
 	for _, page := range pages {
-		for bit := 0; bit < 8*400; bit += 1 + bit%2 {
+		for bit := 0; bit < 8*400; bit += stride + bit%2 {
 			whole[page*size+bit/8] ^= 1 << (bit % 8)
 			if err := os.WriteFile(path, whole, 0o600); err != nil {
 				t.Fatal(err)
@@ -149,7 +152,7 @@ func TestDamagedPages(t *testing.T) {
 			_ = o.Close()
 		}
 	}
-	if refused < 1000 || len(pages) < 2 {
+	if refused < 1000/stride || len(pages) < 2 {
 		t.Errorf("%d changes of %d pages were refused", refused, len(pages))
 	}
 }

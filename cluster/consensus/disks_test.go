@@ -12,9 +12,11 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
-var diskSeeds = flag.Uint64("disk-seeds", 2, "how many seeds TestDisksComeAndGo runs")
+var diskSeeds = flag.Uint64("disk-seeds", testsize.Pick[uint64](2, 2, 20),
+	"how many seeds TestDisksComeAndGo runs")
 
 // Voters are killed, cut off, emptied, and given old disks back, at any step of an admission. No
 // decided command is lost, all show one history, and in the end all vote. A seed fixes the faults
@@ -24,7 +26,7 @@ func TestDisksComeAndGo(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newShuffle(t, seed)
-				for step := range 60 {
+				for step := range testsize.Pick(25, 25, 60) {
 					s.fault(step)
 					s.propose(step)
 					time.Sleep(time.Duration(1+s.r.IntN(1<<(4+s.r.IntN(8)))) * time.Millisecond)

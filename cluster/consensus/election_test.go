@@ -27,7 +27,7 @@ func quietGroup(t *testing.T, voters int) (g *group, ids []string,
 	})
 	g.all()
 	decide(t, g.members["v2"], announce("a"))
-	time.Sleep(30 * time.Second)
+	settle()
 	ids = []string{g.leaderOf(t)}
 	for _, p := range g.peers {
 		if p.ID != ids[0] {

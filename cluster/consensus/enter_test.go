@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // lag is three voters of which v3 lacks what the two others have decided, and all are closed.
@@ -44,7 +45,7 @@ func TestEmptiedVoterDoesNotVote(t *testing.T) {
 		g := lag(t)
 		g.lose("v1")
 		v1, v3 := g.open("v1"), g.open("v3")
-		time.Sleep(20 * time.Second)
+		settle()
 		if consensus.Leads(v1) || consensus.Leads(v3) {
 			t.Fatalf("a voter without state and one that lacks an entry decide: %v", consensus.Decided(v3))
 		}
@@ -76,9 +77,9 @@ func TestEmptiedVoterFoundsNothingWithANewHost(t *testing.T) {
 		g.open("v4")
 		g.peers = first
 		v1 := g.open("v1")
-		time.Sleep(20 * time.Second)
+		settle()
 		v3 := g.open("v3")
-		time.Sleep(20 * time.Second)
+		settle()
 		if consensus.Leads(v1) || consensus.Leads(v3) {
 			t.Errorf("a voter without state and one that lacks an entry decide: %v", v3.View())
 		}
@@ -94,7 +95,7 @@ func TestEmptiedVoterWaitsForAMajorityOfTheOthers(t *testing.T) {
 		must(t, consensus.Unmet(filepath.Join(g.dir, "v2")))
 		g.lose("v1")
 		v1, v3 := g.open("v1"), g.open("v3")
-		time.Sleep(20 * time.Second)
+		settle()
 		if consensus.Leads(v1) || consensus.Leads(v3) {
 			t.Fatal("a voter without state and one that lacks an entry decide")
 		}
@@ -111,9 +112,9 @@ func TestFirstStartComesLate(t *testing.T) {
 		g.open("v1")
 		g.open("v2")
 		decide(t, g.members["v1"], announce("a"))
-		time.Sleep(5 * time.Minute)
+		time.Sleep(testsize.Pick(10*time.Second, 10*time.Second, 5*time.Minute))
 		v3 := g.open("v3")
-		time.Sleep(20 * time.Second)
+		settle()
 		if err := v3.Status().Err; err != nil {
 			t.Error(err)
 		}
@@ -129,7 +130,7 @@ func TestFounderAsksFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 3, t.TempDir(), nil)
 		v1 := g.open("v1")
-		time.Sleep(20 * time.Second)
+		settle()
 		if s := v1.Status(); s.Last > 0 || s.Generation != (cluster.ID{}) {
 			t.Errorf("alone it has founded: %v", s)
 		}

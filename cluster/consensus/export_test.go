@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -38,7 +39,12 @@ func LogLength(c *Coordinator) (uint64, error) {
 }
 
 // OnDisk puts the directory of a voter on a disk of the tests.
-func OnDisk(o *Options, d disk.FS) { o.fs = d }
+func OnDisk(o *Options, d disk.FS) { o.fs, o.noFlush = d, false }
+
+// Cheap saves a voter the flushes of its log, and sets how often it checks for a snapshot.
+func Cheap(o *Options, snapshotEvery time.Duration) {
+	o.noFlush, o.snapshotEvery = true, snapshotEvery
+}
 
 // FailAt lets the nth write to a voter's log fail, counted from 0. reached is called then.
 func FailAt(o *Options, n int, reached func()) {

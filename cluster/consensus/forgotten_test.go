@@ -7,13 +7,14 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // A primary that hung for longer than its lease comes back at the moment at which it is forgotten.
 // It gets no lease for slots that another group may open a moment later.
 func TestNoLeaseForWhoIsBeingForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3, "", nil)
+		g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
 		g.all()
 		for i, a := range g.peers {
 			for _, b := range g.peers[i+1:] {
@@ -23,7 +24,8 @@ func TestNoLeaseForWhoIsBeingForgotten(t *testing.T) {
 		c := g.members[g.leaderOf(t)]
 		h := &forgetting{t: t, c: c, a: announce("a"), b: announce("b")}
 		decide(t, c, h.b)
-		for gap := time.Duration(0); gap < 30*time.Millisecond; gap += 2 * time.Millisecond {
+		step := testsize.Pick[time.Duration](4, 4, 2) * time.Millisecond
+		for gap := time.Duration(0); gap < 30*time.Millisecond; gap += step {
 			h.forget(gap)
 		}
 	})

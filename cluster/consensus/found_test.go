@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // A voter that founded with the others, and died before it heard what they decided, makes no second
@@ -23,7 +24,7 @@ func TestFounderThatDiedAtOnceFoundsNoSecondCluster(t *testing.T) {
 		g.shut("v2")
 		g.lose("v1")
 		v1, v3 := g.open("v1"), g.open("v3")
-		time.Sleep(20 * time.Second)
+		settle()
 		if consensus.Leads(v1) || consensus.Leads(v3) {
 			t.Fatalf("a second cluster: %v", v3.Status())
 		}
@@ -36,7 +37,7 @@ func TestFounderThatDiedAtOnceFoundsNoSecondCluster(t *testing.T) {
 // The first voters start in any order, some of them more than once while they found. They become
 // one cluster.
 func TestVotersFoundInAnyOrder(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range testsize.Pick[uint64](2, 2, 6) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			n := 3 + 2*int(seed%2)
@@ -55,7 +56,7 @@ func TestVotersFoundInAnyOrder(t *testing.T) {
 				}
 			}
 			decide(t, g.members["v1"], announce("a"))
-			time.Sleep(20 * time.Second)
+			settle()
 			first := g.members["v1"].Status()
 			for id, c := range g.members {
 				if s := c.Status(); s.Err != nil || s.Generation != first.Generation || s.Committed != first.Committed || len(consensus.Decided(c).Nodes) != 1 {

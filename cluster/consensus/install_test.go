@@ -26,7 +26,7 @@ func backForASnapshot(t *testing.T, v3 ...func(*consensus.Options)) (g *group, l
 	g.kill("v3")
 	time.Sleep(5 * time.Second)
 	largeView(t, g.members["v1"], 100)
-	time.Sleep(time.Minute)
+	awaitSnapshots()
 	decide(t, g.members["v1"], announce("z")) // one entry follows the snapshot
 	for _, id := range []cluster.NodeID{"v1", "v2"} {
 		g.network.Rate("v3", id, slowRate)

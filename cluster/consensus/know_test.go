@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // Three voters are upgraded one after the other. The feature level rises only when each of them,
@@ -37,7 +38,7 @@ func TestLevelRisesWhenAllVotersKnowIt(t *testing.T) {
 			delete(old, id)
 			g.open(id)
 			decide(t, g.members["v1"], n)
-			time.Sleep(20 * time.Second)
+			settle()
 		}
 		must(t, raise())
 		if l := consensus.Decided(g.members["v1"]).Level; l != 1 {
@@ -55,14 +56,14 @@ func TestLevelRisesWhenAllVotersKnowIt(t *testing.T) {
 		old["v3"] = true
 		v3 := g.open("v3")
 		decide(t, g.members["v1"], announce("b"))
-		time.Sleep(20 * time.Second)
+		settle()
 		if n := len(consensus.Decided(v3).Nodes); n > 1 || consensus.Leads(v3) {
 			t.Errorf("the old voter is served: it knows %d nodes", n)
 		}
 		g.shut("v3")
 		delete(old, "v3")
 		v3 = g.open("v3")
-		time.Sleep(20 * time.Second)
+		settle()
 		if n := len(consensus.Decided(v3).Nodes); n != 2 {
 			t.Errorf("the new program on its directory knows %d nodes", n)
 		}
@@ -82,7 +83,8 @@ func TestNewClusterRaisesItsLevel(t *testing.T) {
 			_ = g.members["v1"].Know(within(t, time.Minute), a.Node.ID, a.Node.Incarnation, cluster.MaxLevel)
 		}
 		know()
-		time.Sleep(time.Minute)
+		settle()
+		settle()
 		if l := g.members["v1"].View().Level; l != 0 {
 			t.Fatalf("level %d, and v3 has never been there", l)
 		}
@@ -92,7 +94,7 @@ func TestNewClusterRaisesItsLevel(t *testing.T) {
 		for _, id := range []string{"v1", "v2", "v3"} {
 			g.open(id)
 		}
-		for range 60 {
+		for range testsize.Pick(10, 10, 60) {
 			know()
 			time.Sleep(time.Second)
 		}

@@ -32,7 +32,7 @@ func TestVoterStopsAtWhatItCannotRead(t *testing.T) {
 		for i := range 10 {
 			decide(t, g.members["v1"], announce(string(rune('c'+i))))
 		}
-		time.Sleep(2 * time.Minute) // for snapshots
+		awaitSnapshots()
 		if n := len(consensus.Decided(v3).Nodes); n != 1 {
 			t.Errorf("the old voter made a view of %d nodes, without an entry that it cannot read", n)
 		}

@@ -39,6 +39,7 @@ func TestOptionsNameTheSlip(t *testing.T) {
 		t.Errorf("another ID than the transport's: %v", err)
 	}
 	o = consensus.Options{ID: "n1", Transport: end, Dir: t.TempDir(), Peers: []consensus.Peer{{ID: "n1", Addr: " " + end.Addr() + "\n"}}}
+	o.Timing = consensus.ForTests() // the election takes real time
 	c, err := consensus.Open(within(t, time.Minute), o)
 	must(t, err)
 	list, err := c.Voters(within(t, time.Minute))

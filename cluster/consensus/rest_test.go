@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // beating are nodes that do nothing but beat, as kv nodes do: thrice a lease, the primaries for a
@@ -61,30 +62,34 @@ func TestLogAtRest(t *testing.T) {
 		})
 		g.all()
 		g.leaderOf(t)
-		grown := func(primaries, others int, while time.Duration) uint64 {
+		grown := func(primaries, others int, seconds uint64) uint64 {
 			t.Helper()
 			b := g.beating(primaries, others)
 			defer b.stop()
 			time.Sleep(time.Second)
 			before := g.members["v1"].Status().Last
-			time.Sleep(while)
+			time.Sleep(time.Duration(seconds) * time.Second)
 			return g.members["v1"].Status().Last - before
 		}
-		if n := grown(0, 50, time.Minute); n != 0 {
-			t.Errorf("50 nodes that ask for no lease: %d entries a minute", n)
+		none := testsize.Pick[uint64](5, 5, 60)
+		if n := grown(0, 50, none); n != 0 {
+			t.Errorf("50 nodes that ask for no lease: %d entries in %d s", n, none)
 		}
-		many, one := grown(30, 0, 30*time.Second), grown(1, 0, 4*time.Minute)
-		t.Logf("entries a second, with leases of %v: 1 primary %.1f, 30 primaries %.1f", g.members["v1"].Lease(), float64(one)/240, float64(many)/30)
-		if one == 0 || one > 240*3+10 {
-			t.Errorf("one primary: %d entries in four minutes", one)
+		short, long := testsize.Pick[uint64](3, 3, 30), testsize.Pick[uint64](15, 15, 240)
+		many, one := grown(30, 0, short), grown(1, 0, long)
+		t.Logf("entries a second, with leases of %v: 1 primary %.1f, 30 primaries %.1f",
+			g.members["v1"].Lease(), float64(one)/float64(long), float64(many)/float64(short))
+		if one == 0 || one > long*3+10 {
+			t.Errorf("one primary: %d entries in %d s", one, long)
 		}
-		if many > 30*50+10 {
-			t.Errorf("30 primaries: %d entries in half a minute", many)
+		if many > short*50+10 {
+			t.Errorf("30 primaries: %d entries in %d s", many, short)
 		}
 		for id, c := range g.members {
 			n, err := consensus.LogLength(c)
 			must(t, err)
-			if n > 16+60*3+50 { // what is kept, and what comes until the log is looked at again
+			// what is kept, and what comes until the log is looked at again
+			if n > 16+uint64(2*snapshotEvery/time.Second)*3+50 {
 				t.Errorf("%s holds %d entries of %d", id, n, c.Status().Last)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // largeView announces so many nodes that the view takes several seconds at slowRate: longer than a
@@ -53,7 +54,7 @@ func snapshotOnItsWay(t *testing.T, nodes int, rate int64) (g *group, v4 *consen
 	})
 	g.all()
 	largeView(t, g.members["v1"], nodes)
-	time.Sleep(time.Minute) // until the log begins with a snapshot
+	awaitSnapshots()
 	for _, p := range g.peers {
 		g.network.Rate("v4", cluster.NodeID(p.ID), rate)
 	}
@@ -77,9 +78,10 @@ func TestLargeSnapshotOnASlowLink(t *testing.T) {
 
 // A coordinator closes at once while a snapshot is on its way over a slow link, whichever end it is.
 func TestCloseDuringASlowSnapshot(t *testing.T) {
+	nodes := testsize.Pick(100, 100, 400) // the snapshot takes equally long at each size
 	for _, closing := range []string{"leader", "v4"} {
 		synctest.Test(t, func(t *testing.T) {
-			g, _ := snapshotOnItsWay(t, 400, slowRate/2)
+			g, _ := snapshotOnItsWay(t, nodes, slowRate*int64(nodes)/800)
 			time.Sleep(5 * time.Second)
 			if closing == "leader" {
 				closing = g.leaderOf(t)

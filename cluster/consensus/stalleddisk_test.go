@@ -49,7 +49,7 @@ func TestLeadersDiskHangs(t *testing.T) {
 		g, d := hangingGroup(t)
 		f := g.open("f")
 		same(t, 1, f, g.members["v1"], g.members["v2"], g.members["v3"])
-		time.Sleep(30 * time.Second) // nothing else is written by then
+		settle() // nothing else is written by then
 		lead := g.leaderOf(t)
 		d.id.Store(&lead)
 		// The first proposal may stay at the hanging voter for good.
@@ -75,11 +75,11 @@ func TestFollowersDiskHangs(t *testing.T) {
 		f := g.open("f")
 		all := []*consensus.Coordinator{f, g.members["v1"], g.members["v2"], g.members["v3"]}
 		same(t, 1, all...)
-		time.Sleep(30 * time.Second)
+		settle()
 		lead, slow := g.leaderOf(t), "v1"
 		d.id.Store(&slow)
 		decide(t, g.members[lead], announce("b"))
-		time.Sleep(20 * time.Second)
+		settle()
 		for i, c := range all {
 			if n := len(c.View().Nodes); n != 2 {
 				t.Errorf("coordinator %d shows %d nodes, want 2", i, n)

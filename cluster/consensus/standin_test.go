@@ -39,7 +39,7 @@ func (e *electorate) start(ids string) {
 	for id := range strings.SplitSeq(ids, "") {
 		o := Options{ID: id, Dir: filepath.Join(e.dir, id),
 			Transport: e.net.Node(cluster.NodeID(id)),
-			Readmit:   true, StandBy: true, Voter: !strings.Contains(e.peers, id)}
+			Readmit:   true, StandBy: true, Voter: !strings.Contains(e.peers, id), noFlush: true}
 		for p := range strings.SplitSeq(e.peers, "") {
 			o.Peers = append(o.Peers, Peer{p, "mem://" + p})
 		}
