@@ -46,7 +46,7 @@ func TestWaitForAllPeersFoundsNoSecondCluster(t *testing.T) {
 		c.kill("a", "b", "c")
 		c.loseDisk("a", "b")
 		c.open(c.options("b"))
-		fails(c.T, c.open(c.options("a")).Ready(c.within(10*time.Second)), kv.ErrNoQuorum, `"c"`)
+		fails(c.T, c.open(c.options("a")).Ready(c.within(10*time.Second)), kv.ErrNoQuorum, "c:1")
 
 		fails(c.T, c.open(c.options("c")).Ready(c.within(time.Minute)), consensus.ErrMajorityLost)
 		must(c.T, c.up["c"].Close())
@@ -62,7 +62,7 @@ func TestWaitForAllPeersWaitsOnce(t *testing.T) {
 		var log foundingLog
 		c.adjust = func(o *Options) { o.WaitForAllPeers, o.Logger = true, log.logger() }
 		c.open(c.options("b"))
-		fails(c.T, c.open(c.options("a")).Ready(c.within(5*time.Second)), kv.ErrNoQuorum, `"c"`)
+		fails(c.T, c.open(c.options("a")).Ready(c.within(5*time.Second)), kv.ErrNoQuorum, "c:1")
 		c.start("c")
 		for _, h := range c.up {
 			must(c.T, h.Ready(c.within(time.Minute)))

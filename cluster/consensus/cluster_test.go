@@ -188,7 +188,7 @@ func TestRestart(t *testing.T) {
 		nodes := 0
 		for range 3 {
 			g.all()
-			for range 30 {
+			for range testsize.Pick(20, 20, 30) {
 				nodes++
 				_, err := g.members["v2"].Propose(ctx, announce(fmt.Sprint("n", nodes)))
 				must(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/clustertest"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -101,7 +102,10 @@ func TestSuite(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			clustertest.Run(t, clustertest.Factory{Virtual: true, Open: func(t testing.TB, o cluster.Options) cluster.Coordinator {
-				g := newGroup(t, tc.voters, "", func(c *consensus.Options) { c.Cluster, c.ManualFailover = o, !o.AutoFailover })
+				g := newGroup(t, tc.voters, "", func(c *consensus.Options) {
+					c.Cluster, c.ManualFailover = o, !o.AutoFailover
+					c.Timing.Heartbeat *= testsize.Pick[time.Duration](4, 4, 1) // fewer messages
+				})
 				g.all()
 				if g.members[tc.use] == nil {
 					g.open(tc.use)

@@ -86,7 +86,7 @@ func TestLosersOfHandOverLeaveTheWinnerAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, winner := handOverToThird(t)
 		was := g.members[winner].Status()
-		time.Sleep(10 * time.Second)
+		settle()
 		if now := g.members[winner].Status(); now.Term != was.Term || now.Leader != winner {
 			t.Errorf("the winner was %v, and is %v", was, now)
 		}
@@ -109,7 +109,7 @@ func TestSlowLoserOfHandOverKeepsTheWinner(t *testing.T) {
 		term := g.members[ids[0]].Status().Term
 		slow(600*time.Millisecond, ids[1])
 		g.shut(ids[0])
-		time.Sleep(10 * time.Second)
+		settle()
 		if s := g.members[ids[2]].Status(); s.Term != term+1 || s.Leader != ids[2] {
 			t.Errorf("%s should lead in term %d, and is %v", ids[2], term+1, s)
 		}

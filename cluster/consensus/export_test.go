@@ -43,8 +43,12 @@ func OnDisk(o *Options, d disk.FS) { o.fs, o.noFlush = d, false }
 
 // Cheap saves a voter the flushes of its log, and sets how often it checks for a snapshot.
 func Cheap(o *Options, snapshotEvery time.Duration) {
-	o.noFlush, o.snapshotEvery = true, snapshotEvery
+	o.noFlush, o.fs, o.snapshotEvery = true, unflushed{}, snapshotEvery
 }
+
+type unflushed struct{ disk.OS }
+
+func (unflushed) Sync(string) error { return nil }
 
 // FailAt lets the nth write to a voter's log fail, counted from 0. reached is called then.
 func FailAt(o *Options, n int, reached func()) {

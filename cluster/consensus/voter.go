@@ -51,7 +51,8 @@ func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotSt
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	s.before, s.db.NoSync = c.opts.beforeWrite, c.opts.noFlush
+	s.before = c.opts.beforeWrite
+	s.db.NoSync, s.db.NoGrowSync = c.opts.noFlush, c.opts.noFlush
 	c.store = s
 	if err := c.openDisk(); err != nil {
 		return nil, nil, nil, err
