@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -240,7 +240,13 @@ func (h hooked) Hooks() hook.Set { return h.set }
 // groups are served again.
 func TestScenario34TwoGroupsAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 4, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
+		// A watcher gets only the latest view. Heartbeats take a moment here, so that it surely sees
+		// the failovers while they are open.
+		slow := kvtest.WithOptions(func(_ int, o *kv.Options) {
+			o.Coordinator = &lagging{
+				Coordinator: o.Coordinator, beat: func() { time.Sleep(time.Millisecond) }}
+		})
+		c := newCluster(t, 4, slow, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
 		ctx := within(t, time.Hour)
 		half := cluster.Slot(cluster.NumSlots / 2)
 		_, err := c.Node(0).AssignSlots(ctx, cluster.Slots(0, half-1))
@@ -279,6 +285,7 @@ func TestScenario34TwoGroupsAtOnce(t *testing.T) {
 				t.Errorf("%s: %v", key("a", i), err)
 			}
 		}
+		synctest.Wait()
 		cancel()
 		if n := <-views; n < 3 {
 			t.Errorf("%d views were seen, want at least 3", n)
