@@ -16,6 +16,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // A restore gives a node exactly what was backed up. The node serves that as a new store, in a new
@@ -272,7 +273,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		defer stop.Store(true)
 		var chain [][]byte
 		since := kv.Version{}
-		for range 4 {
+		for range testsize.Pick(2, 2, 4) {
 			var file []byte
 			file, since = backup(t, a, since)
 			chain = append(chain, file)

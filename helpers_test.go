@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testdir"
 )
 
 // TestMain lets a process of this test binary be one of the hosts of Example_threeNodesTCP.
@@ -13,6 +14,7 @@ func TestMain(m *testing.M) {
 		runHost(arg)
 		return
 	}
+	testdir.InMemory()
 	os.Exit(m.Run())
 }
 

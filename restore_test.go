@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -37,9 +38,9 @@ func TestRestoreOfDamagedFiles(t *testing.T) {
 		}
 		next, _ := backup(t, a, v)
 		fill(t, b, "b", 100, 10)
-		edge, step, flips := 20, 32, 80
+		edge, step, flips := testsize.Pick(4, 4, 20), testsize.Pick(128, 128, 32), 80
 		if strings.HasSuffix(t.Name(), "/disk") { // each staging store is a database
-			edge, step, flips = 3, 256, 10
+			edge, step, flips = testsize.Pick(1, 1, 3), 256, testsize.Pick(2, 2, 10)
 		}
 		was, holds := b.Status(), content(t, b)
 		bad := func(what string, files ...[]byte) {

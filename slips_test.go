@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testport"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -104,10 +104,7 @@ func (l *slipLines) has(want []string) bool {
 func slipHosts(t *testing.T, secure bool) []*slipHost {
 	var peers []consensus.Peer
 	for i := range 3 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		defer l.Close()
-		peers = append(peers, consensus.Peer{ID: fmt.Sprint("n", i+1), Addr: l.Addr().String()})
+		peers = append(peers, consensus.Peer{ID: fmt.Sprint("n", i+1), Addr: testport.Addr(t)})
 	}
 	var hosts []*slipHost
 	dir := t.TempDir()
@@ -138,6 +135,8 @@ func certify(dir string, hosts ...*slipHost) {
 // Three hosts start, and one setting of the third is wrong. The output of that host names the node
 // that is concerned, the setting, and how to correct it. An operator needs no debugger.
 func TestSlipsAreNamed(t *testing.T) {
+	var cases sync.WaitGroup // all at once, because they mostly wait for elections
+	defer cases.Wait()
 	for name, c := range map[string]struct {
 		slip func(t *testing.T, h *slipHost)
 		want []string
@@ -152,16 +151,12 @@ func TestSlipsAreNamed(t *testing.T) {
 		"address in Peers": {func(_ *testing.T, h *slipHost) { h.voter.Peers[0].Addr = "http://" + h.voter.Peers[0].Addr },
 			[]string{`"n1"`, "Peers", "is a URL: write 127.0.0.1:"}, true},
 		"nobody at an address": {func(t *testing.T, h *slipHost) {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			must(t, err)
-			must(t, l.Close())
-			h.voter.Peers[0].Addr = l.Addr().String()
+			h.voter.Peers[0].Addr = testport.Addr(t)
 		}, []string{"n1", "127.0.0.1:", "correct its address in Peers"}, false},
 		"certificate":  {func(t *testing.T, h *slipHost) { certify(t.TempDir(), h) }, []string{"n1", "certificate", "CAFile"}, false},
 		"group's name": {func(_ *testing.T, h *slipHost) { h.group = "order" }, []string{`"order"`, `"orders"`, "correct the name"}, true},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		test := func(t *testing.T) {
 			hosts := slipHosts(t, name == "certificate")
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
@@ -193,7 +188,8 @@ func TestSlipsAreNamed(t *testing.T) {
 			}
 			cancel()
 			<-ran
-		})
+		}
+		cases.Go(func() { t.Run(name, test) })
 	}
 }
 

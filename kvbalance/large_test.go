@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -44,12 +45,13 @@ func TestScenario64HostsComeAndGo(t *testing.T) {
 		f.start(3)
 		reboot(f.midMove(target))
 		f.even(3, 4)
-		f.start(4, 5, 6, 7, 8, 9)
+		hosts := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}[:testsize.Pick(6, 6, 10)]
+		f.start(hosts[4:]...)
 		reboot(f.midMove(source))
-		f.even(4, 10)
-		f.drain(3, 4, 5, 6, 7, 8, 9)
+		f.even(4, len(hosts))
+		f.drain(hosts[3:]...)
 		f.kill(f.midMove(leaver))
-		f.even(10, 3)
+		f.even(len(hosts), 3)
 		verify()
 	})
 }

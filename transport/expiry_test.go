@@ -57,6 +57,7 @@ func TestCertificateExpires(t *testing.T) {
 }
 
 func TestCertificateExpiresFollowsTheFilesInUse(t *testing.T) {
+	t.Parallel()
 	ca, name := newAuthority(t), uri("prod", "b")
 	first := ca.issue(t, name, lasting(20*time.Minute))
 	second := ca.issue(t, name, lasting(40*time.Minute))

@@ -10,6 +10,7 @@ import (
 
 // What was sent before Close arrives at a peer that goes on receiving, however long that takes.
 func TestTCPClosedInPeaceOnASlowLink(t *testing.T) {
+	t.Parallel()
 	const idle, size = 1500 * time.Millisecond, 24 << 20
 	b := listen(t, TCPOptions{NodeID: "b", IdleTimeout: idle, Heartbeat: idle / 3})
 	b.Handle("test", func(s Stream) {

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -206,7 +207,9 @@ func (c *crowd) join(t *testing.T, n int, from, to string, say func(i int) []byt
 // number of goroutines and bytes, a few lines in the log, and keep nobody out. One waits in vain
 // for the other nine thousand and some to be served.
 func TestTenThousandStrangers(t *testing.T) {
-	const strangers, rounds, handshakes = 10_000, 10, 128
+	const handshakes = 128
+	rounds := testsize.Pick(2, 2, 10)
+	strangers := 1000 * rounds
 	ca := newAuthority(t)
 	hello := clientHello(t)
 	greetings := [][]byte{nil, []byte("H"), hello[:len(hello)/2], hello, []byte("GET / HTTP/1.1\r\n\r\n"), {0xfe, 0xff, 1, 2, 3, 4, 5, 6}}
@@ -253,7 +256,7 @@ func TestTenThousandStrangers(t *testing.T) {
 				s := stats(b)
 				return s.Refused+uint64(s.Handshakes) >= uint64(min(tried, len(all)))
 			})
-			if s := stats(b); s.RefusedFor[transport.RefusedCrowded] == 0 || s.Accepted != rounds {
+			if s := stats(b); s.RefusedFor[transport.RefusedCrowded] == 0 || s.Accepted != uint64(rounds) {
 				t.Errorf("%+v", s)
 			}
 			lines := strings.Count(log.String(), "\n")

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -73,6 +74,7 @@ func TestTLSFilesAskForACertificate(t *testing.T) {
 // The whole life of an authority: replaced by another while nodes run, and a stream of before goes
 // on.
 func TestTLSFilesAreReadAnew(t *testing.T) {
+	t.Parallel()
 	before, after := newAuthority(t), newAuthority(t)
 	fa, fb := before.files(t, before.issue(t, uri("prod", "a"))), before.files(t, before.issue(t, uri("prod", "b")))
 	a, b := listenFiles(t, "a", fa, nil), listenFiles(t, "b", fb, nil)
@@ -127,7 +129,10 @@ func TestTLSFilesAreReadAnew(t *testing.T) {
 
 // Whatever lies in the files, a node goes on with what it has, says so once, and counts it.
 func TestTLSFilesThatCannotBeUsed(t *testing.T) {
+	t.Parallel()
 	ca := newAuthority(t)
+	var cases sync.WaitGroup // all at once, because they only wait for the next look at the files
+	defer cases.Wait()
 	for name, spoil := range map[string]func(f transport.TLSFiles) error{
 		"gone":            func(f transport.TLSFiles) error { return os.Remove(f.KeyFile) },
 		"half-written":    func(f transport.TLSFiles) error { return os.Truncate(f.CertFile, 100) },
@@ -143,8 +148,7 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 			return nil
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		test := func(t *testing.T) {
 			f := ca.files(t, ca.issue(t, uri("prod", "b")))
 			log := new(logBuffer)
 			a, b := listenTLS(t, "a", ca.config(t, ca.issue(t, uri("prod", "a")))), listenFiles(t, "b", f, log)
@@ -176,7 +180,8 @@ func TestTLSFilesThatCannotBeUsed(t *testing.T) {
 				}
 				return stats(b).TLSReloaded == 1
 			})
-		})
+		}
+		cases.Go(func() { t.Run(name, test) })
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testport"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -82,7 +83,7 @@ func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
 		d.checkRestored(n)
 	})
 
-	d, peer := newDesk(t), "a="+unusedAddr(t)
+	d, peer := newDesk(t), "a="+testport.Addr(t)
 	d.kvctl("restore -standalone -dir host new", 1, "one group")
 	d.kvctl("restore -cluster shop -id a -peers a=nowhere -dir host new", 1, "nowhere")
 	d.kvctl("restore -cluster shop -id z -peers "+peer+" -dir host new", 1, "lists")

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testport"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -45,15 +45,6 @@ func expect(t *testing.T, status int, says, input string, args ...string) {
 	if got != status || !strings.Contains(out.String(), says) {
 		t.Errorf("%q: status %d, want %d and %q:\n%s", args, got, status, says, &out)
 	}
-}
-
-func unusedAddr(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 func TestRecoverChecksBeforeItAsks(t *testing.T) {
@@ -94,7 +85,7 @@ func TestRecoverChecksBeforeItAsks(t *testing.T) {
 }
 
 func TestRecoverAsksFirst(t *testing.T) {
-	dir, addr := t.TempDir(), unusedAddr(t)
+	dir, addr := t.TempDir(), testport.Addr(t)
 	first, _ := startOnce(t, dir, addr)
 	expect(t, 1, "nothing was changed", "", "recover", "-dir", dir)
 	expect(t, 1, "nothing was changed", "no\n", "recover", "-dir", dir)

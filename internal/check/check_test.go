@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -15,41 +16,49 @@ var (
 	memory = [numNodes]cluster.StoreKind{}
 )
 
-// searches are the bounds within which every state is visited. Those marked small are also visited
-// under the race detector.
+// cost is how many states a search has, which decides when it runs.
+type cost int
+
+const (
+	small  cost = iota // always, also under the race detector
+	medium             // without the race detector
+	large              // the same, and only at the long size
+)
+
+// searches are the bounds within which every state is visited.
 var searches = []struct {
 	Config
-	small  bool
+	cost   cost
 	memory bool
 }{
 	// From nothing, and with one node attaching: the sync itself.
-	{Config{Name: "empty, three orders", Start: Empty, Orders: 3, Epochs: 2, Records: 1, InFlight: 1}, true, false},
-	{Config{Name: "attaching, messages outlive attempts", Start: Attaching, Epochs: 2, Records: 2, InFlight: 2, Reorder: true}, true, false},
-	{Config{Name: "attaching, one fault", Start: Attaching, Faults: 1, Epochs: 3, Records: 2, InFlight: 1}, false, false},
-	{Config{Name: "attaching, one fault, in memory", Start: Attaching, Faults: 1, Epochs: 3, Records: 2, InFlight: 1}, false, true},
-	{Config{Name: "attaching, one order", Start: Attaching, Orders: 1, Epochs: 3, Records: 2, InFlight: 1}, false, false},
-	{Config{Name: "attaching, two faults", Start: Attaching, Faults: 2, Epochs: 2, Records: 1}, false, false},
+	{Config{Name: "empty, three orders", Start: Empty, Orders: 3, Epochs: 2, Records: 1, InFlight: 1}, small, false},
+	{Config{Name: "attaching, messages outlive attempts", Start: Attaching, Epochs: 2, Records: 2, InFlight: 2, Reorder: true}, small, false},
+	{Config{Name: "attaching, one fault", Start: Attaching, Faults: 1, Epochs: 3, Records: 2, InFlight: 1}, medium, false},
+	{Config{Name: "attaching, one fault, in memory", Start: Attaching, Faults: 1, Epochs: 3, Records: 2, InFlight: 1}, medium, true},
+	{Config{Name: "attaching, one order", Start: Attaching, Orders: 1, Epochs: 3, Records: 2, InFlight: 1}, large, false},
+	{Config{Name: "attaching, two faults", Start: Attaching, Faults: 2, Epochs: 2, Records: 1}, large, false},
 	// The failure that this library exists to prevent: the primary dies during the first sync, the
 	// node is detached, the primary is forgotten, and the node is given the slot.
-	{Config{Name: "the story", Start: Attaching, Faults: 1, Orders: 2, Epochs: 2, Records: 1, Stay: true, Only: []uint8{stDie, stForget, stOpen}}, true, false},
+	{Config{Name: "the story", Start: Attaching, Faults: 1, Orders: 2, Epochs: 2, Records: 1, Stay: true, Only: []uint8{stDie, stForget, stOpen}}, small, false},
 	// A complete group.
-	{Config{Name: "complete, one fault", Start: Complete, Faults: 1, Epochs: 3, Records: 2}, false, false},
-	{Config{Name: "complete, one fault, messages on their way", Start: Complete, Faults: 1, Epochs: 3, Records: 1, InFlight: 1}, false, false},
-	{Config{Name: "complete, one fault, in memory", Start: Complete, Faults: 1, Epochs: 3, Records: 1}, false, true},
-	{Config{Name: "complete, one order", Start: Complete, Orders: 1, Epochs: 3, Records: 2}, false, false},
-	{Config{Name: "complete, one order, messages on their way", Start: Complete, Orders: 1, Epochs: 3, Records: 1, InFlight: 1}, false, false},
-	{Config{Name: "hand-over and death", Start: Complete, Faults: 1, Orders: 1, Epochs: 2, Records: 1, Only: []uint8{stDie, stHandOver}}, false, false},
-	{Config{Name: "failover and the end of a lease", Start: Complete, Faults: 1, Orders: 1, Epochs: 2, Records: 1, Only: []uint8{stExpire, stFailover}}, false, false},
-	{Config{Name: "two deaths", Start: Complete, Faults: 2, Epochs: 3, Records: 2, InFlight: 1, Stay: true, Only: []uint8{stDie}}, false, false},
-	{Config{Name: "two cuts", Start: Complete, Faults: 2, Epochs: 3, Records: 2, Only: []uint8{stCut, stHang, stShrink}}, false, false},
-	{Config{Name: "commands lost and doubled", Start: Complete, Faults: 1, Orders: 1, Epochs: 2, Records: 1, Only: []uint8{stLose, stDouble, stFailover, stHandOver}}, false, false},
-	{Config{Name: "detach and add", Start: Complete, Orders: 2, Epochs: 2, Records: 1, Only: []uint8{stDetach, stAdd}}, false, false},
+	{Config{Name: "complete, one fault", Start: Complete, Faults: 1, Epochs: 3, Records: 2}, large, false},
+	{Config{Name: "complete, one fault, messages on their way", Start: Complete, Faults: 1, Epochs: 3, Records: 1, InFlight: 1}, large, false},
+	{Config{Name: "complete, one fault, in memory", Start: Complete, Faults: 1, Epochs: 3, Records: 1}, medium, true},
+	{Config{Name: "complete, one order", Start: Complete, Orders: 1, Epochs: 3, Records: 2}, large, false},
+	{Config{Name: "complete, one order, messages on their way", Start: Complete, Orders: 1, Epochs: 3, Records: 1, InFlight: 1}, medium, false},
+	{Config{Name: "hand-over and death", Start: Complete, Faults: 1, Orders: 1, Epochs: 2, Records: 1, Only: []uint8{stDie, stHandOver}}, large, false},
+	{Config{Name: "failover and the end of a lease", Start: Complete, Faults: 1, Orders: 1, Epochs: 2, Records: 1, Only: []uint8{stExpire, stFailover}}, large, false},
+	{Config{Name: "two deaths", Start: Complete, Faults: 2, Epochs: 3, Records: 2, InFlight: 1, Stay: true, Only: []uint8{stDie}}, medium, false},
+	{Config{Name: "two cuts", Start: Complete, Faults: 2, Epochs: 3, Records: 2, Only: []uint8{stCut, stHang, stShrink}}, medium, false},
+	{Config{Name: "commands lost and doubled", Start: Complete, Faults: 1, Orders: 1, Epochs: 2, Records: 1, Only: []uint8{stLose, stDouble, stFailover, stHandOver}}, medium, false},
+	{Config{Name: "detach and add", Start: Complete, Orders: 2, Epochs: 2, Records: 1, Only: []uint8{stDetach, stAdd}}, medium, false},
 	// One replica, or both, leave with the slot.
-	{splitting("a split", 0, 0), true, false},
-	{splitting("a split and a death", 1, 0, stDie), false, false},
+	{splitting("a split", 0, 0), small, false},
+	{splitting("a split and a death", 1, 0, stDie), medium, false},
 	{splitting("a split and another fault", 1, 0, stLose, stDouble, stExpire, stCut, stShrink),
-		false, false},
-	{splitting("a split and a failover", 0, 1, stFailover), false, false},
+		medium, false},
+	{splitting("a split and a failover", 0, 1, stFailover), large, false},
 }
 
 // splitting is the bounds of a split with so many faults and other orders.
@@ -68,8 +77,12 @@ func (cfg Config) with(d Defects) Config {
 // was acknowledged or seen; and from each there is a path to rest, at which every decided promotion
 // has been carried out.
 func TestEveryState(t *testing.T) {
+	limit := testsize.Pick(medium, medium, large)
+	if underRace {
+		limit = small
+	}
 	for _, search := range searches {
-		if underRace && !search.small {
+		if search.cost > limit {
 			continue
 		}
 		t.Run(search.Name, func(t *testing.T) {
@@ -223,7 +236,7 @@ func TestRandomWalks(t *testing.T) {
 	}
 }
 
-var walksFlag = flag.Int("walks", 300, "random walks of each kind")
+var walksFlag = flag.Int("walks", testsize.Pick(50, 50, 300), "random walks of each kind")
 
 var seedFlag = flag.Uint64("seed", 0, "walk the ways of this seed again; 0 draws one")
 

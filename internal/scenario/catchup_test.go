@@ -11,6 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -177,7 +178,7 @@ func TestScenario19SlowReplica(t *testing.T) {
 				full := p.Status().SyncsFull
 				slow.Store(true)
 				stop := load(t, p, 5000, 500, 100*time.Microsecond)
-				for range 100 {
+				for range testsize.Pick(30, 30, 100) {
 					time.Sleep(100 * time.Millisecond)
 					if n := p.Status().LogBytes; n > logBytes+512<<10 {
 						t.Fatalf("the log holds %d bytes, want at most 512 KiB more than LogBytes", n)
@@ -214,7 +215,8 @@ func TestScenario20Extremes(t *testing.T) {
 		must(t, err)
 		inStep(t, p, r)
 		same(t, p, r)
-		for i := range 1_000_000 / kv.MaxBatchOps {
+		tiny := testsize.Pick(100_000, 100_000, 1_000_000)
+		for i := range tiny / kv.MaxBatchOps {
 			b.Reset()
 			for j := range kv.MaxBatchOps {
 				b.Set(fmt.Appendf(nil, "%x", i*kv.MaxBatchOps+j), nil)
@@ -223,8 +225,10 @@ func TestScenario20Extremes(t *testing.T) {
 			must(t, err)
 		}
 		inStep(t, p, r)
-		if x, y := p.Status(), r.Status(); x.Keys != y.Keys || x.LiveBytes != y.LiveBytes || x.Keys < 990_000 {
-			t.Fatalf("the primary holds %d keys in %d bytes, the replica %d in %d; want the same, and 990,000 keys", x.Keys, x.LiveBytes, y.Keys, y.LiveBytes)
+		x, y := p.Status(), r.Status()
+		if x.Keys != y.Keys || x.LiveBytes != y.LiveBytes || x.Keys < int64(tiny) {
+			t.Fatalf("the primary holds %d keys in %d bytes, the replica %d in %d; "+
+				"want the same, and %d keys", x.Keys, x.LiveBytes, y.Keys, y.LiveBytes, tiny)
 		}
 		for slot := cluster.Slot(0); slot < cluster.NumSlots; slot += 1000 {
 			sameSlot(t, p, r, slot)
@@ -242,7 +246,7 @@ func TestScenario21IdleLink(t *testing.T) {
 		fill(t, p, "a", 10, 10)
 		r := follow(t, c, 1, 0)
 		before := r.Status()
-		time.Sleep(2 * time.Hour)
+		time.Sleep(2 * longWait)
 		synctest.Wait()
 		s := r.Status()
 		if s.State != replica.Following || s.LSN != before.LSN || p.Status().LSN != before.LSN || s.Sync.Attempt != before.Sync.Attempt {
@@ -259,7 +263,7 @@ func TestScenario21IdleLink(t *testing.T) {
 // However it catches up, it ends equal to the primary.
 func TestRandomCatchUp(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(8) {
+	for seed := range testsize.Pick[uint64](2, 3, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(seed, 1))

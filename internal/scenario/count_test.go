@@ -12,11 +12,13 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
 
-var countTo = flag.Int64("count-to", 3000, "how far TestCountThroughFailovers counts")
+var countTo = flag.Int64("count-to", testsize.Pick[int64](1000, 1000, 3000),
+	"how far TestCountThroughFailovers counts")
 
 // counting is a group in which writers count, on nodes that are not the primary.
 type counting struct {

@@ -17,10 +17,12 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/testdir"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // killRuns is how many processes TestKill kills.
-var killRuns = flag.Int("kills", 50, "how many processes TestKill kills")
+var killRuns = flag.Int("kills", testsize.Pick(3, 9, 50), "how many processes TestKill kills")
 
 // killEnv makes a process of this test binary a child that writes until it is killed.
 const killEnv = "HESSONITE_TEST_CHILD"
@@ -30,6 +32,7 @@ func TestMain(m *testing.M) {
 		killChild(arg)
 		return
 	}
+	testdir.InMemory()
 	os.Exit(m.Run())
 }
 
@@ -249,7 +252,7 @@ func TestKill(t *testing.T) {
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	policies := []kv.SyncPolicy{kv.SyncNever, kv.SyncAlways, kv.SyncEvery(2 * time.Millisecond)}
-	const lives = 10 // per directory
+	lives := min(10, max(1, *killRuns/len(policies))) // per directory; each policy has its turn
 	writes := 0
 	for n := 0; n < *killRuns; n += lives {
 		a := killArg{Dir: t.TempDir(), Sync: policies[n/lives%len(policies)], Seed: rnd.Uint64()}

@@ -12,9 +12,13 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
+
+// longWait outlasts the timeouts of links, syncs and failovers several times.
+var longWait = testsize.Pick(6*time.Minute, 6*time.Minute, time.Hour)
 
 // joined opens nodes that are in sync in one group, with a key that was acknowledged.
 func joined(t *testing.T, nodes int, opts ...kvtest.Option) *kvtest.Cluster {
@@ -64,7 +68,7 @@ func TestLastCopiesWaitForTheOperator(t *testing.T) {
 				for _, i := range back {
 					c.Restart(i)
 				}
-				time.Sleep(time.Hour)
+				time.Sleep(longWait)
 				best := c.Node(back[0])
 				if _, err := best.Failover(ctx, kv.FailoverOptions{Force: true}); err != nil {
 					t.Fatalf("%s has most, and cannot be forced: %v; %v", best.Status().ID, err, c.Coordinator.View())
@@ -97,7 +101,7 @@ func TestJoinOfLastCopies(t *testing.T) {
 		for i := range dirs {
 			c.Restart(i)
 		}
-		if err := c.Node(0).Join(within(t, time.Hour), "g"); err == nil {
+		if err := c.Node(0).Join(within(t, longWait), "g"); err == nil {
 			t.Error("it has joined, and nobody leads")
 		}
 	})

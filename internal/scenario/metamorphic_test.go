@@ -14,13 +14,15 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
 var (
-	metaSeeds = flag.Int("metamorphic", 6, "how many seeds TestMetamorphic runs")
-	metaSeed  = flag.Int64("metamorphic.seed", 0, "the first of them (0: drawn from the clock)")
+	metaSeeds = flag.Int("metamorphic", testsize.Pick(1, 1, 6),
+		"how many seeds TestMetamorphic runs")
+	metaSeed = flag.Int64("metamorphic.seed", 0, "the first of them (0: drawn from the clock)")
 )
 
 // metaSystem is one of several stores that get the same operations and must give the same answers.

@@ -9,15 +9,17 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // A node is full, and then all its keys are deleted. It has room for as many keys again: the
 // tombstones that it keeps for replicas make room for writes.
 func TestDeletedKeysMakeRoom(t *testing.T) {
+	limit := testsize.Pick[int64](2<<20, 2<<20, 8<<20)
 	for name, dir := range map[string]string{"in memory": "", "on disk": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {
 			ctx := within(t, 5*time.Minute)
-			n, err := kv.Open(ctx, kv.Options{MaxMemory: 8 << 20, Dir: dir})
+			n, err := kv.Open(ctx, kv.Options{MaxMemory: limit, Dir: dir})
 			must(t, err)
 			defer n.Close()
 			key := func(round, i int) []byte { return fmt.Appendf(nil, "%01000d", round*1e6+i) }

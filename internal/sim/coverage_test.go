@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testdir"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -131,6 +132,7 @@ func (t *totals) unreached() (moves, rests []string) {
 
 // TestMain says at the end what all runs did.
 func TestMain(m *testing.M) {
+	testdir.InMemory()
 	code := m.Run()
 	if total.seeds > 1 {
 		fmt.Println(&total)

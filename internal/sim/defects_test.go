@@ -57,6 +57,7 @@ func TestDefects(t *testing.T) {
 			patched, err := d.apply()
 			must(t, err)
 			if *simDefects || *simDefect != "" {
+				t.Parallel()
 				d.find(t, patched)
 			}
 		})
@@ -161,7 +162,8 @@ func (d *defect) find(t *testing.T, patched map[string]string) {
 	binary := buildPatched(t, ".", patched)
 	first := firstOf(d.plan, 1)
 	for ran := 0; ran < d.seeds; {
-		seeds := d.batch(first, min(defectBatch, d.seeds-ran))
+		// The batches grow, because the first few seeds find most defects.
+		seeds := d.batch(first, min(max(ran, 4), defectBatch, d.seeds-ran))
 		if out, ok := runBatch(t, binary, d.plan, seeds); !ok {
 			if f, ok := d.confirm(t, failures(out, seeds)); ok {
 				needed := ran + 1 + slices.Index(seeds, f.seeds[len(f.seeds)-1])
@@ -247,22 +249,13 @@ func self(t *testing.T) string {
 func runBatch(t *testing.T, binary, plan string, seeds []uint64) (out []byte, ok bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), batchTimeout+time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary, "-test.run", "TestSeeds$", "-test.failfast", "-test.timeout", batchTimeout.String(),
+	cmd := exec.CommandContext(ctx, binary, "-test.run", "TestSeeds$/^seed=", "-test.failfast",
+		"-test.timeout", batchTimeout.String(),
 		"-first", fmt.Sprint(seeds[0]), "-seeds", fmt.Sprint(len(seeds)), "-plan", plan)
 	cmd.WaitDelay = time.Second
-	cmd.Env = append(os.Environ(), "TMPDIR="+fastDir(t))
+	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // a run that hangs removes nothing
 	out, err := cmd.CombinedOutput()
 	return out, err == nil
-}
-
-// fastDir is a directory for what disks hold: in memory, where the system has such a place.
-func fastDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "defect")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }
 
 var (

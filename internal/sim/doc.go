@@ -1,7 +1,7 @@
 // Package sim runs whole clusters in virtual time and disturbs them, a seed a run.
 //
 // A run is three nodes as they are (package kv, its engines, its coordinators) on an in-process
-// network, in a bubble of testing/synctest: a minute of their life takes a tenth of a second. From
+// network, in a bubble of testing/synctest: seconds of their life take tenths of a second. From
 // the seed comes a plan: whether voters on Raft decide the views or one coordinator in the process,
 // whether the nodes keep their data on disk, how long leases are and how small the log, how far
 // clocks run apart; and a list of faults.
@@ -52,7 +52,8 @@
 //
 // # Using it
 //
-//	go test ./internal/sim                                  200 seeds, and 12 with splits
+//	go test ./internal/sim                                  20 seeds, and 2 with splits
+//	go test ./internal/sim -tags=long                       200 seeds, and 12 with splits
 //	go test ./internal/sim -run Seeds -seeds 20000          more
 //	go test ./internal/sim -run Seeds -plan split           only with splits
 //	go test ./internal/sim -run Seeds -seed 17 -count 20    one of them

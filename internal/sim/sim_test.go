@@ -11,13 +11,15 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // defaultSeeds is how many seeds TestSeeds runs unless told otherwise.
-const defaultSeeds = 200
+// The first twenty have every kind of plan.
+var defaultSeeds = testsize.Pick(20, 30, 200)
 
 // defaultSplits is how many seeds with splits it runs besides, unless a flag selects the seeds.
-const defaultSplits = 12
+var defaultSplits = testsize.Pick(2, 3, 12)
 
 var (
 	simSeeds = flag.Int("seeds", defaultSeeds, "how many seeds TestSeeds runs, from -first on")
@@ -68,9 +70,17 @@ func TestSeeds(t *testing.T) {
 		})
 	}
 	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
-	if *simPlan == "" && *simFirst == 1 && *simSeeds == defaultSeeds {
+	if !seedsAreSelected() {
 		runSeeds(t, firstOf("split", 1), defaultSplits)
 	}
+}
+
+// seedsAreSelected reports whether a flag says which seeds to run.
+func seedsAreSelected() (selected bool) {
+	flag.Visit(func(f *flag.Flag) {
+		selected = selected || f.Name == "plan" || f.Name == "first" || f.Name == "seeds"
+	})
+	return selected
 }
 
 func runSeeds(t *testing.T, first uint64, count int) {

@@ -1,0 +1,21 @@
+package testdir
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// InMemory makes t.TempDir use /dev/shm, also in child processes. TestMain calls it.
+//
+// It does nothing if TMPDIR is set, or if /dev/shm is small, as it is in most containers.
+func InMemory() {
+	const dir, enough = "/dev/shm", 4 << 30
+	var fs unix.Statfs_t
+	if os.Getenv("TMPDIR") != "" || unix.Statfs(dir, &fs) != nil {
+		return
+	}
+	if fs.Bavail*uint64(fs.Bsize) >= enough && unix.Access(dir, unix.W_OK) == nil {
+		_ = os.Setenv("TMPDIR", dir) // if that fails, the tests only take longer
+	}
+}
