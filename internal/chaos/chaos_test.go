@@ -5,6 +5,7 @@ package chaos
 import (
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -12,10 +13,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 var (
-	duration  = flag.Duration("duration", time.Minute, "how long TestFaults disturbs")
+	duration = flag.Duration("duration", testsize.Pick(4*time.Second, 8*time.Second, time.Minute),
+		"how long TestFaults disturbs")
 	seedFlag  = flag.Uint64("seed", 0, "of what is drawn at random (0: from the clock)")
 	firstPort = flag.Int("port", 0, "the first port to look at for processes (0: at random)")
 	failovers = flag.Int("failovers", 0, "how many failovers of each kind TestFailoverTime measures")
@@ -23,10 +27,18 @@ var (
 
 func TestMain(m *testing.M) {
 	if arg := os.Getenv(childEnv); arg != "" {
+		go endWithParent()
 		runChild(arg)
 		return
 	}
 	os.Exit(m.Run())
+}
+
+// endWithParent ends a child when its standard input closes. A test that times out or panics runs
+// no clean-up, and its processes would keep the machine busy.
+func endWithParent() {
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	os.Exit(1)
 }
 
 func seed(t *testing.T) uint64 {
@@ -36,6 +48,13 @@ func seed(t *testing.T) uint64 {
 	}
 	t.Logf("seed %d", s)
 	return s
+}
+
+// given reports whether the command line sets one of these flags. A measurement with flags leaves
+// out none of its cases, whatever the size of the tests.
+func given(names ...string) (is bool) {
+	flag.Visit(func(f *flag.Flag) { is = is || slices.Contains(names, f.Name) })
+	return is
 }
 
 // witness looks at all processes all along: never do two serve.
@@ -164,6 +183,11 @@ func TestRollingRestart(t *testing.T) {
 			}
 		})
 	}
+	endClients := sync.OnceFunc(func() {
+		close(stop)
+		wg.Wait()
+	})
+	defer endClients() // a client that reports an error after the test's end panics
 	for i, p := range f.procs {
 		mu.Lock()
 		resting = i
@@ -178,8 +202,7 @@ func TestRollingRestart(t *testing.T) {
 		t.Logf("n%d (%s): the longest write of a client took %v", i+1, s.State, pauses[i].Round(time.Millisecond))
 		mu.Unlock()
 	}
-	close(stop)
-	wg.Wait()
+	endClients()
 	t.Logf("%d writes", writes)
 	f.same(10 * time.Second)
 }
@@ -251,16 +274,15 @@ func TestScenario29StoppedPrimary(t *testing.T) {
 	w := newWorkload(f)
 	w.start(s)
 	eyes := newWitness(f)
-	stops := 0
-	for range 4 {
+	stops := testsize.Pick(1, 2, 4)
+	for range stops {
 		i := f.primary()
-		if i < 0 {
-			continue
+		for ; i < 0; i = f.primary() {
+			f.settled(time.Minute)
 		}
 		f.procs[i].signal(syscall.SIGSTOP)
 		time.Sleep(3 * time.Second)
 		f.procs[i].signal(syscall.SIGCONT)
-		stops++
 		time.Sleep(time.Second)
 	}
 	w.end()

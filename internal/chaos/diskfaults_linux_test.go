@@ -11,9 +11,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
-var diskFaults = flag.Int("diskfaults", 6, "how many faults TestDiskFaults lets disks have")
+var diskFaults = flag.Int("diskfaults", testsize.Pick(1, 2, 6),
+	"how many faults TestDiskFaults lets disks have")
 
 const faultsOfAFleet = 25 // then its copies are compared, and others go on with empty disks
 
@@ -40,7 +43,8 @@ func TestDiskFaults(t *testing.T) {
 			d := &diskTrial{f: f, w: newWorkload(f), rnd: rand.New(rand.NewPCG(s, uint64(done))), count: calls, after: after, hurt: map[*proc]bool{}}
 			d.w.start(s + uint64(done))
 			d.w.wg.Go(func() { d.fill(rand.New(rand.NewPCG(s, uint64(done)+7))) })
-			for n := range min(faultsOfAFleet, *diskFaults-done) {
+			// Some faults meet no call. A short run goes on until one has.
+			for n := 0; n < faultsOfAFleet && (done+n < *diskFaults || total(calls) == 0); n++ {
 				d.round(n)
 			}
 			d.w.end()
@@ -56,13 +60,16 @@ func TestDiskFaults(t *testing.T) {
 		})
 	}
 	t.Logf("calls that failed: %v; processes afterwards: %v", calls, after)
-	failed := 0
-	for _, n := range calls {
-		failed += n
-	}
-	if failed == 0 {
+	if total(calls) == 0 {
 		t.Error("no call has failed")
 	}
+}
+
+func total(counts map[string]int) (sum int) {
+	for _, n := range counts {
+		sum += n
+	}
+	return sum
 }
 
 // fill writes so much that tables and value logs are written and compacted all the time.

@@ -17,7 +17,8 @@
 // one seed, which is printed; what the processes' schedulers make of it is not repeated by it.
 // Where there is no SIGSTOP (Windows) there are no tests.
 //
-//	go test ./...                                    60 seconds of faults, a rolling restart
+//	go test ./...                                    each test, small; -tags=medium for more
+//	go test -tags=long ./...                         60 seconds of faults, each kind of round
 //	go test -run TestFaults -duration 10m -seed 7    longer, and with that seed
 //	go test -run TestDiskFaults -diskfaults 1000     system calls on files fail, a thousand times
 //	go test -run TestFailoverTime -failovers 50      how long a failover takes

@@ -31,6 +31,7 @@ type fleet struct {
 // proc is one process, over all its lives.
 type proc struct {
 	program string // "": this test binary
+	raceLog string // where it reports data races; "": on standard error
 
 	mu      sync.Mutex
 	arg     childArg // of its present life; its ID changes when it is replaced
@@ -92,16 +93,23 @@ func must(t testing.TB, err error) {
 	}
 }
 
+// ports holds the next port to look at. Tests that run in parallel never get the same one.
+var ports struct {
+	sync.Mutex
+	next int
+}
+
 // freeAddrs are addresses that nobody listens on at the moment, and that the system gives to nobody
 // who does not ask for them by number: the process of one may be away for a while.
 func freeAddrs(t testing.TB, n int) (out []string) {
 	t.Helper()
-	first := *firstPort
-	if first == 0 {
-		first = 10_000 + rand.IntN(15_000)
+	ports.Lock()
+	defer ports.Unlock()
+	if ports.next == 0 {
+		ports.next = cmp.Or(*firstPort, 10_000+rand.IntN(15_000))
 	}
-	for port := first; len(out) < n; port++ {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+	for ; len(out) < n; ports.next++ {
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", ports.next))
 		if err != nil {
 			continue
 		}
@@ -120,8 +128,15 @@ func (p *proc) start() error {
 		return err
 	}
 	cmd := exec.Command(cmp.Or(p.program, os.Args[0]))
-	cmd.Env = append(os.Environ(), childEnv+"="+string(arg))
+	race := os.Getenv("GORACE") + " atexit_sleep_ms=0" // by default an exit takes a second
+	if p.raceLog != "" {
+		race += " exitcode=0 log_path=" + p.raceLog
+	}
+	cmd.Env = append(os.Environ(), childEnv+"="+string(arg), "GORACE="+race)
 	cmd.Stderr = os.Stderr
+	if _, err := cmd.StdinPipe(); err != nil { // see endWithParent; Wait closes it
+		return err
+	}
 	if err := p.breaker.begin(cmd, p.arg.Dir); err != nil {
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 var (
@@ -28,20 +30,26 @@ var (
 		"GoneAfter in TestHostsGrow; if set, some killed hosts stay down until they are replaced")
 )
 
-const (
-	fewEntries = 3000
-	mostHosts  = 5
-)
+const fewEntries = 3000
 
-// growthPhases are the changes of a cycle. views is about how many views each takes.
-var growthPhases = []struct {
+// growthPhase is one change of a cycle. views is about how many views it takes.
+type growthPhase struct {
 	name         string
 	hosts, views int
-}{
-	{"a fourth host", 4, 75},
-	{"a fifth host", 5, 70},
-	{"back to four", 4, 60},
-	{"back to three", 3, 50},
+}
+
+// growthPhases returns the changes of a cycle, and how many hosts they need.
+func growthPhases() (phases []growthPhase, hosts int) {
+	phases = []growthPhase{
+		{"a fourth host", 4, 75},
+		{"a fifth host", 5, 70},
+		{"back to four", 4, 60},
+		{"back to three", 3, 50},
+	}
+	if testsize.Pick(false, false, true) || given("entries", "kills") {
+		return phases, 5
+	}
+	return []growthPhase{phases[0], phases[3]}, 4
 }
 
 // cycle takes one new cluster through all phases. Groups do not merge, so a cluster that has been
@@ -57,10 +65,12 @@ type cycle struct {
 
 // Three hosts with Spread are filled. A fourth and a fifth come, and are drained again, while
 // clients work in all of them. No request fails, nothing acknowledged is lost, and each host leads
-// its share. In each phase hosts may be killed; cycles are played until -kills are done.
+// its share. In each phase hosts may be killed; cycles are played until -kills are done. The
+// smaller sizes leave out the fifth host.
 //
 // With -artifacts the hosts' logs and directories are kept.
 func TestHostsGrow(t *testing.T) {
+	t.Parallel()
 	seed, mended := seed(t), map[string][]time.Duration{}
 	entries := cmp.Or(*growEntries, fewEntries)
 	arg := hostArg{
@@ -69,17 +79,18 @@ func TestHostsGrow(t *testing.T) {
 	if *growEntries == 0 {
 		arg.Patience = time.Minute // the default run has to pass on an overloaded machine
 	}
-	program, perCycle := hostBinary(t), len(growthPhases)*max(1, *growAtMost)
+	phases, hosts := growthPhases()
+	program, perCycle := hostBinary(t), len(phases)*max(1, *growAtMost)
 	for n := 0; n == 0 || n*perCycle < *growKills; n++ {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			c := cycle{
-				growingSite: newGrowingSite(t, mostHosts, entries, arg),
+				growingSite: newGrowingSite(t, hosts, entries, arg),
 				rnd:         rand.New(rand.NewPCG(seed, uint64(n))), mended: mended,
 			}
 			for _, p := range c.procs {
 				p.program = program
 			}
-			c.play(min(perCycle, *growKills-n*perCycle))
+			c.play(phases, min(perCycle, *growKills-n*perCycle))
 		})
 	}
 	for _, fate := range slices.Sorted(maps.Keys(mended)) {
@@ -105,7 +116,7 @@ func hostBinary(t *testing.T) string {
 	return path
 }
 
-func (c *cycle) play(kills int) {
+func (c *cycle) play(phases []growthPhase, kills int) {
 	defer c.noErrors()
 	c.add(0, 1, 2)
 	began := c.until("the founding", survey.idle).at
@@ -119,9 +130,9 @@ func (c *cycle) play(kills int) {
 		return c.until("an idle cluster", survey.idle)
 	})
 	must(c.t, c.procs[0].call("Pause", false, new(int), c.patience()))
-	for i, turn := range c.rnd.Perm(len(growthPhases)) {
-		p := growthPhases[i]
-		for ; turn < kills; turn += len(growthPhases) {
+	for i, turn := range c.rnd.Perm(len(phases)) {
+		p := phases[i]
+		for ; turn < kills; turn += len(phases) {
 			c.kills = append(c.kills, c.drawKill(p.views))
 		}
 		slices.SortFunc(c.kills, func(a, b kill) int { return cmp.Compare(a.view, b.view) })
@@ -137,7 +148,7 @@ func (c *cycle) play(kills int) {
 
 // beginClients shares the clients out among the founders. Each later host brings one more.
 func (c *cycle) beginClients() {
-	clients := *growClients + mostHosts - founders
+	clients := *growClients + len(c.procs) - founders
 	for id := range clients {
 		host := id % founders
 		if id >= *growClients {

@@ -12,11 +12,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 var (
 	hostCount  = flag.Int("hosts", 3, "how many hosts TestHostRounds and TestHostStartTime run")
-	hostRounds = flag.Int("rounds", 0, "how many rounds TestHostRounds plays (0: each kind once)")
+	hostRounds = flag.Int("rounds", testsize.Pick(1, 3, 0),
+		"how many rounds TestHostRounds plays (0: each kind once)")
 	hostKinds  = flag.String("kinds", "", "the kinds of rounds, with commas (default: all)")
 	hostStarts = flag.Int("starts", 1, "how many new clusters TestHostStartTime measures")
 )
@@ -116,7 +119,7 @@ func (r *rounds) drawKinds() (drawn []string) {
 		kinds = strings.Split(*hostKinds, ",")
 	}
 	n := *hostRounds
-	if n <= 0 {
+	if n <= 0 || given("kinds") && !given("rounds") {
 		n = len(kinds)
 	}
 	for len(drawn) < n {
@@ -163,12 +166,14 @@ func playRounds(s *site, seed uint64) {
 //
 // With -artifacts the hosts' logs and directories are kept.
 func TestHostRounds(t *testing.T) {
+	t.Parallel()
 	playRounds(newSite(t, *hostCount, hostArg{}), seed(t))
 }
 
 // How long it takes from the start of processes with empty disks until each has acknowledged a
 // write.
 func TestHostStartTime(t *testing.T) {
+	t.Parallel()
 	var times []time.Duration
 	for n := range *hostStarts {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -37,7 +37,7 @@ type site struct {
 // newSite prepares n hosts, all of them peers, and starts none. It fills in the Peers and the
 // NameServer of arg.
 func newSite(t testing.TB, n int, arg hostArg) *site {
-	watchRaces(t)
+	raceLog := watchRaces(t)
 	s := &site{fleet: &fleet{t: t}, arg: arg, dns: newNameServer(t), peers: n}
 	s.arg.NameServer = s.dns.conn.LocalAddr().String()
 	s.last = netip.AddrFrom4([4]byte{127, byte(1 + rand.IntN(200)), byte(rand.IntN(256)), 0})
@@ -47,7 +47,7 @@ func newSite(t testing.TB, n int, arg hostArg) *site {
 		id := fmt.Sprint("n", i+1)
 		a := childArg{ID: id, Control: free[i], Dir: filepath.Join(dir, id), Host: &s.arg}
 		must(t, os.MkdirAll(a.Dir, 0o700))
-		s.procs = append(s.procs, &proc{arg: a})
+		s.procs = append(s.procs, &proc{arg: a, raceLog: raceLog})
 	}
 	s.newNames()
 	s.newAddrs()
@@ -58,10 +58,9 @@ func newSite(t testing.TB, n int, arg hostArg) *site {
 }
 
 // watchRaces lets the test fail if a host reports a data race. It goes by files, because a process
-// that is killed has no exit code.
-func watchRaces(t testing.TB) {
+// that is killed has no exit code. It returns how the names of these files must begin.
+func watchRaces(t testing.TB) string {
 	path := filepath.Join(t.TempDir(), "race")
-	t.Setenv("GORACE", "exitcode=0 atexit_sleep_ms=0 log_path="+path)
 	t.Cleanup(func() {
 		files, err := filepath.Glob(path + ".*")
 		must(t, err)
@@ -79,6 +78,7 @@ func watchRaces(t testing.TB) {
 			}
 		}
 	})
+	return path
 }
 
 // newNames gives each host a name that none has had. The old names resolve no more.

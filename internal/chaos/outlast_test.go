@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 var (
@@ -182,6 +184,7 @@ func (f *fleet) hit(victims []int, s syscall.Signal, stopped time.Duration) {
 // With -outlast 20 it says how long the longest request of each failover took: at the median, and
 // at most. That needs an hour and a half, and a quiet machine.
 func TestRequestsOutlastFailovers(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t, 5)
 	f.settled(time.Minute)
 	a := newAsking(f)
@@ -193,25 +196,45 @@ func TestRequestsOutlastFailovers(t *testing.T) {
 			t.Error(s)
 		}
 	}()
-	for _, target := range strings.Split(*outlastTargets, ",") {
+	for _, c := range outlastCases(t) {
+		stopped := shortStop
+		if c.signal == syscall.SIGSTOP && *outlastRounds > 1 {
+			stopped = *outlastStop
+		}
+		var waits []time.Duration
+		for round := range *outlastRounds {
+			victims := f.victims(c.target, round)
+			a.rest(victims)
+			a.worst()
+			f.hit(victims, c.signal, stopped)
+			waits = append(waits, a.worst())
+			a.rest(nil)
+		}
+		slices.Sort(waits)
+		what := map[syscall.Signal]string{syscall.SIGKILL: "killed", syscall.SIGSTOP: "stopped"}
+		t.Logf("%-7s %-7s the longest wait of a request: median %v, most %v",
+			c.target, what[c.signal], waits[len(waits)/2].Round(time.Millisecond),
+			waits[len(waits)-1].Round(time.Millisecond))
+	}
+}
+
+type outlastCase struct {
+	target string
+	signal syscall.Signal
+}
+
+// outlastCases returns each target with each signal. The smaller sizes draw some of these.
+func outlastCases(t *testing.T) (cases []outlastCase) {
+	for target := range strings.SplitSeq(*outlastTargets, ",") {
 		for _, s := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
-			stopped := shortStop
-			if s == syscall.SIGSTOP && *outlastRounds > 1 {
-				stopped = *outlastStop
-			}
-			var waits []time.Duration
-			for round := range *outlastRounds {
-				victims := f.victims(target, round)
-				a.rest(victims)
-				a.worst()
-				f.hit(victims, s, stopped)
-				waits = append(waits, a.worst())
-				a.rest(nil)
-			}
-			slices.Sort(waits)
-			what := map[syscall.Signal]string{syscall.SIGKILL: "killed", syscall.SIGSTOP: "stopped"}[s]
-			t.Logf("%-7s %-7s the longest wait of a request: median %v, most %v", target, what, waits[len(waits)/2].Round(time.Millisecond),
-				waits[len(waits)-1].Round(time.Millisecond))
+			cases = append(cases, outlastCase{target, s})
 		}
 	}
+	n := testsize.Pick(1, 2, len(cases))
+	if n == len(cases) || given("outlast", "targets") {
+		return cases
+	}
+	rnd := rand.New(rand.NewPCG(seed(t), 3))
+	rnd.Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
+	return cases[:n]
 }

@@ -10,9 +10,12 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
-var saturate = flag.Duration("saturate", 5*time.Second, "how long TestSaturated writes")
+var saturate = flag.Duration("saturate", testsize.Pick(time.Second, 2*time.Second, 5*time.Second),
+	"how long TestSaturated writes")
 
 // As many clients as it takes to leave no processor any rest write and read for a while, and
 // nothing fails: there is no failover, and no member is taken out of the set.

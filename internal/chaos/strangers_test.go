@@ -12,6 +12,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // Force lets a node follow the group, and promotes it by force at once, before it can have got
@@ -39,6 +40,7 @@ func (s *service) Force(timeout time.Duration, held *int) error {
 // A node that led slots of its own leaves them, joins the group, and is promoted by force by an
 // operator who does not look first. What the group acknowledged is still there, on every member.
 func TestForcedStranger(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(seed(t), 2))
 	f := newFleet(t, 3)
 	f.settled(time.Minute)
@@ -51,7 +53,7 @@ func TestForcedStranger(t *testing.T) {
 		}
 	}
 	p := f.procs[2]
-	for range 3 {
+	for range testsize.Pick(1, 2, 3) {
 		if f.primary() == 2 {
 			must(t, p.call("HandOver", Heir{Timeout: 10 * time.Second}, new(int), 20*time.Second))
 			f.settled(time.Minute)
