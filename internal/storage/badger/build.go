@@ -83,6 +83,9 @@ func (e *Engine) newBuilder(dir string) (*builder, error) {
 	}
 	log := logger{Logger: e.log.Named("badger"), stalls: e.stalls}
 	o := databaseOptions(dir, SyncNever, log).WithBaseTableSize(buildTable).WithNumCompactors(0)
+	if e.o.Hooks.Badger != nil {
+		o = e.o.Hooks.Badger(o)
+	}
 	db, err := badger.OpenManaged(o)
 	if err != nil {
 		return nil, err

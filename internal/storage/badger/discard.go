@@ -59,6 +59,7 @@ func discards(entries []byte) []byte {
 	if n := len(entries); n > 0 {
 		next = binary.BigEndian.Uint64(entries[n-discardEntry:]) + 1
 	}
+	entries = slices.Grow(entries, max(discardSize-len(entries), 0))
 	for len(entries) < discardSize-discardEntry { // a number of 0 ends them
 		entries = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(entries, next), 0)
 		next++
