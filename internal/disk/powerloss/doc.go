@@ -1,7 +1,8 @@
 // Package powerloss is a disk for tests, whose machine can lose its power.
 //
-// A [Disk] passes everything on to the operating system, and remembers what was flushed. Until the
-// next flush, the machine can keep or lose each change, in any order:
+// A [Disk] passes all changes on to the operating system. It only notes flushes, because real ones
+// take time and change nothing that it sees. Until the next flush, the machine can keep or lose
+// each change, in any order:
 //
 //   - A name in a directory stands for what it stood for when the directory was flushed, or for
 //     something for which it has stood since.

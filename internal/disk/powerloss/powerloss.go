@@ -328,7 +328,11 @@ func (d *Disk) RemoveAll(path string) error {
 // Sync implements disk.FS.
 func (d *Disk) Sync(path string) error {
 	return d.change("flush", path, func(dir *inode, base string) error {
-		if err := (disk.OS{}).Sync(path); err != nil {
+		f, err := os.Open(path) // fails as a real flush would
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil {
 			return err
 		}
 		if dir.foreign {
@@ -409,7 +413,7 @@ func (f *opened) write(b []byte, off func(*inode) int64, do func() (int, error))
 // Sync implements disk.File.
 func (f *opened) Sync() error {
 	return f.d.change("flush", f.path, func(*inode, string) error {
-		if err := f.File.Sync(); err != nil {
+		if _, err := f.Stat(); err != nil { // fails if the file is closed
 			return err
 		}
 		f.in.settle()
