@@ -45,7 +45,7 @@ func TestBeginOnAFullDisk(t *testing.T) {
 		t.Run(fmt.Sprint(kind), func(t *testing.T) {
 			var full atomic.Bool
 			o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
-			o.Hooks.FS = fullFS{disk.OS{}, &full}
+			o.Hooks.FS = fullFS{unflushed{}, &full}
 			s, e := script{seed: 1, keys: 200, long: true}, openTest(t, o)
 			s.fill(t, e, stepsHistory(t, 1), stepsOld)
 			st := s.stage(t, e, stepsHistory(t, 1), false, true) // every third shard is full
@@ -74,7 +74,7 @@ func TestBeginOnAFullDisk(t *testing.T) {
 func TestNewHistoryOnAFullDisk(t *testing.T) {
 	var full atomic.Bool
 	o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
-	o.Hooks.FS = fullFS{disk.OS{}, &full}
+	o.Hooks.FS = fullFS{unflushed{}, &full}
 	s, e := script{seed: 1, keys: 200, long: true}, openTest(t, o)
 	s.fill(t, e, stepsHistory(t, 1), stepsOld)
 	st := s.stage(t, e, stepsHistory(t, 1), false, true)

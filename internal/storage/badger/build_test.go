@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // buildLSN is where the shards of these tests are.
@@ -110,7 +111,7 @@ func reopened(t *testing.T, e *Engine) *Engine {
 	t.Helper()
 	o := e.o
 	check(t, e.Close())
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	t.Cleanup(func() { e.Close() })
 	return e
@@ -118,8 +119,8 @@ func reopened(t *testing.T, e *Engine) *Engine {
 
 // What comes in order goes into tables, and into nothing else.
 func TestBuild(t *testing.T) {
-	const entries, streams = 50_000, 2
-	e := openTest(t, Options{})
+	entries, streams := testsize.Pick(21_000, 21_000, 50_000), testsize.Pick(1, 1, 2)
+	e := openTest(t, Options{Hooks: realSizes})
 	shards, all := buildShards(rand.New(rand.NewPCG(1, 1)), entries, 900) // several tables for each stream
 	checkTables(t, build(t, e, &shards, streams), e)
 	checkState(t, e, all, entries)
@@ -128,9 +129,11 @@ func TestBuild(t *testing.T) {
 
 // A table begins another one in the midst of a stream when it is full: it must not become so.
 func TestBuildOfTheLongestKeys(t *testing.T) {
-	e := openTest(t, Options{})
+	e := openTest(t, Options{Hooks: realSizes})
 	var shards [cluster.NumShards][]record.Record
-	for i := range 2000 {
+	const twoTablesEach = buildChunk / record.MaxKey * 5 / 4 // a key counts twice
+	keys := testsize.Pick(twoTablesEach, twoTablesEach, 2000)
+	for i := range keys {
 		key := fmt.Appendf(nil, "{%04d}%s", i, strings.Repeat("k", record.MaxKey-6))
 		r := record.Record{LSN: 1, Slot: cluster.KeySlot(key), Key: key}
 		shards[r.Slot.Shard()] = append(shards[r.Slot.Shard()], r)
@@ -139,7 +142,7 @@ func TestBuildOfTheLongestKeys(t *testing.T) {
 		slices.SortFunc(shards[i], bySlot)
 	}
 	checkTables(t, build(t, e, &shards, 2), e)
-	if got := e.Stats().Entries; got != 2000 {
+	if got := e.Stats().Entries; got != int64(keys) {
 		t.Errorf("%d entries", got)
 	}
 }
@@ -230,7 +233,7 @@ func TestBuildDropped(t *testing.T) {
 // Streams as they may come: shards in any order, cut and resumed, begun anew, out of order within.
 // What is staged is the same.
 func TestBuildFromWhateverComes(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testsize.Pick[uint64](4, 4, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(seed, 2))
@@ -306,7 +309,7 @@ func bringOddly(t *testing.T, rnd *rand.Rand, st storage.Staging, s cluster.Shar
 
 // A build that fails is an error of the staging store, and of nothing else.
 func TestBuildFails(t *testing.T) {
-	shards, _ := buildShards(rand.New(rand.NewPCG(3, 1)), 30_000, 1500)
+	shards, _ := buildShards(rand.New(rand.NewPCG(3, 1)), testsize.Pick(5000, 5000, 30_000), 1500)
 	for name, breakIt := range map[string]func(*testing.T, *Engine, string){
 		"the directory is gone": func(t *testing.T, _ *Engine, dir string) { check(t, os.RemoveAll(dir)) },
 		"nothing is committed": func(_ *testing.T, e *Engine, _ string) {
@@ -348,6 +351,27 @@ func TestBuildFails(t *testing.T) {
 	}
 }
 
+// stageAtLength takes more transactions than lie between two marks, in other shards than spared. It
+// spreads them, because each new start of a shard passes all versions of its keys.
+func stageAtLength(t *testing.T, st storage.Staging, spared cluster.Shard) {
+	t.Helper()
+	const keys = 32
+	for i, done := 0, 0; done < keys; i++ {
+		key := fmt.Appendf(nil, "other%d", i)
+		r := record.Record{LSN: buildLSN, Slot: cluster.KeySlot(key), Key: key, Value: []byte("v")}
+		shard := r.Slot.Shard()
+		if shard == spared {
+			continue
+		}
+		for range marksEvery/2/keys + 2 { // two transactions each
+			check(t, st.Begin(shard, storage.StageFull, buildLSN, 0, false))
+			check(t, st.Block(shard, record.Append(nil, &r), []byte("token")))
+		}
+		check(t, st.End(shard))
+		done++
+	}
+}
+
 // Marks tell passes which sequences to leave out. In a staging store, whose base is at no LSN, none
 // may be set: with one, a delta from a store that was itself filled by a long sync left out what
 // had come first.
@@ -358,16 +382,12 @@ func TestDeltaAfterALongSync(t *testing.T) {
 	of := func(key string) record.Record {
 		return record.Record{LSN: buildLSN, Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: []byte("v")}
 	}
-	want, other := of("wanted"), of("other")
-	first, again := want.Slot.Shard(), other.Slot.Shard()
+	want := of("wanted")
+	first := want.Slot.Shard()
 	check(t, bring(st, first, []record.Record{want}))
-	for range marksEvery/2 + 10 { // two transactions each
-		check(t, st.Begin(again, storage.StageFull, buildLSN, 0, false))
-		check(t, st.Block(again, record.Append(nil, &other), []byte("token")))
-	}
-	check(t, st.End(again))
+	stageAtLength(t, st, first)
 	for s := range cluster.NumShards {
-		if s := cluster.Shard(s); s != first && s != again {
+		if s := cluster.Shard(s); s != first && !st.Position(s).Complete {
 			check(t, bring(st, s, nil))
 		}
 	}

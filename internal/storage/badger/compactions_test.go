@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // heldCompaction holds up the first compaction of a database until resume is closed.
@@ -36,9 +37,15 @@ func (l *heldCompaction) Debugf(f string, args ...any) {
 // While Badger moves the oldest tables of level 0 down, it may merge newer ones within that level.
 // If it discarded the mark of a deletion there, the deleted key would be back later.
 func TestDeletedKeyStaysAway(t *testing.T) {
-	t.Parallel() // it waits for ten seconds: Badger merges no tables that are younger
-	for tries := range 20 {
-		if deletedKeyStaysAway(t) {
+	// Badger merges no tables that are younger than ten seconds, by the times of their files.
+	later := time.Now().Add(time.Hour)
+	for tries := range 40 {
+		merged := false
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(time.Until(later))
+			merged = deletedKeyStaysAway(t)
+		})
+		if merged {
 			return
 		}
 		t.Logf("try %d: the newer tables were not merged beside the first compaction", tries)
@@ -54,12 +61,13 @@ func deletedKeyStaysAway(t *testing.T) bool {
 	o := Options{Dir: t.TempDir(), MinFree: -1}
 	o.Hooks.Badger = func(o badger.Options) badger.Options {
 		l.Logger = o.Logger
-		return o.WithMemTableSize(4 << 20).WithLogger(l)
+		return o.WithMemTableSize(2 << 20).WithLogger(l)
 	}
 	e, lsn, key := openAt(t, o), cluster.LSN(0), []byte("victim")
 	fill := func(tables int) {
 		for len(e.cur.Load().db.Tables()) < tables {
 			lsn = bulk(t, e, lsn, 100)
+			synctest.Wait() // for the table of a memtable that is full
 		}
 	}
 	put(t, e, &lsn, "victim", 100)
@@ -87,7 +95,7 @@ func deletedKeyStaysAway(t *testing.T) bool {
 	}
 	check(t, e.Close())
 	o.Hooks.Badger = nil
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	if err != nil {
 		t.Fatalf("open again: %v", err)
 	}

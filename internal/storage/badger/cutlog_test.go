@@ -48,11 +48,9 @@ func TestWriteAheadLogIsCutShort(t *testing.T) {
 		if len(logs) != 1 {
 			t.Fatalf("the write-ahead logs are %v", logs)
 		}
-		log, err := os.ReadFile(logs[0])
-		check(t, err)
-		clear(log[least+rnd.IntN(entries*400):]) // Badger makes the file longer than its content
-		check(t, os.WriteFile(logs[0], log, 0o600))
-		e, err := Open(t.Context(), Options{Dir: died, MinFree: -1, Hooks: same})
+		check(t, os.Truncate(logs[0], int64(least+rnd.IntN(entries*400))))
+		check(t, os.Truncate(logs[0], int64(len(made)))) // Badger makes it longer than its content
+		e, err := openCheap(t.Context(), Options{Dir: died, MinFree: -1, Hooks: same})
 		check(t, err)
 		last := e.Base().LSN
 		reached[last] = true

@@ -25,17 +25,18 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // written makes a directory with some tables and some long values in it, and closes it.
 func written(t testing.TB, o Options) (script, cluster.LSN) {
 	t.Helper()
-	s := script{seed: 3, keys: 2000, long: true}
-	e, err := Open(context.Background(), o)
+	s := script{seed: 3, keys: testsize.Pick(300, 300, 2000), long: true}
+	e, err := openCheap(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const to = 3000
+	to := testsize.Pick[cluster.LSN](450, 450, 3000)
 	s.fill(t, e, stepsHistory(t, 1), to)
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
@@ -65,7 +66,7 @@ func sums(t testing.TB, dir string) map[string][32]byte {
 func refused(t *testing.T, o Options, want error, hints ...string) {
 	t.Helper()
 	before := sums(t, o.Dir)
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	if err == nil {
 		_ = e.Close()
 		t.Fatal("opened")
@@ -113,6 +114,7 @@ func edit(t testing.TB, path string, f func([]byte) []byte) {
 }
 
 func TestDamagedDirectory(t *testing.T) {
+	t.Parallel()
 	master := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	s, to := written(t, master)
 	half := func(b []byte) []byte { return b[:len(b)/2] }
@@ -197,6 +199,7 @@ func check(t testing.TB, err error) {
 // A flipped bit anywhere in a table or in MANIFEST is found before the node is open, or it does not
 // matter: never is another value read, or none.
 func TestFlippedBits(t *testing.T) {
+	t.Parallel()
 	master := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	s, to := written(t, master)
 	want := s.at(to)
@@ -204,7 +207,7 @@ func TestFlippedBits(t *testing.T) {
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	found := 0
-	const tries = 40
+	tries := testsize.Pick(16, 16, 40)
 	for i := range tries {
 		o := master
 		o.Dir = filepath.Join(t.TempDir(), "copy")
@@ -226,7 +229,7 @@ func TestFlippedBits(t *testing.T) {
 			b[where] ^= 1 << rnd.IntN(8)
 			return b
 		})
-		e, err := Open(t.Context(), o)
+		e, err := openCheap(t.Context(), o)
 		if err != nil {
 			found++
 			if !errors.Is(err, storage.ErrDamaged) && !errors.Is(err, storage.ErrForeign) {
@@ -271,7 +274,7 @@ func TestForeignDirectory(t *testing.T) {
 
 	file := Options{Dir: filepath.Join(t.TempDir(), "file"), MinFree: -1}
 	check(t, os.WriteFile(file.Dir, nil, 0o600))
-	if _, err := Open(t.Context(), file); !errors.Is(err, storage.ErrDisk) {
+	if _, err := openCheap(t.Context(), file); !errors.Is(err, storage.ErrDisk) {
 		t.Fatalf("a file for a directory: %v", err)
 	}
 }
@@ -279,7 +282,7 @@ func TestForeignDirectory(t *testing.T) {
 func TestLockedDirectory(t *testing.T) {
 	o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	e := openTest(t, o)
-	if _, err := Open(t.Context(), o); !errors.Is(err, storage.ErrLocked) {
+	if _, err := openCheap(t.Context(), o); !errors.Is(err, storage.ErrLocked) {
 		t.Fatalf("opened twice: %v", err)
 	}
 	check(t, e.Close())
@@ -292,7 +295,7 @@ func TestOpenCancelled(t *testing.T) {
 	written(t, o)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Open(ctx, o); !errors.Is(err, context.Canceled) {
+	if _, err := openCheap(ctx, o); !errors.Is(err, context.Canceled) {
 		t.Fatalf("open: %v", err)
 	}
 	openTest(t, o)
@@ -303,7 +306,7 @@ func TestUnwritableDirectory(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EROFS, syscall.ENOSPC, syscall.EACCES} {
 		o := Options{Dir: t.TempDir(), MinFree: -1}
 		o.Hooks.OpenErr = func() error { return &fs.PathError{Op: "mkdir", Path: o.Dir, Err: errno} }
-		if _, err := Open(t.Context(), o); !errors.Is(err, storage.ErrDisk) || !errors.Is(err, errno) {
+		if _, err := openCheap(t.Context(), o); !errors.Is(err, storage.ErrDisk) || !errors.Is(err, errno) {
 			t.Errorf("%v: %v", errno, err)
 		}
 	}
@@ -337,7 +340,7 @@ func TestFullDisk(t *testing.T) {
 	o.Hooks.Free = func() (int64, error) { return free.Load(), nil }
 	var said lines
 	o.Logger = hclog.New(&hclog.LoggerOptions{Output: &said, Level: hclog.Warn})
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	s := script{seed: 4, keys: 50}
 	s.fill(t, e, stepsHistory(t, 1), 10)
@@ -389,7 +392,7 @@ func TestRoomComesBack(t *testing.T) {
 		free.Store(1000)
 		o := Options{Dir: t.TempDir(), Node: "node", MinFree: 100}
 		o.Hooks.Free = func() (int64, error) { return free.Load(), nil }
-		e, err := Open(t.Context(), o)
+		e, err := openCheap(t.Context(), o)
 		check(t, err)
 		s := script{seed: 4, keys: 50}
 		s.fill(t, e, stepsHistory(t, 1), 10)

@@ -5,12 +5,14 @@ package badger
 import (
 	"errors"
 	"os"
-	"runtime"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // fewFiles leaves this process so many file descriptors, until more is called.
@@ -27,17 +29,21 @@ func fewFiles(t testing.TB, n int) (more func()) {
 }
 
 // While hardly any file descriptor is left commits wait. They go on when there are some.
-func TestCommitsWaitForFiles(t *testing.T) {
+func TestCommitsWaitForFiles(t *testing.T) { synctest.Test(t, testCommitsWaitForFiles) }
+
+func testCommitsWaitForFiles(t *testing.T) {
+	n := testsize.Pick(2500, 2500, 10_000) // more than two memtables
 	e := openAt(t, Options{Dir: t.TempDir()})
 	defer e.Close()
 	more := fewFiles(t, sparedFiles/2)
+	time.Sleep(filesEvery) // the next commit checks again
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		bulk(t, e, 0, 10_000)
+		bulk(t, e, 0, n)
 	}()
 	for !e.files.lacks.Load() {
-		runtime.Gosched()
+		time.Sleep(filesEvery)
 	}
 	select {
 	case <-done:
@@ -46,13 +52,15 @@ func TestCommitsWaitForFiles(t *testing.T) {
 	}
 	more()
 	<-done
-	if err := e.Flush(t.Context()); err != nil || e.Stats().Entries != 40_000 {
+	if err := e.Flush(t.Context()); err != nil || e.Stats().Entries != int64(4*n) {
 		t.Errorf("%d entries, %v", e.Stats().Entries, err)
 	}
 }
 
 // Compactions wait, too: without a file they would lose what they compact.
-func TestCompactionsWaitForFiles(t *testing.T) {
+func TestCompactionsWaitForFiles(t *testing.T) { synctest.Test(t, testCompactionsWaitForFiles) }
+
+func testCompactionsWaitForFiles(t *testing.T) {
 	e, c := compacted(t)
 	defer e.Close()
 	more := fewFiles(t, sparedFiles/2)
@@ -62,13 +70,13 @@ func TestCompactionsWaitForFiles(t *testing.T) {
 		_ = c.db.Flatten(1)
 	}()
 	for !e.files.lacks.Load() {
-		runtime.Gosched()
+		time.Sleep(filesEvery)
 	}
 	more()
 	<-done
 	check(t, e.queue.failure())
 	check(t, e.Close())
-	e, err := Open(t.Context(), Options{Dir: e.o.Dir}) // counts
+	e, err := openCheap(t.Context(), e.o) // counts
 	check(t, err)
 	check(t, e.Close())
 }
@@ -77,7 +85,8 @@ func TestCompactionsWaitForFiles(t *testing.T) {
 func TestOpenWithoutFiles(t *testing.T) {
 	dir := t.TempDir()
 	e := openAt(t, Options{Dir: dir})
-	for n := range 70 {
+	stride := testsize.Pick(3, 3, 1)
+	for n := 0; n <= 69; n += stride {
 		more := fewFiles(t, n)
 		err := e.Reset()
 		more()
@@ -91,7 +100,7 @@ func TestOpenWithoutFiles(t *testing.T) {
 	check(t, e.Close())
 	for n := range 20 {
 		more := fewFiles(t, 2*n)
-		e, err := Open(t.Context(), Options{Dir: dir})
+		e, err := openCheap(t.Context(), Options{Dir: dir})
 		more()
 		if err == nil {
 			check(t, e.Close())

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // expiring writes so many entries with one tag that expire at 1000, and returns the LSN of the
@@ -33,7 +34,8 @@ func expiring(t testing.TB, e *Engine, n int) cluster.LSN {
 // Entries of one tag that expire together, and the marks that they leave, cost what they are: a
 // shard is not read again for each few thousand of them.
 func TestManyExpire(t *testing.T) {
-	for _, n := range []int{10_000, 100_000} {
+	t.Parallel()
+	for _, n := range testsize.Pick([]int{40_000}, []int{40_000}, []int{10_000, 100_000}) {
 		e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
 		lsn, gone := expiring(t, e, n), 0
 		for {

@@ -76,7 +76,7 @@ func (l *leaving) crash() {
 	o := l.o
 	o.Dir = copyOf(l.t, o.Dir)
 	check(l.t, l.Close())
-	e, err := Open(l.t.Context(), o)
+	e, err := openCheap(l.t.Context(), o)
 	check(l.t, err)
 	l.Engine = e
 }

@@ -22,7 +22,7 @@ func TestFaultThatPasses(t *testing.T) {
 		}
 		return nil
 	}
-	e, err := Open(context.Background(), o)
+	e, err := openCheap(context.Background(), o)
 	check(t, err)
 	s := script{seed: 5, keys: 50}
 	s.fill(t, e, stepsHistory(t, 1), stored)

@@ -11,7 +11,6 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/disk"
 )
 
 // Each flush of an install over the base may fail, and the next one succeed without the data. So
@@ -65,7 +64,7 @@ func TestFlushWithTooManyFiles(t *testing.T) {
 
 // flushFirst notes whether the database was flushed when the first staging file was removed.
 type flushFirst struct {
-	disk.OS
+	unflushed
 	flushed, removed atomic.Bool
 }
 
@@ -73,14 +72,14 @@ func (f *flushFirst) Sync(path string) error {
 	if filepath.Ext(path) == ".mem" && !f.removed.Load() {
 		f.flushed.Store(true)
 	}
-	return f.OS.Sync(path)
+	return f.unflushed.Sync(path)
 }
 
 func (f *flushFirst) RemoveAll(path string) error {
 	if strings.HasPrefix(filepath.Base(path), spoolPrefix) {
 		f.removed.Store(true)
 	}
-	return f.OS.RemoveAll(path)
+	return f.unflushed.RemoveAll(path)
 }
 
 // A process dies when an install has ended, and the next one removes the staging file. A loss of
@@ -103,7 +102,7 @@ func TestStagingFileStaysUntilTheInstallIsFlushed(t *testing.T) {
 	check(t, st.Install(stepsNew))
 	fs := &flushFirst{}
 	o.Dir, o.Hooks.FS, o.Hooks.Step = died, fs, nil
-	e2, err := Open(t.Context(), o)
+	e2, err := openCheap(t.Context(), o)
 	check(t, err)
 	check(t, e2.Close())
 	if !fs.removed.Load() || !fs.flushed.Load() {
@@ -131,7 +130,7 @@ func TestTransactionWithoutOwnKeys(t *testing.T) {
 		return b.commit()
 	}))
 	put(t, e, &lsn, "other", 10)
-	e2, err := Open(t.Context(), afterPowerLoss(o, copyOf(t, o.Dir)))
+	e2, err := openCheap(t.Context(), afterPowerLoss(o, copyOf(t, o.Dir)))
 	check(t, err)
 	defer e2.Close()
 	if len(e2.Base().History.Reigns) == 0 {

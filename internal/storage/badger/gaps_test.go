@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 var gapSlot = cluster.KeySlot([]byte("{q}"))
@@ -93,14 +94,14 @@ func TestQueueWithGaps(t *testing.T) {
 			l.write(true, keys...)
 		}
 	}
-	push(20_000)
-	pop(19_900)
+	push(testsize.Pick(5000, 5000, 20_000))
+	pop(tail - 100)
 	for range 3 {
 		l.first(name(head))
 	}
 	c := l.e.cur.Load()
 	c.visited.Store(0)
-	const turns = 100
+	turns := testsize.Pick[int64](20, 20, 100)
 	for range turns {
 		push(100)
 		l.first(name(head))
@@ -129,9 +130,13 @@ func TestScansAroundGaps(t *testing.T) {
 	l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: -1})}
 	defer l.e.Close()
 	const keys = 6000
-	name := func(i int) string { return fmt.Sprintf("%05d", i) }
+	var names [keys]string
+	for i := range names {
+		names[i] = fmt.Sprintf("%05d", i)
+	}
+	name := func(i int) string { return names[i] }
 	alive := map[string]bool{}
-	for round := range 150 {
+	for round := range testsize.Pick(40, 40, 150) {
 		from, n := r.IntN(keys), 1+r.IntN([]int{3, 1500}[r.IntN(2)])
 		var some []string
 		for i := from; i < min(from+n, keys); i++ {
@@ -197,7 +202,7 @@ func TestScansWhileKeysComeAndGo(t *testing.T) {
 			}
 		})
 	}
-	for i := range 60 {
+	for i := range testsize.Pick(18, 18, 60) {
 		var keys []string
 		for j := range 400 {
 			keys = append(keys, fmt.Sprintf("%d%03d+", i%6, j))

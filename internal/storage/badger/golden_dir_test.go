@@ -119,7 +119,7 @@ func describe(t *testing.T, e *Engine) []byte {
 
 // goldenOptions are those that the golden directories are made and opened with.
 func goldenOptions(dir string) Options {
-	o := Options{Dir: dir, Node: "n1", Cluster: "orders", MinFree: -1}
+	o := Options{Dir: dir, Node: "n1", Cluster: "orders", MinFree: -1, Hooks: realSizes}
 	o.Hooks.BootID = func() string { return "golden" }       // the machine has not been restarted since
 	o.Hooks.FileID = func(string) string { return "golden" } // and this is the directory that it had
 	return o

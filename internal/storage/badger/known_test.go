@@ -8,14 +8,16 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // What is known of a key is what was noted last, or nothing.
 func TestKnownIsExact(t *testing.T) {
 	k, rnd := newKnown(), rand.New(rand.NewPCG(1, 2))
 	want, found := map[string]entryState{}, 0
-	for range 200_000 {
-		key := fmt.Appendf(nil, "key%d", rnd.IntN(20_000))
+	looks := testsize.Pick(50_000, 50_000, 200_000)
+	for range looks {
+		key := fmt.Appendf(nil, "key%d", rnd.IntN(looks/10))
 		if got := k.get(key); got.kind != kindUnknown {
 			found++
 			if got != want[string(key)] {
@@ -31,7 +33,7 @@ func TestKnownIsExact(t *testing.T) {
 			delete(want, string(key))
 		}
 	}
-	if most := 200_000 * 3 / 4 * 9 / 10; found < most*9/10 {
+	if most := looks * 3 / 4 * 9 / 10; found < most*9/10 {
 		t.Errorf("%d looks found something, not about %d", found, most)
 	}
 	k.forget()
@@ -153,7 +155,7 @@ func TestKnownAfterOpen(t *testing.T) {
 	bulk(t, e, 0, 50)
 	check(t, e.Close())
 	o.Node = "node"
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	defer e.Close()
 	for i := range 50 {

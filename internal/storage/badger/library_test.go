@@ -13,17 +13,19 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
-// bulk writes so many times 4 kB, in four entries each, which lie in the tables. 4,700 fill a
-// memtable.
+// bulk writes so many times 4 kB, in four entries each, which lie in the tables. 1,000 fill a
+// memtable of smallSizes.
 func bulk(t testing.TB, e *Engine, lsn cluster.LSN, n int) cluster.LSN {
 	t.Helper()
 	value := bytes.Repeat([]byte("v"), 970)
@@ -45,7 +47,7 @@ func bulk(t testing.TB, e *Engine, lsn cluster.LSN, n int) cluster.LSN {
 func openAt(t testing.TB, o Options) *Engine {
 	t.Helper()
 	o.Node = "node"
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	check(t, e.SetHistory(stepsHistory(t, 1)))
 	return e
@@ -54,24 +56,28 @@ func openAt(t testing.TB, o Options) *Engine {
 // storeDir is where an engine's database lies.
 func storeDir(e *Engine) string { return e.cur.Load().dir }
 
-// smallTables lets a database compact four memtables of 2,000 bulk entries, and fewer only when
-// asked.
-func smallTables(o badger.Options) badger.Options { return o.WithMemTableSize(8 << 20) }
+// tableBulk is how many bulk entries fill a memtable of smallTables.
+var tableBulk = testsize.Pick(500, 500, 2000)
+
+// smallTables lets a database compact four memtables, and fewer only when asked.
+func smallTables(o badger.Options) badger.Options {
+	return o.WithMemTableSize(int64(tableBulk/250) << 20)
+}
 
 // compacted opens an engine whose database has been compacted once, and has got another table
-// since.
+// since. It needs a bubble, because Badger's compactors sleep for up to a second at first.
 func compacted(t testing.TB) (*Engine, *content) {
 	t.Helper()
 	e := openAt(t, Options{Dir: t.TempDir(), Hooks: Hooks{Badger: smallTables}})
 	c := e.cur.Load()
-	bulk(t, e, 0, 10_000)
-	for done := 0; done == 0; runtime.Gosched() {
+	bulk(t, e, 0, 5*tableBulk)
+	for done := 0; done == 0; time.Sleep(time.Second) {
 		c.watch.mu.Lock()
 		done = c.watch.checked
 		c.watch.mu.Unlock()
 	}
-	bulk(t, e, e.Base().LSN, 3000)
-	for flushed := false; !flushed; runtime.Gosched() {
+	bulk(t, e, e.Base().LSN, tableBulk*3/2)
+	for flushed := false; !flushed; synctest.Wait() {
 		logs, err := filepath.Glob(filepath.Join(c.dir, "*.mem"))
 		check(t, err)
 		flushed = len(logs) == 1
@@ -102,7 +108,9 @@ func TestBadgerSays(t *testing.T) {
 }
 
 // A compaction that cannot make a table drops its keys. The node is Failed when it has ended.
-func TestLostTable(t *testing.T) {
+func TestLostTable(t *testing.T) { synctest.Test(t, testLostTable) }
+
+func testLostTable(t *testing.T) {
 	e, c := compacted(t)
 	defer e.Close()
 	last := uint64(0)
@@ -148,7 +156,7 @@ func TestUnreadablePage(t *testing.T) {
 	e := openAt(t, Options{Dir: dir})
 	bulk(t, e, 0, 1000)
 	check(t, e.Close())
-	e, err := Open(t.Context(), Options{Dir: dir})
+	e, err := openCheap(t.Context(), Options{Dir: dir})
 	check(t, err)
 	defer e.Close()
 	tables, err := filepath.Glob(filepath.Join(storeDir(e), "*.sst"))
@@ -194,7 +202,7 @@ func TestDamagedDiscard(t *testing.T) {
 		check(t, os.RemoveAll(path))
 		check(t, os.WriteFile(path, nil, 0o600))
 		check(t, make())
-		e, err := Open(t.Context(), Options{Dir: dir})
+		e, err := openCheap(t.Context(), Options{Dir: dir})
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
@@ -226,7 +234,7 @@ func FuzzDiscard(f *testing.F) {
 
 // seenNames is what a directory held when it was flushed last.
 type seenNames struct {
-	disk.OS
+	unflushed
 	mu   sync.Mutex
 	seen map[string]string
 }
@@ -240,7 +248,7 @@ func (s *seenNames) Sync(path string) error {
 	s.mu.Lock()
 	s.seen[path] = strings.Join(names, " ")
 	s.mu.Unlock()
-	return s.OS.Sync(path)
+	return s.unflushed.Sync(path)
 }
 
 // With SyncAlways a file is named by its directory, for good, before anything in it is
@@ -251,7 +259,7 @@ func TestNamesAreFlushed(t *testing.T) {
 	defer e.Close()
 	lsn, logs := cluster.LSN(0), 0
 	for range 12 {
-		lsn = bulk(t, e, lsn, 1000)
+		lsn = bulk(t, e, lsn, testsize.Pick(250, 250, 1000))
 		check(t, e.Flush(t.Context()))
 		now, err := filepath.Glob(filepath.Join(storeDir(e), "*.mem"))
 		check(t, err)

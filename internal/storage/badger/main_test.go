@@ -3,7 +3,10 @@ package badger
 import (
 	"flag"
 	"os"
+	"runtime/debug"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // TestMain also is the main of the processes that the crash tests kill. Databases take time to
@@ -13,11 +16,14 @@ func TestMain(m *testing.M) {
 		child(arg)
 		return
 	}
+	// Each database allocates megabytes that soon are garbage. With the default, the runtime returns
+	// them to the kernel and faults them in again, for each database.
+	debug.SetGCPercent(400)
 	flag.Parse()
 	set := false
 	flag.Visit(func(f *flag.Flag) { set = set || f.Name == "rapid.checks" })
 	if !set {
-		checks := "15"
+		checks := testsize.Pick("2", "2", "15")
 		if testing.Short() {
 			checks = "3"
 		}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // noWrites makes each write to an open file of this process fail, until restore is called.
@@ -42,7 +43,9 @@ func noWrites(t *testing.T, path string) (restore func()) {
 
 // A compaction cannot write the list of tables. The engine accepts nothing more, because the list
 // may name tables that are gone.
-func TestListOfTablesCannotBeWritten(t *testing.T) {
+func TestListOfTablesCannotBeWritten(t *testing.T) { synctest.Test(t, testListOfTables) }
+
+func testListOfTables(t *testing.T) {
 	e, c := compacted(t)
 	lsn := e.Base().LSN
 	restore := noWrites(t, filepath.Join(c.dir, manifestFile))
@@ -55,7 +58,7 @@ func TestListOfTablesCannotBeWritten(t *testing.T) {
 	restore()
 	dir := e.o.Dir
 	_ = e.Close()
-	e = openAt(t, Options{Dir: dir})
+	e = openAt(t, Options{Dir: dir, Hooks: Hooks{Badger: smallTables}})
 	if got := e.Base().LSN; got != lsn {
 		t.Errorf("%d records are left of %d", got, lsn)
 	}

@@ -33,11 +33,9 @@ func noTables(t *testing.T, s script) (o, broken Options, mend func()) {
 	table := func(n int) string { return filepath.Join(killed, "store-1", fmt.Sprintf("%06d.sst", n)) }
 	broken = o
 	broken.Hooks.Badger = func(b badger.Options) badger.Options {
-		log, err := os.ReadFile(filepath.Join(b.Dir, "00001.mem"))
-		check(t, err)
-		check(t, os.WriteFile(filepath.Join(b.Dir, "00002.mem"), log, 0o600))
+		check(t, dircopy.File(filepath.Join(b.Dir, "00001.mem"), filepath.Join(b.Dir, "00002.mem")))
 		// Two logs, and only the goroutine that writes the first one to a table can take the second.
-		return b.WithNumMemtables(0).WithLogger(onTables{b.Logger, func() {
+		return smallSizes(b).WithNumMemtables(0).WithLogger(onTables{b.Logger, func() {
 			for n := range tables {
 				check(t, os.Mkdir(table(n), 0o700)) // no file can be made there
 			}
@@ -58,13 +56,13 @@ func TestDiskFailsWhileOpening(t *testing.T) {
 		s := script{seed: 6, keys: 50}
 		o, broken, mend := noTables(t, s)
 		begun := time.Now()
-		if _, err := Open(context.Background(), broken); !errors.Is(err, storage.ErrDisk) {
+		if _, err := openCheap(context.Background(), broken); !errors.Is(err, storage.ErrDisk) {
 			t.Fatalf("open: %v", err)
 		}
 		if d := time.Since(begun); d > time.Minute {
 			t.Errorf("it took %v", d)
 		}
-		if _, err := Open(context.Background(), o); !errors.Is(err, storage.ErrLocked) {
+		if _, err := openCheap(context.Background(), o); !errors.Is(err, storage.ErrLocked) {
 			t.Errorf("open while the first one still tries: %v", err)
 		}
 		mend()
@@ -82,7 +80,7 @@ func TestDiskIsWellAgainWhileOpening(t *testing.T) {
 		s := script{seed: 6, keys: 50}
 		o, broken, mend := noTables(t, s)
 		time.AfterFunc(3*time.Second, mend)
-		if _, err := Open(context.Background(), broken); !errors.Is(err, storage.ErrDisk) {
+		if _, err := openCheap(context.Background(), broken); !errors.Is(err, storage.ErrDisk) {
 			t.Errorf("open: %v", err)
 		}
 		e := openTest(t, o)

@@ -20,7 +20,7 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 	o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	o.Hooks.BootID = func() string { return "first" }
 	o.Hooks.FileID = func(string) string { return "f" } // what is copied below is not a copy
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	h := cluster.History{Group: cluster.GroupID{1}}
 	for i := range uint64(cluster.MaxReigns) {
@@ -50,7 +50,7 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 	o.Dir = left
 	o.Hooks.BootID = func() string { return "second" }
 	for range 2 {
-		e, err := Open(t.Context(), o)
+		e, err := openCheap(t.Context(), o)
 		check(t, err)
 		if got := e.Base().History; !got.Equal(h) {
 			t.Errorf("a history of %d reigns is left of one of %d", len(got.Reigns), len(h.Reigns))

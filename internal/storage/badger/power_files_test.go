@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/disk/powerloss"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // machine loses its power before each change that the engine makes to its files, and each time
@@ -30,7 +31,11 @@ type machine struct {
 	// whole says that no value may be missing from now on, even in a store that counts as another
 	// one.
 	whole atomic.Bool
-	over  atomic.Bool // no more is lost
+	over  atomic.Bool // the power stays on
+
+	// every says at which changes and steps the power is lost: at each one, each second, and so on.
+	every int64
+	cuts  atomic.Int64
 
 	mu   sync.Mutex
 	lost []lostPower
@@ -47,10 +52,14 @@ type lostPower struct {
 	whole  bool
 }
 
-var ways = flag.Int("ways", 4, "tests of lost power: how many ways to come back are looked at, of those that there are at one moment")
+var ways = flag.Int("ways", testsize.Pick(2, 2, 4),
+	"tests of lost power: how many ways to come back are looked at, of those that there are at one moment")
+
+var every = flag.Int64("every", testsize.Pick[int64](6, 6, 1),
+	"tests of lost power: the power is lost at each n-th change of a file")
 
 func newMachine(t *testing.T, mode SyncMode) *machine {
-	m := &machine{t: t, rnd: rand.New(rand.NewPCG(1, 2))}
+	m := &machine{t: t, rnd: rand.New(rand.NewPCG(1, 2)), every: *every}
 	root := t.TempDir()
 	m.o = Options{Dir: filepath.Join(root, "of", "node"), Node: "node", MinFree: -1, Sync: Sync{Mode: mode}}
 	m.o.Hooks.BootID = func() string { return "first" }
@@ -70,9 +79,12 @@ func newMachine(t *testing.T, mode SyncMode) *machine {
 	return m
 }
 
+// theEnd is the moment after a test's last operation. Each sample includes it.
+const theEnd = "the end"
+
 // cut is a loss of power.
 func (m *machine) cut(op string) {
-	if m.over.Load() {
+	if m.over.Load() || op != theEnd && m.cuts.Add(1)%m.every != 0 {
 		return
 	}
 	l := lostPower{before: op, always: m.o.Sync.Mode == SyncAlways, whole: m.whole.Load() || m.o.Sync.Mode == SyncAlways}
@@ -126,7 +138,7 @@ func (m *machine) comeBack(same func(t testing.TB, e *Engine)) {
 		o := Options{Dir: filepath.Join(l.Dir, "of", "node"), Node: "node", MinFree: -1}
 		o.Hooks.BootID = func() string { return "second" }
 		o.Hooks.FileID = m.o.Hooks.FileID
-		e, err := Open(context.Background(), o)
+		e, err := openCheap(context.Background(), o)
 		if err != nil {
 			m.t.Fatalf("the power was lost before %s, with %s: %v", l.before, l.What, err)
 		}
@@ -151,8 +163,15 @@ func (m *machine) comeBack(same func(t testing.TB, e *Engine)) {
 }
 
 func syncModes(t *testing.T, f func(t *testing.T, mode SyncMode)) {
-	for _, mode := range []SyncMode{SyncAlways, SyncNever} {
-		t.Run(mode.String(), func(t *testing.T) { f(t, mode) })
+	inModes(t, []SyncMode{SyncAlways, SyncNever}, f)
+}
+
+func inModes(t *testing.T, modes []SyncMode, f func(t *testing.T, mode SyncMode)) {
+	for _, mode := range modes {
+		t.Run(mode.String(), func(t *testing.T) {
+			t.Parallel() // Badger waits for the disk when it opens and closes
+			f(t, mode)
+		})
 	}
 }
 
@@ -166,17 +185,17 @@ func TestPowerLostFromOpenToClose(t *testing.T) {
 		s.fill(t, e, stepsHistory(t, 1), 50)
 		check(t, e.SetStoreID(e.StoreID()))
 		check(t, e.Close())
-		m.cut("the end")
+		m.cut(theEnd)
 		e = m.open()
 		for lsn := cluster.LSN(51); lsn <= 80; lsn++ {
 			check(t, s.apply(e, lsn))
 		}
 		check(t, e.Flush(t.Context()))
 		check(t, e.Close())
-		m.cut("the end")
+		m.cut(theEnd)
 		m.comeBack(func(t testing.TB, e *Engine) { s.model().check(t, e) })
 		for _, l := range m.lost {
-			if l.closed && l.before == "the end" && !l.always && l.id != m.e.Load().StoreID() {
+			if l.closed && l.before == theEnd && !l.always && l.id != m.e.Load().StoreID() {
 				t.Errorf("closed, and another store: %s", l.What)
 			}
 		}
@@ -187,19 +206,26 @@ func TestPowerLostFromOpenToClose(t *testing.T) {
 func TestPowerLostInAReset(t *testing.T) {
 	syncModes(t, func(t *testing.T, mode SyncMode) {
 		m := newMachine(t, mode)
+		m.over.Store(m.every > 1) // a sample is spent on the reset, not on the first open
 		e := m.open()
 		s := script{seed: 1, keys: 50, long: true}
 		s.fill(t, e, stepsHistory(t, 1), 50)
+		m.every = (m.every + 1) / 2
+		m.over.Store(false)
 		m.e.Store(nil) // who resets gives the data another name first, under which nothing is promised
 		check(t, e.SetStoreID(cluster.StoreID{7}))
 		check(t, e.Reset())
 		check(t, e.Close())
-		m.cut("the end")
+		m.cut(theEnd)
+		found := map[cluster.LSN]bool{}
 		m.comeBack(func(t testing.TB, e *Engine) {
-			if e.Base().LSN != 0 {
+			if found[e.Base().LSN] = true; e.Base().LSN != 0 {
 				s.model().check(t, e)
 			}
 		})
+		if !found[50] || mode == SyncAlways && !found[0] { // otherwise an empty store is a new one
+			t.Errorf("the machine found only the bases %v", found)
+		}
 	})
 }
 
@@ -210,20 +236,32 @@ func TestPowerLostInAnInstall(t *testing.T) {
 			continue // much like the others
 		}
 		t.Run(c.name, func(t *testing.T) {
-			syncModes(t, func(t *testing.T, mode SyncMode) {
+			modes := []SyncMode{SyncAlways, SyncNever}
+			one := modes[1:]
+			if c.full {
+				one = modes[:1]
+			}
+			inModes(t, testsize.Pick(one, modes, modes), func(t *testing.T, mode SyncMode) {
 				m := newMachine(t, mode)
+				m.over.Store(true) // at first it is as in the other tests, and there are many writes
 				c.old.fill(t, m.open(), stepsHistory(t, byte(c.old.seed)), stepsOld)
 				e := m.e.Swap(nil) // an install may lead back: what it stands on is what is promised
 				st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full, c.mixed)
-				m.mu.Lock()
-				m.lost = nil // before that it is as in the other tests, and there are many writes
-				m.mu.Unlock()
+				m.every = (m.every + 1) / 2 // an install has fewer changes
+				m.over.Store(false)
 				m.cutAtSteps(e)
 				check(t, st.Install(stepsNew))
-				m.cut("the end")
+				m.cut(theEnd)
 				m.over.Store(true) // Close is as in the other tests
 				check(t, e.Close())
-				m.comeBack(func(t testing.TB, e *Engine) { c.is(t, e, e.Base().LSN == stepsNew) })
+				found := map[cluster.LSN]bool{}
+				m.comeBack(func(t testing.TB, e *Engine) {
+					found[e.Base().LSN] = true
+					c.is(t, e, e.Base().LSN == stepsNew)
+				})
+				if !found[stepsOld] || !found[stepsNew] {
+					t.Errorf("the machine found only the bases %v", found)
+				}
 			})
 		})
 	}
@@ -231,7 +269,7 @@ func TestPowerLostInAnInstall(t *testing.T) {
 
 // faulty is a disk one of whose changes fails, before it is done or after.
 type faulty struct {
-	disk.OS
+	unflushed
 	mu   sync.Mutex
 	n    int
 	at   int // which one
@@ -259,24 +297,24 @@ func (d *faulty) do(op string, f func() error) error {
 }
 
 func (d *faulty) Rename(from, to string) error {
-	return d.do("rename "+filepath.Base(to), func() error { return d.OS.Rename(from, to) })
+	return d.do("rename "+filepath.Base(to), func() error { return d.unflushed.Rename(from, to) })
 }
 
 func (d *faulty) Remove(path string) error {
-	return d.do("remove "+filepath.Base(path), func() error { return d.OS.Remove(path) })
+	return d.do("remove "+filepath.Base(path), func() error { return d.unflushed.Remove(path) })
 }
 
 func (d *faulty) RemoveAll(path string) error {
-	return d.do("remove all "+filepath.Base(path), func() error { return d.OS.RemoveAll(path) })
+	return d.do("remove all "+filepath.Base(path), func() error { return d.unflushed.RemoveAll(path) })
 }
 
 func (d *faulty) Sync(path string) error {
-	return d.do("flush "+filepath.Base(path), func() error { return d.OS.Sync(path) })
+	return d.do("flush "+filepath.Base(path), func() error { return d.unflushed.Sync(path) })
 }
 
 func (d *faulty) OpenFile(path string, flag int) (f disk.File, err error) {
 	err = d.do("open "+filepath.Base(path), func() error {
-		f, err = d.OS.OpenFile(path, flag)
+		f, err = d.unflushed.OpenFile(path, flag)
 		return err
 	})
 	if err != nil && f != nil {
@@ -316,9 +354,15 @@ func (d *faulty) arm(n int, late bool) {
 // Open finds is the old data or the new; if nobody was told of a fault, the data that the engine
 // shows; and nothing that was committed since is missing.
 func TestFaultAtEachChangeOfAFile(t *testing.T) {
-	for _, c := range stepsCases() {
+	t.Parallel()
+	// A sample takes each n-th change, and begins with another one in each series.
+	const most = 100 // ends a series whose subtests -run leaves out
+	stride, series := testsize.Pick(9, 7, 1), 0
+	for _, c := range sampledCases() {
 		for _, late := range []bool{false, true} {
-			for at := 1; ; at++ {
+			first := 1 + series%stride
+			series++
+			for at := first; at <= most; at += stride {
 				done := false
 				t.Run(fmt.Sprintf("%s/late=%v/%d", c.name, late, at), func(t *testing.T) {
 					d := &faulty{}
@@ -333,6 +377,9 @@ func TestFaultAtEachChangeOfAFile(t *testing.T) {
 					}
 					d.at = 0
 					d.mu.Unlock()
+					if done && at == first || !done && at+stride > most {
+						t.Errorf("the changes from %d to %d do not fit the install", first, most)
+					}
 					st.Drop()
 					base := e.Base().LSN
 					if err == nil {
@@ -346,7 +393,7 @@ func TestFaultAtEachChangeOfAFile(t *testing.T) {
 						check(t, e.Flush(t.Context()))
 					}
 					_ = e.Close()
-					e, err2 := Open(context.Background(), Options{Dir: o.Dir, Node: "node", MinFree: -1})
+					e, err2 := openCheap(context.Background(), Options{Dir: o.Dir, Node: "node", MinFree: -1})
 					if err2 != nil {
 						t.Fatalf("after %q: install %v, open: %v", d.hit, err, err2)
 					}

@@ -51,17 +51,15 @@ func TestPowerLostBetweenTwoLogs(t *testing.T) {
 			put(t, e, &lsn, "k", 20)
 			killed := o
 			killed.Dir = copyOf(t, o.Dir) // the next process writes a second log
-			e2, err := Open(t.Context(), killed)
+			e2, err := openCheap(t.Context(), killed)
 			check(t, err)
 			defer e2.Close()
 			for range more {
 				put(t, e2, &lsn, "other", 10)
 			}
 			logs := files(t, copyOf(t, killed.Dir), "*.mem")
-			b, err := os.ReadFile(logs[len(logs)-1])
-			check(t, err)
 			to := filepath.Join(filepath.Dir(files(t, left, "*.mem")[0]), filepath.Base(logs[len(logs)-1]))
-			check(t, os.WriteFile(to, b, 0o600))
+			check(t, dircopy.File(logs[len(logs)-1], to))
 			died := afterPowerLoss(o, left)
 			died.Hooks.Step = func(step string) error {
 				if step == "salvage: dropped" {
@@ -69,11 +67,11 @@ func TestPowerLostBetweenTwoLogs(t *testing.T) {
 				}
 				return nil
 			}
-			if _, err := Open(t.Context(), died); err == nil {
+			if _, err := openCheap(t.Context(), died); err == nil {
 				t.Fatal("opened")
 			}
 			for range 2 {
-				e3, err := Open(t.Context(), afterPowerLoss(o, left))
+				e3, err := openCheap(t.Context(), afterPowerLoss(o, left))
 				check(t, err)
 				got, _, err := e3.Get(cluster.KeySlot([]byte("k")), []byte("k"), nil)
 				check(t, err)
@@ -90,7 +88,7 @@ func TestPowerLostBetweenTwoLogs(t *testing.T) {
 // missing, so it keeps its history.
 func TestPowerLostAfterAnEmptySync(t *testing.T) {
 	o := beforePowerLoss(t)
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	defer e.Close()
 	st, err := e.Stage(fullPlan(buildHistory(t)))
@@ -101,7 +99,7 @@ func TestPowerLostAfterAnEmptySync(t *testing.T) {
 	check(t, st.Install(buildLSN))
 	lsn := cluster.LSN(buildLSN)
 	put(t, e, &lsn, "k", 10)
-	e2, err := Open(t.Context(), afterPowerLoss(o, copyOf(t, o.Dir)))
+	e2, err := openCheap(t.Context(), afterPowerLoss(o, copyOf(t, o.Dir)))
 	check(t, err)
 	defer e2.Close()
 	if len(e2.Base().History.Reigns) == 0 {
@@ -117,12 +115,12 @@ func TestPowerLostAfterAValueLogWasCut(t *testing.T) {
 	put(t, e, &lsn, "k", 9000)
 	killed := o
 	killed.Dir = copyOf(t, o.Dir)
-	e2, err := Open(t.Context(), killed)
+	e2, err := openCheap(t.Context(), killed)
 	check(t, err)
 	defer e2.Close()
 	lost := copyOf(t, killed.Dir)
 	check(t, os.Truncate(files(t, lost, "*.vlog")[0], 2*valueLogSize))
-	e3, err := Open(t.Context(), afterPowerLoss(o, lost))
+	e3, err := openCheap(t.Context(), afterPowerLoss(o, lost))
 	check(t, err)
 	check(t, e3.Close())
 }
@@ -147,14 +145,14 @@ func TestInstallOverTheBaseFillsTheDisk(t *testing.T) {
 		t.Errorf("install: %v", err)
 	}
 	_ = e.Close()
-	if e, err := Open(t.Context(), o); !errors.Is(err, storage.ErrDisk) {
+	if e, err := openCheap(t.Context(), o); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("open: %v", err)
 		if err == nil {
 			_ = e.Close()
 		}
 	}
 	free.Store(1 << 40)
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	defer e.Close()
 	c.is(t, e, true)
@@ -171,7 +169,7 @@ func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
 		}
 		return nil
 	}
-	e, err := Open(t.Context(), o)
+	e, err := openCheap(t.Context(), o)
 	check(t, err)
 	defer e.Close()
 	st, err := e.Stage(fullPlan(buildHistory(t)))
@@ -179,8 +177,8 @@ func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
 	of := func(key string) record.Record {
 		return record.Record{LSN: buildLSN, Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: []byte("v")}
 	}
-	want, other := of("wanted"), of("other")
-	first, again := want.Slot.Shard(), other.Slot.Shard()
+	want := of("wanted")
+	first := want.Slot.Shard()
 	for s := range cluster.NumShards {
 		var recs []record.Record
 		if cluster.Shard(s) == first {
@@ -193,11 +191,7 @@ func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
 		t.Fatal("installed")
 	}
 	broken.Store(false)
-	for range marksEvery/2 + 10 {
-		check(t, st.Begin(again, storage.StageFull, buildLSN, 0, false))
-		check(t, st.Block(again, record.Append(nil, &other), []byte("token")))
-	}
-	check(t, st.End(again))
+	stageAtLength(t, st, first)
 	check(t, st.Install(buildLSN))
 	c, err := e.Capture(first, storage.CaptureRequest{Above: buildLSN / 2})
 	check(t, err)
@@ -211,12 +205,12 @@ func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
 // and it is worth it.
 func TestFullDiskRenewsMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const minFree, soon = 2 * valueLogSize, 10 * renewEvery
-		o := Options{Dir: t.TempDir(), MinFree: minFree}
-		others := smallDisk(&o, 10*valueLogSize)
+		const soon = 10 * renewEvery
+		o := Options{Dir: t.TempDir(), MinFree: 2 * logSize, Hooks: logsOf(logSize)}
+		others := smallDisk(&o, 10*logSize)
 		l := &longValues{t: t, e: openAt(t, o), want: map[string][]byte{}}
 		for i := range 170 {
-			l.write(fmt.Sprint("k", i), 1<<20)
+			l.write(fmt.Sprint("k", i), largeValue)
 		}
 		for i := range 170 {
 			if i%12 >= 5 { // 42 % are live
@@ -227,9 +221,9 @@ func TestFullDiskRenewsMore(t *testing.T) {
 		time.Sleep(soon)
 		free, err := o.Hooks.Free()
 		check(t, err)
-		others.Store(free - 300<<20) // now writes are refused
+		others.Store(free - logSize*15/4) // now writes are refused
 		time.Sleep(soon)
-		if n := taken(t, l.e); n > 120<<20 {
+		if n := taken(t, l.e); n > logSize*3/2 {
 			t.Errorf("the disk is full, and the value logs take %d bytes", n)
 		}
 		l.verify()

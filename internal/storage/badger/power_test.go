@@ -82,7 +82,7 @@ func TestPowerLostAfterTheFirstOpenAndAReset(t *testing.T) {
 	lost := p.lost()
 	check(t, e.Reset())
 	for i, dir := range append(lost, p.lost()...) {
-		e, err := Open(context.Background(), p.after(dir))
+		e, err := openCheap(context.Background(), p.after(dir))
 		if err != nil {
 			t.Fatalf("%d: %v", i, err)
 		}
@@ -96,7 +96,7 @@ func TestPowerLostAfterTheFirstOpenAndAReset(t *testing.T) {
 // An install over the base is whole or has not happened, whatever the machine had flushed by itself
 // of what came after its decision.
 func TestPowerLostAfterAnInstall(t *testing.T) {
-	for _, c := range stepsCases() {
+	for _, c := range sampledCases() {
 		if c.full {
 			continue
 		}

@@ -33,9 +33,7 @@ func TestPowerLostWithValues(t *testing.T) {
 	for _, f := range files(t, was, "*.vlog") {
 		to := filepath.Join(lost, filepath.Base(filepath.Dir(f)), filepath.Base(f))
 		check(t, os.Remove(to))
-		b, err := os.ReadFile(f)
-		check(t, err)
-		check(t, os.WriteFile(to, b, 0o600))
+		check(t, dircopy.File(f, to))
 	}
 	o := p.after(lost)
 	died := errors.New("died")
@@ -45,10 +43,10 @@ func TestPowerLostWithValues(t *testing.T) {
 		}
 		return nil
 	}
-	if _, err := Open(context.Background(), o); !errors.Is(err, died) {
+	if _, err := openCheap(context.Background(), o); !errors.Is(err, died) {
 		t.Fatalf("a process that dies when it salvages: %v", err)
 	}
-	e2, err := Open(context.Background(), p.after(lost))
+	e2, err := openCheap(context.Background(), p.after(lost))
 	check(t, err)
 	defer e2.Close()
 	if _, ok, err := e2.Get(slot, key, nil); ok || err != nil {
@@ -64,7 +62,7 @@ func TestPowerLostWithValues(t *testing.T) {
 		t.Errorf("%d entries", n)
 	}
 	check(t, e2.Close())
-	e2, err = Open(context.Background(), p.after(lost)) // once more
+	e2, err = openCheap(context.Background(), p.after(lost)) // once more
 	check(t, err)
 	check(t, e2.Close())
 }

@@ -6,16 +6,32 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
+
+// Tests that fill value logs scale the logs, the values and the disk alike. They cannot go below a
+// quarter of the real size, because renewStep does not scale.
+var (
+	largeValue = testsize.Pick(1<<18, 1<<18, 1<<20)
+	logSize    = int64(largeValue) * (valueLogSize >> 20)
+)
+
+// logsOf gives the value logs a size.
+func logsOf(size int64) Hooks {
+	return Hooks{Badger: func(o badger.Options) badger.Options {
+		return smallSizes(o).WithValueLogFileSize(size)
+	}}
+}
 
 // longValues writes long values of a few keys again and again. Every tenth key is written once, and
 // lives.
@@ -62,15 +78,20 @@ func taken(t testing.TB, e *Engine) (sum int64) {
 // The room of long values that were replaced is given back, whether or not Badger ever compacts;
 // those that live stay, and what was deleted stays gone, whatever writers do meanwhile, and after a
 // restart.
-func TestRoomOfReplacedValues(t *testing.T) {
+func TestRoomOfReplacedValues(t *testing.T) { synctest.Test(t, testRoomOfReplacedValues) }
+
+// The writer sleeps until the sweeper's next turn, so that both work at the same time.
+func testRoomOfReplacedValues(t *testing.T) {
+	logSize := testsize.Pick[int64](4<<20, 4<<20, valueLogSize) // far less than a round writes
 	seed := rand.Uint64()
 	t.Log("seed", seed)
-	o := Options{Dir: t.TempDir(), MinFree: -1}
+	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: logsOf(logSize)}
 	l := &longValues{t: t, e: openAt(t, o), rnd: rand.New(rand.NewPCG(seed, 0)), want: map[string][]byte{}}
-	const most = 2*valueLogSize + renewStep
+	most := 2*logSize + renewStep
 	for round := range 2 {
-		for i := range 450 {
-			size := []int{5000, 1 << 20}[l.rnd.IntN(2)]
+		for i, wrote := 0, int64(0); i < 450 || wrote <= most; i++ {
+			size := []int{5000, largeValue}[l.rnd.IntN(2)]
+			wrote += int64(size)
 			l.write(fmt.Sprint("k", l.rnd.IntN(4)), size)
 			if i%10 == 0 {
 				l.write(fmt.Sprint("alive", round, i), 8000)
@@ -82,10 +103,15 @@ func TestRoomOfReplacedValues(t *testing.T) {
 			if i%100 == 0 { // their tombstones go, too
 				check(t, l.e.Flush(t.Context()))
 				check(t, l.e.Purge(l.e.Base().LSN, 0))
+				time.Sleep(renewEvery)
 			}
 		}
-		for began := time.Now(); taken(t, l.e) > most; runtime.Gosched() {
-			l.write(fmt.Sprint("k", l.rnd.IntN(4)), 5000)
+		check(t, l.e.Flush(t.Context()))
+		for began := time.Now(); taken(t, l.e) > most; {
+			time.Sleep(renewEvery)
+			for range 200 {
+				l.write(fmt.Sprint("k", l.rnd.IntN(4)), 5000)
+			}
 			if time.Since(began) > 30*time.Second {
 				t.Fatalf("the value logs take %d bytes", taken(t, l.e))
 			}
@@ -95,7 +121,7 @@ func TestRoomOfReplacedValues(t *testing.T) {
 		l.verify()
 		check(t, l.e.Close())
 		var err error
-		l.e, err = Open(t.Context(), o)
+		l.e, err = openCheap(t.Context(), o)
 		check(t, err)
 		l.verify()
 	}
@@ -125,29 +151,29 @@ func smallDisk(o *Options, size int64) *atomic.Int64 {
 // waits until there is.
 func TestDeletedValuesMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const minFree, soon = valueLogSize, 10 * renewEvery
-		o := Options{Dir: t.TempDir(), MinFree: minFree}
-		others := smallDisk(&o, 5*valueLogSize)
+		const soon = 10 * renewEvery
+		o := Options{Dir: t.TempDir(), MinFree: logSize, Hooks: logsOf(logSize)}
+		others := smallDisk(&o, 5*logSize)
 		l := &longValues{t: t, e: openAt(t, o), want: map[string][]byte{}}
 		n := 0
-		for ; l.e.Reserve(1<<20) == nil; n++ {
-			l.write(fmt.Sprint("k", n), 1<<20)
+		for ; l.e.Reserve(largeValue) == nil; n++ {
+			l.write(fmt.Sprint("k", n), largeValue)
 			check(t, l.e.Flush(t.Context()))
 		}
 		free, err := o.Hooks.Free()
 		check(t, err)
-		others.Store(free - minFree - 8<<20)
+		others.Store(free - o.MinFree - logSize/10)
 		for i := range n {
 			if i%4 > 0 {
 				check(t, l.e.Reserve(0))
 				l.write(fmt.Sprint("k", i), 0)
 			}
 		}
-		if time.Sleep(soon); l.e.Reserve(1<<20) == nil {
+		if time.Sleep(soon); l.e.Reserve(largeValue) == nil {
 			t.Error("there was room to write a quarter of a value log again")
 		}
 		others.Store(0)
-		if time.Sleep(soon); l.e.Reserve(1<<20) != nil {
+		if time.Sleep(soon); l.e.Reserve(largeValue) != nil {
 			t.Errorf("three of four of %d values are deleted, and the value logs take %d bytes", n, taken(t, l.e))
 		}
 		l.verify()
@@ -172,7 +198,7 @@ func TestKilledWhileAValueLogGoes(t *testing.T) {
 	lsn := cluster.LSN(0)
 	put(t, e, &lsn, "k", 9000)
 	check(t, e.Close())
-	e, err := Open(t.Context(), o) // META lists the value log
+	e, err := openCheap(t.Context(), o) // META lists the value log
 	check(t, err)
 	put(t, e, &lsn, "k", 9000) // nothing lives in the first one
 	for _, cut := range []bool{false, true} {
@@ -182,7 +208,7 @@ func TestKilledWhileAValueLogGoes(t *testing.T) {
 		if cut {
 			check(t, os.Truncate(logs[0], 0))
 		}
-		e2, err := Open(t.Context(), Options{Dir: died, MinFree: -1, Hooks: same})
+		e2, err := openCheap(t.Context(), Options{Dir: died, MinFree: -1, Hooks: same})
 		t.Logf("cut %v of %d logs: %v", cut, len(logs), err)
 		if err != nil {
 			t.Errorf("cut %v: %v", cut, err)
@@ -203,7 +229,7 @@ func TestBadValueIsNotRenewed(t *testing.T) {
 		put(t, e, &lsn, "bad", 9000)
 		put(t, e, &lsn, "good", 9000)
 		check(t, e.Close())
-		e, err := Open(t.Context(), o) // so that it is not the last log, which Badger would cut
+		e, err := openCheap(t.Context(), o) // so that it is not the last log, which Badger would cut
 		check(t, err)
 		put(t, e, &lsn, "more", 9000)
 		check(t, e.Close())
@@ -213,7 +239,7 @@ func TestBadValueIsNotRenewed(t *testing.T) {
 		_, err = f.WriteAt([]byte("X"), 5000)
 		check(t, err)
 		check(t, f.Close())
-		e, err = Open(t.Context(), o)
+		e, err = openCheap(t.Context(), o)
 		check(t, err)
 		_, _, err = e.Get(cluster.KeySlot([]byte("bad")), []byte("bad"), nil)
 		t.Logf("get: %v", err)
@@ -222,7 +248,7 @@ func TestBadValueIsNotRenewed(t *testing.T) {
 			t.Logf("renew: %v", e.renewUpTo(&renewal{of: c}, c.readSeq.Load()))
 		}
 		check(t, e.Close())
-		e, err = Open(t.Context(), o)
+		e, err = openCheap(t.Context(), o)
 		if err != nil {
 			t.Errorf("renewed %v: open: %v", renew, err)
 			continue

@@ -35,7 +35,7 @@ func TestStalledInstall(t *testing.T) {
 					}
 					return nil
 				}
-				e, err := Open(t.Context(), o)
+				e, err := openCheap(t.Context(), o)
 				check(t, err)
 				s := script{seed: 4, keys: 50}
 				s.fill(t, e, stepsHistory(t, 1), stepsOld)
@@ -68,7 +68,7 @@ func TestStalledInstall(t *testing.T) {
 					check(t, e.Flush(t.Context()))
 				}
 				_ = e.Close()
-				e, err = Open(t.Context(), o)
+				e, err = openCheap(t.Context(), o)
 				if err != nil {
 					t.Fatalf("open again: %v", err)
 				}

@@ -25,7 +25,7 @@ func TestStalledDisk(t *testing.T) {
 			}
 			return nil
 		}
-		e, err := Open(context.Background(), o)
+		e, err := openCheap(context.Background(), o)
 		check(t, err)
 		s := script{seed: 4, keys: 50}
 		s.fill(t, e, stepsHistory(t, 1), 10)
@@ -115,7 +115,7 @@ func TestStalledStaging(t *testing.T) {
 			}
 			return nil
 		}
-		e, err := Open(context.Background(), o)
+		e, err := openCheap(context.Background(), o)
 		check(t, err)
 		s := script{seed: 4, keys: 50}
 		st := s.stage(t, e, stepsHistory(t, 1), true, false)

@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // A sync that ends with an install, of which the tests look at every step.
@@ -135,9 +136,17 @@ func stepsCases() []stepsCase {
 	}
 }
 
+// sampledCases leaves out the cases that are much like others, unless the size is long. What is
+// left installs in both ways: over the base, and in its place.
+func sampledCases() []stepsCase {
+	all := stepsCases()
+	some := []stepsCase{all[1], all[3]}
+	return testsize.Pick(some, some, all)
+}
+
 func (c stepsCase) open(t testing.TB, o Options) *Engine {
 	t.Helper()
-	e, err := Open(context.Background(), o)
+	e, err := openCheap(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +171,9 @@ func (c stepsCase) is(t testing.TB, e *Engine, want bool) {
 // A process that ends at any step of an install leaves the old data or the new, whole, and from the
 // step on that decides it the new. Open finishes what was decided, and nothing is left over.
 func TestCrashAtEachStepOfAnInstall(t *testing.T) {
-	for _, c := range stepsCases() {
+	t.Parallel()
+	alike := testsize.Pick(1, 1, 3)
+	for _, c := range sampledCases() {
 		t.Run(c.name, func(t *testing.T) {
 			o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 			copies := t.TempDir()
@@ -177,7 +188,7 @@ func TestCrashAtEachStepOfAnInstall(t *testing.T) {
 				if !installing.Load() {
 					return nil
 				}
-				if counts[step]++; counts[step] > 3 && counts[step]%50 != 0 {
+				if counts[step]++; counts[step] > alike && counts[step]%50 != 0 {
 					return nil // copies of every transaction would be too many
 				}
 				decided = decided || step == "install: decided" || step == "switch: decided"
@@ -236,8 +247,9 @@ func leftovers(t testing.TB, d *directory) []string {
 // A step that fails before an install is decided leaves the old data, and the same install can be
 // tried again. One that fails after it ends all committing; the next Open finishes the install.
 func TestFaultAtEachStepOfAnInstall(t *testing.T) {
+	t.Parallel()
 	fault := errors.New("no room for that")
-	for _, c := range stepsCases() {
+	for _, c := range sampledCases() {
 		steps := []string{"install: spooled", "commit", "install: decided", "install: copy", "install: conclude"}
 		if c.full {
 			steps = []string{"commit", "switch: before", "switch: decided"}

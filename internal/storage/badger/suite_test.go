@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/storagetest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // openTest opens an engine, which is closed when the test ends.
@@ -14,7 +15,7 @@ func openTest(t testing.TB, o Options) *Engine {
 	if o.Dir == "" && !o.InMemory {
 		o.Dir = t.TempDir()
 	}
-	e, err := Open(context.Background(), o)
+	e, err := openCheap(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +28,9 @@ func openTest(t testing.TB, o Options) *Engine {
 }
 
 func TestSuite(t *testing.T) {
+	t.Parallel()
+	hooks := testsize.Pick(Hooks{}, Hooks{}, realSizes)
 	storagetest.Run(t, func(t testing.TB, maxBytes int64) storage.Engine {
-		return storagetest.Flushed(openTest(t, Options{MaxBytes: maxBytes}))
+		return storagetest.Flushed(openTest(t, Options{MaxBytes: maxBytes, Hooks: hooks}))
 	})
 }

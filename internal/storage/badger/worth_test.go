@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // TestWorthRenewing writes values into a model of the value logs, and renews what worthIt says. The
@@ -95,10 +96,11 @@ func TestWorthRenewing(t *testing.T) {
 
 // What is renewed goes to several value logs, and each of them can be renewed by itself later.
 func TestRenewedLogsHaveEnds(t *testing.T) {
-	e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
+	logSize := testsize.Pick[int64](8<<20, 8<<20, valueLogSize)
+	e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1, Hooks: logsOf(logSize)})
 	l := &longValues{t: t, e: e, want: map[string][]byte{}}
-	for n := 0; taken(t, e) < 3*valueLogSize; n++ {
-		l.write(fmt.Sprint("k", n), 1<<20)
+	for n := 0; taken(t, e) < 3*logSize; n++ {
+		l.write(fmt.Sprint("k", n), largeValue)
 		check(t, e.Flush(t.Context()))
 	}
 	c := e.cur.Load()
@@ -129,7 +131,7 @@ func TestEndsAreForgotten(t *testing.T) {
 	o.Dir = died
 	for _, next := range []string{"a", "b"} {
 		boot = next
-		e, err := Open(t.Context(), o)
+		e, err := openCheap(t.Context(), o)
 		check(t, err)
 		ends := decodeEnds(e.cur.Load().id, e.dir.ends())
 		if (len(ends) == 0) != (next == "b") {
@@ -146,13 +148,13 @@ func TestEndsAreForgotten(t *testing.T) {
 // to free a lot.
 func TestRenewAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const minFree, logs = valueLogSize, 5
-		o := Options{Dir: t.TempDir(), MinFree: minFree}
-		others := smallDisk(&o, 20*valueLogSize)
+		const logs = 5
+		o := Options{Dir: t.TempDir(), MinFree: logSize, Hooks: logsOf(logSize)}
+		others := smallDisk(&o, 20*logSize)
 		l := &longValues{t: t, e: openAt(t, o), want: map[string][]byte{}}
 		n := 0
-		for ; taken(t, l.e) < logs*valueLogSize; n++ {
-			l.write(fmt.Sprint("k", n), 1<<20)
+		for ; taken(t, l.e) < logs*logSize; n++ {
+			l.write(fmt.Sprint("k", n), largeValue)
 			check(t, l.e.Flush(t.Context()))
 			if n%20 == 0 {
 				time.Sleep(2 * renewEvery)
@@ -160,11 +162,11 @@ func TestRenewAfterARestart(t *testing.T) {
 		}
 		check(t, l.e.Close())
 		var err error
-		l.e, err = Open(t.Context(), o)
+		l.e, err = openCheap(t.Context(), o)
 		check(t, err)
 		free, err := o.Hooks.Free()
 		check(t, err)
-		others.Add(free - 2*minFree - valueLogSize*3/4)
+		others.Add(free - 2*o.MinFree - logSize*3/4)
 		for i := range n {
 			if i%3 > 0 {
 				l.write(fmt.Sprint("k", i), 0)
