@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -108,7 +109,8 @@ func (p *plain) do(words ...string) (string, error) {
 func TestRollingRestart(t *testing.T) {
 	dir := t.TempDir()
 	flags := func(id string, more ...string) []string {
-		return append(more, "-id", id, "-dir", dir+"/"+id, "-auto-failover")
+		return slices.Concat(fixedAddrs(t), more,
+			[]string{"-id", id, "-dir", dir + "/" + id, "-auto-failover"})
 	}
 	n1 := spawn(t, flags("n1", "-bootstrap", "-loops", "1")...) // the others have a goroutine for each client
 	n2 := spawn(t, flags("n2", "-voter", "-join", n1.peer)...)

@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/examples/internal/testport"
 )
 
 // argsEnv makes a process of this test binary a server: it holds its arguments.
@@ -43,7 +46,8 @@ func spawn(t testing.TB, args ...string) *process {
 		t.Fatal(err)
 	}
 	p := &process{cmd: exec.Command(os.Args[0])}
-	p.cmd.Env = append(os.Environ(), argsEnv+"="+string(arg))
+	p.cmd.Env = append(os.Environ(), argsEnv+"="+string(arg),
+		"GORACE="+os.Getenv("GORACE")+" atexit_sleep_ms=0") // by default an exit takes a second
 	var log bytes.Buffer // read when the process has ended
 	p.cmd.Stderr = &log
 	t.Cleanup(func() {
@@ -87,6 +91,14 @@ func (p *process) terminate(t testing.TB) {
 	}
 }
 
+// askEvery is the pause of a test that polls. It leaves the processor to the server.
+const askEvery = 5 * time.Millisecond
+
+// fixedAddrs are flags for a server that may start again at the same addresses. Later flags win.
+func fixedAddrs(t testing.TB) []string {
+	return []string{"-listen", testport.Addr(t), "-peer", testport.Addr(t)}
+}
+
 // eventually asks a server again and again, until an answer is as wanted. What it waits for happens
 // in another process, which tells nobody.
 func eventually(t testing.TB, addr string, within time.Duration, ok func(reply string) bool, words ...string) string {
@@ -94,7 +106,8 @@ func eventually(t testing.TB, addr string, within time.Duration, ok func(reply s
 	c := talkTo(t, addr)
 	defer c.Close()
 	last := ""
-	for deadline := time.Now().Add(within); ; {
+	tick := time.Tick(askEvery)
+	for deadline := time.Now().Add(within); ; <-tick {
 		if last = c.do(t, words...); ok(last) {
 			return last
 		}
@@ -149,6 +162,7 @@ func fill(t testing.TB, addr string, n int) {
 
 // The program ends cleanly on SIGTERM: a primary hands over before it goes.
 func TestTerminate(t *testing.T) {
+	t.Parallel()
 	n2 := spawn(t, "-id", "n2", "-bootstrap")
 	n1 := spawn(t, "-id", "n1", "-join", n2.peer)
 	expect(t, n1.addr, okReply, "cluster", "addslotsrange", "0", "16383")
@@ -161,6 +175,7 @@ func TestTerminate(t *testing.T) {
 
 // What is in -dir is there again after SIGKILL, with the cluster.
 func TestKillAndRestart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	n1 := spawn(t, "-id", "n1", "-bootstrap", "-dir", dir)
 	expect(t, n1.addr, okReply, "cluster", "addslotsrange", "0", "16383")
@@ -182,9 +197,11 @@ func TestKillAndRestart(t *testing.T) {
 // Three voters that were all killed come back with the commands that started them, in any order,
 // also at other ports.
 func TestKillAllAndStartAll(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	flags := func(id string, more ...string) []string {
-		return append(more, "-id", id, "-dir", dir+"/"+id, "-auto-failover")
+		return slices.Concat(fixedAddrs(t), more,
+			[]string{"-id", id, "-dir", dir + "/" + id, "-auto-failover"})
 	}
 	n1 := spawn(t, flags("n1", "-bootstrap")...)
 	n2 := spawn(t, flags("n2", "-voter", "-join", n1.peer)...)

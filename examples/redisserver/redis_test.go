@@ -33,7 +33,8 @@ func redisServer(t testing.TB, args ...string) (addr string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	for deadline := time.Now().Add(time.Minute); ; {
+	tick := time.Tick(askEvery)
+	for deadline := time.Now().Add(time.Minute); ; <-tick {
 		c, err := net.DialTimeout("tcp", addr, time.Second)
 		if err == nil {
 			c.Close()
@@ -47,6 +48,7 @@ func redisServer(t testing.TB, args ...string) (addr string) {
 
 // What is in testdata is what Redis answers.
 func TestRecordedReplies(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		file string
 		args []string
@@ -61,8 +63,9 @@ func TestRecordedReplies(t *testing.T) {
 				if r := c.do(t, "cluster", "addslotsrange", "0", "16383"); r != "+OK\r\n" {
 					t.Fatal(r)
 				}
-				for !strings.Contains(c.do(t, "cluster", "info"), "cluster_state:ok") {
-				}
+				eventually(t, addr, time.Minute, func(r string) bool {
+					return strings.Contains(r, "cluster_state:ok")
+				}, "cluster", "info")
 			}
 			steps := readScript(t, tt.file)
 			play(t, addr, steps, func(i int, reply string) {

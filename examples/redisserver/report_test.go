@@ -20,7 +20,8 @@ import (
 // awaitStatus runs "redisserver status" until it ends with a status, and shows a text.
 func awaitStatus(t *testing.T, addr string, status int, text string, flags ...string) string {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; {
+	tick := time.Tick(askEvery)
+	for deadline := time.Now().Add(time.Minute); ; <-tick {
 		var out, errs strings.Builder
 		got := run(t.Context(), append([]string{"status", "-addr", addr}, flags...), &out, &errs)
 		if got == status && strings.Contains(out.String(), text) {
@@ -58,6 +59,7 @@ func TestWatch(t *testing.T) {
 
 // A primary that answers, but has lost its voters and so its lease, serves nothing.
 func TestStatusTellsTheTruth(t *testing.T) {
+	t.Parallel()
 	voter := start(t, "-id", "voter", "-bootstrap")
 	primary := start(t, "-id", strings.Repeat("n", 40), "-join", voter.peer)
 	other := start(t, "-id", "other", "-join", voter.peer)

@@ -8,6 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
+)
+
+var (
+	storyKeys = testsize.Pick(10_000, 20_000, 200_000) // of 1 KiB each
+	// At each size a sync takes ten seconds, so the kill meets it.
+	storyRate = strconv.Itoa(testsize.Pick(1<<20, 2<<20, 20<<20))
 )
 
 // cli is redis-cli.
@@ -30,22 +38,23 @@ func says(t testing.TB, addr, want string, args ...string) {
 // The failure that the library exists for: the primary dies in the middle of a replica's first
 // sync. The replica gets out of recovery by itself, and serves.
 func TestStory(t *testing.T) {
+	t.Parallel()
 	t.Run("two nodes", func(t *testing.T) {
 		n2 := spawn(t, "-id", "n2", "-bootstrap", "-voter", "-sync-patience", "2s")
-		n1 := spawn(t, "-id", "n1", "-join", n2.peer, "-sync-rate", strconv.Itoa(20<<20))
+		n1 := spawn(t, "-id", "n1", "-join", n2.peer, "-sync-rate", storyRate)
 		story(t, n1, n2)
 	})
 	t.Run("three voters", func(t *testing.T) {
 		n3 := spawn(t, "-id", "n3", "-bootstrap", "-voter")
 		n2 := spawn(t, "-id", "n2", "-join", n3.peer, "-voter", "-sync-patience", "2s")
-		n1 := spawn(t, "-id", "n1", "-join", n3.peer+","+n2.peer, "-voter", "-sync-rate", strconv.Itoa(20<<20))
+		n1 := spawn(t, "-id", "n1", "-join", n3.peer+","+n2.peer, "-voter", "-sync-rate", storyRate)
 		story(t, n1, n2)
 	})
 }
 
 func story(t *testing.T, n1, n2 *process) {
 	says(t, n1.addr, "OK", "cluster", "addslotsrange", "0", "16383")
-	fill(t, n1.addr, 200_000) // some 200 MB
+	fill(t, n1.addr, storyKeys)
 	says(t, n2.addr, "OK", "cluster", "replicate", cli(t, n1.addr, "cluster", "myid"))
 	eventually(t, n2.addr, time.Minute, func(r string) bool {
 		f := fields(r)

@@ -120,6 +120,7 @@ func TestTLS(t *testing.T) {
 // Clients are served while certificate and key are replaced one after the other, and see the new
 // one when both are there.
 func TestRenewedCertificate(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	n1 := start(t, a.flags(t, "n1")...)
 	pool := x509.NewCertPool()

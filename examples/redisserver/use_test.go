@@ -84,6 +84,7 @@ func TestWrongUse(t *testing.T) {
 
 // A server for clients may find a command in what a node sends, and answers with an error then.
 func TestJoinAtClientsPortThatAnswers(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -109,6 +110,7 @@ func TestJoinAtClientsPortThatAnswers(t *testing.T) {
 
 // Who gives -join the port for clients is told which one it takes.
 func TestJoinAtClientsPort(t *testing.T) {
+	t.Parallel()
 	a := newAuthority(t)
 	for name, secure := range map[string]func(id string) []string{
 		"plain": func(string) []string { return nil },

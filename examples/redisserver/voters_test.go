@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hessonite/kv/examples/internal/testport"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -37,16 +38,7 @@ func votersAt(t *testing.T, peer string) (ids []string) {
 // their addresses.
 func trio(t *testing.T, dir string) (all []*running, flags [][]string) {
 	t.Helper()
-	var at []string
-	for range 3 { // free ports
-		end, err := transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: "test", ClusterID: "redisserver"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer end.Close()
-		at = append(at, end.Addr())
-		_ = end.Close()
-	}
+	at := []string{testport.Addr(t), testport.Addr(t), testport.Addr(t)}
 	for i, id := range []string{"n1", "n2", "n3"} {
 		others := slices.Delete(slices.Clone(at), i, i+1)
 		flags = append(flags, []string{"-id", id, "-voter", "-dir", filepath.Join(dir, id), "-peer", at[i], "-join", others[0] + "," + others[1]})
@@ -76,6 +68,7 @@ func startAll(t *testing.T, flags ...[]string) []*running {
 
 // A voter that was forgotten stays so when it is started again, and the time after that.
 func TestForgottenVoterStaysForgotten(t *testing.T) {
+	t.Parallel()
 	all, flags := trio(t, t.TempDir())
 	all[2].stop()
 	expect(t, all[0].addr, okReply, "cluster", "forget", "n3")
@@ -91,6 +84,7 @@ func TestForgottenVoterStaysForgotten(t *testing.T) {
 // The founder has lost its disk, and is started first, as always with -bootstrap. It founds no
 // second cluster: it waits for the others, and serves with them.
 func TestFounderLosesItsDisk(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	all, flags := trio(t, dir)
 	expect(t, all[1].addr, okReply, "cluster", "addslotsrange", "0", "16383")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/internal/testport"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -52,14 +52,9 @@ type host struct {
 
 func newHosts(t *testing.T, more ...string) []*host {
 	t.Helper()
-	var free []string // addresses, from the kernel
+	var free []string
 	for range 6 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close() // not before all are known: no address comes twice
-		free = append(free, l.Addr().String())
+		free = append(free, testport.Addr(t))
 	}
 	dir := t.TempDir()
 	peers := "n1=" + free[0] + ",n2=" + free[1] + ",n3=" + free[2]
@@ -229,6 +224,7 @@ func (l *logText) String() string {
 
 // Three processes are one store: it goes on when the primary is killed, and after all were stopped.
 func TestThreeProcesses(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	hosts := newHosts(t)

@@ -15,6 +15,7 @@ import (
 
 // The commands of the page for beginners make certificates that the nodes accept.
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/getting-started.md")
 	if err != nil {
 		t.Fatal(err)

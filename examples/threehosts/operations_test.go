@@ -17,6 +17,7 @@ import (
 // the text of a page, in its order. What the sentences between them say is done here in Go. With
 // -v, the test prints each command and its output.
 func TestOperations(t *testing.T) {
+	t.Parallel()
 	page := readRunbook(t, "../../docs/operations.md")
 	own := readRunbook(t, "../../docs/operations-without-kvhost.md")
 	page.checkCoverage(t, headings(hostDrills, "Before you begin", "Three hosts"))
