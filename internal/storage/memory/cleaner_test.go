@@ -6,44 +6,52 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
-// writer writes to one engine with rising LSNs.
+// writer writes to one engine with rising LSNs. Its methods do not call Helper, which takes as
+// long as a write.
 type writer struct {
 	t   testing.TB
 	e   *Engine
 	lsn cluster.LSN
+	buf []byte // for values, which the engine copies
 }
 
 func (w *writer) write(r record.Record) {
-	w.t.Helper()
 	w.lsn++
 	r.Slot = cluster.KeySlot(r.Key)
 	w.e.Lock(r.Slot.Shard())
 	defer w.e.Unlock(r.Slot.Shard())
 	if err := w.e.Apply(w.lsn, []record.Record{r}); err != nil {
-		w.t.Fatal(err)
+		w.t.Fatalf("write %q: %v", r.Key, err)
 	}
 }
 
 func (w *writer) set(key string, size int) {
-	w.t.Helper()
-	w.write(record.Record{Key: []byte(key), Value: make([]byte, size)})
+	w.write(record.Record{Key: []byte(key), Value: w.zeros(size)})
 }
 
 // stamp sets a key to a value that begins with a mark.
 func (w *writer) stamp(key string, size int, mark byte) {
-	w.t.Helper()
-	value := make([]byte, size)
+	value := w.zeros(size)
 	value[0] = mark
 	w.write(record.Record{Key: []byte(key), Value: value})
 }
 
 func (w *writer) del(key string) {
-	w.t.Helper()
 	w.write(record.Record{Key: []byte(key), Tombstone: true})
+}
+
+func (w *writer) zeros(size int) []byte {
+	if size >= len(w.buf) {
+		w.buf = make([]byte, size+1)
+	}
+	w.buf[0] = 0 // the mark of stamp
+	return w.buf[:size]
 }
 
 // checkFindable verifies that a delta would not pass a record over.
@@ -144,7 +152,7 @@ func TestCleanerKeepsUp(t *testing.T) {
 					w.set(key(i), size)
 				}
 				worst := 0.0
-				for i := range 6 * n {
+				for i := range testsize.Pick(3, 3, 6) * n {
 					w.set(key(pick(rng, i)), size)
 					if i > 2*n && i%64 == 0 {
 						s := w.e.Stats()
@@ -262,7 +270,7 @@ func TestMixedSizes(t *testing.T) {
 // is long gone.
 func TestStaleItemsAreDropped(t *testing.T) {
 	w := &writer{t: t, e: New(Options{})}
-	for i := range 200_000 {
+	for i := range testsize.Pick(20_000, 20_000, 200_000) {
 		key := []byte(fmt.Sprint("{stale}", i%100))
 		w.write(record.Record{Key: key, Value: []byte("v"), ExpiresAt: int64(1_000_000 + i)})
 		if i%2 == 0 {
@@ -281,14 +289,14 @@ func TestStaleItemsAreDropped(t *testing.T) {
 
 // TestIdle: an engine without entries takes little.
 func TestIdle(t *testing.T) {
-	per := testing.Benchmark(func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
+	const engines = 200 // so that alloc.Slack is little for each
+	per := alloc.Bytes(func() {
+		for range engines {
 			if err := New(Options{}).Close(); err != nil {
-				b.Fatal(err)
+				t.Fatal(err)
 			}
 		}
-	}).AllocedBytesPerOp()
+	}) / engines
 	if per > 512<<10 {
 		t.Errorf("an idle engine takes %d bytes", per)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // scanAll counts the entries by scanning each slot in pages.
@@ -328,7 +329,7 @@ func TestScanWhileWriting(t *testing.T) {
 		}
 	})
 	slot := func(i int) cluster.Slot { return cluster.KeySlot([]byte(tags[i%slots])) }
-	for range 30 {
+	for range testsize.Pick(8, 8, 30) {
 		unsortAll(e)
 		for i := range slots {
 			seen := map[string]bool{}

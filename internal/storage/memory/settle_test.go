@@ -4,25 +4,31 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // churned is an engine in the steady state of its cleaner, and the values that it holds.
 func churned(t testing.TB, keys, writes, size int) (*writer, map[string]byte) {
 	w := &writer{t: t, e: appendOnly(New(Options{BlockSize: 32 << 10}))}
 	rng, want := rand.New(rand.NewPCG(5, 5)), map[string]byte{}
+	last := make([]byte, keys)
 	for i := range keys + writes {
 		k := i
 		if i >= keys {
 			k = rng.IntN(keys)
 		}
-		w.stamp(fmt.Sprint("key", k), size, byte(i))
-		want[fmt.Sprint("key", k)] = byte(i)
+		w.stamp("key"+strconv.Itoa(k), size, byte(i))
+		last[k] = byte(i)
+	}
+	for k, mark := range last {
+		want["key"+strconv.Itoa(k)] = mark
 	}
 	return w, want
 }
@@ -48,7 +54,8 @@ func rest(t testing.TB, e *Engine) (calls int) {
 // TestSettle: an engine that nobody writes to gives back most of what is dead, loses nothing, and
 // then does nothing more.
 func TestSettle(t *testing.T) {
-	const keys, size = 40_000, 100
+	const size = 100
+	keys := testsize.Pick(25_000, 25_000, 40_000)
 	w, want := churned(t, keys, 3*keys, size)
 	before := w.e.Stats()
 	calls := rest(t, w.e)
@@ -106,7 +113,8 @@ func TestSettleLeavesTheBusyAlone(t *testing.T) {
 // Steady writes, be they few, are no rest: what they leave dead is cleaned as they come, and no
 // sooner.
 func TestSettleLeavesSteadyWritesAlone(t *testing.T) {
-	const keys, part = 100_000, 200
+	const part = 200
+	keys := testsize.Pick(25_000, 25_000, 100_000)
 	w, _ := churned(t, keys, 3*keys, 100)
 	rng := rand.New(rand.NewPCG(6, 6))
 	var before storage.Stats

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // testPurge checks that the oldest tombstones go first, until few enough are left, and that none
@@ -104,7 +105,7 @@ func testScanBytes(t *testing.T, open Factory) {
 // testFull checks that a full engine refuses writes and applies nothing of them. It still accepts
 // deletions, which free room.
 func testFull(t *testing.T, open Factory) {
-	const limit = 16 << 20
+	limit := testsize.Pick[int64](4<<20, 4<<20, 16<<20)
 	n := primary(t, open(t, limit))
 	value := string(bytes.Repeat([]byte{'v'}, 1000))
 	var keys [][]byte
@@ -121,7 +122,7 @@ func testFull(t *testing.T, open Factory) {
 			}
 			break
 		}
-		if len(keys) > limit/500 {
+		if int64(len(keys)) > limit/500 {
 			t.Fatalf("%d values of 1000 bytes fit into %d", len(keys), limit)
 		}
 		keys = append(keys, r.Key)

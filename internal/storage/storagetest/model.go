@@ -76,8 +76,8 @@ func primary(t tb, e storage.Engine) *node {
 }
 
 func (n *node) must(err error) {
-	n.t.Helper()
 	if err != nil {
+		n.t.Helper()
 		n.t.Fatalf("unexpected error: %v", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // asker puts random queries to an engine and to its model.
@@ -132,7 +133,7 @@ func testQueries(t *testing.T, open Factory) {
 			}
 			a.write(r)
 		}
-		a.ask(300)
+		a.ask(testsize.Pick(100, 100, 300))
 	}
 }
 
