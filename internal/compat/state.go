@@ -1,0 +1,160 @@
+package compat
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+)
+
+// State is what a cluster held when it stopped, as the release itself reported it.
+type State struct {
+	// Written is when the hosts stopped. Receipts last only minutes: set the clock by it.
+	Written   time.Time
+	Cluster   string
+	Peers     []string
+	Level     uint32
+	Placement cluster.Placement
+	Groups    []Group // in the order of View.GroupIDs
+	Receipts  []Receipt
+	Token     uint64 // the last one of the lock "released"; the lock "held" is held
+
+	// entries maps a key to its version, expiry and hash, or to deleted.
+	entries map[string]string
+}
+
+// Group is a group whose members were all in sync.
+type Group struct {
+	ID, Name, Slots string
+	Epoch           cluster.Epoch
+	Stores          map[string]string // the store ID of each member
+}
+
+// Receipt is a write with kv.Once: an Add, or a Set with kv.IfAbsent if Delta is 0.
+type Receipt struct {
+	ID      kv.RequestID
+	Key     string
+	Delta   int64
+	Outcome string
+}
+
+const (
+	deleted = "deleted"
+	// busy begins the keys that were being written at the kill. A State lists only those that were
+	// acknowledged.
+	busy = "busy/"
+)
+
+// State returns the state "closed" or "killed". The backup set holds the former.
+func (r Release) State(t testing.TB, name string) *State {
+	t.Helper()
+	s := &State{entries: map[string]string{}}
+	must(t, json.Unmarshal(r.read(t, name+".json"), s))
+	for line := range strings.Lines(string(r.read(t, name+".txt"))) {
+		quoted, what, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
+		key, err := strconv.Unquote(quoted)
+		must(t, err)
+		s.entries[key] = what
+	}
+	return s
+}
+
+func fact(it kv.Item) string {
+	if !it.Exists() {
+		return deleted
+	}
+	expires := int64(0)
+	if !it.ExpiresAt.IsZero() {
+		expires = it.ExpiresAt.UnixMilli()
+	}
+	return fmt.Sprintf("%v\t%d\t%.8x", it.Version, expires, sha256.Sum256(it.Value))
+}
+
+// Note makes the checks expect an entry that the test has written.
+func (s *State) Note(it kv.Item) { s.entries[string(it.Key)] = fact(it) }
+
+// Restored makes the checks compare only the LSN of a version: a restore begins a new history.
+func (s *State) Restored() {
+	for key, what := range s.entries {
+		s.entries[key] = what[max(strings.LastIndex(what, "-"), 0):]
+	}
+}
+
+// CheckScan checks that a scan of all groups yields every entry, and no other.
+func (s *State) CheckScan(ctx context.Context, t testing.TB, n *kv.Node) {
+	t.Helper()
+	left := maps.Clone(s.entries)
+	for it, err := range n.Scan(ctx, nil, kv.Linearizable()) {
+		must(t, err)
+		key := string(it.Key)
+		_, listed := s.entries[key]
+		if want, ok := left[key]; ok && !strings.HasSuffix(fact(it), want) {
+			t.Errorf("the scan has %q as\n%s, not\n%s", key, fact(it), want)
+		} else if !ok && (listed || !strings.HasPrefix(key, busy)) {
+			t.Errorf("the scan has %q too often", key)
+		}
+		delete(left, key)
+	}
+	for key, want := range left {
+		if want != deleted {
+			t.Errorf("the scan lacks %q", key)
+		}
+	}
+}
+
+// CheckCopy checks each key of some slots in the node's own store.
+func (s *State) CheckCopy(ctx context.Context, t testing.TB, n *kv.Node, slots cluster.SlotSet) {
+	t.Helper()
+	for key, want := range s.entries {
+		if !slots.Has(cluster.KeySlot([]byte(key))) {
+			continue
+		}
+		it, err := n.Lookup(ctx, []byte(key), kv.EarlierData())
+		if !errors.Is(err, kv.ErrNotFound) {
+			must(t, err)
+		}
+		if !strings.HasSuffix(fact(it), want) {
+			t.Errorf("%s has %q as\n%s, not\n%s", n.Status().ID, key, fact(it), want)
+		}
+	}
+}
+
+// CheckReceipts sends each write with kv.Once again, and checks that it has its first outcome.
+func (s *State) CheckReceipts(ctx context.Context, t testing.TB, n *kv.Node) {
+	t.Helper()
+	for _, r := range s.Receipts {
+		if got := r.repeat(ctx, n); got != r.Outcome {
+			t.Errorf("request %v for %q: %s, not %s", r.ID, r.Key, got, r.Outcome)
+		}
+	}
+}
+
+func (r Receipt) repeat(ctx context.Context, n *kv.Node) (outcome string) {
+	var v kv.Version
+	var sum int64
+	var err error
+	if r.Delta != 0 {
+		sum, err = n.Add(ctx, []byte(r.Key), r.Delta, kv.Once(r.ID), kv.WriteVersion(&v))
+	} else {
+		err = n.Set(ctx, []byte(r.Key), []byte("once"), kv.IfAbsent(), kv.Once(r.ID),
+			kv.WriteVersion(&v))
+	}
+	switch conflict, ok := errors.AsType[*kv.ConflictError](err); {
+	case ok:
+		return fmt.Sprint("conflict with ", conflict.Current)
+	case errors.Is(err, kv.ErrNotInteger):
+		return "no integer"
+	case err != nil:
+		return err.Error()
+	}
+	return fmt.Sprint(sum, " at ", v)
+}

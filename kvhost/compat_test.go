@@ -1,0 +1,119 @@
+package kvhost
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/compat"
+	"github.com/hessonite/kv/kvlock"
+)
+
+// Hosts of an earlier release have split their group, and were closed or killed. This release
+// starts on their directories without an operator, has all that they had, and goes on.
+func TestCompatHosts(t *testing.T) {
+	for _, release := range compat.Releases() {
+		for _, state := range []string{"closed", "killed"} {
+			t.Run(string(release)+"/"+state, func(t *testing.T) {
+				withHosts(t, func(c *hosts) {
+					release.Unpack(c.T, state, c.dir)
+					c.upgrade(release.State(c.T, state))
+				})
+			})
+		}
+	}
+}
+
+func (c *hosts) upgrade(was *compat.State) {
+	time.Sleep(time.Until(was.Written.Add(10 * time.Second)))
+	// The voters' logs hold the addresses. Here they are only names on the network in memory.
+	c.adjust = func(o *Options) { o.Cluster, o.Peers = was.Cluster, was.Peers }
+	c.start("a", "b", "c")
+	ctx, b := c.within(5*time.Minute), c.up["b"].Node()
+	c.hasGroups(was)
+	c.hasCopies(was)
+	was.CheckReceipts(ctx, c.T, b)
+	was.CheckScan(ctx, c.T, b)
+
+	before := b.View()
+	c.writeToEachGroup(b, was, "upgraded")
+	dead := before.Groups[before.GroupIDs()[0]].Primary.Node.Host()
+	c.kill(dead)
+	n := b
+	if dead == "b" {
+		n = c.up["a"].Node()
+	}
+	c.writeToEachGroup(n, was, "failed over")
+	was.CheckReceipts(ctx, c.T, n)
+	was.CheckScan(ctx, c.T, n)
+
+	_, err := kvlock.TryAcquire(ctx, n, "held", time.Minute)
+	fails(c.T, err, kvlock.ErrHeld)
+	l, err := kvlock.TryAcquire(ctx, n, "released", time.Minute)
+	must(c.T, err)
+	if l.Token() <= was.Token {
+		c.Errorf("token %d follows token %d", l.Token(), was.Token)
+	}
+	must(c.T, l.Release(ctx))
+}
+
+// hasGroups compares the view of each host. A node that doubted its data would have a new store ID.
+func (c *hosts) hasGroups(was *compat.State) {
+	c.Helper()
+	for id, h := range c.up {
+		v := h.Node().View()
+		if v.Level != was.Level || v.Placement != was.Placement ||
+			len(v.Groups) != len(was.Groups) {
+			c.Fatalf("%s has %v with %+v; want level %d, %+v and %v",
+				id, v, v.Placement, was.Level, was.Placement, was.Groups)
+		}
+		for i, group := range v.GroupIDs() {
+			g, want, stores := v.Groups[group], was.Groups[i], map[string]string{}
+			for _, m := range g.Members {
+				stores[string(m.Node)] = m.Store.String()
+			}
+			if g.ID.String() != want.ID || g.Name != want.Name || g.Slots.String() != want.Slots ||
+				g.Epoch < want.Epoch || !maps.Equal(stores, want.Stores) {
+				c.Errorf("%s has %v with stores %v; want %v", id, g, stores, want)
+			}
+		}
+		if voters := c.voters(id); voters != "abc" {
+			c.Errorf("%s knows the voters %q", id, voters)
+		}
+	}
+}
+
+// hasCopies checks the store of each member. A full sync would hide that one had lost its data.
+func (c *hosts) hasCopies(was *compat.State) {
+	c.Helper()
+	for _, h := range c.up {
+		for _, n := range h.Nodes() {
+			s := n.Status()
+			if s.SyncsFull != 0 {
+				c.Errorf("%s had to send a full copy", s.ID)
+			}
+			if g, ok := n.View().GroupOf(cluster.NodeID(s.ID)); ok {
+				was.CheckCopy(c.within(time.Minute), c.T, n, g.Slots)
+			}
+		}
+	}
+}
+
+// writeToEachGroup overwrites one old key of each group.
+func (c *hosts) writeToEachGroup(n *kv.Node, was *compat.State, value string) {
+	c.Helper()
+	v, ctx := n.View(), c.within(time.Minute)
+	for i, done := 0, map[cluster.GroupID]bool{}; len(done) < len(v.Groups); i++ {
+		it := kv.Item{Key: fmt.Appendf(nil, "early/plain/%02d", i), Value: []byte(value)}
+		if g, _ := v.Owner(cluster.KeySlot(it.Key)); !done[g.ID] {
+			// With Once, the write outlasts a primary that dies.
+			must(c.T, n.Set(ctx, it.Key, it.Value, kv.Once(kv.NewRequestID()),
+				kv.WriteVersion(&it.Version)))
+			was.Note(it)
+			done[g.ID] = true
+		}
+	}
+}
