@@ -61,6 +61,7 @@ func TestPromtoolEachAlertIsProvoked(t *testing.T) {
 }
 
 func TestPromtoolLive(t *testing.T) {
+	t.Parallel()
 	var pages sync.Map
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page, ok := pages.Load(r.URL.Path[1:])

@@ -34,6 +34,7 @@ func promtool(t *testing.T, dir string, stdin []byte, args ...string) {
 }
 
 func TestPromtoolRules(t *testing.T) {
+	t.Parallel()
 	promtool(t, monitoring, nil, "check", "rules", "alerts.yml")
 	promtool(t, monitoring, nil, "test", "rules", "alerts_test.yml")
 	promtool(t, monitoring, nil, "check", "config", "prometheus.yml")

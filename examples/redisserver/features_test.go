@@ -66,6 +66,7 @@ func hears(t *testing.T, addr, raw string) string {
 
 // What makes no sense ends the connection, costs no more than what came, and harms nobody else.
 func TestMalformedRequests(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	for _, raw := range []string{
 		"*x\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*2\r\n$1\r\na\r\n+x\r\n", "\"unbalanced\r\n", "*1\r\n$9223372036854775807\r\n",
@@ -253,6 +254,7 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 
 // Many clients that count in one key lose nothing.
 func TestCountByMany(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	var g errgroup.Group
 	for range 20 {
@@ -280,6 +282,7 @@ func TestCountByMany(t *testing.T) {
 // SCAN finds every key, in slots with few and with many, also if its places are forgotten
 // meanwhile.
 func TestScanFindsAll(t *testing.T) {
+	t.Parallel()
 	s := start(t)
 	c := redis.NewClient(&redis.Options{Addr: s.addr})
 	defer c.Close()

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/redis/go-redis/v9"
 )
 
@@ -41,11 +42,13 @@ func patient(do func(words ...string) (string, error)) func(words ...string) (st
 // run does one thing after the other with a function that sends a command.
 func (u *user) run(stop <-chan struct{}, key string, do func(words ...string) (string, error)) {
 	do = patient(do)
+	// Users without a pause take all processors, so only those of the long size do without.
+	pause := testsize.Pick(20*time.Millisecond, 10*time.Millisecond, 0)
 	for i := 0; ; i++ {
 		select {
 		case <-stop:
 			return
-		default:
+		case <-time.After(pause):
 		}
 		value := fmt.Sprint(i)
 		began := time.Now()

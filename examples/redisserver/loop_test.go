@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hessonite/kv/internal/testsize"
 	"golang.org/x/sys/unix"
 )
 
@@ -238,6 +239,7 @@ func TestLoopEnds(t *testing.T) {
 
 // A client gets all of its answer also when there is no descriptor left to wait with.
 func TestNoDescriptorLeft(t *testing.T) {
+	t.Parallel()
 	p := spawn(t, "-loops", "1")
 	value := strings.Repeat("v", 8<<20)
 	c, other := talkTo(t, p.addr), talkTo(t, p.addr)
@@ -319,13 +321,14 @@ func TestLoopFails(t *testing.T) {
 
 // Many clients of all kinds at once, with a loop and without: each has its own answers, in order.
 func TestLoopUnderLoad(t *testing.T) {
+	t.Parallel()
 	for _, loops := range []string{"0", "1", "3"} {
 		s := start(t, "-loops", loops)
 		var all sync.WaitGroup
 		for i := range 30 {
 			c := talkTo(t, s.addr)
 			all.Go(func() {
-				for round := range 30 {
+				for round := range testsize.Pick(10, 12, 30) {
 					key, value := fmt.Sprint("k", i), strings.Repeat(fmt.Sprint(round), 1+(i*round*97)%30000)
 					var b []byte
 					for range 1 + round%5 {

@@ -95,6 +95,7 @@ func TestWatchedKeys(t *testing.T) {
 
 // Nobody sees a part of a transaction, and none loses the write of another or of a program.
 func TestTransactionsAreIsolated(t *testing.T) {
+	t.Parallel()
 	const rounds = 200
 	for _, args := range [][]string{nil, {"-dir", t.TempDir()}} {
 		s := opened(t, args...)
@@ -247,6 +248,7 @@ func TestTransactionAtAReplica(t *testing.T) {
 
 // What is too much, or cannot be isolated, is refused, and nothing of it happens.
 func TestRefusedTransactions(t *testing.T) {
+	t.Parallel()
 	d := newDialog(t, opened(t, "-maxmemory", "16000000"))
 	many := func(n int, format string) string {
 		var b strings.Builder

@@ -28,15 +28,19 @@ func TestBenchmark(t *testing.T) {
 	single := testsize.Pick("2000", "4000", "20000")
 	piped := testsize.Pick("5000", "10000", "50000")
 	one := spawn(t)
-	benchmark(t, one.addr, "-t", "ping,set,get,incr,mset", "-n", single, "-r", "1000", "-d", "100", "-c", "50")
-	benchmark(t, one.addr, "-t", "ping,set,get,incr,mset", "-n", piped, "-r", "1000", "-d", "100", "-c", "50", "-P", "16")
+	benchmark(t, one.addr, "-t", "ping,set,get,incr,mset", "-n", single, "-r", "1000",
+		"-d", "100", "-c", "50")
+	benchmark(t, one.addr, "-t", "ping,set,get,incr,mset", "-n", piped, "-r", "1000",
+		"-d", "100", "-c", "50", "-P", "16")
 	n1 := spawn(t, "-id", "n1", "-bootstrap")
 	n2 := spawn(t, "-id", "n2", "-join", n1.peer)
 	expect(t, n1.addr, okReply, "cluster", "addslotsrange", "0", "8191")
 	expect(t, n2.addr, okReply, "cluster", "addslotsrange", "8192", "16383")
 	addressesKnown(t, n1, n2)
-	benchmark(t, n1.addr, "-t", "set,get,incr", "-n", single, "-r", "1000", "-c", "20", "--cluster")
-	benchmark(t, n1.addr, "-t", "set,get,incr", "-n", piped, "-r", "1000", "-c", "20", "-P", "16", "--cluster")
+	benchmark(t, n1.addr, "-t", "set,get,incr", "-n", single, "-r", "1000",
+		"-c", "20", "--cluster")
+	benchmark(t, n1.addr, "-t", "set,get,incr", "-n", piped, "-r", "1000",
+		"-c", "20", "-P", "16", "--cluster")
 }
 
 // addressesKnown waits until each server knows where the clients of all connect.
