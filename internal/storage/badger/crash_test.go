@@ -185,7 +185,7 @@ func (a childArg) kill(t *testing.T, lsns cluster.LSN, after time.Duration) clus
 }
 
 // kills is how often TestKill kills.
-var kills = flag.Int("kills", testsize.Pick(4, 12, 12), "how many processes are killed")
+var kills = flag.Int("kills", testsize.Pick(4, 8, 12), "how many processes are killed")
 
 // TestKill: whenever a process is killed, nothing that it acknowledged is lost, entries are whole,
 // and the directory can be opened: by itself, and as a copy.

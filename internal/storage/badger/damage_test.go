@@ -306,7 +306,8 @@ func TestUnwritableDirectory(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EROFS, syscall.ENOSPC, syscall.EACCES} {
 		o := Options{Dir: t.TempDir(), MinFree: -1}
 		o.Hooks.OpenErr = func() error { return &fs.PathError{Op: "mkdir", Path: o.Dir, Err: errno} }
-		if _, err := openCheap(t.Context(), o); !errors.Is(err, storage.ErrDisk) || !errors.Is(err, errno) {
+		_, err := openCheap(t.Context(), o)
+		if !errors.Is(err, storage.ErrDisk) || !errors.Is(err, errno) {
 			t.Errorf("%v: %v", errno, err)
 		}
 	}

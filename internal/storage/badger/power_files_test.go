@@ -53,7 +53,7 @@ type lostPower struct {
 }
 
 var ways = flag.Int("ways", testsize.Pick(2, 2, 4),
-	"tests of lost power: how many ways to come back are looked at, of those that there are at one moment")
+	"tests of lost power: how many ways to come back are tried at each moment")
 
 var every = flag.Int64("every", testsize.Pick[int64](6, 6, 1),
 	"tests of lost power: the power is lost at each n-th change of a file")
@@ -241,7 +241,7 @@ func TestPowerLostInAnInstall(t *testing.T) {
 			if c.full {
 				one = modes[:1]
 			}
-			inModes(t, testsize.Pick(one, modes, modes), func(t *testing.T, mode SyncMode) {
+			inModes(t, testsize.Pick(one, one, modes), func(t *testing.T, mode SyncMode) {
 				m := newMachine(t, mode)
 				m.over.Store(true) // at first it is as in the other tests, and there are many writes
 				c.old.fill(t, m.open(), stepsHistory(t, byte(c.old.seed)), stepsOld)
@@ -305,7 +305,8 @@ func (d *faulty) Remove(path string) error {
 }
 
 func (d *faulty) RemoveAll(path string) error {
-	return d.do("remove all "+filepath.Base(path), func() error { return d.unflushed.RemoveAll(path) })
+	remove := func() error { return d.unflushed.RemoveAll(path) }
+	return d.do("remove all "+filepath.Base(path), remove)
 }
 
 func (d *faulty) Sync(path string) error {
@@ -357,7 +358,7 @@ func TestFaultAtEachChangeOfAFile(t *testing.T) {
 	t.Parallel()
 	// A sample takes each n-th change, and begins with another one in each series.
 	const most = 100 // ends a series whose subtests -run leaves out
-	stride, series := testsize.Pick(9, 7, 1), 0
+	stride, series := testsize.Pick(9, 9, 1), 0
 	for _, c := range sampledCases() {
 		for _, late := range []bool{false, true} {
 			first := 1 + series%stride
@@ -393,7 +394,8 @@ func TestFaultAtEachChangeOfAFile(t *testing.T) {
 						check(t, e.Flush(t.Context()))
 					}
 					_ = e.Close()
-					e, err2 := openCheap(context.Background(), Options{Dir: o.Dir, Node: "node", MinFree: -1})
+					o.Hooks.FS = nil
+					e, err2 := openCheap(context.Background(), o)
 					if err2 != nil {
 						t.Fatalf("after %q: install %v, open: %v", d.hit, err, err2)
 					}

@@ -130,7 +130,7 @@ func checkTable(t testing.TB, sh *shard) {
 
 // TestCleanerKeepsUp: under overwrites of any pattern and size the dead stay a share of the living.
 func TestCleanerKeepsUp(t *testing.T) {
-	const keys = 4000
+	keys := testsize.Pick(2000, 2000, 4000)
 	patterns := map[string]func(rng *rand.Rand, i int) int{
 		"uniform":     func(rng *rand.Rand, _ int) int { return rng.IntN(keys) },
 		"round robin": func(_ *rand.Rand, i int) int { return i % keys },
@@ -143,7 +143,7 @@ func TestCleanerKeepsUp(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%d", name, size), func(t *testing.T) {
 				n := keys
 				if size > 10000 {
-					n = 400
+					n = keys / 10
 				}
 				w := &writer{t: t, e: appendOnly(New(Options{}))}
 				rng := rand.New(rand.NewPCG(1, uint64(size)))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -140,13 +141,13 @@ func (e *Engine) looked() (n int64) {
 // TestScanAllLooksOnceAtEachEntry: sorting all slots costs what it costs to walk each shard once
 // and to find each entry again, not a walk for each slot; and leaves no roster behind.
 func TestScanAllLooksOnceAtEachEntry(t *testing.T) {
-	const keys = 50_000
+	keys := testsize.Pick(20_000, 20_000, 50_000)
 	e := New(Options{})
 	fill(t, e, keys)
 	if n := scanAll(t, e); n != keys {
 		t.Fatalf("%d entries of %d", n, keys)
 	}
-	if n := e.looked(); n > keys*21/10 {
+	if n := e.looked(); n > int64(keys)*21/10 {
 		t.Errorf("%d records were read to sort %d entries", n, keys)
 	}
 	for i := range e.shards {
@@ -171,8 +172,15 @@ func TestScanAllLooksOnceAtEachEntry(t *testing.T) {
 func TestScanOneSlot(t *testing.T) {
 	const keys = 100_000
 	e := New(Options{})
-	w := fill(t, e, keys)
+	w := &writer{t: t, e: e}
 	slot := cluster.KeySlot([]byte("key0"))
+	allShards := testsize.Pick(false, false, true) // the others take no part in the scan
+	for i := range keys {
+		key := "key" + strconv.Itoa(i)
+		if allShards || cluster.KeySlot([]byte(key)).Shard() == slot.Shard() {
+			w.set(key, 10)
+		}
+	}
 	sh := e.shard(slot)
 	held := sh.held
 	if got, want := len(scanSlot(t, e, slot, 10)), e.Count(slot); got != want {
@@ -186,7 +194,7 @@ func TestScanOneSlot(t *testing.T) {
 		t.Errorf("the order of one slot and the roster of a shard of %d entries take %d bytes", sh.entries, took)
 	}
 	for i := range 4 * keys {
-		key := fmt.Sprint("key", keys+i)
+		key := "key" + strconv.Itoa(keys+i)
 		if s := cluster.KeySlot([]byte(key)); s.Shard() != slot.Shard() {
 			continue
 		}

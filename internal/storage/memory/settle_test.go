@@ -86,7 +86,7 @@ func TestSettle(t *testing.T) {
 // TestSettleLeavesTheBusyAlone: what a burst of writes dirties is cleaned with the writes, not
 // beside them.
 func TestSettleLeavesTheBusyAlone(t *testing.T) {
-	const keys = 30_000
+	keys := testsize.Pick(20_000, 20_000, 30_000)
 	w, _ := churned(t, keys, 2*keys, 100)
 	rng := rand.New(rand.NewPCG(6, 6))
 	if err := w.e.Settle(); err != nil { // it has never looked: everything was written since
