@@ -36,6 +36,7 @@ func openHost(
 		Dir:       filepath.Join(dir, "raft"),
 		Transport: t,
 		Peers:     peers,
+		Returning: true, // found a cluster only together with all peers
 	})
 	if err != nil {
 		return nil, nil, err

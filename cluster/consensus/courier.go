@@ -25,9 +25,9 @@ import (
 // that term. It is then a candidate that has a leader. If that leader dies meanwhile, the candidate
 // never forgets it, and refuses its vote to everybody else. So courier makes it a follower again.
 //
-// And a voter keeps its undecided entries when it installs a snapshot. If they reach the end of the
-// snapshot, it refuses what follows, and gets the same snapshot again (hashicorp/raft, issue 697).
-// So courier has the leader take a new snapshot, until one ends after those entries.
+// And a voter whose undecided entries reach the end of a snapshot gets that snapshot again and
+// again. snapshotEnd stops that, but only when an entry follows, and not on earlier releases. So
+// courier has the leader add an entry and take a new snapshot.
 type courier struct {
 	raft.Transport // without Close, because the connections outlast takeSeat
 	c              *Coordinator

@@ -91,37 +91,62 @@ func TestEntriesAfterASnapshotComeTwice(t *testing.T) {
 
 // A deposed leader has undecided entries beyond the end of its successor's snapshot.
 func TestUndecidedEntriesReachTheEndOfASnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
-			readmit(o)
-			o.Timing.Snapshot = 10
+	for name, meanwhile := range map[string]func(g *group, leader, third string){
+		"entries follow": func(*group, string, string) {},
+		// Nothing is decided without the voter, so no snapshot can end later.
+		"the third voter is down": func(g *group, _, third string) { g.kill(third) },
+		"no entry follows": func(g *group, leader, _ string) {
+			must(g.t, consensus.TakeSnapshot(g.members[leader]))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, old := withLongUndecidedLog(t)
+				leader := g.leaderOf(t)
+				decide(t, g.members[leader], announce("z"))
+				for _, p := range g.peers {
+					if p.ID != old && p.ID != leader {
+						meanwhile(g, leader, p.ID)
+					}
+				}
+				back := g.open(old)
+				g.until(10*time.Second, "it has the leader's log", func() bool {
+					return consensus.Decided(back).Nodes["z"].ID != "" &&
+						back.Status().Last == g.members[leader].Status().Last
+				})
+				decide(t, back, announce("y"))
+			})
 		})
-		g.all()
-		g.allVote(10 * time.Second)
-		old := g.leaderOf(t)
-		g.network.Isolate(cluster.NodeID(old))
-		consensus.AppendBarriers(g.members[old], 25)
-		time.Sleep(time.Second)
-		g.kill(old)
-		g.network.Heal()
-		leader := g.members[g.leaderOf(t)]
-		largeView(t, leader, 20)
-		time.Sleep(time.Second)
-		for id, c := range g.members {
-			must(t, consensus.TakeSnapshot(c))
-			// Without a delay, virtual time would stand still while the snapshot is sent for ever.
-			g.network.Delay(cluster.NodeID(old), cluster.NodeID(id), 5*time.Millisecond)
-		}
-		for _, p := range g.peers { // the leader still holds a request with the dropped entries
-			if p.ID != old {
-				g.kill(p.ID)
-				leader = g.open(p.ID)
-			}
-		}
-		decide(t, leader, announce("z"))
-		back := g.open(old)
-		g.until(10*time.Second, "it has the log", func() bool {
-			return consensus.Decided(back).Nodes["z"].ID != ""
-		})
+	}
+}
+
+// withLongUndecidedLog returns a group whose former leader is down. That one's undecided entries
+// end a little after the snapshots of the others, so that no compaction drops them.
+func withLongUndecidedLog(t *testing.T) (g *group, old string) {
+	g = newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
+		readmit(o)
+		o.Timing.Snapshot = 10
 	})
+	g.all()
+	g.allVote(10 * time.Second)
+	old = g.leaderOf(t)
+	g.network.Isolate(cluster.NodeID(old))
+	consensus.AppendBarriers(g.members[old], 27)
+	time.Sleep(time.Second)
+	g.kill(old)
+	g.network.Heal()
+	largeView(t, g.members[g.leaderOf(t)], 20)
+	time.Sleep(time.Second)
+	for id, c := range g.members {
+		must(t, consensus.TakeSnapshot(c))
+		// Without a delay, virtual time would stand still while the snapshot is sent for ever.
+		g.network.Delay(cluster.NodeID(old), cluster.NodeID(id), 5*time.Millisecond)
+	}
+	for _, p := range g.peers { // the leader still holds a request with the dropped entries
+		if p.ID != old {
+			g.kill(p.ID)
+			g.open(p.ID)
+		}
+	}
+	return g, old
 }

@@ -191,6 +191,9 @@ func (c *Coordinator) Explain() error {
 		}
 	}
 	var gone []string
+	if doubt := c.doubt(); doubt != "" {
+		gone = append(gone, doubt)
+	}
 	hopeless := 0
 	c.missing.mu.Lock()
 	defer c.missing.mu.Unlock()

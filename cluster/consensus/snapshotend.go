@@ -10,7 +10,8 @@ import (
 //
 // A leader's request names the entry that its own entries follow. Raft finds the end of a snapshot
 // only while nothing follows it. So if the leader sends the first entries after a snapshot twice,
-// the voter refuses them, gets the same snapshot again, and refuses them again, without end.
+// the voter refuses them, gets the same snapshot again, and refuses them again, without end. The
+// same happens if the voter has kept an undecided entry at that index (hashicorp/raft, issue 697).
 type snapshotEnd struct {
 	log         raft.LogStore
 	index, term uint64
@@ -28,9 +29,20 @@ func (e *snapshotEnd) amend(request any, r *raft.Raft) {
 			len(req.Entries) == 0 || r == nil || r.AppliedIndex() < e.index {
 			return
 		}
-		// If the log has an entry there, it may be an undecided one, and Raft has to compare it.
-		if errors.Is(e.log.GetLog(e.index, new(raft.Log)), raft.ErrLogNotFound) {
+		if e.clear() {
 			req.PrevLogEntry, req.PrevLogTerm = 0, 0
 		}
 	}
+}
+
+// clear reports whether the log has no entry at the end of the snapshot. It drops an entry of
+// another term, with all before it, because as a leader this voter would pass them on. Raft
+// replaces the entries after it: none of them can match the leader's.
+func (e *snapshotEnd) clear() bool {
+	var kept raft.Log
+	if err := e.log.GetLog(e.index, &kept); err != nil {
+		return errors.Is(err, raft.ErrLogNotFound)
+	}
+	first, err := e.log.FirstIndex()
+	return err == nil && kept.Term != e.term && e.log.DeleteRange(first, e.index) == nil
 }

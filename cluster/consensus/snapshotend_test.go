@@ -34,10 +34,15 @@ func TestOnlyTheEndOfAnAppliedSnapshotGoesUnchecked(t *testing.T) {
 			"another term":        {applied, applied, 6, 1, 1, false},
 			"not applied":         {ahead, ahead, 7, 1, 1, false},
 			"an entry to compare": {applied, applied, 7, applied, 1, false},
+			"an undecided entry":  {applied, applied, 7, applied, 1, true},
 			"no entries":          {applied, applied, 7, 1, 0, false},
 		} {
 			e := snapshotEnd{log: raft.NewInmemStore()}
-			if err := e.log.StoreLog(&raft.Log{Index: x.stored}); err != nil {
+			stored := &raft.Log{Index: x.stored, Term: 7}
+			if name == "an undecided entry" {
+				stored.Term = 5
+			}
+			if err := e.log.StoreLog(stored); err != nil {
 				t.Fatal(err)
 			}
 			e.amend(&raft.InstallSnapshotRequest{LastLogIndex: x.snapshot, LastLogTerm: 7}, nil)
@@ -45,6 +50,9 @@ func TestOnlyTheEndOfAnAppliedSnapshotGoesUnchecked(t *testing.T) {
 				Entries: make([]*raft.Log, x.entries)}
 			if e.amend(req, c.raft()); (req.PrevLogEntry == 0) != x.unchecked {
 				t.Errorf("%s: the request follows entry %d", name, req.PrevLogEntry)
+			}
+			if kept := e.log.GetLog(x.stored, new(raft.Log)) == nil; kept != (stored.Term == 7) {
+				t.Errorf("%s: the stored entry is kept: %v", name, kept)
 			}
 		}
 	})

@@ -75,6 +75,20 @@ func (c *Coordinator) knowsDiskIn(g cluster.ID) bool {
 	return false
 }
 
+// doubt explains why this founder stays away from a cluster that it sees, or returns "".
+func (c *Coordinator) doubt() string {
+	if !c.founding() {
+		return ""
+	}
+	for p, v := range c.visits.latest() {
+		if v.err == nil && !v.generation.IsZero() && !c.knowsDiskIn(v.generation) {
+			return fmt.Sprintf("voter %q cannot tell whether %q belongs to its own cluster "+
+				"(start a voter with which it founded, or replace it)", c.opts.ID, p.ID)
+		}
+	}
+	return ""
+}
+
 // leftOut reports whether this founder has heard nothing for a while from a cluster that exists. It
 // then comes in as an empty disk does.
 func (c *Coordinator) leftOut() bool {

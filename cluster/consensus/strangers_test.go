@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -267,5 +268,27 @@ func TestEmptiedFounderIsAddedAfterRecover(t *testing.T) {
 		must(t, v2.AddVoter(within(t, time.Minute), g.peers[0]))
 		decide(t, v1, announce("c"))
 		same(t, 3, v1, v2)
+	})
+}
+
+// A founder dies before it learns the generation. When it returns, only a voter with which it
+// founded can tell it that the others are of its own cluster.
+func TestFounderSaysWhyItWaitsForItsCompanion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3, t.TempDir(), nil)
+		must(t, consensus.Founded(g.dir, "v3", g.peers))
+		g.open("v1")
+		decide(t, g.open("v2"), announce("a"))
+		must(t, consensus.FoundedWith(filepath.Join(g.dir, "v3"), "v3", g.members["v1"]))
+		g.kill("v1")
+		v3 := g.open("v3")
+		time.Sleep(5 * time.Second)
+		if err := v3.Explain(); !strings.Contains(fmt.Sprint(err), `cannot tell whether "v2"`) {
+			t.Errorf("it explains: %v", err)
+		}
+		g.open("v1")
+		g.until(10*time.Second, "it has the log", func() bool {
+			return consensus.Decided(v3).Nodes["a"].ID != ""
+		})
 	})
 }
