@@ -66,8 +66,11 @@ func names(dir string) (all []string, err error) {
 	return all, err
 }
 
+// block is how much is copied at a time, and the smallest hole.
+const block = 64 << 10
+
 func copyDir(from, to string) error {
-	buf, zero := make([]byte, 1<<20), make([]byte, 1<<20)
+	buf, zero := make([]byte, block), make([]byte, block)
 	return walk(from, func(rel string, d fs.DirEntry) error {
 		if d.IsDir() {
 			return os.MkdirAll(filepath.Join(to, rel), 0o700)
@@ -81,7 +84,9 @@ func copyDir(from, to string) error {
 }
 
 // File copies one file, in the same way.
-func File(from, to string) error { return copyFile(from, to, make([]byte, 1<<20), make([]byte, 1<<20)) }
+func File(from, to string) error {
+	return copyFile(from, to, make([]byte, block), make([]byte, block))
+}
 
 func copyFile(from, to string, buf, zero []byte) (err error) {
 	src, err := os.Open(from)
