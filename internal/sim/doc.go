@@ -1,7 +1,7 @@
 // Package sim runs whole clusters in virtual time and disturbs them, a seed a run.
 //
 // A run is three nodes as they are (package kv, its engines, its coordinators) on an in-process
-// network, in a bubble of testing/synctest: seconds of their life take tenths of a second. From
+// network, in a bubble of testing/synctest: nine seconds of their life take a fraction of one. From
 // the seed comes a plan: whether voters on Raft decide the views or one coordinator in the process,
 // whether the nodes keep their data on disk, how long leases are and how small the log, how far
 // clocks run apart; and a list of faults.
