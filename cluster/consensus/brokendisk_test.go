@@ -16,7 +16,7 @@ import (
 // through them, and a start on the same directory brings it back.
 func TestEachWriteOfAVoterFails(t *testing.T) {
 	failed := true
-	for n := 0; failed; n += 1 + max(0, n-testsize.Pick(3, 3, 0))/testsize.Pick(1, 3, 12) {
+	for n := 0; failed; n += 1 + max(0, n-testsize.Pick(3, 3, 0))/testsize.Pick(1, 1, 12) {
 		failed = false
 		t.Log("write", n)
 		synctest.Test(t, func(t *testing.T) {

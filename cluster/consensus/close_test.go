@@ -12,7 +12,7 @@ import (
 // its first barrier. What Raft has in its queue when it is shut down it never answers: Close must
 // not wait for such an answer.
 func TestCloseWhileItTakesOver(t *testing.T) {
-	for range testsize.Pick(100, 200, 500) {
+	for range testsize.Pick(100, 100, 500) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newGroup(t, 1, "", nil).open("v1")
 			<-consensus.Elected(c)

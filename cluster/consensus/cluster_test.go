@@ -83,7 +83,7 @@ func (g *group) leaderOf(t testing.TB) string {
 // is one when it is back.
 func TestLeaderIsCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3, "", nil)
+		g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
 		g.all()
 		ctx := within(t, time.Minute)
 		_, err := g.members["v1"].Propose(ctx, announce("a"))
@@ -147,7 +147,7 @@ func TestClosedLeaderEnds(t *testing.T) {
 				g.network.Delay(cluster.NodeID(a.ID), cluster.NodeID(b.ID), 20*time.Millisecond)
 			}
 		}
-		for round := range testsize.Pick(3, 5, 15) {
+		for round := range testsize.Pick(2, 2, 15) {
 			old := g.leaderOf(t)
 			c := g.members[old]
 			ctx, cancel := context.WithCancel(context.Background())

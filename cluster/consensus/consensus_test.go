@@ -104,7 +104,7 @@ func TestSuite(t *testing.T) {
 			clustertest.Run(t, clustertest.Factory{Virtual: true, Open: func(t testing.TB, o cluster.Options) cluster.Coordinator {
 				g := newGroup(t, tc.voters, "", func(c *consensus.Options) {
 					c.Cluster, c.ManualFailover = o, !o.AutoFailover
-					c.Timing.Heartbeat *= testsize.Pick[time.Duration](4, 4, 1) // fewer messages
+					c.Timing.Heartbeat *= testsize.Pick[time.Duration](10, 10, 1) // fewer messages
 				})
 				g.all()
 				if g.members[tc.use] == nil {

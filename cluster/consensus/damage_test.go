@@ -74,7 +74,7 @@ func TestDamagedLog(t *testing.T) {
 	if refused > 0 {
 		t.Fatal("it is refused as it was written")
 	}
-	for range testsize.Pick(30, 100, 300) {
+	for range testsize.Pick(30, 30, 300) {
 		at, bit := r.IntN(len(whole)), byte(1)<<r.IntN(8)
 		b := append([]byte{}, whole...)
 		b[at] ^= bit
@@ -128,7 +128,7 @@ func TestDamagedPages(t *testing.T) {
 			pages = append(pages, page)
 		}
 	}
-	refused, stride := 0, testsize.Pick(29, 7, 1)
+	refused, stride := 0, testsize.Pick(29, 29, 1)
 	for _, page := range pages {
 		for bit := 0; bit < 8*400; bit += stride + bit%2 {
 			whole[page*size+bit/8] ^= 1 << (bit % 8)

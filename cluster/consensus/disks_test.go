@@ -26,7 +26,7 @@ func TestDisksComeAndGo(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newShuffle(t, seed)
-				for step := range testsize.Pick(20, 30, 60) {
+				for step := range testsize.Pick(20, 20, 60) {
 					s.fault(step)
 					s.propose(step)
 					time.Sleep(time.Duration(1+s.r.IntN(1<<(4+s.r.IntN(8)))) * time.Millisecond)

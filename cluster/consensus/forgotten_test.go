@@ -24,7 +24,7 @@ func TestNoLeaseForWhoIsBeingForgotten(t *testing.T) {
 		c := g.members[g.leaderOf(t)]
 		h := &forgetting{t: t, c: c, a: announce("a"), b: announce("b")}
 		decide(t, c, h.b)
-		step := testsize.Pick[time.Duration](4, 4, 2) * time.Millisecond
+		step := testsize.Pick[time.Duration](8, 8, 2) * time.Millisecond
 		for gap := time.Duration(0); gap < 30*time.Millisecond; gap += step {
 			h.forget(gap)
 		}

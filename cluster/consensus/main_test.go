@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	// Voters in a bubble mostly wake each other, which costs more across processors. -cpu
 	// overrides this.
-	runtime.GOMAXPROCS(testsize.Pick(1, 0, 0))
+	runtime.GOMAXPROCS(testsize.Pick(1, 1, 0))
 	os.Exit(m.Run())
 }
 

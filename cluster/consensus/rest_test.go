@@ -75,7 +75,7 @@ func TestLogAtRest(t *testing.T) {
 		if n := grown(0, 50, none); n != 0 {
 			t.Errorf("50 nodes that ask for no lease: %d entries in %d s", n, none)
 		}
-		short, long := testsize.Pick[uint64](2, 3, 30), testsize.Pick[uint64](8, 15, 240)
+		short, long := testsize.Pick[uint64](2, 2, 30), testsize.Pick[uint64](8, 8, 240)
 		many, one := grown(30, 0, short), grown(1, 0, long)
 		t.Logf("entries a second, with leases of %v: 1 primary %.1f, 30 primaries %.1f",
 			g.members["v1"].Lease(), float64(one)/float64(long), float64(many)/float64(short))

@@ -13,8 +13,8 @@ import (
 
 // Generations keep two clusters apart, but a founder has none until its first leader has drawn one.
 // If two emptied hosts found a cluster, and the survivor of the old one returns in that moment,
-// Raft would take all three for one cluster and mix their logs. So both ends check the other's disk.
-// A founder without a generation talks only to disks that it came to know while they had none
+// Raft would take all three for one cluster and mix their logs. So each end checks the other's
+// disk. A founder without a generation talks only to disks that it came to know while they had none
 // either, and to the generation of such a disk. A voter with a generation refuses a peer without
 // one if it knows that node by another disk.
 

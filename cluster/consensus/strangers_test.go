@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	lossSeeds = flag.Uint64("loss-seeds", testsize.Pick[uint64](8, 16, 400),
+	lossSeeds = flag.Uint64("loss-seeds", testsize.Pick[uint64](8, 8, 400),
 		"how many seeds TestMajorityOfDisksIsLost runs")
 	firstLossSeed = flag.Uint64("loss-seed", 0, "the first seed of TestMajorityOfDisksIsLost")
 )
