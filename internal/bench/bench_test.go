@@ -1,22 +1,39 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"flag"
+	"math/rand/v2"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // smokeScale is so small that only what cannot be left out takes time.
 const smokeScale = 0.0005
 
-// TestEveryLane runs each lane that is on this machine, in short mode the first of each work. What
-// it measures there says nothing, but that it can be measured.
+var laneSeed = flag.Uint64("seed", 0, "of the lanes that TestEveryLane draws (0: from the clock)")
+
+// TestEveryLane runs each lane that is on this machine. The smaller sizes draw one lane of each
+// work, and short mode takes the first. What it measures says only that a lane can be measured.
 func TestEveryLane(t *testing.T) {
+	seed := cmp.Or(*laneSeed, uint64(time.Now().UnixNano()))
+	t.Logf("seed %d", seed)
+	rnd, all := rand.New(rand.NewPCG(seed, 0)), testsize.Pick(false, false, true)
 	seen, elected := map[string]bool{}, false
 	for _, w := range works() {
+		drawn := 0
+		if !testing.Short() {
+			drawn = rnd.IntN(len(w.lanes))
+		}
+		if isRaft(w.lanes[drawn]) { // its elections take seconds, so only the long size waits
+			drawn = 0
+		}
 		for i := range w.lanes {
 			l := &w.lanes[i]
 			name := w.name + "/" + l.name
@@ -24,8 +41,9 @@ func TestEveryLane(t *testing.T) {
 				t.Errorf("two lanes are named %s", name)
 			}
 			seen[name] = true
-			raft := strings.HasPrefix(l.name, "raft")
-			if i > 0 && testing.Short() || raft && elected { // an election takes seconds, and is the same in all lanes
+			raft := isRaft(*l)
+			wanted := i == drawn || all && !testing.Short()
+			if !wanted || raft && elected { // an election takes seconds, the same in all lanes
 				continue
 			}
 			elected = elected || raft
@@ -33,6 +51,8 @@ func TestEveryLane(t *testing.T) {
 		}
 	}
 }
+
+func isRaft(l lane) bool { return strings.HasPrefix(l.name, "raft") }
 
 // smoke runs a lane in this process, and checks that it measures what targets need, and leaves
 // nothing running.

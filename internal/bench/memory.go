@@ -134,15 +134,15 @@ func memoryKV(ctx context.Context, e *env, choose chooser, size int) (figures, e
 	if err := cleaning(f, filled, s); err != nil {
 		return nil, err
 	}
-	return f, rested(ctx, n, before, keys, f)
+	return f, rested(ctx, e, n, before, keys, f)
 }
 
 // rested tells what is held when nobody has written for a while, and what the node has done
 // meanwhile.
-func rested(ctx context.Context, n *kv.Node, before held, keys int, f figures) error {
+func rested(ctx context.Context, e *env, n *kv.Node, before held, keys int, f figures) error {
 	moved, cpu := n.Status().Moved, cpuSeconds()
 	select {
-	case <-time.After(memoryRest):
+	case <-time.After(scaled(e, memoryRest)):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
