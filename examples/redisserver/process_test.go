@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/examples/internal/testport"
+	"github.com/hessonite/kv/internal/testport"
 )
 
 // argsEnv makes a process of this test binary a server: it holds its arguments.

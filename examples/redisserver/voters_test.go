@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hessonite/kv/examples/internal/testport"
+	"github.com/hessonite/kv/internal/testport"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/examples/internal/testport"
+	"github.com/hessonite/kv/internal/testport"
 	"github.com/hessonite/kv/kvhttp"
 )
 
