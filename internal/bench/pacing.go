@@ -18,6 +18,7 @@ type pacing struct {
 	late  [][]lateness // of each writer
 	probe []lateness
 	done  atomic.Bool
+	end   time.Duration // when play returned; set before done
 }
 
 // lateness is how much later than due something was done. Times count from the begin.
@@ -53,6 +54,7 @@ func (p *pacing) run(ctx context.Context, play func(ctx context.Context, began t
 	}
 	guard("probe", func(timer *pacer) error { return p.look(timer, began) })
 	err := play(ctx, began)
+	p.end = time.Since(began)
 	p.done.Store(true)
 	all.Wait()
 	if cause := context.Cause(ctx); cause != nil {
@@ -62,12 +64,16 @@ func (p *pacing) run(ctx context.Context, play func(ctx context.Context, began t
 }
 
 // write does the operations of one writer. One that was due while another ran is done as soon as
-// that has ended.
+// that has ended. A writer that has fallen behind completes its backlog, or the latest writes would
+// not be counted.
 func (p *pacing) write(h *hand, timer *pacer, began time.Time) error {
 	late := make([]lateness, 0, 1<<18) // so much that it rarely has to be moved while latencies are measured
 	offset := p.every * time.Duration(h.worker) / time.Duration(p.writers)
-	for i := 0; !p.done.Load(); i++ {
+	for i := 0; ; i++ {
 		due := offset + p.every*time.Duration(i)
+		if p.done.Load() && due > p.end {
+			break
+		}
 		if err := timer.sleep(due - time.Since(began)); err != nil {
 			return err
 		}
