@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/testcluster"
-	"github.com/hessonite/kv/internal/testdir"
+	"github.com/hessonite/kv/internal/testsetup"
 )
 
 // TestMain lets a process of this test binary be one of the hosts of Example_threeNodesTCP.
@@ -14,7 +14,7 @@ func TestMain(m *testing.M) {
 		runHost(arg)
 		return
 	}
-	testdir.InMemory()
+	testsetup.ManyStores()
 	os.Exit(m.Run())
 }
 

@@ -3,10 +3,10 @@ package kvhost
 import (
 	"testing"
 
-	"github.com/hessonite/kv/internal/testdir"
+	"github.com/hessonite/kv/internal/testsetup"
 )
 
 func TestMain(m *testing.M) {
-	testdir.InMemory()
+	testsetup.ManyStores()
 	m.Run()
 }

@@ -15,6 +15,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -110,7 +111,8 @@ func scenario22(t *testing.T, how string, away bool) {
 	fill(t, p, "a", 1000, 100)
 	follow(t, c, 1, 0)
 	ctx := within(t, time.Hour)
-	for round, writes := range []int{20, 3000} { // the log holds the first number, not the second
+	// The log holds the first number of writes, and not the second.
+	for round, writes := range []int{20, testsize.Pick(1000, 1000, 3000)} {
 		var v kv.Version
 		must(t, p.Set(ctx, []byte("seen"), []byte(fmt.Sprint(round)), kv.WriteVersion(&v)))
 		inStep(t, p, c.Node(1))

@@ -17,7 +17,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/dircopy"
-	"github.com/hessonite/kv/internal/testdir"
+	"github.com/hessonite/kv/internal/testsetup"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 		killChild(arg)
 		return
 	}
-	testdir.InMemory()
+	testsetup.ManyStores()
 	os.Exit(m.Run())
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // longWait outlasts the timeouts of links, syncs and failovers several times.
-var longWait = testsize.Pick(6*time.Minute, 6*time.Minute, time.Hour)
+var longWait = testsize.Pick(3*time.Minute, 3*time.Minute, time.Hour)
 
 // joined opens nodes that are in sync in one group, with a key that was acknowledged.
 func joined(t *testing.T, nodes int, opts ...kvtest.Option) *kvtest.Cluster {

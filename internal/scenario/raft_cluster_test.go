@@ -59,6 +59,7 @@ func (c *raftCluster) open(i int) {
 	no := kv.Options{ID: id, Transport: c.ends[i]}
 	if c.logger != nil {
 		co.Logger, no.Logger = c.logger(i), c.logger(i)
+		co.Returning = true // as in the guide; otherwise the first start logs a warning
 	}
 	if c.dir != "" {
 		co.Dir, no.Dir = filepath.Join(c.dir, id, "raft"), filepath.Join(c.dir, id, "data")

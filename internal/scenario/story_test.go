@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testcluster"
@@ -51,17 +53,25 @@ type stage struct {
 // TestReplicaLeavesRecoveryWhenPrimaryDies: the primary dies at each step of an attach. Every time
 // the node leaves recovery, and can then be given slots, written and read.
 func TestReplicaLeavesRecoveryWhenPrimaryDies(t *testing.T) {
-	for _, s := range storySteps {
-		for _, way := range []string{"closes", "goes silent"} {
-			t.Run(fmt.Sprintf("TCP/%s/%s", s.name, way), func(t *testing.T) {
-				t.Parallel()
-				storyOverTCP(t, s.step, s.nth, way == "goes silent")
-			})
-			t.Run(fmt.Sprintf("in process/%s/%s", s.name, way), func(t *testing.T) {
-				bubble(t, func(t *testing.T) { storyInProcess(t, s.step, s.nth, way == "goes silent") })
-			})
+	each := func(kind string, atOnce int, story func(*testing.T, string, int, bool)) {
+		var runs errgroup.Group
+		runs.SetLimit(atOnce)
+		for _, s := range storySteps {
+			for _, way := range []string{"closes", "goes silent"} {
+				runs.Go(func() error {
+					t.Run(fmt.Sprintf("%s/%s/%s", kind, s.name, way), func(t *testing.T) {
+						story(t, s.step, s.nth, way == "goes silent")
+					})
+					return nil
+				})
+			}
 		}
+		_ = runs.Wait()
 	}
+	each("in process", 1, func(t *testing.T, step string, nth int, silent bool) {
+		bubble(t, func(t *testing.T) { storyInProcess(t, step, nth, silent) })
+	})
+	each("TCP", 12, storyOverTCP) // these mostly wait for deadlines, in real time
 }
 
 // trigger stops the replica when it reaches a step for the nth time since the trigger was armed.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testdir"
+	"github.com/hessonite/kv/internal/testsetup"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -132,7 +132,7 @@ func (t *totals) unreached() (moves, rests []string) {
 
 // TestMain says at the end what all runs did.
 func TestMain(m *testing.M) {
-	testdir.InMemory()
+	testsetup.ManyStores()
 	code := m.Run()
 	if total.seeds > 1 {
 		fmt.Println(&total)

@@ -1,4 +1,4 @@
-package testdir
+package testsetup
 
 import (
 	"os"
@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// InMemory makes t.TempDir use /dev/shm, also in child processes. TestMain calls it.
+// keepFilesInMemory makes t.TempDir use /dev/shm, also in child processes.
 //
 // It does nothing if TMPDIR is set, or if /dev/shm is small, as it is in most containers.
-func InMemory() {
+func keepFilesInMemory() {
 	const dir, enough = "/dev/shm", 4 << 30
 	var fs unix.Statfs_t
 	if os.Getenv("TMPDIR") != "" || unix.Statfs(dir, &fs) != nil {

@@ -1,6 +1,0 @@
-//go:build !linux
-
-package testdir
-
-// InMemory does nothing: only Linux has a well-known directory in memory.
-func InMemory() {}

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package testsetup
+
+// keepFilesInMemory does nothing: only Linux has a well-known directory in memory.
+func keepFilesInMemory() {}
