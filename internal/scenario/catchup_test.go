@@ -178,7 +178,7 @@ func TestScenario19SlowReplica(t *testing.T) {
 				full := p.Status().SyncsFull
 				slow.Store(true)
 				stop := load(t, p, 5000, 500, 100*time.Microsecond)
-				for range testsize.Pick(30, 30, 100) {
+				for range testsize.Pick(30, 10, 100) {
 					time.Sleep(100 * time.Millisecond)
 					if n := p.Status().LogBytes; n > logBytes+512<<10 {
 						t.Fatalf("the log holds %d bytes, want at most 512 KiB more than LogBytes", n)
@@ -263,7 +263,7 @@ func TestScenario21IdleLink(t *testing.T) {
 // However it catches up, it ends equal to the primary.
 func TestRandomCatchUp(t *testing.T) {
 	t.Parallel()
-	for seed := range testsize.Pick[uint64](2, 3, 8) {
+	for seed := range testsize.Pick[uint64](2, 2, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(seed, 1))

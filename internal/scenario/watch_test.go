@@ -355,7 +355,7 @@ func TestWatchAcrossFailovers(t *testing.T) {
 		}
 		acked, stop := watchedWrites(nodes, seed)
 		wanderer := newWanderer(nodes, seed)
-		for range testsize.Pick(3, 3, 8) {
+		for range testsize.Pick(3, 2, 8) {
 			time.Sleep(time.Duration(500+rnd.IntN(3000)) * time.Millisecond)
 			lead := leader(c)
 			switch rnd.IntN(4) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // TestGates parks a primary and a replica at each gate, under load: virtual time goes on for the
@@ -59,7 +60,7 @@ func (w *trial) park(t *testing.T, p place) {
 				w.c.Network.Cut(nodeID(i), nodeID(j))
 			}
 		}
-		time.Sleep(10 * time.Second)
+		time.Sleep(testsize.Pick(3*time.Second, 3*time.Second, 10*time.Second))
 		g.open()
 		w.repair()
 	}

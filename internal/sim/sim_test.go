@@ -14,16 +14,19 @@ import (
 	"github.com/hessonite/kv/internal/testsize"
 )
 
-// defaultSeeds is how many seeds TestSeeds runs unless told otherwise.
-// The first twenty have every kind of plan.
-var defaultSeeds = testsize.Pick(20, 30, 200)
-
-// defaultSplits is how many seeds with splits it runs besides, unless a flag selects the seeds.
-var defaultSplits = testsize.Pick(2, 3, 12)
+// Unless flags select the seeds, TestSeeds runs so many without splits, and so many with. The first
+// twenty have every kind of plan. .ci/run runs the quick size too, so the medium size goes on from
+// there, and does not repeat the regressions.
+var (
+	defaultSeeds   = testsize.Pick(20, 12, 200)
+	defaultSplits  = testsize.Pick(2, 2, 12)
+	defaultFirst   = testsize.Pick[uint64](1, 21, 1)
+	runRegressions = testsize.Pick(true, false, true)
+)
 
 var (
 	simSeeds = flag.Int("seeds", defaultSeeds, "how many seeds TestSeeds runs, from -first on")
-	simFirst = flag.Uint64("first", 1, "the first seed that TestSeeds runs")
+	simFirst = flag.Uint64("first", defaultFirst, "the first seed that TestSeeds runs")
 	simSeed  = flag.Uint64("seed", 0, "the one seed that TestSeeds runs, for instance one that failed; 0: all")
 	simOnly  = flag.String("only", "", "with -seed: run only these of its faults, as 3,7,12; none: -")
 	simTrace = flag.Bool("trace", false, "print to stderr what happens as it happens, as for a run that does not end")
@@ -61,7 +64,7 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	for _, r := range regressions {
-		if !newPlan(r.seed).has(*simPlan) {
+		if !runRegressions || !newPlan(r.seed).has(*simPlan) {
 			continue
 		}
 		t.Run(fmt.Sprintf("once failed/seed=%d", r.seed), func(t *testing.T) {
@@ -71,7 +74,7 @@ func TestSeeds(t *testing.T) {
 	}
 	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
 	if !seedsAreSelected() {
-		runSeeds(t, firstOf("split", 1), defaultSplits)
+		runSeeds(t, firstOf("split", defaultFirst), defaultSplits)
 	}
 }
 
