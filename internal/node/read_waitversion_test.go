@@ -53,6 +53,7 @@ func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
 		if _, err := g.replica.Get(t.Context(), []byte("k"), nil, o); err != ErrNotFound { // its link tells by which view the primary serves
 			t.Fatal(err)
 		}
+		synctest.Wait() // the replica may not have that view yet
 		var e encoder
 		o.hops = 1
 		e.readOptions(o)
