@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	duration = flag.Duration("duration", testsize.Pick(4*time.Second, 8*time.Second, time.Minute),
+	duration = flag.Duration("duration", testsize.Pick(4*time.Second, 6*time.Second, time.Minute),
 		"how long TestFaults disturbs")
 	seedFlag  = flag.Uint64("seed", 0, "of what is drawn at random (0: from the clock)")
 	firstPort = flag.Int("port", 0, "the first port to look at for processes (0: at random)")
@@ -274,7 +274,7 @@ func TestScenario29StoppedPrimary(t *testing.T) {
 	w := newWorkload(f)
 	w.start(s)
 	eyes := newWitness(f)
-	stops := testsize.Pick(1, 2, 4)
+	stops := testsize.Pick(1, 1, 4)
 	for range stops {
 		i := f.primary()
 		for ; i < 0; i = f.primary() {

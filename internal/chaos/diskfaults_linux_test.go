@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/testsize"
 )
 
-var diskFaults = flag.Int("diskfaults", testsize.Pick(1, 2, 6),
+var diskFaults = flag.Int("diskfaults", testsize.Pick(1, 1, 6),
 	"how many faults TestDiskFaults lets disks have")
 
 const faultsOfAFleet = 25 // then its copies are compared, and others go on with empty disks

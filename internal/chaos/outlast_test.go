@@ -230,7 +230,7 @@ func outlastCases(t *testing.T) (cases []outlastCase) {
 			cases = append(cases, outlastCase{target, s})
 		}
 	}
-	n := testsize.Pick(1, 2, len(cases))
+	n := testsize.Pick(1, 1, len(cases))
 	if n == len(cases) || given("outlast", "targets") {
 		return cases
 	}

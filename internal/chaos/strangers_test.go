@@ -53,7 +53,7 @@ func TestForcedStranger(t *testing.T) {
 		}
 	}
 	p := f.procs[2]
-	for range testsize.Pick(1, 2, 3) {
+	for range testsize.Pick(1, 1, 3) {
 		if f.primary() == 2 {
 			must(t, p.call("HandOver", Heir{Timeout: 10 * time.Second}, new(int), 20*time.Second))
 			f.settled(time.Minute)

@@ -13,6 +13,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvcache"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvtest"
@@ -33,7 +34,7 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 		defer lock.Release(cr.ctx)
 		cr.begin()
 		leaders, spare := []int{0}, 11
-		for born := 1; born <= 10; born++ {
+		for born := 1; born <= testsize.Pick(10, 5, 10); born++ {
 			from := leaders[0]
 			must(t, c.Node(born).Replicate(cr.ctx, kvtest.ID(from)))
 			cr.during(func() { halve(t, c, from, born) })

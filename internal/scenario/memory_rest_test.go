@@ -36,7 +36,7 @@ func TestMemoryAtRest(t *testing.T) {
 				rested.Memory, wrote.Memory, rested.LiveBytes, wrote.LiveBytes,
 				rested.Moved-wrote.Moved)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(longWait)
 		if s := n.Status(); s.Moved != rested.Moved || s.Memory != rested.Memory {
 			t.Errorf("at rest %d bytes were moved, and %d are held instead of %d",
 				s.Moved-rested.Moved, s.Memory, rested.Memory)
