@@ -256,7 +256,8 @@ func TestTenThousandStrangers(t *testing.T) {
 				s := stats(b)
 				return s.Refused+uint64(s.Handshakes) >= uint64(min(tried, len(all)))
 			})
-			if s := stats(b); s.RefusedFor[transport.RefusedCrowded] == 0 || s.Accepted != uint64(rounds) {
+			s := stats(b)
+			if s.RefusedFor[transport.RefusedCrowded] == 0 || s.Accepted != uint64(rounds) {
 				t.Errorf("%+v", s)
 			}
 			lines := strings.Count(log.String(), "\n")
