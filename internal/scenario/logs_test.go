@@ -116,6 +116,10 @@ func TestLogs(t *testing.T) {
 		rest()
 		for _, i := range []int{(lead + 1) % 3, (lead + 2) % 3, lead} {
 			must(t, c.nodes[i].Shutdown(ctx))
+			// A voter that closes passes its leadership on. After a kill the election takes a random
+			// time, now and then longer than a lease.
+			l.dies(i)
+			c.shut(i)
 			kill(i)
 			c.revive(i)
 			must(t, c.nodes[i].Join(ctx, "orders"))

@@ -333,7 +333,9 @@ func (l *lines) count(what string) int {
 
 // A disk that runs full: first no more is taken in, while what waits is still committed; then
 // committing ends, and nothing that was committed is lost.
-func TestFullDisk(t *testing.T) {
+func TestFullDisk(t *testing.T) { synctest.Test(t, fillDisk) }
+
+func fillDisk(t *testing.T) {
 	const minFree = 100
 	var free atomic.Int64
 	free.Store(1000)
@@ -343,6 +345,7 @@ func TestFullDisk(t *testing.T) {
 	o.Logger = hclog.New(&hclog.LoggerOptions{Output: &said, Level: hclog.Warn})
 	e, err := openCheap(t.Context(), o)
 	check(t, err)
+	synctest.Wait() // for the engine's first look at the disk, which would overlap with the next
 	s := script{seed: 4, keys: 50}
 	s.fill(t, e, stepsHistory(t, 1), 10)
 	var fault error
