@@ -142,7 +142,10 @@ func TestLogs(t *testing.T) {
 		kill(away)
 		time.Sleep(time.Minute)
 		phase("a replica is dead for a minute", 20)
-		c.revive(away)
+		// A host listens before it has opened its coordinator. That is no cause for a warning.
+		c.ends[away] = c.network.Node(c.id(away))
+		time.Sleep(1500 * time.Millisecond)
+		c.open(away)
 		must(t, c.nodes[away].Join(ctx, "orders"))
 		must(t, c.nodes[away].Wait(ctx, func(s kv.Status) bool { return s.State == replica.Following }))
 		phase("it comes back", 40)
