@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hessonite/kv"
@@ -33,6 +34,9 @@ func TestWrongOptionsLeaveNothing(t *testing.T) {
 		"is a URL":         func(o *Options) { o.Peers = []string{"a=http://a:1"} },
 		"ID of its own":    func(o *Options) { o.Peers = append(o.Peers, o.Peers...) },
 		`this host is "z"`: func(o *Options) { o.ID, o.Advertise = "z", o.Peers[0][5:] },
+		`write "b"`:        func(o *Options) { o.Peers = append(o.Peers, "\ufeffb=127.0.0.1:1") },
+		`"b#2", which`:     func(o *Options) { o.Peers = append(o.Peers, "b#2=127.0.0.1:1") },
+		"at most":          func(o *Options) { o.Peers[0] = strings.Repeat("b", 300) + "=b:1" },
 		"leave them empty": func(o *Options) { o.Node.ID = "a" },
 		"MinInSync is 2":   func(o *Options) { o.Node.MinInSync = 2 },
 		"is negative":      func(o *Options) { o.Node.MaxMemory = -1 },

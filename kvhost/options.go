@@ -148,6 +148,9 @@ func parsePeers(list []string) (peers []consensus.Peer, err error) {
 		if p.ID == "" || p.Addr == "" || strings.ContainsAny(p.Addr, "=,") {
 			return nil, invalid("Options.Peers holds %.300q; each entry is one ID=host:port", entry)
 		}
+		if err := checkPeerID(p.ID); err != nil {
+			return nil, err
+		}
 		peers = append(peers, p)
 	}
 	if len(peers) == 0 {
@@ -156,6 +159,19 @@ func parsePeers(list []string) (peers []consensus.Peer, err error) {
 	// Founders write the list into their logs, which must be equal.
 	slices.SortFunc(peers, func(a, b consensus.Peer) int { return cmp.Compare(a.ID, b.ID) })
 	return peers, nil
+}
+
+// checkPeerID refuses what no host may be called. The others would found the cluster with a voter
+// that never comes.
+func checkPeerID(id string) error {
+	switch host := cluster.NodeID(id).Host(); {
+	case len(id) > cluster.MaxNodeID:
+		return invalid("Options.Peers holds an ID of %d bytes; give at most %d", len(id),
+			cluster.MaxNodeID)
+	case host != id:
+		return invalid("Options.Peers holds %q, which names a node of host %q", id, host)
+	}
+	return checkName("Peers", id)
 }
 
 // checkPlace checks what depends on whether the host is a peer.

@@ -19,7 +19,7 @@ import (
 // neither, Admin refuses all.
 type AdminOptions struct {
 	// Token is the secret that kvctl sends. Make it long and random: Admin does not limit guesses.
-	// White space at its ends is ignored, so the content of a file will do.
+	// The content of a file will do: white space at its ends and a byte-order mark are ignored.
 	Token string
 	// ClientCertificate reports whether a certificate is an operator's. Admin asks only about
 	// certificates that the server has verified (tls.Config.ClientAuth and ClientCAs). Check the

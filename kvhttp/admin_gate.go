@@ -24,7 +24,7 @@ type adminGate struct {
 
 func newAdminGate(o AdminOptions) *adminGate {
 	g := &adminGate{operator: o.ClientCertificate}
-	if token := strings.TrimSpace(o.Token); token != "" {
+	if token := admin.TokenIn(o.Token); token != "" {
 		sum := sha256.Sum256([]byte(token))
 		g.token = sum[:]
 	}
@@ -47,7 +47,8 @@ func (g *adminGate) admit(r *http.Request) error {
 
 func (g *adminGate) hasToken(r *http.Request) bool {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	sum := sha256.Sum256([]byte(token))
+	// An earlier kvctl sends the byte-order mark of its file.
+	sum := sha256.Sum256([]byte(strings.TrimPrefix(token, "\ufeff")))
 	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(sum[:], g.token) == 1
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -29,6 +30,12 @@ func (o *order) slots(all cluster.SlotSet) (slots cluster.SlotSet, err error) {
 	return slots, err
 }
 
+// countedSlots returns slots with their count, by which an operator notices a mistyped list.
+func countedSlots(slots cluster.SlotSet) string {
+	list := strings.ReplaceAll(slots.String(), ",", ", ")
+	return fmt.Sprintf("%s (%s)", count(slots.Len(), "slot"), list)
+}
+
 func (o *order) assign(context.Context) error {
 	slots, err := o.slots(cluster.AllSlots())
 	if err != nil {
@@ -39,14 +46,14 @@ func (o *order) assign(context.Context) error {
 	case !taken.IsEmpty():
 		return fmt.Errorf("slots %s have an owner; `kvctl release` frees them", taken)
 	case !member:
-		o.say("%s opens a group with slots %s.", o.id, slots)
+		o.say("%s opens a group with %s.", o.id, countedSlots(slots))
 	case g.Primary.Node != o.id:
 		return fmt.Errorf("%s is a replica; name its primary, or first run `kvctl detach %s`",
 			o.id, admin.Quote(o.id))
 	case o.Target != "" && o.Target != g.Name:
 		return fmt.Errorf("%s leads %s; -name is for a new group", o.id, orderGroup(g))
 	default:
-		o.say("%s adds slots %s to %s.", o.id, slots, orderGroup(g))
+		o.say("%s adds %s to %s.", o.id, countedSlots(slots), orderGroup(g))
 	}
 	o.warnOfEarlierData(slots)
 	opts := []kv.AssignOption{kv.GroupName(o.Target)}
@@ -55,7 +62,7 @@ func (o *order) assign(context.Context) error {
 	}
 	o.run = func(ctx context.Context) (string, error) {
 		kept, err := o.node.AssignSlots(ctx, slots, opts...)
-		result := fmt.Sprintf("%s serves slots %s.", o.id, slots)
+		result := fmt.Sprintf("%s serves %s.", o.id, countedSlots(slots))
 		if !kept.Slots.IsEmpty() {
 			result += fmt.Sprintf(" It has kept its data in slots %s.", kept.Slots)
 		}
@@ -94,12 +101,12 @@ func (o *order) release(context.Context) error {
 	if other := slots.Minus(g.Slots); !other.IsEmpty() {
 		return fmt.Errorf("%s does not hold slots %s", orderGroup(g), other)
 	}
-	o.warn("Slots %s leave %s. ALL REQUESTS for their keys FAIL until `kvctl assign` gives them "+
-		"an owner. The data stays on the members.", slots, orderGroup(g))
+	o.warn("%s will give up %s. ALL REQUESTS for these keys FAIL until `kvctl assign` gives them "+
+		"an owner. The data stays on the members.", o.id, countedSlots(slots))
 	o.rely(g.ID)
 	o.sayHostsUndo()
 	o.does(func(ctx context.Context) error { return o.node.ReleaseSlots(ctx, slots) },
-		"Slots %s have no owner.", slots)
+		"No group serves %s now.", countedSlots(slots))
 	return nil
 }
 
@@ -121,8 +128,8 @@ func (o *order) split(context.Context) error {
 	}
 	stay := slices.DeleteFunc(o.soundCopies(g, ""),
 		func(id cluster.NodeID) bool { return slices.Contains(plan.To, id) })
-	o.warn("Slots %s leave %s for a new group of %s. Slots %s stay with %s.",
-		plan.Slots, orderGroup(g), idList(plan.To), g.Slots.Minus(plan.Slots), idList(stay))
+	o.warn("%s leave %s for a new group of %s. Slots %s stay with %s.", countedSlots(plan.Slots),
+		orderGroup(g), idList(plan.To), g.Slots.Minus(plan.Slots), idList(stay))
 	o.say("Groups NEVER MERGE again. From now on a batch with keys of both parts fails.")
 	o.rely(g.ID)
 	o.run = func(ctx context.Context) (string, error) {

@@ -183,8 +183,9 @@ func draw(state replica.State, phase replica.Phase, came *replica.Transition) di
 	}
 	single, anywhere := edgesOfTable()
 	for _, e := range bundled(single) {
-		a := drawnArrow{From: e.From.String(), To: e.To.String(), Path: e.path(), Events: names(e.Events),
-			Out: e.starts(state), Came: came != nil && came.To.State == e.To && e.starts(came.From.State)}
+		a := drawnArrow{From: e.From.String(), To: e.To.String(), Path: e.path(),
+			Events: eventNames(e.Events), Out: e.starts(state),
+			Came: came != nil && came.To.State == e.To && e.starts(came.From.State)}
 		if e.Box != replica.RoleNone {
 			a.From = e.Box.String()
 		}
@@ -192,7 +193,7 @@ func draw(state replica.State, phase replica.Phase, came *replica.Transition) di
 	}
 	for _, e := range anywhere {
 		at := places[e.To]
-		d.Stubs = append(d.Stubs, drawnArrow{To: e.To.String(), Events: names(e.Events),
+		d.Stubs = append(d.Stubs, drawnArrow{To: e.To.String(), Events: eventNames(e.Events),
 			Path: fmt.Sprintf("M%d %dV%d", at.X+at.W-16, at.Y-22, at.Y-2)})
 	}
 	return d
@@ -218,7 +219,7 @@ func phases(s, state replica.State, phase replica.Phase) []drawnPhase {
 	return out
 }
 
-func names(kinds []replica.EventKind) string {
+func eventNames(kinds []replica.EventKind) string {
 	var out []string
 	for _, k := range kinds {
 		out = append(out, k.String())

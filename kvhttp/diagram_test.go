@@ -98,7 +98,7 @@ func TestDiagramDrawsEveryArrow(t *testing.T) {
 	}
 	var stubs []string
 	for _, e := range anywhere {
-		stubs = append(stubs, fmt.Sprint(e.To, " by ", names(e.Events)))
+		stubs = append(stubs, fmt.Sprint(e.To, " by ", eventNames(e.Events)))
 	}
 	if slices.Sort(stubs); !slices.Equal(stubs, []string{"Closed by Close", "Failed by StorageFault", "Unassigned by Unlisted, Detach, Reset"}) {
 		t.Errorf("from anywhere: %q", stubs)

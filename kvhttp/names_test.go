@@ -2,6 +2,7 @@ package kvhttp
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -35,5 +36,13 @@ func TestNamesStandApart(t *testing.T) {
 		if _, why := answers(f.picture()); !strings.HasSuffix(why, strings.TrimSuffix(strings.TrimPrefix(want.text, "its"), ".")) {
 			t.Errorf("%q: %q", id, why)
 		}
+	}
+}
+
+func TestJSONEscapesWhatATerminalObeys(t *testing.T) {
+	w := httptest.NewRecorder()
+	sendJSON(w, httptest.NewRequest("GET", "/", nil), 200, "a\u202e\u009bé")
+	if got := w.Body.String(); got != `"a\u202e\u009bé"`+"\n" {
+		t.Errorf("got %+q", got)
 	}
 }

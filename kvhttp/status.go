@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/names"
 )
 
 // Status returns the handler of a node's status page. Beside that page it serves status.json, and
@@ -122,7 +123,7 @@ func sendJSON(w http.ResponseWriter, r *http.Request, code int, v any) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	send(w, r, code, "application/json; charset=utf-8", append(b, '\n'))
+	send(w, r, code, "application/json; charset=utf-8", append(names.EscapeJSON(b), '\n'))
 }
 
 func send(w http.ResponseWriter, r *http.Request, code int, kind string, body []byte) {

@@ -263,17 +263,22 @@ func (c *Coordinator) undoHalfABootstrap(snaps raft.SnapshotStore) error {
 	return c.store.SetUint64([]byte(currentTermKey), 0)
 }
 
-var errClusterName = fmt.Errorf("%w: no cluster is founded under this ClusterID", cluster.ErrInvalid)
+var errClusterName = fmt.Errorf("%w: no cluster is founded with this name", cluster.ErrInvalid)
 
-// checkName refuses to found a cluster with a ClusterID that people would confuse with others. A
-// cluster that an earlier release founded keeps its name.
+// checkName refuses to found a cluster with a ClusterID or a voter's ID that people would confuse
+// with others. A cluster that an earlier release founded keeps its names.
 func (c *Coordinator) checkName() error {
+	for _, p := range c.opts.Peers {
+		if err := names.Check(p.ID); err != nil {
+			return fmt.Errorf("%w in Options.Peers: %w", errClusterName, err)
+		}
+	}
 	t, ok := c.opts.Transport.(transport.Clustered)
 	if !ok {
 		return nil
 	}
 	if err := names.Check(t.ClusterID()); err != nil {
-		return fmt.Errorf("%w: %w", errClusterName, err)
+		return fmt.Errorf("%w as ClusterID: %w", errClusterName, err)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
@@ -15,7 +16,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/certfile"
+	"github.com/hessonite/kv/internal/timeflag"
 )
 
 const (
@@ -40,7 +43,7 @@ func (a *access) define(f *flag.FlagSet) {
 	f.StringVar(&a.ca, "ca", "", "`FILE` with the servers' authority (KVCTL_CA)")
 	f.StringVar(&a.cert, "cert", "", "`FILE` with a client certificate (KVCTL_CERT)")
 	f.StringVar(&a.key, "key", "", "`FILE` with its key (KVCTL_KEY)")
-	f.DurationVar(&a.timeout, "timeout", 0, "stop waiting after this `TIME`, such as 90s")
+	timeflag.Var(f, &a.timeout, "timeout", 0, "stop waiting after this `TIME`, such as 90s")
 }
 
 func (c *console) addresses() []string {
@@ -104,31 +107,41 @@ func adminURL(addr string, useTLS bool) (string, error) {
 	if bare && !useTLS && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		u.Scheme = "http"
 	}
-	u.Path = cmp.Or(u.Path, "/admin")
+	if u.Path == "" || u.Path == "/" { // browsers add the slash
+		u.Path = "/admin"
+	}
 	return strings.TrimRight(u.String(), "/"), nil
 }
 
-func (c *console) token() (string, error) {
-	token, name := c.getenv("KVCTL_TOKEN"), c.access.tokenFile
-	if token == "" && name == "" {
+func (c *console) token() (token string, err error) {
+	content, name := c.getenv("KVCTL_TOKEN"), c.access.tokenFile
+	if content == "" && name == "" {
 		name = c.getenv("KVCTL_TOKEN_FILE")
 	}
 	if name != "" {
-		f, err := os.Open(name)
-		if err != nil {
-			return "", fmt.Errorf("the token: %w", err)
+		if content, err = readTokenFile(name); err != nil {
+			if e, ok := errors.AsType[*fs.PathError](err); ok {
+				err = e.Err // without the name, which may be the token itself
+			}
+			return "", fmt.Errorf("-token-file and KVCTL_TOKEN_FILE take the name of a file, "+
+				"and this one cannot be read: %w", err)
 		}
-		defer f.Close()
-		b, err := io.ReadAll(io.LimitReader(f, maxToken+1))
-		if err != nil {
-			return "", fmt.Errorf("the token: %w", err)
-		}
-		token = string(b)
 	}
-	if len(token) > maxToken || strings.ContainsFunc(strings.TrimSpace(token), unicode.IsControl) {
+	token = admin.TokenIn(content)
+	if len(content) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
 		return "", fmt.Errorf("the token must be one line of at most %d bytes", maxToken)
 	}
-	return strings.TrimSpace(token), nil
+	return token, nil
+}
+
+func readTokenFile(name string) (string, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxToken+1))
+	return string(b), err
 }
 
 func (c *console) tlsConfig() (*tls.Config, error) {
@@ -146,9 +159,9 @@ func (c *console) tlsConfig() (*tls.Config, error) {
 		return nil, usagef("-cert and -key go together")
 	}
 	if cert != "" {
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, err := certfile.Pair(cert, key)
 		if err != nil {
-			return nil, fmt.Errorf("the client certificate in %s and %s: %w", cert, key, err)
+			return nil, fmt.Errorf("the client certificate: %w", err)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}

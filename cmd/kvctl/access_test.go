@@ -26,7 +26,8 @@ import (
 func TestAddressesAreCompleted(t *testing.T) {
 	for addr, want := range map[string]string{
 		"n1:8": "https://n1:8/admin", "[::1]:8": "http://[::1]:8/admin",
-		"localhost:8/ops/": "http://localhost:8/ops", "http://n1/": "http://n1",
+		"localhost:8/ops/": "http://localhost:8/ops", "http://n1/": "http://n1/admin",
+		"n1:8/": "https://n1:8/admin", "http://n1//": "http://n1",
 		"https://localhost": "https://localhost/admin",
 		":8":                "", "ftp://n1": "", "me:secret@n1": "", "n1:port": "", "n1?secret": "",
 	} {
@@ -120,6 +121,12 @@ func TestClientCertificate(t *testing.T) {
 	defer s.Close()
 	d.env = map[string]string{"KVCTL_ADDR": s.Listener.Addr().String()}
 	d.kvctl("level -ca "+certFile+" -cert "+certFile+" -key "+keyFile, 0)
+	both := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	both = append(both, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	for _, content := range savedForms(string(both)) {
+		d.kvctl("level -ca "+certFile+" -cert "+d.file(content)+" -key "+d.file(content), 0)
+	}
+	d.kvctl("level -ca "+certFile+" -cert "+d.file(der)+" -key "+d.file(key), 0)
 	d.kvctl("level -cert "+certFile+" -key "+keyFile, 1, "failed to verify")
 	d.kvctl("level -ca "+certFile+" -token-file "+d.file([]byte("any")), 1, "access denied")
 }

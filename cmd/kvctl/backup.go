@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/names"
 )
 
 const (
@@ -95,7 +96,8 @@ func (b *backupJob) write(ctx context.Context, target string) (s backupSet, err 
 	}
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err == nil {
-		err = disk.Replace(disk.OS{}, filepath.Join(dir, manifestName), append(text, '\n'))
+		text = append(names.EscapeJSON(text), '\n')
+		err = disk.Replace(disk.OS{}, filepath.Join(dir, manifestName), text)
 	}
 	if err == nil {
 		err = os.Rename(dir, target)

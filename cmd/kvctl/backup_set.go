@@ -42,8 +42,9 @@ type backupFile struct {
 	Name    string          `json:"name"`
 	Version cluster.Version `json:"version"` // tells it from a file of another backup
 
-	path string
-	sum  checkpoint.Summary
+	path   string
+	listed bool // by a manifest; otherwise the operator has named it
+	sum    checkpoint.Summary
 }
 
 func (g backupChain) last() checkpoint.Summary { return g.Files[len(g.Files)-1].sum }
@@ -95,7 +96,7 @@ func pathExists(parts ...string) bool {
 }
 
 func readBackupDir(ctx context.Context, dir string) (backupSet, error) {
-	in, err := os.Open(filepath.Join(dir, manifestName))
+	in, err := openInside(filepath.Join(dir, manifestName))
 	if err != nil {
 		return backupSet{}, fmt.Errorf("no finished backup: %w", err)
 	}
@@ -106,7 +107,8 @@ func readBackupDir(ctx context.Context, dir string) (backupSet, error) {
 	}
 	for _, g := range s.Groups {
 		for i, listed := range g.Files {
-			if g.Files[i], err = readBackupFile(ctx, filepath.Join(dir, listed.Name)); err != nil {
+			f := backupFile{path: filepath.Join(dir, listed.Name), listed: true}
+			if g.Files[i], err = f.read(ctx); err != nil {
 				return s, err
 			}
 			if g.Files[i].Version != listed.Version {
@@ -120,7 +122,7 @@ func readBackupDir(ctx context.Context, dir string) (backupSet, error) {
 func readBackupFiles(ctx context.Context, paths []string) (s backupSet, err error) {
 	files := make([]backupFile, len(paths))
 	for i, path := range paths {
-		if files[i], err = readBackupFile(ctx, path); err != nil {
+		if files[i], err = (backupFile{path: path}).read(ctx); err != nil {
 			return s, err
 		}
 	}
@@ -138,18 +140,40 @@ func readBackupFiles(ctx context.Context, paths []string) (s backupSet, err erro
 	return s, nil
 }
 
-func readBackupFile(ctx context.Context, path string) (backupFile, error) {
-	in, err := os.Open(path)
+// read checks every byte of the file at f.path, and returns its description.
+func (f backupFile) read(ctx context.Context) (backupFile, error) {
+	in, err := f.open()
 	if err != nil {
-		return backupFile{}, err
+		return f, err
 	}
 	defer in.Close()
 	defer context.AfterFunc(ctx, func() { in.Close() })()
-	f, err := scanBackupFile(path, in)
+	found, err := scanBackupFile(f.path, in)
 	if err != nil {
-		return f, fmt.Errorf("%s: %w", path, cmp.Or(ctx.Err(), err))
+		return f, fmt.Errorf("%s: %w", f.path, cmp.Or(ctx.Err(), err))
 	}
-	return f, nil
+	found.listed = f.listed
+	return found, nil
+}
+
+func (f backupFile) open() (*os.File, error) {
+	if f.listed {
+		return openInside(f.path)
+	}
+	return os.Open(f.path)
+}
+
+// openInside follows no symbolic link out of the file's directory. Such a backup is not complete
+// in itself, and one that somebody else has made could pull in another cluster's data.
+func openInside(path string) (*os.File, error) {
+	in, err := os.OpenInRoot(filepath.Dir(path), filepath.Base(path))
+	if err == nil {
+		return in, nil
+	}
+	if info, _ := os.Lstat(path); info != nil && info.Mode()&os.ModeSymlink != 0 {
+		return nil, fmt.Errorf("%s is a symbolic link; put the file itself there: %w", path, err)
+	}
+	return nil, fmt.Errorf("%s: %w", path, err)
 }
 
 func scanBackupFile(path string, content io.Reader) (backupFile, error) {
@@ -205,7 +229,7 @@ func (g backupChain) check() error {
 // open opens the files of the chain until ctx ends.
 func (g backupChain) open(ctx context.Context) (files []io.Reader, err error) {
 	for _, f := range g.Files {
-		in, err := os.Open(f.path)
+		in, err := f.open()
 		if err != nil {
 			return nil, err
 		}

@@ -73,6 +73,10 @@ func (cmd command) argsIn(words []string) ([]string, bool) {
 
 // findCommand returns the command with the longest name that fits a command line.
 func findCommand(args []string) (found command, err error) {
+	if flags, _ := separate(args, connectionFlags()); slices.ContainsFunc(flags, isTokenFlag) {
+		return found, usagef("there is no -token, because other users can read a command line; " +
+			"set KVCTL_TOKEN, or give -token-file")
+	}
 	for _, cmd := range commands() {
 		f, _ := cmd.flags(&console{})
 		_, words := separate(args, f, connectionFlags())
@@ -84,11 +88,26 @@ func findCommand(args []string) (found command, err error) {
 	case found.name != "":
 		return found, nil
 	case len(words) > 0:
-		return found, usagef("unknown command %q", words[0])
+		return found, unknownCommand(args, words[0])
 	case errors.Is(connectionFlags().Parse(flags), flag.ErrHelp):
 		return helpCommand(), nil
 	}
 	return found, usagef("no command")
+}
+
+func isTokenFlag(arg string) bool {
+	name, _, _ := strings.Cut(arg, "=")
+	return name == "-token" || name == "--token"
+}
+
+// unknownCommand does not repeat a word that follows a flag. It may be a secret, meant for a flag
+// that kvctl lacks.
+func unknownCommand(args []string, word string) error {
+	i := slices.Index(args, word)
+	if i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") {
+		return usagef("unknown command after %s, or that flag does not exist", args[i-1])
+	}
+	return usagef("unknown command %q", word)
 }
 
 // separate takes the flags and their values out of a command line. Package flag would stop at the

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/timeflag"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -37,7 +38,7 @@ func ordering(
 	cmd.setup = func(f *flag.FlagSet) action {
 		e := &errand{order: admin.Order{Name: cmd.name}}
 		f.BoolVar(&e.dryRun, "dry-run", false, "only check, and say what would happen")
-		f.DurationVar(&e.patience, "patience", 30*time.Second,
+		timeflag.Var(f, &e.patience, "patience", 30*time.Second,
 			"`TIME` to wait for an obstacle that may pass")
 		if flags != nil {
 			flags(&e.order, f)

@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 )
 
@@ -24,16 +23,10 @@ func anywhere(o *admin.Order, args []string) error {
 	return nil
 }
 
-func nodeAndSlots(o *admin.Order, args []string) error {
-	o.Node, o.Value = args[0], args[1]
-	return checkSlots(o.Value)
-}
-
-func checkSlots(text string) error {
-	if _, err := cluster.ParseSlotSet(text); err != nil && text != "all" && text != "unowned" {
-		return usagef("%w; write slots as 0-8191,9000", err)
-	}
-	return nil
+func nodeAndSlots(o *admin.Order, args []string) (err error) {
+	o.Node = args[0]
+	o.Value, err = typedSlots(args[1])
+	return err
 }
 
 func joinCommand() command {
@@ -155,7 +148,7 @@ Groups never merge. With kvhost, use spread instead.`,
 		examples: `kvctl split 0-8191 n4 n5 n6
 # Withdraw a plan that a dead primary has left:
 kvctl split -cancel orders`,
-	}, func(o *admin.Order, args []string) error {
+	}, func(o *admin.Order, args []string) (err error) {
 		switch {
 		case o.Target != "" && len(args) == 0:
 			o.Name = "split cancel"
@@ -163,8 +156,9 @@ kvctl split -cancel orders`,
 		case o.Target != "" || len(args) < 2:
 			return usagef("split needs either SLOTS and nodes, or -cancel GROUP")
 		}
-		o.Value, o.To = args[0], args[1:]
-		return checkSlots(o.Value)
+		o.To = args[1:]
+		o.Value, err = typedSlots(args[0])
+		return err
 	}, func(o *admin.Order, f *flag.FlagSet) {
 		f.StringVar(&o.Target, "cancel", "", "withdraw the planned split of this `GROUP`")
 	})

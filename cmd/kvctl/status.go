@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -107,7 +108,7 @@ func (s *statusRun) format(r kvhttp.ClusterReport) string {
 	if !s.watch {
 		b, _ = json.MarshalIndent(r, "", "  ")
 	}
-	return string(b) + "\n"
+	return string(names.EscapeJSON(b)) + "\n"
 }
 
 type statusAnswer struct {

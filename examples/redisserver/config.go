@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/timeflag"
 )
 
 // config is what the flags say.
@@ -131,20 +132,20 @@ func (c *config) clientFlags(f *flag.FlagSet) {
 }
 
 func (c *config) timeFlags(f *flag.FlagSet) {
-	f.DurationVar(&c.syncPatience, "sync-patience", 0,
-		"how long a first sync may be without progress before it is given up (default 30s)")
-	f.DurationVar(&c.staleReads, "stale-reads", 10*time.Second,
-		"what a replica answers after READONLY is at most that old")
-	f.DurationVar(&c.timeout, "timeout", 10*time.Second,
-		"how long a command may wait, for instance for replicas, before it fails")
-	f.DurationVar(&c.lease, "lease", cluster.DefaultLease,
-		"of a primary; a failover takes up to one and a half. The same on all servers")
-	f.DurationVar(&c.linkTimeout, "link-timeout", 0,
-		"silence after which a replica's link is lost; the same on all servers (default 3s)")
-	f.DurationVar(&c.lagTimeout, "lag-timeout", 0,
-		"how long a replica may hold writers up before it is out of sync (default 5s)")
-	f.DurationVar(&c.heartbeat, "voter-heartbeat", consensus.ForLAN().Heartbeat,
-		"silence of their leader after which the voters elect another")
+	timeflag.Var(f, &c.syncPatience, "sync-patience", 0,
+		"`time` that a first sync may be without progress before it is given up (default 30s)")
+	timeflag.Var(f, &c.staleReads, "stale-reads", 10*time.Second,
+		"greatest `age` of what a replica answers after READONLY")
+	timeflag.Var(f, &c.timeout, "timeout", 10*time.Second,
+		"`time` that a command may wait, for instance for replicas, before it fails")
+	timeflag.Var(f, &c.lease, "lease", cluster.DefaultLease,
+		"`time` of a primary's lease, the same on all servers; a failover takes up to 1.5 times that")
+	timeflag.Var(f, &c.linkTimeout, "link-timeout", 0,
+		"`time` of silence that ends a replica's link; the same on all servers (default 3s)")
+	timeflag.Var(f, &c.lagTimeout, "lag-timeout", 0,
+		"`time` that a replica may hold writers up before it is out of sync (default 5s)")
+	timeflag.Var(f, &c.heartbeat, "voter-heartbeat", consensus.ForLAN().Heartbeat,
+		"`time` of silence of their leader after which the voters elect another")
 	f.Var((*syncFlag)(&c.sync), "sync",
 		"`when` -dir is flushed to the disk: never (the default), always, or a time such as 1s")
 }

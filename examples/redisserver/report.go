@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	kvnames "github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/redis/go-redis/v9"
 )
@@ -29,7 +30,7 @@ func clusterReport(c *client, _ [][]byte) {
 		c.refused(err)
 		return
 	}
-	c.value(text)
+	c.value(kvnames.EscapeJSON(text))
 }
 
 // askReport returns nil if the server is of a release without CLUSTER REPORT.

@@ -139,4 +139,8 @@ func TestTimeFlags(t *testing.T) {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
+	_, err := parseFlags([]string{"-lease", "2"}, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "2s") {
+		t.Errorf("a time without a unit: %v", err)
+	}
 }

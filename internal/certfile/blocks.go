@@ -37,6 +37,10 @@ var (
 
 // read reads a file. It refuses one that is too large to be a file of certificates.
 func read(name string) ([]byte, error) {
+	if strings.Contains(name, "-----BEGIN") { // the error of Open would show a private key
+		return nil, errors.New("the text of a certificate or key stands where the name of a file " +
+			"belongs")
+	}
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, err

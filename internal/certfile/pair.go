@@ -10,6 +10,16 @@ import (
 	"slices"
 )
 
+// Pair reads a certificate and its private key from their files, once.
+func Pair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, certErr := read(certFile)
+	key, keyErr := read(keyFile)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return pair(certFile, keyFile, cert, key)
+}
+
 // pair reads a certificate and its private key, together with the certificates that link it to its
 // authority. The certificates can be in any order.
 func pair(certFile, keyFile string, cert, key []byte) (tls.Certificate, error) {

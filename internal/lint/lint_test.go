@@ -44,6 +44,7 @@ var lintArrows = map[string][]string{
 	"internal/testsetup": {},
 	"internal/testport":  {},
 	"internal/testsize":  {},
+	"internal/timeflag":  {},
 	"internal/yield":     {},
 	"cluster":            {"internal/clock", "internal/names"},
 	"internal/record":    {"cluster"},
@@ -90,15 +91,16 @@ var lintArrows = map[string][]string{
 	"replica/gen":             {"replica"},
 	"transport/transporttest": {"cluster", "transport"},
 
-	"kvhttp": {"", "cluster", "internal/admin", "internal/hook", "internal/survey", "replica"},
+	"kvhttp": {"", "cluster", "internal/admin", "internal/hook", "internal/names",
+		"internal/survey", "replica"},
 	"kvtest": {"", "cluster", "internal/dircopy", "internal/synctest", "replica", "transport"},
 	"kvhost": {"", "cluster", "cluster/consensus", "internal/admin", "internal/disk",
 		"internal/hook", "internal/mux", "internal/names", "internal/node",
 		"internal/storage/badger", "internal/survey", "kvbalance", "kvhttp", "replica",
 		"transport"},
 	"cmd/kvctl": {"", "checkpoint", "cluster", "cluster/consensus", "internal/admin",
-		"internal/certfile", "internal/disk", "internal/storage/badger", "kvhost", "kvhttp",
-		"transport"},
+		"internal/certfile", "internal/disk", "internal/names", "internal/storage/badger",
+		"internal/timeflag", "kvhost", "kvhttp", "transport"},
 }
 
 // lintDirect are the direct requirements of this module, and what each is for.
