@@ -57,6 +57,7 @@ func clusterReport(found survey.Result) ClusterReport {
 	c.listWork()
 	c.listEvents()
 	c.findProblems()
+	c.noteUnprotected()
 	c.conclude()
 	return c.out
 }

@@ -36,6 +36,16 @@ type ClusterReport struct {
 	Level uint32 `json:"level"` // feature level
 	// Placement is null unless hosts place the copies, as those of package kvhost do.
 	Placement *PlacementReport `json:"placement"`
+	// Notices is missing if there are none.
+	Notices []Notice `json:"notices,omitempty"`
+}
+
+// Notice is something that an operator should know, and may have chosen. Unlike a Problem, it
+// changes no verdict.
+type Notice struct {
+	Kind  string   `json:"kind"` // "unprotected": see transport.Stats.Unprotected
+	Text  string   `json:"text"`
+	Nodes []string `json:"nodes"` // that it is about
 }
 
 // Problem is something that is wrong with a cluster. Kind and Verdict are for programs. The texts

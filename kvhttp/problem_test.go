@@ -61,6 +61,10 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"move_failed":                       func(c c) { c.b.Plan.Err = "why" },
 		"low_level":                         func(c c) { c.a.MaxLevel, c.b.MaxLevel = 1, 1 },
 		"Host:b Addr: URL: ":                func(c c) { c.b.URL = "javascript:alert(1)" },
+		`Verdict:ok.*Problems:\[\].*unprotected Text:a is open. Not protected either: b\.`: func(c c) {
+			c.a.Unprotected, c.b.Unprotected = "is open", "is open"
+			c.Answers["b#2"] = survey.Answer{Node: survey.Node{Unprotected: "is open"}}
+		},
 		"kvctl release a 0-8191.*Dead:8192": func(c c) {
 			c.a.Reads, c.a.GivenAway = c.g.Slots.Minus(half), half
 		},

@@ -33,6 +33,9 @@ type Stats struct {
 	// that is earlier. It is zero without TLS, and if callbacks of TCPOptions.TLS choose the
 	// certificate.
 	CertificateExpires time.Time
+	// Unprotected says why a stranger could pass for a node, such as "listens on [::]:7000 without
+	// TLS". It is empty with mutual TLS, and if the transport listens on loopback.
+	Unprotected string
 }
 
 // StatsProvider is implemented by transports that keep counts. The TCP transport does.
@@ -53,6 +56,7 @@ type counters struct {
 	framesIn, framesOut atomic.Uint64
 	bytesIn, bytesOut   atomic.Uint64
 	expires             atomic.Value // a time.Time
+	unprotected         string       // set before the transport starts
 }
 
 func (c *counters) stats() Stats {
@@ -64,6 +68,7 @@ func (c *counters) stats() Stats {
 		BytesIn: c.bytesIn.Load(), BytesOut: c.bytesOut.Load(),
 		Handshakes: c.handshakes.Load(), AcceptFailed: c.acceptFailed.Load(),
 		TLSReloaded: c.reloaded.Load(), TLSReloadFailed: c.badReload.Load(),
+		Unprotected: c.unprotected,
 	}
 	s.CertificateExpires, _ = c.expires.Load().(time.Time)
 	for i := range c.refused {

@@ -81,7 +81,7 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 					"set Advertise: %w", err)
 		}
 	}
-	t.warnAboutTLS()
+	t.count.unprotected = t.warnAboutTLS()
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.slots = make(chan struct{}, t.o.MaxHandshakes)
 	t.gate.max = t.o.MaxHandshakes

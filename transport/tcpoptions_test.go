@@ -86,6 +86,13 @@ func TestTCPWarnsOfWhatIsNotProtected(t *testing.T) {
 		if c.want == "" && text != "" || !strings.Contains(text, c.want) || strings.Count(text, "\n") > 1 {
 			t.Errorf("%s: log %q, want %q", name, text, c.want)
 		}
+		if got := tr.(StatsProvider).Stats().Unprotected; (got == "") != (c.want == "") {
+			t.Errorf("%s: Unprotected is %q", name, got)
+		}
+		at := tr.(*tcpTransport).listener.Addr().String()
+		if text != "" && !strings.Contains(text, at) {
+			t.Errorf("%s: log %q, and it listens on %s", name, text, at)
+		}
 	}
 }
 

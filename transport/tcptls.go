@@ -172,20 +172,24 @@ func certified(cs tls.ConnectionState, clusterID string, id cluster.NodeID) erro
 	return names(cs.PeerCertificates[0], clusterID, id)
 }
 
-// warnAboutTLS logs what is not protected.
-func (t *tcpTransport) warnAboutTLS() {
-	host, _, _ := net.SplitHostPort(t.listener.Addr().String())
-	ip := net.ParseIP(host)
+// warnAboutTLS logs what is not protected, and returns it for Stats.Unprotected.
+func (t *tcpTransport) warnAboutTLS() string {
+	addr := t.listener.Addr().String() // not the one that it advertises, which may be loopback
+	host, _, _ := net.SplitHostPort(addr)
 	switch c := t.o.TLS; {
-	case ip != nil && ip.IsLoopback():
+	case net.ParseIP(host).IsLoopback():
 	case t.tls == nil:
 		t.o.Logger.Warn("streams between nodes are neither encrypted nor authenticated: set TLS, "+
-			"or listen on loopback", "addr", t.addr)
+			"or listen on loopback", "addr", addr)
+		return "listens on " + addr + " without TLS"
 	case c != nil && c.ClientAuth != tls.RequireAndVerifyClientCert:
 		t.o.Logger.Warn("nodes that dial are not authenticated: set ClientAuth to "+
-			"RequireAndVerifyClientCert", "addr", t.addr)
+			"RequireAndVerifyClientCert", "addr", addr)
+		return "listens on " + addr + ", and requires no verified certificate there"
 	case c != nil && c.InsecureSkipVerify:
 		t.o.Logger.Warn("nodes that are dialled are not authenticated: do not set "+
-			"InsecureSkipVerify", "addr", t.addr)
+			"InsecureSkipVerify", "addr", addr)
+		return "does not verify the certificates of the nodes that it dials"
 	}
+	return ""
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,9 +12,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/transport"
 )
 
 func TestStatusExits(t *testing.T) {
@@ -103,6 +106,7 @@ func TestStatusFitsATerminal(t *testing.T) {
 		text := statusText(kvhttp.ClusterReport{
 			Cluster: id, By: id,
 			Problems: []kvhttp.Problem{{Text: words, Remedy: words, Command: "kvctl forget " + id}},
+			Notices:  []kvhttp.Notice{{Text: words}},
 			Work:     []kvhttp.ClusterWork{{Text: words, Percent: 1e9}, {Percent: -1}},
 			Groups: []kvhttp.ClusterGroup{
 				{Name: id, Members: []string{id}, SlotRanges: strings.Repeat("1,", 99)},
@@ -116,6 +120,32 @@ func TestStatusFitsATerminal(t *testing.T) {
 		for line := range strings.SplitSeq(text, "\n") {
 			if utf8.RuneCountInString(line) > columns || line != plain(line) {
 				t.Errorf("%q", line)
+			}
+		}
+	}
+}
+
+// A host has no logger by default, so the log's warning may reach nobody.
+func TestStatusTellsOfAnOpenPort(t *testing.T) {
+	for listen, open := range map[string]bool{"127.0.0.1:0": false, "0.0.0.0:0": true} {
+		d := &desk{T: t, env: map[string]string{"KVCTL_TOKEN": "secret"}}
+		tcp, err := transport.ListenTCP(listen,
+			transport.TCPOptions{NodeID: "n1", Advertise: "127.0.0.1:1"})
+		d.must(err)
+		defer tcp.Close()
+		coordinator := cluster.NewMemory()
+		defer coordinator.Close()
+		n, err := kv.Open(t.Context(), kv.Options{ID: "n1", Transport: tcp, Coordinator: coordinator})
+		d.must(err)
+		defer n.Close()
+		s := httptest.NewServer(deskAdmin(n))
+		defer s.Close()
+		page := httptest.NewRecorder()
+		kvhttp.Status(n).ServeHTTP(page, httptest.NewRequest("GET", "/cluster", nil))
+		// The exit status is 1, because no slot has an owner.
+		for _, text := range []string{d.kvctl("status -addr "+s.URL, 1), page.Body.String()} {
+			if strings.Contains(strings.Join(strings.Fields(text), " "), "without TLS") != open {
+				t.Errorf("listening on %s: %.3000s", listen, text)
 			}
 		}
 	}

@@ -26,6 +26,7 @@ func statusText(r kvhttp.ClusterReport) string {
 	}
 	p.paragraph("", fmt.Sprintf("Cluster %s as %s finds it: %s.", r.Cluster, r.By, view))
 	p.problems()
+	p.notices()
 	p.work()
 	p.groups()
 	p.voters()
@@ -66,6 +67,13 @@ func (p *statusPage) problems() {
 		p.paragraph(statusWord(problem.Verdict)+"  ", problem.Text)
 		p.paragraph(indent, problem.Remedy)
 		p.WriteString(indent + "  " + plain(problem.Command) + "\n") // one line, to be copied
+	}
+}
+
+func (p *statusPage) notices() {
+	for _, notice := range p.Notices {
+		p.WriteString("\n")
+		p.paragraph("NOTE     ", notice.Text)
 	}
 }
 

@@ -42,6 +42,9 @@ func (n *Node) describe() survey.Node {
 		Changes: n.changes.recent(),
 	}
 	n.describeService(&d)
+	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {
+		d.Unprotected = t.Stats().Unprotected
+	}
 	for _, r := range s.Replicas {
 		d.Replicas = append(d.Replicas, survey.Replica{Store: r.Store, InSync: r.InSync,
 			Linked: r.Linked, Lag: int64(r.Lag), LagBytes: r.LagBytes, LagTime: r.LagTime()})

@@ -39,6 +39,7 @@ type Node struct {
 	MaxLevel    uint32
 	View        uint64
 	CertExpires time.Time
+	Unprotected string // see transport.Stats
 
 	State  string
 	Age    time.Duration // of State
