@@ -59,6 +59,7 @@ type reign struct {
 // refused, or it is about to be proposed.
 type required struct {
 	acked cluster.LSN
+	heard bool      // it has sent an acknowledgement in this reign
 	since time.Time // last sign of progress, or when the member became required
 	// growing means that the member has caught up and is on its way into the set. It has yet to be
 	// proposed, or to be proposed again if that was refused.
@@ -238,10 +239,22 @@ func (g *reign) ack(id cluster.MemberID, lsn cluster.LSN, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.gone, id)
-	if r := g.required[id]; r != nil && lsn > r.acked {
+	r := g.required[id]
+	if r == nil {
+		return
+	}
+	if r.heard = true; lsn > r.acked {
 		r.acked, r.since = lsn, now
 		g.advance()
 	}
+}
+
+// awaits reports whether a member in sync has yet to get in touch with this reign, and is not gone.
+func (g *reign) awaits(id cluster.MemberID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := g.required[id]
+	return r != nil && r.inView && !r.heard && !g.gone[id]
 }
 
 // lives records that part of a record has arrived at a member since it last acknowledged one. A

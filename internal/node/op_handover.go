@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -293,7 +294,7 @@ func (n *Node) abandoned(g cluster.Group) cluster.Command {
 
 // HandOverAll hands over to one of the replicas in sync. It tries them in turn, the one with the
 // longest log first, until one takes over. If no other replica is left, it waits once, for at most
-// a lease, for one that has just begun to follow: that one enters the in-sync set a moment later.
+// a lease, for one that has just begun to follow, or that has yet to find this new primary.
 // It is no error if a primary has no replica in sync, or if this node does not serve.
 func (n *Node) HandOverAll(ctx context.Context) error {
 	select {
@@ -319,7 +320,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 			}
 		}
 		if best.Node == "" {
-			if waited || !n.heirComes(ctx, tried) {
+			if waited || !n.heirComes(ctx, s.reign, tried) {
 				return errors.Join(errs...)
 			}
 			waited = true
@@ -344,9 +345,9 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 	}
 }
 
-// heirComes waits, for at most a lease, until a member that has a link and was not tried yet has
-// caught up and is in sync. It returns false at once if no member is close to that.
-func (n *Node) heirComes(ctx context.Context, tried map[cluster.MemberID]bool) bool {
+// heirComes waits, for at most a lease, until a member that was not tried yet has caught up on a
+// link and is in sync. It returns false at once if no member is close to that.
+func (n *Node) heirComes(ctx context.Context, r *reign, tried map[cluster.MemberID]bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease())
 	defer cancel()
 	look := time.NewTicker(n.cfg.RetryMin)
@@ -354,7 +355,8 @@ func (n *Node) heirComes(ctx context.Context, tried map[cluster.MemberID]bool) b
 	for {
 		g, _, _ := membership(n.coord.View(), n.member())
 		_, end := n.ring.bounds()
-		comes := false
+		comes := slices.ContainsFunc(g.Members,
+			func(m cluster.Member) bool { return r.awaits(m.MemberID) })
 		for _, s := range n.sessions.list() {
 			m, ok := g.Member(s.member.Node)
 			switch {

@@ -128,7 +128,8 @@ func (n *Node) waitToLead(o *offer) {
 func (n *Node) admit(stream transport.Stream, o *offer) (*session, *refusal) {
 	st := n.state.Load()
 	r := st.reign
-	if st.machine.State != replica.Primary || r == nil {
+	// A draining primary waits for its replicas. After a failover, some may only now get in touch.
+	if st.machine.State != replica.Primary && st.machine.State != replica.Draining || r == nil {
 		return nil, &refusal{Code: refuseNotPrimary,
 			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, st.machine.State)}
 	}
