@@ -36,3 +36,48 @@ func TestVersionOfAWriteThatChangesNothing(t *testing.T) {
 		}
 	})
 }
+
+// acceptsVersion checks the reads that take a version.
+func acceptsVersion(t *testing.T, n *kv.Node, key []byte, from string, v kv.Version) {
+	t.Helper()
+	ctx := within(t, time.Minute)
+	_, err := n.Get(ctx, key, kv.AtLeast(v))
+	for _, failed := range n.Scan(ctx, key, kv.AtLeast(v)) {
+		err = errors.Join(err, failed)
+	}
+	if err != nil || v.IsZero() {
+		t.Errorf("version %q from %s, at %s: %v", v, from, n.Status().ID, err)
+	}
+}
+
+func TestVersionsOfRestoredData(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		ctx, k, old := within(t, time.Hour), []byte("k"), standalone(t)
+		done, refused := kv.Once(kv.NewRequestID()), kv.Once(kv.NewRequestID())
+		must(t, old.Set(ctx, k, nil, done))
+		_ = old.Set(ctx, k, nil, refused, kv.IfAbsent())
+		file, _ := backup(t, old, kv.Version{})
+		c := newCluster(t, 2)
+		p := c.Node(0)
+		_, err := p.AssignSlots(ctx, restore(t, p, file).Slots, kv.Adopt())
+		must(t, err)
+		r := follow(t, c, 1, 0)
+
+		it, err := p.Lookup(ctx, k)
+		must(t, err)
+		var repeated kv.Version
+		must(t, p.Set(ctx, k, nil, done, kv.WriteVersion(&repeated)))
+		conflict, ok := errors.AsType[*kv.ConflictError](p.Set(ctx, k, nil, refused, kv.IfAbsent()))
+		if !ok {
+			t.Fatal("the repeated write has no conflict")
+		}
+		for _, n := range []*kv.Node{p, r} {
+			acceptsVersion(t, n, k, "Lookup", it.Version)
+			acceptsVersion(t, n, k, "a repeated write", repeated)
+			acceptsVersion(t, n, k, "a repeated conflict", conflict.Current)
+		}
+		must(t, p.HandOver(ctx, ""))
+		acceptsVersion(t, r, k, "the former primary", it.Version)
+		must(t, r.Set(ctx, k, nil, kv.IfVersion(it.Version)))
+	})
+}

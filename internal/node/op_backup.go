@@ -206,7 +206,8 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 }
 
 // isPartOf reports whether a version is a point of a history. That is the version of a record, or
-// of the data with which the group began.
+// of the data with which its oldest reign began. Records from before that reign, such as restored
+// ones, have versions of epoch 0.
 func isPartOf(h cluster.History, v cluster.Version) bool {
 	if h.Contains(v) {
 		return true
@@ -215,7 +216,8 @@ func isPartOf(h cluster.History, v cluster.Version) bool {
 		return false
 	}
 	first := h.Reigns[0]
-	return first.Epoch == 1 && v == cluster.NewVersion(h.GroupOf(first), 1, first.Before())
+	return v.LSN() <= first.Before() && v == h.VersionAt(v.LSN()) ||
+		v == cluster.NewVersion(h.GroupOf(first), first.Epoch, first.Before())
 }
 
 func (b *backup) close() {

@@ -114,7 +114,11 @@ func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error)
 	slot := ops[0].slot
 	// The receipt comes first. If it has just been dropped, the cutoff then shows that.
 	if e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.name)); ok && !e.Tombstone {
-		return e.LSN, q.outcome(e.Value, ops)
+		refusal := q.outcome(e.Value, ops)
+		if c, ok := errors.AsType[*ConflictError](refusal); ok && !c.Current.IsZero() {
+			c.Current = n.versionAt(r, c.Current.LSN()) // a restore keeps only the LSN
+		}
+		return e.LSN, refusal
 	}
 	if v := q.tried; !v.IsZero() {
 		switch h := n.engine.Base().History; {

@@ -349,9 +349,9 @@ func (w *watch) gap(why string, h cluster.History, limit cluster.LSN) error {
 
 // nameOf returns the version of the record at an LSN of a history.
 func (n *Node) nameOf(h cluster.History, lsn cluster.LSN) cluster.Version {
-	r, ok := h.At(lsn)
-	if !ok && len(h.Reigns) > 0 {
-		r = h.Reigns[0] // the data with which the group began: isPartOf accepts this version
+	if len(h.Reigns) > 0 && lsn == h.Reigns[0].Before() {
+		// The data with which the history begins. Earlier releases accept only this name for it.
+		return cluster.NewVersion(h.GroupOf(h.Reigns[0]), h.Reigns[0].Epoch, lsn)
 	}
-	return cluster.NewVersion(h.GroupOf(r), r.Epoch, lsn)
+	return h.VersionAt(lsn)
 }
