@@ -98,7 +98,10 @@ func (s *seeker) try(ctx context.Context) (*Lock, error) {
 	case err != nil:
 		return nil, err
 	}
-	if since, err = c.freshen(ctx, since); err != nil {
+	if err = c.outrank(ctx); err == nil {
+		since, err = c.freshen(ctx, since)
+	}
+	if err != nil {
 		s.doubtful = c
 		return nil, err
 	}

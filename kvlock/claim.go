@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/groupid"
 )
 
 // target is a lock that somebody wants, and the node through which it is reached.
@@ -33,13 +34,14 @@ type claim struct {
 	value   []byte // tells this claim from all others; a version would change with each renewal
 	token   uint64
 	counter kv.Version // of the token's key, before this claim
+	taken   kv.Version // of the write that took the lock
 }
 
 // take draws the next token and sets the lock, both or neither. It returns a moment that is not
 // after the write.
 func (c *claim) take(ctx context.Context) (since time.Duration, err error) {
 	c.value = []byte(rand.Text())
-	_, err = c.node.Update(ctx, c.keys.token, func(old kv.Item, b *kv.Batch) error {
+	c.taken, err = c.node.Update(ctx, c.keys.token, func(old kv.Item, b *kv.Batch) error {
 		token, err := nextToken(old)
 		if err != nil {
 			return fmt.Errorf("%w: %q holds %.32q", err, c.keys.token, old.Value)
@@ -64,6 +66,25 @@ func nextToken(old kv.Item) (uint64, error) {
 		return 0, kv.ErrOverflow
 	}
 	return last + 1, nil
+}
+
+// outrank raises a token that was drawn from a restored counter. The counter has lost the tokens
+// that were issued after the backup. But no lock is taken each microsecond, so those are all below
+// the time of the restore in microseconds. This costs one write for each lock and restore.
+func (c *claim) outrank(ctx context.Context) error {
+	floor := 1000 * uint64(groupid.RestoredAt(c.taken.Group()))
+	if c.token >= floor {
+		return nil
+	}
+	c.token = floor
+	var b kv.Batch
+	b.RequireValue(c.keys.lock, c.value)
+	b.Set(c.keys.token, strconv.AppendUint(nil, floor, 10))
+	_, err := c.node.Write(ctx, &b)
+	if errors.Is(err, kv.ErrConflict) {
+		return ErrLost
+	}
+	return err
 }
 
 // renew begins the TTL anew, or fails with ErrConflict. It may be repeated, and may arrive late.

@@ -8,7 +8,7 @@
 //
 // A batch with [Lock.Guard] is applied only while the lock is held, and each holder has a higher
 // [Lock.Token] than all before it. Only a loss of acknowledged writes breaks that: a forced
-// failover, a restore, or the loss of every copy.
+// failover, kv.Adopt of outdated data, or the loss of every copy. For a restore, see below.
 //
 // # What depends on clocks
 //
@@ -21,6 +21,19 @@
 //     a suspend of the machine that is up to a second on Linux, and up to the TTL elsewhere.
 //
 // So use the context to stop work, and the guard or the token to protect data.
+//
+// # After a restore
+//
+// The tokens of a restored cluster are above all that the earlier one can have issued. They begin
+// at the Unix time of the restore in microseconds, so they need 64 bits. This assumes that:
+//
+//   - the earlier cluster has stopped;
+//   - if that was itself restored, the clock of the restoring host shows a later time than it did
+//     then, by a microsecond for each time that the lock was taken since;
+//   - the restoring program and all hosts are newer than commit 532478a. An older process still
+//     respects the lock, but draws low tokens until a newer one has held it.
+//
+// A lock that was held at the backup is held again, until it is released or expires.
 //
 // # What is stored
 //

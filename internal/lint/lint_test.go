@@ -55,6 +55,8 @@ var lintArrows = map[string][]string{
 	"internal/mux":    {"cluster", "transport"},
 	"internal/survey": {"cluster", "transport"},
 
+	"internal/groupid": {"cluster"},
+
 	"internal/storage":       {"cluster", "internal/record"},
 	"internal/storage/stage": {"cluster", "internal/record", "internal/storage"},
 	"internal/storage/memory": {"cluster", "internal/record", "internal/storage",
@@ -66,8 +68,8 @@ var lintArrows = map[string][]string{
 		"internal/survey", "transport"},
 
 	"internal/node": {"cluster", "replica", "checkpoint", "transport", "internal/clock",
-		"internal/names", "internal/record", "internal/storage", "internal/survey",
-		"internal/yield"},
+		"internal/groupid", "internal/names", "internal/record", "internal/storage",
+		"internal/survey", "internal/yield"},
 	"internal/hook": {"internal/clock", "internal/node", "internal/storage",
 		"internal/storage/badger", "internal/survey"},
 	"": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/hook",
@@ -87,7 +89,7 @@ var lintArrows = map[string][]string{
 	"internal/testcluster":    {"..."},
 	"kvbalance":               {"", "cluster", "replica"},
 	"kvcache":                 {"", "cluster", "internal/clock"},
-	"kvlock":                  {"", "cluster", "internal/clock", "replica"},
+	"kvlock":                  {"", "cluster", "internal/clock", "internal/groupid", "replica"},
 	"replica/gen":             {"replica"},
 	"transport/transporttest": {"cluster", "transport"},
 

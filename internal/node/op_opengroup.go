@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -24,7 +25,8 @@ type opened struct {
 func (n *Node) ask(slots cluster.SlotSet, label string, adopt bool) *opened {
 	if o := n.asked; o == nil || o.View != n.coord.View().Version || o.Node != n.member() ||
 		o.Label != label || o.adopt != adopt || !o.Slots.Equal(slots) {
-		n.asked = &opened{cluster.OpenGroup{Group: cluster.NewGroupID(), Label: label,
+		id := groupid.After(n.engine.Base().History.Group)
+		n.asked = &opened{cluster.OpenGroup{Group: id, Label: label,
 			Node: n.member(), Reign: cluster.NewReignID(), Slots: slots}, adopt}
 	}
 	return n.asked

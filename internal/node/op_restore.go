@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -239,7 +240,7 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 // stage creates the staging store.
 func (rs *restoring) stage(first *checkpoint.Summary) (err error) {
 	p := storage.StagePlan{Bytes: max(0, first.Bytes)}
-	p.History = cluster.History{Group: cluster.NewGroupID(),
+	p.History = cluster.History{Group: groupid.Restored(rs.n.wall()),
 		Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.NewReignID(), First: 1}}}
 	for i := range p.Kinds {
 		p.Kinds[i] = storage.StageFull

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -67,7 +68,7 @@ func (n *Node) splitHere(
 		return cluster.GroupID{}, err
 	}
 	defer done()
-	s := &split{n: n, plan: plan, id: cluster.NewGroupID()}
+	s := &split{n: n, plan: plan, id: groupid.After(group)}
 	err = n.soon(ctx, func() (err error) {
 		s.reign, err = n.reignToSplit(group, plan)
 		return err

@@ -1,0 +1,9 @@
+// Package groupid puts the time of a restore into the IDs of the groups that hold its data.
+//
+// A restore brings back old counters, and package kvlock has to raise its tokens above those that
+// were lost. The ID is the place for that time, because each write returns it in its version, and
+// because every release stores it and passes it on unchanged.
+//
+// Such an ID is 6 random bytes, a mark of 4 bytes, and 6 bytes of Unix time in milliseconds. Other
+// IDs are wholly random. One in four billion has the mark by chance, which only raises its tokens.
+package groupid
