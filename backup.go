@@ -21,6 +21,10 @@ import (
 // After a split, a backup has nothing of the other part. Both parts can continue a backup from
 // before the split, until they drop the other's shards. From then on that is ErrVersionGone.
 //
+// A backup holds every write that was acknowledged before the call, unless that had AckLocal and a
+// failover has dropped it. A replica asks its primary to make sure. If none answers, Backup fails
+// with ErrRecovering after some seconds. BackupStale saves the copy of such a replica.
+//
 // A backup holds nothing that an automatic or unforced failover could drop. Before Backup writes
 // the end of the file, every member in sync has what is in it. So Backup may wait for a slow
 // replica, for some seconds at most. After an error, what w received has no end, and nothing
@@ -49,6 +53,16 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since Version) (Version,
 func (n *Node) BackupGroup(
 	ctx context.Context, w io.Writer, group cluster.GroupID, since Version,
 ) (Version, error) {
-	v, err := n.n.BackupGroup(ctx, w, group, since)
+	v, err := n.n.BackupGroup(ctx, w, group, since, false)
+	return v, exported(err)
+}
+
+// BackupStale is Node.BackupGroup, but also accepts the copy of a replica that has lost its
+// primary. Use it to save what may be the last copy. The file may lack writes of any age, because
+// the group may have gone on without this replica.
+func BackupStale(
+	ctx context.Context, n *Node, w io.Writer, group cluster.GroupID, since Version,
+) (Version, error) {
+	v, err := n.n.BackupGroup(ctx, w, group, since, true)
 	return v, exported(err)
 }

@@ -237,8 +237,28 @@ func TestFailoverDuringABackup(t *testing.T) {
 	})
 }
 
-// The last copy of the data may be on a replica whose primary is gone. The replica can be backed up
-// if its data is known to be whole.
+// A member that is cut off still has a view in which it is in sync, however long ago that ended.
+func TestBackupOfACutOffReplica(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := kvtest.NewGroup(t, 2)
+		ctx, r := within(t, time.Hour), c.Node(1)
+		fill(t, c.Node(0), "k", 10, 10)
+		time.Sleep(2 * time.Second) // a heartbeat reports how far all members are
+		c.Network.Isolate("n2")
+		c.CutCoordinator(1, true)
+		fill(t, c.Node(0), "l", 10, 10)
+		var w bytes.Buffer
+		_, err := r.Backup(ctx, &w, kv.Version{})
+		_, ofGroup := r.BackupGroup(ctx, &w, r.Status().Group, kv.Version{})
+		if !errors.Is(err, kv.ErrRecovering) || !errors.Is(ofGroup, kv.ErrRecovering) ||
+			w.Len() > 0 {
+			t.Errorf("%v; %v; %d bytes; want ErrRecovering, and no bytes", err, ofGroup, w.Len())
+		}
+	})
+}
+
+// The last copy of the data may be on a replica whose primary is gone. BackupStale saves it, if
+// its data is known to be whole.
 func TestBackupOfAStaleReplica(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 2)
@@ -250,9 +270,11 @@ func TestBackupOfAStaleReplica(t *testing.T) {
 		want := content(t, p)
 		c.Kill(0)
 		c.WaitState(1, replica.Stale)
-		file, _ := backup(t, r, kv.Version{})
+		var file bytes.Buffer
+		_, err := kv.BackupStale(t.Context(), r, &file, r.Status().Group, kv.Version{})
+		must(t, err)
 		b := standalone(t)
-		restore(t, b, file)
+		restore(t, b, file.Bytes())
 		wantContent(t, b, want)
 	})
 }

@@ -60,7 +60,8 @@ func (n *Node) AssignSlots(ctx context.Context, slots cluster.SlotSet, opts ...A
 }
 
 // ReleaseSlots makes slots of this primary free. Their data stays on the node, but is not served.
-// ReleaseSlots waits until every member in sync has the last writes.
+// ReleaseSlots waits until every member in sync has the last writes. Slots of another group
+// are ErrInvalid.
 //
 // An error that matches ErrUnconfirmed means that the release is not decided yet. The node goes on
 // asking for it, and serves the slots again only if it is refused.
@@ -117,7 +118,7 @@ type FailoverOptions struct {
 	Force bool
 	// AssertDead, together with Force, skips the wait for the old primary's lease. Use it only if
 	// the old primary's process is certainly dead. Otherwise two primaries may answer for the
-	// duration of a lease.
+	// duration of a lease. If the old primary answers this node, Failover waits all the same.
 	AssertDead bool
 }
 

@@ -26,6 +26,7 @@ type RestoreResult struct {
 	Slots   cluster.SlotSet // that the group held then
 	Entries int64           // that the node holds now
 	Bytes   int64           // of the records that were read
+	Cluster string          // that was backed up; "" if its transport had no cluster ID
 }
 
 // Restore replaces everything that a node holds by the content of a full backup, and of the

@@ -24,6 +24,8 @@ var ErrNowhere = errors.New("nowhere to go")
 // If something has nowhere to go, Drain returns ErrNowhere at once, and names it. After that error,
 // and if ctx ends, the cluster goes on draining the host as far as it can. Call Drain again to wait
 // for that, or Undrain to end it. A drained host still forwards requests.
+//
+// After Pause, nothing moves and Drain waits until Resume.
 func (h *Host) Drain(ctx context.Context, id string) error {
 	if err := h.setDraining(ctx, id, true); err != nil {
 		return err

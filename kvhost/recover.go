@@ -1,11 +1,18 @@
 package kvhost
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/mux"
+	"github.com/hessonite/kv/internal/storage/badger"
 )
 
 // Recover is the way out when a majority of the peers has lost its disks for good. It makes the
@@ -27,6 +34,7 @@ import (
 // Each group needs its own call, on one of its members among Host.Nodes.
 //
 // The error matches kv.ErrLocked if the host runs, and consensus.ErrNoState if dir holds no voter.
+// It matches kv.ErrDamaged if the data of a node is damaged. Nothing has changed then.
 func Recover(ctx context.Context, dir string) error {
 	o, err := readOwner(dir)
 	if err != nil {
@@ -34,6 +42,9 @@ func Recover(ctx context.Context, dir string) error {
 	}
 	if dir == "" || o == (owner{}) {
 		return fmt.Errorf("%w: %q is not the directory of a host", consensus.ErrNoState, dir)
+	}
+	if err := checkStores(ctx, dir); err != nil {
+		return err
 	}
 	t, err := o.unreachable()
 	if err != nil {
@@ -44,4 +55,26 @@ func Recover(ctx context.Context, dir string) error {
 		ID: o.ID, Dir: filepath.Join(dir, voterDir), Transport: t, Readmit: true,
 		Peers: []consensus.Peer{{ID: o.ID, Addr: o.Addr}},
 	}))
+}
+
+// checkStores verifies the data of all nodes in the directory of a closed host.
+func checkStores(ctx context.Context, dir string) error {
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return diskError(err)
+	}
+	for _, f := range files {
+		path := filepath.Join(dir, f.Name())
+		if stem, _ := mux.Parse(cluster.NodeID(f.Name())); stem != nodeDir || !badger.Exists(path) {
+			continue
+		}
+		switch _, err := badger.Inspect(ctx, path); {
+		case errors.Is(err, kv.ErrDamaged):
+			return fmt.Errorf("%w: %w; recover another survivor, or move %s away",
+				kv.ErrStorage, err, path)
+		case err != nil:
+			return cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", kv.ErrStorage, err))
+		}
+	}
+	return nil
 }

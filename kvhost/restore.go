@@ -27,9 +27,10 @@ type GroupBackup struct {
 // Restore prepares the empty Options.Dir of a peer, so that the peers start as a new cluster with
 // the data of a backup. `kvctl restore` calls it. Call it on every peer, with the options for Open.
 //
-// The peer whose ID sorts first gets all groups, and needs room for them. Their slots must add up
-// to all. The other peers read no file. They note that they must found no cluster, so the hosts may
-// start in any order. These then place the copies as their options say.
+// The peer whose ID sorts first gets all groups, and needs room for them. They must be of one
+// cluster, and their slots must add up to all. The other peers read no file. They note that they
+// must found no cluster, so the hosts may start in any order. These then place the copies as their
+// options say.
 //
 // If Restore fails or is killed half-way, Open refuses the directory. Call Restore again, and empty
 // the directory first if it asks for that. The new cluster is at the highest feature level that the
@@ -143,10 +144,23 @@ func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
 			return errors.Join(founding.Err(), h.coord.Explain())
 		}
 	}
+	var last kv.RestoreResult
 	for i, g := range groups {
-		if err := h.restoreGroup(ctx, i+1, g); err != nil {
+		n, result, err := h.restoreNode(ctx, i+1, g.Files)
+		switch twice := result.Slots.Minus(h.coord.View().Unowned()); {
+		case err != nil:
+		case i > 0 && result.Cluster != last.Cluster:
+			err = fmt.Errorf("%w: the files are of two clusters, %q and %q",
+				kv.ErrBadBackup, last.Cluster, result.Cluster)
+		case !twice.IsEmpty():
+			err = fmt.Errorf("%w: another group holds slots %s too", kv.ErrBadBackup, twice)
+		default:
+			_, err = n.AssignSlots(ctx, result.Slots, kv.Adopt(), kv.GroupName(g.Name))
+		}
+		if err != nil {
 			return fmt.Errorf("group %d of %d: %w", i+1, len(groups), err)
 		}
+		last = result
 	}
 	if lacking := h.coord.View().Unowned(); !lacking.IsEmpty() {
 		return fmt.Errorf("%w: no file holds slots %s", kv.ErrBadBackup, lacking)
@@ -154,25 +168,20 @@ func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
 	return nil
 }
 
-func (h *Host) restoreGroup(ctx context.Context, number int, g GroupBackup) error {
-	if len(g.Files) == 0 {
-		return invalid("it has no file")
+// restoreNode opens the node with that number, and restores the files into it.
+func (h *Host) restoreNode(
+	ctx context.Context, number int, files []io.Reader,
+) (n *kv.Node, result kv.RestoreResult, err error) {
+	if len(files) == 0 {
+		return nil, result, invalid("it has no file")
 	}
-	n, err := h.openNode(ctx, number)
-	if err != nil {
-		return err
+	if n, err = h.openNode(ctx, number); err != nil {
+		return nil, result, err
 	}
 	var later []kv.RestoreOption
-	for _, f := range g.Files[1:] {
+	for _, f := range files[1:] {
 		later = append(later, kv.Incremental(f))
 	}
-	result, err := kv.Restore(ctx, n, g.Files[0], later...)
-	if err != nil {
-		return err
-	}
-	if twice := result.Slots.Minus(h.coord.View().Unowned()); !twice.IsEmpty() {
-		return fmt.Errorf("%w: another group holds slots %s too", kv.ErrBadBackup, twice)
-	}
-	_, err = n.AssignSlots(ctx, result.Slots, kv.Adopt(), kv.GroupName(g.Name))
-	return err
+	result, err = kv.Restore(ctx, n, files[0], later...)
+	return n, result, err
 }

@@ -3,6 +3,8 @@ package kvhost
 import (
 	"bytes"
 	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -28,6 +30,16 @@ func (c *hosts) backUp(id string) func() []GroupBackup {
 	}
 }
 
+func standaloneBackup(t *testing.T) GroupBackup {
+	n, err := kv.Open(t.Context(), kv.Options{})
+	must(t, err)
+	defer n.Close()
+	var file bytes.Buffer
+	_, err = n.Backup(t.Context(), &file, kv.Version{})
+	must(t, err)
+	return GroupBackup{Files: []io.Reader{&file}}
+}
+
 func TestRestoreOfSeveralGroups(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
@@ -49,6 +61,8 @@ func TestRestoreOfSeveralGroups(t *testing.T) {
 
 		fails(c.T, Restore(ctx, a, backup()[0]), kv.ErrBadBackup, "no file holds")
 		fails(c.T, Restore(ctx, a, backup()[0], backup()[0]), kv.ErrBadBackup, "too")
+		foreign := standaloneBackup(c.T)
+		fails(c.T, Restore(ctx, a, backup()[0], foreign), kv.ErrBadBackup, "two clusters")
 		_, err := open(ctx, a, c.listen)
 		fails(c.T, err, kv.ErrDamaged, "has not finished")
 		must(c.T, Restore(ctx, a, backup()...))
@@ -92,6 +106,19 @@ func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
 		c.adjust = func(o *Options) { o.Peers[2] = "d=d:1" }
 		c.start("d", "a", "b")
 		c.count("a", 2)
+	})
+}
+
+// Recover cannot be undone, and another survivor may have sound data.
+func TestRecoverRefusesDamagedData(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.start("a", "b", "c")
+		c.count("a", 1)
+		dir := c.options("a").Dir
+		fails(c.T, Recover(c.Context(), dir), kv.ErrLocked)
+		c.kill("a", "b", "c")
+		must(c.T, os.Remove(filepath.Join(dir, nodeDir, "CURRENT")))
+		fails(c.T, Recover(c.Context(), dir), kv.ErrDamaged, "another survivor")
 	})
 }
 

@@ -36,7 +36,7 @@ func (a *adminHandler) serveGroups(w http.ResponseWriter, r *http.Request) error
 	}
 	for _, id := range v.GroupIDs() {
 		if g := v.Groups[id]; !g.Slots.IsEmpty() {
-			if err := backupIsCurrent(r, a.node, g); err != nil {
+			if err := awaitPrimary(r, a.node, g); err != nil {
 				return err
 			}
 			groups = append(groups, admin.Group{ID: id, Name: g.Name, Slots: g.Slots})
@@ -49,9 +49,9 @@ func (a *adminHandler) serveGroups(w http.ResponseWriter, r *http.Request) error
 	return nil
 }
 
-// backupIsCurrent returns an error unless a node is in touch with a group that serves. A replica
-// that is cut off takes itself to be in sync, and would deliver the same old data every night.
-func backupIsCurrent(r *http.Request, n *kv.Node, g cluster.Group) error {
+// awaitPrimary waits until a node is in touch with the primary of a group. So a backup outlasts a
+// failover, and kvctl does not get its list of groups from a node that is cut off.
+func awaitPrimary(r *http.Request, n *kv.Node, g cluster.Group) error {
 	if r.URL.Query().Has("stale") {
 		return nil
 	}
@@ -61,12 +61,7 @@ func backupIsCurrent(r *http.Request, n *kv.Node, g cluster.Group) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), backupProbe)
 	defer cancel()
-	_, err := n.Get(ctx, key)
-	if err == nil || errors.Is(err, kv.ErrNotFound) {
-		err = n.Wait(ctx,
-			func(s kv.Status) bool { return s.Group != g.ID || s.State != replica.Stale })
-	}
-	if err != nil {
+	if _, err := n.Get(ctx, key); err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return admin.Errorf(admin.Failed, "the primary of slots %s does not answer here (%v); "+
 			"-stale accepts a replica's copy, which may be old", g.Slots, err)
 	}
@@ -88,13 +83,19 @@ func (a *adminHandler) serveBackup(w http.ResponseWriter, r *http.Request) error
 			n = local
 		}
 	}
-	if err := backupIsCurrent(r, n, g); err != nil {
+	if err := awaitPrimary(r, n, g); err != nil {
 		return err
 	}
 	out := &backupStream{w: w}
-	_, err = n.BackupGroup(r.Context(), out, g.ID, since)
+	backUp := func(since kv.Version) (kv.Version, error) {
+		if r.URL.Query().Has("stale") {
+			return kv.BackupStale(r.Context(), n, out, g.ID, since)
+		}
+		return n.BackupGroup(r.Context(), out, g.ID, since)
+	}
+	_, err = backUp(since)
 	if errors.Is(err, kv.ErrVersionGone) && !out.begun {
-		_, err = n.BackupGroup(r.Context(), out, g.ID, kv.Version{})
+		_, err = backUp(kv.Version{})
 	}
 	a.logger(r).Info("an operator has asked for a backup", "group", g.ID.String(), "error", err)
 	if err != nil && out.begun {

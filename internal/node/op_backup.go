@@ -56,6 +56,11 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since cluster.Version) (
 func (n *Node) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
 	ctx, done := n.untilClosed(ctx)
 	defer done()
+	if !r.stale {
+		if err := n.waitCurrent(ctx); err != nil {
+			return cluster.Version{}, err
+		}
+	}
 	b, err := n.captureGroup(ctx, r.Since)
 	if err != nil {
 		return cluster.Version{}, err
@@ -313,15 +318,12 @@ type commitPoint struct {
 	lsn   cluster.LSN
 }
 
-// waitCommitted waits until only a forced failover could still drop the record of that version. If
-// something holds the commit point back, the group overcomes it or gives up the member that causes
-// it, within StallTimeout or twice LagTimeout. waitCommitted waits no longer than the longer of the
-// two.
+// waitCommitted waits until only a forced failover could still drop the record of that version.
 func (n *Node) waitCommitted(ctx context.Context, v cluster.Version) error {
-	limit := max(n.cfg.StallTimeout, 2*n.cfg.LagTimeout)
+	limit := n.cfg.backupPatience()
 	wctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	t := time.NewTicker(10 * time.Millisecond)
+	t := time.NewTicker(backupPoll)
 	defer t.Stop()
 	for {
 		ok, err := n.isCommitted(wctx, v)

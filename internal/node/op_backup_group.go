@@ -18,6 +18,7 @@ type backupRequest struct {
 	Group cluster.GroupID // zero: the group of the node
 	Since cluster.Version
 	Whole bool // no other group may have slots
+	stale bool // this node's own copy will do, however old it is; not sent
 }
 
 // The first byte of each frame of the answer.
@@ -80,11 +81,12 @@ func (n *Node) backupWhole(
 		"", fmt.Errorf("%w: no group has slots", ErrNoOwner))
 }
 
-// BackupGroup is Backup for any group. A node that is not in sync with it asks the primary.
+// BackupGroup is Backup for any group. A node that is not in sync with it asks the primary. With
+// stale, a member needs no primary to confirm that its copy is current.
 func (n *Node) BackupGroup(
-	ctx context.Context, w io.Writer, group cluster.GroupID, since cluster.Version,
+	ctx context.Context, w io.Writer, group cluster.GroupID, since cluster.Version, stale bool,
 ) (cluster.Version, error) {
-	return n.backupAtMember(ctx, w, backupRequest{Group: group, Since: since})
+	return n.backupAtMember(ctx, w, backupRequest{Group: group, Since: since, stale: stale})
 }
 
 func (n *Node) backupAtMember(

@@ -20,13 +20,17 @@ type FailoverResult struct {
 // Failover starts a failover of this replica's group. Without force, the controller promotes the
 // best member of the in-sync set, and prefers this node among equals. With force, this node takes
 // over with the data that it has. assertDead skips the wait for the old lease: the operator
-// guarantees that the old primary is dead.
+// guarantees that the old primary is dead. It has no effect if the old primary answers.
 func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverResult, error) {
 	done, err := n.operation("failover")
 	if err != nil {
 		return FailoverResult{}, err
 	}
 	defer done()
+	if s := n.state.Load(); s.machine.State == replica.Failed { // it would only stop the primary
+		return FailoverResult{}, &OpError{Op: "failover", Err: both(ErrStorage, s.cause),
+			Hint: "run it on another member"}
+	}
 	g, m, listed := membership(n.coord.View(), n.member())
 	if !listed {
 		return FailoverResult{}, &OpError{Op: "failover",
@@ -64,6 +68,7 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 				"acknowledged writes may be missing"}
 	}
 	old := g.Epoch
+	assertDead = assertDead && force && !n.primaryAnswers(ctx, g)
 	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		g, ok := v.Groups[g.ID]
 		if !ok || g.Epoch != old || g.Transition.Kind == cluster.Failover {
@@ -101,6 +106,18 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 		return s.machine.Epoch > now.Epoch ||
 			s.machine.Epoch == now.Epoch && s.machine.State == replica.Primary
 	})
+}
+
+// primaryAnswers reports whether another node leads the group and is alive. It takes a quarter of a
+// lease at most, because its caller is in a hurry.
+func (n *Node) primaryAnswers(ctx context.Context, g cluster.Group) bool {
+	info, known := n.coord.View().Nodes[g.Primary.Node]
+	if !known || info.ID == n.cfg.ID || n.cfg.Transport == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease()/4)
+	defer cancel()
+	return n.isStill(ctx, info)
 }
 
 // force promotes this node with the data that it has, once the old lease is over. It does nothing

@@ -37,6 +37,12 @@ func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
 			Err:  fmt.Errorf("%w: this node is %v", ErrInvalid, s.machine.State),
 			Hint: "release them on their primary"}
 	}
+	v := n.coord.View()
+	if other := slots.Minus(v.Groups[s.reign.group].Slots).Minus(v.Unowned()); !other.IsEmpty() {
+		return &OpError{Op: "release slots",
+			Err:  fmt.Errorf("%w: another group holds slots %s", ErrInvalid, other),
+			Hint: "release them on their primary"}
+	}
 	h := &held{slots: slots, reign: s.reign}
 	n.held.add(h)
 	n.drv.kick()

@@ -36,6 +36,7 @@ type RestoreResult struct {
 	Slots   cluster.SlotSet // slots of that group at that version
 	Entries int64           // entries in the store now
 	Bytes   int64           // bytes of records that were read from the files
+	Cluster string          // that the last file names
 }
 
 // Restore replaces the node's data by that of the files: a full backup, and any number of
@@ -142,6 +143,7 @@ func (rs *restoring) read(ctx context.Context, r io.Reader) error {
 		case sum.Complete:
 			rs.last = sum
 			rs.result.Version, rs.result.Slots = sum.Version(), sum.Slots
+			rs.result.Cluster = sum.Cluster
 			rs.result.Bytes += sum.Totals.Bytes
 			return nil
 		case errors.Is(err, checkpoint.ErrCheckpoint):

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// backupPoll is how often a backup looks whether it may go on.
+const backupPoll = 10 * time.Millisecond
+
+// backupPatience is how long a backup waits for its group. By then the group has overcome a delay,
+// or has given up the member that causes it.
+func (c *Config) backupPatience() time.Duration { return max(c.StallTimeout, 2*c.LagTimeout) }
+
+// waitCurrent waits until this node is known to hold every write that was acknowledged before the
+// call. The view cannot tell: a member that is cut off keeps one in which it is in sync, or leads.
+// So a primary needs its lease, and a replica needs the answer of a primary that has the lease.
+func (n *Node) waitCurrent(ctx context.Context) error {
+	if _, err := n.backupSlots(n.state.Load()); err != nil {
+		return err
+	}
+	wait, cancel := context.WithTimeout(ctx, n.cfg.backupPatience())
+	defer cancel()
+	for {
+		r := n.state.Load().reign
+		if r != nil && n.hasLease(r) || r == nil && n.waitFresh(wait, 0) == nil {
+			return nil
+		}
+		if n.pauseFor(wait, backupPoll) != nil {
+			break
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return &OpError{Op: "backup", Heals: true,
+		Err:  fmt.Errorf("%w: no primary confirms that this copy is current", ErrRecovering),
+		Hint: "back up another member; BackupStale accepts a copy that may be old"}
+}
