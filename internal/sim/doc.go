@@ -24,6 +24,11 @@
 // and keys that are set and deleted once. Others count with Add, Update and Once
 // (counters_test.go), or contend for a lock and write guarded batches (locks_test.go).
 //
+// A share of the plans has further clients (extras_test.go). They keep copies with Follow and with
+// a watch of all groups (trail_test.go), or keep the nodes full of evictable entries
+// (cache_test.go). Some runs have a second part, in which a backup takes the place of the group
+// while clients and faults go on (restore_test.go).
+//
 // In some plans slots wander to copies that are out of date (wander_test.go). In others links are
 // narrow and values large, or the rate of a sync is limited and values take longer than a link may
 // be silent (narrow_test.go).

@@ -14,14 +14,16 @@ var errPlanned = errors.New("planned fault")
 
 // storeFaults are what is wrong with a node's store.
 type storeFaults struct {
-	full    atomic.Bool // no room for writes and syncs
-	broken  atomic.Bool // the next Apply fails
+	full    atomic.Bool  // no room for writes and syncs
+	refused atomic.Int64 // how often that was so
+	broken  atomic.Bool  // the next Apply fails
 	written written
 	engine  atomic.Pointer[storage.Engine] // of the present process
 }
 
 func (f *storeFaults) room() error {
 	if f.full.Load() {
+		f.refused.Add(1)
 		return fmt.Errorf("%w: %w", storage.ErrFull, errPlanned)
 	}
 	return nil
@@ -38,9 +40,9 @@ func (f *storeFaults) apply() error {
 func (f *storeFaults) wrap(e storage.Engine) storage.Engine {
 	f.engine.Store(&e)
 	if d, ok := e.(storage.Durable); ok {
-		return &faultyDisk{Durable: d, f: f}
+		return evicting(&faultyDisk{Durable: d, f: f}, e)
 	}
-	return &faultyMemory{Snapshotter: e.(storage.Snapshotter), f: f}
+	return evicting(&faultyMemory{Snapshotter: e.(storage.Snapshotter), f: f}, e)
 }
 
 type faultyMemory struct {

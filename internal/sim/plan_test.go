@@ -31,6 +31,7 @@ type plan struct {
 	hookFault float64       // chance of a step of an attempt to fail
 	hookDelay float64       // chance of a step of an attempt to take long
 	faults    []fault
+	extras
 }
 
 // fault is one thing that the nemesis does, and when. What it is, and to whom, is drawn from a
@@ -77,6 +78,7 @@ func newPlan(seed uint64) plan {
 	if seed >= firstSplitSeed {
 		p.grow(seed, r)
 	}
+	p.extras = drawExtras(seed, p)
 	return p
 }
 
@@ -86,8 +88,8 @@ func (p plan) has(properties string) bool {
 	for _, name := range strings.FieldsFunc(properties, func(r rune) bool { return r == ',' }) {
 		name, no := strings.CutPrefix(name, "!")
 		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy,
-			"wander": p.wander,
-			"split":  p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
+			"wander": p.wander, "follow": p.follow, "cache": p.cache, "restore": p.restore,
+			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps}[name]
 		if !known {
 			panic(fmt.Sprintf("no plan has the property %q", name))

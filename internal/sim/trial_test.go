@@ -69,6 +69,9 @@ type trial struct {
 	backups  backups
 	counters counters
 	locks    locks
+	trail    trail
+	mirrors  mirrors
+	cache    cache
 	voters   *voters // nil without Raft
 
 	clients   sync.WaitGroup
@@ -94,20 +97,26 @@ func (w *trial) run(t *testing.T) {
 	w.begin(t)
 	w.open()
 	w.seedData()
+	w.seedExtras()
 	stop := w.watch()
 	defer func() { w.end(stop) }() // also when the run was broken off
 	w.faulty.Store(true)
 	w.startClients()
+	w.startExtras()
 	w.torment()
 	w.heal()
 	w.operators.Wait()
 	w.repair()
 	if w.plan.split {
 		w.finishGrowing()
+		w.finishExtras()
 		return
 	}
 	w.ending.Store(true)
 	w.clients.Wait()
+	if w.plan.cache {
+		w.finishCaching()
+	}
 	w.rest()
 	switch {
 	case t.Failed():
@@ -119,6 +128,7 @@ func (w *trial) run(t *testing.T) {
 		w.finalReads()
 		w.lostRelease()
 	}
+	w.finishExtras()
 }
 
 func (w *trial) begin(t *testing.T) {
@@ -134,6 +144,7 @@ func (w *trial) end(stop func()) {
 		h.gate.open()
 	}
 	w.clients.Wait()
+	w.mirrors.stop()
 	stop()
 	time.Sleep(time.Second) // what is still under way arrives
 	w.lasted = time.Since(w.began)
@@ -174,6 +185,9 @@ func (w *trial) configure(i int, o *kv.Options) {
 	o.LinkTimeout, o.StallTimeout, o.ConnectTimeout = 500*time.Millisecond, stallTimeout, connectTimeout
 	o.SyncPatience, o.LagTimeout = syncPatience, lagTimeout
 	o.RetryMin, o.RetryMax = 10*time.Millisecond, retryMax
+	if p.cache {
+		o.MaxMemory = cacheLimit
+	}
 	w.hosts[i].configure(o)
 }
 

@@ -101,6 +101,8 @@ func (w *trial) look(last map[cluster.Incarnation]kv.SyncStatus) {
 			room += largest // one that is larger than the log is kept until it is sent
 		} else if w.plan.bulk > 0 {
 			room += largestPaced
+		} else if w.plan.cache {
+			room += largestCached
 		}
 		if w.plan.disk {
 			room += uncommitted
