@@ -99,13 +99,15 @@ func (b *Batch) Expire(key []byte, d time.Duration) {
 func (b *Batch) Persist(key []byte) { b.add(node.Op{Kind: node.OpExpire, Key: key}) }
 
 // Require adds a condition: Write fails with ErrConflict unless the key is at version v. The zero
-// version means that the key holds nothing.
+// version means that the key holds nothing. Add the condition before the operations that write the
+// key. After them the key has no version yet, and Write fails with ErrInvalid.
 func (b *Batch) Require(key []byte, v Version) {
 	b.add(node.Op{Kind: node.OpRequire, Cond: node.CondVersion, Key: key, Version: v})
 }
 
 // RequireValue adds a condition: Write fails with ErrConflict unless the key holds exactly value. If
-// value is nil, the key must hold nothing.
+// value is nil, the key must hold nothing. The condition sees what earlier operations of the batch
+// have written.
 func (b *Batch) RequireValue(key, value []byte) {
 	op := node.Op{Kind: node.OpRequire, Cond: node.CondValue, Key: key, Old: value}
 	if value == nil {

@@ -117,6 +117,43 @@ func TestBatchIsAllOrNothing(t *testing.T) {
 	})
 }
 
+// A key has no version between two operations. A conflict would make the caller retry for ever.
+func TestVersionConditionAfterAWriteOfTheKey(t *testing.T) {
+	everyWay(t, nil, func(t *testing.T, w *world) {
+		k, absent := []byte("k"), []byte("absent")
+		v := w.set(t, "k", "1")
+		for i, fill := range []func(*kv.Batch){
+			func(b *kv.Batch) { b.Set(k, nil); b.Require(k, v) },
+			func(b *kv.Batch) { b.Delete(k); b.Require(k, v) },
+			func(b *kv.Batch) { b.Expire(k, time.Hour); b.Set(k, nil, kv.IfVersion(v)) },
+			func(b *kv.Batch) { b.Set(absent, nil); b.Require(absent, kv.Version{}) },
+		} {
+			if _, err := w.write(t, fill); !errors.Is(err, kv.ErrInvalid) {
+				t.Errorf("batch %d: %v, want ErrInvalid", i, err)
+			}
+		}
+		w.has(t, "k", "1")
+		_, err := w.write(t, func(b *kv.Batch) { b.Require(k, v); b.Require(k, kv.Version{}) })
+		conflicts(t, err, "k", v)
+		_, err = w.write(t, func(b *kv.Batch) { b.Delete(k); b.Require(k, kv.Version{}) })
+		must(t, err)
+	})
+}
+
+// A conflict names the version in the store, whatever the refused batch would have written.
+func TestConflictAfterAWriteOfTheKey(t *testing.T) {
+	everyWay(t, nil, func(t *testing.T, w *world) {
+		k, absent := []byte("k"), []byte("absent")
+		v := w.set(t, "k", "1")
+		_, err := w.write(t, func(b *kv.Batch) { b.Add(k, 1); b.RequireValue(k, []byte("1")) })
+		conflicts(t, err, "k", v)
+		_, err = w.write(t, func(b *kv.Batch) { b.Delete(k); b.Set(k, nil, kv.IfExists()) })
+		conflicts(t, err, "k", v)
+		_, err = w.write(t, func(b *kv.Batch) { b.Set(absent, nil); b.RequireValue(absent, nil) })
+		conflicts(t, err, "absent", kv.Version{})
+	})
+}
+
 func TestBatchRequire(t *testing.T) {
 	everyWay(t, nil, func(t *testing.T, w *world) {
 		v := w.set(t, "guard", "1")

@@ -2,6 +2,8 @@ package node
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/hessonite/kv/cluster"
@@ -31,23 +33,51 @@ func (n *Node) decideLocked(r *reign, ops []Op, sc *scratch) (seen cluster.LSN, 
 			// that here than during its commit.
 			n.disk.Sight(op.slot, op.Key)
 		}
-		alive := ok && !cur.Tombstone && (cur.ExpiresAt == 0 || cur.ExpiresAt > now)
-		if refusal = n.check(r, op, cur, alive); refusal == nil {
-			refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive)
-		}
-		if refusal == nil {
+		alive := ok && isAlive(&cur, now)
+		if !n.meets(r, op, cur, alive) {
+			refusal = ErrConflict
+		} else if refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive); refusal == nil {
 			continue
 		}
-		sc.reset()
-		if entryExpired(cur, ok, alive) {
-			sc.add(record.Record{Slot: op.slot, Key: op.Key, Tombstone: true}, 1)
-		}
-		if sc.request != nil {
-			sc.request.Refused = i
-		}
-		break
+		stored, refusal := explainLocked(n, r, ops[:i+1], sc, now, refusal)
+		return max(seen, stored), refusal
 	}
-	return seen, refusal
+	return seen, nil
+}
+
+func isAlive(e *storage.Entry, now int64) bool {
+	return !e.Tombstone && (e.ExpiresAt == 0 || e.ExpiresAt > now)
+}
+
+// explainLocked completes the refusal of the last of ops. What the earlier ones would have written
+// is void, so the error describes the stored entry. It also returns the LSN of that entry.
+func explainLocked(
+	n *Node, r *reign, ops []Op, sc *scratch, now int64, refusal error,
+) (cluster.LSN, error) {
+	last := len(ops) - 1
+	op := &ops[last]
+	if sc.reset(); sc.request != nil {
+		sc.request.Refused = last
+	}
+	writesKey := func(o Op) bool { return o.Kind != OpRequire && bytes.Equal(o.Key, op.Key) }
+	if refusal == ErrConflict && op.Cond == CondVersion && slices.ContainsFunc(ops[:last], writesKey) {
+		// A conflict would make the caller try again for ever.
+		return 0, fmt.Errorf("%w: operation %d of the batch requires a version of a key that an "+
+			"earlier one writes; put the condition first", ErrInvalid, len(ops))
+	}
+	cur, ok := n.engine.Current(op.slot, op.Key)
+	alive := ok && isAlive(&cur, now)
+	if entryExpired(cur, ok, alive) {
+		sc.add(record.Record{Slot: op.slot, Key: op.Key, Tombstone: true}, 1)
+	}
+	if refusal != ErrConflict {
+		return cur.LSN, refusal
+	}
+	e := &ConflictError{Key: bytes.Clone(op.Key)}
+	if alive {
+		e.Current = n.versionAt(r, cur.LSN)
+	}
+	return cur.LSN, e
 }
 
 // carryOut adds the record of an operation whose condition is met. of is the number of operations.
@@ -139,8 +169,8 @@ func (n *Node) lookLocked(op *Op, sc *scratch) (storage.Entry, bool) {
 // blind reports whether the operation does the same, whatever its key holds.
 func (op *Op) blind() bool { return op.Kind == OpSet && op.Cond == CondNone && !op.KeepTTL }
 
-// check returns a ConflictError if the key does not hold what the operation's condition demands.
-func (n *Node) check(r *reign, op *Op, cur storage.Entry, alive bool) error {
+// meets reports whether the key holds what the operation's condition demands.
+func (n *Node) meets(r *reign, op *Op, cur storage.Entry, alive bool) bool {
 	met := true
 	switch op.Cond {
 	case CondAbsent:
@@ -156,14 +186,7 @@ func (n *Node) check(r *reign, op *Op, cur storage.Entry, alive bool) error {
 			met = alive && n.versionAt(r, cur.LSN) == op.Version
 		}
 	}
-	if met {
-		return nil
-	}
-	e := &ConflictError{Key: bytes.Clone(op.Key)}
-	if alive {
-		e.Current = n.versionAt(r, cur.LSN)
-	}
-	return e
+	return met
 }
 
 func (op *Op) expiry(now int64, cur storage.Entry, alive bool) int64 {

@@ -39,7 +39,10 @@ type metaSystem struct {
 // one has the maximum length.
 var metaKeys = []string{"a", "b", "c", "{t}1", "{t}2", "{t}3", "{t}4", "key-7", "key-8", "user:1", "user:2", strings.Repeat("k", 32<<10)}
 
-var metaErrors = []error{kv.ErrNotFound, kv.ErrConflict, kv.ErrTooLarge, kv.ErrEmptyKey, kv.ErrCrossGroup}
+var metaErrors = []error{
+	kv.ErrNotFound, kv.ErrConflict, kv.ErrTooLarge, kv.ErrEmptyKey, kv.ErrCrossGroup,
+	kv.ErrInvalid, // Require after a write of its key
+}
 
 // answer returns an error as text that is the same in every system.
 func (s *metaSystem) answer(err error) string {
