@@ -187,20 +187,26 @@ func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) 
 	return r.wait(ctx, max(last, n.ring.last()))
 }
 
-// someDeletions returns tombstones for some receipts or entries of a slot, and none if it is empty.
-// The slot's cutoff stays: it only rises.
+// someDeletions returns tombstones for some entries or receipts of a slot, and none if it is empty.
+// Receipts go last. The clearing may be interrupted and the rest adopted, and a write could then
+// happen again on an entry that has lost its receipt. The slot's cutoff stays: it only rises.
 func (n *Node) someDeletions(slot cluster.Slot) (recs []record.Record, err error) {
 	const most = 1024
-	keys, err := n.engine.ReceiptKeys(slot, most)
+	var keys [][]byte
+	if n.engine.Count(slot) > 0 {
+		entries, _, err := n.engine.Scan(slot, nil, nil, most, pageBytes)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			keys = append(keys, e.Key)
+		}
+	}
+	if len(keys) == 0 {
+		keys, err = n.engine.ReceiptKeys(slot, most)
+	}
 	for _, key := range keys {
 		recs = append(recs, record.Record{Slot: slot, Key: key, Tombstone: true})
-	}
-	if err != nil || len(recs) > 0 || n.engine.Count(slot) == 0 {
-		return recs, err
-	}
-	entries, _, err := n.engine.Scan(slot, nil, nil, most, pageBytes)
-	for _, e := range entries {
-		recs = append(recs, record.Record{Slot: slot, Key: e.Key, Tombstone: true})
 	}
 	return recs, err
 }

@@ -99,8 +99,12 @@ func (c *content) dropSlots(slots cluster.SlotSet) error {
 		return err
 	}
 	for s := range slots.Shards() {
-		if err := c.drop(s, func(key []byte) bool { return slots.Has(slotOf(key)) }); err != nil {
-			return err
+		// Receipts go last: what an interruption leaves may be adopted.
+		for _, hidden := range []bool{false, true} {
+			which := func(key []byte) bool { return slots.Has(slotOf(key)) && isHidden(key) == hidden }
+			if err := c.drop(s, which); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
