@@ -216,3 +216,22 @@ func TestNothingOlderThanADelete(t *testing.T) {
 		wg.Wait()
 	})
 }
+
+// A primary with a full disk shows what has expired: a value, or the mark of an abandoned load.
+func TestExpiredEntriesOnAFullDisk(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var free atomic.Int64
+		free.Store(1 << 40)
+		n := kvtest.NewGroup(t, 1, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
+			testcluster.SetFree(o, func() (int64, error) { return free.Load(), nil })
+		})).Node(0)
+		c := open(t, n, options{})
+		wantValue(t, c, "value", gives(1), 1)
+		wait := meanwhile(func() { _, _ = c.Get(t.Context(), "mark", slowly(5*time.Second, 1)) })
+		free.Store(50 << 20)
+		wait()
+		time.Sleep(2 * time.Minute)
+		wantValue(t, c, "value", gives(2), 2)
+		wantValue(t, c, "mark", gives(2), 2)
+	})
+}

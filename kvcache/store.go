@@ -76,7 +76,17 @@ func (c *Cache[V]) fetch(values context.Context, f *flight[V]) result[V] {
 func (c *Cache[V]) lookup(key []byte) (kv.Item, error) {
 	ctx, cancel := c.briefly(c.ctx)
 	defer cancel()
-	return c.n.Lookup(ctx, key, kv.Linearizable())
+	it, err := c.n.Lookup(ctx, key, kv.Linearizable())
+	if err != nil || it.ExpiresAt.IsZero() || time.Now().Before(it.ExpiresAt) {
+		return it, err
+	}
+	// Clocks differ, or the primary's disk is too full to delete the entry. A condition tells which.
+	var b kv.Batch
+	b.Require(key, it.Version)
+	if _, err := c.n.Write(ctx, &b); errors.Is(err, kv.ErrFull) {
+		return kv.Item{}, err
+	}
+	return it, nil
 }
 
 // decode returns the result in an item that was read after the time asked, if it holds one.

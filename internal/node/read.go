@@ -159,7 +159,7 @@ func (n *Node) getHere(
 		// It is gone for the reader, so its deletion goes into the log first.
 		lsn, gone, err := n.expire(r, slot, key)
 		switch {
-		case errors.Is(err, errGateClosed): // writes are held: the entry is still shown
+		case staysVisible(err):
 		case err != nil:
 			return Item{}, err
 		case !gone: // the key was overwritten meanwhile
@@ -238,6 +238,12 @@ func (n *Node) expire(
 		n.counters.expired.Add(1)
 	}
 	return lsn, err == nil, err
+}
+
+// staysVisible reports whether expire could not append the deletion, because writes are held or the
+// disk is full. Readers still get the entry then: nobody may see it as gone before the log says so.
+func staysVisible(err error) bool {
+	return errors.Is(err, errGateClosed) || errors.Is(err, ErrFull)
 }
 
 // readsHere decides whether this node answers a read from its own store although it does not serve

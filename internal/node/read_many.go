@@ -176,7 +176,7 @@ func (n *Node) getManyHere(
 }
 
 // expireAmong deletes the entries that have expired. It reports whether some key holds something
-// else now. While writes are held, expired entries stay.
+// else now. Entries whose deletion cannot be appended stay.
 func (n *Node) expireAmong(
 	ctx context.Context, r *reign, keys []storage.Key, entries []storage.Entry, now int64,
 ) (changed bool, err error) {
@@ -186,7 +186,7 @@ func (n *Node) expireAmong(
 			continue
 		}
 		lsn, _, err := n.expire(r, keys[i].Slot, keys[i].Key)
-		if errors.Is(err, errGateClosed) {
+		if staysVisible(err) {
 			continue
 		} else if err != nil {
 			return false, err

@@ -3,7 +3,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/hessonite/kv/cluster"
@@ -230,7 +229,7 @@ func (n *Node) expireShown(
 ) (shown bool, lsn cluster.LSN, err error) {
 	lsn, gone, err := n.expire(r, slot, e.Key)
 	switch {
-	case errors.Is(err, errGateClosed):
+	case staysVisible(err):
 		return true, 0, nil
 	case err != nil:
 		return false, 0, err

@@ -54,3 +54,39 @@ func TestDeletionsOnTheSideNeedRoom(t *testing.T) {
 		})
 	}
 }
+
+// A primary that cannot append the deletion of an expired entry goes on showing it (rule 1.8).
+func TestReadsOnAFullDisk(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		var free atomic.Int64
+		free.Store(1 << 40)
+		disk := kvtest.WithOptions(func(_ int, o *kv.Options) {
+			tc.SetFree(o, func() (int64, error) { return free.Load(), nil })
+		})
+		n, ctx := kvtest.NewGroup(t, 1, kvtest.OnDisk(), disk).Node(0), t.Context()
+		keys := [][]byte{[]byte("k-ttl"), []byte("k")}
+		tc.Must(t, n.Set(ctx, keys[0], nil, kv.TTL(3*time.Second)))
+		tc.Must(t, n.Set(ctx, keys[1], nil))
+		read := func(want int) {
+			t.Helper()
+			time.Sleep(5 * time.Second)
+			_, err := n.Get(ctx, keys[0], kv.Linearizable())
+			if want == 2 && err != nil || want == 1 && !errors.Is(err, kv.ErrNotFound) {
+				t.Errorf("Get: %v", err)
+			}
+			if items, err := n.GetMany(ctx, keys); err != nil || items[0].Exists() != (want == 2) {
+				t.Errorf("GetMany: %v, %v", items, err)
+			}
+			if got, err := n.Count(ctx, []byte("k")); got != want || err != nil {
+				t.Errorf("Count: %d, %v; want %d", got, err, want)
+			}
+			if got := tc.Dump(t, n); len(got) != want {
+				t.Errorf("Scan: %v, want %d entries", got, want)
+			}
+		}
+		free.Store(50 << 20)
+		read(2)
+		free.Store(1 << 40)
+		read(1)
+	})
+}
