@@ -42,10 +42,8 @@ func (h *host) active() bool { return !h.Away && !h.Draining }
 // ailing reports whether a copy that is not in sync here has no hope.
 func (h *host) ailing() bool { return h.Trouble != "" || !h.Away && h.Room <= 0 }
 
-// takes reports whether the host can take a new copy. The margin is for what is written meanwhile.
-func (h *host) takes(g *group) bool {
-	return h.active() && !h.ailing() && h.Room >= g.bytes+g.bytes/4
-}
+// takes reports whether the host can take a new copy.
+func (h *host) takes(g *group) bool { return h.active() && !h.ailing() && h.Room >= g.needs() }
 
 type group struct {
 	cluster.Group
@@ -54,6 +52,20 @@ type group struct {
 	// keep are the members that count as its copies, and extra those that should go. Members on
 	// hosts that are not known are an operator's, and are in neither.
 	keep, extra []cluster.Member
+}
+
+// needs returns the space that a new copy needs. The margin is for what is written meanwhile, so it
+// ends at the limit of the primary.
+func (g *group) needs() int64 {
+	need := g.bytes + g.bytes/4
+	if g.leader == nil || g.leader.Limit <= 0 {
+		return need
+	}
+	var held int64 // above the limit if that was lowered
+	for s := range g.Slots.Shards() {
+		held += g.leader.Sizes[s]
+	}
+	return min(need, max(g.leader.Limit, held))
 }
 
 func newPlanner(v cluster.View, hosts Hosts, sizes *Sizes) *planner {
@@ -288,9 +300,13 @@ func firstNode(host string, free func(cluster.NodeID) bool) cluster.NodeID {
 }
 
 // nodeFor returns the node of h that is to take a copy. One with older data of the group needs the
-// fewest bytes. One with other data is taken only if that is surplus.
+// fewest bytes, but a sync must fit beside that data. One with other data is taken only if that is
+// surplus.
 func (p *planner) nodeFor(h *host, g *group) cluster.NodeID {
-	idle := func(id cluster.NodeID) bool { return !p.member[id] && p.named[id].IsZero() }
+	twice := h.Limit <= 0 || g.bytes <= h.Limit/4 // in memory, the index can double the size
+	idle := func(id cluster.NodeID) bool {
+		return !p.member[id] && p.named[id].IsZero() && (twice || h.Holds[id] != g.ID)
+	}
 	for _, id := range slices.Sorted(maps.Keys(h.Holds)) {
 		if h.Holds[id] == g.ID && idle(id) {
 			return id

@@ -239,3 +239,42 @@ func TestPlanForgetsAHostThatIsGone(t *testing.T) {
 		t.Fatal(w.v)
 	}
 }
+
+// fullWorld has one group that fills the limit of its three hosts, and a spare.
+func fullWorld(t *testing.T, spareLimit int64) *world {
+	w := newWorld(t, 1, 3, 0, cluster.Placement{Copies: 3})
+	w.add(3)
+	for i := range 3 {
+		w.set(i, func(h *Host) { h.Room, h.Limit, h.Sizes = 8<<30, 8<<30, w.sizes })
+	}
+	w.set(3, func(h *Host) { h.Room, h.Limit = spareLimit, spareLimit })
+	w.set(2, gone)
+	return w
+}
+
+func TestPlanCopiesAFullGroup(t *testing.T) {
+	if steps := fullWorld(t, 8<<30).settle(); says(steps, "nowhere to go") {
+		t.Errorf("a spare with the same limit: %v", steps)
+	}
+	w := fullWorld(t, 7<<30)
+	if steps := w.settle(); !says(steps, "no host can take") {
+		t.Errorf("a smaller spare: %v", steps)
+	}
+	for i := range 2 {
+		w.set(i, func(h *Host) { h.Limit = 7 << 30 })
+	}
+	if steps := w.settle(); !says(steps, "no host can take") {
+		t.Errorf("a limit that was lowered below the data: %v", steps)
+	}
+}
+
+// A sync of a full group does not fit beside older data of the group.
+func TestPlanCopiesAFullGroupToAnEmptyNode(t *testing.T) {
+	w := fullWorld(t, 8<<30)
+	id := w.v.GroupIDs()[0]
+	w.set(3, func(h *Host) { h.Holds["h03"] = id })
+	w.settle()
+	if got := memberOn(w.v.Groups[id], "h03"); got != "h03#2" || len(w.hosts["h03"].Holds) > 0 {
+		t.Errorf("the copy is on %q, and the host keeps %v", got, w.hosts["h03"].Holds)
+	}
+}

@@ -13,6 +13,9 @@ type Sizes [cluster.NumShards]int64
 type Report struct {
 	Room  int64 // bytes that it can still take; math.MaxInt64 if there is no limit
 	Sizes Sizes // of the shards that it has in sync
+	// Limit is the MaxMemory of its nodes: a group that it leads grows no further. Zero means none,
+	// or unknown. Measure leaves it to the caller.
+	Limit int64 `json:",omitempty"`
 	// Holds lists the nodes that are in no group and have data, with the group that the data is of.
 	// That is zero for data from before a recovery.
 	Holds map[cluster.NodeID]cluster.GroupID

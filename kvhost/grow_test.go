@@ -263,3 +263,20 @@ func FuzzDecodeReport(f *testing.F) {
 		}
 	})
 }
+
+// What fits on one host fits on another with the same options.
+func TestFullGroupGetsANewCopy(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Advertise, o.Node.MaxMemory = o.ID+":1", 1<<20 }
+		c.start("a", "b", "c", "d")
+		a := c.up["a"]
+		var err error
+		for i := 0; err == nil; i++ {
+			err = a.Node().Set(c.Context(), fmt.Append(nil, i), make([]byte, 20_000))
+		}
+		fails(c.T, err, kv.ErrFull)
+		c.settle("a")
+		must(c.T, a.Drain(c.within(time.Minute), "c"))
+		c.heldBy("abd")
+	})
+}

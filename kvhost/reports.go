@@ -59,7 +59,9 @@ func (h *Host) measure() report {
 			copying[cluster.NodeID(s.ID)] = s.Sync.Percent
 		}
 	}
-	return report{kvbalance.Measure(nodes, room), copying}
+	r := report{kvbalance.Measure(nodes, room), copying}
+	r.Limit = h.cfg.Node.MaxMemory
+	return r
 }
 
 func (h *Host) serveReports(s transport.Stream) {

@@ -75,10 +75,13 @@ func (b *Budget) Caches() bool { return b.caches.Load() }
 
 // FitsSync reports whether the base and the staging stores may hold so many bytes together.
 //
+// A full store must fit into an empty one with the same limit. It can be a little above the limit,
+// and its copy is laid out differently. So a sync may exceed the limit by a sixteenth.
+//
 // A cache fills any limit, so a replica would never have room for a sync. It gets the limit three
 // times: for the old data, for the new data, and for what changes during the sync.
 func (b *Budget) FitsSync(bytes int64) bool {
-	return b.limit == 0 || bytes <= b.limit || b.Caches() && bytes/3 <= b.limit
+	return b.limit == 0 || bytes-b.limit/16 <= b.limit || b.Caches() && bytes/3 <= b.limit
 }
 
 // Staged returns how many of the bytes in staging stores take room from writers. In a cache they
