@@ -1,12 +1,15 @@
 package kv_test
 
 import (
+	"errors"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -100,4 +103,76 @@ func TestDeleteDoesNotWaitForRoom(t *testing.T) {
 		c.Network.Heal()
 		time.Sleep(10 * time.Second)
 	})
+}
+
+// mustNotEvictInVain writes smaller and smaller values, until one fits. It returns that size.
+func mustNotEvictInVain(t *testing.T, n *kv.Node, key []byte, limit int) int {
+	t.Helper()
+	value, before := make([]byte, limit), n.Status().Evicted
+	for size := limit; size > 0; size -= limit / 256 {
+		err := n.Set(t.Context(), key, value[:size], kv.Evictable())
+		if err == nil {
+			return size
+		}
+		if gone := n.Status().Evicted - before; gone > 0 || !errors.Is(err, kv.ErrFull) {
+			t.Fatalf("a value of %d bytes has evicted %d entries: %v", size, gone, err)
+		}
+	}
+	return 0
+}
+
+func TestRefusedWriteEvictsNothing(t *testing.T) {
+	for _, size := range []int{200, 4000} {
+		inCaches(t, 1, func(t *testing.T, c *kvtest.Cluster) {
+			pour(t, c.Node(0), "c", cacheLimit/(size+200), size, kv.Evictable())
+			if got := mustNotEvictInVain(t, c.Node(0), []byte("big"), cacheLimit); got < cacheLimit/8*7 {
+				t.Errorf("the largest value that fits has %d bytes", got)
+			}
+		})
+	}
+}
+
+// A primary cannot evict the entries of slots that it has released.
+func TestReleasedEntriesAreNotEvictable(t *testing.T) {
+	inCaches(t, 1, func(t *testing.T, c *kvtest.Cluster) {
+		n, slot := c.Node(0), cluster.KeySlot([]byte("away"))
+		pour(t, n, "{away}", 100, 4000, kv.Evictable())
+		pour(t, n, "c", 100, 4000, kv.Evictable())
+		must(t, n.ReleaseSlots(t.Context(), cluster.Slots(slot, slot)))
+		if got := mustNotEvictInVain(t, n, []byte("big"), cacheLimit); got < cacheLimit/2 {
+			t.Errorf("the largest value that fits has %d bytes", got)
+		}
+	})
+}
+
+// A sync that has stalled needs the tombstones of the evictions. The write goes first.
+func TestLargeWriteDuringASync(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := kvtest.NewCluster(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) {
+			o.MaxMemory, o.LogBytes, o.SyncBytesPerSecond = cacheLimit, cacheLimit, 50_000
+		}))
+		p := testcluster.Primary(t, c, 0)
+		pour(t, p, strings.Repeat("x", 1000), 400, 4000, kv.Evictable())
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { _ = c.Node(1).Replicate(within(t, 3*time.Second), "n1") })
+		time.Sleep(time.Second)
+		mustNotEvictInVain(t, p, []byte("big"), cacheLimit)
+	})
+}
+
+// Receipts of refusals need no room, so a full store can be a little above its limit.
+func TestFullStoreFitsIntoAnEmptyOne(t *testing.T) {
+	limit := kvtest.WithOptions(func(_ int, o *kv.Options) { o.MaxMemory = cacheLimit })
+	for _, opts := range [][]kvtest.Option{{limit}, {limit, kvtest.OnDisk()}} {
+		bubble(t, func(t *testing.T) {
+			c := kvtest.NewCluster(t, 2, opts...)
+			p := testcluster.Primary(t, c, 0)
+			displace(t, p)
+			for range 400 {
+				_ = p.Set(t.Context(), key("fixed", 0), nil, kv.IfAbsent(), kv.Once(kv.NewRequestID()))
+			}
+			must(t, c.Node(1).Replicate(within(t, 10*time.Second), "n1"))
+		})
+	}
 }

@@ -83,3 +83,30 @@ func TestFaultWhileVictimsAreChosen(t *testing.T) {
 		}
 	})
 }
+
+// doubting is an engine whose estimate is too low.
+type doubting struct{ *memory.Engine }
+
+func (doubting) CouldFit(*storage.SlotMask, int) bool { return false }
+
+func TestSmallWriteEvictsWhateverTheEstimate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		coordinator := cluster.NewMemory()
+		defer coordinator.Close()
+		e := doubting{memory.New(memory.Options{MaxMemory: 1 << 20})}
+		n := openAlone(t, e, coordinator, clock.New())
+		defer n.Close()
+		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+			t.Fatal(err)
+		}
+		ops := []Op{{Key: []byte("k"), Evictable: true}}
+		if _, err := n.Write(t.Context(), ops, WriteOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		for size, want := range map[int]bool{64 << 10: true, 65 << 10: false} {
+			if _, evicts := n.cacheFor(size); evicts != want {
+				t.Errorf("a write of %d bytes evicts: %v", size, evicts)
+			}
+		}
+	})
+}

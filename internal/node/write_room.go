@@ -28,6 +28,7 @@ func (n *Node) appendOps(
 	}
 	defer n.unlockRoom()
 	defer n.evict.starved.Store(false)
+	evicted := n.evict.count.Load()
 	for round, vain := 0, 0; ; round++ {
 		// In the first round, the write may find the room that the last one has made.
 		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, ErrFull) || vain == vainRounds {
@@ -35,7 +36,7 @@ func (n *Node) appendOps(
 		}
 		c, evicts := n.cacheFor(sc.need)
 		if !evicts {
-			if n.makeRoom(r, sc.need) {
+			if n.makeRoom(min(r.committed(), n.sessions.pinned()), sc.need) {
 				return n.appendOnce(r, ops, sc)
 			}
 			return lsn, seen, err
@@ -45,7 +46,15 @@ func (n *Node) appendOps(
 			// Whatever became of the evictions, the write has not happened.
 			return 0, 0, cmp.Or(without(failed, ErrUnconfirmed), ErrFenced)
 		}
-		if !freed && !n.makeRoom(r, sc.need) {
+		if freed {
+			continue
+		}
+		// A sync keeps its tombstones, unless that would make the evictions useless.
+		upTo := r.committed()
+		if n.evict.count.Load() == evicted {
+			upTo = min(upTo, n.sessions.pinned())
+		}
+		if !n.makeRoom(upTo, sc.need) {
 			vain++
 		}
 	}
@@ -72,8 +81,16 @@ func (n *Node) unlockRoom() { <-n.makesRoom }
 // any case must not empty it.
 func (n *Node) cacheFor(size int) (cache, bool) {
 	c, ok := n.cache()
-	return c, ok && c.Budget().Caches() && !n.engine.Stats().DiskFull &&
-		c.Usage().Kept+int64(size) <= c.limit
+	if !ok || !c.Budget().Caches() || n.engine.Stats().DiskFull {
+		return c, false
+	}
+	// keepRoom evicts for so many bytes in any case, so a small write needs no estimate.
+	if int64(size) <= c.limit-c.high() && c.Usage().Evictable > 0 {
+		return c, true
+	}
+	s := n.serving.Load()
+	// Without slots, evictFor sends the write elsewhere.
+	return c, s == nil || c.CouldFit((*storage.SlotMask)(s.writable), size)
 }
 
 // evictFor evicts for a write of size bytes that has found no room: the write is large, or keepRoom
@@ -99,12 +116,12 @@ func (n *Node) evictFor(ctx context.Context, c cache, r *reign, size, round int)
 	return all || n.evict.count.Load() != before, err
 }
 
-// makeRoom frees what deletions have left, and then drops tombstones before their time, the oldest
-// first. It reports whether there is then room for a write of size bytes. If a replica is away for
-// longer than the remaining tombstones reach back, it needs a larger sync when it returns. That is
-// better than to refuse a write although everything was deleted. The caller has called lockRoom.
-func (n *Node) makeRoom(r *reign, size int) bool {
-	limit := min(r.committed(), n.sessions.pinned())
+// makeRoom frees what deletions have left, and then drops tombstones up to limit before their time,
+// the oldest first. It reports whether there is then room for a write of size bytes. If a replica
+// is away for longer than the remaining tombstones reach back, it needs a larger sync when it
+// returns. That is better than to refuse a write although everything was deleted. The caller has
+// called lockRoom.
+func (n *Node) makeRoom(limit cluster.LSN, size int) bool {
 	s := n.engine.Stats()
 	if s.DiskFull { // tombstones are not what fills the disk
 		return false

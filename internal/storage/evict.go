@@ -16,6 +16,9 @@ type Evicter interface {
 	Held() int64
 	// Usage tells what these bytes are used for. It looks at each shard.
 	Usage() Usage
+	// CouldFit reports whether size bytes could be reserved without the evictable entries of the
+	// slots, and without tombstones and dead data. In doubt it says no. It looks at each shard.
+	CouldFit(slots *SlotMask, size int) bool
 	// Victims returns the evictable entries of the slots that should go next. want is how many bytes
 	// the caller lacks; it may get more or fewer. It gets none only if there are none. Entries of one
 	// shard stand together. On disk, the deletions must be committed before the next call.

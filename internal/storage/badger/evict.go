@@ -26,7 +26,7 @@ var _ storage.Evicter = (*Engine)(nil)
 type cached struct {
 	count, bytes int64
 	expiring     int64
-	slots        *[cluster.SlotsPerShard]int32 // entries in each slot; nil: there never was one
+	slots        *[cluster.SlotsPerShard]int64 // bytes in each slot; nil: there never was an entry
 }
 
 // note notes that an entry has come (n is 1) or gone (n is -1).
@@ -35,9 +35,9 @@ func (c *cached) note(key []byte, s entryState, n int64) {
 		return
 	}
 	if c.slots == nil {
-		c.slots = new([cluster.SlotsPerShard]int32)
+		c.slots = new([cluster.SlotsPerShard]int64)
 	}
-	c.slots[slotOf(key)%cluster.SlotsPerShard] += int32(n)
+	c.slots[slotOf(key)%cluster.SlotsPerShard] += n * int64(s.size)
 	c.count += n
 	c.bytes += n * int64(s.size)
 	if s.expiresAt != 0 {
@@ -50,7 +50,7 @@ func (c *cached) add(d *cached) {
 		return
 	}
 	if c.slots == nil {
-		c.slots = new([cluster.SlotsPerShard]int32)
+		c.slots = new([cluster.SlotsPerShard]int64)
 	}
 	for i, n := range d.slots {
 		c.slots[i] += n
@@ -94,6 +94,27 @@ func (c *content) usage() (u storage.Usage, count int64) {
 		u.Kept += sh.live - sh.cached.bytes - sh.tombBytes
 	}
 	return u, count
+}
+
+// CouldFit implements storage.Evicter. It counts what is committed.
+func (e *Engine) CouldFit(slots *storage.SlotMask, size int) bool {
+	c := e.cur.Load()
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	need := int64(size)
+	for i := range c.fig.shards {
+		sh := &c.fig.shards[i]
+		need += sh.live - sh.tombBytes - sh.cached.bytesIn(slots[i])
+	}
+	return need <= e.o.MaxBytes
+}
+
+// bytesIn returns the size of the evictable entries in the slots whose bits are set.
+func (c *cached) bytesIn(slots uint64) (sum int64) {
+	for i := 0; c.slots != nil && i < len(c.slots); i++ {
+		sum += c.slots[i] * int64(slots>>i&1)
+	}
+	return sum
 }
 
 // noteBase tells the budget of evictable entries in a base that was loaded or installed.
@@ -292,11 +313,11 @@ func (c *content) nextCached(slots *storage.SlotMask, from cluster.Slot) (skip, 
 	const few = 16
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	counts := c.fig.shards[from.Shard()].cached.slots
+	sizes := c.fig.shards[from.Shard()].cached.slots
 	for i := range cluster.SlotsPerShard - from%cluster.SlotsPerShard {
 		slot := from + i
 		switch {
-		case slots.Has(slot) && counts != nil && counts[slot%cluster.SlotsPerShard] > 0:
+		case slots.Has(slot) && sizes != nil && sizes[slot%cluster.SlotsPerShard] > 0:
 			run = i + 1 - skip
 		case run == 0:
 			skip++

@@ -145,25 +145,33 @@ func (e *Engine) blocksAhead(slots *storage.SlotMask) (route []stop, ahead, tota
 // sift returns a block's evictable entries of the slots. With spare, it leaves out those that were
 // read. Afterwards all count as unread.
 func (t *table) sift(b *block, slots uint64, spare bool) []storage.Victim {
-	c, dead, off := b.cache, newDeadSet(b.dead, len(b.data)), 0
+	c := b.cache
+	victims := make([]storage.Victim, 0, b.entries-len(b.dead))
+	c.slots = 0
+	t.eachEvictable(b, func(off int) {
+		raw := b.data[off:]
+		slot := record.HeadOf(raw).Slot()
+		c.slots |= slotBit(slot)
+		if slots&slotBit(slot) != 0 && !(spare && c.wasRead(off)) {
+			victims = append(victims,
+				storage.Victim{Slot: slot, Key: record.KeyOf(raw), LSN: record.LSNOf(raw)})
+		}
+	})
+	clear(c.read)
+	return victims
+}
+
+// eachEvictable calls f with the offset of each live evictable record of a block.
+func (t *table) eachEvictable(b *block, f func(off int)) {
+	dead, off := newDeadSet(b.dead, len(b.data)), 0
 	if b == t.victim {
 		off = t.off // the cleaner has moved what lies before
 	}
-	victims := make([]storage.Victim, 0, b.entries-len(b.dead))
-	for c.slots = 0; off < len(b.data); off += record.SizeOf(b.data[off:]) {
-		raw := b.data[off:]
-		h := record.HeadOf(raw)
-		if !h.Evictable() || dead.has(off) {
-			continue
-		}
-		c.slots |= slotBit(h.Slot())
-		if slots&slotBit(h.Slot()) != 0 && !(spare && c.wasRead(off)) {
-			victims = append(victims,
-				storage.Victim{Slot: h.Slot(), Key: record.KeyOf(raw), LSN: record.LSNOf(raw)})
+	for ; off < len(b.data); off += record.SizeOf(b.data[off:]) {
+		if record.HeadOf(b.data[off:]).Evictable() && !dead.has(off) {
+			f(off)
 		}
 	}
-	clear(c.read)
-	return victims
 }
 
 // leaveBehind notes that the hand has been at a block. Nothing more is appended to the block.

@@ -113,6 +113,7 @@ func (e *Engine) Squeeze(size int) (ok bool, err error) {
 			if err != nil {
 				return false, fmt.Errorf("squeeze shard %d: %w", i, err)
 			}
+			e.shards[i].releaseDeadActive()
 			if e.Reserve(size) == nil {
 				e.Release(size)
 				e.squeezed.Store(0) // there may be more to free
@@ -121,6 +122,15 @@ func (e *Engine) Squeeze(size int) (ok bool, err error) {
 		}
 	}
 	return false, nil
+}
+
+// releaseDeadActive releases the active block if all its records are dead. The cleaner never does.
+func (sh *shard) releaseDeadActive() {
+	sh.lock()
+	defer sh.mu.Unlock()
+	if b := sh.active; b != nil && b.deadBytes == len(b.data) {
+		sh.seal()
+	}
 }
 
 // restingSlack returns how many bytes may be dead in a shard at rest. The caller holds its lock.
