@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -31,6 +32,14 @@ type owner struct {
 	Cluster string `json:"cluster"`
 	ID      string `json:"id"`
 	Addr    string `json:"addr"` // as last advertised, for Recover
+	// Sum tells a flipped bit from another owner. Earlier releases write none, and ignore it.
+	Sum string `json:"sum,omitempty"`
+}
+
+func (o owner) summed() owner {
+	text := fmt.Appendf(nil, "%d\n%s\n%s\n%s", o.Format, o.Cluster, o.ID, o.Addr)
+	o.Sum = fmt.Sprintf("%08x", crc32.ChecksumIEEE(text))
+	return o
 }
 
 const (
@@ -39,7 +48,7 @@ const (
 )
 
 func (c *config) owner() owner {
-	return owner{Format: ownerFormat, Cluster: c.Cluster, ID: c.ID, Addr: c.Advertise}
+	return owner{Format: ownerFormat, Cluster: c.Cluster, ID: c.ID, Addr: c.Advertise}.summed()
 }
 
 // readOwner returns the owner of a directory, or the zero owner if none is noted.
@@ -60,11 +69,14 @@ func readOwner(dir string) (owner, error) {
 
 func decodeOwner(r io.Reader) (o owner, err error) {
 	err = json.NewDecoder(io.LimitReader(r, maxOwnerBytes)).Decode(&o)
-	switch {
-	case o.Format > ownerFormat:
+	if errors.As(err, new(*fs.PathError)) {
+		return o, fmt.Errorf("%w: %w", kv.ErrDisk, err)
+	}
+	switch sound := o.Sum == "" || o == o.summed(); {
+	case sound && o.Format > ownerFormat:
 		return o, fmt.Errorf("%w: a later release wrote it, in format %d", kv.ErrForeign, o.Format)
-	case err != nil || o.Format < 1 || o.Cluster == "" || o.ID == "":
-		return o, fmt.Errorf("%w; remove the file if the directory is this host's", kv.ErrDamaged)
+	case !sound || err != nil || o.Format < 1 || o.Cluster == "" || o.ID == "":
+		return o, fmt.Errorf("%w; the host writes it anew when it starts", kv.ErrDamaged)
 	}
 	return o, nil
 }
@@ -83,6 +95,10 @@ func (c *config) checkDir() error {
 			kv.ErrStorage, kv.ErrDamaged, c.Dir)
 	}
 	o, err := readOwner(c.Dir)
+	if errors.Is(err, kv.ErrDamaged) { // as without the file, the node checks whose data it has
+		c.Logger.Warn("the file that names this directory's owner is damaged", "error", err)
+		return nil
+	}
 	if o != (owner{}) && (o.Cluster != c.Cluster || o.ID != c.ID) {
 		return fmt.Errorf("%w: %w: %s belongs to host %q of cluster %q, and this is %q of %q; "+
 			"correct ID, Cluster or Dir",
@@ -104,12 +120,16 @@ func (c *config) claimDir() error {
 		return nil
 	}
 	me := c.owner()
-	if old, err := readOwner(c.Dir); err != nil || old == me {
+	old, err := readOwner(c.Dir)
+	if old == me || err != nil && !errors.Is(err, kv.ErrDamaged) {
 		return err // without a write, a host can start on a full disk
 	}
 	text, err := json.Marshal(me)
 	if err == nil {
 		err = disk.Replace(disk.OS{}, filepath.Join(c.Dir, ownerFile), append(text, '\n'))
+	}
+	if old.summed() == me {
+		return nil // only the checksum was missing, and the next start tries again
 	}
 	return diskError(err)
 }

@@ -110,8 +110,10 @@ func TestDirectoryOfAnotherIsRefused(t *testing.T) {
 		fails(t, err, kv.ErrForeign, word)
 	}
 	must(t, os.WriteFile(filepath.Join(o.Dir, ownerFile), []byte(`{"format`), 0o600))
+	fails(t, Recover(t.Context(), o.Dir), kv.ErrDamaged, ownerFile)
+	o.Cluster = "billing"
 	_, err = Open(t.Context(), o)
-	fails(t, err, kv.ErrDamaged, ownerFile)
+	fails(t, err, kv.ErrForeign)
 }
 
 func FuzzDecodeOwner(f *testing.F) {

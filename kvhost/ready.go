@@ -28,6 +28,7 @@ const (
 //
 //   - consensus.ErrMajorityLost: most peers have lost their disks. The error names the command.
 //   - consensus.ErrRemoved: this peer was removed, or runs with a disk that was replaced.
+//   - consensus.ErrDiverged: a disk was put back, and the voters have decided differently since.
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is.
 //   - kv.ErrStorage: the disk has failed.
 //   - kv.ErrClosed: the host is closed.
@@ -208,7 +209,7 @@ func (h *Host) obstacle() error {
 	switch err := h.coord.Status().Err; {
 	case errors.Is(err, consensus.ErrDisk), errors.Is(err, consensus.ErrLaterRelease):
 		return alias{err, kv.ErrStorage}
-	case errors.Is(err, consensus.ErrRemoved):
+	case errors.Is(err, consensus.ErrRemoved), errors.Is(err, consensus.ErrDiverged):
 		return err
 	}
 	switch err := h.coord.Explain(); {

@@ -41,8 +41,8 @@ func guarded(call func() error) (err error) {
 
 // update runs one transaction. If it succeeds, keep applies the same change to the copy in memory.
 func (s *store) update(change func(writer) error, keep func()) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
 	if f := s.broken.Load(); f != nil {
 		return f.err
 	}
@@ -53,10 +53,11 @@ func (s *store) update(change func(writer) error, keep func()) error {
 			return err
 		}
 		return s.db.Update(func(tx *bbolt.Tx) error {
-			if err := change(writer{tx}); err != nil {
+			w := writer{tx}
+			if err := errors.Join(change(w), w.putAll(s.takeNotes())); err != nil {
 				return err
 			}
-			return writer{tx}.seal()
+			return w.seal()
 		})
 	})
 	if err == nil {

@@ -41,7 +41,6 @@ type Coordinator struct {
 	network *raft.NetworkTransport
 	inbox   *inbox
 	layer   *layer
-	disk    cluster.ID // ID of a voter's disk; zero without a disk
 	// placed is when this voter last compared its entry with the others'. enough is when a majority
 	// of the first voters was first seen ready to found the cluster. alone is since when it has
 	// been left out. Only the goroutine of enter uses the three.
@@ -54,6 +53,11 @@ type Coordinator struct {
 	told atomic.Pointer[error]
 	// outside is why this voter is not let in, or nil.
 	outside atomic.Pointer[error]
+	// damage is ErrDamaged while this voter recovers from damage, or nil.
+	damage atomic.Pointer[error]
+	// exposed is set from when this voter learns that it was put back until it has left its seat.
+	exposed   atomic.Pointer[exposure]
+	witnesses witnesses
 	// removed is ErrRemoved, or nil.
 	removed atomic.Pointer[error]
 	// seatless is when a leader last said that this voter, which stands by, has no seat.
@@ -88,6 +92,7 @@ type Coordinator struct {
 	wg     sync.WaitGroup
 	askMu  sync.Mutex
 	ended  bool           // no more calls to Raft are allowed
+	paused bool           // none are allowed until Raft has restarted
 	asks   sync.WaitGroup // running calls to Raft
 	ending sync.Once
 	endErr error
@@ -116,6 +121,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	c.stop = sync.OnceFunc(func() { close(c.stopped) })
 	c.restarted, c.changes, c.stir = make(chan struct{}, 1), make(chan struct{}, 1),
 		make(chan struct{}, 1)
+	c.witnesses.heard, c.witnesses.decided = map[hearing]bool{}, map[string]decision{}
 	c.voters.Store(&o.Peers)
 	if !o.Generation.IsZero() {
 		c.heard.Store(&o.Generation)
@@ -138,6 +144,9 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		c.wg.Go(c.enter)
 		c.wg.Go(c.heed)
 	}
+	if c.store != nil && !o.old {
+		c.wg.Go(c.exchangeMarks)
+	}
 	c.wg.Go(c.watch)
 	c.wg.Go(c.inspect)
 	if len(o.Seeds) > 0 {
@@ -147,8 +156,8 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 }
 
 // retire shuts Raft down on this voter once the log holds an entry that this program cannot read,
-// or the disk has failed. The voter must not lead then. The others notice its absence as if it had
-// died. The process goes on.
+// or lacks a decision, or the disk has failed. The voter must not lead then. The others notice its
+// absence as if it had died. The process goes on.
 func (c *Coordinator) retire() {
 	select {
 	case <-c.stopped:
@@ -159,6 +168,8 @@ func (c *Coordinator) retire() {
 		c.log.Error("this voter has stopped; free space on its disk or repair it, "+
 			"and restart its process", "dir", c.opts.Dir, "error", err)
 		c.remove()
+	} else if err := c.fsm.halted(); errors.Is(err, ErrDiverged) {
+		c.log.Error("this voter has stopped, so that no decision is overwritten", "error", err)
 	} else {
 		c.log.Error("this voter has stopped; start a newer program on its directory",
 			"error", c.fsm.halted())

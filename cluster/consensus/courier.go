@@ -39,9 +39,6 @@ type courier struct {
 	stored, installed map[raft.ServerID]position
 }
 
-// position is an index in the log of the leader of a term.
-type position struct{ term, index uint64 }
-
 func newCourier(c *Coordinator) *courier {
 	return &courier{Transport: c.network, c: c, reached: map[string]time.Time{},
 		stored: map[raft.ServerID]position{}, installed: map[raft.ServerID]position{}}
@@ -58,7 +55,12 @@ func (t *courier) SetHeartbeatHandler(func(raft.RPC)) {}
 // AppendEntries implements raft.Transport.
 func (t *courier) AppendEntries(id raft.ServerID, at raft.ServerAddress,
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	send := func() error { return t.Transport.AppendEntries(id, at, req, resp) }
+	send := func() error {
+		if err := t.c.checkDecided(nodeOf(id), req.Term); err != nil {
+			return err
+		}
+		return t.Transport.AppendEntries(id, at, req, resp)
+	}
 	err := send()
 	// The pauses between heartbeats are short anyway.
 	end := req.PrevLogEntry + uint64(len(req.Entries))
@@ -68,6 +70,9 @@ func (t *courier) AppendEntries(id raft.ServerID, at raft.ServerAddress,
 	}
 	if err != nil {
 		return err
+	}
+	if resp.Success && !heartbeat { // inbox answers a heartbeat before its term is stored
+		t.c.noteMark(mark{id, position{req.Term, end}})
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,6 +100,9 @@ func (t *courier) lastReached(id raft.ServerID) time.Time {
 // failure, but not before the voter is back.
 func (t *courier) InstallSnapshot(id raft.ServerID, at raft.ServerAddress,
 	req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if err := t.c.checkDecided(nodeOf(id), req.Term); err != nil {
+		return err
+	}
 	err := t.Transport.InstallSnapshot(id, at, req, resp, data)
 	if err == nil && resp.Success && t.installedTwice(id, position{req.Term, req.LastLogIndex}) {
 		t.c.renewSnapshot()

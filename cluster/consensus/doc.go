@@ -42,6 +42,9 @@
 // A vote belongs to a disk. With Options.Readmit, the remaining majority removes the old voter and
 // admits the empty disk as a new one. If no majority remains, Explain reports ErrMajorityLost.
 //
+// Damaged files count as a lost disk, and so does a directory that was put back to an earlier copy.
+// Voters notice the latter by what the others remember of them.
+//
 // # Votes that move
 //
 // MoveVotes gives the vote of a node that leaves to one with Options.StandBy, and later back.

@@ -51,10 +51,14 @@ const meetAgain = 5 * time.Second
 func (c *Coordinator) enter() {
 	for c.ctx.Err() == nil && c.fsm.halted() == nil && c.diskFault() == nil {
 		pause := c.opts.Timing.Heartbeat / 4
-		var err error
+		err := c.settleDamage()
 		switch s, listed := c.own(); {
 		case c.opts.old:
 			return
+		case c.exposed.Load() != nil:
+			err = c.leaveSeat(c.exposed.Load())
+		case c.wasPutBack() && !listed:
+			err = c.regainSeat()
 		case c.store == nil: // nothing that it promises survives anyway
 			pause = c.takePart(s, listed, pause)
 		case c.standsBy():
@@ -164,7 +168,7 @@ type census struct {
 func (c *Coordinator) census() census {
 	n := census{fresh: map[string]cluster.ID{}, blank: map[string]bool{}, either: map[string]bool{}}
 	if c.founder() {
-		n.fresh[c.opts.ID], n.either[c.opts.ID] = c.disk, true
+		n.fresh[c.opts.ID], n.either[c.opts.ID] = c.disk(), true
 	}
 	for p, s := range c.visitAll(c.known(), false) {
 		switch {
@@ -173,7 +177,7 @@ func (c *Coordinator) census() census {
 		case s.err != nil:
 		case !s.generation.IsZero():
 			n.belongs, n.generation = true, s.generation
-			if !s.met.IsZero() && s.met != c.disk {
+			if !s.met.IsZero() && s.met != c.disk() {
 				n.lost = stateLost(c.opts.ID)
 			}
 		// One that was found at a seed says nothing about the majority of the first voters.
@@ -300,7 +304,7 @@ func stateLost(id string) error {
 func (c *Coordinator) askIn() error {
 	ctx, cancel := context.WithTimeout(c.ctx, 2*c.patience())
 	defer cancel()
-	me := introduction{id: c.opts.ID, disk: c.disk, votes: c.hasState(), level: c.opts.level}
+	me := introduction{id: c.opts.ID, disk: c.disk(), votes: c.hasState(), level: c.opts.level}
 	_, err := c.ask(ctx, askEnter, me.encode(), func(*leadership) ([]byte, error) { return nil, nil })
 	// The leader runs an older release. A voter that is not listed waits to be added, and counts
 	// for nothing until then.
@@ -388,7 +392,7 @@ func (c *Coordinator) invite(ctx context.Context, p Peer) (raft.ServerID, error)
 	if err := wait(ctx, c, func() raft.Future { return c.raft().Barrier(c.patience()) }); err != nil {
 		return seat, err
 	}
-	_, err = c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: true,
+	_, err = c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk(), votes: true,
 		level: c.opts.level, adds: true})
 	if err == nil && s.generation.IsZero() && !s.blank {
 		// The vote goes to this disk. Otherwise moveIn would take it away again, and after Recover

@@ -10,9 +10,14 @@ var (
 	ErrOtherCluster = errors.New("another cluster")
 	// ErrLocked means that another process has the directory open.
 	ErrLocked = errors.New("directory is in use")
-	// ErrDamaged means that the state on the disk is not as it was written. Call RemoveVoter for
-	// this voter on another node, and AddVoter for one with another ID and an empty directory.
+	// ErrDamaged means that the state on the disk is not as it was written. With
+	// Options.Readmit, the voter gets a new vote by itself. Otherwise call RemoveVoter for this
+	// voter on another node, and AddVoter for one with another ID and an empty directory.
 	ErrDamaged = errors.New("damaged state")
+	// ErrDiverged means that this voter's log contradicts another's. That takes a voter whose
+	// directory was put back to an earlier copy. This voter has stopped, so that no decision is
+	// overwritten. Call Recover on one of the two.
+	ErrDiverged = errors.New("the voters' logs have diverged")
 	// ErrDisk means that a voter could not write to its disk and has stopped, because it must not
 	// promise what it may forget. Its node goes on, with a coordinator that is no voter. Repair the
 	// disk or free space on it, and open the coordinator again.

@@ -59,5 +59,5 @@ func FoundedWith(dir, id string, other *Coordinator) error {
 	}
 	disk := cluster.NewID()
 	return errors.Join(s.Set(diskKey, disk[:]), s.Set([]byte(companionKey+id), disk[:]),
-		s.Set([]byte(companionKey+other.opts.ID), other.disk[:]), s.Close())
+		s.Set([]byte(companionKey+other.opts.ID), other.store.value(diskKey)), s.Close())
 }

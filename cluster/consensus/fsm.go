@@ -32,6 +32,7 @@ type fsm struct {
 	generation atomic.Pointer[cluster.ID]
 	keep       func(cluster.ID) error // stores the generation durably
 	fault      func(error)
+	decided    func(*raft.Log) // called for each command that took effect; may be nil
 
 	stopped atomic.Pointer[error] // why no entry is applied any more; nil while all is well
 	stop    func()                // called once when stopped is set; nil: nobody is told
@@ -56,6 +57,9 @@ func (f *fsm) Apply(l *raft.Log) any {
 		out = unread("an empty entry")
 	case l.Data[0] == entryCommand, f.later != 0 && l.Data[0] == f.later:
 		out = f.command(l.Data[1:], l.Term)
+		if out.err == nil && f.decided != nil {
+			f.decided(l)
+		}
 	case l.Data[0] == entryGenesis:
 		out = f.genesis(l.Data[1:])
 	default:

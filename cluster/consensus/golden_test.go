@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,7 +71,7 @@ func goldenThings(t *testing.T) []goldenThing {
 			return []any{id, c}, err
 		}, []any{uint64(7), codeNotLeader}},
 		{"introduction", introduction{"n1", old, true, 1, true}.encode(), func(b []byte) (any, error) { return decodeIntroduction(b) }, introduction{"n1", old, true, 1, true}},
-		{"standing", standing{next, true, old, next, true, true}.encode(), func(b []byte) (any, error) { return decodeStanding(b) }, standing{next, true, old, next, true, true}},
+		{"standing", standing{next, true, old, next, true, true, false}.encode(), func(b []byte) (any, error) { return decodeStanding(b) }, standing{next, true, old, next, true, true, false}},
 		{"hello", helloFrame(next), func(b []byte) (any, error) { return readHello(b) }, next},
 	}
 	for _, name := range []string{string(protoRaft), string(protoAsk), string(bucketLog), string(bucketStable), string(generationKey), string(recoveredKey), string(diskKey), metKey, companionKey,
@@ -86,7 +87,25 @@ func goldenThings(t *testing.T) []goldenThing {
 			return errorOf(code(b[0]), "").(*remote).is, nil
 		}, s})
 	}
-	return append(things, goldenSeats(next, old)...)
+	return slices.Concat(things, goldenSeats(next, old), goldenWitnesses(&log))
+}
+
+func goldenWitnesses(l *raft.Log) []goldenThing {
+	text := func(b []byte) (any, error) { return string(b), nil }
+	f := fingerprintOf(l)
+	said := testimony{mark{"n1", position{300, 8}}, decision{f, 301}, f}
+	sum := metaSum(&raft.SnapshotMeta{Term: 300, Index: 9, ConfigurationIndex: 1,
+		Configuration: bootstrap([]Peer{{"a", "host:1"}})})
+	things := []goldenThing{
+		{"testimony", said.encode(),
+			func(b []byte) (any, error) { return decodeTestimony(b), nil }, said},
+		{"kind for marks", []byte{byte(askMark)}, text, "\x0f"},
+		{"sum of a snapshot", sum, text, string(sum)},
+	}
+	for _, name := range []string{markKey, decidedKey, string(putBackKey), string(snapshotKey)} {
+		things = append(things, goldenThing{"name " + name, []byte(name), text, name})
+	}
+	return things
 }
 
 func goldenSeats(g, disk cluster.ID) []goldenThing {

@@ -27,7 +27,7 @@ func TestHangUpWithARequestThatWaits(t *testing.T) {
 			c := &Coordinator{layer: l}
 			c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 				Stream: l, MaxPool: 1, Timeout: time.Hour, Logger: hclog.NewNullLogger()})
-			c.inbox = openInbox(c.network, raft.NewInmemStore(), c.raft)
+			c.inbox = openInbox(c.network, raft.NewInmemStore(), c.raft, func(any) {})
 			return c
 		}
 		a, b := open("a"), open("b")

@@ -27,7 +27,8 @@ type inbox struct {
 	wg     sync.WaitGroup
 }
 
-func openInbox(network raft.Transport, log raft.LogStore, running func() *raft.Raft) *inbox {
+func openInbox(network raft.Transport, log raft.LogStore, running func() *raft.Raft,
+	see func(request any)) *inbox {
 	ctx, cancel := context.WithCancel(context.Background())
 	in := &inbox{requests: make(chan raft.RPC), raft: running, closed: ctx.Done(), cancel: cancel}
 	network.SetHeartbeatHandler(in.heartbeat)
@@ -36,6 +37,7 @@ func openInbox(network raft.Transport, log raft.LogStore, running func() *raft.R
 		for {
 			select {
 			case rpc := <-network.Consumer():
+				see(rpc.Command)
 				end.amend(rpc.Command, running())
 				in.deliver(rpc)
 			case <-in.closed:

@@ -71,7 +71,11 @@ type layer struct {
 
 	seat func() raft.ServerID // of this voter
 	// vouch decides on a connection to a seat that names no disk.
-	vouch  func(ctx context.Context, p transport.Peer, generation cluster.ID) error
+	vouch func(ctx context.Context, p transport.Peer, generation cluster.ID) error
+	// testify returns the body of the first frame to a peer, and hear takes the peer's.
+	testify func(to cluster.NodeID) []byte
+	hear    func(from cluster.NodeID, generation cluster.ID, body []byte) error
+
 	ctx    context.Context // for dials and first frames; it ends with hangUp
 	cancel context.CancelFunc
 
@@ -123,6 +127,8 @@ func newLayer(t transport.Transport, self raft.ServerAddress, generation func() 
 	seat, _ := splitAddress(self)
 	l.seat = func() raft.ServerID { return seat }
 	l.vouch = func(context.Context, transport.Peer, cluster.ID) error { return nil }
+	l.testify = func(cluster.NodeID) []byte { return nil }
+	l.hear = func(cluster.NodeID, cluster.ID, []byte) error { return nil }
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	first := t.Handle(protoRaft, func(s transport.Stream) {
 		if now := l.level(); now > 0 {
@@ -179,10 +185,11 @@ func (l *layer) handle(s transport.Stream) {
 	}
 }
 
-// greet exchanges the first frames. It returns an error if the peer belongs to another cluster, or
-// if the two ends mean different disks.
+// greet exchanges the first frames. It returns an error if the peer belongs to another cluster, if
+// the two ends mean different disks, or if this voter lacks what the peer knows it to have had.
 func (l *layer) greet(ctx context.Context, s transport.Stream, disk cluster.ID) error {
-	if err := s.Send(ctx, transport.Frame{Head: seatHello(l.generation(), disk)}); err != nil {
+	hello := transport.Frame{Head: seatHello(l.generation(), disk), Body: l.testify(s.Peer().ID)}
+	if err := s.Send(ctx, hello); err != nil {
 		return err
 	}
 	f, err := s.Recv(ctx)
@@ -200,9 +207,11 @@ func (l *layer) greet(ctx context.Context, s transport.Stream, disk cluster.ID) 
 	case meant != disk:
 		return fmt.Errorf("node %q: %w", s.Peer().ID, errOtherDisk)
 	case disk.IsZero():
-		return l.vouch(ctx, s.Peer(), theirs)
+		if err := l.vouch(ctx, s.Peer(), theirs); err != nil {
+			return err
+		}
 	}
-	return nil
+	return l.hear(s.Peer().ID, theirs, f.Body)
 }
 
 var errOtherDisk = errors.New("the connection is meant for another disk")

@@ -353,14 +353,37 @@ func ask[F raft.Future](c *Coordinator, call func() F) (f F, done <-chan struct{
 	return f, answered, nil
 }
 
-// mayAsk makes Close wait for one call of asks.Done. It returns false if Close has begun.
+// mayAsk makes Close wait for one call of asks.Done. It returns false if Close has begun, or while
+// Raft restarts.
 func (c *Coordinator) mayAsk() bool {
 	c.askMu.Lock()
 	defer c.askMu.Unlock()
-	if !c.ended {
-		c.asks.Add(1)
+	if c.ended || c.paused {
+		return false
 	}
-	return !c.ended
+	c.asks.Add(1)
+	return true
+}
+
+// askAlone waits until all calls to Raft are answered, and allows no others until resume is called.
+// Close waits for that. It returns nil if Close has begun.
+func (c *Coordinator) askAlone() (resume func()) {
+	c.askMu.Lock()
+	c.paused = true
+	c.askMu.Unlock()
+	c.asks.Wait()
+	c.askMu.Lock()
+	defer c.askMu.Unlock()
+	if c.ended {
+		return nil
+	}
+	c.asks.Add(1)
+	return func() {
+		c.askMu.Lock()
+		defer c.askMu.Unlock()
+		c.paused = false
+		c.asks.Done()
+	}
 }
 
 // askNoMore stops further calls to Raft, and waits until all running ones are answered.

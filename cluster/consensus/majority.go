@@ -16,7 +16,7 @@ import (
 type tally struct {
 	voters  int
 	kept    []string // they have state of this cluster
-	lost    []string // they answer with another disk, or have no state
+	lost    []string // they answer with another disk, have no state, or were put back
 	foreign []string // they belong to another generation
 	silent  []string
 }
@@ -32,6 +32,8 @@ func (c *Coordinator) tally() (t tally) {
 		id, disk := splitSeat(v.ID)
 		s, answered := answerOf(answers, id)
 		switch {
+		case id == c.opts.ID && c.wasPutBack() && v.ID != c.seat(), s.putBack && s.disk != disk:
+			t.lost = append(t.lost, id)
 		case id == c.opts.ID:
 		case !answered:
 			t.silent = append(t.silent, id)
@@ -43,6 +45,9 @@ func (c *Coordinator) tally() (t tally) {
 		if !s.generation.IsZero() && s.generation != ours {
 			t.foreign = append(t.foreign, id)
 		}
+	}
+	if c.wasPutBack() && len(t.kept) > 1 { // the others have more
+		t.kept = t.kept[1:]
 	}
 	slices.Sort(t.kept)
 	return t
@@ -85,8 +90,8 @@ func (c *Coordinator) loss() error {
 			"empty only their voters' directories; %s",
 			ErrMajorityLost, t.lost, t.foreign, ErrOtherCluster, advice)
 	}
-	return fmt.Errorf("%w: of %d voters, %q have empty disks; %s", ErrMajorityLost, t.voters,
-		t.lost, advice)
+	return fmt.Errorf("%w: of %d voters, %q have empty disks, or damaged ones; %s",
+		ErrMajorityLost, t.voters, t.lost, advice)
 }
 
 // lossHeard returns the loss that this voter sees, or that it was told of while it has no state.

@@ -33,6 +33,8 @@ type standing struct {
 	// nothing since.
 	blank bool
 	young bool // no older release ever decided anything in its cluster
+	// putBack means that it has given up its seat, because its directory was put back.
+	putBack bool
 }
 
 func (s standing) encode() []byte {
@@ -46,6 +48,9 @@ func (s standing) encode() []byte {
 	if s.young {
 		says |= 4
 	}
+	if s.putBack {
+		says |= 8
+	}
 	return slices.Concat([]byte{says}, s.generation[:], s.disk[:], s.met[:])
 }
 
@@ -57,6 +62,7 @@ func decodeStanding(b []byte) (s standing, err error) {
 	r.copy(s.disk[:])
 	r.copy(s.met[:])
 	s.founds, s.blank, s.young = says[0]&1 != 0, says[0]&2 != 0, says[0]&4 != 0
+	s.putBack = says[0]&8 != 0
 	return s, r.end()
 }
 
@@ -93,17 +99,16 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 	return i, r.end()
 }
 
-// openDisk reads the ID of this voter's disk. The ID is drawn at the first start.
+// disk returns the ID of this voter's disk, or zero without a disk.
+func (c *Coordinator) disk() cluster.ID { return c.kept(diskKey) }
+
+// openDisk draws the ID of this voter's disk, at the first start.
 func (c *Coordinator) openDisk() error {
-	b, err := c.store.Get(diskKey)
-	if err != nil {
-		return err
+	if !c.disk().IsZero() {
+		return nil
 	}
-	if copy(c.disk[:], b) == 0 {
-		c.disk = cluster.NewID()
-		return c.store.Set(diskKey, c.disk[:])
-	}
-	return nil
+	disk := cluster.NewID()
+	return c.store.Set(diskKey, disk[:])
 }
 
 // met returns the disk with which a voter has voted, as far as this voter has heard, or zero.
@@ -148,7 +153,8 @@ func (c *Coordinator) stands(body []byte) ([]byte, error) {
 		l.voterKnows(i.id, i.level)
 	}
 	now := c.fsm.current()
-	s := standing{generation: now, disk: c.disk, met: c.met(i.id), young: c.isYoung()}
+	s := standing{generation: now, disk: c.disk(), met: c.met(i.id), young: c.isYoung(),
+		putBack: c.wasPutBack()}
 	if c.founder() && now.IsZero() {
 		// An index of 1 means that the only entry is the list of voters.
 		s.founds, s.blank = c.store == nil || !c.hasState() || c.companion(i),
@@ -189,7 +195,7 @@ func (c *Coordinator) introduce(votes bool) bool {
 // visit introduces this voter to another coordinator. It returns ErrProtocol if that runs an older
 // release, which does not know the request.
 func (c *Coordinator) visit(ctx context.Context, p Peer, votes bool) (standing, error) {
-	return c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk, votes: votes,
+	return c.tell(ctx, p, introduction{id: c.opts.ID, disk: c.disk(), votes: votes,
 		level: c.opts.level})
 }
 

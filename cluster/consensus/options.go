@@ -58,6 +58,9 @@ type Options struct {
 	// its vote when it has the log. The old disk never votes in its place. This needs feature level
 	// 3. Without Readmit, such a voter reports ErrStateLost. Set it on all hosts.
 	//
+	// A voter whose files are damaged moves them to "damaged" in Dir, and comes back in the same
+	// way. Without Readmit, or without another voter in Peers, Open returns ErrDamaged.
+	//
 	// With it, a new cluster raises its feature level without waiting for first voters that have
 	// never started. And if another node answers at a voter's address, requests keep trying.
 	Readmit bool

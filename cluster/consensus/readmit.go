@@ -105,7 +105,7 @@ func (c *Coordinator) earnVote(listed bool) error {
 func (c *Coordinator) claim(w wish) error {
 	ctx, cancel := context.WithTimeout(c.ctx, 2*c.patience())
 	defer cancel()
-	m := claim{Peer{c.opts.ID, c.opts.Transport.Addr()}, c.disk, w}
+	m := claim{Peer{c.opts.ID, c.opts.Transport.Addr()}, c.disk(), w}
 	for _, p := range c.opts.Peers {
 		if p.ID == m.ID {
 			m.Peer = p

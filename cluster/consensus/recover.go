@@ -42,8 +42,11 @@ func Recover(ctx context.Context, o Options) (err error) {
 	if o.Dir == "" {
 		return fmt.Errorf("%w: Options.Dir is empty; there is nothing to recover without a disk", cluster.ErrInvalid)
 	}
+	if err := checkLogIsThere(o.Dir); err != nil {
+		return err
+	}
 	if _, err := os.Stat(filepath.Join(o.Dir, logFile)); errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: %s holds no log", ErrNoState, o.Dir)
+		return errNoState(o.Dir, "holds no log")
 	}
 	c := &Coordinator{opts: o, log: o.Logger}
 	c.fsm = &fsm{views: &c.views, fault: func(error) {}}
@@ -56,7 +59,7 @@ func Recover(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	if known, err := raft.HasExistingState(logs, stable, snaps); err != nil || !known {
-		return errors.Join(fmt.Errorf("%w: %s was never part of a cluster", ErrNoState, o.Dir), err)
+		return errors.Join(errNoState(o.Dir, "was never part of a cluster"), err)
 	}
 	next := cluster.NewID()
 	young := c.isYoung()

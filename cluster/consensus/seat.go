@@ -72,7 +72,7 @@ func (c *Coordinator) seated() bool { return !c.kept(seatKey).IsZero() }
 // seat returns this voter's ID in Raft.
 func (c *Coordinator) seat() raft.ServerID {
 	if c.seated() {
-		return seatOf(c.opts.ID, c.disk)
+		return seatOf(c.opts.ID, c.disk())
 	}
 	return raft.ServerID(c.opts.ID)
 }
@@ -98,20 +98,30 @@ func (c *Coordinator) own() (raft.Server, bool) {
 }
 
 // takeSeat starts Raft anew, under the seat that the leader of a generation has given to this disk.
-// Raft cannot change its ID while it runs. If that fails, the voter stops.
 func (c *Coordinator) takeSeat(generation cluster.ID) error {
-	if !c.mayAsk() {
+	return c.restartRaft(func() error {
+		switch now := c.fsm.current(); {
+		case now.IsZero(): // its entries, if any, may be of a founding that came to nothing
+			return c.store.startOver(seatKey, generation[:])
+		case now == generation:
+			return c.store.Set(seatKey, generation[:])
+		}
+		return nil
+	})
+}
+
+// restartRaft changes this voter's seat. Raft cannot change its ID while it runs. If that fails,
+// the voter stops.
+func (c *Coordinator) restartRaft(changeSeat func() error) error {
+	resume := c.askAlone()
+	if resume == nil {
 		return cluster.ErrClosed
 	}
-	defer c.asks.Done()
+	defer resume()
 	c.layer.dismiss()
 	err := c.raft().Shutdown().Error()
-	switch now := c.fsm.current(); {
-	case err != nil:
-	case now.IsZero(): // its entries, if any, may be of a founding that came to nothing
-		err = c.store.startOver(seatKey, generation[:])
-	case now == generation:
-		err = c.store.Set(seatKey, generation[:])
+	if err == nil {
+		err = changeSeat()
 	}
 	if err == nil {
 		c.fsm.view.Store(nil) // Raft applies the log again

@@ -82,6 +82,9 @@ func (c *Coordinator) answer(ctx context.Context, r request, body []byte) (code,
 		}
 		return codeOK, nil
 	}
+	if r.kind == askMark {
+		return c.answerMark(r.generation, body)
+	}
 	if r.kind == askMeet {
 		b, err := c.stands(body)
 		if err != nil {

@@ -27,8 +27,9 @@ type Status struct {
 	Generation cluster.ID
 	// View is the version of the latest view known here.
 	View uint64
-	// Err is nil while all is well. ErrLaterRelease, ErrStateLost, ErrRemoved or ErrDisk tell why a
-	// voter no longer takes part. ErrOtherCluster means that only voters of another cluster answer.
+	// Err is nil while all is well. ErrLaterRelease, ErrStateLost, ErrRemoved, ErrDiverged or
+	// ErrDisk tell why a voter no longer takes part. ErrDamaged lasts until it has a new vote.
+	// ErrOtherCluster means that only voters of another cluster answer.
 	Err error
 }
 
@@ -55,6 +56,10 @@ func (c *Coordinator) Status() Status {
 		s.Votes = false
 	} else if err := c.removed.Load(); err != nil && err != &errStandsBy {
 		s.Votes, s.Err = false, cmp.Or(s.Err, *err)
+	}
+	s.Votes = s.Votes && c.exposed.Load() == nil
+	if err := c.damage.Load(); err != nil && !s.Votes && !s.StandsBy {
+		s.Err = cmp.Or(s.Err, *err)
 	}
 	_, id := c.raft().LeaderWithID()
 	s.State, s.Leader, s.Term = c.raft().State().String(), nodeOf(id), c.raft().CurrentTerm()

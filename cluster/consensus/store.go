@@ -31,16 +31,18 @@ type store struct {
 	before func() error            // for tests
 	began  atomic.Int64            // when the write that is under way began; 0: there is none
 
-	// writing is held during a write, including its I/O, as bbolt's own lock is. It ensures that
-	// nothing is written after a write has failed, and that memory changes in the same order as the
-	// disk. It is taken before mu.
-	writing sync.Mutex
+	// writing holds a token during a write, including its I/O. It ensures that nothing is written
+	// after a write has failed, and that memory changes in the same order as the disk. It is taken
+	// before mu.
+	writing chan struct{}
 
 	mu     sync.RWMutex // never held across I/O
 	log    map[uint64]*raft.Log
 	first  uint64 // 0: the log is empty
 	last   uint64
 	values map[string][]byte
+	notes  map[string][]byte // those of the values that are not written yet
+	idle   bool              // nothing was written since the last call of writeNotes
 }
 
 var (
@@ -54,7 +56,7 @@ const lockPatience = time.Second
 // openStore opens or creates a file. It returns ErrDamaged if the file is not as it was written.
 func openStore(path string) (*store, error) {
 	s := &store{broke: func(error) {}, before: func() error { return nil },
-		log: map[uint64]*raft.Log{}, values: map[string][]byte{}}
+		writing: make(chan struct{}, 1), log: map[uint64]*raft.Log{}, values: map[string][]byte{}}
 	err := guarded(func() (err error) {
 		s.db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockPatience,
 			FreelistType: bbolt.FreelistMapType, OpenFile: s.openFile})
@@ -85,8 +87,8 @@ func openStore(path string) (*store, error) {
 // asDamage turns an error into ErrDamaged if bbolt refused a file because of its content. Errors of
 // the operating system are left alone: they contain an error number or a path.
 func asDamage(err error) error {
-	if errors.Is(err, ErrDamaged) || errors.As(err, new(syscall.Errno)) ||
-		errors.As(err, new(*os.PathError)) {
+	if errors.Is(err, ErrDamaged) || errors.Is(err, ErrDisk) ||
+		errors.As(err, new(syscall.Errno)) || errors.As(err, new(*os.PathError)) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)

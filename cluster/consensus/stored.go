@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
@@ -26,13 +24,13 @@ type Stored struct {
 // Inspect reads and checks the directory of a voter that is closed. It changes none of its state.
 // The error matches ErrLocked, ErrNoState, ErrDamaged or ErrLaterRelease, or is that of the disk.
 func Inspect(dir string) (_ Stored, err error) {
+	if err := checkLogIsThere(dir); err != nil {
+		return Stored{}, err
+	}
 	path := filepath.Join(dir, logFile)
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
-		if snaps, _ := os.ReadDir(filepath.Join(dir, "snapshots")); len(snaps) > 0 {
-			return Stored{}, fmt.Errorf("%w: %s holds snapshots, and no log", ErrDamaged, dir)
-		}
-		return Stored{}, fmt.Errorf("%w: %s holds no log", ErrNoState, dir)
+		return Stored{}, errNoState(dir, "holds no log")
 	}
 	c := &Coordinator{}
 	c.fsm = &fsm{views: &c.views, keep: func(cluster.ID) error { return nil }}
@@ -47,18 +45,15 @@ func Inspect(dir string) (_ Stored, err error) {
 	if err = cmp.Or(c.fsm.halted(), err); err != nil {
 		return Stored{}, fmt.Errorf("read %s: %w", dir, err)
 	}
-	if name, index := newestSnapshot(dir); index > end.Index {
-		return Stored{}, errLostSnapshot(dir, name)
-	}
 	if end.Index == 0 {
-		return Stored{}, fmt.Errorf("%w: %s was never part of a cluster", ErrNoState, dir)
+		return Stored{}, errNoState(dir, "was never part of a cluster")
 	}
 	s := Stored{Generation: c.fsm.current(), Term: end.Term, Last: end.Index, View: c.fsm.latest()}
 	for _, v := range end.Configuration.Servers {
 		id, disk := splitSeat(v.ID)
 		s.Voters = append(s.Voters, Peer{id, peerAt(v.Address).Addr})
 		disk = cmp.Or(disk, c.kept([]byte(companionKey+id)))
-		if !disk.IsZero() && disk == c.kept(diskKey) {
+		if !disk.IsZero() && disk == c.disk() {
 			s.ID = id
 		}
 	}
@@ -67,7 +62,10 @@ func Inspect(dir string) (_ Stored, err error) {
 
 // loadSnapshot loads the latest snapshot that can be read, as Raft does at a start.
 func (c *Coordinator) loadSnapshot(dir string) (none raft.SnapshotMeta, err error) {
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnaps, hclog.NewNullLogger())
+	snaps, err := openSnapshots(dir, c.store)
+	if err == nil {
+		_, _, err = snaps.check()
+	}
 	if err != nil {
 		return none, err
 	}
@@ -83,41 +81,6 @@ func (c *Coordinator) loadSnapshot(dir string) (none raft.SnapshotMeta, err erro
 		err = fmt.Errorf("snapshot %s: %w", meta.ID, asDamage(fault))
 	}
 	return none, err
-}
-
-// newestSnapshot goes by the names, because Raft does not list a snapshot that it cannot read.
-func newestSnapshot(dir string) (name string, index uint64) {
-	files, _ := os.ReadDir(filepath.Join(dir, "snapshots")) // loadSnapshot reports a faulty disk
-	for _, f := range files {
-		var term, at uint64
-		_, err := fmt.Sscanf(f.Name(), "%d-%d-", &term, &at)
-		if err == nil && at >= index && filepath.Ext(f.Name()) != ".tmp" {
-			name, index = f.Name(), at
-		}
-	}
-	return name, index
-}
-
-// checkNewestSnapshot refuses a directory whose latest decisions are only in a snapshot that cannot
-// be read. Raft would go back to an earlier one without an error.
-func checkNewestSnapshot(dir string, snaps raft.SnapshotStore, logs raft.LogStore) error {
-	name, index := newestSnapshot(dir)
-	if last, err := logs.LastIndex(); err != nil || index <= last {
-		return err
-	}
-	_, r, err := snaps.Open(name) // verifies its checksum
-	switch {
-	case err == nil:
-		return r.Close()
-	case errors.As(err, new(syscall.Errno)) && !errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("read snapshot %s: %w", name, err) // the file itself may be sound
-	}
-	return fmt.Errorf("%w: %w", errLostSnapshot(dir, name), err)
-}
-
-func errLostSnapshot(dir, name string) error {
-	return fmt.Errorf("%w: snapshot %s in %s cannot be read, and the log does not replace it",
-		ErrDamaged, name, dir)
 }
 
 // replay applies the log after end, and moves end to its last entry.

@@ -36,7 +36,7 @@ func (c *Coordinator) firstDisk(id string) cluster.ID {
 // founding reports whether this voter has founded a cluster, and does not know its generation yet.
 func (c *Coordinator) founding() bool {
 	return c.store != nil && c.hasState() && c.fsm.current().IsZero() && !c.seated() &&
-		c.kept([]byte(companionKey+c.opts.ID)) == c.disk
+		c.kept([]byte(companionKey+c.opts.ID)) == c.disk()
 }
 
 // vouch decides on a connection of Raft's with a peer of the given generation.

@@ -77,7 +77,12 @@ func (s *store) load(*os.File) error {
 	if err != nil || sealed {
 		return err
 	}
-	return guarded(func() error { return s.db.Update(sumUp) })
+	return guarded(func() error {
+		if err := s.db.Update(sumUp); err != nil { // bbolt drops the cause if the file cannot grow
+			return fmt.Errorf("%w: %w", ErrDisk, err)
+		}
+		return nil
+	})
 }
 
 // read reads all data into memory. summed reports that checksums are there and all of them match.

@@ -47,6 +47,9 @@ func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotSt
 	if err := disk.MkdirAll(c.opts.fs, c.opts.Dir); err != nil {
 		return nil, nil, nil, fmt.Errorf("make %s: %w", c.opts.Dir, err)
 	}
+	if err := checkLogIsThere(c.opts.Dir); err != nil {
+		return nil, nil, nil, err
+	}
 	s, err := openStore(filepath.Join(c.opts.Dir, logFile))
 	if err != nil {
 		return nil, nil, nil, err
@@ -55,6 +58,10 @@ func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotSt
 	s.db.NoSync, s.db.NoGrowSync = c.opts.noFlush, c.opts.noFlush
 	c.store = s
 	if err := c.openDisk(); err != nil {
+		return nil, nil, nil, err
+	}
+	snaps, err := c.loadSnapshots()
+	if err != nil {
 		return nil, nil, nil, err
 	}
 	c.fsm.keep = func(g cluster.ID) error { return s.Set(generationKey, g[:]) }
@@ -73,19 +80,42 @@ func (c *Coordinator) stores() (raft.LogStore, raft.StableStore, raft.SnapshotSt
 			c.fsm.generation.Store(&g)
 		}
 	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(c.opts.Dir, keptSnaps, newRaftLog(c.log))
-	if err != nil {
-		return nil, nil, nil, fmt.Errorf("open the snapshots in %s: %w", c.opts.Dir, err)
-	}
-	if err := checkNewestSnapshot(c.opts.Dir, snaps, s); err != nil {
-		return nil, nil, nil, err
-	}
-	// bbolt and Raft flush what they write in this directory, but not the directory entries of
-	// their files. A voter whose log has vanished would vote as if it never had before.
-	if err := c.opts.fs.Sync(c.opts.Dir); err != nil {
-		return nil, nil, nil, fmt.Errorf("flush %s: %w", c.opts.Dir, err)
-	}
 	return s, s, snaps, nil
+}
+
+// loadSnapshots opens and checks the snapshots. It removes damaged ones that the log replaces.
+func (c *Coordinator) loadSnapshots() (*snapshots, error) {
+	// bbolt and Raft flush what they write in this directory, but not the directory entries of
+	// their files. A voter whose log has vanished would vote as if it never had before. The log's
+	// entry comes first: see checkLogIsThere.
+	dir := c.opts.Dir
+	if err := c.opts.fs.Sync(dir); err != nil {
+		return nil, fmt.Errorf("flush %s: %w", dir, err)
+	}
+	snaps, err := openSnapshots(dir, c.store)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.opts.fs.Sync(dir); err != nil {
+		return nil, fmt.Errorf("flush %s: %w", dir, err)
+	}
+	last, needless, err := snaps.check()
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range needless {
+		c.log.Warn("this voter removes a damaged snapshot that it does not need", "dir", path)
+		if err := c.opts.fs.RemoveAll(path); err != nil {
+			return nil, err
+		}
+	}
+	c.witnesses.opened = position{c.store.progress().term, last}
+	snaps.renew = func() {
+		if r := c.raft(); r != nil && r.State() == raft.Leader {
+			c.renewSnapshot()
+		}
+	}
+	return snaps, nil
 }
 
 func (o Options) raftConfig() *raft.Config {
@@ -104,7 +134,7 @@ func (o Options) raftConfig() *raft.Config {
 
 // openVoter starts Raft. A voter without state takes no part yet: see enter.
 func (c *Coordinator) openVoter() error {
-	logs, stable, snaps, err := c.stores()
+	logs, stable, snaps, err := c.soundStores()
 	if err != nil {
 		return err
 	}
@@ -116,10 +146,14 @@ func (c *Coordinator) openVoter() error {
 		func(peer cluster.NodeID, err error) {
 			c.refused(refusals, peer, err)
 		})
-	c.layer.places, c.layer.stalls, c.layer.part = c.places, c.stalls, c.patience()
-	c.layer.seat, c.layer.vouch = c.seat, c.vouch
+	c.layer.places, c.layer.part = c.places, c.patience()
+	c.layer.stalls = func() bool { return c.stalls() || c.exposed.Load() != nil }
+	c.layer.seat, c.layer.vouch, c.layer.testify, c.layer.hear = c.seat, c.vouch, c.testify, c.hear
+	if c.wasPutBack() {
+		c.damage.Store(new(c.errPutBack()))
+	}
 	if c.store != nil {
-		c.store.broke = c.loseDisk
+		c.store.broke, c.fsm.decided = c.loseDisk, c.noteDecided
 		if err := c.undoHalfABootstrap(snaps); err != nil {
 			c.layer.remove()
 			return err
@@ -133,18 +167,12 @@ func (c *Coordinator) openVoter() error {
 	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer,
 		MaxPool: 3, MaxRPCsInFlight: maxInFlight, Timeout: c.patience(), Logger: newRaftLog(c.log)})
 	c.network.TimeoutScale = snapshotPart
-	c.inbox = openInbox(c.network, logs, c.raft)
+	c.inbox = openInbox(c.network, logs, c.raft, c.noteRequest)
 	config := c.opts.raftConfig()
 	fail := func(err error) error { return errors.Join(err, c.hangUp()) }
 	known, err := raft.HasExistingState(logs, stable, snaps)
 	if err != nil {
 		return fail(fmt.Errorf("look for state: %w", err))
-	}
-	// A voter with state has a term.
-	if term, err := stable.GetUint64([]byte(currentTermKey)); err != nil || known && term == 0 {
-		return fail(errors.Join(err, fmt.Errorf(
-			"%w: %s is gone from %s, and snapshots are there; empty the directory",
-			ErrStateLost, logFile, c.opts.Dir)))
 	}
 	if !known {
 		if err := c.noteOptions(); err != nil {
@@ -175,11 +203,11 @@ func (c *Coordinator) openVoter() error {
 	return nil
 }
 
-// noteOptions stores the options that keep a voter without state from founding a cluster.
+// noteOptions stores what keeps a voter without state from founding a cluster.
 func (c *Coordinator) noteOptions() error {
 	switch {
-	case c.opts.NeverFound:
-		return c.store.Set(neverFoundKey, c.disk[:])
+	case c.opts.NeverFound, c.damage.Load() != nil:
+		return c.store.Set(neverFoundKey, c.store.value(diskKey))
 	case c.opts.Returning && c.store != nil:
 		return c.sawCluster(cluster.NewID()) // which one it was is not known
 	}

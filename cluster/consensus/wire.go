@@ -34,6 +34,7 @@ const (
 	askAlive // body: a group; answer: how much longer each member counts as alive
 	askSeat  // body: a claim; answer: a seating
 	askLoss  // answer, by every coordinator: the text of its ErrMajorityLost, or nothing
+	askMark  // body: a mark; answer, by every voter of the generation: a testimony
 )
 
 type code byte
