@@ -123,6 +123,7 @@ func (c config) restore(ctx context.Context, groups []GroupBackup) (err error) {
 	h.coord, err = consensus.Open(ctx, consensus.Options{
 		ID: c.ID, Dir: filepath.Join(c.Dir, voterDir), Transport: h.transport, Logger: c.Logger,
 		Peers: []consensus.Peer{{ID: c.ID, Addr: c.Advertise}}, NeverFound: !first,
+		ManualFailover: true, // restoreGroups closes primaries
 	})
 	if err != nil {
 		return voterError(err)
@@ -156,6 +157,9 @@ func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
 			err = fmt.Errorf("%w: another group holds slots %s too", kv.ErrBadBackup, twice)
 		default:
 			_, err = n.AssignSlots(ctx, result.Slots, kv.Adopt(), kv.GroupName(g.Name))
+		}
+		if err == nil {
+			err = n.Close() // so that the memory does not grow with the number of groups
 		}
 		if err != nil {
 			return fmt.Errorf("group %d of %d: %w", i+1, len(groups), err)

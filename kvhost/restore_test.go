@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/storage/badger"
 )
 
 // backUp returns a function that opens a backup of all groups.
@@ -40,6 +41,11 @@ func standaloneBackup(t *testing.T) GroupBackup {
 	return GroupBackup{Files: []io.Reader{&file}}
 }
 
+// onRead is an empty reader that calls a function when it is read.
+type onRead func()
+
+func (f onRead) Read([]byte) (int, error) { f(); return 0, io.EOF }
+
 func TestRestoreOfSeveralGroups(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
@@ -65,7 +71,17 @@ func TestRestoreOfSeveralGroups(t *testing.T) {
 		fails(c.T, Restore(ctx, a, backup()[0], foreign), kv.ErrBadBackup, "two clusters")
 		_, err := open(ctx, a, c.listen)
 		fails(c.T, err, kv.ErrDamaged, "has not finished")
-		must(c.T, Restore(ctx, a, backup()...))
+		groups, asked := backup(), false
+		groups[1].Files[0] = io.MultiReader(onRead(func() {
+			// An open node for each group would take more memory than a small container has.
+			_, err := badger.Inspect(ctx, filepath.Join(a.Dir, restoringDir, nodeDir))
+			if asked = true; err != nil {
+				c.Errorf("the first group's node is not closed: %v", err)
+			}
+		}), groups[1].Files[0])
+		if must(c.T, Restore(ctx, a, groups...)); !asked {
+			c.Error("the second group was not read")
+		}
 		c.start("a")
 		c.settle("a")
 		c.heldBy("abc")
