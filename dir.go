@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
@@ -75,7 +76,12 @@ func (o *Options) openStore(ctx context.Context) (storage.Engine, cluster.Member
 	if o.Dir == "" {
 		return wrap(memory.New(memory.Options{MaxMemory: o.MaxMemory})), cluster.MemberID{Node: o.id, Store: cluster.NewStoreID()}, nil
 	}
-	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"), MaxBytes: o.MaxMemory, Hooks: o.test.Disk}
+	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
+		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: o.test.SetAside,
+		Hooks: o.test.Disk}
+	if c, ok := o.Coordinator.(hook.Hosted); ok {
+		b.SetAside = c.Host().HasCopies
+	}
 	if o.ID != "" {
 		b.Node = o.id
 	}

@@ -70,6 +70,9 @@ type Status struct {
 	// DiskBytes.
 	DiskFree, DiskBytes int64
 	DiskFull, DiskLow   bool
+	// Damage is what Open found wrong with the store, or nil. It matches ErrDamaged. The node went
+	// on under a new StoreID, and gets what is missing from its group. Check its disk.
+	Damage error
 	// InstallPause is how long readers had to wait at the last switch to a synced store.
 	InstallPause time.Duration
 	// WriteRate is the rate, in bytes per second, to which writers are slowed down so that a sync
@@ -168,6 +171,7 @@ func status(s node.Status) Status {
 		InstallPause: time.Duration(s.Engine.InstallNS), WriteRate: s.WriteRate,
 		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull,
 		SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed, DroppedTail: s.DroppedTail,
+		Damage:        exported(s.Damage),
 		StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents,
 		Transitions: s.Transitions, Flaps: s.Flaps, Entered: s.Entered,
 	}

@@ -285,6 +285,9 @@ func (c *Controller) Permit(v, next View, cmd Command, now time.Duration) error 
 			return fmt.Errorf("%w: %q sends heartbeats, or did a moment ago; close it first", ErrAlive, cmd.Node.Node)
 		}
 	case Promote:
+		if err := v.Groups[cmd.Group].Dispute(); err != nil && !cmd.Force {
+			return fmt.Errorf("%w: %w", ErrRefused, err)
+		}
 		if r := c.nodes[cmd.Primary.Node]; !cmd.Force && r != nil && r.gone {
 			return fmt.Errorf("%w: %s is closing", ErrRefused, cmd.Primary)
 		}

@@ -25,6 +25,9 @@ func (c *Controller) Step(v View, now time.Duration) (propose []Command, next ti
 }
 
 func (c *Controller) stepGroup(v View, g Group, now time.Duration) (Command, time.Duration) {
+	if g.Transition.Disputed() {
+		return nil, Never
+	}
 	if g.Transition.Kind == Failover {
 		return c.finish(g, now)
 	}
@@ -98,11 +101,20 @@ func (c *Controller) finish(g Group, now time.Duration) (Command, time.Duration)
 		On:      g.On(),
 		ID:      g.Transition.ID,
 		Primary: best.MemberID,
-		Reign:   ReignID(c.newID()),
+		Reign:   c.nextReign(g, best),
 		First:   max(best.Next, best.LSN+1, g.First+1),
 	}
 	for _, s := range sealed {
 		p.InSync = append(p.InSync, s.MemberID)
 	}
 	return p, Never
+}
+
+// nextReign returns the ID of the reign in which the member leads. A member that was forced may
+// have died before its history had that reign. The next reign then stands for the forced one.
+func (c *Controller) nextReign(g Group, m sealedMember) ReignID {
+	if began := m.Next > g.First; !began && !g.Reign.Unforced() && len(g.InSync()) == 1 {
+		return ReignID(c.newID())
+	}
+	return ReignID(c.newID().marked(unforcedMark))
 }

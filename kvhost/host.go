@@ -104,6 +104,7 @@ func (h *Host) startLoops() {
 		h.transport.Handle(protoReport, h.serveReports) // closing the transport removes it
 		h.loops.Go(h.balance)
 		h.loops.Go(h.logProgress)
+		h.loops.Go(h.mendStores)
 	}
 	h.loops.Go(h.tendVotes)
 	h.loops.Go(h.warnOfOptions)

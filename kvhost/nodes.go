@@ -31,6 +31,12 @@ func (h *Host) Nodes() []*kv.Node {
 	return all
 }
 
+func (h *Host) numberedNodes() map[int]*kv.Node {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return maps.Clone(h.nodes)
+}
+
 // numbered returns a node if it runs, or nil.
 func (h *Host) numbered(number int) *kv.Node {
 	h.mu.Lock()
@@ -54,7 +60,9 @@ func (c *config) dirOf(number int) string {
 func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 	o := h.cfg.Node
 	o.ID, o.Logger = string(mux.Name(cluster.NodeID(h.cfg.ID), number)), h.cfg.Logger
-	o.Transport, o.Coordinator = h.mux.Node(number), hosted{h.coord, h.shared}
+	shared := h.shared
+	shared.HasCopies = h.copies(h.coord.View()) > 1
+	o.Transport, o.Coordinator = h.mux.Node(number), hosted{h.coord, shared}
 	if number > 1 {
 		o.Logger = o.Logger.Named("node" + strconv.Itoa(number))
 	}

@@ -31,6 +31,7 @@ const (
 //   - consensus.ErrDiverged: a disk was put back, and the voters have decided differently since.
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is.
 //   - kv.ErrStorage: the disk has failed.
+//   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes.
 //   - kv.ErrClosed: the host is closed.
 func (h *Host) Ready(ctx context.Context) error {
 	if h.unready() == nil {
@@ -140,8 +141,9 @@ func unserved(v cluster.View, minInSync int) error {
 		switch inSync := len(g.InSync()); {
 		case g.Slots.IsEmpty():
 		case inSync == 0:
-			return fmt.Errorf("%w: every copy may lack its last writes, as after a loss of power; "+
-				"call Failover with Force on the group's node with the highest LSN", kv.ErrNoOwner)
+			return fmt.Errorf("%w: every copy may lack its last writes, as after a loss of power "+
+				"or damage; call Failover with Force on the group's node with the highest LSN",
+				kv.ErrNoOwner)
 		case g.Primary.IsZero() || g.Transition.Kind == cluster.Failover:
 			return fmt.Errorf("%w: a failover waits for one of %v", kv.ErrNoOwner, g.InSync())
 		case inSync < minInSync:
@@ -158,7 +160,7 @@ func announced(v cluster.View, s kv.Status) bool {
 
 // lacks returns why the host does not do its part for a group yet, or nil.
 func (h *Host) lacks(v cluster.View, g cluster.Group) error {
-	copies, holds := cmp.Or(v.Placement.Copies, h.cfg.placement().Copies), false
+	copies, holds := h.copies(v), false
 	for _, m := range g.Members {
 		host, number := mux.Parse(m.Node)
 		if string(host) != h.cfg.ID {
@@ -200,11 +202,18 @@ func unsynced(v cluster.View, m cluster.Member, n *kv.Node) error {
 
 // obstacle returns what keeps the host from being ready until an operator acts, or nil.
 func (h *Host) obstacle() error {
+	v := h.coord.View()
 	switch s := h.telling().Status(); {
 	case h.life.Err() != nil || s.State == replica.Closed && s.ID == h.cfg.ID:
 		return kv.ErrClosed
-	case s.State == replica.Failed:
+	case s.State == replica.Failed && !h.expectsRepair(v, s):
 		return errors.Join(kv.ErrStorage, s.Reason)
+	}
+	for _, id := range v.GroupIDs() {
+		if err := v.Groups[id].Dispute(); err != nil && announced(v, h.node.Status()) {
+			return fmt.Errorf("%w: %w; the command is `kvctl failover -force NODE`",
+				kv.ErrNoOwner, err)
+		}
 	}
 	switch err := h.coord.Status().Err; {
 	case errors.Is(err, consensus.ErrDisk), errors.Is(err, consensus.ErrLaterRelease):
@@ -221,7 +230,7 @@ func (h *Host) obstacle() error {
 		return alias{err, kv.ErrInvalid}
 	}
 	if err := h.round.Load().err; errors.Is(err, kv.ErrInvalid) &&
-		h.coord.View().Placement.Copies == 0 {
+		v.Placement.Copies == 0 {
 		return err
 	}
 	return nil

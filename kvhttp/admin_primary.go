@@ -105,6 +105,21 @@ func (o *order) recovered(g cluster.Group) bool {
 func (o *order) checkLoss(g cluster.Group) error {
 	me, _ := g.Member(o.id)
 	switch sound := o.soundCopies(g, o.id); {
+	case g.Transition.Disputed() && !o.Force:
+		return fmt.Errorf("the group is stopped, because its members differ; see what may be "+
+			"lost: `kvctl failover %s -force -dry-run`", admin.Quote(o.id))
+	case g.Transition.Disputed():
+		o.say("ACKNOWLEDGED WRITES MAY BE LOST: all that %s lacks. %s holds writes from before "+
+			"the last primary took over, and that primary may have made others since.",
+			o.id, g.Transition.To)
+		for _, m := range g.Members {
+			if n := o.seen(m.Node); n.Answers && !n.Older {
+				o.say("%s holds %d keys, up to record %d.", m.Node, n.Keys, n.LSN)
+			} else {
+				o.say("%s does not tell what it holds. That may be more.", m.Node)
+			}
+		}
+		return nil
 	case me.InSync && o.recovered(g):
 		if o.Force && len(sound) > 0 {
 			return fmt.Errorf("the cluster was recovered, so %s may hold more; leave out -force, "+

@@ -58,6 +58,7 @@ func (c *census) listSyncs(g cluster.Group) {
 
 func (c *census) listChange(g cluster.Group) {
 	switch to := g.Transition.To; {
+	case g.Transition.Disputed(): // only an operator ends it
 	case g.Transition.Kind == cluster.HandOver:
 		c.work("handover", g, to, -1, "%s hands group %s over to %s", g.Primary.Node, c.name(g), to)
 	case g.Transition.Kind == cluster.Failover && c.heir(g) != "" && !c.leaderless():

@@ -35,6 +35,14 @@ func (c *census) checkService(g cluster.Group) {
 	id := g.Primary.Node
 	a := c.Answers[id]
 	switch reads, writes := c.service(g); {
+	case g.Transition.Disputed():
+		by := g.Transition.To
+		c.problem(VerdictAct, "disputed", by, id).
+			says("Group %s is stopped: %s holds acknowledged writes that its last primary lacks. "+
+				"A disk may have been put back to an earlier state.", c.name(g), by).
+			advises("Start all its members, and back up both sides. Then force the member whose "+
+				"data is to count. What only the others hold is lost. This compares them:").
+			run("failover -force -dry-run", by)
 	case reads.Len() < g.Slots.Len():
 		c.deadSlots(g, g.Slots.Minus(reads))
 	case writes.Len() == g.Slots.Len() || a.DiskFull: // checkRoom reports that

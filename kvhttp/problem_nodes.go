@@ -38,6 +38,11 @@ func (c *census) checkSilent() {
 func (c *census) checkNode(id cluster.NodeID) {
 	a := c.Answers[id]
 	primary := cmp.Or(c.View.Groups[a.Holds].Primary.Node, "PRIMARY")
+	if m, member := c.groupOf[id].Member(id); a.Damage != "" && member && m.Restarted {
+		c.problem(VerdictWatch, "store_damaged", id).
+			says("%s found its store damaged, and copies its group again.", id).because(a.Damage).
+			advises("Check its disk. The copy needs no command:").run("status -wait insync")
+	}
 	switch _, condition := c.condition(id); condition {
 	case censusFailed:
 		p := c.problem(VerdictAct, "node_failed", id).

@@ -28,6 +28,13 @@ func summarize(p picture) Summary {
 
 func judge(p picture) Summary {
 	id := p.s.ID
+	if t := p.v.Groups[p.s.Group].Transition; t.Disputed() &&
+		(p.s.State == replica.Stale || p.s.State == replica.Fenced) {
+		return VerdictAct.says("The group of %s is stopped: %s holds acknowledged writes that its "+
+			"last primary lacks.", id, t.To).
+			advise(HealsNo, "Start all members, and force the one whose data is to count.").
+			run("status")
+	}
 	switch p.s.State {
 	case replica.Opening:
 		return VerdictBusy.says("%s is opening its store.", id).advise(HealsYes,

@@ -23,7 +23,7 @@ type hostArg struct {
 	Peers      []string
 	NameServer string
 
-	Spread              bool
+	Spread, SyncAlways  bool
 	SplitFloor          int64
 	GoneAfter, Patience time.Duration
 }
@@ -32,11 +32,15 @@ type hostArg struct {
 func hostProgram(a childArg, log hclog.Logger) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+	node := kv.Options{Patience: a.Host.Patience}
+	if a.Host.SyncAlways {
+		node.Sync = kv.SyncAlways
+	}
 	h, err := kvhost.Open(ctx, kvhost.Options{
 		Cluster: group, ID: a.ID, Listen: a.Addr, Dir: a.dataDir(), Peers: a.Host.Peers,
 		Logger:    log,
 		Advertise: a.Advertise, Spread: a.Host.Spread, SplitFloor: a.Host.SplitFloor,
-		GoneAfter: a.Host.GoneAfter, Node: kv.Options{Patience: a.Host.Patience},
+		GoneAfter: a.Host.GoneAfter, Node: node,
 	})
 	if err != nil {
 		return err

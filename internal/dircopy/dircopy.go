@@ -70,17 +70,38 @@ func names(dir string) (all []string, err error) {
 const block = 64 << 10
 
 func copyDir(from, to string) error {
-	buf, zero := make([]byte, block), make([]byte, block)
-	return walk(from, func(rel string, d fs.DirEntry) error {
+	var files []string
+	err := walk(from, func(rel string, d fs.DirEntry) error {
 		if d.IsDir() {
 			return os.MkdirAll(filepath.Join(to, rel), 0o700)
 		}
-		err := copyFile(filepath.Join(from, rel), filepath.Join(to, rel), buf, zero)
-		if !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+		files = append(files, rel)
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(files, func(a, b string) int { return turn(a) - turn(b) })
+	buf, zero := make([]byte, block), make([]byte, block)
+	for _, rel := range files {
+		err := copyFile(filepath.Join(from, rel), filepath.Join(to, rel), buf, zero)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// turn orders files so that each is copied before those that it refers to. A store that commits
+// during the copy would otherwise look damaged.
+func turn(name string) int {
+	switch filepath.Ext(name) {
+	case ".mem", ".db":
+		return 1
+	case ".vlog", ".sst":
+		return 2
+	}
+	return 0
 }
 
 // File copies one file, in the same way.

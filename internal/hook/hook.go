@@ -11,6 +11,8 @@ import (
 type Set struct {
 	Node node.Hooks
 	Disk badger.Hooks
+	// SetAside lets a node replace a damaged store, as it does under package kvhost.
+	SetAside bool
 	// Clock is the clock by which the node counts its leases.
 	Clock clock.Clock
 	// Engine wraps the node's engine. If the given engine implements storage.Durable, the returned

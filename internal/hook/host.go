@@ -10,6 +10,8 @@ type Host struct {
 	Budget *node.Budget // for the syncs of all nodes of the host
 	Plan   func() survey.Plan
 	Nodes  any // a func() []*kv.Node, for the status pages; this package cannot import kv
+	// HasCopies says that other hosts keep copies, so that a damaged store can be replaced.
+	HasCopies bool
 }
 
 // Hosted is a cluster.Coordinator that brings a Host to the node that uses it.

@@ -37,6 +37,7 @@ var lintArrows = map[string][]string{
 	"internal/alloc":     {},
 	"internal/certfile":  {},
 	"internal/clock":     {},
+	"internal/damage":    {},
 	"internal/dircopy":   {"internal/disk"},
 	"internal/disk":      {},
 	"internal/names":     {},

@@ -42,12 +42,15 @@ func (c *causes) tell(what string, err error, args ...any) {
 	c.log.Warn(what, args...)
 }
 
-// explain returns what keeps the coordinator from deciding, or nil if the coordinator cannot tell.
+// explain returns what keeps the coordinator from deciding or a group from serving, or nil if that
+// is not known.
 func (n *Node) explain() error {
 	if e, ok := n.coord.(cluster.Explainer); ok {
-		return e.Explain()
+		if err := e.Explain(); err != nil {
+			return err
+		}
 	}
-	return nil
+	return dispute(n.coord.View())
 }
 
 // explained adds that explanation to an error that does not contain it yet.

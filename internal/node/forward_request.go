@@ -88,6 +88,9 @@ func (n *Node) whyNot(slot cluster.Slot) error {
 	case replica.Failed:
 		return both(ErrStorage, s.cause)
 	case replica.Fenced, replica.Draining, replica.Primary:
+		if why := n.coord.View().Groups[s.machine.Group].Dispute(); why != nil {
+			return both(ErrFenced, why)
+		}
 		return fmt.Errorf("%w: slot %d; the node waits for its lease", ErrFenced, slot)
 	case replica.Joining:
 		return fmt.Errorf("%w: slot %d", ErrRecovering, slot)

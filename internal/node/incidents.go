@@ -39,6 +39,9 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 	case t.Event.Kind == replica.LeaseLost && t.Cause == errLeaseOver: //nolint:errorlint // itself
 		return "the lease is lost: this primary serves nothing until it has another",
 			"check that this node reaches the voters, and that a majority of them runs"
+	case t.Event.Kind == replica.Sealed && t.Cause != errSealed: //nolint:errorlint // itself
+		return "the group is stopped, because its primary lacks acknowledged writes",
+			"do what the cause says"
 	case took:
 		return "this node took over as the primary",
 			"find out what became of the node that led before"

@@ -29,24 +29,25 @@ type Node struct {
 	coord  cluster.Coordinator
 	lease  *leaseHolder
 
-	drv       *driver
-	proposals *proposals
-	sessions  sessions
-	clients   clients
-	observers observers
-	link      linkStatus
-	sync      syncStatus
-	retry     retry
-	counters  counters
-	changes   changes
-	surveys   *survey.Rounds[survey.Result]
-	evict     evictor
-	applied   event // the base has advanced, or is known to be fresher
-	awaited   versionWaiters
-	sleepers  sleepers
-	stateMove event         // the state, the view or the served slots have changed
-	admin     chan struct{} // holds a token while one of the operator's commands runs
-	makesRoom chan struct{} // holds a token while tombstones are dropped for a write
+	drv        *driver
+	proposals  *proposals
+	sessions   sessions
+	clients    clients
+	observers  observers
+	link       linkStatus
+	lastCommit lastCommit
+	sync       syncStatus
+	retry      retry
+	counters   counters
+	changes    changes
+	surveys    *survey.Rounds[survey.Result]
+	evict      evictor
+	applied    event // the base has advanced, or is known to be fresher
+	awaited    versionWaiters
+	sleepers   sleepers
+	stateMove  event         // the state, the view or the served slots have changed
+	admin      chan struct{} // holds a token while one of the operator's commands runs
+	makesRoom  chan struct{} // holds a token while tombstones are dropped for a write
 
 	refused causes // why the cluster refuses this node; used only by proposals
 
@@ -116,6 +117,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.store.Store(&cluster.MemberID{Node: cfg.ID, Store: cfg.Store})
 	n.disk, _ = cfg.Engine.(storage.Durable)
+	n.lastCommit.load(n.disk)
 	n.openings.Store(&[]storage.Opening{})
 	if n.disk != nil {
 		list := n.disk.Openings()

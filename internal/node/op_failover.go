@@ -61,6 +61,9 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 	if why := n.stray(n.coord.View()); why != nil {
 		return FailoverResult{}, &OpError{Op: "failover", Err: why}
 	}
+	if why := g.Dispute(); why != nil && !force {
+		return FailoverResult{}, &OpError{Op: "failover", Err: both(ErrInvalid, why)}
+	}
 	if !m.InSync && !force {
 		return FailoverResult{}, &OpError{Op: "failover",
 			Err: fmt.Errorf("%w: this node is not in sync", ErrInvalid),
@@ -84,7 +87,7 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 	if now := v.Groups[g.ID]; force && now.Epoch == old {
 		// The view that this call began with may have been out of date.
 		member, _ := now.Member(m.Node)
-		m.InSync = m.InSync && member.InSync
+		m.InSync = m.InSync && member.InSync && !now.Transition.Disputed()
 		if err := n.force(ctx, now, m, assertDead); err != nil {
 			return FailoverResult{}, opError("failover", "", err)
 		}

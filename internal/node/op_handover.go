@@ -176,7 +176,7 @@ func (n *Node) carryOver(ctx context.Context, h *handOver) error {
 	// If the release does not arrive at the coordinator, the lease has to end by itself.
 	ctx, cancel = context.WithTimeout(ctx, n.lease.keeper.Lease()+n.cfg.ProposeTimeout)
 	defer cancel()
-	reignID := cluster.NewReignID()
+	reignID := cluster.NewUnforcedReignID()
 	_, err = n.proposeReleased(ctx, func(v cluster.View) (cluster.Command, error) {
 		g, ok := v.Groups[h.group]
 		switch {

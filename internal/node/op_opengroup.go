@@ -27,7 +27,7 @@ func (n *Node) ask(slots cluster.SlotSet, label string, adopt bool) *opened {
 		o.Label != label || o.adopt != adopt || !o.Slots.Equal(slots) {
 		id := groupid.After(n.engine.Base().History.Group)
 		n.asked = &opened{cluster.OpenGroup{Group: id, Label: label,
-			Node: n.member(), Reign: cluster.NewReignID(), Slots: slots}, adopt}
+			Node: n.member(), Reign: cluster.NewUnforcedReignID(), Slots: slots}, adopt}
 	}
 	return n.asked
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
@@ -80,7 +81,7 @@ func desired(m replica.Machine, v cluster.View, me cluster.MemberID, hasBase fun
 	if g.Transition.Kind == cluster.Failover && same {
 		return replica.Event{
 			Kind: replica.Sealed, Group: g.ID, Epoch: g.Epoch + 1, View: v.Version,
-		}, errSealed, m.Epoch <= g.Epoch
+		}, cmp.Or(g.Dispute(), errSealed), m.Epoch <= g.Epoch
 	}
 	if g.Primary == me {
 		switch {

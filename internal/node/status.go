@@ -169,6 +169,7 @@ type Status struct {
 	Machine       replica.Machine
 	Since         time.Time
 	Cause         error
+	Damage        error
 	CanRead       bool
 	CanWrite      bool
 	GroupName     string
@@ -223,6 +224,9 @@ func (n *Node) Status() Status {
 	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.member().Store, Machine: snap.machine,
 		Since: snap.since, Cause: snap.cause,
 		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version}
+	if n.disk != nil {
+		s.Damage = n.disk.Damage()
+	}
 	floor, end := n.ring.bounds()
 	s.LogFloor, s.LogBytes = floor, n.ring.size()
 	serving := n.serving.Load()

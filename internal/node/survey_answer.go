@@ -39,7 +39,7 @@ func (n *Node) describe() survey.Node {
 		Keys: s.Engine.Entries, Bytes: s.Engine.LiveBytes,
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
 		DiskLow: s.DiskLow(), DiskFull: s.Engine.DiskFull,
-		Changes: n.changes.recent(),
+		Changes: n.changes.recent(), Damage: survey.Text(s.Damage),
 	}
 	n.describeService(&d)
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {

@@ -60,6 +60,7 @@ type attempt struct {
 	behind  int64       // bytes of log between what was sent and that end
 	history cluster.History
 	laps    catchUp
+	onBase  bool // the log is applied to the base, which is a prefix of history
 }
 
 func newAttempt(n *Node, m replica.Machine, number replica.Attempt, untilUp bool, parked *parking) *attempt {
@@ -307,6 +308,9 @@ func (a *attempt) follow(ctx context.Context) error {
 	for {
 		ans, err := a.negotiate(ctx)
 		if err != nil {
+			return err
+		}
+		if err := a.keepCommitted(ctx, ans); err != nil {
 			return err
 		}
 		if err := a.prepare(ans); err != nil {

@@ -37,6 +37,7 @@ func (a *attempt) replay(ctx context.Context, ans *answer) error {
 		}
 		n.sync.replaying(true)
 	}
+	a.onBase = true
 	for {
 		if !a.inStep.Load() && a.laps.inStep(at, a.end, time.Now()) {
 			a.caughtUp()
@@ -218,6 +219,9 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		a.end, a.behind = max(a.end, m.End), m.Behind
 		a.laps.heard = true
 		a.n.link.beat(m)
+		if a.onBase {
+			a.n.lastCommit.note(&m)
+		}
 		a.n.ring.commits.notify()
 		if a.probes.echo(m.Echo, m.End) {
 			a.n.applied.notify()

@@ -467,8 +467,10 @@ func (s *session) beat() beat {
 		p = 0
 	}
 	s.told = s.reign.committed()
-	return beat{stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
+	m := beat{stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view()}
+	s.n.lastCommit.note(&m)
+	return m
 }
 
 // view returns the number of the view by which this node serves. It returns 0 while a replica may

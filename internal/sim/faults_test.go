@@ -19,6 +19,7 @@ import (
 func (w *trial) torment() {
 	for _, f := range w.plan.faults {
 		time.Sleep(f.wait)
+		w.damageDisk(f.n)
 		w.fault(f.n, w.rng(1000+uint64(f.n)))
 	}
 }
@@ -321,11 +322,15 @@ func (w *trial) bury(i int) {
 }
 
 func (w *trial) restart(i int) {
+	w.reopen(i)
+	w.hosts[i].adopt()
+}
+
+// reopen starts a node that no client knows of yet.
+func (w *trial) reopen(i int) {
 	w.trace.add("restart %s", nodeID(i))
-	h := w.hosts[i]
-	h.store.broken.Store(false)
+	w.hosts[i].store.broken.Store(false)
 	w.c.Restart(i)
-	h.adopt()
 }
 
 func (w *trial) restartAll() {

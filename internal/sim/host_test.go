@@ -17,6 +17,7 @@ import (
 type host struct {
 	w       *trial
 	i       int
+	dir     string // of the present or last process
 	gate    gate
 	rate    float64
 	clock   atomic.Pointer[clock.Skewed] // of the present process
@@ -53,7 +54,7 @@ func (h *host) configure(o *kv.Options) {
 			h.store.written.forget()
 		}
 	}
-	set.Disk.Commit = h.commit
+	set.Disk.Commit, set.SetAside, h.dir = h.commit, h.w.plan.damage, o.Dir
 	o.Transport = &stoppable{Transport: o.Transport, gate: &h.gate, hooks: set}
 	o.Coordinator = &stoppableCoordinator{&flaky{Coordinator: o.Coordinator, w: h.w, h: h}, &h.gate}
 }

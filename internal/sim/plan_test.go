@@ -12,6 +12,7 @@ import (
 type plan struct {
 	raft      bool // views are decided by voters, otherwise by one coordinator in the process
 	disk      bool // nodes keep their data on Badger
+	damage    bool // and their disks are damaged (damage_test.go)
 	lossy     bool // forced failovers and careless kills: acknowledged writes may be lost
 	wander    bool // no slot stays where it is (wander_test.go)
 	split     bool // groups split and move (split_test.go)
@@ -49,6 +50,7 @@ func newPlan(seed uint64) plan {
 	p := plan{
 		raft:      seed%3 == 0,
 		disk:      seed%5 == 2,
+		damage:    seed < firstSplitSeed && (seed%20 == 17 || seed%40 == 22),
 		lossy:     seed%10 == 4,
 		wander:    seed%20 == 7 || seed%20 == 16, // one on disk, one in memory
 		auto:      seed%8 != 1,
@@ -89,7 +91,8 @@ func (p plan) has(properties string) bool {
 		name, no := strings.CutPrefix(name, "!")
 		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy,
 			"wander": p.wander, "follow": p.follow, "cache": p.cache, "restore": p.restore,
-			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
+			"damage": p.damage,
+			"split":  p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps}[name]
 		if !known {
 			panic(fmt.Sprintf("no plan has the property %q", name))

@@ -312,4 +312,18 @@ type Durable interface {
 	// the group begins with. Openings returns the last notes.
 	SetOpenings([]Opening) error
 	Openings() []Opening
+	// SetCommitPoint notes the group's commit point, and does not wait. After a few milliseconds
+	// the note survives the death of the process. CommitPoint returns the last note. It may be an
+	// earlier one, or zero, after a loss of power.
+	SetCommitPoint(CommitPoint)
+	CommitPoint() CommitPoint
+	// Damage returns the damage that Open found and went on from, or nil.
+	Damage() error
+}
+
+// CommitPoint says that the primary of an epoch had committed the group's log up to an LSN.
+type CommitPoint struct {
+	Group cluster.GroupID
+	Epoch cluster.Epoch
+	LSN   cluster.LSN
 }

@@ -65,6 +65,7 @@ type Node struct {
 	Kept, Limit         int64 // bytes that it cannot evict, and MaxMemory
 	DiskFree, DiskBytes int64
 	DiskLow, DiskFull   bool
+	Damage              string // what Open has found in its store
 
 	Changes []Change
 	Plan    Plan // only from the first node of a host

@@ -13,6 +13,7 @@ import (
 // ways.
 func (e *Engine) committer() {
 	defer close(e.done)
+	defer e.savePoint()
 	var tick <-chan time.Time
 	if s := e.o.Sync; s.Mode == SyncEvery && e.dir != nil {
 		t := time.NewTicker(s.Every)
@@ -44,6 +45,8 @@ func (e *Engine) committer() {
 			job()
 		case <-tick:
 			e.syncNow()
+		case <-e.point.due.C:
+			e.savePoint()
 		case <-e.quit:
 			for e.run() {
 			}

@@ -318,6 +318,9 @@ func (b *batch) commit() error {
 	if err == nil {
 		err = c.watch.failure() // for example, a flush that failed
 	}
+	if err == nil {
+		err = c.progress.write(c.seq + 1)
+	}
 	if err != nil {
 		c.failed = fmt.Errorf("commit %d entries: %w", b.count-1, err)
 		return c.failed

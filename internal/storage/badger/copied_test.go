@@ -87,7 +87,6 @@ func TestMovedDirectory(t *testing.T) {
 		lines := strings.Split(string(b), "\n")
 		for i, l := range lines {
 			if strings.Contains(l, `"File"`) {
-				lines[i-1] = strings.TrimSuffix(lines[i-1], ",")
 				lines = append(lines[:i], lines[i+1:]...)
 				break
 			}

@@ -14,7 +14,8 @@ import (
 )
 
 // A write-ahead log that ends anywhere, even in the middle of a transaction, is read up to there:
-// the store then holds the first transactions, each of them whole.
+// the store then holds the first transactions, each of them whole. It knows that the others are
+// missing.
 func TestWriteAheadLogIsCutShort(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
@@ -39,6 +40,7 @@ func TestWriteAheadLogIsCutShort(t *testing.T) {
 		check(t, applyEntry(e, lsn, recs))
 		check(t, e.Flush(t.Context()))
 	}
+	id := e.StoreID()
 	reached := map[cluster.LSN]bool{}
 	for range 8 {
 		died := filepath.Join(t.TempDir(), "died")
@@ -50,10 +52,14 @@ func TestWriteAheadLogIsCutShort(t *testing.T) {
 		}
 		check(t, os.Truncate(logs[0], int64(least+rnd.IntN(entries*400))))
 		check(t, os.Truncate(logs[0], int64(len(made)))) // Badger makes it longer than its content
-		e, err := openCheap(t.Context(), Options{Dir: died, MinFree: -1, Hooks: same})
+		e, err := openCheap(t.Context(),
+			Options{Dir: died, MinFree: -1, Member: true, Hooks: same})
 		check(t, err)
 		last := e.Base().LSN
 		reached[last] = true
+		if kept := e.StoreID() == id; kept != (last == entries) || kept != (e.Damage() == nil) {
+			t.Errorf("the store ends at %d; it keeps its ID: %v; damage: %v", last, kept, e.Damage())
+		}
 		for lsn := cluster.LSN(1); lsn <= entries; lsn++ {
 			for i := range pair {
 				if _, ok, err := e.Get(slot, key(lsn, i), nil); err != nil || ok != (lsn <= last) {

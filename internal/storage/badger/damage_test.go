@@ -182,6 +182,7 @@ func crashed(b []byte) []byte {
 		panic(err)
 	}
 	m.Clean, m.Files = false, nil
+	m.Sum = m.sum()
 	b, err := json.Marshal(m)
 	if err != nil {
 		panic(err)
@@ -268,6 +269,7 @@ func TestForeignDirectory(t *testing.T) {
 	newer := Options{Dir: t.TempDir(), MinFree: -1}
 	written(t, newer)
 	edit(t, filepath.Join(newer.Dir, metaFile), func(b []byte) []byte {
+		b = bytes.Replace(b, []byte(`"Sum": "`), []byte(`"Sum": "another `), 1)
 		return bytes.Replace(b, []byte(`"Format": 1`), []byte(`"Format": 99`), 1)
 	})
 	refused(t, newer, storage.ErrForeign, "newer release")

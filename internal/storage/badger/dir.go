@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -25,6 +26,7 @@ import (
 //	CURRENT      the name of the database that is the base
 //	store-<n>/   a Badger database: the base, or a leftover of a sync, which Open removes
 //	staging-<n>  a staging store that is incomplete, or is being copied (see install.go)
+//	damaged-<t>/ a store that was set aside (see aside.go)
 //	LOCK         locked while the directory is open
 const (
 	metaFile    = "META"
@@ -58,15 +60,35 @@ type metaData struct {
 	// is in another file. File is then isCopy, until the data has a new identity. In memory, File
 	// is "" unless it is isCopy.
 	File string `json:",omitempty"`
-	// Tabled is set from the first start after a loss of power until the store is salvaged. It is the
-	// highest version that the tables had then. Badger adds what is in its logs to the tables, and a
-	// gap could no longer be seen.
+	// Tabled is set from the first start after a crash until the store is checked. It is the highest
+	// version that the tables had then. Badger adds what is in its logs to the tables, and a gap
+	// could no longer be seen.
 	Tabled *uint64 `json:",omitempty"`
 	// Ends says what the value logs hold (encodeEnds). A release that does not know it drops it. That
 	// is right: such a release may also lose a value log and use its number again.
 	Ends []byte `json:",omitempty"`
 	// Openings are the last notes about groups that the node was about to open.
 	Openings []storage.Opening `json:",omitempty"`
+	// Sum is the checksum (sum). Earlier releases have none. In memory it is "".
+	Sum string `json:",omitempty"`
+}
+
+// sum returns the checksum of META. It leaves out Boot and File: wrong ones only cost the data its
+// identity. A later release must leave out the fields that it adds.
+func (m metaData) sum() string {
+	m.Boot, m.File, m.Sum = "", "", ""
+	b, _ := json.Marshal(m) // write reports what cannot be encoded
+	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
+}
+
+// isDamaged reports whether META differs from its checksum. A later format may have another kind of
+// checksum, so it counts as damaged only if the number of the format is all that is wrong.
+func (m metaData) isDamaged() bool {
+	if m.Format > dirFormat {
+		m.Format = dirFormat
+		return m.Sum == m.sum()
+	}
+	return m.Sum != "" && m.Sum != m.sum()
 }
 
 // isCopy cannot be the ID of a file.
@@ -139,6 +161,7 @@ func (d *directory) write(m metaData) error {
 		if m.File == "" && d.fileID != nil {
 			m.File = d.fileID(temp)
 		}
+		m.Sum = m.sum()
 		b, err := json.MarshalIndent(m, "", "  ")
 		if err != nil {
 			return nil, fmt.Errorf("encode %s: %w", metaFile, err)

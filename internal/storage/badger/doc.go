@@ -70,4 +70,6 @@
 // Badger writes through memory maps, so a full disk would end the process. The engine stops before
 // that (Options.MinFree). Badger also treats a block that it cannot read as if its keys did not
 // exist. So Open verifies the files and counts the keys, and each capture counts them again.
+// And it takes damage in a write-ahead log for the log's end. So the engine notes its last
+// transaction in a file of its own (progress.go), and Open compares the two (loss.go).
 package badger

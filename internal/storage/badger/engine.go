@@ -43,6 +43,8 @@ type Engine struct {
 	budget   *storage.Budget
 	stalls   *stalls
 	files    *descriptors
+	point    *commitPoint
+	damage   error // what Open has found and gone on from
 
 	written   atomic.Int64
 	staged    atomic.Int64 // bytes in staging stores

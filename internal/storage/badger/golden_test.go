@@ -169,16 +169,20 @@ func TestGoldenMeta(t *testing.T) {
 	d := &directory{fs: disk.OS{}, path: t.TempDir(), meta: m}
 	check(t, d.write(m))
 	check(t, d.setCurrent("store-7"))
-	for _, name := range []string{metaFile, currentFile} {
+	for name, as := range map[string]string{metaFile: "META-with-sum", currentFile: currentFile} {
 		now, err := os.ReadFile(d.file(name))
 		check(t, err)
-		check(t, os.WriteFile(d.file(name), golden(t, name, now), 0o600))
+		golden(t, as, now)
 	}
-	d, err := openDirectory(&Options{Dir: d.path, Cluster: "orders", Node: "n1"})
-	check(t, err)
-	defer func() { check(t, unlock(d.lock)) }()
-	if !reflect.DeepEqual(d.meta, m) {
-		t.Errorf("META is read as %+v, want %+v", d.meta, m)
+	for _, name := range []string{metaFile, "META-with-sum"} {
+		b, err := os.ReadFile(filepath.Join(goldenDir, name))
+		check(t, err)
+		check(t, os.WriteFile(d.file(metaFile), b, 0o600))
+		d.meta = metaData{}
+		check(t, d.read(&Options{Cluster: "orders", Node: "n1"}))
+		if !reflect.DeepEqual(d.meta, m) {
+			t.Errorf("%s is read as %+v, want %+v", name, d.meta, m)
+		}
 	}
 	if name, err := d.current(); err != nil || name != "store-7" {
 		t.Errorf("CURRENT is read as %q, %v", name, err)

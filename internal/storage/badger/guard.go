@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"errors"
 	"fmt"
 	"runtime/debug"
 
@@ -17,11 +18,14 @@ import (
 // result.
 func faults() (before bool) { return debug.SetPanicOnFault(true) }
 
-// guard must be deferred. It turns a panic into the error of the function that ends.
+// guard must be deferred. It turns a panic into the error of the function that ends. Damage
+// ends the service of a member, so that a sound copy takes over.
 func (s *store) guard(before bool, err *error) {
 	debug.SetPanicOnFault(before)
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("%w: %s cannot be read: %v", storage.ErrDisk, s.dir, cause)
+		s.watch.fail(*err)
+	} else if *err != nil && s.member && errors.Is(*err, storage.ErrDamaged) {
 		s.watch.fail(*err)
 	}
 }

@@ -2,7 +2,6 @@ package badger
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
@@ -146,8 +145,8 @@ const (
 func decodeHeader(meta byte, value []byte) (lsn cluster.LSN, expiresAt int64, body []byte, err error) {
 	n := headerOf(meta)
 	if len(value) < n {
-		return 0, 0, nil, fmt.Errorf("%w: a value of %d bytes, its header alone has %d; remove the directory and let the node sync anew",
-			storage.ErrDamaged, len(value), n)
+		return 0, 0, nil, damaged("a value cannot be read: it has %d bytes, its header alone %d",
+			len(value), n)
 	}
 	lsn = cluster.LSN(binary.LittleEndian.Uint64(value))
 	if meta&flagExpires != 0 {

@@ -74,9 +74,11 @@ func (c *content) loadFacts(gaps bool) (base ringEntry, err error) {
 
 // damaged returns the error for a database that cannot be repaired here.
 func damaged(f string, args ...any) error {
-	return fmt.Errorf("%w: "+f+"; remove the directory and let the node sync anew",
-		append([]any{storage.ErrDamaged}, args...)...)
+	return fmt.Errorf("%w: "+f+damagedRemedy, append([]any{storage.ErrDamaged}, args...)...)
 }
+
+// damagedRemedy does not advise to remove anything: the directory may be the only copy.
+const damagedRemedy = "; keep the directory, and sync or restore the node into an empty one"
 
 // get reads one of the engine's own keys.
 func get(txn *badger.Txn, key []byte, f func([]byte) error) error {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/storage"
 )
 
 // Keys that begin with 0xff are the engine's own, and describe the database.
@@ -273,8 +272,7 @@ func (d *fields) end(what string) error {
 		d.fail("%d bytes too many", len(d.b))
 	}
 	if d.err != nil {
-		return fmt.Errorf("%w: %s: %w; remove the directory and let the node sync anew",
-			storage.ErrDamaged, what, d.err)
+		return damaged("%s: %w", what, d.err)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
 // install was decided but not finished, Open finishes it first. It looks at all keys, which takes
-// about a second for a million.
+// about a second for a million. Unless a standalone node was closed, it reads all values too.
 //
 // Errors match storage.ErrOptions, ErrLocked, ErrForeign, ErrDamaged or ErrDisk. After an error,
 // the data in the directory is as it was.
@@ -28,6 +28,19 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
+	e, err := openEngine(ctx, o, nil)
+	if !o.SetAside || !errors.Is(err, storage.ErrDamaged) || errors.Is(err, storage.ErrDisk) {
+		return e, err
+	}
+	to, moveErr := setAside(o.Dir, o.Hooks.fs())
+	if moveErr != nil {
+		return nil, fmt.Errorf("%w; it cannot be set aside: %w", err, diskError(o.Dir, moveErr))
+	}
+	return openEngine(ctx, o, asideError{err, to})
+}
+
+// openEngine opens the directory as it is. damage is why an earlier store was set aside, or nil.
+func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 	d, err := openDirectory(&o)
 	if err != nil {
 		return nil, err
@@ -38,6 +51,8 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		log:    o.Logger,
 		dir:    d,
 		known:  newKnown(),
+		point:  newCommitPoint(),
+		damage: damage,
 		work:   make(chan func()),
 		wake:   make(chan struct{}, 1),
 		quit:   make(chan struct{}),
@@ -85,11 +100,18 @@ func (e *Engine) open(ctx context.Context) (err error) {
 			return errors.Join(fmt.Errorf("flush %s: %w", d.path, diskError(d.path, err)), c.close())
 		}
 	}
+	if err := c.progress.restart(c.seq); err != nil {
+		return errors.Join(diskError(d.path, err), c.close())
+	}
 	kept, err := d.started(&e.o)
 	if err != nil {
 		return errors.Join(err, c.close())
 	}
 	switch {
+	case e.damage != nil:
+		e.log.Error("the store was damaged: the data gets a new identity, and a node of a cluster "+
+			"gets what is missing from its group", "cause", e.damage, "store", d.store(),
+			"remedy", "check the disk")
 	case d.left.copied:
 		e.log.Warn("the directory is a copy, and its original may have been used since: the data gets a new identity, and a node of a cluster gets what is missing from its group",
 			"dir", e.o.Dir, "store", d.store())
@@ -143,24 +165,8 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	}
 	c := newContent(s, &e.o.Hooks)
 	c.known = e.known
-	lost := 0
-	if d.left.torn {
-		cut := d.left.mixed
-		if !cut && !d.left.whole {
-			cut, err = c.hasGap(d.tabled)
-		}
-		if err == nil {
-			lost, err = c.salvage(cut)
-		}
-		if cut && !d.left.mixed && err == nil {
-			e.log.Warn("a loss of power has taken transactions out of the middle: some values may be outdated, and the data no longer belongs to any history",
-				"dir", e.o.Dir)
-		}
-	}
-	if lost > 0 {
-		e.log.Warn("values are missing, because of a loss of power or because the directory was copied while the node ran: their entries are dropped, and the other data no longer belongs to any history",
-			"dir", e.o.Dir, "dropped", lost)
-	}
+	e.point.point = s.progress.found.point
+	err = e.mend(c)
 	if err == nil {
 		err = c.load()
 	}

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
@@ -79,7 +81,7 @@ func (d *directory) mine(list []fs.DirEntry) error {
 		switch {
 		case f.Name() == metaFile:
 			meta = true
-		case f.Name() == "lost+found":
+		case f.Name() == "lost+found", strings.HasPrefix(f.Name(), asidePrefix):
 		case !known:
 			return foreign("%s holds %q; name a directory for this node alone", d.path, f.Name())
 		case f.Name() == currentFile || n > 0:
@@ -123,6 +125,8 @@ func (d *directory) read(o *Options) error {
 		return damaged("%s: %w", d.file(metaFile), err)
 	}
 	switch {
+	case m.isDamaged():
+		return damaged("%s does not match its checksum", d.file(metaFile))
 	case m.Format > dirFormat:
 		return foreign("%s has format %d, this release knows %d; use a newer release",
 			d.path, m.Format, dirFormat)
@@ -140,9 +144,7 @@ func (d *directory) read(o *Options) error {
 			return damaged("%s names the file %q", d.file(metaFile), name)
 		}
 	}
-	if m.Cluster == "" {
-		m.Cluster = o.Cluster
-	}
+	m.Cluster, m.Sum = cmp.Or(m.Cluster, o.Cluster), ""
 	if m.File == isCopy || d.fileID != nil && disk.OtherFile(m.File, d.fileID(d.file(metaFile))) {
 		m.File = isCopy
 	} else {
@@ -155,6 +157,8 @@ func (d *directory) read(o *Options) error {
 // left is how the last process left a directory. It is determined once, because Open then changes
 // what it depends on.
 type left struct {
+	// closed says that the last process closed the directory.
+	closed bool
 	// copied says that the directory is a copy. Its original may have been used since.
 	copied bool
 	// mixed says that the directory is a copy of one that was not closed: it was open, or its
@@ -169,7 +173,7 @@ type left struct {
 }
 
 func (m *metaData) left(boot string) left {
-	l := left{copied: m.File == isCopy}
+	l := left{closed: m.Clean, copied: m.File == isCopy}
 	l.mixed = l.copied && !m.Clean
 	l.torn = l.mixed || !m.Clean && (m.Boot == "" || m.Boot != boot)
 	l.whole = !l.copied && (!m.Ready || !l.torn || m.Sync == SyncAlways.String())
@@ -188,7 +192,7 @@ func (d *directory) starting() error {
 
 // noteTabled keeps tabled for later starts if this one does not get to its end.
 func (d *directory) noteTabled() error {
-	if !d.left.torn || d.left.whole {
+	if d.left.closed {
 		return nil
 	}
 	if d.meta.Tabled != nil {

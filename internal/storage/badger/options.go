@@ -54,6 +54,12 @@ type Options struct {
 	Node cluster.NodeID
 	// Cluster is the name of the cluster. It must be the one in the directory. "" is not checked.
 	Cluster string
+	// Member says that the node belongs to a cluster, which can replace what is damaged. Open then
+	// verifies all values, and goes on with what is sound. Damage that a read finds is a fault.
+	Member bool
+	// SetAside keeps a store that is too damaged for that in a folder of Dir (see Asides). Open
+	// begins an empty one in its place, and so does Reset.
+	SetAside bool
 	// Sync says when commits are flushed to the disk.
 	Sync Sync
 	// Logger gets the engine's and Badger's messages. nil: none.

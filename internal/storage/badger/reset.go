@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // Reset implements storage.Engine. An empty database replaces the present one, which is removed.
@@ -64,12 +65,21 @@ func (e *Engine) switchTo(c *content, name string) error {
 	old.release()
 	e.wg.Go(func() {
 		<-old.drained
-		if err := errors.Join(old.close(), old.remove()); err != nil {
+		if err := e.discard(old); err != nil {
 			e.log.Warn("cannot remove the former data; the next start will",
 				"dir", old.dir, "error", err)
 		}
 	})
 	return nil
+}
+
+// discard closes a content that was the base, and removes it or sets it aside.
+func (e *Engine) discard(old *content) error {
+	err := old.close()
+	if e.o.SetAside && old.dir != "" && errors.Is(old.watch.failure(), storage.ErrDamaged) {
+		return errors.Join(err, e.dir.keepAside(old))
+	}
+	return errors.Join(err, old.remove())
 }
 
 // DropSlots implements storage.Engine. Before it removes the first key, it raises the horizons of

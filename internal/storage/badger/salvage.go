@@ -14,7 +14,7 @@ import (
 // points into. Then there are entries whose long values are missing (holes), and the store is no
 // prefix of any history. The engine keeps what can be read, with a history without reigns. A
 // standalone node continues with that in a new group. A node of a cluster has no base then, and
-// syncs anew.
+// syncs anew. Damage to these files has the same effects (loss.go).
 //
 // In the middle of an install it is different. The base was flushed before the install was decided
 // (installOver). So only copied data can lack values, and it is copied again.
@@ -28,31 +28,22 @@ import (
 // table to which the record went, because another table had replaced that one by then. So such a
 // copy is treated as a store with holes, whether any are found or not. So is a store with a gap.
 
-// salvage drops the entries whose values cannot be read, and returns how many there were. It does
-// not trust the figures in the database.
-func (c *content) salvage(cut bool) (dropped int, err error) {
-	base, err := c.loadFacts(true)
-	if err != nil {
-		return 0, err
-	}
-	holes, err := c.holes()
-	if err != nil || len(holes) == 0 && base.seq == c.seq && !cut {
-		return 0, err
-	}
-	installing, err := c.installing()
-	if err != nil || installing && len(holes) == 0 {
-		return 0, err
+// salvage drops the entries whose values cannot be read. It does not trust the figures in the
+// database.
+func (c *content) salvage(l *loss) error {
+	if l.installing && len(l.holes) == 0 {
+		return nil
 	}
 	b := c.begin()
 	defer func() { b.discard() }()
-	if err := b.dropHoles(holes); err != nil || installing {
-		return 0, err
+	if err := b.dropHoles(l.holes); err != nil || l.installing {
+		return err
 	}
 	f, err := c.recount(c.seq)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	lsn := base.lsn
+	lsn := l.base.lsn
 	for i := range f.shards {
 		sh := &f.shards[i]
 		sh.changed, sh.horizon, sh.generation = lsn, lsn, c.fig.shards[i].generation+1
@@ -67,12 +58,12 @@ func (c *content) salvage(cut bool) (dropped int, err error) {
 	b.history, b.horizons = &cluster.History{Group: c.base.History.Group}, true
 	for range ringSize { // so that no gap is left in the ring
 		if err := b.commitBase(lsn); err != nil {
-			return 0, err
+			return err
 		}
 		b.discard()
 		*b = *c.begin()
 	}
-	return len(holes), nil
+	return nil
 }
 
 // hasGap reports whether transactions are missing between others that came from the logs of

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/storage"
 )
 
 // spool is a staging file. Many goroutines append encoded records to it. At its end is the plan,
@@ -117,8 +116,7 @@ func (s *spool) read(seg segment, buf []byte) ([]byte, error) {
 	}
 	buf = buf[:seg.size]
 	if _, err := s.f.ReadAt(buf, seg.off); err != nil {
-		return nil, fmt.Errorf("%w: read %d bytes at %d of %s: %w; remove the directory and let the node sync anew",
-			storage.ErrDamaged, seg.size, seg.off, s.path, err)
+		return nil, damaged("read %d bytes at %d of %s: %w", seg.size, seg.off, s.path, err)
 	}
 	if crc32.Checksum(buf, castagnoli) != seg.sum {
 		return nil, damaged("%d bytes at %d of %s fail verification", seg.size, seg.off, s.path)

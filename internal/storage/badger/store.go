@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -36,7 +37,9 @@ type store struct {
 	inMemory bool
 	pins     pins
 	watch    *watch
-	always   bool // each commit is flushed
+	progress *progressWriter // nil in memory
+	always   bool            // each commit is flushed
+	member   bool            // see Options.Member
 	// named is the time of the directory's last change, as it was at the last flush of the
 	// directory. Only the writer uses it.
 	named time.Time
@@ -81,6 +84,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		inMemory: dir == "",
 		watch:    w,
 		always:   e.o.Sync.Mode == SyncAlways,
+		member:   e.o.Member,
 	}
 	if !s.inMemory {
 		if err := e.files.forOpening(dir); err != nil {
@@ -100,6 +104,11 @@ func (e *Engine) openStore(dir string) (*store, error) {
 	}
 	w.db.Store(s.db)
 	s.refs.Store(1)
+	if !s.inMemory {
+		if s.progress, err = openProgress(dir, e.point); err != nil {
+			return nil, errors.Join(err, s.close())
+		}
+	}
 	return s, nil
 }
 
@@ -125,7 +134,7 @@ func (s *store) release() {
 // close closes the database. Nobody may use it any more.
 func (s *store) close() error {
 	s.watch.close()
-	if err := s.db.Close(); err != nil {
+	if err := errors.Join(s.db.Close(), s.progress.close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -42,6 +43,9 @@ func (d *directory) verify(ctx context.Context, name string) error {
 	}
 	if err := d.verifySizes(); err != nil {
 		return err
+	}
+	if err := verifyHeaders(dir); err != nil {
+		return diskError(d.path, err)
 	}
 	path := filepath.Join(dir, manifestFile)
 	tables, torn, err := readManifest(path)
@@ -80,6 +84,42 @@ func (d *directory) verifySizes() error {
 		}
 	}
 	return nil
+}
+
+// verifyHeaders checks that no file claims to be encrypted. Badger refuses such a file, but leaves
+// goroutines behind when it does.
+func verifyHeaders(dir string) error {
+	list, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range list {
+		ext, path := filepath.Ext(f.Name()), filepath.Join(dir, f.Name())
+		isLog := ext == ".mem" || ext == ".vlog"
+		if !isLog && f.Name() != badger.KeyRegistryFileName {
+			continue
+		}
+		// A log begins with the number of its key. The registry of keys has 16 random bytes, a
+		// greeting, and then the keys.
+		head, err := readHead(path, 32)
+		switch {
+		case err != nil:
+			return err
+		case isLog && len(head) >= 8 && binary.BigEndian.Uint64(head) != 0,
+			!isLog && string(head[min(len(head), 16):]) != "Hello Badger":
+			return damaged("%s has a wrong header", path)
+		}
+	}
+	return nil
+}
+
+func readHead(path string, size int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, size))
 }
 
 // verifyTables reads every table and checks all its checksums. It returns the highest version in

@@ -1,0 +1,2 @@
+// Package damage damages files as a bad disk would, for tests.
+package damage

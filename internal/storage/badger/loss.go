@@ -1,0 +1,114 @@
+package badger
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// verify.go checks the files that Badger cannot open if they are damaged. This file looks for what
+// Badger leaves out in silence: transactions of its write-ahead logs, and long values.
+
+// loss is what an open database lacks.
+type loss struct {
+	tail  uint64   // transactions at the end, according to progressFile
+	gap   bool     // transactions in the middle
+	holes [][]byte // keys whose long values cannot be read
+	// unfinished means that transactions follow the last one that moved the base, and that they are
+	// no part of an install.
+	unfinished bool
+
+	base       ringEntry
+	installing bool
+}
+
+// mixes reports whether what remains is not a state that the database ever had.
+func (l *loss) mixes() bool { return l.gap || len(l.holes) > 0 || l.unfinished }
+
+func (l *loss) String() string {
+	var parts []string
+	if l.tail > 0 {
+		parts = append(parts, fmt.Sprintf("its last %d transactions", l.tail))
+	}
+	if l.gap || l.unfinished {
+		parts = append(parts, "transactions in the middle")
+	}
+	if len(l.holes) > 0 {
+		parts = append(parts, fmt.Sprintf("%d long values", len(l.holes)))
+	}
+	return strings.Join(parts, " and ")
+}
+
+// findLoss changes nothing. It reads every long value.
+func (d *directory) findLoss(c *content) (l loss, err error) {
+	if l.base, err = c.loadFacts(true); err != nil {
+		return l, err
+	}
+	if l.installing, err = c.installing(); err != nil {
+		return l, err
+	}
+	l.unfinished = l.base.seq != c.seq && !l.installing
+	l.tail = max(c.progress.found.seq, c.seq) - c.seq
+	if l.gap = d.left.mixed; !l.gap && !d.left.closed {
+		if l.gap, err = c.hasGap(d.tabled); err != nil {
+			return l, err
+		}
+	}
+	l.holes, err = c.holes()
+	return l, err
+}
+
+// mend finds out what a database has lost, and salvages the rest.
+//
+// A standalone node does not check a directory that was closed: it could not replace a damaged
+// value, and the read of that value reports it.
+func (e *Engine) mend(c *content) error {
+	d := e.dir
+	if d.left.closed && !e.o.Member {
+		return nil
+	}
+	l, err := d.findLoss(c)
+	if err != nil {
+		return err
+	}
+	switch {
+	case d.left.whole && (l.tail > 0 || l.mixes()):
+		err = e.admit(c, &l)
+	case len(l.holes) > 0:
+		e.log.Warn("values are missing, because of a loss of power or because the directory was "+
+			"copied while the node ran: their entries are dropped, and the other data no longer "+
+			"belongs to any history", "dir", e.o.Dir, "dropped", len(l.holes))
+	case l.gap && !d.left.mixed:
+		e.log.Warn("a loss of power has taken transactions out of the middle: some values may be "+
+			"outdated, and the data no longer belongs to any history", "dir", e.o.Dir)
+	}
+	if err != nil || !l.mixes() {
+		return err
+	}
+	return c.salvage(&l)
+}
+
+// admit deals with a loss that neither a loss of power nor a copy explains. A member of a cluster
+// goes on under a new identity, and gets the rest from its group. A standalone node has no group,
+// so its operator decides.
+func (e *Engine) admit(c *content, l *loss) error {
+	d := e.dir
+	what := fmt.Errorf("%w: %s has lost %v", storage.ErrDamaged, c.dir, l)
+	switch {
+	case l.installing && l.mixes():
+		// The install would build on the damaged base, and claim that the result is complete.
+		return damaged("%s has lost %v during a sync", c.dir, l)
+	case !e.o.Member && c.progress.found.seq > 0:
+		return fmt.Errorf("%w; restore a backup, or remove %s to go on with what is left",
+			what, filepath.Join(c.dir, progressFile))
+	}
+	e.damage, d.left.whole, d.left.torn = what, false, true
+	// The next commit overwrites progressFile, and with it the evidence.
+	return d.setStore(cluster.NewStoreID())
+}
+
+// Damage implements storage.Durable.
+func (e *Engine) Damage() error { return e.damage }
