@@ -230,7 +230,8 @@ func (n *Node) expire(
 	if cur.ExpiresAt == 0 || cur.ExpiresAt > n.wall() {
 		return cur.LSN, false, nil
 	}
-	if err := n.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
+	// A commit on a full disk would fail the node.
+	if err := n.engine.Reserve(0); err != nil && (n.disk == nil || !n.disk.MayExpire()) {
 		return 0, false, both(ErrFull, err)
 	}
 	lsn, err = n.commitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})

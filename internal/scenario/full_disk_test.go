@@ -86,7 +86,7 @@ func TestReadsOnAFullDisk(t *testing.T) {
 		}
 		free.Store(50 << 20)
 		read(2)
-		free.Store(1 << 40)
+		free.Store(240 << 20) // too little for Delete, but enough for expiry
 		read(1)
 	})
 }

@@ -317,6 +317,9 @@ type Durable interface {
 	// earlier one, or zero, after a loss of power.
 	SetCommitPoint(CommitPoint)
 	CommitPoint() CommitPoint
+	// MayExpire reports whether there is room to delete an expired entry. That is so for a while
+	// after Reserve has begun to refuse deletions, because readers would otherwise get the entry.
+	MayExpire() bool
 	// Damage returns the damage that Open found and went on from, or nil.
 	Damage() error
 }

@@ -17,6 +17,7 @@ import (
 //
 //	below 2     writes are refused; deletions are accepted, and make room
 //	below 1     deletions are refused, too
+//	below 3/4   entries no longer expire
 //	below 1/2   nothing is committed any more: a replica that applies a log is Failed
 //	below 1/4   compactions wait, because they need room before they free any
 
@@ -74,6 +75,9 @@ func (e *Engine) noteFree(free int64) {
 		e.log.Info("the disk has room again", "dir", e.o.Dir, "free", free)
 	}
 }
+
+// MayExpire implements storage.Durable.
+func (e *Engine) MayExpire() bool { return e.needDisk(e.o.MinFree/4*3) == nil }
 
 // checkDisk verifies that the disk has room for a sync. Committing what a log brings needs less.
 func (e *Engine) checkDisk() error { return e.needDisk(e.o.MinFree) }
