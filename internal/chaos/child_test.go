@@ -135,13 +135,13 @@ func offer(addr string, service any) net.Listener {
 // How a process ends that was told an error. A crash, or log.Fatal of a library, ends it otherwise.
 const (
 	refusal = 3
-	damage  = 4 // its data is damaged: the error says to remove it, and to sync anew
+	damaged = 4 // its data is damaged: it has to sync into an empty directory
 )
 
 func fail(err error) {
 	fmt.Fprintln(os.Stderr, err)
 	if errors.Is(err, kv.ErrDamaged) {
-		os.Exit(damage)
+		os.Exit(damaged)
 	}
 	os.Exit(refusal)
 }

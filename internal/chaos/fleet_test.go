@@ -174,7 +174,7 @@ func (p *proc) start() error {
 			switch code := cmd.ProcessState.ExitCode(); code {
 			case refusal:
 				return fmt.Errorf("%w: %s", errRefused, p.id())
-			case damage:
+			case damaged:
 				return fmt.Errorf("%w: %s", errDamaged, p.id())
 			default:
 				return fmt.Errorf("%s crashed while it was started: %d", p.id(), code)
