@@ -23,7 +23,7 @@ spec:
           args: [recover, -dir=/var/lib/store/kv, -yes]
           resources:
             requests: {cpu: 100m, memory: 256Mi}
-            limits: {memory: 256Mi}
+            limits: {memory: 512Mi} # enough for `kvctl restore` too
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

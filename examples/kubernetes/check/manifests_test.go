@@ -29,7 +29,9 @@ func TestMistakesAreFound(t *testing.T) {
 		{"replicas: 3", "replicas: 3\n  replicas: 3", "already set"},
 		{"policy/v1", "policy/v1beta1", "not expected"},
 		{"replicas: 3", "replicas: 5", "-peers"},
-		{"store-1.store:", "store-1.stor:", "-peers"},
+		{"store-1.$(DOMAIN):", "store-1.store:", "-peers"},
+		{`cluster.local."`, `cluster.local"`, "-peers"},
+		{"type: OnDelete", "type: RollingUpdate", "update.sh"},
 		{"serviceName: store", "serviceName: other", "headless"},
 		{": Parallel", ": OrderedReady", "together"},
 		{"Addresses: true", "Addresses: false", "before they are ready"},
@@ -81,7 +83,9 @@ func (r *rules) names() {
 	set := r.set.Spec
 	var peers []string
 	for _, name := range r.podNames() {
-		peers = append(peers, name+"="+name+"."+set.ServiceName+argument(r.container(), "listen"))
+		// Without the dot at its end, a name that has no record is also asked for outside.
+		host := name + "." + set.ServiceName + "." + domain + "."
+		peers = append(peers, name+"="+host+argument(r.container(), "listen"))
 	}
 	list := strings.Join(peers, ",")
 	r.want(argument(r.container(), "peers") == list, "-peers must be "+list)
@@ -122,6 +126,8 @@ func (r *rules) disruptions() {
 		"the grace period must outlast preStop, the requests and the hand-over")
 	r.want(2*r.budget.Spec.MaxUnavailable.IntVal < *r.set.Spec.Replicas,
 		"the budget must leave a majority")
+	r.want(r.set.Spec.UpdateStrategy.Type == apps.OnDeleteStatefulSetStrategyType,
+		"only update.sh may replace pods")
 }
 
 func (r *rules) resources() {

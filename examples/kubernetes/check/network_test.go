@@ -18,9 +18,8 @@ import (
 
 const (
 	gateway    = "10.244.0.1"
-	domain     = "default.svc.cluster.local"
 	resolvConf = "nameserver " + gateway + "\noptions ndots:5\n" +
-		"search " + domain + " svc.cluster.local cluster.local\n"
+		"search " + domain + " svc.cluster.local cluster.local nodes.example\n"
 )
 
 // ip runs commands of ip(8) in the network namespace of the calling thread.
@@ -57,7 +56,7 @@ func newNetwork(t *testing.T) *network {
 	must(t, err)
 	n := &network{names: map[string]netip.Addr{}, cached: map[question]answer{}}
 	var wg sync.WaitGroup
-	wg.Go(func() { n.serve(conn) })
+	wg.Go(func() { n.serve(t, conn) })
 	t.Cleanup(func() { conn.Close(); wg.Wait() })
 	return n
 }
@@ -78,7 +77,7 @@ func (n *network) lookUp(q question) netip.Addr {
 	return n.cached[q].addr
 }
 
-func (n *network) serve(conn *net.UDPConn) {
+func (n *network) serve(t *testing.T, conn *net.UDPConn) {
 	buf := make([]byte, 1500)
 	for {
 		size, from, err := conn.ReadFromUDP(buf)
@@ -91,6 +90,9 @@ func (n *network) serve(conn *net.UDPConn) {
 		}
 		m.Response, m.Authoritative, m.Additionals = true, true, nil
 		q := m.Questions[0]
+		if !strings.HasSuffix(q.Name.String(), ".cluster.local.") {
+			t.Errorf("%s asks for %s, which a cluster would pass on to the public DNS", from, q.Name)
+		}
 		if addr := n.lookUp(question{from.IP.String(), q.Name.String()}); !addr.IsValid() {
 			m.RCode = dnsmessage.RCodeNameError
 		} else if q.Type == dnsmessage.TypeA {

@@ -65,11 +65,9 @@ func (c *cluster) run(name string, spec core.PodSpec) *pod {
 	must(c.t, err)
 	defer log.Close()
 
+	args, env := expand(container)
 	p.cmd = &exec.Cmd{Path: container.Command[0], Dir: "/", Stdout: log, Stderr: log,
-		Args: append(container.Command, container.Args...), Env: []string{"HOSTNAME=" + name}}
-	for _, e := range container.Env {
-		p.cmd.Env = append(p.cmd.Env, e.Name+"="+e.Value)
-	}
+		Args: append(container.Command, args...), Env: append(env, "HOSTNAME="+name)}
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: p.root, Cloneflags: syscall.CLONE_NEWPID,
 		Credential: &syscall.Credential{
 			Uid: uint32(*user.RunAsUser), Gid: uint32(*user.RunAsGroup),

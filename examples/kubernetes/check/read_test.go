@@ -19,7 +19,10 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const separator = "\n---\n"
+const (
+	separator = "\n---\n"
+	domain    = namespace + ".svc.cluster.local"
+)
 
 type manifests struct {
 	set            apps.StatefulSet
@@ -110,9 +113,29 @@ func (m *manifests) port(name intstr.IntOrString) string {
 	return "no such port"
 }
 
+// namespace is where the tests place the pods. The manifests must not depend on it.
+const namespace = "shop"
+
+// expand returns a container's arguments and environment, with $(NAME) replaced as in a pod.
+func expand(c core.Container) (args, env []string) {
+	var known []string
+	for _, e := range c.Env {
+		value := strings.NewReplacer(known...).Replace(e.Value)
+		if from := e.ValueFrom; from != nil && from.FieldRef != nil {
+			value = map[string]string{"metadata.namespace": namespace}[from.FieldRef.FieldPath]
+		}
+		known, env = append(known, "$("+e.Name+")", value), append(env, e.Name+"="+value)
+	}
+	for _, arg := range c.Args {
+		args = append(args, strings.NewReplacer(known...).Replace(arg))
+	}
+	return args, env
+}
+
 // argument returns the value of a flag.
 func argument(c core.Container, name string) string {
-	for _, arg := range c.Args {
+	args, _ := expand(c)
+	for _, arg := range args {
 		if value, ok := strings.CutPrefix(arg, "-"+name+"="); ok {
 			return value
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 var (
@@ -60,18 +61,22 @@ func isolate(t *testing.T) {
 	must(t, cmd.Run())
 }
 
-// settle waits as a rollout does. minReadySeconds is there for the cache, so it is cut to that.
+// settle waits until all pods are available.
 func (l *load) settle() {
 	l.awaitReady()
-	lasts(l.t.Context(), min(*dnsCache, seconds(l.set.Spec.MinReadySeconds)))
+	lasts(l.t.Context(), l.minReady())
+}
+
+// minReady is minReadySeconds. That is there for the name server's cache, so it is cut to that.
+func (c *cluster) minReady() time.Duration {
+	return min(*dnsCache, seconds(c.set.Spec.MinReadySeconds))
 }
 
 func (l *load) rollingUpdate() {
-	l.settle()
-	for _, name := range slices.Backward(l.podNames()) {
-		l.delete(name)
-		l.create(name)
-		l.settle()
+	r := &rollout{cluster: l.cluster, replaced: map[string]bool{}, readySince: map[*pod]time.Time{}}
+	must(l.t, runUpdate(l.t, l.manifests, r))
+	if len(r.replaced) != len(l.podNames()) {
+		l.t.Errorf("update.sh has replaced only %v", r.replaced)
 	}
 }
 

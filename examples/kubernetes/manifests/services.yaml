@@ -1,4 +1,4 @@
-# Gives each pod its name, such as store-0.store.
+# Gives each pod its name, such as store-0.store.default.svc.cluster.local.
 apiVersion: v1
 kind: Service
 metadata:

@@ -8,8 +8,9 @@ spec:
   # No pod is ready without a majority, and the program's WaitForAllPeers needs all pods at the
   # first start. In order, the second would wait for the first for ever.
   podManagementPolicy: Parallel
+  # update.sh replaces the pods. A RollingUpdate would stop one while another is down.
   updateStrategy:
-    type: RollingUpdate
+    type: OnDelete
   # As long as the cluster's DNS caches: all know a pod's new address before the next pod goes.
   minReadySeconds: 30
   selector:
@@ -46,13 +47,18 @@ spec:
           image: registry.example.com/store:1
           command: [/store]
           args:
-            - -peers=store-0=store-0.store:7000,store-1=store-1.store:7000,store-2=store-2.store:7000
+            - -peers=store-0=store-0.$(DOMAIN):7000,store-1=store-1.$(DOMAIN):7000,store-2=store-2.$(DOMAIN):7000
             - -listen=:7000
             - -http=:8080
             - -dir=/var/lib/store/kv # below the volume's root, which may hold lost+found
           env:
             - {name: GOMEMLIMIT, value: 160MiB} # the rest of the limit is for the files' pages
-            # For `kubectl exec store-0 -- /kvctl status`. Without the secret, nothing listens.
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            # Keep the dot at the end. Without it, a name that has no record goes to the public DNS.
+            - {name: DOMAIN, value: "store.$(NAMESPACE).svc.cluster.local."}
+            # For update.sh, and any `kubectl exec … /kvctl`. Without the secret, nothing listens.
             - {name: KVCTL_ADDR, value: "127.0.0.1:8081"}
             - name: KVCTL_TOKEN
               valueFrom:
