@@ -38,6 +38,15 @@ func diskError(dir string, err error) error {
 		return fmt.Errorf("%w: %s is not a directory; name another one: %w", storage.ErrDisk, dir, err)
 	case says(syscall.EMFILE), says(syscall.ENFILE):
 		return fmt.Errorf("%w: too many open files; raise the limit (ulimit -n): %w", storage.ErrDisk, err)
+	case says(syscall.ENOMEM), says(syscall.EAGAIN):
+		return fmt.Errorf("%w: this process cannot map the files of %s; raise its limits of memory "+
+			"(ulimit -v, vm.max_map_count): %w", storage.ErrDisk, dir, err)
+	case says(syscall.EFBIG):
+		return fmt.Errorf("%w: a file in %s may not grow; raise the limit (ulimit -f): %w",
+			storage.ErrDisk, dir, err)
+	case says(syscall.ENODEV):
+		return fmt.Errorf("%w: the file system of %s cannot map files; use another one: %w",
+			storage.ErrDisk, dir, err)
 	}
 	return err
 }
