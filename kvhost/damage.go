@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/replica"
 )
@@ -84,6 +86,21 @@ func hostsInSync(g cluster.Group) map[string]bool {
 		hosts[m.Node.Host()] = true
 	}
 	return hosts
+}
+
+// passOnAsides moves what a closed node has set aside into the directory of the first node, which
+// is never retired.
+func (h *Host) passOnAsides(number int) error {
+	first := h.cfg.dirOf(1)
+	for _, dir := range badger.Asides(h.cfg.dirOf(number)) {
+		if err := os.Rename(dir, filepath.Join(first, filepath.Base(dir))); err != nil {
+			return err
+		}
+		if err := (disk.OS{}).Sync(first); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (h *Host) removeAsides(number int) {

@@ -54,6 +54,30 @@ func TestDamagedStoreIsReplaced(t *testing.T) {
 	})
 }
 
+// The host retires an empty node while a copy is missing. What that node has set aside stays.
+func TestDamagedStoreOutlastsItsNode(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.start("a", "b", "c")
+		c.kill("c")
+		c.count("a", 1)
+		c.kill("a")
+		dir := c.storeDir("a") + "#2"
+		must(c.T, os.MkdirAll(filepath.Join(dir, "store-1"), 0o700)) // it lacks META
+		c.start("a")
+		if len(badger.Asides(dir)) != 1 {
+			c.Fatal("nothing was set aside")
+		}
+		time.Sleep(40 * time.Second)
+		if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+			c.Fatalf("the node was not retired: %v", err)
+		}
+		c.hasAsides("a", 1)
+		c.start("c")
+		time.Sleep(3 * time.Second)
+		c.hasAsides("a", 0)
+	})
+}
+
 // Nothing can replace the only copy, so it stays where it is.
 func TestOnlyCopyIsNotSetAside(t *testing.T) {
 	withHosts(t, func(c *hosts) {

@@ -105,6 +105,9 @@ func (h *Host) retireNode(number int) error {
 		return nil
 	}
 	closeErr := n.Close() // a store that has failed must go all the same
+	if err := h.passOnAsides(number); err != nil {
+		return errors.Join(closeErr, diskError(err))
+	}
 	// Half a directory would count as damaged at the next start, so it loses its name first.
 	retired := filepath.Join(h.cfg.Dir, retiredDir)
 	err := errors.Join(os.RemoveAll(retired), os.Rename(h.cfg.dirOf(number), retired),
