@@ -196,6 +196,7 @@ func TestDamagedMajorityWaits(t *testing.T) {
 		g.damageLog("v1")
 		g.damageLog("v2")
 		_, first := filesOf(t, filepath.Join(g.dir, "v1"))
+		delete(first, "raft.origin") // it stays in place
 		must(t, os.Mkdir(filepath.Join(g.dir, "v1", "damaged.tmp"), 0o700))
 		g.moveDisk("v1/raft.db", "v1/damaged.tmp/raft.db")
 		g.open("v1")
@@ -222,12 +223,12 @@ func TestDamagedMajorityWaits(t *testing.T) {
 	})
 }
 
-// allSound waits until all vote, and none reports a fault.
+// allSound waits until all vote and hear from a leader, and none reports a fault.
 func (g *group) allSound() {
 	g.t.Helper()
 	g.until(30*time.Second, "all vote, without a fault", func() bool {
 		for _, c := range g.members {
-			if c.Status().Err != nil {
+			if s := c.Status(); s.Err != nil || s.Leader == "" || s.Committed < s.Last {
 				return false
 			}
 		}

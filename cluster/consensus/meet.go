@@ -102,15 +102,6 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 // disk returns the ID of this voter's disk, or zero without a disk.
 func (c *Coordinator) disk() cluster.ID { return c.kept(diskKey) }
 
-// openDisk draws the ID of this voter's disk, at the first start.
-func (c *Coordinator) openDisk() error {
-	if !c.disk().IsZero() {
-		return nil
-	}
-	disk := cluster.NewID()
-	return c.store.Set(diskKey, disk[:])
-}
-
 // met returns the disk with which a voter has voted, as far as this voter has heard, or zero.
 func (c *Coordinator) met(id string) (disk cluster.ID) {
 	if c.store == nil {

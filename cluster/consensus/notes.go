@@ -69,15 +69,17 @@ func (s *store) takeNotes() map[string][]byte {
 }
 
 // writeNotes writes the notes, if no transaction has come since the last call to carry them.
-func (s *store) writeNotes() error {
-	s.mu.Lock()
+func (s *store) writeNotes() (err error) {
+	s.mu.RLock()
 	due := s.idle && len(s.notes) > 0
-	s.idle = true
-	s.mu.Unlock()
-	if !due {
-		return nil
+	s.mu.RUnlock()
+	if due {
+		err = s.setAll(nil)
 	}
-	return s.setAll(nil)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle = true
+	return err
 }
 
 // progress returns the voter's term, and the end of its log if that is of this term. A voter never

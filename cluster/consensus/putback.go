@@ -33,11 +33,11 @@ func (c *Coordinator) errPutBack() error {
 }
 
 // expose silences this voter at once, until leaveSeat has run.
-func (c *Coordinator) expose(witness string, g cluster.ID, m mark) error {
+func (c *Coordinator) expose(g cluster.ID, seat raft.ServerID) error {
 	err := c.errPutBack()
-	if c.exposed.CompareAndSwap(nil, &exposure{g, m.seat}) {
+	if c.exposed.CompareAndSwap(nil, &exposure{g, seat}) {
 		c.log.Warn("this voter has stored more than its directory holds, and gives up its vote",
-			"voter", witness, "term", m.term, "index", m.index, "error", err)
+			"error", err)
 		c.damage.Store(&err)
 		notify(c.stir)
 	}
@@ -51,7 +51,7 @@ func (c *Coordinator) leaveSeat(e *exposure) error {
 		return nil
 	}
 	return c.restartRaft(func() error {
-		disk := cluster.NewID()
+		disk := newDisk(originOf(c.disk()))
 		err := c.store.setAll(map[string][]byte{string(diskKey): disk[:],
 			string(seatKey): e.generation[:], string(putBackKey): disk[:]})
 		c.removed.Store(nil)

@@ -80,6 +80,44 @@ func TestPutBackByOneEntry(t *testing.T) {
 	}
 }
 
+// A copy is older than the seat that its directory has got after damage, or after the same copy.
+func TestPutBackToAnEarlierSeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := readmitting(t, 3)
+		g.copyNow("v1")
+		g.kill("v1")
+		g.damageLog("v1")
+		for range 2 {
+			g.open("v1")
+			g.allSound()
+			g.kill("v1")
+			g.lose("v1")
+			before := os.DirFS(filepath.Join(g.dir, "v1 before"))
+			must(t, os.CopyFS(filepath.Join(g.dir, "v1"), before))
+		}
+		g.open("v1")
+		g.allSound()
+	})
+}
+
+// Two voters that were put back are no majority, and all name the third.
+func TestPutBackMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := readmitting(t, 3)
+		g.copyNow("v1")
+		g.copyDisk("v2")
+		g.kill("v1", "v2")
+		for _, id := range []string{"v1", "v2"} {
+			g.putBack(id)
+			g.open(id)
+			g.says(id, consensus.ErrDamaged)
+		}
+		for id := range g.members {
+			g.explains(id, consensus.ErrMajorityLost, `the state is on "v3"`)
+		}
+	})
+}
+
 // Without Readmit the voter stays out until an operator replaces it.
 func TestPutBackWithoutReadmit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

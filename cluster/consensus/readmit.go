@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -131,6 +132,8 @@ func (c *Coordinator) claim(w wish) error {
 	case s.seat == c.seat() || w == wishSeat:
 	case s.seat == "":
 		c.noteUnlisted("its node goes on; AddVoter gives it its vote back")
+	case c.opts.comesBack() && bytes.Equal(originOf(diskOf(s.seat)), originOf(m.disk)):
+		return c.expose(s.generation, c.seat())
 	default:
 		c.noteRemoval("another disk has taken its place; start with that one, or an empty directory")
 	}

@@ -118,7 +118,7 @@ func (c *Coordinator) hear(from cluster.NodeID, g cluster.ID, body []byte) error
 	}
 	t, voter := decodeTestimony(body), string(from)
 	if c.witnesses.reveals(hearing{voter, c.seat()}, t.mark) {
-		return c.expose(voter, g, t.mark)
+		return c.expose(g, t.mark.seat)
 	}
 	if ours.IsZero() {
 		return nil // this voter's entries may be of a founding that came to nothing
@@ -166,14 +166,22 @@ func (c *Coordinator) exchangeMarks() {
 	}
 }
 
-// tellMark asks a voter for its testimony. Once that was heard, it also tells this voter's mark.
+// tellMark tells a voter this one's mark, but not before it has heard that voter's testimony.
 func (c *Coordinator) tellMark(p Peer) error {
+	h := hearing{p.ID, c.seat()}
+	if !c.witnesses.hasHeard(h) {
+		if err := c.sendMark(p, mark{seat: h.seat}); err != nil || !c.witnesses.hasHeard(h) {
+			return err
+		}
+	}
+	return c.sendMark(p, mark{h.seat, c.store.progress()})
+}
+
+// sendMark sends a mark, and hears the testimony that comes back.
+func (c *Coordinator) sendMark(p Peer, m mark) error {
 	ctx, cancel := context.WithTimeout(c.ctx, c.patience())
 	defer cancel()
-	m, g := mark{seat: c.seat()}, c.fsm.current()
-	if c.witnesses.hasHeard(hearing{p.ID, m.seat}) {
-		m.position = c.store.progress()
-	}
+	g := c.fsm.current()
 	if err := c.diskFault(); err != nil { // the term may be in memory only
 		return err
 	}
@@ -192,7 +200,7 @@ func (c *Coordinator) tellMark(p Peer) error {
 	return c.hear(cluster.NodeID(p.ID), g, rep.body)
 }
 
-// answerMark is the other side of tellMark.
+// answerMark is the other side of sendMark.
 func (c *Coordinator) answerMark(g cluster.ID, body []byte) (code, []byte) {
 	if g.IsZero() || g != c.fsm.current() { // it may be founding another cluster
 		return codeOf(cluster.ErrUnavailable), nil
