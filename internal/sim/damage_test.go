@@ -108,7 +108,7 @@ func (w *trial) commitMore(i int) bool {
 	for _, h := range w.hosts {
 		n := h.awake()
 		if n == nil || n.Wait(ctx, func(s kv.Status) bool {
-			return s.Commit >= v.LSN() && (s.State == replica.Following || s.State == replica.Primary)
+			return s.Commit >= v.LSN() && leadsOrFollows(s)
 		}) != nil {
 			return false
 		}
@@ -129,7 +129,7 @@ func (w *trial) settleDispute() {
 	for end := time.Now().Add(repairLimit); time.Now().Before(end); {
 		s := heir.Status()
 		g := heir.View().Groups[s.Group]
-		if s.Epoch == g.Epoch && (s.State == replica.Following || s.State == replica.Primary) {
+		if s.Epoch == g.Epoch && leadsOrFollows(s) {
 			return
 		}
 		if g.Transition.Disputed() {
@@ -141,4 +141,8 @@ func (w *trial) settleDispute() {
 		time.Sleep(50 * time.Millisecond)
 	}
 	w.t.Fatalf("%s neither leads nor follows: %+v", w.heir.Node, heir.Status())
+}
+
+func leadsOrFollows(s kv.Status) bool {
+	return s.State == replica.Following || s.State == replica.Primary
 }

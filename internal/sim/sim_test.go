@@ -31,7 +31,9 @@ var (
 	simOnly  = flag.String("only", "", "with -seed: run only these of its faults, as 3,7,12; none: -")
 	simTrace = flag.Bool("trace", false, "print to stderr what happens as it happens, as for a run that does not end")
 	simPairs = flag.Bool("pairs", false, "say at the end which pairs of the table of states and events no run reached")
-	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties: raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, cache, restore, as raft,!disk")
+	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
+		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
+		"cache, restore")
 )
 
 // regressions are seeds that failed once, with what they found. They run first. A seed fixes what

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/damage"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
@@ -188,6 +189,38 @@ func TestCommitPointIsKept(t *testing.T) {
 		o.Dir = died
 		if got := openTest(t, o).CommitPoint(); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
+// flushedProgress tells what the file held at each flush.
+type flushedProgress struct {
+	disk.File
+	flushes chan progress
+}
+
+func (f flushedProgress) Sync() error {
+	b := make([]byte, progressSize)
+	_, err := f.ReadAt(b, 0)
+	f.flushes <- decodeProgress(b)
+	return err
+}
+
+// With SyncAlways a loss of power leaves a recent note, and many commits share its flush.
+func TestProgressIsFlushed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := killedStore{}.options(t.TempDir())
+		o.Sync.Mode = SyncAlways
+		e := openTest(t, o)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		c, flushes := e.cur.Load(), make(chan progress, 100)
+		c.progress.f = flushedProgress{c.progress.f, flushes}
+		script{seed: 1, keys: 10}.fill(t, e, stepsHistory(t, 1), 20)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if n := len(flushes); n == 0 || n > 2 || (<-flushes).seq != c.readSeq.Load() {
+			t.Errorf("%d flushes; want one or two, with the last transaction", n)
 		}
 	})
 }

@@ -128,6 +128,9 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		e.wg.Go(e.watchSpace)
 		e.wg.Go(e.writeBackLogs)
 	}
+	if d.path != "" && e.o.Sync.Mode == SyncAlways {
+		e.wg.Go(e.flushProgress)
+	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -18,9 +19,9 @@ import (
 // transactions had never been. So each database has a small file that names its last transaction.
 // The engine writes it after each commit, before anything is acknowledged.
 //
-// The file is not flushed, because that would double the cost of SyncAlways. After a loss of power
-// it may be behind or unreadable. It then reveals less, but never accuses a sound store. Earlier
-// releases ignore it.
+// No commit waits for a flush of the file, because that would double the cost of SyncAlways. After
+// a loss of power it may be behind or unreadable. It then reveals less, but never accuses a sound
+// store. Earlier releases ignore it.
 const progressFile = "PROGRESS"
 
 // progress is what progressFile holds.
@@ -60,7 +61,7 @@ func decodeProgress(b []byte) progress {
 
 // progressWriter is an open progressFile. Only the writer of the database uses it.
 type progressWriter struct {
-	f     *os.File
+	f     disk.File
 	found progress // when the file was opened
 	point *commitPoint
 	buf   [progressSize]byte
@@ -89,6 +90,10 @@ func (w *progressWriter) write(seq uint64) error {
 	if _, err := w.f.WriteAt(progress{seq, w.point.get()}.append(w.buf[:0]), 0); err != nil {
 		return fmt.Errorf("note the last transaction: %w", err)
 	}
+	select {
+	case w.point.written <- struct{}{}:
+	default:
+	}
 	return nil
 }
 
@@ -114,7 +119,8 @@ func (w *progressWriter) close() error {
 // commitPoint is the group's commit point as the node last heard of it. Each commit writes it into
 // progressFile. The last one of a burst comes after the last commit, so a timer covers that.
 type commitPoint struct {
-	due *time.Timer // the committer writes the point when it fires
+	due     *time.Timer   // the committer writes the point when it fires
+	written chan struct{} // holds a token if the file has changed since its last flush began
 
 	mu    sync.Mutex // taken alone
 	point storage.CommitPoint
@@ -125,7 +131,7 @@ type commitPoint struct {
 const pointDelay = 10 * time.Millisecond
 
 func newCommitPoint() *commitPoint {
-	p := &commitPoint{due: time.NewTimer(time.Hour)}
+	p := &commitPoint{due: time.NewTimer(time.Hour), written: make(chan struct{}, 1)}
 	p.due.Stop()
 	return p
 }
@@ -159,5 +165,28 @@ func (e *Engine) savePoint() {
 	p.mu.Unlock()
 	if c := e.cur.Load(); armed {
 		_ = c.progress.write(c.seq) // if the disk stays faulty, the next commit reports that
+	}
+}
+
+// progressFlushEvery bounds how far the file is behind after a loss of power, with SyncAlways.
+const progressFlushEvery = 100 * time.Millisecond
+
+// flushProgress flushes the file of the base a moment after it has changed, until the engine ends.
+func (e *Engine) flushProgress() {
+	for {
+		select {
+		case <-e.point.written:
+		case <-e.quit:
+			return
+		}
+		select {
+		case <-time.After(progressFlushEvery):
+		case <-e.quit:
+			return
+		}
+		if c, err := e.use(); err == nil {
+			_ = c.progress.f.Sync() // if the disk stays faulty, the next commit reports that
+			c.release()
+		}
 	}
 }
