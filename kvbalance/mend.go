@@ -61,6 +61,24 @@ func (p *planner) mend(g *group) bool {
 	return true
 }
 
+// startOver plans that a member leaves whose sync does not fit beside its old data, and reports
+// whether there is one. It would try for ever. mend then makes the copy on an empty node, and the
+// old data stays until that is done.
+func (p *planner) startOver(g *group) bool {
+	if p.view.Placement.Paused {
+		return false
+	}
+	for _, m := range g.keep {
+		if h := p.hostOf(m.Node); !m.InSync && slices.Contains(h.Cramped, m.Node) && h.takes(g) {
+			stay := min(len(p.soundHosts(g.Group)), p.copies)
+			p.propose(g, m.Node, cluster.Leave{On: g.On(), Member: m.MemberID, Copies: stay},
+				"its sync does not fit beside its old data")
+			return true
+		}
+	}
+	return false
+}
+
 // nowhere says which copies of a group have no place, whatever else is under way. Package
 // kvhost looks for the words "nowhere to go".
 func (p *planner) nowhere(g *group) {

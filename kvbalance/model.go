@@ -305,7 +305,8 @@ func firstNode(host string, free func(cluster.NodeID) bool) cluster.NodeID {
 func (p *planner) nodeFor(h *host, g *group) cluster.NodeID {
 	twice := h.Limit <= 0 || g.bytes <= h.Limit/4 // in memory, the index can double the size
 	idle := func(id cluster.NodeID) bool {
-		return !p.member[id] && p.named[id].IsZero() && (twice || h.Holds[id] != g.ID)
+		fits := h.Holds[id] != g.ID || twice && !slices.Contains(h.Cramped, id)
+		return !p.member[id] && p.named[id].IsZero() && fits
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.Holds)) {
 		if h.Holds[id] == g.ID && idle(id) {

@@ -54,7 +54,7 @@ func (p *planner) tend(g *group) (settled bool) {
 		return true
 	case !g.Splitting.IsZero():
 		p.awaitSplit(g)
-	case p.trim(g), p.mend(g), p.bringHome(g):
+	case p.trim(g), p.mend(g), p.startOver(g), p.bringHome(g):
 	default:
 		i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return !p.sound(m) })
 		if i >= 0 {

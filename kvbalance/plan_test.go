@@ -278,3 +278,14 @@ func TestPlanCopiesAFullGroupToAnEmptyNode(t *testing.T) {
 		t.Errorf("the copy is on %q, and the host keeps %v", got, w.hosts["h03"].Holds)
 	}
 }
+
+// The group has shrunk, so only the report tells that the old data leaves no room for a sync.
+func TestPlanAvoidsACrampedNode(t *testing.T) {
+	w := fullWorld(t, 64<<30)
+	id := w.v.GroupIDs()[0]
+	w.set(3, func(h *Host) { h.Holds["h03"], h.Cramped = id, []cluster.NodeID{"h03"} })
+	w.settle()
+	if got := memberOn(w.v.Groups[id], "h03"); got != "h03#2" {
+		t.Errorf("the copy is on %q", got)
+	}
+}

@@ -2,6 +2,7 @@ package kvbalance
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -37,6 +38,9 @@ func (r *Report) add(n *kv.Node, v cluster.View) {
 		r.Holds[id] = dataOf(v, s)
 	}
 	if m, _ := g.Member(id); !m.InSync {
+		if hasData(s) && errors.Is(s.Sync.Err, kv.ErrFull) {
+			r.Cramped = append(r.Cramped, id)
+		}
 		return
 	}
 	bytes := n.ShardBytes()

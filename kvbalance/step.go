@@ -19,6 +19,8 @@ type Report struct {
 	// Holds lists the nodes that are in no group and have data, with the group that the data is of.
 	// That is zero for data from before a recovery.
 	Holds map[cluster.NodeID]cluster.GroupID
+	// Cramped lists the nodes whose last sync did not fit beside the data that they have.
+	Cramped []cluster.NodeID `json:",omitempty"`
 	// Dropping lists the groups that it leads and that still hold shards of others, after a split.
 	// A copy that is made now would take those along.
 	Dropping []cluster.GroupID

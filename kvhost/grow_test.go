@@ -280,3 +280,34 @@ func TestFullGroupGetsANewCopy(t *testing.T) {
 		c.heldBy("abd")
 	})
 }
+
+// A member that was away needs a sync that does not fit beside its old data, and there is no spare.
+func TestFullMemberReturns(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Node.MaxMemory, o.Node.LogBytes = 1<<20, 1<<20 }
+		c.start("a", "b", "c")
+		primary, _, away := c.roles()
+		n, value := c.up[primary].Node(), make([]byte, 20_000)
+		fill := func(prefix string) (count int) {
+			for ; n.Set(c.Context(), fmt.Append(nil, prefix, count), value) == nil; count++ {
+			}
+			return count
+		}
+		count := fill("0:")
+		c.settle(primary)
+		c.kill(away)
+		for round := range 2 {
+			for i := range count {
+				must(c.T, n.Delete(c.Context(), fmt.Append(nil, round, ":", i)))
+			}
+			count = fill(fmt.Sprint(round+1, ":"))
+		}
+		c.open(c.options(away))
+		c.settle(primary)
+		c.heldBy("abc")
+		must(c.T, c.up[away].Ready(c.within(time.Minute)))
+		if got, err := c.up[away].Node().Count(c.Context(), nil); got != count || err != nil {
+			c.Errorf("%d keys, %v; want %d", got, err, count)
+		}
+	})
+}
