@@ -60,8 +60,8 @@ func (n *Node) AssignSlots(ctx context.Context, slots cluster.SlotSet, opts ...A
 }
 
 // ReleaseSlots makes slots of this primary free. Their data stays on the node, but is not served.
-// ReleaseSlots waits until every member in sync has the last writes. Slots of another group
-// are ErrInvalid.
+// ReleaseSlots waits until every member in sync has the last writes. It leaves the slots of other
+// groups alone, and fails with ErrInvalid if it is given only such slots.
 //
 // An error that matches ErrUnconfirmed means that the release is not decided yet. The node goes on
 // asking for it, and serves the slots again only if it is refused.

@@ -37,8 +37,10 @@ func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
 			Err:  fmt.Errorf("%w: this node is %v", ErrInvalid, s.machine.State),
 			Hint: "release them on their primary"}
 	}
+	// A caller may name more slots than the group has, such as all. Only a wrong node is refused.
 	v := n.coord.View()
-	if other := slots.Minus(v.Groups[s.reign.group].Slots).Minus(v.Unowned()); !other.IsEmpty() {
+	other := slots.Minus(v.Groups[s.reign.group].Slots).Minus(v.Unowned())
+	if !other.IsEmpty() && other.Equal(slots) {
 		return &OpError{Op: "release slots",
 			Err:  fmt.Errorf("%w: another group holds slots %s", ErrInvalid, other),
 			Hint: "release them on their primary"}

@@ -67,5 +67,11 @@ func TestReleaseOfAnotherGroupsSlots(t *testing.T) {
 			t.Errorf("got %v, want ErrInvalid", err)
 		}
 		must(t, c.Node(1).ReleaseSlots(ctx, cluster.Slots(2, 2))) // it is free already
+		for range 2 {
+			must(t, c.Node(1).ReleaseSlots(ctx, cluster.AllSlots())) // all that it has
+		}
+		if free := c.Node(1).View().Unowned(); free.Has(0) || !free.Has(1) {
+			t.Errorf("slots %s are free, want all but 0", free)
+		}
 	})
 }
