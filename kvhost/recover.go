@@ -34,7 +34,8 @@ import (
 // Each group needs its own call, on one of its members among Host.Nodes.
 //
 // The error matches kv.ErrLocked if the host runs, and consensus.ErrNoState if dir holds no voter.
-// It matches kv.ErrDamaged if the data of a node is damaged. Nothing has changed then.
+// It matches kv.ErrDamaged if the data of a node is damaged. Nothing has changed then. If there is
+// no other survivor, move that node's directory away for the call, and back before the host starts.
 func Recover(ctx context.Context, dir string) error {
 	o, err := readOwner(dir)
 	if err != nil {
@@ -70,8 +71,8 @@ func checkStores(ctx context.Context, dir string) error {
 		}
 		switch _, err := badger.Inspect(ctx, path); {
 		case errors.Is(err, kv.ErrDamaged):
-			return fmt.Errorf("%w: %w; recover another survivor, or move %s away",
-				kv.ErrStorage, err, path)
+			return fmt.Errorf("%w: %w; recover another survivor; if there is none, "+
+				"move %s away, recover, and move it back", kv.ErrStorage, err, path)
 		case err != nil:
 			return cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", kv.ErrStorage, err))
 		}

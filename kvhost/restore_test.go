@@ -2,6 +2,7 @@ package kvhost
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -125,16 +126,35 @@ func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
 	})
 }
 
-// Recover cannot be undone, and another survivor may have sound data.
+// Recover cannot be undone, and another survivor may have sound data. If there is none, one flipped
+// bit must not cost the other keys.
 func TestRecoverRefusesDamagedData(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
-		c.count("a", 1)
-		dir := c.options("a").Dir
-		fails(c.T, Recover(c.Context(), dir), kv.ErrLocked)
-		c.kill("a", "b", "c")
-		must(c.T, os.Remove(filepath.Join(dir, nodeDir, "CURRENT")))
-		fails(c.T, Recover(c.Context(), dir), kv.ErrDamaged, "another survivor")
+		last, second, third := c.roles()
+		c.count(last, 1)
+		must(c.T, c.up[last].Node().Set(c.Context(), []byte("k"), make([]byte, 5000)))
+		fails(c.T, Recover(c.Context(), c.options(last).Dir), kv.ErrLocked)
+		c.kill(last)
+		c.loseDisk(second, third)
+		f, err := os.OpenFile(c.storeFile(last, "*.vlog"), os.O_WRONLY, 0)
+		must(c.T, err)
+		_, err = f.WriteAt([]byte{1}, 2000)
+		must(c.T, errors.Join(err, f.Close()))
+
+		dir, away := c.options(last).Dir, filepath.Join(c.dir, "away")
+		fails(c.T, Recover(c.Context(), dir), kv.ErrDamaged, "another survivor", "move it back")
+		must(c.T, os.Rename(c.storeDir(last), away))
+		must(c.T, Recover(c.Context(), dir))
+		must(c.T, os.Rename(away, c.storeDir(last)))
+		for _, id := range []string{"a", "b", "c"} {
+			c.open(c.options(id))
+		}
+		time.Sleep(10 * time.Second)
+		_, err = c.up[last].Node().Failover(c.within(time.Minute), kv.FailoverOptions{Force: true})
+		must(c.T, err)
+		must(c.T, c.up[second].Ready(c.within(time.Minute)))
+		c.count(second, 2)
 	})
 }
 

@@ -94,7 +94,8 @@ func (r *recovery) inspect(ctx context.Context) (text []string, err error) {
 		return nil, err
 	}
 	if r.nodes, text, err = inspectNodes(ctx, nodes); err != nil {
-		return nil, fmt.Errorf("%w\nrecover another survivor, or move that node's data away", err)
+		return nil, fmt.Errorf("%w\nrecover another survivor; if there is none, "+
+			"move that node's data away, recover, and move it back", err)
 	}
 	own := r.stored.ID
 	if len(r.nodes) > 0 {
