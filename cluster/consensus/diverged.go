@@ -62,9 +62,10 @@ func (s *store) fingerprintAt(index uint64) fingerprint {
 }
 
 // checkEntry stops this voter if its log has another entry at the position of another voter's.
+// The first entry has no leader. Each founder writes it from its own Options.Peers.
 func (c *Coordinator) checkEntry(voter string, theirs fingerprint) error {
 	if ours := c.store.fingerprintAt(theirs.index); ours.position != theirs.position ||
-		ours == theirs {
+		ours == theirs || theirs.index == 1 {
 		return nil
 	}
 	return c.diverge(fmt.Sprintf("%q and %q have entry %d from two leaders of term %d",

@@ -80,6 +80,17 @@ func FuzzLiveness(f *testing.F) {
 	})
 }
 
+func FuzzTestimony(f *testing.F) {
+	entry := fingerprint{position{2, 9}, 7}
+	f.Add(testimony{mark{"v1", entry.position}, decision{entry, 3}, entry}.encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		said := decodeTestimony(b)
+		if again := decodeTestimony(said.encode()); again != said {
+			t.Fatalf("%+v became %+v", said, again)
+		}
+	})
+}
+
 func FuzzHeads(f *testing.F) {
 	f.Add(request{kind: askBeat, id: 7, left: time.Second}.head())
 	f.Add(answerHead(7, codeNotLeader))

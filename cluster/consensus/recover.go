@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -61,6 +62,9 @@ func Recover(ctx context.Context, o Options) (err error) {
 	if known, err := raft.HasExistingState(logs, stable, snaps); err != nil || !known {
 		return errors.Join(errNoState(o.Dir, "was never part of a cluster"), err)
 	}
+	if err := c.store.dropOverruled(snaps); err != nil {
+		return fmt.Errorf("recover: %w", err)
+	}
 	next := cluster.NewID()
 	young := c.isYoung()
 	_, network := raft.NewInmemTransport(raftAddress(cluster.NodeID(o.ID), o.Transport.Addr()))
@@ -83,6 +87,22 @@ func Recover(ctx context.Context, o Options) (err error) {
 	}
 	o.Logger.Warn("this voter is the only one now, under a new generation", "id", o.ID, "generation", next, "view", c.views.View().Version)
 	return nil
+}
+
+// overruled reports whether the entries after a snapshot are of an earlier term. A leader has sent
+// that snapshot, and has not replaced them yet. They cannot have been decided.
+func (s *store) overruled(snapshot *raft.SnapshotMeta) bool {
+	var l raft.Log
+	return s.GetLog(snapshot.Index+1, &l) == nil && l.Term < snapshot.Term
+}
+
+// dropOverruled drops such entries. A snapshot that ended with them would not count as the newest.
+func (s *store) dropOverruled(snaps raft.SnapshotStore) error {
+	list, err := snaps.List()
+	if err != nil || len(list) == 0 || !s.overruled(list[0]) {
+		return err
+	}
+	return s.DeleteRange(list[0].Index+1, math.MaxUint64)
 }
 
 // recovering is the fsm during Recover. The snapshot that it leaves behind has the new generation.

@@ -39,7 +39,7 @@ func Inspect(dir string) (_ Stored, err error) {
 	}
 	defer func() { err = errors.Join(err, c.closeStore()) }()
 	end, err := c.loadSnapshot(dir)
-	if err == nil {
+	if err == nil && !c.store.overruled(&end) {
 		err = guarded(func() error { return c.replay(&end) })
 	}
 	if err = cmp.Or(c.fsm.halted(), err); err != nil {
