@@ -146,6 +146,7 @@ func TestStoppedGroupNamesTheCommand(t *testing.T) {
 		fails(c.T, c.up[voter].Ready(c.Context()), kv.ErrNoOwner, "kvctl failover -force", sound)
 		_, err := c.up[sound].Node().Failover(c.Context(), kv.FailoverOptions{Force: true})
 		must(c.T, err)
+		time.Sleep(time.Second) // until the other hosts have heard of it
 		must(c.T, c.up[bad].Ready(c.within(time.Minute)))
 		c.count(voter, 3)
 	})
