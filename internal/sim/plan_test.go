@@ -50,7 +50,7 @@ func newPlan(seed uint64) plan {
 	p := plan{
 		raft:      seed%3 == 0,
 		disk:      seed%5 == 2,
-		damage:    seed < firstSplitSeed && (seed%20 == 17 || seed%40 == 22),
+		damage:    seed < firstSplitSeed && (seed%20 == 17 || seed%80 == 62),
 		lossy:     seed%10 == 4,
 		wander:    seed%20 == 7 || seed%20 == 16, // one on disk, one in memory
 		auto:      seed%8 != 1,

@@ -205,7 +205,8 @@ func (op *restorer) rejoin(ctx context.Context) (amiss error) {
 			case member && g.ID != op.marks.old:
 				return nil
 			case !member:
-				err = n.Replicate(ctx, string(nodeID(op.i)), kv.Async())
+				now, _ := mainGroup(op.w.newest()) // a failover may have followed the restore
+				err = n.Replicate(ctx, string(now.Primary.Node), kv.Async())
 			case op.r.IntN(2) == 0:
 				err = op.w.reset(ctx, n, i)
 			default:
