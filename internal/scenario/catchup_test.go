@@ -154,7 +154,7 @@ func TestScenario18LongerThanTheLog(t *testing.T) {
 // starts over, and all catch up in the end.
 func TestScenario19SlowReplica(t *testing.T) {
 	t.Parallel()
-	for _, replicas := range []int{1, 2} {
+	for replicas := 1; replicas <= testsize.Pick(2, 1, 2); replicas++ {
 		t.Run(fmt.Sprint(replicas), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				var slow atomic.Bool

@@ -20,7 +20,7 @@ import (
 var (
 	defaultSeeds   = testsize.Pick(20, 12, 200)
 	defaultSplits  = testsize.Pick(2, 2, 12)
-	defaultFirst   = testsize.Pick[uint64](1, 21, 1)
+	defaultFirst   = testsize.Pick[uint64](1, 23, 1)
 	runRegressions = testsize.Pick(true, false, true)
 )
 
