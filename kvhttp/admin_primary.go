@@ -79,7 +79,7 @@ func (o *order) failover(context.Context) error {
 	}
 	o.warn("%s will take over %s.", o.id, orderGroup(g))
 	o.rely(g.ID, g.Epoch, o.status.StoreID)
-	if err := cmp.Or(o.checkLoss(g), o.checkOldPrimary(g.Primary.Node)); err != nil {
+	if err := cmp.Or(o.checkLoss(g), o.checkOldPrimary(g)); err != nil {
 		return err
 	}
 	o.run = func(ctx context.Context) (string, error) {
@@ -114,7 +114,7 @@ func (o *order) checkLoss(g cluster.Group) error {
 			o.id, g.Transition.To)
 		for _, m := range g.Members {
 			if n := o.seen(m.Node); n.Answers && !n.Older {
-				o.say("%s holds %d keys, up to record %d.", m.Node, n.Keys, n.LSN)
+				o.say("%s holds %s, up to record %d.", m.Node, count(int(n.Keys), "key"), n.LSN)
 			} else {
 				o.say("%s does not tell what it holds. That may be more.", m.Node)
 			}
@@ -182,10 +182,12 @@ func (o *order) compareMembers(g cluster.Group) {
 	o.say("When the others follow %s, they drop the records that it lacks.", o.id)
 }
 
-func (o *order) checkOldPrimary(old cluster.NodeID) error {
+func (o *order) checkOldPrimary(g cluster.Group) error {
+	old := g.Primary.Node
 	switch runs := old != o.id && o.answers(old); {
 	case runs && o.AssertDead:
 		return fmt.Errorf("the primary %s is not dead: it answers; leave out -assert-dead", old)
+	case runs && g.Transition.Disputed(): // it serves nothing, and cannot hand over
 	case runs:
 		o.say("The primary %s still answers. Writes that wait there end with an unknown outcome. "+
 			"This avoids that:", old)

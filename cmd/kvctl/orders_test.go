@@ -108,6 +108,22 @@ func TestFailoverSaysWhatIsLost(t *testing.T) {
 	})
 }
 
+func TestStoppedGroupNeedsForce(t *testing.T) {
+	atDesk(t, kvtest.NewGroup, 3, func(d *desk, c *kvtest.Cluster) {
+		d.set(c.Node(0), "a")
+		g, _ := c.Coordinator.View().GroupOf("n1")
+		if _, err := c.Coordinator.Propose(d.Context(), cluster.BeginDispute(g, "n2")); err != nil {
+			d.Fatal(err)
+		}
+		c.WaitState(0, replica.Fenced)
+		d.kvctl("status", 1, "n2 holds acknowledged writes", "kvctl failover -force -dry-run n2")
+		d.kvctl("failover n2 -yes", 1, "the group is stopped")
+		d.kvctl("failover n1 -force -dry-run", 0, "MAY BE LOST", "n3 holds 1 key, up to record")
+		d.kvctl("failover n2 -force -yes", 0, "may be missing")
+		d.reads(c.Node(1), "a", nil)
+	})
+}
+
 func TestConsentHoldsOnlyForWhatWasExplained(t *testing.T) {
 	atDesk(t, kvtest.NewGroup, 4, func(d *desk, c *kvtest.Cluster) {
 		d.typing(yesAfter(func() { d.set(c.Node(0), "a") }), "reset n4", 0)
