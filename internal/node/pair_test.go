@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -55,6 +56,11 @@ func openPair(t *testing.T, first, second transport.Transport, opts ...cluster.O
 func (g *nodePair) follow() {
 	g.Helper()
 	if err := g.replica.Replicate(g.Context(), "n1", false); err != nil {
+		g.Fatal(err)
+	}
+	// The driver shows a state before it counts the transition. Wait for both, behind an event
+	// that it ignores.
+	if err := g.replica.drv.do(g.Context(), replica.Event{Kind: replica.Opened}, nil); err != nil {
 		g.Fatal(err)
 	}
 	for v := range g.coordinator.Watch(g.Context()) {
