@@ -26,7 +26,14 @@ import "context"
 //   - Voters whose ID in Raft names their disk (consensus.Options.Readmit).
 //
 // Level 4 (GrowthLevel) adds splits of groups, and the placement of copies on hosts.
-const MaxLevel uint32 = 4
+//
+// Level 5 (ServiceLevel) adds:
+//
+//   - IDs of writes in the log, by which a node learns the outcome of a write after a failover.
+const MaxLevel uint32 = 5
+
+// ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.
+const ServiceLevel uint32 = 5
 
 // Knower is implemented by coordinators that can raise the feature level safely. They refuse
 // SetLevel until every node of the view has reported that it knows the new level. The reports are

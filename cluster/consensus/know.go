@@ -33,27 +33,42 @@ func (l *leadership) nodeKnows(body []byte) error {
 	return l.ctl.Know(l.c.fsm.latest(), node, inc, level, l.c.clock.Now())
 }
 
-// raiseLevel raises the feature level as soon as all have reported that they know it, but only in a
-// cluster in which no older release has ever decided anything. It returns when to look again. In an
-// upgraded cluster, an operator raises the level, because afterwards there is no way back to the
-// old release.
+// raiseLevel gives a new cluster its first feature level, as soon as all have reported that they
+// know it. It returns when to look again. In an upgraded cluster, an operator raises the level,
+// because afterwards there is no way back to the old release.
 func (l *leadership) raiseLevel(v cluster.View, now time.Duration) time.Duration {
-	if v.Level >= l.c.opts.level || !l.c.isYoung() {
+	if v.Level >= l.c.settledLevel() || !l.c.isYoung() {
 		return cluster.Never
 	}
 	if l.reported.Swap(false) || now >= l.raise {
 		ctx, cancel := context.WithTimeout(l.ctx, l.c.patience())
 		defer cancel()
 		// The command is refused until all know the level.
-		_, _ = l.propose(ctx, cluster.SetLevel{Level: l.c.opts.level})
+		_, _ = l.propose(ctx, cluster.SetLevel{Level: l.firstLevel()})
 		l.raise = now + l.c.opts.Cluster.Lease
 	}
 	return l.raise
 }
 
+// settledLevel returns the level from which a cluster no longer counts as new. A cluster that the
+// previous release has founded stays young (isYoung), and is at that release's level.
+func (c *Coordinator) settledLevel() uint32 { return min(c.opts.level, cluster.GrowthLevel) }
+
+// firstLevel returns the level for a new cluster. Voters of the previous release may be among its
+// founders, and must not keep it at level 0.
+func (l *leadership) firstLevel() uint32 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	level := l.c.opts.level
+	for _, known := range l.knows {
+		level = min(level, max(known, cluster.GrowthLevel))
+	}
+	return level
+}
+
 // levelIsDue reports whether this is a new cluster that has yet to raise its feature level.
 func (c *Coordinator) levelIsDue() bool {
-	return c.fsm.latest().Level < c.opts.level && (c.isYoung() || c.fsm.current().IsZero())
+	return c.fsm.latest().Level < c.settledLevel() && (c.isYoung() || c.fsm.current().IsZero())
 }
 
 // isYoung reports whether no older release has ever decided anything in this cluster.

@@ -2,6 +2,7 @@ package consensus_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -104,4 +105,33 @@ func TestNewClusterRaisesItsLevel(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The previous release may found a cluster, alone or with this one. Its upgrade leaves the level to
+// the operator, who may want to go back.
+func TestUpgradeLeavesTheLevel(t *testing.T) {
+	for _, old := range [][]string{{"v1", "v2", "v3"}, {"v1"}, {"v2"}, {"v3"}} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
+				if slices.Contains(old, o.ID) {
+					consensus.KnowsLevel(o, cluster.GrowthLevel)
+				}
+			})
+			g.all()
+			check := func(when string) {
+				g.leaderOf(t)
+				settle()
+				if l := consensus.Decided(g.members["v1"]).Level; l != cluster.GrowthLevel {
+					t.Fatalf("level %d %s the upgrade of %v", l, when, old)
+				}
+			}
+			check("before")
+			g.opts = nil
+			for _, id := range old {
+				g.shut(id)
+				g.open(id)
+			}
+			check("after")
+		})
+	}
 }
