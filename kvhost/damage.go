@@ -4,21 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/replica"
 )
 
 // A host replaces a damaged store by itself. If Open finds the damage, the engine sets the store
 // aside, and the node syncs as a member that came back empty. If a read finds it, the node fails,
 // and the host resets it; the planner then makes the missing copy. In both cases the damaged files
-// stay until the cluster has all its copies again.
+// stay until the group has all its copies again, and certainly holds what they held (asides.go).
 
 // copies returns how many copies of each entry the cluster keeps.
 func (h *Host) copies(v cluster.View) int {
@@ -27,13 +23,14 @@ func (h *Host) copies(v cluster.View) int {
 
 // mendStores runs until the host closes.
 func (h *Host) mendStores() {
+	kept := map[string]bool{}
 	for sleep(h.life, time.Second) {
 		for number, n := range h.numberedNodes() {
 			switch v, s := h.coord.View(), n.Status(); {
 			case h.expectsRepair(v, s) && ledByAnother(v, s):
 				h.resetDamaged(n, s)
 			case s.State != replica.Failed && announced(v, s) && h.hasAllCopies(v):
-				h.removeAsides(number)
+				h.removeAsides(v, number, kept)
 			}
 		}
 	}
@@ -69,8 +66,8 @@ func (h *Host) resetDamaged(n *kv.Node, s kv.Status) {
 		"node", s.ID, "cause", s.Reason, "remedy", "check the disk")
 }
 
-// hasAllCopies reports whether no damaged store can be needed any more. After a forced failover it
-// can: it may hold what the operator had to give up.
+// hasAllCopies reports whether every group has all its copies in sync, under a primary that was not
+// forced.
 func (h *Host) hasAllCopies(v cluster.View) bool {
 	for _, g := range v.Groups {
 		if len(hostsInSync(g)) < h.copies(v) || !g.Reign.Unforced() || g.Transition.Disputed() {
@@ -86,27 +83,4 @@ func hostsInSync(g cluster.Group) map[string]bool {
 		hosts[m.Node.Host()] = true
 	}
 	return hosts
-}
-
-// passOnAsides moves what a closed node has set aside into the directory of the first node, which
-// is never retired.
-func (h *Host) passOnAsides(number int) error {
-	first := h.cfg.dirOf(1)
-	for _, dir := range badger.Asides(h.cfg.dirOf(number)) {
-		if err := os.Rename(dir, filepath.Join(first, filepath.Base(dir))); err != nil {
-			return err
-		}
-		if err := (disk.OS{}).Sync(first); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (h *Host) removeAsides(number int) {
-	for _, dir := range badger.Asides(h.cfg.dirOf(number)) {
-		if os.RemoveAll(dir) == nil { // otherwise the next round tries again
-			h.cfg.Logger.Info("all copies are back, so a damaged store was removed", "dir", dir)
-		}
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/storage/badger"
 )
@@ -38,6 +39,7 @@ func TestDamagedStoreIsReplaced(t *testing.T) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
 		bad, second, third := c.roles()
+		time.Sleep(time.Second) // until the stores have noted the commit point
 		c.kill("a", "b", "c")
 		must(c.T, os.Truncate(c.storeFile(bad, "*.sst"), 50))
 		c.open(c.options(bad))
@@ -74,7 +76,7 @@ func TestDamagedStoreOutlastsItsNode(t *testing.T) {
 		c.hasAsides("a", 1)
 		c.start("c")
 		time.Sleep(3 * time.Second)
-		c.hasAsides("a", 0)
+		c.hasAsides("a", 1) // nothing says what it has held
 	})
 }
 
@@ -99,11 +101,9 @@ func TestDamageInARunningHost(t *testing.T) {
 		bad, _, _ := c.roles()
 		n, key, value := c.up[bad].Node(), []byte("k"), bytes.Repeat([]byte("v"), 5000)
 		must(c.T, n.Set(c.Context(), key, value))
-		f, err := os.OpenFile(c.storeFile(bad, "*.vlog"), os.O_WRONLY, 0)
-		must(c.T, err)
-		_, err = f.WriteAt([]byte("w"), 2000)
-		must(c.T, errors.Join(err, f.Close()))
-		_, err = n.Get(c.Context(), key)
+		time.Sleep(time.Second) // until the store has noted the commit point
+		flipByte(c.T, c.storeFile(bad, "*.vlog"))
+		_, err := n.Get(c.Context(), key)
 		fails(c.T, err, kv.ErrDamaged)
 		time.Sleep(10 * time.Second)
 		c.hasAsides(bad, 1)
@@ -150,4 +150,86 @@ func TestStoppedGroupNamesTheCommand(t *testing.T) {
 		must(c.T, c.up[bad].Ready(c.within(time.Minute)))
 		c.count(voter, 3)
 	})
+}
+
+// The only copy is damaged, and an operator goes on with an empty one. Later changes of primary are
+// not forced, but they bring nothing back.
+func TestOnlyCopyOutlastsAForcedFailover(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.start("a", "b", "c")
+		c.count("a", 1)
+		time.Sleep(time.Second)
+		c.kill("a", "b", "c")
+		c.loseDisk("b", "c")
+		must(c.T, Recover(c.Context(), c.options("a").Dir))
+		must(c.T, os.Truncate(c.storeFile("a", "*.sst"), 50))
+		for _, id := range []string{"a", "b", "c"} {
+			c.open(c.options(id))
+		}
+		time.Sleep(10 * time.Second)
+		c.hasAsides("a", 1)
+		advice := c.up["a"].Ready(c.within(time.Second))
+		_, err := c.up["a"].Node().Failover(c.Context(), kv.FailoverOptions{Force: true})
+		must(c.T, err)
+		time.Sleep(10 * time.Second)
+		c.kill("a", "b", "c")
+		c.start("a", "b", "c")
+		time.Sleep(3 * time.Second)
+		v := c.up["a"].Node().View()
+		if !c.up["a"].hasAllCopies(v) {
+			c.Fatalf("a copy is missing, or the reign is forced: %v", v)
+		}
+		c.hasAsides("a", 1)
+		fails(c.T, advice, kv.ErrNoOwner, "Force", badger.Asides(c.storeDir("a"))[0])
+	})
+}
+
+// The planner retires a further node that has failed, and does not wait for a reset.
+func TestRetiredNodeLeavesItsDamagedStore(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Peers = o.Peers[:1] }
+		c.start("a")
+		h, key := c.up["a"], []byte("k")
+		must(c.T, h.Pause(c.Context()))
+		must(c.T, h.Node().ReleaseSlots(c.Context(), cluster.Slots(1, cluster.NumSlots-1)))
+		n, err := h.openNode(c.Context(), 2)
+		must(c.T, err)
+		_, err = n.AssignSlots(c.Context(), cluster.Slots(1, cluster.NumSlots-1))
+		must(c.T, err)
+		must(c.T, n.Set(c.Context(), key, bytes.Repeat([]byte("v"), 5000)))
+		logs, _ := filepath.Glob(filepath.Join(h.cfg.dirOf(2), "store-*", "*.vlog"))
+		flipByte(c.T, logs[0])
+		_, err = n.Get(c.Context(), key)
+		fails(c.T, err, kv.ErrDamaged)
+		time.Sleep(time.Second)
+		must(c.T, h.retireNode(2))
+		c.hasAsides("a", 1)
+	})
+}
+
+func flipByte(t *testing.T, valueLog string) {
+	f, err := os.OpenFile(valueLog, os.O_WRONLY, 0)
+	must(t, err)
+	_, err = f.WriteAt([]byte("w"), 2000)
+	must(t, errors.Join(err, f.Close()))
+}
+
+func TestContinues(t *testing.T) {
+	kept, forced := cluster.NewUnforcedReignID(), cluster.ReignID(cluster.NewID())
+	own := cluster.Reign{Epoch: 2, ID: forced, First: 5}
+	for name, c := range map[string]struct {
+		reigns []cluster.Reign
+		want   bool
+	}{
+		"the same reign":   {[]cluster.Reign{own}, true},
+		"a failover":       {[]cluster.Reign{own, {Epoch: 3, ID: kept, First: 11}}, true},
+		"a disk put back":  {[]cluster.Reign{own, {Epoch: 3, ID: kept, First: 10}}, false},
+		"an empty primary": {[]cluster.Reign{{Epoch: 3, ID: kept, First: 11}}, false},
+		"forced in between": {[]cluster.Reign{own, {Epoch: 3, ID: forced, First: 11},
+			{Epoch: 4, ID: kept, First: 20}}, false},
+	} {
+		if got := continues(cluster.History{Reigns: c.reigns}, 2, 10); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
+	"github.com/hessonite/kv/internal/storage/badger"
 )
 
 // Nodes returns the nodes that run now, beginning with Node. There is one for each copy that the
@@ -104,13 +105,16 @@ func (h *Host) retireNode(number int) error {
 	if n == nil {
 		return nil
 	}
+	damaged := errors.Is(n.Status().Reason, kv.ErrDamaged)
 	closeErr := n.Close() // a store that has failed must go all the same
-	if err := h.passOnAsides(number); err != nil {
+	// The first node is never retired, so its directory keeps what is damaged.
+	err := badger.PassOnAsides(disk.OS{}, h.cfg.dirOf(number), h.cfg.dirOf(1), damaged)
+	if err != nil {
 		return errors.Join(closeErr, diskError(err))
 	}
 	// Half a directory would count as damaged at the next start, so it loses its name first.
 	retired := filepath.Join(h.cfg.Dir, retiredDir)
-	err := errors.Join(os.RemoveAll(retired), os.Rename(h.cfg.dirOf(number), retired),
+	err = errors.Join(os.RemoveAll(retired), os.Rename(h.cfg.dirOf(number), retired),
 		disk.OS{}.Sync(h.cfg.Dir))
 	if err == nil {
 		err = os.RemoveAll(retired)

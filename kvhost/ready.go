@@ -101,7 +101,7 @@ func (h *Host) unready() error {
 	case h.cfg.isPeer && !voter.Votes && !voter.StandsBy && !v.Hosts[s.ID].Draining:
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
 	}
-	if err := unserved(v, h.cfg.Node.MinInSync); err != nil {
+	if err := h.unserved(v); err != nil {
 		return err
 	}
 	if h.cfg.Spread && v.Placement.Copies == 0 && len(v.Former) == 0 && !v.Unowned().IsEmpty() {
@@ -133,7 +133,8 @@ func (h *Host) awaitsLevel(v cluster.View) error {
 }
 
 // unserved returns why the view lets no host take writes, or nil.
-func unserved(v cluster.View, minInSync int) error {
+func (h *Host) unserved(v cluster.View) error {
+	minInSync := h.cfg.Node.MinInSync
 	if len(v.Groups) == 0 {
 		return fmt.Errorf("%w: no peer has opened the group yet", kv.ErrNoOwner)
 	}
@@ -142,8 +143,8 @@ func unserved(v cluster.View, minInSync int) error {
 		case g.Slots.IsEmpty():
 		case inSync == 0:
 			return fmt.Errorf("%w: every copy may lack its last writes, as after a loss of power "+
-				"or damage; call Failover with Force on the group's node with the highest LSN",
-				kv.ErrNoOwner)
+				"or damage; call Failover with Force on the group's node with the highest LSN; %s",
+				kv.ErrNoOwner, h.asideAdvice())
 		case g.Primary.IsZero() || g.Transition.Kind == cluster.Failover:
 			return fmt.Errorf("%w: a failover waits for one of %v", kv.ErrNoOwner, g.InSync())
 		case inSync < minInSync:

@@ -36,6 +36,8 @@ import (
 // The error matches kv.ErrLocked if the host runs, and consensus.ErrNoState if dir holds no voter.
 // It matches kv.ErrDamaged if the data of a node is damaged. Nothing has changed then. If there is
 // no other survivor, move that node's directory away for the call, and back before the host starts.
+// If the store cannot be opened then, the host moves it into data/damaged-TIME and starts an empty
+// one. That folder stays until you remove it. Prefer a backup to forcing the empty node.
 func Recover(ctx context.Context, dir string) error {
 	o, err := readOwner(dir)
 	if err != nil {
@@ -72,7 +74,9 @@ func checkStores(ctx context.Context, dir string) error {
 		switch _, err := badger.Inspect(ctx, path); {
 		case errors.Is(err, kv.ErrDamaged):
 			return fmt.Errorf("%w: %w; recover another survivor; if there is none, "+
-				"move %s away, recover, and move it back", kv.ErrStorage, err, path)
+				"move %s away, recover, and move it back; if it cannot be opened then, the host "+
+				"keeps it in a folder damaged-TIME and starts empty, so prefer a backup",
+				kv.ErrStorage, err, path)
 		case err != nil:
 			return cmp.Or(ctx.Err(), fmt.Errorf("%w: %w", kv.ErrStorage, err))
 		}

@@ -95,7 +95,9 @@ func (r *recovery) inspect(ctx context.Context) (text []string, err error) {
 	}
 	if r.nodes, text, err = inspectNodes(ctx, nodes); err != nil {
 		return nil, fmt.Errorf("%w\nrecover another survivor; if there is none, "+
-			"move that node's data away, recover, and move it back", err)
+			"move that node's data away, recover, and move it back\n"+
+			"if it cannot be opened then, a host keeps it in a folder damaged-TIME and starts "+
+			"empty, so prefer a backup", err)
 	}
 	own := r.stored.ID
 	if len(r.nodes) > 0 {

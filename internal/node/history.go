@@ -117,3 +117,9 @@ func (n *Node) sealAt(id cluster.TransitionID) cluster.Seal {
 	}
 	return s
 }
+
+// HistoryOf returns the history of a node's data, and the LSN at which the data ends.
+func HistoryOf(n *Node) (cluster.History, cluster.LSN) {
+	b := n.engine.Base()
+	return b.History, b.LSN
+}

@@ -281,7 +281,7 @@ func (d *directory) hasSpool() bool {
 }
 
 // tidy removes all databases except keep, all staging files, and the temporary files of META and
-// CURRENT.
+// CURRENT. It sets a database aside instead if that is marked as damaged.
 func (d *directory) tidy(keep string) error {
 	list, err := os.ReadDir(d.path)
 	if err != nil {
@@ -289,7 +289,11 @@ func (d *directory) tidy(keep string) error {
 	}
 	for _, f := range list {
 		known, n := ours(f.Name())
-		if n > 0 && f.Name() != keep || known && strings.HasSuffix(f.Name(), disk.TempSuffix) {
+		if f.Name() != keep && mayBeMarked(d.file(f.Name())) {
+			if err := d.keepAside(f.Name()); err != nil {
+				return fmt.Errorf("set %s aside: %w", f.Name(), diskError(d.path, err))
+			}
+		} else if n > 0 && f.Name() != keep || known && strings.HasSuffix(f.Name(), disk.TempSuffix) {
 			if err := d.fs.RemoveAll(d.file(f.Name())); err != nil {
 				return fmt.Errorf("remove %s: %w", f.Name(), diskError(d.path, err))
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
@@ -41,6 +42,11 @@ func (e *Engine) switchTo(c *content, name string) error {
 	if err := e.o.Hooks.at("switch: before"); err != nil {
 		return err
 	}
+	if old := e.cur.Load(); e.setsAside(old) {
+		if err := markDamaged(e.dir.fs, old.dir); err != nil {
+			return diskError(e.dir.path, err)
+		}
+	}
 	if e.dir.path != "" {
 		if err := e.dir.setCurrent(name); err != nil {
 			var unsure *disk.UnsureError
@@ -76,10 +82,14 @@ func (e *Engine) switchTo(c *content, name string) error {
 // discard closes a content that was the base, and removes it or sets it aside.
 func (e *Engine) discard(old *content) error {
 	err := old.close()
-	if e.o.SetAside && old.dir != "" && errors.Is(old.watch.failure(), storage.ErrDamaged) {
-		return errors.Join(err, e.dir.keepAside(old))
+	if e.setsAside(old) {
+		return errors.Join(err, e.dir.keepAside(filepath.Base(old.dir)))
 	}
 	return errors.Join(err, old.remove())
+}
+
+func (e *Engine) setsAside(c *content) bool {
+	return e.o.SetAside && c.dir != "" && errors.Is(c.watch.failure(), storage.ErrDamaged)
 }
 
 // DropSlots implements storage.Engine. Before it removes the first key, it raises the horizons of
