@@ -38,6 +38,10 @@
 // counts once in all groups together, nothing is written to shards that have left, no shard is
 // dropped while it is needed, and all others are in the end. The watch covers all groups.
 //
+// In one of eleven plans, the goroutines of one host or of all wake up late at times, each time by
+// up to seconds, as under a starved scheduler. Seeds from 500,000 to 999,999 make that half of
+// their faults (starve_test.go).
+//
 // In one of ten plans without splits, acknowledged writes may be lost: there the nemesis kills
 // without looking, and operators promote by force. In all others it destroys a store only while
 // another member holds everything.
@@ -61,6 +65,7 @@
 //	go test ./internal/sim -tags=long                       200 seeds, and 12 with splits
 //	go test ./internal/sim -run Seeds -seeds 20000          more
 //	go test ./internal/sim -run Seeds -plan split           only with splits
+//	go test ./internal/sim -run Seeds -plan starved         mostly late wake-ups
 //	go test ./internal/sim -run Seeds -seed 17 -count 20    one of them
 //	go test ./internal/sim -run Shrink -v -seed 17          the faults of that seed which it takes to fail
 //	go test ./internal/sim -run Defects -defects -v         planted defects, and the seeds that it takes to find each

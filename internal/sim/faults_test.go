@@ -20,7 +20,9 @@ func (w *trial) torment() {
 	for _, f := range w.plan.faults {
 		time.Sleep(f.wait)
 		w.damageDisk(f.n)
-		w.fault(f.n, w.rng(1000+uint64(f.n)))
+		if !w.starveHosts(f.n) {
+			w.fault(f.n, w.rng(1000+uint64(f.n)))
+		}
 	}
 }
 
@@ -318,6 +320,7 @@ func (w *trial) bury(i int) {
 	h := w.hosts[i]
 	h.node.Store(nil)
 	h.gate.open()
+	h.scheduler.relieve()
 	w.c.Kill(i)
 }
 

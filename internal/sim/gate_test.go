@@ -21,6 +21,8 @@ type gate struct {
 	shut chan struct{}  // nil: open
 	only place          // it holds nowhere else; "": everywhere
 	held map[place]bool // where somebody was held since it was shut
+
+	scheduler *scheduler // delays whoever passes; may be nil
 }
 
 // place is where a node can be held.
@@ -37,8 +39,9 @@ const (
 	atSocket      place = "socket" // of its clients: what they ask waits there
 )
 
-// pass returns at once, or when the gate is opened.
+// pass returns when the gate is open, and the caller has its turn.
 func (g *gate) pass(p place) {
+	defer g.scheduler.turn()
 	for {
 		g.mu.Lock()
 		shut := g.shut
@@ -139,13 +142,14 @@ func (s *stoppableStream) Recv(ctx context.Context) (transport.Frame, error) {
 }
 
 // stoppableClock is a node's clock. It holds after the reading: what was read is old when the node
-// goes on.
+// goes on. A late wake-up comes before the reading, so the node can measure it.
 type stoppableClock struct {
 	clock.Clock
 	gate *gate
 }
 
 func (c *stoppableClock) Now() time.Duration {
+	c.gate.scheduler.turn()
 	now := c.Clock.Now()
 	c.gate.pass(atClock)
 	return now

@@ -32,9 +32,17 @@ type host struct {
 	deaf    atomic.Int64               // Unix ns until which it hears of no new views
 	ordered atomic.Bool                // a command is under way that was given without a look (wander)
 	leaving atomic.Pointer[cluster.On] // on which it was proposed to leave its group (split)
+
+	scheduler *scheduler // of its node and its voter
 }
 
-func newHost(w *trial, i int, rate float64) *host { return &host{w: w, i: i, rate: rate} }
+func newHost(w *trial, i int, rate float64) *host {
+	s := &scheduler{spared: &w.spared}
+	return &host{w: w, i: i, rate: rate, gate: gate{scheduler: s}, scheduler: s}
+}
+
+// heldUntil returns when the host was last stopped or starved, in Unix ns.
+func (h *host) heldUntil() int64 { return max(h.held.Load(), h.scheduler.starvedUntil()) }
 
 func nodeID(i int) cluster.NodeID { return cluster.NodeID(kvtest.ID(i)) }
 
@@ -49,6 +57,7 @@ func (h *host) configure(o *kv.Options) {
 	set.Node.Wall = func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) }
 	set.Node.Step = h.step
 	set.Node.Event = func(m replica.Machine, e replica.Event) {
+		h.scheduler.turn() // the driver's
 		h.w.covered.add(m.Row(), e.Kind)
 		if m.Info().Role != replica.RolePrimary {
 			h.store.written.forget()
@@ -75,6 +84,7 @@ func (h *host) commit() error {
 
 // step fails or delays a step of an attempt now and then.
 func (h *host) step(step string) error {
+	h.scheduler.turn()
 	w := h.w
 	if !w.faulty.Load() {
 		return nil

@@ -16,6 +16,8 @@ type plan struct {
 	lossy     bool // forced failovers and careless kills: acknowledged writes may be lost
 	wander    bool // no slot stays where it is (wander_test.go)
 	split     bool // groups split and move (split_test.go)
+	starve    bool // goroutines wake up late at times (starve_test.go)
+	starved   bool // and that is half of all faults
 	more      int  // nodes besides the first three
 	auto      bool // automatic failover
 	spare     bool // the spare slots are assigned from the start
@@ -81,6 +83,8 @@ func newPlan(seed uint64) plan {
 		p.grow(seed, r)
 	}
 	p.extras = drawExtras(seed, p)
+	p.starved = seed >= firstStarvedSeed && !p.split
+	p.starve = p.starved || seed%11 == 4 // no seed of the regressions
 	return p
 }
 
@@ -91,8 +95,8 @@ func (p plan) has(properties string) bool {
 		name, no := strings.CutPrefix(name, "!")
 		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy,
 			"wander": p.wander, "follow": p.follow, "cache": p.cache, "restore": p.restore,
-			"damage": p.damage,
-			"split":  p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
+			"damage": p.damage, "starve": p.starve, "starved": p.starved,
+			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps}[name]
 		if !known {
 			panic(fmt.Sprintf("no plan has the property %q", name))

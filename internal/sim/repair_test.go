@@ -24,6 +24,7 @@ func (w *trial) heal() {
 	w.narrow()
 	for i, h := range w.hosts {
 		h.resume()
+		h.scheduler.relieve()
 		h.store.full.Store(false)
 		h.wall.Store(0)
 		if h.node.Load() != nil {

@@ -39,6 +39,7 @@ func (w *trial) restoreMidway() {
 		op.run()
 	})
 	for n, more := 0, 3; n < 30 && more > 0; n++ {
+		w.starveHosts(100 + n)
 		w.disturbRestore(100+n, w.rng(8100+uint64(n)))
 		if op.ended.Load() {
 			more--

@@ -20,6 +20,7 @@ import (
 var (
 	defaultSeeds   = testsize.Pick(20, 12, 200)
 	defaultSplits  = testsize.Pick(2, 2, 12)
+	defaultStarved = testsize.Pick(1, 1, 24)
 	defaultFirst   = testsize.Pick[uint64](1, 23, 1)
 	runRegressions = testsize.Pick(true, false, true)
 )
@@ -33,7 +34,7 @@ var (
 	simPairs = flag.Bool("pairs", false, "say at the end which pairs of the table of states and events no run reached")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
-		"cache, restore")
+		"cache, restore, starve, starved")
 )
 
 // regressions are seeds that failed once, with what they found. They run first. A seed fixes what
@@ -77,6 +78,7 @@ func TestSeeds(t *testing.T) {
 	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
 	if !seedsAreSelected() {
 		runSeeds(t, firstOf("split", defaultFirst), defaultSplits)
+		runSeeds(t, firstOf("starved", defaultFirst), defaultStarved)
 	}
 }
 

@@ -26,6 +26,9 @@ func firstOf(properties string, first uint64) uint64 {
 	if first < firstSplitSeed && slices.Contains(strings.Split(properties, ","), "split") {
 		return firstSplitSeed + first
 	}
+	if first < firstStarvedSeed && slices.Contains(strings.Split(properties, ","), "starved") {
+		return firstStarvedSeed + first
+	}
 	return first
 }
 

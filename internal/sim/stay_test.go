@@ -47,7 +47,7 @@ func (w *trial) overdue(i int, s kv.Status) {
 	now := stay{s.Incarnation, replica.Row{State: s.State, Phase: s.Phase}, s.Sync.Attempt, s.Sync.LastIO, s.LSN, time.Now()}
 	was := h.stay
 	was.since = now.since
-	if was != now || h.stay.since.UnixNano() < h.held.Load() {
+	if was != now || h.stay.since.UnixNano() < h.heldUntil() {
 		h.stay = now
 		return
 	}
@@ -74,7 +74,7 @@ func (w *trial) joins(i int, s kv.Status, slack time.Duration) {
 		h.joins, h.joined = s.Incarnation, time.Now().UnixNano()
 		return
 	}
-	heard := max(h.joined, h.held.Load(), s.Sync.LastIO.UnixNano(), s.Link.LastIO.UnixNano())
+	heard := max(h.joined, h.heldUntil(), s.Sync.LastIO.UnixNano(), s.Link.LastIO.UnixNano())
 	if idle := time.Duration(time.Now().UnixNano() - heard); idle > syncPatience+slack {
 		w.fail("%s is joining, and has heard nothing for %v; its patience is %v", s.ID, idle, syncPatience)
 		h.joined = time.Now().UnixNano()

@@ -49,6 +49,7 @@ type trial struct {
 	hosts  []*host
 	faulty atomic.Bool // hooks and coordinators misbehave
 	ending atomic.Bool // the clients are to stop
+	spared sync.Map    // goroutines that no scheduler delays (starve_test.go)
 
 	dice struct { // of whoever misbehaves while it is at it
 		sync.Mutex
@@ -133,6 +134,7 @@ func (w *trial) run(t *testing.T) {
 
 func (w *trial) begin(t *testing.T) {
 	w.t, w.danger, w.began, w.consumer, w.wander = t, make(chan struct{}, 1), time.Now(), newConsumer(), newWander()
+	w.spare()
 	w.growth.begin()
 	w.trace.begin()
 }
@@ -142,6 +144,7 @@ func (w *trial) end(stop func()) {
 	w.ending.Store(true)
 	for _, h := range w.hosts {
 		h.gate.open()
+		h.scheduler.relieve()
 	}
 	w.clients.Wait()
 	w.mirrors.stop()

@@ -69,6 +69,9 @@ func (v *voters) Of(i int) cluster.Coordinator {
 		o.ID, o.Transport, o.Dir, o.Voter = "extra", v.more, v.dirs[extra], true
 	default:
 		o.ID, o.Transport, o.Dir = kvtest.ID(i), v.network.Node(nodeID(i)), v.dirs[i]
+		if v.w.plan.starve {
+			o.Transport = newStarvable(o.Transport, v.w.hosts[i].scheduler)
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

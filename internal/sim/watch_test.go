@@ -35,6 +35,7 @@ func (w *trial) watch() (stop func()) {
 		}
 	})
 	wg.Go(func() {
+		w.spare()
 		last := map[cluster.Incarnation]kv.SyncStatus{}
 		for ctx.Err() == nil {
 			w.look(last)
