@@ -306,8 +306,8 @@ func (o writeVersion) applyWrite(w *writeConfig) {
 // WriteVersion stores the version of the write in *v, and replaces whatever was there.
 //
 // After ErrUnconfirmed, *v is the version that the write has if it happened. It is the zero version
-// if that is not known, because the write was forwarded and no answer came, or because it has an ID
-// and may have been tried several times. After any other error it is the zero version.
+// if that is not known, because the write was forwarded and no answer came, or because it may
+// have been tried several times. After any other error it is the zero version.
 //
 // A write that changes nothing gets the version of what it has seen of its keys. That is the zero
 // version if they have left no trace. With Once it gets a new version.

@@ -191,12 +191,8 @@ func TestManyAcrossAFailover(t *testing.T) {
 			}
 		})
 		wg.Go(func() {
-			gone, err := n.DeletePrefix(ctx, []byte("{goes}"))
-			left, _ := n.Count(ctx, []byte("{goes}"))
-			if !errors.Is(err, kv.ErrUnconfirmed) || gone == 0 || gone+left > 5000 {
-				t.Errorf("%d are gone and %d are left: %v", gone, left, err)
-			}
-			gives(t, left, nil)(n.DeletePrefix(ctx, []byte("{goes}")))
+			gives(t, 5000, nil)(n.DeletePrefix(ctx, []byte("{goes}")))
+			gives(t, 0, nil)(n.Count(ctx, []byte("{goes}")))
 		})
 		time.Sleep(6500 * time.Microsecond)
 		wg.Go(func() { gives(t, 1500, nil)(n.Count(ctx, []byte("{stays}"))) })

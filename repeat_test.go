@@ -13,11 +13,13 @@ import (
 // The documented loop repeats a write of unknown outcome at a node that forwards it, while the
 // primary dies. What the loop returns in the end is true. WriteVersion sets its variable to the
 // write's own version or to zero, though the variable held another version before.
+// The feature level is one at which the node does not repeat the write by itself.
 func TestRepeatedWriteThroughAFailover(t *testing.T) {
 	unknown := 0
 	for ms := range 12 {
 		bubble(t, func(t *testing.T) {
-			c := newCluster(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
+			c := newCluster(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(true),
+				cluster.WithView(cluster.View{Version: 1, Level: cluster.GrowthLevel})))
 			primary(t, c, 0)
 			for i := 1; i < 3; i++ {
 				follow(t, c, i, 0)

@@ -54,6 +54,7 @@ type Status struct {
 	Keys         int64
 	LeftoverKeys int64
 	Tombstones   int64
+	Receipts     int64 // of writes with Once; they take room, and go after ten minutes
 	LiveBytes    int64 // encoded size of live entries and tombstones
 	// Memory is the number of bytes held for entries: live ones, dead ones and indexes. With Dir it
 	// is the size of the live entries on the disk, and no memory.
@@ -163,7 +164,8 @@ func status(s node.Status) Status {
 		LSN: s.LSN, Commit: s.Commit, Primary: string(s.Primary), View: s.ViewVersion,
 		Holds: s.Holds, HoldsEpoch: s.HoldsEpoch, Splitting: s.Splitting, Held: s.Held,
 		Link: LinkStatus(s.Link), LeftoverKeys: s.LeftoverKeys, LogBytes: s.LogBytes,
-		Keys: s.Engine.Entries, Tombstones: s.Engine.Tombstones, LiveBytes: s.Engine.LiveBytes,
+		Receipts: s.Engine.Receipts,
+		Keys:     s.Engine.Entries, Tombstones: s.Engine.Tombstones, LiveBytes: s.Engine.LiveBytes,
 		Memory: s.Engine.Bytes, Written: s.Engine.Written, Moved: s.Engine.Moved,
 		ExpiryLag: time.Duration(s.Engine.Overdue) * time.Millisecond, Expired: s.Expired,
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,

@@ -158,6 +158,8 @@ func TestWithdrawnClaimCannotArriveLate(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *kvtest.Cluster) {
 		late := &claim{target: seek(t, c.Node(outsider)).target}
 		late.clock = clockFunc(func() time.Duration { // read between the look and the write
+			// A node that has just written sends its next write without a question before it.
+			is(t, c.Node(outsider).Set(t.Context(), []byte("other"), nil), nil)
 			c.Network.Stall(id(outsider), id(primary))
 			return 0
 		})

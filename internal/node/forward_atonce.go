@@ -20,6 +20,7 @@ const quickValue = 64 << 10
 type atOnce struct {
 	n     *Node
 	value []byte
+	write try
 }
 
 // try returns the answer to a request, or else the job that a worker has to do for it.
@@ -88,11 +89,11 @@ func (a *atOnce) set(
 		return e, nil
 	}
 	ops := d.ops()
-	if d.end() != nil || !isPlain(ops, o) || o.hops == 0 || checkOps(ops, 0) != nil {
+	if d.try(&a.write, &o); d.end() != nil || !isPlain(ops, o) || o.hops == 0 || checkOps(ops, 0) != nil {
 		return e, nil
 	}
-	lsn, err := n.appendPlain(s, &ops[0])
-	if lsn == 0 {
+	lsn, err := n.appendPlain(s, &ops[0], o.try)
+	if o.try = nil; lsn == 0 { // the next request reuses its memory
 		return e, nil
 	}
 	if err != nil || !o.Local && !r.solo.Load() || !n.hasLease(r) || n.stillEnough(r, o) != nil {

@@ -16,7 +16,7 @@ var wireErrors = [...]error{
 	ErrBusy, ErrNotEnoughReplicas, ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage,
 	ErrVersionGone, ErrClosed, ErrInvalid,
 	context.Canceled, context.DeadlineExceeded, storage.ErrDisk, storage.ErrDamaged,
-	ErrNotInteger, ErrOverflow,
+	ErrNotInteger, ErrOverflow, errMisplaced,
 }
 
 // remoteError is an error that another node returned. It matches the sentinels that the original

@@ -82,7 +82,7 @@ func TestWireErrorsOrder(t *testing.T) {
 		ErrNoQuorum, ErrBusy, ErrNotEnoughReplicas,
 		ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage, ErrVersionGone, ErrClosed,
 		ErrInvalid, context.Canceled, context.DeadlineExceeded,
-		storage.ErrDisk, storage.ErrDamaged, ErrNotInteger, ErrOverflow}
+		storage.ErrDisk, storage.ErrDamaged, ErrNotInteger, ErrOverflow, errMisplaced}
 	for i, s := range want {
 		if wireErrors[i] != s {
 			t.Errorf("bit %d is %v, it was %v", i, wireErrors[i], s)

@@ -196,7 +196,7 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 }
 
 // lost returns the error of a request whose answer will not come. A write may have happened. It is
-// sent again only if it has an ID.
+// sent again only in a way that lets the primary find that out (try.go, once.go).
 func lost(kind requestKind, t target, cause error) error {
 	if kind == reqWrite {
 		return fmt.Errorf("%w: the connection to node %q was lost: %w", ErrUnconfirmed, t.node, cause)

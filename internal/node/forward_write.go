@@ -22,10 +22,13 @@ func (n *Node) forwardWrite(
 	if err != nil {
 		return cluster.Version{}, err
 	}
-	e := newRequest(opsSize(ops) + opWire*len(ops))
+	e := newRequest(opsSize(ops) + opWire*len(ops) + tryWire)
 	e.bool(o.Local)
 	e.u8(o.hops + 1)
 	e.ops(ops)
+	if o.try != nil {
+		e.try(o.try)
+	}
 	if o.Request != nil {
 		e.request(o.Request)
 	}
@@ -53,7 +56,9 @@ func (a *answered) written(err error, q *Request) (cluster.Version, error) {
 func (n *Node) answerWrite(ctx context.Context, d *decoder, e *encoder) error {
 	o := WriteOptions{Local: d.bool(), hops: d.u8()}
 	ops := d.ops()
-	if len(d.b) > 0 {
+	t := tryPool.Get().(*try)
+	defer t.release()
+	if d.try(t, &o); len(d.b) > 0 {
 		o.Request = d.request()
 	}
 	if err := d.end(); err != nil {

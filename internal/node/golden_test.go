@@ -30,6 +30,9 @@ var update = flag.Bool("update", false, "write the golden file of the present pr
 // two releases at once.
 const goldenFile = "testdata/wire1.txt"
 
+// goldenErrors is how many of remoteSamples nodes of every feature level exchange.
+const goldenErrors = 61
+
 // goldenLines reads the file.
 func goldenLines(t testing.TB) map[string][]byte {
 	t.Helper()
@@ -59,7 +62,8 @@ func TestGolden(t *testing.T) {
 		line(m.name, m.bytes)
 	}
 	line("log entry", goldenEntry(t))
-	for i, err := range remoteSamples() {
+	samples := remoteSamples()[:goldenErrors]
+	for i, err := range samples {
 		line(fmt.Sprintf("error %d", i), encoded(func(e *encoder) { e.error(worded{err}) }))
 	}
 	synctest.Test(t, func(t *testing.T) { goldenRequests(t, line) })
@@ -87,7 +91,7 @@ func TestGolden(t *testing.T) {
 		!reflect.DeepEqual(recs, goldenRecords(43)) {
 		t.Errorf("the log entry is read as %d, %+v, %v", lsn, recs, err)
 	}
-	for i, want := range remoteSamples() {
+	for i, want := range samples {
 		d := decoder{b: was[fmt.Sprintf("error %d", i)]}
 		if got := d.error(); matches(got) != matches(want) || d.end() != nil {
 			t.Errorf("error %d is read as %s, want %s", i, matches(got), matches(want))

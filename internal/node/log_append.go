@@ -45,11 +45,19 @@ func (fs fills) over() bool {
 // append writes the records to the ring as one entry, and gives them the next LSN. The caller holds
 // the locks of their shards.
 func (r *ring) append(epoch cluster.Epoch, recs []record.Record) (cluster.LSN, error) {
+	return r.appendTry(epoch, recs, nil)
+}
+
+// appendTry is append for a try of a write, which may be nil.
+func (r *ring) appendTry(epoch cluster.Epoch, recs []record.Record, t *try) (cluster.LSN, error) {
 	size := entryHeader
+	if t.hasID() {
+		size += entryIDSize
+	}
 	for i := range recs {
 		size += recs[i].Size()
 	}
-	p, err := r.place(epoch, recs, size)
+	p, err := r.place(epoch, recs, size, t)
 	if err != nil {
 		return 0, err
 	}
@@ -72,7 +80,9 @@ type placed struct {
 }
 
 // place is the part of append that needs the lock.
-func (r *ring) place(epoch cluster.Epoch, recs []record.Record, size int) (p placed, err error) {
+func (r *ring) place(
+	epoch cluster.Epoch, recs []record.Record, size int, t *try,
+) (p placed, err error) {
 	var own *chunk
 	if size > chunkSize {
 		own = newChunk(size)
@@ -83,6 +93,10 @@ func (r *ring) place(epoch cluster.Epoch, recs []record.Record, size int) (p pla
 		return p, errGateClosed
 	}
 	p.lsn = max(r.end+1, r.next)
+	if t.hasID() && p.lsn <= t.after.LSN() {
+		r.mu.Unlock()
+		return placed{}, errMisplaced
+	}
 	c := r.room(size, own)
 	c.note(p.lsn)
 	off := len(c.buf)
@@ -90,6 +104,9 @@ func (r *ring) place(epoch cluster.Epoch, recs []record.Record, size int) (p pla
 	p.entry = c.buf[off : off+size : off+size]
 	p.restock = off == 0 && cap(c.buf) == chunkSize && r.spare == nil
 	putEntryHeader(p.entry, len(recs), p.lsn)
+	if t.hasID() {
+		putEntryID(p.entry, t.id)
+	}
 	if size < largeEntry {
 		putRecords(p.entry, recs, p.lsn)
 	} else {

@@ -64,7 +64,7 @@ func TestRingGoesOnBesideASlowCopy(t *testing.T) {
 		mustAppend(t, r, large)
 	}
 	slow := []record.Record{rec("s", 10<<10)}
-	p, err := r.place(testEpoch, slow, entryHeader+slow[0].Size())
+	p, err := r.place(testEpoch, slow, entryHeader+slow[0].Size(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func BenchmarkLogLock(b *testing.B) {
 		b.Run(fmt.Sprintf("%d/locked", size), func(b *testing.B) {
 			r := openRing(16<<20, 0, 1)
 			for b.Loop() {
-				if p, _ := r.place(testEpoch, recs, entryHeader+recs[0].Size()); p.fill != nil {
+				if p, _ := r.place(testEpoch, recs, entryHeader+recs[0].Size(), nil); p.fill != nil {
 					p.fill.mu.Unlock()
 				}
 			}

@@ -13,8 +13,15 @@ import (
 // into its log:
 //
 //	uint32 length of the whole entry, uint32 number of records, uint64 LSN   (little endian)
+//	[uint64 sender, uint64 number]   the ID of the write, if the number of records has entryHasID
 //	the records (package record), each with the entry's LSN
-const entryHeader = 16
+//
+// IDs are written from cluster.ServiceLevel on. They are in logs only, never in a store.
+const (
+	entryHeader = 16
+	entryIDSize = 16
+	entryHasID  = 1 << 31
+)
 
 var errEntry = errors.New("log: corrupt entry")
 
@@ -25,9 +32,33 @@ func putEntryHeader(b []byte, records int, lsn cluster.LSN) {
 	binary.LittleEndian.PutUint64(b[8:], uint64(lsn))
 }
 
+// putEntryID adds an ID to the header of the entry that fills b.
+func putEntryID(b []byte, id writeID) {
+	binary.LittleEndian.PutUint32(b[4:], binary.LittleEndian.Uint32(b[4:])|entryHasID)
+	binary.LittleEndian.PutUint64(b[entryHeader:], id.sender)
+	binary.LittleEndian.PutUint64(b[entryHeader+8:], id.number)
+}
+
+// entryID returns the ID of an entry, or zero.
+func entryID(b []byte) writeID {
+	if recordsOffset(b) == entryHeader {
+		return writeID{}
+	}
+	b = b[entryHeader:]
+	return writeID{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
+}
+
+// recordsOffset returns where the records of an entry begin.
+func recordsOffset(b []byte) int {
+	if binary.LittleEndian.Uint32(b[4:])&entryHasID != 0 {
+		return entryHeader + entryIDSize
+	}
+	return entryHeader
+}
+
 // putRecords gives records an LSN, and writes them behind the header of the entry that fills b.
 func putRecords(b []byte, recs []record.Record, lsn cluster.LSN) {
-	b = b[:entryHeader]
+	b = b[:recordsOffset(b)]
 	for i := range recs {
 		recs[i].LSN = lsn
 		b = record.Append(b, &recs[i])
@@ -45,14 +76,14 @@ func decodeEntry(b []byte, recs []record.Record) (cluster.LSN, []record.Record, 
 		return 0, recs, 0, fmt.Errorf("%w: %d bytes left, a header has %d",
 			errEntry, len(b), entryHeader)
 	}
-	size, count := entrySize(b), binary.LittleEndian.Uint32(b[4:])
-	lsn := entryLSN(b)
-	if size < entryHeader || size > len(b) ||
-		count == 0 || int(count) > (size-entryHeader)/record.HeaderSize {
+	size, count := entrySize(b), binary.LittleEndian.Uint32(b[4:])&^entryHasID
+	lsn, head := entryLSN(b), recordsOffset(b)
+	if size < head || size > len(b) ||
+		count == 0 || int(count) > (size-head)/record.HeaderSize {
 		return 0, recs, 0, fmt.Errorf("%w: LSN %d: %d bytes for %d records, %d bytes left",
 			errEntry, lsn, size, count, len(b))
 	}
-	rest := b[entryHeader:size]
+	rest := b[head:size]
 	for range count {
 		r, n, err := record.Decode(rest)
 		if err != nil {

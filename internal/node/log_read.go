@@ -1,6 +1,10 @@
 package node
 
-import "github.com/hessonite/kv/cluster"
+import (
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+)
 
 // logReader is somebody who may wait for the next entry.
 type logReader struct {
@@ -124,4 +128,27 @@ func (c *chunk) cut(off, max int, limit cluster.LSN) ([]byte, cluster.LSN) {
 		end += n
 	}
 	return c.buf[off:end:end], last
+}
+
+// find returns the entry above after that has an ID, or nil. It includes entries that may not be
+// read yet. complete tells whether the ring still holds all entries above after. The caller holds
+// the locks that the writer of such an entry has held, so the entry is filled.
+func (r *ring) find(id writeID, after cluster.LSN) (entry []byte, complete bool) {
+	var parts [][]byte
+	r.mu.Lock()
+	complete = after >= r.floor
+	for i := len(r.chunks) - 1; i >= 0 && r.chunks[i].last > after; i-- {
+		c := r.chunks[i]
+		c.lent = true
+		parts = append(parts, c.buf[c.seek(after):])
+	}
+	r.mu.Unlock()
+	for _, b := range slices.Backward(parts) {
+		for ; len(b) > 0; b = b[entrySize(b):] {
+			if entryID(b) == id {
+				return b[:entrySize(b)], complete
+			}
+		}
+	}
+	return nil, complete
 }

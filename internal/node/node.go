@@ -33,6 +33,7 @@ type Node struct {
 	proposals  *proposals
 	sessions   sessions
 	clients    clients
+	writeIDs   writeIDs
 	observers  observers
 	link       linkStatus
 	lastCommit lastCommit
@@ -132,6 +133,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.retry = retry{min: cfg.RetryMin, max: cfg.RetryMax}
 	n.sessions.m = map[cluster.NodeID]*session{}
 	n.clients = newClients(n)
+	n.writeIDs.sender = drawSender()
 	n.sync.n = n
 	n.bg.ctx = n.ctx
 	n.routes.Store(newRoutes(n.coord.View()))

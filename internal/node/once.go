@@ -12,13 +12,14 @@ import (
 )
 
 // This file is the caller's side of a write that happens once: it repeats the write until a primary
-// tells the outcome. receipt.go is the primary's side.
+// tells the outcome. receipt.go is the primary's side. From cluster.ServiceLevel on, only writes with
+// Once come here: Add and Update then leave their IDs in the log, as plain writes do (try.go).
 
 // IDSource tells where the ID of a write comes from.
 type IDSource uint8
 
 const (
-	NoID    IDSource = iota // the write is sent once
+	NoID    IDSource = iota // the write leaves no receipt
 	DrawnID                 // the call draws it, so it knows of all tries
 	GivenID                 // the caller gives it, and may have used it before
 )
@@ -134,18 +135,19 @@ func (n *Node) writeExactlyOnce(
 			return cluster.Version{}, q.failed(err)
 		}
 		if why := n.pauseFor(ctx, pause); why != nil {
-			if !errors.Is(err, why) {
-				err = both(err, why)
-			}
-			return cluster.Version{}, q.failed(err)
+			return cluster.Version{}, q.failed(also(err, why))
 		}
-		pause = min(max(2*pause, time.Millisecond), maxRepeatPause)
+		pause = nextRepeatPause(pause)
 	}
 }
 
 // maxRepeatPause is the longest pause between two tries. Most of the wait for a new primary is
 // within a try.
 const maxRepeatPause = 250 * time.Millisecond
+
+func nextRepeatPause(last time.Duration) time.Duration {
+	return min(max(2*last, time.Millisecond), maxRepeatPause)
+}
 
 // checkID returns ErrInvalid unless the ID can be used for the operations. A receipt lies in one
 // slot, and could be parted from keys of another one.
@@ -166,7 +168,8 @@ func (q *Request) checkID(ops []Op) error {
 func (n *Node) isLasting(err error) bool {
 	var moved *MovedError
 	return errors.Is(err, ErrVersionGone) || errors.Is(err, ErrFull) ||
-		errors.Is(err, ErrTooLarge) || errors.Is(err, ErrStorage) && n.cfg.Standalone ||
+		errors.Is(err, ErrTooLarge) || errors.Is(err, ErrCrossGroup) ||
+		errors.Is(err, ErrStorage) && n.cfg.Standalone ||
 		errors.As(err, &moved) && moved.NodeID != ""
 }
 

@@ -93,6 +93,7 @@ func (n *Node) addSlots(
 		} else if err != nil {
 			return Adopted{}, opError("assign slots", "", err)
 		}
+		s.reign.gained.Store(uint64(n.ring.last()))
 		v, err = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 			g, ok := v.Groups[s.machine.Group]
 			if !ok || g.Epoch != s.machine.Epoch {

@@ -41,6 +41,16 @@ var (
 	errOtherClock = errors.New("the primary's clock differs from that of this node")
 )
 
+// nameReceipts adds to the error of a full store how many receipts it holds. No scan shows them, and
+// no deletion frees their room.
+func nameReceipts(full error, receipts int64) error {
+	if receipts == 0 {
+		return full
+	}
+	return fmt.Errorf("%w; the store also holds %d receipts of writes that happen once, "+
+		"each for up to %.0f minutes", full, receipts, keptGiven.Minutes())
+}
+
 // hashOps returns a hash of what operations write. It leaves out conditions and expiries, which a
 // caller may compute anew for each try. Receipts store it, so it must not change between releases.
 func hashOps(ops []Op) uint64 {

@@ -43,6 +43,7 @@ type routes struct {
 	level   uint32                   // feature level of the view
 	owner   [cluster.NumSlots]uint16 // index into targets, plus 1; 0: nobody
 	targets []target
+	tips    []groupTip // of each target
 }
 
 type target struct {
@@ -66,6 +67,7 @@ func newRoutes(v cluster.View) *routes {
 			}
 		}
 	}
+	r.tips = make([]groupTip, len(r.targets))
 	return r
 }
 

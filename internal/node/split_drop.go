@@ -190,7 +190,7 @@ func (d *dropper) writeLocked(
 		}
 	}
 	if len(recs) > 0 {
-		lsn, err = d.n.applyLocked(d.reign, recs)
+		lsn, err = d.n.applyLocked(d.reign, recs, nil)
 	}
 	return lsn, dropped, err
 }

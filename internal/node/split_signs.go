@@ -162,7 +162,7 @@ func (n *Node) clearSigned(
 	}
 	shards := shardsOf(recs)
 	shards.each(n.engine.Lock)
-	lsn, err := n.applyLocked(r, recs)
+	lsn, err := n.applyLocked(r, recs, nil)
 	shards.each(n.engine.Unlock)
 	n.faultOfStore(err)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -66,8 +67,10 @@ type Op struct {
 type WriteOptions struct {
 	Local     bool // AckLocal: do not wait for the in-sync set
 	LocalOnly bool
-	Request   *Request // nil: the write has no ID, and its version is all that the caller learns
 	hops      uint8
+	repeats   bool     // the node that has the call repeats the write if its outcome is unknown
+	Request   *Request // nil: the version of the write is all that the caller learns
+	try       *try     // nil: the write is sent once, or has a receipt, or takes the short path here
 }
 
 // checkOps checks the limits and notes the slots. room is what the log entry needs besides.
@@ -167,7 +170,11 @@ func (n *Node) Write(ctx context.Context, ops []Op, o WriteOptions) (cluster.Ver
 			return cluster.Version{}, o.Request.failed(err)
 		}
 	}
-	if o.Request.hasID() {
+	switch q := o.Request; {
+	case o.Local && !q.hasID():
+	case n.routes.Load().level >= cluster.ServiceLevel && (q == nil || q.Source != GivenID):
+		return writeThroughFailovers(ctx, n, ops, o)
+	case q.hasID():
 		return n.writeExactlyOnce(ctx, ops, o)
 	}
 	return n.deliver(ctx, ops, o)
@@ -191,12 +198,14 @@ func newIn(ops []Op, q *Request) string {
 
 // deliver brings a write to its primary. It tries again only while it knows that nothing happened.
 func (n *Node) deliver(ctx context.Context, ops []Op, o WriteOptions) (cluster.Version, error) {
-	if s := n.serving.Load(); isPlain(ops, o) && n.takesPlainWrites(s) && ctx.Err() == nil {
-		if lsn, failed := n.appendPlain(s, &ops[0]); lsn > 0 {
-			return n.concludeWrite(ctx, s.reign, lsn, o, failed)
-		}
+	if v, appended, err := writeShort(ctx, n, ops, o); appended {
+		return v, err
 	}
-	for p := n.newRequestRetry(o.hops); ; {
+	p := n.newRequestRetry(o.hops)
+	if o.try != nil {
+		p.since = o.try.waiting
+	}
+	for {
 		v, err := n.tryWrite(ctx, &p, ops, o)
 		if err == nil {
 			return v, nil
@@ -222,9 +231,15 @@ func (n *Node) tryWrite(
 	if o.hops == 0 && o.Request.hasID() {
 		n.prepareTry(o.Request, ops, away)
 	}
+	own := o.hops == 0 && o.try != nil // the tries of other nodes are passed on as they are
 	if away {
-		p.away()
+		if p.away(); own {
+			return tryThere(ctx, n, ops, o)
+		}
 		return n.forwardWrite(ctx, ops, o)
+	}
+	if own {
+		return tryHere(ctx, n, s.reign, ops, o)
 	}
 	return n.writeHere(ctx, s.reign, ops, o)
 }
@@ -260,6 +275,7 @@ type scratch struct {
 	index   map[string]int // of recs by key, in large batches
 	need    int            // how much room the records took or needed
 	request *Request       // of the write; may be nil
+	try     *try           // likewise
 }
 
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
@@ -313,16 +329,20 @@ func (n *Node) writeHere(
 		}
 	}
 	sc := scratchPool.Get().(*scratch)
-	sc.request = o.Request
+	sc.request, sc.try = o.Request, o.try
 	lsn, seen, err := n.appendOps(ctx, r, ops, sc)
 	sc.reset()
-	sc.request = nil
+	sc.request, sc.try = nil, nil
 	scratchPool.Put(sc)
 	switch {
 	case lsn > 0:
 		return n.concludeWrite(ctx, r, lsn, o, err)
 	case err == nil:
 		return n.confirmUnchanged(ctx, r, seen, o)
+	case errors.Is(err, ErrFull):
+		return cluster.Version{}, nameReceipts(err, n.engine.Stats().Receipts)
+	case errors.Is(err, errMisplaced):
+		return r.version(n.ring.last()), err
 	case isRefusal(err):
 		// This answer tells what a key holds, or that it holds nothing. So it has to be as reliable
 		// as a linearizable read.
@@ -358,7 +378,7 @@ func (n *Node) confirmUnchanged(
 	if seen > 0 {
 		v = n.versionAt(r, seen)
 	}
-	if err := n.confirm(ctx, r, seen); err != nil || !o.Request.hasID() {
+	if err := n.confirm(ctx, r, seen); err != nil || !o.Request.hasID() && !o.try.repeated() {
 		return v, err
 	}
 	return v, n.stillEnough(r, o)

@@ -50,7 +50,15 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	if s == nil || s.reign != r || !ownsAll(s.writable, ops) {
 		return 0, 0, both(ErrNoOwner, errGateClosed)
 	}
-	q := sc.request
+	q, t := sc.request, sc.try
+	if !t.fitsLocked(n, r) {
+		return 0, 0, errMisplaced
+	}
+	if t.repeated() {
+		if seen, err := t.recallLocked(n, r, ops, q); seen > 0 || err != nil {
+			return 0, seen, err
+		}
+	}
 	if q.leavesReceipt() {
 		if seen, err := n.recallLocked(r, ops, q); seen > 0 || err != nil {
 			return 0, seen, err
@@ -81,7 +89,10 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 		return 0, 0, both(ErrFull, err)
 	}
 	defer n.engine.Release(size)
-	lsn, err = n.commitLocked(r, sc.recs)
+	lsn, err = t.commitLocked(n, r, sc.recs)
+	if lsn > 0 && t != nil && !t.hasID() && q != nil {
+		t.ownSum = q.Sum
+	}
 	if lsn > 0 && q.hasID() && !q.leavesReceipt() {
 		q.tried, q.triedSum = r.version(lsn), q.Sum
 	}
@@ -127,17 +138,27 @@ func (n *Node) refuseLocked(
 // commitLocked appends one entry to the log and applies it. The caller holds the locks of the
 // shards concerned.
 func (n *Node) commitLocked(r *reign, recs []record.Record) (cluster.LSN, error) {
+	return (*try)(nil).commitLocked(n, r, recs)
+}
+
+// commitLocked is Node.commitLocked for a try of a write. t may be nil.
+func (t *try) commitLocked(n *Node, r *reign, recs []record.Record) (cluster.LSN, error) {
 	if !n.mayAppend(r, recs) {
 		return 0, both(ErrNoOwner, errGateClosed)
 	}
-	return n.applyLocked(r, recs)
+	return n.applyLocked(r, recs, t)
 }
 
 // applyLocked is commitLocked behind the gate.
-func (n *Node) applyLocked(r *reign, recs []record.Record) (cluster.LSN, error) {
-	lsn, err := n.ring.append(r.epoch, recs)
-	if err != nil {
+func (n *Node) applyLocked(r *reign, recs []record.Record, t *try) (cluster.LSN, error) {
+	lsn, err := n.ring.appendTry(r.epoch, recs, t)
+	switch {
+	case errors.Is(err, errMisplaced):
+		return 0, err
+	case err != nil:
 		return 0, both(ErrFenced, err)
+	case t != nil && !t.hasID():
+		t.own = r.version(lsn)
 	}
 	if err := n.engine.Apply(lsn, recs); err != nil {
 		return lsn, fmt.Errorf("%w: apply %d: %w", ErrStorage, lsn, err)

@@ -12,11 +12,12 @@ import (
 //
 // When the host that leads the voters dies, writes wait for its copy, and the primary's lease may
 // run out during the election. A moment later the same reign continues, with the write in its
-// log. A write with an ID finds that out by its next try. Any other waits for it here.
+// log. A write that is repeated finds that out by its next try. Below cluster.ServiceLevel a plain
+// write is not repeated, and waits for it here.
 func (n *Node) outlastFence(
 	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions, err error,
 ) error {
-	if !n.cfg.Hosted || o.Local || o.Request.hasID() || !errors.Is(err, ErrFenced) {
+	if !n.cfg.Hosted || o.Local || o.repeats || o.Request.hasID() || !errors.Is(err, ErrFenced) {
 		return err
 	}
 	retry := n.newRequestRetry(0) // the sender of a forwarded write cannot try again

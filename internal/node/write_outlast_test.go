@@ -26,8 +26,11 @@ const outlastPatience = 20 * time.Second
 
 // fencedWrite sends a write through a node. The primary n1 loses its lease while the write waits
 // for n3, which is cut off. fencedWrite returns the outcome of the write after then has run.
-func fencedWrite(t *testing.T, through, minInSync int, then func(*kvtest.Cluster)) error {
-	c := kvtest.NewGroup(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false)),
+func fencedWrite(
+	t *testing.T, level uint32, through, minInSync int, then func(*kvtest.Cluster),
+) error {
+	c := kvtest.NewGroup(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false),
+		cluster.WithView(cluster.View{Version: 1, Level: level})),
 		kvtest.WithOptions(func(_ int, o *kv.Options) {
 			o.Coordinator = hostedCoordinator{o.Coordinator.(keepingCoordinator)}
 			o.Patience, o.MinInSync = outlastPatience, minInSync
@@ -40,7 +43,11 @@ func fencedWrite(t *testing.T, through, minInSync int, then func(*kvtest.Cluster
 	fenced := time.Now()
 	then(c)
 	err := <-done
-	if took := time.Since(fenced); took > outlastPatience {
+	limit := outlastPatience
+	if through != 0 && level >= cluster.ServiceLevel {
+		limit += time.Second // the primary keeps the last try for a lease
+	}
+	if took := time.Since(fenced); took > limit {
 		t.Errorf("the write has waited for %v", took)
 	}
 	if g, _ := c.Coordinator.View().GroupOf("n1"); err == nil && len(g.InSync()) != 2 {
@@ -75,12 +82,14 @@ func TestHostedWriteOutlastsAFence(t *testing.T) {
 	} {
 		for through, way := range []string{"local", "forwarded"} {
 			t.Run(test.name+"/"+way, func(t *testing.T) {
-				tc.Bubble(t, func(t *testing.T) {
-					err := fencedWrite(t, through, test.minInSync, test.then)
-					if !errors.Is(err, test.want) {
-						t.Errorf("got %v, want %v", err, test.want)
-					}
-				})
+				for _, level := range []uint32{cluster.GrowthLevel, cluster.ServiceLevel} {
+					tc.Bubble(t, func(t *testing.T) {
+						err := fencedWrite(t, level, through, test.minInSync, test.then)
+						if !errors.Is(err, test.want) {
+							t.Errorf("level %d: got %v, want %v", level, err, test.want)
+						}
+					})
+				}
 			})
 		}
 	}

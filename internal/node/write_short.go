@@ -1,17 +1,32 @@
 package node
 
 import (
+	"context"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Most writes are one Set without a condition or an ID. In memory, such a write takes a short path
+// Most writes are one Set without a condition or Once. In memory, such a write takes a short path
 // into the log, unless something would hold it up. It passes the same gate as any other, and is
 // confirmed in the same way (concludeWrite).
 
 // isPlain reports whether a write can take the short path.
 func isPlain(ops []Op, o WriteOptions) bool {
-	return len(ops) == 1 && ops[0].blind() && o.Request == nil
+	return len(ops) == 1 && ops[0].blind() && o.Request == nil && !o.try.repeated()
+}
+
+// writeShort carries out a write if it can take the short path. Otherwise nothing has happened.
+func writeShort(
+	ctx context.Context, n *Node, ops []Op, o WriteOptions,
+) (v cluster.Version, appended bool, err error) {
+	if s := n.serving.Load(); isPlain(ops, o) && n.takesPlainWrites(s) && ctx.Err() == nil {
+		if lsn, failed := n.appendPlain(s, &ops[0], o.try); lsn > 0 {
+			v, err = n.concludeWrite(ctx, s.reign, lsn, o, failed)
+			return v, true, err
+		}
+	}
+	return v, false, nil
 }
 
 // takesPlainWrites reports whether a plain write would be appended without a wait. s may be nil.
@@ -22,7 +37,7 @@ func (n *Node) takesPlainWrites(s *ownership) bool {
 
 // appendPlain appends and applies a plain write that checkOps has accepted. If it returns no LSN,
 // nothing has happened, and the long path has to find out why. The error is that of the store.
-func (n *Node) appendPlain(s *ownership, op *Op) (lsn cluster.LSN, failed error) {
+func (n *Node) appendPlain(s *ownership, op *Op, t *try) (lsn cluster.LSN, failed error) {
 	if !s.writable.has(op.slot) {
 		return 0, nil
 	}
@@ -35,8 +50,9 @@ func (n *Node) appendPlain(s *ownership, op *Op) (lsn cluster.LSN, failed error)
 	if op.TTL != 0 { // no other write pays for a look at the clock
 		rec.ExpiresAt = op.expiry(n.wall(), storage.Entry{}, false)
 	}
-	if size := rec.Size(); n.serving.Load() == s && n.engine.Reserve(size) == nil {
-		lsn, failed = n.commitLocked(s.reign, sc.one[:])
+	size := rec.Size()
+	if n.serving.Load() == s && t.fitsLocked(n, s.reign) && n.engine.Reserve(size) == nil {
+		lsn, failed = t.commitLocked(n, s.reign, sc.one[:])
 		n.engine.Release(size)
 	}
 	n.engine.Unlock(shard)

@@ -55,10 +55,11 @@ func shiftedWall(node int, by *atomic.Int64) kvtest.Option {
 // An Add at the primary leaves no receipt. If that primary is replaced before it has an answer, the
 // next one looks for the write in its history.
 func TestAddAtAPrimaryThatIsReplaced(t *testing.T) {
-	for _, arrives := range []bool{true, false} {
-		t.Run(fmt.Sprint("the replica has it: ", arrives), func(t *testing.T) {
+	for i, arrives := range []bool{true, false, true, false} {
+		level := []kvtest.Option{withReceipts()}[:i/2]
+		t.Run(fmt.Sprint("the replica has it: ", arrives, ", receipts: ", i >= 2), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				c := testcluster.NewGroup(t, 2)
+				c := testcluster.NewGroup(t, 2, level...)
 				addOne(t, c.Node(0), 1)
 				c.CutCoordinator(0, true)
 				c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
@@ -112,7 +113,7 @@ func TestReceiptsAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var engines [2]storage.Engine
 		var ahead atomic.Int64
-		c := testcluster.NewGroup(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) {
+		c := testcluster.NewGroup(t, 2, withReceipts(), kvtest.WithOptions(func(i int, o *kv.Options) {
 			testcluster.Hooks(o).Engine = func(e storage.Engine) storage.Engine {
 				engines[i] = e
 				return e
@@ -153,7 +154,7 @@ func TestReceiptsAreDropped(t *testing.T) {
 func TestAddWithClocksThatDiffer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var ahead, answers atomic.Int64
-		c := testcluster.NewGroup(t, 2, shiftedWall(0, &ahead))
+		c := testcluster.NewGroup(t, 2, withReceipts(), shiftedWall(0, &ahead))
 		c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
 			_ *transport.Frame) transport.Verdict {
 			if p == "request" && from == "n1" && answers.Add(1) == 2 {
@@ -237,7 +238,7 @@ func TestNewClusterCanCountAtOnce(t *testing.T) {
 func TestReceiptsAfterAClockWasAhead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var ahead atomic.Int64
-		c := kvtest.NewGroup(t, 2, shiftedWall(0, &ahead))
+		c := kvtest.NewGroup(t, 2, withReceipts(), shiftedWall(0, &ahead))
 		ahead.Store(int64(24 * time.Hour))
 		addOne(t, c.Node(1), 1)
 		time.Sleep(80 * time.Second)

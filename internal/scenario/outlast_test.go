@@ -26,8 +26,8 @@ func hang(c *kvtest.Cluster, i int) {
 }
 
 // everyRequest sends a request of each kind to each node, all at once, and returns how long the
-// longest took. No request may fail, except that a write may return ErrUnconfirmed if open is set.
-func everyRequest(t *testing.T, ctx context.Context, open bool, nodes ...*kv.Node) (longest time.Duration) {
+// longest took. No request may fail.
+func everyRequest(t *testing.T, ctx context.Context, nodes ...*kv.Node) (longest time.Duration) {
 	t.Helper()
 	kinds := map[string]func(n *kv.Node) error{
 		"set":               func(n *kv.Node) error { return n.Set(ctx, []byte("set"), []byte("v")) },
@@ -61,7 +61,7 @@ func everyRequest(t *testing.T, ctx context.Context, open bool, nodes ...*kv.Nod
 				mu.Lock()
 				defer mu.Unlock()
 				longest = max(longest, time.Since(began))
-				if err != nil && !(open && errors.Is(err, kv.ErrUnconfirmed)) {
+				if err != nil {
 					t.Errorf("%s on %s, after %v: %v", what, n.Status().ID, time.Since(began), err)
 				}
 			})
@@ -94,7 +94,7 @@ func TestRequestsOutlastAFailover(t *testing.T) {
 					c := quartet(t)
 					time.Sleep(after)
 					end(c, 0)
-					longest := everyRequest(t, within(t, time.Minute), what == "hangs", c.Node(1), c.Node(2), c.Node(3))
+					longest := everyRequest(t, within(t, time.Minute), c.Node(1), c.Node(2), c.Node(3))
 					if longest > 1500*time.Millisecond {
 						t.Errorf("the longest request took %v, want 1.5s at most", longest)
 					}
@@ -105,21 +105,20 @@ func TestRequestsOutlastAFailover(t *testing.T) {
 }
 
 // Requests are sent to the primary at the moment when it begins to hang. They end when another node
-// leads. Reads return that node's answer, and writes return ErrUnconfirmed.
+// leads. They return that node's answer.
 func TestRequestsAtAPrimaryThatHangs(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := quartet(t)
 		ctx := within(t, time.Minute)
-		_, err := c.Node(3).Get(ctx, []byte("k")) // opens a connection to the primary
-		must(t, err)
+		must(t, c.Node(3).Set(ctx, []byte("w"), nil)) // opens a connection to the primary
 		hang(c, 0)
 		began, written := time.Now(), make(chan error, 1)
-		go func() { written <- c.Node(3).Set(ctx, []byte("k"), []byte("w")) }()
+		go func() { written <- c.Node(3).Set(ctx, []byte("w"), []byte("w")) }()
 		if v, err := c.Node(3).Get(ctx, []byte("k")); err != nil || string(v) != "v" {
 			t.Errorf("a read: %q, %v; want the answer of the new primary", v, err)
 		}
-		if err := <-written; !errors.Is(err, kv.ErrUnconfirmed) {
-			t.Errorf("a write that may have happened: %v, want ErrUnconfirmed", err)
+		if err := <-written; err != nil {
+			t.Errorf("a write: %v", err)
 		}
 		if took := time.Since(began); took > 1500*time.Millisecond {
 			t.Errorf("the requests took %v, want 1.5s at most", took)
@@ -153,11 +152,12 @@ func TestRequestsThatWaitToBeSent(t *testing.T) {
 func TestRequestsAfterAPrimaryHasBegunToHang(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := quartet(t)
+		must(t, c.Node(3).Set(t.Context(), []byte("first"), nil)) // so the next write is sent at once
 		hang(c, 0)
 		if err := c.Node(3).Set(within(t, 600*time.Millisecond), []byte("first"), nil); !errors.Is(err, kv.ErrUnconfirmed) {
 			t.Errorf("a write that was sent: %v, want ErrUnconfirmed", err)
 		}
-		if longest := everyRequest(t, within(t, time.Minute), false, c.Node(3)); longest > time.Second {
+		if longest := everyRequest(t, within(t, time.Minute), c.Node(3)); longest > time.Second {
 			t.Errorf("the longest request took %v, want 1s at most", longest)
 		}
 	})
@@ -179,7 +179,7 @@ func TestRequestsOutlastAShortHang(t *testing.T) {
 			must(t, c.Node(3).Set(within(t, time.Minute), []byte("k"), []byte("v")))
 		}()
 		time.Sleep(1500 * time.Millisecond)
-		if longest := everyRequest(t, within(t, time.Minute), false, c.Node(3)); longest > 1100*time.Millisecond {
+		if longest := everyRequest(t, within(t, time.Minute), c.Node(3)); longest > 1100*time.Millisecond {
 			t.Errorf("the longest request took %v, want 1.1s at most", longest)
 		}
 		<-began

@@ -114,6 +114,9 @@ func (w *trial) useRegister(ctx context.Context, r *rand.Rand, n *kv.Node) {
 		}
 		w.read(ctx, n, i, opts...)
 	case x < 65:
+		// The other clients write the register before a Set is repeated after a failover.
+		ctx, cancel := patient(ctx, r)
+		defer cancel()
 		write(input{op: opSet, new: value}, func() error { return n.Set(ctx, k, []byte(value)) })
 	case x < 72:
 		write(input{op: opDelete}, func() error { return n.Delete(ctx, k) })

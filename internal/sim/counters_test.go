@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -19,8 +20,8 @@ import (
 
 const callsPerKey = 20 // the octal digits of an int64, less one
 
-// counters are the three ways to count.
-type counters struct{ add, update, once tally }
+// counters are the ways to count. plain is a batch without Once.
+type counters struct{ add, update, once, plain tally }
 
 // tally is all calls of one way to count.
 type tally struct {
@@ -58,6 +59,7 @@ func (w *trial) startCounters() {
 		w.client(200+i, 200*time.Millisecond, atLevel(w.countByAdd))
 		w.client(210+i, 200*time.Millisecond, atLevel(w.countByUpdate))
 		w.client(220+i, 200*time.Millisecond, atLevel(w.onceCounter()))
+		w.client(240+i, 100*time.Millisecond, atLevel(w.countPlainly))
 	}
 }
 
@@ -87,6 +89,22 @@ func (w *trial) countByAdd(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	c := w.counters.add.next("add")
 	sum, err := n.Add(ctx, c.key, c.delta())
 	c.sum = sum
+	w.counted(c, err)
+}
+
+// countPlainly counts by a write that has no ID of the caller's, or sets a key of its own. Nobody
+// else sets that key, so a conflict would be with the call itself.
+func (w *trial) countPlainly(ctx context.Context, r *rand.Rand, n *kv.Node) {
+	ctx, cancel := patient(ctx, r)
+	defer cancel()
+	c := w.counters.plain.next("plain")
+	var b kv.Batch
+	b.Add(c.key, c.delta())
+	if r.IntN(2) == 0 {
+		b.Set(fmt.Appendf(nil, "{%s}%d", c.key, c.digit), nil, kv.IfAbsent())
+	}
+	_, err := n.Write(ctx, &b)
+	c.sum = c.delta() // a batch returns no sum
 	w.counted(c, err)
 }
 
@@ -162,7 +180,8 @@ func (w *trial) finishCounting() {
 			w.fail("call %d of %s gets no answer at rest", c.digit, c.key)
 		}
 	}
-	for _, t := range []*tally{&w.counters.add, &w.counters.update, &w.counters.once} {
+	for _, t := range []*tally{&w.counters.add, &w.counters.update, &w.counters.once,
+		&w.counters.plain} {
 		var result int64
 		for _, c := range t.calls {
 			if c.digit == 0 {

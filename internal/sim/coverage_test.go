@@ -75,7 +75,7 @@ func (t *totals) add(w *trial) {
 		}
 	}
 	for _, c := range slices.Concat(w.counters.add.calls, w.counters.update.calls,
-		w.counters.once.calls) {
+		w.counters.once.calls, w.counters.plain.calls) {
 		t.counts[c.outcome]++
 	}
 	for _, d := range w.locks.deeds {

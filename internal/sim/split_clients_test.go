@@ -43,6 +43,7 @@ func (w *trial) startGrowthClients() {
 	w.client(200, 200*ms, w.countByAdd)
 	w.client(210, 200*ms, w.countByUpdate)
 	w.client(220, 200*ms, w.onceCounter())
+	w.client(240, 200*ms, w.countPlainly)
 	w.client(240, 500*ms, w.contender())
 	if l := &w.growth.spare; w.plan.spare {
 		w.client(50, 50*ms, func(ctx context.Context, r *rand.Rand, n *kv.Node) {

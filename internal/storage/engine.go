@@ -257,6 +257,7 @@ type StagePosition struct {
 type Stats struct {
 	Entries    int64
 	Hidden     int64 // receipts, cutoffs and signs; Entries and LiveBytes leave them out
+	Receipts   int64 // how many of the hidden records are receipts
 	Tombstones int64
 	LiveBytes  int64 // valid encoded records, tombstones included
 	MarkBytes  int64 // size of the tombstones, as Purge counts it

@@ -293,6 +293,7 @@ func (e *Engine) Stats() storage.Stats {
 		sh := &c.fig.shards[i]
 		s.Entries += sh.entries - sh.hidden.count
 		s.Hidden += sh.hidden.count
+		s.Receipts += sh.hidden.receipts
 		s.Tombstones += sh.tombs
 		s.LiveBytes += sh.live - sh.hidden.bytes
 		s.Bytes += sh.live

@@ -24,6 +24,7 @@ func hiddenRange(slot cluster.Slot) []byte {
 type hidden struct {
 	count, bytes int64
 	signs        int64                   // how many of them are notes and marks
+	receipts     int64                   // and how many are receipts
 	periods      map[cluster.Slot]period // of the slots that may have receipts
 }
 
@@ -40,14 +41,17 @@ func (h *hidden) note(key []byte, st entryState, n int64) {
 	}
 	h.count += n
 	h.bytes += n * int64(st.size)
-	if at, ok := record.ReceiptTime(key[slotSize:]); ok && n > 0 {
-		h.widen(slotOf(key), period{at, at})
+	if at, ok := record.ReceiptTime(key[slotSize:]); ok {
+		if h.receipts += n; n > 0 {
+			h.widen(slotOf(key), period{at, at})
+		}
 	}
 }
 
 func (h *hidden) add(change *hidden) {
 	h.count += change.count
 	h.signs += change.signs
+	h.receipts += change.receipts
 	h.bytes += change.bytes
 	for slot, p := range change.periods {
 		h.widen(slot, p)

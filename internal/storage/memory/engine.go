@@ -318,6 +318,9 @@ func (e *Engine) Stats() storage.Stats {
 		sh.mu.RLock()
 		s.Entries += int64(sh.entries) - sh.hidden.count
 		s.Hidden += sh.hidden.count
+		if r := sh.hidden.receipts; r != nil {
+			s.Receipts += int64(r.Len())
+		}
 		s.Tombstones += int64(sh.tombs)
 		s.LiveBytes += sh.live - sh.hidden.bytes
 		s.MarkBytes += sh.tombBytes

@@ -28,7 +28,8 @@ func RunReceipts(t *testing.T, open Factory) {
 	for _, e := range []storage.Engine{src.e, dst} {
 		want := func(hidden int64, now int64, due ...storage.DueSlot) {
 			t.Helper()
-			if s := e.Stats(); s.Hidden != hidden || s.Entries != 1 || s.Tombstones != 1 ||
+			if s := e.Stats(); s.Hidden != hidden || s.Receipts != hidden-1 ||
+				s.Entries != 1 || s.Tombstones != 1 ||
 				e.Count(slot) != 1 || e.Count(slot+1) != 0 {
 				t.Fatalf("%+v, want %d hidden", s, hidden)
 			}
@@ -46,7 +47,7 @@ func RunReceipts(t *testing.T, open Factory) {
 			t.Fatalf("%d receipts are left: %v", len(keys), err)
 		}
 		src.must(e.DropSlots(cluster.Slots(slot, slot)))
-		if s := e.Stats(); s.Hidden != 1 || s.Entries != 0 || s.LiveBytes != 0 {
+		if s := e.Stats(); s.Hidden != 1 || s.Receipts != 1 || s.Entries != 0 || s.LiveBytes != 0 {
 			t.Errorf("after the slot was dropped: %+v", s)
 		}
 	}

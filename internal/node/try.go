@@ -1,0 +1,180 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// This file is the caller's side of a write that outlasts a failover. If the outcome of a try is
+// unknown, the node sends the write again, and says where the earlier tries may be in the log. The
+// primary looks there before it writes (try_recall.go). Nothing is stored for that, so only the call
+// itself can repeat its write. Once needs more than that, and has receipts (once.go).
+
+// writeID names a write in the log. The zero value is none.
+type writeID struct {
+	sender uint64 // drawn by each node when it opens
+	number uint64 // of the write's first try with an ID
+}
+
+// writeIDs is what a node keeps for the IDs of writes, as a sender and as a primary.
+type writeIDs struct {
+	sender uint64
+	last   atomic.Uint64 // number of this node's last try
+	late   lateTries
+}
+
+func drawSender() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // it never fails
+	return binary.LittleEndian.Uint64(b[:]) | 1
+}
+
+// try is one try of a write, with what is known of the earlier ones.
+type try struct {
+	// id is zero in a first try on this node. If its outcome is unknown, its version is known.
+	id     writeID
+	number uint64
+	// after confines the try: only that reign may carry it out, and only above that LSN.
+	after cluster.Version
+
+	// These describe the earlier tries whose outcome is unknown.
+	own      cluster.Version   // of the one without an ID
+	lost     []cluster.Version // for each reign that may have got one: the lowest after
+	lastLost uint64            // number of the last one
+
+	ownSum  int64     // result of the try at own
+	waiting time.Time // since when Options.Patience counts; zero: anew for each try
+}
+
+// maxLost is in how many reigns a write may be lost before its sender gives up.
+const maxLost = 64
+
+var tryPool = sync.Pool{New: func() any { return new(try) }}
+
+func (t *try) release() {
+	*t = try{}
+	tryPool.Put(t)
+}
+
+func (t *try) hasID() bool    { return t != nil && t.id.sender != 0 }
+func (t *try) repeated() bool { return t != nil && (len(t.lost) > 0 || !t.own.IsZero()) }
+
+// begin makes t the next try with an ID.
+func (t *try) begin(ids *writeIDs, after cluster.Version) {
+	t.number, t.after = ids.last.Add(1), after
+	if !t.hasID() {
+		t.id = writeID{ids.sender, t.number}
+	}
+}
+
+// lose notes that the outcome of the try is unknown.
+func (t *try) lose() {
+	if !t.hasID() {
+		return
+	}
+	t.lastLost = t.number
+	i := slices.IndexFunc(t.lost, func(v cluster.Version) bool { return sameReign(v, t.after) })
+	if i < 0 {
+		t.lost = append(t.lost, t.after)
+	} else if t.after.LSN() < t.lost[i].LSN() {
+		t.lost[i] = t.after
+	}
+}
+
+func sameReign(a, b cluster.Version) bool { return a.Epoch() == b.Epoch() && a.Group() == b.Group() }
+
+// writeThroughFailovers carries out a write, and repeats it while its outcome is unknown.
+func writeThroughFailovers(
+	ctx context.Context, n *Node, ops []Op, o WriteOptions,
+) (cluster.Version, error) {
+	o.repeats = true
+	v, appended, err := writeShort(ctx, n, ops, o)
+	if appended && err == nil {
+		return v, nil
+	}
+	// Add and Update try for longer. They need no receipt here.
+	persistent := o.Request.hasID()
+	if persistent {
+		o.Request.Source = NoID
+	}
+	o.try = tryPool.Get().(*try)
+	defer o.try.release()
+	if appended {
+		o.try.own = v
+	} else {
+		v, err = n.deliver(ctx, ops, o)
+	}
+	if !errors.Is(err, ErrUnconfirmed) {
+		return v, err
+	}
+	return repeatWrite(ctx, n, ops, o, persistent, v, err)
+}
+
+// repeatWrite follows a first try that has returned v and first, which matches ErrUnconfirmed.
+func repeatWrite(
+	ctx context.Context, n *Node, ops []Op, o WriteOptions, persistent bool,
+	v cluster.Version, first error,
+) (cluster.Version, error) {
+	t, began, limit := o.try, time.Now(), keptGiven
+	if !persistent {
+		retry := n.newRequestRetry(0)
+		t.waiting, limit = began, retry.limit()
+	}
+	t.lose()
+	err := first
+	for pause := time.Duration(0); ; pause = nextRepeatPause(pause) {
+		if n.isLasting(err) || time.Since(began) >= limit || len(t.lost) >= maxLost {
+			break
+		}
+		if why := n.pauseFor(ctx, pause); why != nil {
+			return v, also(also(first, err), why)
+		}
+		var got cluster.Version
+		if got, err = n.deliver(ctx, ops, o); err == nil || isRefusal(err) {
+			if o.Request != nil && !got.IsZero() && got == t.own {
+				o.Request.Sum = t.ownSum
+			}
+			return got, err
+		}
+		if errors.Is(err, ErrUnconfirmed) {
+			if t.lose(); got != v && !errors.Is(err, ErrVersionGone) {
+				v = cluster.Version{} // either try may be the one that has happened
+			}
+		} else if !persistent {
+			break // the try has waited for as long as that was of use
+		}
+	}
+	return v, also(first, err)
+}
+
+// also returns an error that matches err and more.
+func also(err, more error) error {
+	if errors.Is(err, more) {
+		return err
+	}
+	return both(err, more)
+}
+
+// tryHere makes a try on this node as primary.
+func tryHere(
+	ctx context.Context, n *Node, r *reign, ops []Op, o WriteOptions,
+) (cluster.Version, error) {
+	if o.try.repeated() {
+		o.try.begin(&n.writeIDs, r.version(n.ring.last()))
+	} else {
+		o.try.id = writeID{}
+	}
+	v, err := n.writeHere(ctx, r, ops, o)
+	if errors.Is(err, errMisplaced) {
+		return cluster.Version{}, errMovesOn
+	}
+	return v, err
+}

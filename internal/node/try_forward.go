@@ -1,0 +1,163 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+)
+
+// A try that is forwarded names a position in the primary's log, and can only be appended after it.
+// A later primary can tell that the try has not happened only if its log reaches back to there. So
+// the position should be recent. Safety does not depend on that: the primary checks the position.
+
+// tipAge is how long a position counts as recent.
+const tipAge = 250 * time.Millisecond
+
+// errMovesOn is the error of a try whose position was outdated again and again.
+var errMovesOn = both(ErrNoOwner, errNotThere)
+
+// tip is the last position in a reign's log that this node has heard of.
+type tip struct {
+	reign cluster.Version // its LSN does not count
+	lsn   atomic.Uint64
+	heard atomic.Int64 // Unix ns
+}
+
+// groupTip holds the tip of one group. It is empty at first.
+type groupTip struct{ p atomic.Pointer[tip] }
+
+// recent returns the position, or zero if it is old.
+func (g *groupTip) recent(now time.Time) cluster.Version {
+	t := g.p.Load()
+	if t == nil || time.Duration(now.UnixNano()-t.heard.Load()).Abs() > tipAge {
+		return cluster.Version{}
+	}
+	return cluster.NewVersion(t.reign.Group(), t.reign.Epoch(), cluster.LSN(t.lsn.Load()))
+}
+
+func (g *groupTip) set(v cluster.Version) {
+	t := &tip{reign: v}
+	t.note(v)
+	g.p.Store(t)
+}
+
+// advance takes over the version of a write. That of a write which changed nothing may be old.
+func (g *groupTip) advance(v cluster.Version) {
+	if t := g.p.Load(); t != nil && sameReign(t.reign, v) && uint64(v.LSN()) > t.lsn.Load() {
+		t.note(v)
+	}
+}
+
+func (t *tip) note(v cluster.Version) {
+	t.lsn.Store(uint64(v.LSN()))
+	t.heard.Store(time.Now().UnixNano())
+}
+
+// positionFor returns the tip of a slot's group, and a recent position in its log, or zero. A
+// replica of the group takes that from its own log.
+func positionFor(n *Node, slot cluster.Slot, now time.Time) (*groupTip, cluster.Version) {
+	r := n.routes.Load()
+	i := int(r.owner[slot]) - 1
+	if i < 0 {
+		return new(groupTip), cluster.Version{}
+	}
+	known := &r.tips[i]
+	at := known.recent(now)
+	if !at.IsZero() {
+		return known, at
+	}
+	if m := &n.state.Load().machine; m.State == replica.Following && m.Group == r.targets[i].group {
+		at = cluster.NewVersion(m.Group, m.Epoch, n.ring.last())
+		known.set(at)
+	}
+	return known, at
+}
+
+// tryThere forwards a try. A primary that refuses its position answers with a better one.
+func tryThere(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluster.Version, error) {
+	known, at := positionFor(n, ops[0].slot, time.Now())
+	for range 3 {
+		var v cluster.Version
+		var err error
+		if o.try.begin(&n.writeIDs, at); at.IsZero() {
+			v, err = askPosition(ctx, n, ops, o)
+		} else {
+			v, err = n.forwardWrite(ctx, ops, o)
+		}
+		if !errors.Is(err, errMisplaced) {
+			known.advance(v)
+			return v, err
+		}
+		at = v
+		known.set(at)
+	}
+	return cluster.Version{}, errMovesOn
+}
+
+// askPosition sends a try without a position, which every primary refuses with errMisplaced. It
+// sends only the keys. So the question takes the same way as the write, and can have no effect.
+func askPosition(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluster.Version, error) {
+	keys := make([]Op, len(ops))
+	for i := range ops {
+		keys[i] = Op{Kind: OpRequire, Key: ops[i].Key, slot: ops[i].slot}
+	}
+	v, err := n.forwardWrite(ctx, keys, o)
+	if err == nil || errors.Is(err, ErrUnconfirmed) {
+		return cluster.Version{}, cmp.Or(ctx.Err(), both(errMovesOn, without(err, ErrUnconfirmed)))
+	}
+	return v, err
+}
+
+const (
+	// tryMark begins a try in a request. A Request, which may follow, begins with its IDSource.
+	tryMark = 0x80
+	// tryWire is the size of an encoded first try.
+	tryWire = 1 + 3*8 + 32 + 1
+)
+
+// try encodes what a primary needs to know of a try. It follows the operations.
+func (e *encoder) try(t *try) {
+	e.u8(tryMark)
+	e.u64(t.id.sender)
+	e.u64(t.id.number)
+	e.u64(t.number)
+	e.version(t.after)
+	if e.bool(t.repeated()); t.repeated() {
+		e.version(t.own)
+		e.u64(t.lastLost)
+		e.uvar(uint64(len(t.lost)))
+		for _, v := range t.lost {
+			e.version(v)
+		}
+	}
+}
+
+// try decodes a try into t and adds it to o, if one comes next.
+func (d *decoder) try(t *try, o *WriteOptions) {
+	if len(d.b) == 0 || d.b[0] != tryMark {
+		return
+	}
+	d.u8()
+	*t = try{id: writeID{d.u64(), d.u64()}, number: d.u64(), after: d.version()}
+	o.try, o.repeats = t, true
+	if !t.hasID() || o.hops == 0 {
+		d.fail("a try without a sender")
+	}
+	if !d.bool() {
+		return
+	}
+	t.own, t.lastLost = d.version(), d.u64()
+	lost := d.uvar()
+	if lost > maxLost || lost == 0 && t.own.IsZero() {
+		d.fail("wrong number of earlier tries")
+		return
+	}
+	for ; lost > 0 && d.err == nil; lost-- {
+		t.lost = append(t.lost, d.version())
+	}
+}

@@ -1,0 +1,121 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// This file is the primary's side of a write that outlasts a failover. It carries out a repeated
+// write only if no earlier try has happened, and none can happen any more:
+//
+//   - Each try is confined to one reign. What an earlier reign appends from now on is not part of
+//     this history. A late try in this very reign is refused (lateTries).
+//   - Each try is confined to the log above a position. If this node's log reaches back to there
+//     and lacks the ID, the history lacks it too.
+//
+// If the primary cannot tell, the write stays unconfirmed.
+
+var (
+	// errMisplaced refuses a try that is not meant for this place in the log. Nothing has happened.
+	// It comes with the present position, and never reaches a caller.
+	errMisplaced  = errors.New("the write names another position in the log")
+	errCannotTell = fmt.Errorf("%w: the primary's log does not show whether the write has "+
+		"happened (%w)", ErrUnconfirmed, ErrVersionGone)
+)
+
+// lateTries holds for each sender the number up to which its tries are refused. Only senders that
+// have lost a connection to a primary which went on are in it. The map is replaced as a whole.
+type lateTries struct {
+	upTo atomic.Pointer[map[uint64]uint64]
+}
+
+func (l *lateTries) has(t *try) bool {
+	m := l.upTo.Load()
+	return m != nil && t.number <= (*m)[t.id.sender]
+}
+
+// refuse refuses all tries of a sender up to a number. The sender repeats those that it still
+// waits for.
+func (l *lateTries) refuse(sender, number uint64) {
+	for {
+		old, next := l.upTo.Load(), map[uint64]uint64{}
+		if old != nil {
+			if (*old)[sender] >= number {
+				return
+			}
+			maps.Copy(next, *old)
+		}
+		next[sender] = number
+		if l.upTo.CompareAndSwap(old, &next) {
+			return
+		}
+	}
+}
+
+// fitsLocked reports whether a reign may carry out a try, which may be nil. That the new entry lies
+// above the try's position is checked when it gets its LSN.
+func (t *try) fitsLocked(n *Node, r *reign) bool {
+	if !t.hasID() {
+		return true
+	}
+	return sameReign(t.after, r.version(0)) && uint64(t.after.LSN()) >= r.gained.Load() &&
+		!n.writeIDs.late.has(t)
+}
+
+// recallLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor an
+// error, the write is to be carried out now. All tries of a write take the same locks.
+func (t *try) recallLocked(n *Node, r *reign, ops []Op, q *Request) (cluster.LSN, error) {
+	h, earlier := n.engine.Base().History, t.lost
+	if !t.own.IsZero() {
+		if canJudge(h, t.own) && h.Contains(t.own) {
+			return t.own.LSN(), nil
+		}
+		earlier = append(slices.Clip(earlier), t.own)
+	}
+	for _, v := range earlier {
+		switch {
+		case !canJudge(h, v):
+			return 0, errCannotTell
+		case r.epoch < v.Epoch(): // this node does not know yet that it was replaced
+			return 0, ErrFenced
+		}
+	}
+	if len(t.lost) == 0 {
+		return 0, nil
+	}
+	from := t.lost[0].LSN()
+	for _, v := range t.lost {
+		if from = min(from, v.LSN()); sameReign(v, t.after) {
+			n.writeIDs.late.refuse(t.id.sender, t.lastLost)
+		}
+	}
+	entry, complete := n.ring.find(t.id, from)
+	switch {
+	case entry != nil:
+		return entryLSN(entry), recallSum(entry, ops, q)
+	case !complete:
+		return 0, errCannotTell
+	}
+	return 0, nil
+}
+
+// recallSum gives q the result of an Add, which is the value that it has written.
+func recallSum(entry []byte, ops []Op, q *Request) error {
+	if q == nil || len(ops) != 1 || ops[0].Kind != OpAdd {
+		return nil
+	}
+	_, recs, _, err := decodeEntry(entry, nil)
+	if err == nil {
+		q.Sum, err = strconv.ParseInt(string(recs[0].Value), 10, 64)
+	}
+	if err != nil {
+		return both(errCannotTell, err)
+	}
+	return nil
+}

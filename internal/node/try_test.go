@@ -1,0 +1,136 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/transport"
+)
+
+// tryAt hands a try of a Set to a primary, as if it had been forwarded.
+func tryAt(t *testing.T, n *Node, tr try, value string) (cluster.Version, error) {
+	ops := []Op{{Key: []byte("k"), Value: []byte(value)}}
+	return n.Write(t.Context(), ops, WriteOptions{hops: 1, repeats: true, try: &tr})
+}
+
+// withPrimary runs f with a primary that has written once, and the end of its log.
+func withPrimary(t *testing.T, f func(t *testing.T, n *Node, at cluster.Version)) {
+	synctest.Test(t, func(t *testing.T) {
+		network := transport.NewNetwork()
+		n := openPair(t, network.Node("n1"), network.Node("n2")).primary
+		at, err := n.Write(t.Context(), []Op{{Key: []byte("first")}}, WriteOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f(t, n, at)
+	})
+}
+
+func TestLateTryIsRefused(t *testing.T) {
+	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
+		first := try{id: writeID{7, 1}, number: 1, after: at}
+		second := first
+		second.lose()
+		second.number = 2
+		v, err := tryAt(t, n, second, "v")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := tryAt(t, n, first, "v"); !errors.Is(err, errMisplaced) || n.ring.last() != v.LSN() {
+			t.Errorf("the first try comes after the second: %v", err)
+		}
+		first.id.sender++
+		if _, err := tryAt(t, n, first, "v"); err != nil {
+			t.Errorf("the try of another sender: %v", err)
+		}
+	})
+}
+
+func TestTryIsConfinedToItsPosition(t *testing.T) {
+	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
+		for name, after := range map[string]cluster.Version{
+			"none":          {},
+			"another epoch": cluster.NewVersion(at.Group(), at.Epoch()-1, at.LSN()),
+			"another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
+			"ahead":         cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()+1),
+		} {
+			v, err := tryAt(t, n, try{id: writeID{7, 1}, number: 1, after: after}, "v")
+			if !errors.Is(err, errMisplaced) || v != at {
+				t.Errorf("%s: %v, %v; want a refusal with %v", name, v, err, at)
+			}
+		}
+	})
+}
+
+// While another group had the slot, the write may have been repeated there.
+func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
+	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
+		slot := cluster.KeySlot([]byte("k"))
+		_, err := tryAt(t, n, try{id: writeID{7, 2}, number: 2, after: at}, "v")
+		err = errors.Join(err, n.ReleaseSlots(t.Context(), cluster.Slots(slot, slot)))
+		if _, more := n.AssignSlots(t.Context(), cluster.Slots(slot, slot), "", true); more != nil || err != nil {
+			t.Fatal(err, more)
+		}
+		_, err = tryAt(t, n, try{id: writeID{7, 1}, number: 1, after: at}, "v")
+		if !errors.Is(err, errMisplaced) {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
+}
+
+func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
+	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
+		n.ring.restart(at.LSN()) // as after a restart or a full sync
+		for name, lost := range map[string]cluster.Version{
+			"before the log":   cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()-1),
+			"in another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
+		} {
+			_, err := tryAt(t, n, try{id: writeID{7, 1}, number: 2, after: at,
+				lost: []cluster.Version{at, lost}, lastLost: 1}, "v")
+			if !errors.Is(err, ErrUnconfirmed) || n.ring.last() != at.LSN() {
+				t.Errorf("a try that was lost %s: %v", name, err)
+			}
+		}
+	})
+}
+
+func TestEntryWithAnID(t *testing.T) {
+	r, id := openRing(1<<20, 41, 42), writeID{7, 1}
+	if _, err := r.appendTry(testEpoch, []record.Record{rec("a", 3)}, &try{id: id}); err != nil {
+		t.Fatal(err)
+	}
+	b, _ := r.find(id, 41)
+	head := []byte{52, 0, 0, 0, 1, 0, 0, 0x80, 42, 0, 0, 0, 0, 0, 0, 0,
+		7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
+	if _, recs, _, err := decodeEntry(b, nil); err != nil || len(recs) != 1 || !bytes.HasPrefix(b, head) {
+		t.Errorf("%x is read as %v, %v", b, recs, err)
+	}
+	for size := range len(head) {
+		b := append([]byte{byte(size)}, b[1:]...)
+		if _, _, _, err := decodeEntry(b, nil); !errors.Is(err, errEntry) {
+			t.Errorf("an entry of %d bytes: %v", size, err)
+		}
+	}
+}
+
+func FuzzTry(f *testing.F) {
+	v := cluster.NewVersion(cluster.GroupID{1}, 2, 3)
+	first := try{id: writeID{7, 1}, number: 1, after: v}
+	f.Add(encoded(func(e *encoder) { e.try(&first) }))
+	first.own, first.lost = v, []cluster.Version{v, v}
+	f.Add(encoded(func(e *encoder) { e.try(&first) }))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		d, o := decoder{b: b}, WriteOptions{hops: 1}
+		if d.try(new(try), &o); d.end() != nil || o.try == nil {
+			return
+		}
+		if again := encoded(func(e *encoder) { e.try(o.try) }); len(again) > len(b) ||
+			!bytes.HasPrefix(b, again[:tryWire]) {
+			t.Fatalf("%x is written as %x", b, again)
+		}
+	})
+}
