@@ -134,7 +134,10 @@ func (s stale) applyScan(o *node.ScanOptions) { o.ReadOptions = s.applyRead(o.Re
 
 // Stale lets a replica answer. The answer is a consistent prefix of the group's history, and was
 // the primary's state at most max before the read began. It may show writes that a failover drops.
-// The read fails with ErrRecovering if the replica has no link to its primary.
+//
+// A member answers during an outage too, while it knows that its data is young enough. That
+// includes a primary without a lease, but no member that has restarted since. Otherwise a replica
+// without a link to its primary fails with ErrRecovering.
 func Stale(max time.Duration) ReadScanOption { return stale(max) }
 
 type atLeast Version

@@ -108,7 +108,8 @@ func TestStale(t *testing.T) {
 		// Without a link there is nothing to wait for.
 		c.Kill(0)
 		c.WaitState(1, replica.Stale)
-		if got, err := stale(time.Hour); !errors.Is(err, kv.ErrRecovering) {
+		time.Sleep(time.Millisecond)
+		if got, err := stale(time.Nanosecond); !errors.Is(err, kv.ErrRecovering) {
 			t.Fatalf("without a link: %q, %v", got, err)
 		}
 		if got, err := r.Get(briefly(t), k, kv.EarlierData()); err != nil || string(got) != "2" {

@@ -141,6 +141,7 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 		k.n.drv.post(replica.Event{Kind: replica.LeaseGranted, Group: b.Group, Epoch: g.Epoch}, nil)
 	}
 	k.mu.Unlock()
+	k.n.age.noteLease(k.n)
 	k.granted.Store(b.Seq)
 	k.renewed.notify()
 }

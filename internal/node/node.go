@@ -37,6 +37,7 @@ type Node struct {
 	observers  observers
 	link       linkStatus
 	lastCommit lastCommit
+	age        dataAge
 	sync       syncStatus
 	retry      retry
 	counters   counters

@@ -273,15 +273,19 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 			return false, err
 		}
 	}
-	if o.Stale > 0 {
-		if err := n.waitFresh(ctx, o.Stale); err != nil {
-			if n.link.parted.Load() != nil || n.state.Load().machine.Group != s.machine.Group {
-				return false, nil // a split has ended the link
-			}
-			return false, err
-		}
+	if o.Stale <= 0 {
+		return true, nil
 	}
-	return true, nil
+	age, unseen, known := n.age.get(n)
+	if known && age <= o.Stale {
+		return true, nil
+	}
+	err := n.waitFresh(ctx, max(0, o.Stale-unseen))
+	if err != nil && (!n.replicates(slot, o) || n.link.parted.Load() != nil ||
+		n.state.Load().machine.Group != s.machine.Group) {
+		return false, nil // a split or a promotion has ended the link
+	}
+	return err == nil, err
 }
 
 // replicates reports whether this node's own copy of the slot may answer the read: the node is a
@@ -291,6 +295,8 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 // From feature level 1 on, the primary reports the version of the view by which it serves. A
 // replica that knows only an older view, or has not heard that version yet, cannot tell whether the
 // slot has gone.
+//
+// A primary that has lost its lease or its role counts as a replica while its data is young enough.
 func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 	if o.Foreign && o.LocalOnly {
 		return true
@@ -304,6 +310,10 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 	s := n.state.Load()
 	switch s.machine.State {
 	case replica.Following, replica.Resyncing, replica.Stale:
+	case replica.Fenced:
+		if !n.age.allows(n, o) {
+			return false
+		}
 	default:
 		return false
 	}
@@ -312,7 +322,11 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 		return false
 	}
 	served, heard := n.link.servedBy()
-	return r.level == 0 || heard && served <= r.version
+	if !heard {
+		// A former primary has served by its own view.
+		heard = n.link.parted.Load() == nil && n.age.allows(n, o)
+	}
+	return r.level == 0 || heard && max(served, n.held.settledBy()) <= r.version
 }
 
 // getReplica reads a key from the base. A replica does not check expiry: it shows an entry until
@@ -400,9 +414,7 @@ func (n *Node) waitFresh(ctx context.Context, max time.Duration) error {
 		ch := n.applied.wait()
 		a := n.link.attempt()
 		if a == nil || !a.inStep.Load() {
-			return fmt.Errorf("%w: no link to the primary; "+
-				"allow a greater age, or read from the primary",
-				ErrRecovering)
+			return n.age.errNoLink(n)
 		}
 		if at, ok := a.probes.fresh(n.engine.Base().LSN); ok && at >= asOf {
 			return nil

@@ -262,20 +262,27 @@ func (a *attempt) read(ctx context.Context) error {
 func (a *attempt) acknowledge(ctx context.Context) error {
 	var told cluster.LSN
 	var shown uint64
+	var age ageProbes
 	for first := true; ; {
 		select {
 		case <-a.ackWake:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		probe := a.probes.ask(a.n.cfg.Clock.Now())
+		now := a.n.cfg.Clock.Now()
+		age.step(a, now)
+		probe := a.probes.ask(now)
 		if !a.inStep.Load() {
 			continue // nothing is acknowledged before the base has caught up
 		}
 		m := ack{stamp: a.stamp(), LSN: a.n.engine.Base().LSN, InStep: true, Probe: probe}
 		if knows := a.knows.Load(); knows != shown {
 			m.View, shown = knows, knows
-		} else if lives := a.lives.Swap(false); !lives && !first && m.LSN == told && probe == 0 {
+		} else if probe != 0 {
+			if a.lives.Load() {
+				a.wakeAck() // only an acknowledgement without a probe reports part of a record
+			}
+		} else if lives := a.lives.Swap(false); !lives && !first && m.LSN == told {
 			continue // the last acknowledgement has reported this already
 		}
 		first, told = false, m.LSN

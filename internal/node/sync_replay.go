@@ -232,6 +232,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 			if a.n.touch(); m.Behind > 0 {
 				a.n.gained()
 			}
+			a.wakeAck() // a probe may be due, or answered
 			return nil, nil
 		}
 		return f.Body, a.n.cfg.Hooks.step("entries")
