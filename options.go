@@ -52,7 +52,8 @@ type Options struct {
 	// then holds the old and the new data, at most three times the limit.
 	MaxMemory int64
 	// LogBytes is the size of the log that replicas catch up from. A replica that is further behind
-	// gets a delta. With Dir, records that are not committed yet come on top. Default 16 MiB.
+	// gets a delta. With Dir, records that are not committed yet come on top. After a write of more
+	// than a quarter of the log, twice its size comes on top for LinkTimeout. Default 16 MiB.
 	LogBytes int64
 	// TombstoneBytes limits the room for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped

@@ -29,6 +29,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+		n.ring.endSlack(n.cfg.LinkTimeout)
 		s := n.state.Load()
 		switch s.machine.State {
 		case replica.Primary:

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 )
@@ -25,6 +26,7 @@ type chunk struct {
 	marks []mark
 	fills fills
 	lent  bool // a reader has a part of buf, so the chunk must not be reused
+	seen  bool // makeSlack has looked at it
 }
 
 type mark struct {
@@ -35,9 +37,9 @@ type mark struct {
 const markBytes = 8 << 10
 
 // ring is the node's log: a queue of chunks that all replicas read from. Its size is limited,
-// except for what the engine has yet to commit. Sending copies nothing, and another replica needs
-// no buffer: readers get slices of the chunks, which the garbage collector keeps until they are
-// done.
+// except for what the engine has yet to commit, and for some slack after a large entry. Sending
+// copies nothing, and another replica needs no buffer: readers get slices of the chunks, which the
+// garbage collector keeps until they are done.
 //
 // Every write of the node takes mu, so little may happen under it (log_append.go).
 type ring struct {
@@ -58,8 +60,11 @@ type ring struct {
 	spare   *chunk       // an empty chunk of chunkSize bytes, or nil; not in bytes
 	waiting []*logReader // readers that wait for the next entry
 
+	slack   int64     // bytes that the ring may hold above its limit
+	slackAt time.Time // when an entry last needed that much
+
 	commits event    // for watches: the commit point has moved; has a lock of its own
-	_       [48]byte // Go puts an object of three whole lines at the start of a line
+	_       [16]byte // Go puts an object of three whole lines at the start of a line
 }
 
 func newRing(limit int64, end cluster.LSN, held bool) *ring {
@@ -118,7 +123,8 @@ func (r *ring) restart(end cluster.LSN) {
 // one delta after the other, each up to where the engine is, for as long as the engine takes to
 // commit.
 func (r *ring) trim() {
-	bytes, first := r.bytes, len(r.chunks)-1
+	r.makeSlack()
+	bytes, first := r.bytes-r.slack, len(r.chunks)-1
 	for first > 0 && r.chunks[first].last > r.shipped && r.chunks[first-1].last > r.shipped {
 		bytes -= int64(cap(r.chunks[first].buf))
 		first--
@@ -136,6 +142,33 @@ func (r *ring) trim() {
 			old.buf, old.marks, old.fills = old.buf[:0], old.marks[:0], old.fills[:0]
 			r.spare = old
 		}
+	}
+}
+
+// makeSlack keeps a large entry from pushing out what nobody has had the time to read, and from
+// being pushed out itself by the next write. Else even an idle watch of other keys would have a
+// gap. The slack is for two such entries: a replica may learn only with the second one that the
+// first is committed. The caller holds mu.
+func (r *ring) makeSlack() {
+	if len(r.chunks) == 0 || r.chunks[len(r.chunks)-1].seen {
+		return
+	}
+	c := r.chunks[len(r.chunks)-1]
+	c.seen = true
+	size := int64(cap(c.buf))
+	// A much smaller entry does not prolong the slack.
+	if size > max(r.limit/4, chunkSize, r.slack/4) {
+		r.slack, r.slackAt = max(r.slack, 2*size), time.Now()
+	}
+}
+
+// endSlack returns the ring to its limit, once the readers have had that much time.
+func (r *ring) endSlack(after time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.slack > 0 && time.Since(r.slackAt) >= after {
+		r.slack = 0
+		r.trim()
 	}
 }
 

@@ -176,6 +176,10 @@ func TestRingHoldsAnEntryAboveItsLimit(t *testing.T) {
 		t.Fatalf("above 1: %v", got)
 	}
 	mustAppend(t, r, rec("next", 10))
+	if got := drain(t, r, 0, 100); len(got) != 3 {
+		t.Fatalf("within the slack: %v", got)
+	}
+	r.endSlack(0)
 	if got := drain(t, r, 2, 100); len(got) != 1 || got[0] != 3 {
 		t.Fatalf("above 2: %v", got)
 	}

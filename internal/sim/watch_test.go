@@ -99,7 +99,7 @@ func (w *trial) look(last map[cluster.Incarnation]kv.SyncStatus) {
 		last[s.Incarnation] = s.Sync
 		room := w.plan.logBytes + w.plan.logBytes/8 + 8<<10
 		if w.plan.rate > 0 {
-			room += largest // one that is larger than the log is kept until it is sent
+			room += 2 * largest // the slack after a large entry
 		} else if w.plan.bulk > 0 {
 			room += largestPaced
 		} else if w.plan.cache {
