@@ -1,12 +1,18 @@
 package transport
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Errors of opening and using streams. Match them with errors.Is.
 var (
 	// ErrUnreachable means that nothing answers at that address, or not in time. It also means that
 	// the TLS handshake failed, or that the peer accepts no more streams.
 	ErrUnreachable = errors.New("peer unreachable")
+	// ErrTooManyStreams means that the peer refuses a stream because of TCPOptions.MaxConns or
+	// MaxPeerConns. It also matches ErrUnreachable.
+	ErrTooManyStreams = fmt.Errorf("%w: too many streams", ErrUnreachable)
 	// ErrWrongPeer means that another node answered than the one that was dialled, or that a
 	// certificate names another node.
 	ErrWrongPeer = errors.New("another node answered")

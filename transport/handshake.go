@@ -68,7 +68,7 @@ const (
 )
 
 // err returns the error that a code means for the dialling end. Codes of later versions mean
-// ErrUnreachable, as answerBusy does.
+// ErrUnreachable.
 func (c answerCode) err() error {
 	switch c {
 	case answerOK:
@@ -81,6 +81,8 @@ func (c answerCode) err() error {
 		return ErrVersion
 	case answerNoHandler:
 		return ErrNoHandler
+	case answerBusy:
+		return ErrTooManyStreams
 	}
 	return ErrUnreachable
 }

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/hessonite/kv/cluster"
 )
 
 // tcpTransport is the Transport over TCP. Each stream is one connection.
@@ -34,8 +32,8 @@ type tcpTransport struct {
 	mu      sync.Mutex
 	closed  bool
 	streams map[*tcpStream]struct{}
-	inbound int                    // those of streams that peers opened
-	peers   map[cluster.NodeID]int // streams that peers opened, by peer
+	inbound tally // those of streams that peers opened, except for watches
+	watches tally
 }
 
 var (
@@ -86,7 +84,6 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 	t.slots = make(chan struct{}, t.o.MaxHandshakes)
 	t.gate.max = t.o.MaxHandshakes
 	t.streams = make(map[*tcpStream]struct{})
-	t.peers = make(map[cluster.NodeID]int)
 	t.running.Go(t.acceptLoop)
 	if watch != nil {
 		t.running.Go(func() { watch(t.ctx) })

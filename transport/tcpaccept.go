@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net"
 	"time"
-
-	"github.com/hessonite/kv/cluster"
 )
 
 // This file is the accepting end. Anybody can connect. Until a dialler has said which node it is,
@@ -87,12 +85,12 @@ func (t *tcpTransport) admit(e *entrant) error {
 		return err
 	}
 	if !stopped {
-		t.leave(s.peer.ID)
+		t.leave(s.peer.ID, s.proto)
 		return ErrClosed
 	}
 	e.raw.SetDeadline(time.Time{})
 	if !s.start(true) {
-		t.leave(s.peer.ID)
+		t.leave(s.peer.ID, s.proto)
 		return ErrClosed
 	}
 	t.count.accepted.Add(1)
@@ -124,7 +122,7 @@ func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
 		a.code, a.version, refusal = t.judge(h, conn)
 	}
 	if refusal == nil && !t.gate.pass(e) {
-		t.leave(h.node)
+		t.leave(h.node, h.proto)
 		return nil, errCrowded
 	}
 	if refusal != nil {
@@ -135,7 +133,7 @@ func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
 		return nil, refusal
 	}
 	if err != nil {
-		t.leave(h.node)
+		t.leave(h.node, h.proto)
 		return nil, err
 	}
 	s.proto = h.proto
@@ -194,32 +192,8 @@ func (t *tcpTransport) judge(h hello, conn net.Conn) (answerCode, uint16, error)
 	if !t.handlers.serves(h.proto) {
 		return answerNoHandler, 0, refuse(RefusedNoHandler, fmt.Errorf("%w: %q, asked for by %q", ErrNoHandler, h.proto, h.node))
 	}
-	if err := t.enter(h.node); err != nil {
+	if err := t.enter(h.node, h.proto); err != nil {
 		return answerBusy, 0, refuse(RefusedFull, err)
 	}
 	return answerOK, version, nil
-}
-
-// enter counts a stream that a peer opens, if the limits allow it. leave undoes that.
-func (t *tcpTransport) enter(id cluster.NodeID) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch {
-	case t.inbound >= t.o.MaxConns:
-		return fmt.Errorf("%d streams are open: raise MaxConns", t.inbound)
-	case t.peers[id] >= t.o.MaxPeerConns:
-		return fmt.Errorf("%q has %d streams open: raise MaxPeerConns", id, t.peers[id])
-	}
-	t.inbound++
-	t.peers[id]++
-	return nil
-}
-
-func (t *tcpTransport) leave(id cluster.NodeID) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.inbound--
-	if t.peers[id]--; t.peers[id] <= 0 {
-		delete(t.peers, id)
-	}
 }

@@ -55,7 +55,9 @@ type TCPOptions struct {
 	QueueBytes, QueueFrames int
 	// MaxConns limits the streams that all peers together may have open to this node. MaxPeerConns
 	// limits those of a single peer. Without TLS, a peer's claim about its ID is believed.
-	// Defaults: 4096, and a quarter of MaxConns, but at least one.
+	// Streams of watches and backups are counted apart, up to the same limits, so that they cannot
+	// take those that the cluster needs. Defaults: 4096, and a quarter of MaxConns, but at least
+	// one.
 	MaxConns, MaxPeerConns int
 	// MaxHandshakes limits the connections that are in the handshake, and so what strangers can
 	// cost: a goroutine and some 50 KiB each, or half a MiB for one that sends TLS messages of the
