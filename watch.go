@@ -14,7 +14,7 @@ import (
 // Event is one committed change of a key. With the option Progress, an Event may also report only
 // how far a watch has come. The caller that receives an Event owns its byte slices.
 type Event struct {
-	Key       []byte // nil: no key was changed; see Reset, Complete and Progress
+	Key       []byte // nil: no key was changed; see Reset, Complete, CutOff and Progress
 	Value     []byte // never nil for a key that was set, except with KeysOnly
 	Version   Version
 	ExpiresAt time.Time // zero: it never expires
@@ -23,7 +23,11 @@ type Event struct {
 	Deleted bool
 	// Reset and Complete are the markers of Follow: a new copy begins, and that copy is whole.
 	Reset, Complete bool
-	next            node.Position
+	// CutOff is set only with Progress, in an Event without a key: the watch has no contact with a
+	// group that it covers, and keys may be changing unseen. It misses nothing by that, and goes on
+	// when the contact is back.
+	CutOff bool
+	next   node.Position
 }
 
 // Position returns the position from which a Watch continues after this event. Follow has none from
@@ -116,6 +120,10 @@ func (allGroups) applyWatch(c *watchConfig) { c.allGroups = true }
 // to another group leave their keys behind without a deletion, so that is a *GapError. Below
 // feature level 3, AllGroups is ErrInvalid.
 //
+// The watches of a node share a few streams to each group. If a primary refuses such a stream for
+// longer than Options.Patience, they end with an error that matches ErrNoOwner and
+// transport.ErrTooManyStreams. So does Follow.
+//
 // On the node of a kvhost.Host, AllGroups is implied from feature level 4 on.
 func AllGroups() WatchOption { return allGroups{} }
 
@@ -129,6 +137,11 @@ func (d progress) applyWatch(c *watchConfig) {
 // Progress makes Watch report its Position while no key with the prefix changes. About once per
 // interval, if the Position has moved, Watch yields an Event without a key. A stored position then
 // does not fall behind the log just because nothing happens to these keys.
+//
+// Progress also tells a watch that is cut off from one that is quiet. While the watch has no
+// contact with a group, it yields an Event with CutOff about once per interval. The next Event that
+// has neither a key nor CutOff says that the contact is back. To notice a silent link takes up to
+// Options.LinkTimeout. A failover may show as a short loss of contact.
 func Progress(every time.Duration) WatchOption { return progress(every) }
 
 // Watch yields the committed changes to keys with a prefix, from a position on. It yields them in
@@ -145,7 +158,7 @@ func Progress(every time.Duration) WatchOption { return progress(every) }
 //
 // A watch ends when ctx does, when the node leaves its group, fails or is closed, or with a
 // *GapError or *SplitError. The error is the last thing that it yields. The events are read from
-// the node's log, so a slow consumer costs no memory and holds nobody up.
+// a log, so a slow consumer holds nobody up, and nothing piles up for it.
 func (n *Node) Watch(ctx context.Context, prefix []byte, from Position, opts ...WatchOption) iter.Seq2[Event, error] {
 	o, err := watchOptions(opts)
 	if err != nil {
@@ -202,7 +215,7 @@ func events(inner iter.Seq2[node.Event, error], keysOnly bool) iter.Seq2[Event, 
 
 func event(e node.Event, keysOnly bool) Event {
 	out := Event{Key: e.Key, Value: e.Value, Version: e.Version, Deleted: e.Deleted,
-		Reset: e.Reset, Complete: e.Complete, next: e.Next}
+		Reset: e.Reset, Complete: e.Complete, CutOff: e.CutOff, next: e.Next}
 	if keysOnly {
 		out.Value = nil
 	} else if e.Key != nil && !e.Deleted && out.Value == nil {

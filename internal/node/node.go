@@ -51,6 +51,11 @@ type Node struct {
 	admin      chan struct{} // holds a token while one of the operator's commands runs
 	makesRoom  chan struct{} // holds a token while tombstones are dropped for a write
 
+	// What the watches over all groups share.
+	relays       relays
+	commitPoints commitPoints
+	layout       layout
+
 	refused causes // why the cluster refuses this node; used only by proposals
 
 	// restoring is closed when the membership before the last Replicate that failed is restored.
@@ -259,6 +264,7 @@ func (n *Node) watchView(ctx context.Context) error {
 		n.drv.kick()
 		n.lease.kick()
 		n.stateMove.notify()
+		n.layout.look(n.coord)
 	}
 	return nil
 }

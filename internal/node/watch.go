@@ -33,9 +33,10 @@ type Event struct {
 	Deleted   bool
 	Reset     bool     // of Follow: a new copy begins
 	Complete  bool     // of Follow: the copy is whole
+	CutOff    bool     // with Progress: the watch would not hear of a change now
 	Next      Position // where a watch goes on after this event
 
-	lent bool // Key and Value are parts of the log, and are copied when the event is yielded
+	lent bool // Key and Value are parts of a log or a backlog, and are copied when the event is yielded
 }
 
 // Position is a place in a group's log.
@@ -52,7 +53,7 @@ type Position struct {
 // WatchOptions tell what a watch covers and yields.
 type WatchOptions struct {
 	// If Progress is not 0, a watch also yields events without a key, about that often. They tell
-	// how far it has come. None is yielded if that is no news.
+	// how far it has come. None is yielded if that is no news, unless the watch is cut off.
 	Progress  time.Duration
 	KeysOnly  bool
 	AllGroups bool
@@ -167,14 +168,16 @@ func (n *Node) Watch(
 // run yields the changes of the node's own group.
 func (w *watch) run(ctx context.Context, progress time.Duration, yield func(Event) bool) error {
 	defer w.close()
-	var told cluster.Version
+	var told Event
 	for tick := time.Tick(progress); ctx.Err() == nil; {
 		events, due, err := w.poll(ctx, tick)
-		if err == nil && due && len(events) == 0 && w.last != told && w.given.to.IsZero() {
-			events = []Event{{Version: w.last, Next: w.position()}}
+		if err == nil && due && len(events) == 0 && w.given.to.IsZero() {
+			if cutOff := w.isCutOff(); cutOff || told.CutOff || w.last != told.Version {
+				events = []Event{{Version: w.last, CutOff: cutOff, Next: w.position()}}
+			}
 		}
 		for _, e := range events {
-			if told = e.Version; !yield(e) {
+			if told = (Event{Version: e.Version, CutOff: e.CutOff}); !yield(e) {
 				return errConsumerLeft
 			}
 		}

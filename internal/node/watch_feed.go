@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
-// A feed brings the changes of one group to a watch over all groups. It is an ordinary watch at
-// the group's primary. If that is another node, the feed has a stream of its own, so a slow
-// consumer holds up no request. It falls behind the primary's log instead.
+// A feed brings the changes of one group to the watches over all groups, which share it
+// (watch_relay.go). It is an ordinary watch at the group's primary. If that is another node, the
+// feed has a stream of its own, so it holds up no request.
 //
 // A feed has only what the group itself has written. In a group that came out of a split,
 // WatchStart is the place after all that it has inherited.
@@ -55,11 +54,7 @@ func (n *Node) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch
 	if v.Level < cluster.GrowthLevel {
 		return nil
 	}
-	var goal feedBatch
-	err := n.feedOnce(ctx, feedRequest{Group: r.Group}, func(b feedBatch) error {
-		goal = b
-		return nil
-	})
+	goal, err := n.commitPoints.ask(ctx, n, r.Group)
 	r.Tell = goal.At.Version.LSN()
 	for _, m := range g.Members {
 		if err != nil || !m.InSync || m.MemberID == g.Primary {
@@ -257,7 +252,7 @@ func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBat
 	}
 	beat := time.NewTicker(max(r.Beat, time.Millisecond))
 	defer beat.Stop()
-	for ctx.Err() == nil {
+	for told := r.From; ctx.Err() == nil; {
 		before := w.at
 		events, due, err := w.poll(ctx, beat.C)
 		if err != nil {
@@ -270,47 +265,14 @@ func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBat
 			continue
 		}
 		w.passed, w.given = 0, splitNote{}
+		if w.position() == told && w.isCutOff() {
+			continue // a beat would tell the watcher that it misses nothing
+		}
+		told = w.position()
 		b := feedBatch{Epoch: n.state.Load().machine.Epoch, At: w.position(), Events: events}
 		if err := deliver(b); err != nil {
 			return err
 		}
 	}
 	return ctx.Err()
-}
-
-// commitPoint returns a committed position that is not before anything that a linearizable read has
-// shown before the call.
-func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
-	n := w.n
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.LinkTimeout)
-	defer cancel()
-	if _, _, err := w.poll(ctx, nil); err != nil {
-		return feedBatch{}, err
-	}
-	s := n.state.Load()
-	var least cluster.LSN
-	var err error
-	if s.reign != nil && s.machine.State != replica.Following {
-		err = n.confirm(ctx, s.reign, n.ring.last())
-	} else {
-		err = n.waitFresh(ctx, 0)
-		least = n.engine.Base().LSN
-	}
-	for err == nil {
-		moved, committed := n.stateMove.wait(), n.ring.commits.wait()
-		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
-			return feedBatch{}, errLookAgain
-		}
-		if w.at >= least {
-			return feedBatch{Epoch: s.machine.Epoch, At: w.position(),
-				Slots: n.coord.View().Groups[w.group].Slots}, nil
-		}
-		select {
-		case <-moved:
-		case <-committed:
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-	}
-	return feedBatch{}, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 )
@@ -25,19 +26,26 @@ func (n *Node) Follow(ctx context.Context, prefix []byte, o WatchOptions) iter.S
 			return err
 		}
 		prefix := bytes.Clone(prefix)
-		for pause := (watchPause{n: n}); ; {
-			err := n.newGroupsWatch(prefix, o, func(e Event) bool {
+		pause := watchPause{n: n}
+		var alarm time.Time
+		for {
+			w := n.newGroupsWatch(prefix, o, func(e Event) bool {
 				if e.Complete {
 					pause.last = 0
 				}
 				return yield(e)
-			}).follow(ctx)
+			})
+			w.alarm, w.last = alarm, Position{From: WatchNowhere}
+			err := w.follow(ctx)
 			if err == errConsumerLeft {
 				return err
 			}
-			if err := pause.after(ctx, err, n.stateMove.wait()); err != nil {
+			if err := w.await(ctx, func(ctx context.Context) error {
+				return pause.after(ctx, err, n.stateMove.wait())
+			}); err != nil {
 				return err
 			}
+			alarm = w.alarm
 			n.log.Debug("Follow begins again", "error", err)
 		}
 	})
@@ -49,7 +57,7 @@ func (w *groupsWatch) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.at, err = w.n.askPlaces(ctx, v, w.slots); err != nil {
+	if w.at, err = w.askPlaces(ctx, v); err != nil {
 		return err
 	}
 	if !w.yield(Event{Reset: true}) {
@@ -58,7 +66,8 @@ func (w *groupsWatch) follow(ctx context.Context) error {
 	if err := w.copyEntries(ctx, v); err != nil {
 		return err
 	}
-	after, err := w.n.askPlaces(ctx, v, w.slots)
+	w.alarm = time.Time{}
+	after, err := w.askPlaces(ctx, v)
 	if err != nil {
 		return err
 	}

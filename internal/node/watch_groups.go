@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +13,8 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
-// groupsWatch merges the feeds of all groups that hold keys with a prefix. Each feed has a
-// goroutine, which waits with one batch until the consumer takes it.
+// groupsWatch merges the feeds of all groups that hold keys with a prefix. It reads them from
+// relays, in the goroutine of its consumer. Only a fetch has a goroutine of its own.
 type groupsWatch struct {
 	n      *Node
 	prefix []byte
@@ -22,31 +23,39 @@ type groupsWatch struct {
 	yield  func(Event) bool
 
 	at, told *Places
+	last     Position // after the last event, or where the watch began
 	// goals is where Follow has yet to arrive before its copy is complete. It is nil from then on.
 	goals   map[cluster.GroupID]Place
 	running map[cluster.GroupID]*groupFeed
-	news    chan groupNews
-	feeds   sync.WaitGroup
+	wake    chan struct{} // a subscription is woken
+	fetched chan groupNews
+	fetches sync.WaitGroup
+
+	changed   <-chan struct{} // closed when groups or their slots change
+	refreshed time.Time
+	cutOff    bool      // as the consumer was last told
+	alarm     time.Time // when await next reports; zero after an event
 }
 
 // groupFeed is what a groupsWatch knows about one of its feeds.
 type groupFeed struct {
-	stop    context.CancelFunc
-	foreign cluster.SlotSet // the slots that are known as others'
-	ends    []cluster.LSN   // of the splits whose new groups wait for this feed
+	*subscription
+	fetching context.CancelFunc // nil if no fetch runs
+	foreign  cluster.SlotSet    // the slots that are known as others'
+	ends     []cluster.LSN      // of the splits whose new groups wait for this feed
 }
 
-// groupNews is a batch of a feed, or its end.
+// groupNews is the outcome of a fetch.
 type groupNews struct {
-	feedBatch
-	group cluster.GroupID
-	feed  *groupFeed
-	err   error
+	page []feedBatch
+	feed *groupFeed
+	err  error
 }
 
 func (n *Node) newGroupsWatch(prefix []byte, o WatchOptions, yield func(Event) bool) *groupsWatch {
 	return &groupsWatch{n: n, prefix: prefix, slots: prefixSlots(prefix), o: o, yield: yield,
-		running: map[cluster.GroupID]*groupFeed{}, news: make(chan groupNews)}
+		running: map[cluster.GroupID]*groupFeed{},
+		wake:    make(chan struct{}, 1), fetched: make(chan groupNews)}
 }
 
 func checkWatchPrefix(prefix []byte) error {
@@ -68,6 +77,7 @@ func (n *Node) watchGroups(
 		return err
 	}
 	w := n.newGroupsWatch(prefix, o, yield)
+	w.last = from
 	switch {
 	case from.Places != nil:
 		w.at = from.Places
@@ -77,7 +87,7 @@ func (n *Node) watchGroups(
 	case from.From == WatchAfter: // of a host, from before its cluster could have more groups
 		w.at = &Places{Groups: []Place{{Group: from.Version.Group(), Slots: w.slots, At: from}}}
 	default:
-		if w.at, err = n.waitPlaces(ctx, w.slots); err != nil {
+		if w.at, err = w.waitPlaces(ctx); err != nil {
 			return err
 		}
 	}
@@ -86,7 +96,7 @@ func (n *Node) watchGroups(
 	if !ok {
 		return err
 	}
-	resume, err := n.waitPlaces(ctx, w.slots)
+	resume, err := w.waitPlaces(ctx)
 	if err != nil {
 		return err
 	}
@@ -95,12 +105,9 @@ func (n *Node) watchGroups(
 
 // run yields the changes from w.at on. The Resume of a GapError that it returns means nothing.
 func (w *groupsWatch) run(ctx context.Context) error {
-	defer w.feeds.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	defer w.close()
 	tick := time.Tick(w.o.Progress)
-	moved := w.n.stateMove.wait()
-	err := w.takeView(ctx)
+	err := w.takeView()
 	for err == nil && ctx.Err() == nil {
 		if w.goals != nil && len(w.goals) == 0 {
 			w.goals = nil
@@ -108,17 +115,14 @@ func (w *groupsWatch) run(ctx context.Context) error {
 			continue
 		}
 		select {
-		case news := <-w.news:
-			err = w.take(ctx, news)
-		case <-moved:
-			moved = w.n.stateMove.wait()
-			if w.n.coord.View().Version != w.at.View {
-				err = w.takeView(ctx)
-			}
+		case <-w.wake:
+			err = w.readWoken(ctx)
+		case news := <-w.fetched:
+			err = w.takePage(news)
+		case <-w.changed:
+			err = w.takeView()
 		case <-tick:
-			if w.goals == nil && w.at != w.told {
-				err = w.tell(Event{})
-			}
+			err = w.progress()
 		case <-ctx.Done():
 		}
 	}
@@ -128,17 +132,49 @@ func (w *groupsWatch) run(ctx context.Context) error {
 	return err
 }
 
+func (w *groupsWatch) close() {
+	for g := range w.running {
+		w.stop(g)
+	}
+	w.fetches.Wait()
+}
+
+// progress tells how far the watch has come, or that it is cut off from a group.
+func (w *groupsWatch) progress() error {
+	if err := w.refresh(); err != nil {
+		return err
+	}
+	cutOff := false
+	for _, f := range w.running {
+		cutOff = cutOff || f.relay.isCutOff()
+	}
+	if cutOff || w.goals == nil && (w.cutOff || w.at != w.told) {
+		return w.tell(Event{CutOff: cutOff})
+	}
+	return nil
+}
+
 // tell yields an event without a key, with the present position.
 func (w *groupsWatch) tell(e Event) error {
-	if e.Next.Places, w.told = w.at, w.at; !w.yield(e) {
+	w.told, w.cutOff = w.at, e.CutOff
+	return w.give(e)
+}
+
+// give completes the position of an event, and yields it.
+func (w *groupsWatch) give(e Event) error {
+	if e.Next.Places = w.at; w.goals != nil {
+		e.Next = Position{From: WatchNowhere}
+	}
+	if w.last, w.alarm = e.Next, (time.Time{}); !w.yield(e) {
 		return errConsumerLeft
 	}
 	return nil
 }
 
 // takeView compares the position with the present view, and starts and stops feeds accordingly.
-func (w *groupsWatch) takeView(ctx context.Context) error {
-	v := w.n.coord.View()
+func (w *groupsWatch) takeView() error {
+	var v cluster.View
+	v, w.changed = w.n.layout.look(w.n.coord)
 	if !w.n.hasLevel() && !w.n.holdsAll(v, w.slots) {
 		return &GapError{Why: "this node's group no longer holds the prefix"}
 	}
@@ -151,12 +187,12 @@ func (w *groupsWatch) takeView(ctx context.Context) error {
 		f := w.running[p.Group]
 		if p.Slots.Overlaps(w.slots) {
 			if f == nil {
-				f = w.start(ctx, p)
+				f = w.start(p)
 			}
 			f.foreign, f.ends = at.others(p.Group), nil
+			f.again()
 		} else if f != nil { // all that is watched has left by a split
-			f.stop()
-			delete(w.running, p.Group)
+			w.stop(p.Group)
 			delete(w.goals, p.Group)
 		}
 	}
@@ -168,64 +204,126 @@ func (w *groupsWatch) takeView(ctx context.Context) error {
 	return nil
 }
 
-func (w *groupsWatch) start(ctx context.Context, p Place) *groupFeed {
-	ctx, stop := context.WithCancel(ctx)
-	f := &groupFeed{stop: stop}
-	w.running[p.Group] = f
+func (w *groupsWatch) start(p Place) *groupFeed {
 	r := feedRequest{Group: p.Group, From: p.At, Prefix: w.prefix, KeysOnly: w.o.KeysOnly,
-		Beat: w.n.cfg.LinkTimeout / 4, Tell: w.goals[p.Group].At.Version.LSN()}
+		Beat: w.n.cfg.LinkTimeout / 4}
 	if w.o.Progress > 0 {
 		r.Beat = min(r.Beat, w.o.Progress)
 	}
-	pass := func(b feedBatch, end error) error {
-		select {
-		case w.news <- groupNews{b, p.Group, f, end}:
-			return nil
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	w.feeds.Go(func() {
-		_ = pass(feedBatch{}, w.n.feed(ctx, r, func(b feedBatch) error { return pass(b, nil) }))
-	})
+	f := &groupFeed{subscription: w.n.relays.subscribe(w.n, r, w.wake)}
+	w.running[p.Group] = f
 	return f
 }
 
-// take yields the events of a batch.
-func (w *groupsWatch) take(ctx context.Context, b groupNews) error {
-	if w.running[b.group] != b.feed {
+func (w *groupsWatch) stop(g cluster.GroupID) {
+	f := w.running[g]
+	if delete(w.running, g); f.fetching != nil {
+		f.fetching()
+	}
+	f.close()
+}
+
+// refresh takes over how far the relays have come while nothing concerned the watch.
+func (w *groupsWatch) refresh() error {
+	w.refreshed = time.Now()
+	for _, p := range w.at.Groups {
+		f := w.running[p.Group]
+		if _, hasGoal := w.goals[p.Group]; f == nil || f.fetching != nil || hasGoal {
+			continue
+		}
+		if err := w.take(f, feedBatch{At: f.position()}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readWoken reads once from each feed that is woken.
+func (w *groupsWatch) readWoken(ctx context.Context) error {
+	// An event has the position in every group. If it is stored, none may be behind its log.
+	if time.Since(w.refreshed) > w.n.cfg.LinkTimeout/4 {
+		if err := w.refresh(); err != nil {
+			return err
+		}
+	}
+	for _, p := range w.at.Groups {
+		f := w.running[p.Group]
+		if f == nil || f.fetching != nil || !f.woken.Swap(false) {
+			continue
+		}
+		if goal, ok := w.goals[p.Group]; ok {
+			w.fetch(ctx, f, goal.At) // the relay may tell that position only with its next beat
+			continue
+		}
+		b, err := f.read(len(f.ends) > 0)
+		if errors.Is(err, errFetch) {
+			w.fetch(ctx, f, Position{})
+			continue
+		}
+		if err = cmp.Or(w.take(f, b), err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *groupsWatch) fetch(ctx context.Context, f *groupFeed, goal Position) {
+	ctx, stop := context.WithCancel(ctx)
+	f.fetching = stop
+	w.fetches.Go(func() {
+		defer stop()
+		page, err := f.subscription.fetch(ctx, goal)
+		select {
+		case w.fetched <- groupNews{page, f, err}:
+		case <-ctx.Done():
+		}
+	})
+}
+
+func (w *groupsWatch) takePage(news groupNews) error {
+	f := news.feed
+	f.fetching = nil
+	f.again()
+	for _, b := range news.page {
+		if err := w.take(f, b); err != nil {
+			return err
+		}
+	}
+	if w.running[f.request.Group] != f {
 		return nil
 	}
-	if b.err != nil {
-		return b.err
+	return news.err
+}
+
+// take yields the events of a batch.
+func (w *groupsWatch) take(f *groupFeed, b feedBatch) error {
+	group := f.request.Group
+	if w.running[group] != f {
+		return nil
 	}
-	if goal, ok := w.goals[b.group]; ok {
+	if goal, ok := w.goals[group]; ok {
 		if b.Epoch != goal.epoch {
 			return errCopyInDoubt
 		}
 		if b.At.Version.LSN() >= goal.At.Version.LSN() {
-			delete(w.goals, b.group)
+			delete(w.goals, group)
 		}
 	}
-	foreign := b.feed.foreign
 	for _, e := range b.Events {
 		// The view may be late, or skip a slot's way there and back. Two logs have no common order.
-		if !foreign.IsEmpty() && foreign.Has(cluster.KeySlot(e.Key)) {
-			return &GapError{Why: fmt.Sprintf("a slot has gone to or from group %s", b.group)}
+		if !f.foreign.IsEmpty() && f.foreign.Has(cluster.KeySlot(e.Key)) {
+			return &GapError{Why: fmt.Sprintf("a slot has gone to or from group %s", group)}
 		}
-		if e.Next.Places = w.at; w.goals != nil {
-			e.Next = Position{From: WatchNowhere}
-		}
-		if !w.yield(e) {
-			return errConsumerLeft
+		if err := w.give(e); err != nil {
+			return err
 		}
 	}
-	w.at = w.at.moved(b.group, b.At)
+	w.at = w.at.moved(group, b.At)
 	if last := len(b.Events) - 1; last >= 0 && b.Events[last].Next == b.At {
 		w.told = w.at
 	}
-	if slices.ContainsFunc(b.feed.ends, b.At.passed) {
-		return w.takeView(ctx)
+	if slices.ContainsFunc(f.ends, b.At.passed) {
+		return w.takeView()
 	}
 	return nil
 }

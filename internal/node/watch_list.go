@@ -3,10 +3,8 @@ package node
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -236,47 +234,13 @@ func (n *Node) askPlaces(
 			continue
 		}
 		all.Go(func() error {
-			return n.feedOnce(ctx, feedRequest{Group: p.Group}, func(b feedBatch) error {
-				if !b.Slots.Intersect(watched).Equal(p.Slots.Intersect(watched)) {
-					return fmt.Errorf("%w: the views differ on group %s", ErrNoOwner, p.Group)
-				}
-				p.At, p.epoch = b.At, b.Epoch
-				return nil
-			})
+			b, err := n.commitPoints.ask(ctx, n, p.Group)
+			if err == nil && !b.Slots.Intersect(watched).Equal(p.Slots.Intersect(watched)) {
+				return fmt.Errorf("%w: the views differ on group %s", ErrNoOwner, p.Group)
+			}
+			p.At, p.epoch = b.At, b.Epoch
+			return err
 		})
 	}
 	return l, all.Wait()
-}
-
-// lasting marks an error that another try would meet again.
-type lasting struct{ error }
-
-func (e lasting) Unwrap() error { return e.error }
-
-// watchPause is the growing wait between the tries of a watch.
-type watchPause struct {
-	n    *Node
-	last time.Duration
-}
-
-// after waits after a try has failed, at most until moved is closed. It returns an error if there
-// is to be no other try.
-func (p *watchPause) after(ctx context.Context, cause error, moved <-chan struct{}) error {
-	if _, ok := errors.AsType[lasting](cause); ok {
-		return cause
-	}
-	p.last = max(min(2*p.last, p.n.lease.keeper.Lease()/2), p.n.cfg.RetryMin, time.Millisecond)
-	t := time.NewTimer(p.last)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-moved:
-	case <-ctx.Done():
-	}
-	end := context.Cause(ctx)
-	if end == nil || errors.Is(cause, end) || errors.Is(cause, ctx.Err()) {
-		return end
-	}
-	// Only the text: that another node is closed must not look as if this one were.
-	return fmt.Errorf("%w; the last try: %v", end, cause)
 }

@@ -29,8 +29,7 @@ type lookout struct {
 
 	at       cluster.LSN // no entry up to here concerns a sleeper
 	passed   int64       // bytes of log up to at
-	byPrefix map[string]map[*watch]struct{}
-	lengths  map[int]int // how many prefixes there are of each length
+	sleepers prefixIndex[*watch]
 }
 
 // footing is a state and a history in which the position of a watch was found valid.
@@ -105,45 +104,29 @@ func (w *watch) fallAsleep() bool {
 func (w *watch) newLookout() *lookout {
 	r := w.n.newWatch(nil, Position{}, true)
 	r.group, r.at, r.last, r.begun = w.group, w.at, w.last, true
-	return &lookout{footing: w.footing, reader: r, at: w.at,
-		byPrefix: map[string]map[*watch]struct{}{}, lengths: map[int]int{}}
+	return &lookout{footing: w.footing, reader: r, at: w.at}
 }
 
 func (l *lookout) add(w *watch) {
-	set := l.byPrefix[string(w.prefix)]
-	if set == nil {
-		set = map[*watch]struct{}{}
-		l.byPrefix[string(w.prefix)] = set
-		l.lengths[len(w.prefix)]++
-	}
-	set[w], w.nap = struct{}{}, nap{lookout: l, passed: l.passed}
+	l.sleepers.add(w.prefix, w)
+	w.nap = nap{lookout: l, passed: l.passed}
 }
 
 func (l *lookout) remove(w *watch) {
 	w.nap = nap{at: l.at, passed: l.passed - w.nap.passed}
-	set := l.byPrefix[string(w.prefix)]
-	if delete(set, w); len(set) > 0 {
-		return
-	}
-	delete(l.byPrefix, string(w.prefix))
-	if l.lengths[len(w.prefix)]--; l.lengths[len(w.prefix)] == 0 {
-		delete(l.lengths, len(w.prefix))
-	}
-	if len(l.byPrefix) == 0 {
+	if l.sleepers.remove(w.prefix, w); l.sleepers.isEmpty() {
 		l.reader.again() // so that it ends
 	}
 }
 
-func (l *lookout) wake(set map[*watch]struct{}) {
-	for w := range set {
-		l.remove(w)
-		w.again()
-	}
+func (l *lookout) wake(w *watch) {
+	l.remove(w)
+	w.again()
 }
 
 func (l *lookout) wakeAll() {
-	for _, set := range l.byPrefix {
-		l.wake(set)
+	for w := range l.sleepers.all() {
+		l.wake(w)
 	}
 }
 
@@ -174,10 +157,10 @@ func (l *lookout) endIfAlone() bool {
 	all := &l.reader.n.sleepers
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if len(l.byPrefix) == 0 && all.lookout == l {
+	if l.sleepers.isEmpty() && all.lookout == l {
 		all.lookout = nil
 	}
-	return len(l.byPrefix) == 0
+	return l.sleepers.isEmpty()
 }
 
 // dismiss wakes all sleepers, and takes no more.
@@ -220,21 +203,16 @@ func (l *lookout) wakeFor(r *record.Record) {
 		}
 		return
 	}
-	for n := range l.lengths {
-		if n <= len(r.Key) {
-			l.wake(l.byPrefix[string(r.Key[:n])])
-		}
+	for w := range l.sleepers.of(r.Key) {
+		l.wake(w)
 	}
 }
 
 // wakeFeeds lets feeds tell their positions, which must stay well within the log.
 func (l *lookout) wakeFeeds() {
-	for _, set := range l.byPrefix {
-		for w := range set {
-			if !w.only.IsZero() {
-				l.remove(w)
-				w.again()
-			}
+	for w := range l.sleepers.all() {
+		if !w.only.IsZero() {
+			l.wake(w)
 		}
 	}
 }

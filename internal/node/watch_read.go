@@ -29,6 +29,14 @@ func (w *watch) limit(s *snapshot) (cluster.LSN, bool) {
 	return 0, false
 }
 
+// isCutOff reports whether the group may commit changes that this node does not hear of: it neither
+// leads with a lease, nor follows a primary.
+func (w *watch) isCutOff() bool {
+	s := w.n.state.Load()
+	_, ok := w.limit(s)
+	return !ok || s.machine.State != replica.Following && !w.n.lease.valid()
+}
+
 // next returns the next events, up to a bound. It returns none if there are none yet.
 func (w *watch) next() ([]Event, error) {
 	var waits *logReader // a watch that is about to sleep leaves that to the lookout

@@ -1,0 +1,105 @@
+package node
+
+import (
+	"context"
+	"sync"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
+)
+
+// commitPoints asks groups for their commit points, with one question to a group at a time. Callers
+// share the next question, not the one that is under way: its answer may be older than their call.
+// mu is taken before background.mu, and under no other lock.
+type commitPoints struct {
+	mu   sync.Mutex
+	next map[cluster.GroupID]*question // has the groups that are being asked; nil if nobody waits
+}
+
+// question is answered when done is closed.
+type question struct {
+	done   chan struct{}
+	answer feedBatch
+	err    error
+}
+
+// ask returns the commit point of a group. ctx must end when the node closes.
+func (c *commitPoints) ask(ctx context.Context, n *Node, g cluster.GroupID) (feedBatch, error) {
+	c.mu.Lock()
+	q, running := c.next[g]
+	if q == nil {
+		if c.next == nil {
+			c.next = map[cluster.GroupID]*question{}
+		}
+		q = &question{done: make(chan struct{})}
+		c.next[g] = q
+	}
+	if !running {
+		n.background(func(ctx context.Context) { c.run(ctx, n, g) })
+	}
+	c.mu.Unlock()
+	select {
+	case <-q.done:
+		return q.answer, q.err
+	case <-ctx.Done():
+		return feedBatch{}, ctx.Err()
+	}
+}
+
+// run asks a group for as long as somebody waits.
+func (c *commitPoints) run(ctx context.Context, n *Node, g cluster.GroupID) {
+	for q := c.take(g); q != nil; q = c.take(g) {
+		q.err = n.feedOnce(ctx, feedRequest{Group: g}, func(b feedBatch) error {
+			q.answer = b
+			return nil
+		})
+		close(q.done)
+	}
+}
+
+func (c *commitPoints) take(g cluster.GroupID) *question {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	q := c.next[g]
+	if c.next[g] = nil; q == nil {
+		delete(c.next, g)
+	}
+	return q
+}
+
+// commitPoint returns a committed position that is not before anything that a linearizable read has
+// shown before the call.
+func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
+	n := w.n
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.LinkTimeout)
+	defer cancel()
+	if _, _, err := w.poll(ctx, nil); err != nil {
+		return feedBatch{}, err
+	}
+	s := n.state.Load()
+	var least cluster.LSN
+	var err error
+	if s.reign != nil && s.machine.State != replica.Following {
+		err = n.confirm(ctx, s.reign, n.ring.last())
+	} else {
+		err = n.waitFresh(ctx, 0)
+		least = n.engine.Base().LSN
+	}
+	for err == nil {
+		moved, committed := n.stateMove.wait(), n.ring.commits.wait()
+		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
+			return feedBatch{}, errLookAgain
+		}
+		if w.at >= least {
+			return feedBatch{Epoch: s.machine.Epoch, At: w.position(),
+				Slots: n.coord.View().Groups[w.group].Slots}, nil
+		}
+		select {
+		case <-moved:
+		case <-committed:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	return feedBatch{}, err
+}

@@ -1,0 +1,39 @@
+package node
+
+import (
+	"maps"
+	"sync"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// layout tells the watches over all groups when groups or their slots change. Other changes of the
+// view do not wake them: thousands of watches would slow down the failover that causes those.
+type layout struct {
+	mu      sync.Mutex
+	view    cluster.View // the newest one that anybody has looked at
+	changed event
+}
+
+// look returns the present view, and a channel that is closed when a view has another layout.
+func (l *layout) look(c cluster.Coordinator) (cluster.View, <-chan struct{}) {
+	v := c.View()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if v.Version > l.view.Version {
+		if !sameLayout(l.view, v) {
+			l.changed.notify()
+		}
+		l.view = v
+	}
+	return l.view, l.changed.wait()
+}
+
+// sameLayout reports whether two views mean the same to a watch. Below the feature level, it also
+// matters which group the node is in.
+func sameLayout(a, b cluster.View) bool {
+	return min(a.Level, b.Level) >= callsLevel &&
+		maps.EqualFunc(a.Groups, b.Groups, func(a, b cluster.Group) bool {
+			return a.Slots.Equal(b.Slots) && parentOf(a) == parentOf(b)
+		})
+}

@@ -1,0 +1,107 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/transport"
+)
+
+// lasting marks an error that another try would meet again.
+type lasting struct{ error }
+
+func (e lasting) Unwrap() error { return e.error }
+
+// watchPause is the growing wait between the tries of a watch.
+type watchPause struct {
+	n       *Node
+	last    time.Duration
+	refused time.Time // since when all tries were refused a stream
+}
+
+// after waits after a try has failed, at most until moved is closed. It returns an error if there
+// is to be no other try.
+func (p *watchPause) after(ctx context.Context, cause error, moved <-chan struct{}) error {
+	if _, ok := errors.AsType[lasting](cause); ok {
+		return cause
+	}
+	if p.refusedForGood(cause) {
+		return lasting{both(ErrNoOwner, cause)}
+	}
+	p.last = max(min(2*p.last, p.n.lease.keeper.Lease()/2), p.n.cfg.RetryMin, time.Millisecond)
+	t := time.NewTimer(p.last)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-moved:
+	case <-ctx.Done():
+	}
+	end := context.Cause(ctx)
+	if end == nil || errors.Is(cause, end) || errors.Is(cause, ctx.Err()) {
+		return end
+	}
+	// Only the text: that another node is closed must not look as if this one were.
+	return fmt.Errorf("%w; the last try: %v", end, cause)
+}
+
+// refusedForGood reports whether a peer has had no stream to spare for as long as a request waits.
+// Unlike a failover, that does not end by itself.
+func (p *watchPause) refusedForGood(cause error) bool {
+	if !errors.Is(cause, transport.ErrTooManyStreams) {
+		p.refused = time.Time{}
+		return false
+	}
+	if p.refused.IsZero() {
+		p.refused = time.Now()
+	}
+	patience := p.n.newRequestRetry(0)
+	return time.Since(p.refused) >= patience.limit()
+}
+
+// await runs f, which waits for groups to answer and yields nothing. Once the watch has had no
+// event for LinkTimeout, await tells a consumer with Progress at each interval that it is cut off.
+func (w *groupsWatch) await(ctx context.Context, f func(context.Context) error) error {
+	if w.o.Progress <= 0 {
+		return f(ctx)
+	}
+	if w.alarm.IsZero() {
+		w.alarm = time.Now().Add(w.n.cfg.LinkTimeout)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	done := make(chan error, 1)
+	wg.Go(func() { done <- f(ctx) })
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(time.Until(w.alarm)):
+		}
+		if !w.yield(Event{CutOff: true, Next: w.last}) {
+			return errConsumerLeft
+		}
+		w.alarm, w.cutOff = time.Now().Add(w.o.Progress), true
+	}
+}
+
+func (w *groupsWatch) askPlaces(ctx context.Context, v cluster.View) (l *Places, err error) {
+	err = w.await(ctx, func(ctx context.Context) (err error) {
+		l, err = w.n.askPlaces(ctx, v, w.slots)
+		return err
+	})
+	return l, err
+}
+
+func (w *groupsWatch) waitPlaces(ctx context.Context) (l *Places, err error) {
+	err = w.await(ctx, func(ctx context.Context) (err error) {
+		l, err = w.n.waitPlaces(ctx, w.slots)
+		return err
+	})
+	return l, err
+}

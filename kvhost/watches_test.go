@@ -1,0 +1,174 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/kvlock"
+	"github.com/hessonite/kv/transport"
+)
+
+// crowd is three peers and a host without a copy, over TCP and in real time, and their many users.
+type crowd struct {
+	*hosts
+	ctx   context.Context
+	users sync.WaitGroup
+	each  int // users on each host
+	ports map[string]transport.Transport
+}
+
+func withCrowd(t *testing.T, f func(*crowd)) {
+	t.Parallel() // most of the time goes into waiting for the first election
+	c := &crowd{hosts: &hosts{T: t, dir: t.TempDir(), up: map[string]*Host{}},
+		each: testsize.Pick(100, 100, 20_000), ports: map[string]transport.Transport{}}
+	var peers []string
+	for _, id := range []string{"a", "b", "c", "web"} {
+		port, err := transport.ListenTCP("127.0.0.1:0",
+			transport.TCPOptions{NodeID: cluster.NodeID(id), ClusterID: "orders"})
+		must(t, err)
+		c.ports[id], peers = port, append(peers, id+"="+port.Addr())
+	}
+	for id, port := range c.ports {
+		o := Options{Cluster: "orders", ID: id, Peers: peers[:3], Advertise: port.Addr()}
+		if id != "web" {
+			o.Dir = filepath.Join(c.dir, id)
+		}
+		h, err := open(t.Context(), o, func(*config) (transport.Transport, error) { return port, nil })
+		must(t, err)
+		t.Cleanup(func() { must(t, h.Close()) })
+		c.up[id] = h
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer c.users.Wait()
+	defer cancel()
+	c.ctx = ctx
+	for _, h := range c.up {
+		must(t, h.Ready(ctx))
+	}
+	f(c)
+}
+
+// step does something, waits for a number of signals, and checks the number of connections.
+func (c *crowd) step(what string, signals <-chan error, count int, do func()) {
+	c.Helper()
+	began := time.Now()
+	do()
+	for i := range count {
+		select {
+		case err := <-signals:
+			must(c.T, err)
+		case <-c.ctx.Done():
+			c.Fatalf("%s: only %d of %d users", what, i, count)
+		}
+	}
+	most := int64(0)
+	for _, port := range c.ports {
+		most = max(most, port.(transport.StatsProvider).Stats().Open)
+	}
+	c.Logf("%s: %v, at most %d connections on a host", what, time.Since(began), most)
+	if most > 80 {
+		c.Errorf("%s: a host has %d connections", what, most)
+	}
+}
+
+func (c *crowd) handOver() {
+	c.Helper()
+	from := c.up["web"].Node().View()
+	primary := from.Groups[from.GroupIDs()[0]].Primary.Node
+	next := map[cluster.NodeID]string{"a": "b", "b": "c", "c": "a"}[primary]
+	must(c.T, c.up[string(primary)].Node().HandOver(c.ctx, next))
+}
+
+func (c *crowd) set(key string) func() {
+	return func() { must(c.T, c.up["web"].Node().Set(c.ctx, []byte(key), []byte("v"))) }
+}
+
+// watch signals when it has its position, and for each event.
+func (c *crowd) watch(n *kv.Node, prefix string, signals chan<- error) {
+	from, err := n.Position(c.ctx)
+	signals <- err
+	for _, err := range n.Watch(c.ctx, []byte(prefix), from) {
+		signals <- err
+	}
+}
+
+func TestManyWatchesOverTCP(t *testing.T) {
+	withCrowd(t, func(c *crowd) {
+		// Half of the users watch the same keys, and the others each their own.
+		hosts, half := len(c.up), c.each/2
+		signals := make(chan error, 4*hosts*c.each)
+		c.step("begin", signals, hosts*c.each, func() {
+			for _, h := range c.up {
+				for i := range half {
+					c.users.Go(func() { c.watch(h.Node(), "news/", signals) })
+					c.users.Go(func() { c.watch(h.Node(), fmt.Sprint("user/", i, "/"), signals) })
+				}
+			}
+		})
+		c.step("the first event for half of them", signals, hosts*half, c.set("news/1"))
+		c.step("an event for one", signals, hosts, c.set("user/7/a"))
+		c.step("an event for half of them", signals, hosts*half, c.set("news/2"))
+		c.step("100 writes of other keys", nil, 0, func() {
+			for range 100 {
+				c.set("other")()
+			}
+		})
+		c.step("hand-over", nil, 0, c.handOver)
+		c.step("an event for half of them", signals, hosts*half, c.set("news/3"))
+		c.step("an event for each of the others", signals, hosts*half, func() {
+			for first := 0; first < half; first += 50 {
+				var wg sync.WaitGroup
+				for i := first; i < first+50; i++ {
+					wg.Go(func() {
+						key := fmt.Append(nil, "user/", i, "/b")
+						if err := c.up["a"].Node().Set(c.ctx, key, nil); err != nil {
+							c.Error(err)
+						}
+					})
+				}
+				wg.Wait()
+			}
+		})
+	})
+}
+
+func TestManyLockWaitersOverTCP(t *testing.T) {
+	withCrowd(t, func(c *crowd) {
+		held, err := kvlock.Acquire(c.ctx, c.up["a"].Node(), "report", 10*time.Minute)
+		must(c.T, err)
+		signals := make(chan error, 2*len(c.up)*c.each)
+		c.step("begin", signals, len(c.up)*c.each, func() {
+			for _, h := range c.up {
+				for range c.each {
+					c.users.Go(func() { c.waitForLock(h.Node(), signals) })
+				}
+			}
+		})
+		c.step("a write", nil, 0, c.set("k"))
+		c.step("hand-over", nil, 0, c.handOver)
+		c.step("a write", nil, 0, c.set("k"))
+		c.step("the lock is handed on", signals, 1, func() { must(c.T, held.Release(c.ctx)) })
+	})
+}
+
+// waitForLock signals when it has found the lock held, and when it has got it.
+func (c *crowd) waitForLock(n *kv.Node, signals chan<- error) {
+	if _, err := kvlock.TryAcquire(c.ctx, n, "report", time.Minute); !errors.Is(err, kvlock.ErrHeld) {
+		signals <- fmt.Errorf("a try for a lock that is held: %w", err)
+		return
+	}
+	signals <- nil
+	l, err := kvlock.Acquire(c.ctx, n, "report", 10*time.Minute)
+	if signals <- err; err == nil {
+		<-c.ctx.Done()
+		_ = l.Release(c.ctx) // it ends the renewals
+	}
+}
