@@ -61,14 +61,7 @@ func (c *crowd) step(what string, signals <-chan error, count int, do func()) {
 	c.Helper()
 	began := time.Now()
 	do()
-	for i := range count {
-		select {
-		case err := <-signals:
-			must(c.T, err)
-		case <-c.ctx.Done():
-			c.Fatalf("%s: only %d of %d users", what, i, count)
-		}
-	}
+	c.await(what, signals, count)
 	most := int64(0)
 	for _, port := range c.ports {
 		most = max(most, port.(transport.StatsProvider).Stats().Open)
@@ -76,6 +69,18 @@ func (c *crowd) step(what string, signals <-chan error, count int, do func()) {
 	c.Logf("%s: %v, at most %d connections on a host", what, time.Since(began), most)
 	if most > 80 {
 		c.Errorf("%s: a host has %d connections", what, most)
+	}
+}
+
+func (c *crowd) await(what string, signals <-chan error, count int) {
+	c.Helper()
+	for i := range count {
+		select {
+		case err := <-signals:
+			must(c.T, err)
+		case <-c.ctx.Done():
+			c.Fatalf("%s: only %d of %d users", what, i, count)
+		}
 	}
 }
 
@@ -145,11 +150,15 @@ func TestManyLockWaitersOverTCP(t *testing.T) {
 		held, err := kvlock.Acquire(c.ctx, c.up["a"].Node(), "report", 10*time.Minute)
 		must(c.T, err)
 		signals := make(chan error, 2*len(c.up)*c.each)
-		c.step("begin", signals, len(c.up)*c.each, func() {
-			for _, h := range c.up {
-				for range c.each {
-					c.users.Go(func() { c.waitForLock(h.Node(), signals) })
+		const wave = 100 // each waiter begins with a few requests, which all at once are an overload
+		c.step("begin", nil, 0, func() {
+			for range c.each / wave {
+				for _, h := range c.up {
+					for range wave {
+						c.users.Go(func() { c.waitForLock(h.Node(), signals) })
+					}
 				}
+				c.await("begin", signals, wave*len(c.up))
 			}
 		})
 		c.step("a write", nil, 0, c.set("k"))

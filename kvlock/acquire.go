@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -136,7 +137,8 @@ func (s *seeker) wait(ctx context.Context) (*Lock, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	wake := make(chan struct{}, 1)
-	watch := sync.OnceFunc(func() { watcher.Go(func() { s.watch(ctx, wake) }) })
+	var watched atomic.Bool
+	watch := sync.OnceFunc(func() { watcher.Go(func() { s.watch(ctx, wake, &watched) }) })
 	for {
 		l, err := s.try(ctx)
 		if err == nil || final(err) {
@@ -145,7 +147,7 @@ func (s *seeker) wait(ctx context.Context) (*Lock, error) {
 		d := retryPause
 		if errors.Is(err, ErrHeld) {
 			watch()
-			d = nextLook(s.expires)
+			d = nextLook(s.expires, watched.Load())
 		}
 		if pause(ctx, d, wake) {
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/transport"
 )
 
 func TestBadArguments(t *testing.T) {
@@ -223,5 +224,39 @@ func TestAcquireOutlastsAnOutage(t *testing.T) {
 		is(t, err, kv.ErrNoOwner)
 		time.AfterFunc(20*time.Second, c.Network.Heal)
 		acquire(t, c.Node(outsider))
+	})
+}
+
+// Thousands of waiters that each looked every second would overload the primary.
+func TestWaiterLooksOnlyWithoutItsWatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := kvtest.NewCluster(t, 2)
+		is(t, c.Node(0).Join(t.Context(), "main"), nil)
+		held, err := Acquire(t.Context(), c.Node(0), name, time.Hour)
+		is(t, err, nil)
+		var looks atomic.Int64
+		var deaf atomic.Bool
+		c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol, f *transport.Frame) (
+			pass transport.Verdict,
+		) {
+			if p == "request" && from == id(1) {
+				looks.Add(1)
+			} else if p == "watch" && deaf.Load() {
+				f.Body = nil
+			}
+			return pass
+		})
+		time.AfterFunc(time.Minute, func() {
+			if n := looks.Load(); n > 5 {
+				t.Errorf("%d requests in a minute", n)
+			}
+			deaf.Store(true)
+		})
+		time.AfterFunc(time.Minute+2*checkWatch, func() { _ = held.Release(t.Context()) })
+		began := time.Now()
+		next, err := Acquire(within(t, 2*time.Minute), c.Node(1), name, ttl)
+		is(t, err, nil)
+		tookAtMost(t, began, time.Minute+2*checkWatch+maxLook+atOnce)
+		is(t, next.Release(t.Context()), nil)
 	})
 }

@@ -2,6 +2,7 @@ package kvlock
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -9,9 +10,11 @@ import (
 )
 
 const (
-	// A waiter looks at the lock by itself too, since a watch can miss a release or hear it late.
+	// A waiter looks at the lock by itself while its watch may miss a release, or hear it late.
 	minLook = 10 * time.Millisecond
 	maxLook = time.Second
+	// checkWatch is how often a watch tells whether it is cut off.
+	checkWatch = 5 * time.Second
 	// watchPause follows a watch that has ended, and bounds the wait for its position.
 	watchPause = maxLook / 4
 )
@@ -19,12 +22,17 @@ const (
 // nextLook returns how long to wait for a lock that expires at that time. A look makes the primary
 // delete it then, without a wait for the next sweep. If the time has passed, the clock of this
 // machine is ahead, and the waits grow again.
-func nextLook(expires time.Time) time.Duration {
-	return min(max(time.Until(expires).Abs(), minLook), maxLook)
+func nextLook(expires time.Time, watched bool) time.Duration {
+	d := max(time.Until(expires).Abs(), minLook)
+	if watched {
+		return d
+	}
+	return min(d, maxLook)
 }
 
-// watch signals whenever the lock may have become free, until ctx ends.
-func (t target) watch(ctx context.Context, wake chan<- struct{}) {
+// watch signals whenever the lock may have become free, until ctx ends. watched is set while no
+// release can go unnoticed. A change of that is signalled too.
+func (t target) watch(ctx context.Context, wake chan<- struct{}, watched *atomic.Bool) {
 	signal := func() {
 		select {
 		case wake <- struct{}{}:
@@ -33,9 +41,12 @@ func (t target) watch(ctx context.Context, wake chan<- struct{}) {
 	}
 	for again := true; again; again = pause(ctx, watchPause, nil) {
 		from, opts := t.position(ctx)
-		signal() // for a release between the last look and this position
+		watched.Store(from != kv.Now) // else only the first event shows that the watch has begun
+		signal()                      // for a release between the last look and this position
+		opts = append(opts, kv.Progress(checkWatch))
 		for e, err := range t.node.Watch(ctx, t.keys.lock, from, opts...) {
-			if err != nil || e.Deleted {
+			sound := err == nil && !e.CutOff
+			if watched.Swap(sound) != sound || err != nil || e.Deleted {
 				signal()
 			}
 		}
