@@ -79,6 +79,9 @@ func (o *Options) openStore(ctx context.Context) (storage.Engine, cluster.Member
 	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
 		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: o.test.SetAside,
 		Hooks: o.test.Disk}
+	if r, ok := o.Coordinator.(cluster.DelayReporter); ok {
+		b.Starved = func() bool { return r.Delays().Own > 0 }
+	}
 	if c, ok := o.Coordinator.(hook.Hosted); ok {
 		b.SetAside = c.Host().HasCopies
 	}

@@ -19,13 +19,17 @@ import (
 // the call that it is serving arrived.
 //
 // What a Controller heard is not replicated. A coordinator that takes over creates a new one, which
-// counts every node of the view as alive, and every lease as granted at that moment.
+// counts every node of the view as alive, and every lease as granted at that moment, unless the
+// coordinator knows better (Inherit).
 type Controller struct {
 	opts   Options
 	newID  func() ID
 	nodes  map[NodeID]*nodeRecord
 	groups map[GroupID]*groupRecord
 	seen   uint64 // version of the view with which the records were last compared
+
+	delays  func(NodeID) time.Duration // see UseDelays
+	longest time.Duration              // see AllowLease
 }
 
 // nodeRecord is what the controller heard from one incarnation.
@@ -56,7 +60,9 @@ type leaseRecord struct {
 	held   bool
 	holder MemberID // zero: not known, another coordinator granted it
 	epoch  Epoch
-	at     time.Duration
+	end    time.Duration // when it is certainly over, with all earlier ones
+	// inherited is when the leases of earlier coordinators are certainly over.
+	inherited time.Duration
 }
 
 // NewController returns a controller for a coordinator that starts, or takes over, with the view v
@@ -67,11 +73,10 @@ func NewController(o Options, v View, now time.Duration) *Controller {
 		newID:  NewID,
 		nodes:  map[NodeID]*nodeRecord{},
 		groups: map[GroupID]*groupRecord{},
+		delays: func(NodeID) time.Duration { return 0 },
 	}
 	c.observe(v, now)
-	for _, r := range c.groups {
-		r.lease = leaseRecord{held: true, at: now}
-	}
+	c.Inherit(now, 0)
 	return c
 }
 
@@ -137,7 +142,7 @@ func (c *Controller) unseal(id NodeID) {
 // closing.
 func (c *Controller) alive(id NodeID, now time.Duration) bool {
 	r := c.nodes[id]
-	return r != nil && !r.gone && now < r.last+c.opts.wait()
+	return r != nil && !r.gone && now < r.last+c.patience(id)
 }
 
 // LeaseEnd returns when the last lease of the group is certainly over, on the clock that the caller
@@ -149,7 +154,7 @@ func (c *Controller) leaseEnd(id GroupID) time.Duration {
 	if r == nil || !r.lease.held {
 		return 0
 	}
-	return r.lease.at + c.opts.wait()
+	return r.lease.end
 }
 
 // Beat handles a heartbeat, as Keeper.Beat specifies. The coordinator must be sure that v was the
@@ -178,7 +183,7 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 			r.seals[b.Node] = s
 		}
 	}
-	if !b.WantLease || g.Primary != b.Node || g.Epoch != b.Epoch || g.Opener != b.Incarnation {
+	if !b.asksFor(g) {
 		return Grant{}, nil
 	}
 	if b.Seq < n.released {
@@ -190,9 +195,10 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	if g.Transition.Kind != NoTransition {
 		return Grant{}, nil
 	}
+	length := min(c.leaseFor(b.Node.Node), max(c.longest, c.opts.Lease))
+	r.lease.grant(b, b.Seq > n.granted, now+c.opts.drifted(length))
 	n.granted = max(n.granted, b.Seq)
-	r.lease = leaseRecord{held: true, holder: b.Node, epoch: g.Epoch, at: now}
-	return Grant{Epoch: g.Epoch, For: c.opts.Lease}, nil
+	return Grant{Epoch: g.Epoch, For: length}, nil
 }
 
 // Release handles the release of a lease, or the message that a node is closing, as Keeper.Release
@@ -366,7 +372,7 @@ func (c *Controller) sealed(g Group, r *groupRecord, now time.Duration) (out []s
 		if s, ok := r.seals[m]; ok {
 			out = append(out, sealedMember{m, s})
 		} else if c.alive(m.Node, now) {
-			patience = max(patience, c.nodes[m.Node].last+c.opts.wait())
+			patience = max(patience, c.nodes[m.Node].last+c.patience(m.Node))
 		}
 	}
 	return out, patience

@@ -44,7 +44,8 @@ type Keeper interface {
 	// Release ends only what was granted to heartbeats with a lower Seq, because heartbeats and
 	// releases can overtake each other on the network.
 	Release(ctx context.Context, b Beat) error
-	// Lease returns how long a lease lasts. Holders renew it about three times in that time.
+	// Lease returns how long a lease lasts. Holders renew it about three times in that time. While
+	// a process is starved (Delays), a Grant may be longer.
 	Lease() time.Duration
 }
 
@@ -57,7 +58,10 @@ type Beat struct {
 	Group     GroupID
 	Epoch     Epoch
 	WantLease bool
-	Sealed    Seal // zero unless the node has sealed itself for an open transition
+	// Unstretched promises that the sender counts on no lease beyond Keeper.Lease from now, and on
+	// no answer to an earlier heartbeat. It lets the coordinator forget a longer lease.
+	Unstretched bool
+	Sealed      Seal // zero unless the node has sealed itself for an open transition
 	// Seq numbers the heartbeats and releases of one incarnation. A later one has a higher number.
 	Seq uint64
 }

@@ -21,6 +21,9 @@ func (c *Controller) Step(v View, now time.Duration) (propose []Command, next ti
 		}
 		next = min(next, again)
 	}
+	if next != Never && c.stretches(v) { // the delay may end, and the wait with it
+		next = min(next, now+c.opts.Lease/2)
+	}
 	return propose, next
 }
 
@@ -52,14 +55,14 @@ func (c *Controller) begins(v View, g Group, now time.Duration) (NodeID, time.Du
 		return "", Never
 	}
 	if n := c.nodes[g.Primary.Node]; g.Transition.Kind == HandOver && c.alive(g.Primary.Node, now) {
-		return "", n.last + c.opts.wait() // it has released its lease, and will promote or cancel
+		return "", n.last + c.patience(g.Primary.Node) // it has released its lease, and will promote or cancel
 	}
 	if g.Primary.IsZero() {
 		return "", now
 	}
 	due := c.leaseEnd(g.ID)
 	if n := c.nodes[g.Primary.Node]; !n.gone && !(r.gaveBack && !r.lease.held) {
-		due = max(due, r.asked+c.opts.wait())
+		due = max(due, r.asked+c.patience(g.Primary.Node))
 	}
 	return "", max(due, now)
 }
@@ -84,11 +87,11 @@ func (c *Controller) finish(g Group, now time.Duration) (Command, time.Duration)
 		return nil, over
 	}
 	sealed, patience := c.sealed(g, r, now)
-	deadline := min(over+c.opts.Grace, patience)
+	deadline := min(over+c.grace(g), patience)
 	if to, ok := g.Member(g.Transition.To); ok && !to.InSync {
 		// Only an operator's force can promote the member that was named. Leave the operator time
 		// for that before another member is promoted.
-		deadline = over + c.opts.Lease + c.opts.Grace
+		deadline = over + c.opts.Lease + c.grace(g)
 	}
 	if len(sealed) == 0 {
 		return nil, Never

@@ -30,6 +30,7 @@ import "context"
 // Level 5 (ServiceLevel) adds:
 //
 //   - IDs of writes in the log, by which a node learns the outcome of a write after a failover.
+//   - Longer leases for starved processes, with their limit in the voters' log and snapshots.
 const MaxLevel uint32 = 5
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

@@ -32,7 +32,7 @@ func (c *Controller) Liveness(v View, g GroupID, now time.Duration) map[MemberID
 	for _, m := range v.Groups[g].Members {
 		out[m.MemberID] = 0
 		if r := c.nodes[m.Node]; r != nil && r.member == m.MemberID && !r.gone {
-			out[m.MemberID] = max(0, r.last+c.opts.wait()-now)
+			out[m.MemberID] = max(0, r.last+c.patience(m.Node)-now)
 		}
 	}
 	return out

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/sched"
 )
 
 // NewMemory returns a coordinator that lives in this process and serves nodes of the same process.
@@ -31,6 +32,8 @@ func NewMemory(opts ...Option) Coordinator {
 	}
 	m := &memory{clock: o.clock, invalid: errors.Join(o.Validate(), o.view.Check()), kick: make(chan struct{}, 1), done: make(chan struct{})}
 	m.ctl = NewController(o.Options, o.view, m.clock.Now())
+	// Leases keep their length: a coordinator that takes over (WithView) would not know of another.
+	m.ctl.UseDelays(func(NodeID) time.Duration { return m.meter.Delay() })
 	m.views.view = o.view
 	m.owned.Go(m.run)
 	return m
@@ -54,6 +57,7 @@ type memory struct {
 	mu     sync.Mutex
 	ctl    *Controller
 	closed bool
+	meter  sched.Meter
 
 	views Publisher // written with mu held
 	kick  chan struct{}
@@ -123,6 +127,7 @@ func (m *memory) Beat(ctx context.Context, b Beat) (Grant, error) {
 		return Grant{}, err
 	}
 	defer m.mu.Unlock()
+	m.meter.Probe(&m.owned, time.Now())
 	g, err := m.ctl.Beat(m.views.View(), b, m.clock.Now())
 	m.look()
 	return g, err
@@ -147,6 +152,9 @@ func (m *memory) Know(ctx context.Context, node NodeID, inc Incarnation, level u
 }
 
 func (m *memory) Lease() time.Duration { return m.ctl.Lease() }
+
+// Delays implements DelayReporter. All nodes share this process.
+func (m *memory) Delays() Delays { return Delays{Own: m.meter.Delay()} }
 
 func (m *memory) View() View { return m.views.View() }
 

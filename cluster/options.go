@@ -77,8 +77,11 @@ func (o Options) withDefaults() Options {
 }
 
 // wait returns how long a node or lease counts as alive after its last sign of life.
-func (o Options) wait() time.Duration {
-	return o.Lease + time.Duration(float64(o.Lease)*o.Drift)
+func (o Options) wait() time.Duration { return o.drifted(o.Lease) }
+
+// drifted returns how long d on a holder's clock may take on the coordinator's.
+func (o Options) drifted(d time.Duration) time.Duration {
+	return d + time.Duration(float64(d)*o.Drift)
 }
 
 // Option changes a setting of NewMemory.

@@ -30,7 +30,9 @@ const (
 // Versions of the frame format that this package speaks.
 const (
 	oldestVersion = 1
-	newestVersion = 1
+	newestVersion = delayVersion
+	// delayVersion adds frames of kindDelay.
+	delayVersion = 2
 )
 
 // errForeign is the error for a peer that does not speak this protocol at all.

@@ -23,6 +23,7 @@ type tcpTransport struct {
 	refusals refusalLog
 	tls      tlsSource // nil without TLS
 	gate     gate
+	delays   delays
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -41,9 +42,9 @@ var (
 	_ StatsProvider = (*tcpTransport)(nil)
 )
 
-// ListenTCP listens on addr (host:port) and returns a Transport that also implements StatsProvider.
-// Port 0 selects a free port. It needs neither the peers nor their names in advance. Close the
-// transport when nothing uses it any more.
+// ListenTCP listens on addr (host:port) and returns a Transport that also implements StatsProvider
+// and cluster.DelayReporter. Port 0 selects a free port. It needs neither the peers nor their names
+// in advance. Close the transport when nothing uses it any more.
 //
 // ListenTCP fails if the options are not valid, if it cannot listen on addr, or if the TLSFiles
 // cannot be read or do not name this node.
@@ -85,6 +86,7 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 	t.gate.max = t.o.MaxHandshakes
 	t.streams = make(map[*tcpStream]struct{})
 	t.running.Go(t.acceptLoop)
+	t.running.Go(t.watchDelay)
 	if watch != nil {
 		t.running.Go(func() { watch(t.ctx) })
 	}
@@ -147,7 +149,7 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 		return nil, fmt.Errorf("%w: a name is 1 to %d bytes of printable ASCII",
 			ErrNoHandler, maxProtocol)
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.o.HandshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, t.stretch(t.o.HandshakeTimeout, to.ID))
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
 
@@ -156,6 +158,7 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
+	raw = newSocket(raw, &t.delays)
 	interrupted := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	s, err := t.introduce(ctx, raw, to, p)
 	// Once the deadline is set, the connection is of no use.
@@ -211,6 +214,6 @@ func (t *tcpTransport) introduce(
 	if err := t.identify(conn, a.node); err != nil {
 		return nil, err
 	}
-	s.settle(Peer{ID: a.node, Addr: to.Addr}, a.maxFrame, a.idle)
+	s.settle(Peer{ID: a.node, Addr: to.Addr}, a.version, a.maxFrame, a.idle)
 	return s, nil
 }

@@ -145,7 +145,7 @@ func TestTCPRefusalsAtTheDial(t *testing.T) {
 		want     error
 	}{
 		"cluster": {a: TCPOptions{ClusterID: "x"}, b: TCPOptions{ClusterID: "y"}, versions: [2]uint16{1, 1}, want: ErrWrongCluster},
-		"newer":   {versions: [2]uint16{2, 3}, want: ErrVersion},
+		"newer":   {versions: [2]uint16{3, 4}, want: ErrVersion},
 		"overlap": {versions: [2]uint16{1, 7}},
 	} {
 		t.Run(name, func(t *testing.T) {

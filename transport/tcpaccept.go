@@ -26,7 +26,8 @@ func (t *tcpTransport) acceptLoop() {
 			}
 			continue
 		}
-		raw.SetDeadline(time.Now().Add(t.o.HandshakeTimeout))
+		raw = newSocket(raw, &t.delays)
+		raw.SetDeadline(time.Now().Add(t.stretch(t.o.HandshakeTimeout, "")))
 		e := t.gate.enter(raw)
 		select {
 		// This succeeds at once, or when the connection that had to go has gone.
@@ -137,7 +138,7 @@ func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
 		return nil, err
 	}
 	s.proto = h.proto
-	s.settle(Peer{ID: h.node, Addr: h.addr}, h.maxFrame, h.idle)
+	s.settle(Peer{ID: h.node, Addr: h.addr}, a.version, h.maxFrame, h.idle)
 	return s, nil
 }
 

@@ -19,9 +19,10 @@ type countingReader struct{ s *tcpStream }
 func (r countingReader) Read(b []byte) (int, error) {
 	s := r.s
 	if s.loops.Load() > 0 { // not in the handshake, which has its own deadline
+		idle := s.t.stretch(s.t.o.IdleTimeout, s.peer.ID)
 		s.mu.Lock()
 		if s.err == nil {
-			s.raw.SetReadDeadline(time.Now().Add(s.t.o.IdleTimeout))
+			s.raw.SetReadDeadline(time.Now().Add(idle))
 		}
 		s.mu.Unlock()
 	}
@@ -62,6 +63,13 @@ func (s *tcpStream) readLoop() {
 		case kindCloseWrite:
 			fin = true
 			s.deliver(item{kind: itemFin})
+		case kindDelay:
+			err := s.t.delays.hear(s.peer.ID, f.Head)
+			f.Release()
+			if err != nil {
+				s.fail(s.readError(err))
+				return
+			}
 		case kindReset:
 			s.fail(s.errorf("%w: closed by the peer: %q", ErrBroken, f.Head))
 			f.Release()
@@ -113,22 +121,26 @@ func (s *tcpStream) writeLoop() {
 	defer beat.Stop()
 	last := time.Now()
 	var batch []item
-	var others yield.Turn
+	others := yield.Turn{Starved: s.t.delays.meter.Starved}
+	s.turn <- struct{}{}
 	for {
 		batch = s.gather(batch[:0])
 		if s.writer.bytes == 0 {
 			if s.finished() {
 				return
 			}
+			<-s.turn
 			select {
 			case <-s.work:
 				// Yield first, so that other goroutines that are about to send share this write.
 				// One write for all of them costs little more than one for each.
 				others.Give()
+				s.turn <- struct{}{}
 				continue
 			case <-s.gone:
 				return
 			case <-beat.C:
+				s.turn <- struct{}{}
 			}
 			if rest := s.beat - time.Since(last); rest > 0 {
 				beat.Reset(rest)
@@ -150,6 +162,35 @@ func (s *tcpStream) writeLoop() {
 		s.went()
 		last = time.Now()
 	}
+}
+
+// writeNow writes a small frame on the caller's goroutine, if the writer is idle and the socket has
+// room. It never waits. If it returns false, not a byte was written.
+func (s *tcpStream) writeNow(kind frameKind, f Frame) bool {
+	sock, ok := s.raw.(*socket)
+	if !ok || f.Len() > maxDirect {
+		return false
+	}
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	default:
+		return false
+	}
+	s.mu.Lock()
+	next := (s.out.empty() || kind != kindData) && s.sendable() == nil
+	s.mu.Unlock()
+	if !next || !sock.hasRoom() {
+		return false
+	}
+	s.writer.add(kind, &f)
+	n, err := s.writer.flush(s.conn)
+	s.t.count.bytesOut.Add(uint64(n))
+	if err != nil {
+		s.unwritable(s.errorf("%w: %w", ErrBroken, err))
+		wake(s.work)
+	}
+	return true
 }
 
 // flush writes what gather has collected. It writes large frames in pieces, to notice whether the

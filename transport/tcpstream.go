@@ -18,8 +18,8 @@ const minBeat = 10 * time.Millisecond
 const readBuffer = 16 << 10
 
 // tcpStream is a Stream over one connection. The transport runs two goroutines for it, a reader and
-// a writer (tcpio.go). Send and Recv only use the queues. Both goroutines end with the stream, and
-// the last one closes the connection.
+// a writer (tcpio.go). Send and Recv use the queues, except for writeNow. Both goroutines end with
+// the stream, and the last one closes the connection.
 type tcpStream struct {
 	streamEnd
 
@@ -27,6 +27,7 @@ type tcpStream struct {
 	raw     net.Conn
 	conn    net.Conn // raw, or TLS on top of it
 	inbound bool
+	version uint16        // of the protocol
 	max     int           // frame size limit for sending: the smaller of the two ends'
 	beat    time.Duration // silence before a heartbeat
 	reader  frameReader
@@ -35,6 +36,7 @@ type tcpStream struct {
 
 	drained chan struct{} // holds a token when in has room again
 	work    chan struct{} // holds a token when out has an entry or the stream has changed
+	turn    chan struct{} // holds a token while a goroutine uses writer
 	gone    chan struct{} // closed when the peer has closed in an orderly way
 
 	mu       sync.Mutex // also guards the changing fields of streamEnd
@@ -53,14 +55,15 @@ func (t *tcpTransport) newStream(raw, conn net.Conn, p Protocol) *tcpStream {
 	s := &tcpStream{streamEnd: newStreamEnd(p, Peer{}), t: t, raw: raw, conn: conn}
 	s.reader = frameReader{r: bufio.NewReaderSize(countingReader{s}, readBuffer), max: t.o.MaxFrame, pools: &t.pools}
 	s.drained, s.work, s.gone = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
+	s.turn = make(chan struct{}, 1)
 	s.in = fifo{maxBytes: t.o.QueueBytes, maxFrames: t.o.QueueFrames}
 	s.out = s.in
 	return s
 }
 
 // settle applies what the handshake found out about the peer.
-func (s *tcpStream) settle(p Peer, maxFrame uint32, idle time.Duration) {
-	s.peer = p
+func (s *tcpStream) settle(p Peer, version uint16, maxFrame uint32, idle time.Duration) {
+	s.peer, s.version = p, version
 	s.max = min(s.t.o.MaxFrame, int(maxFrame))
 	s.beat = max(min(s.t.o.Heartbeat, idle/3), minBeat)
 }
@@ -115,6 +118,9 @@ func (s *tcpStream) send(ctx context.Context, f Frame) error {
 	if n := f.Len(); n > s.max {
 		return s.errorf("%w: %d bytes, at most %d", ErrTooLarge, n, s.max)
 	}
+	if s.sendNow(f) {
+		return nil
+	}
 	gaveUp, err := s.put(ctx, &s.mu, func() bool {
 		fits := s.out.fits(f.Len())
 		if fits {
@@ -133,6 +139,9 @@ func (s *tcpStream) send(ctx context.Context, f Frame) error {
 
 // TrySend implements TrySender.
 func (s *tcpStream) TrySend(f Frame) bool {
+	if f.Len() <= s.max && s.sendNow(f) {
+		return true
+	}
 	s.mu.Lock()
 	took := f.Len() <= s.max && s.sendable() == nil && s.out.fits(f.Len())
 	if took {
@@ -143,6 +152,17 @@ func (s *tcpStream) TrySend(f Frame) bool {
 		wake(s.work)
 	}
 	return took
+}
+
+// sendNow sends a frame without the writer's goroutine if the process is starved, and reports
+// whether it did. Otherwise that goroutine is worth its wake-up: it joins frames to one write.
+func (s *tcpStream) sendNow(f Frame) bool {
+	if !s.t.delays.meter.Starved() || !s.writeNow(kindData, f) {
+		return false
+	}
+	s.t.count.framesOut.Add(1)
+	f.Release()
+	return true
 }
 
 // Arrived implements ArrivalCounter.

@@ -32,7 +32,11 @@ const (
 	kindHeartbeat  frameKind = 2 // no payload; proves that the sender is alive
 	kindCloseWrite frameKind = 3 // no payload; no data frames follow
 	kindReset      frameKind = 4 // the stream has ended; the payload tells people why
+	kindDelay      frameKind = 5 // the sender's scheduling delay in ms, as a uint32
 )
+
+// delayBytes is the size of the payload of kindDelay.
+const delayBytes = 4
 
 // maxResetText limits the payload of a reset.
 const maxResetText = 256
@@ -79,6 +83,8 @@ func parseFrameHeader(b []byte, max int) (wireHeader, error) {
 		limit = uint32(max)
 	case kindReset:
 		limit = maxResetText
+	case kindDelay:
+		limit = delayBytes
 	case kindHeartbeat, kindCloseWrite:
 	default:
 		return wireHeader{}, fmt.Errorf("unknown kind %d of a frame", b[0])

@@ -33,7 +33,7 @@ type link struct {
 	arrived *arrivals
 	out     chan transport.Frame
 	gone    chan struct{}             // closed when the stream has ended; err is set by then
-	quiet   time.Duration             // how long the other end may be silent while it is asked
+	quiet   func() time.Duration      // how long the other end may be silent while it is asked
 	heard   atomic.Pointer[time.Time] // when the other end was last heard
 
 	mu      sync.Mutex
@@ -42,7 +42,7 @@ type link struct {
 	err     error
 }
 
-func newLink(s transport.Stream, quiet time.Duration) *link {
+func newLink(s transport.Stream, quiet func() time.Duration) *link {
 	l := &link{s: s, arrived: newArrivals(s), out: make(chan transport.Frame), gone: make(chan struct{}), quiet: quiet,
 		pending: map[uint64]chan reply{}}
 	l.hear()
@@ -122,11 +122,11 @@ func (l *link) broken() bool {
 const askTimeout = 10 * time.Second
 
 // left returns how much time a request has.
-func left(ctx context.Context) time.Duration {
+func left(ctx context.Context, otherwise time.Duration) time.Duration {
 	if dl, ok := ctx.Deadline(); ok {
 		return max(time.Until(dl), time.Millisecond)
 	}
-	return askTimeout
+	return otherwise
 }
 
 // ask sends a request and waits for its answer. sent is false if certainly no byte of it has
@@ -142,7 +142,7 @@ func (l *link) ask(ctx context.Context, r request, body []byte) (rep reply, sent
 	r.id = l.next
 	l.pending[r.id] = ch
 	l.mu.Unlock()
-	r.left = left(ctx)
+	r.left = left(ctx, max(askTimeout, 2*l.quiet()))
 	select {
 	case l.out <- transport.Frame{Head: r.head(), Body: body}:
 	case <-l.gone:
@@ -158,7 +158,7 @@ func (l *link) ask(ctx context.Context, r request, body []byte) (rep reply, sent
 // counts as dead, and await then ends the link.
 func (l *link) await(ctx context.Context, id uint64, ch <-chan reply) reply {
 	began := time.Now()
-	look := time.NewTicker(l.quiet / quietLooks)
+	look := time.NewTicker(l.quiet() / quietLooks)
 	defer look.Stop()
 	var ping chan<- transport.Frame // nil: no ping is due
 	for {
@@ -175,7 +175,7 @@ func (l *link) await(ctx context.Context, id uint64, ch <-chan reply) reply {
 			if l.arrived.more() {
 				l.hear()
 			}
-			if time.Since(began) >= l.quiet && time.Since(*l.heard.Load()) >= l.quiet {
+			if min(time.Since(began), time.Since(*l.heard.Load())) >= l.quiet() {
 				_ = l.s.Close() // this ends the request with an error, and all others
 			}
 		}
@@ -189,12 +189,6 @@ const quietLooks = 4
 // or not. Nobody waits for the answer, which only serves as a sign of life.
 func pingFrame() transport.Frame {
 	return transport.Frame{Head: request{kind: askVoters, left: time.Second}.head()}
-}
-
-// quiet returns how long another coordinator may be silent while it is asked, before it counts as
-// dead: one lease, but not less than voters take to notice that their leader is gone.
-func (c *Coordinator) quiet() time.Duration {
-	return max(c.opts.Cluster.Lease, 2*c.opts.Timing.Heartbeat)
 }
 
 func (l *link) forget(id uint64) {
@@ -215,7 +209,7 @@ func (c *Coordinator) link(ctx context.Context, to transport.Peer) (*link, error
 	if err != nil {
 		return nil, err
 	}
-	l = newLink(s, c.quiet())
+	l = newLink(s, c.quiet)
 	c.linksMu.Lock()
 	defer c.linksMu.Unlock()
 	if old := c.links[to]; old != nil && !old.broken() {

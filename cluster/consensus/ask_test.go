@@ -14,12 +14,12 @@ import (
 // though it is carried out.
 func TestTimeOfARequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if got := left(context.Background()); got != askTimeout {
+		if got := left(context.Background(), askTimeout); got != askTimeout {
 			t.Errorf("without a deadline %v", got)
 		}
 		for d, want := range map[time.Duration]time.Duration{time.Minute: time.Minute, -time.Second: time.Millisecond} {
 			ctx, cancel := context.WithTimeout(context.Background(), d)
-			if got := left(ctx); got != want {
+			if got := left(ctx, askTimeout); got != want {
 				t.Errorf("with %v left: %v", d, got)
 			}
 			cancel()
@@ -68,7 +68,7 @@ func TestSlowIsNotHung(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := newLink(s, time.Second)
+		l := newLink(s, func() time.Duration { return time.Second })
 		ended := make(chan struct{})
 		go func() {
 			l.run(t.Context())

@@ -36,6 +36,8 @@ type Coordinator struct {
 	courier   *courier
 	visits    visits
 	polls     polls
+	earlier   inheritance
+	timingMu  sync.Mutex // held to change Raft's time-outs; taken alone
 
 	store   *store // nil without a disk
 	network *raft.NetworkTransport
@@ -104,6 +106,8 @@ var (
 	_ cluster.LeaseWaiter = (*Coordinator)(nil)
 	_ cluster.Knower      = (*Coordinator)(nil)
 	_ cluster.Explainer   = (*Coordinator)(nil)
+
+	_ cluster.DelayReporter = (*Coordinator)(nil)
 )
 
 // Open opens a coordinator. It returns when the local state is loaded, and waits neither for other
@@ -143,6 +147,10 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		c.wg.Go(c.retire)
 		c.wg.Go(c.enter)
 		c.wg.Go(c.heed)
+		c.wg.Go(c.watchLeader)
+		if _, ok := o.Transport.(cluster.DelayReporter); ok {
+			c.wg.Go(c.stretchRaft)
+		}
 	}
 	if c.store != nil && !o.old {
 		c.wg.Go(c.exchangeMarks)
@@ -183,9 +191,6 @@ func (c *Coordinator) retire() {
 
 // raft returns this voter's Raft, or nil if this is no voter.
 func (c *Coordinator) raft() *raft.Raft { return c.running.Load() }
-
-// patience returns how long one step among voters may take before it counts as failed.
-func (c *Coordinator) patience() time.Duration { return 4 * c.opts.Timing.Heartbeat }
 
 // followLeadership makes this coordinator lead whenever Raft makes this voter the leader.
 func (c *Coordinator) followLeadership() {
@@ -265,6 +270,8 @@ func (c *Coordinator) Lease() time.Duration { return c.opts.Cluster.Lease }
 // Beat implements cluster.Keeper.
 func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
 	var g cluster.Grant
+	// An older leader would misread the promise, and grants no longer leases anyway.
+	b.Unstretched = b.Unstretched && c.View().Level >= cluster.ServiceLevel
 	body, err := c.ask(ctx, askBeat, encodeBeat(b), func(l *leadership) (_ []byte, err error) {
 		g, err = l.beat(ctx, b)
 		return nil, err

@@ -187,7 +187,7 @@ func (t *courier) clingsToLostLeader() bool {
 	}
 	leader, _ := r.LeaderWithID()
 	return leader != "" && r.State() == raft.Candidate &&
-		time.Since(r.LastContact()) >= t.c.opts.Timing.Heartbeat
+		time.Since(r.LastContact()) >= t.c.stretch(t.c.opts.Timing.Heartbeat)
 }
 
 // RequestVote implements raft.Transport. Without an ID, the receiver does not consult its list. It

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -17,6 +18,7 @@ import (
 const (
 	entryCommand = 1 // followed by the leader's term and the output of cluster.EncodeCommand
 	entryGenesis = 2 // followed by the previous generation (zero: none) and the new one
+	entryLease   = 3 // followed by the leader's term and the limit on leases, in ns; from level 5
 )
 
 // maxSnapshot limits the size of a snapshot.
@@ -30,6 +32,7 @@ type fsm struct {
 	views      *cluster.Publisher
 	view       atomic.Pointer[cluster.View] // nil: the zero view
 	generation atomic.Pointer[cluster.ID]
+	limit      atomic.Int64           // see leaseLimit
 	keep       func(cluster.ID) error // stores the generation durably
 	fault      func(error)
 	decided    func(*raft.Log) // called for each command that took effect; may be nil
@@ -62,6 +65,8 @@ func (f *fsm) Apply(l *raft.Log) any {
 		}
 	case l.Data[0] == entryGenesis:
 		out = f.genesis(l.Data[1:])
+	case l.Data[0] == entryLease:
+		out = f.limitLeases(l.Data[1:], l.Term)
 	default:
 		out = unread("an entry of kind %d", l.Data[0])
 	}
@@ -166,8 +171,13 @@ func (f *fsm) current() cluster.ID {
 	return cluster.ID{}
 }
 
-// snapshotFormat is the version of a snapshot's encoding. The generation and the view follow it.
-const snapshotFormat = 1
+// The first byte of a snapshot is the version of its encoding.
+const (
+	snapshotFormat = 1 // followed by the generation and the view
+	// limitedFormat is followed by the limit on leases, and a snapshot of snapshotFormat. It is
+	// written only while there is such a limit.
+	limitedFormat = 2
+)
 
 type snapshot struct{ data []byte }
 
@@ -177,7 +187,23 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.halted(); err != nil {
 		return nil, err
 	}
-	return snapshot{encodeSnapshot(f.current(), f.latest())}, nil
+	return f.snapshot(f.current(), f.latest()), nil
+}
+
+func (f *fsm) snapshot(g cluster.ID, v cluster.View) snapshot {
+	var b []byte
+	if limit := f.leaseLimit(); limit > 0 {
+		b = binary.LittleEndian.AppendUint64([]byte{limitedFormat}, uint64(limit))
+	}
+	return snapshot{append(b, encodeSnapshot(g, v)...)}
+}
+
+// cutLimit returns the limit on leases in a snapshot, and the rest.
+func cutLimit(b []byte) (time.Duration, []byte) {
+	if len(b) < 9 || b[0] != limitedFormat {
+		return 0, b
+	}
+	return readLimit(b[1:]), b[9:]
 }
 
 func encodeSnapshot(g cluster.ID, v cluster.View) []byte {
@@ -185,7 +211,7 @@ func encodeSnapshot(g cluster.ID, v cluster.View) []byte {
 }
 
 func decodeSnapshot(b []byte) (g cluster.ID, v cluster.View, err error) {
-	if len(b) > 0 && b[0] > snapshotFormat {
+	if len(b) > 0 && b[0] > limitedFormat {
 		return g, v, fmt.Errorf("%w: a snapshot of format %d", ErrLaterRelease, b[0])
 	}
 	if len(b) < 1+len(g) || b[0] != snapshotFormat {
@@ -221,6 +247,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if len(b) > maxSnapshot {
 		return fmt.Errorf("%w: a snapshot above %d bytes", ErrDamaged, maxSnapshot)
 	}
+	limit, b := cutLimit(b)
 	g, v, err := decodeSnapshot(b)
 	if errors.Is(err, ErrLaterRelease) {
 		f.halt(err)
@@ -231,6 +258,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if !g.IsZero() && g != f.current() {
 		f.begin(g)
 	}
+	f.limit.Store(int64(limit))
 	f.set(v)
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -69,7 +70,8 @@ type layer struct {
 	stalls     func() bool   // nothing is sent while it returns true
 	part       time.Duration // the time that a request gets for snapshotPart bytes
 
-	seat func() raft.ServerID // of this voter
+	delay func() time.Duration // the scheduling delay by which time-outs stretch
+	seat  func() raft.ServerID // of this voter
 	// vouch decides on a connection to a seat that names no disk.
 	vouch func(ctx context.Context, p transport.Peer, generation cluster.ID) error
 	// testify returns the body of the first frame to a peer, and hear takes the peer's.
@@ -126,6 +128,7 @@ func newLayer(t transport.Transport, self raft.ServerAddress, generation func() 
 		places: func(p transport.Peer) []transport.Peer { return []transport.Peer{p} }, accepted: make(chan net.Conn), closed: make(chan struct{}), conns: map[*conn]struct{}{}}
 	seat, _ := splitAddress(self)
 	l.seat = func() raft.ServerID { return seat }
+	l.delay = func() time.Duration { return 0 }
 	l.vouch = func(context.Context, transport.Peer, cluster.ID) error { return nil }
 	l.testify = func(cluster.NodeID) []byte { return nil }
 	l.hear = func(cluster.NodeID, cluster.ID, []byte) error { return nil }
@@ -163,7 +166,7 @@ func (l *layer) handle(s transport.Stream) {
 	if !l.admitted.Load() || l.mute() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(l.ctx, helloPatience)
+	ctx, cancel := sched.WithTimeout(l.ctx, helloPatience, l.delay)
 	defer cancel()
 	seat := l.seat()
 	if err := l.greet(ctx, s, diskOf(seat)); err != nil {
@@ -248,7 +251,7 @@ func readHello(b []byte) (g cluster.ID, err error) {
 
 // dialAnywhere dials a voter at each address where it may be.
 func (l *layer) dialAnywhere(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(l.ctx, timeout)
+	ctx, cancel := context.WithTimeout(l.ctx, sched.Stretch(timeout, l.delay()))
 	defer cancel()
 	seat, _ := splitAddress(a)
 	return anywhere(ctx, l.places(peerAt(a)),
@@ -331,11 +334,11 @@ func newConn(s transport.Stream, of *layer) *conn {
 // maxChunk is the most bytes that one frame carries.
 const maxChunk = 64 << 10
 
-func deadline(t *time.Time) (context.Context, context.CancelFunc) {
+func (c *conn) deadline(t *time.Time) (context.Context, context.CancelFunc) {
 	if t == nil || t.IsZero() {
 		return context.WithCancel(context.Background())
 	}
-	return context.WithDeadline(context.Background(), *t)
+	return sched.WithTimeout(context.Background(), time.Until(*t), c.of.delay)
 }
 
 func timedOut(err error) error {
@@ -349,7 +352,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	for c.at == len(c.rest.Body) {
 		c.rest.Release()
 		c.rest, c.at = transport.Frame{}, 0
-		ctx, cancel := deadline(c.readBy.Load())
+		ctx, cancel := c.deadline(c.readBy.Load())
 		f, err := c.s.Recv(ctx)
 		cancel()
 		if err != nil {
@@ -372,7 +375,7 @@ func (c *conn) Write(p []byte) (int, error) {
 			return n, errSilent
 		}
 		chunk := append([]byte(nil), p[n:min(n+maxChunk, len(p))]...) // the stream owns it
-		ctx, cancel := deadline(c.writeBy.Load())
+		ctx, cancel := c.deadline(c.writeBy.Load())
 		err := c.s.Send(ctx, transport.Frame{Body: chunk})
 		cancel()
 		if err != nil {

@@ -63,7 +63,7 @@ func (c *Coordinator) lead(ctx context.Context) error {
 	}
 	now := c.clock.Now()
 	l := &leadership{c: c, ctx: ctx, term: term, from: now, turn: make(chan struct{}, 1), kick: make(chan struct{}, 1), want: make(chan struct{}, 1), knows: map[string]uint32{},
-		ctl: cluster.NewController(c.opts.Cluster, c.fsm.latest(), now)}
+		ctl: c.newController(now)}
 	c.leading.Store(l)
 	defer c.leading.CompareAndSwap(l, nil)
 	var wg sync.WaitGroup
@@ -85,15 +85,21 @@ func (c *Coordinator) beginGeneration() error {
 			return err
 		}
 	}
-	f, done, err := ask(c, func() raft.ApplyFuture {
-		return c.raft().Apply(genesisEntry(cluster.ID{}, next), c.patience())
-	})
-	if err == nil {
-		<-done
-		err = f.Error()
-	}
-	if err != nil {
+	if err := c.apply(genesisEntry(cluster.ID{}, next)); err != nil {
 		return fmt.Errorf("begin the cluster's generation: %w", err)
+	}
+	return nil
+}
+
+// apply commits an entry, and returns its outcome.
+func (c *Coordinator) apply(entry []byte) error {
+	f, done, err := ask(c, func() raft.ApplyFuture { return c.raft().Apply(entry, c.patience()) })
+	if err != nil {
+		return err
+	}
+	<-done
+	if err := f.Error(); err != nil {
+		return err
 	}
 	return f.Response().(outcome).err
 }
@@ -243,6 +249,7 @@ func (l *leadership) beat(ctx context.Context, b cluster.Beat) (cluster.Grant, e
 	}
 	w := &want{beat: b, done: make(chan struct{})}
 	l.mu.Lock()
+	l.ctl.Hear(l.c.fsm.latest(), b, l.c.clock.Now())
 	l.wants = append(l.wants, w)
 	l.mu.Unlock()
 	select {
@@ -276,11 +283,7 @@ func (l *leadership) grant() {
 		wants := l.wants
 		l.wants = nil
 		l.mu.Unlock()
-		err := l.c.barrier()
-		if err == nil && l.c.raft().CurrentTerm() != l.term {
-			err = errNotLeader // this voter leads again, but in another term
-		}
-		l.answer(wants, err)
+		l.answer(wants, l.commitForLeases())
 		if !sleep(l.ctx, time.Until(next)) {
 			return
 		}

@@ -39,7 +39,7 @@ func (c *Coordinator) passOn() {
 			c.log.Debug("a voter cannot be asked to lead", "voter", s.ID, "error", err)
 			continue
 		}
-		patience.Reset(c.opts.Timing.Heartbeat / 4)
+		patience.Reset(c.stretch(c.opts.Timing.Heartbeat / 4))
 		select {
 		case <-elected:
 			return
@@ -52,7 +52,7 @@ func (c *Coordinator) passOn() {
 func (c *Coordinator) successors() []raft.Server {
 	var up, silent []raft.Server
 	for _, s := range c.servers() {
-		if time.Since(c.courier.lastReached(s.ID)) < c.opts.Timing.Heartbeat {
+		if time.Since(c.courier.lastReached(s.ID)) < c.stretch(c.opts.Timing.Heartbeat) {
 			up = append(up, s)
 		} else {
 			silent = append(silent, s)

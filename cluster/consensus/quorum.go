@@ -80,7 +80,7 @@ func (c *Coordinator) hinted() []Peer {
 
 // pollAll asks those of the list that it has not asked yet.
 func (c *Coordinator) pollAll(ctx context.Context, p poll, list []Peer) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.stretch(pollTimeout))
 	defer cancel()
 	var fresh []Peer
 	for _, peer := range list {

@@ -228,7 +228,7 @@ func (c *Coordinator) checkClaim(ctx context.Context, m claim) error {
 		return nil
 	}
 	if s, listed := c.listed(m.ID); listed && peerAt(s.Address).Addr != m.Addr {
-		err := look(Peer{m.ID, peerAt(s.Address).Addr}, c.opts.Timing.Heartbeat)
+		err := look(Peer{m.ID, peerAt(s.Address).Addr}, c.stretch(c.opts.Timing.Heartbeat))
 		if errors.Is(err, cluster.ErrAlive) {
 			return err
 		}

@@ -115,7 +115,7 @@ func (r recovering) Snapshot() (raft.FSMSnapshot, error) {
 	if err := r.halted(); err != nil {
 		return nil, err
 	}
-	return snapshot{encodeSnapshot(r.next, reopened(r.latest(), r.next))}, nil
+	return r.snapshot(r.next, reopened(r.latest(), r.next)), nil
 }
 
 // lostEpochs is more epochs than any majority can have opened without this voter hearing of it.

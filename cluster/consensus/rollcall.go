@@ -97,7 +97,7 @@ func (c *Coordinator) ping(ctx context.Context, at transport.Peer) error {
 		return err
 	}
 	defer s.Close()
-	f := transport.Frame{Head: request{kind: askVoters, left: left(ctx),
+	f := transport.Frame{Head: request{kind: askVoters, left: left(ctx, askTimeout),
 		generation: c.generation()}.head()}
 	if err = s.Send(ctx, f); err == nil {
 		f, err = s.Recv(ctx)

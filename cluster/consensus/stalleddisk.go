@@ -1,6 +1,10 @@
 package consensus
 
-import "time"
+import (
+	"time"
+
+	"github.com/hessonite/kv/internal/sched"
+)
 
 // A disk may hang, so that a write neither fails nor ends. Raft's main loop then waits for it, but
 // its heartbeats come from other goroutines: the others would go on following a leader that decides
@@ -14,7 +18,8 @@ func (c *Coordinator) stalls() bool {
 		return false
 	}
 	began := c.store.began.Load()
-	return began != 0 && time.Since(time.Unix(0, began)) >= 2*c.opts.Timing.Heartbeat
+	return began != 0 &&
+		time.Since(time.Unix(0, began)) >= sched.Stretch(2*c.opts.Timing.Heartbeat, c.Delays().Own)
 }
 
 // leads returns the state of this voter's leadership, or nil if it does not lead, or cannot.

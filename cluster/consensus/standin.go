@@ -98,7 +98,8 @@ func (c *Coordinator) nextMove(
 
 // answers reports whether a seat has answered this leader lately.
 func (c *Coordinator) answers(seat raft.ServerID) bool {
-	return seat == c.seat() || time.Since(c.courier.lastReached(seat)) < c.opts.Timing.Heartbeat
+	return seat == c.seat() ||
+		time.Since(c.courier.lastReached(seat)) < c.stretch(c.opts.Timing.Heartbeat)
 }
 
 // leastNeeded returns a seat that does not answer, or else the first.

@@ -76,7 +76,7 @@ func (c *Coordinator) visitAll(list []Peer, votes bool) map[Peer]visited {
 			done <- struct{}{}
 		})
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.opts.Timing.Heartbeat/4)
+	ctx, cancel := context.WithTimeout(c.ctx, c.stretch(c.opts.Timing.Heartbeat/4))
 	defer cancel()
 	for range idle {
 		select {

@@ -122,7 +122,7 @@ func (o Options) raftConfig() *raft.Config {
 	r := raft.DefaultConfig()
 	r.LocalID = raft.ServerID(o.ID)
 	r.HeartbeatTimeout, r.ElectionTimeout, r.LeaderLeaseTimeout = o.Timing.Heartbeat,
-		o.Timing.Heartbeat, o.Timing.Heartbeat/2
+		o.Timing.Heartbeat, o.Timing.Heartbeat
 	r.CommitTimeout = max(o.Timing.Heartbeat/20, time.Millisecond)
 	r.SnapshotInterval = cmp.Or(o.snapshotEvery, snapshotInterval)
 	r.SnapshotThreshold, r.TrailingLogs = o.Timing.Snapshot, o.Timing.Snapshot
@@ -138,6 +138,7 @@ func (c *Coordinator) openVoter() error {
 	if err != nil {
 		return err
 	}
+	c.earlier.gotEntries(c.clock.Now())
 	self := raftAddress(cluster.NodeID(c.opts.ID), c.opts.Transport.Addr())
 	level := func() uint32 { return c.fsm.latest().Level }
 	refusals := &said{last: map[string]*line{}}
@@ -146,7 +147,8 @@ func (c *Coordinator) openVoter() error {
 		func(peer cluster.NodeID, err error) {
 			c.refused(refusals, peer, err)
 		})
-	c.layer.places, c.layer.part = c.places, c.patience()
+	patience := 4 * c.opts.Timing.Heartbeat // the layer stretches it
+	c.layer.places, c.layer.part, c.layer.delay = c.places, patience, c.delay
 	c.layer.stalls = func() bool { return c.stalls() || c.exposed.Load() != nil }
 	c.layer.seat, c.layer.vouch, c.layer.testify, c.layer.hear = c.seat, c.vouch, c.testify, c.hear
 	if c.wasPutBack() {
@@ -165,9 +167,12 @@ func (c *Coordinator) openVoter() error {
 		}
 	}
 	c.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: c.layer,
-		MaxPool: 3, MaxRPCsInFlight: maxInFlight, Timeout: c.patience(), Logger: newRaftLog(c.log)})
+		MaxPool: 3, MaxRPCsInFlight: maxInFlight, Timeout: patience, Logger: newRaftLog(c.log)})
 	c.network.TimeoutScale = snapshotPart
-	c.inbox = openInbox(c.network, logs, c.raft, c.noteRequest)
+	c.inbox = openInbox(c.network, logs, c.raft, func(request any) {
+		c.earlier.see(request, c.clock.Now())
+		c.noteRequest(request)
+	})
 	config := c.opts.raftConfig()
 	fail := func(err error) error { return errors.Join(err, c.hangUp()) }
 	known, err := raft.HasExistingState(logs, stable, snaps)

@@ -51,7 +51,7 @@ func (c *Coordinator) watch() {
 // voter that it removes, often without telling it. That voter counts as in touch for much longer.
 func (c *Coordinator) getsTheLog() bool {
 	return c.inTouch() && (c.raft().State() == raft.Leader ||
-		time.Since(c.raft().LastContact()) < c.opts.Timing.Heartbeat/2)
+		time.Since(c.raft().LastContact()) < c.stretch(c.opts.Timing.Heartbeat/2))
 }
 
 // rest waits for d, or until the coordinator closes.
@@ -89,7 +89,7 @@ func (c *Coordinator) watchAt(p transport.Peer) error {
 	if err := s.Send(dctx, transport.Frame{Head: ask.head()}); err != nil {
 		return err
 	}
-	for w := newWatched(s, c.quiet()); !c.getsTheLog(); {
+	for w := newWatched(s, c.quiet); !c.getsTheLog(); {
 		f, err := w.next(c.ctx)
 		if err != nil {
 			return err

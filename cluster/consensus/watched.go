@@ -16,9 +16,9 @@ import (
 type watched struct {
 	s       transport.Stream
 	arrived *arrivals
-	quiet   time.Duration // how long the voter may be silent, or know no leader
-	heard   time.Time     // when the voter was last heard
-	follows time.Time     // when the voter last knew a leader
+	quiet   func() time.Duration // how long the voter may be silent, or know no leader
+	heard   time.Time            // when the voter was last heard
+	follows time.Time            // when the voter last knew a leader
 }
 
 var (
@@ -29,7 +29,7 @@ var (
 // watchID is the number of the request for views. All frames with views carry it.
 const watchID = 1
 
-func newWatched(s transport.Stream, quiet time.Duration) *watched {
+func newWatched(s transport.Stream, quiet func() time.Duration) *watched {
 	now := time.Now()
 	return &watched{s: s, arrived: newArrivals(s), quiet: quiet, heard: now, follows: now}
 }
@@ -37,7 +37,7 @@ func newWatched(s transport.Stream, quiet time.Duration) *watched {
 // next returns the next frame that shows a view, or that refuses to.
 func (w *watched) next(ctx context.Context) (transport.Frame, error) {
 	for {
-		rctx, cancel := context.WithTimeout(ctx, w.quiet/quietLooks)
+		rctx, cancel := context.WithTimeout(ctx, w.quiet()/quietLooks)
 		f, err := w.s.Recv(rctx)
 		cancel()
 		switch {
@@ -51,7 +51,7 @@ func (w *watched) next(ctx context.Context) (transport.Frame, error) {
 			if c != codeNotLeader || len(f.Body) > 0 {
 				w.follows = w.heard
 			}
-			if w.heard.Sub(w.follows) >= w.quiet {
+			if w.heard.Sub(w.follows) >= w.quiet() {
 				return f, errLeadless
 			}
 			continue
@@ -59,10 +59,10 @@ func (w *watched) next(ctx context.Context) (transport.Frame, error) {
 			return f, err
 		case w.arrived.more():
 			w.heard = time.Now()
-		case time.Since(w.heard) >= w.quiet:
+		case time.Since(w.heard) >= w.quiet():
 			return f, fmt.Errorf("%w: nothing for %v", errHangs, time.Since(w.heard))
 		}
-		sctx, cancel := context.WithTimeout(ctx, w.quiet)
+		sctx, cancel := context.WithTimeout(ctx, w.quiet())
 		err = w.s.Send(sctx, pingFrame())
 		cancel()
 		if err != nil {

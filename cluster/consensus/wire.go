@@ -130,6 +130,9 @@ func encodeBeat(v cluster.Beat) []byte {
 	want := byte(0)
 	if v.WantLease {
 		want = 1
+		if v.Unstretched {
+			want = 2
+		}
 	}
 	b = append(b, want)
 	b = append(b, v.Sealed.Transition[:]...)
@@ -148,7 +151,7 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 	v.Epoch = cluster.Epoch(r.uint())
 	var want [1]byte
 	r.copy(want[:])
-	v.WantLease = want[0] == 1
+	v.WantLease, v.Unstretched = want[0] == 1 || want[0] == 2, want[0] == 2
 	r.copy(v.Sealed.Transition[:])
 	v.Sealed.Last, v.Sealed.LSN, v.Sealed.Next = cluster.Epoch(r.uint()), cluster.LSN(r.uint()), cluster.LSN(r.uint())
 	v.Seq = r.uint()

@@ -80,6 +80,9 @@ func (p port) Stats() transport.Stats {
 	return transport.Stats{}
 }
 
+// Delays implements cluster.DelayReporter.
+func (p port) Delays() cluster.Delays { return cluster.DelaysOf(p.outer) }
+
 func numbered(proto transport.Protocol, number int) transport.Protocol {
 	return proto + "#" + transport.Protocol(strconv.Itoa(number))
 }

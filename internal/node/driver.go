@@ -25,6 +25,7 @@ type driver struct {
 	m         replica.Machine
 	deferred  []queued // events to present again when the phase has ended
 	deadline  *time.Timer
+	armed     time.Time // when deadline was started
 	joinLimit *time.Timer
 	attempt   *attempt // the attempt that runs, or nil
 	parked    *parking // the staging store that an attempt left
@@ -210,6 +211,7 @@ func (d *driver) arm() {
 			t = max(t, d.n.retry.wait())
 		}
 		d.n.touch()
+		d.armed = time.Now()
 		d.deadline.Reset(t)
 	}
 }
@@ -221,11 +223,16 @@ func (d *driver) deadlineFired() {
 	if limit <= 0 {
 		return
 	}
+	from := d.armed
 	if d.m.Phase == replica.Receiving || d.m.Phase == replica.CatchingUp {
-		if idle := time.Since(d.n.lastProgress()); idle < limit {
-			d.deadline.Reset(limit - idle)
-			return
-		}
+		from = d.n.lastProgress()
+	}
+	if d.m.Phase != replica.Waiting {
+		limit = d.n.cfg.stretch(limit)
+	}
+	if idle := time.Since(from); idle < limit {
+		d.deadline.Reset(limit - idle)
+		return
 	}
 	d.take(queued{
 		ev: replica.Event{

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -108,7 +109,7 @@ func (c *clients) get(ctx context.Context, t target) (*client, error) {
 // dial makes a connection. It gives up when the view no longer names the node as a primary, because
 // a host that hangs accepts connections and then says nothing.
 func (c *clients) dial(ctx context.Context, t target, d *dialling) {
-	ctx, cancel := context.WithTimeout(ctx, c.n.cfg.ConnectTimeout)
+	ctx, cancel := c.n.cfg.withTimeout(ctx, c.n.cfg.ConnectTimeout)
 	defer cancel()
 	watched := make(chan struct{})
 	go func() {
@@ -247,9 +248,14 @@ func (c *client) listen(ctx context.Context) bool {
 			c.hangs.Store(false)
 			continue
 		}
+		if c.n.cfg.delays().Hosts[c.to.node.Host()] > 0 { // it has just said that it is slow
+			c.hangs.Store(false)
+			continue
+		}
 		// Connecting and getting an answer should take no more than a few times as long as
 		// connecting took before.
-		pctx, cancel := context.WithTimeout(ctx, max(least, min(3*c.took, lease)))
+		pctx, cancel := sched.WithTimeout(ctx, max(least, min(3*c.took, lease)),
+			func() time.Duration { return c.n.cfg.delays().With(c.to.node) })
 		there := c.n.isThere(pctx, transport.Peer{ID: c.to.node, Addr: c.to.addr})
 		cancel()
 		c.hangs.Store(!there)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 )
 
 // reign is a leader term: the time during which this node, in this incarnation, leads a group. It
@@ -300,7 +301,9 @@ func (g *reign) expects() bool {
 // laggards returns the required members that hold up the commit point: those that lack some of the
 // log, and have neither acknowledged nor received any more of it for the duration patience. It also
 // returns those that are gone.
-func (g *reign) laggards(now time.Time, patience time.Duration) []cluster.MemberID {
+func (g *reign) laggards(
+	now time.Time, patience time.Duration, d cluster.Delays,
+) []cluster.MemberID {
 	_, end := g.ring.bounds()
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -314,7 +317,7 @@ func (g *reign) laggards(now time.Time, patience time.Duration) []cluster.Member
 			r.since = now
 			continue
 		}
-		if now.Sub(r.since) >= patience {
+		if now.Sub(r.since) >= sched.Stretch(patience, d.With(id.Node)) {
 			out = append(out, id)
 		}
 	}

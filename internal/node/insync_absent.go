@@ -53,7 +53,7 @@ func (n *Node) callRoll(ctx context.Context) error {
 func (c *rollCall) look(ctx context.Context, r *reign) time.Duration {
 	lease := c.n.lease.keeper.Lease()
 	margin := max(lease/4, time.Millisecond)
-	lctx, cancel := context.WithTimeout(ctx, max(lease/2, time.Millisecond))
+	lctx, cancel := c.n.cfg.withTimeout(ctx, max(lease/2, time.Millisecond))
 	alive, err := c.from.Liveness(lctx, r.group)
 	cancel()
 	if err != nil {
@@ -98,7 +98,7 @@ func (c *rollCall) ask(ctx context.Context, members []cluster.MemberID, patience
 		return
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := c.n.cfg.withTimeout(ctx, patience)
 	defer cancel()
 	nodes := c.n.coord.View().Nodes
 	answers := make([]bool, len(members))

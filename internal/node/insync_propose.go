@@ -123,7 +123,7 @@ func (p *proposals) memberChanges(v cluster.View, g cluster.Group, r *reign) []w
 	var want []wanted
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, id := range r.laggards(n.now(), n.cfg.LagTimeout) {
+	for _, id := range r.laggards(n.now(), n.cfg.LagTimeout, n.cfg.delays()) {
 		delete(p.grow, id)
 		r.unrequire(id)
 		if r.requires(id) {
@@ -213,7 +213,7 @@ func (p *proposals) gone(r *reign, id cluster.MemberID) {
 }
 
 func (p *proposals) propose(ctx context.Context, w wanted) error {
-	ctx, cancel := context.WithTimeout(ctx, p.n.cfg.ProposeTimeout)
+	ctx, cancel := p.n.cfg.withTimeout(ctx, p.n.cfg.ProposeTimeout)
 	defer cancel()
 	if w.may != nil {
 		if err := w.may(ctx); err != nil {

@@ -261,22 +261,22 @@ func TestReignLaggards(t *testing.T) {
 	at := func(s int) time.Time { return epoch0.Add(time.Duration(s) * time.Second) }
 	g.ack(mR, 10, at(1))
 	g.ack(mS, 5, at(3))
-	if got := g.laggards(at(7), 5*time.Second); len(got) != 0 {
+	if got := g.laggards(at(7), 5*time.Second, cluster.Delays{}); len(got) != 0 {
 		t.Fatalf("at 7: %v", got)
 	}
-	if got := g.laggards(at(8), 5*time.Second); len(got) != 1 || got[0] != mS {
+	if got := g.laggards(at(8), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mS {
 		t.Fatalf("at 8: %v", got)
 	}
 	g.ack(mS, 5, at(9)) // no progress
-	if got := g.laggards(at(9), 5*time.Second); len(got) != 1 {
+	if got := g.laggards(at(9), 5*time.Second, cluster.Delays{}); len(got) != 1 {
 		t.Fatalf("after an acknowledgement without progress: %v", got)
 	}
 	mustAppend(t, g.ring, rec("k", 1))
 	g.ack(mS, 6, at(10))
-	if got := g.laggards(at(13), 5*time.Second); len(got) != 0 { // R had everything at 9
+	if got := g.laggards(at(13), 5*time.Second, cluster.Delays{}); len(got) != 0 { // R had everything at 9
 		t.Fatalf("at 13: %v", got)
 	}
-	if got := g.laggards(at(14), 5*time.Second); len(got) != 1 || got[0] != mR {
+	if got := g.laggards(at(14), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mR {
 		t.Fatalf("at 14: %v", got)
 	}
 }
@@ -290,7 +290,7 @@ func TestReignWaitsForWhoIsGone(t *testing.T) {
 	if !g.setGone(mS, true) || g.setGone(mS, true) {
 		t.Error("it is not news once")
 	}
-	if got := g.laggards(epoch0, time.Hour); len(got) != 1 || got[0] != mS {
+	if got := g.laggards(epoch0, time.Hour, cluster.Delays{}); len(got) != 1 || got[0] != mS {
 		t.Fatalf("named are %v", got)
 	}
 	g.unrequire(mS)
@@ -298,7 +298,7 @@ func TestReignWaitsForWhoIsGone(t *testing.T) {
 		t.Fatalf("committed up to %d while it is in the set", got)
 	}
 	g.ack(mS, 9, epoch0)
-	if g.isGone(mS) || len(g.laggards(epoch0, time.Hour)) != 0 {
+	if g.isGone(mS) || len(g.laggards(epoch0, time.Hour, cluster.Delays{})) != 0 {
 		t.Error("it has said something, and still counts as gone")
 	}
 	g.setGone(mS, true)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -109,9 +110,11 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 		return
 	}
 	from := k.n.cfg.Clock.Now()
+	b.Unstretched = time.Duration(k.until.Load()) <= from+k.keeper.Lease()
 	// Wait for half a lease at most. If one answer is lost, there is time for another heartbeat
 	// before the lease is over.
-	bctx, cancel := context.WithTimeout(ctx, max(k.keeper.Lease()/2, 10*time.Millisecond))
+	bctx, cancel := sched.WithTimeout(ctx, max(k.keeper.Lease()/2, 10*time.Millisecond),
+		func() time.Duration { return k.n.cfg.delays().Max() })
 	g, err := k.keeper.Beat(bctx, b)
 	cancel()
 	if err != nil {
@@ -157,7 +160,7 @@ func (k *leaseHolder) renew(ctx context.Context, r *reign) error {
 	k.mu.Lock()
 	after := k.seq
 	k.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, min(k.keeper.Lease()/2, k.n.cfg.ProposeTimeout))
+	ctx, cancel := k.n.cfg.withTimeout(ctx, min(k.keeper.Lease()/2, k.n.cfg.ProposeTimeout))
 	defer cancel()
 	// A heartbeat may find no coordinator while another one takes over.
 	again := time.NewTicker(k.n.cfg.RetryMin)
@@ -215,7 +218,7 @@ func (k *leaseHolder) release(m replica.Machine) {
 	}
 	k.mu.Unlock()
 	k.n.background(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, k.keeper.Lease())
+		ctx, cancel := k.n.cfg.withTimeout(ctx, k.keeper.Lease())
 		defer cancel()
 		// If the message is lost, the lease ends by itself.
 		_ = k.keeper.Release(ctx, b)
@@ -225,7 +228,7 @@ func (k *leaseHolder) release(m replica.Machine) {
 // goodbye reports that the node is closing and sends no more heartbeats.
 func (k *leaseHolder) goodbye(ctx context.Context) {
 	k.until.Store(0)
-	ctx, cancel := context.WithTimeout(ctx, k.keeper.Lease())
+	ctx, cancel := k.n.cfg.withTimeout(ctx, k.keeper.Lease())
 	defer cancel()
 	k.mu.Lock()
 	k.seq++

@@ -80,7 +80,7 @@ func (n *Node) tellLevel(ctx context.Context) error {
 	again := time.NewTimer(every)
 	defer again.Stop()
 	for n.coord.View().Level < cluster.MaxLevel {
-		tctx, cancel := context.WithTimeout(ctx, every)
+		tctx, cancel := n.cfg.withTimeout(ctx, every)
 		// An error needs no reaction. A leader of an older release refuses the call, and a new
 		// leader gets the report next time.
 		_ = k.Know(tctx, n.cfg.ID, n.inc, cluster.MaxLevel)

@@ -14,7 +14,7 @@ import (
 type pulse struct {
 	count transport.ArrivalCounter // nil: the stream cannot tell, so only whole frames count
 	every time.Duration            // how often to look while no frame arrives
-	limit time.Duration            // of silence; 0: none
+	limit func() time.Duration     // of silence; nil: none
 	// look is called whenever no frame has arrived for the duration every. bytes is how much of a
 	// frame has arrived since the last frame or call. silent is set when nothing has arrived for
 	// the duration limit.
@@ -30,7 +30,10 @@ type pulse struct {
 	looks sync.WaitGroup // calls of look under way
 }
 
-func newPulse(s transport.Stream, every, limit time.Duration, look func(bytes int64, silent bool)) *pulse {
+func newPulse(
+	s transport.Stream, every time.Duration, limit func() time.Duration,
+	look func(bytes int64, silent bool),
+) *pulse {
 	p := &pulse{every: every, limit: limit, look: look, since: time.Now()}
 	p.count, _ = s.(transport.ArrivalCounter)
 	p.seen = p.arrived()
@@ -60,7 +63,10 @@ func (p *pulse) frame() {
 }
 
 func (p *pulse) fire() {
-	seen := p.arrived()
+	seen, limit := p.arrived(), time.Duration(0)
+	if p.limit != nil {
+		limit = p.limit()
+	}
 	p.mu.Lock()
 	if p.timer == nil {
 		p.mu.Unlock()
@@ -74,8 +80,8 @@ func (p *pulse) fire() {
 		p.since = time.Now()
 	}
 	left, silent := p.every, false
-	if p.limit > 0 {
-		left = p.limit - time.Since(p.since)
+	if limit > 0 {
+		left = limit - time.Since(p.since)
 		silent = left <= 0
 	}
 	if left = min(left, p.every); !silent {

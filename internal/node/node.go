@@ -284,7 +284,7 @@ func (n *Node) fault(err error) {
 func (n *Node) Close() error {
 	n.closing.Do(func() {
 		defer close(n.closed)
-		ctx, cancel := context.WithTimeout(context.Background(), n.lease.keeper.Lease())
+		ctx, cancel := n.cfg.withTimeout(context.Background(), n.lease.keeper.Lease())
 		n.drv.post(replica.Event{Kind: replica.Close}, nil)
 		<-n.drv.done
 		// The link must be gone by now. On a link that is up, the node reports that it has caught
@@ -342,7 +342,7 @@ func (n *Node) followsLiving(ctx context.Context) bool {
 	if !listed || g.Primary == m.MemberID || n.cfg.Transport == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease()/4)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/4)
 	defer cancel()
 	return n.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
 }

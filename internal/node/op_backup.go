@@ -125,7 +125,7 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 	}
 	// What the primary has reported as committed came with the version of its view.
 	served, _ := n.link.servedBy()
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	if err := n.waitRoutes(ctx, served); err != nil {
 		return unsure("it has not heard yet which slots the group has", err)

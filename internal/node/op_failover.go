@@ -118,7 +118,7 @@ func (n *Node) primaryAnswers(ctx context.Context, g cluster.Group) bool {
 	if !known || info.ID == n.cfg.ID || n.cfg.Transport == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease()/4)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/4)
 	defer cancel()
 	return n.isStill(ctx, info)
 }

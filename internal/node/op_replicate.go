@@ -79,7 +79,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 // node hears of a view later than the node that proposed it. So checkPrimary returns such an error
 // only after the time of a lease.
 func (n *Node) checkPrimary(ctx context.Context, primary cluster.NodeID) (cluster.Group, error) {
-	wctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease())
+	wctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
 	defer cancel()
 	for {
 		moved := n.stateMove.wait()
@@ -136,7 +136,7 @@ func (n *Node) checkPrimaryOnce(ctx context.Context, primary cluster.NodeID) (cl
 
 // hello asks a primary whether it would accept an offer.
 func (n *Node) hello(ctx context.Context, g cluster.Group, info cluster.NodeInfo) error {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
 	defer cancel()
 	head, err := n.greet(ctx, transport.Peer{ID: info.ID, Addr: info.Addr}, g.ID)
 	if err != nil {
@@ -213,7 +213,7 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 // at once, and in the view as soon as the coordinator agrees. decided is the view that may have made
 // it a member. This node may not have seen that view yet.
 func (n *Node) restoreMembership(former cluster.Group, wasMember bool, decided uint64) error {
-	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	if err := n.detachSince(ctx, decided); err != nil {
 		return err

@@ -100,7 +100,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 		return nil
 	}
 	caller := ctx
-	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease()/2)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/2)
 	defer cancel()
 	answers := make(chan bool, len(g.Members))
 	asked := 0

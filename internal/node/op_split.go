@@ -198,7 +198,7 @@ func (s *split) command(v cluster.View) (cluster.Split, error) {
 
 // waitBorn waits until a new group has a primary with a lease, and this node routes to it.
 func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
-	ctx, cancel := context.WithTimeout(ctx, n.splitPatience())
+	ctx, cancel := n.cfg.withTimeout(ctx, n.splitPatience())
 	defer cancel()
 	for pause := time.Millisecond; !n.isServed(ctx, id); pause = min(2*pause, n.cfg.RetryMin) {
 		if err := n.pauseFor(ctx, pause); err != nil {

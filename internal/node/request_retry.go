@@ -60,7 +60,7 @@ func (p *requestRetry) limit() time.Duration {
 	if p.forwarded {
 		d = min(d, lease)
 	}
-	return d
+	return p.n.cfg.stretch(d)
 }
 
 // again waits after a request was refused and had no effect. It returns true if the request may be
@@ -125,7 +125,7 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		case <-moved:
 		case <-renewed:
 		case <-t.C:
-			return pause < left, err
+			return pause < left || time.Since(p.since) < p.limit(), err // it may have stretched
 		case <-ctx.Done():
 			return false, err
 		}

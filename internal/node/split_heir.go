@@ -49,7 +49,7 @@ func (a *attempt) waitFirstPrimary(ctx context.Context) {
 	if !a.untilUp || had(a.n.coord.View()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.n.lease.keeper.Lease())
+	ctx, cancel := a.n.cfg.withTimeout(ctx, a.n.lease.keeper.Lease())
 	defer cancel()
 	_ = a.n.waitView(ctx, had)
 }

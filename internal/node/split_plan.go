@@ -33,7 +33,7 @@ func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster
 // soon returns the error of check if that lasts for a lease, or cannot pass. The caller of a
 // command may know a later view than this node does.
 func (n *Node) soon(ctx context.Context, check func() error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, n.lease.keeper.Lease())
+	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
 	defer cancel()
 	_ = n.waitState(ctx, func(*snapshot) bool {
 		err = check()
@@ -77,7 +77,7 @@ func (s *split) announce(ctx context.Context) error {
 	if old := n.failedPlan.Load(); old != nil && old.Plan.Equal(s.plan) {
 		s.own = n.failedPlan.Swap(nil)
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		g := v.Groups[s.reign.group]

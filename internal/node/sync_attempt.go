@@ -134,7 +134,8 @@ func (a *attempt) run(ctx context.Context) error {
 	a.n.link.up(a)
 	defer a.n.link.down(a)
 	a.pulse = newPulse(a.stream, min(a.n.cfg.LinkTimeout, a.n.cfg.LagTimeout)/4+beatSlack,
-		a.n.cfg.LinkTimeout, a.look)
+		func() time.Duration { return a.n.cfg.stretchFor(a.stream.Peer().ID, a.n.cfg.LinkTimeout) },
+		a.look)
 	defer a.pulse.stop()
 	a.frames = make(chan transport.Frame, 4)
 	ctx, cancel := context.WithCancel(ctx)
@@ -199,7 +200,7 @@ func (a *attempt) dial(ctx context.Context) error {
 	if g.Primary == a.n.member() {
 		return fmt.Errorf("%w: this node is named primary", ErrBusy)
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.n.cfg.ConnectTimeout)
+	ctx, cancel := a.n.cfg.withTimeout(ctx, a.n.cfg.ConnectTimeout)
 	defer cancel()
 	s, err := a.n.cfg.Transport.Dial(ctx,
 		transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}, protoReplicate)

@@ -122,7 +122,7 @@ func (a *attempt) heardBeat(d *decoder) error {
 func (a *attempt) receiveStream(ctx context.Context, ans *answer, index uint8) error {
 	n := a.n
 	peer := a.stream.Peer()
-	dctx, cancel := context.WithTimeout(ctx, n.cfg.ConnectTimeout)
+	dctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
 	s, err := n.cfg.Transport.Dial(dctx, peer, protoCheckpoint)
 	cancel()
 	if err != nil {
@@ -135,7 +135,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *answer, index uint8) e
 	if err := s.Send(ctx, transport.Frame{Head: open.encode()}); err != nil {
 		return fmt.Errorf("open a checkpoint stream: %w", both(transport.ErrBroken, err))
 	}
-	pulse := newPulse(s, min(n.cfg.StallTimeout/4, n.cfg.SyncPatience/4, time.Second), 0,
+	pulse := newPulse(s, min(n.cfg.StallTimeout/4, n.cfg.SyncPatience/4, time.Second), nil,
 		func(bytes int64, _ bool) {
 			if bytes > 0 { // a value is one frame, however large
 				n.link.heard(0)

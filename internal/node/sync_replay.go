@@ -56,8 +56,10 @@ func (a *attempt) replay(ctx context.Context, ans *answer) error {
 		if !a.inStep.Load() {
 			n.sync.replayed(len(body), a.behind)
 		}
-		n.baseAdvanced()
-		a.wakeAck()
+		if n.disk == nil { // a disk reports its commits itself
+			n.baseAdvanced()
+			a.wakeAck()
+		}
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,13 +17,6 @@ import (
 
 // logFrame is how many bytes of the log one frame carries at most, unless a single entry is larger.
 const logFrame = 256 << 10
-
-// sessions holds the replicas that are linked to this node while it is primary. Each replica has
-// one session: a newer link replaces an older one.
-type sessions struct {
-	mu sync.Mutex
-	m  map[cluster.NodeID]*session
-}
 
 // commitPause is how long after the last record of a burst the primary reports to a replica that
 // the record is committed, if it sends nothing else before. The commit point travels with the log,
@@ -67,7 +59,7 @@ var (
 
 // serveReplica handles a replication link.
 func (n *Node) serveReplica(stream transport.Stream) {
-	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ConnectTimeout)
 	f, err := stream.Recv(ctx)
 	cancel()
 	if err != nil {
@@ -101,7 +93,7 @@ func (n *Node) serveReplica(stream transport.Stream) {
 
 // send sends a message without a body, and lets the peer read it before the stream is closed.
 func (n *Node) send(stream transport.Stream, head []byte) {
-	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ConnectTimeout)
 	defer cancel()
 	if stream.Send(ctx, transport.Frame{Head: head}) != nil {
 		return
@@ -115,7 +107,7 @@ func (n *Node) send(stream transport.Stream, head []byte) {
 // node may not have seen the view that names it, or may not have its lease yet. A refused replica
 // would come back only after a pause, and writers wait for it.
 func (n *Node) waitToLead(o *offer) {
-	ctx, cancel := context.WithTimeout(n.ctx, min(n.lease.keeper.Lease(), n.cfg.LinkTimeout)/2)
+	ctx, cancel := n.cfg.withTimeout(n.ctx, min(n.lease.keeper.Lease(), n.cfg.LinkTimeout)/2)
 	defer cancel()
 	_ = n.waitState(ctx, func(s *snapshot) bool {
 		m := s.machine
@@ -151,77 +143,6 @@ func (n *Node) admit(stream transport.Stream, o *offer) (*session, *refusal) {
 		Attempt: o.Attempt}
 	s.ackAt.Store(n.now().UnixNano())
 	return s, nil
-}
-
-// enter makes s the session of its replica, and ends an earlier one first. It returns false if the
-// reign of s is over.
-func (t *sessions) enter(s *session) bool {
-	for {
-		t.mu.Lock()
-		old := t.m[s.member.Node]
-		if old == nil {
-			if s.n.state.Load().reign != s.reign {
-				t.mu.Unlock()
-				return false
-			}
-			t.m[s.member.Node] = s
-			t.mu.Unlock()
-			return true
-		}
-		t.mu.Unlock()
-		old.cancel(errSuperseded)
-		<-old.done
-	}
-}
-
-func (t *sessions) leave(s *session) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.m[s.member.Node] == s {
-		delete(t.m, s.member.Node)
-	}
-}
-
-// closeAll ends every session and waits for them.
-func (t *sessions) closeAll() {
-	for _, s := range t.list() {
-		s.cancel(errReignOver)
-		<-s.done
-	}
-}
-
-func (t *sessions) list() []*session {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	out := make([]*session, 0, len(t.m))
-	for _, s := range t.m {
-		out = append(out, s)
-	}
-	return out
-}
-
-// find returns the session that a checkpoint stream belongs to, or nil.
-func (t *sessions) find(node cluster.NodeID, st stamp) *session {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s := t.m[node]
-	if s == nil || st.Attempt != s.stamp.Attempt || st.From != s.peerInc ||
-		st.Epoch != s.stamp.Epoch || st.Group != s.stamp.Group {
-		return nil
-	}
-	return s
-}
-
-// pinned returns the lowest LSN above which a running sync still needs tombstones, or the highest
-// LSN if there is none.
-func (t *sessions) pinned() cluster.LSN {
-	low := cluster.LSN(1<<63 - 1)
-	for _, s := range t.list() {
-		if p := cluster.LSN(s.pinned.Load()); p != 0 {
-			low = min(low, p)
-		}
-	}
-	return low
 }
 
 func (s *session) run(parent context.Context, first *offer) {
@@ -375,7 +296,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 	pause := commitPause
 	tell := time.NewTimer(pause)
 	defer tell.Stop()
-	var others yield.Turn
+	others := yield.Turn{Starved: n.cfg.starved}
 	var chase chase
 	began, total := time.Now(), int64(0)
 	s.slowWriters()
@@ -424,7 +345,8 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 			total += int64(len(body))
 			s.sent.Store(uint64(from))
 			s.pin(from)
-			pause = commitPause
+			// In a starved process each wake-up may hold the session up for the next record.
+			pause = max(commitPause, 2*n.cfg.delays().Own)
 			tell.Reset(pause)
 			continue
 		}

@@ -83,7 +83,7 @@ func (n *Node) startRound(s *session, o *offer, a *answer) {
 // serveCheckpoint handles a checkpoint stream. It sends the stream's part of the shards of a round,
 // one after the other.
 func (n *Node) serveCheckpoint(stream transport.Stream) {
-	ctx, cancel := context.WithTimeout(n.ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ConnectTimeout)
 	f, err := stream.Recv(ctx)
 	cancel()
 	if err != nil {

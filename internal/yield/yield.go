@@ -12,10 +12,18 @@ const (
 
 // Turn is what a goroutine remembers of its yields. The zero Turn is ready to use. Only one
 // goroutine may use it.
-type Turn struct{ rest time.Time }
+type Turn struct {
+	// Starved, if not nil, tells in advance that a yield would take too long.
+	Starved func() bool
+	rest    time.Time
+}
 
 // Give lets other goroutines run, unless a yield took too long a short while ago.
-func (t *Turn) Give() { t.give(time.Now, runtime.Gosched) }
+func (t *Turn) Give() {
+	if t.Starved == nil || !t.Starved() {
+		t.give(time.Now, runtime.Gosched)
+	}
+}
 
 func (t *Turn) give(now func() time.Time, yield func()) {
 	began := now()

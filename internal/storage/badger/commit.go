@@ -21,7 +21,7 @@ func (e *Engine) committer() {
 		tick = t.C
 	}
 	e.startRemover()
-	var others yield.Turn
+	others := yield.Turn{Starved: e.o.Starved}
 	for {
 		e.queue.tellFault()
 		for e.run() {

@@ -75,6 +75,8 @@ type Options struct {
 	// reason is that Badger writes through memory maps: a disk that is really full would end the
 	// process. Zero: 256 MiB; negative: not checked.
 	MinFree int64
+	// Starved reports whether the process has a scheduling delay. It may be nil.
+	Starved func() bool
 	// InMemory keeps everything in memory, for simulations. Dir is not used, and values are limited
 	// to 1 MiB.
 	InMemory bool

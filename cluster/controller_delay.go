@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/hessonite/kv/internal/sched"
+)
+
+// A Controller waits longer for a starved node, and may grant it a longer lease. Delays decide only
+// how long things take. A lease is safe at any length, as long as the coordinator waits for its end,
+// and so does every coordinator that takes over.
+
+// UseDelays tells the controller how to find the scheduling delay of an exchange with a node: the
+// longest of the node's own and of all processes that the coordinator needs for an answer.
+func (c *Controller) UseDelays(delay func(NodeID) time.Duration) { c.delays = delay }
+
+// patience returns how long a node counts as alive after its last sign of life.
+func (c *Controller) patience(id NodeID) time.Duration {
+	return sched.Stretch(c.opts.wait(), c.delays(id))
+}
+
+// grace returns how long a failover of the group waits for its members.
+func (c *Controller) grace(g Group) time.Duration {
+	d := c.opts.Grace
+	for _, m := range g.InSync() {
+		d = sched.Stretch(d, c.delays(m.Node))
+	}
+	return d
+}
+
+// stretches reports whether any wait of the controller may be stretched.
+func (c *Controller) stretches(v View) bool {
+	for id := range v.Nodes {
+		if c.delays(id) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Hear notes the arrival of a heartbeat that Beat will get later. So a node is not blamed for the
+// time that the coordinator takes to answer.
+func (c *Controller) Hear(v View, b Beat, now time.Duration) {
+	c.observe(v, now)
+	n, err := c.identify(v, b, now)
+	if err != nil || n.gone {
+		return
+	}
+	n.last = now
+	if g := v.Groups[b.Group]; b.asksFor(g) && b.Seq >= n.released {
+		c.groups[g.ID].asked = now
+	}
+}
+
+// asksFor reports whether the heartbeat asks for the lease of a group, and is its primary's.
+func (b Beat) asksFor(g Group) bool {
+	return b.WantLease && !g.ID.IsZero() && g.Primary == b.Node && g.Epoch == b.Epoch &&
+		g.Opener == b.Incarnation
+}
+
+// MaxStretchedLease is the most to which delays stretch a lease.
+const MaxStretchedLease = sched.MaxWait
+
+// leaseFor returns how long a node's lease has to last. It counts from one question, and must hold
+// until the answer to the next has arrived.
+func (c *Controller) leaseFor(id NodeID) time.Duration {
+	return sched.Stretch(c.opts.Lease, c.delays(id))
+}
+
+// LeaseNeeded returns the length of the longest lease that a primary needs now.
+func (c *Controller) LeaseNeeded(v View) time.Duration {
+	need := c.opts.Lease
+	for _, g := range v.Groups {
+		need = max(need, c.leaseFor(g.Primary.Node))
+	}
+	return need
+}
+
+// AllowLease lets Beat grant leases of up to that length. Without it, none is longer than
+// Options.Lease. The coordinator must first make sure that every successor learns of the length.
+func (c *Controller) AllowLease(longest time.Duration) { c.longest = longest }
+
+// Within reports whether every lease that may still be held is over as soon as one of the given
+// length that is granted now.
+func (c *Controller) Within(length, now time.Duration) bool {
+	for id := range c.groups {
+		if c.leaseEnd(id) > now+c.opts.drifted(length) {
+			return false
+		}
+	}
+	return true
+}
+
+// Inherit tells a new controller about the leases of earlier coordinators. None was asked for after
+// the moment last, and none lasts longer than longest or Options.Lease. Call it before all else.
+func (c *Controller) Inherit(last, longest time.Duration) {
+	end := last + c.opts.drifted(max(longest, c.opts.Lease))
+	for _, r := range c.groups {
+		r.lease = leaseRecord{held: true, end: end, inherited: end}
+	}
+}
+
+// Suspect tells a new controller that a host has been silent since an earlier moment. Its nodes
+// then count as last heard at that moment, but get a third of a lease to get in touch.
+func (c *Controller) Suspect(v View, host string, since, now time.Duration) {
+	since = min(max(since, now+c.opts.Lease/3-c.opts.wait()), now)
+	for id, n := range c.nodes {
+		if id.Host() == host {
+			n.last = since
+		}
+	}
+	for id, r := range c.groups {
+		if v.Groups[id].Primary.Node.Host() == host {
+			r.asked = since
+		}
+	}
+}
+
+// grant records a lease that is over at end. The holder may never get the answer, and then goes on
+// with its earlier lease. So the later end counts, unless the holder's latest heartbeat says that
+// it has no longer lease.
+func (l *leaseRecord) grant(b Beat, latest bool, end time.Duration) {
+	if latest && b.Unstretched && l.holder == b.Node && l.epoch == b.Epoch || !l.held {
+		l.end = 0
+	}
+	if !l.held {
+		l.inherited = 0
+	}
+	l.held, l.holder, l.epoch, l.end = true, b.Node, b.Epoch, max(end, l.end, l.inherited)
+}
