@@ -137,7 +137,8 @@ func (s stale) applyScan(o *node.ScanOptions) { o.ReadOptions = s.applyRead(o.Re
 //
 // A member answers during an outage too, while it knows that its data is young enough. That
 // includes a primary without a lease, but no member that has restarted since. Otherwise a replica
-// without a link to its primary fails with ErrRecovering.
+// without a link to its primary fails with ErrRecovering. If it has just lost the link, it first
+// waits for a new one, for up to Options.Patience.
 func Stale(max time.Duration) ReadScanOption { return stale(max) }
 
 type atLeast Version

@@ -169,3 +169,24 @@ func TestStaleAfterAForcedFailover(t *testing.T) {
 		}
 	})
 }
+
+// A busy host loses its link for a moment. That makes a read slower, and does not fail it.
+func TestStaleWaitsForALinkThatWasJustLost(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, _, r := quietPair(t)
+		c.Network.Isolate("n2")
+		c.WaitState(1, replica.Stale)
+		time.AfterFunc(100*time.Millisecond, c.Network.Heal)
+		_, err := r.Get(t.Context(), []byte("k"), kv.Stale(time.Millisecond))
+		must(t, err)
+		c.Network.Isolate("n2")
+		c.WaitState(1, replica.Stale)
+		for _, most := range []time.Duration{5 * time.Second, 0} { // later reads fail at once
+			began := time.Now()
+			_, err = r.Get(t.Context(), []byte("k"), kv.Stale(time.Millisecond))
+			if took := time.Since(began); !errors.Is(err, kv.ErrRecovering) || took > most {
+				t.Errorf("after %v: %v", took, err)
+			}
+		}
+	})
+}

@@ -276,16 +276,7 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 	if o.Stale <= 0 {
 		return true, nil
 	}
-	age, unseen, known := n.age.get(n)
-	if known && age <= o.Stale {
-		return true, nil
-	}
-	err := n.waitFresh(ctx, max(0, o.Stale-unseen))
-	if err != nil && (!n.replicates(slot, o) || n.link.parted.Load() != nil ||
-		n.state.Load().machine.Group != s.machine.Group) {
-		return false, nil // a split or a promotion has ended the link
-	}
-	return err == nil, err
+	return waitYoung(ctx, n, slot, o)
 }
 
 // replicates reports whether this node's own copy of the slot may answer the read: the node is a

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -105,6 +107,43 @@ func (d *dataAge) errNoLink(n *Node) error {
 	}
 	return fmt.Errorf("%w: no link to the primary, and the age of the data is not known; "+
 		"retry, or read from the primary", ErrRecovering)
+}
+
+// waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no
+// error if the node may not answer the read any more.
+//
+// A link that was just lost is often back soon, as on a busy host or after a failover. So a read
+// waits for it, until the data is too old by more than the time that requests wait for a primary.
+func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (bool, error) {
+	for group := n.state.Load().machine.Group; ; {
+		age, unseen, known := n.age.get(n)
+		if known && age <= o.Stale {
+			return true, nil
+		}
+		moved, applied := n.stateMove.wait(), n.applied.wait()
+		err := n.waitFresh(ctx, max(0, o.Stale-unseen))
+		if err == nil {
+			return true, nil
+		}
+		if !n.replicates(slot, o) || n.link.parted.Load() != nil ||
+			n.state.Load().machine.Group != group {
+			return false, nil // a split or a promotion has ended the link
+		}
+		retry := n.newRequestRetry(o.hops)
+		age, _, known = n.age.get(n)
+		left := retry.limit() - max(0, age-o.Stale)
+		if !errors.Is(err, ErrRecovering) || !known || left <= 0 {
+			return false, err
+		}
+		select {
+		case <-moved:
+		case <-applied:
+		case <-time.After(left):
+			return false, n.age.errNoLink(n)
+		case <-ctx.Done():
+			return false, both(err, ctx.Err())
+		}
+	}
 }
 
 // addsSlots reports whether r gives a group a slot that it did not have in old.
