@@ -22,7 +22,7 @@ func (n *Node) forwardWrite(
 	if err != nil {
 		return cluster.Version{}, err
 	}
-	e := newRequest(opsSize(ops) + opWire*len(ops) + tryWire)
+	e := newRequest(opsSize(ops) + opWire*len(ops))
 	e.bool(o.Local)
 	e.u8(o.hops + 1)
 	e.ops(ops)

@@ -42,20 +42,20 @@ func (g *groupTip) recent(now time.Time) cluster.Version {
 
 func (g *groupTip) set(v cluster.Version) {
 	t := &tip{reign: v}
-	t.note(v)
+	t.note(v, time.Now())
 	g.p.Store(t)
 }
 
 // advance takes over the version of a write. That of a write which changed nothing may be old.
-func (g *groupTip) advance(v cluster.Version) {
+func (g *groupTip) advance(v cluster.Version, sent time.Time) {
 	if t := g.p.Load(); t != nil && sameReign(t.reign, v) && uint64(v.LSN()) > t.lsn.Load() {
-		t.note(v)
+		t.note(v, sent.Add(time.Since(sent))) // half the cost of time.Now
 	}
 }
 
-func (t *tip) note(v cluster.Version) {
+func (t *tip) note(v cluster.Version, now time.Time) {
 	t.lsn.Store(uint64(v.LSN()))
-	t.heard.Store(time.Now().UnixNano())
+	t.heard.Store(now.UnixNano())
 }
 
 // positionFor returns the tip of a slot's group, and a recent position in its log, or zero. A
@@ -79,8 +79,14 @@ func positionFor(n *Node, slot cluster.Slot, now time.Time) (*groupTip, cluster.
 }
 
 // tryThere forwards a try. A primary that refuses its position answers with a better one.
-func tryThere(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluster.Version, error) {
-	known, at := positionFor(n, ops[0].slot, time.Now())
+func tryThere(
+	ctx context.Context, p *requestRetry, ops []Op, o WriteOptions,
+) (cluster.Version, error) {
+	n, now := p.n, time.Now()
+	if p.since.IsZero() { // as p.away does, with one look at the clock for both
+		p.since = now
+	}
+	known, at := positionFor(n, ops[0].slot, now)
 	for range 3 {
 		var v cluster.Version
 		var err error
@@ -90,7 +96,7 @@ func tryThere(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluster.V
 			v, err = n.forwardWrite(ctx, ops, o)
 		}
 		if !errors.Is(err, errMisplaced) {
-			known.advance(v)
+			known.advance(v, now)
 			return v, err
 		}
 		at = v
@@ -113,12 +119,8 @@ func askPosition(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluste
 	return v, err
 }
 
-const (
-	// tryMark begins a try in a request. A Request, which may follow, begins with its IDSource.
-	tryMark = 0x80
-	// tryWire is the size of an encoded first try.
-	tryWire = 1 + 3*8 + 32 + 1
-)
+// tryMark begins a try in a request. A Request, which may follow, begins with its IDSource.
+const tryMark = 0x80
 
 // try encodes what a primary needs to know of a try. It follows the operations.
 func (e *encoder) try(t *try) {

@@ -129,7 +129,7 @@ func FuzzTry(f *testing.F) {
 			return
 		}
 		if again := encoded(func(e *encoder) { e.try(o.try) }); len(again) > len(b) ||
-			!bytes.HasPrefix(b, again[:tryWire]) {
+			!bytes.HasPrefix(b, again[:1+3*8+32+1]) {
 			t.Fatalf("%x is written as %x", b, again)
 		}
 	})

@@ -232,13 +232,13 @@ func (n *Node) tryWrite(
 		n.prepareTry(o.Request, ops, away)
 	}
 	own := o.hops == 0 && o.try != nil // the tries of other nodes are passed on as they are
-	if away {
-		if p.away(); own {
-			return tryThere(ctx, n, ops, o)
-		}
+	switch {
+	case away && own:
+		return tryThere(ctx, p, ops, o)
+	case away:
+		p.away()
 		return n.forwardWrite(ctx, ops, o)
-	}
-	if own {
+	case own:
 		return tryHere(ctx, n, s.reign, ops, o)
 	}
 	return n.writeHere(ctx, s.reign, ops, o)

@@ -153,7 +153,7 @@ func (t *try) commitLocked(n *Node, r *reign, recs []record.Record) (cluster.LSN
 func (n *Node) applyLocked(r *reign, recs []record.Record, t *try) (cluster.LSN, error) {
 	lsn, err := n.ring.appendTry(r.epoch, recs, t)
 	switch {
-	case errors.Is(err, errMisplaced):
+	case err == errMisplaced:
 		return 0, err
 	case err != nil:
 		return 0, both(ErrFenced, err)
