@@ -31,6 +31,7 @@ func NewMemory(opts ...Option) Coordinator {
 		o.view.Level = MaxLevel // a new cluster, and all of it runs in this process
 	}
 	m := &memory{clock: o.clock, invalid: errors.Join(o.Validate(), o.view.Check()), kick: make(chan struct{}, 1), done: make(chan struct{})}
+	m.meter = sched.NewMeter()
 	m.ctl = NewController(o.Options, o.view, m.clock.Now())
 	// Leases keep their length: a coordinator that takes over (WithView) would not know of another.
 	m.ctl.UseDelays(func(NodeID) time.Duration { return m.meter.Delay() })
@@ -53,11 +54,11 @@ func WithView(v View) Option { return func(o *memoryOptions) { o.view = v } }
 type memory struct {
 	clock   clock.Clock
 	invalid error // of the options
+	meter   *sched.Meter
 
 	mu     sync.Mutex
 	ctl    *Controller
 	closed bool
-	meter  sched.Meter
 
 	views Publisher // written with mu held
 	kick  chan struct{}
@@ -127,7 +128,7 @@ func (m *memory) Beat(ctx context.Context, b Beat) (Grant, error) {
 		return Grant{}, err
 	}
 	defer m.mu.Unlock()
-	m.meter.Probe(&m.owned, time.Now())
+	m.meter.Probe(time.Now())
 	g, err := m.ctl.Beat(m.views.View(), b, m.clock.Now())
 	m.look()
 	return g, err
@@ -169,6 +170,7 @@ func (m *memory) Close() error {
 	}
 	m.mu.Unlock()
 	m.owned.Wait()
+	m.meter.Wait()
 	return nil
 }
 

@@ -10,6 +10,7 @@ const (
 	itemUnverified          // a frame whose body Recv still has to verify
 	itemFin                 // the peer's CloseWrite
 	itemCorrupt             // a frame whose checksum is wrong
+	itemDelay               // a report of the scheduling delay
 )
 
 // item is one entry of a fifo. It becomes visible at the time due. The zero time means at once.

@@ -97,6 +97,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add(append(encodeFrame(kindHeartbeat, nil, nil), encodeFrame(kindReset, []byte("why"), nil)...))
 	f.Add(encodeFrame(kindData, make([]byte, smallPart+1), make([]byte, smallPart+1)))
 	f.Add(encodeFrame(kindCloseWrite, nil, nil)[:frameHeader-1])
+	f.Add(encodeFrame(kindDelay, []byte{0, 0, 1, 0}, nil))
 	liar := encodeFrame(kindData, nil, nil)
 	binary.BigEndian.PutUint32(liar[4:], 1<<30)
 	putHeaderChecksum(liar)

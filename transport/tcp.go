@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/hessonite/kv/internal/sched"
 )
 
 // tcpTransport is the Transport over TCP. Each stream is one connection.
@@ -61,6 +63,8 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 		return nil, fmt.Errorf("options of the TCP transport: %w", err)
 	}
 	t := &tcpTransport{o: o.withDefaults(), versions: versions, addr: o.Advertise}
+	t.delays.meter = sched.NewMeter()
+	t.delays.poller = sched.NewPoller(t.delays.meter)
 	source, watch, err := newTLSSource(&t.o, &t.count)
 	if err != nil {
 		return nil, err
@@ -158,7 +162,7 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
-	raw = newSocket(raw, &t.delays)
+	raw = newSocket(raw, t.delays.poller)
 	interrupted := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	s, err := t.introduce(ctx, raw, to, p)
 	// Once the deadline is set, the connection is of no use.

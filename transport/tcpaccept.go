@@ -26,7 +26,7 @@ func (t *tcpTransport) acceptLoop() {
 			}
 			continue
 		}
-		raw = newSocket(raw, &t.delays)
+		raw = newSocket(raw, t.delays.poller)
 		raw.SetDeadline(time.Now().Add(t.stretch(t.o.HandshakeTimeout, "")))
 		e := t.gate.enter(raw)
 		select {

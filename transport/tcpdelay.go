@@ -22,13 +22,12 @@ const reportEvery = 200 * time.Millisecond
 
 // delays holds the scheduling delays that a transport knows of.
 type delays struct {
-	meter  sched.Meter
-	poller sched.Poller
+	meter  *sched.Meter
+	poller *sched.Poller
 	hosts  atomic.Pointer[map[string]time.Duration] // heard, for readers; nil: empty
 
 	mu    sync.Mutex // taken alone
 	heard map[string]report
-	sent  report
 }
 
 // report is a delay, and when it was sent or received.
@@ -55,49 +54,78 @@ func (t *tcpTransport) stretch(d time.Duration, peer cluster.NodeID) time.Durati
 
 // watchDelay measures this process's delay until the transport is closed.
 func (t *tcpTransport) watchDelay() {
+	r := newReporter()
 	t.delays.meter.Run(t.ctx, func() {
-		t.reportDelay()
-		t.delays.poller.Start(t.ctx, &t.running, &t.delays.meter)
+		delay := t.delays.meter.Delay()
+		r.report(t, delay)
+		t.delays.poller.Start(t.ctx, &t.running)
+		t.delays.expire(delay)
 	})
 }
 
-// reportDelay sends this process's delay to each peer, if that is due.
-func (t *tcpTransport) reportDelay() {
-	delay := t.delays.due()
-	if delay == 0 {
-		return
-	}
-	t.mu.Lock()
-	all := slices.Collect(maps.Keys(t.streams))
-	t.mu.Unlock()
-	// The order differs each time, which helps if the peer's reader of one stream is held up.
-	f := Frame{Head: binary.BigEndian.AppendUint32(nil, uint32(delay/time.Millisecond))}
-	told := map[cluster.NodeID]bool{}
-	for _, s := range all {
-		if s.version >= delayVersion && !told[s.peer.ID] {
-			told[s.peer.ID] = s.writeNow(kindDelay, f)
-		}
-	}
+// reporter sends this process's delay. It keeps its memory, because an allocation may take a turn.
+type reporter struct {
+	busy    atomic.Bool // a goroutine uses the other fields
+	sent    report
+	payload [delayBytes]byte
+	streams []*tcpStream
+	told    map[cluster.NodeID]bool
 }
 
-// due returns the delay that is to be reported now, or 0. It also drops old reports of peers.
-func (d *delays) due() time.Duration {
-	now := report{d.meter.Delay(), time.Now()}
-	d.mu.Lock()
+func newReporter() *reporter {
+	return &reporter{streams: make([]*tcpStream, 0, 64), told: make(map[cluster.NodeID]bool, 16)}
+}
+
+// report sends a delay to each peer, if that is due.
+func (r *reporter) report(t *tcpTransport, delay time.Duration) {
+	if delay == 0 || r.busy.Swap(true) {
+		return
+	}
+	defer r.busy.Store(false)
+	if delay < r.sent.delay*5/4 && time.Since(r.sent.at) < reportEvery {
+		return
+	}
+	r.sent = report{delay, time.Now()}
+	binary.BigEndian.PutUint32(r.payload[:], uint32(delay/time.Millisecond))
+	t.mu.Lock()
+	// The order differs each time, which helps if the peer's reader of one stream is held up.
+	for s := range t.streams {
+		r.streams = append(r.streams, s)
+	}
+	t.mu.Unlock()
+	r.streams = slices.DeleteFunc(r.streams, func(s *tcpStream) bool {
+		return s.version < delayVersion
+	})
+	for _, s := range r.streams {
+		if !r.told[s.peer.ID] {
+			r.told[s.peer.ID] = s.writeNow(kindDelay, Frame{Head: r.payload[:]})
+		}
+	}
+	for _, s := range r.streams { // the slow way is the only one where sockets cannot be polled
+		if !r.told[s.peer.ID] {
+			f := Frame{Head: slices.Clone(r.payload[:])}
+			r.told[s.peer.ID] = s.enqueue(item{kind: itemDelay, Frame: f})
+		}
+	}
+	clear(r.streams)
+	clear(r.told)
+	r.streams = r.streams[:0]
+}
+
+// expire drops old reports of peers. own is this process's delay.
+func (d *delays) expire(own time.Duration) {
+	if !d.mu.TryLock() { // the next probe is in time for this
+		return
+	}
 	defer d.mu.Unlock()
 	before := len(d.heard)
 	maps.DeleteFunc(d.heard, func(_ string, r report) bool {
 		// The next report may take a turn of the sender's scheduler, and of this process's.
-		return now.at.Sub(r.at) > 3*max(r.delay, now.delay, reportEvery)
+		return time.Since(r.at) > 3*max(r.delay, own, reportEvery)
 	})
 	if len(d.heard) < before {
 		d.publish()
 	}
-	if now.delay == 0 || now.delay < d.sent.delay*5/4 && now.at.Sub(d.sent.at) < reportEvery {
-		return 0
-	}
-	d.sent = now
-	return now.delay
 }
 
 // hear takes a peer's report.
@@ -111,8 +139,11 @@ func (d *delays) hear(from cluster.NodeID, payload []byte) error {
 	if d.heard == nil {
 		d.heard = map[string]report{}
 	}
+	old := d.heard[from.Host()]
 	d.heard[from.Host()] = report{delay, time.Now()}
-	d.publish()
+	if delay != old.delay {
+		d.publish()
+	}
 	return nil
 }
 

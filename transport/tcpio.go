@@ -228,12 +228,15 @@ func (s *tcpStream) gather(batch []item) []item {
 		it := s.out.pop()
 		s.mu.Unlock()
 		batch = append(batch, it)
-		if it.kind == itemFin {
+		switch it.kind {
+		case itemFin:
 			s.writer.add(kindCloseWrite, &Frame{})
-			continue
+		case itemDelay:
+			s.writer.add(kindDelay, &it.Frame)
+		default:
+			s.t.count.framesOut.Add(1)
+			s.writer.add(kindData, &it.Frame)
 		}
-		s.t.count.framesOut.Add(1)
-		s.writer.add(kindData, &it.Frame)
 	}
 	if len(batch) > 0 {
 		wake(s.writable)

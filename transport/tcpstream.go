@@ -139,13 +139,15 @@ func (s *tcpStream) send(ctx context.Context, f Frame) error {
 
 // TrySend implements TrySender.
 func (s *tcpStream) TrySend(f Frame) bool {
-	if f.Len() <= s.max && s.sendNow(f) {
-		return true
-	}
+	return f.Len() <= s.max && (s.sendNow(f) || s.enqueue(item{Frame: f}))
+}
+
+// enqueue gives an item to the writer if there is room, and reports whether it did.
+func (s *tcpStream) enqueue(it item) bool {
 	s.mu.Lock()
-	took := f.Len() <= s.max && s.sendable() == nil && s.out.fits(f.Len())
+	took := s.sendable() == nil && s.out.fits(it.Len())
 	if took {
-		s.out.push(item{Frame: f})
+		s.out.push(it)
 	}
 	s.mu.Unlock()
 	if took {

@@ -245,6 +245,7 @@ type frameWriter struct {
 	scratch []byte // headers and small parts; never grows, because pending points into it
 	from    int    // scratch[from:] is not in pending yet
 	pending net.Buffers
+	rest    net.Buffers // of pending, during a flush; a variable would be allocated each time
 	bytes   int
 }
 
@@ -285,8 +286,8 @@ func (w *frameWriter) cut() {
 // flush writes everything that was added, and returns the number of bytes written.
 func (w *frameWriter) flush(to io.Writer) (int64, error) {
 	w.cut()
-	rest := w.pending
-	n, err := rest.WriteTo(to)
+	w.rest = w.pending
+	n, err := w.rest.WriteTo(to)
 	clear(w.pending)
 	w.pending, w.scratch, w.from, w.bytes = w.pending[:0], w.scratch[:0], 0, 0
 	return n, err

@@ -3,7 +3,6 @@ package sched
 import (
 	"context"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,31 +20,50 @@ const (
 	sudden = 50 * time.Millisecond
 	// memory is how long a delay counts at least, beyond its own length.
 	memory = 500 * time.Millisecond
+	// maxProbes is how many probes run at a time at most.
+	maxProbes = 64
 )
 
-// Meter measures the scheduling delay of this process. The zero Meter is ready to use, and safe for
-// concurrent use.
+// Meter measures the scheduling delay of this process. It is safe for concurrent use.
 type Meter struct {
-	known  atomic.Int64              // the delay when a probe last began or ended
-	oldest atomic.Pointer[time.Time] // when the oldest running probe began; nil: none runs
+	start  time.Time // the moments below count from here
+	probe  func()    // m.yield, made once
+	probes sync.WaitGroup
+	known  atomic.Int64           // the delay when a probe last began or ended
+	oldest atomic.Int64           // when the oldest running probe began; negative: none runs
+	sink   atomic.Pointer[[]byte] // see yield
 
 	mu      sync.Mutex
-	running []time.Time      // when each running probe began
+	running queue[probe]     // probes end in about the order in which they began
 	last    time.Duration    // of the last probe
 	longest [2]time.Duration // in the present span of time, and in the one before
-	since   time.Time        // when the present span began
+	since   time.Duration    // when the present span began
+}
+
+type probe struct{ due, began time.Duration }
+
+// NewMeter returns a Meter that knows of no delay.
+func NewMeter() *Meter {
+	m := &Meter{start: time.Now(), running: newQueue[probe](maxProbes)}
+	m.probe = m.yield
+	m.oldest.Store(-1)
+	return m
 }
 
 // Delay returns the longest recent delay, or 0 if that is below MinDelay. A probe counts before it
 // ends, so a sudden load shows after about 100 ms, however long a turn takes.
 func (m *Meter) Delay() time.Duration {
-	d := time.Duration(m.known.Load())
-	if began := m.oldest.Load(); began != nil {
-		if waits := time.Since(*began); waits >= sudden {
-			d = max(d, waits)
+	return min(max(time.Duration(m.known.Load()), m.overdue()), MaxDelay)
+}
+
+// overdue returns for how long the oldest probe has been running, if that counts.
+func (m *Meter) overdue() time.Duration {
+	if began := time.Duration(m.oldest.Load()); began >= 0 {
+		if waits := time.Since(m.start) - began; waits >= sudden {
+			return waits
 		}
 	}
-	return min(d, MaxDelay)
+	return 0
 }
 
 // Starved reports whether there is a delay. It costs less than Delay, and may be one probe behind.
@@ -53,55 +71,63 @@ func (m *Meter) Starved() bool { return m.known.Load() > 0 }
 
 // Run probes until ctx ends, and calls report with each probe.
 func (m *Meter) Run(ctx context.Context, report func()) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
+	defer m.Wait()
 	Every(ctx, period, func(due time.Time) {
-		m.Probe(&wg, due)
+		m.Probe(due)
 		report()
 	})
 }
 
-// Probe starts one probe in a goroutine of wg. due is when the caller should have got to this call.
-func (m *Meter) Probe(wg *sync.WaitGroup, due time.Time) {
-	began := time.Now()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.running = append(m.running, began)
-	m.publish()
-	wg.Go(func() {
-		runtime.Gosched()
-		m.end(due, began)
-	})
+// Probe starts one probe. due is when the caller should have got to this call.
+func (m *Meter) Probe(due time.Time) {
+	if m.begin(due) {
+		m.probes.Add(1)
+		go m.probe()
+	}
 }
 
-func (m *Meter) end(due, began time.Time) {
-	now := time.Now()
+// Wait waits for all probes. None may be started any more.
+func (m *Meter) Wait() { m.probes.Wait() }
+
+func (m *Meter) begin(due time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	i := slices.Index(m.running, began)
-	m.running = slices.Delete(m.running, i, i+1)
-	if now.Sub(m.since) >= memory+min(m.longest[0], MaxDelay) {
+	defer m.publish()
+	return m.running.push(probe{due.Sub(m.start), time.Since(m.start)})
+}
+
+func (m *Meter) yield() {
+	defer m.probes.Done()
+	runtime.Gosched()
+	if m.Starved() {
+		// The collector may hold up each goroutine that needs a new span of memory.
+		m.sink.Store(new(make([]byte, 8<<10)))
+	}
+	m.end()
+}
+
+func (m *Meter) end() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer m.publish()
+	now := time.Since(m.start)
+	if now-m.since >= memory+min(m.longest[0], MaxDelay) {
 		m.longest, m.since = [2]time.Duration{0, m.longest[0]}, now
 	}
 	// One slow probe is a pause, which is over. Only two in a row predict anything.
-	took := now.Sub(due)
+	took := now - m.running.pop().due
 	if d := min(took, m.last); d >= MinDelay {
 		m.longest[0] = max(m.longest[0], d)
 	}
 	m.last = took
-	m.publish()
 }
 
 // publish updates what Delay and Starved read. The caller holds mu.
 func (m *Meter) publish() {
-	d := max(m.longest[0], m.longest[1])
-	var oldest *time.Time
-	if len(m.running) > 0 {
-		oldest = new(slices.MinFunc(m.running, time.Time.Compare))
-		if waits := time.Since(*oldest); waits >= sudden {
-			d = max(d, waits)
-		}
+	oldest := time.Duration(-1)
+	if m.running.len > 0 {
+		oldest = m.running.first().began
 	}
-	m.oldest.Store(oldest)
-	m.known.Store(int64(d))
+	m.oldest.Store(int64(oldest))
+	m.known.Store(int64(max(m.longest[0], m.longest[1], m.overdue())))
 }
