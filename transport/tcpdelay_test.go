@@ -39,17 +39,17 @@ func TestStarvedTransport(t *testing.T) {
 	stop := starve(t)
 	waitFor(t, func() bool { return to.t.Delays().Hosts["a"] > 0 && from.t.delays.meter.Starved() })
 
-	const frames = 3000
-	body := func(i int) []byte {
-		size := maxDirect - i%3*100
-		if i%500 == 1 {
-			size *= 10 // these go through the queue
-		}
-		return bytes.Repeat([]byte{byte(i)}, size)
+	// TrySend must not wait when the socket is full.
+	full := 0
+	for from.TrySend(Frame{Body: bytes.Repeat([]byte{byte(full)}, maxDirect)}) {
+		full++
 	}
-	sent := 0
-	for sent < frames && from.TrySend(Frame{Body: body(sent)}) { // it must never wait
-		sent++
+	sent, frames := full, full+1000
+	body := func(i int) []byte {
+		if i >= full && i%100 == 0 { // these go through the queue
+			return bytes.Repeat([]byte{byte(i)}, 10*maxDirect)
+		}
+		return bytes.Repeat([]byte{byte(i)}, maxDirect)
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()

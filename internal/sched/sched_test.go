@@ -67,7 +67,9 @@ func TestProbeCountsBeforeItEnds(t *testing.T) {
 func TestLateTimerAloneIsNoDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMeter()
-		m.begin(time.Now().Add(-time.Minute))
+		due := time.Now()
+		time.Sleep(time.Minute)
+		m.begin(due)
 		if got := m.Delay(); got != 0 {
 			t.Errorf("delay %v", got)
 		}
