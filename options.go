@@ -66,6 +66,10 @@ type Options struct {
 
 	// Patience is how long a request waits for a primary if there is none. It never waits longer
 	// than its context. Default: three leases, but at least 5 s. An automatic failover takes less.
+	//
+	// Patience, LagTimeout and the three time-outs after it are for quiet hosts. While a host is
+	// starved, they stretch to 16 times its Status.SchedulingDelay, if that is longer. A Patience
+	// of three leases or more also grows by the wait for a stretched lease.
 	Patience time.Duration
 	// SyncPatience is how long a node that was told to replicate goes on without any progress. Then
 	// it gives up, and is again what it was before. Default 30 s.

@@ -79,6 +79,11 @@ type Status struct {
 	// WriteRate is the rate, in bytes per second, to which writers are slowed down so that a sync
 	// can end. 0 means that they are not slowed down.
 	WriteRate int64
+	// SchedulingDelay is how long goroutines of this process have lately waited for a processor. It
+	// is 0 below 10 ms, and at most 2 s. Starved warns that it is 100 ms or more. The node still
+	// serves then, but slowly: see "A busy service" in docs/tuning.md.
+	SchedulingDelay time.Duration
+	Starved         bool
 
 	// SyncsLog, SyncsDelta and SyncsFull count the rounds of syncs that this node answered as
 	// primary, by what the shard that needed most got.
@@ -171,6 +176,7 @@ func status(s node.Status) Status {
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
 		DiskFull: s.Engine.DiskFull, DiskLow: s.DiskLow(), Evicted: s.Evicted,
 		InstallPause: time.Duration(s.Engine.InstallNS), WriteRate: s.WriteRate,
+		SchedulingDelay: s.Delay, Starved: s.Delay >= node.StarvedFrom,
 		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull,
 		SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed, DroppedTail: s.DroppedTail,
 		Damage:        exported(s.Damage),

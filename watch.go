@@ -141,7 +141,8 @@ func (d progress) applyWatch(c *watchConfig) {
 // Progress also tells a watch that is cut off from one that is quiet. While the watch has no
 // contact with a group, it yields an Event with CutOff about once per interval. The next Event that
 // has neither a key nor CutOff says that the contact is back. To notice a silent link takes up to
-// Options.LinkTimeout. A failover may show as a short loss of contact.
+// Options.LinkTimeout, or longer while a host is starved. A failover may show as a short loss of
+// contact.
 func Progress(every time.Duration) WatchOption { return progress(every) }
 
 // Watch yields the committed changes to keys with a prefix, from a position on. It yields them in

@@ -92,7 +92,7 @@ type answer struct {
 
 // ask calls hosts, all at once, and reports whether all have answered.
 func (r *runner) ask(ctx context.Context, hosts []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stretch(r.Coordinator, askTimeout))
 	defer cancel()
 	failed := make([]bool, len(hosts))
 	var wg sync.WaitGroup

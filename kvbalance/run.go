@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 )
 
 const (
@@ -124,7 +125,7 @@ func (r *runner) round(ctx context.Context) {
 func (r *runner) try(ctx context.Context, what, why string, do func(context.Context) error) bool {
 	f, before := r.failures[what], r.Coordinator.View().Version
 	if !time.Now().Before(f.until) {
-		call, cancel := context.WithTimeout(ctx, stepTimeout)
+		call, cancel := context.WithTimeout(ctx, stretch(r.Coordinator, stepTimeout))
 		err := do(call)
 		cancel()
 		if err == nil {
@@ -153,6 +154,11 @@ func (r *runner) decide(ctx context.Context, c cluster.Command, why string) bool
 func (r *runner) propose(ctx context.Context, c cluster.Command) error {
 	_, err := r.Coordinator.Propose(ctx, c)
 	return err
+}
+
+// stretch lengthens a time-out while a host is starved. Such a host is slow, not gone.
+func stretch(c cluster.Coordinator, d time.Duration) time.Duration {
+	return sched.Stretch(d, cluster.DelaysOf(c).Max())
 }
 
 func signal(c chan<- struct{}) {

@@ -39,7 +39,8 @@ func (r *runner) found(ctx context.Context, v cluster.View) bool {
 	}
 	if len(v.Groups) == 0 && len(v.Former) > 0 {
 		return r.try(ctx, "join", "the last group has ended", func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, settleAfter) // Join keeps an operator out
+			// Join keeps an operator out.
+			ctx, cancel := context.WithTimeout(ctx, stretch(r.Coordinator, settleAfter))
 			defer cancel()
 			return r.nodes[cluster.NodeID(r.ID)].Join(ctx, r.Name)
 		})

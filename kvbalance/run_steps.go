@@ -111,9 +111,9 @@ const linkPatience = 5 * time.Second
 // handOver lets a new primary wait until its replicas have dialled it. Otherwise the writes that
 // wait for one of them would end as unconfirmed.
 func handOver(ctx context.Context, primary *kv.Node, to cluster.NodeID) error {
-	s := primary.Status()
+	s, patience := primary.Status(), stretch(primary.Coordinator(), linkPatience)
 	for _, r := range s.Replicas {
-		if r.InSync && !r.Linked && time.Since(s.Since) < linkPatience {
+		if r.InSync && !r.Linked && time.Since(s.Since) < patience {
 			return fmt.Errorf("%w: node %q has no link to its primary yet", kv.ErrRecovering, r.ID)
 		}
 	}

@@ -32,7 +32,7 @@ func (h *Host) Drain(ctx context.Context, id string) error {
 	}
 	for began := time.Now(); h.life.Err() == nil; {
 		// The plan looks for the place of a primary's copy only after the hand-over.
-		early := time.Since(began) < askTimeout && leadsAny(h.coord.View(), id)
+		early := time.Since(began) < h.stretch(askTimeout) && leadsAny(h.coord.View(), id)
 		left, err := h.leftOn(ctx, id)
 		if err != nil && ctx.Err() == nil && !early {
 			return fmt.Errorf("drain host %q: %w", id, err)
@@ -73,7 +73,7 @@ func (h *Host) setDraining(ctx context.Context, id string, draining bool) error 
 
 // leftOn names what a drained host still has. The error says why waiting will not help.
 func (h *Host) leftOn(ctx context.Context, id string) (left []string, err error) {
-	call, cancel := context.WithTimeout(ctx, askTimeout)
+	call, cancel := context.WithTimeout(ctx, h.stretch(askTimeout))
 	defer cancel()
 	voters, err := h.coord.Voters(call)
 	if err != nil {

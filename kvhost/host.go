@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -40,7 +41,7 @@ type Host struct {
 }
 
 const (
-	handOverTimeout = 10 * time.Second
+	handOverTimeout = 10 * time.Second // not stretched: supervisors wait for a fixed time
 	signOffTimeout  = 2 * time.Second
 )
 
@@ -202,7 +203,8 @@ func (h *Host) shutNodesDown(ctx context.Context) error {
 // waitLeaderless returns when ctx ends, or the voters have had no leader for longer than an
 // election takes. Then the other hosts have stopped too, and no hand-over can be decided.
 func (h *Host) waitLeaderless(ctx context.Context) {
-	for led := time.Now(); time.Since(led) < 2*h.coord.Lease() && sleep(ctx, readyPoll); {
+	election := 2 * h.coord.Lease()
+	for led := time.Now(); time.Since(led) < h.stretch(election) && sleep(ctx, readyPoll); {
 		if h.coord.Status().Leader != "" {
 			led = time.Now()
 		}
@@ -219,11 +221,16 @@ func (h *Host) signOff(s kv.Status) {
 		me.Incarnation != s.Incarnation {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), signOffTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), h.stretch(signOffTimeout))
 	defer cancel()
 	if _, err := h.coord.Propose(ctx, cluster.Forget{Node: me.MemberID()}); err != nil {
 		h.cfg.Logger.Info("this host stays in the view", "error", err)
 	}
+}
+
+// stretch lengthens a time-out while a host is starved. Such a host is slow, not gone.
+func (h *Host) stretch(d time.Duration) time.Duration {
+	return sched.Stretch(d, cluster.DelaysOf(h.transport).Max())
 }
 
 // sleep waits for d. It returns false if ctx ends first.

@@ -33,7 +33,7 @@ func (h *Host) balance() {
 // decided, and the hosts then make or drop copies. It refuses fewer than Options.Node.MinInSync.
 //
 // Like the other calls that change the placement, it works through any host. It waits for a
-// decision for at most Options.Node.Patience. Below feature level 4 it fails with kv.ErrInvalid.
+// decision for Options.Node.Patience. Below feature level 4 it fails with kv.ErrInvalid.
 func (h *Host) SetCopies(ctx context.Context, copies int) error {
 	if err := h.cfg.checkCopies(copies); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (h *Host) place(ctx context.Context, change func(*cluster.Placement)) error
 // decide proposes what build makes of the view, and repeats that if the view was out of date or the
 // answer is lost. It waits for a new cluster to get its placement.
 func (h *Host) decide(ctx context.Context, build func(cluster.View) (cluster.Command, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, h.cfg.Node.Patience)
+	ctx, cancel := context.WithTimeout(ctx, h.stretch(h.cfg.Node.Patience))
 	defer cancel()
 	for h.life.Err() == nil {
 		err := kv.ErrNoQuorum

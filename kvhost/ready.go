@@ -73,7 +73,7 @@ func (h *Host) await(ctx context.Context) error {
 // what it has.
 func (h *Host) callRoll(ctx context.Context) (missing error) {
 	for first := ctx.Err() == nil; first || sleep(ctx, rollCall); first = false {
-		call, cancel := context.WithTimeout(ctx, rollCall)
+		call, cancel := context.WithTimeout(ctx, h.stretch(rollCall))
 		if err := h.coord.Missing(call); first || ctx.Err() == nil {
 			missing = err
 		}
@@ -126,7 +126,8 @@ func (h *Host) awaitsLevel(v cluster.View) error {
 		return nil
 	}
 	h.served.CompareAndSwap(nil, new(time.Now()))
-	if time.Since(*h.served.Load()) >= levelPatience {
+	if time.Since(*h.served.Load()) >= h.stretch(levelPatience) {
+		h.served.Store(new(time.Time)) // a later load must not take readiness back
 		return nil
 	}
 	return fmt.Errorf("%w: the cluster has not raised its feature level yet", kv.ErrRecovering)

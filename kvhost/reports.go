@@ -124,7 +124,7 @@ func (h *Host) addrOf(id string) string {
 
 // ask gets a fresh report, and notes the outcome.
 func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, h.stretch(askTimeout))
 	defer cancel()
 	r, err := h.fetch(ctx, id, addr)
 	h.mu.Lock()

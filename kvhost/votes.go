@@ -34,7 +34,7 @@ func (h *Host) moveVotes() error {
 	if v.Level < cluster.GrowthLevel || !leads && h.cfg.Dir != "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(h.life, voteTimeout)
+	ctx, cancel := context.WithTimeout(h.life, h.stretch(voteTimeout))
 	defer cancel()
 	voters, err := h.coord.Voters(ctx)
 	if err != nil || !leads {

@@ -59,7 +59,7 @@ func awaitPrimary(r *http.Request, n *kv.Node, g cluster.Group) error {
 	for i := 0; !g.Slots.Has(cluster.KeySlot(key)); i++ {
 		key = fmt.Append(key[:0], "kvctl", i)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), backupProbe)
+	ctx, cancel := withTimeout(r.Context(), n, backupProbe)
 	defer cancel()
 	if _, err := n.Get(ctx, key); err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return admin.Errorf(admin.Failed, "the primary of slots %s does not answer here (%v); "+

@@ -15,7 +15,7 @@ import (
 )
 
 // Survey has a node ask all nodes and voters of its cluster for their state, and judges the
-// answers. It needs no quorum. A node has two seconds to answer.
+// answers. It needs no quorum. A node has two seconds to answer, or longer while a host is starved.
 //
 // No answer is older than the call. Calls at the same time share one round of questions, and rounds
 // are spaced so that the node asks about 100 others a second at most. The error is that of ctx, or
@@ -57,6 +57,7 @@ func clusterReport(found survey.Result) ClusterReport {
 	c.listWork()
 	c.listEvents()
 	c.findProblems()
+	c.noteStarved()
 	c.noteUnprotected()
 	c.conclude()
 	return c.out

@@ -130,7 +130,8 @@ func (c *census) node(id cluster.NodeID) ClusterNode {
 	out := ClusterNode{ID: string(id), Host: id.Host(), Role: "none",
 		Answers: a.Err == nil, Older: a.Older, Error: survey.Text(a.Err),
 		Epoch: -1, LSN: -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1,
-		Keys: -1, Bytes: -1, DiskBytes: -1, DiskFreeBytes: -1, MaxLevel: -1}
+		Keys: -1, Bytes: -1, DiskBytes: -1, DiskFreeBytes: -1, MaxLevel: -1,
+		SchedulingDelaySeconds: -1}
 	out.Verdict, out.Text = c.condition(id)
 	if info, listed := c.View.Nodes[id]; listed {
 		out.Addr, out.Kind = info.Addr, info.Kind.String()
@@ -155,6 +156,9 @@ func (c *census) addAnswer(out *ClusterNode, a survey.Node) {
 	out.CertExpires, out.MaxLevel, out.DiskFull = known(a.CertExpires), int(a.MaxLevel), a.DiskFull
 	if a.DiskBytes > 0 || a.DiskFree > 0 || a.DiskFull {
 		out.DiskBytes, out.DiskFreeBytes = a.DiskBytes, a.DiskFree
+	}
+	if a.MaxLevel >= cluster.ServiceLevel { // an earlier release does not measure it
+		out.SchedulingDelaySeconds = a.Delay.Seconds()
 	}
 	if survey.IsLink(a.URL) {
 		out.URL = a.URL

@@ -43,7 +43,8 @@ type ClusterReport struct {
 // Notice is something that an operator should know, and may have chosen. Unlike a Problem, it
 // changes no verdict.
 type Notice struct {
-	Kind  string   `json:"kind"` // "unprotected": see transport.Stats.Unprotected
+	// Kind is "unprotected" (see transport.Stats.Unprotected) or "starved" (see kv.Status.Starved).
+	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`
 	Nodes []string `json:"nodes"` // that it is about
 }
@@ -121,6 +122,8 @@ type ClusterNode struct {
 	DiskFull      bool       `json:"disk_full"`
 	CertExpires   *time.Time `json:"cert_expires"`
 	MaxLevel      int        `json:"max_level"` // the highest feature level that it knows
+
+	SchedulingDelaySeconds float64 `json:"scheduling_delay_seconds"` // see kv.Status
 }
 
 // ClusterQuorum describes the voters.

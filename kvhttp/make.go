@@ -58,8 +58,9 @@ func report(p picture, h *history) Report {
 	r := Report{
 		Format: Format, At: p.now, Summary: summarize(p),
 		Node: NodeReport{ID: s.ID, Addr: p.v.Nodes[cluster.NodeID(s.ID)].Addr,
-			Incarnation: fmt.Sprintf("%016x", uint64(s.Incarnation)),
-			StoreID:     s.StoreID.String()},
+			Incarnation:            fmt.Sprintf("%016x", uint64(s.Incarnation)),
+			StoreID:                s.StoreID.String(),
+			SchedulingDelaySeconds: s.SchedulingDelay.Seconds(), Starved: s.Starved},
 		State: stateReport(s),
 		Group: groupReport(p),
 		Sync:  syncReport(s.Sync),

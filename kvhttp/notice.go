@@ -1,8 +1,11 @@
 package kvhttp
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 )
@@ -30,3 +33,35 @@ func (c *census) noteUnprotected() {
 		`cluster's hosts reach each other's ports, or see "Certificates" in docs/operations.md.`
 	c.out.Notices = append(c.out.Notices, notice)
 }
+
+// starvedAdvice follows the sentence that says who is starved.
+const starvedAdvice = "Requests and failovers take longer. Give the service more CPUs, or let " +
+	`fewer of its goroutines compute at a time. See "A busy service" in docs/tuning.md.`
+
+// noteStarved tells of hosts whose goroutines wait long for a processor. That is no problem of the
+// report, because such hosts serve: a peak of traffic must not fail a script's check.
+func (c *census) noteStarved() {
+	ids := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Starved })
+	if len(ids) == 0 {
+		return
+	}
+	notice := Notice{Kind: "starved"}
+	delays := map[string]time.Duration{} // the nodes of a host share its process
+	for _, id := range ids {
+		notice.Nodes = append(notice.Nodes, string(id))
+		delays[id.Host()] = max(delays[id.Host()], c.Answers[id].Delay)
+	}
+	worstFirst := func(a, b string) int {
+		return cmp.Or(cmp.Compare(delays[b], delays[a]), cmp.Compare(a, b))
+	}
+	var hosts []cluster.NodeID
+	for _, host := range slices.SortedFunc(maps.Keys(delays), worstFirst) {
+		hosts = append(hosts, cluster.NodeID(host+" ("+delayText(delays[host].Seconds())+")"))
+	}
+	notice.Text = fmt.Sprintf("Starved of CPU time: goroutines wait for a processor on %s. %s",
+		c.list(hosts), starvedAdvice)
+	c.out.Notices = append(c.out.Notices, notice)
+}
+
+// delayText is in milliseconds, because span would round 1.9 s down to 1 s.
+func delayText(seconds float64) string { return fmt.Sprintf("%.0f ms", seconds*1000) }

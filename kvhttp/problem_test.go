@@ -65,6 +65,13 @@ func TestProblemsOfRareStates(t *testing.T) {
 			c.a.Unprotected, c.b.Unprotected = "is open", "is open"
 			c.Answers["b#2"] = survey.Answer{Node: survey.Node{Unprotected: "is open"}}
 		},
+		`Settled:true Problems:\[\].*starved.* b \(1900 ms\) and a \(150 ms\)\.`: func(c c) {
+			c.a.Starved, c.a.Delay = true, 150*time.Millisecond
+			c.b.Starved, c.b.Delay = true, 1900*time.Millisecond
+		},
+		"SchedulingDelaySeconds:0.05}.*SchedulingDelaySeconds:-1}.*Notices:\\[\\]": func(c c) {
+			c.a.MaxLevel, c.a.Delay = cluster.ServiceLevel, 50*time.Millisecond
+		},
 		"kvctl release a 0-8191.*Dead:8192": func(c c) {
 			c.a.Reads, c.a.GivenAway = c.g.Slots.Minus(half), half
 		},

@@ -45,15 +45,17 @@ func parsePages() *pages {
 	t := template.New("").Funcs(template.FuncMap{
 		"grouped": grouped, "size": size, "rate": rate, "span": span, "left": left, "age": age,
 		"sentence": sentence, "short": short, "ranges": ranges, "plain": plain, "counted": count,
-		"badge":    Verdict.badge,
-		"readable": func(s string) string { return visible(readable(s)) },
-		"count":    func(n int) string { return grouped(int64(n)) },
-		"clock":    func(t time.Time) string { return t.UTC().Format(time.TimeOnly) },
-		"date":     func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
-		"stamp":    func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
-		"percent":  func(f float64) int { return int(f) },
-		"style":    func() template.CSS { return template.CSS(style) },
-		"script":   func() template.JS { return template.JS(script) },
+		"delay":         delayText,
+		"starvedAdvice": func() string { return starvedAdvice },
+		"badge":         Verdict.badge,
+		"readable":      func(s string) string { return visible(readable(s)) },
+		"count":         func(n int) string { return grouped(int64(n)) },
+		"clock":         func(t time.Time) string { return t.UTC().Format(time.TimeOnly) },
+		"date":          func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
+		"stamp":         func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
+		"percent":       func(f float64) int { return int(f) },
+		"style":         func() template.CSS { return template.CSS(style) },
+		"script":        func() template.JS { return template.JS(script) },
 	})
 	// The policy allows only the page's own style and script, and requests to this host, with which
 	// the page refreshes. So the text of an error can do nothing, whatever it contains.

@@ -67,12 +67,15 @@ type Summary struct {
 	Command string  `json:"command"` // to which Advice leads, quoted for a shell; "" if none
 }
 
-// NodeReport identifies the node.
+// NodeReport describes the node and its process.
 type NodeReport struct {
 	ID          string `json:"id"`
 	Addr        string `json:"addr"` // as the view lists it
 	Incarnation string `json:"incarnation"`
 	StoreID     string `json:"store_id"`
+	// SchedulingDelaySeconds and Starved are those of kv.Status. They change no verdict.
+	SchedulingDelaySeconds float64 `json:"scheduling_delay_seconds"`
+	Starved                bool    `json:"starved"`
 }
 
 // StateReport is the state of the node's machine, and its row in the table of states: see

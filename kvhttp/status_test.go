@@ -306,6 +306,17 @@ func TestFieldsAreDocumented(t *testing.T) {
 }
 
 // A large cluster makes a long JSON, and a page that still is one.
+func TestPageTellsOfStarvation(t *testing.T) {
+	n := in(replica.Row{State: replica.Following})
+	for _, starved := range []bool{false, true} {
+		n.s.Starved, n.s.SchedulingDelay = starved, 1900*time.Millisecond
+		page := get(t, newStatus(n), "/", 200).Body.String()
+		if strings.Contains(page, "1900 ms for a processor") != starved {
+			t.Errorf("starved %v:\n%s", starved, page)
+		}
+	}
+}
+
 func TestManyNodes(t *testing.T) {
 	n := in(replica.Row{State: replica.Following})
 	for i := range 1000 {

@@ -11,10 +11,19 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/sched"
 )
 
 // pageTimeout bounds what a page asks of other processes. The script in the browser waits longer.
 const pageTimeout = 12 * time.Second
+
+// withTimeout limits a wait for other processes. While a host is starved, the wait for one that
+// hangs stretches, so the limit comes on top of that.
+func withTimeout(
+	ctx context.Context, n *kv.Node, d time.Duration,
+) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, d+sched.Stretch(0, cluster.DelaysOf(n.Coordinator()).Max()))
+}
 
 // subject is a node that the pages are about.
 type subject interface {
@@ -28,7 +37,7 @@ type liveNode struct{ *kv.Node }
 
 // examine asks the voters first. That may take a second, and the rest is to be fresh.
 func (n liveNode) examine(ctx context.Context) picture {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	ctx, cancel := withTimeout(ctx, n.Node, pageTimeout)
 	defer cancel()
 	var quorum *cluster.Quorum
 	if voters, ok := n.Coordinator().(cluster.QuorumReporter); ok {
@@ -42,7 +51,7 @@ func (n liveNode) examine(ctx context.Context) picture {
 }
 
 func (n liveNode) survey(ctx context.Context) (ClusterReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	ctx, cancel := withTimeout(ctx, n.Node, pageTimeout)
 	defer cancel()
 	return Survey(ctx, n.Node)
 }

@@ -7,6 +7,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -199,7 +200,7 @@ func fenced(p picture) Summary {
 		out.Advice = "Wait. It ends when this node reaches the coordinator; if its process ends, " +
 			"a failover replaces it."
 	}
-	if p.now.Sub(p.s.Since) > fencedTooLong {
+	if p.now.Sub(p.s.Since) > sched.Stretch(fencedTooLong, p.s.SchedulingDelay) {
 		out.Verdict = VerdictAct
 	}
 	return out.run("status")

@@ -51,6 +51,7 @@ func ofAReplica() kv.Status {
 			ReadEntries: 10, Percent: 25, BytesPerSecond: 12.5, ETA: 24 * time.Second, Started: now.Add(-8 * time.Second),
 			LastIO: now.Add(-1750 * time.Millisecond), Running: true, Err: errors.New("of the attempt before")},
 		DiskFree: 210, DiskBytes: 211, DiskFull: true, DiskLow: true,
+		SchedulingDelay: 212 * time.Millisecond, Starved: true,
 		InstallPause: 201 * time.Microsecond, SyncsDone: 202, SyncsFailed: 203, DroppedTail: 204,
 		Entered: map[replica.State]uint64{replica.Joining: 205, replica.Stale: 206},
 	}

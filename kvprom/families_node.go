@@ -69,6 +69,10 @@ var stateFamilies = []family{
 	{Definition{Topic: "State", Name: "hessonite_can_write", Type: Gauge,
 		Help: "1 if the node takes writes of its slots and has a lease at this moment, else 0."},
 		always(func(s *kv.Status) float64 { return bit(s.CanWrite) })},
+	{Definition{Topic: "State", Name: "hessonite_scheduling_delay_seconds", Type: Gauge,
+		Help: "How long goroutines of the process have lately waited for a processor: 0 below " +
+			"10 ms, and at most 2 s. From 0.1 on, kvctl status calls the host starved."},
+		always(func(s *kv.Status) float64 { return s.SchedulingDelay.Seconds() })},
 	{Definition{Topic: "State", Name: "hessonite_stale_events_total", Type: Counter,
 		Help: "Events for the state machine that came too late and were dropped."},
 		always(func(s *kv.Status) float64 { return float64(s.StaleEvents) })},

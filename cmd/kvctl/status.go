@@ -7,9 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/http"
 	"sync"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/kvhttp"
@@ -151,7 +153,7 @@ func (s *statusRun) fetch(ctx context.Context) statusAnswer {
 
 func (s *statusRun) ask(ctx context.Context, i int) statusAnswer {
 	a, addr := statusAnswer{from: i}, s.client.addrs[i]
-	err := s.client.get(ctx, addr, "status", &a.ClusterReport)
+	err := s.client.getReport(ctx, addr, &a.ClusterReport)
 	if a.denied = admin.KindOf(err) == admin.Denied; err == nil && a.Format != kvhttp.Format {
 		a.denied = true
 		err = fmt.Errorf("its report has format %d; install the kvctl of its release", a.Format)
@@ -160,6 +162,29 @@ func (s *statusRun) ask(ctx context.Context, i int) statusAnswer {
 		a.err = fmt.Errorf("%s: %w", addr, err)
 	}
 	return a
+}
+
+// getReport is get with more time for a process that shows that it runs. A starved one may wait
+// half a minute for a node that hangs.
+func (cl *client) getReport(ctx context.Context, addr string, into *kvhttp.ClusterReport) error {
+	var probe sync.WaitGroup
+	defer probe.Wait()
+	ctx, cancel := context.WithTimeout(ctx, getTimeout+cluster.MaxStretchedLease)
+	defer cancel()
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	silent := time.AfterFunc(getTimeout, func() { giveUp(context.DeadlineExceeded) })
+	defer silent.Stop()
+	probe.Go(func() {
+		select {
+		case <-time.After(statusPatience):
+			if cl.get(ctx, addr, "nodes", new([]string)) == nil {
+				silent.Stop()
+			}
+		case <-ctx.Done():
+		}
+	})
+	return cl.call(ctx, http.MethodGet, addr, "status", nil, into)
 }
 
 // statusBest returns the report with the latest view, or else all errors.

@@ -100,6 +100,29 @@ func TestStatusChoosesAmongAddresses(t *testing.T) {
 	})
 }
 
+func TestStatusWaitsForAProcessThatRuns(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		d, report := newDesk(t), kvhttp.ClusterReport{Format: 1, By: "slow", Serving: true}
+		for host, nodesAfter := range map[string]time.Duration{"slow": 0, "hangs": time.Minute} {
+			d.serve(host, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
+				answer, after := any(report), 2*getTimeout
+				if strings.HasSuffix(r.URL.Path, "/nodes") {
+					answer, after = []string{host}, nodesAfter
+				}
+				select {
+				case <-time.After(after):
+				case <-t.Context().Done():
+				}
+				w.Header().Set(admin.Header, "1")
+				_ = json.NewEncoder(w).Encode(answer)
+			}))
+		}
+		d.kvctl("status -addr http://slow", 0, "as slow")
+		d.kvctl("status -addr http://hangs", 3, "deadline exceeded")
+	})
+}
+
 func TestStatusFitsATerminal(t *testing.T) {
 	for _, id := range []string{"n1", strings.Repeat("long-", 9), "\x1b[2J\nOK:"} {
 		words := strings.Repeat(id+" is meant ", 9)

@@ -31,3 +31,11 @@ func (c *Config) withTimeout(
 ) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, c.stretch(d))
 }
+
+// whileSlow is withTimeout that also allows for a load that begins during the wait. The context has
+// no Deadline of its own.
+func (c *Config) whileSlow(
+	ctx context.Context, d time.Duration,
+) (context.Context, context.CancelFunc) {
+	return sched.WithTimeout(ctx, d, func() time.Duration { return c.delays().Max() })
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // housekeep expires entries while this node is primary, drops old tombstones, and frees memory that
-// only bursts of writes need. It also starts eviction.
+// only bursts of writes need. It also starts eviction, and keeps track of starvation.
 func (n *Node) housekeep(ctx context.Context) error {
 	if c, ok := n.cache(); ok {
 		n.background(func(ctx context.Context) { n.keepRoom(ctx, c) })
@@ -19,6 +19,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 	const every = 250 * time.Millisecond
 	var rest time.Time // no search for expired entries before this time
 	passed := 0
+	var starvation starvationLog
 	t := time.NewTimer(every)
 	defer t.Stop()
 	// This is not a ticker. After a late turn, the next one would come early, and Settle would take
@@ -29,7 +30,12 @@ func (n *Node) housekeep(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		n.ring.endSlack(n.cfg.LinkTimeout)
+		delays := n.cfg.delays()
+		n.peak.note(delays.Max(), time.Now())
+		if n.cfg.ID.Host() == string(n.cfg.ID) { // the first node speaks for its host
+			starvation.note(n.log, delays.Own, time.Now())
+		}
+		n.ring.endSlack(n.cfg.stretch(n.cfg.LinkTimeout))
 		s := n.state.Load()
 		switch s.machine.State {
 		case replica.Primary:

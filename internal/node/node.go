@@ -78,6 +78,7 @@ type Node struct {
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
 	served    inflight
+	peak      peakDelay
 	state     atomic.Pointer[snapshot]
 	serving   atomic.Pointer[ownership]
 	routes    atomic.Pointer[routes]

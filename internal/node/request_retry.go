@@ -59,6 +59,8 @@ func (p *requestRetry) limit() time.Duration {
 	}
 	if p.forwarded {
 		d = min(d, lease)
+	} else if d >= 3*lease { // it is meant to outlast a failover
+		return p.n.cfg.stretch(d) + p.n.peak.lease(lease)
 	}
 	return p.n.cfg.stretch(d)
 }

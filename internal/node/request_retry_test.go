@@ -63,3 +63,28 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 		}
 	})
 }
+
+// The primary was starved, and has died with a long lease. No delay is reported any more.
+func TestPatienceOutlastsAStretchedLease(t *testing.T) {
+	c := cluster.NewMemory()
+	defer c.Close()
+	n, now := &Node{}, time.Now()
+	n.lease = &leaseHolder{n: n, keeper: c.(cluster.Keeper)}
+	after := func(seconds int, delay, want time.Duration) {
+		t.Helper()
+		for range seconds {
+			now = now.Add(time.Second)
+			n.peak.note(delay, now)
+		}
+		if got := (&requestRetry{n: n}).limit(); got != want {
+			t.Errorf("a request waits %v, want %v", got, want)
+		}
+	}
+	after(60, 50*time.Millisecond, defaultPatience)
+	after(1, time.Second, defaultPatience+cluster.MaxStretchedLease)
+	after(60, 0, defaultPatience+cluster.MaxStretchedLease)
+	n.cfg.Patience = time.Second // a quick error is worth more
+	after(1, 0, time.Second)
+	n.cfg.Patience = 0
+	after(70, 0, defaultPatience)
+}

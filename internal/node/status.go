@@ -198,7 +198,8 @@ type Status struct {
 	Expired       int64
 	CertExpires   time.Time
 	ViewVersion   uint64
-	WriteRate     int64 // bytes per second that writers are limited to; 0: no limit
+	WriteRate     int64         // bytes per second that writers are limited to; 0: no limit
+	Delay         time.Duration // the scheduling delay of this process
 	SplitStatus
 }
 
@@ -223,7 +224,8 @@ func (n *Node) Status() Status {
 	base := n.engine.Base()
 	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.member().Store, Machine: snap.machine,
 		Since: snap.since, Cause: snap.cause,
-		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version}
+		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version,
+		Delay: n.cfg.delays().Own}
 	if n.disk != nil {
 		s.Damage = n.disk.Damage()
 	}

@@ -109,7 +109,7 @@ func (r *surveyRound) askAll(ctx context.Context, nodes map[cluster.NodeID]clust
 }
 
 func (r *surveyRound) ask(ctx context.Context, to transport.Peer) (a survey.Answer) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := r.n.cfg.whileSlow(ctx, surveyTimeout)
 	defer cancel()
 	t := r.n.cfg.Transport
 	if t == nil {
@@ -173,7 +173,7 @@ func (r *surveyRound) latestView(ctx context.Context) cluster.View {
 	if r.Answers[best].View <= max(own.Version, r.View.Version) {
 		return own
 	}
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := r.n.cfg.whileSlow(ctx, surveyTimeout)
 	defer cancel()
 	addr := cmp.Or(r.View.Nodes[best].Addr, r.votersAsNodes()[best].Addr)
 	from := transport.Peer{ID: best, Addr: addr}

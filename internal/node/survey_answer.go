@@ -40,6 +40,7 @@ func (n *Node) describe() survey.Node {
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
 		DiskLow: s.DiskLow(), DiskFull: s.Engine.DiskFull,
 		Changes: n.changes.recent(), Damage: survey.Text(s.Damage),
+		Delay: s.Delay, Starved: s.Delay >= StarvedFrom,
 	}
 	n.describeService(&d)
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {

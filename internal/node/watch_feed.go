@@ -76,7 +76,7 @@ func (n *Node) bridgeAt(
 	ctx context.Context, from transport.Peer, r feedRequest, epoch cluster.Epoch,
 	deliver func(feedBatch) error,
 ) (moved bool) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.LinkTimeout)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.LinkTimeout)
 	defer cancel()
 	_ = n.feedAt(ctx, from, r, func(b feedBatch) error {
 		if b.At == r.From {
@@ -170,7 +170,7 @@ func (n *Node) feedFrom(
 func (n *Node) openFeed(
 	ctx context.Context, to transport.Peer, request []byte,
 ) (transport.Stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
 	defer cancel()
 	s, err := n.cfg.Transport.Dial(ctx, to, protoWatch)
 	if err != nil {
@@ -191,7 +191,7 @@ func (n *Node) recvFeed(ctx context.Context, s transport.Stream) (transport.Fram
 	}
 	for {
 		before := arrived()
-		silence, cancel := context.WithTimeout(ctx, n.cfg.LinkTimeout)
+		silence, cancel := n.cfg.whileSlow(ctx, n.cfg.LinkTimeout)
 		f, err := s.Recv(silence)
 		late := silence.Err() != nil && ctx.Err() == nil
 		cancel()

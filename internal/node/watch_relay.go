@@ -95,6 +95,7 @@ func (r *relay) fail(err error) {
 // add takes the next batch of the feed, and wakes the watches that it concerns.
 func (r *relay) add(b feedBatch) error {
 	kept := &keptBatch{size: b.own(), feedBatch: b, came: r.n.now()}
+	linger := r.n.cfg.stretch(r.n.cfg.LinkTimeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for s := range r.waiting {
@@ -109,16 +110,16 @@ func (r *relay) add(b feedBatch) error {
 		r.backlog, r.size, r.end = append(r.backlog, kept), r.size+kept.size, b.At
 	}
 	r.epoch, r.heard = b.Epoch, kept.came
-	r.trim()
+	r.trim(linger)
 	return nil
 }
 
 // trim drops the oldest batches. The one that exceeds the limit stays for a while, or the watches
 // that a large value has woken would find it gone. The caller holds mu.
-func (r *relay) trim() {
+func (r *relay) trim(linger time.Duration) {
 	for limit := r.n.cfg.LogBytes / 16; r.size > limit; {
 		old := r.backlog[0]
-		if r.size-old.size <= limit && r.heard.Sub(old.came) < r.n.cfg.LinkTimeout {
+		if r.size-old.size <= limit && r.heard.Sub(old.came) < linger {
 			return
 		}
 		r.backlog[0] = nil
@@ -138,9 +139,10 @@ func (r *relay) wakeAll() {
 
 // isCutOff reports whether the relay has missed several beats in a row.
 func (r *relay) isCutOff() bool {
+	limit := r.n.cfg.stretch(r.n.cfg.LinkTimeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.n.now().Sub(r.heard) > r.n.cfg.LinkTimeout
+	return r.n.now().Sub(r.heard) > limit
 }
 
 // eventBytes is about what an event or a batch takes in memory, without keys and values.

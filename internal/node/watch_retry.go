@@ -69,7 +69,7 @@ func (w *groupsWatch) await(ctx context.Context, f func(context.Context) error) 
 		return f(ctx)
 	}
 	if w.alarm.IsZero() {
-		w.alarm = time.Now().Add(w.n.cfg.LinkTimeout)
+		w.alarm = time.Now().Add(w.n.cfg.stretch(w.n.cfg.LinkTimeout))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

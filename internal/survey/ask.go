@@ -23,9 +23,10 @@ var ErrMalformed = errors.New("malformed answer")
 // Serve answers each stream of a protocol, until remove is called.
 func Serve(t transport.Transport, p transport.Protocol, answer func() []byte) (remove func()) {
 	return t.Handle(p, func(s transport.Stream) {
+		f := transport.Frame{Body: answer()} // this may take long in a starved process
 		ctx, cancel := context.WithTimeout(context.Background(), sendTimeout)
 		defer cancel()
-		if s.Send(ctx, transport.Frame{Body: answer()}) == nil {
+		if s.Send(ctx, f) == nil {
 			_ = s.CloseWrite() // the peer notices if the answer is lost
 		}
 	})

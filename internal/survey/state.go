@@ -39,7 +39,9 @@ type Node struct {
 	MaxLevel    uint32
 	View        uint64
 	CertExpires time.Time
-	Unprotected string // see transport.Stats
+	Unprotected string        // see transport.Stats
+	Delay       time.Duration // the scheduling delay of its process; from feature level 5
+	Starved     bool          // see kv.Status
 
 	State  string
 	Age    time.Duration // of State
