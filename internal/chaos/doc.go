@@ -12,6 +12,7 @@
 // TestHostRounds does to a program on kvhost what a deployment does, with no operator: restarts,
 // new addresses, an empty disk. It runs on Linux, where all of 127.0.0.0/8 is at hand.
 // TestHostsGrow takes such a cluster from three hosts to five and back, and kills hosts meanwhile.
+// TestBusyService keeps the processors of such hosts busy.
 //
 // The processes are this package's own test binary. Everything that is drawn at random comes from
 // one seed, which is printed; what the processes' schedulers make of it is not repeated by it.
@@ -26,5 +27,6 @@
 //	go test -run TestHostStartTime -starts 10 -v     how soon a new cluster serves
 //	go test -run TestHostsGrow -kills 0 -v           what growth costs; add -entries, -clients
 //	go test -run TestHostsGrow -kills 100 -v         how soon copies are back; add -timeout 3h
+//	go test -run TestBusyService -busy 1m -v         each kind of load; add -timeout 30m
 //	go test -run '^$' -bench Spread -benchtime 10s   writes per second with and without Spread
 package chaos

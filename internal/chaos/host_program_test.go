@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -77,6 +78,7 @@ type hostService struct {
 	host *kvhost.Host
 	open sync.RWMutex // shared by requests, and taken for good when the work ends
 	load load
+	mark atomic.Pointer[kv.Position]
 }
 
 // callEvery is the time between two requests. None waits for another, so a pause of the cluster
