@@ -40,6 +40,7 @@ type nodeRecord struct {
 	gone        bool          // it has said that it is closing
 	granted     uint64        // Seq of the latest heartbeat that was granted a lease
 	released    uint64        // Seq of the latest release
+	answered    uint64        // Seq of the first grant that it is known to have received
 	knows       uint32        // highest feature level that it reported to know
 }
 
@@ -55,16 +56,6 @@ type groupRecord struct {
 	reset      time.Duration // until then, the last copy may not be reset
 }
 
-// leaseRecord is the last lease that was granted.
-type leaseRecord struct {
-	held   bool
-	holder MemberID // zero: not known, another coordinator granted it
-	epoch  Epoch
-	end    time.Duration // when it is certainly over, with all earlier ones
-	// inherited is when the leases of earlier coordinators are certainly over.
-	inherited time.Duration
-}
-
 // NewController returns a controller for a coordinator that starts, or takes over, with the view v
 // at the time now. The options must be valid.
 func NewController(o Options, v View, now time.Duration) *Controller {
@@ -76,7 +67,9 @@ func NewController(o Options, v View, now time.Duration) *Controller {
 		delays: func(NodeID) time.Duration { return 0 },
 	}
 	c.observe(v, now)
-	c.Inherit(now, 0)
+	for _, r := range c.groups {
+		r.lease = leaseRecord{held: true, end: now + c.opts.wait()}
+	}
 	return c
 }
 
@@ -196,7 +189,10 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 		return Grant{}, nil
 	}
 	length := min(c.leaseFor(b.Node.Node), max(c.longest, c.opts.Lease))
-	r.lease.grant(b, b.Seq > n.granted, now+c.opts.drifted(length))
+	if current := n.postdates(b); b.Unstretched && b.Seq > n.granted && r.lease.grantedTo(b) {
+		r.lease.forget(current)
+	}
+	r.lease.grant(b, now+c.opts.drifted(length))
 	n.granted = max(n.granted, b.Seq)
 	return Grant{Epoch: g.Epoch, For: length}, nil
 }
@@ -213,8 +209,8 @@ func (c *Controller) Release(v View, b Beat, now time.Duration) error {
 		n.gone = true
 		c.unseal(b.Node.Node)
 		for id, r := range c.groups {
-			if c.holds(v.Groups[id], r, b.Node) {
-				r.lease.held = false
+			if r.lease.heldBy(v.Groups[id], b) {
+				r.lease.forget(true)
 			}
 		}
 		return nil
@@ -231,17 +227,11 @@ func (c *Controller) Release(v View, b Beat, now time.Duration) error {
 	// End only a lease that this coordinator granted. For a lease from another coordinator it
 	// cannot tell whether that was granted before this release. And a release that arrives after a
 	// grant for a later epoch does not concern that grant.
-	if r.lease.holder == b.Node && r.lease.epoch == b.Epoch {
-		r.lease.held = false
+	if r.lease.grantedTo(b) {
+		// Below ServiceLevel no node says which answers it has, and no lease is stretched.
+		r.lease.forget(n.postdates(b) || v.Level < ServiceLevel || now >= r.lease.inherited)
 	}
 	return nil
-}
-
-// holds reports whether the member holds the group's last lease. A lease that another coordinator
-// granted can only be the primary's, because that coordinator waited for the lease before it made
-// another node primary.
-func (c *Controller) holds(g Group, r *groupRecord, m MemberID) bool {
-	return r.lease.holder == m || r.lease.holder.IsZero() && g.Primary == m
 }
 
 // identify returns the record of the sender. It refuses heartbeats from any other incarnation or
@@ -264,7 +254,8 @@ func (c *Controller) identify(v View, b Beat, now time.Duration) (*nodeRecord, e
 // Permit decides whether a command may turn the view v into next. Apply checks the rules of the
 // view, Permit checks those about live nodes. The coordinator calls it for every command that would
 // change the view, when it decides the command or shortly before. Errors match ErrAlive,
-// ErrFeatureLevel, or ErrInvalid if the ID of a new node is not acceptable.
+// ErrFeatureLevel, ErrInvalid if the ID of a new node is not acceptable, or ErrUnavailable if a
+// delay (UseDelays) leaves it open whether a node is alive.
 func (c *Controller) Permit(v, next View, cmd Command, now time.Duration) error {
 	c.observe(v, now)
 	switch cmd := cmd.(type) {
@@ -278,7 +269,7 @@ func (c *Controller) Permit(v, next View, cmd Command, now time.Duration) error 
 	case Announce:
 		old, known := v.Nodes[cmd.Node.ID]
 		if known && old.Incarnation != cmd.Node.Incarnation && c.alive(old.ID, now) {
-			return fmt.Errorf("%w: another process under the ID %q sends heartbeats, or did a moment ago", ErrAlive, old.ID)
+			return c.refuseTwin(old.ID, now)
 		} else if err := permitID(v, cmd.Node); !known && err != nil {
 			return err
 		}
@@ -289,6 +280,10 @@ func (c *Controller) Permit(v, next View, cmd Command, now time.Duration) error 
 	case Forget:
 		if c.alive(cmd.Node.Node, now) {
 			return fmt.Errorf("%w: %q sends heartbeats, or did a moment ago; close it first", ErrAlive, cmd.Node.Node)
+		}
+		// A stretched lease can outlast the wait for heartbeats.
+		if g, _ := v.GroupOf(cmd.Node.Node); g.Primary == cmd.Node && now < c.leaseEnd(g.ID) {
+			return fmt.Errorf("%w: the lease of %q is not over", ErrAlive, cmd.Node.Node)
 		}
 	case Promote:
 		if err := v.Groups[cmd.Group].Dispute(); err != nil && !cmd.Force {
@@ -320,7 +315,10 @@ func (c *Controller) permitReset(v View, m MemberID, now time.Duration) error {
 	case last && r != nil && now < r.reset:
 		return fmt.Errorf("%w: another member of group %s was reset a moment ago, and %s has the last copy", ErrRefused, g.ID, m)
 	case !last && r != nil && slices.Contains(g.InSync(), m):
-		r.reset = now + 3*c.opts.wait() // a node that is refused asks again for a lease by itself
+		// A node that is refused asks again for a lease by itself, and for longer if a host is starved.
+		for id := range v.Nodes {
+			r.reset = max(r.reset, now+3*c.patience(id))
+		}
 	}
 	return nil
 }

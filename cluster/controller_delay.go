@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/hessonite/kv/internal/sched"
@@ -17,6 +18,17 @@ func (c *Controller) UseDelays(delay func(NodeID) time.Duration) { c.delays = de
 // patience returns how long a node counts as alive after its last sign of life.
 func (c *Controller) patience(id NodeID) time.Duration {
 	return sched.Stretch(c.opts.wait(), c.delays(id))
+}
+
+// refuseTwin returns why another process may not announce itself under the ID of a node that counts
+// as alive. If only a delay makes it count, the process must not give up: it may be the node's
+// successor, and cannot know how long this controller waits.
+func (c *Controller) refuseTwin(id NodeID, now time.Duration) error {
+	if now >= c.nodes[id].last+c.opts.wait() {
+		return fmt.Errorf("%w: the last process under the ID %q may only be slow", ErrUnavailable, id)
+	}
+	return fmt.Errorf("%w: another process under the ID %q sends heartbeats, or did a moment ago",
+		ErrAlive, id)
 }
 
 // grace returns how long a failover of the group waits for its members.
@@ -71,7 +83,9 @@ func (c *Controller) leaseFor(id NodeID) time.Duration {
 func (c *Controller) LeaseNeeded(v View) time.Duration {
 	need := c.opts.Lease
 	for _, g := range v.Groups {
-		need = max(need, c.leaseFor(g.Primary.Node))
+		if n := c.nodes[g.Primary.Node]; n == nil || !n.gone {
+			need = max(need, c.leaseFor(g.Primary.Node))
+		}
 	}
 	return need
 }
@@ -93,6 +107,9 @@ func (c *Controller) Within(length, now time.Duration) bool {
 
 // Inherit tells a new controller about the leases of earlier coordinators. None was asked for after
 // the moment last, and none lasts longer than longest or Options.Lease. Call it before all else.
+//
+// From ServiceLevel on, only messages with Beat.Answered can end those leases early. The coordinator
+// must not pass one heartbeat to Beat of two controllers.
 func (c *Controller) Inherit(last, longest time.Duration) {
 	end := last + c.opts.drifted(max(longest, c.opts.Lease))
 	for _, r := range c.groups {
@@ -114,17 +131,4 @@ func (c *Controller) Suspect(v View, host string, since, now time.Duration) {
 			r.asked = since
 		}
 	}
-}
-
-// grant records a lease that is over at end. The holder may never get the answer, and then goes on
-// with its earlier lease. So the later end counts, unless the holder's latest heartbeat says that
-// it has no longer lease.
-func (l *leaseRecord) grant(b Beat, latest bool, end time.Duration) {
-	if latest && b.Unstretched && l.holder == b.Node && l.epoch == b.Epoch || !l.held {
-		l.end = 0
-	}
-	if !l.held {
-		l.inherited = 0
-	}
-	l.held, l.holder, l.epoch, l.end = true, b.Node, b.Epoch, max(end, l.end, l.inherited)
 }

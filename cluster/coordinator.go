@@ -64,6 +64,9 @@ type Beat struct {
 	Sealed      Seal // zero unless the node has sealed itself for an open transition
 	// Seq numbers the heartbeats and releases of one incarnation. A later one has a higher number.
 	Seq uint64
+	// Answered is the Seq of the latest heartbeat whose grant the sender has received, or zero. It
+	// proves to a coordinator that has just taken over that the message is not older than that.
+	Answered uint64
 }
 
 // Seal is a member's answer to an open transition. The member accepts nothing more of the old

@@ -111,9 +111,14 @@
 //   - A release does not end a lease that was granted to a later heartbeat, because the sender is
 //     serving under that lease.
 //
+// While a process is starved (Delays), the coordinator waits longer for heartbeats, and may grant
+// longer leases. A later, shorter grant may be lost. So it replaces the longer lease only if the
+// heartbeat says that its sender counts on none (Beat.Unstretched).
+//
 // A coordinator that has just taken over does not know the leases that its predecessor granted. It
-// ignores releases of those and waits until they have expired. The one exception is a node that
-// says it is closing: its lease ends at once.
+// must know how long they can be (Controller.Inherit), and waits until they have expired. They end
+// earlier if the holder says that it is closing, or gives them up after it has received a grant of
+// the new coordinator (Beat.Answered).
 //
 // While a Transition is open, no lease is granted or renewed in the group. Otherwise a failover
 // would wait for the lease for ever, or would stop waiting too early.

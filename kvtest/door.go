@@ -185,6 +185,9 @@ func (d *door) Liveness(ctx context.Context, g cluster.GroupID) (map[cluster.Mem
 	return r.Liveness(ctx, g)
 }
 
+// Delays implements cluster.DelayReporter, with what the coordinator reports.
+func (d *door) Delays() cluster.Delays { return cluster.DelaysOf(d.c) }
+
 // Close does nothing, because the coordinator belongs to the Cluster.
 func (d *door) Close() error { return nil }
 
@@ -194,4 +197,5 @@ var (
 	_ cluster.LeaseWaiter      = (*door)(nil)
 	_ cluster.Knower           = (*door)(nil)
 	_ cluster.LivenessReporter = (*door)(nil)
+	_ cluster.DelayReporter    = (*door)(nil)
 )

@@ -168,6 +168,9 @@ func (f *FlakyCoordinator) Liveness(ctx context.Context, g cluster.GroupID) (map
 	return r.Liveness(ctx, g)
 }
 
+// Delays implements cluster.DelayReporter, with what the coordinator reports.
+func (f *FlakyCoordinator) Delays() cluster.Delays { return cluster.DelaysOf(f.inner) }
+
 // Close ends the connection to the coordinator, and every Watch on it. It is idempotent.
 func (f *FlakyCoordinator) Close() error {
 	f.mu.Lock()

@@ -270,8 +270,7 @@ func (c *Coordinator) Lease() time.Duration { return c.opts.Cluster.Lease }
 // Beat implements cluster.Keeper.
 func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
 	var g cluster.Grant
-	// An older leader would misread the promise, and grants no longer leases anyway.
-	b.Unstretched = b.Unstretched && c.View().Level >= cluster.ServiceLevel
+	b = c.readable(b)
 	body, err := c.ask(ctx, askBeat, encodeBeat(b), func(l *leadership) (_ []byte, err error) {
 		g, err = l.beat(ctx, b)
 		return nil, err
@@ -284,8 +283,9 @@ func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, 
 
 // Release implements cluster.Keeper.
 func (c *Coordinator) Release(ctx context.Context, b cluster.Beat) error {
+	b = c.readable(b)
 	_, err := c.ask(ctx, askRelease, encodeBeat(b),
-		func(l *leadership) ([]byte, error) { return nil, l.release(b) })
+		func(l *leadership) ([]byte, error) { return nil, l.release(ctx, b) })
 	return err
 }
 
@@ -310,7 +310,7 @@ func (c *Coordinator) WaitLeaseOver(ctx context.Context, g cluster.GroupID) erro
 		if left <= 0 {
 			return nil
 		}
-		t := time.NewTimer(left)
+		t := time.NewTimer(min(left, c.Lease())) // a stretched lease may be released long before
 		select {
 		case <-t.C:
 		case <-ctx.Done():

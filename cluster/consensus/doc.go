@@ -4,12 +4,12 @@
 // # What is in the log
 //
 // The log holds the commands of package cluster, which every voter applies with View.Apply in the
-// same way, and one entry that begins the cluster's generation (its unique ID). Snapshots hold the
-// view.
+// same way, and one entry that begins the cluster's generation (its unique ID). From feature level 5
+// on, it also holds a limit on the length of leases. Snapshots hold the view and that limit.
 //
 // The log does not hold leases, nor which nodes are alive. The leader's cluster.Controller knows
-// that. A new leader starts with a new controller, which counts every node as alive, and every
-// lease as granted at that moment.
+// that. A new leader starts with a new controller, which counts every node as alive. It counts
+// every lease as granted when this voter got its last entry, and as long as the limit allows.
 //
 // # Leases
 //
@@ -20,6 +20,12 @@
 // nodes, and is zero while no node asks.
 //
 // (raft.VerifyLeader is not enough: it also counts answers to heartbeats that were sent earlier.)
+//
+// # Starved processes
+//
+// If the transport is a cluster.DelayReporter, Raft's time-outs and the leases stretch with the
+// delays that it reports. The leader commits a higher limit before it grants a longer lease. It
+// lowers the limit when no lease outlasts the lower one. Wrong reports cost time, never safety.
 //
 // # How requests find the leader
 //

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -60,4 +61,13 @@ func FoundedWith(dir, id string, other *Coordinator) error {
 	disk := cluster.NewID()
 	return errors.Join(s.Set(diskKey, disk[:]), s.Set([]byte(companionKey+id), disk[:]),
 		s.Set([]byte(companionKey+other.opts.ID), other.store.value(diskKey)), s.Close())
+}
+
+// LeaseLimit returns the limit on leases that a voter has from its log.
+func LeaseLimit(c *Coordinator) time.Duration { return c.fsm.leaseLimit() }
+
+// WouldWait returns how long a voter would wait for a group's lease if it took over now.
+func WouldWait(c *Coordinator, g cluster.GroupID) time.Duration {
+	now := c.clock.Now()
+	return c.newController(now).LeaseEnd(g) - now
 }

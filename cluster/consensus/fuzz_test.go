@@ -34,6 +34,7 @@ func FuzzEntry(f *testing.F) {
 
 func FuzzBeat(f *testing.F) {
 	f.Add(encodeBeat(cluster.Beat{Node: cluster.MemberID{Node: "n", Store: cluster.NewStoreID()}, Incarnation: 1, Epoch: 2, WantLease: true, Sealed: cluster.Seal{Last: 1, LSN: 2, Next: 3}, Seq: 4}))
+	f.Add(encodeBeat(cluster.Beat{WantLease: true, Unstretched: true, Seq: 4, Answered: 3}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := decodeBeat(b)
 		if err != nil {
@@ -113,7 +114,15 @@ func FuzzHeads(f *testing.F) {
 
 func FuzzSnapshot(f *testing.F) {
 	f.Add(encodeSnapshot(cluster.NewID(), cluster.View{}))
+	limited := &fsm{}
+	limited.limit.Store(int64(time.Minute))
+	f.Add(limited.snapshot(cluster.NewID(), cluster.View{}).data)
+	f.Add([]byte{limitedFormat, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
+		limit, b := cutLimit(b)
+		if limit < 0 || limit > cluster.MaxLease {
+			t.Fatalf("a limit of %v", limit)
+		}
 		g, v, err := decodeSnapshot(b)
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrLaterRelease) {
@@ -157,6 +166,16 @@ func TestCommandOfAnotherTerm(t *testing.T) {
 	}
 }
 
+// Nor does a limit on leases: its leader did not know the leases of the terms in between.
+func TestLimitOfAnotherTerm(t *testing.T) {
+	f := &fsm{}
+	f.Apply(&raft.Log{Term: 4, Data: leaseEntry(4, time.Minute)})
+	out := f.Apply(&raft.Log{Term: 5, Data: leaseEntry(3, 0)}).(outcome)
+	if !errors.Is(out.err, cluster.ErrStaleCommand) || f.leaseLimit() != time.Minute {
+		t.Fatalf("the limit is %v: %v", f.leaseLimit(), out.err)
+	}
+}
+
 // Whatever is in the log is an outcome, and never a panic.
 func FuzzApply(f *testing.F) {
 	b, err := cluster.EncodeCommand(cluster.Announce{Node: cluster.NodeInfo{ID: "n", Incarnation: 1, Store: cluster.NewStoreID()}})
@@ -165,8 +184,13 @@ func FuzzApply(f *testing.F) {
 	}
 	f.Add(commandEntry(1, b))
 	f.Add(genesisEntry(cluster.ID{}, cluster.NewID()))
+	f.Add(leaseEntry(1, time.Minute))
+	f.Add(leaseEntry(1, -1))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := &fsm{views: new(cluster.Publisher), keep: func(cluster.ID) error { return nil }, fault: func(err error) { t.Error(err) }}
 		_ = m.Apply(&raft.Log{Term: 1, Data: b}).(outcome)
+		if limit := m.leaseLimit(); limit < 0 || limit > cluster.MaxLease {
+			t.Fatalf("a limit of %v", limit)
+		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"reflect"
 	"slices"
@@ -138,7 +139,30 @@ func applied(g cluster.ID, term uint64, result func(*fsm) any) func([]byte) (any
 
 // TestGolden: what a release has kept or said is written as it was, and means the same.
 func TestGolden(t *testing.T) {
-	things := goldenThings(t)
+	checkGolden(t, goldenFile, goldenThings(t))
+	checkGolden(t, "testdata/format2.txt", goldenLeases())
+}
+
+// goldenLeases returns what longer leases have added at cluster.ServiceLevel.
+func goldenLeases() []goldenThing {
+	const limit = 12 * time.Second
+	limited := &fsm{}
+	limited.limit.Store(int64(limit))
+	beat := cluster.Beat{Node: cluster.MemberID{Node: "n1"}, Seq: 300, WantLease: true,
+		Unstretched: true, Answered: 299}
+	return []goldenThing{
+		{"limit", leaseEntry(300, limit),
+			applied(cluster.ID{}, 300, func(f *fsm) any { return f.leaseLimit() }), limit},
+		{"snapshot", limited.snapshot(cluster.ID{2}, cluster.View{}).data, func(b []byte) (any, error) {
+			f := &fsm{views: &cluster.Publisher{}, keep: func(cluster.ID) error { return nil }}
+			err := f.Restore(io.NopCloser(bytes.NewReader(b)))
+			return []any{f.current(), f.leaseLimit()}, err
+		}, []any{cluster.ID{2}, limit}},
+		{"beat", encodeBeat(beat), func(b []byte) (any, error) { return decodeBeat(b) }, beat},
+	}
+}
+
+func checkGolden(t *testing.T, goldenFile string, things []goldenThing) {
 	var now bytes.Buffer
 	for _, g := range things {
 		fmt.Fprintf(&now, "%s: %x\n", g.name, g.b)

@@ -247,9 +247,16 @@ func (l *leadership) beat(ctx context.Context, b cluster.Beat) (cluster.Grant, e
 		defer l.look()
 		return l.ctl.Beat(l.c.fsm.latest(), b, l.c.clock.Now())
 	}
-	w := &want{beat: b, done: make(chan struct{})}
 	l.mu.Lock()
 	l.ctl.Hear(l.c.fsm.latest(), b, l.c.clock.Now())
+	l.mu.Unlock()
+	return l.awaitTick(ctx, b)
+}
+
+// awaitTick returns the answer that the next tick gives to a heartbeat.
+func (l *leadership) awaitTick(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
+	w := &want{beat: b, done: make(chan struct{})}
+	l.mu.Lock()
 	l.wants = append(l.wants, w)
 	l.mu.Unlock()
 	select {
@@ -317,11 +324,17 @@ func (l *leadership) losesSlots(id cluster.GroupID) bool {
 	return !now.Minus(next).IsEmpty()
 }
 
-func (l *leadership) release(b cluster.Beat) error {
+func (l *leadership) release(ctx context.Context, b cluster.Beat) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	defer l.look()
-	return l.ctl.Release(l.c.fsm.latest(), b, l.c.clock.Now())
+	err := l.ctl.Release(l.c.fsm.latest(), b, l.c.clock.Now())
+	l.mu.Unlock()
+	l.look()
+	if err == nil && b.Group.IsZero() && l.c.fsm.leaseLimit() > 0 {
+		// The whole cluster may be closing. One more tick lowers the limit, so that the next start
+		// does not wait for leases that nobody holds.
+		_, _ = l.awaitTick(ctx, b)
+	}
+	return err
 }
 
 // leaseLeft returns how long the last lease of a group may still last.

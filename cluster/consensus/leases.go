@@ -109,13 +109,19 @@ func (l *leadership) nextLimit(old time.Duration) time.Duration {
 		// A load that has just begun shows only part of its delay.
 		return min(4*need, max(need, cluster.MaxStretchedLease))
 	}
-	if lower < old*3/4 {
-		l.ctl.AllowLease(lower)
-		if l.ctl.Within(max(lower, l.ctl.Lease()), l.c.clock.Now()) {
-			return lower
-		}
+	// Only the caller grants leases, so none is added before the lower limit applies.
+	if lower < old*3/4 && l.ctl.Within(max(lower, l.ctl.Lease()), l.c.clock.Now()) {
+		return lower
 	}
 	return old
+}
+
+// readable drops what an older leader would misread. Such a leader grants no longer leases anyway.
+func (c *Coordinator) readable(b cluster.Beat) cluster.Beat {
+	if c.View().Level < cluster.ServiceLevel {
+		b.Unstretched, b.Answered = false, 0
+	}
+	return b
 }
 
 func leaseEntry(term uint64, limit time.Duration) []byte {

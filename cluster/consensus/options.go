@@ -109,7 +109,8 @@ type Options struct {
 type Timing struct {
 	// Heartbeat is how long a voter hears nothing from the leader before it stands for election.
 	// Default: 500 ms. At least 10 ms. An election takes several writes in a row, so it should be
-	// at least four times as long as a write to a voter's disk.
+	// at least four times as long as a write to a voter's disk. While a voter is starved
+	// (cluster.Delays), all wait for 16 times its delay if that is longer, and for 32 s at most.
 	Heartbeat time.Duration
 	// Snapshot is how many entries the log may hold beyond the last snapshot. Default: 4096.
 	Snapshot uint64

@@ -125,6 +125,7 @@ func (c *Coordinator) restartRaft(changeSeat func() error) error {
 	}
 	if err == nil {
 		c.fsm.view.Store(nil) // Raft applies the log again
+		c.fsm.limit.Store(0)
 		err = c.startRaft()
 	}
 	if err != nil {

@@ -145,7 +145,7 @@ func (c *Coordinator) carryOut(ctx context.Context, l *leadership, k kind,
 			return nil, err
 		}
 		if k == askRelease {
-			return nil, l.release(b)
+			return nil, l.release(ctx, b)
 		}
 		g, err := l.beat(ctx, b)
 		return encodeGrant(g), err

@@ -139,7 +139,11 @@ func encodeBeat(v cluster.Beat) []byte {
 	b = binary.AppendUvarint(b, uint64(v.Sealed.Last))
 	b = binary.AppendUvarint(b, uint64(v.Sealed.LSN))
 	b = binary.AppendUvarint(b, uint64(v.Sealed.Next))
-	return binary.AppendUvarint(b, v.Seq)
+	b = binary.AppendUvarint(b, v.Seq)
+	if v.Answered != 0 {
+		b = binary.AppendUvarint(b, v.Answered)
+	}
+	return b
 }
 
 func decodeBeat(b []byte) (v cluster.Beat, err error) {
@@ -155,6 +159,9 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 	r.copy(v.Sealed.Transition[:])
 	v.Sealed.Last, v.Sealed.LSN, v.Sealed.Next = cluster.Epoch(r.uint()), cluster.LSN(r.uint()), cluster.LSN(r.uint())
 	v.Seq = r.uint()
+	if len(r.b) > 0 {
+		v.Answered = r.uint()
+	}
 	return v, r.end()
 }
 

@@ -96,7 +96,7 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 	k.mu.Lock()
 	k.given = false
 	k.seq++
-	b := cluster.Beat{Incarnation: k.n.inc, Seq: k.seq}
+	b := cluster.Beat{Incarnation: k.n.inc, Seq: k.seq, Answered: k.granted.Load()}
 	k.mu.Unlock()
 	s := k.n.state.Load()
 	b.Node, b.Sealed = k.n.member(), s.seal
@@ -110,6 +110,7 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 		return
 	}
 	from := k.n.cfg.Clock.Now()
+	// Only this goroutine extends the lease, so the promise holds until the answer comes.
 	b.Unstretched = time.Duration(k.until.Load()) <= from+k.keeper.Lease()
 	// Wait for half a lease at most. If one answer is lost, there is time for another heartbeat
 	// before the lease is over.
@@ -215,6 +216,7 @@ func (k *leaseHolder) release(m replica.Machine) {
 	k.seq++
 	b := cluster.Beat{
 		Node: k.n.member(), Incarnation: k.n.inc, Group: m.Group, Epoch: m.Epoch, Seq: k.seq,
+		Answered: k.granted.Load(),
 	}
 	k.mu.Unlock()
 	k.n.background(func(ctx context.Context) {

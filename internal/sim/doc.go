@@ -40,7 +40,8 @@
 //
 // In one of eleven plans, the goroutines of one host or of all wake up late at times, each time by
 // up to seconds, as under a starved scheduler. Seeds from 500,000 to 999,999 make that half of
-// their faults (starve_test.go).
+// their faults (starve_test.go). The hosts report that delay to each other, so leases and time-outs
+// stretch. In three of seven such plans reports are missing or wrong (reports_test.go).
 //
 // In one of ten plans without splits, acknowledged writes may be lost: there the nemesis kills
 // without looking, and operators promote by force. In all others it destroys a store only while

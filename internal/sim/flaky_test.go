@@ -128,6 +128,15 @@ func (f *flaky) Release(ctx context.Context, b cluster.Beat) error {
 
 func (f *flaky) Lease() time.Duration { return f.keeper().Lease() }
 
+// Delays are those of the voter's transport. The coordinator in the process has none that could tell
+// of a simulated delay.
+func (f *flaky) Delays() cluster.Delays {
+	if !f.w.plan.raft {
+		return f.h.reports.Delays()
+	}
+	return cluster.DelaysOf(f.Coordinator)
+}
+
 func (f *flaky) WaitLeaseOver(ctx context.Context, g cluster.GroupID) error {
 	return f.Coordinator.(cluster.LeaseWaiter).WaitLeaseOver(ctx, g)
 }

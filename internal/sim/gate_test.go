@@ -200,6 +200,9 @@ func (c *stoppableCoordinator) Release(ctx context.Context, b cluster.Beat) erro
 
 func (c *stoppableCoordinator) Lease() time.Duration { return c.keeper().Lease() }
 
+// Delays passes no gate, because its callers may hold a mutex.
+func (c *stoppableCoordinator) Delays() cluster.Delays { return cluster.DelaysOf(c.Coordinator) }
+
 func (c *stoppableCoordinator) WaitLeaseOver(ctx context.Context, g cluster.GroupID) error {
 	c.gate.pass(atCoordinator)
 	return c.Coordinator.(cluster.LeaseWaiter).WaitLeaseOver(ctx, g)

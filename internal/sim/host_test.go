@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
+	"github.com/hessonite/kv/transport"
 )
 
 // host is the machine of a node: it outlives the node's processes.
@@ -34,6 +35,8 @@ type host struct {
 	leaving atomic.Pointer[cluster.On] // on which it was proposed to leave its group (split)
 
 	scheduler *scheduler // of its node and its voter
+	reports   reports
+	end       atomic.Pointer[transport.Transport] // of the present or last process, without a gate
 }
 
 func newHost(w *trial, i int, rate float64) *host {
@@ -41,8 +44,11 @@ func newHost(w *trial, i int, rate float64) *host {
 	return &host{w: w, i: i, rate: rate, gate: gate{scheduler: s}, scheduler: s}
 }
 
-// heldUntil returns when the host was last stopped or starved, in Unix ns.
-func (h *host) heldUntil() int64 { return max(h.held.Load(), h.scheduler.starvedUntil()) }
+// heldUntil returns when the host was last stopped or starved, or until when it may wait for a
+// stretched time-out, in Unix ns.
+func (h *host) heldUntil() int64 {
+	return max(h.held.Load(), h.scheduler.starvedUntil(), h.reports.stretchedUntil())
+}
 
 func nodeID(i int) cluster.NodeID { return cluster.NodeID(kvtest.ID(i)) }
 
@@ -64,6 +70,7 @@ func (h *host) configure(o *kv.Options) {
 		}
 	}
 	set.Disk.Commit, set.SetAside, h.dir = h.commit, h.w.plan.damage, o.Dir
+	h.end.Store(new(o.Transport))
 	o.Transport = &stoppable{Transport: o.Transport, gate: &h.gate, hooks: set}
 	o.Coordinator = &stoppableCoordinator{&flaky{Coordinator: o.Coordinator, w: h.w, h: h}, &h.gate}
 }

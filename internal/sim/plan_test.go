@@ -18,6 +18,7 @@ type plan struct {
 	split     bool // groups split and move (split_test.go)
 	starve    bool // goroutines wake up late at times (starve_test.go)
 	starved   bool // and that is half of all faults
+	misreport bool // hosts report no delay, or a wrong one (reports_test.go)
 	more      int  // nodes besides the first three
 	auto      bool // automatic failover
 	spare     bool // the spare slots are assigned from the start
@@ -85,6 +86,7 @@ func newPlan(seed uint64) plan {
 	p.extras = drawExtras(seed, p)
 	p.starved = seed >= firstStarvedSeed && !p.split
 	p.starve = p.starved || seed%11 == 4 // no seed of the regressions
+	p.misreport = p.starve && seed%7 < 3
 	return p
 }
 
@@ -95,7 +97,7 @@ func (p plan) has(properties string) bool {
 		name, no := strings.CutPrefix(name, "!")
 		has, known := map[string]bool{"raft": p.raft, "disk": p.disk, "lossy": p.lossy,
 			"wander": p.wander, "follow": p.follow, "cache": p.cache, "restore": p.restore,
-			"damage": p.damage, "starve": p.starve, "starved": p.starved,
+			"damage": p.damage, "starve": p.starve, "starved": p.starved, "misreport": p.misreport,
 			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps}[name]
 		if !known {

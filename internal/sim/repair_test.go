@@ -25,6 +25,7 @@ func (w *trial) heal() {
 	for i, h := range w.hosts {
 		h.resume()
 		h.scheduler.relieve()
+		h.report(0, 0)
 		h.store.full.Store(false)
 		h.wall.Store(0)
 		if h.node.Load() != nil {

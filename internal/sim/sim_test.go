@@ -34,7 +34,7 @@ var (
 	simPairs = flag.Bool("pairs", false, "say at the end which pairs of the table of states and events no run reached")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
-		"cache, restore, starve, starved")
+		"cache, restore, starve, starved, misreport")
 )
 
 // regressions are seeds that failed once, with what they found. They run first. A seed fixes what

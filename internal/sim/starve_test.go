@@ -124,9 +124,15 @@ func (w *trial) starveHosts(n int) bool {
 	lease := w.plan.lease
 	most := pick(r, lease/50, lease/10, lease/3, lease, 3*time.Second)
 	length := between(r, most, 2*most+leases*lease)
-	w.does(n, "starve", " %s for %v, each wake-up by up to %v", who, length, most)
+	reported := most
+	if w.plan.misreport {
+		reported = pick(r, most, 0, lease/4, lease, 10*most)
+	}
+	w.does(n, "starve", " %s for %v, each wake-up by up to %v, reported as %v",
+		who, length, most, reported)
 	for _, h := range hosts {
 		h.scheduler.starve(length, most, rand.New(rand.NewPCG(r.Uint64(), 0)))
+		h.report(reported, length)
 	}
 	if w.plan.starved {
 		time.Sleep(between(r, 0, length))
@@ -137,27 +143,22 @@ func (w *trial) starveHosts(n int) bool {
 // starvable is a voter's transport. It is starved with its node, but not stopped.
 type starvable struct {
 	*stoppable
-	clock clock.Clock
+	*reports
 }
 
-func newStarvable(t transport.Transport, s *scheduler) starvable {
-	g := &gate{scheduler: s}
-	return starvable{&stoppable{Transport: t, gate: g}, &stoppableClock{clock.New(), g}}
+func newStarvable(t transport.Transport, s *scheduler, r *reports) starvable {
+	return starvable{&stoppable{Transport: t, gate: &gate{scheduler: s}}, r}
 }
 
 // NodeID implements transport.Identified.
 func (t starvable) NodeID() cluster.NodeID { return t.Transport.(transport.Identified).NodeID() }
-
-// Clock returns a clock by which a voter's goroutine can see how late it wakes up. Its reader must
-// hold no mutex.
-func (t starvable) Clock() clock.Clock { return t.clock }
 
 // A goroutine that compares a timer with its node's clock sees the delay. It pays once for each
 // wake-up, and nothing after the spell.
 func TestStarvedTimersFireLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scheduler{spared: new(sync.Map)}
-		c := newStarvable(nil, s).Clock()
+		c := &stoppableClock{clock.New(), &gate{scheduler: s}}
 		late := func() time.Duration {
 			due := c.Now() + time.Millisecond
 			time.Sleep(time.Millisecond)

@@ -77,6 +77,7 @@ type trial struct {
 
 	clients   sync.WaitGroup
 	operators sync.WaitGroup
+	reporters sync.WaitGroup
 	did       map[string]int // faults, by kind
 	reigns    int            // of the main group
 	began     time.Time
@@ -145,8 +146,10 @@ func (w *trial) end(stop func()) {
 	for _, h := range w.hosts {
 		h.gate.open()
 		h.scheduler.relieve()
+		h.report(0, 0)
 	}
 	w.clients.Wait()
+	w.reporters.Wait()
 	w.mirrors.stop()
 	stop()
 	time.Sleep(time.Second) // what is still under way arrives

@@ -26,6 +26,7 @@ type voters struct {
 	dirs    map[int]string
 	end     transport.Transport // of the one that asks
 	more    transport.Transport // of the extra one
+	reports reports             // that the extra one has heard
 	busy    atomic.Bool         // an operator changes the voters
 	added   bool                // the extra one votes, as far as its operator knows
 
@@ -69,9 +70,12 @@ func (v *voters) Of(i int) cluster.Coordinator {
 		o.ID, o.Transport, o.Dir, o.Voter = "extra", v.more, v.dirs[extra], true
 	default:
 		o.ID, o.Transport, o.Dir = kvtest.ID(i), v.network.Node(nodeID(i)), v.dirs[i]
-		if v.w.plan.starve {
-			o.Transport = newStarvable(o.Transport, v.w.hosts[i].scheduler)
-		}
+	}
+	switch {
+	case v.w.plan.starve && i >= 0:
+		o.Transport = newStarvable(o.Transport, v.w.hosts[i].scheduler, &v.w.hosts[i].reports)
+	case v.w.plan.starve && i == extra:
+		o.Transport = newStarvable(o.Transport, nil, &v.reports)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
