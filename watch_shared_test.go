@@ -18,7 +18,8 @@ import (
 type watchStreams struct {
 	transport.Transport
 	open    atomic.Int64
-	refusal error // of every such stream
+	refusal error       // of every such stream
+	down    atomic.Bool // no new one can be opened
 }
 
 // of makes it the transport of a node, in a cluster with logs of 256 KiB.
@@ -35,6 +36,9 @@ func (w *watchStreams) Dial(
 ) (transport.Stream, error) {
 	if p == "watch" && w.refusal != nil {
 		return nil, w.refusal
+	}
+	if p == "watch" && w.down.Load() {
+		return nil, errors.New("too many open files")
 	}
 	s, err := w.Transport.Dial(ctx, to, p)
 	if err != nil || p != "watch" {

@@ -65,12 +65,23 @@ func (p *prober) ask(now time.Duration) uint64 {
 	}
 	p.wanted = false
 	p.last++
-	// A primary without a lease answers no probe. The older half is given up.
+	// A primary without a lease answers no probe. The older half is given up, except for the first,
+	// which tells for how long there has been no answer.
 	if len(p.sent) == maxProbes {
-		p.sent = append(p.sent[:0], p.sent[maxProbes/2:]...)
+		p.sent = append(p.sent[:1], p.sent[maxProbes/2:]...)
 	}
 	p.sent = append(p.sent, probe{p.last, now})
 	return p.last
+}
+
+// unanswered returns for how long the oldest probe has waited for its answer, or 0 if none waits.
+func (p *prober) unanswered(now time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.sent) == 0 {
+		return 0
+	}
+	return now - p.sent[0].at
 }
 
 // echo records the answer to a probe. end is the log's end in that answer. echo reports whether the

@@ -33,7 +33,7 @@ type Event struct {
 	Deleted   bool
 	Reset     bool     // of Follow: a new copy begins
 	Complete  bool     // of Follow: the copy is whole
-	CutOff    bool     // with Progress: the watch would not hear of a change now
+	CutOff    bool     // with ReportCutOff: the watch would not hear of a change now
 	Next      Position // where a watch goes on after this event
 
 	lent bool // Key and Value are parts of a log or a backlog, and are copied when the event is yielded
@@ -53,10 +53,13 @@ type Position struct {
 // WatchOptions tell what a watch covers and yields.
 type WatchOptions struct {
 	// If Progress is not 0, a watch also yields events without a key, about that often. They tell
-	// how far it has come. None is yielded if that is no news, unless the watch is cut off.
-	Progress  time.Duration
-	KeysOnly  bool
-	AllGroups bool
+	// how far it has come. None is yielded if that is no news.
+	Progress time.Duration
+	// ReportCutOff adds such events for as long as the watch is cut off, and one afterwards. It has
+	// to be asked for: a consumer that does not know CutOff would take them for progress.
+	ReportCutOff bool
+	KeysOnly     bool
+	AllGroups    bool
 }
 
 // WatchFrom tells where a watch begins.
@@ -156,7 +159,7 @@ func (n *Node) Watch(
 		prefix, from := bytes.Clone(prefix), from
 		if !o.AllGroups && from.Places == nil && !n.spansGroups() {
 			w := n.newWatch(prefix, from, o.KeysOnly)
-			if err := w.run(ctx, o.Progress, yield); err != errSpans {
+			if err := w.run(ctx, o, yield); err != errSpans {
 				return err
 			}
 			from = w.position()
@@ -166,13 +169,14 @@ func (n *Node) Watch(
 }
 
 // run yields the changes of the node's own group.
-func (w *watch) run(ctx context.Context, progress time.Duration, yield func(Event) bool) error {
+func (w *watch) run(ctx context.Context, o WatchOptions, yield func(Event) bool) error {
 	defer w.close()
 	var told Event
-	for tick := time.Tick(progress); ctx.Err() == nil; {
+	for tick := time.Tick(o.Progress); ctx.Err() == nil; {
 		events, due, err := w.poll(ctx, tick)
 		if err == nil && due && len(events) == 0 && w.given.to.IsZero() {
-			if cutOff := w.isCutOff(); cutOff || told.CutOff || w.last != told.Version {
+			cutOff := o.ReportCutOff && w.isCutOff()
+			if cutOff || told.CutOff || w.last != told.Version {
 				events = []Event{{Version: w.last, CutOff: cutOff, Next: w.position()}}
 			}
 		}

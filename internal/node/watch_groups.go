@@ -41,6 +41,7 @@ type groupsWatch struct {
 type groupFeed struct {
 	*subscription
 	fetching context.CancelFunc // nil if no fetch runs
+	began    time.Time          // of the last fetch
 	foreign  cluster.SlotSet    // the slots that are known as others'
 	ends     []cluster.LSN      // of the splits whose new groups wait for this feed
 }
@@ -144,14 +145,24 @@ func (w *groupsWatch) progress() error {
 	if err := w.refresh(); err != nil {
 		return err
 	}
-	cutOff := false
-	for _, f := range w.running {
-		cutOff = cutOff || f.relay.isCutOff()
-	}
+	cutOff := w.o.ReportCutOff && w.isCutOff()
 	if cutOff || w.goals == nil && (w.cutOff || w.at != w.told) {
 		return w.tell(Event{CutOff: cutOff})
 	}
 	return nil
+}
+
+// isCutOff reports whether the watch hears nothing from one of its groups. The stream of a relay
+// may still work while no other can be opened, so a fetch counts by itself.
+func (w *groupsWatch) isCutOff() bool {
+	limit := w.n.cfg.stretch(w.n.cfg.LinkTimeout)
+	for _, f := range w.running {
+		if f.relay.silence() > limit ||
+			f.fetching != nil && min(time.Since(f.began), f.relay.fetches.silence()) > limit {
+			return true
+		}
+	}
+	return false
 }
 
 // tell yields an event without a key, with the present position.
@@ -269,7 +280,7 @@ func (w *groupsWatch) readWoken(ctx context.Context) error {
 
 func (w *groupsWatch) fetch(ctx context.Context, f *groupFeed, goal Position) {
 	ctx, stop := context.WithCancel(ctx)
-	f.fetching = stop
+	f.fetching, f.began = stop, time.Now()
 	w.fetches.Go(func() {
 		defer stop()
 		page, err := f.subscription.fetch(ctx, goal)

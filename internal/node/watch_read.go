@@ -30,11 +30,18 @@ func (w *watch) limit(s *snapshot) (cluster.LSN, bool) {
 }
 
 // isCutOff reports whether the group may commit changes that this node does not hear of: it neither
-// leads with a lease, nor follows a primary.
+// leads with a lease, nor follows a primary that has one. Only such a primary answers probes.
 func (w *watch) isCutOff() bool {
 	s := w.n.state.Load()
-	_, ok := w.limit(s)
-	return !ok || s.machine.State != replica.Following && !w.n.lease.valid()
+	if _, ok := w.limit(s); !ok {
+		return true
+	}
+	if s.machine.State != replica.Following {
+		return !w.n.lease.valid()
+	}
+	a, cfg := w.n.link.attempt(), &w.n.cfg
+	return a != nil && a.inStep.Load() &&
+		a.probes.unanswered(cfg.Clock.Now()) > cfg.stretchFor(a.stream.Peer().ID, cfg.LinkTimeout)
 }
 
 // next returns the next events, up to a bound. It returns none if there are none yet.

@@ -21,8 +21,8 @@ type relay struct {
 	n       *Node
 	request feedRequest
 	stop    context.CancelFunc
-	fetches chan struct{} // holds a token for each fetch of the group that runs
-	users   int           // guarded by relays.mu
+	fetches *fetches // shared by the relays of the group
+	users   int      // guarded by relays.mu
 
 	mu         sync.Mutex
 	floor, end Position      // the backlog has the changes after floor, up to end
@@ -137,12 +137,11 @@ func (r *relay) wakeAll() {
 	}
 }
 
-// isCutOff reports whether the relay has missed several beats in a row.
-func (r *relay) isCutOff() bool {
-	limit := r.n.cfg.stretch(r.n.cfg.LinkTimeout)
+// silence returns the time since the last batch or beat.
+func (r *relay) silence() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.n.now().Sub(r.heard) > limit
+	return r.n.now().Sub(r.heard)
 }
 
 // eventBytes is about what an event or a batch takes in memory, without keys and values.

@@ -82,7 +82,7 @@ func (all *relays) start(n *Node, request feedRequest, others []*relay) *relay {
 	if len(others) > 0 {
 		r.fetches = others[0].fetches
 	} else {
-		r.fetches = make(chan struct{}, maxFetches)
+		r.fetches = &fetches{running: make(chan struct{}, maxFetches)}
 	}
 	if all.byGroup == nil {
 		all.byGroup = map[cluster.GroupID][]*relay{}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -161,12 +162,27 @@ const (
 	fetchBeat  = 5 * time.Millisecond
 )
 
+// fetches is what the watches of a group share while they catch up.
+type fetches struct {
+	running  chan struct{} // holds a token for each fetch that runs
+	answered atomic.Pointer[time.Time]
+}
+
+// silence returns the time since any fetch was last answered. A watch that only waits for its turn
+// is not cut off.
+func (f *fetches) silence() time.Duration {
+	if at := f.answered.Load(); at != nil {
+		return time.Since(*at)
+	}
+	return math.MaxInt64
+}
+
 // fetch returns the next changes from the group's primary, up to the relay's end or a goal. An
 // error comes after the batches. The subscription must be awake, and is not read meanwhile.
 func (s *subscription) fetch(ctx context.Context, goal Position) ([]feedBatch, error) {
 	r := s.relay
 	select {
-	case r.fetches <- struct{}{}:
+	case r.fetches.running <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -176,7 +192,7 @@ func (s *subscription) fetch(ctx context.Context, goal Position) ([]feedBatch, e
 	}
 	r.mu.Unlock()
 	page, err := s.page(ctx, goal)
-	<-r.fetches
+	<-r.fetches.running
 	if last := len(page) - 1; last >= 0 && page[last].At != s.request.From {
 		s.request.From, s.pause.last = page[last].At, 0
 		return page, err
@@ -193,7 +209,7 @@ func (s *subscription) page(watch context.Context, goal Position) (page []feedBa
 	request := s.request
 	request.Beat, request.Tell = fetchBeat, goal.Version.LSN()
 	at, room := request.From, int64(fetchBytes)
-	if len(s.relay.fetches) == maxFetches {
+	if len(s.relay.fetches.running) == maxFetches {
 		room = watchRead // many watches may be behind, and each keeps its page
 	}
 	late := time.AfterFunc(fetchTime, done)
@@ -202,6 +218,7 @@ func (s *subscription) page(watch context.Context, goal Position) (page []feedBa
 	err = s.relay.n.feed(ctx, request, func(b feedBatch) error {
 		if len(page) == 0 {
 			late.Reset(fetchTime)
+			s.relay.fetches.answered.Store(new(time.Now()))
 		}
 		if room -= b.own(); room <= 0 || b.At == at || b.At.compare(goal) >= 0 {
 			done()
