@@ -260,3 +260,25 @@ func TestWaiterLooksOnlyWithoutItsWatch(t *testing.T) {
 		is(t, next.Release(t.Context()), nil)
 	})
 }
+
+// The waiter finds the lock free, and another takes it first and dies. The waiter has not seen when
+// that lock expires, and must still look by itself.
+func TestWaiterThatLostARaceLooksAgain(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *kvtest.Cluster) {
+		p := c.Node(primary)
+		k, err := keysOf(name)
+		is(t, err, nil)
+		for d := time.Duration(0); d < 8*latency; d += latency {
+			first, began := acquire(t, p), time.Now()
+			time.AfterFunc(time.Second, func() {
+				_ = first.Release(t.Context())
+				time.Sleep(d)
+				_ = p.Set(t.Context(), k.lock, nil, kv.IfAbsent(), kv.TTL(2*time.Second))
+			})
+			next := acquire(t, c.Node(outsider))
+			tookAtMost(t, began, 3*time.Second+d+atOnce)
+			is(t, next.Release(t.Context()), nil)
+			time.Sleep(3 * time.Second)
+		}
+	})
+}

@@ -22,9 +22,12 @@ const (
 // nextLook returns how long to wait for a lock that expires at that time. A look makes the primary
 // delete it then, without a wait for the next sweep. If the time has passed, the clock of this
 // machine is ahead, and the waits grow again.
+//
+// A waiter that has lost a race does not know the time. It must not rely on its watch alone, which
+// says nothing if a failover drops the winner's write before the watch has seen it.
 func nextLook(expires time.Time, watched bool) time.Duration {
 	d := max(time.Until(expires).Abs(), minLook)
-	if watched {
+	if watched && !expires.IsZero() {
 		return d
 	}
 	return min(d, maxLook)
