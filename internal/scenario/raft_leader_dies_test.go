@@ -47,8 +47,11 @@ func TestPrimaryOutlivesRaftsLeader(t *testing.T) {
 			must(t, primary.Wait(ctx, func(s kv.Status) bool { return s.State == replica.Primary }))
 			time.Sleep(time.Second + time.Duration(round)*110*time.Millisecond)
 			epoch := primary.Status().Epoch
+			// On this link the lease is over before the election is.
+			c.network.Delay(c.id((dead+1)%3), c.id((dead+2)%3), 70*time.Millisecond)
 			c.network.Isolate(c.id(dead)) // unlike a closed connection, silence tells nobody
-			time.Sleep(4 * time.Second)
+			time.Sleep(2 * time.Second)
+			must(t, primary.Set(ctx, []byte("k"), nil)) // the election may take several rounds
 			if s := primary.Status(); s.Epoch != epoch || s.State != replica.Primary {
 				t.Errorf("the primary of epoch %d is %v in epoch %d", epoch, s.State, s.Epoch)
 			}
