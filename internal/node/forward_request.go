@@ -149,7 +149,7 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 	}
 	c, err := n.clients.get(ctx, t)
 	if err != nil {
-		return d, fmt.Errorf("%w: %w: dial node %q: %w", ErrNoOwner, errNotThere, t.node, err)
+		return d, notDialled(t, err)
 	}
 	timeout := time.Duration(0)
 	if dl, ok := ctx.Deadline(); ok {
@@ -193,6 +193,10 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 		}
 		return d, ctx.Err()
 	}
+}
+
+func notDialled(t target, cause error) error {
+	return fmt.Errorf("%w: %w: dial node %q: %w", ErrNoOwner, errNotThere, t.node, cause)
 }
 
 // lost returns the error of a request whose answer will not come. A write may have happened. It is

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -63,6 +64,27 @@ func (p *requestRetry) limit() time.Duration {
 		return p.n.cfg.stretch(d) + p.n.peak.lease(lease)
 	}
 	return p.n.cfg.stretch(d)
+}
+
+// connect waits for the connection over which this node passes on another node's request, but not
+// beyond the limit. A dial into a partition takes longer, and the sender can only wait meanwhile.
+func (p *requestRetry) connect(ctx context.Context, slot cluster.Slot, hops uint8) error {
+	if !p.forwarded {
+		return nil
+	}
+	t, err := p.n.forwardTo(slot, hops, false)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithDeadline(ctx, p.since.Add(p.limit()))
+	defer cancel()
+	if _, err = p.n.clients.get(ctx, t); err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		err = errHangs // it is not the sender's context that has ended
+	}
+	return notDialled(t, err)
 }
 
 // again waits after a request was refused and had no effect. It returns true if the request may be

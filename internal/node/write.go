@@ -237,6 +237,9 @@ func (n *Node) tryWrite(
 		return tryThere(ctx, p, ops, o)
 	case away:
 		p.away()
+		if err := p.connect(ctx, ops[0].slot, o.hops); err != nil {
+			return cluster.Version{}, err
+		}
 		return n.forwardWrite(ctx, ops, o)
 	case own:
 		return tryHere(ctx, n, s.reign, ops, o)
