@@ -47,8 +47,9 @@ func (id once) applyWrite(w *writeConfig) {
 // (ErrConflict, ErrNotFound, ErrNotInteger, ErrOverflow). Draw the ID before the first try, and a new
 // one after a refusal.
 //
-// A single call outlasts a failover without Once. Pass it if you may repeat the call. The write then
-// leaves a receipt in the store for ten minutes.
+// A single call outlasts a failover without Once. Pass it if you may repeat the call, or if the
+// call must also outlast a restart of the primary. The write then leaves a receipt in the store for
+// ten minutes.
 //
 // The call repeats the write by itself until ctx ends. It cannot know of earlier calls, so every
 // other failure matches ErrUnconfirmed, unless the arguments are wrong. Then call again, with the
@@ -68,8 +69,9 @@ func Once(id RequestID) WriteOption { return once(id) }
 // An existing expiry stays. TTL, ExpireAt and Evictable apply only if this Add makes the key. So the
 // window of a rate limit ends, however often it is counted in.
 //
-// Add counts once, even if it has to be sent again in a failover. After ErrUnconfirmed it has
-// counted once or not at all; pass Once to be able to find out. With AckLocal it is sent once.
+// Add counts once, even if it has to be sent again in a failover: it draws an ID by itself. After
+// ErrUnconfirmed it has counted once or not at all; pass Once to be able to find out. With AckLocal
+// it draws no ID and is sent once, which is cheaper.
 func (n *Node) Add(ctx context.Context, key []byte, delta int64, opts ...WriteOption) (int64, error) {
 	c := n.newCall()
 	defer c.recycle()

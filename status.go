@@ -54,7 +54,7 @@ type Status struct {
 	Keys         int64
 	LeftoverKeys int64
 	Tombstones   int64
-	Receipts     int64 // of writes with Once; they take room, and go after ten minutes
+	Receipts     int64 // of Once, Add and Update; they take room for up to ten minutes
 	LiveBytes    int64 // encoded size of live entries and tombstones
 	// Memory is the number of bytes held for entries: live ones, dead ones and indexes. With Dir it
 	// is the size of the live entries on the disk, and no memory.

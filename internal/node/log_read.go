@@ -130,10 +130,10 @@ func (c *chunk) cut(off, max int, limit cluster.LSN) ([]byte, cluster.LSN) {
 	return c.buf[off:end:end], last
 }
 
-// find returns the entry above after that has an ID, or nil. It includes entries that may not be
-// read yet. complete tells whether the ring still holds all entries above after. The caller holds
-// the locks that the writer of such an entry has held, so the entry is filled.
-func (r *ring) find(id writeID, after cluster.LSN) (entry []byte, complete bool) {
+// find returns the LSN of the entry above after that has an ID, or 0. It includes entries that may
+// not be read yet. complete tells whether the ring still holds all entries above after. It reads
+// only headers, so it waits for no fill.
+func (r *ring) find(id writeID, after cluster.LSN) (lsn cluster.LSN, complete bool) {
 	var parts [][]byte
 	r.mu.Lock()
 	complete = after >= r.floor
@@ -146,9 +146,9 @@ func (r *ring) find(id writeID, after cluster.LSN) (entry []byte, complete bool)
 	for _, b := range slices.Backward(parts) {
 		for ; len(b) > 0; b = b[entrySize(b):] {
 			if entryID(b) == id {
-				return b[:entrySize(b)], complete
+				return entryLSN(b), complete
 			}
 		}
 	}
-	return nil, complete
+	return 0, complete
 }

@@ -12,8 +12,7 @@ import (
 )
 
 // This file is the caller's side of a write that happens once: it repeats the write until a primary
-// tells the outcome. receipt.go is the primary's side. From cluster.ServiceLevel on, only writes with
-// Once come here: Add and Update then leave their IDs in the log, as plain writes do (try.go).
+// tells the outcome. receipt.go is the primary's side.
 
 // IDSource tells where the ID of a write comes from.
 type IDSource uint8
@@ -42,7 +41,7 @@ type Request struct {
 
 	// The primary gets these.
 	name  record.ReceiptID // of the receipt; zero: this try leaves none
-	hash  uint64           // of what is written
+	hash  uint64           // of what is written; for DrawnID the number of the write
 	sent  bool             // an earlier try under this name has an unknown outcome
 	tried cluster.Version  // of an earlier try that left no receipt
 
@@ -91,14 +90,21 @@ func (n *Node) prepareTry(q *Request, ops []Op, forwarded bool) {
 		id := record.ReceiptID(q.ID)
 		q.name = id.At(id.Time() + keptGiven.Milliseconds())
 	case q.sent:
-	case forwarded || q.unsure:
-		q.name = NewID(n.wall() + q.shift + keptDrawn.Milliseconds())
-	default:
+	case !forwarded && !q.unsure:
 		q.name = record.ReceiptID{}
 		return
+	case q.shift != 0 || n.routes.Load().level < cluster.ServiceLevel:
+		q.name = NewID(n.wall() + q.shift + keptDrawn.Milliseconds())
+	default:
+		n.writeIDs.names.give(ops[0].slot, q)
+		q.name = n.writeIDs.names.take(ops[0].slot, n.wall())
 	}
-	if q.hash == 0 {
+	switch {
+	case q.hash != 0:
+	case q.Source == GivenID:
 		q.hash = hashOps(ops)
+	default:
+		q.hash = n.writeIDs.last.Add(1)
 	}
 }
 
@@ -108,6 +114,7 @@ func (n *Node) writeExactlyOnce(
 	ctx context.Context, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
 	q := o.Request
+	defer n.writeIDs.names.give(ops[0].slot, q)
 	var began time.Time
 	for pause := time.Duration(0); ; {
 		v, err := n.deliver(ctx, ops, o)

@@ -16,7 +16,7 @@ import (
 // entry and the same slot as what the write has changed. So every store has both or neither. Its
 // value is:
 //
-//	uint64 hash of what is written
+//	uint64 hash of what is written, or the number of an Add or Update at its sender
 //	0, varint sum                                       the write was carried out
 //	1 + index in refusals, uint16 operation, [version]  it was refused; a conflict has a version
 
@@ -118,12 +118,18 @@ func (q *Request) outcome(value []byte, ops []Op) (refusal error) {
 	return refusal
 }
 
+// replaces reports whether a receipt is that of an earlier write, whose name q has taken over.
+func (q *Request) replaces(value []byte) bool {
+	return q.Source == DrawnID && len(value) >= 8 && binary.LittleEndian.Uint64(value) != q.hash
+}
+
 // recallLocked looks for an earlier try of a write. If it finds one, it returns its LSN and its
 // outcome. If it returns neither an LSN nor an error, the write is to be carried out now.
 func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error) {
 	slot := ops[0].slot
 	// The receipt comes first. If it has just been dropped, the cutoff then shows that.
-	if e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.name)); ok && !e.Tombstone {
+	e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.name))
+	if ok && !e.Tombstone && !q.replaces(e.Value) {
 		refusal := q.outcome(e.Value, ops)
 		if c, ok := errors.AsType[*ConflictError](refusal); ok && !c.Current.IsZero() {
 			c.Current = n.versionAt(r, c.Current.LSN()) // a restore keeps only the LSN

@@ -16,7 +16,8 @@ import (
 // This file is the caller's side of a write that outlasts a failover. If the outcome of a try is
 // unknown, the node sends the write again, and says where the earlier tries may be in the log. The
 // primary looks there before it writes (try_recall.go). Nothing is stored for that, so only the call
-// itself can repeat its write. Once needs more than that, and has receipts (once.go).
+// itself can repeat its write, and the primary cannot always tell. Once, Add and Update promise more
+// than that, and have receipts (once.go).
 
 // writeID names a write in the log. The zero value is none.
 type writeID struct {
@@ -29,6 +30,7 @@ type writeIDs struct {
 	sender uint64
 	last   atomic.Uint64 // number of this node's last try
 	late   lateTries
+	names  receiptNames
 }
 
 func drawSender() uint64 {
@@ -46,11 +48,10 @@ type try struct {
 	after cluster.Version
 
 	// These describe the earlier tries whose outcome is unknown.
-	own      cluster.Version   // of the one without an ID
+	own      cluster.Version   // of one whose version is known
 	lost     []cluster.Version // for each reign that may have got one: the lowest after
 	lastLost uint64            // number of the last one
 
-	ownSum  int64     // result of the try at own
 	waiting time.Time // since when Options.Patience counts; zero: anew for each try
 }
 
@@ -89,6 +90,19 @@ func (t *try) lose() {
 	}
 }
 
+// lookInOwnLog learns the version of a lost try if this node has got its entry as a replica. That is
+// enough for a primary that has restarted, and has no log. The entry does not name its reign, so
+// only one may be in question.
+func (t *try) lookInOwnLog(n *Node) {
+	if len(t.lost) != 1 || !t.own.IsZero() {
+		return
+	}
+	at := t.lost[0]
+	if lsn, _ := n.ring.find(t.id, at.LSN()); lsn > 0 {
+		t.own = cluster.NewVersion(at.Group(), at.Epoch(), lsn)
+	}
+}
+
 func sameReign(a, b cluster.Version) bool { return a.Epoch() == b.Epoch() && a.Group() == b.Group() }
 
 // writeThroughFailovers carries out a write, and repeats it while its outcome is unknown.
@@ -100,11 +114,6 @@ func writeThroughFailovers(
 	if appended && err == nil {
 		return v, nil
 	}
-	// Add and Update try for longer. They need no receipt here.
-	persistent := o.Request.hasID()
-	if persistent {
-		o.Request.Source = NoID
-	}
 	o.try = tryPool.Get().(*try)
 	defer o.try.release()
 	if appended {
@@ -115,23 +124,19 @@ func writeThroughFailovers(
 	if !errors.Is(err, ErrUnconfirmed) {
 		return v, err
 	}
-	return repeatWrite(ctx, n, ops, o, persistent, v, err)
+	return repeatWrite(ctx, n, ops, o, v, err)
 }
 
 // repeatWrite follows a first try that has returned v and first, which matches ErrUnconfirmed.
 func repeatWrite(
-	ctx context.Context, n *Node, ops []Op, o WriteOptions, persistent bool,
-	v cluster.Version, first error,
+	ctx context.Context, n *Node, ops []Op, o WriteOptions, v cluster.Version, first error,
 ) (cluster.Version, error) {
-	t, began, limit := o.try, time.Now(), keptGiven
-	if !persistent {
-		retry := n.newRequestRetry(0)
-		t.waiting, limit = began, retry.limit()
-	}
+	t, retry := o.try, n.newRequestRetry(0)
+	t.waiting = time.Now()
 	t.lose()
 	err := first
 	for pause := time.Duration(0); ; pause = nextRepeatPause(pause) {
-		if n.isLasting(err) || time.Since(began) >= limit || len(t.lost) >= maxLost {
+		if n.isLasting(err) || time.Since(t.waiting) >= retry.limit() || len(t.lost) >= maxLost {
 			break
 		}
 		if why := n.pauseFor(ctx, pause); why != nil {
@@ -139,17 +144,13 @@ func repeatWrite(
 		}
 		var got cluster.Version
 		if got, err = n.deliver(ctx, ops, o); err == nil || isRefusal(err) {
-			if o.Request != nil && !got.IsZero() && got == t.own {
-				o.Request.Sum = t.ownSum
-			}
 			return got, err
 		}
-		if errors.Is(err, ErrUnconfirmed) {
-			if t.lose(); got != v && !errors.Is(err, ErrVersionGone) {
-				v = cluster.Version{} // either try may be the one that has happened
-			}
-		} else if !persistent {
+		if !errors.Is(err, ErrUnconfirmed) {
 			break // the try has waited for as long as that was of use
+		}
+		if t.lose(); got != v && !errors.Is(err, ErrVersionGone) {
+			v = cluster.Version{} // either try may be the one that has happened
 		}
 	}
 	return v, also(first, err)

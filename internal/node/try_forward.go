@@ -86,6 +86,7 @@ func tryThere(
 	if p.since.IsZero() { // as p.away does, with one look at the clock for both
 		p.since = now
 	}
+	o.try.lookInOwnLog(n)
 	known, at := positionFor(n, ops[0].slot, now)
 	for range 3 {
 		var v cluster.Version

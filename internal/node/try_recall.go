@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
@@ -17,7 +16,8 @@ import (
 //   - Each try is confined to one reign. What an earlier reign appends from now on is not part of
 //     this history. A late try in this very reign is refused (lateTries).
 //   - Each try is confined to the log above a position. If this node's log reaches back to there
-//     and lacks the ID, the history lacks it too.
+//     and lacks the ID, the history lacks it too. So it does if none of the write's keys has
+//     changed since then.
 //
 // If the primary cannot tell, the write stays unconfirmed.
 
@@ -27,7 +27,26 @@ var (
 	errMisplaced  = errors.New("the write names another position in the log")
 	errCannotTell = fmt.Errorf("%w: the primary's log does not show whether the write has "+
 		"happened (%w)", ErrUnconfirmed, ErrVersionGone)
+	errUnheard = fmt.Errorf("%w: %w: the primary has yet to hear from a member in sync",
+		ErrNoOwner, errNotThere)
 )
+
+// mayMissATail reports whether a member in sync may hold an earlier try that it has yet to drop, and
+// no answer would wait for that. An answer waits until all have acknowledged the inherited log. If
+// that is empty, it waits for nobody.
+func (g *reign) mayMissATail() bool {
+	if g.inherited > 0 {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range g.required {
+		if r.inView && !r.heard {
+			return true
+		}
+	}
+	return false
+}
 
 // lateTries holds for each sender the number up to which its tries are refused. Only senders that
 // have lost a connection to a primary which went on are in it. The map is replaced as a whole.
@@ -70,7 +89,7 @@ func (t *try) fitsLocked(n *Node, r *reign) bool {
 
 // recallLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor an
 // error, the write is to be carried out now. All tries of a write take the same locks.
-func (t *try) recallLocked(n *Node, r *reign, ops []Op, q *Request) (cluster.LSN, error) {
+func (t *try) recallLocked(n *Node, r *reign, ops []Op) (cluster.LSN, error) {
 	h, earlier := n.engine.Base().History, t.lost
 	if !t.own.IsZero() {
 		if canJudge(h, t.own) && h.Contains(t.own) {
@@ -95,27 +114,24 @@ func (t *try) recallLocked(n *Node, r *reign, ops []Op, q *Request) (cluster.LSN
 			n.writeIDs.late.refuse(t.id.sender, t.lastLost)
 		}
 	}
-	entry, complete := n.ring.find(t.id, from)
-	switch {
-	case entry != nil:
-		return entryLSN(entry), recallSum(entry, ops, q)
-	case !complete:
+	lsn, complete := n.ring.find(t.id, from)
+	if lsn == 0 && !complete && mayHaveChangedLocked(n, ops, from) {
 		return 0, errCannotTell
 	}
-	return 0, nil
+	return lsn, nil
 }
 
-// recallSum gives q the result of an Add, which is the value that it has written.
-func recallSum(entry []byte, ops []Op, q *Request) error {
-	if q == nil || len(ops) != 1 || ops[0].Kind != OpAdd {
-		return nil
+// mayHaveChangedLocked reports whether a key of ops may have got a record above an LSN.
+func mayHaveChangedLocked(n *Node, ops []Op, above cluster.LSN) bool {
+	var absent []cluster.Shard
+	for i := range ops {
+		if e, ok := n.engine.Current(ops[i].slot, ops[i].Key); !ok {
+			absent = append(absent, ops[i].slot.Shard())
+		} else if e.LSN > above {
+			return true
+		}
 	}
-	_, recs, _, err := decodeEntry(entry, nil)
-	if err == nil {
-		q.Sum, err = strconv.ParseInt(string(recs[0].Value), 10, 64)
-	}
-	if err != nil {
-		return both(errCannotTell, err)
-	}
-	return nil
+	// The horizons come last. If a tombstone has just been dropped, they then show that.
+	horizons := n.engine.Horizons()
+	return slices.ContainsFunc(absent, func(s cluster.Shard) bool { return horizons[s] > above })
 }

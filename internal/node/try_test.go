@@ -84,6 +84,7 @@ func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 
 func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
+		at, _ = tryAt(t, n, try{id: writeID{7, 1}, number: 1, after: at}, "v")
 		n.ring.restart(at.LSN()) // as after a restart or a full sync
 		for name, lost := range map[string]cluster.Version{
 			"before the log":   cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()-1),
@@ -98,12 +99,32 @@ func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 	})
 }
 
+func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
+	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
+		tr := try{id: writeID{7, 1}, number: 1, after: at}
+		_, err := tryAt(t, n, tr, "v")
+		v, more := n.Write(t.Context(), []Op{{Kind: OpDelete, Key: []byte("k")}}, WriteOptions{})
+		if err := errors.Join(err, more, n.engine.Purge(v.LSN(), 0)); err != nil {
+			t.Fatal(err)
+		}
+		n.ring.restart(v.LSN())
+		tr.lose()
+		tr.number++
+		if _, err := tryAt(t, n, tr, "v"); !errors.Is(err, errCannotTell) {
+			t.Errorf("got %v, want no second write", err)
+		}
+	})
+}
+
 func TestEntryWithAnID(t *testing.T) {
 	r, id := openRing(1<<20, 41, 42), writeID{7, 1}
 	if _, err := r.appendTry(testEpoch, []record.Record{rec("a", 3)}, &try{id: id}); err != nil {
 		t.Fatal(err)
 	}
-	b, _ := r.find(id, 41)
+	if lsn, _ := r.find(id, 41); lsn != 42 {
+		t.Errorf("the ID is found at %d", lsn)
+	}
+	b, _, _ := r.read(41, 1<<20, nil)
 	head := []byte{52, 0, 0, 0, 1, 0, 0, 0x80, 42, 0, 0, 0, 0, 0, 0, 0,
 		7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
 	if _, recs, _, err := decodeEntry(b, nil); err != nil || len(recs) != 1 || !bytes.HasPrefix(b, head) {

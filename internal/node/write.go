@@ -170,12 +170,11 @@ func (n *Node) Write(ctx context.Context, ops []Op, o WriteOptions) (cluster.Ver
 			return cluster.Version{}, o.Request.failed(err)
 		}
 	}
-	switch q := o.Request; {
-	case o.Local && !q.hasID():
-	case n.routes.Load().level >= cluster.ServiceLevel && (q == nil || q.Source != GivenID):
-		return writeThroughFailovers(ctx, n, ops, o)
-	case q.hasID():
+	switch {
+	case o.Request.hasID():
 		return n.writeExactlyOnce(ctx, ops, o)
+	case o.Request == nil && !o.Local && n.routes.Load().level >= cluster.ServiceLevel:
+		return writeThroughFailovers(ctx, n, ops, o)
 	}
 	return n.deliver(ctx, ops, o)
 }
@@ -325,6 +324,9 @@ func (n *Node) writeHere(
 	}
 	if err := n.enoughMembers(ctx, r); err != nil {
 		return cluster.Version{}, err
+	}
+	if o.try.repeated() && r.mayMissATail() {
+		return cluster.Version{}, errUnheard
 	}
 	if l := r.writeLimit.Load(); l != nil {
 		if err := l.wait(ctx, opsSize(ops)); err != nil {

@@ -55,7 +55,7 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 		return 0, 0, errMisplaced
 	}
 	if t.repeated() {
-		if seen, err := t.recallLocked(n, r, ops, q); seen > 0 || err != nil {
+		if seen, err := t.recallLocked(n, r, ops); seen > 0 || err != nil {
 			return 0, seen, err
 		}
 	}
@@ -90,9 +90,6 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	}
 	defer n.engine.Release(size)
 	lsn, err = t.commitLocked(n, r, sc.recs)
-	if lsn > 0 && t != nil && !t.hasID() && q != nil {
-		t.ownSum = q.Sum
-	}
 	if lsn > 0 && q.hasID() && !q.leavesReceipt() {
 		q.tried, q.triedSum = r.version(lsn), q.Sum
 	}

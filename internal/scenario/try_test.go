@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// withReceipts keeps a cluster at the last feature level at which Add and Update leave receipts.
+// withReceipts keeps a cluster at the last feature level at which each Add has a receipt of its own.
 func withReceipts() kvtest.Option {
 	return kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: cluster.GrowthLevel}))
 }
@@ -110,7 +110,9 @@ func TestWriteThatHasLeftTheLogStaysUnconfirmed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, k := quartet(t), []byte("count")
 		add := func(ctx context.Context, n *kv.Node) error {
-			_, err := n.Add(ctx, k, 1)
+			var b kv.Batch
+			b.Add(k, 1)
+			_, err := n.Write(ctx, &b)
 			return err
 		}
 		err := doubtedWrite(t, c, 3, true, add, func(n *kv.Node) { fill(t, n, "more", 20, 1<<20) })
@@ -153,20 +155,44 @@ func TestAddOutlastsABrokenConnection(t *testing.T) {
 	})
 }
 
-func TestOnlyOnceLeavesReceipts(t *testing.T) {
+// A try that has lost its answer may still arrive, so no later write may replace its receipt.
+func TestReceiptOfALostTryIsNotReplaced(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var lose atomic.Bool
+		c := testcluster.NewGroup(t, 2)
+		c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
+			_ *transport.Frame) transport.Verdict {
+			if p == "request" && from == "n1" && lose.Swap(false) {
+				return transport.Break
+			}
+			return transport.Pass
+		})
+		for i, want := range []int64{1, 1, 2, 2} {
+			lose.Store(i == 1)
+			addOne(t, c.Node(1), int64(i+1))
+			if got := c.Node(0).Status().Receipts; got != want {
+				t.Errorf("%d receipts after %d writes, want %d", got, i+1, want)
+			}
+		}
+	})
+}
+
+func TestOnlyReceiptsOfOncePileUp(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := testcluster.NewGroup(t, 2,
 			kvtest.WithOptions(func(_ int, o *kv.Options) { o.MaxMemory = 256 << 10 }))
 		n, k := c.Node(1), []byte("k")
 		addOne(t, n, 1)
+		addOne(t, n, 2)
 		_, err := n.Update(t.Context(), k, func(_ kv.Item, b *kv.Batch) error {
 			b.Add(k, 1)
 			return nil
 		})
-		if s := n.Status(); err != nil || s.Receipts != 0 {
+		if s := n.Status(); err != nil || s.Receipts != 1 {
 			t.Fatalf("%d receipts after Add and Update: %v", s.Receipts, err)
 		}
-		count := int64(-1)
+		wantCount(t, n, 3)
+		count := int64(0)
 		for ; err == nil; count++ {
 			_, err = n.Add(t.Context(), k, 1, kv.Once(kv.NewRequestID()))
 		}
