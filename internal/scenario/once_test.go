@@ -57,7 +57,7 @@ func shiftedWall(node int, by *atomic.Int64) kvtest.Option {
 func TestAddAtAPrimaryThatIsReplaced(t *testing.T) {
 	for i, arrives := range []bool{true, false, true, false} {
 		level := []kvtest.Option{withReceipts()}[:i/2]
-		t.Run(fmt.Sprint("the replica has it: ", arrives, ", receipts: ", i >= 2), func(t *testing.T) {
+		t.Run(fmt.Sprint("the replica has it: ", arrives, ", older level: ", i >= 2), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				c := testcluster.NewGroup(t, 2, level...)
 				addOne(t, c.Node(0), 1)
