@@ -23,7 +23,7 @@ type Event struct {
 	Deleted bool
 	// Reset and Complete are the markers of Follow: a new copy begins, and that copy is whole.
 	Reset, Complete bool
-	// CutOff is set only with ReportCutOff, in an Event without a key: the watch has no contact
+	// CutOff is set only with Progress, in an Event without a key: the watch has no contact
 	// with a group that it covers, and keys may be changing unseen. It misses nothing by that, and
 	// goes on when the contact is back.
 	CutOff bool
@@ -91,7 +91,6 @@ type WatchOption interface{ applyWatch(*watchConfig) }
 
 type watchConfig struct {
 	progress  time.Duration
-	cutOff    bool
 	keysOnly  bool
 	allGroups bool
 	clash     bool
@@ -106,8 +105,7 @@ func watchOptions(opts []WatchOption) (node.WatchOptions, error) {
 		return node.WatchOptions{}, fmt.Errorf(
 			"%w: options that contradict one another: more than one Progress", ErrInvalid)
 	}
-	return node.WatchOptions{Progress: c.progress, ReportCutOff: c.cutOff, KeysOnly: c.keysOnly,
-		AllGroups: c.allGroups}, nil
+	return node.WatchOptions{Progress: c.progress, KeysOnly: c.keysOnly, AllGroups: c.allGroups}, nil
 }
 
 type allGroups struct{}
@@ -139,22 +137,13 @@ func (d progress) applyWatch(c *watchConfig) {
 // Progress makes Watch report its Position while no key with the prefix changes. About once per
 // interval, if the Position has moved, Watch yields an Event without a key. A stored position then
 // does not fall behind the log just because nothing happens to these keys.
-func Progress(every time.Duration) WatchOption { return progress(every) }
-
-type reportCutOff time.Duration
-
-func (d reportCutOff) applyWatch(c *watchConfig) {
-	progress(d).applyWatch(c)
-	c.cutOff = true
-}
-
-// ReportCutOff is Progress that also tells a watch that is cut off from one that is quiet. While
-// the watch has no contact with a group, it yields an Event with CutOff about once per interval.
-// The next Event that has neither a key nor CutOff says that the contact is back.
 //
-// To notice a silent link takes about Options.LinkTimeout, or longer while a host is starved. A
-// failover may show as a short loss of contact.
-func ReportCutOff(every time.Duration) WatchOption { return reportCutOff(every) }
+// It also tells a watch that is cut off from one that is quiet. While the watch has no contact with
+// a group, it yields an Event with CutOff about once per interval. Its Position is valid as usual.
+// The next Event that has neither a key nor CutOff says that the contact is back. To notice a silent
+// link takes about Options.LinkTimeout, or longer while a host is starved. A failover may show as a
+// short loss of contact.
+func Progress(every time.Duration) WatchOption { return progress(every) }
 
 // Watch yields the committed changes to keys with a prefix, from a position on. It yields them in
 // the order in which they happened, each once, and leaves none out.

@@ -24,7 +24,7 @@ func TestCutOffWatchIsNotQuiet(t *testing.T) {
 func cutOffWatches(t *testing.T, node int) {
 	c := kvtest.NewGroup(t, 3)
 	n := c.Node(node)
-	begin := func() []*listener { return listenInEachWay(t, n, kv.ReportCutOff(time.Second)) }
+	begin := func() []*listener { return listenInEachWay(t, n, kv.Progress(time.Second)) }
 	all, plain := begin(), listen(t, n, "k", kv.Now, kv.AllGroups())
 	// after waits, and checks how many reports of CutOff each watch has had, and what came last.
 	after := func(d time.Duration, least, most int) {
@@ -53,31 +53,11 @@ func cutOffWatches(t *testing.T, node int) {
 	plain.has()
 }
 
-// A consumer that knows only Progress takes each event without a key for a step forward.
-func TestProgressIsSilentWhileCutOff(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := kvtest.NewGroup(t, 3)
-		all := listenInEachWay(t, c.Node(2), kv.Progress(time.Second))
-		time.Sleep(5 * time.Second)
-		for _, l := range all {
-			_, _ = l.take()
-		}
-		c.Network.Isolate("n3")
-		c.CutCoordinator(2, true)
-		time.Sleep(10 * time.Second)
-		all = append(all, listenInEachWay(t, c.Node(2), kv.Progress(time.Second))...)
-		time.Sleep(10 * time.Second)
-		for _, l := range all {
-			l.has()
-		}
-	})
-}
-
 // The replica keeps its link, but to a primary that the other members have replaced.
 func TestWatchIsCutOffTogetherWithItsPrimary(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 3)
-		all := listenInEachWay(t, c.Node(1), kv.ReportCutOff(time.Second))
+		all := listenInEachWay(t, c.Node(1), kv.Progress(time.Second))
 		time.Sleep(5 * time.Second)
 		c.Network.Isolate("n3")
 		c.CutCoordinator(0, true)
@@ -102,7 +82,7 @@ func TestWatchThatCannotCatchUpIsCutOff(t *testing.T) {
 		listen(t, n, "", kv.Now, kv.AllGroups())
 		time.Sleep(time.Second)
 		streams.down.Store(true)
-		behind := listen(t, n, "k", kv.Start, kv.AllGroups(), kv.ReportCutOff(time.Second))
+		behind := listen(t, n, "k", kv.Start, kv.AllGroups(), kv.Progress(time.Second))
 		time.Sleep(10 * time.Second)
 		endWithCutOff(t, true, behind)
 		streams.down.Store(false)

@@ -46,7 +46,7 @@ func (t target) watch(ctx context.Context, wake chan<- struct{}, watched *atomic
 		from, opts := t.position(ctx)
 		watched.Store(from != kv.Now) // else only the first event shows that the watch has begun
 		signal()                      // for a release between the last look and this position
-		opts = append(opts, kv.ReportCutOff(checkWatch))
+		opts = append(opts, kv.Progress(checkWatch))
 		for e, err := range t.node.Watch(ctx, t.keys.lock, from, opts...) {
 			sound := err == nil && !e.CutOff
 			if watched.Swap(sound) != sound || err != nil || e.Deleted {

@@ -33,7 +33,7 @@ type Event struct {
 	Deleted   bool
 	Reset     bool     // of Follow: a new copy begins
 	Complete  bool     // of Follow: the copy is whole
-	CutOff    bool     // with ReportCutOff: the watch would not hear of a change now
+	CutOff    bool     // with Progress: the watch would not hear of a change now
 	Next      Position // where a watch goes on after this event
 
 	lent bool // Key and Value are parts of a log or a backlog, and are copied when the event is yielded
@@ -53,13 +53,10 @@ type Position struct {
 // WatchOptions tell what a watch covers and yields.
 type WatchOptions struct {
 	// If Progress is not 0, a watch also yields events without a key, about that often. They tell
-	// how far it has come. None is yielded if that is no news.
-	Progress time.Duration
-	// ReportCutOff adds such events for as long as the watch is cut off, and one afterwards. It has
-	// to be asked for: a consumer that does not know CutOff would take them for progress.
-	ReportCutOff bool
-	KeysOnly     bool
-	AllGroups    bool
+	// how far it has come. None is yielded if that is no news, unless the watch is cut off.
+	Progress  time.Duration
+	KeysOnly  bool
+	AllGroups bool
 }
 
 // WatchFrom tells where a watch begins.
@@ -175,7 +172,7 @@ func (w *watch) run(ctx context.Context, o WatchOptions, yield func(Event) bool)
 	for tick := time.Tick(o.Progress); ctx.Err() == nil; {
 		events, due, err := w.poll(ctx, tick)
 		if err == nil && due && len(events) == 0 && w.given.to.IsZero() {
-			cutOff := o.ReportCutOff && w.isCutOff()
+			cutOff := o.Progress > 0 && w.isCutOff()
 			if cutOff || told.CutOff || w.last != told.Version {
 				events = []Event{{Version: w.last, CutOff: cutOff, Next: w.position()}}
 			}

@@ -145,7 +145,7 @@ func (w *groupsWatch) progress() error {
 	if err := w.refresh(); err != nil {
 		return err
 	}
-	cutOff := w.o.ReportCutOff && w.isCutOff()
+	cutOff := w.isCutOff()
 	if cutOff || w.goals == nil && (w.cutOff || w.at != w.told) {
 		return w.tell(Event{CutOff: cutOff})
 	}

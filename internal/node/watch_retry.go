@@ -63,9 +63,9 @@ func (p *watchPause) refusedForGood(cause error) bool {
 }
 
 // await runs f, which waits for groups to answer and yields nothing. Once the watch has had no
-// event for LinkTimeout, await tells at each interval that it is cut off, with ReportCutOff.
+// event for LinkTimeout, await tells at each interval that it is cut off, with Progress.
 func (w *groupsWatch) await(ctx context.Context, f func(context.Context) error) error {
-	if !w.o.ReportCutOff || w.o.Progress <= 0 {
+	if w.o.Progress <= 0 {
 		return f(ctx)
 	}
 	if w.alarm.IsZero() {
