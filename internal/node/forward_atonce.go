@@ -21,6 +21,7 @@ type atOnce struct {
 	n     *Node
 	value []byte
 	write try
+	op    [1]Op
 }
 
 // try returns the answer to a request, or else the job that a worker has to do for it.
@@ -88,7 +89,8 @@ func (a *atOnce) set(
 	if !o.Local && !r.solo.Load() || len(d.b) > quickValue || !n.takesPlainWrites(s) {
 		return e, nil
 	}
-	ops := d.ops()
+	ops := d.opsInto(a.op[:])
+	defer clear(a.op[:]) // it points into the frame
 	if d.try(&a.write, &o); d.end() != nil || !isPlain(ops, o) || o.hops == 0 || checkOps(ops, 0) != nil {
 		return e, nil
 	}

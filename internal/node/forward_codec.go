@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
@@ -173,10 +174,16 @@ func (d *decoder) readOptions() (o ReadOptions) {
 // opWire is the approximate size of an encoded operation without its key and values.
 const opWire = 64
 
-// opEvictable is added to the kind of an operation that has the option Evictable.
-const opEvictable OpKind = 0x80
+// These flags are added to the kind of an operation.
+const (
+	opEvictable OpKind = 0x80 // it has the option Evictable
+	opShort     OpKind = 0x40 // it has no expiry and no version; from cluster.ServiceLevel on
+)
 
-func (e *encoder) ops(ops []Op) {
+func (e *encoder) ops(ops []Op) { e.shortOps(ops, false) }
+
+// shortOps is ops. With short, it leaves out the fields that most operations do not use.
+func (e *encoder) shortOps(ops []Op, short bool) {
 	e.uvar(uint64(len(ops)))
 	for i := range ops {
 		op := &ops[i]
@@ -184,35 +191,45 @@ func (e *encoder) ops(ops []Op) {
 		if op.Evictable {
 			kind |= opEvictable
 		}
+		if short && op.ExpiresAt == 0 && op.TTL == 0 && op.Version.IsZero() {
+			kind |= opShort
+		}
 		e.u8(uint8(kind))
 		e.u8(uint8(op.Cond))
 		e.bool(op.KeepTTL)
 		e.bytes(op.Key)
 		e.bytes(op.Value)
 		e.bytes(op.Old)
-		e.u64(uint64(op.ExpiresAt))
-		e.u64(uint64(op.TTL))
-		e.version(op.Version)
+		if kind&opShort == 0 {
+			e.u64(uint64(op.ExpiresAt))
+			e.u64(uint64(op.TTL))
+			e.version(op.Version)
+		}
 		if op.Kind == OpAdd {
 			e.u64(uint64(op.Delta))
 		}
 	}
 }
 
-func (d *decoder) ops() []Op {
-	const least = 3 + 3 + 16 + 32
+func (d *decoder) ops() []Op { return d.opsInto(nil) }
+
+// opsInto is ops. It uses the memory of room if that is enough.
+func (d *decoder) opsInto(room []Op) []Op {
+	const least = 3 + 3
 	n := d.uvar()
 	if n > uint64(len(d.b)/least) || n > MaxBatchOps {
 		d.fail("more operations than fit")
 		return nil
 	}
-	ops := make([]Op, n)
+	ops := slices.Grow(room[:0], int(n))[:n]
 	for i := range ops {
 		ops[i] = Op{Kind: OpKind(d.u8()), Cond: Cond(d.u8()), KeepTTL: d.bool(), Key: d.bytes(),
-			Value: d.bytes(), Old: d.bytes(),
-			ExpiresAt: int64(d.u64()), TTL: int64(d.u64()), Version: d.version()}
+			Value: d.bytes(), Old: d.bytes()}
 		op := &ops[i]
-		op.Kind, op.Evictable = op.Kind&^opEvictable, op.Kind&opEvictable != 0
+		if op.Kind&opShort == 0 {
+			op.ExpiresAt, op.TTL, op.Version = int64(d.u64()), int64(d.u64()), d.version()
+		}
+		op.Kind, op.Evictable = op.Kind&^(opEvictable|opShort), op.Kind&opEvictable != 0
 		if op.Kind == OpAdd {
 			op.Delta = int64(d.u64())
 		}

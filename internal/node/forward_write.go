@@ -25,7 +25,7 @@ func (n *Node) forwardWrite(
 	e := newRequest(opsSize(ops) + opWire*len(ops))
 	e.bool(o.Local)
 	e.u8(o.hops + 1)
-	e.ops(ops)
+	e.shortOps(ops, o.try != nil) // a try needs the same level
 	if o.try != nil {
 		e.try(o.try)
 	}

@@ -48,8 +48,13 @@ func (g *groupTip) set(v cluster.Version) {
 
 // advance takes over the version of a write. That of a write which changed nothing may be old.
 func (g *groupTip) advance(v cluster.Version, sent time.Time) {
-	if t := g.p.Load(); t != nil && sameReign(t.reign, v) && uint64(v.LSN()) > t.lsn.Load() {
-		t.note(v, sent.Add(time.Since(sent))) // half the cost of time.Now
+	t := g.p.Load()
+	switch {
+	case t == nil || !sameReign(t.reign, v) || uint64(v.LSN()) <= t.lsn.Load():
+	case time.Duration(sent.UnixNano()-t.heard.Load()).Abs() < tipAge/8:
+		t.lsn.Store(uint64(v.LSN())) // a look at the clock is not worth its cost
+	default:
+		t.note(v, time.Now())
 	}
 }
 
@@ -127,9 +132,11 @@ const tryMark = 0x80
 func (e *encoder) try(t *try) {
 	e.u8(tryMark)
 	e.u64(t.id.sender)
-	e.u64(t.id.number)
-	e.u64(t.number)
-	e.version(t.after)
+	e.uvar(t.id.number)
+	e.uvar(t.number - t.id.number)
+	e.id(t.after.Group())
+	e.uvar(uint64(t.after.Epoch()))
+	e.uvar(uint64(t.after.LSN()))
 	if e.bool(t.repeated()); t.repeated() {
 		e.version(t.own)
 		e.u64(t.lastLost)
@@ -146,7 +153,9 @@ func (d *decoder) try(t *try, o *WriteOptions) {
 		return
 	}
 	d.u8()
-	*t = try{id: writeID{d.u64(), d.u64()}, number: d.u64(), after: d.version()}
+	*t = try{id: writeID{d.u64(), d.uvar()}}
+	t.number = t.id.number + d.uvar()
+	t.after = cluster.NewVersion(d.id(), cluster.Epoch(d.uvar()), cluster.LSN(d.uvar()))
 	o.try, o.repeats = t, true
 	if !t.hasID() || o.hops == 0 {
 		d.fail("a try without a sender")
