@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
@@ -149,9 +150,9 @@ func FuzzTry(f *testing.F) {
 		if d.try(new(try), &o); d.end() != nil || o.try == nil {
 			return
 		}
-		if again := encoded(func(e *encoder) { e.try(o.try) }); len(again) > len(b) ||
-			!bytes.HasPrefix(b, again[:1+3*8+32+1]) {
-			t.Fatalf("%x is written as %x", b, again)
+		first, again := o.try, decoder{b: encoded(func(e *encoder) { e.try(o.try) })}
+		if again.try(new(try), &o); again.end() != nil || !reflect.DeepEqual(o.try, first) {
+			t.Fatalf("%+v comes back as %+v", first, o.try)
 		}
 	})
 }
