@@ -105,7 +105,8 @@ func FuzzItem(f *testing.F) {
 }
 
 func FuzzOps(f *testing.F) {
-	fuzzMessage(f, []string{"ops", "short ops"}, decodesOps, func(v any) []byte {
+	f.Add(encoded(func(e *encoder) { e.shortOps([]Op{{Key: []byte("k")}}, true) }))
+	fuzzMessage(f, []string{"ops"}, decodesOps, func(v any) []byte {
 		return encoded(func(e *encoder) { e.ops(v.([]Op)) })
 	})
 }

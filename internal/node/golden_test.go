@@ -356,3 +356,24 @@ func TestGoldenRequests(t *testing.T) {
 		}
 	})
 }
+
+// From ServiceLevel on, a forwarded write has short operations and a try.
+func TestGoldenTry(t *testing.T) {
+	const want = "01" + "400000016b017600" + // one operation
+		"80" + "0700000000000000" + "0201" + "01000000000000000000000000000000" + "0405" + "00"
+	ops := []Op{{Key: []byte("k"), Value: []byte("v"), Old: []byte{}}}
+	sent := &try{id: writeID{7, 2}, number: 3, after: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
+	b := encoded(func(e *encoder) {
+		e.shortOps(ops, true)
+		e.try(sent)
+	})
+	if got := hex.EncodeToString(b); got != want {
+		t.Errorf("it is written as %s, want %s", got, want)
+	}
+	d, o := decoder{b: b}, WriteOptions{hops: 1}
+	got := d.ops()
+	d.try(new(try), &o)
+	if d.end() != nil || !reflect.DeepEqual(got, ops) || !reflect.DeepEqual(o.try, sent) {
+		t.Errorf("it is read as %+v, %+v, %v", got, o.try, d.end())
+	}
+}

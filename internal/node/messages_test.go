@@ -114,7 +114,6 @@ func testMessages() []message {
 		{"openStream", s, s.encode(), decodesOpen},
 		{"item", it, encoded(func(e *encoder) { e.item(&it) }), decodesItem},
 		{"ops", ops, encoded(func(e *encoder) { e.ops(ops) }), decodesOps},
-		{"short ops", ops, encoded(func(e *encoder) { e.shortOps(ops, true) }), decodesOps},
 		{"readOptions", ro, encoded(func(e *encoder) { e.readOptions(ro) }), decodesReadOptions},
 	}
 }
