@@ -41,9 +41,10 @@ func (c *Coordinator) quiet() time.Duration {
 }
 
 // stretchRaft keeps Raft's time-outs in line with the delays. When a load begins, it has to act
-// before the first of them is over.
+// before the first of them is over. So its period must not keep step with Badger's timers of 50 ms:
+// of two timers that are due together, the first loses a turn of the scheduler.
 func (c *Coordinator) stretchRaft() {
-	sched.Every(c.ctx, c.opts.Timing.Heartbeat/10, func(time.Time) {
+	sched.Every(c.ctx, c.opts.Timing.Heartbeat/13, func(time.Time) {
 		r, want := c.raft(), c.stretch(c.opts.Timing.Heartbeat)
 		is := r.ReloadableConfig().HeartbeatTimeout
 		if want > is || want < is*3/4 || want < is && want == c.opts.Timing.Heartbeat {
