@@ -102,7 +102,9 @@ func TestStaleWithoutALinkAfterASuspend(t *testing.T) {
 		c, _, r := quietPair(t, kvtest.WithOptions(func(i int, o *kv.Options) {
 			clocks[i] = clock.NewSkewed(clock.New(), 1)
 			kv.SetClock(o, clocks[i])
-			kv.SetWall(o, func() time.Time { return time.Now().Add(-time.Duration(setBack.Load())) })
+			kv.SetWall(o, func() time.Time {
+				return time.Now().Add(-time.Duration(setBack.Load()))
+			})
 		}))
 		c.SetQuorum(false)
 		c.Kill(0)
@@ -119,7 +121,8 @@ func TestStaleWithoutALinkAfterASuspend(t *testing.T) {
 
 func TestStaleAfterARestart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 2, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
+		c := newCluster(t, 2, kvtest.OnDisk(),
+			kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
 		p, r := primary(t, c, 0), follow(t, c, 1, 0)
 		must(t, p.Set(briefly(t), []byte("k"), []byte("1")))
 		readsStale(t, r, time.Hour, nil)
@@ -153,7 +156,8 @@ func TestStaleOfASlotThatCameLater(t *testing.T) {
 	})
 }
 
-// The forced member may hold writes that the former primary never had, as after a disk was put back.
+// The forced member may hold writes that the former primary never had, as after a disk was put
+// back.
 func TestStaleAfterAForcedFailover(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, p, r := quietPair(t)

@@ -140,9 +140,9 @@ func (d progress) applyWatch(c *watchConfig) {
 //
 // It also tells a watch that is cut off from one that is quiet. While the watch has no contact with
 // a group, it yields an Event with CutOff about once per interval. Its Position is valid as usual.
-// The next Event that has neither a key nor CutOff says that the contact is back. To notice a silent
-// link takes about Options.LinkTimeout, or longer while a host is starved. A failover may show as a
-// short loss of contact.
+// The next Event that has neither a key nor CutOff says that the contact is back. To notice a
+// silent link takes about Options.LinkTimeout, or longer while a host is starved. A failover may
+// show as a short loss of contact.
 func Progress(every time.Duration) WatchOption { return progress(every) }
 
 // Watch yields the committed changes to keys with a prefix, from a position on. It yields them in

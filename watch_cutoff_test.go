@@ -107,7 +107,8 @@ func endWithCutOff(t *testing.T, want bool, all ...*listener) {
 	for i, l := range all {
 		events, err := l.take()
 		if err != nil || len(events) == 0 || events[len(events)-1].CutOff != want {
-			t.Errorf("watch %d: %d events, error %v; want CutOff %v last", i, len(events), err, want)
+			t.Errorf("watch %d: %d events, error %v; want CutOff %v last", i, len(events), err,
+				want)
 		}
 	}
 }

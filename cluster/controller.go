@@ -315,7 +315,8 @@ func (c *Controller) permitReset(v View, m MemberID, now time.Duration) error {
 	case last && r != nil && now < r.reset:
 		return fmt.Errorf("%w: another member of group %s was reset a moment ago, and %s has the last copy", ErrRefused, g.ID, m)
 	case !last && r != nil && slices.Contains(g.InSync(), m):
-		// A node that is refused asks again for a lease by itself, and for longer if a host is starved.
+		// A node that is refused asks again for a lease by itself, and for longer if a host is
+		// starved.
 		for id := range v.Nodes {
 			r.reset = max(r.reset, now+3*c.patience(id))
 		}

@@ -8,8 +8,8 @@ import (
 )
 
 // A Controller waits longer for a starved node, and may grant it a longer lease. Delays decide only
-// how long things take. A lease is safe at any length, as long as the coordinator waits for its end,
-// and so does every coordinator that takes over.
+// how long things take. A lease is safe at any length, as long as the coordinator waits for its
+// end, and so does every coordinator that takes over.
 
 // UseDelays tells the controller how to find the scheduling delay of an exchange with a node: the
 // longest of the node's own and of all processes that the coordinator needs for an answer.
@@ -25,7 +25,8 @@ func (c *Controller) patience(id NodeID) time.Duration {
 // successor, and cannot know how long this controller waits.
 func (c *Controller) refuseTwin(id NodeID, now time.Duration) error {
 	if now >= c.nodes[id].last+c.opts.wait() {
-		return fmt.Errorf("%w: the last process under the ID %q may only be slow", ErrUnavailable, id)
+		return fmt.Errorf("%w: the last process under the ID %q may only be slow",
+			ErrUnavailable, id)
 	}
 	return fmt.Errorf("%w: another process under the ID %q sends heartbeats, or did a moment ago",
 		ErrAlive, id)
@@ -108,8 +109,8 @@ func (c *Controller) Within(length, now time.Duration) bool {
 // Inherit tells a new controller about the leases of earlier coordinators. None was asked for after
 // the moment last, and none lasts longer than longest or Options.Lease. Call it before all else.
 //
-// From ServiceLevel on, only messages with Beat.Answered can end those leases early. The coordinator
-// must not pass one heartbeat to Beat of two controllers.
+// From ServiceLevel on, only messages with Beat.Answered can end those leases early. The
+// coordinator must not pass one heartbeat to Beat of two controllers.
 func (c *Controller) Inherit(last, longest time.Duration) {
 	end := last + c.opts.drifted(max(longest, c.opts.Lease))
 	for _, r := range c.groups {

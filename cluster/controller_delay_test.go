@@ -145,7 +145,8 @@ func TestLongLeaseOutlastsItsHolder(t *testing.T) {
 			d.c.Inherit(d.now, long)
 		}
 		d.delay, d.now = 0, d.now+wait
-		if err := d.c.Permit(d.v, d.v, Forget{Node: d.member("p")}, d.now); !errors.Is(err, ErrAlive) {
+		if err := d.c.Permit(d.v, d.v, Forget{Node: d.member("p")}, d.now); !errors.Is(err,
+			ErrAlive) {
 			t.Errorf("forget the holder: %v", err)
 		}
 		twin := d.v.Nodes["p"]

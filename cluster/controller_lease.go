@@ -5,8 +5,8 @@ import "time"
 // leaseRecord stands for all leases of a group that may still be held.
 type leaseRecord struct {
 	held bool
-	// holder, incarnation and epoch are of the last grant. They are zero if another coordinator made
-	// it.
+	// holder, incarnation and epoch are of the last grant. They are zero if another coordinator
+	// made it.
 	holder      MemberID
 	incarnation Incarnation
 	epoch       Epoch
@@ -46,7 +46,8 @@ func (l *leaseRecord) heldBy(g Group, b Beat) bool {
 }
 
 // postdates reports whether the node sent a message after it had received a grant of this
-// controller. Any other message may be so old that an earlier coordinator has granted a lease since.
+// controller. Any other message may be so old that an earlier coordinator has granted a lease
+// since.
 func (n *nodeRecord) postdates(b Beat) bool {
 	if n.answered == 0 && b.Answered == n.granted {
 		n.answered = b.Answered

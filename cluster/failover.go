@@ -55,7 +55,8 @@ func (c *Controller) begins(v View, g Group, now time.Duration) (NodeID, time.Du
 		return "", Never
 	}
 	if n := c.nodes[g.Primary.Node]; g.Transition.Kind == HandOver && c.alive(g.Primary.Node, now) {
-		return "", n.last + c.patience(g.Primary.Node) // it has released its lease, and will promote or cancel
+		// It has released its lease, and will promote or cancel.
+		return "", n.last + c.patience(g.Primary.Node)
 	}
 	if g.Primary.IsZero() {
 		return "", now

@@ -28,11 +28,12 @@ func (h *Host) removeAsides(v cluster.View, number int, kept map[string]bool) {
 			gone := name + obsoleteSuffix
 			// After an error, the next round tries again.
 			if (begun || os.Rename(dir, gone) == nil) && os.RemoveAll(gone) == nil {
-				h.cfg.Logger.Info("all copies are back, so a damaged store was removed", "dir", name)
+				h.cfg.Logger.Info("all copies are back, so a damaged store was removed", "dir",
+					name)
 			}
 		case !kept[dir]:
 			kept[dir] = true
-			h.cfg.Logger.Warn("a damaged store stays, because it may hold writes that its group lacks",
+			h.cfg.Logger.Warn("a damaged store stays: it may hold writes that its group lacks",
 				"dir", dir, "remedy", "remove it when you are sure that nothing is missing")
 		}
 	}
@@ -75,5 +76,6 @@ func (h *Host) asideAdvice() string {
 		return "a folder data/damaged-TIME on another host may hold writes that no node has"
 	}
 	slices.Sort(dirs)
-	return fmt.Sprintf("keep %s, which may hold writes that no node has", strings.Join(dirs, " and "))
+	return fmt.Sprintf("keep %s, which may hold writes that no node has", strings.Join(dirs,
+		" and "))
 }

@@ -108,7 +108,8 @@ func TestStarvedWatchIsNotCutOff(t *testing.T) {
 			}
 		})
 		defer write.Stop()
-		for e, err := range n.Watch(c.within(5*time.Minute), key, kv.Now, kv.Progress(time.Second)) {
+		for e, err := range n.Watch(c.within(5*time.Minute), key, kv.Now,
+			kv.Progress(time.Second)) {
 			if must(c.T, err); e.CutOff {
 				c.Fatal("the watch is cut off")
 			}

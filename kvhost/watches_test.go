@@ -41,7 +41,9 @@ func withCrowd(t *testing.T, f func(*crowd)) {
 		if id != "web" {
 			o.Dir = filepath.Join(c.dir, id)
 		}
-		h, err := open(t.Context(), o, func(*config) (transport.Transport, error) { return port, nil })
+		h, err := open(t.Context(), o, func(*config) (transport.Transport, error) {
+			return port, nil
+		})
 		must(t, err)
 		t.Cleanup(func() { must(t, h.Close()) })
 		c.up[id] = h
@@ -150,7 +152,8 @@ func TestManyLockWaitersOverTCP(t *testing.T) {
 		held, err := kvlock.Acquire(c.ctx, c.up["a"].Node(), "report", 10*time.Minute)
 		must(c.T, err)
 		signals := make(chan error, 2*len(c.up)*c.each)
-		const wave = 100 // each waiter begins with a few requests, which all at once are an overload
+		// Each waiter begins with a few requests, which all at once are an overload.
+		const wave = 100
 		c.step("begin", nil, 0, func() {
 			for range c.each / wave {
 				for _, h := range c.up {
@@ -170,7 +173,8 @@ func TestManyLockWaitersOverTCP(t *testing.T) {
 
 // waitForLock signals when it has found the lock held, and when it has got it.
 func (c *crowd) waitForLock(n *kv.Node, signals chan<- error) {
-	if _, err := kvlock.TryAcquire(c.ctx, n, "report", time.Minute); !errors.Is(err, kvlock.ErrHeld) {
+	if _, err := kvlock.TryAcquire(c.ctx, n, "report", time.Minute); !errors.Is(err,
+		kvlock.ErrHeld) {
 		signals <- fmt.Errorf("a try for a lock that is held: %w", err)
 		return
 	}

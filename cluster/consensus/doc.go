@@ -4,8 +4,8 @@
 // # What is in the log
 //
 // The log holds the commands of package cluster, which every voter applies with View.Apply in the
-// same way, and one entry that begins the cluster's generation (its unique ID). From feature level 5
-// on, it also holds a limit on the length of leases. Snapshots hold the view and that limit.
+// same way, and one entry that begins the cluster's generation (its unique ID). From feature level
+// 5 on, it also holds a limit on the length of leases. Snapshots hold the view and that limit.
 //
 // The log does not hold leases, nor which nodes are alive. The leader's cluster.Controller knows
 // that. A new leader starts with a new controller, which counts every node as alive. It counts

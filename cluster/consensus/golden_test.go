@@ -153,7 +153,8 @@ func goldenLeases() []goldenThing {
 	return []goldenThing{
 		{"limit", leaseEntry(300, limit),
 			applied(cluster.ID{}, 300, func(f *fsm) any { return f.leaseLimit() }), limit},
-		{"snapshot", limited.snapshot(cluster.ID{2}, cluster.View{}).data, func(b []byte) (any, error) {
+		{"snapshot", limited.snapshot(cluster.ID{2}, cluster.View{}).data, func(b []byte) (any,
+			error) {
 			f := &fsm{views: &cluster.Publisher{}, keep: func(cluster.ID) error { return nil }}
 			err := f.Restore(io.NopCloser(bytes.NewReader(b)))
 			return []any{f.current(), f.leaseLimit()}, err

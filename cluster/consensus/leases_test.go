@@ -109,7 +109,8 @@ func (l *lessor) holdLong() {
 	time.Sleep(100 * time.Millisecond) // the followers apply the log
 }
 
-// beyondLease returns how much longer than the primary's lease the leader waits. It must not be less.
+// beyondLease returns how much longer than the primary's lease the leader waits. It must not be
+// less.
 func (l *lessor) beyondLease() time.Duration {
 	l.t.Helper()
 	must(l.t, l.leader().WaitLeaseOver(within(l.t, time.Minute), l.beat.Group))
@@ -233,7 +234,9 @@ func TestLimitFallsWhenThePrimaryCloses(t *testing.T) {
 // Older voters cannot read the limit.
 func TestNoLongLeaseBelowItsLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLessor(t, "", func(o *consensus.Options) { consensus.KnowsLevel(o, cluster.GrowthLevel) })
+		l := newLessor(t, "", func(o *consensus.Options) {
+			consensus.KnowsLevel(o, cluster.GrowthLevel)
+		})
 		l.starve("p", starvedBy)
 		l.renew(cluster.DefaultLease)
 		if limit := consensus.LeaseLimit(l.leader()); limit != 0 {
@@ -261,8 +264,8 @@ func TestNewLeaderCountsFromItsLastEntry(t *testing.T) {
 	})
 }
 
-// The leader needs four of Raft's time-outs for an exchange. It goes on only if it stretches its own
-// time-out (setLeaderTimeout), and the followers stretch theirs.
+// The leader needs four of Raft's time-outs for an exchange. It goes on only if it stretches its
+// own time-out (setLeaderTimeout), and the followers stretch theirs.
 func TestStarvedLeaderKeepsLeading(t *testing.T) {
 	for _, reported := range []time.Duration{starvedBy, 0} {
 		synctest.Test(t, func(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 // decided, because it may have been.
 //
 // The lost majority may also have granted longer leases than this voter knows of. Before you open
-// the coordinator, stop the old primaries, or let cluster.MaxStretchedLease and the margin for drift
-// pass since the loss: 34 s by default.
+// the coordinator, stop the old primaries, or let cluster.MaxStretchedLease and the margin for
+// drift pass since the loss: 34 s by default.
 //
 // Run Recover on one voter only, while its coordinator is closed. Then open the coordinator, and
 // add other voters with AddVoter, each with an empty directory. With Options.Readmit, those of

@@ -8,8 +8,8 @@ import (
 	"github.com/hessonite/kv/internal/sched"
 )
 
-// Time-outs are set for quiet processes. While this process or a peer is starved, they stretch. So a
-// node blames no peer for its own delay, and does not take a slow one for dead.
+// Time-outs are set for quiet processes. While this process or a peer is starved, they stretch. So
+// a node blames no peer for its own delay, and does not take a slow one for dead.
 
 // delays returns the scheduling delays that the coordinator knows of.
 func (c *Config) delays() cluster.Delays { return cluster.DelaysOf(c.Coordinator) }
@@ -18,7 +18,9 @@ func (c *Config) delays() cluster.Delays { return cluster.DelaysOf(c.Coordinator
 func (c *Config) starved() bool { return c.delays().Own > 0 }
 
 // stretch returns a time-out for something that may involve any host.
-func (c *Config) stretch(d time.Duration) time.Duration { return sched.Stretch(d, c.delays().Max()) }
+func (c *Config) stretch(d time.Duration) time.Duration {
+	return sched.Stretch(d, c.delays().Max())
+}
 
 // stretchFor returns a time-out for an exchange with one node.
 func (c *Config) stretchFor(id cluster.NodeID, d time.Duration) time.Duration {

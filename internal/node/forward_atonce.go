@@ -91,7 +91,8 @@ func (a *atOnce) set(
 	}
 	ops := d.opsInto(a.op[:])
 	defer clear(a.op[:]) // it points into the frame
-	if d.try(&a.write, &o); d.end() != nil || !isPlain(ops, o) || o.hops == 0 || checkOps(ops, 0) != nil {
+	if d.try(&a.write, &o); d.end() != nil || !isPlain(ops, o) || o.hops == 0 ||
+		checkOps(ops, 0) != nil {
 		return e, nil
 	}
 	lsn, err := n.appendPlain(s, &ops[0], o.try)

@@ -36,8 +36,8 @@ type reign struct {
 	// drained is where the log ended when all of it was committed and the lease was valid, before a
 	// hand-over. Writes up to there may be acknowledged, however late their goroutines get to it.
 	drained atomic.Uint64
-	// gained is where the log ended when the reign last asked for more slots. A try from before that
-	// may have been repeated at a group that had the slots meanwhile.
+	// gained is where the log ended when the reign last asked for more slots. A try from before
+	// that may have been repeated at a group that had the slots meanwhile.
 	gained atomic.Uint64
 	// writeLimit slows writers down while they are faster than a sync. It is nil otherwise.
 	writeLimit atomic.Pointer[limiter]

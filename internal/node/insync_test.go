@@ -273,7 +273,8 @@ func TestReignLaggards(t *testing.T) {
 	}
 	mustAppend(t, g.ring, rec("k", 1))
 	g.ack(mS, 6, at(10))
-	if got := g.laggards(at(13), 5*time.Second, cluster.Delays{}); len(got) != 0 { // R had everything at 9
+	// R had everything at 9.
+	if got := g.laggards(at(13), 5*time.Second, cluster.Delays{}); len(got) != 0 {
 		t.Fatalf("at 13: %v", got)
 	}
 	if got := g.laggards(at(14), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mR {

@@ -12,7 +12,8 @@ import (
 	"github.com/hessonite/kv/internal/synctest"
 )
 
-// lengthened is a coordinator whose grants have a length of the test's choice. With 0 they are lost.
+// lengthened is a coordinator whose grants have a length of the test's choice. With 0 they are
+// lost.
 type lengthened struct {
 	cluster.Coordinator
 	cluster.Keeper

@@ -49,7 +49,9 @@ func TestPulse(t *testing.T) {
 				s, began := new(counted), time.Now()
 				var mu sync.Mutex
 				var got []string
-				p := newPulse(s, every, func() time.Duration { return limit }, func(bytes int64, silent bool) {
+				p := newPulse(s, every, func() time.Duration {
+					return limit
+				}, func(bytes int64, silent bool) {
 					what := "nothing"
 					if bytes > 0 {
 						what = "bytes"

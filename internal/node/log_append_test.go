@@ -87,7 +87,8 @@ func BenchmarkLogLock(b *testing.B) {
 		b.Run(fmt.Sprintf("%d/locked", size), func(b *testing.B) {
 			r := openRing(16<<20, 0, 1)
 			for b.Loop() {
-				if p, _ := r.place(testEpoch, recs, entryHeader+recs[0].Size(), nil); p.fill != nil {
+				if p, _ := r.place(testEpoch, recs, entryHeader+recs[0].Size(),
+					nil); p.fill != nil {
 					p.fill.mu.Unlock()
 				}
 			}

@@ -41,8 +41,8 @@ var (
 	errOtherClock = errors.New("the primary's clock differs from that of this node")
 )
 
-// nameReceipts adds to the error of a full store how many receipts it holds. No scan shows them, and
-// no deletion frees their room.
+// nameReceipts adds to the error of a full store how many receipts it holds. No scan shows them,
+// and no deletion frees their room.
 func nameReceipts(full error, receipts int64) error {
 	if receipts == 0 {
 		return full

@@ -15,9 +15,9 @@ import (
 
 // This file is the caller's side of a write that outlasts a failover. If the outcome of a try is
 // unknown, the node sends the write again, and says where the earlier tries may be in the log. The
-// primary looks there before it writes (try_recall.go). Nothing is stored for that, so only the call
-// itself can repeat its write, and the primary cannot always tell. Once, Add and Update promise more
-// than that, and have receipts (once.go).
+// primary looks there before it writes (try_recall.go). Nothing is stored for that, so only the
+// call itself can repeat its write, and the primary cannot always tell. Once, Add and Update
+// promise more than that, and have receipts (once.go).
 
 // writeID names a write in the log. The zero value is none.
 type writeID struct {
@@ -90,8 +90,8 @@ func (t *try) lose() {
 	}
 }
 
-// lookInOwnLog learns the version of a lost try if this node has got its entry as a replica. That is
-// enough for a primary that has restarted, and has no log. The entry does not name its reign, so
+// lookInOwnLog learns the version of a lost try if this node has got its entry as a replica. That
+// is enough for a primary that has restarted, and has no log. The entry does not name its reign, so
 // only one may be in question.
 func (t *try) lookInOwnLog(n *Node) {
 	if len(t.lost) != 1 || !t.own.IsZero() {
@@ -103,7 +103,9 @@ func (t *try) lookInOwnLog(n *Node) {
 	}
 }
 
-func sameReign(a, b cluster.Version) bool { return a.Epoch() == b.Epoch() && a.Group() == b.Group() }
+func sameReign(a, b cluster.Version) bool {
+	return a.Epoch() == b.Epoch() && a.Group() == b.Group()
+}
 
 // writeThroughFailovers carries out a write, and repeats it while its outcome is unknown.
 func writeThroughFailovers(

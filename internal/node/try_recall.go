@@ -31,9 +31,9 @@ var (
 		ErrNoOwner, errNotThere)
 )
 
-// mayMissATail reports whether a member in sync may hold an earlier try that it has yet to drop, and
-// no answer would wait for that. An answer waits until all have acknowledged the inherited log. If
-// that is empty, it waits for nobody.
+// mayMissATail reports whether a member in sync may hold an earlier try that it has yet to drop,
+// and no answer would wait for that. An answer waits until all have acknowledged the inherited log.
+// If that is empty, it waits for nobody.
 func (g *reign) mayMissATail() bool {
 	if g.inherited > 0 {
 		return false

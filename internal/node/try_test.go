@@ -41,7 +41,8 @@ func TestLateTryIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := tryAt(t, n, first, "v"); !errors.Is(err, errMisplaced) || n.ring.last() != v.LSN() {
+		if _, err := tryAt(t, n, first, "v"); !errors.Is(err, errMisplaced) ||
+			n.ring.last() != v.LSN() {
 			t.Errorf("the first try comes after the second: %v", err)
 		}
 		first.id.sender++
@@ -73,7 +74,8 @@ func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 		slot := cluster.KeySlot([]byte("k"))
 		_, err := tryAt(t, n, try{id: writeID{7, 2}, number: 2, after: at}, "v")
 		err = errors.Join(err, n.ReleaseSlots(t.Context(), cluster.Slots(slot, slot)))
-		if _, more := n.AssignSlots(t.Context(), cluster.Slots(slot, slot), "", true); more != nil || err != nil {
+		if _, more := n.AssignSlots(t.Context(), cluster.Slots(slot, slot), "",
+			true); more != nil || err != nil {
 			t.Fatal(err, more)
 		}
 		_, err = tryAt(t, n, try{id: writeID{7, 1}, number: 1, after: at}, "v")
@@ -128,7 +130,8 @@ func TestEntryWithAnID(t *testing.T) {
 	b, _, _ := r.read(41, 1<<20, nil)
 	head := []byte{52, 0, 0, 0, 1, 0, 0, 0x80, 42, 0, 0, 0, 0, 0, 0, 0,
 		7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
-	if _, recs, _, err := decodeEntry(b, nil); err != nil || len(recs) != 1 || !bytes.HasPrefix(b, head) {
+	if _, recs, _, err := decodeEntry(b, nil); err != nil || len(recs) != 1 ||
+		!bytes.HasPrefix(b, head) {
 		t.Errorf("%x is read as %v, %v", b, recs, err)
 	}
 	for size := range len(head) {

@@ -36,7 +36,8 @@ type Event struct {
 	CutOff    bool     // with Progress: the watch would not hear of a change now
 	Next      Position // where a watch goes on after this event
 
-	lent bool // Key and Value are parts of a log or a backlog, and are copied when the event is yielded
+	// Key and Value are parts of a log or a backlog, and are copied when the event is yielded.
+	lent bool
 }
 
 // Position is a place in a group's log.

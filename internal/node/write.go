@@ -70,7 +70,8 @@ type WriteOptions struct {
 	hops      uint8
 	repeats   bool     // the node that has the call repeats the write if its outcome is unknown
 	Request   *Request // nil: the version of the write is all that the caller learns
-	try       *try     // nil: the write is sent once, or has a receipt, or takes the short path here
+	// nil: the write is sent once, or has a receipt, or takes the short path here.
+	try *try
 }
 
 // checkOps checks the limits and notes the slots. room is what the log entry needs besides.

@@ -32,7 +32,8 @@ func TestAbsentReplica(t *testing.T) {
 						t.Errorf("after a lease without writes n2, and not n3, should be in sync: %v", c.Coordinator.View())
 					}
 					end(c, 1)
-					if longest := everyRequest(t, within(t, time.Minute), c.Node(0), c.Node(3)); longest > 1300*time.Millisecond {
+					if longest := everyRequest(t, within(t, time.Minute), c.Node(0),
+						c.Node(3)); longest > 1300*time.Millisecond {
 						t.Errorf("the longest request took %v, want 1.3s at most", longest)
 					}
 				})

@@ -57,34 +57,37 @@ func shiftedWall(node int, by *atomic.Int64) kvtest.Option {
 func TestAddAtAPrimaryThatIsReplaced(t *testing.T) {
 	for i, arrives := range []bool{true, false, true, false} {
 		level := []kvtest.Option{withReceipts()}[:i/2]
-		t.Run(fmt.Sprint("the replica has it: ", arrives, ", older level: ", i >= 2), func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				c := testcluster.NewGroup(t, 2, level...)
-				addOne(t, c.Node(0), 1)
-				c.CutCoordinator(0, true)
-				c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
-					_ *transport.Frame) transport.Verdict {
-					if p == "replicate" && (from == "n2" || !arrives) {
-						return transport.Break
+		t.Run(fmt.Sprint("the replica has it: ", arrives, ", older level: ", i >= 2),
+			func(t *testing.T) {
+				bubble(t, func(t *testing.T) {
+					c := testcluster.NewGroup(t, 2, level...)
+					addOne(t, c.Node(0), 1)
+					c.CutCoordinator(0, true)
+					c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
+						_ *transport.Frame) transport.Verdict {
+						if p == "replicate" && (from == "n2" || !arrives) {
+							return transport.Break
+						}
+						return transport.Pass
+					})
+					sum := make(chan string, 1)
+					go func() {
+						sum <- fmt.Sprint(c.Node(0).Add(within(t, time.Minute), []byte("k"), 10))
+					}()
+					c.WaitStatus(1, "primary", func(s kv.Status) bool { return s.CanWrite })
+					between, want := int64(2), "12 <nil>"
+					if arrives {
+						between, want = 12, "11 <nil>"
 					}
-					return transport.Pass
+					addOne(t, c.Node(1), between)
+					c.Network.Intercept(nil)
+					c.CutCoordinator(0, false)
+					if got := <-sum; got != want {
+						t.Errorf("Add returned %s, want %s", got, want)
+					}
+					wantCount(t, c.Node(1), 12)
 				})
-				sum := make(chan string, 1)
-				go func() { sum <- fmt.Sprint(c.Node(0).Add(within(t, time.Minute), []byte("k"), 10)) }()
-				c.WaitStatus(1, "primary", func(s kv.Status) bool { return s.CanWrite })
-				between, want := int64(2), "12 <nil>"
-				if arrives {
-					between, want = 12, "11 <nil>"
-				}
-				addOne(t, c.Node(1), between)
-				c.Network.Intercept(nil)
-				c.CutCoordinator(0, false)
-				if got := <-sum; got != want {
-					t.Errorf("Add returned %s, want %s", got, want)
-				}
-				wantCount(t, c.Node(1), 12)
 			})
-		})
 	}
 }
 
@@ -113,7 +116,8 @@ func TestReceiptsAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var engines [2]storage.Engine
 		var ahead atomic.Int64
-		c := testcluster.NewGroup(t, 2, withReceipts(), kvtest.WithOptions(func(i int, o *kv.Options) {
+		c := testcluster.NewGroup(t, 2, withReceipts(), kvtest.WithOptions(func(i int,
+			o *kv.Options) {
 			testcluster.Hooks(o).Engine = func(e storage.Engine) storage.Engine {
 				engines[i] = e
 				return e

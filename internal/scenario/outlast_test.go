@@ -94,7 +94,8 @@ func TestRequestsOutlastAFailover(t *testing.T) {
 					c := quartet(t)
 					time.Sleep(after)
 					end(c, 0)
-					longest := everyRequest(t, within(t, time.Minute), c.Node(1), c.Node(2), c.Node(3))
+					longest := everyRequest(t, within(t, time.Minute), c.Node(1), c.Node(2),
+						c.Node(3))
 					if longest > 1500*time.Millisecond {
 						t.Errorf("the longest request took %v, want 1.5s at most", longest)
 					}
@@ -152,7 +153,8 @@ func TestRequestsThatWaitToBeSent(t *testing.T) {
 func TestRequestsAfterAPrimaryHasBegunToHang(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := quartet(t)
-		must(t, c.Node(3).Set(t.Context(), []byte("first"), nil)) // so the next write is sent at once
+		// So the next write is sent at once.
+		must(t, c.Node(3).Set(t.Context(), []byte("first"), nil))
 		hang(c, 0)
 		if err := c.Node(3).Set(within(t, 600*time.Millisecond), []byte("first"), nil); !errors.Is(err, kv.ErrUnconfirmed) {
 			t.Errorf("a write that was sent: %v, want ErrUnconfirmed", err)
@@ -179,7 +181,8 @@ func TestRequestsOutlastAShortHang(t *testing.T) {
 			must(t, c.Node(3).Set(within(t, time.Minute), []byte("k"), []byte("v")))
 		}()
 		time.Sleep(1500 * time.Millisecond)
-		if longest := everyRequest(t, within(t, time.Minute), c.Node(3)); longest > 1100*time.Millisecond {
+		if longest := everyRequest(t, within(t, time.Minute),
+			c.Node(3)); longest > 1100*time.Millisecond {
 			t.Errorf("the longest request took %v, want 1.1s at most", longest)
 		}
 		<-began

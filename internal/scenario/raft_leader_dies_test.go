@@ -34,7 +34,8 @@ func TestPrimaryDiesWithRaftsLeader(t *testing.T) {
 	}
 }
 
-// A new leader counts the lease from before its election. It still gives the primary time to find it.
+// A new leader counts the lease from before its election. It still gives the primary time to find
+// it.
 func TestPrimaryOutlivesRaftsLeader(t *testing.T) {
 	t.Parallel()
 	for round := range 3 {
@@ -43,7 +44,9 @@ func TestPrimaryOutlivesRaftsLeader(t *testing.T) {
 			c.joined()
 			dead, ctx := c.beside(), within(t, time.Minute)
 			primary := c.nodes[(dead+1)%3]
-			must(t, healing(func() error { return c.nodes[dead].HandOver(ctx, c.peers[(dead+1)%3].ID) }))
+			must(t, healing(func() error {
+				return c.nodes[dead].HandOver(ctx, c.peers[(dead+1)%3].ID)
+			}))
 			must(t, primary.Wait(ctx, func(s kv.Status) bool { return s.State == replica.Primary }))
 			time.Sleep(time.Second + time.Duration(round)*110*time.Millisecond)
 			epoch := primary.Status().Epoch

@@ -16,9 +16,11 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// withReceipts keeps a cluster at the last feature level at which each Add has a receipt of its own.
+// withReceipts keeps a cluster at the last feature level at which each Add has a receipt of its
+// own.
 func withReceipts() kvtest.Option {
-	return kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: cluster.GrowthLevel}))
+	return kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1,
+		Level: cluster.GrowthLevel}))
 }
 
 // doubtedWrite sends a write through a node of a quartet, and replaces the primary n1 while the
@@ -68,8 +70,12 @@ func TestWritesOutlastAFailover(t *testing.T) {
 		err   error  // if it comes after the rival's write
 		value string // likewise
 	}{
-		"Set":    {func(ctx context.Context, n *kv.Node) error { return n.Set(ctx, k, mine) }, nil, "mine"},
-		"Delete": {func(ctx context.Context, n *kv.Node) error { return n.Delete(ctx, k) }, nil, ""},
+		"Set": {func(ctx context.Context, n *kv.Node) error {
+			return n.Set(ctx, k, mine)
+		}, nil, "mine"},
+		"Delete": {func(ctx context.Context, n *kv.Node) error {
+			return n.Delete(ctx, k)
+		}, nil, ""},
 		"CompareAndSet": {func(ctx context.Context, n *kv.Node) error {
 			return n.CompareAndSet(ctx, k, []byte("v"), mine)
 		}, kv.ErrConflict, "7"},
@@ -83,23 +89,25 @@ func TestWritesOutlastAFailover(t *testing.T) {
 	} {
 		for _, through := range []int{0, 3} {
 			for _, arrives := range []bool{true, false} {
-				t.Run(fmt.Sprint(name, " through ", through, " arrives ", arrives), func(t *testing.T) {
-					bubble(t, func(t *testing.T) {
-						c := quartet(t)
-						err := doubtedWrite(t, c, through, arrives, test.write, func(n *kv.Node) {
-							must(t, n.Set(t.Context(), k, []byte("7")))
+				t.Run(fmt.Sprint(name, " through ", through, " arrives ", arrives),
+					func(t *testing.T) {
+						bubble(t, func(t *testing.T) {
+							c := quartet(t)
+							err := doubtedWrite(t, c, through, arrives, test.write,
+								func(n *kv.Node) {
+									must(t, n.Set(t.Context(), k, []byte("7")))
+								})
+							wantErr, want := test.err, test.value
+							if arrives {
+								wantErr, want = nil, "7"
+							}
+							got, _ := c.Node(3).Get(t.Context(), k, kv.Linearizable())
+							if !errors.Is(err, wantErr) || errors.Is(err, kv.ErrUnconfirmed) ||
+								string(got) != want {
+								t.Errorf("got %v and %q, want %v and %q", err, got, wantErr, want)
+							}
 						})
-						wantErr, want := test.err, test.value
-						if arrives {
-							wantErr, want = nil, "7"
-						}
-						got, _ := c.Node(3).Get(t.Context(), k, kv.Linearizable())
-						if !errors.Is(err, wantErr) || errors.Is(err, kv.ErrUnconfirmed) ||
-							string(got) != want {
-							t.Errorf("got %v and %q, want %v and %q", err, got, wantErr, want)
-						}
 					})
-				})
 			}
 		}
 	}

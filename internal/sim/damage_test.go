@@ -98,8 +98,9 @@ func (w *trial) putBack(n, i int) {
 	}
 }
 
-// awaitMended waits until a node whose disk was put back has caught up, or has left the in-sync set.
-// A failover keeps it in the set. So the next fault could take it for a copy that has everything.
+// awaitMended waits until a node whose disk was put back has caught up, or has left the in-sync
+// set. A failover keeps it in the set. So the next fault could take it for a copy that has
+// everything.
 func (w *trial) awaitMended(i int) {
 	for end := time.Now().Add(repairLimit); time.Now().Before(end); {
 		g, _ := mainGroup(w.newest())

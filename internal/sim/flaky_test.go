@@ -128,8 +128,8 @@ func (f *flaky) Release(ctx context.Context, b cluster.Beat) error {
 
 func (f *flaky) Lease() time.Duration { return f.keeper().Lease() }
 
-// Delays are those of the voter's transport. The coordinator in the process has none that could tell
-// of a simulated delay.
+// Delays are those of the voter's transport. The coordinator in the process has none that could
+// tell of a simulated delay.
 func (f *flaky) Delays() cluster.Delays {
 	if !f.w.plan.raft {
 		return f.h.reports.Delays()

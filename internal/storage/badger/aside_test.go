@@ -110,7 +110,8 @@ func TestPassOnAsidesFailsHalfway(t *testing.T) {
 			t.Fatalf("step %d: %d of 2 databases have arrived", step, n)
 		}
 	})
-	if PassOnAsides(disk.OS{}, filepath.Join(t.TempDir(), "unreadable"), t.TempDir(), false) == nil {
+	if PassOnAsides(disk.OS{}, filepath.Join(t.TempDir(), "unreadable"), t.TempDir(),
+		false) == nil {
 		t.Error("a directory that cannot be listed counts as one without damaged stores")
 	}
 }

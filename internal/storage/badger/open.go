@@ -293,7 +293,8 @@ func (d *directory) tidy(keep string) error {
 			if err := d.keepAside(f.Name()); err != nil {
 				return fmt.Errorf("set %s aside: %w", f.Name(), diskError(d.path, err))
 			}
-		} else if n > 0 && f.Name() != keep || known && strings.HasSuffix(f.Name(), disk.TempSuffix) {
+		} else if n > 0 && f.Name() != keep ||
+			known && strings.HasSuffix(f.Name(), disk.TempSuffix) {
 			if err := d.fs.RemoveAll(d.file(f.Name())); err != nil {
 				return fmt.Errorf("remove %s: %w", f.Name(), diskError(d.path, err))
 			}
