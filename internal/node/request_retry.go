@@ -136,11 +136,13 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 	defer t.Stop()
 	for {
 		moved, renewed := n.stateMove.wait(), n.lease.renewed.wait()
+		r, serving := n.routes.Load(), n.serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
-		if err == errLapsed && n.lease.valid() {
+		// But a reign that is fenced meanwhile has to wait for the driver.
+		fenced := serving != nil && serving.reign.fenced.Load()
+		if err == errLapsed && n.lease.valid() && !fenced {
 			return true, nil
 		}
-		r, serving := n.routes.Load(), n.serving.Load()
 		if n.state.Load() != s || r != p.routes || serving != p.serving {
 			p.routes, p.serving = r, serving
 			return true, nil

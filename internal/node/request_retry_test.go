@@ -88,3 +88,17 @@ func TestPatienceOutlastsAStretchedLease(t *testing.T) {
 	n.cfg.Patience = 0
 	after(70, 0, defaultPatience)
 }
+
+// The lease is back while the driver is between fencing the reign and saying so. A read must wait
+// for the driver. If it tried again at once, it would take the processor that the driver needs.
+func TestReadWaitsWhileTheReignIsBeingFenced(t *testing.T) {
+	withPrimary(t, func(t *testing.T, n *Node, _ cluster.Version) {
+		n.state.Load().reign.fence()
+		p := n.newRequestRetry(0)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		if again, _ := p.again(ctx, errLapsed); again {
+			t.Error("the read is tried again, although nothing has changed")
+		}
+	})
+}

@@ -107,7 +107,9 @@ func (op *restorer) run() {
 		{"restore", op.restore}, {"release", op.release}, {"adopt", op.adopt}, {"rejoin", op.rejoin},
 	} {
 		time.Sleep(between(op.r, 0, 300*time.Millisecond))
-		limit, cancel := context.WithTimeout(context.Background(), 2*repairLimit)
+		// After a Reset among starved hosts, the last copy is guarded for three stretched leases.
+		limit, cancel := context.WithTimeout(context.Background(),
+			2*repairLimit+3*cluster.MaxStretchedLease)
 		err := insist(limit, func() error {
 			// Some tries are broken off. Others have the time for a paced backup or restore.
 			d := pick(op.r, between(op.r, time.Millisecond, time.Second), 10*time.Second)
