@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -94,6 +95,8 @@ func TestPatienceOutlastsAStretchedLease(t *testing.T) {
 // for the driver. If it tried again at once, it would take the processor that the driver needs.
 func TestReadWaitsWhileTheReignIsBeingFenced(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, _ cluster.Version) {
+		time.Sleep(time.Second) // until the replica is in sync, and no further view comes
+		synctest.Wait()
 		n.state.Load().reign.fence()
 		p := n.newRequestRetry(0)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
