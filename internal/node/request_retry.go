@@ -139,8 +139,7 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		r, serving := n.routes.Load(), n.serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
 		// But a reign that is fenced meanwhile has to wait for the driver.
-		fenced := serving != nil && serving.reign.fenced.Load()
-		if err == errLapsed && n.lease.valid() && !fenced {
+		if err == errLapsed && n.lease.valid() && (serving == nil || !serving.reign.fenced.Load()) {
 			return true, nil
 		}
 		if n.state.Load() != s || r != p.routes || serving != p.serving {
