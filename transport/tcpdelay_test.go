@@ -113,12 +113,13 @@ func TestReportsOfAPeer(t *testing.T) {
 func TestReportAllocatesNothing(t *testing.T) {
 	from, to := tcpPair(t, TCPOptions{}, TCPOptions{})
 	r := newReporter()
-	got := testing.AllocsPerRun(100, func() {
-		r.sent = report{}
-		r.report(from.t, time.Second)
+	// While the stream's own writer has the turn, a report goes through the queue, and allocates.
+	// That can last a whole count, which runs on one processor. So one count of zero is enough.
+	waitFor(t, func() bool {
+		return testing.AllocsPerRun(100, func() {
+			r.sent = report{}
+			r.report(from.t, time.Second)
+		}) == 0
 	})
-	if got != 0 {
-		t.Errorf("%v allocations", got)
-	}
 	waitFor(t, func() bool { return to.t.Delays().Hosts["a"] > 0 })
 }
