@@ -57,6 +57,7 @@ type ShardLSNs [cluster.NumShards]cluster.LSN
 // owns everything that is returned, unless the method says otherwise.
 type Engine interface {
 	Queries
+	KeyIndex
 	Receipts
 
 	Kind() cluster.StoreKind

@@ -97,3 +97,17 @@ func (f flushed) Tally(q storage.TallyQuery) (storage.Tally, error) {
 	f.flush()
 	return f.DurableSnapshotter.Tally(q)
 }
+
+func (f flushed) Keys(
+	ctx context.Context, r storage.Range, reverse bool, each func([]byte) bool,
+) error {
+	f.flush()
+	return f.DurableSnapshotter.Keys(ctx, r, reverse, each)
+}
+
+func (f flushed) Lookup(
+	keys []storage.Key, keysOnly bool, bytes int,
+) ([]storage.Entry, int, error) {
+	f.flush()
+	return f.DurableSnapshotter.Lookup(keys, keysOnly, bytes)
+}
