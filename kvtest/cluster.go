@@ -26,7 +26,8 @@ type Cluster struct {
 	open         func(*transport.Network, cluster.Options) Coordinators
 	coordinators Coordinators
 	disk         bool
-	group        bool // made by NewGroup
+	groups       int // what Split has asked for, or 1
+	groupSize    int // nodes in each group; 0 unless NewGroup has made the cluster
 	nodes        []*member
 }
 
@@ -38,7 +39,7 @@ type member struct {
 	dir       string // "" if the data is in memory
 }
 
-// Option changes NewCluster.
+// Option changes NewCluster and NewGroup.
 type Option func(*Cluster, *[]cluster.Option)
 
 // WithOptions calls f with the index and the options of each node before the node is opened, and
@@ -89,11 +90,28 @@ func WithNetwork(n *transport.Network) Option {
 // NewCluster opens n Unassigned nodes. They are closed when the test ends.
 func NewCluster(t testing.TB, n int, opts ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, nodes: make([]*member, n)}
+	c, copts := configured(t, opts)
+	if c.groups != 1 {
+		t.Fatalf("kvtest.Split(%d) is an option of NewGroup; NewCluster makes no groups", c.groups)
+	}
+	c.openNodes(n, copts)
+	return c
+}
+
+// configured returns a Cluster without nodes, and the options for its coordinator.
+func configured(t testing.TB, opts []Option) (*Cluster, []cluster.Option) {
+	c := &Cluster{t: t, groups: 1}
 	var copts []cluster.Option
 	for _, o := range opts {
 		o(c, &copts)
 	}
+	return c, copts
+}
+
+// openNodes opens the network, the coordinator and n nodes.
+func (c *Cluster) openNodes(n int, copts []cluster.Option) {
+	c.t.Helper()
+	c.nodes = make([]*member, n)
 	if c.Network == nil {
 		c.Network = transport.NewNetwork()
 	}
@@ -105,9 +123,9 @@ func NewCluster(t testing.TB, n int, opts ...Option) *Cluster {
 	c.Coordinator = c.coordinators.Of(-1)
 	top := ""
 	if c.disk {
-		top = t.TempDir() // first: it must be removed after the nodes are closed
+		top = c.t.TempDir() // first: it must be removed after the nodes are closed
 	}
-	t.Cleanup(c.close)
+	c.t.Cleanup(c.close)
 	for i := range n {
 		dir := ""
 		if c.disk {
@@ -115,7 +133,6 @@ func NewCluster(t testing.TB, n int, opts ...Option) *Cluster {
 		}
 		c.start(i, dir)
 	}
-	return c
 }
 
 // ID returns the ID of the node with index i, from 0.
@@ -170,7 +187,8 @@ func (c *Cluster) Kill(i int) {
 
 // Restart opens a node again under its ID, after Kill or Close. The node is empty if its data was
 // in memory. With OnDisk it has what its directory holds. If the old node still counts as alive,
-// Restart waits until it does not. After NewGroup, it also waits until the node is in sync again.
+// Restart waits until it does not. After NewGroup, it also waits until the node is in sync again,
+// in the group in which it began.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	old := c.nodes[i]
@@ -185,7 +203,7 @@ func (c *Cluster) Restart(i int) {
 		}
 	}
 	c.start(i, old.dir)
-	if c.group {
+	if c.groupSize > 0 {
 		c.join(i)
 	}
 }

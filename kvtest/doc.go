@@ -4,6 +4,8 @@
 //	c := kvtest.NewGroup(t, 3)
 //	primary, replica := c.Node(0), c.Node(1)
 //
+// With [Split], the slots are divided among several such groups.
+//
 // It works inside a testing/synctest bubble, where hours of leases and time-outs take no time, and
 // outside of one. Everything is closed when the test ends. That waits for the goroutines of the
 // nodes, so a test does not pass if a node leaves one behind.

@@ -1,6 +1,7 @@
 package kvtest_test
 
 import (
+	"errors"
 	"fmt"
 	"log"
 	"testing"
@@ -47,6 +48,30 @@ func ExampleNewCluster() {
 	// Output:
 	// n2: v <nil>
 	// n3: v <nil>
+}
+
+// A service must still work when its cluster has grown, and its keys lie in several groups.
+func ExampleSplit() {
+	t := &exampleT{} // in a test: its *testing.T
+	defer t.end()
+
+	c := kvtest.NewGroup(t, 2, kvtest.Split(2)) // nodes 0 and 1, and nodes 2 and 3
+	ctx, cancel := c.Context()
+	defer cancel()
+	write := func(keys ...string) error {
+		var b kv.Batch
+		for _, key := range keys {
+			b.Set([]byte(key), []byte("v"))
+		}
+		_, err := c.Node(0).Write(ctx, &b)
+		return err
+	}
+
+	fmt.Println("two groups:", errors.Is(write("a", "b"), kv.ErrCrossGroup))
+	fmt.Println("one tag:", write("{user:7}a", "{user:7}b"))
+	// Output:
+	// two groups: true
+	// one tag: <nil>
 }
 
 // exampleT stands in for a *testing.T, which an example does not have.
