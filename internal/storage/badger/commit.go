@@ -110,18 +110,18 @@ func (e *Engine) run() bool {
 // gather moves the entries of the next run from the queue into a batch. It appends them to taken,
 // and also returns their size.
 func (e *Engine) gather(b *batch, taken []*logEntry) (_ []*logEntry, bytes int64, err error) {
-	cost, count := int64(0), 0
+	cost := int64(0)
 	for {
 		entry := e.queue.take(func(en *logEntry) bool {
+			// The key index at most doubles what an entry takes.
 			return len(taken) == 0 || !en.empties && !taken[0].empties &&
-				cost+en.cost <= maxRun && b.fits(count+len(en.changes), en.cost, 0)
+				cost+en.cost <= maxRun && b.fits(2*len(en.changes), 2*en.cost, 0)
 		})
 		if entry == nil {
 			return taken, bytes, nil
 		}
 		taken = append(taken, entry)
 		cost += entry.cost
-		count += len(entry.changes)
 		bytes += entry.size
 		for i := range entry.changes {
 			if err := b.log(&entry.changes[i]); err != nil {

@@ -30,6 +30,8 @@ type content struct {
 
 	emptied [cluster.NumShards]atomic.Pointer[emptying] // the last emptying of each shard
 
+	index keyIndex
+
 	kept atomic.Bool // its files must stay: CURRENT may name it, and only the next Open can tell
 
 	// Only the writer uses the following fields.
@@ -180,16 +182,16 @@ func (b *batch) put(ch *change, newer bool) error {
 	if err := b.enter(&badger.Entry{Key: ch.key, Value: ch.value, UserMeta: ch.meta}); err != nil {
 		return err
 	}
-	b.replace(ch.key, prev, ch.state())
-	return nil
+	return b.replace(ch.key, prev, ch.state())
 }
 
-// replace counts what a change does to the figures.
-func (b *batch) replace(key []byte, prev, now entryState) {
+// replace counts what a change does to the figures, and adds what it does to the key index.
+func (b *batch) replace(key []byte, prev, now entryState) error {
 	if prev.kind == kindEntry && prev.size >= valueThreshold {
 		b.c.dead.Add(int64(prev.size))
 	}
 	b.d.replace(key, prev, now)
+	return b.reindex(key, prev.kind, now.kind)
 }
 
 // remove deletes a key, whether it holds an entry or a tombstone.
@@ -197,8 +199,7 @@ func (b *batch) remove(key []byte, prev entryState) error {
 	if err := b.erase(key); err != nil {
 		return err
 	}
-	b.replace(key, prev, entryState{kind: kindNone})
-	return nil
+	return b.replace(key, prev, entryState{kind: kindNone})
 }
 
 // erase deletes a key, and leaves the figures as they are.
@@ -343,7 +344,8 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 		horizons = c.fig.appendHorizons(nil, b.d)
 	}
 	c.mu.RUnlock()
-	if err := b.set(ringKey(ring.run), ring.append(make([]byte, 0, 32+16*len(ring.shards)))); err != nil {
+	value := ring.append(make([]byte, 0, 32+16*len(ring.shards)))
+	if err := b.setFlagged(ringKey(ring.run), value, c.index.flag); err != nil {
 		return err
 	}
 	if b.history != nil {

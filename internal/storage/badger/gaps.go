@@ -15,7 +15,8 @@ import (
 // one of Badger's own deletion marks. Every scan passes it. If an application uses a slot as a
 // queue, there are as many dead keys in front of it as there were messages. So when a scan has
 // passed many dead keys, later scans note the ranges without live keys, and leave them out. Writers
-// report each key that comes to life in such a slot.
+// report each key that comes to life in such a slot. The key index has deletion marks too, and is
+// watched like one more slot (keyscan.go).
 //
 // Badger passes its own marks unseen, so only a scan's time tells of them. But a scan also takes
 // long if it loses its processor. So any busy slot may be watched, and that must cost little: a
@@ -31,6 +32,8 @@ const (
 	maxGaps  = 64
 	gapSlots = 1024
 	gapBorn  = 1024
+	// maxIndexGaps is maxGaps for the key index, which has the queues of all slots.
+	maxIndexGaps = 4096
 	// gapIdle is the time after which a slot that nobody scans is no longer watched.
 	gapIdle = time.Minute
 )
@@ -46,6 +49,7 @@ type gapList []gap
 type slotGaps struct {
 	scans atomic.Int32 // that are running; it rises only under the content's lock
 	used  atomic.Int64 // when the last one began, in Unix nanoseconds
+	limit int          // of the list's length; 0: maxGaps
 
 	// The content's lock protects the rest.
 	list   gapList
@@ -73,7 +77,7 @@ func (l gapList) start(key []byte) []byte {
 
 // add adds a gap, and joins it with those that it overlaps or touches.
 func (g *slotGaps) add(n gap) {
-	if len(g.list) == maxGaps {
+	if len(g.list) == max(g.limit, maxGaps) {
 		g.list = nil
 	}
 	g.list = slices.DeleteFunc(slices.Clone(g.list), func(x gap) bool {
@@ -99,15 +103,14 @@ func (g *slotGaps) born(key string) {
 	} else {
 		g.recent = nil
 	}
-	for i, x := range g.list {
-		if x.from <= key && key < x.to {
-			g.list = slices.Clone(g.list)
-			g.list[i].to = key // a later scan finds the rest again
-			if key == x.from {
-				g.list = slices.Delete(g.list, i, i+1)
-			}
-			return
-		}
+	i := sort.Search(len(g.list), func(i int) bool { return g.list[i].to > key })
+	if i == len(g.list) || g.list[i].from > key {
+		return
+	}
+	g.list = slices.Clone(g.list)
+	g.list[i].to = key // a later scan finds the rest again
+	if key == g.list[i].from {
+		g.list = slices.Delete(g.list, i, i+1)
 	}
 }
 
@@ -132,7 +135,11 @@ func (c *content) live(d *delta) {
 	if len(c.gaps) == 0 {
 		return
 	}
+	index := c.gaps[indexSlot]
 	if !d.tells { // the delta began before a slot was watched, and has collected no keys
+		if index != nil && len(d.counts) > 0 {
+			index.bornUnseen()
+		}
 		for slot := range d.counts {
 			if g := c.gaps[slot]; g != nil {
 				g.bornUnseen()
@@ -143,6 +150,9 @@ func (c *content) live(d *delta) {
 	for _, key := range d.born {
 		if g := c.gaps[slotOf([]byte(key))]; g != nil {
 			g.born(key)
+		}
+		if index != nil {
+			index.born(string(rune(indexPrefix)) + key[slotSize:])
 		}
 	}
 }
@@ -158,6 +168,9 @@ func (c *content) watchSlot(slot cluster.Slot) {
 		c.gaps = map[cluster.Slot]*slotGaps{} // running scans keep theirs, which nobody else sees
 	}
 	g := &slotGaps{}
+	if slot == indexSlot {
+		g.limit = maxIndexGaps
+	}
 	g.used.Store(time.Now().UnixNano())
 	c.gaps[slot] = g
 	c.watches.Store(true)

@@ -318,7 +318,7 @@ func (b *batch) copy(data []byte, counts func(*record.Record) bool) error {
 			continue
 		}
 		ch := newChange(r.LSN, &r)
-		if !b.fits(1, b.c.cost(ch.key, ch.value), int64(len(ch.value))) || b.size > maxRun {
+		if !b.fitsKey(ch.key, ch.value) || b.size > maxRun {
 			if err := b.step(); err != nil {
 				return err
 			}

@@ -1,18 +1,190 @@
 package badger
 
 import (
-	"context"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync/atomic"
 
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Keys implements storage.KeyIndex. This engine has no index yet, so scans walk the slots.
-func (e *Engine) Keys(context.Context, storage.Range, bool, func([]byte) bool) error {
-	return storage.ErrNoIndex
+// The key index has a key without a value for each entry that users see: indexPrefix, followed by
+// the key without its slot. It changes in the transaction in which an entry is born or dies. It may
+// also have the keys of leftovers, until these are removed. isHidden and slotOf do not apply to its
+// keys.
+//
+// The index lies below the data. Above it, between the data and the engine's own keys, compactions
+// after mere overwrites would write it again.
+const indexPrefix = 0x01
+
+// Each run says in the meta byte of its ring entry how far the index can be trusted. Without a
+// flag, it cannot: earlier releases set none, and let the index go stale. Nor do the runs of a
+// salvage and of an install that Open finishes, because they come before loadIndex.
+const (
+	runIndexed  = 0x10 // the index is complete
+	runIndexing = 0x20 // it is complete below the key in cursorKey
+)
+
+// cursorKey holds how many keys the build has passed, in 8 bytes, and the key at which it goes on.
+var cursorKey = []byte("\xffcursor")
+
+// keyIndex is the state of a content's key index.
+type keyIndex struct {
+	ready       atomic.Bool
+	done, total atomic.Int64 // of the build
+
+	// Only the writer uses the following fields.
+
+	flag byte // for the next run
+	// off is set in a staging store. It has no index, so that a full sync takes no longer.
+	off    bool
+	cursor []byte // where Open has found the build; nil: it begins anew
+	// touched notes the keys of the index that have changed in this round of the build.
+	touched *touched
 }
 
-// Index implements storage.KeyIndex.
-func (e *Engine) Index() storage.IndexStatus { return storage.IndexStatus{} }
+// complete notes that the index has all keys.
+func (x *keyIndex) complete() {
+	x.flag, x.touched = runIndexed, nil
+	x.ready.Store(true)
+}
 
-// KeepIndex implements storage.KeyIndex.
+// indexKey returns the key of the index for a user's key.
+func indexKey(key []byte) []byte {
+	return append(append(make([]byte, 0, 1+len(key)), indexPrefix), key...)
+}
+
+// dataStart is above the index, and below all other keys of the engine.
+var dataStart = []byte{slotBit >> 8}
+
+// Index implements storage.KeyIndex.
+func (e *Engine) Index() storage.IndexStatus {
+	x := &e.cur.Load().index
+	if x.ready.Load() {
+		return storage.IndexStatus{State: storage.IndexReady}
+	}
+	done := x.done.Load()
+	return storage.IndexStatus{
+		State: storage.IndexBuilding, Done: done, Total: max(done, x.total.Load()),
+	}
+}
+
+// KeepIndex implements storage.KeyIndex. This engine always keeps its index.
 func (e *Engine) KeepIndex() {}
+
+// reindex adds what the change of a key of data does to the index.
+func (b *batch) reindex(key []byte, prev, now entryKind) error {
+	lived, lives := prev == kindEntry, now == kindEntry
+	if prev == kindNone && now == kindTombstone && b.c.leftovers[slotOf(key).Shard()] != 0 {
+		lived = true // the tombstone may hide a leftover from the remover
+	}
+	x := &b.c.index
+	if lived == lives || x.off || isHidden(key) {
+		return nil
+	}
+	key = indexKey(key[slotSize:])
+	if x.touched != nil {
+		x.touched.add(key)
+	}
+	return b.setIndexed(key, lives)
+}
+
+// setIndexed adds a key to the index, or removes it.
+func (b *batch) setIndexed(key []byte, lives bool) error {
+	if lives {
+		return b.enter(&badger.Entry{Key: key})
+	}
+	return b.erase(key)
+}
+
+// fitsKey reports whether the transaction has room for a change of a key, and of the index.
+func (b *batch) fitsKey(key, value []byte) bool {
+	return b.fits(2, b.c.cost(key, value)+b.c.cost(key, nil), int64(len(value)))
+}
+
+// loadIndex finds out how far the index can be trusted. Open calls it last.
+func (e *Engine) loadIndex(c *content) (err error) {
+	defer c.guard(faults(), &err)
+	txn := c.read(latest)
+	defer txn.Discard()
+	run, err := txn.Get(ringKey(c.run))
+	if err != nil {
+		return fmt.Errorf("read the last run: %w", err)
+	}
+	switch run.UserMeta() {
+	case runIndexing:
+		return c.index.loadCursor(txn)
+	case runIndexed:
+		if sound, err := e.checkIndex(c); !sound {
+			return err
+		}
+		c.index.complete()
+	}
+	return nil
+}
+
+// loadCursor lets the build go on where it was. Without a cursor it begins anew.
+func (x *keyIndex) loadCursor(txn *badger.Txn) error {
+	it, err := txn.Get(cursorKey)
+	if errors.Is(err, badger.ErrKeyNotFound) {
+		return nil
+	}
+	var v []byte
+	if err == nil {
+		v, err = ownValue(txn, it)
+	}
+	if len(v) > 8 && (v[8] == indexPrefix || bytes.Equal(v[8:], indexEnd)) {
+		x.flag, x.cursor = runIndexing, v[8:]
+		x.done.Store(int64(binary.LittleEndian.Uint64(v) &^ (1 << 63)))
+	}
+	return err
+}
+
+// checkIndex counts the keys of the index, and reports whether each shard has as many as it has
+// entries. Badger takes keys that it has lost for absent ones, so only a count can tell.
+func (e *Engine) checkIndex(c *content) (sound bool, err error) {
+	defer c.guard(faults(), &err)
+	defer c.pins.end(c.pins.begin())
+	var lacks [cluster.NumShards]int64
+	c.mu.RLock()
+	for s := range lacks {
+		lacks[s] = c.fig.shards[s].visible()
+	}
+	txn := c.read(c.readSeq.Load())
+	c.mu.RUnlock()
+	defer txn.Discard()
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{indexPrefix}})
+	defer it.Close()
+	for it.Rewind(); it.Valid(); it.Next() {
+		if e.closed.Load() {
+			return false, errQuit
+		}
+		lacks[cluster.KeySlot(it.Item().Key()[1:]).Shard()]--
+	}
+	for s, n := range lacks {
+		if n > 0 || n < 0 && c.emptied[s].Load() == nil {
+			e.log.Warn("the key index does not match the data, and is built anew", "dir", e.o.Dir,
+				"shard", s, "missing", n, "remedy", "check the disk")
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// visible returns how many entries users see in the shard.
+func (sh *shardFigures) visible() int64 { return sh.entries - sh.hidden.count }
+
+// visible returns how many entries users see.
+func (c *content) visible() (n int64) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for s := range c.fig.shards {
+		n += c.fig.shards[s].visible()
+	}
+	return n
+}

@@ -10,7 +10,8 @@ import (
 
 // A key of data is the slot, big endian, followed by the key. The top bit of the slot is set.
 // Without it, a key of slot 0x2162 that begins with "adger!" would look like one of Badger's own
-// keys ("!badger!…"), and Badger refuses those. Keys that begin with 0xff are the engine's own.
+// keys ("!badger!…"), and Badger refuses those. Keys that begin with 0xff are the engine's own,
+// and those that begin with 0x01 are the key index.
 const (
 	slotSize = 2
 	slotBit  = 0x8000

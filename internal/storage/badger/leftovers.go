@@ -116,11 +116,14 @@ func (b *batch) removeLeftovers(r removal) (next []byte, err error) {
 			continue // an older version
 		}
 		key = x.KeyCopy(nil)
-		if n > removeStep || !b.fits(1, c.cost(key, nil), 0) {
+		if n > removeStep || !b.fitsKey(key, nil) {
 			return key, nil
 		}
 		if x.Version() <= r.upTo && !x.IsDeletedOrExpired() {
-			if err := b.erase(key); err != nil {
+			if err = b.erase(key); err == nil && x.UserMeta()&flagTombstone == 0 {
+				err = b.reindex(key, kindEntry, kindNone)
+			}
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -119,7 +119,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		e.log.Warn("the machine was restarted before the store was closed: what was written last may be missing, so the data gets a new identity",
 			"dir", e.o.Dir, "store", d.store(), "sync", e.o.Sync.Mode)
 	}
-	e.cur.Store(c)
+	e.setBase(c)
 	e.restart(c.base)
 	e.delta, e.writeBack.due = newDelta(), make(chan struct{}, 1)
 	go e.committer()
@@ -178,6 +178,9 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	}
 	if err == nil && d.left.mixed {
 		err = c.leaveHistory()
+	}
+	if err == nil {
+		err = e.loadIndex(c)
 	}
 	if err == nil && d.hasSpool() {
 		// tidy removes the staging files. A loss of power must not bring back an install that has
@@ -245,13 +248,17 @@ func (e *Engine) firstBase() (*content, error) {
 
 // newContent creates an empty database.
 func (e *Engine) newContent(dir string) (*content, error) {
-	return e.makeContent(dir, func(c *content) error { return c.format(newDelta()) })
+	return e.makeContent(dir, func(c *content) error {
+		c.index.complete()
+		return c.format(newDelta())
+	})
 }
 
-// openBuilt opens a database that was built. d is the delta between an empty database and this one.
+// openBuilt opens the database of a staging store. d is the delta between an empty database and
+// this one.
 func (e *Engine) openBuilt(dir string, d *delta) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
-		c.seq, c.staged = buildSeq, true
+		c.seq, c.staged, c.index.off = buildSeq, true, true
 		return c.format(d)
 	})
 }

@@ -15,8 +15,11 @@ func partKey(key []byte, n byte) []byte {
 }
 
 // set writes one of the engine's own keys.
-func (b *batch) set(key, value []byte) error {
-	err := b.enter(badger.NewEntry(key, value))
+func (b *batch) set(key, value []byte) error { return b.setFlagged(key, value, 0) }
+
+// setFlagged is set with a meta byte.
+func (b *batch) setFlagged(key, value []byte, meta byte) error {
+	err := b.enter(badger.NewEntry(key, value).WithMeta(meta))
 	if len(value) < valueThreshold {
 		return err
 	}

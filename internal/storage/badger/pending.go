@@ -89,15 +89,16 @@ func (sh *shardLock) add(ch *change, known *known) {
 			return
 		}
 	}
+	sighted := sh.takeSighting(ch.key)
 	if old := sh.pends.m[string(ch.key)]; old != nil {
 		ch.prev = old.state()
 	} else if sh.pends.emptying.Load() == nil {
-		ch.prev = sh.sighted(ch.key)
+		ch.prev = sighted
 		if ch.prev.kind == kindUnknown {
 			ch.prev = known.get(ch.key)
 		}
 	}
-	if ch.prev.kind == kindTombstone || ch.prev.kind == kindNone || isHidden(ch.key) {
+	if ch.prev.kind == kindTombstone || isHidden(ch.key) {
 		// A tombstone or a receipt may be removed before the commit, so the committer has to look
 		// for itself.
 		ch.prev = entryState{}
@@ -108,14 +109,15 @@ func (sh *shardLock) add(ch *change, known *known) {
 	sh.pends.m[string(ch.key)] = ch
 }
 
-// sighted returns what Current or Sight has found for a key since Lock.
-func (sh *shardLock) sighted(key []byte) entryState {
+// takeSighting returns what Current or Sight has found for a key since Lock. It forgets that,
+// because the key is about to change.
+func (sh *shardLock) takeSighting(key []byte) (state entryState) {
 	for i := range sh.seen {
-		if bytes.Equal(sh.seen[i].key, key) {
-			return sh.seen[i].state
+		if s := &sh.seen[i]; bytes.Equal(s.key, key) {
+			state, s.key = s.state, s.key[:0]
 		}
 	}
-	return entryState{}
+	return state
 }
 
 // drop removes a refused change from pends, unless a later change has taken its place.

@@ -22,7 +22,7 @@ func TestReceipts(t *testing.T) {
 func TestDropSlotsRemovesReceiptsLast(t *testing.T) {
 	var commits atomic.Int32
 	commits.Store(1000)
-	o := Options{Dir: t.TempDir(), MinFree: -1}
+	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: realSizes}
 	o.Hooks.Commit = func() error {
 		if commits.Add(-1) < 0 {
 			return errors.New("interrupted")

@@ -64,7 +64,7 @@ func (e *Engine) switchTo(c *content, name string) error {
 	if err := e.o.Hooks.at("switch: decided"); err != nil {
 		e.fail(err)
 	}
-	old := e.cur.Swap(c)
+	old := e.setBase(c)
 	e.known.forget()
 	e.restart(c.base)
 	old.endCaptures()
@@ -156,7 +156,7 @@ func (b *batch) dropShard(s cluster.Shard, which func(key []byte) bool, full fun
 			if !which(key) {
 				return true
 			}
-			if n == dropStep || !b.fits(1, c.cost(key, nil), 0) {
+			if n == dropStep || !b.fitsKey(key, nil) {
 				more, from = true, bytes.Clone(key)
 				return false
 			}

@@ -147,7 +147,7 @@ func (c *content) holes() (keys [][]byte, err error) {
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{})
 	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
+	for it.Seek(dataStart); it.Valid(); it.Next() {
 		item := it.Item()
 		if key := item.Key(); key[0] == metaPrefix || item.UserMeta()&flagLong == 0 {
 			continue

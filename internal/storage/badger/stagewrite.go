@@ -72,9 +72,8 @@ func (s *staging) sealLog() (int, error) {
 func (s *staging) make() (err error) {
 	e := s.e
 	if e.dir.path == "" {
-		s.fresh, err = e.newContent("")
+		s.fresh, err = e.openBuilt("", newDelta())
 		if err == nil {
-			s.fresh.staged = true
 			s.b = s.fresh.begin()
 		}
 		return err

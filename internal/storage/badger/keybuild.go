@@ -1,0 +1,206 @@
+package badger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/maphash"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// indexRetry is how long a build waits after an error, such as a full disk.
+const indexRetry = time.Second
+
+// indexer builds the key index of a content, or corrects the one that is there. It reads beside the
+// committer, and has that commit the differences in small steps. Writers keep the index meanwhile.
+type indexer struct {
+	e       *Engine
+	c       *content
+	r       *round
+	read    bool // the round has its keys
+	resumed bool // an earlier process has built a part
+}
+
+// setBase makes a content the base, and returns the one before it. It starts to build the index if
+// there is none. The committer calls it, or Open before that runs.
+func (e *Engine) setBase(c *content) (old *content) {
+	x := &c.index
+	x.total.Store(c.visible())
+	if x.off && x.total.Load() == 0 {
+		x.complete()
+	}
+	x.off = false
+	old = e.cur.Swap(c)
+	if !x.ready.Load() {
+		ix := &indexer{e: e, c: c, resumed: x.cursor != nil}
+		ix.begin(x.cursor)
+		e.wg.Go(ix.run)
+	}
+	return old
+}
+
+// begin lets the next round begin at a key of the index, or at the first one.
+func (ix *indexer) begin(from []byte) {
+	if from == nil {
+		from = indexKey(nil)
+		ix.c.index.done.Store(0)
+	}
+	ix.r, ix.read = &round{keyRange: keyRange{from, indexEnd}, quota: firstQuota}, false
+}
+
+// run builds until the index is ready, or its content is no longer the base.
+func (ix *indexer) run() {
+	e := ix.e
+	for warned := false; !ix.c.index.ready.Load(); {
+		rest, err := ix.advance()
+		if err != nil {
+			if e.cur.Load() != ix.c || e.closed.Load() || e.queue.failure() != nil {
+				return
+			}
+			if !warned {
+				e.log.Warn("cannot build the key index yet: scans stay slow",
+					"dir", e.o.Dir, "error", diskError(e.o.Dir, err))
+			}
+			rest = indexRetry
+		}
+		warned = err != nil
+		select {
+		case <-e.quit:
+			return
+		case <-time.After(rest):
+		}
+	}
+}
+
+// advance does the next step. It returns how long that has kept the committer from the writers.
+func (ix *indexer) advance() (took time.Duration, err error) {
+	// The build must not take the room that writes need.
+	if err := ix.e.needDisk(ix.e.o.MinFree / 4 * 9); err != nil {
+		return 0, err
+	}
+	if bytes.Equal(ix.r.from, indexEnd) {
+		return 0, ix.finish()
+	}
+	if !ix.read {
+		if err := ix.readRound(); err != nil {
+			return 0, err
+		}
+	}
+	var s indexStep
+	if err := ix.reading(func() (err error) { s, err = ix.r.compare(ix.c); return err }); err != nil {
+		return 0, err
+	}
+	began, done := time.Now(), ix.c.index.done.Load()+int64(s.taken)
+	if err := ix.commit(runIndexing, func(b *batch) error { return b.correct(&s, done) }); err != nil {
+		return 0, err
+	}
+	ix.c.index.done.Store(done)
+	ix.r.from, ix.r.keys = s.next, ix.r.keys[s.taken:]
+	if bytes.Equal(s.next, ix.r.to) {
+		ix.r, ix.read = ix.r.follow(), false
+	}
+	return time.Since(began), nil
+}
+
+// readRound reads the keys of a round. It holds on to old versions for one shard at a time.
+func (ix *indexer) readRound() error {
+	c, r := ix.c, ix.r
+	r.keys, r.size = nil, 0
+	err := ix.onCommitter(func() error {
+		c.index.touched = &touched{seed: maphash.MakeSeed()}
+		return nil
+	})
+	for s := 0; s < cluster.NumShards && err == nil; s++ {
+		err = ix.reading(func() error { return r.readShard(c, cluster.Shard(s)) })
+	}
+	r.trim(roundBytes)
+	c.index.total.Store(c.visible())
+	ix.read = err == nil
+	return err
+}
+
+// finish declares the index ready. Open could not count the part that it has found, so a build that
+// was resumed counts first.
+func (ix *indexer) finish() error {
+	if ix.resumed {
+		sound := false
+		err := ix.reading(func() (err error) { sound, err = ix.e.checkIndex(ix.c); return err })
+		if err != nil {
+			return err
+		}
+		if ix.resumed = false; !sound {
+			ix.begin(nil)
+			return nil
+		}
+	}
+	return ix.commit(runIndexed, func(b *batch) error { return b.erase(cursorKey) })
+}
+
+// reading runs f, and keeps the database open meanwhile.
+func (ix *indexer) reading(f func() error) error {
+	c, err := ix.e.use()
+	if err != nil {
+		return err
+	}
+	defer c.release()
+	if c != ix.c {
+		return errQuit
+	}
+	return f()
+}
+
+// onCommitter runs f between two runs, where readers see all that is committed.
+func (ix *indexer) onCommitter(f func() error) error {
+	return ix.e.do(func(base *content) error {
+		if base != ix.c {
+			return errQuit
+		}
+		return f()
+	})
+}
+
+// commit commits a run that fill has filled. That run and all later ones have the flag.
+func (ix *indexer) commit(flag byte, fill func(*batch) error) error {
+	c := ix.c
+	return ix.onCommitter(func() error {
+		if err := c.hooks.at("index: step"); err != nil {
+			return err
+		}
+		b := c.begin()
+		defer b.discard()
+		if err := fill(b); err != nil {
+			return err
+		}
+		before := c.index.flag
+		c.index.flag = flag
+		if err := b.commitBase(c.base.LSN); err != nil {
+			c.index.flag = before
+			return err
+		}
+		if flag == runIndexed {
+			c.index.complete()
+		}
+		c.letGo()
+		return nil
+	})
+}
+
+// correct adds a step of a build, and the cursor after it. A key that may have been born or have
+// died since the round began is looked up.
+func (b *batch) correct(s *indexStep, done int64) error {
+	for _, fix := range s.fixes {
+		if b.c.index.touched.has(fix.key) {
+			key := fix.key[1:]
+			st, err := b.c.look(b.txn, dataKey(nil, cluster.KeySlot(key), key), false)
+			if err != nil {
+				return err
+			}
+			fix.lives = st.kind == kindEntry
+		}
+		if err := b.setIndexed(fix.key, fix.lives); err != nil {
+			return err
+		}
+	}
+	return b.set(cursorKey, append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.next...))
+}
