@@ -57,7 +57,14 @@ func (m *manyModel) query() (_ []byte, opts []kv.ScanOption, want []kv.Item) {
 		opts, direction = append(opts, kv.Reverse()), -1
 	}
 	slot := func(k string) cluster.Slot { return cluster.KeySlot([]byte(k)) }
+	sorted := m.IntN(2) == 0
+	if sorted {
+		opts = append(opts, kv.Sorted())
+	}
 	order := func(a, b string) int {
+		if sorted {
+			return direction * cmp.Compare(a, b)
+		}
 		return direction * cmp.Or(cmp.Compare(slot(a), slot(b)), cmp.Compare(a, b))
 	}
 	keys := slices.SortedFunc(maps.Keys(m.items), order)
@@ -157,7 +164,7 @@ func TestManyAgainstAModel(t *testing.T) {
 			must(t, err)
 		}
 		settle(t, c)
-		for range 300 {
+		for range 400 {
 			m.write(c.Node(m.IntN(3)))
 			m.write(c.Node(m.IntN(3)))
 			time.Sleep(time.Millisecond)

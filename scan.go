@@ -10,14 +10,15 @@ import (
 	"github.com/hessonite/kv/internal/node"
 )
 
-// Scan yields the entries whose keys have the prefix. It goes slot by slot, and within a slot in
-// the order of the keys.
+// Scan yields the entries whose keys have the prefix. With Sorted they come in key order. Otherwise
+// it goes slot by slot, and within a slot in the order of the keys.
 //
-// A scan is not a snapshot. It reads one page at a time, and the slots of a page one after the
+// A scan is not a snapshot. It reads one page at a time, and the keys of a page one after the
 // other. Each entry is what its key held at some moment of the scan, but two entries may be from
 // different moments. If a batch is written during the scan, the scan may show a part of it.
 //
-// Without Limit, several groups are asked at a time, and up to eight pages are read ahead.
+// Without Limit, several groups are asked at a time, and up to eight pages are read ahead. Sorted
+// holds a page of every group.
 //
 // An error ends the scan, and is the last thing that it yields. The caller may stop at any time,
 // and continue later with After.
@@ -85,6 +86,20 @@ func (n *Node) deletePrefix(ctx context.Context, prefix []byte, opts []ScanOptio
 	return n.n.DeletePrefix(ctx, prefix, scanOptions(opts))
 }
 
+type sorted struct{}
+
+func (sorted) applyScan(o *node.ScanOptions) { o.Sorted = true }
+
+// Sorted makes a scan yield its entries in key order, byte by byte, over all slots and groups. It
+// goes with every other option. Its cost follows its result: each group is asked for its next keys.
+//
+// The cursor of After is then a bound like any other. It need not exist, and stays good through
+// splits, moves and failovers. With Limit, DeletePrefix deletes the first keys in this order.
+//
+// With AtLeast, a group that the version is not of answers from its primary. Sorted needs feature
+// level 5, and fails with ErrInvalid below it.
+func Sorted() ScanOption { return sorted{} }
+
 type between struct{ from, to []byte }
 
 func (b between) applyScan(o *node.ScanOptions) {
@@ -93,17 +108,16 @@ func (b between) applyScan(o *node.ScanOptions) {
 	o.Between, o.From, o.To = true, b.from, b.to
 }
 
-// Between limits a scan to the keys k with from <= k < to, in each slot. The bounds are whole keys,
-// with the prefix, and are compared byte by byte. nil is no bound. It needs feature level 3.
+// Between limits a scan to the keys k with from <= k < to. The bounds are whole keys, with the
+// prefix, and are compared byte by byte. nil is no bound. It needs feature level 3.
 func Between(from, to []byte) ScanOption { return between{from, to} }
 
 type reverse struct{}
 
 func (reverse) applyScan(o *node.ScanOptions) { o.Reverse = true }
 
-// Reverse makes a scan go backwards, through the slots and through the keys of each. After goes on
-// in that direction. The keys are in order as a whole only if they have one {tag}. It needs feature
-// level 3.
+// Reverse makes a scan go backwards. After goes on in that direction. The keys are in order as a
+// whole only with Sorted, or if they have one {tag}. It needs feature level 3.
 func Reverse() ScanOption { return reverse{} }
 
 type after struct{ key []byte }
@@ -114,7 +128,7 @@ func (a after) applyScan(o *node.ScanOptions) {
 }
 
 // After makes a scan begin behind a key. To continue an earlier scan, pass the last key that it
-// yielded, with the same prefix.
+// yielded, with the same prefix and order.
 func After(cursor []byte) ScanOption { return after{cursor} }
 
 type limit int

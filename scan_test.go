@@ -274,3 +274,87 @@ func TestScanAcrossGroups(t *testing.T) {
 		}
 	})
 }
+
+func sortedKeys(t *testing.T, n *kv.Node, opts ...kv.ScanOption) []string {
+	t.Helper()
+	return keysOf(scanItems(t, n, "k", append(opts, kv.Sorted())...))
+}
+
+// fillSorted writes keys, and returns them in key order.
+func fillSorted(t *testing.T, n *kv.Node, count int) (keys []string) {
+	var b kv.Batch
+	for i := range count {
+		keys = append(keys, fmt.Sprintf("k%04d", i))
+		b.Set([]byte(keys[i]), nil)
+	}
+	_, err := n.Write(t.Context(), &b)
+	must(t, err)
+	return keys
+}
+
+// The scan holds a page when its group splits, and another one when a primary dies.
+func TestSortedAcrossASplitAndAFailover(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
+		c, ctx := kvtest.NewGroup(t, 4, opts...), t.Context()
+		want := fillSorted(t, c.Node(0), 1200)
+		var got []string
+		for it, err := range c.Node(1).Scan(ctx, []byte("k"), kv.Sorted()) {
+			must(t, err)
+			switch got = append(got, string(it.Key)); len(got) {
+			case 1:
+				_, err := c.Node(0).Split(ctx, cluster.Slots(8192, 16383), []string{"n3", "n4"})
+				must(t, err)
+			case 500:
+				c.Kill(0)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%d keys of %d, or in another order", len(got), len(want))
+		}
+		last := sortedKeys(t, c.Node(3), kv.Reverse(), kv.After([]byte(want[3])))
+		if !slices.Equal(last, []string{want[2], want[1], want[0]}) {
+			t.Errorf("backwards from %s: %q", want[3], last)
+		}
+	})
+}
+
+func TestSortedWithEachKindOfRead(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, ctx := kvtest.NewGroup(t, 2, kvtest.Split(2)), t.Context()
+		var want []string
+		var v kv.Version
+		for i := range 20 {
+			want = append(want, fmt.Sprintf("k%02d", i))
+			must(t, c.Node(1).Set(ctx, []byte(want[i]), nil, kv.WriteVersion(&v)))
+		}
+		for i := range c.Len() {
+			for _, how := range []kv.ScanOption{kv.Linearizable(), kv.AtLeast(v), kv.Stale(time.Hour)} {
+				if got := sortedKeys(t, c.Node(i), how); !slices.Equal(got, want) {
+					t.Errorf("node %d, %#v: %q", i, how, got)
+				}
+				gives(t, 20, nil)(c.Node(i).Count(ctx, []byte("k"), kv.Sorted(), how))
+			}
+		}
+		// Neither a part of the keys nor a version of another cluster may pass unnoticed.
+		must(t, kvtest.NewGroup(t, 1).Node(0).Set(ctx, []byte("k"), nil, kv.WriteVersion(&v)))
+		var moved *kv.MovedError
+		for _, err := range c.Node(0).Scan(ctx, nil, kv.Sorted(), kv.LocalOnly()) {
+			if !errors.As(err, &moved) {
+				t.Errorf("LocalOnly: %v", err)
+			}
+		}
+		for _, err := range c.Node(0).Scan(ctx, nil, kv.Sorted(), kv.AtLeast(v)) {
+			if !errors.Is(err, kv.ErrVersionGone) {
+				t.Errorf("a version of another cluster: %v", err)
+			}
+		}
+	})
+}
+
+func TestSortedBelowItsFeatureLevel(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		old := cluster.WithView(cluster.View{Version: 1, Level: cluster.ServiceLevel - 1})
+		c := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(old))
+		gives(t, 0, kv.ErrInvalid)(c.Node(1).Count(t.Context(), nil, kv.Sorted()))
+	})
+}

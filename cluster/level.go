@@ -32,6 +32,7 @@ import "context"
 //   - IDs of writes in the log, by which a node learns the outcome of a write after a failover.
 //   - A shorter encoding of forwarded writes.
 //   - Longer leases for starved processes, with their limit in the voters' log and snapshots.
+//   - Requests for scans in key order.
 const MaxLevel uint32 = 5
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

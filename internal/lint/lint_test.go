@@ -60,6 +60,7 @@ var lintArrows = map[string][]string{
 	"internal/groupid": {"cluster"},
 
 	"internal/storage":       {"cluster", "internal/record"},
+	"internal/scan":          {"cluster", "internal/storage"},
 	"internal/storage/stage": {"cluster", "internal/record", "internal/storage"},
 	"internal/storage/memory": {"cluster", "internal/record", "internal/storage",
 		"internal/storage/stage"},
@@ -71,7 +72,7 @@ var lintArrows = map[string][]string{
 
 	"internal/node": {"cluster", "replica", "checkpoint", "transport", "internal/clock",
 		"internal/groupid", "internal/names", "internal/record", "internal/storage",
-		"internal/sched", "internal/survey", "internal/yield"},
+		"internal/scan", "internal/sched", "internal/survey", "internal/yield"},
 	"internal/hook": {"internal/clock", "internal/node", "internal/storage",
 		"internal/storage/badger", "internal/survey"},
 	"": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/hook",
@@ -86,8 +87,8 @@ var lintArrows = map[string][]string{
 	"internal/lint":           {},
 	"internal/scenario":       {},
 	"internal/sim":            {"..."},
-	"internal/storage/storagetest": {"cluster", "internal/record", "internal/storage",
-		"internal/testsize"},
+	"internal/storage/storagetest": {"cluster", "internal/record", "internal/scan",
+		"internal/storage", "internal/testsize"},
 	"internal/testcluster":    {"..."},
 	"kvbalance":               {"", "cluster", "internal/sched", "replica"},
 	"kvcache":                 {"", "cluster", "internal/clock"},

@@ -38,6 +38,7 @@ const (
 	reqSelect  // a scan with more options, or a count; from callsLevel on
 	reqGetMany // from callsLevel on
 	reqSplit   // from cluster.GrowthLevel on
+	reqSorted  // a page in key order; from cluster.ServiceLevel on
 )
 
 // forwardTo returns the node to which a request is forwarded, or an error that says why it is not.

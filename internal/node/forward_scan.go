@@ -25,7 +25,9 @@ func (n *Node) forwardScan(ctx context.Context, asked *pageQuery) (Page, error) 
 	}
 	q.read.hops++
 	kind := reqSelect
-	if q.newFeature() == "" && !(q.keysOnly && n.hasLevel()) {
+	if q.sorted {
+		kind = reqSorted
+	} else if q.newFeature() == "" && !(q.keysOnly && n.hasLevel()) {
 		kind, q.limit = reqScan, min(q.limit, pageItems)
 	}
 	e := newRequest(len(q.prefix) + len(q.after) + len(q.from) + len(q.to))
@@ -70,6 +72,9 @@ func (e *encoder) pageQuery(kind requestKind, q *pageQuery) {
 	if e.bool(q.to != nil); q.to != nil {
 		e.bytes(q.to)
 	}
+	if kind == reqSorted {
+		e.str(q.slots.String())
+	}
 }
 
 func (d *decoder) pageQuery(kind requestKind) pageQuery {
@@ -85,14 +90,31 @@ func (d *decoder) pageQuery(kind requestKind) pageQuery {
 		}
 		q.between = len(q.from) > 0 || q.to != nil
 	}
+	if kind == reqSorted {
+		q.sorted, q.anyGroup, q.slots = true, true, d.slots()
+		if q.count || q.slot != firstSlot(q.slots) {
+			d.fail("a query that does not fit its slots")
+		}
+	}
 	if max(q.slot, q.last) >= cluster.NumSlots || q.limit > q.maxLimit() || q.limit == 0 {
 		d.fail("slot or limit out of range")
 	}
 	return q
 }
 
+func (d *decoder) slots() (s cluster.SlotSet) {
+	if text := d.bytes(); len(text) > maxSlotsText || s.UnmarshalText(text) != nil {
+		d.fail("a set of slots")
+	}
+	return s
+}
+
 func (e *encoder) page(q *pageQuery, p *Page) {
-	e.u16(uint16(p.Next)) // -1 at the end of a scan that goes backwards
+	if q.sorted {
+		e.str(p.Slots.String())
+	} else {
+		e.u16(uint16(p.Next)) // -1 at the end of a scan that goes backwards
+	}
 	e.bytes(p.After)
 	if q.count {
 		e.uvar(uint64(p.Count))
@@ -102,8 +124,13 @@ func (e *encoder) page(q *pageQuery, p *Page) {
 }
 
 // page decodes the answer to a query.
-func (d *decoder) page(q *pageQuery) Page {
-	p := Page{Next: int(int16(d.u16())), After: append([]byte(nil), d.bytes()...)}
+func (d *decoder) page(q *pageQuery) (p Page) {
+	if q.sorted {
+		p.Slots = d.slots()
+	} else {
+		p.Next = int(int16(d.u16()))
+	}
+	p.After = append([]byte(nil), d.bytes()...)
 	if q.count {
 		p.Count = int(min(d.uvar(), uint64(q.limit)))
 	} else {
@@ -112,10 +139,20 @@ func (d *decoder) page(q *pageQuery) Page {
 	for i := 0; q.keysOnly && i < len(p.Items); i++ {
 		p.Items[i].Value = nil // reqScan brings them all the same
 	}
-	if (p.Next-q.slot)*q.step() < 0 || p.Next == q.slot && len(p.After) == 0 {
+	if !q.isAdvancedBy(&p) {
 		d.fail("a page that makes no progress")
 	}
 	return p
+}
+
+// isAdvancedBy reports whether a scan gets further with a page.
+func (q *pageQuery) isAdvancedBy(p *Page) bool {
+	if q.sorted {
+		keys := q.keys()
+		return !p.Slots.IsEmpty() && p.Slots.Minus(q.slots).IsEmpty() &&
+			(p.After == nil || keys.Has(p.After))
+	}
+	return (p.Next-q.slot)*q.step() > 0 || p.Next == q.slot && len(p.After) > 0
 }
 
 func (e *encoder) items(items []Item) {

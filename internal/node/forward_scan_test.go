@@ -40,10 +40,28 @@ func readMessages() []readMessage {
 	}
 }
 
+func sortedMessages() []readMessage {
+	slots := cluster.Slots(9, 20).Union(cluster.Slots(70, 70))
+	q := pageQuery{prefix: []byte("p"), from: []byte("pa"), to: []byte("pz"), after: []byte{},
+		slot: 9, limit: 200, between: true, reverse: true, sorted: true, anyGroup: true, slots: slots}
+	k := []byte("pk")
+	return []readMessage{
+		{"sorted", q, func(e *encoder, v any) { e.pageQuery(reqSorted, new(v.(pageQuery))) },
+			func(d *decoder) any { return d.pageQuery(reqSorted) }},
+		{"page", Page{Slots: cluster.Slots(9, 12), After: k, Items: []Item{{Key: k, Value: k}}},
+			func(e *encoder, v any) { e.page(&q, new(v.(Page))) },
+			func(d *decoder) any { return d.page(&q) }},
+	}
+}
+
 func TestGoldenReads(t *testing.T) {
-	const file = "testdata/wire1-level3-reads.txt"
-	now := fmt.Appendf(nil, "kinds: %02x%02x\n", reqSelect, reqGetMany)
-	for _, m := range readMessages() {
+	checkGoldenReads(t, "testdata/wire1-level3-reads.txt", readMessages(), reqSelect, reqGetMany)
+	checkGoldenReads(t, "testdata/wire1-level5-sorted.txt", sortedMessages(), reqSorted)
+}
+
+func checkGoldenReads(t *testing.T, file string, messages []readMessage, kinds ...requestKind) {
+	now := fmt.Appendf(nil, "kinds: %x\n", kinds)
+	for _, m := range messages {
 		d := decoder{b: encoded(func(e *encoder) { m.encode(e, m.sample) })}
 		now = fmt.Appendf(now, "%s: %x\n", m.name, d.b)
 		if got := m.decode(&d); d.end() != nil || !reflect.DeepEqual(got, m.sample) {
@@ -60,9 +78,24 @@ func TestGoldenReads(t *testing.T) {
 	}
 }
 
+// A scan would never end, or lose keys, if it believed such an answer.
+func TestSortedPageMustMakeProgress(t *testing.T) {
+	q := pageQuery{from: []byte("b"), limit: 1, sorted: true, slots: cluster.Slots(0, 9)}
+	for name, p := range map[string]Page{
+		"no slots":                  {},
+		"other slots":               {Slots: cluster.Slots(0, 10)},
+		"a cursor before the range": {Slots: q.slots, After: []byte("a")},
+	} {
+		d := decoder{b: encoded(func(e *encoder) { e.page(&q, &p) })}
+		if d.page(&q); d.end() == nil {
+			t.Errorf("a page with %s is taken", name)
+		}
+	}
+}
+
 // FuzzReads gives the same bytes to each decoder of scans, counts and GetMany.
 func FuzzReads(f *testing.F) {
-	messages := readMessages()
+	messages := append(readMessages(), sortedMessages()...)
 	for _, m := range messages {
 		f.Add(encoded(func(e *encoder) { m.encode(e, m.sample) }))
 	}
@@ -94,6 +127,10 @@ func (unreadable) Select(cluster.Slot, storage.Query) ([]storage.Entry, bool, er
 	return nil, false, storage.ErrDisk
 }
 
+func (unreadable) Lookup([]storage.Key, bool, int) ([]storage.Entry, int, error) {
+	return nil, 0, storage.ErrDisk
+}
+
 func (unreadable) Tally(storage.TallyQuery) (storage.Tally, error) {
 	return storage.Tally{}, storage.ErrDisk
 }
@@ -116,5 +153,6 @@ func TestQueriesReportFaults(t *testing.T) {
 		fails(n.GetMany(ctx, [][]byte{k}, ReadOptions{}))
 		fails(n.Count(ctx, k, ScanOptions{}))
 		fails(n.DeletePrefix(ctx, k, ScanOptions{}))
+		fails(n.DeletePrefix(ctx, k, ScanOptions{Slot: -1, Sorted: true, Limit: 1}))
 	})
 }

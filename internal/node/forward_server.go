@@ -225,7 +225,7 @@ func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error
 		err = n.answerGet(ctx, &d, &e)
 	case kind == reqWrite:
 		err = n.answerWrite(ctx, &d, &e)
-	case kind == reqScan || kind == reqSelect:
+	case kind == reqScan || kind == reqSelect || kind == reqSorted:
 		err = n.answerScan(ctx, kind, &d, &e)
 	case kind == reqSplit:
 		err = n.answerSplit(ctx, &d, &e)

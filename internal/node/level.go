@@ -15,21 +15,28 @@ import (
 const callsLevel = 3
 
 // hasLevel reports whether the cluster is at callsLevel.
-func (n *Node) hasLevel() bool {
-	return n.routes.Load().level >= callsLevel || n.coord.View().Level >= callsLevel
+func (n *Node) hasLevel() bool { return n.isAtLevel(callsLevel) }
+
+func (n *Node) isAtLevel(level uint32) bool {
+	return n.routes.Load().level >= level || n.coord.View().Level >= level
 }
 
 // needLevel returns ErrInvalid unless the cluster is at callsLevel. what names the call or option.
 // A new cluster raises its level by itself just after its founding, and a node that has just started
 // may have no view yet. So needLevel waits for as long as a request waits for a primary.
 func (n *Node) needLevel(ctx context.Context, what string) error {
-	if n.hasLevel() {
+	return n.needLevelOf(ctx, callsLevel, what)
+}
+
+// needLevelOf is needLevel for any level.
+func (n *Node) needLevelOf(ctx context.Context, level uint32, what string) error {
+	if n.isAtLevel(level) {
 		return nil
 	}
 	retry := n.newRequestRetry(0)
 	wait, cancel := context.WithTimeout(ctx, retry.limit())
 	defer cancel()
-	err := n.waitState(wait, func(*snapshot) bool { return n.hasLevel() })
+	err := n.waitState(wait, func(*snapshot) bool { return n.isAtLevel(level) })
 	v := n.coord.View()
 	switch {
 	case err == nil || errors.Is(err, ErrClosed):
@@ -39,7 +46,7 @@ func (n *Node) needLevel(ctx context.Context, what string) error {
 	}
 	return both(fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
 		"a new cluster gets there once all its hosts run, an upgraded one by cluster.SetLevel",
-		ErrInvalid, what, callsLevel, v.Level), ctx.Err())
+		ErrInvalid, what, level, v.Level), ctx.Err())
 }
 
 // needLevelFor is needLevel for a block of a backup, if older releases cannot read its records.

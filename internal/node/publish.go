@@ -90,7 +90,7 @@ func (d *driver) publishServing(v cluster.View) {
 func (d *driver) ownershipOf(g cluster.Group) *ownership {
 	slots := g.Slots.Minus(d.n.held.unread(d.reign)).Minus(unionOf(d.n.barredSlots()))
 	return &ownership{
-		reign: d.reign, write: d.m.State == replica.Primary,
+		reign: d.reign, write: d.m.State == replica.Primary, set: slots,
 		slots: newSlotMap(slots), writable: newSlotMap(slots.Minus(d.n.held.of(d.reign))),
 	}
 }

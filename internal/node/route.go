@@ -43,7 +43,8 @@ type routes struct {
 	level   uint32                   // feature level of the view
 	owner   [cluster.NumSlots]uint16 // index into targets, plus 1; 0: nobody
 	targets []target
-	tips    []groupTip // of each target
+	slots   []cluster.SlotSet // of each target; then those of nobody
+	tips    []groupTip        // of each target
 }
 
 type target struct {
@@ -60,6 +61,7 @@ func newRoutes(v cluster.View) *routes {
 		}
 		r.targets = append(r.targets,
 			target{group: id, node: g.Primary.Node, addr: v.Nodes[g.Primary.Node].Addr})
+		r.slots = append(r.slots, g.Slots)
 		n := uint16(len(r.targets))
 		for first, last := range g.Slots.Ranges() {
 			for s := int(first); s <= int(last); s++ {
@@ -67,6 +69,7 @@ func newRoutes(v cluster.View) *routes {
 			}
 		}
 	}
+	r.slots = append(r.slots, v.Unowned())
 	r.tips = make([]groupTip, len(r.targets))
 	return r
 }
@@ -77,6 +80,37 @@ func (r *routes) to(s cluster.Slot) (target, bool) {
 		return r.targets[i-1], true
 	}
 	return target{}, false
+}
+
+// slotsWith returns all slots that have the same owner as s, or none like it.
+func (r *routes) slotsWith(s cluster.Slot) cluster.SlotSet {
+	if i := r.owner[s]; i > 0 {
+		return r.slots[i-1]
+	}
+	return r.slots[len(r.targets)]
+}
+
+// divide divides slots by their owners.
+func (r *routes) divide(slots cluster.SlotSet) (parts []cluster.SlotSet) {
+	for _, owned := range r.slots {
+		if part := slots.Intersect(owned); !part.IsEmpty() {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// has reports whether a group has slots.
+func (r *routes) has(g cluster.GroupID) bool {
+	return slices.ContainsFunc(r.targets, func(t target) bool { return t.group == g })
+}
+
+// firstSlot returns the lowest slot of a set, or NumSlots if it is empty.
+func firstSlot(slots cluster.SlotSet) int {
+	for first := range slots.Ranges() {
+		return int(first)
+	}
+	return cluster.NumSlots
 }
 
 // apart returns the index of the first operation whose slot is served elsewhere than that of
@@ -109,7 +143,8 @@ func (r *routes) names(t target) bool {
 // replaced as a whole (n.serving), and is nil while the node does not serve.
 type ownership struct {
 	reign    *reign
-	slots    *slotMap
+	set      cluster.SlotSet
+	slots    *slotMap // set, for quick tests
 	writable *slotMap // slots, without those whose writes a split holds
 	write    bool     // false while a hand-over holds all writes
 }

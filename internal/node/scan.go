@@ -1,21 +1,24 @@
 package node
 
 import (
-	"bytes"
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Page is a sequence of entries from one slot or several, in the order of a scan. One group holds
-// them all.
+// Page is a sequence of entries from one slot or several, in the order of a scan.
 type Page struct {
 	Items []Item
 	Count int // in the place of Items, for a count
 	Next  int // slot to continue with; beyond the last one when the scan is complete
 	After []byte
+	// Slots are those that a page in key order covers. Such a page has no Next, and its After is nil
+	// if there is no more.
+	Slots cluster.SlotSet
 }
 
 // A page ends with the entry that makes it as large as pageBytes. With that entry, even if it has
@@ -26,9 +29,9 @@ const (
 	pageBytes = 768 << 10
 )
 
-// Scan yields entries with a prefix, slot by slot, and in each slot in the order of their keys.
-// Each entry of a linearizable scan is linearizable by itself. A page may show a part of a batch,
-// because its slots are read one after the other.
+// Scan yields entries with a prefix, slot by slot or in key order. Each entry of a linearizable scan
+// is linearizable by itself. A page may show a part of a batch, because its keys are read one after
+// the other.
 func (n *Node) Scan(
 	ctx context.Context, prefix []byte, o ScanOptions, yield func(Item, error) bool,
 ) {
@@ -49,14 +52,16 @@ func (n *Node) Scan(
 func (n *Node) pages(ctx context.Context, prefix []byte, o ScanOptions) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
 		q, err := o.firstPage(prefix)
-		if what := q.newFeature(); err == nil && what != "" {
+		if what := q.newFeature(); err == nil && o.Sorted {
+			err = n.needLevelOf(ctx, cluster.ServiceLevel, "Sorted")
+		} else if err == nil && what != "" {
 			err = n.needLevel(ctx, what)
 		}
 		if err != nil {
 			yield(Page{}, err)
-			return
-		}
-		if parts := n.scanParts(q, &o); len(parts) > 1 {
+		} else if q.sorted {
+			(&sortedScan{n, q}).pages(ctx, o.most(), yield)
+		} else if parts := n.scanParts(q, &o); len(parts) > 1 {
 			n.pagesAhead(ctx, parts, yield)
 		} else {
 			n.pagesFrom(ctx, q, o.most(), yield)
@@ -83,7 +88,9 @@ func (n *Node) pagesFrom(
 // scanPage returns the next page from a slot on, from the node that serves the slot.
 func (n *Node) scanPage(ctx context.Context, q *pageQuery) (Page, error) {
 	for p := n.newRequestRetry(q.read.hops); ; {
-		page, err := n.scanOnce(ctx, &p, q)
+		try := *q
+		try.forgetForeignVersion(n.routes.Load())
+		page, err := n.scanOnce(ctx, &p, &try)
 		if err == nil {
 			return page, nil
 		}
@@ -111,9 +118,11 @@ func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuer
 			patience.away()
 			return n.forwardScan(ctx, q)
 		}
-		own := n.routes.Load()
-		has := func(s cluster.Slot) bool { return o.Foreign || own.owner[s] == own.owner[slot] }
-		p, err := n.page(ctx, nil, has, q)
+		own, mine := n.routes.Load(), cluster.AllSlots()
+		if !o.Foreign {
+			mine = own.slotsWith(slot)
+		}
+		p, err := n.page(ctx, nil, mine, q)
 		if (o.Foreign || n.routes.Load() == own) && n.replicates(slot, o) {
 			return p, err
 		}
@@ -128,7 +137,7 @@ func (n *Node) scanHere(ctx context.Context, s *ownership, q *pageQuery) (Page, 
 			return Page{}, err
 		}
 	}
-	p, err := n.page(ctx, s.reign, s.slots.has, q)
+	p, err := n.page(ctx, s.reign, s.set, q)
 	if err != nil {
 		return Page{}, err
 	}
@@ -147,24 +156,27 @@ type pager struct {
 	n    *Node
 	r    *reign // nil unless the node reads as primary
 	q    *pageQuery
-	has  func(cluster.Slot) bool // whether the node may answer for a slot
-	now  int64                   // entries have expired up to this time; 0 without a reign
-	gone cluster.LSN             // of the last deletion of an expired entry
+	mine cluster.SlotSet // the slots that the node may answer for
+	last int             // of those next to the query's first slot, as far as the query goes
+	now  int64           // entries have expired up to this time; 0 without a reign
+	gone cluster.LSN     // of the last deletion of an expired entry
 }
 
-// page collects or counts entries of neighbouring slots that this node has, up to a limit. A
-// primary (r is not nil) leaves out entries that have expired, after it has appended their
-// deletions.
+// page collects or counts entries of slots that this node has, up to a limit. A primary (r is not
+// nil) leaves out entries that have expired, after it has appended their deletions.
 func (n *Node) page(
-	ctx context.Context, r *reign, has func(cluster.Slot) bool, q *pageQuery,
+	ctx context.Context, r *reign, mine cluster.SlotSet, q *pageQuery,
 ) (_ Page, err error) {
-	p := pager{Page: Page{Next: q.slot}, n: n, r: r, q: q, has: has}
+	p := pager{Page: Page{Next: q.slot}, n: n, r: r, q: q, mine: mine, last: q.lastIn(mine)}
 	if r != nil {
 		p.now = n.wall()
 	}
-	if q.count {
+	switch {
+	case q.sorted:
+		err = p.collectSorted(ctx)
+	case q.count:
 		err = p.count(ctx)
-	} else {
+	default:
 		err = p.collect(ctx)
 	}
 	if err == nil && p.gone > 0 {
@@ -173,48 +185,46 @@ func (n *Node) page(
 	return p.Page, err
 }
 
-// goesOn reports whether the slot Next can be part of the page.
-func (p *pager) goesOn() bool { return p.q.reaches(p.Next) && p.has(cluster.Slot(p.Next)) }
-
-// collect fills the page with items.
+// collect fills the page with items in the default order.
 func (p *pager) collect(ctx context.Context) error {
-	q, keys, size := p.q, p.q.keys(), 0
-	for after := q.after; p.goesOn(); p.Next, after = p.Next+q.step(), nil {
-		slot := cluster.Slot(p.Next)
-		if p.n.engine.Count(slot) == 0 {
-			continue
-		}
-		entries, more, err := p.n.engine.Select(slot, storage.Query{
-			Range: keys.After(after, q.reverse), Reverse: q.reverse, KeysOnly: q.keysOnly,
-			Limit: q.limit - len(p.Items), Bytes: pageBytes - size,
-		})
-		if err != nil {
-			return p.n.readFault(err)
-		}
-		for _, e := range entries {
-			after = e.Key
-			if shown, err := p.shows(ctx, slot, &e); err != nil {
-				return err
-			} else if shown {
-				p.Items = append(p.Items, Item{Key: e.Key, Value: e.Value,
-					Version: p.n.versionAt(p.r, e.LSN), ExpiresAt: e.ExpiresAt})
-				size += len(e.Key) + len(e.Value)
-			}
-		}
-		if more {
-			p.After = bytes.Clone(after) // the caller may change the key that it gets
-			break
+	page, err := scan.BySlot(ctx, p.n.engine,
+		scan.SlotQuery{Query: p.q.query(), First: p.q.slot, Last: p.last, Cursor: p.q.after})
+	if err != nil {
+		return p.fault(ctx, err)
+	}
+	p.Next, p.After = page.Next, page.Cursor
+	return p.show(ctx, page.Entries)
+}
+
+// fault returns the error of a page that the store could not read, or not in time.
+func (p *pager) fault(ctx context.Context, err error) error {
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return err
+	}
+	return p.n.readFault(err)
+}
+
+// show makes the page's items of the entries that have not expired.
+func (p *pager) show(ctx context.Context, entries []storage.Entry) error {
+	p.Items = make([]Item, 0, len(entries))
+	for i := range entries {
+		e := &entries[i]
+		if shown, err := p.shows(ctx, e); err != nil {
+			return err
+		} else if shown {
+			p.Items = append(p.Items, Item{Key: e.Key, Value: e.Value,
+				Version: p.n.versionAt(p.r, e.LSN), ExpiresAt: e.ExpiresAt})
 		}
 	}
 	return nil
 }
 
 // shows reports whether an entry belongs to the page. It may replace e, as expireShown does.
-func (p *pager) shows(ctx context.Context, slot cluster.Slot, e *storage.Entry) (bool, error) {
+func (p *pager) shows(ctx context.Context, e *storage.Entry) (bool, error) {
 	if e.ExpiresAt == 0 || e.ExpiresAt > p.now {
 		return true, nil
 	}
-	shown, lsn, err := p.n.expireShown(ctx, p.r, slot, e)
+	shown, lsn, err := p.n.expireShown(ctx, p.r, cluster.KeySlot(e.Key), e)
 	if p.gone = max(p.gone, lsn); p.q.keysOnly {
 		e.Value = nil
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -34,8 +35,38 @@ func (n *Node) Count(ctx context.Context, prefix []byte, o ScanOptions) (int, er
 	return total, nil
 }
 
-// count counts the entries of the page, round by round.
+// count counts the entries of the page: a few with the key index, many slot by slot.
 func (p *pager) count(ctx context.Context) error {
+	q, keys := p.q, p.q.keys()
+	if q.slot == p.last {
+		return p.countSlots(ctx)
+	}
+	narrow, err := scan.Narrow(ctx, p.n.engine, keys, q.limit, cluster.Slot(q.slot))
+	if err != nil {
+		return p.fault(ctx, err)
+	}
+	if !narrow {
+		return p.countSlots(ctx)
+	}
+	if len(q.after) > 0 { // the cursor is of the first slot only
+		if err := p.countKeys(ctx, cluster.Slot(q.slot), keys.After(q.after, q.reverse)); err != nil {
+			return err
+		}
+		p.Next += q.step()
+	}
+	slots := cluster.Slots(cluster.Slot(min(p.Next, p.last)), cluster.Slot(max(p.Next, p.last)))
+	p.Next = p.last + q.step()
+	return p.countPages(ctx, keys, func(page storage.Query) ([]storage.Entry, []byte, error) {
+		got, err := scan.ByKey(ctx, p.n.engine, scan.KeyQuery{Query: page, Slots: slots})
+		return got.Entries, got.Cursor, err
+	})
+}
+
+// goesOn reports whether the slot Next can be part of the page.
+func (p *pager) goesOn() bool { return (p.last-p.Next)*p.q.step() >= 0 }
+
+// countSlots counts with the engine's Tally, round by round.
+func (p *pager) countSlots(ctx context.Context) error {
 	q, keys, shards := p.q, p.q.keys(), 1
 	if p.n.disk != nil && q.limit > pageCount {
 		shards = roundShards
@@ -103,7 +134,7 @@ func (p *pager) addTally(ctx context.Context, q storage.TallyQuery, t storage.Ta
 	}
 	p.Count += t.Count
 	for _, k := range t.Expired {
-		if err := p.countOne(ctx, k.Slot, storage.Entry{Key: k.Key, ExpiresAt: p.now}); err != nil {
+		if err := p.countOne(ctx, storage.Entry{Key: k.Key, ExpiresAt: p.now}); err != nil {
 			return err
 		}
 	}
@@ -112,27 +143,43 @@ func (p *pager) addTally(ctx context.Context, q storage.TallyQuery, t storage.Ta
 
 // countKeys counts a slot by reading its keys. It needs little memory, however many have expired.
 func (p *pager) countKeys(ctx context.Context, slot cluster.Slot, keys storage.Range) error {
-	q := storage.Query{Range: keys, KeysOnly: true, Limit: pageKeys, Bytes: pageBytes}
+	return p.countPages(ctx, keys, func(page storage.Query) ([]storage.Entry, []byte, error) {
+		entries, more, err := p.n.engine.Select(slot, page)
+		if !more {
+			return entries, nil, err
+		}
+		return entries, entries[len(entries)-1].Key, err
+	})
+}
+
+// countPages counts the entries of a range, up to the limit. read returns a page of them, and its
+// cursor if there may be more.
+func (p *pager) countPages(
+	ctx context.Context, keys storage.Range,
+	read func(storage.Query) (_ []storage.Entry, cursor []byte, _ error),
+) error {
+	q := storage.Query{Range: keys, KeysOnly: true, Bytes: pageBytes}
 	for p.Count < p.q.limit && ctx.Err() == nil {
-		entries, more, err := p.n.engine.Select(slot, q)
+		q.Limit = min(pageKeys, p.q.limit-p.Count)
+		entries, cursor, err := read(q)
 		if err != nil {
-			return p.n.readFault(err)
+			return p.fault(ctx, err)
 		}
 		for _, e := range entries {
-			if err := p.countOne(ctx, slot, e); err != nil {
+			if err := p.countOne(ctx, e); err != nil {
 				return err
 			}
 		}
-		if !more {
+		if cursor == nil {
 			break
 		}
-		q.Range = keys.After(entries[len(entries)-1].Key, false)
+		q.Range = keys.After(cursor, false)
 	}
 	return ctx.Err()
 }
 
-func (p *pager) countOne(ctx context.Context, slot cluster.Slot, e storage.Entry) error {
-	shown, err := p.shows(ctx, slot, &e)
+func (p *pager) countOne(ctx context.Context, e storage.Entry) error {
+	shown, err := p.shows(ctx, &e)
 	if shown {
 		p.Count++
 	}

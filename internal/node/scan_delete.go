@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -32,6 +34,7 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (
 	// A default scan would miss a key whose deletion is not confirmed, such as that of an earlier
 	// call that has failed. A failover could then bring the key back after this call has succeeded.
 	o.Linearizable, o.KeysOnly = true, true
+	o.anyOrder = o.Limit <= 0
 	var total atomic.Int64
 	var unconfirmed atomic.Bool
 	var scanErr error
@@ -42,10 +45,7 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (
 		if scanErr = err; err != nil {
 			break
 		}
-		ops := make([]Op, len(p.Items))
-		for i := range ops {
-			ops[i] = Op{Kind: OpDelete, Key: p.Items[i].Key}
-		}
+		ops := deletionsOf(p.Items, o.Sorted)
 		g.Go(func() error {
 			if err := scanning.Err(); err != nil {
 				return err
@@ -63,14 +63,28 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (
 	return int(total.Load()), err
 }
 
-// deleteAll writes deletions, and returns how many were acknowledged. If some of their slots have
-// left the group since the scan, it divides them.
+// deletionsOf returns deletions in the order of their slots, so that deleteAll can divide them.
+func deletionsOf(items []Item, inKeyOrder bool) []Op {
+	ops := make([]Op, len(items))
+	for i := range ops {
+		ops[i] = Op{Kind: OpDelete, Key: items[i].Key}
+	}
+	if inKeyOrder {
+		slices.SortFunc(ops, func(a, b Op) int {
+			return cmp.Compare(cluster.KeySlot(a.Key), cluster.KeySlot(b.Key))
+		})
+	}
+	return ops
+}
+
+// deleteAll writes deletions, and returns how many were acknowledged. It divides them if they are of
+// several groups: after a split, or with Sorted, where they may also be too many for one batch.
 func (n *Node) deleteAll(ctx context.Context, ops []Op, o WriteOptions) (int, error) {
 	_, err := n.Write(ctx, ops, o)
 	if err == nil {
 		return len(ops), nil
 	}
-	if !errors.Is(err, ErrCrossGroup) || len(ops) == 1 {
+	if !errors.Is(err, ErrCrossGroup) && !errors.Is(err, ErrTooLarge) || len(ops) == 1 {
 		return 0, err
 	}
 	first, err := n.deleteAll(ctx, ops[:len(ops)/2], o)

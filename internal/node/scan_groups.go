@@ -20,12 +20,14 @@ func (n *Node) scanParts(q pageQuery, o *ScanOptions) (parts []pageQuery) {
 		return nil
 	}
 	// Slots may be dealt out one by one. Then the last part takes all the rest.
-	for slot := q.slot; q.reaches(slot) && len(parts) < cluster.NumShards; slot += q.step() {
-		if r.owner[slot] != r.owner[q.slot] {
-			parts = append(parts, q)
-			parts[len(parts)-1].last = slot - q.step()
-			q.slot, q.after = slot, nil
+	for len(parts) < cluster.NumShards {
+		last := q.lastIn(r.slotsWith(cluster.Slot(q.slot)))
+		if last == q.last || !q.reaches(q.slot) {
+			break
 		}
+		parts = append(parts, q)
+		parts[len(parts)-1].last = last
+		q.slot, q.after = last+q.step(), nil
 	}
 	return append(parts, q)
 }

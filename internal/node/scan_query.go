@@ -18,9 +18,11 @@ type ScanOptions struct {
 	Limit    int    // 0 or less: none
 	KeysOnly bool
 	Reverse  bool
+	Sorted   bool   // in key order
 	Between  bool   // From and To were given
 	From, To []byte // only keys with From <= key < To; nil: no bound
 	count    bool   // the pages have numbers, and no items
+	anyOrder bool   // with Sorted: the caller needs the same entries, but not their order
 }
 
 // most returns how many entries the scan yields at most.
@@ -40,6 +42,11 @@ type pageQuery struct {
 	limit            int
 
 	between, reverse, keysOnly, count bool
+	// sorted: the page is in key order, and of these slots. slot is the first of them. The cursor is
+	// part of the bounds.
+	sorted   bool
+	slots    cluster.SlotSet
+	anyGroup bool // see forgetForeignVersion
 }
 
 // firstPage checks the options, and returns the query with which the scan begins, without a limit.
@@ -57,6 +64,9 @@ func (o *ScanOptions) firstPage(prefix []byte) (pageQuery, error) {
 	if q.reverse {
 		q.slot, q.last = q.last, q.slot
 	}
+	if o.Sorted {
+		q.sortByKey(o)
+	}
 	if len(q.after) > 0 {
 		q.slot = int(cluster.KeySlot(q.after))
 	}
@@ -68,6 +78,16 @@ func (o *ScanOptions) firstPage(prefix []byte) (pageQuery, error) {
 		}
 	}
 	return q, o.check()
+}
+
+// sortByKey makes the query one in key order. It stays in the default order where that is the same,
+// or makes no difference to a count.
+func (q *pageQuery) sortByKey(o *ScanOptions) {
+	bounds := storage.Range{From: q.from, To: q.to}.After(bytes.Clone(q.after), q.reverse)
+	q.from, q.to, q.after = bounds.From, bounds.To, nil
+	q.between, q.anyGroup = !bounds.IsAll(), true
+	_, tagged := cluster.PrefixSlot(q.prefix)
+	q.sorted = !tagged && o.Slot < 0 && !o.count && !o.anyOrder
 }
 
 // newFeature names what the query needs callsLevel for, if anything.
@@ -93,6 +113,26 @@ func (q *pageQuery) step() int {
 
 // reaches reports whether a slot is not beyond the last one.
 func (q *pageQuery) reaches(slot int) bool { return (q.last-slot)*q.step() >= 0 }
+
+// lastIn returns how far the query can go from its first slot without leaving a set that has it.
+func (q *pageQuery) lastIn(slots cluster.SlotSet) int {
+	for first, last := range slots.Ranges() {
+		switch {
+		case int(last) < q.slot:
+		case q.reverse:
+			return max(int(first), q.last)
+		default:
+			return min(int(last), q.last)
+		}
+	}
+	return q.slot
+}
+
+// query returns what the store is asked for, without regard to slots and the cursor.
+func (q *pageQuery) query() storage.Query {
+	return storage.Query{Range: q.keys(), Reverse: q.reverse, KeysOnly: q.keysOnly,
+		Limit: q.limit, Bytes: pageBytes}
+}
 
 // keys returns the range that the scan reads in each slot, without regard to the cursor.
 func (q *pageQuery) keys() storage.Range {

@@ -129,10 +129,10 @@ func decodeFeedBatch(msg []byte, g cluster.GroupID) (feedBatch, error) {
 		return feedBatch{}, d.feedEnd(kind)
 	}
 	b := feedBatch{Epoch: cluster.Epoch(d.uvar()), At: d.position(g)}
-	slots, count := d.bytes(), d.uvar()
-	if b.At.From == WatchNow || count > maxFeedEvents ||
-		len(slots) > maxSlotsText || b.Slots.UnmarshalText(slots) != nil {
-		d.fail("position, slots or number of events")
+	b.Slots = d.slots()
+	count := d.uvar()
+	if b.At.From == WatchNow || count > maxFeedEvents {
+		d.fail("position or number of events")
 	}
 	for ; count > 0 && d.err == nil; count-- {
 		e := Event{Next: d.position(g), Key: bytes.Clone(d.bytes())}

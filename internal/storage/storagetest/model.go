@@ -177,6 +177,7 @@ func (n *node) changed(lsn cluster.LSN) (out storage.ShardLSNs) {
 func check(t tb, e storage.Engine, want state, keys [][]byte) {
 	t.Helper()
 	checkShards(t, e, want)
+	checkKeyOrder(t, e, want)
 	horizons := e.Horizons()
 	entries, tombs := int64(0), int64(0)
 	perSlot := map[cluster.Slot][]string{}

@@ -49,13 +49,7 @@ func (a *asker) hide(key []byte) {
 
 // ask compares some counts and scans with the model.
 func (a *asker) ask(times int) {
-	var live []record.Record
-	for _, r := range a.at(a.lsn) {
-		if !r.Tombstone && !record.Hidden(r.Slot, r.Key) {
-			live = append(live, r)
-		}
-	}
-	slices.SortFunc(live, func(x, y record.Record) int { return bytes.Compare(x.Key, y.Key) })
+	live := a.at(a.lsn).visible()
 	for i := range times {
 		prefix, from, to := a.bound(), a.bound(), a.bound()
 		want := slices.DeleteFunc(slices.Clone(live), func(r record.Record) bool {
@@ -64,6 +58,9 @@ func (a *asker) ask(times int) {
 		})
 		keys, slot := storage.PrefixRange(prefix).Between(from, to), cluster.KeySlot(a.key())
 		a.askTally(slot, keys, want)
+		if i > times/2 && i%4 == 0 {
+			a.askOrders(keys, want)
+		}
 		if i > times/2 { // the first counts find no order that a scan has left
 			a.askSelect(slot, keys, want)
 		}
@@ -108,10 +105,7 @@ func (a *asker) askSelect(slot cluster.Slot, keys storage.Range, want []record.R
 		}
 		q.Range = keys.After(page[len(page)-1].Key, q.Reverse)
 	}
-	if !slices.EqualFunc(got, want, func(e storage.Entry, r record.Record) bool {
-		return bytes.Equal(e.Key, r.Key) && e.LSN == r.LSN && e.ExpiresAt == r.ExpiresAt &&
-			q.KeysOnly == (e.Value == nil) && (q.KeysOnly || bytes.Equal(e.Value, r.Value))
-	}) {
+	if !same(got, want, q.KeysOnly) {
 		a.t.Fatalf("%+v: %d entries that are not the %d of the model", q, len(got), len(want))
 	}
 }

@@ -29,6 +29,7 @@ func Run(t *testing.T, open Factory) {
 		{"ScanBytes", testScanBytes},
 		{"Queries", testQueries},
 		{"QueriesOfALargeSlot", testLargeSlot},
+		{"KeyOrder", testKeyOrder},
 		{"GetManyIsOneMoment", testOneMoment},
 		{"Sync", testSync},
 		{"SyncUnderWrites", testSyncUnderWrites},

@@ -1,0 +1,140 @@
+package scan
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// KeyQuery asks for a page in key order, of the entries in some slots.
+type KeyQuery struct {
+	storage.Query
+	Slots cluster.SlotSet
+}
+
+// KeyPage is the answer to a KeyQuery.
+type KeyPage struct {
+	Entries []storage.Entry
+	// Cursor is the last key that the page has passed. It is nil if the range has no more.
+	Cursor []byte
+}
+
+// ByKey reads a page in key order. The page may be empty and yet have a cursor.
+func ByKey(ctx context.Context, s Store, q KeyQuery) (KeyPage, error) {
+	p := keyPager{filling{store: s, room: q.Query}, q.Slots}
+	for !p.room.IsEmpty() {
+		keys, cursor, err := p.fromIndex(ctx)
+		if errors.Is(err, storage.ErrNoIndex) {
+			keys, cursor, err = p.fromSlots(ctx)
+		}
+		if err != nil {
+			return KeyPage{}, err
+		}
+		skipped := p.skipped
+		p.skipped = 0 // the keys are read, so they are looked up whatever was skipped
+		n, err := p.lookUp(keys)
+		if err != nil {
+			return KeyPage{}, err
+		}
+		if p.skipped += skipped; n < len(keys) {
+			cursor = keys[n-1].Key
+		}
+		if cursor == nil || p.full() {
+			// The caller may change the keys that it gets.
+			return KeyPage{p.entries, bytes.Clone(cursor)}, nil
+		}
+		p.room.Range = p.room.After(cursor, p.room.Reverse)
+	}
+	return KeyPage{Entries: p.entries}, nil
+}
+
+// keyPager is a page in key order. The range of its room is what it has not read yet.
+type keyPager struct {
+	filling
+	slots cluster.SlotSet
+}
+
+// fromIndex returns as many of the next keys as the page has room for. cursor is the last key that
+// it has passed, or nil if there are no more.
+func (p *keyPager) fromIndex(ctx context.Context) (_ []storage.Key, cursor []byte, err error) {
+	var l keyList
+	err = p.store.Keys(ctx, p.room.Range, p.room.Reverse, func(key []byte) bool {
+		if slot := cluster.KeySlot(key); p.slots.Has(slot) {
+			l.add(slot, key)
+		} else {
+			p.skipped++
+		}
+		if len(l.keys) >= p.room.Limit || l.bytes >= p.room.Bytes || p.skipped >= maxSkipped {
+			cursor = bytes.Clone(key)
+		}
+		return cursor == nil
+	})
+	return l.keys, cursor, err
+}
+
+// fromSlots is fromIndex while a disk builds its index. It reads the first keys of every slot. Once
+// it has enough, it asks the other slots only for keys that come before the last of these.
+func (p *keyPager) fromSlots(ctx context.Context) (keys []storage.Key, cursor []byte, err error) {
+	q, size := p.room, 0
+	q.KeysOnly = true
+	for slot := range p.slots.All() {
+		if p.store.Count(slot) == 0 {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, nil, err
+		}
+		entries, more, err := p.store.Select(slot, q)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, e := range entries {
+			keys, size = append(keys, storage.Key{Slot: slot, Key: e.Key}), size+len(e.Key)
+		}
+		if more { // nothing is known of this slot beyond its last key
+			q.Range = through(q.Range, entries[len(entries)-1].Key, q.Reverse)
+		}
+		if more || len(keys)/2 >= q.Limit || size/2 >= q.Bytes {
+			keys, size = firstOf(keys, &q)
+			cursor = keys[len(keys)-1].Key
+			q.Range = through(q.Range, cursor, q.Reverse)
+		}
+	}
+	if n := len(keys); n > 0 {
+		if keys, _ = firstOf(keys, &q); len(keys) < n {
+			cursor = keys[len(keys)-1].Key
+		}
+	}
+	return keys, cursor, nil
+}
+
+// firstOf sorts keys, and returns the first ones of a query's range, up to its limits.
+func firstOf(keys []storage.Key, q *storage.Query) (_ []storage.Key, size int) {
+	slices.SortFunc(keys, func(a, b storage.Key) int { return compare(a.Key, b.Key, q.Reverse) })
+	n := 0
+	for ; n < len(keys) && n < q.Limit && size < q.Bytes && q.Has(keys[n].Key); n++ {
+		size += len(keys[n].Key)
+	}
+	clear(keys[n:])
+	return keys[:n], size
+}
+
+// through returns the part of a range that a scan passes up to a key, with that key.
+func through(r storage.Range, key []byte, reverse bool) storage.Range {
+	if reverse {
+		return r.Between(key, nil)
+	}
+	return r.Between(nil, append(slices.Clip(key), 0))
+}
+
+// compare compares two keys in a scan's direction.
+func compare(a, b []byte, reverse bool) int {
+	if reverse {
+		return bytes.Compare(b, a)
+	}
+	return bytes.Compare(a, b)
+}
