@@ -129,7 +129,7 @@ func BenchmarkManyCount(b *testing.B) {
 		m.measure(b, false, func() (int, error) { return m.caller.Count(b.Context(), m.prefix) })
 	}, func(b *testing.B, m manyBench) {
 		count := func() (int, error) { return m.scanAll(b, func([]byte) error { return nil }) }
-		_, err := count() // the first scan sorts the slots, and is not timed
+		_, err := count() // the first scan sorts the shards, and is not timed
 		must(b, err)
 		m.measure(b, false, count)
 	})

@@ -2,23 +2,18 @@ package memory
 
 import (
 	"runtime"
-	"sort"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// sortShare: if the slots of a count hold less than one in so many of their shard's records, they
-// are sorted as for a scan. Otherwise each count of a few keys would read the whole shard again.
-const sortShare = 16
-
-// Tally implements storage.Queries. The figures or the order of a slot answer where they can. For
-// all other slots it walks the shard's index once.
+// Tally implements storage.Queries. The figures or the order of the shard answer where they can.
+// For all other slots it walks the shard's index once.
 func (e *Engine) Tally(q storage.TallyQuery) (storage.Tally, error) {
 	sh := &e.shards[q.Shard]
-	if slot, ok := sh.worthSorting(&q); ok {
-		sh.build(slot)
+	if sh.worthSorting(&q) {
+		sh.build()
 	}
 	for {
 		t, ok := sh.tally(q)
@@ -31,20 +26,20 @@ func (e *Engine) Tally(q storage.TallyQuery) (storage.Tally, error) {
 	}
 }
 
-// worthSorting returns the only slot of a query, if that is small and has no order yet.
-func (sh *shard) worthSorting(q *storage.TallyQuery) (cluster.Slot, bool) {
-	if q.Mask&(q.Mask-1) != 0 {
-		return 0, false
+// worthSorting reports whether a query is for a range of one slot, and the shard has no order yet.
+// Without one, each count of a few keys would read the whole shard again.
+func (sh *shard) worthSorting(q *storage.TallyQuery) bool {
+	if q.Mask&(q.Mask-1) != 0 || q.IsAll() {
+		return false
 	}
 	sh.mu.RLock()
 	defer sh.mu.RUnlock()
 	for slot := range q.Slots() {
-		n := int(sh.counts[slot%cluster.SlotsPerShard])
-		if n > 0 && n*sortShare < sh.entries+sh.tombs && sh.sorted(slot) == nil {
-			return slot, true
+		if sh.counts[slot%cluster.SlotsPerShard] > 0 && sh.sorted() == nil {
+			return true
 		}
 	}
-	return 0, false
+	return false
 }
 
 // tally counts. It releases the lock after each segment of the index, and returns false if the
@@ -74,11 +69,11 @@ func (sh *shard) tally(q storage.TallyQuery) (t storage.Tally, ok bool) {
 func (sh *shard) tallySlot(q *storage.TallyQuery, slot cluster.Slot, t *storage.Tally) bool {
 	n := int(sh.counts[slot%cluster.SlotsPerShard])
 	if n > 0 && !q.IsAll() {
-		o := sh.sorted(slot)
+		o := sh.sorted()
 		if o == nil {
 			return false
 		}
-		n = o.count(&q.Range)
+		n = o.count(slot, &q.Range)
 	}
 	if n > 0 && sh.nextDue.Load() <= q.Now {
 		return false
@@ -87,27 +82,11 @@ func (sh *shard) tallySlot(q *storage.TallyQuery, slot cluster.Slot, t *storage.
 	return true
 }
 
-// count returns how many keys lie in a range.
-func (o *sortedSlot) count(r *storage.Range) int {
-	if o.idle.Load() != 0 {
-		o.idle.Store(0)
-	}
-	first, end := 0, o.keys.Len()
-	if key, _ := o.keys.Min(); key < string(r.From) {
-		first = o.below(r.From)
-	}
-	if key, _ := o.keys.Max(); r.To != nil && key >= string(r.To) {
-		end = o.below(r.To)
-	}
-	return max(0, end-first)
-}
-
-// below returns how many keys are less than a bound.
-func (o *sortedSlot) below(bound []byte) int {
-	return sort.Search(o.keys.Len(), func(i int) bool {
-		key, _ := o.keys.GetAt(i)
-		return key >= string(bound)
-	})
+// count returns how many keys of a slot lie in a range.
+func (o *slotOrder) count(slot cluster.Slot, r *storage.Range) int {
+	var room [2]keyRoom
+	from, to := bounds(&room, slot, r)
+	return max(0, o.tree.Rank(to)-o.tree.Rank(from))
 }
 
 // tallyRefs counts the entries of one segment of the index.

@@ -48,12 +48,18 @@
 //
 // # Scans
 //
-// A shard has no order. The first scan of a slot sorts the slot's keys. Writers keep them sorted
-// for as long as the slot is scanned now and then. To find the keys of a slot, the engine has to
-// walk the index of the whole shard. A scan of everything must not do that once for each slot. So
-// the first walk makes a roster, which lists the shard's entries by slot, in four bytes each. When
-// a slot is sorted, its part of the roster is freed. A slot that is tiny beside its shard stays
-// sorted, so only its first scan pays for that walk.
+// A shard has no order of its own. Scans use two kinds of trees (package keytree), which hold keys
+// without values. The key index has the keys of all shards. The order of a shard has its keys by
+// slot, for Select and Tally. A tree is built when it is first needed, counts for MaxMemory, and is
+// dropped after ten minutes without a use. Only the birth and the death of a key touch it, under the
+// lock of the key's shard. So overwrites and Get pay nothing.
+//
+// A build holds a shard's lock for a few keys at a time, and writers keep the tree meanwhile. The
+// first scan of a shard builds its order. A goroutine builds the key index.
+//
+// When a sync or a sign replaces a shard's table, its order goes with it. The key index stays, and
+// the goroutine corrects it. First it adds the keys of the new table, while scans wait. Then it
+// removes those that are gone, which scans skip until then.
 //
 // # Syncs
 //

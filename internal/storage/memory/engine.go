@@ -52,6 +52,7 @@ type Engine struct {
 	max         int64
 	incarnation uint64 // goes into tokens
 	closed      atomic.Bool
+	keys        indexer
 	_           [cacheLine]byte
 
 	lsn       atomic.Uint64
@@ -93,8 +94,9 @@ type shard struct {
 	// restLooks. Protected by mu.
 	looks int
 
-	buildMu sync.Mutex // held while a slot is sorted; lock it before mu
-	_       [32]byte   // fills the last line of the cache
+	buildMu sync.Mutex // held while the shard is sorted; lock it before mu
+	number  cluster.Shard
+	_       [31]byte // fills the last line of the cache
 }
 
 // New returns an empty engine. Options that are not valid are replaced by their defaults.
@@ -106,7 +108,7 @@ func New(o Options) *Engine {
 	}
 	for i := range e.shards {
 		sh := &e.shards[i]
-		sh.table = newTable(&e.cfg, &e.held)
+		sh.number, sh.table = cluster.Shard(i), newTable(&e.cfg, &e.held)
 		sh.nextDue.Store(math.MaxInt64)
 	}
 	return e

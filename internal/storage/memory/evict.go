@@ -222,7 +222,6 @@ func (sh *shard) sweepSome(at stop) (more bool, err error) {
 func (e *Engine) Compact(target, percent int64) error {
 	for idle := 0; idle < cluster.NumShards && e.held.Load() > target; e.hand.next++ {
 		sh := &e.shards[e.hand.next]
-		sh.dropOrders(e.hand.next)
 		_, more, err := sh.settleSome(func() int64 { return sh.live * percent / 100 }, worthCleaning)
 		if err != nil {
 			return fmt.Errorf("compact shard %d: %w", e.hand.next, err)
@@ -232,19 +231,4 @@ func (e *Engine) Compact(target, percent int64) error {
 		}
 	}
 	return nil
-}
-
-// dropOrders frees the orders that a scan over all slots has left. A few are left alone: their slots
-// are probably scanned often.
-func (sh *shard) dropOrders(number cluster.Shard) {
-	sh.lock()
-	defer sh.mu.Unlock()
-	if sh.orders == nil || sh.orders.n <= cluster.SlotsPerShard/4 {
-		return
-	}
-	for i := range cluster.Slot(cluster.SlotsPerShard) {
-		if slot := cluster.Slot(number)*cluster.SlotsPerShard + i; sh.sorted(slot) != nil {
-			sh.forget(slot)
-		}
-	}
 }

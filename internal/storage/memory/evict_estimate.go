@@ -61,16 +61,3 @@ func (t *table) evictableIn(b *block, slots uint64) (bytes int) {
 	})
 	return bytes
 }
-
-// sortedBytes returns the size of the keys that scans have sorted.
-func (t *table) sortedBytes() (bytes int64) {
-	if t.orders == nil {
-		return 0
-	}
-	for _, o := range t.orders.slots {
-		if o != nil {
-			bytes += o.weight
-		}
-	}
-	return bytes
-}

@@ -76,15 +76,12 @@ func (sh *stagedShard) install(base *shard) {
 	e := sh.s.e
 	high, horizon := sh.High, cluster.LSN(base.horizon.Load())
 	if sh.Full {
-		written, moved := base.written, base.moved
-		base.discard()
 		held := sh.table.held
 		sh.table.discard()
 		e.staged.Add(-held)
-		base.table = *sh.table
+		base.replace(*sh.table)
 		base.gauge = &e.held
 		base.grow(held)
-		base.written, base.moved = written, base.moved+moved
 		sh.table = nil
 		horizon = sh.Horizon
 	} else {

@@ -3,13 +3,12 @@ package memory
 import (
 	"hash/maphash"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 )
 
 // GetMany implements storage.Queries. It copies the values after it has released the locks.
 func (e *Engine) GetMany(keys []storage.Key, bytes int) ([]storage.Entry, error) {
-	var wanted [cluster.NumShards]bool
+	var wanted shardSet
 	for _, k := range keys {
 		wanted[k.Slot.Shard()] = true
 	}
@@ -23,13 +22,13 @@ func (e *Engine) GetMany(keys []storage.Key, bytes int) ([]storage.Entry, error)
 			return nil, storage.ErrTooMuch
 		}
 	}
-	detach(out)
+	detach(out, false)
 	return out, nil
 }
 
 // lookUp finds entries while it holds the locks of all their shards. It takes them in ascending
 // order, as writers do. The values are parts of blocks, borrowed from these shards.
-func (e *Engine) lookUp(keys []storage.Key, wanted *[cluster.NumShards]bool) []storage.Entry {
+func (e *Engine) lookUp(keys []storage.Key, wanted *shardSet) []storage.Entry {
 	out, hashes := make([]storage.Entry, len(keys)), make([]uint64, len(keys))
 	for i, k := range keys {
 		hashes[i] = maphash.Bytes(e.cfg.seed, k.Key)
@@ -52,7 +51,7 @@ func (e *Engine) lookUp(keys []storage.Key, wanted *[cluster.NumShards]bool) []s
 }
 
 // each calls f with the wanted shards, in ascending order.
-func (e *Engine) each(wanted *[cluster.NumShards]bool, f func(*shard)) {
+func (e *Engine) each(wanted *shardSet, f func(*shard)) {
 	for s := range wanted {
 		if wanted[s] {
 			f(&e.shards[s])

@@ -22,12 +22,19 @@ func (e *Engine) unlockAll() {
 	}
 }
 
+// replace gives a shard another table. The caller holds its lock.
+func (sh *shard) replace(t table) {
+	t.written, t.moved, t.byKey = sh.written, sh.moved+t.moved, sh.byKey
+	if t.byKey != nil {
+		t.byKey.replaced(sh.number, sh.entries > 0, t.entries > 0)
+	}
+	sh.discard()
+	sh.table = t
+}
+
 // clear empties a shard. The caller holds its lock.
 func (e *Engine) clear(sh *shard) {
-	written, moved := sh.written, sh.moved
-	sh.discard()
-	sh.table = newTable(&e.cfg, &e.held)
-	sh.written, sh.moved = written, moved
+	sh.replace(newTable(&e.cfg, &e.held))
 	sh.generation = e.generation.Add(1)
 	sh.nextDue.Store(math.MaxInt64)
 }
@@ -51,6 +58,9 @@ func (e *Engine) empty() {
 		e.clear(sh)
 		sh.changed.Store(0)
 		sh.horizon.Store(0)
+	}
+	if x := e.keys.current.Load(); x != nil {
+		x.grow(x.tree.Clear()) // at once, because a sync may need the room
 	}
 	e.history = cluster.History{}
 	e.lsn.Store(0)
@@ -105,6 +115,7 @@ func (t *table) dropSlots(slots cluster.SlotSet) {
 // Close implements storage.Engine. Captures stay readable.
 func (e *Engine) Close() error {
 	if !e.closed.Swap(true) {
+		e.closeIndex()
 		e.empty()
 	}
 	return nil

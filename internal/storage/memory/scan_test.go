@@ -2,15 +2,17 @@ package memory
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -48,78 +50,30 @@ func scanSlot(tb testing.TB, e *Engine, slot cluster.Slot, page int) (all []stor
 // unsortAll forgets what scans have left behind.
 func unsortAll(e *Engine) {
 	for i := range e.shards {
-		sh := &e.shards[i]
-		sh.mu.Lock()
-		for slot := range cluster.Slot(cluster.SlotsPerShard) {
-			sh.forget(slot)
-		}
-		sh.unlist()
-		sh.mu.Unlock()
+		e.shards[i].dropIdleOrder(math.MaxInt64)
 	}
 }
 
-// checkOrders holds the orders and the roster of a shard against its index, and returns the bytes
-// that they take. The shard is not being sorted.
+// checkOrders holds the order of a shard against its index, and returns the bytes that it takes.
+// The shard is not being sorted.
 func checkOrders(t testing.TB, sh *shard) (held int64) {
 	t.Helper()
-	if sh.orders == nil {
+	if sh.bySlot == nil {
 		return 0
 	}
-	keys := make([]map[string]bool, cluster.SlotsPerShard)
-	tags := make([]map[uint32]bool, cluster.SlotsPerShard)
-	for i := range keys {
-		keys[i], tags[i] = map[string]bool{}, map[uint32]bool{}
-	}
-	for tag := uint32(0); tag < 1<<tagBits; tag = sh.index.next(tag) {
-		s := sh.index.segment(tag)
-		if s == nil {
-			continue
+	var counts [cluster.SlotsPerShard]int32
+	sh.bySlot.tree.Ascend(nil, nil, func(k []byte) bool {
+		raw, ok := sh.get(sh.hash(k[1:]), k[1:])
+		if !ok || !visible(raw) || byte(record.HeadOf(raw).Slot()%cluster.SlotsPerShard) != k[0] {
+			t.Errorf("%q is sorted, but is no entry", k)
 		}
-		for _, at := range s.refs {
-			if at == 0 {
-				continue
-			}
-			if en := entry(sh.at(at)); !en.Tombstone {
-				i := cluster.KeySlot(en.Key) % cluster.SlotsPerShard
-				keys[i][string(en.Key)], tags[i][at.tag()] = true, true
-			}
-		}
+		counts[k[0]]++
+		return true
+	})
+	if counts != sh.counts {
+		t.Fatalf("the slots have %v keys, sorted are %v", sh.counts, counts)
 	}
-	n := 0
-	for i, o := range sh.orders.slots {
-		if o == nil {
-			continue
-		}
-		n++
-		held += o.weight
-		if got := o.keys.Items(); len(got) != len(keys[i]) || slices.ContainsFunc(got, func(k string) bool { return !keys[i][k] }) {
-			t.Fatalf("%d keys of slot %d are sorted, it has %d", len(got), i, len(keys[i]))
-		}
-	}
-	if n != sh.orders.n {
-		t.Fatalf("%d slots are sorted, %d are counted", n, sh.orders.n)
-	}
-	r := sh.orders.roster
-	if r == nil {
-		return held
-	}
-	weight, listed := int64(0), 0
-	for i := range r.tags {
-		for _, chunk := range r.tags[i] {
-			weight += int64(4 * cap(chunk))
-			listed += len(chunk)
-			for _, tag := range chunk {
-				delete(tags[i], tag)
-			}
-		}
-		if taken := r.taken&slotBit(cluster.Slot(i)) != 0; !taken && len(tags[i]) > 0 || taken && len(r.tags[i]) > 0 {
-			t.Fatalf("slot %d: %d keys are not listed, taken %v", i, len(tags[i]), taken)
-		}
-	}
-	if weight != r.weight || listed != r.listed {
-		t.Fatalf("the roster counts %d tags of %d bytes, has %d of %d", r.listed, r.weight, listed, weight)
-	}
-	return held + weight
+	return sh.sortedBytes()
 }
 
 func fill(t *testing.T, e *Engine, keys int) *writer {
@@ -131,88 +85,32 @@ func fill(t *testing.T, e *Engine, keys int) *writer {
 	return w
 }
 
-func (e *Engine) looked() (n int64) {
-	for i := range e.shards {
-		n += e.shards[i].looked
-	}
-	return n
-}
-
-// TestScanAllLooksOnceAtEachEntry: sorting all slots costs what it costs to walk each shard once
-// and to find each entry again, not a walk for each slot; and leaves no roster behind.
-func TestScanAllLooksOnceAtEachEntry(t *testing.T) {
-	keys := testsize.Pick(20_000, 20_000, 50_000)
-	e := New(Options{})
-	fill(t, e, keys)
-	if n := scanAll(t, e); n != keys {
-		t.Fatalf("%d entries of %d", n, keys)
-	}
-	if n := e.looked(); n > int64(keys)*21/10 {
-		t.Errorf("%d records were read to sort %d entries", n, keys)
-	}
-	for i := range e.shards {
-		checkTable(t, &e.shards[i])
-		if o := e.shards[i].orders; o != nil && o.roster != nil {
-			t.Fatalf("shard %d keeps a roster", i)
+// The orders take a few bytes for each key, and give them back when nobody scans.
+func TestOrdersAreCountedAndDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 20_000
+		e := New(Options{})
+		fill(t, e, keys)
+		before := e.Held()
+		if n := scanAll(t, e); n != keys {
+			t.Fatalf("%d entries of %d", n, keys)
 		}
-	}
-	before := e.looked()
-	if scanAll(t, e); e.looked() != before {
-		t.Errorf("%d records were read to sort what is sorted", e.looked()-before)
-	}
-	held := e.held.Load()
-	unsortAll(e)
-	if n := scanAll(t, e); n != keys || e.held.Load() != held {
-		t.Errorf("the next time %d entries take %d bytes, not %d", n, e.held.Load(), held)
-	}
-}
-
-// TestScanOneSlot: a roster that a scan of one slot leaves is little, follows what is written, and
-// is let go when it is of no use.
-func TestScanOneSlot(t *testing.T) {
-	const keys = 100_000
-	e := New(Options{})
-	w := &writer{t: t, e: e}
-	slot := cluster.KeySlot([]byte("key0"))
-	allShards := testsize.Pick(false, false, true) // the others take no part in the scan
-	for i := range keys {
-		key := "key" + strconv.Itoa(i)
-		if allShards || cluster.KeySlot([]byte(key)).Shard() == slot.Shard() {
-			w.set(key, 10)
+		if took := e.Held() - before; took < keys || took > 20*keys {
+			t.Errorf("the orders of %d keys take %d bytes", keys, took)
 		}
-	}
-	sh := e.shard(slot)
-	held := sh.held
-	if got, want := len(scanSlot(t, e, slot, 10)), e.Count(slot); got != want {
-		t.Fatalf("%d entries of %d", got, want)
-	}
-	checkTable(t, sh)
-	if sh.orders.roster == nil {
-		t.Fatal("no roster")
-	}
-	if took := sh.held - held; took > int64(8*sh.entries) {
-		t.Errorf("the order of one slot and the roster of a shard of %d entries take %d bytes", sh.entries, took)
-	}
-	for i := range 4 * keys {
-		key := "key" + strconv.Itoa(keys+i)
-		if s := cluster.KeySlot([]byte(key)); s.Shard() != slot.Shard() {
-			continue
+		for i := range e.shards {
+			checkTable(t, &e.shards[i])
 		}
-		w.set(key, 10)
-		if i%3 == 0 {
-			w.del(key)
+		slot := cluster.KeySlot([]byte("key0"))
+		for range 2 {
+			scanSlot(t, e, slot, 10)
+			time.Sleep(6 * time.Minute)
+			e.dropIdle(time.Now().Unix())
 		}
-		if i%1000 == 0 {
-			checkTable(t, sh)
+		if kept := e.shard(slot).sortedBytes(); kept == 0 || e.Held() != before+kept {
+			t.Errorf("%d bytes are left, %d in the shard that is scanned", e.Held()-before, kept)
 		}
-	}
-	checkTable(t, sh)
-	if sh.orders != nil && sh.orders.roster != nil {
-		t.Errorf("a roster of %d entries, %d of them listed late, is kept", sh.orders.roster.listed, sh.orders.roster.late)
-	}
-	if n := scanAll(t, e); n != int(e.Stats().Entries) {
-		t.Errorf("%d entries of %d", n, e.Stats().Entries)
-	}
+	})
 }
 
 // TestScanWithEqualTags: keys of different slots whose hashes have the same tag are told apart. Of
@@ -238,38 +136,38 @@ func TestScanWithEqualTags(t *testing.T) {
 	checkTable(t, &e.shards[7])
 }
 
-// TestContentReplacedWhileSorting: when the shard's content is replaced at any moment of sorting a
-// slot, nothing of the old one is left.
-func TestContentReplacedWhileSorting(t *testing.T) {
+// A shard is sorted in small steps. The order is right, whatever happens between two of them.
+func TestChangesWhileSorting(t *testing.T) {
+	const keys = 600
 	slot := cluster.KeySlot([]byte("{sort}"))
-	for at, pauses := 0, 0; at <= pauses; at++ { // at 0 nothing is replaced, and the pauses are counted
-		for _, kept := range []bool{false, true} { // does the table stay the same, as when others are put on top?
+	for at, pauses := 0, 0; at <= pauses; at++ { // at 0 nothing changes, and the pauses are counted
+		for _, replaced := range []bool{false, true} {
 			e := New(Options{})
 			w := &writer{t: t, e: e}
-			for i := range 2000 {
+			for i := range keys {
 				w.set(fmt.Sprint("{sort}", i), 1)
 			}
-			sh := e.shard(slot)
-			n := 0
-			sh.sortSlot(slot, func() bool {
+			sh, n := e.shard(slot), 0
+			sh.sortAll(func() {
 				if n++; n != at {
-					return true
+					return
 				}
-				if !kept {
+				if replaced {
 					e.clear(sh)
 				}
-				w.set("{sort}new", 1)
-				return false
+				for i := range keys { // enough to split the segments of the index
+					w.set(fmt.Sprint("{sort}new", i), 1)
+					w.del(fmt.Sprint("{sort}", 3*i))
+				}
 			})
 			if at == 0 {
-				pauses = n
-			}
-			if at > 0 && sh.orders != nil {
-				t.Errorf("replaced at pause %d, the table kept: %v: %+v is left", at, kept, sh.orders)
+				if pauses = n; n < keys/keyStep {
+					t.Fatalf("%d pauses for %d keys", n, keys)
+				}
 			}
 			checkTable(t, sh)
 			if got, want := len(scanSlot(t, e, slot, 100)), e.Count(slot); got != want || want == 0 {
-				t.Errorf("replaced at pause %d: %d entries of %d", at, got, want)
+				t.Errorf("changed at pause %d: %d entries of %d", at, got, want)
 			}
 		}
 	}

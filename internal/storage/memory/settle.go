@@ -3,6 +3,7 @@ package memory
 import (
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
@@ -24,6 +25,8 @@ const (
 	settleStep = 32 << 10
 	// squeezeShare replaces worthCleaning when writes are refused for lack of room.
 	squeezeShare = 32
+	// idleLook is how often Settle looks for what scans no longer use, in seconds.
+	idleLook = 10
 )
 
 var _ storage.Settler = (*Engine)(nil)
@@ -34,16 +37,21 @@ type settler struct {
 	next    cluster.Shard // the shard whose turn is next; wraps around after the last one
 	calm    int           // how many shards in a row have nothing left to do
 	at      uint64        // the engine's LSN when the count started
+	idleAt  int64         // when Settle last called dropIdle, in Unix seconds
 	stirred atomic.Bool   // records have died without a new LSN
 }
 
 // Settle implements storage.Settler. The shards take turns. Once none of them has anything left to
-// do, Settle looks at none of them until something changes.
+// do, Settle cleans none of them until something changes.
 func (e *Engine) Settle() error {
 	if e.closed.Load() {
 		return storage.ErrClosed
 	}
 	s := &e.settler
+	if now := time.Now().Unix(); now/idleLook != s.idleAt/idleLook {
+		s.idleAt = now
+		e.dropIdle(now)
+	}
 	if lsn := e.lsn.Load(); lsn != s.at || s.stirred.Load() {
 		s.stirred.Store(false) // before looking at the shards, so that no later change is missed
 		s.at, s.calm = lsn, 0

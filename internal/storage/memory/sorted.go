@@ -2,108 +2,122 @@ package memory
 
 import (
 	"bytes"
-	"sync/atomic"
-
-	"github.com/tidwall/btree"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/keytree"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// sortedSlot holds the keys of one slot in order. It is built from the shard's roster when the slot
-// is first scanned. Writers keep it up to date, even while it is still being built (ready is
-// false). It is dropped after many writes without a scan, unless the slot is tiny beside its shard.
-type sortedSlot struct {
-	keys   *btree.BTreeG[string]
-	ready  bool
-	idle   atomic.Int64 // changes since the last scan
-	weight int64        // approximate size in bytes
+// slotOrder holds the keys of a shard by slot, and in each slot in order. The first scan of one of
+// the slots builds it. Writers keep it up to date, even while it is still being built.
+type slotOrder struct {
+	tree  *keytree.Tree // of slotKey
+	ready bool
+	used  lastUse
 }
 
-// sortedOverhead is about how much memory a key takes besides its bytes.
-const sortedOverhead = 32
+// keyRoom is room on the stack for a slotKey of usual length.
+type keyRoom [96]byte
 
-func newSortedSlot() *sortedSlot {
-	less := func(a, b string) bool { return a < b }
-	return &sortedSlot{keys: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: 64})}
+// slotKey returns a key with its slot's number within the shard in front.
+func (r *keyRoom) slotKey(slot cluster.Slot, key []byte) []byte {
+	return append(append(r[:0], byte(slot%cluster.SlotsPerShard)), key...)
 }
 
-// sort adds a new key to its slot's order and to the roster, as far as they exist. t.orders must
-// not be nil.
-func (t *table) sort(slot cluster.Slot, key []byte, tag uint32) {
-	o := t.orders.slots[slot%cluster.SlotsPerShard]
-	if t.orders.roster != nil {
-		t.listLate(slot, tag)
+// bounds returns the bounds in a slotOrder of a range of one slot.
+func bounds(room *[2]keyRoom, slot cluster.Slot, r *storage.Range) (from, to []byte) {
+	from, to = room[0].slotKey(slot, r.From), room[1].slotKey(slot, r.To)
+	if r.To == nil {
+		to[0]++
 	}
-	if o == nil || t.bored(slot, o) {
-		return
-	}
-	t.rank(o, key)
+	return from, to
 }
 
-// rank adds a key to an order.
-func (t *table) rank(o *sortedSlot, key []byte) {
-	if _, there := o.keys.Set(string(key)); !there {
-		o.weight += int64(len(key)) + sortedOverhead
-		t.grow(int64(len(key)) + sortedOverhead)
-	}
-}
+func slotBit(slot cluster.Slot) uint64 { return 1 << (slot % cluster.SlotsPerShard) }
 
-// unsort removes a key from its slot's order, if there is one. t.orders must not be nil.
-func (t *table) unsort(slot cluster.Slot, key []byte) {
-	o := t.orders.slots[slot%cluster.SlotsPerShard]
-	if o == nil || t.bored(slot, o) {
-		return
+// born notes a key that users now see, and did not see before.
+func (t *table) born(slot cluster.Slot, key []byte) {
+	t.counts[slot%cluster.SlotsPerShard]++
+	if t.bySlot != nil {
+		t.sort(slot, key)
 	}
-	if _, there := o.keys.Delete(string(key)); there {
-		o.weight -= int64(len(key)) + sortedOverhead
-		t.grow(-int64(len(key)) - sortedOverhead)
+	if x := t.byKey; x != nil {
+		x.grow(x.tree.Add(key))
 	}
 }
 
-// bored drops the order of a slot that has not been scanned for many writes. It reports whether it
-// has done so.
-func (t *table) bored(slot cluster.Slot, o *sortedSlot) bool {
-	if !o.ready || o.idle.Add(1) <= 1024+4*int64(o.keys.Len()) {
-		return false
+// died notes a key that users no longer see.
+func (t *table) died(slot cluster.Slot, key []byte) {
+	t.counts[slot%cluster.SlotsPerShard]--
+	if t.bySlot != nil {
+		var room keyRoom
+		t.grow(t.bySlot.tree.Remove(room.slotKey(slot, key)))
 	}
-	if t.isDwarfed(o) {
-		o.idle.Store(0)
-		return false
-	}
-	t.forget(slot)
-	return true
-}
-
-// isDwarfed reports whether a slot is tiny beside its shard. Its order is kept, because to sort it
-// again would take a walk over the whole shard.
-func (t *table) isDwarfed(o *sortedSlot) bool {
-	const shortWalk, ratio = 16 << 10, 2 * cluster.SlotsPerShard
-	return t.entries > shortWalk && t.entries > ratio*o.keys.Len()
-}
-
-func (t *table) forget(slot cluster.Slot) {
-	if t.orders == nil {
-		return
-	}
-	if o := &t.orders.slots[slot%cluster.SlotsPerShard]; *o != nil {
-		t.grow(-(*o).weight)
-		*o = nil
-		t.orders.n--
-		t.tidy()
+	if x := t.byKey; x != nil {
+		x.grow(x.tree.Remove(key))
 	}
 }
 
-// sorted returns the order of a slot, or nil if none is ready.
-func (t *table) sorted(slot cluster.Slot) *sortedSlot {
-	if t.orders == nil {
-		return nil
+// sort adds a key to the table's order.
+func (t *table) sort(slot cluster.Slot, key []byte) {
+	var room keyRoom
+	if n := t.bySlot.tree.Add(room.slotKey(slot, key)); n != 0 {
+		t.grow(n)
 	}
-	if o := t.orders.slots[slot%cluster.SlotsPerShard]; o != nil && o.ready {
+}
+
+// sorted returns the table's order, or nil if none is ready. That counts as a use.
+func (t *table) sorted() *slotOrder {
+	if o := t.bySlot; o != nil && o.ready {
+		o.used.note()
 		return o
 	}
 	return nil
+}
+
+// sortedBytes returns the size of the table's order.
+func (t *table) sortedBytes() int64 {
+	if t.bySlot == nil {
+		return 0
+	}
+	return t.bySlot.tree.Bytes()
+}
+
+// build sorts the shard. Now and then it releases the shard's lock for a moment.
+func (sh *shard) build() {
+	sh.buildMu.Lock()
+	defer sh.buildMu.Unlock()
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if sh.bySlot == nil { // otherwise another call has sorted it while this one waited
+		sh.sortAll(func() {
+			sh.mu.Unlock()
+			sh.mu.Lock()
+		})
+	}
+}
+
+// sortAll makes the order of a shard that has none. Now and then it calls pause. If the shard's
+// table is replaced meanwhile, the order goes with it, and sortAll gives up.
+func (sh *shard) sortAll(pause func()) {
+	o := &slotOrder{tree: keytree.NewCounted()}
+	sh.bySlot = o
+	o.ready = sh.eachKey(sh.sort, func() bool {
+		pause()
+		return sh.bySlot == o
+	})
+	o.used.note()
+}
+
+// dropIdleOrder frees the shard's order if it has not been used for long.
+func (sh *shard) dropIdleOrder(now int64) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if o := sh.bySlot; o != nil && o.ready && o.used.idle(now) {
+		sh.grow(-o.tree.Bytes())
+		sh.bySlot = nil
+	}
 }
 
 // Scan implements storage.Engine.
@@ -122,29 +136,30 @@ func (e *Engine) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry, bo
 			return nil, false, storage.ErrClosed
 		}
 		sh.mu.RLock()
-		if o := sh.sorted(slot); o != nil {
-			raws, more := sh.page(o, q)
+		if sh.counts[slot%cluster.SlotsPerShard] == 0 {
+			sh.mu.RUnlock()
+			return nil, false, nil
+		}
+		if o := sh.sorted(); o != nil {
+			raws, more := sh.page(o, slot, q)
 			sh.borrow()
 			sh.mu.RUnlock()
 			entries := copyEntries(raws, q.KeysOnly)
 			sh.giveBack()
 			return entries, more, nil
 		}
-		if sh.counts[slot%cluster.SlotsPerShard] == 0 {
-			sh.mu.RUnlock()
-			return nil, false, nil
-		}
 		sh.mu.RUnlock()
-		sh.build(slot)
+		sh.build()
 	}
 }
 
 // page finds the records of one page.
-func (t *table) page(o *sortedSlot, q storage.Query) (raws [][]byte, more bool) {
-	o.idle.Store(0)
-	o.each(&q.Range, q.Reverse, func(key string) bool {
-		k := []byte(key)
-		if raw, ok := t.get(t.hash(k), k); ok {
+func (t *table) page(o *slotOrder, slot cluster.Slot, q storage.Query) (raws [][]byte, more bool) {
+	var room [2]keyRoom
+	from, to := bounds(&room, slot, &q.Range)
+	walk(o.tree, from, to, q.Reverse, func(key []byte) bool {
+		key = key[1:]
+		if raw, ok := t.get(t.hash(key), key); ok {
 			raws = append(raws, raw)
 			if q.KeysOnly {
 				q.Bytes -= len(key)
@@ -156,22 +171,6 @@ func (t *table) page(o *sortedSlot, q storage.Query) (raws [][]byte, more bool) 
 		return !more
 	})
 	return raws, more
-}
-
-// each calls f with the keys of a range, until f returns false.
-func (o *sortedSlot) each(r *storage.Range, reverse bool, f func(key string) bool) {
-	switch {
-	case !reverse:
-		o.keys.Ascend(string(r.From), func(key string) bool {
-			return (r.To == nil || key < string(r.To)) && f(key)
-		})
-	case r.To == nil:
-		o.keys.Reverse(func(key string) bool { return key >= string(r.From) && f(key) })
-	default:
-		o.keys.Descend(string(r.To), func(key string) bool {
-			return key == string(r.To) || key >= string(r.From) && f(key)
-		})
-	}
 }
 
 // copyEntries returns the entries that the records hold. They are copies, which belong to the
@@ -186,18 +185,20 @@ func copyEntries(raws [][]byte, keysOnly bool) []storage.Entry {
 			out[i].Value = nil
 		}
 	}
-	detach(out)
+	detach(out, true)
 	return out
 }
 
 // smallValue is the size up to which values share one allocation with the rest of their page.
 const smallValue = 4 << 10
 
-// detach replaces keys and values by copies. What is nil stays nil.
-func detach(entries []storage.Entry) {
+// detach replaces values by copies, and keys too if asked. What is nil stays nil.
+func detach(entries []storage.Entry, keys bool) {
 	total := 0
 	for i := range entries {
-		total += len(entries[i].Key)
+		if keys {
+			total += len(entries[i].Key)
+		}
 		if n := len(entries[i].Value); n <= smallValue {
 			total += n
 		}
@@ -212,7 +213,10 @@ func detach(entries []storage.Entry) {
 	}
 	for i := range entries {
 		e := &entries[i]
-		if e.Key = keep(e.Key); len(e.Value) > smallValue {
+		if keys {
+			e.Key = keep(e.Key)
+		}
+		if len(e.Value) > smallValue {
 			e.Value = bytes.Clone(e.Value)
 		} else {
 			e.Value = keep(e.Value)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // A queue that is written far more often than scanned costs no walk over its large neighbours.
@@ -28,12 +29,32 @@ func TestScanOfATinySlot(t *testing.T) {
 		}
 	}
 	scan()
-	before := e.looked()
+	before := e.shard(big).bySlot
 	for i := range 3000 {
 		w.set(fmt.Sprint(queue, i), 1)
 		w.del(fmt.Sprint(queue, i))
 	}
-	if scan(); e.looked()-before > 100 {
-		t.Errorf("%d records were read for a scan of one", e.looked()-before)
+	if scan(); e.shard(big).bySlot != before {
+		t.Error("the shard was sorted anew")
+	}
+}
+
+// The order answers the count of a range in a large slot, so no record is read.
+func TestCountOfARangeInALargeSlot(t *testing.T) {
+	e := New(Options{})
+	w := &writer{t: t, e: e}
+	for i := range 10_000 {
+		w.set(fmt.Sprintf("{big}%04d", i), 1)
+	}
+	slot := cluster.KeySlot([]byte("{big}"))
+	q := storage.TallyQuery{
+		Range: storage.Range{From: []byte("{big}1000"), To: []byte("{big}9000")},
+		Shard: slot.Shard(), Mask: slotBit(slot), Limit: 1 << 30,
+	}
+	for range 2 {
+		if got, err := e.Tally(q); got.Count != 8000 || err != nil {
+			t.Fatal(got, err)
+		}
+		e.shard(slot).index = index{} // the second count must do without it
 	}
 }

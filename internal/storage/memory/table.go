@@ -29,7 +29,7 @@ type table struct {
 	blocks []*block // by number; [0] is never used
 	active *block
 	cfg    *settings
-	orders *orders // nil while no slot is scanned
+	bySlot *slotOrder // nil while no slot is scanned
 
 	live    int64 // bytes of live records
 	dead    int64 // bytes of dead records in blocks that were not released
@@ -48,13 +48,13 @@ type table struct {
 	tombs     int
 	expiring  int // entries with an expiry
 	tombBytes int64
+	byKey     *keyIndex // nil unless the engine has a key index, and its build has come here
 	counts    [cluster.SlotsPerShard]int32
 
 	due    dueHeap
 	graves graves
 	hidden hidden
 	cached cached
-	looked int64 // records that were read to sort slots
 }
 
 func newTable(cfg *settings, gauge *atomic.Int64) table {
@@ -195,10 +195,7 @@ func (t *table) enter(r *record.Record, size int, k sought, at ref) {
 		t.tombs++
 		t.tombBytes += int64(size)
 		if wasThere {
-			t.counts[r.Slot%cluster.SlotsPerShard]--
-			if t.orders != nil {
-				t.unsort(r.Slot, r.Key)
-			}
+			t.died(r.Slot, r.Key)
 		}
 		return
 	}
@@ -208,10 +205,7 @@ func (t *table) enter(r *record.Record, size int, k sought, at ref) {
 		return
 	}
 	if !wasThere {
-		t.counts[r.Slot%cluster.SlotsPerShard]++
-		if t.orders != nil {
-			t.sort(r.Slot, r.Key, at.tag())
-		}
+		t.born(r.Slot, r.Key)
 	}
 	if r.ExpiresAt != 0 {
 		t.expiring++
@@ -256,10 +250,7 @@ func (t *table) kill(old ref) (entry bool, expiry int64) {
 func (t *table) remove(place uint32, old ref) {
 	t.index.segment(old.tag()).remove(place)
 	if r, _ := record.Trusted(t.at(old)); visible(t.at(old)) {
-		t.counts[r.Slot%cluster.SlotsPerShard]--
-		if t.orders != nil {
-			t.unsort(r.Slot, r.Key)
-		}
+		t.died(r.Slot, r.Key)
 	}
 	t.kill(old)
 }
