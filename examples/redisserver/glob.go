@@ -1,5 +1,15 @@
 package main
 
+import "bytes"
+
+// literalPrefix returns what every text that matches the pattern begins with.
+func literalPrefix(pattern []byte) []byte {
+	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
+		return pattern[:i]
+	}
+	return pattern
+}
+
 // match reports whether a text matches a pattern of Redis: * for any bytes, ? for one, [abc], [^a],
 // [a-z] for one of a class, \ before a byte that stands for itself. Bytes count, not characters. It
 // goes back to the last * only, so it takes no longer than the product of the lengths.

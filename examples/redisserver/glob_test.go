@@ -142,3 +142,14 @@ func FuzzVoters(f *testing.F) {
 		}
 	})
 }
+
+func TestLiteralPrefix(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"": "", "*": "", "user:1": "user:1", "user:*:a": "user:", "a?b*": "a", "a[bc]": "a",
+		`a\*b`: "a", "\xff\xfe*": "\xff\xfe",
+	} {
+		if got := literalPrefix([]byte(pattern)); string(got) != want {
+			t.Errorf("%q begins with %q, want %q", pattern, got, want)
+		}
+	}
+}

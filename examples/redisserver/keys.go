@@ -228,18 +228,16 @@ func cmdFlushAll(c *client, args [][]byte) {
 		}
 		return err == nil
 	}
-	size, own := 0, c.s.ownData()
-	for slot := range c.s.ownSlots().All() {
-		for it, err := range c.s.scanSlot(c.ctx, own, slot, nil, 0) {
-			if err != nil {
-				c.failed(err)
+	size := 0
+	for it, err := range c.s.scanOwn(c.ctx, nil) {
+		if err != nil {
+			c.failed(err)
+			return
+		}
+		b.Delete(it.Key)
+		if size += len(it.Key); b.Len() == kv.MaxBatchOps || size > kv.MaxBatchSize/2 {
+			if size = 0; !write() {
 				return
-			}
-			b.Delete(it.Key)
-			if size += len(it.Key); b.Len() == kv.MaxBatchOps || size > kv.MaxBatchSize/2 {
-				if size = 0; !write() {
-					return
-				}
 			}
 		}
 	}

@@ -46,18 +46,34 @@ func (s *server) scanSlot(
 	return s.node.Scan(ctx, nil, opts...)
 }
 
+// scanOwn yields the entries with a prefix in this node's slots, without values. One scan is much
+// cheaper than one for each slot, but it cannot leave out the slots of other groups.
+func (s *server) scanOwn(ctx context.Context, prefix []byte) iter.Seq2[kv.Item, error] {
+	own, slots := s.ownData(), s.ownSlots()
+	if slots.Len() == cluster.NumSlots {
+		return s.node.Scan(ctx, prefix, own, kv.KeysOnly())
+	}
+	return func(yield func(kv.Item, error) bool) {
+		for slot := range slots.All() {
+			for it, err := range s.node.Scan(ctx, prefix, own, kv.KeysOnly(), kv.InSlot(slot)) {
+				if !yield(it, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
 func cmdKeys(c *client, args [][]byte) {
 	var keys [][]byte
-	own := c.s.ownData()
-	for slot := range c.s.ownSlots().All() {
-		for it, err := range c.s.scanSlot(c.ctx, own, slot, nil, 0) {
-			if err != nil {
-				c.failed(err)
-				return
-			}
-			if match(args[1], it.Key) {
-				keys = append(keys, bytes.Clone(it.Key))
-			}
+	prefix := literalPrefix(args[1])
+	for it, err := range c.s.scanOwn(c.ctx, prefix[:min(len(prefix), kv.MaxKeySize)]) {
+		if err != nil {
+			c.failed(err)
+			return
+		}
+		if match(args[1], it.Key) {
+			keys = append(keys, bytes.Clone(it.Key))
 		}
 	}
 	c.values(keys)
