@@ -51,6 +51,7 @@ type totals struct {
 	counts, guarded [failed + 1]int // by outcome
 	locks, lost     int
 	splits, moves   int
+	pages           int
 }
 
 func (t *totals) add(w *trial) {
@@ -84,6 +85,7 @@ func (t *totals) add(w *trial) {
 	t.locks += len(w.locks.all)
 	t.splits += max(0, len(w.growth.traced)-1)
 	t.moves += int(w.growth.moves.Load())
+	t.pages += int(w.growth.pages.Load())
 	t.lost += w.locks.lost
 }
 
@@ -100,7 +102,7 @@ func (t *totals) String() string {
 		t.counts[done], t.counts[unknown], t.locks, t.lost)
 	fmt.Fprintf(&b, "; guarded batches: %d done, %d refused, %d unknown",
 		t.guarded[done], t.guarded[conflict], t.guarded[unknown])
-	fmt.Fprintf(&b, "; %d splits, %d moves", t.splits, t.moves)
+	fmt.Fprintf(&b, "; %d splits, %d moves, %d pages of scans", t.splits, t.moves, t.pages)
 	return b.String()
 }
 

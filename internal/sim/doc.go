@@ -36,7 +36,8 @@
 // Seeds from 1,000,000 on have four to seven nodes. Their group splits again and again, and copies
 // move from node to node, while faults hit each step of that (split_test.go). There, each key
 // counts once in all groups together, nothing is written to shards that have left, no shard is
-// dropped while it is needed, and all others are in the end. The watch covers all groups.
+// dropped while it is needed, and all others are in the end. The watch covers all groups. A client
+// pages through scans, sorted or not: each key that stays comes once and in order (lister_test.go).
 //
 // In one of eleven plans, the goroutines of one host or of all wake up late at times, each time by
 // up to seconds, as under a starved scheduler. Seeds from 500,000 to 999,999 make that half of

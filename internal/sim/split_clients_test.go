@@ -40,6 +40,7 @@ func (w *trial) startGrowthClients() {
 	w.client(28, 150*ms, w.deleteDoomed)
 	w.client(29, 700*ms, w.countOld)
 	w.client(33, 50*ms, w.follows)
+	w.client(listerStream, 50*ms, w.newLister().step)
 	w.client(200, 200*ms, w.countByAdd)
 	w.client(210, 200*ms, w.countByUpdate)
 	w.client(220, 200*ms, w.onceCounter())
@@ -111,6 +112,7 @@ func (w *trial) writeBrief(ctx context.Context, r *rand.Rand, n *kv.Node) {
 func (w *trial) deleteDoomed(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	if w.deleted < doomedKeys && n.Delete(ctx, mainKey("doomed", w.deleted)) == nil {
 		w.deleted++
+		w.growth.deleted.Store(int64(w.deleted))
 	}
 	if w.deleted > 0 {
 		w.staysDeleted(ctx, n, r.IntN(w.deleted))

@@ -125,6 +125,7 @@ func (w *trial) finishGrowing() {
 	w.finishCounting()
 	w.finishLocking()
 	w.finalReads()
+	w.listAtRest()
 	ctx, sum := within(w.t, time.Minute), 0
 	for i := range bankAccounts {
 		sum += number(w.atRest(ctx, spreadBank.account(i)))

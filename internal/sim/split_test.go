@@ -52,6 +52,8 @@ type growth struct {
 	samples  []line        // some of them, spread over the shards
 	proposed chan struct{} // a primary is about to propose a split
 	moves    atomic.Int64
+	deleted  atomic.Int64 // trial.deleted, for other clients than the one that deletes
+	pages    atomic.Int64 // that a lister has got without an error
 	spare    lot
 
 	heirs  map[cluster.GroupID]cluster.MemberID // under trial.danger; as trial.heir
