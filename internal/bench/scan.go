@@ -25,44 +25,68 @@ var errWrongHits = errors.New("a scan has not found what was written")
 // finds belongs to it.
 type scanner func(h *hand, prefix []byte) (hits, bytes int, err error)
 
-// scanWorks measure short scans. All keys have one hash tag, so that they lie in one slot:
-// otherwise a scan would be of all slots.
-func scanWorks() []work {
-	const name = "scan"
-	beside := func(lane string) target {
-		return target{text: lane + " beside an iterator of badger", of: ref{name, lane, "scans/s"}, per: ref{name, "badger iterator", "scans/s"}, limit: 0.5}
-	}
-	return []work{{
-		name: name, title: fmt.Sprintf("scan by a prefix that %d of %s entries have, 8 goroutines", scanHits, number(scanPrefixes*scanHits)),
-		lanes: []lane{
-			{"kv memory", func(ctx context.Context, e *env) (figures, error) { return scanKV(ctx, e, "") }},
-			{"kv memory, InSlot", func(ctx context.Context, e *env) (figures, error) {
-				return scanKV(ctx, e, "", kv.InSlot(cluster.KeySlot([]byte("{t}"))))
-			}},
-			{"kv Badger", func(ctx context.Context, e *env) (figures, error) {
-				return scanKV(ctx, e, filepath.Join(e.dir, "scan"))
-			}},
-			{"kv Badger, InSlot", func(ctx context.Context, e *env) (figures, error) {
-				return scanKV(ctx, e, filepath.Join(e.dir, "scan"), kv.InSlot(cluster.KeySlot([]byte("{t}"))))
-			}},
-			{"badger iterator", scanBadger},
-		},
-		targets: []target{beside("kv memory"), beside("kv Badger")},
-	}}
+// scanKeys is what all keys of a work begin with.
+type scanKeys string
+
+const (
+	tagged   scanKeys = "{t}user" // all keys lie in one slot
+	untagged scanKeys = "user"    // the keys of each prefix lie in many slots
+)
+
+func (s scanKeys) prefix(b []byte, i int) []byte { return fmt.Appendf(b[:0], "%s:%06d:", s, i) }
+
+func (s scanKeys) key(b []byte, i int) []byte {
+	return fmt.Appendf(b[:0], "%s:%06d:%d", s, i/scanHits, i%scanHits)
 }
 
-func scanPrefix(b []byte, i int) []byte { return fmt.Appendf(b[:0], "{t}user:%06d:", i) }
+// scanWorks measure short scans, of keys with a hash tag and without.
+func scanWorks() []work {
+	return []work{
+		scanWork("scan", "", tagged, "InSlot", kv.InSlot(cluster.KeySlot([]byte(tagged)))),
+		scanWork("scan-untagged", " without a tag", untagged, "Sorted", kv.Sorted()),
+	}
+}
 
-func scanKey(b []byte, i int) []byte {
-	return fmt.Appendf(b[:0], "{t}user:%06d:%d", i/scanHits, i%scanHits)
+// scanWork measures both engines, with an option and without it, beside Badger by itself.
+func scanWork(name, which string, keys scanKeys, option string, opt kv.ScanOption) work {
+	beside := func(lane string) target {
+		return target{
+			text: lane + " beside an iterator of badger", limit: 0.5,
+			of: ref{name, lane, "scans/s"}, per: ref{name, "badger iterator", "scans/s"},
+		}
+	}
+	node := func(name string, disk bool, opts ...kv.ScanOption) lane {
+		return lane{name, func(ctx context.Context, e *env) (figures, error) {
+			if disk {
+				return scanKV(ctx, e, keys, filepath.Join(e.dir, "scan"), opts...)
+			}
+			return scanKV(ctx, e, keys, "", opts...)
+		}}
+	}
+	w := work{
+		name: name,
+		title: fmt.Sprintf("scan by a prefix%s that %d of %s entries have, 8 goroutines",
+			which, scanHits, number(scanPrefixes*scanHits)),
+		lanes: []lane{
+			node("kv memory", false), node("kv memory, "+option, false, opt),
+			node("kv Badger", true), node("kv Badger, "+option, true, opt),
+			{"badger iterator", func(ctx context.Context, e *env) (figures, error) {
+				return scanBadger(ctx, e, keys)
+			}},
+		},
+	}
+	if keys == tagged { // without a tag, each entry costs a lookup that Badger by itself saves
+		w.targets = []target{beside("kv memory"), beside("kv Badger")}
+	}
+	return w
 }
 
 // scans measures the first scan, before which a store may have to put in order what it holds, and
 // then many.
-func scans(ctx context.Context, e *env, scan scanner) (figures, error) {
+func scans(ctx context.Context, e *env, keys scanKeys, scan scanner) (figures, error) {
 	prefixes := e.n(scanPrefixes)
 	one := func(h *hand, i int) error {
-		h.key = scanPrefix(h.key, i)
+		h.key = keys.prefix(h.key, i)
 		hits, bytes, err := scan(h, h.key)
 		if err == nil && (hits != scanHits || bytes < scanHits*scanSize) {
 			err = errWrongHits
@@ -100,13 +124,15 @@ func openScanned(ctx context.Context, e *env, dir string) (*kv.Node, error) {
 
 // scanKV scans a node in memory, or in a directory: then one that was closed since it was filled,
 // so that all of it is in tables.
-func scanKV(ctx context.Context, e *env, dir string, opts ...kv.ScanOption) (figures, error) {
+func scanKV(
+	ctx context.Context, e *env, keys scanKeys, dir string, opts ...kv.ScanOption,
+) (figures, error) {
 	n, err := openScanned(ctx, e, dir)
 	if err != nil {
 		return nil, err
 	}
 	_, err = drive{workers: 8, ops: e.n(scanPrefixes) * scanHits, untimed: true, op: func(h *hand, i int) error {
-		h.key = scanKey(h.key, i)
+		h.key = keys.key(h.key, i)
 		return n.Set(h.ctx, h.key, h.value(scanSize, i))
 	}}.run(ctx)
 	if err != nil {
@@ -123,7 +149,7 @@ func scanKV(ctx context.Context, e *env, dir string, opts ...kv.ScanOption) (fig
 			return nil, err
 		}
 	}
-	return scans(ctx, e, func(h *hand, prefix []byte) (hits, bytes int, err error) {
+	return scans(ctx, e, keys, func(h *hand, prefix []byte) (hits, bytes int, err error) {
 		for it, err := range n.Scan(h.ctx, prefix, opts...) {
 			if err != nil {
 				return hits, bytes, err
@@ -135,14 +161,16 @@ func scanKV(ctx context.Context, e *env, dir string, opts ...kv.ScanOption) (fig
 }
 
 // scanBadger makes copies, as what a scan of this library yields belongs to whoever was given it.
-func scanBadger(ctx context.Context, e *env) (figures, error) {
+func scanBadger(ctx context.Context, e *env, keys scanKeys) (figures, error) {
 	dir := filepath.Join(e.dir, "scan")
 	filling := &env{dir: e.dir}
 	db, err := openBadger(filling, dir, false)
 	if err != nil {
 		return nil, err
 	}
-	err = inBatch(db, e.n(scanPrefixes)*scanHits, func(i int) (k, v []byte) { return scanKey(nil, i), stamp(value(scanSize), i) })
+	err = inBatch(db, e.n(scanPrefixes)*scanHits, func(i int) (k, v []byte) {
+		return keys.key(nil, i), stamp(value(scanSize), i)
+	})
 	filling.clean()
 	if err != nil {
 		return nil, err
@@ -153,7 +181,7 @@ func scanBadger(ctx context.Context, e *env) (figures, error) {
 	if db, err = openBadger(e, dir, false); err != nil {
 		return nil, err
 	}
-	return scans(ctx, e, func(_ *hand, prefix []byte) (hits, bytes int, err error) {
+	return scans(ctx, e, keys, func(_ *hand, prefix []byte) (hits, bytes int, err error) {
 		err = db.View(func(txn *badger.Txn) error {
 			o := badger.DefaultIteratorOptions
 			o.Prefix, o.PrefetchSize = prefix, scanHits
