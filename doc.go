@@ -28,7 +28,7 @@
 //     repeat.
 //   - Change what is there: [Node.Add], [Node.Update], [Node.CompareAndSet].
 //   - Let entries go: [TTL], [Node.Expire], [Node.Persist], [Node.Touch], [Evictable].
-//   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix].
+//   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix]. [Sorted] gives key order.
 //   - Hear of changes: [Node.Follow], [Node.Watch], [Node.Position].
 //   - Build a cluster: [Node.Join], [Node.AssignSlots], [Node.ReleaseSlots], [Node.Replicate].
 //   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],

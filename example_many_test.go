@@ -37,14 +37,14 @@ func ExampleNode_DeletePrefix() {
 	}
 	defer n.Close()
 	for _, year := range []string{"2023", "2024", "2025"} {
-		_ = n.Set(ctx, []byte("{log}:"+year), nil)
+		_ = n.Set(ctx, []byte("log/"+year), nil)
 	}
 
-	gone, err := n.DeletePrefix(ctx, []byte("{log}:"), kv.Between(nil, []byte("{log}:2025")))
+	gone, err := n.DeletePrefix(ctx, []byte("log/"), kv.Between(nil, []byte("log/2025")))
 	if err != nil {
 		log.Fatal(err)
 	}
-	left, err := n.Count(ctx, []byte("{log}:"))
+	left, err := n.Count(ctx, []byte("log/"))
 	fmt.Println(gone, left, err)
 	// Output: 2 1 <nil>
 }

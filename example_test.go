@@ -267,31 +267,3 @@ func ExampleNode_Set_repeated() {
 	}
 	// Output: done
 }
-
-// A scan visits the slots in order, and the keys of each slot in order. Keys with the same {tag}
-// share a slot.
-func ExampleNode_Scan() {
-	ctx := context.Background()
-	n := open(ctx)
-	defer n.Close()
-	for _, name := range []string{"cherry", "apple", "banana", "date"} {
-		_ = n.Set(ctx, []byte("{fruit}:"+name), nil)
-	}
-
-	var cursor []byte
-	for it, err := range n.Scan(ctx, []byte("{fruit}:"), kv.Limit(3)) {
-		if err != nil {
-			log.Fatal(err)
-		}
-		fmt.Printf("%s\n", it.Key)
-		cursor = it.Key
-	}
-	for it, err := range n.Scan(ctx, []byte("{fruit}:"), kv.After(cursor)) {
-		fmt.Printf("then %s %v\n", it.Key, err)
-	}
-	// Output:
-	// {fruit}:apple
-	// {fruit}:banana
-	// {fruit}:cherry
-	// then {fruit}:date <nil>
-}

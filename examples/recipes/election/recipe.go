@@ -12,8 +12,8 @@ import (
 // ttl outlasts a failover of the store. A leader that dies is replaced after so long.
 const ttl = 10 * time.Second
 
-// Task adds its writes to b, under keys with the tag {cron}. It passes token to other systems, so
-// that they can refuse a former leader.
+// Task adds its writes to b. Their keys need the tag {cron}, because the lock is checked in the
+// same batch. It passes token to other systems, so that they can refuse a former leader.
 type Task func(ctx context.Context, token uint64, b *kv.Batch) error
 
 // Every runs task again and again while this process leads. It returns when ctx ends or the node is

@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv"
 )
 
-const prefix = "{flags}"
+const prefix = "flag/"
 
 // Set turns a flag on or off for all processes. A flag is on while its key exists.
 func Set(ctx context.Context, n *kv.Node, name string, on bool) error {

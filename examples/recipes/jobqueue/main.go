@@ -31,12 +31,14 @@ func show(ctx context.Context, g *demo.Group) {
 	fmt.Printf("b takes %s, and finishes it\n", job.Value)
 
 	fmt.Println("a is too late:", errors.Is(Finish(ctx, g.A, slow, result(slow)), kv.ErrConflict))
-	fmt.Printf("times booked: %s\n", demo.Must(g.A.Get(ctx, []byte("{jobs}booked/invoice 1"))))
+	fmt.Printf("times booked: %s\n", demo.Must(g.A.Get(ctx, booked(job))))
 }
 
 // result counts how often a job was booked.
 func result(job kv.Item) *kv.Batch {
 	var b kv.Batch
-	b.Add(append([]byte("{jobs}booked/"), job.Value...), 1)
+	b.Add(booked(job), 1)
 	return &b
 }
+
+func booked(job kv.Item) []byte { return fmt.Appendf(nil, "booked/%s/%s", job.Value, Tag(job)) }

@@ -15,7 +15,7 @@ import (
 // hop is how long a message takes. A write through a replica takes four hops.
 const hop = time.Millisecond
 
-// Group has three nodes. Node 0 is the primary.
+// Group has three nodes. Node 0 is the primary. With kvtest.Split there are other groups beside it.
 type Group struct {
 	*kvtest.Cluster
 	A, B  *kv.Node // the nodes that survive
@@ -24,13 +24,16 @@ type Group struct {
 
 // Test runs test once for each of so many hops, in virtual time. Each run kills the primary one hop
 // later. So some runs lose a request, and others lose the answer to a write that has happened.
-func Test(t *testing.T, hops int, test func(ctx context.Context, t *testing.T, g *Group)) {
+func Test(
+	t *testing.T, hops int, test func(ctx context.Context, t *testing.T, g *Group),
+	opts ...kvtest.Option,
+) {
 	for i := range hops {
 		delay := time.Duration(i)*hop + hop/2
 		t.Run(delay.String(), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) {
 				network := transport.NewNetwork(transport.WithLatency(hop))
-				c := kvtest.NewGroup(t, 3, kvtest.WithNetwork(network))
+				c := kvtest.NewGroup(t, 3, append(opts, kvtest.WithNetwork(network))...)
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 				defer cancel()
 				for i := range c.Len() { // connect now, so that no hop is spent on that
