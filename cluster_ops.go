@@ -142,17 +142,20 @@ func (n *Node) Failover(ctx context.Context, o FailoverOptions) (FailoverResult,
 // follows it. If toID is "", this node chooses the member. Writes wait meanwhile, and go to the new
 // primary.
 //
+// Before it holds any write, HandOver waits while the member builds its key index
+// (ReplicaStatus.IndexAwaited). It goes on without the index when half of the time of ctx is over.
+//
 // If HandOver returns nil, the hand-over is decided, and the new primary has everything that was
 // acknowledged. After an error this node continues to serve, with two exceptions. If the error
 // matches ErrUnconfirmed, the outcome is open: the node does not serve, and goes on asking, until
 // the coordinator has decided. If it matches ErrConflict, a third node may have taken over.
 func (n *Node) HandOver(ctx context.Context, toID string) error {
-	return exported(n.n.HandOver(ctx, cluster.NodeID(toID)))
+	return exported(node.HandOverAsPlanned(ctx, n.n, cluster.NodeID(toID)))
 }
 
 // Shutdown closes the node as planned, for instance after SIGTERM. A primary first hands over to
 // the best of its replicas in sync, or to the next one if that fails. A replica leaves the in-sync
-// set, as with Close. ctx bounds the hand-over.
+// set, as with Close. ctx bounds the hand-over, which waits for no key index.
 //
 // The node is closed when Shutdown returns, whatever the error. An error means that there were
 // replicas and none took over, or that closing failed.
@@ -226,7 +229,8 @@ func (n *Node) Reset(ctx context.Context) error {
 // cancel ends the calls, but does not wait for one that is running.
 func (n *Node) Observe(f func(replica.Transition)) (cancel func()) { return n.n.Observe(f) }
 
-// Wait waits until ok returns true for the node's status. It is meant for tests and scripts.
+// Wait waits until ok returns true for the node's status. It is meant for tests and scripts. It
+// looks at each change of State and at least every 10 ms, so it may miss what lasts less.
 func (n *Node) Wait(ctx context.Context, ok func(Status) bool) error {
 	return exported(n.n.Wait(ctx, func(s node.Status) bool { return ok(status(s)) }))
 }

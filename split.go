@@ -18,6 +18,8 @@ import (
 // The members must be replicas in sync. Each part needs a shard, and MinInSync members in sync. The
 // cluster must be at cluster.GrowthLevel. Otherwise the error matches ErrInvalid.
 //
+// Split first waits for the key indexes of the members, as HandOver does.
+//
 // Split notes its plan in the view (cluster.Group.Splitting), and withdraws it if it fails. It
 // takes up an equal plan that stands there already, and leaves that in place. Another plan gives
 // ErrBusy. If somebody withdraws the plan, the error matches ErrConflict.

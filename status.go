@@ -47,6 +47,7 @@ type Status struct {
 
 	Link     LinkStatus
 	Sync     SyncStatus
+	Index    IndexStatus
 	Replicas []ReplicaStatus // of a primary, ordered by ID
 
 	// Keys counts the entries. In a group that has split, or came out of a split, it counts those
@@ -153,6 +154,10 @@ type ReplicaStatus struct {
 	Lag      uint64 // records that it has not acknowledged; all if it is not linked
 	LagBytes int64
 	LagTime  time.Duration // since its last acknowledgement, if it is behind
+	// IndexAwaited says that a hand-over to this replica, or a split that it leaves by, would wait
+	// for its key index. That needs feature level 5, and a primary that has its own index and is
+	// not starved. It ends if the build has not advanced for SyncPatience.
+	IndexAwaited bool
 }
 
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on
@@ -169,8 +174,8 @@ func status(s node.Status) Status {
 		LSN: s.LSN, Commit: s.Commit, Primary: string(s.Primary), View: s.ViewVersion,
 		Holds: s.Holds, HoldsEpoch: s.HoldsEpoch, Splitting: s.Splitting, Held: s.Held,
 		Link: LinkStatus(s.Link), LeftoverKeys: s.LeftoverKeys, LogBytes: s.LogBytes,
-		Receipts: s.Engine.Receipts,
-		Keys:     s.Engine.Entries, Tombstones: s.Engine.Tombstones, LiveBytes: s.Engine.LiveBytes,
+		Receipts: s.Engine.Receipts, Index: indexStatus(s.Index),
+		Keys: s.Engine.Entries, Tombstones: s.Engine.Tombstones, LiveBytes: s.Engine.LiveBytes,
 		Memory: s.Engine.Bytes, Written: s.Engine.Written, Moved: s.Engine.Moved,
 		ExpiryLag: time.Duration(s.Engine.Overdue) * time.Millisecond, Expired: s.Expired,
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
@@ -197,7 +202,7 @@ func status(s node.Status) Status {
 	for _, r := range s.Replicas {
 		out.Replicas = append(out.Replicas, ReplicaStatus{
 			ID: string(r.Node), StoreID: r.Store, InSync: r.InSync, Linked: r.Linked, LSN: r.LSN,
-			Lag: r.Lag, LagBytes: r.LagBytes, LagTime: r.LagTime(),
+			Lag: r.Lag, LagBytes: r.LagBytes, LagTime: r.LagTime(), IndexAwaited: r.IndexAwaited,
 		})
 	}
 	return out

@@ -33,6 +33,7 @@ import "context"
 //   - A shorter encoding of forwarded writes.
 //   - Longer leases for starved processes, with their limit in the voters' log and snapshots.
 //   - Requests for scans in key order.
+//   - A primary asks its replicas to keep their key indexes, and they report on them.
 const MaxLevel uint32 = 5
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

@@ -17,12 +17,31 @@ func (r *runner) takeOne(ctx context.Context, v cluster.View, hosts Hosts, steps
 		if s.Kind == Wait || s.Host != r.ID {
 			return false
 		}
+		if r.awaitsIndex(v, s) {
+			r.rest = min(r.rest, indexPause)
+			return false
+		}
 		return r.try(ctx, s.name(), s.Reason, func(ctx context.Context) error {
 			if err := r.confirm(ctx, v, hosts, s); err != nil {
 				return err
 			}
 			return r.take(ctx, v, s)
 		})
+	})
+}
+
+// indexPause is how soon a step is looked at again that waits for a key index.
+const indexPause = 500 * time.Millisecond
+
+// awaitsIndex reports whether a step has to wait for the key index of a node that takes over. A
+// build can take minutes. HandOver and Split would wait only for a part of stepTimeout, and would
+// hold up all other steps of this host meanwhile.
+func (r *runner) awaitsIndex(v cluster.View, s Step) bool {
+	g := v.Groups[s.Group]
+	return slices.ContainsFunc(r.status[g.Primary.Node].Replicas, func(m kv.ReplicaStatus) bool {
+		id := cluster.NodeID(m.ID)
+		return m.IndexAwaited &&
+			(s.Kind == HandOver && s.Node == id || s.Kind == Split && slices.Contains(g.Move.To, id))
 	})
 }
 

@@ -151,7 +151,7 @@ func (c *census) node(id cluster.NodeID) ClusterNode {
 }
 
 func (c *census) addAnswer(out *ClusterNode, a survey.Node) {
-	out.State, out.Since = a.State, known(c.At.Add(-a.Age))
+	out.State, out.Since, out.Index = a.State, known(c.At.Add(-a.Age)), a.Index
 	out.Epoch, out.LSN, out.Keys, out.Bytes = int64(a.HoldsEpoch), int64(a.LSN), a.Keys, a.Bytes
 	out.CertExpires, out.MaxLevel, out.DiskFull = known(a.CertExpires), int(a.MaxLevel), a.DiskFull
 	if a.DiskBytes > 0 || a.DiskFree > 0 || a.DiskFull {

@@ -123,6 +123,9 @@ type ClusterNode struct {
 	CertExpires   *time.Time `json:"cert_expires"`
 	MaxLevel      int        `json:"max_level"` // the highest feature level that it knows
 
+	// Index is the state of its key index: "none", "building" or "ready". Work has the progress.
+	Index string `json:"index"`
+
 	SchedulingDelaySeconds float64 `json:"scheduling_delay_seconds"` // see kv.Status
 }
 
@@ -150,7 +153,7 @@ type ClusterVoter struct {
 
 // ClusterWork is something that is under way, and ends by itself.
 type ClusterWork struct {
-	// Kind is "sync", "move", "split", "drain", "handover", "failover", "voter" or "plan".
+	// Kind is "sync", "index", "move", "split", "drain", "handover", "failover", "voter" or "plan".
 	Kind        string  `json:"kind"`
 	Text        string  `json:"text"`
 	Group       string  `json:"group"`

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/survey"
 )
@@ -16,6 +17,7 @@ const clusterEvents = 20 // the most in a report
 func (c *census) listWork() {
 	for _, g := range c.groups {
 		c.listSyncs(g)
+		c.listIndexes(g)
 		c.listChange(g)
 		c.listMove(g)
 	}
@@ -52,6 +54,18 @@ func (c *census) listSyncs(g cluster.Group) {
 			if s.Left >= 0 {
 				w.LeftSeconds = s.Left.Seconds()
 			}
+		}
+	}
+}
+
+func (c *census) listIndexes(g cluster.Group) {
+	for _, m := range g.Members {
+		a, then := c.Answers[m.Node], ""
+		if c.link(g, m).IndexAwaited {
+			then = "; a hand-over or split to it waits for that"
+		}
+		if c.runs(m.Node) && (a.Index == kv.IndexBuilding.String() || then != "") {
+			c.work("index", g, m.Node, a.IndexPercent, "%s builds its key index%s", m.Node, then)
 		}
 	}
 }

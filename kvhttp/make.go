@@ -70,6 +70,8 @@ func report(p picture, h *history) Report {
 			Evicted:      s.Evicted,
 			WrittenBytes: s.Written, MovedBytes: s.Moved, ExpiryLagSeconds: s.ExpiryLag.Seconds(),
 			InstallPauseSeconds: s.InstallPause.Seconds(), WriteRate: s.WriteRate},
+		Index: IndexReport{State: s.Index.State.String(), DoneKeys: s.Index.Done,
+			TotalKeys: s.Index.Total, Percent: s.Index.Percent},
 		Counters: CounterReport{SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta,
 			SyncsFull: s.SyncsFull, SyncsDone: s.SyncsDone,
 			SyncsFailed: s.SyncsFailed, DroppedTail: s.DroppedTail, StaleMessages: s.StaleMessages,
@@ -131,7 +133,7 @@ func syncReport(s kv.SyncStatus) *SyncReport {
 
 func replicaReport(m kv.ReplicaStatus) ReplicaReport {
 	r := ReplicaReport{ID: m.ID, StoreID: m.StoreID.String(), InSync: m.InSync, Linked: m.Linked,
-		LSN: -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1}
+		LSN: -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1, IndexAwaited: m.IndexAwaited}
 	if m.Linked {
 		r.LSN, r.LagRecords, r.LagBytes = int64(m.LSN), int64(m.Lag), m.LagBytes
 		r.LagSeconds = m.LagTime.Seconds()

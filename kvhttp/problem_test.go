@@ -72,6 +72,13 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"SchedulingDelaySeconds:0.05}.*SchedulingDelaySeconds:-1}.*Notices:\\[\\]": func(c c) {
 			c.a.MaxLevel, c.a.Delay = cluster.ServiceLevel, 50*time.Millisecond
 		},
+		"Verdict:busy.*Healthy:true Settled:false.*Index:building.*" +
+			"Kind:index Text:b builds its key index Group.*Percent:42": func(c c) {
+			c.b.Index, c.b.IndexPercent = "building", 42
+		},
+		"b builds its key index; a hand-over or split to it waits": func(c c) {
+			c.b.Index, c.a.Replicas[0].IndexAwaited = "none", true
+		},
 		"kvctl release a 0-8191.*Dead:8192": func(c c) {
 			c.a.Reads, c.a.GivenAway = c.g.Slots.Minus(half), half
 		},

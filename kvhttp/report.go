@@ -26,6 +26,7 @@ type Report struct {
 	// Replicas are the replicas of a primary, ordered by ID. The list is empty for any other node.
 	Replicas []ReplicaReport `json:"replicas"`
 	Store    StoreReport     `json:"store"`
+	Index    IndexReport     `json:"index"`
 	Counters CounterReport   `json:"counters"`
 	View     ViewReport      `json:"view"`
 	// Transitions are the last ones since WatchedSince, the newest first. TransitionsGone counts
@@ -150,6 +151,8 @@ type ReplicaReport struct {
 	LagRecords int64   `json:"lag_records"`
 	LagBytes   int64   `json:"lag_bytes"`
 	LagSeconds float64 `json:"lag_seconds"` // since its last acknowledgement, if it is behind
+	// IndexAwaited says that a hand-over or split would wait for its key index.
+	IndexAwaited bool `json:"index_awaited"`
 }
 
 // StoreReport describes the data that the node holds.
@@ -171,6 +174,14 @@ type StoreReport struct {
 	// WriteRate is the rate to which writers are slowed down. 0 means that they are not slowed
 	// down.
 	WriteRate int64 `json:"write_bytes_per_second"`
+}
+
+// IndexReport is the state of the key index, and the progress of its build: see kv.IndexStatus.
+type IndexReport struct {
+	State     string  `json:"state"`      // "none", "building" or "ready"
+	DoneKeys  int64   `json:"done_keys"`  // 0 outside a build
+	TotalKeys int64   `json:"total_keys"` // an estimate; 0 outside a build
+	Percent   float64 `json:"percent"`    // 100 if the index is ready, and only then
 }
 
 // CounterReport counts events since the node was opened.

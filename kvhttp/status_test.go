@@ -305,7 +305,24 @@ func TestFieldsAreDocumented(t *testing.T) {
 	}
 }
 
-// A large cluster makes a long JSON, and a page that still is one.
+func TestPageShowsTheKeyIndex(t *testing.T) {
+	n := in(replica.Row{State: replica.Primary})
+	n.s.Index = kv.IndexStatus{State: kv.IndexBuilding, Done: 4200, Total: 10000, Percent: 42}
+	n.s.Replicas = []kv.ReplicaStatus{{ID: "n2", Linked: true, IndexAwaited: true}}
+	for path, wants := range map[string][]string{
+		"/": {"building, 42 %", "4,200 of about 10,000 keys", "builds its key index"},
+		"/status.json": {`"index_awaited": true`,
+			`"state": "building", "done_keys": 4200, "total_keys": 10000, "percent": 42`},
+	} {
+		body := strings.Join(strings.Fields(get(t, newStatus(n), path, 200).Body.String()), " ")
+		for _, want := range wants {
+			if !strings.Contains(body, want) {
+				t.Errorf("%s lacks %q:\n%s", path, want, body)
+			}
+		}
+	}
+}
+
 func TestPageTellsOfStarvation(t *testing.T) {
 	n := in(replica.Row{State: replica.Following})
 	for _, starved := range []bool{false, true} {
@@ -317,6 +334,7 @@ func TestPageTellsOfStarvation(t *testing.T) {
 	}
 }
 
+// A large cluster makes a long JSON, and a page that still is one.
 func TestManyNodes(t *testing.T) {
 	n := in(replica.Row{State: replica.Following})
 	for i := range 1000 {

@@ -36,6 +36,7 @@ func ofAPrimary() kv.Status {
 		},
 		Keys: 101, Tombstones: 102, LiveBytes: 103, Memory: 104, LogBytes: 105, Written: 106, Moved: 107, ExpiryLag: 108 * time.Millisecond,
 		Evicted: 131, Flaps: 132, CertExpires: time.Unix(133, 0),
+		Index:     kv.IndexStatus{State: kv.IndexReady, Percent: 100},
 		WriteRate: 109, SyncsLog: 110, SyncsDelta: 111, SyncsFull: 112, StaleMessages: 113, StaleEvents: 114, Transitions: 115,
 		Entered: map[replica.State]uint64{replica.Unassigned: 1, replica.Fenced: 2, replica.Primary: 3, replica.Draining: 4},
 	}
@@ -52,6 +53,7 @@ func ofAReplica() kv.Status {
 			LastIO: now.Add(-1750 * time.Millisecond), Running: true, Err: errors.New("of the attempt before")},
 		DiskFree: 210, DiskBytes: 211, DiskFull: true, DiskLow: true,
 		SchedulingDelay: 212 * time.Millisecond, Starved: true,
+		Index:        kv.IndexStatus{State: kv.IndexBuilding, Done: 213, Total: 852, Percent: 25},
 		InstallPause: 201 * time.Microsecond, SyncsDone: 202, SyncsFailed: 203, DroppedTail: 204,
 		Entered: map[replica.State]uint64{replica.Joining: 205, replica.Stale: 206},
 	}

@@ -165,6 +165,22 @@ var storeFamilies = []family{
 		always(func(s *kv.Status) float64 { return s.ExpiryLag.Seconds() })},
 }
 
+var indexFamilies = []family{
+	{Definition{Topic: "Key index", Name: "hessonite_index_state", Type: Gauge,
+		Labels: []string{"state"},
+		Help:   "1 for the state of the key index (none, building or ready), 0 for the others."},
+		func(s *kv.Status, put put) {
+			for _, st := range []kv.IndexState{kv.IndexNone, kv.IndexBuilding, kv.IndexReady} {
+				put(bit(s.Index.State == st), st.String())
+			}
+		}},
+	{Definition{Topic: "Key index", Name: "hessonite_index_build_ratio", Type: Gauge,
+		Only: "while the index is built",
+		Help: "About how much of the key index is built, from 0 to 1. Scans are slow until the end."},
+		when(func(s *kv.Status) bool { return s.Index.State == kv.IndexBuilding },
+			func(s *kv.Status) float64 { return s.Index.Percent / 100 })},
+}
+
 var tlsFamilies = []family{
 	{Definition{Topic: "TLS", Name: "hessonite_certificate_expiry_timestamp_seconds", Type: Gauge,
 		Only: "with TLS between nodes, unless a callback chooses the certificate",

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -96,7 +97,8 @@ func (p *statusPage) work() {
 }
 
 func (p *statusPage) groups() {
-	rows := [][]string{{"NODE", "ROLE", "CONDITION", "LAG", "DATA", "DISK FREE", "CERT UNTIL"}}
+	rows := [][]string{
+		{"NODE", "ROLE", "CONDITION", "LAG", "DATA", "INDEX", "DISK FREE", "CERT UNTIL"}}
 	for _, n := range p.Nodes {
 		rows = append(rows, statusRow(n))
 	}
@@ -132,9 +134,12 @@ func (p *statusPage) groups() {
 }
 
 func statusRow(n kvhttp.ClusterNode) []string {
-	var data, free, cert string
+	var data, index, free, cert string
 	if n.Bytes >= 0 {
 		data = statusSize(n.Bytes)
+	}
+	if n.Index != kv.IndexNone.String() { // a cluster that never scans needs no column
+		index = n.Index
 	}
 	if n.DiskFreeBytes >= 0 {
 		free = statusSize(n.DiskFreeBytes)
@@ -142,7 +147,7 @@ func statusRow(n kvhttp.ClusterNode) []string {
 	if n.CertExpires != nil {
 		cert = n.CertExpires.Format(time.DateOnly)
 	}
-	return []string{n.ID, n.Role, n.Text, statusNumber(n.LagRecords), data, free, cert}
+	return []string{n.ID, n.Role, n.Text, statusNumber(n.LagRecords), data, index, free, cert}
 }
 
 func statusNumber(n int64) string {

@@ -44,7 +44,7 @@ type cache struct {
 }
 
 func (n *Node) cache() (cache, bool) {
-	e, ok := n.engine.(storage.Evicter)
+	e, ok := n.cfg.Engine.(storage.Evicter)
 	if !ok || e.Budget().Limit() == 0 {
 		return cache{}, false
 	}

@@ -50,7 +50,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 		case replica.Following:
 			n.purge(n.link.commit())
 		}
-		if e, ok := n.engine.(storage.Settler); ok {
+		if e, ok := n.cfg.Engine.(storage.Settler); ok {
 			n.tidied(e.Settle())
 		}
 	}

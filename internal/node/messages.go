@@ -31,6 +31,7 @@ const (
 	msgProbe                          // replica: a msgAck that asks for a beat, for Stale reads
 	msgHello                          // replica: only asks whether an offer would be accepted
 	msgWelcome                        // primary: an offer would be accepted
+	msgIndex                          // replica: the state of its key index; from ServiceLevel on
 )
 
 // stamp binds a message to one attempt between two incarnations in one epoch. A message whose stamp
@@ -239,6 +240,9 @@ type beat struct {
 	// View is the version of the view by which the primary serves. It is sent only from feature
 	// level 1 on; 0 means that it was not.
 	View uint64
+	// KeepIndex says that scans use the primary's key index. It is sent only if it is set, after
+	// View, from cluster.ServiceLevel on.
+	KeepIndex bool
 }
 
 func (m *beat) encode(kind messageKind) []byte {
@@ -249,8 +253,11 @@ func (m *beat) encode(kind messageKind) []byte {
 	e.u64(uint64(m.Commit))
 	e.uvar(uint64(max(m.Behind, 0)))
 	e.u64(m.Echo)
-	if m.View != 0 {
+	if m.View != 0 || m.KeepIndex {
 		e.u64(m.View)
+	}
+	if m.KeepIndex {
+		e.bool(true)
 	}
 	return e.b
 }
@@ -260,6 +267,9 @@ func decodeBeat(d *decoder) (beat, error) {
 		Behind: int64(d.uvar()), Echo: d.u64()}
 	if len(d.b) > 0 {
 		m.View = d.u64()
+	}
+	if m.KeepIndex = len(d.b) > 0; m.KeepIndex && !d.bool() {
+		d.fail("a flag that is not set")
 	}
 	return m, d.end()
 }

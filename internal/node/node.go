@@ -23,7 +23,7 @@ type Node struct {
 	cfg    Config
 	log    hclog.Logger
 	inc    cluster.Incarnation
-	engine storage.Engine
+	engine storage.Engine  // a scannedEngine; only cfg.Engine has the optional interfaces
 	disk   storage.Durable // the engine, if it is on disk
 	ring   *ring
 	coord  cluster.Coordinator
@@ -44,6 +44,7 @@ type Node struct {
 	changes    changes
 	surveys    *survey.Rounds[survey.Result]
 	evict      evictor
+	indexUse   indexUse
 	applied    event // the base has advanced, or is known to be fresher
 	awaited    versionWaiters
 	sleepers   sleepers
@@ -114,10 +115,11 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 			"%w: the coordinator grants no leases; it must implement cluster.Keeper", ErrInvalid)
 	}
 	n := &Node{
-		cfg: cfg, log: cfg.Logger, inc: cfg.Incarnation, engine: cfg.Engine, coord: cfg.Coordinator,
+		cfg: cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
 		closed: make(chan struct{}),
 		admin:  make(chan struct{}, 1), makesRoom: make(chan struct{}, 1),
 	}
+	n.engine = &scannedEngine{cfg.Engine, &n.indexUse}
 	if n.inc == 0 {
 		n.inc = cluster.NewIncarnation()
 	}

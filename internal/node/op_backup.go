@@ -183,7 +183,7 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 			return nil, err
 		}
 	}
-	e, ok := n.engine.(storage.Snapshotter)
+	e, ok := n.cfg.Engine.(storage.Snapshotter)
 	if !ok {
 		return nil, fmt.Errorf("%w: the engine (%T) takes no snapshots", ErrInvalid, n.engine)
 	}

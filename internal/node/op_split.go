@@ -63,6 +63,7 @@ func (n *Node) splitPatience() time.Duration {
 func (n *Node) splitHere(
 	ctx context.Context, group cluster.GroupID, plan cluster.SplitPlan,
 ) (cluster.GroupID, error) {
+	waitToSplit(ctx, n, plan)
 	done, err := n.operation("split")
 	if err != nil {
 		return cluster.GroupID{}, err

@@ -150,6 +150,8 @@ type ReplicaStatus struct {
 	Lag      uint64 // records
 	LagBytes int64
 	LastAck  time.Time
+
+	IndexAwaited bool
 }
 
 // LagTime returns the time since the replica's last acknowledgement, if it is behind.
@@ -181,6 +183,7 @@ type Status struct {
 	Sync          checkpoint.Stats
 	Replicas      []ReplicaStatus
 	Engine        storage.Stats
+	Index         storage.IndexStatus
 	LogBytes      int64
 	LogFloor      cluster.LSN
 	StaleEvents   uint64
@@ -225,7 +228,7 @@ func (n *Node) Status() Status {
 	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.member().Store, Machine: snap.machine,
 		Since: snap.since, Cause: snap.cause,
 		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version,
-		Delay: n.cfg.delays().Own}
+		Index: n.engine.Index(), Delay: n.cfg.delays().Own}
 	if n.disk != nil {
 		s.Damage = n.disk.Damage()
 	}
@@ -285,7 +288,7 @@ func (n *Node) replicas(g cluster.Group, reign *reign, end cluster.LSN) []Replic
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
 			InSync: m.InSync && reign.counts(m.MemberID)}
 		if s := linked[m.MemberID]; s != nil {
-			r.Linked = true
+			r.Linked, r.IndexAwaited = true, s.indexAwaited()
 			r.LSN, r.LagBytes, r.LastAck = s.position()
 			r.Lag = uint64(max(end, r.LSN) - r.LSN)
 		} else {

@@ -41,6 +41,7 @@ func (n *Node) describe() survey.Node {
 		DiskLow: s.DiskLow(), DiskFull: s.Engine.DiskFull,
 		Changes: n.changes.recent(), Damage: survey.Text(s.Damage),
 		Delay: s.Delay, Starved: s.Delay >= StarvedFrom,
+		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
 	}
 	n.describeService(&d)
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {
@@ -48,7 +49,8 @@ func (n *Node) describe() survey.Node {
 	}
 	for _, r := range s.Replicas {
 		d.Replicas = append(d.Replicas, survey.Replica{Store: r.Store, InSync: r.InSync,
-			Linked: r.Linked, Lag: int64(r.Lag), LagBytes: r.LagBytes, LagTime: r.LagTime()})
+			Linked: r.Linked, Lag: int64(r.Lag), LagBytes: r.LagBytes, LagTime: r.LagTime(),
+			IndexAwaited: r.IndexAwaited})
 	}
 	if s.Sync.Running {
 		d.Sync = &survey.Sync{Percent: s.Sync.Percent, Left: s.Sync.ETA}

@@ -53,6 +53,7 @@ type attempt struct {
 	silent  atomic.Bool         // the link was closed because nothing came
 	ackWake chan struct{}
 	probes  prober
+	index   indexKeeper
 	knows   atomic.Uint64 // version of the latest view that shows a planned split
 
 	inStep  atomic.Bool
@@ -275,6 +276,9 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 		probe := a.probes.ask(now)
 		if !a.inStep.Load() {
 			continue // nothing is acknowledged before the base has caught up
+		}
+		if err := a.index.step(ctx, a); err != nil {
+			return err
 		}
 		m := ack{stamp: a.stamp(), LSN: a.n.engine.Base().LSN, InStep: true, Probe: probe}
 		if knows := a.knows.Load(); knows != shown {

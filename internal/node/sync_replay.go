@@ -221,6 +221,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		a.end, a.behind = max(a.end, m.End), m.Behind
 		a.laps.heard = true
 		a.n.link.beat(m)
+		a.index.asked.Store(m.KeepIndex)
 		if a.onBase {
 			a.n.lastCommit.note(&m)
 		}

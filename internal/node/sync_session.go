@@ -50,6 +50,8 @@ type session struct {
 	pinned atomic.Uint64
 	paced  atomic.Int64 // bytes that wait for the rate limit
 	round  atomic.Pointer[round]
+	index  atomic.Pointer[replicaIndex] // nil before the first report
+	prompt atomic.Bool                  // send a heartbeat now: the replica then reports on its index
 }
 
 var (
@@ -166,7 +168,7 @@ func (s *session) run(parent context.Context, first *offer) {
 		"attempt", s.stamp.Attempt, "error", errors.Join(err, context.Cause(ctx)))
 }
 
-// read handles what the replica sends: offers, acknowledgements and probes.
+// read handles what the replica sends: offers, acknowledgements, probes and reports on its index.
 func (s *session) read(ctx context.Context) error {
 	for {
 		f, err := s.stream.Recv(ctx)
@@ -198,6 +200,12 @@ func (s *session) read(ctx context.Context) error {
 				return err
 			}
 			s.heardAck(m)
+		case msgIndex:
+			m, err := decodeIndexReport(&d)
+			if err != nil {
+				return err
+			}
+			s.heardIndex(m)
 		default:
 			return fmt.Errorf("%w: kind %d from a replica", errWire, kind)
 		}
@@ -205,11 +213,16 @@ func (s *session) read(ctx context.Context) error {
 	}
 }
 
+// mine reports whether a message of the replica belongs to this link.
+func (s *session) mine(m stamp) bool {
+	return m.Attempt == s.stamp.Attempt && m.Epoch == s.stamp.Epoch && m.Group == s.stamp.Group &&
+		m.To == s.n.inc && m.From == s.peerInc
+}
+
 // heardAck handles an acknowledgement, unless it is of another attempt, epoch or incarnation.
 func (s *session) heardAck(m ack) {
 	n := s.n
-	if m.Attempt != s.stamp.Attempt || m.Epoch != s.stamp.Epoch || m.Group != s.stamp.Group ||
-		m.To != n.inc || m.stamp.From != s.peerInc {
+	if !s.mine(m.stamp) {
 		n.counters.staleMessages.Add(1)
 		return
 	}
@@ -352,7 +365,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		}
 		select {
 		case <-s.wake:
-			if s.probe.Load() == 0 {
+			if s.probe.Load() == 0 && !s.prompt.CompareAndSwap(true, false) {
 				continue
 			}
 		case <-tell.C: // no record has followed that would carry the commit point
@@ -391,6 +404,7 @@ func (s *session) beat() beat {
 	s.told = s.reign.committed()
 	m := beat{stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view()}
+	_, m.KeepIndex = asksForIndex(s.n)
 	s.n.lastCommit.note(&m)
 	return m
 }

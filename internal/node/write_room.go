@@ -152,7 +152,7 @@ func (n *Node) squeeze(size int) bool {
 		n.engine.Release(size)
 		return true
 	}
-	e, ok := n.engine.(storage.Settler)
+	e, ok := n.cfg.Engine.(storage.Settler)
 	if !ok {
 		return false
 	}

@@ -69,6 +69,10 @@ type Node struct {
 	DiskLow, DiskFull   bool
 	Damage              string // what Open has found in its store
 
+	// Index is the state of its key index, or "" from a release that has none. See kv.IndexStatus.
+	Index        string
+	IndexPercent float64
+
 	Changes []Change
 	Plan    Plan // only from the first node of a host
 }
@@ -79,6 +83,7 @@ type Replica struct {
 	InSync, Linked bool
 	Lag, LagBytes  int64
 	LagTime        time.Duration
+	IndexAwaited   bool
 }
 
 // Sync is the progress of a sync.

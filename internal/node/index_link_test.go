@@ -1,0 +1,46 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// ReadIndex reads a node's key index as a scan does. It is for the tests of package node_test.
+func ReadIndex(ctx context.Context, n *Node) {
+	_ = n.engine.Keys(ctx, storage.Range{}, false, func([]byte) bool { return false })
+}
+
+// HeardOfIndex reports whether a replica's primary asks it to keep its key index.
+func HeardOfIndex(n *Node) bool { return n.link.attempt().index.asked.Load() }
+
+func decodesIndexReport(b []byte) (any, error) { return decodeIndexReport(afterKind(b)) }
+
+func TestIndexMessages(t *testing.T) {
+	r := indexReport{stamp: testStamp, State: storage.IndexBuilding, Done: 1 << 33}
+	b := beat{stamp: testStamp, End: 50, View: 77, KeepIndex: true}
+	for _, m := range []message{
+		{"report", r, r.encode(), decodesIndexReport},
+		{"beat", b, b.encode(msgBeat), decodesBeat},
+	} {
+		if got, err := m.decode(m.bytes); err != nil || !reflect.DeepEqual(got, m.value) {
+			t.Errorf("%s: %+v, %v", m.name, got, err)
+		}
+		if _, err := m.decode(append(m.bytes, 1)); !errors.Is(err, errWire) {
+			t.Errorf("%s with a byte too many: %v", m.name, err)
+		}
+	}
+	r.State = storage.IndexReady + 1
+	if _, err := decodesIndexReport(r.encode()); !errors.Is(err, errWire) {
+		t.Errorf("an unknown state: %v", err)
+	}
+}
+
+func FuzzIndexReport(f *testing.F) {
+	f.Add((&indexReport{stamp: testStamp, State: storage.IndexBuilding, Done: 300}).encode())
+	fuzzMessage(f, nil, decodesIndexReport,
+		func(v any) []byte { m := v.(indexReport); return m.encode() })
+}

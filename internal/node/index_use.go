@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// indexUseLasts is how long after a scan the key index counts as in use. An engine in memory keeps
+// its index for as long.
+const indexUseLasts = 10 * time.Minute
+
+// indexUse knows when scans have read this node's key index. The engine cannot tell: it has an
+// index on disk always, and in memory also after KeepIndex. If a primary went by that, members that
+// take turns to lead would keep each other's indexes for ever.
+type indexUse struct{ period atomic.Pointer[usePeriod] }
+
+// usePeriod is a series of scans without a pause of indexUseLasts.
+type usePeriod struct{ first, last time.Time }
+
+func (u *indexUse) note() {
+	now := time.Now()
+	switch p := u.period.Load(); {
+	case p == nil || now.Sub(p.last) >= indexUseLasts:
+		u.period.Store(&usePeriod{now, now})
+	case now.Sub(p.last) >= time.Second: // so that concurrent scans seldom write
+		u.period.Store(&usePeriod{p.first, now})
+	}
+}
+
+// since reports whether the index is in use, and since when.
+func (u *indexUse) since() (time.Time, bool) {
+	p := u.period.Load()
+	if p == nil || time.Since(p.last) >= indexUseLasts {
+		return time.Time{}, false
+	}
+	return p.first, true
+}
+
+// scannedEngine is an engine that notes each read of its key index.
+type scannedEngine struct {
+	storage.Engine
+	use *indexUse
+}
+
+// Keys implements storage.KeyIndex.
+func (e *scannedEngine) Keys(
+	ctx context.Context, r storage.Range, reverse bool, f func(key []byte) bool,
+) error {
+	e.use.note()
+	return e.Engine.Keys(ctx, r, reverse, f)
+}

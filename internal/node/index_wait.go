@@ -1,0 +1,103 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// Planned hand-overs and splits wait for the key index of the node that takes over. They do so
+// before they take the token of the operator's commands, so writes go on, and Shutdown is not held
+// up. A missing index only makes scans slow. So no wait for it ends in an error.
+
+// indexAwaited reports whether scans would be slower on this replica than on its primary, and that
+// will pass. It does not hold for a starved primary, which is slow itself. Nor does it hold for a
+// build that has not advanced for SyncPatience, for example because there is no room.
+func (s *session) indexAwaited() bool {
+	n, its := s.n, s.index.Load()
+	if its == nil || its.state == storage.IndexReady ||
+		n.engine.Index().State != storage.IndexReady || n.cfg.delays().Own >= StarvedFrom {
+		return false
+	}
+	patience := n.cfg.stretchFor(s.member.Node, n.cfg.SyncPatience)
+	since, asks := asksForIndex(n)
+	if its.state == storage.IndexNone && !asks {
+		return false // it will build none
+	}
+	return time.Since(its.advanced) < patience || asks && time.Since(since) < patience
+}
+
+// waitForIndexes waits until awaited returns no replica, but for at most half of the time that ctx
+// has left. The other half is for the command.
+func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*session) {
+	links := awaited()
+	if len(links) == 0 {
+		return
+	}
+	if end, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/2)
+		defer cancel()
+	}
+	n.log.Info("waiting for the key index of a replica", "op", op, "replica", links[0].member.Node)
+	for ; len(links) > 0; links = awaited() {
+		for _, s := range links { // on an idle link the next report would take a heartbeat
+			s.prompt.Store(true)
+			s.kick()
+		}
+		if n.pauseFor(ctx, 2*indexPause) != nil {
+			n.log.Warn("the key index of a replica is not ready in time, so its scans will be slow",
+				"op", op, "replica", links[0].member.Node)
+			return
+		}
+	}
+}
+
+// waitToSplit waits for the indexes of all members that leave: any of them may come to lead.
+func waitToSplit(ctx context.Context, n *Node, plan cluster.SplitPlan) {
+	waitForIndexes(ctx, n, "split", func() (links []*session) {
+		for _, s := range n.sessions.list() {
+			if slices.Contains(plan.To, s.member.Node) && s.indexAwaited() {
+				links = append(links, s)
+			}
+		}
+		return links
+	})
+}
+
+// HandOverAsPlanned is HandOver after the wait for the key index of the successor. If to is "", it
+// prefers a replica for which it need not wait.
+func HandOverAsPlanned(ctx context.Context, n *Node, to cluster.NodeID) error {
+	chosen := to
+	waitForIndexes(ctx, n, "hand over", func() []*session {
+		ready, awaited := successors(n, to)
+		if ready == nil {
+			return awaited
+		}
+		if len(awaited) > 0 {
+			chosen = ready.member.Node
+		}
+		return nil
+	})
+	return n.HandOver(ctx, chosen)
+}
+
+// successors looks at the replicas that a hand-over to that node, or to any, could choose. It
+// returns those whose index is awaited, and of the others the one with the longest log.
+func successors(n *Node, to cluster.NodeID) (ready *session, awaited []*session) {
+	g, _, _ := membership(n.coord.View(), n.member())
+	inSync := g.InSync()
+	for _, s := range n.sessions.list() {
+		switch {
+		case to != "" && s.member.Node != to, !s.inStep.Load(), !slices.Contains(inSync, s.member):
+		case s.indexAwaited():
+			awaited = append(awaited, s)
+		case ready == nil || s.acked.Load() > ready.acked.Load():
+			ready = s
+		}
+	}
+	return ready, awaited
+}
