@@ -1,18 +1,12 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"reflect"
 	"testing"
 
 	"github.com/hessonite/kv/internal/storage"
 )
-
-// ReadIndex reads a node's key index as a scan does. It is for the tests of package node_test.
-func ReadIndex(ctx context.Context, n *Node) {
-	_ = n.engine.Keys(ctx, storage.Range{}, false, func([]byte) bool { return false })
-}
 
 // HeardOfIndex reports whether a replica's primary asks it to keep its key index.
 func HeardOfIndex(n *Node) bool { return n.link.attempt().index.asked.Load() }

@@ -26,8 +26,15 @@ func newIndexRig(t *testing.T, opts ...kvtest.Option) *indexRig {
 	index, held := tc.Indexes(3, func(o *kv.Options) { o.SyncPatience = indexPatience })
 	r := &indexRig{kvtest.NewGroup(t, 3, append(opts, held)...), t, index}
 	index[0].Finish()
-	node.ReadIndex(t.Context(), hook.NodeOf(r.Node(0)))
+	scanPrefix(t, r.Node(0))
 	return r
+}
+
+func scanPrefix(t *testing.T, n *kv.Node) {
+	t.Helper()
+	for _, err := range n.Scan(t.Context(), []byte("user:")) {
+		tc.Must(t, err)
+	}
 }
 
 // start runs a command in the background. Its channel gets the time that the command took.
@@ -198,7 +205,7 @@ func TestIndexesAreKeptOnlyAfterAScan(t *testing.T) {
 		if keptDuring(20*time.Second) || c.Node(0).Status().Replicas[0].IndexAwaited {
 			t.Error("an index is kept or awaited before any scan")
 		}
-		node.ReadIndex(t.Context(), hook.NodeOf(c.Node(0)))
+		scanPrefix(t, c.Node(0))
 		index[1].Finish()
 		keptDuring(9 * time.Minute)
 		if !keptDuring(20 * time.Second) {
