@@ -185,7 +185,8 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 	}
 	e, ok := n.cfg.Engine.(storage.Snapshotter)
 	if !ok {
-		return nil, fmt.Errorf("%w: the engine (%T) takes no snapshots", ErrInvalid, n.engine)
+		return nil, fmt.Errorf("%w: the engine (%T) takes no snapshots",
+			ErrInvalid, n.cfg.Engine)
 	}
 	var base storage.Base
 	var captures []storage.Capture

@@ -139,7 +139,7 @@ func TestRunFails(t *testing.T) {
 // or a reign that this node opens would begin before what it has acknowledged.
 func TestRingKeepsUpWithTheBase(t *testing.T) {
 	e := memory.New(memory.Options{})
-	n := &Node{engine: e, ring: newRing(1<<20, 0, false)}
+	n := &Node{cfg: Config{Engine: e}, engine: e, ring: newRing(1<<20, 0, false)}
 	n.sync.n = n
 	counts := make([]int, 40)
 	for i := range counts {

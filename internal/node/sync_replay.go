@@ -188,7 +188,7 @@ func (a *attempt) applyToBase(
 		if first == 0 {
 			first = n.run.first()
 		}
-		if at, err = n.run.apply(n.engine, at); err == nil {
+		if at, err = n.run.apply(n.cfg.Engine, at); err == nil {
 			end, rest = at, rest[size:]
 		}
 	}
