@@ -79,6 +79,9 @@ type Seal struct {
 	// Next is the lowest LSN with which a reign of this store may begin. It is above every LSN that
 	// the store ever held.
 	Next LSN
+	// Restarted means that this process has neither led nor caught up with a primary. So the store
+	// is what it has found on its disk, and it has no log.
+	Restarted bool
 }
 
 // Grant is a lease. Its holder may serve for the duration For, counted on its own clock from just

@@ -133,7 +133,8 @@
 //  2. The controller waits until the old lease has expired or was released. Then it waits for the
 //     seals of the live members in sync, but no longer than a grace period.
 //  3. Promote makes the sealed in-sync member that holds the most data the primary. The members
-//     that answered are the new in-sync set.
+//     that answered are the new in-sync set. One that has restarted (Seal.Restarted) must hold as
+//     much as a sound one for that. With AutoFailover it leads only if all have restarted.
 //
 // The order matters. Seals taken before Begin was decided could be outdated by further writes, and
 // a member promoted before the lease is over would have a rival.

@@ -32,7 +32,7 @@ func (c *Controller) stepGroup(v View, g Group, now time.Duration) (Command, tim
 		return nil, Never
 	}
 	if g.Transition.Kind == Failover {
-		return c.finish(g, now)
+		return c.finish(v, g, now)
 	}
 	to, due := c.begins(v, g, now)
 	if due > now {
@@ -81,7 +81,7 @@ func (c *Controller) heir(g Group, now time.Duration) bool {
 
 // finish ends an open failover once the old lease is over and the members have had time to answer.
 // While no member answers, the failover stays open: there is no member to promote.
-func (c *Controller) finish(g Group, now time.Duration) (Command, time.Duration) {
+func (c *Controller) finish(v View, g Group, now time.Duration) (Command, time.Duration) {
 	r := c.groups[g.ID]
 	over := max(r.begun, c.leaseEnd(g.ID))
 	if now < over {
@@ -100,18 +100,15 @@ func (c *Controller) finish(g Group, now time.Duration) (Command, time.Duration)
 	if now < deadline {
 		return nil, deadline
 	}
-	best := choose(g, sealed)
-	p := Promote{
+	best, inSync := c.successors(v, g, sealed)
+	return Promote{
 		On:      g.On(),
 		ID:      g.Transition.ID,
 		Primary: best.MemberID,
 		Reign:   c.nextReign(g, best),
 		First:   max(best.Next, best.LSN+1, g.First+1),
-	}
-	for _, s := range sealed {
-		p.InSync = append(p.InSync, s.MemberID)
-	}
-	return p, Never
+		InSync:  inSync,
+	}, Never
 }
 
 // nextReign returns the ID of the reign in which the member leads. A member that was forced may

@@ -150,6 +150,7 @@ func goldenLeases() []goldenThing {
 	limited.limit.Store(int64(limit))
 	beat := cluster.Beat{Node: cluster.MemberID{Node: "n1"}, Seq: 300, WantLease: true,
 		Unstretched: true, Answered: 299}
+	seal := cluster.Beat{Node: beat.Node, Seq: 301, Sealed: cluster.Seal{LSN: 7, Restarted: true}}
 	return []goldenThing{
 		{"limit", leaseEntry(300, limit),
 			applied(cluster.ID{}, 300, func(f *fsm) any { return f.leaseLimit() }), limit},
@@ -160,6 +161,7 @@ func goldenLeases() []goldenThing {
 			return []any{f.current(), f.leaseLimit()}, err
 		}, []any{cluster.ID{2}, limit}},
 		{"beat", encodeBeat(beat), func(b []byte) (any, error) { return decodeBeat(b) }, beat},
+		{"seal", encodeBeat(seal), func(b []byte) (any, error) { return decodeBeat(b) }, seal},
 	}
 }
 

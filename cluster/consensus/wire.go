@@ -133,6 +133,8 @@ func encodeBeat(v cluster.Beat) []byte {
 		if v.Unstretched {
 			want = 2
 		}
+	} else if v.Sealed.Restarted {
+		want = 3 // earlier releases read this as 0
 	}
 	b = append(b, want)
 	b = append(b, v.Sealed.Transition[:]...)
@@ -156,6 +158,7 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 	var want [1]byte
 	r.copy(want[:])
 	v.WantLease, v.Unstretched = want[0] == 1 || want[0] == 2, want[0] == 2
+	v.Sealed.Restarted = want[0] == 3
 	r.copy(v.Sealed.Transition[:])
 	v.Sealed.Last, v.Sealed.LSN, v.Sealed.Next = cluster.Epoch(r.uint()), cluster.LSN(r.uint()), cluster.LSN(r.uint())
 	v.Seq = r.uint()

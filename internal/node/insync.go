@@ -64,6 +64,7 @@ type reign struct {
 type required struct {
 	acked cluster.LSN
 	heard bool      // it has sent an acknowledgement in this reign
+	lacks bool      // see findLacking
 	since time.Time // last sign of progress, or when the member became required
 	// growing means that the member has caught up and is on its way into the set. It has yet to be
 	// proposed, or to be proposed again if that was refused.
@@ -247,7 +248,7 @@ func (g *reign) ack(id cluster.MemberID, lsn cluster.LSN, now time.Time) {
 	if r == nil {
 		return
 	}
-	if r.heard = true; lsn > r.acked {
+	if r.heard, r.lacks = true, false; lsn > r.acked {
 		r.acked, r.since = lsn, now
 		g.advance()
 	}
@@ -300,7 +301,7 @@ func (g *reign) expects() bool {
 
 // laggards returns the required members that hold up the commit point: those that lack some of the
 // log, and have neither acknowledged nor received any more of it for the duration patience. It also
-// returns those that are gone.
+// returns those that are gone, or have lost records.
 func (g *reign) laggards(
 	now time.Time, patience time.Duration, d cluster.Delays,
 ) []cluster.MemberID {
@@ -309,7 +310,7 @@ func (g *reign) laggards(
 	defer g.mu.Unlock()
 	var out []cluster.MemberID
 	for id, r := range g.required {
-		if g.gone[id] {
+		if g.gone[id] || r.lacks {
 			out = append(out, id)
 			continue
 		}

@@ -43,6 +43,16 @@ func (c *lastCommit) note(m *beat) {
 	}
 }
 
+// in returns the LSN of the point, or 0 if the point is of another group.
+func (c *lastCommit) in(g cluster.GroupID) cluster.LSN {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.point.Group != g {
+		return 0
+	}
+	return c.point.LSN
+}
+
 // missingIn returns how many LSNs of committed records the base has and the primary lacks. It
 // returns 0 if an operator may have given them up.
 //

@@ -276,6 +276,7 @@ func (s *session) serve(ctx context.Context) error {
 	for {
 		select {
 		case o := <-s.offers:
+			s.checkOffer(o)
 			a := s.n.decide(s, o)
 			if err := s.send(ctx, a.encode(), nil); err != nil {
 				return err

@@ -3,6 +3,7 @@ package scenario
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -78,6 +79,54 @@ func TestWritesOutlastARestart(t *testing.T) {
 				got, _ := p.Get(t.Context(), k, kv.Linearizable())
 				if !errors.Is(err, test.want) || string(got) != "2" {
 					t.Errorf("got %v and %q, want %v and 2", err, got, test.want)
+				}
+			})
+		})
+	}
+}
+
+// With automatic failover, a replica that has kept its log takes over, however soon the primary is
+// back. So it can tell whether a write has happened.
+func TestWritesOutlastAQuickRestart(t *testing.T) {
+	for _, test := range []struct {
+		members, through int // n4 is no member
+		replicated       bool
+		inSync           int // after the failover
+	}{
+		{3, 3, true, 3}, {3, 3, false, 2}, {3, 1, false, 2}, {2, 3, false, 2},
+	} {
+		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				coord := newSlowToNotice()
+				c := kvtest.NewCluster(t, 4, kvtest.OnDisk(), coord.option())
+				primary(t, c, 0)
+				for i := 1; i < test.members; i++ {
+					follow(t, c, i, 0)
+				}
+				time.Sleep(time.Second) // every node learns of the feature level
+				n, k, ctx := c.Node(test.through), []byte("k"), within(t, time.Minute)
+				must(t, n.Set(ctx, k, []byte("1")))
+				c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
+					_ *transport.Frame) transport.Verdict {
+					if from == "n1" && (p == "request" || !test.replicated) {
+						return transport.Break
+					}
+					return transport.Pass
+				})
+				done := make(chan error, 1)
+				go func() { done <- n.CompareAndSet(ctx, k, []byte("1"), []byte("2")) }()
+				time.Sleep(100 * time.Millisecond)
+				if got, _ := c.Node(0).Get(ctx, k); string(got) != "2" {
+					t.Fatalf("the primary holds %q", got)
+				}
+				g := coord.afterRestart(func() { c.Kill(0); c.Restart(0) })
+				if len(g.InSync()) != test.inSync {
+					t.Errorf("%v are in sync, want %d", g.InSync(), test.inSync)
+				}
+				c.Network.Intercept(nil)
+				err := <-done
+				if got, _ := n.Get(ctx, k, kv.Linearizable()); err != nil || string(got) != "2" {
+					t.Errorf("got %v and %q, want nil and 2", err, got)
 				}
 			})
 		})

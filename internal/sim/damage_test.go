@@ -92,24 +92,9 @@ func (w *trial) putBack(n, i int) {
 		}
 	}
 	w.settleDispute()
-	w.awaitMended(i)
 	for _, h := range w.hosts {
 		h.adopt()
 	}
-}
-
-// awaitMended waits until a node whose disk was put back has caught up, or has left the in-sync
-// set. A failover keeps it in the set. So the next fault could take it for a copy that has
-// everything.
-func (w *trial) awaitMended(i int) {
-	for end := time.Now().Add(repairLimit); time.Now().Before(end); {
-		g, _ := mainGroup(w.newest())
-		if m, _ := g.Member(nodeID(i)); !m.InSync || leadsOrFollows(w.c.Node(i).Status()) {
-			return
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	w.t.Fatalf("%s is in sync, and does not follow: %+v", nodeID(i), w.c.Node(i).Status())
 }
 
 // commitMore reports whether a write was committed, and all nodes have heard so.

@@ -1,0 +1,65 @@
+package cluster
+
+import "slices"
+
+// A member that has restarted (Seal.Restarted) differs from the others in two ways. Its disk may
+// have been put back, so it may lack acknowledged writes. And it has no log, so as a primary it
+// cannot tell a sender whether a write has happened.
+
+// successors returns the member to promote, and the new in-sync set. sealed has at least one.
+func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedMember, []MemberID) {
+	sealed = complete(g, sealed)
+	candidates := sealed
+	// Without automatic failover, a primary that comes back must lead again.
+	if c.opts.AutoFailover && v.Level >= ServiceLevel {
+		candidates = withLog(g, sealed)
+	}
+	best := choose(g, candidates)
+	var all, ready []MemberID
+	for _, s := range sealed {
+		all = append(all, s.MemberID)
+		if !s.Restarted || !best.before(s) {
+			ready = append(ready, s.MemberID)
+		}
+	}
+	// A member that is ahead gets whole shards anew. Writers wait for that only if the new primary
+	// would be alone otherwise.
+	if len(ready) > 1 {
+		return best, ready
+	}
+	return best, all
+}
+
+// complete returns the members that provably hold every acknowledged write: those that hold as much
+// as a sound member. A member is sound if it has not restarted. So is one of any majority.
+//
+// The commit point would not do as a measure. Members hear of it later than the writer does.
+func complete(g Group, sealed []sealedMember) []sealedMember {
+	rising := slices.SortedFunc(slices.Values(sealed), func(s, t sealedMember) int {
+		switch {
+		case s.before(t):
+			return -1
+		case t.before(s):
+			return 1
+		}
+		return 0
+	})
+	i := 0
+	for rising[i].Restarted && i < len(g.Members)/2 && i < len(rising)-1 {
+		i++
+	}
+	return slices.DeleteFunc(slices.Clone(sealed),
+		func(s sealedMember) bool { return s.before(rising[i]) })
+}
+
+// withLog returns the members that have not restarted, and a replica that an operator has named. If
+// there are none, it returns all.
+func withLog(g Group, sealed []sealedMember) []sealedMember {
+	out := slices.DeleteFunc(slices.Clone(sealed), func(s sealedMember) bool {
+		return s.Restarted && (s.Node != g.Transition.To || s.MemberID == g.Primary)
+	})
+	if len(out) == 0 {
+		return sealed
+	}
+	return out
+}
