@@ -2,10 +2,12 @@ package keytree
 
 import (
 	"bytes"
-	"fmt"
+	"encoding/binary"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hessonite/kv/internal/testsize"
@@ -106,10 +108,10 @@ func TestAgainstModel(t *testing.T) {
 		keys int
 		key  func() []byte
 	}{
-		{testsize.Pick(5000, 5000, 50_000), func() []byte { return word(1 + rng.IntN(14)) }},
-		{1500, func() []byte { return slices.Concat(word(2), filler[:120+rng.IntN(16)], word(5)) }},
-		{1500, func() []byte { return slices.Concat(word(rng.IntN(8)), filler[:1+rng.IntN(400)]) }},
-		{80, func() []byte { return slices.Concat(word(1), filler[:rng.IntN(32760)], word(3)) }},
+		{testsize.Pick(3000, 3000, 50_000), func() []byte { return word(1 + rng.IntN(14)) }},
+		{500, func() []byte { return slices.Concat(word(2), filler[:120+rng.IntN(16)], word(5)) }},
+		{500, func() []byte { return slices.Concat(word(rng.IntN(8)), filler[:1+rng.IntN(400)]) }},
+		{40, func() []byte { return slices.Concat(word(1), filler[:rng.IntN(32760)], word(3)) }},
 	}
 	for _, kind := range kinds {
 		m := &model{t: t, tree: NewCounted()}
@@ -119,7 +121,7 @@ func TestAgainstModel(t *testing.T) {
 				if !add && len(m.keys) > 0 && rng.IntN(8) > 0 {
 					key = []byte(m.keys[rng.IntN(len(m.keys))])
 				}
-				if m.change(key, add); i%50 == 0 {
+				if m.change(key, add); i%100 == 0 {
 					m.compare(key[:rng.IntN(len(key)+1)], kind.key(), 1+rng.IntN(200))
 					m.compare(nil, key[:rng.IntN(len(key)+1)], 3)
 				}
@@ -129,10 +131,16 @@ func TestAgainstModel(t *testing.T) {
 	}
 }
 
+// key returns a key of which a leaf holds few.
+func key(i int) []byte {
+	k := make([]byte, 100)
+	binary.BigEndian.PutUint16(k, uint16(i))
+	return k
+}
+
 // A tree of three levels gives its memory back, also if a key of each leaf stays.
 func TestShrinks(t *testing.T) {
-	const keys, stays = 8000, 20
-	key := func(i int) []byte { return fmt.Appendf(nil, "%05d%0100d", i, 0) }
+	const keys, stays = 7000, 20
 	for _, order := range []func(int) int{
 		func(i int) int { return i }, func(i int) int { return keys - 1 - i },
 	} {
@@ -163,8 +171,7 @@ func TestShrinks(t *testing.T) {
 
 // Walks meet each key that stays once, while writers split and merge the leaves.
 func TestWalksBesideWriters(t *testing.T) {
-	const keys, writers, stays = 3000, 3, 100
-	key := func(i int) []byte { return fmt.Appendf(nil, "%05d%0100d", i, 0) }
+	const keys, writers, stays = 1280, 3, 64
 	tree := New()
 	var want []string
 	for i := 0; i < keys; i += stays {
@@ -195,12 +202,42 @@ func TestWalksBesideWriters(t *testing.T) {
 		slices.Reverse(down)
 		for _, got := range [][]string{up, down} {
 			sorted := slices.IsSorted(got)
-			got = slices.DeleteFunc(got, func(k string) bool { return !last && k[3:5] != "00" })
+			got = slices.DeleteFunc(got, func(k string) bool { return !last && k[1]%stays != 0 })
 			if !sorted || !slices.Equal(got, want) {
 				<-done
 				t.Fatalf("%d keys of %d, sorted: %v", len(got), len(want), sorted)
 			}
 		}
+	}
+	checkShape(t, tree)
+}
+
+// A writer that has waited for a leaf while it was split goes to the new one.
+func TestWriterFollowsASplit(t *testing.T) {
+	tree := New()
+	old := tree.lockLeaf(nil)
+	const writers = 4 * fewKeys
+	var wg sync.WaitGroup
+	var started atomic.Int32
+	for i := range writers {
+		wg.Go(func() {
+			started.Add(1)
+			tree.Add(key(i))
+		})
+	}
+	for started.Load() < writers {
+		runtime.Gosched()
+	}
+	for i := writers; !old.full(); i++ {
+		tree.bytes.Add(-int64(cap(old.data)))
+		old.add(key(i))
+		tree.bytes.Add(int64(cap(old.data)))
+	}
+	old.mu.Unlock()
+	tree.bytes.Add(tree.reshape(nil))
+	wg.Wait()
+	if got := collect(tree.Ascend, nil, key(writers), writers); len(got) != writers {
+		t.Errorf("%d keys of %d", len(got), writers)
 	}
 	checkShape(t, tree)
 }

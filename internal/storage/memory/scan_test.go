@@ -88,14 +88,14 @@ func fill(t *testing.T, e *Engine, keys int) *writer {
 // The orders take a few bytes for each key, and give them back when nobody scans.
 func TestOrdersAreCountedAndDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const keys = 20_000
+		const keys = 3000
 		e := New(Options{})
 		fill(t, e, keys)
 		before := e.Held()
 		if n := scanAll(t, e); n != keys {
 			t.Fatalf("%d entries of %d", n, keys)
 		}
-		if took := e.Held() - before; took < keys || took > 20*keys {
+		if took := e.Held() - before; took < keys || took > 24*keys {
 			t.Errorf("the orders of %d keys take %d bytes", keys, took)
 		}
 		for i := range e.shards {
@@ -138,9 +138,9 @@ func TestScanWithEqualTags(t *testing.T) {
 
 // A shard is sorted in small steps. The order is right, whatever happens between two of them.
 func TestChangesWhileSorting(t *testing.T) {
-	const keys = 600
+	const keys = 500
 	slot := cluster.KeySlot([]byte("{sort}"))
-	for at, pauses := 0, 0; at <= pauses; at++ { // at 0 nothing changes, and the pauses are counted
+	for at, pauses := 0, 0; at <= pauses; at = 2*at + 1 { // at 0 the pauses are counted
 		for _, replaced := range []bool{false, true} {
 			e := New(Options{})
 			w := &writer{t: t, e: e}

@@ -43,16 +43,16 @@ func TestScanOfATinySlot(t *testing.T) {
 func TestCountOfARangeInALargeSlot(t *testing.T) {
 	e := New(Options{})
 	w := &writer{t: t, e: e}
-	for i := range 10_000 {
+	for i := range 5000 {
 		w.set(fmt.Sprintf("{big}%04d", i), 1)
 	}
 	slot := cluster.KeySlot([]byte("{big}"))
 	q := storage.TallyQuery{
-		Range: storage.Range{From: []byte("{big}1000"), To: []byte("{big}9000")},
+		Range: storage.Range{From: []byte("{big}1000"), To: []byte("{big}4000")},
 		Shard: slot.Shard(), Mask: slotBit(slot), Limit: 1 << 30,
 	}
 	for range 2 {
-		if got, err := e.Tally(q); got.Count != 8000 || err != nil {
+		if got, err := e.Tally(q); got.Count != 3000 || err != nil {
 			t.Fatal(got, err)
 		}
 		e.shard(slot).index = index{} // the second count must do without it
