@@ -158,6 +158,8 @@ type ReplicaStatus struct {
 	// for its key index. That needs feature level 5, and a primary that has its own index and is
 	// not starved. It ends if the build has not advanced for SyncPatience.
 	IndexAwaited bool
+	// Sidelined says that the primary keeps it out of the in-sync set while its host is starved.
+	Sidelined bool
 }
 
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on
@@ -203,6 +205,7 @@ func status(s node.Status) Status {
 		out.Replicas = append(out.Replicas, ReplicaStatus{
 			ID: string(r.Node), StoreID: r.Store, InSync: r.InSync, Linked: r.Linked, LSN: r.LSN,
 			Lag: r.Lag, LagBytes: r.LagBytes, LagTime: r.LagTime(), IndexAwaited: r.IndexAwaited,
+			Sidelined: r.Sidelined,
 		})
 	}
 	return out

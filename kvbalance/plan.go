@@ -26,7 +26,8 @@ func Plan(v cluster.View, hosts Hosts, sizes Sizes) []Step {
 		p.nowhere(g)
 		settled = p.tend(g) && settled
 	}
-	if settled && v.Placement.Spread {
+	starved := slices.ContainsFunc(p.hosts, func(h *host) bool { return h.Starved })
+	if settled && !starved && v.Placement.Spread {
 		p.balance()
 	}
 	if !v.Placement.Paused {
@@ -132,6 +133,10 @@ func (p *planner) bringHome(g *group) bool {
 		m := cluster.Move{To: []cluster.NodeID{g.Primary.Node}, Lead: true,
 			Reason: "it has no home yet"}
 		p.propose(g, m.To[0], cluster.PlanMove{On: g.On(), View: p.view.Version, Move: m}, m.Reason)
+		return true
+	}
+	if p.hostOf(g.Home).Starved {
+		p.wait(g, g.Home, "its home is starved")
 		return true
 	}
 	return !p.hostOf(g.Home).ailing() && p.relieve(g, g.keep[i:i+1], "that node is its home")

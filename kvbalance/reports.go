@@ -10,12 +10,14 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/replica"
 )
 
 const (
 	askTimeout = 2 * time.Second
 	awayAfter  = 3 * time.Second // one lost answer withdraws no move
+	starvedFor = time.Minute     // after its load, a host gets no group to lead for so long
 )
 
 // Measure returns the report of a host that has these nodes, and room for so many more bytes.
@@ -159,12 +161,23 @@ func (r *runner) inputs(v cluster.View) (Hosts, Sizes) {
 				sizes[s] = max(sizes[s], bytes)
 			}
 		}
+		h.Starved = r.starved(id)
 		hosts[id] = h
 	}
 	me := hosts[r.ID]
 	me.Holds, me.Away = r.holds(v), !answers[r.ID].heard || me.Away
 	hosts[r.ID] = me
 	return hosts, sizes
+}
+
+// starved reports whether a host has lately stood out as starved from this one.
+func (r *runner) starved(id string) bool {
+	if d := cluster.DelaysOf(r.Coordinator); sched.StandsOut(d.Hosts[id], d.Own) {
+		r.starvedAt[id] = time.Now()
+	} else if time.Since(r.starvedAt[id]) >= starvedFor {
+		delete(r.starvedAt, id)
+	}
+	return !r.starvedAt[id].IsZero()
 }
 
 // holds is Report.Holds of this host, fresh and by the view that is planned on. Data is dropped by

@@ -40,7 +40,7 @@ func Run(ctx context.Context, l Local, o Options) error {
 	r := &runner{
 		Options: o, local: l, roll: roll{answers: map[string]answer{}},
 		wake: make(chan struct{}, 1), newHost: make(chan struct{}, 1),
-		failures: map[string]failure{},
+		failures: map[string]failure{}, starvedAt: map[string]time.Time{},
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -64,6 +64,8 @@ type runner struct {
 	failures map[string]failure
 	idle     map[cluster.NodeID]time.Time // since when nodes have had no use
 	health   health
+	// starvedAt is when hosts last stood out as starved.
+	starvedAt map[string]time.Time
 
 	// Of the present round.
 	nodes  map[cluster.NodeID]*kv.Node

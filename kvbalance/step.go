@@ -32,6 +32,9 @@ type Host struct {
 	Peer   bool // it is preferred without Spread
 	Away   bool // it does not answer
 	Gone   bool // it has been away for so long that its copies are made anew
+	// Starved means that it has lately been starved while the planning host was not. It is given no
+	// group to lead, because it would hand that over again.
+	Starved bool
 }
 
 // Hosts are the hosts by their IDs. A host of the view that is missing here is away.

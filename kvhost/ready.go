@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/replica"
 )
@@ -21,7 +22,8 @@ const (
 
 // Ready waits until the host serves or forwards reads and writes. It must also have all its copies
 // in sync, and its vote if it is to have one. So once a restarted host is ready, the next one may
-// stop. A copy that is still moving in does not count.
+// stop. A copy that is still moving in does not count, nor does one that is sidelined because the
+// host is starved.
 //
 // If ctx ends first, the error says what the host waits for. It names each peer that is missing,
 // and why. The host goes on trying. Ready returns early if only an operator can help:
@@ -193,6 +195,8 @@ func unsynced(v cluster.View, m cluster.Member, n *kv.Node) error {
 	switch {
 	case s.CanRead, m.InSync && announced(v, s) && s.State == replica.Following:
 		return nil
+	case announced(v, s) && hook.NodeOf(n).Status().Sidelined:
+		return nil // it forwards requests, and its primary takes it back if another host stops
 	case s.Sync.Running:
 		return fmt.Errorf("%w: it copies the data from %q, %.0f %% so far",
 			kv.ErrRecovering, s.Primary, s.Sync.Percent)

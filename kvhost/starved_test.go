@@ -27,7 +27,9 @@ type starving struct {
 
 func (s starving) Delays() (d cluster.Delays) {
 	if s.on.Load() {
-		d.Own = starvedDelay
+		d.Own, d.Hosts = starvedDelay, map[string]time.Duration{
+			"a": starvedDelay, "b": starvedDelay, "c": starvedDelay, "d": starvedDelay,
+		}
 	}
 	return d
 }

@@ -91,6 +91,8 @@ func (c *census) condition(id cluster.NodeID) (Verdict, string) {
 		return c.leader(g)
 	case c.inStep(g, m):
 		return VerdictOK, "in sync"
+	case c.sidelined(g, m):
+		return VerdictOK, "sidelined"
 	case c.syncs(id):
 		return VerdictBusy, fmt.Sprintf("syncing %d %%", int(a.Sync.Percent))
 	case !a.Linked && !a.Older:

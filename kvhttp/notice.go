@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/replica"
 )
 
 // noteUnprotected tells of ports that strangers could use. That is no problem of the report,
@@ -60,7 +61,21 @@ func (c *census) noteStarved() {
 	}
 	notice.Text = fmt.Sprintf("Starved of CPU time: goroutines wait for a processor on %s. %s",
 		c.list(hosts), starvedAdvice)
+	sidelined := c.nodes(func(id cluster.NodeID) bool {
+		m, member := c.groupOf[id].Member(id)
+		return member && c.sidelined(c.groupOf[id], m)
+	})
+	if len(sidelined) > 0 {
+		notice.Text += fmt.Sprintf(" Sidelined, so that writes do not wait: %s.", c.list(sidelined))
+	}
 	c.out.Notices = append(c.out.Notices, notice)
+}
+
+// sidelined reports whether a member follows, and its primary keeps it out of the in-sync set
+// because it is starved.
+func (c *census) sidelined(g cluster.Group, m cluster.Member) bool {
+	link := c.link(g, m)
+	return link.Sidelined && link.Linked && c.runs(m.Node) && c.is(m.Node, replica.Following)
 }
 
 // delayText is in milliseconds, because span would round 1.9 s down to 1 s.

@@ -184,6 +184,7 @@ func (c *census) checkCopies(g cluster.Group) {
 			// A first sync is no fault.
 		case c.inStep(g, m), c.syncs(m.Node) && m.Joining && !m.Restarted:
 			spare = spare || !c.hosted() || m.Node.Host() != id.Host()
+		case c.sidelined(g, m): // the notice of the starved host tells of it
 		case c.runs(m.Node) && !c.syncs(m.Node) && !slices.Contains(g.Move.To, m.Node):
 			c.problem(VerdictWatch, "not_in_sync", m.Node).
 				says("%s is not in step with its primary %s.", m.Node, id).because(a.Reason).

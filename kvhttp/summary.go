@@ -157,6 +157,9 @@ func following(p picture) Summary {
 		return VerdictWatch.says("%s follows %s, and its group is changing its primary.", id, from).
 			advise(HealsMaybe, "Wait. If it lasts for more than some seconds, look at the other "+
 				"members.").run("status")
+	case !me.InSync && !me.Joining && p.s.Starved:
+		return VerdictBusy.says("%s follows %s, and does not count as in sync.", id, from).
+			advise(HealsYes, "A primary sidelines a starved replica until its load is over.")
 	case !me.InSync:
 		return VerdictBusy.says("%s follows %s, and does not count as in sync yet.", id, from).
 			advise(HealsYes, "Wait. If it lasts, look at its lag on the page of the cluster: "+

@@ -50,12 +50,14 @@ func withoutReplicas(p picture, what string) Summary {
 }
 
 func withReplicas(p picture, what string) Summary {
-	var copying, out, unlinked []string
+	var copying, sidelined, out, unlinked []string
 	for _, r := range p.s.Replicas {
 		m, _ := p.v.Groups[p.s.Group].Member(cluster.NodeID(r.ID))
 		switch {
 		case !r.InSync && r.Linked && m.Joining:
 			copying = append(copying, r.ID)
+		case r.Sidelined && r.Linked:
+			sidelined = append(sidelined, r.ID)
 		case !r.InSync:
 			out = append(out, r.ID)
 		case !r.Linked:
@@ -63,7 +65,7 @@ func withReplicas(p picture, what string) Summary {
 		}
 	}
 	all := len(p.s.Replicas)
-	good := all - len(out) - len(copying)
+	good := all - len(out) - len(copying) - len(sidelined)
 	look := "Look at " + strings.Join(out, ", ") + ". A replica that runs catches up by itself."
 	switch {
 	case len(out) > 0 && good == 0:
@@ -85,6 +87,11 @@ func withReplicas(p picture, what string) Summary {
 		return VerdictBusy.
 			says("%s, and sends a first copy to %s.", what, strings.Join(copying, ", ")).
 			advise(HealsYes, "Wait. A new replica is in sync when its copy is complete.")
+	case len(sidelined) > 0:
+		return VerdictBusy.says("%s, and has sidelined %s: starved of CPU time.", what,
+			strings.Join(sidelined, ", ")).
+			advise(HealsYes, "Nothing. Writes do not wait for a starved replica. It is in sync "+
+				"again when its load is over, or when the group needs it.")
 	}
 	return VerdictOK.says("%s; %s in sync.", what, allReplicas(all)).
 		advise(HealsNothing, "Nothing.")

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 )
 
 // A new leader has to wait for the leases of its predecessors. Its log tells it for how long.
@@ -106,8 +107,7 @@ func (l *leadership) nextLimit(old time.Duration) time.Duration {
 	case need <= l.ctl.Lease():
 		lower = 0
 	case need > old:
-		// A load that has just begun shows only part of its delay.
-		return min(4*need, max(need, cluster.MaxStretchedLease))
+		return sched.Headroom(need)
 	}
 	// Only the caller grants leases, so none is added before the lower limit applies.
 	if lower < old*3/4 && l.ctl.Within(max(lower, l.ctl.Lease()), l.c.clock.Now()) {

@@ -264,7 +264,8 @@ groups:
             of an hour.
           description: >-
             `kvctl status` shows its state and its sync. If it is linked and does not catch up, look
-            at its disk. If it is gone for good, run `kvctl forget NODE`.
+            at its disk. If it is sidelined, its host needs more CPU time. If it is gone for good,
+            run `kvctl forget NODE`.
 
       - alert: HessoniteCopiesLacking
         expr: min by (job) (hessonite_placement_groups_lacking_copies) > 0

@@ -28,19 +28,20 @@ const (
 type busyCase struct {
 	name string
 	Burden
-	primary     string // the role of the primary's host among the voters
-	onlyPrimary bool   // the other hosts stay quiet
+	primary string // the role of the primary's host among the voters
+	only    string // the role of the one host that is busy; "": all are
 }
 
 func busyCases() []busyCase {
 	cases := []busyCase{
-		{"all-16", Burden{Goroutines: 16}, "other", false}, // its failover is the shorter one
-		{"all-16-leader", Burden{Goroutines: 16}, "leader", false},
-		{"all-4", Burden{Goroutines: 4}, "leader", false},
-		{"all-64", Burden{Goroutines: 64}, "leader", false},
-		{"primary-64", Burden{Goroutines: 64}, "leader", true},
-		{"allocating-16", Burden{Goroutines: 16, Allocate: true}, "other", false},
-		{"one-processor-16", Burden{Goroutines: 16, Procs: 1}, "other", false},
+		{"all-16", Burden{Goroutines: 16}, "other", ""}, // its failover is the shorter one
+		{"all-16-leader", Burden{Goroutines: 16}, "leader", ""},
+		{"all-4", Burden{Goroutines: 4}, "leader", ""},
+		{"all-64", Burden{Goroutines: 64}, "leader", ""},
+		{"primary-64", Burden{Goroutines: 64}, "leader", "primary"},
+		{"replica-64", Burden{Goroutines: 64}, "leader", "other"},
+		{"allocating-16", Burden{Goroutines: 16, Allocate: true}, "other", ""},
+		{"one-processor-16", Burden{Goroutines: 16, Procs: 1}, "other", ""},
 	}
 	if given("busy") {
 		return cases
@@ -49,8 +50,8 @@ func busyCases() []busyCase {
 }
 
 // Hosts with default options write while their service suddenly keeps all processors busy. No
-// request fails, and no failover happens. Then the primary is killed under that load. It is
-// replaced, and nothing that was acknowledged is lost.
+// request fails, and no failover happens. If only one host is busy, it is sidelined. Then the
+// primary is killed under that load. It is replaced, and nothing that was acknowledged is lost.
 //
 // The test is not parallel, because it would starve the others.
 func TestBusyService(t *testing.T) {
@@ -59,20 +60,46 @@ func TestBusyService(t *testing.T) {
 			w := newSetters(t)
 			primary := w.makePrimary(c.primary)
 			time.Sleep(*busyAfter)
-			before := w.epoch(primary)
+			before, busy := w.epoch(primary), -1
+			if c.only != "" {
+				busy = w.hostThatIs(c.only)
+			}
 			w.during([]int{0, 1, 2}, 1, busyPatience, func() {
 				for i, p := range w.procs {
-					if i == primary || !c.onlyPrimary {
+					if i == busy || busy < 0 {
 						w.wg.Go(func() { w.burden(p, c.Burden) })
 					}
 				}
 				time.Sleep(*busyTime)
+				if busy >= 0 {
+					w.awaitSidelined(busy)
+				}
 			})
+			if busy == primary {
+				primary, before = w.hostThatIs("primary"), before+1
+			}
 			if after := w.epoch(primary); after != before || t.Failed() {
 				t.Fatalf("the epoch was %d, and is %d", before, after)
 			}
 			w.killPrimary(primary, 1)
 		})
+	}
+}
+
+// awaitSidelined waits until another host leads with one replica in sync, and without a failover.
+func (w *setters) awaitSidelined(busy int) {
+	w.await("the busy host to be sidelined", func() error {
+		primary := w.hostThatIs("primary")
+		s, err := w.procs[primary].state()
+		if err == nil && (primary == busy || s.InSync != 1) {
+			err = fmt.Errorf("%s is %+v", w.procs[primary].id(), s)
+		}
+		return err
+	})
+	var failovers int
+	must(w.t, w.procs[(busy+1)%3].call("Failovers", busyPatience, &failovers, 2*busyPatience))
+	if failovers > 0 {
+		w.t.Errorf("%d failovers", failovers)
 	}
 }
 

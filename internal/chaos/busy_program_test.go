@@ -9,6 +9,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvhttp"
 )
 
 // Burden is the work of a service that keeps its processors busy.
@@ -16,6 +17,19 @@ type Burden struct {
 	Goroutines int
 	Allocate   bool // they allocate, and do not only compute
 	Procs      int  // GOMAXPROCS; 0 leaves it as it is
+}
+
+// Failovers counts the failovers that running nodes remember. Hand-overs do not count.
+func (s *hostService) Failovers(patience time.Duration, out *int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	report, err := kvhttp.Survey(ctx, s.h.node)
+	for _, e := range report.Events {
+		if e.Kind == "failover" {
+			*out++
+		}
+	}
+	return err
 }
 
 // Burden starts all the work at once. It ends with the process.

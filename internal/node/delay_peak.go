@@ -28,12 +28,12 @@ func (p *peakDelay) note(delay time.Duration, now time.Time) {
 }
 
 // lease returns for how long a failover may have to wait for a stretched lease, or 0 if none is
-// stretched beyond usual. A new leader of the voters waits up to four times as long as a primary
-// has needed.
+// stretched beyond usual. A new leader of the voters waits for the limit on leases, which is more
+// than a primary has needed.
 func (p *peakDelay) lease(usual time.Duration) time.Duration {
 	need := sched.Stretch(0, time.Duration(p.longest.Load()))
 	if need <= usual {
 		return 0
 	}
-	return min(4*need, cluster.MaxStretchedLease)
+	return sched.Headroom(need)
 }

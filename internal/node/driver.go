@@ -356,6 +356,7 @@ func (d *driver) openReign() {
 		return
 	}
 	d.reign = newReign(group, n.member(), n.ring, n.disk != nil, time.Now())
+	d.reign.recallAtStart(n.coord.View(), group, &n.cfg)
 	n.led.Store(d.reign)
 	n.ring.openGate(group.Epoch, group.First)
 }

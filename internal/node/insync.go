@@ -39,6 +39,7 @@ type reign struct {
 	// gained is where the log ended when the reign last asked for more slots. A try from before
 	// that may have been repeated at a group that had the slots meanwhile.
 	gained atomic.Uint64
+	late   lateTries
 	// writeLimit slows writers down while they are faster than a sync. It is nil otherwise.
 	writeLimit atomic.Pointer[limiter]
 	// inSync is the size of the in-sync set in the view, with this node, and hosts is how many
@@ -47,15 +48,16 @@ type reign struct {
 
 	durable bool // records count as held by this node only once its store has committed them
 
-	mu       sync.Mutex
-	own      cluster.LSN                    // if durable: what this node's store has committed
-	locals   waitHeap                       // if durable: requests that wait for that alone
-	required map[cluster.MemberID]*required // without this node
-	outrun   map[cluster.MemberID]int64     // see outran
-	gone     map[cluster.MemberID]bool      // members that are gone; see rollCall
-	slowFor  *session                       // the session that writeLimit is for; nil without one
-	waiters  waitHeap                       // requests that wait for the commit point
-	spare    sync.Pool                      // of *waiter
+	mu        sync.Mutex
+	own       cluster.LSN                    // if durable: what this node's store has committed
+	locals    waitHeap                       // if durable: requests that wait for that alone
+	required  map[cluster.MemberID]*required // without this node
+	outrun    map[cluster.MemberID]int64     // see outran
+	gone      map[cluster.MemberID]bool      // members that are gone; see rollCall
+	sidelined map[cluster.MemberID]absence   // starved members; see insync_sideline.go
+	slowFor   *session                       // the session that writeLimit is for; nil without one
+	waiters   waitHeap                       // requests that wait for the commit point
+	spare     sync.Pool                      // of *waiter
 }
 
 // required is a member whose acknowledgement the commit point waits for. The member is in the
@@ -87,6 +89,7 @@ func newReign(
 		inherited: end, durable: durable, own: end, group: group.ID, epoch: group.Epoch,
 		id: group.Reign, first: group.First, self: self, ring: r,
 		required: map[cluster.MemberID]*required{}, gone: map[cluster.MemberID]bool{},
+		sidelined: map[cluster.MemberID]absence{},
 	}
 	g.observe(group, now)
 	return g
@@ -138,6 +141,7 @@ func (g *reign) observe(group cluster.Group, now time.Time) {
 			delete(g.required, id)
 		}
 	}
+	g.recallForLocked(group, nil, now) // before the commit point moves without a member that left
 	g.advance()
 }
 
@@ -181,12 +185,12 @@ func (g *reign) refused(id cluster.MemberID, version uint64) {
 }
 
 // unrequire ends the requirement, unless the view shows the member in the set, or a proposal of
-// unknown outcome may still bring it there.
+// unknown outcome may still bring it there, or it is recalled.
 func (g *reign) unrequire(id cluster.MemberID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := g.required[id]
-	if r == nil {
+	if r == nil || g.sidelined[id].recalled {
 		return
 	}
 	r.growing = false

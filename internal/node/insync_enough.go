@@ -46,23 +46,19 @@ func (n *Node) copies(r *reign) int {
 }
 
 func hostsInSync(g cluster.Group) int {
-	hosts := map[string]bool{}
-	for _, m := range g.InSync() {
-		hosts[m.Node.Host()] = true
-	}
-	return len(hosts)
+	return hostsInSyncWith(g, func(cluster.MemberID) bool { return true })
 }
 
 // members returns the size of the in-sync set that the view shows.
 func (g *reign) members() int { return int(g.inSync.Load()) }
 
-// entering reports whether a member's entry was proposed, and the view does not show the outcome
-// yet.
+// entering reports whether a member's entry was proposed or it is recalled, and the view does not
+// show the outcome yet.
 func (g *reign) entering() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, r := range g.required {
-		if r.proposed && !r.inView {
+	for id, r := range g.required {
+		if (r.proposed || g.sidelined[id].recalled) && !r.inView {
 			return true
 		}
 	}

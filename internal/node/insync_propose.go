@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -85,8 +86,14 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *reign) {
 	}
 	if m.State == replica.Primary && r != nil {
 		if g, ok := v.Groups[r.group]; ok && g.Epoch == r.epoch {
+			laggards := r.laggards(n.now(), n.cfg.LagTimeout, n.cfg.delays())
+			if r.dropLaggards(g, laggards, n.now()) {
+				laggards = slices.DeleteFunc(laggards, r.counts)
+			}
+			p.bringBack(v, g, r)
 			p.readmit(r)
-			want = append(want, p.memberChanges(v, g, r)...)
+			want = append(want, p.memberChanges(v, g, r, laggards)...)
+			want = append(want, removalsOfStarved(g, r)...)
 		}
 	}
 	want = append(want, n.held.open(v)...)
@@ -118,12 +125,14 @@ func (p *proposals) readmit(r *reign) {
 
 // memberChanges returns the proposals by which a primary adds members to the in-sync set and
 // removes others from it.
-func (p *proposals) memberChanges(v cluster.View, g cluster.Group, r *reign) []wanted {
+func (p *proposals) memberChanges(
+	v cluster.View, g cluster.Group, r *reign, laggards []cluster.MemberID,
+) []wanted {
 	n := p.n
 	var want []wanted
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, id := range r.laggards(n.now(), n.cfg.LagTimeout, n.cfg.delays()) {
+	for _, id := range laggards {
 		delete(p.grow, id)
 		r.unrequire(id)
 		if r.requires(id) {
@@ -162,7 +171,7 @@ func (p *proposals) memberChanges(v cluster.View, g cluster.Group, r *reign) []w
 func (p *proposals) inStep(r *reign, id cluster.MemberID) {
 	v := p.n.coord.View()
 	g, ok := v.Groups[r.group]
-	if !ok || g.Epoch != r.epoch {
+	if !ok || g.Epoch != r.epoch || r.keepsOut(id) {
 		return
 	}
 	if m, ok := g.Member(id.Node); !ok || m.MemberID != id || m.InSync || v.Leaving(m) {

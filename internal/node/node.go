@@ -80,6 +80,7 @@ type Node struct {
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
 	served    inflight
 	peak      peakDelay
+	load      loadWatch
 	state     atomic.Pointer[snapshot]
 	serving   atomic.Pointer[ownership]
 	routes    atomic.Pointer[routes]
@@ -143,7 +144,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n.sessions.m = map[cluster.NodeID]*session{}
 	n.clients = newClients(n)
 	n.writeIDs.sender = drawSender()
-	n.sync.n = n
+	n.sync.n, n.load.n = n, n
 	n.bg.ctx = n.ctx
 	n.routes.Store(newRoutes(n.coord.View()))
 	n.drv = newDriver(n)

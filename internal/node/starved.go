@@ -4,11 +4,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/internal/sched"
 )
 
-// StarvedFrom is the scheduling delay from which operators are told of it. Time-outs stretch from a
-// shorter one, which costs little.
-const StarvedFrom = 100 * time.Millisecond
+// StarvedFrom is the scheduling delay from which operators are told of it.
+const StarvedFrom = sched.StarvedFrom
 
 // How long a process must be starved before that is logged, and how long it must have recovered.
 // So a load that comes and goes causes few lines.

@@ -152,6 +152,7 @@ type ReplicaStatus struct {
 	LastAck  time.Time
 
 	IndexAwaited bool
+	Sidelined    bool
 }
 
 // LagTime returns the time since the replica's last acknowledgement, if it is behind.
@@ -203,6 +204,7 @@ type Status struct {
 	ViewVersion   uint64
 	WriteRate     int64         // bytes per second that writers are limited to; 0: no limit
 	Delay         time.Duration // the scheduling delay of this process
+	Sidelined     bool          // this replica is probably out of the set because it is starved
 	SplitStatus
 }
 
@@ -259,6 +261,7 @@ func (n *Node) Status() Status {
 		}
 	case info.Role == replica.RoleReplica:
 		s.Commit = min(n.link.commit(), base.LSN)
+		s.Sidelined = n.load.excuses(g, snap.machine)
 	}
 	n.link.mu.Lock()
 	s.Link = LinkStatus{Up: n.link.a != nil, DownSince: n.link.downSince}
@@ -287,6 +290,7 @@ func (n *Node) replicas(g cluster.Group, reign *reign, end cluster.LSN) []Replic
 		}
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
 			InSync: m.InSync && reign.counts(m.MemberID)}
+		r.Sidelined = !r.InSync && reign.keepsOut(m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
 			r.Linked, r.IndexAwaited = true, s.indexAwaited()
 			r.LSN, r.LagBytes, r.LastAck = s.position()

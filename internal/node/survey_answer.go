@@ -50,7 +50,7 @@ func (n *Node) describe() survey.Node {
 	for _, r := range s.Replicas {
 		d.Replicas = append(d.Replicas, survey.Replica{Store: r.Store, InSync: r.InSync,
 			Linked: r.Linked, Lag: int64(r.Lag), LagBytes: r.LagBytes, LagTime: r.LagTime(),
-			IndexAwaited: r.IndexAwaited})
+			IndexAwaited: r.IndexAwaited, Sidelined: r.Sidelined})
 	}
 	if s.Sync.Running {
 		d.Sync = &survey.Sync{Percent: s.Sync.Percent, Left: s.Sync.ETA}

@@ -29,7 +29,6 @@ type writeID struct {
 type writeIDs struct {
 	sender uint64
 	last   atomic.Uint64 // number of this node's last try
-	late   lateTries
 	names  receiptNames
 }
 

@@ -49,7 +49,8 @@ func (g *reign) mayMissATail() bool {
 }
 
 // lateTries holds for each sender the number up to which its tries are refused. Only senders that
-// have lost a connection to a primary which went on are in it. The map is replaced as a whole.
+// have lost a connection to a primary which went on are in it. A try is confined to one reign, so
+// the map ends with the reign. It is replaced as a whole.
 type lateTries struct {
 	upTo atomic.Pointer[map[uint64]uint64]
 }
@@ -79,12 +80,12 @@ func (l *lateTries) refuse(sender, number uint64) {
 
 // fitsLocked reports whether a reign may carry out a try, which may be nil. That the new entry lies
 // above the try's position is checked when it gets its LSN.
-func (t *try) fitsLocked(n *Node, r *reign) bool {
+func (t *try) fitsLocked(r *reign) bool {
 	if !t.hasID() {
 		return true
 	}
 	return sameReign(t.after, r.version(0)) && uint64(t.after.LSN()) >= r.gained.Load() &&
-		!n.writeIDs.late.has(t)
+		!r.late.has(t)
 }
 
 // recallLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor an
@@ -111,7 +112,7 @@ func (t *try) recallLocked(n *Node, r *reign, ops []Op) (cluster.LSN, error) {
 	from := t.lost[0].LSN()
 	for _, v := range t.lost {
 		if from = min(from, v.LSN()); sameReign(v, t.after) {
-			n.writeIDs.late.refuse(t.id.sender, t.lastLost)
+			r.late.refuse(t.id.sender, t.lastLost)
 		}
 	}
 	lsn, complete := n.ring.find(t.id, from)

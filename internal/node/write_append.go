@@ -51,7 +51,7 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 		return 0, 0, both(ErrNoOwner, errGateClosed)
 	}
 	q, t := sc.request, sc.try
-	if !t.fitsLocked(n, r) {
+	if !t.fitsLocked(r) {
 		return 0, 0, errMisplaced
 	}
 	if t.repeated() {

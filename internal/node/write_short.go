@@ -51,7 +51,7 @@ func (n *Node) appendPlain(s *ownership, op *Op, t *try) (lsn cluster.LSN, faile
 		rec.ExpiresAt = op.expiry(n.wall(), storage.Entry{}, false)
 	}
 	size := rec.Size()
-	if n.serving.Load() == s && t.fitsLocked(n, s.reign) && n.engine.Reserve(size) == nil {
+	if n.serving.Load() == s && t.fitsLocked(s.reign) && n.engine.Reserve(size) == nil {
 		lsn, failed = t.commitLocked(n, s.reign, sc.one[:])
 		n.engine.Release(size)
 	}

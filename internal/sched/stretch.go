@@ -17,6 +17,10 @@ const MaxWait = turns * MaxDelay
 // the slowest process involved has the given delay.
 func Stretch(d, delay time.Duration) time.Duration { return max(d, turns*min(delay, MaxDelay)) }
 
+// Headroom returns the limit on leases that voters set when one of that length is needed. A load
+// that has just begun shows only part of its delay.
+func Headroom(need time.Duration) time.Duration { return min(4*need, max(need, MaxWait)) }
+
 // WithTimeout is context.WithTimeout with a time that stretches. It calls delay when the time is
 // over, so it also allows for a load that begins during the wait. That is why the context has no
 // Deadline of its own.

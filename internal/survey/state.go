@@ -84,6 +84,7 @@ type Replica struct {
 	Lag, LagBytes  int64
 	LagTime        time.Duration
 	IndexAwaited   bool
+	Sidelined      bool
 }
 
 // Sync is the progress of a sync.

@@ -1,0 +1,187 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// A primary sidelines a starved replica: it proposes it out of the in-sync set, and does not admit
+// it although it follows. starved_watch.go decides when. This file keeps that from costing a copy.
+// If the set becomes too small, the member is recalled: writers wait for it from that moment on,
+// and no other member is proposed out until it is back, or has turned out to be a laggard itself.
+//
+// Members leave and enter the set as any other does, so no acknowledged write depends on this.
+
+// absence is what a reign knows of a member that it has sidelined.
+type absence struct {
+	least    int    // the member is recalled when fewer hosts than this are left in the set
+	version  uint64 // of the group, on which its removal was last proposed
+	recalled bool
+}
+
+// leastInSync returns how many hosts must stay in the set if a member is sidelined.
+func leastInSync(g cluster.Group, minInSync int) int {
+	return max(minInSync, 2, len(g.Members)/2+1)
+}
+
+// hostsInSyncWith counts the hosts that have a member in sync for which ok holds.
+func hostsInSyncWith(g cluster.Group, ok func(cluster.MemberID) bool) int {
+	hosts := map[string]bool{}
+	for _, m := range g.InSync() {
+		if ok(m) {
+			hosts[m.Node.Host()] = true
+		}
+	}
+	return len(hosts)
+}
+
+// sideline has a member proposed out of the set, and keeps it out.
+func (g *reign) sideline(id cluster.MemberID, least int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.sidelined[id] = absence{least: least, version: g.sidelined[id].version}
+}
+
+// keepsOut reports whether a member is sidelined, and not recalled.
+func (g *reign) keepsOut(id cluster.MemberID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.keepsOutLocked(id)
+}
+
+func (g *reign) keepsOutLocked(id cluster.MemberID) bool {
+	a, ok := g.sidelined[id]
+	return ok && !a.recalled
+}
+
+// release makes a member that was sidelined one like any other.
+func (g *reign) release(id cluster.MemberID) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.sidelined, id)
+}
+
+// recall makes writers wait for a member from now on, whether or not it has a link.
+func (g *reign) recall(id cluster.MemberID, now time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.recallLocked(id, now)
+	g.advance()
+}
+
+func (g *reign) recallLocked(id cluster.MemberID, now time.Time) {
+	a := g.sidelined[id]
+	a.recalled = true
+	g.sidelined[id] = a
+	if r := g.required[id]; r == nil {
+		g.required[id] = &required{since: now, growing: true}
+	} else if !r.inView {
+		r.growing = true
+	}
+}
+
+// recallFor recalls the members that the set needs if some others leave it.
+func (g *reign) recallFor(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.sidelined) > 0 {
+		g.recallForLocked(group, leaving, now)
+		g.advance()
+	}
+}
+
+// recallForLocked also ends the recall of members that are back. A recall lasts as long as a
+// removal that was proposed may still be decided.
+func (g *reign) recallForLocked(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
+	if len(g.sidelined) == 0 {
+		return
+	}
+	stay := hostsInSyncWith(group, func(id cluster.MemberID) bool {
+		return !g.keepsOutLocked(id) && !slices.Contains(leaving, id)
+	})
+	for id, a := range g.sidelined {
+		switch m, _ := group.Member(id.Node); {
+		case m.MemberID != id:
+			delete(g.sidelined, id)
+			if r := g.required[id]; r != nil {
+				r.growing = false // observe ends the requirement
+			}
+		case a.recalled && m.InSync && group.Version > a.version:
+			delete(g.sidelined, id)
+		case a.recalled || stay < a.least:
+			g.recallLocked(id, now)
+		}
+	}
+}
+
+// recalls reports whether a member is recalled, and not back in the set yet.
+func (g *reign) recalls(id cluster.MemberID) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := g.required[id]
+	return g.sidelined[id].recalled && r != nil && !r.inView
+}
+
+// removes reports whether a member's removal is to be proposed on that version, and notes it.
+func (g *reign) removes(id cluster.MemberID, version uint64) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.keepsOutLocked(id) {
+		return false
+	}
+	g.sidelined[id] = absence{least: g.sidelined[id].least, version: version}
+	return true
+}
+
+// dropLaggards ends the recall of members that are laggards, and recalls those that have to stand in
+// for laggards. It reports whether the set must keep its members until one of these is back.
+func (g *reign) dropLaggards(group cluster.Group, laggards []cluster.MemberID, now time.Time) bool {
+	for _, id := range laggards {
+		g.release(id)
+	}
+	g.recallFor(group, laggards, now)
+	return slices.ContainsFunc(group.Members,
+		func(m cluster.Member) bool { return g.recalls(m.MemberID) })
+}
+
+// removalsOfStarved returns the proposals that take members out which are sidelined.
+func removalsOfStarved(g cluster.Group, r *reign) (want []wanted) {
+	for _, id := range g.InSync() {
+		if r.removes(id, g.Version) {
+			want = append(want, wanted{cmd: cluster.Shrink{On: g.On(), By: r.self, Member: id}})
+		}
+	}
+	return want
+}
+
+// bringBack puts recalled members on their way into the set, once they have caught up on a link.
+func (p *proposals) bringBack(v cluster.View, g cluster.Group, r *reign) {
+	for _, m := range g.Members {
+		if v.Leaving(m) && r.recalls(m.MemberID) {
+			r.release(m.MemberID)
+			r.unrequire(m.MemberID)
+		}
+	}
+	for _, s := range p.n.sessions.list() {
+		if s.reign == r && s.inStep.Load() && r.recalls(s.member) && !r.isGone(s.member) {
+			p.inStep(r, s.member)
+			r.ack(s.member, cluster.LSN(s.acked.Load()), p.n.now())
+		}
+	}
+}
+
+// recallAtStart makes a new reign wait for the members that its predecessor has probably sidelined,
+// if the set is too small without them.
+func (g *reign) recallAtStart(v cluster.View, group cluster.Group, cfg *Config) {
+	if v.Level < cluster.ServiceLevel || hostsInSync(group) >= leastInSync(group, cfg.MinInSync) {
+		return
+	}
+	d := hostDelays{cfg.ID.Host(), cfg.delays()}
+	for _, m := range group.Members {
+		if !m.InSync && !m.Joining && d.standsOut(m.Node, cfg.ID) {
+			g.recall(m.MemberID, time.Now())
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package kvhost
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/transport"
+)
+
+type delayOf = map[string]time.Duration
+
+// loaded are hosts that report the scheduling delays which the test sets. They are not slow.
+type loaded struct {
+	*hosts
+	delays atomic.Pointer[delayOf]
+}
+
+type reporting struct {
+	transport.Transport
+	id string
+	of *loaded
+}
+
+func (r reporting) Delays() cluster.Delays {
+	all := *r.of.delays.Load()
+	others := maps.Clone(all)
+	delete(others, r.id)
+	return cluster.Delays{Own: all[r.id], Hosts: others}
+}
+
+func withLoadedHosts(t *testing.T, adjust func(*Options), f func(*loaded)) {
+	withHosts(t, func(hosts *hosts) {
+		c := &loaded{hosts: hosts}
+		if c.set(nil); adjust != nil {
+			c.adjust = adjust
+		}
+		defer c.set(nil)
+		for _, id := range []string{"a", "b", "c"} {
+			h, err := open(c.Context(), c.options(id), func(cfg *config) (transport.Transport, error) {
+				quiet, err := c.listen(cfg)
+				return reporting{quiet, id, c}, err
+			})
+			must(c.T, err)
+			c.Cleanup(func() { must(c.T, h.Close()) })
+			c.up[id] = h
+		}
+		c.finds("a", allIsWell)
+		f(c)
+	})
+}
+
+func (c *loaded) set(d delayOf) { c.delays.Store(&d) }
+
+// lasts sets the delays, and lets time pass.
+func (c *loaded) lasts(length time.Duration, d delayOf) {
+	c.set(d)
+	time.Sleep(length)
+}
+
+func (c *loaded) group(id string) cluster.Group {
+	g, _ := c.up[id].Node().View().GroupOf(cluster.NodeID(id))
+	return g
+}
+
+// inSync checks the primary, which comes first, and the in-sync set.
+func (c *loaded) inSync(want ...string) {
+	c.Helper()
+	g := c.group(want[0])
+	var got []string
+	for _, m := range g.InSync() {
+		got = append(got, string(m.Node))
+	}
+	if string(g.Primary.Node) != want[0] || !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+		c.Fatalf("%s leads %v, want %v", g.Primary.Node, got, want)
+	}
+}
+
+func TestStarvedReplicaIsSidelined(t *testing.T) {
+	withLoadedHosts(t, nil, func(c *loaded) {
+		primary, other, slow := c.roles()
+		c.lasts(3*time.Second, delayOf{slow: starvedDelay})
+		c.count(slow, 1)
+		c.inSync(primary, other)
+		must(c.T, c.up[slow].unready())
+		c.finds(primary, "Verdict:(ok|busy) .*InSync:false.*Problems:\\[\\].*sidelined")
+
+		version, syncs := c.group(primary).Version, c.status(slow).SyncsDone
+		for i := range int64(2) { // bursts
+			c.lasts(5*time.Second, nil)
+			c.count(primary, 2+i)
+			c.lasts(time.Second, delayOf{slow: starvedDelay})
+		}
+		if s := c.status(slow); c.group(primary).Version != version || s.SyncsDone != syncs ||
+			s.LSN != c.status(primary).LSN || s.Flaps != 0 {
+			c.Errorf("the group has changed, or the replica has not simply followed: %+v", s)
+		}
+		c.lasts(11*time.Second, nil)
+		c.inSync(primary, other, slow)
+	})
+}
+
+func TestSidelinedReplicaStandsIn(t *testing.T) {
+	withLoadedHosts(t, nil, func(c *loaded) {
+		primary, other, slow := c.roles()
+		c.lasts(3*time.Second, delayOf{slow: 120 * time.Millisecond})
+		c.inSync(primary, other)
+		c.kill(other)
+		for v := range c.up[primary].Coordinator().Watch(c.within(time.Minute)) {
+			g, _ := v.GroupOf(cluster.NodeID(primary))
+			if m, _ := g.Member(cluster.NodeID(other)); len(g.InSync()) < 2 {
+				c.Fatal("the primary is alone in the set")
+			} else if !m.InSync {
+				break
+			}
+		}
+		c.count(primary, 1)
+		c.inSync(primary, slow)
+	})
+}
+
+func TestBusyHostsChangeNothing(t *testing.T) {
+	withLoadedHosts(t, nil, func(c *loaded) {
+		primary, other, slow := c.roles()
+		version := c.group(primary).Version
+		c.lasts(1500*time.Millisecond, delayOf{slow: time.Second})
+		c.lasts(5*time.Second,
+			delayOf{slow: time.Second, primary: 60 * time.Millisecond, other: 200 * time.Millisecond})
+		c.lasts(time.Second, nil)
+		c.lasts(2500*time.Millisecond, delayOf{primary: starvedDelay})
+		c.lasts(5*time.Second,
+			delayOf{primary: time.Second, slow: 60 * time.Millisecond, other: 60 * time.Millisecond})
+		if g := c.group(primary); g.Version != version {
+			c.Fatalf("the group has changed: %+v", g)
+		}
+		c.lasts(3*time.Second, delayOf{slow: starvedDelay})
+		c.inSync(primary, other)
+		c.lasts(time.Second, delayOf{slow: starvedDelay, primary: starvedDelay, other: starvedDelay})
+		time.Sleep(500 * time.Millisecond)
+		c.inSync(primary, other, slow)
+	})
+}
+
+func TestStarvedPrimaryHandsOverOnce(t *testing.T) {
+	withLoadedHosts(t, nil, func(c *loaded) {
+		slow, second, third := c.roles()
+		c.lasts(4500*time.Millisecond, delayOf{slow: starvedDelay})
+		c.count(slow, 1)
+		if c.status(third).CanWrite {
+			second, third = third, second
+		}
+		c.inSync(second, third)
+		r, err := kvhttp.Survey(c.Context(), c.up[second].Node())
+		if must(c.T, err); len(r.Events) != 1 || r.Events[0].Kind != "handover" {
+			c.Errorf("%+v", r.Events)
+		}
+		c.lasts(15*time.Second, delayOf{second: starvedDelay}) // the load follows the role
+		c.inSync(second, third, slow)
+	})
+}
+
+func TestStarvedHostIsGivenNoGroupBack(t *testing.T) {
+	withLoadedHosts(t, func(o *Options) { o.Spread = true }, func(c *loaded) {
+		c.lasts(5*time.Second, delayOf{"a": starvedDelay})
+		c.lasts(15*time.Second, nil)
+		if leadsAny(c.up["b"].Node().View(), "a") {
+			c.Error("a leads a group")
+		}
+		c.finds("b", "InSync:true")
+	})
+}
