@@ -1,6 +1,7 @@
 package kvhost
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -14,10 +15,11 @@ import (
 
 type delayOf = map[string]time.Duration
 
-// loaded are hosts that report the scheduling delays which the test sets. They are not slow.
+// loaded are hosts that report the scheduling delays which the test sets.
 type loaded struct {
 	*hosts
 	delays atomic.Pointer[delayOf]
+	lags   atomic.Bool // starved replicas take starvedWait for an acknowledgement
 }
 
 type reporting struct {
@@ -33,6 +35,28 @@ func (r reporting) Delays() cluster.Delays {
 	return cluster.Delays{Own: all[r.id], Hosts: others}
 }
 
+func (r reporting) Dial(
+	ctx context.Context, to transport.Peer, p transport.Protocol,
+) (transport.Stream, error) {
+	stream, err := r.Transport.Dial(ctx, to, p)
+	if err == nil && p == "replicate" {
+		stream = lagging{stream, func() bool { return r.of.lags.Load() && r.Delays().Own > 0 }}
+	}
+	return stream, err
+}
+
+type lagging struct {
+	transport.Stream
+	lags func() bool
+}
+
+func (l lagging) Send(ctx context.Context, f transport.Frame) error {
+	if l.lags() && !sleep(ctx, starvedWait) {
+		return ctx.Err()
+	}
+	return l.Stream.Send(ctx, f)
+}
+
 func withLoadedHosts(t *testing.T, adjust func(*Options), f func(*loaded)) {
 	withHosts(t, func(hosts *hosts) {
 		c := &loaded{hosts: hosts}
@@ -41,7 +65,8 @@ func withLoadedHosts(t *testing.T, adjust func(*Options), f func(*loaded)) {
 		}
 		defer c.set(nil)
 		for _, id := range []string{"a", "b", "c"} {
-			h, err := open(c.Context(), c.options(id), func(cfg *config) (transport.Transport, error) {
+			o := c.options(id)
+			h, err := open(c.Context(), o, func(cfg *config) (transport.Transport, error) {
 				quiet, err := c.listen(cfg)
 				return reporting{quiet, id, c}, err
 			})
@@ -109,6 +134,10 @@ func TestSidelinedReplicaStandsIn(t *testing.T) {
 		primary, other, slow := c.roles()
 		c.lasts(3*time.Second, delayOf{slow: 120 * time.Millisecond})
 		c.inSync(primary, other)
+		c.lags.Store(true)
+		if err := c.up[primary].Node().Set(c.within(time.Second), []byte("k"), nil); err != nil {
+			c.Fatalf("a write waits for the sidelined replica: %v", err)
+		}
 		c.kill(other)
 		for v := range c.up[primary].Coordinator().Watch(c.within(time.Minute)) {
 			g, _ := v.GroupOf(cluster.NodeID(primary))
@@ -129,7 +158,7 @@ func TestBusyHostsChangeNothing(t *testing.T) {
 		version := c.group(primary).Version
 		c.lasts(1500*time.Millisecond, delayOf{slow: time.Second})
 		c.lasts(5*time.Second,
-			delayOf{slow: time.Second, primary: 60 * time.Millisecond, other: 200 * time.Millisecond})
+			delayOf{slow: time.Second, primary: 60 * time.Millisecond, other: starvedDelay})
 		c.lasts(time.Second, nil)
 		c.lasts(2500*time.Millisecond, delayOf{primary: starvedDelay})
 		c.lasts(5*time.Second,

@@ -135,8 +135,8 @@ func (g *reign) removes(id cluster.MemberID, version uint64) bool {
 	return true
 }
 
-// dropLaggards ends the recall of members that are laggards, and recalls those that have to stand in
-// for laggards. It reports whether the set must keep its members until one of these is back.
+// dropLaggards ends the recall of members that are laggards, and recalls those that have to stand
+// in for laggards. It reports whether the set must keep its members until one of these is back.
 func (g *reign) dropLaggards(group cluster.Group, laggards []cluster.MemberID, now time.Time) bool {
 	for _, id := range laggards {
 		g.release(id)
@@ -148,6 +148,9 @@ func (g *reign) dropLaggards(group cluster.Group, laggards []cluster.MemberID, n
 
 // removalsOfStarved returns the proposals that take members out which are sidelined.
 func removalsOfStarved(g cluster.Group, r *reign) (want []wanted) {
+	if g.Transition.Kind != cluster.NoTransition {
+		return nil // the member may be about to take over
+	}
 	for _, id := range g.InSync() {
 		if r.removes(id, g.Version) {
 			want = append(want, wanted{cmd: cluster.Shrink{On: g.On(), By: r.self, Member: id}})

@@ -69,7 +69,7 @@ func (r reportsDelays) Delays() cluster.Delays { return r.delays }
 func TestNewReignRecallsAStarvedMember(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		for own, want := range map[time.Duration]bool{0: true, time.Second: false} {
-			d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{mS.Node.Host(): time.Second}}
+			d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{"S": time.Second}}
 			g := testReign(t, withoutS(1), 5)
 			g.recallAtStart(cluster.View{Level: cluster.ServiceLevel}, withoutS(1),
 				&Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})

@@ -87,7 +87,8 @@ func heirOfStarved(w *loadWatch, s *situation) (to cluster.NodeID) {
 	return to
 }
 
-// relieve hands over, unless an operator's command runs.
+// relieve hands over, unless an operator's command runs. It does not wait for the successor's key
+// index: slow scans are better than slow writes.
 func relieve(ctx context.Context, n *Node, to cluster.NodeID, delay time.Duration) {
 	done, err := n.operation("hand over")
 	if err != nil {

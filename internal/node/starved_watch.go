@@ -70,7 +70,9 @@ type situation struct {
 }
 
 // undisturbed reports whether no move or split needs the group's members and primary as they are.
-func (s *situation) undisturbed() bool { return s.group.Move.IsZero() && s.group.Splitting.IsZero() }
+func (s *situation) undisturbed() bool {
+	return s.group.Move.IsZero() && s.group.Splitting.IsZero()
+}
 
 func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	n := w.n

@@ -144,6 +144,36 @@ func TestStarvationCausesNoFailover(t *testing.T) {
 	}
 }
 
+// A starved replica leaves the in-sync set, also if it leads the voters, and comes back afterwards.
+func TestStarvedReplicaIsSidelined(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(testsize.Pick(1, 2, 20)) {
+		w := &trial{seed: seed, dir: t.TempDir(), plan: plan{raft: true, starve: true, auto: true,
+			lease: time.Second, logBytes: 1 << 20, tombs: 1 << 20}}
+		synctest.Test(t, func(t *testing.T) {
+			w.begin(t)
+			w.open()
+			defer w.end(w.watch())
+			w.seedData()
+			w.awaitLevel()
+			before, _ := mainGroup(w.c.Coordinator.View())
+			inSyncAfter := func(pause time.Duration, want int) {
+				time.Sleep(pause)
+				g, _ := mainGroup(w.c.Coordinator.View())
+				if len(g.InSync()) != want || g.Epoch != before.Epoch {
+					t.Errorf("seed %d: want %d members in sync: %v", seed, want, g)
+				}
+			}
+			const most, length = 300 * time.Millisecond, 8 * time.Second
+			h := w.hosts[1+seed%2]
+			h.scheduler.starve(length, most, w.rng(5))
+			h.report(most, length)
+			inSyncAfter(length, simNodes-1)
+			inSyncAfter(14*time.Second, simNodes)
+		})
+	}
+}
+
 // failsOver starves the primary, or with odd seeds all hosts, and reports whether a failover began.
 func failsOver(t *testing.T, seed uint64, reported bool) (began bool) {
 	w := &trial{seed: seed, dir: t.TempDir(), plan: plan{raft: true, starve: true, auto: true,
