@@ -19,9 +19,25 @@ import (
 
 const listerStream = 8200
 
+// lumpKeys never change, and lie in three slots. So one group has a long run of neighbouring keys,
+// more than a merge asks it for at first. Keys without a tag are spread too evenly for that.
+const lumpKeys = 3 * 36
+
+func lumpKey(i int) []byte { return fmt.Appendf(nil, "lump-{%c}-%d", 'a'+i%3, i) }
+
+func (w *trial) seedLumps(ctx context.Context) {
+	var b kv.Batch
+	for i := range lumpKeys {
+		b.Set(lumpKey(i), nil)
+		w.growth.lumps = append(w.growth.lumps, line{key: lumpKey(i)})
+	}
+	_, err := w.c.Node(0).Write(ctx, &b)
+	must(w.t, err)
+}
+
 // listing is a scan that takes several pages.
 type listing struct {
-	family           string // "old" keys stay, "line" keys are added, "doomed" keys are deleted
+	family           string // "old" and "lump" stay, "line" grows, "doomed" shrinks
 	prefix           []byte
 	from, to, cursor []byte
 	sorted, reverse  bool
@@ -29,12 +45,16 @@ type listing struct {
 
 func drawListing(r *rand.Rand) *listing {
 	l := &listing{
-		family: pick(r, "old", "line", "line", "doomed"),
+		family: pick(r, "old", "lump", "lump", "line", "line", "doomed"),
 		sorted: r.IntN(4) > 0, reverse: r.IntN(2) == 0,
 	}
 	l.prefix = []byte(l.family + pick(r, "-", "-", "-1", "-2"))
+	keyOf := func(i int) []byte { return mainKey(l.family, i) }
+	if l.family == "lump" {
+		l.prefix, keyOf = []byte(pick(r, "lump-", "lump-", "lump-", "lump-{b}")), lumpKey
+	}
 	bound := func() []byte {
-		key := mainKey(l.family, r.IntN(100))
+		key := keyOf(r.IntN(100))
 		return pick(r, nil, nil, key, key[:len(key)-1])
 	}
 	if l.from, l.to = bound(), bound(); l.to != nil && bytes.Compare(l.from, l.to) > 0 {
@@ -137,7 +157,7 @@ func (ls *lister) step(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	// Do not wait long: the next node may answer.
 	ctx, cancel := context.WithTimeout(ctx, pick(r, 100*time.Millisecond, time.Second))
 	defer cancel()
-	p, limit := ls.w.drawPromise(r), pick(r, 1, 2, 3, 7, 20, 0)
+	p, limit := ls.w.drawPromise(r), pick(r, 1, 2, 7, 20, 30, 0)
 	if r.IntN(3) == 0 {
 		p.opts = append(p.opts, kv.KeysOnly())
 	}
@@ -159,6 +179,8 @@ func (ls *lister) around(p promise, call func()) (sure, possible []line) {
 	switch ls.now.family {
 	case "old":
 		sure, possible = g.old, g.old
+	case "lump":
+		sure, possible = g.lumps, g.lumps
 	case "line":
 		book.mu.Lock()
 		for len(ls.tried) < len(book.lines) {

@@ -50,6 +50,7 @@ func (p *plan) grow(seed uint64, r *rand.Rand) {
 type growth struct {
 	old      []line        // the entries that never change
 	samples  []line        // some of them, spread over the shards
+	lumps    []line        // others that never change, in few slots
 	proposed chan struct{} // a primary is about to propose a split
 	moves    atomic.Int64
 	deleted  atomic.Int64 // trial.deleted, for other clients than the one that deletes
@@ -85,6 +86,7 @@ func (w *trial) seedGrowth(ctx context.Context) {
 	for i := range doomedKeys {
 		must(w.t, w.set(ctx, mainKey("doomed", i), []byte("doomed")))
 	}
+	w.seedLumps(ctx)
 	members := max(4, len(w.hosts)-w.rng(5).IntN(2))
 	for i := simNodes; i < members; i++ {
 		w.follow(i)
