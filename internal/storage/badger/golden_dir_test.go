@@ -188,6 +188,7 @@ func TestGoldenDirectories(t *testing.T) {
 			}
 			e := openTest(t, goldenOptions(dir))
 			golden(t, name+".txt", describe(t, e))
+			checkIndexed(t, e)
 			if left := leftovers(t, e.dir); len(left) > 0 {
 				t.Errorf("left over: %v", left)
 			}

@@ -61,6 +61,7 @@ func TestPowerLostWithValues(t *testing.T) {
 	if n := e2.Stats().Entries; n != 1 {
 		t.Errorf("%d entries", n)
 	}
+	checkIndexed(t, e2)
 	check(t, e2.Close())
 	e2, err = openCheap(context.Background(), p.after(lost)) // once more
 	check(t, err)

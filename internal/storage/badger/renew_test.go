@@ -55,6 +55,7 @@ func (l *longValues) write(key string, size int) {
 
 func (l *longValues) verify() {
 	l.t.Helper()
+	defer checkIndexed(l.t, l.e)
 	check(l.t, l.e.Flush(l.t.Context()))
 	for key, want := range l.want {
 		got, ok, err := l.e.Get(cluster.KeySlot([]byte(key)), []byte(key), nil)
