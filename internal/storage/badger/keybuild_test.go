@@ -226,7 +226,7 @@ func TestDamagedIndexIsBuiltAnew(t *testing.T) {
 func TestBuildWithLongKeys(t *testing.T) {
 	e := openTest(t, Options{Hooks: realSizes})
 	asEarlierRelease(t, e)
-	format := strings.Repeat("k", record.MaxKey-4) + "%04d"
+	format := "%04d" + strings.Repeat("k", record.MaxKey-4)
 	for i := 0; i < roundBytes/record.MaxKey+32; i += 32 {
 		commitKeys(t, e, false, numbered(format, i, i+32)...)
 	}

@@ -179,7 +179,7 @@ func TestLargestBatchFitsWithItsIndex(t *testing.T) {
 		e := openTest(t, Options{Hooks: realSizes})
 		var recs []record.Record
 		for i := range 1 << 20 / size {
-			key := fmt.Appendf(nil, "{x}%0*d", size-3, i)
+			key := fmt.Appendf(nil, "{x}a%-*d", size-4, i)
 			recs = append(recs, record.Record{Slot: cluster.KeySlot(key), Key: key, ExpiresAt: 1})
 		}
 		check(t, applyEntry(e, 1, recs))
@@ -221,6 +221,9 @@ func TestIndexOfQueuesHasGaps(t *testing.T) {
 		commitKeys(t, e, false, keys...)
 		commitKeys(t, e, true, slices.Delete(keys, dead, dead+1)...)
 	}
+	long := numbered(name(2)+"1%04d", 0, gapPiece*2/3) // each leaves two versions
+	commitKeys(t, e, false, long...)
+	commitKeys(t, e, true, long...)
 	list := func(q int, reverse bool) string {
 		keys := indexed(t, e, storage.PrefixRange([]byte(name(q))), reverse, 10)
 		return strings.ReplaceAll(strings.Join(keys, " "), name(q), "")

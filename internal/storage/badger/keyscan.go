@@ -13,6 +13,10 @@ import (
 // indexSlot stands for the key index among the slots that have gaps.
 const indexSlot = cluster.Slot(cluster.NumSlots)
 
+// gapPiece is how many dead keys a scan passes before it notes them, though more follow. At the end
+// of a long series, so many keys may have been born in the whole store that it can note nothing.
+const gapPiece = 16 * gapKeys
+
 // indexEnd is above all keys of the index.
 var indexEnd = []byte{indexPrefix + 1}
 
@@ -50,17 +54,17 @@ func (e *Engine) Keys(
 // liveKeys calls f with the live keys of a walk. It uses and notes gaps.
 func (p *passing) liveKeys(w *indexWalk, f func(key []byte) bool) {
 	var first, last []byte // of the present series of dead keys
-	endSeries := func() {
+	note := func() {
 		if p.dead >= gapKeys && w.reverse {
 			p.note(string(last), string(first)+"\x00")
 		} else if p.dead >= gapKeys {
 			p.note(string(first), string(last)+"\x00")
 		}
-		p.dead = 0
 	}
 	for w.next() {
 		if w.live {
-			if endSeries(); !f(w.key[1:]) {
+			note()
+			if p.dead = 0; !f(w.key[1:]) {
 				return
 			}
 			continue
@@ -70,6 +74,10 @@ func (p *passing) liveKeys(w *indexWalk, f func(key []byte) bool) {
 		}
 		last = append(last[:0], w.key...)
 		p.dead, p.total = p.dead+w.versions, p.total+w.versions
+		if p.dead >= gapPiece {
+			note()
+			p.dead = gapKeys
+		}
 		jump := p.gaps.end
 		if w.reverse {
 			jump = p.gaps.start
@@ -78,7 +86,7 @@ func (p *passing) liveKeys(w *indexWalk, f func(key []byte) bool) {
 			w.it.Seek(to)
 		}
 	}
-	endSeries()
+	note()
 }
 
 // indexWalk goes through a range of the index, and stops at deleted keys too. An ordinary iterator
