@@ -3,8 +3,11 @@ package badger
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"hash/maphash"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
 )
@@ -188,15 +191,16 @@ func (ix *indexer) commit(flag byte, fill func(*batch) error) error {
 
 // correct adds a step of a build, and the cursor after it. A key that may have been born or have
 // died since the round began is looked up.
-func (b *batch) correct(s *indexStep, done int64) error {
+func (b *batch) correct(s *indexStep, done int64) (err error) {
+	defer b.c.guard(faults(), &err)
 	for _, fix := range s.fixes {
 		if b.c.index.touched.has(fix.key) {
 			key := fix.key[1:]
-			st, err := b.c.look(b.txn, dataKey(nil, cluster.KeySlot(key), key), false)
-			if err != nil {
+			x, err := b.c.find(b.txn, dataKey(nil, cluster.KeySlot(key), key))
+			if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 				return err
 			}
-			fix.lives = st.kind == kindEntry
+			fix.lives = err == nil && x.UserMeta()&flagTombstone == 0
 		}
 		if err := b.setIndexed(fix.key, fix.lives); err != nil {
 			return err
