@@ -182,6 +182,9 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 	defer b.discard()
 	for _, it := range graves {
 		key := []byte(it.key)
+		if !b.fits(1, c.cost(key, nil), 0) {
+			break
+		}
 		st, err := c.look(b.txn, key, true)
 		if err != nil {
 			return false, err

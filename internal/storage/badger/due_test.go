@@ -216,3 +216,15 @@ func TestCaptureWhileReset(t *testing.T) {
 		t.Errorf("the new store is failed: %v", f)
 	}
 }
+
+// The tombstones of long keys do not all fit one transaction.
+func TestPurgeLongKeys(t *testing.T) {
+	e := openTest(t, Options{})
+	for i := range 24 {
+		commitKeys(t, e, true, fmt.Sprintf("%-*d", record.MaxKey, i))
+	}
+	check(t, e.Purge(e.Base().LSN, 0))
+	if n := e.Stats().Tombstones; n != 0 {
+		t.Errorf("%d tombstones are left", n)
+	}
+}
