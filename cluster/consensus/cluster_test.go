@@ -28,7 +28,8 @@ func must(t testing.TB, err error) {
 }
 
 func announce(id string) cluster.Announce {
-	return cluster.Announce{Node: cluster.NodeInfo{ID: cluster.NodeID(id), Addr: "addr-" + id, Incarnation: cluster.NewIncarnation(), Store: cluster.NewStoreID()}}
+	return cluster.Announce{Node: cluster.NodeInfo{ID: cluster.NodeID(id), Addr: "addr-" + id,
+		Incarnation: cluster.NewIncarnation(), Store: cluster.NewStoreID()}}
 }
 
 // decide proposes a command until it is decided. Announcing twice changes nothing.
@@ -100,7 +101,8 @@ func TestLeaderIsCutOff(t *testing.T) {
 		same(t, 2, others...)
 		cut, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		if _, err := g.members[old].Propose(cut, announce("c")); !errors.Is(err, cluster.ErrUnavailable) {
+		if _, err := g.members[old].Propose(cut, announce("c")); !errors.Is(err,
+			cluster.ErrUnavailable) {
 			t.Errorf("the one that is cut off says %v", err)
 		}
 		if n := len(g.members[old].View().Nodes); n != 1 {
@@ -111,7 +113,8 @@ func TestLeaderIsCutOff(t *testing.T) {
 		for range 2 {
 			time.Sleep(time.Second)
 		}
-		n := len(g.members["v1"].View().Nodes) // of the command whose outcome was open one cannot say
+		// of the command whose outcome was open one cannot say
+		n := len(g.members["v1"].View().Nodes)
 		same(t, n, g.members["v1"], g.members["v2"], g.members["v3"])
 	})
 }
@@ -214,7 +217,8 @@ func TestLocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, t.TempDir(), nil)
 		g.all()
-		o := consensus.Options{ID: "v1", Transport: g.ends["v1"], Peers: g.peers, Dir: g.dir + "/v1"}
+		o := consensus.Options{ID: "v1", Transport: g.ends["v1"], Peers: g.peers,
+			Dir: g.dir + "/v1"}
 		_, err := consensus.Open(within(t, time.Minute), o)
 		if !errors.Is(err, consensus.ErrLocked) {
 			t.Fatalf("opened twice: %v", err)
@@ -233,7 +237,8 @@ func TestVotersChange(t *testing.T) {
 		g.all()
 		ctx := within(t, time.Hour)
 		v1 := g.members["v1"]
-		if err := v1.AddVoter(ctx, consensus.Peer{ID: "v4", Addr: "mem://v4"}); !errors.Is(err, cluster.ErrRefused) {
+		if err := v1.AddVoter(ctx, consensus.Peer{ID: "v4", Addr: "mem://v4"}); !errors.Is(err,
+			cluster.ErrRefused) {
 			t.Fatalf("a voter that is not there: %v", err)
 		}
 		g.open("v4")
@@ -272,7 +277,8 @@ func TestTwoBootstraps(t *testing.T) {
 		must(t, err)
 		_, err = b.members["w1"].Propose(ctx, announce("b"))
 		must(t, err)
-		if err := a.members["v1"].AddVoter(ctx, b.peers[0]); !errors.Is(err, consensus.ErrOtherCluster) {
+		if err := a.members["v1"].AddVoter(ctx, b.peers[0]); !errors.Is(err,
+			consensus.ErrOtherCluster) {
 			t.Fatalf("add a voter of another cluster: %v", err)
 		}
 		_, err = a.members["v1"].Propose(ctx, announce("c"))
@@ -286,7 +292,10 @@ func TestTwoBootstraps(t *testing.T) {
 // nothing: neither then nor when it goes on.
 func TestScenario49StoppedLeaderGrantsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3, "", func(o *consensus.Options) { o.Cluster = cluster.Options{Lease: 300 * time.Millisecond} })
+		g := newGroup(t, 3, "",
+			func(o *consensus.Options) {
+				o.Cluster = cluster.Options{Lease: 300 * time.Millisecond}
+			})
 		g.all()
 		ctx := within(t, time.Hour)
 		p := announce("p").Node
@@ -294,9 +303,11 @@ func TestScenario49StoppedLeaderGrantsNothing(t *testing.T) {
 		_, err := v1.Propose(ctx, cluster.Announce{Node: p})
 		must(t, err)
 		id := cluster.NewGroupID()
-		_, err = v1.Propose(ctx, cluster.OpenGroup{View: v1.View().Version, Group: id, Node: p.MemberID(), Reign: cluster.NewReignID(), First: 1, Slots: cluster.AllSlots()})
+		_, err = v1.Propose(ctx, cluster.OpenGroup{View: v1.View().Version, Group: id,
+			Node: p.MemberID(), Reign: cluster.NewReignID(), First: 1, Slots: cluster.AllSlots()})
 		must(t, err)
-		beat := cluster.Beat{Node: p.MemberID(), Incarnation: p.Incarnation, Group: id, Epoch: 1, WantLease: true}
+		beat := cluster.Beat{Node: p.MemberID(), Incarnation: p.Incarnation, Group: id, Epoch: 1,
+			WantLease: true}
 		grant, err := v1.Beat(ctx, beat)
 		must(t, err)
 		if grant.For == 0 {
@@ -365,7 +376,8 @@ func TestRecover(t *testing.T) {
 		for _, c := range g.members {
 			must(t, c.Close())
 		}
-		o := consensus.Options{ID: "v2", Dir: g.dir + "/v2", Transport: g.ends["v2"], Peers: g.peers, Timing: consensus.ForTests()}
+		o := consensus.Options{ID: "v2", Dir: g.dir + "/v2", Transport: g.ends["v2"],
+			Peers: g.peers, Timing: consensus.ForTests()}
 		must(t, consensus.Recover(ctx, o))
 		v2 := g.open("v2")
 		decide(t, v2, announce("b"))

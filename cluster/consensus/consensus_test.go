@@ -26,7 +26,8 @@ type group struct {
 }
 
 func newGroup(t testing.TB, voters int, dir string, opts func(*consensus.Options)) *group {
-	g := &group{t: t, network: transport.NewNetwork(), opts: opts, dir: dir, members: map[string]*consensus.Coordinator{}, ends: map[string]transport.Transport{}}
+	g := &group{t: t, network: transport.NewNetwork(), opts: opts, dir: dir,
+		members: map[string]*consensus.Coordinator{}, ends: map[string]transport.Transport{}}
 	for i := range voters {
 		id := fmt.Sprintf("v%d", i+1)
 		g.ends[id] = g.network.Node(cluster.NodeID(id))
@@ -50,7 +51,8 @@ func (g *group) tryOpen(id string) (*consensus.Coordinator, error) {
 	if g.ends[id] == nil {
 		g.ends[id] = g.network.Node(cluster.NodeID(id))
 	}
-	o := consensus.Options{ID: id, Transport: g.ends[id], Peers: g.peers, Timing: consensus.ForTests(), ManualFailover: true}
+	o := consensus.Options{ID: id, Transport: g.ends[id], Peers: g.peers,
+		Timing: consensus.ForTests(), ManualFailover: true}
 	for _, p := range g.peers {
 		if p.ID == id {
 			o.Volatile = g.dir == ""
@@ -101,17 +103,19 @@ func TestSuite(t *testing.T) {
 		{"one voter", 1, "v1"}, {"three voters", 3, "v2"}, {"follower", 3, "f"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			clustertest.Run(t, clustertest.Factory{Virtual: true, Open: func(t testing.TB, o cluster.Options) cluster.Coordinator {
-				g := newGroup(t, tc.voters, "", func(c *consensus.Options) {
-					c.Cluster, c.ManualFailover = o, !o.AutoFailover
-					c.Timing.Heartbeat *= testsize.Pick[time.Duration](10, 10, 1) // fewer messages
-				})
-				g.all()
-				if g.members[tc.use] == nil {
-					g.open(tc.use)
-				}
-				return g.members[tc.use]
-			}})
+			clustertest.Run(t, clustertest.Factory{Virtual: true,
+				Open: func(t testing.TB, o cluster.Options) cluster.Coordinator {
+					g := newGroup(t, tc.voters, "", func(c *consensus.Options) {
+						c.Cluster, c.ManualFailover = o, !o.AutoFailover
+						// fewer messages
+						c.Timing.Heartbeat *= testsize.Pick[time.Duration](10, 10, 1)
+					})
+					g.all()
+					if g.members[tc.use] == nil {
+						g.open(tc.use)
+					}
+					return g.members[tc.use]
+				}})
 		})
 	}
 }

@@ -11,9 +11,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/transport"
 )
@@ -28,45 +31,41 @@ type Coordinator struct {
 	views cluster.Publisher
 	fsm   *fsm
 
-	running   atomic.Pointer[raft.Raft] // nil if this is no voter
-	startRaft func() error              // sets running
-	restarted chan struct{}             // running has changed
-	changes   chan struct{}             // holds a token while the leader changes the voters
-	stir      chan struct{}             // a voter without a vote has introduced itself
-	courier   *courier
-	visits    visits
+	running   atomic.Pointer[raftnode.Node] // nil if this is no voter
+	restarted chan struct{}                 // Raft has restarted under another server ID
+	changes   chan struct{}                 // holds a token while the leader changes the voters
+	wake      chan struct{}                 // a voter without a vote has introduced itself
+	probes    probes
 	polls     polls
-	earlier   inheritance
-	timingMu  sync.Mutex // held to change Raft's time-outs; taken alone
+	inherited inheritance
 
-	store   *store // nil without a disk
-	network *raft.NetworkTransport
-	inbox   *inbox
-	layer   *layer
+	store *raftstore.Store // nil without a disk
+	layer *raftnet.Layer   // nil if this is no voter
 	// placed is when this voter last compared its entry with the others'. enough is when a majority
-	// of the first voters was first seen ready to found the cluster. alone is since when it has
-	// been left out. Only the goroutine of enter uses the three.
+	// of the first voters was first seen ready to bootstrap the cluster. alone is since when it has
+	// been left out. Only the goroutine of runMembership uses the three.
 	alone  time.Time
 	placed time.Time
 	enough time.Time
 	// led is set once a leader has answered this voter's claim.
 	led atomic.Bool
-	// told is the ErrMajorityLost that a voter with state has reported, or nil.
-	told atomic.Pointer[error]
+	// reportedLoss is the ErrMajorityLost that a voter with state has reported, or nil.
+	reportedLoss atomic.Pointer[error]
 	// outside is why this voter is not let in, or nil.
 	outside atomic.Pointer[error]
 	// damage is ErrDamaged while this voter recovers from damage, or nil.
 	damage atomic.Pointer[error]
-	// exposed is set from when this voter learns that it was put back until it has left its seat.
-	exposed   atomic.Pointer[exposure]
-	witnesses witnesses
+	// putBack is set from when this voter learns that it was put back until it has dropped its
+	// server ID.
+	putBack    atomic.Pointer[putBackFinding]
+	logReports logReports
 	// removed is ErrRemoved, or nil.
 	removed atomic.Pointer[error]
-	// seatless is when a leader last said that this voter, which stands by, has no seat.
-	seatless atomic.Pointer[time.Time]
-	// astray is the error to report while voters of another cluster answer and none of the right
-	// one does, or nil.
-	astray atomic.Pointer[error]
+	// unlistedAt is when a leader last said that this voter, which stands by, is not listed.
+	unlistedAt atomic.Pointer[time.Time]
+	// otherCluster is the error to report while voters of another cluster answer and none of the
+	// right one does, or nil.
+	otherCluster atomic.Pointer[error]
 	// young is the generation in which no older release has ever decided anything, or nil.
 	young atomic.Pointer[cluster.ID]
 	// heard is Options.Generation, or else the generation of the voter that was watched first.
@@ -86,16 +85,12 @@ type Coordinator struct {
 	leader  atomic.Pointer[transport.Peer] // the leader, according to others
 	turn    atomic.Uint64                  // which voter to ask first while the leader is unknown
 	linksMu sync.Mutex
-	links   map[transport.Peer]*link
+	links   map[transport.Peer]*wire.Link
 	remove  func()
 
 	ctx    context.Context // for everything that runs
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	askMu  sync.Mutex
-	ended  bool           // no more calls to Raft are allowed
-	paused bool           // none are allowed until Raft has restarted
-	asks   sync.WaitGroup // running calls to Raft
 	ending sync.Once
 	endErr error
 }
@@ -121,11 +116,11 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	}
 	o = o.withDefaults()
 	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(),
-		links: map[transport.Peer]*link{}, stopped: make(chan struct{})}
+		links: map[transport.Peer]*wire.Link{}, stopped: make(chan struct{})}
 	c.stop = sync.OnceFunc(func() { close(c.stopped) })
-	c.restarted, c.changes, c.stir = make(chan struct{}, 1), make(chan struct{}, 1),
+	c.restarted, c.changes, c.wake = make(chan struct{}, 1), make(chan struct{}, 1),
 		make(chan struct{}, 1)
-	c.witnesses.heard, c.witnesses.decided = map[hearing]bool{}, map[string]decision{}
+	c.logReports.heard, c.logReports.decided = map[reportKey]bool{}, map[string]decision{}
 	c.voters.Store(&o.Peers)
 	if !o.Generation.IsZero() {
 		c.heard.Store(&o.Generation)
@@ -141,24 +136,24 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		}
 	}
 	c.answerSurveys() // first, or this voter would look like one of an older release
-	c.remove = o.Transport.Handle(protoAsk, c.serve)
+	c.remove = o.Transport.Handle(wire.Protocol, c.serve)
 	if c.raft() != nil {
 		c.wg.Go(c.followLeadership)
 		c.wg.Go(c.retire)
-		c.wg.Go(c.enter)
-		c.wg.Go(c.heed)
-		c.wg.Go(c.watchLeader)
+		c.wg.Go(c.runMembership)
+		c.wg.Go(c.pollLoss)
+		c.wg.Go(c.raft().WatchLeader)
 		if _, ok := o.Transport.(cluster.DelayReporter); ok {
-			c.wg.Go(c.stretchRaft)
+			c.wg.Go(c.raft().StretchTimeouts)
 		}
 	}
 	if c.store != nil && !o.old {
 		c.wg.Go(c.exchangeMarks)
 	}
 	c.wg.Go(c.watch)
-	c.wg.Go(c.inspect)
+	c.wg.Go(c.checkPeerAddresses)
 	if len(o.Seeds) > 0 {
-		c.wg.Go(c.seek)
+		c.wg.Go(c.searchSeeds)
 	}
 	return c, nil
 }
@@ -182,15 +177,13 @@ func (c *Coordinator) retire() {
 		c.log.Error("this voter has stopped; start a newer program on its directory",
 			"error", c.fsm.halted())
 	}
-	c.askNoMore()
-	c.layer.hangUp()
-	if err := errors.Join(c.raft().Shutdown().Error(), c.network.Close()); err != nil {
+	if err := c.raft().Retire(); err != nil {
 		c.log.Error("cannot end Raft", "error", err)
 	}
 }
 
 // raft returns this voter's Raft, or nil if this is no voter.
-func (c *Coordinator) raft() *raft.Raft { return c.running.Load() }
+func (c *Coordinator) raft() *raftnode.Node { return c.running.Load() }
 
 // followLeadership makes this coordinator lead whenever Raft makes this voter the leader.
 func (c *Coordinator) followLeadership() {
@@ -240,7 +233,7 @@ func (c *Coordinator) Propose(ctx context.Context, cmd cluster.Command) (cluster
 		return cluster.View{}, err
 	}
 	var v cluster.View
-	b, err := c.ask(ctx, askPropose, body, func(l *leadership) (_ []byte, err error) {
+	b, err := c.ask(ctx, wire.AskPropose, body, func(l *leadership) (_ []byte, err error) {
 		v, err = l.propose(ctx, cmd)
 		return nil, err
 	})
@@ -271,7 +264,7 @@ func (c *Coordinator) Lease() time.Duration { return c.opts.Cluster.Lease }
 func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
 	var g cluster.Grant
 	b = c.readable(b)
-	body, err := c.ask(ctx, askBeat, encodeBeat(b), func(l *leadership) (_ []byte, err error) {
+	body, err := c.ask(ctx, wire.AskBeat, encodeBeat(b), func(l *leadership) (_ []byte, err error) {
 		g, err = l.beat(ctx, b)
 		return nil, err
 	})
@@ -284,7 +277,7 @@ func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, 
 // Release implements cluster.Keeper.
 func (c *Coordinator) Release(ctx context.Context, b cluster.Beat) error {
 	b = c.readable(b)
-	_, err := c.ask(ctx, askRelease, encodeBeat(b),
+	_, err := c.ask(ctx, wire.AskRelease, encodeBeat(b),
 		func(l *leadership) ([]byte, error) { return nil, l.release(ctx, b) })
 	return err
 }
@@ -293,7 +286,7 @@ func (c *Coordinator) Release(ctx context.Context, b cluster.Beat) error {
 func (c *Coordinator) WaitLeaseOver(ctx context.Context, g cluster.GroupID) error {
 	for {
 		var left time.Duration
-		body, err := c.ask(ctx, askLease, g[:], func(l *leadership) (_ []byte, err error) {
+		body, err := c.ask(ctx, wire.AskLease, g[:], func(l *leadership) (_ []byte, err error) {
 			left, err = l.leaseLeft(ctx, g)
 			return nil, err
 		})
@@ -323,72 +316,25 @@ func (c *Coordinator) WaitLeaseOver(ctx context.Context, g cluster.GroupID) erro
 	}
 }
 
-// AddVoter makes a node a voter, or changes a voter's address. The node must have been opened with
-// Options.Voter, or be one of the first voters. Add one voter at a time, and wait until it is
-// decided. The other voters learn of the change by themselves.
-func (c *Coordinator) AddVoter(ctx context.Context, p Peer) error {
-	body := encodePeers([]Peer{p})
-	_, err := c.ask(ctx, askAdd, body,
-		func(*leadership) ([]byte, error) { return c.changeVoters(ctx, askAdd, body) })
-	return err
-}
-
-// RemoveVoter removes a voter: for good, or to replace it by one with an empty directory and
-// another ID. With Options.Readmit, a voter of Peers stays removed only while it has its disk.
-//
-// The leader refuses with cluster.ErrRefused unless a majority of the remaining voters stores a new
-// entry. So while a voter is down, remove that one first.
-func (c *Coordinator) RemoveVoter(ctx context.Context, id string) error {
-	body := encodePeers([]Peer{{ID: id}})
-	_, err := c.ask(ctx, askRemove, body,
-		func(*leadership) ([]byte, error) { return c.changeVoters(ctx, askRemove, body) })
-	return err
-}
-
-// Voters returns the voters as the leader knows them.
-func (c *Coordinator) Voters(ctx context.Context) ([]Peer, error) {
-	var list []Peer
-	body, err := c.ask(ctx, askVoters, nil, func(*leadership) (_ []byte, err error) {
-		list, err = c.configuration()
-		return nil, err
-	})
-	if err == nil && body != nil {
-		list, err = decodePeers(body)
-	}
-	if err == nil {
-		c.learn(list)
-	}
-	return list, err
-}
-
 // Close closes the coordinator. Close the node that uses it first, and the transport after it.
 // Close is idempotent.
 func (c *Coordinator) Close() error {
 	c.ending.Do(func() {
-		c.passOn()
+		if c.raft() != nil {
+			c.raft().HandOver()
+		}
 		c.views.Close()
 		c.cancel()
 		c.remove()
 		c.polls.remove()
 		var errs []error
 		if c.raft() != nil {
-			c.askNoMore()
-			c.layer.hangUp()
-			errs = append(errs, c.raft().Shutdown().Error(), c.hangUp())
+			errs = append(errs, c.raft().Close())
 		}
 		c.wg.Wait()
 		c.endErr = errors.Join(append(errs, c.closeStore())...)
 	})
 	return c.endErr
-}
-
-// hangUp closes Raft's connections. Requests that have arrived wait for Raft, which may never have
-// run. They have to end first, because removing the layer waits for them.
-func (c *Coordinator) hangUp() error {
-	err := c.network.Close()
-	c.inbox.close()
-	c.layer.remove()
-	return err
 }
 
 func (c *Coordinator) closeStore() error {

@@ -1,6 +1,13 @@
 // Package consensus is a cluster.Coordinator that is replicated with Raft (hashicorp/raft). Three
 // or five voters make the decisions. Any number of other nodes follows them.
 //
+// # Where things are
+//
+// The prefix of a file names its task: bootstrap (a new cluster), member (voters that join and
+// leave), leader (commands, leases, the feature level), net (requests between coordinators), store
+// (the voter's directory) and quorum (reports). Package internal/raftnode runs Raft, and voter.go
+// lists all that it may use of a Coordinator. Package internal/wire is the protocol of requests.
+//
 // # What is in the log
 //
 // The log holds the commands of package cluster, which every voter applies with View.Apply in the

@@ -4,11 +4,13 @@ import (
 	"math"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 )
 
 // OnRole calls f on the goroutine that changes a voter's role, right after the change.
 func OnRole(c *Coordinator, f func(raft.RaftState)) {
-	c.raft().RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+	libraryOf(c).RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		if role, ok := o.Data.(raft.RaftState); ok {
 			f(role)
 		}
@@ -16,14 +18,32 @@ func OnRole(c *Coordinator, f func(raft.RaftState)) {
 	}))
 }
 
+func libraryOf(c *Coordinator) *raft.Raft {
+	r, _, _ := c.raft().Internals()
+	return r
+}
+
+func networkOf(c *Coordinator) *raft.NetworkTransport {
+	_, _, network := c.raft().Internals()
+	return network
+}
+
+func configurationOf(peers []Peer) (conf raft.Configuration) {
+	for _, s := range firstServers(peers) {
+		conf.Servers = append(conf.Servers, raft.Server{Suffrage: raft.Voter,
+			ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)})
+	}
+	return conf
+}
+
 func headerOf(c *Coordinator) raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.seat()),
-		Addr: c.network.EncodePeer(c.seat(), c.network.LocalAddr())}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(c.serverID()),
+		Addr: networkOf(c).EncodePeer(raft.ServerID(c.serverID()), networkOf(c).LocalAddr())}
 }
 
 // SendHeartbeat sends a heartbeat as the leader of the term would.
 func SendHeartbeat(from, to *Coordinator, term uint64) error {
-	return from.network.AppendEntries(to.seat(), to.network.LocalAddr(),
+	return networkOf(from).AppendEntries(raft.ServerID(to.serverID()), networkOf(to).LocalAddr(),
 		&raft.AppendEntriesRequest{RPCHeader: headerOf(from), Term: term},
 		&raft.AppendEntriesResponse{})
 }
@@ -31,7 +51,7 @@ func SendHeartbeat(from, to *Coordinator, term uint64) error {
 // AskForVote asks as a candidate in a hand-over would, whose log has all entries up to logTerm.
 func AskForVote(from, to *Coordinator, term, logTerm uint64) (granted bool, err error) {
 	var resp raft.RequestVoteResponse
-	err = from.network.RequestVote(to.seat(), to.network.LocalAddr(),
+	err = networkOf(from).RequestVote(raft.ServerID(to.serverID()), networkOf(to).LocalAddr(),
 		&raft.RequestVoteRequest{RPCHeader: headerOf(from), Term: term, LeadershipTransfer: true,
 			LastLogTerm: logTerm, LastLogIndex: math.MaxUint32}, &resp)
 	return resp.Granted, err
@@ -39,7 +59,7 @@ func AskForVote(from, to *Coordinator, term, logTerm uint64) (granted bool, err 
 
 // StoreHalfAVote does the first of the two writes with which Raft stores a vote.
 func StoreHalfAVote(c *Coordinator, term uint64) error {
-	return c.store.SetUint64([]byte(voteTermKey), term)
+	return c.store.SetUint64([]byte(raftstore.VoteTermKey), term)
 }
 
 // InTouch reports whether a voter has heard from a leader lately.

@@ -9,22 +9,25 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 )
 
-// ClaimSeat asks for a seat, as a founder does that thinks it was left out.
-func ClaimSeat(c *Coordinator) error { return c.claim(wishSeat) }
+// ClaimServerID asks for a server ID, as a first voter does that thinks it was left out.
+func ClaimServerID(c *Coordinator) error { return c.claim(wishServerID) }
 
 // AskIn asks to be let in, as a voter without state does.
-func AskIn(c *Coordinator) error { return c.askIn() }
+func AskIn(c *Coordinator) error { return c.requestJoin() }
 
 // Entries returns the log of a voter with a disk by index, and the index up to which it is decided.
 func Entries(c *Coordinator) (entries map[uint64]string, decided uint64) {
 	decided = c.raft().CommitIndex()
-	c.store.mu.RLock()
-	defer c.store.mu.RUnlock()
 	entries = map[uint64]string{}
-	for i, l := range c.store.log {
-		entries[i] = fmt.Sprintf("term %d, %v %q", l.Term, l.Type, l.Data)
+	first, _ := c.store.FirstIndex()
+	last, _ := c.store.LastIndex()
+	for i := first; i <= last; i++ {
+		if l := new(raft.Log); c.store.GetLog(i, l) == nil {
+			entries[i] = fmt.Sprintf("term %d, %v %q", l.Term, l.Type, l.Data)
+		}
 	}
 	return entries, decided
 }
@@ -35,32 +38,32 @@ func LogGeneration(c *Coordinator) cluster.ID { return c.fsm.current() }
 // AppendBarriers adds n entries to a leader's log, and does not wait for them to be decided.
 func AppendBarriers(c *Coordinator, n int) {
 	for range n {
-		_, _, _ = ask(c, func() raft.Future { return c.raft().Barrier(0) })
+		libraryOf(c).Barrier(0)
 	}
 }
 
 // TakeSnapshot takes a snapshot now.
-func TakeSnapshot(c *Coordinator) error { return c.raft().Snapshot().Error() }
+func TakeSnapshot(c *Coordinator) error { return libraryOf(c).Snapshot().Error() }
 
 // ForgetGeneration leaves the directory of a closed voter as if the voter had died before it
 // applied its log.
 func ForgetGeneration(dir string) error {
-	s, err := openStore(filepath.Join(dir, logFile))
+	s, err := raftstore.Open(filepath.Join(dir, raftstore.LogFile))
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.Set(generationKey, nil), s.Close())
+	return errors.Join(s.Set(raftstore.GenerationKey, nil), s.Close())
 }
 
-// FoundedWith notes in the directory of a closed voter that it founded with one other.
-func FoundedWith(dir, id string, other *Coordinator) error {
-	s, err := openStore(filepath.Join(dir, logFile))
+// BootstrappedWith notes in the directory of a closed voter that it bootstrapped with one other.
+func BootstrappedWith(dir, id string, other *Coordinator) error {
+	s, err := raftstore.Open(filepath.Join(dir, raftstore.LogFile))
 	if err != nil {
 		return err
 	}
 	disk := cluster.NewID()
 	return errors.Join(s.Set(diskKey, disk[:]), s.Set([]byte(companionKey+id), disk[:]),
-		s.Set([]byte(companionKey+other.opts.ID), other.store.value(diskKey)), s.Close())
+		s.Set([]byte(companionKey+other.opts.ID), other.store.Value(diskKey)), s.Close())
 }
 
 // LeaseLimit returns the limit on leases that a voter has from its log.

@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/transport"
 )
@@ -21,7 +23,7 @@ func Leads(c *Coordinator) bool { return c.leading.Load() != nil }
 // Elected tells when a voter is elected.
 func Elected(c *Coordinator) <-chan raft.Observation {
 	ch := make(chan raft.Observation, 1)
-	c.raft().RegisterObserver(raft.NewObserver(ch, false, func(o *raft.Observation) bool {
+	libraryOf(c).RegisterObserver(raft.NewObserver(ch, false, func(o *raft.Observation) bool {
 		l, ok := o.Data.(raft.LeaderObservation)
 		return ok && string(l.LeaderID) == c.opts.ID
 	}))
@@ -62,8 +64,8 @@ func FailAt(o *Options, n int, reached func()) {
 	}
 }
 
-// StallWrites lets writes to a voter's log wait until the channel is closed that stalled returns, if
-// it returns one.
+// StallWrites lets writes to a voter's log wait until the channel is closed that stalled returns,
+// if it returns one.
 func StallWrites(o *Options, stalled func() <-chan struct{}) {
 	o.beforeWrite = func() error {
 		if c := stalled(); c != nil {
@@ -73,17 +75,17 @@ func StallWrites(o *Options, stalled func() <-chan struct{}) {
 	}
 }
 
-// HalfFounded leaves a voter's directory as it is when the voter dies between the two writes with
-// which it founds a cluster.
-func HalfFounded(dir string) error {
+// HalfBootstrapped leaves a voter's directory as it is when the voter dies between the two writes
+// with which it bootstraps a cluster.
+func HalfBootstrapped(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	s, err := openStore(filepath.Join(dir, logFile))
+	s, err := raftstore.Open(filepath.Join(dir, raftstore.LogFile))
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.SetUint64([]byte(currentTermKey), 1), s.Close())
+	return errors.Join(s.SetUint64([]byte(raftstore.CurrentTermKey), 1), s.Close())
 }
 
 // LaterKind is the kind of an entry that a later release writes: a command.
@@ -98,9 +100,9 @@ func WriteLater(c *Coordinator, cmd cluster.Command) error {
 	if err != nil {
 		return err
 	}
-	entry := commandEntry(c.raft().CurrentTerm(), b)
+	entry := commandEntry(c.raft().Term(), b)
 	entry[0] = LaterKind
-	return c.raft().Apply(entry, c.patience()).Error()
+	return libraryOf(c).Apply(entry, c.stepTimeout()).Error()
 }
 
 // Decided is the view that a voter has made of its log.
@@ -108,12 +110,12 @@ func Decided(c *Coordinator) cluster.View { return c.fsm.latest() }
 
 // Unmet lets the voter of a directory, which is closed, forget whom it has met.
 func Unmet(dir string) error {
-	s, err := openStore(filepath.Join(dir, logFile))
+	s, err := raftstore.Open(filepath.Join(dir, raftstore.LogFile))
 	if err != nil {
 		return err
 	}
 	for _, id := range []string{"v1", "v2", "v3"} {
-		err = errors.Join(err, s.Set([]byte(metKey+id), nil))
+		err = errors.Join(err, s.Set([]byte(peerDiskKey+id), nil))
 	}
 	return errors.Join(err, s.Close())
 }
@@ -128,38 +130,41 @@ func FirstRelease(o *Options) {
 type firstTransport struct{ transport.Transport }
 
 func (t firstTransport) Handle(p transport.Protocol, h func(transport.Stream)) func() {
-	if p == protoRaft2 {
+	if p == raftnet.Protocol2 {
 		return func() {}
 	}
 	return t.Transport.Handle(p, h)
 }
 
-func (t firstTransport) Dial(ctx context.Context, to transport.Peer, p transport.Protocol) (transport.Stream, error) {
-	if p == protoRaft2 {
-		p = protoRaft
+func (t firstTransport) Dial(ctx context.Context, to transport.Peer,
+	p transport.Protocol) (transport.Stream, error) {
+	if p == raftnet.Protocol2 {
+		p = raftnet.Protocol1
 	}
 	return t.Transport.Dial(ctx, to, p)
 }
 
-// Founded leaves a voter's directory as it is when the voter dies as soon as it has founded a
-// cluster with the others.
-func Founded(dir, id string, peers []Peer) error {
+// Bootstrapped leaves a voter's directory as it is when the voter dies as soon as it has
+// bootstrapped a cluster with the others.
+func Bootstrapped(dir, id string, peers []Peer) error {
 	dir = filepath.Join(dir, id)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	s, err := openStore(filepath.Join(dir, logFile))
+	s, err := raftstore.Open(filepath.Join(dir, raftstore.LogFile))
 	if err != nil {
 		return err
 	}
-	o := Options{ID: id, Peers: peers}.withDefaults()
+	config := raft.DefaultConfig()
+	config.LocalID = raft.ServerID(id)
 	_, network := raft.NewInmemTransport("")
-	return errors.Join(raft.BootstrapCluster(o.raftConfig(), s, s, raft.NewInmemSnapshotStore(), network, bootstrap(peers)), s.Close())
+	return errors.Join(raft.BootstrapCluster(config, s, s, raft.NewInmemSnapshotStore(), network,
+		configurationOf(peers)), s.Close())
 }
 
 // Recovering leaves a voter's directory as a Recover of the first release does that dies at once.
 func Recovering(dir string) error {
-	s, err := openStore(filepath.Join(dir, logFile))
+	s, err := raftstore.Open(filepath.Join(dir, raftstore.LogFile))
 	if err != nil {
 		return err
 	}
@@ -170,7 +175,7 @@ func Recovering(dir string) error {
 // HasVote reports whether one voter's log gives a vote to the disk of another.
 func HasVote(by, c *Coordinator) bool {
 	s, listed := by.listed(c.opts.ID)
-	return listed && s.ID == c.seat() && s.Suffrage == raft.Voter && c.Status().Votes
+	return listed && s.ID == c.serverID() && s.Votes && c.Status().Votes
 }
 
 // KnowsLevel makes a voter one of a release that knows no higher feature level.

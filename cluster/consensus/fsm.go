@@ -8,9 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 )
 
 // Kinds of entries in the log, stored in their first byte. A kind is never reused for anything
@@ -35,7 +34,7 @@ type fsm struct {
 	limit      atomic.Int64           // see leaseLimit
 	keep       func(cluster.ID) error // stores the generation durably
 	fault      func(error)
-	decided    func(*raft.Log) // called for each command that took effect; may be nil
+	decided    func(raftnode.Entry) // called for each command that took effect; may be nil
 
 	stopped atomic.Pointer[error] // why no entry is applied any more; nil while all is well
 	stop    func()                // called once when stopped is set; nil: nobody is told
@@ -49,8 +48,8 @@ type outcome struct {
 	err  error
 }
 
-// Apply implements raft.FSM.
-func (f *fsm) Apply(l *raft.Log) any {
+// Apply implements raftnode.StateMachine.
+func (f *fsm) Apply(l raftnode.Entry) any {
 	if err := f.halted(); err != nil {
 		return outcome{err: err}
 	}
@@ -110,7 +109,8 @@ func (f *fsm) command(b []byte, term uint64) outcome {
 		return unread("a command of %d bytes", len(b))
 	}
 	if by := binary.LittleEndian.Uint64(b); by != term {
-		return outcome{err: fmt.Errorf("%w: the leader of term %d permitted it, and it is term %d", cluster.ErrStaleCommand, by, term)}
+		return outcome{err: fmt.Errorf("%w: the leader of term %d permitted it, and it is term %d",
+			cluster.ErrStaleCommand, by, term)}
 	}
 	c, err := cluster.DecodeCommand(b[8:])
 	if err != nil {
@@ -149,7 +149,8 @@ func (f *fsm) genesis(b []byte) outcome {
 	copy(old[:], b)
 	copy(next[:], b[len(old):])
 	if f.current() != old {
-		return outcome{err: fmt.Errorf("%w: generation %s has begun", cluster.ErrStaleCommand, f.current())}
+		return outcome{err: fmt.Errorf("%w: generation %s has begun", cluster.ErrStaleCommand,
+			f.current())}
 	}
 	f.begin(next)
 	return outcome{view: f.latest()}
@@ -179,23 +180,21 @@ const (
 	limitedFormat = 2
 )
 
-type snapshot struct{ data []byte }
-
-// Snapshot implements raft.FSM. It fails once the fsm has halted: such a snapshot would replace the
-// entry that this program cannot read, and hide it from the program that can.
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+// Snapshot implements raftnode.StateMachine. It fails once the fsm has halted: such a snapshot
+// would replace the entry that this program cannot read, and hide it from the program that can.
+func (f *fsm) Snapshot() ([]byte, error) {
 	if err := f.halted(); err != nil {
 		return nil, err
 	}
 	return f.snapshot(f.current(), f.latest()), nil
 }
 
-func (f *fsm) snapshot(g cluster.ID, v cluster.View) snapshot {
+func (f *fsm) snapshot(g cluster.ID, v cluster.View) []byte {
 	var b []byte
 	if limit := f.leaseLimit(); limit > 0 {
 		b = binary.LittleEndian.AppendUint64([]byte{limitedFormat}, uint64(limit))
 	}
-	return snapshot{append(b, encodeSnapshot(g, v)...)}
+	return append(b, encodeSnapshot(g, v)...)
 }
 
 // cutLimit returns the limit on leases in a snapshot, and the rest.
@@ -225,21 +224,8 @@ func decodeSnapshot(b []byte) (g cluster.ID, v cluster.View, err error) {
 	return g, v, err
 }
 
-// Persist implements raft.FSMSnapshot.
-func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	if _, err := sink.Write(s.data); err != nil {
-		_ = sink.Cancel()
-		return fmt.Errorf("write a snapshot: %w", err)
-	}
-	return sink.Close()
-}
-
-// Release implements raft.FSMSnapshot.
-func (snapshot) Release() {}
-
-// Restore implements raft.FSM. The published view never goes back.
-func (f *fsm) Restore(r io.ReadCloser) error {
-	defer r.Close()
+// Restore implements raftnode.StateMachine. The published view never goes back.
+func (f *fsm) Restore(r io.Reader) error {
 	b, err := io.ReadAll(io.LimitReader(r, maxSnapshot+1))
 	if err != nil {
 		return fmt.Errorf("read a snapshot: %w", err)

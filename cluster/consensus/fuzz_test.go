@@ -7,33 +7,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 )
 
 // Bytes from a peer or a disk that make no sense are a typed error; what decodes is encoded as it
 // was.
 
-func FuzzEntry(f *testing.F) {
-	f.Add(encodeEntry(&raft.Log{Index: 1, Term: 2, Data: []byte("d"), Extensions: []byte("e"), AppendedAt: time.Unix(1, 2)}))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var l raft.Log
-		if err := decodeEntry(b, 1, &l); err != nil {
-			if !errors.Is(err, ErrDamaged) {
-				t.Fatal(err)
-			}
-			return
-		}
-		var again raft.Log
-		if err := decodeEntry(encodeEntry(&l), 1, &again); err != nil || !reflect.DeepEqual(l, again) {
-			t.Fatalf("%+v became %+v, %v", l, again, err)
-		}
-	})
-}
-
 func FuzzBeat(f *testing.F) {
-	f.Add(encodeBeat(cluster.Beat{Node: cluster.MemberID{Node: "n", Store: cluster.NewStoreID()}, Incarnation: 1, Epoch: 2, WantLease: true, Sealed: cluster.Seal{Last: 1, LSN: 2, Next: 3}, Seq: 4}))
+	f.Add(encodeBeat(cluster.Beat{Node: cluster.MemberID{Node: "n", Store: cluster.NewStoreID()},
+		Incarnation: 1, Epoch: 2, WantLease: true, Sealed: cluster.Seal{Last: 1, LSN: 2, Next: 3},
+		Seq: 4}))
 	f.Add(encodeBeat(cluster.Beat{WantLease: true, Unstretched: true, Seq: 4, Answered: 3}))
 	f.Add(encodeBeat(cluster.Beat{Sealed: cluster.Seal{LSN: 2, Restarted: true}, Seq: 4}))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -67,7 +54,8 @@ func FuzzPeers(f *testing.F) {
 }
 
 func FuzzLiveness(f *testing.F) {
-	f.Add(encodeLiveness(map[cluster.MemberID]time.Duration{{Node: "n", Store: cluster.NewStoreID()}: time.Second, {Node: "m"}: 0}))
+	f.Add(encodeLiveness(map[cluster.MemberID]time.Duration{{Node: "n",
+		Store: cluster.NewStoreID()}: time.Second, {Node: "m"}: 0}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := decodeLiveness(b)
 		if err != nil {
@@ -76,38 +64,40 @@ func FuzzLiveness(f *testing.F) {
 			}
 			return
 		}
-		if again, err := decodeLiveness(encodeLiveness(v)); err != nil || !reflect.DeepEqual(v, again) {
+		if again, err := decodeLiveness(encodeLiveness(v)); err != nil ||
+			!reflect.DeepEqual(v, again) {
 			t.Fatalf("%+v became %+v, %v", v, again, err)
 		}
 	})
 }
 
 func FuzzTestimony(f *testing.F) {
-	entry := fingerprint{position{2, 9}, 7}
-	f.Add(testimony{mark{"v1", entry.position}, decision{entry, 3}, entry}.encode())
+	entry := raftstore.Fingerprint{Position: raftstore.Position{Term: 2, Index: 9}, Sum: 7}
+	f.Add(logReport{mark{"v1", entry.Position}, decision{entry, 3}, entry}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		said := decodeTestimony(b)
-		if again := decodeTestimony(said.encode()); again != said {
+		said := decodeLogReport(b)
+		if again := decodeLogReport(said.encode()); again != said {
 			t.Fatalf("%+v became %+v", said, again)
 		}
 	})
 }
 
 func FuzzHeads(f *testing.F) {
-	f.Add(request{kind: askBeat, id: 7, left: time.Second}.head())
-	f.Add(answerHead(7, codeNotLeader))
+	f.Add(wire.Request{Kind: wire.AskBeat, ID: 7, Timeout: time.Second}.Head())
+	f.Add(wire.AnswerHead(7, wire.CodeNotLeader))
 	f.Add(encodeGrant(cluster.Grant{Epoch: 1, For: time.Second}))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r, err := decodeRequest(b); err == nil && !bytes.Equal(r.head()[:9], b[:9]) {
+		if r, err := wire.DecodeRequest(b); err == nil && !bytes.Equal(r.Head()[:9], b[:9]) {
 			t.Fatalf("%+v", r)
 		}
-		if id, c, err := decodeAnswer(b); err == nil && !bytes.Equal(answerHead(id, c), b) {
+		if id, c, err := wire.DecodeAnswer(b); err == nil &&
+			!bytes.Equal(wire.AnswerHead(id, c), b) {
 			t.Fatalf("%d, %d", id, c)
 		}
 		if g, err := decodeGrant(b); err == nil && g.For > cluster.MaxLease {
 			t.Fatalf("a grant for %v", g.For)
 		}
-		if _, err := readHello(b); err != nil && !errors.Is(err, ErrProtocol) {
+		if _, _, err := raftnet.DecodeHello(b); err != nil && !errors.Is(err, ErrProtocol) {
 			t.Fatal(err)
 		}
 	})
@@ -117,7 +107,7 @@ func FuzzSnapshot(f *testing.F) {
 	f.Add(encodeSnapshot(cluster.NewID(), cluster.View{}))
 	limited := &fsm{}
 	limited.limit.Store(int64(time.Minute))
-	f.Add(limited.snapshot(cluster.NewID(), cluster.View{}).data)
+	f.Add(limited.snapshot(cluster.NewID(), cluster.View{}))
 	f.Add([]byte{limitedFormat, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		limit, b := cutLimit(b)
@@ -131,38 +121,27 @@ func FuzzSnapshot(f *testing.F) {
 			}
 			return
 		}
-		if g2, v2, err := decodeSnapshot(encodeSnapshot(g, v)); err != nil || g2 != g || !reflect.DeepEqual(v, v2) {
+		if g2, v2, err := decodeSnapshot(encodeSnapshot(g, v)); err != nil || g2 != g ||
+			!reflect.DeepEqual(v, v2) {
 			t.Fatalf("%v %v became %v %v, %v", g, v, g2, v2, err)
 		}
 	})
 }
 
-// What is wrong at a leader is wrong for who asked it from afar.
-func TestErrorsKeepTheirIdentity(t *testing.T) {
-	for _, want := range sentinels {
-		if err := errorOf(codeOf(want), "text"); !errors.Is(err, want) {
-			t.Errorf("%v became %v", want, err)
-		}
-	}
-	if err := errorOf(codeOf(errors.New("unheard of")), "text"); !errors.Is(err, cluster.ErrUnavailable) {
-		t.Errorf("an unknown error became %v", err)
-	}
-	if err := errorOf(250, "of a later release"); !errors.Is(err, cluster.ErrUnavailable) {
-		t.Errorf("an unknown code became %v", err)
-	}
-}
-
 // A command that was permitted in one term, and got into the log in another, changes nothing.
 func TestCommandOfAnotherTerm(t *testing.T) {
 	f := &fsm{views: new(cluster.Publisher)}
-	b, err := cluster.EncodeCommand(cluster.Announce{Node: cluster.NodeInfo{ID: "n", Incarnation: 1, Store: cluster.NewStoreID()}})
+	b, err := cluster.EncodeCommand(cluster.Announce{Node: cluster.NodeInfo{ID: "n", Incarnation: 1,
+		Store: cluster.NewStoreID()}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out := f.Apply(&raft.Log{Term: 5, Data: commandEntry(4, b)}).(outcome); !errors.Is(out.err, cluster.ErrStaleCommand) || len(f.latest().Nodes) != 0 {
+	if out := f.Apply(raftnode.Entry{Term: 5, Data: commandEntry(4,
+		b)}).(outcome); !errors.Is(out.err, cluster.ErrStaleCommand) || len(f.latest().Nodes) != 0 {
 		t.Fatalf("%+v", out)
 	}
-	if out := f.Apply(&raft.Log{Term: 5, Data: commandEntry(5, b)}).(outcome); out.err != nil || len(f.latest().Nodes) != 1 {
+	if out := f.Apply(raftnode.Entry{Term: 5,
+		Data: commandEntry(5, b)}).(outcome); out.err != nil || len(f.latest().Nodes) != 1 {
 		t.Fatalf("%+v", out)
 	}
 }
@@ -170,8 +149,8 @@ func TestCommandOfAnotherTerm(t *testing.T) {
 // Nor does a limit on leases: its leader did not know the leases of the terms in between.
 func TestLimitOfAnotherTerm(t *testing.T) {
 	f := &fsm{}
-	f.Apply(&raft.Log{Term: 4, Data: leaseEntry(4, time.Minute)})
-	out := f.Apply(&raft.Log{Term: 5, Data: leaseEntry(3, 0)}).(outcome)
+	f.Apply(raftnode.Entry{Term: 4, Data: leaseEntry(4, time.Minute)})
+	out := f.Apply(raftnode.Entry{Term: 5, Data: leaseEntry(3, 0)}).(outcome)
 	if !errors.Is(out.err, cluster.ErrStaleCommand) || f.leaseLimit() != time.Minute {
 		t.Fatalf("the limit is %v: %v", f.leaseLimit(), out.err)
 	}
@@ -179,7 +158,8 @@ func TestLimitOfAnotherTerm(t *testing.T) {
 
 // Whatever is in the log is an outcome, and never a panic.
 func FuzzApply(f *testing.F) {
-	b, err := cluster.EncodeCommand(cluster.Announce{Node: cluster.NodeInfo{ID: "n", Incarnation: 1, Store: cluster.NewStoreID()}})
+	b, err := cluster.EncodeCommand(cluster.Announce{Node: cluster.NodeInfo{ID: "n", Incarnation: 1,
+		Store: cluster.NewStoreID()}})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -188,8 +168,9 @@ func FuzzApply(f *testing.F) {
 	f.Add(leaseEntry(1, time.Minute))
 	f.Add(leaseEntry(1, -1))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m := &fsm{views: new(cluster.Publisher), keep: func(cluster.ID) error { return nil }, fault: func(err error) { t.Error(err) }}
-		_ = m.Apply(&raft.Log{Term: 1, Data: b}).(outcome)
+		m := &fsm{views: new(cluster.Publisher), keep: func(cluster.ID) error { return nil },
+			fault: func(err error) { t.Error(err) }}
+		_ = m.Apply(raftnode.Entry{Term: 1, Data: b}).(outcome)
 		if limit := m.leaseLimit(); limit < 0 || limit > cluster.MaxLease {
 			t.Fatalf("a limit of %v", limit)
 		}

@@ -16,6 +16,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
+	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 )
 
 var update = flag.Bool("update", false, "write the golden file of the present formats")
@@ -35,7 +40,8 @@ type goldenThing struct {
 
 func goldenThings(t *testing.T) []goldenThing {
 	t.Helper()
-	cmd := cluster.Announce{Node: cluster.NodeInfo{ID: "n1", Addr: "10.0.0.1:7000", Incarnation: 7, Store: cluster.StoreID{1}, Kind: cluster.DiskStore}}
+	cmd := cluster.Announce{Node: cluster.NodeInfo{ID: "n1", Addr: "10.0.0.1:7000", Incarnation: 7,
+		Store: cluster.StoreID{1}, Kind: cluster.DiskStore}}
 	body, err := cluster.EncodeCommand(cmd)
 	if err != nil {
 		t.Fatal(err)
@@ -45,20 +51,25 @@ func goldenThings(t *testing.T) []goldenThing {
 		t.Fatal(err)
 	}
 	old, next := cluster.ID{1}, cluster.ID{2}
-	log := raft.Log{Index: 9, Term: 300, Type: raft.LogCommand, Data: commandEntry(300, body), Extensions: []byte("e"), AppendedAt: time.Unix(1767225600, 5)}
-	beat := cluster.Beat{Seq: 300, Node: cluster.MemberID{Node: "n1", Store: cluster.StoreID{1}}, Incarnation: 7, Group: cluster.GroupID{3}, Epoch: 4, WantLease: true,
-		Sealed: cluster.Seal{Transition: cluster.TransitionID{5}, Last: 3, LSN: 1 << 40, Next: 1<<40 + 1}}
+	log := raft.Log{Index: 9, Term: 300, Type: raft.LogCommand, Data: commandEntry(300, body),
+		Extensions: []byte("e"), AppendedAt: time.Unix(1767225600, 5)}
+	beat := cluster.Beat{Seq: 300, Node: cluster.MemberID{Node: "n1", Store: cluster.StoreID{1}},
+		Incarnation: 7, Group: cluster.GroupID{3}, Epoch: 4, WantLease: true,
+		Sealed: cluster.Seal{Transition: cluster.TransitionID{5}, Last: 3, LSN: 1 << 40,
+			Next: 1<<40 + 1}}
 	grant := cluster.Grant{Epoch: 4, For: 3 * time.Second}
 	peers := []Peer{{"a", "10.0.0.1:7000"}, {"b", "10.0.0.2:7000"}}
-	asked := request{kind: askPropose, id: 7, left: 5 * time.Second, generation: next}
+	asked := wire.Request{Kind: wire.AskPropose, ID: 7, Timeout: 5 * time.Second, Generation: next}
 	things := []goldenThing{
-		{"log entry", encodeEntry(&log), func(b []byte) (any, error) {
+		{"log entry", raftstore.EncodeEntry(&log), func(b []byte) (any, error) {
 			var l raft.Log
-			err := decodeEntry(b, 9, &l)
+			err := raftstore.DecodeEntry(b, 9, &l)
 			return l, err
 		}, log},
-		{"command", commandEntry(300, body), applied(cluster.ID{}, 300, func(f *fsm) any { return f.latest() }), view},
-		{"generation", genesisEntry(old, next), applied(old, 1, func(f *fsm) any { return f.current() }), next},
+		{"command", commandEntry(300, body),
+			applied(cluster.ID{}, 300, func(f *fsm) any { return f.latest() }), view},
+		{"generation", genesisEntry(old, next),
+			applied(old, 1, func(f *fsm) any { return f.current() }), next},
 		{"snapshot", encodeSnapshot(next, view), func(b []byte) (any, error) {
 			g, v, err := decodeSnapshot(b)
 			return []any{g, v}, err
@@ -66,62 +77,80 @@ func goldenThings(t *testing.T) []goldenThing {
 		{"beat", encodeBeat(beat), func(b []byte) (any, error) { return decodeBeat(b) }, beat},
 		{"grant", encodeGrant(grant), func(b []byte) (any, error) { return decodeGrant(b) }, grant},
 		{"peers", encodePeers(peers), func(b []byte) (any, error) { return decodePeers(b) }, peers},
-		{"request", asked.head(), func(b []byte) (any, error) { return decodeRequest(b) }, asked},
-		{"answer", answerHead(7, codeNotLeader), func(b []byte) (any, error) {
-			id, c, err := decodeAnswer(b)
+		{"request", asked.Head(), func(b []byte) (any, error) { return wire.DecodeRequest(b) },
+			asked},
+		{"answer", wire.AnswerHead(7, wire.CodeNotLeader), func(b []byte) (any, error) {
+			id, c, err := wire.DecodeAnswer(b)
 			return []any{id, c}, err
-		}, []any{uint64(7), codeNotLeader}},
-		{"introduction", introduction{"n1", old, true, 1, true}.encode(), func(b []byte) (any, error) { return decodeIntroduction(b) }, introduction{"n1", old, true, 1, true}},
-		{"standing", standing{next, true, old, next, true, true, false}.encode(), func(b []byte) (any, error) { return decodeStanding(b) }, standing{next, true, old, next, true, true, false}},
-		{"hello", helloFrame(next), func(b []byte) (any, error) { return readHello(b) }, next},
+		}, []any{uint64(7), wire.CodeNotLeader}},
+		{"introduction", introduction{"n1", old, true, 1, true}.encode(), func(b []byte) (any,
+			error) {
+			return decodeIntroduction(b)
+		}, introduction{"n1", old, true, 1, true}},
+		{"standing", probeAnswer{next, true, old, next, true, true, false}.encode(),
+			func(b []byte) (any, error) { return decodeProbeAnswer(b) },
+			probeAnswer{next, true, old, next, true, true, false}},
+		{"hello", raftnet.EncodeHello(next, cluster.ID{}), func(b []byte) (any, error) {
+			g, _, err := raftnet.DecodeHello(b)
+			return g, err
+		}, next},
 	}
-	for _, name := range []string{string(protoRaft), string(protoAsk), string(bucketLog), string(bucketStable), string(generationKey), string(recoveredKey), string(diskKey), metKey, companionKey,
-		string(protoRaft2), string(foundedKey)} {
-		things = append(things, goldenThing{"name " + name, []byte(name), func(b []byte) (any, error) { return string(b), nil }, name})
+	for _, name := range []string{string(raftnet.Protocol1), string(wire.Protocol),
+		string(raftstore.BucketLog), string(raftstore.BucketStable),
+		string(raftstore.GenerationKey), string(recoveredKey), string(diskKey), peerDiskKey,
+		companionKey,
+		string(raftnet.Protocol2), string(youngKey)} {
+		things = append(things, goldenThing{"name " + name, []byte(name),
+			func(b []byte) (any, error) { return string(b), nil }, name})
 	}
-	kinds := []kind{askPropose, askBeat, askRelease, askLease, askAdd, askRemove, askVoters, askWatch, askMeet, askEnter, askKnow}
+	kinds := []wire.Kind{wire.AskPropose, wire.AskBeat, wire.AskRelease, wire.AskLease, wire.AskAdd,
+		wire.AskRemove, wire.AskVoters, wire.AskWatch, wire.AskProbe, wire.AskJoin, wire.AskLevel}
 	for i, k := range kinds {
-		things = append(things, goldenThing{fmt.Sprintf("kind %d", i), []byte{byte(k)}, func(b []byte) (any, error) { return kind(b[0]), nil }, k})
+		things = append(things, goldenThing{fmt.Sprintf("kind %d", i), []byte{byte(k)},
+			func(b []byte) (any, error) { return wire.Kind(b[0]), nil }, k})
 	}
-	for i, s := range sentinels {
-		things = append(things, goldenThing{fmt.Sprintf("error %d", i), []byte{byte(codeOf(s))}, func(b []byte) (any, error) {
-			return errorOf(code(b[0]), "").(*remote).is, nil
-		}, s})
+	for i, s := range wire.Sentinels {
+		things = append(things, goldenThing{fmt.Sprintf("error %d", i),
+			[]byte{byte(wire.CodeOf(s))}, func(b []byte) (any, error) {
+				return wire.ErrorOf(wire.Code(b[0]), "").(*wire.RemoteError).Cause, nil
+			}, s})
 	}
-	return slices.Concat(things, goldenSeats(next, old), goldenWitnesses(&log))
+	return slices.Concat(things, goldenServerIDs(next, old), goldenLogReports(&log))
 }
 
-func goldenWitnesses(l *raft.Log) []goldenThing {
+func goldenLogReports(l *raft.Log) []goldenThing {
 	text := func(b []byte) (any, error) { return string(b), nil }
-	f := fingerprintOf(l)
-	said := testimony{mark{"n1", position{300, 8}}, decision{f, 301}, f}
-	sum := metaSum(&raft.SnapshotMeta{Term: 300, Index: 9, ConfigurationIndex: 1,
-		Configuration: bootstrap([]Peer{{"a", "host:1"}})})
+	f := raftstore.FingerprintOf(l)
+	said := logReport{mark{"n1", raftstore.Position{Term: 300, Index: 8}}, decision{f, 301}, f}
+	sum := raftstore.MetaSum(&raft.SnapshotMeta{Term: 300, Index: 9, ConfigurationIndex: 1,
+		Configuration: configurationOf([]Peer{{"a", "host:1"}})})
 	things := []goldenThing{
 		{"testimony", said.encode(),
-			func(b []byte) (any, error) { return decodeTestimony(b), nil }, said},
-		{"kind for marks", []byte{byte(askMark)}, text, "\x0f"},
+			func(b []byte) (any, error) { return decodeLogReport(b), nil }, said},
+		{"kind for marks", []byte{byte(wire.AskMark)}, text, "\x0f"},
 		{"sum of a snapshot", sum, text, string(sum)},
 	}
-	for _, name := range []string{markKey, decidedKey, string(putBackKey), string(snapshotKey)} {
+	for _, name := range []string{markKey, decidedKey, string(putBackKey),
+		string(raftstore.SnapshotKey)} {
 		things = append(things, goldenThing{"name " + name, []byte(name), text, name})
 	}
 	return things
 }
 
-func goldenSeats(g, disk cluster.ID) []goldenThing {
-	m, s := claim{Peer{"n1", "host:1"}, disk, wishVote}, seating{g, seatOf("n1", disk)}
+func goldenServerIDs(g, disk cluster.ID) []goldenThing {
+	m, s := claim{Peer{"n1", "host:1"}, disk, wishVote},
+		assignment{g, serverid.WithDisk("n1", disk)}
 	text := func(b []byte) (any, error) { return string(b), nil }
 	things := []goldenThing{
 		{"claim", m.encode(), func(b []byte) (any, error) { return decodeClaim(b) }, m},
-		{"seating", s.encode(), func(b []byte) (any, error) { return decodeSeating(b) }, s},
-		{"hello to a seat", seatHello(g, disk), func(b []byte) (any, error) {
-			g, disk, err := readSeatHello(b)
+		{"seating", s.encode(), func(b []byte) (any, error) { return decodeAssignment(b) }, s},
+		{"hello to a seat", raftnet.EncodeHello(g, disk), func(b []byte) (any, error) {
+			g, disk, err := raftnet.DecodeHello(b)
 			return []any{g, disk}, err
 		}, []any{g, disk}},
-		{"kinds for seats", []byte{byte(askSeat), byte(askLoss)}, text, "\x0d\x0e"},
+		{"kinds for seats", []byte{byte(wire.AskServerID), byte(wire.AskLoss)}, text, "\x0d\x0e"},
 	}
-	for _, name := range []string{string(seatKey), string(seenKey), fellowKey} {
+	for _, name := range []string{string(serverIDKey), string(seenKey), fellowKey} {
 		things = append(things, goldenThing{"name " + name, []byte(name), text, name})
 	}
 	return things
@@ -132,7 +161,7 @@ func applied(g cluster.ID, term uint64, result func(*fsm) any) func([]byte) (any
 	return func(b []byte) (any, error) {
 		f := &fsm{views: &cluster.Publisher{}, keep: func(cluster.ID) error { return nil }}
 		f.generation.Store(&g)
-		out := f.Apply(&raft.Log{Index: 1, Term: term, Data: b}).(outcome)
+		out := f.Apply(raftnode.Entry{Index: 1, Term: term, Data: b}).(outcome)
 		return result(f), out.err
 	}
 }
@@ -154,7 +183,7 @@ func goldenLeases() []goldenThing {
 	return []goldenThing{
 		{"limit", leaseEntry(300, limit),
 			applied(cluster.ID{}, 300, func(f *fsm) any { return f.leaseLimit() }), limit},
-		{"snapshot", limited.snapshot(cluster.ID{2}, cluster.View{}).data, func(b []byte) (any,
+		{"snapshot", limited.snapshot(cluster.ID{2}, cluster.View{}), func(b []byte) (any,
 			error) {
 			f := &fsm{views: &cluster.Publisher{}, keep: func(cluster.ID) error { return nil }}
 			err := f.Restore(io.NopCloser(bytes.NewReader(b)))

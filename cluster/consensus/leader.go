@@ -8,9 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 )
 
 // leadership is the state of this voter while it leads: its controller, and the nodes that wait for
@@ -51,18 +50,19 @@ type want struct {
 // lead leads until ctx ends. It first makes sure that this voter knows everything that earlier
 // leaders committed.
 func (c *Coordinator) lead(ctx context.Context) error {
-	term := c.raft().CurrentTerm()
-	if err := c.barrier(); err != nil {
+	term := c.raft().Term()
+	if err := c.raft().Sync(); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
 	if err := c.beginGeneration(); err != nil {
 		return err
 	}
-	if c.raft().CurrentTerm() != term {
+	if c.raft().Term() != term {
 		return fmt.Errorf("%w: term %d is over", errNotLeader, term)
 	}
 	now := c.clock.Now()
-	l := &leadership{c: c, ctx: ctx, term: term, from: now, turn: make(chan struct{}, 1), kick: make(chan struct{}, 1), want: make(chan struct{}, 1), knows: map[string]uint32{},
+	l := &leadership{c: c, ctx: ctx, term: term, from: now, turn: make(chan struct{}, 1),
+		kick: make(chan struct{}, 1), want: make(chan struct{}, 1), knows: map[string]uint32{},
 		ctl: c.newController(now)}
 	c.leading.Store(l)
 	defer c.leading.CompareAndSwap(l, nil)
@@ -93,20 +93,21 @@ func (c *Coordinator) beginGeneration() error {
 
 // apply commits an entry, and returns its outcome.
 func (c *Coordinator) apply(entry []byte) error {
-	f, done, err := ask(c, func() raft.ApplyFuture { return c.raft().Apply(entry, c.patience()) })
+	result, err := c.raft().Apply(entry)
 	if err != nil {
 		return err
 	}
-	<-done
-	if err := f.Error(); err != nil {
+	out, err := result()
+	if err != nil {
 		return err
 	}
-	return f.Response().(outcome).err
+	return out.(outcome).err
 }
 
 // run calls step whenever something has happened or is due.
 func (l *leadership) run() {
-	timer := stoppedTimer()
+	timer := time.NewTimer(time.Hour)
+	timer.Stop() // until step says when
 	defer timer.Stop()
 	for {
 		select {
@@ -132,14 +133,15 @@ func (l *leadership) step() (time.Duration, bool) {
 	lease := l.ctl.Lease()
 	l.mu.Unlock()
 	for _, cmd := range cmds {
-		if until := l.from + recoveryPatience; now < until && l.awaited(v, cmd) {
+		if until := l.from + recoveryTimeout; now < until && l.awaited(v, cmd) {
 			next = min(next, until)
 			continue
 		}
-		ctx, cancel := context.WithTimeout(l.ctx, l.c.patience())
+		ctx, cancel := context.WithTimeout(l.ctx, l.c.stepTimeout())
 		// A refusal means that the view or the heartbeats have changed since. The next look decides
 		// anew.
-		if _, err := l.propose(ctx, cmd); errors.Is(err, cluster.ErrAlive) || errors.Is(err, cluster.ErrUnavailable) {
+		if _, err := l.propose(ctx, cmd); errors.Is(err, cluster.ErrAlive) ||
+			errors.Is(err, cluster.ErrUnavailable) {
 			next = min(next, now+lease/4)
 		}
 		cancel()
@@ -181,21 +183,19 @@ func (l *leadership) propose(ctx context.Context, cmd cluster.Command) (cluster.
 		release()
 		return cluster.View{}, err
 	}
-	f, done, err := ask(l.c, func() raft.ApplyFuture {
-		return l.c.raft().Apply(commandEntry(l.term, b), l.c.patience())
-	})
+	result, err := l.c.raft().Apply(commandEntry(l.term, b))
 	if err != nil {
 		release()
 		return cluster.View{}, errNotLeader
 	}
 	// The turn lasts until the outcome is known, even if the caller no longer waits for it.
-	var failed error // Raft's future bears only one call of Error at a time
+	var response any
+	var failed error
 	decided := make(chan struct{})
 	l.c.wg.Go(func() {
-		<-done
-		failed = f.Error()
+		response, failed = result()
 		close(decided)
-		if errors.Is(failed, raft.ErrLeadershipLost) { // the next leader may commit the command
+		if errors.Is(failed, raftnode.ErrLeadershipLost) { // the next leader may commit the command
 			<-l.turn
 			return
 		}
@@ -208,12 +208,12 @@ func (l *leadership) propose(ctx context.Context, cmd cluster.Command) (cluster.
 	}
 	l.look()
 	switch err := failed; {
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return cluster.View{}, errNotLeader // it did not get into the log
+	case raftnode.NotAppended(err):
+		return cluster.View{}, errNotLeader
 	case err != nil:
 		return cluster.View{}, unavailable(err)
 	}
-	out := f.Response().(outcome)
+	out := response.(outcome)
 	return out.view, out.err
 }
 
@@ -297,9 +297,9 @@ func (l *leadership) grant() {
 	}
 }
 
-// answer grants the leases, based on the view that is known after the barrier. No group gets a lease
-// while a command is being decided that takes slots from it. That command was permitted because no
-// lease was valid, and another group may serve the slots as soon as it is committed.
+// answer grants the leases, based on the view that is known after the barrier. No group gets a
+// lease while a command is being decided that takes slots from it. That command was permitted
+// because no lease was valid, and another group may serve the slots as soon as it is committed.
 func (l *leadership) answer(wants []*want, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -340,101 +340,15 @@ func (l *leadership) release(ctx context.Context, b cluster.Beat) error {
 // leaseLeft returns how long the last lease of a group may still last.
 func (l *leadership) leaseLeft(ctx context.Context, g cluster.GroupID) (time.Duration, error) {
 	// Another leader may have granted a lease since.
-	if err := wait(ctx, l.c, func() raft.Future { return l.c.raft().Barrier(l.c.patience()) }); err != nil {
+	if err := l.c.raft().Barrier(ctx); err != nil {
 		return 0, err
 	}
-	if l.c.raft().CurrentTerm() != l.term {
+	if l.c.raft().Term() != l.term {
 		return 0, errNotLeader
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return max(0, l.ctl.LeaseEnd(g)-l.c.clock.Now()), nil
-}
-
-// ask calls Raft. done is closed when Raft has answered. While Raft runs, it answers everything:
-// when it stops leading, it refuses what is not in its log. But a call that reaches its queue
-// during shutdown is never answered. So no call is made once the coordinator closes, and Close
-// shuts Raft down only when all calls are answered.
-func ask[F raft.Future](c *Coordinator, call func() F) (f F, done <-chan struct{}, err error) {
-	if !c.mayAsk() {
-		return f, nil, raft.ErrRaftShutdown
-	}
-	f = call()
-	answered := make(chan struct{})
-	go func() {
-		defer c.asks.Done()
-		defer close(answered)
-		_ = f.Error()
-	}()
-	return f, answered, nil
-}
-
-// mayAsk makes Close wait for one call of asks.Done. It returns false if Close has begun, or while
-// Raft restarts.
-func (c *Coordinator) mayAsk() bool {
-	c.askMu.Lock()
-	defer c.askMu.Unlock()
-	if c.ended || c.paused {
-		return false
-	}
-	c.asks.Add(1)
-	return true
-}
-
-// askAlone waits until all calls to Raft are answered, and allows no others until resume is called.
-// Close waits for that. It returns nil if Close has begun.
-func (c *Coordinator) askAlone() (resume func()) {
-	c.askMu.Lock()
-	c.paused = true
-	c.askMu.Unlock()
-	c.asks.Wait()
-	c.askMu.Lock()
-	defer c.askMu.Unlock()
-	if c.ended {
-		return nil
-	}
-	c.asks.Add(1)
-	return func() {
-		c.askMu.Lock()
-		defer c.askMu.Unlock()
-		c.paused = false
-		c.asks.Done()
-	}
-}
-
-// askNoMore stops further calls to Raft, and waits until all running ones are answered.
-func (c *Coordinator) askNoMore() {
-	c.askMu.Lock()
-	c.ended = true
-	c.askMu.Unlock()
-	c.asks.Wait()
-}
-
-// wait calls Raft and waits for the answer until ctx ends.
-func wait(ctx context.Context, c *Coordinator, call func() raft.Future) error {
-	f, done, err := ask(c, call)
-	if err != nil {
-		return unavailable(err)
-	}
-	select {
-	case <-done:
-		if err := f.Error(); err != nil {
-			return unavailable(err)
-		}
-		return nil
-	case <-ctx.Done():
-		return unavailable(ctx.Err())
-	}
-}
-
-// barrier waits until this voter knows everything that was committed before.
-func (c *Coordinator) barrier() error {
-	f, done, err := ask(c, func() raft.Future { return c.raft().Barrier(c.patience()) })
-	if err != nil {
-		return err
-	}
-	<-done
-	return f.Error()
 }
 
 func unavailable(err error) error { return fmt.Errorf("%w: %w", cluster.ErrUnavailable, err) }

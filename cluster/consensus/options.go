@@ -41,10 +41,10 @@ type Options struct {
 	// nobody can replace it either. The list must be the same on all voters. Other nodes need the
 	// same voters, but may list them in another order, to watch the view at different ones.
 	//
-	// The listed voters that have no state yet found the cluster together, once a majority of them
-	// is up and none of those knows of a cluster. Once there is state, the list only says which
-	// nodes to ask first: a voter also knows the others from its log, and any coordinator from its
-	// last call of Voters.
+	// The listed voters that have no state yet bootstrap the cluster together, once a majority of
+	// them is up and none of those knows of a cluster. Once there is state, the list only says
+	// which nodes to ask first: a voter also knows the others from its log, and any coordinator
+	// from its last call of Voters.
 	Peers []Peer
 	// Seeds are further addresses at which voters may be found. It need not be known which voter is
 	// at which address: the node that answers says who it is. With seeds, voters find each other
@@ -68,11 +68,11 @@ type Options struct {
 	// voters as any other node does. It needs Readmit and Dir, and Voter unless Peers lists it.
 	StandBy bool
 	// Returning says that this host may have been in a cluster, although Dir is empty. It then
-	// founds one only when all of Peers answer and know of none, since one that is down may have
-	// the log. It needs Dir, which keeps a note of it.
+	// bootstraps one only when all of Peers answer and know of none, since one that is down may
+	// have the log. It needs Dir, which keeps a note of it.
 	Returning bool
-	// NeverFound keeps a voter of Peers from founding a cluster, and from helping others to. It
-	// waits for one that exists, such as a restored one. It needs Dir, which keeps a note of it.
+	// NeverFound keeps a voter of Peers from bootstrapping a cluster, and from helping others to.
+	// It waits for one that exists, such as a restored one. It needs Dir, which keeps a note of it.
 	NeverFound bool
 	// Generation is the generation of the cluster that the node served before, as Status reported
 	// it. With it, the node never follows another cluster by itself, whichever voter answers first.
@@ -160,7 +160,7 @@ func (o Options) Validate() error {
 }
 
 // checkPeers reports faults in the list of voters. The list is written into Raft's log when the
-// cluster is founded, and a fault would go unnoticed until a node has to dial that voter.
+// cluster is bootstrapped, and a fault would go unnoticed until a node has to dial that voter.
 func (o Options) checkPeers(fault func(string, ...any)) {
 	if len(o.Peers) == 0 {
 		fault("Options.Peers is empty; list the voters")

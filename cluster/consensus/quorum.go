@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/survey"
 )
 
@@ -26,7 +28,7 @@ type polls struct {
 	rounds  *survey.Rounds[cluster.Quorum]
 	remove  func()
 	leaders leaders
-	seats   []seatState // as the last round has found them; only a round uses it
+	servers []serverState // as the last round has found them; only a round uses it
 }
 
 // Quorum implements cluster.QuorumReporter. Quorum.Lost matches ErrMajorityLost. A coordinator that
@@ -56,7 +58,7 @@ func (c *Coordinator) pollVoters(ctx context.Context) (cluster.Quorum, int) {
 	p := poll{c.opts.ID: {voterState: c.describe()}}
 	for step := range pollSteps {
 		var list []Peer
-		for _, s := range c.seatsBy(p) {
+		for _, s := range c.serversBy(p) {
 			list = append(list, s.peer())
 		}
 		if step > 0 && p.best().Leader == "" { // the votes may have moved
@@ -64,8 +66,8 @@ func (c *Coordinator) pollVoters(ctx context.Context) (cluster.Quorum, int) {
 		}
 		c.pollAll(ctx, p, list)
 	}
-	c.polls.seats = c.seatsBy(p)
-	q := p.quorum(c.polls.seats)
+	c.polls.servers = c.serversBy(p)
+	q := p.quorum(c.polls.servers)
 	q.LeaderChanges, q.Err = c.polls.leaders.note(q.Leader, q.Term), c.Status().Err
 	return q, len(p)
 }
@@ -89,8 +91,9 @@ func (c *Coordinator) pollAll(ctx context.Context, p poll, list []Peer) {
 		}
 	}
 	ours := c.generation()
-	for i, a := range atOnce(fresh, func(peer Peer) polled {
-		s, err := anywhere(ctx, c.places(peer.place()), c.askState, func(voterState) {})
+	for i, a := range fanout.All(fresh, func(peer Peer) polled {
+		s, err := fanout.First(ctx, c.addresses(peer.transportPeer()), c.askState,
+			func(voterState) {})
 		if !ours.IsZero() && !s.Generation.IsZero() && s.Generation != ours {
 			s = voterState{foreign: true}
 		}
@@ -100,18 +103,18 @@ func (c *Coordinator) pollAll(ctx context.Context, p poll, list []Peer) {
 	}
 }
 
-// seatsBy returns the voters by the best log, or else by the last round, or else by the options.
-func (c *Coordinator) seatsBy(p poll) (seats []seatState) {
-	if seats = p.best().Seats; len(seats) > 0 {
-		return seats
+// serversBy returns the voters by the best log, or else by the last round, or else by the options.
+func (c *Coordinator) serversBy(p poll) (servers []serverState) {
+	if servers = p.best().Seats; len(servers) > 0 {
+		return servers
 	}
-	if len(c.polls.seats) > 0 {
-		return c.polls.seats
+	if len(c.polls.servers) > 0 {
+		return c.polls.servers
 	}
 	for _, peer := range c.opts.Peers {
-		seats = append(seats, seatState{Seat: peer.ID, Addr: peer.Addr})
+		servers = append(servers, serverState{Seat: peer.ID, Addr: peer.Addr})
 	}
-	return seats
+	return servers
 }
 
 // best returns the answer with the longest log, from a voter that has a leader if there is one.
@@ -131,9 +134,9 @@ func (p poll) best() (best voterState) {
 	return best
 }
 
-func (p poll) quorum(seats []seatState) (q cluster.Quorum) {
+func (p poll) quorum(servers []serverState) (q cluster.Quorum) {
 	followers := map[string]int{}
-	for _, s := range seats {
+	for _, s := range servers {
 		v := p.voter(s)
 		if q.Voters = append(q.Voters, v); v.Votes {
 			followers[p[v.ID].Leader]++
@@ -151,7 +154,7 @@ func (p poll) quorum(seats []seatState) (q cluster.Quorum) {
 			q.Term = max(q.Term, a.Term)
 		}
 		if lost := p[v.ID].Lost; lost != "" && q.Leader == "" {
-			q.Lost = &remote{text: lost, is: ErrMajorityLost}
+			q.Lost = &wire.RemoteError{Text: lost, Cause: ErrMajorityLost}
 		}
 	}
 	for i := range q.Voters {
@@ -161,7 +164,7 @@ func (p poll) quorum(seats []seatState) (q cluster.Quorum) {
 }
 
 // voter returns a voter by its own answer.
-func (p poll) voter(s seatState) cluster.Voter {
+func (p poll) voter(s serverState) cluster.Voter {
 	id := s.peer().ID
 	a, asked := p[id]
 	v := cluster.Voter{ID: id, Addr: s.Addr, Joining: s.Joining, Answers: asked && a.err == nil,
@@ -171,9 +174,9 @@ func (p poll) voter(s seatState) cluster.Voter {
 	} else if a.Err != "" {
 		v.Err = errors.New(a.Err)
 	}
-	// The seat may be that of another disk. An older leader does not name disks.
-	seated := a.older || a.Seat == s.Seat || s.Seat == id
-	v.Votes = a.Votes && seated && !s.Joining && v.Err == nil
+	// The server ID may be that of another disk. An older leader does not name disks.
+	sameDisk := a.older || a.Seat == s.Seat || s.Seat == id
+	v.Votes = a.Votes && sameDisk && !s.Joining && v.Err == nil
 	return v
 }
 

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -18,8 +18,8 @@ const protoSurvey transport.Protocol = "survey-voter"
 type voterState struct {
 	Generation            cluster.ID
 	Seat                  string
-	Seats                 []seatState // as its log has them
-	Leader                string      // from which it hears
+	Seats                 []serverState // as its log has them
+	Leader                string        // from which it hears
 	Term, Last, Committed uint64
 	Votes, Emptied        bool
 	Err                   string
@@ -28,12 +28,13 @@ type voterState struct {
 	older, foreign bool
 }
 
-type seatState struct {
+// serverState is a server in the log. Seat is the name of a server ID on the wire.
+type serverState struct {
 	Seat, Addr string
 	Joining    bool
 }
 
-func (s seatState) peer() Peer { return Peer{ID: nodeOf(raft.ServerID(s.Seat)), Addr: s.Addr} }
+func (s serverState) peer() Peer { return Peer{ID: serverid.ID(s.Seat).Node(), Addr: s.Addr} }
 
 // answerSurveys prepares Quorum, and answers that of others.
 func (c *Coordinator) answerSurveys() {
@@ -52,7 +53,7 @@ func (c *Coordinator) describe() voterState {
 		d.Err = "it was not started as a voter"
 		return d
 	}
-	if d.Seat = string(c.seat()); c.inTouch() {
+	if d.Seat = string(c.serverID()); c.inTouch() {
 		d.Leader = s.Leader
 	}
 	if c.stalls() {
@@ -61,9 +62,9 @@ func (c *Coordinator) describe() voterState {
 	if err := c.lossHeard(); errors.Is(err, ErrMajorityLost) {
 		d.Lost = survey.Text(err)
 	}
-	for _, v := range c.servers() {
+	for _, v := range c.raft().Servers() {
 		d.Seats = append(d.Seats,
-			seatState{string(v.ID), peerAt(v.Address).Addr, v.Suffrage != raft.Voter})
+			serverState{string(v.ID), v.Address.Peer().Addr, !v.Votes})
 	}
 	return d
 }
@@ -83,22 +84,22 @@ func (c *Coordinator) askOlder(ctx context.Context, at transport.Peer) (voterSta
 	if err != nil {
 		return voterState{}, err
 	}
-	rep, _ := l.ask(ctx, request{kind: askVoters, generation: c.generation()}, nil)
+	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskVoters, Generation: c.generation()}, nil)
 	s := voterState{older: true, Votes: true}
 	switch {
-	case rep.err != nil:
-		return voterState{}, rep.err
-	case rep.code == codeOK:
-		list, err := decodePeers(rep.body)
+	case rep.Err != nil:
+		return voterState{}, rep.Err
+	case rep.Code == wire.CodeOK:
+		list, err := decodePeers(rep.Body)
 		for _, p := range list {
-			s.Seats = append(s.Seats, seatState{Seat: p.ID, Addr: p.Addr})
+			s.Seats = append(s.Seats, serverState{Seat: p.ID, Addr: p.Addr})
 		}
 		s.Leader = string(at.ID)
 		return s, err
-	case rep.code != codeNotLeader:
-		s.Err = survey.Text(errorOf(rep.code, string(rep.body)))
-	case len(rep.body) > 0:
-		s.Leader = string(peerAt(raft.ServerAddress(rep.body)).ID)
+	case rep.Code != wire.CodeNotLeader:
+		s.Err = survey.Text(wire.ErrorOf(rep.Code, string(rep.Body)))
+	case len(rep.Body) > 0:
+		s.Leader = string(serverid.Address(rep.Body).Peer().ID)
 	}
 	return s, nil
 }
@@ -122,14 +123,4 @@ func (l *leaders) note(id string, term uint64) uint64 {
 		l.id, l.term = id, term
 	}
 	return l.changes
-}
-
-// follow notes each leader that Raft sees. The observer's filter does that, to save a goroutine.
-func (l *leaders) follow(r *raft.Raft) {
-	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
-		if seen, ok := o.Data.(raft.LeaderObservation); ok {
-			l.note(nodeOf(seen.LeaderID), r.CurrentTerm())
-		}
-		return false
-	}))
 }

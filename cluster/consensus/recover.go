@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 )
 
 // Recover is the way out when a majority of the voters is lost for ever. It makes the voter in
@@ -45,35 +44,34 @@ func Recover(ctx context.Context, o Options) (err error) {
 	}
 	o = o.withDefaults()
 	if o.Dir == "" {
-		return fmt.Errorf("%w: Options.Dir is empty; there is nothing to recover without a disk", cluster.ErrInvalid)
+		return fmt.Errorf("%w: Options.Dir is empty; there is nothing to recover without a disk",
+			cluster.ErrInvalid)
 	}
-	if err := checkLogIsThere(o.Dir); err != nil {
+	if err := raftstore.CheckLogExists(o.Dir); err != nil {
 		return err
 	}
-	if _, err := os.Stat(filepath.Join(o.Dir, logFile)); errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(o.Dir, raftstore.LogFile)); errors.Is(err, os.ErrNotExist) {
 		return errNoState(o.Dir, "holds no log")
 	}
 	c := &Coordinator{opts: o, log: o.Logger}
 	c.fsm = &fsm{views: &c.views, fault: func(error) {}}
-	logs, stable, snaps, err := c.stores()
+	storage, err := c.openStorage()
 	defer func() { err = errors.Join(err, c.closeStore()) }()
 	if err != nil {
 		return err
 	}
-	if err := c.undoHalfABootstrap(snaps); err != nil {
+	if err := storage.UndoPartialBootstrap(); err != nil {
 		return err
 	}
-	if known, err := raft.HasExistingState(logs, stable, snaps); err != nil || !known {
+	if known, err := storage.HasState(); err != nil || !known {
 		return errors.Join(errNoState(o.Dir, "was never part of a cluster"), err)
-	}
-	if err := c.store.dropOverruled(snaps); err != nil {
-		return fmt.Errorf("recover: %w", err)
 	}
 	next := cluster.NewID()
 	young := c.isYoung()
-	_, network := raft.NewInmemTransport(raftAddress(cluster.NodeID(o.ID), o.Transport.Addr()))
-	self := bootstrap([]Peer{{ID: string(c.seat()), Addr: o.Transport.Addr()}})
-	if err := raft.RecoverCluster(o.raftConfig(), recovering{c.fsm, next}, logs, stable, snaps, network, self); err != nil {
+	self := raftnode.Server{ID: c.serverID(), Address: c.serverID().At(o.Transport.Addr()),
+		Votes: true}
+	err = raftnode.Recover(o.raftConfig(), storage, recovering{c.fsm, next}, self)
+	if err != nil {
 		if why := c.fsm.halted(); why != nil { // Raft's error does not wrap its cause
 			err = why
 		}
@@ -81,7 +79,7 @@ func Recover(ctx context.Context, o Options) (err error) {
 	}
 	// From here on the recovery is complete. The first release also reads this note, and would
 	// otherwise return to the generation of an earlier Recover.
-	if err := stable.Set(recoveredKey, next[:]); err != nil {
+	if err := c.store.Set(recoveredKey, next[:]); err != nil {
 		return fmt.Errorf("note the new generation: %w", err)
 	}
 	if young {
@@ -89,24 +87,9 @@ func Recover(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
-	o.Logger.Warn("this voter is the only one now, under a new generation", "id", o.ID, "generation", next, "view", c.views.View().Version)
+	o.Logger.Warn("this voter is the only one now, under a new generation", "id", o.ID,
+		"generation", next, "view", c.views.View().Version)
 	return nil
-}
-
-// overruled reports whether the entries after a snapshot are of an earlier term. A leader has sent
-// that snapshot, and has not replaced them yet. They cannot have been decided.
-func (s *store) overruled(snapshot *raft.SnapshotMeta) bool {
-	var l raft.Log
-	return s.GetLog(snapshot.Index+1, &l) == nil && l.Term < snapshot.Term
-}
-
-// dropOverruled drops such entries. A snapshot that ended with them would not count as the newest.
-func (s *store) dropOverruled(snaps raft.SnapshotStore) error {
-	list, err := snaps.List()
-	if err != nil || len(list) == 0 || !s.overruled(list[0]) {
-		return err
-	}
-	return s.DeleteRange(list[0].Index+1, math.MaxUint64)
 }
 
 // recovering is the fsm during Recover. The snapshot that it leaves behind has the new generation.
@@ -115,7 +98,7 @@ type recovering struct {
 	next cluster.ID
 }
 
-func (r recovering) Snapshot() (raft.FSMSnapshot, error) {
+func (r recovering) Snapshot() ([]byte, error) {
 	if err := r.halted(); err != nil {
 		return nil, err
 	}
@@ -127,14 +110,15 @@ const lostEpochs cluster.Epoch = 1 << 32
 
 // reopened returns the view with a failover open in each group, in an epoch in which no node can
 // have been. The lost majority may have opened epochs that this view does not know. If such an
-// epoch were opened again, it would name two reigns. The member that holds the records of the first
+// epoch were opened again, it would name two terms. The member that holds the records of the first
 // one, which is the member that should lead, could not add the second one to its history.
 func reopened(v cluster.View, generation cluster.ID) cluster.View {
 	groups := make(map[cluster.GroupID]cluster.Group, len(v.Groups))
 	for id, g := range v.Groups {
 		g.Epoch += min(lostEpochs, ^cluster.Epoch(0)-1-g.Epoch) // leaves one epoch for the failover
 		g.Version++
-		g.Transition = cluster.Transition{Kind: cluster.Failover, ID: cluster.TransitionID(generation)}
+		g.Transition = cluster.Transition{Kind: cluster.Failover,
+			ID: cluster.TransitionID(generation)}
 		groups[id] = g
 	}
 	if len(groups) > 0 {
@@ -144,15 +128,16 @@ func reopened(v cluster.View, generation cluster.ID) cluster.View {
 	return v
 }
 
-// recoveryPatience is how long a failover that Recover has opened waits for members in sync that do
+// recoveryTimeout is how long a failover that Recover has opened waits for members in sync that do
 // not answer. Other failovers wait for half a lease: a member that does not answer in time may hold
 // acknowledged writes, but so does each member that answers. Here the view may be old, and any
 // member may be the only one that holds them. Besides, hosts are started by hand.
-const recoveryPatience = 30 * time.Second
+const recoveryTimeout = 30 * time.Second
 
 // awaited reports whether a command would end a failover that Recover has opened before all members
 // in sync have answered.
 func (l *leadership) awaited(v cluster.View, cmd cluster.Command) bool {
 	p, ok := cmd.(cluster.Promote)
-	return ok && p.ID == cluster.TransitionID(l.c.fsm.current()) && len(p.InSync) < len(v.Groups[p.Group].InSync())
+	return ok && p.ID == cluster.TransitionID(l.c.fsm.current()) &&
+		len(p.InSync) < len(v.Groups[p.Group].InSync())
 }

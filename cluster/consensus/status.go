@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/hessonite/kv/cluster"
 )
 
@@ -19,7 +17,8 @@ type Status struct {
 	// Term is Raft's term. Last, Committed and Applied are indexes of its log.
 	Term, Last, Committed, Applied uint64
 	// Votes means that this voter counts for the majority. A voter that starts for the first time
-	// after the others have founded the cluster gets its vote a moment later, when it has the log.
+	// after the others have bootstrapped the cluster gets its vote a moment later, when it has the
+	// log.
 	Votes bool
 	// StandsBy means that it has no vote, and needs none now: see Options.StandBy.
 	StandsBy bool
@@ -37,7 +36,7 @@ type Status struct {
 func (c *Coordinator) Status() Status {
 	s := Status{State: "Watcher", Generation: c.generation(), View: c.views.View().Version,
 		Err: cmp.Or(c.fsm.halted(), c.diskFault())}
-	if err := c.astray.Load(); err != nil && s.Err == nil {
+	if err := c.otherCluster.Load(); err != nil && s.Err == nil {
 		s.Err = *err
 	}
 	if c.raft() == nil {
@@ -50,20 +49,20 @@ func (c *Coordinator) Status() Status {
 		s.Err = *err
 	}
 	if own, listed := c.own(); listed && c.hasState() && c.diskFault() == nil {
-		s.Votes = own.Suffrage == raft.Voter && c.outside.Load() == nil
+		s.Votes = own.Votes && c.outside.Load() == nil
 	}
 	if s.StandsBy = c.standsBy(); s.StandsBy {
 		s.Votes = false
 	} else if err := c.removed.Load(); err != nil && err != &errStandsBy {
 		s.Votes, s.Err = false, cmp.Or(s.Err, *err)
 	}
-	s.Votes = s.Votes && c.exposed.Load() == nil
+	s.Votes = s.Votes && c.putBack.Load() == nil
 	if err := c.damage.Load(); err != nil && !s.Votes && !s.StandsBy {
 		s.Err = cmp.Or(s.Err, *err)
 	}
-	_, id := c.raft().LeaderWithID()
-	s.State, s.Leader, s.Term = c.raft().State().String(), nodeOf(id), c.raft().CurrentTerm()
-	if p := c.leader.Load(); p != nil && s.Leader == "" && c.aside() {
+	_, id := c.raft().Leader()
+	s.State, s.Leader, s.Term = c.raft().State(), id.Node(), c.raft().Term()
+	if p := c.leader.Load(); p != nil && s.Leader == "" && c.isStandbyOrUnlisted() {
 		s.Leader = string(p.ID)
 	}
 	s.Last, s.Committed, s.Applied = c.raft().LastIndex(), c.raft().CommitIndex(),

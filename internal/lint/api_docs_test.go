@@ -313,8 +313,8 @@ func defaults(t *testing.T) map[string]string {
 // search for them.
 func TestDocumentsQuoteTheProgram(t *testing.T) {
 	var source strings.Builder
-	for _, pattern := range []string{"*.go", "*/*.go", "*/*/*.go", "*/*/*/*.go"} {
-		files, err := filepath.Glob(pattern)
+	for depth := range 6 {
+		files, err := filepath.Glob(strings.Repeat("*/", depth) + "*.go")
 		must(t, err)
 		for _, f := range files {
 			if strings.HasSuffix(f, "_test.go") {

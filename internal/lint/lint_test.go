@@ -30,11 +30,17 @@ func must(t *testing.T, err error) {
 
 const lintModule = "github.com/hessonite/kv"
 
+const (
+	lintConsensus = "cluster/consensus/internal/"
+	lintRaft      = lintConsensus + "raftnode"
+)
+
 // lintArrows names, for each package of this module, the others that it may import outside its
 // tests; "x/..." is x and all below it. Imports point one way: from kv to internal/node, then to
 // the parts that know nothing of each other, then to cluster. A new package needs a line.
 var lintArrows = map[string][]string{
 	"internal/alloc":     {},
+	"internal/boltcheck": {},
 	"internal/certfile":  {},
 	"internal/clock":     {},
 	"internal/damage":    {},
@@ -68,8 +74,16 @@ var lintArrows = map[string][]string{
 	"internal/storage/badger": {"cluster", "internal/disk", "internal/record", "internal/storage",
 		"internal/storage/stage", "internal/yield", "checkpoint"},
 
-	"cluster/consensus": {"cluster", "internal/clock", "internal/disk", "internal/names",
-		"internal/sched", "internal/survey", "transport"},
+	"cluster/consensus": {"cluster", "cluster/consensus/internal/...", "internal/clock",
+		"internal/disk", "internal/names", "internal/sched", "internal/survey", "transport"},
+	lintConsensus + "fanout":   {"transport"},
+	lintConsensus + "serverid": {"cluster", "transport"},
+	lintConsensus + "wire":     {"cluster", "transport"},
+	lintRaft: {"cluster", lintConsensus + "serverid", lintConsensus + "wire", lintRaft + "/...",
+		"internal/sched"},
+	lintRaft + "/raftnet": {"cluster", lintConsensus + "fanout", lintConsensus + "serverid",
+		lintConsensus + "wire", "internal/sched", "transport"},
+	lintRaft + "/raftstore": {lintConsensus + "wire", "internal/boltcheck", "internal/disk"},
 
 	"internal/node": {"cluster", "replica", "checkpoint", "transport", "internal/clock",
 		"internal/groupid", "internal/names", "internal/record", "internal/storage",
@@ -177,6 +191,16 @@ func TestLintArrows(t *testing.T) {
 			if lintOwn(path) && !lintAllows(allowed, lintName(path)) {
 				t.Errorf("%s imports %s: the arrow points the other way", p.ImportPath, path)
 			}
+		}
+	}
+}
+
+// The workarounds for hashicorp/raft hold only if no other package calls it.
+func TestLintRaftIsBehindOnePackage(t *testing.T) {
+	for _, p := range lintList(t, "./...") {
+		if slices.Contains(p.Imports, "github.com/hashicorp/raft") &&
+			!lintAllows([]string{lintRaft + "/..."}, p.name()) {
+			t.Errorf("%s imports hashicorp/raft; go through %s", p.ImportPath, lintRaft)
 		}
 	}
 }

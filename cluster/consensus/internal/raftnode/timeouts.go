@@ -1,0 +1,94 @@
+package raftnode
+
+import (
+	"context"
+	"math/rand/v2"
+	"reflect"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/internal/sched"
+)
+
+// StretchTimeouts keeps Raft's time-outs in line with the delays, until the voter closes. When a
+// load begins, it has to act before the first of them is over. So its period must not keep step
+// with Badger's timers of 50 ms: of two timers that are due together, the first loses a turn of the
+// scheduler.
+func (n *Node) StretchTimeouts() {
+	sched.Every(n.env.Context, n.config.Heartbeat/13, func(time.Time) {
+		r, want := n.raft(), n.env.Stretch(n.config.Heartbeat)
+		is := r.ReloadableConfig().HeartbeatTimeout
+		if want > is || want < is*3/4 || want < is && want == n.config.Heartbeat {
+			n.timingMu.Lock()
+			defer n.timingMu.Unlock()
+			setTimeouts(r, want)
+		}
+	})
+}
+
+// WatchLeader makes a follower stand for election soon after the leader has fallen silent. Raft
+// looks only now and then, and so takes up to three time-outs to notice. It returns when
+// the voter closes.
+func (n *Node) WatchLeader() {
+	base := n.config.Heartbeat
+	for pause := base; sleep(n.env.Context, pause); {
+		r, limit := n.raft(), n.env.Stretch(base)
+		left := limit - time.Since(r.LastContact())
+		// The random part keeps two followers from standing at the same moment.
+		pause = min(left, base) + rand.N(base/2)
+		if left > 0 {
+			continue
+		}
+		pause = base
+		if leader, _ := r.LeaderWithID(); leader != "" && r.State() == raft.Follower &&
+			!n.inbox.answeredWithin(limit) {
+			n.timingMu.Lock()
+			setTimeouts(r, limit+1)
+			setTimeouts(r, limit) // Raft looks at once when its time-out gets shorter
+			n.timingMu.Unlock()
+		}
+	}
+}
+
+// setTimeouts sets how long a follower, a candidate and a leader wait for the others. Raft demands
+// at all times that the leader does not wait longer than a follower. The caller holds timingMu.
+func setTimeouts(r *raft.Raft, d time.Duration) {
+	conf := r.ReloadableConfig()
+	setLeaderTimeout(r, min(d, conf.HeartbeatTimeout))
+	conf.HeartbeatTimeout, conf.ElectionTimeout = d, d
+	if r.ReloadConfig(conf) == nil {
+		setLeaderTimeout(r, d)
+	}
+}
+
+// setLeaderTimeout sets Raft's LeaderLeaseTimeout, after which a leader without answers steps down.
+// No starved voter can lead with a fixed one, and ReloadConfig leaves it out. So this function
+// reaches into Raft, which reads its configuration from an atomic.Value at each use. If a later
+// release of Raft has no such field, the time-out stays as it is. No lease depends on it.
+func setLeaderTimeout(r *raft.Raft, d time.Duration) {
+	field := reflect.ValueOf(r).Elem().FieldByName("conf")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[atomic.Value]() {
+		return
+	}
+	value := (*atomic.Value)(unsafe.Pointer(field.UnsafeAddr()))
+	if conf, ok := value.Load().(raft.Config); ok {
+		conf.LeaderLeaseTimeout = d
+		value.Store(conf)
+	}
+}
+
+// sleep waits for d. It returns false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		t := time.NewTimer(d)
+		defer t.Stop()
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}

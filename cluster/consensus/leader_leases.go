@@ -1,0 +1,142 @@
+package consensus
+
+import (
+	"encoding/binary"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
+)
+
+// A new leader has to wait for the leases of its predecessors. Its log tells it for how long.
+//
+// When they began: a leader grants a lease only after it has committed an entry that it made after
+// the request. Every later leader has that entry, and so has received it after the holder began to
+// count.
+//
+// How long they last: a leader grants more than Options.Cluster.Lease only up to the limit in the
+// last entryLease. It lowers the limit only when the longer leases are as good as over.
+
+// inheritance is what this voter has to know of earlier leaders when it takes over.
+type inheritance struct {
+	// entries is when this voter last got entries or a snapshot, or committed an entry for leases.
+	// Reading the log from the disk counts too.
+	entries atomic.Int64
+	leader  atomic.Pointer[contact] // the last request of another leader; nil if this one led since
+}
+
+type contact struct {
+	host string
+	at   time.Duration
+}
+
+// gotEntries records that the log has grown, or is about to.
+func (h *inheritance) gotEntries(now time.Duration) {
+	for old := h.entries.Load(); old < int64(now); old = h.entries.Load() {
+		h.entries.CompareAndSwap(old, int64(now))
+	}
+}
+
+// sawAppend records a request of another leader, before Raft gets it.
+func (h *inheritance) sawAppend(host string, entries int, now time.Duration) {
+	if entries > 0 {
+		h.gotEntries(now)
+	}
+	h.leader.Store(&contact{host, now})
+}
+
+// newController returns the controller of a leader that has applied the whole log.
+func (c *Coordinator) newController(now time.Duration) *cluster.Controller {
+	v, last := c.fsm.latest(), time.Duration(c.inherited.entries.Load())
+	ctl := cluster.NewController(c.opts.Cluster, v, now)
+	ctl.UseDelays(func(id cluster.NodeID) time.Duration {
+		return max(c.delay(), c.Delays().With(id))
+	})
+	ctl.Inherit(last, c.fsm.leaseLimit())
+	// If the last leader's host has died, the election and the wait for its nodes overlap.
+	if old := c.inherited.leader.Swap(nil); old != nil {
+		ctl.Suspect(v, old.host, max(last, old.at-ctl.Lease()/3), now)
+	}
+	return ctl
+}
+
+// commitForLeases commits the entry on which the next leases rest. That is a barrier, unless the
+// limit on their length has to change.
+func (l *leadership) commitForLeases() error {
+	c, old := l.c, l.c.fsm.leaseLimit()
+	limit := l.nextLimit(old)
+	var err error
+	if limit == old {
+		err = c.raft().Sync()
+	} else {
+		err = c.apply(leaseEntry(l.term, limit))
+	}
+	if err != nil {
+		return err
+	}
+	if c.raft().Term() != l.term {
+		return errNotLeader // this voter leads again, but in another term
+	}
+	c.inherited.gotEntries(c.clock.Now())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ctl.AllowLease(limit)
+	return nil
+}
+
+// nextLimit returns the limit that leases need now. 0 stands for Options.Cluster.Lease.
+func (l *leadership) nextLimit(old time.Duration) time.Duration {
+	v := l.c.fsm.latest()
+	if v.Level < cluster.ServiceLevel {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	need := l.ctl.LeaseNeeded(v)
+	lower := need * 3 / 2
+	switch {
+	case need <= l.ctl.Lease():
+		lower = 0
+	case need > old:
+		return sched.Headroom(need)
+	}
+	// Only the caller grants leases, so none is added before the lower limit applies.
+	if lower < old*3/4 && l.ctl.Within(max(lower, l.ctl.Lease()), l.c.clock.Now()) {
+		return lower
+	}
+	return old
+}
+
+// readable drops what an older leader would misread. Such a leader grants no longer leases anyway.
+func (c *Coordinator) readable(b cluster.Beat) cluster.Beat {
+	if c.View().Level < cluster.ServiceLevel {
+		b.Unstretched, b.Answered = false, 0
+	}
+	return b
+}
+
+func leaseEntry(term uint64, limit time.Duration) []byte {
+	b := binary.LittleEndian.AppendUint64([]byte{entryLease}, term)
+	return binary.LittleEndian.AppendUint64(b, uint64(limit))
+}
+
+// limitLeases applies an entryLease, if it got into the log in the term for which it was made.
+func (f *fsm) limitLeases(b []byte, term uint64) outcome {
+	if len(b) != 16 {
+		return unread("a limit on leases of %d bytes", len(b))
+	}
+	if by := binary.LittleEndian.Uint64(b); by != term {
+		return outcome{err: fmt.Errorf("%w: it is of term %d", cluster.ErrStaleCommand, by)}
+	}
+	f.limit.Store(int64(readLimit(b[8:])))
+	return outcome{}
+}
+
+func readLimit(b []byte) time.Duration {
+	return time.Duration(min(binary.LittleEndian.Uint64(b), uint64(cluster.MaxLease)))
+}
+
+// leaseLimit returns the limit in the last entryLease.
+func (f *fsm) leaseLimit() time.Duration { return time.Duration(f.limit.Load()) }

@@ -1,0 +1,214 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+)
+
+var (
+	diskKey = []byte("hessonite/disk")
+	// peerDiskKey is followed by a voter's ID. It holds the generation, and the voter's disk in it.
+	peerDiskKey = "hessonite/met/"
+
+	// companionKey is followed by a voter's ID. It holds the disk that the voter had when this one
+	// bootstrapped the cluster.
+	companionKey = "hessonite/companion/"
+)
+
+// probeAnswer is what a coordinator answers about itself when another one introduces itself.
+type probeAnswer struct {
+	generation cluster.ID
+	// bootstraps means that the node is one of the first voters and knows of no cluster, and that
+	// it has no state or bootstrapped a cluster together with the voter that asks.
+	bootstraps bool
+	disk       cluster.ID // its own disk; zero without one
+	// recorded is the disk that it has recorded for the voter that asks, or zero.
+	recorded cluster.ID
+	// blank means that the node is one of the first voters, and has bootstrapped a cluster but
+	// heard nothing since.
+	blank bool
+	young bool // no older release ever decided anything in its cluster
+	// putBack means that it has given up its server ID, because its directory was put back.
+	putBack bool
+}
+
+func (s probeAnswer) encode() []byte {
+	says := byte(0)
+	if s.bootstraps {
+		says |= 1
+	}
+	if s.blank {
+		says |= 2
+	}
+	if s.young {
+		says |= 4
+	}
+	if s.putBack {
+		says |= 8
+	}
+	return slices.Concat([]byte{says}, s.generation[:], s.disk[:], s.recorded[:])
+}
+
+func decodeProbeAnswer(b []byte) (s probeAnswer, err error) {
+	r := reader{b: b}
+	var says [1]byte
+	r.copy(says[:])
+	r.copy(s.generation[:])
+	r.copy(s.disk[:])
+	r.copy(s.recorded[:])
+	s.bootstraps, s.blank, s.young = says[0]&1 != 0, says[0]&2 != 0, says[0]&4 != 0
+	s.putBack = says[0]&8 != 0
+	return s, r.end()
+}
+
+// introduction is what a voter sends about itself. votes is set if it has a vote, or all that it
+// needs for one.
+type introduction struct {
+	id    string
+	disk  cluster.ID
+	votes bool
+	level uint32 // the highest feature level that it knows
+	adds  bool   // it leads, and is about to make the receiver a voter
+}
+
+func (i introduction) encode() []byte {
+	votes := byte(0)
+	if i.votes {
+		votes |= 1
+	}
+	if i.adds {
+		votes |= 2
+	}
+	return binary.AppendUvarint(append(append(appendText(nil, i.id), i.disk[:]...), votes),
+		uint64(i.level))
+}
+
+func decodeIntroduction(b []byte) (i introduction, err error) {
+	r := reader{b: b}
+	i.id = r.text(cluster.MaxNodeID)
+	r.copy(i.disk[:])
+	var votes [1]byte
+	r.copy(votes[:])
+	i.votes, i.adds, i.level = votes[0]&1 != 0, votes[0]&2 != 0,
+		uint32(min(r.uint(), math.MaxUint32))
+	return i, r.end()
+}
+
+// disk returns the ID of this voter's disk, or zero without a disk.
+func (c *Coordinator) disk() cluster.ID { return c.storedID(diskKey) }
+
+// recordedDisk returns the disk with which a voter has voted, as far as this voter has heard, or
+// zero.
+func (c *Coordinator) recordedDisk(id string) (disk cluster.ID) {
+	if c.store == nil {
+		return disk
+	}
+	b, err := c.store.Get([]byte(peerDiskKey + id))
+	now := c.fsm.current()
+	if err == nil && len(b) == len(now)+len(disk) && cluster.ID(b[:len(now)]) == now {
+		copy(disk[:], b[len(now):])
+	}
+	return disk
+}
+
+// recordDisk stores the disk of a voter. It keeps the first one that it hears of for each voter.
+func (c *Coordinator) recordDisk(id string, disk cluster.ID) {
+	now := c.fsm.current()
+	if c.store == nil || disk.IsZero() || now.IsZero() || !c.recordedDisk(id).IsZero() {
+		return
+	}
+	if err := c.store.Set([]byte(peerDiskKey+id), append(now[:], disk[:]...)); err != nil {
+		c.log.Error("cannot keep a voter's disk", "voter", id, "error", err)
+	}
+}
+
+// answerProbe answers another voter that introduces itself.
+func (c *Coordinator) answerProbe(body []byte) ([]byte, error) {
+	i, err := decodeIntroduction(body)
+	if err != nil {
+		return nil, err
+	}
+	if i.votes {
+		c.recordDisk(i.id, i.disk)
+	} else {
+		notify(c.wake)
+	}
+	if i.adds && c.raft() != nil {
+		c.layer.Admit()
+	}
+	if l := c.leads(); l != nil {
+		l.voterKnows(i.id, i.level)
+	}
+	now := c.fsm.current()
+	s := probeAnswer{generation: now, disk: c.disk(), recorded: c.recordedDisk(i.id),
+		young: c.isYoung(), putBack: c.wasPutBack()}
+	if c.isFirstVoter() && now.IsZero() {
+		// An index of 1 means that the only entry is the list of voters.
+		s.bootstraps, s.blank = c.store == nil || !c.hasState() || c.companion(i),
+			c.raft().LastIndex() == 1
+	}
+	return s.encode(), nil
+}
+
+// companion reports whether the voter, with this disk, was there when this one bootstrapped the
+// cluster.
+func (c *Coordinator) companion(i introduction) bool {
+	if c.store == nil {
+		return false
+	}
+	b, err := c.store.Get([]byte(companionKey + i.id))
+	return err == nil && !i.disk.IsZero() && string(b) == string(i.disk[:])
+}
+
+// introduce tells all other voters about this voter's disk, and reports whether all have heard it.
+func (c *Coordinator) introduce(votes bool) bool {
+	others, few := c.others(), c.outnumbered()
+	answers := c.probeAll(slices.DeleteFunc(slices.Clone(c.known()), func(p Peer) bool {
+		return !lists(others, p.ID) && (!c.readmits() || c.inTouch() && !few)
+	}), votes)
+	all := true
+	for _, p := range others {
+		s, answered := answerOf(answers, p.ID)
+		// it knows of no cluster yet
+		if !answered || votes && s.recorded.IsZero() && !s.disk.IsZero() {
+			all = false
+		}
+		if s.young && s.generation == c.fsm.current() && !c.isYoung() &&
+			c.keepYoung(s.generation) != nil {
+			all = false
+		}
+	}
+	return all
+}
+
+// probe introduces this voter to another coordinator. It returns ErrProtocol if that runs an older
+// release, which does not know the request.
+func (c *Coordinator) probe(ctx context.Context, p Peer, votes bool) (probeAnswer, error) {
+	return c.sendProbe(ctx, p, introduction{id: c.opts.ID, disk: c.disk(), votes: votes,
+		level: c.opts.level})
+}
+
+func (c *Coordinator) sendProbe(ctx context.Context, p Peer, me introduction) (s probeAnswer,
+	err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.stepTimeout())
+	defer cancel()
+	l, err := c.link(ctx, p.transportPeer())
+	if err != nil {
+		return s, err
+	}
+	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskProbe}, me.encode())
+	switch {
+	case rep.Err != nil:
+		return s, rep.Err
+	// an older release: it does not lead, or does not know the request
+	case rep.Code != wire.CodeOK:
+		return s, fmt.Errorf("%w: voter %q is of an older release", ErrProtocol, p.ID)
+	}
+	return decodeProbeAnswer(rep.Body)
+}

@@ -1,0 +1,254 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/transport"
+)
+
+// missing records why voters cannot be reached, according to the last dials. A voter that answers
+// at any of its addresses is not missing.
+type missing struct {
+	mu     sync.Mutex // never held across a wait or while something is logged
+	why    map[transport.Peer]error
+	since  map[cluster.NodeID]time.Time // when the voter was first missed, or began to start
+	told   map[cluster.NodeID]string    // the cause that was last logged
+	anyone bool                         // a voter of this cluster has answered
+}
+
+// absence describes a voter that is missing.
+type absence struct {
+	id   cluster.NodeID
+	addr string
+	err  error
+}
+
+func (a absence) Unwrap() error { return a.err }
+
+func (a absence) Error() string {
+	text := a.err.Error()
+	if !strings.Contains(text, a.addr) {
+		text = fmt.Sprintf("voter %q at %s: %s", a.id, a.addr, text)
+	}
+	return text + " (" + remedy(a.err) + ")"
+}
+
+// dial opens a stream for requests. If it fails, it records why.
+func (c *Coordinator) dial(ctx context.Context, to transport.Peer) (transport.Stream, error) {
+	s, err := c.opts.Transport.Dial(ctx, to, wire.Protocol)
+	if to.ID != "" && !errors.Is(err, context.Canceled) && !errors.Is(err, transport.ErrClosed) {
+		c.noteDial(to, err)
+	}
+	return s, err
+}
+
+// missingLogDelay is how long a voter may be missing before that is logged, because hosts are
+// started one after the other. A problem that does not go away by itself is logged at once.
+const missingLogDelay = 2 * time.Second
+
+func (c *Coordinator) noteDial(to transport.Peer, err error) {
+	addrs := c.addresses(to)
+	m := &c.missing
+	m.mu.Lock()
+	if m.why == nil {
+		m.why, m.since, m.told = map[transport.Peer]error{}, map[cluster.NodeID]time.Time{},
+			map[cluster.NodeID]string{}
+	}
+	if err == nil {
+		told := m.told[to.ID]
+		m.anyone = true
+		for _, p := range addrs {
+			delete(m.why, p)
+		}
+		delete(m.why, to)
+		delete(m.since, to.ID)
+		delete(m.told, to.ID)
+		m.mu.Unlock()
+		if told != "" {
+			c.log.Info("a voter answers again", "voter", to.ID, "addr", to.Addr)
+		}
+		return
+	}
+	// A host listens before it opens its coordinator, and gets time for that step too.
+	starts := errors.Is(err, transport.ErrNoHandler) &&
+		!errors.Is(m.why[to], transport.ErrNoHandler)
+	// A dial that ran out of time learned nothing new.
+	if m.why[to] == nil || !errors.Is(err, context.DeadlineExceeded) {
+		m.why[to] = err
+	}
+	if starts || m.since[to.ID].IsZero() {
+		m.since[to.ID] = time.Now()
+	}
+	a, all := m.absent(addrs)
+	cause := remedy(a.err)
+	tell := all && m.told[to.ID] != cause &&
+		(wrong(a.err) || time.Since(m.since[to.ID]) >= missingLogDelay)
+	if tell {
+		m.told[to.ID] = cause
+	}
+	m.mu.Unlock()
+	if tell {
+		c.log.Warn("a voter is missing", "voter", a.id, "addr", a.addr, "error", a.err,
+			"remedy", cause)
+	}
+}
+
+// checkPeerAddresses dials each entry of Options.Peers until a voter has answered there, or the log
+// says why none does. Without it, a mistake in an entry would go unnoticed once the voter is found
+// at another address, or once the others are a majority.
+func (c *Coordinator) checkPeerAddresses() {
+	left := slices.DeleteFunc(slices.Clone(c.opts.Peers),
+		func(p Peer) bool { return p.ID == c.opts.ID })
+	for ; len(left) > 0 && c.ctx.Err() == nil; c.sleep(missingLogDelay / 2) {
+		left = slices.DeleteFunc(left, func(p Peer) bool {
+			ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
+			defer cancel()
+			s, err := c.dial(ctx, transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr})
+			if err == nil {
+				_ = s.Close()
+				return true
+			}
+			c.missing.mu.Lock()
+			defer c.missing.mu.Unlock()
+			return c.missing.told[cluster.NodeID(p.ID)] != ""
+		})
+	}
+}
+
+// absent returns why a voter is missing. It returns false if the voter was not tried at each
+// address, or answers at one of them. The caller holds mu.
+func (m *missing) absent(addrs []transport.Peer) (a absence, all bool) {
+	for _, p := range addrs {
+		err := m.why[p]
+		if err == nil {
+			return absence{}, false
+		}
+		if a.err == nil || !wrong(a.err) {
+			a = absence{p.ID, p.Addr, err}
+		}
+	}
+	return a, len(addrs) > 0
+}
+
+// wrong reports whether an error means that one of the two ends is configured wrongly.
+func wrong(err error) bool {
+	return errors.Is(err, transport.ErrWrongCluster) || errors.Is(err, transport.ErrWrongPeer) ||
+		badCertificate(err)
+}
+
+func badCertificate(err error) bool {
+	var verification *tls.CertificateVerificationError
+	var authority x509.UnknownAuthorityError
+	var alert tls.AlertError
+	return errors.As(err, &verification) || errors.As(err, &authority) || errors.As(err, &alert) ||
+		err != nil && strings.Contains(err.Error(), "remote error: tls") // its type is not exported
+}
+
+// remedy returns what the operator can do about a voter that cannot be reached.
+func remedy(err error) string {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, transport.ErrWrongCluster):
+		return "give both hosts the same ClusterID, and certificates for it"
+	case badCertificate(err):
+		return "give both hosts certificates of authorities that the other one trusts: " +
+			"CertFile and CAFile"
+	case errors.Is(err, transport.ErrWrongPeer):
+		return "correct its ID or address in Peers, or the NodeID there"
+	case errors.Is(err, ErrOtherCluster):
+		return "keep one of the two clusters, and empty the directories of the other one's hosts"
+	case errors.As(err, new(*net.DNSError)):
+		return "its name does not resolve: start it, or correct its address in Peers"
+	case errors.Is(err, transport.ErrNoHandler):
+		return "its process runs; wait until it has opened its coordinator"
+	}
+	return "start it, or correct its address in Peers"
+}
+
+// Explain implements cluster.Explainer. On a voter, the error matches ErrMajorityLost if too many
+// voters have lost their disks, and ErrOtherCluster if they belong to another cluster now.
+func (c *Coordinator) Explain() error {
+	if err := cmp.Or(c.fsm.halted(), c.onlyVoterLost()); err != nil {
+		return err
+	}
+	if c.inTouch() {
+		return c.secondCluster()
+	}
+	if err := c.outside.Load(); err != nil && errors.Is(*err, errClusterName) {
+		return *err
+	}
+	if err := c.lossHeard(); err != nil {
+		return err
+	}
+	all := c.known()
+	var ids []cluster.NodeID
+	for _, p := range all {
+		if id := cluster.NodeID(p.ID); !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	var gone []string
+	if doubt := c.bootstrapDoubt(); doubt != "" {
+		gone = append(gone, doubt)
+	}
+	hopeless := 0
+	c.missing.mu.Lock()
+	defer c.missing.mu.Unlock()
+	for _, id := range ids {
+		var addrs []transport.Peer
+		for _, p := range all {
+			if p.ID == string(id) {
+				addrs = append(addrs, transport.Peer{ID: id, Addr: p.Addr})
+			}
+		}
+		if a, missing := c.missing.absent(addrs); missing && string(id) != c.opts.ID {
+			gone = append(gone, a.Error())
+			if c.misconfigured(a.err) {
+				hopeless++
+			}
+		}
+	}
+	switch err := errors.New(strings.Join(gone, "; ")); {
+	case len(gone) == 0:
+		return nil
+	case len(ids)-hopeless <= len(ids)/2 && !c.missing.anyone:
+		return fmt.Errorf("%w: no majority of the voters can be reached: %w", cluster.ErrInvalid,
+			err)
+	default:
+		return err
+	}
+}
+
+// misconfigured reports whether a failed dial shows a mistake in the options.
+func (c *Coordinator) misconfigured(err error) bool {
+	if c.opts.Readmit { // hosts come and go, and for a while a name may lead to any other host
+		return errors.Is(err, transport.ErrWrongCluster) && !c.hasState()
+	}
+	// A voter of this cluster may still be found by others, whatever its own list says.
+	return errors.Is(err, transport.ErrWrongCluster) || c.raft() == nil &&
+		errors.Is(err, transport.ErrWrongPeer)
+}
+
+// unanswered returns the error for a request for which no leader was found in time.
+func (c *Coordinator) unanswered(why, last error) error {
+	if err := c.Explain(); err != nil {
+		last = err
+	}
+	if last == nil {
+		return unavailable(why)
+	}
+	return unavailable(fmt.Errorf("%w: %w", why, last))
+}

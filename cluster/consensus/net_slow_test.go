@@ -1,0 +1,122 @@
+package consensus_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
+)
+
+// largeView announces so many nodes that the view takes several seconds at slowRate: longer than a
+// voter may be silent.
+func largeView(t testing.TB, c *consensus.Coordinator, nodes int) {
+	for i := range nodes {
+		cmd := announce(fmt.Sprint("n", i))
+		cmd.Node.Addr = strings.Repeat("a", cluster.MaxAddr)
+		decide(t, c, cmd)
+	}
+}
+
+const slowRate = 8 << 10 // bytes per second
+
+// A large view reaches a node over a slow link, and so do later ones.
+func TestLargeViewOnASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
+		g.all()
+		const nodes = 100
+		largeView(t, g.members["v1"], nodes)
+		for _, p := range g.peers {
+			g.network.Rate("f", cluster.NodeID(p.ID), slowRate)
+		}
+		f := g.open("f")
+		began := time.Now()
+		same(t, nodes, f)
+		if took := time.Since(began); took < 2*cluster.DefaultLease {
+			t.Errorf("the view took only %v, so the link is not slow", took)
+		}
+		decide(t, f, announce("later"))
+		same(t, nodes+1, f)
+	})
+}
+
+// snapshotOnItsWay adds a voter v4 that needs a large snapshot over a slow link.
+func snapshotOnItsWay(t *testing.T, nodes int, rate int64) (g *group, v4 *consensus.Coordinator) {
+	g = newGroup(t, 3, "", func(o *consensus.Options) {
+		o.Timing = consensus.ForLAN()
+		o.Timing.Snapshot = 10
+		o.Voter, o.Volatile = o.ID == "v4", true
+	})
+	g.all()
+	largeView(t, g.members["v1"], nodes)
+	awaitSnapshots()
+	for _, p := range g.peers {
+		g.network.Rate("v4", cluster.NodeID(p.ID), rate)
+	}
+	v4 = g.open("v4")
+	must(t, g.members["v1"].AddVoter(within(t, time.Minute),
+		consensus.Peer{ID: "v4", Addr: g.ends["v4"].Addr()}))
+	return g, v4
+}
+
+// A new voter receives a large snapshot over a slow link.
+func TestLargeSnapshotOnASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const nodes = 100
+		g, v4 := snapshotOnItsWay(t, nodes, slowRate)
+		for ctx := within(t, time.Minute); v4.Status().Applied < g.members["v1"].Status().Last; {
+			if time.Sleep(time.Second); ctx.Err() != nil {
+				t.Fatalf("it has not received the log: %v", v4.Status())
+			}
+		}
+	})
+}
+
+// A coordinator closes at once while a snapshot is on its way over a slow link, whichever end it
+// is.
+func TestCloseDuringASlowSnapshot(t *testing.T) {
+	nodes := testsize.Pick(100, 100, 400) // the snapshot takes equally long at each size
+	for _, closing := range []string{"leader", "v4"} {
+		synctest.Test(t, func(t *testing.T) {
+			g, _ := snapshotOnItsWay(t, nodes, slowRate*int64(nodes)/800)
+			time.Sleep(5 * time.Second)
+			if closing == "leader" {
+				closing = g.leaderOf(t)
+			}
+			began := time.Now()
+			must(t, g.members[closing].Close())
+			if took := time.Since(began); took > 5*time.Second {
+				t.Errorf("%s took %v to close", closing, took)
+			}
+		})
+	}
+}
+
+// A voter comes back on a slow link and lacks a part of the log that takes longer than Raft gives a
+// request. It catches up all the same.
+func TestLongLogOnASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
+		g.all()
+		decide(t, g.members["v2"], announce("a"))
+		same(t, 1, g.members["v1"], g.members["v2"], g.members["v3"])
+		lead, away := g.leaderOf(t), "v1"
+		if lead == away {
+			away = "v2"
+		}
+		g.network.Isolate(cluster.NodeID(away))
+		largeView(t, g.members[lead], 40)
+		g.network.Heal()
+		for _, p := range g.peers {
+			if p.ID != away {
+				g.network.Rate(cluster.NodeID(away), cluster.NodeID(p.ID), slowRate)
+			}
+		}
+		same(t, 41, g.members[away])
+	})
+}

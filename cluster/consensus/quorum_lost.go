@@ -1,0 +1,140 @@
+package consensus
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+)
+
+// Only a voter with state can tell that the majority is lost, because only the log says who the
+// voters are. Voters without state ask it.
+
+// tally sorts the voters in this voter's log by what they have last said.
+type tally struct {
+	voters  int
+	kept    []string // they have state of this cluster
+	lost    []string // they answer with another disk, have no state, or were put back
+	foreign []string // they belong to another generation
+	silent  []string
+}
+
+func (c *Coordinator) tally() (t tally) {
+	answers, ours := c.probes.latest(), c.fsm.current()
+	t.kept = []string{c.opts.ID}
+	for _, v := range c.raft().Servers() {
+		if !v.Votes {
+			continue
+		}
+		t.voters++
+		id, disk := v.ID.Split()
+		s, answered := answerOf(answers, id)
+		switch {
+		case id == c.opts.ID && c.wasPutBack() && v.ID != c.serverID(), s.putBack && s.disk != disk:
+			t.lost = append(t.lost, id)
+		case id == c.opts.ID:
+		case !answered:
+			t.silent = append(t.silent, id)
+		case s.generation == ours:
+			t.kept = append(t.kept, id)
+		case s.disk != cmp.Or(disk, c.firstDisk(id)), !s.disk.IsZero() && s.bootstraps && !s.blank:
+			t.lost = append(t.lost, id)
+		}
+		if !s.generation.IsZero() && s.generation != ours {
+			t.foreign = append(t.foreign, id)
+		}
+	}
+	if c.wasPutBack() && len(t.kept) > 1 { // the others have more
+		t.kept = t.kept[1:]
+	}
+	slices.Sort(t.kept)
+	return t
+}
+
+// blocks reports whether the voters other than these are no majority.
+func (t tally) blocks(ids []string) bool { return len(ids) > 0 && t.voters-len(ids) <= t.voters/2 }
+
+// loss returns why the voters in this voter's log can form no majority even if all hosts run, or
+// nil.
+func (c *Coordinator) loss() error {
+	if c.store == nil || c.fsm.current().IsZero() || c.inTouch() || c.removed.Load() != nil {
+		return nil
+	}
+	t := c.tally()
+	// A disk of this cluster that is in another generation now may have been recovered.
+	moved := slices.ContainsFunc(t.foreign, func(id string) bool {
+		return !slices.Contains(t.lost, id)
+	})
+	switch {
+	case moved && (t.blocks(t.foreign) || t.blocks(t.lost)):
+		return fmt.Errorf("%w: voters %q were recovered, or have bootstrapped a cluster, "+
+			"without %q, whose state is untouched; "+
+			"empty the directories on the side that you give up",
+			ErrOtherCluster, t.foreign, t.kept)
+	case !t.blocks(t.lost):
+		return nil
+	}
+	advice := fmt.Sprintf("the state is on %q: stop that host and recover there", t.kept[0])
+	if len(t.kept) > 1 {
+		advice = fmt.Sprintf("the state is on %q: stop those hosts, recover on the one whose log "+
+			"ends in the highest term, and then at the highest entry, "+
+			"and empty the voter's directory on the others", t.kept)
+	}
+	if len(t.silent) > 0 {
+		advice += fmt.Sprintf(" (%q do not answer, and may have state too)", t.silent)
+	}
+	if len(t.foreign) > 0 {
+		return fmt.Errorf("%w: voters %q lost their disks, and %q have bootstrapped %w since, "+
+			"which lacks the data of this one; to go on with this one, stop them and "+
+			"empty only their voters' directories; %s",
+			ErrMajorityLost, t.lost, t.foreign, ErrOtherCluster, advice)
+	}
+	return fmt.Errorf("%w: of %d voters, %q have empty disks, or damaged ones; %s",
+		ErrMajorityLost, t.voters, t.lost, advice)
+}
+
+// lossHeard returns the loss that this voter sees, or that it was told of while it has no state.
+func (c *Coordinator) lossHeard() error {
+	if err := c.reportedLoss.Load(); err != nil && c.fsm.current().IsZero() {
+		return *err
+	}
+	return c.loss()
+}
+
+// pollLoss asks the voters with state whether the majority is lost, while this voter is outside
+// their cluster. Their last word stands while they are down, as they are for Recover.
+func (c *Coordinator) pollLoss() {
+	for c.fsm.current().IsZero() && sleep(c.ctx, c.opts.Timing.Heartbeat) {
+		var holders []Peer
+		for p, v := range c.probes.latest() {
+			if v.err == nil && !v.generation.IsZero() {
+				holders = append(holders, p)
+			}
+		}
+		if !c.readmits() && c.outside.Load() == nil {
+			continue
+		}
+		replies := fanout.All(holders, c.askLoss)
+		if i := slices.IndexFunc(replies,
+			func(r wire.Reply) bool { return r.Code == wire.CodeOK && len(r.Body) > 0 }); i >= 0 {
+			var err error = &wire.RemoteError{Text: string(replies[i].Body), Cause: ErrMajorityLost}
+			c.reportedLoss.Store(&err)
+		} else if slices.ContainsFunc(replies, func(r wire.Reply) bool { return r.Err == nil }) {
+			c.reportedLoss.Store(nil)
+		}
+	}
+}
+
+func (c *Coordinator) askLoss(p Peer) wire.Reply {
+	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
+	defer cancel()
+	l, err := c.link(ctx, p.transportPeer())
+	if err != nil {
+		return wire.Reply{Err: err}
+	}
+	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskLoss}, nil)
+	return rep
+}
