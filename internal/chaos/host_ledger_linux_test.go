@@ -22,11 +22,9 @@ func (r *request) verdict() (text string, kept bool) {
 		return "error, a majority was down", true
 	case r.hostDown && (r.primaryDead || r.otherDead):
 		return "error, its own host hung", true
-	case r.Kind == callSet && r.Err == "unknown" && r.primaryDead:
-		return "plain Set of unknown outcome, the primary died or hung", true
 	case r.Kind == callSet && r.Err == "unknown" && r.waking:
 		return "plain Set of unknown outcome, its own host had just hung", true
-	case r.Kind == callSet && r.Err == "unknown":
+	case r.Kind == callSet && r.Err == "unknown" && !r.primaryDead:
 		// On an overloaded machine a primary hangs, and is replaced, without the test's doing. The
 		// default run has to pass there too.
 		return "plain Set of unknown outcome, the primary was not hit", *hostRounds == 0
