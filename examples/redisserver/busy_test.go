@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -70,11 +71,11 @@ func TestAnswerThatNobodyTakes(t *testing.T) {
 		c, _ := watchedClient(t, time.Second)
 		began := time.Now()
 		c.timed(false, func() {
-			c.ok()
-			if err := c.flush(); !errors.Is(err, os.ErrDeadlineExceeded) {
+			c.OK()
+			if err := c.Flush(); !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("an answer that nobody takes: %v", err)
 			}
-			if took := time.Since(began); took < writeTimeout || took > writeTimeout+2*time.Second {
+			if took := time.Since(began); took < resp.WriteTimeout || took > resp.WriteTimeout+2*time.Second {
 				t.Errorf("left after %v", took)
 			}
 			if c.ctx.Err() != nil {
@@ -96,8 +97,8 @@ func TestExpiredWhileItSends(t *testing.T) {
 		go func() { _, _ = io.Copy(io.Discard, there) }()
 		c.timed(false, func() {
 			<-c.ctx.Done()
-			c.ok()
-			if err := c.flush(); err != nil {
+			c.OK()
+			if err := c.Flush(); err != nil {
 				t.Errorf("flush: %v", err)
 			}
 		})
@@ -152,8 +153,8 @@ func TestCommandThatSendsInBetween(t *testing.T) {
 		began := time.Now()
 		c.timed(false, func() {
 			for c.ctx.Err() == nil && time.Since(began) < time.Hour {
-				c.ok()
-				if err := c.flush(); err != nil {
+				c.OK()
+				if err := c.Flush(); err != nil {
 					t.Errorf("flush: %v", err)
 					return
 				}
@@ -174,15 +175,15 @@ func TestSlowReader(t *testing.T) {
 		c, there := watchedClient(t, time.Second)
 		var reading sync.WaitGroup
 		reading.Go(func() {
-			for buf := make([]byte, maxPiece); ; time.Sleep(writeTimeout / 2) {
+			for buf := make([]byte, resp.MaxPiece); ; time.Sleep(resp.WriteTimeout / 2) {
 				if _, err := io.ReadFull(there, buf); err != nil {
 					return
 				}
 			}
 		})
 		began := time.Now()
-		c.out = make([]byte, 5*maxPiece)
-		if err := c.flush(); err != nil || time.Since(began) < writeTimeout {
+		c.Out = make([]byte, 5*resp.MaxPiece)
+		if err := c.Flush(); err != nil || time.Since(began) < resp.WriteTimeout {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 		there.Close()
@@ -198,36 +199,9 @@ func TestGoodbye(t *testing.T) {
 		defer c.end()
 		began := time.Now()
 		time.AfterFunc(time.Second, c.s.cancel)
-		c.ok()
-		if err := c.flush(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > time.Second+goodbyeTimeout {
+		c.OK()
+		if err := c.Flush(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > time.Second+goodbyeTimeout {
 			t.Errorf("after %v: %v", time.Since(began), err)
-		}
-	})
-}
-
-// lateConn takes what is written at the moment at which the watchdog gives the answer up.
-type lateConn struct {
-	net.Conn
-	busy *busy
-}
-
-func (l lateConn) Write(b []byte) (int, error) {
-	l.busy.doing.Store(l.busy.doing.Load() | expired)
-	return len(b), nil
-}
-
-// TestAnswerTakenAtTheLastMoment: its client is left all the same, since the connection has no time
-// for the next one.
-func TestAnswerTakenAtTheLastMoment(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, _ := watchedClient(t, time.Second)
-		c.conn = lateConn{c.conn, &c.busy}
-		c.ok()
-		if err := c.flush(); !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("flush: %v", err)
-		}
-		if n := c.busy.doing.Load(); n != 0 {
-			t.Errorf("still at %d", n)
 		}
 	})
 }

@@ -153,7 +153,7 @@ func (c *client) compute(key []byte, f func(old cell) ([]byte, string)) (value [
 		}
 	})
 	if ok && fault != "" {
-		c.fail(fault)
+		c.Fail(fault)
 	}
 	return value, ok && fault == ""
 }
@@ -161,9 +161,9 @@ func (c *client) compute(key []byte, f func(old cell) ([]byte, string)) (value [
 // item answers what a key holds, or that it holds nothing.
 func (c *client) item(e cell) {
 	if c.counts.read(e.exists); e.exists {
-		c.value(e.value)
+		c.Value(e.value)
 	} else {
-		c.null()
+		c.Null()
 	}
 }
 

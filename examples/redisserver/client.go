@@ -16,6 +16,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 const (
@@ -26,8 +27,9 @@ const (
 // client is a connection. Its commands run one after the other, in a goroutine of its own or in
 // that of a loop.
 type client struct {
-	reply
-	requests *requests
+	resp.Writer
+	conn     net.Conn
+	requests *resp.Reader
 	socket   *socket // nil if it has a goroutine of its own
 	s        *server
 	id       int64
@@ -48,7 +50,7 @@ type client struct {
 
 	ctx      context.Context // of the command that runs: ends when it has taken too long
 	cancel   atomic.Pointer[context.CancelFunc]
-	busy     busy
+	busy     resp.Busy
 	activity activity
 	hangUp   func() bool // takes back that it is to end with the server
 
@@ -137,9 +139,10 @@ func (s *server) seat(conn net.Conn) bool {
 }
 
 func (s *server) newClient(conn net.Conn) *client {
-	c := &client{s: s, id: s.nextID.Add(1), since: time.Now(), known: s.cfg.password == ""}
-	c.reply = reply{conn: conn, proto: 2, busy: &c.busy, sent: &s.stats.sent}
-	c.requests = newRequests(conn)
+	c := &client{s: s, conn: conn, id: s.nextID.Add(1), since: time.Now(),
+		known: s.cfg.password == ""}
+	c.Writer = resp.NewWriter(conn, &c.busy, &s.stats.sent)
+	c.requests = resp.NewReader(conn)
 	c.writes = []kv.WriteOption{kv.WriteVersion(&c.wrote)}
 	if s.cfg.clustered() {
 		c.writes = append(c.writes, kv.LocalOnly())
@@ -188,7 +191,7 @@ func (c *client) turn() bool {
 	if c.s.leaving.Load() != staying {
 		c.waitForMore()
 	}
-	if err := c.requests.receive(); err != nil {
+	if err := c.requests.Receive(); err != nil {
 		return err == errNotYet
 	}
 	return c.answer()
@@ -197,11 +200,11 @@ func (c *client) turn() bool {
 // answer carries the commands out that have come, and sends what it answers; false if that was the
 // end. Who waits for what is missing of a command has the answers to those before it.
 func (c *client) answer() (goesOn bool) {
-	for !c.closing && c.err == nil && c.s.ctx.Err() == nil {
-		args, err := c.requests.command(!c.known)
+	for !c.closing && c.Err == nil && c.s.ctx.Err() == nil {
+		args, err := c.requests.Command(!c.known)
 		if err != nil {
 			c.settle()
-			c.fail("ERR " + err.Error())
+			c.Fail("ERR " + err.Error())
 			c.closing = true
 			break
 		}
@@ -214,14 +217,14 @@ func (c *client) answer() (goesOn bool) {
 		}
 		c.settle()
 		c.run(args)
-		if cap(c.buf) > keptBuffer {
+		if cap(c.buf) > resp.KeptBuffer {
 			c.buf = nil
 		}
 	}
 	c.settle()
 	c.count()
-	return c.flush() == nil && !c.closing && c.s.ctx.Err() == nil &&
-		(c.s.leaving.Load() != whenItCan || c.requests.buffered() > 0)
+	return c.Flush() == nil && !c.closing && c.s.ctx.Err() == nil &&
+		(c.s.leaving.Load() != whenItCan || c.requests.Buffered() > 0)
 }
 
 // noteVersion keeps what the last write wrote, for WAIT: one that changed nothing, or failed, takes
@@ -240,9 +243,9 @@ func (c *client) timed(write bool, f func()) {
 	if write && c.socket != nil {
 		since = c.socket.write()
 	}
-	n, before := c.busy.begin(0)
+	n, before := c.busy.Begin(0)
 	f()
-	if !c.busy.end(n, before) { // it took too long: the next command gets another context
+	if !c.busy.End(n, before) { // it took too long: the next command gets another context
 		c.arm()
 	}
 	if c.socket != nil {
@@ -269,11 +272,11 @@ func (c *client) watched(f func(ctx context.Context)) {
 		c.blocked = false
 		c.s.stats.blocked.Add(-1)
 	}()
-	_ = c.flush()
+	_ = c.Flush()
 	var looking sync.WaitGroup
-	if c.requests.buffered() == 0 && (c.socket == nil || c.socket.waits() == nil) {
+	if c.requests.Buffered() == 0 && (c.socket == nil || c.socket.waits() == nil) {
 		looking.Go(func() {
-			if err := c.requests.look(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			if err := c.requests.ReadMore(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 				cancel()
 			}
 		})
@@ -344,17 +347,7 @@ func unknownCommand(args [][]byte) string {
 		fmt.Fprintf(&b, "'%.128s' ", a)
 	}
 	return fmt.Sprintf("ERR unknown command '%.128s', with args beginning with: %s",
-		clean(args[0]), clean([]byte(b.String())))
-}
-
-// clean makes a client's bytes fit for an error, which is one line.
-func clean(b []byte) string {
-	return strings.Map(func(r rune) rune {
-		if r == '\r' || r == '\n' {
-			return ' '
-		}
-		return r
-	}, string(b))
+		resp.Clean(args[0]), resp.Clean([]byte(b.String())))
 }
 
 func oneSlot(keys [][]byte) bool {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 // profile is what CLIENT LIST shows of the state that only a client's own goroutine may read.
@@ -19,7 +21,7 @@ type profile struct {
 
 // publish shows the client's state to others. It takes the lock only after a change.
 func (c *client) publish() {
-	p := profile{c.name, c.libName, c.libVersion, c.last, c.proto, -1, 0, c.readonly, c.blocked}
+	p := profile{c.name, c.libName, c.libVersion, c.last, c.Proto, -1, 0, c.readonly, c.blocked}
 	if c.multi != nil {
 		p.queued, p.queuedBytes = len(c.multi.calls), c.multi.size
 	}
@@ -59,13 +61,13 @@ func (c *client) describeTo(asker *client) string {
 
 func clientInfo(c *client, _ [][]byte) {
 	c.publish()
-	c.text(c.describeTo(c))
+	c.Text(c.describeTo(c))
 }
 
 func clientList(c *client, args [][]byte) {
 	only, fault := parseClientFilter(args)
 	if fault != "" {
-		c.fail(fault)
+		c.Fail(fault)
 		return
 	}
 	c.publish()
@@ -80,7 +82,7 @@ func clientList(c *client, args [][]byte) {
 	for _, other := range all {
 		b.WriteString(other.describeTo(c))
 	}
-	c.text(b.String())
+	c.Text(b.String())
 }
 
 // parseClientFilter returns the IDs that are asked for, or nil for all.
@@ -96,10 +98,10 @@ func parseClientFilter(args [][]byte) (only map[int64]bool, fault string) {
 		case "master", "replica", "slave", "pubsub": // nodes are no clients here
 			return only, ""
 		}
-		return nil, "ERR Unknown client type '" + clean(args[1][:min(len(args[1]), 64)]) + "'"
+		return nil, "ERR Unknown client type '" + resp.Clean(args[1][:min(len(args[1]), 64)]) + "'"
 	case len(args) > 1 && keyword(args[0]) == "id":
 		for _, a := range args[1:] {
-			id, err := parseInt(a)
+			id, err := resp.ParseInt(a)
 			if err != nil {
 				return nil, "ERR Invalid client ID"
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -42,7 +43,7 @@ var clusterCommands = subcommands{
 	"failover":              {0, 1, clusterFailover, "[FORCE|TAKEOVER|ABORT]"},
 	"reset":                 {0, 1, clusterReset, "[HARD|SOFT]"},
 	"bumpepoch":             {0, 0, clusterBumpEpoch, ""},
-	"count-failure-reports": {1, 1, func(c *client, _ [][]byte) { c.int(0) }, "<id>"},
+	"count-failure-reports": {1, 1, func(c *client, _ [][]byte) { c.Int(0) }, "<id>"},
 }
 
 func cmdCluster(c *client, args [][]byte) {
@@ -50,14 +51,14 @@ func cmdCluster(c *client, args [][]byte) {
 	case strings.HasSuffix(sub, "slotsrange") && len(args)%2 != 0:
 		c.wrongNumber("cluster|" + sub)
 	case !c.s.cfg.clustered():
-		c.fail(notClustered)
+		c.Fail(notClustered)
 	default: // with its own name behind the words, for those that serve two
 		clusterCommands.run(c, append(args[:len(args):len(args)], args[1]))
 	}
 }
 
-func clusterMyID(c *client, _ [][]byte)       { c.bulk(redisID(cluster.NodeID(c.s.cfg.id))) }
-func clusterKeySlot(c *client, args [][]byte) { c.int(int64(cluster.KeySlot(args[0]))) }
+func clusterMyID(c *client, _ [][]byte)       { c.Bulk(redisID(cluster.NodeID(c.s.cfg.id))) }
+func clusterKeySlot(c *client, args [][]byte) { c.Int(int64(cluster.KeySlot(args[0]))) }
 
 // redisID is the name of a node in the form that Redis' tools expect: 40 hexadecimal digits, always
 // the same for an ID.
@@ -81,12 +82,12 @@ func (s *server) named(name []byte) (cluster.NodeInfo, bool) {
 }
 
 func (c *client) unknownNode(name []byte) {
-	c.fail("ERR Unknown node " + clean(name[:min(len(name), 64)]))
+	c.Fail("ERR Unknown node " + resp.Clean(name[:min(len(name), 64)]))
 }
 
 // parseSlot reads a slot.
 func parseSlot(b []byte) (cluster.Slot, string) {
-	n, err := parseInt(b)
+	n, err := resp.ParseInt(b)
 	if err != nil || n < 0 || n >= cluster.NumSlots {
 		return 0, "ERR Invalid or out of range slot"
 	}
@@ -130,12 +131,12 @@ func isRange(args [][]byte) ([][]byte, bool) {
 func clusterAddSlots(c *client, args [][]byte) {
 	set, fault := parseSlots(isRange(args))
 	if fault != "" {
-		c.fail(fault)
+		c.Fail(fault)
 		return
 	}
 	busy := func(owned cluster.SlotSet) bool {
 		for slot := range owned.Intersect(set).All() {
-			c.fail(fmt.Sprintf("ERR Slot %d is already busy", slot))
+			c.Fail(fmt.Sprintf("ERR Slot %d is already busy", slot))
 			return true
 		}
 		return false
@@ -148,7 +149,7 @@ func clusterAddSlots(c *client, args [][]byte) {
 	_, err := c.s.node.AssignSlots(ctx, set)
 	switch {
 	case err == nil:
-		c.ok()
+		c.OK()
 	case errors.Is(err, cluster.ErrSlotOwned) && busy(c.s.assigned()):
 	default:
 		c.refused(err)
@@ -166,14 +167,14 @@ func (s *server) assigned() (set cluster.SlotSet) {
 func clusterDelSlots(c *client, args [][]byte) {
 	set, fault := parseSlots(isRange(args))
 	if fault != "" {
-		c.fail(fault)
+		c.Fail(fault)
 		return
 	}
 	for slot := range set.Minus(c.s.ownSlots()).All() {
 		if _, ok := c.s.node.View().Owner(slot); ok {
-			c.fail(fmt.Sprintf("ERR Slot %d is served by another node: order it there", slot))
+			c.Fail(fmt.Sprintf("ERR Slot %d is served by another node: order it there", slot))
 		} else {
-			c.fail(fmt.Sprintf("ERR Slot %d is already unassigned", slot))
+			c.Fail(fmt.Sprintf("ERR Slot %d is already unassigned", slot))
 		}
 		return
 	}
@@ -183,11 +184,11 @@ func clusterDelSlots(c *client, args [][]byte) {
 func clusterCountKeys(c *client, args [][]byte) {
 	slot, fault := parseSlot(args[0])
 	if fault != "" {
-		c.fail("ERR Invalid slot")
+		c.Fail("ERR Invalid slot")
 		return
 	}
 	if !c.s.ownSlots().Has(slot) {
-		c.int(0)
+		c.Int(0)
 		return
 	}
 	n, err := c.s.store().Count(c.ctx, nil, c.s.ownData(), kv.InSlot(slot))
@@ -195,14 +196,14 @@ func clusterCountKeys(c *client, args [][]byte) {
 		c.failed(err)
 		return
 	}
-	c.int(int64(n))
+	c.Int(int64(n))
 }
 
 func clusterGetKeys(c *client, args [][]byte) {
 	slot, fault := parseSlot(args[0])
-	n, err := parseInt(args[1])
+	n, err := resp.ParseInt(args[1])
 	if fault != "" || err != nil || n < 0 {
-		c.fail("ERR Invalid slot or number of keys")
+		c.Fail("ERR Invalid slot or number of keys")
 		return
 	}
 	var keys []string
@@ -215,22 +216,22 @@ func clusterGetKeys(c *client, args [][]byte) {
 			keys = append(keys, string(it.Key))
 		}
 	}
-	c.bulks(keys...)
+	c.Bulks(keys...)
 }
 
 // CLUSTER MEET finds that a node is in the cluster already, or says how it gets there.
 func clusterMeet(c *client, args [][]byte) {
 	args = args[:len(args)-1]
-	if n, err := parseInt(args[1]); err != nil || n < 1 || n > 65535 {
-		c.fail("ERR Invalid node address specified: " + clean(args[0]) + ":" + clean(args[1]))
+	if n, err := resp.ParseInt(args[1]); err != nil || n < 1 || n > 65535 {
+		c.Fail("ERR Invalid node address specified: " + resp.Clean(args[0]) + ":" + resp.Clean(args[1]))
 		return
 	}
 	addr := net.JoinHostPort(string(args[0]), string(args[1]))
 	if _, ok := c.s.peers.at(addr); ok || addr == c.s.address {
-		c.ok()
+		c.OK()
 		return
 	}
-	c.fail("ERR a node enters the cluster when it is started: start that server with -join " +
+	c.Fail("ERR a node enters the cluster when it is started: start that server with -join " +
 		c.s.peerAddress())
 }
 
@@ -244,10 +245,10 @@ func clusterForget(c *client, args [][]byte) {
 		c.unknownNode(args[0])
 		return
 	case n.ID == cluster.NodeID(s.cfg.id):
-		c.fail("ERR I tried hard but I can't forget myself...")
+		c.Fail("ERR I tried hard but I can't forget myself...")
 		return
 	case s.node.Status().Role == replica.RoleReplica && s.node.Status().Primary == string(n.ID):
-		c.fail("ERR Can't forget my master!")
+		c.Fail("ERR Can't forget my master!")
 		return
 	}
 	c.ordered(func(ctx context.Context) error {
@@ -282,7 +283,7 @@ func clusterReplicate(c *client, args [][]byte) {
 		case "sync":
 			async = false
 		default:
-			c.fail(syntaxError)
+			c.Fail(syntaxError)
 			return
 		}
 	}
@@ -292,11 +293,11 @@ func clusterReplicate(c *client, args [][]byte) {
 		c.unknownNode(args[0])
 		return
 	case n.ID == cluster.NodeID(s.cfg.id):
-		c.fail("ERR Can't replicate myself")
+		c.Fail("ERR Can't replicate myself")
 		return
 	}
 	if g, ok := s.node.View().GroupOf(n.ID); ok && g.Primary.Node != n.ID {
-		c.fail("ERR I can only replicate a master, not a replica.")
+		c.Fail("ERR I can only replicate a master, not a replica.")
 		return
 	}
 	if async {
@@ -322,18 +323,18 @@ func clusterFailover(c *client, args [][]byte) {
 			o.Force, o.AssertDead = true, true
 		case "abort":
 			if !s.orders.abort() {
-				c.fail("ERR No failover in progress.")
+				c.Fail("ERR No failover in progress.")
 				return
 			}
-			c.ok()
+			c.OK()
 			return
 		default:
-			c.fail(syntaxError)
+			c.Fail(syntaxError)
 			return
 		}
 	}
 	if s.node.Status().Role != replica.RoleReplica {
-		c.fail("ERR You should send CLUSTER FAILOVER to a replica")
+		c.Fail("ERR You should send CLUSTER FAILOVER to a replica")
 		return
 	}
 	err := s.orders.run(c.ctx, orderTimeout, func(ctx context.Context) error {
@@ -373,13 +374,13 @@ func clusterReset(c *client, args [][]byte) {
 			hard = true
 		case "soft":
 		default:
-			c.fail(syntaxError)
+			c.Fail(syntaxError)
 			return
 		}
 	}
 	switch st := s.node.Status(); {
 	case st.Role != replica.RoleReplica && st.Keys > 0 && st.Slots > 0:
-		c.fail("ERR CLUSTER RESET can't be called with master nodes containing keys")
+		c.Fail("ERR CLUSTER RESET can't be called with master nodes containing keys")
 	case hard:
 		c.ordered(s.node.Reset)
 	case st.Role == replica.RoleReplica:
@@ -387,11 +388,11 @@ func clusterReset(c *client, args [][]byte) {
 	case st.Slots > 0: // and no key
 		c.ordered(s.node.Reset)
 	default: // it is in no group
-		c.ok()
+		c.OK()
 	}
 }
 
 // CLUSTER BUMPEPOCH changes nothing: the cluster gives each reign its epoch.
 func clusterBumpEpoch(c *client, _ [][]byte) {
-	c.simple("STILL " + strconv.FormatUint(uint64(c.s.node.Status().Epoch), 10))
+	c.Simple("STILL " + strconv.FormatUint(uint64(c.s.node.Status().Epoch), 10))
 }

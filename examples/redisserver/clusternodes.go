@@ -95,7 +95,7 @@ func clusterNodes(c *client, _ [][]byte) {
 	for _, p := range c.s.nodes() {
 		b.WriteString(p.line() + "\n")
 	}
-	c.text(b.String())
+	c.Text(b.String())
 }
 
 func clusterReplicas(c *client, args [][]byte) {
@@ -108,13 +108,13 @@ func clusterReplicas(c *client, args [][]byte) {
 	for _, p := range c.s.nodes() {
 		switch {
 		case p.info.ID == n.ID && !p.primary:
-			c.fail("ERR The specified node is not a master")
+			c.Fail("ERR The specified node is not a master")
 			return
 		case !p.primary && p.group.Primary.Node == n.ID:
 			lines = append(lines, p.line())
 		}
 	}
-	c.bulks(lines...)
+	c.Bulks(lines...)
 }
 
 // shard is a group with those of its members who can be told to clients: the primary first.
@@ -176,17 +176,17 @@ func clusterSlots(c *client, _ [][]byte) {
 			rows = append(rows, row{first, last, told})
 		}
 	}
-	c.array(len(rows))
+	c.Array(len(rows))
 	for _, r := range rows {
-		c.array(2 + len(r.members))
-		c.int(int64(r.first))
-		c.int(int64(r.last))
+		c.Array(2 + len(r.members))
+		c.Int(int64(r.first))
+		c.Int(int64(r.last))
 		for _, p := range r.members {
-			c.array(4)
-			c.bulk(host(p.clients))
-			c.int(portNumber(p.clients))
-			c.bulk(redisID(p.info.ID))
-			c.dict(0)
+			c.Array(4)
+			c.Bulk(host(p.clients))
+			c.Int(portNumber(p.clients))
+			c.Bulk(redisID(p.info.ID))
+			c.Map(0)
 		}
 	}
 }
@@ -201,20 +201,20 @@ func portNumber(addr string) int64 {
 
 func clusterShards(c *client, _ [][]byte) {
 	all := c.s.shards()
-	c.array(len(all))
+	c.Array(len(all))
 	for _, sh := range all {
-		c.dict(2)
-		c.bulk("slots")
+		c.Map(2)
+		c.Bulk("slots")
 		var ranges []cluster.Slot
 		for first, last := range sh.group.Slots.Ranges() {
 			ranges = append(ranges, first, last)
 		}
-		c.array(len(ranges))
+		c.Array(len(ranges))
 		for _, s := range ranges {
-			c.int(int64(s))
+			c.Int(int64(s))
 		}
-		c.bulk("nodes")
-		c.array(len(sh.members))
+		c.Bulk("nodes")
+		c.Array(len(sh.members))
 		for _, p := range sh.members {
 			c.shardNode(&p)
 		}
@@ -232,16 +232,16 @@ func (c *client) shardNode(p *peer) {
 	if p.primary {
 		role = "master"
 	}
-	c.dict(7)
-	c.pair("id", redisID(p.info.ID))
-	c.bulk("port")
-	c.int(portNumber(p.clients))
-	c.pair("ip", host(p.clients))
-	c.pair("endpoint", host(p.clients))
-	c.pair("role", role)
-	c.bulk("replication-offset")
-	c.int(int64(p.offset))
-	c.pair("health", health)
+	c.Map(7)
+	c.Pair("id", redisID(p.info.ID))
+	c.Bulk("port")
+	c.Int(portNumber(p.clients))
+	c.Pair("ip", host(p.clients))
+	c.Pair("endpoint", host(p.clients))
+	c.Pair("role", role)
+	c.Bulk("replication-offset")
+	c.Int(int64(p.offset))
+	c.Pair("health", health)
 }
 
 // CLUSTER INFO: the cluster is ok if each slot has a primary that answers.
@@ -281,5 +281,5 @@ func clusterInfo(c *client, _ [][]byte) {
 	} {
 		fmt.Fprintf(&b, "%s:%v\r\n", l.name, l.value)
 	}
-	c.text(b.String())
+	c.Text(b.String())
 }

@@ -5,6 +5,9 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/glob"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 var configCommands = subcommands{
@@ -16,7 +19,7 @@ var configCommands = subcommands{
 
 func configRefused(name string) subcommand {
 	return subcommand{0, -1, func(c *client, _ [][]byte) {
-		c.fail("ERR settings are given as flags when the server is started; CONFIG " + name +
+		c.Fail("ERR settings are given as flags when the server is started; CONFIG " + name +
 			" is not supported")
 	}, "is not supported: settings are flags"}
 }
@@ -27,7 +30,7 @@ func (c *client) configGet(patterns [][]byte) {
 	var found [][2]string
 	for _, s := range c.s.settings() {
 		for _, p := range patterns {
-			if !match(bytes.ToLower(p), []byte(s[0])) {
+			if !glob.Match(bytes.ToLower(p), []byte(s[0])) {
 				continue
 			}
 			if strings.EqualFold(string(p), s[0]) {
@@ -37,9 +40,9 @@ func (c *client) configGet(patterns [][]byte) {
 			break
 		}
 	}
-	c.dict(len(found))
+	c.Map(len(found))
 	for _, f := range found {
-		c.pair(f[0], f[1])
+		c.Pair(f[0], f[1])
 	}
 }
 
@@ -63,7 +66,7 @@ func (s *server) settings() [][2]string {
 		{"maxmemory-policy", "noeviction"},
 		{"min-replicas-to-write", strconv.Itoa(max(s.cfg.minInSync-1, 0))},
 		{"port", port(s.clients.Addr().String())},
-		{"proto-max-bulk-len", strconv.Itoa(maxRequest)},
+		{"proto-max-bulk-len", strconv.Itoa(resp.MaxRequest)},
 		{"save", ""},
 		{"tcp-keepalive", "15"},
 		{"timeout", "0"},

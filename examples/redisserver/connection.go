@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 var connectionCommands = []command{
@@ -11,7 +13,7 @@ var connectionCommands = []command{
 		group: "connection", since: "1.0.0", run: cmdPing,
 		summary: "Returns the server's liveliness response."},
 	{name: "echo", arity: 2, flags: "fast",
-		group: "connection", since: "1.0.0", run: func(c *client, a [][]byte) { c.value(a[1]) },
+		group: "connection", since: "1.0.0", run: func(c *client, a [][]byte) { c.Value(a[1]) },
 		summary: "Returns the given string."},
 	{name: "quit", inMulti: atOnce, arity: -1, anybody: true, flags: "fast",
 		group: "connection", since: "1.0.0", run: cmdQuit,
@@ -45,29 +47,29 @@ var connectionCommands = []command{
 func cmdPing(c *client, args [][]byte) {
 	switch len(args) {
 	case 1:
-		c.simple("PONG")
+		c.Simple("PONG")
 	case 2:
-		c.value(args[1])
+		c.Value(args[1])
 	default:
 		c.wrongNumber("ping")
 	}
 }
 
 func cmdQuit(c *client, _ [][]byte) {
-	c.ok()
+	c.OK()
 	c.closing = true // when the answer is sent
 }
 
 func cmdSelect(c *client, args [][]byte) {
-	switch n, err := parseInt(args[1]); {
+	switch n, err := resp.ParseInt(args[1]); {
 	case err != nil:
-		c.fail(notInteger)
+		c.Fail(notInteger)
 	case n != 0 && c.s.cfg.clustered():
-		c.fail("ERR SELECT is not allowed in cluster mode")
+		c.Fail("ERR SELECT is not allowed in cluster mode")
 	case n != 0:
-		c.fail("ERR DB index is out of range")
+		c.Fail("ERR DB index is out of range")
 	default:
-		c.ok()
+		c.OK()
 	}
 }
 
@@ -76,7 +78,7 @@ const wrongPassword = "WRONGPASS invalid username-password pair or user is disab
 // authenticate checks a user, who can only be the default one, and a password; it answers an error.
 func (c *client) authenticate(user, password []byte) bool {
 	if string(user) != "default" || c.s.cfg.password != "" && !c.password(password) {
-		c.fail(wrongPassword)
+		c.Fail(wrongPassword)
 		return false
 	}
 	c.known = true
@@ -87,31 +89,31 @@ func cmdAuth(c *client, args [][]byte) {
 	user := []byte("default")
 	switch {
 	case len(args) > 3:
-		c.fail(syntaxError)
+		c.Fail(syntaxError)
 		return
 	case len(args) == 3:
 		user = args[1]
 	case c.s.cfg.password == "":
-		c.fail("ERR AUTH <password> called without any password configured for the default user. " +
+		c.Fail("ERR AUTH <password> called without any password configured for the default user. " +
 			"Are you sure your configuration is correct?")
 		return
 	}
 	if c.authenticate(user, args[len(args)-1]) {
-		c.ok()
+		c.OK()
 	}
 }
 
 // HELLO [version [AUTH user password] [SETNAME name]]
 func cmdHello(c *client, args [][]byte) {
-	proto := c.proto
+	proto := c.Proto
 	if len(args) > 1 {
-		n, err := parseInt(args[1])
+		n, err := resp.ParseInt(args[1])
 		switch {
 		case err != nil:
-			c.fail("ERR Protocol version is not an integer or out of range")
+			c.Fail("ERR Protocol version is not an integer or out of range")
 			return
 		case n != 2 && n != 3:
-			c.fail("NOPROTO unsupported protocol version")
+			c.Fail("NOPROTO unsupported protocol version")
 			return
 		}
 		proto = int(n)
@@ -126,18 +128,18 @@ func cmdHello(c *client, args [][]byte) {
 			i += 3
 		case word == "setname" && i+1 < len(args):
 			if name, named = string(args[i+1]), true; !validName(name) {
-				c.fail(badName)
+				c.Fail(badName)
 				return
 			}
 			i += 2
 		default:
-			c.fail("ERR Syntax error in HELLO option '" +
-				clean(args[i][:min(len(args[i]), 64)]) + "'")
+			c.Fail("ERR Syntax error in HELLO option '" +
+				resp.Clean(args[i][:min(len(args[i]), 64)]) + "'")
 			return
 		}
 	}
 	if !c.known {
-		c.fail("NOAUTH HELLO must be called with the client already authenticated, " +
+		c.Fail("NOAUTH HELLO must be called with the client already authenticated, " +
 			"otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate " +
 			"the client and select the RESP protocol version at the same time")
 		return
@@ -145,22 +147,22 @@ func cmdHello(c *client, args [][]byte) {
 	if named {
 		c.name = name
 	}
-	c.proto = proto
+	c.Proto = proto
 	mode, role := "standalone", c.s.role()
 	if c.s.cfg.clustered() {
 		mode = "cluster"
 	}
-	c.dict(7)
-	c.pair("server", "redis")
-	c.pair("version", redisVersion)
-	c.bulk("proto")
-	c.int(int64(proto))
-	c.bulk("id")
-	c.int(c.id)
-	c.pair("mode", mode)
-	c.pair("role", role)
-	c.bulk("modules")
-	c.array(0)
+	c.Map(7)
+	c.Pair("server", "redis")
+	c.Pair("version", redisVersion)
+	c.Bulk("proto")
+	c.Int(int64(proto))
+	c.Bulk("id")
+	c.Int(c.id)
+	c.Pair("mode", mode)
+	c.Pair("role", role)
+	c.Bulk("modules")
+	c.Array(0)
 }
 
 const badName = "ERR Client names cannot contain spaces, newlines or special characters."
@@ -175,7 +177,7 @@ func validName(s string) bool {
 }
 
 var clientCommands = subcommands{
-	"id":      {0, 0, func(c *client, _ [][]byte) { c.int(c.id) }, ""},
+	"id":      {0, 0, func(c *client, _ [][]byte) { c.Int(c.id) }, ""},
 	"setname": {1, 1, clientSetName, "<name>"},
 	"getname": {0, 0, clientGetName, ""},
 	"setinfo": {2, 2, clientSetInfo, "(LIB-NAME|LIB-VER) <value>"},
@@ -185,61 +187,61 @@ var clientCommands = subcommands{
 
 func clientSetName(c *client, args [][]byte) {
 	if !validName(string(args[0])) {
-		c.fail(badName)
+		c.Fail(badName)
 		return
 	}
 	c.name = string(args[0])
-	c.ok()
+	c.OK()
 }
 
 func clientGetName(c *client, _ [][]byte) {
 	if c.name == "" {
-		c.null()
+		c.Null()
 		return
 	}
-	c.bulk(c.name)
+	c.Bulk(c.name)
 }
 
 func clientSetInfo(c *client, args [][]byte) {
 	switch attr := strings.ToLower(string(args[0][:min(len(args[0]), 16)])); {
 	case attr != "lib-name" && attr != "lib-ver":
-		c.fail("ERR Unrecognized option '" + clean(args[0][:min(len(args[0]), 64)]) + "'")
+		c.Fail("ERR Unrecognized option '" + resp.Clean(args[0][:min(len(args[0]), 64)]) + "'")
 	case !validName(string(args[1])):
-		c.fail("ERR " + attr + " cannot contain spaces, newlines or special characters.")
+		c.Fail("ERR " + attr + " cannot contain spaces, newlines or special characters.")
 	case attr == "lib-name":
 		c.libName = string(args[1])
-		c.ok()
+		c.OK()
 	default:
 		c.libVersion = string(args[1])
-		c.ok()
+		c.OK()
 	}
 }
 
 func cmdReadOnly(c *client, _ [][]byte) {
 	if !c.s.cfg.clustered() {
-		c.fail(notClustered)
+		c.Fail(notClustered)
 		return
 	}
 	c.readonly = true
-	c.ok()
+	c.OK()
 }
 
 // ASKING has no effect: no slot is ever between two nodes.
 func cmdAsking(c *client, _ [][]byte) {
 	if !c.s.cfg.clustered() {
-		c.fail(notClustered)
+		c.Fail(notClustered)
 		return
 	}
-	c.ok()
+	c.OK()
 }
 
 func cmdReadWrite(c *client, _ [][]byte) {
 	if !c.s.cfg.clustered() {
-		c.fail(notClustered)
+		c.Fail(notClustered)
 		return
 	}
 	c.readonly = false
-	c.ok()
+	c.OK()
 }
 
 func btoi(b bool) int {

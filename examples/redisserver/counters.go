@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 // add adds to the integer in a key, and answers the sum.
@@ -12,16 +13,16 @@ func (c *client) add(key []byte, by int64) {
 	if c.draft != nil {
 		e := c.draft.read(key)
 		if sum, err := e.add(by); err != nil {
-			c.fail(c.s.explain(err))
+			c.Fail(c.s.explain(err))
 		} else {
-			c.int(sum)
+			c.Int(sum)
 		}
 		return
 	}
 	if sum, err := c.addInTurn(key, by); err != nil {
 		c.failed(err)
 	} else {
-		c.int(sum)
+		c.Int(sum)
 	}
 }
 
@@ -38,7 +39,7 @@ func (c *client) addInTurn(key []byte, by int64) (sum int64, err error) {
 
 // add does to a cell what Node.Add does to a key.
 func (e *cell) add(by int64) (sum int64, err error) {
-	n, err := parseInt(e.value)
+	n, err := resp.ParseInt(e.value)
 	switch {
 	case err != nil && e.exists:
 		return 0, kv.ErrNotInteger
@@ -49,55 +50,23 @@ func (e *cell) add(by int64) (sum int64, err error) {
 	return n + by, nil
 }
 
-// parseInt reads an integer as Redis does: no sign of plus, no leading zeros, nothing around it.
-func parseInt(b []byte) (int64, error) {
-	if n, ok := shortInt(b); ok {
-		return n, nil
-	}
-	if len(b) == 0 || len(b) > 20 {
-		return 0, strconv.ErrSyntax
-	}
-	n, err := strconv.ParseInt(string(b), 10, 64)
-	if err != nil {
-		return 0, err
-	}
-	if strconv.FormatInt(n, 10) != string(b) {
-		return 0, strconv.ErrSyntax
-	}
-	return n, nil
-}
-
 func cmdIncrBy(c *client, args [][]byte) {
-	n, err := parseInt(args[2])
+	n, err := resp.ParseInt(args[2])
 	if err != nil {
-		c.fail(notInteger)
+		c.Fail(notInteger)
 		return
 	}
 	c.add(args[1], n)
 }
 
 func cmdDecrBy(c *client, args [][]byte) {
-	n, err := parseInt(args[2])
+	n, err := resp.ParseInt(args[2])
 	switch {
 	case err != nil:
-		c.fail(notInteger)
+		c.Fail(notInteger)
 	case n == math.MinInt64:
-		c.fail("ERR decrement would overflow")
+		c.Fail("ERR decrement would overflow")
 	default:
 		c.add(args[1], -n)
 	}
-}
-
-// shortInt reads what is most of what a client sends: up to nine digits.
-func shortInt(b []byte) (n int64, ok bool) {
-	if len(b) == 0 || len(b) > 9 || b[0] == '0' {
-		return 0, false
-	}
-	for _, c := range b {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		n = 10*n + int64(c-'0')
-	}
-	return n, true
 }

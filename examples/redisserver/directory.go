@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -153,7 +155,7 @@ func (d *directory) askHandOver(ctx context.Context, p transport.Peer) (asked bo
 	}
 	defer f.Release()
 	if len(f.Head) > 0 {
-		return true, fmt.Errorf("%s does not hand over: %s", p.ID, clean(f.Head[:min(len(f.Head), 1024)]))
+		return true, fmt.Errorf("%s does not hand over: %s", p.ID, resp.Clean(f.Head[:min(len(f.Head), 1024)]))
 	}
 	return true, nil
 }

@@ -6,10 +6,11 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
-// maxDraft bounds the values that a draft holds, and also its replies.
-const maxDraft = 2*kv.MaxValueSize + 1<<20
+// maxDraft bounds the values that a draft holds. Its replies have the same limit.
+const maxDraft = resp.MaxHeld
 
 // draft is one try of a transaction. Commands read and change its cells, and nobody else sees
 // them. One batch then writes the changes, on condition that all that was read is still the same.
@@ -160,23 +161,23 @@ func (c *client) transact(calls []call, w *watchedKeys) (replies [][]byte, err e
 
 // rehearse runs the calls on a draft, and keeps their replies from the client.
 func (c *client) rehearse(d *draft, calls []call) [][]byte {
-	pending := c.reply
-	c.draft, c.out, c.err, c.held = d, nil, nil, true
-	defer func() { c.draft, c.out, c.err, c.held = nil, pending.out, pending.err, false }()
+	pending := c.Writer
+	c.draft, c.Out, c.Err, c.Held = d, nil, nil, true
+	defer func() { c.draft, c.Out, c.Err, c.Held = nil, pending.Out, pending.Err, false }()
 	ends := make([]int, len(calls)+1)
 	for i, q := range calls {
 		if q.cmd.first > 0 {
 			q.cmd.run(c, q.args)
 			d.weigh(q.cmd.keys(q.args)...)
 		}
-		if d.err = cmp.Or(d.err, c.err, d.ctx.Err()); d.err != nil {
+		if d.err = cmp.Or(d.err, c.Err, d.ctx.Err()); d.err != nil {
 			return nil
 		}
-		ends[i+1] = len(c.out)
+		ends[i+1] = len(c.Out)
 	}
 	replies := make([][]byte, len(calls))
 	for i := range replies {
-		replies[i] = c.out[ends[i]:ends[i+1]]
+		replies[i] = c.Out[ends[i]:ends[i+1]]
 	}
 	return replies
 }
@@ -191,9 +192,9 @@ func drafted(run func(c *client, args [][]byte)) func(c *client, args [][]byte) 
 		}
 		switch replies, err := c.transact([]call{{c.find(args[0]), args}}, &watchedKeys{}); {
 		case err == nil:
-			c.raw(replies[0])
+			c.Raw(replies[0])
 		case errors.Is(err, kv.ErrTooLarge):
-			c.fail("ERR " + tooMuch)
+			c.Fail("ERR " + tooMuch)
 		default:
 			c.failed(err)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -27,7 +28,7 @@ const (
 )
 
 // failed answers an error of the node.
-func (c *client) failed(err error) { c.fail(c.failure(err)) }
+func (c *client) failed(err error) { c.Fail(c.failure(err)) }
 
 // failure returns the answer to an error of the node, when it is time to give it.
 func (c *client) failure(err error) string {
@@ -73,7 +74,7 @@ func (s *server) explain(err error) string {
 	switch {
 	case errors.Is(err, kv.ErrUnconfirmed):
 		return "UNCONFIRMED the command may have been carried out, or may yet be: " +
-			clean([]byte(err.Error()))
+			resp.Clean([]byte(err.Error()))
 	case errors.As(err, &moved) && moved.NodeID != "":
 		if addr, _ := s.peers.of(moved.NodeID); addr != "" {
 			return fmt.Sprintf("MOVED %d %s", moved.Slot, redisAddress(addr))
@@ -99,11 +100,11 @@ func (s *server) explain(err error) string {
 	case errors.Is(err, kv.ErrFull):
 		return outOfMemory
 	case errors.Is(err, kv.ErrStorage):
-		return "MISCONF the node's storage has failed: " + clean([]byte(err.Error()))
+		return "MISCONF the node's storage has failed: " + resp.Clean([]byte(err.Error()))
 	case errors.Is(err, kv.ErrTooLarge):
 		return stringTooLong
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return "ERR timeout: nothing was done"
 	}
-	return "ERR " + clean([]byte(err.Error()))
+	return "ERR " + resp.Clean([]byte(err.Error()))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 // maxMillis is the longest time that a duration can hold, in ms: some 292 years. Redis takes longer
@@ -29,7 +30,7 @@ func (x expiry) at(now int64) int64 {
 
 // parseExpiry reads a number for a command. The unit is a word of SET: ex, px, exat or pxat.
 func parseExpiry(name, unit string, number []byte) (x expiry, fault string) {
-	n, err := parseInt(number)
+	n, err := resp.ParseInt(number)
 	if err != nil {
 		return x, notInteger
 	}
@@ -79,7 +80,7 @@ func parseCondition(args [][]byte) (o condition, fault string) {
 		case "lt":
 			o.lt = true
 		default:
-			return o, "ERR Unsupported option " + clean(a[:min(len(a), 64)])
+			return o, "ERR Unsupported option " + resp.Clean(a[:min(len(a), 64)])
 		}
 	}
 	switch {
@@ -108,7 +109,7 @@ func (c *client) expire(name, unit string, args [][]byte) {
 	}
 	switch {
 	case fault != "":
-		c.fail(fault)
+		c.Fail(fault)
 	case o == (condition{}) && !x.absolute && x.ms > 0 && c.draft == nil:
 		c.expireAfter(args[1], duration(x.ms))
 	default:
@@ -129,7 +130,7 @@ func (c *client) expireAfter(key []byte, d time.Duration) {
 		c.failed(err)
 		return
 	}
-	c.flag(err == nil)
+	c.Flag(err == nil)
 }
 
 // PERSIST answers whether there was an expiry, which Node.Persist does not tell.
@@ -145,7 +146,7 @@ func (c *client) change(key []byte, f func(e *cell)) {
 		changes = e.changes
 	})
 	if ok {
-		c.flag(changes > old.changes)
+		c.Flag(changes > old.changes)
 	}
 }
 
@@ -160,11 +161,11 @@ func (c *client) ttl(key []byte, since, unit int64) {
 	switch e, ok := c.lookup(key); {
 	case !ok:
 	case !e.exists:
-		c.int(-2)
+		c.Int(-2)
 	case e.expires == 0:
-		c.int(-1)
+		c.Int(-1)
 	default:
 		ms := max(e.expires-since, 0)
-		c.int(ms/unit + (ms%unit+unit/2)/unit)
+		c.Int(ms/unit + (ms%unit+unit/2)/unit)
 	}
 }

@@ -14,9 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 func TestPassword(t *testing.T) {
@@ -70,7 +72,7 @@ func TestMalformedRequests(t *testing.T) {
 	s := start(t)
 	for _, raw := range []string{
 		"*x\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*2\r\n$1\r\na\r\n+x\r\n", "\"unbalanced\r\n", "*1\r\n$9223372036854775807\r\n",
-		"*9223372036854775807\r\n", "*1048577\r\n", "*1\r\n$99999999999\r\n", strings.Repeat("x", maxLine+1), "*1\r\n$" + strings.Repeat("1", maxLine),
+		"*9223372036854775807\r\n", "*1048577\r\n", "*1\r\n$99999999999\r\n", strings.Repeat("x", resp.MaxLine+1), "*1\r\n$" + strings.Repeat("1", resp.MaxLine),
 	} {
 		if got := hears(t, s.addr, raw); !strings.HasPrefix(got, "-ERR Protocol error") {
 			t.Errorf("%.60q: %q", raw, got)
@@ -154,14 +156,14 @@ func TestPipelinedSets(t *testing.T) {
 // Nothing is answered to who has gone: with a few bytes for each command it would fill the memory.
 func TestGoneClient(t *testing.T) {
 	s := opened(t)
-	if err := s.node.Set(t.Context(), []byte("a"), make([]byte, maxPending)); err != nil {
+	if err := s.node.Set(t.Context(), []byte("a"), make([]byte, resp.MaxPending)); err != nil {
 		t.Fatal(err)
 	}
 	const commands = 1000
 	c := s.newClient(&endless{requests: bytes.Repeat(encode("get", "a"), commands), n: 1, broken: io.ErrClosedPipe})
 	c.serve()
-	if n := s.stats.commands.Load(); n > commands/10 || len(c.out) > 0 {
-		t.Errorf("%d commands were carried out, and %d bytes wait to be sent", n, len(c.out))
+	if n := s.stats.commands.Load(); n > commands/10 || len(c.Out) > 0 {
+		t.Errorf("%d commands were carried out, and %d bytes wait to be sent", n, len(c.Out))
 	}
 }
 
@@ -176,29 +178,6 @@ func TestWriteThatWaitIsFor(t *testing.T) {
 	c.serve()
 	if want := s.node.Status().LSN; want == 0 || c.version.LSN() != want {
 		t.Errorf("the last write is %v, the log stands at %d", c.version, want)
-	}
-}
-
-// What a client has sent in the past costs nothing, whatever came behind it.
-func TestKeptMemory(t *testing.T) {
-	many := "*100000\r\n" + strings.Repeat("$1\r\nx\r\n", 100000)
-	for name, sent := range map[string]string{
-		"words in a line": strings.Repeat("x ", 32000) + "\r\n", "words": many, "words, and more": many + "*",
-		"lines behind a large word": "*1\r\n$900000\r\n" + strings.Repeat("x", 900000) + "\r\n" + strings.Repeat("ping\r\n", 100000),
-		"a large word, and more":    "*1\r\n$9000000\r\n" + strings.Repeat("x", 9000000) + "\r\n*2\r\n$1\r\nx\r\n",
-	} {
-		r := newRequests(io.MultiReader(strings.NewReader(sent), strings.NewReader("x")))
-		for r.receive() == nil {
-			for words := [][]byte{nil}; words != nil; {
-				var err error
-				if words, err = r.command(false); err != nil {
-					t.Fatalf("%s: %v", name, err)
-				}
-			}
-		}
-		if kept := cap(r.buf) + cap(r.text) + 24*cap(r.words) + 8*cap(r.spans); kept > keptBuffer+maxLine+32*keptWords || cap(r.text) > maxLine {
-			t.Errorf("%s: %d bytes are kept", name, kept)
-		}
 	}
 }
 

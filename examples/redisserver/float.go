@@ -20,7 +20,7 @@ func cmdIncrByFloat(c *client, args [][]byte) {
 		return addFloats(old.value, args[2])
 	})
 	if ok {
-		c.value(sum)
+		c.Value(sum)
 	}
 }
 

@@ -51,7 +51,7 @@ var sections = []section{
 
 func cmdTime(c *client, _ [][]byte) {
 	now := time.Now()
-	c.bulks(fmt.Sprint(now.Unix()), fmt.Sprint(now.Nanosecond()/1000))
+	c.Bulks(fmt.Sprint(now.Unix()), fmt.Sprint(now.Nanosecond()/1000))
 }
 
 // INFO [section …]
@@ -77,7 +77,7 @@ func cmdInfo(c *client, args [][]byte) {
 		fmt.Fprintf(&b, "# %s\r\n", sec.name)
 		sec.write(c.s, func(name string, value any) { fmt.Fprintf(&b, "%s:%v\r\n", name, value) })
 	}
-	c.text(b.String())
+	c.Text(b.String())
 }
 
 func infoServer(s *server, line func(string, any)) {

@@ -91,7 +91,7 @@ func cmdDel(c *client, args [][]byte) {
 			e.remove()
 			c.draft.weigh(key)
 		}
-		c.int(int64(n))
+		c.Int(int64(n))
 	case len(args) == 2:
 		c.deleteOne(args[1])
 	default:
@@ -104,7 +104,7 @@ func (c *client) deleteOne(key []byte) {
 		return c.s.node.Delete(c.ctx, key, append(slices.Clip(c.writes), kv.IfExists())...)
 	})
 	if err == nil || lost(err) {
-		c.flag(err == nil)
+		c.Flag(err == nil)
 	} else {
 		c.failed(err)
 	}
@@ -130,7 +130,7 @@ func (c *client) deleteMany(keys [][]byte) {
 		}
 		keys = keys[part:]
 	}
-	c.int(n)
+	c.Int(n)
 }
 
 // delBatch keys, each with a condition, are what one batch takes.
@@ -187,33 +187,33 @@ func cmdExists(c *client, args [][]byte) {
 			n++
 		}
 	}
-	c.int(n)
+	c.Int(n)
 }
 
 func cmdType(c *client, args [][]byte) {
 	switch _, found, ok := c.get(args[1]); {
 	case found:
-		c.simple("string")
+		c.Simple("string")
 	case ok:
-		c.simple("none")
+		c.Simple("none")
 	}
 }
 
-func cmdDBSize(c *client, _ [][]byte) { c.int(c.s.node.Status().Keys) }
+func cmdDBSize(c *client, _ [][]byte) { c.Int(c.s.node.Status().Keys) }
 
 // FLUSHALL deletes what this node serves, slot by slot: what is written meanwhile may stay.
 func cmdFlushAll(c *client, args [][]byte) {
 	if len(args) > 2 ||
 		len(args) == 2 && keyword(args[1]) != "sync" && keyword(args[1]) != "async" {
-		c.fail(syntaxError)
+		c.Fail(syntaxError)
 		return
 	}
 	switch st := c.s.node.Status(); {
 	case st.Role == replica.RoleReplica:
-		c.fail("READONLY You can't write against a read only replica.")
+		c.Fail("READONLY You can't write against a read only replica.")
 		return
 	case st.Keys > 0 && c.s.ownSlots().IsEmpty():
-		c.fail("ERR this node serves no slots; CLUSTER RESET HARD drops what it has kept")
+		c.Fail("ERR this node serves no slots; CLUSTER RESET HARD drops what it has kept")
 		return
 	}
 	var b kv.Batch
@@ -242,6 +242,6 @@ func cmdFlushAll(c *client, args [][]byte) {
 		}
 	}
 	if write() {
-		c.ok()
+		c.OK()
 	}
 }

@@ -60,7 +60,7 @@ func TestLoopGoesOn(t *testing.T) {
 	testCommand(t, "test.wait", func(c *client) {
 		begun <- struct{}{}
 		orEnd(c, end)
-		c.ok()
+		c.OK()
 	})
 	s, addr := looped(t)
 	for range 3 { // each time with another leader
@@ -98,7 +98,7 @@ func TestLoopMutes(t *testing.T) {
 	testCommand(t, "test.wait", func(c *client) {
 		c.leave()
 		orEnd(c, end)
-		c.ok()
+		c.OK()
 	})
 	s, addr := looped(t)
 	a := talkTo(t, addr)
@@ -141,7 +141,7 @@ func TestClientsMoveOut(t *testing.T) {
 	var slow atomic.Bool
 	slow.Store(true)
 	testCommand(t, "test.write", func(c *client) {
-		if c.ok(); !slow.Load() {
+		if c.OK(); !slow.Load() {
 			return
 		}
 		for began := time.Now(); time.Since(began) <= 2*slowWrite; {

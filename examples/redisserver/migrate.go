@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 // keptMigrations is how many migrations are listed, unless more than that are under way.
@@ -98,7 +99,7 @@ func clusterMigrateSlots(c *client, args [][]byte) {
 	s := c.s
 	jobs, fault := s.parseMigrations(args[:len(args)-1])
 	if fault != "" {
-		c.fail(fault)
+		c.Fail(fault)
 		return
 	}
 	ctx, cancel := context.WithCancel(s.ctx)
@@ -107,7 +108,7 @@ func clusterMigrateSlots(c *client, args [][]byte) {
 	}
 	if fault := s.moves.add(s.ownSlots(), jobs...); fault != "" {
 		cancel()
-		c.fail(fault)
+		c.Fail(fault)
 		return
 	}
 	s.background.Go(func() {
@@ -116,7 +117,7 @@ func clusterMigrateSlots(c *client, args [][]byte) {
 			s.export(ctx, m)
 		}
 	})
-	c.ok()
+	c.OK()
 }
 
 func (s *server) parseMigrations(args [][]byte) (jobs []*migration, fault string) {
@@ -142,7 +143,7 @@ func (s *server) parseMigrations(args [][]byte) (jobs []*migration, fault string
 		case fault != "":
 			return nil, fault
 		case !known:
-			return nil, "ERR Unknown node name: " + clean(name[:min(len(name), 64)])
+			return nil, "ERR Unknown node name: " + resp.Clean(name[:min(len(name), 64)])
 		case slots.Overlaps(all):
 			return nil, "ERR Slot ranges in migrations overlap"
 		}
@@ -199,26 +200,26 @@ func slotRanges(set cluster.SlotSet) string {
 
 func clusterGetMigrations(c *client, _ [][]byte) {
 	all := c.s.moves.list()
-	c.array(len(all))
+	c.Array(len(all))
 	for _, m := range all {
 		operation := "EXPORT"
 		if m.cancel == nil {
 			operation = "IMPORT"
 		}
-		c.dict(10)
-		c.pair("name", m.name)
-		c.pair("operation", operation)
-		c.pair("slot_ranges", slotRanges(m.slots))
-		c.pair("target_node", redisID(m.target))
-		c.pair("source_node", redisID(m.source))
-		c.bulk("create_time")
-		c.int(m.created.Unix())
-		c.bulk("last_update_time")
-		c.int(m.updated.Unix())
-		c.bulk("last_ack_time")
-		c.int(m.updated.Unix())
-		c.pair("state", m.state)
-		c.pair("message", m.message)
+		c.Map(10)
+		c.Pair("name", m.name)
+		c.Pair("operation", operation)
+		c.Pair("slot_ranges", slotRanges(m.slots))
+		c.Pair("target_node", redisID(m.target))
+		c.Pair("source_node", redisID(m.source))
+		c.Bulk("create_time")
+		c.Int(m.created.Unix())
+		c.Bulk("last_update_time")
+		c.Int(m.updated.Unix())
+		c.Bulk("last_ack_time")
+		c.Int(m.updated.Unix())
+		c.Pair("state", m.state)
+		c.Pair("message", m.message)
 	}
 }
 
@@ -233,8 +234,8 @@ func clusterCancelMigrations(c *client, _ [][]byte) {
 		}
 	}
 	if !found {
-		c.fail("ERR No migrations ongoing")
+		c.Fail("ERR No migrations ongoing")
 		return
 	}
-	c.ok()
+	c.OK()
 }

@@ -7,11 +7,12 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 const (
 	maxQueued      = 1 << 16 // commands of one transaction
-	maxQueuedBytes = maxRequest
+	maxQueuedBytes = resp.MaxRequest
 	queuedWord     = 32 // what a word costs in the queue, beside its bytes
 
 	discarded = "EXECABORT Transaction discarded because of"
@@ -59,20 +60,20 @@ type transaction struct {
 
 func cmdMulti(c *client, _ [][]byte) {
 	if c.multi != nil {
-		c.fail("ERR MULTI calls can not be nested")
+		c.Fail("ERR MULTI calls can not be nested")
 		return
 	}
 	c.multi = new(transaction)
-	c.ok()
+	c.OK()
 }
 
 func cmdDiscard(c *client, _ [][]byte) {
 	if c.multi == nil {
-		c.fail("ERR DISCARD without MULTI")
+		c.Fail("ERR DISCARD without MULTI")
 		return
 	}
 	c.discard()
-	c.ok()
+	c.OK()
 }
 
 func (c *client) discard() { c.multi, c.watching = nil, watchedKeys{} }
@@ -86,7 +87,7 @@ func (c *client) reject(cmd *command, fault string) {
 	case c.multi != nil:
 		c.multi.spoiled, c.multi.calls = true, nil
 	}
-	c.fail(fault)
+	c.Fail(fault)
 }
 
 // enqueue keeps a command for EXEC.
@@ -114,7 +115,7 @@ func (c *client) enqueue(cmd *command, args [][]byte) {
 		}
 		t.calls = append(t.calls, call{cmd, own})
 	}
-	c.simple("QUEUED")
+	c.Simple("QUEUED")
 }
 
 // redirect returns the error for a key that this server does not serve. Clients of a cluster expect
@@ -142,17 +143,17 @@ func (c *client) redirect(cmd *command, key []byte) string {
 func cmdExec(c *client, _ [][]byte) {
 	t, watching := c.multi, c.watching
 	if t == nil {
-		c.fail("ERR EXEC without MULTI")
+		c.Fail("ERR EXEC without MULTI")
 		return
 	}
 	switch c.discard(); {
 	case t.spoiled:
-		c.fail(discarded + " previous errors.")
+		c.Fail(discarded + " previous errors.")
 	case watching.incomplete && len(watching.marks) == 0:
 		// A pool may have passed the connection on. Who watches nothing expects no null.
-		c.fail(discarded + ": an earlier WATCH on this connection has failed")
+		c.Fail(discarded + ": an earlier WATCH on this connection has failed")
 	case c.s.cfg.clustered() && !t.inOneSlot():
-		c.fail(crossSlot)
+		c.Fail(crossSlot)
 	default:
 		c.exec(t.calls, &watching)
 	}
@@ -171,17 +172,17 @@ func (t *transaction) inOneSlot() bool {
 func (c *client) exec(calls []call, watching *watchedKeys) {
 	switch replies, err := c.transact(calls, watching); {
 	case errors.Is(err, errWatched):
-		c.nullArray()
+		c.NullArray()
 	case errors.Is(err, kv.ErrTooLarge):
-		c.fail(discarded + ": " + tooMuch)
+		c.Fail(discarded + ": " + tooMuch)
 	case err != nil:
 		c.failed(err)
 	default:
-		c.array(len(calls))
+		c.Array(len(calls))
 		for i, q := range calls {
 			if q.cmd.first > 0 {
-				c.raw(replies[i])
-			} else if c.err == nil { // only now: a draft could not take CLIENT SETNAME back
+				c.Raw(replies[i])
+			} else if c.Err == nil { // only now: a draft could not take CLIENT SETNAME back
 				q.cmd.run(c, q.args)
 			}
 		}

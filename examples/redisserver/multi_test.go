@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -44,7 +46,7 @@ func (d *dialog) say(script string) string {
 		}
 		d.conn.answers.Reset()
 		d.c.run(args)
-		_ = d.c.flush() // a buffer does not fail
+		_ = d.c.Flush() // a buffer does not fail
 	}
 	return d.conn.answers.String()
 }
@@ -60,7 +62,7 @@ func (d *dialog) want(script, reply string) {
 // integers returns the integers in a reply.
 func integers(reply string) (all []int64) {
 	for _, l := range strings.Fields(reply) {
-		if n, err := parseInt([]byte(strings.TrimPrefix(l, ":"))); err == nil {
+		if n, err := resp.ParseInt([]byte(strings.TrimPrefix(l, ":"))); err == nil {
 			all = append(all, n)
 		}
 	}

@@ -28,7 +28,7 @@ type mark struct {
 
 func cmdWatch(c *client, args [][]byte) {
 	if c.multi != nil {
-		c.fail("ERR WATCH inside MULTI is not allowed")
+		c.Fail("ERR WATCH inside MULTI is not allowed")
 		return
 	}
 	w := &c.watching
@@ -41,7 +41,7 @@ func cmdWatch(c *client, args [][]byte) {
 		}
 		if len(w.marks) == maxWatched || w.size+len(key) > maxWatchedBytes {
 			w.incomplete = true
-			c.fail("ERR a connection watches at most 4096 keys, of 512 KiB in all")
+			c.Fail("ERR a connection watches at most 4096 keys, of 512 KiB in all")
 			return
 		}
 		m, err := c.markOf(key)
@@ -54,12 +54,12 @@ func cmdWatch(c *client, args [][]byte) {
 		}
 		w.marks[string(key)], w.size = m, w.size+len(key)
 	}
-	c.ok()
+	c.OK()
 }
 
 func cmdUnwatch(c *client, _ [][]byte) {
 	c.watching = watchedKeys{}
-	c.ok()
+	c.OK()
 }
 
 // markOf asks by a batch that changes nothing. Unlike a read, that tells the version of a

@@ -6,6 +6,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 // What a server answers reaches the operator's terminal as text only.
@@ -23,9 +25,9 @@ func TestStatusShowsTextOnly(t *testing.T) {
 			}
 			go func() {
 				defer c.Close()
-				in := newRequests(c)
-				for in.receive() == nil {
-					for words, err := in.command(false); words != nil && err == nil; words, err = in.command(false) {
+				in := resp.NewReader(c)
+				for in.Receive() == nil {
+					for words, err := in.Command(false); words != nil && err == nil; words, err = in.Command(false) {
 						if !strings.EqualFold(string(words[0]), "info") {
 							_, _ = io.WriteString(c, "-ERR unknown command\r\n")
 							continue
@@ -44,4 +46,15 @@ func TestStatusShowsTextOnly(t *testing.T) {
 	if text := out.String(); strings.ContainsAny(text, "\x1b\x07") || !strings.Contains(text, "[2Jprimary") {
 		t.Errorf("%q", text)
 	}
+}
+
+func FuzzNode(f *testing.F) {
+	f.Add("07c37 127.0.0.1:30004@31004,hostname4 slave e7d1 0 1426238317239 4 connected")
+	f.Add("e7d1 127.0.0.1:30001@31001,,node=n1 myself,master - 0 0 1 connected 0-5460 5462")
+	f.Fuzz(func(t *testing.T, line string) {
+		n, err := parseNode(line)
+		if err == nil && n.id == "" {
+			t.Errorf("%+v", n)
+		}
+	})
 }

@@ -29,7 +29,7 @@ func plainSet(args [][]byte) bool {
 // later takes a SET that others follow; false if it is to be carried out at once.
 func (c *client) later(args [][]byte) bool {
 	p := &c.pipeline
-	if !c.known || !plainSet(args) || len(p.pairs) == 0 && c.requests.buffered() == 0 {
+	if !c.known || !plainSet(args) || len(p.pairs) == 0 && c.requests.Buffered() == 0 {
 		return false
 	}
 	size := len(args[1]) + len(args[2])
@@ -89,5 +89,5 @@ func (c *client) setDone(err error) {
 		c.failed(err)
 		return
 	}
-	c.ok()
+	c.OK()
 }

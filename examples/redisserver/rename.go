@@ -1,16 +1,20 @@
 package main
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
+)
 
 func cmdRename(c *client, args [][]byte) {
 	if _, ok := c.rename(args[1], args[2], true); ok {
-		c.ok()
+		c.OK()
 	}
 }
 
 func cmdRenameNX(c *client, args [][]byte) {
 	if renamed, ok := c.rename(args[1], args[2], false); ok {
-		c.flag(renamed)
+		c.Flag(renamed)
 	}
 }
 
@@ -18,7 +22,7 @@ func cmdRenameNX(c *client, args [][]byte) {
 func (c *client) rename(from, to []byte, replace bool) (renamed, ok bool) {
 	source := c.draft.read(from)
 	if !source.exists {
-		c.fail("ERR no such key")
+		c.Fail("ERR no such key")
 		return false, false
 	}
 	if renamed = !bytes.Equal(from, to) && c.draft.put(to, *source, replace); renamed {
@@ -40,12 +44,12 @@ func (d *draft) put(key []byte, e cell, replace bool) bool {
 func cmdCopy(c *client, args [][]byte) {
 	switch replace, fault := parseCopy(args[3:]); {
 	case fault != "":
-		c.fail(fault)
+		c.Fail(fault)
 	case bytes.Equal(args[1], args[2]):
-		c.fail("ERR source and destination objects are the same")
+		c.Fail("ERR source and destination objects are the same")
 	default:
 		source, _ := c.lookup(args[1])
-		c.flag(source.exists && c.draft.put(args[2], source, replace))
+		c.Flag(source.exists && c.draft.put(args[2], source, replace))
 	}
 }
 
@@ -56,7 +60,7 @@ func parseCopy(args [][]byte) (replace bool, fault string) {
 			replace = true
 		case word == "db" && i+1 < len(args):
 			i++
-			if n, err := parseInt(args[i]); err != nil {
+			if n, err := resp.ParseInt(args[i]); err != nil {
 				return false, notInteger
 			} else if n != 0 {
 				return false, "ERR DB index is out of range"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -36,21 +37,21 @@ var replicationCommands = []command{
 
 // WAIT replicas milliseconds: how many replicas have the last write of this connection.
 func cmdWait(c *client, args [][]byte) {
-	wanted, err := parseInt(args[1])
+	wanted, err := resp.ParseInt(args[1])
 	if err != nil {
-		c.fail(notInteger)
+		c.Fail(notInteger)
 		return
 	}
-	ms, err := parseInt(args[2])
+	ms, err := resp.ParseInt(args[2])
 	switch {
 	case err != nil || ms > maxMillis:
-		c.fail("ERR timeout is not an integer or out of range")
+		c.Fail("ERR timeout is not an integer or out of range")
 		return
 	case ms < 0:
-		c.fail("ERR timeout is negative")
+		c.Fail("ERR timeout is negative")
 		return
 	case c.s.node.Status().Role == replica.RoleReplica:
-		c.fail("ERR WAIT cannot be used with replica instances. Please also note that since " +
+		c.Fail("ERR WAIT cannot be used with replica instances. Please also note that since " +
 			"Redis 4.0 if a replica is configured to be writable (which is not the default) " +
 			"writes to replicas are just local and are not propagated.")
 		return
@@ -73,24 +74,24 @@ func cmdWait(c *client, args [][]byte) {
 		})
 	})
 	if role == replica.RoleReplica {
-		c.fail("UNBLOCKED force unblock from blocking operation, " +
+		c.Fail("UNBLOCKED force unblock from blocking operation, " +
 			"instance state changed (master -> replica?)")
 		return
 	}
-	c.int(n)
+	c.Int(n)
 }
 
 func cmdRole(c *client, _ [][]byte) {
 	st := c.s.node.Status()
 	if st.Role != replica.RoleReplica {
-		c.array(3)
-		c.bulk("master")
-		c.int(int64(st.LSN))
+		c.Array(3)
+		c.Bulk("master")
+		c.Int(int64(st.LSN))
 		all := linked(st)
-		c.array(len(all))
+		c.Array(len(all))
 		for _, r := range all {
 			addr, _ := c.s.peers.of(cluster.NodeID(r.ID))
-			c.bulks(host(addr), port(addr), strconv.FormatUint(uint64(r.LSN), 10))
+			c.Bulks(host(addr), port(addr), strconv.FormatUint(uint64(r.LSN), 10))
 		}
 		return
 	}
@@ -105,12 +106,12 @@ func cmdRole(c *client, _ [][]byte) {
 	}
 	addr, _ := c.s.peers.of(cluster.NodeID(st.Primary))
 	p, _ := strconv.ParseInt(port(addr), 10, 64)
-	c.array(5)
-	c.bulk("slave")
-	c.bulk(host(addr))
-	c.int(p)
-	c.bulk(state)
-	c.int(int64(st.LSN))
+	c.Array(5)
+	c.Bulk("slave")
+	c.Bulk(host(addr))
+	c.Int(p)
+	c.Bulk(state)
+	c.Int(int64(st.LSN))
 }
 
 // REPLICAOF host port | NO ONE: what CLUSTER REPLICATE does with the node whose clients connect
@@ -118,13 +119,13 @@ func cmdRole(c *client, _ [][]byte) {
 func cmdReplicaOf(c *client, args [][]byte) {
 	s := c.s
 	if !s.cfg.clustered() {
-		c.fail("ERR start the server with -bootstrap or -join: " +
+		c.Fail("ERR start the server with -bootstrap or -join: " +
 			"a server that stands alone has nobody to follow")
 		return
 	}
 	if strings.EqualFold(string(args[1]), "no") && strings.EqualFold(string(args[2]), "one") {
 		if s.node.Status().Role != replica.RoleReplica {
-			c.ok()
+			c.OK()
 			return
 		}
 		c.ordered(func(ctx context.Context) error { return s.node.Detach(ctx) })
@@ -132,7 +133,7 @@ func cmdReplicaOf(c *client, args [][]byte) {
 	}
 	id, ok := s.peers.at(net.JoinHostPort(string(args[1]), string(args[2])))
 	if !ok {
-		c.fail("ERR no node of this cluster has told that its clients connect there")
+		c.Fail("ERR no node of this cluster has told that its clients connect there")
 		return
 	}
 	c.ordered(func(ctx context.Context) error {
@@ -158,7 +159,7 @@ func (c *client) done(err error) {
 		c.refused(err)
 		return
 	}
-	c.ok()
+	c.OK()
 }
 
 // refused answers an operator's command that failed, with what the operator can do about it.
@@ -168,11 +169,11 @@ func (c *client) refused(err error) {
 	case errors.Is(err, kv.ErrUnconfirmed):
 		c.failed(err)
 	case errors.Is(err, kv.ErrBusy):
-		c.fail("ERR another command is under way on this node: wait for it, or abort it")
+		c.Fail("ERR another command is under way on this node: wait for it, or abort it")
 	case errors.As(err, &op):
-		c.fail("ERR " + clean([]byte(op.Error())))
+		c.Fail("ERR " + resp.Clean([]byte(op.Error())))
 	default:
-		c.fail("ERR " + clean([]byte(err.Error())))
+		c.Fail("ERR " + resp.Clean([]byte(err.Error())))
 	}
 }
 
@@ -198,7 +199,7 @@ func parseFailover(args [][]byte) (o handing, fault string) {
 			if i++; i == len(args) {
 				return o, syntaxError
 			}
-			ms, err := parseInt(args[i])
+			ms, err := resp.ParseInt(args[i])
 			if err != nil || ms > maxMillis {
 				return o, notInteger
 			}
@@ -226,29 +227,29 @@ func cmdFailover(c *client, args [][]byte) {
 	o, fault := parseFailover(args[1:])
 	switch {
 	case fault != "":
-		c.fail(fault)
+		c.Fail(fault)
 	case o.abort:
 		if !s.orders.abort() {
-			c.fail("ERR No failover in progress.")
+			c.Fail("ERR No failover in progress.")
 			return
 		}
-		c.ok()
+		c.OK()
 	case s.node.Status().Role == replica.RoleReplica:
-		c.fail("ERR FAILOVER is not valid when server is a replica.")
+		c.Fail("ERR FAILOVER is not valid when server is a replica.")
 	case len(s.node.Status().Replicas) == 0:
-		c.fail("ERR FAILOVER requires connected replicas.")
+		c.Fail("ERR FAILOVER requires connected replicas.")
 	case o.force && o.to == "":
-		c.fail("ERR FAILOVER with force option requires both a timeout " +
+		c.Fail("ERR FAILOVER with force option requires both a timeout " +
 			"and target HOST and IP options.")
 	case o.force:
-		c.fail("ERR a primary never hands over to a replica that lacks acknowledged writes: " +
+		c.Fail("ERR a primary never hands over to a replica that lacks acknowledged writes: " +
 			"order CLUSTER FAILOVER FORCE there")
 	default:
 		to := cluster.NodeID("")
 		if o.to != "" {
 			var ok bool
 			if to, ok = s.peers.at(o.to); !ok {
-				c.fail("ERR FAILOVER target HOST and PORT is not a replica.")
+				c.Fail("ERR FAILOVER target HOST and PORT is not a replica.")
 				return
 			}
 		}

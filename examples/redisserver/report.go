@@ -30,7 +30,7 @@ func clusterReport(c *client, _ [][]byte) {
 		c.refused(err)
 		return
 	}
-	c.value(kvnames.EscapeJSON(text))
+	c.Value(kvnames.EscapeJSON(text))
 }
 
 // askReport returns nil if the server is of a release without CLUSTER REPORT.

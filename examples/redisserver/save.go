@@ -33,16 +33,16 @@ func cmdBGSave(c *client, args [][]byte) {
 	s := c.s
 	switch {
 	case len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "schedule"):
-		c.fail(syntaxError)
+		c.Fail(syntaxError)
 		return
 	case s.cfg.dir == "":
-		c.fail("ERR start the server with -dir: there is no place for a backup")
+		c.Fail("ERR start the server with -dir: there is no place for a backup")
 		return
 	}
 	s.saves.mu.Lock()
 	defer s.saves.mu.Unlock()
 	if s.saves.running {
-		c.fail("ERR Background save already in progress")
+		c.Fail("ERR Background save already in progress")
 		return
 	}
 	s.saves.running = true
@@ -58,12 +58,12 @@ func cmdBGSave(c *client, args [][]byte) {
 			s.saves.last = time.Now()
 		}
 	})
-	c.simple("Background saving started")
+	c.Simple("Background saving started")
 }
 
 func cmdLastSave(c *client, _ [][]byte) {
 	_, last, _ := c.s.saves.state()
-	c.int(last.Unix())
+	c.Int(last.Unix())
 }
 
 // save writes a whole backup in the place of the last.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/glob"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -66,17 +68,17 @@ func (s *server) scanOwn(ctx context.Context, prefix []byte) iter.Seq2[kv.Item, 
 
 func cmdKeys(c *client, args [][]byte) {
 	var keys [][]byte
-	prefix := literalPrefix(args[1])
+	prefix := glob.LiteralPrefix(args[1])
 	for it, err := range c.s.scanOwn(c.ctx, prefix[:min(len(prefix), kv.MaxKeySize)]) {
 		if err != nil {
 			c.failed(err)
 			return
 		}
-		if match(args[1], it.Key) {
+		if glob.Match(args[1], it.Key) {
 			keys = append(keys, bytes.Clone(it.Key))
 		}
 	}
-	c.values(keys)
+	c.Values(keys)
 }
 
 // RANDOMKEY picks among the first keys that follow a random slot.
@@ -88,11 +90,11 @@ func cmdRandomKey(c *client, _ [][]byte) {
 			return
 		}
 		if len(keys) > 0 {
-			c.value(keys[rand.N(len(keys))])
+			c.Value(keys[rand.N(len(keys))])
 			return
 		}
 	}
-	c.null()
+	c.Null()
 }
 
 // cursors remember where scans are within a slot. Redis' cursors are numbers of 64 bits, a place
@@ -162,7 +164,7 @@ func parseScan(args [][]byte) (o scanning, fault string) {
 		case "match":
 			o.pattern = v
 		case "count":
-			n, err := parseInt(v)
+			n, err := resp.ParseInt(v)
 			if err != nil {
 				return o, notInteger
 			}
@@ -184,12 +186,12 @@ func cmdScan(c *client, args [][]byte) {
 	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
 	slot, after, known := c.s.cursors.place(cursor)
 	if err != nil || !known {
-		c.fail("ERR invalid cursor")
+		c.Fail("ERR invalid cursor")
 		return
 	}
 	o, fault := parseScan(args[2:])
 	if fault != "" {
-		c.fail(fault)
+		c.Fail(fault)
 		return
 	}
 	keys, next, err := c.s.scan(c.ctx, slot, after, o)
@@ -197,9 +199,9 @@ func cmdScan(c *client, args [][]byte) {
 		c.failed(err)
 		return
 	}
-	c.array(2)
-	c.bulk(strconv.FormatUint(next, 10))
-	c.values(keys)
+	c.Array(2)
+	c.Bulk(strconv.FormatUint(next, 10))
+	c.Values(keys)
 }
 
 // scan looks at so many entries, from a place on, and says where it stopped: 0 at the end.
@@ -223,7 +225,7 @@ func (s *server) scan(
 			}
 			seen++
 			after = bytes.Clone(it.Key)
-			if !o.none && (o.pattern == nil || match(o.pattern, after)) {
+			if !o.none && (o.pattern == nil || glob.Match(o.pattern, after)) {
 				keys = append(keys, after)
 			}
 		}

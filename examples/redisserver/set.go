@@ -86,14 +86,14 @@ func cmdSet(c *client, args [][]byte) {
 	}
 	switch o, fault := parseSet("set", args[3:]); {
 	case fault != "":
-		c.fail(fault)
+		c.Fail(fault)
 	case o.get:
 		c.setGet(args[1], args[2], o)
 	default:
 		if met, ok := c.setWith(args[1], args[2], o); met {
-			c.ok()
+			c.OK()
 		} else if ok {
-			c.null()
+			c.Null()
 		}
 	}
 }
@@ -125,7 +125,7 @@ func cmdGetSet(c *client, args [][]byte) { c.setGet(args[1], args[2], setting{})
 
 func cmdSetNX(c *client, args [][]byte) {
 	if met, ok := c.setWith(args[1], args[2], setting{nx: true}); ok {
-		c.flag(met)
+		c.Flag(met)
 	}
 }
 
@@ -134,9 +134,9 @@ func cmdPSetEx(c *client, args [][]byte) { c.setEx("psetex", "px", args) }
 
 func (c *client) setEx(name, unit string, args [][]byte) {
 	if x, fault := parseLife(name, unit, args[2]); fault != "" {
-		c.fail(fault)
+		c.Fail(fault)
 	} else if _, ok := c.setWith(args[1], args[3], setting{expiry: x}); ok {
-		c.ok()
+		c.OK()
 	}
 }
 
@@ -147,7 +147,7 @@ func cmdMSet(c *client, args [][]byte) {
 	}
 	if c.draft != nil {
 		c.draft.replaceAll(args[1:])
-		c.ok()
+		c.OK()
 		return
 	}
 	var b kv.Batch
@@ -156,7 +156,7 @@ func cmdMSet(c *client, args [][]byte) {
 	}
 	keys := func() [][]byte { return commands["mset"].keys(args) }
 	if err := c.setKeys(&b, keys); errors.Is(err, kv.ErrTooLarge) {
-		c.fail("ERR too much for one atomic command: at most 8192 keys and 1 MiB, " +
+		c.Fail("ERR too much for one atomic command: at most 8192 keys and 1 MiB, " +
 			"or keys and values that are too long")
 	} else {
 		c.setDone(err)
@@ -170,12 +170,12 @@ func cmdMSetNX(c *client, args [][]byte) {
 	}
 	for i := 1; i < len(args); i += 2 {
 		if c.draft.read(args[i]).exists {
-			c.flag(false)
+			c.Flag(false)
 			return
 		}
 	}
 	c.draft.replaceAll(args[1:])
-	c.flag(true)
+	c.Flag(true)
 }
 
 func (d *draft) replaceAll(pairs [][]byte) {

@@ -37,7 +37,7 @@ func (c *client) count() {
 	move(&c.counts.commands, &s.commands)
 	move(&c.counts.hits, &s.hits)
 	move(&c.counts.misses, &s.misses)
-	move(&c.requests.received, &s.received)
+	move(&c.requests.Received, &s.received)
 	c.publish()
 }
 
@@ -71,5 +71,5 @@ func configResetStat(c *client, _ [][]byte) {
 	}
 	s.expiredBefore.Store(node.Expired)
 	s.evictedBefore.Store(node.Evicted)
-	c.ok()
+	c.OK()
 }

@@ -72,7 +72,7 @@ func ask(s *server, words ...string) string {
 	} else {
 		c.run(args)
 	}
-	_ = c.flush() // a buffer does not fail
+	_ = c.Flush() // a buffer does not fail
 	return conn.answers.String()
 }
 

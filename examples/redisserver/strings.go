@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 var stringCommands = []command{
@@ -73,23 +74,23 @@ var stringCommands = []command{
 func cmdGet(c *client, args [][]byte) {
 	switch v, found, ok := c.get(args[1]); {
 	case found:
-		c.value(v)
+		c.Value(v)
 	case ok:
-		c.null()
+		c.Null()
 	}
 }
 
 func cmdStrlen(c *client, args [][]byte) {
 	if v, _, ok := c.get(args[1]); ok {
-		c.int(int64(len(v)))
+		c.Int(int64(len(v)))
 	}
 }
 
 func cmdMGet(c *client, args [][]byte) {
 	if c.draft != nil {
-		c.array(len(args) - 1)
+		c.Array(len(args) - 1)
 		for _, key := range args[1:] {
-			if c.err == nil { // else the reply is too large already
+			if c.Err == nil { // else the reply is too large already
 				c.item(*c.draft.read(key))
 			}
 		}
@@ -103,7 +104,7 @@ func cmdMGet(c *client, args [][]byte) {
 		c.failed(err)
 		return
 	}
-	c.array(len(items))
+	c.Array(len(items))
 	for _, it := range items {
 		c.item(cellOf(it))
 	}
@@ -118,7 +119,7 @@ func cmdGetDel(c *client, args [][]byte) {
 func cmdGetEx(c *client, args [][]byte) {
 	o, fault := parseSet("getex", args[2:])
 	if fault == syntaxError {
-		c.fail(fault)
+		c.Fail(fault)
 		return
 	}
 	old, ok := c.update(args[1], func(e *cell) {
@@ -131,7 +132,7 @@ func cmdGetEx(c *client, args [][]byte) {
 		}
 	})
 	if ok && old.exists && fault != "" { // Redis looks at the number only if there is a key
-		c.fail(fault)
+		c.Fail(fault)
 	} else if ok {
 		c.item(old)
 	}
@@ -145,17 +146,17 @@ func cmdAppend(c *client, args [][]byte) {
 		return slices.Concat(old.value, args[2]), ""
 	})
 	if ok {
-		c.int(int64(len(value)))
+		c.Int(int64(len(value)))
 	}
 }
 
 func cmdGetRange(c *client, args [][]byte) {
-	first, err1 := parseInt(args[2])
-	last, err2 := parseInt(args[3])
+	first, err1 := resp.ParseInt(args[2])
+	last, err2 := resp.ParseInt(args[3])
 	if err1 != nil || err2 != nil {
-		c.fail(notInteger)
+		c.Fail(notInteger)
 	} else if v, _, ok := c.get(args[1]); ok {
-		c.value(substring(v, first, last))
+		c.Value(substring(v, first, last))
 	}
 }
 
@@ -179,15 +180,15 @@ func substring(v []byte, first, last int64) []byte {
 
 func cmdSetRange(c *client, args [][]byte) {
 	part := args[3]
-	switch at, err := parseInt(args[2]); {
+	switch at, err := resp.ParseInt(args[2]); {
 	case err != nil:
-		c.fail(notInteger)
+		c.Fail(notInteger)
 	case at < 0:
-		c.fail("ERR offset is out of range")
+		c.Fail("ERR offset is out of range")
 	case len(part) == 0:
 		cmdStrlen(c, args)
 	case at > int64(kv.MaxValueSize-len(part)):
-		c.fail(stringTooLong)
+		c.Fail(stringTooLong)
 	default:
 		value, ok := c.compute(args[1], func(old cell) ([]byte, string) {
 			v := make([]byte, max(len(old.value), int(at)+len(part)))
@@ -196,7 +197,7 @@ func cmdSetRange(c *client, args [][]byte) {
 			return v, ""
 		})
 		if ok {
-			c.int(int64(len(value)))
+			c.Int(int64(len(value)))
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
 // subcommand is the second word of a command such as CLIENT.
@@ -26,7 +28,7 @@ func (all subcommands) check(args [][]byte) (fault string) {
 	name, n := keyword(args[1]), len(args)-2
 	switch sub, ok := all[name]; {
 	case !ok && name != "help":
-		return "ERR unknown subcommand '" + clean(args[1][:min(len(args[1]), 128)]) + "'. Try " +
+		return "ERR unknown subcommand '" + resp.Clean(args[1][:min(len(args[1]), 128)]) + "'. Try " +
 			strings.ToUpper(string(args[0])) + " HELP."
 	case n < sub.min || sub.max >= 0 && n > sub.max:
 		return wrongNumber(keyword(args[0]) + "|" + name)
@@ -40,11 +42,11 @@ func (all subcommands) run(c *client, args [][]byte) {
 		sub.run(c, args[2:])
 		return
 	}
-	c.array(len(all) + 2)
-	c.simple(strings.ToUpper(string(args[0])) +
+	c.Array(len(all) + 2)
+	c.Simple(strings.ToUpper(string(args[0])) +
 		" <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		c.simple(strings.TrimSpace(strings.ToUpper(name) + " " + all[name].usage))
+		c.Simple(strings.TrimSpace(strings.ToUpper(name) + " " + all[name].usage))
 	}
-	c.simple("HELP")
+	c.Simple("HELP")
 }

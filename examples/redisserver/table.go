@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/glob"
 )
 
 // command is one entry of the table that commands are found, checked and described by.
@@ -68,7 +70,7 @@ func init() {
 }
 
 var commandCommands = subcommands{
-	"count":   {0, 0, func(c *client, _ [][]byte) { c.int(int64(len(names))) }, ""},
+	"count":   {0, 0, func(c *client, _ [][]byte) { c.Int(int64(len(names))) }, ""},
 	"list":    {0, -1, commandList, "[FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <glob>)]"},
 	"docs":    {0, -1, commandDocs, "<name> [<name> ...]"},
 	"info":    {0, -1, commandInfo, "[<name> ...]"},
@@ -85,35 +87,35 @@ func cmdCommand(c *client, args [][]byte) {
 
 func commandInfo(c *client, args [][]byte) {
 	asked := named(args)
-	c.array(len(asked))
+	c.Array(len(asked))
 	for _, n := range asked {
 		if cmd := commands[n]; cmd != nil {
 			c.describe(cmd)
 		} else {
-			c.null()
+			c.Null()
 		}
 	}
 }
 
 func commandList(c *client, args [][]byte) {
 	if len(args) == 0 {
-		c.bulks(names...)
+		c.Bulks(names...)
 		return
 	}
 	if len(args) != 3 || keyword(args[0]) != "filterby" ||
 		!slices.Contains([]string{"module", "aclcat", "pattern"}, keyword(args[1])) {
-		c.fail(syntaxError)
+		c.Fail(syntaxError)
 		return
 	}
 	var found []string
 	by, want := keyword(args[1]), bytes.ToLower(args[2])
 	for _, n := range names {
-		if by == "pattern" && match(want, []byte(n)) ||
+		if by == "pattern" && glob.Match(want, []byte(n)) ||
 			by == "aclcat" && slices.Contains(commands[n].categories(), keyword(want)) {
 			found = append(found, n)
 		}
 	}
-	c.bulks(found...)
+	c.Bulks(found...)
 }
 
 // named are the names in the words, all commands if there are none.
@@ -129,24 +131,24 @@ func named(words [][]byte) (out []string) {
 
 func (c *client) describe(cmd *command) {
 	flags := strings.Fields(cmd.flags)
-	c.array(10)
-	c.bulk(cmd.name)
-	c.int(int64(cmd.arity))
-	c.set(len(flags))
+	c.Array(10)
+	c.Bulk(cmd.name)
+	c.Int(int64(cmd.arity))
+	c.Set(len(flags))
 	for _, f := range flags {
-		c.simple(f)
+		c.Simple(f)
 	}
-	c.int(int64(cmd.first))
-	c.int(int64(cmd.last))
-	c.int(int64(cmd.step))
+	c.Int(int64(cmd.first))
+	c.Int(int64(cmd.last))
+	c.Int(int64(cmd.step))
 	categories := cmd.categories()
-	c.set(len(categories))
+	c.Set(len(categories))
 	for _, name := range categories {
-		c.simple("@" + name)
+		c.Simple("@" + name)
 	}
-	c.set(0) // tips
-	c.set(0) // key specifications
-	c.set(0) // subcommands
+	c.Set(0) // tips
+	c.Set(0) // key specifications
+	c.Set(0) // subcommands
 }
 
 // categories returns those of Redis' access lists that follow from the group and the flags.
@@ -173,18 +175,18 @@ func (c *command) categories() (all []string) {
 // which are better.
 func commandDocs(c *client, args [][]byte) {
 	if len(args) == 0 {
-		c.fail("ERR name the commands; COMMAND LIST shows them")
+		c.Fail("ERR name the commands; COMMAND LIST shows them")
 		return
 	}
 	asked := slices.DeleteFunc(named(args), func(n string) bool { return commands[n] == nil })
-	c.dict(len(asked))
+	c.Map(len(asked))
 	for _, n := range asked {
 		cmd := commands[n]
-		c.bulk(n)
-		c.dict(3)
-		c.pair("summary", cmd.summary)
-		c.pair("since", cmd.since)
-		c.pair("group", cmd.group)
+		c.Bulk(n)
+		c.Map(3)
+		c.Pair("summary", cmd.summary)
+		c.Pair("since", cmd.since)
+		c.Pair("group", cmd.group)
 	}
 }
 
@@ -192,13 +194,13 @@ func (c *client) getKeys(args [][]byte) {
 	cmd := c.find(args[0])
 	switch {
 	case cmd == nil:
-		c.fail("ERR Invalid command specified")
+		c.Fail("ERR Invalid command specified")
 	case len(args) < cmd.min() || cmd.arity > 0 && len(args) != cmd.arity:
-		c.fail("ERR Invalid number of arguments specified for command")
+		c.Fail("ERR Invalid number of arguments specified for command")
 	case cmd.first == 0:
-		c.fail("ERR The command has no key arguments")
+		c.Fail("ERR The command has no key arguments")
 	default:
-		c.values(cmd.keys(args))
+		c.Values(cmd.keys(args))
 	}
 }
 
@@ -207,4 +209,4 @@ func wrongNumber(name string) string {
 	return "ERR wrong number of arguments for '" + name + "' command"
 }
 
-func (c *client) wrongNumber(name string) { c.fail(wrongNumber(name)) }
+func (c *client) wrongNumber(name string) { c.Fail(wrongNumber(name)) }

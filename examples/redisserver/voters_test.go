@@ -107,3 +107,26 @@ func TestFounderLosesItsDisk(t *testing.T) {
 	eventually(t, others[0].addr, time.Minute, func(r string) bool { return r == "$1\r\n1\r\n" }, "get", "a")
 	eventually(t, n1.addr, time.Minute, func(r string) bool { return r == "-MOVED 15495 "+others[0].addr+"\r\n" }, "get", "a")
 }
+
+func FuzzCard(f *testing.F) {
+	f.Add([]byte(`{"clients":"127.0.0.1:7001","voters":[{"ID":"n1","Addr":"127.0.0.1:17001"}]}`))
+	f.Add([]byte(`{"clients":"x"}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c, err := parseCard(b)
+		if err == nil && (c.Clients == "" || len(c.Clients) > 1024) {
+			t.Errorf("%+v", c)
+		}
+	})
+}
+
+func FuzzVoters(f *testing.F) {
+	f.Add([]byte(`[{"ID":"n1","Addr":"127.0.0.1:17001"}]`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		voters, err := parseVoters(b)
+		for _, v := range voters {
+			if err == nil && (v.ID == "" || v.Addr == "") {
+				t.Errorf("%+v", v)
+			}
+		}
+	})
+}

@@ -1,4 +1,4 @@
-package main
+package resp
 
 import (
 	"bytes"
@@ -13,17 +13,17 @@ import (
 // and for hostile clients after it. (The parser of redcon, which this server encodes replies with,
 // knows none, and a single packet can end the process.)
 const (
-	maxRequest   = kv.MaxValueSize + kv.MaxKeySize + 64<<10 // all words of one command
+	MaxRequest   = kv.MaxValueSize + kv.MaxKeySize + 64<<10 // all words of one command
 	maxWords     = 1 << 20
-	maxLine      = 64 << 10 // of an inline command, and of the numbers in front of words
+	MaxLine      = 64 << 10 // of an inline command, and of the numbers in front of words
 	wordOverhead = 16       // what a word costs beside its bytes
 
-	strangerWords = 10 // before the password is given, as in Redis
-	strangerBytes = 16 << 10
+	unauthWords = 10 // before the password is given, as in Redis
+	unauthBytes = 16 << 10
 
 	firstRead, leastRead = 16 << 10, 4 << 10 // room for what comes
 	growth               = 1 << 20           // memory is taken as bytes come
-	keptBuffer           = 1 << 20           // of a client, between two commands
+	KeptBuffer           = 1 << 20           // of a client, between two commands
 	keptWords            = 1 << 10
 )
 
@@ -32,10 +32,10 @@ type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// requests are the bytes that have come from a client, and the commands in them. Words are not
+// Reader are the bytes that have come from a client, and the commands in them. Words are not
 // copied: they lie where they were read to. A command that has come in part is read on from there
 // when more is there, so that nobody has to wait in the middle of one.
-type requests struct {
+type Reader struct {
 	in  io.Reader
 	buf []byte
 	pos int // where the request that is being read begins; what stands before it is done with
@@ -48,7 +48,7 @@ type requests struct {
 	left  int // words; 0: its first line was not read
 	next  int // size of the word whose line was read; -1: it was not
 
-	received int64 // bytes that the server has not counted yet
+	Received int64 // bytes that the server has not counted yet
 
 	words [][]byte
 	text  []byte // words that came in lines, without quotes and escapes
@@ -57,21 +57,21 @@ type requests struct {
 // span is where a word lies, counted from the beginning of its request.
 type span struct{ begin, end uint32 }
 
-func newRequests(in io.Reader) *requests { return &requests{in: in, next: -1} }
+func NewReader(in io.Reader) *Reader { return &Reader{in: in, next: -1} }
 
-// buffered is how many bytes have come that are of no command yet.
-func (r *requests) buffered() int { return len(r.buf) - r.pos }
+// Buffered is how many bytes have come that are of no command yet.
+func (r *Reader) Buffered() int { return len(r.buf) - r.pos }
 
-// receive reads once, when there is no whole command. The words of those before are gone.
-func (r *requests) receive() error {
-	rest := r.buffered()
+// Receive reads once, when there is no whole command. The words of those before are gone.
+func (r *Reader) Receive() error {
+	rest := r.Buffered()
 	switch {
-	case cap(r.buf) > keptBuffer && rest < keptBuffer/2:
+	case cap(r.buf) > KeptBuffer && rest < KeptBuffer/2:
 		r.buf, r.pos = append(make([]byte, 0, max(firstRead, 2*rest)), r.buf[r.pos:]...), 0
 	case rest == 0 || cap(r.buf)-len(r.buf) < leastRead:
 		r.buf, r.pos = r.buf[:copy(r.buf, r.buf[r.pos:])], 0
 	}
-	if r.text = r.text[:0]; cap(r.text) > maxLine {
+	if r.text = r.text[:0]; cap(r.text) > MaxLine {
 		r.text = nil
 	}
 	if cap(r.words) > keptWords {
@@ -80,29 +80,29 @@ func (r *requests) receive() error {
 	if len(r.spans) == 0 && cap(r.spans) > keptWords {
 		r.spans = nil
 	}
-	return r.look()
+	return r.ReadMore()
 }
 
-// look is receive while words are in use.
-func (r *requests) look() error {
+// ReadMore is receive while words are in use.
+func (r *Reader) ReadMore() error {
 	if cap(r.buf)-len(r.buf) < leastRead {
 		r.buf = slices.Grow(r.buf, min(max(firstRead, len(r.buf)), growth))
 	}
 	n, err := r.in.Read(r.buf[len(r.buf):cap(r.buf)])
 	if r.buf = r.buf[:len(r.buf)+n]; n > 0 {
-		r.received += int64(n)
+		r.Received += int64(n)
 		return nil // an error comes again
 	}
 	return err
 }
 
-// command returns the words of the next command, at least one, or none if it has not come as a
+// Command returns the words of the next command, at least one, or none if it has not come as a
 // whole. They hold until the next receive, their slice until the next command. An error is a
 // protocolError.
-func (r *requests) command(stranger bool) ([][]byte, error) {
+func (r *Reader) Command(unauth bool) ([][]byte, error) {
 	for {
 		b := r.buf[r.pos:]
-		whole, err := r.request(b, stranger)
+		whole, err := r.request(b, unauth)
 		if !whole {
 			return nil, err
 		}
@@ -122,9 +122,9 @@ func (r *requests) command(stranger bool) ([][]byte, error) {
 }
 
 // request reads on in what there is of a request, and reports whether that is all of it.
-func (r *requests) request(b []byte, stranger bool) (whole bool, err error) {
+func (r *Reader) request(b []byte, unauth bool) (whole bool, err error) {
 	if r.left == 0 {
-		if whole, err := r.first(b, stranger); r.left == 0 {
+		if whole, err := r.first(b, unauth); r.left == 0 {
 			return whole, err
 		}
 	}
@@ -134,11 +134,11 @@ func (r *requests) request(b []byte, stranger bool) (whole bool, err error) {
 			switch {
 			case end == 0:
 				return false, err
-			case n > maxRequest:
+			case n > MaxRequest:
 				return false, protocolError("invalid bulk length")
-			case stranger && n > strangerBytes:
+			case unauth && n > unauthBytes:
 				return false, protocolError("unauthenticated bulk length")
-			case r.size+wordOverhead*len(r.spans)+n > maxRequest:
+			case r.size+wordOverhead*len(r.spans)+n > MaxRequest:
 				return false, protocolError("too big request")
 			}
 			r.at, r.next = end, n
@@ -156,8 +156,8 @@ func (r *requests) request(b []byte, stranger bool) (whole bool, err error) {
 
 // first reads the first line of a request. If that is not all of it, left says how many words
 // follow.
-func (r *requests) first(b []byte, stranger bool) (whole bool, err error) {
-	if n, end, ok := shortSize(b, 0, '*'); ok && n <= strangerWords {
+func (r *Reader) first(b []byte, unauth bool) (whole bool, err error) {
+	if n, end, ok := shortSize(b, 0, '*'); ok && n <= unauthWords {
 		r.at, r.left = end, n
 		return false, nil
 	}
@@ -175,11 +175,11 @@ func (r *requests) first(b []byte, stranger bool) (whole bool, err error) {
 		}
 		return true, nil
 	}
-	n, err := parseInt(line[1:])
+	n, err := ParseInt(line[1:])
 	switch {
 	case err != nil || n > maxWords:
 		return false, protocolError("invalid multibulk length")
-	case stranger && n > strangerWords:
+	case unauth && n > unauthWords:
 		return false, protocolError("unauthenticated multibulk length")
 	}
 	r.left = max(int(n), 0)
@@ -197,10 +197,10 @@ func wordAt(b []byte, at int) (size, end int, err error) {
 		return 0, 0, err
 	}
 	if len(line) == 0 || line[0] != '$' {
-		return 0, 0, protocolError(fmt.Sprintf("expected '$', got '%s'", clean(b[at:at+1])))
+		return 0, 0, protocolError(fmt.Sprintf("expected '$', got '%s'", Clean(b[at:at+1])))
 	}
-	n, err := parseInt(line[1:])
-	if err != nil || n < 0 || n > maxRequest {
+	n, err := ParseInt(line[1:])
+	if err != nil || n < 0 || n > MaxRequest {
 		return 0, 0, protocolError("invalid bulk length")
 	}
 	return int(n), end, nil
@@ -229,10 +229,10 @@ func shortSize(b []byte, at int, kind byte) (size, end int, ok bool) {
 // lineAt returns a line without its end, and where the next one begins; 0: it is not there as a
 // whole.
 func lineAt(b []byte, at int, tooLong string) (line []byte, end int, err error) {
-	line = b[at:min(at+maxLine, len(b))]
+	line = b[at:min(at+MaxLine, len(b))]
 	i := bytes.IndexByte(line, '\n')
 	if i < 0 {
-		if len(line) == maxLine {
+		if len(line) == MaxLine {
 			return nil, 0, protocolError(tooLong)
 		}
 		return nil, 0, nil

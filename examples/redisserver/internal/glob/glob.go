@@ -1,19 +1,19 @@
-package main
+package glob
 
 import "bytes"
 
-// literalPrefix returns what every text that matches the pattern begins with.
-func literalPrefix(pattern []byte) []byte {
+// LiteralPrefix returns what every text that matches the pattern begins with.
+func LiteralPrefix(pattern []byte) []byte {
 	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
 		return pattern[:i]
 	}
 	return pattern
 }
 
-// match reports whether a text matches a pattern of Redis: * for any bytes, ? for one, [abc], [^a],
+// Match reports whether a text matches a pattern of Redis: * for any bytes, ? for one, [abc], [^a],
 // [a-z] for one of a class, \ before a byte that stands for itself. Bytes count, not characters. It
 // goes back to the last * only, so it takes no longer than the product of the lengths.
-func match(pattern, text []byte) bool {
+func Match(pattern, text []byte) bool {
 	star, resume := -1, 0 // the place behind the last *, and the text from which it has not been tried yet
 	p, t := 0, 0
 	for t < len(text) {

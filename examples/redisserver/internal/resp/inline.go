@@ -1,10 +1,10 @@
-package main
+package resp
 
 import "encoding/hex"
 
 // split takes a line apart as Redis does: words with spaces between, in double quotes with escapes,
 // or in single ones. false: quotes do not match.
-func (r *requests) split(l []byte) bool {
+func (r *Reader) split(l []byte) bool {
 	for i := 0; ; {
 		for i < len(l) && isSpace(l[i]) {
 			i++
@@ -21,7 +21,7 @@ func (r *requests) split(l []byte) bool {
 }
 
 // quoted reads one word of a line from i on, and returns where it ends.
-func (r *requests) quoted(l []byte, i int) (int, bool) {
+func (r *Reader) quoted(l []byte, i int) (int, bool) {
 	quote := byte(0)
 	for ; i < len(l); i++ {
 		c := l[i]
