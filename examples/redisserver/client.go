@@ -16,6 +16,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/loop"
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
@@ -30,7 +31,7 @@ type client struct {
 	resp.Writer
 	conn     net.Conn
 	requests *resp.Reader
-	socket   *socket // nil if it has a goroutine of its own
+	socket   *loop.Socket // nil if it has a goroutine of its own
 	s        *server
 	id       int64
 	name     string
@@ -102,40 +103,13 @@ func (s *server) serveClients(ctx context.Context) error {
 		}
 		s.stats.connected.Add(1)
 		s.stats.connections.Add(1)
-		if !s.seat(conn) {
+		if !s.addToLoop(conn) {
 			s.conns.Go(func() {
 				defer s.stats.connected.Add(-1)
 				s.newClient(conn).serve()
 			})
 		}
 	}
-}
-
-// seat gives a client to a loop, if there is one and it can take it.
-func (s *server) seat(conn net.Conn) bool {
-	tcp, ok := conn.(*net.TCPConn)
-	if !ok || len(s.loops) == 0 {
-		return false
-	}
-	k, err := detach(tcp)
-	if err != nil { // out of file descriptors, most likely
-		s.log.Warn("a client has a goroutine of its own", "error", err)
-		return false
-	}
-	k.client = s.newClient(k)
-	k.client.socket = k
-	k.ended = func() {
-		s.stats.connected.Add(-1)
-		s.conns.Done()
-	}
-	s.conns.Add(1)
-	k.client.begin()
-	if err := s.loops[int(k.client.id)%len(s.loops)].add(k); err != nil {
-		s.log.Error("a client could not be accepted", "error", err)
-		k.client.end()
-		k.ended()
-	}
-	return true
 }
 
 func (s *server) newClient(conn net.Conn) *client {
@@ -192,7 +166,7 @@ func (c *client) turn() bool {
 		c.waitForMore()
 	}
 	if err := c.requests.Receive(); err != nil {
-		return err == errNotYet
+		return err == loop.ErrNotYet
 	}
 	return c.answer()
 }
@@ -241,7 +215,7 @@ func (c *client) noteVersion() {
 func (c *client) timed(write bool, f func()) {
 	var since time.Time
 	if write && c.socket != nil {
-		since = c.socket.write()
+		since = c.socket.BeginWrite()
 	}
 	n, before := c.busy.Begin(0)
 	f()
@@ -249,14 +223,14 @@ func (c *client) timed(write bool, f func()) {
 		c.arm()
 	}
 	if c.socket != nil {
-		c.socket.wrote(since)
+		c.socket.EndWrite(since)
 	}
 }
 
 // leave is called before what may take long: others of the same loop are served meanwhile.
 func (c *client) leave() {
 	if c.socket != nil {
-		c.socket.leave()
+		c.socket.Leave()
 	}
 }
 
@@ -274,7 +248,7 @@ func (c *client) watched(f func(ctx context.Context)) {
 	}()
 	_ = c.Flush()
 	var looking sync.WaitGroup
-	if c.requests.Buffered() == 0 && (c.socket == nil || c.socket.waits() == nil) {
+	if c.requests.Buffered() == 0 && (c.socket == nil || c.socket.Block() == nil) {
 		looking.Go(func() {
 			if err := c.requests.ReadMore(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 				cancel()

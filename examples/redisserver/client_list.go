@@ -45,7 +45,7 @@ func (c *client) describeTo(asker *client) string {
 		idle = sinceSeconds(time.Unix(0, max(c.since.UnixNano(), c.activity.last.Load())))
 	}
 	if c.socket != nil {
-		fd = c.socket.fd
+		fd = c.socket.FD()
 	}
 	if p.last != nil {
 		cmd = p.last.name

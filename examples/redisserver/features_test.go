@@ -19,6 +19,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
+	"github.com/hessonite/kv/examples/redisserver/internal/tui"
 )
 
 func TestPassword(t *testing.T) {
@@ -228,7 +229,7 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 		}
 		c.Close()
 	}
-	eventually(t, s.addr, time.Minute, func(r string) bool { return fields(r)["connected_clients"] == "1" }, "info", "clients")
+	eventually(t, s.addr, time.Minute, func(r string) bool { return tui.Fields(r)["connected_clients"] == "1" }, "info", "clients")
 }
 
 // Many clients that count in one key lose nothing.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/tui"
 )
 
 func matches(t *testing.T, text string, patterns ...string) {
@@ -19,7 +21,7 @@ func matches(t *testing.T, text string, patterns ...string) {
 
 func awaitInfo(t *testing.T, addr, name, value string) {
 	t.Helper()
-	eventually(t, addr, time.Minute, func(r string) bool { return fields(r)[name] == value },
+	eventually(t, addr, time.Minute, func(r string) bool { return tui.Fields(r)[name] == value },
 		"info")
 }
 
@@ -36,7 +38,7 @@ func TestInfoCounts(t *testing.T) {
 	awaitInfo(t, s.addr, "expired_keys", "1")
 	awaitInfo(t, s.addr, "db0", "keys=1,expires=0,avg_ttl=0")
 	eventually(t, s.addr, time.Minute, func(r string) bool {
-		return number(fields(r)["instantaneous_ops_per_sec"]) > 0
+		return tui.Number(tui.Fields(r)["instantaneous_ops_per_sec"]) > 0
 	}, "info", "stats")
 	c.do(t, "config", "resetstat")
 	matches(t, c.do(t, "info"), `expired_keys:0\r`)
@@ -75,7 +77,7 @@ func TestDescriptionsOfACluster(t *testing.T) {
 	c.do(t, "cluster", "addslotsrange", "0", "16383")
 	_, line, _ := strings.Cut(c.do(t, "cluster", "nodes"), "\n")
 	matches(t, line, ` ::1:7001@`)
-	if n, err := parseNode(line); n.addr != "[::1]:7001" {
+	if n, err := tui.ParseNode(line); n.Addr != "[::1]:7001" {
 		t.Errorf("%+v, %v", n, err)
 	}
 	c.do(t, "hello", "3")

@@ -93,7 +93,7 @@ func (s *server) dismiss() {
 			s.leaving.Store(whenItCan)
 		}
 		for _, l := range s.loops {
-			l.endIdle()
+			l.EndIdle()
 		}
 	}
 }

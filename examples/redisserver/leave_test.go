@@ -15,8 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testsize"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/tui"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // user is a client that writes its own key and reads it back, until it is told to stop.
@@ -180,7 +182,7 @@ func TestRollingRestart(t *testing.T) {
 		t.Logf("%s ended in %v", p.id, time.Since(began))
 		others := all[(i+1)%3].peer + "," + all[(i+2)%3].peer
 		all[i] = spawn(t, flags(p.id, "-listen", p.addr, "-peer", p.peer, "-join", others, "-voter")...)
-		eventually(t, all[i].addr, time.Minute, func(r string) bool { return fields(r)["node_state"] == "following" }, "info", "replication")
+		eventually(t, all[i].addr, time.Minute, func(r string) bool { return tui.Fields(r)["node_state"] == "following" }, "info", "replication")
 	}
 	progress()
 	close(stop)

@@ -22,7 +22,7 @@ func main() {
 // run is the program, until ctx ends: it returns the exit status. 1: it failed; 2: wrong use.
 func run(ctx context.Context, args []string, out, errs io.Writer) int {
 	if len(args) > 0 && args[0] == "status" {
-		return watch(ctx, args[1:], out, errs)
+		return runStatus(ctx, args[1:], out, errs)
 	}
 	cfg, err := parseFlags(args, errs)
 	switch {

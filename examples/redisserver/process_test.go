@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/examples/redisserver/internal/tui"
 	"github.com/hessonite/kv/internal/testport"
 )
 
@@ -122,7 +123,7 @@ func info(t testing.TB, addr, name string) string {
 	t.Helper()
 	c := talkTo(t, addr)
 	defer c.Close()
-	return fields(c.do(t, "info"))[name]
+	return tui.Fields(c.do(t, "info"))[name]
 }
 
 func expect(t testing.TB, addr, want string, words ...string) {
@@ -181,7 +182,7 @@ func TestKillAndRestart(t *testing.T) {
 	expect(t, n1.addr, okReply, "cluster", "addslotsrange", "0", "16383")
 	expect(t, n1.addr, okReply, "set", "a", "1")
 	expect(t, n1.addr, "+Background saving started\r\n", "bgsave")
-	eventually(t, n1.addr, time.Minute, func(r string) bool { return fields(r)["rdb_bgsave_in_progress"] == "0" }, "info", "persistence")
+	eventually(t, n1.addr, time.Minute, func(r string) bool { return tui.Fields(r)["rdb_bgsave_in_progress"] == "0" }, "info", "persistence")
 	if got := info(t, n1.addr, "rdb_last_bgsave_status"); got != "ok" {
 		t.Error(got)
 	}

@@ -17,11 +17,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/examples/redisserver/internal/loop"
 	"github.com/hessonite/kv/transport"
-	"golang.org/x/sync/errgroup"
 )
 
 // shutdownTimeout bounds the handing over of a primary's group when the process is told to end.
@@ -43,7 +45,7 @@ type server struct {
 	voted       bool // this node is, or was, a voter; of followVoters once that runs
 
 	clients net.Listener
-	loops   []*loop      // that serve them; none: each has a goroutine
+	loops   []*loop.Loop // that serve them; none: each has a goroutine
 	web     net.Listener // nil without -http
 	pages   http.Handler // of web
 	address string       // that clients are told

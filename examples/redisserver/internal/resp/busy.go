@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Busy is what a client's goroutine is at, as the watchdog sees it: each thing that it does has a
-// number. To begin and to end one costs an atomic operation each, where a timer of its own costs
-// two clocks and a lock: at a million commands a second that counts.
+// Busy tells a watchdog what a client's goroutine is doing: each operation has a number. Begin and
+// End cost one atomic operation each. A timer would cost two clock reads and a lock, which counts
+// at a million commands a second.
 type Busy struct {
 	doing atomic.Uint64 // number<<2 and marks; 0: nothing
 	count uint64
 
-	// What the watchdog saw last, and since when: a command, and an answer, since which a command
-	// may go on.
+	// What the watchdog saw last, and since when. There are two, because a command may go on after
+	// it has sent a part of its reply.
 	command, answer observation
 }
 
@@ -22,20 +22,21 @@ type observation struct {
 	since time.Time
 }
 
+// Marks in the number of an operation.
 const (
 	Sending = 1 << iota // an answer, not a command
 	expired             // it took too long
 )
 
-// Begin says that something is begun, and returns that and what it is a part of, for end.
+// Begin starts an operation: a command with mark 0, a reply with Sending. It returns the numbers of
+// this operation and of the enclosing one, for End.
 func (b *Busy) Begin(mark uint64) (n, before uint64) {
 	b.count++
 	n = b.count<<2 | mark
 	return n, b.doing.Swap(n)
 }
 
-// End says that it has ended, and goes on with what was done before; false if it has expired
-// meanwhile.
+// End ends an operation and resumes the enclosing one. It returns false if the operation expired.
 func (b *Busy) End(n, before uint64) bool {
 	if b.doing.CompareAndSwap(n, before) {
 		return true
@@ -44,8 +45,8 @@ func (b *Busy) End(n, before uint64) bool {
 	return false
 }
 
-// Overdue looks, and marks what has lasted for a limit since it was first seen as expired. Nobody
-// else's command is taken for it.
+// Overdue marks the current operation as expired if it has exceeded its limit since Overdue first
+// saw it, and reports whether it did. Only the watchdog calls it.
 func (b *Busy) Overdue(now time.Time, command, send time.Duration) (n uint64, ok bool) {
 	if n = b.doing.Load(); n == 0 || n&expired != 0 {
 		return n, false

@@ -2,8 +2,8 @@ package resp
 
 import "encoding/hex"
 
-// split takes a line apart as Redis does: words with spaces between, in double quotes with escapes,
-// or in single ones. false: quotes do not match.
+// split parses an inline command as Redis does: spaces separate words, which may stand in double
+// quotes with escapes, or in single quotes. It returns false if the quotes do not match.
 func (r *Reader) split(l []byte) bool {
 	for i := 0; ; {
 		for i < len(l) && isSpace(l[i]) {

@@ -9,9 +9,9 @@ import (
 	"github.com/hessonite/kv"
 )
 
-// Limits of what a client may send. They bound memory and work before it has given the password,
-// and for hostile clients after it. (The parser of redcon, which this server encodes replies with,
-// knows none, and a single packet can end the process.)
+// Limits of what a client may send. They bound memory and work, most tightly before the client has
+// authenticated. The parser of redcon, which encodes the replies, has no limits: one packet could
+// end the process.
 const (
 	MaxRequest   = kv.MaxValueSize + kv.MaxKeySize + 64<<10 // all words of one command
 	maxWords     = 1 << 20
@@ -21,8 +21,8 @@ const (
 	unauthWords = 10 // before the password is given, as in Redis
 	unauthBytes = 16 << 10
 
-	firstRead, leastRead = 16 << 10, 4 << 10 // room for what comes
-	growth               = 1 << 20           // memory is taken as bytes come
+	firstRead, leastRead = 16 << 10, 4 << 10 // free buffer space for a read
+	growth               = 1 << 20           // the buffer grows only as bytes arrive
 	KeptBuffer           = 1 << 20           // of a client, between two commands
 	keptWords            = 1 << 10
 )
@@ -32,16 +32,14 @@ type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// Reader are the bytes that have come from a client, and the commands in them. Words are not
-// copied: they lie where they were read to. A command that has come in part is read on from there
-// when more is there, so that nobody has to wait in the middle of one.
+// Reader parses a client's bytes into commands. It does not copy words: they stay in its buffer. It
+// resumes a partial command when more bytes arrive, so the caller never waits inside a command.
 type Reader struct {
 	in  io.Reader
 	buf []byte
-	pos int // where the request that is being read begins; what stands before it is done with
+	pos int // where the current request begins; the bytes before it are consumed
 
-	// Of that request: how far it was read, counted from its beginning, which words, and what it
-	// still lacks.
+	// Progress in the current request. Offsets count from its beginning.
 	at    int
 	spans []span
 	size  int // of the words so far
@@ -57,12 +55,13 @@ type Reader struct {
 // span is where a word lies, counted from the beginning of its request.
 type span struct{ begin, end uint32 }
 
+// NewReader returns a Reader of the requests in a stream.
 func NewReader(in io.Reader) *Reader { return &Reader{in: in, next: -1} }
 
-// Buffered is how many bytes have come that are of no command yet.
+// Buffered returns how many bytes have arrived that Command has not returned yet.
 func (r *Reader) Buffered() int { return len(r.buf) - r.pos }
 
-// Receive reads once, when there is no whole command. The words of those before are gone.
+// Receive reads once. Call it when Command has no whole command. It invalidates earlier words.
 func (r *Reader) Receive() error {
 	rest := r.Buffered()
 	switch {
@@ -83,7 +82,7 @@ func (r *Reader) Receive() error {
 	return r.ReadMore()
 }
 
-// ReadMore is receive while words are in use.
+// ReadMore is like Receive, but keeps earlier words valid.
 func (r *Reader) ReadMore() error {
 	if cap(r.buf)-len(r.buf) < leastRead {
 		r.buf = slices.Grow(r.buf, min(max(firstRead, len(r.buf)), growth))
@@ -91,14 +90,14 @@ func (r *Reader) ReadMore() error {
 	n, err := r.in.Read(r.buf[len(r.buf):cap(r.buf)])
 	if r.buf = r.buf[:len(r.buf)+n]; n > 0 {
 		r.Received += int64(n)
-		return nil // an error comes again
+		return nil // the next read repeats the error
 	}
 	return err
 }
 
-// Command returns the words of the next command, at least one, or none if it has not come as a
-// whole. They hold until the next receive, their slice until the next command. An error is a
-// protocolError.
+// Command returns the words of the next command, or nil if it has not arrived in full. The words
+// are valid until the next Receive, their slice until the next Command. unauth selects the limits
+// for a client that has not authenticated. An error means that the client broke the protocol.
 func (r *Reader) Command(unauth bool) ([][]byte, error) {
 	for {
 		b := r.buf[r.pos:]
@@ -121,7 +120,7 @@ func (r *Reader) Command(unauth bool) ([][]byte, error) {
 	}
 }
 
-// request reads on in what there is of a request, and reports whether that is all of it.
+// request continues to parse a request, and reports whether it is complete.
 func (r *Reader) request(b []byte, unauth bool) (whole bool, err error) {
 	if r.left == 0 {
 		if whole, err := r.first(b, unauth); r.left == 0 {
@@ -144,7 +143,7 @@ func (r *Reader) request(b []byte, unauth bool) (whole bool, err error) {
 			r.at, r.next = end, n
 		}
 		end := r.at + r.next
-		if end+len("\r\n") > len(b) { // what they are is not looked at
+		if end+len("\r\n") > len(b) { // these two bytes are not checked
 			return false, nil
 		}
 		r.spans = append(r.spans, span{uint32(r.at), uint32(end)})
@@ -186,8 +185,8 @@ func (r *Reader) first(b []byte, unauth bool) (whole bool, err error) {
 	return r.left == 0, nil
 }
 
-// wordAt reads the line in front of a word, which tells its size, and returns where the word
-// begins; 0: the line is not there as a whole.
+// wordAt parses the line with a word's size, and returns where the word begins. end is 0 if the
+// line is incomplete.
 func wordAt(b []byte, at int) (size, end int, err error) {
 	if n, end, ok := shortSize(b, at, '$'); ok {
 		return n, end, nil
@@ -206,8 +205,7 @@ func wordAt(b []byte, at int) (size, end int, err error) {
 	return int(n), end, nil
 }
 
-// shortSize reads what nearly all words and commands begin with: a size of up to four digits, as it
-// should be.
+// shortSize is the fast path for a well-formed size of up to four digits.
 func shortSize(b []byte, at int, kind byte) (size, end int, ok bool) {
 	if at+len("$1\r\n") > len(b) || b[at] != kind || b[at+1] == '0' {
 		return 0, 0, false
@@ -226,8 +224,8 @@ func shortSize(b []byte, at int, kind byte) (size, end int, ok bool) {
 	return 0, 0, false
 }
 
-// lineAt returns a line without its end, and where the next one begins; 0: it is not there as a
-// whole.
+// lineAt returns a line without its line break, and where the next one begins. end is 0 if the line
+// is incomplete.
 func lineAt(b []byte, at int, tooLong string) (line []byte, end int, err error) {
 	line = b[at:min(at+MaxLine, len(b))]
 	i := bytes.IndexByte(line, '\n')

@@ -20,16 +20,15 @@ const (
 // MaxHeld bounds the replies that are held back.
 const MaxHeld = 2*kv.MaxValueSize + 1<<20
 
-// Writer gathers what commands answer, in the version of the protocol that the client has asked for
-// by HELLO. Version 2 has no maps, sets and verbatim strings; they become arrays and strings, as in
-// Redis.
+// Writer buffers replies, in the protocol version that the client has chosen with HELLO. Version 2
+// has no maps, sets and verbatim strings; they become arrays and strings, as in Redis.
 type Writer struct {
 	conn  net.Conn
 	busy  *Busy
-	Proto int
-	Out   []byte
-	Err   error // of the connection: nothing is sent any more
-	Held  bool  // the replies are those of a draft, and must not be sent
+	Proto int    // 2 or 3
+	Out   []byte // replies that are not sent yet
+	Err   error  // of the connection: nothing is sent any more
+	Held  bool   // a transaction may still discard Out, so it must not be sent
 	sent  *atomic.Int64
 }
 
@@ -39,8 +38,8 @@ func NewWriter(conn net.Conn, busy *Busy, sent *atomic.Int64) Writer {
 	return Writer{conn: conn, Proto: 2, busy: busy, sent: sent}
 }
 
-// Flush sends what is there, piece by piece: a client that takes nothing for too long is left, a
-// slow one is not. What is answered to one that has gone is thrown away.
+// Flush sends the buffer in pieces, each with its own timeout: a stalled client fails, a slow one
+// does not. After an error it discards the replies.
 func (w *Writer) Flush() error {
 	for out := w.Out; len(out) > 0 && w.Err == nil; {
 		piece := out[:min(len(out), MaxPiece)]
@@ -58,7 +57,7 @@ func (w *Writer) Flush() error {
 	return w.Err
 }
 
-// wrote sends what has become much.
+// wrote keeps the new buffer, and spills it if it is large.
 func (w *Writer) wrote(out []byte) {
 	if w.Out = out; len(out) >= MaxPending {
 		w.spill()
@@ -106,7 +105,7 @@ func (w *Writer) Flag(b bool) {
 	}
 }
 
-// Null is the answer where there is none.
+// Null answers that there is no value.
 func (w *Writer) Null() {
 	if w.Proto >= 3 {
 		w.wrote(append(w.Out, "_\r\n"...))

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// lateConn takes what is written at the moment at which the watchdog gives the answer up.
+// lateConn completes a write just as the watchdog expires it.
 type lateConn struct {
 	net.Conn
 	busy *Busy
@@ -19,8 +19,7 @@ func (l lateConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestAnswerTakenAtTheLastMoment: its client is left all the same, since the connection has no time
-// for the next one.
+// The client is dropped all the same, because the deadline of its connection has passed.
 func TestAnswerTakenAtTheLastMoment(t *testing.T) {
 	var b Busy
 	w := NewWriter(lateConn{busy: &b}, &b, new(atomic.Int64))

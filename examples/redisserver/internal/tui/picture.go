@@ -1,4 +1,4 @@
-package main
+package tui
 
 import (
 	"fmt"
@@ -16,14 +16,14 @@ import (
 
 // picture is a cluster as it was a moment ago.
 type picture struct {
-	from    string                // who told
+	from    string                // the server that answered
 	cluster map[string]string     // CLUSTER INFO; nil of a server that stands alone
 	report  *kvhttp.ClusterReport // nil also of an older server
 	nodes   []nodePicture
 }
 
 type nodePicture struct {
-	id, name, addr, master string // id: of CLUSTER NODES; name: the node's own
+	id, name, Addr, master string // id: of CLUSTER NODES; name: the node's own
 	primary, up            bool
 	slots                  string
 	epoch                  string
@@ -37,7 +37,7 @@ type sample struct {
 	at   time.Time
 }
 
-// printable is a server's answer without what a terminal would take for orders.
+// printable removes a terminal's control characters from a server's answer.
 func printable(answer string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || unicode.IsPrint(r) {
@@ -47,8 +47,8 @@ func printable(answer string) string {
 	}, answer)
 }
 
-// fields reads lines of name:value.
-func fields(text string) map[string]string {
+// Fields reads lines of name:value.
+func Fields(text string) map[string]string {
 	m := map[string]string{}
 	for _, l := range strings.Split(text, "\n") {
 		if name, value, ok := strings.Cut(strings.TrimRight(l, "\r"), ":"); ok {
@@ -58,8 +58,8 @@ func fields(text string) map[string]string {
 	return m
 }
 
-// parseNode reads a line of CLUSTER NODES.
-func parseNode(line string) (nodePicture, error) {
+// ParseNode reads a line of CLUSTER NODES.
+func ParseNode(line string) (nodePicture, error) {
 	f := strings.Fields(line)
 	if len(f) < 8 {
 		return nodePicture{}, fmt.Errorf("malformed line of CLUSTER NODES: %.80q", line)
@@ -68,7 +68,7 @@ func parseNode(line string) (nodePicture, error) {
 	n := nodePicture{id: f[0], name: f[0][:min(len(f[0]), 8)], master: f[3], epoch: f[6],
 		primary: strings.Contains(f[2], "master"), slots: strings.Join(f[8:], ",")}
 	if i := strings.LastIndex(addr, ":"); i > 0 {
-		n.addr = net.JoinHostPort(strings.Trim(addr[:i], "[]"), addr[i+1:])
+		n.Addr = net.JoinHostPort(strings.Trim(addr[:i], "[]"), addr[i+1:])
 	}
 	if _, name, ok := strings.Cut(rest, "node="); ok {
 		n.name = name
@@ -81,32 +81,32 @@ func (w *watcher) node(n nodePicture, info string) nodePicture {
 	if info == "" {
 		return n
 	}
-	n.info = fields(info)
+	n.info = Fields(info)
 	if n.name == "" {
 		n.name = "-"
 		n.primary = true
 	}
 	if n.info["master_sync_in_progress"] != "1" {
-		delete(w.last, n.addr)
+		delete(w.last, n.Addr)
 		return n
 	}
 	s := kv.SyncStatus{Running: true, Kind: "sync", Phase: n.info["node_state"], ETA: -1,
-		TotalBytes: number(n.info["master_sync_total_bytes"]),
-		ReadBytes:  number(n.info["master_sync_read_bytes"])}
+		TotalBytes: Number(n.info["master_sync_total_bytes"]),
+		ReadBytes:  Number(n.info["master_sync_read_bytes"])}
 	s.Percent, _ = strconv.ParseFloat(n.info["master_sync_perc"], 64)
 	now := sample{s.ReadBytes, time.Now()}
-	if before, ok := w.last[n.addr]; ok && now.read >= before.read && now.at.After(before.at) {
+	if before, ok := w.last[n.Addr]; ok && now.read >= before.read && now.at.After(before.at) {
 		s.BytesPerSecond = float64(now.read-before.read) / now.at.Sub(before.at).Seconds()
-		if left := number(n.info["master_sync_left_bytes"]); left >= 0 && s.BytesPerSecond > 0 {
+		if left := Number(n.info["master_sync_left_bytes"]); left >= 0 && s.BytesPerSecond > 0 {
 			s.ETA = time.Duration(float64(left) / s.BytesPerSecond * float64(time.Second))
 		}
 	}
-	w.last[n.addr] = now
+	w.last[n.Addr] = now
 	n.sync = s
 	return n
 }
 
-func number(s string) int64 {
+func Number(s string) int64 {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil {
 		return -1
@@ -169,14 +169,14 @@ func (p *picture) row(n nodePicture, names map[string]string) []string {
 		role = "-"
 	}
 	if n.info == nil {
-		return []string{n.name, dash(n.addr), role, "DOWN", "-", "-", "-"}
+		return []string{n.name, dash(n.Addr), role, "DOWN", "-", "-", "-"}
 	}
 	keys := "0"
 	if db, ok := n.info["db0"]; ok {
 		keys, _, _ = strings.Cut(strings.TrimPrefix(db, "keys="), ",")
 	}
-	return []string{n.name, dash(n.addr), role, dash(n.info["node_state"]), p.lag(n), keys,
-		progressbar.Bytes(max(number(n.info["used_memory_dataset"]), 0))}
+	return []string{n.name, dash(n.Addr), role, dash(n.info["node_state"]), p.lag(n), keys,
+		progressbar.Bytes(max(Number(n.info["used_memory_dataset"]), 0))}
 }
 
 // lag is how many records a replica is behind, by what its primary says.
@@ -199,7 +199,7 @@ func (p *picture) lag(n nodePicture) string {
 				f[name] = value
 			}
 			if f["id"] == n.name {
-				behind := max(number(m.info["master_repl_offset"])-number(f["offset"]), 0)
+				behind := max(Number(m.info["master_repl_offset"])-Number(f["offset"]), 0)
 				if f["state"] != "online" {
 					return fmt.Sprintf("%d, not in sync", behind)
 				}

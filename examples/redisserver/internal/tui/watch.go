@@ -1,9 +1,9 @@
-package main
+package tui
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -31,67 +31,25 @@ type watcher struct {
 	last    map[string]sample
 }
 
-// watch is the program with the argument "status": it returns the exit status. 1: no server
-// answers, or a single look finds that somebody has to act.
-func watch(ctx context.Context, args []string, out, errs io.Writer) int {
-	f := flag.NewFlagSet("redisserver status", flag.ContinueOnError)
-	f.SetOutput(errs)
-	addrs := f.String("addr", "127.0.0.1:7001",
-		"addresses for clients of one server or more, with commas between; the others are found")
-	every := f.Duration("every", time.Second, "time between two looks")
-	once := f.Bool("once", false, "look once (as when the output is no terminal)")
-	password := f.String("password", os.Getenv("REDISSERVER_PASSWORD"), "password of the servers")
-	ca := f.String("tls-ca", "", "authorities of the servers' certificates, PEM: speak TLS")
-	if err := f.Parse(args); errors.Is(err, flag.ErrHelp) {
-		return 0
-	} else if err != nil {
-		return 2
-	}
-	if *every <= 0 || f.NArg() > 0 {
-		fmt.Fprintln(errs,
-			"redisserver: -every must be above zero, and there are no arguments but flags")
-		return 2
-	}
-	known, err := statusAddresses(f, *addrs)
-	if err != nil {
-		fmt.Fprintln(errs, "redisserver:", err)
-		return 2
-	}
-	redis.SetLogger(silent{}) // it would write into the picture
-	w := &watcher{known: known, clients: map[string]*redis.Client{}, last: map[string]sample{},
-		options: redis.Options{Password: *password, Protocol: 2, MaxRetries: -1, PoolSize: 1,
-			DialTimeout: 2 * time.Second, ReadTimeout: 2 * time.Second, DialerRetries: 1,
-			DisableIdentity: true}}
-	defer w.close()
-	if *ca != "" {
-		secure, err := rootsOf(*ca)
-		if err != nil {
-			fmt.Fprintln(errs, "redisserver:", err)
-			return 2
-		}
-		w.options.TLSConfig = secure
-	}
-	if err := w.loop(ctx, out, *every, *once || !isTerminal(out)); err != nil {
-		fmt.Fprintln(errs, "redisserver:", err)
-		return 1
-	}
-	return 0
+// Options say which servers Run asks, and how.
+type Options struct {
+	Addrs    []string // client addresses of one server or more; Run finds the others
+	Password string
+	TLS      *tls.Config   // nil: plain TCP
+	Every    time.Duration // between two refreshes
+	Once     bool          // draw once; implied if the output is no terminal
 }
 
-// statusAddresses reads -addr.
-func statusAddresses(f *flag.FlagSet, list string) ([]string, error) {
-	errs := emptyFlags(f)
-	var all []string
-	for _, a := range strings.Split(list, ",") {
-		if a = strings.TrimSpace(a); a == "" {
-			continue
-		}
-		if err := checkAddress(a); err != nil {
-			errs = append(errs, fmt.Errorf("-addr: %w", err))
-		}
-		all = append(all, a)
-	}
-	return all, errors.Join(errs...)
+// Run draws the cluster until ctx ends. If it draws only once, it returns an error if no server
+// answers or an operator has to act.
+func Run(ctx context.Context, out io.Writer, o Options) error {
+	redis.SetLogger(silent{}) // it would write into the picture
+	w := &watcher{known: o.Addrs, clients: map[string]*redis.Client{}, last: map[string]sample{},
+		options: redis.Options{Password: o.Password, Protocol: 2, MaxRetries: -1, PoolSize: 1,
+			DialTimeout: 2 * time.Second, ReadTimeout: 2 * time.Second, DialerRetries: 1,
+			DisableIdentity: true, TLSConfig: o.TLS}}
+	defer w.close()
+	return w.loop(ctx, out, o.Every, o.Once || !isTerminal(out))
 }
 
 func isTerminal(out io.Writer) bool {
@@ -103,7 +61,7 @@ func isTerminal(out io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// loop looks and draws until ctx ends. While nobody answers it says so, and goes on.
+// loop polls and draws until ctx ends. While no server answers it says so, and goes on.
 func (w *watcher) loop(ctx context.Context, out io.Writer, every time.Duration, once bool) error {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -158,7 +116,7 @@ func (w *watcher) close() {
 	}
 }
 
-// look asks the first server that answers who there is, and then all of them how they are.
+// look gets the list of nodes from the first server that answers, and then the state of each node.
 func (w *watcher) look(ctx context.Context) (picture, error) {
 	var errs []error
 	for _, addr := range w.known {
@@ -169,8 +127,8 @@ func (w *watcher) look(ctx context.Context) (picture, error) {
 			continue
 		}
 		p, info := picture{from: addr}, printable(info)
-		if fields(info)["cluster_enabled"] != "1" {
-			p.nodes = []nodePicture{w.node(nodePicture{addr: addr, slots: "all", up: true}, info)}
+		if Fields(info)["cluster_enabled"] != "1" {
+			p.nodes = []nodePicture{w.node(nodePicture{Addr: addr, slots: "all", up: true}, info)}
 			return p, nil
 		}
 		nodes, err := c.ClusterNodes(ctx).Result()
@@ -187,31 +145,31 @@ func (w *watcher) look(ctx context.Context) (picture, error) {
 			errs = append(errs, fmt.Errorf("%s: %w", addr, err))
 			continue
 		}
-		p.cluster = fields(printable(state))
+		p.cluster = Fields(printable(state))
 		return p, w.ask(ctx, &p, printable(nodes))
 	}
 	return picture{}, errors.Join(errs...)
 }
 
-// ask completes a picture with what each node says of itself. Who does not answer is shown as such.
+// ask adds the INFO of each node to a picture. A node that does not answer is shown as down.
 func (w *watcher) ask(ctx context.Context, p *picture, lines string) error {
 	for l := range strings.Lines(lines) { // none if the server has started without a quorum
-		n, err := parseNode(l)
+		n, err := ParseNode(l)
 		if err != nil {
 			return err
 		}
 		p.nodes = append(p.nodes, n)
-		if n.addr != "" && !slices.Contains(w.known, n.addr) {
-			w.known = append(w.known, n.addr)
+		if n.Addr != "" && !slices.Contains(w.known, n.Addr) {
+			w.known = append(w.known, n.Addr)
 		}
 	}
 	infos := make([]string, len(p.nodes))
 	var g errgroup.Group
 	for i, n := range p.nodes {
-		if n.addr == "" {
+		if n.Addr == "" {
 			continue
 		}
-		c := w.client(n.addr)
+		c := w.client(n.Addr)
 		g.Go(func() error {
 			info, _ := c.Info(ctx).Result() // "" if it does not answer
 			infos[i] = printable(info)

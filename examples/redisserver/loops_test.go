@@ -8,18 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"runtime"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-	"github.com/hessonite/kv/internal/testsize"
 	"golang.org/x/sys/unix"
+
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // looped is a server that serves its clients by one loop, until the test ends.
@@ -62,7 +60,7 @@ func TestLoopGoesOn(t *testing.T) {
 		orEnd(c, end)
 		c.OK()
 	})
-	s, addr := looped(t)
+	_, addr := looped(t)
 	for range 3 { // each time with another leader
 		a, b := talkTo(t, addr), talkTo(t, addr)
 		if _, err := a.Write(encode("test.wait")); err != nil {
@@ -83,110 +81,6 @@ func TestLoopGoesOn(t *testing.T) {
 				t.Fatalf("%q, %v", got, err)
 			}
 		}
-	}
-	l := s.loops[0]
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.term == 0 {
-		t.Error("the lead was never taken from who waits")
-	}
-}
-
-// A client that is not listened to while it waits costs nothing: the loop sleeps.
-func TestLoopMutes(t *testing.T) {
-	end := make(chan struct{})
-	testCommand(t, "test.wait", func(c *client) {
-		c.leave()
-		orEnd(c, end)
-		c.OK()
-	})
-	s, addr := looped(t)
-	a := talkTo(t, addr)
-	if _, err := a.Write(encode("test.wait")); err != nil {
-		t.Fatal(err)
-	}
-	muted := func() (n int) {
-		l := s.loops[0]
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		for _, k := range l.sockets {
-			if k != nil && k.muted {
-				n++
-			}
-		}
-		return n
-	}
-	for muted() == 0 {
-		if _, err := a.Write(encode("ping")); err != nil {
-			t.Fatal(err)
-		}
-		talkTo(t, addr).do(t, "ping")
-	}
-	close(end)
-	if got, err := a.reply(); got != okReply || err != nil {
-		t.Fatalf("%q, %v", got, err)
-	}
-	if got := a.do(t, "echo", "x"); got != "+PONG\r\n" {
-		t.Errorf("%q", got)
-	}
-	for deadline := time.Now().Add(time.Minute); muted() != 0; runtime.Gosched() { // when the turn is over that the answers are of
-		if time.Now().After(deadline) {
-			t.Fatal("it is never listened to again")
-		}
-	}
-}
-
-// Writes that have to wait make clients move out, and those that do not let them come back.
-func TestClientsMoveOut(t *testing.T) {
-	var slow atomic.Bool
-	slow.Store(true)
-	testCommand(t, "test.write", func(c *client) {
-		if c.OK(); !slow.Load() {
-			return
-		}
-		for began := time.Now(); time.Since(began) <= 2*slowWrite; {
-			runtime.Gosched()
-		}
-	})
-	commands["test.write"].write = true
-	s, addr := looped(t)
-	c := talkTo(t, addr)
-	l := s.loops[0]
-	for i := 0; l.writes.stay() < 4*minCaution; i++ {
-		if got := c.do(t, "test.write"); got != okReply || i > 100*maxCaution {
-			t.Fatalf("write %d: %q", i, got)
-		}
-	}
-	slow.Store(false)
-	for i := 0; l.writes.stay() != 0; i++ {
-		if got := c.do(t, "test.write"); got != okReply || i > 100*maxCaution {
-			t.Fatalf("write %d: %q", i, got)
-		}
-	}
-}
-
-func TestCaution(t *testing.T) {
-	var k caution
-	for range 3 { // one that was fast begins anew
-		k.saw(true, 3)
-		k.saw(true, 3)
-		k.saw(false, 3)
-	}
-	k.saw(true, 3)
-	k.saw(true, 3)
-	for _, want := range []int{0, 16, 32, 64, 128, 256, 512, 1024, 1024} {
-		n := 0
-		for k.wary() {
-			n++
-		}
-		if k.stay() != want || n != min(want, minCaution) {
-			t.Fatalf("%d for %d turns, want %d", n, k.stay(), want)
-		}
-		k.saw(true, 3)
-	}
-	k.saw(false, 3)
-	if k.saw(true, 1); k.stay() != minCaution {
-		t.Error(k.stay())
 	}
 }
 
@@ -246,7 +140,7 @@ func TestNoDescriptorLeft(t *testing.T) {
 	if got := other.do(t, "set", "a", value); got != okReply {
 		t.Fatal(got)
 	}
-	for range 40 * minCaution { // it was a turn that took long; who has moved out for that comes back
+	for range 640 { // the SET was a slow turn; a client that has moved out for that comes back
 		c.do(t, "ping")
 	}
 	none := unix.Rlimit{Cur: 2, Max: 2} // those that it has it keeps
@@ -257,7 +151,7 @@ func TestNoDescriptorLeft(t *testing.T) {
 	if _, err := c.Write(bytes.Repeat(encode("get", "a"), times)); err != nil {
 		t.Fatal(err)
 	}
-	for range 1000 { // meanwhile all is sent that there is room for
+	for range 1000 { // meanwhile the server fills the send buffer
 		if got := other.do(t, "ping"); got != "+PONG\r\n" {
 			t.Fatalf("%q", got)
 		}
@@ -266,56 +160,6 @@ func TestNoDescriptorLeft(t *testing.T) {
 		if got, err := c.reply(); len(got) != len(value)+len("$8388608\r\n\r\n") || err != nil {
 			t.Fatalf("%d bytes, %v", len(got), err)
 		}
-	}
-}
-
-// brokenPoller fails when it is told to.
-type brokenPoller struct{ fail chan error }
-
-func (p brokenPoller) wait(bool) ([]int32, error) { return nil, <-p.fail }
-func (p brokenPoller) add(int) error              { return nil }
-func (p brokenPoller) remove(int) error           { return nil }
-func (p brokenPoller) wake()                      {}
-func (p brokenPoller) close() error               { return nil }
-
-// A loop that cannot go on says why, and lets its clients go.
-func TestLoopFails(t *testing.T) {
-	broken, said := errors.New("broken"), make(chan error, 1)
-	p := brokenPoller{fail: make(chan error)}
-	l := newLoop(p, func(err error) { said <- err })
-	s := &server{cfg: config{timeout: time.Second}, log: hclog.NewNullLogger(), loops: []*loop{l}}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	defer s.cancel()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	join := func() *talker {
-		there := talkTo(t, listener.Addr().String())
-		here, err := listener.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !s.seat(here) {
-			t.Fatal("not taken")
-		}
-		return there
-	}
-	a := join()
-	p.fail <- broken
-	if err := <-said; err != broken {
-		t.Error(err)
-	}
-	for _, c := range []*talker{a, join()} { // the second one comes too late
-		_ = c.SetDeadline(time.Now().Add(time.Minute))
-		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			t.Error(err)
-		}
-	}
-	s.conns.Wait()
-	if err := l.Close(); err != nil {
-		t.Error(err)
 	}
 }
 
@@ -357,5 +201,16 @@ func TestLoopUnderLoad(t *testing.T) {
 		}
 		all.Wait()
 		s.stop()
+	}
+}
+
+// The server closes a connection that its loop refuses, and no longer waits for it.
+func TestStoppedLoopTakesNobody(t *testing.T) {
+	s, addr := looped(t)
+	s.stopLoops()
+	c := talkTo(t, addr)
+	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Error(err)
 	}
 }

@@ -47,14 +47,3 @@ func TestStatusShowsTextOnly(t *testing.T) {
 		t.Errorf("%q", text)
 	}
 }
-
-func FuzzNode(f *testing.F) {
-	f.Add("07c37 127.0.0.1:30004@31004,hostname4 slave e7d1 0 1426238317239 4 connected")
-	f.Add("e7d1 127.0.0.1:30001@31001,,node=n1 myself,master - 0 0 1 connected 0-5460 5462")
-	f.Fuzz(func(t *testing.T, line string) {
-		n, err := parseNode(line)
-		if err == nil && n.id == "" {
-			t.Errorf("%+v", n)
-		}
-	})
-}

@@ -1,4 +1,4 @@
-package main
+package tui
 
 import (
 	"context"
@@ -7,35 +7,19 @@ import (
 	"strings"
 	"time"
 
-	kvnames "github.com/hessonite/kv/internal/names"
-	"github.com/hessonite/kv/kvhttp"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/hessonite/kv/kvhttp"
 )
 
-const (
-	reportTimeout = 15 * time.Second // a survey waits some seconds for nodes that hang
-	columns       = 80
-)
+// ReportTimeout bounds CLUSTER REPORT at both ends. A survey waits some seconds for hung nodes.
+const ReportTimeout = 15 * time.Second
 
-// CLUSTER REPORT asks all nodes and voters, and answers the JSON of kvctl status.
-func clusterReport(c *client, _ [][]byte) {
-	ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
-	defer cancel()
-	var text []byte
-	report, err := kvhttp.Survey(ctx, c.s.node)
-	if err == nil {
-		text, err = json.Marshal(report)
-	}
-	if err != nil {
-		c.refused(err)
-		return
-	}
-	c.Value(kvnames.EscapeJSON(text))
-}
+const columns = 80
 
 // askReport returns nil if the server is of a release without CLUSTER REPORT.
 func askReport(ctx context.Context, c *redis.Client) (report *kvhttp.ClusterReport, err error) {
-	text, err := c.WithTimeout(reportTimeout).Do(ctx, "cluster", "report").Text()
+	text, err := c.WithTimeout(ReportTimeout).Do(ctx, "cluster", "report").Text()
 	if redis.HasErrorPrefix(err, "unknown subcommand") {
 		return nil, nil
 	}

@@ -1,4 +1,4 @@
-package main
+package loop
 
 import (
 	"fmt"
@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// epoll is the poller of Linux. A connection is reported each time for as long as it has something:
-// what a turn has left is seen at the next look.
+// epoll is the poller of Linux. It is level-triggered: the next poll reports what a turn left
+// unread.
 type epoll struct {
 	fd, bell int // bell is written to by wake
 	events   [128]unix.EpollEvent
@@ -36,8 +36,8 @@ func newPoller() (poller, error) {
 }
 
 func (p *epoll) add(fd int) error {
-	err := unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
-	return os.NewSyscallError("epoll_ctl", err)
+	event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)}
+	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, fd, &event))
 }
 
 func (p *epoll) remove(fd int) error {
@@ -69,9 +69,9 @@ func (p *epoll) close() error {
 	return os.NewSyscallError("close", unix.Close(p.fd))
 }
 
-// detach takes a connection from Go's own poller, which would be woken with each packet.
-func detach(conn *net.TCPConn) (*socket, error) {
-	s := &socket{fd: -1, local: conn.LocalAddr(), remote: conn.RemoteAddr()}
+// Detach takes a connection from Go's own poller, which would be woken with each packet.
+func Detach(conn *net.TCPConn) (*Socket, error) {
+	s := &Socket{fd: -1, local: conn.LocalAddr(), remote: conn.RemoteAddr()}
 	raw, err := conn.SyscallConn()
 	if err == nil {
 		if cerr := raw.Control(func(fd uintptr) { s.fd, err = dup(int(fd)) }); cerr != nil {
@@ -111,16 +111,17 @@ func now(do func(int, []byte) (int, error), name string, fd int, b []byte) (int,
 			return n, nil
 		case unix.EINTR:
 		case unix.EAGAIN:
-			return 0, errNotYet
+			return 0, ErrNotYet
 		default:
 			return 0, os.NewSyscallError(name, err)
 		}
 	}
 }
 
-// roomWithin reports whether more can be written before a while is over.
-func roomWithin(fd int, while time.Duration) (bool, error) {
-	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, int(while.Milliseconds()))
+// writableWithin reports whether the connection becomes writable in the given time.
+func writableWithin(fd int, while time.Duration) (bool, error) {
+	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
+	n, err := unix.Poll(fds, int(while.Milliseconds()))
 	if err == unix.EINTR {
 		return false, nil
 	}
