@@ -227,7 +227,7 @@ func clusterMeet(c *client, args [][]byte) {
 		return
 	}
 	addr := net.JoinHostPort(string(args[0]), string(args[1]))
-	if _, ok := c.s.peers.at(addr); ok || addr == c.s.address {
+	if _, ok := c.s.peers.ByAddress(addr); ok || addr == c.s.address {
 		c.OK()
 		return
 	}
@@ -259,7 +259,7 @@ func clusterForget(c *client, args [][]byte) {
 			if err == nil {
 				return s.dropVoter(ctx, n.ID)
 			}
-			if _, up := s.peers.of(n.ID); up || !errors.Is(err, cluster.ErrAlive) {
+			if _, up := s.peers.Lookup(n.ID); up || !errors.Is(err, cluster.ErrAlive) {
 				return err
 			}
 			select {
@@ -348,8 +348,8 @@ func clusterFailover(c *client, args [][]byte) {
 // cluster decides.
 func (s *server) takeOver(ctx context.Context, o kv.FailoverOptions) error {
 	primary := cluster.NodeID(s.node.Status().Primary)
-	if _, up := s.peers.of(primary); up && !o.Force {
-		asked, err := s.peers.askHandOver(ctx,
+	if _, up := s.peers.Lookup(primary); up && !o.Force {
+		asked, err := s.peers.AskHandOver(ctx,
 			transport.Peer{ID: primary, Addr: s.node.View().Nodes[primary].Addr})
 		switch {
 		case asked && err != nil:
@@ -392,7 +392,7 @@ func clusterReset(c *client, args [][]byte) {
 	}
 }
 
-// CLUSTER BUMPEPOCH changes nothing: the cluster gives each reign its epoch.
+// CLUSTER BUMPEPOCH changes nothing: the cluster gives each term its epoch.
 func clusterBumpEpoch(c *client, _ [][]byte) {
 	c.Simple("STILL " + strconv.FormatUint(uint64(c.s.node.Status().Epoch), 10))
 }

@@ -34,7 +34,7 @@ func (s *server) nodes() []peer {
 		if p.self {
 			p.clients, p.up, p.offset = s.address, true, st.LSN
 		} else {
-			p.clients, p.up = s.peers.of(id)
+			p.clients, p.up = s.peers.Lookup(id)
 		}
 		for _, r := range st.Replicas {
 			if r.ID == string(id) {

@@ -32,7 +32,7 @@ type config struct {
 	minInSync, maxClients  int
 	loops                  int
 	syncRate, maxMemory    int64
-	syncPatience           time.Duration
+	syncTimeout            time.Duration
 	staleReads             time.Duration
 	timeout                time.Duration
 	lease, heartbeat       time.Duration
@@ -132,7 +132,7 @@ func (c *config) clientFlags(f *flag.FlagSet) {
 }
 
 func (c *config) timeFlags(f *flag.FlagSet) {
-	timeflag.Var(f, &c.syncPatience, "sync-patience", 0,
+	timeflag.Var(f, &c.syncTimeout, "sync-patience", 0,
 		"`time` that a first sync may be without progress before it is given up (default 30s)")
 	timeflag.Var(f, &c.staleReads, "stale-reads", 10*time.Second,
 		"greatest `age` of what a replica answers after READONLY")
@@ -233,7 +233,7 @@ func (c *config) validate() error {
 		fault("-cluster: %q has blanks at its ends, or control characters: write the "+
 			"name without them", c.cluster)
 	}
-	if c.syncRate < 0 || c.maxMemory < 0 || c.syncPatience < 0 || c.minInSync < 0 ||
+	if c.syncRate < 0 || c.maxMemory < 0 || c.syncTimeout < 0 || c.minInSync < 0 ||
 		c.maxClients < 1 {
 		fault("-sync-rate, -maxmemory, -sync-patience and -min-in-sync cannot be " +
 			"negative, and -maxclients must be above zero")

@@ -76,7 +76,7 @@ func (s *server) explain(err error) string {
 		return "UNCONFIRMED the command may have been carried out, or may yet be: " +
 			resp.Clean([]byte(err.Error()))
 	case errors.As(err, &moved) && moved.NodeID != "":
-		if addr, _ := s.peers.of(moved.NodeID); addr != "" {
+		if addr, _ := s.peers.Lookup(moved.NodeID); addr != "" {
 			return fmt.Sprintf("MOVED %d %s", moved.Slot, redisAddress(addr))
 		}
 		return "TRYAGAIN the slot's server has not told yet where its clients connect"

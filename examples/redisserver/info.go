@@ -187,11 +187,11 @@ func (s *server) infoReplication() string {
 	st := s.node.Status()
 	text := st.Info()
 	for i, r := range linked(st) {
-		addr, _ := s.peers.of(cluster.NodeID(r.ID))
+		addr, _ := s.peers.Lookup(cluster.NodeID(r.ID))
 		text = strings.Replace(text, fmt.Sprintf("slave%d:", i),
 			fmt.Sprintf("slave%d:ip=%s,port=%s,", i, host(addr), port(addr)), 1)
 	}
-	addr, _ := s.peers.of(cluster.NodeID(st.Primary))
+	addr, _ := s.peers.Lookup(cluster.NodeID(st.Primary))
 	if addr != "" && st.Role == replica.RoleReplica {
 		text = strings.Replace(text, "master_id:", fmt.Sprintf(
 			"master_host:%s\r\nmaster_port:%s\r\nmaster_id:", host(addr), port(addr)), 1)

@@ -47,10 +47,10 @@ func TestInfoCounts(t *testing.T) {
 func TestEstimateOfExpiringKeys(t *testing.T) {
 	s := opened(t)
 	d := newDialog(t, s)
-	for i := range censusKeys {
+	for i := range sampleKeys {
 		d.say(fmt.Sprintf("set user:%d 1; setex session:%[1]d 9999 1", i))
 	}
-	if got := s.takeCensus(s.node.Status()).share; got < 0.48 || got > 0.52 {
+	if got := s.sampleExpiries(s.node.Status()).share; got < 0.48 || got > 0.52 {
 		t.Errorf("half of the keys expire, not %v", got)
 	}
 }

@@ -41,7 +41,7 @@ func (s *server) giveWay(ctx context.Context) {
 	if st := s.node.Status(); st.Role != replica.RoleReplica || st.Primary == "" {
 		return // nobody answers instead
 	}
-	s.peers.hide()
+	s.peers.Hide()
 	s.sendsOn.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, sendOnTimeout)
 	defer cancel()

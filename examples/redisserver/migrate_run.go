@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -23,8 +24,8 @@ type importMessage struct {
 }
 
 func parseImport(b []byte) (m importMessage, err error) {
-	if len(b) > maxCard {
-		return m, fmt.Errorf("%w: %d bytes", errCard, len(b))
+	if len(b) > peers.MaxMessage {
+		return m, fmt.Errorf("%w: %d bytes", peers.ErrMalformed, len(b))
 	}
 	err = json.Unmarshal(b, &m)
 	return m, err
@@ -40,7 +41,7 @@ func recvImport(ctx context.Context, st transport.Stream) (importMessage, error)
 }
 
 func (s *server) sendImport(st transport.Stream, m importMessage) error {
-	ctx, cancel := context.WithTimeout(s.ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, peers.AskTimeout)
 	defer cancel()
 	b, err := json.Marshal(m)
 	if err != nil {
@@ -77,7 +78,7 @@ func (s *server) export(ctx context.Context, m *migration) {
 }
 
 func (s *server) migrate(ctx context.Context, m *migration) error {
-	dial, cancel := context.WithTimeout(ctx, askTimeout)
+	dial, cancel := context.WithTimeout(ctx, peers.AskTimeout)
 	defer cancel()
 	peer := transport.Peer{ID: m.target, Addr: s.node.View().Nodes[m.target].Addr}
 	st, err := s.transport.Dial(dial, peer, importProtocol)
@@ -122,7 +123,7 @@ func (s *server) splitOff(ctx context.Context, m *migration) error {
 // serveImport carries out a job on its target.
 func (s *server) serveImport(st transport.Stream) {
 	defer st.Close()
-	ctx, cancel := context.WithTimeout(s.ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, peers.AskTimeout)
 	defer cancel()
 	job, err := recvImport(ctx, st)
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 )
 
 // awaitText repeats a command until its reply has a text.
@@ -103,7 +105,7 @@ func FuzzImportMessage(f *testing.F) {
 	f.Add([]byte(`{"name":"a","slots":"0-63","error":"e"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := parseImport(b)
-		if b, _ = json.Marshal(m); err != nil || len(b) > maxCard {
+		if b, _ = json.Marshal(m); err != nil || len(b) > peers.MaxMessage {
 			return
 		}
 		if again, err := parseImport(b); err != nil || !again.Slots.Equal(m.Slots) {

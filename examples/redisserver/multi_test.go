@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/kvtest"
@@ -230,13 +234,40 @@ func serverOn(t *testing.T, n *kv.Node) *server {
 	return s
 }
 
+// knowing returns a directory that has learned the client address of one server.
+func knowing(t *testing.T, id cluster.NodeID, clients string) *peers.Directory {
+	network := transport.NewNetwork()
+	open := func(end transport.Transport, clients string) *peers.Directory {
+		d := peers.NewDirectory(end, clients, hclog.NewNullLogger())
+		t.Cleanup(func() { d.Close(); end.Close() })
+		return d
+	}
+	there := network.Node(id)
+	open(there, clients).Serve()
+	d := open(network.Node("self"), "")
+	d.Follow(oneView{view: cluster.View{
+		Nodes: map[cluster.NodeID]cluster.NodeInfo{id: {Addr: there.Addr()}},
+	}}, "self")
+	synctest.Wait()
+	return d
+}
+
+// oneView is a coordinator whose view never changes.
+type oneView struct {
+	cluster.Coordinator
+	view cluster.View
+}
+
+func (c oneView) Watch(context.Context) iter.Seq[cluster.View] {
+	return slices.Values([]cluster.View{c.view})
+}
+
 func TestTransactionAtAReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, follower := groupAt(t, storeLevel)
 		other := serverOn(t, follower)
 		other.readStale = []kv.ReadOption{kv.LocalOnly(), kv.Stale(time.Minute)}
-		other.peers = newDirectory(nil, "", other.log)
-		other.peers.known["n1"] = entry{clients: "[::1]:7001"}
+		other.peers = knowing(t, "n1", "[::1]:7001")
 		wantReply(t, s, okReply, "set", "a", "1")
 		const moved = "-MOVED 15495 ::1:7001\r\n"
 		d := newDialog(t, other)

@@ -213,7 +213,7 @@ func TestKillAllAndStartAll(t *testing.T) {
 	for _, p := range []*process{n1, n2, n3} {
 		p.kill()
 	}
-	// Each has a new address; n1, the founder, finds none of the old ones. What they share is a
+	// Each has a new address; n1, with -bootstrap, finds none of the old ones. What they share is a
 	// seed of two that comes back where it was.
 	again := make(chan *process, 3)
 	for _, args := range [][]string{

@@ -90,7 +90,7 @@ func cmdRole(c *client, _ [][]byte) {
 		all := linked(st)
 		c.Array(len(all))
 		for _, r := range all {
-			addr, _ := c.s.peers.of(cluster.NodeID(r.ID))
+			addr, _ := c.s.peers.Lookup(cluster.NodeID(r.ID))
 			c.Bulks(host(addr), port(addr), strconv.FormatUint(uint64(r.LSN), 10))
 		}
 		return
@@ -104,7 +104,7 @@ func cmdRole(c *client, _ [][]byte) {
 			state = "sync"
 		}
 	}
-	addr, _ := c.s.peers.of(cluster.NodeID(st.Primary))
+	addr, _ := c.s.peers.Lookup(cluster.NodeID(st.Primary))
 	p, _ := strconv.ParseInt(port(addr), 10, 64)
 	c.Array(5)
 	c.Bulk("slave")
@@ -131,7 +131,7 @@ func cmdReplicaOf(c *client, args [][]byte) {
 		c.ordered(func(ctx context.Context) error { return s.node.Detach(ctx) })
 		return
 	}
-	id, ok := s.peers.at(net.JoinHostPort(string(args[1]), string(args[2])))
+	id, ok := s.peers.ByAddress(net.JoinHostPort(string(args[1]), string(args[2])))
 	if !ok {
 		c.Fail("ERR no node of this cluster has told that its clients connect there")
 		return
@@ -248,7 +248,7 @@ func cmdFailover(c *client, args [][]byte) {
 		to := cluster.NodeID("")
 		if o.to != "" {
 			var ok bool
-			if to, ok = s.peers.at(o.to); !ok {
+			if to, ok = s.peers.ByAddress(o.to); !ok {
 				c.Fail("ERR FAILOVER target HOST and PORT is not a replica.")
 				return
 			}

@@ -14,8 +14,10 @@ import (
 	"unicode"
 
 	"github.com/hashicorp/go-hclog"
+
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 )
 
 // awaitStatus runs "redisserver status" until it ends with a status, and shows a text.
@@ -100,7 +102,7 @@ func TestAdminNeedsItsToken(t *testing.T) {
 // kvctl may leave a server that has joined as the only voter. It then starts with its usual flags.
 func TestLastVoterStartsAgain(t *testing.T) {
 	s := &server{cfg: config{voter: true, dir: t.TempDir()}, log: hclog.NewNullLogger()}
-	s.peers = newDirectory(nil, "", s.log)
+	s.peers = peers.NewDirectory(nil, "", s.log)
 	self := consensus.Peer{ID: "n2", Addr: "127.0.0.1:17002"}
 	saved, err := json.Marshal([]consensus.Peer{self})
 	if err := errors.Join(err, os.Mkdir(filepath.Join(s.cfg.dir, votesDir), 0o700),

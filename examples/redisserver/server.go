@@ -23,14 +23,12 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/examples/redisserver/internal/loop"
+	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 	"github.com/hessonite/kv/transport"
 )
 
 // shutdownTimeout bounds the handing over of a primary's group when the process is told to end.
 const shutdownTimeout = 15 * time.Second
-
-// peerDistance is from the port for clients to the one for nodes, if nothing else is said.
-const peerDistance = 10000
 
 // server is one node with its listeners.
 type server struct {
@@ -41,7 +39,7 @@ type server struct {
 	transport   transport.Transport // nil if the node stands alone
 	coordinator *consensus.Coordinator
 	node        *kv.Node
-	peers       *directory
+	peers       *peers.Directory
 	voted       bool // this node is, or was, a voter; of followVoters once that runs
 
 	clients net.Listener
@@ -63,7 +61,7 @@ type server struct {
 	readStale []kv.ReadOption // of a client that has said READONLY
 	nextID    atomic.Int64
 	cursors   cursors
-	census    atomic.Pointer[census]
+	expiries  atomic.Pointer[expiryStats]
 	turns     turnstile
 	orders    orders
 	saves     saves
@@ -108,7 +106,7 @@ func open(ctx context.Context, cfg config, log hclog.Logger) (s *server, err err
 func (s *server) openNode(ctx context.Context) (err error) {
 	cfg := &s.cfg
 	o := kv.Options{ID: cfg.id, Logger: s.log, MinInSync: cfg.minInSync, MaxMemory: cfg.maxMemory,
-		SyncBytesPerSecond: cfg.syncRate, SyncPatience: cfg.syncPatience, Sync: cfg.sync,
+		SyncBytesPerSecond: cfg.syncRate, SyncPatience: cfg.syncTimeout, Sync: cfg.sync,
 		LinkTimeout: cfg.linkTimeout, LagTimeout: cfg.lagTimeout, StatusURL: s.statusURL()}
 	if cfg.dir != "" {
 		o.Dir = filepath.Join(cfg.dir, "data")
@@ -133,11 +131,11 @@ func (s *server) openNode(ctx context.Context) (err error) {
 		s.pages = s.makePages(s.node) // now: it shows the transitions since then
 	}
 	if s.peers != nil {
-		s.peers.serveHandOver(func(ctx context.Context, to cluster.NodeID) error {
+		s.peers.ServeHandOver(orderTimeout, func(ctx context.Context, to cluster.NodeID) error {
 			return s.node.HandOver(ctx, string(to))
 		})
-		s.peers.handle(importProtocol, s.serveImport)
-		s.peers.follow(s.coordinator, cluster.NodeID(cfg.id))
+		s.peers.Handle(importProtocol, s.serveImport)
+		s.peers.Follow(s.coordinator, cluster.NodeID(cfg.id))
 	}
 	return nil
 }
@@ -158,11 +156,11 @@ func (s *server) openTransport() (err error) {
 			return err
 		}
 		n, err := strconv.Atoi(port)
-		if err != nil || n+peerDistance > 65535 {
+		if err != nil || n+peers.PortOffset > 65535 {
 			return fmt.Errorf("-peer is missing: port %s and %d more is no port",
-				port, peerDistance)
+				port, peers.PortOffset)
 		}
-		at = net.JoinHostPort(host, strconv.Itoa(n+peerDistance))
+		at = net.JoinHostPort(host, strconv.Itoa(n+peers.PortOffset))
 	}
 	o := transport.TCPOptions{NodeID: cluster.NodeID(s.cfg.id), ClusterID: s.cfg.cluster,
 		Advertise: s.cfg.announcePeer, Logger: s.log,
@@ -187,9 +185,9 @@ func (s *server) enter(ctx context.Context) (err error) {
 		return err
 	}
 	self := consensus.Peer{ID: s.cfg.id, Addr: s.transport.Addr()}
-	s.peers = newDirectory(s.transport, s.address, s.log)
-	s.peers.secure = s.cfg.tlsCert != ""
-	s.peers.serve()
+	s.peers = peers.NewDirectory(s.transport, s.address, s.log)
+	s.peers.Secure = s.cfg.tlsCert != ""
+	s.peers.Serve()
 	c := consensus.Options{ID: s.cfg.id, Transport: s.transport, Voter: s.cfg.voter,
 		ManualFailover: !s.cfg.autoFailover, Logger: s.log, Seeds: s.cfg.join,
 		Cluster: cluster.Options{Lease: s.cfg.lease},
@@ -211,7 +209,7 @@ func (s *server) enter(ctx context.Context) (err error) {
 	if s.coordinator, err = consensus.Open(ctx, c); err != nil {
 		return err
 	}
-	s.peers.coordinator.Store(s.coordinator)
+	s.peers.Coordinator.Store(s.coordinator)
 	settled := make(chan struct{})
 	s.background.Go(func() { s.followVoters(self, settled) })
 	select {
@@ -280,7 +278,7 @@ func (s *server) close(ctx context.Context) error {
 		}
 	}
 	if s.peers != nil {
-		s.peers.close()
+		s.peers.Close()
 	}
 	s.background.Wait()
 	if s.coordinator != nil {

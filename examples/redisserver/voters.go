@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 )
 
 const (
@@ -31,15 +32,15 @@ const (
 	votesDir    = "raft"        // what this node has voted
 )
 
-// firstVoters are whom the coordinator asks at first. Of a voter without state of its own they must
-// not list itself: it would found a cluster anew, beside the one that it is told of. Only the
-// founder does that, at its first start, and when nobody whom it can ask knows of a cluster.
+// firstVoters returns the voters that the coordinator asks first. A voter without state must not be
+// in its own list, or it would bootstrap a second cluster. Only a server with -bootstrap is, at its
+// first start, and if no seed knows of a cluster.
 func (s *server) firstVoters(ctx context.Context, self consensus.Peer) ([]consensus.Peer, error) {
 	saved, err := s.savedVoters()
 	if err != nil {
 		return nil, err
 	}
-	s.peers.fresh.Store(len(saved) == 0)
+	s.peers.Fresh.Store(len(saved) == 0)
 	s.voted = isAmong(saved, self.ID)
 	others := func(all []consensus.Peer) []consensus.Peer {
 		return slices.DeleteFunc(slices.Clone(all),
@@ -53,13 +54,13 @@ func (s *server) firstVoters(ctx context.Context, self consensus.Peer) ([]consen
 		return saved, nil
 	case len(saved) > 0 && len(others(saved)) == 0:
 		return nil, fmt.Errorf("%s was its cluster's only voter, and %s is gone: "+
-			"put it back; or remove %s to found another cluster", self.ID, votesDir, votersFile)
+			"put it back; or remove %s to bootstrap another cluster", self.ID, votesDir, votersFile)
 	case len(saved) > 0:
 		return others(saved), nil
 	case len(s.cfg.join) == 0:
 		return []consensus.Peer{self}, nil
 	default:
-		voters, err := s.peers.found(ctx, s.cfg.join)
+		voters, err := s.peers.Discover(ctx, s.cfg.join)
 		if err == nil && len(voters) == 0 {
 			return []consensus.Peer{self}, nil
 		}
@@ -71,17 +72,17 @@ func (s *server) firstVoters(ctx context.Context, self consensus.Peer) ([]consen
 		ctx, cancel = context.WithTimeout(ctx, seedTimeout)
 		defer cancel()
 	}
-	voters, err := s.peers.voters(ctx, s.cfg.join)
+	voters, err := s.peers.Voters(ctx, s.cfg.join)
 	switch voters = others(voters); {
 	case err == nil && len(voters) > 0:
-		for _, p := range saved { // those of -join may have founded another cluster
+		for _, p := range saved { // those of -join may belong to a second cluster
 			if !isAmong(voters, p.ID) {
 				voters = append(voters, p)
 			}
 		}
 		return voters, nil
 	case len(saved) > 0:
-		if errors.Is(err, errClientPort) {
+		if errors.Is(err, peers.ErrClientPort) {
 			s.log.Warn("going on with the voters of the last run", "error", err)
 		}
 		return saved, nil
@@ -140,17 +141,7 @@ func parseVoters(b []byte) (voters []consensus.Peer, err error) {
 	if err := json.Unmarshal(b, &voters); err != nil {
 		return nil, err
 	}
-	return voters, checkVoters(voters)
-}
-
-func checkVoters(voters []consensus.Peer) error {
-	for _, v := range voters {
-		if v.ID == "" || len(v.ID) > cluster.MaxNodeID ||
-			v.Addr == "" || len(v.Addr) > cluster.MaxAddr {
-			return errors.New("malformed voter")
-		}
-	}
-	return nil
+	return voters, peers.CheckVoters(voters)
 }
 
 // saveVoters keeps the voters for the next start.
@@ -224,7 +215,7 @@ func (s *server) followVoters(self consensus.Peer, settled chan<- struct{}) {
 }
 
 func (s *server) askVoters() ([]consensus.Peer, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(s.ctx, peers.AskTimeout)
 	defer cancel()
 	return s.coordinator.Voters(ctx)
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 	"github.com/hessonite/kv/internal/testport"
 	"github.com/hessonite/kv/transport"
 )
@@ -23,7 +25,7 @@ func votersAt(t *testing.T, peer string) (ids []string) {
 	defer end.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	voters, err := newDirectory(end, "127.0.0.1:1", hclog.NewNullLogger()).voters(ctx, []string{peer})
+	voters, err := peers.NewDirectory(end, "127.0.0.1:1", hclog.NewNullLogger()).Voters(ctx, []string{peer})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +36,7 @@ func votersAt(t *testing.T, peer string) (ids []string) {
 	return ids
 }
 
-// trio starts three voters on disk, of which the first founds, all at the same time. They keep
+// trio starts three voters on disk, of which the first bootstraps, all at the same time. They keep
 // their addresses.
 func trio(t *testing.T, dir string) (all []*running, flags [][]string) {
 	t.Helper()
@@ -99,24 +101,13 @@ func TestFounderLosesItsDisk(t *testing.T) {
 	go func() { up <- start(t, flags[0]...) }()
 	select {
 	case <-up:
-		t.Fatal("without the others it has founded another cluster")
+		t.Fatal("without the others it has bootstrapped another cluster")
 	case <-time.After(2 * time.Second):
 	}
 	others := startAll(t, flags[1:]...)
 	n1 := <-up
 	eventually(t, others[0].addr, time.Minute, func(r string) bool { return r == "$1\r\n1\r\n" }, "get", "a")
 	eventually(t, n1.addr, time.Minute, func(r string) bool { return r == "-MOVED 15495 "+others[0].addr+"\r\n" }, "get", "a")
-}
-
-func FuzzCard(f *testing.F) {
-	f.Add([]byte(`{"clients":"127.0.0.1:7001","voters":[{"ID":"n1","Addr":"127.0.0.1:17001"}]}`))
-	f.Add([]byte(`{"clients":"x"}`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		c, err := parseCard(b)
-		if err == nil && (c.Clients == "" || len(c.Clients) > 1024) {
-			t.Errorf("%+v", c)
-		}
-	})
 }
 
 func FuzzVoters(f *testing.F) {

@@ -253,7 +253,7 @@ func (d *drill) report(goal string) (r kvhttp.ClusterReport) {
 // roles returns the members of the group, the primary first.
 func (d *drill) roles() []string { return d.report("serving").Groups[0].Members }
 
-// checkHosts fails unless exactly these hosts hold the data and vote. It has patience, because on a
+// checkHosts fails unless exactly these hosts hold the data and vote. It retries, because on a
 // busy machine a replica may fall out of sync at any time.
 func (d *drill) checkHosts(members, voters string) {
 	d.Helper()

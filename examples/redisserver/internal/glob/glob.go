@@ -14,7 +14,7 @@ func LiteralPrefix(pattern []byte) []byte {
 // [a-z] for one of a class, \ before a byte that stands for itself. Bytes count, not characters. It
 // goes back to the last * only, so it takes no longer than the product of the lengths.
 func Match(pattern, text []byte) bool {
-	star, resume := -1, 0 // the place behind the last *, and the text from which it has not been tried yet
+	star, resume := -1, 0 // behind the last *, and where in the text to retry
 	p, t := 0, 0
 	for t < len(text) {
 		if p < len(pattern) && pattern[p] == '*' {

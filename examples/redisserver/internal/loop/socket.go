@@ -27,7 +27,7 @@ type Socket struct {
 	away  int    // turns that it will still be away from the loop
 
 	mu                          sync.Mutex
-	file                        *os.File // the same connection, for blocking calls; nil unless Block was called
+	file                        *os.File // for blocking calls; nil unless Block was called
 	readDeadline, writeDeadline time.Time
 }
 
