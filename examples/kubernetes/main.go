@@ -30,7 +30,7 @@ func main() {
 		Logger:  kv.SlogLogger(slog.Default()),
 		// With SyncAlways the pods come back by themselves even if all nodes lose power.
 		Node: kv.Options{Sync: kv.SyncAlways, Patience: requestTimeout},
-		// Two pods that have lost their volumes must not found a cluster without the third.
+		// Two pods that have lost their volumes must not bootstrap a cluster without the third.
 		WaitForAllPeers: true,
 	}
 	flag.StringVar(&o.Listen, "listen", ":7000", "address for the other hosts")

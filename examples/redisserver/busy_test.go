@@ -75,7 +75,8 @@ func TestAnswerThatNobodyTakes(t *testing.T) {
 			if err := c.Flush(); !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("an answer that nobody takes: %v", err)
 			}
-			if took := time.Since(began); took < resp.WriteTimeout || took > resp.WriteTimeout+2*time.Second {
+			if took := time.Since(began); took < resp.WriteTimeout ||
+				took > resp.WriteTimeout+2*time.Second {
 				t.Errorf("left after %v", took)
 			}
 			if c.ctx.Err() != nil {
@@ -200,7 +201,8 @@ func TestGoodbye(t *testing.T) {
 		began := time.Now()
 		time.AfterFunc(time.Second, c.s.cancel)
 		c.OK()
-		if err := c.Flush(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) > time.Second+goodbyeTimeout {
+		if err := c.Flush(); !errors.Is(err, os.ErrDeadlineExceeded) ||
+			time.Since(began) > time.Second+goodbyeTimeout {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})

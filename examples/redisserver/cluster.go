@@ -223,7 +223,8 @@ func clusterGetKeys(c *client, args [][]byte) {
 func clusterMeet(c *client, args [][]byte) {
 	args = args[:len(args)-1]
 	if n, err := resp.ParseInt(args[1]); err != nil || n < 1 || n > 65535 {
-		c.Fail("ERR Invalid node address specified: " + resp.Clean(args[0]) + ":" + resp.Clean(args[1]))
+		c.Fail("ERR Invalid node address specified: " + resp.Clean(args[0]) + ":" +
+			resp.Clean(args[1]))
 		return
 	}
 	addr := net.JoinHostPort(string(args[0]), string(args[1]))

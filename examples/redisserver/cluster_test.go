@@ -78,11 +78,17 @@ func TestOperatorsCommands(t *testing.T) {
 		expect(t, tt.addr, tt.want, strings.Fields(tt.words)...)
 	}
 	eventually(t, n1.addr, time.Minute, func(r string) bool { return r == "$1\r\n1\r\n" }, "get", "a")
-	eventually(t, n2.addr, time.Minute, func(r string) bool { return tui.Fields(r)["node_state"] == "following" }, "info", "replication")
+	eventually(t, n2.addr, time.Minute, func(r string) bool {
+		return tui.Fields(r)["node_state"] == "following"
+	}, "info", "replication")
 	expect(t, n2.addr, okReply, "replicaof", "no", "one")
-	eventually(t, n2.addr, time.Minute, func(r string) bool { return tui.Fields(r)["node_state"] == "unassigned" }, "info", "replication")
+	eventually(t, n2.addr, time.Minute, func(r string) bool {
+		return tui.Fields(r)["node_state"] == "unassigned"
+	}, "info", "replication")
 	expect(t, n2.addr, okReply, "replicaof", "127.0.0.1", port(n1.addr))
-	eventually(t, n2.addr, time.Minute, func(r string) bool { return tui.Fields(r)["node_state"] == "following" }, "info", "replication")
+	eventually(t, n2.addr, time.Minute, func(r string) bool {
+		return tui.Fields(r)["node_state"] == "following"
+	}, "info", "replication")
 	expect(t, n2.addr, okReply, "cluster", "reset", "soft")
 	expect(t, n2.addr, okReply, "cluster", "reset", "hard")
 	expect(t, n2.addr, ":0\r\n", "dbsize")
@@ -90,7 +96,9 @@ func TestOperatorsCommands(t *testing.T) {
 	eventually(t, n1.addr, time.Minute, func(r string) bool { return r == okReply }, "cluster", "delslotsrange", "0", "100")
 	expect(t, n2.addr, okReply, "cluster", "addslotsrange", "0", "50")
 	expect(t, n1.addr, "-ERR Slot 7 is already busy\r\n", "cluster", "addslots", "7")
-	if got := talkTo(t, n1.addr).do(t, "cluster", "info"); tui.Fields(got)["cluster_state"] != "fail" || tui.Fields(got)["cluster_slots_assigned"] != fmt.Sprint(16384-50) {
+	got := talkTo(t, n1.addr).do(t, "cluster", "info")
+	if tui.Fields(got)["cluster_state"] != "fail" ||
+		tui.Fields(got)["cluster_slots_assigned"] != fmt.Sprint(16384-50) {
 		t.Errorf("%q", got)
 	}
 	expect(t, n1.addr, "-CLUSTERDOWN Hash slot not served\r\n", "set", keyIn(51, 100), "1")

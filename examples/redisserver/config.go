@@ -89,7 +89,7 @@ func (c *config) nodeFlags(f *flag.FlagSet, join *string) {
 	f.StringVar(&c.cluster, "cluster", "redisserver",
 		"name of the cluster; nodes of others are refused")
 	f.BoolVar(&c.bootstrap, "bootstrap", false,
-		"found a cluster, with this node as its first voter, unless it or one of -join knows of "+
+		"create a cluster, with this node as its first voter, unless it or one of -join knows of "+
 			"one")
 	f.StringVar(join, "join", "",
 		"addresses for nodes (-peer) of a cluster to join, one of which is up, with commas "+

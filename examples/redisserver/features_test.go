@@ -73,7 +73,8 @@ func TestMalformedRequests(t *testing.T) {
 	s := start(t)
 	for _, raw := range []string{
 		"*x\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*2\r\n$1\r\na\r\n+x\r\n", "\"unbalanced\r\n", "*1\r\n$9223372036854775807\r\n",
-		"*9223372036854775807\r\n", "*1048577\r\n", "*1\r\n$99999999999\r\n", strings.Repeat("x", resp.MaxLine+1), "*1\r\n$" + strings.Repeat("1", resp.MaxLine),
+		"*9223372036854775807\r\n", "*1048577\r\n", "*1\r\n$99999999999\r\n",
+		strings.Repeat("x", resp.MaxLine+1), "*1\r\n$" + strings.Repeat("1", resp.MaxLine),
 	} {
 		if got := hears(t, s.addr, raw); !strings.HasPrefix(got, "-ERR Protocol error") {
 			t.Errorf("%.60q: %q", raw, got)
@@ -229,7 +230,9 @@ func TestWaitEndsWithItsClient(t *testing.T) {
 		}
 		c.Close()
 	}
-	eventually(t, s.addr, time.Minute, func(r string) bool { return tui.Fields(r)["connected_clients"] == "1" }, "info", "clients")
+	eventually(t, s.addr, time.Minute, func(r string) bool {
+		return tui.Fields(r)["connected_clients"] == "1"
+	}, "info", "clients")
 }
 
 // Many clients that count in one key lose nothing.

@@ -182,7 +182,9 @@ func TestRollingRestart(t *testing.T) {
 		t.Logf("%s ended in %v", p.id, time.Since(began))
 		others := all[(i+1)%3].peer + "," + all[(i+2)%3].peer
 		all[i] = spawn(t, flags(p.id, "-listen", p.addr, "-peer", p.peer, "-join", others, "-voter")...)
-		eventually(t, all[i].addr, time.Minute, func(r string) bool { return tui.Fields(r)["node_state"] == "following" }, "info", "replication")
+		eventually(t, all[i].addr, time.Minute, func(r string) bool {
+			return tui.Fields(r)["node_state"] == "following"
+		}, "info", "replication")
 	}
 	progress()
 	close(stop)

@@ -182,7 +182,9 @@ func TestKillAndRestart(t *testing.T) {
 	expect(t, n1.addr, okReply, "cluster", "addslotsrange", "0", "16383")
 	expect(t, n1.addr, okReply, "set", "a", "1")
 	expect(t, n1.addr, "+Background saving started\r\n", "bgsave")
-	eventually(t, n1.addr, time.Minute, func(r string) bool { return tui.Fields(r)["rdb_bgsave_in_progress"] == "0" }, "info", "persistence")
+	eventually(t, n1.addr, time.Minute, func(r string) bool {
+		return tui.Fields(r)["rdb_bgsave_in_progress"] == "0"
+	}, "info", "persistence")
 	if got := info(t, n1.addr, "rdb_last_bgsave_status"); got != "ok" {
 		t.Error(got)
 	}

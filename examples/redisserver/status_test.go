@@ -27,7 +27,7 @@ func TestStatusShowsTextOnly(t *testing.T) {
 				defer c.Close()
 				in := resp.NewReader(c)
 				for in.Receive() == nil {
-					for words, err := in.Command(false); words != nil && err == nil; words, err = in.Command(false) {
+					for words, _ := in.Command(false); words != nil; words, _ = in.Command(false) {
 						if !strings.EqualFold(string(words[0]), "info") {
 							_, _ = io.WriteString(c, "-ERR unknown command\r\n")
 							continue

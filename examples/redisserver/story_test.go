@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/examples/redisserver/internal/tui"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -57,15 +58,16 @@ func story(t *testing.T, n1, n2 *process) {
 	fill(t, n1.addr, storyKeys)
 	says(t, n2.addr, "OK", "cluster", "replicate", cli(t, n1.addr, "cluster", "myid"))
 	eventually(t, n2.addr, time.Minute, func(r string) bool {
-		f := fields(r)
-		return f["master_sync_in_progress"] == "1" && number(f["master_sync_read_bytes"]) > 1<<20
+		f := tui.Fields(r)
+		read, _ := strconv.Atoi(f["master_sync_read_bytes"])
+		return f["master_sync_in_progress"] == "1" && read > 1<<20
 	}, "info", "replication")
 	n1.kill()
 	if got := info(t, n2.addr, "master_sync_in_progress"); got != "1" {
 		t.Errorf("the sync was not under way when the primary died: %q", got)
 	}
 	eventually(t, n2.addr, time.Minute, func(r string) bool {
-		f := fields(r)
+		f := tui.Fields(r)
 		return f["role"] == "master" && f["node_state"] == "unassigned"
 	}, "info", "replication")
 	says(t, n2.addr, "OK", "cluster", "forget", redisID("n1"))
@@ -75,7 +77,7 @@ func story(t *testing.T, n1, n2 *process) {
 		says(t, n2.addr, "OK", "set", k, "new")
 		says(t, n2.addr, "new", "get", k)
 	}
-	if got := fields(cli(t, n2.addr, "cluster", "info"))["cluster_state"]; got != "ok" {
+	if got := tui.Fields(cli(t, n2.addr, "cluster", "info"))["cluster_state"]; got != "ok" {
 		t.Error(got)
 	}
 }

@@ -28,7 +28,8 @@ func (all subcommands) check(args [][]byte) (fault string) {
 	name, n := keyword(args[1]), len(args)-2
 	switch sub, ok := all[name]; {
 	case !ok && name != "help":
-		return "ERR unknown subcommand '" + resp.Clean(args[1][:min(len(args[1]), 128)]) + "'. Try " +
+		return "ERR unknown subcommand '" + resp.Clean(args[1][:min(len(args[1]), 128)]) +
+			"'. Try " +
 			strings.ToUpper(string(args[0])) + " HELP."
 	case n < sub.min || sub.max >= 0 && n > sub.max:
 		return wrongNumber(keyword(args[0]) + "|" + name)

@@ -25,7 +25,8 @@ func votersAt(t *testing.T, peer string) (ids []string) {
 	defer end.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	voters, err := peers.NewDirectory(end, "127.0.0.1:1", hclog.NewNullLogger()).Voters(ctx, []string{peer})
+	d := peers.NewDirectory(end, "127.0.0.1:1", hclog.NewNullLogger())
+	voters, err := d.Voters(ctx, []string{peer})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,8 +84,8 @@ func TestForgottenVoterStaysForgotten(t *testing.T) {
 	}
 }
 
-// The founder has lost its disk, and is started first, as always with -bootstrap. It founds no
-// second cluster: it waits for the others, and serves with them.
+// The first server has lost its disk, and is started first, as always with -bootstrap. It creates
+// no second cluster: it waits for the others, and serves with them.
 func TestFounderLosesItsDisk(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

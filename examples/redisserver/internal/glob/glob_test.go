@@ -11,11 +11,16 @@ func TestMatch(t *testing.T) {
 		pattern, text string
 		want          bool
 	}{
-		{"*", "", true}, {"*", "abc", true}, {"", "", true}, {"", "a", false}, {"a", "a", true}, {"a", "b", false}, {"a*", "abc", true}, {"*c", "abc", true},
-		{"a*c", "abbbc", true}, {"a*d", "abbbc", false}, {"h?llo", "hello", true}, {"h?llo", "hllo", false}, {"h[ae]llo", "hallo", true}, {"h[ae]llo", "hillo", false},
-		{"h[^e]llo", "hallo", true}, {"h[^e]llo", "hello", false}, {"h[a-b]llo", "hbllo", true}, {"h[b-a]llo", "hbllo", true}, {"h[a-b]llo", "hcllo", false},
-		{`a\*b`, "a*b", true}, {`a\*b`, "axb", false}, {`a\`, `a\`, true}, {"[", "a", false}, {"[abc", "b", true}, {`[\]]`, "]", true}, {"**", "x", true},
-		{"*a*b*c*", "xxaxxbxxcxx", true}, {"*a*b*c*", "xxaxxcxx", false}, {"?", "\xff", true}, {"??", "ä", true}, {"[]", "a", false}, {"a**", "a", true},
+		{"*", "", true}, {"*", "abc", true}, {"", "", true}, {"", "a", false}, {"a", "a", true},
+		{"a", "b", false}, {"a*", "abc", true}, {"*c", "abc", true},
+		{"a*c", "abbbc", true}, {"a*d", "abbbc", false}, {"h?llo", "hello", true},
+		{"h?llo", "hllo", false}, {"h[ae]llo", "hallo", true}, {"h[ae]llo", "hillo", false},
+		{"h[^e]llo", "hallo", true}, {"h[^e]llo", "hello", false}, {"h[a-b]llo", "hbllo", true},
+		{"h[b-a]llo", "hbllo", true}, {"h[a-b]llo", "hcllo", false},
+		{`a\*b`, "a*b", true}, {`a\*b`, "axb", false}, {`a\`, `a\`, true}, {"[", "a", false},
+		{"[abc", "b", true}, {`[\]]`, "]", true}, {"**", "x", true},
+		{"*a*b*c*", "xxaxxbxxcxx", true}, {"*a*b*c*", "xxaxxcxx", false}, {"?", "\xff", true},
+		{"??", "ä", true}, {"[]", "a", false}, {"a**", "a", true},
 	} {
 		if got := Match([]byte(tt.pattern), []byte(tt.text)); got != tt.want {
 			t.Errorf("match(%q, %q) = %v", tt.pattern, tt.text, got)

@@ -279,7 +279,7 @@ func (d *Directory) ByAddress(clients string) (cluster.NodeID, bool) {
 	defer d.mu.Unlock()
 	var found cluster.NodeID
 	for id, e := range d.known {
-		if e.clients == clients && (found == "" || e.up) { // another may have had the address before
+		if e.clients == clients && (found == "" || e.up) { // the address may be reused
 			found = id
 		}
 	}

@@ -46,14 +46,15 @@ func (d *Directory) askSeed(ctx context.Context, addr string) (transport.Stream,
 	}
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrClientPort) {
 		return nil, card{}, fmt.Errorf("-join: %q: %w: give the port for nodes, "+
-"-peer of that server; if it has none, %s", addr, cause, peerOf(addr))
+			"-peer of that server; if it has none, %s", addr, cause, peerOf(addr))
 	}
 	return s, c, err
 }
 
 // fromNode reports whether an error shows that a node has answered.
 func fromNode(err error) bool {
-	return errors.Is(err, transport.ErrWrongCluster) || errors.Is(err, transport.ErrVersion) || errors.Is(err, transport.ErrNoHandler)
+	return errors.Is(err, transport.ErrWrongCluster) || errors.Is(err, transport.ErrVersion) ||
+		errors.Is(err, transport.ErrNoHandler)
 }
 
 // peerOf describes the default address for nodes that goes with an address for clients.
@@ -147,13 +148,13 @@ func (d *Directory) Discover(ctx context.Context, others []string) ([]consensus.
 		}
 		if !told {
 			d.log.Warn("bootstrap waits until a majority of -join and this server is up "+
-"and knows of no cluster", "join", others)
+				"and knows of no cluster", "join", others)
 		}
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf(
-"bootstrap: %w: too few of %v answer to know whether there is a cluster",
-ctx.Err(), others)
+				"bootstrap: %w: too few of %v answer to know whether there is a cluster",
+				ctx.Err(), others)
 		case <-time.After(redialMin):
 		}
 	}

@@ -13,9 +13,12 @@ import (
 func TestKeptMemory(t *testing.T) {
 	many := "*100000\r\n" + strings.Repeat("$1\r\nx\r\n", 100000)
 	for name, sent := range map[string]string{
-		"words in a line": strings.Repeat("x ", 32000) + "\r\n", "words": many, "words, and more": many + "*",
-		"lines behind a large word": "*1\r\n$900000\r\n" + strings.Repeat("x", 900000) + "\r\n" + strings.Repeat("ping\r\n", 100000),
-		"a large word, and more":    "*1\r\n$9000000\r\n" + strings.Repeat("x", 9000000) + "\r\n*2\r\n$1\r\nx\r\n",
+		"words in a line": strings.Repeat("x ", 32000) + "\r\n", "words": many,
+		"words, and more": many + "*",
+		"lines behind a large word": "*1\r\n$900000\r\n" + strings.Repeat("x", 900000) + "\r\n" +
+			strings.Repeat("ping\r\n", 100000),
+		"a large word, and more": "*1\r\n$9000000\r\n" + strings.Repeat("x", 9000000) +
+			"\r\n*2\r\n$1\r\nx\r\n",
 	} {
 		r := NewReader(io.MultiReader(strings.NewReader(sent), strings.NewReader("x")))
 		for r.Receive() == nil {
@@ -26,7 +29,8 @@ func TestKeptMemory(t *testing.T) {
 				}
 			}
 		}
-		if kept := cap(r.buf) + cap(r.text) + 24*cap(r.words) + 8*cap(r.spans); kept > KeptBuffer+MaxLine+32*keptWords || cap(r.text) > MaxLine {
+		kept := cap(r.buf) + cap(r.text) + 24*cap(r.words) + 8*cap(r.spans)
+		if kept > KeptBuffer+MaxLine+32*keptWords || cap(r.text) > MaxLine {
 			t.Errorf("%s: %d bytes are kept", name, kept)
 		}
 	}
@@ -42,7 +46,8 @@ func FuzzRequests(f *testing.F) {
 			for _, w := range words {
 				total += len(w)
 			}
-			if len(words) == 0 || total > len(b) || unauth && len(b) > 0 && b[0] == '*' && len(words) > MaxLine {
+			if len(words) == 0 || total > len(b) ||
+				unauth && len(b) > 0 && b[0] == '*' && len(words) > MaxLine {
 				t.Errorf("%d words, %d bytes of %d", len(words), total, len(b))
 			}
 		}
