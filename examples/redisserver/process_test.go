@@ -15,6 +15,7 @@ import (
 
 	"github.com/hessonite/kv/examples/redisserver/internal/tui"
 	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testproc"
 )
 
 // argsEnv makes a process of this test binary a server: it holds its arguments.
@@ -42,12 +43,8 @@ type process struct {
 // spawn starts a server, and returns when it is ready.
 func spawn(t testing.TB, args ...string) *process {
 	t.Helper()
-	arg, err := json.Marshal(append(anywhere(args), args...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &process{cmd: exec.Command(os.Args[0])}
-	p.cmd.Env = append(os.Environ(), argsEnv+"="+string(arg),
+	p := &process{cmd: testproc.Self(t, argsEnv, append(anywhere(args), args...))}
+	p.cmd.Env = append(p.cmd.Env,
 		"GORACE="+os.Getenv("GORACE")+" atexit_sleep_ms=0") // by default an exit takes a second
 	var log bytes.Buffer // read when the process has ended
 	p.cmd.Stderr = &log

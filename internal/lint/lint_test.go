@@ -51,6 +51,7 @@ var lintArrows = map[string][]string{
 	"internal/synctest":  {},
 	"internal/testsetup": {},
 	"internal/testport":  {},
+	"internal/testproc":  {},
 	"internal/testsize":  {},
 	"internal/timeflag":  {},
 	"internal/yield":     {},

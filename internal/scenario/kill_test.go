@@ -1,14 +1,12 @@
 package scenario
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,6 +15,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/testproc"
 	"github.com/hessonite/kv/internal/testsetup"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -128,36 +127,18 @@ type killAck struct{ epoch, lsn uint64 }
 // time, whichever comes first. It returns the acknowledgements of each writer, in order.
 func (a killArg) kill(t *testing.T, writes int, after time.Duration) (acks [killWriters][]killAck) {
 	t.Helper()
-	arg, err := json.Marshal(a)
-	must(t, err)
-	exe, err := os.Executable()
-	must(t, err)
-	cmd := exec.Command(exe)
-	cmd.Env = append(os.Environ(), killEnv+"="+string(arg))
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
-	timer := time.AfterFunc(after, func() { _ = cmd.Process.Kill() })
-	defer timer.Stop()
 	total := 0
-	for read := bufio.NewReader(out); ; {
-		line, err := read.ReadString('\n')
-		if err != nil {
-			break // a line that is cut short does not count
-		}
+	testproc.KillWhen(t, testproc.Self(t, killEnv, a), after, func(line string) bool {
 		var w, n int
 		var ack killAck
 		if _, err := fmt.Sscanf(line, "ack %d %d %d %d\n", &w, &n, &ack.epoch, &ack.lsn); err != nil || w >= killWriters || n != len(acks[w]) {
 			t.Errorf("the child printed %q, want the next acknowledgement of a writer", line)
-			continue
+			return false
 		}
 		acks[w] = append(acks[w], ack)
-		if total++; total >= writes {
-			_ = cmd.Process.Kill()
-		}
-	}
-	_ = cmd.Wait() // killed
+		total++
+		return total >= writes
+	})
 	return acks
 }
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/testproc"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -138,37 +138,13 @@ const maxAhead = 64
 // comes first. It returns the last LSN that was acknowledged.
 func (a childArg) kill(t *testing.T, lsns cluster.LSN, after time.Duration) cluster.LSN {
 	t.Helper()
-	arg, err := json.Marshal(a)
-	if err != nil {
-		t.Fatal(err)
-	}
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(exe)
-	cmd.Env = append(os.Environ(), childEnv+"="+string(arg))
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	timer := time.AfterFunc(after, func() { _ = cmd.Process.Kill() })
-	defer timer.Stop()
 	first, last := cluster.LSN(0), cluster.LSN(0)
-	for read := bufio.NewReader(out); ; {
-		line, err := read.ReadString('\n')
-		if err != nil {
-			break // a line that is cut short tells nothing
-		}
+	testproc.KillWhen(t, testproc.Self(t, childEnv, a), after, func(line string) bool {
 		var word string
 		var lsn cluster.LSN
 		if k, _ := fmt.Sscan(line, &word, &lsn); k != 2 || word != "ack" && word != "open" {
 			t.Errorf("child says %q", line)
-			continue
+			return false
 		}
 		if word == "open" {
 			first = lsn
@@ -176,11 +152,9 @@ func (a childArg) kill(t *testing.T, lsns cluster.LSN, after time.Duration) clus
 		if lsn < last {
 			t.Errorf("acknowledged %d after %d", lsn, last)
 		}
-		if last = lsn; last >= first+lsns {
-			_ = cmd.Process.Kill()
-		}
-	}
-	_ = cmd.Wait() // killed
+		last = lsn
+		return last >= first+lsns
+	})
 	return last
 }
 

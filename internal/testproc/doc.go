@@ -1,0 +1,2 @@
+// Package testproc starts and kills the child processes of tests.
+package testproc
