@@ -1,14 +1,8 @@
 package transport_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -18,89 +12,42 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testcert"
 	"github.com/hessonite/kv/transport"
 )
 
-// authority signs certificates for nodes.
+// authority signs certificates for nodes. They last an hour, as its own does.
 type authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	*testcert.Authority
 	pool *x509.CertPool
 }
 
 func newAuthority(t testing.TB) *authority {
-	t.Helper()
-	a := &authority{key: newKey(t), pool: x509.NewCertPool()}
-	a.cert = a.sign(t, &x509.Certificate{
-		Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}, a.key)
-	a.pool.AddCert(a.cert)
-	return a
+	a := testcert.NewAuthority(t, "authority", nil, lasting(time.Hour))
+	return &authority{a, a.Pool()}
 }
 
-// deputy is an authority that this one vouches for. Who trusts this one has to be shown the
-// deputy's certificate beside what it signed.
+// deputy is an intermediate authority. A peer that trusts a needs the deputy's certificate beside
+// the one that the deputy has signed.
 func (a *authority) deputy(t testing.TB) *authority {
-	t.Helper()
-	d := &authority{key: newKey(t), pool: a.pool}
-	d.cert = a.sign(t, &x509.Certificate{
-		Subject: pkix.Name{CommonName: "deputy"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}, d.key)
-	return d
+	return &authority{testcert.NewAuthority(t, "deputy", a.Authority, lasting(time.Hour)), a.pool}
 }
 
 // shown is a certificate with the deputy's that signed it.
 func (a *authority) shown(cert tls.Certificate) tls.Certificate {
-	cert.Certificate = append(cert.Certificate, a.cert.Raw)
-	return cert
-}
-
-func newKey(t testing.TB) *ecdsa.PrivateKey {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key
-}
-
-func (a *authority) sign(t testing.TB, c *x509.Certificate, key *ecdsa.PrivateKey) *x509.Certificate {
-	t.Helper()
-	c.SerialNumber = big.NewInt(time.Now().UnixNano())
-	if c.NotAfter.IsZero() {
-		c.NotBefore, c.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	}
-	parent := a.cert
-	if parent == nil {
-		parent = c
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, parent, &key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cert.Certificate = append(cert.Certificate, a.Cert.Raw)
 	return cert
 }
 
 // issue signs a certificate that is good for a node, but for its names and what else is changed.
 func (a *authority) issue(t testing.TB, change ...func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
-	template := &x509.Certificate{
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	for _, f := range change {
-		f(template)
-	}
-	key := newKey(t)
-	cert := a.sign(t, template, key)
+	usage := func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageDigitalSignature }
+	cert, key := a.Issue(t, append([]testcert.Change{usage, lasting(time.Hour)}, change...)...)
 	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}
 }
 
-// config is mutual TLS with a certificate, among those whom the authority vouches for.
+// config is mutual TLS with a certificate, among the peers that the authority has signed.
 func (a *authority) config(_ testing.TB, cert tls.Certificate) *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{cert},
@@ -120,19 +67,15 @@ func (a *authority) files(t testing.TB, cert tls.Certificate) transport.TLSFiles
 
 func writeCert(t testing.TB, f transport.TLSFiles, cert tls.Certificate) {
 	t.Helper()
-	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	write(t, f.KeyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
-	write(t, f.CertFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}))
+	write(t, f.KeyFile, testcert.KeyPEM(t, cert.PrivateKey))
+	write(t, f.CertFile, testcert.PEM(cert.Leaf))
 }
 
 func writeCA(t testing.TB, f transport.TLSFiles, authorities ...*authority) {
 	t.Helper()
 	var all []byte
 	for _, a := range authorities {
-		all = append(all, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})...)
+		all = append(all, testcert.PEM(a.Cert)...)
 	}
 	write(t, f.CAFile, all)
 }
@@ -144,7 +87,7 @@ func write(t testing.TB, name string, b []byte) {
 	}
 }
 
-// trusting lets c take those whom a vouches for.
+// trusting makes c accept the peers that a has signed.
 func trusting(a *authority, c *tls.Config) *tls.Config {
 	c.RootCAs, c.ClientCAs = a.pool, a.pool
 	return c

@@ -2,17 +2,15 @@ package transport
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
-	"math/big"
 	"net"
 	"net/url"
 	"testing"
-	"time"
+
+	"github.com/hessonite/kv/internal/testcert"
 )
 
 // openPair makes two connected transports.
@@ -36,27 +34,12 @@ func benchListen(b *testing.B, o TCPOptions) Transport {
 // benchTLS is mutual TLS; the nodes share a certificate that names both and is its own authority.
 func benchTLS(b *testing.B) (from, to Transport) {
 	b.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		b.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
-		URIs:        []*url.URL{NodeURI("", "a"), NodeURI("", "b")},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		b.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		b.Fatal(err)
-	}
-	pool := x509.NewCertPool()
-	pool.AddCert(cert)
+	a := testcert.NewAuthority(b, "", nil, func(c *x509.Certificate) {
+		c.URIs = []*url.URL{NodeURI("", "a"), NodeURI("", "b")}
+	})
+	pool := a.Pool()
 	c := &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
+		Certificates: []tls.Certificate{{Certificate: [][]byte{a.Cert.Raw}, PrivateKey: a.Key}},
 		RootCAs:      pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
 	}
 	return benchListen(b, TCPOptions{NodeID: "a", TLS: c}), benchListen(b, TCPOptions{NodeID: "b", TLS: c})

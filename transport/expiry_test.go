@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testcert"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -19,19 +20,18 @@ func lasting(d time.Duration) func(*x509.Certificate) {
 
 // renewed returns the same authority with a certificate that ends after d.
 func (a *authority) renewed(t *testing.T, d time.Duration) *authority {
-	template := *a.cert
-	template.NotAfter = time.Now().Add(d)
-	b := &authority{key: a.key, pool: x509.NewCertPool()}
-	b.cert = b.sign(t, &template, b.key)
-	b.pool.AddCert(b.cert)
-	return b
+	template := *a.Cert
+	template.SerialNumber, template.NotAfter = nil, time.Now().Add(d)
+	b := &testcert.Authority{Key: a.Key}
+	b.Cert = b.Sign(t, &template, b.Key)
+	return &authority{b, b.Pool()}
 }
 
 func TestCertificateExpires(t *testing.T) {
 	ca := newAuthority(t)
 	short, long := ca.issue(t, lasting(time.Minute)), ca.issue(t, lasting(9*time.Hour))
 	over, both, deputy := ca.renewed(t, -time.Minute), ca.renewed(t, 5*time.Hour), ca.deputy(t)
-	both.pool.AddCert(ca.cert)
+	both.pool.AddCert(ca.Cert)
 	byDeputy := deputy.shown(deputy.issue(t, lasting(9*time.Hour)))
 	chosen := ca.config(t, short)
 	chosen.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -44,10 +44,10 @@ func TestCertificateExpires(t *testing.T) {
 		"no TLS":               {},
 		"a callback":           {config: chosen},
 		"the node's":           {ca.config(t, short), short.Leaf.NotAfter},
-		"the authority's":      {ca.config(t, long), ca.cert.NotAfter},
-		"the intermediate's":   {both.config(t, byDeputy), deputy.cert.NotAfter},
-		"a renewed authority":  {both.config(t, long), both.cert.NotAfter},
-		"an expired authority": {over.config(t, long), over.cert.NotAfter},
+		"the authority's":      {ca.config(t, long), ca.Cert.NotAfter},
+		"the intermediate's":   {both.config(t, byDeputy), deputy.Cert.NotAfter},
+		"a renewed authority":  {both.config(t, long), both.Cert.NotAfter},
+		"an expired authority": {over.config(t, long), over.Cert.NotAfter},
 		"an unknown authority": {newAuthority(t).config(t, long), long.Leaf.NotAfter},
 	} {
 		if got := stats(listenTLS(t, "a", c.config)).CertificateExpires; !got.Equal(c.want) {

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
@@ -14,11 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/certfile"
+	"github.com/hessonite/kv/internal/testcert"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -94,39 +90,32 @@ func TestAnswersStayText(t *testing.T) {
 
 func TestClientCertificate(t *testing.T) {
 	d := &desk{T: t}
-	public, private, err := ed25519.GenerateKey(nil)
+	a := testcert.NewAuthority(t, "", nil, func(c *x509.Certificate) {
+		c.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
+	})
+	key, err := x509.MarshalPKCS8PrivateKey(a.Key)
 	d.must(err)
-	cert := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IsCA: true,
-		BasicConstraintsValid: true, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	der, err := x509.CreateCertificate(rand.Reader, cert, cert, public, private)
-	d.must(err)
-	cert, err = x509.ParseCertificate(der)
-	d.must(err)
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	d.must(err)
-	certFile := d.file(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	keyFile := d.file(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	certFile, keyFile := d.file(testcert.PEM(a.Cert)), d.file(testcert.KeyPEM(t, a.Key))
 
 	n, err := kv.Open(t.Context(), kv.Options{})
 	d.must(err)
 	defer n.Close()
 	s := httptest.NewUnstartedServer(
-		kvhttp.Admin(n, kvhttp.AdminOptions{ClientCertificate: cert.Equal}))
+		kvhttp.Admin(n, kvhttp.AdminOptions{ClientCertificate: a.Cert.Equal}))
 	s.TLS = &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}},
+		Certificates: []tls.Certificate{{Certificate: [][]byte{a.Cert.Raw}, PrivateKey: a.Key}},
 		ClientAuth:   tls.VerifyClientCertIfGiven,
-		ClientCAs:    certfile.Pool([]*x509.Certificate{cert}),
+		ClientCAs:    a.Pool(),
 	}
 	s.StartTLS()
 	defer s.Close()
 	d.env = map[string]string{"KVCTL_ADDR": s.Listener.Addr().String()}
 	d.kvctl("level -ca "+certFile+" -cert "+certFile+" -key "+keyFile, 0)
-	both := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
-	both = append(both, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	both := append(testcert.KeyPEM(t, a.Key), testcert.PEM(a.Cert)...)
 	for _, content := range savedForms(string(both)) {
 		d.kvctl("level -ca "+certFile+" -cert "+d.file(content)+" -key "+d.file(content), 0)
 	}
-	d.kvctl("level -ca "+certFile+" -cert "+d.file(der)+" -key "+d.file(key), 0)
+	d.kvctl("level -ca "+certFile+" -cert "+d.file(a.Cert.Raw)+" -key "+d.file(key), 0)
 	d.kvctl("level -cert "+certFile+" -key "+keyFile, 1, "failed to verify")
 	d.kvctl("level -ca "+certFile+" -token-file "+d.file([]byte("any")), 1, "access denied")
 }

@@ -4,12 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/pem"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testcert"
 )
 
 // Files of certificates as people save them: the server speaks TLS with them, or says what is wrong
@@ -39,7 +40,7 @@ func TestCertificatesAsPeopleSaveThem(t *testing.T) {
 	}
 	swap := func(b []byte, old, by string) []byte { return bytes.ReplaceAll(b, []byte(old), []byte(by)) }
 	ca, cert, key := good["ca.pem"], good["n1.pem"], good["n1.key"]
-	second := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.cert.Raw})
+	second := testcert.PEM(other.Cert)
 	for name, tt := range map[string]struct {
 		file string
 		is   []byte
@@ -82,9 +83,7 @@ func TestCertificatesAsPeopleSaveThem(t *testing.T) {
 				return
 			}
 			s := start(t, append(flags, "-id", "n1", "-bootstrap")...)
-			pool := x509.NewCertPool()
-			pool.AddCert(a.cert)
-			c, err := tls.Dial("tcp", s.addr, &tls.Config{RootCAs: pool})
+			c, err := tls.Dial("tcp", s.addr, &tls.Config{RootCAs: a.Pool()})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,15 +1,9 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
 	"net/url"
@@ -19,36 +13,26 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testcert"
 	"github.com/hessonite/kv/transport"
 	"github.com/redis/go-redis/v9"
 )
 
 // authority signs the certificates of a test's servers.
 type authority struct {
-	dir  string
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	*testcert.Authority
+	dir string
 }
 
 func newAuthority(t *testing.T) *authority {
-	a := &authority{dir: t.TempDir()}
-	a.key, _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true,
-		KeyUsage: x509.KeyUsageCertSign, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &a.key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if a.cert, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
-	}
-	a.write(t, "ca.pem", "CERTIFICATE", der)
+	a := &authority{testcert.NewAuthority(t, "authority", nil), t.TempDir()}
+	a.write(t, "ca.pem", testcert.PEM(a.Cert))
 	return a
 }
 
-func (a *authority) write(t *testing.T, file, kind string, der []byte) {
+func (a *authority) write(t *testing.T, file string, b []byte) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(a.dir, file), pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(a.dir, file), b, 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -56,22 +40,12 @@ func (a *authority) write(t *testing.T, file, kind string, der []byte) {
 // flags are those of a server with a certificate of this authority.
 func (a *authority) flags(t *testing.T, id string) []string {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: id}, URIs: []*url.URL{transport.NodeURI("redisserver", cluster.NodeID(id))},
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, a.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.write(t, id+".pem", "CERTIFICATE", der)
-	a.write(t, id+".key", "PRIVATE KEY", private)
+	cert, key := a.Issue(t, func(c *x509.Certificate) {
+		c.Subject.CommonName, c.IPAddresses = id, []net.IP{net.IPv4(127, 0, 0, 1)}
+		c.URIs = []*url.URL{transport.NodeURI("redisserver", cluster.NodeID(id))}
+	})
+	a.write(t, id+".pem", testcert.PEM(cert))
+	a.write(t, id+".key", testcert.KeyPEM(t, key))
 	at := func(f string) string { return filepath.Join(a.dir, f) }
 	return []string{"-tls-cert", at(id + ".pem"), "-tls-key", at(id + ".key"), "-tls-ca", at("ca.pem")}
 }
@@ -81,9 +55,7 @@ func TestTLS(t *testing.T) {
 	a := newAuthority(t)
 	n1 := start(t, append(a.flags(t, "n1"), "-id", "n1", "-bootstrap", "-http", "127.0.0.1:0")...)
 	n2 := start(t, append(a.flags(t, "n2"), "-id", "n2", "-join", n1.peer)...)
-	pool := x509.NewCertPool()
-	pool.AddCert(a.cert)
-	secure := &tls.Config{RootCAs: pool}
+	secure := &tls.Config{RootCAs: a.Pool()}
 	c1 := redis.NewClient(&redis.Options{Addr: n1.addr, TLSConfig: secure})
 	defer c1.Close()
 	c2 := redis.NewClient(&redis.Options{Addr: n2.addr, TLSConfig: secure})
@@ -123,11 +95,9 @@ func TestRenewedCertificate(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
 	n1 := start(t, a.flags(t, "n1")...)
-	pool := x509.NewCertPool()
-	pool.AddCert(a.cert)
 	shown := func() *x509.Certificate {
 		t.Helper()
-		c, err := tls.Dial("tcp", n1.addr, &tls.Config{RootCAs: pool})
+		c, err := tls.Dial("tcp", n1.addr, &tls.Config{RootCAs: a.Pool()})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -144,12 +114,7 @@ func TestRenewedCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	write := func(b []byte) {
-		if err := os.WriteFile(filepath.Join(a.dir, "n1.key"), b, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	write(key)
+	a.write(t, "n1.key", key)
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for range 30 { // longer than it takes until the files are looked at
@@ -157,7 +122,7 @@ func TestRenewedCertificate(t *testing.T) {
 			t.Fatal("a certificate is in use whose key is not there")
 		}
 	}
-	write(next)
+	a.write(t, "n1.key", next)
 	for end := time.Now().Add(time.Minute); shown().Equal(old); <-tick.C {
 		if time.Now().After(end) {
 			t.Fatal("the new certificate is not in use")

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/hessonite/kv/internal/testcert"
 )
 
 func utf16Of(order binary.AppendByteOrder, text []byte) (b []byte) {
@@ -23,7 +25,7 @@ func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 // Whatever a bundle of two authorities was saved as, both are read.
 func TestForms(t *testing.T) {
 	one, two := newAuthority(t, "one", nil), newAuthority(t, "two", nil)
-	a, b := pemOf(one.cert), pemOf(two.cert)
+	a, b := testcert.PEM(one.Cert), testcert.PEM(two.Cert)
 	both := join(a, b)
 	replace := func(old, by string) []byte { return []byte(strings.ReplaceAll(string(both), old, by)) }
 	for name, file := range map[string][]byte{
@@ -45,13 +47,15 @@ func TestForms(t *testing.T) {
 		"no line end at the end":        bytes.TrimSpace(both),
 		"END and BEGIN on one line":     join(bytes.TrimSpace(a), b),
 		"text around":                   join([]byte("# Müller's CA\nsubject=CN = one\n"), a, []byte("---\n 1 s:CN = two\n"), b, []byte("bye")),
-		"a key among them":              join(a, keyPEM(t, one.key), b),
+		"a key among them":              join(a, testcert.KeyPEM(t, one.Key), b),
 		"the old name of a certificate": replace("CERTIFICATE", "X509 CERTIFICATE"),
-		"DER":                           join(one.cert.Raw, two.cert.Raw),
+		"DER":                           join(one.Cert.Raw, two.Cert.Raw),
 	} {
 		t.Run(name, func(t *testing.T) {
 			found, err := certificates("ca.pem", file)
-			if err != nil || !slices.EqualFunc(found, []*x509.Certificate{one.cert, two.cert}, (*x509.Certificate).Equal) {
+			if err != nil ||
+				!slices.EqualFunc(found, []*x509.Certificate{one.Cert, two.Cert},
+					(*x509.Certificate).Equal) {
 				t.Errorf("%d certificates, %v", len(found), err)
 			}
 		})
@@ -62,8 +66,8 @@ func TestForms(t *testing.T) {
 // trusted is trusted then.
 func TestDamagedBundles(t *testing.T) {
 	one, two := newAuthority(t, "one", nil), newAuthority(t, "two", nil)
-	all := []*x509.Certificate{one.cert, two.cert}
-	file := pemOf(all...)
+	all := []*x509.Certificate{one.Cert, two.Cert}
+	file := testcert.PEM(all...)
 	same := func(a, b *x509.Certificate) bool {
 		return bytes.Equal(a.RawSubject, b.RawSubject) && bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
 	}
@@ -80,7 +84,8 @@ func TestDamagedBundles(t *testing.T) {
 			b[i] = by
 			whole("damaged at", i, b)
 		}
-		if len(bytes.TrimSpace(file[:i])) != len(bytes.TrimSpace(pemOf(one.cert))) { // that is a file, too
+		// That is a file, too.
+		if len(bytes.TrimSpace(file[:i])) != len(bytes.TrimSpace(testcert.PEM(one.Cert))) {
 			whole("cut at", i, file[:i])
 		}
 	}
@@ -89,10 +94,10 @@ func TestDamagedBundles(t *testing.T) {
 // What cannot be read is refused with the file's name, the place and what mends it.
 func TestRefusedFiles(t *testing.T) {
 	root := newAuthority(t, "root", nil)
-	cert, key := root.issue(t)
-	_, other := root.issue(t)
-	good, goodKey := pemOf(cert), keyPEM(t, key)
-	damaged := bytes.Replace(pemOf(root.cert), []byte("M"), []byte("!"), 1)
+	cert, key := root.Issue(t)
+	_, other := root.Issue(t)
+	good, goodKey := testcert.PEM(cert), testcert.KeyPEM(t, key)
+	damaged := bytes.Replace(testcert.PEM(root.Cert), []byte("M"), []byte("!"), 1)
 	trusted := func(b []byte) []byte {
 		return bytes.ReplaceAll(b, []byte("CERTIFICATE"), []byte("TRUSTED CERTIFICATE"))
 	}
@@ -114,11 +119,15 @@ func TestRefusedFiles(t *testing.T) {
 		"the key instead":         {goodKey, goodKey, "node.pem holds no certificate, only PRIVATE KEY"},
 		"a binary key instead":    {ec, goodKey, "node.pem holds a private key where certificates belong"},
 		"the certificate instead": {good, good, "node.key holds no private key, only CERTIFICATE"},
-		"another key":             {good, keyPEM(t, other), "node.key is not the key of a certificate in node.pem"},
-		"encrypted":               {good, bytes.ReplaceAll(goodKey, []byte("PRIVATE"), []byte("ENCRYPTED PRIVATE")), "node.key is encrypted"},
-		"encrypted, the old way":  {good, sealed, "node.key is encrypted"},
-		"a key of OpenSSH":        {good, bytes.ReplaceAll(goodKey, []byte("PRIVATE"), []byte("OPENSSH PRIVATE")), "ssh-keygen -p -m PEM"},
-		"a damaged key":           {good, bytes.Replace(goodKey, []byte("M"), []byte("!"), 1), "node.key: the private key cannot be read"},
+		"another key": {good, testcert.KeyPEM(t, other),
+			"node.key is not the key of a certificate in node.pem"},
+		"encrypted": {good, bytes.ReplaceAll(goodKey, []byte("PRIVATE"),
+			[]byte("ENCRYPTED PRIVATE")), "node.key is encrypted"},
+		"encrypted, the old way": {good, sealed, "node.key is encrypted"},
+		"a key of OpenSSH": {good, bytes.ReplaceAll(goodKey, []byte("PRIVATE"),
+			[]byte("OPENSSH PRIVATE")), "ssh-keygen -p -m PEM"},
+		"a damaged key": {good, bytes.Replace(goodKey, []byte("M"), []byte("!"), 1),
+			"node.key: the private key cannot be read"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := pair("node.pem", "node.key", tt.cert, tt.key); err == nil || !strings.Contains(err.Error(), tt.says) {
@@ -133,7 +142,7 @@ func TestPairs(t *testing.T) {
 	root := newAuthority(t, "root", nil)
 	middle := newAuthority(t, "middle", root)
 	last := newAuthority(t, "last", middle)
-	cert, key := last.issue(t)
+	cert, key := last.Issue(t)
 	ec, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
@@ -143,11 +152,14 @@ func TestPairs(t *testing.T) {
 		t.Fatal(err)
 	}
 	parameters := pem.EncodeToMemory(&pem.Block{Type: "EC PARAMETERS", Bytes: []byte{6, 0}})
-	want := join(cert.Raw, last.cert.Raw, middle.cert.Raw)
-	for _, chain := range [][]byte{pemOf(cert, last.cert, middle.cert), pemOf(middle.cert, last.cert, cert), pemOf(last.cert, cert, middle.cert)} {
+	want := join(cert.Raw, last.Cert.Raw, middle.Cert.Raw)
+	for _, chain := range [][]byte{testcert.PEM(cert, last.Cert, middle.Cert),
+		testcert.PEM(middle.Cert, last.Cert, cert), testcert.PEM(last.Cert, cert, middle.Cert)} {
 		for name, k := range map[string][]byte{
-			"PKCS#8": keyPEM(t, key), "EC": join(parameters, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: ec})),
-			"DER": pkcs8, "EC, DER": ec, "beside the chain": join(chain, keyPEM(t, key)),
+			"PKCS#8": testcert.KeyPEM(t, key),
+			"EC": join(parameters,
+				pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: ec})),
+			"DER": pkcs8, "EC, DER": ec, "beside the chain": join(chain, testcert.KeyPEM(t, key)),
 		} {
 			c, err := pair("node.pem", "node.key", chain, k)
 			if err != nil || !bytes.Equal(join(c.Certificate...), want) || !c.Leaf.Equal(cert) {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testcert"
 )
 
 // The commands that errors name make files that can be used.
@@ -27,9 +29,9 @@ func TestCommandsInErrors(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			cert, key := newAuthority(t, "root", nil).issue(t)
-			write(t, dir, "node.pem", pemOf(cert))
-			write(t, dir, "node.key", keyPEM(t, key))
+			cert, key := newAuthority(t, "root", nil).Issue(t)
+			write(t, dir, "node.pem", testcert.PEM(cert))
+			write(t, dir, "node.key", testcert.KeyPEM(t, key))
 			run := func(line string) {
 				t.Helper()
 				cmd := exec.Command("sh", "-ec", line)

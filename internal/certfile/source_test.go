@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testcert"
 )
 
 // watched is a Source of files in a directory, whose time is virtual.
@@ -24,11 +25,12 @@ type watched struct {
 	files Options
 }
 
-func open(t *testing.T, root *authority, cert *x509.Certificate, key []byte) *watched {
+func open(t *testing.T, root *testcert.Authority, cert *x509.Certificate, key []byte) *watched {
 	t.Helper()
 	w, dir := &watched{}, t.TempDir()
 	w.files = Options{
-		Cert: write(t, dir, "node.pem", pemOf(cert)), Key: write(t, dir, "node.key", key), CA: write(t, dir, "ca.pem", pemOf(root.cert)),
+		Cert: write(t, dir, "node.pem", testcert.PEM(cert)), Key: write(t, dir, "node.key", key),
+		CA:     write(t, dir, "ca.pem", testcert.PEM(root.Cert)),
 		Mutual: true,
 		Config: func(own tls.Certificate, trusted *x509.CertPool) *tls.Config {
 			return &tls.Config{Certificates: []tls.Certificate{own}, ClientCAs: trusted}
@@ -68,45 +70,52 @@ func (w *watched) put(t *testing.T, file string, b []byte) {
 // A certificate that peers would refuse does not replace one that they take, and the log says why.
 func TestRefusedRenewal(t *testing.T) {
 	for name, tt := range map[string]struct {
-		renew func(t *testing.T, root *authority) (*x509.Certificate, []byte)
+		renew func(t *testing.T, root *testcert.Authority) (*x509.Certificate, []byte)
 		says  string
 	}{
-		"not valid yet": {func(t *testing.T, root *authority) (*x509.Certificate, []byte) {
-			c, key := root.issue(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) })
-			return c, keyPEM(t, key)
+		"not valid yet": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate, []byte) {
+			c, key := root.Issue(t, func(c *x509.Certificate) {
+				c.NotBefore = time.Now().Add(time.Hour)
+			})
+			return c, testcert.KeyPEM(t, key)
 		}, "it is not valid before"},
-		"expired": {func(t *testing.T, root *authority) (*x509.Certificate, []byte) {
-			c, key := root.issue(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) })
-			return c, keyPEM(t, key)
+		"expired": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate, []byte) {
+			c, key := root.Issue(t, func(c *x509.Certificate) {
+				c.NotAfter = time.Now().Add(-time.Minute)
+			})
+			return c, testcert.KeyPEM(t, key)
 		}, "it expired at"},
-		"another authority": {func(t *testing.T, _ *authority) (*x509.Certificate, []byte) {
-			c, key := newAuthority(t, "another", nil).issue(t)
-			return c, keyPEM(t, key)
+		"another authority": {func(t *testing.T, _ *testcert.Authority) (*x509.Certificate,
+			[]byte) {
+			c, key := newAuthority(t, "another", nil).Issue(t)
+			return c, testcert.KeyPEM(t, key)
 		}, `nor \"CN=another\"`},
-		"no intermediate": {func(t *testing.T, root *authority) (*x509.Certificate, []byte) {
-			c, key := newAuthority(t, "middle", root).issue(t)
-			return c, keyPEM(t, key)
+		"no intermediate": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate,
+			[]byte) {
+			c, key := newAuthority(t, "middle", root).Issue(t)
+			return c, testcert.KeyPEM(t, key)
 		}, "put its certificate behind the node's"},
-		"for servers only": {func(t *testing.T, root *authority) (*x509.Certificate, []byte) {
-			c, key := root.issue(t, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] })
-			return c, keyPEM(t, key)
+		"for servers only": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate,
+			[]byte) {
+			c, key := root.Issue(t, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] })
+			return c, testcert.KeyPEM(t, key)
 		}, "lacks clientAuth"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				root := newAuthority(t, "root", nil)
-				cert, key := root.issue(t)
-				w := open(t, root, cert, keyPEM(t, key))
+				cert, key := root.Issue(t)
+				w := open(t, root, cert, testcert.KeyPEM(t, key))
 				bad, badKey := tt.renew(t, root)
-				w.put(t, w.files.Cert, pemOf(bad))
+				w.put(t, w.files.Cert, testcert.PEM(bad))
 				w.put(t, w.files.Key, badKey)
 				w.shows(t, cert)
 				if log := w.log.String(); strings.Count(log, "[ERROR]") != 1 || !strings.Contains(log, tt.says) || !strings.Contains(log, "node.pem") {
 					t.Errorf("the log has no %q, or not one error:\n%s", tt.says, log)
 				}
-				good, goodKey := root.issue(t)
-				w.put(t, w.files.Cert, pemOf(good))
-				w.put(t, w.files.Key, keyPEM(t, goodKey))
+				good, goodKey := root.Issue(t)
+				w.put(t, w.files.Cert, testcert.PEM(good))
+				w.put(t, w.files.Key, testcert.KeyPEM(t, goodKey))
 				w.shows(t, good)
 			})
 		})
@@ -118,15 +127,15 @@ func TestRefusedRenewal(t *testing.T) {
 func TestReplacedOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := newAuthority(t, "root", nil)
-		cert, key := root.issue(t)
-		w := open(t, root, cert, keyPEM(t, key))
-		next, nextKey := root.issue(t)
-		w.put(t, w.files.Cert, pemOf(next))
+		cert, key := root.Issue(t)
+		w := open(t, root, cert, testcert.KeyPEM(t, key))
+		next, nextKey := root.Issue(t)
+		w.put(t, w.files.Cert, testcert.PEM(next))
 		time.Sleep(lookEvery)
 		if got := w.Config().Certificates[0].Leaf; !got.Equal(cert) {
 			t.Error("a certificate is in use without its key")
 		}
-		w.put(t, w.files.Key, keyPEM(t, nextKey))
+		w.put(t, w.files.Key, testcert.KeyPEM(t, nextKey))
 		w.shows(t, next)
 		if log := w.log.String(); w.good != 1 || strings.Contains(log, "[ERROR]") || strings.Count(log, "authorities=1") != 2 {
 			t.Errorf("taken over %d times:\n%s", w.good, log)
@@ -139,20 +148,22 @@ func TestReplacedOneByOne(t *testing.T) {
 func TestRenewalsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := newAuthority(t, "root", nil)
-		cert, key := root.issue(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(24 * time.Hour) })
-		w := open(t, root, cert, keyPEM(t, key))
-		later, laterKey := root.issue(t, func(c *x509.Certificate) {
+		cert, key := root.Issue(t, func(c *x509.Certificate) {
+			c.NotAfter = time.Now().Add(24 * time.Hour)
+		})
+		w := open(t, root, cert, testcert.KeyPEM(t, key))
+		later, laterKey := root.Issue(t, func(c *x509.Certificate) {
 			c.NotBefore, c.NotAfter = time.Now().Add(time.Hour), time.Now().Add(2*time.Hour)
 		})
-		w.put(t, w.files.Cert, pemOf(later))
-		w.put(t, w.files.Key, keyPEM(t, laterKey))
+		w.put(t, w.files.Cert, testcert.PEM(later))
+		w.put(t, w.files.Key, testcert.KeyPEM(t, laterKey))
 		w.shows(t, cert)
 		time.Sleep(time.Hour)
 		w.shows(t, later)
 		time.Sleep(time.Hour)
-		another, anotherKey := newAuthority(t, "another", nil).issue(t)
-		w.put(t, w.files.Cert, pemOf(another))
-		w.put(t, w.files.Key, keyPEM(t, anotherKey))
+		another, anotherKey := newAuthority(t, "another", nil).Issue(t)
+		w.put(t, w.files.Cert, testcert.PEM(another))
+		w.put(t, w.files.Key, testcert.KeyPEM(t, anotherKey))
 		w.shows(t, another)
 		if log := w.log.String(); !strings.Contains(log, "[WARN]  peers that trust the same authorities refuse this certificate") {
 			t.Errorf("no warning:\n%s", log)
@@ -165,20 +176,20 @@ func TestRenewalsInTime(t *testing.T) {
 func TestReplacedAuthorities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root, next := newAuthority(t, "root", nil), newAuthority(t, "next", nil)
-		cert, key := root.issue(t)
-		w := open(t, root, cert, keyPEM(t, key))
-		trusts := func(want ...*authority) {
+		cert, key := root.Issue(t)
+		w := open(t, root, cert, testcert.KeyPEM(t, key))
+		trusts := func(want ...*testcert.Authority) {
 			t.Helper()
 			w.shows(t, cert)
 			pool := x509.NewCertPool()
 			for _, a := range want {
-				pool.AddCert(a.cert)
+				pool.AddCert(a.Cert)
 			}
 			if !w.Config().ClientCAs.Equal(pool) {
 				t.Errorf("other authorities are trusted\n%s", w.log.String())
 			}
 		}
-		both := pemOf(root.cert, next.cert)
+		both := testcert.PEM(root.Cert, next.Cert)
 		w.put(t, w.files.CA, both[:len(both)-100])
 		trusts(root)
 		if log := w.log.String(); !strings.Contains(log, "ca.pem: certificate 2 cannot be read") {
@@ -189,7 +200,7 @@ func TestReplacedAuthorities(t *testing.T) {
 		if log := w.log.String(); !strings.Contains(log, "authorities=2") {
 			t.Errorf("the log does not say how many were read:\n%s", log)
 		}
-		w.put(t, w.files.CA, pemOf(next.cert))
+		w.put(t, w.files.CA, testcert.PEM(next.Cert))
 		trusts(next)
 		if log := w.log.String(); !strings.Contains(log, "[WARN]  peers that trust") {
 			t.Errorf("no warning:\n%s", log)
@@ -201,8 +212,8 @@ func TestReplacedAuthorities(t *testing.T) {
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := newAuthority(t, "root", nil)
-		cert, key := root.issue(t)
-		w := open(t, root, cert, keyPEM(t, key))
+		cert, key := root.Issue(t)
+		w := open(t, root, cert, testcert.KeyPEM(t, key))
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { w.Watch(ctx) })

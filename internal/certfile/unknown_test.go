@@ -3,13 +3,15 @@ package certfile
 import (
 	"crypto/x509"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testcert"
 )
 
 // An authority whose signatures Go cannot check keeps nobody from using the others of a bundle.
 func TestUnknownSignatures(t *testing.T) {
 	one := newAuthority(t, "one", nil)
 	for name, other := range map[string]string{"Ed448": ed448Authority, "DSA": dsaAuthority} {
-		found, err := certificates("ca.pem", join(pemOf(one.cert), []byte(other)))
+		found, err := certificates("ca.pem", join(testcert.PEM(one.Cert), []byte(other)))
 		if err != nil || len(found) != 2 {
 			t.Errorf("%s: %d certificates, %v", name, len(found), err)
 		}
@@ -20,9 +22,12 @@ func TestUnknownSignatures(t *testing.T) {
 // choose the ID themselves: a certificate that one of them has signed is not damaged.
 func TestAuthoritiesOfOneName(t *testing.T) {
 	before, now := newAuthority(t, "root", nil), newAuthority(t, "root", nil)
-	cert, _ := now.issue(t)
-	for _, all := range [][]*x509.Certificate{{before.cert, now.cert}, {cert, before.cert, now.cert}} {
-		if found, err := certificates("ca.pem", pemOf(all...)); err != nil || len(found) != len(all) {
+	cert, _ := now.Issue(t)
+	for _, all := range [][]*x509.Certificate{
+		{before.Cert, now.Cert}, {cert, before.Cert, now.Cert},
+	} {
+		if found, err := certificates("ca.pem", testcert.PEM(all...)); err != nil ||
+			len(found) != len(all) {
 			t.Errorf("%d certificates, %v", len(found), err)
 		}
 	}

@@ -50,6 +50,7 @@ var lintArrows = map[string][]string{
 	"internal/sched":     {},
 	"internal/synctest":  {},
 	"internal/testsetup": {},
+	"internal/testcert":  {},
 	"internal/testport":  {},
 	"internal/testproc":  {},
 	"internal/testsize":  {},
