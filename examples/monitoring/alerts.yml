@@ -132,8 +132,8 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full; writes are refused.
           description: >-
-            Make room on the disk, or delete keys. The node then goes on by itself. With still less
-            room it refuses deletions too, and a replica fails. `kvctl status` shows who has room,
+            Free disk space, or delete keys. The node then goes on by itself. With still less
+            space it refuses deletions too, and a replica fails. `kvctl status` shows who has space,
             and `kvctl handover PRIMARY -to NODE` lets that member lead.
 
       - alert: HessoniteDiskSpaceLow
@@ -146,7 +146,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B left.
           description: >-
-            Writes are refused below 512 MiB. Make room, or enlarge the disk. `kvctl status` shows
+            Writes are refused below 512 MiB. Free space, or enlarge the disk. `kvctl status` shows
             the space of all nodes. Under kvhost, add a larger host and run `kvctl drain HOST`.
 
       - alert: HessoniteDiskLow
@@ -160,7 +160,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} will be full within a day.
           description: >-
-            That is the trend of six hours. Make room, or enlarge the disk, or add a host.
+            That is the trend of six hours. Free space, or enlarge the disk, or add a host.
             `kvctl status` shows the space of all nodes.
 
       - alert: HessoniteCertificateExpiresSoon
@@ -275,7 +275,7 @@ groups:
         annotations:
           summary: Groups of {{ $labels.job }} have fewer copies than are wanted.
           description: >-
-            `kvctl plan` says what the hosts wait for. Add a host, or make room, or end a pause with
+            `kvctl plan` says what the hosts wait for. Add a host, or free space, or end a pause:
             `kvctl resume`.
 
       - alert: HessoniteStuckSync
@@ -302,7 +302,7 @@ groups:
         annotations:
           summary: Node {{ $labels.node }} fails again and again to catch up with its primary.
           description: >-
-            `kvctl status` and the node's log say why. If it is full, make room or raise MaxMemory.
+            `kvctl status` and the node's log say why. If it is full, free space or raise MaxMemory.
             A wrong peer, cluster or version needs another configuration. After time-outs, check the
             network and the primary.
 
@@ -397,7 +397,7 @@ groups:
           summary: >-
             Node {{ $labels.node }} purges expired entries late, by {{ $value | humanizeDuration }}.
           description: >-
-            Such entries take room. The primary is overloaded, or its disk is slow.
+            Such entries take space. The primary is overloaded, or its disk is slow.
             `kvctl handover PRIMARY` lets another member do the work.
 
       - alert: HessoniteViewBehind

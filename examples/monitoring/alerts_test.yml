@@ -3,7 +3,8 @@ rule_files:
   - alerts.yml
 evaluation_interval: 15s
 tests:
-  # All is well: a primary and a replica in step, with writes, a failover half an hour ago; and a node that stands by.
+  # All is well: a primary and a caught-up replica, with writes, a failover half an hour ago;
+  # and a node that stands by.
   - interval: 15s
     input_series:
       - {series: 'hessonite_state{job="h", instance="a", node="n1", state="primary"}', values: '1x300'}
