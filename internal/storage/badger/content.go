@@ -72,7 +72,9 @@ type content struct {
 const marksEvery = 4096
 
 func newContent(s *store, h *Hooks) *content {
-	return &content{store: s, hooks: h, captures: map[*capture]uint64{}}
+	c := &content{store: s, hooks: h, captures: map[*capture]uint64{}}
+	c.index.built = make(chan struct{})
+	return c
 }
 
 // format writes the engine's own keys into a new database. The delta says what the database already

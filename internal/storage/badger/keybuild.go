@@ -35,7 +35,7 @@ func (e *Engine) setBase(c *content) (old *content) {
 	}
 	x.off = false
 	old = e.cur.Swap(c)
-	if !x.ready.Load() {
+	if !x.ready() {
 		ix := &indexer{e: e, c: c, resumed: x.cursor != nil}
 		ix.begin(x.cursor)
 		e.wg.Go(ix.run)
@@ -55,7 +55,7 @@ func (ix *indexer) begin(from []byte) {
 // run builds until the index is ready, or its content is no longer the base.
 func (ix *indexer) run() {
 	e := ix.e
-	for warned := false; !ix.c.index.ready.Load(); {
+	for warned := false; !ix.c.index.ready(); {
 		rest, err := ix.advance()
 		if err != nil {
 			if e.cur.Load() != ix.c || e.closed.Load() || e.queue.failure() != nil {

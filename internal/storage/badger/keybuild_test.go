@@ -163,7 +163,7 @@ func TestBuildBesideWriters(t *testing.T) {
 	commitKeys(t, e, false, "dies", "stays", "{x}dropped")
 	c := e.cur.Load()
 	check(t, e.do(func(*content) error { c.index.off = false; return nil }))
-	c.index.ready.Store(false)
+	c.index.built = make(chan struct{})
 	ix := &indexer{e: e, c: c}
 	ix.begin(nil)
 	check(t, ix.readRound())

@@ -35,8 +35,8 @@ var cursorKey = []byte("\xffcursor")
 
 // keyIndex is the state of a content's key index.
 type keyIndex struct {
-	ready       atomic.Bool
-	done, total atomic.Int64 // of the build
+	built       chan struct{} // closed when it has all keys
+	done, total atomic.Int64  // of the build
 
 	// Only the writer uses the following fields.
 
@@ -51,7 +51,16 @@ type keyIndex struct {
 // complete notes that the index has all keys.
 func (x *keyIndex) complete() {
 	x.flag, x.touched = runIndexed, nil
-	x.ready.Store(true)
+	close(x.built)
+}
+
+func (x *keyIndex) ready() bool {
+	select {
+	case <-x.built:
+		return true
+	default:
+		return false
+	}
 }
 
 // indexKey returns the key of the index for a user's key.
@@ -65,7 +74,7 @@ var dataStart = []byte{slotBit >> 8}
 // Index implements storage.KeyIndex.
 func (e *Engine) Index() storage.IndexStatus {
 	x := &e.cur.Load().index
-	if x.ready.Load() {
+	if x.ready() {
 		return storage.IndexStatus{State: storage.IndexReady}
 	}
 	done := x.done.Load()

@@ -18,11 +18,10 @@ import (
 // awaitIndex waits for the end of a build.
 func awaitIndex(t testing.TB, e *Engine) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); e.Index().State != storage.IndexReady; {
-		if time.Now().After(end) {
-			t.Fatalf("the index is not built: %+v", e.Index())
-		}
-		time.Sleep(time.Millisecond)
+	select {
+	case <-e.cur.Load().index.built:
+	case <-time.After(time.Minute):
+		t.Fatalf("the index is not built: %+v", e.Index())
 	}
 }
 

@@ -29,7 +29,7 @@ func (e *Engine) Keys(
 		return err
 	}
 	defer c.release()
-	if !c.index.ready.Load() {
+	if !c.index.ready() {
 		return storage.ErrNoIndex
 	}
 	if r.IsEmpty() {
