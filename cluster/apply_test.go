@@ -359,7 +359,7 @@ func TestApplyLevel(t *testing.T) {
 
 // From level 1 on a release notes where the group left the slots. A claim to keep what was there
 // names that point: the group may have owned the slots again since, and left them later in the same
-// reign.
+// term.
 func TestApplyReleaseEnds(t *testing.T) {
 	s := newStory(t, "a", "b")
 	s.open("a")

@@ -15,7 +15,7 @@ func (h History) AppendBinary(b []byte) ([]byte, error) {
 		b = append(b, r.ID[:]...)
 		b = binary.AppendUvarint(b, uint64(r.First-last.First))
 		b = binary.AppendUvarint(b, uint64(r.Gap))
-		if forked { // runs of reigns have the same group
+		if forked { // runs of terms have the same group
 			if b = appendBool(b, r.Group != last.Group); r.Group != last.Group {
 				b = append(b, r.Group[:]...)
 			}
@@ -63,7 +63,7 @@ func DecodeHistory(b []byte) (h History, rest []byte, err error) {
 	return h, r.b, nil
 }
 
-// reignGroup reads the group of a reign. last is that of the reign before it.
+// reignGroup reads the group of a term. last is that of the term before it.
 func (r *reader) reignGroup(last GroupID) GroupID {
 	if !r.growth || !r.bool() {
 		return last

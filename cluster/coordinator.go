@@ -76,7 +76,7 @@ type Seal struct {
 	Transition TransitionID
 	Last       Epoch // epoch of the last record in the store
 	LSN        LSN   // LSN of the last record in the store
-	// Next is the lowest LSN with which a reign of this store may begin. It is above every LSN that
+	// Next is the lowest LSN with which a term of this store may begin. It is above every LSN that
 	// the store ever held.
 	Next LSN
 	// Restarted means that this process has neither led nor caught up with a primary. So the store

@@ -22,16 +22,16 @@ func (id ID) marked(mark []byte) ID {
 	return id
 }
 
-// NewUnforcedReignID returns a random ReignID for a reign that is meant to take over every
-// committed record. That is every reign but that of a forced failover.
+// NewUnforcedReignID returns a random ReignID for a term that is meant to take over every
+// committed record. That is every term but that of a forced failover.
 func NewUnforcedReignID() ReignID { return ReignID(NewID().marked(unforcedMark)) }
 
-// Unforced reports whether the reign was meant to take over every committed record. It is false
-// after a forced failover, and for reigns that an earlier release has opened.
+// Unforced reports whether the term was meant to take over every committed record. It is false
+// after a forced failover, and for terms that an earlier release has opened.
 func (id ReignID) Unforced() bool { return bytes.HasSuffix(id[:], unforcedMark) }
 
 // UnforcedSince reports whether the history is meant to hold every record that was committed in
-// that epoch: no later reign was forced, and none was dropped from the list.
+// that epoch: no later term was forced, and none was dropped from the list.
 func (h History) UnforcedSince(epoch Epoch) bool {
 	if len(h.Reigns) == MaxReigns && h.Reigns[0].Epoch > epoch {
 		return false

@@ -44,15 +44,15 @@
 // no slot.
 //
 // A Reign is a leader term: the time during which one incarnation of a node leads the group. Each
-// reign has an Epoch of its own, also when the same node leads again. Without a new epoch, a
+// term has an Epoch of its own, also when the same node leads again. Without a new epoch, a
 // primary that crashed between appending a record and storing it durably would give the record's
 // LSN to another record. Two nodes would then hold different records under one name.
 //
-// The History of a store is the list of its reigns. Two stores that once held the same data compare
+// The History of a store is the list of its terms. Two stores that once held the same data compare
 // their histories to find where they parted (History.Common). History.Contains tells whether the
 // record of a Version is part of a history.
 //
-// A reign records a Gap: the LSNs between the last record that it took over and its own first LSN.
+// A term records a Gap: the LSNs between the last record that it took over and its own first LSN.
 // There is a gap if the store has dropped records, because LSNs are never reused. Without the gap,
 // a replica that still holds the dropped records would seem to agree with the primary.
 //
@@ -137,7 +137,7 @@
 //     much as a sound one for that. With AutoFailover it leads only if all have restarted.
 //
 // The order matters. Seals taken before Begin was decided could be outdated by further writes, and
-// a member promoted before the lease is over would have a rival.
+// a member promoted before the lease is over would be a second primary.
 //
 // A failover cannot be cancelled, because sealed members have already left the old primary. While
 // no member answers, the failover stays open. The first answer ends it, even if it comes from the

@@ -111,8 +111,8 @@ func (c *Controller) finish(v View, g Group, now time.Duration) (Command, time.D
 	}, Never
 }
 
-// nextReign returns the ID of the reign in which the member leads. A member that was forced may
-// have died before its history had that reign. The next reign then stands for the forced one.
+// nextReign returns the ID of the term in which the member leads. A member that was forced may
+// have died before its history had that term. The next term then stands for the forced one.
 func (c *Controller) nextReign(g Group, m sealedMember) ReignID {
 	if began := m.Next > g.First; !began && !g.Reign.Unforced() && len(g.InSync()) == 1 {
 		return ReignID(c.newID())

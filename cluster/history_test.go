@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// historyOf is a history of group 1 with reigns that begin at those LSNs.
+// historyOf is a history of group 1 with terms that begin at those LSNs.
 func historyOf(tb testing.TB, firsts ...LSN) History {
 	tb.Helper()
 	h := History{Group: GroupID{1}}
@@ -102,7 +102,7 @@ func TestHistoryLookup(t *testing.T) {
 }
 
 // TestHistoryCommon compares Common with stores that were really written: each is the list of the
-// reigns that gave its records.
+// terms that gave its records.
 func TestHistoryCommon(t *testing.T) {
 	type store struct {
 		h       History

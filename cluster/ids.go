@@ -11,7 +11,7 @@ import (
 // generated.
 type NodeID string
 
-// Epoch numbers the leader terms (reigns) of a group. It rises by one with each reign, also when
+// Epoch numbers the leader terms of a group. It rises by one with each term, also when
 // the same node leads again: no incarnation serves in an epoch that it did not open. Zero is no
 // epoch.
 type Epoch uint64
@@ -33,7 +33,7 @@ type GroupID ID
 // StoreID identifies a node's data. It changes whenever data that was there may be missing.
 type StoreID ID
 
-// ReignID identifies a leader term (reign). It tells apart two reigns with the same epoch, which
+// ReignID identifies a leader term. It tells apart two terms with the same epoch, which
 // exist only if a history was lost.
 type ReignID ID
 
@@ -78,7 +78,7 @@ func (id ID) String() string { return hex.EncodeToString(id[:]) }
 // ParseID parses the output of ID.String.
 func ParseID(s string) (ID, error) {
 	var id ID
-	if len(s) == 2*len(id) { // Decode does not check whether there is room
+	if len(s) == 2*len(id) { // Decode does not check whether id has the space
 		if _, err := hex.Decode(id[:], []byte(s)); err == nil {
 			return id, nil
 		}

@@ -50,7 +50,7 @@ type PlanSplit struct {
 // Split carries out the plan of a group. The primary proposes it after it has stopped serving the
 // slots, and every member in sync has the record End.
 //
-// The new group is the twin of the old one: it has the same epoch and reign, and its members keep
+// The new group is the twin of the old one: it has the same epoch and term, and its members keep
 // their memberships. It has no primary, and begins by a failover whose ID is the group's own.
 type Split struct {
 	On

@@ -70,7 +70,7 @@ type Group struct {
 	Version uint64 // rises with each change of this group
 	Epoch   Epoch
 	Reign   ReignID
-	First   LSN // first LSN of the current reign
+	First   LSN // first LSN of the current term
 	// Primary is zero while the group waits for a failover because the store of its primary is
 	// gone.
 	Primary MemberID
@@ -118,7 +118,7 @@ type FormerOwner struct {
 	Group GroupID
 	Epoch Epoch
 	Reign ReignID
-	// End is the LSN at which the group left the slots. A store of this reign that ends before it
+	// End is the LSN at which the group left the slots. A store of this term that ends before it
 	// lacks acknowledged writes. Zero means "not known": the group ended in another way, or the
 	// feature level was below 1.
 	End LSN
