@@ -2,6 +2,7 @@ package kv_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -21,6 +22,7 @@ func TestLargeValuesEndNoWatchOfOtherKeys(t *testing.T) {
 		time.Sleep(time.Second)
 		for range 3 {
 			must(t, p.Set(ctx, []byte("blob"), make([]byte, 2*log)))
+			synctest.Wait() // the log has slack for two such entries, so the watches need their turn
 		}
 		enact(t, p, "config/a=1")
 		time.Sleep(10 * time.Second)

@@ -241,6 +241,10 @@ func TestTenThousandStrangers(t *testing.T) {
 					t.Fatalf("a peer is kept out by %d strangers: %v", len(all), err)
 				}
 				now := measure()
+				// The goroutine of a connection that was closed may still wait for a processor.
+				for i := 0; i < 50 && now.goroutines-before.goroutines > handshakes+20; i++ {
+					now = measure()
+				}
 				if n := now.goroutines - before.goroutines; n > handshakes+20 {
 					t.Fatalf("%d goroutines for %d strangers", n, len(all))
 				}
