@@ -16,11 +16,12 @@ var ErrNoIndex = errors.New("the key index is being built")
 type KeyIndex interface {
 	// Keys calls f with the keys of the index in a range, in order, until f returns false. A key
 	// that stays during the call comes once. f must not keep the key, block, or call the engine.
+	// Keys sees every write that Get would wait for, so the caller holds no shard's lock.
 	//
 	// If the index is not ready, an engine in memory builds it, and waits for that until ctx ends.
 	// An engine on disk returns ErrNoIndex, and has not called f.
 	Keys(ctx context.Context, r Range, reverse bool, f func(key []byte) bool) error
-	// Lookup reads keys in their order, each as Get does. It returns the entries that it finds,
+	// Lookup reads keys in their order, each as Select does. It returns the entries it finds,
 	// without tombstones, and how many keys it has read. It stops once the entries' keys and values
 	// have at least the given number of bytes. Each entry's Key is the caller's slice. With
 	// keysOnly, Value is nil.

@@ -58,6 +58,7 @@ type indexer struct {
 func (e *Engine) Keys(
 	ctx context.Context, r storage.Range, reverse bool, f func(key []byte) bool,
 ) error {
+	e.awaitWriters()
 	for {
 		x := e.useIndex()
 		if x == nil {
@@ -70,6 +71,15 @@ func (e *Engine) Keys(
 		if err := x.wait(ctx); err != nil {
 			return err
 		}
+	}
+}
+
+// awaitWriters waits for those that hold a shard's lock now. Their entries are in the log already,
+// so replicas and watches may have shown keys that the index has yet to get.
+func (e *Engine) awaitWriters() {
+	for i := range e.shards {
+		e.shards[i].mu.RLock()
+		e.shards[i].mu.RUnlock() //lint:ignore SA2001 the lock is only waited for
 	}
 }
 

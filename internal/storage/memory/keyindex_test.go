@@ -263,3 +263,31 @@ func TestLookup(t *testing.T) {
 		t.Error("the entry counts as read")
 	}
 }
+
+// A write is in the log before it is applied. A watch may have shown it by then, so a scan that
+// begins in between has to wait for it, as Get does.
+func TestKeysWaitsForAWriter(t *testing.T) {
+	e, key := New(Options{}), []byte("k")
+	defer e.Close()
+	keys := func() (n int) {
+		if err := e.Keys(t.Context(), storage.Range{}, false, func([]byte) bool {
+			n++
+			return true
+		}); err != nil {
+			t.Error(err)
+		}
+		return n
+	}
+	keys()
+	slot, found := cluster.KeySlot(key), make(chan int, 1)
+	e.Lock(slot.Shard())
+	go func() { found <- keys() }()
+	for range 1000 { // a goroutine that waits for a lock is never idle for synctest
+		runtime.Gosched()
+	}
+	err := e.Apply(1, []record.Record{{Slot: slot, Key: key}})
+	e.Unlock(slot.Shard())
+	if n := <-found; n != 1 || err != nil {
+		t.Errorf("%d keys: %v", n, err)
+	}
+}
