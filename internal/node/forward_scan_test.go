@@ -152,6 +152,9 @@ func TestQueriesReportFaults(t *testing.T) {
 		}
 		fails(n.GetMany(ctx, [][]byte{k}, ReadOptions{}))
 		fails(n.Count(ctx, k, ScanOptions{}))
+		if _, err := n.Write(ctx, []Op{{Kind: OpSet, Key: k}}, WriteOptions{}); err != nil {
+			t.Fatal(err) // the index needs a key to look up
+		}
 		fails(n.DeletePrefix(ctx, k, ScanOptions{}))
 		fails(n.DeletePrefix(ctx, k, ScanOptions{Slot: -1, Sorted: true, Limit: 1}))
 	})

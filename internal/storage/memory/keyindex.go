@@ -58,13 +58,15 @@ type indexer struct {
 func (e *Engine) Keys(
 	ctx context.Context, r storage.Range, reverse bool, f func(key []byte) bool,
 ) error {
-	e.awaitWriters()
 	for {
 		x := e.useIndex()
 		if x == nil {
 			return storage.ErrClosed
 		}
 		if x.ready.Load() {
+			e.awaitWriters()
+		}
+		if x.ready.Load() { // an install may have been among them
 			walk(x.tree, r.From, r.To, reverse, f)
 			return nil
 		}
