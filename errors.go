@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -17,53 +18,53 @@ import (
 // Only the cause of an ErrStorage is not forwarded. docs/errors.md describes each error in detail.
 var (
 	// ErrNotFound means that the key holds nothing. Do not retry.
-	ErrNotFound = node.ErrNotFound
+	ErrNotFound = kverr.ErrNotFound
 	// ErrConflict means that a condition was not met. errors.As finds a *ConflictError. Look at the
 	// key and decide again. From Failover and HandOver it means that another node has become the
 	// primary, or that the hand-over was cancelled.
-	ErrConflict = node.ErrConflict
+	ErrConflict = kverr.ErrConflict
 	// ErrNotInteger means that Add found something other than a decimal int64. Do not retry.
-	ErrNotInteger = node.ErrNotInteger
+	ErrNotInteger = kverr.ErrNotInteger
 	// ErrOverflow means that the sum of an Add does not fit into an int64. Do not retry.
-	ErrOverflow = node.ErrOverflow
+	ErrOverflow = kverr.ErrOverflow
 	// ErrCrossGroup means that no single group holds all keys of a batch. Give the keys one {tag}.
-	ErrCrossGroup = node.ErrCrossGroup
+	ErrCrossGroup = kverr.ErrCrossGroup
 	// ErrNoOwner means that no node can be asked for the slot now. The slot is not assigned, its
 	// group has no primary, or the primary cannot be reached. errors.As may find a *MovedError.
 	// Retry when the view has changed.
-	ErrNoOwner = node.ErrNoOwner
+	ErrNoOwner = kverr.ErrNoOwner
 	// ErrRecovering means that the node is a replica whose data is not fresh enough, or not yet.
 	// Retry, or read from the primary.
-	ErrRecovering = node.ErrRecovering
+	ErrRecovering = kverr.ErrRecovering
 	// ErrFenced means that the primary has no lease at the moment. Retry.
-	ErrFenced = node.ErrFenced
+	ErrFenced = kverr.ErrFenced
 	// ErrNoQuorum means that the coordinator has no quorum, or did not answer. If ErrUnconfirmed
 	// matches too, the command may still be decided. If not, as HandOver may report, it is known
 	// that the command was not decided.
-	ErrNoQuorum = node.ErrNoQuorum
+	ErrNoQuorum = kverr.ErrNoQuorum
 	// ErrBusy means that another operator's command runs on this node, or that the coordinator has
 	// not decided an earlier one yet, such as a Detach. Retry when that is done.
-	ErrBusy = node.ErrBusy
+	ErrBusy = kverr.ErrBusy
 	// ErrNotEnoughReplicas means that fewer members are in sync than Options.MinInSync requires.
 	// Nothing was applied, unless ErrUnconfirmed matches too.
-	ErrNotEnoughReplicas = node.ErrNotEnoughReplicas
+	ErrNotEnoughReplicas = kverr.ErrNotEnoughReplicas
 	// ErrUnconfirmed means that the operation may have happened, or may still happen. The error
 	// also matches what prevented the confirmation, such as the context's error. Repeat a write
 	// only with the same Once, or with a condition such as IfVersion. If a write with a condition
 	// then fails with an error other than ErrConflict, the first one may have happened all the same.
-	ErrUnconfirmed = node.ErrUnconfirmed
+	ErrUnconfirmed = kverr.ErrUnconfirmed
 	// ErrTooLarge means that a key, value or batch is above the limits. Do not retry.
-	ErrTooLarge = node.ErrTooLarge
+	ErrTooLarge = kverr.ErrTooLarge
 	// ErrEmptyKey means that the key is empty. A key has at least one byte. Do not retry.
-	ErrEmptyKey = node.ErrEmptyKey
+	ErrEmptyKey = kverr.ErrEmptyKey
 	// ErrFull means that Options.MaxMemory is used up, or that the disk is nearly full. Deletions
 	// still succeed, unless the disk has hardly any room at all. Delete something, make room, or
 	// raise the limit.
-	ErrFull = node.ErrFull
+	ErrFull = kverr.ErrFull
 	// ErrStorage means that the node's storage failed. A running node is then Failed, until it is
 	// Reset or opened again. Open returns no node. A write has not happened, unless ErrUnconfirmed
 	// matches too. After a failed Reset or Restore it is not known how far it came.
-	ErrStorage = node.ErrStorage
+	ErrStorage = kverr.ErrStorage
 	// ErrLocked means that another process has Options.Dir open. Nothing was touched. Stop that
 	// process, or name another directory. ErrLocked and the three errors below always come with
 	// ErrStorage. A node reports them of its own directory only, and never forwards them.
@@ -82,17 +83,17 @@ var (
 	// dropped it, or it is of another group. From Backup it may also mean that deletions since that
 	// version are forgotten. Do not retry with that version. Together with ErrUnconfirmed it
 	// means that the outcome of a write can no longer be learned. Do not repeat that write.
-	ErrVersionGone = node.ErrVersionGone
+	ErrVersionGone = kverr.ErrVersionGone
 	// ErrClosed means that the node was closed.
-	ErrClosed = node.ErrClosed
+	ErrClosed = kverr.ErrClosed
 	// ErrBadBackup means that the input of Restore is no backup, is damaged, or does not fit on top
 	// of the one before it. errors.As may find a *checkpoint.FileError with the place. Nothing was
 	// changed.
-	ErrBadBackup = node.ErrBadBackup
+	ErrBadBackup = kverr.ErrBadBackup
 	// ErrInvalid means that an argument or option can never be right, or that a command makes no
 	// sense in the node's present state. For a command, errors.As finds an *OpError whose Hint says
 	// what to do first. Do not retry as it is.
-	ErrInvalid = node.ErrInvalid
+	ErrInvalid = kverr.ErrInvalid
 )
 
 // The types below have the same fields as those of package node, which defines their texts and what
@@ -108,10 +109,10 @@ type MovedError struct {
 	Addr   string
 }
 
-func (e *MovedError) Error() string { return (*node.MovedError)(e).Error() }
+func (e *MovedError) Error() string { return (*kverr.MovedError)(e).Error() }
 
 // Is makes a MovedError match ErrNoOwner if no node serves the slot.
-func (e *MovedError) Is(target error) bool { return (*node.MovedError)(e).Is(target) }
+func (e *MovedError) Is(target error) bool { return (*kverr.MovedError)(e).Is(target) }
 
 // ConflictError reports what a key held when a condition on it was not met. It matches ErrConflict.
 type ConflictError struct {
@@ -119,10 +120,10 @@ type ConflictError struct {
 	Current Version // zero: the key held nothing
 }
 
-func (e *ConflictError) Error() string { return (*node.ConflictError)(e).Error() }
+func (e *ConflictError) Error() string { return (*kverr.ConflictError)(e).Error() }
 
 // Is makes a ConflictError match ErrConflict.
-func (e *ConflictError) Is(target error) bool { return (*node.ConflictError)(e).Is(target) }
+func (e *ConflictError) Is(target error) bool { return (*kverr.ConflictError)(e).Is(target) }
 
 // OpError is the error of an operator's command that failed, backups and restores included. It says
 // what was tried with which node, why it failed, and what to do about it. It also says whether the
@@ -135,7 +136,7 @@ type OpError struct {
 	Heals bool           // the cause goes away by itself; false: it does not, or that is not known
 }
 
-func (e *OpError) Error() string { return (*node.OpError)(e).Error() }
+func (e *OpError) Error() string { return (*kverr.OpError)(e).Error() }
 
 // Unwrap returns the cause.
 func (e *OpError) Unwrap() error { return e.Err }
@@ -145,9 +146,9 @@ func exported(err error) error {
 	if err == nil || err == ErrNotFound { //nolint:errorlint // the most common error costs nothing
 		return err
 	}
-	var moved *node.MovedError
-	var conflict *node.ConflictError
-	var op *node.OpError
+	var moved *kverr.MovedError
+	var conflict *kverr.ConflictError
+	var op *kverr.OpError
 	var gap *node.GapError
 	switch {
 	case errors.As(err, &op): // first: it may be about one of the others

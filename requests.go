@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // RequestStats counts the requests of one sort. docs/metrics.md lists the calls of each sort and
@@ -73,7 +73,7 @@ func anyOf(targets ...error) func(error) bool {
 }
 
 func isMoved(err error) bool {
-	_, ok := errors.AsType[*node.MovedError](err)
+	_, ok := errors.AsType[*kverr.MovedError](err)
 	return ok
 }
 

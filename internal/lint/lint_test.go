@@ -87,13 +87,15 @@ var lintArrows = map[string][]string{
 		lintConsensus + "wire", "internal/sched", "transport"},
 	lintRaft + "/raftstore": {lintConsensus + "wire", "internal/boltcheck", "internal/disk"},
 
-	"internal/node": {"cluster", "replica", "checkpoint", "transport", "internal/clock",
-		"internal/groupid", "internal/names", "internal/record", "internal/storage",
-		"internal/scan", "internal/sched", "internal/survey", "internal/yield"},
+	"internal/kverr": {"cluster"},
+	"internal/node": {"checkpoint", "cluster", "internal/clock", "internal/groupid",
+		"internal/kverr", "internal/names", "internal/record", "internal/scan", "internal/sched",
+		"internal/storage", "internal/survey", "internal/yield", "replica", "transport"},
 	"internal/hook": {"internal/clock", "internal/node", "internal/storage",
 		"internal/storage/badger", "internal/survey"},
 	"": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/hook",
-		"internal/names", "internal/node", "internal/storage/...", "internal/survey"},
+		"internal/kverr", "internal/names", "internal/node/...", "internal/storage/...",
+		"internal/survey"},
 
 	// These are on top: none of the packages above imports them.
 	"cluster/clustertest":     {"cluster", "internal/clock", "internal/synctest"},

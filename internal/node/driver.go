@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -59,7 +60,7 @@ func (d *driver) enqueue(q queued) {
 	if d.closed {
 		d.mu.Unlock()
 		if q.reply != nil {
-			q.reply <- ErrClosed
+			q.reply <- kverr.ErrClosed
 		}
 		return
 	}
@@ -84,7 +85,7 @@ func (d *driver) do(ctx context.Context, ev replica.Event, cause error) error {
 	case err := <-q.reply:
 		return err
 	case <-ctx.Done():
-		return both(ErrUnconfirmed, ctx.Err())
+		return kverr.Both(kverr.ErrUnconfirmed, ctx.Err())
 	}
 }
 
@@ -130,7 +131,7 @@ func (d *driver) run() {
 	d.mu.Unlock()
 	for _, q := range rest {
 		if q.reply != nil {
-			q.reply <- ErrClosed
+			q.reply <- kverr.ErrClosed
 		}
 	}
 }
@@ -352,7 +353,7 @@ func (d *driver) openReign() {
 		return
 	}
 	if err := n.beginHistory(group); err != nil {
-		d.post(replica.Event{Kind: replica.StorageFault}, both(ErrStorage, err))
+		d.post(replica.Event{Kind: replica.StorageFault}, kverr.Both(kverr.ErrStorage, err))
 		return
 	}
 	d.reign = newReign(group, n.member(), n.ring, n.disk != nil, time.Now())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // An engine on disk commits later than Apply returns. This file deals with the consequences. A
@@ -15,7 +16,7 @@ import (
 // the fault that ended all committing.
 func (n *Node) committed(lsn cluster.LSN, fault error) {
 	if fault != nil {
-		n.fault(both(ErrStorage, fault))
+		n.fault(kverr.Both(kverr.ErrStorage, fault))
 		return
 	}
 	n.ring.ship(lsn)
@@ -39,7 +40,7 @@ func (n *Node) flush(ctx context.Context) error {
 		if ctx.Err() != nil { // the caller ran out of time, which is no fault of the disk
 			return fmt.Errorf("flush the store: %w", ctx.Err())
 		}
-		return both(ErrStorage, err)
+		return kverr.Both(kverr.ErrStorage, err)
 	}
 	n.ring.ship(n.engine.Base().LSN)
 	return nil

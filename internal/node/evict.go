@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -153,7 +154,7 @@ func (n *Node) evictRun(ctx context.Context, c cache, s *ownership, want int64) 
 // evictAll deletes victims, and returns their size. It waits until this node's store shows that.
 func (n *Node) evictAll(ctx context.Context, r *reign, victims []storage.Victim) (int64, error) {
 	if err := n.engine.Reserve(0); err != nil { // the disk is full
-		return 0, both(ErrFull, err)
+		return 0, kverr.Both(kverr.ErrFull, err)
 	}
 	total, recs := int64(0), make([]record.Record, 0, min(len(victims), evictBatch))
 	for len(victims) > 0 {

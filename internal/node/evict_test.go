@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -50,7 +51,7 @@ func untilChosen(t *testing.T, chosen func(*Node, []storage.Victim) error) *Node
 		}
 		op := Op{Key: fmt.Appendf(nil, "{t}%d", i), Value: make([]byte, 200), Evictable: true}
 		if _, err := n.Write(t.Context(), []Op{op}, WriteOptions{}); err != nil &&
-			!errors.Is(err, ErrUnconfirmed) {
+			!errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -67,7 +68,7 @@ func TestKeyWrittenAfterItWasChosenStays(t *testing.T) {
 			_, err := n.Write(t.Context(), ops, WriteOptions{})
 			return err
 		})
-		for i, want := range []error{nil, nil, ErrNotFound} {
+		for i, want := range []error{nil, nil, kverr.ErrNotFound} {
 			if _, err := n.Get(t.Context(), victims[i].Key, nil, ReadOptions{}); !errors.Is(err, want) {
 				t.Errorf("victim %d: %v, want %v", i, err, want)
 			}
@@ -78,7 +79,7 @@ func TestKeyWrittenAfterItWasChosenStays(t *testing.T) {
 func TestFaultWhileVictimsAreChosen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := untilChosen(t, func(*Node, []storage.Victim) error { return storage.ErrCorrupt })
-		if s := n.Status(); s.Machine.State != replica.Failed || !errors.Is(s.Cause, ErrStorage) {
+		if s := n.Status(); s.Machine.State != replica.Failed || !errors.Is(s.Cause, kverr.ErrStorage) {
 			t.Errorf("the node is %v: %v", s.Machine.State, s.Cause)
 		}
 	})

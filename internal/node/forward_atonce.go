@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -57,7 +58,7 @@ func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *decoder) (
 		return e
 	}
 	it, err := a.n.getHere(ctx, s, slot, key, a.value, o)
-	if err != nil && err != ErrNotFound {
+	if err != nil && err != kverr.ErrNotFound {
 		return e
 	}
 	if err == nil && cap(it.Value) <= quickValue {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
@@ -66,7 +67,7 @@ func TestWritesAtOnce(t *testing.T) {
 				var want error
 				if j.appended != nil {
 					answer, _ = n.answerRequest(t.Context(), j)
-					want = ErrUnconfirmed
+					want = kverr.ErrUnconfirmed
 				}
 				if got := n.ring.last() - before; ok != tt.answered || got != tt.entries {
 					t.Fatalf("answered: %v, with %d entries in the log", ok, got)

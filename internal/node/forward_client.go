@@ -2,13 +2,13 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
@@ -28,10 +28,6 @@ type dialling struct {
 	client *client
 	err    error
 }
-
-// errHangs is the error of a request that was not sent because its peer hangs: the peer has earlier
-// requests and does not answer them.
-var errHangs = errors.New("its process does not answer")
 
 // client multiplexes requests over one stream. Each caller sends its own request. One goroutine
 // receives the answers and passes them on.
@@ -83,13 +79,13 @@ func (c *clients) get(ctx context.Context, t target) (*client, error) {
 	if cl := c.m[t]; cl != nil && cl.alive() {
 		c.mu.Unlock()
 		if cl.hangs.Load() {
-			return nil, errHangs
+			return nil, kverr.ErrHangs
 		}
 		return cl, nil
 	}
 	if c.closed {
 		c.mu.Unlock()
-		return nil, ErrClosed
+		return nil, kverr.ErrClosed
 	}
 	d := c.dials[t]
 	if d == nil {
@@ -129,7 +125,7 @@ func (c *clients) dial(ctx context.Context, t target, d *dialling) {
 	delete(c.dials, t)
 	if err == nil && c.closed {
 		s.Close()
-		err = ErrClosed
+		err = kverr.ErrClosed
 	}
 	if d.err = err; err != nil {
 		return
@@ -279,7 +275,7 @@ func (c *client) receive(ctx context.Context) error {
 	for {
 		f, err := c.stream.Recv(ctx)
 		if err != nil {
-			return both(transport.ErrBroken, err)
+			return kverr.Both(transport.ErrBroken, err)
 		}
 		c.heard.Add(1)
 		h := decoder{b: f.Head}
@@ -325,7 +321,9 @@ func (c *client) send(ctx context.Context, w *reply, head encoder, body []byte) 
 }
 
 // unsent returns the error of a request that was not sent before the connection ended.
-func (c *client) unsent() error { return fmt.Errorf("%w: %w: %w", ErrNoOwner, errNotThere, c.err) }
+func (c *client) unsent() error {
+	return fmt.Errorf("%w: %w: %w", kverr.ErrNoOwner, kverr.ErrNoPrimary, c.err)
+}
 
 func (c *client) forget(w *reply) {
 	c.mu.Lock()

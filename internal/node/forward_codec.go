@@ -7,17 +7,18 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 )
 
 // wireErrors lists the sentinels that the error in an answer can match. The index of a sentinel is
 // the number of its bit. That is part of the protocol, so new ones are added at the end.
 var wireErrors = [...]error{
-	ErrNotFound, ErrConflict, ErrCrossGroup, ErrNoOwner, ErrRecovering, ErrFenced, ErrNoQuorum,
-	ErrBusy, ErrNotEnoughReplicas, ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage,
-	ErrVersionGone, ErrClosed, ErrInvalid,
+	kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner, kverr.ErrRecovering, kverr.ErrFenced, kverr.ErrNoQuorum,
+	kverr.ErrBusy, kverr.ErrNotEnoughReplicas, kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage,
+	kverr.ErrVersionGone, kverr.ErrClosed, kverr.ErrInvalid,
 	context.Canceled, context.DeadlineExceeded, storage.ErrDisk, storage.ErrDamaged,
-	ErrNotInteger, ErrOverflow, errMisplaced,
+	kverr.ErrNotInteger, kverr.ErrOverflow, errMisplaced,
 }
 
 // remoteError is an error that another node returned. It matches the sentinels that the original
@@ -53,8 +54,8 @@ func (e *encoder) error(err error) {
 			mask |= 1 << i
 		}
 	}
-	var moved *MovedError
-	var conflict *ConflictError
+	var moved *kverr.MovedError
+	var conflict *kverr.ConflictError
 	switch {
 	case errors.As(err, &moved):
 		e.u8(errMoved)
@@ -76,10 +77,10 @@ func (d *decoder) error() error {
 	var typed error
 	switch d.u8() {
 	case errMoved:
-		typed = &MovedError{Slot: cluster.Slot(d.u16()), NodeID: cluster.NodeID(d.str()),
+		typed = &kverr.MovedError{Slot: cluster.Slot(d.u16()), NodeID: cluster.NodeID(d.str()),
 			Addr: d.str()}
 	case errConflict:
-		typed = &ConflictError{Key: append([]byte(nil), d.bytes()...), Current: d.version()}
+		typed = &kverr.ConflictError{Key: append([]byte(nil), d.bytes()...), Current: d.version()}
 	case errPlain:
 	default:
 		d.fail("unknown kind of error")

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -29,18 +30,18 @@ func throughWire(t testing.TB, err error) error {
 // remoteSamples are the errors that an answer can carry: each sentinel, plain, with context, and in
 // the pairs that occur, and those with fields.
 func remoteSamples() []error {
-	moved := &MovedError{Slot: 77, NodeID: "n9", Addr: "there:1"}
-	nobody := &MovedError{Slot: 78}
-	conflict := &ConflictError{Key: []byte("k\x00"),
+	moved := &kverr.MovedError{Slot: 77, NodeID: "n9", Addr: "there:1"}
+	nobody := &kverr.MovedError{Slot: 78}
+	conflict := &kverr.ConflictError{Key: []byte("k\x00"),
 		Current: cluster.NewVersion(cluster.GroupID{1}, 2, 3)}
-	absent := &ConflictError{Key: []byte("k")}
+	absent := &kverr.ConflictError{Key: []byte("k")}
 	out := []error{moved, nobody, conflict, absent, fmt.Errorf("ask again: %w", moved),
 		fmt.Errorf("batch: %w", conflict),
-		both(ErrUnconfirmed, context.DeadlineExceeded), both(ErrUnconfirmed, context.Canceled),
-		errFencedWait, both(ErrUnconfirmed, ErrNotEnoughReplicas),
-		both(ErrFull, storage.ErrFull), both(ErrNoOwner, errGateClosed),
-		both(ErrStorage, errors.New("disk")),
-		fmt.Errorf("%w: %w: %w", ErrUnconfirmed, ErrNoQuorum,
+		kverr.Both(kverr.ErrUnconfirmed, context.DeadlineExceeded), kverr.Both(kverr.ErrUnconfirmed, context.Canceled),
+		errFencedWait, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas),
+		kverr.Both(kverr.ErrFull, storage.ErrFull), kverr.Both(kverr.ErrNoOwner, errGateClosed),
+		kverr.Both(kverr.ErrStorage, errors.New("disk")),
+		fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum,
 			cluster.ErrUnavailable), errors.New("something else")}
 	for _, s := range wireErrors {
 		out = append(out, s, fmt.Errorf("with context: %w", s))
@@ -63,11 +64,11 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 						errors.Is(got, s), errors.Is(err, s))
 				}
 			}
-			var m1, m2 *MovedError
+			var m1, m2 *kverr.MovedError
 			if a, b := errors.As(err, &m1), errors.As(got, &m2); a != b || (a && *m1 != *m2) {
 				t.Errorf("%d hops: %q: %+v became %+v", hops, err, m1, m2)
 			}
-			var c1, c2 *ConflictError
+			var c1, c2 *kverr.ConflictError
 			if a, b := errors.As(err, &c1), errors.As(got, &c2); a != b ||
 				(a && (string(c1.Key) != string(c2.Key) || c1.Current != c2.Current)) {
 				t.Errorf("%d hops: %q: %+v became %+v", hops, err, c1, c2)
@@ -78,11 +79,11 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 
 // The order of the sentinels is part of the protocol: it must never change.
 func TestWireErrorsOrder(t *testing.T) {
-	want := []error{ErrNotFound, ErrConflict, ErrCrossGroup, ErrNoOwner, ErrRecovering, ErrFenced,
-		ErrNoQuorum, ErrBusy, ErrNotEnoughReplicas,
-		ErrUnconfirmed, ErrTooLarge, ErrEmptyKey, ErrFull, ErrStorage, ErrVersionGone, ErrClosed,
-		ErrInvalid, context.Canceled, context.DeadlineExceeded,
-		storage.ErrDisk, storage.ErrDamaged, ErrNotInteger, ErrOverflow, errMisplaced}
+	want := []error{kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner, kverr.ErrRecovering, kverr.ErrFenced,
+		kverr.ErrNoQuorum, kverr.ErrBusy, kverr.ErrNotEnoughReplicas,
+		kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage, kverr.ErrVersionGone, kverr.ErrClosed,
+		kverr.ErrInvalid, context.Canceled, context.DeadlineExceeded,
+		storage.ErrDisk, storage.ErrDamaged, kverr.ErrNotInteger, kverr.ErrOverflow, errMisplaced}
 	for i, s := range want {
 		if wireErrors[i] != s {
 			t.Errorf("bit %d is %v, it was %v", i, wireErrors[i], s)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -15,15 +16,11 @@ import (
 // unconfirmed then.
 var errLost = errors.New("the connection was lost")
 
-// errNotThere marks the error of a request that did not reach a serving primary. requestRetry waits
-// for one and tries again.
-var errNotThere = errors.New("no primary can be reached")
-
-// toldNotThere is an error of another node. It also matches errNotThere, so that the request waits.
+// toldNotThere is an error of another node. It also matches ErrNoPrimary, so that the request waits.
 type toldNotThere struct{ error }
 
 func (e *toldNotThere) Unwrap() error        { return e.error }
-func (e *toldNotThere) Is(target error) bool { return target == errNotThere }
+func (e *toldNotThere) Is(target error) bool { return target == kverr.ErrNoPrimary }
 
 // maxHops is how often a request may be forwarded: once to the primary that the view names, and
 // once more by that node.
@@ -45,7 +42,7 @@ const (
 func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (target, error) {
 	s := n.state.Load()
 	if s.machine.State == replica.Closed {
-		return target{}, ErrClosed
+		return target{}, kverr.ErrClosed
 	}
 	r := n.routes.Load()
 	t, ok := r.to(slot)
@@ -55,20 +52,20 @@ func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (target,
 	switch {
 	case !ok && n.cfg.Hosted && (len(r.targets) == 0 || len(n.coord.View().Former) == 0):
 		// The first owner of the slot is yet to come.
-		return target{}, both(&MovedError{Slot: slot}, errNotThere)
+		return target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
 	case !ok:
-		return target{}, &MovedError{Slot: slot}
+		return target{}, &kverr.MovedError{Slot: slot}
 	case t.node == "": // the group has no primary at the moment
-		return target{}, both(&MovedError{Slot: slot}, errNotThere)
+		return target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
 	case t.node == n.cfg.ID:
 		return target{}, &notServing{n.whyNot(slot), s}
 	case localOnly:
-		return target{}, &MovedError{Slot: slot, NodeID: t.node, Addr: t.addr}
+		return target{}, &kverr.MovedError{Slot: slot, NodeID: t.node, Addr: t.addr}
 	case hops >= maxHops:
 		return target{}, fmt.Errorf("%w: the request was forwarded %d times; retry when the views agree",
-			ErrNoOwner, hops)
+			kverr.ErrNoOwner, hops)
 	case n.cfg.Transport == nil:
-		return target{}, &MovedError{Slot: slot, NodeID: t.node, Addr: t.addr}
+		return target{}, &kverr.MovedError{Slot: slot, NodeID: t.node, Addr: t.addr}
 	}
 	return t, nil
 }
@@ -79,24 +76,24 @@ func (n *Node) whyNot(slot cluster.Slot) error {
 	for _, g := range n.barredSlots() {
 		if g.Slots.Has(slot) {
 			return fmt.Errorf("%w: slot %d was given to group %s; see Status.GivenAway",
-				ErrNoOwner, slot, g.To)
+				kverr.ErrNoOwner, slot, g.To)
 		}
 	}
 	s := n.state.Load()
 	switch s.machine.State {
 	case replica.Closed:
-		return ErrClosed
+		return kverr.ErrClosed
 	case replica.Failed:
-		return both(ErrStorage, s.cause)
+		return kverr.Both(kverr.ErrStorage, s.cause)
 	case replica.Fenced, replica.Draining, replica.Primary:
 		if why := n.coord.View().Groups[s.machine.Group].Dispute(); why != nil {
-			return both(ErrFenced, why)
+			return kverr.Both(kverr.ErrFenced, why)
 		}
-		return fmt.Errorf("%w: slot %d; the node waits for its lease", ErrFenced, slot)
+		return fmt.Errorf("%w: slot %d; the node waits for its lease", kverr.ErrFenced, slot)
 	case replica.Joining:
-		return fmt.Errorf("%w: slot %d", ErrRecovering, slot)
+		return fmt.Errorf("%w: slot %d", kverr.ErrRecovering, slot)
 	}
-	return fmt.Errorf("%w: slot %d; this node is %v", ErrNoOwner, slot, s.machine.State)
+	return fmt.Errorf("%w: slot %d; this node is %v", kverr.ErrNoOwner, slot, s.machine.State)
 }
 
 func (n *Node) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o ReadOptions) (Item, error) {
@@ -177,11 +174,11 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 			return d, nil
 		}
 		err := d.error()
-		if errors.Is(err, ErrClosed) && !errors.Is(err, ErrUnconfirmed) {
+		if errors.Is(err, kverr.ErrClosed) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			// The other node is closing, not this one.
 			err = fmt.Errorf("%w: %w: node %q is closing; retry when the view has changed",
-				ErrNoOwner, errNotThere, t.node)
-		} else if (errors.Is(err, ErrNoOwner) || errors.Is(err, ErrFenced)) && !errors.Is(err, ErrUnconfirmed) {
+				kverr.ErrNoOwner, kverr.ErrNoPrimary, t.node)
+		} else if (errors.Is(err, kverr.ErrNoOwner) || errors.Is(err, kverr.ErrFenced)) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			// The other node knows a later view, which will arrive here too, or it waits for its
 			// lease.
 			err = &toldNotThere{err}
@@ -190,21 +187,21 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 	case <-ctx.Done():
 		c.forget(w)
 		if kind == reqWrite {
-			return d, both(ErrUnconfirmed, ctx.Err())
+			return d, kverr.Both(kverr.ErrUnconfirmed, ctx.Err())
 		}
 		return d, ctx.Err()
 	}
 }
 
 func notDialled(t target, cause error) error {
-	return fmt.Errorf("%w: %w: dial node %q: %w", ErrNoOwner, errNotThere, t.node, cause)
+	return fmt.Errorf("%w: %w: dial node %q: %w", kverr.ErrNoOwner, kverr.ErrNoPrimary, t.node, cause)
 }
 
 // lost returns the error of a request whose answer will not come. A write may have happened. It is
 // sent again only in a way that lets the primary find that out (try.go, once.go).
 func lost(kind requestKind, t target, cause error) error {
 	if kind == reqWrite {
-		return fmt.Errorf("%w: the connection to node %q was lost: %w", ErrUnconfirmed, t.node, cause)
+		return fmt.Errorf("%w: the connection to node %q was lost: %w", kverr.ErrUnconfirmed, t.node, cause)
 	}
-	return fmt.Errorf("%w: %w to node %q: %w", ErrNoOwner, errLost, t.node, cause)
+	return fmt.Errorf("%w: %w to node %q: %w", kverr.ErrNoOwner, errLost, t.node, cause)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
@@ -146,7 +147,7 @@ func TestQueriesReportFaults(t *testing.T) {
 		}
 		fails := func(_ any, err error) {
 			t.Helper()
-			if !errors.Is(err, ErrStorage) || !errors.Is(err, storage.ErrDisk) {
+			if !errors.Is(err, kverr.ErrStorage) || !errors.Is(err, storage.ErrDisk) {
 				t.Errorf("%v, want the fault", err)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -217,7 +218,7 @@ func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error
 		e.outcome(err)
 		e.version(v)
 	case n.served.refuse.Load():
-		e.outcome(ErrClosed)
+		e.outcome(kverr.ErrClosed)
 		if kind == reqWrite {
 			e.version(cluster.Version{})
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -132,7 +133,7 @@ func TestMalformedAnswerToAWrite(t *testing.T) {
 		if !a.bool() {
 			err = a.error()
 		}
-		if v, err := a.written(err, nil); !errors.Is(err, ErrUnconfirmed) || !v.IsZero() {
+		if v, err := a.written(err, nil); !errors.Is(err, kverr.ErrUnconfirmed) || !v.IsZero() {
 			t.Errorf("%v: %v, %v", b, v, err)
 		}
 	}

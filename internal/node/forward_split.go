@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // forwardSplit asks the primary of a group to split it. The request is sent once.
@@ -13,7 +14,7 @@ func (n *Node) forwardSplit(
 ) (cluster.GroupID, error) {
 	b, err := cluster.EncodeCommand(cluster.PlanSplit{On: g.On(), Plan: plan})
 	if err != nil {
-		return cluster.GroupID{}, both(ErrInvalid, err)
+		return cluster.GroupID{}, kverr.Both(kverr.ErrInvalid, err)
 	}
 	e := newRequest(len(b))
 	e.bytes(b)
@@ -27,10 +28,10 @@ func (n *Node) forwardSplit(
 	switch {
 	case d.came:
 		return d.splitOutcome(to.node, err)
-	case !errors.Is(err, errNotThere):
-		err = both(ErrUnconfirmed, err)
+	case !errors.Is(err, kverr.ErrNoPrimary):
+		err = kverr.Both(kverr.ErrUnconfirmed, err)
 	}
-	return cluster.GroupID{}, opError("split", to.node, err)
+	return cluster.GroupID{}, kverr.InOp("split", to.node, err)
 }
 
 // splitOutcome decodes what follows the error, or the lack of one, in the answer to a split.
@@ -38,10 +39,10 @@ func (d *decoder) splitOutcome(peer cluster.NodeID, err error) (id cluster.Group
 	if err == nil {
 		id = d.id()
 	} else if len(d.b) > 0 { // a node that is closing gives no hint
-		err = &OpError{Op: "split", Peer: peer, Err: err, Hint: d.str(), Heals: d.bool()}
+		err = &kverr.OpError{Op: "split", Peer: peer, Err: err, Hint: d.str(), Heals: d.bool()}
 	}
 	if bad := d.end(); bad != nil {
-		return cluster.GroupID{}, both(ErrUnconfirmed, bad)
+		return cluster.GroupID{}, kverr.Both(kverr.ErrUnconfirmed, bad)
 	}
 	return id, err
 }
@@ -61,7 +62,7 @@ func (n *Node) answerSplit(ctx context.Context, d *decoder, e *encoder) error {
 		return err
 	}
 	id, err := n.splitHere(ctx, p.Group, p.Plan)
-	if op, failed := errors.AsType[*OpError](opError("split", "", err)); failed {
+	if op, failed := errors.AsType[*kverr.OpError](kverr.InOp("split", "", err)); failed {
 		e.outcome(op.Err)
 		e.str(op.Hint)
 		e.bool(op.Heals)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 func FuzzSplitMessages(f *testing.F) {
@@ -19,9 +20,9 @@ func FuzzSplitMessages(f *testing.F) {
 		if _, err := (&decoder{b: b}).splitRequest(); err != nil && !errors.Is(err, errWire) {
 			t.Errorf("as a request: %v", err)
 		}
-		for _, told := range []error{nil, ErrBusy} {
+		for _, told := range []error{nil, kverr.ErrBusy} {
 			id, err := (&decoder{b: b}).splitOutcome("a", told)
-			if !errors.Is(err, told) && !errors.Is(err, ErrUnconfirmed) || err != nil &&
+			if !errors.Is(err, told) && !errors.Is(err, kverr.ErrUnconfirmed) || err != nil &&
 				!id.IsZero() {
 				t.Errorf("after %v: %v, %v", told, id, err)
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 func (n *Node) forwardWrite(
@@ -16,7 +17,7 @@ func (n *Node) forwardWrite(
 	}
 	if i > 0 {
 		return cluster.Version{}, fmt.Errorf("%w: slots %d and %d; give the keys one {tag}",
-			ErrCrossGroup, ops[0].slot, ops[i].slot)
+			kverr.ErrCrossGroup, ops[0].slot, ops[i].slot)
 	}
 	t, err := n.forwardTo(ops[0].slot, o.hops, o.LocalOnly)
 	if err != nil {
@@ -48,7 +49,7 @@ func (a *answered) written(err error, q *Request) (cluster.Version, error) {
 		q.Sum, q.Refused, q.wanted = int64(a.u64()), int(a.u16()), int64(a.u64())
 	}
 	if derr := a.end(); derr != nil {
-		return cluster.Version{}, both(ErrUnconfirmed, derr)
+		return cluster.Version{}, kverr.Both(kverr.ErrUnconfirmed, derr)
 	}
 	return v, err
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -114,11 +115,11 @@ func matches(err error) string {
 			out = append(out, fmt.Sprint(i))
 		}
 	}
-	var moved *MovedError
+	var moved *kverr.MovedError
 	if errors.As(err, &moved) {
 		out = append(out, fmt.Sprintf("%d to %s at %s", moved.Slot, moved.NodeID, moved.Addr))
 	}
-	var conflict *ConflictError
+	var conflict *kverr.ConflictError
 	if errors.As(err, &conflict) {
 		out = append(out, fmt.Sprintf("%q is at %v", conflict.Key, conflict.Current))
 	}

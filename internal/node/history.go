@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // A node that begins to lead continues the history of its store, or begins a new one. If it begins
@@ -30,7 +31,7 @@ func (n *Node) beginHistory(g cluster.Group) error {
 	}
 	if g.First <= b.LSN {
 		return fmt.Errorf("%w: the reign of epoch %d would begin at %d, the store ends at %d",
-			ErrInvalid, g.Epoch, g.First, b.LSN)
+			kverr.ErrInvalid, g.Epoch, g.First, b.LSN)
 	}
 	h, err := h.Append(cluster.Reign{
 		Epoch: g.Epoch, ID: g.Reign, First: g.First, Gap: g.First - 1 - b.LSN,
@@ -74,7 +75,7 @@ func (n *Node) keptFor(g cluster.Group) (cluster.SlotSet, error) {
 		return cluster.SlotSet{}, fmt.Errorf(
 			"%w: this node is to lead group %s, and holds %s; "+
 				"read it with EarlierData, then Reset the node",
-			ErrInvalid, g.ID, what)
+			kverr.ErrInvalid, g.ID, what)
 	}
 	return cluster.SlotSet{}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -64,7 +65,7 @@ func (n *Node) purge(limit cluster.LSN) {
 // tidied handles the outcome of a part of the housekeeping.
 func (n *Node) tidied(err error) {
 	if err != nil && !errors.Is(err, storage.ErrClosed) {
-		n.fault(both(ErrStorage, err))
+		n.fault(kverr.Both(kverr.ErrStorage, err))
 	}
 }
 

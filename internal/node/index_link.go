@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/transport"
 )
@@ -76,7 +77,7 @@ func (k *indexKeeper) step(ctx context.Context, a *attempt) error {
 	}
 	k.told = m
 	if err := a.stream.Send(ctx, transport.Frame{Head: m.encode()}); err != nil {
-		return fmt.Errorf("report on the key index: %w", both(transport.ErrBroken, err))
+		return fmt.Errorf("report on the key index: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	return nil
 }

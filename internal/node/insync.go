@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -452,10 +453,10 @@ func (g *reign) await(ctx context.Context, lsn cluster.LSN, in *waitHeap) error 
 	default:
 	}
 	g.spare.Put(w)
-	return both(ErrUnconfirmed, ctx.Err())
+	return kverr.Both(kverr.ErrUnconfirmed, ctx.Err())
 }
 
-var errFencedWait = both(ErrUnconfirmed, ErrFenced)
+var errFencedWait = kverr.Both(kverr.ErrUnconfirmed, kverr.ErrFenced)
 
 // live returns the error for a wait that can no longer succeed, or nil. What a hand-over has
 // drained was committed with a valid lease, so a wait for it succeeds even if it begins late.

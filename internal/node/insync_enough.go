@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know
@@ -25,13 +26,13 @@ func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 	switch has := n.copies(r); {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(err, ErrClosed):
+	case errors.Is(err, kverr.ErrClosed):
 		return err
 	case over(n.state.Load()):
-		return both(ErrNoOwner, errGateClosed) // the request goes to the next primary
+		return kverr.Both(kverr.ErrNoOwner, errGateClosed) // the request goes to the next primary
 	case has < need:
 		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync",
-			ErrNotEnoughReplicas, has, need)
+			kverr.ErrNotEnoughReplicas, has, need)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -64,7 +65,7 @@ func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, o
 	if err = errors.Join(s.cause, n.sync.snapshot().Err); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: the attempt was ended", ErrRecovering)
+	return fmt.Errorf("%w: the attempt was ended", kverr.ErrRecovering)
 }
 
 // placed reports whether the node leads the group, or follows and is in the in-sync set that its
@@ -100,7 +101,7 @@ func (n *Node) replaced(id cluster.GroupID, since uint64) bool {
 // ErrRecovering.
 func (n *Node) missing(s *snapshot, id cluster.GroupID) error {
 	why := func(f string, args ...any) error {
-		return fmt.Errorf("%w: "+f, append([]any{ErrRecovering}, args...)...)
+		return fmt.Errorf("%w: "+f, append([]any{kverr.ErrRecovering}, args...)...)
 	}
 	g, ok := n.coord.View().Groups[id]
 	p := n.sync.snapshot()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -154,7 +155,7 @@ func TestReign16CancelledWaiterIsUnconfirmedAndLeavesNothing(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		err := <-b
-		if !errors.Is(err, ErrUnconfirmed) || !errors.Is(err, context.Canceled) {
+		if !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
 		if len(g.waiters) != 2 {
@@ -179,7 +180,7 @@ func TestReignWokenAndCancelledAtOnce(t *testing.T) {
 		wg.Wait()
 		ctx2, cancel2 := context.WithCancel(t.Context())
 		cancel2()
-		if err := g.wait(ctx2, 2); !errors.Is(err, ErrUnconfirmed) {
+		if err := g.wait(ctx2, 2); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("a wait for what nobody acknowledged: %v", err)
 		}
 	}
@@ -194,15 +195,15 @@ func TestReign16FenceWakesAllAsUnconfirmed(t *testing.T) {
 		g.fence()
 		for _, w := range []<-chan error{a, b} {
 			synctest.Wait()
-			if err := <-w; !errors.Is(err, ErrUnconfirmed) || !errors.Is(err, ErrFenced) {
+			if err := <-w; !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrFenced) {
 				t.Fatal(err)
 			}
 		}
-		if err := g.wait(t.Context(), 10); !errors.Is(err, ErrUnconfirmed) {
+		if err := g.wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("a wait begun after the fence: %v", err)
 		}
 		g.ack(mR, 10, epoch0)
-		if err := g.wait(t.Context(), 10); !errors.Is(err, ErrUnconfirmed) {
+		if err := g.wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("a wait for what is committed, fenced: %v", err)
 		}
 		if _, err := g.ring.append(testEpoch, nil); !errors.Is(err, errGateClosed) {
@@ -231,7 +232,7 @@ func TestReign75WaitAfterTheDrain(t *testing.T) {
 		if err := g.wait(t.Context(), 9); err != nil {
 			t.Errorf("alone=%v: a wait for what was drained: %v", alone, err)
 		}
-		if err := g.wait(t.Context(), 10); !errors.Is(err, ErrUnconfirmed) {
+		if err := g.wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Errorf("alone=%v: a wait for what was not: %v", alone, err)
 		}
 	}
@@ -241,7 +242,7 @@ func TestReign75WaitAfterTheDrain(t *testing.T) {
 func TestReign16FencedAlone(t *testing.T) {
 	g := testReign(t, groupOf(1), 3)
 	g.fence()
-	if err := g.wait(t.Context(), 3); !errors.Is(err, ErrUnconfirmed) {
+	if err := g.wait(t.Context(), 3); !errors.Is(err, kverr.ErrUnconfirmed) {
 		t.Fatal(err)
 	}
 }

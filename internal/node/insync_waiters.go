@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // waiter waits for the commit point, or for what this node's own store has committed, to reach lsn.
@@ -61,16 +62,16 @@ func (h *waitHeap) end(err error) {
 // sync must have the record, and the lease must be valid after that.
 func (n *Node) confirm(ctx context.Context, r *reign, lsn cluster.LSN) error {
 	if err := r.wait(ctx, lsn); err != nil {
-		if errors.Is(err, ErrFenced) {
-			return ErrFenced
+		if errors.Is(err, kverr.ErrFenced) {
+			return kverr.ErrFenced
 		}
 		return err
 	}
 	switch {
 	case r.fenced.Load():
-		return ErrFenced
+		return kverr.ErrFenced
 	case !n.lease.valid():
-		return errLapsed
+		return kverr.ErrLapsed
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/replica"
@@ -92,7 +93,7 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", false); !errors.Is(err, ErrNoQuorum) {
+		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		e.then = func() {
@@ -130,10 +131,10 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.OpenGroup); return ok })
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); !errors.Is(err, ErrNoQuorum) {
+		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
-		if _, err := n.AssignSlots(t.Context(), cluster.Slots(0, 0), "", false); !errors.Is(err, ErrNoQuorum) {
+		if _, err := n.AssignSlots(t.Context(), cluster.Slots(0, 0), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		l.arrive(t)
@@ -165,7 +166,7 @@ func TestLateAdoptionIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
-		if err := assign(some); !errors.Is(err, ErrNoQuorum) {
+		if err := assign(some); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		l.ownedByAnother(t, some)
@@ -210,7 +211,7 @@ func TestLateRequestIsNoConflict(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
-		if _, err := n.AssignSlots(t.Context(), some, "", true); !errors.Is(err, ErrNoQuorum) {
+		if _, err := n.AssignSlots(t.Context(), some, "", true); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		done := false

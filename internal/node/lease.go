@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/replica"
 )
@@ -169,7 +170,7 @@ func (k *leaseHolder) renew(ctx context.Context, r *reign) error {
 	for {
 		renewed, moved := k.renewed.wait(), k.n.stateMove.wait()
 		if s := k.n.state.Load(); s.machine.State != replica.Primary || s.reign != r {
-			return fmt.Errorf("%w: this node is %v", ErrFenced, s.machine.State)
+			return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.machine.State)
 		}
 		if k.granted.Load() > after {
 			return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -51,7 +52,7 @@ func TestStatusOfAnOverdueLease(t *testing.T) {
 		if n.Status().CanWrite {
 			t.Error("a primary whose lease is long over says that it can write")
 		}
-		if _, err := n.getHere(t.Context(), n.serving.Load(), 0, []byte("k"), nil, ReadOptions{Linearizable: true}); !errors.Is(err, ErrFenced) {
+		if _, err := n.getHere(t.Context(), n.serving.Load(), 0, []byte("k"), nil, ReadOptions{Linearizable: true}); !errors.Is(err, kverr.ErrFenced) {
 			t.Errorf("a linearizable read without a lease: %v", err)
 		}
 		time.Sleep(time.Minute)
@@ -156,7 +157,7 @@ func TestResetBeforeTheLeaseArrives(t *testing.T) {
 		defer n.Close()
 		assigning, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := n.AssignSlots(assigning, cluster.AllSlots(), "", true); !errors.Is(err, ErrUnconfirmed) {
+		if _, err := n.AssignSlots(assigning, cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("served without a lease: %v", err)
 		}
 		<-l.granted

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -39,14 +40,14 @@ func (n *Node) needLevelOf(ctx context.Context, level uint32, what string) error
 	err := n.waitState(wait, func(*snapshot) bool { return n.isAtLevel(level) })
 	v := n.coord.View()
 	switch {
-	case err == nil || errors.Is(err, ErrClosed):
+	case err == nil || errors.Is(err, kverr.ErrClosed):
 		return err
 	case len(v.Nodes) == 0:
-		return fmt.Errorf("%w: this node has not heard of its cluster yet", ErrNoOwner)
+		return fmt.Errorf("%w: this node has not heard of its cluster yet", kverr.ErrNoOwner)
 	}
-	return both(fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
+	return kverr.Both(fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
 		"a new cluster gets there once all its hosts run, an upgraded one by cluster.SetLevel",
-		ErrInvalid, what, level, v.Level), ctx.Err())
+		kverr.ErrInvalid, what, level, v.Level), ctx.Err())
 }
 
 // needLevelFor is needLevel for a block of a backup, if older releases cannot read its records.

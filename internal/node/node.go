@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/replica"
@@ -113,7 +114,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	keeper, ok := cfg.Coordinator.(cluster.Keeper)
 	if !ok {
 		return nil, fmt.Errorf(
-			"%w: the coordinator grants no leases; it must implement cluster.Keeper", ErrInvalid)
+			"%w: the coordinator grants no leases; it must implement cluster.Keeper", kverr.ErrInvalid)
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
@@ -312,7 +313,7 @@ func (n *Node) stop() {
 	n.bg.wait()
 	n.observers.close()
 	if err := n.engine.Close(); err != nil {
-		n.closeErr = both(ErrStorage, err)
+		n.closeErr = kverr.Both(kverr.ErrStorage, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -75,10 +76,10 @@ func (q *Request) room() int {
 
 // failed returns the error for the caller. That one try has failed says nothing of earlier ones.
 func (q *Request) failed(err error) error {
-	if q == nil || q.Source != GivenID && !q.unsure || errors.Is(err, ErrUnconfirmed) {
+	if q == nil || q.Source != GivenID && !q.unsure || errors.Is(err, kverr.ErrUnconfirmed) {
 		return err
 	}
-	return both(ErrUnconfirmed, err)
+	return kverr.Both(kverr.ErrUnconfirmed, err)
 }
 
 // prepareTry names the receipt of the next try. A first try on this node needs none: if its outcome
@@ -126,7 +127,7 @@ func (n *Node) writeExactlyOnce(
 			return v, nil
 		case isRefusal(err):
 			return cluster.Version{}, err
-		case errors.Is(err, ErrUnconfirmed):
+		case errors.Is(err, kverr.ErrUnconfirmed):
 			q.unsure, q.sent = true, q.leavesReceipt()
 		case q.wanted != 0:
 			q.shift += q.wanted - q.name.Time()
@@ -136,7 +137,7 @@ func (n *Node) writeExactlyOnce(
 		if began.IsZero() {
 			began = time.Now()
 		} else if time.Since(began) > keptGiven {
-			err = both(errTooOld, err)
+			err = kverr.Both(errTooOld, err)
 		}
 		if n.isLasting(err) {
 			return cluster.Version{}, q.failed(err)
@@ -160,12 +161,12 @@ func nextRepeatPause(last time.Duration) time.Duration {
 // slot, and could be parted from keys of another one.
 func (q *Request) checkID(ops []Op) error {
 	if q.Source == GivenID && q.ID == [16]byte{} {
-		return fmt.Errorf("%w: the request ID is zero; draw one with NewRequestID", ErrInvalid)
+		return fmt.Errorf("%w: the request ID is zero; draw one with NewRequestID", kverr.ErrInvalid)
 	}
 	for i := range ops {
 		if ops[i].slot != ops[0].slot {
 			return fmt.Errorf("%w: Once and Update need keys of one slot, not of %d and %d; "+
-				"give the keys one {tag}", ErrInvalid, ops[0].slot, ops[i].slot)
+				"give the keys one {tag}", kverr.ErrInvalid, ops[0].slot, ops[i].slot)
 		}
 	}
 	return nil
@@ -173,10 +174,10 @@ func (q *Request) checkID(ops []Op) error {
 
 // isLasting reports whether it is of no use to repeat a write after an error.
 func (n *Node) isLasting(err error) bool {
-	var moved *MovedError
-	return errors.Is(err, ErrVersionGone) || errors.Is(err, ErrFull) ||
-		errors.Is(err, ErrTooLarge) || errors.Is(err, ErrCrossGroup) ||
-		errors.Is(err, ErrStorage) && n.cfg.Standalone ||
+	var moved *kverr.MovedError
+	return errors.Is(err, kverr.ErrVersionGone) || errors.Is(err, kverr.ErrFull) ||
+		errors.Is(err, kverr.ErrTooLarge) || errors.Is(err, kverr.ErrCrossGroup) ||
+		errors.Is(err, kverr.ErrStorage) && n.cfg.Standalone ||
 		errors.As(err, &moved) && moved.NodeID != ""
 }
 
@@ -184,7 +185,7 @@ func (n *Node) isLasting(err error) bool {
 func (n *Node) pauseFor(ctx context.Context, d time.Duration) error {
 	if d <= 0 {
 		if n.ctx.Err() != nil {
-			return ErrClosed
+			return kverr.ErrClosed
 		}
 		return ctx.Err()
 	}
@@ -194,7 +195,7 @@ func (n *Node) pauseFor(ctx context.Context, d time.Duration) error {
 	case <-t.C:
 	case <-ctx.Done():
 	case <-n.ctx.Done():
-		return ErrClosed
+		return kverr.ErrClosed
 	}
 	return ctx.Err()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -29,7 +30,7 @@ func (n *Node) adoptable(v cluster.View, slots cluster.SlotSet) (out []cluster.F
 			out = append(out, f)
 		case n.holdsIn(f.Slots) == 0:
 		case f.End == 0:
-			return nil, &OpError{Op: "assign slots", Err: &doubtError{f},
+			return nil, &kverr.OpError{Op: "assign slots", Err: &doubtError{f},
 				Hint: "with Adopt the slots begin with what is here, perhaps outdated; after a Reset of the node they begin empty"}
 		default:
 			n.log.Warn("earlier data is outdated, and not adopted: the slots begin empty",
@@ -71,10 +72,10 @@ type doubtError struct{ left cluster.FormerOwner }
 
 func (e *doubtError) Error() string {
 	return fmt.Sprintf("%v: this node holds data of group %s in slots %s, and it is not known whether that is all that was acknowledged",
-		ErrInvalid, e.left.Group, e.left.Slots)
+		kverr.ErrInvalid, e.left.Group, e.left.Slots)
 }
 
-func (e *doubtError) Is(target error) bool { return target == ErrInvalid || target == errNoJoin }
+func (e *doubtError) Is(target error) bool { return target == kverr.ErrInvalid || target == errNoJoin }
 
 // adopted logs and returns which earlier data was kept.
 func (n *Node) adopted(kept cluster.SlotSet, base storage.Base) Adopted {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -48,7 +49,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since cluster.Version) (
 	}
 	v, err := n.backup(ctx, w, r)
 	if err != nil {
-		return cluster.Version{}, opError("backup", "", err)
+		return cluster.Version{}, kverr.InOp("backup", "", err)
 	}
 	return v, nil
 }
@@ -113,7 +114,7 @@ func (n *Node) captureGroup(ctx context.Context, since cluster.Version) (*backup
 // of new slots, their records would be missing in the restored store.
 func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 	unsure := func(what string, err error) error {
-		return &OpError{Op: "backup", Err: errors.Join(fmt.Errorf("%w: %s", ErrRecovering, what), err),
+		return &kverr.OpError{Op: "backup", Err: errors.Join(fmt.Errorf("%w: %s", kverr.ErrRecovering, what), err),
 			Hint: "wait for the link, back up another member, or let this one take over by force", Heals: true}
 	}
 	if n.state.Load().machine.State == replica.Stale {
@@ -137,31 +138,31 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 // returns an error if the node can back up nothing.
 func (n *Node) backupSlots(s *snapshot) (cluster.SlotSet, error) {
 	fail := func(heals bool, hint string, err error) (cluster.SlotSet, error) {
-		return cluster.SlotSet{}, &OpError{Op: "backup", Err: err, Hint: hint, Heals: heals}
+		return cluster.SlotSet{}, &kverr.OpError{Op: "backup", Err: err, Hint: hint, Heals: heals}
 	}
 	g, m, listed := membership(n.coord.View(), n.member())
 	switch s.machine.State {
 	case replica.Primary, replica.Draining, replica.Following, replica.Resyncing, replica.Stale:
 	case replica.Fenced:
-		return fail(true, "wait for the lease, or back up a replica", ErrFenced)
+		return fail(true, "wait for the lease, or back up a replica", kverr.ErrFenced)
 	case replica.Joining:
 		return fail(true, "wait until it follows, or back up another member",
-			fmt.Errorf("%w: it has no data of its group yet", ErrRecovering))
+			fmt.Errorf("%w: it has no data of its group yet", kverr.ErrRecovering))
 	case replica.Failed:
-		return fail(false, "back up another member", both(ErrStorage, s.cause))
+		return fail(false, "back up another member", kverr.Both(kverr.ErrStorage, s.cause))
 	case replica.Closed:
-		return cluster.SlotSet{}, ErrClosed
+		return cluster.SlotSet{}, kverr.ErrClosed
 	default:
 		return fail(false, "back up the primary of a group, or a replica",
-			fmt.Errorf("%w: this node belongs to no group (it is %v)", ErrInvalid, s.machine.State))
+			fmt.Errorf("%w: this node belongs to no group (it is %v)", kverr.ErrInvalid, s.machine.State))
 	}
 	switch {
 	case !listed || g.ID != s.machine.Group || g.ID != n.engine.Base().History.Group:
 		return fail(true, "try again when that is done",
-			fmt.Errorf("%w: this node is changing its group", ErrRecovering))
+			fmt.Errorf("%w: this node is changing its group", kverr.ErrRecovering))
 	case !m.InSync:
 		return fail(true, "wait until it is in sync, or back up another member",
-			fmt.Errorf("%w: this node is not in sync", ErrRecovering))
+			fmt.Errorf("%w: this node is not in sync", kverr.ErrRecovering))
 	}
 	return g.Slots, nil
 }
@@ -179,14 +180,14 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 		// A replica may not have applied that version yet.
 		group := n.state.Load().machine.Group
 		still := func() bool { s := n.state.Load(); return s.reign == nil && s.machine.Group == group }
-		if err := n.waitApplied(ctx, since, still); err != nil && err != errLookAgain {
+		if err := n.waitApplied(ctx, since, still); err != nil && err != kverr.ErrLookAgain {
 			return nil, err
 		}
 	}
 	e, ok := n.cfg.Engine.(storage.Snapshotter)
 	if !ok {
 		return nil, fmt.Errorf("%w: the engine (%T) takes no snapshots",
-			ErrInvalid, n.cfg.Engine)
+			kverr.ErrInvalid, n.cfg.Engine)
 	}
 	var base storage.Base
 	var captures []storage.Capture
@@ -196,7 +197,7 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 	})
 	if errors.Is(err, storage.ErrHorizon) {
 		return nil, fmt.Errorf("%w: deletions since %v are not known any more; make a full backup: %w",
-			ErrVersionGone, since, err)
+			kverr.ErrVersionGone, since, err)
 	}
 	if err != nil {
 		return nil, n.snapshotFault(err)
@@ -206,7 +207,7 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 	if !since.IsZero() && (since.LSN() > base.LSN || !isPartOf(base.History, since)) {
 		b.close()
 		return nil, fmt.Errorf("%w: %v is not in the history of this node; make a full backup",
-			ErrVersionGone, since)
+			kverr.ErrVersionGone, since)
 	}
 	return b, nil
 }
@@ -337,9 +338,9 @@ func (n *Node) waitCommitted(ctx context.Context, v cluster.Version) error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			return &OpError{Op: "backup",
+			return &kverr.OpError{Op: "backup",
 				Err: fmt.Errorf("%w: LSN %d is not known to be on every member in sync after %v",
-					ErrRecovering, v.LSN(), limit),
+					kverr.ErrRecovering, v.LSN(), limit),
 				Hint: "find out what delays the replicas or the primary, then back up again", Heals: true}
 		}
 	}
@@ -353,15 +354,15 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 	h := n.engine.Base().History
 	switch s.machine.State {
 	case replica.Closed:
-		return false, ErrClosed
+		return false, kverr.ErrClosed
 	case replica.Failed:
-		return false, both(ErrStorage, s.cause)
+		return false, kverr.Both(kverr.ErrStorage, s.cause)
 	case replica.Opening, replica.Unassigned, replica.Joining:
-		return false, fmt.Errorf("%w: this node has left its group", ErrRecovering)
+		return false, fmt.Errorf("%w: this node has left its group", kverr.ErrRecovering)
 	}
 	if !isPartOf(h, v) {
 		return false, fmt.Errorf("%w: a failover has dropped what was being backed up; do it again",
-			ErrVersionGone)
+			kverr.ErrVersionGone)
 	}
 	switch s.machine.State {
 	case replica.Primary, replica.Draining:
@@ -376,7 +377,7 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 }
 
 func (n *Node) snapshotFault(err error) error {
-	if errors.Is(err, ErrClosed) {
+	if errors.Is(err, kverr.ErrClosed) {
 		return err
 	}
 	return n.readFault(err)
@@ -392,7 +393,7 @@ func (l *linkStatus) commitTold() commitPoint {
 // the cause ErrClosed.
 func (n *Node) untilClosed(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(n.ctx, func() { cancel(ErrClosed) })
+	stop := context.AfterFunc(n.ctx, func() { cancel(kverr.ErrClosed) })
 	return ctx, func() {
 		stop()
 		cancel(nil)
@@ -406,7 +407,7 @@ func (n *Node) using(f func() error) error {
 	b.mu.Lock()
 	if b.ended {
 		b.mu.Unlock()
-		return ErrClosed
+		return kverr.ErrClosed
 	}
 	b.wg.Add(1)
 	b.mu.Unlock()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // backupPoll is how often a backup looks whether it may go on.
@@ -34,7 +36,7 @@ func (n *Node) waitCurrent(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return &OpError{Op: "backup", Heals: true,
-		Err:  fmt.Errorf("%w: no primary confirms that this copy is current", ErrRecovering),
+	return &kverr.OpError{Op: "backup", Heals: true,
+		Err:  fmt.Errorf("%w: no primary confirms that this copy is current", kverr.ErrRecovering),
 		Hint: "back up another member; BackupStale accepts a copy that may be old"}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -50,13 +51,13 @@ func decodeBackupRequest(msg []byte) (r backupRequest, ok bool) {
 // fits returns an error unless a backup of the group is what was asked for.
 func (r backupRequest) fits(v cluster.View, group cluster.GroupID) error {
 	if !r.Group.IsZero() && r.Group != group {
-		return fmt.Errorf("%w: the node has left group %s", ErrRecovering, r.Group)
+		return fmt.Errorf("%w: the node has left group %s", kverr.ErrRecovering, r.Group)
 	}
 	for id, g := range v.Groups {
 		if r.Whole && id != group && !g.Slots.IsEmpty() {
-			return &OpError{Op: "backup", Hint: "call BackupGroup for each group of the view",
+			return &kverr.OpError{Op: "backup", Hint: "call BackupGroup for each group of the view",
 				Err: fmt.Errorf("%w: a file holds one group, and the cluster has more",
-					ErrCrossGroup)}
+					kverr.ErrCrossGroup)}
 		}
 	}
 	return nil
@@ -77,8 +78,8 @@ func (n *Node) backupWhole(
 		}
 		return n.backupAtMember(ctx, w, r)
 	}
-	return cluster.Version{}, opError("backup",
-		"", fmt.Errorf("%w: no group has slots", ErrNoOwner))
+	return cluster.Version{}, kverr.InOp("backup",
+		"", fmt.Errorf("%w: no group has slots", kverr.ErrNoOwner))
 }
 
 // BackupGroup is Backup for any group. A node that is not in sync with it asks the primary. With
@@ -98,21 +99,21 @@ func (n *Node) backupAtMember(
 	g, known := v.Groups[r.Group]
 	switch m, _ := g.Member(n.cfg.ID); {
 	case n.ctx.Err() != nil:
-		err = ErrClosed
+		err = kverr.ErrClosed
 	case !known:
-		err = fmt.Errorf("%w: there is no group %s", ErrInvalid, r.Group)
+		err = fmt.Errorf("%w: there is no group %s", kverr.ErrInvalid, r.Group)
 	case m.InSync:
 		at, err = n.backup(ctx, w, r)
 	case v.Level < cluster.GrowthLevel || n.cfg.Transport == nil:
 		err = fmt.Errorf("%w: a backup of another node needs a Transport and feature level %d",
-			ErrInvalid, cluster.GrowthLevel)
+			kverr.ErrInvalid, cluster.GrowthLevel)
 	case g.Primary.IsZero():
-		err = fmt.Errorf("%w: group %s has no primary", ErrRecovering, r.Group)
+		err = fmt.Errorf("%w: group %s has no primary", kverr.ErrRecovering, r.Group)
 	default:
 		at, err = n.fetchBackup(ctx, w, n.feeder(v, r.Group), r)
 	}
 	if err != nil {
-		return cluster.Version{}, opError("backup", "", closedOr(ctx, err))
+		return cluster.Version{}, kverr.InOp("backup", "", kverr.ClosedOr(ctx, err))
 	}
 	return at, nil
 }
@@ -125,7 +126,7 @@ func (n *Node) fetchBackup(
 			return cluster.Version{}, context.Cause(ctx)
 		}
 		// Only the text: that the other node is closed must not look as if this one were.
-		return cluster.Version{}, fmt.Errorf("%w: node %q: %v", ErrRecovering, from.ID, err)
+		return cluster.Version{}, fmt.Errorf("%w: node %q: %v", kverr.ErrRecovering, from.ID, err)
 	}
 	s, err := n.openFeed(ctx, from, r.encode())
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -43,8 +44,8 @@ func TestFailedBackupLacksItsEnd(t *testing.T) {
 	for _, part := range []string{"begin", "end", ""} {
 		_, _ = in.take(backupPart([]byte(part)))
 	}
-	_, err := in.take(backupEnd(cluster.Version{}, ErrFenced))
-	if !errors.Is(err, ErrFenced) || file.String() != "begin" {
+	_, err := in.take(backupEnd(cluster.Version{}, kverr.ErrFenced))
+	if !errors.Is(err, kverr.ErrFenced) || file.String() != "begin" {
 		t.Errorf("%q, %v", &file, err)
 	}
 }
@@ -54,7 +55,7 @@ func FuzzBackupMessages(f *testing.F) {
 	f.Add(backupRequest{Group: v.Group(), Since: v, Whole: true}.encode())
 	f.Add(backupPart([]byte("part")))
 	f.Add(backupEnd(v, nil))
-	f.Add(backupEnd(v, ErrFenced))
+	f.Add(backupEnd(v, kverr.ErrFenced))
 	f.Fuzz(func(t *testing.T, msg []byte) {
 		if r, ok := decodeBackupRequest(msg); ok {
 			again, _ := decodeBackupRequest(r.encode())

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -28,45 +29,45 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 	}
 	defer done()
 	if s := n.state.Load(); s.machine.State == replica.Failed { // it would only stop the primary
-		return FailoverResult{}, &OpError{Op: "failover", Err: both(ErrStorage, s.cause),
+		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: kverr.Both(kverr.ErrStorage, s.cause),
 			Hint: "run it on another member"}
 	}
 	g, m, listed := membership(n.coord.View(), n.member())
 	if !listed {
-		return FailoverResult{}, &OpError{Op: "failover",
-			Err:  fmt.Errorf("%w: this node belongs to no group", ErrInvalid),
+		return FailoverResult{}, &kverr.OpError{Op: "failover",
+			Err:  fmt.Errorf("%w: this node belongs to no group", kverr.ErrInvalid),
 			Hint: "run it on a replica"}
 	}
 	if g.Primary == m.MemberID && g.Transition.Kind == cluster.NoTransition {
-		return FailoverResult{}, &OpError{Op: "failover",
-			Err:  fmt.Errorf("%w: this node is the primary", ErrInvalid),
+		return FailoverResult{}, &kverr.OpError{Op: "failover",
+			Err:  fmt.Errorf("%w: this node is the primary", kverr.ErrInvalid),
 			Hint: "run it on the replica that is to take over"}
 	}
 	if !g.Birth.IsZero() { // the store may be about to take the group's name
 		_ = n.soon(ctx, func() error {
 			if n.state.Load().machine.Group != g.ID {
-				return ErrBusy
+				return kverr.ErrBusy
 			}
 			return nil
 		})
 	}
 	if what := n.foreign(g); force && what != "" {
 		// It would have to drop that data, and it has no data of its group to lead with.
-		return FailoverResult{}, &OpError{Op: "failover",
+		return FailoverResult{}, &kverr.OpError{Op: "failover",
 			Err: fmt.Errorf("%w: this node has nothing of its group yet, and holds %s",
-				ErrInvalid, what),
+				kverr.ErrInvalid, what),
 			Hint: "force another member; Reset this one first only if what it holds may go; " +
 				"EarlierData reads it"}
 	}
 	if why := n.stray(n.coord.View()); why != nil {
-		return FailoverResult{}, &OpError{Op: "failover", Err: why}
+		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: why}
 	}
 	if why := g.Dispute(); why != nil && !force {
-		return FailoverResult{}, &OpError{Op: "failover", Err: both(ErrInvalid, why)}
+		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: kverr.Both(kverr.ErrInvalid, why)}
 	}
 	if !m.InSync && !force {
-		return FailoverResult{}, &OpError{Op: "failover",
-			Err: fmt.Errorf("%w: this node is not in sync", ErrInvalid),
+		return FailoverResult{}, &kverr.OpError{Op: "failover",
+			Err: fmt.Errorf("%w: this node is not in sync", kverr.ErrInvalid),
 			Hint: "wait until it is, or use Force and accept that " +
 				"acknowledged writes may be missing"}
 	}
@@ -81,7 +82,7 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 			To: n.cfg.ID}, nil
 	})
 	if err != nil {
-		return FailoverResult{}, opError("failover", "", err)
+		return FailoverResult{}, kverr.InOp("failover", "", err)
 	}
 	n.drv.kick()
 	if now := v.Groups[g.ID]; force && now.Epoch == old {
@@ -89,21 +90,21 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 		member, _ := now.Member(m.Node)
 		m.InSync = m.InSync && member.InSync && !now.Transition.Disputed()
 		if err := n.force(ctx, now, m, assertDead); err != nil {
-			return FailoverResult{}, opError("failover", "", err)
+			return FailoverResult{}, kverr.InOp("failover", "", err)
 		}
 	}
 	if err := n.waitView(ctx, func(v cluster.View) bool {
 		now, ok := v.Groups[g.ID]
 		return !ok || now.Epoch > old
 	}); err != nil {
-		return FailoverResult{}, opError("failover", "", both(ErrUnconfirmed, err))
+		return FailoverResult{}, kverr.InOp("failover", "", kverr.Both(kverr.ErrUnconfirmed, err))
 	}
 	now := n.coord.View().Groups[g.ID]
 	res := FailoverResult{Primary: now.Primary.Node, Epoch: now.Epoch, LSN: now.First - 1,
 		Lost: force && !m.InSync}
 	if now.Primary.Node != n.cfg.ID {
-		return res, &OpError{Op: "failover", Peer: now.Primary.Node,
-			Err: fmt.Errorf("%w: another member had the better store and took over", ErrConflict)}
+		return res, &kverr.OpError{Op: "failover", Peer: now.Primary.Node,
+			Err: fmt.Errorf("%w: another member had the better store and took over", kverr.ErrConflict)}
 	}
 	return res, n.waitState(ctx, func(s *snapshot) bool {
 		return s.machine.Epoch > now.Epoch ||

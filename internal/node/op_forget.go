@@ -5,14 +5,15 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // Forget removes another node from the view. store is the store that the view must list for the
 // node; if it is zero, any will do.
 func (n *Node) Forget(ctx context.Context, id cluster.NodeID, store cluster.StoreID) error {
 	if id == n.cfg.ID {
-		return &OpError{Op: "forget", Peer: id,
-			Err: fmt.Errorf("%w: a node cannot forget itself", ErrInvalid), Hint: "use Reset"}
+		return &kverr.OpError{Op: "forget", Peer: id,
+			Err: fmt.Errorf("%w: a node cannot forget itself", kverr.ErrInvalid), Hint: "use Reset"}
 	}
 	_, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		info, ok := v.Nodes[id]
@@ -25,5 +26,5 @@ func (n *Node) Forget(ctx context.Context, id cluster.NodeID, store cluster.Stor
 		}
 		return cluster.Forget{Node: m}, nil
 	})
-	return opError("forget", id, err)
+	return kverr.InOp("forget", id, err)
 }

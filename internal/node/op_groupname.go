@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/names"
 )
 
@@ -27,7 +28,7 @@ func checkGroupName(v cluster.View, name string, adopt bool) error {
 		return nil
 	}
 	fail := func(err error, hint string) error {
-		return &OpError{Op: "open group", Err: noGroup{both(ErrInvalid, err)}, Hint: hint}
+		return &kverr.OpError{Op: "open group", Err: noGroup{kverr.Both(kverr.ErrInvalid, err)}, Hint: hint}
 	}
 	for _, id := range v.GroupIDs() {
 		if g := v.Groups[id]; names.Alike(g.Name, name) {

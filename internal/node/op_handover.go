@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -57,7 +58,7 @@ func (n *Node) HandOver(ctx context.Context, to cluster.NodeID) error {
 		return err
 	}
 	defer done()
-	return opError("hand over", to, n.handOver(ctx, to))
+	return kverr.InOp("hand over", to, n.handOver(ctx, to))
 }
 
 func (n *Node) handOver(ctx context.Context, to cluster.NodeID) error {
@@ -74,14 +75,14 @@ func (n *Node) handOver(ctx context.Context, to cluster.NodeID) error {
 	wctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	if werr := n.waitView(wctx, h.over); werr != nil {
-		return errors.Join(ErrUnconfirmed, werr, err)
+		return errors.Join(kverr.ErrUnconfirmed, werr, err)
 	}
 	g := n.coord.View().Groups[h.group]
 	switch {
 	case g.Epoch == h.epoch:
 		return notHappened(err)
 	case g.Primary != h.to:
-		return fmt.Errorf("%w: node %q took over meanwhile", ErrConflict, g.Primary.Node)
+		return fmt.Errorf("%w: node %q took over meanwhile", kverr.ErrConflict, g.Primary.Node)
 	}
 	// If the time allows, wait until this node has obeyed the new view.
 	_ = n.waitState(wctx, func(s *snapshot) bool { return s.machine.Epoch > h.epoch })
@@ -100,8 +101,8 @@ func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 	s := n.state.Load()
 	g, ok := n.coord.View().Groups[s.machine.Group]
 	if s.machine.State != replica.Primary || s.reign == nil || !ok || g.Epoch != s.machine.Epoch {
-		return nil, &OpError{Op: "hand over", Peer: to,
-			Err:  fmt.Errorf("%w: this node is %v", ErrInvalid, s.machine.State),
+		return nil, &kverr.OpError{Op: "hand over", Peer: to,
+			Err:  fmt.Errorf("%w: this node is %v", kverr.ErrInvalid, s.machine.State),
 			Hint: "run it on the primary"}
 	}
 	h := &handOver{id: cluster.NewTransitionID(), group: g.ID, epoch: g.Epoch, reign: s.reign}
@@ -116,21 +117,21 @@ func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 	if h.to != (cluster.MemberID{}) {
 		return h, nil
 	}
-	e := &OpError{Op: "hand over", Peer: to,
+	e := &kverr.OpError{Op: "hand over", Peer: to,
 		Hint: "name a replica that is in sync (Status lists them)"}
 	m, member := g.Member(to)
 	switch {
 	case to == n.cfg.ID:
-		e.Err = fmt.Errorf("%w: this node is the primary already", ErrInvalid)
+		e.Err = fmt.Errorf("%w: this node is the primary already", kverr.ErrInvalid)
 	case to == "":
-		e.Err = fmt.Errorf("%w: no replica is in sync", ErrInvalid)
+		e.Err = fmt.Errorf("%w: no replica is in sync", kverr.ErrInvalid)
 	case !member:
-		e.Err = fmt.Errorf("%w: node %q is not in the group of this one", ErrInvalid, to)
+		e.Err = fmt.Errorf("%w: node %q is not in the group of this one", kverr.ErrInvalid, to)
 	case m.InSync:
-		e.Err = fmt.Errorf("%w: node %q has no link to this one", ErrInvalid, to)
+		e.Err = fmt.Errorf("%w: node %q has no link to this one", kverr.ErrInvalid, to)
 		e.Hint, e.Heals = "wait until it has, or name another", true
 	default:
-		e.Err = fmt.Errorf("%w: node %q is not in sync", ErrInvalid, to)
+		e.Err = fmt.Errorf("%w: node %q is not in sync", kverr.ErrInvalid, to)
 		e.Hint, e.Heals = "wait until it is", true
 	}
 	return nil, e
@@ -156,7 +157,7 @@ func (n *Node) carryOver(ctx context.Context, h *handOver) error {
 		g, ok := v.Groups[h.group]
 		switch {
 		case !ok || g.Epoch != h.epoch:
-			return nil, ErrFenced
+			return nil, kverr.ErrFenced
 		case g.Transition.ID == h.id:
 			return nil, nil
 		}
@@ -202,7 +203,7 @@ func (n *Node) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID
 		}
 	}
 	if !h.reign.reached(h.to, seal.LSN) {
-		return nil, fmt.Errorf("%w: node %q does not have the whole log", ErrFenced, h.to.Node)
+		return nil, fmt.Errorf("%w: node %q does not have the whole log", kverr.ErrFenced, h.to.Node)
 	}
 	return p, nil
 }
@@ -220,14 +221,14 @@ func (n *Node) drain(ctx context.Context, h *handOver) error {
 		return fmt.Errorf("hold writes: %w", err)
 	}
 	if s := n.state.Load(); s.machine.State != replica.Draining || s.reign != h.reign {
-		return fmt.Errorf("%w: this node is %v", ErrFenced, s.machine.State)
+		return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.machine.State)
 	}
 	end := n.ring.last() // the log's gate is closed: nothing is appended after this
 	err := h.reign.wait(ctx, end)
 	if err == nil && n.hasLease(h.reign) {
 		h.reign.drained.Store(uint64(end))
 	}
-	if err != nil && !errors.Is(err, ErrFenced) && h.reign.reached(h.to, end) {
+	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.reign.reached(h.to, end) {
 		err = nil
 	}
 	if err != nil {
@@ -240,44 +241,18 @@ func (n *Node) drain(ctx context.Context, h *handOver) error {
 // may still say that the outcome is unknown.
 func notHappened(err error) error {
 	if err == nil {
-		return both(ErrConflict, errCancelled)
+		return kverr.Both(kverr.ErrConflict, errCancelled)
 	}
-	if !errors.Is(err, ErrUnconfirmed) {
+	if !errors.Is(err, kverr.ErrUnconfirmed) {
 		return err
 	}
-	cause := without(err, ErrUnconfirmed)
-	for _, why := range []error{ErrNoQuorum, ErrFenced, context.DeadlineExceeded, context.Canceled} {
+	cause := kverr.Without(err, kverr.ErrUnconfirmed)
+	for _, why := range []error{kverr.ErrNoQuorum, kverr.ErrFenced, context.DeadlineExceeded, context.Canceled} {
 		if errors.Is(err, why) {
-			return both(errCancelled, cause)
+			return kverr.Both(errCancelled, cause)
 		}
 	}
-	return both(both(ErrConflict, errCancelled), cause)
-}
-
-// without returns what is left of an error when one that it matches has turned out to be wrong.
-func without(err, wrong error) error {
-	if !errors.Is(err, wrong) {
-		return err
-	}
-	var left []error
-	switch e := err.(type) { //nolint:errorlint // it is taken apart
-	case interface{ Unwrap() []error }:
-		for _, part := range e.Unwrap() {
-			if part = without(part, wrong); part != nil {
-				left = append(left, part)
-			}
-		}
-	case interface{ Unwrap() error }:
-		return without(e.Unwrap(), wrong)
-	}
-	if len(left) == 0 {
-		return nil
-	}
-	cause := left[0]
-	for _, more := range left[1:] {
-		cause = both(cause, more)
-	}
-	return cause
+	return kverr.Both(kverr.Both(kverr.ErrConflict, errCancelled), cause)
 }
 
 // abandoned returns the command that cancels a hand-over of this primary which nobody carries out,
@@ -301,7 +276,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 	case n.admin <- struct{}{}:
 		defer func() { <-n.admin }()
 	case <-ctx.Done():
-		return opError("hand over", "", ctx.Err())
+		return kverr.InOp("hand over", "", ctx.Err())
 	case <-n.drv.done:
 		return nil
 	}
@@ -332,7 +307,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 			n.drainRequests(ctx)
 			return nil
 		}
-		errs = append(errs, opError("hand over", best.Node, err))
+		errs = append(errs, kverr.InOp("hand over", best.Node, err))
 		if ctx.Err() != nil {
 			return errors.Join(errs...)
 		}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -20,9 +21,9 @@ import (
 // nodes may start with the same call at the same time, and again after a restart.
 func (n *Node) Join(ctx context.Context, name string) error {
 	if name == "" || len(name) > cluster.MaxName || !utf8.ValidString(name) {
-		return &OpError{Op: "join",
+		return &kverr.OpError{Op: "join",
 			Err: fmt.Errorf("%w: the name of a group is UTF-8 of 1 to %d bytes, not %.300q",
-				ErrInvalid, cluster.MaxName, name)}
+				kverr.ErrInvalid, cluster.MaxName, name)}
 	}
 	done, err := n.operation("join")
 	if err != nil {
@@ -30,7 +31,7 @@ func (n *Node) Join(ctx context.Context, name string) error {
 	}
 	defer done()
 	if err := n.waitState(ctx, func(s *snapshot) bool { return s.machine.State != replica.Opening }); err != nil {
-		return opError("join", "", n.explained(err))
+		return kverr.InOp("join", "", n.explained(err))
 	}
 	began := time.Now()
 	told := causes{log: n.log, since: began}
@@ -41,7 +42,7 @@ func (n *Node) Join(ctx context.Context, name string) error {
 			return nil
 		case errors.Is(err, errNoGroup) && (!n.announced() || time.Since(began) < n.lease.keeper.Lease()):
 			// Another node may have opened the group, and this node hears of it in a moment.
-		case ctx.Err() != nil, final(err), errors.Is(err, ErrClosed):
+		case ctx.Err() != nil, final(err), errors.Is(err, kverr.ErrClosed):
 			return n.joinError(ctx, err)
 		}
 		told.tell("cannot join the group yet", err, "group", name)
@@ -50,10 +51,10 @@ func (n *Node) Join(ctx context.Context, name string) error {
 		case <-t.C:
 		case <-ctx.Done():
 			t.Stop()
-			return n.joinError(ctx, both(err, ctx.Err()))
+			return n.joinError(ctx, kverr.Both(err, ctx.Err()))
 		case <-n.drv.done:
 			t.Stop()
-			return ErrClosed
+			return kverr.ErrClosed
 		}
 	}
 }
@@ -61,8 +62,8 @@ func (n *Node) Join(ctx context.Context, name string) error {
 // joinError turns the error of a step into that of Join. If ctx has ended, it adds what kept the
 // coordinator from deciding.
 func (n *Node) joinError(ctx context.Context, err error) error {
-	e := OpError{Err: err}
-	if step, ok := opError("join", "", err).(*OpError); ok { //nolint:errorlint // not what it wraps
+	e := kverr.OpError{Err: err}
+	if step, ok := kverr.InOp("join", "", err).(*kverr.OpError); ok { //nolint:errorlint // not what it wraps
 		e = *step
 	}
 	if e.Op = "join"; ctx.Err() != nil {
@@ -76,7 +77,7 @@ var errNoJoin = errors.New("this node cannot join")
 
 // errOldView is the error of a try while the node may not know yet what the cluster has decided.
 // After a restart of all hosts, that lasts until a majority of the voters is back.
-var errOldView = fmt.Errorf("%w, so this node does not know its place in the cluster yet", ErrNoQuorum)
+var errOldView = fmt.Errorf("%w, so this node does not know its place in the cluster yet", kverr.ErrNoQuorum)
 
 // final reports whether an error of Join stays, however often it tries: a name or the configuration
 // is wrong.
@@ -88,14 +89,14 @@ func final(err error) bool {
 func (n *Node) joinOnce(ctx context.Context, name string) error {
 	s, v := n.state.Load(), n.coord.View()
 	if s.machine.State == replica.Failed {
-		return &OpError{Op: "join", Err: fmt.Errorf("%w: %w: %w", errNoJoin, ErrStorage, s.cause),
+		return &kverr.OpError{Op: "join", Err: fmt.Errorf("%w: %w: %w", errNoJoin, kverr.ErrStorage, s.cause),
 			Hint: "Reset the node first"}
 	}
 	if why := n.stray(v); why != nil {
 		if !n.announcedIn(v) {
 			return errOldView
 		}
-		return &OpError{Op: "join", Err: both(errNoJoin, why)}
+		return &kverr.OpError{Op: "join", Err: kverr.Both(errNoJoin, why)}
 	}
 	if own, _, listed := membership(v, n.member()); listed {
 		if named, ok := v.GroupNamed(name); ok && own.Continues(named.ID) {
@@ -105,9 +106,9 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 			if !n.announcedIn(v) {
 				return errOldView
 			}
-			return &OpError{Op: "join",
+			return &kverr.OpError{Op: "join",
 				Err: fmt.Errorf("%w: %w: it belongs to group %q (%s)",
-					errNoJoin, ErrInvalid, own.Name, own.ID),
+					errNoJoin, kverr.ErrInvalid, own.Name, own.ID),
 				Hint: "Detach it first"}
 		}
 	}
@@ -117,22 +118,22 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 		return errOldView
 	case !n.resettable(v):
 		last, _ := n.engine.Base().History.Last()
-		return &OpError{Op: "join",
+		return &kverr.OpError{Op: "join",
 			Err: fmt.Errorf("%w: %w: it holds data of group %s at epoch %d, of which this cluster knows nothing",
-				errNoJoin, ErrInvalid, n.engine.Base().History.Group, last.Epoch),
+				errNoJoin, kverr.ErrInvalid, n.engine.Base().History.Group, last.Epoch),
 			Hint: "if the cluster of that data still lives, correct the addresses of its voters; " +
 				"if not, AssignSlots with Adopt keeps the data, and Replicate or Reset drops it"}
 	case !ok && v.Unowned().IsEmpty():
-		return &OpError{Op: "join",
+		return &kverr.OpError{Op: "join",
 			Err: noGroup{fmt.Errorf("%w: there is no group %q, and a new one would get no slots; there are %s",
-				ErrInvalid, name, groupNames(v))},
+				kverr.ErrInvalid, name, groupNames(v))},
 			Hint: "correct the name; AssignSlots with GroupName opens a group without slots"}
 	case !ok:
 		_, err := n.openGroup(ctx, v.Unowned(), name, false)
 		return err
 	case g.Primary.IsZero():
 		return fmt.Errorf("%w: group %q has no primary; wait for a failover, or promote a member by force",
-			ErrNoOwner, name)
+			kverr.ErrNoOwner, name)
 	}
 	return n.replicate(ctx, g.Primary.Node, false, true)
 }
@@ -156,7 +157,7 @@ func (n *Node) waitMember(ctx context.Context, g cluster.GroupID) error {
 			s.machine.State == replica.Unassigned && member.Since <= s.machine.GaveUp
 	})
 	if err != nil && unlisted {
-		return fmt.Errorf("%w: the view does not list this node any more", ErrRecovering)
+		return fmt.Errorf("%w: the view does not list this node any more", kverr.ErrRecovering)
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -48,7 +49,7 @@ func (n *Node) noteOpening(v cluster.View, o storage.Opening) error {
 	}
 	if n.disk != nil && n.engine.Stats().Entries > 0 {
 		if err := n.disk.SetOpenings(list); err != nil {
-			return both(ErrStorage, err)
+			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
 	n.openings.Store(&list)
@@ -57,7 +58,7 @@ func (n *Node) noteOpening(v cluster.View, o storage.Opening) error {
 
 func (n *Node) openGroup(ctx context.Context, slots cluster.SlotSet, label string, adopt bool) (Adopted, error) {
 	if err := n.flush(ctx); err != nil {
-		return Adopted{}, opError("assign slots", "", err)
+		return Adopted{}, kverr.InOp("assign slots", "", err)
 	}
 	n.waitAnnounced(ctx)
 	base := n.engine.Base()
@@ -88,17 +89,17 @@ func (n *Node) openGroup(ctx context.Context, slots cluster.SlotSet, label strin
 			storage.Opening{Group: group, Kept: kept, View: v.Version})
 	})
 	if err != nil {
-		return Adopted{}, opError("assign slots", "", err)
+		return Adopted{}, kverr.InOp("assign slots", "", err)
 	}
 	if err := n.waitState(ctx, func(s *snapshot) bool {
 		return s.machine.Group == group && s.machine.State == replica.Primary ||
 			s.machine.State == replica.Failed
 	}); err != nil {
-		return Adopted{}, both(ErrUnconfirmed, err)
+		return Adopted{}, kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	if s := n.state.Load(); s.machine.State == replica.Failed {
-		return Adopted{}, &OpError{Op: "assign slots",
-			Err:  fmt.Errorf("%w: %w: %w", ErrUnconfirmed, ErrStorage, s.cause),
+		return Adopted{}, &kverr.OpError{Op: "assign slots",
+			Err:  fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrStorage, s.cause),
 			Hint: "the slots are assigned, and nobody serves them until the node is Reset"}
 	}
 	return n.adopted(kept, base), n.waitAssigned(ctx, v.Version)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -35,9 +36,9 @@ func (n *Node) propose(
 		case try < 100 && decidedAgainst(err) && n.newerView(ctx, on, c, err):
 			continue
 		case errors.Is(err, cluster.ErrUnavailable):
-			return v, fmt.Errorf("%w: %w: %w", ErrUnconfirmed, ErrNoQuorum, err)
+			return v, fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum, err)
 		case ctx.Err() != nil:
-			return v, both(ErrUnconfirmed, err)
+			return v, kverr.Both(kverr.ErrUnconfirmed, err)
 		}
 		return v, err
 	}
@@ -70,7 +71,7 @@ func (n *Node) proposeReleased(
 		select {
 		case <-time.After(n.cfg.RetryMin):
 		case <-ctx.Done():
-			return v, fmt.Errorf("%w: %w", ErrUnconfirmed, err)
+			return v, fmt.Errorf("%w: %w", kverr.ErrUnconfirmed, err)
 		}
 	}
 }
@@ -81,7 +82,7 @@ func (n *Node) operation(op string) (func(), error) {
 	select {
 	case n.admin <- struct{}{}:
 	default:
-		return nil, &OpError{Op: op, Err: ErrBusy,
+		return nil, &kverr.OpError{Op: op, Err: kverr.ErrBusy,
 			Hint: "wait for the other command, or cancel its context", Heals: true}
 	}
 	done := func() { <-n.admin }
@@ -90,33 +91,14 @@ func (n *Node) operation(op string) (func(), error) {
 		case <-*r:
 		default:
 			done()
-			return nil, &OpError{Op: op,
-				Err:  fmt.Errorf("%w: the membership from before a failed Replicate is being restored", ErrBusy),
+			return nil, &kverr.OpError{Op: op,
+				Err:  fmt.Errorf("%w: the membership from before a failed Replicate is being restored", kverr.ErrBusy),
 				Hint: "wait until the coordinator decides", Heals: true}
 		}
 	}
 	if n.state.Load().machine.State == replica.Closed {
 		done()
-		return nil, ErrClosed
+		return nil, kverr.ErrClosed
 	}
 	return done, nil
-}
-
-// opError wraps an error in an OpError, with a hint for the common causes. An error that contains
-// one is returned as it is.
-func opError(op string, peer cluster.NodeID, err error) error {
-	var oe *OpError
-	if err == nil || errors.As(err, &oe) {
-		return err
-	}
-	e := &OpError{Op: op, Peer: peer, Err: err}
-	switch {
-	case errors.Is(err, ErrNoQuorum):
-		e.Hint, e.Heals = "wait until the coordinator has a quorum, then look at the view", true
-	case errors.Is(err, ErrUnconfirmed):
-		e.Hint = "it may have happened: look at the view before you try again"
-	case errors.Is(err, ErrFenced):
-		e.Hint, e.Heals = "wait for the lease, or ask who leads now", true
-	}
-	return e
 }

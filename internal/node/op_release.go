@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -33,16 +34,16 @@ func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
 	defer done()
 	s := n.state.Load()
 	if s.machine.State != replica.Primary || s.reign == nil {
-		return &OpError{Op: "release slots",
-			Err:  fmt.Errorf("%w: this node is %v", ErrInvalid, s.machine.State),
+		return &kverr.OpError{Op: "release slots",
+			Err:  fmt.Errorf("%w: this node is %v", kverr.ErrInvalid, s.machine.State),
 			Hint: "release them on their primary"}
 	}
 	// A caller may name more slots than the group has, such as all. Only a wrong node is refused.
 	v := n.coord.View()
 	other := slots.Minus(v.Groups[s.reign.group].Slots).Minus(v.Unowned())
 	if !other.IsEmpty() && other.Equal(slots) {
-		return &OpError{Op: "release slots",
-			Err:  fmt.Errorf("%w: another group holds slots %s", ErrInvalid, other),
+		return &kverr.OpError{Op: "release slots",
+			Err:  fmt.Errorf("%w: another group holds slots %s", kverr.ErrInvalid, other),
 			Hint: "release them on their primary"}
 	}
 	h := &held{slots: slots, reign: s.reign}
@@ -51,7 +52,7 @@ func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
 	err = n.release(ctx, h)
 	n.held.leave(h)
 	n.drv.kick()
-	return opError("release slots", "", err)
+	return kverr.InOp("release slots", "", err)
 }
 
 func (n *Node) release(ctx context.Context, h *held) error {
@@ -68,7 +69,7 @@ func (n *Node) release(ctx context.Context, h *held) error {
 			_ = n.waitRoutes(ctx, v.Version) // best effort: the release is decided
 			return nil
 		case g.Epoch != h.reign.epoch:
-			return ErrFenced
+			return kverr.ErrFenced
 		}
 		c := cluster.ReleaseSlots{On: g.On(), Slots: h.slots}
 		if v.Level >= 1 {
@@ -90,7 +91,7 @@ func (n *Node) holdBack(ctx context.Context, h *held) (cluster.LSN, error) {
 	defer cancel()
 	end, err := n.endWrites(ctx, h)
 	if err != nil && errors.Is(err, ctx.Err()) {
-		return 0, &OpError{Op: "release slots", Err: err,
+		return 0, &kverr.OpError{Op: "release slots", Err: err,
 			Hint: "nothing has changed; try again", Heals: true}
 	}
 	return end, err
@@ -117,8 +118,8 @@ func (n *Node) endWrites(ctx context.Context, h *held) (cluster.LSN, error) {
 	switch err := h.reign.wait(ctx, end); {
 	case err == nil:
 		return end, nil
-	case errors.Is(err, ErrFenced):
-		return 0, ErrFenced
+	case errors.Is(err, kverr.ErrFenced):
+		return 0, kverr.ErrFenced
 	default: // nothing was proposed, so the outcome is known
 		return 0, fmt.Errorf("a member in sync does not have the last records yet: %w", ctx.Err())
 	}
@@ -143,9 +144,9 @@ func (n *Node) proposeHeld(
 	case werr == nil:
 		return n.coord.View(), nil
 	case errors.Is(err, cluster.ErrUnavailable):
-		return v, fmt.Errorf("%w: %w: %w", ErrUnconfirmed, ErrNoQuorum, err)
+		return v, fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum, err)
 	}
-	return v, both(ErrUnconfirmed, err)
+	return v, kverr.Both(kverr.ErrUnconfirmed, err)
 }
 
 // movedOn reports whether a view shows a later version of a group than the one that a command is

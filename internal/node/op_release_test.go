@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
 
@@ -71,7 +72,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		healed := time.Now().Add(time.Minute)
 		l.lose = func(cluster.ReleaseSlots) bool { return time.Now().Before(healed) }
 		low := cluster.Slots(0, 8191)
-		if err := n.ReleaseSlots(t.Context(), low); !errors.Is(err, ErrUnconfirmed) || !errors.Is(err, ErrNoQuorum) {
+		if err := n.ReleaseSlots(t.Context(), low); !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatalf("while it is lost: %v", err)
 		}
 		if took := time.Since(healed.Add(-time.Minute)); took > 10*time.Second {
@@ -80,7 +81,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if n.serving.Load().slots.any(low) {
 			t.Error("the slots are served, and may be another's at any moment")
 		}
-		if _, err := n.AssignSlots(t.Context(), low, "", true); !errors.Is(err, ErrBusy) {
+		if _, err := n.AssignSlots(t.Context(), low, "", true); !errors.Is(err, kverr.ErrBusy) {
 			t.Errorf("slots that are on their way out are assigned: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
@@ -195,7 +196,7 @@ func TestLocalWriteOfAnOverdueLease(t *testing.T) {
 		synctest.Wait() // a beat that is under way would be answered after the jump
 		c.Jump(time.Minute)
 		_, err := n.Write(t.Context(), []Op{{Kind: OpSet, Key: []byte("k"), Value: []byte("v")}}, WriteOptions{Local: true})
-		if !errors.Is(err, ErrUnconfirmed) || !errors.Is(err, ErrFenced) {
+		if !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrFenced) {
 			t.Errorf("acknowledged: %v", err)
 		}
 	})
@@ -230,8 +231,8 @@ func TestAdoptable(t *testing.T) {
 			n.led.Store(c.led)
 			left.End = c.end
 			got, err := n.adoptable(cluster.View{Former: []cluster.FormerOwner{left}}, c.slots)
-			var op *OpError
-			if open := errors.As(err, &op) && errors.Is(err, ErrInvalid) && errors.Is(err, errNoJoin) && op.Hint != ""; open != c.open || err != nil && !open {
+			var op *kverr.OpError
+			if open := errors.As(err, &op) && errors.Is(err, kverr.ErrInvalid) && errors.Is(err, errNoJoin) && op.Hint != ""; open != c.open || err != nil && !open {
 				t.Errorf("%s: %v", c.what, err)
 			}
 			if want := (cluster.SlotSet{}); c.kept && !slotsOf(got).Equal(c.slots) || !c.kept && !slotsOf(got).Equal(want) {

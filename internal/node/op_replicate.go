@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -40,16 +41,16 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 	}
 	if wasMember {
 		if err := n.keepsLastCopy(ctx); err != nil {
-			return opError("replicate", primary, err)
+			return kverr.InOp("replicate", primary, err)
 		}
 		if err := n.detach(ctx); err != nil {
-			return opError("replicate", primary, err)
+			return kverr.InOp("replicate", primary, err)
 		}
 	}
 	decided, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		now, ok := v.Groups[g.ID]
 		if !ok || now.Primary.Node != primary {
-			return nil, fmt.Errorf("%w: it is not primary any more", ErrNoOwner)
+			return nil, fmt.Errorf("%w: it is not primary any more", kverr.ErrNoOwner)
 		}
 		return cluster.AddMember{On: now.On(), Member: n.member()}, n.noteOrder(g.ID)
 	})
@@ -58,20 +59,20 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 			return nil
 		}
 		if n.replaced(g.ID, since) {
-			return &OpError{Op: "replicate", Peer: primary, Err: both(ErrUnconfirmed, err),
+			return &kverr.OpError{Op: "replicate", Peer: primary, Err: kverr.Both(kverr.ErrUnconfirmed, err),
 				Heals: true,
 				Hint:  "the node has a copy and follows, and is in sync when the primary confirms it; Detach ends that"}
 		}
 		if stay && ctx.Err() != nil {
-			return &OpError{Op: "replicate", Peer: primary, Err: err, Heals: true,
+			return &kverr.OpError{Op: "replicate", Peer: primary, Err: err, Heals: true,
 				Hint: "the node continues to copy the group's data; call Join again to wait for it, or Detach to end that"}
 		}
 	}
 	if rerr := n.putBack(ctx, former, wasMember && !leading && !idle, decided.Version); rerr != nil {
-		return opError("replicate", primary, fmt.Errorf("%w: %w; the former membership is not restored yet: %w",
-			ErrUnconfirmed, err, rerr))
+		return kverr.InOp("replicate", primary, fmt.Errorf("%w: %w; the former membership is not restored yet: %w",
+			kverr.ErrUnconfirmed, err, rerr))
 	}
-	return opError("replicate", primary, err)
+	return kverr.InOp("replicate", primary, err)
 }
 
 // checkPrimary checks the request and dials the primary, before anything is proposed or changed. If
@@ -100,14 +101,14 @@ var errNotYet = errors.New("as far as this node knows")
 
 func (n *Node) checkPrimaryOnce(ctx context.Context, primary cluster.NodeID) (cluster.Group, error) {
 	fail := func(err error, hint string) (cluster.Group, error) {
-		return cluster.Group{}, &OpError{Op: "replicate", Peer: primary, Err: err, Hint: hint}
+		return cluster.Group{}, &kverr.OpError{Op: "replicate", Peer: primary, Err: err, Hint: hint}
 	}
 	if primary == n.cfg.ID {
-		return fail(fmt.Errorf("%w: a node cannot replicate itself", ErrInvalid),
+		return fail(fmt.Errorf("%w: a node cannot replicate itself", kverr.ErrInvalid),
 			"name another node")
 	}
 	if n.cfg.Transport == nil {
-		return fail(fmt.Errorf("%w: this node has no transport", ErrInvalid),
+		return fail(fmt.Errorf("%w: this node has no transport", kverr.ErrInvalid),
 			"open it with Options.Transport")
 	}
 	v := n.coord.View()
@@ -118,15 +119,15 @@ func (n *Node) checkPrimaryOnce(ctx context.Context, primary cluster.NodeID) (cl
 	}
 	g, ok := v.GroupOf(primary)
 	if !ok || g.Primary.Node != primary {
-		return fail(fmt.Errorf("%w: it is not a primary, %w", ErrInvalid, errNotYet),
+		return fail(fmt.Errorf("%w: it is not a primary, %w", kverr.ErrInvalid, errNotYet),
 			"name the primary of its group, or assign it slots first")
 	}
 	if n.leads() && !n.leadsNothing() {
-		return fail(fmt.Errorf("%w: this node leads a group itself", ErrInvalid),
+		return fail(fmt.Errorf("%w: this node leads a group itself", kverr.ErrInvalid),
 			"release its slots and Detach it, or hand over first")
 	}
 	if s := n.state.Load(); s.machine.State == replica.Failed {
-		return fail(both(ErrStorage, s.cause), "Reset the node first")
+		return fail(kverr.Both(kverr.ErrStorage, s.cause), "Reset the node first")
 	}
 	if err := n.hello(ctx, g, info); err != nil {
 		return fail(err, "is it running, and of this cluster?")
@@ -194,7 +195,7 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 	case <-ended:
 		return err
 	case <-n.ctx.Done():
-		return ErrClosed
+		return kverr.ErrClosed
 	case <-ctx.Done():
 	}
 	grace := time.NewTimer(restoreGrace)
@@ -203,7 +204,7 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 	case <-ended:
 		return err
 	case <-n.ctx.Done():
-		return ErrClosed
+		return kverr.ErrClosed
 	case <-grace.C:
 		return n.explained(ctx.Err())
 	}
@@ -241,13 +242,13 @@ func (n *Node) Detach(ctx context.Context) error {
 	}
 	defer done()
 	if n.leads() && !n.leadsNothing() {
-		return &OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", ErrInvalid),
+		return &kverr.OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
 			Hint: "hand over first, or release its slots when it is the only member"}
 	}
 	if err := n.keepsLastCopy(ctx); err != nil {
-		return opError("detach", "", err)
+		return kverr.InOp("detach", "", err)
 	}
-	return opError("detach", "", n.detach(ctx))
+	return kverr.InOp("detach", "", n.detach(ctx))
 }
 
 func (n *Node) leads() bool { return n.state.Load().machine.Info().Role == replica.RolePrimary }
@@ -268,7 +269,7 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 	// that was decided long after it was proposed. If the node detached then, it would leave a
 	// group that nobody leads and nobody may leave.
 	if g, m, listed := membership(v, n.member()); listed && g.Primary == m.MemberID && (len(g.Members) > 1 || !g.Slots.IsEmpty()) {
-		return &OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", ErrInvalid),
+		return &kverr.OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
 			Hint: "hand over first, or release its slots when it is the only member"}
 	}
 	// The last copy of a group must not leave it.
@@ -283,7 +284,7 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 		return err
 	}
 	if err := n.waitView(ctx, func(v cluster.View) bool { return v.Version >= view }); err != nil {
-		return both(ErrUnconfirmed, err) // proposals asks for the end of the membership
+		return kverr.Both(kverr.ErrUnconfirmed, err) // proposals asks for the end of the membership
 	}
 	leave := func(v cluster.View) (cluster.Command, error) {
 		g, m, listed := membership(v, n.member())
@@ -294,8 +295,8 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 	}
 	_, err := n.proposeReleased(ctx, leave)
 	n.drv.kick()
-	if err != nil && !errors.Is(err, ErrUnconfirmed) && !errors.Is(err, cluster.ErrRefused) {
-		err = both(ErrUnconfirmed, err) // the node is detached, and proposals keeps asking
+	if err != nil && !errors.Is(err, kverr.ErrUnconfirmed) && !errors.Is(err, cluster.ErrRefused) {
+		err = kverr.Both(kverr.ErrUnconfirmed, err) // the node is detached, and proposals keeps asking
 	}
 	return err
 }

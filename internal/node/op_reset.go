@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -27,7 +28,7 @@ func (n *Node) Reset(ctx context.Context) error {
 	}
 	defer done()
 	if err := n.keepsLastCopy(ctx); err != nil {
-		return opError("reset", "", err)
+		return kverr.InOp("reset", "", err)
 	}
 	order := n.orderReset(nil)
 	order.copied.Store(false)
@@ -36,20 +37,20 @@ func (n *Node) Reset(ctx context.Context) error {
 	err = n.tryReset(ctx)
 	order.asking.Store(false)
 	if err != nil {
-		if !errors.Is(err, ErrUnconfirmed) {
+		if !errors.Is(err, kverr.ErrUnconfirmed) {
 			n.resetting.Store(nil) // refused: nothing has changed
 			n.lease.kick()
 		}
-		return opError("reset", "", err)
+		return kverr.InOp("reset", "", err)
 	}
 	n.drv.kick()
 	select {
 	case err := <-order.done:
-		return opError("reset", "", err)
+		return kverr.InOp("reset", "", err)
 	case <-n.drv.done:
-		return opError("reset", "", both(ErrUnconfirmed, ErrClosed)) // maybe not carried out
+		return kverr.InOp("reset", "", kverr.Both(kverr.ErrUnconfirmed, kverr.ErrClosed)) // maybe not carried out
 	case <-ctx.Done():
-		return opError("reset", "", both(ErrUnconfirmed, ctx.Err()))
+		return kverr.InOp("reset", "", kverr.Both(kverr.ErrUnconfirmed, ctx.Err()))
 	}
 }
 
@@ -123,7 +124,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 				return nil
 			}
 		case <-n.ctx.Done():
-			return ErrClosed
+			return kverr.ErrClosed
 		}
 	}
 	if err := caller.Err(); err != nil {
@@ -143,7 +144,7 @@ func (n *Node) hasCopy(v cluster.View) bool {
 func (n *Node) tryReset(ctx context.Context) error {
 	err := n.waitView(ctx, func(v cluster.View) bool { _, known := v.Nodes[n.cfg.ID]; return known })
 	if err != nil {
-		return both(ErrUnconfirmed, err)
+		return kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	// If the present view already refuses the reset, find that out before service is interrupted.
 	v := n.coord.View()
@@ -212,12 +213,12 @@ func (n *Node) dropData() (err error) {
 		}()
 	}
 	if err := n.rename(id); err != nil {
-		return both(ErrStorage, err)
+		return kverr.Both(kverr.ErrStorage, err)
 	}
 	if with := order.carryOut(); with != nil {
 		outcome = with.put() // if it fails, nothing was dropped
 	} else if err := n.engine.Reset(); err != nil {
-		return both(ErrStorage, err)
+		return kverr.Both(kverr.ErrStorage, err)
 	}
 	n.ring.restart(n.engine.Base().LSN)
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -52,7 +53,7 @@ func (n *Node) Restore(ctx context.Context, files []io.Reader) (RestoreResult, e
 	rs := &restoring{n: n}
 	defer rs.drop()
 	if err := rs.run(ctx, files); err != nil {
-		return RestoreResult{}, opError("restore", "", closedOr(ctx, err))
+		return RestoreResult{}, kverr.InOp("restore", "", kverr.ClosedOr(ctx, err))
 	}
 	n.log.Info("restored", "version", rs.result.Version.String(), "entries", rs.result.Entries,
 		"bytes", rs.result.Bytes, "files", len(files))
@@ -94,7 +95,7 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 		// If the install failed, this serves what the node held before.
 		if serr := rs.serve(ctx); serr != nil {
 			err = errors.Join(err, fmt.Errorf("%w: the node does not serve its data yet: %w",
-				ErrUnconfirmed, serr))
+				kverr.ErrUnconfirmed, serr))
 		}
 	}
 	return err
@@ -105,12 +106,12 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 func (n *Node) MayRestore() error {
 	s := n.state.Load()
 	fail := func(err error, heals bool, hint string) error {
-		return &OpError{Op: "restore", Err: err, Hint: hint, Heals: heals}
+		return &kverr.OpError{Op: "restore", Err: err, Hint: hint, Heals: heals}
 	}
 	switch state := s.machine.State; state {
 	case replica.Unassigned:
 		if g, ok := n.coord.View().GroupOf(n.cfg.ID); ok {
-			return fail(fmt.Errorf("%w: the view still lists this node in group %v", ErrBusy, g.ID),
+			return fail(fmt.Errorf("%w: the view still lists this node in group %v", kverr.ErrBusy, g.ID),
 				true, "wait until its detachment is decided")
 		}
 		return nil
@@ -118,14 +119,14 @@ func (n *Node) MayRestore() error {
 		if n.cfg.Standalone {
 			return nil
 		}
-		return fail(fmt.Errorf("%w: this node leads a group (it is %v)", ErrInvalid, state), false,
+		return fail(fmt.Errorf("%w: this node leads a group (it is %v)", kverr.ErrInvalid, state), false,
 			"restore into a node without a group: hand over and Detach this one, or Reset it if it is the only member")
 	case replica.Failed:
-		return fail(both(ErrStorage, s.cause), false, "Reset the node first")
+		return fail(kverr.Both(kverr.ErrStorage, s.cause), false, "Reset the node first")
 	case replica.Closed:
-		return ErrClosed
+		return kverr.ErrClosed
 	default:
-		return fail(fmt.Errorf("%w: this node follows a primary (it is %v)", ErrInvalid, state), false,
+		return fail(fmt.Errorf("%w: this node follows a primary (it is %v)", kverr.ErrInvalid, state), false,
 			"Detach it first; other members of its group keep their data and go on without it")
 	}
 }
@@ -147,7 +148,7 @@ func (rs *restoring) read(ctx context.Context, r io.Reader) error {
 			rs.result.Bytes += sum.Totals.Bytes
 			return nil
 		case errors.Is(err, checkpoint.ErrCheckpoint):
-			return both(ErrBadBackup, err)
+			return kverr.Both(kverr.ErrBadBackup, err)
 		case err != nil:
 			return fmt.Errorf("read a backup: %w", err)
 		}
@@ -170,11 +171,11 @@ func (rs *restoring) read(ctx context.Context, r io.Reader) error {
 func restoreFault(err error) error {
 	switch {
 	case errors.Is(err, storage.ErrCorrupt):
-		return both(ErrBadBackup, err)
+		return kverr.Both(kverr.ErrBadBackup, err)
 	case errors.Is(err, storage.ErrFull):
-		return both(ErrFull, err)
+		return kverr.Both(kverr.ErrFull, err)
 	case errors.Is(err, storage.ErrClosed):
-		return both(ErrClosed, err)
+		return kverr.Both(kverr.ErrClosed, err)
 	}
 	return err
 }
@@ -194,12 +195,12 @@ func (rs *restoring) take(sec *checkpoint.Section, sum *checkpoint.Summary) erro
 		if lacks := sum.Slots.Minus(rs.last.Slots); sum.Since > 0 && !lacks.IsEmpty() &&
 			sum.History.Group != rs.last.History.Group {
 			return fmt.Errorf("%w: the file before it is of another group, and lacks slots %s",
-				ErrBadBackup, lacks)
+				kverr.ErrBadBackup, lacks)
 		}
 	case checkpoint.ShardSection:
 		if sum.LSN < rs.last.LSN {
 			return fmt.Errorf("%w: it ends at LSN %d, the file before it at %d; give the files in the order in which they were made",
-				ErrBadBackup, sum.LSN, rs.last.LSN)
+				kverr.ErrBadBackup, sum.LSN, rs.last.LSN)
 		}
 		kind := storage.StageFull
 		if sec.Shard.Kind == checkpoint.Delta {
@@ -221,20 +222,20 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 	switch {
 	case rs.staging == nil && next.Since != 0:
 		return fmt.Errorf("%w: it is incremental, since LSN %d; begin with a full backup",
-			ErrBadBackup, next.Since)
+			kverr.ErrBadBackup, next.Since)
 	case rs.staging == nil:
 		return nil
 	case !slices.ContainsFunc(next.History.Reigns, func(r cluster.Reign) bool {
 		return r.Group == last.History.Group // an ancestor
 	}) && next.History.Group != last.History.Group:
 		return fmt.Errorf("%w: it is of group %v, the file before it of group %v",
-			ErrBadBackup, next.History.Group, last.History.Group)
+			kverr.ErrBadBackup, next.History.Group, last.History.Group)
 	case next.Since > last.LSN:
 		return fmt.Errorf("%w: it is since LSN %d, the file before it ends at %d; a file between them is missing",
-			ErrBadBackup, next.Since, last.LSN)
+			kverr.ErrBadBackup, next.Since, last.LSN)
 	case next.History.Common(last.History, math.MaxUint64, last.LSN) < last.LSN:
 		return fmt.Errorf("%w: a failover has dropped a part of what the file before it holds",
-			ErrBadBackup)
+			kverr.ErrBadBackup)
 	}
 	return nil
 }
@@ -272,7 +273,7 @@ func (rs *restoring) replace(ctx context.Context) error {
 	with := &replacement{put: rs.put}
 	order := n.orderReset(with)
 	if err := n.tryReset(ctx); err != nil {
-		if !errors.Is(err, ErrUnconfirmed) {
+		if !errors.Is(err, kverr.ErrUnconfirmed) {
 			n.resetting.Store(nil) // refused: all is as it was
 			n.lease.kick()
 			return err
@@ -288,7 +289,7 @@ func (rs *restoring) replace(ctx context.Context) error {
 	case <-n.drv.done:
 	case <-ctx.Done():
 		if order.with.CompareAndSwap(with, keepData) {
-			return both(ErrUnconfirmed, context.Cause(ctx))
+			return kverr.Both(kverr.ErrUnconfirmed, context.Cause(ctx))
 		}
 	}
 	select { // the data is being installed, or the node is closed
@@ -300,7 +301,7 @@ func (rs *restoring) replace(ctx context.Context) error {
 	case err := <-order.done:
 		return err
 	default:
-		return ErrClosed
+		return kverr.ErrClosed
 	}
 }
 
@@ -341,15 +342,6 @@ func (rs *restoring) serve(ctx context.Context) error {
 func (n *Node) briefly(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx),
 		n.cfg.InstallTimeout+n.cfg.ProposeTimeout+10*time.Second)
-}
-
-// closedOr returns ErrClosed if ctx has ended because the node was closed, and nothing has
-// happened. Otherwise it returns err.
-func closedOr(ctx context.Context, err error) error {
-	if errors.Is(context.Cause(ctx), ErrClosed) && !errors.Is(err, ErrUnconfirmed) {
-		return ErrClosed
-	}
-	return err
 }
 
 // replacement is what takes the place of the data in a reset. The driver calls put. If put fails,

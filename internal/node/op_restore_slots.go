@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -27,7 +28,7 @@ func (n *Node) setRestoreNotes(notes ...storage.Opening) error {
 	list = append(list, notes...)
 	if n.disk != nil {
 		if err := n.disk.SetOpenings(list); err != nil {
-			return both(ErrStorage, err)
+			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
 	n.openings.Store(&list)
@@ -47,7 +48,7 @@ func (n *Node) finishRestore() error {
 			continue
 		}
 		if err := n.engine.DropSlots(outside); err != nil {
-			return both(ErrStorage, err)
+			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
 	if !noted {

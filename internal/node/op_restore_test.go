@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
@@ -35,7 +36,7 @@ func FuzzRestoreRecords(f *testing.F) {
 			if err == nil {
 				continue
 			}
-			if !errors.Is(err, ErrBadBackup) && !errors.Is(err, ErrFull) {
+			if !errors.Is(err, kverr.ErrBadBackup) && !errors.Is(err, kverr.ErrFull) {
 				t.Fatalf("an error without a type: %v", err)
 			}
 			rs.drop()

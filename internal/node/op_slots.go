@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -39,15 +40,15 @@ func (n *Node) AssignSlots(
 	case replica.Unassigned:
 		return n.openGroup(ctx, slots, label, adopt)
 	case replica.Failed:
-		return Adopted{}, &OpError{Op: "assign slots", Err: both(ErrStorage, s.cause),
+		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.Both(kverr.ErrStorage, s.cause),
 			Hint: "Reset the node"}
 	case replica.Fenced, replica.Draining:
-		return Adopted{}, &OpError{Op: "assign slots", Err: ErrFenced, Hint: "wait for the lease",
+		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.ErrFenced, Hint: "wait for the lease",
 			Heals: true}
 	default:
-		return Adopted{}, &OpError{Op: "assign slots",
+		return Adopted{}, &kverr.OpError{Op: "assign slots",
 			Err: fmt.Errorf("%w: this node follows a primary (it is %v)",
-				ErrInvalid, s.machine.State),
+				kverr.ErrInvalid, s.machine.State),
 			Hint: "Detach it first, or let it take over by Failover"}
 	}
 }
@@ -69,13 +70,13 @@ func (n *Node) addSlots(
 		v := n.coord.View()
 		g := v.Groups[s.machine.Group]
 		if _, err := v.Apply(cluster.AddSlots{On: g.On(), Slots: slots}); err != nil {
-			return Adopted{}, opError("assign slots", "", err)
+			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
 		fresh := slots.Minus(g.Slots)
 		n.claimSlots(fresh)
 		signed, err := n.clearSigned(ctx, s.reign, g, fresh)
 		if err != nil {
-			return Adopted{}, opError("assign slots", "", err)
+			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
 		emptied = emptied.Union(signed)
 		kept := fresh.Minus(emptied).Minus(leftOver(v, g))
@@ -91,13 +92,13 @@ func (n *Node) addSlots(
 		if err := n.clearSlots(ctx, s.reign, fresh.Minus(kept)); errors.Is(err, errOwned) {
 			continue // the group owns some of the slots by now: fewer are left
 		} else if err != nil {
-			return Adopted{}, opError("assign slots", "", err)
+			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
 		s.reign.gained.Store(uint64(n.ring.last()))
 		v, err = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 			g, ok := v.Groups[s.machine.Group]
 			if !ok || g.Epoch != s.machine.Epoch {
-				return nil, ErrFenced
+				return nil, kverr.ErrFenced
 			}
 			add := cluster.AddSlots{On: g.On(), Slots: slots, Kept: keep}
 			if _, err := v.Apply(add); errors.Is(err, cluster.ErrStaleCommand) {
@@ -111,7 +112,7 @@ func (n *Node) addSlots(
 			continue
 		}
 		if err != nil {
-			return Adopted{}, opError("assign slots", "", err)
+			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
 		return n.adopted(kept, base), n.waitAssigned(ctx, v.Version)
 	}
@@ -124,9 +125,9 @@ func (n *Node) waitReleased(ctx context.Context, r *reign, slots cluster.SlotSet
 	defer cancel()
 	decided := func(*snapshot) bool { return !n.held.of(r).Overlaps(slots) }
 	if err := n.waitState(ctx, decided); err != nil {
-		return &OpError{Op: "assign slots",
+		return &kverr.OpError{Op: "assign slots",
 			Err: fmt.Errorf("%w: it is not decided yet whether these slots are released: %w",
-				ErrBusy, err),
+				kverr.ErrBusy, err),
 			Hint: "wait until the coordinator has a quorum", Heals: true}
 	}
 	return nil
@@ -137,7 +138,7 @@ var errKeptNoMore = errors.New("others have owned the slots since")
 // waitAssigned waits until this node has heard of the view that was decided.
 func (n *Node) waitAssigned(ctx context.Context, version uint64) error {
 	if err := n.waitRoutes(ctx, version); err != nil {
-		return opError("assign slots", "", both(ErrUnconfirmed, err))
+		return kverr.InOp("assign slots", "", kverr.Both(kverr.ErrUnconfirmed, err))
 	}
 	return nil
 }
@@ -168,7 +169,7 @@ func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) 
 				break
 			}
 			if err := n.engine.Reserve(0); err != nil { // a commit on a full disk fails the node
-				return both(ErrFull, err)
+				return kverr.Both(kverr.ErrFull, err)
 			}
 			n.engine.Lock(slot.Shard())
 			// If somebody has written to the slot since the scan, that writer knew that the slot

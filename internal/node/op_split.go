@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -50,7 +51,7 @@ func (n *Node) Split(ctx context.Context, plan cluster.SplitPlan) (id cluster.Gr
 	if err == nil {
 		err = n.waitBorn(ctx, id)
 	}
-	return id, opError("split", "", err)
+	return id, kverr.InOp("split", "", err)
 }
 
 // splitPatience is how long a split may wait for members. By then, one that does not keep up is out
@@ -95,12 +96,12 @@ func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*rei
 	}
 	s := n.serving.Load()
 	if s == nil || !s.write || s.reign.group != group {
-		return nil, fmt.Errorf("%w: this node is %v", ErrFenced, n.state.Load().machine.State)
+		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, n.state.Load().machine.State)
 	}
 	for slot := range plan.Slots.All() {
 		if !s.writable.has(slot) {
-			return nil, &OpError{Op: "split",
-				Err:  fmt.Errorf("%w: slot %d is held back", ErrBusy, slot),
+			return nil, &kverr.OpError{Op: "split",
+				Err:  fmt.Errorf("%w: slot %d is held back", kverr.ErrBusy, slot),
 				Hint: "an earlier split or release has to end first; see Status"}
 		}
 	}
@@ -122,11 +123,11 @@ func (s *split) run(ctx context.Context) error {
 		}
 		pause = max(pause, time.Since(began))
 		if time.Until(until) < pause {
-			return &OpError{Op: "split", Err: both(ErrBusy, err),
+			return &kverr.OpError{Op: "split", Err: kverr.Both(kverr.ErrBusy, err),
 				Hint: "nothing has changed; try again", Heals: true}
 		}
 		if why := s.n.pauseFor(ctx, pause); why != nil {
-			return both(err, why)
+			return kverr.Both(err, why)
 		}
 	}
 }
@@ -150,7 +151,7 @@ func (s *split) try(ctx context.Context) error {
 	c.New, c.End = s.id, end
 	v, err := n.proposeHeld(ctx, h, c, c.On)
 	if err == nil && !v.Knows(s.id) {
-		return both(errSplitLater, errMovedOn)
+		return kverr.Both(errSplitLater, errMovedOn)
 	}
 	return err
 }
@@ -186,13 +187,13 @@ func (s *split) command(v cluster.View) (cluster.Split, error) {
 	g, now := v.Groups[s.reign.group], s.n.state.Load()
 	switch {
 	case now.machine.State == replica.Closed:
-		return cluster.Split{}, ErrClosed
+		return cluster.Split{}, kverr.ErrClosed
 	case g.Epoch != s.reign.epoch || now.reign != s.reign || s.reign.fenced.Load():
-		return cluster.Split{}, ErrFenced
+		return cluster.Split{}, kverr.ErrFenced
 	case v.Version < s.view:
 		return cluster.Split{}, fmt.Errorf("%w: the view lacks the plan", errSplitLater)
 	case !g.Splitting.Equal(s.plan):
-		return cluster.Split{}, fmt.Errorf("%w: the plan was withdrawn", ErrConflict)
+		return cluster.Split{}, fmt.Errorf("%w: the plan was withdrawn", kverr.ErrConflict)
 	}
 	return s.n.splitCommand(v, g.ID, s.plan)
 }
@@ -203,8 +204,8 @@ func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
 	defer cancel()
 	for pause := time.Millisecond; !n.isServed(ctx, id); pause = min(2*pause, n.cfg.RetryMin) {
 		if err := n.pauseFor(ctx, pause); err != nil {
-			return &OpError{Op: "split", Heals: true,
-				Err:  fmt.Errorf("%w: group %s does not serve yet: %w", ErrUnconfirmed, id, err),
+			return &kverr.OpError{Op: "split", Heals: true,
+				Err:  fmt.Errorf("%w: group %s does not serve yet: %w", kverr.ErrUnconfirmed, id, err),
 				Hint: "the split is decided; the group serves as soon as one of its members answers"}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -37,24 +38,24 @@ func (o *ReadOptions) check() error {
 	switch {
 	case o.Clash:
 		return fmt.Errorf("%w: options that contradict one another: one was given twice",
-			ErrInvalid)
+			kverr.ErrInvalid)
 	case o.Linearizable && o.Stale != 0:
 		return fmt.Errorf("%w: options that contradict one another: Linearizable and Stale",
-			ErrInvalid)
+			kverr.ErrInvalid)
 	case o.Foreign && (o.Linearizable || o.Stale != 0 || !o.AtLeast.IsZero()):
 		return fmt.Errorf("%w: EarlierData does not go with another kind of read: "+
 			"its age is not known",
-			ErrInvalid)
+			kverr.ErrInvalid)
 	}
 	return nil
 }
 
 func checkKey(key []byte) error {
 	if len(key) == 0 {
-		return ErrEmptyKey
+		return kverr.ErrEmptyKey
 	}
 	if len(key) > record.MaxKey {
-		return fmt.Errorf("%w: key of %d bytes, at most %d", ErrTooLarge, len(key), record.MaxKey)
+		return fmt.Errorf("%w: key of %d bytes, at most %d", kverr.ErrTooLarge, len(key), record.MaxKey)
 	}
 	return nil
 }
@@ -69,7 +70,7 @@ func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byt
 			switch e, ok, err := n.engine.Get(slot, key, dst); {
 			case err != nil || !n.stillServes(s):
 			case !ok || e.Tombstone:
-				return nil, ErrNotFound
+				return nil, kverr.ErrNotFound
 			case e.ExpiresAt != 0 && e.ExpiresAt <= n.wall():
 			default:
 				return e.Value, nil
@@ -79,14 +80,6 @@ func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byt
 	it, err := n.Get(ctx, key, dst, o)
 	return it.Value, err
 }
-
-// errLapsed is the error of a read at a primary whose lease is over. The primary may not know that
-// yet, because its process or its machine was stopped. Another node may lead by now.
-var errLapsed = fmt.Errorf("%w: it is over", ErrFenced)
-
-// errLookAgain is the error of a read if this node's ownership of slots has changed during the
-// read. The slots may have been lost, or lost and regained.
-var errLookAgain = fmt.Errorf("%w: what it serves has changed", ErrFenced)
 
 // stillServes reports whether a value that was read from a slot of s may be returned. It is called
 // after the read. If the primary was stopped in between, others may have overwritten the value. If
@@ -104,7 +97,7 @@ func (n *Node) Get(ctx context.Context, key, dst []byte, o ReadOptions) (Item, e
 	slot := cluster.KeySlot(key)
 	p := n.newRequestRetry(o.hops)
 	it, err := n.getOnce(ctx, &p, slot, key, dst, o)
-	if err == nil || err == ErrNotFound {
+	if err == nil || err == kverr.ErrNotFound {
 		return it, err
 	}
 	for {
@@ -123,7 +116,7 @@ func (n *Node) getOnce(
 	for {
 		if s := n.serving.Load(); s != nil && s.slots.has(slot) {
 			it, err := n.getHere(ctx, s, slot, key, dst, o)
-			if err == errLookAgain {
+			if err == kverr.ErrLookAgain {
 				continue
 			}
 			return it, err
@@ -179,7 +172,7 @@ func (n *Node) getHere(
 		return Item{}, err
 	}
 	if !ok || e.Tombstone {
-		return Item{}, ErrNotFound
+		return Item{}, kverr.ErrNotFound
 	}
 	return Item{Key: key, Value: e.Value, Version: n.versionAt(r, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
@@ -198,18 +191,18 @@ func (n *Node) answers(ctx context.Context, s *ownership, seen cluster.LSN, o Re
 	case o.Foreign: // it does not matter who serves the slot
 		return nil
 	case n.serving.Load() != s:
-		return errLookAgain
+		return kverr.ErrLookAgain
 	case o.Stale > 0 && !n.hasLease(s.reign) || !n.lease.holds():
-		return errLapsed
+		return kverr.ErrLapsed
 	}
 	return nil
 }
 
 func (n *Node) readFault(err error) error {
 	if errors.Is(err, storage.ErrClosed) {
-		return ErrClosed
+		return kverr.ErrClosed
 	}
-	return both(ErrStorage, err)
+	return kverr.Both(kverr.ErrStorage, err)
 }
 
 // expire appends the deletion of an entry that has expired. gone is false if the key holds
@@ -232,7 +225,7 @@ func (n *Node) expire(
 	}
 	// A commit on a full disk would fail the node.
 	if err := n.engine.Reserve(0); err != nil && (n.disk == nil || !n.disk.MayExpire()) {
-		return 0, false, both(ErrFull, err)
+		return 0, false, kverr.Both(kverr.ErrFull, err)
 	}
 	lsn, err = n.commitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})
 	if err == nil && !record.Hidden(slot, key) {
@@ -244,7 +237,7 @@ func (n *Node) expire(
 // staysVisible reports whether expire could not append the deletion, because writes are held or the
 // disk is full. Readers still get the entry then: nobody may see it as gone before the log says so.
 func staysVisible(err error) bool {
-	return errors.Is(err, errGateClosed) || errors.Is(err, ErrFull)
+	return errors.Is(err, errGateClosed) || errors.Is(err, kverr.ErrFull)
 }
 
 // readsHere decides whether this node answers a read from its own store although it does not serve
@@ -253,7 +246,7 @@ func staysVisible(err error) bool {
 func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) (bool, error) {
 	s := n.state.Load()
 	if s.machine.State == replica.Closed {
-		return false, ErrClosed
+		return false, kverr.ErrClosed
 	}
 	if o.Foreign && o.LocalOnly {
 		return true, nil
@@ -266,7 +259,7 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 			return false, nil // the primary knows whether there is such a version
 		}
 		err := n.waitApplied(ctx, o.AtLeast, func() bool { return n.replicates(slot, o) })
-		if err == errLookAgain {
+		if err == kverr.ErrLookAgain {
 			return n.readsHere(ctx, slot, o)
 		}
 		if err != nil {
@@ -328,7 +321,7 @@ func (n *Node) getReplica(slot cluster.Slot, key, dst []byte) (Item, error) {
 		return Item{}, n.readFault(err)
 	}
 	if !ok || e.Tombstone {
-		return Item{}, ErrNotFound
+		return Item{}, kverr.ErrNotFound
 	}
 	return Item{Key: key, Value: e.Value, Version: n.versionAt(nil, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
@@ -338,7 +331,7 @@ func (n *Node) getReplica(slot cluster.Slot, key, dst []byte) (Item, error) {
 func (n *Node) holds(v cluster.Version) error {
 	if !isPartOf(n.engine.Base().History, v) {
 		return fmt.Errorf("%w: %v; a failover has dropped it, or it is of another group",
-			ErrVersionGone, v)
+			kverr.ErrVersionGone, v)
 	}
 	return nil
 }
@@ -361,7 +354,7 @@ func (n *Node) lacksEpoch(v cluster.Version) bool {
 	return v.Group() == h.Group && last.Epoch < v.Epoch()
 }
 
-// waitApplied waits until the base has applied a version. It returns errLookAgain as soon as still
+// waitApplied waits until the base has applied a version. It returns ErrLookAgain as soon as still
 // returns false: then the base may never apply it.
 func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() bool) error {
 	var reached *waiter // nil in the first round, which is the last one for most reads
@@ -369,11 +362,11 @@ func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() 
 	for {
 		moved := n.stateMove.wait()
 		if !still() {
-			return errLookAgain
+			return kverr.ErrLookAgain
 		}
 		b := n.engine.Base()
 		if v.Group() != b.History.Group && !isPartOf(b.History, v) {
-			return fmt.Errorf("%w: %v is of another group", ErrVersionGone, v)
+			return fmt.Errorf("%w: %v is of another group", kverr.ErrVersionGone, v)
 		}
 		// A former primary may hold as many records as the new one and more, of which it has yet to
 		// drop the last. Then it has not heard of the version's epoch. A version that is not part

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // Stale reads are wanted most when the primary cannot be asked. So each member keeps the last
@@ -103,10 +104,10 @@ func (d *dataAge) errNoLink(n *Node) error {
 	if age, _, known := d.get(n); known {
 		return fmt.Errorf("%w: no link to the primary, and the data may be %v old; "+
 			"allow a greater age, or read from the primary",
-			ErrRecovering, age.Round(time.Millisecond))
+			kverr.ErrRecovering, age.Round(time.Millisecond))
 	}
 	return fmt.Errorf("%w: no link to the primary, and the age of the data is not known; "+
-		"retry, or read from the primary", ErrRecovering)
+		"retry, or read from the primary", kverr.ErrRecovering)
 }
 
 // waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no
@@ -132,7 +133,7 @@ func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (
 		retry := n.newRequestRetry(o.hops)
 		age, _, known = n.age.get(n)
 		left := retry.limit() - max(0, age-o.Stale)
-		if !errors.Is(err, ErrRecovering) || !known || left <= 0 {
+		if !errors.Is(err, kverr.ErrRecovering) || !known || left <= 0 {
 			return false, err
 		}
 		select {
@@ -141,7 +142,7 @@ func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (
 		case <-time.After(left):
 			return false, n.age.errNoLink(n)
 		case <-ctx.Done():
-			return false, both(err, ctx.Err())
+			return false, kverr.Both(err, ctx.Err())
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -22,13 +23,13 @@ const (
 )
 
 var errManyBytes = fmt.Errorf("%w: more than %d bytes of keys or of values in one group",
-	ErrTooLarge, maxManyBytes)
+	kverr.ErrTooLarge, maxManyBytes)
 
 // GetMany reads several keys, those of one group at one moment. The items have no Key. That of a
 // key that holds nothing is the zero Item.
 func (n *Node) GetMany(ctx context.Context, keys [][]byte, o ReadOptions) ([]Item, error) {
 	if len(keys) > maxManyKeys {
-		return nil, fmt.Errorf("%w: %d keys, at most %d", ErrTooLarge, len(keys), maxManyKeys)
+		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys), maxManyKeys)
 	}
 	if err := o.check(); err != nil || len(keys) == 0 {
 		return nil, err
@@ -67,7 +68,7 @@ func (n *Node) getMany(ctx context.Context, keys []storage.Key, o ReadOptions) (
 		if err == nil {
 			return items, nil
 		}
-		if err == errLookAgain {
+		if err == kverr.ErrLookAgain {
 			continue
 		}
 		if again, err := p.again(ctx, err); !again {
@@ -140,7 +141,7 @@ func (n *Node) getManyOnce(
 	entries, err := n.readEntries(keys)
 	items := n.itemsOf(nil, entries)
 	if !n.replicates(slot, o) || !o.Foreign && n.routes.Load() != r {
-		return nil, errLookAgain
+		return nil, kverr.ErrLookAgain
 	}
 	return items, err
 }

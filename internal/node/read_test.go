@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -58,11 +59,11 @@ func TestValueReadsOnce(t *testing.T) {
 		}
 		read("stays", "v", nil, 1)
 		read("expires", "v", nil, 1)
-		read("deleted", "", ErrNotFound, 1)
-		read("never", "", ErrNotFound, 1)
-		read("", "", ErrEmptyKey, 0)
+		read("deleted", "", kverr.ErrNotFound, 1)
+		read("never", "", kverr.ErrNotFound, 1)
+		read("", "", kverr.ErrEmptyKey, 0)
 		time.Sleep(time.Second)
-		if v, err := n.Value(t.Context(), []byte("expires"), nil, ReadOptions{}); !errors.Is(err, ErrNotFound) { // housekeeping may have been there first
+		if v, err := n.Value(t.Context(), []byte("expires"), nil, ReadOptions{}); !errors.Is(err, kverr.ErrNotFound) { // housekeeping may have been there first
 			t.Errorf("after its time: %q, %v", v, err)
 		}
 		e.fails.Store(true)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -50,7 +51,7 @@ func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		g.follow()
 		o := ReadOptions{Stale: time.Second}
-		if _, err := g.replica.Get(t.Context(), []byte("k"), nil, o); err != ErrNotFound { // its link tells by which view the primary serves
+		if _, err := g.replica.Get(t.Context(), []byte("k"), nil, o); err != kverr.ErrNotFound { // its link tells by which view the primary serves
 			t.Fatal(err)
 		}
 		synctest.Wait() // the replica may not have that view yet

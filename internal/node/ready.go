@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -25,7 +26,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	switch {
 	case wrong != nil:
 		return fmt.Errorf("%w: %w", why, wrong)
-	case err != nil && why != nil && !errors.Is(err, ErrClosed):
+	case err != nil && why != nil && !errors.Is(err, kverr.ErrClosed):
 		return n.explained(fmt.Errorf("%w: %w", err, why))
 	}
 	return err
@@ -37,19 +38,19 @@ func unready(s Status, v cluster.View) error {
 	switch s.Machine.State {
 	case replica.Primary:
 		if s.Slots > 0 && !(s.CanRead && s.CanWrite) {
-			return ErrFenced
+			return kverr.ErrFenced
 		} else if s.Slots > 0 {
 			return nil
 		}
 		return unserved(v) // without slots, it forwards every request
 	case replica.Draining:
 		if !s.CanRead {
-			return ErrFenced
+			return kverr.ErrFenced
 		}
 		return nil
 	case replica.Following, replica.Resyncing:
 		if s.Primary == "" {
-			return fmt.Errorf("%w: the group has no primary", ErrNoOwner)
+			return fmt.Errorf("%w: the group has no primary", kverr.ErrNoOwner)
 		}
 		return nil
 	case replica.Unassigned:
@@ -58,16 +59,16 @@ func unready(s Status, v cluster.View) error {
 		}
 		for _, g := range v.Groups {
 			if g.Primary.Node == s.ID { // named primary, and has not acted on that yet
-				return ErrFenced
+				return kverr.ErrFenced
 			}
 		}
 		return unserved(v)
 	case replica.Fenced:
-		return ErrFenced
+		return kverr.ErrFenced
 	case replica.Failed:
-		return both(ErrStorage, s.Cause)
+		return kverr.Both(kverr.ErrStorage, s.Cause)
 	}
-	return fmt.Errorf("%w: the node is %v", ErrRecovering, s.Machine.State)
+	return fmt.Errorf("%w: the node is %v", kverr.ErrRecovering, s.Machine.State)
 }
 
 // unserved returns an error if no group with slots has a primary.
@@ -78,5 +79,5 @@ func unserved(v cluster.View) error {
 		}
 	}
 	return fmt.Errorf("%w: no group that has a primary holds slots; bring back the nodes that held them, or Join a group if the cluster is new",
-		ErrNoOwner)
+		kverr.ErrNoOwner)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -25,19 +26,21 @@ const receiptRoom = 64
 
 // refusals are the errors that depend on what a store holds. Receipts store their indexes, so new
 // ones are added at the end.
-var refusals = [...]error{ErrConflict, ErrNotFound, ErrNotInteger, ErrOverflow, ErrInvalid}
+var refusals = [...]error{kverr.ErrConflict, kverr.ErrNotFound, kverr.ErrNotInteger, kverr.ErrOverflow, kverr.ErrInvalid}
 
 func refusalIndex(err error) int {
 	return slices.IndexFunc(refusals[:], func(r error) bool { return errors.Is(err, r) })
 }
 
 // isRefusal reports whether an error is the final answer of a primary.
-func isRefusal(err error) bool { return refusalIndex(err) >= 0 && !errors.Is(err, ErrUnconfirmed) }
+func isRefusal(err error) bool {
+	return refusalIndex(err) >= 0 && !errors.Is(err, kverr.ErrUnconfirmed)
+}
 
 var (
 	errTooOld = fmt.Errorf("%w: the request is too old, or clocks differ; do not repeat it (%w)",
-		ErrUnconfirmed, ErrVersionGone)
-	errOtherWrite = fmt.Errorf("%w: the request ID was used for another write", ErrInvalid)
+		kverr.ErrUnconfirmed, kverr.ErrVersionGone)
+	errOtherWrite = fmt.Errorf("%w: the request ID was used for another write", kverr.ErrInvalid)
 	errOtherClock = errors.New("the primary's clock differs from that of this node")
 )
 
@@ -81,7 +84,7 @@ func (q *Request) receipt(ops []Op, refusal error) record.Record {
 	} else {
 		e.u16(uint16(q.Refused))
 	}
-	if conflict, ok := errors.AsType[*ConflictError](refusal); ok {
+	if conflict, ok := errors.AsType[*kverr.ConflictError](refusal); ok {
 		e.version(conflict.Current)
 	}
 	slot := ops[0].slot
@@ -103,14 +106,14 @@ func (q *Request) outcome(value []byte, ops []Op) (refusal error) {
 		q.Sum = int64(zigzag>>1) ^ -int64(zigzag&1)
 	case kind > len(refusals):
 		d.fail("unknown outcome")
-	case errors.Is(refusals[kind-1], ErrConflict):
-		refusal = &ConflictError{Key: bytes.Clone(key()), Current: d.version()}
+	case errors.Is(refusals[kind-1], kverr.ErrConflict):
+		refusal = &kverr.ConflictError{Key: bytes.Clone(key()), Current: d.version()}
 	default:
-		refusal = atKey(refusals[kind-1], key())
+		refusal = kverr.AtKey(refusals[kind-1], key())
 	}
 	if err := d.end(); err != nil {
 		return fmt.Errorf("%w: the receipt cannot be read (%w): %w",
-			ErrUnconfirmed, ErrVersionGone, err)
+			kverr.ErrUnconfirmed, kverr.ErrVersionGone, err)
 	}
 	if hash != q.hash {
 		return errOtherWrite
@@ -131,7 +134,7 @@ func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error)
 	e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.name))
 	if ok && !e.Tombstone && !q.replaces(e.Value) {
 		refusal := q.outcome(e.Value, ops)
-		if c, ok := errors.AsType[*ConflictError](refusal); ok && !c.Current.IsZero() {
+		if c, ok := errors.AsType[*kverr.ConflictError](refusal); ok && !c.Current.IsZero() {
 			c.Current = n.versionAt(r, c.Current.LSN()) // a restore keeps only the LSN
 		}
 		return e.LSN, refusal
@@ -141,7 +144,7 @@ func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error)
 		case !canJudge(h, v):
 			return 0, errTooOld
 		case r.epoch < v.Epoch(): // this node does not know yet that it was replaced
-			return 0, ErrFenced
+			return 0, kverr.ErrFenced
 		case h.Contains(v):
 			return v.LSN(), nil
 		}

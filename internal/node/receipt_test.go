@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -23,7 +24,7 @@ func TestGoldenReceipts(t *testing.T) {
 	for i, c := range [][2]any{
 		{q.receipt(ops, nil).Key, "7b617d000000000000010200000000000000000009"},
 		{q.receipt(ops, nil).Value, "ac2dddada46c603e0005"},
-		{q.receipt(ops, ErrOverflow).Value, "ac2dddada46c603e040000"},
+		{q.receipt(ops, kverr.ErrOverflow).Value, "ac2dddada46c603e040000"},
 		{encoded(func(e *encoder) { e.request(q) }), "0101" +
 			"00000000010200000000000000000009ac2dddada46c603e" +
 			"0100000000000000000000000000000002000000000000000300000000000000"},
@@ -38,14 +39,14 @@ func TestGoldenReceipts(t *testing.T) {
 func FuzzReceipt(f *testing.F) {
 	q, ops := sampleRequest()
 	f.Add(encoded(func(e *encoder) { e.request(q) }))
-	for _, refusal := range []error{nil, ErrOverflow, &ConflictError{Current: q.tried}} {
+	for _, refusal := range []error{nil, kverr.ErrOverflow, &kverr.ConflictError{Current: q.tried}} {
 		f.Add(q.receipt(ops, refusal).Value)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, _ := sampleRequest()
 		var err error
 		fuzzFrugal(t, len(b), func() { err = q.outcome(b, ops) })
-		if err != nil && !isRefusal(err) && !errors.Is(err, ErrUnconfirmed) {
+		if err != nil && !isRefusal(err) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("an error that allows a second write: %v", err)
 		}
 		d := decoder{b: b}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -35,7 +36,7 @@ func (d *driver) reconcile() bool {
 		}
 		if err := d.takeName(g); err != nil {
 			fault := replica.Event{Kind: replica.StorageFault}
-			d.take(queued{ev: fault, cause: both(ErrStorage, err)})
+			d.take(queued{ev: fault, cause: kverr.Both(kverr.ErrStorage, err)})
 			return true
 		}
 	}

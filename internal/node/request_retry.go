@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -82,7 +83,7 @@ func (p *requestRetry) connect(ctx context.Context, slot cluster.Slot, hops uint
 		return nil
 	}
 	if ctx.Err() != nil {
-		err = errHangs // it is not the sender's context that has ended
+		err = kverr.ErrHangs // it is not the sender's context that has ended
 	}
 	return notDialled(t, err)
 }
@@ -97,27 +98,27 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		p.redialled = true
 		return true, nil
 	}
-	s, elsewhere := n.state.Load(), errors.Is(err, errNotThere) || errors.Is(err, errLost)
-	if n.cfg.Hosted && !p.forwarded && errors.Is(err, ErrNotEnoughReplicas) {
+	s, elsewhere := n.state.Load(), errors.Is(err, kverr.ErrNoPrimary) || errors.Is(err, errLost)
+	if n.cfg.Hosted && !p.forwarded && errors.Is(err, kverr.ErrNotEnoughReplicas) {
 		elsewhere = true // hosts bring replicas by themselves
 	}
 	if not, ok := err.(*notServing); ok {
 		s, err = not.state, not.error
-	} else if !errors.Is(err, ErrFenced) && !errors.Is(err, errGateClosed) && !elsewhere ||
-		errors.Is(err, ErrUnconfirmed) {
+	} else if !errors.Is(err, kverr.ErrFenced) && !errors.Is(err, errGateClosed) && !elsewhere ||
+		errors.Is(err, kverr.ErrUnconfirmed) {
 		return false, err
 	}
 	switch s.machine.State {
 	case replica.Closed:
-		return elsewhere || err == errLapsed, err // the next try returns ErrClosed
+		return elsewhere || err == kverr.ErrLapsed, err // the next try returns ErrClosed
 	case replica.Failed:
 		if !elsewhere && !n.hasSuccessor() {
-			return err == errLapsed, err
+			return err == kverr.ErrLapsed, err
 		}
 	case replica.Joining:
 		// A joining node forwards requests as any other does. Only what it would have to answer
 		// itself is refused.
-		if errors.Is(err, ErrRecovering) {
+		if errors.Is(err, kverr.ErrRecovering) {
 			return false, err
 		}
 	}
@@ -139,7 +140,7 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		r, serving := n.routes.Load(), n.serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
 		// But a reign that is fenced meanwhile has to wait for the driver.
-		if err == errLapsed && n.lease.valid() && (serving == nil || !serving.reign.fenced.Load()) {
+		if err == kverr.ErrLapsed && n.lease.valid() && (serving == nil || !serving.reign.fenced.Load()) {
 			return true, nil
 		}
 		if n.state.Load() != s || r != p.routes || serving != p.serving {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 )
@@ -21,7 +22,7 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		n.state.Store(&snapshot{})
 		before := &routes{}
 		n.routes.Store(&routes{version: 1})
-		for _, err := range []error{both(ErrNoOwner, errGateClosed), both(ErrFenced, errGateClosed)} {
+		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, errGateClosed), kverr.Both(kverr.ErrFenced, errGateClosed)} {
 			p := requestRetry{n: n, routes: before}
 			if again, why := p.again(t.Context(), err); !again {
 				t.Errorf("%v: given up: %v", err, why)
@@ -29,16 +30,16 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		}
 		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Joining}})
 		p := requestRetry{n: n, routes: before}
-		if again, why := p.again(t.Context(), both(&MovedError{}, errNotThere)); !again {
+		if again, why := p.again(t.Context(), kverr.Both(&kverr.MovedError{}, kverr.ErrNoPrimary)); !again {
 			t.Errorf("a joining node does not wait for another one's failover: %v", why)
 		}
-		recovering := both(ErrRecovering, errPatience)
+		recovering := kverr.Both(kverr.ErrRecovering, errPatience)
 		if again, _ := p.again(t.Context(), &notServing{recovering, n.state.Load()}); again {
 			t.Error("what a joining node would have to answer itself is tried again")
 		}
 		n.state.Store(&snapshot{})
 		p = requestRetry{n: n, routes: before}
-		if again, _ := p.again(t.Context(), both(ErrUnconfirmed, both(ErrFenced, errGateClosed))); again {
+		if again, _ := p.again(t.Context(), kverr.Both(kverr.ErrUnconfirmed, kverr.Both(kverr.ErrFenced, errGateClosed))); again {
 			t.Error("what may have happened is tried again")
 		}
 	})
@@ -57,10 +58,10 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 		n.serving.Store(&ownership{})
 		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Primary}})
 		began := time.Now()
-		if again, why := p.again(t.Context(), &notServing{ErrFenced, n.state.Load()}); !again || time.Since(began) != 0 {
+		if again, why := p.again(t.Context(), &notServing{kverr.ErrFenced, n.state.Load()}); !again || time.Since(began) != 0 {
 			t.Errorf("after %v: given up: %v", time.Since(began), why)
 		}
-		if again, _ := p.again(t.Context(), &notServing{ErrFenced, n.state.Load()}); again {
+		if again, _ := p.again(t.Context(), &notServing{kverr.ErrFenced, n.state.Load()}); again {
 			t.Error("tried again though nothing has changed")
 		}
 	})
@@ -101,7 +102,7 @@ func TestReadWaitsWhileTheReignIsBeingFenced(t *testing.T) {
 		p := n.newRequestRetry(0)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		defer cancel()
-		if again, _ := p.again(ctx, errLapsed); again {
+		if again, _ := p.again(ctx, kverr.ErrLapsed); again {
 			t.Error("the read is tried again, although nothing has changed")
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -107,7 +108,7 @@ func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuer
 	for slot, o := cluster.Slot(q.slot), q.read; ; {
 		if s := n.serving.Load(); s != nil && s.slots.has(slot) {
 			p, err := n.scanHere(ctx, s, q)
-			if err == errLookAgain {
+			if err == kverr.ErrLookAgain {
 				continue
 			}
 			return p, err

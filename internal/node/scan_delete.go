@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -29,7 +30,7 @@ const deleteBatches = 3
 // level.
 func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (int, error) {
 	if len(prefix) == 0 {
-		return 0, fmt.Errorf("%w: an empty prefix would delete everything", ErrInvalid)
+		return 0, fmt.Errorf("%w: an empty prefix would delete everything", kverr.ErrInvalid)
 	}
 	// A default scan would miss a key whose deletion is not confirmed, such as that of an earlier
 	// call that has failed. A failover could then bring the key back after this call has succeeded.
@@ -52,13 +53,13 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (
 			}
 			gone, err := n.deleteAll(ctx, ops, WriteOptions{LocalOnly: o.LocalOnly})
 			total.Add(int64(gone))
-			unconfirmed.CompareAndSwap(false, errors.Is(err, ErrUnconfirmed))
+			unconfirmed.CompareAndSwap(false, errors.Is(err, kverr.ErrUnconfirmed))
 			return err
 		})
 	}
 	err := cmp.Or(g.Wait(), scanErr)
-	if unconfirmed.Load() && !errors.Is(err, ErrUnconfirmed) {
-		err = both(ErrUnconfirmed, err)
+	if unconfirmed.Load() && !errors.Is(err, kverr.ErrUnconfirmed) {
+		err = kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	return int(total.Load()), err
 }
@@ -84,7 +85,7 @@ func (n *Node) deleteAll(ctx context.Context, ops []Op, o WriteOptions) (int, er
 	if err == nil {
 		return len(ops), nil
 	}
-	if !errors.Is(err, ErrCrossGroup) && !errors.Is(err, ErrTooLarge) || len(ops) == 1 {
+	if !errors.Is(err, kverr.ErrCrossGroup) && !errors.Is(err, kverr.ErrTooLarge) || len(ops) == 1 {
 		return 0, err
 	}
 	first, err := n.deleteAll(ctx, ops[:len(ops)/2], o)

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -53,7 +54,7 @@ type pageQuery struct {
 func (o *ScanOptions) firstPage(prefix []byte) (pageQuery, error) {
 	longest := max(len(prefix), len(o.After), len(o.From), len(o.To))
 	if longest > record.MaxKey || o.Slot >= cluster.NumSlots {
-		return pageQuery{}, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", ErrInvalid)
+		return pageQuery{}, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", kverr.ErrInvalid)
 	}
 	q := pageQuery{
 		read: o.ReadOptions, last: cluster.NumSlots - 1, after: o.After,

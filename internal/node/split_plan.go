@@ -9,20 +9,21 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // groupToSplit returns this node's group, if the plan fits it.
 func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster.Group, err error) {
 	if n.ctx.Err() != nil {
-		return g, ErrClosed
+		return g, kverr.ErrClosed
 	}
 	if n.cfg.Transport == nil {
-		return g, fmt.Errorf("%w: a node without a transport has no replicas", ErrInvalid)
+		return g, fmt.Errorf("%w: a node without a transport has no replicas", kverr.ErrInvalid)
 	}
 	err = n.soon(ctx, func() error {
 		v, listed := n.coord.View(), false
 		if g, _, listed = membership(v, n.member()); !listed {
-			return fmt.Errorf("%w: this node belongs to no group", ErrInvalid)
+			return fmt.Errorf("%w: this node belongs to no group", kverr.ErrInvalid)
 		}
 		_, err := n.splitCommand(v, g.ID, p)
 		return err
@@ -49,23 +50,23 @@ func (n *Node) splitCommand(
 	g := v.Groups[group]
 	switch {
 	case p.IsZero():
-		return c, fmt.Errorf("%w: no slots and no members (%w)", ErrInvalid, cluster.ErrInvalid)
+		return c, fmt.Errorf("%w: no slots and no members (%w)", kverr.ErrInvalid, cluster.ErrInvalid)
 	case !g.Splitting.IsZero() && !g.Splitting.Equal(p):
-		return c, &OpError{Op: "split",
+		return c, &kverr.OpError{Op: "split",
 			Err: fmt.Errorf("%w: slots %s are to leave with %q",
-				ErrBusy, g.Splitting.Slots, g.Splitting.To),
+				kverr.ErrBusy, g.Splitting.Slots, g.Splitting.To),
 			Hint: "carry out that split, or withdraw it by cluster.PlanSplit"}
 	case g.Primary.IsZero() || g.Transition.Kind != cluster.NoTransition:
-		return c, fmt.Errorf("%w: the group is changing its primary", ErrFenced)
+		return c, fmt.Errorf("%w: the group is changing its primary", kverr.ErrFenced)
 	}
 	if v, err = v.Apply(cluster.PlanSplit{On: g.On(), Plan: p}); err != nil {
-		return c, both(ErrInvalid, err)
+		return c, kverr.Both(kverr.ErrInvalid, err)
 	}
 	smaller := min(len(p.To), len(g.InSync())-len(p.To))
 	c = cluster.Split{On: v.Groups[group].On(), By: g.Primary, Plan: p, New: cluster.NewGroupID(),
 		Copies: max(smaller, n.cfg.MinInSync, 1)}
 	if _, err = v.Apply(c); err != nil {
-		return c, &OpError{Op: "split", Err: both(ErrInvalid, err),
+		return c, &kverr.OpError{Op: "split", Err: kverr.Both(kverr.ErrInvalid, err),
 			Hint: "Status lists the replicas in sync; each part needs MinInSync members"}
 	}
 	return c, nil
@@ -82,7 +83,7 @@ func (s *split) announce(ctx context.Context) error {
 	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		g := v.Groups[s.reign.group]
 		if g.Epoch != s.reign.epoch {
-			return nil, ErrFenced
+			return nil, kverr.ErrFenced
 		}
 		if _, err := n.splitCommand(v, g.ID, s.plan); err != nil || g.Splitting.Equal(s.plan) {
 			return nil, err
@@ -91,7 +92,7 @@ func (s *split) announce(ctx context.Context) error {
 		return *s.own, nil
 	})
 	if err != nil {
-		return cmp.Or(without(err, ErrUnconfirmed), ErrNoQuorum) // a plan alone splits nothing
+		return cmp.Or(kverr.Without(err, kverr.ErrUnconfirmed), kverr.ErrNoQuorum) // a plan alone splits nothing
 	}
 	s.view = v.Version
 	return n.cfg.Hooks.step("split planned")
@@ -106,12 +107,12 @@ func (s *split) withdraw(ctx context.Context, err error) {
 	n := s.n
 	n.failedPlan.Store(s.own)
 	n.drv.kick()
-	if errors.Is(err, ErrUnconfirmed) {
+	if errors.Is(err, kverr.ErrUnconfirmed) {
 		return
 	}
 	_ = n.soon(ctx, func() error {
 		if n.withdrawal(n.coord.View()) != nil {
-			return ErrBusy
+			return kverr.ErrBusy
 		}
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -151,14 +152,14 @@ func (n *Node) clearSigned(
 	var recs []record.Record
 	for s := range signed.Shards() {
 		if own := s.Slots().Intersect(g.Slots); !own.IsEmpty() {
-			return signed, &OpError{Op: "assign slots",
-				Err:  fmt.Errorf("%w: that would empty slots %s too", ErrInvalid, own),
+			return signed, &kverr.OpError{Op: "assign slots",
+				Err:  fmt.Errorf("%w: that would empty slots %s too", kverr.ErrInvalid, own),
 				Hint: "their shard was given away; release all of it first"}
 		}
 		recs = append(recs, record.NewClear(s))
 	}
 	if err := n.engine.Reserve(0); err != nil {
-		return signed, both(ErrFull, err)
+		return signed, kverr.Both(kverr.ErrFull, err)
 	}
 	shards := shardsOf(recs)
 	shards.each(n.engine.Lock)

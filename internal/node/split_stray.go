@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -35,7 +36,7 @@ func (n *Node) stray(v cluster.View) error {
 	case !g.Continues(h.Group) && predatesRecovery(v, h) && n.engine.Stats().Entries > 0:
 		return fmt.Errorf("%w: this node holds data of group %s, which may have writes that a "+
 			"recovery has lost; Detach keeps the data, and Replicate or Reset drops it",
-			ErrInvalid, h.Group)
+			kverr.ErrInvalid, h.Group)
 	case v.Knows(h.Group):
 		return nil
 	case passedThrough(h, g.ID): // even without entries: the lost group may have deleted them
@@ -44,7 +45,7 @@ func (n *Node) stray(v cluster.View) error {
 	}
 	return fmt.Errorf("%w: this node holds data of group %s, of which the view knows nothing; "+
 		"Detach and AssignSlots with Adopt keep the data, and Replicate or Reset drops it",
-		ErrInvalid, h.Group)
+		kverr.ErrInvalid, h.Group)
 }
 
 // predatesRecovery reports whether the group of a history was recovered after its last reign. The
@@ -88,7 +89,7 @@ func (n *Node) noteOrder(group cluster.GroupID) error {
 	}
 	if n.disk != nil && keepsStrays(n.coord.View(), h) {
 		if err := n.disk.SetOpenings(list); err != nil {
-			return both(ErrStorage, err)
+			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
 	n.openings.Store(&list)

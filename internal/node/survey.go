@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -30,7 +31,7 @@ func (n *Node) Survey(ctx context.Context) (survey.Result, error) {
 	defer context.AfterFunc(n.ctx, cancel)()
 	r, err := n.surveys.Next(ctx)
 	if n.ctx.Err() != nil {
-		return survey.Result{}, ErrClosed
+		return survey.Result{}, kverr.ErrClosed
 	}
 	return r, err
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -86,7 +87,7 @@ func (a *attempt) start() {
 			return // stopped by the driver, which needs no event
 		}
 		if errors.Is(err, storage.ErrFull) {
-			err = both(ErrFull, err) // there is no room for the sync
+			err = kverr.Both(kverr.ErrFull, err) // there is no room for the sync
 		}
 		if !a.inStep.Load() {
 			a.n.retry.failed() // the next attempt waits, even if this one was refused at once
@@ -104,7 +105,7 @@ func eventFor(err error) replica.EventKind {
 	case errors.Is(err, transport.ErrBroken), errors.Is(err, transport.ErrClosed),
 		errors.Is(err, errSilent):
 		return replica.LinkLost
-	case errors.Is(err, ErrStorage):
+	case errors.Is(err, kverr.ErrStorage):
 		return replica.StorageFault
 	}
 	return replica.AttemptFailed
@@ -153,7 +154,7 @@ func (a *attempt) run(ctx context.Context) error {
 		err = broken
 	}
 	if a.silent.Load() && eventFor(err) == replica.LinkLost {
-		err = both(errSilent, err)
+		err = kverr.Both(errSilent, err)
 	}
 	return err
 }
@@ -196,10 +197,10 @@ func (a *attempt) dial(ctx context.Context) error {
 	v := a.n.coord.View()
 	g, ok := v.Groups[a.group]
 	if !ok || g.Primary.IsZero() || g.Transition.Kind == cluster.Failover {
-		return fmt.Errorf("%w: group %v has no primary now", ErrNoOwner, a.group)
+		return fmt.Errorf("%w: group %v has no primary now", kverr.ErrNoOwner, a.group)
 	}
 	if g.Primary == a.n.member() {
-		return fmt.Errorf("%w: this node is named primary", ErrBusy)
+		return fmt.Errorf("%w: this node is named primary", kverr.ErrBusy)
 	}
 	ctx, cancel := a.n.cfg.withTimeout(ctx, a.n.cfg.ConnectTimeout)
 	defer cancel()
@@ -239,7 +240,7 @@ func (a *attempt) read(ctx context.Context) error {
 	for {
 		f, err := a.stream.Recv(ctx)
 		if err != nil {
-			return fmt.Errorf("link to the primary: %w", both(transport.ErrBroken, err))
+			return fmt.Errorf("link to the primary: %w", kverr.Both(transport.ErrBroken, err))
 		}
 		a.pulse.frame()
 		a.n.link.heard(f.Len())
@@ -296,7 +297,7 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 			kind = msgProbe
 		}
 		if err := a.stream.Send(ctx, transport.Frame{Head: m.encode(kind)}); err != nil {
-			return fmt.Errorf("acknowledge: %w", both(transport.ErrBroken, err))
+			return fmt.Errorf("acknowledge: %w", kverr.Both(transport.ErrBroken, err))
 		}
 	}
 }
@@ -369,7 +370,7 @@ func (a *attempt) negotiate(ctx context.Context) (*answer, error) {
 		return nil, err
 	}
 	if err := a.stream.Send(ctx, transport.Frame{Head: o.encode()}); err != nil {
-		return nil, fmt.Errorf("offer: %w", both(transport.ErrBroken, err))
+		return nil, fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	for {
 		f, err := a.frame(ctx)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -68,7 +69,7 @@ func (r *entryBatch) apply(e storage.Engine, at cluster.LSN) (cluster.LSN, error
 	for _, end := range r.ends {
 		lsn := r.recs[begin].LSN
 		if err := e.Apply(lsn, r.recs[begin:end]); err != nil {
-			return at, fmt.Errorf("%w: apply %d: %w", ErrStorage, lsn, err)
+			return at, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)
 		}
 		at, begin = lsn, end
 	}

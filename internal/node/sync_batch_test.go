@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -130,7 +131,7 @@ func TestRunFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	at, err := r.apply(e, 0)
-	if at != 2 || !errors.Is(err, ErrStorage) || e.Base().LSN != 2 || len(e.held) != 0 {
+	if at != 2 || !errors.Is(err, kverr.ErrStorage) || e.Base().LSN != 2 || len(e.held) != 0 {
 		t.Errorf("at %d, %v; the base at %d, %d locks held; want 2, ErrStorage, 2 and none", at, err, e.Base().LSN, len(e.held))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -78,11 +79,11 @@ func TestEventFor(t *testing.T) {
 		want replica.EventKind
 	}{
 		{fmt.Errorf("replay: %w", errBehind), replica.Behind},
-		{fmt.Errorf("offer: %w", both(transport.ErrBroken, context.Canceled)), replica.LinkLost},
+		{fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, context.Canceled)), replica.LinkLost},
 		{errSilent, replica.LinkLost},
 		{transport.ErrClosed, replica.LinkLost},
-		{both(ErrStorage, storage.ErrDisk), replica.StorageFault},
-		{both(ErrFull, storage.ErrFull), replica.AttemptFailed},
+		{kverr.Both(kverr.ErrStorage, storage.ErrDisk), replica.StorageFault},
+		{kverr.Both(kverr.ErrFull, storage.ErrFull), replica.AttemptFailed},
 		{errMovedOn, replica.AttemptFailed},
 	} {
 		if got := eventFor(c.err); got != c.want {

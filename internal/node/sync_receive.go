@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -133,7 +134,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *answer, index uint8) e
 	defer stop()
 	open := openStream{stamp: a.stamp(), Round: ans.Round, Index: index}
 	if err := s.Send(ctx, transport.Frame{Head: open.encode()}); err != nil {
-		return fmt.Errorf("open a checkpoint stream: %w", both(transport.ErrBroken, err))
+		return fmt.Errorf("open a checkpoint stream: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	pulse := newPulse(s, min(n.cfg.StallTimeout/4, n.cfg.SyncPatience/4, time.Second), nil,
 		func(bytes int64, _ bool) {
@@ -204,7 +205,7 @@ var _ checkpoint.SumSource = (*frameSource)(nil)
 func (s *frameSource) ReadSection() (head, body []byte, err error) {
 	f, err := s.stream.Recv(s.ctx)
 	if err != nil {
-		return nil, nil, both(transport.ErrBroken, err)
+		return nil, nil, kverr.Both(transport.ErrBroken, err)
 	}
 	s.pulse.frame()
 	s.heard(f.Len())

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -30,7 +31,7 @@ func (a *attempt) replay(ctx context.Context, ans *answer) error {
 		}
 	} else {
 		if err := n.engine.SetHistory(ans.History); err != nil {
-			return both(ErrStorage, err)
+			return kverr.Both(kverr.ErrStorage, err)
 		}
 		if _, end := n.ring.bounds(); end != at {
 			n.ring.restart(at)
@@ -173,7 +174,7 @@ func (a *attempt) applyToBase(
 	n := a.n
 	if n.disk != nil {
 		if err := n.disk.Pace(ctx); err != nil && ctx.Err() == nil {
-			return at, both(ErrStorage, err)
+			return at, kverr.Both(kverr.ErrStorage, err)
 		}
 	}
 	// first and end are the first and the last LSN of the batches that were applied as a whole.

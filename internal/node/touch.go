@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"errors"
+
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // Touch reads a key, and makes it expire ttl ms from now unless it lives nine tenths of that anyway.
@@ -18,13 +20,13 @@ func (n *Node) Touch(ctx context.Context, key []byte, ttl int64) (Item, error) {
 		if err == nil {
 			err = n.prolong(ctx, it, now+ttl)
 			done = err == nil
-			unsure = unsure || done || errors.Is(err, ErrUnconfirmed)
-			if done || errors.Is(err, ErrConflict) || errors.Is(err, ErrUnconfirmed) && ctx.Err() == nil {
+			unsure = unsure || done || errors.Is(err, kverr.ErrUnconfirmed)
+			if done || errors.Is(err, kverr.ErrConflict) || errors.Is(err, kverr.ErrUnconfirmed) && ctx.Err() == nil {
 				continue
 			}
 		}
-		if unsure && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrUnconfirmed) {
-			err = both(ErrUnconfirmed, err)
+		if unsure && !errors.Is(err, kverr.ErrNotFound) && !errors.Is(err, kverr.ErrUnconfirmed) {
+			err = kverr.Both(kverr.ErrUnconfirmed, err)
 		}
 		return Item{}, err
 	}

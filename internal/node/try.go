@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // This file is the caller's side of a write that outlasts a failover. If the outcome of a try is
@@ -122,7 +123,7 @@ func writeThroughFailovers(
 	} else {
 		v, err = n.deliver(ctx, ops, o)
 	}
-	if !errors.Is(err, ErrUnconfirmed) {
+	if !errors.Is(err, kverr.ErrUnconfirmed) {
 		return v, err
 	}
 	return repeatWrite(ctx, n, ops, o, v, err)
@@ -147,10 +148,10 @@ func repeatWrite(
 		if got, err = n.deliver(ctx, ops, o); err == nil || isRefusal(err) {
 			return got, err
 		}
-		if !errors.Is(err, ErrUnconfirmed) {
+		if !errors.Is(err, kverr.ErrUnconfirmed) {
 			break // the try has waited for as long as that was of use
 		}
-		if t.lose(); got != v && !errors.Is(err, ErrVersionGone) {
+		if t.lose(); got != v && !errors.Is(err, kverr.ErrVersionGone) {
 			v = cluster.Version{} // either try may be the one that has happened
 		}
 	}
@@ -162,7 +163,7 @@ func also(err, more error) error {
 	if errors.Is(err, more) {
 		return err
 	}
-	return both(err, more)
+	return kverr.Both(err, more)
 }
 
 // tryHere makes a try on this node as primary.

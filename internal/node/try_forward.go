@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -19,7 +20,7 @@ import (
 const tipAge = 250 * time.Millisecond
 
 // errMovesOn is the error of a try whose position was outdated again and again.
-var errMovesOn = both(ErrNoOwner, errNotThere)
+var errMovesOn = kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary)
 
 // tip is the last position in a reign's log that this node has heard of.
 type tip struct {
@@ -119,8 +120,8 @@ func askPosition(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluste
 		keys[i] = Op{Kind: OpRequire, Key: ops[i].Key, slot: ops[i].slot}
 	}
 	v, err := n.forwardWrite(ctx, keys, o)
-	if err == nil || errors.Is(err, ErrUnconfirmed) {
-		return cluster.Version{}, cmp.Or(ctx.Err(), both(errMovesOn, without(err, ErrUnconfirmed)))
+	if err == nil || errors.Is(err, kverr.ErrUnconfirmed) {
+		return cluster.Version{}, cmp.Or(ctx.Err(), kverr.Both(errMovesOn, kverr.Without(err, kverr.ErrUnconfirmed)))
 	}
 	return v, err
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // This file is the primary's side of a write that outlasts a failover. It carries out a repeated
@@ -26,9 +27,9 @@ var (
 	// It comes with the present position, and never reaches a caller.
 	errMisplaced  = errors.New("the write names another position in the log")
 	errCannotTell = fmt.Errorf("%w: the primary's log does not show whether the write has "+
-		"happened (%w)", ErrUnconfirmed, ErrVersionGone)
+		"happened (%w)", kverr.ErrUnconfirmed, kverr.ErrVersionGone)
 	errUnheard = fmt.Errorf("%w: %w: the primary has yet to hear from a member in sync",
-		ErrNoOwner, errNotThere)
+		kverr.ErrNoOwner, kverr.ErrNoPrimary)
 )
 
 // mayMissATail reports whether a member in sync may hold an earlier try that it has yet to drop,
@@ -103,7 +104,7 @@ func (t *try) recallLocked(n *Node, r *reign, ops []Op) (cluster.LSN, error) {
 		case !canJudge(h, v):
 			return 0, errCannotTell
 		case r.epoch < v.Epoch(): // this node does not know yet that it was replaced
-			return 0, ErrFenced
+			return 0, kverr.ErrFenced
 		}
 	}
 	if len(t.lost) == 0 {

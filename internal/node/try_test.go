@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
@@ -95,7 +96,7 @@ func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 		} {
 			_, err := tryAt(t, n, try{id: writeID{7, 1}, number: 2, after: at,
 				lost: []cluster.Version{at, lost}, lastLost: 1}, "v")
-			if !errors.Is(err, ErrUnconfirmed) || n.ring.last() != at.LSN() {
+			if !errors.Is(err, kverr.ErrUnconfirmed) || n.ring.last() != at.LSN() {
 				t.Errorf("a try that was lost %s: %v", name, err)
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -18,7 +19,7 @@ func (n *Node) waitState(ctx context.Context, ok func(*snapshot) bool) error {
 			return nil
 		}
 		if s.machine.State == replica.Closed {
-			return ErrClosed
+			return kverr.ErrClosed
 		}
 		select {
 		case <-ch:
@@ -64,7 +65,7 @@ func (n *Node) Wait(ctx context.Context, ok func(Status) bool) error {
 			if ok(n.Status()) {
 				return nil
 			}
-			return ErrClosed
+			return kverr.ErrClosed
 		case <-ctx.Done():
 			return ctx.Err()
 		}

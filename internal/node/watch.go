@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -82,7 +83,7 @@ func (e *GapError) Error() string {
 }
 
 // Is makes a GapError match ErrVersionGone.
-func (e *GapError) Is(target error) bool { return target == ErrVersionGone }
+func (e *GapError) Is(target error) bool { return target == kverr.ErrVersionGone }
 
 // A watch decodes so many bytes of log at a time, and stops at so many events. A single entry may
 // have more of both.
@@ -282,7 +283,7 @@ func (w *watch) begin(from Position) (bool, error) {
 		return false, w.stopped(s)
 	}
 	if w.group = s.machine.Group; !w.only.IsZero() && w.group != w.only {
-		return false, fmt.Errorf("%w: this node is not in group %s", ErrNoOwner, w.only)
+		return false, fmt.Errorf("%w: this node is not in group %s", kverr.ErrNoOwner, w.only)
 	}
 	limit, ok := w.limit(s)
 	if !ok {
@@ -323,14 +324,14 @@ func (w *watch) begin(from Position) (bool, error) {
 
 // stopped returns why a node that is in no group, has failed or is closed has nothing to watch.
 func (w *watch) stopped(s *snapshot) error {
-	e := &OpError{Op: "watch", Hint: "watch, from the last position, on a member of the group"}
+	e := &kverr.OpError{Op: "watch", Hint: "watch, from the last position, on a member of the group"}
 	switch s.machine.State {
 	case replica.Failed:
-		e.Err = both(ErrStorage, s.cause)
+		e.Err = kverr.Both(kverr.ErrStorage, s.cause)
 	case replica.Closed:
-		return ErrClosed
+		return kverr.ErrClosed
 	default:
-		e.Err = fmt.Errorf("%w: this node is in no group", ErrInvalid)
+		e.Err = fmt.Errorf("%w: this node is in no group", kverr.ErrInvalid)
 	}
 	return e
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -88,7 +89,7 @@ func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 	for err == nil {
 		moved, committed := n.stateMove.wait(), n.ring.commits.wait()
 		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
-			return feedBatch{}, errLookAgain
+			return feedBatch{}, kverr.ErrLookAgain
 		}
 		if w.at >= least {
 			return feedBatch{Epoch: s.machine.Epoch, At: w.position(),

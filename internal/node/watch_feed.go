@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -66,7 +67,7 @@ func (n *Node) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch
 		}
 	}
 	if err == nil && n.coord.View().Groups[r.Group].Epoch != g.Epoch {
-		return errLookAgain
+		return kverr.ErrLookAgain
 	}
 	return err
 }
@@ -84,7 +85,7 @@ func (n *Node) bridgeAt(
 		}
 		// What an earlier epoch shows above the commit point was dropped by force.
 		if b.Epoch != epoch && b.At.Version.LSN() > r.Tell {
-			return errLookAgain
+			return kverr.ErrLookAgain
 		}
 		if moved = true; b.At.Version.LSN() >= r.Tell {
 			cancel()
@@ -124,16 +125,16 @@ func (n *Node) feedAt(
 ) error {
 	switch {
 	case from.ID == "":
-		return fmt.Errorf("%w: group %s has no primary", ErrNoOwner, r.Group)
+		return fmt.Errorf("%w: group %s has no primary", kverr.ErrNoOwner, r.Group)
 	case from.ID == n.cfg.ID:
 		err := n.feedHere(ctx, r, deliver)
-		if errors.Is(err, ErrStorage) && ctx.Err() == nil && !(n.hasLevel() && n.hasSuccessor()) {
+		if errors.Is(err, kverr.ErrStorage) && ctx.Err() == nil && !(n.hasLevel() && n.hasSuccessor()) {
 			return lasting{err}
 		}
 		return err
 	case n.cfg.Transport == nil:
 		return lasting{fmt.Errorf("%w: node %q cannot be watched without a Transport",
-			ErrInvalid, from.ID)}
+			kverr.ErrInvalid, from.ID)}
 	}
 	if err := n.feedFrom(ctx, from, r, deliver); err != nil {
 		return fmt.Errorf("watch at node %q: %w", from.ID, err)
@@ -199,7 +200,7 @@ func (n *Node) recvFeed(ctx context.Context, s transport.Stream) (transport.Fram
 			return f, err
 		}
 		if arrived() == before {
-			return f, errHangs
+			return f, kverr.ErrHangs
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // Follow asks each group for its commit point, scans, asks again, and watches from the first point.
@@ -90,16 +91,16 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 	if len(v.Groups) > 0 && !w.n.holdsAll(v, w.slots) {
 		err := w.n.needLevel(ctx, "Follow at other groups")
 		v = w.n.coord.View() // the node may have joined its group during that wait
-		if errors.Is(err, ErrInvalid) && !w.n.holdsAll(v, w.slots) {
+		if errors.Is(err, kverr.ErrInvalid) && !w.n.holdsAll(v, w.slots) {
 			err = lasting{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
-				"and the cluster's feature level is too low to watch at others", ErrCrossGroup)}
+				"and the cluster's feature level is too low to watch at others", kverr.ErrCrossGroup)}
 		}
 		if err != nil {
 			return v, err
 		}
 	}
 	for slot := range v.Unowned().Intersect(w.slots).All() {
-		return v, &MovedError{Slot: slot}
+		return v, &kverr.MovedError{Slot: slot}
 	}
 	return v, nil
 }

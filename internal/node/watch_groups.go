@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -62,7 +63,7 @@ func (n *Node) newGroupsWatch(prefix []byte, o WatchOptions, yield func(Event) b
 func checkWatchPrefix(prefix []byte) error {
 	if len(prefix) > record.MaxKey {
 		return fmt.Errorf("%w: prefix of %d bytes, at most %d",
-			ErrInvalid, len(prefix), record.MaxKey)
+			kverr.ErrInvalid, len(prefix), record.MaxKey)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // Places is the position of a watch over all groups. Events share it, so it is never changed.
@@ -190,7 +191,7 @@ func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
 		}
 	}
 	patience := n.newRequestRetry(0)
-	ctx, cancel := context.WithTimeoutCause(ctx, patience.limit(), both(ErrNoOwner, errNotThere))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience.limit(), kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
 	defer cancel()
 	if o.AllGroups || n.spansGroups() {
 		l, err := n.waitPlaces(ctx, cluster.AllSlots())
@@ -221,7 +222,7 @@ func (n *Node) askPlaces(
 	ctx context.Context, v cluster.View, watched cluster.SlotSet,
 ) (*Places, error) {
 	if n.ctx.Err() != nil {
-		return nil, ErrClosed
+		return nil, kverr.ErrClosed
 	}
 	l := &Places{View: v.Version}
 	for id, g := range v.Groups {
@@ -236,7 +237,7 @@ func (n *Node) askPlaces(
 		all.Go(func() error {
 			b, err := n.commitPoints.ask(ctx, n, p.Group)
 			if err == nil && !b.Slots.Intersect(watched).Equal(p.Slots.Intersect(watched)) {
-				return fmt.Errorf("%w: the views differ on group %s", ErrNoOwner, p.Group)
+				return fmt.Errorf("%w: the views differ on group %s", kverr.ErrNoOwner, p.Group)
 			}
 			p.At, p.epoch = b.At, b.Epoch
 			return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -71,8 +72,8 @@ func (w *watch) read(waits *logReader) (b []byte, limit cluster.LSN, err error) 
 		s.machine.State == replica.Closed:
 		return nil, 0, w.stopped(s)
 	case s.machine.Group != w.group:
-		return nil, 0, &OpError{Op: "watch",
-			Err:  fmt.Errorf("%w: this node has left group %s", ErrInvalid, w.group),
+		return nil, 0, &kverr.OpError{Op: "watch",
+			Err:  fmt.Errorf("%w: this node has left group %s", kverr.ErrInvalid, w.group),
 			Hint: "watch, from the last position, on a member of the group"}
 	}
 	limit, ok := w.limit(s)
@@ -127,7 +128,7 @@ func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Ev
 		lsn, recs, size, err := decodeEntry(b, w.recs[:0])
 		w.recs = recs
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrStorage, err)
+			return nil, fmt.Errorf("%w: %w", kverr.ErrStorage, err)
 		}
 		v := w.n.nameOf(h, lsn)
 		if v.Group() == w.group && slices.ContainsFunc(recs, w.clears) {

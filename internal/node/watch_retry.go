@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -30,7 +31,7 @@ func (p *watchPause) after(ctx context.Context, cause error, moved <-chan struct
 		return cause
 	}
 	if p.refusedForGood(cause) {
-		return lasting{both(ErrNoOwner, cause)}
+		return lasting{kverr.Both(kverr.ErrNoOwner, cause)}
 	}
 	p.last = max(min(2*p.last, p.n.lease.keeper.Lease()/2), p.n.cfg.RetryMin, time.Millisecond)
 	t := time.NewTimer(p.last)

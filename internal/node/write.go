@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -81,29 +82,29 @@ func checkOps(ops []Op, room int) error {
 	}
 	if len(ops) > MaxBatchOps {
 		return fmt.Errorf("%w: %d operations, a batch has at most %d",
-			ErrTooLarge, len(ops), MaxBatchOps)
+			kverr.ErrTooLarge, len(ops), MaxBatchOps)
 	}
 	total, encoded := 0, entryHeader+room
 	for i := range ops {
 		op := &ops[i]
 		if len(op.Key) == 0 {
-			return ErrEmptyKey
+			return kverr.ErrEmptyKey
 		}
 		if len(op.Key) > record.MaxKey {
 			return fmt.Errorf("%w: key of %d bytes, at most %d",
-				ErrTooLarge, len(op.Key), record.MaxKey)
+				kverr.ErrTooLarge, len(op.Key), record.MaxKey)
 		}
 		if len(op.Value) > record.MaxValue {
 			return fmt.Errorf("%w: value of %d bytes, at most %d",
-				ErrTooLarge, len(op.Value), record.MaxValue)
+				kverr.ErrTooLarge, len(op.Value), record.MaxValue)
 		}
 		if op.ExpiresAt < 0 || op.TTL < 0 {
-			return fmt.Errorf("%w: negative expiry", ErrInvalid)
+			return fmt.Errorf("%w: negative expiry", kverr.ErrInvalid)
 		}
 		encoded += record.HeaderSize + record.ExpirySize + len(op.Key) + len(op.Value) + len(op.Old)
 		if len(op.Old) > record.MaxValue {
 			return fmt.Errorf("%w: expected value of %d bytes, at most %d",
-				ErrTooLarge, len(op.Old), record.MaxValue)
+				kverr.ErrTooLarge, len(op.Old), record.MaxValue)
 		}
 		total += batchCost(op.Key, op.Value)
 		if op.Kind == OpAdd {
@@ -128,10 +129,10 @@ func batchCost(key, value []byte) int {
 func checkSize(ops, total, encoded int) error {
 	if encoded > maxEntry {
 		return fmt.Errorf("%w: operations of %d bytes in all, at most %d",
-			ErrTooLarge, encoded, maxEntry)
+			kverr.ErrTooLarge, encoded, maxEntry)
 	}
 	if ops > 1 && total > MaxBatchBytes {
-		return fmt.Errorf("%w: batch of %d bytes, at most %d", ErrTooLarge, total, MaxBatchBytes)
+		return fmt.Errorf("%w: batch of %d bytes, at most %d", kverr.ErrTooLarge, total, MaxBatchBytes)
 	}
 	return nil
 }
@@ -345,7 +346,7 @@ func (n *Node) writeHere(
 		return n.concludeWrite(ctx, r, lsn, o, err)
 	case err == nil:
 		return n.confirmUnchanged(ctx, r, seen, o)
-	case errors.Is(err, ErrFull):
+	case errors.Is(err, kverr.ErrFull):
 		return cluster.Version{}, nameReceipts(err, n.engine.Stats().Receipts)
 	case errors.Is(err, errMisplaced):
 		return r.version(n.ring.last()), err
@@ -354,7 +355,7 @@ func (n *Node) writeHere(
 		// as a linearizable read.
 		if werr := n.confirm(ctx, r, seen); werr != nil {
 			// Whatever the key holds, nothing was written.
-			return cluster.Version{}, cmp.Or(without(werr, ErrUnconfirmed), ErrFenced)
+			return cluster.Version{}, cmp.Or(kverr.Without(werr, kverr.ErrUnconfirmed), kverr.ErrFenced)
 		}
 		return cluster.Version{}, err
 	}
@@ -367,7 +368,7 @@ func (n *Node) concludeWrite(
 	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions, failed error,
 ) (cluster.Version, error) {
 	if failed != nil {
-		return r.version(lsn), both(ErrUnconfirmed, failed)
+		return r.version(lsn), kverr.Both(kverr.ErrUnconfirmed, failed)
 	}
 	v, err := n.confirmWritten(ctx, r, lsn, o)
 	if err != nil {
@@ -400,7 +401,7 @@ func (n *Node) confirmWritten(
 		return v, err
 	}
 	if !n.hasLease(r) && lsn > r.drainedTo() {
-		return v, both(ErrUnconfirmed, ErrFenced)
+		return v, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrFenced)
 	}
 	return v, n.stillEnough(r, o)
 }
@@ -408,7 +409,7 @@ func (n *Node) confirmWritten(
 // stillEnough returns an error if the in-sync set has become too small while a write waited.
 func (n *Node) stillEnough(r *reign, o WriteOptions) error {
 	if need := n.cfg.MinInSync; !o.Local && need > 1 && n.copies(r) < need {
-		return both(ErrUnconfirmed, ErrNotEnoughReplicas)
+		return kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas)
 	}
 	return nil
 }

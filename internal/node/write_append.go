@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -38,7 +39,7 @@ func (n *Node) appendOnce(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LS
 
 // faultOfStore fails the node if a write has failed in its store. The caller holds no shard's lock.
 func (n *Node) faultOfStore(err error) {
-	if errors.Is(err, ErrStorage) {
+	if errors.Is(err, kverr.ErrStorage) {
 		n.fault(err)
 	}
 }
@@ -48,7 +49,7 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	// condition is checked.
 	s := n.serving.Load()
 	if s == nil || s.reign != r || !ownsAll(s.writable, ops) {
-		return 0, 0, both(ErrNoOwner, errGateClosed)
+		return 0, 0, kverr.Both(kverr.ErrNoOwner, errGateClosed)
 	}
 	q, t := sc.request, sc.try
 	if !t.fitsLocked(r) {
@@ -86,7 +87,7 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	}
 	sc.need = size
 	if err := n.engine.Reserve(size); err != nil {
-		return 0, 0, both(ErrFull, err)
+		return 0, 0, kverr.Both(kverr.ErrFull, err)
 	}
 	defer n.engine.Release(size)
 	lsn, err = t.commitLocked(n, r, sc.recs)
@@ -123,7 +124,7 @@ func (n *Node) refuseLocked(
 	}
 	sc.need = 0
 	if err := n.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
-		return 0, both(ErrFull, err)
+		return 0, kverr.Both(kverr.ErrFull, err)
 	}
 	lsn, err := n.commitLocked(r, sc.recs)
 	if err != nil {
@@ -141,7 +142,7 @@ func (n *Node) commitLocked(r *reign, recs []record.Record) (cluster.LSN, error)
 // commitLocked is Node.commitLocked for a try of a write. t may be nil.
 func (t *try) commitLocked(n *Node, r *reign, recs []record.Record) (cluster.LSN, error) {
 	if !n.mayAppend(r, recs) {
-		return 0, both(ErrNoOwner, errGateClosed)
+		return 0, kverr.Both(kverr.ErrNoOwner, errGateClosed)
 	}
 	return n.applyLocked(r, recs, t)
 }
@@ -153,12 +154,12 @@ func (n *Node) applyLocked(r *reign, recs []record.Record, t *try) (cluster.LSN,
 	case err == errMisplaced:
 		return 0, err
 	case err != nil:
-		return 0, both(ErrFenced, err)
+		return 0, kverr.Both(kverr.ErrFenced, err)
 	case t != nil && !t.hasID():
 		t.own = r.version(lsn)
 	}
 	if err := n.engine.Apply(lsn, recs); err != nil {
-		return lsn, fmt.Errorf("%w: apply %d: %w", ErrStorage, lsn, err)
+		return lsn, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)
 	}
 	return lsn, nil
 }

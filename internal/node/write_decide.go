@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -35,7 +36,7 @@ func (n *Node) decideLocked(r *reign, ops []Op, sc *scratch) (seen cluster.LSN, 
 		}
 		alive := ok && isAlive(&cur, now)
 		if !n.meets(r, op, cur, alive) {
-			refusal = ErrConflict
+			refusal = kverr.ErrConflict
 		} else if refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive); refusal == nil {
 			continue
 		}
@@ -60,20 +61,20 @@ func explainLocked(
 		sc.request.Refused = last
 	}
 	writesKey := func(o Op) bool { return o.Kind != OpRequire && bytes.Equal(o.Key, op.Key) }
-	if refusal == ErrConflict && op.Cond == CondVersion && slices.ContainsFunc(ops[:last], writesKey) {
+	if refusal == kverr.ErrConflict && op.Cond == CondVersion && slices.ContainsFunc(ops[:last], writesKey) {
 		// A conflict would make the caller try again for ever.
 		return 0, fmt.Errorf("%w: operation %d of the batch requires a version of a key that an "+
-			"earlier one writes; put the condition first", ErrInvalid, len(ops))
+			"earlier one writes; put the condition first", kverr.ErrInvalid, len(ops))
 	}
 	cur, ok := n.engine.Current(op.slot, op.Key)
 	alive := ok && isAlive(&cur, now)
 	if entryExpired(cur, ok, alive) {
 		sc.add(record.Record{Slot: op.slot, Key: op.Key, Tombstone: true}, 1)
 	}
-	if refusal != ErrConflict {
+	if refusal != kverr.ErrConflict {
 		return cur.LSN, refusal
 	}
-	e := &ConflictError{Key: bytes.Clone(op.Key)}
+	e := &kverr.ConflictError{Key: bytes.Clone(op.Key)}
 	if alive {
 		e.Current = n.versionAt(r, cur.LSN)
 	}
@@ -98,7 +99,7 @@ func (sc *scratch) carryOut(op *Op, of int, now int64, cur *storage.Entry, ok, a
 		rec.Value, rec.ExpiresAt, rec.Evictable = op.Value, op.expiry(now, *cur, alive), op.Evictable
 	case OpExpire, OpProlong:
 		if !alive {
-			return atKey(ErrNotFound, op.Key)
+			return kverr.AtKey(kverr.ErrNotFound, op.Key)
 		}
 		if op.Kind == OpProlong && (cur.ExpiresAt == 0 || cur.ExpiresAt >= op.ExpiresAt) {
 			return nil
@@ -110,7 +111,7 @@ func (sc *scratch) carryOut(op *Op, of int, now int64, cur *storage.Entry, ok, a
 		if alive {
 			var err error
 			if sum, err = addTo(cur.Value, op.Delta); err != nil {
-				return atKey(err, op.Key)
+				return kverr.AtKey(err, op.Key)
 			}
 			rec.ExpiresAt, rec.Evictable = cur.ExpiresAt, cur.Evictable
 		}
@@ -135,16 +136,16 @@ const maxDigits = len("-9223372036854775808")
 // itself. So "007" stays the text that it is.
 func addTo(value []byte, delta int64) (int64, error) {
 	if len(value) > maxDigits {
-		return 0, ErrNotInteger
+		return 0, kverr.ErrNotInteger
 	}
 	var buf [maxDigits]byte
 	old, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil || !bytes.Equal(value, strconv.AppendInt(buf[:0], old, 10)) {
-		return 0, ErrNotInteger
+		return 0, kverr.ErrNotInteger
 	}
 	sum := old + delta
 	if sum > old != (delta > 0) {
-		return 0, ErrOverflow
+		return 0, kverr.ErrOverflow
 	}
 	return sum, nil
 }

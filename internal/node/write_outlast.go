@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -17,7 +18,7 @@ import (
 func (n *Node) outlastFence(
 	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions, err error,
 ) error {
-	if !n.cfg.Hosted || o.Local || o.repeats || o.Request.hasID() || !errors.Is(err, ErrFenced) {
+	if !n.cfg.Hosted || o.Local || o.repeats || o.Request.hasID() || !errors.Is(err, kverr.ErrFenced) {
 		return err
 	}
 	retry := n.newRequestRetry(0) // the sender of a forwarded write cannot try again

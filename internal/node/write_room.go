@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -19,7 +20,7 @@ func (n *Node) appendOps(
 	ctx context.Context, r *reign, ops []Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	if !n.evict.starved.Load() || onlyDeletes(ops) {
-		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, ErrFull) {
+		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, kverr.ErrFull) {
 			return lsn, seen, err
 		}
 	}
@@ -31,7 +32,7 @@ func (n *Node) appendOps(
 	evicted := n.evict.count.Load()
 	for round, vain := 0, 0; ; round++ {
 		// In the first round, the write may find the room that the last one has made.
-		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, ErrFull) || vain == vainRounds {
+		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, kverr.ErrFull) || vain == vainRounds {
 			return lsn, seen, err
 		}
 		c, evicts := n.cacheFor(sc.need)
@@ -44,7 +45,7 @@ func (n *Node) appendOps(
 		freed, failed := n.evictFor(ctx, c, r, sc.need, round)
 		if failed != nil {
 			// Whatever became of the evictions, the write has not happened.
-			return 0, 0, cmp.Or(without(failed, ErrUnconfirmed), ErrFenced)
+			return 0, 0, cmp.Or(kverr.Without(failed, kverr.ErrUnconfirmed), kverr.ErrFenced)
 		}
 		if freed {
 			continue
@@ -109,7 +110,7 @@ func (n *Node) evictFor(ctx context.Context, c cache, r *reign, size, round int)
 	}
 	s := n.serving.Load()
 	if s == nil || s.reign != r {
-		return false, both(ErrNoOwner, errGateClosed)
+		return false, kverr.Both(kverr.ErrNoOwner, errGateClosed)
 	}
 	before := n.evict.count.Load()
 	all, err := n.evictRun(ctx, c, s, max(0, c.Held()+int64(size)-c.limit)+c.run())

@@ -1,6 +1,7 @@
-package node
+package kverr
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -92,13 +93,83 @@ func (e *OpError) Error() string {
 
 func (e *OpError) Unwrap() error { return e.Err }
 
-// atKey returns an error of a kind that names the key, because a write may have many keys.
-func atKey(kind error, key []byte) error { return fmt.Errorf("%w: %q", kind, key) }
+// AtKey returns an error of a kind that names the key, because a write may have many keys.
+func AtKey(kind error, key []byte) error { return fmt.Errorf("%w: %q", kind, key) }
 
-// both returns an error that matches both the kind that callers look for, and its cause.
-func both(kind, cause error) error {
+// Both returns an error that matches both the kind that callers look for, and its cause.
+func Both(kind, cause error) error {
 	if cause == nil {
 		return kind
 	}
 	return fmt.Errorf("%w: %w", kind, cause)
 }
+
+// ErrHangs is the error of a request that was not sent because its peer hangs: the peer has earlier
+// requests and does not answer them.
+var ErrHangs = errors.New("its process does not answer")
+
+// ErrNoPrimary marks the error of a request that did not reach a serving primary. requestRetry waits
+// for one and tries again.
+var ErrNoPrimary = errors.New("no primary can be reached")
+
+// Without returns what is left of an error when one that it matches has turned out to be wrong.
+func Without(err, wrong error) error {
+	if !errors.Is(err, wrong) {
+		return err
+	}
+	var left []error
+	switch e := err.(type) { //nolint:errorlint // it is taken apart
+	case interface{ Unwrap() []error }:
+		for _, part := range e.Unwrap() {
+			if part = Without(part, wrong); part != nil {
+				left = append(left, part)
+			}
+		}
+	case interface{ Unwrap() error }:
+		return Without(e.Unwrap(), wrong)
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	cause := left[0]
+	for _, more := range left[1:] {
+		cause = Both(cause, more)
+	}
+	return cause
+}
+
+// InOp wraps an error in an OpError, with a hint for the common causes. An error that contains
+// one is returned as it is.
+func InOp(op string, peer cluster.NodeID, err error) error {
+	var oe *OpError
+	if err == nil || errors.As(err, &oe) {
+		return err
+	}
+	e := &OpError{Op: op, Peer: peer, Err: err}
+	switch {
+	case errors.Is(err, ErrNoQuorum):
+		e.Hint, e.Heals = "wait until the coordinator has a quorum, then look at the view", true
+	case errors.Is(err, ErrUnconfirmed):
+		e.Hint = "it may have happened: look at the view before you try again"
+	case errors.Is(err, ErrFenced):
+		e.Hint, e.Heals = "wait for the lease, or ask who leads now", true
+	}
+	return e
+}
+
+// ClosedOr returns ErrClosed if ctx has ended because the node was closed, and nothing has
+// happened. Otherwise it returns err.
+func ClosedOr(ctx context.Context, err error) error {
+	if errors.Is(context.Cause(ctx), ErrClosed) && !errors.Is(err, ErrUnconfirmed) {
+		return ErrClosed
+	}
+	return err
+}
+
+// ErrLapsed is the error of a read at a primary whose lease is over. The primary may not know that
+// yet, because its process or its machine was stopped. Another node may lead by now.
+var ErrLapsed = fmt.Errorf("%w: it is over", ErrFenced)
+
+// ErrLookAgain is the error of a read if this node's ownership of slots has changed during the
+// read. The slots may have been lost, or lost and regained.
+var ErrLookAgain = fmt.Errorf("%w: what it serves has changed", ErrFenced)
