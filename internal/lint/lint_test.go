@@ -88,9 +88,11 @@ var lintArrows = map[string][]string{
 	lintRaft + "/raftstore": {lintConsensus + "wire", "internal/boltcheck", "internal/disk"},
 
 	"internal/kverr": {"cluster"},
+	"internal/wait":  {"cluster", "internal/kverr"},
 	"internal/node": {"checkpoint", "cluster", "internal/clock", "internal/groupid",
 		"internal/kverr", "internal/names", "internal/record", "internal/scan", "internal/sched",
-		"internal/storage", "internal/survey", "internal/yield", "replica", "transport"},
+		"internal/storage", "internal/survey", "internal/wait", "internal/yield", "replica",
+		"transport"},
 	"internal/hook": {"internal/clock", "internal/node", "internal/storage",
 		"internal/storage/badger", "internal/survey"},
 	"": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/hook",

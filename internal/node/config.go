@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -88,4 +89,21 @@ func (h Hooks) step(s string) error {
 		return nil
 	}
 	return h.Step(s)
+}
+
+// Budget limits the syncs of several nodes together, in each direction.
+type Budget struct{ send, receive *wait.Limiter }
+
+// NewBudget returns a budget of that many bytes a second. 0 means no limit.
+func NewBudget(bytesPerSecond int64) *Budget {
+	return &Budget{wait.NewLimiter(bytesPerSecond), wait.NewLimiter(bytesPerSecond)}
+}
+
+// limits returns the limiters of a node: those that it shares, or else its own.
+func (c *Config) limits() (send, receive *wait.Limiter) {
+	b := c.Budget
+	if b == nil {
+		b = NewBudget(c.SyncBytesPerSecond)
+	}
+	return b.send, b.receive
 }

@@ -209,7 +209,7 @@ func (d *driver) arm() {
 	d.deadline.Stop()
 	if t := d.n.cfg.deadline(d.m); t > 0 {
 		if d.m.Phase == replica.Waiting {
-			t = max(t, d.n.retry.wait())
+			t = max(t, d.n.retry.Left())
 		}
 		d.n.touch()
 		d.armed = time.Now()
@@ -283,7 +283,7 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 		d.publish(q.cause)
 		if d.m.Group != from.Group || d.m.Epoch != from.Epoch {
 			// Failures with the last primary say nothing about this one.
-			n.retry.forget()
+			n.retry.Reset()
 		}
 		d.startAttempt(a.Attempt, a.Kind == replica.StartLink)
 	case replica.Install:

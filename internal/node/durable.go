@@ -48,7 +48,7 @@ func (n *Node) flush(ctx context.Context) error {
 
 // flushed is flush, but reports an error as a storage fault.
 func (n *Node) flushed() {
-	if err := n.flush(n.ctx); err != nil && n.ctx.Err() == nil {
+	if err := n.flush(n.tasks.Context()); err != nil && n.tasks.Context().Err() == nil {
 		n.fault(err)
 	}
 }

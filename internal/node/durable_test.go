@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -19,7 +20,7 @@ func (d *fakeDisk) Base() storage.Base { return storage.Base{LSN: d.lsn} }
 // The first writers of a reign find it before the state that names it is published. What is
 // committed in between counts: nobody may come after them whose commit would wake them.
 func TestCommitBeforeTheReignIsPublished(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk := &fakeDisk{}
 		c := cluster.NewMemory()
 		defer c.Close()

@@ -91,7 +91,7 @@ func (c *clients) get(ctx context.Context, t target) (*client, error) {
 	if d == nil {
 		d = &dialling{done: make(chan struct{})}
 		c.dials[t] = d
-		c.n.background(func(ctx context.Context) { c.dial(ctx, t, d) })
+		c.n.tasks.Go(func(ctx context.Context) { c.dial(ctx, t, d) })
 	}
 	c.mu.Unlock()
 	select {
@@ -133,14 +133,14 @@ func (c *clients) dial(ctx context.Context, t target, d *dialling) {
 	d.client = &client{n: c.n, to: t, stream: s, out: newSender(s, func() {}), took: took,
 		gone: make(chan struct{}), asked: make(chan struct{}, 1), pending: map[uint64]*reply{}}
 	c.m[t] = d.client
-	c.n.background(d.client.run)
+	c.n.tasks.Go(d.client.run)
 }
 
 // waitReplaced waits until the view no longer names the node as a primary. It returns false if ctx
 // ends first.
 func (n *Node) waitReplaced(ctx context.Context, t target) bool {
 	for {
-		moved := n.stateMove.wait()
+		moved := n.stateMove.Wait()
 		if !n.routes.Load().names(t) {
 			return true
 		}
@@ -226,7 +226,7 @@ func (c *client) listen(ctx context.Context) bool {
 	t := time.NewTimer(least)
 	defer t.Stop()
 	for heard, pause := c.heard.Load(), least; c.waited() || c.hangs.Load(); t.Reset(pause) {
-		moved := c.n.stateMove.wait()
+		moved := c.n.stateMove.Wait()
 		if !c.hangs.Load() {
 			moved = nil // a live peer answers what it has begun, even if another node leads by now
 		} else if !c.n.routes.Load().names(c.to) {

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -109,7 +110,7 @@ func TestErrorCutShort(t *testing.T) {
 // bareNode is a node that serves nothing and runs nothing.
 func bareNode() *Node {
 	n := &Node{cfg: Config{ID: "n1", Timing: Timing{Patience: 1}}, log: hclog.NewNullLogger(),
-		ctx:   context.Background(),
+		tasks: wait.NewTasks(),
 		coord: &fleeting{views: []cluster.View{{}}}}
 	n.lease = &leaseHolder{n: n, keeper: shortLease{}}
 	n.state.Store(&snapshot{machine: replica.Machine{State: replica.Unassigned}})

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // readMessage is a sample of a message with its codec.
@@ -137,7 +138,7 @@ func (unreadable) Tally(storage.TallyQuery) (storage.Tally, error) {
 }
 
 func TestQueriesReportFaults(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, ctx, k := cluster.NewMemory(), t.Context(), []byte("k")
 		defer c.Close()
 		n := openAlone(t, unreadable{memory.New(memory.Options{})}, c, clock.New())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -19,7 +20,7 @@ const maxServed = 256
 
 // serveRequests handles a stream of forwarded requests.
 func (n *Node) serveRequests(stream transport.Stream) {
-	ctx, cancel := context.WithCancel(n.ctx)
+	ctx, cancel := context.WithCancel(n.tasks.Context())
 	out := newSender(stream, n.served.end)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -130,7 +131,7 @@ type inflight struct {
 	refuse atomic.Bool // answer new requests with ErrClosed, so that they go to another node
 	begun  atomic.Uint64
 	n      atomic.Int64
-	idle   event
+	idle   wait.Event
 }
 
 func (s *inflight) begin() {
@@ -140,7 +141,7 @@ func (s *inflight) begin() {
 
 func (s *inflight) end() {
 	if s.n.Add(-1) == 0 {
-		s.idle.notify()
+		s.idle.Notify()
 	}
 }
 
@@ -159,7 +160,7 @@ func (s *inflight) drain(ctx context.Context) {
 	s.refuse.Store(true)
 	var until time.Time // zero: the node was not idle yet
 	for {
-		idle, begun := s.idle.wait(), s.begun.Load()
+		idle, begun := s.idle.Wait(), s.begun.Load()
 		if s.n.Load() > 0 {
 			select {
 			case <-idle:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -46,9 +47,8 @@ func (s *slowStream) Close() error         { return nil }
 // answered holds nothing up: what was begun for it ends, and is not waited for by who hands over.
 func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		n := &Node{ctx: ctx, log: hclog.NewNullLogger()}
+		n := &Node{tasks: wait.NewTasks(), log: hclog.NewNullLogger()}
+		defer n.tasks.Cancel()
 		n.routes.Store(&routes{})
 		n.served.refuse.Store(true) // so that an answer needs no more than this
 		var e encoder

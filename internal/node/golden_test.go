@@ -293,7 +293,6 @@ func goldenAsk(
 	n := bareNode()
 	n.cfg.Transport, n.cfg.ConnectTimeout = from, time.Second
 	n.clients = newClients(n)
-	n.bg.ctx = ctx
 	r := &routes{version: 7, targets: []target{{node: "n2", addr: to.Addr()}}}
 	for i := range r.owner {
 		r.owner[i] = 1
@@ -302,7 +301,8 @@ func goldenAsk(
 	got, err := x.ask(ctx, n)
 	n.clients.close()
 	cancel()
-	n.bg.wait()
+	n.tasks.Cancel()
+	n.tasks.Wait()
 	return got, err
 }
 
@@ -320,7 +320,7 @@ func goldenServer(t *testing.T) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	context.AfterFunc(n.ctx, func() { coordinator.Close() })
+	context.AfterFunc(n.tasks.Context(), func() { coordinator.Close() })
 	if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 
 // beginHistory appends the group's current reign to the store's history.
 func (n *Node) beginHistory(g cluster.Group) error {
-	if err := n.flush(n.ctx); err != nil {
+	if err := n.flush(n.tasks.Context()); err != nil {
 		return err
 	}
 	if n.engine.Base().History.Group != g.ID {

@@ -15,7 +15,7 @@ import (
 // only bursts of writes need. It also starts eviction, and keeps track of starvation.
 func (n *Node) housekeep(ctx context.Context) error {
 	if c, ok := n.cache(); ok {
-		n.background(func(ctx context.Context) { n.keepRoom(ctx, c) })
+		n.tasks.Go(func(ctx context.Context) { n.keepRoom(ctx, c) })
 	}
 	const every = 250 * time.Millisecond
 	var rest time.Time // no search for expired entries before this time

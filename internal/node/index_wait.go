@@ -48,7 +48,7 @@ func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*s
 			s.prompt.Store(true)
 			s.kick()
 		}
-		if n.pauseFor(ctx, 2*indexPause) != nil {
+		if n.tasks.Sleep(ctx, 2*indexPause) != nil {
 			n.log.Warn("the key index of a replica is not ready in time, so its scans will be slow",
 				"op", op, "replica", links[0].member.Node)
 			return

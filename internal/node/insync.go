@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // reign is a leader term: the time during which this node, in this incarnation, leads a group. It
@@ -42,7 +43,7 @@ type reign struct {
 	gained atomic.Uint64
 	late   lateTries
 	// writeLimit slows writers down while they are faster than a sync. It is nil otherwise.
-	writeLimit atomic.Pointer[limiter]
+	writeLimit atomic.Pointer[wait.Limiter]
 	// inSync is the size of the in-sync set in the view, with this node, and hosts is how many
 	// hosts run its members. They are set under mu. Each write may read them, without it.
 	inSync, hosts atomic.Int32
@@ -51,13 +52,13 @@ type reign struct {
 
 	mu        sync.Mutex
 	own       cluster.LSN                    // if durable: what this node's store has committed
-	locals    waitHeap                       // if durable: requests that wait for that alone
+	locals    wait.LSNHeap                   // if durable: requests that wait for that alone
 	required  map[cluster.MemberID]*required // without this node
 	outrun    map[cluster.MemberID]int64     // see outran
 	gone      map[cluster.MemberID]bool      // members that are gone; see rollCall
 	sidelined map[cluster.MemberID]absence   // starved members; see insync_sideline.go
 	slowFor   *session                       // the session that writeLimit is for; nil without one
-	waiters   waitHeap                       // requests that wait for the commit point
+	waiters   wait.LSNHeap                   // requests that wait for the commit point
 	spare     sync.Pool                      // of *waiter
 }
 
@@ -335,8 +336,8 @@ func (g *reign) laggards(
 func (g *reign) advance() {
 	if len(g.required) == 0 && !g.durable {
 		g.solo.Store(true)
-		g.waiters.end(nil)
-		g.ring.commits.notify()
+		g.waiters.End(nil)
+		g.ring.commits.Notify()
 		return
 	}
 	if g.solo.Swap(false) {
@@ -356,8 +357,8 @@ func (g *reign) advance() {
 		return
 	}
 	g.commit.Store(uint64(low))
-	g.waiters.wake(low)
-	g.ring.commits.notify()
+	g.waiters.Wake(low)
+	g.ring.commits.Notify()
 }
 
 // committedHere records up to where this node's own store has committed.
@@ -366,7 +367,7 @@ func (g *reign) committedHere(lsn cluster.LSN) {
 	defer g.mu.Unlock()
 	if lsn > g.own {
 		g.own = lsn
-		g.locals.wake(lsn)
+		g.locals.Wake(lsn)
 		g.advance()
 	}
 }
@@ -430,24 +431,24 @@ func (g *reign) waitHere(ctx context.Context, lsn cluster.LSN) error {
 }
 
 // await waits for lsn in one of the heaps. The caller holds mu, and await releases it.
-func (g *reign) await(ctx context.Context, lsn cluster.LSN, in *waitHeap) error {
+func (g *reign) await(ctx context.Context, lsn cluster.LSN, in *wait.LSNHeap) error {
 	w := g.waiter()
-	w.lsn = lsn
+	w.LSN = lsn
 	heap.Push(in, w)
 	g.mu.Unlock()
 	select {
-	case err := <-w.done:
+	case err := <-w.Done:
 		g.spare.Put(w)
 		return err
 	case <-ctx.Done():
 	}
 	g.mu.Lock()
-	if w.index >= 0 {
-		heap.Remove(in, w.index)
+	if w.Index >= 0 {
+		heap.Remove(in, w.Index)
 	}
 	g.mu.Unlock()
 	select {
-	case err := <-w.done: // it was woken at the same moment
+	case err := <-w.Done: // it was woken at the same moment
 		g.spare.Put(w)
 		return err
 	default:
@@ -473,8 +474,8 @@ func (g *reign) fence() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.fenced.Store(true)
-	g.waiters.end(errFencedWait)
-	g.locals.end(errFencedWait)
+	g.waiters.End(errFencedWait)
+	g.locals.End(errFencedWait)
 }
 
 // unfence lets the reign continue after its lease was lost and granted again in the same epoch.

@@ -31,7 +31,7 @@ func (n *Node) callRoll(ctx context.Context) error {
 	t := time.NewTimer(time.Hour) // set before each wait
 	defer t.Stop()
 	for {
-		moved := n.stateMove.wait()
+		moved := n.stateMove.Wait()
 		var next <-chan time.Time
 		if s := n.state.Load(); s.machine.State == replica.Primary &&
 			s.reign != nil && s.reign.expects() {

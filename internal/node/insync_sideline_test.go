@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // withoutS returns groupOf with S as a member outside the set.
@@ -19,7 +20,7 @@ func withoutS(version uint64, inSync ...cluster.MemberID) cluster.Group {
 // S is sidelined, and R leaves the set by itself. No write is acknowledged by P alone, even if the
 // link of S ends meanwhile.
 func TestSidelinedMemberIsRecalledBeforeAWriteIsAlone(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR, mS), 5)
 		g.sideline(mS, 2)
 		g.observe(withoutS(2, mR), epoch0)
@@ -39,7 +40,7 @@ func TestSidelinedMemberIsRecalledBeforeAWriteIsAlone(t *testing.T) {
 
 // R lags while the removal of S is on its way. R stays until S is back, or lags too.
 func TestLaggardStaysUntilItsStandInIsBack(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, lags := testReign(t, groupOf(1, mR, mS), 5), []cluster.MemberID{mR}
 		g.sideline(mS, 2)
 		if len(removalsOfStarved(groupOf(1, mR, mS), g)) != 1 {
@@ -67,7 +68,7 @@ func (r reportsDelays) Delays() cluster.Delays { return r.delays }
 
 // The primary has died while S was sidelined. Its successor acknowledges nothing alone.
 func TestNewReignRecallsAStarvedMember(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		for own, want := range map[time.Duration]bool{0: true, time.Second: false} {
 			d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{"S": time.Second}}
 			g := testReign(t, withoutS(1), 5)

@@ -74,8 +74,6 @@ func ended(t testing.TB, c <-chan error, want error) {
 	}
 }
 
-func bubble(t *testing.T, f func(t *testing.T)) { t.Helper(); synctest.Test(t, f) }
-
 func TestReignAlone(t *testing.T) {
 	g := testReign(t, groupOf(1), 3)
 	if g.committed() != 3 || g.members() != 1 {
@@ -106,7 +104,7 @@ func TestReign15CommitPointIsTheLowestOfTheSet(t *testing.T) {
 
 // 2.2: nothing is answered before every member holds the whole inherited log.
 func TestReign22WaitsForTheInheritedLog(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := openRing(1<<20, 20, 21)
 		group := groupOf(1, mR)
 		group.First = 21
@@ -121,7 +119,7 @@ func TestReign22WaitsForTheInheritedLog(t *testing.T) {
 
 // Rule 1.5: one acknowledgement wakes all that it covers, each once, and nobody else.
 func TestReign15OneAckWakesAllThatItCovers(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR), 100)
 		var all []<-chan error
 		for lsn := cluster.LSN(100); lsn >= 1; lsn-- {
@@ -148,7 +146,7 @@ func TestReign15OneAckWakesAllThatItCovers(t *testing.T) {
 }
 
 func TestReign16CancelledWaiterIsUnconfirmedAndLeavesNothing(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR), 10)
 		ctx, cancel := context.WithCancel(t.Context())
 		a, b, c := waiting(t.Context(), g, 4), waiting(ctx, g, 5), waiting(t.Context(), g, 6)
@@ -189,7 +187,7 @@ func TestReignWokenAndCancelledAtOnce(t *testing.T) {
 // Rule 1.6: fencing ends every wait, unconfirmed, and what comes after; a lease in the same epoch lets
 // it go on.
 func TestReign16FenceWakesAllAsUnconfirmed(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR), 10)
 		a, b := waiting(t.Context(), g, 1), waiting(t.Context(), g, 10)
 		g.fence()

@@ -7,12 +7,13 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // Rule 1.5: a member is required before its entry is proposed, and proposed only when it has what the
 // log's end is a moment after that.
 func TestReign15RequiredBeforeProposed(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
 		target := g.require(mR, epoch0)
 		if target != 5 || g.committed() != 5 {
@@ -37,7 +38,7 @@ func TestReign15RequiredBeforeProposed(t *testing.T) {
 // A store on disk has committed a record that the log does not show yet, and P, alone in the set,
 // acknowledges it. R needs that record before it enters the set.
 func TestReign15RequiresWhatIsCommitted(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		log := newRing(1<<20, 0, true)
 		log.openGate(testEpoch, 1)
 		g := newReign(groupOf(1), mP, log, true, epoch0)
@@ -55,7 +56,7 @@ func TestReign15RequiresWhatIsCommitted(t *testing.T) {
 // The set has just grown to {P, R} and P has not heard of it: nothing that P acknowledges is
 // missing on R.
 func TestScenario50GrownAndNotHeardOf(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
 		g.ack(mR, g.require(mR, epoch0), epoch0)
 		g.propose(mR, 1)
@@ -75,7 +76,7 @@ func TestScenario50GrownAndNotHeardOf(t *testing.T) {
 
 // The outcome of the proposal is unknown: R is required until it is known, and no longer than that.
 func TestScenario50OutcomeUnknown(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
 		g.ack(mR, g.require(mR, epoch0), epoch0)
 		g.propose(mR, 1) // the answer is lost
@@ -92,7 +93,7 @@ func TestScenario50OutcomeUnknown(t *testing.T) {
 // The same, but R is still linked and on its way: it stays required, since it will be proposed
 // again.
 func TestScenario50RefusedAndProposedAgain(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
 		g.ack(mR, g.require(mR, epoch0), epoch0)
 		g.propose(mR, 1)
@@ -114,7 +115,7 @@ func TestScenario50RefusedAndProposedAgain(t *testing.T) {
 // The proposal was decided, its answer was lost, and it is made again on the same version: that it
 // is refused now says nothing of the first.
 func TestScenario50ProposedTwiceOnOneVersion(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
 		g.ack(mR, g.require(mR, epoch0), epoch0)
 		g.propose(mR, 1) // decided; the answer is lost
@@ -134,7 +135,7 @@ func TestScenario50ProposedTwiceOnOneVersion(t *testing.T) {
 // Likewise while shrinking: R was proposed out, which was decided or not; P waits for R until it
 // has seen that.
 func TestScenario50Shrinking(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR, mS), 5)
 		for _, m := range []cluster.MemberID{mR, mS} {
 			g.ack(m, 5, epoch0)

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -81,7 +82,7 @@ func (e *counting) Count(slot cluster.Slot) int {
 // Slots are emptied before they are asked for. An earlier request for them may be decided
 // meanwhile: what is written in them from then on stays.
 func TestClearingSparesWhatIsServed(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLate(t)
 		key := []byte("k")
 		slot := cluster.KeySlot(key)
@@ -115,7 +116,7 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 // A request for slots that was given up for lost may be the one that is decided, after another was
 // made. It still says what is kept.
 func TestLateOpeningKeepsItsData(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLate(t)
 		e := memory.New(memory.Options{})
 		n := openAlone(t, e, l, clock.New())
@@ -150,7 +151,7 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 // An operator has said that what a node holds in slots counts. That is said of what there was at
 // that time: when the request is decided after another group has owned the slots, it is refused.
 func TestLateAdoptionIsRefused(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLate(t)
 		n := openAlone(t, memory.New(memory.Options{}), l, clock.New())
 		defer n.Close()
@@ -199,7 +200,7 @@ func (l *late) ownedByAnother(t *testing.T, slots cluster.SlotSet) {
 // A request that was taken for lost is decided just before the next one for the same slots. Both
 // succeed.
 func TestLateRequestIsNoConflict(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLate(t)
 		n := openAlone(t, memory.New(memory.Options{}), l, clock.New())
 		defer n.Close()

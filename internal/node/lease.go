@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -34,7 +35,7 @@ type leaseHolder struct {
 	given bool
 	seq   uint64 // of the last heartbeat or release
 
-	renewed event         // a lease was granted
+	renewed wait.Event    // a lease was granted
 	granted atomic.Uint64 // Seq of the heartbeat that got it
 }
 
@@ -148,7 +149,7 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 	k.mu.Unlock()
 	k.n.age.noteLease(k.n)
 	k.granted.Store(b.Seq)
-	k.renewed.notify()
+	k.renewed.Notify()
 }
 
 // renew waits until the lease is granted to a heartbeat that begins from now on. The node calls it
@@ -168,7 +169,7 @@ func (k *leaseHolder) renew(ctx context.Context, r *reign) error {
 	again := time.NewTicker(k.n.cfg.RetryMin)
 	defer again.Stop()
 	for {
-		renewed, moved := k.renewed.wait(), k.n.stateMove.wait()
+		renewed, moved := k.renewed.Wait(), k.n.stateMove.Wait()
 		if s := k.n.state.Load(); s.machine.State != replica.Primary || s.reign != r {
 			return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.machine.State)
 		}
@@ -220,7 +221,7 @@ func (k *leaseHolder) release(m replica.Machine) {
 		Answered: k.granted.Load(),
 	}
 	k.mu.Unlock()
-	k.n.background(func(ctx context.Context) {
+	k.n.tasks.Go(func(ctx context.Context) {
 		ctx, cancel := k.n.cfg.withTimeout(ctx, k.keeper.Lease())
 		defer cancel()
 		// If the message is lost, the lease ends by itself.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 func TestNodesShareABudget(t *testing.T) {
@@ -12,11 +13,11 @@ func TestNodesShareABudget(t *testing.T) {
 		c, began := Config{SyncBytesPerSecond: 1000, Budget: NewBudget(1000)}, time.Now()
 		for range 10 {
 			send, _ := c.limits()
-			if err := send.wait(t.Context(), 100); err != nil {
+			if err := send.Wait(t.Context(), 100); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if took := time.Since(began); took != time.Second-limitBurst {
+		if took := time.Since(began); took != time.Second-wait.Burst {
 			t.Errorf("ten nodes sent the bytes of a second in %v", took)
 		}
 	})

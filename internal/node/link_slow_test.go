@@ -127,7 +127,7 @@ func TestSilentMemberIsRemovedThoughItProbes(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for range 20 {
-			g.replica.background(func(context.Context) {
+			g.replica.tasks.Go(func(context.Context) {
 				for ctx.Err() == nil {
 					rctx, done := context.WithTimeout(ctx, 20*time.Millisecond)
 					_ = g.replica.waitFresh(rctx, time.Millisecond)

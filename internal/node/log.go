@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 const chunkSize = 256 << 10
@@ -63,8 +64,8 @@ type ring struct {
 	slack   int64     // bytes that the ring may hold above its limit
 	slackAt time.Time // when an entry last needed that much
 
-	commits event    // for watches: the commit point has moved; has a lock of its own
-	_       [16]byte // Go puts an object of three whole lines at the start of a line
+	commits wait.Event // for watches: the commit point has moved; has a lock of its own
+	_       [16]byte   // Go puts an object of three whole lines at the start of a line
 }
 
 func newRing(limit int64, end cluster.LSN, held bool) *ring {

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -40,16 +41,16 @@ type Node struct {
 	lastCommit lastCommit
 	age        dataAge
 	sync       syncStatus
-	retry      retry
+	retry      wait.Backoff
 	counters   counters
 	changes    changes
 	surveys    *survey.Rounds[survey.Result]
 	evict      evictor
 	indexUse   indexUse
-	applied    event // the base has advanced, or is known to be fresher
+	applied    wait.Event // the base has advanced, or is known to be fresher
 	awaited    versionWaiters
 	sleepers   sleepers
-	stateMove  event         // the state, the view or the served slots have changed
+	stateMove  wait.Event    // the state, the view or the served slots have changed
 	admin      chan struct{} // holds a token while one of the operator's commands runs
 	makesRoom  chan struct{} // holds a token while tombstones are dropped for a write
 
@@ -86,13 +87,11 @@ type Node struct {
 	serving   atomic.Pointer[ownership]
 	routes    atomic.Pointer[routes]
 
-	sendLimit, syncLimit *limiter
+	sendLimit, syncLimit *wait.Limiter
 	run                  entryBatch // used only by the attempt that applies the log
 
-	ctx      context.Context // of everything that runs in the background
-	cancel   context.CancelFunc
+	tasks    *wait.Tasks // everything that runs in the background
 	loops    errgroup.Group
-	bg       background
 	remove   []func()
 	closing  sync.Once
 	closed   chan struct{}
@@ -126,7 +125,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.inc = cluster.NewIncarnation()
 	}
 	n.refused.log = n.log
-	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.tasks = wait.NewTasks()
 	n.store.Store(&cluster.MemberID{Node: cfg.ID, Store: cfg.Store})
 	n.disk, _ = cfg.Engine.(storage.Durable)
 	n.lastCommit.load(n.disk)
@@ -136,17 +135,16 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.openings.Store(&list)
 	}
 	if err := n.finishRestore(); err != nil {
-		n.cancel()
+		n.tasks.Cancel()
 		return nil, errors.Join(err, n.engine.Close())
 	}
 	n.ring = newRing(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
 	n.sendLimit, n.syncLimit = cfg.limits()
-	n.retry = retry{min: cfg.RetryMin, max: cfg.RetryMax}
+	n.retry = wait.Backoff{Min: cfg.RetryMin, Max: cfg.RetryMax}
 	n.sessions.m = map[cluster.NodeID]*session{}
 	n.clients = newClients(n)
 	n.writeIDs.sender = drawSender()
 	n.sync.n, n.load.n = n, n
-	n.bg.ctx = n.ctx
 	n.routes.Store(newRoutes(n.coord.View()))
 	n.drv = newDriver(n)
 	n.proposals = newProposals(n)
@@ -167,14 +165,14 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.disk.OnCommit(n.committed)
 	}
 	n.loops.Go(func() error { n.drv.run(); return nil })
-	n.loops.Go(func() error { return n.watchView(n.ctx) })
-	n.loops.Go(func() error { return n.lease.run(n.ctx) })
-	n.loops.Go(func() error { return n.proposals.run(n.ctx) })
-	n.loops.Go(func() error { return n.tellLevel(n.ctx) })
-	n.loops.Go(func() error { return n.callRoll(n.ctx) })
-	n.loops.Go(func() error { return n.housekeep(n.ctx) })
-	n.loops.Go(func() error { return n.sweepReceipts(n.ctx) })
-	n.loops.Go(func() error { return n.dropShards(n.ctx) })
+	n.loops.Go(func() error { return n.watchView(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.lease.run(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.proposals.run(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.tellLevel(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.housekeep(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.sweepReceipts(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.dropShards(n.tasks.Context()) })
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
 	if cfg.Hosted {
 		return n, nil // proposals announces the node
@@ -268,7 +266,7 @@ func (n *Node) watchView(ctx context.Context) error {
 	for range n.coord.Watch(ctx) {
 		n.drv.kick()
 		n.lease.kick()
-		n.stateMove.notify()
+		n.stateMove.Notify()
 		n.layout.look(n.coord)
 	}
 	return nil
@@ -304,13 +302,13 @@ func (n *Node) Close() error {
 }
 
 func (n *Node) stop() {
-	n.cancel()
+	n.tasks.Cancel()
 	n.clients.close()
 	for _, r := range n.remove {
 		r()
 	}
 	_ = n.loops.Wait()
-	n.bg.wait()
+	n.tasks.Wait()
 	n.observers.close()
 	if err := n.engine.Close(); err != nil {
 		n.closeErr = kverr.Both(kverr.ErrStorage, err)
@@ -350,29 +348,4 @@ func (n *Node) followsLiving(ctx context.Context) bool {
 	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/4)
 	defer cancel()
 	return n.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
-}
-
-// background runs functions that outlive the call that started them. Close waits for them.
-type background struct {
-	ctx   context.Context
-	mu    sync.Mutex
-	wg    sync.WaitGroup
-	ended bool
-}
-
-func (n *Node) background(f func(context.Context)) {
-	b := &n.bg
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.ended {
-		return
-	}
-	b.wg.Go(func() { f(b.ctx) })
-}
-
-func (b *background) wait() {
-	b.mu.Lock()
-	b.ended = true
-	b.mu.Unlock()
-	b.wg.Wait()
 }

@@ -142,7 +142,7 @@ func (n *Node) writeExactlyOnce(
 		if n.isLasting(err) {
 			return cluster.Version{}, q.failed(err)
 		}
-		if why := n.pauseFor(ctx, pause); why != nil {
+		if why := n.tasks.Sleep(ctx, pause); why != nil {
 			return cluster.Version{}, q.failed(also(err, why))
 		}
 		pause = nextRepeatPause(pause)
@@ -179,23 +179,4 @@ func (n *Node) isLasting(err error) bool {
 		errors.Is(err, kverr.ErrTooLarge) || errors.Is(err, kverr.ErrCrossGroup) ||
 		errors.Is(err, kverr.ErrStorage) && n.cfg.Standalone ||
 		errors.As(err, &moved) && moved.NodeID != ""
-}
-
-// pauseFor waits for d. It returns an error if ctx ends or the node is closed.
-func (n *Node) pauseFor(ctx context.Context, d time.Duration) error {
-	if d <= 0 {
-		if n.ctx.Err() != nil {
-			return kverr.ErrClosed
-		}
-		return ctx.Err()
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	case <-n.ctx.Done():
-		return kverr.ErrClosed
-	}
-	return ctx.Err()
 }

@@ -55,7 +55,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since cluster.Version) (
 }
 
 func (n *Node) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
-	ctx, done := n.untilClosed(ctx)
+	ctx, done := n.tasks.UntilCancel(ctx)
 	defer done()
 	if !r.stale {
 		if err := n.waitCurrent(ctx); err != nil {
@@ -191,7 +191,7 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 	}
 	var base storage.Base
 	var captures []storage.Capture
-	err := n.using(func() (err error) {
+	err := n.tasks.Do(func() (err error) {
 		base, captures, err = e.Snapshot(since.LSN())
 		return err
 	})
@@ -289,7 +289,7 @@ func (b *backup) writeShard(ctx context.Context, w *checkpoint.Writer, shard clu
 	}
 	for {
 		var block storage.Block
-		err := b.n.using(func() (err error) {
+		err := b.n.tasks.Do(func() (err error) {
 			block, err = c.Next()
 			return err
 		})
@@ -301,7 +301,7 @@ func (b *backup) writeShard(ctx context.Context, w *checkpoint.Writer, shard clu
 		if err != nil {
 			return b.n.snapshotFault(err)
 		}
-		if err := b.n.sendLimit.wait(ctx, len(block.Data)); err != nil {
+		if err := b.n.sendLimit.Wait(ctx, len(block.Data)); err != nil {
 			return context.Cause(ctx)
 		}
 		if ctx.Err() != nil {
@@ -387,30 +387,4 @@ func (l *linkStatus) commitTold() commitPoint {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.told
-}
-
-// untilClosed returns a context that ends with ctx. If the node closes first, it ends then, with
-// the cause ErrClosed.
-func (n *Node) untilClosed(ctx context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(n.ctx, func() { cancel(kverr.ErrClosed) })
-	return ctx, func() {
-		stop()
-		cancel(nil)
-	}
-}
-
-// using runs f, which uses the engine, in the goroutine of a caller of the node. Close waits for f
-// before it closes the engine, so f must not wait for anything outside the node.
-func (n *Node) using(f func() error) error {
-	b := &n.bg
-	b.mu.Lock()
-	if b.ended {
-		b.mu.Unlock()
-		return kverr.ErrClosed
-	}
-	b.wg.Add(1)
-	b.mu.Unlock()
-	defer b.wg.Done()
-	return f()
 }

@@ -29,7 +29,7 @@ func (n *Node) waitCurrent(ctx context.Context) error {
 		if r != nil && n.hasLease(r) || r == nil && n.waitFresh(wait, 0) == nil {
 			return nil
 		}
-		if n.pauseFor(wait, backupPoll) != nil {
+		if n.tasks.Sleep(wait, backupPoll) != nil {
 			break
 		}
 	}

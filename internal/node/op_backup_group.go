@@ -93,12 +93,12 @@ func (n *Node) BackupGroup(
 func (n *Node) backupAtMember(
 	ctx context.Context, w io.Writer, r backupRequest,
 ) (at cluster.Version, err error) {
-	ctx, done := n.untilClosed(ctx)
+	ctx, done := n.tasks.UntilCancel(ctx)
 	defer done()
 	v := n.coord.View()
 	g, known := v.Groups[r.Group]
 	switch m, _ := g.Member(n.cfg.ID); {
-	case n.ctx.Err() != nil:
+	case n.tasks.Context().Err() != nil:
 		err = kverr.ErrClosed
 	case !known:
 		err = fmt.Errorf("%w: there is no group %s", kverr.ErrInvalid, r.Group)

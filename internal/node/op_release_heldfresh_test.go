@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
 
 // While it is open whether slots are released, another may write to them already, and neither the
 // primary nor its replicas know it.
 func TestReplicaOfSlotsThatAreHeldBack(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork()
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		g.follow()

@@ -67,7 +67,7 @@ func set(t *testing.T, n *Node, key string, ttl int64) {
 // A release that is lost comes to an end without anything else happening: the same command is
 // proposed until the view has moved on.
 func TestLostReleaseIsRepeated(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, n := alone(t)
 		healed := time.Now().Add(time.Minute)
 		l.lose = func(cluster.ReleaseSlots) bool { return time.Now().Before(healed) }
@@ -106,7 +106,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 // A release whose version of the group is gone is refused for ever. The next try is for the new
 // version; the slots are held back all the while.
 func TestReleaseThatIsOvertaken(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, n := alone(t)
 		first, last := cluster.Slots(0, 0), cluster.Slots(100, 200)
 		l.lose = func(c cluster.ReleaseSlots) bool {
@@ -155,7 +155,7 @@ func TestHeldSlotsAreASet(t *testing.T) {
 // Nothing is written to slots that are released: neither by a writer nor by the clock. So the view
 // can say where they were left.
 func TestReleasedSlotsStayAsTheyAre(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, n := alone(t)
 		set(t, n, "{a}stays", int64(time.Minute/time.Millisecond))
 		for i := range 1000 { // more than one look at what has expired
@@ -184,7 +184,7 @@ func TestReleasedSlotsStayAsTheyAre(t *testing.T) {
 // A primary that was stopped for longer than its lease acknowledges nothing, also not what it alone
 // has to have.
 func TestLocalWriteOfAnOverdueLease(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		coordinator := cluster.NewMemory()
 		defer coordinator.Close()
 		c := clock.NewSkewed(clock.New(), 1)
@@ -205,7 +205,7 @@ func TestLocalWriteOfAnOverdueLease(t *testing.T) {
 // What a node holds of the slots' last owner counts if it is all of it. Where nobody knows, an
 // operator decides.
 func TestAdoptable(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l, n := alone(t)
 		set(t, n, "{a}1", 0)
 		set(t, n, "{b}1", 0)

@@ -83,7 +83,7 @@ func (n *Node) checkPrimary(ctx context.Context, primary cluster.NodeID) (cluste
 	wctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
 	defer cancel()
 	for {
-		moved := n.stateMove.wait()
+		moved := n.stateMove.Wait()
 		g, err := n.checkPrimaryOnce(ctx, primary)
 		if !errors.Is(err, errNotYet) {
 			return g, err
@@ -187,14 +187,14 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 	ended := make(chan struct{})
 	n.restoring.Store(&ended)
 	var err error
-	n.background(func(context.Context) {
+	n.tasks.Go(func(context.Context) {
 		defer close(ended)
 		err = n.restoreMembership(former, wasMember, decided)
 	})
 	select {
 	case <-ended:
 		return err
-	case <-n.ctx.Done():
+	case <-n.tasks.Context().Done():
 		return kverr.ErrClosed
 	case <-ctx.Done():
 	}
@@ -203,7 +203,7 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 	select {
 	case <-ended:
 		return err
-	case <-n.ctx.Done():
+	case <-n.tasks.Context().Done():
 		return kverr.ErrClosed
 	case <-grace.C:
 		return n.explained(ctx.Err())
@@ -214,7 +214,7 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 // at once, and in the view as soon as the coordinator agrees. decided is the view that may have made
 // it a member. This node may not have seen that view yet.
 func (n *Node) restoreMembership(former cluster.Group, wasMember bool, decided uint64) error {
-	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ProposeTimeout)
 	defer cancel()
 	if err := n.detachSince(ctx, decided); err != nil {
 		return err
@@ -280,7 +280,7 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 	}
 	// The local part does not depend on ctx. The state machine bounds its time.
 	ev := replica.Event{Kind: replica.Detach, View: max(v.Version, view)}
-	if err := n.drv.do(n.ctx, ev, nil); err != nil {
+	if err := n.drv.do(n.tasks.Context(), ev, nil); err != nil {
 		return err
 	}
 	if err := n.waitView(ctx, func(v cluster.View) bool { return v.Version >= view }); err != nil {

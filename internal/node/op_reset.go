@@ -113,7 +113,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 			return nil
 		}
 		asked++
-		n.background(func(context.Context) {
+		n.tasks.Go(func(context.Context) {
 			answers <- n.isStill(ctx, v.Nodes[m.Node])
 		})
 	}
@@ -123,7 +123,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 			if there {
 				return nil
 			}
-		case <-n.ctx.Done():
+		case <-n.tasks.Context().Done():
 			return kverr.ErrClosed
 		}
 	}

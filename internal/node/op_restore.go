@@ -48,7 +48,7 @@ func (n *Node) Restore(ctx context.Context, files []io.Reader) (RestoreResult, e
 		return RestoreResult{}, err
 	}
 	defer done()
-	ctx, stop := n.untilClosed(ctx)
+	ctx, stop := n.tasks.UntilCancel(ctx)
 	defer stop()
 	rs := &restoring{n: n}
 	defer rs.drop()
@@ -153,14 +153,14 @@ func (rs *restoring) read(ctx context.Context, r io.Reader) error {
 			return fmt.Errorf("read a backup: %w", err)
 		}
 		if sec.Kind == checkpoint.BlockSection {
-			if err := rs.n.syncLimit.wait(ctx, len(sec.Data)); err != nil {
+			if err := rs.n.syncLimit.Wait(ctx, len(sec.Data)); err != nil {
 				return context.Cause(ctx)
 			}
 			if err := rs.n.needLevelFor(ctx, sec.Data); err != nil {
 				return err
 			}
 		}
-		if err := rs.n.using(func() error { return rs.take(&sec, &sum) }); err != nil {
+		if err := rs.n.tasks.Do(func() error { return rs.take(&sec, &sum) }); err != nil {
 			return restoreFault(&checkpoint.FileError{Offset: at.Size, Section: at.Sections,
 				Err: err})
 		}
@@ -254,7 +254,7 @@ func (rs *restoring) stage(first *checkpoint.Summary) (err error) {
 
 func (rs *restoring) drop() {
 	if rs.staging != nil {
-		_ = rs.n.using(func() error { rs.staging.Drop(); return nil })
+		_ = rs.n.tasks.Do(func() error { rs.staging.Drop(); return nil })
 	}
 }
 

@@ -126,7 +126,7 @@ func (s *split) run(ctx context.Context) error {
 			return &kverr.OpError{Op: "split", Err: kverr.Both(kverr.ErrBusy, err),
 				Hint: "nothing has changed; try again", Heals: true}
 		}
-		if why := s.n.pauseFor(ctx, pause); why != nil {
+		if why := s.n.tasks.Sleep(ctx, pause); why != nil {
 			return kverr.Both(err, why)
 		}
 	}
@@ -203,7 +203,7 @@ func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
 	ctx, cancel := n.cfg.withTimeout(ctx, n.splitPatience())
 	defer cancel()
 	for pause := time.Millisecond; !n.isServed(ctx, id); pause = min(2*pause, n.cfg.RetryMin) {
-		if err := n.pauseFor(ctx, pause); err != nil {
+		if err := n.tasks.Sleep(ctx, pause); err != nil {
 			return &kverr.OpError{Op: "split", Heals: true,
 				Err:  fmt.Errorf("%w: group %s does not serve yet: %w", kverr.ErrUnconfirmed, id, err),
 				Hint: "the split is decided; the group serves as soon as one of its members answers"}

@@ -23,7 +23,7 @@ func (d *driver) publish(cause error) {
 		// When the engine reported its last commit, the reign may not have been visible yet.
 		d.reign.committedHere(n.engine.Base().LSN)
 	}
-	n.stateMove.notify()
+	n.stateMove.Notify()
 	if d.m.State != old.machine.State {
 		n.lease.kick()
 	}
@@ -72,7 +72,7 @@ func (d *driver) publishServing(v cluster.View) {
 		return
 	}
 	n.serving.Store(next)
-	defer n.stateMove.notify()
+	defer n.stateMove.Notify()
 	if old == nil {
 		return
 	}
@@ -99,7 +99,7 @@ func (d *driver) ownershipOf(g cluster.Group) *ownership {
 // is the number of the set by which the node serves now.
 func (n *Node) heldChanged(count uint64) {
 	n.held.obeyed.Store(count)
-	n.stateMove.notify()
+	n.stateMove.Notify()
 	for _, s := range n.sessions.list() {
 		s.kick()
 	}
@@ -114,7 +114,7 @@ func (d *driver) publishView(v cluster.View) {
 		return
 	}
 	d.n.routes.Store(newRoutes(v))
-	d.n.stateMove.notify()
+	d.n.stateMove.Notify()
 	if d.m.State == replica.Fenced {
 		d.n.lease.kick() // whatever kept the lease from this node may have ended
 	}

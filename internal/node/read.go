@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -357,10 +358,10 @@ func (n *Node) lacksEpoch(v cluster.Version) bool {
 // waitApplied waits until the base has applied a version. It returns ErrLookAgain as soon as still
 // returns false: then the base may never apply it.
 func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() bool) error {
-	var reached *waiter // nil in the first round, which is the last one for most reads
+	var reached *wait.Waiter // nil in the first round, which is the last one for most reads
 	defer func() { n.awaited.remove(reached) }()
 	for {
-		moved := n.stateMove.wait()
+		moved := n.stateMove.Wait()
 		if !still() {
 			return kverr.ErrLookAgain
 		}
@@ -379,7 +380,7 @@ func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() 
 			continue // the base may have got there just before
 		}
 		select {
-		case <-reached.done:
+		case <-reached.Done:
 			reached = nil
 		case <-moved:
 		case <-ctx.Done():
@@ -395,7 +396,7 @@ func (n *Node) waitFresh(ctx context.Context, max time.Duration) error {
 	asOf := n.cfg.Clock.Now() - max
 	var tick <-chan time.Time
 	for again := false; ; {
-		ch := n.applied.wait()
+		ch := n.applied.Wait()
 		a := n.link.attempt()
 		if a == nil || !a.inStep.Load() {
 			return n.age.errNoLink(n)

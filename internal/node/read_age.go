@@ -121,7 +121,7 @@ func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (
 		if known && age <= o.Stale {
 			return true, nil
 		}
-		moved, applied := n.stateMove.wait(), n.applied.wait()
+		moved, applied := n.stateMove.Wait(), n.applied.Wait()
 		err := n.waitFresh(ctx, max(0, o.Stale-unseen))
 		if err == nil {
 			return true, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/synctest"
 )
 
 // emptyOnce is an engine whose next read finds nothing, and lets something happen before it says
@@ -56,7 +57,7 @@ func (e *emptyOnce) Tally(q storage.TallyQuery) (storage.Tally, error) {
 // TestReadersLookAgain: a slot goes and comes back while a read of it is under way. That it was
 // empty for a moment is nobody's answer.
 func TestReadersLookAgain(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := cluster.NewMemory(cluster.WithLease(cluster.MaxLease))
 		defer c.Close()
 		e := &emptyOnce{Engine: memory.New(memory.Options{})}

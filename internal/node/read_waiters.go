@@ -5,21 +5,22 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // versionWaiters are the requests that wait until the base has applied a version. A record wakes
 // only those whose LSN it reaches. mu is taken before the engine's lock of its base.
 type versionWaiters struct {
 	mu    sync.Mutex
-	heap  waitHeap
+	heap  wait.LSNHeap
 	epoch cluster.Epoch // the last one of the base's history, when it was last looked at
 	view  uint64        // by which the primary served then
 }
 
 // add returns a waiter that is done when the base next advances to lsn or beyond, or in another
 // epoch or view. The caller then looks at the base, and calls remove.
-func (q *versionWaiters) add(lsn cluster.LSN) *waiter {
-	w := &waiter{lsn: lsn, done: make(chan error, 1)}
+func (q *versionWaiters) add(lsn cluster.LSN) *wait.Waiter {
+	w := &wait.Waiter{LSN: lsn, Done: make(chan error, 1)}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	heap.Push(&q.heap, w)
@@ -27,20 +28,20 @@ func (q *versionWaiters) add(lsn cluster.LSN) *waiter {
 }
 
 // remove ends a wait. w may be nil.
-func (q *versionWaiters) remove(w *waiter) {
+func (q *versionWaiters) remove(w *wait.Waiter) {
 	if w == nil {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if w.index >= 0 {
-		heap.Remove(&q.heap, w.index)
+	if w.Index >= 0 {
+		heap.Remove(&q.heap, w.Index)
 	}
 }
 
 // baseAdvanced wakes the requests that wait for the base.
 func (n *Node) baseAdvanced() {
-	n.applied.notify()
+	n.applied.Notify()
 	q := &n.awaited
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -51,7 +52,7 @@ func (n *Node) baseAdvanced() {
 	last, _ := b.History.Last()
 	if view, _ := n.link.servedBy(); last.Epoch != q.epoch || view != q.view {
 		q.epoch, q.view = last.Epoch, view
-		q.heap.end(nil) // whatever its LSN, a version may be gone now, or its slot
+		q.heap.End(nil) // whatever its LSN, a version may be gone now, or its slot
 	}
-	q.heap.wake(b.LSN)
+	q.heap.Wake(b.LSN)
 }

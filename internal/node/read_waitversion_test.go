@@ -19,7 +19,7 @@ func TestWaitForVersionEnds(t *testing.T) {
 		"detached": func(n *Node) error { return n.Detach(context.Background()) },
 	} {
 		t.Run(what, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				network := transport.NewNetwork()
 				g := openPair(t, network.Node("n1"), network.Node("n2"))
 				g.follow()
@@ -46,7 +46,7 @@ func TestWaitForVersionEnds(t *testing.T) {
 // A stale read that another node has passed on does not say how old the answer may be. So a node
 // that was the primary a moment ago, and follows now, does not answer it with its own copy.
 func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork()
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		g.follow()

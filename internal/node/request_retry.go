@@ -136,7 +136,7 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	for {
-		moved, renewed := n.stateMove.wait(), n.lease.renewed.wait()
+		moved, renewed := n.stateMove.Wait(), n.lease.renewed.Wait()
 		r, serving := n.routes.Load(), n.serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
 		// But a reign that is fenced meanwhile has to wait for the driver.

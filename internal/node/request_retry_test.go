@@ -14,7 +14,7 @@ import (
 // A write that comes to its shard when the slot is not served any more has done nothing, and is
 // tried again like one that comes later.
 func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := cluster.NewMemory()
 		defer c.Close()
 		n := &Node{}
@@ -48,7 +48,7 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 // A request that looked before the node began to serve, and notes the state after that, is tried
 // again at once: nothing more is going to move.
 func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := cluster.NewMemory()
 		defer c.Close()
 		n := &Node{}

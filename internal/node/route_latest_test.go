@@ -13,7 +13,7 @@ import (
 // A request at a node that has yet to take the latest view over goes where that view says: whoever
 // has assigned slots may ask any node for them at once.
 func TestRequestByTheLatestView(t *testing.T) {
-	bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork()
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		synctest.Wait()

@@ -29,7 +29,7 @@ func (n *Node) dropShards(ctx context.Context) error {
 	t := time.NewTimer(time.Hour) // set before each wait
 	defer t.Stop()
 	for {
-		moved := n.stateMove.wait()
+		moved := n.stateMove.Wait()
 		var again <-chan time.Time
 		s, v := n.state.Load(), n.coord.View()
 		if s.machine.State != replica.Primary || s.reign == nil ||
@@ -94,7 +94,7 @@ func (d *dropper) letLeave(ctx context.Context, g cluster.Group) {
 	}
 	const longest = 32 * time.Millisecond
 	for pause := time.Millisecond; pause <= longest; pause *= 2 {
-		if !slices.ContainsFunc(d.n.sessions.list(), left) || d.n.pauseFor(ctx, pause) != nil {
+		if !slices.ContainsFunc(d.n.sessions.list(), left) || d.n.tasks.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

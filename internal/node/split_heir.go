@@ -33,7 +33,7 @@ func (d *driver) takeName(g cluster.Group) error {
 	if err := n.cfg.Hooks.step("split name"); err != nil {
 		return err
 	}
-	if err := n.flush(n.ctx); err != nil {
+	if err := n.flush(n.tasks.Context()); err != nil {
 		return err
 	}
 	return n.engine.SetHistory(n.engine.Base().History.Fork(g.ID))

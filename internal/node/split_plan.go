@@ -14,7 +14,7 @@ import (
 
 // groupToSplit returns this node's group, if the plan fits it.
 func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster.Group, err error) {
-	if n.ctx.Err() != nil {
+	if n.tasks.Context().Err() != nil {
 		return g, kverr.ErrClosed
 	}
 	if n.cfg.Transport == nil {
@@ -139,7 +139,7 @@ func (s *split) waitReady(ctx context.Context, until time.Time) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, s.n.cfg.RetryMin) {
 		err := s.ready()
 		if !errors.Is(err, errSplitLater) || time.Now().After(until) ||
-			s.n.pauseFor(ctx, pause) != nil {
+			s.n.tasks.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}

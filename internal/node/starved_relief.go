@@ -67,7 +67,7 @@ func (f *relief) look(w *loadWatch, s *situation) {
 	}
 	if to := heirOfStarved(w, s); to != "" {
 		f.notBefore = s.now.Add(reliefRetry)
-		w.n.background(func(ctx context.Context) { relieve(ctx, w.n, to, s.Own) })
+		w.n.tasks.Go(func(ctx context.Context) { relieve(ctx, w.n, to, s.Own) })
 	}
 }
 

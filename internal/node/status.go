@@ -257,7 +257,7 @@ func (n *Node) Status() Status {
 		s.LSN, s.Commit = end, snap.reign.committed()
 		s.Replicas = n.replicas(g, snap.reign, end)
 		if l := snap.reign.writeLimit.Load(); l != nil {
-			s.WriteRate = int64(l.rate)
+			s.WriteRate = l.Rate()
 		}
 	case info.Role == replica.RoleReplica:
 		s.Commit = min(n.link.commit(), base.LSN)

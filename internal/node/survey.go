@@ -28,9 +28,9 @@ const (
 func (n *Node) Survey(ctx context.Context) (survey.Result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(n.ctx, cancel)()
+	defer context.AfterFunc(n.tasks.Context(), cancel)()
 	r, err := n.surveys.Next(ctx)
-	if n.ctx.Err() != nil {
+	if n.tasks.Context().Err() != nil {
 		return survey.Result{}, kverr.ErrClosed
 	}
 	return r, err

@@ -90,7 +90,7 @@ func (a *attempt) start() {
 			err = kverr.Both(kverr.ErrFull, err) // there is no room for the sync
 		}
 		if !a.inStep.Load() {
-			a.n.retry.failed() // the next attempt waits, even if this one was refused at once
+			a.n.retry.Failed() // the next attempt waits, even if this one was refused at once
 		}
 		a.n.sync.failed(err)
 		a.post(eventFor(err), err)
@@ -164,7 +164,7 @@ func (a *attempt) run(ctx context.Context) error {
 func (a *attempt) connect(ctx context.Context) error {
 	a.waitFirstPrimary(ctx)
 	for {
-		if d := a.n.retry.wait(); d > 0 && a.untilUp {
+		if d := a.n.retry.Left(); d > 0 && a.untilUp {
 			select {
 			case <-time.After(d):
 			case <-ctx.Done():
@@ -188,7 +188,7 @@ func (a *attempt) connect(ctx context.Context) error {
 		if !a.untilUp {
 			return err
 		}
-		a.n.retry.failed()
+		a.n.retry.Failed()
 		a.n.sync.failed(err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // A replica gets in step though writers are faster than its link: they are slowed down until it is,
@@ -72,7 +73,7 @@ func TestSlowedWritersGoOnWhenTheSyncEnds(t *testing.T) {
 		g.throttle(s, 2*minWriteRate)
 		began := time.Now()
 		done := make(chan error)
-		wait := func(l *limiter) { done <- l.wait(t.Context(), 1000*minWriteRate) }
+		wait := func(l *wait.Limiter) { done <- l.Wait(t.Context(), 1000*minWriteRate) }
 		go wait(g.writeLimit.Load())
 		synctest.Wait()
 		g.throttle(s, minWriteRate)

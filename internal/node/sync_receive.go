@@ -171,7 +171,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *answer, index uint8) e
 			n.sync.beginShard(h)
 		case checkpoint.BlockSection:
 			if err = n.cfg.Hooks.step("block"); err == nil {
-				err = n.syncLimit.waitAlive(ctx, len(sec.Data), n.cfg.StallTimeout/4,
+				err = n.syncLimit.WaitAlive(ctx, len(sec.Data), n.cfg.StallTimeout/4,
 					func() error { n.gained(); return nil })
 			}
 			if err == nil {

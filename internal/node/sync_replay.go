@@ -72,7 +72,7 @@ func (a *attempt) caughtUp() {
 	if old := a.n.link.parted.Load(); old != a {
 		a.n.link.parted.CompareAndSwap(old, nil)
 	}
-	a.n.retry.forget()
+	a.n.retry.Reset()
 	a.n.sync.done()
 	a.n.baseAdvanced()
 	a.wakeAck()
@@ -226,9 +226,9 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		if a.onBase {
 			a.n.lastCommit.note(&m)
 		}
-		a.n.ring.commits.notify()
+		a.n.ring.commits.Notify()
 		if a.probes.echo(m.Echo, m.End) {
-			a.n.applied.notify()
+			a.n.applied.Notify()
 		}
 		if kind == msgBeat {
 			// If Behind is set, the primary has more, and only its rate limit holds that back. The

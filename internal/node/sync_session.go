@@ -61,7 +61,7 @@ var (
 
 // serveReplica handles a replication link.
 func (n *Node) serveReplica(stream transport.Stream) {
-	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
 	f, err := stream.Recv(ctx)
 	cancel()
 	if err != nil {
@@ -90,12 +90,12 @@ func (n *Node) serveReplica(stream transport.Stream) {
 		n.send(stream, ref.encode())
 		return
 	}
-	s.run(n.ctx, o)
+	s.run(n.tasks.Context(), o)
 }
 
 // send sends a message without a body, and lets the peer read it before the stream is closed.
 func (n *Node) send(stream transport.Stream, head []byte) {
-	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
 	defer cancel()
 	if stream.Send(ctx, transport.Frame{Head: head}) != nil {
 		return
@@ -109,7 +109,7 @@ func (n *Node) send(stream transport.Stream, head []byte) {
 // node may not have seen the view that names it, or may not have its lease yet. A refused replica
 // would come back only after a pause, and writers wait for it.
 func (n *Node) waitToLead(o *offer) {
-	ctx, cancel := n.cfg.withTimeout(n.ctx, min(n.lease.keeper.Lease(), n.cfg.LinkTimeout)/2)
+	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), min(n.lease.keeper.Lease(), n.cfg.LinkTimeout)/2)
 	defer cancel()
 	_ = n.waitState(ctx, func(s *snapshot) bool {
 		m := s.machine
@@ -331,7 +331,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		if body != nil {
 			if !s.inStep.Load() { // no limit for a replica that writers wait for
 				s.paced.Add(int64(len(body)))
-				err := n.sendLimit.waitAlive(ctx, len(body), n.cfg.LinkTimeout/4,
+				err := n.sendLimit.WaitAlive(ctx, len(body), n.cfg.LinkTimeout/4,
 					func() error { return s.sendBeat(ctx) })
 				s.paced.Add(-int64(len(body)))
 				if err != nil {

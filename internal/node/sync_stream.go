@@ -83,7 +83,7 @@ func (n *Node) startRound(s *session, o *offer, a *answer) {
 // serveCheckpoint handles a checkpoint stream. It sends the stream's part of the shards of a round,
 // one after the other.
 func (n *Node) serveCheckpoint(stream transport.Stream) {
-	ctx, cancel := n.cfg.withTimeout(n.ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
 	f, err := stream.Recv(ctx)
 	cancel()
 	if err != nil {
@@ -243,7 +243,7 @@ func (n *Node) streamShard(ctx context.Context, w *checkpoint.Writer, s *session
 			return errReignOver
 		}
 		s.paced.Add(int64(len(b.Data)))
-		err = n.sendLimit.wait(ctx, len(b.Data))
+		err = n.sendLimit.Wait(ctx, len(b.Data))
 		s.paced.Add(-int64(len(b.Data)))
 		if err != nil {
 			return err

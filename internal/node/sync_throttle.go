@@ -19,14 +19,8 @@ func (g *reign) throttle(s *session, rate int64) { g.limitWriters(s, max(rate, m
 func (g *reign) limitWriters(s *session, rate int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	l := newLimiter(rate)
-	if old := g.writeLimit.Load(); old != nil {
-		l.over = old.over
-	} else {
-		l.over = make(chan struct{})
-	}
 	g.slowFor = s
-	g.writeLimit.Store(l)
+	g.writeLimit.Store(g.writeLimit.Load().Replace(rate))
 }
 
 // unthrottle ends the throttling if it was for that session. Writers that wait continue at once.
@@ -36,7 +30,7 @@ func (g *reign) unthrottle(s *session) {
 	if g.slowFor != s {
 		return
 	}
-	close(g.writeLimit.Swap(nil).over)
+	g.writeLimit.Swap(nil).Lift()
 	g.slowFor = nil
 }
 

@@ -141,7 +141,7 @@ func repeatWrite(
 		if n.isLasting(err) || time.Since(t.waiting) >= retry.limit() || len(t.lost) >= maxLost {
 			break
 		}
-		if why := n.pauseFor(ctx, pause); why != nil {
+		if why := n.tasks.Sleep(ctx, pause); why != nil {
 			return v, also(also(first, err), why)
 		}
 		var got cluster.Version

@@ -13,7 +13,7 @@ import (
 // closed.
 func (n *Node) waitState(ctx context.Context, ok func(*snapshot) bool) error {
 	for {
-		ch := n.stateMove.wait()
+		ch := n.stateMove.Wait()
 		s := n.state.Load()
 		if ok(s) {
 			return nil
@@ -53,7 +53,7 @@ func (n *Node) Wait(ctx context.Context, ok func(Status) bool) error {
 	t := time.NewTicker(10 * time.Millisecond)
 	defer t.Stop()
 	for {
-		state, applied := n.stateMove.wait(), n.applied.wait()
+		state, applied := n.stateMove.Wait(), n.applied.Wait()
 		if ok(n.Status()) {
 			return nil
 		}

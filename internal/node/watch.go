@@ -134,7 +134,7 @@ func (n *Node) events(
 	ctx context.Context, run func(context.Context, func(Event) bool) error,
 ) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		ctx, end := n.untilClosed(ctx)
+		ctx, end := n.tasks.UntilCancel(ctx)
 		defer end()
 		err := run(ctx, func(e Event) bool {
 			if e.lent {
@@ -244,7 +244,7 @@ type signals struct {
 }
 
 func (w *watch) signals(tick <-chan time.Time) signals {
-	return signals{w.n.stateMove.wait(), w.n.ring.commits.wait(), tick}
+	return signals{w.n.stateMove.Wait(), w.n.ring.commits.Wait(), tick}
 }
 
 // wait waits until there may be more to read, and reports whether a tick came first.

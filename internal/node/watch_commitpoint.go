@@ -36,7 +36,7 @@ func (c *commitPoints) ask(ctx context.Context, n *Node, g cluster.GroupID) (fee
 		c.next[g] = q
 	}
 	if !running {
-		n.background(func(ctx context.Context) { c.run(ctx, n, g) })
+		n.tasks.Go(func(ctx context.Context) { c.run(ctx, n, g) })
 	}
 	c.mu.Unlock()
 	select {
@@ -87,7 +87,7 @@ func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 		least = n.engine.Base().LSN
 	}
 	for err == nil {
-		moved, committed := n.stateMove.wait(), n.ring.commits.wait()
+		moved, committed := n.stateMove.Wait(), n.ring.commits.Wait()
 		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
 			return feedBatch{}, kverr.ErrLookAgain
 		}

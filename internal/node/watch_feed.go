@@ -29,7 +29,7 @@ func (n *Node) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) 
 		return deliver(b)
 	}
 	for {
-		moved := n.stateMove.wait()
+		moved := n.stateMove.Wait()
 		err := n.feedOnce(ctx, r, pass)
 		if gap, ok := errors.AsType[*GapError](err); ok {
 			before := r.From
@@ -209,7 +209,7 @@ func (n *Node) recvFeed(ctx context.Context, s transport.Stream) (transport.Fram
 func (n *Node) serveWatch(s transport.Stream) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	ctx, cancel := context.WithCancel(n.ctx)
+	ctx, cancel := context.WithCancel(n.tasks.Context())
 	defer cancel()
 	f, err := n.recvFeed(ctx, s)
 	if err != nil {

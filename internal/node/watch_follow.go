@@ -42,7 +42,7 @@ func (n *Node) Follow(ctx context.Context, prefix []byte, o WatchOptions) iter.S
 				return err
 			}
 			if err := w.await(ctx, func(ctx context.Context) error {
-				return pause.after(ctx, err, n.stateMove.wait())
+				return pause.after(ctx, err, n.stateMove.Wait())
 			}); err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // layout tells the watches over all groups when groups or their slots change. Other changes of the
@@ -12,7 +13,7 @@ import (
 type layout struct {
 	mu      sync.Mutex
 	view    cluster.View // the newest one that anybody has looked at
-	changed event
+	changed wait.Event
 }
 
 // look returns the present view, and a channel that is closed when a view has another layout.
@@ -22,11 +23,11 @@ func (l *layout) look(c cluster.Coordinator) (cluster.View, <-chan struct{}) {
 	defer l.mu.Unlock()
 	if v.Version > l.view.Version {
 		if !sameLayout(l.view, v) {
-			l.changed.notify()
+			l.changed.Notify()
 		}
 		l.view = v
 	}
-	return l.view, l.changed.wait()
+	return l.view, l.changed.Wait()
 }
 
 // sameLayout reports whether two views mean the same to a watch. Below the feature level, it also

@@ -183,7 +183,7 @@ func prefixSlots(prefix []byte) cluster.SlotSet {
 
 // Position returns where a watch from WatchNow would begin. It waits as long as a request does.
 func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
-	ctx, end := n.untilClosed(ctx)
+	ctx, end := n.tasks.UntilCancel(ctx)
 	defer end()
 	if o.AllGroups {
 		if err := n.needLevel(ctx, "AllGroups"); err != nil {
@@ -206,7 +206,7 @@ func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
 // waitPlaces repeats askPlaces until all groups have answered.
 func (n *Node) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
 	for pause := (watchPause{n: n}); ; {
-		moved := n.stateMove.wait()
+		moved := n.stateMove.Wait()
 		l, err := n.askPlaces(ctx, n.coord.View(), watched)
 		if err == nil {
 			return l, nil
@@ -221,7 +221,7 @@ func (n *Node) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places
 func (n *Node) askPlaces(
 	ctx context.Context, v cluster.View, watched cluster.SlotSet,
 ) (*Places, error) {
-	if n.ctx.Err() != nil {
+	if n.tasks.Context().Err() != nil {
 		return nil, kverr.ErrClosed
 	}
 	l := &Places{View: v.Version}

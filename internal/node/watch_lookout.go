@@ -92,7 +92,7 @@ func (w *watch) fallAsleep() bool {
 	}
 	if all.lookout == nil || !all.lookout.footing.equal(w.footing) {
 		all.lookout = w.newLookout()
-		w.n.background(all.lookout.run)
+		w.n.tasks.Go(all.lookout.run)
 	}
 	if all.lookout.at > w.at {
 		return false

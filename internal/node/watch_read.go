@@ -118,7 +118,7 @@ func (w *watch) holdsLease() bool {
 	if w.n.lease.valid() {
 		return true
 	}
-	w.leased = w.n.lease.renewed.wait()
+	w.leased = w.n.lease.renewed.Wait()
 	return w.n.lease.valid()
 }
 

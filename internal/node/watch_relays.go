@@ -76,7 +76,7 @@ func (r *relay) covers(want feedRequest) bool {
 
 // start runs a new relay until its last user leaves, or the node closes. The caller holds mu.
 func (all *relays) start(n *Node, request feedRequest, others []*relay) *relay {
-	ctx, stop := context.WithCancel(n.ctx)
+	ctx, stop := context.WithCancel(n.tasks.Context())
 	r := &relay{n: n, request: request, stop: stop, heard: n.now(),
 		waiting: map[*subscription]struct{}{}}
 	if len(others) > 0 {
@@ -88,7 +88,7 @@ func (all *relays) start(n *Node, request feedRequest, others []*relay) *relay {
 		all.byGroup = map[cluster.GroupID][]*relay{}
 	}
 	all.byGroup[request.Group] = append(others, r)
-	n.background(func(context.Context) {
+	n.tasks.Go(func(context.Context) {
 		err := r.run(ctx)
 		all.mu.Lock()
 		all.remove(r)

@@ -251,7 +251,7 @@ func (n *Node) tryWrite(
 // waitServing waits until this node publishes a new ownership in the place of s. The reign may know
 // of the change earlier, but only what is published counts.
 func (n *Node) waitServing(ctx context.Context, s *ownership) error {
-	moved := n.stateMove.wait()
+	moved := n.stateMove.Wait()
 	if n.serving.Load() != s {
 		return nil
 	}
@@ -331,7 +331,7 @@ func (n *Node) writeHere(
 		return cluster.Version{}, errUnheard
 	}
 	if l := r.writeLimit.Load(); l != nil {
-		if err := l.wait(ctx, opsSize(ops)); err != nil {
+		if err := l.Wait(ctx, opsSize(ops)); err != nil {
 			return cluster.Version{}, err
 		}
 	}

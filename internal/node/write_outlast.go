@@ -25,7 +25,7 @@ func (n *Node) outlastFence(
 	ctx, cancel := context.WithTimeout(ctx, retry.limit())
 	defer cancel()
 	for ctx.Err() == nil {
-		moved, renewed := n.stateMove.wait(), n.lease.renewed.wait()
+		moved, renewed := n.stateMove.Wait(), n.lease.renewed.Wait()
 		if !r.mayContinue(n.state.Load().machine) {
 			break
 		}

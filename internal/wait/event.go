@@ -1,17 +1,17 @@
-package node
+package wait
 
 import (
 	"sync"
 )
 
-// event is a broadcast that costs next to nothing while nobody waits for it.
-type event struct {
+// Event is a broadcast that costs next to nothing while nobody waits for it.
+type Event struct {
 	mu sync.Mutex
 	ch chan struct{}
 }
 
-// wait returns a channel that the next notify closes.
-func (e *event) wait() <-chan struct{} {
+// Wait returns a channel that the next notify closes.
+func (e *Event) Wait() <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.ch == nil {
@@ -20,7 +20,7 @@ func (e *event) wait() <-chan struct{} {
 	return e.ch
 }
 
-func (e *event) notify() {
+func (e *Event) Notify() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.ch != nil {

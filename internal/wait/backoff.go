@@ -1,4 +1,4 @@
-package node
+package wait
 
 import (
 	"math/rand/v2"
@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// retry is the backoff between attempts, with jitter. It outlives the single attempt, so that a
+// Backoff is the backoff between attempts, with jitter. It outlives the single attempt, so that a
 // node that is refused at once does not dial in a tight loop.
-type retry struct {
-	min, max time.Duration
+type Backoff struct {
+	Min, Max time.Duration
 	mu       sync.Mutex
 	failures int
 	at       time.Time // earliest start of the next attempt
 }
 
-func (r *retry) failed() {
+func (r *Backoff) Failed() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	d := min(r.max, r.min<<min(r.failures, 16))
+	d := min(r.Max, r.Min<<min(r.failures, 16))
 	r.failures++
 	r.at = time.Now().Add(d/2 + rand.N(d/2+1))
 }
 
-// forget resets the backoff: the next attempt counts as the first one.
-func (r *retry) forget() {
+// Reset resets the backoff: the next attempt counts as the first one.
+func (r *Backoff) Reset() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failures, r.at = 0, time.Time{}
 }
 
-func (r *retry) wait() time.Duration {
+func (r *Backoff) Left() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Until(r.at)

@@ -1,0 +1,51 @@
+package wait
+
+import (
+	"container/heap"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Waiter waits for the commit point, or for what this node's own store has committed, to reach lsn.
+type Waiter struct {
+	LSN   cluster.LSN
+	Index int // in its heap; -1: in none
+	Done  chan error
+}
+
+// LSNHeap orders waiters by LSN.
+type LSNHeap []*Waiter
+
+func (h LSNHeap) Len() int { return len(h) }
+
+func (h LSNHeap) Less(i, j int) bool { return h[i].LSN < h[j].LSN }
+
+func (h LSNHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i]; h[i].Index, h[j].Index = i, j }
+
+func (h *LSNHeap) Push(x any) { w := x.(*Waiter); w.Index = len(*h); *h = append(*h, w) }
+
+func (h *LSNHeap) Pop() any {
+	old := *h
+	w := old[len(old)-1]
+	old[len(old)-1] = nil
+	*h = old[:len(old)-1]
+	w.Index = -1
+	return w
+}
+
+// Wake ends every wait for lsn or less, without an error.
+func (h *LSNHeap) Wake(lsn cluster.LSN) {
+	for len(*h) > 0 && (*h)[0].LSN <= lsn {
+		heap.Pop(h).(*Waiter).Done <- nil
+	}
+}
+
+// End ends every wait with err.
+func (h *LSNHeap) End(err error) {
+	for _, w := range *h {
+		w.Index = -1
+		w.Done <- err
+	}
+	clear(*h)
+	*h = (*h)[:0]
+}
