@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
@@ -34,23 +35,23 @@ func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, j
 		n.routes.Load().version < h.view {
 		return transport.Frame{}, j, false
 	}
-	var e encoder
-	switch d := (decoder{b: f.Body}); h.kind {
+	var e codec.Encoder
+	switch d := (codec.Decoder{B: f.Body}); h.kind {
 	case reqGet:
 		e = a.get(ctx, s, h.id, &d)
 	case reqWrite:
 		e, j.appended = a.set(ctx, s, h.id, &d)
 	}
-	if e.b == nil {
+	if e.B == nil {
 		return transport.Frame{}, j, false
 	}
-	return e.answer(), job{}, true
+	return answerFrame(&e), job{}, true
 }
 
 // get answers a read of a slot that this node serves, unless it asks for Linearizable or AtLeast.
-func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *decoder) (e encoder) {
-	o, key := d.readOptions(), d.bytes()
-	if d.end() != nil || checkKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
+func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *codec.Decoder) (e codec.Encoder) {
+	o, key := readReadOptions(d), d.Bytes()
+	if d.End() != nil || checkKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
 		return e
 	}
 	slot := cluster.KeySlot(key)
@@ -65,9 +66,9 @@ func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *decoder) (
 		a.value = it.Value[:0]
 	}
 	e = newAnswer(id, len(it.Value)+answerRoom)
-	if e.outcome(err) {
+	if putOutcome(&e, err) {
 		it.Key = nil
-		e.item(&it)
+		putItem(&e, &it)
 	}
 	return e
 }
@@ -83,16 +84,16 @@ type appended struct {
 // set carries out a plain write that no replica has to acknowledge. If it returns neither an answer
 // nor what it has appended, nothing has happened.
 func (a *atOnce) set(
-	ctx context.Context, s *ownership, id uint64, d *decoder,
-) (e encoder, w *appended) {
+	ctx context.Context, s *ownership, id uint64, d *codec.Decoder,
+) (e codec.Encoder, w *appended) {
 	n, r := a.n, s.reign
-	o := WriteOptions{Local: d.bool(), hops: d.u8()}
-	if !o.Local && !r.solo.Load() || len(d.b) > quickValue || !n.takesPlainWrites(s) {
+	o := WriteOptions{Local: d.Bool(), hops: d.U8()}
+	if !o.Local && !r.solo.Load() || len(d.B) > quickValue || !n.takesPlainWrites(s) {
 		return e, nil
 	}
-	ops := d.opsInto(a.op[:])
+	ops := readOpsInto(d, a.op[:])
 	defer clear(a.op[:]) // it points into the frame
-	if d.try(&a.write, &o); d.end() != nil || !isPlain(ops, o) || o.hops == 0 ||
+	if readTry(d, &a.write, &o); d.End() != nil || !isPlain(ops, o) || o.hops == 0 ||
 		checkOps(ops, 0) != nil {
 		return e, nil
 	}
@@ -104,7 +105,7 @@ func (a *atOnce) set(
 		return e, &appended{r, lsn, o, err}
 	}
 	e = newAnswer(id, 0)
-	e.outcome(nil)
-	e.version(r.version(lsn))
+	putOutcome(&e, nil)
+	putVersion(&e, r.version(lsn))
 	return e, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -15,17 +16,17 @@ import (
 
 // forwarded returns the request for a write that another node has forwarded.
 func forwarded(local bool, ops ...Op) transport.Frame {
-	return frame(encoded(func(e *encoder) { e.u8(uint8(reqWrite)); e.u64(0); e.u64(0); e.u64(7) }),
-		encoded(func(e *encoder) { e.bool(local); e.u8(1); e.ops(ops) }))
+	return frame(encoded(func(e *codec.Encoder) { e.U8(uint8(reqWrite)); e.U64(0); e.U64(0); e.U64(7) }),
+		encoded(func(e *codec.Encoder) { e.Bool(local); e.U8(1); putOps(e, ops) }))
 }
 
 // outcomeOf returns what the answer to a write says.
 func outcomeOf(f transport.Frame) (cluster.Version, error) {
-	a := answered{decoder: decoder{b: f.Body}}
-	if a.bool() {
+	a := answered{Decoder: codec.Decoder{B: f.Body}}
+	if a.Bool() {
 		return a.written(nil, nil)
 	}
-	return a.written(a.error(), nil)
+	return a.written(readError(&a.Decoder), nil)
 }
 
 // In each case the write is in the log exactly once, or not at all until a worker takes it.

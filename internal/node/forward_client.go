@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
@@ -278,10 +279,10 @@ func (c *client) receive(ctx context.Context) error {
 			return kverr.Both(transport.ErrBroken, err)
 		}
 		c.heard.Add(1)
-		h := decoder{b: f.Head}
-		id := h.u64()
-		if h.end() != nil {
-			return h.err
+		h := codec.Decoder{B: f.Head}
+		id := h.U64()
+		if h.End() != nil {
+			return h.Err
 		}
 		c.mu.Lock()
 		w := c.pending[id]
@@ -295,7 +296,7 @@ func (c *client) receive(ctx context.Context) error {
 }
 
 // send sends a request. If it returns an error, not a byte of the request was sent.
-func (c *client) send(ctx context.Context, w *reply, head encoder, body []byte) error {
+func (c *client) send(ctx context.Context, w *reply, head codec.Encoder, body []byte) error {
 	c.mu.Lock()
 	if c.pending == nil {
 		c.mu.Unlock()
@@ -309,8 +310,8 @@ func (c *client) send(ctx context.Context, w *reply, head encoder, body []byte) 
 	case c.asked <- struct{}{}:
 	default:
 	}
-	head.u64(w.id)
-	if c.out.send(ctx, c.gone, transport.Frame{Head: head.b, Body: body}) {
+	head.U64(w.id)
+	if c.out.send(ctx, c.gone, transport.Frame{Head: head.B, Body: body}) {
 		return nil
 	}
 	if err := ctx.Err(); err != nil {

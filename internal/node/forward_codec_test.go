@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
@@ -20,9 +21,9 @@ import (
 // throughWire is an error as another node gets it.
 func throughWire(t testing.TB, err error) error {
 	t.Helper()
-	d := decoder{b: encoded(func(e *encoder) { e.error(err) })}
-	got := d.error()
-	if eerr := d.end(); eerr != nil {
+	d := codec.Decoder{B: encoded(func(e *codec.Encoder) { putError(e, err) })}
+	got := readError(&d)
+	if eerr := d.End(); eerr != nil {
 		t.Fatalf("%v: %v", err, eerr)
 	}
 	return got
@@ -97,10 +98,10 @@ func TestWireErrorsOrder(t *testing.T) {
 
 func TestErrorCutShort(t *testing.T) {
 	for _, err := range remoteSamples()[:6] {
-		b := encoded(func(e *encoder) { e.error(err) })
+		b := encoded(func(e *codec.Encoder) { putError(e, err) })
 		for i := range b {
-			d := decoder{b: b[:i]}
-			if got := d.error(); !errors.Is(got, errWire) || d.err == nil {
+			d := codec.Decoder{B: b[:i]}
+			if got := readError(&d); !errors.Is(got, codec.ErrMalformed) || d.Err == nil {
 				t.Fatalf("%q cut at %d of %d: %v", err, i, len(b), got)
 			}
 		}
@@ -128,16 +129,16 @@ func frame(head, body []byte) transport.Frame { return transport.Frame{Head: hea
 func TestRequestsOutOfRange(t *testing.T) {
 	n := bareNode()
 	head := func(k requestKind) []byte {
-		return encoded(func(e *encoder) { e.u8(uint8(k)); e.u64(0); e.u64(0); e.u64(7) })
+		return encoded(func(e *codec.Encoder) { e.U8(uint8(k)); e.U64(0); e.U64(0); e.U64(7) })
 	}
 	scan := func(slot, last, limit uint16) []byte {
-		return encoded(func(e *encoder) {
-			e.readOptions(ReadOptions{})
-			e.bytes(nil)
-			e.u16(slot)
-			e.u16(last)
-			e.bytes(nil)
-			e.u16(limit)
+		return encoded(func(e *codec.Encoder) {
+			putReadOptions(e, ReadOptions{})
+			e.Bytes(nil)
+			e.U16(slot)
+			e.U16(last)
+			e.Bytes(nil)
+			e.U16(limit)
 		})
 	}
 	for name, f := range map[string]transport.Frame{
@@ -149,7 +150,7 @@ func TestRequestsOutOfRange(t *testing.T) {
 		"no limit":      frame(head(reqScan), scan(0, 1, 0)),
 		"limit too big": frame(head(reqScan), scan(0, 1, pageItems+1)),
 	} {
-		if _, err := n.answerRequest(t.Context(), job{frame: f}); !errors.Is(err, errWire) {
+		if _, err := n.answerRequest(t.Context(), job{frame: f}); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -18,22 +19,22 @@ func (n *Node) forwardGetMany(
 	}
 	o.hops++
 	e := newRequest(keysSize(keys) + 3*len(keys))
-	e.readOptions(o)
-	e.keys(keys)
+	putReadOptions(e, o)
+	putKeys(e, keys)
 	d, err := n.call(ctx, t, reqGetMany, e) // not released: the values are parts of its frame
 	if err != nil {
 		return nil, err
 	}
-	items := d.items(len(keys))
+	items := readItems(&d.Decoder, len(keys))
 	if len(items) != len(keys) {
-		d.fail("fewer items than keys")
+		d.Fail("fewer items than keys")
 	}
-	return items, d.end()
+	return items, d.End()
 }
 
-func (n *Node) answerGetMany(ctx context.Context, d *decoder, e *encoder) error {
-	o, keys := d.readOptions(), d.keys()
-	if err := d.end(); err != nil {
+func (n *Node) answerGetMany(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+	o, keys := readReadOptions(d), readKeys(d)
+	if err := d.End(); err != nil {
 		return err
 	}
 	items, err := n.getMany(ctx, keys, o)
@@ -43,31 +44,31 @@ func (n *Node) answerGetMany(ctx context.Context, d *decoder, e *encoder) error 
 			err = errManyBytes
 		}
 	}
-	if e.outcome(err) {
-		e.items(items)
+	if putOutcome(e, err) {
+		putItems(e, items)
 	}
 	return nil
 }
 
-func (e *encoder) keys(keys []storage.Key) {
-	e.uvar(uint64(len(keys)))
+func putKeys(e *codec.Encoder, keys []storage.Key) {
+	e.Uvarint(uint64(len(keys)))
 	for _, k := range keys {
-		e.bytes(k.Key)
+		e.Bytes(k.Key)
 	}
 }
 
-// keys decodes one key or more. They are parts of the message.
-func (d *decoder) keys() []storage.Key {
-	n := d.uvar()
-	if n == 0 || n > uint64(min(maxManyKeys, len(d.b)/2)) {
-		d.fail("number of keys out of range")
+// readKeys decodes one key or more. They are parts of the message.
+func readKeys(d *codec.Decoder) []storage.Key {
+	n := d.Uvarint()
+	if n == 0 || n > uint64(min(maxManyKeys, len(d.B)/2)) {
+		d.Fail("number of keys out of range")
 		return nil
 	}
 	keys := make([]storage.Key, n)
 	for i := range keys {
-		key := d.bytes()
+		key := d.Bytes()
 		if len(key) == 0 || len(key) > record.MaxKey {
-			d.fail("length of a key out of range")
+			d.Fail("length of a key out of range")
 			return nil
 		}
 		keys[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}

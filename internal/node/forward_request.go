@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -103,15 +104,15 @@ func (n *Node) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o 
 	}
 	o.hops++
 	e := newRequest(len(key))
-	e.readOptions(o)
-	e.bytes(key)
+	putReadOptions(e, o)
+	e.Bytes(key)
 	d, err := n.call(ctx, t, reqGet, e)
 	defer d.release()
 	if err != nil {
 		return Item{}, err
 	}
-	it := d.item()
-	if err := d.end(); err != nil {
+	it := readItem(&d.Decoder)
+	if err := d.End(); err != nil {
 		return Item{}, err
 	}
 	it.Value = append([]byte{}, it.Value...)
@@ -125,13 +126,13 @@ const requestHead = 1 + 8 + 8 + 8
 
 // newRequest returns an encoder with room for the head, and for a body with size bytes of keys and
 // values.
-func newRequest(size int) *encoder {
-	return &encoder{b: make([]byte, requestHead, requestHead+64+size)}
+func newRequest(size int) *codec.Encoder {
+	return &codec.Encoder{B: make([]byte, requestHead, requestHead+64+size)}
 }
 
 // answered is the answer to a request, with the frame that it arrived in.
 type answered struct {
-	decoder
+	codec.Decoder
 	frame transport.Frame
 	came  bool
 }
@@ -141,7 +142,7 @@ func (a *answered) release() { a.frame.Release() }
 
 // call sends a request and waits for the answer. If an answer came, its remaining fields can be
 // decoded next, even if call returns an error.
-func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder) (d answered, err error) {
+func (n *Node) call(ctx context.Context, t target, kind requestKind, e *codec.Encoder) (d answered, err error) {
 	if err := ctx.Err(); err != nil {
 		return d, err // not a byte of it was sent
 	}
@@ -155,12 +156,12 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 			return d, context.DeadlineExceeded // ctx itself may end only a moment later
 		}
 	}
-	h := encoder{b: e.b[:0:requestHead]}
-	h.u8(uint8(kind))
-	h.u64(uint64(timeout))
-	h.u64(n.routes.Load().version)
+	h := codec.Encoder{B: e.B[:0:requestHead]}
+	h.U8(uint8(kind))
+	h.U64(uint64(timeout))
+	h.U64(n.routes.Load().version)
 	w := c.reply()
-	if err := c.send(ctx, w, h, e.b[requestHead:]); err != nil {
+	if err := c.send(ctx, w, h, e.B[requestHead:]); err != nil {
 		return d, err
 	}
 	select {
@@ -168,12 +169,12 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *encoder)
 		if !w.came {
 			return d, lost(kind, t, c.err)
 		}
-		d.frame, d.b, d.came = w.frame, w.frame.Body, true
+		d.frame, d.B, d.came = w.frame, w.frame.Body, true
 		c.spare.Put(w)
-		if d.bool() {
+		if d.Bool() {
 			return d, nil
 		}
-		err := d.error()
+		err := readError(&d.Decoder)
 		if errors.Is(err, kverr.ErrClosed) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			// The other node is closing, not this one.
 			err = fmt.Errorf("%w: %w: node %q is closing; retry when the view has changed",

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // itemWire is the size of an encoded item with an empty key and value. Their lengths take at most
@@ -31,116 +32,109 @@ func (n *Node) forwardScan(ctx context.Context, asked *pageQuery) (Page, error) 
 		kind, q.limit = reqScan, min(q.limit, pageItems)
 	}
 	e := newRequest(len(q.prefix) + len(q.after) + len(q.from) + len(q.to))
-	e.pageQuery(kind, &q)
+	putPageQuery(e, kind, &q)
 	d, err := n.call(ctx, t, kind, e) // not released: the items are parts of its frame
 	if err != nil {
 		return Page{}, err
 	}
-	p := d.page(&q)
-	if err := d.end(); err != nil {
+	p := readPage(&d.Decoder, &q)
+	if err := d.End(); err != nil {
 		return Page{}, err
 	}
 	return p, nil
 }
 
-func (n *Node) answerScan(ctx context.Context, kind requestKind, d *decoder, e *encoder) error {
-	q := d.pageQuery(kind)
-	if err := d.end(); err != nil {
+func (n *Node) answerScan(ctx context.Context, kind requestKind, d *codec.Decoder, e *codec.Encoder) error {
+	q := readPageQuery(d, kind)
+	if err := d.End(); err != nil {
 		return err
 	}
-	if p, err := n.scanPage(ctx, &q); e.outcome(err) {
-		e.page(&q, &p)
+	if p, err := n.scanPage(ctx, &q); putOutcome(e, err) {
+		putPage(e, &q, &p)
 	}
 	return nil
 }
 
-func (e *encoder) pageQuery(kind requestKind, q *pageQuery) {
-	e.readOptions(q.read)
-	e.bytes(q.prefix)
-	e.u16(uint16(q.slot))
-	e.u16(uint16(q.last))
-	e.bytes(q.after)
+func putPageQuery(e *codec.Encoder, kind requestKind, q *pageQuery) {
+	putReadOptions(e, q.read)
+	e.Bytes(q.prefix)
+	e.U16(uint16(q.slot))
+	e.U16(uint16(q.last))
+	e.Bytes(q.after)
 	if kind == reqScan {
-		e.u16(uint16(q.limit))
+		e.U16(uint16(q.limit))
 		return
 	}
-	e.uvar(uint64(q.limit))
-	e.bool(q.reverse)
-	e.bool(q.keysOnly)
-	e.bool(q.count)
-	e.bytes(q.from)
-	if e.bool(q.to != nil); q.to != nil {
-		e.bytes(q.to)
+	e.Uvarint(uint64(q.limit))
+	e.Bool(q.reverse)
+	e.Bool(q.keysOnly)
+	e.Bool(q.count)
+	e.Bytes(q.from)
+	if e.Bool(q.to != nil); q.to != nil {
+		e.Bytes(q.to)
 	}
 	if kind == reqSorted {
-		e.str(q.slots.String())
+		e.Text(q.slots.String())
 	}
 }
 
-func (d *decoder) pageQuery(kind requestKind) pageQuery {
-	q := pageQuery{read: d.readOptions(), prefix: d.bytes(), slot: int(d.u16()), last: int(d.u16()),
-		after: d.bytes()}
+func readPageQuery(d *codec.Decoder, kind requestKind) pageQuery {
+	q := pageQuery{read: readReadOptions(d), prefix: d.Bytes(), slot: int(d.U16()), last: int(d.U16()),
+		after: d.Bytes()}
 	if kind == reqScan {
-		q.limit = int(d.u16())
+		q.limit = int(d.U16())
 	} else {
-		q.limit = int(min(d.uvar(), math.MaxInt))
-		q.reverse, q.keysOnly, q.count, q.from = d.bool(), d.bool(), d.bool(), d.bytes()
-		if d.bool() {
-			q.to = d.bytes()
+		q.limit = int(min(d.Uvarint(), math.MaxInt))
+		q.reverse, q.keysOnly, q.count, q.from = d.Bool(), d.Bool(), d.Bool(), d.Bytes()
+		if d.Bool() {
+			q.to = d.Bytes()
 		}
 		q.between = len(q.from) > 0 || q.to != nil
 	}
 	if kind == reqSorted {
-		q.sorted, q.anyGroup, q.slots = true, true, d.slots()
+		q.sorted, q.anyGroup, q.slots = true, true, readSlots(d)
 		if q.count || q.slot != firstSlot(q.slots) {
-			d.fail("a query that does not fit its slots")
+			d.Fail("a query that does not fit its slots")
 		}
 	}
 	if max(q.slot, q.last) >= cluster.NumSlots || q.limit > q.maxLimit() || q.limit == 0 {
-		d.fail("slot or limit out of range")
+		d.Fail("slot or limit out of range")
 	}
 	return q
 }
 
-func (d *decoder) slots() (s cluster.SlotSet) {
-	if text := d.bytes(); len(text) > maxSlotsText || s.UnmarshalText(text) != nil {
-		d.fail("a set of slots")
-	}
-	return s
-}
-
-func (e *encoder) page(q *pageQuery, p *Page) {
+func putPage(e *codec.Encoder, q *pageQuery, p *Page) {
 	if q.sorted {
-		e.str(p.Slots.String())
+		e.Text(p.Slots.String())
 	} else {
-		e.u16(uint16(p.Next)) // -1 at the end of a scan that goes backwards
+		e.U16(uint16(p.Next)) // -1 at the end of a scan that goes backwards
 	}
-	e.bytes(p.After)
+	e.Bytes(p.After)
 	if q.count {
-		e.uvar(uint64(p.Count))
+		e.Uvarint(uint64(p.Count))
 	} else {
-		e.items(p.Items)
+		putItems(e, p.Items)
 	}
 }
 
-// page decodes the answer to a query.
-func (d *decoder) page(q *pageQuery) (p Page) {
+// readPage decodes the answer to a query.
+func readPage(d *codec.Decoder, q *pageQuery) (p Page) {
 	if q.sorted {
-		p.Slots = d.slots()
+		p.Slots = readSlots(d)
 	} else {
-		p.Next = int(int16(d.u16()))
+		p.Next = int(int16(d.U16()))
 	}
-	p.After = append([]byte(nil), d.bytes()...)
+	p.After = append([]byte(nil), d.Bytes()...)
 	if q.count {
-		p.Count = int(min(d.uvar(), uint64(q.limit)))
+		p.Count = int(min(d.Uvarint(), uint64(q.limit)))
 	} else {
-		p.Items = d.items(q.limit)
+		p.Items = readItems(d, q.limit)
 	}
 	for i := 0; q.keysOnly && i < len(p.Items); i++ {
 		p.Items[i].Value = nil // reqScan brings them all the same
 	}
 	if !q.isAdvancedBy(&p) {
-		d.fail("a page that makes no progress")
+		d.Fail("a page that makes no progress")
 	}
 	return p
 }
@@ -155,28 +149,28 @@ func (q *pageQuery) isAdvancedBy(p *Page) bool {
 	return (p.Next-q.slot)*q.step() > 0 || p.Next == q.slot && len(p.After) > 0
 }
 
-func (e *encoder) items(items []Item) {
-	e.uvar(uint64(len(items)))
+func putItems(e *codec.Encoder, items []Item) {
+	e.Uvarint(uint64(len(items)))
 	size := 0
 	for i := range items {
 		size += itemWire + itemLengths + len(items[i].Key) + len(items[i].Value)
 	}
-	e.b = slices.Grow(e.b, size)
+	e.B = slices.Grow(e.B, size)
 	for i := range items {
-		e.item(&items[i])
+		putItem(e, &items[i])
 	}
 }
 
-// items decodes up to most items. Their keys and values are parts of the message.
-func (d *decoder) items(most int) []Item {
-	n := d.uvar()
-	if n > uint64(min(most, len(d.b)/itemWire)) {
-		d.fail("more items than fit")
+// readItems decodes up to most items. Their keys and values are parts of the message.
+func readItems(d *codec.Decoder, most int) []Item {
+	n := d.Uvarint()
+	if n > uint64(min(most, len(d.B)/itemWire)) {
+		d.Fail("more items than fit")
 		return nil
 	}
 	items := make([]Item, n)
 	for i := range items {
-		items[i] = d.item()
+		items[i] = readItem(d)
 	}
 	return items
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -19,24 +20,24 @@ import (
 type readMessage struct {
 	name   string
 	sample any
-	encode func(*encoder, any)
-	decode func(*decoder) any
+	encode func(*codec.Encoder, any)
+	decode func(*codec.Decoder) any
 }
 
 func readMessages() []readMessage {
 	q := pageQuery{prefix: []byte("p"), from: []byte("pa"), to: []byte("pz"), after: []byte("pm"),
 		slot: 9, limit: 200, between: true, reverse: true}
 	page := func(name string, q pageQuery, p Page) readMessage {
-		return readMessage{name, p, func(e *encoder, v any) { e.page(&q, new(v.(Page))) },
-			func(d *decoder) any { return d.page(&q) }}
+		return readMessage{name, p, func(e *codec.Encoder, v any) { putPage(e, &q, new(v.(Page))) },
+			func(d *codec.Decoder) any { return readPage(d, &q) }}
 	}
 	k := []byte("k")
 	return []readMessage{
-		{"select", q, func(e *encoder, v any) { e.pageQuery(reqSelect, new(v.(pageQuery))) },
-			func(d *decoder) any { return d.pageQuery(reqSelect) }},
+		{"select", q, func(e *codec.Encoder, v any) { putPageQuery(e, reqSelect, new(v.(pageQuery))) },
+			func(d *codec.Decoder) any { return readPageQuery(d, reqSelect) }},
 		{"keys", []storage.Key{{Slot: cluster.KeySlot(k), Key: k}},
-			func(e *encoder, v any) { e.keys(v.([]storage.Key)) },
-			func(d *decoder) any { return d.keys() }},
+			func(e *codec.Encoder, v any) { putKeys(e, v.([]storage.Key)) },
+			func(d *codec.Decoder) any { return readKeys(d) }},
 		page("last page backwards", q, Page{Next: -1, Items: []Item{{Key: k, Value: k}}}),
 		page("count", pageQuery{count: true, limit: 1000}, Page{Next: 64, Count: 300}),
 	}
@@ -48,11 +49,11 @@ func sortedMessages() []readMessage {
 		slot: 9, limit: 200, between: true, reverse: true, sorted: true, anyGroup: true, slots: slots}
 	k := []byte("pk")
 	return []readMessage{
-		{"sorted", q, func(e *encoder, v any) { e.pageQuery(reqSorted, new(v.(pageQuery))) },
-			func(d *decoder) any { return d.pageQuery(reqSorted) }},
+		{"sorted", q, func(e *codec.Encoder, v any) { putPageQuery(e, reqSorted, new(v.(pageQuery))) },
+			func(d *codec.Decoder) any { return readPageQuery(d, reqSorted) }},
 		{"page", Page{Slots: cluster.Slots(9, 12), After: k, Items: []Item{{Key: k, Value: k}}},
-			func(e *encoder, v any) { e.page(&q, new(v.(Page))) },
-			func(d *decoder) any { return d.page(&q) }},
+			func(e *codec.Encoder, v any) { putPage(e, &q, new(v.(Page))) },
+			func(d *codec.Decoder) any { return readPage(d, &q) }},
 	}
 }
 
@@ -64,10 +65,10 @@ func TestGoldenReads(t *testing.T) {
 func checkGoldenReads(t *testing.T, file string, messages []readMessage, kinds ...requestKind) {
 	now := fmt.Appendf(nil, "kinds: %x\n", kinds)
 	for _, m := range messages {
-		d := decoder{b: encoded(func(e *encoder) { m.encode(e, m.sample) })}
-		now = fmt.Appendf(now, "%s: %x\n", m.name, d.b)
-		if got := m.decode(&d); d.end() != nil || !reflect.DeepEqual(got, m.sample) {
-			t.Errorf("%s is read as %+v, %v", m.name, got, d.err)
+		d := codec.Decoder{B: encoded(func(e *codec.Encoder) { m.encode(e, m.sample) })}
+		now = fmt.Appendf(now, "%s: %x\n", m.name, d.B)
+		if got := m.decode(&d); d.End() != nil || !reflect.DeepEqual(got, m.sample) {
+			t.Errorf("%s is read as %+v, %v", m.name, got, d.Err)
 		}
 	}
 	if *update {
@@ -88,8 +89,8 @@ func TestSortedPageMustMakeProgress(t *testing.T) {
 		"other slots":               {Slots: cluster.Slots(0, 10)},
 		"a cursor before the range": {Slots: q.slots, After: []byte("a")},
 	} {
-		d := decoder{b: encoded(func(e *encoder) { e.page(&q, &p) })}
-		if d.page(&q); d.end() == nil {
+		d := codec.Decoder{B: encoded(func(e *codec.Encoder) { putPage(e, &q, &p) })}
+		if readPage(&d, &q); d.End() == nil {
 			t.Errorf("a page with %s is taken", name)
 		}
 	}
@@ -99,18 +100,18 @@ func TestSortedPageMustMakeProgress(t *testing.T) {
 func FuzzReads(f *testing.F) {
 	messages := append(readMessages(), sortedMessages()...)
 	for _, m := range messages {
-		f.Add(encoded(func(e *encoder) { m.encode(e, m.sample) }))
+		f.Add(encoded(func(e *codec.Encoder) { m.encode(e, m.sample) }))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, m := range messages {
 			var v any
-			d := decoder{b: b}
-			if fuzzFrugal(t, len(b), func() { v = m.decode(&d) }); d.end() != nil {
+			d := codec.Decoder{B: b}
+			if fuzzFrugal(t, len(b), func() { v = m.decode(&d) }); d.End() != nil {
 				continue
 			}
-			d = decoder{b: encoded(func(e *encoder) { m.encode(e, v) })}
-			if again := m.decode(&d); d.end() != nil || !reflect.DeepEqual(v, again) {
-				t.Fatalf("%s: %+v became %+v, %v", m.name, v, again, d.err)
+			d = codec.Decoder{B: encoded(func(e *codec.Encoder) { m.encode(e, v) })}
+			if again := m.decode(&d); d.End() != nil || !reflect.DeepEqual(v, again) {
+				t.Fatalf("%s: %+v became %+v, %v", m.name, v, again, d.Err)
 			}
 		}
 	})

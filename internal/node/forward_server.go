@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
@@ -194,9 +195,9 @@ type requestHeader struct {
 }
 
 func decodeRequestHead(b []byte) (requestHeader, error) {
-	d := decoder{b: b}
-	h := requestHeader{requestKind(d.u8()), time.Duration(d.u64()), d.u64(), d.u64()}
-	return h, d.end()
+	d := codec.Decoder{B: b}
+	h := requestHeader{requestKind(d.U8()), time.Duration(d.U64()), d.U64(), d.U64()}
+	return h, d.End()
 }
 
 // answerRequest carries out a forwarded request and returns the answer. It returns an error if the
@@ -212,16 +213,16 @@ func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error
 		defer cancel()
 	}
 	n.catchUp(ctx, h.view)
-	e, d := newAnswer(h.id, 0), decoder{b: j.frame.Body}
+	e, d := newAnswer(h.id, 0), codec.Decoder{B: j.frame.Body}
 	switch kind, w := h.kind, j.appended; {
 	case w != nil:
 		v, err := n.concludeWrite(ctx, w.reign, w.lsn, w.o, w.err)
-		e.outcome(err)
-		e.version(v)
+		putOutcome(&e, err)
+		putVersion(&e, v)
 	case n.served.refuse.Load():
-		e.outcome(kverr.ErrClosed)
+		putOutcome(&e, kverr.ErrClosed)
 		if kind == reqWrite {
-			e.version(cluster.Version{})
+			putVersion(&e, cluster.Version{})
 		}
 	case kind == reqGet:
 		err = n.answerGet(ctx, &d, &e)
@@ -234,24 +235,24 @@ func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error
 	case kind == reqGetMany:
 		err = n.answerGetMany(ctx, &d, &e)
 	default:
-		err = fmt.Errorf("%w: request of kind %d", errWire, kind)
+		err = fmt.Errorf("%w: request of kind %d", codec.ErrMalformed, kind)
 	}
-	return e.answer(), err
+	return answerFrame(&e), err
 }
 
 // answerRoom is enough for the head and most bodies of an answer.
 const answerRoom = 64
 
 // newAnswer begins the answer to a request, with room for size more bytes.
-func newAnswer(id uint64, size int) encoder {
-	e := encoder{b: make([]byte, 0, answerRoom+size)}
-	e.u64(id)
+func newAnswer(id uint64, size int) codec.Encoder {
+	e := codec.Encoder{B: make([]byte, 0, answerRoom+size)}
+	e.U64(id)
 	return e
 }
 
-// answer returns what newAnswer has begun, as a frame.
-func (e *encoder) answer() transport.Frame {
-	return transport.Frame{Head: e.b[:8:8], Body: e.b[8:]}
+// answerFrame returns what newAnswer has begun, as a frame.
+func answerFrame(e *codec.Encoder) transport.Frame {
+	return transport.Frame{Head: e.B[:8:8], Body: e.B[8:]}
 }
 
 // catchUp waits until this node knows the view by which the sender chose it, but no longer than a
@@ -265,25 +266,25 @@ func (n *Node) catchUp(ctx context.Context, version uint64) {
 	_ = n.waitRoutes(ctx, version)
 }
 
-func (e *encoder) outcome(err error) bool {
-	e.bool(err == nil)
+func putOutcome(e *codec.Encoder, err error) bool {
+	e.Bool(err == nil)
 	if err != nil {
-		e.error(err)
+		putError(e, err)
 	}
 	return err == nil
 }
 
-func (n *Node) answerGet(ctx context.Context, d *decoder, e *encoder) error {
-	o := d.readOptions()
-	key := d.bytes()
-	if err := d.end(); err != nil {
+func (n *Node) answerGet(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+	o := readReadOptions(d)
+	key := d.Bytes()
+	if err := d.End(); err != nil {
 		return err
 	}
 	it, err := n.Get(ctx, key, nil, o)
-	if e.outcome(err) {
+	if putOutcome(e, err) {
 		it.Key = nil
-		e.b = slices.Grow(e.b, len(it.Value)+answerRoom)
-		e.item(&it)
+		e.B = slices.Grow(e.B, len(it.Value)+answerRoom)
+		putItem(e, &it)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
@@ -51,12 +52,12 @@ func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 		defer n.tasks.Cancel()
 		n.routes.Store(&routes{})
 		n.served.refuse.Store(true) // so that an answer needs no more than this
-		var e encoder
-		e.u8(uint8(reqGet))
-		e.u64(0) // no time-out
-		e.u64(0) // view
-		e.u64(1) // request
-		s := &slowStream{frame: transport.Frame{Head: e.b}, gone: make(chan struct{})}
+		var e codec.Encoder
+		e.U8(uint8(reqGet))
+		e.U64(0) // no time-out
+		e.U64(0) // view
+		e.U64(1) // request
+		s := &slowStream{frame: transport.Frame{Head: e.B}, gone: make(chan struct{})}
 		done := make(chan struct{})
 		go func() {
 			n.serveRequests(s)
@@ -128,10 +129,10 @@ func TestDrainWaitsForQuiet(t *testing.T) {
 // An answer to a write that does not decode leaves the outcome open, also if it was to be an error.
 func TestMalformedAnswerToAWrite(t *testing.T) {
 	for _, b := range [][]byte{{1}, {1, 2, 3}, {0}, {0, 99}, {0, errPlain, 1}} {
-		a := answered{decoder: decoder{b: b}, came: true}
+		a := answered{Decoder: codec.Decoder{B: b}, came: true}
 		var err error
-		if !a.bool() {
-			err = a.error()
+		if !a.Bool() {
+			err = readError(&a.Decoder)
 		}
 		if v, err := a.written(err, nil); !errors.Is(err, kverr.ErrUnconfirmed) || !v.IsZero() {
 			t.Errorf("%v: %v, %v", b, v, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 )
 
@@ -17,7 +18,7 @@ func (n *Node) forwardSplit(
 		return cluster.GroupID{}, kverr.Both(kverr.ErrInvalid, err)
 	}
 	e := newRequest(len(b))
-	e.bytes(b)
+	e.Bytes(b)
 	ctx, cancel := n.cfg.withTimeout(ctx, 2*n.splitPatience())
 	defer cancel()
 	v := n.coord.View()
@@ -27,48 +28,48 @@ func (n *Node) forwardSplit(
 	defer d.release()
 	switch {
 	case d.came:
-		return d.splitOutcome(to.node, err)
+		return readSplitOutcome(&d.Decoder, to.node, err)
 	case !errors.Is(err, kverr.ErrNoPrimary):
 		err = kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	return cluster.GroupID{}, kverr.InOp("split", to.node, err)
 }
 
-// splitOutcome decodes what follows the error, or the lack of one, in the answer to a split.
-func (d *decoder) splitOutcome(peer cluster.NodeID, err error) (id cluster.GroupID, _ error) {
+// readSplitOutcome decodes what follows the error, or the lack of one, in the answer to a split.
+func readSplitOutcome(d *codec.Decoder, peer cluster.NodeID, err error) (id cluster.GroupID, _ error) {
 	if err == nil {
-		id = d.id()
-	} else if len(d.b) > 0 { // a node that is closing gives no hint
-		err = &kverr.OpError{Op: "split", Peer: peer, Err: err, Hint: d.str(), Heals: d.bool()}
+		id = d.ID()
+	} else if len(d.B) > 0 { // a node that is closing gives no hint
+		err = &kverr.OpError{Op: "split", Peer: peer, Err: err, Hint: d.Text(), Heals: d.Bool()}
 	}
-	if bad := d.end(); bad != nil {
+	if bad := d.End(); bad != nil {
 		return cluster.GroupID{}, kverr.Both(kverr.ErrUnconfirmed, bad)
 	}
 	return id, err
 }
 
-func (d *decoder) splitRequest() (cluster.PlanSplit, error) {
-	c, err := cluster.DecodeCommand(d.bytes())
+func readSplitRequest(d *codec.Decoder) (cluster.PlanSplit, error) {
+	c, err := cluster.DecodeCommand(d.Bytes())
 	p, ok := c.(cluster.PlanSplit)
 	if err != nil || !ok {
-		d.fail("no plan of a split")
+		d.Fail("no plan of a split")
 	}
-	return p, d.end()
+	return p, d.End()
 }
 
-func (n *Node) answerSplit(ctx context.Context, d *decoder, e *encoder) error {
-	p, err := d.splitRequest()
+func (n *Node) answerSplit(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+	p, err := readSplitRequest(d)
 	if err != nil {
 		return err
 	}
 	id, err := n.splitHere(ctx, p.Group, p.Plan)
 	if op, failed := errors.AsType[*kverr.OpError](kverr.InOp("split", "", err)); failed {
-		e.outcome(op.Err)
-		e.str(op.Hint)
-		e.bool(op.Heals)
+		putOutcome(e, op.Err)
+		e.Text(op.Hint)
+		e.Bool(op.Heals)
 		return nil
 	}
-	e.outcome(nil)
-	e.id(id)
+	putOutcome(e, nil)
+	e.ID(id)
 	return nil
 }

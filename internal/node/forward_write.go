@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 )
 
@@ -24,14 +25,14 @@ func (n *Node) forwardWrite(
 		return cluster.Version{}, err
 	}
 	e := newRequest(opsSize(ops) + opWire*len(ops))
-	e.bool(o.Local)
-	e.u8(o.hops + 1)
-	e.shortOps(ops, o.try != nil) // a try needs the same level
+	e.Bool(o.Local)
+	e.U8(o.hops + 1)
+	putShortOps(e, ops, o.try != nil) // a try needs the same level
 	if o.try != nil {
-		e.try(o.try)
+		putTry(e, o.try)
 	}
 	if o.Request != nil {
-		e.request(o.Request)
+		putRequest(e, o.Request)
 	}
 	d, err := n.call(ctx, t, reqWrite, e)
 	defer d.release()
@@ -44,52 +45,52 @@ func (n *Node) forwardWrite(
 // written returns the outcome of a write from its answer. An answer that does not decode may have
 // said anything, so the write is unconfirmed.
 func (a *answered) written(err error, q *Request) (cluster.Version, error) {
-	v := a.version()
-	if q != nil && (err == nil || len(a.b) > 0) { // a node that is closing answers without the results
-		q.Sum, q.Refused, q.wanted = int64(a.u64()), int(a.u16()), int64(a.u64())
+	v := readVersion(&a.Decoder)
+	if q != nil && (err == nil || len(a.B) > 0) { // a node that is closing answers without the results
+		q.Sum, q.Refused, q.wanted = int64(a.U64()), int(a.U16()), int64(a.U64())
 	}
-	if derr := a.end(); derr != nil {
+	if derr := a.End(); derr != nil {
 		return cluster.Version{}, kverr.Both(kverr.ErrUnconfirmed, derr)
 	}
 	return v, err
 }
 
-func (n *Node) answerWrite(ctx context.Context, d *decoder, e *encoder) error {
-	o := WriteOptions{Local: d.bool(), hops: d.u8()}
-	ops := d.ops()
+func (n *Node) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+	o := WriteOptions{Local: d.Bool(), hops: d.U8()}
+	ops := readOps(d)
 	t := tryPool.Get().(*try)
 	defer t.release()
-	if d.try(t, &o); len(d.b) > 0 {
-		o.Request = d.request()
+	if readTry(d, t, &o); len(d.B) > 0 {
+		o.Request = readRequest(d)
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return err
 	}
 	v, err := n.Write(ctx, ops, o)
-	e.outcome(err)
-	e.version(v)
+	putOutcome(e, err)
+	putVersion(e, v)
 	if q := o.Request; q != nil {
-		e.u64(uint64(q.Sum))
-		e.u16(uint16(q.Refused))
-		e.u64(uint64(q.wanted))
+		e.U64(uint64(q.Sum))
+		e.U16(uint16(q.Refused))
+		e.U64(uint64(q.wanted))
 	}
 	return nil
 }
 
-// request encodes what a primary needs to know of a Request. It follows the operations.
-func (e *encoder) request(q *Request) {
-	e.u8(uint8(q.Source))
-	e.bool(q.sent)
-	e.id(q.name)
-	e.u64(q.hash)
-	e.version(q.tried)
+// putRequest encodes what a primary needs to know of a Request. It follows the operations.
+func putRequest(e *codec.Encoder, q *Request) {
+	e.U8(uint8(q.Source))
+	e.Bool(q.sent)
+	e.ID(q.name)
+	e.U64(q.hash)
+	putVersion(e, q.tried)
 }
 
-func (d *decoder) request() *Request {
-	q := &Request{Source: IDSource(d.u8()), sent: d.bool(), name: d.id(), hash: d.u64(),
-		tried: d.version()}
+func readRequest(d *codec.Decoder) *Request {
+	q := &Request{Source: IDSource(d.U8()), sent: d.Bool(), name: d.ID(), hash: d.U64(),
+		tried: readVersion(d)}
 	if q.Source > GivenID || q.hasID() != q.leavesReceipt() {
-		d.fail("unknown kind of request ID")
+		d.Fail("unknown kind of request ID")
 	}
 	return q
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/alloc"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/transport"
 )
@@ -44,7 +45,7 @@ func fuzzMessage(f *testing.F, names []string, decode func([]byte) (any, error),
 		var err error
 		fuzzFrugal(t, len(b), func() { v, err = decode(b) })
 		if err != nil {
-			if !errors.Is(err, errWire) {
+			if !errors.Is(err, codec.ErrMalformed) {
 				t.Fatalf("an error of no type: %v", err)
 			}
 			return
@@ -100,14 +101,14 @@ func FuzzOpenStream(f *testing.F) {
 func FuzzItem(f *testing.F) {
 	fuzzMessage(f, []string{"item"}, decodesItem, func(v any) []byte {
 		it := v.(Item)
-		return encoded(func(e *encoder) { e.item(&it) })
+		return encoded(func(e *codec.Encoder) { putItem(e, &it) })
 	})
 }
 
 func FuzzOps(f *testing.F) {
-	f.Add(encoded(func(e *encoder) { e.shortOps([]Op{{Key: []byte("k")}}, true) }))
+	f.Add(encoded(func(e *codec.Encoder) { putShortOps(e, []Op{{Key: []byte("k")}}, true) }))
 	fuzzMessage(f, []string{"ops"}, decodesOps, func(v any) []byte {
-		return encoded(func(e *encoder) { e.ops(v.([]Op)) })
+		return encoded(func(e *codec.Encoder) { putOps(e, v.([]Op)) })
 	})
 }
 
@@ -115,18 +116,18 @@ func FuzzOps(f *testing.F) {
 // matches when it is passed on.
 func FuzzError(f *testing.F) {
 	for _, err := range remoteSamples() {
-		f.Add(encoded(func(e *encoder) { e.error(err) }))
+		f.Add(encoded(func(e *codec.Encoder) { putError(e, err) }))
 	}
 	f.Add(bytes.Repeat([]byte{0xff}, 100))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		d := decoder{b: b}
+		d := codec.Decoder{B: b}
 		var got error
-		fuzzFrugal(t, len(b), func() { got = d.error() })
+		fuzzFrugal(t, len(b), func() { got = readError(&d) })
 		if got == nil {
 			t.Fatal("an error became nil")
 		}
 		_ = got.Error()
-		if d.err != nil {
+		if d.Err != nil {
 			return
 		}
 		again := throughWire(t, got)
@@ -155,7 +156,7 @@ func FuzzRequest(f *testing.F) {
 		fuzzFrugal(t, len(head)+len(body),
 			func() { answer, err = n.answerRequest(t.Context(), job{frame: frame(head, body)}) })
 		if err != nil {
-			if !errors.Is(err, errWire) {
+			if !errors.Is(err, codec.ErrMalformed) {
 				t.Fatalf("an error of no type: %v", err)
 			}
 			return
@@ -163,11 +164,11 @@ func FuzzRequest(f *testing.F) {
 		if len(answer.Head) != 8 {
 			t.Fatalf("the answer's head has %d bytes", len(answer.Head))
 		}
-		d := decoder{b: answer.Body}
-		if d.bool() {
+		d := codec.Decoder{B: answer.Body}
+		if d.Bool() {
 			return
 		}
-		if err := d.error(); errors.Is(err, errWire) {
+		if err := readError(&d); errors.Is(err, codec.ErrMalformed) {
 			t.Fatalf("the answer does not decode: %v", err)
 		}
 	})

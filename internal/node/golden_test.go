@@ -17,6 +17,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -65,7 +66,7 @@ func TestGolden(t *testing.T) {
 	line("log entry", goldenEntry(t))
 	samples := remoteSamples()[:goldenErrors]
 	for i, err := range samples {
-		line(fmt.Sprintf("error %d", i), encoded(func(e *encoder) { e.error(worded{err}) }))
+		line(fmt.Sprintf("error %d", i), encoded(func(e *codec.Encoder) { putError(e, worded{err}) }))
 	}
 	synctest.Test(t, func(t *testing.T) { goldenRequests(t, line) })
 
@@ -93,8 +94,8 @@ func TestGolden(t *testing.T) {
 		t.Errorf("the log entry is read as %d, %+v, %v", lsn, recs, err)
 	}
 	for i, want := range samples {
-		d := decoder{b: was[fmt.Sprintf("error %d", i)]}
-		if got := d.error(); matches(got) != matches(want) || d.end() != nil {
+		d := codec.Decoder{B: was[fmt.Sprintf("error %d", i)]}
+		if got := readError(&d); matches(got) != matches(want) || d.End() != nil {
 			t.Errorf("error %d is read as %s, want %s", i, matches(got), matches(want))
 		}
 	}
@@ -234,15 +235,15 @@ func steady(t *testing.T, n *Node, b []byte) []byte {
 	t.Helper()
 	group := n.engine.Base().History.Group
 	b = bytes.ReplaceAll(b, group[:], make([]byte, len(group)))
-	d := decoder{b: b}
-	if d.bool() {
+	d := codec.Decoder{B: b}
+	if d.Bool() {
 		return b
 	}
-	err := d.error()
-	if d.err != nil {
-		t.Fatalf("%x: %v", b, d.err)
+	err := readError(&d)
+	if d.Err != nil {
+		t.Fatalf("%x: %v", b, d.Err)
 	}
-	return append(encoded(func(e *encoder) { e.bool(false); e.error(worded{err}) }), d.b...)
+	return append(encoded(func(e *codec.Encoder) { e.Bool(false); putError(e, worded{err}) }), d.B...)
 }
 
 // goldenRequests has requests recorded that one node sends and another answers.
@@ -364,17 +365,17 @@ func TestGoldenTry(t *testing.T) {
 		"80" + "0700000000000000" + "0201" + "01000000000000000000000000000000" + "0405" + "00"
 	ops := []Op{{Key: []byte("k"), Value: []byte("v"), Old: []byte{}}}
 	sent := &try{id: writeID{7, 2}, number: 3, after: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
-	b := encoded(func(e *encoder) {
-		e.shortOps(ops, true)
-		e.try(sent)
+	b := encoded(func(e *codec.Encoder) {
+		putShortOps(e, ops, true)
+		putTry(e, sent)
 	})
 	if got := hex.EncodeToString(b); got != want {
 		t.Errorf("it is written as %s, want %s", got, want)
 	}
-	d, o := decoder{b: b}, WriteOptions{hops: 1}
-	got := d.ops()
-	d.try(new(try), &o)
-	if d.end() != nil || !reflect.DeepEqual(got, ops) || !reflect.DeepEqual(o.try, sent) {
-		t.Errorf("it is read as %+v, %+v, %v", got, o.try, d.end())
+	d, o := codec.Decoder{B: b}, WriteOptions{hops: 1}
+	got := readOps(&d)
+	readTry(&d, new(try), &o)
+	if d.End() != nil || !reflect.DeepEqual(got, ops) || !reflect.DeepEqual(o.try, sent) {
+		t.Errorf("it is read as %+v, %+v, %v", got, o.try, d.End())
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/transport"
@@ -24,20 +25,20 @@ type indexReport struct {
 }
 
 func (m *indexReport) encode() []byte {
-	var e encoder
-	e.u8(uint8(msgIndex))
-	e.stamp(m.stamp)
-	e.u8(uint8(m.State))
-	e.uvar(m.Done)
-	return e.b
+	var e codec.Encoder
+	e.U8(uint8(msgIndex))
+	putStamp(&e, m.stamp)
+	e.U8(uint8(m.State))
+	e.Uvarint(m.Done)
+	return e.B
 }
 
-func decodeIndexReport(d *decoder) (indexReport, error) {
-	m := indexReport{stamp: d.stamp(), State: storage.IndexState(d.u8()), Done: d.uvar()}
+func decodeIndexReport(d *codec.Decoder) (indexReport, error) {
+	m := indexReport{stamp: readStamp(d), State: storage.IndexState(d.U8()), Done: d.Uvarint()}
 	if m.State > storage.IndexReady {
-		d.fail("unknown state of an index")
+		d.Fail("unknown state of an index")
 	}
-	return m, d.end()
+	return m, d.End()
 }
 
 // asksForIndex reports whether this primary tells its replicas to keep their key indexes.

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -23,12 +24,12 @@ func TestIndexMessages(t *testing.T) {
 		if got, err := m.decode(m.bytes); err != nil || !reflect.DeepEqual(got, m.value) {
 			t.Errorf("%s: %+v, %v", m.name, got, err)
 		}
-		if _, err := m.decode(append(m.bytes, 1)); !errors.Is(err, errWire) {
+		if _, err := m.decode(append(m.bytes, 1)); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%s with a byte too many: %v", m.name, err)
 		}
 	}
 	r.State = storage.IndexReady + 1
-	if _, err := decodesIndexReport(r.encode()); !errors.Is(err, errWire) {
+	if _, err := decodesIndexReport(r.encode()); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("an unknown state: %v", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -23,9 +24,9 @@ func (n *Node) isStill(ctx context.Context, info cluster.NodeInfo) bool {
 	if err != nil {
 		return false
 	}
-	d := decoder{b: head}
-	_, st := d.u8(), d.stamp()
-	return d.err == nil && st.From == info.Incarnation
+	d := codec.Decoder{B: head}
+	_, st := d.U8(), readStamp(&d)
+	return d.Err == nil && st.From == info.Incarnation
 }
 
 // greet sends a hello, and returns the head of the answer.
@@ -43,9 +44,9 @@ func (n *Node) greet(ctx context.Context, to transport.Peer, g cluster.GroupID) 
 }
 
 // answerHello tells a node that has not proposed anything yet whether its offer would be accepted.
-func (n *Node) answerHello(d *decoder, stream transport.Stream) {
-	st := d.stamp()
-	if d.end() != nil {
+func (n *Node) answerHello(d *codec.Decoder, stream transport.Stream) {
+	st := readStamp(d)
+	if d.End() != nil {
 		return
 	}
 	s := n.state.Load()

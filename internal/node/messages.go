@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -43,17 +44,17 @@ type stamp struct {
 	Attempt  replica.Attempt
 }
 
-func (e *encoder) stamp(s stamp) {
-	e.id(s.Group)
-	e.u64(uint64(s.Epoch))
-	e.u64(uint64(s.From))
-	e.u64(uint64(s.To))
-	e.u64(uint64(s.Attempt))
+func putStamp(e *codec.Encoder, s stamp) {
+	e.ID(s.Group)
+	e.U64(uint64(s.Epoch))
+	e.U64(uint64(s.From))
+	e.U64(uint64(s.To))
+	e.U64(uint64(s.Attempt))
 }
 
-func (d *decoder) stamp() stamp {
-	return stamp{Group: d.id(), Epoch: cluster.Epoch(d.u64()), From: cluster.Incarnation(d.u64()),
-		To: cluster.Incarnation(d.u64()), Attempt: replica.Attempt(d.u64())}
+func readStamp(d *codec.Decoder) stamp {
+	return stamp{Group: d.ID(), Epoch: cluster.Epoch(d.U64()), From: cluster.Incarnation(d.U64()),
+		To: cluster.Incarnation(d.U64()), Attempt: replica.Attempt(d.U64())}
 }
 
 // offer tells what a replica has: its base, and its staging store if an earlier attempt of the same
@@ -71,54 +72,54 @@ type offer struct {
 }
 
 func (o *offer) encode() []byte {
-	var e encoder
-	e.u8(uint8(msgOffer))
-	e.stamp(o.stamp)
-	e.str(string(o.Member.Node))
-	e.id(o.Member.Store)
-	e.bool(o.HasBase)
+	var e codec.Encoder
+	e.U8(uint8(msgOffer))
+	putStamp(&e, o.stamp)
+	e.Text(string(o.Member.Node))
+	e.ID(o.Member.Store)
+	e.Bool(o.HasBase)
 	if o.HasBase {
-		e.history(o.Base.History)
-		e.u64(uint64(o.Base.LSN))
+		putHistory(&e, o.Base.History)
+		e.U64(uint64(o.Base.LSN))
 		for _, lsn := range o.Changed {
-			e.uvar(uint64(lsn))
+			e.Uvarint(uint64(lsn))
 		}
 	}
-	e.bool(o.Staging)
+	e.Bool(o.Staging)
 	if o.Staging {
-		e.history(o.History)
+		putHistory(&e, o.History)
 		for _, p := range o.Positions {
-			e.u8(uint8(p.Kind))
-			e.uvar(uint64(p.LSN))
-			e.bool(p.Complete)
-			e.bytes(p.Token)
+			e.U8(uint8(p.Kind))
+			e.Uvarint(uint64(p.LSN))
+			e.Bool(p.Complete)
+			e.Bytes(p.Token)
 		}
 	}
-	return e.b
+	return e.B
 }
 
-func decodeOffer(d *decoder) (*offer, error) {
-	o := &offer{stamp: d.stamp()}
-	o.Member = cluster.MemberID{Node: cluster.NodeID(d.str()), Store: d.id()}
-	if o.HasBase = d.bool(); o.HasBase {
-		o.Base.History = d.history()
-		o.Base.LSN = cluster.LSN(d.u64())
+func decodeOffer(d *codec.Decoder) (*offer, error) {
+	o := &offer{stamp: readStamp(d)}
+	o.Member = cluster.MemberID{Node: cluster.NodeID(d.Text()), Store: d.ID()}
+	if o.HasBase = d.Bool(); o.HasBase {
+		o.Base.History = readHistory(d)
+		o.Base.LSN = cluster.LSN(d.U64())
 		for i := range o.Changed {
-			o.Changed[i] = cluster.LSN(d.uvar())
+			o.Changed[i] = cluster.LSN(d.Uvarint())
 		}
 	}
-	if o.Staging = d.bool(); o.Staging {
-		o.History = d.history()
+	if o.Staging = d.Bool(); o.Staging {
+		o.History = readHistory(d)
 		for i := range o.Positions {
 			p := &o.Positions[i]
-			if p.Kind = storage.StageKind(d.u8()); p.Kind > storage.StageFull {
-				d.fail("unknown kind of staging")
+			if p.Kind = storage.StageKind(d.U8()); p.Kind > storage.StageFull {
+				d.Fail("unknown kind of staging")
 			}
-			p.LSN, p.Complete = cluster.LSN(d.uvar()), d.bool()
-			p.Token = append([]byte(nil), d.bytes()...)
+			p.LSN, p.Complete = cluster.LSN(d.Uvarint()), d.Bool()
+			p.Token = append([]byte(nil), d.Bytes()...)
 		}
 	}
-	return o, d.end()
+	return o, d.End()
 }
 
 // plan tells what the primary will do about one shard.
@@ -148,48 +149,48 @@ type answer struct {
 }
 
 func (a *answer) encode() []byte {
-	var e encoder
-	e.u8(uint8(msgAnswer))
-	e.stamp(a.stamp)
-	e.history(a.History)
-	e.bool(a.InPlace)
-	e.bool(a.Keep)
-	e.u64(uint64(a.LogFrom))
-	e.u64(uint64(a.End))
-	e.u8(a.Streams)
-	e.u64(a.Round)
-	e.uvar(uint64(max(a.Bytes, 0)))
-	e.uvar(uint64(max(a.Entries, 0)))
+	var e codec.Encoder
+	e.U8(uint8(msgAnswer))
+	putStamp(&e, a.stamp)
+	putHistory(&e, a.History)
+	e.Bool(a.InPlace)
+	e.Bool(a.Keep)
+	e.U64(uint64(a.LogFrom))
+	e.U64(uint64(a.End))
+	e.U8(a.Streams)
+	e.U64(a.Round)
+	e.Uvarint(uint64(max(a.Bytes, 0)))
+	e.Uvarint(uint64(max(a.Entries, 0)))
 	for _, p := range a.Plans {
-		e.u8(uint8(p.Kind))
-		e.bool(p.Stream)
-		e.bool(p.Resume)
-		e.uvar(uint64(p.Above))
+		e.U8(uint8(p.Kind))
+		e.Bool(p.Stream)
+		e.Bool(p.Resume)
+		e.Uvarint(uint64(p.Above))
 	}
 	if a.Cache {
-		e.bool(true)
+		e.Bool(true)
 	}
-	return e.b
+	return e.B
 }
 
-func decodeAnswer(d *decoder) (*answer, error) {
-	a := &answer{stamp: d.stamp(), History: d.history(), InPlace: d.bool(), Keep: d.bool(),
-		LogFrom: cluster.LSN(d.u64()), End: cluster.LSN(d.u64()), Streams: d.u8(), Round: d.u64(),
-		Bytes: int64(d.uvar()), Entries: int64(d.uvar())}
+func decodeAnswer(d *codec.Decoder) (*answer, error) {
+	a := &answer{stamp: readStamp(d), History: readHistory(d), InPlace: d.Bool(), Keep: d.Bool(),
+		LogFrom: cluster.LSN(d.U64()), End: cluster.LSN(d.U64()), Streams: d.U8(), Round: d.U64(),
+		Bytes: int64(d.Uvarint()), Entries: int64(d.Uvarint())}
 	for i := range a.Plans {
 		p := &a.Plans[i]
-		if p.Kind = storage.StageKind(d.u8()); p.Kind > storage.StageFull {
-			d.fail("unknown kind of staging")
+		if p.Kind = storage.StageKind(d.U8()); p.Kind > storage.StageFull {
+			d.Fail("unknown kind of staging")
 		}
-		p.Stream, p.Resume, p.Above = d.bool(), d.bool(), cluster.LSN(d.uvar())
+		p.Stream, p.Resume, p.Above = d.Bool(), d.Bool(), cluster.LSN(d.Uvarint())
 	}
-	if a.Cache = len(d.b) > 0; a.Cache && !d.bool() {
-		d.fail("a flag that is not set")
+	if a.Cache = len(d.B) > 0; a.Cache && !d.Bool() {
+		d.Fail("a flag that is not set")
 	}
 	if a.Bytes < 0 || a.Entries < 0 {
-		d.fail("negative size")
+		d.Fail("negative size")
 	}
-	return a, d.end()
+	return a, d.End()
 }
 
 // refusal tells why a primary does not answer an offer.
@@ -209,17 +210,17 @@ const (
 )
 
 func (r *refusal) encode() []byte {
-	var e encoder
-	e.u8(uint8(msgRefuse))
-	e.stamp(r.stamp)
-	e.u8(uint8(r.Code))
-	e.str(r.Text)
-	return e.b
+	var e codec.Encoder
+	e.U8(uint8(msgRefuse))
+	putStamp(&e, r.stamp)
+	e.U8(uint8(r.Code))
+	e.Text(r.Text)
+	return e.B
 }
 
-func decodeRefusal(d *decoder) (*refusal, error) {
-	r := &refusal{stamp: d.stamp(), Code: refuseCode(d.u8()), Text: d.str()}
-	return r, d.end()
+func decodeRefusal(d *codec.Decoder) (*refusal, error) {
+	r := &refusal{stamp: readStamp(d), Code: refuseCode(d.U8()), Text: d.Text()}
+	return r, d.End()
 }
 
 func (r *refusal) Error() string {
@@ -246,32 +247,32 @@ type beat struct {
 }
 
 func (m *beat) encode(kind messageKind) []byte {
-	e := encoder{b: make([]byte, 0, 96)}
-	e.u8(uint8(kind))
-	e.stamp(m.stamp)
-	e.u64(uint64(m.End))
-	e.u64(uint64(m.Commit))
-	e.uvar(uint64(max(m.Behind, 0)))
-	e.u64(m.Echo)
+	e := codec.Encoder{B: make([]byte, 0, 96)}
+	e.U8(uint8(kind))
+	putStamp(&e, m.stamp)
+	e.U64(uint64(m.End))
+	e.U64(uint64(m.Commit))
+	e.Uvarint(uint64(max(m.Behind, 0)))
+	e.U64(m.Echo)
 	if m.View != 0 || m.KeepIndex {
-		e.u64(m.View)
+		e.U64(m.View)
 	}
 	if m.KeepIndex {
-		e.bool(true)
+		e.Bool(true)
 	}
-	return e.b
+	return e.B
 }
 
-func decodeBeat(d *decoder) (beat, error) {
-	m := beat{stamp: d.stamp(), End: cluster.LSN(d.u64()), Commit: cluster.LSN(d.u64()),
-		Behind: int64(d.uvar()), Echo: d.u64()}
-	if len(d.b) > 0 {
-		m.View = d.u64()
+func decodeBeat(d *codec.Decoder) (beat, error) {
+	m := beat{stamp: readStamp(d), End: cluster.LSN(d.U64()), Commit: cluster.LSN(d.U64()),
+		Behind: int64(d.Uvarint()), Echo: d.U64()}
+	if len(d.B) > 0 {
+		m.View = d.U64()
 	}
-	if m.KeepIndex = len(d.b) > 0; m.KeepIndex && !d.bool() {
-		d.fail("a flag that is not set")
+	if m.KeepIndex = len(d.B) > 0; m.KeepIndex && !d.Bool() {
+		d.Fail("a flag that is not set")
 	}
-	return m, d.end()
+	return m, d.End()
 }
 
 // ack is the head of msgAck and msgProbe. It tells how far the base of the replica has come, never
@@ -287,34 +288,34 @@ type ack struct {
 }
 
 func (m *ack) encode(kind messageKind) []byte {
-	e := encoder{b: make([]byte, 0, 80)}
-	e.u8(uint8(kind))
-	e.stamp(m.stamp)
-	e.u64(uint64(m.LSN))
-	e.bool(m.InStep)
-	e.u64(m.Probe)
+	e := codec.Encoder{B: make([]byte, 0, 80)}
+	e.U8(uint8(kind))
+	putStamp(&e, m.stamp)
+	e.U64(uint64(m.LSN))
+	e.Bool(m.InStep)
+	e.U64(m.Probe)
 	if m.View != 0 {
-		e.u64(m.View)
+		e.U64(m.View)
 	}
-	return e.b
+	return e.B
 }
 
-func decodeAck(d *decoder) (ack, error) {
-	m := ack{stamp: d.stamp(), LSN: cluster.LSN(d.u64()), InStep: d.bool(), Probe: d.u64()}
-	if len(d.b) > 0 {
-		if m.View = d.u64(); m.View == 0 {
-			d.fail("a view that is none")
+func decodeAck(d *codec.Decoder) (ack, error) {
+	m := ack{stamp: readStamp(d), LSN: cluster.LSN(d.U64()), InStep: d.Bool(), Probe: d.U64()}
+	if len(d.B) > 0 {
+		if m.View = d.U64(); m.View == 0 {
+			d.Fail("a view that is none")
 		}
 	}
-	return m, d.end()
+	return m, d.End()
 }
 
 // stampOnly returns the head of a message that has only a stamp.
 func stampOnly(kind messageKind, s stamp) []byte {
-	var e encoder
-	e.u8(uint8(kind))
-	e.stamp(s)
-	return e.b
+	var e codec.Encoder
+	e.U8(uint8(kind))
+	putStamp(&e, s)
+	return e.B
 }
 
 // openStream is the first frame on a checkpoint stream, from the replica.
@@ -325,15 +326,15 @@ type openStream struct {
 }
 
 func (o *openStream) encode() []byte {
-	var e encoder
-	e.stamp(o.stamp)
-	e.u64(o.Round)
-	e.u8(o.Index)
-	return e.b
+	var e codec.Encoder
+	putStamp(&e, o.stamp)
+	e.U64(o.Round)
+	e.U8(o.Index)
+	return e.B
 }
 
 func decodeOpenStream(b []byte) (openStream, error) {
-	d := decoder{b: b}
-	o := openStream{stamp: d.stamp(), Round: d.u64(), Index: d.u8()}
-	return o, d.end()
+	d := codec.Decoder{B: b}
+	o := openStream{stamp: readStamp(&d), Round: d.U64(), Index: d.U8()}
+	return o, d.End()
 }

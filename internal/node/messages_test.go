@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -51,9 +52,9 @@ type message struct {
 }
 
 // afterKind skips the first byte of a head, as the readers of links do.
-func afterKind(b []byte) *decoder {
-	d := &decoder{b: b}
-	d.u8()
+func afterKind(b []byte) *codec.Decoder {
+	d := &codec.Decoder{B: b}
+	d.U8()
 	return d
 }
 
@@ -66,29 +67,29 @@ func decodesOpen(b []byte) (any, error)    { return decodeOpenStream(b) }
 
 func decodesStamp(b []byte) (any, error) {
 	d := afterKind(b)
-	return d.stamp(), d.end()
+	return readStamp(d), d.End()
 }
 
 func decodesItem(b []byte) (any, error) {
-	d := &decoder{b: b}
-	return d.item(), d.end()
+	d := &codec.Decoder{B: b}
+	return readItem(d), d.End()
 }
 
 func decodesOps(b []byte) (any, error) {
-	d := &decoder{b: b}
-	ops := d.ops()
-	return ops, d.end()
+	d := &codec.Decoder{B: b}
+	ops := readOps(d)
+	return ops, d.End()
 }
 
 func decodesReadOptions(b []byte) (any, error) {
-	d := &decoder{b: b}
-	return d.readOptions(), d.end()
+	d := &codec.Decoder{B: b}
+	return readReadOptions(d), d.End()
 }
 
-func encoded(f func(*encoder)) []byte {
-	var e encoder
+func encoded(f func(*codec.Encoder)) []byte {
+	var e codec.Encoder
 	f(&e)
-	return e.b
+	return e.B
 }
 
 func testMessages() []message {
@@ -112,9 +113,9 @@ func testMessages() []message {
 		{"ack", k, k.encode(msgAck), decodesAck},
 		{"stamp", testStamp, stampOnly(msgBehind, testStamp), decodesStamp},
 		{"openStream", s, s.encode(), decodesOpen},
-		{"item", it, encoded(func(e *encoder) { e.item(&it) }), decodesItem},
-		{"ops", ops, encoded(func(e *encoder) { e.ops(ops) }), decodesOps},
-		{"readOptions", ro, encoded(func(e *encoder) { e.readOptions(ro) }), decodesReadOptions},
+		{"item", it, encoded(func(e *codec.Encoder) { putItem(e, &it) }), decodesItem},
+		{"ops", ops, encoded(func(e *codec.Encoder) { putOps(e, ops) }), decodesOps},
+		{"readOptions", ro, encoded(func(e *codec.Encoder) { putReadOptions(e, ro) }), decodesReadOptions},
 	}
 }
 
@@ -132,12 +133,12 @@ func TestMessagesRoundTrip(t *testing.T) {
 func TestMessagesCutShortOrTooLong(t *testing.T) {
 	for _, m := range testMessages() {
 		for i := range m.bytes {
-			if _, err := m.decode(m.bytes[:i]); !errors.Is(err, errWire) {
+			if _, err := m.decode(m.bytes[:i]); !errors.Is(err, codec.ErrMalformed) {
 				t.Errorf("%s cut at %d of %d: %v", m.name, i, len(m.bytes), err)
 				break
 			}
 		}
-		if _, err := m.decode(append(m.bytes[:len(m.bytes):len(m.bytes)], 0)); !errors.Is(err, errWire) {
+		if _, err := m.decode(append(m.bytes[:len(m.bytes):len(m.bytes)], 0)); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%s with a byte too many: %v", m.name, err)
 		}
 	}
@@ -145,32 +146,32 @@ func TestMessagesCutShortOrTooLong(t *testing.T) {
 
 // A message that announces more than it holds is refused before anything of that size is allocated.
 func TestMessagesAnnounceMoreThanTheyHold(t *testing.T) {
-	huge := func(e *encoder) { e.uvar(1 << 62) }
+	huge := func(e *codec.Encoder) { e.Uvarint(1 << 62) }
 	for name, m := range map[string]struct {
 		b      []byte
 		decode func([]byte) (any, error)
 	}{
-		"reigns": {encoded(func(e *encoder) {
-			e.u8(uint8(msgAnswer))
-			e.stamp(testStamp)
-			e.id(cluster.GroupID{})
+		"reigns": {encoded(func(e *codec.Encoder) {
+			e.U8(uint8(msgAnswer))
+			putStamp(e, testStamp)
+			e.ID(cluster.GroupID{})
 			huge(e)
 		}), decodesAnswer},
 		"operations": {encoded(huge), decodesOps},
 		"key":        {encoded(huge), decodesItem},
-		"name": {encoded(func(e *encoder) {
-			e.u8(uint8(msgOffer))
-			e.stamp(testStamp)
+		"name": {encoded(func(e *codec.Encoder) {
+			e.U8(uint8(msgOffer))
+			putStamp(e, testStamp)
 			huge(e)
 		}), decodesOffer},
-		"text": {encoded(func(e *encoder) {
-			e.u8(uint8(msgRefuse))
-			e.stamp(testStamp)
-			e.u8(1)
+		"text": {encoded(func(e *codec.Encoder) {
+			e.U8(uint8(msgRefuse))
+			putStamp(e, testStamp)
+			e.U8(1)
 			huge(e)
 		}), decodesRefusal},
 	} {
-		if _, err := m.decode(m.b); !errors.Is(err, errWire) {
+		if _, err := m.decode(m.b); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if n := testing.AllocsPerRun(10, func() { _, _ = m.decode(m.b) }); n > 20 {
@@ -180,40 +181,40 @@ func TestMessagesAnnounceMoreThanTheyHold(t *testing.T) {
 }
 
 func TestMessagesWithValuesOutOfRange(t *testing.T) {
-	neg := encoded(func(e *encoder) {
-		e.u8(uint8(msgOffer))
-		e.stamp(testStamp)
-		e.str("n1")
-		e.id(cluster.StoreID{})
-		e.uvar(1 << 63) // a rate that is negative as int64
-		e.bool(false)
-		e.bool(false)
+	neg := encoded(func(e *codec.Encoder) {
+		e.U8(uint8(msgOffer))
+		putStamp(e, testStamp)
+		e.Text("n1")
+		e.ID(cluster.StoreID{})
+		e.Uvarint(1 << 63) // a rate that is negative as int64
+		e.Bool(false)
+		e.Bool(false)
 	})
-	if _, err := decodesOffer(neg); !errors.Is(err, errWire) {
+	if _, err := decodesOffer(neg); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("negative rate: %v", err)
 	}
 	a := testAnswer()
 	a.Plans[255].Kind = storage.StageFull + 1
-	if _, err := decodesAnswer(a.encode()); !errors.Is(err, errWire) {
+	if _, err := decodesAnswer(a.encode()); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("unknown kind of plan: %v", err)
 	}
 	o := testOffer()
 	o.Positions[255].Kind = storage.StageFull + 1
-	if _, err := decodesOffer(o.encode()); !errors.Is(err, errWire) {
+	if _, err := decodesOffer(o.encode()); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("unknown kind of staging: %v", err)
 	}
 	for _, op := range []Op{{Kind: OpProlong + 1, Key: []byte("k")},
 		{Cond: CondValue + 1, Key: []byte("k")}} {
-		if _, err := decodesOps(encoded(func(e *encoder) { e.ops([]Op{op}) })); !errors.Is(err, errWire) {
+		if _, err := decodesOps(encoded(func(e *codec.Encoder) { putOps(e, []Op{op}) })); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("unknown operation %d/%d: %v", op.Kind, op.Cond, err)
 		}
 	}
 	flag := (&ack{stamp: testStamp}).encode(msgAck)
 	flag[len(flag)-9] = 2
-	if _, err := decodesAck(flag); !errors.Is(err, errWire) {
+	if _, err := decodesAck(flag); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("a flag that is 2: %v", err)
 	}
-	if _, err := decodesOps(encoded(func(e *encoder) { e.ops(make([]Op, MaxBatchOps+1)) })); !errors.Is(err, errWire) {
+	if _, err := decodesOps(encoded(func(e *codec.Encoder) { putOps(e, make([]Op, MaxBatchOps+1)) })); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("too many operations: %v", err)
 	}
 }

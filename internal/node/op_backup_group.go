@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
@@ -33,19 +34,19 @@ const (
 const backupFrame = 1 << 20
 
 func (r backupRequest) encode() []byte {
-	var e encoder
-	e.id(cluster.GroupID{})
-	e.id(r.Group)
-	e.version(r.Since)
-	e.bool(r.Whole)
-	return e.b
+	var e codec.Encoder
+	e.ID(cluster.GroupID{})
+	e.ID(r.Group)
+	putVersion(&e, r.Since)
+	e.Bool(r.Whole)
+	return e.B
 }
 
 func decodeBackupRequest(msg []byte) (r backupRequest, ok bool) {
-	d := decoder{b: msg}
-	mark := cluster.GroupID(d.id())
-	r = backupRequest{Group: d.id(), Since: d.version(), Whole: d.bool()}
-	return r, d.end() == nil && mark.IsZero() && !r.Group.IsZero()
+	d := codec.Decoder{B: msg}
+	mark := cluster.GroupID(d.ID())
+	r = backupRequest{Group: d.ID(), Since: readVersion(&d), Whole: d.Bool()}
+	return r, d.End() == nil && mark.IsZero() && !r.Group.IsZero()
 }
 
 // fits returns an error unless a backup of the group is what was asked for.
@@ -154,19 +155,19 @@ type backupReceiver struct {
 
 // take returns the version of the backup after the last frame, and zero before.
 func (in *backupReceiver) take(msg []byte) (v cluster.Version, err error) {
-	d := decoder{b: msg}
+	d := codec.Decoder{B: msg}
 	var part []byte
-	switch d.u8() {
+	switch d.U8() {
 	case backupBytes:
-		part = d.bytes()
+		part = d.Bytes()
 	case backupDone:
-		v = d.version()
+		v = readVersion(&d)
 	case backupFailed:
-		return v, d.error()
+		return v, readError(&d)
 	default:
-		d.fail("unknown kind of message")
+		d.Fail("unknown kind of message")
 	}
-	if err = d.end(); err != nil || len(part) == 0 && v.IsZero() {
+	if err = d.End(); err != nil || len(part) == 0 && v.IsZero() {
 		return cluster.Version{}, err
 	}
 	if len(in.last) > 0 {
@@ -197,22 +198,22 @@ func (out backupSender) Write(b []byte) (int, error) {
 }
 
 func backupPart(part []byte) []byte {
-	e := encoder{b: make([]byte, 0, answerRoom+len(part))}
-	e.u8(backupBytes)
-	e.bytes(part)
-	return e.b
+	e := codec.Encoder{B: make([]byte, 0, answerRoom+len(part))}
+	e.U8(backupBytes)
+	e.Bytes(part)
+	return e.B
 }
 
 func backupEnd(v cluster.Version, err error) []byte {
-	var e encoder
+	var e codec.Encoder
 	if err != nil {
-		e.u8(backupFailed)
-		e.error(err)
+		e.U8(backupFailed)
+		putError(&e, err)
 	} else {
-		e.u8(backupDone)
-		e.version(v)
+		e.U8(backupDone)
+		putVersion(&e, v)
 	}
-	return e.b
+	return e.B
 }
 
 // serveBackup sends a backup to another node. It beats while the backup is throttled, or waits for

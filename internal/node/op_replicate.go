@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -143,8 +144,8 @@ func (n *Node) hello(ctx context.Context, g cluster.Group, info cluster.NodeInfo
 	if err != nil {
 		return err
 	}
-	d := decoder{b: head}
-	switch messageKind(d.u8()) {
+	d := codec.Decoder{B: head}
+	switch messageKind(d.U8()) {
 	case msgWelcome:
 		return nil
 	case msgRefuse:
@@ -154,7 +155,7 @@ func (n *Node) hello(ctx context.Context, g cluster.Group, info cluster.NodeInfo
 		}
 		return r
 	}
-	return errWire
+	return codec.ErrMalformed
 }
 
 // waitFollowing waits until the node is in sync (with async, until it has begun to follow), or has

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
@@ -55,11 +56,11 @@ func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait() // the replica may not have that view yet
-		var e encoder
+		var e codec.Encoder
 		o.hops = 1
-		e.readOptions(o)
-		d := decoder{b: e.b}
-		if !g.replica.replicates(0, ReadOptions{Stale: time.Second}) || g.replica.replicates(0, d.readOptions()) {
+		putReadOptions(&e, o)
+		d := codec.Decoder{B: e.B}
+		if !g.replica.replicates(0, ReadOptions{Stale: time.Second}) || g.replica.replicates(0, readReadOptions(&d)) {
 			t.Error("a replica must answer its own clients only")
 		}
 	})

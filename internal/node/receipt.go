@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -76,42 +77,42 @@ func hashOps(ops []Op) uint64 {
 
 // receipt returns the receipt of a write that was carried out, or refused.
 func (q *Request) receipt(ops []Op, refusal error) record.Record {
-	e := encoder{b: make([]byte, 0, 8+1+binary.MaxVarintLen64)}
-	e.u64(q.hash)
-	e.u8(uint8(1 + refusalIndex(refusal)))
+	e := codec.Encoder{B: make([]byte, 0, 8+1+binary.MaxVarintLen64)}
+	e.U64(q.hash)
+	e.U8(uint8(1 + refusalIndex(refusal)))
 	if refusal == nil {
-		e.b = binary.AppendVarint(e.b, q.Sum)
+		e.B = binary.AppendVarint(e.B, q.Sum)
 	} else {
-		e.u16(uint16(q.Refused))
+		e.U16(uint16(q.Refused))
 	}
 	if conflict, ok := errors.AsType[*kverr.ConflictError](refusal); ok {
-		e.version(conflict.Current)
+		putVersion(&e, conflict.Current)
 	}
 	slot := ops[0].slot
-	return record.Record{Slot: slot, Key: record.ReceiptKey(slot, q.name), Value: e.b}
+	return record.Record{Slot: slot, Key: record.ReceiptKey(slot, q.name), Value: e.B}
 }
 
 // outcome returns what the value of a receipt says, and stores its results in q. The key that a
 // refusal names comes from ops: it may be long, and such a receipt is written even in a full store.
 func (q *Request) outcome(value []byte, ops []Op) (refusal error) {
-	d := decoder{b: value}
+	d := codec.Decoder{B: value}
 	key := func() []byte {
-		q.Refused = min(int(d.u16()), len(ops)-1)
+		q.Refused = min(int(d.U16()), len(ops)-1)
 		return ops[q.Refused].Key
 	}
-	hash, kind := d.u64(), int(d.u8())
+	hash, kind := d.U64(), int(d.U8())
 	switch {
 	case kind == 0:
-		zigzag := d.uvar()
+		zigzag := d.Uvarint()
 		q.Sum = int64(zigzag>>1) ^ -int64(zigzag&1)
 	case kind > len(refusals):
-		d.fail("unknown outcome")
+		d.Fail("unknown outcome")
 	case errors.Is(refusals[kind-1], kverr.ErrConflict):
-		refusal = &kverr.ConflictError{Key: bytes.Clone(key()), Current: d.version()}
+		refusal = &kverr.ConflictError{Key: bytes.Clone(key()), Current: readVersion(&d)}
 	default:
 		refusal = kverr.AtKey(refusals[kind-1], key())
 	}
-	if err := d.end(); err != nil {
+	if err := d.End(); err != nil {
 		return fmt.Errorf("%w: the receipt cannot be read (%w): %w",
 			kverr.ErrUnconfirmed, kverr.ErrVersionGone, err)
 	}

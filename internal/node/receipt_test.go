@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -25,7 +26,7 @@ func TestGoldenReceipts(t *testing.T) {
 		{q.receipt(ops, nil).Key, "7b617d000000000000010200000000000000000009"},
 		{q.receipt(ops, nil).Value, "ac2dddada46c603e0005"},
 		{q.receipt(ops, kverr.ErrOverflow).Value, "ac2dddada46c603e040000"},
-		{encoded(func(e *encoder) { e.request(q) }), "0101" +
+		{encoded(func(e *codec.Encoder) { putRequest(e, q) }), "0101" +
 			"00000000010200000000000000000009ac2dddada46c603e" +
 			"0100000000000000000000000000000002000000000000000300000000000000"},
 	} {
@@ -38,7 +39,7 @@ func TestGoldenReceipts(t *testing.T) {
 // FuzzReceipt reads bytes as a receipt, and as the ID of a forwarded write.
 func FuzzReceipt(f *testing.F) {
 	q, ops := sampleRequest()
-	f.Add(encoded(func(e *encoder) { e.request(q) }))
+	f.Add(encoded(func(e *codec.Encoder) { putRequest(e, q) }))
 	for _, refusal := range []error{nil, kverr.ErrOverflow, &kverr.ConflictError{Current: q.tried}} {
 		f.Add(q.receipt(ops, refusal).Value)
 	}
@@ -49,10 +50,10 @@ func FuzzReceipt(f *testing.F) {
 		if err != nil && !isRefusal(err) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("an error that allows a second write: %v", err)
 		}
-		d := decoder{b: b}
-		if q = d.request(); d.end() == nil {
-			d = decoder{b: encoded(func(e *encoder) { e.request(q) })}
-			if again := d.request(); !reflect.DeepEqual(q, again) {
+		d := codec.Decoder{B: b}
+		if q = readRequest(&d); d.End() == nil {
+			d = codec.Decoder{B: encoded(func(e *codec.Encoder) { putRequest(e, q) })}
+			if again := readRequest(&d); !reflect.DeepEqual(q, again) {
 				t.Fatalf("%+v became %+v", q, again)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
@@ -136,10 +137,10 @@ func (r *surveyRound) askOlder(ctx context.Context, to transport.Peer) survey.An
 	if err != nil {
 		return survey.Answer{Err: err}
 	}
-	d := decoder{b: head}
-	kind, st := messageKind(d.u8()), d.stamp()
-	if d.err != nil {
-		return survey.Answer{Err: d.err}
+	d := codec.Decoder{B: head}
+	kind, st := messageKind(d.U8()), readStamp(&d)
+	if d.Err != nil {
+		return survey.Answer{Err: d.Err}
 	}
 	s := survey.Node{Incarnation: st.From, Group: g.ID, Epoch: st.Epoch}
 	if kind == msgWelcome {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -377,8 +378,8 @@ func (a *attempt) negotiate(ctx context.Context) (*answer, error) {
 		if err != nil {
 			return nil, err
 		}
-		d := decoder{b: f.Head}
-		switch kind := messageKind(d.u8()); kind {
+		d := codec.Decoder{B: f.Head}
+		switch kind := messageKind(d.U8()); kind {
 		case msgBeat, msgLog:
 			continue // sent before the primary had the offer
 		case msgAnswer:
@@ -400,7 +401,7 @@ func (a *attempt) negotiate(ctx context.Context) (*answer, error) {
 			}
 			return nil, r
 		default:
-			return nil, fmt.Errorf("%w: kind %d in reply to an offer", errWire, kind)
+			return nil, fmt.Errorf("%w: kind %d in reply to an offer", codec.ErrMalformed, kind)
 		}
 	}
 }
@@ -416,7 +417,7 @@ func (a *attempt) frame(ctx context.Context) (transport.Frame, error) {
 	select {
 	case f := <-a.frames:
 		if len(f.Head) == 0 {
-			return f, fmt.Errorf("%w: empty head", errWire)
+			return f, fmt.Errorf("%w: empty head", codec.ErrMalformed)
 		}
 		return f, nil
 	case <-ctx.Done():

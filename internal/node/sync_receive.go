@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -82,8 +83,8 @@ func (a *attempt) listen(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d := decoder{b: f.Head}
-		switch kind := messageKind(d.u8()); kind {
+		d := codec.Decoder{B: f.Head}
+		switch kind := messageKind(d.U8()); kind {
 		case msgBeat, msgLog:
 			if err := a.heardBeat(&d); err != nil {
 				return err
@@ -95,12 +96,12 @@ func (a *attempt) listen(ctx context.Context) error {
 			}
 			return r
 		default:
-			return fmt.Errorf("%w: kind %d while shards are streamed", errWire, kind)
+			return fmt.Errorf("%w: kind %d while shards are streamed", codec.ErrMalformed, kind)
 		}
 	}
 }
 
-func (a *attempt) heardBeat(d *decoder) error {
+func (a *attempt) heardBeat(d *codec.Decoder) error {
 	m, err := decodeBeat(d)
 	if err != nil {
 		return err
@@ -161,7 +162,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *answer, index uint8) e
 				return err
 			}
 			if want := ans.Plans[shard]; !want.Stream || (h.Resume && !want.Resume) {
-				return fmt.Errorf("%w: shard %d was not announced", errWire, shard)
+				return fmt.Errorf("%w: shard %d was not announced", codec.ErrMalformed, shard)
 			}
 			kind := storage.StageFull
 			if h.Kind == checkpoint.Delta {

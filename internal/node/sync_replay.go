@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
@@ -208,8 +209,8 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := decoder{b: f.Head}
-	switch kind := messageKind(d.u8()); kind {
+	d := codec.Decoder{B: f.Head}
+	switch kind := messageKind(d.U8()); kind {
 	case msgBeat, msgLog:
 		m, err := decodeBeat(&d)
 		if err != nil {
@@ -249,7 +250,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		}
 		return nil, r
 	default:
-		return nil, fmt.Errorf("%w: kind %d while the log is replayed", errWire, kind)
+		return nil, fmt.Errorf("%w: kind %d while the log is replayed", codec.ErrMalformed, kind)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/yield"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -67,8 +68,8 @@ func (n *Node) serveReplica(stream transport.Stream) {
 	if err != nil {
 		return
 	}
-	d := decoder{b: f.Head}
-	kind := messageKind(d.u8())
+	d := codec.Decoder{B: f.Head}
+	kind := messageKind(d.U8())
 	if kind == msgHello {
 		n.answerHello(&d, stream)
 		return
@@ -176,10 +177,10 @@ func (s *session) read(ctx context.Context) error {
 			return fmt.Errorf("link of replica %q: %w", s.member.Node, err)
 		}
 		if len(f.Head) == 0 {
-			return fmt.Errorf("%w: empty head", errWire)
+			return fmt.Errorf("%w: empty head", codec.ErrMalformed)
 		}
-		d := decoder{b: f.Head}
-		switch kind := messageKind(d.u8()); kind {
+		d := codec.Decoder{B: f.Head}
+		switch kind := messageKind(d.U8()); kind {
 		case msgOffer:
 			o, err := decodeOffer(&d)
 			if err != nil {
@@ -207,7 +208,7 @@ func (s *session) read(ctx context.Context) error {
 			}
 			s.heardIndex(m)
 		default:
-			return fmt.Errorf("%w: kind %d from a replica", errWire, kind)
+			return fmt.Errorf("%w: kind %d from a replica", codec.ErrMalformed, kind)
 		}
 		f.Release()
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
 )
@@ -129,48 +130,48 @@ func askPosition(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluste
 // tryMark begins a try in a request. A Request, which may follow, begins with its IDSource.
 const tryMark = 0x80
 
-// try encodes what a primary needs to know of a try. It follows the operations.
-func (e *encoder) try(t *try) {
-	e.u8(tryMark)
-	e.u64(t.id.sender)
-	e.uvar(t.id.number)
-	e.uvar(t.number - t.id.number)
-	e.id(t.after.Group())
-	e.uvar(uint64(t.after.Epoch()))
-	e.uvar(uint64(t.after.LSN()))
-	if e.bool(t.repeated()); t.repeated() {
-		e.version(t.own)
-		e.u64(t.lastLost)
-		e.uvar(uint64(len(t.lost)))
+// putTry encodes what a primary needs to know of a try. It follows the operations.
+func putTry(e *codec.Encoder, t *try) {
+	e.U8(tryMark)
+	e.U64(t.id.sender)
+	e.Uvarint(t.id.number)
+	e.Uvarint(t.number - t.id.number)
+	e.ID(t.after.Group())
+	e.Uvarint(uint64(t.after.Epoch()))
+	e.Uvarint(uint64(t.after.LSN()))
+	if e.Bool(t.repeated()); t.repeated() {
+		putVersion(e, t.own)
+		e.U64(t.lastLost)
+		e.Uvarint(uint64(len(t.lost)))
 		for _, v := range t.lost {
-			e.version(v)
+			putVersion(e, v)
 		}
 	}
 }
 
-// try decodes a try into t and adds it to o, if one comes next.
-func (d *decoder) try(t *try, o *WriteOptions) {
-	if len(d.b) == 0 || d.b[0] != tryMark {
+// readTry decodes a try into t and adds it to o, if one comes next.
+func readTry(d *codec.Decoder, t *try, o *WriteOptions) {
+	if len(d.B) == 0 || d.B[0] != tryMark {
 		return
 	}
-	d.u8()
-	*t = try{id: writeID{d.u64(), d.uvar()}}
-	t.number = t.id.number + d.uvar()
-	t.after = cluster.NewVersion(d.id(), cluster.Epoch(d.uvar()), cluster.LSN(d.uvar()))
+	d.U8()
+	*t = try{id: writeID{d.U64(), d.Uvarint()}}
+	t.number = t.id.number + d.Uvarint()
+	t.after = cluster.NewVersion(d.ID(), cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
 	o.try, o.repeats = t, true
 	if !t.hasID() || o.hops == 0 {
-		d.fail("a try without a sender")
+		d.Fail("a try without a sender")
 	}
-	if !d.bool() {
+	if !d.Bool() {
 		return
 	}
-	t.own, t.lastLost = d.version(), d.u64()
-	lost := d.uvar()
+	t.own, t.lastLost = readVersion(d), d.U64()
+	lost := d.Uvarint()
 	if lost > maxLost || lost == 0 && t.own.IsZero() {
-		d.fail("wrong number of earlier tries")
+		d.Fail("wrong number of earlier tries")
 		return
 	}
-	for ; lost > 0 && d.err == nil; lost-- {
-		t.lost = append(t.lost, d.version())
+	for ; lost > 0 && d.Err == nil; lost-- {
+		t.lost = append(t.lost, readVersion(d))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
@@ -146,16 +147,16 @@ func TestEntryWithAnID(t *testing.T) {
 func FuzzTry(f *testing.F) {
 	v := cluster.NewVersion(cluster.GroupID{1}, 2, 3)
 	first := try{id: writeID{7, 1}, number: 1, after: v}
-	f.Add(encoded(func(e *encoder) { e.try(&first) }))
+	f.Add(encoded(func(e *codec.Encoder) { putTry(e, &first) }))
 	first.own, first.lost = v, []cluster.Version{v, v}
-	f.Add(encoded(func(e *encoder) { e.try(&first) }))
+	f.Add(encoded(func(e *codec.Encoder) { putTry(e, &first) }))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		d, o := decoder{b: b}, WriteOptions{hops: 1}
-		if d.try(new(try), &o); d.end() != nil || o.try == nil {
+		d, o := codec.Decoder{B: b}, WriteOptions{hops: 1}
+		if readTry(&d, new(try), &o); d.End() != nil || o.try == nil {
 			return
 		}
-		first, again := o.try, decoder{b: encoded(func(e *encoder) { e.try(o.try) })}
-		if again.try(new(try), &o); again.end() != nil || !reflect.DeepEqual(o.try, first) {
+		first, again := o.try, codec.Decoder{B: encoded(func(e *codec.Encoder) { putTry(e, o.try) })}
+		if readTry(&again, new(try), &o); again.End() != nil || !reflect.DeepEqual(o.try, first) {
 			t.Fatalf("%+v comes back as %+v", first, o.try)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -41,49 +42,49 @@ const (
 	maxSlotsText  = cluster.NumSlots * len("16383,")
 )
 
-// position leaves the group out: a stream is about one group.
-func (e *encoder) position(p Position) {
-	e.u8(uint8(p.From))
+// putPosition leaves the group out: a stream is about one group.
+func putPosition(e *codec.Encoder, p Position) {
+	e.U8(uint8(p.From))
 	if p.From == WatchAfter {
-		e.uvar(uint64(p.Version.Epoch()))
-		e.uvar(uint64(p.Version.LSN()))
-		e.uvar(uint64(min(p.Skip, math.MaxInt32)))
+		e.Uvarint(uint64(p.Version.Epoch()))
+		e.Uvarint(uint64(p.Version.LSN()))
+		e.Uvarint(uint64(min(p.Skip, math.MaxInt32)))
 	}
 }
 
-func (d *decoder) position(g cluster.GroupID) Position {
-	p := Position{From: WatchFrom(d.u8())}
+func readPosition(d *codec.Decoder, g cluster.GroupID) Position {
+	p := Position{From: WatchFrom(d.U8())}
 	if p.From < WatchAfter {
 		return p
 	}
-	p.Version = cluster.NewVersion(g, cluster.Epoch(d.uvar()), cluster.LSN(d.uvar()))
-	skip := d.uvar()
+	p.Version = cluster.NewVersion(g, cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
+	skip := d.Uvarint()
 	if p.Skip = int(skip); p.From > WatchAfter || skip > math.MaxInt32 {
-		d.fail("bad position")
+		d.Fail("bad position")
 	}
 	return p
 }
 
 func (r *feedRequest) encode() []byte {
-	var e encoder
-	e.id(r.Group)
-	e.position(r.From)
-	e.bytes(r.Prefix)
-	e.bool(r.KeysOnly)
-	e.uvar(uint64(r.Beat))
-	e.uvar(uint64(r.Tell))
-	return e.b
+	var e codec.Encoder
+	e.ID(r.Group)
+	putPosition(&e, r.From)
+	e.Bytes(r.Prefix)
+	e.Bool(r.KeysOnly)
+	e.Uvarint(uint64(r.Beat))
+	e.Uvarint(uint64(r.Tell))
+	return e.B
 }
 
 func decodeFeedRequest(msg []byte) (feedRequest, error) {
-	d := decoder{b: msg}
-	g := cluster.GroupID(d.id())
-	r := feedRequest{Group: g, From: d.position(g), Prefix: bytes.Clone(d.bytes()),
-		KeysOnly: d.bool(), Beat: time.Duration(d.uvar()), Tell: cluster.LSN(d.uvar())}
+	d := codec.Decoder{B: msg}
+	g := cluster.GroupID(d.ID())
+	r := feedRequest{Group: g, From: readPosition(&d, g), Prefix: bytes.Clone(d.Bytes()),
+		KeysOnly: d.Bool(), Beat: time.Duration(d.Uvarint()), Tell: cluster.LSN(d.Uvarint())}
 	if g.IsZero() || len(r.Prefix) > record.MaxKey || r.Beat < 0 {
-		d.fail("group, prefix or beat of a watch")
+		d.Fail("group, prefix or beat of a watch")
 	}
-	return r, d.end()
+	return r, d.End()
 }
 
 func (b *feedBatch) encode() []byte {
@@ -91,69 +92,69 @@ func (b *feedBatch) encode() []byte {
 	for i := range b.Events {
 		size += record.HeaderSize + len(b.Events[i].Key) + len(b.Events[i].Value)
 	}
-	e := encoder{b: make([]byte, 0, size)}
-	e.u8(feedChanges)
-	e.uvar(uint64(b.Epoch))
-	e.position(b.At)
-	e.str(b.Slots.String())
-	e.uvar(uint64(len(b.Events)))
+	e := codec.Encoder{B: make([]byte, 0, size)}
+	e.U8(feedChanges)
+	e.Uvarint(uint64(b.Epoch))
+	putPosition(&e, b.At)
+	e.Text(b.Slots.String())
+	e.Uvarint(uint64(len(b.Events)))
 	for i := range b.Events {
 		ev := &b.Events[i]
-		e.position(ev.Next)
-		e.bytes(ev.Key)
-		e.bytes(ev.Value)
-		e.uvar(uint64(ev.ExpiresAt))
-		e.bool(ev.Deleted)
+		putPosition(&e, ev.Next)
+		e.Bytes(ev.Key)
+		e.Bytes(ev.Value)
+		e.Uvarint(uint64(ev.ExpiresAt))
+		e.Bool(ev.Deleted)
 	}
-	return e.b
+	return e.B
 }
 
 // encodeFeedEnd returns the last frame of a feed. Only a gap ends the watch. After any other error
 // the watcher asks again, so the text is enough.
 func encodeFeedEnd(err error) []byte {
-	var e encoder
+	var e codec.Encoder
 	if gap, ok := errors.AsType[*GapError](err); ok {
-		e.u8(feedGap)
-		e.str(gap.Why)
+		e.U8(feedGap)
+		e.Text(gap.Why)
 	} else {
-		e.u8(feedFailed)
-		e.str(err.Error())
+		e.U8(feedFailed)
+		e.Text(err.Error())
 	}
-	return e.b
+	return e.B
 }
 
 // decodeFeedBatch returns a batch that shares no memory with msg, or the error that ended the feed.
 func decodeFeedBatch(msg []byte, g cluster.GroupID) (feedBatch, error) {
-	d := decoder{b: msg}
-	if kind := d.u8(); kind != feedChanges {
-		return feedBatch{}, d.feedEnd(kind)
+	d := codec.Decoder{B: msg}
+	if kind := d.U8(); kind != feedChanges {
+		return feedBatch{}, readFeedEnd(&d, kind)
 	}
-	b := feedBatch{Epoch: cluster.Epoch(d.uvar()), At: d.position(g)}
-	b.Slots = d.slots()
-	count := d.uvar()
+	b := feedBatch{Epoch: cluster.Epoch(d.Uvarint()), At: readPosition(&d, g)}
+	b.Slots = readSlots(&d)
+	count := d.Uvarint()
 	if b.At.From == WatchNow || count > maxFeedEvents {
-		d.fail("position or number of events")
+		d.Fail("position or number of events")
 	}
-	for ; count > 0 && d.err == nil; count-- {
-		e := Event{Next: d.position(g), Key: bytes.Clone(d.bytes())}
-		e.Value = append(e.Value, d.bytes()...)
-		e.Version, e.ExpiresAt, e.Deleted = e.Next.Version, int64(d.uvar()), d.bool()
+	for ; count > 0 && d.Err == nil; count-- {
+		e := Event{Next: readPosition(&d, g), Key: bytes.Clone(d.Bytes())}
+		e.Value = append(e.Value, d.Bytes()...)
+		e.Version, e.ExpiresAt, e.Deleted = e.Next.Version, int64(d.Uvarint()), d.Bool()
 		if e.Next.From != WatchAfter || checkKey(e.Key) != nil {
-			d.fail("bad event")
+			d.Fail("bad event")
 		}
 		b.Events = append(b.Events, e)
 	}
-	return b, d.end()
+	return b, d.End()
 }
 
-func (d *decoder) feedEnd(kind uint8) error {
+func readFeedEnd(d *codec.Decoder, kind uint8) error {
 	if kind != feedGap && kind != feedFailed {
-		d.fail("unknown kind of message")
+		d.Fail("unknown kind of message")
 	}
-	text := d.str()
+	text := d.Text()
 	switch {
-	case d.end() != nil:
-		return d.err
+	case d.End() != nil:
+		return d.Err
 	case kind == feedGap:
 		return &GapError{Why: text}
 	}

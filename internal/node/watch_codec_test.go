@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 func feedSamples() [][]byte {
@@ -29,7 +30,7 @@ func TestFeedMessagesStay(t *testing.T) {
 		for end := range msg {
 			_, asRequest := decodeFeedRequest(msg[:end])
 			_, asBatch := decodeFeedBatch(msg[:end], cluster.GroupID{7})
-			if !errors.Is(asRequest, errWire) || !errors.Is(asBatch, errWire) {
+			if !errors.Is(asRequest, codec.ErrMalformed) || !errors.Is(asBatch, codec.ErrMalformed) {
 				t.Errorf("%d bytes of message %d: %v, %v", end, i, asRequest, asBatch)
 			}
 		}

@@ -1,0 +1,121 @@
+package codec
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
+
+// ErrMalformed is what the error of every malformed message matches.
+var ErrMalformed = errors.New("malformed message")
+
+// Encoder appends the fields of a message. The zero value is ready.
+type Encoder struct{ B []byte }
+
+func (e *Encoder) U8(v uint8)       { e.B = append(e.B, v) }
+func (e *Encoder) U16(v uint16)     { e.B = binary.LittleEndian.AppendUint16(e.B, v) }
+func (e *Encoder) U64(v uint64)     { e.B = binary.LittleEndian.AppendUint64(e.B, v) }
+func (e *Encoder) Uvarint(v uint64) { e.B = binary.AppendUvarint(e.B, v) }
+func (e *Encoder) ID(v [16]byte)    { e.B = append(e.B, v[:]...) }
+func (e *Encoder) Bytes(v []byte)   { e.Uvarint(uint64(len(v))); e.B = append(e.B, v...) }
+func (e *Encoder) Text(v string)    { e.Uvarint(uint64(len(v))); e.B = append(e.B, v...) }
+
+func (e *Encoder) Bool(v bool) {
+	if v {
+		e.U8(1)
+	} else {
+		e.U8(0)
+	}
+}
+
+// Decoder reads the fields of a message. After the first fault, every field reads as zero, and err
+// has the fault. The decoder never allocates more than the length of the message.
+type Decoder struct {
+	B   []byte
+	Err error
+}
+
+func (d *Decoder) Fail(what string) {
+	if d.Err == nil {
+		d.Err = fmt.Errorf("%w: %s", ErrMalformed, what)
+	}
+	d.B = nil
+}
+
+func (d *Decoder) Take(n int) []byte {
+	if n < 0 || len(d.B) < n {
+		d.Fail("cut short")
+		return nil
+	}
+	v := d.B[:n:n] // whoever appends to it must not reach what follows
+	d.B = d.B[n:]
+	return v
+}
+
+func (d *Decoder) U8() uint8 {
+	if v := d.Take(1); v != nil {
+		return v[0]
+	}
+	return 0
+}
+
+func (d *Decoder) U16() uint16 {
+	if v := d.Take(2); v != nil {
+		return binary.LittleEndian.Uint16(v)
+	}
+	return 0
+}
+
+func (d *Decoder) U64() uint64 {
+	if v := d.Take(8); v != nil {
+		return binary.LittleEndian.Uint64(v)
+	}
+	return 0
+}
+
+func (d *Decoder) Uvarint() uint64 {
+	v, n := binary.Uvarint(d.B)
+	if n <= 0 {
+		d.Fail("bad number")
+		return 0
+	}
+	d.B = d.B[n:]
+	return v
+}
+
+func (d *Decoder) ID() (v [16]byte) {
+	copy(v[:], d.Take(16))
+	return v
+}
+
+func (d *Decoder) Bool() bool {
+	switch d.U8() {
+	case 0:
+		return false
+	case 1:
+		return true
+	}
+	d.Fail("bad flag")
+	return false
+}
+
+// Bytes returns a part of the message, not a copy.
+func (d *Decoder) Bytes() []byte {
+	n := d.Uvarint()
+	if n > uint64(len(d.B)) {
+		d.Fail("length beyond the end")
+		return nil
+	}
+	return d.Take(int(n))
+}
+
+func (d *Decoder) Text() string { return string(d.Bytes()) }
+
+// End returns the error of a message after its last field was read. Bytes that are left over are an
+// error too.
+func (d *Decoder) End() error {
+	if d.Err == nil && len(d.B) != 0 {
+		d.Fail(fmt.Sprintf("%d bytes too many", len(d.B)))
+	}
+	return d.Err
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+)
+
+func putVersion(e *codec.Encoder, v cluster.Version) {
+	e.ID(v.Group())
+	e.U64(uint64(v.Epoch()))
+	e.U64(uint64(v.LSN()))
+}
+
+func readVersion(d *codec.Decoder) cluster.Version {
+	g, ep, l := d.ID(), d.U64(), d.U64()
+	return cluster.NewVersion(g, cluster.Epoch(ep), cluster.LSN(l))
+}
+
+func readSlots(d *codec.Decoder) (s cluster.SlotSet) {
+	if text := d.Bytes(); len(text) > maxSlotsText || s.UnmarshalText(text) != nil {
+		d.Fail("a set of slots")
+	}
+	return s
+}
+
+func putHistory(e *codec.Encoder, h cluster.History) {
+	e.B, _ = h.AppendBinary(e.B) // never fails
+}
+
+func readHistory(d *codec.Decoder) cluster.History {
+	if d.Err != nil {
+		return cluster.History{}
+	}
+	h, rest, err := cluster.DecodeHistory(d.B)
+	if err != nil {
+		d.Err, d.B = fmt.Errorf("%w: %w", codec.ErrMalformed, err), nil
+		return cluster.History{}
+	}
+	d.B = rest
+	return h
+}
