@@ -359,7 +359,7 @@ func (d *driver) openReign() {
 	d.reign = newReign(group, n.member(), n.ring, n.disk != nil, time.Now())
 	d.reign.recallAtStart(n.coord.View(), group, &n.cfg)
 	n.led.Store(d.reign)
-	n.ring.openGate(group.Epoch, group.First)
+	n.ring.OpenGate(group.Epoch, group.First)
 }
 
 // Causes of transitions, for logs and observers.

@@ -19,7 +19,7 @@ func (n *Node) committed(lsn cluster.LSN, fault error) {
 		n.fault(kverr.Both(kverr.ErrStorage, fault))
 		return
 	}
-	n.ring.ship(lsn)
+	n.ring.Ship(lsn)
 	if r := n.state.Load().reign; r != nil {
 		r.committedHere(lsn)
 	}
@@ -42,7 +42,7 @@ func (n *Node) flush(ctx context.Context) error {
 		}
 		return kverr.Both(kverr.ErrStorage, err)
 	}
-	n.ring.ship(n.engine.Base().LSN)
+	n.ring.Ship(n.engine.Base().LSN)
 	return nil
 }
 

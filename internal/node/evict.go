@@ -107,7 +107,7 @@ func (n *Node) relieve(ctx context.Context, c cache) bool {
 
 // waitForLog waits until all that is in the log is committed.
 func (n *Node) waitForLog(ctx context.Context, r *reign) error {
-	_, end := n.ring.bounds()
+	_, end := n.ring.Bounds()
 	return r.wait(ctx, end)
 }
 
@@ -171,7 +171,7 @@ func (n *Node) evictAll(ctx context.Context, r *reign, victims []storage.Victim)
 		}
 		total, victims = total+bytes, victims[count:]
 	}
-	_, end := n.ring.bounds()
+	_, end := n.ring.Bounds()
 	if err := r.waitHere(ctx, end); err != nil {
 		return 0, err
 	}

@@ -63,19 +63,19 @@ func TestWritesAtOnce(t *testing.T) {
 				if tt.setUp != nil {
 					tt.setUp(n, c)
 				}
-				before := n.ring.last()
+				before := n.ring.Last()
 				answer, j, ok := (&atOnce{n: n}).try(t.Context(), tt.request)
 				var want error
 				if j.appended != nil {
 					answer, _ = n.answerRequest(t.Context(), j)
 					want = kverr.ErrUnconfirmed
 				}
-				if got := n.ring.last() - before; ok != tt.answered || got != tt.entries {
+				if got := n.ring.Last() - before; ok != tt.answered || got != tt.entries {
 					t.Fatalf("answered: %v, with %d entries in the log", ok, got)
 				}
 				v, err := outcomeOf(answer)
-				if tt.entries > 0 && (!errors.Is(err, want) || v.LSN() != n.ring.last()) {
-					t.Errorf("the answer is %v, %v; want LSN %d, %v", v, err, n.ring.last(), want)
+				if tt.entries > 0 && (!errors.Is(err, want) || v.LSN() != n.ring.Last()) {
+					t.Errorf("the answer is %v, %v; want LSN %d, %v", v, err, n.ring.Last(), want)
 				}
 			})
 		})

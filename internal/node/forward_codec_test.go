@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
@@ -41,7 +42,7 @@ func remoteSamples() []error {
 		fmt.Errorf("batch: %w", conflict),
 		kverr.Both(kverr.ErrUnconfirmed, context.DeadlineExceeded), kverr.Both(kverr.ErrUnconfirmed, context.Canceled),
 		errFencedWait, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas),
-		kverr.Both(kverr.ErrFull, storage.ErrFull), kverr.Both(kverr.ErrNoOwner, errGateClosed),
+		kverr.Both(kverr.ErrFull, storage.ErrFull), kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed),
 		kverr.Both(kverr.ErrStorage, errors.New("disk")),
 		fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum,
 			cluster.ErrUnavailable), errors.New("something else")}
@@ -85,7 +86,7 @@ func TestWireErrorsOrder(t *testing.T) {
 		kverr.ErrNoQuorum, kverr.ErrBusy, kverr.ErrNotEnoughReplicas,
 		kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage, kverr.ErrVersionGone, kverr.ErrClosed,
 		kverr.ErrInvalid, context.Canceled, context.DeadlineExceeded,
-		storage.ErrDisk, storage.ErrDamaged, kverr.ErrNotInteger, kverr.ErrOverflow, errMisplaced}
+		storage.ErrDisk, storage.ErrDamaged, kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced}
 	for i, s := range want {
 		if wireErrors[i] != s {
 			t.Errorf("bit %d is %v, it was %v", i, wireErrors[i], s)

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/transport"
 )
@@ -177,11 +178,11 @@ func FuzzRequest(f *testing.F) {
 func FuzzEntry(f *testing.F) {
 	r := openRing(1<<20, 41, 42)
 	for range 3 {
-		if _, err := r.append(testEpoch, []record.Record{rec("a", 10), rec("b", 0)}); err != nil {
+		if _, err := r.Append(testEpoch, []record.Record{rec("a", 10), rec("b", 0)}); err != nil {
 			f.Fatal(err)
 		}
 	}
-	good, _, _ := r.read(41, 1<<20, nil)
+	good, _, _ := r.Read(41, 1<<20, nil)
 	f.Add(good)
 	f.Add(good[:len(good)-1])
 	f.Add(bytes.Repeat([]byte{0xff}, 64))
@@ -192,14 +193,14 @@ func FuzzEntry(f *testing.F) {
 			var lsn cluster.LSN
 			var n int
 			var err error
-			fuzzFrugal(t, len(b), func() { lsn, recs, n, err = decodeEntry(b, recs[:0]) })
+			fuzzFrugal(t, len(b), func() { lsn, recs, n, err = replog.DecodeEntry(b, recs[:0]) })
 			if err != nil {
-				if !errors.Is(err, errEntry) {
+				if !errors.Is(err, replog.ErrCorrupt) {
 					t.Fatalf("an error of no type: %v", err)
 				}
 				return
 			}
-			if n < entryHeader || n > len(b) || len(recs) == 0 || cap(recs) > len(b)+16 {
+			if n < replog.EntryHeader || n > len(b) || len(recs) == 0 || cap(recs) > len(b)+16 {
 				t.Fatalf("after %d: %d bytes of %d, %d records with room for %d", last, n, len(b),
 					len(recs), cap(recs))
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -88,7 +89,7 @@ func TestGolden(t *testing.T) {
 			t.Errorf("%s is read as %+v, %v; want %+v", m.name, got, err, m.value)
 		}
 	}
-	lsn, recs, n, err := decodeEntry(was["log entry"], nil)
+	lsn, recs, n, err := replog.DecodeEntry(was["log entry"], nil)
 	if err != nil || lsn != 43 || n != len(was["log entry"]) ||
 		!reflect.DeepEqual(recs, goldenRecords(43)) {
 		t.Errorf("the log entry is read as %d, %+v, %v", lsn, recs, err)
@@ -161,10 +162,10 @@ func goldenRecords(lsn cluster.LSN) []record.Record {
 
 func goldenEntry(t *testing.T) []byte {
 	r := openRing(1<<20, 42, 43)
-	if _, err := r.append(testEpoch, goldenRecords(0)); err != nil {
+	if _, err := r.Append(testEpoch, goldenRecords(0)); err != nil {
 		t.Fatal(err)
 	}
-	b, _, err := r.read(42, 1<<20, nil)
+	b, _, err := r.Read(42, 1<<20, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -364,7 +365,7 @@ func TestGoldenTry(t *testing.T) {
 	const want = "01" + "400000016b017600" + // one operation
 		"80" + "0700000000000000" + "0201" + "01000000000000000000000000000000" + "0405" + "00"
 	ops := []Op{{Key: []byte("k"), Value: []byte("v"), Old: []byte{}}}
-	sent := &try{id: writeID{7, 2}, number: 3, after: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
+	sent := &try{id: replog.WriteID{Sender: 7, Number: 2}, number: 3, after: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
 	b := encoded(func(e *codec.Encoder) {
 		putShortOps(e, ops, true)
 		putTry(e, sent)

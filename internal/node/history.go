@@ -56,7 +56,7 @@ func (n *Node) beginStore(g cluster.Group) error {
 		// 0, so that the log holds everything that the group has ever changed.
 		err = n.engine.Reset()
 	}
-	n.ring.restart(n.engine.Base().LSN)
+	n.ring.Restart(n.engine.Base().LSN)
 	return err
 }
 
@@ -106,7 +106,7 @@ func (n *Node) hasBase(g cluster.Group) bool {
 func (n *Node) sealAt(id cluster.TransitionID) cluster.Seal {
 	n.flushed()
 	b := n.engine.Base()
-	_, end := n.ring.bounds()
+	_, end := n.ring.Bounds()
 	lsn := max(b.LSN, end)
 	s := cluster.Seal{Transition: id, LSN: lsn, Next: lsn + 1}
 	s.Restarted = n.led.Load() == nil && n.counters.syncDone.Load() == 0

@@ -37,7 +37,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 		if n.cfg.ID.Host() == string(n.cfg.ID) { // the first node speaks for its host
 			starvation.note(n.log, delays.Own, time.Now())
 		}
-		n.ring.endSlack(n.cfg.stretch(n.cfg.LinkTimeout))
+		n.ring.EndSlack(n.cfg.stretch(n.cfg.LinkTimeout))
 		s := n.state.Load()
 		switch s.machine.State {
 		case replica.Primary:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -26,7 +27,7 @@ type reign struct {
 	first     cluster.LSN // the first LSN that it may assign
 	inherited cluster.LSN // end of the log that it took over
 	self      cluster.MemberID
-	ring      *ring
+	ring      *replog.Log
 
 	// commit is the commit point as last computed. It never goes back. It is not kept up to date
 	// while solo is set.
@@ -84,9 +85,9 @@ type required struct {
 }
 
 func newReign(
-	group cluster.Group, self cluster.MemberID, r *ring, durable bool, now time.Time,
+	group cluster.Group, self cluster.MemberID, r *replog.Log, durable bool, now time.Time,
 ) *reign {
-	_, end := r.bounds()
+	_, end := r.Bounds()
 	g := &reign{
 		inherited: end, durable: durable, own: end, group: group.ID, epoch: group.Epoch,
 		id: group.Reign, first: group.First, self: self, ring: r,
@@ -161,7 +162,7 @@ func (g *reign) require(id cluster.MemberID, now time.Time) cluster.LSN {
 		r.growing = true
 	}
 	g.mu.Unlock()
-	_, end := g.ring.bounds()
+	_, end := g.ring.Bounds()
 	return max(end, cluster.LSN(g.commit.Load()))
 }
 
@@ -311,7 +312,7 @@ func (g *reign) expects() bool {
 func (g *reign) laggards(
 	now time.Time, patience time.Duration, d cluster.Delays,
 ) []cluster.MemberID {
-	_, end := g.ring.bounds()
+	_, end := g.ring.Bounds()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var out []cluster.MemberID
@@ -337,13 +338,13 @@ func (g *reign) advance() {
 	if len(g.required) == 0 && !g.durable {
 		g.solo.Store(true)
 		g.waiters.End(nil)
-		g.ring.commits.Notify()
+		g.ring.Commits.Notify()
 		return
 	}
 	if g.solo.Swap(false) {
 		// Until now the set was this node alone. So everything that is in the log at this moment is
 		// on every member of it.
-		_, end := g.ring.bounds()
+		_, end := g.ring.Bounds()
 		g.commit.Store(max(g.commit.Load(), uint64(end)))
 	}
 	low := cluster.LSN(1<<63 - 1)
@@ -358,7 +359,7 @@ func (g *reign) advance() {
 	}
 	g.commit.Store(uint64(low))
 	g.waiters.Wake(low)
-	g.ring.commits.Notify()
+	g.ring.Commits.Notify()
 }
 
 // committedHere records up to where this node's own store has committed.
@@ -375,7 +376,7 @@ func (g *reign) committedHere(lsn cluster.LSN) {
 // committed returns the commit point.
 func (g *reign) committed() cluster.LSN {
 	if g.solo.Load() {
-		_, end := g.ring.bounds()
+		_, end := g.ring.Bounds()
 		return end
 	}
 	return cluster.LSN(g.commit.Load())
@@ -470,7 +471,7 @@ func (g *reign) live(lsn cluster.LSN) error {
 
 // fence closes the gate of the log, and ends every wait with ErrUnconfirmed.
 func (g *reign) fence() {
-	g.ring.closeGate()
+	g.ring.CloseGate()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.fenced.Store(true)
@@ -483,13 +484,13 @@ func (g *reign) unfence() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.fenced.Store(false)
-	g.ring.openGate(g.epoch, g.first)
+	g.ring.OpenGate(g.epoch, g.first)
 }
 
 // hold closes the gate of the log for a while. resume opens it again.
-func (g *reign) hold() { g.ring.closeGate() }
+func (g *reign) hold() { g.ring.CloseGate() }
 
-func (g *reign) resume() { g.ring.openGate(g.epoch, g.first) }
+func (g *reign) resume() { g.ring.OpenGate(g.epoch, g.first) }
 
 // versionAt returns the version of the record at an LSN of this node's store.
 func (n *Node) versionAt(r *reign, lsn cluster.LSN) cluster.Version {

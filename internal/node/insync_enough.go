@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 )
 
 // enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know
@@ -29,7 +30,7 @@ func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 	case errors.Is(err, kverr.ErrClosed):
 		return err
 	case over(n.state.Load()):
-		return kverr.Both(kverr.ErrNoOwner, errGateClosed) // the request goes to the next primary
+		return kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed) // the request goes to the next primary
 	case has < need:
 		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync",
 			kverr.ErrNotEnoughReplicas, has, need)

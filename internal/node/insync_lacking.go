@@ -10,7 +10,7 @@ func (s *session) checkOffer(o *offer) {
 	n, r := s.n, s.reign
 	var holds cluster.LSN
 	if o.HasBase {
-		holds = n.engine.Base().History.Common(o.Base.History, n.ring.last(), o.Base.LSN)
+		holds = n.engine.Base().History.Common(o.Base.History, n.ring.Last(), o.Base.LSN)
 	}
 	// The member may have acknowledged nothing in this reign yet.
 	committed := min(n.lastCommit.in(r.group), r.inherited)

@@ -112,7 +112,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *reign) {
 // have sent its last acknowledgement before the removal was decided, and no other follows that
 // would bring it back.
 func (p *proposals) readmit(r *reign) {
-	_, end := r.ring.bounds()
+	_, end := r.ring.Bounds()
 	for _, s := range p.n.sessions.list() {
 		acked := cluster.LSN(s.acked.Load())
 		if s.reign == r && s.inStep.Load() && acked >= end &&

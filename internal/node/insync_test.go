@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -204,7 +205,7 @@ func TestReign16FenceWakesAllAsUnconfirmed(t *testing.T) {
 		if err := g.wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("a wait for what is committed, fenced: %v", err)
 		}
-		if _, err := g.ring.append(testEpoch, nil); !errors.Is(err, errGateClosed) {
+		if _, err := g.ring.Append(testEpoch, nil); !errors.Is(err, replog.ErrGateClosed) {
 			t.Fatalf("append, fenced: %v", err)
 		}
 		g.unfence()
@@ -248,7 +249,7 @@ func TestReign16FencedAlone(t *testing.T) {
 func TestReignHoldAndResume(t *testing.T) {
 	g := testReign(t, groupOf(1), 1)
 	g.hold()
-	if _, err := g.ring.append(testEpoch, nil); !errors.Is(err, errGateClosed) {
+	if _, err := g.ring.Append(testEpoch, nil); !errors.Is(err, replog.ErrGateClosed) {
 		t.Fatalf("append while writes are held: %v", err)
 	}
 	g.resume()

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
 )
@@ -39,8 +40,8 @@ func TestReign15RequiredBeforeProposed(t *testing.T) {
 // acknowledges it. R needs that record before it enters the set.
 func TestReign15RequiresWhatIsCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := newRing(1<<20, 0, true)
-		log.openGate(testEpoch, 1)
+		log := replog.New(1<<20, 0, true)
+		log.OpenGate(testEpoch, 1)
 		g := newReign(groupOf(1), mP, log, true, epoch0)
 		lsn := mustAppend(t, log, rec("k", 1))
 		g.committedHere(lsn)
@@ -249,7 +250,7 @@ func TestScenario50RandomProposals(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"write": func(*rapid.T) {
-				lsn, err := r.append(testEpoch, []record.Record{rec("k", 1)})
+				lsn, err := r.Append(testEpoch, []record.Record{rec("k", 1)})
 				if err != nil {
 					t.Fatal(err)
 				}

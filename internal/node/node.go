@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
@@ -27,7 +28,7 @@ type Node struct {
 	inc    cluster.Incarnation
 	engine storage.Engine  // a scannedEngine; only cfg.Engine has the optional interfaces
 	disk   storage.Durable // the engine, if it is on disk
-	ring   *ring
+	ring   *replog.Log
 	coord  cluster.Coordinator
 	lease  *leaseHolder
 
@@ -138,7 +139,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.tasks.Cancel()
 		return nil, errors.Join(err, n.engine.Close())
 	}
-	n.ring = newRing(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
+	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
 	n.sendLimit, n.syncLimit = cfg.limits()
 	n.retry = wait.Backoff{Min: cfg.RetryMin, Max: cfg.RetryMax}
 	n.sessions.m = map[cluster.NodeID]*session{}

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -204,27 +205,12 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 	}
 	b := &backup{n: n, captures: captures,
 		sum: checkpoint.Summary{History: base.History, Since: since.LSN(), LSN: base.LSN}}
-	if !since.IsZero() && (since.LSN() > base.LSN || !isPartOf(base.History, since)) {
+	if !since.IsZero() && (since.LSN() > base.LSN || !replog.IsPartOf(base.History, since)) {
 		b.close()
 		return nil, fmt.Errorf("%w: %v is not in the history of this node; make a full backup",
 			kverr.ErrVersionGone, since)
 	}
 	return b, nil
-}
-
-// isPartOf reports whether a version is a point of a history. That is the version of a record, or
-// of the data with which its oldest reign began. Records from before that reign, such as restored
-// ones, have versions of epoch 0.
-func isPartOf(h cluster.History, v cluster.Version) bool {
-	if h.Contains(v) {
-		return true
-	}
-	if len(h.Reigns) == 0 {
-		return false
-	}
-	first := h.Reigns[0]
-	return v.LSN() <= first.Before() && v == h.VersionAt(v.LSN()) ||
-		v == cluster.NewVersion(h.GroupOf(first), first.Epoch, first.Before())
 }
 
 func (b *backup) close() {
@@ -360,7 +346,7 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 	case replica.Opening, replica.Unassigned, replica.Joining:
 		return false, fmt.Errorf("%w: this node has left its group", kverr.ErrRecovering)
 	}
-	if !isPartOf(h, v) {
+	if !replog.IsPartOf(h, v) {
 		return false, fmt.Errorf("%w: a failover has dropped what was being backed up; do it again",
 			kverr.ErrVersionGone)
 	}

@@ -223,7 +223,7 @@ func (n *Node) drain(ctx context.Context, h *handOver) error {
 	if s := n.state.Load(); s.machine.State != replica.Draining || s.reign != h.reign {
 		return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.machine.State)
 	}
-	end := n.ring.last() // the log's gate is closed: nothing is appended after this
+	end := n.ring.Last() // the log's gate is closed: nothing is appended after this
 	err := h.reign.wait(ctx, end)
 	if err == nil && n.hasLease(h.reign) {
 		h.reign.drained.Store(uint64(end))
@@ -329,7 +329,7 @@ func (n *Node) heirComes(ctx context.Context, r *reign, tried map[cluster.Member
 	defer look.Stop()
 	for {
 		g, _, _ := membership(n.coord.View(), n.member())
-		_, end := n.ring.bounds()
+		_, end := n.ring.Bounds()
 		comes := slices.ContainsFunc(g.Members,
 			func(m cluster.Member) bool { return r.awaits(m.MemberID) })
 		for _, s := range n.sessions.list() {

@@ -114,7 +114,7 @@ func (n *Node) endWrites(ctx context.Context, h *held) (cluster.LSN, error) {
 		n.engine.Lock(s)
 		n.engine.Unlock(s)
 	}
-	end := n.ring.last() // not the commit point: later records are on their way to the replicas
+	end := n.ring.Last() // not the commit point: later records are on their way to the replicas
 	switch err := h.reign.wait(ctx, end); {
 	case err == nil:
 		return end, nil

@@ -163,7 +163,7 @@ func TestReleasedSlotsStayAsTheyAre(t *testing.T) {
 		}
 		set(t, n, "{b}goes", int64(2*time.Minute/time.Millisecond))
 		a, b := cluster.KeySlot([]byte("{a}")), cluster.KeySlot([]byte("{b}"))
-		end := n.ring.last()
+		end := n.ring.Last()
 		if err := n.ReleaseSlots(t.Context(), cluster.Slots(a, a)); err != nil {
 			t.Fatal(err)
 		}

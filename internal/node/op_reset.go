@@ -220,7 +220,7 @@ func (n *Node) dropData() (err error) {
 	} else if err := n.engine.Reset(); err != nil {
 		return kverr.Both(kverr.ErrStorage, err)
 	}
-	n.ring.restart(n.engine.Base().LSN)
+	n.ring.Restart(n.engine.Base().LSN)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
@@ -91,11 +92,11 @@ func TestIsPartOf(t *testing.T) {
 		cluster.NewVersion(g, 1, 99): false, cluster.NewVersion(g, 1, 191): false, cluster.NewVersion(g, 1, 201): false, cluster.NewVersion(g, 2, 100): false,
 		cluster.NewVersion(cluster.GroupID{2}, 1, 100): false, {}: false,
 	} {
-		if got := isPartOf(h, v); got != want {
+		if got := replog.IsPartOf(h, v); got != want {
 			t.Errorf("%v: %v, want %v", v, got, want)
 		}
 	}
-	if isPartOf(cluster.History{Group: g}, cluster.NewVersion(g, 1, 0)) {
+	if replog.IsPartOf(cluster.History{Group: g}, cluster.NewVersion(g, 1, 0)) {
 		t.Error("a history without reigns has a version")
 	}
 }

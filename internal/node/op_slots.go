@@ -94,7 +94,7 @@ func (n *Node) addSlots(
 		} else if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
-		s.reign.gained.Store(uint64(n.ring.last()))
+		s.reign.gained.Store(uint64(n.ring.Last()))
 		v, err = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 			g, ok := v.Groups[s.machine.Group]
 			if !ok || g.Epoch != s.machine.Epoch {
@@ -186,7 +186,7 @@ func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) 
 			}
 		}
 	}
-	return r.wait(ctx, max(last, n.ring.last()))
+	return r.wait(ctx, max(last, n.ring.Last()))
 }
 
 // someDeletions returns tombstones for some entries or receipts of a slot, and none if it is empty.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
@@ -238,7 +239,7 @@ func (n *Node) expire(
 // staysVisible reports whether expire could not append the deletion, because writes are held or the
 // disk is full. Readers still get the entry then: nobody may see it as gone before the log says so.
 func staysVisible(err error) bool {
-	return errors.Is(err, errGateClosed) || errors.Is(err, kverr.ErrFull)
+	return errors.Is(err, replog.ErrGateClosed) || errors.Is(err, kverr.ErrFull)
 }
 
 // readsHere decides whether this node answers a read from its own store although it does not serve
@@ -330,7 +331,7 @@ func (n *Node) getReplica(slot cluster.Slot, key, dst []byte) (Item, error) {
 
 // holds returns ErrVersionGone unless a version lies on this node's history.
 func (n *Node) holds(v cluster.Version) error {
-	if !isPartOf(n.engine.Base().History, v) {
+	if !replog.IsPartOf(n.engine.Base().History, v) {
 		return fmt.Errorf("%w: %v; a failover has dropped it, or it is of another group",
 			kverr.ErrVersionGone, v)
 	}
@@ -366,13 +367,13 @@ func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() 
 			return kverr.ErrLookAgain
 		}
 		b := n.engine.Base()
-		if v.Group() != b.History.Group && !isPartOf(b.History, v) {
+		if v.Group() != b.History.Group && !replog.IsPartOf(b.History, v) {
 			return fmt.Errorf("%w: %v is of another group", kverr.ErrVersionGone, v)
 		}
 		// A former primary may hold as many records as the new one and more, of which it has yet to
 		// drop the last. Then it has not heard of the version's epoch. A version that is not part
 		// of the history will not come, whatever its LSN.
-		if !n.lacksEpoch(v) && (b.LSN >= v.LSN() || !isPartOf(b.History, v)) {
+		if !n.lacksEpoch(v) && (b.LSN >= v.LSN() || !replog.IsPartOf(b.History, v)) {
 			return n.holds(v)
 		}
 		if reached == nil {

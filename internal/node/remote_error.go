@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -17,7 +18,7 @@ var wireErrors = [...]error{
 	kverr.ErrBusy, kverr.ErrNotEnoughReplicas, kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage,
 	kverr.ErrVersionGone, kverr.ErrClosed, kverr.ErrInvalid,
 	context.Canceled, context.DeadlineExceeded, storage.ErrDisk, storage.ErrDamaged,
-	kverr.ErrNotInteger, kverr.ErrOverflow, errMisplaced,
+	kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced,
 }
 
 // remoteError is an error that another node returned. It matches the sentinels that the original

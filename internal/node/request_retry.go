@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -104,7 +105,7 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 	}
 	if not, ok := err.(*notServing); ok {
 		s, err = not.state, not.error
-	} else if !errors.Is(err, kverr.ErrFenced) && !errors.Is(err, errGateClosed) && !elsewhere ||
+	} else if !errors.Is(err, kverr.ErrFenced) && !errors.Is(err, replog.ErrGateClosed) && !elsewhere ||
 		errors.Is(err, kverr.ErrUnconfirmed) {
 		return false, err
 	}

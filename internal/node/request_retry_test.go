@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 )
@@ -22,7 +23,7 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		n.state.Store(&snapshot{})
 		before := &routes{}
 		n.routes.Store(&routes{version: 1})
-		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, errGateClosed), kverr.Both(kverr.ErrFenced, errGateClosed)} {
+		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed), kverr.Both(kverr.ErrFenced, replog.ErrGateClosed)} {
 			p := requestRetry{n: n, routes: before}
 			if again, why := p.again(t.Context(), err); !again {
 				t.Errorf("%v: given up: %v", err, why)
@@ -39,7 +40,7 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		}
 		n.state.Store(&snapshot{})
 		p = requestRetry{n: n, routes: before}
-		if again, _ := p.again(t.Context(), kverr.Both(kverr.ErrUnconfirmed, kverr.Both(kverr.ErrFenced, errGateClosed))); again {
+		if again, _ := p.again(t.Context(), kverr.Both(kverr.ErrUnconfirmed, kverr.Both(kverr.ErrFenced, replog.ErrGateClosed))); again {
 			t.Error("what may have happened is tried again")
 		}
 	})

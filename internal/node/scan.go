@@ -143,7 +143,7 @@ func (n *Node) scanHere(ctx context.Context, s *ownership, q *pageQuery) (Page, 
 		return Page{}, err
 	}
 	// On disk, readers see a record a moment before the log shows it.
-	_, end := n.ring.bounds()
+	_, end := n.ring.Bounds()
 	end = max(end, n.engine.Base().LSN)
 	if err := n.answers(ctx, s, end, q.read); err != nil {
 		return Page{}, err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -58,7 +59,7 @@ func (a *attempt) waitFirstPrimary(ctx context.Context) {
 // split, of which this replica's store knows nothing yet. Only a primary can tell.
 func (n *Node) mayBeSplitOff(slot cluster.Slot, o ReadOptions) bool {
 	h := n.engine.Base().History
-	if o.AtLeast.Group() == h.Group || isPartOf(h, o.AtLeast) {
+	if o.AtLeast.Group() == h.Group || replog.IsPartOf(h, o.AtLeast) {
 		return false
 	}
 	g := n.coord.View().Groups[h.Group]

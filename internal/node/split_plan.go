@@ -162,7 +162,7 @@ func (s *split) ready() error {
 			return fmt.Errorf("%w: %q has no link to the primary", errSplitLater, m.Node)
 		case slices.Contains(s.plan.To, m.Node) && links[i].knows.Load() < s.view:
 			return fmt.Errorf("%w: %q has not heard of the plan", errSplitLater, m.Node)
-		case s.n.ring.distance(s.reign.position(m)) > logFrame:
+		case s.n.ring.Distance(s.reign.position(m)) > logFrame:
 			return fmt.Errorf("%w: %q is behind", errSplitLater, m.Node)
 		}
 	}

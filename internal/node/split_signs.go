@@ -141,7 +141,7 @@ func (n *Node) clearSigned(
 			n.engine.Unlock(s)
 		}
 		// The entry of an earlier call that has given up must be committed too.
-		if err := r.wait(ctx, n.ring.last()); err != nil {
+		if err := r.wait(ctx, n.ring.Last()); err != nil {
 			return cluster.SlotSet{}, err
 		}
 	}

@@ -234,8 +234,8 @@ func (n *Node) Status() Status {
 	if n.disk != nil {
 		s.Damage = n.disk.Damage()
 	}
-	floor, end := n.ring.bounds()
-	s.LogFloor, s.LogBytes = floor, n.ring.size()
+	floor, end := n.ring.Bounds()
+	s.LogFloor, s.LogBytes = floor, n.ring.Size()
 	serving := n.serving.Load()
 	s.CanRead = serving != nil
 	// A node that was stopped or suspended may not have noticed yet that its lease is over.

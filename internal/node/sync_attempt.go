@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -101,7 +102,7 @@ func (a *attempt) start() {
 // eventFor returns the event that tells the state machine how an attempt ended.
 func eventFor(err error) replica.EventKind {
 	switch {
-	case errors.Is(err, errBehind):
+	case errors.Is(err, replog.ErrBehind):
 		return replica.Behind
 	case errors.Is(err, transport.ErrBroken), errors.Is(err, transport.ErrClosed),
 		errors.Is(err, errSilent):

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -29,7 +30,7 @@ func (r *entryBatch) decode(b []byte, at cluster.LSN, follows func(last, lsn clu
 	r.recs, r.ends = r.recs[:0], r.ends[:0]
 	size := 0
 	for size < len(b) && len(r.recs) < runRecords && size < runBytes {
-		lsn, recs, n, err := decodeEntry(b[size:], r.recs)
+		lsn, recs, n, err := replog.DecodeEntry(b[size:], r.recs)
 		if err == nil {
 			err = follows(at, lsn)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -40,8 +41,8 @@ func (e *watchedEngine) Apply(lsn cluster.LSN, recs []record.Record) error {
 // in another shard.
 func entries(t *testing.T, value int, counts ...int) []byte {
 	t.Helper()
-	r := newRing(1<<30, 0, false)
-	r.openGate(testEpoch, 1)
+	r := replog.New(1<<30, 0, false)
+	r.OpenGate(testEpoch, 1)
 	var seen [cluster.NumShards]bool
 	next := 0
 	for _, n := range counts {
@@ -54,13 +55,13 @@ func entries(t *testing.T, value int, counts ...int) []byte {
 			seen[cluster.KeySlot([]byte(key)).Shard()] = true
 			recs = append(recs, rec(key, value))
 		}
-		if _, err := r.append(testEpoch, recs); err != nil {
+		if _, err := r.Append(testEpoch, recs); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var out []byte
 	for at := cluster.LSN(0); ; {
-		b, last, err := r.read(at, 1<<30, nil)
+		b, last, err := r.Read(at, 1<<30, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +74,7 @@ func entries(t *testing.T, value int, counts ...int) []byte {
 
 func inOrder(last, lsn cluster.LSN) error {
 	if lsn != last+1 {
-		return errEntry
+		return replog.ErrCorrupt
 	}
 	return nil
 }
@@ -121,10 +122,10 @@ func TestRunFails(t *testing.T) {
 	e := &watchedEngine{Engine: memory.New(memory.Options{}), held: map[cluster.Shard]bool{}, fails: 3}
 	b := entries(t, 10, 1, 1, 1, 1)
 	var r entryBatch
-	if _, err := r.decode(b, 1, inOrder); !errors.Is(err, errEntry) {
+	if _, err := r.decode(b, 1, inOrder); !errors.Is(err, replog.ErrCorrupt) {
 		t.Errorf("a run that does not follow: %v, want errEntry", err)
 	}
-	if _, err := r.decode(b[:len(b)-1], 0, inOrder); !errors.Is(err, errEntry) {
+	if _, err := r.decode(b[:len(b)-1], 0, inOrder); !errors.Is(err, replog.ErrCorrupt) {
 		t.Errorf("a run that is cut off: %v, want errEntry", err)
 	}
 	if _, err := r.decode(b, 0, inOrder); err != nil {
@@ -140,7 +141,7 @@ func TestRunFails(t *testing.T) {
 // or a reign that this node opens would begin before what it has acknowledged.
 func TestRingKeepsUpWithTheBase(t *testing.T) {
 	e := memory.New(memory.Options{})
-	n := &Node{cfg: Config{Engine: e}, engine: e, ring: newRing(1<<20, 0, false)}
+	n := &Node{cfg: Config{Engine: e}, engine: e, ring: replog.New(1<<20, 0, false)}
 	n.sync.n = n
 	counts := make([]int, 40)
 	for i := range counts {
@@ -150,7 +151,7 @@ func TestRingKeepsUpWithTheBase(t *testing.T) {
 	b[len(b)-1-10-2] ^= 1 // in the key of the last one
 	a := &attempt{n: n}
 	at, err := a.applyToBase(t.Context(), 0, b)
-	if _, end := n.ring.bounds(); err == nil || at == 0 || end != at || e.Base().LSN != at {
+	if _, end := n.ring.Bounds(); err == nil || at == 0 || end != at || e.Base().LSN != at {
 		t.Errorf("%v: applied up to %d, the base is at %d, the ring ends at %d", err, at, e.Base().LSN, end)
 	}
 	// Who stands before the end of the reign before is not given the first record of the next.

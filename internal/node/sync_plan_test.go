@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -78,7 +79,7 @@ func TestEventFor(t *testing.T) {
 		err  error
 		want replica.EventKind
 	}{
-		{fmt.Errorf("replay: %w", errBehind), replica.Behind},
+		{fmt.Errorf("replay: %w", replog.ErrBehind), replica.Behind},
 		{fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, context.Canceled)), replica.LinkLost},
 		{errSilent, replica.LinkLost},
 		{transport.ErrClosed, replica.LinkLost},

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -34,8 +35,8 @@ func (a *attempt) replay(ctx context.Context, ans *answer) error {
 		if err := n.engine.SetHistory(ans.History); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
 		}
-		if _, end := n.ring.bounds(); end != at {
-			n.ring.restart(at)
+		if _, end := n.ring.Bounds(); end != at {
+			n.ring.Restart(at)
 		}
 		n.sync.replaying(true)
 	}
@@ -94,7 +95,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 		}
 		size := len(body)
 		for len(body) > 0 {
-			lsn, rs, used, err := decodeEntry(body, recs[:0])
+			lsn, rs, used, err := replog.DecodeEntry(body, recs[:0])
 			recs = rs
 			if err != nil {
 				return at, err
@@ -128,7 +129,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 	}
 	tail := a.ownTail()
 	// Empty the log first. It belongs to the old store, and nobody may read it by the new history.
-	n.ring.restart(n.engine.Base().LSN)
+	n.ring.Restart(n.engine.Base().LSN)
 	if err := s.Install(at); err != nil {
 		return at, err
 	}
@@ -138,7 +139,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 			"records", tail, "epoch", uint64(a.epoch))
 	}
 	a.parked.staging = nil
-	n.ring.restart(at)
+	n.ring.Restart(at)
 	a.caughtUp()
 	a.post(replica.Installed, nil)
 	return at, n.cfg.Hooks.step("installed")
@@ -165,7 +166,7 @@ func (a *attempt) continues(last, lsn cluster.LSN) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: LSN %d after %d", errEntry, lsn, last)
+	return fmt.Errorf("%w: LSN %d after %d", replog.ErrCorrupt, lsn, last)
 }
 
 // applyToBase applies entries to the base, in order, and copies them into the node's own log.
@@ -197,7 +198,7 @@ func (a *attempt) applyToBase(
 	n.run.forget()
 	if done := body[:len(body)-len(rest)]; len(done) > 0 {
 		// The log must contain what the base contains, even if a later entry was bad.
-		n.ring.copyEntries(done, first, end)
+		n.ring.CopyEntries(done, first, end)
 	}
 	n.touch()
 	return at, err
@@ -227,7 +228,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		if a.onBase {
 			a.n.lastCommit.note(&m)
 		}
-		a.n.ring.commits.Notify()
+		a.n.ring.Commits.Notify()
 		if a.probes.echo(m.Echo, m.End) {
 			a.n.applied.Notify()
 		}
@@ -242,7 +243,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		}
 		return f.Body, a.n.cfg.Hooks.step("entries")
 	case msgBehind:
-		return nil, fmt.Errorf("%w: the primary's log does not reach back", errBehind)
+		return nil, fmt.Errorf("%w: the primary's log does not reach back", replog.ErrBehind)
 	case msgRefuse:
 		r, err := decodeRefusal(&d)
 		if err != nil {

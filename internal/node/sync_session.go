@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/yield"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -239,7 +240,7 @@ func (s *session) heardAck(m ack) {
 	if m.InStep && !s.inStep.Swap(true) {
 		s.reign.unthrottle(s)
 		n.proposals.inStep(s.reign, s.member)
-	} else if m.InStep && !s.reign.admits(s.member) && n.ring.distance(m.LSN) <= logFrame {
+	} else if m.InStep && !s.reign.admits(s.member) && n.ring.Distance(m.LSN) <= logFrame {
 		// The member was removed from the set while this link was silent, and is back on the same
 		// link. So no new link will report that it has caught up.
 		n.proposals.inStep(s.reign, s.member)
@@ -303,8 +304,8 @@ func (s *session) send(ctx context.Context, head, body []byte) error {
 func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Ticker) error {
 	n := s.n
 	s.sent.Store(uint64(from))
-	reader := &logReader{wake: s.wake}
-	defer n.ring.forget(reader)
+	reader := &replog.Reader{Wake: s.wake}
+	defer n.ring.Forget(reader)
 	if err := s.sendBeat(ctx); err != nil { // the replica learns at once how far the log goes
 		return err
 	}
@@ -319,8 +320,8 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		// Yield first, so that writers that are about to append share this frame. A frame for all
 		// of them costs the two nodes little more than a frame for one.
 		others.Give()
-		body, last, err := n.ring.read(from, logFrame, reader)
-		if errors.Is(err, errBehind) {
+		body, last, err := n.ring.Read(from, logFrame, reader)
+		if errors.Is(err, replog.ErrBehind) {
 			n.log.Info("a replica fell behind the log", "replica", s.member.Node, "lsn", from)
 			s.fellBehind(total, time.Since(began))
 			if err := s.send(ctx, stampOnly(msgBehind, s.stamp), nil); err != nil {
@@ -340,7 +341,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 				}
 			}
 			m := s.beat()
-			m.Behind = n.ring.distance(last)
+			m.Behind = n.ring.Distance(last)
 			if len(body) > logFrame {
 				s.large.Store(uint64(last))
 			}
@@ -399,7 +400,7 @@ func (s *session) beat() beat {
 		p = 0
 	}
 	s.probe.CompareAndSwap(p, 0)
-	_, end := s.n.ring.bounds()
+	_, end := s.n.ring.Bounds()
 	if p != 0 && !s.n.lease.valid() {
 		p = 0
 	}
@@ -434,5 +435,5 @@ func (s *session) pin(lsn cluster.LSN) { s.pinned.Store(uint64(max(lsn, 1))) }
 // position returns what the replica is known to hold, for Status.
 func (s *session) position() (lsn cluster.LSN, bytes int64, since time.Time) {
 	lsn = cluster.LSN(s.acked.Load())
-	return lsn, s.n.ring.distance(lsn), time.Unix(0, s.ackAt.Load())
+	return lsn, s.n.ring.Distance(lsn), time.Unix(0, s.ackAt.Load())
 }

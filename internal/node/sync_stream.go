@@ -40,7 +40,7 @@ type round struct {
 // there is something to stream.
 func (n *Node) decide(s *session, o *offer) *answer {
 	src := &syncSource{base: n.engine.Base(), horizons: n.engine.Horizons()}
-	src.floor, src.end = n.ring.bounds()
+	src.floor, src.end = n.ring.Bounds()
 	a, kind := planSync(src, o)
 	a.stamp = s.stamp
 	s.pin(a.LogFrom)

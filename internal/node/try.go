@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 )
 
 // This file is the caller's side of a write that outlasts a failover. If the outcome of a try is
@@ -19,12 +20,6 @@ import (
 // primary looks there before it writes (try_recall.go). Nothing is stored for that, so only the
 // call itself can repeat its write, and the primary cannot always tell. Once, Add and Update
 // promise more than that, and have receipts (once.go).
-
-// writeID names a write in the log. The zero value is none.
-type writeID struct {
-	sender uint64 // drawn by each node when it opens
-	number uint64 // of the write's first try with an ID
-}
 
 // writeIDs is what a node keeps for the IDs of writes, as a sender and as a primary.
 type writeIDs struct {
@@ -42,7 +37,7 @@ func drawSender() uint64 {
 // try is one try of a write, with what is known of the earlier ones.
 type try struct {
 	// id is zero in a first try on this node. If its outcome is unknown, its version is known.
-	id     writeID
+	id     replog.WriteID
 	number uint64
 	// after confines the try: only that reign may carry it out, and only above that LSN.
 	after cluster.Version
@@ -65,14 +60,22 @@ func (t *try) release() {
 	tryPool.Put(t)
 }
 
-func (t *try) hasID() bool    { return t != nil && t.id.sender != 0 }
+func (t *try) hasID() bool    { return t != nil && t.id.Sender != 0 }
 func (t *try) repeated() bool { return t != nil && (len(t.lost) > 0 || !t.own.IsZero()) }
+
+// tag returns what the log needs to know of a try, which may be nil.
+func (t *try) tag() replog.Tag {
+	if !t.hasID() {
+		return replog.Tag{}
+	}
+	return replog.Tag{ID: t.id, After: t.after.LSN()}
+}
 
 // begin makes t the next try with an ID.
 func (t *try) begin(ids *writeIDs, after cluster.Version) {
 	t.number, t.after = ids.last.Add(1), after
 	if !t.hasID() {
-		t.id = writeID{ids.sender, t.number}
+		t.id = replog.WriteID{Sender: ids.sender, Number: t.number}
 	}
 }
 
@@ -98,7 +101,7 @@ func (t *try) lookInOwnLog(n *Node) {
 		return
 	}
 	at := t.lost[0]
-	if lsn, _ := n.ring.find(t.id, at.LSN()); lsn > 0 {
+	if lsn, _ := n.ring.Find(t.id, at.LSN()); lsn > 0 {
 		t.own = cluster.NewVersion(at.Group(), at.Epoch(), lsn)
 	}
 }
@@ -171,12 +174,12 @@ func tryHere(
 	ctx context.Context, n *Node, r *reign, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
 	if o.try.repeated() {
-		o.try.begin(&n.writeIDs, r.version(n.ring.last()))
+		o.try.begin(&n.writeIDs, r.version(n.ring.Last()))
 	} else {
-		o.try.id = writeID{}
+		o.try.id = replog.WriteID{}
 	}
 	v, err := n.writeHere(ctx, r, ops, o)
-	if errors.Is(err, errMisplaced) {
+	if errors.Is(err, replog.ErrMisplaced) {
 		return cluster.Version{}, errMovesOn
 	}
 	return v, err

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -79,7 +80,7 @@ func positionFor(n *Node, slot cluster.Slot, now time.Time) (*groupTip, cluster.
 		return known, at
 	}
 	if m := &n.state.Load().machine; m.State == replica.Following && m.Group == r.targets[i].group {
-		at = cluster.NewVersion(m.Group, m.Epoch, n.ring.last())
+		at = cluster.NewVersion(m.Group, m.Epoch, n.ring.Last())
 		known.set(at)
 	}
 	return known, at
@@ -103,7 +104,7 @@ func tryThere(
 		} else {
 			v, err = n.forwardWrite(ctx, ops, o)
 		}
-		if !errors.Is(err, errMisplaced) {
+		if !errors.Is(err, replog.ErrMisplaced) {
 			known.advance(v, now)
 			return v, err
 		}
@@ -113,7 +114,7 @@ func tryThere(
 	return cluster.Version{}, errMovesOn
 }
 
-// askPosition sends a try without a position, which every primary refuses with errMisplaced. It
+// askPosition sends a try without a position, which every primary refuses with ErrMisplaced. It
 // sends only the keys. So the question takes the same way as the write, and can have no effect.
 func askPosition(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluster.Version, error) {
 	keys := make([]Op, len(ops))
@@ -133,9 +134,9 @@ const tryMark = 0x80
 // putTry encodes what a primary needs to know of a try. It follows the operations.
 func putTry(e *codec.Encoder, t *try) {
 	e.U8(tryMark)
-	e.U64(t.id.sender)
-	e.Uvarint(t.id.number)
-	e.Uvarint(t.number - t.id.number)
+	e.U64(t.id.Sender)
+	e.Uvarint(t.id.Number)
+	e.Uvarint(t.number - t.id.Number)
 	e.ID(t.after.Group())
 	e.Uvarint(uint64(t.after.Epoch()))
 	e.Uvarint(uint64(t.after.LSN()))
@@ -155,8 +156,8 @@ func readTry(d *codec.Decoder, t *try, o *WriteOptions) {
 		return
 	}
 	d.U8()
-	*t = try{id: writeID{d.U64(), d.Uvarint()}}
-	t.number = t.id.number + d.Uvarint()
+	*t = try{id: replog.WriteID{d.U64(), d.Uvarint()}}
+	t.number = t.id.Number + d.Uvarint()
 	t.after = cluster.NewVersion(d.ID(), cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
 	o.try, o.repeats = t, true
 	if !t.hasID() || o.hops == 0 {

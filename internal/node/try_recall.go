@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,9 +22,6 @@ import (
 // If the primary cannot tell, the write stays unconfirmed.
 
 var (
-	// errMisplaced refuses a try that is not meant for this place in the log. Nothing has happened.
-	// It comes with the present position, and never reaches a caller.
-	errMisplaced  = errors.New("the write names another position in the log")
 	errCannotTell = fmt.Errorf("%w: the primary's log does not show whether the write has "+
 		"happened (%w)", kverr.ErrUnconfirmed, kverr.ErrVersionGone)
 	errUnheard = fmt.Errorf("%w: %w: the primary has yet to hear from a member in sync",
@@ -58,7 +54,7 @@ type lateTries struct {
 
 func (l *lateTries) has(t *try) bool {
 	m := l.upTo.Load()
-	return m != nil && t.number <= (*m)[t.id.sender]
+	return m != nil && t.number <= (*m)[t.id.Sender]
 }
 
 // refuse refuses all tries of a sender up to a number. The sender repeats those that it still
@@ -113,10 +109,10 @@ func (t *try) recallLocked(n *Node, r *reign, ops []Op) (cluster.LSN, error) {
 	from := t.lost[0].LSN()
 	for _, v := range t.lost {
 		if from = min(from, v.LSN()); sameReign(v, t.after) {
-			r.late.refuse(t.id.sender, t.lastLost)
+			r.late.refuse(t.id.Sender, t.lastLost)
 		}
 	}
-	lsn, complete := n.ring.find(t.id, from)
+	lsn, complete := n.ring.Find(t.id, from)
 	if lsn == 0 && !complete && mayHaveChangedLocked(n, ops, from) {
 		return 0, errCannotTell
 	}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"errors"
 	"reflect"
 	"testing"
@@ -9,7 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -35,7 +34,7 @@ func withPrimary(t *testing.T, f func(t *testing.T, n *Node, at cluster.Version)
 
 func TestLateTryIsRefused(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
-		first := try{id: writeID{7, 1}, number: 1, after: at}
+		first := try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}
 		second := first
 		second.lose()
 		second.number = 2
@@ -43,11 +42,11 @@ func TestLateTryIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := tryAt(t, n, first, "v"); !errors.Is(err, errMisplaced) ||
-			n.ring.last() != v.LSN() {
+		if _, err := tryAt(t, n, first, "v"); !errors.Is(err, replog.ErrMisplaced) ||
+			n.ring.Last() != v.LSN() {
 			t.Errorf("the first try comes after the second: %v", err)
 		}
-		first.id.sender++
+		first.id.Sender++
 		if _, err := tryAt(t, n, first, "v"); err != nil {
 			t.Errorf("the try of another sender: %v", err)
 		}
@@ -62,8 +61,8 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 			"another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 			"ahead":         cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()+1),
 		} {
-			v, err := tryAt(t, n, try{id: writeID{7, 1}, number: 1, after: after}, "v")
-			if !errors.Is(err, errMisplaced) || v != at {
+			v, err := tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: after}, "v")
+			if !errors.Is(err, replog.ErrMisplaced) || v != at {
 				t.Errorf("%s: %v, %v; want a refusal with %v", name, v, err, at)
 			}
 		}
@@ -74,14 +73,14 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
 		slot := cluster.KeySlot([]byte("k"))
-		_, err := tryAt(t, n, try{id: writeID{7, 2}, number: 2, after: at}, "v")
+		_, err := tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 2}, number: 2, after: at}, "v")
 		err = errors.Join(err, n.ReleaseSlots(t.Context(), cluster.Slots(slot, slot)))
 		if _, more := n.AssignSlots(t.Context(), cluster.Slots(slot, slot), "",
 			true); more != nil || err != nil {
 			t.Fatal(err, more)
 		}
-		_, err = tryAt(t, n, try{id: writeID{7, 1}, number: 1, after: at}, "v")
-		if !errors.Is(err, errMisplaced) {
+		_, err = tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}, "v")
+		if !errors.Is(err, replog.ErrMisplaced) {
 			t.Errorf("got %v, want a refusal", err)
 		}
 	})
@@ -89,15 +88,15 @@ func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 
 func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
-		at, _ = tryAt(t, n, try{id: writeID{7, 1}, number: 1, after: at}, "v")
-		n.ring.restart(at.LSN()) // as after a restart or a full sync
+		at, _ = tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}, "v")
+		n.ring.Restart(at.LSN()) // as after a restart or a full sync
 		for name, lost := range map[string]cluster.Version{
 			"before the log":   cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()-1),
 			"in another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 		} {
-			_, err := tryAt(t, n, try{id: writeID{7, 1}, number: 2, after: at,
+			_, err := tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 2, after: at,
 				lost: []cluster.Version{at, lost}, lastLost: 1}, "v")
-			if !errors.Is(err, kverr.ErrUnconfirmed) || n.ring.last() != at.LSN() {
+			if !errors.Is(err, kverr.ErrUnconfirmed) || n.ring.Last() != at.LSN() {
 				t.Errorf("a try that was lost %s: %v", name, err)
 			}
 		}
@@ -106,13 +105,13 @@ func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 
 func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
-		tr := try{id: writeID{7, 1}, number: 1, after: at}
+		tr := try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}
 		_, err := tryAt(t, n, tr, "v")
 		v, more := n.Write(t.Context(), []Op{{Kind: OpDelete, Key: []byte("k")}}, WriteOptions{})
 		if err := errors.Join(err, more, n.engine.Purge(v.LSN(), 0)); err != nil {
 			t.Fatal(err)
 		}
-		n.ring.restart(v.LSN())
+		n.ring.Restart(v.LSN())
 		tr.lose()
 		tr.number++
 		if _, err := tryAt(t, n, tr, "v"); !errors.Is(err, errCannotTell) {
@@ -121,32 +120,9 @@ func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 	})
 }
 
-func TestEntryWithAnID(t *testing.T) {
-	r, id := openRing(1<<20, 41, 42), writeID{7, 1}
-	if _, err := r.appendTry(testEpoch, []record.Record{rec("a", 3)}, &try{id: id}); err != nil {
-		t.Fatal(err)
-	}
-	if lsn, _ := r.find(id, 41); lsn != 42 {
-		t.Errorf("the ID is found at %d", lsn)
-	}
-	b, _, _ := r.read(41, 1<<20, nil)
-	head := []byte{52, 0, 0, 0, 1, 0, 0, 0x80, 42, 0, 0, 0, 0, 0, 0, 0,
-		7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
-	if _, recs, _, err := decodeEntry(b, nil); err != nil || len(recs) != 1 ||
-		!bytes.HasPrefix(b, head) {
-		t.Errorf("%x is read as %v, %v", b, recs, err)
-	}
-	for size := range len(head) {
-		b := append([]byte{byte(size)}, b[1:]...)
-		if _, _, _, err := decodeEntry(b, nil); !errors.Is(err, errEntry) {
-			t.Errorf("an entry of %d bytes: %v", size, err)
-		}
-	}
-}
-
 func FuzzTry(f *testing.F) {
 	v := cluster.NewVersion(cluster.GroupID{1}, 2, 3)
-	first := try{id: writeID{7, 1}, number: 1, after: v}
+	first := try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: v}
 	f.Add(encoded(func(e *codec.Encoder) { putTry(e, &first) }))
 	first.own, first.lost = v, []cluster.Version{v, v}
 	f.Add(encoded(func(e *codec.Encoder) { putTry(e, &first) }))

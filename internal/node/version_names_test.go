@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/replog"
 )
 
 // The data of a store may be older than the first reign of its history. That reign is of epoch 1
@@ -19,7 +20,7 @@ func TestVersionsFromBeforeTheOldestReign(t *testing.T) {
 			"a position": new(Node).nameOf(h, 10),
 			"a backup":   checkpoint.Summary{History: h, LSN: 10}.Version(),
 		} {
-			if !isPartOf(h, v) {
+			if !replog.IsPartOf(h, v) {
 				t.Errorf("epoch %d: %v from %s is refused", epoch, v, from)
 			}
 		}
@@ -28,7 +29,7 @@ func TestVersionsFromBeforeTheOldestReign(t *testing.T) {
 			"of the reign":     cluster.NewVersion(h.Group, 0, 20),
 			"of another group": cluster.NewVersion(cluster.NewGroupID(), 0, 5),
 		} {
-			if isPartOf(h, v) {
+			if replog.IsPartOf(h, v) {
 				t.Errorf("epoch %d: %v is accepted, but its LSN is %s", epoch, v, why)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -110,7 +111,7 @@ type watch struct {
 	part     cluster.Version // version of that entry; zero if skip is 0
 	last     cluster.Version // version of the record at at; zero before the first one
 	tell     cluster.LSN     // of a feed: it does not sleep before it has come so far
-	log      logReader
+	log      replog.Reader
 	footing  footing // of the last read; zero if that could not check the position
 	busy     bool    // the last entries had events, or the watch could not sleep
 	nap      nap     // guarded by sleepers.mu while the watch sleeps
@@ -121,10 +122,10 @@ type watch struct {
 
 func (n *Node) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
 	return &watch{n: n, prefix: prefix, from: from, keysOnly: keysOnly,
-		log: logReader{wake: make(chan struct{}, 1)}}
+		log: replog.Reader{Wake: make(chan struct{}, 1)}}
 }
 
-func (w *watch) close() { w.n.ring.forget(&w.log) }
+func (w *watch) close() { w.n.ring.Forget(&w.log) }
 
 // errConsumerLeft ends a watch whose consumer has left its loop.
 var errConsumerLeft = errors.New("the consumer has stopped")
@@ -244,7 +245,7 @@ type signals struct {
 }
 
 func (w *watch) signals(tick <-chan time.Time) signals {
-	return signals{w.n.stateMove.Wait(), w.n.ring.commits.Wait(), tick}
+	return signals{w.n.stateMove.Wait(), w.n.ring.Commits.Wait(), tick}
 }
 
 // wait waits until there may be more to read, and reports whether a tick came first.
@@ -252,7 +253,7 @@ func (w *watch) wait(ctx context.Context, s signals) (due bool) {
 	select {
 	case <-s.moved:
 	case <-s.committed:
-	case <-w.log.wake:
+	case <-w.log.Wake:
 	case <-w.leased:
 	case <-s.tick:
 		return true
@@ -304,11 +305,11 @@ func (w *watch) begin(from Position) (bool, error) {
 		return true, nil
 	}
 	v := from.Version
-	if v.Group() != w.group && !isPartOf(h, v) {
+	if v.Group() != w.group && !replog.IsPartOf(h, v) {
 		return false, w.gap(fmt.Sprintf("the position is of group %s, this node is in %s",
 			v.Group(), w.group), h, limit)
 	}
-	if !isPartOf(h, v) {
+	if !replog.IsPartOf(h, v) {
 		if r, ok := h.Last(); !ok || r.Epoch < v.Epoch() {
 			return false, nil // this node has not heard of that epoch yet
 		}
@@ -339,7 +340,7 @@ func (w *watch) stopped(s *snapshot) error {
 // again makes the watch look once more without waiting.
 func (w *watch) again() {
 	select {
-	case w.log.wake <- struct{}{}:
+	case w.log.Wake <- struct{}{}:
 	default:
 	}
 }

@@ -81,13 +81,13 @@ func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 	var least cluster.LSN
 	var err error
 	if s.reign != nil && s.machine.State != replica.Following {
-		err = n.confirm(ctx, s.reign, n.ring.last())
+		err = n.confirm(ctx, s.reign, n.ring.Last())
 	} else {
 		err = n.waitFresh(ctx, 0)
 		least = n.engine.Base().LSN
 	}
 	for err == nil {
-		moved, committed := n.stateMove.Wait(), n.ring.commits.Wait()
+		moved, committed := n.stateMove.Wait(), n.ring.Commits.Wait()
 		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
 			return feedBatch{}, kverr.ErrLookAgain
 		}

@@ -111,7 +111,7 @@ func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 	return listed && slots.Minus(g.Slots).IsEmpty()
 }
 
-// copyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
+// CopyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := ScanOptions{ReadOptions: ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
 	r := newRoutes(v)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -57,7 +58,7 @@ func (w *watch) sleep(ctx context.Context, s signals) (slept, due bool) {
 	w.recs = nil // they would keep a chunk that has left the log, for as long as the watch sleeps
 	select {
 	case <-s.moved:
-	case <-w.log.wake:
+	case <-w.log.Wake:
 	case <-s.tick:
 		due = true
 	case <-ctx.Done():
@@ -176,8 +177,8 @@ func (l *lookout) dismiss() {
 // pass goes over whole entries up to limit, and wakes the sleepers that they concern.
 func (l *lookout) pass(b []byte, limit cluster.LSN) error {
 	r := l.reader
-	for len(b) > 0 && entryLSN(b) <= limit {
-		lsn, recs, size, err := decodeEntry(b, r.recs[:0])
+	for len(b) > 0 && replog.EntryLSN(b) <= limit {
+		lsn, recs, size, err := replog.DecodeEntry(b, r.recs[:0])
 		if r.recs = recs; err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -47,7 +48,7 @@ func (w *watch) isCutOff() bool {
 
 // next returns the next events, up to a bound. It returns none if there are none yet.
 func (w *watch) next() ([]Event, error) {
-	var waits *logReader // a watch that is about to sleep leaves that to the lookout
+	var waits *replog.Reader // a watch that is about to sleep leaves that to the lookout
 	if w.busy {
 		waits = &w.log
 	}
@@ -64,7 +65,7 @@ func (w *watch) next() ([]Event, error) {
 
 // read returns the next entries, of which those up to limit may be shown. It returns none if there
 // are none yet.
-func (w *watch) read(waits *logReader) (b []byte, limit cluster.LSN, err error) {
+func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err error) {
 	w.leased, w.footing = nil, footing{}
 	s := w.n.state.Load()
 	switch {
@@ -81,25 +82,25 @@ func (w *watch) read(waits *logReader) (b []byte, limit cluster.LSN, err error) 
 		return nil, 0, nil
 	}
 	h := w.n.engine.Base().History
-	b, _, err = w.n.ring.read(w.at, watchRead, waits)
+	b, _, err = w.n.ring.Read(w.at, watchRead, waits)
 	if now := w.n.engine.Base().History; w.n.state.Load() != s || !now.Equal(h) {
 		w.again() // what was read may not belong to that history
 		return nil, 0, nil
 	}
 	for _, v := range []cluster.Version{w.last, w.part} {
-		if !v.IsZero() && !isPartOf(h, v) {
+		if !v.IsZero() && !replog.IsPartOf(h, v) {
 			return nil, 0, w.gap(fmt.Sprintf("%v is not in the group's history any more, "+
 				"a forced failover has dropped it", v), h, limit)
 		}
 	}
-	if errors.Is(err, errBehind) {
+	if errors.Is(err, replog.ErrBehind) {
 		return nil, 0, w.gap(fmt.Sprintf("record %d is no longer in the log", w.at+1), h, limit)
 	}
 	w.footing = footing{s, h, limit}
-	if len(b) > 0 && entryLSN(b) > limit {
+	if len(b) > 0 && replog.EntryLSN(b) > limit {
 		// If only this node is required, the commit point is the end of the log, and nothing
 		// announces that it moves. So if it has moved since it was read, look again.
-		if limit, ok = w.limit(s); ok && entryLSN(b) <= limit {
+		if limit, ok = w.limit(s); ok && replog.EntryLSN(b) <= limit {
 			w.again()
 		}
 		return nil, 0, nil
@@ -124,8 +125,8 @@ func (w *watch) holdsLease() bool {
 
 // decode turns whole entries into events, up to limit. It stops after the note of a split.
 func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Event, err error) {
-	for from := w.at; len(b) > 0 && entryLSN(b) <= limit && w.given.to.IsZero(); {
-		lsn, recs, size, err := decodeEntry(b, w.recs[:0])
+	for from := w.at; len(b) > 0 && replog.EntryLSN(b) <= limit && w.given.to.IsZero(); {
+		lsn, recs, size, err := replog.DecodeEntry(b, w.recs[:0])
 		w.recs = recs
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", kverr.ErrStorage, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -84,7 +85,7 @@ func checkOps(ops []Op, room int) error {
 		return fmt.Errorf("%w: %d operations, a batch has at most %d",
 			kverr.ErrTooLarge, len(ops), MaxBatchOps)
 	}
-	total, encoded := 0, entryHeader+room
+	total, encoded := 0, replog.EntryHeader+room
 	for i := range ops {
 		op := &ops[i]
 		if len(op.Key) == 0 {
@@ -140,7 +141,7 @@ func checkSize(ops, total, encoded int) error {
 // checkRecords is checkSize for the records that operations have led to. They may be larger than
 // the operations: a new expiry is written together with the value that the key holds.
 func checkRecords(recs []record.Record, room int) error {
-	total, encoded := 0, entryHeader+room
+	total, encoded := 0, replog.EntryHeader+room
 	for i := range recs {
 		total += batchCost(recs[i].Key, recs[i].Value)
 		encoded += recs[i].Size()
@@ -348,8 +349,8 @@ func (n *Node) writeHere(
 		return n.confirmUnchanged(ctx, r, seen, o)
 	case errors.Is(err, kverr.ErrFull):
 		return cluster.Version{}, nameReceipts(err, n.engine.Stats().Receipts)
-	case errors.Is(err, errMisplaced):
-		return r.version(n.ring.last()), err
+	case errors.Is(err, replog.ErrMisplaced):
+		return r.version(n.ring.Last()), err
 	case isRefusal(err):
 		// This answer tells what a key holds, or that it holds nothing. So it has to be as reliable
 		// as a linearizable read.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -49,11 +50,11 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	// condition is checked.
 	s := n.serving.Load()
 	if s == nil || s.reign != r || !ownsAll(s.writable, ops) {
-		return 0, 0, kverr.Both(kverr.ErrNoOwner, errGateClosed)
+		return 0, 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
 	q, t := sc.request, sc.try
 	if !t.fitsLocked(r) {
-		return 0, 0, errMisplaced
+		return 0, 0, replog.ErrMisplaced
 	}
 	if t.repeated() {
 		if seen, err := t.recallLocked(n, r, ops); seen > 0 || err != nil {
@@ -142,16 +143,16 @@ func (n *Node) commitLocked(r *reign, recs []record.Record) (cluster.LSN, error)
 // commitLocked is Node.commitLocked for a try of a write. t may be nil.
 func (t *try) commitLocked(n *Node, r *reign, recs []record.Record) (cluster.LSN, error) {
 	if !n.mayAppend(r, recs) {
-		return 0, kverr.Both(kverr.ErrNoOwner, errGateClosed)
+		return 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
 	return n.applyLocked(r, recs, t)
 }
 
 // applyLocked is commitLocked behind the gate.
 func (n *Node) applyLocked(r *reign, recs []record.Record, t *try) (cluster.LSN, error) {
-	lsn, err := n.ring.appendTry(r.epoch, recs, t)
+	lsn, err := n.ring.AppendTagged(r.epoch, recs, t.tag())
 	switch {
-	case err == errMisplaced:
+	case err == replog.ErrMisplaced:
 		return 0, err
 	case err != nil:
 		return 0, kverr.Both(kverr.ErrFenced, err)

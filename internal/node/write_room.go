@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -110,7 +111,7 @@ func (n *Node) evictFor(ctx context.Context, c cache, r *reign, size, round int)
 	}
 	s := n.serving.Load()
 	if s == nil || s.reign != r {
-		return false, kverr.Both(kverr.ErrNoOwner, errGateClosed)
+		return false, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
 	before := n.evict.count.Load()
 	all, err := n.evictRun(ctx, c, s, max(0, c.Held()+int64(size)-c.limit)+c.run())

@@ -1,4 +1,4 @@
-package node
+package replog
 
 import (
 	"sync"
@@ -42,15 +42,23 @@ func (fs fills) over() bool {
 	return true
 }
 
-// append writes the records to the ring as one entry, and gives them the next LSN. The caller holds
+// Append writes the records to the ring as one entry, and gives them the next LSN. The caller holds
 // the locks of their shards.
-func (r *ring) append(epoch cluster.Epoch, recs []record.Record) (cluster.LSN, error) {
-	return r.appendTry(epoch, recs, nil)
+func (r *Log) Append(epoch cluster.Epoch, recs []record.Record) (cluster.LSN, error) {
+	return r.AppendTagged(epoch, recs, Tag{})
 }
 
-// appendTry is append for a try of a write, which may be nil.
-func (r *ring) appendTry(epoch cluster.Epoch, recs []record.Record, t *try) (cluster.LSN, error) {
-	size := entryHeader
+// Tag is the ID that an entry carries, and the LSN above which it must lie. The zero value is none.
+type Tag struct {
+	ID    WriteID
+	After cluster.LSN
+}
+
+func (t Tag) hasID() bool { return t.ID.Sender != 0 }
+
+// AppendTagged is append for a write that may be repeated.
+func (r *Log) AppendTagged(epoch cluster.Epoch, recs []record.Record, t Tag) (cluster.LSN, error) {
+	size := EntryHeader
 	if t.hasID() {
 		size += entryIDSize
 	}
@@ -80,8 +88,8 @@ type placed struct {
 }
 
 // place is the part of append that needs the lock.
-func (r *ring) place(
-	epoch cluster.Epoch, recs []record.Record, size int, t *try,
+func (r *Log) place(
+	epoch cluster.Epoch, recs []record.Record, size int, t Tag,
 ) (p placed, err error) {
 	var own *chunk
 	if size > chunkSize {
@@ -90,12 +98,12 @@ func (r *ring) place(
 	r.mu.Lock()
 	if !r.open || r.epoch != epoch {
 		r.mu.Unlock()
-		return p, errGateClosed
+		return p, ErrGateClosed
 	}
 	p.lsn = max(r.end+1, r.next)
-	if t.hasID() && p.lsn <= t.after.LSN() {
+	if t.hasID() && p.lsn <= t.After {
 		r.mu.Unlock()
-		return placed{}, errMisplaced
+		return placed{}, ErrMisplaced
 	}
 	c := r.room(size, own)
 	c.note(p.lsn)
@@ -105,7 +113,7 @@ func (r *ring) place(
 	p.restock = off == 0 && cap(c.buf) == chunkSize && r.spare == nil
 	putEntryHeader(p.entry, len(recs), p.lsn)
 	if t.hasID() {
-		putEntryID(p.entry, t.id)
+		putEntryID(p.entry, t.ID)
 	}
 	if size < largeEntry {
 		putRecords(p.entry, recs, p.lsn)
@@ -131,16 +139,16 @@ func (c *chunk) beginFill() *fill {
 }
 
 // restock provides the next chunk ahead of its time, so that nobody clears memory under the lock.
-func (r *ring) restock() {
+func (r *Log) restock() {
 	c := newChunk(chunkSize)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.spare = c
 }
 
-// copyEntries appends entries as a primary encoded them. first and last are the LSNs of the first
+// CopyEntries appends entries as a primary encoded them. first and last are the LSNs of the first
 // and the last one. The caller has checked them.
-func (r *ring) copyEntries(b []byte, first, last cluster.LSN) {
+func (r *Log) CopyEntries(b []byte, first, last cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.room(len(b), nil)
@@ -160,7 +168,7 @@ func newChunk(size int) *chunk { return &chunk{buf: make([]byte, 0, size)} }
 
 // room returns the chunk to write size bytes to. If it needs a new one, it takes own, unless that
 // is nil. The newest chunk is always kept, so that an entry larger than the limit can be sent too.
-func (r *ring) room(size int, own *chunk) *chunk {
+func (r *Log) room(size int, own *chunk) *chunk {
 	if n := len(r.chunks); n > 0 {
 		if c := r.chunks[n-1]; cap(c.buf)-len(c.buf) >= size {
 			return c

@@ -1,4 +1,4 @@
-package node
+package replog
 
 import (
 	"encoding/binary"
@@ -18,12 +18,12 @@ import (
 //
 // IDs are written from cluster.ServiceLevel on. They are in logs only, never in a store.
 const (
-	entryHeader = 16
+	EntryHeader = 16
 	entryIDSize = 16
 	entryHasID  = 1 << 31
 )
 
-var errEntry = errors.New("log: corrupt entry")
+var ErrCorrupt = errors.New("log: corrupt entry")
 
 // putEntryHeader writes the header of the entry that fills b.
 func putEntryHeader(b []byte, records int, lsn cluster.LSN) {
@@ -33,27 +33,27 @@ func putEntryHeader(b []byte, records int, lsn cluster.LSN) {
 }
 
 // putEntryID adds an ID to the header of the entry that fills b.
-func putEntryID(b []byte, id writeID) {
+func putEntryID(b []byte, id WriteID) {
 	binary.LittleEndian.PutUint32(b[4:], binary.LittleEndian.Uint32(b[4:])|entryHasID)
-	binary.LittleEndian.PutUint64(b[entryHeader:], id.sender)
-	binary.LittleEndian.PutUint64(b[entryHeader+8:], id.number)
+	binary.LittleEndian.PutUint64(b[EntryHeader:], id.Sender)
+	binary.LittleEndian.PutUint64(b[EntryHeader+8:], id.Number)
 }
 
 // entryID returns the ID of an entry, or zero.
-func entryID(b []byte) writeID {
-	if recordsOffset(b) == entryHeader {
-		return writeID{}
+func entryID(b []byte) WriteID {
+	if recordsOffset(b) == EntryHeader {
+		return WriteID{}
 	}
-	b = b[entryHeader:]
-	return writeID{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
+	b = b[EntryHeader:]
+	return WriteID{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
 // recordsOffset returns where the records of an entry begin.
 func recordsOffset(b []byte) int {
 	if binary.LittleEndian.Uint32(b[4:])&entryHasID != 0 {
-		return entryHeader + entryIDSize
+		return EntryHeader + entryIDSize
 	}
-	return entryHeader
+	return EntryHeader
 }
 
 // putRecords gives records an LSN, and writes them behind the header of the entry that fills b.
@@ -66,41 +66,47 @@ func putRecords(b []byte, recs []record.Record, lsn cluster.LSN) {
 }
 
 func entrySize(b []byte) int        { return int(binary.LittleEndian.Uint32(b)) }
-func entryLSN(b []byte) cluster.LSN { return cluster.LSN(binary.LittleEndian.Uint64(b[8:])) }
+func EntryLSN(b []byte) cluster.LSN { return cluster.LSN(binary.LittleEndian.Uint64(b[8:])) }
 
-// decodeEntry reads the entry at the start of b, and appends its records to recs. It returns the
+// DecodeEntry reads the entry at the start of b, and appends its records to recs. It returns the
 // entry's LSN, the records and the entry's length. Keys and values are parts of b. It checks
 // everything, because the bytes came from the network.
-func decodeEntry(b []byte, recs []record.Record) (cluster.LSN, []record.Record, int, error) {
-	if len(b) < entryHeader {
+func DecodeEntry(b []byte, recs []record.Record) (cluster.LSN, []record.Record, int, error) {
+	if len(b) < EntryHeader {
 		return 0, recs, 0, fmt.Errorf("%w: %d bytes left, a header has %d",
-			errEntry, len(b), entryHeader)
+			ErrCorrupt, len(b), EntryHeader)
 	}
 	size, count := entrySize(b), binary.LittleEndian.Uint32(b[4:])&^entryHasID
-	lsn, head := entryLSN(b), recordsOffset(b)
+	lsn, head := EntryLSN(b), recordsOffset(b)
 	if size < head || size > len(b) ||
 		count == 0 || int(count) > (size-head)/record.HeaderSize {
 		return 0, recs, 0, fmt.Errorf("%w: LSN %d: %d bytes for %d records, %d bytes left",
-			errEntry, lsn, size, count, len(b))
+			ErrCorrupt, lsn, size, count, len(b))
 	}
 	rest := b[head:size]
 	for range count {
 		r, n, err := record.Decode(rest)
 		if err != nil {
-			return 0, recs, 0, fmt.Errorf("%w: LSN %d: %w", errEntry, lsn, err)
+			return 0, recs, 0, fmt.Errorf("%w: LSN %d: %w", ErrCorrupt, lsn, err)
 		}
 		if r.LSN != lsn {
 			return 0, recs, 0, fmt.Errorf("%w: LSN %d holds a record of LSN %d",
-				errEntry, lsn, r.LSN)
+				ErrCorrupt, lsn, r.LSN)
 		}
 		if err := r.Verify(); err != nil {
-			return 0, recs, 0, fmt.Errorf("%w: LSN %d: %w", errEntry, lsn, err)
+			return 0, recs, 0, fmt.Errorf("%w: LSN %d: %w", ErrCorrupt, lsn, err)
 		}
 		recs = append(recs, r)
 		rest = rest[n:]
 	}
 	if len(rest) != 0 {
-		return 0, recs, 0, fmt.Errorf("%w: LSN %d: %d bytes too many", errEntry, lsn, len(rest))
+		return 0, recs, 0, fmt.Errorf("%w: LSN %d: %d bytes too many", ErrCorrupt, lsn, len(rest))
 	}
 	return lsn, recs, size, nil
+}
+
+// WriteID names a write in the log. The zero value is none.
+type WriteID struct {
+	Sender uint64 // drawn by each node when it opens
+	Number uint64 // of the write's first try with an ID
 }

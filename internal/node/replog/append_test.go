@@ -1,4 +1,4 @@
-package node
+package replog
 
 import (
 	"bytes"
@@ -12,7 +12,7 @@ import (
 )
 
 func TestRingFillsLinesOfTheCache(t *testing.T) {
-	var r ring
+	var r Log
 	size, second := unsafe.Sizeof(r), unsafe.Offsetof(r.chunks)
 	if unsafe.Sizeof(uintptr(0)) == 8 && (size != 3*64 || second != 64) {
 		t.Errorf("a ring has %d bytes, and what appends change ends at %d", size, second)
@@ -30,18 +30,18 @@ func TestRingReadersWaitForLargeEntries(t *testing.T) {
 			size := []int{100, largeEntry, 20 << 10, chunkSize}[w]
 			for i := range each {
 				recs := []record.Record{rec(fmt.Sprint(i), size)}
-				if _, err := r.append(testEpoch, recs); err != nil {
+				if _, err := r.Append(testEpoch, recs); err != nil {
 					t.Error(err)
 				}
 			}
 		})
 	}
 	for at := cluster.LSN(0); at < writers*each; {
-		b, _, err := r.read(at, 1<<20, nil)
+		b, _, err := r.Read(at, 1<<20, nil)
 		for err == nil && len(b) > 0 {
 			var recs []record.Record
 			var size int
-			if at, recs, size, err = decodeEntry(b, nil); err != nil {
+			if at, recs, size, err = DecodeEntry(b, nil); err != nil {
 				break
 			}
 			got := recs[0]
@@ -60,11 +60,11 @@ func TestRingReadersWaitForLargeEntries(t *testing.T) {
 func TestRingGoesOnBesideASlowCopy(t *testing.T) {
 	r := openRing(8*chunkSize, 0, 1)
 	large := rec("k", 10<<10)
-	for r.size() < 7*chunkSize {
+	for r.Size() < 7*chunkSize {
 		mustAppend(t, r, large)
 	}
 	slow := []record.Record{rec("s", 10<<10)}
-	p, err := r.place(testEpoch, slow, entryHeader+slow[0].Size(), nil)
+	p, err := r.place(testEpoch, slow, EntryHeader+slow[0].Size(), Tag{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestRingGoesOnBesideASlowCopy(t *testing.T) {
 			t.Fatal("the chunk is used again while a writer copies into it")
 		}
 	}
-	if floor, _ := r.bounds(); floor < p.lsn {
+	if floor, _ := r.Bounds(); floor < p.lsn {
 		t.Fatal("the entry has not left the log")
 	}
 }
@@ -87,8 +87,8 @@ func BenchmarkLogLock(b *testing.B) {
 		b.Run(fmt.Sprintf("%d/locked", size), func(b *testing.B) {
 			r := openRing(16<<20, 0, 1)
 			for b.Loop() {
-				if p, _ := r.place(testEpoch, recs, entryHeader+recs[0].Size(),
-					nil); p.fill != nil {
+				if p, _ := r.place(testEpoch, recs, EntryHeader+recs[0].Size(),
+					Tag{}); p.fill != nil {
 					p.fill.mu.Unlock()
 				}
 			}
@@ -96,7 +96,7 @@ func BenchmarkLogLock(b *testing.B) {
 		b.Run(fmt.Sprintf("%d/append", size), func(b *testing.B) {
 			r := openRing(16<<20, 0, 1)
 			for b.Loop() {
-				_, _ = r.append(testEpoch, recs)
+				_, _ = r.Append(testEpoch, recs)
 			}
 		})
 	}

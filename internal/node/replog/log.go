@@ -1,4 +1,4 @@
-package node
+package replog
 
 import (
 	"errors"
@@ -12,8 +12,11 @@ import (
 const chunkSize = 256 << 10
 
 var (
-	errGateClosed = errors.New("log: not accepting writes in this epoch")
-	errBehind     = errors.New("log: position is no longer in memory")
+	// ErrMisplaced refuses a try that is not meant for this place in the log. Nothing has happened.
+	// It comes with the present position, and never reaches a caller.
+	ErrMisplaced  = errors.New("the write names another position in the log")
+	ErrGateClosed = errors.New("log: not accepting writes in this epoch")
+	ErrBehind     = errors.New("log: position is no longer in memory")
 )
 
 // chunk holds consecutive entries. Its bytes never change once written, and buf never grows beyond
@@ -37,13 +40,13 @@ type mark struct {
 
 const markBytes = 8 << 10
 
-// ring is the node's log: a queue of chunks that all replicas read from. Its size is limited,
+// Log is the node's log: a queue of chunks that all replicas read from. Its size is limited,
 // except for what the engine has yet to commit, and for some slack after a large entry. Sending
 // copies nothing, and another replica needs no buffer: readers get slices of the chunks, which the
 // garbage collector keeps until they are done.
 //
 // Every write of the node takes mu, so little may happen under it (log_append.go).
-type ring struct {
+type Log struct {
 	// What every append changes comes first, in one line of the cache: that line has to move from
 	// one processor to the next while the lock is held.
 	mu      sync.Mutex
@@ -56,25 +59,25 @@ type ring struct {
 	limit   int64
 	floor   cluster.LSN // LSN before the oldest entry in the ring
 
-	chunks  []*chunk     // oldest first; the last one is being filled
-	bytes   int64        // capacity of all chunks
-	spare   *chunk       // an empty chunk of chunkSize bytes, or nil; not in bytes
-	waiting []*logReader // readers that wait for the next entry
+	chunks  []*chunk  // oldest first; the last one is being filled
+	bytes   int64     // capacity of all chunks
+	spare   *chunk    // an empty chunk of chunkSize bytes, or nil; not in bytes
+	waiting []*Reader // readers that wait for the next entry
 
 	slack   int64     // bytes that the ring may hold above its limit
 	slackAt time.Time // when an entry last needed that much
 
-	commits wait.Event // for watches: the commit point has moved; has a lock of its own
+	Commits wait.Event // for watches: the commit point has moved; has a lock of its own
 	_       [16]byte   // Go puts an object of three whole lines at the start of a line
 }
 
-func newRing(limit int64, end cluster.LSN, held bool) *ring {
-	return &ring{limit: limit, end: end, floor: end, held: held, shipped: end}
+func New(limit int64, end cluster.LSN, held bool) *Log {
+	return &Log{limit: limit, end: end, floor: end, held: held, shipped: end}
 }
 
-// ship lets readers have the log up to lsn. A replica must get nothing that this node's own store
+// Ship lets readers have the log up to lsn. A replica must get nothing that this node's own store
 // may yet fail to commit.
-func (r *ring) ship(lsn cluster.LSN) {
+func (r *Log) Ship(lsn cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if lsn = min(lsn, r.end); lsn > r.shipped {
@@ -85,7 +88,7 @@ func (r *ring) ship(lsn cluster.LSN) {
 }
 
 // grown records the new end of the log. The caller holds mu.
-func (r *ring) grown(end cluster.LSN) {
+func (r *Log) grown(end cluster.LSN) {
 	r.end = end
 	if !r.held {
 		r.shipped = end
@@ -93,25 +96,25 @@ func (r *ring) grown(end cluster.LSN) {
 	}
 }
 
-// openGate lets the reign of an epoch append, with LSNs from first on.
-func (r *ring) openGate(epoch cluster.Epoch, first cluster.LSN) {
+// OpenGate lets the reign of an epoch append, with LSNs from first on.
+func (r *Log) OpenGate(epoch cluster.Epoch, first cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.epoch, r.open, r.next = epoch, true, first
 }
 
-// closeGate refuses appends from here on. After it has returned, the end of the log does not move
+// CloseGate refuses appends from here on. After it has returned, the end of the log does not move
 // until a gate is opened again.
-func (r *ring) closeGate() cluster.LSN {
+func (r *Log) CloseGate() cluster.LSN {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.open = false
 	return r.end
 }
 
-// restart empties the ring. The next entry comes after end. This is needed whenever the content of
+// Restart empties the ring. The next entry comes after end. This is needed whenever the content of
 // the store was replaced.
-func (r *ring) restart(end cluster.LSN) {
+func (r *Log) Restart(end cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.chunks, r.bytes, r.spare = nil, 0, nil
@@ -123,7 +126,7 @@ func (r *ring) restart(end cluster.LSN) {
 // limit. If they were dropped too early, a replica that had caught up would be behind. It would get
 // one delta after the other, each up to where the engine is, for as long as the engine takes to
 // commit.
-func (r *ring) trim() {
+func (r *Log) trim() {
 	r.makeSlack()
 	bytes, first := r.bytes-r.slack, len(r.chunks)-1
 	for first > 0 && r.chunks[first].last > r.shipped && r.chunks[first-1].last > r.shipped {
@@ -150,7 +153,7 @@ func (r *ring) trim() {
 // being pushed out itself by the next write. Else even an idle watch of other keys would have a
 // gap. The slack is for two such entries: a replica may learn only with the second one that the
 // first is committed. The caller holds mu.
-func (r *ring) makeSlack() {
+func (r *Log) makeSlack() {
 	if len(r.chunks) == 0 || r.chunks[len(r.chunks)-1].seen {
 		return
 	}
@@ -163,8 +166,8 @@ func (r *ring) makeSlack() {
 	}
 }
 
-// endSlack returns the ring to its limit, once the readers have had that much time.
-func (r *ring) endSlack(after time.Duration) {
+// EndSlack returns the ring to its limit, once the readers have had that much time.
+func (r *Log) EndSlack(after time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.slack > 0 && time.Since(r.slackAt) >= after {
@@ -173,30 +176,30 @@ func (r *ring) endSlack(after time.Duration) {
 	}
 }
 
-// bounds returns the LSN before the oldest entry in the ring, and that of the last entry that may
+// Bounds returns the LSN before the oldest entry in the ring, and that of the last entry that may
 // be read.
-func (r *ring) bounds() (floor, end cluster.LSN) {
+func (r *Log) Bounds() (floor, end cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.floor, r.shipped
 }
 
-// last returns the LSN of the last entry, also if it may not be read yet.
-func (r *ring) last() cluster.LSN {
+// Last returns the LSN of the last entry, also if it may not be read yet.
+func (r *Log) Last() cluster.LSN {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.end
 }
 
-// size returns how much memory the ring holds.
-func (r *ring) size() int64 {
+// Size returns how much memory the ring holds.
+func (r *Log) Size() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.bytes
 }
 
-// distance returns roughly how many bytes of entries above after are in the ring.
-func (r *ring) distance(after cluster.LSN) int64 {
+// Distance returns roughly how many bytes of entries above after are in the ring.
+func (r *Log) Distance(after cluster.LSN) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var n int64

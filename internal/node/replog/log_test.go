@@ -1,4 +1,4 @@
-package node
+package replog
 
 import (
 	"bytes"
@@ -22,18 +22,18 @@ func rec(key string, size int) record.Record {
 		Value: bytes.Repeat([]byte{key[len(key)-1]}, size)}
 }
 
-func mustAppend(t testing.TB, r *ring, recs ...record.Record) cluster.LSN {
+func mustAppend(t testing.TB, r *Log, recs ...record.Record) cluster.LSN {
 	t.Helper()
-	lsn, err := r.append(testEpoch, recs)
+	lsn, err := r.Append(testEpoch, recs)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return lsn
 }
 
-func openRing(limit int64, end, first cluster.LSN) *ring {
-	r := newRing(limit, end, false)
-	r.openGate(testEpoch, first)
+func openRing(limit int64, end, first cluster.LSN) *Log {
+	r := New(limit, end, false)
+	r.OpenGate(testEpoch, first)
 	return r
 }
 
@@ -42,7 +42,7 @@ func lsns(t testing.TB, b []byte) []cluster.LSN {
 	t.Helper()
 	var out []cluster.LSN
 	for len(b) > 0 {
-		lsn, _, n, err := decodeEntry(b, nil)
+		lsn, _, n, err := DecodeEntry(b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,11 +52,11 @@ func lsns(t testing.TB, b []byte) []cluster.LSN {
 }
 
 // drain reads everything above a position.
-func drain(t testing.TB, r *ring, after cluster.LSN, max int) []cluster.LSN {
+func drain(t testing.TB, r *Log, after cluster.LSN, max int) []cluster.LSN {
 	t.Helper()
 	var out []cluster.LSN
 	for {
-		b, last, err := r.read(after, max, nil)
+		b, last, err := r.Read(after, max, nil)
 		if err != nil {
 			t.Fatalf("read above %d: %v", after, err)
 		}
@@ -99,15 +99,15 @@ func TestRingTrimsWholeChunksAndSaysBehind(t *testing.T) {
 	r := openRing(limit, 0, 1)
 	for i := range 2000 {
 		mustAppend(t, r, rec(fmt.Sprintf("k%d", i), 100))
-		if r.size() > limit {
-			t.Fatalf("%d bytes held after %d entries", r.size(), i+1)
+		if r.Size() > limit {
+			t.Fatalf("%d bytes held after %d entries", r.Size(), i+1)
 		}
 	}
-	floor, end := r.bounds()
+	floor, end := r.Bounds()
 	if floor == 0 || end != 2000 {
 		t.Fatalf("floor %d, end %d", floor, end)
 	}
-	if _, _, err := r.read(floor-1, 1<<20, nil); !errors.Is(err, errBehind) {
+	if _, _, err := r.Read(floor-1, 1<<20, nil); !errors.Is(err, ErrBehind) {
 		t.Fatalf("below the floor: %v", err)
 	}
 	if got := drain(t, r, floor, 1<<20); len(got) != int(end-floor) {
@@ -119,26 +119,26 @@ func TestRingTrimsWholeChunksAndSaysBehind(t *testing.T) {
 // that may be read: nobody is ever in step with it.
 func TestRingKeepsWhatMayNotBeReadYet(t *testing.T) {
 	const limit = 64 << 10
-	r := newRing(limit, 0, true)
-	r.openGate(testEpoch, 1)
+	r := New(limit, 0, true)
+	r.OpenGate(testEpoch, 1)
 	committed := cluster.LSN(0)
 	for range 3 {
 		for range 4 * limit / 1000 {
 			mustAppend(t, r, rec("k", 1000))
-			if floor, shipped := r.bounds(); shipped != committed || floor > shipped {
+			if floor, shipped := r.Bounds(); shipped != committed || floor > shipped {
 				t.Fatalf("entries above %d may be read, up to %d; %d are committed",
 					floor, shipped, committed)
 			}
 		}
-		if r.size() < 4*limit {
-			t.Fatalf("only %d bytes are left of those that may not be read", r.size())
+		if r.Size() < 4*limit {
+			t.Fatalf("only %d bytes are left of those that may not be read", r.Size())
 		}
-		committed = r.last()
-		r.ship(committed)
-		if size := r.size(); size > limit {
+		committed = r.Last()
+		r.Ship(committed)
+		if size := r.Size(); size > limit {
 			t.Fatalf("%d bytes are held when all is committed, the limit is %d", size, limit)
 		}
-		floor, _ := r.bounds()
+		floor, _ := r.Bounds()
 		if got := drain(t, r, floor, 10<<10); len(got) == 0 || got[len(got)-1] != committed {
 			t.Fatalf("%d entries can be read, not up to %d", len(got), committed)
 		}
@@ -149,7 +149,7 @@ func TestRingKeepsWhatMayNotBeReadYet(t *testing.T) {
 func TestRingReadersKeepWhatTheyHold(t *testing.T) {
 	r := openRing(32<<10, 0, 1)
 	mustAppend(t, r, rec("first", 100))
-	held, _, err := r.read(0, 1<<20, nil)
+	held, _, err := r.Read(0, 1<<20, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestRingReadersKeepWhatTheyHold(t *testing.T) {
 	for i := range 3000 {
 		mustAppend(t, r, rec(fmt.Sprintf("k%d", i), 100))
 	}
-	if floor, _ := r.bounds(); floor == 0 {
+	if floor, _ := r.Bounds(); floor == 0 {
 		t.Fatal("nothing was trimmed")
 	}
 	if !bytes.Equal(held, before) {
@@ -179,12 +179,12 @@ func TestRingHoldsAnEntryAboveItsLimit(t *testing.T) {
 	if got := drain(t, r, 0, 100); len(got) != 3 {
 		t.Fatalf("within the slack: %v", got)
 	}
-	r.endSlack(0)
+	r.EndSlack(0)
 	if got := drain(t, r, 2, 100); len(got) != 1 || got[0] != 3 {
 		t.Fatalf("above 2: %v", got)
 	}
-	if r.size() > 8<<10 {
-		t.Fatalf("%d bytes held once the huge entry is no longer the newest", r.size())
+	if r.Size() > 8<<10 {
+		t.Fatalf("%d bytes held once the huge entry is no longer the newest", r.Size())
 	}
 }
 
@@ -195,21 +195,21 @@ func TestRingGapAtFirstLSNOfReign(t *testing.T) {
 	for range 5 {
 		mustAppend(t, r, rec("a", 10))
 	}
-	r.openGate(testEpoch, 100)
+	r.OpenGate(testEpoch, 100)
 	// No record bears an LSN of the gap: nobody may be waited for to reach it.
-	if _, end := r.bounds(); end != 5 {
+	if _, end := r.Bounds(); end != 5 {
 		t.Fatalf("end %d in the gap", end)
 	}
 	wake := newLogReader()
 	for _, after := range []cluster.LSN{5, 50, 99} { // nothing there yet
-		if b, at, err := r.read(after, 1<<20, wake); b != nil || at != after || err != nil {
+		if b, at, err := r.Read(after, 1<<20, wake); b != nil || at != after || err != nil {
 			t.Fatalf("above %d: %d bytes, %d, %v", after, len(b), at, err)
 		}
 	}
 	if lsn := mustAppend(t, r, rec("b", 10)); lsn != 100 {
 		t.Fatalf("first LSN of the reign is %d", lsn)
 	}
-	<-wake.wake
+	<-wake.Wake
 	for _, after := range []cluster.LSN{5, 50, 99} {
 		if got := drain(t, r, after, 1<<20); len(got) != 1 || got[0] != 100 {
 			t.Fatalf("above %d: %v", after, got)
@@ -218,27 +218,27 @@ func TestRingGapAtFirstLSNOfReign(t *testing.T) {
 	if got := drain(t, r, 3, 1<<20); len(got) != 3 || got[2] != 100 {
 		t.Fatalf("above 3: %v", got)
 	}
-	r.openGate(testEpoch, 50) // never goes back
-	if _, end := r.bounds(); end != 100 {
+	r.OpenGate(testEpoch, 50) // never goes back
+	if _, end := r.Bounds(); end != 100 {
 		t.Fatalf("end %d after a lower first LSN", end)
 	}
 }
 
 func TestRingGate(t *testing.T) {
-	r := newRing(1<<20, 7, false)
-	if _, err := r.append(testEpoch, []record.Record{rec("a", 1)}); !errors.Is(err, errGateClosed) {
+	r := New(1<<20, 7, false)
+	if _, err := r.Append(testEpoch, []record.Record{rec("a", 1)}); !errors.Is(err, ErrGateClosed) {
 		t.Fatalf("append before the gate opened: %v", err)
 	}
-	r.openGate(testEpoch, 8)
+	r.OpenGate(testEpoch, 8)
 	mustAppend(t, r, rec("a", 1))
-	if _, err := r.append(testEpoch+1, []record.Record{rec("a",
-		1)}); !errors.Is(err, errGateClosed) {
+	if _, err := r.Append(testEpoch+1, []record.Record{rec("a",
+		1)}); !errors.Is(err, ErrGateClosed) {
 		t.Fatalf("append by another epoch: %v", err)
 	}
-	if end := r.closeGate(); end != 8 {
+	if end := r.CloseGate(); end != 8 {
 		t.Fatalf("closed at %d", end)
 	}
-	if _, err := r.append(testEpoch, []record.Record{rec("a", 1)}); !errors.Is(err, errGateClosed) {
+	if _, err := r.Append(testEpoch, []record.Record{rec("a", 1)}); !errors.Is(err, ErrGateClosed) {
 		t.Fatalf("append after the gate closed: %v", err)
 	}
 }
@@ -247,16 +247,16 @@ func TestRingRestart(t *testing.T) {
 	r := openRing(1<<20, 0, 1)
 	mustAppend(t, r, rec("a", 10))
 	wake := newLogReader()
-	if b, _, err := r.read(1, 1, wake); b != nil || err != nil {
+	if b, _, err := r.Read(1, 1, wake); b != nil || err != nil {
 		t.Fatal(b, err)
 	}
-	r.restart(500)
-	<-wake.wake // whoever waited looks again
-	if _, _, err := r.read(1, 1, nil); !errors.Is(err, errBehind) {
+	r.Restart(500)
+	<-wake.Wake // whoever waited looks again
+	if _, _, err := r.Read(1, 1, nil); !errors.Is(err, ErrBehind) {
 		t.Fatalf("below the new start: %v", err)
 	}
-	if floor, end := r.bounds(); floor != 500 || end != 500 || r.size() != 0 {
-		t.Fatalf("floor %d, end %d, %d bytes", floor, end, r.size())
+	if floor, end := r.Bounds(); floor != 500 || end != 500 || r.Size() != 0 {
+		t.Fatalf("floor %d, end %d, %d bytes", floor, end, r.Size())
 	}
 	if lsn := mustAppend(t, r, rec("b", 10)); lsn != 501 {
 		t.Fatalf("LSN %d after a restart at 500", lsn)
@@ -266,7 +266,7 @@ func TestRingRestart(t *testing.T) {
 	}
 }
 
-func newLogReader() *logReader { return &logReader{wake: make(chan struct{}, 1)} }
+func newLogReader() *Reader { return &Reader{Wake: make(chan struct{}, 1)} }
 
 // An idle log is looked at again with every beat: that must not cost memory, and a reader that went
 // away must not be kept.
@@ -274,20 +274,20 @@ func TestRingWaitsOnceForEachReader(t *testing.T) {
 	r := openRing(1<<20, 0, 1)
 	a, b := newLogReader(), newLogReader()
 	for range 1000 {
-		_, _, _ = r.read(0, 1, a)
-		_, _, _ = r.read(0, 1, b)
+		_, _, _ = r.Read(0, 1, a)
+		_, _, _ = r.Read(0, 1, b)
 	}
 	if len(r.waiting) != 2 {
 		t.Fatalf("%d waiting entries of two readers", len(r.waiting))
 	}
-	r.forget(a)
-	r.forget(a)
+	r.Forget(a)
+	r.Forget(a)
 	if len(r.waiting) != 1 {
 		t.Fatalf("%d waiting entries of one reader", len(r.waiting))
 	}
 	mustAppend(t, r, rec("x", 1))
-	<-b.wake
-	if len(a.wake) != 0 || len(r.waiting) != 0 {
+	<-b.Wake
+	if len(a.Wake) != 0 || len(r.waiting) != 0 {
 		t.Fatal("a reader that went away was woken")
 	}
 }
@@ -297,21 +297,21 @@ func TestRingDistance(t *testing.T) {
 	var total int64
 	for i := range 100 {
 		k := rec(fmt.Sprintf("k%02d", i), 100)
-		total += int64(entryHeader + k.Size())
+		total += int64(EntryHeader + k.Size())
 		mustAppend(t, r, k)
 	}
-	if got := r.distance(0); got != total {
+	if got := r.Distance(0); got != total {
 		t.Fatalf("distance from the start %d, the log has %d bytes", got, total)
 	}
-	if got := r.distance(100); got != 0 {
+	if got := r.Distance(100); got != 0 {
 		t.Fatalf("distance from the end %d", got)
 	}
-	if got := r.distance(1000); got != 0 {
+	if got := r.Distance(1000); got != 0 {
 		t.Fatalf("distance from beyond the end %d", got)
 	}
 	last := total + 1
 	for after := range cluster.LSN(100) {
-		got := r.distance(after)
+		got := r.Distance(after)
 		exact := total * int64(100-after) / 100
 		if got > last || got < exact-200 || got > exact+200 {
 			t.Fatalf("distance above %d is %d, exactly it is %d", after, got, exact)
@@ -330,17 +330,17 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 			wake := newLogReader()
 			at := cluster.LSN(0)
 			for at < n {
-				b, last, err := r.read(at, 1000*(reader+1), wake)
-				if errors.Is(err, errBehind) {
-					at, _ = r.bounds()
+				b, last, err := r.Read(at, 1000*(reader+1), wake)
+				if errors.Is(err, ErrBehind) {
+					at, _ = r.Bounds()
 					continue
 				}
 				if b == nil {
-					<-wake.wake
+					<-wake.Wake
 					continue
 				}
 				for len(b) > 0 {
-					lsn, recs, size, err := decodeEntry(b, nil)
+					lsn, recs, size, err := DecodeEntry(b, nil)
 					if err != nil || lsn != at+1 || string(recs[0].Key) != fmt.Sprintf("k%d", lsn) {
 						t.Errorf("after %d: LSN %d, %v", at, lsn, err)
 						return
@@ -356,7 +356,7 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 	}
 	for i := range n {
 		mustAppend(t, r, rec(fmt.Sprintf("k%d", i+1), i%300))
-		r.distance(cluster.LSN(i / 2))
+		r.Distance(cluster.LSN(i / 2))
 	}
 	wg.Wait()
 }
@@ -365,8 +365,8 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 func TestRingAgainstSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(1<<10, 64<<10).Draw(t, "limit")
-		r := newRing(limit, 0, false)
-		r.openGate(testEpoch, 1)
+		r := New(limit, 0, false)
+		r.OpenGate(testEpoch, 1)
 		type entry struct {
 			lsn  cluster.LSN
 			data []byte
@@ -374,10 +374,10 @@ func TestRingAgainstSlice(t *testing.T) {
 		var model []entry
 		end, next := cluster.LSN(0), cluster.LSN(1)
 		put := func(lsn cluster.LSN, recs []record.Record) []byte {
-			var o ring
+			var o Log
 			o.limit, o.end = 1<<30, lsn-1
-			o.openGate(testEpoch, lsn)
-			if _, err := o.append(testEpoch, recs); err != nil {
+			o.OpenGate(testEpoch, lsn)
+			if _, err := o.Append(testEpoch, recs); err != nil {
 				t.Fatal(err)
 			}
 			return o.chunks[0].buf
@@ -393,7 +393,7 @@ func TestRingAgainstSlice(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
 				recs := draw()
-				lsn, err := r.append(testEpoch, recs)
+				lsn, err := r.Append(testEpoch, recs)
 				if want := max(end+1, next); err != nil || lsn != want {
 					t.Fatalf("append: %d, %v; want %d", lsn, err, want)
 				}
@@ -408,32 +408,32 @@ func TestRingAgainstSlice(t *testing.T) {
 					b := put(end, draw())
 					model, body = append(model, entry{end, b}), append(body, b...)
 				}
-				r.copyEntries(body, first, end)
+				r.CopyEntries(body, first, end)
 			},
 			"reign with a gap": func(t *rapid.T) {
 				next = end + 1 + cluster.LSN(rapid.IntRange(0, 20).Draw(t, "gap"))
-				r.openGate(testEpoch, next)
+				r.OpenGate(testEpoch, next)
 			},
 			"restart": func(t *rapid.T) {
 				if rapid.IntRange(0, 9).Draw(t, "seldom") == 0 {
 					end += cluster.LSN(rapid.IntRange(0, 20).Draw(t, "jump"))
-					r.restart(end)
+					r.Restart(end)
 					model = nil
 				}
 			},
 			"": func(t *rapid.T) {
-				floor, got := r.bounds()
+				floor, got := r.Bounds()
 				if got != end {
 					t.Fatalf("end %d, want %d", got, end)
 				}
-				if r.size() > limit && len(r.chunks) > 1 {
+				if r.Size() > limit && len(r.chunks) > 1 {
 					t.Fatalf("%d bytes in %d chunks, the limit is %d",
-						r.size(), len(r.chunks), limit)
+						r.Size(), len(r.chunks), limit)
 				}
 				after := cluster.LSN(rapid.Uint64Range(0, uint64(end)+2).Draw(t, "after"))
-				b, last, err := r.read(after, rapid.IntRange(1, 10000).Draw(t, "max"), nil)
+				b, last, err := r.Read(after, rapid.IntRange(1, 10000).Draw(t, "max"), nil)
 				if after < floor {
-					if !errors.Is(err, errBehind) {
+					if !errors.Is(err, ErrBehind) {
 						t.Fatalf("above %d, floor %d: %v", after, floor, err)
 					}
 					return
@@ -465,16 +465,16 @@ func TestDecodeEntryRefuses(t *testing.T) {
 	r := openRing(1<<20, 41, 42)
 	mustAppend(t, r, rec("a", 10), rec("b",
 		0), record.Record{Slot: cluster.KeySlot([]byte("c")), Key: []byte("c"), Tombstone: true})
-	good, _, err := r.read(41, 1<<20, nil)
+	good, _, err := r.Read(41, 1<<20, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	lsn, recs, n, err := decodeEntry(good, nil)
+	lsn, recs, n, err := DecodeEntry(good, nil)
 	if err != nil || lsn != 42 || len(recs) != 3 || n != len(good) || !recs[2].Tombstone {
 		t.Fatalf("%d, %d records, %d bytes, %v", lsn, len(recs), n, err)
 	}
 	for i := range good {
-		if _, _, _, err := decodeEntry(good[:i], nil); !errors.Is(err, errEntry) {
+		if _, _, _, err := DecodeEntry(good[:i], nil); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("cut at %d: %v", i, err)
 		}
 	}
@@ -486,15 +486,15 @@ func TestDecodeEntryRefuses(t *testing.T) {
 		"more records":      func(b []byte) { b[4] = 4 },
 		"millions":          func(b []byte) { b[7] = 0xff },
 		"LSN of the entry":  func(b []byte) { b[8]++ },
-		"LSN of a record":   func(b []byte) { b[entryHeader+8]++ },
-		"slot of a record":  func(b []byte) { b[entryHeader]++ },
-		"key of a record":   func(b []byte) { b[entryHeader+record.HeaderSize]++ },
-		"empty key":         func(b []byte) { b[entryHeader+2] = 0 },
+		"LSN of a record":   func(b []byte) { b[EntryHeader+8]++ },
+		"slot of a record":  func(b []byte) { b[EntryHeader]++ },
+		"key of a record":   func(b []byte) { b[EntryHeader+record.HeaderSize]++ },
+		"empty key":         func(b []byte) { b[EntryHeader+2] = 0 },
 		"size of the entry": func(b []byte) { b[3] = 0x7f },
 	} {
 		b := bytes.Clone(good)
 		change(b)
-		if _, _, _, err := decodeEntry(b, nil); !errors.Is(err, errEntry) {
+		if _, _, _, err := DecodeEntry(b, nil); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -503,8 +503,8 @@ func TestDecodeEntryRefuses(t *testing.T) {
 // TestRingUsesChunksAgain: what nobody was given is written over, and what somebody was given
 // never, however long he keeps it.
 func TestRingUsesChunksAgain(t *testing.T) {
-	r := newRing(16*chunkSize, 0, false)
-	r.openGate(testEpoch, 1)
+	r := New(16*chunkSize, 0, false)
+	r.OpenGate(testEpoch, 1)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -513,7 +513,7 @@ func TestRingUsesChunksAgain(t *testing.T) {
 	reused := 0
 	for lsn := cluster.LSN(0); len(kept) < 40 || reused < 40; {
 		var err error
-		if lsn, err = r.append(testEpoch, []record.Record{rec(fmt.Sprint(lsn),
+		if lsn, err = r.Append(testEpoch, []record.Record{rec(fmt.Sprint(lsn),
 			random.IntN(4000))}); err != nil {
 			t.Fatal(err)
 		}
@@ -525,8 +525,8 @@ func TestRingUsesChunksAgain(t *testing.T) {
 			}
 		}
 		if random.IntN(2000) == 0 {
-			after, _ := r.bounds()
-			b, _, err := r.read(after+cluster.LSN(random.Int64N(int64(lsn-after))), 10000, nil)
+			after, _ := r.Bounds()
+			b, _, err := r.Read(after+cluster.LSN(random.Int64N(int64(lsn-after))), 10000, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -539,6 +539,29 @@ func TestRingUsesChunksAgain(t *testing.T) {
 	for i := range kept {
 		if !bytes.Equal(kept[i], want[i]) {
 			t.Fatalf("what was read %d reads ago is not what it was", len(kept)-i)
+		}
+	}
+}
+
+func TestEntryWithAnID(t *testing.T) {
+	r, id := openRing(1<<20, 41, 42), WriteID{Sender: 7, Number: 1}
+	if _, err := r.AppendTagged(testEpoch, []record.Record{rec("a", 3)}, Tag{ID: id}); err != nil {
+		t.Fatal(err)
+	}
+	if lsn, _ := r.Find(id, 41); lsn != 42 {
+		t.Errorf("the ID is found at %d", lsn)
+	}
+	b, _, _ := r.Read(41, 1<<20, nil)
+	head := []byte{52, 0, 0, 0, 1, 0, 0, 0x80, 42, 0, 0, 0, 0, 0, 0, 0,
+		7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
+	if _, recs, _, err := DecodeEntry(b, nil); err != nil || len(recs) != 1 ||
+		!bytes.HasPrefix(b, head) {
+		t.Errorf("%x is read as %v, %v", b, recs, err)
+	}
+	for size := range len(head) {
+		b := append([]byte{byte(size)}, b[1:]...)
+		if _, _, _, err := DecodeEntry(b, nil); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("an entry of %d bytes: %v", size, err)
 		}
 	}
 }

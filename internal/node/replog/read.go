@@ -1,4 +1,4 @@
-package node
+package replog
 
 import (
 	"slices"
@@ -6,24 +6,24 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// logReader is somebody who may wait for the next entry.
-type logReader struct {
-	wake  chan struct{} // has room for one value
+// Reader is somebody who may wait for the next entry.
+type Reader struct {
+	Wake  chan struct{} // has room for one value
 	place int           // 1 + its index in ring.waiting, or 0; guarded by ring.mu
 }
 
 // await arranges that a reader is woken when something is appended. Further calls before that
 // change nothing: while nothing is written, a reader looks again with every heartbeat. The caller
 // holds mu.
-func (r *ring) await(reader *logReader) {
+func (r *Log) await(reader *Reader) {
 	if reader != nil && reader.place == 0 {
 		r.waiting = append(r.waiting, reader)
 		reader.place = len(r.waiting)
 	}
 }
 
-// forget ends the wait of a reader that goes away.
-func (r *ring) forget(reader *logReader) {
+// Forget ends the wait of a reader that goes away.
+func (r *Log) Forget(reader *Reader) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if reader.place == 0 {
@@ -36,14 +36,14 @@ func (r *ring) forget(reader *logReader) {
 	r.waiting = r.waiting[:last]
 }
 
-func (r *ring) wake() {
+func (r *Log) wake() {
 	if len(r.waiting) == 0 {
 		return // without writing to its line of the cache
 	}
 	for _, w := range r.waiting {
 		w.place = 0
 		select {
-		case w.wake <- struct{}{}:
+		case w.Wake <- struct{}{}:
 		default:
 		}
 	}
@@ -51,14 +51,14 @@ func (r *ring) wake() {
 	r.waiting = r.waiting[:0]
 }
 
-// read returns the entries above after, up to about max bytes, and the LSN of the last of them. The
+// Read returns the entries above after, up to about max bytes, and the LSN of the last of them. The
 // bytes are those of the ring. If there are no such entries yet, read returns nil and arranges that
-// the reader, if any, is woken. If they are gone, it returns errBehind.
-func (r *ring) read(after cluster.LSN, max int, reader *logReader) ([]byte, cluster.LSN, error) {
+// the reader, if any, is woken. If they are gone, it returns ErrBehind.
+func (r *Log) Read(after cluster.LSN, max int, reader *Reader) ([]byte, cluster.LSN, error) {
 	r.mu.Lock()
 	if after < r.floor {
 		r.mu.Unlock()
-		return nil, 0, errBehind
+		return nil, 0, ErrBehind
 	}
 	if after >= r.shipped {
 		r.await(reader)
@@ -75,7 +75,7 @@ func (r *ring) read(after cluster.LSN, max int, reader *logReader) ([]byte, clus
 }
 
 // chunkAbove returns the first chunk whose last entry is above after. The caller holds mu.
-func (r *ring) chunkAbove(after cluster.LSN) *chunk {
+func (r *Log) chunkAbove(after cluster.LSN) *chunk {
 	lo, hi := 0, len(r.chunks)
 	for lo < hi {
 		mid := (lo + hi) / 2
@@ -106,7 +106,7 @@ func (c *chunk) seek(after cluster.LSN) int {
 	if lo > 0 {
 		off = c.marks[lo-1].off
 	}
-	for off < len(c.buf) && entryLSN(c.buf[off:]) <= after {
+	for off < len(c.buf) && EntryLSN(c.buf[off:]) <= after {
 		off += entrySize(c.buf[off:])
 	}
 	return off
@@ -121,19 +121,19 @@ func (c *chunk) cut(off, max int, limit cluster.LSN) ([]byte, cluster.LSN) {
 	end, last := off, cluster.LSN(0)
 	for end < len(c.buf) {
 		n := entrySize(c.buf[end:])
-		if end > off && (end+n-off > max || entryLSN(c.buf[end:]) > limit) {
+		if end > off && (end+n-off > max || EntryLSN(c.buf[end:]) > limit) {
 			break
 		}
-		last = entryLSN(c.buf[end:])
+		last = EntryLSN(c.buf[end:])
 		end += n
 	}
 	return c.buf[off:end:end], last
 }
 
-// find returns the LSN of the entry above after that has an ID, or 0. It includes entries that may
+// Find returns the LSN of the entry above after that has an ID, or 0. It includes entries that may
 // not be read yet. complete tells whether the ring still holds all entries above after. It reads
 // only headers, so it waits for no fill.
-func (r *ring) find(id writeID, after cluster.LSN) (lsn cluster.LSN, complete bool) {
+func (r *Log) Find(id WriteID, after cluster.LSN) (lsn cluster.LSN, complete bool) {
 	var parts [][]byte
 	r.mu.Lock()
 	complete = after >= r.floor
@@ -146,7 +146,7 @@ func (r *ring) find(id writeID, after cluster.LSN) (lsn cluster.LSN, complete bo
 	for _, b := range slices.Backward(parts) {
 		for ; len(b) > 0; b = b[entrySize(b):] {
 			if entryID(b) == id {
-				return entryLSN(b), complete
+				return EntryLSN(b), complete
 			}
 		}
 	}
