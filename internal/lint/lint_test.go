@@ -91,6 +91,8 @@ var lintArrows = map[string][]string{
 	"internal/wait":        {"cluster", "internal/kverr"},
 	"internal/codec":       {},
 	"internal/node/replog": {"cluster", "internal/record", "internal/wait"},
+	"internal/node/wire": {"cluster", "internal/codec", "internal/kverr", "internal/node/replog",
+		"internal/storage", "replica", "transport"},
 	"internal/node": {"checkpoint", "cluster", "internal/clock", "internal/codec",
 		"internal/groupid", "internal/kverr", "internal/names", "internal/node/...",
 		"internal/record", "internal/scan", "internal/sched", "internal/storage",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
@@ -23,6 +24,7 @@ type Config struct {
 	Incarnation cluster.Incarnation // zero: Open draws one
 	Transport   transport.Transport // nil: standalone
 	Coordinator cluster.Coordinator // must also implement cluster.Keeper
+	Keeper      cluster.Keeper      // Open sets it to the Coordinator
 	Logger      hclog.Logger
 	Clock       clock.Clock
 	Standalone  bool // opens a group with all slots for itself
@@ -106,4 +108,9 @@ func (c *Config) limits() (send, receive *wait.Limiter) {
 		b = NewBudget(c.SyncBytesPerSecond)
 	}
 	return b.send, b.receive
+}
+
+// greeter returns the means to ask other nodes whether they are alive.
+func (c *Config) greeter() wire.Greeter {
+	return wire.Greeter{Transport: c.Transport, From: c.Incarnation}
 }

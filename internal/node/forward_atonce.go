@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -106,6 +107,6 @@ func (a *atOnce) set(
 	}
 	e = newAnswer(id, 0)
 	putOutcome(&e, nil)
-	putVersion(&e, r.version(lsn))
+	wire.PutVersion(&e, r.version(lsn))
 	return e, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
@@ -26,7 +27,7 @@ func outcomeOf(f transport.Frame) (cluster.Version, error) {
 	if a.Bool() {
 		return a.written(nil, nil)
 	}
-	return a.written(readError(&a.Decoder), nil)
+	return a.written(wire.ReadError(&a.Decoder), nil)
 }
 
 // In each case the write is in the log exactly once, or not at all until a worker takes it.

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
@@ -116,7 +117,7 @@ func (c *clients) dial(ctx context.Context, t target, d *dialling) {
 		}
 	}()
 	began := time.Now()
-	s, err := c.n.cfg.Transport.Dial(ctx, transport.Peer{ID: t.node, Addr: t.addr}, protoRequest)
+	s, err := c.n.cfg.Transport.Dial(ctx, transport.Peer{ID: t.node, Addr: t.addr}, wire.ProtoRequest)
 	took := time.Since(began)
 	cancel()
 	<-watched
@@ -253,7 +254,7 @@ func (c *client) listen(ctx context.Context) bool {
 		// connecting took before.
 		pctx, cancel := sched.WithTimeout(ctx, max(least, min(3*c.took, lease)),
 			func() time.Duration { return c.n.cfg.delays().With(c.to.node) })
-		there := c.n.isThere(pctx, transport.Peer{ID: c.to.node, Addr: c.to.addr})
+		there := c.n.cfg.greeter().IsThere(pctx, transport.Peer{ID: c.to.node, Addr: c.to.addr})
 		cancel()
 		c.hangs.Store(!there)
 		if there { // alive, but slow

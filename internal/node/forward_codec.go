@@ -5,18 +5,19 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/wire"
 )
 
 func putItem(e *codec.Encoder, it *Item) {
 	e.Bytes(it.Key)
 	e.Bytes(it.Value)
-	putVersion(e, it.Version)
+	wire.PutVersion(e, it.Version)
 	e.U64(uint64(it.ExpiresAt))
 }
 
 // readItem decodes an Item. Its key and value are parts of the message, not copies.
 func readItem(d *codec.Decoder) Item {
-	return Item{Key: d.Bytes(), Value: d.Bytes(), Version: readVersion(d), ExpiresAt: int64(d.U64())}
+	return Item{Key: d.Bytes(), Value: d.Bytes(), Version: wire.ReadVersion(d), ExpiresAt: int64(d.U64())}
 }
 
 // Kinds of forwarded reads.
@@ -35,7 +36,7 @@ func putReadOptions(e *codec.Encoder, o ReadOptions) {
 	default:
 		e.U8(readDefault)
 	}
-	putVersion(e, o.AtLeast)
+	wire.PutVersion(e, o.AtLeast)
 	e.U8(o.hops)
 }
 
@@ -52,7 +53,7 @@ func readReadOptions(d *codec.Decoder) (o ReadOptions) {
 	default:
 		d.Fail("unknown kind of read")
 	}
-	o.AtLeast, o.hops = readVersion(d), d.U8()
+	o.AtLeast, o.hops = wire.ReadVersion(d), d.U8()
 	return o
 }
 
@@ -88,7 +89,7 @@ func putShortOps(e *codec.Encoder, ops []Op, short bool) {
 		if kind&opShort == 0 {
 			e.U64(uint64(op.ExpiresAt))
 			e.U64(uint64(op.TTL))
-			putVersion(e, op.Version)
+			wire.PutVersion(e, op.Version)
 		}
 		if op.Kind == OpAdd {
 			e.U64(uint64(op.Delta))
@@ -112,7 +113,7 @@ func readOpsInto(d *codec.Decoder, room []Op) []Op {
 			Value: d.Bytes(), Old: d.Bytes()}
 		op := &ops[i]
 		if op.Kind&opShort == 0 {
-			op.ExpiresAt, op.TTL, op.Version = int64(d.U64()), int64(d.U64()), readVersion(d)
+			op.ExpiresAt, op.TTL, op.Version = int64(d.U64()), int64(d.U64()), wire.ReadVersion(d)
 		}
 		op.Kind, op.Evictable = op.Kind&^(opEvictable|opShort), op.Kind&opEvictable != 0
 		if op.Kind == OpAdd {

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
@@ -22,8 +23,8 @@ import (
 // throughWire is an error as another node gets it.
 func throughWire(t testing.TB, err error) error {
 	t.Helper()
-	d := codec.Decoder{B: encoded(func(e *codec.Encoder) { putError(e, err) })}
-	got := readError(&d)
+	d := codec.Decoder{B: encoded(func(e *codec.Encoder) { wire.PutError(e, err) })}
+	got := wire.ReadError(&d)
 	if eerr := d.End(); eerr != nil {
 		t.Fatalf("%v: %v", err, eerr)
 	}
@@ -46,7 +47,7 @@ func remoteSamples() []error {
 		kverr.Both(kverr.ErrStorage, errors.New("disk")),
 		fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum,
 			cluster.ErrUnavailable), errors.New("something else")}
-	for _, s := range wireErrors {
+	for _, s := range wire.Sentinels {
 		out = append(out, s, fmt.Errorf("with context: %w", s))
 	}
 	return out
@@ -61,7 +62,7 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 			if got.Error() != err.Error() {
 				t.Errorf("%d hops: %q became %q", hops, err, got)
 			}
-			for _, s := range wireErrors {
+			for _, s := range wire.Sentinels {
 				if errors.Is(got, s) != errors.Is(err, s) {
 					t.Errorf("%d hops: %q matches %q: %v, locally %v", hops, err, s,
 						errors.Is(got, s), errors.Is(err, s))
@@ -88,21 +89,21 @@ func TestWireErrorsOrder(t *testing.T) {
 		kverr.ErrInvalid, context.Canceled, context.DeadlineExceeded,
 		storage.ErrDisk, storage.ErrDamaged, kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced}
 	for i, s := range want {
-		if wireErrors[i] != s {
-			t.Errorf("bit %d is %v, it was %v", i, wireErrors[i], s)
+		if wire.Sentinels[i] != s {
+			t.Errorf("bit %d is %v, it was %v", i, wire.Sentinels[i], s)
 		}
 	}
-	if len(wireErrors) > 64 {
-		t.Errorf("%d sentinels in a mask of 64 bits", len(wireErrors))
+	if len(wire.Sentinels) > 64 {
+		t.Errorf("%d sentinels in a mask of 64 bits", len(wire.Sentinels))
 	}
 }
 
 func TestErrorCutShort(t *testing.T) {
 	for _, err := range remoteSamples()[:6] {
-		b := encoded(func(e *codec.Encoder) { putError(e, err) })
+		b := encoded(func(e *codec.Encoder) { wire.PutError(e, err) })
 		for i := range b {
 			d := codec.Decoder{B: b[:i]}
-			if got := readError(&d); !errors.Is(got, codec.ErrMalformed) || d.Err == nil {
+			if got := wire.ReadError(&d); !errors.Is(got, codec.ErrMalformed) || d.Err == nil {
 				t.Fatalf("%q cut at %d of %d: %v", err, i, len(b), got)
 			}
 		}

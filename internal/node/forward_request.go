@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -174,7 +175,7 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *codec.En
 		if d.Bool() {
 			return d, nil
 		}
-		err := readError(&d.Decoder)
+		err := wire.ReadError(&d.Decoder)
 		if errors.Is(err, kverr.ErrClosed) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			// The other node is closing, not this one.
 			err = fmt.Errorf("%w: %w: node %q is closing; retry when the view has changed",

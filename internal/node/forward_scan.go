@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/wire"
 )
 
 // itemWire is the size of an encoded item with an empty key and value. Their lengths take at most
@@ -92,7 +93,7 @@ func readPageQuery(d *codec.Decoder, kind requestKind) pageQuery {
 		q.between = len(q.from) > 0 || q.to != nil
 	}
 	if kind == reqSorted {
-		q.sorted, q.anyGroup, q.slots = true, true, readSlots(d)
+		q.sorted, q.anyGroup, q.slots = true, true, wire.ReadSlots(d)
 		if q.count || q.slot != firstSlot(q.slots) {
 			d.Fail("a query that does not fit its slots")
 		}
@@ -120,7 +121,7 @@ func putPage(e *codec.Encoder, q *pageQuery, p *Page) {
 // readPage decodes the answer to a query.
 func readPage(d *codec.Decoder, q *pageQuery) (p Page) {
 	if q.sorted {
-		p.Slots = readSlots(d)
+		p.Slots = wire.ReadSlots(d)
 	} else {
 		p.Next = int(int16(d.U16()))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -218,11 +219,11 @@ func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error
 	case w != nil:
 		v, err := n.concludeWrite(ctx, w.reign, w.lsn, w.o, w.err)
 		putOutcome(&e, err)
-		putVersion(&e, v)
+		wire.PutVersion(&e, v)
 	case n.served.refuse.Load():
 		putOutcome(&e, kverr.ErrClosed)
 		if kind == reqWrite {
-			putVersion(&e, cluster.Version{})
+			wire.PutVersion(&e, cluster.Version{})
 		}
 	case kind == reqGet:
 		err = n.answerGet(ctx, &d, &e)
@@ -269,7 +270,7 @@ func (n *Node) catchUp(ctx context.Context, version uint64) {
 func putOutcome(e *codec.Encoder, err error) bool {
 	e.Bool(err == nil)
 	if err != nil {
-		putError(e, err)
+		wire.PutError(e, err)
 	}
 	return err == nil
 }

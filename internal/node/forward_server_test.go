@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
@@ -128,11 +129,11 @@ func TestDrainWaitsForQuiet(t *testing.T) {
 
 // An answer to a write that does not decode leaves the outcome open, also if it was to be an error.
 func TestMalformedAnswerToAWrite(t *testing.T) {
-	for _, b := range [][]byte{{1}, {1, 2, 3}, {0}, {0, 99}, {0, errPlain, 1}} {
+	for _, b := range [][]byte{{1}, {1, 2, 3}, {0}, {0, 99}, {0, wire.ErrPlain, 1}} {
 		a := answered{Decoder: codec.Decoder{B: b}, came: true}
 		var err error
 		if !a.Bool() {
-			err = readError(&a.Decoder)
+			err = wire.ReadError(&a.Decoder)
 		}
 		if v, err := a.written(err, nil); !errors.Is(err, kverr.ErrUnconfirmed) || !v.IsZero() {
 			t.Errorf("%v: %v, %v", b, v, err)

@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 )
 
 func (n *Node) forwardWrite(
@@ -45,7 +46,7 @@ func (n *Node) forwardWrite(
 // written returns the outcome of a write from its answer. An answer that does not decode may have
 // said anything, so the write is unconfirmed.
 func (a *answered) written(err error, q *Request) (cluster.Version, error) {
-	v := readVersion(&a.Decoder)
+	v := wire.ReadVersion(&a.Decoder)
 	if q != nil && (err == nil || len(a.B) > 0) { // a node that is closing answers without the results
 		q.Sum, q.Refused, q.wanted = int64(a.U64()), int(a.U16()), int64(a.U64())
 	}
@@ -68,7 +69,7 @@ func (n *Node) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.Encod
 	}
 	v, err := n.Write(ctx, ops, o)
 	putOutcome(e, err)
-	putVersion(e, v)
+	wire.PutVersion(e, v)
 	if q := o.Request; q != nil {
 		e.U64(uint64(q.Sum))
 		e.U16(uint16(q.Refused))
@@ -83,12 +84,12 @@ func putRequest(e *codec.Encoder, q *Request) {
 	e.Bool(q.sent)
 	e.ID(q.name)
 	e.U64(q.hash)
-	putVersion(e, q.tried)
+	wire.PutVersion(e, q.tried)
 }
 
 func readRequest(d *codec.Decoder) *Request {
 	q := &Request{Source: IDSource(d.U8()), sent: d.Bool(), name: d.ID(), hash: d.U64(),
-		tried: readVersion(d)}
+		tried: wire.ReadVersion(d)}
 	if q.Source > GivenID || q.hasID() != q.leavesReceipt() {
 		d.Fail("unknown kind of request ID")
 	}

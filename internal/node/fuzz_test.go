@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/transport"
 )
@@ -63,17 +64,17 @@ func fuzzMessage(f *testing.F, names []string, decode func([]byte) (any, error),
 
 func FuzzOffer(f *testing.F) {
 	fuzzMessage(f, []string{"offer", "offer of nothing"}, decodesOffer,
-		func(v any) []byte { return v.(*offer).encode() })
+		func(v any) []byte { return v.(*wire.Offer).Encode() })
 }
 
 func FuzzAnswer(f *testing.F) {
 	fuzzMessage(f, []string{"answer"}, decodesAnswer,
-		func(v any) []byte { return v.(*answer).encode() })
+		func(v any) []byte { return v.(*wire.Answer).Encode() })
 }
 
 func FuzzRefusal(f *testing.F) {
 	fuzzMessage(f, []string{"refusal"}, decodesRefusal,
-		func(v any) []byte { return v.(*refusal).encode() })
+		func(v any) []byte { return v.(*wire.Refusal).Encode() })
 }
 
 // A beat may say that the primary is a negative number of bytes ahead: it is encoded as none.
@@ -81,22 +82,22 @@ func FuzzBeat(f *testing.F) {
 	f.Add(levelOneMessages()[0].bytes)
 	decode := func(b []byte) (any, error) {
 		v, err := decodesBeat(b)
-		m := v.(beat)
+		m := v.(wire.Beat)
 		m.Behind = max(m.Behind, 0)
 		return m, err
 	}
 	fuzzMessage(f, []string{"beat"}, decode,
-		func(v any) []byte { m := v.(beat); return m.encode(msgBeat) })
+		func(v any) []byte { m := v.(wire.Beat); return m.Encode(wire.KindBeat) })
 }
 
 func FuzzAck(f *testing.F) {
 	fuzzMessage(f, []string{"ack"}, decodesAck,
-		func(v any) []byte { m := v.(ack); return m.encode(msgAck) })
+		func(v any) []byte { m := v.(wire.Ack); return m.Encode(wire.KindAck) })
 }
 
 func FuzzOpenStream(f *testing.F) {
 	fuzzMessage(f, []string{"openStream"}, decodesOpen,
-		func(v any) []byte { m := v.(openStream); return m.encode() })
+		func(v any) []byte { m := v.(wire.OpenStream); return m.Encode() })
 }
 
 func FuzzItem(f *testing.F) {
@@ -117,13 +118,13 @@ func FuzzOps(f *testing.F) {
 // matches when it is passed on.
 func FuzzError(f *testing.F) {
 	for _, err := range remoteSamples() {
-		f.Add(encoded(func(e *codec.Encoder) { putError(e, err) }))
+		f.Add(encoded(func(e *codec.Encoder) { wire.PutError(e, err) }))
 	}
 	f.Add(bytes.Repeat([]byte{0xff}, 100))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d := codec.Decoder{B: b}
 		var got error
-		fuzzFrugal(t, len(b), func() { got = readError(&d) })
+		fuzzFrugal(t, len(b), func() { got = wire.ReadError(&d) })
 		if got == nil {
 			t.Fatal("an error became nil")
 		}
@@ -132,7 +133,7 @@ func FuzzError(f *testing.F) {
 			return
 		}
 		again := throughWire(t, got)
-		for _, s := range wireErrors {
+		for _, s := range wire.Sentinels {
 			if errors.Is(got, s) != errors.Is(again, s) {
 				t.Fatalf("%v: passed on, it matches %v differently", got, s)
 			}
@@ -169,7 +170,7 @@ func FuzzRequest(f *testing.F) {
 		if d.Bool() {
 			return
 		}
-		if err := readError(&d); errors.Is(err, codec.ErrMalformed) {
+		if err := wire.ReadError(&d); errors.Is(err, codec.ErrMalformed) {
 			t.Fatalf("the answer does not decode: %v", err)
 		}
 	})

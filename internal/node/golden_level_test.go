@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -19,10 +20,10 @@ import (
 const goldenLevel1 = "testdata/wire1-level1.txt"
 
 func levelOneMessages() []message {
-	b := beat{stamp: testStamp, End: 50, Commit: 49, Behind: 1 << 33, Echo: 4, View: 77}
+	b := wire.Beat{Stamp: testStamp, End: 50, Commit: 49, Behind: 1 << 33, Echo: 4, View: 77}
 	return []message{
-		{"beat", b, b.encode(msgBeat), decodesBeat},
-		{"log", b, b.encode(msgLog), decodesBeat},
+		{"beat", b, b.Encode(wire.KindBeat), decodesBeat},
+		{"log", b, b.Encode(wire.KindLog), decodesBeat},
 	}
 }
 
@@ -53,10 +54,10 @@ func TestGoldenLevel1(t *testing.T) {
 func TestBeatsNameTheViewFromLevel1(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var longer atomic.Bool
-		short := len((&beat{Behind: 1 << 60}).encode(msgBeat))
+		short := len((&wire.Beat{Behind: 1 << 60}).Encode(wire.KindBeat))
 		network := transport.NewNetwork()
 		network.Intercept(func(_, _ cluster.NodeID, p transport.Protocol, f *transport.Frame) transport.Verdict {
-			if k := messageKind(f.Head[0]); p == protoReplicate && (k == msgBeat || k == msgLog) {
+			if k := wire.Kind(f.Head[0]); p == wire.ProtoReplicate && (k == wire.KindBeat || k == wire.KindLog) {
 				if len(f.Head) >= short {
 					longer.Store(true)
 				}

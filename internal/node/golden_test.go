@@ -20,6 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -57,7 +58,7 @@ func goldenLines(t testing.TB) map[string][]byte {
 func TestGolden(t *testing.T) {
 	var now bytes.Buffer
 	line := func(name string, b []byte) { fmt.Fprintf(&now, "%s: %x\n", name, b) }
-	for _, p := range []transport.Protocol{protoReplicate, protoCheckpoint, protoRequest} {
+	for _, p := range []transport.Protocol{wire.ProtoReplicate, wire.ProtoCheckpoint, wire.ProtoRequest} {
 		line("protocol "+string(p), []byte(p))
 	}
 	messages := append(testMessages(), otherKinds()...)
@@ -67,7 +68,7 @@ func TestGolden(t *testing.T) {
 	line("log entry", goldenEntry(t))
 	samples := remoteSamples()[:goldenErrors]
 	for i, err := range samples {
-		line(fmt.Sprintf("error %d", i), encoded(func(e *codec.Encoder) { putError(e, worded{err}) }))
+		line(fmt.Sprintf("error %d", i), encoded(func(e *codec.Encoder) { wire.PutError(e, worded{err}) }))
 	}
 	synctest.Test(t, func(t *testing.T) { goldenRequests(t, line) })
 
@@ -96,7 +97,7 @@ func TestGolden(t *testing.T) {
 	}
 	for i, want := range samples {
 		d := codec.Decoder{B: was[fmt.Sprintf("error %d", i)]}
-		if got := readError(&d); matches(got) != matches(want) || d.End() != nil {
+		if got := wire.ReadError(&d); matches(got) != matches(want) || d.End() != nil {
 			t.Errorf("error %d is read as %s, want %s", i, matches(got), matches(want))
 		}
 	}
@@ -112,7 +113,7 @@ func (w worded) Unwrap() error { return w.error }
 // matches is all that a program can tell of an error.
 func matches(err error) string {
 	var out []string
-	for i, s := range wireErrors {
+	for i, s := range wire.Sentinels {
 		if errors.Is(err, s) {
 			out = append(out, fmt.Sprint(i))
 		}
@@ -130,22 +131,22 @@ func matches(err error) string {
 
 // otherKinds are the messages that look like another, but for the first byte.
 func otherKinds() []message {
-	b := beat{stamp: testStamp, End: 51, Commit: 50}
-	k := ack{stamp: testStamp, Probe: 6}
-	kind := func(want messageKind, decode func([]byte) (any, error)) func([]byte) (any, error) {
+	b := wire.Beat{Stamp: testStamp, End: 51, Commit: 50}
+	k := wire.Ack{Stamp: testStamp, Probe: 6}
+	kind := func(want wire.Kind, decode func([]byte) (any, error)) func([]byte) (any, error) {
 		return func(b []byte) (any, error) {
-			if len(b) == 0 || messageKind(b[0]) != want {
+			if len(b) == 0 || wire.Kind(b[0]) != want {
 				return nil, errors.New("another kind")
 			}
 			return decode(b)
 		}
 	}
 	return []message{
-		{"log", b, b.encode(msgLog), kind(msgLog, decodesBeat)},
-		{"probe", k, k.encode(msgProbe), kind(msgProbe, decodesAck)},
-		{"behind", testStamp, stampOnly(msgBehind, testStamp), kind(msgBehind, decodesStamp)},
-		{"hello", testStamp, stampOnly(msgHello, testStamp), kind(msgHello, decodesStamp)},
-		{"welcome", testStamp, stampOnly(msgWelcome, testStamp), kind(msgWelcome, decodesStamp)},
+		{"log", b, b.Encode(wire.KindLog), kind(wire.KindLog, decodesBeat)},
+		{"probe", k, k.Encode(wire.KindProbe), kind(wire.KindProbe, decodesAck)},
+		{"behind", testStamp, wire.StampOnly(wire.KindBehind, testStamp), kind(wire.KindBehind, decodesStamp)},
+		{"hello", testStamp, wire.StampOnly(wire.KindHello, testStamp), kind(wire.KindHello, decodesStamp)},
+		{"welcome", testStamp, wire.StampOnly(wire.KindWelcome, testStamp), kind(wire.KindWelcome, decodesStamp)},
 	}
 }
 
@@ -240,11 +241,11 @@ func steady(t *testing.T, n *Node, b []byte) []byte {
 	if d.Bool() {
 		return b
 	}
-	err := readError(&d)
+	err := wire.ReadError(&d)
 	if d.Err != nil {
 		t.Fatalf("%x: %v", b, d.Err)
 	}
-	return append(encoded(func(e *codec.Encoder) { e.Bool(false); putError(e, worded{err}) }), d.B...)
+	return append(encoded(func(e *codec.Encoder) { e.Bool(false); wire.PutError(e, worded{err}) }), d.B...)
 }
 
 // goldenRequests has requests recorded that one node sends and another answers.
@@ -282,7 +283,7 @@ func goldenAsk(
 	from, to := network.Node("n1"), network.Node("n2")
 	defer from.Close()
 	defer to.Close()
-	to.Handle(protoRequest, func(s transport.Stream) {
+	to.Handle(wire.ProtoRequest, func(s transport.Stream) {
 		f, err := s.Recv(ctx)
 		if err == nil {
 			err = s.Send(ctx, answer(f))

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/transport"
 )
@@ -16,30 +16,6 @@ import (
 // Scans must be fast right after a failover. So from cluster.ServiceLevel on, a primary says in
 // each beat whether scans use its key index, and its replicas keep theirs while they hear that. They
 // report the state of their indexes, for which hand-overs and splits wait (index_wait.go).
-
-// indexReport is the head of msgIndex.
-type indexReport struct {
-	stamp
-	State storage.IndexState
-	Done  uint64 // keys that a build has passed
-}
-
-func (m *indexReport) encode() []byte {
-	var e codec.Encoder
-	e.U8(uint8(msgIndex))
-	putStamp(&e, m.stamp)
-	e.U8(uint8(m.State))
-	e.Uvarint(m.Done)
-	return e.B
-}
-
-func decodeIndexReport(d *codec.Decoder) (indexReport, error) {
-	m := indexReport{stamp: readStamp(d), State: storage.IndexState(d.U8()), Done: d.Uvarint()}
-	if m.State > storage.IndexReady {
-		d.Fail("unknown state of an index")
-	}
-	return m, d.End()
-}
 
 // asksForIndex reports whether this primary tells its replicas to keep their key indexes.
 func asksForIndex(n *Node) (since time.Time, asks bool) {
@@ -57,7 +33,7 @@ type indexKeeper struct {
 
 	// Only the goroutine that acknowledges uses these.
 	next time.Time
-	told indexReport // zero before the first report
+	told wire.IndexReport // zero before the first report
 }
 
 // step is called before each acknowledgement, and after each heartbeat. So the primary knows the
@@ -72,12 +48,12 @@ func (k *indexKeeper) step(ctx context.Context, a *attempt) error {
 		a.n.engine.KeepIndex()
 	}
 	index := a.n.engine.Index()
-	m := indexReport{stamp: a.stamp(), State: index.State, Done: uint64(index.Done)}
+	m := wire.IndexReport{Stamp: a.stamp(), State: index.State, Done: uint64(index.Done)}
 	if m == k.told {
 		return nil
 	}
 	k.told = m
-	if err := a.stream.Send(ctx, transport.Frame{Head: m.encode()}); err != nil {
+	if err := a.stream.Send(ctx, transport.Frame{Head: m.Encode()}); err != nil {
 		return fmt.Errorf("report on the key index: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	return nil
@@ -91,8 +67,8 @@ type replicaIndex struct {
 }
 
 // heardIndex handles a report, unless it is of another attempt, epoch or incarnation.
-func (s *session) heardIndex(m indexReport) {
-	if !s.mine(m.stamp) {
+func (s *session) heardIndex(m wire.IndexReport) {
+	if !s.mine(m.Stamp) {
 		s.n.counters.staleMessages.Add(1)
 		return
 	}

@@ -105,7 +105,7 @@ func (c *rollCall) ask(ctx context.Context, members []cluster.MemberID, patience
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() {
-			answers[i] = c.n.isThere(ctx, transport.Peer{ID: m.Node, Addr: nodes[m.Node].Addr})
+			answers[i] = c.n.cfg.greeter().IsThere(ctx, transport.Peer{ID: m.Node, Addr: nodes[m.Node].Addr})
 		})
 	}
 	wg.Wait()

@@ -1,12 +1,15 @@
 package node
 
-import "github.com/hessonite/kv/cluster"
+import (
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
+)
 
 // A member whose disk was put back may return before it is missed. It is then in the in-sync set
 // without writes that it has acknowledged. Only its offer shows that to a primary that has stayed.
 
 // checkOffer has the member removed from the in-sync set if it offers less than it must hold.
-func (s *session) checkOffer(o *offer) {
+func (s *session) checkOffer(o *wire.Offer) {
 	n, r := s.n, s.reign
 	var holds cluster.LSN
 	if o.HasBase {

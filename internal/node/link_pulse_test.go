@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -108,7 +109,7 @@ func TestRepeatedAcks(t *testing.T) {
 				g.put([]byte("v"))
 				time.Sleep(time.Second)
 				s := g.primary.sessions.list()[0]
-				m := ack{stamp: stamp{Group: s.stamp.Group, Epoch: s.stamp.Epoch, From: s.stamp.To, To: s.stamp.From, Attempt: s.stamp.Attempt},
+				m := wire.Ack{Stamp: wire.Stamp{Group: s.stamp.Group, Epoch: s.stamp.Epoch, From: s.stamp.To, To: s.stamp.From, Attempt: s.stamp.Attempt},
 					LSN: 1, InStep: true, Probe: c.probe}
 				network.Partition("n1", "n2")
 				if c.large {

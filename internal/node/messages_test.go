@@ -7,11 +7,12 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
 
-var testStamp = stamp{Group: cluster.GroupID{1, 2}, Epoch: 7, From: 8, To: 9, Attempt: 10}
+var testStamp = wire.Stamp{Group: cluster.GroupID{1, 2}, Epoch: 7, From: 8, To: 9, Attempt: 10}
 
 func testHistory(group byte, reigns int) cluster.History {
 	h := cluster.History{Group: cluster.GroupID{group}}
@@ -22,8 +23,8 @@ func testHistory(group byte, reigns int) cluster.History {
 	return h
 }
 
-func testOffer() *offer {
-	o := &offer{stamp: testStamp, Member: cluster.MemberID{Node: "n2", Store: cluster.StoreID{5}},
+func testOffer() *wire.Offer {
+	o := &wire.Offer{Stamp: testStamp, Member: cluster.MemberID{Node: "n2", Store: cluster.StoreID{5}},
 		HasBase: true, Base: storage.Base{History: testHistory(1, 3), LSN: 321}, Staging: true, History: testHistory(1, 2)}
 	for i := range o.Changed {
 		o.Changed[i] = cluster.LSN(i * i)
@@ -35,10 +36,10 @@ func testOffer() *offer {
 	return o
 }
 
-func testAnswer() *answer {
-	a := &answer{stamp: testStamp, History: testHistory(1, 4), Keep: true, LogFrom: 30, End: 40, Streams: 2, Round: 3, Bytes: 1 << 40, Entries: 99}
+func testAnswer() *wire.Answer {
+	a := &wire.Answer{Stamp: testStamp, History: testHistory(1, 4), Keep: true, LogFrom: 30, End: 40, Streams: 2, Round: 3, Bytes: 1 << 40, Entries: 99}
 	for i := range a.Plans {
-		a.Plans[i] = plan{Kind: storage.StageKind(i % 3), Stream: i%2 == 0, Resume: i%5 == 0, Above: cluster.LSN(i)}
+		a.Plans[i] = wire.Plan{Kind: storage.StageKind(i % 3), Stream: i%2 == 0, Resume: i%5 == 0, Above: cluster.LSN(i)}
 	}
 	return a
 }
@@ -58,16 +59,16 @@ func afterKind(b []byte) *codec.Decoder {
 	return d
 }
 
-func decodesOffer(b []byte) (any, error)   { return decodeOffer(afterKind(b)) }
-func decodesAnswer(b []byte) (any, error)  { return decodeAnswer(afterKind(b)) }
-func decodesRefusal(b []byte) (any, error) { return decodeRefusal(afterKind(b)) }
-func decodesBeat(b []byte) (any, error)    { return decodeBeat(afterKind(b)) }
-func decodesAck(b []byte) (any, error)     { return decodeAck(afterKind(b)) }
-func decodesOpen(b []byte) (any, error)    { return decodeOpenStream(b) }
+func decodesOffer(b []byte) (any, error)   { return wire.DecodeOffer(afterKind(b)) }
+func decodesAnswer(b []byte) (any, error)  { return wire.DecodeAnswer(afterKind(b)) }
+func decodesRefusal(b []byte) (any, error) { return wire.DecodeRefusal(afterKind(b)) }
+func decodesBeat(b []byte) (any, error)    { return wire.DecodeBeat(afterKind(b)) }
+func decodesAck(b []byte) (any, error)     { return wire.DecodeAck(afterKind(b)) }
+func decodesOpen(b []byte) (any, error)    { return wire.DecodeOpenStream(b) }
 
 func decodesStamp(b []byte) (any, error) {
 	d := afterKind(b)
-	return readStamp(d), d.End()
+	return wire.ReadStamp(d), d.End()
 }
 
 func decodesItem(b []byte) (any, error) {
@@ -93,11 +94,11 @@ func encoded(f func(*codec.Encoder)) []byte {
 }
 
 func testMessages() []message {
-	o, bare, a := testOffer(), &offer{stamp: testStamp, Member: cluster.MemberID{Node: "n3"}}, testAnswer()
-	r := &refusal{stamp: testStamp, Code: refuseEpoch, Text: "another epoch"}
-	b := beat{stamp: testStamp, End: 50, Commit: 49, Behind: 1 << 33, Echo: 4}
-	k := ack{stamp: testStamp, LSN: 48, InStep: true, Probe: 5}
-	s := openStream{stamp: testStamp, Round: 6, Index: 1}
+	o, bare, a := testOffer(), &wire.Offer{Stamp: testStamp, Member: cluster.MemberID{Node: "n3"}}, testAnswer()
+	r := &wire.Refusal{Stamp: testStamp, Code: wire.RefuseEpoch, Text: "another epoch"}
+	b := wire.Beat{Stamp: testStamp, End: 50, Commit: 49, Behind: 1 << 33, Echo: 4}
+	k := wire.Ack{Stamp: testStamp, LSN: 48, InStep: true, Probe: 5}
+	s := wire.OpenStream{Stamp: testStamp, Round: 6, Index: 1}
 	it := Item{Key: []byte("k"), Value: []byte("v"), Version: cluster.NewVersion(cluster.GroupID{1}, 2, 3), ExpiresAt: 12345}
 	ops := []Op{
 		{Kind: OpSet, Cond: CondValue, KeepTTL: true, Key: []byte("a"), Value: []byte("1"), Old: []byte("0"), ExpiresAt: 9, TTL: 8, Version: it.Version},
@@ -105,14 +106,14 @@ func testMessages() []message {
 	}
 	ro := ReadOptions{Linearizable: true, AtLeast: it.Version, hops: 1}
 	return []message{
-		{"offer", o, o.encode(), decodesOffer},
-		{"offer of nothing", bare, bare.encode(), decodesOffer},
-		{"answer", a, a.encode(), decodesAnswer},
-		{"refusal", r, r.encode(), decodesRefusal},
-		{"beat", b, b.encode(msgBeat), decodesBeat},
-		{"ack", k, k.encode(msgAck), decodesAck},
-		{"stamp", testStamp, stampOnly(msgBehind, testStamp), decodesStamp},
-		{"openStream", s, s.encode(), decodesOpen},
+		{"offer", o, o.Encode(), decodesOffer},
+		{"offer of nothing", bare, bare.Encode(), decodesOffer},
+		{"answer", a, a.Encode(), decodesAnswer},
+		{"refusal", r, r.Encode(), decodesRefusal},
+		{"beat", b, b.Encode(wire.KindBeat), decodesBeat},
+		{"ack", k, k.Encode(wire.KindAck), decodesAck},
+		{"stamp", testStamp, wire.StampOnly(wire.KindBehind, testStamp), decodesStamp},
+		{"openStream", s, s.Encode(), decodesOpen},
 		{"item", it, encoded(func(e *codec.Encoder) { putItem(e, &it) }), decodesItem},
 		{"ops", ops, encoded(func(e *codec.Encoder) { putOps(e, ops) }), decodesOps},
 		{"readOptions", ro, encoded(func(e *codec.Encoder) { putReadOptions(e, ro) }), decodesReadOptions},
@@ -152,21 +153,21 @@ func TestMessagesAnnounceMoreThanTheyHold(t *testing.T) {
 		decode func([]byte) (any, error)
 	}{
 		"reigns": {encoded(func(e *codec.Encoder) {
-			e.U8(uint8(msgAnswer))
-			putStamp(e, testStamp)
+			e.U8(uint8(wire.KindAnswer))
+			wire.PutStamp(e, testStamp)
 			e.ID(cluster.GroupID{})
 			huge(e)
 		}), decodesAnswer},
 		"operations": {encoded(huge), decodesOps},
 		"key":        {encoded(huge), decodesItem},
 		"name": {encoded(func(e *codec.Encoder) {
-			e.U8(uint8(msgOffer))
-			putStamp(e, testStamp)
+			e.U8(uint8(wire.KindOffer))
+			wire.PutStamp(e, testStamp)
 			huge(e)
 		}), decodesOffer},
 		"text": {encoded(func(e *codec.Encoder) {
-			e.U8(uint8(msgRefuse))
-			putStamp(e, testStamp)
+			e.U8(uint8(wire.KindRefuse))
+			wire.PutStamp(e, testStamp)
 			e.U8(1)
 			huge(e)
 		}), decodesRefusal},
@@ -182,8 +183,8 @@ func TestMessagesAnnounceMoreThanTheyHold(t *testing.T) {
 
 func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	neg := encoded(func(e *codec.Encoder) {
-		e.U8(uint8(msgOffer))
-		putStamp(e, testStamp)
+		e.U8(uint8(wire.KindOffer))
+		wire.PutStamp(e, testStamp)
 		e.Text("n1")
 		e.ID(cluster.StoreID{})
 		e.Uvarint(1 << 63) // a rate that is negative as int64
@@ -195,12 +196,12 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	}
 	a := testAnswer()
 	a.Plans[255].Kind = storage.StageFull + 1
-	if _, err := decodesAnswer(a.encode()); !errors.Is(err, codec.ErrMalformed) {
+	if _, err := decodesAnswer(a.Encode()); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("unknown kind of plan: %v", err)
 	}
 	o := testOffer()
 	o.Positions[255].Kind = storage.StageFull + 1
-	if _, err := decodesOffer(o.encode()); !errors.Is(err, codec.ErrMalformed) {
+	if _, err := decodesOffer(o.Encode()); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("unknown kind of staging: %v", err)
 	}
 	for _, op := range []Op{{Kind: OpProlong + 1, Key: []byte("k")},
@@ -209,7 +210,7 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 			t.Errorf("unknown operation %d/%d: %v", op.Kind, op.Cond, err)
 		}
 	}
-	flag := (&ack{stamp: testStamp}).encode(msgAck)
+	flag := (&wire.Ack{Stamp: testStamp}).Encode(wire.KindAck)
 	flag[len(flag)-9] = 2
 	if _, err := decodesAck(flag); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("a flag that is 2: %v", err)
@@ -229,7 +230,7 @@ func TestStampBindsToAttempt(t *testing.T) {
 	if !a.mine(testStamp) {
 		t.Fatal("not its own, once the primary is known")
 	}
-	for name, s := range map[string]stamp{
+	for name, s := range map[string]wire.Stamp{
 		"group":                  {Group: cluster.GroupID{9}, Epoch: 7, From: 8, To: 9, Attempt: 10},
 		"epoch":                  {Group: testStamp.Group, Epoch: 6, From: 8, To: 9, Attempt: 10},
 		"sender's incarnation":   {Group: testStamp.Group, Epoch: 7, From: 1, To: 9, Attempt: 10},

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
@@ -116,15 +117,16 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, fmt.Errorf(
 			"%w: the coordinator grants no leases; it must implement cluster.Keeper", kverr.ErrInvalid)
 	}
+	if cfg.Incarnation == 0 {
+		cfg.Incarnation = cluster.NewIncarnation()
+	}
+	cfg.Keeper = keeper
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
 		closed: make(chan struct{}),
 		admin:  make(chan struct{}, 1), makesRoom: make(chan struct{}, 1),
 	}
 	n.engine = &scannedEngine{cfg.Engine, &n.indexUse}
-	if n.inc == 0 {
-		n.inc = cluster.NewIncarnation()
-	}
 	n.refused.log = n.log
 	n.tasks = wait.NewTasks()
 	n.store.Store(&cluster.MemberID{Node: cfg.ID, Store: cfg.Store})
@@ -156,10 +158,10 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		// Surveys begin first and end last, or this node would look like one of an older release.
 		endSurveys := n.answerSurveys(t)
 		n.remove = append(n.remove,
-			t.Handle(protoReplicate, n.serveReplica),
-			t.Handle(protoCheckpoint, n.serveCheckpoint),
-			t.Handle(protoWatch, n.serveWatch),
-			t.Handle(protoRequest, n.serveRequests),
+			t.Handle(wire.ProtoReplicate, n.serveReplica),
+			t.Handle(wire.ProtoCheckpoint, n.serveCheckpoint),
+			t.Handle(wire.ProtoWatch, n.serveWatch),
+			t.Handle(wire.ProtoRequest, n.serveRequests),
 			endSurveys)
 	}
 	if n.disk != nil {

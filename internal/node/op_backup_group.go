@@ -11,11 +11,12 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
 
 // backupRequest asks a member for a backup. From cluster.GrowthLevel on it may open a stream of
-// protoWatch. It begins with a zero group, which no feedRequest has.
+// ProtoWatch. It begins with a zero group, which no feedRequest has.
 type backupRequest struct {
 	Group cluster.GroupID // zero: the group of the node
 	Since cluster.Version
@@ -37,7 +38,7 @@ func (r backupRequest) encode() []byte {
 	var e codec.Encoder
 	e.ID(cluster.GroupID{})
 	e.ID(r.Group)
-	putVersion(&e, r.Since)
+	wire.PutVersion(&e, r.Since)
 	e.Bool(r.Whole)
 	return e.B
 }
@@ -45,7 +46,7 @@ func (r backupRequest) encode() []byte {
 func decodeBackupRequest(msg []byte) (r backupRequest, ok bool) {
 	d := codec.Decoder{B: msg}
 	mark := cluster.GroupID(d.ID())
-	r = backupRequest{Group: d.ID(), Since: readVersion(&d), Whole: d.Bool()}
+	r = backupRequest{Group: d.ID(), Since: wire.ReadVersion(&d), Whole: d.Bool()}
 	return r, d.End() == nil && mark.IsZero() && !r.Group.IsZero()
 }
 
@@ -161,9 +162,9 @@ func (in *backupReceiver) take(msg []byte) (v cluster.Version, err error) {
 	case backupBytes:
 		part = d.Bytes()
 	case backupDone:
-		v = readVersion(&d)
+		v = wire.ReadVersion(&d)
 	case backupFailed:
-		return v, readError(&d)
+		return v, wire.ReadError(&d)
 	default:
 		d.Fail("unknown kind of message")
 	}
@@ -208,10 +209,10 @@ func backupEnd(v cluster.Version, err error) []byte {
 	var e codec.Encoder
 	if err != nil {
 		e.U8(backupFailed)
-		putError(&e, err)
+		wire.PutError(&e, err)
 	} else {
 		e.U8(backupDone)
-		putVersion(&e, v)
+		wire.PutVersion(&e, v)
 	}
 	return e.B
 }

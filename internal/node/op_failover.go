@@ -121,7 +121,7 @@ func (n *Node) primaryAnswers(ctx context.Context, g cluster.Group) bool {
 	}
 	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/4)
 	defer cancel()
-	return n.isStill(ctx, info)
+	return n.cfg.greeter().IsStill(ctx, info)
 }
 
 // force promotes this node with the data that it has, once the old lease is over. It does nothing

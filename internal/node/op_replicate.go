@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -140,16 +141,16 @@ func (n *Node) checkPrimaryOnce(ctx context.Context, primary cluster.NodeID) (cl
 func (n *Node) hello(ctx context.Context, g cluster.Group, info cluster.NodeInfo) error {
 	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
 	defer cancel()
-	head, err := n.greet(ctx, transport.Peer{ID: info.ID, Addr: info.Addr}, g.ID)
+	head, err := n.cfg.greeter().Greet(ctx, transport.Peer{ID: info.ID, Addr: info.Addr}, g.ID)
 	if err != nil {
 		return err
 	}
 	d := codec.Decoder{B: head}
-	switch messageKind(d.U8()) {
-	case msgWelcome:
+	switch wire.Kind(d.U8()) {
+	case wire.KindWelcome:
 		return nil
-	case msgRefuse:
-		r, err := decodeRefusal(&d)
+	case wire.KindRefuse:
+		r, err := wire.DecodeRefusal(&d)
 		if err != nil {
 			return err
 		}

@@ -114,7 +114,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 		}
 		asked++
 		n.tasks.Go(func(context.Context) {
-			answers <- n.isStill(ctx, v.Nodes[m.Node])
+			answers <- n.cfg.greeter().IsStill(ctx, v.Nodes[m.Node])
 		})
 	}
 	for range asked {

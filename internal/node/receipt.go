@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -86,7 +87,7 @@ func (q *Request) receipt(ops []Op, refusal error) record.Record {
 		e.U16(uint16(q.Refused))
 	}
 	if conflict, ok := errors.AsType[*kverr.ConflictError](refusal); ok {
-		putVersion(&e, conflict.Current)
+		wire.PutVersion(&e, conflict.Current)
 	}
 	slot := ops[0].slot
 	return record.Record{Slot: slot, Key: record.ReceiptKey(slot, q.name), Value: e.B}
@@ -108,7 +109,7 @@ func (q *Request) outcome(value []byte, ops []Op) (refusal error) {
 	case kind > len(refusals):
 		d.Fail("unknown outcome")
 	case errors.Is(refusals[kind-1], kverr.ErrConflict):
-		refusal = &kverr.ConflictError{Key: bytes.Clone(key()), Current: readVersion(&d)}
+		refusal = &kverr.ConflictError{Key: bytes.Clone(key()), Current: wire.ReadVersion(&d)}
 	default:
 		refusal = kverr.AtKey(refusals[kind-1], key())
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -55,7 +56,7 @@ func (c *counters) syncKind(k storage.StageKind) {
 	}
 }
 
-func (c *counters) syncAnswered(a *answer) {
+func (c *counters) syncAnswered(a *wire.Answer) {
 	if a.Streams == 0 {
 		c.gotLog.Add(1)
 	} else {
@@ -111,11 +112,11 @@ func (l *linkStatus) attempt() *attempt {
 
 func (l *linkStatus) heard(int) { l.lastIO.Store(time.Now().UnixNano()) }
 
-func (l *linkStatus) beat(m beat) {
+func (l *linkStatus) beat(m wire.Beat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.end, l.committed = m.End, max(l.committed, m.Commit)
-	l.told = commitPoint{m.stamp.Epoch, m.Commit}
+	l.told = commitPoint{m.Stamp.Epoch, m.Commit}
 	l.served.Store(m.View)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -130,7 +131,7 @@ func (r *surveyRound) ask(ctx context.Context, to transport.Peer) (a survey.Answ
 // askOlder sends a hello, which a node of any release answers, and only a primary welcomes.
 func (r *surveyRound) askOlder(ctx context.Context, to transport.Peer) survey.Answer {
 	g, _ := r.View.GroupOf(to.ID)
-	head, err := r.n.greet(ctx, to, g.ID)
+	head, err := r.n.cfg.greeter().Greet(ctx, to, g.ID)
 	if errors.Is(err, transport.ErrNoHandler) {
 		err = errors.New("its process runs, but the node is not open")
 	}
@@ -138,12 +139,12 @@ func (r *surveyRound) askOlder(ctx context.Context, to transport.Peer) survey.An
 		return survey.Answer{Err: err}
 	}
 	d := codec.Decoder{B: head}
-	kind, st := messageKind(d.U8()), readStamp(&d)
+	kind, st := wire.Kind(d.U8()), wire.ReadStamp(&d)
 	if d.Err != nil {
 		return survey.Answer{Err: d.Err}
 	}
 	s := survey.Node{Incarnation: st.From, Group: g.ID, Epoch: st.Epoch}
-	if kind == msgWelcome {
+	if kind == wire.KindWelcome {
 		s.Reads, s.Writes = g.Slots, g.Slots
 	}
 	return survey.Answer{Node: s, Older: true}

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -207,7 +208,7 @@ func (a *attempt) dial(ctx context.Context) error {
 	ctx, cancel := a.n.cfg.withTimeout(ctx, a.n.cfg.ConnectTimeout)
 	defer cancel()
 	s, err := a.n.cfg.Transport.Dial(ctx,
-		transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}, protoReplicate)
+		transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}, wire.ProtoReplicate)
 	if err != nil {
 		return fmt.Errorf("dial primary %q: %w", g.Primary.Node, err)
 	}
@@ -283,7 +284,7 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 		if err := a.index.step(ctx, a); err != nil {
 			return err
 		}
-		m := ack{stamp: a.stamp(), LSN: a.n.engine.Base().LSN, InStep: true, Probe: probe}
+		m := wire.Ack{Stamp: a.stamp(), LSN: a.n.engine.Base().LSN, InStep: true, Probe: probe}
 		if knows := a.knows.Load(); knows != shown {
 			m.View, shown = knows, knows
 		} else if probe != 0 {
@@ -294,11 +295,11 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 			continue // the last acknowledgement has reported this already
 		}
 		first, told = false, m.LSN
-		kind := msgAck
+		kind := wire.KindAck
 		if probe != 0 {
-			kind = msgProbe
+			kind = wire.KindProbe
 		}
-		if err := a.stream.Send(ctx, transport.Frame{Head: m.encode(kind)}); err != nil {
+		if err := a.stream.Send(ctx, transport.Frame{Head: m.Encode(kind)}); err != nil {
 			return fmt.Errorf("acknowledge: %w", kverr.Both(transport.ErrBroken, err))
 		}
 	}
@@ -311,8 +312,8 @@ func (a *attempt) wakeAck() {
 	}
 }
 
-func (a *attempt) stamp() stamp {
-	return stamp{Group: a.group, Epoch: a.epoch, From: a.n.inc, To: a.primary, Attempt: a.number}
+func (a *attempt) stamp() wire.Stamp {
+	return wire.Stamp{Group: a.group, Epoch: a.epoch, From: a.n.inc, To: a.primary, Attempt: a.number}
 }
 
 // follow runs the attempt on a link. It makes an offer, and receives the shards that the primary
@@ -351,14 +352,14 @@ func (a *attempt) follow(ctx context.Context) error {
 }
 
 // negotiate offers what the node has, and waits for the primary's answer.
-func (a *attempt) negotiate(ctx context.Context) (*answer, error) {
+func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 	n := a.n
 	// The offer shows only what is committed. The primary would send again what is still pending,
 	// and it would be applied twice.
 	if err := n.flush(ctx); err != nil {
 		return nil, err
 	}
-	o := &offer{stamp: a.stamp(), Member: n.member()}
+	o := &wire.Offer{Stamp: a.stamp(), Member: n.member()}
 	if g, ok := n.coord.View().Groups[a.group]; ok && n.hasBase(g) {
 		o.HasBase, o.Base, o.Changed = true, n.engine.Base(), n.engine.Changed()
 	}
@@ -371,7 +372,7 @@ func (a *attempt) negotiate(ctx context.Context) (*answer, error) {
 	if err := n.cfg.Hooks.step("offer"); err != nil {
 		return nil, err
 	}
-	if err := a.stream.Send(ctx, transport.Frame{Head: o.encode()}); err != nil {
+	if err := a.stream.Send(ctx, transport.Frame{Head: o.Encode()}); err != nil {
 		return nil, fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	for {
@@ -380,23 +381,23 @@ func (a *attempt) negotiate(ctx context.Context) (*answer, error) {
 			return nil, err
 		}
 		d := codec.Decoder{B: f.Head}
-		switch kind := messageKind(d.U8()); kind {
-		case msgBeat, msgLog:
+		switch kind := wire.Kind(d.U8()); kind {
+		case wire.KindBeat, wire.KindLog:
 			continue // sent before the primary had the offer
-		case msgAnswer:
-			ans, err := decodeAnswer(&d)
+		case wire.KindAnswer:
+			ans, err := wire.DecodeAnswer(&d)
 			if err != nil {
 				return nil, err
 			}
-			if !a.mine(ans.stamp) {
+			if !a.mine(ans.Stamp) {
 				n.counters.staleMessages.Add(1)
 				continue
 			}
-			a.primary, a.history, a.end = ans.stamp.From, ans.History, ans.End
+			a.primary, a.history, a.end = ans.Stamp.From, ans.History, ans.End
 			n.counters.syncAnswered(ans)
 			return ans, n.cfg.Hooks.step("answered")
-		case msgRefuse:
-			r, err := decodeRefusal(&d)
+		case wire.KindRefuse:
+			r, err := wire.DecodeRefusal(&d)
 			if err != nil {
 				return nil, err
 			}
@@ -409,7 +410,7 @@ func (a *attempt) negotiate(ctx context.Context) (*answer, error) {
 
 // mine reports whether a message belongs to this attempt and comes from the primary that answered
 // it.
-func (a *attempt) mine(s stamp) bool {
+func (a *attempt) mine(s wire.Stamp) bool {
 	return s.Group == a.group && s.Epoch == a.epoch && s.To == a.n.inc && s.Attempt == a.number &&
 		(a.primary == 0 || s.From == a.primary)
 }

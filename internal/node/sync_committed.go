@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -31,7 +32,7 @@ func (c *lastCommit) load(disk storage.Durable) {
 
 // note takes the commit point of a beat. The store must be a prefix of the sender's history. A new
 // primary reports 0 until its members have answered.
-func (c *lastCommit) note(m *beat) {
+func (c *lastCommit) note(m *wire.Beat) {
 	p := storage.CommitPoint{Group: m.Group, Epoch: m.Epoch, LSN: m.Commit}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -58,7 +59,7 @@ func (c *lastCommit) in(g cluster.GroupID) cluster.LSN {
 //
 // A point of another group does not count. The members that leave in a split may have heard of
 // records that concern only the shards that stayed.
-func (c *lastCommit) missingIn(ans *answer, base storage.Base) uint64 {
+func (c *lastCommit) missingIn(ans *wire.Answer, base storage.Base) uint64 {
 	c.mu.Lock()
 	p := c.point
 	c.mu.Unlock()
@@ -73,7 +74,7 @@ func (c *lastCommit) missingIn(ans *answer, base storage.Base) uint64 {
 var errPrimaryLacks = errors.New("the primary lacks committed records")
 
 // keepCommitted ends the attempt and stops the group if the answer would drop committed records.
-func (a *attempt) keepCommitted(ctx context.Context, ans *answer) error {
+func (a *attempt) keepCommitted(ctx context.Context, ans *wire.Answer) error {
 	n := a.n
 	missing := n.lastCommit.missingIn(ans, n.engine.Base())
 	if missing == 0 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -41,7 +42,7 @@ func (d *cutDelta) write(key string, gone bool) {
 
 // round is one round of a sync. If it is cut, the shard of the keys is not ended.
 func (d *cutDelta) round(cut bool) {
-	o := &offer{HasBase: true, Base: d.dst.Base(), Changed: d.dst.Changed()}
+	o := &wire.Offer{HasBase: true, Base: d.dst.Base(), Changed: d.dst.Changed()}
 	if d.st != nil {
 		o.Staging, o.History = true, d.st.History()
 		for i := range o.Positions {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -26,8 +27,8 @@ type syncSource struct {
 //   - If the stream of a shard was cut off, it resumes there.
 //
 // kind is the most extensive kind that is streamed, or StageLog if the log alone is enough.
-func planSync(src *syncSource, o *offer) (a *answer, kind storage.StageKind) {
-	a = &answer{History: src.base.History, End: src.end}
+func planSync(src *syncSource, o *wire.Offer) (a *wire.Answer, kind storage.StageKind) {
+	a = &wire.Answer{History: src.base.History, End: src.end}
 	f := cluster.LSN(0)
 	if o.HasBase {
 		f = src.base.History.Common(o.Base.History, src.end, o.Base.LSN)
@@ -52,14 +53,14 @@ func planSync(src *syncSource, o *offer) (a *answer, kind storage.StageKind) {
 		case st.complete && src.floor <= low:
 			p.Kind = st.kind
 		case st.complete && src.horizons[i] <= st.lsn:
-			*p = plan{Kind: storage.StageDelta, Stream: true, Above: st.lsn}
+			*p = wire.Plan{Kind: storage.StageDelta, Stream: true, Above: st.lsn}
 		case st.resume:
-			*p = plan{Kind: st.kind, Stream: true, Resume: true}
+			*p = wire.Plan{Kind: st.kind, Stream: true, Resume: true}
 			if st.kind == storage.StageDelta {
 				p.Above = min(o.Base.LSN, f)
 			}
 		default:
-			*p = plan{Kind: storage.StageFull, Stream: true}
+			*p = wire.Plan{Kind: storage.StageFull, Stream: true}
 		}
 		switch {
 		case p.Stream && p.Kind == storage.StageFull:
@@ -91,7 +92,7 @@ type shardProgress struct {
 // shardProgresses reads from an offer how much of each shard a sync can build on. f is the end of
 // the history that the primary and the replica have in common. own and end are the primary's
 // history and the end of its log.
-func shardProgresses(o *offer, f cluster.LSN, own cluster.History, end cluster.LSN) (out [cluster.NumShards]shardProgress) {
+func shardProgresses(o *wire.Offer, f cluster.LSN, own cluster.History, end cluster.LSN) (out [cluster.NumShards]shardProgress) {
 	staged := cluster.LSN(0)
 	if o.Staging {
 		top := cluster.LSN(0)

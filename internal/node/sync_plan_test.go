@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -21,12 +22,12 @@ func TestPlanSync(t *testing.T) {
 	before := cluster.History{Group: history.Group, Reigns: []cluster.Reign{first}}
 	fork := cluster.History{Group: history.Group, Reigns: []cluster.Reign{first, {Epoch: 2, ID: cluster.ReignID{9}, First: 101}}}
 	const odd = 3 // the shard that a case is about
-	based := func(h cluster.History, end, changed cluster.LSN) *offer {
-		o := &offer{HasBase: true, Base: storage.Base{History: h, LSN: end}}
+	based := func(h cluster.History, end, changed cluster.LSN) *wire.Offer {
+		o := &wire.Offer{HasBase: true, Base: storage.Base{History: h, LSN: end}}
 		o.Changed[odd] = changed
 		return o
 	}
-	staged := func(o *offer, p storage.StagePosition) *offer {
+	staged := func(o *wire.Offer, p storage.StagePosition) *wire.Offer {
 		o.Staging, o.History = true, history
 		for i := range o.Positions {
 			o.Positions[i] = storage.StagePosition{Kind: storage.StageFull, LSN: 180, Complete: true}
@@ -34,27 +35,27 @@ func TestPlanSync(t *testing.T) {
 		o.Positions[odd] = p
 		return o
 	}
-	full, log := plan{Kind: storage.StageFull, Stream: true}, plan{Kind: storage.StageLog}
+	full, log := wire.Plan{Kind: storage.StageFull, Stream: true}, wire.Plan{Kind: storage.StageLog}
 	for name, c := range map[string]struct {
 		floor, horizon cluster.LSN
-		offer          *offer
+		offer          *wire.Offer
 		kind           storage.StageKind
 		inPlace        bool
 		from           cluster.LSN
-		odd, others    plan
+		odd, others    wire.Plan
 	}{
-		"has nothing":                   {0, 0, &offer{}, storage.StageFull, false, 200, full, full},
+		"has nothing":                   {0, 0, &wire.Offer{}, storage.StageFull, false, 200, full, full},
 		"lacks what the log holds":      {150, 0, based(history, 170, 170), storage.StageLog, true, 170, log, log},
 		"ended before the second epoch": {50, 0, based(before, 90, 90), storage.StageLog, true, 90, log, log},
 		"lacks more than the log holds": {180, 100, based(history, 170, 170), storage.StageDelta, false, 170,
-			plan{Kind: storage.StageDelta, Stream: true, Above: 170}, plan{Kind: storage.StageDelta, Stream: true, Above: 170}},
+			wire.Plan{Kind: storage.StageDelta, Stream: true, Above: 170}, wire.Plan{Kind: storage.StageDelta, Stream: true, Above: 170}},
 		"lacks deletions that are forgotten": {180, 175, based(history, 170, 170), storage.StageFull, false, 170, full, full},
 		"has a tail of its own in one shard": {50, 0, based(fork, 120, 110), storage.StageFull, false, 100, full, log},
-		"had received everything but one shard": {150, 0, staged(&offer{}, storage.StagePosition{}), storage.StageFull, false, 180,
-			full, plan{Kind: storage.StageFull}},
+		"had received everything but one shard": {150, 0, staged(&wire.Offer{}, storage.StagePosition{}), storage.StageFull, false, 180,
+			full, wire.Plan{Kind: storage.StageFull}},
 		"had received a part of one shard": {150, 0,
-			staged(&offer{}, storage.StagePosition{Kind: storage.StageFull, LSN: 180, Token: []byte("here")}),
-			storage.StageFull, false, 180, plan{Kind: storage.StageFull, Stream: true, Resume: true}, plan{Kind: storage.StageFull}},
+			staged(&wire.Offer{}, storage.StagePosition{Kind: storage.StageFull, LSN: 180, Token: []byte("here")}),
+			storage.StageFull, false, 180, wire.Plan{Kind: storage.StageFull, Stream: true, Resume: true}, wire.Plan{Kind: storage.StageFull}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			src := &syncSource{floor: c.floor, end: 200, base: storage.Base{History: history, LSN: 200}}
@@ -66,7 +67,7 @@ func TestPlanSync(t *testing.T) {
 				t.Errorf("%v, in place %v, log from %d, keep %v", kind, a.InPlace, a.LogFrom, a.Keep)
 			}
 			for i, p := range a.Plans {
-				if want := map[bool]plan{true: c.odd, false: c.others}[i == odd]; p != want {
+				if want := map[bool]wire.Plan{true: c.odd, false: c.others}[i == odd]; p != want {
 					t.Fatalf("shard %d: %+v, want %+v", i, p, want)
 				}
 			}

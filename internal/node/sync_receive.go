@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -19,7 +20,7 @@ import (
 
 // prepare provides the staging store that the answer asks for: the parked one, an empty one, or
 // none if the log is applied in place.
-func (a *attempt) prepare(ans *answer) error {
+func (a *attempt) prepare(ans *wire.Answer) error {
 	if ans.InPlace {
 		a.parked.drop()
 		return nil
@@ -56,7 +57,7 @@ func (a *attempt) prepare(ans *answer) error {
 }
 
 // receive reads the checkpoint streams of one round, and handles the frames of the link meanwhile.
-func (a *attempt) receive(ctx context.Context, ans *answer) error {
+func (a *attempt) receive(ctx context.Context, ans *wire.Answer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, gctx := errgroup.WithContext(ctx)
@@ -84,13 +85,13 @@ func (a *attempt) listen(ctx context.Context) error {
 			return err
 		}
 		d := codec.Decoder{B: f.Head}
-		switch kind := messageKind(d.U8()); kind {
-		case msgBeat, msgLog:
+		switch kind := wire.Kind(d.U8()); kind {
+		case wire.KindBeat, wire.KindLog:
 			if err := a.heardBeat(&d); err != nil {
 				return err
 			}
-		case msgRefuse:
-			r, err := decodeRefusal(&d)
+		case wire.KindRefuse:
+			r, err := wire.DecodeRefusal(&d)
 			if err != nil {
 				return err
 			}
@@ -102,11 +103,11 @@ func (a *attempt) listen(ctx context.Context) error {
 }
 
 func (a *attempt) heardBeat(d *codec.Decoder) error {
-	m, err := decodeBeat(d)
+	m, err := wire.DecodeBeat(d)
 	if err != nil {
 		return err
 	}
-	if !a.mine(m.stamp) {
+	if !a.mine(m.Stamp) {
 		a.n.counters.staleMessages.Add(1)
 		return nil
 	}
@@ -121,11 +122,11 @@ func (a *attempt) heardBeat(d *codec.Decoder) error {
 }
 
 // receiveStream reads one checkpoint stream into the staging store.
-func (a *attempt) receiveStream(ctx context.Context, ans *answer, index uint8) error {
+func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uint8) error {
 	n := a.n
 	peer := a.stream.Peer()
 	dctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
-	s, err := n.cfg.Transport.Dial(dctx, peer, protoCheckpoint)
+	s, err := n.cfg.Transport.Dial(dctx, peer, wire.ProtoCheckpoint)
 	cancel()
 	if err != nil {
 		return fmt.Errorf("dial primary %q for a checkpoint: %w", peer.ID, err)
@@ -133,8 +134,8 @@ func (a *attempt) receiveStream(ctx context.Context, ans *answer, index uint8) e
 	defer s.Close()
 	stop := context.AfterFunc(ctx, func() { s.Close() })
 	defer stop()
-	open := openStream{stamp: a.stamp(), Round: ans.Round, Index: index}
-	if err := s.Send(ctx, transport.Frame{Head: open.encode()}); err != nil {
+	open := wire.OpenStream{Stamp: a.stamp(), Round: ans.Round, Index: index}
+	if err := s.Send(ctx, transport.Frame{Head: open.Encode()}); err != nil {
 		return fmt.Errorf("open a checkpoint stream: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	pulse := newPulse(s, min(n.cfg.StallTimeout/4, n.cfg.SyncPatience/4, time.Second), nil,

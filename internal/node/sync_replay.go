@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -18,7 +19,7 @@ import (
 // If shards were staged, it first applies the log to the staging store. When that is one consistent
 // prefix and has caught up with the primary, replay has it installed. From then on it applies the
 // log to the base. If the log alone was enough (ans.InPlace), it does so from the start.
-func (a *attempt) replay(ctx context.Context, ans *answer) error {
+func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
 	n := a.n
 	if err := n.cfg.Hooks.step("log"); err != nil {
 		return err
@@ -211,13 +212,13 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	d := codec.Decoder{B: f.Head}
-	switch kind := messageKind(d.U8()); kind {
-	case msgBeat, msgLog:
-		m, err := decodeBeat(&d)
+	switch kind := wire.Kind(d.U8()); kind {
+	case wire.KindBeat, wire.KindLog:
+		m, err := wire.DecodeBeat(&d)
 		if err != nil {
 			return nil, err
 		}
-		if !a.mine(m.stamp) {
+		if !a.mine(m.Stamp) {
 			a.n.counters.staleMessages.Add(1)
 			return nil, nil
 		}
@@ -232,7 +233,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		if a.probes.echo(m.Echo, m.End) {
 			a.n.applied.Notify()
 		}
-		if kind == msgBeat {
+		if kind == wire.KindBeat {
 			// If Behind is set, the primary has more, and only its rate limit holds that back. The
 			// sync is not stuck.
 			if a.n.touch(); m.Behind > 0 {
@@ -242,10 +243,10 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 			return nil, nil
 		}
 		return f.Body, a.n.cfg.Hooks.step("entries")
-	case msgBehind:
+	case wire.KindBehind:
 		return nil, fmt.Errorf("%w: the primary's log does not reach back", replog.ErrBehind)
-	case msgRefuse:
-		r, err := decodeRefusal(&d)
+	case wire.KindRefuse:
+		r, err := wire.DecodeRefusal(&d)
 		if err != nil {
 			return nil, err
 		}

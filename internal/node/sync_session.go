@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/yield"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -31,13 +32,13 @@ type session struct {
 	reign   *reign
 	stream  transport.Stream
 	member  cluster.MemberID
-	stamp   stamp // of the messages that this end sends
+	stamp   wire.Stamp // of the messages that this end sends
 	peerInc cluster.Incarnation
 	ctx     context.Context // of this link; set before the session is entered
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
 
-	offers chan *offer
+	offers chan *wire.Offer
 	probe  atomic.Uint64 // last probe that was received and not answered; 0: none
 	wake   chan struct{}
 	inStep atomic.Bool // the replica has reported that it caught up; stays true until the link ends
@@ -70,16 +71,16 @@ func (n *Node) serveReplica(stream transport.Stream) {
 		return
 	}
 	d := codec.Decoder{B: f.Head}
-	kind := messageKind(d.U8())
-	if kind == msgHello {
+	kind := wire.Kind(d.U8())
+	if kind == wire.KindHello {
 		n.answerHello(&d, stream)
 		return
 	}
-	if kind != msgOffer {
+	if kind != wire.KindOffer {
 		n.log.Warn("a peer did not begin with an offer", "peer", stream.Peer().ID)
 		return
 	}
-	o, err := decodeOffer(&d)
+	o, err := wire.DecodeOffer(&d)
 	if err != nil {
 		n.log.Warn("a peer sent a malformed offer", "peer", stream.Peer().ID, "error", err)
 		return
@@ -87,9 +88,9 @@ func (n *Node) serveReplica(stream transport.Stream) {
 	n.waitToLead(o)
 	s, ref := n.admit(stream, o)
 	if ref != nil {
-		ref.stamp = stamp{Group: o.Group, Epoch: o.Epoch, From: n.inc, To: o.stamp.From,
+		ref.Stamp = wire.Stamp{Group: o.Group, Epoch: o.Epoch, From: n.inc, To: o.Stamp.From,
 			Attempt: o.Attempt}
-		n.send(stream, ref.encode())
+		n.send(stream, ref.Encode())
 		return
 	}
 	s.run(n.tasks.Context(), o)
@@ -110,7 +111,7 @@ func (n *Node) send(stream transport.Stream, head []byte) {
 // waitToLead waits for a moment if this node is about to lead the epoch that an offer is for. The
 // node may not have seen the view that names it, or may not have its lease yet. A refused replica
 // would come back only after a pause, and writers wait for it.
-func (n *Node) waitToLead(o *offer) {
+func (n *Node) waitToLead(o *wire.Offer) {
 	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), min(n.lease.keeper.Lease(), n.cfg.LinkTimeout)/2)
 	defer cancel()
 	_ = n.waitState(ctx, func(s *snapshot) bool {
@@ -121,35 +122,35 @@ func (n *Node) waitToLead(o *offer) {
 }
 
 // admit checks an offer. It returns a session for the replica, or the reason for a refusal.
-func (n *Node) admit(stream transport.Stream, o *offer) (*session, *refusal) {
+func (n *Node) admit(stream transport.Stream, o *wire.Offer) (*session, *wire.Refusal) {
 	st := n.state.Load()
 	r := st.reign
 	// A draining primary waits for its replicas. After a failover, some may only now get in touch.
 	if st.machine.State != replica.Primary && st.machine.State != replica.Draining || r == nil {
-		return nil, &refusal{Code: refuseNotPrimary,
+		return nil, &wire.Refusal{Code: wire.RefuseNotPrimary,
 			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, st.machine.State)}
 	}
 	if o.Group != r.group || o.Epoch != r.epoch {
-		return nil, &refusal{Code: refuseEpoch,
+		return nil, &wire.Refusal{Code: wire.RefuseEpoch,
 			Text: fmt.Sprintf("this is epoch %d of group %v, the offer is for epoch %d of %v",
 				r.epoch, r.group, o.Epoch, o.Group)}
 	}
 	g, ok := n.coord.View().Groups[r.group]
 	m, listed := g.Member(o.Member.Node)
 	if !ok || !listed || m.MemberID != o.Member || o.Member.Node != stream.Peer().ID {
-		return nil, &refusal{Code: refuseNotMember,
+		return nil, &wire.Refusal{Code: wire.RefuseNotMember,
 			Text: fmt.Sprintf("node %q with store %v is no member of group %v",
 				o.Member.Node, o.Member.Store, r.group)}
 	}
-	s := &session{n: n, reign: r, stream: stream, member: o.Member, peerInc: o.stamp.From,
-		done: make(chan struct{}), offers: make(chan *offer, 1), wake: make(chan struct{}, 1)}
-	s.stamp = stamp{Group: r.group, Epoch: r.epoch, From: n.inc, To: o.stamp.From,
+	s := &session{n: n, reign: r, stream: stream, member: o.Member, peerInc: o.Stamp.From,
+		done: make(chan struct{}), offers: make(chan *wire.Offer, 1), wake: make(chan struct{}, 1)}
+	s.stamp = wire.Stamp{Group: r.group, Epoch: r.epoch, From: n.inc, To: o.Stamp.From,
 		Attempt: o.Attempt}
 	s.ackAt.Store(n.now().UnixNano())
 	return s, nil
 }
 
-func (s *session) run(parent context.Context, first *offer) {
+func (s *session) run(parent context.Context, first *wire.Offer) {
 	ctx, cancel := context.WithCancelCause(parent)
 	s.ctx, s.cancel = ctx, cancel
 	defer close(s.done)
@@ -181,13 +182,13 @@ func (s *session) read(ctx context.Context) error {
 			return fmt.Errorf("%w: empty head", codec.ErrMalformed)
 		}
 		d := codec.Decoder{B: f.Head}
-		switch kind := messageKind(d.U8()); kind {
-		case msgOffer:
-			o, err := decodeOffer(&d)
+		switch kind := wire.Kind(d.U8()); kind {
+		case wire.KindOffer:
+			o, err := wire.DecodeOffer(&d)
 			if err != nil {
 				return err
 			}
-			if o.Attempt != s.stamp.Attempt || o.stamp.From != s.peerInc || o.Member != s.member {
+			if o.Attempt != s.stamp.Attempt || o.Stamp.From != s.peerInc || o.Member != s.member {
 				s.n.counters.staleMessages.Add(1)
 				continue
 			}
@@ -196,14 +197,14 @@ func (s *session) read(ctx context.Context) error {
 			case <-ctx.Done():
 				return ctx.Err()
 			}
-		case msgAck, msgProbe:
-			m, err := decodeAck(&d)
+		case wire.KindAck, wire.KindProbe:
+			m, err := wire.DecodeAck(&d)
 			if err != nil {
 				return err
 			}
 			s.heardAck(m)
-		case msgIndex:
-			m, err := decodeIndexReport(&d)
+		case wire.KindIndex:
+			m, err := wire.DecodeIndexReport(&d)
 			if err != nil {
 				return err
 			}
@@ -216,15 +217,15 @@ func (s *session) read(ctx context.Context) error {
 }
 
 // mine reports whether a message of the replica belongs to this link.
-func (s *session) mine(m stamp) bool {
+func (s *session) mine(m wire.Stamp) bool {
 	return m.Attempt == s.stamp.Attempt && m.Epoch == s.stamp.Epoch && m.Group == s.stamp.Group &&
 		m.To == s.n.inc && m.From == s.peerInc
 }
 
 // heardAck handles an acknowledgement, unless it is of another attempt, epoch or incarnation.
-func (s *session) heardAck(m ack) {
+func (s *session) heardAck(m wire.Ack) {
 	n := s.n
-	if !s.mine(m.stamp) {
+	if !s.mine(m.Stamp) {
 		n.counters.staleMessages.Add(1)
 		return
 	}
@@ -280,7 +281,7 @@ func (s *session) serve(ctx context.Context) error {
 		case o := <-s.offers:
 			s.checkOffer(o)
 			a := s.n.decide(s, o)
-			if err := s.send(ctx, a.encode(), nil); err != nil {
+			if err := s.send(ctx, a.Encode(), nil); err != nil {
 				return err
 			}
 			if a.Streams == 0 {
@@ -324,7 +325,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		if errors.Is(err, replog.ErrBehind) {
 			n.log.Info("a replica fell behind the log", "replica", s.member.Node, "lsn", from)
 			s.fellBehind(total, time.Since(began))
-			if err := s.send(ctx, stampOnly(msgBehind, s.stamp), nil); err != nil {
+			if err := s.send(ctx, wire.StampOnly(wire.KindBehind, s.stamp), nil); err != nil {
 				return err
 			}
 			<-ctx.Done() // the replica comes back with a new attempt
@@ -345,7 +346,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 			if len(body) > logFrame {
 				s.large.Store(uint64(last))
 			}
-			if err := s.send(ctx, m.encode(msgLog), body); err != nil {
+			if err := s.send(ctx, m.Encode(wire.KindLog), body); err != nil {
 				return err
 			}
 			if !s.inStep.Load() {
@@ -394,7 +395,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 // valid after the probe was received. Otherwise it is dropped, and the replica sends another. While
 // it is unknown whether slots are released, another group may write to them. So the answer waits
 // until that is known.
-func (s *session) beat() beat {
+func (s *session) beat() wire.Beat {
 	p := s.probe.Load() // first: a probe that arrives after the look at the slots is too new for it
 	if p != 0 && s.n.held.any() {
 		p = 0
@@ -405,7 +406,7 @@ func (s *session) beat() beat {
 		p = 0
 	}
 	s.told = s.reign.committed()
-	m := beat{stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
+	m := wire.Beat{Stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view()}
 	_, m.KeepIndex = asksForIndex(s.n)
 	s.n.lastCommit.note(&m)
@@ -426,7 +427,7 @@ func (s *session) view() uint64 {
 
 func (s *session) sendBeat(ctx context.Context) error {
 	m := s.beat()
-	return s.send(ctx, m.encode(msgBeat), nil)
+	return s.send(ctx, m.Encode(wire.KindBeat), nil)
 }
 
 // pin keeps tombstones above an LSN from being purged.

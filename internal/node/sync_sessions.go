@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 )
 
 // sessions holds the replicas that are linked to this node while it is primary. Each replica has
@@ -61,7 +62,7 @@ func (t *sessions) list() []*session {
 }
 
 // find returns the session that a checkpoint stream belongs to, or nil.
-func (t *sessions) find(node cluster.NodeID, st stamp) *session {
+func (t *sessions) find(node cluster.NodeID, st wire.Stamp) *session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.m[node]

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -58,7 +59,7 @@ func (s *syncStatus) connected(attempt replica.Attempt, primary cluster.NodeID) 
 }
 
 // expect sets what a round will bring, according to the primary's answer.
-func (s *syncStatus) expect(a *answer) {
+func (s *syncStatus) expect(a *wire.Answer) {
 	kind, full, deltas := "delta", int64(0), 0
 	for _, p := range a.Plans {
 		switch {

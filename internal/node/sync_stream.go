@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -29,8 +30,8 @@ func streams() uint8 {
 // round is what the primary streams for one answer. The replica opens the streams.
 type round struct {
 	id     uint64
-	ans    *answer
-	offer  *offer
+	ans    *wire.Answer
+	offer  *wire.Offer
 	begun  time.Time
 	sent   atomic.Int64 // bytes
 	served [checkpointStreams]atomic.Bool
@@ -38,11 +39,11 @@ type round struct {
 
 // decide answers an offer. It keeps the tombstones that the sync will need, and starts a round if
 // there is something to stream.
-func (n *Node) decide(s *session, o *offer) *answer {
+func (n *Node) decide(s *session, o *wire.Offer) *wire.Answer {
 	src := &syncSource{base: n.engine.Base(), horizons: n.engine.Horizons()}
 	src.floor, src.end = n.ring.Bounds()
 	a, kind := planSync(src, o)
-	a.stamp = s.stamp
+	a.Stamp = s.stamp
 	s.pin(a.LogFrom)
 	n.counters.syncKind(kind)
 	full := int64(0)
@@ -67,7 +68,7 @@ func (n *Node) decide(s *session, o *offer) *answer {
 
 // startRound makes the streams of the answer available. From the fourth round of a session on, it
 // slows writers down to half the rate of the last round: otherwise the rounds might never end.
-func (n *Node) startRound(s *session, o *offer, a *answer) {
+func (n *Node) startRound(s *session, o *wire.Offer, a *wire.Answer) {
 	prev := s.round.Load()
 	a.Round = 1
 	if prev != nil {
@@ -89,13 +90,13 @@ func (n *Node) serveCheckpoint(stream transport.Stream) {
 	if err != nil {
 		return
 	}
-	open, err := decodeOpenStream(f.Head)
+	open, err := wire.DecodeOpenStream(f.Head)
 	if err != nil {
 		n.log.Warn("a peer opened a malformed checkpoint stream",
 			"peer", stream.Peer().ID, "error", err)
 		return
 	}
-	s := n.sessions.find(stream.Peer().ID, open.stamp)
+	s := n.sessions.find(stream.Peer().ID, open.Stamp)
 	if s == nil {
 		n.counters.staleMessages.Add(1)
 		return
@@ -166,7 +167,7 @@ func (n *Node) streamShards(ctx context.Context, stream transport.Stream, s *ses
 // capture takes the snapshot of a shard that a plan asks for. A stream that cannot be resumed
 // starts again. If the plan asks for changes since an LSN below the horizon, the shard is sent in
 // full. Both concern this shard only.
-func (n *Node) capture(shard cluster.Shard, p plan, pos storage.StagePosition) (storage.Capture, plan, error) {
+func (n *Node) capture(shard cluster.Shard, p wire.Plan, pos storage.StagePosition) (storage.Capture, wire.Plan, error) {
 	req := storage.CaptureRequest{Above: p.Above}
 	if p.Resume {
 		req.Token, req.Position = pos.Token, pos.LSN
@@ -181,12 +182,12 @@ func (n *Node) capture(shard cluster.Shard, p plan, pos storage.StagePosition) (
 		if p.Above == 0 {
 			// Everything is sent, but not the deletions, which may be forgotten by now. So nothing
 			// may stay that was staged before.
-			p = plan{Kind: storage.StageFull, Stream: true}
+			p = wire.Plan{Kind: storage.StageFull, Stream: true}
 		}
 	}
 	c, err := n.engine.Capture(shard, req)
 	if errors.Is(err, storage.ErrHorizon) {
-		p = plan{Kind: storage.StageFull, Stream: true}
+		p = wire.Plan{Kind: storage.StageFull, Stream: true}
 		c, err = n.engine.Capture(shard, storage.CaptureRequest{})
 	}
 	return c, p, err

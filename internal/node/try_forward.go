@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -141,11 +142,11 @@ func putTry(e *codec.Encoder, t *try) {
 	e.Uvarint(uint64(t.after.Epoch()))
 	e.Uvarint(uint64(t.after.LSN()))
 	if e.Bool(t.repeated()); t.repeated() {
-		putVersion(e, t.own)
+		wire.PutVersion(e, t.own)
 		e.U64(t.lastLost)
 		e.Uvarint(uint64(len(t.lost)))
 		for _, v := range t.lost {
-			putVersion(e, v)
+			wire.PutVersion(e, v)
 		}
 	}
 }
@@ -166,13 +167,13 @@ func readTry(d *codec.Decoder, t *try, o *WriteOptions) {
 	if !d.Bool() {
 		return
 	}
-	t.own, t.lastLost = readVersion(d), d.U64()
+	t.own, t.lastLost = wire.ReadVersion(d), d.U64()
 	lost := d.Uvarint()
 	if lost > maxLost || lost == 0 && t.own.IsZero() {
 		d.Fail("wrong number of earlier tries")
 		return
 	}
 	for ; lost > 0 && d.Err == nil; lost-- {
-		t.lost = append(t.lost, readVersion(d))
+		t.lost = append(t.lost, wire.ReadVersion(d))
 	}
 }

@@ -8,10 +8,11 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 )
 
-// feedRequest is the only frame that the watcher sends on a stream of protoWatch.
+// feedRequest is the only frame that the watcher sends on a stream of ProtoWatch.
 type feedRequest struct {
 	Group    cluster.GroupID
 	From     Position // WatchNow asks only for the commit point: one batch without events
@@ -39,7 +40,6 @@ const (
 const (
 	// maxFeedEvents is more than one read of the log holds: many small entries, or a large one.
 	maxFeedEvents = watchRead + 2*MaxBatchOps
-	maxSlotsText  = cluster.NumSlots * len("16383,")
 )
 
 // putPosition leaves the group out: a stream is about one group.
@@ -130,7 +130,7 @@ func decodeFeedBatch(msg []byte, g cluster.GroupID) (feedBatch, error) {
 		return feedBatch{}, readFeedEnd(&d, kind)
 	}
 	b := feedBatch{Epoch: cluster.Epoch(d.Uvarint()), At: readPosition(&d, g)}
-	b.Slots = readSlots(&d)
+	b.Slots = wire.ReadSlots(&d)
 	count := d.Uvarint()
 	if b.At.From == WatchNow || count > maxFeedEvents {
 		d.Fail("position or number of events")

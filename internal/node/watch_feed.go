@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -167,13 +168,13 @@ func (n *Node) feedFrom(
 	}
 }
 
-// openFeed opens a stream of protoWatch, and sends its request.
+// openFeed opens a stream of ProtoWatch, and sends its request.
 func (n *Node) openFeed(
 	ctx context.Context, to transport.Peer, request []byte,
 ) (transport.Stream, error) {
 	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
 	defer cancel()
-	s, err := n.cfg.Transport.Dial(ctx, to, protoWatch)
+	s, err := n.cfg.Transport.Dial(ctx, to, wire.ProtoWatch)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package node
+package wire
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// wireErrors lists the sentinels that the error in an answer can match. The index of a sentinel is
+// Sentinels lists the sentinels that the error in an answer can match. The index of a sentinel is
 // the number of its bit. That is part of the protocol, so new ones are added at the end.
-var wireErrors = [...]error{
+var Sentinels = [...]error{
 	kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner, kverr.ErrRecovering, kverr.ErrFenced, kverr.ErrNoQuorum,
 	kverr.ErrBusy, kverr.ErrNotEnoughReplicas, kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage,
 	kverr.ErrVersionGone, kverr.ErrClosed, kverr.ErrInvalid,
@@ -31,7 +31,7 @@ type remoteError struct {
 func (e *remoteError) Error() string { return e.text }
 
 func (e *remoteError) Is(target error) bool {
-	for i, s := range wireErrors {
+	for i, s := range Sentinels {
 		if target == s {
 			return e.mask&(1<<i) != 0
 		}
@@ -40,16 +40,16 @@ func (e *remoteError) Is(target error) bool {
 }
 
 const (
-	errPlain uint8 = iota + 1
+	ErrPlain uint8 = iota + 1
 	errMoved
 	errConflict
 )
 
-// putError encodes an error: its text, the sentinels of wireErrors that it matches, and the fields of
+// PutError encodes an error: its text, the sentinels of Sentinels that it matches, and the fields of
 // a MovedError or ConflictError.
-func putError(e *codec.Encoder, err error) {
+func PutError(e *codec.Encoder, err error) {
 	var mask uint64
-	for i, s := range wireErrors {
+	for i, s := range Sentinels {
 		if errors.Is(err, s) {
 			mask |= 1 << i
 		}
@@ -65,23 +65,23 @@ func putError(e *codec.Encoder, err error) {
 	case errors.As(err, &conflict):
 		e.U8(errConflict)
 		e.Bytes(conflict.Key)
-		putVersion(e, conflict.Current)
+		PutVersion(e, conflict.Current)
 	default:
-		e.U8(errPlain)
+		e.U8(ErrPlain)
 	}
 	e.U64(mask)
 	e.Text(err.Error())
 }
 
-func readError(d *codec.Decoder) error {
+func ReadError(d *codec.Decoder) error {
 	var typed error
 	switch d.U8() {
 	case errMoved:
 		typed = &kverr.MovedError{Slot: cluster.Slot(d.U16()), NodeID: cluster.NodeID(d.Text()),
 			Addr: d.Text()}
 	case errConflict:
-		typed = &kverr.ConflictError{Key: append([]byte(nil), d.Bytes()...), Current: readVersion(d)}
-	case errPlain:
+		typed = &kverr.ConflictError{Key: append([]byte(nil), d.Bytes()...), Current: ReadVersion(d)}
+	case ErrPlain:
 	default:
 		d.Fail("unknown kind of error")
 	}
@@ -96,7 +96,7 @@ func readError(d *codec.Decoder) error {
 	if typed != nil {
 		return &remoteTyped{remoteError: plain, typed: typed}
 	}
-	for _, s := range wireErrors {
+	for _, s := range Sentinels {
 		if s.Error() == text {
 			return s
 		}

@@ -1,4 +1,4 @@
-package node
+package wire
 
 import (
 	"fmt"
@@ -7,18 +7,18 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 )
 
-func putVersion(e *codec.Encoder, v cluster.Version) {
+func PutVersion(e *codec.Encoder, v cluster.Version) {
 	e.ID(v.Group())
 	e.U64(uint64(v.Epoch()))
 	e.U64(uint64(v.LSN()))
 }
 
-func readVersion(d *codec.Decoder) cluster.Version {
+func ReadVersion(d *codec.Decoder) cluster.Version {
 	g, ep, l := d.ID(), d.U64(), d.U64()
 	return cluster.NewVersion(g, cluster.Epoch(ep), cluster.LSN(l))
 }
 
-func readSlots(d *codec.Decoder) (s cluster.SlotSet) {
+func ReadSlots(d *codec.Decoder) (s cluster.SlotSet) {
 	if text := d.Bytes(); len(text) > maxSlotsText || s.UnmarshalText(text) != nil {
 		d.Fail("a set of slots")
 	}
@@ -41,3 +41,6 @@ func readHistory(d *codec.Decoder) cluster.History {
 	d.B = rest
 	return h
 }
+
+// maxSlotsText bounds the text of a set of slots.
+const maxSlotsText = cluster.NumSlots * len("16383,")

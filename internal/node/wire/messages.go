@@ -1,4 +1,4 @@
-package node
+package wire
 
 import (
 	"fmt"
@@ -12,39 +12,39 @@ import (
 
 // The protocols between nodes.
 const (
-	protoReplicate  transport.Protocol = "replicate"  // a replica's link: offers, answers, log
-	protoCheckpoint transport.Protocol = "checkpoint" // shards of one round of an attempt
-	protoRequest    transport.Protocol = "request"    // forwarded reads and writes
-	protoWatch      transport.Protocol = "watch"      // a group's changes; from callsLevel on
+	ProtoReplicate  transport.Protocol = "replicate"  // a replica's link: offers, answers, log
+	ProtoCheckpoint transport.Protocol = "checkpoint" // shards of one round of an attempt
+	ProtoRequest    transport.Protocol = "request"    // forwarded reads and writes
+	ProtoWatch      transport.Protocol = "watch"      // a group's changes; from callsLevel on
 )
 
-// messageKind is the first byte of a frame's head on a replication link.
-type messageKind uint8
+// Kind is the first byte of a frame's head on a replication link.
+type Kind uint8
 
 const (
-	msgOffer   messageKind = iota + 1 // replica: what it has
-	msgAnswer                         // primary: what it will send
-	msgRefuse                         // primary: why it does not answer the offer
-	msgLog                            // primary: entries of the log, in the body
-	msgBeat                           // primary: its log's end and commit point
-	msgBehind                         // primary: the log has lost what comes next; offer again
-	msgAck                            // replica: how far its base has come
-	msgProbe                          // replica: a msgAck that asks for a beat, for Stale reads
-	msgHello                          // replica: only asks whether an offer would be accepted
-	msgWelcome                        // primary: an offer would be accepted
-	msgIndex                          // replica: the state of its key index; from ServiceLevel on
+	KindOffer   Kind = iota + 1 // replica: what it has
+	KindAnswer                  // primary: what it will send
+	KindRefuse                  // primary: why it does not answer the offer
+	KindLog                     // primary: entries of the log, in the body
+	KindBeat                    // primary: its log's end and commit point
+	KindBehind                  // primary: the log has lost what comes next; offer again
+	KindAck                     // replica: how far its base has come
+	KindProbe                   // replica: a KindAck that asks for a beat, for Stale reads
+	KindHello                   // replica: only asks whether an offer would be accepted
+	KindWelcome                 // primary: an offer would be accepted
+	KindIndex                   // replica: the state of its key index; from ServiceLevel on
 )
 
-// stamp binds a message to one attempt between two incarnations in one epoch. A message whose stamp
+// Stamp binds a message to one attempt between two incarnations in one epoch. A message whose stamp
 // is not that of its link is dropped and counted.
-type stamp struct {
+type Stamp struct {
 	Group    cluster.GroupID
 	Epoch    cluster.Epoch
 	From, To cluster.Incarnation
 	Attempt  replica.Attempt
 }
 
-func putStamp(e *codec.Encoder, s stamp) {
+func PutStamp(e *codec.Encoder, s Stamp) {
 	e.ID(s.Group)
 	e.U64(uint64(s.Epoch))
 	e.U64(uint64(s.From))
@@ -52,15 +52,15 @@ func putStamp(e *codec.Encoder, s stamp) {
 	e.U64(uint64(s.Attempt))
 }
 
-func readStamp(d *codec.Decoder) stamp {
-	return stamp{Group: d.ID(), Epoch: cluster.Epoch(d.U64()), From: cluster.Incarnation(d.U64()),
+func ReadStamp(d *codec.Decoder) Stamp {
+	return Stamp{Group: d.ID(), Epoch: cluster.Epoch(d.U64()), From: cluster.Incarnation(d.U64()),
 		To: cluster.Incarnation(d.U64()), Attempt: replica.Attempt(d.U64())}
 }
 
-// offer tells what a replica has: its base, and its staging store if an earlier attempt of the same
+// Offer tells what a replica has: its base, and its staging store if an earlier attempt of the same
 // group left one.
-type offer struct {
-	stamp
+type Offer struct {
+	Stamp
 	Member  cluster.MemberID
 	HasBase bool // Base is of the group's history; if false, Base and Changed are empty
 	Base    storage.Base
@@ -71,10 +71,10 @@ type offer struct {
 	Positions [cluster.NumShards]storage.StagePosition
 }
 
-func (o *offer) encode() []byte {
+func (o *Offer) Encode() []byte {
 	var e codec.Encoder
-	e.U8(uint8(msgOffer))
-	putStamp(&e, o.stamp)
+	e.U8(uint8(KindOffer))
+	PutStamp(&e, o.Stamp)
 	e.Text(string(o.Member.Node))
 	e.ID(o.Member.Store)
 	e.Bool(o.HasBase)
@@ -98,8 +98,8 @@ func (o *offer) encode() []byte {
 	return e.B
 }
 
-func decodeOffer(d *codec.Decoder) (*offer, error) {
-	o := &offer{stamp: readStamp(d)}
+func DecodeOffer(d *codec.Decoder) (*Offer, error) {
+	o := &Offer{Stamp: ReadStamp(d)}
 	o.Member = cluster.MemberID{Node: cluster.NodeID(d.Text()), Store: d.ID()}
 	if o.HasBase = d.Bool(); o.HasBase {
 		o.Base.History = readHistory(d)
@@ -122,17 +122,17 @@ func decodeOffer(d *codec.Decoder) (*offer, error) {
 	return o, d.End()
 }
 
-// plan tells what the primary will do about one shard.
-type plan struct {
+// Plan tells what the primary will do about one shard.
+type Plan struct {
 	Kind   storage.StageKind
 	Stream bool        // the shard is streamed, from the start or from the token that was offered
 	Resume bool        // it is streamed from that token on
 	Above  cluster.LSN // delta: what the replica has already, up to this LSN
 }
 
-// answer tells what the primary will send.
-type answer struct {
-	stamp
+// Answer tells what the primary will send.
+type Answer struct {
+	Stamp
 	History cluster.History
 	InPlace bool        // only log, applied to the base itself; no staging store is used
 	Keep    bool        // continue with the offered staging store; if false, begin a new one
@@ -142,16 +142,16 @@ type answer struct {
 	Round   uint64      // the replica names it when it opens the streams
 	Bytes   int64       // expected in this round; an estimate
 	Entries int64
-	Plans   [cluster.NumShards]plan
+	Plans   [cluster.NumShards]Plan
 	// Cache: the primary evicts, so its data fills any limit. It is sent only if it is set, from
 	// callsLevel on.
 	Cache bool
 }
 
-func (a *answer) encode() []byte {
+func (a *Answer) Encode() []byte {
 	var e codec.Encoder
-	e.U8(uint8(msgAnswer))
-	putStamp(&e, a.stamp)
+	e.U8(uint8(KindAnswer))
+	PutStamp(&e, a.Stamp)
 	putHistory(&e, a.History)
 	e.Bool(a.InPlace)
 	e.Bool(a.Keep)
@@ -173,8 +173,8 @@ func (a *answer) encode() []byte {
 	return e.B
 }
 
-func decodeAnswer(d *codec.Decoder) (*answer, error) {
-	a := &answer{stamp: readStamp(d), History: readHistory(d), InPlace: d.Bool(), Keep: d.Bool(),
+func DecodeAnswer(d *codec.Decoder) (*Answer, error) {
+	a := &Answer{Stamp: ReadStamp(d), History: readHistory(d), InPlace: d.Bool(), Keep: d.Bool(),
 		LogFrom: cluster.LSN(d.U64()), End: cluster.LSN(d.U64()), Streams: d.U8(), Round: d.U64(),
 		Bytes: int64(d.Uvarint()), Entries: int64(d.Uvarint())}
 	for i := range a.Plans {
@@ -193,9 +193,9 @@ func decodeAnswer(d *codec.Decoder) (*answer, error) {
 	return a, d.End()
 }
 
-// refusal tells why a primary does not answer an offer.
-type refusal struct {
-	stamp
+// Refusal tells why a primary does not answer an offer.
+type Refusal struct {
+	Stamp
 	Code refuseCode
 	Text string
 }
@@ -203,36 +203,36 @@ type refusal struct {
 type refuseCode uint8
 
 const (
-	refuseNotPrimary refuseCode = iota + 1 // no longer, or not yet: look at the view and try again
-	refuseEpoch                            // another epoch
-	refuseNotMember                        // the primary's view does not list the replica (yet)
+	RefuseNotPrimary refuseCode = iota + 1 // no longer, or not yet: look at the view and try again
+	RefuseEpoch                            // another epoch
+	RefuseNotMember                        // the primary's view does not list the replica (yet)
 	refuseFault                            // the primary failed
 )
 
-func (r *refusal) encode() []byte {
+func (r *Refusal) Encode() []byte {
 	var e codec.Encoder
-	e.U8(uint8(msgRefuse))
-	putStamp(&e, r.stamp)
+	e.U8(uint8(KindRefuse))
+	PutStamp(&e, r.Stamp)
 	e.U8(uint8(r.Code))
 	e.Text(r.Text)
 	return e.B
 }
 
-func decodeRefusal(d *codec.Decoder) (*refusal, error) {
-	r := &refusal{stamp: readStamp(d), Code: refuseCode(d.U8()), Text: d.Text()}
+func DecodeRefusal(d *codec.Decoder) (*Refusal, error) {
+	r := &Refusal{Stamp: ReadStamp(d), Code: refuseCode(d.U8()), Text: d.Text()}
 	return r, d.End()
 }
 
-func (r *refusal) Error() string {
+func (r *Refusal) Error() string {
 	return fmt.Sprintf("the primary refused the offer: %s", r.Text)
 }
 
-// beat is the head of msgBeat and msgLog. It tells how far the primary's log has come.
-type beat struct {
-	stamp
+// Beat is the head of KindBeat and KindLog. It tells how far the primary's log has come.
+type Beat struct {
+	Stamp
 	End    cluster.LSN
 	Commit cluster.LSN
-	// Behind is the number of bytes of log between what was sent and the end. In a msgBeat it is
+	// Behind is the number of bytes of log between what was sent and the end. In a KindBeat it is
 	// the number of bytes that wait for their turn (SyncBytesPerSecond).
 	Behind int64
 	// Echo is the number of the probe that this answers, or 0. The lease was valid after the probe
@@ -246,10 +246,10 @@ type beat struct {
 	KeepIndex bool
 }
 
-func (m *beat) encode(kind messageKind) []byte {
+func (m *Beat) Encode(kind Kind) []byte {
 	e := codec.Encoder{B: make([]byte, 0, 96)}
 	e.U8(uint8(kind))
-	putStamp(&e, m.stamp)
+	PutStamp(&e, m.Stamp)
 	e.U64(uint64(m.End))
 	e.U64(uint64(m.Commit))
 	e.Uvarint(uint64(max(m.Behind, 0)))
@@ -263,8 +263,8 @@ func (m *beat) encode(kind messageKind) []byte {
 	return e.B
 }
 
-func decodeBeat(d *codec.Decoder) (beat, error) {
-	m := beat{stamp: readStamp(d), End: cluster.LSN(d.U64()), Commit: cluster.LSN(d.U64()),
+func DecodeBeat(d *codec.Decoder) (Beat, error) {
+	m := Beat{Stamp: ReadStamp(d), End: cluster.LSN(d.U64()), Commit: cluster.LSN(d.U64()),
 		Behind: int64(d.Uvarint()), Echo: d.U64()}
 	if len(d.B) > 0 {
 		m.View = d.U64()
@@ -275,10 +275,10 @@ func decodeBeat(d *codec.Decoder) (beat, error) {
 	return m, d.End()
 }
 
-// ack is the head of msgAck and msgProbe. It tells how far the base of the replica has come, never
+// Ack is the head of KindAck and KindProbe. It tells how far the base of the replica has come, never
 // how far a staging store has.
-type ack struct {
-	stamp
+type Ack struct {
+	Stamp
 	LSN    cluster.LSN
 	InStep bool // the replica is Following, and may be taken into the in-sync set
 	Probe  uint64
@@ -287,10 +287,10 @@ type ack struct {
 	View uint64
 }
 
-func (m *ack) encode(kind messageKind) []byte {
+func (m *Ack) Encode(kind Kind) []byte {
 	e := codec.Encoder{B: make([]byte, 0, 80)}
 	e.U8(uint8(kind))
-	putStamp(&e, m.stamp)
+	PutStamp(&e, m.Stamp)
 	e.U64(uint64(m.LSN))
 	e.Bool(m.InStep)
 	e.U64(m.Probe)
@@ -300,8 +300,8 @@ func (m *ack) encode(kind messageKind) []byte {
 	return e.B
 }
 
-func decodeAck(d *codec.Decoder) (ack, error) {
-	m := ack{stamp: readStamp(d), LSN: cluster.LSN(d.U64()), InStep: d.Bool(), Probe: d.U64()}
+func DecodeAck(d *codec.Decoder) (Ack, error) {
+	m := Ack{Stamp: ReadStamp(d), LSN: cluster.LSN(d.U64()), InStep: d.Bool(), Probe: d.U64()}
 	if len(d.B) > 0 {
 		if m.View = d.U64(); m.View == 0 {
 			d.Fail("a view that is none")
@@ -310,31 +310,55 @@ func decodeAck(d *codec.Decoder) (ack, error) {
 	return m, d.End()
 }
 
-// stampOnly returns the head of a message that has only a stamp.
-func stampOnly(kind messageKind, s stamp) []byte {
+// StampOnly returns the head of a message that has only a stamp.
+func StampOnly(kind Kind, s Stamp) []byte {
 	var e codec.Encoder
 	e.U8(uint8(kind))
-	putStamp(&e, s)
+	PutStamp(&e, s)
 	return e.B
 }
 
-// openStream is the first frame on a checkpoint stream, from the replica.
-type openStream struct {
-	stamp
+// OpenStream is the first frame on a checkpoint stream, from the replica.
+type OpenStream struct {
+	Stamp
 	Round uint64
 	Index uint8
 }
 
-func (o *openStream) encode() []byte {
+func (o *OpenStream) Encode() []byte {
 	var e codec.Encoder
-	putStamp(&e, o.stamp)
+	PutStamp(&e, o.Stamp)
 	e.U64(o.Round)
 	e.U8(o.Index)
 	return e.B
 }
 
-func decodeOpenStream(b []byte) (openStream, error) {
+func DecodeOpenStream(b []byte) (OpenStream, error) {
 	d := codec.Decoder{B: b}
-	o := openStream{stamp: readStamp(&d), Round: d.U64(), Index: d.U8()}
+	o := OpenStream{Stamp: ReadStamp(&d), Round: d.U64(), Index: d.U8()}
 	return o, d.End()
+}
+
+// IndexReport is the head of KindIndex.
+type IndexReport struct {
+	Stamp
+	State storage.IndexState
+	Done  uint64 // keys that a build has passed
+}
+
+func (m *IndexReport) Encode() []byte {
+	var e codec.Encoder
+	e.U8(uint8(KindIndex))
+	PutStamp(&e, m.Stamp)
+	e.U8(uint8(m.State))
+	e.Uvarint(m.Done)
+	return e.B
+}
+
+func DecodeIndexReport(d *codec.Decoder) (IndexReport, error) {
+	m := IndexReport{Stamp: ReadStamp(d), State: storage.IndexState(d.U8()), Done: d.Uvarint()}
+	if m.State > storage.IndexReady {
+		d.Fail("unknown state of an index")
+	}
+	return m, d.End()
 }
