@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/config"
 )
 
 // Node is one member of a cluster, or a standalone store. Its methods are safe for concurrent use.
@@ -78,7 +79,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	if hosted {
 		host = carrier.Host()
 	}
-	inner, err := node.Open(ctx, node.Config{
+	inner, err := node.Open(ctx, config.Config{
 		ID:                 me.Node,
 		Engine:             engine,
 		Store:              me.Store,
@@ -96,7 +97,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		LogBytes:           o.LogBytes,
 		SyncBytesPerSecond: o.SyncBytesPerSecond,
 		TombstoneBytes:     o.TombstoneBytes,
-		Timing: node.Timing{
+		Timing: config.Timing{
 			OpenTimeout:    openTimeout,
 			ConnectTimeout: o.ConnectTimeout,
 			StallTimeout:   o.StallTimeout,

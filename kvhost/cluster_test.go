@@ -38,7 +38,7 @@ func (c *hosts) options(id string) Options {
 	return o
 }
 
-func (c *hosts) listen(cfg *config) (transport.Transport, error) {
+func (c *hosts) listen(cfg *settings) (transport.Transport, error) {
 	return c.net.Listen(transport.MemoryOptions{
 		NodeID: cluster.NodeID(cfg.ID), ClusterID: cfg.Cluster, Addr: cfg.Advertise,
 	})

@@ -47,7 +47,7 @@ const (
 	maxOwnerBytes = 16 << 10
 )
 
-func (c *config) owner() owner {
+func (c *settings) owner() owner {
 	return owner{Format: ownerFormat, Cluster: c.Cluster, ID: c.ID, Addr: c.Advertise}.summed()
 }
 
@@ -82,7 +82,7 @@ func decodeOwner(r io.Reader) (o owner, err error) {
 }
 
 // checkDir refuses a directory that is not this host's. It changes nothing.
-func (c *config) checkDir() error {
+func (c *settings) checkDir() error {
 	if c.Dir == "" {
 		return nil
 	}
@@ -108,14 +108,14 @@ func (c *config) checkDir() error {
 }
 
 // lostVotes reports whether the node's directory has outlived the voter's, which is made first.
-func (c *config) lostVotes() bool {
+func (c *settings) lostVotes() bool {
 	files, _ := os.ReadDir(filepath.Join(c.Dir, voterDir)) // the voter reports a faulty disk
 	return len(files) == 0 && badger.Exists(filepath.Join(c.Dir, nodeDir))
 }
 
 // claimDir notes the owner of the directory. The node must be open: it has then locked the
 // directory, and has checked the owner of one that was made without this package.
-func (c *config) claimDir() error {
+func (c *settings) claimDir() error {
 	if c.Dir == "" {
 		return nil
 	}

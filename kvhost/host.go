@@ -14,14 +14,14 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
 
 // Host is one process of a cluster. All methods are safe for concurrent use.
 type Host struct {
-	cfg       config
+	cfg       settings
 	transport transport.Transport
 	coord     *consensus.Coordinator
 	mux       *mux.Mux  // of transport, for the nodes
@@ -52,9 +52,9 @@ const (
 func Open(ctx context.Context, o Options) (*Host, error) { return open(ctx, o, listenTCP) }
 
 // listener makes the transport of a host.
-type listener func(*config) (transport.Transport, error)
+type listener func(*settings) (transport.Transport, error)
 
-func listenTCP(c *config) (transport.Transport, error) {
+func listenTCP(c *settings) (transport.Transport, error) {
 	o := transport.TCPOptions{
 		NodeID: cluster.NodeID(c.ID), ClusterID: c.Cluster, Advertise: c.Advertise,
 		TLSFiles: c.TLSFiles, Logger: c.Logger,
@@ -74,7 +74,7 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 		return nil, err
 	}
 	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{}}
-	h.shared.Budget = node.NewBudget(cfg.Node.SyncBytesPerSecond)
+	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
 	h.shared.Nodes = h.Nodes
 	h.shared.Plan = h.planSummary
 	if h.transport, err = listen(&cfg); err != nil {

@@ -54,7 +54,7 @@ type hosted struct {
 func (c hosted) Host() hook.Host { return c.shared }
 
 // dirOf returns the directory of a node: "data", "data#2" and so on.
-func (c *config) dirOf(number int) string {
+func (c *settings) dirOf(number int) string {
 	return filepath.Join(c.Dir, string(mux.Name(nodeDir, number)))
 }
 

@@ -87,8 +87,8 @@ const (
 	defaultGoneAfter = 10 * time.Minute
 )
 
-// config is Options after they were checked, with defaults in place of zero values.
-type config struct {
+// settings is Options after they were checked, with defaults in place of zero values.
+type settings struct {
 	Options
 	peers  []consensus.Peer
 	isPeer bool
@@ -99,7 +99,7 @@ func invalid(format string, args ...any) error {
 }
 
 // newConfig checks the options, and reports all faults at once.
-func newConfig(o Options) (c config, err error) {
+func newConfig(o Options) (c settings, err error) {
 	c.Options = o
 	if c.ID == "" {
 		if c.ID, err = os.Hostname(); err != nil {
@@ -175,7 +175,7 @@ func checkPeerID(id string) error {
 }
 
 // checkPlace checks what depends on whether the host is a peer.
-func (c *config) checkPlace() error {
+func (c *settings) checkPlace() error {
 	var ids []string
 	for _, p := range c.peers {
 		ids = append(ids, p.ID)
@@ -196,7 +196,7 @@ func (c *config) checkPlace() error {
 	return nil
 }
 
-func (c *config) checkGrowth() error {
+func (c *settings) checkGrowth() error {
 	switch host := cluster.NodeID(c.ID).Host(); {
 	case host != c.ID:
 		return invalid("Options.ID is %q, which names a node of host %q", c.ID, host)
@@ -211,7 +211,7 @@ func (c *config) checkGrowth() error {
 	return nil
 }
 
-func (c *config) checkCopies(copies int) error {
+func (c *settings) checkCopies(copies int) error {
 	if least := max(1, c.Node.MinInSync); copies < least || copies > cluster.MaxCopies {
 		return invalid("%d copies; give %d to %d, and no fewer than Options.Node.MinInSync",
 			copies, least, cluster.MaxCopies)
@@ -220,12 +220,12 @@ func (c *config) checkCopies(copies int) error {
 }
 
 // placement returns what this host gives a cluster that it founds.
-func (c *config) placement() cluster.Placement {
+func (c *settings) placement() cluster.Placement {
 	copies := cmp.Or(c.Copies, max(min(defaultCopies, len(c.peers)), c.Node.MinInSync))
 	return cluster.Placement{Copies: copies, Spread: c.Spread, Floor: c.SplitFloor}
 }
 
-func (c *config) checkNode() error {
+func (c *settings) checkNode() error {
 	n := c.Node
 	if n.ID != "" || n.Dir != "" || n.Transport != nil || n.Coordinator != nil || n.Logger != nil {
 		return invalid("the host sets ID, Dir, Transport, Coordinator and Logger of " +

@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/mux"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -110,10 +110,10 @@ func (o owner) unreachable() (transport.Transport, error) {
 }
 
 // restore runs the host as a cluster of its own, without a planner.
-func (c config) restore(ctx context.Context, groups []GroupBackup) (err error) {
+func (c settings) restore(ctx context.Context, groups []GroupBackup) (err error) {
 	c.Node.MinInSync, c.Node.SyncBytesPerSecond = 0, 0
 	h := &Host{cfg: c, nodes: map[int]*kv.Node{}}
-	h.shared.Budget = node.NewBudget(0)
+	h.shared.Budget = config.NewBudget(0)
 	if h.transport, err = c.owner().unreachable(); err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func withLoadedHosts(t *testing.T, adjust func(*Options), f func(*loaded)) {
 		defer c.set(nil)
 		for _, id := range []string{"a", "b", "c"} {
 			o := c.options(id)
-			h, err := open(c.Context(), o, func(cfg *config) (transport.Transport, error) {
+			h, err := open(c.Context(), o, func(cfg *settings) (transport.Transport, error) {
 				quiet, err := c.listen(cfg)
 				return reporting{quiet, id, c}, err
 			})

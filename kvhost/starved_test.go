@@ -66,7 +66,7 @@ func withStarvedHosts(t *testing.T, f func(*hosts)) {
 			if id == "d" {
 				o.Dir, o.Advertise = "", "d:1"
 			}
-			h, err := open(c.Context(), o, func(cfg *config) (transport.Transport, error) {
+			h, err := open(c.Context(), o, func(cfg *settings) (transport.Transport, error) {
 				quiet, err := c.listen(cfg)
 				return starving{quiet, &on}, err
 			})

@@ -41,7 +41,7 @@ func withCrowd(t *testing.T, f func(*crowd)) {
 		if id != "web" {
 			o.Dir = filepath.Join(c.dir, id)
 		}
-		h, err := open(t.Context(), o, func(*config) (transport.Transport, error) {
+		h, err := open(t.Context(), o, func(*settings) (transport.Transport, error) {
 			return port, nil
 		})
 		must(t, err)

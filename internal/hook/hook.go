@@ -2,14 +2,14 @@ package hook
 
 import (
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
 )
 
 // Set contains what a test changes in a node. The zero Set changes nothing.
 type Set struct {
-	Node node.Hooks
+	Node config.Hooks
 	Disk badger.Hooks
 	// SetAside lets a node replace a damaged store, as it does under package kvhost.
 	SetAside bool

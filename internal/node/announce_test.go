@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
 )
@@ -61,11 +62,11 @@ func openElecting(t *testing.T, silent time.Duration, elections int) (time.Durat
 	coordinator := cluster.NewMemory()
 	defer coordinator.Close()
 	began := time.Now()
-	n, err := Open(t.Context(), Config{
+	n, err := Open(t.Context(), config.Config{
 		ID: "n1", Engine: memory.New(memory.Options{}), Store: cluster.StoreID{1}, Incarnation: 1, Logger: hclog.NewNullLogger(),
 		Coordinator: &electing{Coordinator: coordinator, Keeper: coordinator.(cluster.Keeper), quorum: began.Add(silent), begun: began.Add(silent), elections: elections},
 		Clock:       clock.New(), LogBytes: 1 << 20,
-		Timing: Timing{OpenTimeout: 5 * time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
+		Timing: config.Timing{OpenTimeout: 5 * time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	took := time.Since(began)
 	if err == nil {

@@ -28,23 +28,3 @@ func errDeadline(m replica.Machine, limit time.Duration) error {
 	}
 	return fmt.Errorf("still in state %v after %v", m.State, limit)
 }
-
-// deadline returns how long the machine may stay in its current row without progress. 0 means for
-// ever.
-func (c *Config) deadline(m replica.Machine) time.Duration {
-	switch m.Info().Deadline {
-	case replica.OpenDeadline:
-		return c.OpenTimeout
-	case replica.ConnectDeadline:
-		return 2 * c.ConnectTimeout // to dial, and to get an answer
-	case replica.ReceiveDeadline, replica.CatchUpDeadline:
-		return c.StallTimeout
-	case replica.InstallDeadline:
-		return c.InstallTimeout
-	case replica.RetryDeadline:
-		return c.RetryMin
-	case replica.DrainDeadline:
-		return c.DrainTimeout
-	}
-	return 0
-}

@@ -207,7 +207,7 @@ func (d *driver) moved(from replica.Machine, q queued) {
 // arm starts the deadline of the current row in the table of states.
 func (d *driver) arm() {
 	d.deadline.Stop()
-	if t := d.n.cfg.deadline(d.m); t > 0 {
+	if t := d.n.cfg.Deadline(d.m); t > 0 {
 		if d.m.Phase == replica.Waiting {
 			t = max(t, d.n.retry.Left())
 		}
@@ -220,7 +220,7 @@ func (d *driver) arm() {
 // deadlineFired turns the deadline into an event. If the attempt has made progress in the meantime,
 // it postpones the deadline instead: the time counts from the last progress.
 func (d *driver) deadlineFired() {
-	limit := d.n.cfg.deadline(d.m)
+	limit := d.n.cfg.Deadline(d.m)
 	if limit <= 0 {
 		return
 	}
@@ -229,7 +229,7 @@ func (d *driver) deadlineFired() {
 		from = d.n.lastProgress()
 	}
 	if d.m.Phase != replica.Waiting {
-		limit = d.n.cfg.stretch(limit)
+		limit = d.n.cfg.Stretch(limit)
 	}
 	if idle := time.Since(from); idle < limit {
 		d.deadline.Reset(limit - idle)
@@ -357,7 +357,7 @@ func (d *driver) openReign() {
 		return
 	}
 	d.reign = newReign(group, n.member(), n.ring, n.disk != nil, time.Now())
-	d.reign.recallAtStart(n.coord.View(), group, &n.cfg)
+	d.reign.recallAtStart(n.coord.View(), group, n.cfg)
 	n.led.Store(d.reign)
 	n.ring.OpenGate(group.Epoch, group.First)
 }

@@ -24,7 +24,8 @@ func TestCommitBeforeTheReignIsPublished(t *testing.T) {
 		disk := &fakeDisk{}
 		c := cluster.NewMemory()
 		defer c.Close()
-		n := &Node{engine: disk, disk: disk, coord: c, ring: openRing(1<<20, 0, 1)}
+		n := bareNode().on(c)
+		n.engine, n.disk, n.ring = disk, disk, openRing(1<<20, 0, 1)
 		n.store.Store(&mP)
 		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Primary}})
 		d := &driver{n: n, m: replica.Machine{State: replica.Primary}, reign: newReign(groupOf(1), mP, n.ring, true, epoch0)}

@@ -107,7 +107,7 @@ func (c *clients) get(ctx context.Context, t target) (*client, error) {
 // dial makes a connection. It gives up when the view no longer names the node as a primary, because
 // a host that hangs accepts connections and then says nothing.
 func (c *clients) dial(ctx context.Context, t target, d *dialling) {
-	ctx, cancel := c.n.cfg.withTimeout(ctx, c.n.cfg.ConnectTimeout)
+	ctx, cancel := c.n.cfg.WithTimeout(ctx, c.n.cfg.ConnectTimeout)
 	defer cancel()
 	watched := make(chan struct{})
 	go func() {
@@ -223,7 +223,7 @@ func (c *client) watch(ctx context.Context) {
 // listen watches the peer while callers wait for answers, or while it hangs. It returns true if the
 // peer hangs and is no longer a primary: waiting for it is in vain.
 func (c *client) listen(ctx context.Context) bool {
-	lease := c.n.lease.keeper.Lease()
+	lease := c.n.cfg.Lease()
 	least := max(lease/4, time.Millisecond)
 	t := time.NewTimer(least)
 	defer t.Stop()
@@ -246,15 +246,15 @@ func (c *client) listen(ctx context.Context) bool {
 			c.hangs.Store(false)
 			continue
 		}
-		if c.n.cfg.delays().Hosts[c.to.node.Host()] > 0 { // it has just said that it is slow
+		if c.n.cfg.Delays().Hosts[c.to.node.Host()] > 0 { // it has just said that it is slow
 			c.hangs.Store(false)
 			continue
 		}
 		// Connecting and getting an answer should take no more than a few times as long as
 		// connecting took before.
 		pctx, cancel := sched.WithTimeout(ctx, max(least, min(3*c.took, lease)),
-			func() time.Duration { return c.n.cfg.delays().With(c.to.node) })
-		there := c.n.cfg.greeter().IsThere(pctx, transport.Peer{ID: c.to.node, Addr: c.to.addr})
+			func() time.Duration { return c.n.cfg.Delays().With(c.to.node) })
+		there := c.n.cfg.Greeter().IsThere(pctx, transport.Peer{ID: c.to.node, Addr: c.to.addr})
 		cancel()
 		c.hangs.Store(!there)
 		if there { // alive, but slow

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
@@ -15,8 +12,6 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/wait"
-	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -109,22 +104,6 @@ func TestErrorCutShort(t *testing.T) {
 		}
 	}
 }
-
-// bareNode is a node that serves nothing and runs nothing.
-func bareNode() *Node {
-	n := &Node{cfg: Config{ID: "n1", Timing: Timing{Patience: 1}}, log: hclog.NewNullLogger(),
-		tasks: wait.NewTasks(),
-		coord: &fleeting{views: []cluster.View{{}}}}
-	n.lease = &leaseHolder{n: n, keeper: shortLease{}}
-	n.state.Store(&snapshot{machine: replica.Machine{State: replica.Unassigned}})
-	n.routes.Store(newRoutes(cluster.View{}))
-	return n
-}
-
-// shortLease is a keeper whose leases are over at once, so that nobody waits for one.
-type shortLease struct{ cluster.Keeper }
-
-func (shortLease) Lease() time.Duration { return time.Microsecond }
 
 func frame(head, body []byte) transport.Frame { return transport.Frame{Head: head, Body: body} }
 

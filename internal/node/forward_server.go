@@ -262,7 +262,7 @@ func (n *Node) catchUp(ctx context.Context, version uint64) {
 	if n.routes.Load().version >= version {
 		return
 	}
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	_ = n.waitRoutes(ctx, version)
 }

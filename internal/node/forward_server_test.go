@@ -7,13 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/synctest"
-	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -49,7 +46,7 @@ func (s *slowStream) Close() error         { return nil }
 // answered holds nothing up: what was begun for it ends, and is not waited for by who hands over.
 func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{tasks: wait.NewTasks(), log: hclog.NewNullLogger()}
+		n := bareNode()
 		defer n.tasks.Cancel()
 		n.routes.Store(&routes{})
 		n.served.refuse.Store(true) // so that an answer needs no more than this

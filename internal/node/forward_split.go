@@ -19,7 +19,7 @@ func (n *Node) forwardSplit(
 	}
 	e := newRequest(len(b))
 	e.Bytes(b)
-	ctx, cancel := n.cfg.withTimeout(ctx, 2*n.splitPatience())
+	ctx, cancel := n.cfg.WithTimeout(ctx, 2*n.splitPatience())
 	defer cancel()
 	v := n.coord.View()
 	n.catchUp(ctx, v.Version) // only a primary that the routes name is dialled

@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
@@ -313,11 +314,11 @@ func goldenAsk(
 func goldenServer(t *testing.T) *Node {
 	t.Helper()
 	coordinator := cluster.NewMemory()
-	n, err := Open(t.Context(), Config{
+	n, err := Open(t.Context(), config.Config{
 		ID: "n2", Engine: memory.New(memory.Options{}), Store: cluster.StoreID{2}, Incarnation: 2,
 		Coordinator: coordinator, Logger: hclog.NewNullLogger(),
 		Clock: clock.New(), Standalone: true, LogBytes: 1 << 20,
-		Timing: Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second,
+		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second,
 			RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	if err != nil {

@@ -31,13 +31,13 @@ func (n *Node) housekeep(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		delays := n.cfg.delays()
+		delays := n.cfg.Delays()
 		n.peak.note(delays.Max(), time.Now())
 		n.load.look(delays, time.Now())
 		if n.cfg.ID.Host() == string(n.cfg.ID) { // the first node speaks for its host
 			starvation.note(n.log, delays.Own, time.Now())
 		}
-		n.ring.EndSlack(n.cfg.stretch(n.cfg.LinkTimeout))
+		n.ring.EndSlack(n.cfg.Stretch(n.cfg.LinkTimeout))
 		s := n.state.Load()
 		switch s.machine.State {
 		case replica.Primary:
@@ -77,10 +77,10 @@ func (n *Node) tidied(err error) {
 // is how many of them the last call found. expireDue returns how many it found this time.
 func (n *Node) expireDue(ctx context.Context, r *reign, passed int) int {
 	const run = 256
-	begun := n.wall() // what expires later is for the next turn
+	begun := n.cfg.Wall() // what expires later is for the next turn
 	for ctx.Err() == nil && !r.fenced.Load() {
 		want := run + passed
-		keys, _ := n.engine.Due(min(begun, n.wall()), want)
+		keys, _ := n.engine.Due(min(begun, n.cfg.Wall()), want)
 		s := n.serving.Load()
 		if s == nil || s.reign != r {
 			return passed

@@ -19,10 +19,10 @@ import (
 func (s *session) indexAwaited() bool {
 	n, its := s.n, s.index.Load()
 	if its == nil || its.state == storage.IndexReady ||
-		n.engine.Index().State != storage.IndexReady || n.cfg.delays().Own >= StarvedFrom {
+		n.engine.Index().State != storage.IndexReady || n.cfg.Delays().Own >= StarvedFrom {
 		return false
 	}
-	patience := n.cfg.stretchFor(s.member.Node, n.cfg.SyncPatience)
+	patience := n.cfg.StretchFor(s.member.Node, n.cfg.SyncPatience)
 	since, asks := asksForIndex(n)
 	if its.state == storage.IndexNone && !asks {
 		return false // it will build none

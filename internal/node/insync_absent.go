@@ -51,9 +51,9 @@ func (n *Node) callRoll(ctx context.Context) error {
 // from a member for a while, the primary asks the member itself before the coordinator gives it up.
 // So the answer is known by then.
 func (c *rollCall) look(ctx context.Context, r *reign) time.Duration {
-	lease := c.n.lease.keeper.Lease()
+	lease := c.n.cfg.Lease()
 	margin := max(lease/4, time.Millisecond)
-	lctx, cancel := c.n.cfg.withTimeout(ctx, max(lease/2, time.Millisecond))
+	lctx, cancel := c.n.cfg.WithTimeout(ctx, max(lease/2, time.Millisecond))
 	alive, err := c.from.Liveness(lctx, r.group)
 	cancel()
 	if err != nil {
@@ -98,14 +98,14 @@ func (c *rollCall) ask(ctx context.Context, members []cluster.MemberID, patience
 		return
 	}
 	began := time.Now()
-	ctx, cancel := c.n.cfg.withTimeout(ctx, patience)
+	ctx, cancel := c.n.cfg.WithTimeout(ctx, patience)
 	defer cancel()
 	nodes := c.n.coord.View().Nodes
 	answers := make([]bool, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() {
-			answers[i] = c.n.cfg.greeter().IsThere(ctx, transport.Peer{ID: m.Node, Addr: nodes[m.Node].Addr})
+			answers[i] = c.n.cfg.Greeter().IsThere(ctx, transport.Peer{ID: m.Node, Addr: nodes[m.Node].Addr})
 		})
 	}
 	wg.Wait()

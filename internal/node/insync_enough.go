@@ -18,7 +18,7 @@ func (n *Node) enoughMembers(ctx context.Context, r *reign) error {
 	if need <= 1 || n.copies(r) >= need {
 		return nil
 	}
-	wctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
+	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	over := func(s *snapshot) bool { return s.reign != r }
 	err := n.waitState(wctx, func(s *snapshot) bool {

@@ -32,7 +32,8 @@ func TestPlaceIsLookedAtOnce(t *testing.T) {
 			Groups: map[cluster.GroupID]cluster.Group{id: {ID: id, Epoch: 1, Members: []cluster.Member{{MemberID: me, InSync: inSync}}}},
 		}
 	}
-	n := &Node{inc: 7, coord: &fleeting{views: []cluster.View{view(true), view(false)}}}
+	n := bareNode().on(&fleeting{views: []cluster.View{view(true), view(false)}})
+	n.inc, n.cfg.Incarnation = 7, 7
 	n.cfg.ProposeTimeout = time.Second
 	n.store.Store(&me)
 	n.state.Store(&snapshot{machine: replica.Machine{State: replica.Following, Group: id, Epoch: 1}})

@@ -86,7 +86,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *reign) {
 	}
 	if m.State == replica.Primary && r != nil {
 		if g, ok := v.Groups[r.group]; ok && g.Epoch == r.epoch {
-			laggards := r.laggards(n.now(), n.cfg.LagTimeout, n.cfg.delays())
+			laggards := r.laggards(n.now(), n.cfg.LagTimeout, n.cfg.Delays())
 			if r.dropLaggards(g, laggards, n.now()) {
 				laggards = slices.DeleteFunc(laggards, r.counts)
 			}
@@ -222,7 +222,7 @@ func (p *proposals) gone(r *reign, id cluster.MemberID) {
 }
 
 func (p *proposals) propose(ctx context.Context, w wanted) error {
-	ctx, cancel := p.n.cfg.withTimeout(ctx, p.n.cfg.ProposeTimeout)
+	ctx, cancel := p.n.cfg.WithTimeout(ctx, p.n.cfg.ProposeTimeout)
 	defer cancel()
 	if w.may != nil {
 		if err := w.may(ctx); err != nil {

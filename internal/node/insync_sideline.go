@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/config"
 )
 
 // A primary sidelines a starved replica: it proposes it out of the in-sync set, and does not admit
@@ -177,11 +178,11 @@ func (p *proposals) bringBack(v cluster.View, g cluster.Group, r *reign) {
 
 // recallAtStart makes a new reign wait for the members that its predecessor has probably sidelined,
 // if the set is too small without them.
-func (g *reign) recallAtStart(v cluster.View, group cluster.Group, cfg *Config) {
+func (g *reign) recallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
 	if v.Level < cluster.ServiceLevel || hostsInSync(group) >= leastInSync(group, cfg.MinInSync) {
 		return
 	}
-	d := hostDelays{cfg.ID.Host(), cfg.delays()}
+	d := hostDelays{cfg.ID.Host(), cfg.Delays()}
 	for _, m := range group.Members {
 		if !m.InSync && !m.Joining && d.standsOut(m.Node, cfg.ID) {
 			g.recall(m.MemberID, time.Now())

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -73,7 +74,7 @@ func TestNewReignRecallsAStarvedMember(t *testing.T) {
 			d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{"S": time.Second}}
 			g := testReign(t, withoutS(1), 5)
 			g.recallAtStart(cluster.View{Level: cluster.ServiceLevel}, withoutS(1),
-				&Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
+				&config.Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
 			if g.requires(mS) != want {
 				t.Errorf("with a delay of %v here, S is required: %v", own, !want)
 			}

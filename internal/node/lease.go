@@ -117,7 +117,7 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 	// Wait for half a lease at most. If one answer is lost, there is time for another heartbeat
 	// before the lease is over.
 	bctx, cancel := sched.WithTimeout(ctx, max(k.keeper.Lease()/2, 10*time.Millisecond),
-		func() time.Duration { return k.n.cfg.delays().Max() })
+		func() time.Duration { return k.n.cfg.Delays().Max() })
 	g, err := k.keeper.Beat(bctx, b)
 	cancel()
 	if err != nil {
@@ -163,7 +163,7 @@ func (k *leaseHolder) renew(ctx context.Context, r *reign) error {
 	k.mu.Lock()
 	after := k.seq
 	k.mu.Unlock()
-	ctx, cancel := k.n.cfg.withTimeout(ctx, min(k.keeper.Lease()/2, k.n.cfg.ProposeTimeout))
+	ctx, cancel := k.n.cfg.WithTimeout(ctx, min(k.keeper.Lease()/2, k.n.cfg.ProposeTimeout))
 	defer cancel()
 	// A heartbeat may find no coordinator while another one takes over.
 	again := time.NewTicker(k.n.cfg.RetryMin)
@@ -222,7 +222,7 @@ func (k *leaseHolder) release(m replica.Machine) {
 	}
 	k.mu.Unlock()
 	k.n.tasks.Go(func(ctx context.Context) {
-		ctx, cancel := k.n.cfg.withTimeout(ctx, k.keeper.Lease())
+		ctx, cancel := k.n.cfg.WithTimeout(ctx, k.keeper.Lease())
 		defer cancel()
 		// If the message is lost, the lease ends by itself.
 		_ = k.keeper.Release(ctx, b)
@@ -232,7 +232,7 @@ func (k *leaseHolder) release(m replica.Machine) {
 // goodbye reports that the node is closing and sends no more heartbeats.
 func (k *leaseHolder) goodbye(ctx context.Context) {
 	k.until.Store(0)
-	ctx, cancel := k.n.cfg.withTimeout(ctx, k.keeper.Lease())
+	ctx, cancel := k.n.cfg.WithTimeout(ctx, k.keeper.Lease())
 	defer cancel()
 	k.mu.Lock()
 	k.seq++

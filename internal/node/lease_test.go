@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -20,10 +21,10 @@ import (
 // openAlone opens a standalone node, without slots.
 func openAlone(t *testing.T, e storage.Engine, c cluster.Coordinator, clk clock.Clock) *Node {
 	t.Helper()
-	n, err := Open(t.Context(), Config{
+	n, err := Open(t.Context(), config.Config{
 		ID: "n1", Engine: e, Store: cluster.StoreID{1}, Incarnation: 1, Coordinator: c, Logger: hclog.NewNullLogger(),
 		Clock: clk, Standalone: true, LogBytes: 1 << 20,
-		Timing: Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
+		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	if err != nil {
 		t.Fatal(err)

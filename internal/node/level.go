@@ -84,11 +84,11 @@ func (n *Node) tellLevel(ctx context.Context) error {
 	if n.waitState(ctx, func(*snapshot) bool { return n.announced() }) != nil {
 		return nil
 	}
-	every := n.lease.keeper.Lease()
+	every := n.cfg.Lease()
 	again := time.NewTimer(every)
 	defer again.Stop()
 	for n.coord.View().Level < cluster.MaxLevel {
-		tctx, cancel := n.cfg.withTimeout(ctx, every)
+		tctx, cancel := n.cfg.WithTimeout(ctx, every)
 		// An error needs no reaction. A leader of an older release refuses the call, and a new
 		// leader gets the report next time.
 		_ = k.Know(tctx, n.cfg.ID, n.inc, cluster.MaxLevel)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
@@ -24,7 +25,7 @@ import (
 // Node carries out what the state machine decides. It owns the engine, the log, the links and the
 // goroutines.
 type Node struct {
-	cfg    Config
+	cfg    *config.Config
 	log    hclog.Logger
 	inc    cluster.Incarnation
 	engine storage.Engine  // a scannedEngine; only cfg.Engine has the optional interfaces
@@ -111,7 +112,7 @@ type snapshot struct {
 
 // Open starts a node. It does not wait for peers. It waits until the coordinator has registered the
 // node, but only for a limited time: without a quorum it returns all the same.
-func Open(ctx context.Context, cfg Config) (*Node, error) {
+func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	keeper, ok := cfg.Coordinator.(cluster.Keeper)
 	if !ok {
 		return nil, fmt.Errorf(
@@ -122,7 +123,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	cfg.Keeper = keeper
 	n := &Node{
-		cfg: cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
+		cfg: &cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
 		closed: make(chan struct{}),
 		admin:  make(chan struct{}, 1), makesRoom: make(chan struct{}, 1),
 	}
@@ -142,7 +143,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, errors.Join(err, n.engine.Close())
 	}
 	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
-	n.sendLimit, n.syncLimit = cfg.limits()
+	n.sendLimit, n.syncLimit = cfg.Limits()
 	n.retry = wait.Backoff{Min: cfg.RetryMin, Max: cfg.RetryMax}
 	n.sessions.m = map[cluster.NodeID]*session{}
 	n.clients = newClients(n)
@@ -191,7 +192,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 // keeps trying. If another process is alive under the node's ID, or the announcement is invalid,
 // announceFirst returns an error, and the node does not open.
 func (n *Node) announceFirst(open context.Context) error {
-	lease := n.lease.keeper.Lease()
+	lease := n.cfg.Lease()
 	limit := n.cfg.OpenTimeout + 2*lease
 	ctx, cancel := context.WithTimeout(open, limit)
 	_, err := n.coord.Propose(ctx, cluster.Announce{Node: n.info()})
@@ -290,7 +291,7 @@ func (n *Node) fault(err error) {
 func (n *Node) Close() error {
 	n.closing.Do(func() {
 		defer close(n.closed)
-		ctx, cancel := n.cfg.withTimeout(context.Background(), n.lease.keeper.Lease())
+		ctx, cancel := n.cfg.WithTimeout(context.Background(), n.cfg.Lease())
 		n.drv.post(replica.Event{Kind: replica.Close}, nil)
 		<-n.drv.done
 		// The link must be gone by now. On a link that is up, the node reports that it has caught
@@ -348,7 +349,7 @@ func (n *Node) followsLiving(ctx context.Context) bool {
 	if !listed || g.Primary == m.MemberID || n.cfg.Transport == nil {
 		return false
 	}
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/4)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease()/4)
 	defer cancel()
 	return n.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
 }

@@ -95,10 +95,10 @@ func (n *Node) prepareTry(q *Request, ops []Op, forwarded bool) {
 		q.name = record.ReceiptID{}
 		return
 	case q.shift != 0 || n.routes.Load().level < cluster.ServiceLevel:
-		q.name = NewID(n.wall() + q.shift + keptDrawn.Milliseconds())
+		q.name = NewID(n.cfg.Wall() + q.shift + keptDrawn.Milliseconds())
 	default:
 		n.writeIDs.names.give(ops[0].slot, q)
-		q.name = n.writeIDs.names.take(ops[0].slot, n.wall())
+		q.name = n.writeIDs.names.take(ops[0].slot, n.cfg.Wall())
 	}
 	switch {
 	case q.hash != 0:

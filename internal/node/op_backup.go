@@ -127,7 +127,7 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 	}
 	// What the primary has reported as committed came with the version of its view.
 	served, _ := n.link.servedBy()
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	if err := n.waitRoutes(ctx, served); err != nil {
 		return unsure("it has not heard yet which slots the group has", err)
@@ -308,7 +308,7 @@ type commitPoint struct {
 
 // waitCommitted waits until only a forced failover could still drop the record of that version.
 func (n *Node) waitCommitted(ctx context.Context, v cluster.Version) error {
-	limit := n.cfg.backupPatience()
+	limit := backupTimeout(n.cfg)
 	wctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	t := time.NewTicker(backupPoll)

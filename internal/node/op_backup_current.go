@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/config"
 )
 
 // backupPoll is how often a backup looks whether it may go on.
 const backupPoll = 10 * time.Millisecond
 
-// backupPatience is how long a backup waits for its group. By then the group has overcome a delay,
+// backupTimeout is how long a backup waits for its group. By then the group has overcome a delay,
 // or has given up the member that causes it.
-func (c *Config) backupPatience() time.Duration { return max(c.StallTimeout, 2*c.LagTimeout) }
+func backupTimeout(c *config.Config) time.Duration { return max(c.StallTimeout, 2*c.LagTimeout) }
 
 // waitCurrent waits until this node is known to hold every write that was acknowledged before the
 // call. The view cannot tell: a member that is cut off keeps one in which it is in sync, or leads.
@@ -22,7 +23,7 @@ func (n *Node) waitCurrent(ctx context.Context) error {
 	if _, err := n.backupSlots(n.state.Load()); err != nil {
 		return err
 	}
-	wait, cancel := context.WithTimeout(ctx, n.cfg.backupPatience())
+	wait, cancel := context.WithTimeout(ctx, backupTimeout(n.cfg))
 	defer cancel()
 	for {
 		r := n.state.Load().reign

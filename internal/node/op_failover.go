@@ -119,9 +119,9 @@ func (n *Node) primaryAnswers(ctx context.Context, g cluster.Group) bool {
 	if !known || info.ID == n.cfg.ID || n.cfg.Transport == nil {
 		return false
 	}
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/4)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease()/4)
 	defer cancel()
-	return n.cfg.greeter().IsStill(ctx, info)
+	return n.cfg.Greeter().IsStill(ctx, info)
 }
 
 // force promotes this node with the data that it has, once the old lease is over. It does nothing

@@ -72,7 +72,7 @@ func (n *Node) handOver(ctx context.Context, to cluster.NodeID) error {
 	n.handing.Store(nil)
 	n.drv.kick()
 	// Whatever carryOver returned, only the view tells how the hand-over ended.
-	wctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	if werr := n.waitView(wctx, h.over); werr != nil {
 		return errors.Join(kverr.ErrUnconfirmed, werr, err)
@@ -152,7 +152,7 @@ func (n *Node) carryOver(ctx context.Context, h *handOver) error {
 	if err := n.lease.renew(ctx, h.reign); err != nil { // the last one before the transition
 		return err
 	}
-	bctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	bctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	_, err := n.propose(bctx, func(v cluster.View) (cluster.Command, error) {
 		g, ok := v.Groups[h.group]
 		switch {
@@ -175,7 +175,7 @@ func (n *Node) carryOver(ctx context.Context, h *handOver) error {
 		return err
 	}
 	// If the release does not arrive at the coordinator, the lease has to end by itself.
-	ctx, cancel = n.cfg.withTimeout(ctx, n.lease.keeper.Lease()+n.cfg.ProposeTimeout)
+	ctx, cancel = n.cfg.WithTimeout(ctx, n.cfg.Lease()+n.cfg.ProposeTimeout)
 	defer cancel()
 	reignID := cluster.NewUnforcedReignID()
 	_, err = n.proposeReleased(ctx, func(v cluster.View) (cluster.Command, error) {
@@ -214,8 +214,8 @@ func (n *Node) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID
 func (n *Node) drain(ctx context.Context, h *handOver) error {
 	// No lease is granted while the transition is open. So the present lease must not end before
 	// the writes that wait are answered.
-	limit := min(n.cfg.DrainTimeout, n.lease.keeper.Lease()) / 2
-	ctx, cancel := n.cfg.withTimeout(ctx, limit)
+	limit := min(n.cfg.DrainTimeout, n.cfg.Lease()) / 2
+	ctx, cancel := n.cfg.WithTimeout(ctx, limit)
 	defer cancel()
 	if err := n.waitState(ctx, func(s *snapshot) bool { return s.machine.State != replica.Primary || s.reign != h.reign }); err != nil {
 		return fmt.Errorf("hold writes: %w", err)
@@ -323,7 +323,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 // heirComes waits, for at most a lease, until a member that was not tried yet has caught up on a
 // link and is in sync. It returns false at once if no member is close to that.
 func (n *Node) heirComes(ctx context.Context, r *reign, tried map[cluster.MemberID]bool) bool {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	look := time.NewTicker(n.cfg.RetryMin)
 	defer look.Stop()
@@ -356,7 +356,7 @@ func (n *Node) heirComes(ctx context.Context, r *reign, tried map[cluster.Member
 // drainRequests waits until the requests of other nodes are answered. New requests are refused, so
 // that their senders ask the new primary.
 func (n *Node) drainRequests(ctx context.Context) {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	n.served.drain(ctx)
 }

@@ -40,7 +40,7 @@ func (n *Node) Join(ctx context.Context, name string) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, errNoGroup) && (!n.announced() || time.Since(began) < n.lease.keeper.Lease()):
+		case errors.Is(err, errNoGroup) && (!n.announced() || time.Since(began) < n.cfg.Lease()):
 			// Another node may have opened the group, and this node hears of it in a moment.
 		case ctx.Err() != nil, final(err), errors.Is(err, kverr.ErrClosed):
 			return n.joinError(ctx, err)

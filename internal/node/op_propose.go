@@ -53,7 +53,7 @@ func (n *Node) newerView(ctx context.Context, on cluster.View, c cluster.Command
 	if _, err := on.Apply(c); err != nil && (!stale || errors.Is(err, cluster.ErrStaleCommand)) {
 		return false
 	}
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	return n.waitView(ctx, func(v cluster.View) bool { return v.Version != on.Version }) == nil
 }

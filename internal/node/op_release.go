@@ -64,7 +64,7 @@ func (n *Node) release(ctx context.Context, h *held) error {
 		g, ok := v.Groups[h.reign.group]
 		switch {
 		case !ok || !g.Slots.Overlaps(h.slots):
-			ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+			ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 			defer cancel()
 			_ = n.waitRoutes(ctx, v.Version) // best effort: the release is decided
 			return nil
@@ -87,7 +87,7 @@ func (n *Node) release(ctx context.Context, h *held) error {
 // holdBack is endWrites for a release.
 func (n *Node) holdBack(ctx context.Context, h *held) (cluster.LSN, error) {
 	// By then, a member that does not keep up is out of the set.
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.LagTimeout+n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.LagTimeout+n.cfg.ProposeTimeout)
 	defer cancel()
 	end, err := n.endWrites(ctx, h)
 	if err != nil && errors.Is(err, ctx.Err()) {
@@ -130,7 +130,7 @@ func (n *Node) endWrites(ctx context.Context, h *held) (cluster.LSN, error) {
 func (n *Node) proposeHeld(
 	ctx context.Context, h *held, c cluster.Command, on cluster.On,
 ) (cluster.View, error) {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	n.held.try(h, c, on, false)
 	v, err := n.coord.Propose(ctx, c)

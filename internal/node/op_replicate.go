@@ -82,7 +82,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 // node hears of a view later than the node that proposed it. So checkPrimary returns such an error
 // only after the time of a lease.
 func (n *Node) checkPrimary(ctx context.Context, primary cluster.NodeID) (cluster.Group, error) {
-	wctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
+	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	for {
 		moved := n.stateMove.Wait()
@@ -139,9 +139,9 @@ func (n *Node) checkPrimaryOnce(ctx context.Context, primary cluster.NodeID) (cl
 
 // hello asks a primary whether it would accept an offer.
 func (n *Node) hello(ctx context.Context, g cluster.Group, info cluster.NodeInfo) error {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ConnectTimeout)
 	defer cancel()
-	head, err := n.cfg.greeter().Greet(ctx, transport.Peer{ID: info.ID, Addr: info.Addr}, g.ID)
+	head, err := n.cfg.Greeter().Greet(ctx, transport.Peer{ID: info.ID, Addr: info.Addr}, g.ID)
 	if err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 // at once, and in the view as soon as the coordinator agrees. decided is the view that may have made
 // it a member. This node may not have seen that view yet.
 func (n *Node) restoreMembership(former cluster.Group, wasMember bool, decided uint64) error {
-	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), n.cfg.ProposeTimeout)
 	defer cancel()
 	if err := n.detachSince(ctx, decided); err != nil {
 		return err

@@ -101,7 +101,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 		return nil
 	}
 	caller := ctx
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease()/2)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease()/2)
 	defer cancel()
 	answers := make(chan bool, len(g.Members))
 	asked := 0
@@ -114,7 +114,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 		}
 		asked++
 		n.tasks.Go(func(context.Context) {
-			answers <- n.cfg.greeter().IsStill(ctx, v.Nodes[m.Node])
+			answers <- n.cfg.Greeter().IsStill(ctx, v.Nodes[m.Node])
 		})
 	}
 	for range asked {

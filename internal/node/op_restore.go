@@ -87,7 +87,7 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 	if err := n.MayRestore(); err != nil { // the node's state may have changed meanwhile
 		return err
 	}
-	if err := n.cfg.Hooks.step("restore"); err != nil {
+	if err := n.cfg.Hooks.At("restore"); err != nil {
 		return err
 	}
 	err := rs.replace(ctx)
@@ -243,7 +243,7 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 // stage creates the staging store.
 func (rs *restoring) stage(first *checkpoint.Summary) (err error) {
 	p := storage.StagePlan{Bytes: max(0, first.Bytes)}
-	p.History = cluster.History{Group: groupid.Restored(rs.n.wall()),
+	p.History = cluster.History{Group: groupid.Restored(rs.n.cfg.Wall()),
 		Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.NewReignID(), First: 1}}}
 	for i := range p.Kinds {
 		p.Kinds[i] = storage.StageFull
@@ -308,7 +308,7 @@ func (rs *restoring) replace(ctx context.Context) error {
 // put installs the staged data. The driver calls it while nothing else uses the store.
 func (rs *restoring) put() error {
 	n := rs.n
-	if err := n.cfg.Hooks.step("replace"); err != nil {
+	if err := n.cfg.Hooks.At("replace"); err != nil {
 		return err
 	}
 	if err := n.noteRestore(rs.staging.History().Group, rs.last.Slots); err != nil {
@@ -317,7 +317,7 @@ func (rs *restoring) put() error {
 	if err := rs.staging.Install(rs.last.LSN); err != nil {
 		return restoreFault(fmt.Errorf("install what was restored: %w", err))
 	}
-	err := n.cfg.Hooks.step("installed")
+	err := n.cfg.Hooks.At("installed")
 	if err == nil {
 		err = n.finishRestore()
 	}

@@ -29,7 +29,8 @@ func FuzzRestoreRecords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, first, second []byte, shard uint8) {
 		e := memory.New(memory.Options{MaxMemory: 64 << 20})
 		defer e.Close()
-		n := &Node{engine: e}
+		n := bareNode()
+		n.engine = e
 		n.routes.Store(&routes{level: callsLevel})
 		rs := &restoring{n: n}
 		for i, data := range [][]byte{first, second} {

@@ -121,7 +121,7 @@ func (n *Node) addSlots(
 // waitReleased waits until the outcome of earlier releases of the slots is known. Until then, the
 // view may still give slots to this group that it is about to lose.
 func (n *Node) waitReleased(ctx context.Context, r *reign, slots cluster.SlotSet) error {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	decided := func(*snapshot) bool { return !n.held.of(r).Overlaps(slots) }
 	if err := n.waitState(ctx, decided); err != nil {

@@ -160,12 +160,12 @@ func (s *split) try(ctx context.Context) error {
 // after which nothing is written to them.
 func (s *split) hold(ctx context.Context, h *held) (cluster.LSN, error) {
 	n := s.n
-	budget := min(n.lease.keeper.Lease()/2, maxHold)
+	budget := min(n.cfg.Lease()/2, maxHold)
 	ctx, cancel := context.WithTimeout(ctx, budget)
 	defer cancel()
 	end, err := n.endWrites(ctx, h)
 	if err == nil {
-		err = n.cfg.Hooks.step("split held")
+		err = n.cfg.Hooks.At("split held")
 	}
 	if err == nil {
 		n.held.endReads(h)
@@ -173,7 +173,7 @@ func (s *split) hold(ctx context.Context, h *held) (cluster.LSN, error) {
 		err = n.waitHeld(ctx, h)
 	}
 	if err == nil {
-		err = n.cfg.Hooks.step("split stopped")
+		err = n.cfg.Hooks.At("split stopped")
 	}
 	if ctx.Err() != nil {
 		return 0, fmt.Errorf("%w: the last writes were not confirmed within %v",
@@ -200,7 +200,7 @@ func (s *split) command(v cluster.View) (cluster.Split, error) {
 
 // waitBorn waits until a new group has a primary with a lease, and this node routes to it.
 func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.splitPatience())
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.splitPatience())
 	defer cancel()
 	for pause := time.Millisecond; !n.isServed(ctx, id); pause = min(2*pause, n.cfg.RetryMin) {
 		if err := n.tasks.Sleep(ctx, pause); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -27,10 +28,10 @@ func openPair(t *testing.T, first, second transport.Transport, opts ...cluster.O
 	g := &nodePair{T: t, coordinator: cluster.NewMemory(append(opts, cluster.WithLease(10*time.Second))...)}
 	t.Cleanup(func() { g.coordinator.Close() })
 	open := func(id cluster.NodeID, tr transport.Transport) *Node {
-		n, err := Open(t.Context(), Config{
+		n, err := Open(t.Context(), config.Config{
 			ID: id, Transport: tr, Engine: memory.New(memory.Options{}), Store: cluster.NewStoreID(), Coordinator: g.coordinator,
 			Logger: hclog.NewNullLogger(), Clock: clock.New(), LogBytes: 16 << 20,
-			Timing: Timing{
+			Timing: config.Timing{
 				OpenTimeout: time.Second, ConnectTimeout: 3 * time.Second, StallTimeout: 10 * time.Second, InstallTimeout: time.Minute,
 				LinkTimeout: 3 * time.Second, DrainTimeout: 10 * time.Second, SyncPatience: 30 * time.Second, LagTimeout: 5 * time.Second,
 				RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second, ProposeTimeout: time.Second,

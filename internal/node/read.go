@@ -73,7 +73,7 @@ func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byt
 			case err != nil || !n.stillServes(s):
 			case !ok || e.Tombstone:
 				return nil, kverr.ErrNotFound
-			case e.ExpiresAt != 0 && e.ExpiresAt <= n.wall():
+			case e.ExpiresAt != 0 && e.ExpiresAt <= n.cfg.Wall():
 			default:
 				return e.Value, nil
 			}
@@ -150,7 +150,7 @@ func (n *Node) getHere(
 		return Item{}, n.readFault(err)
 	}
 	seen := e.LSN
-	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= n.wall() {
+	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= n.cfg.Wall() {
 		// It is gone for the reader, so its deletion goes into the log first.
 		lsn, gone, err := n.expire(r, slot, key)
 		switch {
@@ -222,7 +222,7 @@ func (n *Node) expire(
 	if !ok || cur.Tombstone {
 		return cur.LSN, true, nil
 	}
-	if cur.ExpiresAt == 0 || cur.ExpiresAt > n.wall() {
+	if cur.ExpiresAt == 0 || cur.ExpiresAt > n.cfg.Wall() {
 		return cur.LSN, false, nil
 	}
 	// A commit on a full disk would fail the node.

@@ -32,7 +32,7 @@ type term struct {
 }
 
 func newMoment(n *Node, in term, at time.Duration) *moment {
-	return &moment{at: at, wall: n.wall(), member: n.member(), term: in, routes: n.routes.Load()}
+	return &moment{at: at, wall: n.cfg.Wall(), member: n.member(), term: in, routes: n.routes.Load()}
 }
 
 // dataAge tells how old a node's data is at most.
@@ -86,7 +86,7 @@ func (d *dataAge) get(n *Node) (age, unseen time.Duration, known bool) {
 		d.current.CompareAndSwap(m, &checked) // so that the next read need not compare them
 	}
 	age = n.cfg.Clock.Now() - m.at
-	unseen = max(0, time.Duration(n.wall()-m.wall)*time.Millisecond-wallRounding-age)
+	unseen = max(0, time.Duration(n.cfg.Wall()-m.wall)*time.Millisecond-wallRounding-age)
 	return age + unseen, unseen, true
 }
 

@@ -157,7 +157,7 @@ func (n *Node) getManyHere(
 		}
 	}
 	// The time stands still, or entries that keep expiring would keep the loop going.
-	for now := n.wall(); ctx.Err() == nil; now = min(now, n.wall()) {
+	for now := n.cfg.Wall(); ctx.Err() == nil; now = min(now, n.cfg.Wall()) {
 		entries, err := n.readEntries(keys)
 		if err != nil {
 			return nil, err

@@ -151,7 +151,7 @@ func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error)
 			return v.LSN(), nil
 		}
 	}
-	return 0, q.checkAge(n.wall(), n.cutoffLocked(slot))
+	return 0, q.checkAge(n.cfg.Wall(), n.cutoffLocked(slot))
 }
 
 // canJudge reports whether a history tells if a try has happened. That holds for tries in its own

@@ -32,7 +32,7 @@ func (n *Node) sweepReceipts(ctx context.Context) error {
 		if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
 			continue
 		}
-		now := n.wall()
+		now := n.cfg.Wall()
 		due := append(n.engine.DueReceipts(now), n.dueAhead(now)...)
 		if s := n.serving.Load(); s != nil && len(due) > 0 {
 			n.raiseCutoffs(ctx, s, due)

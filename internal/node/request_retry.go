@@ -55,7 +55,7 @@ func (p *requestRetry) away() {
 // limit returns how long the request waits in all. A node that got it from another one keeps it for
 // a lease at most, because the sender may know of a better node by then.
 func (p *requestRetry) limit() time.Duration {
-	lease := p.n.lease.keeper.Lease()
+	lease := p.n.cfg.Lease()
 	d := p.n.cfg.Patience
 	if d == 0 {
 		d = max(3*lease, defaultPatience)
@@ -63,9 +63,9 @@ func (p *requestRetry) limit() time.Duration {
 	if p.forwarded {
 		d = min(d, lease)
 	} else if d >= 3*lease { // it is meant to outlast a failover
-		return p.n.cfg.stretch(d) + p.n.peak.lease(lease)
+		return p.n.cfg.Stretch(d) + p.n.peak.lease(lease)
 	}
-	return p.n.cfg.stretch(d)
+	return p.n.cfg.Stretch(d)
 }
 
 // connect waits for the connection over which this node passes on another node's request, but not
@@ -131,7 +131,7 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 	pause := left
 	if elsewhere {
 		p.pause = min(max(2*p.pause, n.cfg.RetryMin, time.Millisecond),
-			max(n.lease.keeper.Lease()/2, time.Millisecond))
+			max(n.cfg.Lease()/2, time.Millisecond))
 		pause = min(p.pause, left)
 	}
 	t := time.NewTimer(pause)

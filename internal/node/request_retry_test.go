@@ -18,8 +18,7 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster.NewMemory()
 		defer c.Close()
-		n := &Node{}
-		n.lease = &leaseHolder{n: n, keeper: c.(cluster.Keeper)}
+		n := bareNode().on(c)
 		n.state.Store(&snapshot{})
 		before := &routes{}
 		n.routes.Store(&routes{version: 1})
@@ -52,8 +51,7 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cluster.NewMemory()
 		defer c.Close()
-		n := &Node{}
-		n.lease = &leaseHolder{n: n, keeper: c.(cluster.Keeper)}
+		n := bareNode().on(c)
 		n.routes.Store(&routes{version: 1})
 		p := n.newRequestRetry(0) // it finds nothing served
 		n.serving.Store(&ownership{})
@@ -72,8 +70,7 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 func TestPatienceOutlastsAStretchedLease(t *testing.T) {
 	c := cluster.NewMemory()
 	defer c.Close()
-	n, now := &Node{}, time.Now()
-	n.lease = &leaseHolder{n: n, keeper: c.(cluster.Keeper)}
+	n, now := bareNode().on(c), time.Now()
 	after := func(seconds int, delay, want time.Duration) {
 		t.Helper()
 		for range seconds {

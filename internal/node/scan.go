@@ -170,7 +170,7 @@ func (n *Node) page(
 ) (_ Page, err error) {
 	p := pager{Page: Page{Next: q.slot}, n: n, r: r, q: q, mine: mine, last: q.lastIn(mine)}
 	if r != nil {
-		p.now = n.wall()
+		p.now = n.cfg.Wall()
 	}
 	switch {
 	case q.sorted:

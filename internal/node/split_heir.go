@@ -31,7 +31,7 @@ func (d *driver) takeName(g cluster.Group) error {
 	n := d.n
 	n.link.parted.Store(d.attempt)
 	d.stopAttempt(d.m.Attempt)
-	if err := n.cfg.Hooks.step("split name"); err != nil {
+	if err := n.cfg.Hooks.At("split name"); err != nil {
 		return err
 	}
 	if err := n.flush(n.tasks.Context()); err != nil {
@@ -50,7 +50,7 @@ func (a *attempt) waitFirstPrimary(ctx context.Context) {
 	if !a.untilUp || had(a.n.coord.View()) {
 		return
 	}
-	ctx, cancel := a.n.cfg.withTimeout(ctx, a.n.lease.keeper.Lease())
+	ctx, cancel := a.n.cfg.WithTimeout(ctx, a.n.cfg.Lease())
 	defer cancel()
 	_ = a.n.waitView(ctx, had)
 }

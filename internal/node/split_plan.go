@@ -34,7 +34,7 @@ func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster
 // soon returns the error of check if that lasts for a lease, or cannot pass. The caller of a
 // command may know a later view than this node does.
 func (n *Node) soon(ctx context.Context, check func() error) (err error) {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.lease.keeper.Lease())
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	_ = n.waitState(ctx, func(*snapshot) bool {
 		err = check()
@@ -78,7 +78,7 @@ func (s *split) announce(ctx context.Context) error {
 	if old := n.failedPlan.Load(); old != nil && old.Plan.Equal(s.plan) {
 		s.own = n.failedPlan.Swap(nil)
 	}
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		g := v.Groups[s.reign.group]
@@ -95,7 +95,7 @@ func (s *split) announce(ctx context.Context) error {
 		return cmp.Or(kverr.Without(err, kverr.ErrUnconfirmed), kverr.ErrNoQuorum) // a plan alone splits nothing
 	}
 	s.view = v.Version
-	return n.cfg.Hooks.step("split planned")
+	return n.cfg.Hooks.At("split planned")
 }
 
 // withdraw takes back a plan of this node's own, after the split has failed with err. If the caller

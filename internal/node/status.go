@@ -231,7 +231,7 @@ func (n *Node) Status() Status {
 	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.member().Store, Machine: snap.machine,
 		Since: snap.since, Cause: snap.cause,
 		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version,
-		Index: n.engine.Index(), Delay: n.cfg.delays().Own}
+		Index: n.engine.Index(), Delay: n.cfg.Delays().Own}
 	if n.disk != nil {
 		s.Damage = n.disk.Damage()
 	}

@@ -112,7 +112,7 @@ func (r *surveyRound) askAll(ctx context.Context, nodes map[cluster.NodeID]clust
 }
 
 func (r *surveyRound) ask(ctx context.Context, to transport.Peer) (a survey.Answer) {
-	ctx, cancel := r.n.cfg.whileSlow(ctx, surveyTimeout)
+	ctx, cancel := r.n.cfg.WhileSlow(ctx, surveyTimeout)
 	defer cancel()
 	t := r.n.cfg.Transport
 	if t == nil {
@@ -131,7 +131,7 @@ func (r *surveyRound) ask(ctx context.Context, to transport.Peer) (a survey.Answ
 // askOlder sends a hello, which a node of any release answers, and only a primary welcomes.
 func (r *surveyRound) askOlder(ctx context.Context, to transport.Peer) survey.Answer {
 	g, _ := r.View.GroupOf(to.ID)
-	head, err := r.n.cfg.greeter().Greet(ctx, to, g.ID)
+	head, err := r.n.cfg.Greeter().Greet(ctx, to, g.ID)
 	if errors.Is(err, transport.ErrNoHandler) {
 		err = errors.New("its process runs, but the node is not open")
 	}
@@ -176,7 +176,7 @@ func (r *surveyRound) latestView(ctx context.Context) cluster.View {
 	if r.Answers[best].View <= max(own.Version, r.View.Version) {
 		return own
 	}
-	ctx, cancel := r.n.cfg.whileSlow(ctx, surveyTimeout)
+	ctx, cancel := r.n.cfg.WhileSlow(ctx, surveyTimeout)
 	defer cancel()
 	addr := cmp.Or(r.View.Nodes[best].Addr, r.votersAsNodes()[best].Addr)
 	from := transport.Peer{ID: best, Addr: addr}

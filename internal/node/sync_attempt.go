@@ -139,7 +139,7 @@ func (a *attempt) run(ctx context.Context) error {
 	a.n.link.up(a)
 	defer a.n.link.down(a)
 	a.pulse = newPulse(a.stream, min(a.n.cfg.LinkTimeout, a.n.cfg.LagTimeout)/4+beatSlack,
-		func() time.Duration { return a.n.cfg.stretchFor(a.stream.Peer().ID, a.n.cfg.LinkTimeout) },
+		func() time.Duration { return a.n.cfg.StretchFor(a.stream.Peer().ID, a.n.cfg.LinkTimeout) },
 		a.look)
 	defer a.pulse.stop()
 	a.frames = make(chan transport.Frame, 4)
@@ -174,12 +174,12 @@ func (a *attempt) connect(ctx context.Context) error {
 				return ctx.Err()
 			}
 		}
-		err := a.n.cfg.Hooks.step("dial")
+		err := a.n.cfg.Hooks.At("dial")
 		if err == nil {
 			err = a.dial(ctx)
 		}
 		if err == nil {
-			err = a.n.cfg.Hooks.step("dialled")
+			err = a.n.cfg.Hooks.At("dialled")
 		}
 		if err == nil {
 			a.post(replica.LinkUp, nil)
@@ -205,7 +205,7 @@ func (a *attempt) dial(ctx context.Context) error {
 	if g.Primary == a.n.member() {
 		return fmt.Errorf("%w: this node is named primary", kverr.ErrBusy)
 	}
-	ctx, cancel := a.n.cfg.withTimeout(ctx, a.n.cfg.ConnectTimeout)
+	ctx, cancel := a.n.cfg.WithTimeout(ctx, a.n.cfg.ConnectTimeout)
 	defer cancel()
 	s, err := a.n.cfg.Transport.Dial(ctx,
 		transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}, wire.ProtoReplicate)
@@ -369,7 +369,7 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 			o.Positions[i] = s.Position(cluster.Shard(i))
 		}
 	}
-	if err := n.cfg.Hooks.step("offer"); err != nil {
+	if err := n.cfg.Hooks.At("offer"); err != nil {
 		return nil, err
 	}
 	if err := a.stream.Send(ctx, transport.Frame{Head: o.Encode()}); err != nil {
@@ -395,7 +395,7 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 			}
 			a.primary, a.history, a.end = ans.Stamp.From, ans.History, ans.End
 			n.counters.syncAnswered(ans)
-			return ans, n.cfg.Hooks.step("answered")
+			return ans, n.cfg.Hooks.At("answered")
 		case wire.KindRefuse:
 			r, err := wire.DecodeRefusal(&d)
 			if err != nil {

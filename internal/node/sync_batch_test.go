@@ -141,7 +141,8 @@ func TestRunFails(t *testing.T) {
 // or a reign that this node opens would begin before what it has acknowledged.
 func TestRingKeepsUpWithTheBase(t *testing.T) {
 	e := memory.New(memory.Options{})
-	n := &Node{cfg: Config{Engine: e}, engine: e, ring: replog.New(1<<20, 0, false)}
+	n := bareNode()
+	n.cfg.Engine, n.engine, n.ring = e, e, replog.New(1<<20, 0, false)
 	n.sync.n = n
 	counts := make([]int, 40)
 	for i := range counts {

@@ -80,7 +80,7 @@ func (a *attempt) keepCommitted(ctx context.Context, ans *wire.Answer) error {
 	if missing == 0 {
 		return nil
 	}
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	_, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		g, ok := v.Groups[a.group]

@@ -85,7 +85,8 @@ func TestCutDeltaBringsNothingBack(t *testing.T) {
 	d := &cutDelta{t: t, src: memory.New(memory.Options{}), dst: memory.New(memory.Options{})}
 	d.must(d.src.SetHistory(h))
 	d.must(d.dst.SetHistory(h))
-	d.n = &Node{engine: d.src}
+	d.n = bareNode()
+	d.n.engine = d.src
 	d.write("{s}gone", false)
 	d.round(false)
 	d.write("{s}other", false)

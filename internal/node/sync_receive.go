@@ -125,7 +125,7 @@ func (a *attempt) heardBeat(d *codec.Decoder) error {
 func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uint8) error {
 	n := a.n
 	peer := a.stream.Peer()
-	dctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
+	dctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ConnectTimeout)
 	s, err := n.cfg.Transport.Dial(dctx, peer, wire.ProtoCheckpoint)
 	cancel()
 	if err != nil {
@@ -159,7 +159,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 		case checkpoint.ShardSection:
 			h := sec.Shard
 			shard = h.Shard
-			if err := n.cfg.Hooks.step("shard"); err != nil {
+			if err := n.cfg.Hooks.At("shard"); err != nil {
 				return err
 			}
 			if want := ans.Plans[shard]; !want.Stream || (h.Resume && !want.Resume) {
@@ -172,7 +172,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 			err = staging.Begin(shard, kind, h.LSN, h.Horizon, h.Resume)
 			n.sync.beginShard(h)
 		case checkpoint.BlockSection:
-			if err = n.cfg.Hooks.step("block"); err == nil {
+			if err = n.cfg.Hooks.At("block"); err == nil {
 				err = n.syncLimit.WaitAlive(ctx, len(sec.Data), n.cfg.StallTimeout/4,
 					func() error { n.gained(); return nil })
 			}
@@ -185,7 +185,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 		case checkpoint.ShardEndSection:
 			err = staging.End(shard)
 		case checkpoint.EndSection:
-			return n.cfg.Hooks.step("received")
+			return n.cfg.Hooks.At("received")
 		}
 		if err != nil {
 			return fmt.Errorf("stage shard %d: %w", shard, err)

@@ -21,7 +21,7 @@ import (
 // log to the base. If the log alone was enough (ans.InPlace), it does so from the start.
 func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
 	n := a.n
-	if err := n.cfg.Hooks.step("log"); err != nil {
+	if err := n.cfg.Hooks.At("log"); err != nil {
 		return err
 	}
 	at := ans.LogFrom
@@ -113,7 +113,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 			n.sync.replayed(size, a.behind)
 		}
 	}
-	if err := n.cfg.Hooks.step("caughtup"); err != nil {
+	if err := n.cfg.Hooks.At("caughtup"); err != nil {
 		return at, err
 	}
 	a.post(replica.CaughtUp, nil)
@@ -125,7 +125,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 		return at, context.Canceled // not ctx.Err(): ctx is a child, and may end a moment later
 	}
 	n.sync.installing()
-	if err := n.cfg.Hooks.step("install"); err != nil {
+	if err := n.cfg.Hooks.At("install"); err != nil {
 		return at, err
 	}
 	tail := a.ownTail()
@@ -143,7 +143,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 	n.ring.Restart(at)
 	a.caughtUp()
 	a.post(replica.Installed, nil)
-	return at, n.cfg.Hooks.step("installed")
+	return at, n.cfg.Hooks.At("installed")
 }
 
 // ownTail returns how many LSNs the base has beyond the end of the history that it shares with the
@@ -242,7 +242,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 			a.wakeAck() // a probe may be due, or answered
 			return nil, nil
 		}
-		return f.Body, a.n.cfg.Hooks.step("entries")
+		return f.Body, a.n.cfg.Hooks.At("entries")
 	case wire.KindBehind:
 		return nil, fmt.Errorf("%w: the primary's log does not reach back", replog.ErrBehind)
 	case wire.KindRefuse:

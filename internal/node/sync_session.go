@@ -64,7 +64,7 @@ var (
 
 // serveReplica handles a replication link.
 func (n *Node) serveReplica(stream transport.Stream) {
-	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
 	f, err := stream.Recv(ctx)
 	cancel()
 	if err != nil {
@@ -98,7 +98,7 @@ func (n *Node) serveReplica(stream transport.Stream) {
 
 // send sends a message without a body, and lets the peer read it before the stream is closed.
 func (n *Node) send(stream transport.Stream, head []byte) {
-	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
 	defer cancel()
 	if stream.Send(ctx, transport.Frame{Head: head}) != nil {
 		return
@@ -112,7 +112,7 @@ func (n *Node) send(stream transport.Stream, head []byte) {
 // node may not have seen the view that names it, or may not have its lease yet. A refused replica
 // would come back only after a pause, and writers wait for it.
 func (n *Node) waitToLead(o *wire.Offer) {
-	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), min(n.lease.keeper.Lease(), n.cfg.LinkTimeout)/2)
+	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), min(n.cfg.Lease(), n.cfg.LinkTimeout)/2)
 	defer cancel()
 	_ = n.waitState(ctx, func(s *snapshot) bool {
 		m := s.machine
@@ -313,7 +313,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 	pause := commitPause
 	tell := time.NewTimer(pause)
 	defer tell.Stop()
-	others := yield.Turn{Starved: n.cfg.starved}
+	others := yield.Turn{Starved: n.cfg.Starved}
 	var chase chase
 	began, total := time.Now(), int64(0)
 	s.slowWriters()
@@ -363,7 +363,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 			s.sent.Store(uint64(from))
 			s.pin(from)
 			// In a starved process each wake-up may hold the session up for the next record.
-			pause = max(commitPause, 2*n.cfg.delays().Own)
+			pause = max(commitPause, 2*n.cfg.Delays().Own)
 			tell.Reset(pause)
 			continue
 		}

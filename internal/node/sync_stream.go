@@ -84,7 +84,7 @@ func (n *Node) startRound(s *session, o *wire.Offer, a *wire.Answer) {
 // serveCheckpoint handles a checkpoint stream. It sends the stream's part of the shards of a round,
 // one after the other.
 func (n *Node) serveCheckpoint(stream transport.Stream) {
-	ctx, cancel := n.cfg.withTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
 	f, err := stream.Recv(ctx)
 	cancel()
 	if err != nil {

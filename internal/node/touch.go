@@ -13,7 +13,7 @@ func (n *Node) Touch(ctx context.Context, key []byte, ttl int64) (Item, error) {
 	for unsure, done := false, ttl <= 0; ; {
 		// Only a prolongation that is committed may save this call its own.
 		it, err := n.Get(ctx, key, nil, ReadOptions{Linearizable: true})
-		now := n.wall()
+		now := n.cfg.Wall()
 		if err == nil && (done || it.ExpiresAt == 0 || it.ExpiresAt >= now+ttl-ttl/10) {
 			return it, nil
 		}

@@ -37,7 +37,7 @@ func (n *Node) waitView(ctx context.Context, ok func(cluster.View) bool) error {
 // coordinator has no quorum. If the wait times out (ProposeTimeout), the caller proposes its
 // command all the same, and the coordinator's error says what is wrong.
 func (n *Node) waitAnnounced(ctx context.Context) {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	_ = n.waitState(ctx, func(*snapshot) bool { return n.announced() })
 }

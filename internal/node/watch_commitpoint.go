@@ -72,7 +72,7 @@ func (c *commitPoints) take(g cluster.GroupID) *question {
 // shown before the call.
 func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 	n := w.n
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.LinkTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.LinkTimeout)
 	defer cancel()
 	if _, _, err := w.poll(ctx, nil); err != nil {
 		return feedBatch{}, err

@@ -78,7 +78,7 @@ func (n *Node) bridgeAt(
 	ctx context.Context, from transport.Peer, r feedRequest, epoch cluster.Epoch,
 	deliver func(feedBatch) error,
 ) (moved bool) {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.LinkTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.LinkTimeout)
 	defer cancel()
 	_ = n.feedAt(ctx, from, r, func(b feedBatch) error {
 		if b.At == r.From {
@@ -172,7 +172,7 @@ func (n *Node) feedFrom(
 func (n *Node) openFeed(
 	ctx context.Context, to transport.Peer, request []byte,
 ) (transport.Stream, error) {
-	ctx, cancel := n.cfg.withTimeout(ctx, n.cfg.ConnectTimeout)
+	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ConnectTimeout)
 	defer cancel()
 	s, err := n.cfg.Transport.Dial(ctx, to, wire.ProtoWatch)
 	if err != nil {
@@ -193,7 +193,7 @@ func (n *Node) recvFeed(ctx context.Context, s transport.Stream) (transport.Fram
 	}
 	for {
 		before := arrived()
-		silence, cancel := n.cfg.whileSlow(ctx, n.cfg.LinkTimeout)
+		silence, cancel := n.cfg.WhileSlow(ctx, n.cfg.LinkTimeout)
 		f, err := s.Recv(silence)
 		late := silence.Err() != nil && ctx.Err() == nil
 		cancel()

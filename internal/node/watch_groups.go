@@ -156,7 +156,7 @@ func (w *groupsWatch) progress() error {
 // isCutOff reports whether the watch hears nothing from one of its groups. The stream of a relay
 // may still work while no other can be opened, so a fetch counts by itself.
 func (w *groupsWatch) isCutOff() bool {
-	limit := w.n.cfg.stretch(w.n.cfg.LinkTimeout)
+	limit := w.n.cfg.Stretch(w.n.cfg.LinkTimeout)
 	for _, f := range w.running {
 		if f.relay.silence() > limit ||
 			f.fetching != nil && min(time.Since(f.began), f.relay.fetches.silence()) > limit {

@@ -41,9 +41,9 @@ func (w *watch) isCutOff() bool {
 	if s.machine.State != replica.Following {
 		return !w.n.lease.valid()
 	}
-	a, cfg := w.n.link.attempt(), &w.n.cfg
+	a, cfg := w.n.link.attempt(), w.n.cfg
 	return a != nil && a.inStep.Load() &&
-		a.probes.unanswered(cfg.Clock.Now()) > cfg.stretchFor(a.stream.Peer().ID, cfg.LinkTimeout)
+		a.probes.unanswered(cfg.Clock.Now()) > cfg.StretchFor(a.stream.Peer().ID, cfg.LinkTimeout)
 }
 
 // next returns the next events, up to a bound. It returns none if there are none yet.

@@ -95,7 +95,7 @@ func (r *relay) fail(err error) {
 // add takes the next batch of the feed, and wakes the watches that it concerns.
 func (r *relay) add(b feedBatch) error {
 	kept := &keptBatch{size: b.own(), feedBatch: b, came: r.n.now()}
-	linger := r.n.cfg.stretch(r.n.cfg.LinkTimeout)
+	linger := r.n.cfg.Stretch(r.n.cfg.LinkTimeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for s := range r.waiting {

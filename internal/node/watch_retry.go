@@ -33,7 +33,7 @@ func (p *watchPause) after(ctx context.Context, cause error, moved <-chan struct
 	if p.refusedForGood(cause) {
 		return lasting{kverr.Both(kverr.ErrNoOwner, cause)}
 	}
-	p.last = max(min(2*p.last, p.n.lease.keeper.Lease()/2), p.n.cfg.RetryMin, time.Millisecond)
+	p.last = max(min(2*p.last, p.n.cfg.Lease()/2), p.n.cfg.RetryMin, time.Millisecond)
 	t := time.NewTimer(p.last)
 	defer t.Stop()
 	select {
@@ -70,7 +70,7 @@ func (w *groupsWatch) await(ctx context.Context, f func(context.Context) error) 
 		return f(ctx)
 	}
 	if w.alarm.IsZero() {
-		w.alarm = time.Now().Add(w.n.cfg.stretch(w.n.cfg.LinkTimeout))
+		w.alarm = time.Now().Add(w.n.cfg.Stretch(w.n.cfg.LinkTimeout))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

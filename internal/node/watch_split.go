@@ -65,7 +65,7 @@ func (w *watch) tellSplit(ctx context.Context) error {
 	if w.given = (splitNote{}); note.to.IsZero() {
 		return nil
 	}
-	ctx, cancel := w.n.cfg.withTimeout(ctx, w.n.cfg.ProposeTimeout)
+	ctx, cancel := w.n.cfg.WithTimeout(ctx, w.n.cfg.ProposeTimeout)
 	defer cancel()
 	_ = w.n.waitView(ctx, func(v cluster.View) bool { return v.Knows(note.to) })
 	e := &SplitError{Group: note.to, Slots: note.slots, Resume: w.position(),

@@ -21,7 +21,7 @@ func (n *Node) decideLocked(r *reign, ops []Op, sc *scratch) (seen cluster.LSN, 
 	for i := range ops {
 		op := &ops[i]
 		if now == 0 && (!op.blind() || op.TTL != 0) {
-			now = n.wall()
+			now = n.cfg.Wall()
 		}
 		var cur storage.Entry
 		ok := false

@@ -48,7 +48,7 @@ func (n *Node) appendPlain(s *ownership, op *Op, t *try) (lsn cluster.LSN, faile
 	shard := op.slot.Shard()
 	n.engine.Lock(shard)
 	if op.TTL != 0 { // no other write pays for a look at the clock
-		rec.ExpiresAt = op.expiry(n.wall(), storage.Entry{}, false)
+		rec.ExpiresAt = op.expiry(n.cfg.Wall(), storage.Entry{}, false)
 	}
 	size := rec.Size()
 	if n.serving.Load() == s && t.fitsLocked(s.reign) && n.engine.Reserve(size) == nil {

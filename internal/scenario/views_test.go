@@ -11,7 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -124,7 +124,7 @@ func TestScenario33OrderedWhileAutomatic(t *testing.T) {
 		// No node seals before all orders are given. An order that comes after the failover would
 		// begin another one, rightly.
 		ordered := make(chan struct{})
-		seals := node.Hooks{Event: func(_ replica.Machine, ev replica.Event) {
+		seals := config.Hooks{Event: func(_ replica.Machine, ev replica.Event) {
 			if ev.Kind == replica.Sealed {
 				<-ordered
 			}

@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"time"
@@ -78,15 +78,15 @@ type Hooks struct {
 	Wall func() time.Time
 }
 
-// wall returns the time of the node's wall clock, in Unix ms. Only expiry depends on it.
-func (n *Node) wall() int64 {
-	if f := n.cfg.Hooks.Wall; f != nil {
+// Wall returns the time of the node's wall clock, in Unix ms. Only expiry depends on it.
+func (c *Config) Wall() int64 {
+	if f := c.Hooks.Wall; f != nil {
 		return f().UnixMilli()
 	}
 	return time.Now().UnixMilli()
 }
 
-func (h Hooks) step(s string) error {
+func (h Hooks) At(s string) error {
 	if h.Step == nil {
 		return nil
 	}
@@ -101,8 +101,8 @@ func NewBudget(bytesPerSecond int64) *Budget {
 	return &Budget{wait.NewLimiter(bytesPerSecond), wait.NewLimiter(bytesPerSecond)}
 }
 
-// limits returns the limiters of a node: those that it shares, or else its own.
-func (c *Config) limits() (send, receive *wait.Limiter) {
+// Limits returns the limiters of a node: those that it shares, or else its own.
+func (c *Config) Limits() (send, receive *wait.Limiter) {
 	b := c.Budget
 	if b == nil {
 		b = NewBudget(c.SyncBytesPerSecond)
@@ -110,7 +110,30 @@ func (c *Config) limits() (send, receive *wait.Limiter) {
 	return b.send, b.receive
 }
 
-// greeter returns the means to ask other nodes whether they are alive.
-func (c *Config) greeter() wire.Greeter {
+// Greeter returns the means to ask other nodes whether they are alive.
+func (c *Config) Greeter() wire.Greeter {
 	return wire.Greeter{Transport: c.Transport, From: c.Incarnation}
 }
+
+// Deadline returns how long the machine may stay in its current row without progress. 0 means for
+// ever.
+func (c *Config) Deadline(m replica.Machine) time.Duration {
+	switch m.Info().Deadline {
+	case replica.OpenDeadline:
+		return c.OpenTimeout
+	case replica.ConnectDeadline:
+		return 2 * c.ConnectTimeout // to dial, and to get an answer
+	case replica.ReceiveDeadline, replica.CatchUpDeadline:
+		return c.StallTimeout
+	case replica.InstallDeadline:
+		return c.InstallTimeout
+	case replica.RetryDeadline:
+		return c.RetryMin
+	case replica.DrainDeadline:
+		return c.DrainTimeout
+	}
+	return 0
+}
+
+// Lease returns the length of a lease on quiet hosts.
+func (c *Config) Lease() time.Duration { return c.Keeper.Lease() }

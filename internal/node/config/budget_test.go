@@ -1,4 +1,4 @@
-package node
+package config
 
 import (
 	"testing"
@@ -12,7 +12,7 @@ func TestNodesShareABudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, began := Config{SyncBytesPerSecond: 1000, Budget: NewBudget(1000)}, time.Now()
 		for range 10 {
-			send, _ := c.limits()
+			send, _ := c.Limits()
 			if err := send.Wait(t.Context(), 100); err != nil {
 				t.Fatal(err)
 			}
