@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -30,7 +31,7 @@ type driver struct {
 	joinLimit *time.Timer
 	attempt   *attempt // the attempt that runs, or nil
 	parked    *parking // the staging store that an attempt left
-	reign     *reign
+	reign     *insync.Term
 	seal      cluster.Seal
 	ownershipKey
 	done chan struct{}
@@ -294,20 +295,20 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 		d.openReign()
 	case replica.HoldWrites:
 		if d.reign != nil {
-			d.reign.hold()
+			d.reign.Hold()
 		}
 	case replica.ResumeWrites:
 		if d.reign != nil {
-			d.reign.resume()
+			d.reign.Resume()
 		}
 	case replica.FenceReign:
 		if d.reign != nil {
-			d.reign.fence()
+			d.reign.Fence()
 			d.publish(q.cause) // nobody may find a fenced reign in a state that serves
 		}
 	case replica.CloseReign:
 		if d.reign != nil {
-			d.reign.fence()
+			d.reign.Fence()
 			d.reign = nil
 			d.publish(q.cause) // from here on, no session of the old reign can enter
 			n.sessions.closeAll()
@@ -339,8 +340,8 @@ func (d *driver) stopAttempt(number replica.Attempt) {
 // openReign starts a reign in the machine's epoch, or continues the one that was fenced.
 func (d *driver) openReign() {
 	n := d.n
-	if d.reign != nil && d.reign.group == d.m.Group && d.reign.epoch == d.m.Epoch {
-		d.reign.unfence()
+	if d.reign != nil && d.reign.Group == d.m.Group && d.reign.Epoch == d.m.Epoch {
+		d.reign.Unfence()
 		return
 	}
 	group, ok := n.coord.View().Groups[d.m.Group]
@@ -356,8 +357,8 @@ func (d *driver) openReign() {
 		d.post(replica.Event{Kind: replica.StorageFault}, kverr.Both(kverr.ErrStorage, err))
 		return
 	}
-	d.reign = newReign(group, n.member(), n.ring, n.disk != nil, time.Now())
-	d.reign.recallAtStart(n.coord.View(), group, n.cfg)
+	d.reign = insync.NewTerm(group, n.member(), n.ring, n.disk != nil, time.Now())
+	d.reign.RecallAtStart(n.coord.View(), group, n.cfg)
 	n.led.Store(d.reign)
 	n.ring.OpenGate(group.Epoch, group.First)
 }

@@ -21,7 +21,7 @@ func (n *Node) committed(lsn cluster.LSN, fault error) {
 	}
 	n.ring.Ship(lsn)
 	if r := n.state.Load().reign; r != nil {
-		r.committedHere(lsn)
+		r.CommittedHere(lsn)
 	}
 	n.baseAdvanced()
 	if a := n.link.attempt(); a != nil {

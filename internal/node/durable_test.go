@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
@@ -28,7 +29,7 @@ func TestCommitBeforeTheReignIsPublished(t *testing.T) {
 		n.engine, n.disk, n.ring = disk, disk, openRing(1<<20, 0, 1)
 		n.store.Store(&mP)
 		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Primary}})
-		d := &driver{n: n, m: replica.Machine{State: replica.Primary}, reign: newReign(groupOf(1), mP, n.ring, true, epoch0)}
+		d := &driver{n: n, m: replica.Machine{State: replica.Primary}, reign: insync.NewTerm(groupOf(1), mP, n.ring, true, epoch0)}
 		mustAppend(t, n.ring, rec("k", 1))
 		wrote := waiting(t.Context(), d.reign, 1)
 		disk.lsn = 1

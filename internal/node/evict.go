@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -106,9 +107,9 @@ func (n *Node) relieve(ctx context.Context, c cache) bool {
 }
 
 // waitForLog waits until all that is in the log is committed.
-func (n *Node) waitForLog(ctx context.Context, r *reign) error {
+func (n *Node) waitForLog(ctx context.Context, r *insync.Term) error {
 	_, end := n.ring.Bounds()
-	return r.wait(ctx, end)
+	return r.Wait(ctx, end)
 }
 
 // trimTombstones drops the tombstones up to an LSN that are too many for a full cache.
@@ -120,11 +121,11 @@ func (n *Node) trimTombstones(c cache, upTo cluster.LSN) error {
 // returns false if it can do no more for now.
 func (n *Node) evictRun(ctx context.Context, c cache, s *ownership, want int64) (bool, error) {
 	r, target := s.reign, c.Held()-want
-	err := n.trimTombstones(c, min(r.committed(), n.sessions.pinned()))
+	err := n.trimTombstones(c, min(r.Committed(), n.sessions.pinned()))
 	most := c.limit / neededShare
 	if err == nil && c.Usage().Tombstones > most {
 		// A sync that needs these has to copy their shards again.
-		if err = n.engine.Purge(r.committed(), most); err == nil && c.Usage().Tombstones > most {
+		if err = n.engine.Purge(r.Committed(), most); err == nil && c.Usage().Tombstones > most {
 			return false, nil
 		}
 	}
@@ -152,7 +153,7 @@ func (n *Node) evictRun(ctx context.Context, c cache, s *ownership, want int64) 
 }
 
 // evictAll deletes victims, and returns their size. It waits until this node's store shows that.
-func (n *Node) evictAll(ctx context.Context, r *reign, victims []storage.Victim) (int64, error) {
+func (n *Node) evictAll(ctx context.Context, r *insync.Term, victims []storage.Victim) (int64, error) {
 	if err := n.engine.Reserve(0); err != nil { // the disk is full
 		return 0, kverr.Both(kverr.ErrFull, err)
 	}
@@ -172,7 +173,7 @@ func (n *Node) evictAll(ctx context.Context, r *reign, victims []storage.Victim)
 		total, victims = total+bytes, victims[count:]
 	}
 	_, end := n.ring.Bounds()
-	if err := r.waitHere(ctx, end); err != nil {
+	if err := r.WaitHere(ctx, end); err != nil {
 		return 0, err
 	}
 	return total, ctx.Err()
@@ -181,7 +182,7 @@ func (n *Node) evictAll(ctx context.Context, r *reign, victims []storage.Victim)
 // evictLocked appends one entry that deletes victims of one shard, and returns their size. A key
 // that was written since it was chosen stays. recs is an empty buffer.
 func (n *Node) evictLocked(
-	r *reign, victims []storage.Victim, recs []record.Record,
+	r *insync.Term, victims []storage.Victim, recs []record.Record,
 ) (int64, error) {
 	bytes := 0
 	for _, v := range victims {

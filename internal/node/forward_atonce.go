@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
@@ -76,7 +77,7 @@ func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *codec.Deco
 
 // appended is a write that is in the log, and could not be answered at once after all.
 type appended struct {
-	reign *reign
+	reign *insync.Term
 	lsn   cluster.LSN
 	o     WriteOptions
 	err   error // of the store
@@ -89,7 +90,7 @@ func (a *atOnce) set(
 ) (e codec.Encoder, w *appended) {
 	n, r := a.n, s.reign
 	o := WriteOptions{Local: d.Bool(), hops: d.U8()}
-	if !o.Local && !r.solo.Load() || len(d.B) > quickValue || !n.takesPlainWrites(s) {
+	if !o.Local && !r.Solo.Load() || len(d.B) > quickValue || !n.takesPlainWrites(s) {
 		return e, nil
 	}
 	ops := readOpsInto(d, a.op[:])
@@ -102,11 +103,11 @@ func (a *atOnce) set(
 	if o.try = nil; lsn == 0 { // the next request reuses its memory
 		return e, nil
 	}
-	if err != nil || !o.Local && !r.solo.Load() || !n.hasLease(r) || n.stillEnough(r, o) != nil {
+	if err != nil || !o.Local && !r.Solo.Load() || !n.hasLease(r) || n.stillEnough(r, o) != nil {
 		return e, &appended{r, lsn, o, err}
 	}
 	e = newAnswer(id, 0)
 	putOutcome(&e, nil)
-	wire.PutVersion(&e, r.version(lsn))
+	wire.PutVersion(&e, r.Version(lsn))
 	return e, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
@@ -37,7 +38,7 @@ func remoteSamples() []error {
 	out := []error{moved, nobody, conflict, absent, fmt.Errorf("ask again: %w", moved),
 		fmt.Errorf("batch: %w", conflict),
 		kverr.Both(kverr.ErrUnconfirmed, context.DeadlineExceeded), kverr.Both(kverr.ErrUnconfirmed, context.Canceled),
-		errFencedWait, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas),
+		insync.ErrFencedWait, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas),
 		kverr.Both(kverr.ErrFull, storage.ErrFull), kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed),
 		kverr.Both(kverr.ErrStorage, errors.New("disk")),
 		fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum,

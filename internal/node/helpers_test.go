@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"testing"
 	"time"
 
@@ -9,8 +10,10 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
@@ -60,4 +63,53 @@ func (n *Node) on(c cluster.Coordinator) *Node {
 	n.coord, n.cfg.Coordinator, n.cfg.Patience = c, c, 0
 	n.cfg.Keeper, _ = c.(cluster.Keeper)
 	return n
+}
+
+func mid(name string) cluster.MemberID {
+	return cluster.MemberID{Node: cluster.NodeID(name), Store: cluster.StoreID{name[0], name[len(name)-1]}}
+}
+
+var (
+	mP, mR, mS = mid("P"), mid("R"), mid("S")
+	epoch0     = time.Unix(1000, 0)
+)
+
+// groupOf is a group at a version whose in-sync set is P and the others.
+func groupOf(version uint64, others ...cluster.MemberID) cluster.Group {
+	g := cluster.Group{ID: cluster.GroupID{1}, Version: version, Epoch: testEpoch, First: 1, Primary: mP,
+		Members: []cluster.Member{{MemberID: mP, InSync: true}}}
+	for _, m := range others {
+		g.Members = append(g.Members, cluster.Member{MemberID: m, InSync: true})
+	}
+	return g
+}
+
+// testReign is a reign with n records in its log.
+func testReign(t testing.TB, g cluster.Group, n int) *insync.Term {
+	t.Helper()
+	r := openRing(1<<20, 0, 1)
+	reign := insync.NewTerm(g, mP, r, false, epoch0)
+	for range n {
+		mustAppend(t, r, rec("k", 1))
+	}
+	return reign
+}
+
+// waiting starts a wait and returns its result; it has begun to wait, or has ended, when waiting
+// returns. In a bubble.
+func waiting(ctx context.Context, g *insync.Term, lsn cluster.LSN) <-chan error {
+	out := make(chan error, 1)
+	go func() { out <- g.Wait(ctx, lsn) }()
+	synctest.Wait()
+	return out
+}
+
+func isWaiting(t testing.TB, c <-chan error) {
+	t.Helper()
+	synctest.Wait()
+	select {
+	case err := <-c:
+		t.Fatalf("it ended: %v", err)
+	default:
+	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -46,7 +47,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 					passed = n.expireDue(ctx, s.reign, passed)
 					rest = now.Add(time.Duration(passed) * lookCost)
 				}
-				limit := min(s.reign.committed(), n.sessions.pinned())
+				limit := min(s.reign.Committed(), n.sessions.pinned())
 				n.purge(limit)
 			}
 		case replica.Following:
@@ -75,10 +76,10 @@ func (n *Node) tidied(err error) {
 // It passes over entries in slots that this node does not serve, and leaves them as they are. The
 // engine returns these each time, perhaps before others, so expireDue has to ask for more. passed
 // is how many of them the last call found. expireDue returns how many it found this time.
-func (n *Node) expireDue(ctx context.Context, r *reign, passed int) int {
+func (n *Node) expireDue(ctx context.Context, r *insync.Term, passed int) int {
 	const run = 256
 	begun := n.cfg.Wall() // what expires later is for the next turn
-	for ctx.Err() == nil && !r.fenced.Load() {
+	for ctx.Err() == nil && !r.Fenced.Load() {
 		want := run + passed
 		keys, _ := n.engine.Due(min(begun, n.cfg.Wall()), want)
 		s := n.serving.Load()
@@ -100,7 +101,7 @@ func (n *Node) expireDue(ctx context.Context, r *reign, passed int) int {
 		}
 		// Before the deletions are committed, the engine would return the same entries again. It may
 		// return fewer than asked for although there are more, so go on until none is deleted.
-		if len(keys) < want && last == 0 || r.waitHere(ctx, last) != nil {
+		if len(keys) < want && last == 0 || r.WaitHere(ctx, last) != nil {
 			return passed
 		}
 		if passed == want {

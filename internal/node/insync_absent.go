@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -34,7 +35,7 @@ func (n *Node) callRoll(ctx context.Context) error {
 		moved := n.stateMove.Wait()
 		var next <-chan time.Time
 		if s := n.state.Load(); s.machine.State == replica.Primary &&
-			s.reign != nil && s.reign.expects() {
+			s.reign != nil && s.reign.Expects() {
 			t.Reset(c.look(ctx, s.reign))
 			next, moved = t.C, nil
 		}
@@ -50,11 +51,11 @@ func (n *Node) callRoll(ctx context.Context) error {
 // look checks every member once, and returns when to do so again. If the coordinator has not heard
 // from a member for a while, the primary asks the member itself before the coordinator gives it up.
 // So the answer is known by then.
-func (c *rollCall) look(ctx context.Context, r *reign) time.Duration {
+func (c *rollCall) look(ctx context.Context, r *insync.Term) time.Duration {
 	lease := c.n.cfg.Lease()
 	margin := max(lease/4, time.Millisecond)
 	lctx, cancel := c.n.cfg.WithTimeout(ctx, max(lease/2, time.Millisecond))
-	alive, err := c.from.Liveness(lctx, r.group)
+	alive, err := c.from.Liveness(lctx, r.Group)
 	cancel()
 	if err != nil {
 		return margin
@@ -62,11 +63,11 @@ func (c *rollCall) look(ctx context.Context, r *reign) time.Duration {
 	next := lease
 	var doubtful []cluster.MemberID
 	for id, left := range alive {
-		switch gone := r.isGone(id); {
-		case id == r.self || !gone && !r.requires(id):
+		switch gone := r.IsGone(id); {
+		case id == r.Self || !gone && !r.Requires(id):
 		case left > margin:
 			delete(c.silent, id)
-			if r.setGone(id, false) {
+			if r.SetGone(id, false) {
 				c.n.drv.kick() // it may be proposed for the set again
 			}
 			next = min(next, left-margin)
@@ -81,7 +82,7 @@ func (c *rollCall) look(ctx context.Context, r *reign) time.Duration {
 		default:
 			// If it comes back and only the coordinator does not hear it, it has to be asked again.
 			delete(c.silent, id)
-			r.setGone(id, true)
+			r.SetGone(id, true)
 			c.n.log.Warn("a member of the in-sync set is gone, it is proposed out",
 				"member", id.Node)
 			c.n.drv.kick()

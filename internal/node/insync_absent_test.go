@@ -34,7 +34,7 @@ func TestMemberThatIsCutOffIsNotAskedAllTheTime(t *testing.T) {
 		c := rollCall{n: g.primary, from: deaf{[]cluster.MemberID{g.replica.member()}}, silent: map[cluster.MemberID]bool{}}
 		c.look(ctx, r)
 		lease := g.primary.lease.keeper.Lease()
-		if next := c.look(ctx, r); next < lease/8 || r.isGone(g.replica.member()) {
+		if next := c.look(ctx, r); next < lease/8 || r.IsGone(g.replica.member()) {
 			t.Errorf("it is asked again after %v of a lease of %v", next, lease)
 		}
 	})

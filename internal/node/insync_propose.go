@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -41,7 +42,7 @@ type wanted struct {
 // growing is a member that has caught up and is on its way into the in-sync set. It is required
 // already, and is proposed when it has acknowledged target.
 type growing struct {
-	reign  *reign
+	reign  *insync.Term
 	target cluster.LSN
 }
 
@@ -58,7 +59,7 @@ func (p *proposals) kick() {
 
 // update computes what has to be proposed. The driver calls it whenever the view or the state has
 // changed.
-func (p *proposals) update(v cluster.View, m replica.Machine, r *reign) {
+func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 	if m.State == replica.Opening || m.State == replica.Closed {
 		return
 	}
@@ -85,15 +86,15 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *reign) {
 		want = append(want, wanted{cmd: c})
 	}
 	if m.State == replica.Primary && r != nil {
-		if g, ok := v.Groups[r.group]; ok && g.Epoch == r.epoch {
-			laggards := r.laggards(n.now(), n.cfg.LagTimeout, n.cfg.Delays())
-			if r.dropLaggards(g, laggards, n.now()) {
-				laggards = slices.DeleteFunc(laggards, r.counts)
+		if g, ok := v.Groups[r.Group]; ok && g.Epoch == r.Epoch {
+			laggards := r.Laggards(n.now(), n.cfg.LagTimeout, n.cfg.Delays())
+			if r.DropLaggards(g, laggards, n.now()) {
+				laggards = slices.DeleteFunc(laggards, r.Counts)
 			}
 			p.bringBack(v, g, r)
 			p.readmit(r)
 			want = append(want, p.memberChanges(v, g, r, laggards)...)
-			want = append(want, removalsOfStarved(g, r)...)
+			want = append(want, wantAll(insync.RemovalsOfStarved(g, r))...)
 		}
 	}
 	want = append(want, n.held.open(v)...)
@@ -111,14 +112,14 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *reign) {
 // up. Such a member may have hung for a while, and been removed for that. If nobody writes, it may
 // have sent its last acknowledgement before the removal was decided, and no other follows that
 // would bring it back.
-func (p *proposals) readmit(r *reign) {
-	_, end := r.ring.Bounds()
+func (p *proposals) readmit(r *insync.Term) {
+	_, end := r.Log.Bounds()
 	for _, s := range p.n.sessions.list() {
 		acked := cluster.LSN(s.acked.Load())
 		if s.reign == r && s.inStep.Load() && acked >= end &&
-			!r.admits(s.member) && !r.isGone(s.member) {
+			!r.Admits(s.member) && !r.IsGone(s.member) {
 			p.inStep(r, s.member)
-			r.ack(s.member, acked, p.n.now())
+			r.Ack(s.member, acked, p.n.now())
 		}
 	}
 }
@@ -126,7 +127,7 @@ func (p *proposals) readmit(r *reign) {
 // memberChanges returns the proposals by which a primary adds members to the in-sync set and
 // removes others from it.
 func (p *proposals) memberChanges(
-	v cluster.View, g cluster.Group, r *reign, laggards []cluster.MemberID,
+	v cluster.View, g cluster.Group, r *insync.Term, laggards []cluster.MemberID,
 ) []wanted {
 	n := p.n
 	var want []wanted
@@ -134,31 +135,31 @@ func (p *proposals) memberChanges(
 	defer p.mu.Unlock()
 	for _, id := range laggards {
 		delete(p.grow, id)
-		r.unrequire(id)
-		if r.requires(id) {
-			if !r.isGone(id) { // rollCall has logged that already
+		r.Unrequire(id)
+		if r.Requires(id) {
+			if !r.IsGone(id) { // rollCall has logged that already
 				n.log.Warn("a member of the in-sync set does not keep up, it is proposed out",
 					"member", id.Node)
 			}
-			want = append(want, wanted{cmd: cluster.Shrink{On: g.On(), By: r.self, Member: id}})
+			want = append(want, wanted{cmd: cluster.Shrink{On: g.On(), By: r.Self, Member: id}})
 		}
 	}
 	for id, gr := range p.grow {
 		m, ok := g.Member(id.Node)
 		if gr.reign != r || !ok || m.MemberID != id || m.InSync || v.Leaving(m) {
 			delete(p.grow, id)
-			gr.reign.unrequire(id)
+			gr.reign.Unrequire(id)
 			continue
 		}
-		if !r.reached(id, gr.target) {
+		if !r.Reached(id, gr.target) {
 			continue
 		}
-		r.propose(id, g.Version)
+		r.Propose(id, g.Version)
 		want = append(want, wanted{
-			cmd: cluster.Confirm{On: g.On(), By: r.self, Member: id},
+			cmd: cluster.Confirm{On: g.On(), By: r.Self, Member: id},
 			done: func(err error) {
 				if decidedAgainst(err) {
-					r.refused(id, g.Version)
+					r.Refused(id, g.Version)
 				}
 			},
 		})
@@ -168,10 +169,10 @@ func (p *proposals) memberChanges(
 
 // inStep is called when a replica reports that it has caught up. The replica is required from now
 // on. It is proposed when it has acknowledged where the log ends a moment later.
-func (p *proposals) inStep(r *reign, id cluster.MemberID) {
+func (p *proposals) inStep(r *insync.Term, id cluster.MemberID) {
 	v := p.n.coord.View()
-	g, ok := v.Groups[r.group]
-	if !ok || g.Epoch != r.epoch || r.keepsOut(id) {
+	g, ok := v.Groups[r.Group]
+	if !ok || g.Epoch != r.Epoch || r.KeepsOut(id) {
 		return
 	}
 	if m, ok := g.Member(id.Node); !ok || m.MemberID != id || m.InSync || v.Leaving(m) {
@@ -183,15 +184,15 @@ func (p *proposals) inStep(r *reign, id cluster.MemberID) {
 }
 
 // grows notes that a member is on its way into the set, and reports whether that is news.
-func (p *proposals) grows(r *reign, id cluster.MemberID) bool {
+func (p *proposals) grows(r *insync.Term, id cluster.MemberID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if gr, ok := p.grow[id]; ok && gr.reign == r && r.admits(id) {
+	if gr, ok := p.grow[id]; ok && gr.reign == r && r.Admits(id) {
 		return false
 	}
 	// A member that is on its way must be required. It may be in grow and not be required any more:
 	// the reign may have seen it enter and leave the set while no proposals were computed.
-	p.grow[id] = growing{reign: r, target: r.require(id, p.n.now())}
+	p.grow[id] = growing{reign: r, target: r.Require(id, p.n.now())}
 	return true
 }
 
@@ -201,14 +202,14 @@ func (p *proposals) acked(id cluster.MemberID) {
 	p.mu.Lock()
 	gr, ok := p.grow[id]
 	p.mu.Unlock()
-	if ok && gr.reign.reached(id, gr.target) {
+	if ok && gr.reign.Reached(id, gr.target) {
 		p.n.drv.kick()
 	}
 }
 
 // gone is called when the link of a member has ended. If the member was not proposed yet, it will
 // not be.
-func (p *proposals) gone(r *reign, id cluster.MemberID) {
+func (p *proposals) gone(r *insync.Term, id cluster.MemberID) {
 	p.mu.Lock()
 	gr, ok := p.grow[id]
 	if ok && gr.reign == r {
@@ -216,7 +217,7 @@ func (p *proposals) gone(r *reign, id cluster.MemberID) {
 	}
 	p.mu.Unlock()
 	if ok {
-		r.unrequire(id)
+		r.Unrequire(id)
 		p.n.drv.kick()
 	}
 }
@@ -302,4 +303,28 @@ func decidedAgainst(err error) bool {
 	return err != nil && (errors.Is(err, cluster.ErrStaleCommand) ||
 		errors.Is(err, cluster.ErrRefused) || errors.Is(err, cluster.ErrInvalid) ||
 		errors.Is(err, cluster.ErrUnknownNode) || errors.Is(err, cluster.ErrUnknownGroup))
+}
+
+// bringBack puts recalled members on their way into the set, once they have caught up on a link.
+func (p *proposals) bringBack(v cluster.View, g cluster.Group, r *insync.Term) {
+	for _, m := range g.Members {
+		if v.Leaving(m) && r.Recalls(m.MemberID) {
+			r.Release(m.MemberID)
+			r.Unrequire(m.MemberID)
+		}
+	}
+	for _, s := range p.n.sessions.list() {
+		if s.reign == r && s.inStep.Load() && r.Recalls(s.member) && !r.IsGone(s.member) {
+			p.inStep(r, s.member)
+			r.Ack(s.member, cluster.LSN(s.acked.Load()), p.n.now())
+		}
+	}
+}
+
+// wantAll returns commands as proposals.
+func wantAll(cmds []cluster.Command) (want []wanted) {
+	for _, c := range cmds {
+		want = append(want, wanted{cmd: c})
+	}
+	return want
 }

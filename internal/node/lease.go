@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
@@ -159,7 +160,7 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 //
 // renew waits for half a lease at most, or for as long as one proposal may take, if that is less.
 // Then it gives up and returns nil. If the reign ends meanwhile, it returns ErrFenced.
-func (k *leaseHolder) renew(ctx context.Context, r *reign) error {
+func (k *leaseHolder) renew(ctx context.Context, r *insync.Term) error {
 	k.mu.Lock()
 	after := k.seq
 	k.mu.Unlock()
@@ -243,4 +244,4 @@ func (k *leaseHolder) goodbye(ctx context.Context) {
 
 // hasLease reports whether a reign has a lease at this moment. That the lease is valid is not
 // enough: it may be that of a later reign of this node.
-func (n *Node) hasLease(r *reign) bool { return n.lease.valid() && !r.fenced.Load() }
+func (n *Node) hasLease(r *insync.Term) bool { return n.lease.valid() && !r.Fenced.Load() }

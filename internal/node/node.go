@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
@@ -69,7 +70,7 @@ type Node struct {
 
 	openings  atomic.Pointer[[]storage.Opening] // groups that this node has opened, or may open
 	asked     *opened                           // last request for a new group; guarded by admin
-	led       atomic.Pointer[reign]             // the last reign of this process
+	led       atomic.Pointer[insync.Term]       // the last reign of this process
 	incidents incidents                         // used only by the driver
 	clearing  atomic.Pointer[clearing]          // slots that are emptied before they are served
 	held      heldSet                           // slots that this node owns but does not serve
@@ -104,7 +105,7 @@ type Node struct {
 // snapshot is the driver's state as others see it. It is replaced as a whole.
 type snapshot struct {
 	machine replica.Machine
-	reign   *reign
+	reign   *insync.Term
 	seal    cluster.Seal
 	cause   error // why the machine is in this state, if something failed
 	since   time.Time
@@ -332,7 +333,7 @@ func (n *Node) leaveSet(ctx context.Context) {
 			g.Transition.Kind == cluster.Failover {
 			return nil, nil // if it is not announced, another process runs under this ID already
 		}
-		if n.cfg.Hosted && m.InSync && hostsInSync(g) <= n.cfg.MinInSync {
+		if n.cfg.Hosted && m.InSync && insync.Hosts(g) <= n.cfg.MinInSync {
 			// No write succeeds without this node anyway. If all hosts are stopping, it may be back
 			// before the primary, and can take over only from within the set.
 			return nil, nil

@@ -55,7 +55,7 @@ func (n *Node) wroteLast(h cluster.History, f cluster.FormerOwner) bool {
 	if len(h.Reigns) > 0 {
 		last = h.Reigns[len(h.Reigns)-1]
 	}
-	return r != nil && r.group == f.Group && r.id == f.Reign && last.ID == f.Reign
+	return r != nil && r.Group == f.Group && r.ID == f.Reign && last.ID == f.Reign
 }
 
 // holdsIn returns the number of entries that the store has in the slots.

@@ -352,7 +352,7 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 	}
 	switch s.machine.State {
 	case replica.Primary, replica.Draining:
-		return s.reign != nil && s.reign.wait(ctx, v.LSN()) == nil, nil
+		return s.reign != nil && s.reign.Wait(ctx, v.LSN()) == nil, nil
 	case replica.Following, replica.Resyncing, replica.Stale:
 		// What a primary reported counts only if this store has taken over that primary's history.
 		// Only then does its LSN mean the same record here.

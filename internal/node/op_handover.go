@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -37,7 +38,7 @@ type handOver struct {
 	group cluster.GroupID
 	epoch cluster.Epoch
 	to    cluster.MemberID
-	reign *reign
+	reign *insync.Term
 }
 
 var (
@@ -110,7 +111,7 @@ func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 		if m == n.member() || to != "" && m.Node != to || !n.linked(m) {
 			continue
 		}
-		if h.to == (cluster.MemberID{}) || s.reign.position(m) > s.reign.position(h.to) {
+		if h.to == (cluster.MemberID{}) || s.reign.Position(m) > s.reign.Position(h.to) {
 			h.to = m
 		}
 	}
@@ -198,11 +199,11 @@ func (n *Node) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID
 	p := cluster.Promote{On: g.On(), ID: h.id, Primary: h.to, Reign: id,
 		First: max(seal.Next, g.First+1)}
 	for _, m := range g.InSync() {
-		if m == n.member() || h.reign.reached(m, seal.LSN) {
+		if m == n.member() || h.reign.Reached(m, seal.LSN) {
 			p.InSync = append(p.InSync, m)
 		}
 	}
-	if !h.reign.reached(h.to, seal.LSN) {
+	if !h.reign.Reached(h.to, seal.LSN) {
 		return nil, fmt.Errorf("%w: node %q does not have the whole log", kverr.ErrFenced, h.to.Node)
 	}
 	return p, nil
@@ -224,11 +225,11 @@ func (n *Node) drain(ctx context.Context, h *handOver) error {
 		return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.machine.State)
 	}
 	end := n.ring.Last() // the log's gate is closed: nothing is appended after this
-	err := h.reign.wait(ctx, end)
+	err := h.reign.Wait(ctx, end)
 	if err == nil && n.hasLease(h.reign) {
-		h.reign.drained.Store(uint64(end))
+		h.reign.Drained.Store(uint64(end))
 	}
-	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.reign.reached(h.to, end) {
+	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.reign.Reached(h.to, end) {
 		err = nil
 	}
 	if err != nil {
@@ -290,7 +291,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 		}
 		best := cluster.MemberID{}
 		for _, m := range g.InSync() {
-			if !tried[m] && n.linked(m) && (best.Node == "" || s.reign.position(m) > s.reign.position(best)) {
+			if !tried[m] && n.linked(m) && (best.Node == "" || s.reign.Position(m) > s.reign.Position(best)) {
 				best = m
 			}
 		}
@@ -322,7 +323,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 
 // heirComes waits, for at most a lease, until a member that was not tried yet has caught up on a
 // link and is in sync. It returns false at once if no member is close to that.
-func (n *Node) heirComes(ctx context.Context, r *reign, tried map[cluster.MemberID]bool) bool {
+func (n *Node) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.MemberID]bool) bool {
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	look := time.NewTicker(n.cfg.RetryMin)
@@ -331,7 +332,7 @@ func (n *Node) heirComes(ctx context.Context, r *reign, tried map[cluster.Member
 		g, _, _ := membership(n.coord.View(), n.member())
 		_, end := n.ring.Bounds()
 		comes := slices.ContainsFunc(g.Members,
-			func(m cluster.Member) bool { return r.awaits(m.MemberID) })
+			func(m cluster.Member) bool { return r.Awaits(m.MemberID) })
 		for _, s := range n.sessions.list() {
 			m, ok := g.Member(s.member.Node)
 			switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -40,7 +41,7 @@ func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
 	}
 	// A caller may name more slots than the group has, such as all. Only a wrong node is refused.
 	v := n.coord.View()
-	other := slots.Minus(v.Groups[s.reign.group].Slots).Minus(v.Unowned())
+	other := slots.Minus(v.Groups[s.reign.Group].Slots).Minus(v.Unowned())
 	if !other.IsEmpty() && other.Equal(slots) {
 		return &kverr.OpError{Op: "release slots",
 			Err:  fmt.Errorf("%w: another group holds slots %s", kverr.ErrInvalid, other),
@@ -61,14 +62,14 @@ func (n *Node) release(ctx context.Context, h *held) error {
 		return err
 	}
 	for v := n.coord.View(); ; {
-		g, ok := v.Groups[h.reign.group]
+		g, ok := v.Groups[h.reign.Group]
 		switch {
 		case !ok || !g.Slots.Overlaps(h.slots):
 			ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 			defer cancel()
 			_ = n.waitRoutes(ctx, v.Version) // best effort: the release is decided
 			return nil
-		case g.Epoch != h.reign.epoch:
+		case g.Epoch != h.reign.Epoch:
 			return kverr.ErrFenced
 		}
 		c := cluster.ReleaseSlots{On: g.On(), Slots: h.slots}
@@ -115,7 +116,7 @@ func (n *Node) endWrites(ctx context.Context, h *held) (cluster.LSN, error) {
 		n.engine.Unlock(s)
 	}
 	end := n.ring.Last() // not the commit point: later records are on their way to the replicas
-	switch err := h.reign.wait(ctx, end); {
+	switch err := h.reign.Wait(ctx, end); {
 	case err == nil:
 		return end, nil
 	case errors.Is(err, kverr.ErrFenced):
@@ -160,7 +161,7 @@ func movedOn(v cluster.View, on cluster.On) bool {
 // slots. Each ends by itself.
 type held struct {
 	slots cluster.SlotSet
-	reign *reign
+	reign *insync.Term
 	since uint64 // count of the heldSet after the last change of this item; for the caller
 
 	// The mutex of the heldSet guards the fields below.
@@ -241,7 +242,7 @@ func (s *heldSet) settle(v cluster.View) uint64 {
 }
 
 // of returns the slots that a reign holds back.
-func (s *heldSet) of(r *reign) (out cluster.SlotSet) {
+func (s *heldSet) of(r *insync.Term) (out cluster.SlotSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range s.items {
@@ -253,7 +254,7 @@ func (s *heldSet) of(r *reign) (out cluster.SlotSet) {
 }
 
 // unread returns those of them that are not read either.
-func (s *heldSet) unread(r *reign) (out cluster.SlotSet) {
+func (s *heldSet) unread(r *insync.Term) (out cluster.SlotSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range s.items {

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
 
@@ -129,10 +130,10 @@ func TestReleaseThatIsOvertaken(t *testing.T) {
 // Two causes hold the same slots back. That one has ended does not end the other.
 func TestHeldSlotsAreASet(t *testing.T) {
 	var s heldSet
-	r := &reign{group: cluster.GroupID{1}, epoch: 1}
-	on := cluster.On{Group: r.group, Epoch: 1, Version: 5}
+	r := &insync.Term{Group: cluster.GroupID{1}, Epoch: 1}
+	on := cluster.On{Group: r.Group, Epoch: 1, Version: 5}
 	at := func(version uint64) cluster.View {
-		return cluster.View{Groups: map[cluster.GroupID]cluster.Group{r.group: {ID: r.group, Epoch: 1, Version: version}}}
+		return cluster.View{Groups: map[cluster.GroupID]cluster.Group{r.Group: {ID: r.Group, Epoch: 1, Version: version}}}
 	}
 	open, refused := &held{slots: cluster.Slots(0, 10), reign: r}, &held{slots: cluster.Slots(5, 20), reign: r}
 	s.add(open)
@@ -144,7 +145,7 @@ func TestHeldSlotsAreASet(t *testing.T) {
 	if got := s.of(r); !got.Equal(open.slots) {
 		t.Errorf("held: %v", got)
 	}
-	if !s.of(&reign{}).IsEmpty() {
+	if !s.of(&insync.Term{}).IsEmpty() {
 		t.Error("another reign holds them back")
 	}
 	if after := s.settle(at(6)); after == before || !s.of(r).IsEmpty() {
@@ -219,7 +220,7 @@ func TestAdoptable(t *testing.T) {
 			what       string
 			end        cluster.LSN
 			slots      cluster.SlotSet
-			led        *reign
+			led        *insync.Term
 			kept, open bool
 		}{
 			{"all of it", 2, cluster.Slots(a, a), nil, true, false},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -94,7 +95,7 @@ func (n *Node) addSlots(
 		} else if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
-		s.reign.gained.Store(uint64(n.ring.Last()))
+		s.reign.Gained.Store(uint64(n.ring.Last()))
 		v, err = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 			g, ok := v.Groups[s.machine.Group]
 			if !ok || g.Epoch != s.machine.Epoch {
@@ -120,7 +121,7 @@ func (n *Node) addSlots(
 
 // waitReleased waits until the outcome of earlier releases of the slots is known. Until then, the
 // view may still give slots to this group that it is about to lose.
-func (n *Node) waitReleased(ctx context.Context, r *reign, slots cluster.SlotSet) error {
+func (n *Node) waitReleased(ctx context.Context, r *insync.Term, slots cluster.SlotSet) error {
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	decided := func(*snapshot) bool { return !n.held.of(r).Overlaps(slots) }
@@ -150,7 +151,7 @@ var errOwned = errors.New("the slots are assigned already")
 // clearSlots deletes every entry of slots that are not served. The deletions go through the log,
 // and clearSlots waits until the in-sync set has them, also those of an earlier call that has not
 // waited to the end.
-func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) error {
+func (n *Node) clearSlots(ctx context.Context, r *insync.Term, slots cluster.SlotSet) error {
 	if slots.IsEmpty() {
 		return nil
 	}
@@ -174,19 +175,19 @@ func (n *Node) clearSlots(ctx context.Context, r *reign, slots cluster.SlotSet) 
 			n.engine.Lock(slot.Shard())
 			// If somebody has written to the slot since the scan, that writer knew that the slot
 			// was assigned. Then the view shows it here too.
-			if err = errOwned; !n.coord.View().Groups[r.group].Slots.Has(slot) {
+			if err = errOwned; !n.coord.View().Groups[r.Group].Slots.Has(slot) {
 				last, err = n.commitLocked(r, recs)
 			}
 			n.engine.Unlock(slot.Shard())
 			if err == nil {
-				err = r.waitHere(ctx, last)
+				err = r.WaitHere(ctx, last)
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	return r.wait(ctx, max(last, n.ring.Last()))
+	return r.Wait(ctx, max(last, n.ring.Last()))
 }
 
 // someDeletions returns tombstones for some entries or receipts of a slot, and none if it is empty.

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -31,7 +32,7 @@ var errSplitLater = errors.New("the group is not ready to split")
 // split is the split that this primary is carrying out.
 type split struct {
 	n     *Node
-	reign *reign
+	reign *insync.Term
 	plan  cluster.SplitPlan
 	id    cluster.GroupID    // of the new group
 	view  uint64             // version of a view that shows the plan
@@ -90,12 +91,12 @@ func (n *Node) splitHere(
 }
 
 // reignToSplit returns this node's reign, if that serves all slots of the plan.
-func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*reign, error) {
+func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*insync.Term, error) {
 	if _, err := n.splitCommand(n.coord.View(), group, plan); err != nil {
 		return nil, err
 	}
 	s := n.serving.Load()
-	if s == nil || !s.write || s.reign.group != group {
+	if s == nil || !s.write || s.reign.Group != group {
 		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, n.state.Load().machine.State)
 	}
 	for slot := range plan.Slots.All() {
@@ -184,11 +185,11 @@ func (s *split) hold(ctx context.Context, h *held) (cluster.LSN, error) {
 
 // command returns the command for a view, if the split can still be carried out there.
 func (s *split) command(v cluster.View) (cluster.Split, error) {
-	g, now := v.Groups[s.reign.group], s.n.state.Load()
+	g, now := v.Groups[s.reign.Group], s.n.state.Load()
 	switch {
 	case now.machine.State == replica.Closed:
 		return cluster.Split{}, kverr.ErrClosed
-	case g.Epoch != s.reign.epoch || now.reign != s.reign || s.reign.fenced.Load():
+	case g.Epoch != s.reign.Epoch || now.reign != s.reign || s.reign.Fenced.Load():
 		return cluster.Split{}, kverr.ErrFenced
 	case v.Version < s.view:
 		return cluster.Split{}, fmt.Errorf("%w: the view lacks the plan", errSplitLater)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -21,7 +22,7 @@ func (d *driver) publish(cause error) {
 	n.state.Store(s)
 	if n.disk != nil && d.reign != nil {
 		// When the engine reported its last commit, the reign may not have been visible yet.
-		d.reign.committedHere(n.engine.Base().LSN)
+		d.reign.CommittedHere(n.engine.Base().LSN)
 	}
 	n.stateMove.Notify()
 	if d.m.State != old.machine.State {
@@ -32,7 +33,7 @@ func (d *driver) publish(cause error) {
 // ownershipKey is everything that decides which slots this node serves.
 type ownershipKey struct {
 	version uint64
-	reign   *reign
+	reign   *insync.Term
 	fenced  bool
 	state   replica.State
 	held    uint64 // number of the set of slots that are held back
@@ -45,7 +46,7 @@ func (d *driver) publishServing(v cluster.View) {
 		version: v.Version, reign: d.reign, state: d.m.State, held: n.held.settle(v),
 	}
 	if d.reign != nil {
-		from.fenced = d.reign.fenced.Load()
+		from.fenced = d.reign.Fenced.Load()
 	}
 	if from == d.ownershipKey {
 		return
@@ -58,7 +59,7 @@ func (d *driver) publishServing(v cluster.View) {
 	var next *ownership
 	if d.reign != nil && !from.fenced &&
 		(d.m.State == replica.Primary || d.m.State == replica.Draining) {
-		if g, ok := v.Groups[d.reign.group]; ok && g.Epoch == d.reign.epoch && !g.Slots.IsEmpty() {
+		if g, ok := v.Groups[d.reign.Group]; ok && g.Epoch == d.reign.Epoch && !g.Slots.IsEmpty() {
 			next = d.ownershipOf(g)
 		}
 	}

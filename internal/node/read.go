@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -158,14 +159,14 @@ func (n *Node) getHere(
 		case err != nil:
 			return Item{}, err
 		case !gone: // the key was overwritten meanwhile
-			if err := r.waitHere(ctx, lsn); err != nil {
+			if err := r.WaitHere(ctx, lsn); err != nil {
 				return Item{}, err
 			}
 			return n.getHere(ctx, s, slot, key, dst, o)
 		default:
 			seen, ok = lsn, false
 			// No reader may see the entry as gone while a crash could undo the deletion.
-			if err := r.waitHere(ctx, lsn); err != nil {
+			if err := r.WaitHere(ctx, lsn); err != nil {
 				return Item{}, err
 			}
 		}
@@ -176,7 +177,7 @@ func (n *Node) getHere(
 	if !ok || e.Tombstone {
 		return Item{}, kverr.ErrNotFound
 	}
-	return Item{Key: key, Value: e.Value, Version: n.versionAt(r, e.LSN),
+	return Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
 }
 
@@ -210,7 +211,7 @@ func (n *Node) readFault(err error) error {
 // expire appends the deletion of an entry that has expired. gone is false if the key holds
 // something else now. lsn is the LSN of the key's newest record in the log.
 func (n *Node) expire(
-	r *reign, slot cluster.Slot, key []byte,
+	r *insync.Term, slot cluster.Slot, key []byte,
 ) (lsn cluster.LSN, gone bool, err error) {
 	shard := slot.Shard()
 	n.engine.Lock(shard)
@@ -325,7 +326,7 @@ func (n *Node) getReplica(slot cluster.Slot, key, dst []byte) (Item, error) {
 	if !ok || e.Tombstone {
 		return Item{}, kverr.ErrNotFound
 	}
-	return Item{Key: key, Value: e.Value, Version: n.versionAt(nil, e.LSN),
+	return Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, nil, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
 }
 

@@ -58,7 +58,7 @@ func (d *dataAge) noteLease(n *Node) {
 	if s == nil {
 		return
 	}
-	m := newMoment(n, term{s.reign.group, s.reign.epoch}, n.cfg.Clock.Now())
+	m := newMoment(n, term{s.reign.Group, s.reign.Epoch}, n.cfg.Clock.Now())
 	if !n.held.any() && n.held.settledBy() <= m.routes.version && n.hasLease(s.reign) {
 		d.current.Store(m)
 	}

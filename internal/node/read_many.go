@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -179,7 +180,7 @@ func (n *Node) getManyHere(
 // expireAmong deletes the entries that have expired. It reports whether some key holds something
 // else now. Entries whose deletion cannot be appended stay.
 func (n *Node) expireAmong(
-	ctx context.Context, r *reign, keys []storage.Key, entries []storage.Entry, now int64,
+	ctx context.Context, r *insync.Term, keys []storage.Key, entries []storage.Entry, now int64,
 ) (changed bool, err error) {
 	last := cluster.LSN(0)
 	for i := range entries {
@@ -197,7 +198,7 @@ func (n *Node) expireAmong(
 	if !changed {
 		return false, nil
 	}
-	return true, r.waitHere(ctx, last)
+	return true, r.WaitHere(ctx, last)
 }
 
 func (n *Node) readEntries(keys []storage.Key) ([]storage.Entry, error) {
@@ -211,11 +212,11 @@ func (n *Node) readEntries(keys []storage.Key) ([]storage.Entry, error) {
 	return entries, nil
 }
 
-func (n *Node) itemsOf(r *reign, entries []storage.Entry) []Item {
+func (n *Node) itemsOf(r *insync.Term, entries []storage.Entry) []Item {
 	items := make([]Item, len(entries))
 	for i := range entries {
 		if e := &entries[i]; !e.Tombstone {
-			items[i] = Item{Value: e.Value, Version: n.versionAt(r, e.LSN), ExpiresAt: e.ExpiresAt}
+			items[i] = Item{Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN), ExpiresAt: e.ExpiresAt}
 		}
 	}
 	return items

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -130,14 +131,14 @@ func (q *Request) replaces(value []byte) bool {
 
 // recallLocked looks for an earlier try of a write. If it finds one, it returns its LSN and its
 // outcome. If it returns neither an LSN nor an error, the write is to be carried out now.
-func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error) {
+func (n *Node) recallLocked(r *insync.Term, ops []Op, q *Request) (cluster.LSN, error) {
 	slot := ops[0].slot
 	// The receipt comes first. If it has just been dropped, the cutoff then shows that.
 	e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.name))
 	if ok && !e.Tombstone && !q.replaces(e.Value) {
 		refusal := q.outcome(e.Value, ops)
 		if c, ok := errors.AsType[*kverr.ConflictError](refusal); ok && !c.Current.IsZero() {
-			c.Current = n.versionAt(r, c.Current.LSN()) // a restore keeps only the LSN
+			c.Current = insync.VersionAt(n.engine, r, c.Current.LSN()) // a restore keeps only the LSN
 		}
 		return e.LSN, refusal
 	}
@@ -145,7 +146,7 @@ func (n *Node) recallLocked(r *reign, ops []Op, q *Request) (cluster.LSN, error)
 		switch h := n.engine.Base().History; {
 		case !canJudge(h, v):
 			return 0, errTooOld
-		case r.epoch < v.Epoch(): // this node does not know yet that it was replaced
+		case r.Epoch < v.Epoch(): // this node does not know yet that it was replaced
 			return 0, kverr.ErrFenced
 		case h.Contains(v):
 			return v.LSN(), nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -76,10 +77,10 @@ func (n *Node) raiseCutoffs(ctx context.Context, s *ownership, due []storage.Due
 	}
 	ctx, cancel := context.WithTimeout(ctx, sweepEvery)
 	defer cancel()
-	_ = s.reign.waitHere(ctx, last)
+	_ = s.reign.WaitHere(ctx, last)
 }
 
-func (n *Node) raiseCutoff(r *reign, d storage.DueSlot) (cluster.LSN, error) {
+func (n *Node) raiseCutoff(r *insync.Term, d storage.DueSlot) (cluster.LSN, error) {
 	n.engine.Lock(d.Slot.Shard())
 	defer n.engine.Unlock(d.Slot.Shard())
 	if n.cutoffLocked(d.Slot) >= d.Cutoff {

@@ -16,8 +16,8 @@ func (d *driver) reconcile() bool {
 	v := d.n.coord.View()
 	me := d.n.member()
 	if d.reign != nil {
-		if g, ok := v.Groups[d.reign.group]; ok {
-			d.reign.observe(g, d.n.now())
+		if g, ok := v.Groups[d.reign.Group]; ok {
+			d.reign.Observe(g, d.n.now())
 		}
 	}
 	d.publishView(v)

@@ -141,7 +141,7 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		r, serving := n.routes.Load(), n.serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
 		// But a reign that is fenced meanwhile has to wait for the driver.
-		if err == kverr.ErrLapsed && n.lease.valid() && (serving == nil || !serving.reign.fenced.Load()) {
+		if err == kverr.ErrLapsed && n.lease.valid() && (serving == nil || !serving.reign.Fenced.Load()) {
 			return true, nil
 		}
 		if n.state.Load() != s || r != p.routes || serving != p.serving {

@@ -96,7 +96,7 @@ func TestReadWaitsWhileTheReignIsBeingFenced(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, _ cluster.Version) {
 		time.Sleep(time.Second) // until the replica is in sync, and no further view comes
 		synctest.Wait()
-		n.state.Load().reign.fence()
+		n.state.Load().reign.Fence()
 		p := n.newRequestRetry(0)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		defer cancel()

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -142,7 +143,7 @@ func (r *routes) names(t target) bool {
 // ownership is what this node has to know to serve a key at once: its reign and its slots. It is
 // replaced as a whole (n.serving), and is nil while the node does not serve.
 type ownership struct {
-	reign    *reign
+	reign    *insync.Term
 	set      cluster.SlotSet
 	slots    *slotMap // set, for quick tests
 	writable *slotMap // slots, without those whose writes a split holds

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -155,7 +156,7 @@ func (n *Node) scanHere(ctx context.Context, s *ownership, q *pageQuery) (Page, 
 type pager struct {
 	Page
 	n    *Node
-	r    *reign // nil unless the node reads as primary
+	r    *insync.Term // nil unless the node reads as primary
 	q    *pageQuery
 	mine cluster.SlotSet // the slots that the node may answer for
 	last int             // of those next to the query's first slot, as far as the query goes
@@ -166,7 +167,7 @@ type pager struct {
 // page collects or counts entries of slots that this node has, up to a limit. A primary (r is not
 // nil) leaves out entries that have expired, after it has appended their deletions.
 func (n *Node) page(
-	ctx context.Context, r *reign, mine cluster.SlotSet, q *pageQuery,
+	ctx context.Context, r *insync.Term, mine cluster.SlotSet, q *pageQuery,
 ) (_ Page, err error) {
 	p := pager{Page: Page{Next: q.slot}, n: n, r: r, q: q, mine: mine, last: q.lastIn(mine)}
 	if r != nil {
@@ -181,7 +182,7 @@ func (n *Node) page(
 		err = p.collect(ctx)
 	}
 	if err == nil && p.gone > 0 {
-		err = r.waitHere(ctx, p.gone)
+		err = r.WaitHere(ctx, p.gone)
 	}
 	return p.Page, err
 }
@@ -214,7 +215,7 @@ func (p *pager) show(ctx context.Context, entries []storage.Entry) error {
 			return err
 		} else if shown {
 			p.Items = append(p.Items, Item{Key: e.Key, Value: e.Value,
-				Version: p.n.versionAt(p.r, e.LSN), ExpiresAt: e.ExpiresAt})
+				Version: insync.VersionAt(p.n.engine, p.r, e.LSN), ExpiresAt: e.ExpiresAt})
 		}
 	}
 	return nil
@@ -236,7 +237,7 @@ func (p *pager) shows(ctx context.Context, e *storage.Entry) (bool, error) {
 // and lsn is the LSN of its deletion. If the key was overwritten meanwhile, e becomes the new
 // entry. A node that cannot append keeps showing the entry.
 func (n *Node) expireShown(
-	ctx context.Context, r *reign, slot cluster.Slot, e *storage.Entry,
+	ctx context.Context, r *insync.Term, slot cluster.Slot, e *storage.Entry,
 ) (shown bool, lsn cluster.LSN, err error) {
 	lsn, gone, err := n.expire(r, slot, e.Key)
 	switch {
@@ -247,7 +248,7 @@ func (n *Node) expireShown(
 	case gone:
 		return false, lsn, nil
 	}
-	if err := r.waitHere(ctx, lsn); err != nil {
+	if err := r.WaitHere(ctx, lsn); err != nil {
 		return false, 0, err
 	}
 	cur, ok, err := n.engine.Get(slot, e.Key, nil)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -19,7 +20,7 @@ import (
 // dropper writes the notes and the marks of one reign.
 type dropper struct {
 	n     *Node
-	reign *reign
+	reign *insync.Term
 	since [cluster.NumShards]time.Time // when the shard was first seen as taken up; zero: it is not
 }
 
@@ -33,7 +34,7 @@ func (n *Node) dropShards(ctx context.Context) error {
 		var again <-chan time.Time
 		s, v := n.state.Load(), n.coord.View()
 		if s.machine.State != replica.Primary || s.reign == nil ||
-			!hasSplit(v.Groups[s.reign.group]) {
+			!hasSplit(v.Groups[s.reign.Group]) {
 			d = nil
 		} else if d == nil || d.reign != s.reign {
 			d = &dropper{n: n, reign: s.reign}
@@ -55,7 +56,7 @@ func (n *Node) dropShards(ctx context.Context) error {
 
 // turn writes what is due on a view. It reports whether more may become due on the same one.
 func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
-	n, g := d.n, v.Groups[d.reign.group]
+	n, g := d.n, v.Groups[d.reign.Group]
 	owned, changed, bytes := newSlotMap(g.Slots), n.engine.Changed(), n.engine.ShardBytes()
 	var recs []record.Record
 	for i, since := range d.since {
@@ -169,7 +170,7 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.InstallTimeout)
 	defer cancel()
-	_ = d.reign.waitHere(ctx, lsn)
+	_ = d.reign.WaitHere(ctx, lsn)
 }
 
 func (d *dropper) writeLocked(

@@ -81,8 +81,8 @@ func (s *split) announce(ctx context.Context) error {
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
-		g := v.Groups[s.reign.group]
-		if g.Epoch != s.reign.epoch {
+		g := v.Groups[s.reign.Group]
+		if g.Epoch != s.reign.Epoch {
 			return nil, kverr.ErrFenced
 		}
 		if _, err := n.splitCommand(v, g.ID, s.plan); err != nil || g.Splitting.Equal(s.plan) {
@@ -154,15 +154,15 @@ func (s *split) ready() error {
 		return err
 	}
 	links := s.n.sessions.list()
-	for _, m := range v.Groups[s.reign.group].InSync() {
+	for _, m := range v.Groups[s.reign.Group].InSync() {
 		i := slices.IndexFunc(links, func(l *session) bool { return l.member == m })
 		switch {
-		case m == s.reign.self:
-		case i < 0 || !links[i].inStep.Load() || s.reign.isGone(m):
+		case m == s.reign.Self:
+		case i < 0 || !links[i].inStep.Load() || s.reign.IsGone(m):
 			return fmt.Errorf("%w: %q has no link to the primary", errSplitLater, m.Node)
 		case slices.Contains(s.plan.To, m.Node) && links[i].knows.Load() < s.view:
 			return fmt.Errorf("%w: %q has not heard of the plan", errSplitLater, m.Node)
-		case s.n.ring.Distance(s.reign.position(m)) > logFrame:
+		case s.n.ring.Distance(s.reign.Position(m)) > logFrame:
 			return fmt.Errorf("%w: %q is behind", errSplitLater, m.Node)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -133,7 +134,7 @@ func (n *Node) endClaim(group cluster.GroupID) {
 // clearSigned empties the shards of claimed slots that bear a sign, and returns these slots. The
 // caller waits until the in-sync set has that.
 func (n *Node) clearSigned(
-	ctx context.Context, r *reign, g cluster.Group, slots cluster.SlotSet,
+	ctx context.Context, r *insync.Term, g cluster.Group, slots cluster.SlotSet,
 ) (cluster.SlotSet, error) {
 	if hasSplit(g) { // let the store show what the dropper wrote before the claim
 		for s := range slots.Shards() {
@@ -141,7 +142,7 @@ func (n *Node) clearSigned(
 			n.engine.Unlock(s)
 		}
 		// The entry of an earlier call that has given up must be committed too.
-		if err := r.wait(ctx, n.ring.Last()); err != nil {
+		if err := r.Wait(ctx, n.ring.Last()); err != nil {
 			return cluster.SlotSet{}, err
 		}
 	}
@@ -169,5 +170,5 @@ func (n *Node) clearSigned(
 	if err != nil {
 		return signed, err
 	}
-	return signed, r.waitHere(ctx, lsn)
+	return signed, r.WaitHere(ctx, lsn)
 }

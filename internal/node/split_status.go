@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 )
 
 // SplitStatus is the part of Status that concerns splits. Package kv documents the fields.
@@ -28,7 +29,7 @@ func (n *Node) ShardBytes() [cluster.NumShards]int64 { return n.engine.ShardByte
 // hasSplit reports whether a group is one of the parts of a split.
 func hasSplit(g cluster.Group) bool { return g.Copies > 0 }
 
-func (n *Node) describeSplit(s *Status, g cluster.Group, r *reign) {
+func (n *Node) describeSplit(s *Status, g cluster.Group, r *insync.Term) {
 	s.Splitting = cluster.SplitPlan{Slots: g.Splitting.Slots, To: slices.Clone(g.Splitting.To)}
 	s.Held = n.held.of(r).Intersect(g.Slots)
 	s.GivenAway = n.barredSlots()

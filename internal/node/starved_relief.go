@@ -51,7 +51,7 @@ func (f *relief) noteChange(w *loadWatch, s *situation) {
 // noteSince notes whether this node is the primary, and stands out from a member in sync. A sudden
 // load may cost it its lease for a moment, which does not count.
 func (f *relief) noteSince(self cluster.MemberID, s *situation) {
-	better := func(m cluster.MemberID) bool { return s.standsOut(self.Node, m.Node) }
+	better := func(m cluster.MemberID) bool { return s.StandsOut(self.Node, m.Node) }
 	if s.Own > 0 && s.group.Primary == self && slices.ContainsFunc(s.group.InSync(), better) {
 		f.since = cmp.Or(f.since, s.now)
 	} else {
@@ -78,8 +78,8 @@ func heirOfStarved(w *loadWatch, s *situation) (to cluster.NodeID) {
 	}
 	for _, m := range s.group.InSync() {
 		host := s.view.Hosts[m.Node.Host()]
-		if s.standsOut(w.n.cfg.ID, m.Node) && w.n.linked(m) &&
-			!w.reign.keepsOut(m) && !host.Draining && host.Trouble == "" &&
+		if s.StandsOut(w.n.cfg.ID, m.Node) && w.n.linked(m) &&
+			!w.reign.KeepsOut(m) && !host.Draining && host.Trouble == "" &&
 			(to == "" || w.well(m.Node) && !w.well(to)) {
 			to = m.Node
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/replica"
 )
@@ -23,24 +24,6 @@ const (
 	excusedFor = 3 * wellAfter
 )
 
-// hostDelays are the scheduling delays as one host knows them.
-type hostDelays struct {
-	self string
-	cluster.Delays
-}
-
-// of returns the delay of a node's process.
-func (d hostDelays) of(id cluster.NodeID) time.Duration {
-	if id.Host() == d.self {
-		return d.Own
-	}
-	return d.Hosts[id.Host()]
-}
-
-func (d hostDelays) standsOut(slow, other cluster.NodeID) bool {
-	return sched.StandsOut(d.of(slow), d.of(other))
-}
-
 // spell is a time in which a host was starved, up to when it was calm again.
 type spell struct{ began, last time.Time }
 
@@ -57,13 +40,13 @@ type loadWatch struct {
 	relief    relief
 
 	// Of the present reign.
-	reign   *reign
+	reign   *insync.Term
 	process map[cluster.MemberID]cluster.Incarnation // that was sidelined
 }
 
 // situation is what one look sees.
 type situation struct {
-	hostDelays
+	insync.HostDelays
 	view  cluster.View
 	group cluster.Group
 	now   time.Time
@@ -82,7 +65,7 @@ func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	if !listed || v.Level < cluster.ServiceLevel {
 		return
 	}
-	s := &situation{hostDelays{n.cfg.ID.Host(), delays}, v, g, now}
+	s := &situation{insync.HostDelays{Self: n.cfg.ID.Host(), Delays: delays}, v, g, now}
 	w.noteSpells(s)
 	w.noteSince(s)
 	w.relief.noteChange(w, s)
@@ -92,7 +75,7 @@ func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 		w.excused.Store(now.Add(excusedFor).UnixNano())
 	}
 	r := state.reign
-	if state.machine.State != replica.Primary || r == nil || r.group != g.ID || r.epoch != g.Epoch {
+	if state.machine.State != replica.Primary || r == nil || r.Group != g.ID || r.Epoch != g.Epoch {
 		return
 	}
 	if w.reign != r {
@@ -112,7 +95,7 @@ func (w *loadWatch) noteSpells(s *situation) {
 	old := w.spells
 	w.spells = map[cluster.NodeID]spell{}
 	for _, m := range s.group.Members {
-		p, delay := old[m.Node], s.of(m.Node)
+		p, delay := old[m.Node], s.Of(m.Node)
 		switch {
 		case delay < sched.CalmBelow:
 			p.began = time.Time{}
@@ -136,9 +119,9 @@ func (w *loadWatch) noteSince(s *situation) {
 	}
 	w.since = map[cluster.MemberID]time.Time{}
 	for _, m := range s.group.InSync() {
-		better := func(other cluster.MemberID) bool { return s.standsOut(m.Node, other.Node) }
+		better := func(other cluster.MemberID) bool { return s.StandsOut(m.Node, other.Node) }
 		if better(w.n.member()) &&
-			hostsInSyncWith(s.group, better) >= leastInSync(s.group, w.n.cfg.MinInSync) {
+			insync.HostsWith(s.group, better) >= insync.Least(s.group, w.n.cfg.MinInSync) {
 			w.since[m] = cmp.Or(old[m], s.now)
 		}
 	}
@@ -158,24 +141,24 @@ func (w *loadWatch) well(id cluster.NodeID) bool {
 
 // staying counts the hosts in the set that are not sidelined, have a link, and for which ok holds.
 func (w *loadWatch) staying(s *situation, ok func(cluster.NodeID) bool) int {
-	return hostsInSyncWith(s.group, func(m cluster.MemberID) bool {
-		return ok(m.Node) && (m == w.reign.self || !w.reign.keepsOut(m) && w.n.linked(m))
+	return insync.HostsWith(s.group, func(m cluster.MemberID) bool {
+		return ok(m.Node) && (m == w.reign.Self || !w.reign.KeepsOut(m) && w.n.linked(m))
 	})
 }
 
 // sideline sidelines the replicas that have stood out for long enough.
 func (w *loadWatch) sideline(s *situation) {
-	n, least := w.n, leastInSync(s.group, w.n.cfg.MinInSync)
+	n, least := w.n, insync.Least(s.group, w.n.cfg.MinInSync)
 	for m, since := range w.since {
-		better := func(other cluster.NodeID) bool { return s.standsOut(m.Node, other) }
-		if s.now.Sub(since) < sidelineAfter || !s.undisturbed() || w.reign.keepsOut(m) ||
+		better := func(other cluster.NodeID) bool { return s.StandsOut(m.Node, other) }
+		if s.now.Sub(since) < sidelineAfter || !s.undisturbed() || w.reign.KeepsOut(m) ||
 			w.staying(s, better) < least {
 			continue
 		}
 		n.log.Warn("a replica is starved of CPU time, it is proposed out until it is well",
-			"member", m.Node, "delay", s.of(m.Node).Round(time.Millisecond))
+			"member", m.Node, "delay", s.Of(m.Node).Round(time.Millisecond))
 		w.process[m] = s.view.Nodes[m.Node].Incarnation
-		w.reign.sideline(m, least)
+		w.reign.Sideline(m, least)
 		n.drv.kick()
 	}
 }
@@ -183,11 +166,11 @@ func (w *loadWatch) sideline(s *situation) {
 // welcome lets members return that were sidelined, when the reason is gone or the set needs them.
 func (w *loadWatch) welcome(s *situation) {
 	n, r := w.n, w.reign
-	least := leastInSync(s.group, n.cfg.MinInSync)
+	least := insync.Least(s.group, n.cfg.MinInSync)
 	for m, process := range w.process {
 		why, needed := "", false
 		switch {
-		case !r.keepsOut(m):
+		case !r.KeepsOut(m):
 			why = "the set has changed"
 		case w.staying(s, func(cluster.NodeID) bool { return true }) < least:
 			why, needed = "the set needs it", true
@@ -205,10 +188,10 @@ func (w *loadWatch) welcome(s *situation) {
 			"member", m.Node, "cause", why)
 		delete(w.process, m)
 		// Without need, writers do not wait for a member that may be dead.
-		if kept := r.keepsOut(m); kept && (needed || n.linked(m)) {
-			r.recall(m, s.now)
+		if kept := r.KeepsOut(m); kept && (needed || n.linked(m)) {
+			r.Recall(m, s.now)
 		} else if kept {
-			r.release(m)
+			r.Release(m)
 		}
 		n.drv.kick()
 	}
@@ -220,5 +203,5 @@ func (w *loadWatch) excuses(g cluster.Group, m replica.Machine) bool {
 	me, listed := g.Member(w.n.cfg.ID)
 	return time.Now().UnixNano() < w.excused.Load() && listed && !me.InSync && !me.Joining &&
 		(m.State == replica.Following || m.State == replica.Resyncing) &&
-		hostsInSync(g) >= leastInSync(g, w.n.cfg.MinInSync)
+		insync.Hosts(g) >= insync.Least(g, w.n.cfg.MinInSync)
 }

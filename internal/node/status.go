@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -255,9 +256,9 @@ func (n *Node) Status() Status {
 	}
 	switch info := snap.machine.Info(); {
 	case info.Role == replica.RolePrimary && snap.reign != nil:
-		s.LSN, s.Commit = end, snap.reign.committed()
+		s.LSN, s.Commit = end, snap.reign.Committed()
 		s.Replicas = n.replicas(g, snap.reign, end)
-		if l := snap.reign.writeLimit.Load(); l != nil {
+		if l := snap.reign.WriteLimit.Load(); l != nil {
 			s.WriteRate = l.Rate()
 		}
 	case info.Role == replica.RoleReplica:
@@ -279,7 +280,7 @@ func (n *Node) Status() Status {
 
 // replicas returns the other members of the group as their primary sees them. A member counts as in
 // sync only when this node's writes wait for it, which is a moment after the view shows it.
-func (n *Node) replicas(g cluster.Group, reign *reign, end cluster.LSN) []ReplicaStatus {
+func (n *Node) replicas(g cluster.Group, reign *insync.Term, end cluster.LSN) []ReplicaStatus {
 	linked := map[cluster.MemberID]*session{}
 	for _, s := range n.sessions.list() {
 		linked[s.member] = s
@@ -290,8 +291,8 @@ func (n *Node) replicas(g cluster.Group, reign *reign, end cluster.LSN) []Replic
 			continue
 		}
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
-			InSync: m.InSync && reign.counts(m.MemberID)}
-		r.Sidelined = !r.InSync && reign.keepsOut(m.MemberID)
+			InSync: m.InSync && reign.Counts(m.MemberID)}
+		r.Sidelined = !r.InSync && reign.KeepsOut(m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
 			r.Linked, r.IndexAwaited = true, s.indexAwaited()
 			r.LSN, r.LagBytes, r.LastAck = s.position()

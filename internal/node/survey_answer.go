@@ -80,7 +80,7 @@ func (n *Node) describeService(d *survey.Node) {
 	if s == nil || !n.hasLease(s.reign) {
 		return
 	}
-	d.Reads, d.Lacks = s.slots.set(), max(0, n.cfg.MinInSync-n.copies(s.reign))
+	d.Reads, d.Lacks = s.slots.set(), max(0, n.cfg.MinInSync-s.reign.Copies(n.cfg.Hosted))
 	if s.write {
 		d.Writes = s.writable.set()
 	}

@@ -21,10 +21,10 @@ type chase struct {
 
 // slowWriters slows writers down from the start if they have outrun the member's last link.
 func (s *session) slowWriters() {
-	if rate := s.reign.outran(s.member, 0); rate > 0 && !s.inStep.Load() {
-		s.reign.throttle(s, rate)
+	if rate := s.reign.Outran(s.member, 0); rate > 0 && !s.inStep.Load() {
+		s.reign.Throttle(s, rate)
 		if s.inStep.Load() { // just now: nothing else would lift the limit
-			s.reign.unthrottle(s)
+			s.reign.Unthrottle(s)
 		}
 	}
 }
@@ -32,25 +32,8 @@ func (s *session) slowWriters() {
 // fellBehind notes how fast the link was that writers have outrun.
 func (s *session) fellBehind(sent int64, took time.Duration) {
 	if !s.inStep.Load() && sent > 0 && took > 0 {
-		s.reign.outran(s.member, max(int64(float64(sent)/took.Seconds()/2), 1))
+		s.reign.Outran(s.member, max(int64(float64(sent)/took.Seconds()/2), 1))
 	}
-}
-
-// outran notes the rate, in bytes a second, to which writers must be slowed down when the log is sent
-// to a member again: they have outrun the log this time. With rate 0 it returns what was noted, and
-// forgets it. A member's next link would otherwise start anew, and could be outrun for ever.
-func (g *reign) outran(id cluster.MemberID, rate int64) int64 {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	old := g.outrun[id]
-	delete(g.outrun, id)
-	if rate > 0 {
-		if g.outrun == nil {
-			g.outrun = map[cluster.MemberID]int64{}
-		}
-		g.outrun[id] = rate
-	}
-	return old
 }
 
 // slowLaps is the number of slow laps in a row after which writers are slowed down. Fewer may come

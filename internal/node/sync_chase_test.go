@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -70,16 +71,16 @@ func TestChase(t *testing.T) {
 func TestSlowedWritersGoOnWhenTheSyncEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, s := testReign(t, groupOf(1), 0), &session{}
-		g.throttle(s, 2*minWriteRate)
+		g.Throttle(s, 2*insync.MinWriteRate)
 		began := time.Now()
 		done := make(chan error)
-		wait := func(l *wait.Limiter) { done <- l.Wait(t.Context(), 1000*minWriteRate) }
-		go wait(g.writeLimit.Load())
+		wait := func(l *wait.Limiter) { done <- l.Wait(t.Context(), 1000*insync.MinWriteRate) }
+		go wait(g.WriteLimit.Load())
 		synctest.Wait()
-		g.throttle(s, minWriteRate)
-		go wait(g.writeLimit.Load())
+		g.Throttle(s, insync.MinWriteRate)
+		go wait(g.WriteLimit.Load())
 		time.Sleep(time.Second)
-		g.unthrottle(s)
+		g.Unthrottle(s)
 		for range 2 {
 			if err := <-done; err != nil || time.Since(began) != time.Second {
 				t.Errorf("a writer went on after %v: %v", time.Since(began), err)
@@ -96,14 +97,14 @@ func TestWritersAreNotSlowedForASyncThatHasJustEnded(t *testing.T) {
 		go func() {
 			defer close(ended)
 			s.inStep.Store(true)
-			g.unthrottle(s)
+			g.Unthrottle(s)
 		}()
-		g.throttle(s, 1)
+		g.Throttle(s, 1)
 		if s.inStep.Load() {
-			g.unthrottle(s)
+			g.Unthrottle(s)
 		}
 		<-ended
-		if g.writeLimit.Load() != nil {
+		if g.WriteLimit.Load() != nil {
 			t.Fatal("writers are slowed down for nobody")
 		}
 	}

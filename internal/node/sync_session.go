@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/yield"
@@ -29,7 +30,7 @@ const commitPause = 5 * time.Millisecond
 // session is the primary's end of a replica's link.
 type session struct {
 	n       *Node
-	reign   *reign
+	reign   *insync.Term
 	stream  transport.Stream
 	member  cluster.MemberID
 	stamp   wire.Stamp // of the messages that this end sends
@@ -130,21 +131,21 @@ func (n *Node) admit(stream transport.Stream, o *wire.Offer) (*session, *wire.Re
 		return nil, &wire.Refusal{Code: wire.RefuseNotPrimary,
 			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, st.machine.State)}
 	}
-	if o.Group != r.group || o.Epoch != r.epoch {
+	if o.Group != r.Group || o.Epoch != r.Epoch {
 		return nil, &wire.Refusal{Code: wire.RefuseEpoch,
 			Text: fmt.Sprintf("this is epoch %d of group %v, the offer is for epoch %d of %v",
-				r.epoch, r.group, o.Epoch, o.Group)}
+				r.Epoch, r.Group, o.Epoch, o.Group)}
 	}
-	g, ok := n.coord.View().Groups[r.group]
+	g, ok := n.coord.View().Groups[r.Group]
 	m, listed := g.Member(o.Member.Node)
 	if !ok || !listed || m.MemberID != o.Member || o.Member.Node != stream.Peer().ID {
 		return nil, &wire.Refusal{Code: wire.RefuseNotMember,
 			Text: fmt.Sprintf("node %q with store %v is no member of group %v",
-				o.Member.Node, o.Member.Store, r.group)}
+				o.Member.Node, o.Member.Store, r.Group)}
 	}
 	s := &session{n: n, reign: r, stream: stream, member: o.Member, peerInc: o.Stamp.From,
 		done: make(chan struct{}), offers: make(chan *wire.Offer, 1), wake: make(chan struct{}, 1)}
-	s.stamp = wire.Stamp{Group: r.group, Epoch: r.epoch, From: n.inc, To: o.Stamp.From,
+	s.stamp = wire.Stamp{Group: r.Group, Epoch: r.Epoch, From: n.inc, To: o.Stamp.From,
 		Attempt: o.Attempt}
 	s.ackAt.Store(n.now().UnixNano())
 	return s, nil
@@ -234,19 +235,19 @@ func (s *session) heardAck(m wire.Ack) {
 		s.knows.Store(m.View)
 	} else if m.Probe == 0 && s.inStep.Load() && uint64(m.LSN) == s.acked.Load() &&
 		s.receives(m.LSN) {
-		s.reign.lives(s.member, now)
+		s.reign.Lives(s.member, now)
 	}
 	s.acked.Store(max(s.acked.Load(), uint64(m.LSN)))
 	s.ackAt.Store(now.UnixNano())
 	if m.InStep && !s.inStep.Swap(true) {
-		s.reign.unthrottle(s)
+		s.reign.Unthrottle(s)
 		n.proposals.inStep(s.reign, s.member)
-	} else if m.InStep && !s.reign.admits(s.member) && n.ring.Distance(m.LSN) <= logFrame {
+	} else if m.InStep && !s.reign.Admits(s.member) && n.ring.Distance(m.LSN) <= logFrame {
 		// The member was removed from the set while this link was silent, and is back on the same
 		// link. So no new link will report that it has caught up.
 		n.proposals.inStep(s.reign, s.member)
 	}
-	s.reign.ack(s.member, m.LSN, now)
+	s.reign.Ack(s.member, m.LSN, now)
 	n.proposals.acked(s.member)
 	if m.Probe != 0 {
 		s.probe.Store(m.Probe)
@@ -273,7 +274,7 @@ func (s *session) receives(lsn cluster.LSN) bool {
 // serve answers offers, and sends the log once nothing is left to be streamed.
 func (s *session) serve(ctx context.Context) error {
 	defer s.pinned.Store(0)
-	defer s.reign.unthrottle(s)
+	defer s.reign.Unthrottle(s)
 	beat := time.NewTicker(s.n.cfg.LinkTimeout / 4)
 	defer beat.Stop()
 	for {
@@ -352,9 +353,9 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 			if !s.inStep.Load() {
 				rate := chase.advance(int64(len(body)), last, m.End, m.Behind, time.Now())
 				if rate > 0 {
-					s.reign.throttle(s, rate)
+					s.reign.Throttle(s, rate)
 					if s.inStep.Load() { // just now: nothing else would lift the limit
-						s.reign.unthrottle(s)
+						s.reign.Unthrottle(s)
 					}
 				}
 			}
@@ -373,7 +374,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 				continue
 			}
 		case <-tell.C: // no record has followed that would carry the commit point
-			committed := s.reign.committed()
+			committed := s.reign.Committed()
 			if committed < from {
 				pause = min(2*pause, n.cfg.LinkTimeout/4)
 				tell.Reset(pause)
@@ -405,7 +406,7 @@ func (s *session) beat() wire.Beat {
 	if p != 0 && !s.n.lease.valid() {
 		p = 0
 	}
-	s.told = s.reign.committed()
+	s.told = s.reign.Committed()
 	m := wire.Beat{Stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view()}
 	_, m.KeepIndex = asksForIndex(s.n)

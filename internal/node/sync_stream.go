@@ -240,7 +240,7 @@ func (n *Node) streamShard(ctx context.Context, w *checkpoint.Writer, s *session
 		if err != nil {
 			return err
 		}
-		if s.reign.fenced.Load() && n.state.Load().machine.State != replica.Fenced {
+		if s.reign.Fenced.Load() && n.state.Load().machine.State != replica.Fenced {
 			return errReignOver
 		}
 		s.paced.Add(int64(len(b.Data)))
@@ -249,7 +249,7 @@ func (n *Node) streamShard(ctx context.Context, w *checkpoint.Writer, s *session
 		if err != nil {
 			return err
 		}
-		if *unrested += len(b.Data); *unrested >= restEvery && s.reign.waited() {
+		if *unrested += len(b.Data); *unrested >= restEvery && s.reign.Waited() {
 			*unrested = 0
 			if err := giveWay(ctx); err != nil {
 				return err

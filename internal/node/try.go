@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 )
 
@@ -171,10 +172,10 @@ func also(err, more error) error {
 
 // tryHere makes a try on this node as primary.
 func tryHere(
-	ctx context.Context, n *Node, r *reign, ops []Op, o WriteOptions,
+	ctx context.Context, n *Node, r *insync.Term, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
 	if o.try.repeated() {
-		o.try.begin(&n.writeIDs, r.version(n.ring.Last()))
+		o.try.begin(&n.writeIDs, r.Version(n.ring.Last()))
 	} else {
 		o.try.id = replog.WriteID{}
 	}

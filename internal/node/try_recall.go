@@ -2,12 +2,11 @@ package node
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 )
 
 // This file is the primary's side of a write that outlasts a failover. It carries out a repeated
@@ -28,66 +27,19 @@ var (
 		kverr.ErrNoOwner, kverr.ErrNoPrimary)
 )
 
-// mayMissATail reports whether a member in sync may hold an earlier try that it has yet to drop,
-// and no answer would wait for that. An answer waits until all have acknowledged the inherited log.
-// If that is empty, it waits for nobody.
-func (g *reign) mayMissATail() bool {
-	if g.inherited > 0 {
-		return false
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, r := range g.required {
-		if r.inView && !r.heard {
-			return true
-		}
-	}
-	return false
-}
-
-// lateTries holds for each sender the number up to which its tries are refused. Only senders that
-// have lost a connection to a primary which went on are in it. A try is confined to one reign, so
-// the map ends with the reign. It is replaced as a whole.
-type lateTries struct {
-	upTo atomic.Pointer[map[uint64]uint64]
-}
-
-func (l *lateTries) has(t *try) bool {
-	m := l.upTo.Load()
-	return m != nil && t.number <= (*m)[t.id.Sender]
-}
-
-// refuse refuses all tries of a sender up to a number. The sender repeats those that it still
-// waits for.
-func (l *lateTries) refuse(sender, number uint64) {
-	for {
-		old, next := l.upTo.Load(), map[uint64]uint64{}
-		if old != nil {
-			if (*old)[sender] >= number {
-				return
-			}
-			maps.Copy(next, *old)
-		}
-		next[sender] = number
-		if l.upTo.CompareAndSwap(old, &next) {
-			return
-		}
-	}
-}
-
 // fitsLocked reports whether a reign may carry out a try, which may be nil. That the new entry lies
 // above the try's position is checked when it gets its LSN.
-func (t *try) fitsLocked(r *reign) bool {
+func (t *try) fitsLocked(r *insync.Term) bool {
 	if !t.hasID() {
 		return true
 	}
-	return sameReign(t.after, r.version(0)) && uint64(t.after.LSN()) >= r.gained.Load() &&
-		!r.late.has(t)
+	return sameReign(t.after, r.Version(0)) && uint64(t.after.LSN()) >= r.Gained.Load() &&
+		!r.Late.Has(t.id.Sender, t.number)
 }
 
 // recallLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor an
 // error, the write is to be carried out now. All tries of a write take the same locks.
-func (t *try) recallLocked(n *Node, r *reign, ops []Op) (cluster.LSN, error) {
+func (t *try) recallLocked(n *Node, r *insync.Term, ops []Op) (cluster.LSN, error) {
 	h, earlier := n.engine.Base().History, t.lost
 	if !t.own.IsZero() {
 		if canJudge(h, t.own) && h.Contains(t.own) {
@@ -99,7 +51,7 @@ func (t *try) recallLocked(n *Node, r *reign, ops []Op) (cluster.LSN, error) {
 		switch {
 		case !canJudge(h, v):
 			return 0, errCannotTell
-		case r.epoch < v.Epoch(): // this node does not know yet that it was replaced
+		case r.Epoch < v.Epoch(): // this node does not know yet that it was replaced
 			return 0, kverr.ErrFenced
 		}
 	}
@@ -109,7 +61,7 @@ func (t *try) recallLocked(n *Node, r *reign, ops []Op) (cluster.LSN, error) {
 	from := t.lost[0].LSN()
 	for _, v := range t.lost {
 		if from = min(from, v.LSN()); sameReign(v, t.after) {
-			r.late.refuse(t.id.Sender, t.lastLost)
+			r.Late.Refuse(t.id.Sender, t.lastLost)
 		}
 	}
 	lsn, complete := n.ring.Find(t.id, from)

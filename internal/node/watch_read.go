@@ -21,9 +21,9 @@ func (w *watch) limit(s *snapshot) (cluster.LSN, bool) {
 	switch {
 	case s.machine.Group != w.group:
 		return 0, false
-	case s.reign != nil && s.reign.group == w.group &&
+	case s.reign != nil && s.reign.Group == w.group &&
 		(s.machine.State == replica.Primary || s.machine.State == replica.Draining):
-		return s.reign.committed(), true
+		return s.reign.Committed(), true
 	case s.machine.State == replica.Following:
 		told := w.n.link.commitTold()
 		return min(told.lsn, w.n.engine.Base().LSN), told.epoch == s.machine.Epoch

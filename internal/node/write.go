@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -320,7 +321,7 @@ func (sc *scratch) find(key []byte) int {
 
 // writeHere carries out operations on this node as primary.
 func (n *Node) writeHere(
-	ctx context.Context, r *reign, ops []Op, o WriteOptions,
+	ctx context.Context, r *insync.Term, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
 	if err := ctx.Err(); err != nil {
 		return cluster.Version{}, err
@@ -328,10 +329,10 @@ func (n *Node) writeHere(
 	if err := n.enoughMembers(ctx, r); err != nil {
 		return cluster.Version{}, err
 	}
-	if o.try.repeated() && r.mayMissATail() {
+	if o.try.repeated() && r.MayMissATail() {
 		return cluster.Version{}, errUnheard
 	}
-	if l := r.writeLimit.Load(); l != nil {
+	if l := r.WriteLimit.Load(); l != nil {
 		if err := l.Wait(ctx, opsSize(ops)); err != nil {
 			return cluster.Version{}, err
 		}
@@ -350,7 +351,7 @@ func (n *Node) writeHere(
 	case errors.Is(err, kverr.ErrFull):
 		return cluster.Version{}, nameReceipts(err, n.engine.Stats().Receipts)
 	case errors.Is(err, replog.ErrMisplaced):
-		return r.version(n.ring.Last()), err
+		return r.Version(n.ring.Last()), err
 	case isRefusal(err):
 		// This answer tells what a key holds, or that it holds nothing. So it has to be as reliable
 		// as a linearizable read.
@@ -366,10 +367,10 @@ func (n *Node) writeHere(
 // concludeWrite answers a write that is in the log at lsn. failed is the error of this node's store
 // if that could not apply it. Replicas may have the write all the same.
 func (n *Node) concludeWrite(
-	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions, failed error,
+	ctx context.Context, r *insync.Term, lsn cluster.LSN, o WriteOptions, failed error,
 ) (cluster.Version, error) {
 	if failed != nil {
-		return r.version(lsn), kverr.Both(kverr.ErrUnconfirmed, failed)
+		return r.Version(lsn), kverr.Both(kverr.ErrUnconfirmed, failed)
 	}
 	v, err := n.confirmWritten(ctx, r, lsn, o)
 	if err != nil {
@@ -381,10 +382,10 @@ func (n *Node) concludeWrite(
 // confirmUnchanged answers a write that had nothing to append: it changes nothing, or an earlier
 // try has done it. The version is that of the newest record that was looked at.
 func (n *Node) confirmUnchanged(
-	ctx context.Context, r *reign, seen cluster.LSN, o WriteOptions,
+	ctx context.Context, r *insync.Term, seen cluster.LSN, o WriteOptions,
 ) (v cluster.Version, err error) {
 	if seen > 0 {
-		v = n.versionAt(r, seen)
+		v = insync.VersionAt(n.engine, r, seen)
 	}
 	if err := n.confirm(ctx, r, seen); err != nil || !o.Request.hasID() && !o.try.repeated() {
 		return v, err
@@ -395,21 +396,21 @@ func (n *Node) confirmUnchanged(
 // confirmWritten answers a write that was appended at lsn. atOnce.set answers without it if it sees
 // that nothing here would wait or fail, so a new condition belongs there too.
 func (n *Node) confirmWritten(
-	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions,
+	ctx context.Context, r *insync.Term, lsn cluster.LSN, o WriteOptions,
 ) (cluster.Version, error) {
-	v := r.version(lsn)
+	v := r.Version(lsn)
 	if err := n.acknowledge(ctx, r, lsn, o); err != nil {
 		return v, err
 	}
-	if !n.hasLease(r) && lsn > r.drainedTo() {
+	if !n.hasLease(r) && lsn > r.DrainedTo() {
 		return v, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrFenced)
 	}
 	return v, n.stillEnough(r, o)
 }
 
 // stillEnough returns an error if the in-sync set has become too small while a write waited.
-func (n *Node) stillEnough(r *reign, o WriteOptions) error {
-	if need := n.cfg.MinInSync; !o.Local && need > 1 && n.copies(r) < need {
+func (n *Node) stillEnough(r *insync.Term, o WriteOptions) error {
+	if need := n.cfg.MinInSync; !o.Local && need > 1 && r.Copies(n.cfg.Hosted) < need {
 		return kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas)
 	}
 	return nil
@@ -417,15 +418,11 @@ func (n *Node) stillEnough(r *reign, o WriteOptions) error {
 
 // acknowledge waits until every member that must have the record has it. The caller checks the
 // lease afterwards: if the process was stopped for longer than the lease, it can notice only then.
-func (n *Node) acknowledge(ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions) error {
+func (n *Node) acknowledge(ctx context.Context, r *insync.Term, lsn cluster.LSN, o WriteOptions) error {
 	if o.Local {
-		return r.waitHere(ctx, lsn)
+		return r.WaitHere(ctx, lsn)
 	}
-	return r.wait(ctx, lsn)
-}
-
-func (g *reign) version(lsn cluster.LSN) cluster.Version {
-	return cluster.NewVersion(g.group, g.epoch, lsn)
+	return r.Wait(ctx, lsn)
 }
 
 func opsSize(ops []Op) int {

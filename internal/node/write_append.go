@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -14,7 +15,7 @@ import (
 // appendOnce checks the conditions, appends one entry and applies it, under the locks of the shards
 // concerned. It returns the LSN of the entry (0 if there was nothing to write), and the highest LSN
 // that the outcome depends on.
-func (n *Node) appendOnce(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+func (n *Node) appendOnce(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
 	shard := ops[0].slot.Shard()
 	single := true
 	for i := range ops {
@@ -45,7 +46,7 @@ func (n *Node) faultOfStore(err error) {
 	}
 }
 
-func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+func (n *Node) appendLocked(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
 	// The slots may have been released since the caller looked them up (write_gate.go). Then no
 	// condition is checked.
 	s := n.serving.Load()
@@ -93,7 +94,7 @@ func (n *Node) appendLocked(r *reign, ops []Op, sc *scratch) (lsn, seen cluster.
 	defer n.engine.Release(size)
 	lsn, err = t.commitLocked(n, r, sc.recs)
 	if lsn > 0 && q.hasID() && !q.leavesReceipt() {
-		q.tried, q.triedSum = r.version(lsn), q.Sum
+		q.tried, q.triedSum = r.Version(lsn), q.Sum
 	}
 	return lsn, seen, err
 }
@@ -115,7 +116,7 @@ func roomFor(recs []record.Record) int {
 // decideLocked has left, and a receipt if another try of the write may still arrive. It returns the
 // LSN to wait for, and the error for the caller.
 func (n *Node) refuseLocked(
-	r *reign, ops []Op, sc *scratch, seen cluster.LSN, refusal error,
+	r *insync.Term, ops []Op, sc *scratch, seen cluster.LSN, refusal error,
 ) (cluster.LSN, error) {
 	if q := sc.request; q.leavesReceipt() && q.mayHaveTwin() {
 		sc.recs = append(sc.recs, q.receipt(ops, refusal))
@@ -136,12 +137,12 @@ func (n *Node) refuseLocked(
 
 // commitLocked appends one entry to the log and applies it. The caller holds the locks of the
 // shards concerned.
-func (n *Node) commitLocked(r *reign, recs []record.Record) (cluster.LSN, error) {
+func (n *Node) commitLocked(r *insync.Term, recs []record.Record) (cluster.LSN, error) {
 	return (*try)(nil).commitLocked(n, r, recs)
 }
 
 // commitLocked is Node.commitLocked for a try of a write. t may be nil.
-func (t *try) commitLocked(n *Node, r *reign, recs []record.Record) (cluster.LSN, error) {
+func (t *try) commitLocked(n *Node, r *insync.Term, recs []record.Record) (cluster.LSN, error) {
 	if !n.mayAppend(r, recs) {
 		return 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
@@ -149,15 +150,15 @@ func (t *try) commitLocked(n *Node, r *reign, recs []record.Record) (cluster.LSN
 }
 
 // applyLocked is commitLocked behind the gate.
-func (n *Node) applyLocked(r *reign, recs []record.Record, t *try) (cluster.LSN, error) {
-	lsn, err := n.ring.AppendTagged(r.epoch, recs, t.tag())
+func (n *Node) applyLocked(r *insync.Term, recs []record.Record, t *try) (cluster.LSN, error) {
+	lsn, err := n.ring.AppendTagged(r.Epoch, recs, t.tag())
 	switch {
 	case err == replog.ErrMisplaced:
 		return 0, err
 	case err != nil:
 		return 0, kverr.Both(kverr.ErrFenced, err)
 	case t != nil && !t.hasID():
-		t.own = r.version(lsn)
+		t.own = r.Version(lsn)
 	}
 	if err := n.engine.Apply(lsn, recs); err != nil {
 		return lsn, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -15,7 +16,7 @@ import (
 // decideLocked turns operations into the records of sc. It returns the highest LSN that the outcome
 // depends on, and the refusal if an operation cannot be carried out. A refusal may tell that an
 // expired entry is gone. Then sc holds the deletion of that entry, and otherwise nothing.
-func (n *Node) decideLocked(r *reign, ops []Op, sc *scratch) (seen cluster.LSN, refusal error) {
+func (n *Node) decideLocked(r *insync.Term, ops []Op, sc *scratch) (seen cluster.LSN, refusal error) {
 	now := int64(0)
 	sc.reset()
 	for i := range ops {
@@ -53,7 +54,7 @@ func isAlive(e *storage.Entry, now int64) bool {
 // explainLocked completes the refusal of the last of ops. What the earlier ones would have written
 // is void, so the error describes the stored entry. It also returns the LSN of that entry.
 func explainLocked(
-	n *Node, r *reign, ops []Op, sc *scratch, now int64, refusal error,
+	n *Node, r *insync.Term, ops []Op, sc *scratch, now int64, refusal error,
 ) (cluster.LSN, error) {
 	last := len(ops) - 1
 	op := &ops[last]
@@ -76,7 +77,7 @@ func explainLocked(
 	}
 	e := &kverr.ConflictError{Key: bytes.Clone(op.Key)}
 	if alive {
-		e.Current = n.versionAt(r, cur.LSN)
+		e.Current = insync.VersionAt(n.engine, r, cur.LSN)
 	}
 	return cur.LSN, e
 }
@@ -171,7 +172,7 @@ func (n *Node) lookLocked(op *Op, sc *scratch) (storage.Entry, bool) {
 func (op *Op) blind() bool { return op.Kind == OpSet && op.Cond == CondNone && !op.KeepTTL }
 
 // meets reports whether the key holds what the operation's condition demands.
-func (n *Node) meets(r *reign, op *Op, cur storage.Entry, alive bool) bool {
+func (n *Node) meets(r *insync.Term, op *Op, cur storage.Entry, alive bool) bool {
 	met := true
 	switch op.Cond {
 	case CondAbsent:
@@ -184,7 +185,7 @@ func (n *Node) meets(r *reign, op *Op, cur storage.Entry, alive bool) bool {
 		if op.Version.IsZero() {
 			met = !alive
 		} else {
-			met = alive && n.versionAt(r, cur.LSN) == op.Version
+			met = alive && insync.VersionAt(n.engine, r, cur.LSN) == op.Version
 		}
 	}
 	return met

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -12,7 +13,7 @@ import (
 // a check of their own (split_drop.go).
 
 // mayAppend reports whether a reign may write to the slots of all records.
-func (n *Node) mayAppend(r *reign, recs []record.Record) bool {
+func (n *Node) mayAppend(r *insync.Term, recs []record.Record) bool {
 	if s := n.serving.Load(); s != nil && s.reign == r && hasAll(s.writable, recs) {
 		return true
 	}
@@ -32,13 +33,13 @@ func hasAll(m *slotMap, recs []record.Record) bool {
 // clearing is a set of slots that nobody owns and that a primary empties, because they will be
 // added to its group.
 type clearing struct {
-	reign *reign
+	reign *insync.Term
 	slots *slotMap
 }
 
 // clearFor lets a reign write to slots that it does not serve, until the returned function is
 // called.
-func (n *Node) clearFor(r *reign, slots cluster.SlotSet) func() {
+func (n *Node) clearFor(r *insync.Term, slots cluster.SlotSet) func() {
 	n.clearing.Store(&clearing{reign: r, slots: newSlotMap(slots)})
 	return func() { n.clearing.Store(nil) }
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/replica"
+	"github.com/hessonite/kv/internal/node/insync"
 )
 
 // outlastFence gives a second chance to a write that was appended at lsn, and then failed with err.
@@ -16,7 +16,7 @@ import (
 // log. A write that is repeated finds that out by its next try. Below cluster.ServiceLevel a plain
 // write is not repeated, and waits for it here.
 func (n *Node) outlastFence(
-	ctx context.Context, r *reign, lsn cluster.LSN, o WriteOptions, err error,
+	ctx context.Context, r *insync.Term, lsn cluster.LSN, o WriteOptions, err error,
 ) error {
 	if !n.cfg.Hosted || o.Local || o.repeats || o.Request.hasID() || !errors.Is(err, kverr.ErrFenced) {
 		return err
@@ -26,7 +26,7 @@ func (n *Node) outlastFence(
 	defer cancel()
 	for ctx.Err() == nil {
 		moved, renewed := n.stateMove.Wait(), n.lease.renewed.Wait()
-		if !r.mayContinue(n.state.Load().machine) {
+		if !r.MayContinue(n.state.Load().machine) {
 			break
 		}
 		if n.confirm(ctx, r, lsn) == nil {
@@ -39,10 +39,4 @@ func (n *Node) outlastFence(
 		}
 	}
 	return err
-}
-
-// mayContinue reports whether a node in that state serves in this reign, or would with a lease.
-func (g *reign) mayContinue(m replica.Machine) bool {
-	leads := m.State == replica.Primary || m.State == replica.Draining || m.State == replica.Fenced
-	return leads && m.Group == g.group && m.Epoch == g.epoch
 }

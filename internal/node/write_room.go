@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -18,7 +19,7 @@ const vainRounds = 3
 
 // appendOps calls appendOnce. If the store is full, it makes room and tries again.
 func (n *Node) appendOps(
-	ctx context.Context, r *reign, ops []Op, sc *scratch,
+	ctx context.Context, r *insync.Term, ops []Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	if !n.evict.starved.Load() || onlyDeletes(ops) {
 		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, kverr.ErrFull) {
@@ -38,7 +39,7 @@ func (n *Node) appendOps(
 		}
 		c, evicts := n.cacheFor(sc.need)
 		if !evicts {
-			if n.makeRoom(min(r.committed(), n.sessions.pinned()), sc.need) {
+			if n.makeRoom(min(r.Committed(), n.sessions.pinned()), sc.need) {
 				return n.appendOnce(r, ops, sc)
 			}
 			return lsn, seen, err
@@ -52,7 +53,7 @@ func (n *Node) appendOps(
 			continue
 		}
 		// A sync keeps its tombstones, unless that would make the evictions useless.
-		upTo := r.committed()
+		upTo := r.Committed()
 		if n.evict.count.Load() == evicted {
 			upTo = min(upTo, n.sessions.pinned())
 		}
@@ -97,7 +98,7 @@ func (n *Node) cacheFor(size int) (cache, bool) {
 
 // evictFor evicts for a write of size bytes that has found no room: the write is large, or keepRoom
 // has fallen behind. It reports whether it has freed something.
-func (n *Node) evictFor(ctx context.Context, c cache, r *reign, size, round int) (bool, error) {
+func (n *Node) evictFor(ctx context.Context, c cache, r *insync.Term, size, round int) (bool, error) {
 	if round > 0 {
 		// Other writers have taken the room, or what takes it is not committed yet.
 		n.evict.starved.Store(true)

@@ -31,8 +31,8 @@ func writeShort(
 
 // takesPlainWrites reports whether a plain write would be appended without a wait. s may be nil.
 func (n *Node) takesPlainWrites(s *ownership) bool {
-	return s != nil && s.write && n.disk == nil && s.reign.writeLimit.Load() == nil &&
-		!n.evict.starved.Load() && (n.cfg.MinInSync <= 1 || n.copies(s.reign) >= n.cfg.MinInSync)
+	return s != nil && s.write && n.disk == nil && s.reign.WriteLimit.Load() == nil &&
+		!n.evict.starved.Load() && (n.cfg.MinInSync <= 1 || s.reign.Copies(n.cfg.Hosted) >= n.cfg.MinInSync)
 }
 
 // appendPlain appends and applies a plain write that checkOps has accepted. If it returns no LSN,

@@ -1,4 +1,4 @@
-package node
+package insync
 
 import (
 	"testing"
@@ -23,18 +23,18 @@ func withoutS(version uint64, inSync ...cluster.MemberID) cluster.Group {
 func TestSidelinedMemberIsRecalledBeforeAWriteIsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR, mS), 5)
-		g.sideline(mS, 2)
-		g.observe(withoutS(2, mR), epoch0)
-		mustAppend(t, g.ring, rec("k", 1))
-		g.ack(mR, 6, epoch0)
+		g.Sideline(mS, 2)
+		g.Observe(withoutS(2, mR), epoch0)
+		mustAppend(t, g.Log, rec("k", 1))
+		g.Ack(mR, 6, epoch0)
 		ended(t, waiting(t.Context(), g, 6), nil)
 
-		mustAppend(t, g.ring, rec("k", 1))
+		mustAppend(t, g.Log, rec("k", 1))
 		w := waiting(t.Context(), g, 7)
-		g.observe(withoutS(3), epoch0)
-		g.unrequire(mS)
+		g.Observe(withoutS(3), epoch0)
+		g.Unrequire(mS)
 		isWaiting(t, w)
-		g.ack(mS, 7, epoch0)
+		g.Ack(mS, 7, epoch0)
 		ended(t, w, nil)
 	})
 }
@@ -43,18 +43,18 @@ func TestSidelinedMemberIsRecalledBeforeAWriteIsAlone(t *testing.T) {
 func TestLaggardStaysUntilItsStandInIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, lags := testReign(t, groupOf(1, mR, mS), 5), []cluster.MemberID{mR}
-		g.sideline(mS, 2)
-		if len(removalsOfStarved(groupOf(1, mR, mS), g)) != 1 {
+		g.Sideline(mS, 2)
+		if len(RemovalsOfStarved(groupOf(1, mR, mS), g)) != 1 {
 			t.Fatal("S is not proposed out")
 		}
-		if g.dropLaggards(groupOf(1, mR, mS), lags, epoch0) || g.keepsOut(mS) {
+		if g.DropLaggards(groupOf(1, mR, mS), lags, epoch0) || g.KeepsOut(mS) {
 			t.Fatal("S is in the set, and should simply stay")
 		}
-		g.observe(withoutS(2, mR), epoch0)
-		if !g.dropLaggards(withoutS(2, mR), lags, epoch0) {
+		g.Observe(withoutS(2, mR), epoch0)
+		if !g.DropLaggards(withoutS(2, mR), lags, epoch0) {
 			t.Error("R may leave before S is back")
 		}
-		if g.dropLaggards(withoutS(2, mR), append(lags, mS), epoch0) {
+		if g.DropLaggards(withoutS(2, mR), append(lags, mS), epoch0) {
 			t.Error("writers wait for two laggards for ever")
 		}
 	})
@@ -73,30 +73,11 @@ func TestNewReignRecallsAStarvedMember(t *testing.T) {
 		for own, want := range map[time.Duration]bool{0: true, time.Second: false} {
 			d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{"S": time.Second}}
 			g := testReign(t, withoutS(1), 5)
-			g.recallAtStart(cluster.View{Level: cluster.ServiceLevel}, withoutS(1),
+			g.RecallAtStart(cluster.View{Level: cluster.ServiceLevel}, withoutS(1),
 				&config.Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
-			if g.requires(mS) != want {
+			if g.Requires(mS) != want {
 				t.Errorf("with a delay of %v here, S is required: %v", own, !want)
 			}
 		}
 	})
-}
-
-// A load that follows the primary moves the role ever more rarely.
-func TestHoldDownDoubles(t *testing.T) {
-	w := &loadWatch{spells: map[cluster.NodeID]spell{mP.Node: {}, mR.Node: {}}}
-	s := &situation{now: epoch0}
-	change := func(to cluster.MemberID, want time.Duration) {
-		t.Helper()
-		s.group.Primary = to
-		if w.relief.noteChange(w, s); w.relief.hold != want {
-			t.Fatalf("the hold-down is %v, want %v", w.relief.hold, want)
-		}
-	}
-	change(mS, 0)
-	change(mP, 0) // S was not starved
-	change(mR, holdMin)
-	change(mP, 2*holdMin)
-	s.now = s.now.Add(2 * holdMax)
-	change(mR, holdMin)
 }

@@ -1,4 +1,4 @@
-package node
+package insync
 
 import (
 	"testing"
@@ -16,22 +16,22 @@ import (
 func TestReign15RequiredBeforeProposed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
-		target := g.require(mR, epoch0)
-		if target != 5 || g.committed() != 5 {
-			t.Fatalf("target %d, commit point %d", target, g.committed())
+		target := g.Require(mR, epoch0)
+		if target != 5 || g.Committed() != 5 {
+			t.Fatalf("target %d, commit point %d", target, g.Committed())
 		}
-		mustAppend(t, g.ring, rec("k", 1))
+		mustAppend(t, g.Log, rec("k", 1))
 		w := waiting(t.Context(), g, 6)
 		isWaiting(t, w)
-		if g.reached(mR, target) {
+		if g.Reached(mR, target) {
 			t.Fatal("R has acknowledged nothing yet")
 		}
-		g.ack(mR, 5, epoch0)
-		if !g.reached(mR, target) {
+		g.Ack(mR, 5, epoch0)
+		if !g.Reached(mR, target) {
 			t.Fatal("R has acknowledged the target")
 		}
 		isWaiting(t, w)
-		g.ack(mR, 6, epoch0)
+		g.Ack(mR, 6, epoch0)
 		ended(t, w, nil)
 	})
 }
@@ -42,13 +42,13 @@ func TestReign15RequiresWhatIsCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := replog.New(1<<20, 0, true)
 		log.OpenGate(testEpoch, 1)
-		g := newReign(groupOf(1), mP, log, true, epoch0)
+		g := NewTerm(groupOf(1), mP, log, true, epoch0)
 		lsn := mustAppend(t, log, rec("k", 1))
-		g.committedHere(lsn)
-		if err := g.wait(t.Context(), lsn); err != nil {
+		g.CommittedHere(lsn)
+		if err := g.Wait(t.Context(), lsn); err != nil {
 			t.Fatal(err)
 		}
-		if target := g.require(mR, epoch0); target < lsn {
+		if target := g.Require(mR, epoch0); target < lsn {
 			t.Errorf("R may enter the set at %d, and %d is acknowledged", target, lsn)
 		}
 	})
@@ -59,18 +59,18 @@ func TestReign15RequiresWhatIsCommitted(t *testing.T) {
 func TestScenario50GrownAndNotHeardOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
-		g.ack(mR, g.require(mR, epoch0), epoch0)
-		g.propose(mR, 1)
+		g.Ack(mR, g.Require(mR, epoch0), epoch0)
+		g.Propose(mR, 1)
 		// Decided. P still sees version 1, with itself alone in the set.
-		mustAppend(t, g.ring, rec("k", 1))
+		mustAppend(t, g.Log, rec("k", 1))
 		w := waiting(t.Context(), g, 6)
-		g.observe(groupOf(1), epoch0)
+		g.Observe(groupOf(1), epoch0)
 		isWaiting(t, w)
-		g.unrequire(mR) // its link ends: it stays required, for its entry may have been decided
+		g.Unrequire(mR) // its link ends: it stays required, for its entry may have been decided
 		isWaiting(t, w)
-		g.observe(groupOf(2, mR), epoch0)
+		g.Observe(groupOf(2, mR), epoch0)
 		isWaiting(t, w)
-		g.ack(mR, 6, epoch0)
+		g.Ack(mR, 6, epoch0)
 		ended(t, w, nil)
 	})
 }
@@ -79,14 +79,14 @@ func TestScenario50GrownAndNotHeardOf(t *testing.T) {
 func TestScenario50OutcomeUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
-		g.ack(mR, g.require(mR, epoch0), epoch0)
-		g.propose(mR, 1) // the answer is lost
-		g.unrequire(mR)  // and so is the link
-		mustAppend(t, g.ring, rec("k", 1))
+		g.Ack(mR, g.Require(mR, epoch0), epoch0)
+		g.Propose(mR, 1) // the answer is lost
+		g.Unrequire(mR)  // and so is the link
+		mustAppend(t, g.Log, rec("k", 1))
 		w := waiting(t.Context(), g, 6)
 		isWaiting(t, w)
 		// Something else was decided: what was proposed on version 1 is refused for ever.
-		g.observe(groupOf(2), epoch0)
+		g.Observe(groupOf(2), epoch0)
 		ended(t, w, nil)
 	})
 }
@@ -96,19 +96,19 @@ func TestScenario50OutcomeUnknown(t *testing.T) {
 func TestScenario50RefusedAndProposedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
-		g.ack(mR, g.require(mR, epoch0), epoch0)
-		g.propose(mR, 1)
-		g.refused(mR, 1)
-		mustAppend(t, g.ring, rec("k", 1))
+		g.Ack(mR, g.Require(mR, epoch0), epoch0)
+		g.Propose(mR, 1)
+		g.Refused(mR, 1)
+		mustAppend(t, g.Log, rec("k", 1))
 		w := waiting(t.Context(), g, 6)
-		g.observe(groupOf(2), epoch0)
+		g.Observe(groupOf(2), epoch0)
 		isWaiting(t, w)
-		g.propose(mR, 2)
-		g.refused(mR, 1) // an answer that comes late says nothing of the second proposal
-		g.unrequire(mR)
+		g.Propose(mR, 2)
+		g.Refused(mR, 1) // an answer that comes late says nothing of the second proposal
+		g.Unrequire(mR)
 		isWaiting(t, w)
-		g.refused(mR, 2)
-		g.unrequire(mR)
+		g.Refused(mR, 2)
+		g.Unrequire(mR)
 		ended(t, w, nil)
 	})
 }
@@ -118,17 +118,17 @@ func TestScenario50RefusedAndProposedAgain(t *testing.T) {
 func TestScenario50ProposedTwiceOnOneVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
-		g.ack(mR, g.require(mR, epoch0), epoch0)
-		g.propose(mR, 1) // decided; the answer is lost
-		g.propose(mR, 1)
-		g.refused(mR, 1) // the group is at version 2, which P has not heard of
-		g.unrequire(mR)  // R's link ends
-		mustAppend(t, g.ring, rec("k", 1))
+		g.Ack(mR, g.Require(mR, epoch0), epoch0)
+		g.Propose(mR, 1) // decided; the answer is lost
+		g.Propose(mR, 1)
+		g.Refused(mR, 1) // the group is at version 2, which P has not heard of
+		g.Unrequire(mR)  // R's link ends
+		mustAppend(t, g.Log, rec("k", 1))
 		w := waiting(t.Context(), g, 6)
 		isWaiting(t, w)
-		g.observe(groupOf(2, mR), epoch0)
+		g.Observe(groupOf(2, mR), epoch0)
 		isWaiting(t, w)
-		g.ack(mR, 6, epoch0)
+		g.Ack(mR, 6, epoch0)
 		ended(t, w, nil)
 	})
 }
@@ -139,16 +139,16 @@ func TestScenario50Shrinking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR, mS), 5)
 		for _, m := range []cluster.MemberID{mR, mS} {
-			g.ack(m, 5, epoch0)
+			g.Ack(m, 5, epoch0)
 		}
-		mustAppend(t, g.ring, rec("k", 1))
+		mustAppend(t, g.Log, rec("k", 1))
 		w := waiting(t.Context(), g, 6)
-		g.ack(mS, 6, epoch0)
-		g.unrequire(mR) // its link is gone, its removal is proposed
+		g.Ack(mS, 6, epoch0)
+		g.Unrequire(mR) // its link is gone, its removal is proposed
 		isWaiting(t, w)
-		g.observe(groupOf(1, mR, mS), epoch0)
+		g.Observe(groupOf(1, mR, mS), epoch0)
 		isWaiting(t, w)
-		g.observe(groupOf(2, mS), epoch0)
+		g.Observe(groupOf(2, mS), epoch0)
 		ended(t, w, nil)
 		if g.members() != 2 {
 			t.Fatalf("%d members", g.members())
@@ -160,16 +160,16 @@ func TestScenario50Shrinking(t *testing.T) {
 // again, whatever became of that.
 func TestReignMemberComesBackBeforeItsOutcomeIsKnown(t *testing.T) {
 	g := testReign(t, groupOf(1), 5)
-	g.ack(mR, g.require(mR, epoch0), epoch0)
-	g.propose(mR, 1)
-	g.unrequire(mR)
-	target := g.require(mR, epoch0)
-	g.observe(groupOf(2), epoch0) // refused
-	if !g.requires(mR) || !g.reached(mR, target) {
+	g.Ack(mR, g.Require(mR, epoch0), epoch0)
+	g.Propose(mR, 1)
+	g.Unrequire(mR)
+	target := g.Require(mR, epoch0)
+	g.Observe(groupOf(2), epoch0) // refused
+	if !g.Requires(mR) || !g.Reached(mR, target) {
 		t.Fatal("R is in step and on its way, but not required any more: nobody will propose it")
 	}
-	g.unrequire(mR)
-	if g.requires(mR) {
+	g.Unrequire(mR)
+	if g.Requires(mR) {
 		t.Fatal("R is gone, and still required")
 	}
 }
@@ -179,11 +179,11 @@ func TestReignObservesItsOwnEpochOnly(t *testing.T) {
 	g := testReign(t, groupOf(1, mR), 5)
 	other := groupOf(2)
 	other.Epoch++
-	g.observe(other, epoch0)
+	g.Observe(other, epoch0)
 	other = groupOf(2)
 	other.ID = cluster.GroupID{9}
-	g.observe(other, epoch0)
-	if !g.requires(mR) || g.committed() != 0 {
+	g.Observe(other, epoch0)
+	if !g.Requires(mR) || g.Committed() != 0 {
 		t.Fatal("R is no longer required")
 	}
 }
@@ -192,8 +192,8 @@ func TestReignObservesItsOwnEpochOnly(t *testing.T) {
 func TestReignKnowsMembersByStore(t *testing.T) {
 	g := testReign(t, groupOf(1, mR), 5)
 	again := cluster.MemberID{Node: mR.Node, Store: cluster.StoreID{99}}
-	g.ack(again, 5, epoch0)
-	if g.committed() != 0 {
+	g.Ack(again, 5, epoch0)
+	if g.Committed() != 0 {
 		t.Fatal("the acknowledgement of another store was counted")
 	}
 }
@@ -207,7 +207,7 @@ func TestScenario50RandomProposals(t *testing.T) {
 		r := openRing(1<<20, 0, 1)
 		decided := groupOf(1) // what the coordinator has
 		seen := decided       // what P has seen
-		g := newReign(seen, mP, r, false, epoch0)
+		g := NewTerm(seen, mP, r, false, epoch0)
 		has := map[cluster.MemberID]cluster.LSN{} // what each member's base has
 		targets := map[cluster.MemberID]cluster.LSN{}
 		type proposal struct {
@@ -259,20 +259,20 @@ func TestScenario50RandomProposals(t *testing.T) {
 			"apply and acknowledge": func(*rapid.T) {
 				m := pick()
 				has[m] = cluster.LSN(rapid.Uint64Range(uint64(has[m]), uint64(end)).Draw(t, "lsn"))
-				g.ack(m, has[m], epoch0)
+				g.Ack(m, has[m], epoch0)
 			},
 			"in step": func(*rapid.T) {
 				if m := pick(); targets[m] == 0 && !inSync(seen)[m] {
-					targets[m] = g.require(m, epoch0) + 1
-					g.ack(m, has[m], epoch0)
+					targets[m] = g.Require(m, epoch0) + 1
+					g.Ack(m, has[m], epoch0)
 				}
 			},
 			"propose": func(*rapid.T) {
 				m := pick()
-				if targets[m] == 0 || inSync(seen)[m] || !g.reached(m, targets[m]-1) {
+				if targets[m] == 0 || inSync(seen)[m] || !g.Reached(m, targets[m]-1) {
 					return
 				}
-				g.propose(m, seen.Version)
+				g.Propose(m, seen.Version)
 				flying = append(flying, proposal{m, seen.Version, true})
 			},
 			"propose out": func(*rapid.T) {
@@ -283,7 +283,7 @@ func TestScenario50RandomProposals(t *testing.T) {
 			"link lost": func(*rapid.T) {
 				m := pick()
 				delete(targets, m)
-				g.unrequire(m)
+				g.Unrequire(m)
 			},
 			"decide": func(*rapid.T) {
 				if len(flying) == 0 {
@@ -293,18 +293,18 @@ func TestScenario50RandomProposals(t *testing.T) {
 				p := flying[i]
 				flying = append(flying[:i:i], flying[i+1:]...)
 				if ok := decide(p); !ok && p.confirm && rapid.Bool().Draw(t, "answered") {
-					g.refused(p.id, p.version)
+					g.Refused(p.id, p.version)
 				}
 			},
 			"see": func(*rapid.T) {
 				seen = decided
-				g.observe(seen, epoch0)
+				g.Observe(seen, epoch0)
 				for m := range inSync(seen) {
 					delete(targets, m)
 				}
 			},
 			"": func(*rapid.T) {
-				acked = max(acked, g.committed())
+				acked = max(acked, g.Committed())
 				for m := range inSync(decided) {
 					if has[m] < acked {
 						t.Fatalf("%d is acknowledged, %v is in the set and has %d", acked, m, has[m])

@@ -1,4 +1,4 @@
-package node
+package insync
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/sched"
 )
 
 // A primary sidelines a starved replica: it proposes it out of the in-sync set, and does not admit
@@ -22,13 +23,13 @@ type absence struct {
 	recalled bool
 }
 
-// leastInSync returns how many hosts must stay in the set if a member is sidelined.
-func leastInSync(g cluster.Group, minInSync int) int {
+// Least returns how many hosts must stay in the set if a member is sidelined.
+func Least(g cluster.Group, minInSync int) int {
 	return max(minInSync, 2, len(g.Members)/2+1)
 }
 
-// hostsInSyncWith counts the hosts that have a member in sync for which ok holds.
-func hostsInSyncWith(g cluster.Group, ok func(cluster.MemberID) bool) int {
+// HostsWith counts the hosts that have a member in sync for which ok holds.
+func HostsWith(g cluster.Group, ok func(cluster.MemberID) bool) int {
 	hosts := map[string]bool{}
 	for _, m := range g.InSync() {
 		if ok(m) {
@@ -38,41 +39,41 @@ func hostsInSyncWith(g cluster.Group, ok func(cluster.MemberID) bool) int {
 	return len(hosts)
 }
 
-// sideline has a member proposed out of the set, and keeps it out.
-func (g *reign) sideline(id cluster.MemberID, least int) {
+// Sideline has a member proposed out of the set, and keeps it out.
+func (g *Term) Sideline(id cluster.MemberID, least int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.sidelined[id] = absence{least: least, version: g.sidelined[id].version}
 }
 
-// keepsOut reports whether a member is sidelined, and not recalled.
-func (g *reign) keepsOut(id cluster.MemberID) bool {
+// KeepsOut reports whether a member is sidelined, and not recalled.
+func (g *Term) KeepsOut(id cluster.MemberID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.keepsOutLocked(id)
 }
 
-func (g *reign) keepsOutLocked(id cluster.MemberID) bool {
+func (g *Term) keepsOutLocked(id cluster.MemberID) bool {
 	a, ok := g.sidelined[id]
 	return ok && !a.recalled
 }
 
-// release makes a member that was sidelined one like any other.
-func (g *reign) release(id cluster.MemberID) {
+// Release makes a member that was sidelined one like any other.
+func (g *Term) Release(id cluster.MemberID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.sidelined, id)
 }
 
-// recall makes writers wait for a member from now on, whether or not it has a link.
-func (g *reign) recall(id cluster.MemberID, now time.Time) {
+// Recall makes writers wait for a member from now on, whether or not it has a link.
+func (g *Term) Recall(id cluster.MemberID, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.recallLocked(id, now)
 	g.advance()
 }
 
-func (g *reign) recallLocked(id cluster.MemberID, now time.Time) {
+func (g *Term) recallLocked(id cluster.MemberID, now time.Time) {
 	a := g.sidelined[id]
 	a.recalled = true
 	g.sidelined[id] = a
@@ -84,7 +85,7 @@ func (g *reign) recallLocked(id cluster.MemberID, now time.Time) {
 }
 
 // recallFor recalls the members that the set needs if some others leave it.
-func (g *reign) recallFor(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
+func (g *Term) recallFor(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.sidelined) > 0 {
@@ -95,11 +96,11 @@ func (g *reign) recallFor(group cluster.Group, leaving []cluster.MemberID, now t
 
 // recallForLocked also ends the recall of members that are back. A recall lasts as long as a
 // removal that was proposed may still be decided.
-func (g *reign) recallForLocked(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
+func (g *Term) recallForLocked(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
 	if len(g.sidelined) == 0 {
 		return
 	}
-	stay := hostsInSyncWith(group, func(id cluster.MemberID) bool {
+	stay := HostsWith(group, func(id cluster.MemberID) bool {
 		return !g.keepsOutLocked(id) && !slices.Contains(leaving, id)
 	})
 	for id, a := range g.sidelined {
@@ -117,8 +118,8 @@ func (g *reign) recallForLocked(group cluster.Group, leaving []cluster.MemberID,
 	}
 }
 
-// recalls reports whether a member is recalled, and not back in the set yet.
-func (g *reign) recalls(id cluster.MemberID) bool {
+// Recalls reports whether a member is recalled, and not back in the set yet.
+func (g *Term) Recalls(id cluster.MemberID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := g.required[id]
@@ -126,7 +127,7 @@ func (g *reign) recalls(id cluster.MemberID) bool {
 }
 
 // removes reports whether a member's removal is to be proposed on that version, and notes it.
-func (g *reign) removes(id cluster.MemberID, version uint64) bool {
+func (g *Term) removes(id cluster.MemberID, version uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !g.keepsOutLocked(id) {
@@ -136,56 +137,58 @@ func (g *reign) removes(id cluster.MemberID, version uint64) bool {
 	return true
 }
 
-// dropLaggards ends the recall of members that are laggards, and recalls those that have to stand
+// DropLaggards ends the recall of members that are laggards, and recalls those that have to stand
 // in for laggards. It reports whether the set must keep its members until one of these is back.
-func (g *reign) dropLaggards(group cluster.Group, laggards []cluster.MemberID, now time.Time) bool {
+func (g *Term) DropLaggards(group cluster.Group, laggards []cluster.MemberID, now time.Time) bool {
 	for _, id := range laggards {
-		g.release(id)
+		g.Release(id)
 	}
 	g.recallFor(group, laggards, now)
 	return slices.ContainsFunc(group.Members,
-		func(m cluster.Member) bool { return g.recalls(m.MemberID) })
+		func(m cluster.Member) bool { return g.Recalls(m.MemberID) })
 }
 
-// removalsOfStarved returns the proposals that take members out which are sidelined.
-func removalsOfStarved(g cluster.Group, r *reign) (want []wanted) {
+// RemovalsOfStarved returns the proposals that take members out which are sidelined.
+func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
 	if g.Transition.Kind != cluster.NoTransition {
 		return nil // the member may be about to take over
 	}
 	for _, id := range g.InSync() {
 		if r.removes(id, g.Version) {
-			want = append(want, wanted{cmd: cluster.Shrink{On: g.On(), By: r.self, Member: id}})
+			want = append(want, cluster.Shrink{On: g.On(), By: r.Self, Member: id})
 		}
 	}
 	return want
 }
 
-// bringBack puts recalled members on their way into the set, once they have caught up on a link.
-func (p *proposals) bringBack(v cluster.View, g cluster.Group, r *reign) {
-	for _, m := range g.Members {
-		if v.Leaving(m) && r.recalls(m.MemberID) {
-			r.release(m.MemberID)
-			r.unrequire(m.MemberID)
-		}
+// RecallAtStart makes a new reign wait for the members that its predecessor has probably sidelined,
+// if the set is too small without them.
+func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
+	if v.Level < cluster.ServiceLevel || Hosts(group) >= Least(group, cfg.MinInSync) {
+		return
 	}
-	for _, s := range p.n.sessions.list() {
-		if s.reign == r && s.inStep.Load() && r.recalls(s.member) && !r.isGone(s.member) {
-			p.inStep(r, s.member)
-			r.ack(s.member, cluster.LSN(s.acked.Load()), p.n.now())
+	d := HostDelays{cfg.ID.Host(), cfg.Delays()}
+	for _, m := range group.Members {
+		if !m.InSync && !m.Joining && d.StandsOut(m.Node, cfg.ID) {
+			g.Recall(m.MemberID, time.Now())
 		}
 	}
 }
 
-// recallAtStart makes a new reign wait for the members that its predecessor has probably sidelined,
-// if the set is too small without them.
-func (g *reign) recallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
-	if v.Level < cluster.ServiceLevel || hostsInSync(group) >= leastInSync(group, cfg.MinInSync) {
-		return
+// HostDelays are the scheduling delays as one host knows them.
+type HostDelays struct {
+	Self string
+	cluster.Delays
+}
+
+// Of returns the delay of a node's process.
+func (d HostDelays) Of(id cluster.NodeID) time.Duration {
+	if id.Host() == d.Self {
+		return d.Own
 	}
-	d := hostDelays{cfg.ID.Host(), cfg.Delays()}
-	for _, m := range group.Members {
-		if !m.InSync && !m.Joining && d.standsOut(m.Node, cfg.ID) {
-			g.recall(m.MemberID, time.Now())
-		}
-	}
+	return d.Hosts[id.Host()]
+}
+
+func (d HostDelays) StandsOut(slow, other cluster.NodeID) bool {
+	return sched.StandsOut(d.Of(slow), d.Of(other))
 }

@@ -1,6 +1,7 @@
-package node
+package insync
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -33,10 +35,10 @@ func groupOf(version uint64, others ...cluster.MemberID) cluster.Group {
 }
 
 // testReign is a reign with n records in its log.
-func testReign(t testing.TB, g cluster.Group, n int) *reign {
+func testReign(t testing.TB, g cluster.Group, n int) *Term {
 	t.Helper()
 	r := openRing(1<<20, 0, 1)
-	reign := newReign(g, mP, r, false, epoch0)
+	reign := NewTerm(g, mP, r, false, epoch0)
 	for range n {
 		mustAppend(t, r, rec("k", 1))
 	}
@@ -45,9 +47,9 @@ func testReign(t testing.TB, g cluster.Group, n int) *reign {
 
 // waiting starts a wait and returns its result; it has begun to wait, or has ended, when waiting
 // returns. In a bubble.
-func waiting(ctx context.Context, g *reign, lsn cluster.LSN) <-chan error {
+func waiting(ctx context.Context, g *Term, lsn cluster.LSN) <-chan error {
 	out := make(chan error, 1)
-	go func() { out <- g.wait(ctx, lsn) }()
+	go func() { out <- g.Wait(ctx, lsn) }()
 	synctest.Wait()
 	return out
 }
@@ -77,13 +79,13 @@ func ended(t testing.TB, c <-chan error, want error) {
 
 func TestReignAlone(t *testing.T) {
 	g := testReign(t, groupOf(1), 3)
-	if g.committed() != 3 || g.members() != 1 {
-		t.Fatalf("commit point %d, %d members", g.committed(), g.members())
+	if g.Committed() != 3 || g.members() != 1 {
+		t.Fatalf("commit point %d, %d members", g.Committed(), g.members())
 	}
-	if err := g.wait(t.Context(), 3); err != nil {
+	if err := g.Wait(t.Context(), 3); err != nil {
 		t.Fatal(err)
 	}
-	if n := testing.AllocsPerRun(100, func() { _ = g.wait(context.Background(), 3) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { _ = g.Wait(context.Background(), 3) }); n != 0 {
 		t.Errorf("%v allocations for a wait alone", n)
 	}
 }
@@ -96,8 +98,8 @@ func TestReign15CommitPointIsTheLowestOfTheSet(t *testing.T) {
 		lsn  cluster.LSN
 		want cluster.LSN
 	}{{mR, 5, 0}, {mS, 3, 3}, {mS, 8, 5}, {mR, 4, 5}, {mR, 9, 8}, {mS, 10, 9}, {mid("X"), 1, 9}, {mR, 10, 10}} {
-		g.ack(step.id, step.lsn, epoch0)
-		if got := g.committed(); got != step.want {
+		g.Ack(step.id, step.lsn, epoch0)
+		if got := g.Committed(); got != step.want {
 			t.Fatalf("after %v acknowledged %d: commit point %d, want %d", step.id, step.lsn, got, step.want)
 		}
 	}
@@ -109,11 +111,11 @@ func TestReign22WaitsForTheInheritedLog(t *testing.T) {
 		r := openRing(1<<20, 20, 21)
 		group := groupOf(1, mR)
 		group.First = 21
-		g := newReign(group, mP, r, false, epoch0)
+		g := NewTerm(group, mP, r, false, epoch0)
 		w := waiting(t.Context(), g, 3) // a record of long ago
-		g.ack(mR, 19, epoch0)
+		g.Ack(mR, 19, epoch0)
 		isWaiting(t, w)
-		g.ack(mR, 20, epoch0)
+		g.Ack(mR, 20, epoch0)
 		ended(t, w, nil)
 	})
 }
@@ -126,7 +128,7 @@ func TestReign15OneAckWakesAllThatItCovers(t *testing.T) {
 		for lsn := cluster.LSN(100); lsn >= 1; lsn-- {
 			all = append(all, waiting(t.Context(), g, lsn))
 		}
-		g.ack(mR, 60, epoch0)
+		g.Ack(mR, 60, epoch0)
 		synctest.Wait()
 		for i, w := range all {
 			if lsn := 100 - i; lsn <= 60 {
@@ -135,7 +137,7 @@ func TestReign15OneAckWakesAllThatItCovers(t *testing.T) {
 				isWaiting(t, w)
 			}
 		}
-		g.ack(mR, 100, epoch0)
+		g.Ack(mR, 100, epoch0)
 		synctest.Wait()
 		for _, w := range all[:40] {
 			ended(t, w, nil)
@@ -160,7 +162,7 @@ func TestReign16CancelledWaiterIsUnconfirmedAndLeavesNothing(t *testing.T) {
 		if len(g.waiters) != 2 {
 			t.Fatalf("%d waiters left of 2", len(g.waiters))
 		}
-		g.ack(mR, 10, epoch0)
+		g.Ack(mR, 10, epoch0)
 		ended(t, a, nil)
 		ended(t, c, nil)
 	})
@@ -174,12 +176,12 @@ func TestReignWokenAndCancelledAtOnce(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		wg.Go(cancel)
-		wg.Go(func() { g.ack(mR, 1, epoch0) })
-		_ = g.wait(ctx, 1)
+		wg.Go(func() { g.Ack(mR, 1, epoch0) })
+		_ = g.Wait(ctx, 1)
 		wg.Wait()
 		ctx2, cancel2 := context.WithCancel(t.Context())
 		cancel2()
-		if err := g.wait(ctx2, 2); !errors.Is(err, kverr.ErrUnconfirmed) {
+		if err := g.Wait(ctx2, 2); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("a wait for what nobody acknowledged: %v", err)
 		}
 	}
@@ -191,28 +193,28 @@ func TestReign16FenceWakesAllAsUnconfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR), 10)
 		a, b := waiting(t.Context(), g, 1), waiting(t.Context(), g, 10)
-		g.fence()
+		g.Fence()
 		for _, w := range []<-chan error{a, b} {
 			synctest.Wait()
 			if err := <-w; !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrFenced) {
 				t.Fatal(err)
 			}
 		}
-		if err := g.wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
+		if err := g.Wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("a wait begun after the fence: %v", err)
 		}
-		g.ack(mR, 10, epoch0)
-		if err := g.wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
+		g.Ack(mR, 10, epoch0)
+		if err := g.Wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("a wait for what is committed, fenced: %v", err)
 		}
-		if _, err := g.ring.Append(testEpoch, nil); !errors.Is(err, replog.ErrGateClosed) {
+		if _, err := g.Log.Append(testEpoch, nil); !errors.Is(err, replog.ErrGateClosed) {
 			t.Fatalf("append, fenced: %v", err)
 		}
-		g.unfence()
-		if err := g.wait(t.Context(), 10); err != nil {
+		g.Unfence()
+		if err := g.Wait(t.Context(), 10); err != nil {
 			t.Fatal(err)
 		}
-		mustAppend(t, g.ring, rec("k", 1))
+		mustAppend(t, g.Log, rec("k", 1))
 	})
 }
 
@@ -225,13 +227,13 @@ func TestReign75WaitAfterTheDrain(t *testing.T) {
 			group = groupOf(1)
 		}
 		g := testReign(t, group, 10)
-		g.ack(mR, 9, epoch0)
-		g.drained.Store(9)
-		g.fence()
-		if err := g.wait(t.Context(), 9); err != nil {
+		g.Ack(mR, 9, epoch0)
+		g.Drained.Store(9)
+		g.Fence()
+		if err := g.Wait(t.Context(), 9); err != nil {
 			t.Errorf("alone=%v: a wait for what was drained: %v", alone, err)
 		}
-		if err := g.wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
+		if err := g.Wait(t.Context(), 10); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Errorf("alone=%v: a wait for what was not: %v", alone, err)
 		}
 	}
@@ -240,44 +242,44 @@ func TestReign75WaitAfterTheDrain(t *testing.T) {
 // Alone and fenced, nothing is confirmed either.
 func TestReign16FencedAlone(t *testing.T) {
 	g := testReign(t, groupOf(1), 3)
-	g.fence()
-	if err := g.wait(t.Context(), 3); !errors.Is(err, kverr.ErrUnconfirmed) {
+	g.Fence()
+	if err := g.Wait(t.Context(), 3); !errors.Is(err, kverr.ErrUnconfirmed) {
 		t.Fatal(err)
 	}
 }
 
 func TestReignHoldAndResume(t *testing.T) {
 	g := testReign(t, groupOf(1), 1)
-	g.hold()
-	if _, err := g.ring.Append(testEpoch, nil); !errors.Is(err, replog.ErrGateClosed) {
+	g.Hold()
+	if _, err := g.Log.Append(testEpoch, nil); !errors.Is(err, replog.ErrGateClosed) {
 		t.Fatalf("append while writes are held: %v", err)
 	}
-	g.resume()
-	mustAppend(t, g.ring, rec("k", 1))
+	g.Resume()
+	mustAppend(t, g.Log, rec("k", 1))
 }
 
 func TestReignLaggards(t *testing.T) {
 	g := testReign(t, groupOf(1, mR, mS), 10)
 	at := func(s int) time.Time { return epoch0.Add(time.Duration(s) * time.Second) }
-	g.ack(mR, 10, at(1))
-	g.ack(mS, 5, at(3))
-	if got := g.laggards(at(7), 5*time.Second, cluster.Delays{}); len(got) != 0 {
+	g.Ack(mR, 10, at(1))
+	g.Ack(mS, 5, at(3))
+	if got := g.Laggards(at(7), 5*time.Second, cluster.Delays{}); len(got) != 0 {
 		t.Fatalf("at 7: %v", got)
 	}
-	if got := g.laggards(at(8), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mS {
+	if got := g.Laggards(at(8), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mS {
 		t.Fatalf("at 8: %v", got)
 	}
-	g.ack(mS, 5, at(9)) // no progress
-	if got := g.laggards(at(9), 5*time.Second, cluster.Delays{}); len(got) != 1 {
+	g.Ack(mS, 5, at(9)) // no progress
+	if got := g.Laggards(at(9), 5*time.Second, cluster.Delays{}); len(got) != 1 {
 		t.Fatalf("after an acknowledgement without progress: %v", got)
 	}
-	mustAppend(t, g.ring, rec("k", 1))
-	g.ack(mS, 6, at(10))
+	mustAppend(t, g.Log, rec("k", 1))
+	g.Ack(mS, 6, at(10))
 	// R had everything at 9.
-	if got := g.laggards(at(13), 5*time.Second, cluster.Delays{}); len(got) != 0 {
+	if got := g.Laggards(at(13), 5*time.Second, cluster.Delays{}); len(got) != 0 {
 		t.Fatalf("at 13: %v", got)
 	}
-	if got := g.laggards(at(14), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mR {
+	if got := g.Laggards(at(14), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mR {
 		t.Fatalf("at 14: %v", got)
 	}
 }
@@ -286,25 +288,48 @@ func TestReignLaggards(t *testing.T) {
 // it is out: what is proposed may be refused, and then a failover may choose it.
 func TestReignWaitsForWhoIsGone(t *testing.T) {
 	g := testReign(t, groupOf(1, mR, mS), 10)
-	g.ack(mR, 10, epoch0)
-	g.ack(mS, 9, epoch0)
-	if !g.setGone(mS, true) || g.setGone(mS, true) {
+	g.Ack(mR, 10, epoch0)
+	g.Ack(mS, 9, epoch0)
+	if !g.SetGone(mS, true) || g.SetGone(mS, true) {
 		t.Error("it is not news once")
 	}
-	if got := g.laggards(epoch0, time.Hour, cluster.Delays{}); len(got) != 1 || got[0] != mS {
+	if got := g.Laggards(epoch0, time.Hour, cluster.Delays{}); len(got) != 1 || got[0] != mS {
 		t.Fatalf("named are %v", got)
 	}
-	g.unrequire(mS)
-	if got := g.committed(); got != 9 {
+	g.Unrequire(mS)
+	if got := g.Committed(); got != 9 {
 		t.Fatalf("committed up to %d while it is in the set", got)
 	}
-	g.ack(mS, 9, epoch0)
-	if g.isGone(mS) || len(g.laggards(epoch0, time.Hour, cluster.Delays{})) != 0 {
+	g.Ack(mS, 9, epoch0)
+	if g.IsGone(mS) || len(g.Laggards(epoch0, time.Hour, cluster.Delays{})) != 0 {
 		t.Error("it has said something, and still counts as gone")
 	}
-	g.setGone(mS, true)
-	g.observe(groupOf(2, mR), epoch0)
-	if got := g.committed(); got != 10 {
+	g.SetGone(mS, true)
+	g.Observe(groupOf(2, mR), epoch0)
+	if got := g.Committed(); got != 10 {
 		t.Errorf("committed up to %d when it is out", got)
 	}
+}
+
+const testEpoch = 3
+
+// rec is a record of a key with a value of size bytes that depends on the key.
+func rec(key string, size int) record.Record {
+	return record.Record{Slot: cluster.KeySlot([]byte(key)), Key: []byte(key),
+		Value: bytes.Repeat([]byte{key[len(key)-1]}, size)}
+}
+
+func mustAppend(t testing.TB, r *replog.Log, recs ...record.Record) cluster.LSN {
+	t.Helper()
+	lsn, err := r.Append(testEpoch, recs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lsn
+}
+
+func openRing(limit int64, end, first cluster.LSN) *replog.Log {
+	r := replog.New(limit, end, false)
+	r.OpenGate(testEpoch, first)
+	return r
 }

@@ -1,0 +1,183 @@
+package insync
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/wait"
+	"github.com/hessonite/kv/replica"
+)
+
+// Term is a leader term: the time during which this node, in this incarnation, leads a group. It
+// tracks which members have acknowledged what, derives the commit point from that, and wakes the
+// requests that wait for it. It survives a loss of the lease (fence, unfence), but not a change of
+// epoch.
+//
+// Lock order: a shard's lock, then ring.mu. Term.mu is taken alone or before ring.mu.
+type Term struct {
+	Group     cluster.GroupID
+	Epoch     cluster.Epoch
+	ID        cluster.ReignID
+	first     cluster.LSN // the first LSN that it may assign
+	Inherited cluster.LSN // end of the log that it took over
+	Self      cluster.MemberID
+	Log       *replog.Log
+
+	// commit is the commit point as last computed. It never goes back. It is not kept up to date
+	// while solo is set.
+	commit atomic.Uint64
+	// Solo means that only this node is required, and its store is in memory. Then the commit point
+	// is the log's end.
+	Solo   atomic.Bool
+	Fenced atomic.Bool // see fence
+	// Drained is where the log ended when all of it was committed and the lease was valid, before a
+	// hand-over. Writes up to there may be acknowledged, however late their goroutines get to it.
+	Drained atomic.Uint64
+	// Gained is where the log ended when the reign last asked for more slots. A try from before
+	// that may have been repeated at a group that had the slots meanwhile.
+	Gained atomic.Uint64
+	Late   lateTries
+	// WriteLimit slows writers down while they are faster than a sync. It is nil otherwise.
+	WriteLimit atomic.Pointer[wait.Limiter]
+	// inSync is the size of the in-sync set in the view, with this node, and hosts is how many
+	// hosts run its members. They are set under mu. Each write may read them, without it.
+	inSync, hosts atomic.Int32
+
+	durable bool // records count as held by this node only once its store has committed them
+
+	mu        sync.Mutex
+	own       cluster.LSN                    // if durable: what this node's store has committed
+	locals    wait.LSNHeap                   // if durable: requests that wait for that alone
+	required  map[cluster.MemberID]*required // without this node
+	outrun    map[cluster.MemberID]int64     // see outran
+	gone      map[cluster.MemberID]bool      // members that are gone; see rollCall
+	sidelined map[cluster.MemberID]absence   // starved members; see insync_sideline.go
+	slowFor   any                            // the sync that WriteLimit is for; nil without one
+	waiters   wait.LSNHeap                   // requests that wait for the commit point
+	spare     sync.Pool                      // of *waiter
+}
+
+func NewTerm(
+	group cluster.Group, self cluster.MemberID, r *replog.Log, durable bool, now time.Time,
+) *Term {
+	_, end := r.Bounds()
+	g := &Term{
+		Inherited: end, durable: durable, own: end, Group: group.ID, Epoch: group.Epoch,
+		ID: group.Reign, first: group.First, Self: self, Log: r,
+		required: map[cluster.MemberID]*required{}, gone: map[cluster.MemberID]bool{},
+		sidelined: map[cluster.MemberID]absence{},
+	}
+	g.Observe(group, now)
+	return g
+}
+
+// Observe takes over the in-sync set of a newer view.
+func (g *Term) Observe(group cluster.Group, now time.Time) {
+	if group.ID != g.Group || group.Epoch != g.Epoch {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	// A write must never count more members than it has waited for. So the figures fall before the
+	// commit point moves, and rise afterwards.
+	size, hosts := int32(len(group.InSync())), int32(Hosts(group))
+	g.inSync.Store(min(size, g.inSync.Load()))
+	g.hosts.Store(min(hosts, g.hosts.Load()))
+	defer g.inSync.Store(size)
+	defer g.hosts.Store(hosts)
+	seen := map[cluster.MemberID]bool{}
+	for _, m := range group.Members {
+		if !m.InSync || m.MemberID == g.Self {
+			continue
+		}
+		seen[m.MemberID] = true
+		r := g.required[m.MemberID]
+		if r == nil {
+			r = &required{since: now}
+			g.required[m.MemberID] = r
+		}
+		r.inView, r.proposed, r.growing = true, false, false
+	}
+	for id := range g.gone {
+		if m, ok := group.Member(id.Node); !ok || m.MemberID != id {
+			delete(g.gone, id)
+		}
+	}
+	for id, r := range g.required {
+		if seen[id] {
+			continue
+		}
+		r.inView = false
+		// The group has moved on from the version of the proposal. Either the proposal was applied,
+		// which the view would show, or it is refused for ever.
+		if group.Version > r.version {
+			r.proposed = false
+		}
+		if !r.proposed && !r.growing {
+			delete(g.required, id)
+		}
+	}
+	g.recallForLocked(group, nil, now) // before the commit point moves without a member that left
+	g.advance()
+}
+
+// Fence closes the gate of the log, and ends every wait with ErrUnconfirmed.
+func (g *Term) Fence() {
+	g.Log.CloseGate()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.Fenced.Store(true)
+	g.waiters.End(ErrFencedWait)
+	g.locals.End(ErrFencedWait)
+}
+
+// Unfence lets the reign continue after its lease was lost and granted again in the same epoch.
+func (g *Term) Unfence() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.Fenced.Store(false)
+	g.Log.OpenGate(g.Epoch, g.first)
+}
+
+// Hold closes the gate of the log for a while. resume opens it again.
+func (g *Term) Hold() { g.Log.CloseGate() }
+
+func (g *Term) Resume() { g.Log.OpenGate(g.Epoch, g.first) }
+
+// VersionAt returns the version of the record at an LSN of this node's store. g may be nil.
+func VersionAt(e storage.Engine, g *Term, lsn cluster.LSN) cluster.Version {
+	if g != nil && lsn >= g.first {
+		return g.Version(lsn)
+	}
+	return e.Base().History.VersionAt(lsn)
+}
+
+// Copies returns what counts for MinInSync. Before a split, a host may run two members. They share
+// a disk, so they count as one.
+func (g *Term) Copies(hosted bool) int {
+	if !hosted {
+		return g.members()
+	}
+	return int(g.hosts.Load())
+}
+
+func Hosts(g cluster.Group) int {
+	return HostsWith(g, func(cluster.MemberID) bool { return true })
+}
+
+// members returns the size of the in-sync set that the view shows.
+func (g *Term) members() int { return int(g.inSync.Load()) }
+
+func (g *Term) Version(lsn cluster.LSN) cluster.Version {
+	return cluster.NewVersion(g.Group, g.Epoch, lsn)
+}
+
+// MayContinue reports whether a node in that state serves in this reign, or would with a lease.
+func (g *Term) MayContinue(m replica.Machine) bool {
+	leads := m.State == replica.Primary || m.State == replica.Draining || m.State == replica.Fenced
+	return leads && m.Group == g.Group && m.Epoch == g.Epoch
+}
