@@ -97,6 +97,7 @@ var lintArrows = map[string][]string{
 		"internal/storage", "internal/survey", "internal/wait", "replica", "transport"},
 	"internal/node/insync": {"cluster", "internal/kverr", "internal/node/config",
 		"internal/node/replog", "internal/sched", "internal/storage", "internal/wait", "replica"},
+	"internal/node/routing": {"cluster", "internal/record"},
 	"internal/node": {"checkpoint", "cluster", "internal/clock", "internal/codec",
 		"internal/groupid", "internal/kverr", "internal/names", "internal/node/...",
 		"internal/record", "internal/scan", "internal/sched", "internal/storage",

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -254,7 +255,7 @@ func (d *driver) patienceFired() {
 	cfg := d.n.cfg
 	// A primary that lives answers at least this often.
 	answers := max(cfg.LinkTimeout, cfg.RetryMax+2*cfg.ConnectTimeout)
-	if _, m, listed := membership(d.n.coord.View(), d.n.member()); listed && m.Unsure &&
+	if _, m, listed := routing.Membership(d.n.coord.View(), d.n.member()); listed && m.Unsure &&
 		time.Since(time.Unix(0, d.n.link.lastIO.Load())) >= answers {
 		d.joinLimit.Reset(d.n.cfg.SyncPatience)
 		return

@@ -34,7 +34,7 @@ func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, j
 	h, err := decodeRequestHead(f.Head)
 	s := n.serving.Load()
 	if err != nil || s == nil || n.disk != nil || n.served.refuse.Load() ||
-		n.routes.Load().version < h.view {
+		n.routes.Load().Version < h.view {
 		return transport.Frame{}, j, false
 	}
 	var e codec.Encoder
@@ -57,7 +57,7 @@ func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *codec.Deco
 		return e
 	}
 	slot := cluster.KeySlot(key)
-	if !s.slots.has(slot) {
+	if !s.slots.Has(slot) {
 		return e
 	}
 	it, err := a.n.getHere(ctx, s, slot, key, a.value, o)

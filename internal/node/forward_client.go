@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
@@ -19,8 +20,8 @@ import (
 type clients struct {
 	n      *Node
 	mu     sync.Mutex
-	m      map[target]*client
-	dials  map[target]*dialling
+	m      map[routing.Target]*client
+	dials  map[routing.Target]*dialling
 	closed bool
 }
 
@@ -35,7 +36,7 @@ type dialling struct {
 // receives the answers and passes them on.
 type client struct {
 	n      *Node
-	to     target
+	to     routing.Target
 	stream transport.Stream
 	out    *sender
 	gone   chan struct{} // closed when the stream has ended, after err was set
@@ -71,12 +72,12 @@ func (c *client) reply() *reply {
 }
 
 func newClients(n *Node) clients {
-	return clients{n: n, m: map[target]*client{}, dials: map[target]*dialling{}}
+	return clients{n: n, m: map[routing.Target]*client{}, dials: map[routing.Target]*dialling{}}
 }
 
 // get returns the connection to a node. It makes one if there is none.
-func (c *clients) get(ctx context.Context, t target) (*client, error) {
-	t.group = cluster.GroupID{}
+func (c *clients) get(ctx context.Context, t routing.Target) (*client, error) {
+	t.Group = cluster.GroupID{}
 	c.mu.Lock()
 	if cl := c.m[t]; cl != nil && cl.alive() {
 		c.mu.Unlock()
@@ -106,7 +107,7 @@ func (c *clients) get(ctx context.Context, t target) (*client, error) {
 
 // dial makes a connection. It gives up when the view no longer names the node as a primary, because
 // a host that hangs accepts connections and then says nothing.
-func (c *clients) dial(ctx context.Context, t target, d *dialling) {
+func (c *clients) dial(ctx context.Context, t routing.Target, d *dialling) {
 	ctx, cancel := c.n.cfg.WithTimeout(ctx, c.n.cfg.ConnectTimeout)
 	defer cancel()
 	watched := make(chan struct{})
@@ -117,7 +118,7 @@ func (c *clients) dial(ctx context.Context, t target, d *dialling) {
 		}
 	}()
 	began := time.Now()
-	s, err := c.n.cfg.Transport.Dial(ctx, transport.Peer{ID: t.node, Addr: t.addr}, wire.ProtoRequest)
+	s, err := c.n.cfg.Transport.Dial(ctx, transport.Peer{ID: t.Node, Addr: t.Addr}, wire.ProtoRequest)
 	took := time.Since(began)
 	cancel()
 	<-watched
@@ -140,10 +141,10 @@ func (c *clients) dial(ctx context.Context, t target, d *dialling) {
 
 // waitReplaced waits until the view no longer names the node as a primary. It returns false if ctx
 // ends first.
-func (n *Node) waitReplaced(ctx context.Context, t target) bool {
+func (n *Node) waitReplaced(ctx context.Context, t routing.Target) bool {
 	for {
 		moved := n.stateMove.Wait()
-		if !n.routes.Load().names(t) {
+		if !n.routes.Load().Names(t) {
 			return true
 		}
 		select {
@@ -231,7 +232,7 @@ func (c *client) listen(ctx context.Context) bool {
 		moved := c.n.stateMove.Wait()
 		if !c.hangs.Load() {
 			moved = nil // a live peer answers what it has begun, even if another node leads by now
-		} else if !c.n.routes.Load().names(c.to) {
+		} else if !c.n.routes.Load().Names(c.to) {
 			return true
 		}
 		select {
@@ -246,15 +247,15 @@ func (c *client) listen(ctx context.Context) bool {
 			c.hangs.Store(false)
 			continue
 		}
-		if c.n.cfg.Delays().Hosts[c.to.node.Host()] > 0 { // it has just said that it is slow
+		if c.n.cfg.Delays().Hosts[c.to.Node.Host()] > 0 { // it has just said that it is slow
 			c.hangs.Store(false)
 			continue
 		}
 		// Connecting and getting an answer should take no more than a few times as long as
 		// connecting took before.
 		pctx, cancel := sched.WithTimeout(ctx, max(least, min(3*c.took, lease)),
-			func() time.Duration { return c.n.cfg.Delays().With(c.to.node) })
-		there := c.n.cfg.Greeter().IsThere(pctx, transport.Peer{ID: c.to.node, Addr: c.to.addr})
+			func() time.Duration { return c.n.cfg.Delays().With(c.to.Node) })
+		there := c.n.cfg.Greeter().IsThere(pctx, transport.Peer{ID: c.to.Node, Addr: c.to.Addr})
 		cancel()
 		c.hangs.Store(!there)
 		if there { // alive, but slow

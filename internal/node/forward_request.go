@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -41,33 +42,33 @@ const (
 )
 
 // forwardTo returns the node to which a request is forwarded, or an error that says why it is not.
-func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (target, error) {
+func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (routing.Target, error) {
 	s := n.state.Load()
 	if s.machine.State == replica.Closed {
-		return target{}, kverr.ErrClosed
+		return routing.Target{}, kverr.ErrClosed
 	}
 	r := n.routes.Load()
-	t, ok := r.to(slot)
+	t, ok := r.To(slot)
 	if !ok {
-		t, ok = n.latestRoutes().to(slot)
+		t, ok = n.latestRoutes().To(slot)
 	}
 	switch {
-	case !ok && n.cfg.Hosted && (len(r.targets) == 0 || len(n.coord.View().Former) == 0):
+	case !ok && n.cfg.Hosted && (len(r.Targets) == 0 || len(n.coord.View().Former) == 0):
 		// The first owner of the slot is yet to come.
-		return target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
+		return routing.Target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
 	case !ok:
-		return target{}, &kverr.MovedError{Slot: slot}
-	case t.node == "": // the group has no primary at the moment
-		return target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
-	case t.node == n.cfg.ID:
-		return target{}, &notServing{n.whyNot(slot), s}
+		return routing.Target{}, &kverr.MovedError{Slot: slot}
+	case t.Node == "": // the group has no primary at the moment
+		return routing.Target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
+	case t.Node == n.cfg.ID:
+		return routing.Target{}, &notServing{n.whyNot(slot), s}
 	case localOnly:
-		return target{}, &kverr.MovedError{Slot: slot, NodeID: t.node, Addr: t.addr}
+		return routing.Target{}, &kverr.MovedError{Slot: slot, NodeID: t.Node, Addr: t.Addr}
 	case hops >= maxHops:
-		return target{}, fmt.Errorf("%w: the request was forwarded %d times; retry when the views agree",
+		return routing.Target{}, fmt.Errorf("%w: the request was forwarded %d times; retry when the views agree",
 			kverr.ErrNoOwner, hops)
 	case n.cfg.Transport == nil:
-		return target{}, &kverr.MovedError{Slot: slot, NodeID: t.node, Addr: t.addr}
+		return routing.Target{}, &kverr.MovedError{Slot: slot, NodeID: t.Node, Addr: t.Addr}
 	}
 	return t, nil
 }
@@ -143,7 +144,7 @@ func (a *answered) release() { a.frame.Release() }
 
 // call sends a request and waits for the answer. If an answer came, its remaining fields can be
 // decoded next, even if call returns an error.
-func (n *Node) call(ctx context.Context, t target, kind requestKind, e *codec.Encoder) (d answered, err error) {
+func (n *Node) call(ctx context.Context, t routing.Target, kind requestKind, e *codec.Encoder) (d answered, err error) {
 	if err := ctx.Err(); err != nil {
 		return d, err // not a byte of it was sent
 	}
@@ -160,7 +161,7 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *codec.En
 	h := codec.Encoder{B: e.B[:0:requestHead]}
 	h.U8(uint8(kind))
 	h.U64(uint64(timeout))
-	h.U64(n.routes.Load().version)
+	h.U64(n.routes.Load().Version)
 	w := c.reply()
 	if err := c.send(ctx, w, h, e.B[requestHead:]); err != nil {
 		return d, err
@@ -179,7 +180,7 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *codec.En
 		if errors.Is(err, kverr.ErrClosed) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			// The other node is closing, not this one.
 			err = fmt.Errorf("%w: %w: node %q is closing; retry when the view has changed",
-				kverr.ErrNoOwner, kverr.ErrNoPrimary, t.node)
+				kverr.ErrNoOwner, kverr.ErrNoPrimary, t.Node)
 		} else if (errors.Is(err, kverr.ErrNoOwner) || errors.Is(err, kverr.ErrFenced)) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			// The other node knows a later view, which will arrive here too, or it waits for its
 			// lease.
@@ -195,15 +196,15 @@ func (n *Node) call(ctx context.Context, t target, kind requestKind, e *codec.En
 	}
 }
 
-func notDialled(t target, cause error) error {
-	return fmt.Errorf("%w: %w: dial node %q: %w", kverr.ErrNoOwner, kverr.ErrNoPrimary, t.node, cause)
+func notDialled(t routing.Target, cause error) error {
+	return fmt.Errorf("%w: %w: dial node %q: %w", kverr.ErrNoOwner, kverr.ErrNoPrimary, t.Node, cause)
 }
 
 // lost returns the error of a request whose answer will not come. A write may have happened. It is
 // sent again only in a way that lets the primary find that out (try.go, once.go).
-func lost(kind requestKind, t target, cause error) error {
+func lost(kind requestKind, t routing.Target, cause error) error {
 	if kind == reqWrite {
-		return fmt.Errorf("%w: the connection to node %q was lost: %w", kverr.ErrUnconfirmed, t.node, cause)
+		return fmt.Errorf("%w: the connection to node %q was lost: %w", kverr.ErrUnconfirmed, t.Node, cause)
 	}
-	return fmt.Errorf("%w: %w to node %q: %w", kverr.ErrNoOwner, errLost, t.node, cause)
+	return fmt.Errorf("%w: %w to node %q: %w", kverr.ErrNoOwner, errLost, t.Node, cause)
 }

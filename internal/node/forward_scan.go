@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 )
 
@@ -94,7 +95,7 @@ func readPageQuery(d *codec.Decoder, kind requestKind) pageQuery {
 	}
 	if kind == reqSorted {
 		q.sorted, q.anyGroup, q.slots = true, true, wire.ReadSlots(d)
-		if q.count || q.slot != firstSlot(q.slots) {
+		if q.count || q.slot != routing.FirstSlot(q.slots) {
 			d.Fail("a query that does not fit its slots")
 		}
 	}

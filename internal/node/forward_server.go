@@ -259,7 +259,7 @@ func answerFrame(e *codec.Encoder) transport.Frame {
 // catchUp waits until this node knows the view by which the sender chose it, but no longer than a
 // lease. Without that wait it might send the request back.
 func (n *Node) catchUp(ctx context.Context, version uint64) {
-	if n.routes.Load().version >= version {
+	if n.routes.Load().Version >= version {
 		return
 	}
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())

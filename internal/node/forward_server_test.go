@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
@@ -48,7 +49,7 @@ func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := bareNode()
 		defer n.tasks.Cancel()
-		n.routes.Store(&routes{})
+		n.routes.Store(&routing.Routes{})
 		n.served.refuse.Store(true) // so that an answer needs no more than this
 		var e codec.Encoder
 		e.U8(uint8(reqGet))

@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // forwardSplit asks the primary of a group to split it. The request is sent once.
@@ -23,16 +24,16 @@ func (n *Node) forwardSplit(
 	defer cancel()
 	v := n.coord.View()
 	n.catchUp(ctx, v.Version) // only a primary that the routes name is dialled
-	to := target{group: g.ID, node: g.Primary.Node, addr: v.Nodes[g.Primary.Node].Addr}
+	to := routing.Target{Group: g.ID, Node: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}
 	d, err := n.call(ctx, to, reqSplit, e)
 	defer d.release()
 	switch {
 	case d.came:
-		return readSplitOutcome(&d.Decoder, to.node, err)
+		return readSplitOutcome(&d.Decoder, to.Node, err)
 	case !errors.Is(err, kverr.ErrNoPrimary):
 		err = kverr.Both(kverr.ErrUnconfirmed, err)
 	}
-	return cluster.GroupID{}, kverr.InOp("split", to.node, err)
+	return cluster.GroupID{}, kverr.InOp("split", to.Node, err)
 }
 
 // readSplitOutcome decodes what follows the error, or the lack of one, in the answer to a split.

@@ -13,9 +13,9 @@ import (
 func (n *Node) forwardWrite(
 	ctx context.Context, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
-	i := n.routes.Load().apart(ops)
+	i := firstApart(n.routes.Load(), ops)
 	if i > 0 {
-		i = n.latestRoutes().apart(ops)
+		i = firstApart(n.latestRoutes(), ops)
 	}
 	if i > 0 {
 		return cluster.Version{}, fmt.Errorf("%w: slots %d and %d; give the keys one {tag}",

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/transport"
@@ -151,7 +152,7 @@ func FuzzRequest(f *testing.F) {
 	}
 	n := bareNode()
 	// so that no request comes from a later view, which is waited for
-	n.routes.Store(&routes{version: math.MaxUint64})
+	n.routes.Store(&routing.Routes{Version: math.MaxUint64})
 	f.Fuzz(func(t *testing.T, head, body []byte) {
 		var answer transport.Frame
 		var err error

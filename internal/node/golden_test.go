@@ -21,6 +21,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -297,9 +298,9 @@ func goldenAsk(
 	n := bareNode()
 	n.cfg.Transport, n.cfg.ConnectTimeout = from, time.Second
 	n.clients = newClients(n)
-	r := &routes{version: 7, targets: []target{{node: "n2", addr: to.Addr()}}}
-	for i := range r.owner {
-		r.owner[i] = 1
+	r := &routing.Routes{Version: 7, Targets: []routing.Target{{Node: "n2", Addr: to.Addr()}}}
+	for i := range r.Owner {
+		r.Owner[i] = 1
 	}
 	n.routes.Store(r)
 	got, err := x.ask(ctx, n)
@@ -330,7 +331,7 @@ func goldenServer(t *testing.T) *Node {
 	}
 	// The record says that the view was at 7.
 	r := *n.routes.Load()
-	r.version = 7
+	r.Version = 7
 	n.routes.Store(&r)
 	return n
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
@@ -49,7 +50,7 @@ func bareNode() *Node {
 	n.cfg.Coordinator = n.coord
 	n.lease = &leaseHolder{n: n, keeper: shortLease{}}
 	n.state.Store(&snapshot{machine: replica.Machine{State: replica.Unassigned}})
-	n.routes.Store(newRoutes(cluster.View{}))
+	n.routes.Store(routing.New(cluster.View{}))
 	return n
 }
 

@@ -89,7 +89,7 @@ func (n *Node) expireDue(ctx context.Context, r *insync.Term, passed int) int {
 		last := cluster.LSN(0)
 		passed = 0
 		for _, k := range keys {
-			if !s.writable.has(k.Slot) {
+			if !s.writable.Has(k.Slot) {
 				passed++
 				continue
 			}

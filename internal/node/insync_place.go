@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -72,7 +73,7 @@ func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, o
 // own view shows. A view from before this process does not count.
 func (n *Node) placed(s *snapshot, id cluster.GroupID, since uint64) bool {
 	v := n.coord.View()
-	g, m, listed := membership(v, n.member())
+	g, m, listed := routing.Membership(v, n.member())
 	switch {
 	case !listed || s.machine.Group != g.ID || !g.Continues(id):
 		return false

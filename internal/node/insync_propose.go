@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -79,7 +80,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 		// undo the reset.
 	} else if info, ok := v.Nodes[n.cfg.ID]; !ok || info != n.info() {
 		want = append(want, wanted{cmd: cluster.Announce{Node: n.info()}})
-	} else if g, member, listed := membership(v, n.member()); listed &&
+	} else if g, member, listed := routing.Membership(v, n.member()); listed &&
 		m.State == replica.Unassigned && member.Since <= m.GaveUp {
 		want = append(want, wanted{cmd: cluster.Leave{On: g.On(), Member: member.MemberID}, may: n.keepsLastCopy})
 	} else if c := n.abandoned(g); listed && c != nil {

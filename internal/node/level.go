@@ -19,7 +19,7 @@ const callsLevel = 3
 func (n *Node) hasLevel() bool { return n.isAtLevel(callsLevel) }
 
 func (n *Node) isAtLevel(level uint32) bool {
-	return n.routes.Load().level >= level || n.coord.View().Level >= level
+	return n.routes.Load().Level >= level || n.coord.View().Level >= level
 }
 
 // needLevel returns ErrInvalid unless the cluster is at callsLevel. what names the call or option.

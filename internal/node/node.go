@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
@@ -89,7 +90,7 @@ type Node struct {
 	load      loadWatch
 	state     atomic.Pointer[snapshot]
 	serving   atomic.Pointer[ownership]
-	routes    atomic.Pointer[routes]
+	routes    atomic.Pointer[routing.Routes]
 
 	sendLimit, syncLimit *wait.Limiter
 	run                  entryBatch // used only by the attempt that applies the log
@@ -100,15 +101,6 @@ type Node struct {
 	closing  sync.Once
 	closed   chan struct{}
 	closeErr error // written before closed is closed
-}
-
-// snapshot is the driver's state as others see it. It is replaced as a whole.
-type snapshot struct {
-	machine replica.Machine
-	reign   *insync.Term
-	seal    cluster.Seal
-	cause   error // why the machine is in this state, if something failed
-	since   time.Time
 }
 
 // Open starts a node. It does not wait for peers. It waits until the coordinator has registered the
@@ -150,7 +142,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.clients = newClients(n)
 	n.writeIDs.sender = drawSender()
 	n.sync.n, n.load.n = n, n
-	n.routes.Store(newRoutes(n.coord.View()))
+	n.routes.Store(routing.New(n.coord.View()))
 	n.drv = newDriver(n)
 	n.proposals = newProposals(n)
 	n.lease = newLeaseHolder(n, keeper)
@@ -328,7 +320,7 @@ func (n *Node) leaveSet(ctx context.Context) {
 		return
 	}
 	_, _ = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
-		g, m, listed := membership(v, n.member())
+		g, m, listed := routing.Membership(v, n.member())
 		if !listed || g.Primary == m.MemberID || v.Leaving(m) || !n.announced() ||
 			g.Transition.Kind == cluster.Failover {
 			return nil, nil // if it is not announced, another process runs under this ID already
@@ -346,7 +338,7 @@ func (n *Node) leaveSet(ctx context.Context) {
 // answer at the primary's address, or the primary may have failed.
 func (n *Node) followsLiving(ctx context.Context) bool {
 	v := n.coord.View()
-	g, m, listed := membership(v, n.member())
+	g, m, listed := routing.Membership(v, n.member())
 	if !listed || g.Primary == m.MemberID || n.cfg.Transport == nil {
 		return false
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -141,7 +142,7 @@ func (n *Node) backupSlots(s *snapshot) (cluster.SlotSet, error) {
 	fail := func(heals bool, hint string, err error) (cluster.SlotSet, error) {
 		return cluster.SlotSet{}, &kverr.OpError{Op: "backup", Err: err, Hint: hint, Heals: heals}
 	}
-	g, m, listed := membership(n.coord.View(), n.member())
+	g, m, listed := routing.Membership(n.coord.View(), n.member())
 	switch s.machine.State {
 	case replica.Primary, replica.Draining, replica.Following, replica.Resyncing, replica.Stale:
 	case replica.Fenced:

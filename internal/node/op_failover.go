@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -32,7 +33,7 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: kverr.Both(kverr.ErrStorage, s.cause),
 			Hint: "run it on another member"}
 	}
-	g, m, listed := membership(n.coord.View(), n.member())
+	g, m, listed := routing.Membership(n.coord.View(), n.member())
 	if !listed {
 		return FailoverResult{}, &kverr.OpError{Op: "failover",
 			Err:  fmt.Errorf("%w: this node belongs to no group", kverr.ErrInvalid),

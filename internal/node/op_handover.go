@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -285,7 +286,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 	tried, waited := map[cluster.MemberID]bool{n.member(): true}, false
 	for {
 		s := n.state.Load()
-		g, _, listed := membership(n.coord.View(), n.member())
+		g, _, listed := routing.Membership(n.coord.View(), n.member())
 		if s.machine.State != replica.Primary || s.reign == nil || !listed || n.cfg.Standalone {
 			return errors.Join(errs...)
 		}
@@ -329,7 +330,7 @@ func (n *Node) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.
 	look := time.NewTicker(n.cfg.RetryMin)
 	defer look.Stop()
 	for {
-		g, _, _ := membership(n.coord.View(), n.member())
+		g, _, _ := routing.Membership(n.coord.View(), n.member())
 		_, end := n.ring.Bounds()
 		comes := slices.ContainsFunc(g.Members,
 			func(m cluster.Member) bool { return r.Awaits(m.MemberID) })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -98,7 +99,7 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 		}
 		return &kverr.OpError{Op: "join", Err: kverr.Both(errNoJoin, why)}
 	}
-	if own, _, listed := membership(v, n.member()); listed {
+	if own, _, listed := routing.Membership(v, n.member()); listed {
 		if named, ok := v.GroupNamed(name); ok && own.Continues(named.ID) {
 			return n.waitMember(ctx, own.ID)
 		}
@@ -151,7 +152,7 @@ func (n *Node) resettable(v cluster.View) bool {
 func (n *Node) waitMember(ctx context.Context, g cluster.GroupID) error {
 	unlisted := false
 	err := n.waitPlace(ctx, g, n.counters.syncDone.Load(), func(s *snapshot) bool {
-		_, member, listed := membership(n.coord.View(), n.member())
+		_, member, listed := routing.Membership(n.coord.View(), n.member())
 		unlisted = !listed
 		return !listed || s.machine.State == replica.Failed ||
 			s.machine.State == replica.Unassigned && member.Since <= s.machine.GaveUp

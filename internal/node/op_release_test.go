@@ -79,7 +79,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if took := time.Since(healed.Add(-time.Minute)); took > 10*time.Second {
 			t.Errorf("the call took %v", took)
 		}
-		if n.serving.Load().slots.any(low) {
+		if n.serving.Load().slots.Any(low) {
 			t.Error("the slots are served, and may be another's at any moment")
 		}
 		if _, err := n.AssignSlots(t.Context(), low, "", true); !errors.Is(err, kverr.ErrBusy) {
@@ -98,7 +98,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if len(tried) < 3 {
 			t.Errorf("%d tries", len(tried))
 		}
-		if _, err := n.AssignSlots(t.Context(), low, "", true); err != nil || !n.serving.Load().slots.any(low) {
+		if _, err := n.AssignSlots(t.Context(), low, "", true); err != nil || !n.serving.Load().slots.Any(low) {
 			t.Errorf("assigned again: %v", err)
 		}
 	})
@@ -116,7 +116,7 @@ func TestReleaseThatIsOvertaken(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			return n.serving.Load().slots.any(first)
+			return n.serving.Load().slots.Any(first)
 		}
 		if err := n.ReleaseSlots(t.Context(), first); err != nil {
 			t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -34,7 +35,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 		return err
 	}
 	n.waitAnnounced(ctx)
-	former, _, wasMember := membership(n.coord.View(), n.member())
+	former, _, wasMember := routing.Membership(n.coord.View(), n.member())
 	since := n.counters.syncDone.Load()
 	leading := wasMember && n.leadsNothing() // it leads an empty group: nothing to restore
 	idle := n.stray(n.coord.View()) != nil   // nobody has ordered it into its former group
@@ -257,7 +258,7 @@ func (n *Node) leads() bool { return n.state.Load().machine.Info().Role == repli
 
 // leadsNothing reports whether this node leads a group that has no other member and no slots.
 func (n *Node) leadsNothing() bool {
-	g, m, listed := membership(n.coord.View(), n.member())
+	g, m, listed := routing.Membership(n.coord.View(), n.member())
 	return listed && g.Primary == m.MemberID && len(g.Members) == 1 && g.Slots.IsEmpty()
 }
 
@@ -270,12 +271,12 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 	// The view may name this node as primary before its own state does, for instance by a command
 	// that was decided long after it was proposed. If the node detached then, it would leave a
 	// group that nobody leads and nobody may leave.
-	if g, m, listed := membership(v, n.member()); listed && g.Primary == m.MemberID && (len(g.Members) > 1 || !g.Slots.IsEmpty()) {
+	if g, m, listed := routing.Membership(v, n.member()); listed && g.Primary == m.MemberID && (len(g.Members) > 1 || !g.Slots.IsEmpty()) {
 		return &kverr.OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
 			Hint: "hand over first, or release its slots when it is the only member"}
 	}
 	// The last copy of a group must not leave it.
-	if g, m, listed := membership(v, n.member()); listed {
+	if g, m, listed := routing.Membership(v, n.member()); listed {
 		if _, err := v.Apply(cluster.Leave{On: g.On(), Member: m.MemberID}); err != nil {
 			return err
 		}
@@ -289,7 +290,7 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 		return kverr.Both(kverr.ErrUnconfirmed, err) // proposals asks for the end of the membership
 	}
 	leave := func(v cluster.View) (cluster.Command, error) {
-		g, m, listed := membership(v, n.member())
+		g, m, listed := routing.Membership(v, n.member())
 		if !listed {
 			return nil, nil
 		}

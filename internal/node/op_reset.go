@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -96,7 +97,7 @@ func (n *Node) checkReset(v cluster.View) {
 // a failover. An operator who wants to end the group calls Forget for them first.
 func (n *Node) keepsLastCopy(ctx context.Context) error {
 	v := n.coord.View()
-	g, me, listed := membership(v, n.member())
+	g, me, listed := routing.Membership(v, n.member())
 	if !listed || !me.InSync || !n.hasCopy(v) || n.cfg.Transport == nil {
 		return nil
 	}
@@ -136,7 +137,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 
 // hasCopy reports whether another member of this node's group is in sync.
 func (n *Node) hasCopy(v cluster.View) bool {
-	g, _, listed := membership(v, n.member())
+	g, _, listed := routing.Membership(v, n.member())
 	return listed && slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool { return m != n.member() })
 }
 

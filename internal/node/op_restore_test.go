@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
@@ -31,7 +32,7 @@ func FuzzRestoreRecords(f *testing.F) {
 		defer e.Close()
 		n := bareNode()
 		n.engine = e
-		n.routes.Store(&routes{level: callsLevel})
+		n.routes.Store(&routing.Routes{Level: callsLevel})
 		rs := &restoring{n: n}
 		for i, data := range [][]byte{first, second} {
 			err := rs.read(context.Background(), bytes.NewReader(fileOf(t, data, cluster.Shard(shard), cluster.LSN(10*i), cluster.LSN(10*i+10))))

@@ -100,7 +100,7 @@ func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*ins
 		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, n.state.Load().machine.State)
 	}
 	for slot := range plan.Slots.All() {
-		if !s.writable.has(slot) {
+		if !s.writable.Has(slot) {
 			return nil, &kverr.OpError{Op: "split",
 				Err:  fmt.Errorf("%w: slot %d is held back", kverr.ErrBusy, slot),
 				Hint: "an earlier split or release has to end first; see Status"}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -92,7 +93,7 @@ func (d *driver) ownershipOf(g cluster.Group) *ownership {
 	slots := g.Slots.Minus(d.n.held.unread(d.reign)).Minus(unionOf(d.n.barredSlots()))
 	return &ownership{
 		reign: d.reign, write: d.m.State == replica.Primary, set: slots,
-		slots: newSlotMap(slots), writable: newSlotMap(slots.Minus(d.n.held.of(d.reign))),
+		slots: routing.NewSlotMap(slots), writable: routing.NewSlotMap(slots.Minus(d.n.held.of(d.reign))),
 	}
 }
 
@@ -111,10 +112,10 @@ func (d *driver) publishView(v cluster.View) {
 	d.publishServing(v)
 	d.n.changes.observe(v.Groups[d.m.Group])
 	d.n.age.observe(v.Groups[d.m.Group])
-	if r := d.n.routes.Load(); r.version == v.Version {
+	if r := d.n.routes.Load(); r.Version == v.Version {
 		return
 	}
-	d.n.routes.Store(newRoutes(v))
+	d.n.routes.Store(routing.New(v))
 	d.n.stateMove.Notify()
 	if d.m.State == replica.Fenced {
 		d.n.lease.kick() // whatever kept the lease from this node may have ended

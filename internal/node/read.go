@@ -69,7 +69,7 @@ func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byt
 	if len(key) > 0 && len(key) <= record.MaxKey &&
 		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
 		slot := cluster.KeySlot(key)
-		if s := n.serving.Load(); s != nil && s.slots.has(slot) {
+		if s := n.serving.Load(); s != nil && s.slots.Has(slot) {
 			switch e, ok, err := n.engine.Get(slot, key, dst); {
 			case err != nil || !n.stillServes(s):
 			case !ok || e.Tombstone:
@@ -117,7 +117,7 @@ func (n *Node) getOnce(
 	ctx context.Context, p *requestRetry, slot cluster.Slot, key, dst []byte, o ReadOptions,
 ) (Item, error) {
 	for {
-		if s := n.serving.Load(); s != nil && s.slots.has(slot) {
+		if s := n.serving.Load(); s != nil && s.slots.Has(slot) {
 			it, err := n.getHere(ctx, s, slot, key, dst, o)
 			if err == kverr.ErrLookAgain {
 				continue
@@ -305,7 +305,7 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 		return false
 	}
 	r := n.routes.Load()
-	if t, ok := r.to(slot); !ok || t.group != s.machine.Group || len(n.barredSlots()) > 0 {
+	if t, ok := r.To(slot); !ok || t.Group != s.machine.Group || len(n.barredSlots()) > 0 {
 		return false
 	}
 	served, heard := n.link.servedBy()
@@ -313,7 +313,7 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 		// A former primary has served by its own view.
 		heard = n.link.parted.Load() == nil && n.age.allows(n, o)
 	}
-	return r.level == 0 || heard && max(served, n.held.settledBy()) <= r.version
+	return r.Level == 0 || heard && max(served, n.held.settledBy()) <= r.Version
 }
 
 // getReplica reads a key from the base. A replica does not check expiry: it shows an entry until

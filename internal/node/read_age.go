@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // Stale reads are wanted most when the primary cannot be asked. So each member keeps the last
@@ -22,7 +23,7 @@ type moment struct {
 	wall   int64         // Unix ms
 	member cluster.MemberID
 	term
-	routes *routes
+	routes *routing.Routes
 }
 
 // term names a reign.
@@ -59,7 +60,7 @@ func (d *dataAge) noteLease(n *Node) {
 		return
 	}
 	m := newMoment(n, term{s.reign.Group, s.reign.Epoch}, n.cfg.Clock.Now())
-	if !n.held.any() && n.held.settledBy() <= m.routes.version && n.hasLease(s.reign) {
+	if !n.held.any() && n.held.settledBy() <= m.routes.Version && n.hasLease(s.reign) {
 		d.current.Store(m)
 	}
 }
@@ -78,7 +79,7 @@ func (d *dataAge) get(n *Node) (age, unseen time.Duration, known bool) {
 		return 0, 0, false
 	}
 	if m.routes != r {
-		if r.addsSlots(m.routes, m.group) {
+		if r.AddsSlots(m.routes, m.group) {
 			return 0, 0, false
 		}
 		checked := *m
@@ -145,18 +146,6 @@ func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (
 			return false, kverr.Both(err, ctx.Err())
 		}
 	}
-}
-
-// addsSlots reports whether r gives a group a slot that it did not have in old.
-func (r *routes) addsSlots(old *routes, group cluster.GroupID) bool {
-	for s := range cluster.Slot(cluster.NumSlots) {
-		if now, _ := r.to(s); now.group == group {
-			if was, _ := old.to(s); was.group != group {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // ageProbeEvery is the least time between two probes that no reader has asked for. On an idle link

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -55,10 +56,10 @@ func (n *Node) getMany(ctx context.Context, keys []storage.Key, o ReadOptions) (
 			return nil, err
 		}
 		r := n.routes.Load()
-		if !o.Foreign && !r.together(keys) {
+		if !o.Foreign && !together(r, keys) {
 			// A slot that the group has just got must not be read apart from its others.
 			n.catchUp(ctx, n.coord.View().Version)
-			if r = n.routes.Load(); !r.together(keys) {
+			if r = n.routes.Load(); !together(r, keys) {
 				return n.getGroups(ctx, r, keys, o)
 			}
 		}
@@ -79,9 +80,9 @@ func (n *Node) getMany(ctx context.Context, keys []storage.Key, o ReadOptions) (
 }
 
 // together reports whether all keys have the same owner, or all have none.
-func (r *routes) together(keys []storage.Key) bool {
-	first := r.owner[keys[0].Slot]
-	return !slices.ContainsFunc(keys, func(k storage.Key) bool { return r.owner[k.Slot] != first })
+func together(r *routing.Routes, keys []storage.Key) bool {
+	first := r.Owner[keys[0].Slot]
+	return !slices.ContainsFunc(keys, func(k storage.Key) bool { return r.Owner[k.Slot] != first })
 }
 
 func keysSize(keys []storage.Key) (size int) {
@@ -93,11 +94,11 @@ func keysSize(keys []storage.Key) (size int) {
 
 // getGroups reads keys of several groups.
 func (n *Node) getGroups(
-	ctx context.Context, r *routes, keys []storage.Key, o ReadOptions,
+	ctx context.Context, r *routing.Routes, keys []storage.Key, o ReadOptions,
 ) ([]Item, error) {
 	places := map[uint16][]int{} // of each owner's keys
 	for i, k := range keys {
-		places[r.owner[k.Slot]] = append(places[r.owner[k.Slot]], i)
+		places[r.Owner[k.Slot]] = append(places[r.Owner[k.Slot]], i)
 	}
 	out := make([]Item, len(keys))
 	g, ctx := errgroup.WithContext(ctx)
@@ -123,11 +124,11 @@ func (n *Node) getGroups(
 
 // getManyOnce reads keys that are of one group according to r.
 func (n *Node) getManyOnce(
-	ctx context.Context, p *requestRetry, r *routes, keys []storage.Key, o ReadOptions,
+	ctx context.Context, p *requestRetry, r *routing.Routes, keys []storage.Key, o ReadOptions,
 ) ([]Item, error) {
 	slot := keys[0].Slot
 	if s := n.serving.Load(); s != nil {
-		i := slices.IndexFunc(keys, func(k storage.Key) bool { return !s.slots.has(k.Slot) })
+		i := slices.IndexFunc(keys, func(k storage.Key) bool { return !s.slots.Has(k.Slot) })
 		if i < 0 {
 			return n.getManyHere(ctx, s, keys, o)
 		}

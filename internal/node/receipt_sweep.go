@@ -65,7 +65,7 @@ func (n *Node) dueAhead(now int64) (due []storage.DueSlot) {
 func (n *Node) raiseCutoffs(ctx context.Context, s *ownership, due []storage.DueSlot) {
 	last := cluster.LSN(0)
 	for _, d := range due {
-		if !s.writable.has(d.Slot) {
+		if !s.writable.Has(d.Slot) {
 			continue
 		}
 		lsn, err := n.raiseCutoff(s.reign, d)

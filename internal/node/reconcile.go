@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -57,7 +58,7 @@ func desired(m replica.Machine, v cluster.View, me cluster.MemberID, hasBase fun
 	case replica.Opening, replica.Failed, replica.Closed:
 		return replica.Event{}, nil, false
 	}
-	g, member, listed := membership(v, me)
+	g, member, listed := routing.Membership(v, me)
 	if !listed {
 		if m.State == replica.Unassigned {
 			return replica.Event{}, nil, false
@@ -111,7 +112,7 @@ func desired(m replica.Machine, v cluster.View, me cluster.MemberID, hasBase fun
 // The seal is the position at which the store ends. The store keeps that position until the
 // failover has ended.
 func (d *driver) sealIfAsked(v cluster.View) {
-	g, _, listed := membership(v, d.n.member())
+	g, _, listed := routing.Membership(v, d.n.member())
 	if !listed || g.Transition.Kind != cluster.Failover ||
 		d.m.Group != g.ID || d.m.Epoch != g.Epoch+1 {
 		if d.seal != (cluster.Seal{}) {

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -28,8 +29,8 @@ const defaultPatience = 5 * time.Second
 // a primary has just been named, or is handing over, it takes only a moment until a node serves.
 type requestRetry struct {
 	n         *Node
-	forwarded bool    // another node has sent the request, and tries it again itself
-	routes    *routes // n.routes from before the last try
+	forwarded bool            // another node has sent the request, and tries it again itself
+	routes    *routing.Routes // n.routes from before the last try
 	// serving is n.serving from before the last try. The node may begin to serve after the try has
 	// looked at that, and before again has loaded the state.
 	serving *ownership

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 )
@@ -20,8 +21,8 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		defer c.Close()
 		n := bareNode().on(c)
 		n.state.Store(&snapshot{})
-		before := &routes{}
-		n.routes.Store(&routes{version: 1})
+		before := &routing.Routes{}
+		n.routes.Store(&routing.Routes{Version: 1})
 		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed), kverr.Both(kverr.ErrFenced, replog.ErrGateClosed)} {
 			p := requestRetry{n: n, routes: before}
 			if again, why := p.again(t.Context(), err); !again {
@@ -52,7 +53,7 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 		c := cluster.NewMemory()
 		defer c.Close()
 		n := bareNode().on(c)
-		n.routes.Store(&routes{version: 1})
+		n.routes.Store(&routing.Routes{Version: 1})
 		p := n.newRequestRetry(0) // it finds nothing served
 		n.serving.Store(&ownership{})
 		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Primary}})

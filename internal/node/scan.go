@@ -107,7 +107,7 @@ func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuer
 		return Page{}, err
 	}
 	for slot, o := cluster.Slot(q.slot), q.read; ; {
-		if s := n.serving.Load(); s != nil && s.slots.has(slot) {
+		if s := n.serving.Load(); s != nil && s.slots.Has(slot) {
 			p, err := n.scanHere(ctx, s, q)
 			if err == kverr.ErrLookAgain {
 				continue
@@ -122,7 +122,7 @@ func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuer
 		}
 		own, mine := n.routes.Load(), cluster.AllSlots()
 		if !o.Foreign {
-			mine = own.slotsWith(slot)
+			mine = own.SlotsWith(slot)
 		}
 		p, err := n.page(ctx, nil, mine, q)
 		if (o.Foreign || n.routes.Load() == own) && n.replicates(slot, o) {

@@ -16,12 +16,12 @@ const partsAhead = 8
 // divided, since it may end in its first part.
 func (n *Node) scanParts(q pageQuery, o *ScanOptions) (parts []pageQuery) {
 	r := n.routes.Load()
-	if len(r.targets) < 2 || o.Limit > 0 || o.LocalOnly || q.slot == q.last {
+	if len(r.Targets) < 2 || o.Limit > 0 || o.LocalOnly || q.slot == q.last {
 		return nil
 	}
 	// Slots may be dealt out one by one. Then the last part takes all the rest.
 	for len(parts) < cluster.NumShards {
-		last := q.lastIn(r.slotsWith(cluster.Slot(q.slot)))
+		last := q.lastIn(r.SlotsWith(cluster.Slot(q.slot)))
 		if last == q.last || !q.reaches(q.slot) {
 			break
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -29,14 +30,14 @@ func (s *sortedScan) Divide(slots cluster.SlotSet) []cluster.SlotSet {
 	if s.q.read.Foreign && s.q.read.LocalOnly {
 		return []cluster.SlotSet{slots}
 	}
-	return s.n.routes.Load().divide(slots)
+	return s.n.routes.Load().Divide(slots)
 }
 
 func (s *sortedScan) Ask(
 	ctx context.Context, slots cluster.SlotSet, r storage.Range, limit int,
 ) (scan.Answer[Item], error) {
 	q := s.q
-	q.slots, q.slot, q.from, q.to, q.limit = slots, firstSlot(slots), r.From, r.To, limit
+	q.slots, q.slot, q.from, q.to, q.limit = slots, routing.FirstSlot(slots), r.From, r.To, limit
 	p, err := s.n.scanPage(ctx, &q)
 	return scan.Answer[Item]{Slots: p.Slots, Items: p.Items, Cursor: p.After}, err
 }
@@ -57,12 +58,12 @@ func (p *pager) collectSorted(ctx context.Context) error {
 // another group. Such a scan asks all groups, and would otherwise always fail in a cluster that has
 // split. The primary has all that the version can stand for here, and the version's own group still
 // reports if it is gone.
-func (q *pageQuery) forgetForeignVersion(r *routes) {
+func (q *pageQuery) forgetForeignVersion(r *routing.Routes) {
 	if !q.anyGroup || q.read.AtLeast.IsZero() || q.read.LocalOnly {
 		return
 	}
 	group := q.read.AtLeast.Group()
-	if t, ok := r.to(cluster.Slot(q.slot)); ok && t.group != group && r.has(group) {
+	if t, ok := r.To(cluster.Slot(q.slot)); ok && t.Group != group && r.Has(group) {
 		q.read.AtLeast, q.read.Stale = cluster.Version{}, 0
 	}
 }

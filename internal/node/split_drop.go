@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -41,7 +42,7 @@ func (n *Node) dropShards(ctx context.Context) error {
 		}
 		// Frames of the log name the view of the routes. By that, replicas know not to read the
 		// shards.
-		if d != nil && n.routes.Load().version >= v.Version && d.turn(ctx, v) {
+		if d != nil && n.routes.Load().Version >= v.Version && d.turn(ctx, v) {
 			t.Reset(n.proposals.pace())
 			again = t.C
 		}
@@ -57,7 +58,7 @@ func (n *Node) dropShards(ctx context.Context) error {
 // turn writes what is due on a view. It reports whether more may become due on the same one.
 func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
 	n, g := d.n, v.Groups[d.reign.Group]
-	owned, changed, bytes := newSlotMap(g.Slots), n.engine.Changed(), n.engine.ShardBytes()
+	owned, changed, bytes := routing.NewSlotMap(g.Slots), n.engine.Changed(), n.engine.ShardBytes()
 	var recs []record.Record
 	for i, since := range d.since {
 		shard := cluster.Shard(i)
@@ -160,10 +161,10 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 	if n.coord.View().Version != v.Version {
 		return
 	}
-	shards := shardsOf(recs)
-	shards.each(n.engine.Lock)
+	shards := routing.ShardsOf(recs)
+	shards.Each(n.engine.Lock)
 	lsn, dropped, err := d.writeLocked(v, c, recs)
-	shards.each(n.engine.Unlock)
+	shards.Each(n.engine.Unlock)
 	n.faultOfStore(err)
 	if err == nil && !dropped.IsEmpty() {
 		n.log.Info("shards that another group has taken up were dropped", "slots", dropped.String())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -14,7 +15,7 @@ import (
 
 // inherits returns this node's group if the store still bears the name of one that it came out of.
 func (d *driver) inherits(v cluster.View) (cluster.Group, bool) {
-	g, m, listed := membership(v, d.n.member())
+	g, m, listed := routing.Membership(v, d.n.member())
 	if !listed || g.Birth.IsZero() || d.m.Group == g.ID || d.m.Phase == replica.Installing ||
 		d.m.Info().Reads == replica.ReadNone {
 		return g, false

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // groupToSplit returns this node's group, if the plan fits it.
@@ -22,7 +23,7 @@ func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster
 	}
 	err = n.soon(ctx, func() error {
 		v, listed := n.coord.View(), false
-		if g, _, listed = membership(v, n.member()); !listed {
+		if g, _, listed = routing.Membership(v, n.member()); !listed {
 			return fmt.Errorf("%w: this node belongs to no group", kverr.ErrInvalid)
 		}
 		_, err := n.splitCommand(v, g.ID, p)

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -162,10 +163,10 @@ func (n *Node) clearSigned(
 	if err := n.engine.Reserve(0); err != nil {
 		return signed, kverr.Both(kverr.ErrFull, err)
 	}
-	shards := shardsOf(recs)
-	shards.each(n.engine.Lock)
+	shards := routing.ShardsOf(recs)
+	shards.Each(n.engine.Lock)
 	lsn, err := n.applyLocked(r, recs, nil)
-	shards.each(n.engine.Unlock)
+	shards.Each(n.engine.Unlock)
 	n.faultOfStore(err)
 	if err != nil {
 		return signed, err

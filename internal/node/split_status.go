@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // SplitStatus is the part of Status that concerns splits. Package kv documents the fields.
@@ -65,7 +66,7 @@ type leftoverShards [cluster.NumShards]struct {
 }
 
 func (n *Node) leftoverShards(g cluster.Group) (out leftoverShards) {
-	owned, changed := newSlotMap(g.Slots), n.engine.Changed()
+	owned, changed := routing.NewSlotMap(g.Slots), n.engine.Changed()
 	for i, bytes := range n.engine.ShardBytes() {
 		if bytes > 0 && owned[i] != 1<<cluster.SlotsPerShard-1 {
 			out[i].owned, out[i].bytes, out[i].changed = owned[i], bytes, changed[i]

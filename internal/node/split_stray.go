@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -22,7 +23,7 @@ const orderNote = restoreNote - 1
 // stray returns why this node must not act on its membership in a view, or nil.
 func (n *Node) stray(v cluster.View) error {
 	m := n.state.Load().machine
-	g, _, listed := membership(v, n.member())
+	g, _, listed := routing.Membership(v, n.member())
 	if !listed || m.Phase == replica.Installing || m.Info().Reads == replica.ReadNone {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/replica"
 )
@@ -60,7 +61,7 @@ func (s *situation) undisturbed() bool {
 func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	n := w.n
 	v, state := n.coord.View(), n.state.Load()
-	g, me, listed := membership(v, n.member())
+	g, me, listed := routing.Membership(v, n.member())
 	// Below that level a host may report no delay, however busy it is.
 	if !listed || v.Level < cluster.ServiceLevel {
 		return

@@ -80,25 +80,8 @@ func (n *Node) describeService(d *survey.Node) {
 	if s == nil || !n.hasLease(s.reign) {
 		return
 	}
-	d.Reads, d.Lacks = s.slots.set(), max(0, n.cfg.MinInSync-s.reign.Copies(n.cfg.Hosted))
+	d.Reads, d.Lacks = s.slots.Set(), max(0, n.cfg.MinInSync-s.reign.Copies(n.cfg.Hosted))
 	if s.write {
-		d.Writes = s.writable.set()
+		d.Writes = s.writable.Set()
 	}
-}
-
-// set is the reverse of newSlotMap.
-func (m *slotMap) set() cluster.SlotSet { return m.setOf(0, cluster.NumSlots-1) }
-
-// setOf joins halves, so that scattered slots do not take quadratic time.
-func (m *slotMap) setOf(first, last cluster.Slot) cluster.SlotSet {
-	for s := first; s < last; s++ {
-		if m.has(s) != m.has(last) {
-			mid := first + (last-first)/2
-			return m.setOf(first, mid).Union(m.setOf(mid+1, last))
-		}
-	}
-	if m.has(last) {
-		return cluster.Slots(first, last)
-	}
-	return cluster.SlotSet{}
 }

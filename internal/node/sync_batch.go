@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -60,9 +61,9 @@ func (r *entryBatch) first() cluster.LSN { return r.recs[0].LSN }
 // last entry that was applied. It takes the locks of all shards concerned, in ascending order, and
 // holds each until everything is applied. So a reader sees the whole batch or nothing of it.
 func (r *entryBatch) apply(e storage.Engine, at cluster.LSN) (cluster.LSN, error) {
-	shards := shardsOf(r.recs)
-	shards.each(e.Lock)
-	defer shards.each(e.Unlock)
+	shards := routing.ShardsOf(r.recs)
+	shards.Each(e.Lock)
+	defer shards.Each(e.Unlock)
 	if f, ok := e.(storage.Foreseer); ok {
 		f.Foresee(r.recs)
 	}

@@ -423,7 +423,7 @@ func (s *session) view() uint64 {
 	if s.level == 0 {
 		return 0
 	}
-	return max(s.n.routes.Load().version, s.n.held.settledBy())
+	return max(s.n.routes.Load().Version, s.n.held.settledBy())
 }
 
 func (s *session) sendBeat(ctx context.Context) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // This file is the caller's side of a write that outlasts a failover. If the outcome of a try is
@@ -86,7 +87,7 @@ func (t *try) lose() {
 		return
 	}
 	t.lastLost = t.number
-	i := slices.IndexFunc(t.lost, func(v cluster.Version) bool { return sameReign(v, t.after) })
+	i := slices.IndexFunc(t.lost, func(v cluster.Version) bool { return routing.SameTerm(v, t.after) })
 	if i < 0 {
 		t.lost = append(t.lost, t.after)
 	} else if t.after.LSN() < t.lost[i].LSN() {
@@ -105,10 +106,6 @@ func (t *try) lookInOwnLog(n *Node) {
 	if lsn, _ := n.ring.Find(t.id, at.LSN()); lsn > 0 {
 		t.own = cluster.NewVersion(at.Group(), at.Epoch(), lsn)
 	}
-}
-
-func sameReign(a, b cluster.Version) bool {
-	return a.Epoch() == b.Epoch() && a.Group() == b.Group()
 }
 
 // writeThroughFailovers carries out a write, and repeats it while its outcome is unknown.

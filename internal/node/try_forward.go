@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 )
@@ -19,70 +19,25 @@ import (
 // A later primary can tell that the try has not happened only if its log reaches back to there. So
 // the position should be recent. Safety does not depend on that: the primary checks the position.
 
-// tipAge is how long a position counts as recent.
-const tipAge = 250 * time.Millisecond
-
 // errMovesOn is the error of a try whose position was outdated again and again.
 var errMovesOn = kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary)
 
-// tip is the last position in a reign's log that this node has heard of.
-type tip struct {
-	reign cluster.Version // its LSN does not count
-	lsn   atomic.Uint64
-	heard atomic.Int64 // Unix ns
-}
-
-// groupTip holds the tip of one group. It is empty at first.
-type groupTip struct{ p atomic.Pointer[tip] }
-
-// recent returns the position, or zero if it is old.
-func (g *groupTip) recent(now time.Time) cluster.Version {
-	t := g.p.Load()
-	if t == nil || time.Duration(now.UnixNano()-t.heard.Load()).Abs() > tipAge {
-		return cluster.Version{}
-	}
-	return cluster.NewVersion(t.reign.Group(), t.reign.Epoch(), cluster.LSN(t.lsn.Load()))
-}
-
-func (g *groupTip) set(v cluster.Version) {
-	t := &tip{reign: v}
-	t.note(v, time.Now())
-	g.p.Store(t)
-}
-
-// advance takes over the version of a write. That of a write which changed nothing may be old.
-func (g *groupTip) advance(v cluster.Version, sent time.Time) {
-	t := g.p.Load()
-	switch {
-	case t == nil || !sameReign(t.reign, v) || uint64(v.LSN()) <= t.lsn.Load():
-	case time.Duration(sent.UnixNano()-t.heard.Load()).Abs() < tipAge/8:
-		t.lsn.Store(uint64(v.LSN())) // a look at the clock is not worth its cost
-	default:
-		t.note(v, time.Now())
-	}
-}
-
-func (t *tip) note(v cluster.Version, now time.Time) {
-	t.lsn.Store(uint64(v.LSN()))
-	t.heard.Store(now.UnixNano())
-}
-
 // positionFor returns the tip of a slot's group, and a recent position in its log, or zero. A
 // replica of the group takes that from its own log.
-func positionFor(n *Node, slot cluster.Slot, now time.Time) (*groupTip, cluster.Version) {
+func positionFor(n *Node, slot cluster.Slot, now time.Time) (*routing.Tip, cluster.Version) {
 	r := n.routes.Load()
-	i := int(r.owner[slot]) - 1
+	i := int(r.Owner[slot]) - 1
 	if i < 0 {
-		return new(groupTip), cluster.Version{}
+		return new(routing.Tip), cluster.Version{}
 	}
-	known := &r.tips[i]
-	at := known.recent(now)
+	known := &r.Tips[i]
+	at := known.Recent(now)
 	if !at.IsZero() {
 		return known, at
 	}
-	if m := &n.state.Load().machine; m.State == replica.Following && m.Group == r.targets[i].group {
+	if m := &n.state.Load().machine; m.State == replica.Following && m.Group == r.Targets[i].Group {
 		at = cluster.NewVersion(m.Group, m.Epoch, n.ring.Last())
-		known.set(at)
+		known.Set(at)
 	}
 	return known, at
 }
@@ -106,11 +61,11 @@ func tryThere(
 			v, err = n.forwardWrite(ctx, ops, o)
 		}
 		if !errors.Is(err, replog.ErrMisplaced) {
-			known.advance(v, now)
+			known.Advance(v, now)
 			return v, err
 		}
 		at = v
-		known.set(at)
+		known.Set(at)
 	}
 	return cluster.Version{}, errMovesOn
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // This file is the primary's side of a write that outlasts a failover. It carries out a repeated
@@ -33,7 +34,7 @@ func (t *try) fitsLocked(r *insync.Term) bool {
 	if !t.hasID() {
 		return true
 	}
-	return sameReign(t.after, r.Version(0)) && uint64(t.after.LSN()) >= r.Gained.Load() &&
+	return routing.SameTerm(t.after, r.Version(0)) && uint64(t.after.LSN()) >= r.Gained.Load() &&
 		!r.Late.Has(t.id.Sender, t.number)
 }
 
@@ -60,7 +61,7 @@ func (t *try) recallLocked(n *Node, r *insync.Term, ops []Op) (cluster.LSN, erro
 	}
 	from := t.lost[0].LSN()
 	for _, v := range t.lost {
-		if from = min(from, v.LSN()); sameReign(v, t.after) {
+		if from = min(from, v.LSN()); routing.SameTerm(v, t.after) {
 			r.Late.Refuse(t.id.Sender, t.lastLost)
 		}
 	}

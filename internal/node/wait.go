@@ -44,7 +44,7 @@ func (n *Node) waitAnnounced(ctx context.Context) {
 
 // waitRoutes waits until the node routes by that version of the view, or a later one.
 func (n *Node) waitRoutes(ctx context.Context, version uint64) error {
-	return n.waitState(ctx, func(*snapshot) bool { return n.routes.Load().version >= version })
+	return n.waitState(ctx, func(*snapshot) bool { return n.routes.Load().Version >= version })
 }
 
 // Wait waits until ok returns true for the node's status. It looks whenever the state, the view or

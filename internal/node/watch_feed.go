@@ -244,7 +244,7 @@ func (n *Node) serveWatch(s transport.Stream) {
 func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	w := n.newWatch(r.Prefix, r.From, r.KeysOnly)
 	defer w.close()
-	w.only, w.view, w.tell = r.Group, n.routes.Load().version, r.Tell
+	w.only, w.view, w.tell = r.Group, n.routes.Load().Version, r.Tell
 	if r.From.From == WatchNow {
 		b, err := w.commitPoint(ctx)
 		if err != nil {

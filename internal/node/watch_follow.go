@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // Follow asks each group for its commit point, scans, asks again, and watches from the first point.
@@ -107,19 +108,19 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 
 // holdsAll reports whether this node's group owns all of the slots.
 func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
-	g, _, listed := membership(v, n.member())
+	g, _, listed := routing.Membership(v, n.member())
 	return listed && slots.Minus(g.Slots).IsEmpty()
 }
 
 // CopyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := ScanOptions{ReadOptions: ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
-	r := newRoutes(v)
+	r := routing.New(v)
 	w.n.Scan(ctx, w.prefix, o, func(it Item, failed error) bool {
-		switch owner, _ := r.to(cluster.KeySlot(it.Key)); {
+		switch owner, _ := r.To(cluster.KeySlot(it.Key)); {
 		case failed != nil:
 			err = failed
-		case !v.Groups[owner.group].Continues(it.Version.Group()):
+		case !v.Groups[owner.Group].Continues(it.Version.Group()):
 			err = errCopyInDoubt
 		case !w.yield(Event{Key: it.Key, Value: it.Value, Version: it.Version,
 			ExpiresAt: it.ExpiresAt, Next: Position{From: WatchNowhere}}):

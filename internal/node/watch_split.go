@@ -91,8 +91,8 @@ func (w *watch) tellSplit(ctx context.Context) error {
 // member, which may soon lead, has no log from before it came.
 func (w *watch) takeView() bool {
 	r, before := w.n.routes.Load(), w.view
-	w.view = r.version
-	return !w.only.IsZero() && r.level >= cluster.GrowthLevel && r.version != before
+	w.view = r.Version
+	return !w.only.IsZero() && r.Level >= cluster.GrowthLevel && r.Version != before
 }
 
 // inherited returns the LSN up to which a history is that of the group's ancestors.

@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -177,7 +179,7 @@ func (n *Node) Write(ctx context.Context, ops []Op, o WriteOptions) (cluster.Ver
 	switch {
 	case o.Request.hasID():
 		return n.writeExactlyOnce(ctx, ops, o)
-	case o.Request == nil && !o.Local && n.routes.Load().level >= cluster.ServiceLevel:
+	case o.Request == nil && !o.Local && n.routes.Load().Level >= cluster.ServiceLevel:
 		return writeThroughFailovers(ctx, n, ops, o)
 	}
 	return n.deliver(ctx, ops, o)
@@ -265,9 +267,9 @@ func (n *Node) waitServing(ctx context.Context, s *ownership) error {
 	}
 }
 
-func ownsAll(m *slotMap, ops []Op) bool {
+func ownsAll(m *routing.SlotMap, ops []Op) bool {
 	for i := range ops {
-		if !m.has(ops[i].slot) {
+		if !m.Has(ops[i].slot) {
 			return false
 		}
 	}
@@ -431,4 +433,14 @@ func opsSize(ops []Op) int {
 		size += len(ops[i].Key) + len(ops[i].Value) + record.HeaderSize
 	}
 	return size
+}
+
+// firstApart returns the index of the first operation whose slot is served elsewhere than that of
+// ops[0], or 0 if there is none.
+func firstApart(r *routing.Routes, ops []Op) int {
+	first, _ := r.To(ops[0].slot)
+	return max(0, slices.IndexFunc(ops, func(op Op) bool {
+		t, _ := r.To(op.slot)
+		return t != first
+	}))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -26,14 +27,14 @@ func (n *Node) appendOnce(r *insync.Term, ops []Op, sc *scratch) (lsn, seen clus
 		lsn, seen, err = n.appendLocked(r, ops, sc)
 		n.engine.Unlock(shard)
 	} else {
-		var m shardMask
+		var m routing.ShardMask
 		for i := range ops {
 			s := ops[i].slot.Shard()
 			m[s/64] |= 1 << (s % 64)
 		}
-		m.each(n.engine.Lock)
+		m.Each(n.engine.Lock)
 		lsn, seen, err = n.appendLocked(r, ops, sc)
-		m.each(n.engine.Unlock)
+		m.Each(n.engine.Unlock)
 	}
 	n.faultOfStore(err)
 	return lsn, seen, err

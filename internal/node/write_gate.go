@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -14,32 +15,23 @@ import (
 
 // mayAppend reports whether a reign may write to the slots of all records.
 func (n *Node) mayAppend(r *insync.Term, recs []record.Record) bool {
-	if s := n.serving.Load(); s != nil && s.reign == r && hasAll(s.writable, recs) {
+	if s := n.serving.Load(); s != nil && s.reign == r && routing.HasAll(s.writable, recs) {
 		return true
 	}
 	c := n.clearing.Load()
-	return c != nil && c.reign == r && hasAll(c.slots, recs)
-}
-
-func hasAll(m *slotMap, recs []record.Record) bool {
-	for i := range recs {
-		if !m.has(recs[i].Slot) {
-			return false
-		}
-	}
-	return true
+	return c != nil && c.reign == r && routing.HasAll(c.slots, recs)
 }
 
 // clearing is a set of slots that nobody owns and that a primary empties, because they will be
 // added to its group.
 type clearing struct {
 	reign *insync.Term
-	slots *slotMap
+	slots *routing.SlotMap
 }
 
 // clearFor lets a reign write to slots that it does not serve, until the returned function is
 // called.
 func (n *Node) clearFor(r *insync.Term, slots cluster.SlotSet) func() {
-	n.clearing.Store(&clearing{reign: r, slots: newSlotMap(slots)})
+	n.clearing.Store(&clearing{reign: r, slots: routing.NewSlotMap(slots)})
 	return func() { n.clearing.Store(nil) }
 }

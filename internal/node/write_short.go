@@ -38,7 +38,7 @@ func (n *Node) takesPlainWrites(s *ownership) bool {
 // appendPlain appends and applies a plain write that checkOps has accepted. If it returns no LSN,
 // nothing has happened, and the long path has to find out why. The error is that of the store.
 func (n *Node) appendPlain(s *ownership, op *Op, t *try) (lsn cluster.LSN, failed error) {
-	if !s.writable.has(op.slot) {
+	if !s.writable.Has(op.slot) {
 		return 0, nil
 	}
 	sc := scratchPool.Get().(*scratch)

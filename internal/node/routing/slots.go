@@ -1,0 +1,92 @@
+package routing
+
+import (
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// SlotMap is a set of slots, with one word for each shard.
+type SlotMap [cluster.NumShards]uint64
+
+func NewSlotMap(s cluster.SlotSet) *SlotMap {
+	var m SlotMap
+	for first, last := range s.Ranges() {
+		for at := int(first); at <= int(last); {
+			bit := at % cluster.SlotsPerShard
+			count := min(int(last)+1-at, cluster.SlotsPerShard-bit)
+			m[at/cluster.SlotsPerShard] |= ^uint64(0) >> (cluster.SlotsPerShard - count) << bit
+			at += count
+		}
+	}
+	return &m
+}
+
+func (m *SlotMap) Has(s cluster.Slot) bool {
+	return m[s/cluster.SlotsPerShard]&(1<<(s%cluster.SlotsPerShard)) != 0
+}
+
+// Any reports whether the map contains a slot of the set.
+func (m *SlotMap) Any(s cluster.SlotSet) bool {
+	for slot := range s.All() {
+		if m.Has(slot) {
+			return true
+		}
+	}
+	return false
+}
+
+// FirstSlot returns the lowest slot of a set, or NumSlots if it is empty.
+func FirstSlot(slots cluster.SlotSet) int {
+	for first := range slots.Ranges() {
+		return int(first)
+	}
+	return cluster.NumSlots
+}
+
+// ShardMask is a set of shards.
+type ShardMask [cluster.NumShards / 64]uint64
+
+func ShardsOf(recs []record.Record) (m ShardMask) {
+	for i := range recs {
+		s := recs[i].Slot.Shard()
+		m[s/64] |= 1 << (s % 64)
+	}
+	return m
+}
+
+// Each calls f for each shard of the set, in ascending order.
+func (m *ShardMask) Each(f func(cluster.Shard)) {
+	for w, bits := range m {
+		for i := 0; bits != 0; i, bits = i+1, bits>>1 {
+			if bits&1 != 0 {
+				f(cluster.Shard(w*64 + i))
+			}
+		}
+	}
+}
+
+// Set is the reverse of NewSlotMap.
+func (m *SlotMap) Set() cluster.SlotSet { return m.setOf(0, cluster.NumSlots-1) }
+
+// setOf joins halves, so that scattered slots do not take quadratic time.
+func (m *SlotMap) setOf(first, last cluster.Slot) cluster.SlotSet {
+	for s := first; s < last; s++ {
+		if m.Has(s) != m.Has(last) {
+			mid := first + (last-first)/2
+			return m.setOf(first, mid).Union(m.setOf(mid+1, last))
+		}
+	}
+	if m.Has(last) {
+		return cluster.Slots(first, last)
+	}
+	return cluster.SlotSet{}
+}
+
+func HasAll(m *SlotMap, recs []record.Record) bool {
+	for i := range recs {
+		if !m.Has(recs[i].Slot) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,57 @@
+package routing
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+func SameTerm(a, b cluster.Version) bool {
+	return a.Epoch() == b.Epoch() && a.Group() == b.Group()
+}
+
+// tipAge is how long a position counts as recent.
+const tipAge = 250 * time.Millisecond
+
+// position is the last position in a reign's log that this node has heard of.
+type position struct {
+	reign cluster.Version // its LSN does not count
+	lsn   atomic.Uint64
+	heard atomic.Int64 // Unix ns
+}
+
+// Tip holds the tip of one group. It is empty at first.
+type Tip struct{ p atomic.Pointer[position] }
+
+// Recent returns the position, or zero if it is old.
+func (g *Tip) Recent(now time.Time) cluster.Version {
+	t := g.p.Load()
+	if t == nil || time.Duration(now.UnixNano()-t.heard.Load()).Abs() > tipAge {
+		return cluster.Version{}
+	}
+	return cluster.NewVersion(t.reign.Group(), t.reign.Epoch(), cluster.LSN(t.lsn.Load()))
+}
+
+func (g *Tip) Set(v cluster.Version) {
+	t := &position{reign: v}
+	t.note(v, time.Now())
+	g.p.Store(t)
+}
+
+// Advance takes over the version of a write. That of a write which changed nothing may be old.
+func (g *Tip) Advance(v cluster.Version, sent time.Time) {
+	t := g.p.Load()
+	switch {
+	case t == nil || !SameTerm(t.reign, v) || uint64(v.LSN()) <= t.lsn.Load():
+	case time.Duration(sent.UnixNano()-t.heard.Load()).Abs() < tipAge/8:
+		t.lsn.Store(uint64(v.LSN())) // a look at the clock is not worth its cost
+	default:
+		t.note(v, time.Now())
+	}
+}
+
+func (t *position) note(v cluster.Version, now time.Time) {
+	t.lsn.Store(uint64(v.LSN()))
+	t.heard.Store(now.UnixNano())
+}
