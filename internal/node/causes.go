@@ -1,14 +1,11 @@
 package node
 
 import (
-	"fmt"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/hessonite/kv/cluster"
 )
 
 // causes logs what keeps a call waiting. It warns about each cause once, and not at all about
@@ -40,33 +37,4 @@ func (c *causes) tell(what string, err error, args ...any) {
 	}
 	c.told[cause] = true
 	c.log.Warn(what, args...)
-}
-
-// explain returns what keeps the coordinator from deciding or a group from serving, or nil if that
-// is not known.
-func (n *Node) explain() error {
-	if e, ok := n.coord.(cluster.Explainer); ok {
-		if err := e.Explain(); err != nil {
-			return err
-		}
-	}
-	return dispute(n.coord.View())
-}
-
-// explained adds that explanation to an error that does not contain it yet.
-func (n *Node) explained(err error) error {
-	if why := n.explain(); err != nil && why != nil && !strings.Contains(err.Error(), why.Error()) {
-		return fmt.Errorf("%w: %w", err, why)
-	}
-	return err
-}
-
-// announced reports whether the view lists this process. Then it shows at least what there was when
-// the node was opened.
-func (n *Node) announced() bool { return n.announcedIn(n.coord.View()) }
-
-func (n *Node) announcedIn(v cluster.View) bool {
-	me := n.member()
-	known := v.Nodes[me.Node]
-	return known.Incarnation == n.inc && known.Store == me.Store
 }

@@ -255,7 +255,7 @@ func (d *driver) patienceFired() {
 	cfg := d.n.cfg
 	// A primary that lives answers at least this often.
 	answers := max(cfg.LinkTimeout, cfg.RetryMax+2*cfg.ConnectTimeout)
-	if _, m, listed := routing.Membership(d.n.coord.View(), d.n.member()); listed && m.Unsure &&
+	if _, m, listed := routing.Membership(d.n.coord.View(), d.n.state.Member()); listed && m.Unsure &&
 		time.Since(time.Unix(0, d.n.link.lastIO.Load())) >= answers {
 		d.joinLimit.Reset(d.n.cfg.SyncPatience)
 		return
@@ -358,7 +358,7 @@ func (d *driver) openReign() {
 		d.post(replica.Event{Kind: replica.StorageFault}, kverr.Both(kverr.ErrStorage, err))
 		return
 	}
-	d.reign = insync.NewTerm(group, n.member(), n.ring, n.disk != nil, time.Now())
+	d.reign = insync.NewTerm(group, n.state.Member(), n.ring, n.disk != nil, time.Now())
 	d.reign.RecallAtStart(n.coord.View(), group, n.cfg)
 	n.led.Store(d.reign)
 	n.ring.OpenGate(group.Epoch, group.First)

@@ -20,7 +20,7 @@ func (n *Node) committed(lsn cluster.LSN, fault error) {
 		return
 	}
 	n.ring.Ship(lsn)
-	if r := n.state.Load().reign; r != nil {
+	if r := n.state.Load().Term; r != nil {
 		r.CommittedHere(lsn)
 	}
 	n.baseAdvanced()

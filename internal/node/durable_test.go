@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
@@ -27,8 +28,8 @@ func TestCommitBeforeTheReignIsPublished(t *testing.T) {
 		defer c.Close()
 		n := bareNode().on(c)
 		n.engine, n.disk, n.ring = disk, disk, openRing(1<<20, 0, 1)
-		n.store.Store(&mP)
-		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Primary}})
+		n.state.Identity.Store(&mP)
+		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Primary}})
 		d := &driver{n: n, m: replica.Machine{State: replica.Primary}, reign: insync.NewTerm(groupOf(1), mP, n.ring, true, epoch0)}
 		mustAppend(t, n.ring, rec("k", 1))
 		wrote := waiting(t.Context(), d.reign, 1)

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -89,10 +90,10 @@ func (n *Node) relieve(ctx context.Context, c cache) bool {
 	if n.lockRoom(ctx) != nil {
 		return false
 	}
-	s := n.serving.Load()
-	if s == nil || !s.write {
+	s := n.state.Serving.Load()
+	if s == nil || !s.Write {
 		defer n.unlockRoom()
-		if n.state.Load().machine.State == replica.Following {
+		if n.state.Load().Machine.State == replica.Following {
 			n.tidied(n.trimTombstones(c, n.link.commit()))
 			n.tidied(c.Compact(c.high()-c.run(), replicaDead))
 		}
@@ -103,7 +104,7 @@ func (n *Node) relieve(ctx context.Context, c cache) bool {
 	more, err := n.evictRun(ctx, c, s, c.run())
 	n.unlockRoom()
 	// Tombstones take room until they are committed. Do not evict entries to make up for that.
-	return err == nil && n.waitForLog(ctx, s.reign) == nil && more
+	return err == nil && n.waitForLog(ctx, s.Term) == nil && more
 }
 
 // waitForLog waits until all that is in the log is committed.
@@ -119,8 +120,8 @@ func (n *Node) trimTombstones(c cache, upTo cluster.LSN) error {
 
 // evictRun frees about want bytes: first of tombstones and dead data, then of evictable entries. It
 // returns false if it can do no more for now.
-func (n *Node) evictRun(ctx context.Context, c cache, s *ownership, want int64) (bool, error) {
-	r, target := s.reign, c.Held()-want
+func (n *Node) evictRun(ctx context.Context, c cache, s *state.Ownership, want int64) (bool, error) {
+	r, target := s.Term, c.Held()-want
 	err := n.trimTombstones(c, min(r.Committed(), n.sessions.pinned()))
 	most := c.limit / neededShare
 	if err == nil && c.Usage().Tombstones > most {
@@ -135,7 +136,7 @@ func (n *Node) evictRun(ctx context.Context, c cache, s *ownership, want int64) 
 	// Count what is evicted, and not what is held: writers fill the store meanwhile.
 	for want = min(want, c.Held()-target); err == nil && want > 0; {
 		var victims []storage.Victim
-		if victims, err = c.Victims((*storage.SlotMask)(s.writable), want); len(victims) == 0 {
+		if victims, err = c.Victims((*storage.SlotMask)(s.Writable), want); len(victims) == 0 {
 			break
 		}
 		bytes, failed := n.evictAll(ctx, r, victims)

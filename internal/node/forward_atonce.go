@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
@@ -32,9 +33,9 @@ type atOnce struct {
 func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, job, bool) {
 	n, j := a.n, job{frame: f}
 	h, err := decodeRequestHead(f.Head)
-	s := n.serving.Load()
+	s := n.state.Serving.Load()
 	if err != nil || s == nil || n.disk != nil || n.served.refuse.Load() ||
-		n.routes.Load().Version < h.view {
+		n.state.Routes.Load().Version < h.view {
 		return transport.Frame{}, j, false
 	}
 	var e codec.Encoder
@@ -51,13 +52,13 @@ func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, j
 }
 
 // get answers a read of a slot that this node serves, unless it asks for Linearizable or AtLeast.
-func (a *atOnce) get(ctx context.Context, s *ownership, id uint64, d *codec.Decoder) (e codec.Encoder) {
+func (a *atOnce) get(ctx context.Context, s *state.Ownership, id uint64, d *codec.Decoder) (e codec.Encoder) {
 	o, key := readReadOptions(d), d.Bytes()
 	if d.End() != nil || checkKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
 		return e
 	}
 	slot := cluster.KeySlot(key)
-	if !s.slots.Has(slot) {
+	if !s.Slots.Has(slot) {
 		return e
 	}
 	it, err := a.n.getHere(ctx, s, slot, key, a.value, o)
@@ -86,9 +87,9 @@ type appended struct {
 // set carries out a plain write that no replica has to acknowledge. If it returns neither an answer
 // nor what it has appended, nothing has happened.
 func (a *atOnce) set(
-	ctx context.Context, s *ownership, id uint64, d *codec.Decoder,
+	ctx context.Context, s *state.Ownership, id uint64, d *codec.Decoder,
 ) (e codec.Encoder, w *appended) {
-	n, r := a.n, s.reign
+	n, r := a.n, s.Term
 	o := WriteOptions{Local: d.Bool(), hops: d.U8()}
 	if !o.Local && !r.Solo.Load() || len(d.B) > quickValue || !n.takesPlainWrites(s) {
 		return e, nil

@@ -36,7 +36,7 @@ func TestWritesAtOnce(t *testing.T) {
 	ifAbsent := Op{Kind: OpSet, Cond: CondAbsent, Key: set.Key}
 	type setUp func(n *Node, c *clock.Skewed)
 	replica := func(n *Node, _ *clock.Skewed) {
-		n.serving.Load().reign.Require(cluster.MemberID{Node: "n2"}, time.Now())
+		n.state.Serving.Load().Term.Require(cluster.MemberID{Node: "n2"}, time.Now())
 	}
 	for _, tt := range []struct {
 		name     string
@@ -54,7 +54,7 @@ func TestWritesAtOnce(t *testing.T) {
 		{"too few replicas", forwarded(false, set),
 			func(n *Node, _ *clock.Skewed) { n.cfg.MinInSync = 2 }, false, 0},
 		{"writers are slowed down", forwarded(false, set),
-			func(n *Node, _ *clock.Skewed) { n.serving.Load().reign.Throttle(nil, 1) }, false, 0},
+			func(n *Node, _ *clock.Skewed) { n.state.Serving.Load().Term.Throttle(nil, 1) }, false, 0},
 		{"the lease is over", forwarded(false, set),
 			func(_ *Node, c *clock.Skewed) { c.Jump(time.Hour) }, false, 1},
 	} {

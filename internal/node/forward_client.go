@@ -143,8 +143,8 @@ func (c *clients) dial(ctx context.Context, t routing.Target, d *dialling) {
 // ends first.
 func (n *Node) waitReplaced(ctx context.Context, t routing.Target) bool {
 	for {
-		moved := n.stateMove.Wait()
-		if !n.routes.Load().Names(t) {
+		moved := n.state.Moved.Wait()
+		if !n.state.Routes.Load().Names(t) {
 			return true
 		}
 		select {
@@ -229,10 +229,10 @@ func (c *client) listen(ctx context.Context) bool {
 	t := time.NewTimer(least)
 	defer t.Stop()
 	for heard, pause := c.heard.Load(), least; c.waited() || c.hangs.Load(); t.Reset(pause) {
-		moved := c.n.stateMove.Wait()
+		moved := c.n.state.Moved.Wait()
 		if !c.hangs.Load() {
 			moved = nil // a live peer answers what it has begun, even if another node leads by now
-		} else if !c.n.routes.Load().Names(c.to) {
+		} else if !c.n.state.Routes.Load().Names(c.to) {
 			return true
 		}
 		select {

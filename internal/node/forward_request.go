@@ -35,8 +35,8 @@ const (
 	reqGet requestKind = iota + 1
 	reqWrite
 	reqScan
-	reqSelect  // a scan with more options, or a count; from callsLevel on
-	reqGetMany // from callsLevel on
+	reqSelect  // a scan with more options, or a count; from CallsLevel on
+	reqGetMany // from CallsLevel on
 	reqSplit   // from cluster.GrowthLevel on
 	reqSorted  // a page in key order; from cluster.ServiceLevel on
 )
@@ -44,13 +44,13 @@ const (
 // forwardTo returns the node to which a request is forwarded, or an error that says why it is not.
 func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (routing.Target, error) {
 	s := n.state.Load()
-	if s.machine.State == replica.Closed {
+	if s.Machine.State == replica.Closed {
 		return routing.Target{}, kverr.ErrClosed
 	}
-	r := n.routes.Load()
+	r := n.state.Routes.Load()
 	t, ok := r.To(slot)
 	if !ok {
-		t, ok = n.latestRoutes().To(slot)
+		t, ok = n.state.LatestRoutes().To(slot)
 	}
 	switch {
 	case !ok && n.cfg.Hosted && (len(r.Targets) == 0 || len(n.coord.View().Former) == 0):
@@ -76,27 +76,27 @@ func (n *Node) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (routing
 // whyNot returns why this node does not serve a slot although the view names it as the slot's
 // primary.
 func (n *Node) whyNot(slot cluster.Slot) error {
-	for _, g := range n.barredSlots() {
+	for _, g := range n.state.BarredSlots() {
 		if g.Slots.Has(slot) {
 			return fmt.Errorf("%w: slot %d was given to group %s; see Status.GivenAway",
 				kverr.ErrNoOwner, slot, g.To)
 		}
 	}
 	s := n.state.Load()
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Closed:
 		return kverr.ErrClosed
 	case replica.Failed:
-		return kverr.Both(kverr.ErrStorage, s.cause)
+		return kverr.Both(kverr.ErrStorage, s.Cause)
 	case replica.Fenced, replica.Draining, replica.Primary:
-		if why := n.coord.View().Groups[s.machine.Group].Dispute(); why != nil {
+		if why := n.coord.View().Groups[s.Machine.Group].Dispute(); why != nil {
 			return kverr.Both(kverr.ErrFenced, why)
 		}
 		return fmt.Errorf("%w: slot %d; the node waits for its lease", kverr.ErrFenced, slot)
 	case replica.Joining:
 		return fmt.Errorf("%w: slot %d", kverr.ErrRecovering, slot)
 	}
-	return fmt.Errorf("%w: slot %d; this node is %v", kverr.ErrNoOwner, slot, s.machine.State)
+	return fmt.Errorf("%w: slot %d; this node is %v", kverr.ErrNoOwner, slot, s.Machine.State)
 }
 
 func (n *Node) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o ReadOptions) (Item, error) {
@@ -161,7 +161,7 @@ func (n *Node) call(ctx context.Context, t routing.Target, kind requestKind, e *
 	h := codec.Encoder{B: e.B[:0:requestHead]}
 	h.U8(uint8(kind))
 	h.U64(uint64(timeout))
-	h.U64(n.routes.Load().Version)
+	h.U64(n.state.Routes.Load().Version)
 	w := c.reply()
 	if err := c.send(ctx, w, h, e.B[requestHead:]); err != nil {
 		return d, err

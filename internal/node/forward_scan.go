@@ -30,7 +30,7 @@ func (n *Node) forwardScan(ctx context.Context, asked *pageQuery) (Page, error) 
 	kind := reqSelect
 	if q.sorted {
 		kind = reqSorted
-	} else if q.newFeature() == "" && !(q.keysOnly && n.hasLevel()) {
+	} else if q.newFeature() == "" && !(q.keysOnly && n.state.HasLevel()) {
 		kind, q.limit = reqScan, min(q.limit, pageItems)
 	}
 	e := newRequest(len(q.prefix) + len(q.after) + len(q.from) + len(q.to))

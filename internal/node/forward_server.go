@@ -213,7 +213,7 @@ func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error
 		ctx, cancel = context.WithTimeout(ctx, h.timeout)
 		defer cancel()
 	}
-	n.catchUp(ctx, h.view)
+	n.state.CatchUp(ctx, h.view)
 	e, d := newAnswer(h.id, 0), codec.Decoder{B: j.frame.Body}
 	switch kind, w := h.kind, j.appended; {
 	case w != nil:
@@ -254,17 +254,6 @@ func newAnswer(id uint64, size int) codec.Encoder {
 // answerFrame returns what newAnswer has begun, as a frame.
 func answerFrame(e *codec.Encoder) transport.Frame {
 	return transport.Frame{Head: e.B[:8:8], Body: e.B[8:]}
-}
-
-// catchUp waits until this node knows the view by which the sender chose it, but no longer than a
-// lease. Without that wait it might send the request back.
-func (n *Node) catchUp(ctx context.Context, version uint64) {
-	if n.routes.Load().Version >= version {
-		return
-	}
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
-	defer cancel()
-	_ = n.waitRoutes(ctx, version)
 }
 
 func putOutcome(e *codec.Encoder, err error) bool {

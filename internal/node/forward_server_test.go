@@ -49,7 +49,7 @@ func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := bareNode()
 		defer n.tasks.Cancel()
-		n.routes.Store(&routing.Routes{})
+		n.state.Routes.Store(&routing.Routes{})
 		n.served.refuse.Store(true) // so that an answer needs no more than this
 		var e codec.Encoder
 		e.U8(uint8(reqGet))

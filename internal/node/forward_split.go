@@ -23,7 +23,7 @@ func (n *Node) forwardSplit(
 	ctx, cancel := n.cfg.WithTimeout(ctx, 2*n.splitPatience())
 	defer cancel()
 	v := n.coord.View()
-	n.catchUp(ctx, v.Version) // only a primary that the routes name is dialled
+	n.state.CatchUp(ctx, v.Version) // only a primary that the routes name is dialled
 	to := routing.Target{Group: g.ID, Node: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}
 	d, err := n.call(ctx, to, reqSplit, e)
 	defer d.release()

@@ -13,9 +13,9 @@ import (
 func (n *Node) forwardWrite(
 	ctx context.Context, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
-	i := firstApart(n.routes.Load(), ops)
+	i := firstApart(n.state.Routes.Load(), ops)
 	if i > 0 {
-		i = firstApart(n.latestRoutes(), ops)
+		i = firstApart(n.state.LatestRoutes(), ops)
 	}
 	if i > 0 {
 		return cluster.Version{}, fmt.Errorf("%w: slots %d and %d; give the keys one {tag}",

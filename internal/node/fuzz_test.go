@@ -152,7 +152,7 @@ func FuzzRequest(f *testing.F) {
 	}
 	n := bareNode()
 	// so that no request comes from a later view, which is waited for
-	n.routes.Store(&routing.Routes{Version: math.MaxUint64})
+	n.state.Routes.Store(&routing.Routes{Version: math.MaxUint64})
 	f.Fuzz(func(t *testing.T, head, body []byte) {
 		var answer transport.Frame
 		var err error

@@ -302,7 +302,7 @@ func goldenAsk(
 	for i := range r.Owner {
 		r.Owner[i] = 1
 	}
-	n.routes.Store(r)
+	n.state.Routes.Store(r)
 	got, err := x.ask(ctx, n)
 	n.clients.close()
 	cancel()
@@ -330,9 +330,9 @@ func goldenServer(t *testing.T) *Node {
 		t.Fatal(err)
 	}
 	// The record says that the view was at 7.
-	r := *n.routes.Load()
+	r := *n.state.Routes.Load()
 	r.Version = 7
-	n.routes.Store(&r)
+	n.state.Routes.Store(&r)
 	return n
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
-	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
@@ -48,9 +48,9 @@ func bareNode() *Node {
 		tasks: wait.NewTasks(),
 		coord: &fleeting{views: []cluster.View{{}}}}
 	n.cfg.Coordinator = n.coord
+	n.state = state.New(n.cfg)
 	n.lease = &leaseHolder{n: n, keeper: shortLease{}}
-	n.state.Store(&snapshot{machine: replica.Machine{State: replica.Unassigned}})
-	n.routes.Store(routing.New(cluster.View{}))
+	n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Unassigned}})
 	return n
 }
 

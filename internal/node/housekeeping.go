@@ -33,21 +33,21 @@ func (n *Node) housekeep(ctx context.Context) error {
 			return nil
 		}
 		delays := n.cfg.Delays()
-		n.peak.note(delays.Max(), time.Now())
+		n.state.Peak.Note(delays.Max(), time.Now())
 		n.load.look(delays, time.Now())
 		if n.cfg.ID.Host() == string(n.cfg.ID) { // the first node speaks for its host
 			starvation.note(n.log, delays.Own, time.Now())
 		}
 		n.ring.EndSlack(n.cfg.Stretch(n.cfg.LinkTimeout))
 		s := n.state.Load()
-		switch s.machine.State {
+		switch s.Machine.State {
 		case replica.Primary:
-			if s.reign != nil {
+			if s.Term != nil {
 				if now := time.Now(); !now.Before(rest) {
-					passed = n.expireDue(ctx, s.reign, passed)
+					passed = n.expireDue(ctx, s.Term, passed)
 					rest = now.Add(time.Duration(passed) * lookCost)
 				}
-				limit := min(s.reign.Committed(), n.sessions.pinned())
+				limit := min(s.Term.Committed(), n.sessions.pinned())
 				n.purge(limit)
 			}
 		case replica.Following:
@@ -82,14 +82,14 @@ func (n *Node) expireDue(ctx context.Context, r *insync.Term, passed int) int {
 	for ctx.Err() == nil && !r.Fenced.Load() {
 		want := run + passed
 		keys, _ := n.engine.Due(min(begun, n.cfg.Wall()), want)
-		s := n.serving.Load()
-		if s == nil || s.reign != r {
+		s := n.state.Serving.Load()
+		if s == nil || s.Term != r {
 			return passed
 		}
 		last := cluster.LSN(0)
 		passed = 0
 		for _, k := range keys {
-			if !s.writable.Has(k.Slot) {
+			if !s.Writable.Has(k.Slot) {
 				passed++
 				continue
 			}

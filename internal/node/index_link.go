@@ -20,7 +20,7 @@ import (
 // asksForIndex reports whether this primary tells its replicas to keep their key indexes.
 func asksForIndex(n *Node) (since time.Time, asks bool) {
 	since, used := n.indexUse.since()
-	return since, used && n.routes.Load().Level >= cluster.ServiceLevel
+	return since, used && n.state.Routes.Load().Level >= cluster.ServiceLevel
 }
 
 // indexPause is the least time between two looks of a replica at its index.
@@ -40,7 +40,7 @@ type indexKeeper struct {
 // state of the index before it knows that the replica has caught up.
 func (k *indexKeeper) step(ctx context.Context, a *attempt) error {
 	now := time.Now()
-	if now.Before(k.next) || a.n.routes.Load().Level < cluster.ServiceLevel {
+	if now.Before(k.next) || a.n.state.Routes.Load().Level < cluster.ServiceLevel {
 		return nil
 	}
 	k.next = now.Add(indexPause)

@@ -89,7 +89,7 @@ func HandOverAsPlanned(ctx context.Context, n *Node, to cluster.NodeID) error {
 // successors looks at the replicas that a hand-over to that node, or to any, could choose. It
 // returns those whose index is awaited, and of the others the one with the longest log.
 func successors(n *Node, to cluster.NodeID) (ready *session, awaited []*session) {
-	g, _, _ := routing.Membership(n.coord.View(), n.member())
+	g, _, _ := routing.Membership(n.coord.View(), n.state.Member())
 	inSync := g.InSync()
 	for _, s := range n.sessions.list() {
 		switch {

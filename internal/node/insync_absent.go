@@ -32,11 +32,11 @@ func (n *Node) callRoll(ctx context.Context) error {
 	t := time.NewTimer(time.Hour) // set before each wait
 	defer t.Stop()
 	for {
-		moved := n.stateMove.Wait()
+		moved := n.state.Moved.Wait()
 		var next <-chan time.Time
-		if s := n.state.Load(); s.machine.State == replica.Primary &&
-			s.reign != nil && s.reign.Expects() {
-			t.Reset(c.look(ctx, s.reign))
+		if s := n.state.Load(); s.Machine.State == replica.Primary &&
+			s.Term != nil && s.Term.Expects() {
+			t.Reset(c.look(ctx, s.Term))
 			next, moved = t.C, nil
 		}
 		select {

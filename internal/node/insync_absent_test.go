@@ -30,11 +30,11 @@ func TestMemberThatIsCutOffIsNotAskedAllTheTime(t *testing.T) {
 		if err := g.replica.Replicate(ctx, "n1", false); err != nil {
 			t.Fatal(err)
 		}
-		r := g.primary.state.Load().reign
-		c := rollCall{n: g.primary, from: deaf{[]cluster.MemberID{g.replica.member()}}, silent: map[cluster.MemberID]bool{}}
+		r := g.primary.state.Load().Term
+		c := rollCall{n: g.primary, from: deaf{[]cluster.MemberID{g.replica.state.Member()}}, silent: map[cluster.MemberID]bool{}}
 		c.look(ctx, r)
 		lease := g.primary.lease.keeper.Lease()
-		if next := c.look(ctx, r); next < lease/8 || r.IsGone(g.replica.member()) {
+		if next := c.look(ctx, r); next < lease/8 || r.IsGone(g.replica.state.Member()) {
 			t.Errorf("it is asked again after %v of a lease of %v", next, lease)
 		}
 	})

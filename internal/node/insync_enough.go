@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
 )
 
 // enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know
@@ -20,8 +21,8 @@ func (n *Node) enoughMembers(ctx context.Context, r *insync.Term) error {
 	}
 	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
-	over := func(s *snapshot) bool { return s.reign != r }
-	err := n.waitState(wctx, func(s *snapshot) bool {
+	over := func(s *state.Snapshot) bool { return s.Term != r }
+	err := n.state.Wait(wctx, func(s *state.Snapshot) bool {
 		return over(s) || r.Copies(n.cfg.Hosted) >= need || !r.Entering()
 	})
 	switch has := r.Copies(n.cfg.Hosted); {

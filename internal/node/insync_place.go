@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -24,14 +25,14 @@ import (
 //
 // When ctx ends, the error tells what is missing. It does so too when no data has arrived for
 // SyncPatience.
-func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, over func(*snapshot) bool) error {
+func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, over func(*state.Snapshot) bool) error {
 	var err error
 	placed := false // as of the last look: a moment later the node may have lost its place
 	began := time.Now()
 	for pause := n.cfg.ProposeTimeout; ; pause = min(2*pause, time.Hour) {
 		left := n.cfg.SyncPatience - min(time.Since(began), time.Since(n.lastBytes()))
 		wctx, cancel := context.WithTimeout(ctx, min(pause, max(left, n.cfg.RetryMin)))
-		err = n.waitState(wctx, func(s *snapshot) bool {
+		err = n.state.Wait(wctx, func(s *state.Snapshot) bool {
 			placed = n.placed(s, g, since)
 			return placed || over(s)
 		})
@@ -40,11 +41,11 @@ func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, o
 			break
 		}
 		s := n.state.Load()
-		if left <= 0 && s.machine.State != replica.Joining { // a joining node gives up by itself
+		if left <= 0 && s.Machine.State != replica.Joining { // a joining node gives up by itself
 			return fmt.Errorf("%w; no data has arrived for %v", n.missing(s, g), n.cfg.SyncPatience)
 		}
 		// A running sync logs its own progress.
-		if s.machine.State != replica.Joining && s.machine.State != replica.Resyncing {
+		if s.Machine.State != replica.Joining && s.Machine.State != replica.Resyncing {
 			// The first time is no reason to warn: the primary may first have to notice that
 			// another member is gone.
 			level := hclog.Info
@@ -63,7 +64,7 @@ func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, o
 	case err != nil:
 		return err
 	}
-	if err = errors.Join(s.cause, n.sync.snapshot().Err); err != nil {
+	if err = errors.Join(s.Cause, n.sync.snapshot().Err); err != nil {
 		return err
 	}
 	return fmt.Errorf("%w: the attempt was ended", kverr.ErrRecovering)
@@ -71,26 +72,26 @@ func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, o
 
 // placed reports whether the node leads the group, or follows and is in the in-sync set that its
 // own view shows. A view from before this process does not count.
-func (n *Node) placed(s *snapshot, id cluster.GroupID, since uint64) bool {
+func (n *Node) placed(s *state.Snapshot, id cluster.GroupID, since uint64) bool {
 	v := n.coord.View()
-	g, m, listed := routing.Membership(v, n.member())
+	g, m, listed := routing.Membership(v, n.state.Member())
 	switch {
-	case !listed || s.machine.Group != g.ID || !g.Continues(id):
+	case !listed || s.Machine.Group != g.ID || !g.Continues(id):
 		return false
-	case s.machine.State == replica.Primary:
+	case s.Machine.State == replica.Primary:
 		return true
 	case !m.InSync || v.Nodes[m.Node].Incarnation != n.inc:
 		return false
 	}
-	return s.machine.State == replica.Following ||
-		n.counters.syncDone.Load() > since && !s.machine.Info().Recovering
+	return s.Machine.State == replica.Following ||
+		n.counters.syncDone.Load() > since && !s.Machine.Info().Recovering
 }
 
 // replaced reports whether more syncs than since have been completed, and the node follows. Then a
 // copy of the group's data has replaced what the node held before, and there is nothing to go back
 // to.
 func (n *Node) replaced(id cluster.GroupID, since uint64) bool {
-	m := n.state.Load().machine
+	m := n.state.Load().Machine
 	switch m.State {
 	case replica.Following, replica.Resyncing, replica.Stale:
 		return m.Group == id && n.counters.syncDone.Load() > since
@@ -100,18 +101,18 @@ func (n *Node) replaced(id cluster.GroupID, since uint64) bool {
 
 // missing returns an error that tells why a node is not in sync in the group yet. It matches
 // ErrRecovering.
-func (n *Node) missing(s *snapshot, id cluster.GroupID) error {
+func (n *Node) missing(s *state.Snapshot, id cluster.GroupID) error {
 	why := func(f string, args ...any) error {
 		return fmt.Errorf("%w: "+f, append([]any{kverr.ErrRecovering}, args...)...)
 	}
 	g, ok := n.coord.View().Groups[id]
 	p := n.sync.snapshot()
 	switch {
-	case ok && g.Primary == n.member():
-		return why("this node is named primary, and is %v: it has no lease yet", s.machine.State)
+	case ok && g.Primary == n.state.Member():
+		return why("this node is named primary, and is %v: it has no lease yet", s.Machine.State)
 	case ok && g.Transition.Kind == cluster.Failover, ok && g.Primary.IsZero():
 		return why("the group has no primary now; a failover has to end first")
-	case s.machine.State == replica.Following:
+	case s.Machine.State == replica.Following:
 		return why("caught up with %q, but not confirmed as in sync yet; "+
 			"the primary has to propose it, and the coordinator to decide", g.Primary.Node)
 	case p.Err != nil && !p.Running:
@@ -120,5 +121,5 @@ func (n *Node) missing(s *snapshot, id cluster.GroupID) error {
 		return why("still syncing with %q: %s, %d of %d bytes",
 			g.Primary.Node, p.Phase, p.ReadBytes, p.TotalBytes)
 	}
-	return why("still syncing with %q: %v", g.Primary.Node, s.machine)
+	return why("still syncing with %q: %v", g.Primary.Node, s.Machine)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -35,9 +36,9 @@ func TestPlaceIsLookedAtOnce(t *testing.T) {
 	n := bareNode().on(&fleeting{views: []cluster.View{view(true), view(false)}})
 	n.inc, n.cfg.Incarnation = 7, 7
 	n.cfg.ProposeTimeout = time.Second
-	n.store.Store(&me)
-	n.state.Store(&snapshot{machine: replica.Machine{State: replica.Following, Group: id, Epoch: 1}})
-	if err := n.waitPlace(t.Context(), id, 0, func(*snapshot) bool { return false }); err != nil {
+	n.state.Identity.Store(&me)
+	n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Following, Group: id, Epoch: 1}})
+	if err := n.waitPlace(t.Context(), id, 0, func(*state.Snapshot) bool { return false }); err != nil {
 		t.Error(err)
 	}
 }

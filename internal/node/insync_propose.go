@@ -80,7 +80,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 		// undo the reset.
 	} else if info, ok := v.Nodes[n.cfg.ID]; !ok || info != n.info() {
 		want = append(want, wanted{cmd: cluster.Announce{Node: n.info()}})
-	} else if g, member, listed := routing.Membership(v, n.member()); listed &&
+	} else if g, member, listed := routing.Membership(v, n.state.Member()); listed &&
 		m.State == replica.Unassigned && member.Since <= m.GaveUp {
 		want = append(want, wanted{cmd: cluster.Leave{On: g.On(), Member: member.MemberID}, may: n.keepsLastCopy})
 	} else if c := n.abandoned(g); listed && c != nil {
@@ -98,7 +98,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 			want = append(want, wantAll(insync.RemovalsOfStarved(g, r))...)
 		}
 	}
-	want = append(want, n.held.open(v)...)
+	want = append(want, wantAll(n.state.Held.Open(v))...)
 	want = append(want, n.withdrawal(v)...)
 	p.mu.Lock()
 	changed := len(want) > 0

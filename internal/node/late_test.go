@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -99,7 +100,7 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 		}
 		e.then = func() {
 			l.arrive(t)
-			if err := n.waitRoutes(t.Context(), l.View().Version); err != nil {
+			if err := n.state.WaitRoutes(t.Context(), l.View().Version); err != nil {
 				t.Error(err)
 			}
 			set(t, n, string(key), 0)
@@ -139,11 +140,13 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.arrive(t)
-		if err := n.waitState(t.Context(), func(s *snapshot) bool { return s.machine.State == replica.Primary || s.machine.State == replica.Failed }); err != nil {
+		if err := n.state.Wait(t.Context(), func(s *state.Snapshot) bool {
+			return s.Machine.State == replica.Primary || s.Machine.State == replica.Failed
+		}); err != nil {
 			t.Error(err)
 		}
 		if v, err := n.Value(t.Context(), []byte("k"), nil, ReadOptions{}); err != nil || string(v) != "v" {
-			t.Errorf("%q, %v; the node has failed: %v", v, err, n.state.Load().cause)
+			t.Errorf("%q, %v; the node has failed: %v", v, err, n.state.Load().Cause)
 		}
 	})
 }

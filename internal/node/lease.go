@@ -102,13 +102,13 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 	b := cluster.Beat{Incarnation: k.n.inc, Seq: k.seq, Answered: k.granted.Load()}
 	k.mu.Unlock()
 	s := k.n.state.Load()
-	b.Node, b.Sealed = k.n.member(), s.seal
-	if !s.machine.Group.IsZero() {
-		b.Group, b.Epoch = s.machine.Group, s.machine.Epoch
+	b.Node, b.Sealed = k.n.state.Member(), s.Seal
+	if !s.Machine.Group.IsZero() {
+		b.Group, b.Epoch = s.Machine.Group, s.Machine.Epoch
 	}
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Fenced, replica.Primary, replica.Draining:
-		b.WantLease = s.seal.Transition.IsZero() && k.n.resetting.Load() == nil
+		b.WantLease = s.Seal.Transition.IsZero() && k.n.resetting.Load() == nil
 	case replica.Opening, replica.Closed:
 		return
 	}
@@ -144,7 +144,7 @@ func (k *leaseHolder) leaseBeat(ctx context.Context) {
 	k.over.Reset(left)
 	// Post it under the mutex. So when the lease has been released, this event is either in the
 	// driver's queue already, or is not posted at all.
-	if s.machine.State == replica.Fenced {
+	if s.Machine.State == replica.Fenced {
 		k.n.drv.post(replica.Event{Kind: replica.LeaseGranted, Group: b.Group, Epoch: g.Epoch}, nil)
 	}
 	k.mu.Unlock()
@@ -170,9 +170,9 @@ func (k *leaseHolder) renew(ctx context.Context, r *insync.Term) error {
 	again := time.NewTicker(k.n.cfg.RetryMin)
 	defer again.Stop()
 	for {
-		renewed, moved := k.renewed.Wait(), k.n.stateMove.Wait()
-		if s := k.n.state.Load(); s.machine.State != replica.Primary || s.reign != r {
-			return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.machine.State)
+		renewed, moved := k.renewed.Wait(), k.n.state.Moved.Wait()
+		if s := k.n.state.Load(); s.Machine.State != replica.Primary || s.Term != r {
+			return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.Machine.State)
 		}
 		if k.granted.Load() > after {
 			return nil
@@ -218,7 +218,7 @@ func (k *leaseHolder) release(m replica.Machine) {
 	k.over.Stop()
 	k.seq++
 	b := cluster.Beat{
-		Node: k.n.member(), Incarnation: k.n.inc, Group: m.Group, Epoch: m.Epoch, Seq: k.seq,
+		Node: k.n.state.Member(), Incarnation: k.n.inc, Group: m.Group, Epoch: m.Epoch, Seq: k.seq,
 		Answered: k.granted.Load(),
 	}
 	k.mu.Unlock()
@@ -237,7 +237,7 @@ func (k *leaseHolder) goodbye(ctx context.Context) {
 	defer cancel()
 	k.mu.Lock()
 	k.seq++
-	b := cluster.Beat{Node: k.n.member(), Incarnation: k.n.inc, Seq: k.seq}
+	b := cluster.Beat{Node: k.n.state.Member(), Incarnation: k.n.inc, Seq: k.seq}
 	k.mu.Unlock()
 	_ = k.keeper.Release(ctx, b)
 }

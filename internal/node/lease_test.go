@@ -53,7 +53,7 @@ func TestStatusOfAnOverdueLease(t *testing.T) {
 		if n.Status().CanWrite {
 			t.Error("a primary whose lease is long over says that it can write")
 		}
-		if _, err := n.getHere(t.Context(), n.serving.Load(), 0, []byte("k"), nil, ReadOptions{Linearizable: true}); !errors.Is(err, kverr.ErrFenced) {
+		if _, err := n.getHere(t.Context(), n.state.Serving.Load(), 0, []byte("k"), nil, ReadOptions{Linearizable: true}); !errors.Is(err, kverr.ErrFenced) {
 			t.Errorf("a linearizable read without a lease: %v", err)
 		}
 		time.Sleep(time.Minute)

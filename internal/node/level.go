@@ -2,57 +2,16 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 )
 
-// callsLevel is the feature level from which all nodes know receipts, evictable entries, and the
-// requests that came with them.
-const callsLevel = 3
-
-// hasLevel reports whether the cluster is at callsLevel.
-func (n *Node) hasLevel() bool { return n.isAtLevel(callsLevel) }
-
-func (n *Node) isAtLevel(level uint32) bool {
-	return n.routes.Load().Level >= level || n.coord.View().Level >= level
-}
-
-// needLevel returns ErrInvalid unless the cluster is at callsLevel. what names the call or option.
-// A new cluster raises its level by itself just after its founding, and a node that has just started
-// may have no view yet. So needLevel waits for as long as a request waits for a primary.
-func (n *Node) needLevel(ctx context.Context, what string) error {
-	return n.needLevelOf(ctx, callsLevel, what)
-}
-
-// needLevelOf is needLevel for any level.
-func (n *Node) needLevelOf(ctx context.Context, level uint32, what string) error {
-	if n.isAtLevel(level) {
-		return nil
-	}
-	retry := n.newRequestRetry(0)
-	wait, cancel := context.WithTimeout(ctx, retry.limit())
-	defer cancel()
-	err := n.waitState(wait, func(*snapshot) bool { return n.isAtLevel(level) })
-	v := n.coord.View()
-	switch {
-	case err == nil || errors.Is(err, kverr.ErrClosed):
-		return err
-	case len(v.Nodes) == 0:
-		return fmt.Errorf("%w: this node has not heard of its cluster yet", kverr.ErrNoOwner)
-	}
-	return kverr.Both(fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
-		"a new cluster gets there once all its hosts run, an upgraded one by cluster.SetLevel",
-		kverr.ErrInvalid, what, level, v.Level), ctx.Err())
-}
-
-// needLevelFor is needLevel for a block of a backup, if older releases cannot read its records.
+// needLevelFor is NeedLevel for a block of a backup, if older releases cannot read its records.
 func (n *Node) needLevelFor(ctx context.Context, block []byte) error {
-	if n.hasLevel() {
+	if n.state.HasLevel() {
 		return nil
 	}
 	for len(block) > 0 {
@@ -61,15 +20,15 @@ func (n *Node) needLevelFor(ctx context.Context, block []byte) error {
 			break // the staging store reports it
 		}
 		if r.Evictable || record.Hidden(r.Slot, r.Key) {
-			return n.needLevel(ctx, "a backup with receipts or evictable entries")
+			return n.state.NeedLevel(ctx, "a backup with receipts or evictable entries")
 		}
 		block = block[size:]
 	}
 	return nil
 }
 
-// NeedLevel is needLevel for calls that package kv puts together.
-func (n *Node) NeedLevel(ctx context.Context, what string) error { return n.needLevel(ctx, what) }
+// NeedLevel is NeedLevel for calls that package kv puts together.
+func (n *Node) NeedLevel(ctx context.Context, what string) error { return n.state.NeedLevel(ctx, what) }
 
 // tellLevel reports which feature level this node knows, until the cluster is at that level. The
 // coordinator raises the level only when every node has reported that it knows it. tellLevel
@@ -81,7 +40,7 @@ func (n *Node) tellLevel(ctx context.Context) error {
 		return nil
 	}
 	// The coordinator takes reports only from processes that it knows.
-	if n.waitState(ctx, func(*snapshot) bool { return n.announced() }) != nil {
+	if n.state.Wait(ctx, func(*state.Snapshot) bool { return n.state.Announced() }) != nil {
 		return nil
 	}
 	every := n.cfg.Lease()

@@ -158,7 +158,7 @@ func TestStalledMemberIsRemovedInTheMiddleOfARecord(t *testing.T) {
 		if took := time.Since(began); took < 24*time.Second || took > 30*time.Second {
 			t.Errorf("the write took %v; bytes came for 20 s", took)
 		}
-		if m, _ := g.coordinator.View().Groups[g.primary.state.Load().machine.Group].Member(cluster.NodeID("n2")); m.InSync {
+		if m, _ := g.coordinator.View().Groups[g.primary.state.Load().Machine.Group].Member(cluster.NodeID("n2")); m.InSync {
 			t.Error("a member that receives nothing is in sync")
 		}
 	})

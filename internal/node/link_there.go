@@ -16,11 +16,11 @@ func (n *Node) answerHello(d *codec.Decoder, stream transport.Stream) {
 		return
 	}
 	s := n.state.Load()
-	back := wire.Stamp{Group: st.Group, Epoch: s.machine.Epoch, From: n.inc, To: st.From,
+	back := wire.Stamp{Group: st.Group, Epoch: s.Machine.Epoch, From: n.inc, To: st.From,
 		Attempt: st.Attempt}
-	if s.machine.State != replica.Primary || s.machine.Group != st.Group {
+	if s.Machine.State != replica.Primary || s.Machine.Group != st.Group {
 		n.send(stream, (&wire.Refusal{Stamp: back, Code: wire.RefuseNotPrimary,
-			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, s.machine.State)}).Encode())
+			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, s.Machine.State)}).Encode())
 		return
 	}
 	n.send(stream, wire.StampOnly(wire.KindWelcome, back))

@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
@@ -29,6 +30,7 @@ import (
 type Node struct {
 	cfg    *config.Config
 	log    hclog.Logger
+	state  *state.Shared
 	inc    cluster.Incarnation
 	engine storage.Engine  // a scannedEngine; only cfg.Engine has the optional interfaces
 	disk   storage.Durable // the engine, if it is on disk
@@ -55,7 +57,6 @@ type Node struct {
 	applied    wait.Event // the base has advanced, or is known to be fresher
 	awaited    versionWaiters
 	sleepers   sleepers
-	stateMove  wait.Event    // the state, the view or the served slots have changed
 	admin      chan struct{} // holds a token while one of the operator's commands runs
 	makesRoom  chan struct{} // holds a token while tombstones are dropped for a write
 
@@ -73,24 +74,16 @@ type Node struct {
 	asked     *opened                           // last request for a new group; guarded by admin
 	led       atomic.Pointer[insync.Term]       // the last reign of this process
 	incidents incidents                         // used only by the driver
-	clearing  atomic.Pointer[clearing]          // slots that are emptied before they are served
-	held      heldSet                           // slots that this node owns but does not serve
 
 	// failedPlan is the plan of a split that has failed, until it is withdrawn.
 	failedPlan atomic.Pointer[cluster.PlanSplit]
 	claim      atomic.Pointer[claim]
-	barred     atomic.Pointer[[]GivenSlots] // see barredSlots
 	leftover   atomic.Pointer[leftover]
 
-	store     atomic.Pointer[cluster.MemberID]
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
 	served    inflight
-	peak      peakDelay
 	load      loadWatch
-	state     atomic.Pointer[snapshot]
-	serving   atomic.Pointer[ownership]
-	routes    atomic.Pointer[routing.Routes]
 
 	sendLimit, syncLimit *wait.Limiter
 	run                  entryBatch // used only by the attempt that applies the log
@@ -123,7 +116,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.engine = &scannedEngine{cfg.Engine, &n.indexUse}
 	n.refused.log = n.log
 	n.tasks = wait.NewTasks()
-	n.store.Store(&cluster.MemberID{Node: cfg.ID, Store: cfg.Store})
+	n.state = state.New(n.cfg)
 	n.disk, _ = cfg.Engine.(storage.Durable)
 	n.lastCommit.load(n.disk)
 	n.openings.Store(&[]storage.Opening{})
@@ -142,11 +135,9 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.clients = newClients(n)
 	n.writeIDs.sender = drawSender()
 	n.sync.n, n.load.n = n, n
-	n.routes.Store(routing.New(n.coord.View()))
 	n.drv = newDriver(n)
 	n.proposals = newProposals(n)
 	n.lease = newLeaseHolder(n, keeper)
-	n.state.Store(&snapshot{since: time.Now()})
 	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {
 		// Surveys begin first and end last, or this node would look like one of an older release.
@@ -238,7 +229,7 @@ func (n *Node) noteAnnounce(c cluster.Command, err error) {
 
 func (n *Node) info() cluster.NodeInfo {
 	i := cluster.NodeInfo{
-		ID: n.cfg.ID, Incarnation: n.inc, Store: n.member().Store, Kind: n.engine.Kind(),
+		ID: n.cfg.ID, Incarnation: n.inc, Store: n.state.Member().Store, Kind: n.engine.Kind(),
 	}
 	if n.cfg.Transport != nil {
 		i.Addr = n.cfg.Transport.Addr()
@@ -246,8 +237,7 @@ func (n *Node) info() cluster.NodeInfo {
 	return i
 }
 
-func (n *Node) member() cluster.MemberID { return *n.store.Load() }
-func (n *Node) now() time.Time           { return time.Now() }
+func (n *Node) now() time.Time { return time.Now() }
 
 // Coordinator returns Config.Coordinator.
 func (n *Node) Coordinator() cluster.Coordinator { return n.coord }
@@ -263,7 +253,7 @@ func (n *Node) watchView(ctx context.Context) error {
 	for range n.coord.Watch(ctx) {
 		n.drv.kick()
 		n.lease.kick()
-		n.stateMove.Notify()
+		n.state.Moved.Notify()
 		n.layout.look(n.coord)
 	}
 	return nil
@@ -320,8 +310,8 @@ func (n *Node) leaveSet(ctx context.Context) {
 		return
 	}
 	_, _ = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
-		g, m, listed := routing.Membership(v, n.member())
-		if !listed || g.Primary == m.MemberID || v.Leaving(m) || !n.announced() ||
+		g, m, listed := routing.Membership(v, n.state.Member())
+		if !listed || g.Primary == m.MemberID || v.Leaving(m) || !n.state.Announced() ||
 			g.Transition.Kind == cluster.Failover {
 			return nil, nil // if it is not announced, another process runs under this ID already
 		}
@@ -338,7 +328,7 @@ func (n *Node) leaveSet(ctx context.Context) {
 // answer at the primary's address, or the primary may have failed.
 func (n *Node) followsLiving(ctx context.Context) bool {
 	v := n.coord.View()
-	g, m, listed := routing.Membership(v, n.member())
+	g, m, listed := routing.Membership(v, n.state.Member())
 	if !listed || g.Primary == m.MemberID || n.cfg.Transport == nil {
 		return false
 	}

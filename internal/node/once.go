@@ -94,7 +94,7 @@ func (n *Node) prepareTry(q *Request, ops []Op, forwarded bool) {
 	case !forwarded && !q.unsure:
 		q.name = record.ReceiptID{}
 		return
-	case q.shift != 0 || n.routes.Load().Level < cluster.ServiceLevel:
+	case q.shift != 0 || n.state.Routes.Load().Level < cluster.ServiceLevel:
 		q.name = NewID(n.cfg.Wall() + q.shift + keptDrawn.Milliseconds())
 	default:
 		n.writeIDs.names.give(ops[0].slot, q)

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -92,7 +93,7 @@ func (n *Node) captureGroup(ctx context.Context, since cluster.Version) (*backup
 		if err != nil {
 			return nil, err
 		}
-		if n.state.Load().reign == nil {
+		if n.state.Load().Term == nil {
 			err = n.coversSlots(ctx, b.sum.Version())
 		}
 		now := cluster.SlotSet{}
@@ -119,7 +120,7 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 		return &kverr.OpError{Op: "backup", Err: errors.Join(fmt.Errorf("%w: %s", kverr.ErrRecovering, what), err),
 			Hint: "wait for the link, back up another member, or let this one take over by force", Heals: true}
 	}
-	if n.state.Load().machine.State == replica.Stale {
+	if n.state.Load().Machine.State == replica.Stale {
 		if ok, err := n.isCommitted(ctx, v); !ok {
 			return unsure("what it holds may not be on every member in sync", err)
 		}
@@ -130,7 +131,7 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 	served, _ := n.link.servedBy()
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
-	if err := n.waitRoutes(ctx, served); err != nil {
+	if err := n.state.WaitRoutes(ctx, served); err != nil {
 		return unsure("it has not heard yet which slots the group has", err)
 	}
 	return nil
@@ -138,12 +139,12 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 
 // backupSlots returns the slots of the group that this node can back up in the given state. It
 // returns an error if the node can back up nothing.
-func (n *Node) backupSlots(s *snapshot) (cluster.SlotSet, error) {
+func (n *Node) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
 	fail := func(heals bool, hint string, err error) (cluster.SlotSet, error) {
 		return cluster.SlotSet{}, &kverr.OpError{Op: "backup", Err: err, Hint: hint, Heals: heals}
 	}
-	g, m, listed := routing.Membership(n.coord.View(), n.member())
-	switch s.machine.State {
+	g, m, listed := routing.Membership(n.coord.View(), n.state.Member())
+	switch s.Machine.State {
 	case replica.Primary, replica.Draining, replica.Following, replica.Resyncing, replica.Stale:
 	case replica.Fenced:
 		return fail(true, "wait for the lease, or back up a replica", kverr.ErrFenced)
@@ -151,15 +152,15 @@ func (n *Node) backupSlots(s *snapshot) (cluster.SlotSet, error) {
 		return fail(true, "wait until it follows, or back up another member",
 			fmt.Errorf("%w: it has no data of its group yet", kverr.ErrRecovering))
 	case replica.Failed:
-		return fail(false, "back up another member", kverr.Both(kverr.ErrStorage, s.cause))
+		return fail(false, "back up another member", kverr.Both(kverr.ErrStorage, s.Cause))
 	case replica.Closed:
 		return cluster.SlotSet{}, kverr.ErrClosed
 	default:
 		return fail(false, "back up the primary of a group, or a replica",
-			fmt.Errorf("%w: this node belongs to no group (it is %v)", kverr.ErrInvalid, s.machine.State))
+			fmt.Errorf("%w: this node belongs to no group (it is %v)", kverr.ErrInvalid, s.Machine.State))
 	}
 	switch {
-	case !listed || g.ID != s.machine.Group || g.ID != n.engine.Base().History.Group:
+	case !listed || g.ID != s.Machine.Group || g.ID != n.engine.Base().History.Group:
 		return fail(true, "try again when that is done",
 			fmt.Errorf("%w: this node is changing its group", kverr.ErrRecovering))
 	case !m.InSync:
@@ -178,10 +179,10 @@ type backup struct {
 
 // beginBackup captures all shards.
 func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup, error) {
-	if since.LSN() > n.engine.Base().LSN && n.state.Load().reign == nil {
+	if since.LSN() > n.engine.Base().LSN && n.state.Load().Term == nil {
 		// A replica may not have applied that version yet.
-		group := n.state.Load().machine.Group
-		still := func() bool { s := n.state.Load(); return s.reign == nil && s.machine.Group == group }
+		group := n.state.Load().Machine.Group
+		still := func() bool { s := n.state.Load(); return s.Term == nil && s.Machine.Group == group }
 		if err := n.waitApplied(ctx, since, still); err != nil && err != kverr.ErrLookAgain {
 			return nil, err
 		}
@@ -339,11 +340,11 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 	s := n.state.Load()
 	told := n.link.commitTold()
 	h := n.engine.Base().History
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Closed:
 		return false, kverr.ErrClosed
 	case replica.Failed:
-		return false, kverr.Both(kverr.ErrStorage, s.cause)
+		return false, kverr.Both(kverr.ErrStorage, s.Cause)
 	case replica.Opening, replica.Unassigned, replica.Joining:
 		return false, fmt.Errorf("%w: this node has left its group", kverr.ErrRecovering)
 	}
@@ -351,9 +352,9 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 		return false, fmt.Errorf("%w: a failover has dropped what was being backed up; do it again",
 			kverr.ErrVersionGone)
 	}
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Primary, replica.Draining:
-		return s.reign != nil && s.reign.Wait(ctx, v.LSN()) == nil, nil
+		return s.Term != nil && s.Term.Wait(ctx, v.LSN()) == nil, nil
 	case replica.Following, replica.Resyncing, replica.Stale:
 		// What a primary reported counts only if this store has taken over that primary's history.
 		// Only then does its LSN mean the same record here.

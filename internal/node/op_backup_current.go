@@ -26,7 +26,7 @@ func (n *Node) waitCurrent(ctx context.Context) error {
 	wait, cancel := context.WithTimeout(ctx, backupTimeout(n.cfg))
 	defer cancel()
 	for {
-		r := n.state.Load().reign
+		r := n.state.Load().Term
 		if r != nil && n.hasLease(r) || r == nil && n.waitFresh(wait, 0) == nil {
 			return nil
 		}

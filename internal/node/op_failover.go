@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -29,11 +30,11 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 		return FailoverResult{}, err
 	}
 	defer done()
-	if s := n.state.Load(); s.machine.State == replica.Failed { // it would only stop the primary
-		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: kverr.Both(kverr.ErrStorage, s.cause),
+	if s := n.state.Load(); s.Machine.State == replica.Failed { // it would only stop the primary
+		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: kverr.Both(kverr.ErrStorage, s.Cause),
 			Hint: "run it on another member"}
 	}
-	g, m, listed := routing.Membership(n.coord.View(), n.member())
+	g, m, listed := routing.Membership(n.coord.View(), n.state.Member())
 	if !listed {
 		return FailoverResult{}, &kverr.OpError{Op: "failover",
 			Err:  fmt.Errorf("%w: this node belongs to no group", kverr.ErrInvalid),
@@ -46,7 +47,7 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 	}
 	if !g.Birth.IsZero() { // the store may be about to take the group's name
 		_ = n.soon(ctx, func() error {
-			if n.state.Load().machine.Group != g.ID {
+			if n.state.Load().Machine.Group != g.ID {
 				return kverr.ErrBusy
 			}
 			return nil
@@ -94,7 +95,7 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 			return FailoverResult{}, kverr.InOp("failover", "", err)
 		}
 	}
-	if err := n.waitView(ctx, func(v cluster.View) bool {
+	if err := n.state.WaitView(ctx, func(v cluster.View) bool {
 		now, ok := v.Groups[g.ID]
 		return !ok || now.Epoch > old
 	}); err != nil {
@@ -107,9 +108,9 @@ func (n *Node) Failover(ctx context.Context, force, assertDead bool) (FailoverRe
 		return res, &kverr.OpError{Op: "failover", Peer: now.Primary.Node,
 			Err: fmt.Errorf("%w: another member had the better store and took over", kverr.ErrConflict)}
 	}
-	return res, n.waitState(ctx, func(s *snapshot) bool {
-		return s.machine.Epoch > now.Epoch ||
-			s.machine.Epoch == now.Epoch && s.machine.State == replica.Primary
+	return res, n.state.Wait(ctx, func(s *state.Snapshot) bool {
+		return s.Machine.Epoch > now.Epoch ||
+			s.Machine.Epoch == now.Epoch && s.Machine.State == replica.Primary
 	})
 }
 
@@ -132,8 +133,8 @@ func (n *Node) force(
 ) error {
 	// Wait until this node has obeyed the transition. Its seal cannot show that: a joining node
 	// gives none, because it has no data of the group. It begins with what it holds.
-	if err := n.waitState(ctx, func(s *snapshot) bool {
-		return s.machine.Epoch > g.Epoch || s.machine.State == replica.Unassigned
+	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool {
+		return s.Machine.Epoch > g.Epoch || s.Machine.State == replica.Unassigned
 	}); err != nil {
 		return err
 	}
@@ -163,7 +164,7 @@ func (n *Node) waitLeaseOver(ctx context.Context, w cluster.LeaseWaiter, g clust
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		defer cancel()
-		_ = n.waitView(wait, func(v cluster.View) bool { return v.Groups[g.ID].Epoch != g.Epoch })
+		_ = n.state.WaitView(wait, func(v cluster.View) bool { return v.Groups[g.ID].Epoch != g.Epoch })
 	})
 	err := w.WaitLeaseOver(wait, g.ID)
 	cancel()

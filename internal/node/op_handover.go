@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -76,7 +77,7 @@ func (n *Node) handOver(ctx context.Context, to cluster.NodeID) error {
 	// Whatever carryOver returned, only the view tells how the hand-over ended.
 	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
-	if werr := n.waitView(wctx, h.over); werr != nil {
+	if werr := n.state.WaitView(wctx, h.over); werr != nil {
 		return errors.Join(kverr.ErrUnconfirmed, werr, err)
 	}
 	g := n.coord.View().Groups[h.group]
@@ -87,7 +88,7 @@ func (n *Node) handOver(ctx context.Context, to cluster.NodeID) error {
 		return fmt.Errorf("%w: node %q took over meanwhile", kverr.ErrConflict, g.Primary.Node)
 	}
 	// If the time allows, wait until this node has obeyed the new view.
-	_ = n.waitState(wctx, func(s *snapshot) bool { return s.machine.Epoch > h.epoch })
+	_ = n.state.Wait(wctx, func(s *state.Snapshot) bool { return s.Machine.Epoch > h.epoch })
 	n.log.Info("handed over", "to", h.to.Node, "epoch", uint64(g.Epoch), "took", time.Since(began))
 	return nil
 }
@@ -101,18 +102,18 @@ func (h *handOver) over(v cluster.View) bool {
 // successor checks that this node can hand over, and chooses the member that takes over.
 func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 	s := n.state.Load()
-	g, ok := n.coord.View().Groups[s.machine.Group]
-	if s.machine.State != replica.Primary || s.reign == nil || !ok || g.Epoch != s.machine.Epoch {
+	g, ok := n.coord.View().Groups[s.Machine.Group]
+	if s.Machine.State != replica.Primary || s.Term == nil || !ok || g.Epoch != s.Machine.Epoch {
 		return nil, &kverr.OpError{Op: "hand over", Peer: to,
-			Err:  fmt.Errorf("%w: this node is %v", kverr.ErrInvalid, s.machine.State),
+			Err:  fmt.Errorf("%w: this node is %v", kverr.ErrInvalid, s.Machine.State),
 			Hint: "run it on the primary"}
 	}
-	h := &handOver{id: cluster.NewTransitionID(), group: g.ID, epoch: g.Epoch, reign: s.reign}
+	h := &handOver{id: cluster.NewTransitionID(), group: g.ID, epoch: g.Epoch, reign: s.Term}
 	for _, m := range g.InSync() {
-		if m == n.member() || to != "" && m.Node != to || !n.linked(m) {
+		if m == n.state.Member() || to != "" && m.Node != to || !n.linked(m) {
 			continue
 		}
-		if h.to == (cluster.MemberID{}) || s.reign.Position(m) > s.reign.Position(h.to) {
+		if h.to == (cluster.MemberID{}) || s.Term.Position(m) > s.Term.Position(h.to) {
 			h.to = m
 		}
 	}
@@ -200,7 +201,7 @@ func (n *Node) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID
 	p := cluster.Promote{On: g.On(), ID: h.id, Primary: h.to, Reign: id,
 		First: max(seal.Next, g.First+1)}
 	for _, m := range g.InSync() {
-		if m == n.member() || h.reign.Reached(m, seal.LSN) {
+		if m == n.state.Member() || h.reign.Reached(m, seal.LSN) {
 			p.InSync = append(p.InSync, m)
 		}
 	}
@@ -219,11 +220,11 @@ func (n *Node) drain(ctx context.Context, h *handOver) error {
 	limit := min(n.cfg.DrainTimeout, n.cfg.Lease()) / 2
 	ctx, cancel := n.cfg.WithTimeout(ctx, limit)
 	defer cancel()
-	if err := n.waitState(ctx, func(s *snapshot) bool { return s.machine.State != replica.Primary || s.reign != h.reign }); err != nil {
+	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Primary || s.Term != h.reign }); err != nil {
 		return fmt.Errorf("hold writes: %w", err)
 	}
-	if s := n.state.Load(); s.machine.State != replica.Draining || s.reign != h.reign {
-		return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.machine.State)
+	if s := n.state.Load(); s.Machine.State != replica.Draining || s.Term != h.reign {
+		return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.Machine.State)
 	}
 	end := n.ring.Last() // the log's gate is closed: nothing is appended after this
 	err := h.reign.Wait(ctx, end)
@@ -260,7 +261,7 @@ func notHappened(err error) error {
 // abandoned returns the command that cancels a hand-over of this primary which nobody carries out,
 // or nil.
 func (n *Node) abandoned(g cluster.Group) cluster.Command {
-	if g.Transition.Kind != cluster.HandOver || g.Primary != n.member() {
+	if g.Transition.Kind != cluster.HandOver || g.Primary != n.state.Member() {
 		return nil
 	}
 	if h := n.handing.Load(); h != nil && h.id == g.Transition.ID {
@@ -283,21 +284,21 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 		return nil
 	}
 	var errs []error
-	tried, waited := map[cluster.MemberID]bool{n.member(): true}, false
+	tried, waited := map[cluster.MemberID]bool{n.state.Member(): true}, false
 	for {
 		s := n.state.Load()
-		g, _, listed := routing.Membership(n.coord.View(), n.member())
-		if s.machine.State != replica.Primary || s.reign == nil || !listed || n.cfg.Standalone {
+		g, _, listed := routing.Membership(n.coord.View(), n.state.Member())
+		if s.Machine.State != replica.Primary || s.Term == nil || !listed || n.cfg.Standalone {
 			return errors.Join(errs...)
 		}
 		best := cluster.MemberID{}
 		for _, m := range g.InSync() {
-			if !tried[m] && n.linked(m) && (best.Node == "" || s.reign.Position(m) > s.reign.Position(best)) {
+			if !tried[m] && n.linked(m) && (best.Node == "" || s.Term.Position(m) > s.Term.Position(best)) {
 				best = m
 			}
 		}
 		if best.Node == "" {
-			if waited || !n.heirComes(ctx, s.reign, tried) {
+			if waited || !n.heirComes(ctx, s.Term, tried) {
 				return errors.Join(errs...)
 			}
 			waited = true
@@ -314,8 +315,8 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 			return errors.Join(errs...)
 		}
 		// After a cancelled hand-over, this node may be without a lease for a moment.
-		if err := n.waitState(ctx, func(s *snapshot) bool {
-			return s.machine.State != replica.Draining && s.machine.State != replica.Fenced
+		if err := n.state.Wait(ctx, func(s *state.Snapshot) bool {
+			return s.Machine.State != replica.Draining && s.Machine.State != replica.Fenced
 		}); err != nil {
 			return errors.Join(errs...)
 		}
@@ -330,7 +331,7 @@ func (n *Node) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.
 	look := time.NewTicker(n.cfg.RetryMin)
 	defer look.Stop()
 	for {
-		g, _, _ := routing.Membership(n.coord.View(), n.member())
+		g, _, _ := routing.Membership(n.coord.View(), n.state.Member())
 		_, end := n.ring.Bounds()
 		comes := slices.ContainsFunc(g.Members,
 			func(m cluster.Member) bool { return r.Awaits(m.MemberID) })

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -31,8 +32,8 @@ func (n *Node) Join(ctx context.Context, name string) error {
 		return err
 	}
 	defer done()
-	if err := n.waitState(ctx, func(s *snapshot) bool { return s.machine.State != replica.Opening }); err != nil {
-		return kverr.InOp("join", "", n.explained(err))
+	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
+		return kverr.InOp("join", "", n.state.Explained(err))
 	}
 	began := time.Now()
 	told := causes{log: n.log, since: began}
@@ -41,7 +42,7 @@ func (n *Node) Join(ctx context.Context, name string) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, errNoGroup) && (!n.announced() || time.Since(began) < n.cfg.Lease()):
+		case errors.Is(err, errNoGroup) && (!n.state.Announced() || time.Since(began) < n.cfg.Lease()):
 			// Another node may have opened the group, and this node hears of it in a moment.
 		case ctx.Err() != nil, final(err), errors.Is(err, kverr.ErrClosed):
 			return n.joinError(ctx, err)
@@ -68,7 +69,7 @@ func (n *Node) joinError(ctx context.Context, err error) error {
 		e = *step
 	}
 	if e.Op = "join"; ctx.Err() != nil {
-		e.Err = n.explained(e.Err)
+		e.Err = n.state.Explained(e.Err)
 	}
 	return &e
 }
@@ -89,22 +90,22 @@ func final(err error) bool {
 
 func (n *Node) joinOnce(ctx context.Context, name string) error {
 	s, v := n.state.Load(), n.coord.View()
-	if s.machine.State == replica.Failed {
-		return &kverr.OpError{Op: "join", Err: fmt.Errorf("%w: %w: %w", errNoJoin, kverr.ErrStorage, s.cause),
+	if s.Machine.State == replica.Failed {
+		return &kverr.OpError{Op: "join", Err: fmt.Errorf("%w: %w: %w", errNoJoin, kverr.ErrStorage, s.Cause),
 			Hint: "Reset the node first"}
 	}
 	if why := n.stray(v); why != nil {
-		if !n.announcedIn(v) {
+		if !n.state.AnnouncedIn(v) {
 			return errOldView
 		}
 		return &kverr.OpError{Op: "join", Err: kverr.Both(errNoJoin, why)}
 	}
-	if own, _, listed := routing.Membership(v, n.member()); listed {
+	if own, _, listed := routing.Membership(v, n.state.Member()); listed {
 		if named, ok := v.GroupNamed(name); ok && own.Continues(named.ID) {
 			return n.waitMember(ctx, own.ID)
 		}
 		if !n.leadsNothing() {
-			if !n.announcedIn(v) {
+			if !n.state.AnnouncedIn(v) {
 				return errOldView
 			}
 			return &kverr.OpError{Op: "join",
@@ -115,7 +116,7 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 	}
 	g, ok := v.GroupNamed(name)
 	switch {
-	case !n.resettable(v) && !n.announcedIn(v):
+	case !n.resettable(v) && !n.state.AnnouncedIn(v):
 		return errOldView
 	case !n.resettable(v):
 		last, _ := n.engine.Base().History.Last()
@@ -151,11 +152,11 @@ func (n *Node) resettable(v cluster.View) bool {
 // given up.
 func (n *Node) waitMember(ctx context.Context, g cluster.GroupID) error {
 	unlisted := false
-	err := n.waitPlace(ctx, g, n.counters.syncDone.Load(), func(s *snapshot) bool {
-		_, member, listed := routing.Membership(n.coord.View(), n.member())
+	err := n.waitPlace(ctx, g, n.counters.syncDone.Load(), func(s *state.Snapshot) bool {
+		_, member, listed := routing.Membership(n.coord.View(), n.state.Member())
 		unlisted = !listed
-		return !listed || s.machine.State == replica.Failed ||
-			s.machine.State == replica.Unassigned && member.Since <= s.machine.GaveUp
+		return !listed || s.Machine.State == replica.Failed ||
+			s.Machine.State == replica.Unassigned && member.Since <= s.Machine.GaveUp
 	})
 	if err != nil && unlisted {
 		return fmt.Errorf("%w: the view does not list this node any more", kverr.ErrRecovering)

@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -24,11 +25,11 @@ type opened struct {
 // ask returns the request for a new group. It repeats the last one if that was the same and may yet
 // be decided.
 func (n *Node) ask(slots cluster.SlotSet, label string, adopt bool) *opened {
-	if o := n.asked; o == nil || o.View != n.coord.View().Version || o.Node != n.member() ||
+	if o := n.asked; o == nil || o.View != n.coord.View().Version || o.Node != n.state.Member() ||
 		o.Label != label || o.adopt != adopt || !o.Slots.Equal(slots) {
 		id := groupid.After(n.engine.Base().History.Group)
 		n.asked = &opened{cluster.OpenGroup{Group: id, Label: label,
-			Node: n.member(), Reign: cluster.NewUnforcedReignID(), Slots: slots}, adopt}
+			Node: n.state.Member(), Reign: cluster.NewUnforcedReignID(), Slots: slots}, adopt}
 	}
 	return n.asked
 }
@@ -91,15 +92,15 @@ func (n *Node) openGroup(ctx context.Context, slots cluster.SlotSet, label strin
 	if err != nil {
 		return Adopted{}, kverr.InOp("assign slots", "", err)
 	}
-	if err := n.waitState(ctx, func(s *snapshot) bool {
-		return s.machine.Group == group && s.machine.State == replica.Primary ||
-			s.machine.State == replica.Failed
+	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool {
+		return s.Machine.Group == group && s.Machine.State == replica.Primary ||
+			s.Machine.State == replica.Failed
 	}); err != nil {
 		return Adopted{}, kverr.Both(kverr.ErrUnconfirmed, err)
 	}
-	if s := n.state.Load(); s.machine.State == replica.Failed {
+	if s := n.state.Load(); s.Machine.State == replica.Failed {
 		return Adopted{}, &kverr.OpError{Op: "assign slots",
-			Err:  fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrStorage, s.cause),
+			Err:  fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrStorage, s.Cause),
 			Hint: "the slots are assigned, and nobody serves them until the node is Reset"}
 	}
 	return n.adopted(kept, base), n.waitAssigned(ctx, v.Version)

@@ -22,7 +22,7 @@ func (n *Node) propose(
 		decidedOn := on.Version
 		c, err := build(on)
 		if err == nil && c != nil {
-			err = n.explained(ctx.Err()) // nothing was proposed yet
+			err = n.state.Explained(ctx.Err()) // nothing was proposed yet
 		}
 		if err != nil || c == nil {
 			return on, err
@@ -55,7 +55,7 @@ func (n *Node) newerView(ctx context.Context, on cluster.View, c cluster.Command
 	}
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
-	return n.waitView(ctx, func(v cluster.View) bool { return v.Version != on.Version }) == nil
+	return n.state.WaitView(ctx, func(v cluster.View) bool { return v.Version != on.Version }) == nil
 }
 
 // proposeReleased is propose for a command that the coordinator refuses until it has received this
@@ -96,7 +96,7 @@ func (n *Node) operation(op string) (func(), error) {
 				Hint: "wait until the coordinator decides", Heals: true}
 		}
 	}
-	if n.state.Load().machine.State == replica.Closed {
+	if n.state.Load().Machine.State == replica.Closed {
 		done()
 		return nil, kverr.ErrClosed
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -27,13 +28,13 @@ func TestReplicaOfSlotsThatAreHeldBack(t *testing.T) {
 		if !may() {
 			t.Fatal("the replica is not fresh")
 		}
-		h := &held{slots: cluster.Slots(5, 5), reign: g.primary.state.Load().reign}
-		g.primary.held.add(h)
+		h := &state.Hold{Slots: cluster.Slots(5, 5), Term: g.primary.state.Load().Term}
+		g.primary.state.Held.Add(h)
 		g.primary.drv.kick()
 		if may() {
 			t.Error("the replica takes itself for fresh, and another may write to its slots")
 		}
-		g.primary.held.leave(h)
+		g.primary.state.Held.Leave(h)
 		g.primary.drv.kick()
 		if !may() {
 			t.Error("the replica is not fresh again")

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
 
@@ -79,7 +80,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if took := time.Since(healed.Add(-time.Minute)); took > 10*time.Second {
 			t.Errorf("the call took %v", took)
 		}
-		if n.serving.Load().slots.Any(low) {
+		if n.state.Serving.Load().Slots.Any(low) {
 			t.Error("the slots are served, and may be another's at any moment")
 		}
 		if _, err := n.AssignSlots(t.Context(), low, "", true); !errors.Is(err, kverr.ErrBusy) {
@@ -98,7 +99,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if len(tried) < 3 {
 			t.Errorf("%d tries", len(tried))
 		}
-		if _, err := n.AssignSlots(t.Context(), low, "", true); err != nil || !n.serving.Load().slots.Any(low) {
+		if _, err := n.AssignSlots(t.Context(), low, "", true); err != nil || !n.state.Serving.Load().Slots.Any(low) {
 			t.Errorf("assigned again: %v", err)
 		}
 	})
@@ -116,7 +117,7 @@ func TestReleaseThatIsOvertaken(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			return n.serving.Load().slots.Any(first)
+			return n.state.Serving.Load().Slots.Any(first)
 		}
 		if err := n.ReleaseSlots(t.Context(), first); err != nil {
 			t.Fatal(err)
@@ -129,27 +130,27 @@ func TestReleaseThatIsOvertaken(t *testing.T) {
 
 // Two causes hold the same slots back. That one has ended does not end the other.
 func TestHeldSlotsAreASet(t *testing.T) {
-	var s heldSet
+	var s state.Holds
 	r := &insync.Term{Group: cluster.GroupID{1}, Epoch: 1}
 	on := cluster.On{Group: r.Group, Epoch: 1, Version: 5}
 	at := func(version uint64) cluster.View {
 		return cluster.View{Groups: map[cluster.GroupID]cluster.Group{r.Group: {ID: r.Group, Epoch: 1, Version: version}}}
 	}
-	open, refused := &held{slots: cluster.Slots(0, 10), reign: r}, &held{slots: cluster.Slots(5, 20), reign: r}
-	s.add(open)
-	s.add(refused)
-	s.try(open, cluster.ReleaseSlots{On: on, Slots: open.slots}, on, true)
-	s.leave(open)
-	s.leave(refused)
-	before := s.settle(at(5))
-	if got := s.of(r); !got.Equal(open.slots) {
+	open, refused := &state.Hold{Slots: cluster.Slots(0, 10), Term: r}, &state.Hold{Slots: cluster.Slots(5, 20), Term: r}
+	s.Add(open)
+	s.Add(refused)
+	s.Try(open, cluster.ReleaseSlots{On: on, Slots: open.Slots}, on, true)
+	s.Leave(open)
+	s.Leave(refused)
+	before := s.Settle(at(5))
+	if got := s.Of(r); !got.Equal(open.Slots) {
 		t.Errorf("held: %v", got)
 	}
-	if !s.of(&insync.Term{}).IsEmpty() {
+	if !s.Of(&insync.Term{}).IsEmpty() {
 		t.Error("another reign holds them back")
 	}
-	if after := s.settle(at(6)); after == before || !s.of(r).IsEmpty() {
-		t.Errorf("held once it is known: %v", s.of(r))
+	if after := s.Settle(at(6)); after == before || !s.Of(r).IsEmpty() {
+		t.Errorf("held once it is known: %v", s.Of(r))
 	}
 }
 

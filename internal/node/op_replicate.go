@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -35,11 +36,11 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 		return err
 	}
 	n.waitAnnounced(ctx)
-	former, _, wasMember := routing.Membership(n.coord.View(), n.member())
+	former, _, wasMember := routing.Membership(n.coord.View(), n.state.Member())
 	since := n.counters.syncDone.Load()
 	leading := wasMember && n.leadsNothing() // it leads an empty group: nothing to restore
 	idle := n.stray(n.coord.View()) != nil   // nobody has ordered it into its former group
-	if wasMember && former.ID == g.ID && n.state.Load().machine.State != replica.Unassigned {
+	if wasMember && former.ID == g.ID && n.state.Load().Machine.State != replica.Unassigned {
 		return n.waitFollowing(ctx, g.ID, since, async)
 	}
 	if wasMember {
@@ -55,7 +56,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 		if !ok || now.Primary.Node != primary {
 			return nil, fmt.Errorf("%w: it is not primary any more", kverr.ErrNoOwner)
 		}
-		return cluster.AddMember{On: now.On(), Member: n.member()}, n.noteOrder(g.ID)
+		return cluster.AddMember{On: now.On(), Member: n.state.Member()}, n.noteOrder(g.ID)
 	})
 	if err == nil {
 		if err = n.waitFollowing(ctx, g.ID, since, async); err == nil {
@@ -86,7 +87,7 @@ func (n *Node) checkPrimary(ctx context.Context, primary cluster.NodeID) (cluste
 	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
 	for {
-		moved := n.stateMove.Wait()
+		moved := n.state.Moved.Wait()
 		g, err := n.checkPrimaryOnce(ctx, primary)
 		if !errors.Is(err, errNotYet) {
 			return g, err
@@ -129,8 +130,8 @@ func (n *Node) checkPrimaryOnce(ctx context.Context, primary cluster.NodeID) (cl
 		return fail(fmt.Errorf("%w: this node leads a group itself", kverr.ErrInvalid),
 			"release its slots and Detach it, or hand over first")
 	}
-	if s := n.state.Load(); s.machine.State == replica.Failed {
-		return fail(kverr.Both(kverr.ErrStorage, s.cause), "Reset the node first")
+	if s := n.state.Load(); s.Machine.State == replica.Failed {
+		return fail(kverr.Both(kverr.ErrStorage, s.Cause), "Reset the node first")
 	}
 	if err := n.hello(ctx, g, info); err != nil {
 		return fail(err, "is it running, and of this cluster?")
@@ -163,17 +164,17 @@ func (n *Node) hello(ctx context.Context, g cluster.Group, info cluster.NodeInfo
 // waitFollowing waits until the node is in sync (with async, until it has begun to follow), or has
 // given up. since is for waitPlace.
 func (n *Node) waitFollowing(ctx context.Context, g cluster.GroupID, since uint64, async bool) error {
-	former := n.state.Load().machine.Group
-	in := func(s *snapshot) bool { // a split may take the node along as soon as it is in sync
-		m := s.machine
+	former := n.state.Load().Machine.Group
+	in := func(s *state.Snapshot) bool { // a split may take the node along as soon as it is in sync
+		m := s.Machine
 		return m.State != replica.Unassigned &&
 			(m.Group == g || m.Group != former && n.coord.View().Groups[m.Group].Continues(g))
 	}
 	if async {
-		return n.waitState(ctx, in)
+		return n.state.Wait(ctx, in)
 	}
 	started := false
-	return n.waitPlace(ctx, g, since, func(s *snapshot) bool {
+	return n.waitPlace(ctx, g, since, func(s *state.Snapshot) bool {
 		started = started || in(s)
 		return started && !in(s)
 	})
@@ -209,7 +210,7 @@ func (n *Node) putBack(ctx context.Context, former cluster.Group, wasMember bool
 	case <-n.tasks.Context().Done():
 		return kverr.ErrClosed
 	case <-grace.C:
-		return n.explained(ctx.Err())
+		return n.state.Explained(ctx.Err())
 	}
 }
 
@@ -230,7 +231,7 @@ func (n *Node) restoreMembership(former cluster.Group, wasMember bool, decided u
 		if !ok || g.Primary.IsZero() {
 			return nil, nil
 		}
-		return cluster.AddMember{On: g.On(), Member: n.member()}, n.noteOrder(g.ID)
+		return cluster.AddMember{On: g.On(), Member: n.state.Member()}, n.noteOrder(g.ID)
 	})
 	return err
 }
@@ -254,11 +255,11 @@ func (n *Node) Detach(ctx context.Context) error {
 	return kverr.InOp("detach", "", n.detach(ctx))
 }
 
-func (n *Node) leads() bool { return n.state.Load().machine.Info().Role == replica.RolePrimary }
+func (n *Node) leads() bool { return n.state.Load().Machine.Info().Role == replica.RolePrimary }
 
 // leadsNothing reports whether this node leads a group that has no other member and no slots.
 func (n *Node) leadsNothing() bool {
-	g, m, listed := routing.Membership(n.coord.View(), n.member())
+	g, m, listed := routing.Membership(n.coord.View(), n.state.Member())
 	return listed && g.Primary == m.MemberID && len(g.Members) == 1 && g.Slots.IsEmpty()
 }
 
@@ -271,12 +272,12 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 	// The view may name this node as primary before its own state does, for instance by a command
 	// that was decided long after it was proposed. If the node detached then, it would leave a
 	// group that nobody leads and nobody may leave.
-	if g, m, listed := routing.Membership(v, n.member()); listed && g.Primary == m.MemberID && (len(g.Members) > 1 || !g.Slots.IsEmpty()) {
+	if g, m, listed := routing.Membership(v, n.state.Member()); listed && g.Primary == m.MemberID && (len(g.Members) > 1 || !g.Slots.IsEmpty()) {
 		return &kverr.OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
 			Hint: "hand over first, or release its slots when it is the only member"}
 	}
 	// The last copy of a group must not leave it.
-	if g, m, listed := routing.Membership(v, n.member()); listed {
+	if g, m, listed := routing.Membership(v, n.state.Member()); listed {
 		if _, err := v.Apply(cluster.Leave{On: g.On(), Member: m.MemberID}); err != nil {
 			return err
 		}
@@ -286,11 +287,11 @@ func (n *Node) detachSince(ctx context.Context, view uint64) error {
 	if err := n.drv.do(n.tasks.Context(), ev, nil); err != nil {
 		return err
 	}
-	if err := n.waitView(ctx, func(v cluster.View) bool { return v.Version >= view }); err != nil {
+	if err := n.state.WaitView(ctx, func(v cluster.View) bool { return v.Version >= view }); err != nil {
 		return kverr.Both(kverr.ErrUnconfirmed, err) // proposals asks for the end of the membership
 	}
 	leave := func(v cluster.View) (cluster.Command, error) {
-		g, m, listed := routing.Membership(v, n.member())
+		g, m, listed := routing.Membership(v, n.state.Member())
 		if !listed {
 			return nil, nil
 		}

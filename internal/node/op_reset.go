@@ -97,7 +97,7 @@ func (n *Node) checkReset(v cluster.View) {
 // a failover. An operator who wants to end the group calls Forget for them first.
 func (n *Node) keepsLastCopy(ctx context.Context) error {
 	v := n.coord.View()
-	g, me, listed := routing.Membership(v, n.member())
+	g, me, listed := routing.Membership(v, n.state.Member())
 	if !listed || !me.InSync || !n.hasCopy(v) || n.cfg.Transport == nil {
 		return nil
 	}
@@ -137,13 +137,13 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 
 // hasCopy reports whether another member of this node's group is in sync.
 func (n *Node) hasCopy(v cluster.View) bool {
-	g, _, listed := routing.Membership(v, n.member())
-	return listed && slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool { return m != n.member() })
+	g, _, listed := routing.Membership(v, n.state.Member())
+	return listed && slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool { return m != n.state.Member() })
 }
 
 // tryReset ends this node's service as a primary and gets the reset decided.
 func (n *Node) tryReset(ctx context.Context) error {
-	err := n.waitView(ctx, func(v cluster.View) bool { _, known := v.Nodes[n.cfg.ID]; return known })
+	err := n.state.WaitView(ctx, func(v cluster.View) bool { _, known := v.Nodes[n.cfg.ID]; return known })
 	if err != nil {
 		return kverr.Both(kverr.ErrUnconfirmed, err)
 	}
@@ -167,7 +167,7 @@ func (n *Node) tryReset(ctx context.Context) error {
 // free, or another node may serve them. The node gets no new lease while a reset is pending or a
 // transition is open.
 func (n *Node) stepDown(ctx context.Context, why error) error {
-	m := n.state.Load().machine
+	m := n.state.Load().Machine
 	switch m.State {
 	case replica.Primary, replica.Draining:
 	case replica.Fenced:
@@ -187,7 +187,7 @@ func (n *Node) stepDown(ctx context.Context, why error) error {
 
 // pendingReset returns the command that has to be decided before the data is dropped, or nil.
 func (n *Node) pendingReset(v cluster.View) cluster.Command {
-	order, me := n.resetting.Load(), n.member()
+	order, me := n.resetting.Load(), n.state.Member()
 	// If the store has the new ID already, the reset is being carried out.
 	if order == nil || v.Nodes[n.cfg.ID].MemberID() != me || me.Store == order.to {
 		return nil
@@ -232,6 +232,6 @@ func (n *Node) rename(id cluster.StoreID) error {
 			return err
 		}
 	}
-	n.store.Store(&cluster.MemberID{Node: n.cfg.ID, Store: id})
+	n.state.Identity.Store(&cluster.MemberID{Node: n.cfg.ID, Store: id})
 	return nil
 }

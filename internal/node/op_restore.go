@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
@@ -70,7 +71,7 @@ type restoring struct {
 
 func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 	n := rs.n
-	if err := n.waitState(ctx, func(s *snapshot) bool { return s.machine.State != replica.Opening }); err != nil {
+	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
 		return err
 	}
 	if err := n.MayRestore(); err != nil {
@@ -91,7 +92,7 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 		return err
 	}
 	err := rs.replace(ctx)
-	if n.cfg.Standalone && n.state.Load().machine.State == replica.Unassigned {
+	if n.cfg.Standalone && n.state.Load().Machine.State == replica.Unassigned {
 		// If the install failed, this serves what the node held before.
 		if serr := rs.serve(ctx); serr != nil {
 			err = errors.Join(err, fmt.Errorf("%w: the node does not serve its data yet: %w",
@@ -108,7 +109,7 @@ func (n *Node) MayRestore() error {
 	fail := func(err error, heals bool, hint string) error {
 		return &kverr.OpError{Op: "restore", Err: err, Hint: hint, Heals: heals}
 	}
-	switch state := s.machine.State; state {
+	switch state := s.Machine.State; state {
 	case replica.Unassigned:
 		if g, ok := n.coord.View().GroupOf(n.cfg.ID); ok {
 			return fail(fmt.Errorf("%w: the view still lists this node in group %v", kverr.ErrBusy, g.ID),
@@ -122,7 +123,7 @@ func (n *Node) MayRestore() error {
 		return fail(fmt.Errorf("%w: this node leads a group (it is %v)", kverr.ErrInvalid, state), false,
 			"restore into a node without a group: hand over and Detach this one, or Reset it if it is the only member")
 	case replica.Failed:
-		return fail(kverr.Both(kverr.ErrStorage, s.cause), false, "Reset the node first")
+		return fail(kverr.Both(kverr.ErrStorage, s.Cause), false, "Reset the node first")
 	case replica.Closed:
 		return kverr.ErrClosed
 	default:

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 )
@@ -32,7 +33,7 @@ func FuzzRestoreRecords(f *testing.F) {
 		defer e.Close()
 		n := bareNode()
 		n.engine = e
-		n.routes.Store(&routing.Routes{Level: callsLevel})
+		n.state.Routes.Store(&routing.Routes{Level: state.CallsLevel})
 		rs := &restoring{n: n}
 		for i, data := range [][]byte{first, second} {
 			err := rs.read(context.Background(), bytes.NewReader(fileOf(t, data, cluster.Shard(shard), cluster.LSN(10*i), cluster.LSN(10*i+10))))

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -31,17 +32,17 @@ func (n *Node) AssignSlots(
 		return Adopted{}, err
 	}
 	defer done()
-	isOpen := func(s *snapshot) bool { return s.machine.State != replica.Opening }
-	if err := n.waitState(ctx, isOpen); err != nil {
+	isOpen := func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }
+	if err := n.state.Wait(ctx, isOpen); err != nil {
 		return Adopted{}, err
 	}
-	switch s := n.state.Load(); s.machine.State {
+	switch s := n.state.Load(); s.Machine.State {
 	case replica.Primary:
 		return n.addSlots(ctx, s, slots, adopt)
 	case replica.Unassigned:
 		return n.openGroup(ctx, slots, label, adopt)
 	case replica.Failed:
-		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.Both(kverr.ErrStorage, s.cause),
+		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.Both(kverr.ErrStorage, s.Cause),
 			Hint: "Reset the node"}
 	case replica.Fenced, replica.Draining:
 		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.ErrFenced, Hint: "wait for the lease",
@@ -49,7 +50,7 @@ func (n *Node) AssignSlots(
 	default:
 		return Adopted{}, &kverr.OpError{Op: "assign slots",
 			Err: fmt.Errorf("%w: this node follows a primary (it is %v)",
-				kverr.ErrInvalid, s.machine.State),
+				kverr.ErrInvalid, s.Machine.State),
 			Hint: "Detach it first, or let it take over by Failover"}
 	}
 }
@@ -59,23 +60,23 @@ func (n *Node) AssignSlots(
 // addSlots waits for them: a member that is promoted after the group has the slots must not find
 // that data either.
 func (n *Node) addSlots(
-	ctx context.Context, s *snapshot, slots cluster.SlotSet, adopt bool,
+	ctx context.Context, s *state.Snapshot, slots cluster.SlotSet, adopt bool,
 ) (Adopted, error) {
-	if err := n.waitReleased(ctx, s.reign, slots); err != nil {
+	if err := n.waitReleased(ctx, s.Term, slots); err != nil {
 		return Adopted{}, err
 	}
 	base := n.engine.Base()
-	defer n.endClaim(s.machine.Group)
+	defer n.endClaim(s.Machine.Group)
 	var emptied cluster.SlotSet
 	for {
 		v := n.coord.View()
-		g := v.Groups[s.machine.Group]
+		g := v.Groups[s.Machine.Group]
 		if _, err := v.Apply(cluster.AddSlots{On: g.On(), Slots: slots}); err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
 		fresh := slots.Minus(g.Slots)
 		n.claimSlots(fresh)
-		signed, err := n.clearSigned(ctx, s.reign, g, fresh)
+		signed, err := n.clearSigned(ctx, s.Term, g, fresh)
 		if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
@@ -90,15 +91,15 @@ func (n *Node) addSlots(
 			}
 			kept = slotsOf(keep)
 		}
-		if err := n.clearSlots(ctx, s.reign, fresh.Minus(kept)); errors.Is(err, errOwned) {
+		if err := n.clearSlots(ctx, s.Term, fresh.Minus(kept)); errors.Is(err, errOwned) {
 			continue // the group owns some of the slots by now: fewer are left
 		} else if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
-		s.reign.Gained.Store(uint64(n.ring.Last()))
+		s.Term.Gained.Store(uint64(n.ring.Last()))
 		v, err = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
-			g, ok := v.Groups[s.machine.Group]
-			if !ok || g.Epoch != s.machine.Epoch {
+			g, ok := v.Groups[s.Machine.Group]
+			if !ok || g.Epoch != s.Machine.Epoch {
 				return nil, kverr.ErrFenced
 			}
 			add := cluster.AddSlots{On: g.On(), Slots: slots, Kept: keep}
@@ -124,8 +125,8 @@ func (n *Node) addSlots(
 func (n *Node) waitReleased(ctx context.Context, r *insync.Term, slots cluster.SlotSet) error {
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
-	decided := func(*snapshot) bool { return !n.held.of(r).Overlaps(slots) }
-	if err := n.waitState(ctx, decided); err != nil {
+	decided := func(*state.Snapshot) bool { return !n.state.Held.Of(r).Overlaps(slots) }
+	if err := n.state.Wait(ctx, decided); err != nil {
 		return &kverr.OpError{Op: "assign slots",
 			Err: fmt.Errorf("%w: it is not decided yet whether these slots are released: %w",
 				kverr.ErrBusy, err),
@@ -138,7 +139,7 @@ var errKeptNoMore = errors.New("others have owned the slots since")
 
 // waitAssigned waits until this node has heard of the view that was decided.
 func (n *Node) waitAssigned(ctx context.Context, version uint64) error {
-	if err := n.waitRoutes(ctx, version); err != nil {
+	if err := n.state.WaitRoutes(ctx, version); err != nil {
 		return kverr.InOp("assign slots", "", kverr.Both(kverr.ErrUnconfirmed, err))
 	}
 	return nil
@@ -155,7 +156,7 @@ func (n *Node) clearSlots(ctx context.Context, r *insync.Term, slots cluster.Slo
 	if slots.IsEmpty() {
 		return nil
 	}
-	defer n.clearFor(r, slots)()
+	defer n.state.ClearFor(r, slots)()
 	last := cluster.LSN(0)
 	for slot := range slots.All() {
 		for {

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -44,7 +45,7 @@ func (n *Node) Split(ctx context.Context, plan cluster.SplitPlan) (id cluster.Gr
 	g, err := n.groupToSplit(ctx, plan)
 	switch {
 	case err != nil:
-	case g.Primary == n.member():
+	case g.Primary == n.state.Member():
 		id, err = n.splitHere(ctx, g.ID, plan)
 	default:
 		id, err = n.forwardSplit(ctx, g, plan)
@@ -95,18 +96,18 @@ func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*ins
 	if _, err := n.splitCommand(n.coord.View(), group, plan); err != nil {
 		return nil, err
 	}
-	s := n.serving.Load()
-	if s == nil || !s.write || s.reign.Group != group {
-		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, n.state.Load().machine.State)
+	s := n.state.Serving.Load()
+	if s == nil || !s.Write || s.Term.Group != group {
+		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, n.state.Load().Machine.State)
 	}
 	for slot := range plan.Slots.All() {
-		if !s.writable.Has(slot) {
+		if !s.Writable.Has(slot) {
 			return nil, &kverr.OpError{Op: "split",
 				Err:  fmt.Errorf("%w: slot %d is held back", kverr.ErrBusy, slot),
 				Hint: "an earlier split or release has to end first; see Status"}
 		}
 	}
-	return s.reign, nil
+	return s.Term, nil
 }
 
 // run tries until the split is decided. Between two tries the writes go on, for a pause that
@@ -136,11 +137,11 @@ func (s *split) run(ctx context.Context) error {
 // try holds the shards back, and proposes one command for one version of the group.
 func (s *split) try(ctx context.Context) error {
 	n := s.n
-	h := &held{slots: s.plan.Slots, reign: s.reign, reads: true}
-	n.held.add(h)
+	h := &state.Hold{Slots: s.plan.Slots, Term: s.reign, Reads: true}
+	n.state.Held.Add(h)
 	n.drv.kick()
 	defer n.drv.kick()
-	defer n.held.leave(h)
+	defer n.state.Held.Leave(h)
 	end, err := s.hold(ctx, h)
 	if err != nil {
 		return err
@@ -159,7 +160,7 @@ func (s *split) try(ctx context.Context) error {
 
 // hold ends this node's service of the shards. It returns an LSN that every member in sync has, and
 // after which nothing is written to them.
-func (s *split) hold(ctx context.Context, h *held) (cluster.LSN, error) {
+func (s *split) hold(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
 	n := s.n
 	budget := min(n.cfg.Lease()/2, maxHold)
 	ctx, cancel := context.WithTimeout(ctx, budget)
@@ -169,7 +170,7 @@ func (s *split) hold(ctx context.Context, h *held) (cluster.LSN, error) {
 		err = n.cfg.Hooks.At("split held")
 	}
 	if err == nil {
-		n.held.endReads(h)
+		n.state.Held.EndReads(h)
 		n.drv.kick()
 		err = n.waitHeld(ctx, h)
 	}
@@ -187,9 +188,9 @@ func (s *split) hold(ctx context.Context, h *held) (cluster.LSN, error) {
 func (s *split) command(v cluster.View) (cluster.Split, error) {
 	g, now := v.Groups[s.reign.Group], s.n.state.Load()
 	switch {
-	case now.machine.State == replica.Closed:
+	case now.Machine.State == replica.Closed:
 		return cluster.Split{}, kverr.ErrClosed
-	case g.Epoch != s.reign.Epoch || now.reign != s.reign || s.reign.Fenced.Load():
+	case g.Epoch != s.reign.Epoch || now.Term != s.reign || s.reign.Fenced.Load():
 		return cluster.Split{}, kverr.ErrFenced
 	case v.Version < s.view:
 		return cluster.Split{}, fmt.Errorf("%w: the view lacks the plan", errSplitLater)
@@ -216,10 +217,10 @@ func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
 func (n *Node) isServed(ctx context.Context, id cluster.GroupID) bool {
 	v := n.coord.View()
 	switch g := v.Groups[id]; {
-	case g.Primary.IsZero() || n.waitRoutes(ctx, v.Version) != nil:
+	case g.Primary.IsZero() || n.state.WaitRoutes(ctx, v.Version) != nil:
 		return false
-	case g.Primary == n.member():
-		return n.state.Load().machine.State == replica.Primary
+	case g.Primary == n.state.Member():
+		return n.state.Load().Machine.State == replica.Primary
 	default:
 		return n.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
 	}

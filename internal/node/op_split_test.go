@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
@@ -16,11 +17,11 @@ func TestHoldWaitsForAWriterBehindTheGate(t *testing.T) {
 		network := transport.NewNetwork()
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		n, key := g.primary, []byte("k")
-		slot, r := cluster.KeySlot(key), n.state.Load().reign
+		slot, r := cluster.KeySlot(key), n.state.Load().Term
 		n.engine.Lock(slot.Shard())
 		ended := make(chan cluster.LSN, 1)
 		go func() {
-			end, _ := n.endWrites(t.Context(), &held{slots: slot.Shard().Slots(), reign: r})
+			end, _ := n.endWrites(t.Context(), &state.Hold{Slots: slot.Shard().Slots(), Term: r})
 			ended <- end
 		}()
 		for range 1000 { // a bubble cannot wait for a goroutine that waits for a mutex

@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -13,11 +14,11 @@ import (
 func (d *driver) publish(cause error) {
 	n := d.n
 	old := n.state.Load()
-	s := &snapshot{machine: d.m, reign: d.reign, seal: d.seal, cause: cause, since: old.since}
-	if old.machine.State != d.m.State {
-		s.since = time.Now()
+	s := &state.Snapshot{Machine: d.m, Term: d.reign, Seal: d.seal, Cause: cause, Since: old.Since}
+	if old.Machine.State != d.m.State {
+		s.Since = time.Now()
 	} else if cause == nil {
-		s.cause = old.cause
+		s.Cause = old.Cause
 	}
 	d.publishServing(n.coord.View()) // first: a node that is seen in a serving state must serve
 	n.state.Store(s)
@@ -25,8 +26,8 @@ func (d *driver) publish(cause error) {
 		// When the engine reported its last commit, the reign may not have been visible yet.
 		d.reign.CommittedHere(n.engine.Base().LSN)
 	}
-	n.stateMove.Notify()
-	if d.m.State != old.machine.State {
+	n.state.Moved.Notify()
+	if d.m.State != old.Machine.State {
 		n.lease.kick()
 	}
 }
@@ -44,7 +45,7 @@ type ownershipKey struct {
 func (d *driver) publishServing(v cluster.View) {
 	n := d.n
 	from := ownershipKey{
-		version: v.Version, reign: d.reign, state: d.m.State, held: n.held.settle(v),
+		version: v.Version, reign: d.reign, state: d.m.State, held: n.state.Held.Settle(v),
 	}
 	if d.reign != nil {
 		from.fenced = d.reign.Fenced.Load()
@@ -57,31 +58,31 @@ func (d *driver) publishServing(v cluster.View) {
 	}
 	d.findBarred(v)
 	d.ownershipKey = from
-	var next *ownership
+	var next *state.Ownership
 	if d.reign != nil && !from.fenced &&
 		(d.m.State == replica.Primary || d.m.State == replica.Draining) {
 		if g, ok := v.Groups[d.reign.Group]; ok && g.Epoch == d.reign.Epoch && !g.Slots.IsEmpty() {
 			next = d.ownershipOf(g)
 		}
 	}
-	old := n.serving.Load()
+	old := n.state.Serving.Load()
 	switch {
 	case old == nil && next == nil:
 		return
 	case old != nil && next != nil &&
-		old.reign == next.reign && old.write == next.write && *old.slots == *next.slots &&
-		*old.writable == *next.writable:
+		old.Term == next.Term && old.Write == next.Write && *old.Slots == *next.Slots &&
+		*old.Writable == *next.Writable:
 		return
 	}
-	n.serving.Store(next)
-	defer n.stateMove.Notify()
+	n.state.Serving.Store(next)
+	defer n.state.Moved.Notify()
 	if old == nil {
 		return
 	}
 	// A writer that still relies on the old slots holds the lock of its shard. Taking each lock
 	// once waits for such writers. Every later writer sees the change.
-	for shard, bits := range old.writable {
-		if next == nil || next.reign != old.reign || bits&^next.writable[shard] != 0 {
+	for shard, bits := range old.Writable {
+		if next == nil || next.Term != old.Term || bits&^next.Writable[shard] != 0 {
 			n.engine.Lock(cluster.Shard(shard))
 			n.engine.Unlock(cluster.Shard(shard))
 		}
@@ -89,19 +90,19 @@ func (d *driver) publishServing(v cluster.View) {
 }
 
 // ownershipOf returns what the reign serves of its group's slots.
-func (d *driver) ownershipOf(g cluster.Group) *ownership {
-	slots := g.Slots.Minus(d.n.held.unread(d.reign)).Minus(unionOf(d.n.barredSlots()))
-	return &ownership{
-		reign: d.reign, write: d.m.State == replica.Primary, set: slots,
-		slots: routing.NewSlotMap(slots), writable: routing.NewSlotMap(slots.Minus(d.n.held.of(d.reign))),
+func (d *driver) ownershipOf(g cluster.Group) *state.Ownership {
+	slots := g.Slots.Minus(d.n.state.Held.Unread(d.reign)).Minus(unionOf(d.n.state.BarredSlots()))
+	return &state.Ownership{
+		Term: d.reign, Write: d.m.State == replica.Primary, Set: slots,
+		Slots: routing.NewSlotMap(slots), Writable: routing.NewSlotMap(slots.Minus(d.n.state.Held.Of(d.reign))),
 	}
 }
 
 // heldChanged wakes whatever waits for slots to be held back, or to be held back no longer. count
 // is the number of the set by which the node serves now.
 func (n *Node) heldChanged(count uint64) {
-	n.held.obeyed.Store(count)
-	n.stateMove.Notify()
+	n.state.Held.Obeyed.Store(count)
+	n.state.Moved.Notify()
 	for _, s := range n.sessions.list() {
 		s.kick()
 	}
@@ -112,11 +113,11 @@ func (d *driver) publishView(v cluster.View) {
 	d.publishServing(v)
 	d.n.changes.observe(v.Groups[d.m.Group])
 	d.n.age.observe(v.Groups[d.m.Group])
-	if r := d.n.routes.Load(); r.Version == v.Version {
+	if r := d.n.state.Routes.Load(); r.Version == v.Version {
 		return
 	}
-	d.n.routes.Store(routing.New(v))
-	d.n.stateMove.Notify()
+	d.n.state.Routes.Store(routing.New(v))
+	d.n.state.Moved.Notify()
 	if d.m.State == replica.Fenced {
 		d.n.lease.kick() // whatever kept the lease from this node may have ended
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
@@ -69,7 +70,7 @@ func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byt
 	if len(key) > 0 && len(key) <= record.MaxKey &&
 		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
 		slot := cluster.KeySlot(key)
-		if s := n.serving.Load(); s != nil && s.slots.Has(slot) {
+		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
 			switch e, ok, err := n.engine.Get(slot, key, dst); {
 			case err != nil || !n.stillServes(s):
 			case !ok || e.Tombstone:
@@ -87,7 +88,9 @@ func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byt
 // stillServes reports whether a value that was read from a slot of s may be returned. It is called
 // after the read. If the primary was stopped in between, others may have overwritten the value. If
 // the slot was given away, and perhaps came back, it may have been empty for a moment.
-func (n *Node) stillServes(s *ownership) bool { return n.serving.Load() == s && n.lease.holds() }
+func (n *Node) stillServes(s *state.Ownership) bool {
+	return n.state.Serving.Load() == s && n.lease.holds()
+}
 
 // Get reads a key. The value is stored in dst if that has room.
 func (n *Node) Get(ctx context.Context, key, dst []byte, o ReadOptions) (Item, error) {
@@ -117,7 +120,7 @@ func (n *Node) getOnce(
 	ctx context.Context, p *requestRetry, slot cluster.Slot, key, dst []byte, o ReadOptions,
 ) (Item, error) {
 	for {
-		if s := n.serving.Load(); s != nil && s.slots.Has(slot) {
+		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
 			it, err := n.getHere(ctx, s, slot, key, dst, o)
 			if err == kverr.ErrLookAgain {
 				continue
@@ -138,9 +141,9 @@ func (n *Node) getOnce(
 
 // getHere reads a key as primary.
 func (n *Node) getHere(
-	ctx context.Context, s *ownership, slot cluster.Slot, key, dst []byte, o ReadOptions,
+	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte, o ReadOptions,
 ) (Item, error) {
-	r := s.reign
+	r := s.Term
 	if !o.AtLeast.IsZero() {
 		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
 			return Item{}, err
@@ -184,18 +187,18 @@ func (n *Node) getHere(
 // answers decides whether a primary may return what it has read. seen is the highest LSN that the
 // answer depends on. Stale and Linearizable reads check the lease by the exact clock, others by the
 // cheaper one.
-func (n *Node) answers(ctx context.Context, s *ownership, seen cluster.LSN, o ReadOptions) error {
+func (n *Node) answers(ctx context.Context, s *state.Ownership, seen cluster.LSN, o ReadOptions) error {
 	if o.Linearizable {
-		if err := n.confirm(ctx, s.reign, seen); err != nil {
+		if err := n.confirm(ctx, s.Term, seen); err != nil {
 			return err
 		}
 	}
 	switch {
 	case o.Foreign: // it does not matter who serves the slot
 		return nil
-	case n.serving.Load() != s:
+	case n.state.Serving.Load() != s:
 		return kverr.ErrLookAgain
-	case o.Stale > 0 && !n.hasLease(s.reign) || !n.lease.holds():
+	case o.Stale > 0 && !n.hasLease(s.Term) || !n.lease.holds():
 		return kverr.ErrLapsed
 	}
 	return nil
@@ -248,7 +251,7 @@ func staysVisible(err error) bool {
 // fresh enough and has the version that was asked for.
 func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) (bool, error) {
 	s := n.state.Load()
-	if s.machine.State == replica.Closed {
+	if s.Machine.State == replica.Closed {
 		return false, kverr.ErrClosed
 	}
 	if o.Foreign && o.LocalOnly {
@@ -295,7 +298,7 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 		return false // a forwarded read does not say how old the answer may be
 	}
 	s := n.state.Load()
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Following, replica.Resyncing, replica.Stale:
 	case replica.Fenced:
 		if !n.age.allows(n, o) {
@@ -304,8 +307,8 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 	default:
 		return false
 	}
-	r := n.routes.Load()
-	if t, ok := r.To(slot); !ok || t.Group != s.machine.Group || len(n.barredSlots()) > 0 {
+	r := n.state.Routes.Load()
+	if t, ok := r.To(slot); !ok || t.Group != s.Machine.Group || len(n.state.BarredSlots()) > 0 {
 		return false
 	}
 	served, heard := n.link.servedBy()
@@ -313,7 +316,7 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 		// A former primary has served by its own view.
 		heard = n.link.parted.Load() == nil && n.age.allows(n, o)
 	}
-	return r.Level == 0 || heard && max(served, n.held.settledBy()) <= r.Version
+	return r.Level == 0 || heard && max(served, n.state.Held.SettledBy()) <= r.Version
 }
 
 // getReplica reads a key from the base. A replica does not check expiry: it shows an entry until
@@ -342,7 +345,7 @@ func (n *Node) holds(v cluster.Version) error {
 // servesVersion is holds for a primary. A primary that was stopped may know nothing of the version,
 // because it comes from the node that has taken over. Then the error says that this node no longer
 // serves.
-func (n *Node) servesVersion(ctx context.Context, s *ownership, v cluster.Version) error {
+func (n *Node) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
 	err := n.holds(v)
 	if err == nil {
 		return nil
@@ -363,7 +366,7 @@ func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() 
 	var reached *wait.Waiter // nil in the first round, which is the last one for most reads
 	defer func() { n.awaited.remove(reached) }()
 	for {
-		moved := n.stateMove.Wait()
+		moved := n.state.Moved.Wait()
 		if !still() {
 			return kverr.ErrLookAgain
 		}

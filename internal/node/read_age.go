@@ -33,7 +33,7 @@ type term struct {
 }
 
 func newMoment(n *Node, in term, at time.Duration) *moment {
-	return &moment{at: at, wall: n.cfg.Wall(), member: n.member(), term: in, routes: n.routes.Load()}
+	return &moment{at: at, wall: n.cfg.Wall(), member: n.state.Member(), term: in, routes: n.state.Routes.Load()}
 }
 
 // dataAge tells how old a node's data is at most.
@@ -55,12 +55,12 @@ func (d *dataAge) observe(g cluster.Group) {
 
 // noteLease notes that a primary's data is current. The conditions are those of answering a probe.
 func (d *dataAge) noteLease(n *Node) {
-	s := n.serving.Load()
+	s := n.state.Serving.Load()
 	if s == nil {
 		return
 	}
-	m := newMoment(n, term{s.reign.Group, s.reign.Epoch}, n.cfg.Clock.Now())
-	if !n.held.any() && n.held.settledBy() <= m.routes.Version && n.hasLease(s.reign) {
+	m := newMoment(n, term{s.Term.Group, s.Term.Epoch}, n.cfg.Clock.Now())
+	if !n.state.Held.Any() && n.state.Held.SettledBy() <= m.routes.Version && n.hasLease(s.Term) {
 		d.current.Store(m)
 	}
 }
@@ -71,8 +71,8 @@ const wallRounding = 2 * time.Millisecond
 // get returns the age of the data, or false if it is not known. On some systems the node's clock
 // stops in a suspend, so the wall clock counts if it has run further. unseen is by how much.
 func (d *dataAge) get(n *Node) (age, unseen time.Duration, known bool) {
-	m, r := d.current.Load(), n.routes.Load()
-	if m == nil || m.member != n.member() || m.group != n.state.Load().machine.Group {
+	m, r := d.current.Load(), n.state.Routes.Load()
+	if m == nil || m.member != n.state.Member() || m.group != n.state.Load().Machine.Group {
 		return 0, 0, false
 	}
 	if t := d.trusted.Load(); t != nil && t.group == m.group && m.epoch < t.epoch {
@@ -117,23 +117,22 @@ func (d *dataAge) errNoLink(n *Node) error {
 // A link that was just lost is often back soon, as on a busy host or after a failover. So a read
 // waits for it, until the data is too old by more than the time that requests wait for a primary.
 func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (bool, error) {
-	for group := n.state.Load().machine.Group; ; {
+	for group := n.state.Load().Machine.Group; ; {
 		age, unseen, known := n.age.get(n)
 		if known && age <= o.Stale {
 			return true, nil
 		}
-		moved, applied := n.stateMove.Wait(), n.applied.Wait()
+		moved, applied := n.state.Moved.Wait(), n.applied.Wait()
 		err := n.waitFresh(ctx, max(0, o.Stale-unseen))
 		if err == nil {
 			return true, nil
 		}
 		if !n.replicates(slot, o) || n.link.parted.Load() != nil ||
-			n.state.Load().machine.Group != group {
+			n.state.Load().Machine.Group != group {
 			return false, nil // a split or a promotion has ended the link
 		}
-		retry := n.newRequestRetry(o.hops)
 		age, _, known = n.age.get(n)
-		left := retry.limit() - max(0, age-o.Stale)
+		left := n.state.RequestTimeout(o.hops > 0) - max(0, age-o.Stale)
 		if !errors.Is(err, kverr.ErrRecovering) || !known || left <= 0 {
 			return false, err
 		}

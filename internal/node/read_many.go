@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -43,7 +44,7 @@ func (n *Node) GetMany(ctx context.Context, keys [][]byte, o ReadOptions) ([]Ite
 		}
 		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
 	}
-	if err := n.needLevel(ctx, "GetMany"); err != nil {
+	if err := n.state.NeedLevel(ctx, "GetMany"); err != nil {
 		return nil, err
 	}
 	return n.getMany(ctx, placed, o)
@@ -55,11 +56,11 @@ func (n *Node) getMany(ctx context.Context, keys []storage.Key, o ReadOptions) (
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		r := n.routes.Load()
+		r := n.state.Routes.Load()
 		if !o.Foreign && !together(r, keys) {
 			// A slot that the group has just got must not be read apart from its others.
-			n.catchUp(ctx, n.coord.View().Version)
-			if r = n.routes.Load(); !together(r, keys) {
+			n.state.CatchUp(ctx, n.coord.View().Version)
+			if r = n.state.Routes.Load(); !together(r, keys) {
 				return n.getGroups(ctx, r, keys, o)
 			}
 		}
@@ -127,8 +128,8 @@ func (n *Node) getManyOnce(
 	ctx context.Context, p *requestRetry, r *routing.Routes, keys []storage.Key, o ReadOptions,
 ) ([]Item, error) {
 	slot := keys[0].Slot
-	if s := n.serving.Load(); s != nil {
-		i := slices.IndexFunc(keys, func(k storage.Key) bool { return !s.slots.Has(k.Slot) })
+	if s := n.state.Serving.Load(); s != nil {
+		i := slices.IndexFunc(keys, func(k storage.Key) bool { return !s.Slots.Has(k.Slot) })
 		if i < 0 {
 			return n.getManyHere(ctx, s, keys, o)
 		}
@@ -142,7 +143,7 @@ func (n *Node) getManyOnce(
 	}
 	entries, err := n.readEntries(keys)
 	items := n.itemsOf(nil, entries)
-	if !n.replicates(slot, o) || !o.Foreign && n.routes.Load() != r {
+	if !n.replicates(slot, o) || !o.Foreign && n.state.Routes.Load() != r {
 		return nil, kverr.ErrLookAgain
 	}
 	return items, err
@@ -151,7 +152,7 @@ func (n *Node) getManyOnce(
 // getManyHere reads keys as primary. If some have expired, it appends their deletions and reads all
 // keys again: the answer is always what the store held at one moment.
 func (n *Node) getManyHere(
-	ctx context.Context, s *ownership, keys []storage.Key, o ReadOptions,
+	ctx context.Context, s *state.Ownership, keys []storage.Key, o ReadOptions,
 ) ([]Item, error) {
 	if !o.AtLeast.IsZero() {
 		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
@@ -164,7 +165,7 @@ func (n *Node) getManyHere(
 		if err != nil {
 			return nil, err
 		}
-		if again, err := n.expireAmong(ctx, s.reign, keys, entries, now); err != nil {
+		if again, err := n.expireAmong(ctx, s.Term, keys, entries, now); err != nil {
 			return nil, err
 		} else if again {
 			continue
@@ -173,7 +174,7 @@ func (n *Node) getManyHere(
 		for i := range entries {
 			seen = max(seen, entries[i].LSN)
 		}
-		return n.itemsOf(s.reign, entries), n.answers(ctx, s, seen, o)
+		return n.itemsOf(s.Term, entries), n.answers(ctx, s, seen, o)
 	}
 	return nil, ctx.Err()
 }

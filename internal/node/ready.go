@@ -17,7 +17,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	err := n.Wait(ctx, func(s Status) bool {
 		why = unready(s, n.coord.View())
 		if why != nil {
-			if wrong = n.explain(); !errors.Is(wrong, cluster.ErrInvalid) {
+			if wrong = n.state.Explain(); !errors.Is(wrong, cluster.ErrInvalid) {
 				wrong = nil
 			}
 		}
@@ -27,7 +27,7 @@ func (n *Node) Ready(ctx context.Context) error {
 	case wrong != nil:
 		return fmt.Errorf("%w: %w", why, wrong)
 	case err != nil && why != nil && !errors.Is(err, kverr.ErrClosed):
-		return n.explained(fmt.Errorf("%w: %w", err, why))
+		return n.state.Explained(fmt.Errorf("%w: %w", err, why))
 	}
 	return err
 }

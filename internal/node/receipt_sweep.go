@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -27,7 +28,7 @@ func (n *Node) sweepReceipts(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if s := n.state.Load().machine.State; s != replica.Primary && s != replica.Following {
+		if s := n.state.Load().Machine.State; s != replica.Primary && s != replica.Following {
 			continue
 		}
 		if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
@@ -35,7 +36,7 @@ func (n *Node) sweepReceipts(ctx context.Context) error {
 		}
 		now := n.cfg.Wall()
 		due := append(n.engine.DueReceipts(now), n.dueAhead(now)...)
-		if s := n.serving.Load(); s != nil && len(due) > 0 {
+		if s := n.state.Serving.Load(); s != nil && len(due) > 0 {
 			n.raiseCutoffs(ctx, s, due)
 		}
 		n.tidied(n.engine.DropReceipts(due))
@@ -62,13 +63,13 @@ func (n *Node) dueAhead(now int64) (due []storage.DueSlot) {
 
 // raiseCutoffs raises the cutoffs of the slots that this node serves, and waits until its store has
 // them. What fails is left for the next turn.
-func (n *Node) raiseCutoffs(ctx context.Context, s *ownership, due []storage.DueSlot) {
+func (n *Node) raiseCutoffs(ctx context.Context, s *state.Ownership, due []storage.DueSlot) {
 	last := cluster.LSN(0)
 	for _, d := range due {
-		if !s.writable.Has(d.Slot) {
+		if !s.Writable.Has(d.Slot) {
 			continue
 		}
-		lsn, err := n.raiseCutoff(s.reign, d)
+		lsn, err := n.raiseCutoff(s.Term, d)
 		n.faultOfStore(err)
 		if err != nil {
 			return
@@ -77,7 +78,7 @@ func (n *Node) raiseCutoffs(ctx context.Context, s *ownership, due []storage.Due
 	}
 	ctx, cancel := context.WithTimeout(ctx, sweepEvery)
 	defer cancel()
-	_ = s.reign.WaitHere(ctx, last)
+	_ = s.Term.WaitHere(ctx, last)
 }
 
 func (n *Node) raiseCutoff(r *insync.Term, d storage.DueSlot) (cluster.LSN, error) {

@@ -15,7 +15,7 @@ import (
 // only on these two. So a lost notification, a late answer or a restart cannot leave them apart.
 func (d *driver) reconcile() bool {
 	v := d.n.coord.View()
-	me := d.n.member()
+	me := d.n.state.Member()
 	if d.reign != nil {
 		if g, ok := v.Groups[d.reign.Group]; ok {
 			d.reign.Observe(g, d.n.now())
@@ -31,7 +31,7 @@ func (d *driver) reconcile() bool {
 	}
 	d.showPlan(v)
 	if g, ok := d.inherits(v); ok {
-		if !d.n.announcedIn(v) { // the view may be older than the store
+		if !d.n.state.AnnouncedIn(v) { // the view may be older than the store
 			d.n.proposals.update(v, d.m, d.reign)
 			return false
 		}
@@ -112,7 +112,7 @@ func desired(m replica.Machine, v cluster.View, me cluster.MemberID, hasBase fun
 // The seal is the position at which the store ends. The store keeps that position until the
 // failover has ended.
 func (d *driver) sealIfAsked(v cluster.View) {
-	g, _, listed := routing.Membership(v, d.n.member())
+	g, _, listed := routing.Membership(v, d.n.state.Member())
 	if !listed || g.Transition.Kind != cluster.Failover ||
 		d.m.Group != g.ID || d.m.Epoch != g.Epoch+1 {
 		if d.seal != (cluster.Seal{}) {

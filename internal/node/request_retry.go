@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -16,24 +17,20 @@ import (
 // names it as the slot's primary. It keeps the state that led to the error.
 type notServing struct {
 	error
-	state *snapshot
+	state *state.Snapshot
 }
 
 func (e *notServing) Unwrap() error { return e.error }
-
-// defaultPatience is the least that a request waits for a primary if Options.Patience is not set. A
-// failover is over by then, even if the coordinators first have to elect a leader.
-const defaultPatience = 5 * time.Second
 
 // requestRetry decides whether and when to retry a request that no node can serve at the moment. If
 // a primary has just been named, or is handing over, it takes only a moment until a node serves.
 type requestRetry struct {
 	n         *Node
 	forwarded bool            // another node has sent the request, and tries it again itself
-	routes    *routing.Routes // n.routes from before the last try
-	// serving is n.serving from before the last try. The node may begin to serve after the try has
+	routes    *routing.Routes // n.state.routes from before the last try
+	// serving is n.state.serving from before the last try. The node may begin to serve after the try has
 	// looked at that, and before again has loaded the state.
-	serving *ownership
+	serving *state.Ownership
 	// since is when a try first found that this node does not serve the slot; zero until then.
 	since     time.Time
 	pause     time.Duration // before the last try that no change on this node had caused
@@ -41,8 +38,8 @@ type requestRetry struct {
 }
 
 func (n *Node) newRequestRetry(hops uint8) requestRetry {
-	return requestRetry{n: n, forwarded: hops > 0, routes: n.routes.Load(),
-		serving: n.serving.Load()}
+	return requestRetry{n: n, forwarded: hops > 0, routes: n.state.Routes.Load(),
+		serving: n.state.Serving.Load()}
 }
 
 // away notes that the request goes to another node. Its time counts from here, because the other
@@ -53,21 +50,8 @@ func (p *requestRetry) away() {
 	}
 }
 
-// limit returns how long the request waits in all. A node that got it from another one keeps it for
-// a lease at most, because the sender may know of a better node by then.
-func (p *requestRetry) limit() time.Duration {
-	lease := p.n.cfg.Lease()
-	d := p.n.cfg.Patience
-	if d == 0 {
-		d = max(3*lease, defaultPatience)
-	}
-	if p.forwarded {
-		d = min(d, lease)
-	} else if d >= 3*lease { // it is meant to outlast a failover
-		return p.n.cfg.Stretch(d) + p.n.peak.lease(lease)
-	}
-	return p.n.cfg.Stretch(d)
-}
+// limit returns how long the request waits in all.
+func (p *requestRetry) limit() time.Duration { return p.n.state.RequestTimeout(p.forwarded) }
 
 // connect waits for the connection over which this node passes on another node's request, but not
 // beyond the limit. A dial into a partition takes longer, and the sender can only wait meanwhile.
@@ -110,11 +94,11 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 		errors.Is(err, kverr.ErrUnconfirmed) {
 		return false, err
 	}
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Closed:
 		return elsewhere || err == kverr.ErrLapsed, err // the next try returns ErrClosed
 	case replica.Failed:
-		if !elsewhere && !n.hasSuccessor() {
+		if !elsewhere && !n.state.HasSuccessor() {
 			return err == kverr.ErrLapsed, err
 		}
 	case replica.Joining:
@@ -138,11 +122,11 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	for {
-		moved, renewed := n.stateMove.Wait(), n.lease.renewed.Wait()
-		r, serving := n.routes.Load(), n.serving.Load()
+		moved, renewed := n.state.Moved.Wait(), n.lease.renewed.Wait()
+		r, serving := n.state.Routes.Load(), n.state.Serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
 		// But a reign that is fenced meanwhile has to wait for the driver.
-		if err == kverr.ErrLapsed && n.lease.valid() && (serving == nil || !serving.reign.Fenced.Load()) {
+		if err == kverr.ErrLapsed && n.lease.valid() && (serving == nil || !serving.Term.Fenced.Load()) {
 			return true, nil
 		}
 		if n.state.Load() != s || r != p.routes || serving != p.serving {
@@ -158,11 +142,4 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 			return false, err
 		}
 	}
-}
-
-// hasSuccessor reports whether another member can take over the group of which the view names this
-// node as primary.
-func (n *Node) hasSuccessor() bool {
-	g, ok := n.coord.View().GroupOf(n.cfg.ID)
-	return ok && g.Primary.Node == n.cfg.ID && len(g.InSync()) > 1
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 )
@@ -20,16 +21,16 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		c := cluster.NewMemory()
 		defer c.Close()
 		n := bareNode().on(c)
-		n.state.Store(&snapshot{})
+		n.state.Store(&state.Snapshot{})
 		before := &routing.Routes{}
-		n.routes.Store(&routing.Routes{Version: 1})
+		n.state.Routes.Store(&routing.Routes{Version: 1})
 		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed), kverr.Both(kverr.ErrFenced, replog.ErrGateClosed)} {
 			p := requestRetry{n: n, routes: before}
 			if again, why := p.again(t.Context(), err); !again {
 				t.Errorf("%v: given up: %v", err, why)
 			}
 		}
-		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Joining}})
+		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Joining}})
 		p := requestRetry{n: n, routes: before}
 		if again, why := p.again(t.Context(), kverr.Both(&kverr.MovedError{}, kverr.ErrNoPrimary)); !again {
 			t.Errorf("a joining node does not wait for another one's failover: %v", why)
@@ -38,7 +39,7 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		if again, _ := p.again(t.Context(), &notServing{recovering, n.state.Load()}); again {
 			t.Error("what a joining node would have to answer itself is tried again")
 		}
-		n.state.Store(&snapshot{})
+		n.state.Store(&state.Snapshot{})
 		p = requestRetry{n: n, routes: before}
 		if again, _ := p.again(t.Context(), kverr.Both(kverr.ErrUnconfirmed, kverr.Both(kverr.ErrFenced, replog.ErrGateClosed))); again {
 			t.Error("what may have happened is tried again")
@@ -53,10 +54,10 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 		c := cluster.NewMemory()
 		defer c.Close()
 		n := bareNode().on(c)
-		n.routes.Store(&routing.Routes{Version: 1})
+		n.state.Routes.Store(&routing.Routes{Version: 1})
 		p := n.newRequestRetry(0) // it finds nothing served
-		n.serving.Store(&ownership{})
-		n.state.Store(&snapshot{machine: replica.Machine{State: replica.Primary}})
+		n.state.Serving.Store(&state.Ownership{})
+		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Primary}})
 		began := time.Now()
 		if again, why := p.again(t.Context(), &notServing{kverr.ErrFenced, n.state.Load()}); !again || time.Since(began) != 0 {
 			t.Errorf("after %v: given up: %v", time.Since(began), why)
@@ -76,19 +77,19 @@ func TestPatienceOutlastsAStretchedLease(t *testing.T) {
 		t.Helper()
 		for range seconds {
 			now = now.Add(time.Second)
-			n.peak.note(delay, now)
+			n.state.Peak.Note(delay, now)
 		}
 		if got := (&requestRetry{n: n}).limit(); got != want {
 			t.Errorf("a request waits %v, want %v", got, want)
 		}
 	}
-	after(60, 50*time.Millisecond, defaultPatience)
-	after(1, time.Second, defaultPatience+cluster.MaxStretchedLease)
-	after(60, 0, defaultPatience+cluster.MaxStretchedLease)
+	after(60, 50*time.Millisecond, state.DefaultPatience)
+	after(1, time.Second, state.DefaultPatience+cluster.MaxStretchedLease)
+	after(60, 0, state.DefaultPatience+cluster.MaxStretchedLease)
 	n.cfg.Patience = time.Second // a quick error is worth more
 	after(1, 0, time.Second)
 	n.cfg.Patience = 0
-	after(70, 0, defaultPatience)
+	after(70, 0, state.DefaultPatience)
 }
 
 // The lease is back while the driver is between fencing the reign and saying so. A read must wait
@@ -97,7 +98,7 @@ func TestReadWaitsWhileTheReignIsBeingFenced(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, _ cluster.Version) {
 		time.Sleep(time.Second) // until the replica is in sync, and no further view comes
 		synctest.Wait()
-		n.state.Load().reign.Fence()
+		n.state.Load().Term.Fence()
 		p := n.newRequestRetry(0)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 		defer cancel()

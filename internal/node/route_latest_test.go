@@ -18,7 +18,7 @@ func TestRequestByTheLatestView(t *testing.T) {
 		network := transport.NewNetwork()
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		synctest.Wait()
-		g.replica.routes.Store(routing.New(cluster.View{Version: 1})) // as before the slots were assigned
+		g.replica.state.Routes.Store(routing.New(cluster.View{Version: 1})) // as before the slots were assigned
 		to, err := g.replica.forwardTo(7, 0, false)
 		if err != nil || to.Node != "n1" {
 			t.Errorf("it goes to %q: %v", to.Node, err)
@@ -30,7 +30,7 @@ func TestRequestByTheLatestView(t *testing.T) {
 			group.Slots = cluster.Slots(0, cluster.NumSlots/2)
 			half.Groups[id] = group
 		}
-		g.replica.routes.Store(routing.New(half))
+		g.replica.state.Routes.Store(routing.New(half))
 		var ops []Op
 		for i := range 20 {
 			ops = append(ops, Op{Kind: OpSet, Key: fmt.Append(nil, i), Value: []byte("v")})

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -55,9 +56,9 @@ func (n *Node) pages(ctx context.Context, prefix []byte, o ScanOptions) iter.Seq
 	return func(yield func(Page, error) bool) {
 		q, err := o.firstPage(prefix)
 		if what := q.newFeature(); err == nil && o.Sorted {
-			err = n.needLevelOf(ctx, cluster.ServiceLevel, "Sorted")
+			err = n.state.NeedLevelOf(ctx, cluster.ServiceLevel, "Sorted")
 		} else if err == nil && what != "" {
-			err = n.needLevel(ctx, what)
+			err = n.state.NeedLevel(ctx, what)
 		}
 		if err != nil {
 			yield(Page{}, err)
@@ -91,7 +92,7 @@ func (n *Node) pagesFrom(
 func (n *Node) scanPage(ctx context.Context, q *pageQuery) (Page, error) {
 	for p := n.newRequestRetry(q.read.hops); ; {
 		try := *q
-		try.forgetForeignVersion(n.routes.Load())
+		try.forgetForeignVersion(n.state.Routes.Load())
 		page, err := n.scanOnce(ctx, &p, &try)
 		if err == nil {
 			return page, nil
@@ -107,7 +108,7 @@ func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuer
 		return Page{}, err
 	}
 	for slot, o := cluster.Slot(q.slot), q.read; ; {
-		if s := n.serving.Load(); s != nil && s.slots.Has(slot) {
+		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
 			p, err := n.scanHere(ctx, s, q)
 			if err == kverr.ErrLookAgain {
 				continue
@@ -120,12 +121,12 @@ func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuer
 			patience.away()
 			return n.forwardScan(ctx, q)
 		}
-		own, mine := n.routes.Load(), cluster.AllSlots()
+		own, mine := n.state.Routes.Load(), cluster.AllSlots()
 		if !o.Foreign {
 			mine = own.SlotsWith(slot)
 		}
 		p, err := n.page(ctx, nil, mine, q)
-		if (o.Foreign || n.routes.Load() == own) && n.replicates(slot, o) {
+		if (o.Foreign || n.state.Routes.Load() == own) && n.replicates(slot, o) {
 			return p, err
 		}
 	}
@@ -133,13 +134,13 @@ func (n *Node) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuer
 
 // scanHere reads a page as primary. It takes the log's end after it has read the page, so that a
 // linearizable scan waits for everything that the page shows.
-func (n *Node) scanHere(ctx context.Context, s *ownership, q *pageQuery) (Page, error) {
+func (n *Node) scanHere(ctx context.Context, s *state.Ownership, q *pageQuery) (Page, error) {
 	if !q.read.AtLeast.IsZero() {
 		if err := n.servesVersion(ctx, s, q.read.AtLeast); err != nil {
 			return Page{}, err
 		}
 	}
-	p, err := n.page(ctx, s.reign, s.set, q)
+	p, err := n.page(ctx, s.Term, s.Set, q)
 	if err != nil {
 		return Page{}, err
 	}

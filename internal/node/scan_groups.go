@@ -15,7 +15,7 @@ const partsAhead = 8
 // parallel: each page finds its own way, whatever splits meanwhile. A scan with a limit is not
 // divided, since it may end in its first part.
 func (n *Node) scanParts(q pageQuery, o *ScanOptions) (parts []pageQuery) {
-	r := n.routes.Load()
+	r := n.state.Routes.Load()
 	if len(r.Targets) < 2 || o.Limit > 0 || o.LocalOnly || q.slot == q.last {
 		return nil
 	}

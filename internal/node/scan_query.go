@@ -91,7 +91,7 @@ func (q *pageQuery) sortByKey(o *ScanOptions) {
 	q.sorted = !tagged && o.Slot < 0 && !o.count && !o.anyOrder
 }
 
-// newFeature names what the query needs callsLevel for, if anything.
+// newFeature names what the query needs CallsLevel for, if anything.
 func (q *pageQuery) newFeature() string {
 	switch {
 	case q.count:

@@ -30,7 +30,7 @@ func (s *sortedScan) Divide(slots cluster.SlotSet) []cluster.SlotSet {
 	if s.q.read.Foreign && s.q.read.LocalOnly {
 		return []cluster.SlotSet{slots}
 	}
-	return s.n.routes.Load().Divide(slots)
+	return s.n.state.Routes.Load().Divide(slots)
 }
 
 func (s *sortedScan) Ask(

@@ -31,18 +31,18 @@ func (n *Node) dropShards(ctx context.Context) error {
 	t := time.NewTimer(time.Hour) // set before each wait
 	defer t.Stop()
 	for {
-		moved := n.stateMove.Wait()
+		moved := n.state.Moved.Wait()
 		var again <-chan time.Time
 		s, v := n.state.Load(), n.coord.View()
-		if s.machine.State != replica.Primary || s.reign == nil ||
-			!hasSplit(v.Groups[s.reign.Group]) {
+		if s.Machine.State != replica.Primary || s.Term == nil ||
+			!hasSplit(v.Groups[s.Term.Group]) {
 			d = nil
-		} else if d == nil || d.reign != s.reign {
-			d = &dropper{n: n, reign: s.reign}
+		} else if d == nil || d.reign != s.Term {
+			d = &dropper{n: n, reign: s.Term}
 		}
 		// Frames of the log name the view of the routes. By that, replicas know not to read the
 		// shards.
-		if d != nil && n.routes.Load().Version >= v.Version && d.turn(ctx, v) {
+		if d != nil && n.state.Routes.Load().Version >= v.Version && d.turn(ctx, v) {
 			t.Reset(n.proposals.pace())
 			again = t.C
 		}

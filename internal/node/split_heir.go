@@ -15,7 +15,7 @@ import (
 
 // inherits returns this node's group if the store still bears the name of one that it came out of.
 func (d *driver) inherits(v cluster.View) (cluster.Group, bool) {
-	g, m, listed := routing.Membership(v, d.n.member())
+	g, m, listed := routing.Membership(v, d.n.state.Member())
 	if !listed || g.Birth.IsZero() || d.m.Group == g.ID || d.m.Phase == replica.Installing ||
 		d.m.Info().Reads == replica.ReadNone {
 		return g, false
@@ -53,7 +53,7 @@ func (a *attempt) waitFirstPrimary(ctx context.Context) {
 	}
 	ctx, cancel := a.n.cfg.WithTimeout(ctx, a.n.cfg.Lease())
 	defer cancel()
-	_ = a.n.waitView(ctx, had)
+	_ = a.n.state.WaitView(ctx, had)
 }
 
 // mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a

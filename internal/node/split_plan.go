@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 )
 
 // groupToSplit returns this node's group, if the plan fits it.
@@ -23,7 +24,7 @@ func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster
 	}
 	err = n.soon(ctx, func() error {
 		v, listed := n.coord.View(), false
-		if g, _, listed = routing.Membership(v, n.member()); !listed {
+		if g, _, listed = routing.Membership(v, n.state.Member()); !listed {
 			return fmt.Errorf("%w: this node belongs to no group", kverr.ErrInvalid)
 		}
 		_, err := n.splitCommand(v, g.ID, p)
@@ -37,7 +38,7 @@ func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster
 func (n *Node) soon(ctx context.Context, check func() error) (err error) {
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
-	_ = n.waitState(ctx, func(*snapshot) bool {
+	_ = n.state.Wait(ctx, func(*state.Snapshot) bool {
 		err = check()
 		return err == nil || errors.Is(err, cluster.ErrInvalid)
 	})
@@ -128,7 +129,7 @@ func (n *Node) withdrawal(v cluster.View) []wanted {
 	if g := v.Groups[p.Group]; g.Splitting.Equal(p.Plan) {
 		return []wanted{{cmd: cluster.PlanSplit{On: g.On()}}}
 	}
-	if movedOn(v, p.On) { // until then, the plan may still arrive
+	if state.MovedOn(v, p.On) { // until then, the plan may still arrive
 		n.failedPlan.CompareAndSwap(p, nil)
 	}
 	return nil

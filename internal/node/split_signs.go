@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -18,7 +19,7 @@ import (
 
 // givenAway returns those of the slots whose shards bear a mark, or a note that is not void. A note
 // is void in the group that it names, and wherever that group's data has gone since.
-func (n *Node) givenAway(slots cluster.SlotSet) (out []GivenSlots, err error) {
+func (n *Node) givenAway(slots cluster.SlotSet) (out []state.GivenSlots, err error) {
 	h := n.engine.Base().History
 	for shard := range slots.Shards() {
 		s, err := n.engine.Signs(shard)
@@ -32,9 +33,9 @@ func (n *Node) givenAway(slots cluster.SlotSet) (out []GivenSlots, err error) {
 		default:
 			continue
 		}
-		i := slices.IndexFunc(out, func(g GivenSlots) bool { return g.To == to })
+		i := slices.IndexFunc(out, func(g state.GivenSlots) bool { return g.To == to })
 		if i < 0 {
-			i, out = len(out), append(out, GivenSlots{To: to})
+			i, out = len(out), append(out, state.GivenSlots{To: to})
 		}
 		out[i].Slots = out[i].Slots.Union(shard.Slots().Intersect(slots))
 	}
@@ -47,7 +48,7 @@ func passedThrough(h cluster.History, id cluster.GroupID) bool {
 		slices.ContainsFunc(h.Reigns, func(r cluster.Reign) bool { return h.GroupOf(r) == id })
 }
 
-func unionOf(list []GivenSlots) (out cluster.SlotSet) {
+func unionOf(list []state.GivenSlots) (out cluster.SlotSet) {
 	for _, g := range list {
 		out = out.Union(g.Slots)
 	}
@@ -74,14 +75,6 @@ func leftOver(v cluster.View, g cluster.Group) (out cluster.SlotSet) {
 	return out
 }
 
-// barredSlots returns the slots of this node's group that its store has given away.
-func (n *Node) barredSlots() []GivenSlots {
-	if list := n.barred.Load(); list != nil {
-		return *list
-	}
-	return nil
-}
-
 // findBarred compares the view with the signs in the store. They disagree if the view has lost a
 // split. While a store is installed, its signs cannot be read without waiting.
 func (d *driver) findBarred(v cluster.View) {
@@ -89,19 +82,19 @@ func (d *driver) findBarred(v cluster.View) {
 		return
 	}
 	n, slots := d.n, v.Groups[d.m.Group].Slots
-	var list []GivenSlots
+	var list []state.GivenSlots
 	if d.m.Info().Reads >= replica.ReadStale && n.engine.Base().History.Group == d.m.Group {
 		var err error
 		if list, err = n.givenAway(slots); err != nil {
 			n.tidied(err)
-			list = []GivenSlots{{Slots: slots}}
+			list = []state.GivenSlots{{Slots: slots}}
 		}
 	}
 	if len(list) > 0 && d.m.State == replica.Primary && d.ownershipKey.state != replica.Primary {
 		n.log.Warn("slots are not served: they left in a split that the view has lost",
 			"slots", unionOf(list).String(), "to", list[0].To.String())
 	}
-	n.barred.Store(&list)
+	n.state.Barred.Store(&list)
 }
 
 // claim is a set of slots that this primary is adding to its group. The dropper leaves their shards
@@ -113,7 +106,7 @@ type claim struct {
 
 // open returns the slots, unless the view shows the outcome. c may be nil.
 func (c *claim) open(v cluster.View) cluster.SlotSet {
-	if c == nil || !c.on.Group.IsZero() && movedOn(v, c.on) {
+	if c == nil || !c.on.Group.IsZero() && state.MovedOn(v, c.on) {
 		return cluster.SlotSet{}
 	}
 	return c.slots

@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 )
 
 // SplitStatus is the part of Status that concerns splits. Package kv documents the fields.
@@ -14,14 +15,8 @@ type SplitStatus struct {
 	HoldsEpoch   cluster.Epoch
 	Splitting    cluster.SplitPlan
 	Held         cluster.SlotSet
-	GivenAway    []GivenSlots
+	GivenAway    []state.GivenSlots
 	LeftoverKeys int64
-}
-
-// GivenSlots names the group that has the data of some slots.
-type GivenSlots struct {
-	Slots cluster.SlotSet
-	To    cluster.GroupID
 }
 
 // ShardBytes returns the size of the live entries in each shard.
@@ -32,8 +27,8 @@ func hasSplit(g cluster.Group) bool { return g.Copies > 0 }
 
 func (n *Node) describeSplit(s *Status, g cluster.Group, r *insync.Term) {
 	s.Splitting = cluster.SplitPlan{Slots: g.Splitting.Slots, To: slices.Clone(g.Splitting.To)}
-	s.Held = n.held.of(r).Intersect(g.Slots)
-	s.GivenAway = n.barredSlots()
+	s.Held = n.state.Held.Of(r).Intersect(g.Slots)
+	s.GivenAway = n.state.BarredSlots()
 	if !hasSplit(g) || s.Holds != g.ID {
 		return
 	}

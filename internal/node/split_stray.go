@@ -22,8 +22,8 @@ const orderNote = restoreNote - 1
 
 // stray returns why this node must not act on its membership in a view, or nil.
 func (n *Node) stray(v cluster.View) error {
-	m := n.state.Load().machine
-	g, _, listed := routing.Membership(v, n.member())
+	m := n.state.Load().Machine
+	g, _, listed := routing.Membership(v, n.state.Member())
 	if !listed || m.Phase == replica.Installing || m.Info().Reads == replica.ReadNone {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (d *driver) standAside(v cluster.View, why error) bool {
 		d.take(queued{ev: replica.Event{Kind: replica.Unlisted, View: v.Version}, view: true})
 	}
 	// A view from before this process may only be late.
-	if was := n.state.Load().cause; n.announcedIn(v) && (was == nil || was.Error() != why.Error()) {
+	if was := n.state.Load().Cause; n.state.AnnouncedIn(v) && (was == nil || was.Error() != why.Error()) {
 		n.log.Warn("this node takes no part in its group", "error", why)
 		d.publish(why)
 	}

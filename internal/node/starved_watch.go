@@ -61,7 +61,7 @@ func (s *situation) undisturbed() bool {
 func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	n := w.n
 	v, state := n.coord.View(), n.state.Load()
-	g, me, listed := routing.Membership(v, n.member())
+	g, me, listed := routing.Membership(v, n.state.Member())
 	// Below that level a host may report no delay, however busy it is.
 	if !listed || v.Level < cluster.ServiceLevel {
 		return
@@ -70,13 +70,13 @@ func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	w.noteSpells(s)
 	w.noteSince(s)
 	w.relief.noteChange(w, s)
-	w.relief.noteSince(n.member(), s)
-	w.wasInSync = w.wasInSync || me.InSync && n.announced()
+	w.relief.noteSince(n.state.Member(), s)
+	w.wasInSync = w.wasInSync || me.InSync && n.state.Announced()
 	if w.wasInSync && s.Own >= sched.CalmBelow {
 		w.excused.Store(now.Add(excusedFor).UnixNano())
 	}
-	r := state.reign
-	if state.machine.State != replica.Primary || r == nil || r.Group != g.ID || r.Epoch != g.Epoch {
+	r := state.Term
+	if state.Machine.State != replica.Primary || r == nil || r.Group != g.ID || r.Epoch != g.Epoch {
 		return
 	}
 	if w.reign != r {
@@ -121,7 +121,7 @@ func (w *loadWatch) noteSince(s *situation) {
 	w.since = map[cluster.MemberID]time.Time{}
 	for _, m := range s.group.InSync() {
 		better := func(other cluster.MemberID) bool { return s.StandsOut(m.Node, other.Node) }
-		if better(w.n.member()) &&
+		if better(w.n.state.Member()) &&
 			insync.HostsWith(s.group, better) >= insync.Least(s.group, w.n.cfg.MinInSync) {
 			w.since[m] = cmp.Or(old[m], s.now)
 		}

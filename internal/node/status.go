@@ -229,8 +229,8 @@ func (n *Node) Status() Status {
 	snap := n.state.Load()
 	v := n.coord.View()
 	base := n.engine.Base()
-	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.member().Store, Machine: snap.machine,
-		Since: snap.since, Cause: snap.cause,
+	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.state.Member().Store, Machine: snap.Machine,
+		Since: snap.Since, Cause: snap.Cause,
 		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version,
 		Index: n.engine.Index(), Delay: n.cfg.Delays().Own}
 	if n.disk != nil {
@@ -238,10 +238,10 @@ func (n *Node) Status() Status {
 	}
 	floor, end := n.ring.Bounds()
 	s.LogFloor, s.LogBytes = floor, n.ring.Size()
-	serving := n.serving.Load()
+	serving := n.state.Serving.Load()
 	s.CanRead = serving != nil
 	// A node that was stopped or suspended may not have noticed yet that its lease is over.
-	s.CanWrite = serving != nil && serving.write && n.hasLease(serving.reign)
+	s.CanWrite = serving != nil && serving.Write && n.hasLease(serving.Term)
 	c := &n.counters
 	s.StaleEvents, s.StaleMessages = c.staleEvents.Load(), c.staleMessages.Load()
 	s.Transitions, s.Flaps = c.transitions.Load(), c.flaps.count.Load()
@@ -249,21 +249,21 @@ func (n *Node) Status() Status {
 	s.SyncsDone, s.SyncsFailed = c.syncDone.Load(), c.syncFailed.Load()
 	s.DroppedTail, s.Entered = c.droppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired, s.CertExpires = n.evict.count.Load(), c.expired.Load(), n.certExpires()
-	g, ok := v.Groups[snap.machine.Group]
+	g, ok := v.Groups[snap.Machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()
 		s.Primary, s.PrimaryAddr = g.Primary.Node, v.Nodes[g.Primary.Node].Addr
 	}
-	switch info := snap.machine.Info(); {
-	case info.Role == replica.RolePrimary && snap.reign != nil:
-		s.LSN, s.Commit = end, snap.reign.Committed()
-		s.Replicas = n.replicas(g, snap.reign, end)
-		if l := snap.reign.WriteLimit.Load(); l != nil {
+	switch info := snap.Machine.Info(); {
+	case info.Role == replica.RolePrimary && snap.Term != nil:
+		s.LSN, s.Commit = end, snap.Term.Committed()
+		s.Replicas = n.replicas(g, snap.Term, end)
+		if l := snap.Term.WriteLimit.Load(); l != nil {
 			s.WriteRate = l.Rate()
 		}
 	case info.Role == replica.RoleReplica:
 		s.Commit = min(n.link.commit(), base.LSN)
-		s.Sidelined = n.load.excuses(g, snap.machine)
+		s.Sidelined = n.load.excuses(g, snap.Machine)
 	}
 	n.link.mu.Lock()
 	s.Link = LinkStatus{Up: n.link.a != nil, DownSince: n.link.downSince}
@@ -273,7 +273,7 @@ func (n *Node) Status() Status {
 	}
 	lastReign, _ := base.History.Last()
 	s.Holds, s.HoldsEpoch = base.History.Group, lastReign.Epoch
-	n.describeSplit(&s, g, snap.reign)
+	n.describeSplit(&s, g, snap.Term)
 	s.Sync = n.sync.snapshot()
 	return s
 }

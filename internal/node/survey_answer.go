@@ -76,12 +76,12 @@ func (n *Node) generation() cluster.ID {
 
 // describeService goes by what admits requests, and not by the view or the state.
 func (n *Node) describeService(d *survey.Node) {
-	s := n.serving.Load()
-	if s == nil || !n.hasLease(s.reign) {
+	s := n.state.Serving.Load()
+	if s == nil || !n.hasLease(s.Term) {
 		return
 	}
-	d.Reads, d.Lacks = s.slots.Set(), max(0, n.cfg.MinInSync-s.reign.Copies(n.cfg.Hosted))
-	if s.write {
-		d.Writes = s.writable.Set()
+	d.Reads, d.Lacks = s.Slots.Set(), max(0, n.cfg.MinInSync-s.Term.Copies(n.cfg.Hosted))
+	if s.Write {
+		d.Writes = s.Writable.Set()
 	}
 }

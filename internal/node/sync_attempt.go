@@ -202,7 +202,7 @@ func (a *attempt) dial(ctx context.Context) error {
 	if !ok || g.Primary.IsZero() || g.Transition.Kind == cluster.Failover {
 		return fmt.Errorf("%w: group %v has no primary now", kverr.ErrNoOwner, a.group)
 	}
-	if g.Primary == a.n.member() {
+	if g.Primary == a.n.state.Member() {
 		return fmt.Errorf("%w: this node is named primary", kverr.ErrBusy)
 	}
 	ctx, cancel := a.n.cfg.WithTimeout(ctx, a.n.cfg.ConnectTimeout)
@@ -359,7 +359,7 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 	if err := n.flush(ctx); err != nil {
 		return nil, err
 	}
-	o := &wire.Offer{Stamp: a.stamp(), Member: n.member()}
+	o := &wire.Offer{Stamp: a.stamp(), Member: n.state.Member()}
 	if g, ok := n.coord.View().Groups[a.group]; ok && n.hasBase(g) {
 		o.HasBase, o.Base, o.Changed = true, n.engine.Base(), n.engine.Changed()
 	}

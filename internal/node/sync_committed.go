@@ -91,13 +91,3 @@ func (a *attempt) keepCommitted(ctx context.Context, ans *wire.Answer) error {
 	})
 	return errors.Join(fmt.Errorf("%w: this node keeps %d of them", errPrimaryLacks, missing), err)
 }
-
-// dispute returns why a group of the view is stopped, or nil.
-func dispute(v cluster.View) error {
-	for _, id := range v.GroupIDs() {
-		if err := v.Groups[id].Dispute(); err != nil {
-			return err
-		}
-	}
-	return nil
-}

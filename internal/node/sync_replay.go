@@ -256,7 +256,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// catchUp decides when a replica has caught up, although the primary's log keeps growing. The
+// CatchUp decides when a replica has caught up, although the primary's log keeps growing. The
 // replica runs in laps. Each lap goes to where the log ended when the lap began. The replica has
 // caught up when a lap took no longer than lapTime, or when nothing is left.
 //

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/yield"
 	"github.com/hessonite/kv/replica"
@@ -115,21 +116,21 @@ func (n *Node) send(stream transport.Stream, head []byte) {
 func (n *Node) waitToLead(o *wire.Offer) {
 	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), min(n.cfg.Lease(), n.cfg.LinkTimeout)/2)
 	defer cancel()
-	_ = n.waitState(ctx, func(s *snapshot) bool {
-		m := s.machine
+	_ = n.state.Wait(ctx, func(s *state.Snapshot) bool {
+		m := s.Machine
 		return m.Group != o.Group || m.Epoch > o.Epoch ||
-			m.Epoch == o.Epoch && m.State != replica.Fenced && s.seal.Transition.IsZero()
+			m.Epoch == o.Epoch && m.State != replica.Fenced && s.Seal.Transition.IsZero()
 	})
 }
 
 // admit checks an offer. It returns a session for the replica, or the reason for a refusal.
 func (n *Node) admit(stream transport.Stream, o *wire.Offer) (*session, *wire.Refusal) {
 	st := n.state.Load()
-	r := st.reign
+	r := st.Term
 	// A draining primary waits for its replicas. After a failover, some may only now get in touch.
-	if st.machine.State != replica.Primary && st.machine.State != replica.Draining || r == nil {
+	if st.Machine.State != replica.Primary && st.Machine.State != replica.Draining || r == nil {
 		return nil, &wire.Refusal{Code: wire.RefuseNotPrimary,
-			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, st.machine.State)}
+			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, st.Machine.State)}
 	}
 	if o.Group != r.Group || o.Epoch != r.Epoch {
 		return nil, &wire.Refusal{Code: wire.RefuseEpoch,
@@ -398,7 +399,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 // until that is known.
 func (s *session) beat() wire.Beat {
 	p := s.probe.Load() // first: a probe that arrives after the look at the slots is too new for it
-	if p != 0 && s.n.held.any() {
+	if p != 0 && s.n.state.Held.Any() {
 		p = 0
 	}
 	s.probe.CompareAndSwap(p, 0)
@@ -423,7 +424,7 @@ func (s *session) view() uint64 {
 	if s.level == 0 {
 		return 0
 	}
-	return max(s.n.routes.Load().Version, s.n.held.settledBy())
+	return max(s.n.state.Routes.Load().Version, s.n.state.Held.SettledBy())
 }
 
 func (s *session) sendBeat(ctx context.Context) error {

@@ -21,7 +21,7 @@ func (t *sessions) enter(s *session) bool {
 		t.mu.Lock()
 		old := t.m[s.member.Node]
 		if old == nil {
-			if s.n.state.Load().reign != s.reign {
+			if s.n.state.Load().Term != s.reign {
 				t.mu.Unlock()
 				return false
 			}

@@ -60,7 +60,7 @@ func (n *Node) decide(s *session, o *wire.Offer) *wire.Answer {
 		stats := n.engine.Stats()
 		a.Bytes = stats.LiveBytes * full / cluster.NumShards
 		a.Entries = stats.Entries * full / cluster.NumShards
-		a.Cache = n.evicts() && n.hasLevel()
+		a.Cache = n.evicts() && n.state.HasLevel()
 		n.startRound(s, o, a)
 	}
 	return a
@@ -240,7 +240,7 @@ func (n *Node) streamShard(ctx context.Context, w *checkpoint.Writer, s *session
 		if err != nil {
 			return err
 		}
-		if s.reign.Fenced.Load() && n.state.Load().machine.State != replica.Fenced {
+		if s.reign.Fenced.Load() && n.state.Load().Machine.State != replica.Fenced {
 			return errReignOver
 		}
 		s.paced.Add(int64(len(b.Data)))

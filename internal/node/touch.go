@@ -36,7 +36,7 @@ func (n *Node) Touch(ctx context.Context, key []byte, ttl int64) (Item, error) {
 // that, which fails if the key is busy.
 func (n *Node) prolong(ctx context.Context, it Item, until int64) error {
 	op := Op{Kind: OpProlong, Key: it.Key, ExpiresAt: until}
-	if !n.hasLevel() {
+	if !n.state.HasLevel() {
 		op.Kind, op.Cond, op.Version = OpExpire, CondVersion, it.Version
 	}
 	_, err := n.Write(ctx, []Op{op}, WriteOptions{})

@@ -25,7 +25,7 @@ var errMovesOn = kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary)
 // positionFor returns the tip of a slot's group, and a recent position in its log, or zero. A
 // replica of the group takes that from its own log.
 func positionFor(n *Node, slot cluster.Slot, now time.Time) (*routing.Tip, cluster.Version) {
-	r := n.routes.Load()
+	r := n.state.Routes.Load()
 	i := int(r.Owner[slot]) - 1
 	if i < 0 {
 		return new(routing.Tip), cluster.Version{}
@@ -35,7 +35,7 @@ func positionFor(n *Node, slot cluster.Slot, now time.Time) (*routing.Tip, clust
 	if !at.IsZero() {
 		return known, at
 	}
-	if m := &n.state.Load().machine; m.State == replica.Following && m.Group == r.Targets[i].Group {
+	if m := &n.state.Load().Machine; m.State == replica.Following && m.Group == r.Targets[i].Group {
 		at = cluster.NewVersion(m.Group, m.Epoch, n.ring.Last())
 		known.Set(at)
 	}

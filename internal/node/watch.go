@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -245,7 +246,7 @@ type signals struct {
 }
 
 func (w *watch) signals(tick <-chan time.Time) signals {
-	return signals{w.n.stateMove.Wait(), w.n.ring.Commits.Wait(), tick}
+	return signals{w.n.state.Moved.Wait(), w.n.ring.Commits.Wait(), tick}
 }
 
 // wait waits until there may be more to read, and reports whether a tick came first.
@@ -277,13 +278,13 @@ func (w *watch) position() Position {
 // tell.
 func (w *watch) begin(from Position) (bool, error) {
 	s := w.n.state.Load()
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Opening:
 		return false, nil
 	case replica.Unassigned, replica.Failed, replica.Closed:
 		return false, w.stopped(s)
 	}
-	if w.group = s.machine.Group; !w.only.IsZero() && w.group != w.only {
+	if w.group = s.Machine.Group; !w.only.IsZero() && w.group != w.only {
 		return false, fmt.Errorf("%w: this node is not in group %s", kverr.ErrNoOwner, w.only)
 	}
 	limit, ok := w.limit(s)
@@ -324,11 +325,11 @@ func (w *watch) begin(from Position) (bool, error) {
 }
 
 // stopped returns why a node that is in no group, has failed or is closed has nothing to watch.
-func (w *watch) stopped(s *snapshot) error {
+func (w *watch) stopped(s *state.Snapshot) error {
 	e := &kverr.OpError{Op: "watch", Hint: "watch, from the last position, on a member of the group"}
-	switch s.machine.State {
+	switch s.Machine.State {
 	case replica.Failed:
-		e.Err = kverr.Both(kverr.ErrStorage, s.cause)
+		e.Err = kverr.Both(kverr.ErrStorage, s.Cause)
 	case replica.Closed:
 		return kverr.ErrClosed
 	default:

@@ -80,19 +80,19 @@ func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 	s := n.state.Load()
 	var least cluster.LSN
 	var err error
-	if s.reign != nil && s.machine.State != replica.Following {
-		err = n.confirm(ctx, s.reign, n.ring.Last())
+	if s.Term != nil && s.Machine.State != replica.Following {
+		err = n.confirm(ctx, s.Term, n.ring.Last())
 	} else {
 		err = n.waitFresh(ctx, 0)
 		least = n.engine.Base().LSN
 	}
 	for err == nil {
-		moved, committed := n.stateMove.Wait(), n.ring.Commits.Wait()
+		moved, committed := n.state.Moved.Wait(), n.ring.Commits.Wait()
 		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
 			return feedBatch{}, kverr.ErrLookAgain
 		}
 		if w.at >= least {
-			return feedBatch{Epoch: s.machine.Epoch, At: w.position(),
+			return feedBatch{Epoch: s.Machine.Epoch, At: w.position(),
 				Slots: n.coord.View().Groups[w.group].Slots}, nil
 		}
 		select {

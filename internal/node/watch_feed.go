@@ -30,7 +30,7 @@ func (n *Node) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) 
 		return deliver(b)
 	}
 	for {
-		moved := n.stateMove.Wait()
+		moved := n.state.Moved.Wait()
 		err := n.feedOnce(ctx, r, pass)
 		if gap, ok := errors.AsType[*GapError](err); ok {
 			before := r.From
@@ -100,7 +100,7 @@ func (n *Node) bridgeAt(
 // be asked.
 func (n *Node) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
 	id := v.Groups[g].Primary.Node
-	if !n.hasLevel() {
+	if !n.state.HasLevel() {
 		id = n.cfg.ID
 	}
 	return transport.Peer{ID: id, Addr: v.Nodes[id].Addr}
@@ -115,7 +115,7 @@ func (n *Node) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBat
 	defer cancel()
 	wg.Go(func() {
 		defer cancel()
-		_ = n.waitView(ctx, func(v cluster.View) bool { return n.feeder(v, r.Group) != from })
+		_ = n.state.WaitView(ctx, func(v cluster.View) bool { return n.feeder(v, r.Group) != from })
 	})
 	return n.feedAt(ctx, from, r, deliver)
 }
@@ -129,7 +129,7 @@ func (n *Node) feedAt(
 		return fmt.Errorf("%w: group %s has no primary", kverr.ErrNoOwner, r.Group)
 	case from.ID == n.cfg.ID:
 		err := n.feedHere(ctx, r, deliver)
-		if errors.Is(err, kverr.ErrStorage) && ctx.Err() == nil && !(n.hasLevel() && n.hasSuccessor()) {
+		if errors.Is(err, kverr.ErrStorage) && ctx.Err() == nil && !(n.state.HasLevel() && n.state.HasSuccessor()) {
 			return lasting{err}
 		}
 		return err
@@ -244,7 +244,7 @@ func (n *Node) serveWatch(s transport.Stream) {
 func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	w := n.newWatch(r.Prefix, r.From, r.KeysOnly)
 	defer w.close()
-	w.only, w.view, w.tell = r.Group, n.routes.Load().Version, r.Tell
+	w.only, w.view, w.tell = r.Group, n.state.Routes.Load().Version, r.Tell
 	if r.From.From == WatchNow {
 		b, err := w.commitPoint(ctx)
 		if err != nil {
@@ -271,7 +271,7 @@ func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBat
 			continue // a beat would tell the watcher that it misses nothing
 		}
 		told = w.position()
-		b := feedBatch{Epoch: n.state.Load().machine.Epoch, At: w.position(), Events: events}
+		b := feedBatch{Epoch: n.state.Load().Machine.Epoch, At: w.position(), Events: events}
 		if err := deliver(b); err != nil {
 			return err
 		}

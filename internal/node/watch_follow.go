@@ -43,7 +43,7 @@ func (n *Node) Follow(ctx context.Context, prefix []byte, o WatchOptions) iter.S
 				return err
 			}
 			if err := w.await(ctx, func(ctx context.Context) error {
-				return pause.after(ctx, err, n.stateMove.Wait())
+				return pause.after(ctx, err, n.state.Moved.Wait())
 			}); err != nil {
 				return err
 			}
@@ -90,7 +90,7 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 	v := w.n.coord.View()
 	// A node that has just started knows neither groups nor the level.
 	if len(v.Groups) > 0 && !w.n.holdsAll(v, w.slots) {
-		err := w.n.needLevel(ctx, "Follow at other groups")
+		err := w.n.state.NeedLevel(ctx, "Follow at other groups")
 		v = w.n.coord.View() // the node may have joined its group during that wait
 		if errors.Is(err, kverr.ErrInvalid) && !w.n.holdsAll(v, w.slots) {
 			err = lasting{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
@@ -108,7 +108,7 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 
 // holdsAll reports whether this node's group owns all of the slots.
 func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
-	g, _, listed := routing.Membership(v, n.member())
+	g, _, listed := routing.Membership(v, n.state.Member())
 	return listed && slots.Minus(g.Slots).IsEmpty()
 }
 

@@ -75,7 +75,7 @@ func (n *Node) watchGroups(
 	if err := checkWatchPrefix(prefix); err != nil {
 		return err
 	}
-	if err := n.needLevel(ctx, "AllGroups"); err != nil {
+	if err := n.state.NeedLevel(ctx, "AllGroups"); err != nil {
 		return err
 	}
 	w := n.newGroupsWatch(prefix, o, yield)
@@ -83,7 +83,7 @@ func (n *Node) watchGroups(
 	switch {
 	case from.Places != nil:
 		w.at = from.Places
-		n.catchUp(ctx, w.at.View) // in an older view a new group would seem to have ended
+		n.state.CatchUp(ctx, w.at.View) // in an older view a new group would seem to have ended
 	case from.From == WatchStart:
 		w.at = &Places{}
 	case from.From == WatchAfter: // of a host, from before its cluster could have more groups
@@ -187,7 +187,7 @@ func (w *groupsWatch) give(e Event) error {
 func (w *groupsWatch) takeView() error {
 	var v cluster.View
 	v, w.changed = w.n.layout.look(w.n.coord)
-	if !w.n.hasLevel() && !w.n.holdsAll(v, w.slots) {
+	if !w.n.state.HasLevel() && !w.n.holdsAll(v, w.slots) {
 		return &GapError{Why: "this node's group no longer holds the prefix"}
 	}
 	at, err := w.at.under(v, w.slots)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -33,7 +34,7 @@ func (l *layout) look(c cluster.Coordinator) (cluster.View, <-chan struct{}) {
 // sameLayout reports whether two views mean the same to a watch. Below the feature level, it also
 // matters which group the node is in.
 func sameLayout(a, b cluster.View) bool {
-	return min(a.Level, b.Level) >= callsLevel &&
+	return min(a.Level, b.Level) >= state.CallsLevel &&
 		maps.EqualFunc(a.Groups, b.Groups, func(a, b cluster.Group) bool {
 			return a.Slots.Equal(b.Slots) && parentOf(a) == parentOf(b)
 		})

@@ -186,12 +186,11 @@ func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
 	ctx, end := n.tasks.UntilCancel(ctx)
 	defer end()
 	if o.AllGroups {
-		if err := n.needLevel(ctx, "AllGroups"); err != nil {
+		if err := n.state.NeedLevel(ctx, "AllGroups"); err != nil {
 			return Position{}, err
 		}
 	}
-	patience := n.newRequestRetry(0)
-	ctx, cancel := context.WithTimeoutCause(ctx, patience.limit(), kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
+	ctx, cancel := context.WithTimeoutCause(ctx, n.state.RequestTimeout(false), kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
 	defer cancel()
 	if o.AllGroups || n.spansGroups() {
 		l, err := n.waitPlaces(ctx, cluster.AllSlots())
@@ -206,7 +205,7 @@ func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
 // waitPlaces repeats askPlaces until all groups have answered.
 func (n *Node) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
 	for pause := (watchPause{n: n}); ; {
-		moved := n.stateMove.Wait()
+		moved := n.state.Moved.Wait()
 		l, err := n.askPlaces(ctx, n.coord.View(), watched)
 		if err == nil {
 			return l, nil

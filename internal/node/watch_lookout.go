@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -35,7 +36,7 @@ type lookout struct {
 
 // footing is a state and a history in which the position of a watch was found valid.
 type footing struct {
-	state   *snapshot
+	state   *state.Snapshot
 	history cluster.History
 	limit   cluster.LSN // up to which the log could be shown
 }

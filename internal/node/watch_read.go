@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -17,16 +18,16 @@ import (
 
 // limit returns the LSN up to which the log may be shown. It returns false in a state in which log
 // and history may not belong together.
-func (w *watch) limit(s *snapshot) (cluster.LSN, bool) {
+func (w *watch) limit(s *state.Snapshot) (cluster.LSN, bool) {
 	switch {
-	case s.machine.Group != w.group:
+	case s.Machine.Group != w.group:
 		return 0, false
-	case s.reign != nil && s.reign.Group == w.group &&
-		(s.machine.State == replica.Primary || s.machine.State == replica.Draining):
-		return s.reign.Committed(), true
-	case s.machine.State == replica.Following:
+	case s.Term != nil && s.Term.Group == w.group &&
+		(s.Machine.State == replica.Primary || s.Machine.State == replica.Draining):
+		return s.Term.Committed(), true
+	case s.Machine.State == replica.Following:
 		told := w.n.link.commitTold()
-		return min(told.lsn, w.n.engine.Base().LSN), told.epoch == s.machine.Epoch
+		return min(told.lsn, w.n.engine.Base().LSN), told.epoch == s.Machine.Epoch
 	}
 	return 0, false
 }
@@ -38,7 +39,7 @@ func (w *watch) isCutOff() bool {
 	if _, ok := w.limit(s); !ok {
 		return true
 	}
-	if s.machine.State != replica.Following {
+	if s.Machine.State != replica.Following {
 		return !w.n.lease.valid()
 	}
 	a, cfg := w.n.link.attempt(), w.n.cfg
@@ -69,10 +70,10 @@ func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err err
 	w.leased, w.footing = nil, footing{}
 	s := w.n.state.Load()
 	switch {
-	case s.machine.State == replica.Unassigned || s.machine.State == replica.Failed ||
-		s.machine.State == replica.Closed:
+	case s.Machine.State == replica.Unassigned || s.Machine.State == replica.Failed ||
+		s.Machine.State == replica.Closed:
 		return nil, 0, w.stopped(s)
-	case s.machine.Group != w.group:
+	case s.Machine.Group != w.group:
 		return nil, 0, &kverr.OpError{Op: "watch",
 			Err:  fmt.Errorf("%w: this node has left group %s", kverr.ErrInvalid, w.group),
 			Hint: "watch, from the last position, on a member of the group"}
@@ -105,7 +106,7 @@ func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err err
 		}
 		return nil, 0, nil
 	}
-	if s.reign != nil && len(b) > 0 && !w.holdsLease() {
+	if s.Term != nil && len(b) > 0 && !w.holdsLease() {
 		// Without a lease, a forced failover may have dropped what only this node takes for
 		// committed.
 		return nil, 0, nil

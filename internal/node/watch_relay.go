@@ -54,7 +54,7 @@ func (r *relay) run(ctx context.Context) error {
 	n, request := r.n, r.request
 	first := true
 	for pause := (watchPause{n: n}); ; {
-		moved := n.stateMove.Wait()
+		moved := n.state.Moved.Wait()
 		now, err := n.commitPoints.ask(ctx, n, request.Group)
 		if err == nil {
 			// Watches often begin at the same position, so that of the first one is worth a try.

@@ -59,8 +59,7 @@ func (p *watchPause) refusedForGood(cause error) bool {
 	if p.refused.IsZero() {
 		p.refused = time.Now()
 	}
-	patience := p.n.newRequestRetry(0)
-	return time.Since(p.refused) >= patience.limit()
+	return time.Since(p.refused) >= p.n.state.RequestTimeout(false)
 }
 
 // await runs f, which waits for groups to answer and yields nothing. Once the watch has had no

@@ -67,7 +67,7 @@ func (w *watch) tellSplit(ctx context.Context) error {
 	}
 	ctx, cancel := w.n.cfg.WithTimeout(ctx, w.n.cfg.ProposeTimeout)
 	defer cancel()
-	_ = w.n.waitView(ctx, func(v cluster.View) bool { return v.Knows(note.to) })
+	_ = w.n.state.WaitView(ctx, func(v cluster.View) bool { return v.Knows(note.to) })
 	e := &SplitError{Group: note.to, Slots: note.slots, Resume: w.position(),
 		There: Position{From: WatchStart}}
 	if g, ok := w.n.coord.View().Groups[note.to]; ok {
@@ -90,7 +90,7 @@ func (w *watch) tellSplit(ctx context.Context) error {
 // takeView reports whether a feed is to tell its position because the view has changed. A new
 // member, which may soon lead, has no log from before it came.
 func (w *watch) takeView() bool {
-	r, before := w.n.routes.Load(), w.view
+	r, before := w.n.state.Routes.Load(), w.view
 	w.view = r.Version
 	return !w.only.IsZero() && r.Level >= cluster.GrowthLevel && r.Version != before
 }

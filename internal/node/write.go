@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -172,20 +173,20 @@ func (n *Node) Write(ctx context.Context, ops []Op, o WriteOptions) (cluster.Ver
 		return n.deliver(ctx, ops, o)
 	}
 	if what := newIn(ops, o.Request); what != "" {
-		if err := n.needLevel(ctx, what); err != nil {
+		if err := n.state.NeedLevel(ctx, what); err != nil {
 			return cluster.Version{}, o.Request.failed(err)
 		}
 	}
 	switch {
 	case o.Request.hasID():
 		return n.writeExactlyOnce(ctx, ops, o)
-	case o.Request == nil && !o.Local && n.routes.Load().Level >= cluster.ServiceLevel:
+	case o.Request == nil && !o.Local && n.state.Routes.Load().Level >= cluster.ServiceLevel:
 		return writeThroughFailovers(ctx, n, ops, o)
 	}
 	return n.deliver(ctx, ops, o)
 }
 
-// newIn names a part of a write that needs callsLevel. It returns "" if there is none.
+// newIn names a part of a write that needs CallsLevel. It returns "" if there is none.
 func newIn(ops []Op, q *Request) string {
 	for i := range ops {
 		switch {
@@ -224,15 +225,15 @@ func (n *Node) deliver(ctx context.Context, ops []Op, o WriteOptions) (cluster.V
 func (n *Node) tryWrite(
 	ctx context.Context, p *requestRetry, ops []Op, o WriteOptions,
 ) (cluster.Version, error) {
-	s := n.serving.Load()
+	s := n.state.Serving.Load()
 	// A hand-over or a split holds writes.
-	for s != nil && (!s.write || !ownsAll(s.writable, ops)) && ownsAll(s.slots, ops) {
+	for s != nil && (!s.Write || !ownsAll(s.Writable, ops)) && ownsAll(s.Slots, ops) {
 		if err := n.waitServing(ctx, s); err != nil {
 			return cluster.Version{}, err
 		}
-		s = n.serving.Load()
+		s = n.state.Serving.Load()
 	}
-	away := s == nil || !ownsAll(s.slots, ops)
+	away := s == nil || !ownsAll(s.Slots, ops)
 	if o.hops == 0 && o.Request.hasID() {
 		n.prepareTry(o.Request, ops, away)
 	}
@@ -247,16 +248,16 @@ func (n *Node) tryWrite(
 		}
 		return n.forwardWrite(ctx, ops, o)
 	case own:
-		return tryHere(ctx, n, s.reign, ops, o)
+		return tryHere(ctx, n, s.Term, ops, o)
 	}
-	return n.writeHere(ctx, s.reign, ops, o)
+	return n.writeHere(ctx, s.Term, ops, o)
 }
 
 // waitServing waits until this node publishes a new ownership in the place of s. The reign may know
 // of the change earlier, but only what is published counts.
-func (n *Node) waitServing(ctx context.Context, s *ownership) error {
-	moved := n.stateMove.Wait()
-	if n.serving.Load() != s {
+func (n *Node) waitServing(ctx context.Context, s *state.Ownership) error {
+	moved := n.state.Moved.Wait()
+	if n.state.Serving.Load() != s {
 		return nil
 	}
 	select {

@@ -50,8 +50,8 @@ func (n *Node) faultOfStore(err error) {
 func (n *Node) appendLocked(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
 	// The slots may have been released since the caller looked them up (write_gate.go). Then no
 	// condition is checked.
-	s := n.serving.Load()
-	if s == nil || s.reign != r || !ownsAll(s.writable, ops) {
+	s := n.state.Serving.Load()
+	if s == nil || s.Term != r || !ownsAll(s.Writable, ops) {
 		return 0, 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
 	q, t := sc.request, sc.try
@@ -144,7 +144,7 @@ func (n *Node) commitLocked(r *insync.Term, recs []record.Record) (cluster.LSN, 
 
 // commitLocked is Node.commitLocked for a try of a write. t may be nil.
 func (t *try) commitLocked(n *Node, r *insync.Term, recs []record.Record) (cluster.LSN, error) {
-	if !n.mayAppend(r, recs) {
+	if !n.state.MayAppend(r, recs) {
 		return 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
 	return n.applyLocked(r, recs, t)

@@ -21,12 +21,12 @@ func (n *Node) outlastFence(
 	if !n.cfg.Hosted || o.Local || o.repeats || o.Request.hasID() || !errors.Is(err, kverr.ErrFenced) {
 		return err
 	}
-	retry := n.newRequestRetry(0) // the sender of a forwarded write cannot try again
-	ctx, cancel := context.WithTimeout(ctx, retry.limit())
+	// the sender of a forwarded write cannot try again
+	ctx, cancel := context.WithTimeout(ctx, n.state.RequestTimeout(false))
 	defer cancel()
 	for ctx.Err() == nil {
-		moved, renewed := n.stateMove.Wait(), n.lease.renewed.Wait()
-		if !r.MayContinue(n.state.Load().machine) {
+		moved, renewed := n.state.Moved.Wait(), n.lease.renewed.Wait()
+		if !r.MayContinue(n.state.Load().Machine) {
 			break
 		}
 		if n.confirm(ctx, r, lsn) == nil {

@@ -91,9 +91,9 @@ func (n *Node) cacheFor(size int) (cache, bool) {
 	if int64(size) <= c.limit-c.high() && c.Usage().Evictable > 0 {
 		return c, true
 	}
-	s := n.serving.Load()
+	s := n.state.Serving.Load()
 	// Without slots, evictFor sends the write elsewhere.
-	return c, s == nil || c.CouldFit((*storage.SlotMask)(s.writable), size)
+	return c, s == nil || c.CouldFit((*storage.SlotMask)(s.Writable), size)
 }
 
 // evictFor evicts for a write of size bytes that has found no room: the write is large, or keepRoom
@@ -110,8 +110,8 @@ func (n *Node) evictFor(ctx context.Context, c cache, r *insync.Term, size, roun
 			return false, err
 		}
 	}
-	s := n.serving.Load()
-	if s == nil || s.reign != r {
+	s := n.state.Serving.Load()
+	if s == nil || s.Term != r {
 		return false, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
 	before := n.evict.count.Load()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -20,9 +21,9 @@ func isPlain(ops []Op, o WriteOptions) bool {
 func writeShort(
 	ctx context.Context, n *Node, ops []Op, o WriteOptions,
 ) (v cluster.Version, appended bool, err error) {
-	if s := n.serving.Load(); isPlain(ops, o) && n.takesPlainWrites(s) && ctx.Err() == nil {
+	if s := n.state.Serving.Load(); isPlain(ops, o) && n.takesPlainWrites(s) && ctx.Err() == nil {
 		if lsn, failed := n.appendPlain(s, &ops[0], o.try); lsn > 0 {
-			v, err = n.concludeWrite(ctx, s.reign, lsn, o, failed)
+			v, err = n.concludeWrite(ctx, s.Term, lsn, o, failed)
 			return v, true, err
 		}
 	}
@@ -30,15 +31,15 @@ func writeShort(
 }
 
 // takesPlainWrites reports whether a plain write would be appended without a wait. s may be nil.
-func (n *Node) takesPlainWrites(s *ownership) bool {
-	return s != nil && s.write && n.disk == nil && s.reign.WriteLimit.Load() == nil &&
-		!n.evict.starved.Load() && (n.cfg.MinInSync <= 1 || s.reign.Copies(n.cfg.Hosted) >= n.cfg.MinInSync)
+func (n *Node) takesPlainWrites(s *state.Ownership) bool {
+	return s != nil && s.Write && n.disk == nil && s.Term.WriteLimit.Load() == nil &&
+		!n.evict.starved.Load() && (n.cfg.MinInSync <= 1 || s.Term.Copies(n.cfg.Hosted) >= n.cfg.MinInSync)
 }
 
 // appendPlain appends and applies a plain write that checkOps has accepted. If it returns no LSN,
 // nothing has happened, and the long path has to find out why. The error is that of the store.
-func (n *Node) appendPlain(s *ownership, op *Op, t *try) (lsn cluster.LSN, failed error) {
-	if !s.writable.Has(op.slot) {
+func (n *Node) appendPlain(s *state.Ownership, op *Op, t *try) (lsn cluster.LSN, failed error) {
+	if !s.Writable.Has(op.slot) {
 		return 0, nil
 	}
 	sc := scratchPool.Get().(*scratch)
@@ -51,8 +52,8 @@ func (n *Node) appendPlain(s *ownership, op *Op, t *try) (lsn cluster.LSN, faile
 		rec.ExpiresAt = op.expiry(n.cfg.Wall(), storage.Entry{}, false)
 	}
 	size := rec.Size()
-	if n.serving.Load() == s && t.fitsLocked(s.reign) && n.engine.Reserve(size) == nil {
-		lsn, failed = t.commitLocked(n, s.reign, sc.one[:])
+	if n.state.Serving.Load() == s && t.fitsLocked(s.Term) && n.engine.Reserve(size) == nil {
+		lsn, failed = t.commitLocked(n, s.Term, sc.one[:])
 		n.engine.Release(size)
 	}
 	n.engine.Unlock(shard)

@@ -1,4 +1,4 @@
-package node
+package state
 
 import (
 	"sync/atomic"
@@ -18,8 +18,8 @@ type peakDelay struct {
 	since time.Time        // when the present span began
 }
 
-// note takes the present delay, and keeps it for at least as long as a failover may take.
-func (p *peakDelay) note(delay time.Duration, now time.Time) {
+// Note takes the present delay, and keeps it for at least as long as a failover may take.
+func (p *peakDelay) Note(delay time.Duration, now time.Time) {
 	if now.Sub(p.since) >= 2*cluster.MaxStretchedLease {
 		p.spans, p.since = [2]time.Duration{0, p.spans[0]}, now
 	}

@@ -1,4 +1,4 @@
-package node
+package state
 
 import (
 	"github.com/hessonite/kv/cluster"
@@ -13,9 +13,9 @@ import (
 // appended for those slots. Notes and marks concern shards that the group does not own, and have
 // a check of their own (split_drop.go).
 
-// mayAppend reports whether a reign may write to the slots of all records.
-func (n *Node) mayAppend(r *insync.Term, recs []record.Record) bool {
-	if s := n.serving.Load(); s != nil && s.reign == r && routing.HasAll(s.writable, recs) {
+// MayAppend reports whether a reign may write to the slots of all records.
+func (n *Shared) MayAppend(r *insync.Term, recs []record.Record) bool {
+	if s := n.Serving.Load(); s != nil && s.Term == r && routing.HasAll(s.Writable, recs) {
 		return true
 	}
 	c := n.clearing.Load()
@@ -29,9 +29,9 @@ type clearing struct {
 	slots *routing.SlotMap
 }
 
-// clearFor lets a reign write to slots that it does not serve, until the returned function is
+// ClearFor lets a reign write to slots that it does not serve, until the returned function is
 // called.
-func (n *Node) clearFor(r *insync.Term, slots cluster.SlotSet) func() {
+func (n *Shared) ClearFor(r *insync.Term, slots cluster.SlotSet) func() {
 	n.clearing.Store(&clearing{reign: r, slots: routing.NewSlotMap(slots)})
 	return func() { n.clearing.Store(nil) }
 }

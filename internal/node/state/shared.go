@@ -1,0 +1,137 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/wait"
+	"github.com/hessonite/kv/replica"
+)
+
+// Snapshot is the driver's state as others see it. It is replaced as a whole.
+type Snapshot struct {
+	Machine replica.Machine
+	Term    *insync.Term
+	Seal    cluster.Seal
+	Cause   error // why the machine is in this state, if something failed
+	Since   time.Time
+}
+
+// LatestRoutes returns the routes of the coordinator's view. The driver may not have taken that
+// view over yet. So code that would refuse a request because of n.routes looks here first.
+func (n *Shared) LatestRoutes() *routing.Routes {
+	r := n.Routes.Load()
+	if v := n.cfg.Coordinator.View(); v.Version > r.Version {
+		return routing.New(v)
+	}
+	return r
+}
+
+// Shared is what the driver publishes. Everything else in the node reads it without a lock, and may
+// wait for it to change.
+type Shared struct {
+	Routes   atomic.Pointer[routing.Routes]
+	Serving  atomic.Pointer[Ownership] // nil while the node does not serve
+	Identity atomic.Pointer[cluster.MemberID]
+	Barred   atomic.Pointer[[]GivenSlots] // see BarredSlots
+	Held     Holds                        // slots that this node owns but does not serve
+	Peak     peakDelay
+	Moved    wait.Event // the snapshot, the view or the served slots have changed
+
+	cfg      *config.Config
+	snapshot atomic.Pointer[Snapshot]
+	clearing atomic.Pointer[clearing] // slots that are emptied before they are served
+}
+
+// New returns the state of a node that is being opened.
+func New(cfg *config.Config) *Shared {
+	n := &Shared{cfg: cfg}
+	n.Identity.Store(&cluster.MemberID{Node: cfg.ID, Store: cfg.Store})
+	n.Routes.Store(routing.New(cfg.Coordinator.View()))
+	n.snapshot.Store(&Snapshot{Since: time.Now()})
+	return n
+}
+
+// Load returns the driver's last snapshot.
+func (n *Shared) Load() *Snapshot { return n.snapshot.Load() }
+
+// Store replaces the snapshot. Only the driver calls it.
+func (n *Shared) Store(s *Snapshot) { n.snapshot.Store(s) }
+
+// Ownership is what this node has to know to serve a key at once: its reign and its slots. It is
+// replaced as a whole (n.serving), and is nil while the node does not serve.
+type Ownership struct {
+	Term     *insync.Term
+	Set      cluster.SlotSet
+	Slots    *routing.SlotMap // set, for quick tests
+	Writable *routing.SlotMap // slots, without those whose writes a split holds
+	Write    bool             // false while a hand-over holds all writes
+}
+
+// Explain returns what keeps the coordinator from deciding or a group from serving, or nil if that
+// is not known.
+func (n *Shared) Explain() error {
+	if e, ok := n.cfg.Coordinator.(cluster.Explainer); ok {
+		if err := e.Explain(); err != nil {
+			return err
+		}
+	}
+	return dispute(n.cfg.Coordinator.View())
+}
+
+// Explained adds that explanation to an error that does not contain it yet.
+func (n *Shared) Explained(err error) error {
+	if why := n.Explain(); err != nil && why != nil && !strings.Contains(err.Error(), why.Error()) {
+		return fmt.Errorf("%w: %w", err, why)
+	}
+	return err
+}
+
+// Announced reports whether the view lists this process. Then it shows at least what there was when
+// the node was opened.
+func (n *Shared) Announced() bool { return n.AnnouncedIn(n.cfg.Coordinator.View()) }
+
+func (n *Shared) AnnouncedIn(v cluster.View) bool {
+	me := n.Member()
+	known := v.Nodes[me.Node]
+	return known.Incarnation == n.cfg.Incarnation && known.Store == me.Store
+}
+
+func (n *Shared) Member() cluster.MemberID { return *n.Identity.Load() }
+
+// HasSuccessor reports whether another member can take over the group of which the view names this
+// node as primary.
+func (n *Shared) HasSuccessor() bool {
+	g, ok := n.cfg.Coordinator.View().GroupOf(n.cfg.ID)
+	return ok && g.Primary.Node == n.cfg.ID && len(g.InSync()) > 1
+}
+
+// BarredSlots returns the slots of this node's group that its store has given away.
+func (n *Shared) BarredSlots() []GivenSlots {
+	if list := n.Barred.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+// GivenSlots names the group that has the data of some slots.
+type GivenSlots struct {
+	Slots cluster.SlotSet
+	To    cluster.GroupID
+}
+
+// dispute returns why a group of the view is stopped, or nil.
+func dispute(v cluster.View) error {
+	for _, id := range v.GroupIDs() {
+		if err := v.Groups[id].Dispute(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
