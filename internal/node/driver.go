@@ -315,7 +315,7 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 			n.sessions.closeAll()
 		}
 	case replica.ReleaseLease:
-		n.lease.release(from)
+		n.lease.Release(from)
 	case replica.DropData:
 		if err := n.dropData(); err != nil {
 			d.post(replica.Event{Kind: replica.StorageFault}, err)
@@ -368,7 +368,6 @@ func (d *driver) openReign() {
 var (
 	errUnlisted  = errors.New("this node was removed from its group")
 	errSealed    = errors.New("a failover of the group has begun")
-	errLeaseOver = errors.New("the lease was not renewed in time")
 	errPatience  = errors.New("the first copy of the data made no progress within SyncPatience")
 	errMovedOn   = errors.New("the cluster's view has changed meanwhile")
 	errResetting = errors.New("a reset of this node was ordered")

@@ -3,6 +3,7 @@ package node
 import (
 	"sync/atomic"
 
+	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -17,7 +18,7 @@ type flaps struct {
 func (f *flaps) note(t replica.Transition) {
 	switch {
 	case t.From.State == t.To.State:
-	case t.Event.Kind == replica.LeaseLost && t.Cause == errLeaseOver: //nolint:errorlint // itself
+	case t.Event.Kind == replica.LeaseLost && t.Cause == lease.ErrOver: //nolint:errorlint // itself
 		f.count.Add(1)
 	case t.To.State == replica.Unassigned:
 		f.followed = replica.Machine{}

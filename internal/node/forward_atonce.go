@@ -104,7 +104,7 @@ func (a *atOnce) set(
 	if o.try = nil; lsn == 0 { // the next request reuses its memory
 		return e, nil
 	}
-	if err != nil || !o.Local && !r.Solo.Load() || !n.hasLease(r) || n.stillEnough(r, o) != nil {
+	if err != nil || !o.Local && !r.Solo.Load() || !n.lease.HeldBy(r) || n.stillEnough(r, o) != nil {
 		return e, &appended{r, lsn, o, err}
 	}
 	e = newAnswer(id, 0)

@@ -9,8 +9,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
@@ -44,12 +46,13 @@ func openRing(limit int64, end, first cluster.LSN) *replog.Log {
 
 // bareNode is a node that serves nothing and runs nothing.
 func bareNode() *Node {
-	n := &Node{cfg: &config.Config{ID: "n1", Keeper: shortLease{}, Timing: config.Timing{Patience: 1}}, log: hclog.NewNullLogger(),
+	n := &Node{cfg: &config.Config{ID: "n1", Keeper: shortLease{}, Clock: clock.New(),
+		Timing: config.Timing{Patience: 1}}, log: hclog.NewNullLogger(),
 		tasks: wait.NewTasks(),
 		coord: &fleeting{views: []cluster.View{{}}}}
 	n.cfg.Coordinator = n.coord
 	n.state = state.New(n.cfg)
-	n.lease = &leaseHolder{n: n, keeper: shortLease{}}
+	n.lease = lease.New(lease.Env{Config: n.cfg, State: n.state, Tasks: n.tasks})
 	n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Unassigned}})
 	return n
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"time"
 
+	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -36,7 +37,7 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 	case to == replica.Failed && from != replica.Failed:
 		return "this node has failed and serves nothing",
 			"repair what the cause names and open the node again, or Reset it"
-	case t.Event.Kind == replica.LeaseLost && t.Cause == errLeaseOver: //nolint:errorlint // itself
+	case t.Event.Kind == replica.LeaseLost && t.Cause == lease.ErrOver: //nolint:errorlint // itself
 		return "the lease is lost: this primary serves nothing until it has another",
 			"check that this node reaches the voters, that a majority of them runs, " +
 				"and that no host is paused or starved of CPU time"

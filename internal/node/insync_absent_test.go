@@ -33,7 +33,7 @@ func TestMemberThatIsCutOffIsNotAskedAllTheTime(t *testing.T) {
 		r := g.primary.state.Load().Term
 		c := rollCall{n: g.primary, from: deaf{[]cluster.MemberID{g.replica.state.Member()}}, silent: map[cluster.MemberID]bool{}}
 		c.look(ctx, r)
-		lease := g.primary.lease.keeper.Lease()
+		lease := g.primary.cfg.Lease()
 		if next := c.look(ctx, r); next < lease/8 || r.IsGone(g.replica.state.Member()) {
 			t.Errorf("it is asked again after %v of a lease of %v", next, lease)
 		}

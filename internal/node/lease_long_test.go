@@ -63,7 +63,7 @@ func TestBeatsTellOfTheLease(t *testing.T) {
 			t.Errorf("with a short lease: %+v", b)
 		}
 		c.length.Store(0)
-		n.lease.release(n.state.Load().Machine)
+		n.lease.Release(n.state.Load().Machine)
 		synctest.Wait()
 		if b := c.released.Load(); b == nil || b.Answered != c.granted.Load() {
 			t.Errorf("the release after the grant to heartbeat %d: %+v", c.granted.Load(), b)

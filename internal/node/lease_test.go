@@ -113,7 +113,7 @@ func TestBeatOvertakenByARelease(t *testing.T) {
 		o.mu.Lock()
 		o.hold = true
 		o.mu.Unlock()
-		n.lease.kick()
+		n.lease.Kick()
 		<-o.held
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
@@ -36,7 +37,7 @@ type Node struct {
 	disk   storage.Durable // the engine, if it is on disk
 	ring   *replog.Log
 	coord  cluster.Coordinator
-	lease  *leaseHolder
+	lease  *lease.Holder
 
 	drv        *driver
 	proposals  *proposals
@@ -137,7 +138,11 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.sync.n, n.load.n = n, n
 	n.drv = newDriver(n)
 	n.proposals = newProposals(n)
-	n.lease = newLeaseHolder(n, keeper)
+	n.lease = lease.New(lease.Env{
+		Config: n.cfg, State: n.state, Tasks: n.tasks, Post: n.drv.post,
+		Resetting: func() bool { return n.resetting.Load() != nil },
+		Granted:   func() { n.age.noteLease(n) },
+	})
 	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {
 		// Surveys begin first and end last, or this node would look like one of an older release.
@@ -154,7 +159,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	}
 	n.loops.Go(func() error { n.drv.run(); return nil })
 	n.loops.Go(func() error { return n.watchView(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.lease.run(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.lease.Run(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.proposals.run(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.tellLevel(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
@@ -252,7 +257,7 @@ func (n *Node) Logger() hclog.Logger { return n.log }
 func (n *Node) watchView(ctx context.Context) error {
 	for range n.coord.Watch(ctx) {
 		n.drv.kick()
-		n.lease.kick()
+		n.lease.Kick()
 		n.state.Moved.Notify()
 		n.layout.look(n.coord)
 	}
@@ -280,7 +285,7 @@ func (n *Node) Close() error {
 		// The link must be gone by now. On a link that is up, the node reports that it has caught
 		// up, and the primary would take it back into the set.
 		n.leaveSet(ctx)
-		n.lease.goodbye(ctx)
+		n.lease.Goodbye(ctx)
 		cancel()
 		n.stop()
 	})

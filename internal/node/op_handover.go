@@ -152,7 +152,7 @@ func (n *Node) linked(m cluster.MemberID) bool {
 
 // carryOver carries out the steps of the hand-over.
 func (n *Node) carryOver(ctx context.Context, h *handOver) error {
-	if err := n.lease.renew(ctx, h.reign); err != nil { // the last one before the transition
+	if err := n.lease.Renew(ctx, h.reign); err != nil { // the last one before the transition
 		return err
 	}
 	bctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
@@ -228,7 +228,7 @@ func (n *Node) drain(ctx context.Context, h *handOver) error {
 	}
 	end := n.ring.Last() // the log's gate is closed: nothing is appended after this
 	err := h.reign.Wait(ctx, end)
-	if err == nil && n.hasLease(h.reign) {
+	if err == nil && n.lease.HeldBy(h.reign) {
 		h.reign.Drained.Store(uint64(end))
 	}
 	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.reign.Reached(h.to, end) {

@@ -40,7 +40,7 @@ func (n *Node) Reset(ctx context.Context) error {
 	if err != nil {
 		if !errors.Is(err, kverr.ErrUnconfirmed) {
 			n.resetting.Store(nil) // refused: nothing has changed
-			n.lease.kick()
+			n.lease.Kick()
 		}
 		return kverr.InOp("reset", "", err)
 	}
@@ -77,7 +77,7 @@ func (o *resetOrder) tell(err error) {
 func (n *Node) withdrawReset(order *resetOrder, why error) {
 	if order != nil && n.resetting.CompareAndSwap(order, nil) {
 		order.tell(why)
-		n.lease.kick()
+		n.lease.Kick()
 		n.drv.kick()
 	}
 }
@@ -173,7 +173,7 @@ func (n *Node) stepDown(ctx context.Context, why error) error {
 	case replica.Fenced:
 		// A grant may be on its way here. It does not count after this release. If the driver was
 		// told of a grant before, the LeaseLost below undoes that.
-		n.lease.release(m)
+		n.lease.Release(m)
 	default:
 		return nil
 	}
@@ -181,7 +181,7 @@ func (n *Node) stepDown(ctx context.Context, why error) error {
 	if err != nil && !errors.Is(err, replica.ErrStaleEvent) {
 		return err
 	}
-	n.lease.release(m)
+	n.lease.Release(m)
 	return nil
 }
 

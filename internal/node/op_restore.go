@@ -276,7 +276,7 @@ func (rs *restoring) replace(ctx context.Context) error {
 	if err := n.tryReset(ctx); err != nil {
 		if !errors.Is(err, kverr.ErrUnconfirmed) {
 			n.resetting.Store(nil) // refused: all is as it was
-			n.lease.kick()
+			n.lease.Kick()
 			return err
 		}
 		if order.with.CompareAndSwap(with, keepData) {

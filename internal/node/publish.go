@@ -28,7 +28,7 @@ func (d *driver) publish(cause error) {
 	}
 	n.state.Moved.Notify()
 	if d.m.State != old.Machine.State {
-		n.lease.kick()
+		n.lease.Kick()
 	}
 }
 
@@ -119,6 +119,6 @@ func (d *driver) publishView(v cluster.View) {
 	d.n.state.Routes.Store(routing.New(v))
 	d.n.state.Moved.Notify()
 	if d.m.State == replica.Fenced {
-		d.n.lease.kick() // whatever kept the lease from this node may have ended
+		d.n.lease.Kick() // whatever kept the lease from this node may have ended
 	}
 }

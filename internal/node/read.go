@@ -89,7 +89,7 @@ func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byt
 // after the read. If the primary was stopped in between, others may have overwritten the value. If
 // the slot was given away, and perhaps came back, it may have been empty for a moment.
 func (n *Node) stillServes(s *state.Ownership) bool {
-	return n.state.Serving.Load() == s && n.lease.holds()
+	return n.state.Serving.Load() == s && n.lease.Holds()
 }
 
 // Get reads a key. The value is stored in dst if that has room.
@@ -189,7 +189,7 @@ func (n *Node) getHere(
 // cheaper one.
 func (n *Node) answers(ctx context.Context, s *state.Ownership, seen cluster.LSN, o ReadOptions) error {
 	if o.Linearizable {
-		if err := n.confirm(ctx, s.Term, seen); err != nil {
+		if err := n.lease.Confirm(ctx, s.Term, seen); err != nil {
 			return err
 		}
 	}
@@ -198,7 +198,7 @@ func (n *Node) answers(ctx context.Context, s *state.Ownership, seen cluster.LSN
 		return nil
 	case n.state.Serving.Load() != s:
 		return kverr.ErrLookAgain
-	case o.Stale > 0 && !n.hasLease(s.Term) || !n.lease.holds():
+	case o.Stale > 0 && !n.lease.HeldBy(s.Term) || !n.lease.Holds():
 		return kverr.ErrLapsed
 	}
 	return nil

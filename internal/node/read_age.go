@@ -60,7 +60,7 @@ func (d *dataAge) noteLease(n *Node) {
 		return
 	}
 	m := newMoment(n, term{s.Term.Group, s.Term.Epoch}, n.cfg.Clock.Now())
-	if !n.state.Held.Any() && n.state.Held.SettledBy() <= m.routes.Version && n.hasLease(s.Term) {
+	if !n.state.Held.Any() && n.state.Held.SettledBy() <= m.routes.Version && n.lease.HeldBy(s.Term) {
 		d.current.Store(m)
 	}
 }

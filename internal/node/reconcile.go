@@ -119,7 +119,7 @@ func (d *driver) sealIfAsked(v cluster.View) {
 			d.seal = cluster.Seal{}
 			d.publish(nil)
 			// If this node was promoted, it may ask for the lease only from now on.
-			d.n.lease.kick()
+			d.n.lease.Kick()
 		}
 		return
 	}
@@ -128,5 +128,5 @@ func (d *driver) sealIfAsked(v cluster.View) {
 	}
 	d.seal = d.n.sealAt(g.Transition.ID)
 	d.publish(nil)
-	d.n.lease.kick()
+	d.n.lease.Kick()
 }

@@ -122,11 +122,11 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	for {
-		moved, renewed := n.state.Moved.Wait(), n.lease.renewed.Wait()
+		moved, renewed := n.state.Moved.Wait(), n.lease.Renewed.Wait()
 		r, serving := n.state.Routes.Load(), n.state.Serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
 		// But a reign that is fenced meanwhile has to wait for the driver.
-		if err == kverr.ErrLapsed && n.lease.valid() && (serving == nil || !serving.Term.Fenced.Load()) {
+		if err == kverr.ErrLapsed && n.lease.Valid() && (serving == nil || !serving.Term.Fenced.Load()) {
 			return true, nil
 		}
 		if n.state.Load() != s || r != p.routes || serving != p.serving {

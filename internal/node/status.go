@@ -17,7 +17,7 @@ import (
 
 // counters are the numbers of events that Status reports.
 type counters struct {
-	staleEvents, staleMessages, transitions, beatErrors atomic.Uint64
+	staleEvents, staleMessages, transitions atomic.Uint64
 	// As primary: offers that were answered with log only, with a delta, or in full.
 	syncLog, syncDelta, syncFull atomic.Uint64
 	// As replica: answers with log only, and answers with shards.
@@ -241,7 +241,7 @@ func (n *Node) Status() Status {
 	serving := n.state.Serving.Load()
 	s.CanRead = serving != nil
 	// A node that was stopped or suspended may not have noticed yet that its lease is over.
-	s.CanWrite = serving != nil && serving.Write && n.hasLease(serving.Term)
+	s.CanWrite = serving != nil && serving.Write && n.lease.HeldBy(serving.Term)
 	c := &n.counters
 	s.StaleEvents, s.StaleMessages = c.staleEvents.Load(), c.staleMessages.Load()
 	s.Transitions, s.Flaps = c.transitions.Load(), c.flaps.count.Load()

@@ -77,7 +77,7 @@ func (n *Node) generation() cluster.ID {
 // describeService goes by what admits requests, and not by the view or the state.
 func (n *Node) describeService(d *survey.Node) {
 	s := n.state.Serving.Load()
-	if s == nil || !n.hasLease(s.Term) {
+	if s == nil || !n.lease.HeldBy(s.Term) {
 		return
 	}
 	d.Reads, d.Lacks = s.Slots.Set(), max(0, n.cfg.MinInSync-s.Term.Copies(n.cfg.Hosted))

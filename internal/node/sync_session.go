@@ -404,7 +404,7 @@ func (s *session) beat() wire.Beat {
 	}
 	s.probe.CompareAndSwap(p, 0)
 	_, end := s.n.ring.Bounds()
-	if p != 0 && !s.n.lease.valid() {
+	if p != 0 && !s.n.lease.Valid() {
 		p = 0
 	}
 	s.told = s.reign.Committed()

@@ -81,7 +81,7 @@ func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 	var least cluster.LSN
 	var err error
 	if s.Term != nil && s.Machine.State != replica.Following {
-		err = n.confirm(ctx, s.Term, n.ring.Last())
+		err = n.lease.Confirm(ctx, s.Term, n.ring.Last())
 	} else {
 		err = n.waitFresh(ctx, 0)
 		least = n.engine.Base().LSN

@@ -40,7 +40,7 @@ func (w *watch) isCutOff() bool {
 		return true
 	}
 	if s.Machine.State != replica.Following {
-		return !w.n.lease.valid()
+		return !w.n.lease.Valid()
 	}
 	a, cfg := w.n.link.attempt(), w.n.cfg
 	return a != nil && a.inStep.Load() &&
@@ -117,11 +117,11 @@ func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err err
 // holdsLease reports whether a primary may show what it has read. If not, leased tells when to look
 // again.
 func (w *watch) holdsLease() bool {
-	if w.n.lease.valid() {
+	if w.n.lease.Valid() {
 		return true
 	}
-	w.leased = w.n.lease.renewed.Wait()
-	return w.n.lease.valid()
+	w.leased = w.n.lease.Renewed.Wait()
+	return w.n.lease.Valid()
 }
 
 // decode turns whole entries into events, up to limit. It stops after the note of a split.

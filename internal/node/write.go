@@ -358,7 +358,7 @@ func (n *Node) writeHere(
 	case isRefusal(err):
 		// This answer tells what a key holds, or that it holds nothing. So it has to be as reliable
 		// as a linearizable read.
-		if werr := n.confirm(ctx, r, seen); werr != nil {
+		if werr := n.lease.Confirm(ctx, r, seen); werr != nil {
 			// Whatever the key holds, nothing was written.
 			return cluster.Version{}, cmp.Or(kverr.Without(werr, kverr.ErrUnconfirmed), kverr.ErrFenced)
 		}
@@ -390,7 +390,7 @@ func (n *Node) confirmUnchanged(
 	if seen > 0 {
 		v = insync.VersionAt(n.engine, r, seen)
 	}
-	if err := n.confirm(ctx, r, seen); err != nil || !o.Request.hasID() && !o.try.repeated() {
+	if err := n.lease.Confirm(ctx, r, seen); err != nil || !o.Request.hasID() && !o.try.repeated() {
 		return v, err
 	}
 	return v, n.stillEnough(r, o)
@@ -405,7 +405,7 @@ func (n *Node) confirmWritten(
 	if err := n.acknowledge(ctx, r, lsn, o); err != nil {
 		return v, err
 	}
-	if !n.hasLease(r) && lsn > r.DrainedTo() {
+	if !n.lease.HeldBy(r) && lsn > r.DrainedTo() {
 		return v, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrFenced)
 	}
 	return v, n.stillEnough(r, o)

@@ -25,11 +25,11 @@ func (n *Node) outlastFence(
 	ctx, cancel := context.WithTimeout(ctx, n.state.RequestTimeout(false))
 	defer cancel()
 	for ctx.Err() == nil {
-		moved, renewed := n.state.Moved.Wait(), n.lease.renewed.Wait()
+		moved, renewed := n.state.Moved.Wait(), n.lease.Renewed.Wait()
 		if !r.MayContinue(n.state.Load().Machine) {
 			break
 		}
-		if n.confirm(ctx, r, lsn) == nil {
+		if n.lease.Confirm(ctx, r, lsn) == nil {
 			return n.stillEnough(r, o)
 		}
 		select {
