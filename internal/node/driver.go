@@ -193,7 +193,7 @@ func (d *driver) moved(from replica.Machine, q queued) {
 		d.arm()
 	}
 	if to.State == replica.Joining && from.State != replica.Joining {
-		d.n.gained()
+		d.n.link.Gained()
 		d.joinLimit.Reset(d.n.cfg.SyncPatience)
 	} else if to.State != replica.Joining {
 		d.joinLimit.Stop()
@@ -213,7 +213,7 @@ func (d *driver) arm() {
 		if d.m.Phase == replica.Waiting {
 			t = max(t, d.n.retry.Left())
 		}
-		d.n.touch()
+		d.n.link.Touch()
 		d.armed = time.Now()
 		d.deadline.Reset(t)
 	}
@@ -228,7 +228,7 @@ func (d *driver) deadlineFired() {
 	}
 	from := d.armed
 	if d.m.Phase == replica.Receiving || d.m.Phase == replica.CatchingUp {
-		from = d.n.lastProgress()
+		from = d.n.link.LastProgress()
 	}
 	if d.m.Phase != replica.Waiting {
 		limit = d.n.cfg.Stretch(limit)
@@ -256,11 +256,11 @@ func (d *driver) patienceFired() {
 	// A primary that lives answers at least this often.
 	answers := max(cfg.LinkTimeout, cfg.RetryMax+2*cfg.ConnectTimeout)
 	if _, m, listed := routing.Membership(d.n.coord.View(), d.n.state.Member()); listed && m.Unsure &&
-		time.Since(time.Unix(0, d.n.link.lastIO.Load())) >= answers {
+		time.Since(time.Unix(0, d.n.link.LastIO.Load())) >= answers {
 		d.joinLimit.Reset(d.n.cfg.SyncPatience)
 		return
 	}
-	if idle := time.Since(d.n.lastBytes()); idle < d.n.cfg.SyncPatience {
+	if idle := time.Since(d.n.link.LastBytes()); idle < d.n.cfg.SyncPatience {
 		d.joinLimit.Reset(d.n.cfg.SyncPatience - idle)
 		return
 	}

@@ -23,9 +23,9 @@ func (n *Node) committed(lsn cluster.LSN, fault error) {
 	if r := n.state.Load().Term; r != nil {
 		r.CommittedHere(lsn)
 	}
-	n.baseAdvanced()
-	if a := n.link.attempt(); a != nil {
-		a.wakeAck()
+	n.link.BaseAdvanced()
+	if a := n.link.Link(); a != nil {
+		a.WakeAck()
 	}
 }
 

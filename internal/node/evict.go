@@ -94,7 +94,7 @@ func (n *Node) relieve(ctx context.Context, c cache) bool {
 	if s == nil || !s.Write {
 		defer n.unlockRoom()
 		if n.state.Load().Machine.State == replica.Following {
-			n.tidied(n.trimTombstones(c, n.link.commit()))
+			n.tidied(n.trimTombstones(c, n.link.Commit()))
 			n.tidied(c.Compact(c.high()-c.run(), replicaDead))
 		}
 		return false

@@ -66,7 +66,7 @@ func TestBeatsNameTheViewFromLevel1(t *testing.T) {
 		})
 		g := openPair(t, network.Node("n1"), network.Node("n2"), cluster.WithView(cluster.View{Version: 1}))
 		g.follow()
-		if v, ok := g.replica.link.servedBy(); ok {
+		if v, ok := g.replica.link.ServedBy(); ok {
 			t.Errorf("the replica heard of view %d at level 0", v)
 		}
 		if longer.Load() {
@@ -78,7 +78,7 @@ func TestBeatsNameTheViewFromLevel1(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if got, ok := g.replica.link.servedBy(); !ok || got < v.Version {
+		if got, ok := g.replica.link.ServedBy(); !ok || got < v.Version {
 			t.Errorf("the replica heard of view %d, %v; the level was raised by %d", got, ok, v.Version)
 		}
 	})

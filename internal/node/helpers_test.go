@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
@@ -52,6 +53,7 @@ func bareNode() *Node {
 		coord: &fleeting{views: []cluster.View{{}}}}
 	n.cfg.Coordinator = n.coord
 	n.state = state.New(n.cfg)
+	n.link = uplink.New(n.cfg, n.state)
 	n.lease = lease.New(lease.Env{Config: n.cfg, State: n.state, Tasks: n.tasks})
 	n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Unassigned}})
 	return n

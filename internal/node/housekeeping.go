@@ -51,7 +51,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 				n.purge(limit)
 			}
 		case replica.Following:
-			n.purge(n.link.commit())
+			n.purge(n.link.Commit())
 		}
 		if e, ok := n.cfg.Engine.(storage.Settler); ok {
 			n.tidied(e.Settle())

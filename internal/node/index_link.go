@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -27,11 +26,8 @@ func asksForIndex(n *Node) (since time.Time, asks bool) {
 const indexPause = 20 * time.Millisecond
 
 // indexKeeper keeps the key index of a replica that has caught up, and reports on it. It does not
-// begin earlier, so that a sync takes no longer.
+// begin earlier, so that a sync takes no longer. Only the goroutine that acknowledges uses it.
 type indexKeeper struct {
-	asked atomic.Bool // by the primary's last beat
-
-	// Only the goroutine that acknowledges uses these.
 	next time.Time
 	told wire.IndexReport // zero before the first report
 }
@@ -44,7 +40,7 @@ func (k *indexKeeper) step(ctx context.Context, a *attempt) error {
 		return nil
 	}
 	k.next = now.Add(indexPause)
-	if k.asked.Load() {
+	if a.KeepIndex.Load() {
 		a.n.engine.KeepIndex()
 	}
 	index := a.n.engine.Index()
@@ -53,7 +49,7 @@ func (k *indexKeeper) step(ctx context.Context, a *attempt) error {
 		return nil
 	}
 	k.told = m
-	if err := a.stream.Send(ctx, transport.Frame{Head: m.Encode()}); err != nil {
+	if err := a.Stream.Send(ctx, transport.Frame{Head: m.Encode()}); err != nil {
 		return fmt.Errorf("report on the key index: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	return nil

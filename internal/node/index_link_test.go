@@ -11,7 +11,7 @@ import (
 )
 
 // HeardOfIndex reports whether a replica's primary asks it to keep its key index.
-func HeardOfIndex(n *Node) bool { return n.link.attempt().index.asked.Load() }
+func HeardOfIndex(n *Node) bool { return n.link.Link().KeepIndex.Load() }
 
 func decodesIndexReport(b []byte) (any, error) { return wire.DecodeIndexReport(afterKind(b)) }
 

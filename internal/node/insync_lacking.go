@@ -16,7 +16,7 @@ func (s *session) checkOffer(o *wire.Offer) {
 		holds = n.engine.Base().History.Common(o.Base.History, n.ring.Last(), o.Base.LSN)
 	}
 	// The member may have acknowledged nothing in this reign yet.
-	committed := min(n.lastCommit.in(r.Group), r.Inherited)
+	committed := min(n.link.LastCommit.In(r.Group), r.Inherited)
 	if r.FindLacking(s.member, holds, committed) {
 		n.log.Warn("a member of the in-sync set has lost acknowledged writes, it is proposed out",
 			"member", s.member.Node)

@@ -30,7 +30,7 @@ func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, o
 	placed := false // as of the last look: a moment later the node may have lost its place
 	began := time.Now()
 	for pause := n.cfg.ProposeTimeout; ; pause = min(2*pause, time.Hour) {
-		left := n.cfg.SyncPatience - min(time.Since(began), time.Since(n.lastBytes()))
+		left := n.cfg.SyncPatience - min(time.Since(began), time.Since(n.link.LastBytes()))
 		wctx, cancel := context.WithTimeout(ctx, min(pause, max(left, n.cfg.RetryMin)))
 		err = n.state.Wait(wctx, func(s *state.Snapshot) bool {
 			placed = n.placed(s, g, since)

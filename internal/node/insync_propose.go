@@ -168,7 +168,7 @@ func (p *proposals) memberChanges(
 	return want
 }
 
-// inStep is called when a replica reports that it has caught up. The replica is required from now
+// InStep is called when a replica reports that it has caught up. The replica is required from now
 // on. It is proposed when it has acknowledged where the log ends a moment later.
 func (p *proposals) inStep(r *insync.Term, id cluster.MemberID) {
 	v := p.n.coord.View()

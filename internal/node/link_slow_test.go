@@ -37,7 +37,7 @@ func (g *nodePair) put(values ...[]byte) {
 	}
 }
 
-// inStep checks that the replica follows, that it has everything, and that it has never been
+// InStep checks that the replica follows, that it has everything, and that it has never been
 // anything else since it had made so many moves.
 func (g *nodePair) inStep(moves uint64, version uint64) {
 	g.Helper()
@@ -130,7 +130,7 @@ func TestSilentMemberIsRemovedThoughItProbes(t *testing.T) {
 			g.replica.tasks.Go(func(context.Context) {
 				for ctx.Err() == nil {
 					rctx, done := context.WithTimeout(ctx, 20*time.Millisecond)
-					_ = g.replica.waitFresh(rctx, time.Millisecond)
+					_ = g.replica.link.WaitFresh(rctx, time.Millisecond)
 					done()
 					time.Sleep(time.Millisecond)
 				}

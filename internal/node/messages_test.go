@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -222,7 +223,7 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 
 func TestStampBindsToAttempt(t *testing.T) {
 	n := &Node{inc: 9}
-	a := &attempt{n: n, number: 10, group: testStamp.Group, epoch: 7}
+	a := &attempt{n: n, number: 10, Link: uplink.Link{Group: testStamp.Group, Epoch: 7}}
 	if !a.mine(testStamp) {
 		t.Fatal("the attempt's own message is not its own")
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
@@ -39,27 +40,23 @@ type Node struct {
 	coord  cluster.Coordinator
 	lease  *lease.Holder
 
-	drv        *driver
-	proposals  *proposals
-	sessions   sessions
-	clients    clients
-	writeIDs   writeIDs
-	observers  observers
-	link       linkStatus
-	lastCommit lastCommit
-	age        dataAge
-	sync       syncStatus
-	retry      wait.Backoff
-	counters   counters
-	changes    changes
-	surveys    *survey.Rounds[survey.Result]
-	evict      evictor
-	indexUse   indexUse
-	applied    wait.Event // the base has advanced, or is known to be fresher
-	awaited    versionWaiters
-	sleepers   sleepers
-	admin      chan struct{} // holds a token while one of the operator's commands runs
-	makesRoom  chan struct{} // holds a token while tombstones are dropped for a write
+	drv       *driver
+	proposals *proposals
+	sessions  sessions
+	clients   clients
+	writeIDs  writeIDs
+	observers observers
+	link      *uplink.Tracker
+	sync      syncStatus
+	retry     wait.Backoff
+	counters  counters
+	changes   changes
+	surveys   *survey.Rounds[survey.Result]
+	evict     evictor
+	indexUse  indexUse
+	sleepers  sleepers
+	admin     chan struct{} // holds a token while one of the operator's commands runs
+	makesRoom chan struct{} // holds a token while tombstones are dropped for a write
 
 	// What the watches over all groups share.
 	relays       relays
@@ -119,7 +116,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.tasks = wait.NewTasks()
 	n.state = state.New(n.cfg)
 	n.disk, _ = cfg.Engine.(storage.Durable)
-	n.lastCommit.load(n.disk)
+	n.link = uplink.New(n.cfg, n.state)
 	n.openings.Store(&[]storage.Opening{})
 	if n.disk != nil {
 		list := n.disk.Openings()
@@ -141,7 +138,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.lease = lease.New(lease.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Post: n.drv.post,
 		Resetting: func() bool { return n.resetting.Load() != nil },
-		Granted:   func() { n.age.noteLease(n) },
+		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
 	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {

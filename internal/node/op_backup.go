@@ -128,7 +128,7 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 		return err
 	}
 	// What the primary has reported as committed came with the version of its view.
-	served, _ := n.link.servedBy()
+	served, _ := n.link.ServedBy()
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
 	if err := n.state.WaitRoutes(ctx, served); err != nil {
@@ -183,7 +183,7 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 		// A replica may not have applied that version yet.
 		group := n.state.Load().Machine.Group
 		still := func() bool { s := n.state.Load(); return s.Term == nil && s.Machine.Group == group }
-		if err := n.waitApplied(ctx, since, still); err != nil && err != kverr.ErrLookAgain {
+		if err := n.link.WaitApplied(ctx, since, still); err != nil && err != kverr.ErrLookAgain {
 			return nil, err
 		}
 	}
@@ -301,13 +301,6 @@ func (b *backup) writeShard(ctx context.Context, w *checkpoint.Writer, shard clu
 	}
 }
 
-// commitPoint is the commit point that a primary has reported to this replica, with the epoch of
-// its reign.
-type commitPoint struct {
-	epoch cluster.Epoch
-	lsn   cluster.LSN
-}
-
 // waitCommitted waits until only a forced failover could still drop the record of that version.
 func (n *Node) waitCommitted(ctx context.Context, v cluster.Version) error {
 	limit := backupTimeout(n.cfg)
@@ -338,7 +331,7 @@ func (n *Node) waitCommitted(ctx context.Context, v cluster.Version) error {
 // primary it may wait for that. An error means that waiting longer is of no use.
 func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error) {
 	s := n.state.Load()
-	told := n.link.commitTold()
+	told := n.link.CommitTold()
 	h := n.engine.Base().History
 	switch s.Machine.State {
 	case replica.Closed:
@@ -359,7 +352,7 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 		// What a primary reported counts only if this store has taken over that primary's history.
 		// Only then does its LSN mean the same record here.
 		last, _ := h.Last()
-		return told.epoch == last.Epoch && told.lsn >= v.LSN(), nil
+		return told.Epoch == last.Epoch && told.LSN >= v.LSN(), nil
 	}
 	return false, nil
 }
@@ -369,10 +362,4 @@ func (n *Node) snapshotFault(err error) error {
 		return err
 	}
 	return n.readFault(err)
-}
-
-func (l *linkStatus) commitTold() commitPoint {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.told
 }

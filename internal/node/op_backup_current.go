@@ -27,7 +27,7 @@ func (n *Node) waitCurrent(ctx context.Context) error {
 	defer cancel()
 	for {
 		r := n.state.Load().Term
-		if r != nil && n.lease.HeldBy(r) || r == nil && n.waitFresh(wait, 0) == nil {
+		if r != nil && n.lease.HeldBy(r) || r == nil && n.link.WaitFresh(wait, 0) == nil {
 			return nil
 		}
 		if n.tasks.Sleep(wait, backupPoll) != nil {

@@ -23,7 +23,7 @@ func TestReplicaOfSlotsThatAreHeldBack(t *testing.T) {
 			time.Sleep(5 * time.Second) // what was known before is too old
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
-			return n.waitFresh(ctx, time.Second) == nil
+			return n.link.WaitFresh(ctx, time.Second) == nil
 		}
 		if !may() {
 			t.Fatal("the replica is not fresh")

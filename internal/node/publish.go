@@ -112,7 +112,7 @@ func (n *Node) heldChanged(count uint64) {
 func (d *driver) publishView(v cluster.View) {
 	d.publishServing(v)
 	d.n.changes.observe(v.Groups[d.m.Group])
-	d.n.age.observe(v.Groups[d.m.Group])
+	d.n.link.Observe(v.Groups[d.m.Group])
 	if r := d.n.state.Routes.Load(); r.Version == v.Version {
 		return
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -261,10 +260,10 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 		return false, nil
 	}
 	if !o.AtLeast.IsZero() {
-		if !o.LocalOnly && n.lacksEpoch(o.AtLeast) || n.mayBeSplitOff(slot, o) {
+		if !o.LocalOnly && n.link.LacksEpoch(o.AtLeast) || n.mayBeSplitOff(slot, o) {
 			return false, nil // the primary knows whether there is such a version
 		}
-		err := n.waitApplied(ctx, o.AtLeast, func() bool { return n.replicates(slot, o) })
+		err := n.link.WaitApplied(ctx, o.AtLeast, func() bool { return n.replicates(slot, o) })
 		if err == kverr.ErrLookAgain {
 			return n.readsHere(ctx, slot, o)
 		}
@@ -301,7 +300,7 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 	switch s.Machine.State {
 	case replica.Following, replica.Resyncing, replica.Stale:
 	case replica.Fenced:
-		if !n.age.allows(n, o) {
+		if !n.link.Allows(o.Stale) {
 			return false
 		}
 	default:
@@ -311,10 +310,10 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 	if t, ok := r.To(slot); !ok || t.Group != s.Machine.Group || len(n.state.BarredSlots()) > 0 {
 		return false
 	}
-	served, heard := n.link.servedBy()
+	served, heard := n.link.ServedBy()
 	if !heard {
 		// A former primary has served by its own view.
-		heard = n.link.parted.Load() == nil && n.age.allows(n, o)
+		heard = n.link.Parted.Load() == nil && n.link.Allows(o.Stale)
 	}
 	return r.Level == 0 || heard && max(served, n.state.Held.SettledBy()) <= r.Version
 }
@@ -333,99 +332,49 @@ func (n *Node) getReplica(slot cluster.Slot, key, dst []byte) (Item, error) {
 		ExpiresAt: e.ExpiresAt}, nil
 }
 
-// holds returns ErrVersionGone unless a version lies on this node's history.
-func (n *Node) holds(v cluster.Version) error {
-	if !replog.IsPartOf(n.engine.Base().History, v) {
-		return fmt.Errorf("%w: %v; a failover has dropped it, or it is of another group",
-			kverr.ErrVersionGone, v)
-	}
-	return nil
-}
-
 // servesVersion is holds for a primary. A primary that was stopped may know nothing of the version,
 // because it comes from the node that has taken over. Then the error says that this node no longer
 // serves.
 func (n *Node) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
-	err := n.holds(v)
+	err := n.link.Holds(v)
 	if err == nil {
 		return nil
 	}
 	return cmp.Or(n.answers(ctx, s, 0, ReadOptions{}), err)
 }
 
-// lacksEpoch reports whether a version is of a later epoch than this node has heard of.
-func (n *Node) lacksEpoch(v cluster.Version) bool {
-	h := n.engine.Base().History
-	last, _ := h.Last()
-	return v.Group() == h.Group && last.Epoch < v.Epoch()
-}
-
-// waitApplied waits until the base has applied a version. It returns ErrLookAgain as soon as still
-// returns false: then the base may never apply it.
-func (n *Node) waitApplied(ctx context.Context, v cluster.Version, still func() bool) error {
-	var reached *wait.Waiter // nil in the first round, which is the last one for most reads
-	defer func() { n.awaited.remove(reached) }()
-	for {
-		moved := n.state.Moved.Wait()
-		if !still() {
-			return kverr.ErrLookAgain
+// waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no
+// error if the node may not answer the read any more.
+//
+// A link that was just lost is often back soon, as on a busy host or after a failover. So a read
+// waits for it, until the data is too old by more than the time that requests wait for a primary.
+func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (bool, error) {
+	for group := n.state.Load().Machine.Group; ; {
+		age, unseen, known := n.link.Age()
+		if known && age <= o.Stale {
+			return true, nil
 		}
-		b := n.engine.Base()
-		if v.Group() != b.History.Group && !replog.IsPartOf(b.History, v) {
-			return fmt.Errorf("%w: %v is of another group", kverr.ErrVersionGone, v)
+		moved, applied := n.state.Moved.Wait(), n.link.Applied.Wait()
+		err := n.link.WaitFresh(ctx, max(0, o.Stale-unseen))
+		if err == nil {
+			return true, nil
 		}
-		// A former primary may hold as many records as the new one and more, of which it has yet to
-		// drop the last. Then it has not heard of the version's epoch. A version that is not part
-		// of the history will not come, whatever its LSN.
-		if !n.lacksEpoch(v) && (b.LSN >= v.LSN() || !replog.IsPartOf(b.History, v)) {
-			return n.holds(v)
+		if !n.replicates(slot, o) || n.link.Parted.Load() != nil ||
+			n.state.Load().Machine.Group != group {
+			return false, nil // a split or a promotion has ended the link
 		}
-		if reached == nil {
-			reached = n.awaited.add(v.LSN())
-			continue // the base may have got there just before
+		age, _, known = n.link.Age()
+		left := n.state.RequestTimeout(o.hops > 0) - max(0, age-o.Stale)
+		if !errors.Is(err, kverr.ErrRecovering) || !known || left <= 0 {
+			return false, err
 		}
 		select {
-		case <-reached.Done:
-			reached = nil
 		case <-moved:
+		case <-applied:
+		case <-time.After(left):
+			return false, n.link.ErrNoLink()
 		case <-ctx.Done():
-			return fmt.Errorf("wait for version %v: %w", v, ctx.Err())
-		}
-	}
-}
-
-// waitFresh waits until the base is what the primary held at most max before the call. One probe of
-// the primary is enough for that. waitFresh waits for the answer, and until the base has applied
-// what the answer names. It asks for another probe only if no answer comes.
-func (n *Node) waitFresh(ctx context.Context, max time.Duration) error {
-	asOf := n.cfg.Clock.Now() - max
-	var tick <-chan time.Time
-	for again := false; ; {
-		ch := n.applied.Wait()
-		a := n.link.attempt()
-		if a == nil || !a.inStep.Load() {
-			return n.age.errNoLink(n)
-		}
-		if at, ok := a.probes.fresh(n.engine.Base().LSN); ok && at >= asOf {
-			return nil
-		}
-		if again || !a.probes.asked(asOf) {
-			a.probes.want()
-			a.wakeAck()
-		}
-		if tick == nil {
-			t := time.NewTicker(n.cfg.LinkTimeout / 4)
-			defer t.Stop()
-			tick = t.C
-		}
-		again = false
-		select {
-		case <-ch:
-		case <-a.done:
-		case <-tick:
-			again = true // a primary without a lease answers no probe
-		case <-ctx.Done():
-			return fmt.Errorf("wait for a fresh replica: %w", ctx.Err())
+			return false, kverr.Both(err, ctx.Err())
 		}
 	}
 }

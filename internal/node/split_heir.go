@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -30,7 +31,11 @@ func (d *driver) inherits(v cluster.View) (cluster.Group, bool) {
 // takeName ends the link to the former group, and writes the new one's name into the history.
 func (d *driver) takeName(g cluster.Group) error {
 	n := d.n
-	n.link.parted.Store(d.attempt)
+	var parted *uplink.Link
+	if d.attempt != nil {
+		parted = &d.attempt.Link
+	}
+	n.link.Parted.Store(parted)
 	d.stopAttempt(d.m.Attempt)
 	if err := n.cfg.Hooks.At("split name"); err != nil {
 		return err
@@ -45,7 +50,7 @@ func (d *driver) takeName(g cluster.Group) error {
 // a primary. After a dial in vain the attempt would pause, and the first writes would wait for it.
 func (a *attempt) waitFirstPrimary(ctx context.Context) {
 	had := func(v cluster.View) bool {
-		g := v.Groups[a.group]
+		g := v.Groups[a.Group]
 		return g.Birth.IsZero() || g.Epoch > g.Birth.Epoch
 	}
 	if !a.untilUp || had(a.n.coord.View()) {

@@ -2,13 +2,13 @@ package node
 
 import (
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -65,83 +65,6 @@ func (c *counters) syncAnswered(a *wire.Answer) {
 	}
 }
 
-// linkStatus is what a replica knows of the link to its primary, as measured on the link itself.
-type linkStatus struct {
-	mu        sync.Mutex
-	a         *attempt
-	group     cluster.GroupID
-	downSince time.Time
-	end       cluster.LSN
-	committed cluster.LSN
-	told      commitPoint // for backups and watches
-
-	// parted is the attempt that a split has ended, until another one has caught up. Reads go to
-	// the primary meanwhile.
-	parted atomic.Pointer[attempt]
-
-	lastIO atomic.Int64 // Unix ns of the last frame
-	// served is the version of the view by which the primary serves, as last reported; 0: not
-	// reported.
-	served   atomic.Uint64
-	progress atomic.Int64 // Unix ns of the last progress of an attempt
-	bytesAt  atomic.Int64 // Unix ns of the last bytes of a sync
-}
-
-func (l *linkStatus) up(a *attempt) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	// Positions in the log of another group mean nothing in this one.
-	if l.a, l.downSince = a, (time.Time{}); l.group != a.group {
-		l.group, l.end, l.committed = a.group, 0, 0
-		l.served.Store(0)
-	}
-}
-
-func (l *linkStatus) down(a *attempt) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.a == a {
-		l.a, l.downSince = nil, time.Now()
-	}
-}
-
-func (l *linkStatus) attempt() *attempt {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.a
-}
-
-func (l *linkStatus) heard(int) { l.lastIO.Store(time.Now().UnixNano()) }
-
-func (l *linkStatus) beat(m wire.Beat) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.end, l.committed = m.End, max(l.committed, m.Commit)
-	l.told = commitPoint{m.Stamp.Epoch, m.Commit}
-	l.served.Store(m.View)
-}
-
-// servedBy returns the version of the view by which the primary serves, as last reported. It is not
-// known before the first heartbeat of the link, nor from a primary below feature level 1.
-func (l *linkStatus) servedBy() (version uint64, ok bool) {
-	version = l.served.Load()
-	return version, version != 0 && l.parted.Load() == nil
-}
-
-// commit returns the highest commit point that the primary has reported.
-func (l *linkStatus) commit() cluster.LSN {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.committed
-}
-
-// LinkStatus is the health of the link to the primary.
-type LinkStatus struct {
-	Up        bool
-	DownSince time.Time
-	LastIO    time.Time
-}
-
 // ReplicaStatus is one replica as its primary sees it.
 type ReplicaStatus struct {
 	Node     cluster.NodeID
@@ -182,7 +105,7 @@ type Status struct {
 	LSN, Commit   cluster.LSN
 	Primary       cluster.NodeID
 	PrimaryAddr   string
-	Link          LinkStatus
+	Link          uplink.Status
 	Sync          checkpoint.Stats
 	Replicas      []ReplicaStatus
 	Engine        storage.Stats
@@ -262,15 +185,10 @@ func (n *Node) Status() Status {
 			s.WriteRate = l.Rate()
 		}
 	case info.Role == replica.RoleReplica:
-		s.Commit = min(n.link.commit(), base.LSN)
+		s.Commit = min(n.link.Commit(), base.LSN)
 		s.Sidelined = n.load.excuses(g, snap.Machine)
 	}
-	n.link.mu.Lock()
-	s.Link = LinkStatus{Up: n.link.a != nil, DownSince: n.link.downSince}
-	n.link.mu.Unlock()
-	if io := n.link.lastIO.Load(); io != 0 {
-		s.Link.LastIO = time.Unix(0, io)
-	}
+	s.Link = n.link.Status()
 	lastReign, _ := base.History.Last()
 	s.Holds, s.HoldsEpoch = base.History.Group, lastReign.Epoch
 	n.describeSplit(&s, g, snap.Term)

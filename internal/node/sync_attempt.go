@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -37,30 +38,24 @@ func (p *parking) drop() {
 // An attempt that ends by itself reports the reason to the state machine, as one event. When stop
 // returns, everything that the attempt started has ended.
 type attempt struct {
+	uplink.Link
 	n       *Node
 	number  replica.Attempt
-	group   cluster.GroupID
-	epoch   cluster.Epoch
 	untilUp bool // keep dialling until the primary accepts
 	parked  *parking
 
 	cancel  context.CancelFunc
 	stopped <-chan struct{} // closed when the driver stops the attempt
-	done    chan struct{}
-	install chan struct{} // closed when the driver orders the install
+	install chan struct{}   // closed when the driver orders the install
 
-	stream  transport.Stream
 	frames  chan transport.Frame
 	primary cluster.Incarnation // from the primary's first answer; 0 before
 	pulse   *pulse              // ends the attempt after LinkTimeout of silence
 	lives   atomic.Bool         // part of a record has arrived, and the primary must hear of it
 	silent  atomic.Bool         // the link was closed because nothing came
-	ackWake chan struct{}
-	probes  prober
 	index   indexKeeper
 	knows   atomic.Uint64 // version of the latest view that shows a planned split
 
-	inStep  atomic.Bool
 	end     cluster.LSN // end of the primary's log, as last reported
 	behind  int64       // bytes of log between what was sent and that end
 	history cluster.History
@@ -70,9 +65,10 @@ type attempt struct {
 
 func newAttempt(n *Node, m replica.Machine, number replica.Attempt, untilUp bool, parked *parking) *attempt {
 	return &attempt{
-		n: n, number: number, group: m.Group, epoch: m.Epoch,
-		untilUp: untilUp, parked: parked,
-		done: make(chan struct{}), install: make(chan struct{}), ackWake: make(chan struct{}, 1),
+		Link: uplink.Link{
+			Group: m.Group, Epoch: m.Epoch, Done: make(chan struct{}), AckWake: make(chan struct{}, 1),
+		},
+		n: n, number: number, untilUp: untilUp, parked: parked, install: make(chan struct{}),
 	}
 }
 
@@ -80,7 +76,7 @@ func (a *attempt) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel, a.stopped = cancel, ctx.Done()
 	go func() {
-		defer close(a.done)
+		defer close(a.Done)
 		defer cancel()
 		err := a.run(ctx)
 		if errors.Is(err, storage.ErrSpoiled) {
@@ -92,7 +88,7 @@ func (a *attempt) start() {
 		if errors.Is(err, storage.ErrFull) {
 			err = kverr.Both(kverr.ErrFull, err) // there is no room for the sync
 		}
-		if !a.inStep.Load() {
+		if !a.InStep.Load() {
 			a.n.retry.Failed() // the next attempt waits, even if this one was refused at once
 		}
 		a.n.sync.failed(err)
@@ -117,7 +113,7 @@ func eventFor(err error) replica.EventKind {
 // stop ends the attempt, and waits until it has ended.
 func (a *attempt) stop() {
 	a.cancel()
-	<-a.done
+	<-a.Done
 }
 
 func (a *attempt) post(kind replica.EventKind, cause error) {
@@ -127,19 +123,19 @@ func (a *attempt) post(kind replica.EventKind, cause error) {
 }
 
 func (a *attempt) run(ctx context.Context) error {
-	if a.parked.staging != nil && a.parked.staging.History().Group != a.group {
+	if a.parked.staging != nil && a.parked.staging.History().Group != a.Group {
 		a.parked.drop()
 	}
 	a.n.sync.begin(a.number, a.parked.staging == nil)
 	if err := a.connect(ctx); err != nil {
 		return err
 	}
-	defer a.stream.Close()
-	a.n.sync.connected(a.number, a.stream.Peer().ID)
-	a.n.link.up(a)
-	defer a.n.link.down(a)
-	a.pulse = newPulse(a.stream, min(a.n.cfg.LinkTimeout, a.n.cfg.LagTimeout)/4+beatSlack,
-		func() time.Duration { return a.n.cfg.StretchFor(a.stream.Peer().ID, a.n.cfg.LinkTimeout) },
+	defer a.Stream.Close()
+	a.n.sync.connected(a.number, a.Stream.Peer().ID)
+	a.n.link.Up(&a.Link)
+	defer a.n.link.Down(&a.Link)
+	a.pulse = newPulse(a.Stream, min(a.n.cfg.LinkTimeout, a.n.cfg.LagTimeout)/4+beatSlack,
+		func() time.Duration { return a.n.cfg.StretchFor(a.Stream.Peer().ID, a.n.cfg.LinkTimeout) },
 		a.look)
 	defer a.pulse.stop()
 	a.frames = make(chan transport.Frame, 4)
@@ -150,7 +146,7 @@ func (a *attempt) run(ctx context.Context) error {
 	g.Go(func() error { return a.acknowledge(gctx) })
 	err := a.follow(gctx)
 	cancel() // read may be waiting to pass on a frame
-	a.stream.Close()
+	a.Stream.Close()
 	if broken := g.Wait(); err == nil || errors.Is(err, context.Canceled) {
 		// follow ended because the link did, so the error of the link counts. In all other cases
 		// follow's own error counts: that the link ended then is only a consequence.
@@ -198,9 +194,9 @@ func (a *attempt) connect(ctx context.Context) error {
 
 func (a *attempt) dial(ctx context.Context) error {
 	v := a.n.coord.View()
-	g, ok := v.Groups[a.group]
+	g, ok := v.Groups[a.Group]
 	if !ok || g.Primary.IsZero() || g.Transition.Kind == cluster.Failover {
-		return fmt.Errorf("%w: group %v has no primary now", kverr.ErrNoOwner, a.group)
+		return fmt.Errorf("%w: group %v has no primary now", kverr.ErrNoOwner, a.Group)
 	}
 	if g.Primary == a.n.state.Member() {
 		return fmt.Errorf("%w: this node is named primary", kverr.ErrBusy)
@@ -212,8 +208,8 @@ func (a *attempt) dial(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("dial primary %q: %w", g.Primary.Node, err)
 	}
-	a.stream = s
-	a.epoch = g.Epoch
+	a.Stream = s
+	a.Epoch = g.Epoch
 	return nil
 }
 
@@ -226,27 +222,27 @@ const beatSlack = 50 * time.Millisecond
 func (a *attempt) look(bytes int64, silent bool) {
 	switch {
 	case bytes > 0:
-		a.n.link.heard(0)
-		if !a.inStep.Load() {
+		a.n.link.Heard(0)
+		if !a.InStep.Load() {
 			a.n.sync.part(bytes)
 		}
 		a.lives.Store(true)
-		a.wakeAck()
+		a.WakeAck()
 	case silent:
 		a.silent.Store(true)
-		a.stream.Close()
+		a.Stream.Close()
 	}
 }
 
 // read receives frames until the link ends. Each frame is a sign of life.
 func (a *attempt) read(ctx context.Context) error {
 	for {
-		f, err := a.stream.Recv(ctx)
+		f, err := a.Stream.Recv(ctx)
 		if err != nil {
 			return fmt.Errorf("link to the primary: %w", kverr.Both(transport.ErrBroken, err))
 		}
 		a.pulse.frame()
-		a.n.link.heard(f.Len())
+		a.n.link.Heard(f.Len())
 		select {
 		case a.frames <- f:
 			continue
@@ -268,17 +264,17 @@ func (a *attempt) read(ctx context.Context) error {
 func (a *attempt) acknowledge(ctx context.Context) error {
 	var told cluster.LSN
 	var shown uint64
-	var age ageProbes
+	var age uplink.AgeProbes
 	for first := true; ; {
 		select {
-		case <-a.ackWake:
+		case <-a.AckWake:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		now := a.n.cfg.Clock.Now()
-		age.step(a, now)
-		probe := a.probes.ask(now)
-		if !a.inStep.Load() {
+		age.Step(a.n.link, &a.Link, now)
+		probe := a.Probes.Ask(now)
+		if !a.InStep.Load() {
 			continue // nothing is acknowledged before the base has caught up
 		}
 		if err := a.index.step(ctx, a); err != nil {
@@ -289,7 +285,7 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 			m.View, shown = knows, knows
 		} else if probe != 0 {
 			if a.lives.Load() {
-				a.wakeAck() // only an acknowledgement without a probe reports part of a record
+				a.WakeAck() // only an acknowledgement without a probe reports part of a record
 			}
 		} else if lives := a.lives.Swap(false); !lives && !first && m.LSN == told {
 			continue // the last acknowledgement has reported this already
@@ -299,21 +295,14 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 		if probe != 0 {
 			kind = wire.KindProbe
 		}
-		if err := a.stream.Send(ctx, transport.Frame{Head: m.Encode(kind)}); err != nil {
+		if err := a.Stream.Send(ctx, transport.Frame{Head: m.Encode(kind)}); err != nil {
 			return fmt.Errorf("acknowledge: %w", kverr.Both(transport.ErrBroken, err))
 		}
 	}
 }
 
-func (a *attempt) wakeAck() {
-	select {
-	case a.ackWake <- struct{}{}:
-	default:
-	}
-}
-
 func (a *attempt) stamp() wire.Stamp {
-	return wire.Stamp{Group: a.group, Epoch: a.epoch, From: a.n.inc, To: a.primary, Attempt: a.number}
+	return wire.Stamp{Group: a.Group, Epoch: a.Epoch, From: a.n.inc, To: a.primary, Attempt: a.number}
 }
 
 // follow runs the attempt on a link. It makes an offer, and receives the shards that the primary
@@ -360,7 +349,7 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 		return nil, err
 	}
 	o := &wire.Offer{Stamp: a.stamp(), Member: n.state.Member()}
-	if g, ok := n.coord.View().Groups[a.group]; ok && n.hasBase(g) {
+	if g, ok := n.coord.View().Groups[a.Group]; ok && n.hasBase(g) {
 		o.HasBase, o.Base, o.Changed = true, n.engine.Base(), n.engine.Changed()
 	}
 	if s := a.parked.staging; s != nil {
@@ -372,7 +361,7 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 	if err := n.cfg.Hooks.At("offer"); err != nil {
 		return nil, err
 	}
-	if err := a.stream.Send(ctx, transport.Frame{Head: o.Encode()}); err != nil {
+	if err := a.Stream.Send(ctx, transport.Frame{Head: o.Encode()}); err != nil {
 		return nil, fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	for {
@@ -411,7 +400,7 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 // mine reports whether a message belongs to this attempt and comes from the primary that answered
 // it.
 func (a *attempt) mine(s wire.Stamp) bool {
-	return s.Group == a.group && s.Epoch == a.epoch && s.To == a.n.inc && s.Attempt == a.number &&
+	return s.Group == a.Group && s.Epoch == a.Epoch && s.To == a.n.inc && s.Attempt == a.number &&
 		(a.primary == 0 || s.From == a.primary)
 }
 

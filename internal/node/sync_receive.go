@@ -112,11 +112,11 @@ func (a *attempt) heardBeat(d *codec.Decoder) error {
 		return nil
 	}
 	a.end = max(a.end, m.End)
-	a.n.link.beat(m)
-	a.probes.echo(m.Echo, m.End)
+	a.n.link.Beat(m)
+	a.Probes.Echo(m.Echo, m.End)
 	// The primary has more, and only its rate limit holds that back. The sync is not stuck.
 	if m.Behind > 0 {
-		a.n.gained()
+		a.n.link.Gained()
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (a *attempt) heardBeat(d *codec.Decoder) error {
 // receiveStream reads one checkpoint stream into the staging store.
 func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uint8) error {
 	n := a.n
-	peer := a.stream.Peer()
+	peer := a.Stream.Peer()
 	dctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ConnectTimeout)
 	s, err := n.cfg.Transport.Dial(dctx, peer, wire.ProtoCheckpoint)
 	cancel()
@@ -141,12 +141,12 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 	pulse := newPulse(s, min(n.cfg.StallTimeout/4, n.cfg.SyncPatience/4, time.Second), nil,
 		func(bytes int64, _ bool) {
 			if bytes > 0 { // a value is one frame, however large
-				n.link.heard(0)
+				n.link.Heard(0)
 				n.sync.part(bytes)
 			}
 		})
 	defer pulse.stop()
-	src := &frameSource{ctx: ctx, stream: s, pulse: pulse, heard: n.link.heard}
+	src := &frameSource{ctx: ctx, stream: s, pulse: pulse, heard: n.link.Heard}
 	r := checkpoint.NewReader(src, checkpoint.Limits{Tag: streamTag(a.number, ans.Round)})
 	staging := a.parked.staging
 	var shard cluster.Shard
@@ -174,7 +174,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 		case checkpoint.BlockSection:
 			if err = n.cfg.Hooks.At("block"); err == nil {
 				err = n.syncLimit.WaitAlive(ctx, len(sec.Data), n.cfg.StallTimeout/4,
-					func() error { n.gained(); return nil })
+					func() error { n.link.Gained(); return nil })
 			}
 			if err == nil {
 				err = staging.Block(shard, sec.Data, sec.Token)

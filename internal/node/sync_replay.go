@@ -43,7 +43,7 @@ func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
 	}
 	a.onBase = true
 	for {
-		if !a.inStep.Load() && a.laps.inStep(at, a.end, time.Now()) {
+		if !a.InStep.Load() && a.laps.inStep(at, a.end, time.Now()) {
 			a.caughtUp()
 			a.post(replica.InStep, nil)
 		}
@@ -57,12 +57,12 @@ func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
 		if at, err = a.applyToBase(ctx, at, body); err != nil {
 			return err
 		}
-		if !a.inStep.Load() {
+		if !a.InStep.Load() {
 			n.sync.replayed(len(body), a.behind)
 		}
 		if n.disk == nil { // a disk reports its commits itself
-			n.baseAdvanced()
-			a.wakeAck()
+			n.link.BaseAdvanced()
+			a.WakeAck()
 		}
 	}
 }
@@ -71,14 +71,14 @@ func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
 // code that sees the state Following also sees that the sync is done, and can wait for a fresh
 // read.
 func (a *attempt) caughtUp() {
-	a.inStep.Store(true)
-	if old := a.n.link.parted.Load(); old != a {
-		a.n.link.parted.CompareAndSwap(old, nil)
+	a.InStep.Store(true)
+	if old := a.n.link.Parted.Load(); old != &a.Link {
+		a.n.link.Parted.CompareAndSwap(old, nil)
 	}
 	a.n.retry.Reset()
 	a.n.sync.done()
-	a.n.baseAdvanced()
-	a.wakeAck()
+	a.n.link.BaseAdvanced()
+	a.WakeAck()
 }
 
 // replayStaged applies the log to the staging store until that has caught up, and has it installed.
@@ -137,7 +137,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 	if tail > 0 {
 		n.counters.droppedTail.Add(tail)
 		n.log.Warn("records that a failover had dropped were dropped here too",
-			"records", tail, "epoch", uint64(a.epoch))
+			"records", tail, "epoch", uint64(a.Epoch))
 	}
 	a.parked.staging = nil
 	n.ring.Restart(at)
@@ -150,7 +150,7 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 // primary.
 func (a *attempt) ownTail() uint64 {
 	b := a.n.engine.Base()
-	if b.History.Group != a.group {
+	if b.History.Group != a.Group {
 		return 0
 	}
 	return uint64(b.LSN - min(b.LSN, a.history.Common(b.History, a.end, b.LSN)))
@@ -201,7 +201,7 @@ func (a *attempt) applyToBase(
 		// The log must contain what the base contains, even if a later entry was bad.
 		n.ring.CopyEntries(done, first, end)
 	}
-	n.touch()
+	n.link.Touch()
 	return at, err
 }
 
@@ -224,22 +224,22 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 		}
 		a.end, a.behind = max(a.end, m.End), m.Behind
 		a.laps.heard = true
-		a.n.link.beat(m)
-		a.index.asked.Store(m.KeepIndex)
+		a.n.link.Beat(m)
+		a.KeepIndex.Store(m.KeepIndex)
 		if a.onBase {
-			a.n.lastCommit.note(&m)
+			a.n.link.LastCommit.Note(&m)
 		}
 		a.n.ring.Commits.Notify()
-		if a.probes.echo(m.Echo, m.End) {
-			a.n.applied.Notify()
+		if a.Probes.Echo(m.Echo, m.End) {
+			a.n.link.Applied.Notify()
 		}
 		if kind == wire.KindBeat {
 			// If Behind is set, the primary has more, and only its rate limit holds that back. The
 			// sync is not stuck.
-			if a.n.touch(); m.Behind > 0 {
-				a.n.gained()
+			if a.n.link.Touch(); m.Behind > 0 {
+				a.n.link.Gained()
 			}
-			a.wakeAck() // a probe may be due, or answered
+			a.WakeAck() // a probe may be due, or answered
 			return nil, nil
 		}
 		return f.Body, a.n.cfg.Hooks.At("entries")

@@ -411,7 +411,7 @@ func (s *session) beat() wire.Beat {
 	m := wire.Beat{Stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view()}
 	_, m.KeepIndex = asksForIndex(s.n)
-	s.n.lastCommit.note(&m)
+	s.n.link.LastCommit.Note(&m)
 	return m
 }
 

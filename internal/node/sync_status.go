@@ -43,7 +43,7 @@ func (s *syncStatus) begin(attempt replica.Attempt, fresh bool) {
 	}
 	s.linked = false
 	s.mu.Unlock()
-	s.n.touch()
+	s.n.link.Touch()
 }
 
 // connected records that an attempt has reached a primary, perhaps after some tries. It clears the
@@ -77,7 +77,7 @@ func (s *syncStatus) expect(a *wire.Answer) {
 	s.p.Kind(kind)
 	s.p.Phase("receiving")
 	s.p.Expect(a.Bytes, a.Entries)
-	s.n.touch()
+	s.n.link.Touch()
 }
 
 // beginShard corrects the estimate by the size in a shard's header. It assumes that the deltas that
@@ -122,7 +122,7 @@ func (s *syncStatus) part(bytes int64) {
 	s.ahead += more
 	s.mu.Unlock()
 	s.p.Add(more, 0, time.Now())
-	s.n.gained()
+	s.n.link.Gained()
 	s.report()
 }
 
@@ -138,7 +138,7 @@ func (s *syncStatus) whole(bytes int) int64 {
 
 func (s *syncStatus) received(bytes, entries int) {
 	s.p.Add(s.whole(bytes), int64(entries), time.Now())
-	s.n.gained()
+	s.n.link.Gained()
 	s.report()
 }
 
@@ -148,14 +148,14 @@ func (s *syncStatus) replaying(inPlace bool) {
 		s.p.Kind("log")
 	}
 	s.p.Phase("catching up")
-	s.n.touch()
+	s.n.link.Touch()
 }
 
 // replayed counts bytes of the log that were applied. behind is how many are left.
 func (s *syncStatus) replayed(bytes int, behind int64) {
 	s.p.Add(s.whole(bytes), 0, time.Now())
 	s.p.Expect(behind, 0)
-	s.n.gained()
+	s.n.link.Gained()
 	s.report()
 }
 

@@ -24,7 +24,7 @@ func (n *Node) Wait(ctx context.Context, ok func(Status) bool) error {
 	t := time.NewTicker(10 * time.Millisecond)
 	defer t.Stop()
 	for {
-		state, applied := n.state.Moved.Wait(), n.applied.Wait()
+		state, applied := n.state.Moved.Wait(), n.link.Applied.Wait()
 		if ok(n.Status()) {
 			return nil
 		}

@@ -68,7 +68,7 @@ func (c *commitPoints) take(g cluster.GroupID) *question {
 	return q
 }
 
-// commitPoint returns a committed position that is not before anything that a linearizable read has
+// CommitPoint returns a committed position that is not before anything that a linearizable read has
 // shown before the call.
 func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 	n := w.n
@@ -83,7 +83,7 @@ func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
 	if s.Term != nil && s.Machine.State != replica.Following {
 		err = n.lease.Confirm(ctx, s.Term, n.ring.Last())
 	} else {
-		err = n.waitFresh(ctx, 0)
+		err = n.link.WaitFresh(ctx, 0)
 		least = n.engine.Base().LSN
 	}
 	for err == nil {

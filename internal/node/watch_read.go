@@ -26,8 +26,8 @@ func (w *watch) limit(s *state.Snapshot) (cluster.LSN, bool) {
 		(s.Machine.State == replica.Primary || s.Machine.State == replica.Draining):
 		return s.Term.Committed(), true
 	case s.Machine.State == replica.Following:
-		told := w.n.link.commitTold()
-		return min(told.lsn, w.n.engine.Base().LSN), told.epoch == s.Machine.Epoch
+		told := w.n.link.CommitTold()
+		return min(told.LSN, w.n.engine.Base().LSN), told.Epoch == s.Machine.Epoch
 	}
 	return 0, false
 }
@@ -42,9 +42,9 @@ func (w *watch) isCutOff() bool {
 	if s.Machine.State != replica.Following {
 		return !w.n.lease.Valid()
 	}
-	a, cfg := w.n.link.attempt(), w.n.cfg
-	return a != nil && a.inStep.Load() &&
-		a.probes.unanswered(cfg.Clock.Now()) > cfg.StretchFor(a.stream.Peer().ID, cfg.LinkTimeout)
+	a, cfg := w.n.link.Link(), w.n.cfg
+	return a != nil && a.InStep.Load() &&
+		a.Probes.Unanswered(cfg.Clock.Now()) > cfg.StretchFor(a.Stream.Peer().ID, cfg.LinkTimeout)
 }
 
 // next returns the next events, up to a bound. It returns none if there are none yet.

@@ -1,4 +1,4 @@
-package node
+package uplink
 
 import (
 	"sync"
@@ -7,14 +7,14 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// prober tracks the probes of a link, which tell how fresh a replica is. The primary answers a
+// Prober tracks the probes of a link, which tell how fresh a replica is. The primary answers a
 // probe with the end of its log. Once the replica has applied the log up to there, it is as fresh
 // as the moment at which it sent the probe.
 //
 // Reads come faster than answers. So the prober keeps the time of each probe under way, and the end
 // of the log in each answer. A newer probe or answer never replaces an older one that is about to
 // be useful.
-type prober struct {
+type Prober struct {
 	mu       sync.Mutex
 	wanted   bool
 	last     uint64
@@ -40,7 +40,7 @@ type freshness struct {
 const maxProbes = 256
 
 // want asks for a probe to be sent with the next acknowledgement.
-func (p *prober) want() {
+func (p *Prober) want() {
 	p.mu.Lock()
 	p.wanted = true
 	p.mu.Unlock()
@@ -48,7 +48,7 @@ func (p *prober) want() {
 
 // asked reports whether a probe from asOf or later is under way: it is about to be sent, answered
 // or applied.
-func (p *prober) asked(asOf time.Duration) bool {
+func (p *Prober) asked(asOf time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.wanted ||
@@ -56,8 +56,8 @@ func (p *prober) asked(asOf time.Duration) bool {
 		len(p.answered) > 0 && p.answered[len(p.answered)-1].asOf >= asOf
 }
 
-// ask returns the number of the probe that is to be sent now, or 0 if nobody wants one.
-func (p *prober) ask(now time.Duration) uint64 {
+// Ask returns the number of the probe that is to be sent now, or 0 if nobody wants one.
+func (p *Prober) Ask(now time.Duration) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.wanted {
@@ -74,8 +74,8 @@ func (p *prober) ask(now time.Duration) uint64 {
 	return p.last
 }
 
-// unanswered returns for how long the oldest probe has waited for its answer, or 0 if none waits.
-func (p *prober) unanswered(now time.Duration) time.Duration {
+// Unanswered returns for how long the oldest probe has waited for its answer, or 0 if none waits.
+func (p *Prober) Unanswered(now time.Duration) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.sent) == 0 {
@@ -84,9 +84,9 @@ func (p *prober) unanswered(now time.Duration) time.Duration {
 	return now - p.sent[0].at
 }
 
-// echo records the answer to a probe. end is the log's end in that answer. echo reports whether the
+// Echo records the answer to a probe. end is the log's end in that answer. Echo reports whether the
 // answer was still expected.
-func (p *prober) echo(n uint64, end cluster.LSN) bool {
+func (p *Prober) Echo(n uint64, end cluster.LSN) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, pr := range p.sent {
@@ -104,7 +104,7 @@ func (p *prober) echo(n uint64, end cluster.LSN) bool {
 
 // fresh tells how fresh a base is that has applied the log up to applied. It is at least as new as
 // the primary's was at the returned moment. fresh returns false if no such moment is known.
-func (p *prober) fresh(applied cluster.LSN) (time.Duration, bool) {
+func (p *Prober) fresh(applied cluster.LSN) (time.Duration, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	done := 0

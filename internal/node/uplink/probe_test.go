@@ -1,4 +1,4 @@
-package node
+package uplink
 
 import (
 	"testing"
@@ -8,24 +8,24 @@ import (
 )
 
 func TestProberIsAsFreshAsTheProbeWhoseEndWasApplied(t *testing.T) {
-	var p prober
-	if p.ask(0) != 0 {
+	var p Prober
+	if p.Ask(0) != 0 {
 		t.Fatal("a probe that nobody wants")
 	}
 	const at1, at2 = time.Duration(0), time.Second // a clock may begin at 0
-	ask := func(at time.Duration) uint64 { p.want(); return p.ask(at) }
+	ask := func(at time.Duration) uint64 { p.want(); return p.Ask(at) }
 	one := ask(at1)
 	two := ask(at2) // before the first is answered
 	if _, ok := p.fresh(100); ok {
 		t.Fatal("fresh without an answer")
 	}
-	if !p.echo(one, 10) || p.echo(one, 10) || p.echo(77, 10) || p.echo(0, 10) {
+	if !p.Echo(one, 10) || p.Echo(one, 10) || p.Echo(77, 10) || p.Echo(0, 10) {
 		t.Fatal("an answer counts once, and only one that was asked for")
 	}
 	if _, ok := p.fresh(9); ok {
 		t.Fatal("fresh before the end that was named is applied")
 	}
-	p.echo(two, 20) // a newer answer does not take the place of the older
+	p.Echo(two, 20) // a newer answer does not take the place of the older
 	for _, c := range []struct {
 		applied cluster.LSN
 		want    time.Duration
@@ -38,7 +38,7 @@ func TestProberIsAsFreshAsTheProbeWhoseEndWasApplied(t *testing.T) {
 
 // Who wants no more than what a probe under way will bring asks for no other.
 func TestProberIsAskedOnce(t *testing.T) {
-	var p prober
+	var p Prober
 	if p.asked(0) {
 		t.Fatal("asked by nobody")
 	}
@@ -46,11 +46,11 @@ func TestProberIsAskedOnce(t *testing.T) {
 	if !p.asked(time.Hour) {
 		t.Fatal("a probe that is about to be sent is as late as any")
 	}
-	n := p.ask(10)
+	n := p.Ask(10)
 	for _, step := range []string{"sent", "answered", "applied"} {
 		switch step {
 		case "answered":
-			p.echo(n, 5)
+			p.Echo(n, 5)
 		case "applied":
 			p.fresh(5)
 		}
@@ -63,7 +63,7 @@ func TestProberIsAskedOnce(t *testing.T) {
 // Readers that ask without end, while writes go on without end, find the replica as fresh as the
 // way there and back is long.
 func TestProberUnderConstantDemand(t *testing.T) {
-	var p prober
+	var p Prober
 	type flight struct {
 		n   uint64
 		end cluster.LSN
@@ -72,9 +72,9 @@ func TestProberUnderConstantDemand(t *testing.T) {
 	var flying []flight
 	for step := range 5000 {
 		p.want()
-		flying = append(flying, flight{p.ask(time.Duration(step)), cluster.LSN(step + way)})
+		flying = append(flying, flight{p.Ask(time.Duration(step)), cluster.LSN(step + way)})
 		if len(flying) > way {
-			p.echo(flying[0].n, flying[0].end)
+			p.Echo(flying[0].n, flying[0].end)
 			flying = flying[1:]
 		}
 		at, ok := p.fresh(cluster.LSN(step))
@@ -84,7 +84,7 @@ func TestProberUnderConstantDemand(t *testing.T) {
 	}
 	for range 5000 { // nobody answers any more
 		p.want()
-		p.ask(0)
+		p.Ask(0)
 	}
 	if len(p.sent) > maxProbes || len(p.answered) > maxProbes {
 		t.Fatalf("%d and %d kept", len(p.sent), len(p.answered))
