@@ -140,7 +140,7 @@ var lintArrows = map[string][]string{
 		"internal/sched", "internal/survey", "replica"},
 	"kvtest": {"", "cluster", "internal/dircopy", "internal/synctest", "replica", "transport"},
 	"kvhost": {"", "cluster", "cluster/consensus", "internal/admin", "internal/disk",
-		"internal/hook", "internal/mux", "internal/names", "internal/node", "internal/sched",
+		"internal/hook", "internal/mux", "internal/names", "internal/node/...", "internal/sched",
 		"internal/storage/badger", "internal/survey", "kvbalance", "kvhttp", "replica",
 		"transport"},
 	"cmd/kvctl": {"", "checkpoint", "cluster", "cluster/consensus", "internal/admin",

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
 
