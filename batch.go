@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // Limits of keys, values and batches. They are the same for every engine and node. Whatever is
@@ -14,17 +14,17 @@ const (
 	MaxKeySize   = 32 << 10 // in bytes; a key has at least one
 	MaxValueSize = 64 << 20 // in bytes
 	// MaxBatchOps is the largest number of operations in a batch.
-	MaxBatchOps = node.MaxBatchOps
+	MaxBatchOps = request.MaxBatchOps
 	// MaxBatchSize is the largest size of a batch: the bytes of its keys and values, where a value
 	// above 4 KiB counts as 32 bytes. Independent of that, a batch has at most 64 MiB in all.
-	MaxBatchSize = node.MaxBatchBytes
+	MaxBatchSize = request.MaxBatchBytes
 )
 
 // Batch collects operations that Write applies as one: all or none, in the order in which they were
 // added, and visible to everybody at once. It copies the keys and values that it is given. The zero
 // value is an empty batch, ready to use. A Batch is for one goroutine.
 type Batch struct {
-	ops   []node.Op
+	ops   []request.Op
 	bytes []byte // chunk that keys and values are copied to
 	fault error  // error of the first operation whose options do not fit
 }
@@ -34,7 +34,7 @@ const (
 	maxBatchPiece = 64 << 10 // Reset keeps a chunk of up to this size
 )
 
-func (b *Batch) add(op node.Op) {
+func (b *Batch) add(op request.Op) {
 	op.Key = b.clone(op.Key)
 	if op.Value != nil {
 		op.Value = b.clone(op.Value)
@@ -62,22 +62,22 @@ func (b *Batch) clone(p []byte) []byte {
 // Set adds an operation that sets a key. It accepts a condition, an expiry and Evictable. With any
 // other option Write fails with ErrInvalid.
 func (b *Batch) Set(key, value []byte, opts ...WriteOption) {
-	b.with(node.Op{Kind: node.OpSet, Key: key, Value: value}, opts, aCondition|ofValues)
+	b.with(request.Op{Kind: request.OpSet, Key: key, Value: value}, opts, aCondition|ofValues)
 }
 
 // Add adds an operation that adds delta to the integer that a key holds, as Node.Add does. It
 // accepts the same options as Set. Write does not repeat a batch by itself: give it Once for that.
 func (b *Batch) Add(key []byte, delta int64, opts ...WriteOption) {
-	b.with(node.Op{Kind: node.OpAdd, Key: key, Delta: delta}, opts, aCondition|ofValues)
+	b.with(request.Op{Kind: request.OpAdd, Key: key, Delta: delta}, opts, aCondition|ofValues)
 }
 
 // Delete adds an operation that deletes a key. It is not an error if the key holds nothing. Delete
 // accepts a condition. With any other option Write fails with ErrInvalid.
 func (b *Batch) Delete(key []byte, opts ...WriteOption) {
-	b.with(node.Op{Kind: node.OpDelete, Key: key}, opts, aCondition)
+	b.with(request.Op{Kind: request.OpDelete, Key: key}, opts, aCondition)
 }
 
-func (b *Batch) with(op node.Op, opts []WriteOption, fits choices) {
+func (b *Batch) with(op request.Op, opts []WriteOption, fits choices) {
 	if len(opts) > 0 {
 		w := writeConfig{op: op}
 		if err := w.apply(opts, fits); err != nil && b.fault == nil {
@@ -91,27 +91,27 @@ func (b *Batch) with(op node.Op, opts []WriteOption, fits choices) {
 // Expire adds an operation that makes what a key holds expire after d. Zero or less counts as one
 // millisecond. Write fails with ErrNotFound if the key holds nothing.
 func (b *Batch) Expire(key []byte, d time.Duration) {
-	b.add(node.Op{Kind: node.OpExpire, Key: key, TTL: max(millis(d), 1)})
+	b.add(request.Op{Kind: request.OpExpire, Key: key, TTL: max(millis(d), 1)})
 }
 
 // Persist adds an operation that removes the expiry of a key. Write fails with ErrNotFound if the
 // key holds nothing.
-func (b *Batch) Persist(key []byte) { b.add(node.Op{Kind: node.OpExpire, Key: key}) }
+func (b *Batch) Persist(key []byte) { b.add(request.Op{Kind: request.OpExpire, Key: key}) }
 
 // Require adds a condition: Write fails with ErrConflict unless the key is at version v. The zero
 // version means that the key holds nothing. Add the condition before the operations that write the
 // key. After them the key has no version yet, and Write fails with ErrInvalid.
 func (b *Batch) Require(key []byte, v Version) {
-	b.add(node.Op{Kind: node.OpRequire, Cond: node.CondVersion, Key: key, Version: v})
+	b.add(request.Op{Kind: request.OpRequire, Cond: request.CondVersion, Key: key, Version: v})
 }
 
 // RequireValue adds a condition: Write fails with ErrConflict unless the key holds exactly value. If
 // value is nil, the key must hold nothing. The condition sees what earlier operations of the batch
 // have written.
 func (b *Batch) RequireValue(key, value []byte) {
-	op := node.Op{Kind: node.OpRequire, Cond: node.CondValue, Key: key, Old: value}
+	op := request.Op{Kind: request.OpRequire, Cond: request.CondValue, Key: key, Old: value}
 	if value == nil {
-		op.Cond = node.CondAbsent
+		op.Cond = request.CondAbsent
 	}
 	b.add(op)
 }

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // call is the memory of one write. It is pooled.
 type call struct {
-	ops    [1]node.Op
+	ops    [1]request.Op
 	config writeConfig
 	meter  metered
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // Version is an opaque point in the history of a group. The version of a value names the write that
@@ -20,7 +20,7 @@ type Version = cluster.Version
 // Linearizable cannot be combined with Stale. EarlierData cannot be combined with Linearizable,
 // Stale or AtLeast. Such a read fails with ErrInvalid.
 type ReadOption interface {
-	applyRead(node.ReadOptions) node.ReadOptions // by value: a pointer would allocate
+	applyRead(request.ReadOptions) request.ReadOptions // by value: a pointer would allocate
 }
 
 // WriteOption changes one write. Without options a write has no condition, and is acknowledged when
@@ -39,7 +39,7 @@ type ReadOption interface {
 type WriteOption interface{ applyWrite(*writeConfig) }
 
 // ScanOption changes one scan. Every option of a read is also one of a scan.
-type ScanOption interface{ applyScan(*node.ScanOptions) }
+type ScanOption interface{ applyScan(*request.ScanOptions) }
 
 // ReadScanOption is an option of both reads and scans.
 type ReadScanOption interface {
@@ -48,9 +48,9 @@ type ReadScanOption interface {
 }
 
 type writeConfig struct {
-	op      node.Op
-	opts    node.WriteOptions
-	request node.Request
+	op      request.Op
+	opts    request.WriteOptions
+	request request.Request
 	version *Version // where WriteVersion wants the version
 	given   choices
 	clash   choices // given more than once, with different values
@@ -112,11 +112,11 @@ func (w *writeConfig) apply(opts []WriteOption, fits choices) error {
 
 type linearizable struct{}
 
-func (linearizable) applyRead(o node.ReadOptions) node.ReadOptions {
+func (linearizable) applyRead(o request.ReadOptions) request.ReadOptions {
 	o.Linearizable = true
 	return o
 }
-func (linearizable) applyScan(o *node.ScanOptions) { o.Linearizable = true }
+func (linearizable) applyScan(o *request.ScanOptions) { o.Linearizable = true }
 
 // Linearizable makes a read see every write that was acknowledged before the read began, and
 // nothing that an automatic failover can lose. In a scan this holds for each entry by itself, but
@@ -125,12 +125,12 @@ func Linearizable() ReadScanOption { return linearizable{} }
 
 type stale time.Duration
 
-func (s stale) applyRead(o node.ReadOptions) node.ReadOptions {
+func (s stale) applyRead(o request.ReadOptions) request.ReadOptions {
 	o.Clash = o.Clash || o.Stale != 0 && o.Stale != time.Duration(s)
 	o.Stale = time.Duration(s)
 	return o
 }
-func (s stale) applyScan(o *node.ScanOptions) { o.ReadOptions = s.applyRead(o.ReadOptions) }
+func (s stale) applyScan(o *request.ScanOptions) { o.ReadOptions = s.applyRead(o.ReadOptions) }
 
 // Stale lets a replica answer. The answer is a consistent prefix of the group's history, and was
 // the primary's state at most max before the read began. It may show writes that a failover drops.
@@ -143,12 +143,12 @@ func Stale(max time.Duration) ReadScanOption { return stale(max) }
 
 type atLeast Version
 
-func (v atLeast) applyRead(o node.ReadOptions) node.ReadOptions {
+func (v atLeast) applyRead(o request.ReadOptions) request.ReadOptions {
 	o.Clash = o.Clash || !o.AtLeast.IsZero() && o.AtLeast != Version(v)
 	o.AtLeast = Version(v)
 	return o
 }
-func (v atLeast) applyScan(o *node.ScanOptions) { o.ReadOptions = v.applyRead(o.ReadOptions) }
+func (v atLeast) applyScan(o *request.ScanOptions) { o.ReadOptions = v.applyRead(o.ReadOptions) }
 
 // AtLeast lets a replica answer once it has applied version v, so that callers read their own
 // writes. The read waits for that until ctx ends. It fails with ErrVersionGone if v is not in the
@@ -157,11 +157,11 @@ func AtLeast(v Version) ReadScanOption { return atLeast(v) }
 
 type localOnly struct{}
 
-func (localOnly) applyRead(o node.ReadOptions) node.ReadOptions {
+func (localOnly) applyRead(o request.ReadOptions) request.ReadOptions {
 	o.LocalOnly = true
 	return o
 }
-func (localOnly) applyScan(o *node.ScanOptions) { o.LocalOnly = true }
+func (localOnly) applyScan(o *request.ScanOptions) { o.LocalOnly = true }
 func (localOnly) applyWrite(w *writeConfig) {
 	w.choose(aPlace, true)
 	w.opts.LocalOnly = true
@@ -179,11 +179,11 @@ func LocalOnly() interface {
 
 type foreign struct{}
 
-func (foreign) applyRead(o node.ReadOptions) node.ReadOptions {
+func (foreign) applyRead(o request.ReadOptions) request.ReadOptions {
 	o.Foreign, o.LocalOnly = true, true
 	return o
 }
-func (foreign) applyScan(o *node.ScanOptions) { o.Foreign, o.LocalOnly = true, true }
+func (foreign) applyScan(o *request.ScanOptions) { o.Foreign, o.LocalOnly = true, true }
 
 // EarlierData reads what this node itself holds, whichever node serves the slot. It promises
 // nothing about the age of the data. It can read, for instance, the data that an Unassigned or
@@ -257,24 +257,24 @@ func (evictable) applyWrite(w *writeConfig) {
 // A full cache keeps few tombstones, so an incremental Backup soon fails with ErrVersionGone.
 func Evictable() WriteOption { return evictable{} }
 
-type condition node.Cond
+type condition request.Cond
 
 func (c condition) applyWrite(w *writeConfig) {
 	w.choose(aCondition, false)
-	w.op.Cond = node.Cond(c)
+	w.op.Cond = request.Cond(c)
 }
 
 // IfAbsent makes the write fail with ErrConflict if the key holds something.
-func IfAbsent() WriteOption { return condition(node.CondAbsent) }
+func IfAbsent() WriteOption { return condition(request.CondAbsent) }
 
 // IfExists makes the write fail with ErrConflict if the key holds nothing.
-func IfExists() WriteOption { return condition(node.CondExists) }
+func IfExists() WriteOption { return condition(request.CondExists) }
 
 type ifVersion Version
 
 func (v ifVersion) applyWrite(w *writeConfig) {
 	w.choose(aCondition, false)
-	w.op.Cond, w.op.Version = node.CondVersion, Version(v)
+	w.op.Cond, w.op.Version = request.CondVersion, Version(v)
 }
 
 // IfVersion makes the write fail with ErrConflict unless the key is at version v. The zero version

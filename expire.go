@@ -4,19 +4,19 @@ import (
 	"context"
 	"time"
 
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // Expire makes what a key holds expire after d. Zero or less counts as one millisecond. It fails
 // with ErrNotFound if the key holds nothing.
 func (n *Node) Expire(ctx context.Context, key []byte, d time.Duration, opts ...WriteOption) error {
-	op := node.Op{Kind: node.OpExpire, Key: key, TTL: max(millis(d), 1)}
+	op := request.Op{Kind: request.OpExpire, Key: key, TTL: max(millis(d), 1)}
 	return n.one(ctx, op, opts, ofCalls|aCondition)
 }
 
 // Persist removes the expiry of a key. It fails with ErrNotFound if the key holds nothing.
 func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) error {
-	return n.one(ctx, node.Op{Kind: node.OpExpire, Key: key}, opts, ofCalls|aCondition)
+	return n.one(ctx, request.Op{Kind: request.OpExpire, Key: key}, opts, ofCalls|aCondition)
 }
 
 // Touch is a linearizable Lookup that prolongs the entry, as a session with a sliding expiry needs

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // Node is one member of a cluster, or a standalone store. Its methods are safe for concurrent use.
@@ -197,7 +198,7 @@ func (n *Node) Lookup(ctx context.Context, key []byte, opts ...ReadOption) (Item
 	return item(it), nil
 }
 
-func item(it node.Item) Item {
+func item(it request.Item) Item {
 	out := Item{Key: it.Key, Value: it.Value, Version: it.Version}
 	if out.Value == nil {
 		out.Value = []byte{}
@@ -208,8 +209,8 @@ func item(it node.Item) Item {
 	return out
 }
 
-func readOptions(opts []ReadOption) node.ReadOptions {
-	var o node.ReadOptions
+func readOptions(opts []ReadOption) request.ReadOptions {
+	var o request.ReadOptions
 	for _, opt := range opts {
 		if _, ok := opt.(localOnly); ok { // servers pass it with every read, and this saves a call
 			o.LocalOnly = true
@@ -223,28 +224,28 @@ func readOptions(opts []ReadOption) node.ReadOptions {
 // Set sets the value of a key. The caller may reuse key and value when Set returns. Set removes an
 // existing expiry, unless KeepTTL is given.
 func (n *Node) Set(ctx context.Context, key, value []byte, opts ...WriteOption) error {
-	op := node.Op{Kind: node.OpSet, Key: key, Value: value}
+	op := request.Op{Kind: request.OpSet, Key: key, Value: value}
 	return n.one(ctx, op, opts, ofCalls|aCondition|ofValues)
 }
 
 // Delete deletes a key. It is not an error if the key holds nothing, unless a condition requires
 // something there.
 func (n *Node) Delete(ctx context.Context, key []byte, opts ...WriteOption) error {
-	return n.one(ctx, node.Op{Kind: node.OpDelete, Key: key}, opts, ofCalls|aCondition)
+	return n.one(ctx, request.Op{Kind: request.OpDelete, Key: key}, opts, ofCalls|aCondition)
 }
 
 // CompareAndSet sets a key to new if it holds exactly old. If old is nil, it sets the key only if
 // it holds nothing. Otherwise it fails with ErrConflict.
 func (n *Node) CompareAndSet(ctx context.Context, key, old, new []byte, opts ...WriteOption) error {
-	op := node.Op{Kind: node.OpSet, Cond: node.CondValue, Key: key, Value: new, Old: old}
+	op := request.Op{Kind: request.OpSet, Cond: request.CondValue, Key: key, Value: new, Old: old}
 	if old == nil {
-		op.Cond = node.CondAbsent
+		op.Cond = request.CondAbsent
 	}
 	return n.one(ctx, op, opts, ofCalls|ofValues)
 }
 
 // one runs a single operation. The call that holds it is pooled, so that a write allocates nothing.
-func (n *Node) one(ctx context.Context, op node.Op, opts []WriteOption, fits choices) error {
+func (n *Node) one(ctx context.Context, op request.Op, opts []WriteOption, fits choices) error {
 	c := n.newCall()
 	defer c.recycle()
 	c.ops[0] = op

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // RequestID names one write for Once. It begins with the time at which it was drawn, so it has to
@@ -14,7 +14,7 @@ import (
 type RequestID [16]byte
 
 // NewRequestID draws an ID. It is good for five minutes.
-func NewRequestID() RequestID { return node.NewID(time.Now().UnixMilli()) }
+func NewRequestID() RequestID { return request.NewID(time.Now().UnixMilli()) }
 
 // String returns the ID as 32 hexadecimal digits.
 func (id RequestID) String() string { return hex.EncodeToString(id[:]) }
@@ -38,7 +38,7 @@ type once RequestID
 
 func (id once) applyWrite(w *writeConfig) {
 	w.choose(anID, w.request.ID == id)
-	w.request.Source, w.request.ID = node.GivenID, id
+	w.request.Source, w.request.ID = request.GivenID, id
 	w.opts.Request = &w.request
 }
 
@@ -76,13 +76,13 @@ func (n *Node) Add(ctx context.Context, key []byte, delta int64, opts ...WriteOp
 	c := n.newCall()
 	defer c.recycle()
 	w := &c.config
-	w.op = node.Op{Kind: node.OpAdd, Key: key, Delta: delta}
+	w.op = request.Op{Kind: request.OpAdd, Key: key, Delta: delta}
 	if err := w.apply(opts, ofCalls|aCondition|ofValues); err != nil {
 		_, err = c.ends(Version{}, err)
 		return 0, err
 	}
-	if w.request.Source == node.NoID && !w.opts.Local {
-		w.request.Source = node.DrawnID
+	if w.request.Source == request.NoID && !w.opts.Local {
+		w.request.Source = request.DrawnID
 	}
 	c.ops[0], w.opts.Request = w.op, &w.request
 	if _, err := c.ends(n.n.Write(ctx, c.ops[:], w.opts)); err != nil {

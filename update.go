@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // Update changes a key depending on what it holds. f gets the entry and an empty batch, and adds
@@ -48,7 +48,7 @@ func (n *Node) Update(
 	for lost, committed := false, true; ; lost = true {
 		place.wait(ctx, lost)
 		old, err := n.held(ctx, key,
-			node.ReadOptions{Linearizable: committed, LocalOnly: c.config.opts.LocalOnly})
+			request.ReadOptions{Linearizable: committed, LocalOnly: c.config.opts.LocalOnly})
 		if err != nil {
 			return c.ends(Version{}, err)
 		}
@@ -65,10 +65,10 @@ func (n *Node) Update(
 		if b.fault != nil || b.Len() == 0 {
 			return c.ends(old.Version, b.fault)
 		}
-		unchanged := node.Op{Kind: node.OpRequire, Cond: node.CondVersion, Key: key,
+		unchanged := request.Op{Kind: request.OpRequire, Cond: request.CondVersion, Key: key,
 			Version: old.Version}
 		q := &c.config.request
-		*q, c.config.opts.Request = node.Request{Source: node.DrawnID}, q
+		*q, c.config.opts.Request = request.Request{Source: request.DrawnID}, q
 		v, err := n.n.Write(ctx, slices.Insert(b.ops, 0, unchanged), c.config.opts)
 		if !errors.Is(err, ErrConflict) || q.Refused != 0 {
 			return c.ends(v, err)
@@ -78,7 +78,7 @@ func (n *Node) Update(
 }
 
 // held returns what a key holds, or that it holds nothing.
-func (n *Node) held(ctx context.Context, key []byte, o node.ReadOptions) (Item, error) {
+func (n *Node) held(ctx context.Context, key []byte, o request.ReadOptions) (Item, error) {
 	if err := ctx.Err(); err != nil {
 		return Item{}, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -27,7 +28,7 @@ const (
 const (
 	maxEvictRun = 1 << 20
 	// evictBatch is how many deletions share an entry of the log. So many of the longest keys fit.
-	evictBatch = MaxBatchBytes / record.MaxKey
+	evictBatch = request.MaxBatchBytes / record.MaxKey
 	// A primary cleans instead of evicting while more than primaryDead percent of the live bytes
 	// are dead. A replica cannot evict, so it cleans harder.
 	primaryDead = 12

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -49,8 +50,8 @@ func untilChosen(t *testing.T, chosen func(*Node, []storage.Victim) error) *Node
 		if e.Held() > 1<<20/32*31 {
 			t.Fatal("eviction has not begun ahead of the limit")
 		}
-		op := Op{Key: fmt.Appendf(nil, "{t}%d", i), Value: make([]byte, 200), Evictable: true}
-		if _, err := n.Write(t.Context(), []Op{op}, WriteOptions{}); err != nil &&
+		op := request.Op{Key: fmt.Appendf(nil, "{t}%d", i), Value: make([]byte, 200), Evictable: true}
+		if _, err := n.Write(t.Context(), []request.Op{op}, request.WriteOptions{}); err != nil &&
 			!errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatal(err)
 		}
@@ -64,12 +65,12 @@ func TestKeyWrittenAfterItWasChosenStays(t *testing.T) {
 		var victims []storage.Victim
 		n := untilChosen(t, func(n *Node, chosen []storage.Victim) error {
 			victims = chosen
-			ops := []Op{{Key: chosen[0].Key}, {Key: chosen[1].Key, Evictable: true}}
-			_, err := n.Write(t.Context(), ops, WriteOptions{})
+			ops := []request.Op{{Key: chosen[0].Key}, {Key: chosen[1].Key, Evictable: true}}
+			_, err := n.Write(t.Context(), ops, request.WriteOptions{})
 			return err
 		})
 		for i, want := range []error{nil, nil, kverr.ErrNotFound} {
-			if _, err := n.Get(t.Context(), victims[i].Key, nil, ReadOptions{}); !errors.Is(err, want) {
+			if _, err := n.Get(t.Context(), victims[i].Key, nil, request.ReadOptions{}); !errors.Is(err, want) {
 				t.Errorf("victim %d: %v, want %v", i, err, want)
 			}
 		}
@@ -100,8 +101,8 @@ func TestSmallWriteEvictsWhateverTheEstimate(t *testing.T) {
 		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 			t.Fatal(err)
 		}
-		ops := []Op{{Key: []byte("k"), Evictable: true}}
-		if _, err := n.Write(t.Context(), ops, WriteOptions{}); err != nil {
+		ops := []request.Op{{Key: []byte("k"), Evictable: true}}
+		if _, err := n.Write(t.Context(), ops, request.WriteOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		for size, want := range map[int]bool{64 << 10: true, 65 << 10: false} {

@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
@@ -25,8 +26,8 @@ const quickValue = 64 << 10
 type atOnce struct {
 	n     *Node
 	value []byte
-	write try
-	op    [1]Op
+	write request.Try
+	op    [1]request.Op
 }
 
 // try returns the answer to a request, or else the job that a worker has to do for it.
@@ -53,8 +54,8 @@ func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, j
 
 // get answers a read of a slot that this node serves, unless it asks for Linearizable or AtLeast.
 func (a *atOnce) get(ctx context.Context, s *state.Ownership, id uint64, d *codec.Decoder) (e codec.Encoder) {
-	o, key := readReadOptions(d), d.Bytes()
-	if d.End() != nil || checkKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
+	o, key := request.ReadReadOptions(d), d.Bytes()
+	if d.End() != nil || request.CheckKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
 		return e
 	}
 	slot := cluster.KeySlot(key)
@@ -71,7 +72,7 @@ func (a *atOnce) get(ctx context.Context, s *state.Ownership, id uint64, d *code
 	e = newAnswer(id, len(it.Value)+answerRoom)
 	if putOutcome(&e, err) {
 		it.Key = nil
-		putItem(&e, &it)
+		request.PutItem(&e, &it)
 	}
 	return e
 }
@@ -80,7 +81,7 @@ func (a *atOnce) get(ctx context.Context, s *state.Ownership, id uint64, d *code
 type appended struct {
 	reign *insync.Term
 	lsn   cluster.LSN
-	o     WriteOptions
+	o     request.WriteOptions
 	err   error // of the store
 }
 
@@ -90,18 +91,18 @@ func (a *atOnce) set(
 	ctx context.Context, s *state.Ownership, id uint64, d *codec.Decoder,
 ) (e codec.Encoder, w *appended) {
 	n, r := a.n, s.Term
-	o := WriteOptions{Local: d.Bool(), hops: d.U8()}
+	o := request.WriteOptions{Local: d.Bool(), Hops: d.U8()}
 	if !o.Local && !r.Solo.Load() || len(d.B) > quickValue || !n.takesPlainWrites(s) {
 		return e, nil
 	}
-	ops := readOpsInto(d, a.op[:])
+	ops := request.ReadOpsInto(d, a.op[:])
 	defer clear(a.op[:]) // it points into the frame
-	if readTry(d, &a.write, &o); d.End() != nil || !isPlain(ops, o) || o.hops == 0 ||
-		checkOps(ops, 0) != nil {
+	if request.ReadTry(d, &a.write, &o); d.End() != nil || !isPlain(ops, o) || o.Hops == 0 ||
+		request.CheckOps(ops, 0) != nil {
 		return e, nil
 	}
-	lsn, err := n.appendPlain(s, &ops[0], o.try)
-	if o.try = nil; lsn == 0 { // the next request reuses its memory
+	lsn, err := n.appendPlain(s, &ops[0], o.Try)
+	if o.Try = nil; lsn == 0 { // the next request reuses its memory
 		return e, nil
 	}
 	if err != nil || !o.Local && !r.Solo.Load() || !n.lease.HeldBy(r) || n.stillEnough(r, o) != nil {

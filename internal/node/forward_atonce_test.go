@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -16,9 +17,9 @@ import (
 )
 
 // forwarded returns the request for a write that another node has forwarded.
-func forwarded(local bool, ops ...Op) transport.Frame {
+func forwarded(local bool, ops ...request.Op) transport.Frame {
 	return frame(encoded(func(e *codec.Encoder) { e.U8(uint8(reqWrite)); e.U64(0); e.U64(0); e.U64(7) }),
-		encoded(func(e *codec.Encoder) { e.Bool(local); e.U8(1); putOps(e, ops) }))
+		encoded(func(e *codec.Encoder) { e.Bool(local); e.U8(1); request.PutOps(e, ops) }))
 }
 
 // outcomeOf returns what the answer to a write says.
@@ -32,8 +33,8 @@ func outcomeOf(f transport.Frame) (cluster.Version, error) {
 
 // In each case the write is in the log exactly once, or not at all until a worker takes it.
 func TestWritesAtOnce(t *testing.T) {
-	set := Op{Kind: OpSet, Key: []byte("k"), Value: []byte("v")}
-	ifAbsent := Op{Kind: OpSet, Cond: CondAbsent, Key: set.Key}
+	set := request.Op{Kind: request.OpSet, Key: []byte("k"), Value: []byte("v")}
+	ifAbsent := request.Op{Kind: request.OpSet, Cond: request.CondAbsent, Key: set.Key}
 	type setUp func(n *Node, c *clock.Skewed)
 	replica := func(n *Node, _ *clock.Skewed) {
 		n.state.Serving.Load().Term.Require(cluster.MemberID{Node: "n2"}, time.Now())
@@ -50,7 +51,7 @@ func TestWritesAtOnce(t *testing.T) {
 		{"for a replica to acknowledge", forwarded(false, set), replica, false, 0},
 		{"a condition", forwarded(false, ifAbsent), nil, false, 0},
 		{"a batch", forwarded(false, set, set), nil, false, 0},
-		{"an empty key", forwarded(false, Op{Kind: OpSet}), nil, false, 0},
+		{"an empty key", forwarded(false, request.Op{Kind: request.OpSet}), nil, false, 0},
 		{"too few replicas", forwarded(false, set),
 			func(n *Node, _ *clock.Skewed) { n.cfg.MinInSync = 2 }, false, 0},
 		{"writers are slowed down", forwarded(false, set),
@@ -92,7 +93,7 @@ func lonePrimary(t *testing.T) (*Node, *clock.Skewed) {
 	if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Write(t.Context(), []Op{{Key: []byte("first")}}, WriteOptions{}); err != nil {
+	if _, err := n.Write(t.Context(), []request.Op{{Key: []byte("first")}}, request.WriteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	synctest.Wait() // no heartbeat is under way

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/transport"
@@ -115,7 +116,7 @@ func TestRequestsOutOfRange(t *testing.T) {
 	}
 	scan := func(slot, last, limit uint16) []byte {
 		return encoded(func(e *codec.Encoder) {
-			putReadOptions(e, ReadOptions{})
+			request.PutReadOptions(e, request.ReadOptions{})
 			e.Bytes(nil)
 			e.U16(slot)
 			e.U16(last)

@@ -5,21 +5,22 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
 
 // forwardGetMany asks the primary of a slot for keys of its group.
 func (n *Node) forwardGetMany(
-	ctx context.Context, slot cluster.Slot, keys []storage.Key, o ReadOptions,
-) ([]Item, error) {
-	t, err := n.forwardTo(slot, o.hops, o.LocalOnly)
+	ctx context.Context, slot cluster.Slot, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
+	t, err := n.forwardTo(slot, o.Hops, o.LocalOnly)
 	if err != nil {
 		return nil, err
 	}
-	o.hops++
+	o.Hops++
 	e := newRequest(keysSize(keys) + 3*len(keys))
-	putReadOptions(e, o)
+	request.PutReadOptions(e, o)
 	putKeys(e, keys)
 	d, err := n.call(ctx, t, reqGetMany, e) // not released: the values are parts of its frame
 	if err != nil {
@@ -33,7 +34,7 @@ func (n *Node) forwardGetMany(
 }
 
 func (n *Node) answerGetMany(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
-	o, keys := readReadOptions(d), readKeys(d)
+	o, keys := request.ReadReadOptions(d), readKeys(d)
 	if err := d.End(); err != nil {
 		return err
 	}

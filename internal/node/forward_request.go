@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
@@ -99,23 +100,23 @@ func (n *Node) whyNot(slot cluster.Slot) error {
 	return fmt.Errorf("%w: slot %d; this node is %v", kverr.ErrNoOwner, slot, s.Machine.State)
 }
 
-func (n *Node) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o ReadOptions) (Item, error) {
-	t, err := n.forwardTo(slot, o.hops, o.LocalOnly)
+func (n *Node) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o request.ReadOptions) (request.Item, error) {
+	t, err := n.forwardTo(slot, o.Hops, o.LocalOnly)
 	if err != nil {
-		return Item{}, err
+		return request.Item{}, err
 	}
-	o.hops++
+	o.Hops++
 	e := newRequest(len(key))
-	putReadOptions(e, o)
+	request.PutReadOptions(e, o)
 	e.Bytes(key)
 	d, err := n.call(ctx, t, reqGet, e)
 	defer d.release()
 	if err != nil {
-		return Item{}, err
+		return request.Item{}, err
 	}
-	it := readItem(&d.Decoder)
+	it := request.ReadItem(&d.Decoder)
 	if err := d.End(); err != nil {
-		return Item{}, err
+		return request.Item{}, err
 	}
 	it.Value = append([]byte{}, it.Value...)
 	it.Key = key

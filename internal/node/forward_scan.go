@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 )
@@ -22,11 +23,11 @@ const (
 // while some node may know nothing else.
 func (n *Node) forwardScan(ctx context.Context, asked *pageQuery) (Page, error) {
 	q := *asked
-	t, err := n.forwardTo(cluster.Slot(q.slot), q.read.hops, q.read.LocalOnly)
+	t, err := n.forwardTo(cluster.Slot(q.slot), q.read.Hops, q.read.LocalOnly)
 	if err != nil {
 		return Page{}, err
 	}
-	q.read.hops++
+	q.read.Hops++
 	kind := reqSelect
 	if q.sorted {
 		kind = reqSorted
@@ -58,7 +59,7 @@ func (n *Node) answerScan(ctx context.Context, kind requestKind, d *codec.Decode
 }
 
 func putPageQuery(e *codec.Encoder, kind requestKind, q *pageQuery) {
-	putReadOptions(e, q.read)
+	request.PutReadOptions(e, q.read)
 	e.Bytes(q.prefix)
 	e.U16(uint16(q.slot))
 	e.U16(uint16(q.last))
@@ -81,7 +82,7 @@ func putPageQuery(e *codec.Encoder, kind requestKind, q *pageQuery) {
 }
 
 func readPageQuery(d *codec.Decoder, kind requestKind) pageQuery {
-	q := pageQuery{read: readReadOptions(d), prefix: d.Bytes(), slot: int(d.U16()), last: int(d.U16()),
+	q := pageQuery{read: request.ReadReadOptions(d), prefix: d.Bytes(), slot: int(d.U16()), last: int(d.U16()),
 		after: d.Bytes()}
 	if kind == reqScan {
 		q.limit = int(d.U16())
@@ -151,7 +152,7 @@ func (q *pageQuery) isAdvancedBy(p *Page) bool {
 	return (p.Next-q.slot)*q.step() > 0 || p.Next == q.slot && len(p.After) > 0
 }
 
-func putItems(e *codec.Encoder, items []Item) {
+func putItems(e *codec.Encoder, items []request.Item) {
 	e.Uvarint(uint64(len(items)))
 	size := 0
 	for i := range items {
@@ -159,20 +160,20 @@ func putItems(e *codec.Encoder, items []Item) {
 	}
 	e.B = slices.Grow(e.B, size)
 	for i := range items {
-		putItem(e, &items[i])
+		request.PutItem(e, &items[i])
 	}
 }
 
 // readItems decodes up to most items. Their keys and values are parts of the message.
-func readItems(d *codec.Decoder, most int) []Item {
+func readItems(d *codec.Decoder, most int) []request.Item {
 	n := d.Uvarint()
 	if n > uint64(min(most, len(d.B)/itemWire)) {
 		d.Fail("more items than fit")
 		return nil
 	}
-	items := make([]Item, n)
+	items := make([]request.Item, n)
 	for i := range items {
-		items[i] = readItem(d)
+		items[i] = request.ReadItem(d)
 	}
 	return items
 }

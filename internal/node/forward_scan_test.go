@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -38,7 +39,7 @@ func readMessages() []readMessage {
 		{"keys", []storage.Key{{Slot: cluster.KeySlot(k), Key: k}},
 			func(e *codec.Encoder, v any) { putKeys(e, v.([]storage.Key)) },
 			func(d *codec.Decoder) any { return readKeys(d) }},
-		page("last page backwards", q, Page{Next: -1, Items: []Item{{Key: k, Value: k}}}),
+		page("last page backwards", q, Page{Next: -1, Items: []request.Item{{Key: k, Value: k}}}),
 		page("count", pageQuery{count: true, limit: 1000}, Page{Next: 64, Count: 300}),
 	}
 }
@@ -51,7 +52,7 @@ func sortedMessages() []readMessage {
 	return []readMessage{
 		{"sorted", q, func(e *codec.Encoder, v any) { putPageQuery(e, reqSorted, new(v.(pageQuery))) },
 			func(d *codec.Decoder) any { return readPageQuery(d, reqSorted) }},
-		{"page", Page{Slots: cluster.Slots(9, 12), After: k, Items: []Item{{Key: k, Value: k}}},
+		{"page", Page{Slots: cluster.Slots(9, 12), After: k, Items: []request.Item{{Key: k, Value: k}}},
 			func(e *codec.Encoder, v any) { putPage(e, &q, new(v.(Page))) },
 			func(d *codec.Decoder) any { return readPage(d, &q) }},
 	}
@@ -153,12 +154,12 @@ func TestQueriesReportFaults(t *testing.T) {
 				t.Errorf("%v, want the fault", err)
 			}
 		}
-		fails(n.GetMany(ctx, [][]byte{k}, ReadOptions{}))
-		fails(n.Count(ctx, k, ScanOptions{}))
-		if _, err := n.Write(ctx, []Op{{Kind: OpSet, Key: k}}, WriteOptions{}); err != nil {
+		fails(n.GetMany(ctx, [][]byte{k}, request.ReadOptions{}))
+		fails(n.Count(ctx, k, request.ScanOptions{}))
+		if _, err := n.Write(ctx, []request.Op{{Kind: request.OpSet, Key: k}}, request.WriteOptions{}); err != nil {
 			t.Fatal(err) // the index needs a key to look up
 		}
-		fails(n.DeletePrefix(ctx, k, ScanOptions{}))
-		fails(n.DeletePrefix(ctx, k, ScanOptions{Slot: -1, Sorted: true, Limit: 1}))
+		fails(n.DeletePrefix(ctx, k, request.ScanOptions{}))
+		fails(n.DeletePrefix(ctx, k, request.ScanOptions{Slot: -1, Sorted: true, Limit: 1}))
 	})
 }

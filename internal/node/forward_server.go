@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
@@ -265,7 +266,7 @@ func putOutcome(e *codec.Encoder, err error) bool {
 }
 
 func (n *Node) answerGet(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
-	o := readReadOptions(d)
+	o := request.ReadReadOptions(d)
 	key := d.Bytes()
 	if err := d.End(); err != nil {
 		return err
@@ -274,7 +275,7 @@ func (n *Node) answerGet(ctx context.Context, d *codec.Decoder, e *codec.Encoder
 	if putOutcome(e, err) {
 		it.Key = nil
 		e.B = slices.Grow(e.B, len(it.Value)+answerRoom)
-		putItem(e, &it)
+		request.PutItem(e, &it)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
@@ -103,15 +104,15 @@ func FuzzOpenStream(f *testing.F) {
 
 func FuzzItem(f *testing.F) {
 	fuzzMessage(f, []string{"item"}, decodesItem, func(v any) []byte {
-		it := v.(Item)
-		return encoded(func(e *codec.Encoder) { putItem(e, &it) })
+		it := v.(request.Item)
+		return encoded(func(e *codec.Encoder) { request.PutItem(e, &it) })
 	})
 }
 
 func FuzzOps(f *testing.F) {
-	f.Add(encoded(func(e *codec.Encoder) { putShortOps(e, []Op{{Key: []byte("k")}}, true) }))
+	f.Add(encoded(func(e *codec.Encoder) { request.PutShortOps(e, []request.Op{{Key: []byte("k")}}, true) }))
 	fuzzMessage(f, []string{"ops"}, decodesOps, func(v any) []byte {
-		return encoded(func(e *codec.Encoder) { putOps(e, v.([]Op)) })
+		return encoded(func(e *codec.Encoder) { request.PutOps(e, v.([]request.Op)) })
 	})
 }
 

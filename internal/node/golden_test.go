@@ -21,6 +21,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
@@ -182,24 +183,24 @@ type goldenExchange struct {
 	want string // the sentinels by number, if it is an error
 }
 
-func goldenGet(key string, o ReadOptions) func(context.Context, *Node) (string, error) {
+func goldenGet(key string, o request.ReadOptions) func(context.Context, *Node) (string, error) {
 	return func(ctx context.Context, n *Node) (string, error) {
 		it, err := n.forwardGet(ctx, cluster.KeySlot([]byte(key)), []byte(key), o)
 		return goldenItem(it), err
 	}
 }
 
-func goldenItem(it Item) string {
+func goldenItem(it request.Item) string {
 	return fmt.Sprintf("%s = %q, version %d %d, until %d; ", it.Key, it.Value, it.Version.Epoch(),
 		it.Version.LSN(), it.ExpiresAt)
 }
 
-func goldenWrite(ops ...Op) func(context.Context, *Node) (string, error) {
+func goldenWrite(ops ...request.Op) func(context.Context, *Node) (string, error) {
 	return func(ctx context.Context, n *Node) (string, error) {
 		for i := range ops {
-			ops[i].slot = cluster.KeySlot(ops[i].Key)
+			ops[i].Slot = cluster.KeySlot(ops[i].Key)
 		}
-		v, err := n.forwardWrite(ctx, ops, WriteOptions{})
+		v, err := n.forwardWrite(ctx, ops, request.WriteOptions{})
 		return fmt.Sprintf("version %d %d", v.Epoch(), v.LSN()), err
 	}
 }
@@ -219,15 +220,15 @@ func goldenScan(ctx context.Context, n *Node) (string, error) {
 func goldenExchanges() []goldenExchange {
 	const until = 1 << 60 // not in the life of this test
 	key, other := []byte("{g}key"), []byte("{g}other")
-	none := Op{Key: key, Value: []byte("w"), Cond: CondAbsent}
+	none := request.Op{Key: key, Value: []byte("w"), Cond: request.CondAbsent}
 	return []goldenExchange{
-		{"write", goldenWrite(Op{Key: key, Value: []byte("value"), ExpiresAt: until},
-			Op{Key: other, Value: []byte{}}), "version 1 1"},
+		{"write", goldenWrite(request.Op{Key: key, Value: []byte("value"), ExpiresAt: until},
+			request.Op{Key: other, Value: []byte{}}), "version 1 1"},
 		{"write that conflicts", goldenWrite(none),
 			`1, "{g}key" is at ` + cluster.NewVersion(cluster.GroupID{}, 1, 1).String()},
-		{"get", goldenGet("{g}key", ReadOptions{Linearizable: true}),
+		{"get", goldenGet("{g}key", request.ReadOptions{Linearizable: true}),
 			`{g}key = "value", version 1 1, until 1152921504606846976; `},
-		{"get of nothing", goldenGet("{g}nothing", ReadOptions{}), "0"},
+		{"get of nothing", goldenGet("{g}nothing", request.ReadOptions{}), "0"},
 		{"scan", goldenScan,
 			`{g}key = "value", version 1 1, until 1152921504606846976; ` +
 				`{g}other = "", version 1 1, until 0; next 7234, after ""`},
@@ -367,19 +368,19 @@ func TestGoldenRequests(t *testing.T) {
 func TestGoldenTry(t *testing.T) {
 	const want = "01" + "400000016b017600" + // one operation
 		"80" + "0700000000000000" + "0201" + "01000000000000000000000000000000" + "0405" + "00"
-	ops := []Op{{Key: []byte("k"), Value: []byte("v"), Old: []byte{}}}
-	sent := &try{id: replog.WriteID{Sender: 7, Number: 2}, number: 3, after: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
+	ops := []request.Op{{Key: []byte("k"), Value: []byte("v"), Old: []byte{}}}
+	sent := &request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 3, After: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
 	b := encoded(func(e *codec.Encoder) {
-		putShortOps(e, ops, true)
-		putTry(e, sent)
+		request.PutShortOps(e, ops, true)
+		request.PutTry(e, sent)
 	})
 	if got := hex.EncodeToString(b); got != want {
 		t.Errorf("it is written as %s, want %s", got, want)
 	}
-	d, o := codec.Decoder{B: b}, WriteOptions{hops: 1}
-	got := readOps(&d)
-	readTry(&d, new(try), &o)
-	if d.End() != nil || !reflect.DeepEqual(got, ops) || !reflect.DeepEqual(o.try, sent) {
-		t.Errorf("it is read as %+v, %+v, %v", got, o.try, d.End())
+	d, o := codec.Decoder{B: b}, request.WriteOptions{Hops: 1}
+	got := request.ReadOps(&d)
+	request.ReadTry(&d, new(request.Try), &o)
+	if d.End() != nil || !reflect.DeepEqual(got, ops) || !reflect.DeepEqual(o.Try, sent) {
+		t.Errorf("it is read as %+v, %+v, %v", got, o.Try, d.End())
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -108,7 +109,7 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", false); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Value(t.Context(), key, nil, ReadOptions{}); err != nil || string(v) != "v" {
+		if v, err := n.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil || string(v) != "v" {
 			t.Errorf("an acknowledged write is gone: %q, %v", v, err)
 		}
 	})
@@ -145,7 +146,7 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Value(t.Context(), []byte("k"), nil, ReadOptions{}); err != nil || string(v) != "v" {
+		if v, err := n.Value(t.Context(), []byte("k"), nil, request.ReadOptions{}); err != nil || string(v) != "v" {
 			t.Errorf("%q, %v; the node has failed: %v", v, err, n.state.Load().Cause)
 		}
 	})

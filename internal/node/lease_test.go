@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -53,7 +54,7 @@ func TestStatusOfAnOverdueLease(t *testing.T) {
 		if n.Status().CanWrite {
 			t.Error("a primary whose lease is long over says that it can write")
 		}
-		if _, err := n.getHere(t.Context(), n.state.Serving.Load(), 0, []byte("k"), nil, ReadOptions{Linearizable: true}); !errors.Is(err, kverr.ErrFenced) {
+		if _, err := n.getHere(t.Context(), n.state.Serving.Load(), 0, []byte("k"), nil, request.ReadOptions{Linearizable: true}); !errors.Is(err, kverr.ErrFenced) {
 			t.Errorf("a linearizable read without a lease: %v", err)
 		}
 		time.Sleep(time.Minute)

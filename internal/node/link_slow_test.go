@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -28,11 +29,11 @@ func (g *nodePair) put(values ...[]byte) {
 	g.Helper()
 	ctx, cancel := context.WithTimeout(g.Context(), time.Hour)
 	defer cancel()
-	var ops []Op
+	var ops []request.Op
 	for i, v := range values {
-		ops = append(ops, Op{Key: fmt.Appendf(nil, "{k}%d", i), Value: v})
+		ops = append(ops, request.Op{Key: fmt.Appendf(nil, "{k}%d", i), Value: v})
 	}
-	if _, err := g.primary.Write(ctx, ops, WriteOptions{}); err != nil {
+	if _, err := g.primary.Write(ctx, ops, request.WriteOptions{}); err != nil {
 		g.Errorf("write: %v", err)
 	}
 }
@@ -172,10 +173,10 @@ func TestSlowLinkForwardsLargeValues(t *testing.T) {
 		slow()
 		moves, version := g.replica.Status().Transitions, g.coordinator.View().Version
 		key, value := []byte("k"), make([]byte, 12_000_000)
-		if _, err := g.replica.Write(t.Context(), []Op{{Key: key, Value: value}}, WriteOptions{}); err != nil {
+		if _, err := g.replica.Write(t.Context(), []request.Op{{Key: key, Value: value}}, request.WriteOptions{}); err != nil {
 			t.Errorf("forwarded write: %v", err)
 		}
-		it, err := g.replica.Get(t.Context(), key, nil, ReadOptions{Linearizable: true})
+		it, err := g.replica.Get(t.Context(), key, nil, request.ReadOptions{Linearizable: true})
 		if err != nil || len(it.Value) != len(value) {
 			t.Errorf("forwarded read: %d bytes, %v", len(it.Value), err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
@@ -74,18 +75,18 @@ func decodesStamp(b []byte) (any, error) {
 
 func decodesItem(b []byte) (any, error) {
 	d := &codec.Decoder{B: b}
-	return readItem(d), d.End()
+	return request.ReadItem(d), d.End()
 }
 
 func decodesOps(b []byte) (any, error) {
 	d := &codec.Decoder{B: b}
-	ops := readOps(d)
+	ops := request.ReadOps(d)
 	return ops, d.End()
 }
 
 func decodesReadOptions(b []byte) (any, error) {
 	d := &codec.Decoder{B: b}
-	return readReadOptions(d), d.End()
+	return request.ReadReadOptions(d), d.End()
 }
 
 func encoded(f func(*codec.Encoder)) []byte {
@@ -100,12 +101,12 @@ func testMessages() []message {
 	b := wire.Beat{Stamp: testStamp, End: 50, Commit: 49, Behind: 1 << 33, Echo: 4}
 	k := wire.Ack{Stamp: testStamp, LSN: 48, InStep: true, Probe: 5}
 	s := wire.OpenStream{Stamp: testStamp, Round: 6, Index: 1}
-	it := Item{Key: []byte("k"), Value: []byte("v"), Version: cluster.NewVersion(cluster.GroupID{1}, 2, 3), ExpiresAt: 12345}
-	ops := []Op{
-		{Kind: OpSet, Cond: CondValue, KeepTTL: true, Key: []byte("a"), Value: []byte("1"), Old: []byte("0"), ExpiresAt: 9, TTL: 8, Version: it.Version},
-		{Kind: OpRequire, Cond: CondVersion, Key: []byte("b"), Value: []byte{}, Old: []byte{}},
+	it := request.Item{Key: []byte("k"), Value: []byte("v"), Version: cluster.NewVersion(cluster.GroupID{1}, 2, 3), ExpiresAt: 12345}
+	ops := []request.Op{
+		{Kind: request.OpSet, Cond: request.CondValue, KeepTTL: true, Key: []byte("a"), Value: []byte("1"), Old: []byte("0"), ExpiresAt: 9, TTL: 8, Version: it.Version},
+		{Kind: request.OpRequire, Cond: request.CondVersion, Key: []byte("b"), Value: []byte{}, Old: []byte{}},
 	}
-	ro := ReadOptions{Linearizable: true, AtLeast: it.Version, hops: 1}
+	ro := request.ReadOptions{Linearizable: true, AtLeast: it.Version, Hops: 1}
 	return []message{
 		{"offer", o, o.Encode(), decodesOffer},
 		{"offer of nothing", bare, bare.Encode(), decodesOffer},
@@ -115,9 +116,9 @@ func testMessages() []message {
 		{"ack", k, k.Encode(wire.KindAck), decodesAck},
 		{"stamp", testStamp, wire.StampOnly(wire.KindBehind, testStamp), decodesStamp},
 		{"openStream", s, s.Encode(), decodesOpen},
-		{"item", it, encoded(func(e *codec.Encoder) { putItem(e, &it) }), decodesItem},
-		{"ops", ops, encoded(func(e *codec.Encoder) { putOps(e, ops) }), decodesOps},
-		{"readOptions", ro, encoded(func(e *codec.Encoder) { putReadOptions(e, ro) }), decodesReadOptions},
+		{"item", it, encoded(func(e *codec.Encoder) { request.PutItem(e, &it) }), decodesItem},
+		{"ops", ops, encoded(func(e *codec.Encoder) { request.PutOps(e, ops) }), decodesOps},
+		{"readOptions", ro, encoded(func(e *codec.Encoder) { request.PutReadOptions(e, ro) }), decodesReadOptions},
 	}
 }
 
@@ -205,9 +206,9 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	if _, err := decodesOffer(o.Encode()); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("unknown kind of staging: %v", err)
 	}
-	for _, op := range []Op{{Kind: OpProlong + 1, Key: []byte("k")},
-		{Cond: CondValue + 1, Key: []byte("k")}} {
-		if _, err := decodesOps(encoded(func(e *codec.Encoder) { putOps(e, []Op{op}) })); !errors.Is(err, codec.ErrMalformed) {
+	for _, op := range []request.Op{{Kind: request.OpProlong + 1, Key: []byte("k")},
+		{Cond: request.CondValue + 1, Key: []byte("k")}} {
+		if _, err := decodesOps(encoded(func(e *codec.Encoder) { request.PutOps(e, []request.Op{op}) })); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("unknown operation %d/%d: %v", op.Kind, op.Cond, err)
 		}
 	}
@@ -216,7 +217,7 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	if _, err := decodesAck(flag); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("a flag that is 2: %v", err)
 	}
-	if _, err := decodesOps(encoded(func(e *codec.Encoder) { putOps(e, make([]Op, MaxBatchOps+1)) })); !errors.Is(err, codec.ErrMalformed) {
+	if _, err := decodesOps(encoded(func(e *codec.Encoder) { request.PutOps(e, make([]request.Op, request.MaxBatchOps+1)) })); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("too many operations: %v", err)
 	}
 }

@@ -4,68 +4,22 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
 
-// ReadOptions tell what a read promises, and which node may answer it.
-type ReadOptions struct {
-	Linearizable bool
-	Stale        time.Duration   // > 0: a replica may answer if its data is at most this old
-	AtLeast      cluster.Version // not zero: the read sees this version or a later one
-	LocalOnly    bool
-	Foreign      bool // with LocalOnly: read earlier data, which the node does not serve
-	Clash        bool // an option was given twice, with different values
-	hops         uint8
-}
-
-// Item is a key and what it holds.
-type Item struct {
-	Key       []byte
-	Value     []byte
-	Version   cluster.Version
-	ExpiresAt int64 // Unix ms; 0: never
-}
-
-// check refuses options that contradict one another. Default options do not have to be checked.
-func (o *ReadOptions) check() error {
-	switch {
-	case o.Clash:
-		return fmt.Errorf("%w: options that contradict one another: one was given twice",
-			kverr.ErrInvalid)
-	case o.Linearizable && o.Stale != 0:
-		return fmt.Errorf("%w: options that contradict one another: Linearizable and Stale",
-			kverr.ErrInvalid)
-	case o.Foreign && (o.Linearizable || o.Stale != 0 || !o.AtLeast.IsZero()):
-		return fmt.Errorf("%w: EarlierData does not go with another kind of read: "+
-			"its age is not known",
-			kverr.ErrInvalid)
-	}
-	return nil
-}
-
-func checkKey(key []byte) error {
-	if len(key) == 0 {
-		return kverr.ErrEmptyKey
-	}
-	if len(key) > record.MaxKey {
-		return fmt.Errorf("%w: key of %d bytes, at most %d", kverr.ErrTooLarge, len(key), record.MaxKey)
-	}
-	return nil
-}
-
 // Value is Get without version and expiry. Most reads are default reads of an entry that has not
 // expired, at the primary. They take a short path. Get answers all others.
-func (n *Node) Value(ctx context.Context, key, dst []byte, o ReadOptions) ([]byte, error) {
+func (n *Node) Value(ctx context.Context, key, dst []byte, o request.ReadOptions) ([]byte, error) {
 	if len(key) > 0 && len(key) <= record.MaxKey &&
 		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
 		slot := cluster.KeySlot(key)
@@ -92,15 +46,15 @@ func (n *Node) stillServes(s *state.Ownership) bool {
 }
 
 // Get reads a key. The value is stored in dst if that has room.
-func (n *Node) Get(ctx context.Context, key, dst []byte, o ReadOptions) (Item, error) {
-	if err := checkKey(key); err != nil {
-		return Item{}, err
+func (n *Node) Get(ctx context.Context, key, dst []byte, o request.ReadOptions) (request.Item, error) {
+	if err := request.CheckKey(key); err != nil {
+		return request.Item{}, err
 	}
-	if err := o.check(); err != nil {
-		return Item{}, err
+	if err := o.Check(); err != nil {
+		return request.Item{}, err
 	}
 	slot := cluster.KeySlot(key)
-	p := n.newRequestRetry(o.hops)
+	p := n.newRequestRetry(o.Hops)
 	it, err := n.getOnce(ctx, &p, slot, key, dst, o)
 	if err == nil || err == kverr.ErrNotFound {
 		return it, err
@@ -116,8 +70,8 @@ func (n *Node) Get(ctx context.Context, key, dst []byte, o ReadOptions) (Item, e
 }
 
 func (n *Node) getOnce(
-	ctx context.Context, p *requestRetry, slot cluster.Slot, key, dst []byte, o ReadOptions,
-) (Item, error) {
+	ctx context.Context, p *requestRetry, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+) (request.Item, error) {
 	for {
 		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
 			it, err := n.getHere(ctx, s, slot, key, dst, o)
@@ -127,7 +81,7 @@ func (n *Node) getOnce(
 			return it, err
 		}
 		if here, err := n.readsHere(ctx, slot, o); err != nil {
-			return Item{}, err
+			return request.Item{}, err
 		} else if !here {
 			p.away()
 			return n.forwardGet(ctx, slot, key, o)
@@ -140,17 +94,17 @@ func (n *Node) getOnce(
 
 // getHere reads a key as primary.
 func (n *Node) getHere(
-	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte, o ReadOptions,
-) (Item, error) {
+	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+) (request.Item, error) {
 	r := s.Term
 	if !o.AtLeast.IsZero() {
 		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
-			return Item{}, err
+			return request.Item{}, err
 		}
 	}
 	e, ok, err := n.engine.Get(slot, key, dst)
 	if err != nil {
-		return Item{}, n.readFault(err)
+		return request.Item{}, n.readFault(err)
 	}
 	seen := e.LSN
 	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= n.cfg.Wall() {
@@ -159,34 +113,34 @@ func (n *Node) getHere(
 		switch {
 		case staysVisible(err):
 		case err != nil:
-			return Item{}, err
+			return request.Item{}, err
 		case !gone: // the key was overwritten meanwhile
 			if err := r.WaitHere(ctx, lsn); err != nil {
-				return Item{}, err
+				return request.Item{}, err
 			}
 			return n.getHere(ctx, s, slot, key, dst, o)
 		default:
 			seen, ok = lsn, false
 			// No reader may see the entry as gone while a crash could undo the deletion.
 			if err := r.WaitHere(ctx, lsn); err != nil {
-				return Item{}, err
+				return request.Item{}, err
 			}
 		}
 	}
 	if err := n.answers(ctx, s, seen, o); err != nil {
-		return Item{}, err
+		return request.Item{}, err
 	}
 	if !ok || e.Tombstone {
-		return Item{}, kverr.ErrNotFound
+		return request.Item{}, kverr.ErrNotFound
 	}
-	return Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN),
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
 }
 
 // answers decides whether a primary may return what it has read. seen is the highest LSN that the
 // answer depends on. Stale and Linearizable reads check the lease by the exact clock, others by the
 // cheaper one.
-func (n *Node) answers(ctx context.Context, s *state.Ownership, seen cluster.LSN, o ReadOptions) error {
+func (n *Node) answers(ctx context.Context, s *state.Ownership, seen cluster.LSN, o request.ReadOptions) error {
 	if o.Linearizable {
 		if err := n.lease.Confirm(ctx, s.Term, seen); err != nil {
 			return err
@@ -248,7 +202,7 @@ func staysVisible(err error) bool {
 // readsHere decides whether this node answers a read from its own store although it does not serve
 // the slot. A replica does so if the options allow it. readsHere then waits until the replica is
 // fresh enough and has the version that was asked for.
-func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) (bool, error) {
+func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o request.ReadOptions) (bool, error) {
 	s := n.state.Load()
 	if s.Machine.State == replica.Closed {
 		return false, kverr.ErrClosed
@@ -286,14 +240,14 @@ func (n *Node) readsHere(ctx context.Context, slot cluster.Slot, o ReadOptions) 
 // slot has gone.
 //
 // A primary that has lost its lease or its role counts as a replica while its data is young enough.
-func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
+func (n *Node) replicates(slot cluster.Slot, o request.ReadOptions) bool {
 	if o.Foreign && o.LocalOnly {
 		return true
 	}
 	if o.Linearizable || (o.Stale <= 0 && o.AtLeast.IsZero()) {
 		return false
 	}
-	if o.hops > 0 && o.Stale > 0 {
+	if o.Hops > 0 && o.Stale > 0 {
 		return false // a forwarded read does not say how old the answer may be
 	}
 	s := n.state.Load()
@@ -320,15 +274,15 @@ func (n *Node) replicates(slot cluster.Slot, o ReadOptions) bool {
 
 // getReplica reads a key from the base. A replica does not check expiry: it shows an entry until
 // the deletion arrives.
-func (n *Node) getReplica(slot cluster.Slot, key, dst []byte) (Item, error) {
+func (n *Node) getReplica(slot cluster.Slot, key, dst []byte) (request.Item, error) {
 	e, ok, err := n.engine.Get(slot, key, dst)
 	if err != nil {
-		return Item{}, n.readFault(err)
+		return request.Item{}, n.readFault(err)
 	}
 	if !ok || e.Tombstone {
-		return Item{}, kverr.ErrNotFound
+		return request.Item{}, kverr.ErrNotFound
 	}
-	return Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, nil, e.LSN),
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, nil, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
 }
 
@@ -340,7 +294,7 @@ func (n *Node) servesVersion(ctx context.Context, s *state.Ownership, v cluster.
 	if err == nil {
 		return nil
 	}
-	return cmp.Or(n.answers(ctx, s, 0, ReadOptions{}), err)
+	return cmp.Or(n.answers(ctx, s, 0, request.ReadOptions{}), err)
 }
 
 // waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no
@@ -348,7 +302,7 @@ func (n *Node) servesVersion(ctx context.Context, s *state.Ownership, v cluster.
 //
 // A link that was just lost is often back soon, as on a busy host or after a failover. So a read
 // waits for it, until the data is too old by more than the time that requests wait for a primary.
-func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (bool, error) {
+func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o request.ReadOptions) (bool, error) {
 	for group := n.state.Load().Machine.Group; ; {
 		age, unseen, known := n.link.Age()
 		if known && age <= o.Stale {
@@ -364,7 +318,7 @@ func waitYoung(ctx context.Context, n *Node, slot cluster.Slot, o ReadOptions) (
 			return false, nil // a split or a promotion has ended the link
 		}
 		age, _, known = n.link.Age()
-		left := n.state.RequestTimeout(o.hops > 0) - max(0, age-o.Stale)
+		left := n.state.RequestTimeout(o.Hops > 0) - max(0, age-o.Stale)
 		if !errors.Is(err, kverr.ErrRecovering) || !known || left <= 0 {
 			return false, err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -71,7 +72,7 @@ func TestReadersLookAgain(t *testing.T) {
 		assign()
 		k := []byte("k")
 		slot := cluster.KeySlot(k)
-		if _, err := n.Write(t.Context(), []Op{{Kind: OpSet, Key: k, Value: []byte("v")}}, WriteOptions{}); err != nil {
+		if _, err := n.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: k, Value: []byte("v")}}, request.WriteOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		away := func() {
@@ -83,25 +84,28 @@ func TestReadersLookAgain(t *testing.T) {
 			}
 		}
 		for what, read := range map[string]func() ([]byte, error){
-			"Value": func() ([]byte, error) { return n.Value(t.Context(), k, nil, ReadOptions{}) },
-			"Get":   func() ([]byte, error) { it, err := n.Get(t.Context(), k, nil, ReadOptions{}); return it.Value, err },
+			"Value": func() ([]byte, error) { return n.Value(t.Context(), k, nil, request.ReadOptions{}) },
+			"Get": func() ([]byte, error) {
+				it, err := n.Get(t.Context(), k, nil, request.ReadOptions{})
+				return it.Value, err
+			},
 			"Get, linearizable": func() ([]byte, error) {
-				it, err := n.Get(t.Context(), k, nil, ReadOptions{Linearizable: true})
+				it, err := n.Get(t.Context(), k, nil, request.ReadOptions{Linearizable: true})
 				return it.Value, err
 			},
 			"GetMany": func() ([]byte, error) {
-				items, err := n.GetMany(t.Context(), [][]byte{k}, ReadOptions{})
+				items, err := n.GetMany(t.Context(), [][]byte{k}, request.ReadOptions{})
 				if err != nil {
 					return nil, err
 				}
 				return items[0].Value, nil
 			},
 			"Count": func() ([]byte, error) {
-				count, err := n.Count(t.Context(), k, ScanOptions{Slot: int(slot)})
+				count, err := n.Count(t.Context(), k, request.ScanOptions{Slot: int(slot)})
 				return bytes.Repeat([]byte("v"), count), err
 			},
 			"Scan": func() (v []byte, err error) {
-				n.Scan(t.Context(), k, ScanOptions{Slot: -1}, func(it Item, e error) bool { v, err = it.Value, e; return true })
+				n.Scan(t.Context(), k, request.ScanOptions{Slot: -1}, func(it request.Item, e error) bool { v, err = it.Value, e; return true })
 				return v, err
 			},
 		} {

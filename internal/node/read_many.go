@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
@@ -30,16 +31,16 @@ var errManyBytes = fmt.Errorf("%w: more than %d bytes of keys or of values in on
 
 // GetMany reads several keys, those of one group at one moment. The items have no Key. That of a
 // key that holds nothing is the zero Item.
-func (n *Node) GetMany(ctx context.Context, keys [][]byte, o ReadOptions) ([]Item, error) {
+func (n *Node) GetMany(ctx context.Context, keys [][]byte, o request.ReadOptions) ([]request.Item, error) {
 	if len(keys) > maxManyKeys {
 		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys), maxManyKeys)
 	}
-	if err := o.check(); err != nil || len(keys) == 0 {
+	if err := o.Check(); err != nil || len(keys) == 0 {
 		return nil, err
 	}
 	placed := make([]storage.Key, len(keys))
 	for i, key := range keys {
-		if err := checkKey(key); err != nil {
+		if err := request.CheckKey(key); err != nil {
 			return nil, err
 		}
 		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
@@ -51,8 +52,8 @@ func (n *Node) GetMany(ctx context.Context, keys [][]byte, o ReadOptions) ([]Ite
 }
 
 // getMany reads one key or more. Before each try it looks whether they are still of one group.
-func (n *Node) getMany(ctx context.Context, keys []storage.Key, o ReadOptions) ([]Item, error) {
-	for p := n.newRequestRetry(o.hops); ; {
+func (n *Node) getMany(ctx context.Context, keys []storage.Key, o request.ReadOptions) ([]request.Item, error) {
+	for p := n.newRequestRetry(o.Hops); ; {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -95,13 +96,13 @@ func keysSize(keys []storage.Key) (size int) {
 
 // getGroups reads keys of several groups.
 func (n *Node) getGroups(
-	ctx context.Context, r *routing.Routes, keys []storage.Key, o ReadOptions,
-) ([]Item, error) {
+	ctx context.Context, r *routing.Routes, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
 	places := map[uint16][]int{} // of each owner's keys
 	for i, k := range keys {
 		places[r.Owner[k.Slot]] = append(places[r.Owner[k.Slot]], i)
 	}
-	out := make([]Item, len(keys))
+	out := make([]request.Item, len(keys))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(manyGroups)
 	for _, at := range places {
@@ -125,8 +126,8 @@ func (n *Node) getGroups(
 
 // getManyOnce reads keys that are of one group according to r.
 func (n *Node) getManyOnce(
-	ctx context.Context, p *requestRetry, r *routing.Routes, keys []storage.Key, o ReadOptions,
-) ([]Item, error) {
+	ctx context.Context, p *requestRetry, r *routing.Routes, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
 	slot := keys[0].Slot
 	if s := n.state.Serving.Load(); s != nil {
 		i := slices.IndexFunc(keys, func(k storage.Key) bool { return !s.Slots.Has(k.Slot) })
@@ -152,8 +153,8 @@ func (n *Node) getManyOnce(
 // getManyHere reads keys as primary. If some have expired, it appends their deletions and reads all
 // keys again: the answer is always what the store held at one moment.
 func (n *Node) getManyHere(
-	ctx context.Context, s *state.Ownership, keys []storage.Key, o ReadOptions,
-) ([]Item, error) {
+	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
 	if !o.AtLeast.IsZero() {
 		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
 			return nil, err
@@ -214,11 +215,11 @@ func (n *Node) readEntries(keys []storage.Key) ([]storage.Entry, error) {
 	return entries, nil
 }
 
-func (n *Node) itemsOf(r *insync.Term, entries []storage.Entry) []Item {
-	items := make([]Item, len(entries))
+func (n *Node) itemsOf(r *insync.Term, entries []storage.Entry) []request.Item {
+	items := make([]request.Item, len(entries))
 	for i := range entries {
 		if e := &entries[i]; !e.Tombstone {
-			items[i] = Item{Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN), ExpiresAt: e.ExpiresAt}
+			items[i] = request.Item{Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN), ExpiresAt: e.ExpiresAt}
 		}
 	}
 	return items

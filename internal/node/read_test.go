@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -41,18 +42,18 @@ func TestValueReadsOnce(t *testing.T) {
 		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 			t.Fatal(err)
 		}
-		for _, op := range []Op{
+		for _, op := range []request.Op{
 			{Key: []byte("stays"), Value: []byte("v")}, {Key: []byte("expires"), Value: []byte("v"), TTL: 1000},
-			{Key: []byte("deleted"), Value: []byte("v")}, {Kind: OpDelete, Key: []byte("deleted")},
+			{Key: []byte("deleted"), Value: []byte("v")}, {Kind: request.OpDelete, Key: []byte("deleted")},
 		} {
-			if _, err := n.Write(t.Context(), []Op{op}, WriteOptions{}); err != nil {
+			if _, err := n.Write(t.Context(), []request.Op{op}, request.WriteOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		read := func(key string, value string, want error, reads int64) {
 			t.Helper()
 			before := e.reads.Load()
-			v, err := n.Value(t.Context(), []byte(key), nil, ReadOptions{})
+			v, err := n.Value(t.Context(), []byte(key), nil, request.ReadOptions{})
 			if got := e.reads.Load() - before; string(v) != value || !errors.Is(err, want) || got != reads {
 				t.Errorf("%q: %q, %v, in %d reads", key, v, err, got)
 			}
@@ -63,7 +64,7 @@ func TestValueReadsOnce(t *testing.T) {
 		read("never", "", kverr.ErrNotFound, 1)
 		read("", "", kverr.ErrEmptyKey, 0)
 		time.Sleep(time.Second)
-		if v, err := n.Value(t.Context(), []byte("expires"), nil, ReadOptions{}); !errors.Is(err, kverr.ErrNotFound) { // housekeeping may have been there first
+		if v, err := n.Value(t.Context(), []byte("expires"), nil, request.ReadOptions{}); !errors.Is(err, kverr.ErrNotFound) { // housekeeping may have been there first
 			t.Errorf("after its time: %q, %v", v, err)
 		}
 		e.fails.Store(true)

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -29,7 +30,7 @@ func TestWaitForVersionEnds(t *testing.T) {
 				defer cancel()
 				done := make(chan error, 1)
 				go func() {
-					_, err := g.replica.Get(ctx, []byte("k"), nil, ReadOptions{AtLeast: cluster.NewVersion(group.ID, group.Epoch, 1000)})
+					_, err := g.replica.Get(ctx, []byte("k"), nil, request.ReadOptions{AtLeast: cluster.NewVersion(group.ID, group.Epoch, 1000)})
 					done <- err
 				}()
 				synctest.Wait()
@@ -51,16 +52,16 @@ func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
 		network := transport.NewNetwork()
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		g.follow()
-		o := ReadOptions{Stale: time.Second}
+		o := request.ReadOptions{Stale: time.Second}
 		if _, err := g.replica.Get(t.Context(), []byte("k"), nil, o); err != kverr.ErrNotFound { // its link tells by which view the primary serves
 			t.Fatal(err)
 		}
 		synctest.Wait() // the replica may not have that view yet
 		var e codec.Encoder
-		o.hops = 1
-		putReadOptions(&e, o)
+		o.Hops = 1
+		request.PutReadOptions(&e, o)
 		d := codec.Decoder{B: e.B}
-		if !g.replica.replicates(0, ReadOptions{Stale: time.Second}) || g.replica.replicates(0, readReadOptions(&d)) {
+		if !g.replica.replicates(0, request.ReadOptions{Stale: time.Second}) || g.replica.replicates(0, request.ReadReadOptions(&d)) {
 			t.Error("a replica must answer its own clients only")
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -12,8 +13,8 @@ import (
 // needs no message and leaves no tombstone. So the number of receipts does not grow with the rate
 // of writes. Primaries understand this from cluster.ServiceLevel on.
 
-// nameUse is for how long a name is given to new writes. Each of them can count on keptDrawn.
-const nameUse = keptDrawn / 2
+// nameUse is for how long a name is given to new writes. Each of them can count on KeptDrawn.
+const nameUse = request.KeptDrawn / 2
 
 // receiptNames holds the names whose receipts are no longer needed.
 type receiptNames struct {
@@ -26,13 +27,13 @@ type receiptNames struct {
 func (r *receiptNames) take(slot cluster.Slot, now int64) record.ReceiptID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	least, most := now+keptDrawn.Milliseconds(), now+(keptDrawn+nameUse).Milliseconds()
+	least, most := now+request.KeptDrawn.Milliseconds(), now+(request.KeptDrawn+nameUse).Milliseconds()
 	if r.until < least || r.until > most {
 		r.until, r.free = most, map[cluster.Slot][]record.ReceiptID{}
 	}
 	free := r.free[slot]
 	if len(free) == 0 {
-		return NewID(r.until)
+		return request.NewID(r.until)
 	}
 	r.free[slot] = free[:len(free)-1]
 	return free[len(free)-1]
@@ -40,13 +41,13 @@ func (r *receiptNames) take(slot cluster.Slot, now int64) record.ReceiptID {
 
 // give takes over the name of a write's last try. It stays taken if the outcome of any try under
 // that name is unknown: that try may still arrive, and must then find its own receipt.
-func (r *receiptNames) give(slot cluster.Slot, q *Request) {
-	if q.Source != DrawnID || q.sent || !q.leavesReceipt() {
+func (r *receiptNames) give(slot cluster.Slot, q *request.Request) {
+	if q.Source != request.DrawnID || q.Sent || !q.LeavesReceipt() {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if q.name.Time() == r.until && r.free != nil {
-		r.free[slot] = append(r.free[slot], q.name)
+	if q.Name.Time() == r.until && r.free != nil {
+		r.free[slot] = append(r.free[slot], q.Name)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -49,7 +50,7 @@ func (n *Node) sweepReceipts(ctx context.Context) error {
 func (n *Node) dueAhead(now int64) (due []storage.DueSlot) {
 	const endOfTime = 1<<48 - 2 // times in IDs have 48 bits
 	for _, last := range n.engine.DueReceipts(endOfTime) {
-		if last.Cutoff <= now+(keptGiven+maxIDAge).Milliseconds() {
+		if last.Cutoff <= now+(request.KeptGiven+request.MaxIDAge).Milliseconds() {
 			continue
 		}
 		e, _, _ := n.engine.Get(last.Slot, record.CutoffKey(last.Slot), nil)

@@ -9,13 +9,14 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
 )
 
-func sampleRequest() (*Request, []Op) {
-	ops := []Op{{Kind: OpAdd, Key: []byte("k"), Delta: -2, Evictable: true}}
-	return &Request{Source: DrawnID, name: record.ReceiptID{15: 9}.At(258), hash: hashOps(ops),
-		sent: true, tried: cluster.NewVersion(cluster.GroupID{1}, 2, 3)}, ops
+func sampleRequest() (*request.Request, []request.Op) {
+	ops := []request.Op{{Kind: request.OpAdd, Key: []byte("k"), Delta: -2, Evictable: true}}
+	return &request.Request{Source: request.DrawnID, Name: record.ReceiptID{15: 9}.At(258), Hash: request.HashOps(ops),
+		Sent: true, Tried: cluster.NewVersion(cluster.GroupID{1}, 2, 3)}, ops
 }
 
 // Stores hold receipts, and other releases read requests, so these bytes must not change.
@@ -23,10 +24,10 @@ func TestGoldenReceipts(t *testing.T) {
 	q, ops := sampleRequest()
 	q.Sum = -3
 	for i, c := range [][2]any{
-		{q.receipt(ops, nil).Key, "7b617d000000000000010200000000000000000009"},
-		{q.receipt(ops, nil).Value, "ac2dddada46c603e0005"},
-		{q.receipt(ops, kverr.ErrOverflow).Value, "ac2dddada46c603e040000"},
-		{encoded(func(e *codec.Encoder) { putRequest(e, q) }), "0101" +
+		{q.Receipt(ops, nil).Key, "7b617d000000000000010200000000000000000009"},
+		{q.Receipt(ops, nil).Value, "ac2dddada46c603e0005"},
+		{q.Receipt(ops, kverr.ErrOverflow).Value, "ac2dddada46c603e040000"},
+		{encoded(func(e *codec.Encoder) { request.Put(e, q) }), "0101" +
 			"00000000010200000000000000000009ac2dddada46c603e" +
 			"0100000000000000000000000000000002000000000000000300000000000000"},
 	} {
@@ -39,21 +40,21 @@ func TestGoldenReceipts(t *testing.T) {
 // FuzzReceipt reads bytes as a receipt, and as the ID of a forwarded write.
 func FuzzReceipt(f *testing.F) {
 	q, ops := sampleRequest()
-	f.Add(encoded(func(e *codec.Encoder) { putRequest(e, q) }))
-	for _, refusal := range []error{nil, kverr.ErrOverflow, &kverr.ConflictError{Current: q.tried}} {
-		f.Add(q.receipt(ops, refusal).Value)
+	f.Add(encoded(func(e *codec.Encoder) { request.Put(e, q) }))
+	for _, refusal := range []error{nil, kverr.ErrOverflow, &kverr.ConflictError{Current: q.Tried}} {
+		f.Add(q.Receipt(ops, refusal).Value)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, _ := sampleRequest()
 		var err error
-		fuzzFrugal(t, len(b), func() { err = q.outcome(b, ops) })
-		if err != nil && !isRefusal(err) && !errors.Is(err, kverr.ErrUnconfirmed) {
+		fuzzFrugal(t, len(b), func() { err = q.Outcome(b, ops) })
+		if err != nil && !request.IsRefusal(err) && !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("an error that allows a second write: %v", err)
 		}
 		d := codec.Decoder{B: b}
-		if q = readRequest(&d); d.End() == nil {
-			d = codec.Decoder{B: encoded(func(e *codec.Encoder) { putRequest(e, q) })}
-			if again := readRequest(&d); !reflect.DeepEqual(q, again) {
+		if q = request.Read(&d); d.End() == nil {
+			d = codec.Decoder{B: encoded(func(e *codec.Encoder) { request.Put(e, q) })}
+			if again := request.Read(&d); !reflect.DeepEqual(q, again) {
 				t.Fatalf("%+v became %+v", q, again)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
@@ -31,11 +32,11 @@ func TestRequestByTheLatestView(t *testing.T) {
 			half.Groups[id] = group
 		}
 		g.replica.state.Routes.Store(routing.New(half))
-		var ops []Op
+		var ops []request.Op
 		for i := range 20 {
-			ops = append(ops, Op{Kind: OpSet, Key: fmt.Append(nil, i), Value: []byte("v")})
+			ops = append(ops, request.Op{Kind: request.OpSet, Key: fmt.Append(nil, i), Value: []byte("v")})
 		}
-		if _, err := g.replica.Write(t.Context(), ops, WriteOptions{}); err != nil {
+		if _, err := g.replica.Write(t.Context(), ops, request.WriteOptions{}); err != nil {
 			t.Error(err)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
@@ -15,7 +16,7 @@ import (
 
 // Page is a sequence of entries from one slot or several, in the order of a scan.
 type Page struct {
-	Items []Item
+	Items []request.Item
 	Count int // in the place of Items, for a count
 	Next  int // slot to continue with; beyond the last one when the scan is complete
 	After []byte
@@ -36,11 +37,11 @@ const (
 // is linearizable by itself. A page may show a part of a batch, because its keys are read one after
 // the other.
 func (n *Node) Scan(
-	ctx context.Context, prefix []byte, o ScanOptions, yield func(Item, error) bool,
+	ctx context.Context, prefix []byte, o request.ScanOptions, yield func(request.Item, error) bool,
 ) {
 	for p, err := range n.pages(ctx, prefix, o) {
 		if err != nil {
-			yield(Item{}, err)
+			yield(request.Item{}, err)
 			return
 		}
 		for _, it := range p.Items {
@@ -52,9 +53,9 @@ func (n *Node) Scan(
 }
 
 // pages yields the pages of a scan. An error is the last thing that it yields.
-func (n *Node) pages(ctx context.Context, prefix []byte, o ScanOptions) iter.Seq2[Page, error] {
+func (n *Node) pages(ctx context.Context, prefix []byte, o request.ScanOptions) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
-		q, err := o.firstPage(prefix)
+		q, err := firstPage(&o, prefix)
 		if what := q.newFeature(); err == nil && o.Sorted {
 			err = n.state.NeedLevelOf(ctx, cluster.ServiceLevel, "Sorted")
 		} else if err == nil && what != "" {
@@ -63,11 +64,11 @@ func (n *Node) pages(ctx context.Context, prefix []byte, o ScanOptions) iter.Seq
 		if err != nil {
 			yield(Page{}, err)
 		} else if q.sorted {
-			(&sortedScan{n, q}).pages(ctx, o.most(), yield)
+			(&sortedScan{n, q}).pages(ctx, o.Most(), yield)
 		} else if parts := n.scanParts(q, &o); len(parts) > 1 {
 			n.pagesAhead(ctx, parts, yield)
 		} else {
-			n.pagesFrom(ctx, q, o.most(), yield)
+			n.pagesFrom(ctx, q, o.Most(), yield)
 		}
 	}
 }
@@ -90,7 +91,7 @@ func (n *Node) pagesFrom(
 
 // scanPage returns the next page from a slot on, from the node that serves the slot.
 func (n *Node) scanPage(ctx context.Context, q *pageQuery) (Page, error) {
-	for p := n.newRequestRetry(q.read.hops); ; {
+	for p := n.newRequestRetry(q.read.Hops); ; {
 		try := *q
 		try.forgetForeignVersion(n.state.Routes.Load())
 		page, err := n.scanOnce(ctx, &p, &try)
@@ -209,13 +210,13 @@ func (p *pager) fault(ctx context.Context, err error) error {
 
 // show makes the page's items of the entries that have not expired.
 func (p *pager) show(ctx context.Context, entries []storage.Entry) error {
-	p.Items = make([]Item, 0, len(entries))
+	p.Items = make([]request.Item, 0, len(entries))
 	for i := range entries {
 		e := &entries[i]
 		if shown, err := p.shows(ctx, e); err != nil {
 			return err
 		} else if shown {
-			p.Items = append(p.Items, Item{Key: e.Key, Value: e.Value,
+			p.Items = append(p.Items, request.Item{Key: e.Key, Value: e.Value,
 				Version: insync.VersionAt(p.n.engine, p.r, e.LSN), ExpiresAt: e.ExpiresAt})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -23,8 +24,8 @@ const (
 )
 
 // Count returns how many entries Scan would yield.
-func (n *Node) Count(ctx context.Context, prefix []byte, o ScanOptions) (int, error) {
-	o.count = true
+func (n *Node) Count(ctx context.Context, prefix []byte, o request.ScanOptions) (int, error) {
+	o.Count = true
 	total := 0
 	for p, err := range n.pages(ctx, prefix, o) {
 		if err != nil {

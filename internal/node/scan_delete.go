@@ -12,13 +12,14 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
 )
 
 // The keys of a page fit into one batch. Otherwise these do not compile.
 const (
-	_ = uint(MaxBatchBytes - pageBytes - record.MaxKey)
-	_ = uint(MaxBatchOps - pageKeys)
+	_ = uint(request.MaxBatchBytes - pageBytes - record.MaxKey)
+	_ = uint(request.MaxBatchOps - pageKeys)
 )
 
 // deleteBatches is how many batches of one DeletePrefix are under way, while it reads the next
@@ -28,14 +29,14 @@ const deleteBatches = 3
 // DeletePrefix deletes what Scan would yield, one batch for each page. It returns how many of these
 // entries are known to be gone. Scans and batches are all it needs, so it works at every feature
 // level.
-func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (int, error) {
+func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o request.ScanOptions) (int, error) {
 	if len(prefix) == 0 {
 		return 0, fmt.Errorf("%w: an empty prefix would delete everything", kverr.ErrInvalid)
 	}
 	// A default scan would miss a key whose deletion is not confirmed, such as that of an earlier
 	// call that has failed. A failover could then bring the key back after this call has succeeded.
 	o.Linearizable, o.KeysOnly = true, true
-	o.anyOrder = o.Limit <= 0
+	o.AnyOrder = o.Limit <= 0
 	var total atomic.Int64
 	var unconfirmed atomic.Bool
 	var scanErr error
@@ -51,7 +52,7 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (
 			if err := scanning.Err(); err != nil {
 				return err
 			}
-			gone, err := n.deleteAll(ctx, ops, WriteOptions{LocalOnly: o.LocalOnly})
+			gone, err := n.deleteAll(ctx, ops, request.WriteOptions{LocalOnly: o.LocalOnly})
 			total.Add(int64(gone))
 			unconfirmed.CompareAndSwap(false, errors.Is(err, kverr.ErrUnconfirmed))
 			return err
@@ -65,13 +66,13 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, o ScanOptions) (
 }
 
 // deletionsOf returns deletions in the order of their slots, so that deleteAll can divide them.
-func deletionsOf(items []Item, inKeyOrder bool) []Op {
-	ops := make([]Op, len(items))
+func deletionsOf(items []request.Item, inKeyOrder bool) []request.Op {
+	ops := make([]request.Op, len(items))
 	for i := range ops {
-		ops[i] = Op{Kind: OpDelete, Key: items[i].Key}
+		ops[i] = request.Op{Kind: request.OpDelete, Key: items[i].Key}
 	}
 	if inKeyOrder {
-		slices.SortFunc(ops, func(a, b Op) int {
+		slices.SortFunc(ops, func(a, b request.Op) int {
 			return cmp.Compare(cluster.KeySlot(a.Key), cluster.KeySlot(b.Key))
 		})
 	}
@@ -80,7 +81,7 @@ func deletionsOf(items []Item, inKeyOrder bool) []Op {
 
 // deleteAll writes deletions, and returns how many were acknowledged. It divides them if they are of
 // several groups: after a split, or with Sorted, where they may also be too many for one batch.
-func (n *Node) deleteAll(ctx context.Context, ops []Op, o WriteOptions) (int, error) {
+func (n *Node) deleteAll(ctx context.Context, ops []request.Op, o request.WriteOptions) (int, error) {
 	_, err := n.Write(ctx, ops, o)
 	if err == nil {
 		return len(ops), nil

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // partsAhead is how many parts of a scan are asked for at a time. Each holds one page at most.
@@ -14,7 +15,7 @@ const partsAhead = 8
 // scanParts divides a scan where the owner changes. The view only decides what is asked for in
 // parallel: each page finds its own way, whatever splits meanwhile. A scan with a limit is not
 // divided, since it may end in its first part.
-func (n *Node) scanParts(q pageQuery, o *ScanOptions) (parts []pageQuery) {
+func (n *Node) scanParts(q pageQuery, o *request.ScanOptions) (parts []pageQuery) {
 	r := n.state.Routes.Load()
 	if len(r.Targets) < 2 || o.Limit > 0 || o.LocalOnly || q.slot == q.last {
 		return nil

@@ -7,36 +7,14 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// ScanOptions tell which entries a scan yields.
-type ScanOptions struct {
-	ReadOptions
-	After    []byte // cursor: only entries after this key, in the scan's direction
-	Slot     int    // only this slot; -1: all
-	Limit    int    // 0 or less: none
-	KeysOnly bool
-	Reverse  bool
-	Sorted   bool   // in key order
-	Between  bool   // From and To were given
-	From, To []byte // only keys with From <= key < To; nil: no bound
-	count    bool   // the pages have numbers, and no items
-	anyOrder bool   // with Sorted: the caller needs the same entries, but not their order
-}
-
-// most returns how many entries the scan yields at most.
-func (o *ScanOptions) most() int {
-	if o.Limit <= 0 {
-		return math.MaxInt
-	}
-	return o.Limit
-}
-
 // pageQuery asks for one page of a scan.
 type pageQuery struct {
-	read             ReadOptions
+	read             request.ReadOptions
 	prefix, from, to []byte
 	slot, last       int    // the first and the last slot, in the scan's direction
 	after            []byte // cursor in the first slot
@@ -51,14 +29,14 @@ type pageQuery struct {
 }
 
 // firstPage checks the options, and returns the query with which the scan begins, without a limit.
-func (o *ScanOptions) firstPage(prefix []byte) (pageQuery, error) {
+func firstPage(o *request.ScanOptions, prefix []byte) (pageQuery, error) {
 	longest := max(len(prefix), len(o.After), len(o.From), len(o.To))
 	if longest > record.MaxKey || o.Slot >= cluster.NumSlots {
 		return pageQuery{}, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", kverr.ErrInvalid)
 	}
 	q := pageQuery{
 		read: o.ReadOptions, last: cluster.NumSlots - 1, after: o.After,
-		between: o.Between, reverse: o.Reverse, keysOnly: o.KeysOnly, count: o.count,
+		between: o.Between, reverse: o.Reverse, keysOnly: o.KeysOnly, count: o.Count,
 		// The caller may use its buffers again while it reads the entries.
 		prefix: bytes.Clone(prefix), from: bytes.Clone(o.From), to: bytes.Clone(o.To),
 	}
@@ -78,17 +56,17 @@ func (o *ScanOptions) firstPage(prefix []byte) (pageQuery, error) {
 			q.slot, q.after = q.last, nil
 		}
 	}
-	return q, o.check()
+	return q, o.Check()
 }
 
 // sortByKey makes the query one in key order. It stays in the default order where that is the same,
 // or makes no difference to a count.
-func (q *pageQuery) sortByKey(o *ScanOptions) {
+func (q *pageQuery) sortByKey(o *request.ScanOptions) {
 	bounds := storage.Range{From: q.from, To: q.to}.After(bytes.Clone(q.after), q.reverse)
 	q.from, q.to, q.after = bounds.From, bounds.To, nil
 	q.between, q.anyGroup = !bounds.IsAll(), true
 	_, tagged := cluster.PrefixSlot(q.prefix)
-	q.sorted = !tagged && o.Slot < 0 && !o.count && !o.anyOrder
+	q.sorted = !tagged && o.Slot < 0 && !o.Count && !o.AnyOrder
 }
 
 // newFeature names what the query needs CallsLevel for, if anything.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
@@ -18,13 +19,13 @@ type sortedScan struct {
 // pages yields up to limit entries in pages, of which each may have keys of several groups.
 func (s *sortedScan) pages(ctx context.Context, limit int, yield func(Page, error) bool) {
 	q := scan.MergeQuery{Range: s.q.keys(), Reverse: s.q.reverse, Limit: limit, Page: s.q.maxLimit()}
-	err := scan.Merge(ctx, s, q, func(items []Item) bool { return yield(Page{Items: items}, nil) })
+	err := scan.Merge(ctx, s, q, func(items []request.Item) bool { return yield(Page{Items: items}, nil) })
 	if err != nil {
 		yield(Page{}, err)
 	}
 }
 
-func (s *sortedScan) Key(it *Item) []byte { return it.Key }
+func (s *sortedScan) Key(it *request.Item) []byte { return it.Key }
 
 func (s *sortedScan) Divide(slots cluster.SlotSet) []cluster.SlotSet {
 	if s.q.read.Foreign && s.q.read.LocalOnly {
@@ -35,11 +36,11 @@ func (s *sortedScan) Divide(slots cluster.SlotSet) []cluster.SlotSet {
 
 func (s *sortedScan) Ask(
 	ctx context.Context, slots cluster.SlotSet, r storage.Range, limit int,
-) (scan.Answer[Item], error) {
+) (scan.Answer[request.Item], error) {
 	q := s.q
 	q.slots, q.slot, q.from, q.to, q.limit = slots, routing.FirstSlot(slots), r.From, r.To, limit
 	p, err := s.n.scanPage(ctx, &q)
-	return scan.Answer[Item]{Slots: p.Slots, Items: p.Items, Cursor: p.After}, err
+	return scan.Answer[request.Item]{Slots: p.Slots, Items: p.Items, Cursor: p.After}, err
 }
 
 // collectSorted fills the page with items in key order, of those slots of the query that it may

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/replica"
@@ -63,7 +64,7 @@ func (a *attempt) waitFirstPrimary(ctx context.Context) {
 
 // mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a
 // split, of which this replica's store knows nothing yet. Only a primary can tell.
-func (n *Node) mayBeSplitOff(slot cluster.Slot, o ReadOptions) bool {
+func (n *Node) mayBeSplitOff(slot cluster.Slot, o request.ReadOptions) bool {
 	h := n.engine.Base().History
 	if o.AtLeast.Group() == h.Group || replog.IsPartOf(h, o.AtLeast) {
 		return false

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -23,7 +24,7 @@ func TestWritersAreSlowedForAReplicaThatChasesTheLog(t *testing.T) {
 		go func() {
 			defer close(written)
 			for i := 0; ctx.Err() == nil; i++ { // a little more than the link takes
-				_, _ = g.primary.Write(ctx, []Op{{Key: fmt.Appendf(nil, "{k}%d", i%50), Value: make([]byte, 110_000)}}, WriteOptions{})
+				_, _ = g.primary.Write(ctx, []request.Op{{Key: fmt.Appendf(nil, "{k}%d", i%50), Value: make([]byte, 110_000)}}, request.WriteOptions{})
 				time.Sleep(100 * time.Millisecond)
 			}
 		}()

@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
-	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -44,18 +43,18 @@ func positionFor(n *Node, slot cluster.Slot, now time.Time) (*routing.Tip, clust
 
 // tryThere forwards a try. A primary that refuses its position answers with a better one.
 func tryThere(
-	ctx context.Context, p *requestRetry, ops []Op, o WriteOptions,
+	ctx context.Context, p *requestRetry, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
 	n, now := p.n, time.Now()
 	if p.since.IsZero() { // as p.away does, with one look at the clock for both
 		p.since = now
 	}
-	o.try.lookInOwnLog(n)
-	known, at := positionFor(n, ops[0].slot, now)
+	lookInOwnLog(o.Try, n)
+	known, at := positionFor(n, ops[0].Slot, now)
 	for range 3 {
 		var v cluster.Version
 		var err error
-		if o.try.begin(&n.writeIDs, at); at.IsZero() {
+		if o.Try.Begin(n.writeIDs.sender, n.writeIDs.last.Add(1), at); at.IsZero() {
 			v, err = askPosition(ctx, n, ops, o)
 		} else {
 			v, err = n.forwardWrite(ctx, ops, o)
@@ -72,63 +71,14 @@ func tryThere(
 
 // askPosition sends a try without a position, which every primary refuses with ErrMisplaced. It
 // sends only the keys. So the question takes the same way as the write, and can have no effect.
-func askPosition(ctx context.Context, n *Node, ops []Op, o WriteOptions) (cluster.Version, error) {
-	keys := make([]Op, len(ops))
+func askPosition(ctx context.Context, n *Node, ops []request.Op, o request.WriteOptions) (cluster.Version, error) {
+	keys := make([]request.Op, len(ops))
 	for i := range ops {
-		keys[i] = Op{Kind: OpRequire, Key: ops[i].Key, slot: ops[i].slot}
+		keys[i] = request.Op{Kind: request.OpRequire, Key: ops[i].Key, Slot: ops[i].Slot}
 	}
 	v, err := n.forwardWrite(ctx, keys, o)
 	if err == nil || errors.Is(err, kverr.ErrUnconfirmed) {
 		return cluster.Version{}, cmp.Or(ctx.Err(), kverr.Both(errMovesOn, kverr.Without(err, kverr.ErrUnconfirmed)))
 	}
 	return v, err
-}
-
-// tryMark begins a try in a request. A Request, which may follow, begins with its IDSource.
-const tryMark = 0x80
-
-// putTry encodes what a primary needs to know of a try. It follows the operations.
-func putTry(e *codec.Encoder, t *try) {
-	e.U8(tryMark)
-	e.U64(t.id.Sender)
-	e.Uvarint(t.id.Number)
-	e.Uvarint(t.number - t.id.Number)
-	e.ID(t.after.Group())
-	e.Uvarint(uint64(t.after.Epoch()))
-	e.Uvarint(uint64(t.after.LSN()))
-	if e.Bool(t.repeated()); t.repeated() {
-		wire.PutVersion(e, t.own)
-		e.U64(t.lastLost)
-		e.Uvarint(uint64(len(t.lost)))
-		for _, v := range t.lost {
-			wire.PutVersion(e, v)
-		}
-	}
-}
-
-// readTry decodes a try into t and adds it to o, if one comes next.
-func readTry(d *codec.Decoder, t *try, o *WriteOptions) {
-	if len(d.B) == 0 || d.B[0] != tryMark {
-		return
-	}
-	d.U8()
-	*t = try{id: replog.WriteID{d.U64(), d.Uvarint()}}
-	t.number = t.id.Number + d.Uvarint()
-	t.after = cluster.NewVersion(d.ID(), cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
-	o.try, o.repeats = t, true
-	if !t.hasID() || o.hops == 0 {
-		d.Fail("a try without a sender")
-	}
-	if !d.Bool() {
-		return
-	}
-	t.own, t.lastLost = wire.ReadVersion(d), d.U64()
-	lost := d.Uvarint()
-	if lost > maxLost || lost == 0 && t.own.IsZero() {
-		d.Fail("wrong number of earlier tries")
-		return
-	}
-	for ; lost > 0 && d.Err == nil; lost-- {
-		t.lost = append(t.lost, wire.ReadVersion(d))
-	}
 }

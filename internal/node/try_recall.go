@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 )
 
@@ -30,23 +31,23 @@ var (
 
 // fitsLocked reports whether a reign may carry out a try, which may be nil. That the new entry lies
 // above the try's position is checked when it gets its LSN.
-func (t *try) fitsLocked(r *insync.Term) bool {
-	if !t.hasID() {
+func fitsLocked(t *request.Try, r *insync.Term) bool {
+	if !t.HasID() {
 		return true
 	}
-	return routing.SameTerm(t.after, r.Version(0)) && uint64(t.after.LSN()) >= r.Gained.Load() &&
-		!r.Late.Has(t.id.Sender, t.number)
+	return routing.SameTerm(t.After, r.Version(0)) && uint64(t.After.LSN()) >= r.Gained.Load() &&
+		!r.Late.Has(t.ID.Sender, t.Number)
 }
 
-// recallLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor an
+// recallTryLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor an
 // error, the write is to be carried out now. All tries of a write take the same locks.
-func (t *try) recallLocked(n *Node, r *insync.Term, ops []Op) (cluster.LSN, error) {
-	h, earlier := n.engine.Base().History, t.lost
-	if !t.own.IsZero() {
-		if canJudge(h, t.own) && h.Contains(t.own) {
-			return t.own.LSN(), nil
+func recallTryLocked(t *request.Try, n *Node, r *insync.Term, ops []request.Op) (cluster.LSN, error) {
+	h, earlier := n.engine.Base().History, t.Lost
+	if !t.Own.IsZero() {
+		if canJudge(h, t.Own) && h.Contains(t.Own) {
+			return t.Own.LSN(), nil
 		}
-		earlier = append(slices.Clip(earlier), t.own)
+		earlier = append(slices.Clip(earlier), t.Own)
 	}
 	for _, v := range earlier {
 		switch {
@@ -56,16 +57,16 @@ func (t *try) recallLocked(n *Node, r *insync.Term, ops []Op) (cluster.LSN, erro
 			return 0, kverr.ErrFenced
 		}
 	}
-	if len(t.lost) == 0 {
+	if len(t.Lost) == 0 {
 		return 0, nil
 	}
-	from := t.lost[0].LSN()
-	for _, v := range t.lost {
-		if from = min(from, v.LSN()); routing.SameTerm(v, t.after) {
-			r.Late.Refuse(t.id.Sender, t.lastLost)
+	from := t.Lost[0].LSN()
+	for _, v := range t.Lost {
+		if from = min(from, v.LSN()); routing.SameTerm(v, t.After) {
+			r.Late.Refuse(t.ID.Sender, t.LastLost)
 		}
 	}
-	lsn, complete := n.ring.Find(t.id, from)
+	lsn, complete := n.ring.Find(t.ID, from)
 	if lsn == 0 && !complete && mayHaveChangedLocked(n, ops, from) {
 		return 0, errCannotTell
 	}
@@ -73,11 +74,11 @@ func (t *try) recallLocked(n *Node, r *insync.Term, ops []Op) (cluster.LSN, erro
 }
 
 // mayHaveChangedLocked reports whether a key of ops may have got a record above an LSN.
-func mayHaveChangedLocked(n *Node, ops []Op, above cluster.LSN) bool {
+func mayHaveChangedLocked(n *Node, ops []request.Op, above cluster.LSN) bool {
 	var absent []cluster.Shard
 	for i := range ops {
-		if e, ok := n.engine.Current(ops[i].slot, ops[i].Key); !ok {
-			absent = append(absent, ops[i].slot.Shard())
+		if e, ok := n.engine.Current(ops[i].Slot, ops[i].Key); !ok {
+			absent = append(absent, ops[i].Slot.Shard())
 		} else if e.LSN > above {
 			return true
 		}

@@ -9,14 +9,15 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/transport"
 )
 
 // tryAt hands a try of a Set to a primary, as if it had been forwarded.
-func tryAt(t *testing.T, n *Node, tr try, value string) (cluster.Version, error) {
-	ops := []Op{{Key: []byte("k"), Value: []byte(value)}}
-	return n.Write(t.Context(), ops, WriteOptions{hops: 1, repeats: true, try: &tr})
+func tryAt(t *testing.T, n *Node, tr request.Try, value string) (cluster.Version, error) {
+	ops := []request.Op{{Key: []byte("k"), Value: []byte(value)}}
+	return n.Write(t.Context(), ops, request.WriteOptions{Hops: 1, Repeats: true, Try: &tr})
 }
 
 // withPrimary runs f with a primary that has written once, and the end of its log.
@@ -24,7 +25,7 @@ func withPrimary(t *testing.T, f func(t *testing.T, n *Node, at cluster.Version)
 	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork()
 		n := openPair(t, network.Node("n1"), network.Node("n2")).primary
-		at, err := n.Write(t.Context(), []Op{{Key: []byte("first")}}, WriteOptions{})
+		at, err := n.Write(t.Context(), []request.Op{{Key: []byte("first")}}, request.WriteOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -34,10 +35,10 @@ func withPrimary(t *testing.T, f func(t *testing.T, n *Node, at cluster.Version)
 
 func TestLateTryIsRefused(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
-		first := try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}
+		first := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
 		second := first
-		second.lose()
-		second.number = 2
+		second.Lose()
+		second.Number = 2
 		v, err := tryAt(t, n, second, "v")
 		if err != nil {
 			t.Fatal(err)
@@ -46,7 +47,7 @@ func TestLateTryIsRefused(t *testing.T) {
 			n.ring.Last() != v.LSN() {
 			t.Errorf("the first try comes after the second: %v", err)
 		}
-		first.id.Sender++
+		first.ID.Sender++
 		if _, err := tryAt(t, n, first, "v"); err != nil {
 			t.Errorf("the try of another sender: %v", err)
 		}
@@ -61,7 +62,7 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 			"another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 			"ahead":         cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()+1),
 		} {
-			v, err := tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: after}, "v")
+			v, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: after}, "v")
 			if !errors.Is(err, replog.ErrMisplaced) || v != at {
 				t.Errorf("%s: %v, %v; want a refusal with %v", name, v, err, at)
 			}
@@ -73,13 +74,13 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
 		slot := cluster.KeySlot([]byte("k"))
-		_, err := tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 2}, number: 2, after: at}, "v")
+		_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 2, After: at}, "v")
 		err = errors.Join(err, n.ReleaseSlots(t.Context(), cluster.Slots(slot, slot)))
 		if _, more := n.AssignSlots(t.Context(), cluster.Slots(slot, slot), "",
 			true); more != nil || err != nil {
 			t.Fatal(err, more)
 		}
-		_, err = tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}, "v")
+		_, err = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}, "v")
 		if !errors.Is(err, replog.ErrMisplaced) {
 			t.Errorf("got %v, want a refusal", err)
 		}
@@ -88,14 +89,14 @@ func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 
 func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
-		at, _ = tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}, "v")
+		at, _ = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}, "v")
 		n.ring.Restart(at.LSN()) // as after a restart or a full sync
 		for name, lost := range map[string]cluster.Version{
 			"before the log":   cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()-1),
 			"in another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 		} {
-			_, err := tryAt(t, n, try{id: replog.WriteID{Sender: 7, Number: 1}, number: 2, after: at,
-				lost: []cluster.Version{at, lost}, lastLost: 1}, "v")
+			_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 2, After: at,
+				Lost: []cluster.Version{at, lost}, LastLost: 1}, "v")
 			if !errors.Is(err, kverr.ErrUnconfirmed) || n.ring.Last() != at.LSN() {
 				t.Errorf("a try that was lost %s: %v", name, err)
 			}
@@ -105,15 +106,15 @@ func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 
 func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *Node, at cluster.Version) {
-		tr := try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: at}
+		tr := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
 		_, err := tryAt(t, n, tr, "v")
-		v, more := n.Write(t.Context(), []Op{{Kind: OpDelete, Key: []byte("k")}}, WriteOptions{})
+		v, more := n.Write(t.Context(), []request.Op{{Kind: request.OpDelete, Key: []byte("k")}}, request.WriteOptions{})
 		if err := errors.Join(err, more, n.engine.Purge(v.LSN(), 0)); err != nil {
 			t.Fatal(err)
 		}
 		n.ring.Restart(v.LSN())
-		tr.lose()
-		tr.number++
+		tr.Lose()
+		tr.Number++
 		if _, err := tryAt(t, n, tr, "v"); !errors.Is(err, errCannotTell) {
 			t.Errorf("got %v, want no second write", err)
 		}
@@ -122,18 +123,18 @@ func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 
 func FuzzTry(f *testing.F) {
 	v := cluster.NewVersion(cluster.GroupID{1}, 2, 3)
-	first := try{id: replog.WriteID{Sender: 7, Number: 1}, number: 1, after: v}
-	f.Add(encoded(func(e *codec.Encoder) { putTry(e, &first) }))
-	first.own, first.lost = v, []cluster.Version{v, v}
-	f.Add(encoded(func(e *codec.Encoder) { putTry(e, &first) }))
+	first := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: v}
+	f.Add(encoded(func(e *codec.Encoder) { request.PutTry(e, &first) }))
+	first.Own, first.Lost = v, []cluster.Version{v, v}
+	f.Add(encoded(func(e *codec.Encoder) { request.PutTry(e, &first) }))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		d, o := codec.Decoder{B: b}, WriteOptions{hops: 1}
-		if readTry(&d, new(try), &o); d.End() != nil || o.try == nil {
+		d, o := codec.Decoder{B: b}, request.WriteOptions{Hops: 1}
+		if request.ReadTry(&d, new(request.Try), &o); d.End() != nil || o.Try == nil {
 			return
 		}
-		first, again := o.try, codec.Decoder{B: encoded(func(e *codec.Encoder) { putTry(e, o.try) })}
-		if readTry(&again, new(try), &o); again.End() != nil || !reflect.DeepEqual(o.try, first) {
-			t.Fatalf("%+v comes back as %+v", first, o.try)
+		first, again := o.Try, codec.Decoder{B: encoded(func(e *codec.Encoder) { request.PutTry(e, o.Try) })}
+		if request.ReadTry(&again, new(request.Try), &o); again.End() != nil || !reflect.DeepEqual(o.Try, first) {
+			t.Fatalf("%+v comes back as %+v", first, o.Try)
 		}
 	})
 }

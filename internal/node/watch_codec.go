@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -39,7 +40,7 @@ const (
 
 const (
 	// maxFeedEvents is more than one read of the log holds: many small entries, or a large one.
-	maxFeedEvents = watchRead + 2*MaxBatchOps
+	maxFeedEvents = watchRead + 2*request.MaxBatchOps
 )
 
 // putPosition leaves the group out: a stream is about one group.
@@ -139,7 +140,7 @@ func decodeFeedBatch(msg []byte, g cluster.GroupID) (feedBatch, error) {
 		e := Event{Next: readPosition(&d, g), Key: bytes.Clone(d.Bytes())}
 		e.Value = append(e.Value, d.Bytes()...)
 		e.Version, e.ExpiresAt, e.Deleted = e.Next.Version, int64(d.Uvarint()), d.Bool()
-		if e.Next.From != WatchAfter || checkKey(e.Key) != nil {
+		if e.Next.From != WatchAfter || request.CheckKey(e.Key) != nil {
 			d.Fail("bad event")
 		}
 		b.Events = append(b.Events, e)

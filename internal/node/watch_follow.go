@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 )
 
@@ -114,9 +115,9 @@ func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 
 // CopyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
-	o := ScanOptions{ReadOptions: ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
+	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
 	r := routing.New(v)
-	w.n.Scan(ctx, w.prefix, o, func(it Item, failed error) bool {
+	w.n.Scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
 		switch owner, _ := r.To(cluster.KeySlot(it.Key)); {
 		case failed != nil:
 			err = failed

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -16,11 +17,11 @@ import (
 // appendOnce checks the conditions, appends one entry and applies it, under the locks of the shards
 // concerned. It returns the LSN of the entry (0 if there was nothing to write), and the highest LSN
 // that the outcome depends on.
-func (n *Node) appendOnce(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
-	shard := ops[0].slot.Shard()
+func (n *Node) appendOnce(r *insync.Term, ops []request.Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+	shard := ops[0].Slot.Shard()
 	single := true
 	for i := range ops {
-		single = single && ops[i].slot.Shard() == shard
+		single = single && ops[i].Slot.Shard() == shard
 	}
 	if single {
 		n.engine.Lock(shard)
@@ -29,7 +30,7 @@ func (n *Node) appendOnce(r *insync.Term, ops []Op, sc *scratch) (lsn, seen clus
 	} else {
 		var m routing.ShardMask
 		for i := range ops {
-			s := ops[i].slot.Shard()
+			s := ops[i].Slot.Shard()
 			m[s/64] |= 1 << (s % 64)
 		}
 		m.Each(n.engine.Lock)
@@ -47,7 +48,7 @@ func (n *Node) faultOfStore(err error) {
 	}
 }
 
-func (n *Node) appendLocked(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+func (n *Node) appendLocked(r *insync.Term, ops []request.Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
 	// The slots may have been released since the caller looked them up (write_gate.go). Then no
 	// condition is checked.
 	s := n.state.Serving.Load()
@@ -55,15 +56,15 @@ func (n *Node) appendLocked(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cl
 		return 0, 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
 	q, t := sc.request, sc.try
-	if !t.fitsLocked(r) {
+	if !fitsLocked(t, r) {
 		return 0, 0, replog.ErrMisplaced
 	}
-	if t.repeated() {
-		if seen, err := t.recallLocked(n, r, ops); seen > 0 || err != nil {
+	if t.Repeated() {
+		if seen, err := recallTryLocked(t, n, r, ops); seen > 0 || err != nil {
 			return 0, seen, err
 		}
 	}
-	if q.leavesReceipt() {
+	if q.LeavesReceipt() {
 		if seen, err := n.recallLocked(r, ops, q); seen > 0 || err != nil {
 			return 0, seen, err
 		}
@@ -73,16 +74,16 @@ func (n *Node) appendLocked(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cl
 		seen, err = n.refuseLocked(r, ops, sc, seen, refusal)
 		return 0, seen, err
 	}
-	if slices.ContainsFunc(ops, func(op Op) bool { return op.Kind == OpExpire }) {
-		if err := checkRecords(sc.recs, q.room()); err != nil {
+	if slices.ContainsFunc(ops, func(op request.Op) bool { return op.Kind == request.OpExpire }) {
+		if err := request.CheckRecords(sc.recs, q.ReceiptSize()); err != nil {
 			return 0, 0, err
 		}
 	}
 	size := roomFor(sc.recs)
-	if q.leavesReceipt() && (len(sc.recs) > 0 || q.mayHaveTwin()) {
-		sc.recs = append(sc.recs, q.receipt(ops, nil))
+	if q.LeavesReceipt() && (len(sc.recs) > 0 || q.MayHaveTwin()) {
+		sc.recs = append(sc.recs, q.Receipt(ops, nil))
 		if size > 0 {
-			size += receiptRoom
+			size += request.MaxReceipt
 		}
 	}
 	if len(sc.recs) == 0 {
@@ -93,9 +94,9 @@ func (n *Node) appendLocked(r *insync.Term, ops []Op, sc *scratch) (lsn, seen cl
 		return 0, 0, kverr.Both(kverr.ErrFull, err)
 	}
 	defer n.engine.Release(size)
-	lsn, err = t.commitLocked(n, r, sc.recs)
-	if lsn > 0 && q.hasID() && !q.leavesReceipt() {
-		q.tried, q.triedSum = r.Version(lsn), q.Sum
+	lsn, err = commitTryLocked(t, n, r, sc.recs)
+	if lsn > 0 && q.HasID() && !q.LeavesReceipt() {
+		q.Tried, q.TriedSum = r.Version(lsn), q.Sum
 	}
 	return lsn, seen, err
 }
@@ -117,10 +118,10 @@ func roomFor(recs []record.Record) int {
 // decideLocked has left, and a receipt if another try of the write may still arrive. It returns the
 // LSN to wait for, and the error for the caller.
 func (n *Node) refuseLocked(
-	r *insync.Term, ops []Op, sc *scratch, seen cluster.LSN, refusal error,
+	r *insync.Term, ops []request.Op, sc *scratch, seen cluster.LSN, refusal error,
 ) (cluster.LSN, error) {
-	if q := sc.request; q.leavesReceipt() && q.mayHaveTwin() {
-		sc.recs = append(sc.recs, q.receipt(ops, refusal))
+	if q := sc.request; q.LeavesReceipt() && q.MayHaveTwin() {
+		sc.recs = append(sc.recs, q.Receipt(ops, refusal))
 	}
 	if len(sc.recs) == 0 {
 		return seen, refusal
@@ -139,11 +140,11 @@ func (n *Node) refuseLocked(
 // commitLocked appends one entry to the log and applies it. The caller holds the locks of the
 // shards concerned.
 func (n *Node) commitLocked(r *insync.Term, recs []record.Record) (cluster.LSN, error) {
-	return (*try)(nil).commitLocked(n, r, recs)
+	return commitTryLocked((*request.Try)(nil), n, r, recs)
 }
 
-// commitLocked is Node.commitLocked for a try of a write. t may be nil.
-func (t *try) commitLocked(n *Node, r *insync.Term, recs []record.Record) (cluster.LSN, error) {
+// commitTryLocked is Node.commitLocked for a try of a write. t may be nil.
+func commitTryLocked(t *request.Try, n *Node, r *insync.Term, recs []record.Record) (cluster.LSN, error) {
 	if !n.state.MayAppend(r, recs) {
 		return 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
@@ -151,15 +152,15 @@ func (t *try) commitLocked(n *Node, r *insync.Term, recs []record.Record) (clust
 }
 
 // applyLocked is commitLocked behind the gate.
-func (n *Node) applyLocked(r *insync.Term, recs []record.Record, t *try) (cluster.LSN, error) {
-	lsn, err := n.ring.AppendTagged(r.Epoch, recs, t.tag())
+func (n *Node) applyLocked(r *insync.Term, recs []record.Record, t *request.Try) (cluster.LSN, error) {
+	lsn, err := n.ring.AppendTagged(r.Epoch, recs, t.Tag())
 	switch {
 	case err == replog.ErrMisplaced:
 		return 0, err
 	case err != nil:
 		return 0, kverr.Both(kverr.ErrFenced, err)
-	case t != nil && !t.hasID():
-		t.own = r.Version(lsn)
+	case t != nil && !t.HasID():
+		t.Own = r.Version(lsn)
 	}
 	if err := n.engine.Apply(lsn, recs); err != nil {
 		return lsn, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)

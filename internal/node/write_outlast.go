@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 )
 
 // outlastFence gives a second chance to a write that was appended at lsn, and then failed with err.
@@ -16,9 +17,9 @@ import (
 // log. A write that is repeated finds that out by its next try. Below cluster.ServiceLevel a plain
 // write is not repeated, and waits for it here.
 func (n *Node) outlastFence(
-	ctx context.Context, r *insync.Term, lsn cluster.LSN, o WriteOptions, err error,
+	ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions, err error,
 ) error {
-	if !n.cfg.Hosted || o.Local || o.repeats || o.Request.hasID() || !errors.Is(err, kverr.ErrFenced) {
+	if !n.cfg.Hosted || o.Local || o.Repeats || o.Request.HasID() || !errors.Is(err, kverr.ErrFenced) {
 		return err
 	}
 	// the sender of a forwarded write cannot try again

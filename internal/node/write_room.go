@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -19,7 +20,7 @@ const vainRounds = 3
 
 // appendOps calls appendOnce. If the store is full, it makes room and tries again.
 func (n *Node) appendOps(
-	ctx context.Context, r *insync.Term, ops []Op, sc *scratch,
+	ctx context.Context, r *insync.Term, ops []request.Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	if !n.evict.starved.Load() || onlyDeletes(ops) {
 		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, kverr.ErrFull) {
@@ -64,8 +65,8 @@ func (n *Node) appendOps(
 }
 
 // onlyDeletes reports whether all operations are deletions, which need not wait for room.
-func onlyDeletes(ops []Op) bool {
-	return !slices.ContainsFunc(ops, func(op Op) bool { return op.Kind != OpDelete })
+func onlyDeletes(ops []request.Op) bool {
+	return !slices.ContainsFunc(ops, func(op request.Op) bool { return op.Kind != request.OpDelete })
 }
 
 // lockRoom waits until nobody else makes room.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -13,16 +14,16 @@ import (
 // confirmed in the same way (concludeWrite).
 
 // isPlain reports whether a write can take the short path.
-func isPlain(ops []Op, o WriteOptions) bool {
-	return len(ops) == 1 && ops[0].blind() && o.Request == nil && !o.try.repeated()
+func isPlain(ops []request.Op, o request.WriteOptions) bool {
+	return len(ops) == 1 && ops[0].Blind() && o.Request == nil && !o.Try.Repeated()
 }
 
 // writeShort carries out a write if it can take the short path. Otherwise nothing has happened.
 func writeShort(
-	ctx context.Context, n *Node, ops []Op, o WriteOptions,
+	ctx context.Context, n *Node, ops []request.Op, o request.WriteOptions,
 ) (v cluster.Version, appended bool, err error) {
 	if s := n.state.Serving.Load(); isPlain(ops, o) && n.takesPlainWrites(s) && ctx.Err() == nil {
-		if lsn, failed := n.appendPlain(s, &ops[0], o.try); lsn > 0 {
+		if lsn, failed := n.appendPlain(s, &ops[0], o.Try); lsn > 0 {
 			v, err = n.concludeWrite(ctx, s.Term, lsn, o, failed)
 			return v, true, err
 		}
@@ -36,24 +37,24 @@ func (n *Node) takesPlainWrites(s *state.Ownership) bool {
 		!n.evict.starved.Load() && (n.cfg.MinInSync <= 1 || s.Term.Copies(n.cfg.Hosted) >= n.cfg.MinInSync)
 }
 
-// appendPlain appends and applies a plain write that checkOps has accepted. If it returns no LSN,
+// appendPlain appends and applies a plain write that CheckOps has accepted. If it returns no LSN,
 // nothing has happened, and the long path has to find out why. The error is that of the store.
-func (n *Node) appendPlain(s *state.Ownership, op *Op, t *try) (lsn cluster.LSN, failed error) {
-	if !s.Writable.Has(op.slot) {
+func (n *Node) appendPlain(s *state.Ownership, op *request.Op, t *request.Try) (lsn cluster.LSN, failed error) {
+	if !s.Writable.Has(op.Slot) {
 		return 0, nil
 	}
 	sc := scratchPool.Get().(*scratch)
 	rec := &sc.one[0]
-	rec.Slot, rec.Key, rec.Value = op.slot, op.Key, op.Value
+	rec.Slot, rec.Key, rec.Value = op.Slot, op.Key, op.Value
 	rec.ExpiresAt, rec.Evictable = op.ExpiresAt, op.Evictable
-	shard := op.slot.Shard()
+	shard := op.Slot.Shard()
 	n.engine.Lock(shard)
 	if op.TTL != 0 { // no other write pays for a look at the clock
-		rec.ExpiresAt = op.expiry(n.cfg.Wall(), storage.Entry{}, false)
+		rec.ExpiresAt = op.Expiry(n.cfg.Wall(), storage.Entry{}, false)
 	}
 	size := rec.Size()
-	if n.state.Serving.Load() == s && t.fitsLocked(s.Term) && n.engine.Reserve(size) == nil {
-		lsn, failed = t.commitLocked(n, s.Term, sc.one[:])
+	if n.state.Serving.Load() == s && fitsLocked(t, s.Term) && n.engine.Reserve(size) == nil {
+		lsn, failed = commitTryLocked(t, n, s.Term, sc.one[:])
 		n.engine.Release(size)
 	}
 	n.engine.Unlock(shard)

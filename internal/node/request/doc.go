@@ -1,0 +1,3 @@
+// Package request defines what a caller can ask of a node: operations, the options of reads, writes
+// and scans, their limits, and their encoding for forwarding. Package serve carries them out.
+package request

@@ -1,0 +1,98 @@
+package request
+
+import (
+	"fmt"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// Limits of one write, the same for every engine and node.
+const (
+	MaxBatchOps   = 8192
+	MaxBatchBytes = 1 << 20
+	// A value larger than bigValue counts as bigValueCost bytes in a batch.
+	bigValue     = 4 << 10
+	bigValueCost = 32
+	// maxEntry bounds the encoding of one entry of the log, which has to travel in one frame. The
+	// largest record fits.
+	maxEntry = record.MaxSize + 64<<10
+)
+
+// CheckOps checks the limits and notes the slots. room is what the log entry needs besides.
+func CheckOps(ops []Op, room int) error {
+	if len(ops) == 0 {
+		return nil
+	}
+	if len(ops) > MaxBatchOps {
+		return fmt.Errorf("%w: %d operations, a batch has at most %d",
+			kverr.ErrTooLarge, len(ops), MaxBatchOps)
+	}
+	total, encoded := 0, replog.EntryHeader+room
+	for i := range ops {
+		op := &ops[i]
+		if len(op.Key) == 0 {
+			return kverr.ErrEmptyKey
+		}
+		if len(op.Key) > record.MaxKey {
+			return fmt.Errorf("%w: key of %d bytes, at most %d",
+				kverr.ErrTooLarge, len(op.Key), record.MaxKey)
+		}
+		if len(op.Value) > record.MaxValue {
+			return fmt.Errorf("%w: value of %d bytes, at most %d",
+				kverr.ErrTooLarge, len(op.Value), record.MaxValue)
+		}
+		if op.ExpiresAt < 0 || op.TTL < 0 {
+			return fmt.Errorf("%w: negative expiry", kverr.ErrInvalid)
+		}
+		encoded += record.HeaderSize + record.ExpirySize + len(op.Key) + len(op.Value) + len(op.Old)
+		if len(op.Old) > record.MaxValue {
+			return fmt.Errorf("%w: expected value of %d bytes, at most %d",
+				kverr.ErrTooLarge, len(op.Old), record.MaxValue)
+		}
+		total += batchCost(op.Key, op.Value)
+		if op.Kind == OpAdd {
+			total, encoded = total+MaxDigits, encoded+MaxDigits
+		}
+		op.Slot = cluster.KeySlot(op.Key)
+	}
+	return checkSize(len(ops), total, encoded)
+}
+
+// batchCost returns what an operation or a record adds to the size of a batch. Large values are
+// stored apart, and count little.
+func batchCost(key, value []byte) int {
+	if len(value) > bigValue {
+		return len(key) + bigValueCost
+	}
+	return len(key) + len(value)
+}
+
+// checkSize returns ErrTooLarge if so many operations are too much for one entry of the log. total
+// is their cost, and encoded what they take in a frame.
+func checkSize(ops, total, encoded int) error {
+	if encoded > maxEntry {
+		return fmt.Errorf("%w: operations of %d bytes in all, at most %d",
+			kverr.ErrTooLarge, encoded, maxEntry)
+	}
+	if ops > 1 && total > MaxBatchBytes {
+		return fmt.Errorf("%w: batch of %d bytes, at most %d", kverr.ErrTooLarge, total, MaxBatchBytes)
+	}
+	return nil
+}
+
+// CheckRecords is checkSize for the records that operations have led to. They may be larger than
+// the operations: a new expiry is written together with the value that the key holds.
+func CheckRecords(recs []record.Record, room int) error {
+	total, encoded := 0, replog.EntryHeader+room
+	for i := range recs {
+		total += batchCost(recs[i].Key, recs[i].Value)
+		encoded += recs[i].Size()
+	}
+	return checkSize(len(recs), total, encoded)
+}
+
+// MaxDigits is the length of the longest int64 in decimal.
+const MaxDigits = len("-9223372036854775808")

@@ -1,0 +1,80 @@
+package request
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// ReadOptions tell what a read promises, and which node may answer it.
+type ReadOptions struct {
+	Linearizable bool
+	Stale        time.Duration   // > 0: a replica may answer if its data is at most this old
+	AtLeast      cluster.Version // not zero: the read sees this version or a later one
+	LocalOnly    bool
+	Foreign      bool // with LocalOnly: read earlier data, which the node does not serve
+	Clash        bool // an option was given twice, with different values
+	Hops         uint8
+}
+
+// Item is a key and what it holds.
+type Item struct {
+	Key       []byte
+	Value     []byte
+	Version   cluster.Version
+	ExpiresAt int64 // Unix ms; 0: never
+}
+
+// Check refuses options that contradict one another. Default options do not have to be checked.
+func (o *ReadOptions) Check() error {
+	switch {
+	case o.Clash:
+		return fmt.Errorf("%w: options that contradict one another: one was given twice",
+			kverr.ErrInvalid)
+	case o.Linearizable && o.Stale != 0:
+		return fmt.Errorf("%w: options that contradict one another: Linearizable and Stale",
+			kverr.ErrInvalid)
+	case o.Foreign && (o.Linearizable || o.Stale != 0 || !o.AtLeast.IsZero()):
+		return fmt.Errorf("%w: EarlierData does not go with another kind of read: "+
+			"its age is not known",
+			kverr.ErrInvalid)
+	}
+	return nil
+}
+
+func CheckKey(key []byte) error {
+	if len(key) == 0 {
+		return kverr.ErrEmptyKey
+	}
+	if len(key) > record.MaxKey {
+		return fmt.Errorf("%w: key of %d bytes, at most %d", kverr.ErrTooLarge, len(key), record.MaxKey)
+	}
+	return nil
+}
+
+// ScanOptions tell which entries a scan yields.
+type ScanOptions struct {
+	ReadOptions
+	After    []byte // cursor: only entries after this key, in the scan's direction
+	Slot     int    // only this slot; -1: all
+	Limit    int    // 0 or less: none
+	KeysOnly bool
+	Reverse  bool
+	Sorted   bool   // in key order
+	Between  bool   // From and To were given
+	From, To []byte // only keys with From <= key < To; nil: no bound
+	Count    bool   // the pages have numbers, and no items
+	AnyOrder bool   // with Sorted: the caller needs the same entries, but not their order
+}
+
+// Most returns how many entries the scan yields at most.
+func (o *ScanOptions) Most() int {
+	if o.Limit <= 0 {
+		return math.MaxInt
+	}
+	return o.Limit
+}

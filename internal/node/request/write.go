@@ -1,0 +1,71 @@
+package request
+
+import (
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// OpKind tells what one operation of a write does.
+type OpKind uint8
+
+const (
+	OpSet OpKind = iota
+	OpDelete
+	OpExpire  // change the expiry of the present value; ErrNotFound if there is none
+	OpRequire // change nothing, only check the condition
+	OpAdd     // add Delta to the decimal integer that the key holds
+	OpProlong // OpExpire, unless the value would expire later anyway, or never
+)
+
+// Cond is a condition of an operation: what its key must hold.
+type Cond uint8
+
+const (
+	CondNone    Cond = iota
+	CondAbsent       // nothing
+	CondExists       // something
+	CondVersion      // exactly Op.Version (zero: nothing)
+	CondValue        // exactly the value Op.Old
+)
+
+// Op is one operation of a write. The node copies what it keeps of it.
+type Op struct {
+	Kind      OpKind
+	Cond      Cond
+	KeepTTL   bool // OpSet: keep the present expiry
+	Evictable bool // OpSet, and OpAdd if it makes the key
+	Key       []byte
+	Value     []byte
+	Old       []byte
+	ExpiresAt int64 // Unix ms; 0: never
+	TTL       int64 // ms from the moment of the write; used if ExpiresAt is 0
+	Delta     int64
+	Version   cluster.Version
+	Slot      cluster.Slot
+}
+
+// WriteOptions tell how a write is acknowledged and which node may carry it out.
+type WriteOptions struct {
+	Local     bool // AckLocal: do not wait for the in-sync set
+	LocalOnly bool
+	Hops      uint8
+	Repeats   bool     // the node that has the call repeats the write if its outcome is unknown
+	Request   *Request // nil: the version of the write is all that the caller learns
+	// nil: the write is sent once, or has a receipt, or takes the short path here.
+	Try *Try
+}
+
+// Blind reports whether the operation does the same, whatever its key holds.
+func (op *Op) Blind() bool { return op.Kind == OpSet && op.Cond == CondNone && !op.KeepTTL }
+
+func (op *Op) Expiry(now int64, cur storage.Entry, alive bool) int64 {
+	switch {
+	case op.ExpiresAt != 0:
+		return op.ExpiresAt
+	case op.TTL != 0:
+		return now + op.TTL
+	case op.KeepTTL && alive:
+		return cur.ExpiresAt
+	}
+	return 0
+}
