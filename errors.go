@@ -15,7 +15,8 @@ import (
 // errors that also match ErrUnconfirmed, and those whose comment says otherwise.
 //
 // Reads and writes return the same errors whether this node served the request or forwarded it.
-// Only the cause of an ErrStorage is not forwarded. docs/errors.md describes each error in detail.
+// Only the cause of an ErrStorage is not forwarded. docs/use/errors.md describes each error in
+// detail.
 var (
 	// ErrNotFound means that the key holds nothing. Do not retry.
 	ErrNotFound = kverr.ErrNotFound

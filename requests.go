@@ -8,8 +8,8 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 )
 
-// RequestStats counts the requests of one sort. docs/metrics.md lists the calls of each sort and
-// the kinds of errors. Later releases may add to both.
+// RequestStats counts the requests of one sort. docs/run/metrics.md lists the calls of each sort
+// and the kinds of errors. Later releases may add to both.
 type RequestStats struct {
 	Op     string            // "read", "write" or "scan"
 	Count  uint64            // requests that have begun

@@ -68,8 +68,8 @@ type Status struct {
 	Expired   int64         // expired entries that it has removed as primary since Open
 	// DiskFree is the number of free bytes on the disk of Dir, and DiskBytes the number that Dir
 	// takes. Both are 0 in memory. DiskFull says that so little is free that writes are refused:
-	// see docs/troubleshooting.md. DiskLow warns of that: less is free than 1 GiB plus a quarter of
-	// DiskBytes.
+	// see docs/run/troubleshooting.md. DiskLow warns of that: less is free than 1 GiB plus a
+	// quarter of DiskBytes.
 	DiskFree, DiskBytes int64
 	DiskFull, DiskLow   bool
 	// Damage is what Open found wrong with the store, or nil. It matches ErrDamaged. The node went
@@ -82,7 +82,7 @@ type Status struct {
 	WriteRate int64
 	// SchedulingDelay is how long goroutines of this process have lately waited for a processor. It
 	// is 0 below 10 ms, and at most 2 s. Starved warns that it is 100 ms or more. The node still
-	// serves then, but slowly: see "A busy service" in docs/tuning.md.
+	// serves then, but slowly: see "A busy service" in docs/run/tuning.md.
 	SchedulingDelay time.Duration
 	Starved         bool
 

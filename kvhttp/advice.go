@@ -96,7 +96,7 @@ func withVoters(p picture, out Summary) Summary {
 		out = VerdictAct.says("%s is in a cluster that has lost its majority: too many voters "+
 			"have lost their disks.", p.s.ID).advise(HealsNo,
 			"Bring the old disks back if you can. If not, recover the cluster with kvctl recover, "+
-				"as docs/operations.md describes. First see which voter still has the state.")
+				"as docs/run/operations.md describes. First see which voter still has the state.")
 	case q.Leader == "" && voting <= all/2:
 		out = VerdictAct.says("%s finds no quorum, with %d of %s voting.",
 			p.s.ID, voting, count(all, "voter")).advise(HealsMaybe,

@@ -52,7 +52,7 @@ type Notice struct {
 // Problem is something that is wrong with a cluster. Kind and Verdict are for programs. The texts
 // are for people, and may change.
 type Problem struct {
-	Kind    string   `json:"kind"`    // such as "dead_slots"; docs/problems.md lists all
+	Kind    string   `json:"kind"`    // such as "dead_slots"; docs/run/problems.md lists all
 	Verdict Verdict  `json:"verdict"` // VerdictWatch or VerdictAct
 	Text    string   `json:"text"`
 	Remedy  string   `json:"remedy"`

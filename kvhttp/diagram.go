@@ -45,7 +45,7 @@ var boxes = map[replica.Role]rect{
 }
 
 // everywhere lists the events that lead away from nearly every state. The diagram shows them as one
-// stub at their target. docs/states.md leaves them out of its diagrams as well.
+// stub at their target. docs/internals/states.md leaves them out of its diagrams as well.
 var everywhere = []replica.EventKind{replica.Detach, replica.Unlisted, replica.Reset, replica.StorageFault, replica.Close}
 
 // edge leads from one state, or from every state of a role, to another state.

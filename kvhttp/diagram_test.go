@@ -11,10 +11,10 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// The page's diagram and the one of docs/states.md, which is generated from the same table by other
-// code, show the same arrows with the same events.
+// The page's diagram and the one of docs/internals/states.md, which is generated from the same
+// table by other code, show the same arrows with the same events.
 func TestDiagramIsThatOfTheTable(t *testing.T) {
-	b, err := os.ReadFile("../docs/states.md")
+	b, err := os.ReadFile("../docs/internals/states.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func TestDiagramIsThatOfTheTable(t *testing.T) {
 		}
 	}
 	if len(want) < 30 {
-		t.Fatalf("only %d arrows in docs/states.md", len(want))
+		t.Fatalf("only %d arrows in docs/internals/states.md", len(want))
 	}
 	for arrow := range want {
 		if !got[arrow] {

@@ -31,13 +31,13 @@ func (c *census) noteUnprotected() {
 		notice.Text += fmt.Sprintf(" Not protected either: %s.", c.list(hosts[1:]))
 	}
 	notice.Text += " Whoever can pass for a node can read and change all data. Let only the " +
-		`cluster's hosts reach each other's ports, or see "Certificates" in docs/operations.md.`
+		`cluster's hosts reach each other's ports, or see "Certificates" in docs/run/operations.md.`
 	c.out.Notices = append(c.out.Notices, notice)
 }
 
 // starvedAdvice follows the sentence that says who is starved.
 const starvedAdvice = "Requests and failovers take longer. Give the service more CPUs, or let " +
-	`fewer of its goroutines compute at a time. See "A busy service" in docs/tuning.md.`
+	`fewer of its goroutines compute at a time. See "A busy service" in docs/run/tuning.md.`
 
 // noteStarved tells of hosts whose goroutines wait long for a processor. That is no problem of the
 // report, because such hosts serve: a peak of traffic must not fail a script's check.

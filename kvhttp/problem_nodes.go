@@ -113,7 +113,7 @@ func (c *census) checkCertificate(id cluster.NodeID) {
 		p = c.problem(VerdictAct, "cert_expired", id).
 			says("The certificate of %s has expired: it gets no new connection.", id)
 	}
-	p.advises(`Replace its files, as "Certificates" in docs/operations.md shows. It needs no ` +
+	p.advises(`Replace its files, as "Certificates" in docs/run/operations.md shows. It needs no ` +
 		"restart. Then check the date:").run("status")
 }
 

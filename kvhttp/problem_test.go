@@ -134,7 +134,7 @@ func TestOrdersCountOnlyCopiesThatRun(t *testing.T) {
 }
 
 func TestProblemsAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile("../docs/problems.md")
+	doc, err := os.ReadFile("../docs/run/problems.md")
 	files, _ := filepath.Glob("problem_*s.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
@@ -144,7 +144,7 @@ func TestProblemsAreDocumented(t *testing.T) {
 		code, _ := os.ReadFile(file)
 		for _, m := range kinds.FindAllStringSubmatch(string(code), -1) {
 			if !strings.Contains(string(doc), "| `"+m[1]+"` |") {
-				t.Errorf("docs/problems.md lacks %s", m[1])
+				t.Errorf("docs/run/problems.md lacks %s", m[1])
 			}
 		}
 	}

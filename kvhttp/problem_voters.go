@@ -21,7 +21,8 @@ func (c *census) checkForeign() {
 			says("There are two clusters: that of %s, and that of %s. One was recovered or "+
 				"founded without the other.", c.By, c.list(ids)).
 			advises("Keep the one that has the data. Stop the hosts of the other, and follow " +
-				`"A quorum that is lost" in docs/operations.md. To compare, ask a host of each:`).
+				`"A quorum that is lost" in docs/run/operations.md. ` +
+				`To compare, ask a host of each:`).
 			run("status -addr ADDRESS")
 	}
 }
@@ -41,7 +42,7 @@ func (c *census) checkQuorum() {
 			says("The majority of the %s is lost for good: too many have lost their disks (%s). "+
 				"Waiting does not help.", count(all, "voter"), cmp.Or(c.list(emptied), "now down")).
 			advises("Bring those disks back if you can. Otherwise %s. Writes that it lacks are "+
-				`lost. Follow "For good" in docs/operations.md, which has this step:`,
+				`lost. Follow "For good" in docs/run/operations.md, which has this step:`,
 				c.recovery()).
 			run("recover -dir DIR")
 	case voting > all/2:

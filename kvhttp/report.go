@@ -80,7 +80,7 @@ type NodeReport struct {
 }
 
 // StateReport is the state of the node's machine, and its row in the table of states: see
-// docs/states.md.
+// docs/internals/states.md.
 type StateReport struct {
 	State      string    `json:"state"`  // "Following"
 	Phase      string    `json:"phase"`  // "Receiving"; "" if the state has no phases

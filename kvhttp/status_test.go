@@ -275,7 +275,7 @@ func TestJSONIsAsPromised(t *testing.T) {
 
 // Each field is described in the page for operators, under its name.
 func TestFieldsAreDocumented(t *testing.T) {
-	b, err := os.ReadFile("../docs/status.md")
+	b, err := os.ReadFile("../docs/run/status.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -293,7 +293,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 			name := f.Tag.Get("json")
 			if name == "" || name != strings.ToLower(name) ||
 				!strings.Contains(string(b), "`"+name+"`") {
-				t.Errorf("docs/status.md does not tell of %s.%s (%q)", typ.Name(), f.Name, name)
+				t.Errorf("docs/run/status.md does not tell of %s.%s (%q)", typ.Name(), f.Name, name)
 			}
 			visit(f.Type)
 		}

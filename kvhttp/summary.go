@@ -69,7 +69,7 @@ func judge(p picture) Summary {
 				"what it had in memory goes with the process.")
 	}
 	return VerdictWatch.says("%s is %v.", id, p.s.State).
-		advise(HealsMaybe, "See docs/states.md of the release that runs.")
+		advise(HealsMaybe, "See docs/internals/states.md of the release that runs.")
 }
 
 // failedNode suggests a reset only if another node leads: else this may be the last copy.
@@ -174,7 +174,8 @@ func stale(p picture) Summary {
 	if from == "" {
 		return VerdictWatch.says("%s has no primary to follow. It answers stale reads only.", id).
 			advise(HealsMaybe, "Bring a member of the group that is in sync back. If there is "+
-				"none left, see “Unplanned failover” in docs/operations.md before you force "+
+				"none left, see “Unplanned failover” in docs/run/operations.md "+
+				"before you force "+
 				"anything.").run("status")
 	}
 	out := VerdictWatch.says("%s has lost its primary, %s. It answers stale reads only.", id, from).

@@ -37,7 +37,7 @@
 //     tells what to do: move to another row and carry out actions, ignore the event, refuse it, or
 //     present it again later. Stale events are dropped before they reach the table (freshness.go).
 //
-// The page docs/states.md shows both tables with a diagram. It is generated from them.
+// The page docs/internals/states.md shows both tables with a diagram. It is generated from them.
 //
 // # What always holds
 //
@@ -59,4 +59,4 @@
 // machine in a cluster in which messages are lost and nodes die.
 package replica
 
-//go:generate go run ./gen -o ../docs/states.md
+//go:generate go run ./gen -o ../docs/internals/states.md

@@ -13,9 +13,9 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// The commands of docs/operations.md make certificates with which nodes talk to each other.
+// The commands of docs/run/operations.md make certificates with which nodes talk to each other.
 func TestCommandsForCertificates(t *testing.T) {
-	page, err := os.ReadFile("../docs/operations.md")
+	page, err := os.ReadFile("../docs/run/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}

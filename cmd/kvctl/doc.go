@@ -9,5 +9,5 @@
 // A dangerous command explains what will happen and asks, unless -yes is given.
 //
 // The exit status is 0 after success, 1 after a failure or a refusal, 2 for wrong arguments, and 3
-// if the outcome is unknown. docs/kvctl.md is the manual.
+// if the outcome is unknown. docs/run/kvctl.md is the manual.
 package main

@@ -28,6 +28,20 @@ var (
 	headings = regexp.MustCompile(`(?m)^#+ (.*)$`)
 )
 
+// manual returns the pages at the top of the repository and below docs.
+func manual(t *testing.T) (pages []string) {
+	t.Helper()
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+		found, err := filepath.Glob(pattern)
+		must(t, err)
+		if len(found) == 0 {
+			t.Fatalf("no page matches %s", pattern)
+		}
+		pages = append(pages, found...)
+	}
+	return pages
+}
+
 // anchors returns the names under which the headings of a page can be linked to.
 func anchors(t *testing.T, page string) map[string]bool {
 	t.Helper()
@@ -60,7 +74,7 @@ func bare(s string) string {
 }
 
 // compiled returns the text of all Examples, and of all other programs that a page may quote. These
-// are the programs in examples/, the procedures of docs/operations.md, and the program that
+// are the programs in examples/, the procedures of docs/run/operations.md, and the program that
 // pkg.go.dev makes of each Example, with imports and a main function.
 func compiled(t *testing.T) string {
 	t.Helper()
@@ -133,11 +147,7 @@ func unresolved(t *testing.T, snippet string) (faults []string) {
 // documentation leads to a file, and to a heading.
 func TestDocumentsAreCompiled(t *testing.T) {
 	code := compiled(t)
-	pages, err := filepath.Glob("docs/*.md")
-	must(t, err)
-	top, err := filepath.Glob("*.md")
-	must(t, err)
-	for _, page := range append(pages, top...) {
+	for _, page := range manual(t) {
 		b, err := os.ReadFile(page)
 		must(t, err)
 		for _, m := range goBlocks.FindAllStringSubmatch(string(b), -1) {
@@ -219,11 +229,11 @@ func docNames(t *testing.T, dir string, f func(name string)) {
 	}
 }
 
-// docs/errors.md lists every exported error, so that a user who gets one finds it. Each sentinel
-// error of kv is the first cell of a row of its own. Errors of other packages have their full
-// names, and error types have theirs.
+// docs/use/errors.md lists every exported error, so that a user who gets one finds it. Each
+// sentinel error of kv is the first cell of a row of its own. Errors of other packages have their
+// full names, and error types have theirs.
 func TestDocumentsNameEveryError(t *testing.T) {
-	const page = "docs/errors.md"
+	const page = "docs/use/errors.md"
 	b, err := os.ReadFile(page)
 	must(t, err)
 	first := map[string]bool{}
@@ -253,10 +263,10 @@ func TestDocumentsNameEveryError(t *testing.T) {
 	}
 }
 
-// docs/tuning.md, which says what each option trades, has a row for every field, with the right
+// docs/run/tuning.md, which says what each option trades, has a row for every field, with the right
 // default.
 func TestDocumentsNameEveryOption(t *testing.T) {
-	const page = "docs/tuning.md"
+	const page = "docs/run/tuning.md"
 	fields := map[string]map[string][]string{} // by the heading of the first column, then by field
 	var table map[string][]string
 	for _, cells := range rows(t, page) {
@@ -309,8 +319,8 @@ func defaults(t *testing.T) map[string]string {
 	return out
 }
 
-// docs/troubleshooting.md quotes messages word for word as the program prints them, because people
-// search for them.
+// docs/run/troubleshooting.md quotes messages word for word as the program prints them, because
+// people search for them.
 func TestDocumentsQuoteTheProgram(t *testing.T) {
 	var source strings.Builder
 	for depth := range 6 {
@@ -325,16 +335,16 @@ func TestDocumentsQuoteTheProgram(t *testing.T) {
 			source.Write(b)
 		}
 	}
-	b, err := os.ReadFile("docs/troubleshooting.md")
+	b, err := os.ReadFile("docs/run/troubleshooting.md")
 	must(t, err)
 	page := strings.Join(strings.Fields(string(b)), " ")
 	quotes := regexp.MustCompile(`"([^"]*)"`).FindAllStringSubmatch(page, -1)
 	if len(quotes) < 20 {
-		t.Errorf("docs/troubleshooting.md has only %d quotes, want at least 20", len(quotes))
+		t.Errorf("docs/run/troubleshooting.md has only %d quotes, want at least 20", len(quotes))
 	}
 	for _, q := range quotes {
 		if !strings.Contains(source.String(), q[1]) {
-			t.Errorf("docs/troubleshooting.md quotes %q, which no source file holds", q[1])
+			t.Errorf("docs/run/troubleshooting.md quotes %q, which no source file holds", q[1])
 		}
 	}
 }

@@ -44,22 +44,22 @@ func missingTests(page string, tests map[string]bool) (missing []string) {
 	return missing
 }
 
-// Each promise in docs/guarantees.md says what it is, how it is kept, what it assumes, and which
-// tests check it. Every test that this page and two others name exists.
+// Each promise in docs/use/guarantees.md says what it is, how it is kept, what it assumes, and
+// which tests check it. Every test that this page and two others name exists.
 func TestGuaranteesNameTests(t *testing.T) {
 	tests := testsOf(t)
 	missing := missingTests("`TestSeeds`, `TestThatNobodyWrote`.", tests)
 	if len(missing) != 1 || missing[0] != "TestThatNobodyWrote" {
 		t.Fatalf("of one test that is there and one that is not, %q are missing", missing)
 	}
-	for _, page := range []string{"docs/guarantees.md", "docs/operations.md",
-		"docs/operations-without-kvhost.md", "docs/testing.md"} {
+	for _, page := range []string{"docs/use/guarantees.md", "docs/run/operations.md",
+		"docs/run/operations-without-kvhost.md", "docs/internals/testing.md"} {
 		b, err := os.ReadFile(page)
 		must(t, err)
 		for _, name := range missingTests(string(b), tests) {
 			t.Errorf("%s names %s, which no file holds", page, name)
 		}
-		if page != "docs/guarantees.md" {
+		if page != "docs/use/guarantees.md" {
 			continue
 		}
 		for _, section := range strings.Split(string(b), "\n## ")[1:] {

@@ -20,5 +20,5 @@
 //   - split_: what comes before and after the split of a group.
 //   - link_: signs of life, and slow links.
 //
-// docs/architecture.md follows a write, and a sync that fails, through these files.
+// docs/internals/architecture.md follows a write, and a sync that fails, through these files.
 package node

@@ -16,8 +16,8 @@ import (
 )
 
 // opsHost is one host of a cluster: a node on disk in the group "orders", and its coordinator. Its
-// methods are the procedures of docs/operations-without-kvhost.md. operations_test.go runs them in
-// virtual time.
+// methods are the procedures of docs/run/operations-without-kvhost.md. operations_test.go runs them
+// in virtual time.
 type opsHost struct {
 	id, dir  string
 	peers    []consensus.Peer // the first voters

@@ -12,8 +12,8 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// For each of these symptoms in docs/troubleshooting.md, Status shows what the page says, and the
-// page's remedy ends the problem.
+// For each of these symptoms in docs/run/troubleshooting.md, Status shows what the page says, and
+// the page's remedy ends the problem.
 func TestOperationsSymptoms(t *testing.T) {
 	t.Parallel()
 	t.Run("NoMemberLeft", func(t *testing.T) { bubble(t, noMemberLeft) })

@@ -17,8 +17,8 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// opsFleet is a cluster as in docs/operations-without-kvhost.md: hosts on disk, of which the first
-// three are voters.
+// opsFleet is a cluster as in docs/run/operations-without-kvhost.md: hosts on disk, of which the
+// first three are voters.
 type opsFleet struct {
 	t       *testing.T
 	network *transport.Network

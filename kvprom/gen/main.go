@@ -1,5 +1,5 @@
-// Command gen writes docs/metrics.md from the definitions of package kvprom. Run it by go generate
-// in package kvprom.
+// Command gen writes docs/run/metrics.md from the definitions of package kvprom. Run it by go
+// generate in package kvprom.
 package main
 
 import (

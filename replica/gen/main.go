@@ -1,5 +1,5 @@
-// Command gen writes docs/states.md from the tables of package replica. Run it by go generate in
-// package replica.
+// Command gen writes docs/internals/states.md from the tables of package replica. Run it by go
+// generate in package replica.
 package main
 
 import (

@@ -7,7 +7,7 @@ import (
 
 // TestPageIsCurrent fails when the table and the page for readers have drifted apart.
 func TestPageIsCurrent(t *testing.T) {
-	const file = "../../docs/states.md"
+	const file = "../../docs/internals/states.md"
 	got, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
