@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -296,7 +297,7 @@ func (f *fleet) load(keys int) (verify func()) {
 	f.t.Cleanup(wg.Wait)
 	written := 0
 	wg.Go(func() {
-		for ; pause(ctx, 100*time.Millisecond, nil); written++ {
+		for ; wait.Sleep(ctx, 100*time.Millisecond) == nil; written++ {
 			key := tc.Key("new", written)
 			err := f.front().Set(context.Background(), key, nil, kv.Once(kv.NewRequestID()))
 			if err != nil {

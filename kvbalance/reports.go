@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -139,7 +140,8 @@ func (r *runner) callRoll(ctx context.Context) {
 		r.roll.mu.Unlock()
 		signal(r.wake)
 		// Everybody asks everybody, so a large cluster does it less often.
-		if !pause(ctx, max(time.Second, time.Duration(len(ids))*time.Second/10), r.newHost) {
+		pause := max(time.Second, time.Duration(len(ids))*time.Second/10)
+		if wait.SleepOrWake(ctx, pause, r.newHost) != nil {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 const (
@@ -46,9 +47,9 @@ func Run(ctx context.Context, l Local, o Options) error {
 	defer wg.Wait()
 	wg.Go(func() { r.callRoll(ctx) })
 	wg.Go(func() { r.watch(ctx) })
-	for ok := true; ok; ok = pause(ctx, r.rest, r.wake) {
+	for ok := true; ok; ok = wait.SleepOrWake(ctx, r.rest, r.wake) == nil {
 		r.round(ctx)
-		pause(ctx, roundGap, nil)
+		_ = wait.Sleep(ctx, roundGap)
 	}
 	return nil
 }
@@ -137,7 +138,7 @@ func (r *runner) try(ctx context.Context, what, why string, do func(context.Cont
 		if err == nil || ctx.Err() != nil || errors.Is(err, cluster.ErrStaleCommand) {
 			return true
 		}
-		f.err, f.pause = fmt.Errorf("%s: %w", what, err), min(max(2*f.pause, retryMin), retryMax)
+		f.err, f.pause = fmt.Errorf("%s: %w", what, err), wait.Double(f.pause, retryMin, retryMax)
 		f.until = time.Now().Add(f.pause)
 		r.failures[what] = f
 		if f.pause > time.Second { // a race with another host is over by then
@@ -168,16 +169,4 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// pause waits for d or for a signal. It returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -61,7 +62,7 @@ func (h *health) trouble(fault error) string {
 		if time.Since(h.until) > shunMax {
 			h.shun = 0
 		}
-		h.text, h.shun = clip(fault.Error()), min(max(2*h.shun, shunMin), shunMax)
+		h.text, h.shun = clip(fault.Error()), wait.Double(h.shun, shunMin, shunMax)
 	}
 	h.until = time.Now().Add(h.shun)
 	return h.text

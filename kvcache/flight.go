@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // flight gets one key for all callers in this process who ask meanwhile.
@@ -108,10 +109,7 @@ func (c *Cache[V]) land(f *flight[V], panicked error) {
 
 // rest waits while another node loads. It returns false if nobody wants the result any more.
 func (c *Cache[V]) rest(f *flight[V], d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-f.wake:
-	case <-c.ctx.Done():
+	if wait.SleepOrWake(c.ctx, d, f.wake) != nil {
 		return false
 	}
 	c.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // The watch only makes near entries go sooner. It never prolongs one beyond MaxStale: an event may
@@ -20,12 +21,7 @@ func (c *Cache[V]) listen() {
 		if errors.Is(err, kv.ErrVersionGone) {
 			c.distrust()
 		}
-		if errors.Is(err, kv.ErrClosed) {
-			return
-		}
-		select {
-		case <-time.After(listenPause):
-		case <-c.ctx.Done():
+		if errors.Is(err, kv.ErrClosed) || wait.Sleep(c.ctx, listenPause) != nil {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // What a key holds in the store begins with one of these bytes. Anything else counts as a miss.
@@ -39,7 +40,10 @@ func (c *Cache[V]) briefly(ctx context.Context) (context.Context, context.Cancel
 func (c *Cache[V]) fetch(values context.Context, f *flight[V]) result[V] {
 	key, unsure := c.storeKey(f.key), 0
 	var mine []byte
-	for pause := minLook; unsure < unsureTries; pause = min(2*pause, maxLook) {
+	for pause := range wait.Pauses(minLook, maxLook) {
+		if unsure >= unsureTries {
+			break
+		}
 		asked := c.now()
 		it, err := c.lookup(key)
 		switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 const (
@@ -149,7 +150,7 @@ func (s *seeker) wait(ctx context.Context) (*Lock, error) {
 			watch()
 			d = nextLook(s.expires, watched.Load())
 		}
-		if pause(ctx, d, wake) {
+		if wait.SleepOrWake(ctx, d, wake) == nil {
 			continue
 		}
 		if !errors.Is(err, ctx.Err()) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // Errors of this package. Match them with errors.Is. All others are those of package kv.
@@ -35,20 +36,8 @@ func final(err error) bool {
 // retry calls f until it succeeds, its error is final, or ctx ends. It returns the last result.
 func retry(ctx context.Context, f func(context.Context) error) error {
 	for {
-		if err := f(ctx); err == nil || final(err) || !pause(ctx, retryPause, nil) {
+		if err := f(ctx); err == nil || final(err) || wait.Sleep(ctx, retryPause) != nil {
 			return err
 		}
 	}
-}
-
-// pause waits for d or for wake, and reports whether ctx still lasts.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -67,7 +68,7 @@ func (l *Lock) awaitAge(age time.Duration) bool {
 		if left <= 0 {
 			return true
 		}
-		pause(l.ctx, min(left, maxNap), nil)
+		_ = wait.Sleep(l.ctx, min(left, maxNap))
 	}
 	return false
 }

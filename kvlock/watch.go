@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 const (
@@ -42,7 +43,7 @@ func (t target) watch(ctx context.Context, wake chan<- struct{}, watched *atomic
 		default:
 		}
 	}
-	for again := true; again; again = pause(ctx, watchPause, nil) {
+	for again := true; again; again = wait.Sleep(ctx, watchPause) == nil {
 		from, opts := t.position(ctx)
 		watched.Store(from != kv.Now) // else only the first event shows that the watch has begun
 		signal()                      // for a release between the last look and this position

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // This file is the accepting end. Anybody can connect. Until a dialler has said which node it is,
@@ -48,12 +50,7 @@ func (t *tcpTransport) pause(err error, limit *logLimit) bool {
 	if more, ok := limit.allow(); ok {
 		t.o.Logger.Error("cannot accept connections", "addr", t.addr, "error", err, "more", more)
 	}
-	select {
-	case <-time.After(50 * time.Millisecond):
-		return true
-	case <-t.ctx.Done():
-		return false
-	}
+	return wait.Sleep(t.ctx, 50*time.Millisecond) == nil
 }
 
 // receive admits a connection, or closes it.

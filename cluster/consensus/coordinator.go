@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -220,7 +221,7 @@ func (c *Coordinator) takeOver(ctx context.Context) {
 			return
 		}
 		c.log.Warn("cannot take over as the leader yet", "error", err)
-		if !sleep(ctx, c.opts.Timing.Heartbeat) {
+		if wait.Sleep(ctx, c.opts.Timing.Heartbeat) != nil {
 			return
 		}
 	}
@@ -303,15 +304,9 @@ func (c *Coordinator) WaitLeaseOver(ctx context.Context, g cluster.GroupID) erro
 		if left <= 0 {
 			return nil
 		}
-		t := time.NewTimer(min(left, c.Lease())) // a stretched lease may be released long before
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-			return ctx.Err()
-		case <-c.ctx.Done():
-			t.Stop()
-			return cluster.ErrClosed
+		// A stretched lease may be released long before its end.
+		if err := wait.SleepOrWake(ctx, min(left, c.Lease()), c.ctx.Done()); err != nil {
+			return err
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // leadership is the state of this voter while it leads: its controller, and the nodes that wait for
@@ -291,7 +292,7 @@ func (l *leadership) grant() {
 		l.wants = nil
 		l.mu.Unlock()
 		l.answer(wants, l.commitForLeases())
-		if !sleep(l.ctx, time.Until(next)) {
+		if wait.Sleep(l.ctx, time.Until(next)) != nil {
 			return
 		}
 	}

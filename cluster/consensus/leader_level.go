@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // The feature level rises when all nodes and voters have told the current leader that they know the
@@ -26,10 +27,10 @@ func (c *Coordinator) Know(ctx context.Context, node cluster.NodeID, inc cluster
 }
 
 func (l *leadership) nodeKnows(body []byte) error {
-	r := reader{b: body}
-	node, inc, level := cluster.NodeID(r.text(cluster.MaxNodeID)), cluster.Incarnation(r.uint()),
-		uint32(min(r.uint(), math.MaxUint32))
-	if err := r.end(); err != nil {
+	r := &codec.Decoder{B: body}
+	node, inc := cluster.NodeID(r.TextUpTo(cluster.MaxNodeID)), cluster.Incarnation(r.Uvarint())
+	level := uint32(min(r.Uvarint(), math.MaxUint32))
+	if err := wire.End(r); err != nil {
 		return err
 	}
 	l.mu.Lock()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 var _ cluster.LivenessReporter = (*Coordinator)(nil)
@@ -51,16 +52,16 @@ func encodeLiveness(m map[cluster.MemberID]time.Duration) []byte {
 }
 
 func decodeLiveness(b []byte) (map[cluster.MemberID]time.Duration, error) {
-	r := reader{b: b}
+	r := &codec.Decoder{B: b}
 	m := map[cluster.MemberID]time.Duration{}
-	for range r.uint() {
-		id := cluster.MemberID{Node: cluster.NodeID(r.text(cluster.MaxNodeID))}
-		r.copy(id.Store[:])
-		left := time.Duration(min(r.uint(), uint64(2*cluster.MaxLease)))
-		if r.err != nil {
+	for range r.Uvarint() {
+		id := cluster.MemberID{Node: cluster.NodeID(r.TextUpTo(cluster.MaxNodeID))}
+		id.Store = r.ID()
+		left := time.Duration(min(r.Uvarint(), uint64(2*cluster.MaxLease)))
+		if r.Err != nil {
 			break
 		}
 		m[id] = left
 	}
-	return m, r.end()
+	return m, wire.End(r)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 var (
@@ -56,15 +57,14 @@ func (s probeAnswer) encode() []byte {
 }
 
 func decodeProbeAnswer(b []byte) (s probeAnswer, err error) {
-	r := reader{b: b}
-	var says [1]byte
-	r.copy(says[:])
-	r.copy(s.generation[:])
-	r.copy(s.disk[:])
-	r.copy(s.recorded[:])
-	s.bootstraps, s.blank, s.young = says[0]&1 != 0, says[0]&2 != 0, says[0]&4 != 0
-	s.putBack = says[0]&8 != 0
-	return s, r.end()
+	r := &codec.Decoder{B: b}
+	says := r.U8()
+	s.generation = r.ID()
+	s.disk = r.ID()
+	s.recorded = r.ID()
+	s.bootstraps, s.blank, s.young = says&1 != 0, says&2 != 0, says&4 != 0
+	s.putBack = says&8 != 0
+	return s, wire.End(r)
 }
 
 // introduction is what a voter sends about itself. votes is set if it has a vote, or all that it
@@ -90,14 +90,13 @@ func (i introduction) encode() []byte {
 }
 
 func decodeIntroduction(b []byte) (i introduction, err error) {
-	r := reader{b: b}
-	i.id = r.text(cluster.MaxNodeID)
-	r.copy(i.disk[:])
-	var votes [1]byte
-	r.copy(votes[:])
-	i.votes, i.adds, i.level = votes[0]&1 != 0, votes[0]&2 != 0,
-		uint32(min(r.uint(), math.MaxUint32))
-	return i, r.end()
+	r := &codec.Decoder{B: b}
+	i.id = r.TextUpTo(cluster.MaxNodeID)
+	i.disk = r.ID()
+	votes := r.U8()
+	i.votes, i.adds, i.level = votes&1 != 0, votes&2 != 0,
+		uint32(min(r.Uvarint(), math.MaxUint32))
+	return i, wire.End(r)
 }
 
 // disk returns the ID of this voter's disk, or zero without a disk.

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // With Options.Readmit, an empty disk comes in by three entries of the log. The first removes the
@@ -38,15 +39,13 @@ func (m claim) encode() []byte {
 }
 
 func decodeClaim(b []byte) (m claim, err error) {
-	r := reader{b: b}
-	m.ID, m.Addr = r.text(cluster.MaxNodeID), r.text(cluster.MaxAddr)
-	r.copy(m.disk[:])
-	var w [1]byte
-	r.copy(w[:])
-	if m.wish = wish(w[0]); m.wish > wishVote || m.disk.IsZero() {
+	r := &codec.Decoder{B: b}
+	m.ID, m.Addr = r.TextUpTo(cluster.MaxNodeID), r.TextUpTo(cluster.MaxAddr)
+	m.disk = r.ID()
+	if m.wish = wish(r.U8()); m.wish > wishVote || m.disk.IsZero() {
 		return m, fmt.Errorf("%w: a claim of kind %d for disk %s", ErrProtocol, m.wish, m.disk)
 	}
-	return m, r.end()
+	return m, wire.End(r)
 }
 
 // assignment is the answer to AskServerID.
@@ -58,10 +57,10 @@ type assignment struct {
 func (s assignment) encode() []byte { return appendText(s.generation[:], string(s.server)) }
 
 func decodeAssignment(b []byte) (s assignment, err error) {
-	r := reader{b: b}
-	r.copy(s.generation[:])
-	s.server = serverid.ID(r.text(serverid.MaxLen))
-	return s, r.end()
+	r := &codec.Decoder{B: b}
+	s.generation = r.ID()
+	s.server = serverid.ID(r.TextUpTo(serverid.MaxLen))
+	return s, wire.End(r)
 }
 
 // readmits reports whether Options.Readmit applies to this voter.

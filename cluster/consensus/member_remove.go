@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // Raft goes by a new list of voters as soon as the list is in the leader's log. If no majority of
@@ -41,7 +42,7 @@ func (c *Coordinator) barrierWithout(ctx context.Context, server serverid.ID) er
 			return fmt.Errorf("%w: %q is the last voter", cluster.ErrRefused, server.Node())
 		case voters-len(behind) > voters/2:
 			return nil
-		case !sleep(ctx, c.opts.Timing.Heartbeat/50):
+		case wait.Sleep(ctx, c.opts.Timing.Heartbeat/50) != nil:
 			return fmt.Errorf("%w: without %q, the voters would have no majority, because %q "+
 				"store no new entries; first bring those back, or remove them",
 				cluster.ErrRefused, server.Node(), behind)

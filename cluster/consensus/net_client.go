@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -89,15 +90,8 @@ func (c *Coordinator) ask(ctx context.Context, k wire.Kind, body []byte,
 		if ctx.Err() != nil {
 			return nil, c.unanswered(ctx.Err(), last)
 		}
-		t := time.NewTimer(c.pauseAfter(began))
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-			return nil, c.unanswered(ctx.Err(), last)
-		case <-c.ctx.Done():
-			t.Stop()
-			return nil, cluster.ErrClosed
+		if err := wait.SleepOrWake(ctx, c.pauseAfter(began), c.ctx.Done()); err != nil {
+			return nil, c.unanswered(err, last)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // The bodies of requests and answers. Package wire has their heads.
@@ -42,24 +44,23 @@ func encodeBeat(v cluster.Beat) []byte {
 }
 
 func decodeBeat(b []byte) (v cluster.Beat, err error) {
-	r := reader{b: b}
-	v.Node.Node = cluster.NodeID(r.text(cluster.MaxNodeID))
-	r.copy(v.Node.Store[:])
-	v.Incarnation = cluster.Incarnation(r.uint())
-	r.copy(v.Group[:])
-	v.Epoch = cluster.Epoch(r.uint())
-	var want [1]byte
-	r.copy(want[:])
-	v.WantLease, v.Unstretched = want[0] == 1 || want[0] == 2, want[0] == 2
-	v.Sealed.Restarted = want[0] == 3
-	r.copy(v.Sealed.Transition[:])
-	v.Sealed.Last, v.Sealed.LSN, v.Sealed.Next = cluster.Epoch(r.uint()), cluster.LSN(r.uint()),
-		cluster.LSN(r.uint())
-	v.Seq = r.uint()
-	if len(r.b) > 0 {
-		v.Answered = r.uint()
+	r := &codec.Decoder{B: b}
+	v.Node.Node = cluster.NodeID(r.TextUpTo(cluster.MaxNodeID))
+	v.Node.Store = r.ID()
+	v.Incarnation = cluster.Incarnation(r.Uvarint())
+	v.Group = r.ID()
+	v.Epoch = cluster.Epoch(r.Uvarint())
+	want := r.U8()
+	v.WantLease, v.Unstretched = want == 1 || want == 2, want == 2
+	v.Sealed.Restarted = want == 3
+	v.Sealed.Transition = r.ID()
+	v.Sealed.Last = cluster.Epoch(r.Uvarint())
+	v.Sealed.LSN, v.Sealed.Next = cluster.LSN(r.Uvarint()), cluster.LSN(r.Uvarint())
+	v.Seq = r.Uvarint()
+	if len(r.B) > 0 {
+		v.Answered = r.Uvarint()
 	}
-	return v, r.end()
+	return v, wire.End(r)
 }
 
 func encodeGrant(g cluster.Grant) []byte {
@@ -67,9 +68,10 @@ func encodeGrant(g cluster.Grant) []byte {
 }
 
 func decodeGrant(b []byte) (g cluster.Grant, err error) {
-	r := reader{b: b}
-	g.Epoch, g.For = cluster.Epoch(r.uint()), time.Duration(min(r.uint(), uint64(cluster.MaxLease)))
-	return g, r.end()
+	r := &codec.Decoder{B: b}
+	g.Epoch = cluster.Epoch(r.Uvarint())
+	g.For = time.Duration(min(r.Uvarint(), uint64(cluster.MaxLease)))
+	return g, wire.End(r)
 }
 
 func encodePeers(list []Peer) []byte {
@@ -84,62 +86,14 @@ func encodePeers(list []Peer) []byte {
 const maxPeers = 64
 
 func decodePeers(b []byte) (list []Peer, err error) {
-	r := reader{b: b}
-	n := r.uint()
+	r := &codec.Decoder{B: b}
+	n := r.Uvarint()
 	if n > maxPeers {
 		return nil, fmt.Errorf("%w: %d voters", ErrProtocol, n)
 	}
 	for range n {
-		list = append(list, Peer{ID: r.text(cluster.MaxNodeID), Addr: r.text(cluster.MaxAddr)})
+		id := r.TextUpTo(cluster.MaxNodeID)
+		list = append(list, Peer{ID: id, Addr: r.TextUpTo(cluster.MaxAddr)})
 	}
-	return list, r.end()
-}
-
-// reader decodes fields. It keeps the first fault.
-type reader struct {
-	b   []byte
-	err error
-}
-
-func (r *reader) fail() {
-	if r.err == nil {
-		r.err = fmt.Errorf("%w: cut short", ErrProtocol)
-	}
-	r.b = nil
-}
-
-func (r *reader) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) copy(to []byte) {
-	if len(r.b) < len(to) {
-		r.fail()
-		return
-	}
-	r.b = r.b[copy(to, r.b):]
-}
-
-func (r *reader) text(limit int) string {
-	n := r.uint()
-	if n > uint64(limit) || n > uint64(len(r.b)) {
-		r.fail()
-		return ""
-	}
-	s := string(r.b[:n])
-	r.b = r.b[n:]
-	return s
-}
-
-func (r *reader) end() error {
-	if r.err == nil && len(r.b) > 0 {
-		r.err = fmt.Errorf("%w: %d bytes too many", ErrProtocol, len(r.b))
-	}
-	return r.err
+	return list, wire.End(r)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -31,7 +32,7 @@ func (c *Coordinator) searchSeeds() {
 			}
 		}
 		if c.raft() == nil {
-			pause = min(2*pause, maxSeedPause)
+			pause = wait.Double(pause, 0, maxSeedPause)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -54,20 +55,7 @@ func (c *Coordinator) getsTheLog() bool {
 }
 
 // sleep waits for d, or until the coordinator closes.
-func (c *Coordinator) sleep(d time.Duration) { sleep(c.ctx, d) }
-
-// sleep waits for d. It returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d > 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err() == nil
-}
+func (c *Coordinator) sleep(d time.Duration) { _ = wait.Sleep(c.ctx, d) }
 
 func (c *Coordinator) watchAt(p transport.Peer) error {
 	dctx, cancel := context.WithTimeout(c.ctx, c.silenceTimeout())

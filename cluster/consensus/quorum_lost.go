@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // Only a voter with state can tell that the majority is lost, because only the log says who the
@@ -107,7 +108,7 @@ func (c *Coordinator) lossHeard() error {
 // pollLoss asks the voters with state whether the majority is lost, while this voter is outside
 // their cluster. Their last word stands while they are down, as they are for Recover.
 func (c *Coordinator) pollLoss() {
-	for c.fsm.current().IsZero() && sleep(c.ctx, c.opts.Timing.Heartbeat) {
+	for c.fsm.current().IsZero() && wait.Sleep(c.ctx, c.opts.Timing.Heartbeat) == nil {
 		var holders []Peer
 		for p, v := range c.probes.latest() {
 			if v.err == nil && !v.generation.IsZero() {

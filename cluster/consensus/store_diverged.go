@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // A voter that was put back can elect a leader with voters that know no better. That leader may
@@ -21,10 +22,6 @@ import (
 // decidedKey is a note that holds a decision.
 const decidedKey = "hessonite/decided"
 
-func (r *reader) fingerprint() raftstore.Fingerprint {
-	return raftstore.Fingerprint{Position: r.position(), Sum: r.uint()}
-}
-
 // decision is the entry of a decided command.
 type decision struct {
 	raftstore.Fingerprint
@@ -33,13 +30,15 @@ type decision struct {
 
 func (d decision) encode() []byte { return binary.AppendUvarint(d.Fingerprint.Encode(), d.since) }
 
-func (r *reader) decision() decision { return decision{r.fingerprint(), r.uint()} }
+func readDecision(r *codec.Decoder) decision {
+	return decision{raftstore.ReadFingerprint(r), r.Uvarint()}
+}
 
 // noteDecided notes a command that this voter has applied.
 func (c *Coordinator) noteDecided(e raftnode.Entry) {
 	d := decision{e.Fingerprint(), c.store.Progress().Term}
 	c.note(decidedKey, d.encode(), func(old []byte) bool {
-		return (&reader{b: old}).decision().Index < d.Index
+		return readDecision(&codec.Decoder{B: old}).Index < d.Index
 	})
 }
 

@@ -1,10 +1,6 @@
 package consensus
 
-import (
-	"bytes"
-
-	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
-)
+import "bytes"
 
 // note stores a note that holds only in the present generation.
 func (c *Coordinator) note(key string, val []byte, replaces func(old []byte) bool) {
@@ -25,8 +21,4 @@ func (c *Coordinator) noted(key string) []byte {
 		return val
 	}
 	return nil
-}
-
-func (r *reader) position() raftstore.Position {
-	return raftstore.Position{Term: r.uint(), Index: r.uint()}
 }

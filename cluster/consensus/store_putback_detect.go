@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -34,9 +35,9 @@ type mark struct {
 
 func (m mark) encode() []byte { return m.AppendTo(appendText(nil, string(m.server))) }
 
-func (r *reader) mark() mark {
-	server := r.text(serverid.MaxLen)
-	return mark{serverid.ID(server), r.position()}
+func readMark(r *codec.Decoder) mark {
+	server := r.TextUpTo(serverid.MaxLen)
+	return mark{serverid.ID(server), raftstore.ReadPosition(r)}
 }
 
 // logReports holds what the other voters have told this one since it started.
@@ -64,7 +65,7 @@ func (c *Coordinator) noteMark(m mark) {
 		return
 	}
 	c.note(markKey+m.server.Node(), m.encode(), func(b []byte) bool {
-		old := (&reader{b: b}).mark()
+		old := readMark(&codec.Decoder{B: b})
 		return old.server != m.server || old.Compare(m.Position) < 0
 	})
 }
@@ -83,8 +84,8 @@ func (t logReport) encode() []byte {
 // decodeLogReport returns the zero value for an earlier release, which sends none. A later one may
 // add fields.
 func decodeLogReport(b []byte) logReport {
-	r := reader{b: b}
-	if t := (logReport{r.mark(), r.decision(), r.fingerprint()}); r.err == nil {
+	r := &codec.Decoder{B: b}
+	if t := (logReport{readMark(r), readDecision(r), raftstore.ReadFingerprint(r)}); r.Err == nil {
 		return t
 	}
 	return logReport{}
@@ -96,8 +97,8 @@ func (c *Coordinator) logReportFor(to cluster.NodeID) []byte {
 		return nil
 	}
 	last, _ := c.store.LastIndex()
-	return logReport{(&reader{b: c.noted(markKey + string(to))}).mark(),
-		(&reader{b: c.noted(decidedKey)}).decision(), c.store.FingerprintAt(last)}.encode()
+	return logReport{readMark(&codec.Decoder{B: c.noted(markKey + string(to))}),
+		readDecision(&codec.Decoder{B: c.noted(decidedKey)}), c.store.FingerprintAt(last)}.encode()
 }
 
 // checkLogReport takes the log report of a voter of generation g. Raft must not talk to that voter
@@ -199,9 +200,9 @@ func (c *Coordinator) answerMark(g cluster.ID, body []byte) (wire.Code, []byte) 
 	if g.IsZero() || g != c.fsm.current() { // it may be bootstrapping another cluster
 		return wire.CodeOf(cluster.ErrUnavailable), nil
 	}
-	r := reader{b: body}
-	m := r.mark()
-	if err := r.end(); err != nil {
+	r := &codec.Decoder{B: body}
+	m := readMark(r)
+	if err := wire.End(r); err != nil {
 		return wire.CodeOf(err), []byte(err.Error())
 	}
 	c.noteMark(m)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // sender carries Raft's requests, and makes up for four of its habits.
@@ -130,7 +131,10 @@ func (t *sender) retry(err error, at raft.ServerAddress, term uint64, try func()
 	n := t.n
 	listed := func(s Server) bool { return s.Address == serverid.Address(at) }
 	most := n.config.Heartbeat / 2
-	for pause := most / 16; err != nil && sleep(n.env.Context, pause); pause = min(2*pause, most) {
+	for pause := range wait.Pauses(most/16, most) {
+		if err == nil || wait.Sleep(n.env.Context, pause) != nil {
+			break
+		}
 		r := n.raft()
 		if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term ||
 			!slices.ContainsFunc(n.Servers(), listed) {

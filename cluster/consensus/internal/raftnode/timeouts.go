@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"context"
 	"math/rand/v2"
 	"reflect"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // StretchTimeouts keeps Raft's time-outs in line with the delays, until the voter closes. When a
@@ -34,7 +34,7 @@ func (n *Node) StretchTimeouts() {
 // the voter closes.
 func (n *Node) WatchLeader() {
 	base := n.config.Heartbeat
-	for pause := base; sleep(n.env.Context, pause); {
+	for pause := base; wait.Sleep(n.env.Context, pause) == nil; {
 		r, limit := n.raft(), n.env.Stretch(base)
 		left := limit - time.Since(r.LastContact())
 		// The random part keeps two followers from standing at the same moment.
@@ -78,17 +78,4 @@ func setLeaderTimeout(r *raft.Raft, d time.Duration) {
 		conf.LeaderLeaseTimeout = d
 		value.Store(conf)
 	}
-}
-
-// sleep waits for d. It returns false if ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d > 0 {
-		t := time.NewTimer(d)
-		defer t.Stop()
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-		}
-	}
-	return ctx.Err() == nil
 }

@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // The messages between coordinators. The head of a request has its kind, number, time left (ms) and
@@ -16,6 +18,7 @@ import (
 // Kind is the kind of a request.
 type Kind byte
 
+// The kinds of requests.
 const (
 	AskPropose Kind = iota + 1 // body: a command; answer: a view
 	AskBeat                    // body: a beat; answer: a grant
@@ -41,10 +44,11 @@ const (
 // Code says how a request has ended.
 type Code byte
 
+// The codes that stand for no error.
 const (
 	CodeOK Code = iota
 	CodeNotLeader
-	codeError // codes above it are indexes of sentinels
+	codeError // codes above it are indexes of Sentinels
 )
 
 // Sentinels are the errors that keep their identity on the wire. Their order never changes. New
@@ -128,4 +132,13 @@ func DecodeAnswer(b []byte) (id uint64, c Code, err error) {
 			len(b))
 	}
 	return binary.LittleEndian.Uint64(b), Code(b[8]), nil
+}
+
+// End is d.End for the body of a message. Its error matches ErrProtocol.
+func End(d *codec.Decoder) error {
+	if err := d.End(); err != nil {
+		what := strings.TrimPrefix(err.Error(), codec.ErrMalformed.Error()+": ")
+		return fmt.Errorf("%w: %s", ErrProtocol, what)
+	}
+	return nil
 }

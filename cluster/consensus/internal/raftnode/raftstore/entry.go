@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // entryFormat is the version of an entry's encoding. The fields are: type, term, time, extensions,
@@ -29,37 +31,17 @@ func EncodeEntry(l *raft.Log) []byte {
 
 // DecodeEntry is the inverse of EncodeEntry.
 func DecodeEntry(b []byte, index uint64, l *raft.Log) error {
-	bad := func() error {
-		return fmt.Errorf("%w: entry %d of the log does not decode", ErrDamaged, index)
-	}
-	if len(b) < 2 || b[0] != entryFormat {
-		return bad()
-	}
-	*l = raft.Log{Index: index, Type: raft.LogType(b[1])}
-	b = b[2:]
-	var n int
-	if l.Term, n = binary.Uvarint(b); n <= 0 {
-		return bad()
-	}
-	b = b[n:]
-	at, n := binary.Varint(b)
-	if n <= 0 {
-		return bad()
-	}
-	if at != 0 {
+	d := codec.Decoder{B: b}
+	format := d.U8()
+	*l = raft.Log{Index: index, Type: raft.LogType(d.U8()), Term: d.Uvarint()}
+	if at := d.Varint(); at != 0 {
 		l.AppendedAt = time.Unix(0, at)
 	}
-	b = b[n:]
-	size, n := binary.Uvarint(b)
-	if n <= 0 || size > uint64(len(b)-n) {
-		return bad()
-	}
-	b = b[n:]
-	if size > 0 {
-		l.Extensions = append([]byte(nil), b[:size]...)
-	}
-	if len(b) > int(size) {
-		l.Data = append([]byte(nil), b[size:]...)
+	// Copies, because b belongs to bbolt. An empty field is nil.
+	l.Extensions = append([]byte(nil), d.Bytes()...)
+	l.Data = append([]byte(nil), d.B...)
+	if format != entryFormat || d.Err != nil {
+		return fmt.Errorf("%w: entry %d of the log does not decode", ErrDamaged, index)
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ import (
 	"hash/crc32"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // Fingerprint identifies an entry. The zero value is none.
@@ -20,6 +22,11 @@ func FingerprintOf(l *raft.Log) Fingerprint {
 
 // Encode returns the position and the sum as three varints.
 func (f Fingerprint) Encode() []byte { return binary.AppendUvarint(f.AppendTo(nil), f.Sum) }
+
+// ReadFingerprint is the inverse of Fingerprint.Encode.
+func ReadFingerprint(d *codec.Decoder) Fingerprint {
+	return Fingerprint{ReadPosition(d), d.Uvarint()}
+}
 
 // FingerprintAt returns the fingerprint of an entry of the log, or none.
 func (s *Store) FingerprintAt(index uint64) Fingerprint {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // A note is a value that need not be on the disk at once. It is written with the next transaction,
@@ -21,6 +23,9 @@ func (p Position) Compare(q Position) int {
 func (p Position) AppendTo(b []byte) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, p.Term), p.Index)
 }
+
+// ReadPosition is the inverse of Position.AppendTo.
+func ReadPosition(d *codec.Decoder) Position { return Position{d.Uvarint(), d.Uvarint()} }
 
 // Value returns a stored value, or nil. The caller must not change it.
 func (s *Store) Value(key []byte) []byte {
@@ -93,10 +98,4 @@ func (s *Store) Progress() (p Position) {
 		p.Index = l.Index
 	}
 	return p
-}
-
-func decodePosition(b []byte) Position {
-	term, n := binary.Uvarint(b)
-	index, _ := binary.Uvarint(b[max(n, 0):])
-	return Position{term, index}
 }

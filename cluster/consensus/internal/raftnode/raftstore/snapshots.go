@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/hessonite/kv/internal/codec"
 )
 
 // Raft has a checksum for the content of a snapshot, but none for its position and its list of
@@ -188,7 +190,7 @@ func (s *Snapshots) Check() (last uint64, needless []string, err error) {
 		}
 	}
 	last, _ = s.store.LastIndex()
-	switch newest := decodePosition(s.store.Value(SnapshotKey)); {
+	switch newest := ReadPosition(&codec.Decoder{B: s.store.Value(SnapshotKey)}); {
 	case len(all) > 0 && s.store.Progress().Term == 0:
 		return 0, nil, lostLogError(filepath.Dir(s.dir))
 	case len(all) > 0 && all[0].damage != nil && !s.store.leadsTo(base.Index, all[0].end):

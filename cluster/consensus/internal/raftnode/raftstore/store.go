@@ -26,12 +26,14 @@ import (
 // The usual choice, raft-boltdb, does not work here: v2.3.1 does not build with this version of
 // Raft, and v2.3.0 depends on retired modules. What Raft needs takes little code on top of bbolt.
 type Store struct {
-	db          *bbolt.DB
-	file        *os.File                // the file of db
-	broken      atomic.Pointer[failure] // the first write that failed; nothing is written after it
-	OnFailure   func(error)             // called with that failure before the failed call returns
-	BeforeWrite func() error            // for tests
-	began       atomic.Int64            // when the write that is under way began; 0: there is none
+	// OnFailure is called with the first write that fails, before the failed call returns.
+	OnFailure   func(error)
+	BeforeWrite func() error // for tests
+
+	db     *bbolt.DB
+	file   *os.File                // the file of db
+	broken atomic.Pointer[failure] // the first write that failed; nothing is written after it
+	began  atomic.Int64            // when the write that is under way began; 0: there is none
 
 	// writing holds a token during a write, including its I/O. It ensures that nothing is written
 	// after a write has failed, and that memory changes in the same order as the disk. It is taken
