@@ -41,7 +41,7 @@ import (
 // When ctx ends, Backup returns after the call of w.Write that is under way. It neither syncs nor
 // closes w. Several backups may run at a time.
 func (n *Node) Backup(ctx context.Context, w io.Writer, since Version) (Version, error) {
-	v, err := n.n.Backup(ctx, w, since)
+	v, err := n.n.Backups.Backup(ctx, w, since)
 	return v, exported(err)
 }
 
@@ -53,7 +53,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since Version) (Version,
 func (n *Node) BackupGroup(
 	ctx context.Context, w io.Writer, group cluster.GroupID, since Version,
 ) (Version, error) {
-	v, err := n.n.BackupGroup(ctx, w, group, since, false)
+	v, err := n.n.Backups.BackupGroup(ctx, w, group, since, false)
 	return v, exported(err)
 }
 
@@ -63,6 +63,6 @@ func (n *Node) BackupGroup(
 func BackupStale(
 	ctx context.Context, n *Node, w io.Writer, group cluster.GroupID, since Version,
 ) (Version, error) {
-	v, err := n.n.BackupGroup(ctx, w, group, since, true)
+	v, err := n.n.Backups.BackupGroup(ctx, w, group, since, true)
 	return v, exported(err)
 }

@@ -169,7 +169,7 @@ func (n *Node) Watch(ctx context.Context, prefix []byte, from Position, opts ...
 	if err != nil {
 		return noEvents(err)
 	}
-	return events(n.n.Watch(ctx, prefix, p, o), o.KeysOnly)
+	return events(n.n.Watches.Watch(ctx, prefix, p, o), o.KeysOnly)
 }
 
 // Follow yields the entries with a prefix and then their changes, for a caller that keeps a copy:
@@ -194,7 +194,7 @@ func (n *Node) Follow(
 	if err != nil {
 		return noEvents(err)
 	}
-	return events(n.n.Follow(ctx, prefix, o), o.KeysOnly)
+	return events(n.n.Watches.Follow(ctx, prefix, o), o.KeysOnly)
 }
 
 func noEvents(err error) iter.Seq2[Event, error] {

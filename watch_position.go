@@ -38,7 +38,7 @@ func (n *Node) Position(ctx context.Context, opts ...WatchOption) (Position, err
 			return "", fmt.Errorf("%w: the only option of Position is AllGroups", ErrInvalid)
 		}
 	}
-	p, err := n.n.Position(ctx, node.WatchOptions{AllGroups: len(opts) > 0})
+	p, err := n.n.Watches.Position(ctx, node.WatchOptions{AllGroups: len(opts) > 0})
 	if err != nil {
 		return "", exported(err)
 	}

@@ -114,6 +114,8 @@ var lintArrows = map[string][]string{
 	"internal/node/request": {"cluster", "internal/codec", "internal/kverr",
 		"internal/node/replog", "internal/node/routing", "internal/node/wire", "internal/record",
 		"internal/storage"},
+	"internal/node/pull": {"internal/kverr", "internal/node/config", "internal/node/wire",
+		"transport"},
 	"internal/node": {"checkpoint", "cluster", "internal/codec", "internal/groupid",
 		"internal/kverr", "internal/names", "internal/node/...", "internal/record",
 		"internal/scan", "internal/sched", "internal/storage", "internal/survey", "internal/wait",

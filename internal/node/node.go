@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
+	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
@@ -25,6 +26,7 @@ import (
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
+	"github.com/hessonite/kv/transport"
 )
 
 // Node carries out what the state machine decides. It owns the engine, the log, the links and the
@@ -54,14 +56,11 @@ type Node struct {
 	surveys   *survey.Rounds[survey.Result]
 	evict     evictor
 	indexUse  indexUse
-	sleepers  sleepers
 	admin     chan struct{} // holds a token while one of the operator's commands runs
 	makesRoom chan struct{} // holds a token while tombstones are dropped for a write
 
-	// What the watches over all groups share.
-	relays       relays
-	commitPoints commitPoints
-	layout       layout
+	Watches *watchService
+	Backups *backupService
 
 	refused causes // why the cluster refuses this node; used only by proposals
 
@@ -140,6 +139,14 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		Resetting: func() bool { return n.resetting.Load() != nil },
 		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
+	n.Watches = newWatchService(watchEnv{
+		Config: n.cfg, State: n.state, Log: n.ring, Engine: n.engine, Lease: n.lease, Link: n.link,
+		Tasks: n.tasks, Scan: n.Scan,
+	})
+	n.Backups = newBackupService(backupEnv{
+		Config: n.cfg, State: n.state, Lease: n.lease, Link: n.link, Tasks: n.tasks,
+		SendLimit: n.sendLimit,
+	})
 	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {
 		// Surveys begin first and end last, or this node would look like one of an older release.
@@ -147,7 +154,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		n.remove = append(n.remove,
 			t.Handle(wire.ProtoReplicate, n.serveReplica),
 			t.Handle(wire.ProtoCheckpoint, n.serveCheckpoint),
-			t.Handle(wire.ProtoWatch, n.serveWatch),
+			t.Handle(wire.ProtoWatch, n.servePull),
 			t.Handle(wire.ProtoRequest, n.serveRequests),
 			endSurveys)
 	}
@@ -172,6 +179,16 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// servePull handles a stream on which another node asks for a backup, or for a group's changes.
+func (n *Node) servePull(s transport.Stream) {
+	pull.Serve(n.tasks.Context(), n.cfg, s, func(msg []byte) (pull.Answer, error) {
+		if answer, ok := n.Backups.Accept(msg); ok {
+			return answer, nil
+		}
+		return n.Watches.Accept(msg)
+	})
 }
 
 // announceFirst announces the node to the coordinator. If that is not decided in time, proposals
@@ -247,6 +264,9 @@ func (n *Node) Coordinator() cluster.Coordinator { return n.coord }
 // MinInSync returns Config.MinInSync.
 func (n *Node) MinInSync() int { return n.cfg.MinInSync }
 
+// Hosted reports whether package kvhost runs the node.
+func (n *Node) Hosted() bool { return n.cfg.Hosted }
+
 // Logger returns Config.Logger.
 func (n *Node) Logger() hclog.Logger { return n.log }
 
@@ -256,7 +276,7 @@ func (n *Node) watchView(ctx context.Context) error {
 		n.drv.kick()
 		n.lease.Kick()
 		n.state.Moved.Notify()
-		n.layout.look(n.coord)
+		n.Watches.ViewChanged()
 	}
 	return nil
 }

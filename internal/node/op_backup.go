@@ -45,9 +45,9 @@ import (
 // Backup writes the data of the node's group, as this node has it, to w. If since is not zero, it
 // writes only what has changed since that version. It returns the version of the backup. After an
 // error, w does not hold a backup.
-func (n *Node) Backup(ctx context.Context, w io.Writer, since cluster.Version) (cluster.Version, error) {
+func (n *backupService) Backup(ctx context.Context, w io.Writer, since cluster.Version) (cluster.Version, error) {
 	r := backupRequest{Since: since}
-	if n.spansGroups() {
+	if n.cfg.SpansGroups() {
 		return n.backupWhole(ctx, w, r)
 	}
 	v, err := n.backup(ctx, w, r)
@@ -57,7 +57,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since cluster.Version) (
 	return v, nil
 }
 
-func (n *Node) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
+func (n *backupService) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
 	ctx, done := n.tasks.UntilCancel(ctx)
 	defer done()
 	if !r.stale {
@@ -83,7 +83,7 @@ func (n *Node) backup(ctx context.Context, w io.Writer, r backupRequest) (cluste
 
 // captureGroup captures all shards, and finds out which slots the group had at that moment. If the
 // slots change meanwhile, it starts again.
-func (n *Node) captureGroup(ctx context.Context, since cluster.Version) (*backup, error) {
+func (n *backupService) captureGroup(ctx context.Context, since cluster.Version) (*backup, error) {
 	for {
 		slots, err := n.backupSlots(n.state.Load())
 		if err != nil {
@@ -115,7 +115,7 @@ func (n *Node) captureGroup(ctx context.Context, since cluster.Version) (*backup
 // coversSlots makes sure that the view that a replica knows is not older than what it has captured.
 // A replica hears of records from its primary, and of slots from the coordinator. If it did not know
 // of new slots, their records would be missing in the restored store.
-func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
+func (n *backupService) coversSlots(ctx context.Context, v cluster.Version) error {
 	unsure := func(what string, err error) error {
 		return &kverr.OpError{Op: "backup", Err: errors.Join(fmt.Errorf("%w: %s", kverr.ErrRecovering, what), err),
 			Hint: "wait for the link, back up another member, or let this one take over by force", Heals: true}
@@ -139,7 +139,7 @@ func (n *Node) coversSlots(ctx context.Context, v cluster.Version) error {
 
 // backupSlots returns the slots of the group that this node can back up in the given state. It
 // returns an error if the node can back up nothing.
-func (n *Node) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
+func (n *backupService) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
 	fail := func(heals bool, hint string, err error) (cluster.SlotSet, error) {
 		return cluster.SlotSet{}, &kverr.OpError{Op: "backup", Err: err, Hint: hint, Heals: heals}
 	}
@@ -172,13 +172,13 @@ func (n *Node) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
 
 // backup is a backup that is being written.
 type backup struct {
-	n        *Node
+	n        *backupService
 	sum      checkpoint.Summary
 	captures []storage.Capture // nil once closed
 }
 
 // beginBackup captures all shards.
-func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup, error) {
+func (n *backupService) beginBackup(ctx context.Context, since cluster.Version) (*backup, error) {
 	if since.LSN() > n.engine.Base().LSN && n.state.Load().Term == nil {
 		// A replica may not have applied that version yet.
 		group := n.state.Load().Machine.Group
@@ -203,7 +203,7 @@ func (n *Node) beginBackup(ctx context.Context, since cluster.Version) (*backup,
 			kverr.ErrVersionGone, since, err)
 	}
 	if err != nil {
-		return nil, n.snapshotFault(err)
+		return nil, snapshotFault(err)
 	}
 	b := &backup{n: n, captures: captures,
 		sum: checkpoint.Summary{History: base.History, Since: since.LSN(), LSN: base.LSN}}
@@ -287,7 +287,7 @@ func (b *backup) writeShard(ctx context.Context, w *checkpoint.Writer, shard clu
 			return w.EndShard()
 		}
 		if err != nil {
-			return b.n.snapshotFault(err)
+			return snapshotFault(err)
 		}
 		if err := b.n.sendLimit.Wait(ctx, len(block.Data)); err != nil {
 			return context.Cause(ctx)
@@ -302,7 +302,7 @@ func (b *backup) writeShard(ctx context.Context, w *checkpoint.Writer, shard clu
 }
 
 // waitCommitted waits until only a forced failover could still drop the record of that version.
-func (n *Node) waitCommitted(ctx context.Context, v cluster.Version) error {
+func (n *backupService) waitCommitted(ctx context.Context, v cluster.Version) error {
 	limit := backupTimeout(n.cfg)
 	wctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -329,7 +329,7 @@ func (n *Node) waitCommitted(ctx context.Context, v cluster.Version) error {
 
 // isCommitted reports whether the record of a version is known to be on every member in sync. On a
 // primary it may wait for that. An error means that waiting longer is of no use.
-func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error) {
+func (n *backupService) isCommitted(ctx context.Context, v cluster.Version) (bool, error) {
 	s := n.state.Load()
 	told := n.link.CommitTold()
 	h := n.engine.Base().History
@@ -357,9 +357,13 @@ func (n *Node) isCommitted(ctx context.Context, v cluster.Version) (bool, error)
 	return false, nil
 }
 
-func (n *Node) snapshotFault(err error) error {
-	if errors.Is(err, kverr.ErrClosed) {
+// snapshotFault returns the error of a backup whose engine has failed or was closed.
+func snapshotFault(err error) error {
+	switch {
+	case errors.Is(err, kverr.ErrClosed):
 		return err
+	case errors.Is(err, storage.ErrClosed):
+		return kverr.ErrClosed
 	}
-	return n.readFault(err)
+	return kverr.Both(kverr.ErrStorage, err)
 }

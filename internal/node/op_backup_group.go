@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
@@ -66,7 +68,7 @@ func (r backupRequest) fits(v cluster.View, group cluster.GroupID) error {
 }
 
 // backupWhole backs up the only group that has slots.
-func (n *Node) backupWhole(
+func (n *backupService) backupWhole(
 	ctx context.Context, w io.Writer, r backupRequest,
 ) (cluster.Version, error) {
 	v := n.coord.View()
@@ -86,13 +88,13 @@ func (n *Node) backupWhole(
 
 // BackupGroup is Backup for any group. A node that is not in sync with it asks the primary. With
 // stale, a member needs no primary to confirm that its copy is current.
-func (n *Node) BackupGroup(
+func (n *backupService) BackupGroup(
 	ctx context.Context, w io.Writer, group cluster.GroupID, since cluster.Version, stale bool,
 ) (cluster.Version, error) {
 	return n.backupAtMember(ctx, w, backupRequest{Group: group, Since: since, stale: stale})
 }
 
-func (n *Node) backupAtMember(
+func (n *backupService) backupAtMember(
 	ctx context.Context, w io.Writer, r backupRequest,
 ) (at cluster.Version, err error) {
 	ctx, done := n.tasks.UntilCancel(ctx)
@@ -112,7 +114,8 @@ func (n *Node) backupAtMember(
 	case g.Primary.IsZero():
 		err = fmt.Errorf("%w: group %s has no primary", kverr.ErrRecovering, r.Group)
 	default:
-		at, err = n.fetchBackup(ctx, w, n.feeder(v, r.Group), r)
+		primary := transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}
+		at, err = n.fetchBackup(ctx, w, primary, r)
 	}
 	if err != nil {
 		return cluster.Version{}, kverr.InOp("backup", "", kverr.ClosedOr(ctx, err))
@@ -120,7 +123,7 @@ func (n *Node) backupAtMember(
 	return at, nil
 }
 
-func (n *Node) fetchBackup(
+func (n *backupService) fetchBackup(
 	ctx context.Context, w io.Writer, from transport.Peer, r backupRequest,
 ) (cluster.Version, error) {
 	lost := func(err error) (cluster.Version, error) {
@@ -130,13 +133,13 @@ func (n *Node) fetchBackup(
 		// Only the text: that the other node is closed must not look as if this one were.
 		return cluster.Version{}, fmt.Errorf("%w: node %q: %v", kverr.ErrRecovering, from.ID, err)
 	}
-	s, err := n.openFeed(ctx, from, r.encode())
+	s, err := pull.Open(ctx, n.cfg, from, r.encode())
 	if err != nil {
 		return lost(err)
 	}
 	defer s.Close()
 	for in := (backupReceiver{w: w}); ; {
-		f, err := n.recvFeed(ctx, s)
+		f, err := pull.Recv(ctx, n.cfg, s)
 		if err != nil {
 			return lost(err)
 		}
@@ -199,7 +202,7 @@ func (out backupSender) Write(b []byte) (int, error) {
 }
 
 func backupPart(part []byte) []byte {
-	e := codec.Encoder{B: make([]byte, 0, answerRoom+len(part))}
+	e := codec.Encoder{B: make([]byte, 0, 1+binary.MaxVarintLen64+len(part))}
 	e.U8(backupBytes)
 	e.Bytes(part)
 	return e.B
@@ -217,9 +220,19 @@ func backupEnd(v cluster.Version, err error) []byte {
 	return e.B
 }
 
+// Accept decodes the request for a backup that another node has sent. It returns false for any
+// other message.
+func (n *backupService) Accept(msg []byte) (pull.Answer, bool) {
+	r, ok := decodeBackupRequest(msg)
+	if !ok {
+		return nil, false
+	}
+	return func(ctx context.Context, s transport.Stream) { n.serveBackup(ctx, s, r) }, true
+}
+
 // serveBackup sends a backup to another node. It beats while the backup is throttled, or waits for
 // the commit point.
-func (n *Node) serveBackup(ctx context.Context, s transport.Stream, r backupRequest) {
+func (n *backupService) serveBackup(ctx context.Context, s transport.Stream, r backupRequest) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -21,7 +22,7 @@ func (b *backup) leaveOutSplits(v cluster.View) {
 		others = cluster.AllSlots().Minus(own.Birth.Slots)
 	}
 	for _, g := range v.Groups {
-		if parentOf(g) == own.ID {
+		if routing.ParentOf(g) == own.ID {
 			others = others.Union(g.Birth.Slots)
 		}
 	}

@@ -59,7 +59,7 @@ func FuzzBackupMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, msg []byte) {
 		if r, ok := decodeBackupRequest(msg); ok {
 			again, _ := decodeBackupRequest(r.encode())
-			if _, err := decodeFeedRequest(msg); err == nil || again != r {
+			if _, err := new(watchService).Accept(msg); err == nil || again != r {
 				t.Errorf("%+v became %+v; as a feed: %v", r, again, err)
 			}
 		}

@@ -16,8 +16,8 @@ func TestVersionsFromBeforeTheOldestReign(t *testing.T) {
 			Reigns: []cluster.Reign{{Epoch: epoch, ID: cluster.NewReignID(), First: 20, Gap: 9}}}
 		for from, v := range map[string]cluster.Version{
 			"a read":     h.VersionAt(5),
-			"an event":   new(Node).nameOf(h, 5),
-			"a position": new(Node).nameOf(h, 10),
+			"an event":   replog.VersionAt(h, 5),
+			"a position": replog.VersionAt(h, 10),
 			"a backup":   checkpoint.Summary{History: h, LSN: 10}.Version(),
 		} {
 			if !replog.IsPartOf(h, v) {

@@ -96,7 +96,7 @@ const (
 
 // watch is the state of a running watch.
 type watch struct {
-	n        *Node
+	n        *watchService
 	prefix   []byte
 	keysOnly bool
 	from     Position
@@ -121,7 +121,7 @@ type watch struct {
 	recs   []record.Record
 }
 
-func (n *Node) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
+func (n *watchService) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
 	return &watch{n: n, prefix: prefix, from: from, keysOnly: keysOnly,
 		log: replog.Reader{Wake: make(chan struct{}, 1)}}
 }
@@ -132,7 +132,7 @@ func (w *watch) close() { w.n.ring.Forget(&w.log) }
 var errConsumerLeft = errors.New("the consumer has stopped")
 
 // events returns the sequence of what run yields, followed by the error that ended it.
-func (n *Node) events(
+func (n *watchService) events(
 	ctx context.Context, run func(context.Context, func(Event) bool) error,
 ) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
@@ -153,12 +153,12 @@ func (n *Node) events(
 // Watch yields the changes to keys with a prefix, in the order of the log, as they are committed.
 // It ends when ctx ends, when the node cannot go on, or when the caller stops. If there is an
 // error, it is the last thing that is yielded.
-func (n *Node) Watch(
+func (n *watchService) Watch(
 	ctx context.Context, prefix []byte, from Position, o WatchOptions,
 ) iter.Seq2[Event, error] {
 	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
 		prefix, from := bytes.Clone(prefix), from
-		if !o.AllGroups && from.Places == nil && !n.spansGroups() {
+		if !o.AllGroups && from.Places == nil && !n.cfg.SpansGroups() {
 			w := n.newWatch(prefix, from, o.KeysOnly)
 			if err := w.run(ctx, o, yield); err != errSpans {
 				return err
@@ -186,7 +186,7 @@ func (w *watch) run(ctx context.Context, o WatchOptions, yield func(Event) bool)
 				return errConsumerLeft
 			}
 		}
-		if ctx.Err() == nil && w.n.spansGroups() { // the level has risen
+		if ctx.Err() == nil && w.n.cfg.SpansGroups() { // the level has risen
 			return errSpans
 		}
 		if err := cmp.Or(err, w.tellSplit(ctx)); err != nil {
@@ -301,7 +301,7 @@ func (w *watch) begin(from Position) (bool, error) {
 		return true, nil
 	case WatchNow:
 		if w.at = limit; limit > 0 {
-			w.last = w.n.nameOf(h, limit)
+			w.last = replog.VersionAt(h, limit)
 		}
 		return true, nil
 	}
@@ -350,16 +350,7 @@ func (w *watch) again() {
 func (w *watch) gap(why string, h cluster.History, limit cluster.LSN) error {
 	e := &GapError{Why: why, Resume: Position{From: WatchStart}}
 	if limit > 0 {
-		e.Resume = Position{From: WatchAfter, Version: w.n.nameOf(h, limit)}
+		e.Resume = Position{From: WatchAfter, Version: replog.VersionAt(h, limit)}
 	}
 	return e
-}
-
-// nameOf returns the version of the record at an LSN of a history.
-func (n *Node) nameOf(h cluster.History, lsn cluster.LSN) cluster.Version {
-	if len(h.Reigns) > 0 && lsn == h.Reigns[0].Before() {
-		// The data with which the history begins. Earlier releases accept only this name for it.
-		return cluster.NewVersion(h.GroupOf(h.Reigns[0]), h.Reigns[0].Epoch, lsn)
-	}
-	return h.VersionAt(lsn)
 }

@@ -41,6 +41,8 @@ const (
 const (
 	// maxFeedEvents is more than one read of the log holds: many small entries, or a large one.
 	maxFeedEvents = watchRead + 2*request.MaxBatchOps
+	// batchHeadBytes is enough for what most batches have before their events.
+	batchHeadBytes = 64
 )
 
 // putPosition leaves the group out: a stream is about one group.
@@ -89,7 +91,7 @@ func decodeFeedRequest(msg []byte) (feedRequest, error) {
 }
 
 func (b *feedBatch) encode() []byte {
-	size := answerRoom
+	size := batchHeadBytes
 	for i := range b.Events {
 		size += record.HeaderSize + len(b.Events[i].Key) + len(b.Events[i].Value)
 	}

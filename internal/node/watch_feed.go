@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -21,7 +21,7 @@ import (
 // WatchStart is the place after all that it has inherited.
 
 // feed passes a group's changes to deliver, from one primary after the other.
-func (n *Node) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *watchService) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	pause := watchPause{n: n}
 	pass := func(b feedBatch) error {
 		if b.At != r.From {
@@ -50,7 +50,7 @@ func (n *Node) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) 
 // bridge asks the replicas for changes that the primary's log lacks. A primary to which the group
 // has just moved has a shorter log than they have. After an error it is not known whether they can
 // help.
-func (n *Node) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *watchService) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	v := n.coord.View()
 	g := v.Groups[r.Group]
 	if v.Level < cluster.GrowthLevel {
@@ -74,7 +74,7 @@ func (n *Node) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch
 }
 
 // bridgeAt reads a replica's log up to r.Tell, and reports whether the position has moved.
-func (n *Node) bridgeAt(
+func (n *watchService) bridgeAt(
 	ctx context.Context, from transport.Peer, r feedRequest, epoch cluster.Epoch,
 	deliver func(feedBatch) error,
 ) (moved bool) {
@@ -98,7 +98,7 @@ func (n *Node) bridgeAt(
 
 // feeder returns the node to ask for a group's changes. Below the feature level no other node can
 // be asked.
-func (n *Node) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
+func (n *watchService) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
 	id := v.Groups[g].Primary.Node
 	if !n.state.HasLevel() {
 		id = n.cfg.ID
@@ -107,7 +107,7 @@ func (n *Node) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
 }
 
 // feedOnce carries out a request at one node, for as long as that is the one to ask.
-func (n *Node) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *watchService) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	from := n.feeder(n.coord.View(), r.Group)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -121,7 +121,7 @@ func (n *Node) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBat
 }
 
 // feedAt carries out a request at this node or another one.
-func (n *Node) feedAt(
+func (n *watchService) feedAt(
 	ctx context.Context, from transport.Peer, r feedRequest, deliver func(feedBatch) error,
 ) error {
 	switch {
@@ -144,16 +144,16 @@ func (n *Node) feedAt(
 }
 
 // feedFrom carries out a request at another node.
-func (n *Node) feedFrom(
+func (n *watchService) feedFrom(
 	ctx context.Context, from transport.Peer, r feedRequest, deliver func(feedBatch) error,
 ) error {
-	s, err := n.openFeed(ctx, from, r.encode())
+	s, err := pull.Open(ctx, n.cfg, from, r.encode())
 	if err != nil {
 		return err
 	}
 	defer s.Close()
 	for {
-		f, err := n.recvFeed(ctx, s)
+		f, err := pull.Recv(ctx, n.cfg, s)
 		if err != nil {
 			return err
 		}
@@ -168,70 +168,18 @@ func (n *Node) feedFrom(
 	}
 }
 
-// openFeed opens a stream of ProtoWatch, and sends its request.
-func (n *Node) openFeed(
-	ctx context.Context, to transport.Peer, request []byte,
-) (transport.Stream, error) {
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ConnectTimeout)
-	defer cancel()
-	s, err := n.cfg.Transport.Dial(ctx, to, wire.ProtoWatch)
+// Accept decodes the request for a feed that another node has sent.
+func (n *watchService) Accept(msg []byte) (pull.Answer, error) {
+	r, err := decodeFeedRequest(msg)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Send(ctx, transport.Frame{Body: request}); err != nil {
-		s.Close()
-		return nil, err
-	}
-	return s, nil
+	return func(ctx context.Context, s transport.Stream) { n.serveFeed(ctx, s, r) }, nil
 }
 
-// recvFeed receives a frame. It gives up when not a byte has come for LinkTimeout.
-func (n *Node) recvFeed(ctx context.Context, s transport.Stream) (transport.Frame, error) {
-	arrived := func() int64 { return 0 }
-	if c, ok := s.(transport.ArrivalCounter); ok {
-		arrived = c.Arrived
-	}
-	for {
-		before := arrived()
-		silence, cancel := n.cfg.WhileSlow(ctx, n.cfg.LinkTimeout)
-		f, err := s.Recv(silence)
-		late := silence.Err() != nil && ctx.Err() == nil
-		cancel()
-		if err == nil || !late {
-			return f, err
-		}
-		if arrived() == before {
-			return f, kverr.ErrHangs
-		}
-	}
-}
-
-// serveWatch handles the stream of another node's feed, or of its backup.
-func (n *Node) serveWatch(s transport.Stream) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	ctx, cancel := context.WithCancel(n.tasks.Context())
-	defer cancel()
-	f, err := n.recvFeed(ctx, s)
-	if err != nil {
-		return
-	}
-	r, err := decodeFeedRequest(f.Body)
-	backup, isBackup := decodeBackupRequest(f.Body)
-	f.Release()
-	if err != nil && !isBackup {
-		n.log.Warn("a peer sent a malformed request", "peer", s.Peer().ID, "error", err)
-		return
-	}
-	wg.Go(func() {
-		defer cancel()
-		_, _ = s.Recv(ctx) // nothing more comes but the end of the stream
-	})
-	if isBackup {
-		n.serveBackup(ctx, s, backup)
-		return
-	}
-	err = n.feedHere(ctx, r, func(b feedBatch) error {
+// serveFeed sends a feed to another node.
+func (n *watchService) serveFeed(ctx context.Context, s transport.Stream, r feedRequest) {
+	err := n.feedHere(ctx, r, func(b feedBatch) error {
 		return s.Send(ctx, transport.Frame{Body: b.encode()})
 	})
 	if err != nil {
@@ -241,7 +189,7 @@ func (n *Node) serveWatch(s transport.Stream) {
 }
 
 // feedHere carries out a request on this node's log.
-func (n *Node) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *watchService) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	w := n.newWatch(r.Prefix, r.From, r.KeysOnly)
 	defer w.close()
 	w.only, w.view, w.tell = r.Group, n.state.Routes.Load().Version, r.Tell

@@ -23,7 +23,7 @@ import (
 var errCopyInDoubt = errors.New("the primary of a slot has changed while the keys were copied")
 
 // Follow yields the entries with a prefix and then their changes. It begins again after a gap.
-func (n *Node) Follow(ctx context.Context, prefix []byte, o WatchOptions) iter.Seq2[Event, error] {
+func (n *watchService) Follow(ctx context.Context, prefix []byte, o WatchOptions) iter.Seq2[Event, error] {
 	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
 		if err := checkWatchPrefix(prefix); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 }
 
 // holdsAll reports whether this node's group owns all of the slots.
-func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
+func (n *watchService) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 	g, _, listed := routing.Membership(v, n.state.Member())
 	return listed && slots.Minus(g.Slots).IsEmpty()
 }
@@ -117,7 +117,7 @@ func (n *Node) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
 	r := routing.New(v)
-	w.n.Scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
+	w.n.scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
 		switch owner, _ := r.To(cluster.KeySlot(it.Key)); {
 		case failed != nil:
 			err = failed

@@ -11,13 +11,14 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 )
 
 // groupsWatch merges the feeds of all groups that hold keys with a prefix. It reads them from
 // relays, in the goroutine of its consumer. Only a fetch has a goroutine of its own.
 type groupsWatch struct {
-	n      *Node
+	n      *watchService
 	prefix []byte
 	slots  cluster.SlotSet // of the prefix
 	o      WatchOptions
@@ -54,7 +55,7 @@ type groupNews struct {
 	err  error
 }
 
-func (n *Node) newGroupsWatch(prefix []byte, o WatchOptions, yield func(Event) bool) *groupsWatch {
+func (n *watchService) newGroupsWatch(prefix []byte, o WatchOptions, yield func(Event) bool) *groupsWatch {
 	return &groupsWatch{n: n, prefix: prefix, slots: prefixSlots(prefix), o: o, yield: yield,
 		running: map[cluster.GroupID]*groupFeed{},
 		wake:    make(chan struct{}, 1), fetched: make(chan groupNews)}
@@ -69,7 +70,7 @@ func checkWatchPrefix(prefix []byte) error {
 }
 
 // watchGroups is Watch with AllGroups.
-func (n *Node) watchGroups(
+func (n *watchService) watchGroups(
 	ctx context.Context, prefix []byte, from Position, o WatchOptions, yield func(Event) bool,
 ) (err error) {
 	if err := checkWatchPrefix(prefix); err != nil {
@@ -209,7 +210,7 @@ func (w *groupsWatch) takeView() error {
 		}
 	}
 	for _, g := range v.Groups {
-		if f := w.running[parentOf(g)]; f != nil && at.awaits(g) {
+		if f := w.running[routing.ParentOf(g)]; f != nil && at.awaits(g) {
 			f.ends = append(f.ends, g.Birth.End)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -36,6 +37,6 @@ func (l *layout) look(c cluster.Coordinator) (cluster.View, <-chan struct{}) {
 func sameLayout(a, b cluster.View) bool {
 	return min(a.Level, b.Level) >= state.CallsLevel &&
 		maps.EqualFunc(a.Groups, b.Groups, func(a, b cluster.Group) bool {
-			return a.Slots.Equal(b.Slots) && parentOf(a) == parentOf(b)
+			return a.Slots.Equal(b.Slots) && routing.ParentOf(a) == routing.ParentOf(b)
 		})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/routing"
 )
 
 // Places is the position of a watch over all groups. Events share it, so it is never changed.
@@ -116,11 +117,11 @@ func (l *Places) withBorn(v cluster.View, watched cluster.SlotSet) (*Places, err
 		if !l.awaits(g) {
 			continue
 		}
-		from, exists := v.Groups[parentOf(g)]
+		from, exists := v.Groups[routing.ParentOf(g)]
 		parent, born := out.of(from.ID), Place{Group: id, Slots: g.Birth.Slots}
 		switch concerns := born.Slots.Overlaps(watched); {
 		case !exists && concerns:
-			return nil, &GapError{Why: fmt.Sprintf("group %s has ended", parentOf(g))}
+			return nil, &GapError{Why: fmt.Sprintf("group %s has ended", routing.ParentOf(g))}
 		case !exists:
 			out = out.with(born)
 			continue
@@ -150,7 +151,7 @@ func (l *Places) withSlots(v cluster.View, watched cluster.SlotSet) (*Places, er
 	leaving := map[cluster.GroupID]cluster.SlotSet{}
 	for _, g := range v.Groups {
 		if l.awaits(g) {
-			leaving[parentOf(g)] = leaving[parentOf(g)].Union(g.Birth.Slots)
+			leaving[routing.ParentOf(g)] = leaving[routing.ParentOf(g)].Union(g.Birth.Slots)
 		}
 	}
 	for _, id := range v.GroupIDs() {
@@ -182,7 +183,7 @@ func prefixSlots(prefix []byte) cluster.SlotSet {
 }
 
 // Position returns where a watch from WatchNow would begin. It waits as long as a request does.
-func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
+func (n *watchService) Position(ctx context.Context, o WatchOptions) (Position, error) {
 	ctx, end := n.tasks.UntilCancel(ctx)
 	defer end()
 	if o.AllGroups {
@@ -192,7 +193,7 @@ func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, n.state.RequestTimeout(false), kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
 	defer cancel()
-	if o.AllGroups || n.spansGroups() {
+	if o.AllGroups || n.cfg.SpansGroups() {
 		l, err := n.waitPlaces(ctx, cluster.AllSlots())
 		return Position{Places: l}, err
 	}
@@ -203,7 +204,7 @@ func (n *Node) Position(ctx context.Context, o WatchOptions) (Position, error) {
 }
 
 // waitPlaces repeats askPlaces until all groups have answered.
-func (n *Node) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
+func (n *watchService) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
 	for pause := (watchPause{n: n}); ; {
 		moved := n.state.Moved.Wait()
 		l, err := n.askPlaces(ctx, n.coord.View(), watched)
@@ -217,7 +218,7 @@ func (n *Node) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places
 }
 
 // askPlaces asks each group that owns watched slots for its commit point.
-func (n *Node) askPlaces(
+func (n *watchService) askPlaces(
 	ctx context.Context, v cluster.View, watched cluster.SlotSet,
 ) (*Places, error) {
 	if n.tasks.Context().Err() != nil {

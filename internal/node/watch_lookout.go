@@ -70,7 +70,7 @@ func (w *watch) sleep(ctx context.Context, s signals) (slept, due bool) {
 	}
 	w.n.sleepers.mu.Unlock()
 	if w.nap.at > w.at {
-		w.at, w.last = w.nap.at, w.n.nameOf(w.footing.history, w.nap.at)
+		w.at, w.last = w.nap.at, replog.VersionAt(w.footing.history, w.nap.at)
 		w.passed += w.nap.passed
 	}
 	return true, due
@@ -193,7 +193,7 @@ func (l *lookout) pass(b []byte, limit cluster.LSN) error {
 			l.wakeFeeds()
 		}
 		r.n.sleepers.mu.Unlock()
-		b, r.at, r.last = b[size:], lsn, r.n.nameOf(l.footing.history, lsn)
+		b, r.at, r.last = b[size:], lsn, replog.VersionAt(l.footing.history, lsn)
 	}
 	return nil
 }

@@ -132,7 +132,7 @@ func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Ev
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", kverr.ErrStorage, err)
 		}
-		v := w.n.nameOf(h, lsn)
+		v := replog.VersionAt(h, lsn)
 		if v.Group() == w.group && slices.ContainsFunc(recs, w.clears) {
 			if w.at != from {
 				break // what came before is delivered first

@@ -18,7 +18,7 @@ import (
 // A relay tells no watch of a gap, since the cause may concern only other keys. It begins again at
 // the commit point. Its watches are then behind the backlog, and each asks the primary by itself.
 type relay struct {
-	n       *Node
+	n       *watchService
 	request feedRequest
 	stop    context.CancelFunc
 	fetches *fetches // shared by the relays of the group
@@ -81,7 +81,7 @@ func (r *relay) begin(at Position, epoch cluster.Epoch) {
 	defer r.mu.Unlock()
 	r.wakeAll()
 	r.floor, r.end, r.backlog, r.size = at, at, nil, 0
-	r.epoch, r.heard = epoch, r.n.now()
+	r.epoch, r.heard = epoch, time.Now()
 }
 
 // fail ends the watches of the relay, once they have read the backlog.
@@ -94,7 +94,7 @@ func (r *relay) fail(err error) {
 
 // add takes the next batch of the feed, and wakes the watches that it concerns.
 func (r *relay) add(b feedBatch) error {
-	kept := &keptBatch{size: b.own(), feedBatch: b, came: r.n.now()}
+	kept := &keptBatch{size: b.own(), feedBatch: b, came: time.Now()}
 	linger := r.n.cfg.Stretch(r.n.cfg.LinkTimeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -141,7 +141,7 @@ func (r *relay) wakeAll() {
 func (r *relay) silence() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.n.now().Sub(r.heard)
+	return time.Now().Sub(r.heard)
 }
 
 // eventBytes is about what an event or a batch takes in memory, without keys and values.

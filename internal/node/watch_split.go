@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -24,15 +26,6 @@ func (e *SplitError) Error() string {
 
 // errSpans ends the watch of one group that is to go on over all groups.
 var errSpans = errors.New("the watch covers all groups from here on")
-
-// Hosted reports whether package kvhost runs the node.
-func (n *Node) Hosted() bool { return n.cfg.Hosted }
-
-// spansGroups reports whether this node stands for the whole cluster. The user of a host has no say
-// in which group its node is, so that must make no difference.
-func (n *Node) spansGroups() bool {
-	return n.cfg.Hosted && n.coord.View().Level >= cluster.GrowthLevel
-}
 
 // splitNote is what one entry of the log says about a split.
 type splitNote struct {
@@ -74,7 +67,7 @@ func (w *watch) tellSplit(ctx context.Context) error {
 		h := w.n.engine.Base().History
 		e.Slots = g.Birth.Slots
 		if end := lastBefore(h, g.Birth); end > 0 {
-			e.There = Position{From: WatchAfter, Version: w.n.nameOf(h, end)}
+			e.There = Position{From: WatchAfter, Version: replog.VersionAt(h, end)}
 		}
 	}
 	// The notes of one split may take several entries. That of the first watched slot counts.
@@ -121,7 +114,7 @@ func (w *watch) missesEnd(h cluster.History) bool {
 		return false
 	}
 	for _, g := range w.n.coord.View().Groups {
-		if g.ID != w.group && parentOf(g) != w.group ||
+		if g.ID != w.group && routing.ParentOf(g) != w.group ||
 			!g.Birth.Slots.Overlaps(prefixSlots(w.prefix)) {
 			continue
 		}
@@ -133,12 +126,4 @@ func (w *watch) missesEnd(h cluster.History) bool {
 		}
 	}
 	return false
-}
-
-// parentOf returns the group that g was split from, or zero.
-func parentOf(g cluster.Group) cluster.GroupID {
-	if g.Birth.IsZero() {
-		return cluster.GroupID{}
-	}
-	return g.Birth.From[len(g.Birth.From)-1]
 }

@@ -137,3 +137,9 @@ func (c *Config) Deadline(m replica.Machine) time.Duration {
 
 // Lease returns the length of a lease on quiet hosts.
 func (c *Config) Lease() time.Duration { return c.Keeper.Lease() }
+
+// SpansGroups reports whether watches and backups of this node cover the whole cluster. The user of
+// a host has no say in which group its node is, so that must make no difference.
+func (c *Config) SpansGroups() bool {
+	return c.Hosted && c.Coordinator.View().Level >= cluster.GrowthLevel
+}

@@ -16,3 +16,12 @@ func IsPartOf(h cluster.History, v cluster.Version) bool {
 	return v.LSN() <= first.Before() && v == h.VersionAt(v.LSN()) ||
 		v == cluster.NewVersion(h.GroupOf(first), first.Epoch, first.Before())
 }
+
+// VersionAt returns the version of the record at an LSN of a history.
+func VersionAt(h cluster.History, lsn cluster.LSN) cluster.Version {
+	if len(h.Reigns) > 0 && lsn == h.Reigns[0].Before() {
+		// The data with which the history begins. Earlier releases accept only this name for it.
+		return cluster.NewVersion(h.GroupOf(h.Reigns[0]), h.Reigns[0].Epoch, lsn)
+	}
+	return h.VersionAt(lsn)
+}

@@ -105,3 +105,11 @@ func (r *Routes) AddsSlots(old *Routes, group cluster.GroupID) bool {
 	}
 	return false
 }
+
+// ParentOf returns the group that g was split from, or zero.
+func ParentOf(g cluster.Group) cluster.GroupID {
+	if g.Birth.IsZero() {
+		return cluster.GroupID{}
+	}
+	return g.Birth.From[len(g.Birth.From)-1]
+}

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/lease"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/uplink"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/wait"
+)
+
+// backupEnv is all that backups may touch of their node.
+type backupEnv struct {
+	Config *config.Config // its Engine is what is backed up
+	State  *state.Shared
+	Lease  *lease.Holder
+	Link   *uplink.Tracker
+	Tasks  *wait.Tasks
+	// SendLimit is the rate that backups share with the syncs that the node sends.
+	SendLimit *wait.Limiter
+}
+
+// backupService makes the backups of one node, and those that other nodes ask it for.
+type backupService struct {
+	cfg       *config.Config
+	log       hclog.Logger
+	coord     cluster.Coordinator
+	engine    storage.Engine
+	state     *state.Shared
+	lease     *lease.Holder
+	link      *uplink.Tracker
+	tasks     *wait.Tasks
+	sendLimit *wait.Limiter
+}
+
+// newBackupService returns a service. It has no goroutine between backups.
+func newBackupService(env backupEnv) *backupService {
+	cfg := env.Config
+	return &backupService{
+		cfg: cfg, log: cfg.Logger, coord: cfg.Coordinator, engine: cfg.Engine, state: env.State,
+		lease: env.Lease, link: env.Link, tasks: env.Tasks, sendLimit: env.SendLimit,
+	}
+}
