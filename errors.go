@@ -5,7 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/watch"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -150,7 +150,7 @@ func exported(err error) error {
 	var moved *kverr.MovedError
 	var conflict *kverr.ConflictError
 	var op *kverr.OpError
-	var gap *node.GapError
+	var gap *watch.GapError
 	switch {
 	case errors.As(err, &op): // first: it may be about one of the others
 		e := OpError(*op)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/watch"
 )
 
 // Event is one committed change of a key. With the option Progress, an Event may also report only
@@ -27,7 +27,7 @@ type Event struct {
 	// with a group that it covers, and keys may be changing unseen. It misses nothing by that, and
 	// goes on when the contact is back.
 	CutOff bool
-	next   node.Position
+	next   watch.Position
 }
 
 // Position returns the position from which a Watch continues after this event. Follow has none from
@@ -60,7 +60,7 @@ type GapError struct {
 	Resume Position // where to continue after a scan
 }
 
-func (e *GapError) Error() string { return (&node.GapError{Why: e.Why}).Error() }
+func (e *GapError) Error() string { return (&watch.GapError{Why: e.Why}).Error() }
 
 // Is makes a GapError match ErrVersionGone.
 func (e *GapError) Is(target error) bool { return target == ErrVersionGone }
@@ -80,7 +80,7 @@ type SplitError struct {
 }
 
 func (e *SplitError) Error() string {
-	return (&node.SplitError{Group: e.Group, Slots: e.Slots}).Error()
+	return (&watch.SplitError{Group: e.Group, Slots: e.Slots}).Error()
 }
 
 // Is makes a SplitError match ErrCrossGroup.
@@ -96,16 +96,16 @@ type watchConfig struct {
 	clash     bool
 }
 
-func watchOptions(opts []WatchOption) (node.WatchOptions, error) {
+func watchOptions(opts []WatchOption) (watch.Options, error) {
 	var c watchConfig
 	for _, o := range opts {
 		o.applyWatch(&c)
 	}
 	if c.clash {
-		return node.WatchOptions{}, fmt.Errorf(
+		return watch.Options{}, fmt.Errorf(
 			"%w: options that contradict one another: more than one Progress", ErrInvalid)
 	}
-	return node.WatchOptions{Progress: c.progress, KeysOnly: c.keysOnly, AllGroups: c.allGroups}, nil
+	return watch.Options{Progress: c.progress, KeysOnly: c.keysOnly, AllGroups: c.allGroups}, nil
 }
 
 type allGroups struct{}
@@ -201,10 +201,10 @@ func noEvents(err error) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) { yield(Event{}, err) }
 }
 
-func events(inner iter.Seq2[node.Event, error], keysOnly bool) iter.Seq2[Event, error] {
+func events(inner iter.Seq2[watch.Event, error], keysOnly bool) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for e, err := range inner {
-			if s, ok := errors.AsType[*node.SplitError](err); ok {
+			if s, ok := errors.AsType[*watch.SplitError](err); ok {
 				err = &SplitError{s.Group, s.Slots, position(s.Resume), position(s.There)}
 			}
 			if !yield(event(e, keysOnly), exported(err)) {
@@ -214,7 +214,7 @@ func events(inner iter.Seq2[node.Event, error], keysOnly bool) iter.Seq2[Event, 
 	}
 }
 
-func event(e node.Event, keysOnly bool) Event {
+func event(e watch.Event, keysOnly bool) Event {
 	out := Event{Key: e.Key, Value: e.Value, Version: e.Version, Deleted: e.Deleted,
 		Reset: e.Reset, Complete: e.Complete, CutOff: e.CutOff, next: e.Next}
 	if keysOnly {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/watch"
 )
 
 // Position is a place in the log of a group: Now, Start, or the value of Node.Position,
@@ -38,24 +38,24 @@ func (n *Node) Position(ctx context.Context, opts ...WatchOption) (Position, err
 			return "", fmt.Errorf("%w: the only option of Position is AllGroups", ErrInvalid)
 		}
 	}
-	p, err := n.n.Watches.Position(ctx, node.WatchOptions{AllGroups: len(opts) > 0})
+	p, err := n.n.Watches.Position(ctx, watch.Options{AllGroups: len(opts) > 0})
 	if err != nil {
 		return "", exported(err)
 	}
 	return position(p), nil
 }
 
-// position returns the text of a node.Position. That is a version. If only a part of its log entry
+// position returns the text of a watch.Position. That is a version. If only a part of its log entry
 // was delivered, a plus sign and the number of delivered records follow.
-func position(p node.Position) Position {
+func position(p watch.Position) Position {
 	switch {
 	case p.Places != nil:
 		return listPosition(p.List())
-	case p.From == node.WatchNowhere:
+	case p.From == watch.FromNowhere:
 		return ""
-	case p.From == node.WatchStart:
+	case p.From == watch.FromStart:
 		return Start
-	case p.From == node.WatchNow:
+	case p.From == watch.FromNow:
 		return Now
 	case p.Skip > 0:
 		return Position(p.Version.String() + "+" + strconv.Itoa(p.Skip))
@@ -63,16 +63,16 @@ func position(p node.Position) Position {
 	return Position(p.Version.String())
 }
 
-func (p Position) parse() (node.Position, error) {
+func (p Position) parse() (watch.Position, error) {
 	switch p {
 	case Now:
-		return node.Position{From: node.WatchNow}, nil
+		return watch.Position{From: watch.FromNow}, nil
 	case Start:
-		return node.Position{From: node.WatchStart}, nil
+		return watch.Position{From: watch.FromStart}, nil
 	}
 	text, skip, part := strings.Cut(string(p), "+")
 	v, err := cluster.ParseVersion(text)
-	out := node.Position{From: node.WatchAfter, Version: v}
+	out := watch.Position{From: watch.FromVersion, Version: v}
 	if part && err == nil {
 		out.Skip, err = strconv.Atoi(skip)
 	}
@@ -87,7 +87,7 @@ const listPrefix = "all."
 
 func (p Position) isList() bool { return strings.HasPrefix(string(p), listPrefix) }
 
-func listPosition(l *node.Places) Position {
+func listPosition(l *watch.Places) Position {
 	b := strconv.AppendUint([]byte(listPrefix), l.View, 10)
 	for _, p := range l.Groups {
 		b = fmt.Appendf(b, ";%s:%s:%s", p.Group, p.Slots, position(p.At))
@@ -96,18 +96,18 @@ func listPosition(l *node.Places) Position {
 }
 
 // parseList accepts only what listPosition writes.
-func (p Position) parseList() (*node.Places, bool) {
+func (p Position) parseList() (*watch.Places, bool) {
 	view, groups, _ := strings.Cut(strings.TrimPrefix(string(p), listPrefix), ";")
 	version, err := strconv.ParseUint(view, 10, 64)
-	l, last := &node.Places{View: version}, ""
+	l, last := &watch.Places{View: version}, ""
 	for text := range strings.FieldsFuncSeq(groups, func(r rune) bool { return r == ';' }) {
 		group, rest, _ := strings.Cut(text, ":")
 		slots, at, _ := strings.Cut(rest, ":")
 		from, err := Position(at).parse()
-		place := node.Place{At: from}
+		place := watch.Place{At: from}
 		if err != nil || group <= last || place.Group.UnmarshalText([]byte(group)) != nil ||
 			place.Group.IsZero() || place.Slots.UnmarshalText([]byte(slots)) != nil ||
-			from.From == node.WatchAfter && from.Version.Group() != place.Group {
+			from.From == watch.FromVersion && from.Version.Group() != place.Group {
 			return nil, false
 		}
 		l.Groups, last = append(l.Groups, place), group
@@ -116,10 +116,10 @@ func (p Position) parseList() (*node.Places, bool) {
 }
 
 // parseFor returns the position for a watch with or without AllGroups.
-func (p Position) parseFor(allGroups bool) (node.Position, error) {
+func (p Position) parseFor(allGroups bool) (watch.Position, error) {
 	if !p.isList() {
 		one, err := p.parse()
-		if err == nil && allGroups && one.From == node.WatchAfter {
+		if err == nil && allGroups && one.From == watch.FromVersion {
 			err = fmt.Errorf("%w: the position is of one group; watch without AllGroups", ErrInvalid)
 		}
 		return one, err
@@ -127,12 +127,12 @@ func (p Position) parseFor(allGroups bool) (node.Position, error) {
 	l, ok := p.parseList()
 	switch {
 	case !ok:
-		return node.Position{}, p.invalid()
+		return watch.Position{}, p.invalid()
 	case !allGroups:
-		return node.Position{}, fmt.Errorf("%w: the position is of all groups; watch with AllGroups",
+		return watch.Position{}, fmt.Errorf("%w: the position is of all groups; watch with AllGroups",
 			ErrInvalid)
 	}
-	return node.Position{Places: l}, nil
+	return watch.Position{Places: l}, nil
 }
 
 func (p Position) invalid() error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/backup"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
@@ -21,6 +22,7 @@ import (
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
+	"github.com/hessonite/kv/internal/node/watch"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
@@ -59,8 +61,8 @@ type Node struct {
 	admin     chan struct{} // holds a token while one of the operator's commands runs
 	makesRoom chan struct{} // holds a token while tombstones are dropped for a write
 
-	Watches *watchService
-	Backups *backupService
+	Watches *watch.Service
+	Backups *backup.Service
 
 	refused causes // why the cluster refuses this node; used only by proposals
 
@@ -139,11 +141,11 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		Resetting: func() bool { return n.resetting.Load() != nil },
 		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
-	n.Watches = newWatchService(watchEnv{
+	n.Watches = watch.New(watch.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Engine: n.engine, Lease: n.lease, Link: n.link,
 		Tasks: n.tasks, Scan: n.Scan,
 	})
-	n.Backups = newBackupService(backupEnv{
+	n.Backups = backup.New(backup.Env{
 		Config: n.cfg, State: n.state, Lease: n.lease, Link: n.link, Tasks: n.tasks,
 		SendLimit: n.sendLimit,
 	})

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type question struct {
 }
 
 // ask returns the commit point of a group. ctx must end when the node closes.
-func (c *commitPoints) ask(ctx context.Context, n *watchService, g cluster.GroupID) (feedBatch, error) {
+func (c *commitPoints) ask(ctx context.Context, n *Service, g cluster.GroupID) (feedBatch, error) {
 	c.mu.Lock()
 	q, running := c.next[g]
 	if q == nil {
@@ -48,7 +48,7 @@ func (c *commitPoints) ask(ctx context.Context, n *watchService, g cluster.Group
 }
 
 // run asks a group for as long as somebody waits.
-func (c *commitPoints) run(ctx context.Context, n *watchService, g cluster.GroupID) {
+func (c *commitPoints) run(ctx context.Context, n *Service, g cluster.GroupID) {
 	for q := c.take(g); q != nil; q = c.take(g) {
 		q.err = n.feedOnce(ctx, feedRequest{Group: g}, func(b feedBatch) error {
 			q.answer = b

@@ -1,4 +1,4 @@
-package node
+package backup
 
 import (
 	"github.com/hashicorp/go-hclog"
@@ -12,8 +12,8 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-// backupEnv is all that backups may touch of their node.
-type backupEnv struct {
+// Env is all that backups may touch of their node.
+type Env struct {
 	Config *config.Config // its Engine is what is backed up
 	State  *state.Shared
 	Lease  *lease.Holder
@@ -23,8 +23,8 @@ type backupEnv struct {
 	SendLimit *wait.Limiter
 }
 
-// backupService makes the backups of one node, and those that other nodes ask it for.
-type backupService struct {
+// Service makes the backups of one node, and those that other nodes ask it for.
+type Service struct {
 	cfg       *config.Config
 	log       hclog.Logger
 	coord     cluster.Coordinator
@@ -36,10 +36,10 @@ type backupService struct {
 	sendLimit *wait.Limiter
 }
 
-// newBackupService returns a service. It has no goroutine between backups.
-func newBackupService(env backupEnv) *backupService {
+// New returns a service. It has no goroutine between backups.
+func New(env Env) *Service {
 	cfg := env.Config
-	return &backupService{
+	return &Service{
 		cfg: cfg, log: cfg.Logger, coord: cfg.Coordinator, engine: cfg.Engine, state: env.State,
 		lease: env.Lease, link: env.Link, tasks: env.Tasks, sendLimit: env.SendLimit,
 	}

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"encoding/hex"
@@ -12,7 +12,7 @@ import (
 
 func feedSamples() [][]byte {
 	g := cluster.GroupID{7}
-	at := Position{From: WatchAfter, Version: cluster.NewVersion(g, 3, 4), Skip: 5}
+	at := Position{From: FromVersion, Version: cluster.NewVersion(g, 3, 4), Skip: 5}
 	r := feedRequest{Group: g, From: at, Prefix: []byte("k"), KeysOnly: true, Beat: 6, Tell: 8}
 	b := feedBatch{Epoch: 3, At: at, Slots: cluster.Slots(1, 2),
 		Events: []Event{{Key: []byte("k"), Value: []byte("v"), ExpiresAt: 9, Next: at}}}

@@ -1,4 +1,4 @@
-package node
+package backup
 
 import (
 	"context"
@@ -19,7 +19,7 @@ func backupTimeout(c *config.Config) time.Duration { return max(c.StallTimeout, 
 // waitCurrent waits until this node is known to hold every write that was acknowledged before the
 // call. The view cannot tell: a member that is cut off keeps one in which it is in sync, or leads.
 // So a primary needs its lease, and a replica needs the answer of a primary that has the lease.
-func (n *backupService) waitCurrent(ctx context.Context) error {
+func (n *Service) waitCurrent(ctx context.Context) error {
 	if _, err := n.backupSlots(n.state.Load()); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-// watchEnv is all that watches may touch of their node. They change none of it.
-type watchEnv struct {
+// Env is all that watches may touch of their node. They change none of it.
+type Env struct {
 	Config *config.Config
 	State  *state.Shared
 	Log    *replog.Log
@@ -30,8 +30,8 @@ type watchEnv struct {
 		yield func(request.Item, error) bool)
 }
 
-// watchService runs the watches of one node, and the feeds that other nodes ask it for.
-type watchService struct {
+// Service runs the watches of one node, and the feeds that other nodes ask it for.
+type Service struct {
 	cfg    *config.Config
 	log    hclog.Logger
 	coord  cluster.Coordinator
@@ -51,9 +51,9 @@ type watchService struct {
 	layout       layout
 }
 
-// newWatchService returns a service without watches. Its goroutines belong to env.Tasks.
-func newWatchService(env watchEnv) *watchService {
-	return &watchService{
+// New returns a service without watches. Its goroutines belong to env.Tasks.
+func New(env Env) *Service {
+	return &Service{
 		cfg: env.Config, log: env.Config.Logger, coord: env.Config.Coordinator, state: env.State,
 		ring: env.Log, engine: env.Engine, lease: env.Lease, link: env.Link, tasks: env.Tasks,
 		scan: env.Scan,
@@ -61,4 +61,4 @@ func newWatchService(env watchEnv) *watchService {
 }
 
 // ViewChanged wakes the watches that a new view concerns. The node calls it for each view.
-func (n *watchService) ViewChanged() { n.layout.look(n.coord) }
+func (n *Service) ViewChanged() { n.layout.look(n.coord) }

@@ -1,4 +1,4 @@
-package node
+package backup
 
 import (
 	"bufio"
@@ -45,7 +45,7 @@ import (
 // Backup writes the data of the node's group, as this node has it, to w. If since is not zero, it
 // writes only what has changed since that version. It returns the version of the backup. After an
 // error, w does not hold a backup.
-func (n *backupService) Backup(ctx context.Context, w io.Writer, since cluster.Version) (cluster.Version, error) {
+func (n *Service) Backup(ctx context.Context, w io.Writer, since cluster.Version) (cluster.Version, error) {
 	r := backupRequest{Since: since}
 	if n.cfg.SpansGroups() {
 		return n.backupWhole(ctx, w, r)
@@ -57,7 +57,7 @@ func (n *backupService) Backup(ctx context.Context, w io.Writer, since cluster.V
 	return v, nil
 }
 
-func (n *backupService) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
+func (n *Service) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
 	ctx, done := n.tasks.UntilCancel(ctx)
 	defer done()
 	if !r.stale {
@@ -83,7 +83,7 @@ func (n *backupService) backup(ctx context.Context, w io.Writer, r backupRequest
 
 // captureGroup captures all shards, and finds out which slots the group had at that moment. If the
 // slots change meanwhile, it starts again.
-func (n *backupService) captureGroup(ctx context.Context, since cluster.Version) (*backup, error) {
+func (n *Service) captureGroup(ctx context.Context, since cluster.Version) (*backupFile, error) {
 	for {
 		slots, err := n.backupSlots(n.state.Load())
 		if err != nil {
@@ -115,7 +115,7 @@ func (n *backupService) captureGroup(ctx context.Context, since cluster.Version)
 // coversSlots makes sure that the view that a replica knows is not older than what it has captured.
 // A replica hears of records from its primary, and of slots from the coordinator. If it did not know
 // of new slots, their records would be missing in the restored store.
-func (n *backupService) coversSlots(ctx context.Context, v cluster.Version) error {
+func (n *Service) coversSlots(ctx context.Context, v cluster.Version) error {
 	unsure := func(what string, err error) error {
 		return &kverr.OpError{Op: "backup", Err: errors.Join(fmt.Errorf("%w: %s", kverr.ErrRecovering, what), err),
 			Hint: "wait for the link, back up another member, or let this one take over by force", Heals: true}
@@ -139,7 +139,7 @@ func (n *backupService) coversSlots(ctx context.Context, v cluster.Version) erro
 
 // backupSlots returns the slots of the group that this node can back up in the given state. It
 // returns an error if the node can back up nothing.
-func (n *backupService) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
+func (n *Service) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
 	fail := func(heals bool, hint string, err error) (cluster.SlotSet, error) {
 		return cluster.SlotSet{}, &kverr.OpError{Op: "backup", Err: err, Hint: hint, Heals: heals}
 	}
@@ -170,15 +170,15 @@ func (n *backupService) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) 
 	return g.Slots, nil
 }
 
-// backup is a backup that is being written.
-type backup struct {
-	n        *backupService
+// backupFile is a backup that is being written.
+type backupFile struct {
+	n        *Service
 	sum      checkpoint.Summary
 	captures []storage.Capture // nil once closed
 }
 
 // beginBackup captures all shards.
-func (n *backupService) beginBackup(ctx context.Context, since cluster.Version) (*backup, error) {
+func (n *Service) beginBackup(ctx context.Context, since cluster.Version) (*backupFile, error) {
 	if since.LSN() > n.engine.Base().LSN && n.state.Load().Term == nil {
 		// A replica may not have applied that version yet.
 		group := n.state.Load().Machine.Group
@@ -205,7 +205,7 @@ func (n *backupService) beginBackup(ctx context.Context, since cluster.Version) 
 	if err != nil {
 		return nil, snapshotFault(err)
 	}
-	b := &backup{n: n, captures: captures,
+	b := &backupFile{n: n, captures: captures,
 		sum: checkpoint.Summary{History: base.History, Since: since.LSN(), LSN: base.LSN}}
 	if !since.IsZero() && (since.LSN() > base.LSN || !replog.IsPartOf(base.History, since)) {
 		b.close()
@@ -215,7 +215,7 @@ func (n *backupService) beginBackup(ctx context.Context, since cluster.Version) 
 	return b, nil
 }
 
-func (b *backup) close() {
+func (b *backupFile) close() {
 	for _, c := range b.captures {
 		if c != nil {
 			c.Close()
@@ -225,7 +225,7 @@ func (b *backup) close() {
 }
 
 // write writes the file.
-func (b *backup) write(ctx context.Context, out *bufio.Writer) error {
+func (b *backupFile) write(ctx context.Context, out *bufio.Writer) error {
 	n := b.n
 	h := checkpoint.Header{History: b.sum.History, Since: b.sum.Since}
 	if t, ok := n.cfg.Transport.(transport.Clustered); ok {
@@ -264,7 +264,7 @@ func (b *backup) write(ctx context.Context, out *bufio.Writer) error {
 	return nil
 }
 
-func (b *backup) writeShard(ctx context.Context, w *checkpoint.Writer, shard cluster.Shard) error {
+func (b *backupFile) writeShard(ctx context.Context, w *checkpoint.Writer, shard cluster.Shard) error {
 	c := b.captures[shard]
 	h := checkpoint.ShardHeader{Shard: shard, LSN: c.LSN(), Horizon: c.Horizon(),
 		Above: b.sum.Since}
@@ -302,7 +302,7 @@ func (b *backup) writeShard(ctx context.Context, w *checkpoint.Writer, shard clu
 }
 
 // waitCommitted waits until only a forced failover could still drop the record of that version.
-func (n *backupService) waitCommitted(ctx context.Context, v cluster.Version) error {
+func (n *Service) waitCommitted(ctx context.Context, v cluster.Version) error {
 	limit := backupTimeout(n.cfg)
 	wctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -329,7 +329,7 @@ func (n *backupService) waitCommitted(ctx context.Context, v cluster.Version) er
 
 // isCommitted reports whether the record of a version is known to be on every member in sync. On a
 // primary it may wait for that. An error means that waiting longer is of no use.
-func (n *backupService) isCommitted(ctx context.Context, v cluster.Version) (bool, error) {
+func (n *Service) isCommitted(ctx context.Context, v cluster.Version) (bool, error) {
 	s := n.state.Load()
 	told := n.link.CommitTold()
 	h := n.engine.Base().History

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 // A relay tells no watch of a gap, since the cause may concern only other keys. It begins again at
 // the commit point. Its watches are then behind the backlog, and each asks the primary by itself.
 type relay struct {
-	n       *watchService
+	n       *Service
 	request feedRequest
 	stop    context.CancelFunc
 	fetches *fetches // shared by the relays of the group
@@ -43,7 +43,7 @@ type keptBatch struct {
 	came time.Time
 }
 
-// compare orders two positions of one group by their versions. WatchStart is before all others.
+// compare orders two positions of one group by their versions. FromStart is before all others.
 func (p Position) compare(q Position) int {
 	return cmp.Or(cmp.Compare(p.Version.Epoch(), q.Version.Epoch()),
 		cmp.Compare(p.Version.LSN(), q.Version.LSN()))

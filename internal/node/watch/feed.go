@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"context"
@@ -18,10 +18,10 @@ import (
 // feed has a stream of its own, so it holds up no request.
 //
 // A feed has only what the group itself has written. In a group that came out of a split,
-// WatchStart is the place after all that it has inherited.
+// FromStart is the place after all that it has inherited.
 
 // feed passes a group's changes to deliver, from one primary after the other.
-func (n *watchService) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *Service) feed(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	pause := watchPause{n: n}
 	pass := func(b feedBatch) error {
 		if b.At != r.From {
@@ -50,7 +50,7 @@ func (n *watchService) feed(ctx context.Context, r feedRequest, deliver func(fee
 // bridge asks the replicas for changes that the primary's log lacks. A primary to which the group
 // has just moved has a shorter log than they have. After an error it is not known whether they can
 // help.
-func (n *watchService) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *Service) bridge(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	v := n.coord.View()
 	g := v.Groups[r.Group]
 	if v.Level < cluster.GrowthLevel {
@@ -74,7 +74,7 @@ func (n *watchService) bridge(ctx context.Context, r feedRequest, deliver func(f
 }
 
 // bridgeAt reads a replica's log up to r.Tell, and reports whether the position has moved.
-func (n *watchService) bridgeAt(
+func (n *Service) bridgeAt(
 	ctx context.Context, from transport.Peer, r feedRequest, epoch cluster.Epoch,
 	deliver func(feedBatch) error,
 ) (moved bool) {
@@ -98,7 +98,7 @@ func (n *watchService) bridgeAt(
 
 // feeder returns the node to ask for a group's changes. Below the feature level no other node can
 // be asked.
-func (n *watchService) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
+func (n *Service) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
 	id := v.Groups[g].Primary.Node
 	if !n.state.HasLevel() {
 		id = n.cfg.ID
@@ -107,7 +107,7 @@ func (n *watchService) feeder(v cluster.View, g cluster.GroupID) transport.Peer 
 }
 
 // feedOnce carries out a request at one node, for as long as that is the one to ask.
-func (n *watchService) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *Service) feedOnce(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	from := n.feeder(n.coord.View(), r.Group)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -121,7 +121,7 @@ func (n *watchService) feedOnce(ctx context.Context, r feedRequest, deliver func
 }
 
 // feedAt carries out a request at this node or another one.
-func (n *watchService) feedAt(
+func (n *Service) feedAt(
 	ctx context.Context, from transport.Peer, r feedRequest, deliver func(feedBatch) error,
 ) error {
 	switch {
@@ -144,7 +144,7 @@ func (n *watchService) feedAt(
 }
 
 // feedFrom carries out a request at another node.
-func (n *watchService) feedFrom(
+func (n *Service) feedFrom(
 	ctx context.Context, from transport.Peer, r feedRequest, deliver func(feedBatch) error,
 ) error {
 	s, err := pull.Open(ctx, n.cfg, from, r.encode())
@@ -162,14 +162,14 @@ func (n *watchService) feedFrom(
 		if err != nil {
 			return err
 		}
-		if err := deliver(b); err != nil || r.From.From == WatchNow {
+		if err := deliver(b); err != nil || r.From.From == FromNow {
 			return err
 		}
 	}
 }
 
 // Accept decodes the request for a feed that another node has sent.
-func (n *watchService) Accept(msg []byte) (pull.Answer, error) {
+func (n *Service) Accept(msg []byte) (pull.Answer, error) {
 	r, err := decodeFeedRequest(msg)
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func (n *watchService) Accept(msg []byte) (pull.Answer, error) {
 }
 
 // serveFeed sends a feed to another node.
-func (n *watchService) serveFeed(ctx context.Context, s transport.Stream, r feedRequest) {
+func (n *Service) serveFeed(ctx context.Context, s transport.Stream, r feedRequest) {
 	err := n.feedHere(ctx, r, func(b feedBatch) error {
 		return s.Send(ctx, transport.Frame{Body: b.encode()})
 	})
@@ -189,11 +189,11 @@ func (n *watchService) serveFeed(ctx context.Context, s transport.Stream, r feed
 }
 
 // feedHere carries out a request on this node's log.
-func (n *watchService) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
+func (n *Service) feedHere(ctx context.Context, r feedRequest, deliver func(feedBatch) error) error {
 	w := n.newWatch(r.Prefix, r.From, r.KeysOnly)
 	defer w.close()
 	w.only, w.view, w.tell = r.Group, n.state.Routes.Load().Version, r.Tell
-	if r.From.From == WatchNow {
+	if r.From.From == FromNow {
 		b, err := w.commitPoint(ctx)
 		if err != nil {
 			return err

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"context"
@@ -19,7 +19,7 @@ func (e lasting) Unwrap() error { return e.error }
 
 // watchPause is the growing wait between the tries of a watch.
 type watchPause struct {
-	n       *watchService
+	n       *Service
 	last    time.Duration
 	refused time.Time // since when all tries were refused a stream
 }

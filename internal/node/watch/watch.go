@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"bytes"
@@ -45,17 +45,17 @@ type Event struct {
 
 // Position is a place in a group's log.
 type Position struct {
-	From    WatchFrom
-	Version cluster.Version // WatchAfter: everything up to this version was delivered
+	From    From
+	Version cluster.Version // FromVersion: everything up to this version was delivered
 	// If Skip is not 0, only the first Skip records of that entry were delivered.
 	Skip int
-	// Places is set for a watch over all groups. With WatchAfter, the fields above replace the
+	// Places is set for a watch over all groups. With FromVersion, the fields above replace the
 	// place of Version's group, so an event needs no list of its own. See List.
 	Places *Places
 }
 
-// WatchOptions tell what a watch covers and yields.
-type WatchOptions struct {
+// Options tell what a watch covers and yields.
+type Options struct {
 	// If Progress is not 0, a watch also yields events without a key, about that often. They tell
 	// how far it has come. None is yielded if that is no news, unless the watch is cut off.
 	Progress  time.Duration
@@ -63,14 +63,14 @@ type WatchOptions struct {
 	AllGroups bool
 }
 
-// WatchFrom tells where a watch begins.
-type WatchFrom uint8
+// From tells where a watch begins.
+type From uint8
 
 const (
-	WatchNow     WatchFrom = iota // with the next change
-	WatchStart                    // with the first change that the group ever made
-	WatchAfter                    // after a Version
-	WatchNowhere                  // no watch can go on from a copy that is not complete
+	FromNow     From = iota // with the next change
+	FromStart               // with the first change that the group ever made
+	FromVersion             // after a Version
+	FromNowhere             // no watch can go on from a copy that is not complete
 )
 
 // GapError reports that the log no longer has all changes since a position. After a scan, a watch
@@ -96,7 +96,7 @@ const (
 
 // watch is the state of a running watch.
 type watch struct {
-	n        *watchService
+	n        *Service
 	prefix   []byte
 	keysOnly bool
 	from     Position
@@ -121,7 +121,7 @@ type watch struct {
 	recs   []record.Record
 }
 
-func (n *watchService) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
+func (n *Service) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
 	return &watch{n: n, prefix: prefix, from: from, keysOnly: keysOnly,
 		log: replog.Reader{Wake: make(chan struct{}, 1)}}
 }
@@ -132,7 +132,7 @@ func (w *watch) close() { w.n.ring.Forget(&w.log) }
 var errConsumerLeft = errors.New("the consumer has stopped")
 
 // events returns the sequence of what run yields, followed by the error that ended it.
-func (n *watchService) events(
+func (n *Service) events(
 	ctx context.Context, run func(context.Context, func(Event) bool) error,
 ) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
@@ -153,8 +153,8 @@ func (n *watchService) events(
 // Watch yields the changes to keys with a prefix, in the order of the log, as they are committed.
 // It ends when ctx ends, when the node cannot go on, or when the caller stops. If there is an
 // error, it is the last thing that is yielded.
-func (n *watchService) Watch(
-	ctx context.Context, prefix []byte, from Position, o WatchOptions,
+func (n *Service) Watch(
+	ctx context.Context, prefix []byte, from Position, o Options,
 ) iter.Seq2[Event, error] {
 	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
 		prefix, from := bytes.Clone(prefix), from
@@ -170,7 +170,7 @@ func (n *watchService) Watch(
 }
 
 // run yields the changes of the node's own group.
-func (w *watch) run(ctx context.Context, o WatchOptions, yield func(Event) bool) error {
+func (w *watch) run(ctx context.Context, o Options, yield func(Event) bool) error {
 	defer w.close()
 	var told Event
 	for tick := time.Tick(o.Progress); ctx.Err() == nil; {
@@ -205,7 +205,7 @@ func (w *watch) poll(
 		s := w.signals(tick)
 		if !w.begun {
 			w.begun, err = w.begin(w.from)
-			if err != nil || w.begun && w.from.From == WatchNow {
+			if err != nil || w.begun && w.from.From == FromNow {
 				return nil, false, err
 			}
 		}
@@ -269,9 +269,9 @@ func (w *watch) position() Position {
 	case !w.begun || w.skip > 0:
 		return w.from
 	case w.last.IsZero() || !w.only.IsZero() && w.last.Group() != w.only:
-		return Position{From: WatchStart}
+		return Position{From: FromStart}
 	}
-	return Position{From: WatchAfter, Version: w.last}
+	return Position{From: FromVersion, Version: w.last}
 }
 
 // begin finds the place in the log where the watch begins. It returns false while this node cannot
@@ -294,12 +294,12 @@ func (w *watch) begin(from Position) (bool, error) {
 	h := w.n.engine.Base().History
 	w.born = w.n.coord.View().Groups[w.group].Birth.Slots
 	switch from.From {
-	case WatchStart:
+	case FromStart:
 		if !w.only.IsZero() {
 			w.at = inherited(h)
 		}
 		return true, nil
-	case WatchNow:
+	case FromNow:
 		if w.at = limit; limit > 0 {
 			w.last = replog.VersionAt(h, limit)
 		}
@@ -348,9 +348,9 @@ func (w *watch) again() {
 
 // gap returns the error for a position from which the watch cannot continue.
 func (w *watch) gap(why string, h cluster.History, limit cluster.LSN) error {
-	e := &GapError{Why: why, Resume: Position{From: WatchStart}}
+	e := &GapError{Why: why, Resume: Position{From: FromStart}}
 	if limit > 0 {
-		e.Resume = Position{From: WatchAfter, Version: replog.VersionAt(h, limit)}
+		e.Resume = Position{From: FromVersion, Version: replog.VersionAt(h, limit)}
 	}
 	return e
 }

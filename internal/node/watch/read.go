@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"bytes"
@@ -155,7 +155,7 @@ func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) 
 		switch r := &recs[i]; {
 		case record.Hidden(r.Slot, r.Key):
 			if own && !w.given.add(r) && w.only.IsZero() { // one split is told at a time
-				w.from, w.skip, w.part = Position{From: WatchAfter, Version: v, Skip: i}, i, v
+				w.from, w.skip, w.part = Position{From: FromVersion, Version: v, Skip: i}, i, v
 				return out
 			}
 		case bytes.HasPrefix(r.Key, w.prefix) && (own || w.born.Has(r.Slot)):
@@ -164,7 +164,7 @@ func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) 
 			}
 			out = append(out, Event{Key: r.Key, Value: r.Value, lent: true,
 				Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
-				Next: Position{From: WatchAfter, Version: v, Skip: i + 1}})
+				Next: Position{From: FromVersion, Version: v, Skip: i + 1}})
 		}
 	}
 	if len(out) > before {

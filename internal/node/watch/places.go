@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"bytes"
@@ -26,18 +26,18 @@ type Place struct {
 	// of them, keys have vanished, and no log says so. Those of a split stay until At has
 	// passed its end. Only then is the new group listed, so the changes of a key stay in order.
 	Slots cluster.SlotSet
-	// At is WatchNow if the group was not asked, because it held nothing that was watched.
+	// At is FromNow if the group was not asked, because it held nothing that was watched.
 	At    Position
 	epoch cluster.Epoch // in which the group told At; not part of a stored position
 }
 
 // List returns the places of a position that has Places.
 func (p Position) List() *Places {
-	if p.From != WatchAfter {
+	if p.From != FromVersion {
 		return p.Places
 	}
 	return p.Places.moved(p.Version.Group(),
-		Position{From: WatchAfter, Version: p.Version, Skip: p.Skip})
+		Position{From: FromVersion, Version: p.Version, Skip: p.Skip})
 }
 
 func (l *Places) find(g cluster.GroupID) (int, bool) {
@@ -130,7 +130,7 @@ func (l *Places) withBorn(v cluster.View, watched cluster.SlotSet) (*Places, err
 		case concerns && !born.Slots.Minus(parent.Slots).IsEmpty(): // they have left it twice
 			return nil, &GapError{Why: fmt.Sprintf("slots have gone to group %s", id)}
 		case parent.At.passed(g.Birth.End):
-			born.At.From = WatchStart
+			born.At.From = FromStart
 		case concerns:
 			continue
 		}
@@ -160,13 +160,13 @@ func (l *Places) withSlots(v cluster.View, watched cluster.SlotSet) (*Places, er
 		}
 		p, owns := l.of(id), v.Groups[id].Slots.Union(leaving[id])
 		if p.Group.IsZero() {
-			p = Place{Group: id, At: Position{From: WatchStart}}
+			p = Place{Group: id, At: Position{From: FromStart}}
 		}
 		got := owns.Minus(p.Slots).Intersect(watched)
 		if !got.IsEmpty() && got.Overlaps(l.others(id)) {
 			return nil, &GapError{Why: fmt.Sprintf("slots have gone to group %s", id)}
 		}
-		if p.Slots = p.Slots.Union(owns); p.At.From == WatchNow && p.Slots.Overlaps(watched) {
+		if p.Slots = p.Slots.Union(owns); p.At.From == FromNow && p.Slots.Overlaps(watched) {
 			return nil, &GapError{Why: fmt.Sprintf("the position does not cover group %s", id)}
 		}
 		out = out.with(p)
@@ -182,8 +182,8 @@ func prefixSlots(prefix []byte) cluster.SlotSet {
 	return cluster.AllSlots()
 }
 
-// Position returns where a watch from WatchNow would begin. It waits as long as a request does.
-func (n *watchService) Position(ctx context.Context, o WatchOptions) (Position, error) {
+// Position returns where a watch from FromNow would begin. It waits as long as a request does.
+func (n *Service) Position(ctx context.Context, o Options) (Position, error) {
 	ctx, end := n.tasks.UntilCancel(ctx)
 	defer end()
 	if o.AllGroups {
@@ -197,14 +197,14 @@ func (n *watchService) Position(ctx context.Context, o WatchOptions) (Position, 
 		l, err := n.waitPlaces(ctx, cluster.AllSlots())
 		return Position{Places: l}, err
 	}
-	w := n.newWatch(nil, Position{From: WatchNow}, true)
+	w := n.newWatch(nil, Position{From: FromNow}, true)
 	defer w.close()
 	_, _, err := w.poll(ctx, nil)
 	return w.position(), err
 }
 
 // waitPlaces repeats askPlaces until all groups have answered.
-func (n *watchService) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
+func (n *Service) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
 	for pause := (watchPause{n: n}); ; {
 		moved := n.state.Moved.Wait()
 		l, err := n.askPlaces(ctx, n.coord.View(), watched)
@@ -218,7 +218,7 @@ func (n *watchService) waitPlaces(ctx context.Context, watched cluster.SlotSet) 
 }
 
 // askPlaces asks each group that owns watched slots for its commit point.
-func (n *watchService) askPlaces(
+func (n *Service) askPlaces(
 	ctx context.Context, v cluster.View, watched cluster.SlotSet,
 ) (*Places, error) {
 	if n.tasks.Context().Err() != nil {

@@ -1,4 +1,4 @@
-package node
+package backup
 
 import (
 	"io"
@@ -12,7 +12,7 @@ import (
 
 // leaveOutSplits keeps the traces of splits out of the file: the shards of the other parts, and the
 // notes and marks, which speak of groups that a restored store has nothing to do with.
-func (b *backup) leaveOutSplits(v cluster.View) {
+func (b *backupFile) leaveOutSplits(v cluster.View) {
 	if v.Level < cluster.GrowthLevel {
 		return
 	}

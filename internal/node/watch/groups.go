@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"cmp"
@@ -18,10 +18,10 @@ import (
 // groupsWatch merges the feeds of all groups that hold keys with a prefix. It reads them from
 // relays, in the goroutine of its consumer. Only a fetch has a goroutine of its own.
 type groupsWatch struct {
-	n      *watchService
+	n      *Service
 	prefix []byte
 	slots  cluster.SlotSet // of the prefix
-	o      WatchOptions
+	o      Options
 	yield  func(Event) bool
 
 	at, told *Places
@@ -55,7 +55,7 @@ type groupNews struct {
 	err  error
 }
 
-func (n *watchService) newGroupsWatch(prefix []byte, o WatchOptions, yield func(Event) bool) *groupsWatch {
+func (n *Service) newGroupsWatch(prefix []byte, o Options, yield func(Event) bool) *groupsWatch {
 	return &groupsWatch{n: n, prefix: prefix, slots: prefixSlots(prefix), o: o, yield: yield,
 		running: map[cluster.GroupID]*groupFeed{},
 		wake:    make(chan struct{}, 1), fetched: make(chan groupNews)}
@@ -70,8 +70,8 @@ func checkWatchPrefix(prefix []byte) error {
 }
 
 // watchGroups is Watch with AllGroups.
-func (n *watchService) watchGroups(
-	ctx context.Context, prefix []byte, from Position, o WatchOptions, yield func(Event) bool,
+func (n *Service) watchGroups(
+	ctx context.Context, prefix []byte, from Position, o Options, yield func(Event) bool,
 ) (err error) {
 	if err := checkWatchPrefix(prefix); err != nil {
 		return err
@@ -85,9 +85,9 @@ func (n *watchService) watchGroups(
 	case from.Places != nil:
 		w.at = from.Places
 		n.state.CatchUp(ctx, w.at.View) // in an older view a new group would seem to have ended
-	case from.From == WatchStart:
+	case from.From == FromStart:
 		w.at = &Places{}
-	case from.From == WatchAfter: // of a host, from before its cluster could have more groups
+	case from.From == FromVersion: // of a host, from before its cluster could have more groups
 		w.at = &Places{Groups: []Place{{Group: from.Version.Group(), Slots: w.slots, At: from}}}
 	default:
 		if w.at, err = w.waitPlaces(ctx); err != nil {
@@ -176,7 +176,7 @@ func (w *groupsWatch) tell(e Event) error {
 // give completes the position of an event, and yields it.
 func (w *groupsWatch) give(e Event) error {
 	if e.Next.Places = w.at; w.goals != nil {
-		e.Next = Position{From: WatchNowhere}
+		e.Next = Position{From: FromNowhere}
 	}
 	if w.last, w.alarm = e.Next, (time.Time{}); !w.yield(e) {
 		return errConsumerLeft

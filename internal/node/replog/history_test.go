@@ -1,11 +1,10 @@
-package node
+package replog
 
 import (
 	"testing"
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/node/replog"
 )
 
 // The data of a store may be older than the first reign of its history. That reign is of epoch 1
@@ -16,11 +15,11 @@ func TestVersionsFromBeforeTheOldestReign(t *testing.T) {
 			Reigns: []cluster.Reign{{Epoch: epoch, ID: cluster.NewReignID(), First: 20, Gap: 9}}}
 		for from, v := range map[string]cluster.Version{
 			"a read":     h.VersionAt(5),
-			"an event":   replog.VersionAt(h, 5),
-			"a position": replog.VersionAt(h, 10),
+			"an event":   VersionAt(h, 5),
+			"a position": VersionAt(h, 10),
 			"a backup":   checkpoint.Summary{History: h, LSN: 10}.Version(),
 		} {
-			if !replog.IsPartOf(h, v) {
+			if !IsPartOf(h, v) {
 				t.Errorf("epoch %d: %v from %s is refused", epoch, v, from)
 			}
 		}
@@ -29,7 +28,7 @@ func TestVersionsFromBeforeTheOldestReign(t *testing.T) {
 			"of the reign":     cluster.NewVersion(h.Group, 0, 20),
 			"of another group": cluster.NewVersion(cluster.NewGroupID(), 0, 5),
 		} {
-			if replog.IsPartOf(h, v) {
+			if IsPartOf(h, v) {
 				t.Errorf("epoch %d: %v is accepted, but its LSN is %s", epoch, v, why)
 			}
 		}

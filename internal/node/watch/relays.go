@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ type relays struct {
 
 // subscribe returns a subscription to the changes that r asks for. The caller closes it. wake gets
 // a value when there may be something to read.
-func (all *relays) subscribe(n *watchService, r feedRequest, wake chan<- struct{}) *subscription {
+func (all *relays) subscribe(n *Service, r feedRequest, wake chan<- struct{}) *subscription {
 	s := &subscription{request: r, epoch: n.coord.View().Groups[r.Group].Epoch, wake: wake,
 		pause: watchPause{n: n}}
 	all.mu.Lock()
@@ -76,7 +76,7 @@ func (r *relay) covers(want feedRequest) bool {
 }
 
 // start runs a new relay until its last user leaves, or the node closes. The caller holds mu.
-func (all *relays) start(n *watchService, request feedRequest, others []*relay) *relay {
+func (all *relays) start(n *Service, request feedRequest, others []*relay) *relay {
 	ctx, stop := context.WithCancel(n.tasks.Context())
 	r := &relay{n: n, request: request, stop: stop, heard: time.Now(),
 		waiting: map[*subscription]struct{}{}}

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"testing"
@@ -15,7 +15,7 @@ func TestTwoSplitsInOneEntryAreToldApart(t *testing.T) {
 	for i, to := range []cluster.GroupID{b, c} {
 		w.given = splitNote{}
 		events, want := w.takeEntry(nil, v, recs),
-			Position{From: WatchAfter, Version: v, Skip: 2 - 2*i}
+			Position{From: FromVersion, Version: v, Skip: 2 - 2*i}
 		if len(events) > 0 || w.given.to != to || w.position() != want {
 			t.Errorf("%v is told at %+v, with %v", w.given.to, w.position(), events)
 		}

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 // feedRequest is the only frame that the watcher sends on a stream of ProtoWatch.
 type feedRequest struct {
 	Group    cluster.GroupID
-	From     Position // WatchNow asks only for the commit point: one batch without events
+	From     Position // FromNow asks only for the commit point: one batch without events
 	Prefix   []byte
 	KeysOnly bool
 	Beat     time.Duration // a batch is sent this often, even without events
@@ -48,7 +48,7 @@ const (
 // putPosition leaves the group out: a stream is about one group.
 func putPosition(e *codec.Encoder, p Position) {
 	e.U8(uint8(p.From))
-	if p.From == WatchAfter {
+	if p.From == FromVersion {
 		e.Uvarint(uint64(p.Version.Epoch()))
 		e.Uvarint(uint64(p.Version.LSN()))
 		e.Uvarint(uint64(min(p.Skip, math.MaxInt32)))
@@ -56,13 +56,13 @@ func putPosition(e *codec.Encoder, p Position) {
 }
 
 func readPosition(d *codec.Decoder, g cluster.GroupID) Position {
-	p := Position{From: WatchFrom(d.U8())}
-	if p.From < WatchAfter {
+	p := Position{From: From(d.U8())}
+	if p.From < FromVersion {
 		return p
 	}
 	p.Version = cluster.NewVersion(g, cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
 	skip := d.Uvarint()
-	if p.Skip = int(skip); p.From > WatchAfter || skip > math.MaxInt32 {
+	if p.Skip = int(skip); p.From > FromVersion || skip > math.MaxInt32 {
 		d.Fail("bad position")
 	}
 	return p
@@ -135,14 +135,14 @@ func decodeFeedBatch(msg []byte, g cluster.GroupID) (feedBatch, error) {
 	b := feedBatch{Epoch: cluster.Epoch(d.Uvarint()), At: readPosition(&d, g)}
 	b.Slots = wire.ReadSlots(&d)
 	count := d.Uvarint()
-	if b.At.From == WatchNow || count > maxFeedEvents {
+	if b.At.From == FromNow || count > maxFeedEvents {
 		d.Fail("position or number of events")
 	}
 	for ; count > 0 && d.Err == nil; count-- {
 		e := Event{Next: readPosition(&d, g), Key: bytes.Clone(d.Bytes())}
 		e.Value = append(e.Value, d.Bytes()...)
 		e.Version, e.ExpiresAt, e.Deleted = e.Next.Version, int64(d.Uvarint()), d.Bool()
-		if e.Next.From != WatchAfter || request.CheckKey(e.Key) != nil {
+		if e.Next.From != FromVersion || request.CheckKey(e.Key) != nil {
 			d.Fail("bad event")
 		}
 		b.Events = append(b.Events, e)

@@ -1,4 +1,4 @@
-package node
+package backup
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/watch"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -59,7 +60,7 @@ func FuzzBackupMessages(f *testing.F) {
 	f.Fuzz(func(t *testing.T, msg []byte) {
 		if r, ok := decodeBackupRequest(msg); ok {
 			again, _ := decodeBackupRequest(r.encode())
-			if _, err := new(watchService).Accept(msg); err == nil || again != r {
+			if _, err := new(watch.Service).Accept(msg); err == nil || again != r {
 				t.Errorf("%+v became %+v; as a feed: %v", r, again, err)
 			}
 		}

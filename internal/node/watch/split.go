@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"context"
@@ -62,12 +62,12 @@ func (w *watch) tellSplit(ctx context.Context) error {
 	defer cancel()
 	_ = w.n.state.WaitView(ctx, func(v cluster.View) bool { return v.Knows(note.to) })
 	e := &SplitError{Group: note.to, Slots: note.slots, Resume: w.position(),
-		There: Position{From: WatchStart}}
+		There: Position{From: FromStart}}
 	if g, ok := w.n.coord.View().Groups[note.to]; ok {
 		h := w.n.engine.Base().History
 		e.Slots = g.Birth.Slots
 		if end := lastBefore(h, g.Birth); end > 0 {
-			e.There = Position{From: WatchAfter, Version: replog.VersionAt(h, end)}
+			e.There = Position{From: FromVersion, Version: replog.VersionAt(h, end)}
 		}
 	}
 	// The notes of one split may take several entries. That of the first watched slot counts.

@@ -1,4 +1,4 @@
-package node
+package backup
 
 import (
 	"context"
@@ -68,7 +68,7 @@ func (r backupRequest) fits(v cluster.View, group cluster.GroupID) error {
 }
 
 // backupWhole backs up the only group that has slots.
-func (n *backupService) backupWhole(
+func (n *Service) backupWhole(
 	ctx context.Context, w io.Writer, r backupRequest,
 ) (cluster.Version, error) {
 	v := n.coord.View()
@@ -88,13 +88,13 @@ func (n *backupService) backupWhole(
 
 // BackupGroup is Backup for any group. A node that is not in sync with it asks the primary. With
 // stale, a member needs no primary to confirm that its copy is current.
-func (n *backupService) BackupGroup(
+func (n *Service) BackupGroup(
 	ctx context.Context, w io.Writer, group cluster.GroupID, since cluster.Version, stale bool,
 ) (cluster.Version, error) {
 	return n.backupAtMember(ctx, w, backupRequest{Group: group, Since: since, stale: stale})
 }
 
-func (n *backupService) backupAtMember(
+func (n *Service) backupAtMember(
 	ctx context.Context, w io.Writer, r backupRequest,
 ) (at cluster.Version, err error) {
 	ctx, done := n.tasks.UntilCancel(ctx)
@@ -123,7 +123,7 @@ func (n *backupService) backupAtMember(
 	return at, nil
 }
 
-func (n *backupService) fetchBackup(
+func (n *Service) fetchBackup(
 	ctx context.Context, w io.Writer, from transport.Peer, r backupRequest,
 ) (cluster.Version, error) {
 	lost := func(err error) (cluster.Version, error) {
@@ -222,7 +222,7 @@ func backupEnd(v cluster.Version, err error) []byte {
 
 // Accept decodes the request for a backup that another node has sent. It returns false for any
 // other message.
-func (n *backupService) Accept(msg []byte) (pull.Answer, bool) {
+func (n *Service) Accept(msg []byte) (pull.Answer, bool) {
 	r, ok := decodeBackupRequest(msg)
 	if !ok {
 		return nil, false
@@ -232,7 +232,7 @@ func (n *backupService) Accept(msg []byte) (pull.Answer, bool) {
 
 // serveBackup sends a backup to another node. It beats while the backup is throttled, or waits for
 // the commit point.
-func (n *backupService) serveBackup(ctx context.Context, s transport.Stream, r backupRequest) {
+func (n *Service) serveBackup(ctx context.Context, s transport.Stream, r backupRequest) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)

@@ -1,4 +1,4 @@
-package node
+package watch
 
 import (
 	"bytes"
@@ -23,7 +23,7 @@ import (
 var errCopyInDoubt = errors.New("the primary of a slot has changed while the keys were copied")
 
 // Follow yields the entries with a prefix and then their changes. It begins again after a gap.
-func (n *watchService) Follow(ctx context.Context, prefix []byte, o WatchOptions) iter.Seq2[Event, error] {
+func (n *Service) Follow(ctx context.Context, prefix []byte, o Options) iter.Seq2[Event, error] {
 	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
 		if err := checkWatchPrefix(prefix); err != nil {
 			return err
@@ -38,7 +38,7 @@ func (n *watchService) Follow(ctx context.Context, prefix []byte, o WatchOptions
 				}
 				return yield(e)
 			})
-			w.alarm, w.last = alarm, Position{From: WatchNowhere}
+			w.alarm, w.last = alarm, Position{From: FromNowhere}
 			err := w.follow(ctx)
 			if err == errConsumerLeft {
 				return err
@@ -108,7 +108,7 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 }
 
 // holdsAll reports whether this node's group owns all of the slots.
-func (n *watchService) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
+func (n *Service) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 	g, _, listed := routing.Membership(v, n.state.Member())
 	return listed && slots.Minus(g.Slots).IsEmpty()
 }
@@ -124,7 +124,7 @@ func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err erro
 		case !v.Groups[owner.Group].Continues(it.Version.Group()):
 			err = errCopyInDoubt
 		case !w.yield(Event{Key: it.Key, Value: it.Value, Version: it.Version,
-			ExpiresAt: it.ExpiresAt, Next: Position{From: WatchNowhere}}):
+			ExpiresAt: it.ExpiresAt, Next: Position{From: FromNowhere}}):
 			err = errConsumerLeft
 		}
 		return err == nil
