@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/receiver"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
 )
@@ -30,8 +31,7 @@ type driver struct {
 	deadline  *time.Timer
 	armed     time.Time // when deadline was started
 	joinLimit *time.Timer
-	attempt   *attempt // the attempt that runs, or nil
-	parked    *parking // the staging store that an attempt left
+	attempt   *receiver.Attempt // the attempt that runs, or nil
 	reign     *insync.Term
 	seal      cluster.Seal
 	ownershipKey
@@ -46,7 +46,7 @@ type queued struct {
 }
 
 func newDriver(n *Node) *driver {
-	d := &driver{n: n, wake: make(chan struct{}, 1), done: make(chan struct{}), parked: &parking{}}
+	d := &driver{n: n, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	d.deadline = time.NewTimer(time.Hour)
 	d.deadline.Stop()
 	d.joinLimit = time.NewTimer(time.Hour)
@@ -211,7 +211,7 @@ func (d *driver) arm() {
 	d.deadline.Stop()
 	if t := d.n.cfg.Deadline(d.m); t > 0 {
 		if d.m.Phase == replica.Waiting {
-			t = max(t, d.n.retry.Left())
+			t = max(t, d.n.receiver.Retry.Left())
 		}
 		d.n.link.Touch()
 		d.armed = time.Now()
@@ -279,18 +279,18 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 	case replica.StopAttempt:
 		d.stopAttempt(a.Attempt)
 	case replica.DropStaging:
-		d.parked.drop()
+		n.receiver.DropStaging()
 	case replica.StartAttempt, replica.StartLink:
 		// Publish first: nobody may see data arrive in a state that receives none.
 		d.publish(q.cause)
 		if d.m.Group != from.Group || d.m.Epoch != from.Epoch {
 			// Failures with the last primary say nothing about this one.
-			n.retry.Reset()
+			n.receiver.Retry.Reset()
 		}
 		d.startAttempt(a.Attempt, a.Kind == replica.StartLink)
 	case replica.Install:
-		if d.attempt != nil && d.attempt.number == a.Attempt {
-			close(d.attempt.install)
+		if d.attempt != nil && d.attempt.Number() == a.Attempt {
+			d.attempt.Install()
 		}
 	case replica.OpenReign:
 		d.openReign()
@@ -326,15 +326,14 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 }
 
 func (d *driver) startAttempt(number replica.Attempt, untilUp bool) {
-	d.attempt = newAttempt(d.n, d.m, number, untilUp, d.parked)
-	d.attempt.start()
+	d.attempt = d.n.receiver.Start(d.m, number, untilUp)
 }
 
 func (d *driver) stopAttempt(number replica.Attempt) {
-	if d.attempt == nil || d.attempt.number != number {
+	if d.attempt == nil || d.attempt.Number() != number {
 		return
 	}
-	d.attempt.stop()
+	d.attempt.Stop()
 	d.attempt = nil
 }
 
@@ -371,5 +370,4 @@ var (
 	errPatience  = errors.New("the first copy of the data made no progress within SyncPatience")
 	errMovedOn   = errors.New("the cluster's view has changed meanwhile")
 	errResetting = errors.New("a reset of this node was ordered")
-	errSilent    = errors.New("nothing was heard from the primary")
 )

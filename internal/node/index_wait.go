@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -49,7 +50,7 @@ func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*s
 			s.prompt.Store(true)
 			s.kick()
 		}
-		if n.tasks.Sleep(ctx, 2*indexPause) != nil {
+		if n.tasks.Sleep(ctx, 2*wire.IndexPause) != nil {
 			n.log.Warn("the key index of a replica is not ready in time, so its scans will be slow",
 				"op", op, "replica", links[0].member.Node)
 			return

@@ -64,7 +64,7 @@ func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, o
 	case err != nil:
 		return err
 	}
-	if err = errors.Join(s.Cause, n.sync.snapshot().Err); err != nil {
+	if err = errors.Join(s.Cause, n.receiver.Progress().Err); err != nil {
 		return err
 	}
 	return fmt.Errorf("%w: the attempt was ended", kverr.ErrRecovering)
@@ -84,7 +84,7 @@ func (n *Node) placed(s *state.Snapshot, id cluster.GroupID, since uint64) bool 
 		return false
 	}
 	return s.Machine.State == replica.Following ||
-		n.counters.syncDone.Load() > since && !s.Machine.Info().Recovering
+		n.receiver.Counts.Done.Load() > since && !s.Machine.Info().Recovering
 }
 
 // replaced reports whether more syncs than since have been completed, and the node follows. Then a
@@ -94,7 +94,7 @@ func (n *Node) replaced(id cluster.GroupID, since uint64) bool {
 	m := n.state.Load().Machine
 	switch m.State {
 	case replica.Following, replica.Resyncing, replica.Stale:
-		return m.Group == id && n.counters.syncDone.Load() > since
+		return m.Group == id && n.receiver.Counts.Done.Load() > since
 	}
 	return false
 }
@@ -106,7 +106,7 @@ func (n *Node) missing(s *state.Snapshot, id cluster.GroupID) error {
 		return fmt.Errorf("%w: "+f, append([]any{kverr.ErrRecovering}, args...)...)
 	}
 	g, ok := n.coord.View().Groups[id]
-	p := n.sync.snapshot()
+	p := n.receiver.Progress()
 	switch {
 	case ok && g.Primary == n.state.Member():
 		return why("this node is named primary, and is %v: it has no lease yet", s.Machine.State)

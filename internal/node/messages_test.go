@@ -8,10 +8,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/replica"
 )
 
 var testStamp = wire.Stamp{Group: cluster.GroupID{1, 2}, Epoch: 7, From: 8, To: 9, Attempt: 10}
@@ -219,28 +217,5 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	}
 	if _, err := decodesOps(encoded(func(e *codec.Encoder) { request.PutOps(e, make([]request.Op, request.MaxBatchOps+1)) })); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("too many operations: %v", err)
-	}
-}
-
-func TestStampBindsToAttempt(t *testing.T) {
-	n := &Node{inc: 9}
-	a := &attempt{n: n, number: 10, Link: uplink.Link{Group: testStamp.Group, Epoch: 7}}
-	if !a.mine(testStamp) {
-		t.Fatal("the attempt's own message is not its own")
-	}
-	a.primary = 8
-	if !a.mine(testStamp) {
-		t.Fatal("not its own, once the primary is known")
-	}
-	for name, s := range map[string]wire.Stamp{
-		"group":                  {Group: cluster.GroupID{9}, Epoch: 7, From: 8, To: 9, Attempt: 10},
-		"epoch":                  {Group: testStamp.Group, Epoch: 6, From: 8, To: 9, Attempt: 10},
-		"sender's incarnation":   {Group: testStamp.Group, Epoch: 7, From: 1, To: 9, Attempt: 10},
-		"receiver's incarnation": {Group: testStamp.Group, Epoch: 7, From: 8, To: 1, Attempt: 10},
-		"attempt":                {Group: testStamp.Group, Epoch: 7, From: 8, To: 9, Attempt: replica.Attempt(9)},
-	} {
-		if a.mine(s) {
-			t.Errorf("a message with another %s is taken for its own", name)
-		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/pull"
+	"github.com/hessonite/kv/internal/node/receiver"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
@@ -51,8 +52,7 @@ type Node struct {
 	writeIDs  writeIDs
 	observers observers
 	link      *uplink.Tracker
-	sync      syncStatus
-	retry     wait.Backoff
+	receiver  *receiver.Receiver
 	counters  counters
 	changes   changes
 	surveys   *survey.Rounds[survey.Result]
@@ -85,7 +85,6 @@ type Node struct {
 	load      loadWatch
 
 	sendLimit, syncLimit *wait.Limiter
-	run                  entryBatch // used only by the attempt that applies the log
 
 	tasks    *wait.Tasks // everything that runs in the background
 	loops    errgroup.Group
@@ -129,13 +128,16 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	}
 	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
 	n.sendLimit, n.syncLimit = cfg.Limits()
-	n.retry = wait.Backoff{Min: cfg.RetryMin, Max: cfg.RetryMax}
 	n.sessions.m = map[cluster.NodeID]*session{}
 	n.clients = newClients(n)
 	n.writeIDs.sender = drawSender()
-	n.sync.n, n.load.n = n, n
+	n.load.n = n
 	n.drv = newDriver(n)
 	n.proposals = newProposals(n)
+	n.receiver = receiver.New(receiver.Env{
+		Config: n.cfg, State: n.state, Log: n.ring, Link: n.link, Limit: n.syncLimit,
+		Post: n.drv.post, Flush: n.flush, HasBase: n.hasBase, Propose: n.propose,
+	})
 	n.lease = lease.New(lease.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Post: n.drv.post,
 		Resetting: func() bool { return n.resetting.Load() != nil },

@@ -152,7 +152,7 @@ func (n *Node) resettable(v cluster.View) bool {
 // given up.
 func (n *Node) waitMember(ctx context.Context, g cluster.GroupID) error {
 	unlisted := false
-	err := n.waitPlace(ctx, g, n.counters.syncDone.Load(), func(s *state.Snapshot) bool {
+	err := n.waitPlace(ctx, g, n.receiver.Counts.Done.Load(), func(s *state.Snapshot) bool {
 		_, member, listed := routing.Membership(n.coord.View(), n.state.Member())
 		unlisted = !listed
 		return !listed || s.Machine.State == replica.Failed ||

@@ -37,7 +37,7 @@ func (n *Node) replicate(ctx context.Context, primary cluster.NodeID, async, sta
 	}
 	n.waitAnnounced(ctx)
 	former, _, wasMember := routing.Membership(n.coord.View(), n.state.Member())
-	since := n.counters.syncDone.Load()
+	since := n.receiver.Counts.Done.Load()
 	leading := wasMember && n.leadsNothing() // it leads an empty group: nothing to restore
 	idle := n.stray(n.coord.View()) != nil   // nobody has ordered it into its former group
 	if wasMember && former.ID == g.ID && n.state.Load().Machine.State != replica.Unassigned {

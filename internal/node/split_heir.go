@@ -1,8 +1,6 @@
 package node
 
 import (
-	"context"
-
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
@@ -45,21 +43,6 @@ func (d *driver) takeName(g cluster.Group) error {
 		return err
 	}
 	return n.engine.SetHistory(n.engine.Base().History.Fork(g.ID))
-}
-
-// waitFirstPrimary waits, for a lease at most, while a group that came out of a split has never had
-// a primary. After a dial in vain the attempt would pause, and the first writes would wait for it.
-func (a *attempt) waitFirstPrimary(ctx context.Context) {
-	had := func(v cluster.View) bool {
-		g := v.Groups[a.Group]
-		return g.Birth.IsZero() || g.Epoch > g.Birth.Epoch
-	}
-	if !a.untilUp || had(a.n.coord.View()) {
-		return
-	}
-	ctx, cancel := a.n.cfg.WithTimeout(ctx, a.n.cfg.Lease())
-	defer cancel()
-	_ = a.n.state.WaitView(ctx, had)
 }
 
 // mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a

@@ -174,7 +174,7 @@ func (s *split) ready() error {
 // showPlan lets a replica tell its primary which view it knows, while a split is planned.
 func (d *driver) showPlan(v cluster.View) {
 	a := d.attempt
-	if a != nil && !v.Groups[a.Group].Splitting.IsZero() && a.knows.Swap(v.Version) != v.Version {
-		a.WakeAck()
+	if a != nil && !v.Groups[a.Group].Splitting.IsZero() {
+		a.ShowView(v.Version)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/uplink"
-	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -20,12 +19,8 @@ type counters struct {
 	staleEvents, staleMessages, transitions atomic.Uint64
 	// As primary: offers that were answered with log only, with a delta, or in full.
 	syncLog, syncDelta, syncFull atomic.Uint64
-	// As replica: answers with log only, and answers with shards.
-	gotLog, gotStaged    atomic.Uint64
-	syncDone, syncFailed atomic.Uint64
-	droppedTail          atomic.Uint64
-	expired              atomic.Int64
-	flaps                flaps
+	expired                      atomic.Int64
+	flaps                        flaps
 	// By state.
 	entered [replica.Closed + 1]atomic.Uint64
 }
@@ -54,14 +49,6 @@ func (c *counters) syncKind(k storage.StageKind) {
 		c.syncDelta.Add(1)
 	case storage.StageFull:
 		c.syncFull.Add(1)
-	}
-}
-
-func (c *counters) syncAnswered(a *wire.Answer) {
-	if a.Streams == 0 {
-		c.gotLog.Add(1)
-	} else {
-		c.gotStaged.Add(1)
 	}
 }
 
@@ -165,12 +152,12 @@ func (n *Node) Status() Status {
 	s.CanRead = serving != nil
 	// A node that was stopped or suspended may not have noticed yet that its lease is over.
 	s.CanWrite = serving != nil && serving.Write && n.lease.HeldBy(serving.Term)
-	c := &n.counters
-	s.StaleEvents, s.StaleMessages = c.staleEvents.Load(), c.staleMessages.Load()
+	c, received := &n.counters, &n.receiver.Counts
+	s.StaleEvents, s.StaleMessages = c.staleEvents.Load(), c.staleMessages.Load()+received.StaleMessages.Load()
 	s.Transitions, s.Flaps = c.transitions.Load(), c.flaps.count.Load()
 	s.SyncsLog, s.SyncsDelta, s.SyncsFull = c.syncLog.Load(), c.syncDelta.Load(), c.syncFull.Load()
-	s.SyncsDone, s.SyncsFailed = c.syncDone.Load(), c.syncFailed.Load()
-	s.DroppedTail, s.Entered = c.droppedTail.Load(), c.statesEntered()
+	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
+	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired, s.CertExpires = n.evict.count.Load(), c.expired.Load(), n.certExpires()
 	g, ok := v.Groups[snap.Machine.Group]
 	if ok {
@@ -192,7 +179,7 @@ func (n *Node) Status() Status {
 	lastReign, _ := base.History.Last()
 	s.Holds, s.HoldsEpoch = base.History.Group, lastReign.Epoch
 	n.describeSplit(&s, g, snap.Term)
-	s.Sync = n.sync.snapshot()
+	s.Sync = n.receiver.Progress()
 	return s
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
 )
 
 // chase detects a replica that receives the log but does not come closer to its end, because
@@ -37,7 +38,7 @@ func (s *session) fellBehind(sent int64, took time.Duration) {
 }
 
 // slowLaps is the number of slow laps in a row after which writers are slowed down. Fewer may come
-// from a burst of writes, which passes. A lap is slow if it took longer than lapTime and did not
+// from a burst of writes, which passes. A lap is slow if it took longer than wire.LapTime and did not
 // reduce the distance to the log's end by a quarter.
 const slowLaps = 3
 
@@ -50,7 +51,7 @@ func (c *chase) advance(sent int64, at, end cluster.LSN, left int64, now time.Ti
 		return 0
 	}
 	took := now.Sub(c.began)
-	if c.goal > 0 && took > lapTime && left > c.left/4*3 {
+	if c.goal > 0 && took > wire.LapTime && left > c.left/4*3 {
 		c.slow++
 	} else {
 		c.slow = 0

@@ -1,17 +1,11 @@
 package node
 
 import (
-	"context"
-	"fmt"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/replica"
-	"github.com/hessonite/kv/transport"
 )
 
 // What a primary whose store ends at 200, in its second epoch since 101, sends to a replica.
@@ -72,24 +66,5 @@ func TestPlanSync(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestEventFor(t *testing.T) {
-	for _, c := range []struct {
-		err  error
-		want replica.EventKind
-	}{
-		{fmt.Errorf("replay: %w", replog.ErrBehind), replica.Behind},
-		{fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, context.Canceled)), replica.LinkLost},
-		{errSilent, replica.LinkLost},
-		{transport.ErrClosed, replica.LinkLost},
-		{kverr.Both(kverr.ErrStorage, storage.ErrDisk), replica.StorageFault},
-		{kverr.Both(kverr.ErrFull, storage.ErrFull), replica.AttemptFailed},
-		{errMovedOn, replica.AttemptFailed},
-	} {
-		if got := eventFor(c.err); got != c.want {
-			t.Errorf("%v: %v, want %v", c.err, got, c.want)
-		}
 	}
 }

@@ -148,7 +148,7 @@ func (r *round) part(index uint8) []cluster.Shard {
 
 func (n *Node) streamShards(ctx context.Context, stream transport.Stream, s *session, r *round, index uint8) error {
 	shards := r.part(index)
-	w := checkpoint.NewWriter(frameSink{ctx, stream}, streamTag(s.stamp.Attempt, r.id))
+	w := checkpoint.NewWriter(frameSink{ctx, stream}, wire.StreamTag(s.stamp.Attempt, r.id))
 	err := w.Header(checkpoint.Header{
 		History: r.ans.History, Bytes: -1, Entries: -1, Shards: shards,
 	})

@@ -1,4 +1,4 @@
-package node
+package receiver
 
 import (
 	"context"
@@ -17,20 +17,20 @@ import (
 var errPrimaryLacks = errors.New("the primary lacks committed records")
 
 // keepCommitted ends the attempt and stops the group if the answer would drop committed records.
-func (a *attempt) keepCommitted(ctx context.Context, ans *wire.Answer) error {
-	n := a.n
-	missing := n.link.LastCommit.MissingIn(ans, n.engine.Base())
+func (a *Attempt) keepCommitted(ctx context.Context, ans *wire.Answer) error {
+	rcv := a.rcv
+	missing := rcv.link.LastCommit.MissingIn(ans, rcv.engine.Base())
 	if missing == 0 {
 		return nil
 	}
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := rcv.cfg.WithTimeout(ctx, rcv.cfg.ProposeTimeout)
 	defer cancel()
-	_, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
+	_, err := rcv.env.Propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		g, ok := v.Groups[a.Group]
 		if !ok || g.Epoch != a.Epoch || g.Transition.Kind == cluster.Failover {
 			return nil, nil // the next attempt looks at the next primary
 		}
-		return cluster.BeginDispute(g, n.cfg.ID), nil
+		return cluster.BeginDispute(g, rcv.cfg.ID), nil
 	})
 	return errors.Join(fmt.Errorf("%w: this node keeps %d of them", errPrimaryLacks, missing), err)
 }

@@ -1,4 +1,4 @@
-package node
+package receiver
 
 import (
 	"context"
@@ -20,6 +20,8 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
+var errSilent = errors.New("nothing was heard from the primary")
+
 // parking keeps the staging store of an attempt that has ended, so that the next attempt can
 // continue with it. Attempts run one at a time, and the driver touches the store only between them.
 type parking struct{ staging storage.Staging }
@@ -31,15 +33,15 @@ func (p *parking) drop() {
 	}
 }
 
-// attempt is one try of a replica to catch up with its primary, and then to follow it. It dials the
+// Attempt is one try of a replica to catch up with its primary, and then to follow it. It dials the
 // primary and offers what the node has. It receives shards into the staging store, and then the log
 // that follows them. Once it has caught up, it applies the log for as long as the link lasts.
 //
-// An attempt that ends by itself reports the reason to the state machine, as one event. When stop
+// An Attempt that ends by itself reports the reason to the state machine, as one event. When stop
 // returns, everything that the attempt started has ended.
-type attempt struct {
+type Attempt struct {
 	uplink.Link
-	n       *Node
+	rcv     *Receiver
 	number  replica.Attempt
 	untilUp bool // keep dialling until the primary accepts
 	parked  *parking
@@ -63,16 +65,21 @@ type attempt struct {
 	onBase  bool // the log is applied to the base, which is a prefix of history
 }
 
-func newAttempt(n *Node, m replica.Machine, number replica.Attempt, untilUp bool, parked *parking) *attempt {
-	return &attempt{
+// Start begins an attempt to sync with the primary of the machine's group and epoch. With untilUp
+// it keeps dialling until the primary accepts. The attempt before it must have ended.
+func (rcv *Receiver) Start(m replica.Machine, number replica.Attempt, untilUp bool) *Attempt {
+	a := &Attempt{
 		Link: uplink.Link{
-			Group: m.Group, Epoch: m.Epoch, Done: make(chan struct{}), AckWake: make(chan struct{}, 1),
+			Group: m.Group, Epoch: m.Epoch,
+			Done: make(chan struct{}), AckWake: make(chan struct{}, 1),
 		},
-		n: n, number: number, untilUp: untilUp, parked: parked, install: make(chan struct{}),
+		rcv: rcv, number: number, untilUp: untilUp, parked: &rcv.parked, install: make(chan struct{}),
 	}
+	a.start()
+	return a
 }
 
-func (a *attempt) start() {
+func (a *Attempt) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel, a.stopped = cancel, ctx.Done()
 	go func() {
@@ -89,9 +96,9 @@ func (a *attempt) start() {
 			err = kverr.Both(kverr.ErrFull, err) // there is no room for the sync
 		}
 		if !a.InStep.Load() {
-			a.n.retry.Failed() // the next attempt waits, even if this one was refused at once
+			a.rcv.Retry.Failed() // the next attempt waits, even if this one was refused at once
 		}
-		a.n.sync.failed(err)
+		a.rcv.status.failed(err)
 		a.post(eventFor(err), err)
 	}()
 }
@@ -110,32 +117,45 @@ func eventFor(err error) replica.EventKind {
 	return replica.AttemptFailed
 }
 
-// stop ends the attempt, and waits until it has ended.
-func (a *attempt) stop() {
+// Number returns the number that the state machine has given to the attempt.
+func (a *Attempt) Number() replica.Attempt { return a.number }
+
+// Install lets the attempt install its staging store. The driver calls it at most once.
+func (a *Attempt) Install() { close(a.install) }
+
+// ShowView tells the primary the version of a view that this node knows.
+func (a *Attempt) ShowView(version uint64) {
+	if a.knows.Swap(version) != version {
+		a.WakeAck()
+	}
+}
+
+// Stop ends the attempt, and waits until it has ended.
+func (a *Attempt) Stop() {
 	a.cancel()
 	<-a.Done
 }
 
-func (a *attempt) post(kind replica.EventKind, cause error) {
-	a.n.drv.post(replica.Event{
-		Kind: kind, Attempt: a.number, View: a.n.coord.View().Version,
+func (a *Attempt) post(kind replica.EventKind, cause error) {
+	a.rcv.env.Post(replica.Event{
+		Kind: kind, Attempt: a.number, View: a.rcv.coord.View().Version,
 	}, cause)
 }
 
-func (a *attempt) run(ctx context.Context) error {
+func (a *Attempt) run(ctx context.Context) error {
 	if a.parked.staging != nil && a.parked.staging.History().Group != a.Group {
 		a.parked.drop()
 	}
-	a.n.sync.begin(a.number, a.parked.staging == nil)
+	a.rcv.status.begin(a.number, a.parked.staging == nil)
 	if err := a.connect(ctx); err != nil {
 		return err
 	}
 	defer a.Stream.Close()
-	a.n.sync.connected(a.number, a.Stream.Peer().ID)
-	a.n.link.Up(&a.Link)
-	defer a.n.link.Down(&a.Link)
-	a.pulse = newPulse(a.Stream, min(a.n.cfg.LinkTimeout, a.n.cfg.LagTimeout)/4+beatSlack,
-		func() time.Duration { return a.n.cfg.StretchFor(a.Stream.Peer().ID, a.n.cfg.LinkTimeout) },
+	a.rcv.status.connected(a.number, a.Stream.Peer().ID)
+	a.rcv.link.Up(&a.Link)
+	defer a.rcv.link.Down(&a.Link)
+	a.pulse = newPulse(a.Stream, min(a.rcv.cfg.LinkTimeout, a.rcv.cfg.LagTimeout)/4+beatSlack,
+		func() time.Duration { return a.rcv.cfg.StretchFor(a.Stream.Peer().ID, a.rcv.cfg.LinkTimeout) },
 		a.look)
 	defer a.pulse.stop()
 	a.frames = make(chan transport.Frame, 4)
@@ -160,22 +180,22 @@ func (a *attempt) run(ctx context.Context) error {
 
 // connect dials the primary that the view names. With untilUp (the node is Stale) it keeps
 // dialling, with backoff, until the primary accepts.
-func (a *attempt) connect(ctx context.Context) error {
+func (a *Attempt) connect(ctx context.Context) error {
 	a.waitFirstPrimary(ctx)
 	for {
-		if d := a.n.retry.Left(); d > 0 && a.untilUp {
+		if d := a.rcv.Retry.Left(); d > 0 && a.untilUp {
 			select {
 			case <-time.After(d):
 			case <-ctx.Done():
 				return ctx.Err()
 			}
 		}
-		err := a.n.cfg.Hooks.At("dial")
+		err := a.rcv.cfg.Hooks.At("dial")
 		if err == nil {
 			err = a.dial(ctx)
 		}
 		if err == nil {
-			err = a.n.cfg.Hooks.At("dialled")
+			err = a.rcv.cfg.Hooks.At("dialled")
 		}
 		if err == nil {
 			a.post(replica.LinkUp, nil)
@@ -187,23 +207,23 @@ func (a *attempt) connect(ctx context.Context) error {
 		if !a.untilUp {
 			return err
 		}
-		a.n.retry.Failed()
-		a.n.sync.failed(err)
+		a.rcv.Retry.Failed()
+		a.rcv.status.failed(err)
 	}
 }
 
-func (a *attempt) dial(ctx context.Context) error {
-	v := a.n.coord.View()
+func (a *Attempt) dial(ctx context.Context) error {
+	v := a.rcv.coord.View()
 	g, ok := v.Groups[a.Group]
 	if !ok || g.Primary.IsZero() || g.Transition.Kind == cluster.Failover {
 		return fmt.Errorf("%w: group %v has no primary now", kverr.ErrNoOwner, a.Group)
 	}
-	if g.Primary == a.n.state.Member() {
+	if g.Primary == a.rcv.state.Member() {
 		return fmt.Errorf("%w: this node is named primary", kverr.ErrBusy)
 	}
-	ctx, cancel := a.n.cfg.WithTimeout(ctx, a.n.cfg.ConnectTimeout)
+	ctx, cancel := a.rcv.cfg.WithTimeout(ctx, a.rcv.cfg.ConnectTimeout)
 	defer cancel()
-	s, err := a.n.cfg.Transport.Dial(ctx,
+	s, err := a.rcv.cfg.Transport.Dial(ctx,
 		transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}, wire.ProtoReplicate)
 	if err != nil {
 		return fmt.Errorf("dial primary %q: %w", g.Primary.Node, err)
@@ -219,12 +239,12 @@ const beatSlack = 50 * time.Millisecond
 
 // look is called while no whole frame arrives. Bytes of a frame are as good a sign of life, and of
 // progress, as a whole one. If the primary has been silent for too long, look closes the link.
-func (a *attempt) look(bytes int64, silent bool) {
+func (a *Attempt) look(bytes int64, silent bool) {
 	switch {
 	case bytes > 0:
-		a.n.link.Heard(0)
+		a.rcv.link.Heard(0)
 		if !a.InStep.Load() {
-			a.n.sync.part(bytes)
+			a.rcv.status.part(bytes)
 		}
 		a.lives.Store(true)
 		a.WakeAck()
@@ -235,14 +255,14 @@ func (a *attempt) look(bytes int64, silent bool) {
 }
 
 // read receives frames until the link ends. Each frame is a sign of life.
-func (a *attempt) read(ctx context.Context) error {
+func (a *Attempt) read(ctx context.Context) error {
 	for {
 		f, err := a.Stream.Recv(ctx)
 		if err != nil {
 			return fmt.Errorf("link to the primary: %w", kverr.Both(transport.ErrBroken, err))
 		}
 		a.pulse.frame()
-		a.n.link.Heard(f.Len())
+		a.rcv.link.Heard(f.Len())
 		select {
 		case a.frames <- f:
 			continue
@@ -261,7 +281,7 @@ func (a *attempt) read(ctx context.Context) error {
 // acknowledge reports to the primary how far the base has come. It does so as often as it can send:
 // whatever is applied meanwhile shares the next acknowledgement. An acknowledgement without a probe
 // that repeats the last LSN means that part of the next record has arrived since.
-func (a *attempt) acknowledge(ctx context.Context) error {
+func (a *Attempt) acknowledge(ctx context.Context) error {
 	var told cluster.LSN
 	var shown uint64
 	var age uplink.AgeProbes
@@ -271,8 +291,8 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		now := a.n.cfg.Clock.Now()
-		age.Step(a.n.link, &a.Link, now)
+		now := a.rcv.cfg.Clock.Now()
+		age.Step(a.rcv.link, &a.Link, now)
 		probe := a.Probes.Ask(now)
 		if !a.InStep.Load() {
 			continue // nothing is acknowledged before the base has caught up
@@ -280,7 +300,7 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 		if err := a.index.step(ctx, a); err != nil {
 			return err
 		}
-		m := wire.Ack{Stamp: a.stamp(), LSN: a.n.engine.Base().LSN, InStep: true, Probe: probe}
+		m := wire.Ack{Stamp: a.stamp(), LSN: a.rcv.engine.Base().LSN, InStep: true, Probe: probe}
 		if knows := a.knows.Load(); knows != shown {
 			m.View, shown = knows, knows
 		} else if probe != 0 {
@@ -301,14 +321,14 @@ func (a *attempt) acknowledge(ctx context.Context) error {
 	}
 }
 
-func (a *attempt) stamp() wire.Stamp {
-	return wire.Stamp{Group: a.Group, Epoch: a.Epoch, From: a.n.inc, To: a.primary, Attempt: a.number}
+func (a *Attempt) stamp() wire.Stamp {
+	return wire.Stamp{Group: a.Group, Epoch: a.Epoch, From: a.rcv.cfg.Incarnation, To: a.primary, Attempt: a.number}
 }
 
 // follow runs the attempt on a link. It makes an offer, and receives the shards that the primary
 // streams. It repeats that until the log alone is enough. Then it applies the log until the link
 // ends.
-func (a *attempt) follow(ctx context.Context) error {
+func (a *Attempt) follow(ctx context.Context) error {
 	first := true
 	for {
 		ans, err := a.negotiate(ctx)
@@ -341,16 +361,16 @@ func (a *attempt) follow(ctx context.Context) error {
 }
 
 // negotiate offers what the node has, and waits for the primary's answer.
-func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
-	n := a.n
+func (a *Attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
+	rcv := a.rcv
 	// The offer shows only what is committed. The primary would send again what is still pending,
 	// and it would be applied twice.
-	if err := n.flush(ctx); err != nil {
+	if err := rcv.env.Flush(ctx); err != nil {
 		return nil, err
 	}
-	o := &wire.Offer{Stamp: a.stamp(), Member: n.state.Member()}
-	if g, ok := n.coord.View().Groups[a.Group]; ok && n.hasBase(g) {
-		o.HasBase, o.Base, o.Changed = true, n.engine.Base(), n.engine.Changed()
+	o := &wire.Offer{Stamp: a.stamp(), Member: rcv.state.Member()}
+	if g, ok := rcv.coord.View().Groups[a.Group]; ok && rcv.env.HasBase(g) {
+		o.HasBase, o.Base, o.Changed = true, rcv.engine.Base(), rcv.engine.Changed()
 	}
 	if s := a.parked.staging; s != nil {
 		o.Staging, o.History = true, s.History()
@@ -358,7 +378,7 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 			o.Positions[i] = s.Position(cluster.Shard(i))
 		}
 	}
-	if err := n.cfg.Hooks.At("offer"); err != nil {
+	if err := rcv.cfg.Hooks.At("offer"); err != nil {
 		return nil, err
 	}
 	if err := a.Stream.Send(ctx, transport.Frame{Head: o.Encode()}); err != nil {
@@ -379,12 +399,11 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 				return nil, err
 			}
 			if !a.mine(ans.Stamp) {
-				n.counters.staleMessages.Add(1)
+				rcv.Counts.StaleMessages.Add(1)
 				continue
 			}
 			a.primary, a.history, a.end = ans.Stamp.From, ans.History, ans.End
-			n.counters.syncAnswered(ans)
-			return ans, n.cfg.Hooks.At("answered")
+			return ans, rcv.cfg.Hooks.At("answered")
 		case wire.KindRefuse:
 			r, err := wire.DecodeRefusal(&d)
 			if err != nil {
@@ -399,12 +418,12 @@ func (a *attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 
 // mine reports whether a message belongs to this attempt and comes from the primary that answered
 // it.
-func (a *attempt) mine(s wire.Stamp) bool {
-	return s.Group == a.Group && s.Epoch == a.Epoch && s.To == a.n.inc && s.Attempt == a.number &&
+func (a *Attempt) mine(s wire.Stamp) bool {
+	return s.Group == a.Group && s.Epoch == a.Epoch && s.To == a.rcv.cfg.Incarnation && s.Attempt == a.number &&
 		(a.primary == 0 || s.From == a.primary)
 }
 
-func (a *attempt) frame(ctx context.Context) (transport.Frame, error) {
+func (a *Attempt) frame(ctx context.Context) (transport.Frame, error) {
 	select {
 	case f := <-a.frames:
 		if len(f.Head) == 0 {
@@ -414,4 +433,19 @@ func (a *attempt) frame(ctx context.Context) (transport.Frame, error) {
 	case <-ctx.Done():
 		return transport.Frame{}, ctx.Err()
 	}
+}
+
+// waitFirstPrimary waits, for a lease at most, while a group that came out of a split has never had
+// a primary. After a dial in vain the attempt would pause, and the first writes would wait for it.
+func (a *Attempt) waitFirstPrimary(ctx context.Context) {
+	had := func(v cluster.View) bool {
+		g := v.Groups[a.Group]
+		return g.Birth.IsZero() || g.Epoch > g.Birth.Epoch
+	}
+	if !a.untilUp || had(a.rcv.coord.View()) {
+		return
+	}
+	ctx, cancel := a.rcv.cfg.WithTimeout(ctx, a.rcv.cfg.Lease())
+	defer cancel()
+	_ = a.rcv.state.WaitView(ctx, had)
 }

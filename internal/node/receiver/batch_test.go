@@ -1,4 +1,4 @@
-package node
+package receiver
 
 import (
 	"errors"
@@ -8,8 +8,12 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -42,7 +46,7 @@ func (e *watchedEngine) Apply(lsn cluster.LSN, recs []record.Record) error {
 func entries(t *testing.T, value int, counts ...int) []byte {
 	t.Helper()
 	r := replog.New(1<<30, 0, false)
-	r.OpenGate(testEpoch, 1)
+	r.OpenGate(1, 1)
 	var seen [cluster.NumShards]bool
 	next := 0
 	for _, n := range counts {
@@ -53,9 +57,11 @@ func entries(t *testing.T, value int, counts ...int) []byte {
 				continue
 			}
 			seen[cluster.KeySlot([]byte(key)).Shard()] = true
-			recs = append(recs, rec(key, value))
+			recs = append(recs, record.Record{
+				Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: make([]byte, value),
+			})
 		}
-		if _, err := r.Append(testEpoch, recs); err != nil {
+		if _, err := r.Append(1, recs); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -141,18 +147,19 @@ func TestRunFails(t *testing.T) {
 // or a reign that this node opens would begin before what it has acknowledged.
 func TestRingKeepsUpWithTheBase(t *testing.T) {
 	e := memory.New(memory.Options{})
-	n := bareNode()
-	n.cfg.Engine, n.engine, n.ring = e, e, replog.New(1<<20, 0, false)
-	n.sync.n = n
+	cfg := &config.Config{Engine: e, Clock: clock.New()}
+	rcv := New(Env{
+		Config: cfg, Log: replog.New(1<<20, 0, false), Link: uplink.New(cfg, state.New(cfg)),
+	})
 	counts := make([]int, 40)
 	for i := range counts {
 		counts[i] = 1
 	}
 	b := entries(t, 10, counts...)
 	b[len(b)-1-10-2] ^= 1 // in the key of the last one
-	a := &attempt{n: n}
+	a := &Attempt{rcv: rcv}
 	at, err := a.applyToBase(t.Context(), 0, b)
-	if _, end := n.ring.Bounds(); err == nil || at == 0 || end != at || e.Base().LSN != at {
+	if _, end := rcv.ring.Bounds(); err == nil || at == 0 || end != at || e.Base().LSN != at {
 		t.Errorf("%v: applied up to %d, the base is at %d, the ring ends at %d", err, at, e.Base().LSN, end)
 	}
 	// Who stands before the end of the reign before is not given the first record of the next.

@@ -1,4 +1,4 @@
-package node
+package receiver
 
 import (
 	"context"
@@ -19,27 +19,27 @@ import (
 // If shards were staged, it first applies the log to the staging store. When that is one consistent
 // prefix and has caught up with the primary, replay has it installed. From then on it applies the
 // log to the base. If the log alone was enough (ans.InPlace), it does so from the start.
-func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
-	n := a.n
-	if err := n.cfg.Hooks.At("log"); err != nil {
+func (a *Attempt) replay(ctx context.Context, ans *wire.Answer) error {
+	rcv := a.rcv
+	if err := rcv.cfg.Hooks.At("log"); err != nil {
 		return err
 	}
 	at := ans.LogFrom
 	a.laps = catchUp{goal: ans.End, began: time.Now()}
 	if !ans.InPlace {
-		n.sync.replaying(false)
+		rcv.status.replaying(false)
 		var err error
 		if at, err = a.replayStaged(ctx, at); err != nil {
 			return err
 		}
 	} else {
-		if err := n.engine.SetHistory(ans.History); err != nil {
+		if err := rcv.engine.SetHistory(ans.History); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
 		}
-		if _, end := n.ring.Bounds(); end != at {
-			n.ring.Restart(at)
+		if _, end := rcv.ring.Bounds(); end != at {
+			rcv.ring.Restart(at)
 		}
-		n.sync.replaying(true)
+		rcv.status.replaying(true)
 	}
 	a.onBase = true
 	for {
@@ -58,10 +58,10 @@ func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
 			return err
 		}
 		if !a.InStep.Load() {
-			n.sync.replayed(len(body), a.behind)
+			rcv.status.replayed(len(body), a.behind)
 		}
-		if n.disk == nil { // a disk reports its commits itself
-			n.link.BaseAdvanced()
+		if rcv.disk == nil { // a disk reports its commits itself
+			rcv.link.BaseAdvanced()
 			a.WakeAck()
 		}
 	}
@@ -70,21 +70,21 @@ func (a *attempt) replay(ctx context.Context, ans *wire.Answer) error {
 // caughtUp records that the base has caught up. It comes before the event for the state machine. So
 // code that sees the state Following also sees that the sync is done, and can wait for a fresh
 // read.
-func (a *attempt) caughtUp() {
+func (a *Attempt) caughtUp() {
 	a.InStep.Store(true)
-	if old := a.n.link.Parted.Load(); old != &a.Link {
-		a.n.link.Parted.CompareAndSwap(old, nil)
+	if old := a.rcv.link.Parted.Load(); old != &a.Link {
+		a.rcv.link.Parted.CompareAndSwap(old, nil)
 	}
-	a.n.retry.Reset()
-	a.n.sync.done()
-	a.n.link.BaseAdvanced()
+	a.rcv.Retry.Reset()
+	a.rcv.status.done()
+	a.rcv.link.BaseAdvanced()
 	a.WakeAck()
 }
 
 // replayStaged applies the log to the staging store until that has caught up, and has it installed.
 // It returns the LSN of the new base.
-func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN, error) {
-	n, s := a.n, a.parked.staging
+func (a *Attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN, error) {
+	rcv, s := a.rcv, a.parked.staging
 	var recs []record.Record
 	for {
 		if at >= s.Target() && a.laps.inStep(at, a.end, time.Now()) {
@@ -110,10 +110,10 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 			at, body = lsn, body[used:]
 		}
 		if size > 0 {
-			n.sync.replayed(size, a.behind)
+			rcv.status.replayed(size, a.behind)
 		}
 	}
-	if err := n.cfg.Hooks.At("caughtup"); err != nil {
+	if err := rcv.cfg.Hooks.At("caughtup"); err != nil {
 		return at, err
 	}
 	a.post(replica.CaughtUp, nil)
@@ -124,32 +124,32 @@ func (a *attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 	case <-a.stopped:
 		return at, context.Canceled // not ctx.Err(): ctx is a child, and may end a moment later
 	}
-	n.sync.installing()
-	if err := n.cfg.Hooks.At("install"); err != nil {
+	rcv.status.installing()
+	if err := rcv.cfg.Hooks.At("install"); err != nil {
 		return at, err
 	}
 	tail := a.ownTail()
 	// Empty the log first. It belongs to the old store, and nobody may read it by the new history.
-	n.ring.Restart(n.engine.Base().LSN)
+	rcv.ring.Restart(rcv.engine.Base().LSN)
 	if err := s.Install(at); err != nil {
 		return at, err
 	}
 	if tail > 0 {
-		n.counters.droppedTail.Add(tail)
-		n.log.Warn("records that a failover had dropped were dropped here too",
+		rcv.Counts.DroppedTail.Add(tail)
+		rcv.log.Warn("records that a failover had dropped were dropped here too",
 			"records", tail, "epoch", uint64(a.Epoch))
 	}
 	a.parked.staging = nil
-	n.ring.Restart(at)
+	rcv.ring.Restart(at)
 	a.caughtUp()
 	a.post(replica.Installed, nil)
-	return at, n.cfg.Hooks.At("installed")
+	return at, rcv.cfg.Hooks.At("installed")
 }
 
 // ownTail returns how many LSNs the base has beyond the end of the history that it shares with the
 // primary.
-func (a *attempt) ownTail() uint64 {
-	b := a.n.engine.Base()
+func (a *Attempt) ownTail() uint64 {
+	b := a.rcv.engine.Base()
 	if b.History.Group != a.Group {
 		return 0
 	}
@@ -158,7 +158,7 @@ func (a *attempt) ownTail() uint64 {
 
 // continues checks that the entry lsn is the next one in the history after the entry last. Its LSN
 // is one higher, or it is the first of a reign that took over the log up to last.
-func (a *attempt) continues(last, lsn cluster.LSN) error {
+func (a *Attempt) continues(last, lsn cluster.LSN) error {
 	if lsn == last+1 {
 		return nil
 	}
@@ -171,12 +171,12 @@ func (a *attempt) continues(last, lsn cluster.LSN) error {
 }
 
 // applyToBase applies entries to the base, in order, and copies them into the node's own log.
-func (a *attempt) applyToBase(
+func (a *Attempt) applyToBase(
 	ctx context.Context, at cluster.LSN, body []byte,
 ) (cluster.LSN, error) {
-	n := a.n
-	if n.disk != nil {
-		if err := n.disk.Pace(ctx); err != nil && ctx.Err() == nil {
+	rcv := a.rcv
+	if rcv.disk != nil {
+		if err := rcv.disk.Pace(ctx); err != nil && ctx.Err() == nil {
 			return at, kverr.Both(kverr.ErrStorage, err)
 		}
 	}
@@ -186,27 +186,27 @@ func (a *attempt) applyToBase(
 	var err error
 	for err == nil && len(rest) > 0 {
 		var size int
-		if size, err = n.run.decode(rest, at, a.continues); err != nil {
+		if size, err = rcv.batch.decode(rest, at, a.continues); err != nil {
 			break
 		}
 		if first == 0 {
-			first = n.run.first()
+			first = rcv.batch.first()
 		}
-		if at, err = n.run.apply(n.cfg.Engine, at); err == nil {
+		if at, err = rcv.batch.apply(rcv.engine, at); err == nil {
 			end, rest = at, rest[size:]
 		}
 	}
-	n.run.forget()
+	rcv.batch.forget()
 	if done := body[:len(body)-len(rest)]; len(done) > 0 {
 		// The log must contain what the base contains, even if a later entry was bad.
-		n.ring.CopyEntries(done, first, end)
+		rcv.ring.CopyEntries(done, first, end)
 	}
-	n.link.Touch()
+	rcv.link.Touch()
 	return at, err
 }
 
 // nextLog returns the entries in the next frame of the link, or nil if it brings none.
-func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
+func (a *Attempt) nextLog(ctx context.Context) ([]byte, error) {
 	f, err := a.frame(ctx)
 	if err != nil {
 		return nil, err
@@ -219,30 +219,30 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 		if !a.mine(m.Stamp) {
-			a.n.counters.staleMessages.Add(1)
+			a.rcv.Counts.StaleMessages.Add(1)
 			return nil, nil
 		}
 		a.end, a.behind = max(a.end, m.End), m.Behind
 		a.laps.heard = true
-		a.n.link.Beat(m)
+		a.rcv.link.Beat(m)
 		a.KeepIndex.Store(m.KeepIndex)
 		if a.onBase {
-			a.n.link.LastCommit.Note(&m)
+			a.rcv.link.LastCommit.Note(&m)
 		}
-		a.n.ring.Commits.Notify()
+		a.rcv.ring.Commits.Notify()
 		if a.Probes.Echo(m.Echo, m.End) {
-			a.n.link.Applied.Notify()
+			a.rcv.link.Applied.Notify()
 		}
 		if kind == wire.KindBeat {
 			// If Behind is set, the primary has more, and only its rate limit holds that back. The
 			// sync is not stuck.
-			if a.n.link.Touch(); m.Behind > 0 {
-				a.n.link.Gained()
+			if a.rcv.link.Touch(); m.Behind > 0 {
+				a.rcv.link.Gained()
 			}
 			a.WakeAck() // a probe may be due, or answered
 			return nil, nil
 		}
-		return f.Body, a.n.cfg.Hooks.At("entries")
+		return f.Body, a.rcv.cfg.Hooks.At("entries")
 	case wire.KindBehind:
 		return nil, fmt.Errorf("%w: the primary's log does not reach back", replog.ErrBehind)
 	case wire.KindRefuse:
@@ -258,7 +258,7 @@ func (a *attempt) nextLog(ctx context.Context) ([]byte, error) {
 
 // CatchUp decides when a replica has caught up, although the primary's log keeps growing. The
 // replica runs in laps. Each lap goes to where the log ended when the lap began. The replica has
-// caught up when a lap took no longer than lapTime, or when nothing is left.
+// caught up when a lap took no longer than wire.LapTime, or when nothing is left.
 //
 // The replica must also have heard from the primary since the replay began: the last position of a
 // dead primary does not prove that it has caught up.
@@ -268,13 +268,11 @@ type catchUp struct {
 	heard bool
 }
 
-const lapTime = 200 * time.Millisecond
-
 func (l *catchUp) inStep(at, end cluster.LSN, now time.Time) bool {
 	if at < l.goal || !l.heard {
 		return false
 	}
-	if at >= end || now.Sub(l.began) <= lapTime {
+	if at >= end || now.Sub(l.began) <= wire.LapTime {
 		return true
 	}
 	l.goal, l.began = end, now

@@ -1,4 +1,4 @@
-package node
+package receiver
 
 import (
 	"sync"
@@ -14,8 +14,8 @@ import (
 // syncStatus is the progress of the current sync, or of the last one. Several attempts and rounds
 // count as one sync, as long as each builds on what the earlier ones brought.
 type syncStatus struct {
-	n *Node
-	p checkpoint.Progress
+	rcv *Receiver
+	p   checkpoint.Progress
 
 	mu       sync.Mutex
 	from     cluster.NodeID // the primary of the last connection
@@ -43,7 +43,7 @@ func (s *syncStatus) begin(attempt replica.Attempt, fresh bool) {
 	}
 	s.linked = false
 	s.mu.Unlock()
-	s.n.link.Touch()
+	s.rcv.link.Touch()
 }
 
 // connected records that an attempt has reached a primary, perhaps after some tries. It clears the
@@ -77,7 +77,7 @@ func (s *syncStatus) expect(a *wire.Answer) {
 	s.p.Kind(kind)
 	s.p.Phase("receiving")
 	s.p.Expect(a.Bytes, a.Entries)
-	s.n.link.Touch()
+	s.rcv.link.Touch()
 }
 
 // beginShard corrects the estimate by the size in a shard's header. It assumes that the deltas that
@@ -122,7 +122,7 @@ func (s *syncStatus) part(bytes int64) {
 	s.ahead += more
 	s.mu.Unlock()
 	s.p.Add(more, 0, time.Now())
-	s.n.link.Gained()
+	s.rcv.link.Gained()
 	s.report()
 }
 
@@ -138,7 +138,7 @@ func (s *syncStatus) whole(bytes int) int64 {
 
 func (s *syncStatus) received(bytes, entries int) {
 	s.p.Add(s.whole(bytes), int64(entries), time.Now())
-	s.n.link.Gained()
+	s.rcv.link.Gained()
 	s.report()
 }
 
@@ -148,14 +148,14 @@ func (s *syncStatus) replaying(inPlace bool) {
 		s.p.Kind("log")
 	}
 	s.p.Phase("catching up")
-	s.n.link.Touch()
+	s.rcv.link.Touch()
 }
 
 // replayed counts bytes of the log that were applied. behind is how many are left.
 func (s *syncStatus) replayed(bytes int, behind int64) {
 	s.p.Add(s.whole(bytes), 0, time.Now())
 	s.p.Expect(behind, 0)
-	s.n.link.Gained()
+	s.rcv.link.Gained()
 	s.report()
 }
 
@@ -167,9 +167,9 @@ func (s *syncStatus) done() {
 	}
 	s.p.Phase("done")
 	s.p.Done(time.Now())
-	s.n.counters.syncDone.Add(1)
+	s.rcv.Counts.Done.Add(1)
 	st := s.snapshot()
-	s.n.log.Info("in step with the primary", "attempt", st.Attempt, "kind", st.Kind,
+	s.rcv.log.Info("in step with the primary", "attempt", st.Attempt, "kind", st.Kind,
 		"bytes", st.ReadBytes, "entries", st.ReadEntries,
 		"took", time.Since(st.Started).Round(time.Millisecond))
 }
@@ -184,7 +184,7 @@ func (s *syncStatus) failed(err error) {
 	s.unlinked = !s.linked
 	s.mu.Unlock()
 	s.p.Fail(err)
-	s.n.counters.syncFailed.Add(1)
+	s.rcv.Counts.Failed.Add(1)
 }
 
 func (s *syncStatus) snapshot() checkpoint.Stats { return s.p.Snapshot(time.Now()) }
@@ -197,7 +197,7 @@ func (s *syncStatus) report() {
 		s.logged = now
 	}
 	s.mu.Unlock()
-	if !due || !s.n.log.IsInfo() {
+	if !due || !s.rcv.log.IsInfo() {
 		return
 	}
 	st := s.p.Snapshot(now)
@@ -207,5 +207,5 @@ func (s *syncStatus) report() {
 	if st.TotalBytes > 0 {
 		args = append(args, "percent", int(100*float64(st.ReadBytes)/float64(st.TotalBytes)))
 	}
-	s.n.log.Info("copying data from the primary", args...)
+	s.rcv.log.Info("copying data from the primary", args...)
 }

@@ -1,4 +1,4 @@
-package node
+package receiver
 
 import (
 	"context"
@@ -14,13 +14,12 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
 // prepare provides the staging store that the answer asks for: the parked one, an empty one, or
 // none if the log is applied in place.
-func (a *attempt) prepare(ans *wire.Answer) error {
+func (a *Attempt) prepare(ans *wire.Answer) error {
 	if ans.InPlace {
 		a.parked.drop()
 		return nil
@@ -41,14 +40,14 @@ func (a *attempt) prepare(ans *wire.Answer) error {
 		return nil
 	}
 	a.parked.drop()
-	if c, ok := a.n.cache(); ok && ans.Cache {
+	if c, ok := a.rcv.cfg.Cache(); ok && ans.Cache {
 		c.Budget().SawEvictable() // otherwise the old data would leave no room for the sync
 	}
 	p := storage.StagePlan{History: ans.History, Bytes: ans.Bytes}
 	for i := range p.Kinds {
 		p.Kinds[i] = ans.Plans[i].Kind
 	}
-	s, err := a.n.engine.Stage(p)
+	s, err := a.rcv.engine.Stage(p)
 	if err != nil {
 		return fmt.Errorf("create a staging store: %w", err)
 	}
@@ -57,11 +56,11 @@ func (a *attempt) prepare(ans *wire.Answer) error {
 }
 
 // receive reads the checkpoint streams of one round, and handles the frames of the link meanwhile.
-func (a *attempt) receive(ctx context.Context, ans *wire.Answer) error {
+func (a *Attempt) receive(ctx context.Context, ans *wire.Answer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, gctx := errgroup.WithContext(ctx)
-	a.n.sync.expect(ans)
+	a.rcv.status.expect(ans)
 	for i := range ans.Streams {
 		g.Go(func() error { return a.receiveStream(gctx, ans, i) })
 	}
@@ -78,7 +77,7 @@ func (a *attempt) receive(ctx context.Context, ans *wire.Answer) error {
 }
 
 // listen handles the frames of the link while shards arrive on streams of their own.
-func (a *attempt) listen(ctx context.Context) error {
+func (a *Attempt) listen(ctx context.Context) error {
 	for {
 		f, err := a.frame(ctx)
 		if err != nil {
@@ -102,31 +101,31 @@ func (a *attempt) listen(ctx context.Context) error {
 	}
 }
 
-func (a *attempt) heardBeat(d *codec.Decoder) error {
+func (a *Attempt) heardBeat(d *codec.Decoder) error {
 	m, err := wire.DecodeBeat(d)
 	if err != nil {
 		return err
 	}
 	if !a.mine(m.Stamp) {
-		a.n.counters.staleMessages.Add(1)
+		a.rcv.Counts.StaleMessages.Add(1)
 		return nil
 	}
 	a.end = max(a.end, m.End)
-	a.n.link.Beat(m)
+	a.rcv.link.Beat(m)
 	a.Probes.Echo(m.Echo, m.End)
 	// The primary has more, and only its rate limit holds that back. The sync is not stuck.
 	if m.Behind > 0 {
-		a.n.link.Gained()
+		a.rcv.link.Gained()
 	}
 	return nil
 }
 
 // receiveStream reads one checkpoint stream into the staging store.
-func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uint8) error {
-	n := a.n
+func (a *Attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uint8) error {
+	rcv := a.rcv
 	peer := a.Stream.Peer()
-	dctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ConnectTimeout)
-	s, err := n.cfg.Transport.Dial(dctx, peer, wire.ProtoCheckpoint)
+	dctx, cancel := rcv.cfg.WithTimeout(ctx, rcv.cfg.ConnectTimeout)
+	s, err := rcv.cfg.Transport.Dial(dctx, peer, wire.ProtoCheckpoint)
 	cancel()
 	if err != nil {
 		return fmt.Errorf("dial primary %q for a checkpoint: %w", peer.ID, err)
@@ -138,16 +137,16 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 	if err := s.Send(ctx, transport.Frame{Head: open.Encode()}); err != nil {
 		return fmt.Errorf("open a checkpoint stream: %w", kverr.Both(transport.ErrBroken, err))
 	}
-	pulse := newPulse(s, min(n.cfg.StallTimeout/4, n.cfg.SyncPatience/4, time.Second), nil,
+	pulse := newPulse(s, min(rcv.cfg.StallTimeout/4, rcv.cfg.SyncPatience/4, time.Second), nil,
 		func(bytes int64, _ bool) {
 			if bytes > 0 { // a value is one frame, however large
-				n.link.Heard(0)
-				n.sync.part(bytes)
+				rcv.link.Heard(0)
+				rcv.status.part(bytes)
 			}
 		})
 	defer pulse.stop()
-	src := &frameSource{ctx: ctx, stream: s, pulse: pulse, heard: n.link.Heard}
-	r := checkpoint.NewReader(src, checkpoint.Limits{Tag: streamTag(a.number, ans.Round)})
+	src := &frameSource{ctx: ctx, stream: s, pulse: pulse, heard: rcv.link.Heard}
+	r := checkpoint.NewReader(src, checkpoint.Limits{Tag: wire.StreamTag(a.number, ans.Round)})
 	staging := a.parked.staging
 	var shard cluster.Shard
 	for {
@@ -159,7 +158,7 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 		case checkpoint.ShardSection:
 			h := sec.Shard
 			shard = h.Shard
-			if err := n.cfg.Hooks.At("shard"); err != nil {
+			if err := rcv.cfg.Hooks.At("shard"); err != nil {
 				return err
 			}
 			if want := ans.Plans[shard]; !want.Stream || (h.Resume && !want.Resume) {
@@ -170,22 +169,22 @@ func (a *attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 				kind = storage.StageDelta
 			}
 			err = staging.Begin(shard, kind, h.LSN, h.Horizon, h.Resume)
-			n.sync.beginShard(h)
+			rcv.status.beginShard(h)
 		case checkpoint.BlockSection:
-			if err = n.cfg.Hooks.At("block"); err == nil {
-				err = n.syncLimit.WaitAlive(ctx, len(sec.Data), n.cfg.StallTimeout/4,
-					func() error { n.link.Gained(); return nil })
+			if err = rcv.cfg.Hooks.At("block"); err == nil {
+				err = rcv.env.Limit.WaitAlive(ctx, len(sec.Data), rcv.cfg.StallTimeout/4,
+					func() error { rcv.link.Gained(); return nil })
 			}
 			if err == nil {
 				err = staging.Block(shard, sec.Data, sec.Token)
 			}
 			if err == nil { // what could not be kept is no progress
-				n.sync.received(len(sec.Data), sec.Entries)
+				rcv.status.received(len(sec.Data), sec.Entries)
 			}
 		case checkpoint.ShardEndSection:
 			err = staging.End(shard)
 		case checkpoint.EndSection:
-			return n.cfg.Hooks.At("received")
+			return rcv.cfg.Hooks.At("received")
 		}
 		if err != nil {
 			return fmt.Errorf("stage shard %d: %w", shard, err)
@@ -217,6 +216,3 @@ func (s *frameSource) ReadSection() (head, body []byte, err error) {
 
 // BodySum implements checkpoint.SumSource. If the sum is known, the transport has verified it.
 func (s *frameSource) BodySum() (sum uint32, ok bool) { return s.last.BodySum() }
-
-// streamTag returns the tag that the sections of one round of an attempt have.
-func streamTag(n replica.Attempt, round uint64) uint64 { return uint64(n)<<32 ^ round }

@@ -1,0 +1,84 @@
+package receiver
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/checkpoint"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/uplink"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/wait"
+	"github.com/hessonite/kv/replica"
+)
+
+// Env is what a Receiver needs of its node.
+type Env struct {
+	Config *config.Config
+	State  *state.Shared
+	Log    *replog.Log
+	Link   *uplink.Tracker
+	Limit  *wait.Limiter // of the bytes that syncs receive
+
+	// Post gives the state machine an event. It must not wait.
+	Post func(replica.Event, error)
+	// Flush waits until the engine has committed everything that was applied.
+	Flush func(context.Context) error
+	// HasBase reports whether a sync with the group can build on the store.
+	HasBase func(cluster.Group) bool
+	// Propose has the coordinator decide the command that build makes from the current view.
+	Propose func(
+		ctx context.Context, build func(cluster.View) (cluster.Command, error),
+	) (cluster.View, error)
+}
+
+// Receiver runs the attempts of a node, one at a time, and keeps what outlasts an attempt.
+type Receiver struct {
+	Counts Counts
+	Retry  wait.Backoff // the pause before the next attempt
+
+	env    Env
+	cfg    *config.Config
+	log    hclog.Logger
+	state  *state.Shared
+	engine storage.Engine
+	disk   storage.Durable // the engine, if it is on disk
+	ring   *replog.Log
+	coord  cluster.Coordinator
+	link   *uplink.Tracker
+
+	status syncStatus
+	parked parking
+	batch  entryBatch // used only by the attempt that applies the log
+}
+
+// Counts are the numbers of events at a replica.
+type Counts struct {
+	Done, Failed  atomic.Uint64 // syncs that have caught up, and tries that have failed
+	DroppedTail   atomic.Uint64 // records that were dropped because the primary lacked them
+	StaleMessages atomic.Uint64 // messages of another attempt, epoch or incarnation
+}
+
+// New returns a Receiver that runs no attempt.
+func New(env Env) *Receiver {
+	cfg := env.Config
+	rcv := &Receiver{
+		Retry: wait.Backoff{Min: cfg.RetryMin, Max: cfg.RetryMax},
+		env:   env, cfg: cfg, log: cfg.Logger, engine: cfg.Engine, coord: cfg.Coordinator,
+		state: env.State, ring: env.Log, link: env.Link,
+	}
+	rcv.disk, _ = cfg.Engine.(storage.Durable)
+	rcv.status.rcv = rcv
+	return rcv
+}
+
+// Progress describes the current sync, or the last one.
+func (rcv *Receiver) Progress() checkpoint.Stats { return rcv.status.snapshot() }
+
+// DropStaging drops the staging store that an attempt has left. No attempt may be running.
+func (rcv *Receiver) DropStaging() { rcv.parked.drop() }
