@@ -35,7 +35,7 @@ func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, j
 	n, j := a.n, job{frame: f}
 	h, err := decodeRequestHead(f.Head)
 	s := n.state.Serving.Load()
-	if err != nil || s == nil || n.disk != nil || n.served.refuse.Load() ||
+	if err != nil || s == nil || n.disk != nil || n.served.Refuses() ||
 		n.state.Routes.Load().Version < h.view {
 		return transport.Frame{}, j, false
 	}

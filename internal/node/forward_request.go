@@ -149,7 +149,7 @@ func (n *Node) call(ctx context.Context, t routing.Target, kind requestKind, e *
 	if err := ctx.Err(); err != nil {
 		return d, err // not a byte of it was sent
 	}
-	c, err := n.clients.get(ctx, t)
+	c, err := n.clients.Get(ctx, t)
 	if err != nil {
 		return d, notDialled(t, err)
 	}
@@ -163,38 +163,39 @@ func (n *Node) call(ctx context.Context, t routing.Target, kind requestKind, e *
 	h.U8(uint8(kind))
 	h.U64(uint64(timeout))
 	h.U64(n.state.Routes.Load().Version)
-	w := c.reply()
-	if err := c.send(ctx, w, h, e.B[requestHead:]); err != nil {
+	w, err := c.Send(ctx, h, e.B[requestHead:])
+	if err != nil {
 		return d, err
 	}
-	select {
-	case <-w.done:
-		if !w.came {
-			return d, lost(kind, t, c.err)
-		}
-		d.frame, d.B, d.came = w.frame, w.frame.Body, true
-		c.spare.Put(w)
-		if d.Bool() {
-			return d, nil
-		}
-		err := wire.ReadError(&d.Decoder)
-		if errors.Is(err, kverr.ErrClosed) && !errors.Is(err, kverr.ErrUnconfirmed) {
-			// The other node is closing, not this one.
-			err = fmt.Errorf("%w: %w: node %q is closing; retry when the view has changed",
-				kverr.ErrNoOwner, kverr.ErrNoPrimary, t.Node)
-		} else if (errors.Is(err, kverr.ErrNoOwner) || errors.Is(err, kverr.ErrFenced)) && !errors.Is(err, kverr.ErrUnconfirmed) {
-			// The other node knows a later view, which will arrive here too, or it waits for its
-			// lease.
-			err = &toldNotThere{err}
-		}
+	switch d.frame, err = c.Await(ctx, w); {
+	case err == nil:
+	case err != ctx.Err():
+		return d, lost(kind, t, err)
+	case kind == reqWrite:
+		return d, kverr.Both(kverr.ErrUnconfirmed, err)
+	default:
 		return d, err
-	case <-ctx.Done():
-		c.forget(w)
-		if kind == reqWrite {
-			return d, kverr.Both(kverr.ErrUnconfirmed, ctx.Err())
-		}
-		return d, ctx.Err()
 	}
+	d.B, d.came = d.frame.Body, true
+	if d.Bool() {
+		return d, nil
+	}
+	return d, refusedBy(t, wire.ReadError(&d.Decoder))
+}
+
+// refusedBy returns the error of a request that another node has answered with err.
+func refusedBy(t routing.Target, err error) error {
+	switch {
+	case errors.Is(err, kverr.ErrUnconfirmed):
+	case errors.Is(err, kverr.ErrClosed):
+		// The other node is closing, not this one.
+		return fmt.Errorf("%w: %w: node %q is closing; retry when the view has changed",
+			kverr.ErrNoOwner, kverr.ErrNoPrimary, t.Node)
+	case errors.Is(err, kverr.ErrNoOwner) || errors.Is(err, kverr.ErrFenced):
+		// The other node knows a later view, which will arrive here too, or it waits for its lease.
+		return &toldNotThere{err}
+	}
+	return err
 }
 
 func notDialled(t routing.Target, cause error) error {

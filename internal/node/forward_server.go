@@ -11,9 +11,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
-	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -24,10 +24,10 @@ const maxServed = 256
 // serveRequests handles a stream of forwarded requests.
 func (n *Node) serveRequests(stream transport.Stream) {
 	ctx, cancel := context.WithCancel(n.tasks.Context())
-	out := newSender(stream, n.served.end)
+	out := conn.NewSender(stream, n.served.End)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		out.run(ctx)
+		out.Run(ctx)
 		cancel() // the stream is broken: no other answer would arrive
 	})
 	w := workers{jobs: make(chan job), run: func(j job) {
@@ -36,11 +36,11 @@ func (n *Node) serveRequests(stream transport.Stream) {
 		if err != nil {
 			n.log.Warn("a peer sent a malformed request", "peer", stream.Peer().ID, "error", err)
 			stream.Close()
-			n.served.end()
+			n.served.End()
 			return
 		}
-		if !out.send(ctx, nil, answer) {
-			n.served.end()
+		if !out.Send(ctx, nil, answer) {
+			n.served.End()
 		}
 	}}
 	quick := &atOnce{n: n}
@@ -49,23 +49,23 @@ func (n *Node) serveRequests(stream transport.Stream) {
 		if err != nil {
 			break
 		}
-		n.served.begin()
+		n.served.Begin()
 		answer, j, ok := quick.try(ctx, f)
 		if ok {
 			f.Release()
-			if !out.send(ctx, nil, answer) {
-				n.served.end()
+			if !out.Send(ctx, nil, answer) {
+				n.served.End()
 			}
 			continue
 		}
 		if !w.give(ctx, &wg, j) {
-			n.served.end()
+			n.served.End()
 		}
 	}
 	cancel()
 	wg.Wait()
-	for range len(out.queue) {
-		n.served.end()
+	for range out.Unsent() {
+		n.served.End()
 	}
 }
 
@@ -129,65 +129,6 @@ func (w *workers) work(ctx context.Context, j job) {
 	}
 }
 
-// inflight counts the requests of other nodes that are being carried out or answered.
-type inflight struct {
-	refuse atomic.Bool // answer new requests with ErrClosed, so that they go to another node
-	begun  atomic.Uint64
-	n      atomic.Int64
-	idle   wait.Event
-}
-
-func (s *inflight) begin() {
-	s.n.Add(1)
-	s.begun.Add(1)
-}
-
-func (s *inflight) end() {
-	if s.n.Add(-1) == 0 {
-		s.idle.Notify()
-	}
-}
-
-// drain also waits for requests that were on their way when it began. It stops when none has
-// arrived for drainQuiet. It also stops drainLimit after the node was idle for the first time,
-// because a peer may send requests without end, and each is refused.
-const (
-	drainQuiet = 50 * time.Millisecond
-	drainLimit = 500 * time.Millisecond
-)
-
-// drain refuses new requests, and waits until the others have been answered. A peer that has not
-// yet heard of the new primary still sends requests. These are answered too, with the refusal: if a
-// connection ends before a write is answered, the outcome of the write is unknown.
-func (s *inflight) drain(ctx context.Context) {
-	s.refuse.Store(true)
-	var until time.Time // zero: the node was not idle yet
-	for {
-		idle, begun := s.idle.Wait(), s.begun.Load()
-		if s.n.Load() > 0 {
-			select {
-			case <-idle:
-			case <-ctx.Done():
-				return
-			}
-			continue
-		}
-		if until.IsZero() {
-			until = time.Now().Add(drainLimit)
-		}
-		quiet := time.NewTimer(drainQuiet)
-		select {
-		case <-quiet.C:
-		case <-ctx.Done():
-			quiet.Stop()
-			return
-		}
-		if s.begun.Load() == begun || time.Now().After(until) {
-			return
-		}
-	}
-}
-
 // requestHeader is the head of a request.
 type requestHeader struct {
 	kind    requestKind
@@ -221,7 +162,7 @@ func (n *Node) answerRequest(ctx context.Context, j job) (transport.Frame, error
 		v, err := n.concludeWrite(ctx, w.reign, w.lsn, w.o, w.err)
 		putOutcome(&e, err)
 		wire.PutVersion(&e, v)
-	case n.served.refuse.Load():
+	case n.served.Refuses():
 		putOutcome(&e, kverr.ErrClosed)
 		if kind == reqWrite {
 			wire.PutVersion(&e, cluster.Version{})

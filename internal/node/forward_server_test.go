@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"time"
 
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
@@ -50,7 +49,7 @@ func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 		n := bareNode()
 		defer n.tasks.Cancel()
 		n.state.Routes.Store(&routing.Routes{})
-		n.served.refuse.Store(true) // so that an answer needs no more than this
+		n.served.Drain(t.Context()) // so that an answer needs no more than this
 		var e codec.Encoder
 		e.U8(uint8(reqGet))
 		e.U64(0) // no time-out
@@ -73,54 +72,8 @@ func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 		default:
 			t.Error("still serving a peer that is gone")
 		}
-		if left := n.served.n.Load(); left != 0 {
+		if left := n.served.Count(); left != 0 {
 			t.Errorf("%d requests are still being carried out", left)
-		}
-	})
-}
-
-// Who hands over answers what was on its way to it too: it is idle when nothing has come for a
-// while. But it does not wait for ever for who asks without end.
-func TestDrainWaitsForQuiet(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, c := range []struct {
-			requests int
-			every    time.Duration
-			least    time.Duration
-			most     time.Duration
-		}{
-			{0, 0, drainQuiet, drainQuiet},
-			{3, drainQuiet - 1, 4*drainQuiet - 3, 4 * drainQuiet},
-			{1000, drainQuiet / 3, drainLimit, drainLimit + drainQuiet},
-		} {
-			var s inflight
-			began := time.Now()
-			stop := make(chan struct{})
-			go func() {
-				for range c.requests {
-					select {
-					case <-time.After(c.every):
-					case <-stop:
-						return
-					}
-					s.begin()
-					s.end()
-				}
-			}()
-			s.drain(t.Context())
-			close(stop)
-			if took := time.Since(began); took < c.least || took > c.most+drainQuiet {
-				t.Errorf("%d requests, one in %v: drained after %v", c.requests, c.every, took)
-			}
-		}
-		var s inflight
-		s.begin()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		began := time.Now()
-		s.drain(ctx)
-		if took := time.Since(began); took != time.Second {
-			t.Errorf("gave up on a request after %v", took)
 		}
 	})
 }

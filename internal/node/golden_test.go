@@ -20,6 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
@@ -298,14 +299,14 @@ func goldenAsk(
 	})
 	n := bareNode()
 	n.cfg.Transport, n.cfg.ConnectTimeout = from, time.Second
-	n.clients = newClients(n)
+	n.clients = conn.NewPool(n.cfg, n.state, n.tasks)
 	r := &routing.Routes{Version: 7, Targets: []routing.Target{{Node: "n2", Addr: to.Addr()}}}
 	for i := range r.Owner {
 		r.Owner[i] = 1
 	}
 	n.state.Routes.Store(r)
 	got, err := x.ask(ctx, n)
-	n.clients.close()
+	n.clients.Close()
 	cancel()
 	n.tasks.Cancel()
 	n.tasks.Wait()

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/backup"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/pull"
@@ -48,7 +49,7 @@ type Node struct {
 	drv       *driver
 	proposals *proposals
 	sessions  sessions
-	clients   clients
+	clients   *conn.Pool
 	writeIDs  writeIDs
 	observers observers
 	link      *uplink.Tracker
@@ -81,7 +82,7 @@ type Node struct {
 
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
-	served    inflight
+	served    conn.Inflight
 	load      loadWatch
 
 	sendLimit, syncLimit *wait.Limiter
@@ -129,7 +130,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
 	n.sendLimit, n.syncLimit = cfg.Limits()
 	n.sessions.m = map[cluster.NodeID]*session{}
-	n.clients = newClients(n)
+	n.clients = conn.NewPool(n.cfg, n.state, n.tasks)
 	n.writeIDs.sender = drawSender()
 	n.load.n = n
 	n.drv = newDriver(n)
@@ -316,7 +317,7 @@ func (n *Node) Close() error {
 
 func (n *Node) stop() {
 	n.tasks.Cancel()
-	n.clients.close()
+	n.clients.Close()
 	for _, r := range n.remove {
 		r()
 	}

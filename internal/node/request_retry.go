@@ -65,7 +65,7 @@ func (p *requestRetry) connect(ctx context.Context, slot cluster.Slot, hops uint
 	}
 	ctx, cancel := context.WithDeadline(ctx, p.since.Add(p.limit()))
 	defer cancel()
-	if _, err = p.n.clients.get(ctx, t); err == nil {
+	if _, err = p.n.clients.Get(ctx, t); err == nil {
 		return nil
 	}
 	if ctx.Err() != nil {

@@ -1,4 +1,4 @@
-package node
+package conn
 
 import (
 	"context"
@@ -24,14 +24,14 @@ type sender struct {
 	sent func()
 }
 
-func newSender(s transport.Stream, sent func()) *sender {
+func NewSender(s transport.Stream, sent func()) *sender {
 	try, _ := s.(transport.TrySender)
 	return &sender{stream: s, try: try, queue: make(chan transport.Frame, senderQueue), sent: sent}
 }
 
-// send reports whether the frame was sent or queued. It waits at most until ctx ends or gone is
+// Send reports whether the frame was sent or queued. It waits at most until ctx ends or gone is
 // closed. If it returns false, not a byte was sent.
-func (s *sender) send(ctx context.Context, gone <-chan struct{}, f transport.Frame) bool {
+func (s *sender) Send(ctx context.Context, gone <-chan struct{}, f transport.Frame) bool {
 	if s.try != nil && s.queued.Load() == 0 && s.try.TrySend(f) {
 		s.sent()
 		return true
@@ -47,9 +47,9 @@ func (s *sender) send(ctx context.Context, gone <-chan struct{}, f transport.Fra
 	return false
 }
 
-// run sends what is in the queue, until ctx ends or the stream breaks. It closes a broken stream.
+// Run sends what is in the queue, until ctx ends or the stream breaks. It closes a broken stream.
 // Frames that are left in the queue are not sent.
-func (s *sender) run(ctx context.Context) {
+func (s *sender) Run(ctx context.Context) {
 	for {
 		select {
 		case f := <-s.queue:
@@ -65,3 +65,6 @@ func (s *sender) run(ctx context.Context) {
 		}
 	}
 }
+
+// Unsent returns how many frames are left in the queue after Run has returned.
+func (s *sender) Unsent() int { return len(s.queue) }

@@ -1,4 +1,4 @@
-package node
+package conn
 
 import (
 	"context"
@@ -55,32 +55,32 @@ func TestSender(t *testing.T) {
 		defer cancel()
 		st := &tightStream{room: make(chan struct{}, 2), broken: make(chan struct{})}
 		sent := 0
-		s := newSender(st, func() { sent++ })
+		s := NewSender(st, func() { sent++ })
 		st.room <- struct{}{}
-		if !s.send(ctx, nil, numbered(1)) || !slices.Equal(st.took, []byte{1}) || sent != 1 {
+		if !s.Send(ctx, nil, numbered(1)) || !slices.Equal(st.took, []byte{1}) || sent != 1 {
 			t.Fatalf("a stream with room took %v, and %d were sent", st.took, sent)
 		}
-		if !s.send(ctx, nil, numbered(2)) || len(st.took) != 1 {
+		if !s.Send(ctx, nil, numbered(2)) || len(st.took) != 1 {
 			t.Fatalf("a full stream took %v", st.took)
 		}
 		st.room <- struct{}{}
-		if !s.send(ctx, nil, numbered(3)) || len(st.took) != 1 {
+		if !s.Send(ctx, nil, numbered(3)) || len(st.took) != 1 {
 			t.Fatalf("a frame has passed one that waited: %v", st.took)
 		}
-		go s.run(ctx)
+		go s.Run(ctx)
 		st.room <- struct{}{}
 		synctest.Wait()
 		if !slices.Equal(st.took, []byte{1, 2, 3}) || sent != 3 || s.queued.Load() != 0 {
 			t.Fatalf("the stream took %v, %d were sent, %d are queued", st.took, sent, s.queued.Load())
 		}
 		st.room <- struct{}{}
-		if s.send(ctx, nil, numbered(4)); len(st.took) != 4 {
+		if s.Send(ctx, nil, numbered(4)); len(st.took) != 4 {
 			t.Fatalf("nobody waits any more, but the stream took %v", st.took)
 		}
 
 		// The one that run waits to send, those in the queue, and one that has to wait.
 		for range 1 + senderQueue {
-			if !s.send(ctx, nil, numbered(5)) {
+			if !s.Send(ctx, nil, numbered(5)) {
 				t.Fatal("there is room in the queue")
 			}
 			synctest.Wait()
@@ -89,7 +89,7 @@ func TestSender(t *testing.T) {
 		close(gone)
 		over, end := context.WithCancel(ctx)
 		end()
-		if s.send(ctx, gone, numbered(6)) || s.send(over, nil, numbered(6)) {
+		if s.Send(ctx, gone, numbered(6)) || s.Send(over, nil, numbered(6)) {
 			t.Error("a frame is on its way that nobody will send")
 		}
 		if n := s.queued.Load(); n != 1+senderQueue {
