@@ -312,7 +312,7 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 			d.reign.Fence()
 			d.reign = nil
 			d.publish(q.cause) // from here on, no session of the old reign can enter
-			n.sessions.closeAll()
+			n.sender.CloseAll()
 		}
 	case replica.ReleaseLease:
 		n.lease.Release(from)

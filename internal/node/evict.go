@@ -123,7 +123,7 @@ func (n *Node) trimTombstones(c cache, upTo cluster.LSN) error {
 // returns false if it can do no more for now.
 func (n *Node) evictRun(ctx context.Context, c cache, s *state.Ownership, want int64) (bool, error) {
 	r, target := s.Term, c.Held()-want
-	err := n.trimTombstones(c, min(r.Committed(), n.sessions.pinned()))
+	err := n.trimTombstones(c, min(r.Committed(), n.sender.Pinned()))
 	most := c.limit / neededShare
 	if err == nil && c.Usage().Tombstones > most {
 		// A sync that needs these has to copy their shards again.

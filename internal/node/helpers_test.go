@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/record"
@@ -55,6 +56,7 @@ func bareNode() *Node {
 	n.state = state.New(n.cfg)
 	n.link = uplink.New(n.cfg, n.state)
 	n.lease = lease.New(lease.Env{Config: n.cfg, State: n.state, Tasks: n.tasks})
+	n.sender = sender.New(sender.Env{Config: n.cfg, State: n.state, Tasks: n.tasks})
 	n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Unassigned}})
 	return n
 }

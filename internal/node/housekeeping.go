@@ -47,7 +47,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 					passed = n.expireDue(ctx, s.Term, passed)
 					rest = now.Add(time.Duration(passed) * lookCost)
 				}
-				limit := min(s.Term.Committed(), n.sessions.pinned())
+				limit := min(s.Term.Committed(), n.sender.Pinned())
 				n.purge(limit)
 			}
 		case replica.Following:

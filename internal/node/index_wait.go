@@ -7,34 +7,17 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/wire"
-	"github.com/hessonite/kv/internal/storage"
 )
 
 // Planned hand-overs and splits wait for the key index of the node that takes over. They do so
 // before they take the token of the operator's commands, so writes go on, and Shutdown is not held
 // up. A missing index only makes scans slow. So no wait for it ends in an error.
 
-// indexAwaited reports whether scans would be slower on this replica than on its primary, and that
-// will pass. It does not hold for a starved primary, which is slow itself. Nor does it hold for a
-// build that has not advanced for SyncPatience, for example because there is no room.
-func (s *session) indexAwaited() bool {
-	n, its := s.n, s.index.Load()
-	if its == nil || its.state == storage.IndexReady ||
-		n.engine.Index().State != storage.IndexReady || n.cfg.Delays().Own >= StarvedFrom {
-		return false
-	}
-	patience := n.cfg.StretchFor(s.member.Node, n.cfg.SyncPatience)
-	since, asks := asksForIndex(n)
-	if its.state == storage.IndexNone && !asks {
-		return false // it will build none
-	}
-	return time.Since(its.advanced) < patience || asks && time.Since(since) < patience
-}
-
 // waitForIndexes waits until awaited returns no replica, but for at most half of the time that ctx
 // has left. The other half is for the command.
-func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*session) {
+func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*sender.Session) {
 	links := awaited()
 	if len(links) == 0 {
 		return
@@ -44,15 +27,14 @@ func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*s
 		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/2)
 		defer cancel()
 	}
-	n.log.Info("waiting for the key index of a replica", "op", op, "replica", links[0].member.Node)
+	n.log.Info("waiting for the key index of a replica", "op", op, "replica", links[0].Member.Node)
 	for ; len(links) > 0; links = awaited() {
-		for _, s := range links { // on an idle link the next report would take a heartbeat
-			s.prompt.Store(true)
-			s.kick()
+		for _, s := range links {
+			s.AskForIndex()
 		}
 		if n.tasks.Sleep(ctx, 2*wire.IndexPause) != nil {
 			n.log.Warn("the key index of a replica is not ready in time, so its scans will be slow",
-				"op", op, "replica", links[0].member.Node)
+				"op", op, "replica", links[0].Member.Node)
 			return
 		}
 	}
@@ -60,9 +42,9 @@ func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*s
 
 // waitToSplit waits for the indexes of all members that leave: any of them may come to lead.
 func waitToSplit(ctx context.Context, n *Node, plan cluster.SplitPlan) {
-	waitForIndexes(ctx, n, "split", func() (links []*session) {
-		for _, s := range n.sessions.list() {
-			if slices.Contains(plan.To, s.member.Node) && s.indexAwaited() {
+	waitForIndexes(ctx, n, "split", func() (links []*sender.Session) {
+		for _, s := range n.sender.Sessions() {
+			if slices.Contains(plan.To, s.Member.Node) && s.IndexAwaited() {
 				links = append(links, s)
 			}
 		}
@@ -74,13 +56,13 @@ func waitToSplit(ctx context.Context, n *Node, plan cluster.SplitPlan) {
 // prefers a replica for which it need not wait.
 func HandOverAsPlanned(ctx context.Context, n *Node, to cluster.NodeID) error {
 	chosen := to
-	waitForIndexes(ctx, n, "hand over", func() []*session {
+	waitForIndexes(ctx, n, "hand over", func() []*sender.Session {
 		ready, awaited := successors(n, to)
 		if ready == nil {
 			return awaited
 		}
 		if len(awaited) > 0 {
-			chosen = ready.member.Node
+			chosen = ready.Member.Node
 		}
 		return nil
 	})
@@ -89,15 +71,15 @@ func HandOverAsPlanned(ctx context.Context, n *Node, to cluster.NodeID) error {
 
 // successors looks at the replicas that a hand-over to that node, or to any, could choose. It
 // returns those whose index is awaited, and of the others the one with the longest log.
-func successors(n *Node, to cluster.NodeID) (ready *session, awaited []*session) {
+func successors(n *Node, to cluster.NodeID) (ready *sender.Session, awaited []*sender.Session) {
 	g, _, _ := routing.Membership(n.coord.View(), n.state.Member())
 	inSync := g.InSync()
-	for _, s := range n.sessions.list() {
+	for _, s := range n.sender.Sessions() {
 		switch {
-		case to != "" && s.member.Node != to, !s.inStep.Load(), !slices.Contains(inSync, s.member):
-		case s.indexAwaited():
+		case to != "" && s.Member.Node != to, !s.CaughtUp(), !slices.Contains(inSync, s.Member):
+		case s.IndexAwaited():
 			awaited = append(awaited, s)
-		case ready == nil || s.acked.Load() > ready.acked.Load():
+		case ready == nil || s.Acked() > ready.Acked():
 			ready = s
 		}
 	}

@@ -111,16 +111,6 @@ func (c *rollCall) ask(ctx context.Context, members []cluster.MemberID, patience
 	}
 	wg.Wait()
 	for i, m := range members {
-		c.silent[m] = !answers[i] && !c.n.sessions.heard(m, began)
+		c.silent[m] = !answers[i] && !c.n.sender.Heard(m, began)
 	}
-}
-
-// heard reports whether a member has sent anything on its link since a moment.
-func (t *sessions) heard(m cluster.MemberID, since time.Time) bool {
-	for _, s := range t.list() {
-		if s.member == m && s.ackAt.Load() > since.UnixNano() {
-			return true
-		}
-	}
-	return false
 }

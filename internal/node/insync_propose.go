@@ -115,12 +115,12 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 // would bring it back.
 func (p *proposals) readmit(r *insync.Term) {
 	_, end := r.Log.Bounds()
-	for _, s := range p.n.sessions.list() {
-		acked := cluster.LSN(s.acked.Load())
-		if s.reign == r && s.inStep.Load() && acked >= end &&
-			!r.Admits(s.member) && !r.IsGone(s.member) {
-			p.inStep(r, s.member)
-			r.Ack(s.member, acked, p.n.now())
+	for _, s := range p.n.sender.Sessions() {
+		acked := s.Acked()
+		if s.Term == r && s.CaughtUp() && acked >= end &&
+			!r.Admits(s.Member) && !r.IsGone(s.Member) {
+			p.inStep(r, s.Member)
+			r.Ack(s.Member, acked, p.n.now())
 		}
 	}
 }
@@ -314,10 +314,10 @@ func (p *proposals) bringBack(v cluster.View, g cluster.Group, r *insync.Term) {
 			r.Unrequire(m.MemberID)
 		}
 	}
-	for _, s := range p.n.sessions.list() {
-		if s.reign == r && s.inStep.Load() && r.Recalls(s.member) && !r.IsGone(s.member) {
-			p.inStep(r, s.member)
-			r.Ack(s.member, cluster.LSN(s.acked.Load()), p.n.now())
+	for _, s := range p.n.sender.Sessions() {
+		if s.Term == r && s.CaughtUp() && r.Recalls(s.Member) && !r.IsGone(s.Member) {
+			p.inStep(r, s.Member)
+			r.Ack(s.Member, s.Acked(), p.n.now())
 		}
 	}
 }

@@ -211,3 +211,32 @@ func TestSlowLinkShowsHowFarASyncIs(t *testing.T) {
 		read(0, size, size+1000)
 	})
 }
+
+// A replica gets in step though writers are faster than its link: they are slowed down until it is,
+// and only until then.
+func TestWritersAreSlowedForAReplicaThatChasesTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, slow, _ := slowPair(t)
+		slow()
+		ctx, cancel := context.WithCancel(t.Context())
+		written := make(chan struct{})
+		go func() {
+			defer close(written)
+			for i := 0; ctx.Err() == nil; i++ { // a little more than the link takes
+				_, _ = g.primary.Write(ctx, []request.Op{{Key: fmt.Appendf(nil, "{k}%d", i%50), Value: make([]byte, 110_000)}}, request.WriteOptions{})
+				time.Sleep(100 * time.Millisecond)
+			}
+		}()
+		time.Sleep(10 * time.Second)
+		rctx, done := context.WithTimeout(ctx, 2*time.Minute)
+		defer done()
+		if err := g.replica.Replicate(rctx, "n1", false); err != nil {
+			t.Errorf("%v; the replica is %v", err, g.replica.Status().Machine)
+		}
+		if rate := g.primary.Status().WriteRate; rate != 0 {
+			t.Errorf("writers are still slowed down to %d bytes a second", rate)
+		}
+		cancel()
+		<-written
+	})
+}

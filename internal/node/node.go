@@ -22,6 +22,7 @@ import (
 	"github.com/hessonite/kv/internal/node/receiver"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/watch"
@@ -48,7 +49,7 @@ type Node struct {
 
 	drv       *driver
 	proposals *proposals
-	sessions  sessions
+	sender    *sender.Sender
 	clients   *conn.Pool
 	writeIDs  writeIDs
 	observers observers
@@ -129,7 +130,6 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	}
 	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
 	n.sendLimit, n.syncLimit = cfg.Limits()
-	n.sessions.m = map[cluster.NodeID]*session{}
 	n.clients = conn.NewPool(n.cfg, n.state, n.tasks)
 	n.writeIDs.sender = drawSender()
 	n.load.n = n
@@ -144,6 +144,11 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		Resetting: func() bool { return n.resetting.Load() != nil },
 		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
+	n.sender = sender.New(sender.Env{
+		Config: n.cfg, State: n.state, Tasks: n.tasks, Log: n.ring, Lease: n.lease, Link: n.link,
+		Limit: n.sendLimit, IndexUsed: n.indexUse.since, Lacking: n.drv.kick,
+		CaughtUp: n.proposals.inStep, Acked: n.proposals.acked, Gone: n.proposals.gone,
+	})
 	n.Watches = watch.New(watch.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Engine: n.engine, Lease: n.lease, Link: n.link,
 		Tasks: n.tasks, Scan: n.Scan,
@@ -157,8 +162,8 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		// Surveys begin first and end last, or this node would look like one of an older release.
 		endSurveys := n.answerSurveys(t)
 		n.remove = append(n.remove,
-			t.Handle(wire.ProtoReplicate, n.serveReplica),
-			t.Handle(wire.ProtoCheckpoint, n.serveCheckpoint),
+			t.Handle(wire.ProtoReplicate, n.sender.ServeReplica),
+			t.Handle(wire.ProtoCheckpoint, n.sender.ServeCheckpoint),
 			t.Handle(wire.ProtoWatch, n.servePull),
 			t.Handle(wire.ProtoRequest, n.serveRequests),
 			endSurveys)

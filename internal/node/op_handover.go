@@ -142,8 +142,8 @@ func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 
 // linked reports whether a replica has a link that is up, and has caught up on it.
 func (n *Node) linked(m cluster.MemberID) bool {
-	for _, s := range n.sessions.list() {
-		if s.member == m && s.inStep.Load() {
+	for _, s := range n.sender.Sessions() {
+		if s.Member == m && s.CaughtUp() {
 			return true
 		}
 	}
@@ -335,14 +335,14 @@ func (n *Node) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.
 		_, end := n.ring.Bounds()
 		comes := slices.ContainsFunc(g.Members,
 			func(m cluster.Member) bool { return r.Awaits(m.MemberID) })
-		for _, s := range n.sessions.list() {
-			m, ok := g.Member(s.member.Node)
+		for _, s := range n.sender.Sessions() {
+			m, ok := g.Member(s.Member.Node)
 			switch {
-			case !ok || m.MemberID != s.member || tried[m.MemberID]:
-			case m.InSync && s.inStep.Load():
+			case !ok || m.MemberID != s.Member || tried[m.MemberID]:
+			case m.InSync && s.CaughtUp():
 				return true
 			default: // a member whose sync still runs is not worth the wait
-				comes = comes || m.InSync || s.inStep.Load() || s.sent.Load() >= uint64(end)
+				comes = comes || m.InSync || s.CaughtUp() || s.Sent() >= end
 			}
 		}
 		if !comes {

@@ -103,8 +103,8 @@ func (d *driver) ownershipOf(g cluster.Group) *state.Ownership {
 func (n *Node) heldChanged(count uint64) {
 	n.state.Held.Obeyed.Store(count)
 	n.state.Moved.Notify()
-	for _, s := range n.sessions.list() {
-		s.kick()
+	for _, s := range n.sender.Sessions() {
+		s.Kick()
 	}
 }
 

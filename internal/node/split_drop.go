@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
 )
@@ -90,13 +91,13 @@ func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
 // only some of them, one of those would have the longest log, and lead in place of the preferred
 // one.
 func (d *dropper) letLeave(ctx context.Context, g cluster.Group) {
-	left := func(s *session) bool {
-		_, stays := g.Member(s.member.Node)
+	left := func(s *sender.Session) bool {
+		_, stays := g.Member(s.Member.Node)
 		return !stays
 	}
 	const longest = 32 * time.Millisecond
 	for pause := time.Millisecond; pause <= longest; pause *= 2 {
-		if !slices.ContainsFunc(d.n.sessions.list(), left) || d.n.tasks.Sleep(ctx, pause) != nil {
+		if !slices.ContainsFunc(d.n.sender.Sessions(), left) || d.n.tasks.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

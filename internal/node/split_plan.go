@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/state"
 )
 
@@ -155,16 +156,16 @@ func (s *split) ready() error {
 	if _, err := s.command(v); err != nil {
 		return err
 	}
-	links := s.n.sessions.list()
+	links := s.n.sender.Sessions()
 	for _, m := range v.Groups[s.reign.Group].InSync() {
-		i := slices.IndexFunc(links, func(l *session) bool { return l.member == m })
+		i := slices.IndexFunc(links, func(l *sender.Session) bool { return l.Member == m })
 		switch {
 		case m == s.reign.Self:
-		case i < 0 || !links[i].inStep.Load() || s.reign.IsGone(m):
+		case i < 0 || !links[i].CaughtUp() || s.reign.IsGone(m):
 			return fmt.Errorf("%w: %q has no link to the primary", errSplitLater, m.Node)
-		case slices.Contains(s.plan.To, m.Node) && links[i].knows.Load() < s.view:
+		case slices.Contains(s.plan.To, m.Node) && links[i].KnownView() < s.view:
 			return fmt.Errorf("%w: %q has not heard of the plan", errSplitLater, m.Node)
-		case s.n.ring.Distance(s.reign.Position(m)) > logFrame:
+		case s.n.ring.Distance(s.reign.Position(m)) > sender.FrameBytes:
 			return fmt.Errorf("%w: %q is behind", errSplitLater, m.Node)
 		}
 	}

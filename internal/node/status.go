@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -16,11 +17,9 @@ import (
 
 // counters are the numbers of events that Status reports.
 type counters struct {
-	staleEvents, staleMessages, transitions atomic.Uint64
-	// As primary: offers that were answered with log only, with a delta, or in full.
-	syncLog, syncDelta, syncFull atomic.Uint64
-	expired                      atomic.Int64
-	flaps                        flaps
+	staleEvents, transitions atomic.Uint64
+	expired                  atomic.Int64
+	flaps                    flaps
 	// By state.
 	entered [replica.Closed + 1]atomic.Uint64
 }
@@ -39,17 +38,6 @@ func (c *counters) statesEntered() map[replica.State]uint64 {
 		out[replica.State(i)] = c.entered[i].Load()
 	}
 	return out
-}
-
-func (c *counters) syncKind(k storage.StageKind) {
-	switch k {
-	case storage.StageLog:
-		c.syncLog.Add(1)
-	case storage.StageDelta:
-		c.syncDelta.Add(1)
-	case storage.StageFull:
-		c.syncFull.Add(1)
-	}
 }
 
 // ReplicaStatus is one replica as its primary sees it.
@@ -152,10 +140,11 @@ func (n *Node) Status() Status {
 	s.CanRead = serving != nil
 	// A node that was stopped or suspended may not have noticed yet that its lease is over.
 	s.CanWrite = serving != nil && serving.Write && n.lease.HeldBy(serving.Term)
-	c, received := &n.counters, &n.receiver.Counts
-	s.StaleEvents, s.StaleMessages = c.staleEvents.Load(), c.staleMessages.Load()+received.StaleMessages.Load()
+	c, sent, received := &n.counters, &n.sender.Counts, &n.receiver.Counts
+	s.StaleEvents = c.staleEvents.Load()
+	s.StaleMessages = sent.StaleMessages.Load() + received.StaleMessages.Load()
 	s.Transitions, s.Flaps = c.transitions.Load(), c.flaps.count.Load()
-	s.SyncsLog, s.SyncsDelta, s.SyncsFull = c.syncLog.Load(), c.syncDelta.Load(), c.syncFull.Load()
+	s.SyncsLog, s.SyncsDelta, s.SyncsFull = sent.Log.Load(), sent.Delta.Load(), sent.Full.Load()
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired, s.CertExpires = n.evict.count.Load(), c.expired.Load(), n.certExpires()
@@ -186,9 +175,9 @@ func (n *Node) Status() Status {
 // replicas returns the other members of the group as their primary sees them. A member counts as in
 // sync only when this node's writes wait for it, which is a moment after the view shows it.
 func (n *Node) replicas(g cluster.Group, reign *insync.Term, end cluster.LSN) []ReplicaStatus {
-	linked := map[cluster.MemberID]*session{}
-	for _, s := range n.sessions.list() {
-		linked[s.member] = s
+	linked := map[cluster.MemberID]*sender.Session{}
+	for _, s := range n.sender.Sessions() {
+		linked[s.Member] = s
 	}
 	var out []ReplicaStatus
 	for _, m := range g.Members {
@@ -199,8 +188,8 @@ func (n *Node) replicas(g cluster.Group, reign *insync.Term, end cluster.LSN) []
 			InSync: m.InSync && reign.Counts(m.MemberID)}
 		r.Sidelined = !r.InSync && reign.KeepsOut(m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
-			r.Linked, r.IndexAwaited = true, s.indexAwaited()
-			r.LSN, r.LagBytes, r.LastAck = s.position()
+			r.Linked, r.IndexAwaited = true, s.IndexAwaited()
+			r.LSN, r.LagBytes, r.LastAck = s.Position()
 			r.Lag = uint64(max(end, r.LSN) - r.LSN)
 		} else {
 			r.Lag = uint64(end)

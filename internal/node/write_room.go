@@ -40,7 +40,7 @@ func (n *Node) appendOps(
 		}
 		c, evicts := n.cacheFor(sc.need)
 		if !evicts {
-			if n.makeRoom(min(r.Committed(), n.sessions.pinned()), sc.need) {
+			if n.makeRoom(min(r.Committed(), n.sender.Pinned()), sc.need) {
 				return n.appendOnce(r, ops, sc)
 			}
 			return lsn, seen, err
@@ -56,7 +56,7 @@ func (n *Node) appendOps(
 		// A sync keeps its tombstones, unless that would make the evictions useless.
 		upTo := r.Committed()
 		if n.evict.count.Load() == evicted {
-			upTo = min(upTo, n.sessions.pinned())
+			upTo = min(upTo, n.sender.Pinned())
 		}
 		if !n.makeRoom(upTo, sc.need) {
 			vain++

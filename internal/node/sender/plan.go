@@ -1,4 +1,4 @@
-package node
+package sender
 
 import (
 	"github.com/hessonite/kv/cluster"

@@ -1,46 +1,14 @@
-package node
+package sender
 
 import (
-	"context"
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
-	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/wait"
 )
-
-// A replica gets in step though writers are faster than its link: they are slowed down until it is,
-// and only until then.
-func TestWritersAreSlowedForAReplicaThatChasesTheLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g, slow, _ := slowPair(t)
-		slow()
-		ctx, cancel := context.WithCancel(t.Context())
-		written := make(chan struct{})
-		go func() {
-			defer close(written)
-			for i := 0; ctx.Err() == nil; i++ { // a little more than the link takes
-				_, _ = g.primary.Write(ctx, []request.Op{{Key: fmt.Appendf(nil, "{k}%d", i%50), Value: make([]byte, 110_000)}}, request.WriteOptions{})
-				time.Sleep(100 * time.Millisecond)
-			}
-		}()
-		time.Sleep(10 * time.Second)
-		rctx, done := context.WithTimeout(ctx, 2*time.Minute)
-		defer done()
-		if err := g.replica.Replicate(rctx, "n1", false); err != nil {
-			t.Errorf("%v; the replica is %v", err, g.replica.Status().Machine)
-		}
-		if rate := g.primary.Status().WriteRate; rate != 0 {
-			t.Errorf("writers are still slowed down to %d bytes a second", rate)
-		}
-		cancel()
-		<-written
-	})
-}
 
 func TestChase(t *testing.T) {
 	for _, c := range []struct {
@@ -71,7 +39,7 @@ func TestChase(t *testing.T) {
 // Who is slowed down for a sync goes on as soon as that has ended, however much is written.
 func TestSlowedWritersGoOnWhenTheSyncEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, s := testReign(t, groupOf(1), 0), &session{}
+		g, s := newTerm(), &Session{}
 		g.Throttle(s, 2*insync.MinWriteRate)
 		began := time.Now()
 		done := make(chan error)
@@ -92,16 +60,16 @@ func TestSlowedWritersGoOnWhenTheSyncEnds(t *testing.T) {
 
 // A sync may end in the very moment in which writers are slowed down for it.
 func TestWritersAreNotSlowedForASyncThatHasJustEnded(t *testing.T) {
-	g := testReign(t, groupOf(1), 0)
+	g := newTerm()
 	for range 100_000 {
-		s, ended := &session{}, make(chan struct{})
+		s, ended := &Session{}, make(chan struct{})
 		go func() {
 			defer close(ended)
-			s.inStep.Store(true)
+			s.caughtUp.Store(true)
 			g.Unthrottle(s)
 		}()
 		g.Throttle(s, 1)
-		if s.inStep.Load() {
+		if s.caughtUp.Load() {
 			g.Unthrottle(s)
 		}
 		<-ended

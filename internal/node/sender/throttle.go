@@ -1,9 +1,11 @@
-package node
+package sender
 
 import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/wire"
 )
 
@@ -21,19 +23,19 @@ type chase struct {
 }
 
 // slowWriters slows writers down from the start if they have outrun the member's last link.
-func (s *session) slowWriters() {
-	if rate := s.reign.Outran(s.member, 0); rate > 0 && !s.inStep.Load() {
-		s.reign.Throttle(s, rate)
-		if s.inStep.Load() { // just now: nothing else would lift the limit
-			s.reign.Unthrottle(s)
+func (s *Session) slowWriters() {
+	if rate := s.Term.Outran(s.Member, 0); rate > 0 && !s.caughtUp.Load() {
+		s.Term.Throttle(s, rate)
+		if s.caughtUp.Load() { // just now: nothing else would lift the limit
+			s.Term.Unthrottle(s)
 		}
 	}
 }
 
 // fellBehind notes how fast the link was that writers have outrun.
-func (s *session) fellBehind(sent int64, took time.Duration) {
-	if !s.inStep.Load() && sent > 0 && took > 0 {
-		s.reign.Outran(s.member, max(int64(float64(sent)/took.Seconds()/2), 1))
+func (s *Session) fellBehind(sent int64, took time.Duration) {
+	if !s.caughtUp.Load() && sent > 0 && took > 0 {
+		s.Term.Outran(s.Member, max(int64(float64(sent)/took.Seconds()/2), 1))
 	}
 }
 
@@ -62,4 +64,16 @@ func (c *chase) advance(sent int64, at, end cluster.LSN, left int64, now time.Ti
 	}
 	*c = chase{goal: end, began: now, left: left, slow: c.slow}
 	return rate
+}
+
+// throttleForRound slows writers down if a sync needs too many rounds. rate is how many bytes a
+// second the last round has sent.
+func (snd *Sender) throttleForRound(s *Session, round uint64, rate int64) {
+	// In a cache each write brings a deletion too. The primary cannot keep many of those, and the
+	// replica has no room for many long rounds.
+	if snd.cfg.Evicts() {
+		s.Term.LimitWriters(s, max(rate, insync.MinWriteRate)/(2*config.NeededShare))
+	} else if round > 3 {
+		s.Term.Throttle(s, rate/2)
+	}
 }

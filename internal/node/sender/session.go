@@ -1,4 +1,4 @@
-package node
+package sender
 
 import (
 	"context"
@@ -13,44 +13,42 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
-	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/yield"
-	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
-// logFrame is how many bytes of the log one frame carries at most, unless a single entry is larger.
-const logFrame = 256 << 10
+// FrameBytes is how many bytes of the log one frame carries at most, unless a single entry is larger.
+const FrameBytes = 256 << 10
 
 // commitPause is how long after the last record of a burst the primary reports to a replica that
 // the record is committed, if it sends nothing else before. The commit point travels with the log,
 // so only a watch on the replica waits for this report.
 const commitPause = 5 * time.Millisecond
 
-// session is the primary's end of a replica's link.
-type session struct {
-	n       *Node
-	reign   *insync.Term
+// Session is the primary's end of a replica's link.
+type Session struct {
+	snd     *Sender
+	Term    *insync.Term
 	stream  transport.Stream
-	member  cluster.MemberID
+	Member  cluster.MemberID
 	stamp   wire.Stamp // of the messages that this end sends
 	peerInc cluster.Incarnation
 	ctx     context.Context // of this link; set before the session is entered
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
 
-	offers chan *wire.Offer
-	probe  atomic.Uint64 // last probe that was received and not answered; 0: none
-	wake   chan struct{}
-	inStep atomic.Bool // the replica has reported that it caught up; stays true until the link ends
+	offers   chan *wire.Offer
+	probe    atomic.Uint64 // last probe that was received and not answered; 0: none
+	wake     chan struct{}
+	caughtUp atomic.Bool // the replica has reported that it caught up; stays true until the link ends
 
 	told   cluster.LSN   // commit point that was last sent; used only by the goroutine that sends
 	level  uint32        // the view's feature level as last seen; likewise
 	sent   atomic.Uint64 // LSN up to which log was sent
 	acked  atomic.Uint64
 	knows  atomic.Uint64 // see ack.View
-	large  atomic.Uint64 // LSN of the last entry that was larger than logFrame
+	large  atomic.Uint64 // LSN of the last entry that was larger than FrameBytes
 	ackAt  atomic.Int64  // time of the last acknowledgement, Unix ns
 	pinned atomic.Uint64
 	paced  atomic.Int64 // bytes that wait for the rate limit
@@ -61,106 +59,18 @@ type session struct {
 
 var (
 	errSuperseded = errors.New("a newer link of the same replica")
-	errReignOver  = errors.New("the reign is over")
+	errTermOver   = errors.New("the reign is over")
 )
 
-// serveReplica handles a replication link.
-func (n *Node) serveReplica(stream transport.Stream) {
-	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
-	f, err := stream.Recv(ctx)
-	cancel()
-	if err != nil {
-		return
-	}
-	d := codec.Decoder{B: f.Head}
-	kind := wire.Kind(d.U8())
-	if kind == wire.KindHello {
-		n.answerHello(&d, stream)
-		return
-	}
-	if kind != wire.KindOffer {
-		n.log.Warn("a peer did not begin with an offer", "peer", stream.Peer().ID)
-		return
-	}
-	o, err := wire.DecodeOffer(&d)
-	if err != nil {
-		n.log.Warn("a peer sent a malformed offer", "peer", stream.Peer().ID, "error", err)
-		return
-	}
-	n.waitToLead(o)
-	s, ref := n.admit(stream, o)
-	if ref != nil {
-		ref.Stamp = wire.Stamp{Group: o.Group, Epoch: o.Epoch, From: n.inc, To: o.Stamp.From,
-			Attempt: o.Attempt}
-		n.send(stream, ref.Encode())
-		return
-	}
-	s.run(n.tasks.Context(), o)
-}
-
-// send sends a message without a body, and lets the peer read it before the stream is closed.
-func (n *Node) send(stream transport.Stream, head []byte) {
-	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
-	defer cancel()
-	if stream.Send(ctx, transport.Frame{Head: head}) != nil {
-		return
-	}
-	if stream.CloseWrite() == nil {
-		_, _ = stream.Recv(ctx) // until the peer closes too
-	}
-}
-
-// waitToLead waits for a moment if this node is about to lead the epoch that an offer is for. The
-// node may not have seen the view that names it, or may not have its lease yet. A refused replica
-// would come back only after a pause, and writers wait for it.
-func (n *Node) waitToLead(o *wire.Offer) {
-	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), min(n.cfg.Lease(), n.cfg.LinkTimeout)/2)
-	defer cancel()
-	_ = n.state.Wait(ctx, func(s *state.Snapshot) bool {
-		m := s.Machine
-		return m.Group != o.Group || m.Epoch > o.Epoch ||
-			m.Epoch == o.Epoch && m.State != replica.Fenced && s.Seal.Transition.IsZero()
-	})
-}
-
-// admit checks an offer. It returns a session for the replica, or the reason for a refusal.
-func (n *Node) admit(stream transport.Stream, o *wire.Offer) (*session, *wire.Refusal) {
-	st := n.state.Load()
-	r := st.Term
-	// A draining primary waits for its replicas. After a failover, some may only now get in touch.
-	if st.Machine.State != replica.Primary && st.Machine.State != replica.Draining || r == nil {
-		return nil, &wire.Refusal{Code: wire.RefuseNotPrimary,
-			Text: fmt.Sprintf("node %q is %v", n.cfg.ID, st.Machine.State)}
-	}
-	if o.Group != r.Group || o.Epoch != r.Epoch {
-		return nil, &wire.Refusal{Code: wire.RefuseEpoch,
-			Text: fmt.Sprintf("this is epoch %d of group %v, the offer is for epoch %d of %v",
-				r.Epoch, r.Group, o.Epoch, o.Group)}
-	}
-	g, ok := n.coord.View().Groups[r.Group]
-	m, listed := g.Member(o.Member.Node)
-	if !ok || !listed || m.MemberID != o.Member || o.Member.Node != stream.Peer().ID {
-		return nil, &wire.Refusal{Code: wire.RefuseNotMember,
-			Text: fmt.Sprintf("node %q with store %v is no member of group %v",
-				o.Member.Node, o.Member.Store, r.Group)}
-	}
-	s := &session{n: n, reign: r, stream: stream, member: o.Member, peerInc: o.Stamp.From,
-		done: make(chan struct{}), offers: make(chan *wire.Offer, 1), wake: make(chan struct{}, 1)}
-	s.stamp = wire.Stamp{Group: r.Group, Epoch: r.Epoch, From: n.inc, To: o.Stamp.From,
-		Attempt: o.Attempt}
-	s.ackAt.Store(n.now().UnixNano())
-	return s, nil
-}
-
-func (s *session) run(parent context.Context, first *wire.Offer) {
+func (s *Session) run(parent context.Context, first *wire.Offer) {
 	ctx, cancel := context.WithCancelCause(parent)
 	s.ctx, s.cancel = ctx, cancel
 	defer close(s.done)
 	defer cancel(nil)
-	if !s.n.sessions.enter(s) {
+	if !s.snd.enter(s) {
 		return
 	}
-	defer s.n.sessions.leave(s)
+	defer s.snd.leave(s)
 	s.offers <- first
 	stop := context.AfterFunc(ctx, func() { s.stream.Close() })
 	defer stop()
@@ -168,17 +78,17 @@ func (s *session) run(parent context.Context, first *wire.Offer) {
 	g.Go(func() error { return s.read(gctx) })
 	g.Go(func() error { return s.serve(gctx) })
 	err := g.Wait()
-	s.n.proposals.gone(s.reign, s.member)
-	s.n.log.Debug("the link of a replica ended", "replica", s.member.Node,
+	s.snd.env.Gone(s.Term, s.Member)
+	s.snd.log.Debug("the link of a replica ended", "replica", s.Member.Node,
 		"attempt", s.stamp.Attempt, "error", errors.Join(err, context.Cause(ctx)))
 }
 
 // read handles what the replica sends: offers, acknowledgements, probes and reports on its index.
-func (s *session) read(ctx context.Context) error {
+func (s *Session) read(ctx context.Context) error {
 	for {
 		f, err := s.stream.Recv(ctx)
 		if err != nil {
-			return fmt.Errorf("link of replica %q: %w", s.member.Node, err)
+			return fmt.Errorf("link of replica %q: %w", s.Member.Node, err)
 		}
 		if len(f.Head) == 0 {
 			return fmt.Errorf("%w: empty head", codec.ErrMalformed)
@@ -190,8 +100,8 @@ func (s *session) read(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if o.Attempt != s.stamp.Attempt || o.Stamp.From != s.peerInc || o.Member != s.member {
-				s.n.counters.staleMessages.Add(1)
+			if o.Attempt != s.stamp.Attempt || o.Stamp.From != s.peerInc || o.Member != s.Member {
+				s.snd.Counts.StaleMessages.Add(1)
 				continue
 			}
 			select {
@@ -219,45 +129,45 @@ func (s *session) read(ctx context.Context) error {
 }
 
 // mine reports whether a message of the replica belongs to this link.
-func (s *session) mine(m wire.Stamp) bool {
+func (s *Session) mine(m wire.Stamp) bool {
 	return m.Attempt == s.stamp.Attempt && m.Epoch == s.stamp.Epoch && m.Group == s.stamp.Group &&
-		m.To == s.n.inc && m.From == s.peerInc
+		m.To == s.snd.cfg.Incarnation && m.From == s.peerInc
 }
 
 // heardAck handles an acknowledgement, unless it is of another attempt, epoch or incarnation.
-func (s *session) heardAck(m wire.Ack) {
-	n := s.n
+func (s *Session) heardAck(m wire.Ack) {
+	snd := s.snd
 	if !s.mine(m.Stamp) {
-		n.counters.staleMessages.Add(1)
+		snd.Counts.StaleMessages.Add(1)
 		return
 	}
-	now := n.now()
+	now := time.Now()
 	if m.View != 0 {
 		s.knows.Store(m.View)
-	} else if m.Probe == 0 && s.inStep.Load() && uint64(m.LSN) == s.acked.Load() &&
+	} else if m.Probe == 0 && s.caughtUp.Load() && uint64(m.LSN) == s.acked.Load() &&
 		s.receives(m.LSN) {
-		s.reign.Lives(s.member, now)
+		s.Term.Lives(s.Member, now)
 	}
 	s.acked.Store(max(s.acked.Load(), uint64(m.LSN)))
 	s.ackAt.Store(now.UnixNano())
-	if m.InStep && !s.inStep.Swap(true) {
-		s.reign.Unthrottle(s)
-		n.proposals.inStep(s.reign, s.member)
-	} else if m.InStep && !s.reign.Admits(s.member) && n.ring.Distance(m.LSN) <= logFrame {
+	if m.InStep && !s.caughtUp.Swap(true) {
+		s.Term.Unthrottle(s)
+		snd.env.CaughtUp(s.Term, s.Member)
+	} else if m.InStep && !s.Term.Admits(s.Member) && snd.ring.Distance(m.LSN) <= FrameBytes {
 		// The member was removed from the set while this link was silent, and is back on the same
 		// link. So no new link will report that it has caught up.
-		n.proposals.inStep(s.reign, s.member)
+		snd.env.CaughtUp(s.Term, s.Member)
 	}
-	s.reign.Ack(s.member, m.LSN, now)
-	n.proposals.acked(s.member)
+	s.Term.Ack(s.Member, m.LSN, now)
+	snd.env.Acked(s.Member)
 	if m.Probe != 0 {
 		s.probe.Store(m.Probe)
-		s.kick()
+		s.Kick()
 	}
 }
 
-// kick makes the session look for a probe to answer.
-func (s *session) kick() {
+// Kick makes the session look for a probe to answer.
+func (s *Session) Kick() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -268,21 +178,21 @@ func (s *session) kick() {
 // arrived at the replica. Below feature level 1 the replica may be of the first release. That
 // release also repeats acknowledgements when readers ask for probes. So below level 1 a repeated
 // one counts only while a large frame is under way.
-func (s *session) receives(lsn cluster.LSN) bool {
-	return s.large.Load() > uint64(lsn) || s.n.coord.View().Level > 0
+func (s *Session) receives(lsn cluster.LSN) bool {
+	return s.large.Load() > uint64(lsn) || s.snd.coord.View().Level > 0
 }
 
 // serve answers offers, and sends the log once nothing is left to be streamed.
-func (s *session) serve(ctx context.Context) error {
+func (s *Session) serve(ctx context.Context) error {
 	defer s.pinned.Store(0)
-	defer s.reign.Unthrottle(s)
-	beat := time.NewTicker(s.n.cfg.LinkTimeout / 4)
+	defer s.Term.Unthrottle(s)
+	beat := time.NewTicker(s.snd.cfg.LinkTimeout / 4)
 	defer beat.Stop()
 	for {
 		select {
 		case o := <-s.offers:
 			s.checkOffer(o)
-			a := s.n.decide(s, o)
+			a := s.snd.decide(s, o)
 			if err := s.send(ctx, a.Encode(), nil); err != nil {
 				return err
 			}
@@ -299,23 +209,23 @@ func (s *session) serve(ctx context.Context) error {
 	}
 }
 
-func (s *session) send(ctx context.Context, head, body []byte) error {
+func (s *Session) send(ctx context.Context, head, body []byte) error {
 	return s.stream.Send(ctx, transport.Frame{Head: head, Body: body})
 }
 
 // sendLog sends the log after the LSN from, as it grows, until the link ends.
-func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Ticker) error {
-	n := s.n
+func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Ticker) error {
+	snd := s.snd
 	s.sent.Store(uint64(from))
 	reader := &replog.Reader{Wake: s.wake}
-	defer n.ring.Forget(reader)
+	defer snd.ring.Forget(reader)
 	if err := s.sendBeat(ctx); err != nil { // the replica learns at once how far the log goes
 		return err
 	}
 	pause := commitPause
 	tell := time.NewTimer(pause)
 	defer tell.Stop()
-	others := yield.Turn{Starved: n.cfg.Starved}
+	others := yield.Turn{Starved: snd.cfg.Starved}
 	var chase chase
 	began, total := time.Now(), int64(0)
 	s.slowWriters()
@@ -323,9 +233,9 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		// Yield first, so that writers that are about to append share this frame. A frame for all
 		// of them costs the two nodes little more than a frame for one.
 		others.Give()
-		body, last, err := n.ring.Read(from, logFrame, reader)
+		body, last, err := snd.ring.Read(from, FrameBytes, reader)
 		if errors.Is(err, replog.ErrBehind) {
-			n.log.Info("a replica fell behind the log", "replica", s.member.Node, "lsn", from)
+			snd.log.Info("a replica fell behind the log", "replica", s.Member.Node, "lsn", from)
 			s.fellBehind(total, time.Since(began))
 			if err := s.send(ctx, wire.StampOnly(wire.KindBehind, s.stamp), nil); err != nil {
 				return err
@@ -334,9 +244,9 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 			return ctx.Err()
 		}
 		if body != nil {
-			if !s.inStep.Load() { // no limit for a replica that writers wait for
+			if !s.caughtUp.Load() { // no limit for a replica that writers wait for
 				s.paced.Add(int64(len(body)))
-				err := n.sendLimit.WaitAlive(ctx, len(body), n.cfg.LinkTimeout/4,
+				err := snd.env.Limit.WaitAlive(ctx, len(body), snd.cfg.LinkTimeout/4,
 					func() error { return s.sendBeat(ctx) })
 				s.paced.Add(-int64(len(body)))
 				if err != nil {
@@ -344,19 +254,19 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 				}
 			}
 			m := s.beat()
-			m.Behind = n.ring.Distance(last)
-			if len(body) > logFrame {
+			m.Behind = snd.ring.Distance(last)
+			if len(body) > FrameBytes {
 				s.large.Store(uint64(last))
 			}
 			if err := s.send(ctx, m.Encode(wire.KindLog), body); err != nil {
 				return err
 			}
-			if !s.inStep.Load() {
+			if !s.caughtUp.Load() {
 				rate := chase.advance(int64(len(body)), last, m.End, m.Behind, time.Now())
 				if rate > 0 {
-					s.reign.Throttle(s, rate)
-					if s.inStep.Load() { // just now: nothing else would lift the limit
-						s.reign.Unthrottle(s)
+					s.Term.Throttle(s, rate)
+					if s.caughtUp.Load() { // just now: nothing else would lift the limit
+						s.Term.Unthrottle(s)
 					}
 				}
 			}
@@ -365,7 +275,7 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 			s.sent.Store(uint64(from))
 			s.pin(from)
 			// In a starved process each wake-up may hold the session up for the next record.
-			pause = max(commitPause, 2*n.cfg.Delays().Own)
+			pause = max(commitPause, 2*snd.cfg.Delays().Own)
 			tell.Reset(pause)
 			continue
 		}
@@ -375,9 +285,9 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 				continue
 			}
 		case <-tell.C: // no record has followed that would carry the commit point
-			committed := s.reign.Committed()
+			committed := s.Term.Committed()
 			if committed < from {
-				pause = min(2*pause, n.cfg.LinkTimeout/4)
+				pause = min(2*pause, snd.cfg.LinkTimeout/4)
 				tell.Reset(pause)
 			}
 			if committed <= s.told {
@@ -397,46 +307,59 @@ func (s *session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 // valid after the probe was received. Otherwise it is dropped, and the replica sends another. While
 // it is unknown whether slots are released, another group may write to them. So the answer waits
 // until that is known.
-func (s *session) beat() wire.Beat {
+func (s *Session) beat() wire.Beat {
 	p := s.probe.Load() // first: a probe that arrives after the look at the slots is too new for it
-	if p != 0 && s.n.state.Held.Any() {
+	if p != 0 && s.snd.state.Held.Any() {
 		p = 0
 	}
 	s.probe.CompareAndSwap(p, 0)
-	_, end := s.n.ring.Bounds()
-	if p != 0 && !s.n.lease.Valid() {
+	_, end := s.snd.ring.Bounds()
+	if p != 0 && !s.snd.lease.Valid() {
 		p = 0
 	}
-	s.told = s.reign.Committed()
+	s.told = s.Term.Committed()
 	m := wire.Beat{Stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view()}
-	_, m.KeepIndex = asksForIndex(s.n)
-	s.n.link.LastCommit.Note(&m)
+	_, m.KeepIndex = s.snd.asksForIndex()
+	s.snd.link.LastCommit.Note(&m)
 	return m
 }
 
 // view returns the number of the view by which this node serves. It returns 0 while a replica may
 // be of the first release, which would not understand the number.
-func (s *session) view() uint64 {
+func (s *Session) view() uint64 {
 	if s.level == 0 { // it never goes down, so there is no need to look again
-		s.level = s.n.coord.View().Level
+		s.level = s.snd.coord.View().Level
 	}
 	if s.level == 0 {
 		return 0
 	}
-	return max(s.n.state.Routes.Load().Version, s.n.state.Held.SettledBy())
+	return max(s.snd.state.Routes.Load().Version, s.snd.state.Held.SettledBy())
 }
 
-func (s *session) sendBeat(ctx context.Context) error {
+func (s *Session) sendBeat(ctx context.Context) error {
 	m := s.beat()
 	return s.send(ctx, m.Encode(wire.KindBeat), nil)
 }
 
 // pin keeps tombstones above an LSN from being purged.
-func (s *session) pin(lsn cluster.LSN) { s.pinned.Store(uint64(max(lsn, 1))) }
+func (s *Session) pin(lsn cluster.LSN) { s.pinned.Store(uint64(max(lsn, 1))) }
 
-// position returns what the replica is known to hold, for Status.
-func (s *session) position() (lsn cluster.LSN, bytes int64, since time.Time) {
+// Position returns what the replica is known to hold, for Status.
+func (s *Session) Position() (lsn cluster.LSN, bytes int64, since time.Time) {
 	lsn = cluster.LSN(s.acked.Load())
-	return lsn, s.n.ring.Distance(lsn), time.Unix(0, s.ackAt.Load())
+	return lsn, s.snd.ring.Distance(lsn), time.Unix(0, s.ackAt.Load())
 }
+
+// CaughtUp reports whether the replica has caught up on this link.
+func (s *Session) CaughtUp() bool { return s.caughtUp.Load() }
+
+// Acked returns the highest LSN that the replica has acknowledged on this link.
+func (s *Session) Acked() cluster.LSN { return cluster.LSN(s.acked.Load()) }
+
+// Sent returns the LSN up to which the log was sent.
+func (s *Session) Sent() cluster.LSN { return cluster.LSN(s.sent.Load()) }
+
+// KnownView returns the version of the last view that the replica has reported. It reports views
+// only while a split is planned.
+func (s *Session) KnownView() uint64 { return s.knows.Load() }

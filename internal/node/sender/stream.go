@@ -1,4 +1,4 @@
-package node
+package sender
 
 import (
 	"context"
@@ -39,13 +39,13 @@ type round struct {
 
 // decide answers an offer. It keeps the tombstones that the sync will need, and starts a round if
 // there is something to stream.
-func (n *Node) decide(s *session, o *wire.Offer) *wire.Answer {
-	src := &syncSource{base: n.engine.Base(), horizons: n.engine.Horizons()}
-	src.floor, src.end = n.ring.Bounds()
+func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
+	src := &syncSource{base: snd.engine.Base(), horizons: snd.engine.Horizons()}
+	src.floor, src.end = snd.ring.Bounds()
 	a, kind := planSync(src, o)
 	a.Stamp = s.stamp
 	s.pin(a.LogFrom)
-	n.counters.syncKind(kind)
+	snd.Counts.answered(kind)
 	full := int64(0)
 	for _, p := range a.Plans {
 		if !p.Stream {
@@ -57,34 +57,34 @@ func (n *Node) decide(s *session, o *wire.Offer) *wire.Answer {
 		}
 	}
 	if a.Streams > 0 {
-		stats := n.engine.Stats()
+		stats := snd.engine.Stats()
 		a.Bytes = stats.LiveBytes * full / cluster.NumShards
 		a.Entries = stats.Entries * full / cluster.NumShards
-		a.Cache = n.evicts() && n.state.HasLevel()
-		n.startRound(s, o, a)
+		a.Cache = snd.cfg.Evicts() && snd.state.HasLevel()
+		snd.startRound(s, o, a)
 	}
 	return a
 }
 
 // startRound makes the streams of the answer available. From the fourth round of a session on, it
 // slows writers down to half the rate of the last round: otherwise the rounds might never end.
-func (n *Node) startRound(s *session, o *wire.Offer, a *wire.Answer) {
+func (snd *Sender) startRound(s *Session, o *wire.Offer, a *wire.Answer) {
 	prev := s.round.Load()
 	a.Round = 1
 	if prev != nil {
 		a.Round = prev.id + 1
 		if prev.sent.Load() > 0 {
 			rate := float64(prev.sent.Load()) / max(time.Since(prev.begun).Seconds(), 1e-3)
-			n.throttleForRound(s, a.Round, int64(rate))
+			snd.throttleForRound(s, a.Round, int64(rate))
 		}
 	}
 	s.round.Store(&round{id: a.Round, ans: a, offer: o, begun: time.Now()})
 }
 
-// serveCheckpoint handles a checkpoint stream. It sends the stream's part of the shards of a round,
+// ServeCheckpoint handles a checkpoint stream. It sends the stream's part of the shards of a round,
 // one after the other.
-func (n *Node) serveCheckpoint(stream transport.Stream) {
-	ctx, cancel := n.cfg.WithTimeout(n.tasks.Context(), n.cfg.ConnectTimeout)
+func (snd *Sender) ServeCheckpoint(stream transport.Stream) {
+	ctx, cancel := snd.cfg.WithTimeout(snd.tasks.Context(), snd.cfg.ConnectTimeout)
 	f, err := stream.Recv(ctx)
 	cancel()
 	if err != nil {
@@ -92,28 +92,28 @@ func (n *Node) serveCheckpoint(stream transport.Stream) {
 	}
 	open, err := wire.DecodeOpenStream(f.Head)
 	if err != nil {
-		n.log.Warn("a peer opened a malformed checkpoint stream",
+		snd.log.Warn("a peer opened a malformed checkpoint stream",
 			"peer", stream.Peer().ID, "error", err)
 		return
 	}
-	s := n.sessions.find(stream.Peer().ID, open.Stamp)
+	s := snd.find(stream.Peer().ID, open.Stamp)
 	if s == nil {
-		n.counters.staleMessages.Add(1)
+		snd.Counts.StaleMessages.Add(1)
 		return
 	}
 	r := s.round.Load()
 	if r == nil || r.id != open.Round || open.Index >= r.ans.Streams ||
 		r.served[open.Index].Swap(true) {
-		n.counters.staleMessages.Add(1)
+		snd.Counts.StaleMessages.Add(1)
 		return
 	}
 	ctx, cancel = context.WithCancel(s.ctx) // the streams of a session end with it
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { stream.Close() })
 	defer stop()
-	if err := n.streamShards(ctx, stream, s, r, open.Index); err != nil && ctx.Err() == nil {
-		n.log.Info("a checkpoint stream ended early",
-			"replica", s.member.Node, "attempt", s.stamp.Attempt, "error", err)
+	if err := snd.streamShards(ctx, stream, s, r, open.Index); err != nil && ctx.Err() == nil {
+		snd.log.Info("a checkpoint stream ended early",
+			"replica", s.Member.Node, "attempt", s.stamp.Attempt, "error", err)
 		return
 	}
 	if stream.CloseWrite() == nil {
@@ -146,7 +146,7 @@ func (r *round) part(index uint8) []cluster.Shard {
 	return all[len(all)*n/of : len(all)*(n+1)/of]
 }
 
-func (n *Node) streamShards(ctx context.Context, stream transport.Stream, s *session, r *round, index uint8) error {
+func (snd *Sender) streamShards(ctx context.Context, stream transport.Stream, s *Session, r *round, index uint8) error {
 	shards := r.part(index)
 	w := checkpoint.NewWriter(frameSink{ctx, stream}, wire.StreamTag(s.stamp.Attempt, r.id))
 	err := w.Header(checkpoint.Header{
@@ -157,7 +157,7 @@ func (n *Node) streamShards(ctx context.Context, stream transport.Stream, s *ses
 	}
 	unrested := 0
 	for _, shard := range shards {
-		if err := n.streamShard(ctx, w, s, r, shard, &unrested); err != nil {
+		if err := snd.streamShard(ctx, w, s, r, shard, &unrested); err != nil {
 			return fmt.Errorf("stream shard %d: %w", shard, err)
 		}
 	}
@@ -167,11 +167,11 @@ func (n *Node) streamShards(ctx context.Context, stream transport.Stream, s *ses
 // capture takes the snapshot of a shard that a plan asks for. A stream that cannot be resumed
 // starts again. If the plan asks for changes since an LSN below the horizon, the shard is sent in
 // full. Both concern this shard only.
-func (n *Node) capture(shard cluster.Shard, p wire.Plan, pos storage.StagePosition) (storage.Capture, wire.Plan, error) {
+func (snd *Sender) capture(shard cluster.Shard, p wire.Plan, pos storage.StagePosition) (storage.Capture, wire.Plan, error) {
 	req := storage.CaptureRequest{Above: p.Above}
 	if p.Resume {
 		req.Token, req.Position = pos.Token, pos.LSN
-		c, err := n.engine.Capture(shard, req)
+		c, err := snd.engine.Capture(shard, req)
 		if err == nil {
 			return c, p, nil
 		}
@@ -185,10 +185,10 @@ func (n *Node) capture(shard cluster.Shard, p wire.Plan, pos storage.StagePositi
 			p = wire.Plan{Kind: storage.StageFull, Stream: true}
 		}
 	}
-	c, err := n.engine.Capture(shard, req)
+	c, err := snd.engine.Capture(shard, req)
 	if errors.Is(err, storage.ErrHorizon) {
 		p = wire.Plan{Kind: storage.StageFull, Stream: true}
-		c, err = n.engine.Capture(shard, storage.CaptureRequest{})
+		c, err = snd.engine.Capture(shard, storage.CaptureRequest{})
 	}
 	return c, p, err
 }
@@ -214,8 +214,8 @@ func giveWay(ctx context.Context) error {
 	}
 }
 
-func (n *Node) streamShard(ctx context.Context, w *checkpoint.Writer, s *session, r *round, shard cluster.Shard, unrested *int) error {
-	c, p, err := n.capture(shard, r.ans.Plans[shard], r.offer.Positions[shard])
+func (snd *Sender) streamShard(ctx context.Context, w *checkpoint.Writer, s *Session, r *round, shard cluster.Shard, unrested *int) error {
+	c, p, err := snd.capture(shard, r.ans.Plans[shard], r.offer.Positions[shard])
 	if err != nil {
 		return err
 	}
@@ -240,16 +240,16 @@ func (n *Node) streamShard(ctx context.Context, w *checkpoint.Writer, s *session
 		if err != nil {
 			return err
 		}
-		if s.reign.Fenced.Load() && n.state.Load().Machine.State != replica.Fenced {
-			return errReignOver
+		if s.Term.Fenced.Load() && snd.state.Load().Machine.State != replica.Fenced {
+			return errTermOver
 		}
 		s.paced.Add(int64(len(b.Data)))
-		err = n.sendLimit.Wait(ctx, len(b.Data))
+		err = snd.env.Limit.Wait(ctx, len(b.Data))
 		s.paced.Add(-int64(len(b.Data)))
 		if err != nil {
 			return err
 		}
-		if *unrested += len(b.Data); *unrested >= restEvery && s.reign.Waited() {
+		if *unrested += len(b.Data); *unrested >= restEvery && s.Term.Waited() {
 			*unrested = 0
 			if err := giveWay(ctx); err != nil {
 				return err

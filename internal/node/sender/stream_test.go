@@ -1,4 +1,4 @@
-package node
+package sender
 
 import (
 	"testing"
@@ -14,7 +14,7 @@ import (
 // rounds.
 type cutDelta struct {
 	t        *testing.T
-	n        *Node
+	snd      *Sender
 	src, dst *memory.Engine
 	st       storage.Staging
 	lsn      cluster.LSN
@@ -64,7 +64,7 @@ func (d *cutDelta) round(cut bool) {
 			continue
 		}
 		shard := cluster.Shard(i)
-		c, p, err := d.n.capture(shard, p, o.Positions[i])
+		c, p, err := d.snd.capture(shard, p, o.Positions[i])
 		d.must(err)
 		d.must(d.st.Begin(shard, p.Kind, c.LSN(), c.Horizon(), p.Resume))
 		for b, err := c.Next(); err == nil; b, err = c.Next() {
@@ -85,8 +85,7 @@ func TestCutDeltaBringsNothingBack(t *testing.T) {
 	d := &cutDelta{t: t, src: memory.New(memory.Options{}), dst: memory.New(memory.Options{})}
 	d.must(d.src.SetHistory(h))
 	d.must(d.dst.SetHistory(h))
-	d.n = bareNode()
-	d.n.engine = d.src
+	d.snd = &Sender{engine: d.src}
 	d.write("{s}gone", false)
 	d.round(false)
 	d.write("{s}other", false)

@@ -1,0 +1,74 @@
+package sender
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/synctest"
+)
+
+var primaryID, replicaID = cluster.MemberID{Node: "n1"}, cluster.MemberID{Node: "n2"}
+
+// newTerm returns a term with an empty log, and one replica in its in-sync set.
+func newTerm() *insync.Term {
+	g := cluster.Group{ID: cluster.GroupID{1}, Version: 1, Epoch: 1, First: 1, Primary: primaryID,
+		Members: []cluster.Member{
+			{MemberID: primaryID, InSync: true}, {MemberID: replicaID, InSync: true},
+		}}
+	log := replog.New(1<<20, 0, false)
+	log.OpenGate(g.Epoch, g.First)
+	return insync.NewTerm(g, primaryID, log, false, time.Now())
+}
+
+// A replica of the first release repeats its acknowledgement when readers ask it for probes. Below
+// feature level 1 that must not keep it in the in-sync set. From level 1 on, a replica repeats an
+// acknowledgement only when part of a record has arrived.
+func TestRepeatedAcks(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		level uint32
+		probe uint64
+		large bool
+		stays bool
+	}{
+		{"level 0", 0, 0, false, false},
+		{"level 0, a large record is under way", 0, 0, true, true},
+		{"level 1", 1, 0, false, true},
+		{"level 1, a probe", 1, 7, false, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				coord := cluster.NewMemory(cluster.WithView(cluster.View{Version: 1, Level: c.level}))
+				defer coord.Close()
+				term := newTerm()
+				s := &Session{Term: term, Member: replicaID, snd: New(Env{
+					Config: &config.Config{Coordinator: coord}, Log: term.Log,
+					CaughtUp: func(*insync.Term, cluster.MemberID) {},
+					Acked:    func(cluster.MemberID) {},
+				})}
+				for range 2 { // the replica acknowledges only the first
+					if _, err := term.Log.Append(1, []record.Record{{Key: []byte("k")}}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if c.large {
+					s.large.Store(2)
+				}
+				for range 20 {
+					s.heardAck(wire.Ack{LSN: 1, InStep: true, Probe: c.probe})
+					time.Sleep(time.Second)
+				}
+				laggards := term.Laggards(time.Now(), 5*time.Second, cluster.Delays{})
+				if stays := len(laggards) == 0; stays != c.stays {
+					t.Errorf("the member stays in the set: %v, want %v", stays, c.stays)
+				}
+			})
+		})
+	}
+}

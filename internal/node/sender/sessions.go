@@ -1,0 +1,89 @@
+package sender
+
+import (
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/wire"
+)
+
+// enter makes s the session of its replica, and ends an earlier one first. It returns false if the
+// reign of s is over.
+func (snd *Sender) enter(s *Session) bool {
+	for {
+		snd.mu.Lock()
+		old := snd.sessions[s.Member.Node]
+		if old == nil {
+			if snd.state.Load().Term != s.Term {
+				snd.mu.Unlock()
+				return false
+			}
+			snd.sessions[s.Member.Node] = s
+			snd.mu.Unlock()
+			return true
+		}
+		snd.mu.Unlock()
+		old.cancel(errSuperseded)
+		<-old.done
+	}
+}
+
+func (snd *Sender) leave(s *Session) {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	if snd.sessions[s.Member.Node] == s {
+		delete(snd.sessions, s.Member.Node)
+	}
+}
+
+// CloseAll ends every session and waits for them.
+func (snd *Sender) CloseAll() {
+	for _, s := range snd.Sessions() {
+		s.cancel(errTermOver)
+		<-s.done
+	}
+}
+
+func (snd *Sender) Sessions() []*Session {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	out := make([]*Session, 0, len(snd.sessions))
+	for _, s := range snd.sessions {
+		out = append(out, s)
+	}
+	return out
+}
+
+// find returns the session that a checkpoint stream belongs to, or nil.
+func (snd *Sender) find(node cluster.NodeID, st wire.Stamp) *Session {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	s := snd.sessions[node]
+	if s == nil || st.Attempt != s.stamp.Attempt || st.From != s.peerInc ||
+		st.Epoch != s.stamp.Epoch || st.Group != s.stamp.Group {
+		return nil
+	}
+	return s
+}
+
+// Pinned returns the lowest LSN above which a running sync still needs tombstones, or the highest
+// LSN if there is none.
+func (snd *Sender) Pinned() cluster.LSN {
+	low := cluster.LSN(1<<63 - 1)
+	for _, s := range snd.Sessions() {
+		if p := cluster.LSN(s.pinned.Load()); p != 0 {
+			low = min(low, p)
+		}
+	}
+	return low
+}
+
+// Heard reports whether a member has sent anything on its link since a moment.
+func (snd *Sender) Heard(m cluster.MemberID, since time.Time) bool {
+	for _, s := range snd.Sessions() {
+		if s.Member == m && s.ackAt.Load() > since.UnixNano() {
+			return true
+		}
+	}
+	return false
+}
