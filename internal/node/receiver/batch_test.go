@@ -147,7 +147,9 @@ func TestRunFails(t *testing.T) {
 // or a reign that this node opens would begin before what it has acknowledged.
 func TestRingKeepsUpWithTheBase(t *testing.T) {
 	e := memory.New(memory.Options{})
-	cfg := &config.Config{Engine: e, Clock: clock.New()}
+	coord := cluster.NewMemory()
+	defer coord.Close()
+	cfg := &config.Config{Engine: e, Coordinator: coord, Clock: clock.New()}
 	rcv := New(Env{
 		Config: cfg, Log: replog.New(1<<20, 0, false), Link: uplink.New(cfg, state.New(cfg)),
 	})
