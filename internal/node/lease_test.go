@@ -98,10 +98,10 @@ func (o *overtaken) Release(ctx context.Context, b cluster.Beat) error {
 	return err
 }
 
-// TestBeatOvertakenByARelease: a beat that asked for the lease is heard after the lease was given
+// TestResetAfterAnOvertakenBeat: a beat that asked for the lease is heard after the lease was given
 // back for a reset. Nobody would give that lease back: the reset would be refused until it is over,
 // which for a standalone node is an hour.
-func TestBeatOvertakenByARelease(t *testing.T) {
+func TestResetAfterAnOvertakenBeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		coordinator := cluster.NewMemory(cluster.WithLease(cluster.MaxLease))
 		defer coordinator.Close()
