@@ -36,7 +36,7 @@ func (c Client) acks(t testing.TB) []ack {
 	return acks
 }
 
-var syncLine = regexp.MustCompile(`in step with the primary.* bytes=(\d+)`)
+var syncLine = regexp.MustCompile(`(?:in step|caught up) with the primary.* bytes=(\d+)`)
 
 // copied returns the bytes of all syncs that were completed so far. It goes by the logs, which
 // outlast nodes and processes.

@@ -75,7 +75,7 @@ var logVaries = []struct {
 }
 
 // mayBe matches everyday lines that depend on which node is faster. Only their number matters.
-var mayBe = regexp.MustCompile(`^\[INFO\]  (state changed|in step with the primary|waiting to be in sync|the coordinator does not answer yet|raft: this voter leads)`)
+var mayBe = regexp.MustCompile(`^\[INFO\]  (state changed|caught up with the primary|waiting to be in sync|the coordinator does not answer yet|raft: this voter leads)`)
 
 // alike returns each different line once, sorted. Which host logs a line, when and how often,
 // depends on who leads.

@@ -62,8 +62,7 @@ type Timing struct {
 	RetryMin       time.Duration
 	RetryMax       time.Duration
 	ProposeTimeout time.Duration // for one proposal to the coordinator
-	// Patience is how long a request waits for a primary. 0: three leases, at least
-	// defaultPatience.
+	// Patience is how long a request waits for a primary. 0: a default of three leases or more.
 	Patience time.Duration
 }
 
@@ -86,6 +85,7 @@ func (c *Config) Wall() int64 {
 	return time.Now().UnixMilli()
 }
 
+// At calls Step, if it is set.
 func (h Hooks) At(s string) error {
 	if h.Step == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/sched"
 )
 
-// Time-outs are set for quiet processes. While this process or a peer is starved, they stretch. So
+// Timeouts are set for quiet processes. While this process or a peer is starved, they stretch. So
 // a node blames no peer for its own delay, and does not take a slow one for dead.
 
 // Delays returns the scheduling delays that the coordinator knows of.
@@ -17,17 +17,17 @@ func (c *Config) Delays() cluster.Delays { return cluster.DelaysOf(c.Coordinator
 // Starved reports whether this process has a scheduling delay.
 func (c *Config) Starved() bool { return c.Delays().Own > 0 }
 
-// Stretch returns a time-out for something that may involve any host.
+// Stretch returns a timeout for something that may involve any host.
 func (c *Config) Stretch(d time.Duration) time.Duration {
 	return sched.Stretch(d, c.Delays().Max())
 }
 
-// StretchFor returns a time-out for an exchange with one node.
+// StretchFor returns a timeout for an exchange with one node.
 func (c *Config) StretchFor(id cluster.NodeID, d time.Duration) time.Duration {
 	return sched.Stretch(d, c.Delays().With(id))
 }
 
-// WithTimeout is context.WithTimeout with a stretched time-out.
+// WithTimeout is context.WithTimeout with a stretched timeout.
 func (c *Config) WithTimeout(
 	ctx context.Context, d time.Duration,
 ) (context.Context, context.CancelFunc) {

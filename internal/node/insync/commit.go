@@ -59,6 +59,7 @@ func (g *Term) Committed() cluster.LSN {
 	return cluster.LSN(g.commit.Load())
 }
 
+// DrainedTo returns Drained.
 func (g *Term) DrainedTo() cluster.LSN { return cluster.LSN(g.Drained.Load()) }
 
 // Wait waits until the commit point has reached lsn and the end of the inherited log. A new primary
@@ -135,6 +136,7 @@ func (g *Term) await(ctx context.Context, lsn cluster.LSN, in *wait.LSNHeap) err
 	return kverr.Both(kverr.ErrUnconfirmed, ctx.Err())
 }
 
+// ErrFencedWait is the error of a wait that Fence has ended.
 var ErrFencedWait = kverr.Both(kverr.ErrUnconfirmed, kverr.ErrFenced)
 
 // live returns the error for a wait that can no longer succeed, or nil. What a hand-over has
@@ -146,7 +148,7 @@ func (g *Term) live(lsn cluster.LSN) error {
 	return nil
 }
 
-// waiter returns a new waiter or a used one. The pool is the reign's own, because a channel that
+// waiter returns a new waiter or a used one. The pool is the term's own, because a channel that
 // was made in one testing/synctest bubble must not be used in another.
 func (g *Term) waiter() *wait.Waiter {
 	if w, ok := g.spare.Get().(*wait.Waiter); ok {

@@ -12,7 +12,7 @@ import (
 // refused, or it is about to be proposed.
 type required struct {
 	acked cluster.LSN
-	heard bool      // it has sent an acknowledgement in this reign
+	heard bool      // it has sent an acknowledgement in this term
 	lacks bool      // see FindLacking
 	since time.Time // last sign of progress, or when the member became required
 	// growing means that the member has caught up and is on its way into the set. It has yet to be
@@ -100,7 +100,7 @@ func (g *Term) Admits(id cluster.MemberID) bool {
 	return r != nil && (r.inView || r.growing)
 }
 
-// Counts reports whether the latest view that this reign has seen shows the member in sync.
+// Counts reports whether the latest view that this term has seen shows the member in sync.
 func (g *Term) Counts(id cluster.MemberID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -141,7 +141,7 @@ func (g *Term) Ack(id cluster.MemberID, lsn cluster.LSN, now time.Time) {
 	}
 }
 
-// Awaits reports whether a member in sync has yet to get in touch with this reign, and is not gone.
+// Awaits reports whether a member in sync has yet to get in touch with this term, and is not gone.
 func (g *Term) Awaits(id cluster.MemberID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -187,10 +187,10 @@ func (g *Term) Expects() bool {
 }
 
 // Laggards returns the required members that hold up the commit point: those that lack some of the
-// log, and have neither acknowledged nor received any more of it for the duration patience. It also
+// log, and have neither acknowledged nor received any more of it for the duration timeout. It also
 // returns those that are gone, or have lost records.
 func (g *Term) Laggards(
-	now time.Time, patience time.Duration, d cluster.Delays,
+	now time.Time, timeout time.Duration, d cluster.Delays,
 ) []cluster.MemberID {
 	_, end := g.Log.Bounds()
 	g.mu.Lock()
@@ -205,7 +205,7 @@ func (g *Term) Laggards(
 			r.since = now
 			continue
 		}
-		if now.Sub(r.since) >= sched.Stretch(patience, d.With(id.Node)) {
+		if now.Sub(r.since) >= sched.Stretch(timeout, d.With(id.Node)) {
 			out = append(out, id)
 		}
 	}
@@ -226,7 +226,7 @@ func (g *Term) Entering() bool {
 }
 
 // FindLacking reports whether a required member holds less than it has acknowledged, or less than
-// earlier reigns have committed. Its acknowledgements then count no more, and it is a laggard until
+// earlier terms have committed. Its acknowledgements then count no more, and it is a laggard until
 // it has caught up.
 func (g *Term) FindLacking(id cluster.MemberID, holds, committed cluster.LSN) bool {
 	g.mu.Lock()

@@ -10,13 +10,13 @@ import (
 )
 
 // A primary sidelines a starved replica: it proposes it out of the in-sync set, and does not admit
-// it although it follows. starved_watch.go decides when. This file keeps that from costing a copy.
+// it although it follows. The node decides when. This file keeps that from costing a copy.
 // If the set becomes too small, the member is recalled: writers wait for it from that moment on,
 // and no other member is proposed out until it is back, or has turned out to be a laggard itself.
 //
 // Members leave and enter the set as any other does, so no acknowledged write depends on this.
 
-// absence is what a reign knows of a member that it has sidelined.
+// absence is what a term knows of a member that it has sidelined.
 type absence struct {
 	least    int    // the member is recalled when fewer hosts than this are left in the set
 	version  uint64 // of the group, on which its removal was last proposed
@@ -39,7 +39,7 @@ func HostsWith(g cluster.Group, ok func(cluster.MemberID) bool) int {
 	return len(hosts)
 }
 
-// Sideline has a member proposed out of the set, and keeps it out.
+// Sideline asks for the removal of a member from the set, and keeps it out.
 func (g *Term) Sideline(id cluster.MemberID, least int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -58,7 +58,7 @@ func (g *Term) keepsOutLocked(id cluster.MemberID) bool {
 	return ok && !a.recalled
 }
 
-// Release makes a member that was sidelined one like any other.
+// Release ends the sidelining of a member.
 func (g *Term) Release(id cluster.MemberID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -108,7 +108,7 @@ func (g *Term) recallForLocked(group cluster.Group, leaving []cluster.MemberID, 
 		case m.MemberID != id:
 			delete(g.sidelined, id)
 			if r := g.required[id]; r != nil {
-				r.growing = false // observe ends the requirement
+				r.growing = false // Observe ends the requirement
 			}
 		case a.recalled && m.InSync && group.Version > a.version:
 			delete(g.sidelined, id)
@@ -126,7 +126,7 @@ func (g *Term) Recalls(id cluster.MemberID) bool {
 	return g.sidelined[id].recalled && r != nil && !r.inView
 }
 
-// removes reports whether a member's removal is to be proposed on that version, and notes it.
+// removes reports whether a member's removal is to be proposed on that version, and records it.
 func (g *Term) removes(id cluster.MemberID, version uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -148,7 +148,7 @@ func (g *Term) DropLaggards(group cluster.Group, laggards []cluster.MemberID, no
 		func(m cluster.Member) bool { return g.Recalls(m.MemberID) })
 }
 
-// RemovalsOfStarved returns the proposals that take members out which are sidelined.
+// RemovalsOfStarved returns the proposals that remove sidelined members from the set.
 func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
 	if g.Transition.Kind != cluster.NoTransition {
 		return nil // the member may be about to take over
@@ -161,7 +161,7 @@ func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
 	return want
 }
 
-// RecallAtStart makes a new reign wait for the members that its predecessor has probably sidelined,
+// RecallAtStart makes a new term wait for the members that its predecessor has probably sidelined,
 // if the set is too small without them.
 func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
 	if v.Level < cluster.ServiceLevel || Hosts(group) >= Least(group, cfg.MinInSync) {
@@ -189,6 +189,7 @@ func (d HostDelays) Of(id cluster.NodeID) time.Duration {
 	return d.Hosts[id.Host()]
 }
 
+// StandsOut reports whether the process of slow is delayed much more than that of other.
 func (d HostDelays) StandsOut(slow, other cluster.NodeID) bool {
 	return sched.StandsOut(d.Of(slow), d.Of(other))
 }

@@ -14,10 +14,10 @@ import (
 
 // Term is a leader term: the time during which this node, in this incarnation, leads a group. It
 // tracks which members have acknowledged what, derives the commit point from that, and wakes the
-// requests that wait for it. It survives a loss of the lease (fence, unfence), but not a change of
+// requests that wait for it. It survives a loss of the lease (Fence, Unfence), but not a change of
 // epoch.
 //
-// Lock order: a shard's lock, then ring.mu. Term.mu is taken alone or before ring.mu.
+// Lock order: a shard's lock, then the log's. Term.mu is taken alone or before the log's lock.
 type Term struct {
 	Group     cluster.GroupID
 	Epoch     cluster.Epoch
@@ -28,16 +28,16 @@ type Term struct {
 	Log       *replog.Log
 
 	// commit is the commit point as last computed. It never goes back. It is not kept up to date
-	// while solo is set.
+	// while Solo is set.
 	commit atomic.Uint64
 	// Solo means that only this node is required, and its store is in memory. Then the commit point
 	// is the log's end.
 	Solo   atomic.Bool
-	Fenced atomic.Bool // see fence
+	Fenced atomic.Bool // see Fence
 	// Drained is where the log ended when all of it was committed and the lease was valid, before a
 	// hand-over. Writes up to there may be acknowledged, however late their goroutines get to it.
 	Drained atomic.Uint64
-	// Gained is where the log ended when the reign last asked for more slots. A try from before
+	// Gained is where the log ended when the term last asked for more slots. A try from before
 	// that may have been repeated at a group that had the slots meanwhile.
 	Gained atomic.Uint64
 	Late   lateTries
@@ -53,14 +53,16 @@ type Term struct {
 	own       cluster.LSN                    // if durable: what this node's store has committed
 	locals    wait.LSNHeap                   // if durable: requests that wait for that alone
 	required  map[cluster.MemberID]*required // without this node
-	outrun    map[cluster.MemberID]int64     // see outran
-	gone      map[cluster.MemberID]bool      // members that are gone; see rollCall
-	sidelined map[cluster.MemberID]absence   // starved members; see insync_sideline.go
+	outrun    map[cluster.MemberID]int64     // see Outran
+	gone      map[cluster.MemberID]bool      // see SetGone
+	sidelined map[cluster.MemberID]absence   // starved members; see sideline.go
 	slowFor   any                            // the sync that WriteLimit is for; nil without one
 	waiters   wait.LSNHeap                   // requests that wait for the commit point
-	spare     sync.Pool                      // of *waiter
+	spare     sync.Pool                      // of *wait.Waiter
 }
 
+// NewTerm begins the term of the group's current epoch, at the end of the log. With durable, the
+// commit point also waits for this node's own store (CommittedHere).
 func NewTerm(
 	group cluster.Group, self cluster.MemberID, r *replog.Log, durable bool, now time.Time,
 ) *Term {
@@ -82,7 +84,7 @@ func (g *Term) Observe(group cluster.Group, now time.Time) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	// A write must never count more members than it has waited for. So the figures fall before the
+	// A write must never count more members than it has waited for. So the counts fall before the
 	// commit point moves, and rise afterwards.
 	size, hosts := int32(len(group.InSync())), int32(Hosts(group))
 	g.inSync.Store(min(size, g.inSync.Load()))
@@ -135,7 +137,7 @@ func (g *Term) Fence() {
 	g.locals.End(ErrFencedWait)
 }
 
-// Unfence lets the reign continue after its lease was lost and granted again in the same epoch.
+// Unfence lets the term continue after its lease was lost and granted again in the same epoch.
 func (g *Term) Unfence() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -143,9 +145,10 @@ func (g *Term) Unfence() {
 	g.Log.OpenGate(g.Epoch, g.first)
 }
 
-// Hold closes the gate of the log for a while. resume opens it again.
+// Hold closes the gate of the log until Resume.
 func (g *Term) Hold() { g.Log.CloseGate() }
 
+// Resume opens the gate of the log again after Hold.
 func (g *Term) Resume() { g.Log.OpenGate(g.Epoch, g.first) }
 
 // VersionAt returns the version of the record at an LSN of this node's store. g may be nil.
@@ -165,6 +168,7 @@ func (g *Term) Copies(hosted bool) int {
 	return int(g.hosts.Load())
 }
 
+// Hosts counts the hosts that have a member in sync.
 func Hosts(g cluster.Group) int {
 	return HostsWith(g, func(cluster.MemberID) bool { return true })
 }
@@ -172,11 +176,12 @@ func Hosts(g cluster.Group) int {
 // members returns the size of the in-sync set that the view shows.
 func (g *Term) members() int { return int(g.inSync.Load()) }
 
+// Version returns the version of a record that was written in this term.
 func (g *Term) Version(lsn cluster.LSN) cluster.Version {
 	return cluster.NewVersion(g.Group, g.Epoch, lsn)
 }
 
-// MayContinue reports whether a node in that state serves in this reign, or would with a lease.
+// MayContinue reports whether a node in that state serves in this term, or would with a lease.
 func (g *Term) MayContinue(m replica.Machine) bool {
 	leads := m.State == replica.Primary || m.State == replica.Draining || m.State == replica.Fenced
 	return leads && m.Group == g.Group && m.Epoch == g.Epoch

@@ -16,7 +16,8 @@ import (
 )
 
 func mid(name string) cluster.MemberID {
-	return cluster.MemberID{Node: cluster.NodeID(name), Store: cluster.StoreID{name[0], name[len(name)-1]}}
+	return cluster.MemberID{Node: cluster.NodeID(name),
+		Store: cluster.StoreID{name[0], name[len(name)-1]}}
 }
 
 var (
@@ -26,7 +27,8 @@ var (
 
 // groupOf is a group at a version whose in-sync set is P and the others.
 func groupOf(version uint64, others ...cluster.MemberID) cluster.Group {
-	g := cluster.Group{ID: cluster.GroupID{1}, Version: version, Epoch: testEpoch, First: 1, Primary: mP,
+	g := cluster.Group{ID: cluster.GroupID{1}, Version: version, Epoch: testEpoch, First: 1,
+		Primary: mP,
 		Members: []cluster.Member{{MemberID: mP, InSync: true}}}
 	for _, m := range others {
 		g.Members = append(g.Members, cluster.Member{MemberID: m, InSync: true})
@@ -34,7 +36,7 @@ func groupOf(version uint64, others ...cluster.MemberID) cluster.Group {
 	return g
 }
 
-// testReign is a reign with n records in its log.
+// testReign is a term with n records in its log.
 func testReign(t testing.TB, g cluster.Group, n int) *Term {
 	t.Helper()
 	r := openRing(1<<20, 0, 1)
@@ -97,10 +99,12 @@ func TestReign15CommitPointIsTheLowestOfTheSet(t *testing.T) {
 		id   cluster.MemberID
 		lsn  cluster.LSN
 		want cluster.LSN
-	}{{mR, 5, 0}, {mS, 3, 3}, {mS, 8, 5}, {mR, 4, 5}, {mR, 9, 8}, {mS, 10, 9}, {mid("X"), 1, 9}, {mR, 10, 10}} {
+	}{{mR, 5, 0}, {mS, 3, 3}, {mS, 8, 5}, {mR, 4, 5}, {mR, 9, 8}, {mS, 10, 9}, {mid("X"), 1,
+		9}, {mR, 10, 10}} {
 		g.Ack(step.id, step.lsn, epoch0)
 		if got := g.Committed(); got != step.want {
-			t.Fatalf("after %v acknowledged %d: commit point %d, want %d", step.id, step.lsn, got, step.want)
+			t.Fatalf("after %v acknowledged %d: commit point %d, want %d", step.id, step.lsn, got,
+				step.want)
 		}
 	}
 }
@@ -187,8 +191,8 @@ func TestReignWokenAndCancelledAtOnce(t *testing.T) {
 	}
 }
 
-// Rule 1.6: fencing ends every wait, unconfirmed, and what comes after; a lease in the same epoch lets
-// it go on.
+// Rule 1.6: fencing ends every wait, unconfirmed, and what comes after; a lease in the same epoch
+// lets it go on.
 func TestReign16FenceWakesAllAsUnconfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR), 10)
@@ -196,7 +200,8 @@ func TestReign16FenceWakesAllAsUnconfirmed(t *testing.T) {
 		g.Fence()
 		for _, w := range []<-chan error{a, b} {
 			synctest.Wait()
-			if err := <-w; !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrFenced) {
+			if err := <-w; !errors.Is(err, kverr.ErrUnconfirmed) ||
+				!errors.Is(err, kverr.ErrFenced) {
 				t.Fatal(err)
 			}
 		}

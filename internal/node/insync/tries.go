@@ -23,12 +23,13 @@ func (g *Term) MayMissATail() bool {
 }
 
 // lateTries holds for each sender the number up to which its tries are refused. Only senders that
-// have lost a connection to a primary which went on are in it. A try is confined to one reign, so
-// the map ends with the reign. It is replaced as a whole.
+// have lost a connection to a primary which went on are in it. A try is confined to one term, so
+// the map ends with the term. It is replaced as a whole.
 type lateTries struct {
 	upTo atomic.Pointer[map[uint64]uint64]
 }
 
+// Has reports whether a try is refused.
 func (l *lateTries) Has(sender, number uint64) bool {
 	m := l.upTo.Load()
 	return m != nil && number <= (*m)[sender]

@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/synctest"
 )
 
-// Rule 1.5: a member is required before its entry is proposed, and proposed only when it has what the
-// log's end is a moment after that.
+// Rule 1.5: a member is required before its entry is proposed, and proposed only when it has what
+// the log's end is a moment after that.
 func TestReign15RequiredBeforeProposed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1), 5)
@@ -307,7 +307,8 @@ func TestScenario50RandomProposals(t *testing.T) {
 				acked = max(acked, g.Committed())
 				for m := range inSync(decided) {
 					if has[m] < acked {
-						t.Fatalf("%d is acknowledged, %v is in the set and has %d", acked, m, has[m])
+						t.Fatalf("%d is acknowledged, %v is in the set and has %d", acked, m,
+							has[m])
 					}
 				}
 			},

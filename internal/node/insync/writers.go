@@ -2,9 +2,9 @@ package insync
 
 import "github.com/hessonite/kv/cluster"
 
-// Outran notes the rate, in bytes a second, to which writers must be slowed down when the log is sent
-// to a member again: they have outrun the log this time. With rate 0 it returns what was noted, and
-// forgets it. A member's next link would otherwise start anew, and could be outrun for ever.
+// Outran records that writers have outrun a member's link, and the rate, in bytes a second, to
+// which its next link must slow them down. Otherwise each new link could be outrun again. With rate
+// 0, Outran returns the recorded rate and forgets it.
 func (g *Term) Outran(id cluster.MemberID, rate int64) int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -23,6 +23,7 @@ func (g *Term) Outran(id cluster.MemberID, rate int64) int64 {
 // session's sync is over.
 func (g *Term) Throttle(s any, rate int64) { g.LimitWriters(s, max(rate, MinWriteRate)) }
 
+// LimitWriters is Throttle without a lower bound on the rate.
 func (g *Term) LimitWriters(s any, rate int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

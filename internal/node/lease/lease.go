@@ -40,10 +40,11 @@ type Env struct {
 // just before the node asked for it.
 type Holder struct {
 	env  Env
+	cfg  *config.Config
 	wake chan struct{}
 
 	until atomic.Int64         // end of the lease on the node's clock, in ns; 0: no lease
-	now   func() time.Duration // the same clock, read at less cost (see holds)
+	now   func() time.Duration // the same clock, read at less cost (see Holds)
 
 	mu    sync.Mutex
 	epoch cluster.Epoch // of the lease
@@ -58,16 +59,20 @@ type Holder struct {
 	granted atomic.Uint64 // Seq of the heartbeat that got it
 }
 
-// New returns a holder without a lease. It sends no heartbeat before run.
+// New returns a holder without a lease. It sends no heartbeat before Run.
 func New(env Env) *Holder {
-	k := &Holder{env: env, wake: make(chan struct{}, 1), now: clock.Recent(env.Config.Clock)}
-	// The end of the lease has a timer of its own. In run's loop, a heartbeat without an answer
+	k := &Holder{
+		env: env, cfg: env.Config, wake: make(chan struct{}, 1),
+		now: clock.Recent(env.Config.Clock),
+	}
+	// The end of the lease has a timer of its own. In Run's loop, a heartbeat without an answer
 	// would delay it.
 	k.over = time.AfterFunc(time.Hour, k.expired)
 	k.over.Stop()
 	return k
 }
 
+// Kick asks for a heartbeat now.
 func (k *Holder) Kick() {
 	select {
 	case k.wake <- struct{}{}:
@@ -79,19 +84,20 @@ func (k *Holder) Kick() {
 // request is known, and before the answer is given.
 func (k *Holder) Valid() bool {
 	u := k.until.Load()
-	return u != 0 && int64(k.env.Config.Clock.Now()) < u
+	return u != 0 && int64(k.cfg.Clock.Now()) < u
 }
 
-// Holds is valid at a fraction of the cost, for ordinary reads. It may notice up to clock.RecentFor
+// Holds is Valid at a fraction of the cost, for ordinary reads. It may notice up to clock.RecentFor
 // late that the machine was suspended.
 func (k *Holder) Holds() bool {
 	u := k.until.Load()
 	return u != 0 && int64(k.now()) < u
 }
 
+// Run sends three heartbeats in each lease, until ctx ends.
 func (k *Holder) Run(ctx context.Context) error {
 	defer k.over.Stop()
-	every := k.env.Config.Lease() / 3
+	every := k.cfg.Lease() / 3
 	timer := time.NewTimer(every)
 	defer timer.Stop()
 	k.Kick() // the first heartbeat is sent at once
@@ -116,7 +122,7 @@ func (k *Holder) beat(ctx context.Context) {
 	k.mu.Lock()
 	k.given = false
 	k.seq++
-	b := cluster.Beat{Incarnation: k.env.Config.Incarnation, Seq: k.seq, Answered: k.granted.Load()}
+	b := cluster.Beat{Incarnation: k.cfg.Incarnation, Seq: k.seq, Answered: k.granted.Load()}
 	k.mu.Unlock()
 	s := k.env.State.Load()
 	b.Node, b.Sealed = k.env.State.Member(), s.Seal
@@ -129,14 +135,14 @@ func (k *Holder) beat(ctx context.Context) {
 	case replica.Opening, replica.Closed:
 		return
 	}
-	from := k.env.Config.Clock.Now()
+	from := k.cfg.Clock.Now()
 	// Only this goroutine extends the lease, so the promise holds until the answer comes.
-	b.Unstretched = time.Duration(k.until.Load()) <= from+k.env.Config.Lease()
+	b.Unstretched = time.Duration(k.until.Load()) <= from+k.cfg.Lease()
 	// Wait for half a lease at most. If one answer is lost, there is time for another heartbeat
 	// before the lease is over.
-	bctx, cancel := sched.WithTimeout(ctx, max(k.env.Config.Lease()/2, 10*time.Millisecond),
-		func() time.Duration { return k.env.Config.Delays().Max() })
-	g, err := k.env.Config.Keeper.Beat(bctx, b)
+	bctx, cancel := sched.WithTimeout(ctx, max(k.cfg.Lease()/2, 10*time.Millisecond),
+		func() time.Duration { return k.cfg.Delays().Max() })
+	g, err := k.cfg.Keeper.Beat(bctx, b)
 	cancel()
 	if err != nil {
 		return
@@ -146,7 +152,7 @@ func (k *Holder) beat(ctx context.Context) {
 	}
 	until := from + g.For
 	// Read the clock before taking the mutex: simulations stop a node where it reads its clock.
-	left := until - k.env.Config.Clock.Now()
+	left := until - k.cfg.Clock.Now()
 	if left <= 0 {
 		return
 	}
@@ -175,15 +181,15 @@ func (k *Holder) beat(ctx context.Context) {
 // lease, and everybody would have to wait until that lease is over.
 //
 // Renew waits for half a lease at most, or for as long as one proposal may take, if that is less.
-// Then it gives up and returns nil. If the reign ends meanwhile, it returns ErrFenced.
+// Then it gives up and returns nil. If the term ends meanwhile, it returns ErrFenced.
 func (k *Holder) Renew(ctx context.Context, r *insync.Term) error {
 	k.mu.Lock()
 	after := k.seq
 	k.mu.Unlock()
-	ctx, cancel := k.env.Config.WithTimeout(ctx, min(k.env.Config.Lease()/2, k.env.Config.ProposeTimeout))
+	ctx, cancel := k.cfg.WithTimeout(ctx, min(k.cfg.Lease()/2, k.cfg.ProposeTimeout))
 	defer cancel()
 	// A heartbeat may find no coordinator while another one takes over.
-	again := time.NewTicker(k.env.Config.RetryMin)
+	again := time.NewTicker(k.cfg.RetryMin)
 	defer again.Stop()
 	for {
 		renewed, moved := k.Renewed.Wait(), k.env.State.Moved.Wait()
@@ -206,7 +212,7 @@ func (k *Holder) Renew(ctx context.Context, r *insync.Term) error {
 
 // expired tells the state machine that the lease is over, unless it was renewed meanwhile.
 func (k *Holder) expired() {
-	now := k.env.Config.Clock.Now()
+	now := k.cfg.Clock.Now()
 	k.mu.Lock()
 	until := k.until.Load()
 	if until == 0 {
@@ -224,7 +230,7 @@ func (k *Holder) expired() {
 	k.env.Post(replica.Event{Kind: replica.LeaseLost, Group: group, Epoch: epoch}, ErrOver)
 }
 
-// Release gives up the lease of the machine's reign. From its first line on, the node does not rely
+// Release gives up the lease of the machine's term. From its first line on, the node does not rely
 // on the lease any more.
 func (k *Holder) Release(m replica.Machine) {
 	k.until.Store(0)
@@ -234,32 +240,32 @@ func (k *Holder) Release(m replica.Machine) {
 	k.over.Stop()
 	k.seq++
 	b := cluster.Beat{
-		Node: k.env.State.Member(), Incarnation: k.env.Config.Incarnation, Group: m.Group, Epoch: m.Epoch, Seq: k.seq,
-		Answered: k.granted.Load(),
+		Node: k.env.State.Member(), Incarnation: k.cfg.Incarnation, Group: m.Group, Epoch: m.Epoch,
+		Seq: k.seq, Answered: k.granted.Load(),
 	}
 	k.mu.Unlock()
 	k.env.Tasks.Go(func(ctx context.Context) {
-		ctx, cancel := k.env.Config.WithTimeout(ctx, k.env.Config.Lease())
+		ctx, cancel := k.cfg.WithTimeout(ctx, k.cfg.Lease())
 		defer cancel()
 		// If the message is lost, the lease ends by itself.
-		_ = k.env.Config.Keeper.Release(ctx, b)
+		_ = k.cfg.Keeper.Release(ctx, b)
 	})
 }
 
 // Goodbye reports that the node is closing and sends no more heartbeats.
 func (k *Holder) Goodbye(ctx context.Context) {
 	k.until.Store(0)
-	ctx, cancel := k.env.Config.WithTimeout(ctx, k.env.Config.Lease())
+	ctx, cancel := k.cfg.WithTimeout(ctx, k.cfg.Lease())
 	defer cancel()
 	k.mu.Lock()
 	k.seq++
-	b := cluster.Beat{Node: k.env.State.Member(), Incarnation: k.env.Config.Incarnation, Seq: k.seq}
+	b := cluster.Beat{Node: k.env.State.Member(), Incarnation: k.cfg.Incarnation, Seq: k.seq}
 	k.mu.Unlock()
-	_ = k.env.Config.Keeper.Release(ctx, b)
+	_ = k.cfg.Keeper.Release(ctx, b)
 }
 
-// HeldBy reports whether a reign has a lease at this moment. That the lease is valid is not
-// enough: it may be that of a later reign of this node.
+// HeldBy reports whether a term has a lease at this moment. That the lease is valid is not
+// enough: it may be that of a later term of this node.
 func (k *Holder) HeldBy(r *insync.Term) bool { return k.Valid() && !r.Fenced.Load() }
 
 // Confirm waits until an answer that depends on the record at lsn may be given. Every member in

@@ -53,7 +53,7 @@ type Attempt struct {
 	frames  chan transport.Frame
 	primary cluster.Incarnation // from the primary's first answer; 0 before
 	pulse   *pulse              // ends the attempt after LinkTimeout of silence
-	lives   atomic.Bool         // part of a record has arrived, and the primary must hear of it
+	partial atomic.Bool         // part of a record has arrived, and the primary must hear of it
 	silent  atomic.Bool         // the link was closed because nothing came
 	index   indexKeeper
 	knows   atomic.Uint64 // version of the latest view that shows a planned split
@@ -61,7 +61,7 @@ type Attempt struct {
 	end     cluster.LSN // end of the primary's log, as last reported
 	behind  int64       // bytes of log between what was sent and that end
 	history cluster.History
-	laps    catchUp
+	laps    laps
 	onBase  bool // the log is applied to the base, which is a prefix of history
 }
 
@@ -73,7 +73,8 @@ func (rcv *Receiver) Start(m replica.Machine, number replica.Attempt, untilUp bo
 			Group: m.Group, Epoch: m.Epoch,
 			Done: make(chan struct{}), AckWake: make(chan struct{}, 1),
 		},
-		rcv: rcv, number: number, untilUp: untilUp, parked: &rcv.parked, install: make(chan struct{}),
+		rcv: rcv, number: number, untilUp: untilUp, parked: &rcv.parked,
+		install: make(chan struct{}),
 	}
 	a.start()
 	return a
@@ -93,7 +94,7 @@ func (a *Attempt) start() {
 			return // stopped by the driver, which needs no event
 		}
 		if errors.Is(err, storage.ErrFull) {
-			err = kverr.Both(kverr.ErrFull, err) // there is no room for the sync
+			err = kverr.Both(kverr.ErrFull, err) // there is no space for the sync
 		}
 		if !a.InStep.Load() {
 			a.rcv.Retry.Failed() // the next attempt waits, even if this one was refused at once
@@ -155,7 +156,9 @@ func (a *Attempt) run(ctx context.Context) error {
 	a.rcv.link.Up(&a.Link)
 	defer a.rcv.link.Down(&a.Link)
 	a.pulse = newPulse(a.Stream, min(a.rcv.cfg.LinkTimeout, a.rcv.cfg.LagTimeout)/4+beatSlack,
-		func() time.Duration { return a.rcv.cfg.StretchFor(a.Stream.Peer().ID, a.rcv.cfg.LinkTimeout) },
+		func() time.Duration {
+			return a.rcv.cfg.StretchFor(a.Stream.Peer().ID, a.rcv.cfg.LinkTimeout)
+		},
 		a.look)
 	defer a.pulse.stop()
 	a.frames = make(chan transport.Frame, 4)
@@ -246,7 +249,7 @@ func (a *Attempt) look(bytes int64, silent bool) {
 		if !a.InStep.Load() {
 			a.rcv.status.part(bytes)
 		}
-		a.lives.Store(true)
+		a.partial.Store(true)
 		a.WakeAck()
 	case silent:
 		a.silent.Store(true)
@@ -304,10 +307,10 @@ func (a *Attempt) acknowledge(ctx context.Context) error {
 		if knows := a.knows.Load(); knows != shown {
 			m.View, shown = knows, knows
 		} else if probe != 0 {
-			if a.lives.Load() {
+			if a.partial.Load() {
 				a.WakeAck() // only an acknowledgement without a probe reports part of a record
 			}
-		} else if lives := a.lives.Swap(false); !lives && !first && m.LSN == told {
+		} else if partial := a.partial.Swap(false); !partial && !first && m.LSN == told {
 			continue // the last acknowledgement has reported this already
 		}
 		first, told = false, m.LSN
@@ -322,7 +325,8 @@ func (a *Attempt) acknowledge(ctx context.Context) error {
 }
 
 func (a *Attempt) stamp() wire.Stamp {
-	return wire.Stamp{Group: a.Group, Epoch: a.Epoch, From: a.rcv.cfg.Incarnation, To: a.primary, Attempt: a.number}
+	return wire.Stamp{Group: a.Group, Epoch: a.Epoch, From: a.rcv.inc, To: a.primary,
+		Attempt: a.number}
 }
 
 // follow runs the attempt on a link. It makes an offer, and receives the shards that the primary
@@ -419,7 +423,7 @@ func (a *Attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 // mine reports whether a message belongs to this attempt and comes from the primary that answered
 // it.
 func (a *Attempt) mine(s wire.Stamp) bool {
-	return s.Group == a.Group && s.Epoch == a.Epoch && s.To == a.rcv.cfg.Incarnation && s.Attempt == a.number &&
+	return s.Group == a.Group && s.Epoch == a.Epoch && s.To == a.rcv.inc && s.Attempt == a.number &&
 		(a.primary == 0 || s.From == a.primary)
 }
 
@@ -436,7 +440,7 @@ func (a *Attempt) frame(ctx context.Context) (transport.Frame, error) {
 }
 
 // waitFirstPrimary waits, for a lease at most, while a group that came out of a split has never had
-// a primary. After a dial in vain the attempt would pause, and the first writes would wait for it.
+// a primary. After a failed dial the attempt would pause, and the first writes would wait for it.
 func (a *Attempt) waitFirstPrimary(ctx context.Context) {
 	had := func(v cluster.View) bool {
 		g := v.Groups[a.Group]

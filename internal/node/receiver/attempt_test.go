@@ -7,7 +7,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -22,7 +21,8 @@ func TestEventFor(t *testing.T) {
 		want replica.EventKind
 	}{
 		{fmt.Errorf("replay: %w", replog.ErrBehind), replica.Behind},
-		{fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, context.Canceled)), replica.LinkLost},
+		{fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, context.Canceled)),
+			replica.LinkLost},
 		{errSilent, replica.LinkLost},
 		{transport.ErrClosed, replica.LinkLost},
 		{kverr.Both(kverr.ErrStorage, storage.ErrDisk), replica.StorageFault},
@@ -37,7 +37,7 @@ func TestEventFor(t *testing.T) {
 
 func TestStampBindsToAttempt(t *testing.T) {
 	own := wire.Stamp{Group: cluster.GroupID{1, 2}, Epoch: 7, From: 8, To: 9, Attempt: 10}
-	rcv := &Receiver{cfg: &config.Config{Incarnation: 9}}
+	rcv := &Receiver{inc: 9}
 	a := &Attempt{rcv: rcv, number: 10, Link: uplink.Link{Group: own.Group, Epoch: 7}}
 	if !a.mine(own) {
 		t.Fatal("the attempt's own message is not its own")
@@ -47,11 +47,13 @@ func TestStampBindsToAttempt(t *testing.T) {
 		t.Fatal("not its own, once the primary is known")
 	}
 	for name, s := range map[string]wire.Stamp{
-		"group":                  {Group: cluster.GroupID{9}, Epoch: 7, From: 8, To: 9, Attempt: 10},
+		"group": {Group: cluster.GroupID{9}, Epoch: 7, From: 8, To: 9,
+			Attempt: 10},
 		"epoch":                  {Group: own.Group, Epoch: 6, From: 8, To: 9, Attempt: 10},
 		"sender's incarnation":   {Group: own.Group, Epoch: 7, From: 1, To: 9, Attempt: 10},
 		"receiver's incarnation": {Group: own.Group, Epoch: 7, From: 8, To: 1, Attempt: 10},
-		"attempt":                {Group: own.Group, Epoch: 7, From: 8, To: 9, Attempt: replica.Attempt(9)},
+		"attempt": {Group: own.Group, Epoch: 7, From: 8, To: 9,
+			Attempt: replica.Attempt(9)},
 	} {
 		if a.mine(s) {
 			t.Errorf("a message with another %s is taken for its own", name)

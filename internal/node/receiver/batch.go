@@ -14,8 +14,8 @@ import (
 // A batch of entries ends with the entry that reaches one of these limits. So the locks of its
 // shards are held, and readers wait, for no longer than one small write of many keys takes.
 const (
-	runRecords = 16
-	runBytes   = 64 << 10
+	batchRecords = 16
+	batchBytes   = 64 << 10
 )
 
 // entryBatch holds consecutive entries of the log, which are applied together.
@@ -27,10 +27,12 @@ type entryBatch struct {
 // decode reads the next batch from b, which begins behind the entry with the LSN at. It returns how
 // many bytes the batch takes. follows returns an error unless the entry lsn may come directly after
 // the entry last.
-func (r *entryBatch) decode(b []byte, at cluster.LSN, follows func(last, lsn cluster.LSN) error) (int, error) {
+func (r *entryBatch) decode(
+	b []byte, at cluster.LSN, follows func(last, lsn cluster.LSN) error,
+) (int, error) {
 	r.recs, r.ends = r.recs[:0], r.ends[:0]
 	size := 0
-	for size < len(b) && len(r.recs) < runRecords && size < runBytes {
+	for size < len(b) && len(r.recs) < batchRecords && size < batchBytes {
 		lsn, recs, n, err := replog.DecodeEntry(b[size:], r.recs)
 		if err == nil {
 			err = follows(at, lsn)
@@ -47,7 +49,7 @@ func (r *entryBatch) decode(b []byte, at cluster.LSN, follows func(last, lsn clu
 // forget drops the references to the bytes that were decoded, so that they can be freed. If a large
 // entry has made the list of records long, forget frees the list too.
 func (r *entryBatch) forget() {
-	if cap(r.recs) > 4*runRecords {
+	if cap(r.recs) > 4*batchRecords {
 		r.recs = nil
 		return
 	}

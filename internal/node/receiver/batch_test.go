@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/memory"
 )
 
-// watchedEngine notes which locks are held while something is applied.
+// watchedEngine records which locks are held while something is applied.
 type watchedEngine struct {
 	storage.Engine
 	held    map[cluster.Shard]bool
@@ -37,7 +37,8 @@ func (e *watchedEngine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if lsn == e.fails {
 		return storage.ErrClosed
 	}
-	e.applied = append(e.applied, fmt.Sprintf("%d: %d records, %d locks, %d foreseen", lsn, len(recs), len(e.held), e.foresaw))
+	e.applied = append(e.applied, fmt.Sprintf("%d: %d records, %d locks, %d foreseen", lsn,
+		len(recs), len(e.held), e.foresaw))
 	return e.Engine.Apply(lsn, recs)
 }
 
@@ -93,14 +94,18 @@ func TestRun(t *testing.T) {
 		counts []int
 		want   []string
 	}{
-		"two entries": {10, []int{1, 2}, []string{"1: 1 records, 3 locks, 3 foreseen", "2: 2 records, 3 locks, 3 foreseen"}},
+		"two entries": {10, []int{1, 2},
+			[]string{"1: 1 records, 3 locks, 3 foreseen", "2: 2 records, 3 locks, 3 foreseen"}},
 		"as many records as a run may have": {10, []int{15, 5, 1},
-			[]string{"1: 15 records, 20 locks, 20 foreseen", "2: 5 records, 20 locks, 20 foreseen", "3: 1 records, 1 locks, 21 foreseen"}},
-		"as many bytes": {runBytes - 1000, []int{1, 1, 1},
-			[]string{"1: 1 records, 2 locks, 2 foreseen", "2: 1 records, 2 locks, 2 foreseen", "3: 1 records, 1 locks, 3 foreseen"}},
+			[]string{"1: 15 records, 20 locks, 20 foreseen", "2: 5 records, 20 locks, 20 foreseen",
+				"3: 1 records, 1 locks, 21 foreseen"}},
+		"as many bytes": {batchBytes - 1000, []int{1, 1, 1},
+			[]string{"1: 1 records, 2 locks, 2 foreseen", "2: 1 records, 2 locks, 2 foreseen",
+				"3: 1 records, 1 locks, 3 foreseen"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := &watchedEngine{Engine: memory.New(memory.Options{}), held: map[cluster.Shard]bool{}}
+			e := &watchedEngine{Engine: memory.New(memory.Options{}),
+				held: map[cluster.Shard]bool{}}
 			b, at := entries(t, tc.value, tc.counts...), cluster.LSN(0)
 			var r entryBatch
 			for len(b) > 0 {
@@ -116,7 +121,8 @@ func TestRun(t *testing.T) {
 			if fmt.Sprint(e.applied) != fmt.Sprint(tc.want) {
 				t.Errorf("applied %q, want %q", e.applied, tc.want)
 			}
-			if len(e.held) != 0 || e.Base().LSN != cluster.LSN(len(tc.counts)) || at != e.Base().LSN {
+			if len(e.held) != 0 || e.Base().LSN != cluster.LSN(len(tc.counts)) ||
+				at != e.Base().LSN {
 				t.Errorf("%d locks are held; at %d, the base at %d", len(e.held), at, e.Base().LSN)
 			}
 		})
@@ -125,7 +131,8 @@ func TestRun(t *testing.T) {
 
 // TestRunFails: a fault in the middle leaves the prefix before it, and no lock.
 func TestRunFails(t *testing.T) {
-	e := &watchedEngine{Engine: memory.New(memory.Options{}), held: map[cluster.Shard]bool{}, fails: 3}
+	e := &watchedEngine{Engine: memory.New(memory.Options{}), held: map[cluster.Shard]bool{},
+		fails: 3}
 	b := entries(t, 10, 1, 1, 1, 1)
 	var r entryBatch
 	if _, err := r.decode(b, 1, inOrder); !errors.Is(err, replog.ErrCorrupt) {
@@ -139,12 +146,13 @@ func TestRunFails(t *testing.T) {
 	}
 	at, err := r.apply(e, 0)
 	if at != 2 || !errors.Is(err, kverr.ErrStorage) || e.Base().LSN != 2 || len(e.held) != 0 {
-		t.Errorf("at %d, %v; the base at %d, %d locks held; want 2, ErrStorage, 2 and none", at, err, e.Base().LSN, len(e.held))
+		t.Errorf("at %d, %v; the base at %d, %d locks held; want 2, ErrStorage, 2 and none", at,
+			err, e.Base().LSN, len(e.held))
 	}
 }
 
 // A frame with good entries and a bad one behind them: what the store has of it the ring has too,
-// or a reign that this node opens would begin before what it has acknowledged.
+// or a term that this node opens would begin before what it has acknowledged.
 func TestRingKeepsUpWithTheBase(t *testing.T) {
 	e := memory.New(memory.Options{})
 	coord := cluster.NewMemory()
@@ -162,10 +170,12 @@ func TestRingKeepsUpWithTheBase(t *testing.T) {
 	a := &Attempt{rcv: rcv}
 	at, err := a.applyToBase(t.Context(), 0, b)
 	if _, end := rcv.ring.Bounds(); err == nil || at == 0 || end != at || e.Base().LSN != at {
-		t.Errorf("%v: applied up to %d, the base is at %d, the ring ends at %d", err, at, e.Base().LSN, end)
+		t.Errorf("%v: applied up to %d, the base is at %d, the ring ends at %d", err, at,
+			e.Base().LSN, end)
 	}
-	// Who stands before the end of the reign before is not given the first record of the next.
-	a.history = cluster.History{Reigns: []cluster.Reign{{Epoch: 1, First: 1}, {Epoch: 2, First: at + 1}}}
+	// A replica that lacks the end of one term must not get the first record of the next.
+	a.history = cluster.History{Reigns: []cluster.Reign{{Epoch: 1, First: 1},
+		{Epoch: 2, First: at + 1}}}
 	if err := a.continues(at-1, at+1); err == nil {
 		t.Error("a record was skipped")
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
+// Scans must be fast right after a failover. So a replica keeps its key index while the primary
+// asks for that in its beats, and reports the state of the index.
+
 // indexKeeper keeps the key index of a replica that has caught up, and reports on it. It does not
 // begin earlier, so that a sync takes no longer. Only the goroutine that acknowledges uses it.
 type indexKeeper struct {

@@ -9,7 +9,7 @@ import (
 )
 
 // pulse watches a stream while no whole frame arrives. A large frame on a slow link can take longer
-// than every time-out, although its sender is alive. The watch costs next to nothing while frames
+// than every timeout, although its sender is alive. The watch costs next to nothing while frames
 // arrive, because each of them postpones its timer.
 type pulse struct {
 	count transport.ArrivalCounter // nil: the stream cannot tell, so only whole frames count

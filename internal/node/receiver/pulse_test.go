@@ -38,10 +38,13 @@ func TestPulse(t *testing.T) {
 		{"silence is noticed in time", []step{{wait: time.Minute}},
 			[]string{"nothing at 800ms", "nothing at 1.6s", "nothing at 2.4s", "silence at 3s"}},
 		{"bytes put it off", []step{{wait: time.Second, bytes: 1}, {wait: time.Minute}},
-			[]string{"nothing at 800ms", "bytes at 1.6s", "nothing at 2.4s", "nothing at 3.2s", "nothing at 4s", "silence at 4.6s"}},
+			[]string{"nothing at 800ms", "bytes at 1.6s", "nothing at 2.4s", "nothing at 3.2s",
+				"nothing at 4s", "silence at 4.6s"}},
 		{"a node that is busy itself hears neither",
-			[]step{{busy: true}, {wait: time.Second, bytes: 1}, {wait: 2500 * time.Millisecond, frame: true}, {wait: time.Second}},
-			[]string{"nothing at 800ms", "nothing at 1.6s", "nothing at 2.4s", "nothing at 3.2s", "nothing at 4.3s"}},
+			[]step{{busy: true}, {wait: time.Second, bytes: 1},
+				{wait: 2500 * time.Millisecond, frame: true}, {wait: time.Second}},
+			[]string{"nothing at 800ms", "nothing at 1.6s", "nothing at 2.4s", "nothing at 3.2s",
+				"nothing at 4.3s"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -41,7 +41,7 @@ func (a *Attempt) prepare(ans *wire.Answer) error {
 	}
 	a.parked.drop()
 	if c, ok := a.rcv.cfg.Cache(); ok && ans.Cache {
-		c.Budget().SawEvictable() // otherwise the old data would leave no room for the sync
+		c.Budget().SawEvictable() // otherwise the old data would leave no space for the sync
 	}
 	p := storage.StagePlan{History: ans.History, Bytes: ans.Bytes}
 	for i := range p.Kinds {

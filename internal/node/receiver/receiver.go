@@ -44,6 +44,7 @@ type Receiver struct {
 
 	env    Env
 	cfg    *config.Config
+	inc    cluster.Incarnation
 	log    hclog.Logger
 	state  *state.Shared
 	engine storage.Engine
@@ -69,7 +70,8 @@ func New(env Env) *Receiver {
 	cfg := env.Config
 	rcv := &Receiver{
 		Retry: wait.Backoff{Min: cfg.RetryMin, Max: cfg.RetryMax},
-		env:   env, cfg: cfg, log: cfg.Logger, engine: cfg.Engine, coord: cfg.Coordinator,
+		env:   env, cfg: cfg, inc: cfg.Incarnation, log: cfg.Logger,
+		engine: cfg.Engine, coord: cfg.Coordinator,
 		state: env.State, ring: env.Log, link: env.Link,
 	}
 	rcv.disk, _ = cfg.Engine.(storage.Durable)

@@ -25,7 +25,7 @@ func (a *Attempt) replay(ctx context.Context, ans *wire.Answer) error {
 		return err
 	}
 	at := ans.LogFrom
-	a.laps = catchUp{goal: ans.End, began: time.Now()}
+	a.laps = laps{goal: ans.End, began: time.Now()}
 	if !ans.InPlace {
 		rcv.status.replaying(false)
 		var err error
@@ -43,7 +43,7 @@ func (a *Attempt) replay(ctx context.Context, ans *wire.Answer) error {
 	}
 	a.onBase = true
 	for {
-		if !a.InStep.Load() && a.laps.inStep(at, a.end, time.Now()) {
+		if !a.InStep.Load() && a.laps.caughtUp(at, a.end, time.Now()) {
 			a.caughtUp()
 			a.post(replica.InStep, nil)
 		}
@@ -87,7 +87,7 @@ func (a *Attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 	rcv, s := a.rcv, a.parked.staging
 	var recs []record.Record
 	for {
-		if at >= s.Target() && a.laps.inStep(at, a.end, time.Now()) {
+		if at >= s.Target() && a.laps.caughtUp(at, a.end, time.Now()) {
 			break
 		}
 		body, err := a.nextLog(ctx)
@@ -157,7 +157,7 @@ func (a *Attempt) ownTail() uint64 {
 }
 
 // continues checks that the entry lsn is the next one in the history after the entry last. Its LSN
-// is one higher, or it is the first of a reign that took over the log up to last.
+// is one higher, or it is the first of a term that took over the log up to last.
 func (a *Attempt) continues(last, lsn cluster.LSN) error {
 	if lsn == last+1 {
 		return nil
@@ -256,19 +256,19 @@ func (a *Attempt) nextLog(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// CatchUp decides when a replica has caught up, although the primary's log keeps growing. The
+// laps decides when a replica has caught up, although the primary's log keeps growing. The
 // replica runs in laps. Each lap goes to where the log ended when the lap began. The replica has
 // caught up when a lap took no longer than wire.LapTime, or when nothing is left.
 //
 // The replica must also have heard from the primary since the replay began: the last position of a
 // dead primary does not prove that it has caught up.
-type catchUp struct {
+type laps struct {
 	goal  cluster.LSN
 	began time.Time
 	heard bool
 }
 
-func (l *catchUp) inStep(at, end cluster.LSN, now time.Time) bool {
+func (l *laps) caughtUp(at, end cluster.LSN, now time.Time) bool {
 	if at < l.goal || !l.heard {
 		return false
 	}

@@ -169,7 +169,7 @@ func (s *syncStatus) done() {
 	s.p.Done(time.Now())
 	s.rcv.Counts.Done.Add(1)
 	st := s.snapshot()
-	s.rcv.log.Info("in step with the primary", "attempt", st.Attempt, "kind", st.Kind,
+	s.rcv.log.Info("caught up with the primary", "attempt", st.Attempt, "kind", st.Kind,
 		"bytes", st.ReadBytes, "entries", st.ReadEntries,
 		"took", time.Since(st.Started).Round(time.Millisecond))
 }

@@ -18,7 +18,7 @@ func (snd *Sender) answerHello(d *codec.Decoder, stream transport.Stream) {
 		return
 	}
 	s := snd.state.Load()
-	back := wire.Stamp{Group: st.Group, Epoch: s.Machine.Epoch, From: snd.cfg.Incarnation, To: st.From,
+	back := wire.Stamp{Group: st.Group, Epoch: s.Machine.Epoch, From: snd.inc, To: st.From,
 		Attempt: st.Attempt}
 	if s.Machine.State != replica.Primary || s.Machine.Group != st.Group {
 		snd.send(stream, (&wire.Refusal{Stamp: back, Code: wire.RefuseNotPrimary,
@@ -54,7 +54,7 @@ func (snd *Sender) ServeReplica(stream transport.Stream) {
 	snd.waitToLead(o)
 	s, ref := snd.admit(stream, o)
 	if ref != nil {
-		ref.Stamp = wire.Stamp{Group: o.Group, Epoch: o.Epoch, From: snd.cfg.Incarnation, To: o.Stamp.From,
+		ref.Stamp = wire.Stamp{Group: o.Group, Epoch: o.Epoch, From: snd.inc, To: o.Stamp.From,
 			Attempt: o.Attempt}
 		snd.send(stream, ref.Encode())
 		return
@@ -78,7 +78,8 @@ func (snd *Sender) send(stream transport.Stream, head []byte) {
 // node may not have seen the view that names it, or may not have its lease yet. A refused replica
 // would come back only after a pause, and writers wait for it.
 func (snd *Sender) waitToLead(o *wire.Offer) {
-	ctx, cancel := snd.cfg.WithTimeout(snd.tasks.Context(), min(snd.cfg.Lease(), snd.cfg.LinkTimeout)/2)
+	ctx, cancel := snd.cfg.WithTimeout(snd.tasks.Context(),
+		min(snd.cfg.Lease(), snd.cfg.LinkTimeout)/2)
 	defer cancel()
 	_ = snd.state.Wait(ctx, func(s *state.Snapshot) bool {
 		m := s.Machine
@@ -110,7 +111,7 @@ func (snd *Sender) admit(stream transport.Stream, o *wire.Offer) (*Session, *wir
 	}
 	s := &Session{snd: snd, Term: r, stream: stream, Member: o.Member, peerInc: o.Stamp.From,
 		done: make(chan struct{}), offers: make(chan *wire.Offer, 1), wake: make(chan struct{}, 1)}
-	s.stamp = wire.Stamp{Group: r.Group, Epoch: r.Epoch, From: snd.cfg.Incarnation, To: o.Stamp.From,
+	s.stamp = wire.Stamp{Group: r.Group, Epoch: r.Epoch, From: snd.inc, To: o.Stamp.From,
 		Attempt: o.Attempt}
 	s.ackAt.Store(time.Now().UnixNano())
 	return s, nil

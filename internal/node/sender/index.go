@@ -10,8 +10,9 @@ import (
 )
 
 // Scans must be fast right after a failover. So from cluster.ServiceLevel on, a primary says in
-// each beat whether scans use its key index, and its replicas keep theirs while they hear that. They
-// report the state of their indexes, for which hand-overs and splits wait (index_wait.go).
+// each beat whether scans use its key index, and its replicas keep theirs while they hear that.
+// They report the state of their indexes, for which hand-overs and splits wait (index_wait.go of
+// package node).
 
 // asksForIndex reports whether this primary tells its replicas to keep their key indexes.
 func (snd *Sender) asksForIndex() (since time.Time, asks bool) {
@@ -22,7 +23,7 @@ func (snd *Sender) asksForIndex() (since time.Time, asks bool) {
 // replicaIndex is what a primary has heard of the key index of a replica.
 type replicaIndex struct {
 	state    storage.IndexState
-	done     uint64    // the highest since it was last ready: a build that begins anew gains nothing
+	done     uint64    // the highest since it was last ready: a restarted build is no progress
 	advanced time.Time // when done last rose, or the index ceased to be ready
 }
 
@@ -41,19 +42,20 @@ func (s *Session) heardIndex(m wire.IndexReport) {
 
 // IndexAwaited reports whether scans would be slower on this replica than on its primary, and that
 // will pass. It does not hold for a starved primary, which is slow itself. Nor does it hold for a
-// build that has not advanced for SyncPatience, for example because there is no room.
+// build that has not advanced for SyncPatience, for example because there is no space.
 func (s *Session) IndexAwaited() bool {
 	snd, its := s.snd, s.index.Load()
 	if its == nil || its.state == storage.IndexReady ||
-		snd.engine.Index().State != storage.IndexReady || snd.cfg.Delays().Own >= sched.StarvedFrom {
+		snd.engine.Index().State != storage.IndexReady ||
+		snd.cfg.Delays().Own >= sched.StarvedFrom {
 		return false
 	}
-	patience := snd.cfg.StretchFor(s.Member.Node, snd.cfg.SyncPatience)
+	timeout := snd.cfg.StretchFor(s.Member.Node, snd.cfg.SyncPatience)
 	since, asks := snd.asksForIndex()
 	if its.state == storage.IndexNone && !asks {
 		return false // it will build none
 	}
-	return time.Since(its.advanced) < patience || asks && time.Since(since) < patience
+	return time.Since(its.advanced) < timeout || asks && time.Since(since) < timeout
 }
 
 // AskForIndex makes the replica report on its key index now. On an idle link the next report would

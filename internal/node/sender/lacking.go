@@ -15,7 +15,7 @@ func (s *Session) checkOffer(o *wire.Offer) {
 	if o.HasBase {
 		holds = snd.engine.Base().History.Common(o.Base.History, snd.ring.Last(), o.Base.LSN)
 	}
-	// The member may have acknowledged nothing in this reign yet.
+	// The member may have acknowledged nothing in this term yet.
 	committed := min(snd.link.LastCommit.In(r.Group), r.Inherited)
 	if r.FindLacking(s.Member, holds, committed) {
 		snd.log.Warn("a member of the in-sync set has lost acknowledged writes, it is proposed out",

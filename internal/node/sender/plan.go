@@ -92,7 +92,9 @@ type shardProgress struct {
 // shardProgresses reads from an offer how much of each shard a sync can build on. f is the end of
 // the history that the primary and the replica have in common. own and end are the primary's
 // history and the end of its log.
-func shardProgresses(o *wire.Offer, f cluster.LSN, own cluster.History, end cluster.LSN) (out [cluster.NumShards]shardProgress) {
+func shardProgresses(
+	o *wire.Offer, f cluster.LSN, own cluster.History, end cluster.LSN,
+) (out [cluster.NumShards]shardProgress) {
 	staged := cluster.LSN(0)
 	if o.Staging {
 		top := cluster.LSN(0)

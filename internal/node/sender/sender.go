@@ -46,6 +46,7 @@ type Sender struct {
 
 	env    Env
 	cfg    *config.Config
+	inc    cluster.Incarnation
 	log    hclog.Logger
 	state  *state.Shared
 	tasks  *wait.Tasks
@@ -63,7 +64,8 @@ type Sender struct {
 func New(env Env) *Sender {
 	cfg := env.Config
 	return &Sender{
-		env: env, cfg: cfg, log: cfg.Logger, engine: cfg.Engine, coord: cfg.Coordinator,
+		env: env, cfg: cfg, inc: cfg.Incarnation, log: cfg.Logger,
+		engine: cfg.Engine, coord: cfg.Coordinator,
 		state: env.State, tasks: env.Tasks, ring: env.Log, lease: env.Lease, link: env.Link,
 		sessions: map[cluster.NodeID]*Session{},
 	}

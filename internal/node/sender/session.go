@@ -18,7 +18,8 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// FrameBytes is how many bytes of the log one frame carries at most, unless a single entry is larger.
+// FrameBytes is how many bytes of the log one frame carries at most, unless a single entry is
+// larger.
 const FrameBytes = 256 << 10
 
 // commitPause is how long after the last record of a burst the primary reports to a replica that
@@ -41,25 +42,25 @@ type Session struct {
 	offers   chan *wire.Offer
 	probe    atomic.Uint64 // last probe that was received and not answered; 0: none
 	wake     chan struct{}
-	caughtUp atomic.Bool // the replica has reported that it caught up; stays true until the link ends
+	caughtUp atomic.Bool // as the replica has reported; stays true until the link ends
 
 	told   cluster.LSN   // commit point that was last sent; used only by the goroutine that sends
 	level  uint32        // the view's feature level as last seen; likewise
 	sent   atomic.Uint64 // LSN up to which log was sent
 	acked  atomic.Uint64
-	knows  atomic.Uint64 // see ack.View
+	knows  atomic.Uint64 // see wire.Ack.View
 	large  atomic.Uint64 // LSN of the last entry that was larger than FrameBytes
 	ackAt  atomic.Int64  // time of the last acknowledgement, Unix ns
 	pinned atomic.Uint64
 	paced  atomic.Int64 // bytes that wait for the rate limit
 	round  atomic.Pointer[round]
 	index  atomic.Pointer[replicaIndex] // nil before the first report
-	prompt atomic.Bool                  // send a heartbeat now: the replica then reports on its index
+	prompt atomic.Bool                  // see AskForIndex
 }
 
 var (
 	errSuperseded = errors.New("a newer link of the same replica")
-	errTermOver   = errors.New("the reign is over")
+	errTermOver   = errors.New("the term is over")
 )
 
 func (s *Session) run(parent context.Context, first *wire.Offer) {
@@ -131,7 +132,7 @@ func (s *Session) read(ctx context.Context) error {
 // mine reports whether a message of the replica belongs to this link.
 func (s *Session) mine(m wire.Stamp) bool {
 	return m.Attempt == s.stamp.Attempt && m.Epoch == s.stamp.Epoch && m.Group == s.stamp.Group &&
-		m.To == s.snd.cfg.Incarnation && m.From == s.peerInc
+		m.To == s.snd.inc && m.From == s.peerInc
 }
 
 // heardAck handles an acknowledgement, unless it is of another attempt, epoch or incarnation.
@@ -166,7 +167,7 @@ func (s *Session) heardAck(m wire.Ack) {
 	}
 }
 
-// Kick makes the session look for a probe to answer.
+// Kick makes the session check for a probe to answer.
 func (s *Session) Kick() {
 	select {
 	case s.wake <- struct{}{}:

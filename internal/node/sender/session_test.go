@@ -44,7 +44,8 @@ func TestRepeatedAcks(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				coord := cluster.NewMemory(cluster.WithView(cluster.View{Version: 1, Level: c.level}))
+				coord := cluster.NewMemory(cluster.WithView(cluster.View{Version: 1,
+					Level: c.level}))
 				defer coord.Close()
 				term := newTerm()
 				s := &Session{Term: term, Member: replicaID, snd: New(Env{
@@ -53,7 +54,8 @@ func TestRepeatedAcks(t *testing.T) {
 					Acked:    func(cluster.MemberID) {},
 				})}
 				for range 2 { // the replica acknowledges only the first
-					if _, err := term.Log.Append(1, []record.Record{{Key: []byte("k")}}); err != nil {
+					if _, err := term.Log.Append(1,
+						[]record.Record{{Key: []byte("k")}}); err != nil {
 						t.Fatal(err)
 					}
 				}

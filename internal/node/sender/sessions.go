@@ -8,7 +8,7 @@ import (
 )
 
 // enter makes s the session of its replica, and ends an earlier one first. It returns false if the
-// reign of s is over.
+// term of s is over.
 func (snd *Sender) enter(s *Session) bool {
 	for {
 		snd.mu.Lock()
@@ -44,6 +44,7 @@ func (snd *Sender) CloseAll() {
 	}
 }
 
+// Sessions returns the sessions that run now, in no order.
 func (snd *Sender) Sessions() []*Session {
 	snd.mu.Lock()
 	defer snd.mu.Unlock()

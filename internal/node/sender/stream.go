@@ -146,7 +146,9 @@ func (r *round) part(index uint8) []cluster.Shard {
 	return all[len(all)*n/of : len(all)*(n+1)/of]
 }
 
-func (snd *Sender) streamShards(ctx context.Context, stream transport.Stream, s *Session, r *round, index uint8) error {
+func (snd *Sender) streamShards(
+	ctx context.Context, stream transport.Stream, s *Session, r *round, index uint8,
+) error {
 	shards := r.part(index)
 	w := checkpoint.NewWriter(frameSink{ctx, stream}, wire.StreamTag(s.stamp.Attempt, r.id))
 	err := w.Header(checkpoint.Header{
@@ -167,7 +169,9 @@ func (snd *Sender) streamShards(ctx context.Context, stream transport.Stream, s 
 // capture takes the snapshot of a shard that a plan asks for. A stream that cannot be resumed
 // starts again. If the plan asks for changes since an LSN below the horizon, the shard is sent in
 // full. Both concern this shard only.
-func (snd *Sender) capture(shard cluster.Shard, p wire.Plan, pos storage.StagePosition) (storage.Capture, wire.Plan, error) {
+func (snd *Sender) capture(
+	shard cluster.Shard, p wire.Plan, pos storage.StagePosition,
+) (storage.Capture, wire.Plan, error) {
 	req := storage.CaptureRequest{Above: p.Above}
 	if p.Resume {
 		req.Token, req.Position = pos.Token, pos.LSN
@@ -193,18 +197,18 @@ func (snd *Sender) capture(shard cluster.Shard, p wire.Plan, pos storage.StagePo
 	return c, p, err
 }
 
-// While writers wait for acknowledgements, a stream pauses for givenWay after every restEvery
+// While writers wait for acknowledgements, a stream pauses for restTime after every restEvery
 // bytes.
 const (
-	givenWay  = 100 * time.Microsecond
+	restTime  = 100 * time.Microsecond
 	restEvery = 128 << 10
 )
 
-// giveWay leaves the processors to others for a moment. Otherwise a sync keeps all of them busy.
+// rest leaves the processors to others for a moment. Otherwise a sync keeps all of them busy.
 // While there is always a goroutine to run, the Go scheduler polls the network only every 10 ms,
 // and each acknowledgement would wait for that.
-func giveWay(ctx context.Context) error {
-	t := time.NewTimer(givenWay)
+func rest(ctx context.Context) error {
+	t := time.NewTimer(restTime)
 	defer t.Stop()
 	select {
 	case <-t.C:
@@ -214,7 +218,10 @@ func giveWay(ctx context.Context) error {
 	}
 }
 
-func (snd *Sender) streamShard(ctx context.Context, w *checkpoint.Writer, s *Session, r *round, shard cluster.Shard, unrested *int) error {
+func (snd *Sender) streamShard(
+	ctx context.Context, w *checkpoint.Writer, s *Session, r *round, shard cluster.Shard,
+	unrested *int,
+) error {
 	c, p, err := snd.capture(shard, r.ans.Plans[shard], r.offer.Positions[shard])
 	if err != nil {
 		return err
@@ -251,7 +258,7 @@ func (snd *Sender) streamShard(ctx context.Context, w *checkpoint.Writer, s *Ses
 		}
 		if *unrested += len(b.Data); *unrested >= restEvery && s.Term.Waited() {
 			*unrested = 0
-			if err := giveWay(ctx); err != nil {
+			if err := rest(ctx); err != nil {
 				return err
 			}
 		}

@@ -49,7 +49,8 @@ func (d *cutDelta) round(cut bool) {
 			o.Positions[i] = d.st.Position(cluster.Shard(i))
 		}
 	}
-	a, _ := planSync(&syncSource{floor: d.lsn, end: d.lsn, base: d.src.Base(), horizons: d.src.Horizons()}, o)
+	a, _ := planSync(&syncSource{floor: d.lsn, end: d.lsn, base: d.src.Base(),
+		horizons: d.src.Horizons()}, o)
 	if d.st == nil {
 		p := storage.StagePlan{History: a.History}
 		for i := range p.Kinds {
@@ -77,8 +78,8 @@ func (d *cutDelta) round(cut bool) {
 	}
 }
 
-// A delta is cut off. While the replica is away, a key that an earlier round has brought is deleted,
-// and its deletion is forgotten. The key is not there after the sync.
+// A delta is cut off. While the replica is away, a key that an earlier round has brought is
+// deleted, and its deletion is forgotten. The key is not there after the sync.
 func TestCutDeltaBringsNothingBack(t *testing.T) {
 	h := cluster.History{Group: cluster.GroupID{1},
 		Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.ReignID{1}, First: 1}}}

@@ -32,7 +32,7 @@ func (s *Session) slowWriters() {
 	}
 }
 
-// fellBehind notes how fast the link was that writers have outrun.
+// fellBehind records the speed of a link that writers have outrun.
 func (s *Session) fellBehind(sent int64, took time.Duration) {
 	if !s.caughtUp.Load() && sent > 0 && took > 0 {
 		s.Term.Outran(s.Member, max(int64(float64(sent)/took.Seconds()/2), 1))
@@ -40,8 +40,8 @@ func (s *Session) fellBehind(sent int64, took time.Duration) {
 }
 
 // slowLaps is the number of slow laps in a row after which writers are slowed down. Fewer may come
-// from a burst of writes, which passes. A lap is slow if it took longer than wire.LapTime and did not
-// reduce the distance to the log's end by a quarter.
+// from a burst of writes, which passes. A lap is slow if it took longer than wire.LapTime and did
+// not reduce the distance to the log's end by a quarter.
 const slowLaps = 3
 
 // advance records that sent more bytes went out, up to the LSN at, and that left bytes remain up to
@@ -70,7 +70,7 @@ func (c *chase) advance(sent int64, at, end cluster.LSN, left int64, now time.Ti
 // second the last round has sent.
 func (snd *Sender) throttleForRound(s *Session, round uint64, rate int64) {
 	// In a cache each write brings a deletion too. The primary cannot keep many of those, and the
-	// replica has no room for many long rounds.
+	// replica has no space for many long rounds.
 	if snd.cfg.Evicts() {
 		s.Term.LimitWriters(s, max(rate, insync.MinWriteRate)/(2*config.NeededShare))
 	} else if round > 3 {

@@ -7,17 +7,20 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 )
 
+// PutVersion encodes a version.
 func PutVersion(e *codec.Encoder, v cluster.Version) {
 	e.ID(v.Group())
 	e.U64(uint64(v.Epoch()))
 	e.U64(uint64(v.LSN()))
 }
 
+// ReadVersion decodes a version.
 func ReadVersion(d *codec.Decoder) cluster.Version {
 	g, ep, l := d.ID(), d.U64(), d.U64()
 	return cluster.NewVersion(g, cluster.Epoch(ep), cluster.LSN(l))
 }
 
+// ReadSlots decodes a set of slots from its text.
 func ReadSlots(d *codec.Decoder) (s cluster.SlotSet) {
 	if text := d.Bytes(); len(text) > maxSlotsText || s.UnmarshalText(text) != nil {
 		d.Fail("a set of slots")

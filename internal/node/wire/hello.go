@@ -21,8 +21,8 @@ func (h Greeter) IsThere(ctx context.Context, to transport.Peer) bool {
 	return err == nil
 }
 
-// IsStill reports whether a node is alive and still the process that announced itself. A new process
-// under the same ID may have lost what the view says about it.
+// IsStill reports whether a node is alive and still the process that announced itself. A new
+// process under the same ID may have lost what the view says about it.
 func (h Greeter) IsStill(ctx context.Context, info cluster.NodeInfo) bool {
 	head, err := h.Greet(ctx, transport.Peer{ID: info.ID, Addr: info.Addr}, cluster.GroupID{})
 	if err != nil {
@@ -40,7 +40,8 @@ func (h Greeter) Greet(ctx context.Context, to transport.Peer, g cluster.GroupID
 		return nil, err
 	}
 	defer s.Close()
-	if err := s.Send(ctx, transport.Frame{Head: StampOnly(KindHello, Stamp{Group: g, From: h.From})}); err != nil {
+	hello := StampOnly(KindHello, Stamp{Group: g, From: h.From})
+	if err := s.Send(ctx, transport.Frame{Head: hello}); err != nil {
 		return nil, err
 	}
 	f, err := s.Recv(ctx)

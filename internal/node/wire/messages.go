@@ -15,12 +15,13 @@ const (
 	ProtoReplicate  transport.Protocol = "replicate"  // a replica's link: offers, answers, log
 	ProtoCheckpoint transport.Protocol = "checkpoint" // shards of one round of an attempt
 	ProtoRequest    transport.Protocol = "request"    // forwarded reads and writes
-	ProtoWatch      transport.Protocol = "watch"      // a group's changes; from callsLevel on
+	ProtoWatch      transport.Protocol = "watch"      // a group's changes; from state.CallsLevel on
 )
 
 // Kind is the first byte of a frame's head on a replication link.
 type Kind uint8
 
+// The kinds of messages, each with its sender.
 const (
 	KindOffer   Kind = iota + 1 // replica: what it has
 	KindAnswer                  // primary: what it will send
@@ -44,6 +45,7 @@ type Stamp struct {
 	Attempt  replica.Attempt
 }
 
+// PutStamp encodes a stamp.
 func PutStamp(e *codec.Encoder, s Stamp) {
 	e.ID(s.Group)
 	e.U64(uint64(s.Epoch))
@@ -52,6 +54,7 @@ func PutStamp(e *codec.Encoder, s Stamp) {
 	e.U64(uint64(s.Attempt))
 }
 
+// ReadStamp decodes a stamp.
 func ReadStamp(d *codec.Decoder) Stamp {
 	return Stamp{Group: d.ID(), Epoch: cluster.Epoch(d.U64()), From: cluster.Incarnation(d.U64()),
 		To: cluster.Incarnation(d.U64()), Attempt: replica.Attempt(d.U64())}
@@ -71,6 +74,7 @@ type Offer struct {
 	Positions [cluster.NumShards]storage.StagePosition
 }
 
+// Encode returns the head of a frame with the message.
 func (o *Offer) Encode() []byte {
 	var e codec.Encoder
 	e.U8(uint8(KindOffer))
@@ -98,6 +102,7 @@ func (o *Offer) Encode() []byte {
 	return e.B
 }
 
+// DecodeOffer reads the message behind its kind.
 func DecodeOffer(d *codec.Decoder) (*Offer, error) {
 	o := &Offer{Stamp: ReadStamp(d)}
 	o.Member = cluster.MemberID{Node: cluster.NodeID(d.Text()), Store: d.ID()}
@@ -144,10 +149,11 @@ type Answer struct {
 	Entries int64
 	Plans   [cluster.NumShards]Plan
 	// Cache: the primary evicts, so its data fills any limit. It is sent only if it is set, from
-	// callsLevel on.
+	// state.CallsLevel on.
 	Cache bool
 }
 
+// Encode returns the head of a frame with the message.
 func (a *Answer) Encode() []byte {
 	var e codec.Encoder
 	e.U8(uint8(KindAnswer))
@@ -173,6 +179,7 @@ func (a *Answer) Encode() []byte {
 	return e.B
 }
 
+// DecodeAnswer reads the message behind its kind.
 func DecodeAnswer(d *codec.Decoder) (*Answer, error) {
 	a := &Answer{Stamp: ReadStamp(d), History: readHistory(d), InPlace: d.Bool(), Keep: d.Bool(),
 		LogFrom: cluster.LSN(d.U64()), End: cluster.LSN(d.U64()), Streams: d.U8(), Round: d.U64(),
@@ -202,6 +209,7 @@ type Refusal struct {
 
 type refuseCode uint8
 
+// The reasons for a refusal.
 const (
 	RefuseNotPrimary refuseCode = iota + 1 // no longer, or not yet: look at the view and try again
 	RefuseEpoch                            // another epoch
@@ -209,6 +217,7 @@ const (
 	refuseFault                            // the primary failed
 )
 
+// Encode returns the head of a frame with the message.
 func (r *Refusal) Encode() []byte {
 	var e codec.Encoder
 	e.U8(uint8(KindRefuse))
@@ -218,6 +227,7 @@ func (r *Refusal) Encode() []byte {
 	return e.B
 }
 
+// DecodeRefusal reads the message behind its kind.
 func DecodeRefusal(d *codec.Decoder) (*Refusal, error) {
 	r := &Refusal{Stamp: ReadStamp(d), Code: refuseCode(d.U8()), Text: d.Text()}
 	return r, d.End()
@@ -246,6 +256,7 @@ type Beat struct {
 	KeepIndex bool
 }
 
+// Encode returns the head of a frame with the message.
 func (m *Beat) Encode(kind Kind) []byte {
 	e := codec.Encoder{B: make([]byte, 0, 96)}
 	e.U8(uint8(kind))
@@ -263,6 +274,7 @@ func (m *Beat) Encode(kind Kind) []byte {
 	return e.B
 }
 
+// DecodeBeat reads the message behind its kind.
 func DecodeBeat(d *codec.Decoder) (Beat, error) {
 	m := Beat{Stamp: ReadStamp(d), End: cluster.LSN(d.U64()), Commit: cluster.LSN(d.U64()),
 		Behind: int64(d.Uvarint()), Echo: d.U64()}
@@ -275,8 +287,8 @@ func DecodeBeat(d *codec.Decoder) (Beat, error) {
 	return m, d.End()
 }
 
-// Ack is the head of KindAck and KindProbe. It tells how far the base of the replica has come, never
-// how far a staging store has.
+// Ack is the head of KindAck and KindProbe. It tells how far the base of the replica has come,
+// never how far a staging store has.
 type Ack struct {
 	Stamp
 	LSN    cluster.LSN
@@ -287,6 +299,7 @@ type Ack struct {
 	View uint64
 }
 
+// Encode returns the head of a frame with the message.
 func (m *Ack) Encode(kind Kind) []byte {
 	e := codec.Encoder{B: make([]byte, 0, 80)}
 	e.U8(uint8(kind))
@@ -300,6 +313,7 @@ func (m *Ack) Encode(kind Kind) []byte {
 	return e.B
 }
 
+// DecodeAck reads the message behind its kind.
 func DecodeAck(d *codec.Decoder) (Ack, error) {
 	m := Ack{Stamp: ReadStamp(d), LSN: cluster.LSN(d.U64()), InStep: d.Bool(), Probe: d.U64()}
 	if len(d.B) > 0 {
@@ -325,6 +339,7 @@ type OpenStream struct {
 	Index uint8
 }
 
+// Encode returns the head of a frame with the message.
 func (o *OpenStream) Encode() []byte {
 	var e codec.Encoder
 	PutStamp(&e, o.Stamp)
@@ -333,6 +348,7 @@ func (o *OpenStream) Encode() []byte {
 	return e.B
 }
 
+// DecodeOpenStream reads the message, which has no kind.
 func DecodeOpenStream(b []byte) (OpenStream, error) {
 	d := codec.Decoder{B: b}
 	o := OpenStream{Stamp: ReadStamp(&d), Round: d.U64(), Index: d.U8()}
@@ -346,6 +362,7 @@ type IndexReport struct {
 	Done  uint64 // keys that a build has passed
 }
 
+// Encode returns the head of a frame with the message.
 func (m *IndexReport) Encode() []byte {
 	var e codec.Encoder
 	e.U8(uint8(KindIndex))
@@ -355,6 +372,7 @@ func (m *IndexReport) Encode() []byte {
 	return e.B
 }
 
+// DecodeIndexReport reads the message behind its kind.
 func DecodeIndexReport(d *codec.Decoder) (IndexReport, error) {
 	m := IndexReport{Stamp: ReadStamp(d), State: storage.IndexState(d.U8()), Done: d.Uvarint()}
 	if m.State > storage.IndexReady {

@@ -14,8 +14,10 @@ import (
 // Sentinels lists the sentinels that the error in an answer can match. The index of a sentinel is
 // the number of its bit. That is part of the protocol, so new ones are added at the end.
 var Sentinels = [...]error{
-	kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner, kverr.ErrRecovering, kverr.ErrFenced, kverr.ErrNoQuorum,
-	kverr.ErrBusy, kverr.ErrNotEnoughReplicas, kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage,
+	kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner,
+	kverr.ErrRecovering, kverr.ErrFenced, kverr.ErrNoQuorum,
+	kverr.ErrBusy, kverr.ErrNotEnoughReplicas, kverr.ErrUnconfirmed, kverr.ErrTooLarge,
+	kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage,
 	kverr.ErrVersionGone, kverr.ErrClosed, kverr.ErrInvalid,
 	context.Canceled, context.DeadlineExceeded, storage.ErrDisk, storage.ErrDamaged,
 	kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced,
@@ -39,14 +41,15 @@ func (e *remoteError) Is(target error) bool {
 	return false
 }
 
+// The kinds of encoded errors.
 const (
 	ErrPlain uint8 = iota + 1
 	errMoved
 	errConflict
 )
 
-// PutError encodes an error: its text, the sentinels of Sentinels that it matches, and the fields of
-// a MovedError or ConflictError.
+// PutError encodes an error: its text, the sentinels of Sentinels that it matches, and the fields
+// of a MovedError or ConflictError.
 func PutError(e *codec.Encoder, err error) {
 	var mask uint64
 	for i, s := range Sentinels {
@@ -73,6 +76,7 @@ func PutError(e *codec.Encoder, err error) {
 	e.Text(err.Error())
 }
 
+// ReadError decodes what PutError has encoded.
 func ReadError(d *codec.Decoder) error {
 	var typed error
 	switch d.U8() {
@@ -80,7 +84,8 @@ func ReadError(d *codec.Decoder) error {
 		typed = &kverr.MovedError{Slot: cluster.Slot(d.U16()), NodeID: cluster.NodeID(d.Text()),
 			Addr: d.Text()}
 	case errConflict:
-		typed = &kverr.ConflictError{Key: append([]byte(nil), d.Bytes()...), Current: ReadVersion(d)}
+		typed = &kverr.ConflictError{Key: append([]byte(nil), d.Bytes()...),
+			Current: ReadVersion(d)}
 	case ErrPlain:
 	default:
 		d.Fail("unknown kind of error")
