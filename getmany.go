@@ -13,7 +13,7 @@ import "context"
 // more than 64 MiB. GetMany needs feature level 3, and fails with ErrInvalid below it.
 func (n *Node) GetMany(ctx context.Context, keys [][]byte, opts ...ReadOption) ([]Item, error) {
 	r := n.meter.Load().begin(aRead)
-	found, err := n.n.GetMany(ctx, keys, readOptions(opts))
+	found, err := n.n.Requests.GetMany(ctx, keys, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return nil, exported(err)

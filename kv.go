@@ -159,7 +159,7 @@ func (n *Node) Close() error {
 // and belongs to the caller.
 func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte, error) {
 	r := n.meter.Load().begin(aRead)
-	v, err := n.n.Value(ctx, key, nil, readOptions(opts))
+	v, err := n.n.Requests.Value(ctx, key, nil, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return nil, exported(err)
@@ -175,7 +175,7 @@ func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte,
 func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOption) ([]byte, error) {
 	room := dst[len(dst):]
 	r := n.meter.Load().begin(aRead)
-	v, err := n.n.Value(ctx, key, room, readOptions(opts))
+	v, err := n.n.Requests.Value(ctx, key, room, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return dst, exported(err)
@@ -190,7 +190,7 @@ func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOptio
 // passed.
 func (n *Node) Lookup(ctx context.Context, key []byte, opts ...ReadOption) (Item, error) {
 	r := n.meter.Load().begin(aRead)
-	it, err := n.n.Get(ctx, key, nil, readOptions(opts))
+	it, err := n.n.Requests.Get(ctx, key, nil, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return Item{}, exported(err)
@@ -257,7 +257,7 @@ func (n *Node) one(ctx context.Context, op request.Op, opts []WriteOption, fits 
 		}
 		c.ops[0] = c.config.op
 	}
-	_, err := c.ends(n.n.Write(ctx, c.ops[:], c.config.opts))
+	_, err := c.ends(n.n.Requests.Write(ctx, c.ops[:], c.config.opts))
 	return err
 }
 
@@ -276,7 +276,7 @@ func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Versio
 	if err != nil {
 		return c.ends(Version{}, err)
 	}
-	return c.ends(n.n.Write(ctx, b.ops, c.config.opts))
+	return c.ends(n.n.Requests.Write(ctx, b.ops, c.config.opts))
 }
 
 // Ready waits until the node can be expected to answer requests, itself or by forwarding them. So

@@ -69,7 +69,7 @@ func (n *Node) Update(
 			Version: old.Version}
 		q := &c.config.request
 		*q, c.config.opts.Request = request.Request{Source: request.DrawnID}, q
-		v, err := n.n.Write(ctx, slices.Insert(b.ops, 0, unchanged), c.config.opts)
+		v, err := n.n.Requests.Write(ctx, slices.Insert(b.ops, 0, unchanged), c.config.opts)
 		if !errors.Is(err, ErrConflict) || q.Refused != 0 {
 			return c.ends(v, err)
 		}
@@ -82,7 +82,7 @@ func (n *Node) held(ctx context.Context, key []byte, o request.ReadOptions) (Ite
 	if err := ctx.Err(); err != nil {
 		return Item{}, err
 	}
-	it, err := n.n.Get(ctx, key, nil, o)
+	it, err := n.n.Requests.Get(ctx, key, nil, o)
 	if errors.Is(err, ErrNotFound) {
 		return Item{Key: key}, nil
 	}

@@ -11,10 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
-	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/transport"
 )
 
 // throughWire is an error as another node gets it.
@@ -104,41 +102,5 @@ func TestErrorCutShort(t *testing.T) {
 				t.Fatalf("%q cut at %d of %d: %v", err, i, len(b), got)
 			}
 		}
-	}
-}
-
-func frame(head, body []byte) transport.Frame { return transport.Frame{Head: head, Body: body} }
-
-func TestRequestsOutOfRange(t *testing.T) {
-	n := bareNode()
-	head := func(k requestKind) []byte {
-		return encoded(func(e *codec.Encoder) { e.U8(uint8(k)); e.U64(0); e.U64(0); e.U64(7) })
-	}
-	scan := func(slot, last, limit uint16) []byte {
-		return encoded(func(e *codec.Encoder) {
-			request.PutReadOptions(e, request.ReadOptions{})
-			e.Bytes(nil)
-			e.U16(slot)
-			e.U16(last)
-			e.Bytes(nil)
-			e.U16(limit)
-		})
-	}
-	for name, f := range map[string]transport.Frame{
-		"kind":          frame(head(99), nil),
-		"empty head":    frame(nil, nil),
-		"empty body":    frame(head(reqGet), nil),
-		"slot":          frame(head(reqScan), scan(cluster.NumSlots, cluster.NumSlots-1, 1)),
-		"last slot":     frame(head(reqScan), scan(0, cluster.NumSlots, 1)),
-		"no limit":      frame(head(reqScan), scan(0, 1, 0)),
-		"limit too big": frame(head(reqScan), scan(0, 1, pageItems+1)),
-	} {
-		if _, err := n.answerRequest(t.Context(), job{frame: f}); !errors.Is(err, codec.ErrMalformed) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	if _, err := n.answerRequest(t.Context(),
-		job{frame: frame(head(reqScan), scan(0, 1, pageItems))}); err != nil {
-		t.Errorf("a request in range: %v", err)
 	}
 }

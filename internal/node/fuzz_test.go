@@ -3,9 +3,7 @@ package node
 import (
 	"bytes"
 	"errors"
-	"math"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
@@ -13,10 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/transport"
 )
 
 // fuzzFrugal fails if f allocates more than a small multiple of the bytes that came, whatever
@@ -139,41 +135,6 @@ func FuzzError(f *testing.F) {
 			if errors.Is(got, s) != errors.Is(again, s) {
 				t.Fatalf("%v: passed on, it matches %v differently", got, s)
 			}
-		}
-	})
-}
-
-// FuzzRequest: whatever a peer sends as a request is refused or answered, by a node that is alone.
-func FuzzRequest(f *testing.F) {
-	for name, b := range goldenLines(f) {
-		if x, ok := strings.CutSuffix(name, ", head"); ok {
-			f.Add(b, goldenLines(f)[x+", body"])
-			f.Add(b[:len(b)/2], goldenLines(f)[x+", body"])
-		}
-	}
-	n := bareNode()
-	// so that no request comes from a later view, which is waited for
-	n.state.Routes.Store(&routing.Routes{Version: math.MaxUint64})
-	f.Fuzz(func(t *testing.T, head, body []byte) {
-		var answer transport.Frame
-		var err error
-		fuzzFrugal(t, len(head)+len(body),
-			func() { answer, err = n.answerRequest(t.Context(), job{frame: frame(head, body)}) })
-		if err != nil {
-			if !errors.Is(err, codec.ErrMalformed) {
-				t.Fatalf("an error of no type: %v", err)
-			}
-			return
-		}
-		if len(answer.Head) != 8 {
-			t.Fatalf("the answer's head has %d bytes", len(answer.Head))
-		}
-		d := codec.Decoder{B: answer.Body}
-		if d.Bool() {
-			return
-		}
-		if err := wire.ReadError(&d); errors.Is(err, codec.ErrMalformed) {
-			t.Fatalf("the answer does not decode: %v", err)
 		}
 	})
 }

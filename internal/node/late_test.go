@@ -109,7 +109,7 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", false); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil || string(v) != "v" {
+		if v, err := n.Requests.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil || string(v) != "v" {
 			t.Errorf("an acknowledged write is gone: %q, %v", v, err)
 		}
 	})
@@ -146,7 +146,7 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Value(t.Context(), []byte("k"), nil, request.ReadOptions{}); err != nil || string(v) != "v" {
+		if v, err := n.Requests.Value(t.Context(), []byte("k"), nil, request.ReadOptions{}); err != nil || string(v) != "v" {
 			t.Errorf("%q, %v; the node has failed: %v", v, err, n.state.Load().Cause)
 		}
 	})

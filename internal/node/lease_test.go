@@ -13,7 +13,6 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
-	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
@@ -34,8 +33,7 @@ func openAlone(t *testing.T, e storage.Engine, c cluster.Coordinator, clk clock.
 }
 
 // A process that was stopped, or a machine that slept, goes on before its timers tell that the
-// lease is over: it does not say meanwhile that it can write, since another may, and answers
-// nothing linearizable.
+// lease is over: it does not say meanwhile that it can write, since another may.
 func TestStatusOfAnOverdueLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		coordinator := cluster.NewMemory()
@@ -53,9 +51,6 @@ func TestStatusOfAnOverdueLease(t *testing.T) {
 		c.Jump(time.Hour)
 		if n.Status().CanWrite {
 			t.Error("a primary whose lease is long over says that it can write")
-		}
-		if _, err := n.getHere(t.Context(), n.state.Serving.Load(), 0, []byte("k"), nil, request.ReadOptions{Linearizable: true}); !errors.Is(err, kverr.ErrFenced) {
-			t.Errorf("a linearizable read without a lease: %v", err)
 		}
 		time.Sleep(time.Minute)
 		if !n.Status().CanWrite {

@@ -15,7 +15,6 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/backup"
 	"github.com/hessonite/kv/internal/node/config"
-	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/pull"
@@ -23,6 +22,7 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/sender"
+	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/watch"
@@ -41,7 +41,7 @@ type Node struct {
 	log    hclog.Logger
 	state  *state.Shared
 	inc    cluster.Incarnation
-	engine storage.Engine  // a scannedEngine; only cfg.Engine has the optional interfaces
+	engine storage.Engine
 	disk   storage.Durable // the engine, if it is on disk
 	ring   *replog.Log
 	coord  cluster.Coordinator
@@ -50,21 +50,17 @@ type Node struct {
 	drv       *driver
 	proposals *proposals
 	sender    *sender.Sender
-	clients   *conn.Pool
-	writeIDs  writeIDs
 	observers observers
 	link      *uplink.Tracker
 	receiver  *receiver.Receiver
 	counters  counters
 	changes   changes
 	surveys   *survey.Rounds[survey.Result]
-	evict     evictor
-	indexUse  indexUse
 	admin     chan struct{} // holds a token while one of the operator's commands runs
-	makesRoom chan struct{} // holds a token while tombstones are dropped for a write
 
-	Watches *watch.Service
-	Backups *backup.Service
+	Requests *serve.Server
+	Watches  *watch.Service
+	Backups  *backup.Service
 
 	refused causes // why the cluster refuses this node; used only by proposals
 
@@ -83,7 +79,6 @@ type Node struct {
 
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
-	served    conn.Inflight
 	load      loadWatch
 
 	sendLimit, syncLimit *wait.Limiter
@@ -111,9 +106,9 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n := &Node{
 		cfg: &cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
 		closed: make(chan struct{}),
-		admin:  make(chan struct{}, 1), makesRoom: make(chan struct{}, 1),
+		admin:  make(chan struct{}, 1),
 	}
-	n.engine = &scannedEngine{cfg.Engine, &n.indexUse}
+	n.engine = cfg.Engine
 	n.refused.log = n.log
 	n.tasks = wait.NewTasks()
 	n.state = state.New(n.cfg)
@@ -130,8 +125,6 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	}
 	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
 	n.sendLimit, n.syncLimit = cfg.Limits()
-	n.clients = conn.NewPool(n.cfg, n.state, n.tasks)
-	n.writeIDs.sender = drawSender()
 	n.load.n = n
 	n.drv = newDriver(n)
 	n.proposals = newProposals(n)
@@ -144,14 +137,19 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		Resetting: func() bool { return n.resetting.Load() != nil },
 		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
+	n.Requests = serve.New(serve.Env{
+		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,
+		Fault: n.fault, Tidied: n.tidied, Split: n.splitHere,
+		Pinned: func() cluster.LSN { return n.sender.Pinned() },
+	})
 	n.sender = sender.New(sender.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Log: n.ring, Lease: n.lease, Link: n.link,
-		Limit: n.sendLimit, IndexUsed: n.indexUse.since, Lacking: n.drv.kick,
+		Limit: n.sendLimit, IndexUsed: n.Requests.IndexUsedSince, Lacking: n.drv.kick,
 		CaughtUp: n.proposals.inStep, Acked: n.proposals.acked, Gone: n.proposals.gone,
 	})
 	n.Watches = watch.New(watch.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Engine: n.engine, Lease: n.lease, Link: n.link,
-		Tasks: n.tasks, Scan: n.Scan,
+		Tasks: n.tasks, Scan: n.Requests.Scan,
 	})
 	n.Backups = backup.New(backup.Env{
 		Config: n.cfg, State: n.state, Lease: n.lease, Link: n.link, Tasks: n.tasks,
@@ -165,7 +163,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 			t.Handle(wire.ProtoReplicate, n.sender.ServeReplica),
 			t.Handle(wire.ProtoCheckpoint, n.sender.ServeCheckpoint),
 			t.Handle(wire.ProtoWatch, n.servePull),
-			t.Handle(wire.ProtoRequest, n.serveRequests),
+			t.Handle(wire.ProtoRequest, n.Requests.Handle),
 			endSurveys)
 	}
 	if n.disk != nil {
@@ -178,7 +176,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.loops.Go(func() error { return n.tellLevel(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.housekeep(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.sweepReceipts(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.Requests.SweepReceipts(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.dropShards(n.tasks.Context()) })
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
 	if cfg.Hosted {
@@ -322,7 +320,7 @@ func (n *Node) Close() error {
 
 func (n *Node) stop() {
 	n.tasks.Cancel()
-	n.clients.Close()
+	n.Requests.Close()
 	for _, r := range n.remove {
 		r()
 	}

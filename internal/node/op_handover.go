@@ -361,5 +361,5 @@ func (n *Node) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.
 func (n *Node) drainRequests(ctx context.Context) {
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
-	n.served.Drain(ctx)
+	n.Requests.Drain(ctx)
 }

@@ -227,7 +227,7 @@ func (n *Node) dropData() (err error) {
 
 // rename gives the node's data another store ID.
 func (n *Node) rename(id cluster.StoreID) error {
-	if d, ok := n.cfg.Engine.(storage.Durable); ok {
+	if d, ok := n.engine.(storage.Durable); ok {
 		if err := d.SetStoreID(id); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
@@ -165,7 +166,7 @@ func (n *Node) clearSlots(ctx context.Context, r *insync.Term, slots cluster.Slo
 			}
 			recs, err := n.someDeletions(slot)
 			if err != nil {
-				return n.readFault(err)
+				return serve.ReadFault(err)
 			}
 			if len(recs) == 0 {
 				break
@@ -177,7 +178,7 @@ func (n *Node) clearSlots(ctx context.Context, r *insync.Term, slots cluster.Slo
 			// If somebody has written to the slot since the scan, that writer knew that the slot
 			// was assigned. Then the view shows it here too.
 			if err = errOwned; !n.coord.View().Groups[r.Group].Slots.Has(slot) {
-				last, err = n.commitLocked(r, recs)
+				last, err = n.Requests.CommitLocked(r, recs)
 			}
 			n.engine.Unlock(slot.Shard())
 			if err == nil {
@@ -198,7 +199,7 @@ func (n *Node) someDeletions(slot cluster.Slot) (recs []record.Record, err error
 	const most = 1024
 	var keys [][]byte
 	if n.engine.Count(slot) > 0 {
-		entries, _, err := n.engine.Scan(slot, nil, nil, most, pageBytes)
+		entries, _, err := n.engine.Scan(slot, nil, nil, most, serve.PageBytes)
 		if err != nil {
 			return nil, err
 		}

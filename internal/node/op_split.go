@@ -48,7 +48,7 @@ func (n *Node) Split(ctx context.Context, plan cluster.SplitPlan) (id cluster.Gr
 	case g.Primary == n.state.Member():
 		id, err = n.splitHere(ctx, g.ID, plan)
 	default:
-		id, err = n.forwardSplit(ctx, g, plan)
+		id, err = n.Requests.ForwardSplit(ctx, g, plan, 2*n.splitPatience())
 	}
 	if err == nil {
 		err = n.waitBorn(ctx, id)

@@ -166,7 +166,7 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 	shards.Each(n.engine.Lock)
 	lsn, dropped, err := d.writeLocked(v, c, recs)
 	shards.Each(n.engine.Unlock)
-	n.faultOfStore(err)
+	n.Requests.FaultOfStore(err)
 	if err == nil && !dropped.IsEmpty() {
 		n.log.Info("shards that another group has taken up were dropped", "slots", dropped.String())
 	}
@@ -193,7 +193,7 @@ func (d *dropper) writeLocked(
 		}
 	}
 	if len(recs) > 0 {
-		lsn, err = d.n.applyLocked(d.reign, recs, nil)
+		lsn, err = d.n.Requests.ApplyLocked(d.reign, recs, nil)
 	}
 	return lsn, dropped, err
 }

@@ -2,8 +2,6 @@ package node
 
 import (
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/node/replog"
-	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/replica"
@@ -43,15 +41,4 @@ func (d *driver) takeName(g cluster.Group) error {
 		return err
 	}
 	return n.engine.SetHistory(n.engine.Base().History.Fork(g.ID))
-}
-
-// mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a
-// split, of which this replica's store knows nothing yet. Only a primary can tell.
-func (n *Node) mayBeSplitOff(slot cluster.Slot, o request.ReadOptions) bool {
-	h := n.engine.Base().History
-	if o.AtLeast.Group() == h.Group || replog.IsPartOf(h, o.AtLeast) {
-		return false
-	}
-	g := n.coord.View().Groups[h.Group]
-	return !o.LocalOnly || g.Splitting.Slots.Has(slot) || !g.Slots.Has(slot)
 }

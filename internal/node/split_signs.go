@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
@@ -59,7 +60,7 @@ func unionOf(list []state.GivenSlots) (out cluster.SlotSet) {
 func (n *Node) signed(slots cluster.SlotSet) (cluster.SlotSet, error) {
 	list, err := n.givenAway(slots)
 	if err != nil {
-		return cluster.SlotSet{}, n.readFault(err)
+		return cluster.SlotSet{}, serve.ReadFault(err)
 	}
 	return unionOf(list), nil
 }
@@ -158,9 +159,9 @@ func (n *Node) clearSigned(
 	}
 	shards := routing.ShardsOf(recs)
 	shards.Each(n.engine.Lock)
-	lsn, err := n.applyLocked(r, recs, nil)
+	lsn, err := n.Requests.ApplyLocked(r, recs, nil)
 	shards.Each(n.engine.Unlock)
-	n.faultOfStore(err)
+	n.Requests.FaultOfStore(err)
 	if err != nil {
 		return signed, err
 	}

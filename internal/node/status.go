@@ -18,7 +18,6 @@ import (
 // counters are the numbers of events that Status reports.
 type counters struct {
 	staleEvents, transitions atomic.Uint64
-	expired                  atomic.Int64
 	flaps                    flaps
 	// By state.
 	entered [replica.Closed + 1]atomic.Uint64
@@ -147,7 +146,7 @@ func (n *Node) Status() Status {
 	s.SyncsLog, s.SyncsDelta, s.SyncsFull = sent.Log.Load(), sent.Delta.Load(), sent.Full.Load()
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
-	s.Evicted, s.Expired, s.CertExpires = n.evict.count.Load(), c.expired.Load(), n.certExpires()
+	s.Evicted, s.Expired, s.CertExpires = n.Requests.Evicted(), n.Requests.Expired(), n.certExpires()
 	g, ok := v.Groups[snap.Machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()

@@ -1,0 +1,204 @@
+package serve
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/replica"
+)
+
+// Shares of the store's limit, each as one part in so many.
+const (
+	freeShare = 16 // is kept free, so that writers need not wait for eviction
+	runShare  = 64 // is freed in one run, up to maxEvictRun
+	// A full cache leaves a tombstone for each new entry. They may take tombstoneShare. While a
+	// sync needs them, or a replica has not confirmed them, they may take neededShare.
+	tombstoneShare = 64
+	neededShare    = 4
+)
+
+const (
+	maxEvictRun = 1 << 20
+	// evictBatch is how many deletions share an entry of the log. So many of the longest keys fit.
+	evictBatch = request.MaxBatchBytes / record.MaxKey
+	// A primary cleans instead of evicting while more than primaryDead percent of the live bytes
+	// are dead. A replica cannot evict, so it cleans harder.
+	primaryDead = 12
+	replicaDead = 2
+)
+
+// evictor is the state of eviction. Whoever evicts holds the token of server.makesRoom.
+type evictor struct {
+	count   atomic.Int64 // entries that this node has evicted
+	starved atomic.Bool  // others have taken the room that a writer made: they must queue now
+}
+
+// cache is an engine that has a limit and can evict.
+type cache struct {
+	storage.Evicter
+	Limit int64
+}
+
+func (n *Server) Cache() (cache, bool) {
+	e, ok := n.engine.(storage.Evicter)
+	if !ok || e.Budget().Limit() == 0 {
+		return cache{}, false
+	}
+	return cache{e, e.Budget().Limit()}, true
+}
+
+// evicts reports whether this node has a limit, and has seen an evictable entry.
+func (n *Server) evicts() bool {
+	c, ok := n.Cache()
+	return ok && c.Budget().Caches()
+}
+
+// high returns how many bytes the store may hold before eviction begins.
+func (c cache) high() int64 { return c.Limit - c.Limit/freeShare }
+
+func (c cache) run() int64 { return min(c.Limit/runShare+1, maxEvictRun) }
+
+// KeepSpace makes room in a cache before writers need it, until ctx ends.
+func (n *Server) KeepSpace(ctx context.Context, c cache) {
+	// Writes sound the alarm. The ticker is for other changes, such as a promotion or a sync.
+	t := time.NewTicker(time.Second)
+	defer t.Stop()
+	for level := c.high(); ; {
+		select {
+		case <-c.Budget().Alarm(level):
+		case <-t.C:
+		case <-ctx.Done():
+			return
+		}
+		for level = c.high(); c.Budget().Caches() && c.Held() > level; {
+			if !n.relieve(ctx, c) {
+				level = max(level, c.Held()+c.run()) // do not try in vain after each write
+			}
+		}
+	}
+}
+
+// relieve does one run of KeepSpace. It reports whether another one may free more.
+func (n *Server) relieve(ctx context.Context, c cache) bool {
+	if n.lockRoom(ctx) != nil {
+		return false
+	}
+	s := n.state.Serving.Load()
+	if s == nil || !s.Write {
+		defer n.unlockRoom()
+		if n.state.Load().Machine.State == replica.Following {
+			n.env.Tidied(n.trimTombstones(c, n.link.Commit()))
+			n.env.Tidied(c.Compact(c.high()-c.run(), replicaDead))
+		}
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	more, err := n.evictRun(ctx, c, s, c.run())
+	n.unlockRoom()
+	// Tombstones take room until they are committed. Do not evict entries to make up for that.
+	return err == nil && n.waitForLog(ctx, s.Term) == nil && more
+}
+
+// waitForLog waits until all that is in the log is committed.
+func (n *Server) waitForLog(ctx context.Context, r *insync.Term) error {
+	_, end := n.ring.Bounds()
+	return r.Wait(ctx, end)
+}
+
+// trimTombstones drops the tombstones up to an LSN that are too many for a full cache.
+func (n *Server) trimTombstones(c cache, upTo cluster.LSN) error {
+	return n.engine.Purge(upTo, min(c.Limit/tombstoneShare, n.cfg.TombstoneBytes))
+}
+
+// evictRun frees about want bytes: first of tombstones and dead data, then of evictable entries. It
+// returns false if it can do no more for now.
+func (n *Server) evictRun(ctx context.Context, c cache, s *state.Ownership, want int64) (bool, error) {
+	r, target := s.Term, c.Held()-want
+	err := n.trimTombstones(c, min(r.Committed(), n.env.Pinned()))
+	most := c.Limit / neededShare
+	if err == nil && c.Usage().Tombstones > most {
+		// A sync that needs these has to copy their shards again.
+		if err = n.engine.Purge(r.Committed(), most); err == nil && c.Usage().Tombstones > most {
+			return false, nil
+		}
+	}
+	if err == nil {
+		err = c.Compact(target, primaryDead)
+	}
+	// Count what is evicted, and not what is held: writers fill the store meanwhile.
+	for want = min(want, c.Held()-target); err == nil && want > 0; {
+		var victims []storage.Victim
+		if victims, err = c.Victims((*storage.SlotMask)(s.Writable), want); len(victims) == 0 {
+			break
+		}
+		bytes, failed := n.evictAll(ctx, r, victims)
+		if failed != nil {
+			return false, failed
+		}
+		want -= bytes
+		err = c.Sweep()
+	}
+	if err != nil {
+		n.env.Tidied(err)
+		return false, ReadFault(err)
+	}
+	return want <= 0, nil
+}
+
+// evictAll deletes victims, and returns their size. It waits until this node's store shows that.
+func (n *Server) evictAll(ctx context.Context, r *insync.Term, victims []storage.Victim) (int64, error) {
+	if err := n.engine.Reserve(0); err != nil { // the disk is full
+		return 0, kverr.Both(kverr.ErrFull, err)
+	}
+	total, recs := int64(0), make([]record.Record, 0, min(len(victims), evictBatch))
+	for len(victims) > 0 {
+		shard, count := victims[0].Slot.Shard(), 1
+		for count < min(len(victims), evictBatch) && victims[count].Slot.Shard() == shard {
+			count++
+		}
+		n.engine.Lock(shard)
+		bytes, err := n.evictLocked(r, victims[:count], recs)
+		n.engine.Unlock(shard)
+		n.FaultOfStore(err)
+		if err != nil {
+			return 0, err
+		}
+		total, victims = total+bytes, victims[count:]
+	}
+	_, end := n.ring.Bounds()
+	if err := r.WaitHere(ctx, end); err != nil {
+		return 0, err
+	}
+	return total, ctx.Err()
+}
+
+// evictLocked appends one entry that deletes victims of one shard, and returns their size. A key
+// that was written since it was chosen stays. recs is an empty buffer.
+func (n *Server) evictLocked(
+	r *insync.Term, victims []storage.Victim, recs []record.Record,
+) (int64, error) {
+	bytes := 0
+	for _, v := range victims {
+		if cur, ok := n.engine.Current(v.Slot, v.Key); ok && cur.Evictable && cur.LSN == v.LSN {
+			recs = append(recs, record.Record{Slot: v.Slot, Key: v.Key, Tombstone: true})
+			bytes += record.HeaderSize + len(v.Key) + len(cur.Value)
+		}
+	}
+	if len(recs) == 0 {
+		return 0, nil
+	}
+	if _, err := n.CommitLocked(r, recs); err != nil {
+		return 0, err
+	}
+	n.evict.count.Add(int64(len(recs)))
+	return int64(bytes), nil
+}

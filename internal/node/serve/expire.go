@@ -1,0 +1,88 @@
+package serve
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// ExpireDue appends the deletions of entries that have expired. It does so in several steps, so
+// that writers get their turn.
+//
+// It passes over entries in slots that this node does not serve, and leaves them as they are. The
+// engine returns these each time, perhaps before others, so ExpireDue has to ask for more. passed
+// is how many of them the last call found. ExpireDue returns how many it found this time.
+func (n *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
+	const run = 256
+	begun := n.cfg.Wall() // what expires later is for the next turn
+	for ctx.Err() == nil && !r.Fenced.Load() {
+		want := run + passed
+		keys, _ := n.engine.Due(min(begun, n.cfg.Wall()), want)
+		s := n.state.Serving.Load()
+		if s == nil || s.Term != r {
+			return passed
+		}
+		last := cluster.LSN(0)
+		passed = 0
+		for _, k := range keys {
+			if !s.Writable.Has(k.Slot) {
+				passed++
+				continue
+			}
+			lsn, _, err := n.expire(r, k.Slot, k.Key)
+			if err != nil {
+				return passed
+			}
+			last = max(last, lsn)
+		}
+		// Before the deletions are committed, the engine would return the same entries again. It may
+		// return fewer than asked for although there are more, so go on until none is deleted.
+		if len(keys) < want && last == 0 || r.WaitHere(ctx, last) != nil {
+			return passed
+		}
+		if passed == want {
+			passed *= 2 // only such entries so far: look further
+		}
+	}
+	return passed
+}
+
+// expire appends the deletion of an entry that has expired. gone is false if the key holds
+// something else now. lsn is the LSN of the key's newest record in the log.
+func (n *Server) expire(
+	r *insync.Term, slot cluster.Slot, key []byte,
+) (lsn cluster.LSN, gone bool, err error) {
+	shard := slot.Shard()
+	n.engine.Lock(shard)
+	defer func() {
+		n.engine.Unlock(shard)
+		n.FaultOfStore(err)
+	}()
+	cur, ok := n.engine.Current(slot, key)
+	if !ok || cur.Tombstone {
+		return cur.LSN, true, nil
+	}
+	if cur.ExpiresAt == 0 || cur.ExpiresAt > n.cfg.Wall() {
+		return cur.LSN, false, nil
+	}
+	// A commit on a full disk would fail the node.
+	if err := n.engine.Reserve(0); err != nil && (n.disk == nil || !n.disk.MayExpire()) {
+		return 0, false, kverr.Both(kverr.ErrFull, err)
+	}
+	lsn, err = n.CommitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})
+	if err == nil && !record.Hidden(slot, key) {
+		n.expired.Add(1)
+	}
+	return lsn, err == nil, err
+}
+
+// staysVisible reports whether expire could not append the deletion, because writes are held or the
+// disk is full. Readers still get the entry then: nobody may see it as gone before the log says so.
+func staysVisible(err error) bool {
+	return errors.Is(err, replog.ErrGateClosed) || errors.Is(err, kverr.ErrFull)
+}

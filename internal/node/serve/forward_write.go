@@ -1,0 +1,80 @@
+package serve
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/wire"
+)
+
+func (n *Server) forwardWrite(
+	ctx context.Context, ops []request.Op, o request.WriteOptions,
+) (cluster.Version, error) {
+	i := firstApart(n.state.Routes.Load(), ops)
+	if i > 0 {
+		i = firstApart(n.state.LatestRoutes(), ops)
+	}
+	if i > 0 {
+		return cluster.Version{}, fmt.Errorf("%w: slots %d and %d; give the keys one {tag}",
+			kverr.ErrCrossGroup, ops[0].Slot, ops[i].Slot)
+	}
+	t, err := n.forwardTo(ops[0].Slot, o.Hops, o.LocalOnly)
+	if err != nil {
+		return cluster.Version{}, err
+	}
+	e := newRequest(opsSize(ops) + request.OpSize*len(ops))
+	e.Bool(o.Local)
+	e.U8(o.Hops + 1)
+	request.PutShortOps(e, ops, o.Try != nil) // a try needs the same level
+	if o.Try != nil {
+		request.PutTry(e, o.Try)
+	}
+	if o.Request != nil {
+		request.Put(e, o.Request)
+	}
+	d, err := n.call(ctx, t, reqWrite, e)
+	defer d.release()
+	if !d.came {
+		return cluster.Version{}, err
+	}
+	return d.written(err, o.Request)
+}
+
+// written returns the outcome of a write from its answer. An answer that does not decode may have
+// said anything, so the write is unconfirmed.
+func (a *answered) written(err error, q *request.Request) (cluster.Version, error) {
+	v := wire.ReadVersion(&a.Decoder)
+	if q != nil && (err == nil || len(a.B) > 0) { // a node that is closing answers without the results
+		q.Sum, q.Refused, q.Wanted = int64(a.U64()), int(a.U16()), int64(a.U64())
+	}
+	if derr := a.End(); derr != nil {
+		return cluster.Version{}, kverr.Both(kverr.ErrUnconfirmed, derr)
+	}
+	return v, err
+}
+
+func (n *Server) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+	o := request.WriteOptions{Local: d.Bool(), Hops: d.U8()}
+	ops := request.ReadOps(d)
+	t := request.NewTry()
+	defer t.Release()
+	if request.ReadTry(d, t, &o); len(d.B) > 0 {
+		o.Request = request.Read(d)
+	}
+	if err := d.End(); err != nil {
+		return err
+	}
+	v, err := n.Write(ctx, ops, o)
+	putOutcome(e, err)
+	wire.PutVersion(e, v)
+	if q := o.Request; q != nil {
+		e.U64(uint64(q.Sum))
+		e.U16(uint16(q.Refused))
+		e.U64(uint64(q.Wanted))
+	}
+	return nil
+}

@@ -1,0 +1,310 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/replica"
+)
+
+// Value is Get without version and expiry. Most reads are default reads of an entry that has not
+// expired, at the primary. They take a short path. Get answers all others.
+func (n *Server) Value(ctx context.Context, key, dst []byte, o request.ReadOptions) ([]byte, error) {
+	if len(key) > 0 && len(key) <= record.MaxKey &&
+		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
+		slot := cluster.KeySlot(key)
+		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+			switch e, ok, err := n.engine.Get(slot, key, dst); {
+			case err != nil || !n.stillServes(s):
+			case !ok || e.Tombstone:
+				return nil, kverr.ErrNotFound
+			case e.ExpiresAt != 0 && e.ExpiresAt <= n.cfg.Wall():
+			default:
+				return e.Value, nil
+			}
+		}
+	}
+	it, err := n.Get(ctx, key, dst, o)
+	return it.Value, err
+}
+
+// stillServes reports whether a value that was read from a slot of s may be returned. It is called
+// after the read. If the primary was stopped in between, others may have overwritten the value. If
+// the slot was given away, and perhaps came back, it may have been empty for a moment.
+func (n *Server) stillServes(s *state.Ownership) bool {
+	return n.state.Serving.Load() == s && n.lease.Holds()
+}
+
+// Get reads a key. The value is stored in dst if that has room.
+func (n *Server) Get(ctx context.Context, key, dst []byte, o request.ReadOptions) (request.Item, error) {
+	if err := request.CheckKey(key); err != nil {
+		return request.Item{}, err
+	}
+	if err := o.Check(); err != nil {
+		return request.Item{}, err
+	}
+	slot := cluster.KeySlot(key)
+	p := n.newRequestRetry(o.Hops)
+	it, err := n.getOnce(ctx, &p, slot, key, dst, o)
+	if err == nil || err == kverr.ErrNotFound {
+		return it, err
+	}
+	for {
+		if again, err := p.again(ctx, err); !again {
+			return it, err
+		}
+		if it, err = n.getOnce(ctx, &p, slot, key, dst, o); err == nil {
+			return it, nil
+		}
+	}
+}
+
+func (n *Server) getOnce(
+	ctx context.Context, p *requestRetry, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+) (request.Item, error) {
+	for {
+		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+			it, err := n.getHere(ctx, s, slot, key, dst, o)
+			if err == kverr.ErrLookAgain {
+				continue
+			}
+			return it, err
+		}
+		if here, err := n.readsHere(ctx, slot, o); err != nil {
+			return request.Item{}, err
+		} else if !here {
+			p.away()
+			return n.forwardGet(ctx, slot, key, o)
+		}
+		if it, err := n.getReplica(slot, key, dst); n.replicates(slot, o) {
+			return it, err
+		}
+	}
+}
+
+// getHere reads a key as primary.
+func (n *Server) getHere(
+	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+) (request.Item, error) {
+	r := s.Term
+	if !o.AtLeast.IsZero() {
+		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
+			return request.Item{}, err
+		}
+	}
+	e, ok, err := n.engine.Get(slot, key, dst)
+	if err != nil {
+		return request.Item{}, ReadFault(err)
+	}
+	seen := e.LSN
+	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= n.cfg.Wall() {
+		// It is gone for the reader, so its deletion goes into the log first.
+		lsn, gone, err := n.expire(r, slot, key)
+		switch {
+		case staysVisible(err):
+		case err != nil:
+			return request.Item{}, err
+		case !gone: // the key was overwritten meanwhile
+			if err := r.WaitHere(ctx, lsn); err != nil {
+				return request.Item{}, err
+			}
+			return n.getHere(ctx, s, slot, key, dst, o)
+		default:
+			seen, ok = lsn, false
+			// No reader may see the entry as gone while a crash could undo the deletion.
+			if err := r.WaitHere(ctx, lsn); err != nil {
+				return request.Item{}, err
+			}
+		}
+	}
+	if err := n.answers(ctx, s, seen, o); err != nil {
+		return request.Item{}, err
+	}
+	if !ok || e.Tombstone {
+		return request.Item{}, kverr.ErrNotFound
+	}
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN),
+		ExpiresAt: e.ExpiresAt}, nil
+}
+
+// answers decides whether a primary may return what it has read. seen is the highest LSN that the
+// answer depends on. Stale and Linearizable reads check the lease by the exact clock, others by the
+// cheaper one.
+func (n *Server) answers(ctx context.Context, s *state.Ownership, seen cluster.LSN, o request.ReadOptions) error {
+	if o.Linearizable {
+		if err := n.lease.Confirm(ctx, s.Term, seen); err != nil {
+			return err
+		}
+	}
+	switch {
+	case o.Foreign: // it does not matter who serves the slot
+		return nil
+	case n.state.Serving.Load() != s:
+		return kverr.ErrLookAgain
+	case o.Stale > 0 && !n.lease.HeldBy(s.Term) || !n.lease.Holds():
+		return kverr.ErrLapsed
+	}
+	return nil
+}
+
+func ReadFault(err error) error {
+	if errors.Is(err, storage.ErrClosed) {
+		return kverr.ErrClosed
+	}
+	return kverr.Both(kverr.ErrStorage, err)
+}
+
+// readsHere decides whether this node answers a read from its own store although it does not serve
+// the slot. A replica does so if the options allow it. readsHere then waits until the replica is
+// fresh enough and has the version that was asked for.
+func (n *Server) readsHere(ctx context.Context, slot cluster.Slot, o request.ReadOptions) (bool, error) {
+	s := n.state.Load()
+	if s.Machine.State == replica.Closed {
+		return false, kverr.ErrClosed
+	}
+	if o.Foreign && o.LocalOnly {
+		return true, nil
+	}
+	if !n.replicates(slot, o) {
+		return false, nil
+	}
+	if !o.AtLeast.IsZero() {
+		if !o.LocalOnly && n.link.LacksEpoch(o.AtLeast) || n.mayBeSplitOff(slot, o) {
+			return false, nil // the primary knows whether there is such a version
+		}
+		err := n.link.WaitApplied(ctx, o.AtLeast, func() bool { return n.replicates(slot, o) })
+		if err == kverr.ErrLookAgain {
+			return n.readsHere(ctx, slot, o)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	if o.Stale <= 0 {
+		return true, nil
+	}
+	return waitYoung(ctx, n, slot, o)
+}
+
+// replicates reports whether this node's own copy of the slot may answer the read: the node is a
+// replica of the slot's group, or the read asks for earlier data. It is called again after the
+// read, because the slot may have gone to another group meanwhile.
+//
+// From feature level 1 on, the primary reports the version of the view by which it serves. A
+// replica that knows only an older view, or has not heard that version yet, cannot tell whether the
+// slot has gone.
+//
+// A primary that has lost its lease or its role counts as a replica while its data is young enough.
+func (n *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
+	if o.Foreign && o.LocalOnly {
+		return true
+	}
+	if o.Linearizable || (o.Stale <= 0 && o.AtLeast.IsZero()) {
+		return false
+	}
+	if o.Hops > 0 && o.Stale > 0 {
+		return false // a forwarded read does not say how old the answer may be
+	}
+	s := n.state.Load()
+	switch s.Machine.State {
+	case replica.Following, replica.Resyncing, replica.Stale:
+	case replica.Fenced:
+		if !n.link.Allows(o.Stale) {
+			return false
+		}
+	default:
+		return false
+	}
+	r := n.state.Routes.Load()
+	if t, ok := r.To(slot); !ok || t.Group != s.Machine.Group || len(n.state.BarredSlots()) > 0 {
+		return false
+	}
+	served, heard := n.link.ServedBy()
+	if !heard {
+		// A former primary has served by its own view.
+		heard = n.link.Parted.Load() == nil && n.link.Allows(o.Stale)
+	}
+	return r.Level == 0 || heard && max(served, n.state.Held.SettledBy()) <= r.Version
+}
+
+// getReplica reads a key from the base. A replica does not check expiry: it shows an entry until
+// the deletion arrives.
+func (n *Server) getReplica(slot cluster.Slot, key, dst []byte) (request.Item, error) {
+	e, ok, err := n.engine.Get(slot, key, dst)
+	if err != nil {
+		return request.Item{}, ReadFault(err)
+	}
+	if !ok || e.Tombstone {
+		return request.Item{}, kverr.ErrNotFound
+	}
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, nil, e.LSN),
+		ExpiresAt: e.ExpiresAt}, nil
+}
+
+// servesVersion is holds for a primary. A primary that was stopped may know nothing of the version,
+// because it comes from the node that has taken over. Then the error says that this node no longer
+// serves.
+func (n *Server) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
+	err := n.link.Holds(v)
+	if err == nil {
+		return nil
+	}
+	return cmp.Or(n.answers(ctx, s, 0, request.ReadOptions{}), err)
+}
+
+// waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no
+// error if the node may not answer the read any more.
+//
+// A link that was just lost is often back soon, as on a busy host or after a failover. So a read
+// waits for it, until the data is too old by more than the time that requests wait for a primary.
+func waitYoung(ctx context.Context, n *Server, slot cluster.Slot, o request.ReadOptions) (bool, error) {
+	for group := n.state.Load().Machine.Group; ; {
+		age, unseen, known := n.link.Age()
+		if known && age <= o.Stale {
+			return true, nil
+		}
+		moved, applied := n.state.Moved.Wait(), n.link.Applied.Wait()
+		err := n.link.WaitFresh(ctx, max(0, o.Stale-unseen))
+		if err == nil {
+			return true, nil
+		}
+		if !n.replicates(slot, o) || n.link.Parted.Load() != nil ||
+			n.state.Load().Machine.Group != group {
+			return false, nil // a split or a promotion has ended the link
+		}
+		age, _, known = n.link.Age()
+		left := n.state.RequestTimeout(o.Hops > 0) - max(0, age-o.Stale)
+		if !errors.Is(err, kverr.ErrRecovering) || !known || left <= 0 {
+			return false, err
+		}
+		select {
+		case <-moved:
+		case <-applied:
+		case <-time.After(left):
+			return false, n.link.ErrNoLink()
+		case <-ctx.Done():
+			return false, kverr.Both(err, ctx.Err())
+		}
+	}
+}
+
+// mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a
+// split, of which this replica's store knows nothing yet. Only a primary can tell.
+func (n *Server) mayBeSplitOff(slot cluster.Slot, o request.ReadOptions) bool {
+	h := n.engine.Base().History
+	if o.AtLeast.Group() == h.Group || replog.IsPartOf(h, o.AtLeast) {
+		return false
+	}
+	g := n.coord.View().Groups[h.Group]
+	return !o.LocalOnly || g.Splitting.Slots.Has(slot) || !g.Slots.Has(slot)
+}

@@ -1,0 +1,226 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+const (
+	maxManyKeys = 8192
+	// maxManyBytes bounds the keys of one group, and their values: each travel in one frame.
+	maxManyBytes = record.MaxValue
+	// manyGroups is how many groups one call asks at the same time.
+	manyGroups = 16
+)
+
+var errManyBytes = fmt.Errorf("%w: more than %d bytes of keys or of values in one group",
+	kverr.ErrTooLarge, maxManyBytes)
+
+// GetMany reads several keys, those of one group at one moment. The items have no Key. That of a
+// key that holds nothing is the zero Item.
+func (n *Server) GetMany(ctx context.Context, keys [][]byte, o request.ReadOptions) ([]request.Item, error) {
+	if len(keys) > maxManyKeys {
+		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys), maxManyKeys)
+	}
+	if err := o.Check(); err != nil || len(keys) == 0 {
+		return nil, err
+	}
+	placed := make([]storage.Key, len(keys))
+	for i, key := range keys {
+		if err := request.CheckKey(key); err != nil {
+			return nil, err
+		}
+		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
+	}
+	if err := n.state.NeedLevel(ctx, "GetMany"); err != nil {
+		return nil, err
+	}
+	return n.getMany(ctx, placed, o)
+}
+
+// getMany reads one key or more. Before each try it looks whether they are still of one group.
+func (n *Server) getMany(ctx context.Context, keys []storage.Key, o request.ReadOptions) ([]request.Item, error) {
+	for p := n.newRequestRetry(o.Hops); ; {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		r := n.state.Routes.Load()
+		if !o.Foreign && !together(r, keys) {
+			// A slot that the group has just got must not be read apart from its others.
+			n.state.CatchUp(ctx, n.coord.View().Version)
+			if r = n.state.Routes.Load(); !together(r, keys) {
+				return n.getGroups(ctx, r, keys, o)
+			}
+		}
+		if keysSize(keys) > maxManyBytes {
+			return nil, errManyBytes
+		}
+		items, err := n.getManyOnce(ctx, &p, r, keys, o)
+		if err == nil {
+			return items, nil
+		}
+		if err == kverr.ErrLookAgain {
+			continue
+		}
+		if again, err := p.again(ctx, err); !again {
+			return nil, err
+		}
+	}
+}
+
+// together reports whether all keys have the same owner, or all have none.
+func together(r *routing.Routes, keys []storage.Key) bool {
+	first := r.Owner[keys[0].Slot]
+	return !slices.ContainsFunc(keys, func(k storage.Key) bool { return r.Owner[k.Slot] != first })
+}
+
+func keysSize(keys []storage.Key) (size int) {
+	for _, k := range keys {
+		size += len(k.Key)
+	}
+	return size
+}
+
+// getGroups reads keys of several groups.
+func (n *Server) getGroups(
+	ctx context.Context, r *routing.Routes, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
+	places := map[uint16][]int{} // of each owner's keys
+	for i, k := range keys {
+		places[r.Owner[k.Slot]] = append(places[r.Owner[k.Slot]], i)
+	}
+	out := make([]request.Item, len(keys))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(manyGroups)
+	for _, at := range places {
+		g.Go(func() error {
+			part := make([]storage.Key, len(at))
+			for i := range at {
+				part[i] = keys[at[i]]
+			}
+			items, err := n.getMany(ctx, part, o)
+			for i := range items {
+				out[at[i]] = items[i]
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// getManyOnce reads keys that are of one group according to r.
+func (n *Server) getManyOnce(
+	ctx context.Context, p *requestRetry, r *routing.Routes, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
+	slot := keys[0].Slot
+	if s := n.state.Serving.Load(); s != nil {
+		i := slices.IndexFunc(keys, func(k storage.Key) bool { return !s.Slots.Has(k.Slot) })
+		if i < 0 {
+			return n.getManyHere(ctx, s, keys, o)
+		}
+		slot = keys[i].Slot
+	}
+	if here, err := n.readsHere(ctx, slot, o); err != nil {
+		return nil, err
+	} else if !here {
+		p.away()
+		return n.forwardGetMany(ctx, slot, keys, o)
+	}
+	entries, err := n.readEntries(keys)
+	items := n.itemsOf(nil, entries)
+	if !n.replicates(slot, o) || !o.Foreign && n.state.Routes.Load() != r {
+		return nil, kverr.ErrLookAgain
+	}
+	return items, err
+}
+
+// getManyHere reads keys as primary. If some have expired, it appends their deletions and reads all
+// keys again: the answer is always what the store held at one moment.
+func (n *Server) getManyHere(
+	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
+	if !o.AtLeast.IsZero() {
+		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
+			return nil, err
+		}
+	}
+	// The time stands still, or entries that keep expiring would keep the loop going.
+	for now := n.cfg.Wall(); ctx.Err() == nil; now = min(now, n.cfg.Wall()) {
+		entries, err := n.readEntries(keys)
+		if err != nil {
+			return nil, err
+		}
+		if again, err := n.expireAmong(ctx, s.Term, keys, entries, now); err != nil {
+			return nil, err
+		} else if again {
+			continue
+		}
+		seen := cluster.LSN(0)
+		for i := range entries {
+			seen = max(seen, entries[i].LSN)
+		}
+		return n.itemsOf(s.Term, entries), n.answers(ctx, s, seen, o)
+	}
+	return nil, ctx.Err()
+}
+
+// expireAmong deletes the entries that have expired. It reports whether some key holds something
+// else now. Entries whose deletion cannot be appended stay.
+func (n *Server) expireAmong(
+	ctx context.Context, r *insync.Term, keys []storage.Key, entries []storage.Entry, now int64,
+) (changed bool, err error) {
+	last := cluster.LSN(0)
+	for i := range entries {
+		if e := &entries[i]; e.Tombstone || e.ExpiresAt == 0 || e.ExpiresAt > now {
+			continue
+		}
+		lsn, _, err := n.expire(r, keys[i].Slot, keys[i].Key)
+		if staysVisible(err) {
+			continue
+		} else if err != nil {
+			return false, err
+		}
+		changed, last = true, max(last, lsn)
+	}
+	if !changed {
+		return false, nil
+	}
+	return true, r.WaitHere(ctx, last)
+}
+
+func (n *Server) readEntries(keys []storage.Key) ([]storage.Entry, error) {
+	entries, err := n.engine.GetMany(keys, maxManyBytes)
+	switch {
+	case errors.Is(err, storage.ErrTooMuch):
+		return nil, errManyBytes
+	case err != nil:
+		return nil, ReadFault(err)
+	}
+	return entries, nil
+}
+
+func (n *Server) itemsOf(r *insync.Term, entries []storage.Entry) []request.Item {
+	items := make([]request.Item, len(entries))
+	for i := range entries {
+		if e := &entries[i]; !e.Tombstone {
+			items[i] = request.Item{Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN), ExpiresAt: e.ExpiresAt}
+		}
+	}
+	return items
+}

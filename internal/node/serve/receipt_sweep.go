@@ -1,0 +1,98 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/replica"
+)
+
+// sweepEvery is how often a node looks for receipts whose time is over. Each turn costs the primary
+// one record for each slot that has some.
+const sweepEvery = 10 * time.Second
+
+// SweepReceipts drops old receipts. The primary raises the cutoffs of their slots through the log.
+// Every member then drops what lies below the cutoffs in its own store. So no store lacks a receipt
+// unless it also refuses the receipt's ID.
+func (n *Server) SweepReceipts(ctx context.Context) error {
+	t := time.NewTicker(sweepEvery)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+			return nil
+		}
+		if s := n.state.Load().Machine.State; s != replica.Primary && s != replica.Following {
+			continue
+		}
+		if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
+			continue
+		}
+		now := n.cfg.Wall()
+		due := append(n.engine.DueReceipts(now), n.dueAhead(now)...)
+		if s := n.state.Serving.Load(); s != nil && len(due) > 0 {
+			n.raiseCutoffs(ctx, s, due)
+		}
+		n.env.Tidied(n.engine.DropReceipts(due))
+	}
+}
+
+// dueAhead returns the slots whose cutoff lies far in the future, because a clock was ahead. New
+// receipts have to lie behind the cutoff, and would pile up until then. So such a cutoff moves on
+// by itself, at half the speed of the clock, which catches up with it in the end.
+func (n *Server) dueAhead(now int64) (due []storage.DueSlot) {
+	const endOfTime = 1<<48 - 2 // times in IDs have 48 bits
+	for _, last := range n.engine.DueReceipts(endOfTime) {
+		if last.Cutoff <= now+(request.KeptGiven+request.MaxIDAge).Milliseconds() {
+			continue
+		}
+		e, _, _ := n.engine.Get(last.Slot, record.CutoffKey(last.Slot), nil)
+		if cutoff := record.CutoffTime(e.Value); cutoff > now {
+			last.Cutoff = min(last.Cutoff, cutoff+sweepEvery.Milliseconds()/2)
+			due = append(due, last)
+		}
+	}
+	return due
+}
+
+// raiseCutoffs raises the cutoffs of the slots that this node serves, and waits until its store has
+// them. What fails is left for the next turn.
+func (n *Server) raiseCutoffs(ctx context.Context, s *state.Ownership, due []storage.DueSlot) {
+	last := cluster.LSN(0)
+	for _, d := range due {
+		if !s.Writable.Has(d.Slot) {
+			continue
+		}
+		lsn, err := n.raiseCutoff(s.Term, d)
+		n.FaultOfStore(err)
+		if err != nil {
+			return
+		}
+		last = max(last, lsn)
+	}
+	ctx, cancel := context.WithTimeout(ctx, sweepEvery)
+	defer cancel()
+	_ = s.Term.WaitHere(ctx, last)
+}
+
+func (n *Server) raiseCutoff(r *insync.Term, d storage.DueSlot) (cluster.LSN, error) {
+	n.engine.Lock(d.Slot.Shard())
+	defer n.engine.Unlock(d.Slot.Shard())
+	if n.cutoffLocked(d.Slot) >= d.Cutoff {
+		return 0, nil
+	}
+	return n.CommitLocked(r, []record.Record{record.NewCutoff(d.Slot, d.Cutoff)})
+}
+
+// cutoffLocked returns the time up to which the receipts of a slot may be gone.
+func (n *Server) cutoffLocked(slot cluster.Slot) int64 {
+	e, _ := n.engine.Current(slot, record.CutoffKey(slot))
+	return record.CutoffTime(e.Value)
+}

@@ -1,0 +1,145 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/replica"
+)
+
+// notServing is the error of a request for a slot that this node does not serve although the view
+// names it as the slot's primary. It keeps the state that led to the error.
+type notServing struct {
+	error
+	state *state.Snapshot
+}
+
+func (e *notServing) Unwrap() error { return e.error }
+
+// requestRetry decides whether and when to retry a request that no node can serve at the moment. If
+// a primary has just been named, or is handing over, it takes only a moment until a node serves.
+type requestRetry struct {
+	n         *Server
+	forwarded bool            // another node has sent the request, and tries it again itself
+	routes    *routing.Routes // n.state.routes from before the last try
+	// serving is n.state.serving from before the last try. The node may begin to serve after the try has
+	// looked at that, and before again has loaded the state.
+	serving *state.Ownership
+	// since is when a try first found that this node does not serve the slot; zero until then.
+	since     time.Time
+	pause     time.Duration // before the last try that no change on this node had caused
+	redialled bool          // a read whose connection was lost has been tried again
+}
+
+func (n *Server) newRequestRetry(hops uint8) requestRetry {
+	return requestRetry{n: n, forwarded: hops > 0, routes: n.state.Routes.Load(),
+		serving: n.state.Serving.Load()}
+}
+
+// away notes that the request goes to another node. Its time counts from here, because the other
+// node may keep the request for a while before it answers that it does not serve the slot.
+func (p *requestRetry) away() {
+	if p.since.IsZero() {
+		p.since = time.Now()
+	}
+}
+
+// limit returns how long the request waits in all.
+func (p *requestRetry) limit() time.Duration { return p.n.state.RequestTimeout(p.forwarded) }
+
+// connect waits for the connection over which this node passes on another node's request, but not
+// beyond the limit. A dial into a partition takes longer, and the sender can only wait meanwhile.
+func (p *requestRetry) connect(ctx context.Context, slot cluster.Slot, hops uint8) error {
+	if !p.forwarded {
+		return nil
+	}
+	t, err := p.n.forwardTo(slot, hops, false)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithDeadline(ctx, p.since.Add(p.limit()))
+	defer cancel()
+	if _, err = p.n.clients.Get(ctx, t); err == nil {
+		return nil
+	}
+	if ctx.Err() != nil {
+		err = kverr.ErrHangs // it is not the sender's context that has ended
+	}
+	return notDialled(t, err)
+}
+
+// again waits after a request was refused and had no effect. It returns true if the request may be
+// tried again: something has changed here, or something may have changed at the other node that
+// refused it. It returns false if another try is of no use or the limit is reached, and the error
+// for the caller, without its notServing.
+func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
+	n := p.n
+	if errors.Is(err, errLost) && !p.redialled {
+		p.redialled = true
+		return true, nil
+	}
+	s, elsewhere := n.state.Load(), errors.Is(err, kverr.ErrNoPrimary) || errors.Is(err, errLost)
+	if n.cfg.Hosted && !p.forwarded && errors.Is(err, kverr.ErrNotEnoughReplicas) {
+		elsewhere = true // hosts bring replicas by themselves
+	}
+	if not, ok := err.(*notServing); ok {
+		s, err = not.state, not.error
+	} else if !errors.Is(err, kverr.ErrFenced) && !errors.Is(err, replog.ErrGateClosed) && !elsewhere ||
+		errors.Is(err, kverr.ErrUnconfirmed) {
+		return false, err
+	}
+	switch s.Machine.State {
+	case replica.Closed:
+		return elsewhere || err == kverr.ErrLapsed, err // the next try returns ErrClosed
+	case replica.Failed:
+		if !elsewhere && !n.state.HasSuccessor() {
+			return err == kverr.ErrLapsed, err
+		}
+	case replica.Joining:
+		// A joining node forwards requests as any other does. Only what it would have to answer
+		// itself is refused.
+		if errors.Is(err, kverr.ErrRecovering) {
+			return false, err
+		}
+	}
+	p.away()
+	left := p.limit() - time.Since(p.since)
+	if left <= 0 {
+		return false, err
+	}
+	pause := left
+	if elsewhere {
+		p.pause = min(max(2*p.pause, n.cfg.RetryMin, time.Millisecond),
+			max(n.cfg.Lease()/2, time.Millisecond))
+		pause = min(p.pause, left)
+	}
+	t := time.NewTimer(pause)
+	defer t.Stop()
+	for {
+		moved, renewed := n.state.Moved.Wait(), n.lease.Renewed.Wait()
+		r, serving := n.state.Routes.Load(), n.state.Serving.Load()
+		// If the lease is valid again, no other node had taken over, and no event announces that.
+		// But a reign that is fenced meanwhile has to wait for the driver.
+		if err == kverr.ErrLapsed && n.lease.Valid() && (serving == nil || !serving.Term.Fenced.Load()) {
+			return true, nil
+		}
+		if n.state.Load() != s || r != p.routes || serving != p.serving {
+			p.routes, p.serving = r, serving
+			return true, nil
+		}
+		select {
+		case <-moved:
+		case <-renewed:
+		case <-t.C:
+			return pause < left || time.Since(p.since) < p.limit(), err // it may have stretched
+		case <-ctx.Done():
+			return false, err
+		}
+	}
+}

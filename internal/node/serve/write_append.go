@@ -1,0 +1,169 @@
+package serve
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// appendOnce checks the conditions, appends one entry and applies it, under the locks of the shards
+// concerned. It returns the LSN of the entry (0 if there was nothing to write), and the highest LSN
+// that the outcome depends on.
+func (n *Server) appendOnce(r *insync.Term, ops []request.Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+	shard := ops[0].Slot.Shard()
+	single := true
+	for i := range ops {
+		single = single && ops[i].Slot.Shard() == shard
+	}
+	if single {
+		n.engine.Lock(shard)
+		lsn, seen, err = n.appendLocked(r, ops, sc)
+		n.engine.Unlock(shard)
+	} else {
+		var m routing.ShardMask
+		for i := range ops {
+			s := ops[i].Slot.Shard()
+			m[s/64] |= 1 << (s % 64)
+		}
+		m.Each(n.engine.Lock)
+		lsn, seen, err = n.appendLocked(r, ops, sc)
+		m.Each(n.engine.Unlock)
+	}
+	n.FaultOfStore(err)
+	return lsn, seen, err
+}
+
+// FaultOfStore fails the node if a write has failed in its store. The caller holds no shard's lock.
+func (n *Server) FaultOfStore(err error) {
+	if errors.Is(err, kverr.ErrStorage) {
+		n.env.Fault(err)
+	}
+}
+
+func (n *Server) appendLocked(r *insync.Term, ops []request.Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+	// The slots may have been released since the caller looked them up (write_gate.go). Then no
+	// condition is checked.
+	s := n.state.Serving.Load()
+	if s == nil || s.Term != r || !ownsAll(s.Writable, ops) {
+		return 0, 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+	}
+	q, t := sc.request, sc.try
+	if !fitsLocked(t, r) {
+		return 0, 0, replog.ErrMisplaced
+	}
+	if t.Repeated() {
+		if seen, err := recallTryLocked(t, n, r, ops); seen > 0 || err != nil {
+			return 0, seen, err
+		}
+	}
+	if q.LeavesReceipt() {
+		if seen, err := n.recallLocked(r, ops, q); seen > 0 || err != nil {
+			return 0, seen, err
+		}
+	}
+	seen, refusal := n.decideLocked(r, ops, sc)
+	if refusal != nil {
+		seen, err = n.refuseLocked(r, ops, sc, seen, refusal)
+		return 0, seen, err
+	}
+	if slices.ContainsFunc(ops, func(op request.Op) bool { return op.Kind == request.OpExpire }) {
+		if err := request.CheckRecords(sc.recs, q.ReceiptSize()); err != nil {
+			return 0, 0, err
+		}
+	}
+	size := roomFor(sc.recs)
+	if q.LeavesReceipt() && (len(sc.recs) > 0 || q.MayHaveTwin()) {
+		sc.recs = append(sc.recs, q.Receipt(ops, nil))
+		if size > 0 {
+			size += request.MaxReceipt
+		}
+	}
+	if len(sc.recs) == 0 {
+		return 0, seen, nil
+	}
+	sc.need = size
+	if err := n.engine.Reserve(size); err != nil {
+		return 0, 0, kverr.Both(kverr.ErrFull, err)
+	}
+	defer n.engine.Release(size)
+	lsn, err = commitTryLocked(t, n, r, sc.recs)
+	if lsn > 0 && q.HasID() && !q.LeavesReceipt() {
+		q.Tried, q.TriedSum = r.Version(lsn), q.Sum
+	}
+	return lsn, seen, err
+}
+
+// roomFor returns how many bytes to reserve for records. Deletions make room, and need none.
+func roomFor(recs []record.Record) int {
+	size, deletes := 0, true
+	for i := range recs {
+		size += recs[i].Size()
+		deletes = deletes && recs[i].Tombstone
+	}
+	if deletes {
+		return 0
+	}
+	return size
+}
+
+// refuseLocked appends what has to be in the log before a refusal is answered: the records that
+// decideLocked has left, and a receipt if another try of the write may still arrive. It returns the
+// LSN to wait for, and the error for the caller.
+func (n *Server) refuseLocked(
+	r *insync.Term, ops []request.Op, sc *scratch, seen cluster.LSN, refusal error,
+) (cluster.LSN, error) {
+	if q := sc.request; q.LeavesReceipt() && q.MayHaveTwin() {
+		sc.recs = append(sc.recs, q.Receipt(ops, refusal))
+	}
+	if len(sc.recs) == 0 {
+		return seen, refusal
+	}
+	sc.need = 0
+	if err := n.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
+		return 0, kverr.Both(kverr.ErrFull, err)
+	}
+	lsn, err := n.CommitLocked(r, sc.recs)
+	if err != nil {
+		return seen, err
+	}
+	return lsn, refusal
+}
+
+// CommitLocked appends one entry to the log and applies it. The caller holds the locks of the
+// shards concerned.
+func (n *Server) CommitLocked(r *insync.Term, recs []record.Record) (cluster.LSN, error) {
+	return commitTryLocked((*request.Try)(nil), n, r, recs)
+}
+
+// commitTryLocked is server.CommitLocked for a try of a write. t may be nil.
+func commitTryLocked(t *request.Try, n *Server, r *insync.Term, recs []record.Record) (cluster.LSN, error) {
+	if !n.state.MayAppend(r, recs) {
+		return 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+	}
+	return n.ApplyLocked(r, recs, t)
+}
+
+// ApplyLocked is CommitLocked behind the gate.
+func (n *Server) ApplyLocked(r *insync.Term, recs []record.Record, t *request.Try) (cluster.LSN, error) {
+	lsn, err := n.ring.AppendTagged(r.Epoch, recs, t.Tag())
+	switch {
+	case err == replog.ErrMisplaced:
+		return 0, err
+	case err != nil:
+		return 0, kverr.Both(kverr.ErrFenced, err)
+	case t != nil && !t.HasID():
+		t.Own = r.Version(lsn)
+	}
+	if err := n.engine.Apply(lsn, recs); err != nil {
+		return lsn, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)
+	}
+	return lsn, nil
+}

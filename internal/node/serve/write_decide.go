@@ -1,0 +1,187 @@
+package serve
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// decideLocked turns operations into the records of sc. It returns the highest LSN that the outcome
+// depends on, and the refusal if an operation cannot be carried out. A refusal may tell that an
+// expired entry is gone. Then sc holds the deletion of that entry, and otherwise nothing.
+func (n *Server) decideLocked(r *insync.Term, ops []request.Op, sc *scratch) (seen cluster.LSN, refusal error) {
+	now := int64(0)
+	sc.reset()
+	for i := range ops {
+		op := &ops[i]
+		if now == 0 && (!op.Blind() || op.TTL != 0) {
+			now = n.cfg.Wall()
+		}
+		var cur storage.Entry
+		ok := false
+		switch {
+		case !op.Blind():
+			cur, ok = n.lookLocked(op, sc)
+			seen = max(seen, cur.LSN)
+		case n.disk != nil:
+			// An engine on disk may have to look up the old entry in any case. It is better to do
+			// that here than during its commit.
+			n.disk.Sight(op.Slot, op.Key)
+		}
+		alive := ok && isAlive(&cur, now)
+		if !n.meets(r, op, cur, alive) {
+			refusal = kverr.ErrConflict
+		} else if refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive); refusal == nil {
+			continue
+		}
+		stored, refusal := explainLocked(n, r, ops[:i+1], sc, now, refusal)
+		return max(seen, stored), refusal
+	}
+	return seen, nil
+}
+
+func isAlive(e *storage.Entry, now int64) bool {
+	return !e.Tombstone && (e.ExpiresAt == 0 || e.ExpiresAt > now)
+}
+
+// explainLocked completes the refusal of the last of ops. What the earlier ones would have written
+// is void, so the error describes the stored entry. It also returns the LSN of that entry.
+func explainLocked(
+	n *Server, r *insync.Term, ops []request.Op, sc *scratch, now int64, refusal error,
+) (cluster.LSN, error) {
+	last := len(ops) - 1
+	op := &ops[last]
+	if sc.reset(); sc.request != nil {
+		sc.request.Refused = last
+	}
+	writesKey := func(o request.Op) bool { return o.Kind != request.OpRequire && bytes.Equal(o.Key, op.Key) }
+	if refusal == kverr.ErrConflict && op.Cond == request.CondVersion && slices.ContainsFunc(ops[:last], writesKey) {
+		// A conflict would make the caller try again for ever.
+		return 0, fmt.Errorf("%w: operation %d of the batch requires a version of a key that an "+
+			"earlier one writes; put the condition first", kverr.ErrInvalid, len(ops))
+	}
+	cur, ok := n.engine.Current(op.Slot, op.Key)
+	alive := ok && isAlive(&cur, now)
+	if entryExpired(cur, ok, alive) {
+		sc.add(record.Record{Slot: op.Slot, Key: op.Key, Tombstone: true}, 1)
+	}
+	if refusal != kverr.ErrConflict {
+		return cur.LSN, refusal
+	}
+	e := &kverr.ConflictError{Key: bytes.Clone(op.Key)}
+	if alive {
+		e.Current = insync.VersionAt(n.engine, r, cur.LSN)
+	}
+	return cur.LSN, e
+}
+
+// carryOut adds the record of an operation whose condition is met. of is the number of operations.
+// cur is what the key holds, if ok.
+func (sc *scratch) carryOut(op *request.Op, of int, now int64, cur *storage.Entry, ok, alive bool) error {
+	rec := record.Record{Slot: op.Slot, Key: op.Key}
+	switch op.Kind {
+	case request.OpRequire:
+		// If the batch depends on an entry being gone, the deletion goes into the same log entry.
+		if rec.Tombstone = entryExpired(*cur, ok, alive); !rec.Tombstone {
+			return nil
+		}
+	case request.OpDelete:
+		if rec.Tombstone = ok && !cur.Tombstone; !rec.Tombstone {
+			return nil
+		}
+	case request.OpSet:
+		rec.Value, rec.ExpiresAt, rec.Evictable = op.Value, op.Expiry(now, *cur, alive), op.Evictable
+	case request.OpExpire, request.OpProlong:
+		if !alive {
+			return kverr.AtKey(kverr.ErrNotFound, op.Key)
+		}
+		if op.Kind == request.OpProlong && (cur.ExpiresAt == 0 || cur.ExpiresAt >= op.ExpiresAt) {
+			return nil
+		}
+		rec.Value, rec.ExpiresAt, rec.Evictable = cur.Value, op.Expiry(now, *cur, false), cur.Evictable
+	case request.OpAdd:
+		sum := op.Delta
+		rec.ExpiresAt, rec.Evictable = op.Expiry(now, *cur, false), op.Evictable
+		if alive {
+			var err error
+			if sum, err = addTo(cur.Value, op.Delta); err != nil {
+				return kverr.AtKey(err, op.Key)
+			}
+			rec.ExpiresAt, rec.Evictable = cur.ExpiresAt, cur.Evictable
+		}
+		rec.Value = strconv.AppendInt(nil, sum, 10)
+		if sc.request != nil {
+			sc.request.Sum = sum
+		}
+	}
+	// A log entry has only one record of a key: what the key holds in the end.
+	if j := sc.find(op.Key); j >= 0 {
+		sc.recs[j] = rec
+	} else {
+		sc.add(rec, of)
+	}
+	return nil
+}
+
+// addTo adds delta to a decimal integer. Like Redis, it accepts only the form that it would write
+// itself. So "007" stays the text that it is.
+func addTo(value []byte, delta int64) (int64, error) {
+	if len(value) > request.MaxDigits {
+		return 0, kverr.ErrNotInteger
+	}
+	var buf [request.MaxDigits]byte
+	old, err := strconv.ParseInt(string(value), 10, 64)
+	if err != nil || !bytes.Equal(value, strconv.AppendInt(buf[:0], old, 10)) {
+		return 0, kverr.ErrNotInteger
+	}
+	sum := old + delta
+	if sum > old != (delta > 0) {
+		return 0, kverr.ErrOverflow
+	}
+	return sum, nil
+}
+
+// entryExpired reports whether the store still has an entry that has expired. An entry with LSN 0
+// is not in the store: an earlier operation of the same batch would write it.
+func entryExpired(cur storage.Entry, ok, alive bool) bool {
+	return ok && !cur.Tombstone && !alive && cur.LSN != 0
+}
+
+// lookLocked returns what a key holds for an operation: what an earlier operation of the same batch
+// wrote, or else what the log says.
+func (n *Server) lookLocked(op *request.Op, sc *scratch) (storage.Entry, bool) {
+	if j := sc.find(op.Key); j >= 0 {
+		b := &sc.recs[j]
+		return storage.Entry{Key: b.Key, Value: b.Value, ExpiresAt: b.ExpiresAt,
+			Tombstone: b.Tombstone, Evictable: b.Evictable}, true
+	}
+	return n.engine.Current(op.Slot, op.Key)
+}
+
+// meets reports whether the key holds what the operation's condition demands.
+func (n *Server) meets(r *insync.Term, op *request.Op, cur storage.Entry, alive bool) bool {
+	met := true
+	switch op.Cond {
+	case request.CondAbsent:
+		met = !alive
+	case request.CondExists:
+		met = alive
+	case request.CondValue:
+		met = alive && bytes.Equal(cur.Value, op.Old)
+	case request.CondVersion:
+		if op.Version.IsZero() {
+			met = !alive
+		} else {
+			met = alive && insync.VersionAt(n.engine, r, cur.LSN) == op.Version
+		}
+	}
+	return met
+}

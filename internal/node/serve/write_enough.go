@@ -1,0 +1,40 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/state"
+)
+
+// enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know
+// of a new member before this node does: its Join may have returned already. So while the outcome
+// of its entry is unknown here, enoughMembers waits, but no longer than a lease.
+func (n *Server) enoughMembers(ctx context.Context, r *insync.Term) error {
+	need := n.cfg.MinInSync
+	if need <= 1 || r.Copies(n.cfg.Hosted) >= need {
+		return nil
+	}
+	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
+	defer cancel()
+	over := func(s *state.Snapshot) bool { return s.Term != r }
+	err := n.state.Wait(wctx, func(s *state.Snapshot) bool {
+		return over(s) || r.Copies(n.cfg.Hosted) >= need || !r.Entering()
+	})
+	switch has := r.Copies(n.cfg.Hosted); {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case errors.Is(err, kverr.ErrClosed):
+		return err
+	case over(n.state.Load()):
+		return kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed) // the request goes to the next primary
+	case has < need:
+		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync",
+			kverr.ErrNotEnoughReplicas, has, need)
+	}
+	return nil
+}
