@@ -7,9 +7,13 @@ import (
 	"log"
 	"log/slog"
 	"os"
+	"strconv"
+	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvtest"
 )
 
 // A store of its own, in memory.
@@ -266,4 +270,152 @@ func ExampleNode_Set_repeated() {
 		fmt.Println("unknown:", err) // read the key to find out
 	}
 	// Output: done
+}
+
+// The documented loop repeats a write of unknown outcome at a node that forwards it, while the
+// primary dies. What the loop returns in the end is true. WriteVersion sets its variable to the
+// write's own version or to zero, though the variable held another version before.
+// The feature level is one at which the node does not repeat the write by itself.
+func TestRepeatedWriteThroughAFailover(t *testing.T) {
+	unknown := 0
+	for ms := range 12 {
+		bubble(t, func(t *testing.T) {
+			c := newCluster(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(true),
+				cluster.WithView(cluster.View{Version: 1, Level: cluster.GrowthLevel})))
+			primary(t, c, 0)
+			for i := 1; i < 3; i++ {
+				follow(t, c, i, 0)
+				inSync(t, c, i)
+			}
+			n, k, ctx := c.Node(1), []byte("k"), within(t, time.Minute)
+			var before, version kv.Version
+			must(t, n.Set(ctx, k, []byte("6"), kv.WriteVersion(&before)))
+			for _, l := range [][2]cluster.NodeID{{"n1", "n2"}, {"n1", "n3"}, {"n2", "n3"}} {
+				c.Network.Delay(l[0], l[1], 2*time.Millisecond)
+			}
+			first, loop := make(chan error, 1), make(chan error, 1)
+			go func() { loop <- setOnce(ctx, n, k, []byte("7"), before) }()
+			go func() {
+				version = before
+				first <- n.Set(ctx, []byte("other"), []byte("7"), kv.WriteVersion(&version))
+			}()
+			time.Sleep(time.Duration(ms) * time.Millisecond)
+			c.Kill(0)
+			err := <-loop
+			time.Sleep(3 * time.Second)
+			v, rerr := n.Get(ctx, k, kv.Linearizable())
+			must(t, rerr)
+			if done := string(v) == "7"; done != (err == nil) && !errors.Is(err, kv.ErrUnconfirmed) {
+				t.Errorf("killed after %d ms: the key holds %s, the loop said %v", ms, v, err)
+			}
+			if err := <-first; errors.Is(err, kv.ErrUnconfirmed) {
+				unknown++
+				if version == before {
+					t.Errorf("killed after %d ms: %v, and the version is that of an earlier write", ms, err)
+				}
+			}
+		})
+	}
+	if unknown == 0 {
+		t.Error("no write had an unknown outcome")
+	}
+}
+
+// A counter whose window ends a minute after its first count.
+func ExampleNode_Add() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	for range 2 {
+		visits, err := n.Add(ctx, []byte("visits:ann"), 1, kv.TTL(time.Minute))
+		fmt.Println(visits, err)
+	}
+	// Output:
+	// 1 <nil>
+	// 2 <nil>
+}
+
+// The last ticket is sold once.
+func ExampleNode_Update() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	_ = n.Set(ctx, []byte("{show}left"), []byte("1"))
+	errSoldOut := errors.New("sold out")
+	for _, buyer := range []string{"ann", "bob"} {
+		_, err := n.Update(ctx, []byte("{show}left"), func(old kv.Item, b *kv.Batch) error {
+			if left, _ := strconv.Atoi(string(old.Value)); left == 0 {
+				return errSoldOut
+			}
+			b.Add(old.Key, -1)
+			b.Set([]byte("{show}ticket:"+buyer), nil)
+			return nil
+		})
+		fmt.Println(buyer, err)
+	}
+	// Output:
+	// ann <nil>
+	// bob sold out
+}
+
+// A write that is sent twice under one ID happens once.
+func ExampleOnce() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	id := kv.NewRequestID() // before the first try
+	balance, err := n.Add(ctx, []byte("balance"), 10, kv.Once(id))
+	fmt.Println(balance, err)
+	fmt.Println(n.Add(ctx, []byte("balance"), 10, kv.Once(id)))
+	// Output:
+	// 10 <nil>
+	// 10 <nil>
+}
+
+// A session lasts for as long as it is used.
+func ExampleNode_Touch() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	session := []byte("session:1")
+	_ = n.Set(ctx, session, []byte("ann"), kv.TTL(time.Minute))
+	it, err := n.Touch(ctx, session, time.Hour)
+	fmt.Printf("%s %v %v\n", it.Value, time.Until(it.ExpiresAt) > time.Minute, err)
+	// Output: ann true <nil>
+}
+
+// Cached pages make room for each other. The entry without the mark stays.
+func ExampleEvictable() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{MaxMemory: 4 << 20})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	if err := n.Set(ctx, []byte("motto"), []byte("still here")); err != nil {
+		log.Fatal(err)
+	}
+	page := make([]byte, 64<<10)
+	for i := range 100 {
+		key := fmt.Appendf(nil, "page:%d", i)
+		err = n.Set(ctx, key, page, kv.Evictable())
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+	motto, err := n.Get(ctx, []byte("motto"))
+	fmt.Println(string(motto), err, n.Status().Evicted > 0)
+	// Output: still here <nil> true
 }

@@ -26,15 +26,7 @@ var (
 	newCluster = testcluster.New
 	primary    = testcluster.Primary
 	follow     = testcluster.Follow
-	inStep     = testcluster.InStep
 	inSync     = testcluster.InSync
-	settle     = testcluster.Settle
 	key        = testcluster.Key
-	keyIn      = testcluster.KeyIn
 	value      = testcluster.Value
-	fill       = testcluster.Fill
-	same       = testcluster.Same
-	observe    = testcluster.Observe
-	newGate    = testcluster.NewGate
-	errPlanned = testcluster.ErrPlanned
 )

@@ -172,6 +172,8 @@ func (o Options) withDefaults() Options {
 	}
 	if c, ok := o.Transport.(hook.Carrier); ok {
 		o.test = c.Hooks()
+	} else if c, ok := o.Logger.(hook.Carrier); ok {
+		o.test = c.Hooks()
 	}
 	if o.test.Clock == nil {
 		o.test.Clock = clock.New()

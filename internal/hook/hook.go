@@ -20,5 +20,6 @@ type Set struct {
 	Engine func(storage.Engine) storage.Engine
 }
 
-// Carrier is a transport.Transport that brings a Set to the node that uses it.
+// Carrier is a transport.Transport that brings a Set to the node that uses it. A standalone node
+// has no transport, so its logger can be the Carrier.
 type Carrier interface{ Hooks() Set }

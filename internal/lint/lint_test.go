@@ -155,6 +155,7 @@ var lintArrows = map[string][]string{
 	// These are on top: none of the packages above imports them.
 	"cluster/clustertest":     {"cluster", "internal/clock", "internal/synctest"},
 	"internal/admin":          {"", "cluster"},
+	"internal/apitest":        {},
 	"internal/check":          {"cluster", "replica"},
 	"internal/compat":         {"", "cluster", "internal/disk"},
 	"internal/disk/powerloss": {"internal/dircopy", "internal/disk"},
@@ -416,4 +417,16 @@ func TestLintFilesAreShort(t *testing.T) {
 			t.Errorf("%s has %d lines, at most %d: split it by concept", path, n, most)
 		}
 	})
+}
+
+// The root folder shows the API. Tests that need shared helpers belong in internal/apitest.
+func TestLintRootIsSmall(t *testing.T) {
+	const most = 70
+	entries, err := os.ReadDir(".")
+	must(t, err)
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.Name() == ".git" })
+	if len(entries) > most {
+		t.Errorf("the root folder has %d entries, at most %d: move tests to internal/apitest",
+			len(entries), most)
+	}
 }

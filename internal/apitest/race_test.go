@@ -1,0 +1,7 @@
+//go:build race
+
+package apitest
+
+// raceEnabled reports that the race detector runs. It makes sync.Pool forget, so allocations cannot
+// be counted.
+const raceEnabled = true

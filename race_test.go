@@ -1,7 +1,0 @@
-//go:build race
-
-package kv_test
-
-// raceEnabled reports that the race detector runs. It makes sync.Pool forget, so allocations cannot
-// be counted.
-const raceEnabled = true
