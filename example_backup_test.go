@@ -51,7 +51,8 @@ func ExampleNode_Backup() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Printf("since %d, at %d: %d records, complete: %v\n", s.Since, s.LSN, s.Totals.Entries, s.Complete)
+		fmt.Printf("since %d, at %d: %d records, complete: %v\n",
+			s.Since, s.LSN, s.Totals.Entries, s.Complete)
 	}
 	// Output:
 	// since 0, at 2: 2 records, complete: true
@@ -107,7 +108,8 @@ func ExampleAdopt() {
 
 	coordinator := cluster.NewMemory()
 	defer coordinator.Close()
-	n, err := kv.Open(ctx, kv.Options{ID: "n1", Transport: transport.NewNetwork().Node("n1"), Coordinator: coordinator})
+	n, err := kv.Open(ctx, kv.Options{ID: "n1", Transport: transport.NewNetwork().Node("n1"),
+		Coordinator: coordinator})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -116,7 +118,8 @@ func ExampleAdopt() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	adopted, err := n.AssignSlots(ctx, result.Slots, kv.Adopt()) // without Adopt the slots would begin empty
+	// Without Adopt the slots would begin empty.
+	adopted, err := n.AssignSlots(ctx, result.Slots, kv.Adopt())
 	if err != nil {
 		log.Fatal(err)
 	}

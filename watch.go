@@ -21,7 +21,7 @@ type Event struct {
 	// Deleted is set if the key was deleted or has expired. It is also set if the slot left the
 	// group and came back without the key.
 	Deleted bool
-	// Reset and Complete are the markers of Follow: a new copy begins, and that copy is whole.
+	// Reset and Complete are the markers of Follow: a new copy begins, and that copy is complete.
 	Reset, Complete bool
 	// CutOff is set only with Progress, in an Event without a key: the watch has no contact
 	// with a group that it covers, and keys may be changing unseen. It misses nothing by that, and
@@ -160,7 +160,9 @@ func Progress(every time.Duration) WatchOption { return progress(every) }
 // A watch ends when ctx does, when the node leaves its group, fails or is closed, or with a
 // *GapError or *SplitError. The error is the last thing that it yields. The events are read from
 // a log, so a slow consumer holds nobody up, and nothing piles up for it.
-func (n *Node) Watch(ctx context.Context, prefix []byte, from Position, opts ...WatchOption) iter.Seq2[Event, error] {
+func (n *Node) Watch(
+	ctx context.Context, prefix []byte, from Position, opts ...WatchOption,
+) iter.Seq2[Event, error] {
 	o, err := watchOptions(opts)
 	if err != nil {
 		return noEvents(err)

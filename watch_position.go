@@ -120,7 +120,8 @@ func (p Position) parseFor(allGroups bool) (watch.Position, error) {
 	if !p.isList() {
 		one, err := p.parse()
 		if err == nil && allGroups && one.From == watch.FromVersion {
-			err = fmt.Errorf("%w: the position is of one group; watch without AllGroups", ErrInvalid)
+			err = fmt.Errorf("%w: the position is of one group; watch without AllGroups",
+				ErrInvalid)
 		}
 		return one, err
 	}
@@ -129,8 +130,8 @@ func (p Position) parseFor(allGroups bool) (watch.Position, error) {
 	case !ok:
 		return watch.Position{}, p.invalid()
 	case !allGroups:
-		return watch.Position{}, fmt.Errorf("%w: the position is of all groups; watch with AllGroups",
-			ErrInvalid)
+		return watch.Position{}, fmt.Errorf(
+			"%w: the position is of all groups; watch with AllGroups", ErrInvalid)
 	}
 	return watch.Position{Places: l}, nil
 }

@@ -55,7 +55,8 @@ func TestBackupOnAReplica(t *testing.T) {
 		must(t, p.Set(t.Context(), []byte("last"), nil, kv.WriteVersion(&last)))
 		third, v3 := backup(t, r, v2)
 		if v3 != last {
-			t.Errorf("a replica in sync was backed up at %v, the last acknowledged write was %v", v3, last)
+			t.Errorf("a replica in sync was backed up at %v, the last acknowledged write was %v",
+				v3, last)
 		}
 		_, err := r.Failover(t.Context(), kv.FailoverOptions{})
 		must(t, err)
@@ -75,9 +76,11 @@ func TestBackupOnAReplicaUnderLoad(t *testing.T) {
 	t.Logf("seed %d", seed)
 	// This test runs in real time, perhaps on a busy machine. Time-outs are long, so that no node
 	// is given up because it was slow.
-	c := newCluster(t, 2, kvtest.WithCoordinator(cluster.WithLease(time.Minute)), kvtest.WithOptions(func(_ int, o *kv.Options) {
-		o.LogBytes, o.LagTimeout, o.LinkTimeout, o.StallTimeout = 64<<10, time.Minute, time.Minute, time.Minute
-	}))
+	c := newCluster(t, 2, kvtest.WithCoordinator(cluster.WithLease(time.Minute)),
+		kvtest.WithOptions(func(_ int, o *kv.Options) {
+			o.LogBytes = 64 << 10
+			o.LagTimeout, o.LinkTimeout, o.StallTimeout = time.Minute, time.Minute, time.Minute
+		}))
 	p := primary(t, c, 0)
 	a := openAccounts(t, p, 100)
 	r := follow(t, c, 1, 0)
@@ -103,7 +106,8 @@ func TestBackupOnAReplicaUnderLoad(t *testing.T) {
 // A backup names the cluster that it is of, if the transport knows that.
 func TestBackupNamesItsCluster(t *testing.T) {
 	ctx := within(t, time.Minute)
-	tr, err := transport.NewNetwork().Listen(transport.MemoryOptions{NodeID: "n1", ClusterID: "orders"})
+	tr, err := transport.NewNetwork().Listen(
+		transport.MemoryOptions{NodeID: "n1", ClusterID: "orders"})
 	must(t, err)
 	defer tr.Close()
 	c := cluster.NewMemory()
@@ -114,7 +118,8 @@ func TestBackupNamesItsCluster(t *testing.T) {
 	_, err = n.AssignSlots(ctx, cluster.AllSlots())
 	must(t, err)
 	file, _ := backup(t, n, kv.Version{})
-	if sum, err := checkpoint.Verify(bytes.NewReader(file), checkpoint.Limits{}); err != nil || sum.Cluster != "orders" {
+	if sum, err := checkpoint.Verify(bytes.NewReader(file), checkpoint.Limits{}); err != nil ||
+		sum.Cluster != "orders" {
 		t.Errorf("a backup should name the cluster \"orders\": %+v, %v", sum, err)
 	}
 }
@@ -136,8 +141,10 @@ func TestBackupWhereThereIsNoData(t *testing.T) {
 			var w bytes.Buffer
 			var op *kv.OpError
 			_, err := n.Backup(t.Context(), &w, kv.Version{})
-			if !errors.Is(err, kind) || !errors.As(err, &op) || op.Op != "backup" || op.Hint == "" || w.Len() > 0 {
-				t.Errorf("a backup without data: %v and %d bytes; want %v with a hint, and no bytes", err, w.Len(), kind)
+			if !errors.Is(err, kind) || !errors.As(err, &op) || op.Op != "backup" ||
+				op.Hint == "" || w.Len() > 0 {
+				t.Errorf("a backup without data: %v and %d bytes; "+
+					"want %v with a hint, and no bytes", err, w.Len(), kind)
 			}
 		}
 		refused(c.Node(0), kv.ErrInvalid)
@@ -171,7 +178,8 @@ func TestBackupHoldsOnlyWhatIsCommitted(t *testing.T) {
 		for _, n := range []*kv.Node{p, r} {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			var w bytes.Buffer
-			if _, err := n.Backup(ctx, &w, kv.Version{}); !errors.Is(err, context.DeadlineExceeded) {
+			_, err := n.Backup(ctx, &w, kv.Version{})
+			if !errors.Is(err, context.DeadlineExceeded) {
 				t.Fatalf("a backup while n3 lacks a record: %v, want DeadlineExceeded", err)
 			}
 			cancel()
@@ -188,7 +196,8 @@ func TestBackupHoldsOnlyWhatIsCommitted(t *testing.T) {
 			restore(t, b, file)
 			wantContent(t, b, content(t, p))
 		}
-		if _, err := c.Node(2).Backup(t.Context(), io.Discard, kv.Version{}); !errors.Is(err, kv.ErrRecovering) {
+		_, err := c.Node(2).Backup(t.Context(), io.Discard, kv.Version{})
+		if !errors.Is(err, kv.ErrRecovering) {
 			t.Errorf("backup of a node that is not in sync: %v", err)
 		}
 	})
@@ -230,7 +239,8 @@ func TestFailoverDuringABackup(t *testing.T) {
 		inStep(t, r, p)
 		inSync(t, c, 0)
 		for _, n := range []*kv.Node{p, r} {
-			if _, err := n.Backup(t.Context(), io.Discard, tail); !errors.Is(err, kv.ErrVersionGone) {
+			_, err := n.Backup(t.Context(), io.Discard, tail)
+			if !errors.Is(err, kv.ErrVersionGone) {
 				t.Errorf("backup since a version that was dropped: %v, want ErrVersionGone", err)
 			}
 			backup(t, n, before)
@@ -323,8 +333,10 @@ func TestRestoreNeedsANodeOfItsOwn(t *testing.T) {
 			was, holds := n.Status(), content(t, n)
 			_, err := tryRestore(t.Context(), n, file)
 			var op *kv.OpError
-			if !errors.Is(err, kv.ErrInvalid) || !errors.As(err, &op) || !strings.Contains(op.Hint, hint) {
-				t.Errorf("restore into a member of a group: %v, want ErrInvalid with the hint %q", err, hint)
+			if !errors.Is(err, kv.ErrInvalid) || !errors.As(err, &op) ||
+				!strings.Contains(op.Hint, hint) {
+				t.Errorf("restore into a member of a group: %v, want ErrInvalid with the hint %q",
+					err, hint)
 			}
 			untouched(t, n, was, holds)
 		}
@@ -341,7 +353,8 @@ func TestRestoreIntoACluster(t *testing.T) {
 		_, err := old.Node(0).AssignSlots(ctx, slots)
 		must(t, err)
 		for i := range 200 {
-			must(t, old.Node(0).Set(ctx, fmt.Append(nil, nthTagIn(slots, i), i), fmt.Append(nil, i)))
+			must(t, old.Node(0).Set(ctx, fmt.Append(nil, nthTagIn(slots, i), i),
+				fmt.Append(nil, i)))
 		}
 		file, _ := backup(t, old.Node(0), kv.Version{})
 		want := content(t, old.Node(0))
@@ -351,8 +364,10 @@ func TestRestoreIntoACluster(t *testing.T) {
 		was := n.Status()
 		res := restore(t, n, file)
 		s := n.Status()
-		if s.State != replica.Unassigned || s.StoreID == was.StoreID || !res.Slots.Equal(slots) || res.Entries != int64(len(want)) {
-			t.Fatalf("the node should be Unassigned, with a new store and all entries: %+v; %+v", s, res)
+		if s.State != replica.Unassigned || s.StoreID == was.StoreID || !res.Slots.Equal(slots) ||
+			res.Entries != int64(len(want)) {
+			t.Fatalf("the node should be Unassigned, with a new store and all entries: %+v; %+v",
+				s, res)
 		}
 		if known := c.Coordinator.View().Nodes["n1"].Store; known != s.StoreID {
 			t.Errorf("the view knows store %v, it is %v", known, s.StoreID)
@@ -391,7 +406,10 @@ func TestRestoreWithoutAQuorum(t *testing.T) {
 		holds := content(t, n)
 		for round, next := range []func(){
 			func() { restore(t, n, other); wantContent(t, n, content(t, src)) },
-			func() { must(t, n.Reset(within(t, time.Minute))); wantContent(t, n, map[string]string{}) },
+			func() {
+				must(t, n.Reset(within(t, time.Minute)))
+				wantContent(t, n, map[string]string{})
+			},
 			func() { restore(t, n, file); wantContent(t, n, holds) },
 		} {
 			before := content(t, n)

@@ -46,22 +46,27 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 		res := restore(t, b, file)
 		wantContent(t, b, content(t, a))
-		if res.Version != v || !res.Slots.Equal(cluster.AllSlots()) || res.Entries != 1504 || res.Bytes < 3<<20 {
+		if res.Version != v || !res.Slots.Equal(cluster.AllSlots()) || res.Entries != 1504 ||
+			res.Bytes < 3<<20 {
 			t.Errorf("result %+v", res)
 		}
 		// The node serves as another store, in another history that begins above what it holds.
 		s := b.Status()
-		if !s.CanRead || !s.CanWrite || s.StoreID == was.StoreID || s.Group == was.Group || s.Group == v.Group() || s.LSN < v.LSN() {
+		if !s.CanRead || !s.CanWrite || s.StoreID == was.StoreID || s.Group == was.Group ||
+			s.Group == v.Group() || s.LSN < v.LSN() {
 			t.Errorf("the node should serve with a new store and group: it was %+v, is %+v", was, s)
 		}
 		for _, old := range []kv.Version{v, foreign} {
-			if _, err := b.Get(ctx, []byte("large"), kv.AtLeast(old)); !errors.Is(err, kv.ErrVersionGone) {
+			_, err := b.Get(ctx, []byte("large"), kv.AtLeast(old))
+			if !errors.Is(err, kv.ErrVersionGone) {
 				t.Errorf("read at a version from before the restore: %v, want ErrVersionGone", err)
 			}
 			if _, err := b.Backup(ctx, io.Discard, old); !errors.Is(err, kv.ErrVersionGone) {
-				t.Errorf("backup since a version from before the restore: %v, want ErrVersionGone", err)
+				t.Errorf("backup since a version from before the restore: %v, want ErrVersionGone",
+					err)
 			}
-			if err := b.Set(ctx, []byte("large"), nil, kv.IfVersion(old)); !errors.Is(err, kv.ErrConflict) {
+			err = b.Set(ctx, []byte("large"), nil, kv.IfVersion(old))
+			if !errors.Is(err, kv.ErrConflict) {
 				t.Errorf("set at a version from before the restore: %v, want ErrConflict", err)
 			}
 		}
@@ -70,7 +75,8 @@ func TestBackupAndRestore(t *testing.T) {
 		if after.LSN() <= v.LSN() {
 			t.Errorf("the first write after a restore of LSN %d is %v", v.LSN(), after)
 		}
-		if got, err := b.Get(ctx, []byte("a-000777"), kv.Linearizable()); err != nil || !bytes.Equal(got, value("a", 777, 200)) {
+		if got, err := b.Get(ctx, []byte("a-000777"), kv.Linearizable()); err != nil ||
+			!bytes.Equal(got, value("a", 777, 200)) {
 			t.Errorf("linearizable read: %.20q %v", got, err)
 		}
 		// The restored node can be backed up itself.
@@ -104,7 +110,8 @@ func TestIncrementalBackups(t *testing.T) {
 				}
 			}
 			file, v := backup(t, a, since)
-			files, at, want, since = append(files, file), append(at, v), append(want, content(t, a)), v
+			files, at = append(files, file), append(at, v)
+			want, since = append(want, content(t, a)), v
 		}
 		b := open()
 		for n := 1; n <= len(files); n++ {
@@ -118,11 +125,15 @@ func TestIncrementalBackups(t *testing.T) {
 		// one without any change, and a full one.
 		wide, v := backup(t, a, at[1])
 		none, _ := backup(t, a, v)
-		if sum, err := checkpoint.Verify(bytes.NewReader(none), checkpoint.Limits{}); err != nil || sum.Totals.Blocks != 0 {
+		if sum, err := checkpoint.Verify(bytes.NewReader(none), checkpoint.Limits{}); err != nil ||
+			sum.Totals.Blocks != 0 {
 			t.Errorf("nothing has changed, and the backup holds %+v: %v", sum.Totals, err)
 		}
 		full, _ := backup(t, a, kv.Version{})
-		for _, chain := range [][][]byte{{files[0], files[1], files[2], wide}, {files[0], files[1], wide, none}, {files[0], full, none}} {
+		for _, chain := range [][][]byte{
+			{files[0], files[1], files[2], wide}, {files[0], files[1], wide, none},
+			{files[0], full, none},
+		} {
 			restore(t, b, chain...)
 			wantContent(t, b, want[4])
 		}
@@ -133,8 +144,10 @@ func TestIncrementalBackups(t *testing.T) {
 		foreignNext, _ := backup(t, other, ov)
 		was := b.Status()
 		for name, chain := range map[string][][]byte{
-			"gap": {files[0], files[2]}, "incremental first": {files[1]}, "out of order": {files[0], files[1], files[2], files[1], files[0]},
-			"another group": {files[0], foreign}, "another group's next": {files[0], foreignNext}, "backwards": {full, files[0]},
+			"gap": {files[0], files[2]}, "incremental first": {files[1]},
+			"out of order":  {files[0], files[1], files[2], files[1], files[0]},
+			"another group": {files[0], foreign}, "another group's next": {files[0], foreignNext},
+			"backwards": {full, files[0]},
 		} {
 			_, err := tryRestore(ctx, b, chain...)
 			t.Logf("%s: %v", name, err)
@@ -199,7 +212,8 @@ const deposit = 1000
 func openAccounts(t testing.TB, n *kv.Node, number int) *accounts {
 	t.Helper()
 	for i := range number {
-		must(t, n.Set(within(t, time.Minute), key("account", i), strconv.AppendInt(nil, deposit, 10)))
+		must(t, n.Set(within(t, time.Minute), key("account", i),
+			strconv.AppendInt(nil, deposit, 10)))
 	}
 	return &accounts{n, number}
 }
@@ -302,11 +316,14 @@ func TestBackupThatIsBrokenOff(t *testing.T) {
 		full, _ := backup(t, a, kv.Version{})
 		for _, room := range []int{0, 1000, len(full) / 2, len(full) - 1} {
 			w := &fullWriter{room: room}
-			if _, err := a.Backup(within(t, time.Minute), w, kv.Version{}); !errors.Is(err, errPlanned) {
+			_, err := a.Backup(within(t, time.Minute), w, kv.Version{})
+			if !errors.Is(err, errPlanned) {
 				t.Errorf("room for %d bytes: %v", room, err)
 			}
-			if _, err := checkpoint.Verify(&w.Buffer, checkpoint.Limits{}); !errors.Is(err, checkpoint.ErrCheckpoint) {
-				t.Errorf("room for %d bytes: Verify of the incomplete backup: %v, want ErrCheckpoint", room, err)
+			_, err = checkpoint.Verify(&w.Buffer, checkpoint.Limits{})
+			if !errors.Is(err, checkpoint.ErrCheckpoint) {
+				t.Errorf("room for %d bytes: Verify of the incomplete backup: %v, "+
+					"want ErrCheckpoint", room, err)
 			}
 		}
 		ctx, cancel := context.WithCancel(within(t, time.Minute))
@@ -319,7 +336,8 @@ func TestBackupThatIsBrokenOff(t *testing.T) {
 			t.Errorf("cancelled: %v", err)
 		}
 		must(t, a.Close())
-		if _, err := a.Backup(within(t, time.Minute), io.Discard, kv.Version{}); !errors.Is(err, kv.ErrClosed) {
+		_, err := a.Backup(within(t, time.Minute), io.Discard, kv.Version{})
+		if !errors.Is(err, kv.ErrClosed) {
 			t.Errorf("of a closed node: %v", err)
 		}
 	})

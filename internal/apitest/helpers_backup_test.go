@@ -28,7 +28,9 @@ func stores() map[string]func(testing.TB, *kv.Options) {
 
 // eachStore runs a test with nodes of each kind. open opens a standalone node, which is closed at
 // the end of the test.
-func eachStore(t *testing.T, f func(t *testing.T, open func(change ...func(*kv.Options)) *kv.Node)) {
+func eachStore(
+	t *testing.T, f func(t *testing.T, open func(change ...func(*kv.Options)) *kv.Node),
+) {
 	for name, store := range stores() {
 		t.Run(name, func(t *testing.T) {
 			f(t, func(change ...func(*kv.Options)) *kv.Node {
@@ -131,11 +133,12 @@ func wantContent(t testing.TB, n *kv.Node, want map[string]string) {
 }
 
 // untouched fails the test unless a standalone node is exactly what it was: it serves the same
-// entries, in the same reign and under the same store ID.
+// entries, in the same term and under the same store ID.
 func untouched(t testing.TB, n *kv.Node, was kv.Status, holds map[string]string) {
 	t.Helper()
 	s := n.Status()
-	if s.StoreID != was.StoreID || s.Group != was.Group || s.Epoch != was.Epoch || s.LSN != was.LSN || s.State != was.State || s.CanRead != was.CanRead ||
+	if s.StoreID != was.StoreID || s.Group != was.Group || s.Epoch != was.Epoch ||
+		s.LSN != was.LSN || s.State != was.State || s.CanRead != was.CanRead ||
 		s.CanWrite != was.CanWrite || s.Memory > was.Memory+was.Memory/10+1<<20 {
 		t.Fatalf("it was %+v, is %+v", was, s)
 	}

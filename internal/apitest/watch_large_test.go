@@ -22,7 +22,8 @@ func TestLargeValuesEndNoWatchOfOtherKeys(t *testing.T) {
 		time.Sleep(time.Second)
 		for range 3 {
 			must(t, p.Set(ctx, []byte("blob"), make([]byte, 2*log)))
-			synctest.Wait() // the log has slack for two such entries, so the watches need their turn
+			// The log has slack for two such entries, so the watches need their turn.
+			synctest.Wait()
 		}
 		enact(t, p, "config/a=1")
 		time.Sleep(10 * time.Second)

@@ -22,9 +22,9 @@ import (
 // A backup is one consistent prefix of the group's history, in a file of checkpoint format.
 //
 // A sync may capture shards at different LSNs, because it replays the log after them. A backup file
-// could contain that log too. But the log would have to be there still when the file comes to it.
-// With a slow destination or a small ring it is not, and a busy node could never be backed up. So
-// all shards are captured at one moment (storage.Snapshotter).
+// could contain that log too. But the node would still need that log after the last shard. With a
+// slow destination or a small log it is gone, and a busy node could never be backed up. So all
+// shards are captured at one moment (storage.Snapshotter).
 //
 // That is cheap in both engines. In memory, it marks 256 shards under their locks, which takes some
 // microseconds whatever they hold. On disk, it is a read transaction. From then on the backup holds
@@ -45,32 +45,36 @@ import (
 // Backup writes the data of the node's group, as this node has it, to w. If since is not zero, it
 // writes only what has changed since that version. It returns the version of the backup. After an
 // error, w does not hold a backup.
-func (n *Service) Backup(ctx context.Context, w io.Writer, since cluster.Version) (cluster.Version, error) {
-	r := backupRequest{Since: since}
-	if n.cfg.SpansGroups() {
-		return n.backupWhole(ctx, w, r)
+func (svc *Service) Backup(
+	ctx context.Context, w io.Writer, since cluster.Version,
+) (cluster.Version, error) {
+	r := request{Since: since}
+	if svc.cfg.SpansGroups() {
+		return svc.backupWhole(ctx, w, r)
 	}
-	v, err := n.backup(ctx, w, r)
+	v, err := svc.backup(ctx, w, r)
 	if err != nil {
 		return cluster.Version{}, kverr.InOp("backup", "", err)
 	}
 	return v, nil
 }
 
-func (n *Service) backup(ctx context.Context, w io.Writer, r backupRequest) (cluster.Version, error) {
-	ctx, done := n.tasks.UntilCancel(ctx)
+func (svc *Service) backup(
+	ctx context.Context, w io.Writer, r request,
+) (cluster.Version, error) {
+	ctx, done := svc.tasks.UntilCancel(ctx)
 	defer done()
 	if !r.stale {
-		if err := n.waitCurrent(ctx); err != nil {
+		if err := svc.waitCurrent(ctx); err != nil {
 			return cluster.Version{}, err
 		}
 	}
-	b, err := n.captureGroup(ctx, r.Since)
+	b, err := svc.captureGroup(ctx, r.Since)
 	if err != nil {
 		return cluster.Version{}, err
 	}
 	defer b.close()
-	if err := r.fits(n.coord.View(), b.sum.History.Group); err != nil {
+	if err := r.fits(svc.coord.View(), b.sum.History.Group); err != nil {
 		return cluster.Version{}, err
 	}
 	v := b.sum.Version()
@@ -83,26 +87,26 @@ func (n *Service) backup(ctx context.Context, w io.Writer, r backupRequest) (clu
 
 // captureGroup captures all shards, and finds out which slots the group had at that moment. If the
 // slots change meanwhile, it starts again.
-func (n *Service) captureGroup(ctx context.Context, since cluster.Version) (*backupFile, error) {
+func (svc *Service) captureGroup(ctx context.Context, since cluster.Version) (*file, error) {
 	for {
-		slots, err := n.backupSlots(n.state.Load())
+		slots, err := svc.slots(svc.state.Load())
 		if err != nil {
 			return nil, err
 		}
-		b, err := n.beginBackup(ctx, since)
+		b, err := svc.capture(ctx, since)
 		if err != nil {
 			return nil, err
 		}
-		if n.state.Load().Term == nil {
-			err = n.coversSlots(ctx, b.sum.Version())
+		if svc.state.Load().Term == nil {
+			err = svc.coversSlots(ctx, b.sum.Version())
 		}
 		now := cluster.SlotSet{}
 		if err == nil { // an error: the node changed its group, and the captures may be a mixture
-			now, err = n.backupSlots(n.state.Load())
+			now, err = svc.slots(svc.state.Load())
 		}
 		if err == nil && now.Equal(slots) {
 			b.sum.Slots = slots
-			b.leaveOutSplits(n.coord.View())
+			b.leaveOutSplits(svc.coord.View())
 			return b, nil
 		}
 		b.close()
@@ -113,37 +117,38 @@ func (n *Service) captureGroup(ctx context.Context, since cluster.Version) (*bac
 }
 
 // coversSlots makes sure that the view that a replica knows is not older than what it has captured.
-// A replica hears of records from its primary, and of slots from the coordinator. If it did not know
-// of new slots, their records would be missing in the restored store.
-func (n *Service) coversSlots(ctx context.Context, v cluster.Version) error {
+// A replica hears of records from its primary, and of slots from the coordinator. If it did not
+// know of new slots, their records would be missing in the restored store.
+func (svc *Service) coversSlots(ctx context.Context, v cluster.Version) error {
 	unsure := func(what string, err error) error {
-		return &kverr.OpError{Op: "backup", Err: errors.Join(fmt.Errorf("%w: %s", kverr.ErrRecovering, what), err),
-			Hint: "wait for the link, back up another member, or let this one take over by force", Heals: true}
+		return &kverr.OpError{Op: "backup", Heals: true,
+			Err:  errors.Join(fmt.Errorf("%w: %s", kverr.ErrRecovering, what), err),
+			Hint: "wait for the link, back up another member, or let this one take over by force"}
 	}
-	if n.state.Load().Machine.State == replica.Stale {
-		if ok, err := n.isCommitted(ctx, v); !ok {
+	if svc.state.Load().Machine.State == replica.Stale {
+		if ok, err := svc.isCommitted(ctx, v); !ok {
 			return unsure("what it holds may not be on every member in sync", err)
 		}
-	} else if err := n.waitCommitted(ctx, v); err != nil {
+	} else if err := svc.waitCommitted(ctx, v); err != nil {
 		return err
 	}
 	// What the primary has reported as committed came with the version of its view.
-	served, _ := n.link.ServedBy()
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	served, _ := svc.link.ServedBy()
+	ctx, cancel := svc.cfg.WithTimeout(ctx, svc.cfg.ProposeTimeout)
 	defer cancel()
-	if err := n.state.WaitRoutes(ctx, served); err != nil {
+	if err := svc.state.WaitRoutes(ctx, served); err != nil {
 		return unsure("it has not heard yet which slots the group has", err)
 	}
 	return nil
 }
 
-// backupSlots returns the slots of the group that this node can back up in the given state. It
+// slots returns the slots of the group that this node can back up in the given state. It
 // returns an error if the node can back up nothing.
-func (n *Service) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
+func (svc *Service) slots(s *state.Snapshot) (cluster.SlotSet, error) {
 	fail := func(heals bool, hint string, err error) (cluster.SlotSet, error) {
 		return cluster.SlotSet{}, &kverr.OpError{Op: "backup", Err: err, Hint: hint, Heals: heals}
 	}
-	g, m, listed := routing.Membership(n.coord.View(), n.state.Member())
+	g, m, listed := routing.Membership(svc.coord.View(), svc.state.Member())
 	switch s.Machine.State {
 	case replica.Primary, replica.Draining, replica.Following, replica.Resyncing, replica.Stale:
 	case replica.Fenced:
@@ -157,10 +162,11 @@ func (n *Service) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
 		return cluster.SlotSet{}, kverr.ErrClosed
 	default:
 		return fail(false, "back up the primary of a group, or a replica",
-			fmt.Errorf("%w: this node belongs to no group (it is %v)", kverr.ErrInvalid, s.Machine.State))
+			fmt.Errorf("%w: this node belongs to no group (it is %v)",
+				kverr.ErrInvalid, s.Machine.State))
 	}
 	switch {
-	case !listed || g.ID != s.Machine.Group || g.ID != n.engine.Base().History.Group:
+	case !listed || g.ID != s.Machine.Group || g.ID != svc.engine.Base().History.Group:
 		return fail(true, "try again when that is done",
 			fmt.Errorf("%w: this node is changing its group", kverr.ErrRecovering))
 	case !m.InSync:
@@ -170,42 +176,46 @@ func (n *Service) backupSlots(s *state.Snapshot) (cluster.SlotSet, error) {
 	return g.Slots, nil
 }
 
-// backupFile is a backup that is being written.
-type backupFile struct {
-	n        *Service
+// file is a backup that is being written.
+type file struct {
+	svc      *Service
 	sum      checkpoint.Summary
 	captures []storage.Capture // nil once closed
 }
 
-// beginBackup captures all shards.
-func (n *Service) beginBackup(ctx context.Context, since cluster.Version) (*backupFile, error) {
-	if since.LSN() > n.engine.Base().LSN && n.state.Load().Term == nil {
+// capture captures all shards.
+func (svc *Service) capture(ctx context.Context, since cluster.Version) (*file, error) {
+	if since.LSN() > svc.engine.Base().LSN && svc.state.Load().Term == nil {
 		// A replica may not have applied that version yet.
-		group := n.state.Load().Machine.Group
-		still := func() bool { s := n.state.Load(); return s.Term == nil && s.Machine.Group == group }
-		if err := n.link.WaitApplied(ctx, since, still); err != nil && err != kverr.ErrLookAgain {
+		group := svc.state.Load().Machine.Group
+		still := func() bool {
+			s := svc.state.Load()
+			return s.Term == nil && s.Machine.Group == group
+		}
+		if err := svc.link.WaitApplied(ctx, since, still); err != nil && err != kverr.ErrLookAgain {
 			return nil, err
 		}
 	}
-	e, ok := n.cfg.Engine.(storage.Snapshotter)
+	e, ok := svc.cfg.Engine.(storage.Snapshotter)
 	if !ok {
 		return nil, fmt.Errorf("%w: the engine (%T) takes no snapshots",
-			kverr.ErrInvalid, n.cfg.Engine)
+			kverr.ErrInvalid, svc.cfg.Engine)
 	}
 	var base storage.Base
 	var captures []storage.Capture
-	err := n.tasks.Do(func() (err error) {
+	err := svc.tasks.Do(func() (err error) {
 		base, captures, err = e.Snapshot(since.LSN())
 		return err
 	})
 	if errors.Is(err, storage.ErrHorizon) {
-		return nil, fmt.Errorf("%w: deletions since %v are not known any more; make a full backup: %w",
+		return nil, fmt.Errorf(
+			"%w: deletions since %v are not known any more; make a full backup: %w",
 			kverr.ErrVersionGone, since, err)
 	}
 	if err != nil {
 		return nil, snapshotFault(err)
 	}
-	b := &backupFile{n: n, captures: captures,
+	b := &file{svc: svc, captures: captures,
 		sum: checkpoint.Summary{History: base.History, Since: since.LSN(), LSN: base.LSN}}
 	if !since.IsZero() && (since.LSN() > base.LSN || !replog.IsPartOf(base.History, since)) {
 		b.close()
@@ -215,7 +225,7 @@ func (n *Service) beginBackup(ctx context.Context, since cluster.Version) (*back
 	return b, nil
 }
 
-func (b *backupFile) close() {
+func (b *file) close() {
 	for _, c := range b.captures {
 		if c != nil {
 			c.Close()
@@ -225,10 +235,10 @@ func (b *backupFile) close() {
 }
 
 // write writes the file.
-func (b *backupFile) write(ctx context.Context, out *bufio.Writer) error {
-	n := b.n
+func (b *file) write(ctx context.Context, out *bufio.Writer) error {
+	svc := b.svc
 	h := checkpoint.Header{History: b.sum.History, Since: b.sum.Since}
-	if t, ok := n.cfg.Transport.(transport.Clustered); ok {
+	if t, ok := svc.cfg.Transport.(transport.Clustered); ok {
 		h.Cluster = t.ClusterID()
 	}
 	for i := range b.captures {
@@ -249,7 +259,7 @@ func (b *backupFile) write(ctx context.Context, out *bufio.Writer) error {
 			return fmt.Errorf("shard %d: %w", i, err)
 		}
 	}
-	if err := n.waitCommitted(ctx, b.sum.Version()); err != nil {
+	if err := svc.waitCommitted(ctx, b.sum.Version()); err != nil {
 		return err
 	}
 	if err := w.Close(); err != nil {
@@ -259,12 +269,14 @@ func (b *backupFile) write(ctx context.Context, out *bufio.Writer) error {
 		return err
 	}
 	t := w.Totals()
-	n.log.Info("backup written", "version", b.sum.Version().String(), "since", uint64(b.sum.Since),
-		"entries", t.Entries, "bytes", t.Bytes)
+	svc.log.Info("backup written", "version", b.sum.Version().String(),
+		"since", uint64(b.sum.Since), "entries", t.Entries, "bytes", t.Bytes)
 	return nil
 }
 
-func (b *backupFile) writeShard(ctx context.Context, w *checkpoint.Writer, shard cluster.Shard) error {
+func (b *file) writeShard(
+	ctx context.Context, w *checkpoint.Writer, shard cluster.Shard,
+) error {
 	c := b.captures[shard]
 	h := checkpoint.ShardHeader{Shard: shard, LSN: c.LSN(), Horizon: c.Horizon(),
 		Above: b.sum.Since}
@@ -277,7 +289,7 @@ func (b *backupFile) writeShard(ctx context.Context, w *checkpoint.Writer, shard
 	}
 	for {
 		var block storage.Block
-		err := b.n.tasks.Do(func() (err error) {
+		err := b.svc.tasks.Do(func() (err error) {
 			block, err = c.Next()
 			return err
 		})
@@ -289,7 +301,7 @@ func (b *backupFile) writeShard(ctx context.Context, w *checkpoint.Writer, shard
 		if err != nil {
 			return snapshotFault(err)
 		}
-		if err := b.n.sendLimit.Wait(ctx, len(block.Data)); err != nil {
+		if err := b.svc.sendLimit.Wait(ctx, len(block.Data)); err != nil {
 			return context.Cause(ctx)
 		}
 		if ctx.Err() != nil {
@@ -302,14 +314,14 @@ func (b *backupFile) writeShard(ctx context.Context, w *checkpoint.Writer, shard
 }
 
 // waitCommitted waits until only a forced failover could still drop the record of that version.
-func (n *Service) waitCommitted(ctx context.Context, v cluster.Version) error {
-	limit := backupTimeout(n.cfg)
+func (svc *Service) waitCommitted(ctx context.Context, v cluster.Version) error {
+	limit := groupTimeout(svc.cfg)
 	wctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	t := time.NewTicker(backupPoll)
+	t := time.NewTicker(pollEvery)
 	defer t.Stop()
 	for {
-		ok, err := n.isCommitted(wctx, v)
+		ok, err := svc.isCommitted(wctx, v)
 		if ok || err != nil {
 			return err
 		}
@@ -319,20 +331,20 @@ func (n *Service) waitCommitted(ctx context.Context, v cluster.Version) error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			return &kverr.OpError{Op: "backup",
+			return &kverr.OpError{Op: "backup", Heals: true,
 				Err: fmt.Errorf("%w: LSN %d is not known to be on every member in sync after %v",
 					kverr.ErrRecovering, v.LSN(), limit),
-				Hint: "find out what delays the replicas or the primary, then back up again", Heals: true}
+				Hint: "find out what delays the replicas or the primary, then back up again"}
 		}
 	}
 }
 
 // isCommitted reports whether the record of a version is known to be on every member in sync. On a
 // primary it may wait for that. An error means that waiting longer is of no use.
-func (n *Service) isCommitted(ctx context.Context, v cluster.Version) (bool, error) {
-	s := n.state.Load()
-	told := n.link.CommitTold()
-	h := n.engine.Base().History
+func (svc *Service) isCommitted(ctx context.Context, v cluster.Version) (bool, error) {
+	s := svc.state.Load()
+	told := svc.link.CommitTold()
+	h := svc.engine.Base().History
 	switch s.Machine.State {
 	case replica.Closed:
 		return false, kverr.ErrClosed

@@ -31,7 +31,7 @@ func TestBackupLeavesSignsOut(t *testing.T) {
 	sign := record.NewNote(0, cluster.GroupID{1}, cluster.GroupID{2})
 	note, key := record.Append(nil, &sign), record.Append(nil, &record.Record{Key: []byte("k")})
 	shared := slices.Concat(note, key, note)
-	c := signlessCapture{&listedBlocks{blocks: []storage.Block{
+	c := unmarkedCapture{&listedBlocks{blocks: []storage.Block{
 		{Data: note, Entries: 1}, {Data: shared, Entries: 3}}}}
 	if b, err := c.Next(); !bytes.Equal(b.Data, key) || b.Entries != 1 ||
 		!bytes.HasPrefix(shared, note) {
@@ -41,11 +41,11 @@ func TestBackupLeavesSignsOut(t *testing.T) {
 
 func TestFailedBackupLacksItsEnd(t *testing.T) {
 	var file bytes.Buffer
-	in := backupReceiver{w: &file}
+	in := receiver{w: &file}
 	for _, part := range []string{"begin", "end", ""} {
-		_, _ = in.take(backupPart([]byte(part)))
+		_, _ = in.take(encodePart([]byte(part)))
 	}
-	_, err := in.take(backupEnd(cluster.Version{}, kverr.ErrFenced))
+	_, err := in.take(encodeEnd(cluster.Version{}, kverr.ErrFenced))
 	if !errors.Is(err, kverr.ErrFenced) || file.String() != "begin" {
 		t.Errorf("%q, %v", &file, err)
 	}
@@ -53,18 +53,18 @@ func TestFailedBackupLacksItsEnd(t *testing.T) {
 
 func FuzzBackupMessages(f *testing.F) {
 	v := cluster.NewVersion(cluster.GroupID{7}, 1, 2)
-	f.Add(backupRequest{Group: v.Group(), Since: v, Whole: true}.encode())
-	f.Add(backupPart([]byte("part")))
-	f.Add(backupEnd(v, nil))
-	f.Add(backupEnd(v, kverr.ErrFenced))
+	f.Add(request{Group: v.Group(), Since: v, Whole: true}.encode())
+	f.Add(encodePart([]byte("part")))
+	f.Add(encodeEnd(v, nil))
+	f.Add(encodeEnd(v, kverr.ErrFenced))
 	f.Fuzz(func(t *testing.T, msg []byte) {
-		if r, ok := decodeBackupRequest(msg); ok {
-			again, _ := decodeBackupRequest(r.encode())
+		if r, ok := decodeRequest(msg); ok {
+			again, _ := decodeRequest(r.encode())
 			if _, err := new(watch.Service).Accept(msg); err == nil || again != r {
 				t.Errorf("%+v became %+v; as a feed: %v", r, again, err)
 			}
 		}
-		in := backupReceiver{w: io.Discard}
+		in := receiver{w: io.Discard}
 		if v, err := in.take(msg); err != nil && !v.IsZero() || len(in.last) > len(msg) {
 			t.Errorf("%v, %v, and %d bytes", v, err, len(in.last))
 		}

@@ -9,28 +9,29 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 )
 
-// backupPoll is how often a backup looks whether it may go on.
-const backupPoll = 10 * time.Millisecond
+// pollEvery is how often a backup checks whether it may go on.
+const pollEvery = 10 * time.Millisecond
 
-// backupTimeout is how long a backup waits for its group. By then the group has overcome a delay,
+// groupTimeout is how long a backup waits for its group. By then the group has overcome a delay,
 // or has given up the member that causes it.
-func backupTimeout(c *config.Config) time.Duration { return max(c.StallTimeout, 2*c.LagTimeout) }
+func groupTimeout(c *config.Config) time.Duration { return max(c.StallTimeout, 2*c.LagTimeout) }
 
 // waitCurrent waits until this node is known to hold every write that was acknowledged before the
 // call. The view cannot tell: a member that is cut off keeps one in which it is in sync, or leads.
 // So a primary needs its lease, and a replica needs the answer of a primary that has the lease.
-func (n *Service) waitCurrent(ctx context.Context) error {
-	if _, err := n.backupSlots(n.state.Load()); err != nil {
+func (svc *Service) waitCurrent(ctx context.Context) error {
+	if _, err := svc.slots(svc.state.Load()); err != nil {
 		return err
 	}
-	wait, cancel := context.WithTimeout(ctx, backupTimeout(n.cfg))
+	wait, cancel := context.WithTimeout(ctx, groupTimeout(svc.cfg))
 	defer cancel()
 	for {
-		r := n.state.Load().Term
-		if r != nil && n.lease.HeldBy(r) || r == nil && n.link.WaitFresh(wait, 0) == nil {
+		term := svc.state.Load().Term
+		if term != nil && svc.lease.HeldBy(term) ||
+			term == nil && svc.link.WaitFresh(wait, 0) == nil {
 			return nil
 		}
-		if n.tasks.Sleep(wait, backupPoll) != nil {
+		if svc.tasks.Sleep(wait, pollEvery) != nil {
 			break
 		}
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// backupRequest asks a member for a backup. From cluster.GrowthLevel on it may open a stream of
-// ProtoWatch. It begins with a zero group, which no feedRequest has.
-type backupRequest struct {
+// request asks a member for a backup. From cluster.GrowthLevel on it may open a stream of
+// ProtoWatch. It begins with a zero group, which no request of a watch has.
+type request struct {
 	Group cluster.GroupID // zero: the group of the node
 	Since cluster.Version
 	Whole bool // no other group may have slots
@@ -28,15 +28,15 @@ type backupRequest struct {
 
 // The first byte of each frame of the answer.
 const (
-	backupBytes  uint8 = iota + 1 // a part of the file; an empty one shows that the sender lives
-	backupDone                    // the version
-	backupFailed                  // the error
+	frameBytes  uint8 = iota + 1 // a part of the file; an empty one is a heartbeat
+	frameDone                    // the version
+	frameFailed                  // the error
 )
 
-// backupFrame bounds the part of a file in one frame.
-const backupFrame = 1 << 20
+// maxPart bounds the part of a file in one frame.
+const maxPart = 1 << 20
 
-func (r backupRequest) encode() []byte {
+func (r request) encode() []byte {
 	var e codec.Encoder
 	e.ID(cluster.GroupID{})
 	e.ID(r.Group)
@@ -45,15 +45,15 @@ func (r backupRequest) encode() []byte {
 	return e.B
 }
 
-func decodeBackupRequest(msg []byte) (r backupRequest, ok bool) {
+func decodeRequest(msg []byte) (r request, ok bool) {
 	d := codec.Decoder{B: msg}
 	mark := cluster.GroupID(d.ID())
-	r = backupRequest{Group: d.ID(), Since: wire.ReadVersion(&d), Whole: d.Bool()}
+	r = request{Group: d.ID(), Since: wire.ReadVersion(&d), Whole: d.Bool()}
 	return r, d.End() == nil && mark.IsZero() && !r.Group.IsZero()
 }
 
 // fits returns an error unless a backup of the group is what was asked for.
-func (r backupRequest) fits(v cluster.View, group cluster.GroupID) error {
+func (r request) fits(v cluster.View, group cluster.GroupID) error {
 	if !r.Group.IsZero() && r.Group != group {
 		return fmt.Errorf("%w: the node has left group %s", kverr.ErrRecovering, r.Group)
 	}
@@ -68,10 +68,10 @@ func (r backupRequest) fits(v cluster.View, group cluster.GroupID) error {
 }
 
 // backupWhole backs up the only group that has slots.
-func (n *Service) backupWhole(
-	ctx context.Context, w io.Writer, r backupRequest,
+func (svc *Service) backupWhole(
+	ctx context.Context, w io.Writer, r request,
 ) (cluster.Version, error) {
-	v := n.coord.View()
+	v := svc.coord.View()
 	for id, g := range v.Groups {
 		if g.Slots.IsEmpty() {
 			continue
@@ -80,7 +80,7 @@ func (n *Service) backupWhole(
 		if err := r.fits(v, id); err != nil {
 			return cluster.Version{}, err
 		}
-		return n.backupAtMember(ctx, w, r)
+		return svc.backupAtMember(ctx, w, r)
 	}
 	return cluster.Version{}, kverr.InOp("backup",
 		"", fmt.Errorf("%w: no group has slots", kverr.ErrNoOwner))
@@ -88,34 +88,34 @@ func (n *Service) backupWhole(
 
 // BackupGroup is Backup for any group. A node that is not in sync with it asks the primary. With
 // stale, a member needs no primary to confirm that its copy is current.
-func (n *Service) BackupGroup(
+func (svc *Service) BackupGroup(
 	ctx context.Context, w io.Writer, group cluster.GroupID, since cluster.Version, stale bool,
 ) (cluster.Version, error) {
-	return n.backupAtMember(ctx, w, backupRequest{Group: group, Since: since, stale: stale})
+	return svc.backupAtMember(ctx, w, request{Group: group, Since: since, stale: stale})
 }
 
-func (n *Service) backupAtMember(
-	ctx context.Context, w io.Writer, r backupRequest,
+func (svc *Service) backupAtMember(
+	ctx context.Context, w io.Writer, r request,
 ) (at cluster.Version, err error) {
-	ctx, done := n.tasks.UntilCancel(ctx)
+	ctx, done := svc.tasks.UntilCancel(ctx)
 	defer done()
-	v := n.coord.View()
+	v := svc.coord.View()
 	g, known := v.Groups[r.Group]
-	switch m, _ := g.Member(n.cfg.ID); {
-	case n.tasks.Context().Err() != nil:
+	switch m, _ := g.Member(svc.cfg.ID); {
+	case svc.tasks.Context().Err() != nil:
 		err = kverr.ErrClosed
 	case !known:
 		err = fmt.Errorf("%w: there is no group %s", kverr.ErrInvalid, r.Group)
 	case m.InSync:
-		at, err = n.backup(ctx, w, r)
-	case v.Level < cluster.GrowthLevel || n.cfg.Transport == nil:
+		at, err = svc.backup(ctx, w, r)
+	case v.Level < cluster.GrowthLevel || svc.cfg.Transport == nil:
 		err = fmt.Errorf("%w: a backup of another node needs a Transport and feature level %d",
 			kverr.ErrInvalid, cluster.GrowthLevel)
 	case g.Primary.IsZero():
 		err = fmt.Errorf("%w: group %s has no primary", kverr.ErrRecovering, r.Group)
 	default:
 		primary := transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}
-		at, err = n.fetchBackup(ctx, w, primary, r)
+		at, err = svc.fetch(ctx, w, primary, r)
 	}
 	if err != nil {
 		return cluster.Version{}, kverr.InOp("backup", "", kverr.ClosedOr(ctx, err))
@@ -123,8 +123,8 @@ func (n *Service) backupAtMember(
 	return at, nil
 }
 
-func (n *Service) fetchBackup(
-	ctx context.Context, w io.Writer, from transport.Peer, r backupRequest,
+func (svc *Service) fetch(
+	ctx context.Context, w io.Writer, from transport.Peer, r request,
 ) (cluster.Version, error) {
 	lost := func(err error) (cluster.Version, error) {
 		if ctx.Err() != nil {
@@ -133,13 +133,13 @@ func (n *Service) fetchBackup(
 		// Only the text: that the other node is closed must not look as if this one were.
 		return cluster.Version{}, fmt.Errorf("%w: node %q: %v", kverr.ErrRecovering, from.ID, err)
 	}
-	s, err := pull.Open(ctx, n.cfg, from, r.encode())
+	s, err := pull.Open(ctx, svc.cfg, from, r.encode())
 	if err != nil {
 		return lost(err)
 	}
 	defer s.Close()
-	for in := (backupReceiver{w: w}); ; {
-		f, err := pull.Recv(ctx, n.cfg, s)
+	for in := (receiver{w: w}); ; {
+		f, err := pull.Recv(ctx, svc.cfg, s)
 		if err != nil {
 			return lost(err)
 		}
@@ -150,23 +150,23 @@ func (n *Service) fetchBackup(
 	}
 }
 
-// backupReceiver writes a file that comes in frames. It holds the last part back until the sender
+// receiver writes a file that comes in frames. It holds the last part back until the sender
 // has succeeded: after an error the file must not be whole.
-type backupReceiver struct {
+type receiver struct {
 	w    io.Writer
 	last []byte
 }
 
 // take returns the version of the backup after the last frame, and zero before.
-func (in *backupReceiver) take(msg []byte) (v cluster.Version, err error) {
+func (in *receiver) take(msg []byte) (v cluster.Version, err error) {
 	d := codec.Decoder{B: msg}
 	var part []byte
 	switch d.U8() {
-	case backupBytes:
+	case frameBytes:
 		part = d.Bytes()
-	case backupDone:
+	case frameDone:
 		v = wire.ReadVersion(&d)
-	case backupFailed:
+	case frameFailed:
 		return v, wire.ReadError(&d)
 	default:
 		d.Fail("unknown kind of message")
@@ -184,16 +184,16 @@ func (in *backupReceiver) take(msg []byte) (v cluster.Version, err error) {
 	return v, err
 }
 
-// backupSender is the io.Writer of a backup for another node.
-type backupSender struct {
+// sender is the io.Writer of a backup for another node.
+type sender struct {
 	ctx    context.Context
 	frames chan []byte
 }
 
-func (out backupSender) Write(b []byte) (int, error) {
-	for part := range slices.Chunk(b, backupFrame) {
+func (out sender) Write(b []byte) (int, error) {
+	for part := range slices.Chunk(b, maxPart) {
 		select {
-		case out.frames <- backupPart(part):
+		case out.frames <- encodePart(part):
 		case <-out.ctx.Done():
 			return 0, out.ctx.Err()
 		}
@@ -201,20 +201,20 @@ func (out backupSender) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func backupPart(part []byte) []byte {
+func encodePart(part []byte) []byte {
 	e := codec.Encoder{B: make([]byte, 0, 1+binary.MaxVarintLen64+len(part))}
-	e.U8(backupBytes)
+	e.U8(frameBytes)
 	e.Bytes(part)
 	return e.B
 }
 
-func backupEnd(v cluster.Version, err error) []byte {
+func encodeEnd(v cluster.Version, err error) []byte {
 	var e codec.Encoder
 	if err != nil {
-		e.U8(backupFailed)
+		e.U8(frameFailed)
 		wire.PutError(&e, err)
 	} else {
-		e.U8(backupDone)
+		e.U8(frameDone)
 		wire.PutVersion(&e, v)
 	}
 	return e.B
@@ -222,24 +222,24 @@ func backupEnd(v cluster.Version, err error) []byte {
 
 // Accept decodes the request for a backup that another node has sent. It returns false for any
 // other message.
-func (n *Service) Accept(msg []byte) (pull.Answer, bool) {
-	r, ok := decodeBackupRequest(msg)
+func (svc *Service) Accept(msg []byte) (pull.Answer, bool) {
+	r, ok := decodeRequest(msg)
 	if !ok {
 		return nil, false
 	}
-	return func(ctx context.Context, s transport.Stream) { n.serveBackup(ctx, s, r) }, true
+	return func(ctx context.Context, s transport.Stream) { svc.serve(ctx, s, r) }, true
 }
 
-// serveBackup sends a backup to another node. It beats while the backup is throttled, or waits for
-// the commit point.
-func (n *Service) serveBackup(ctx context.Context, s transport.Stream, r backupRequest) {
+// serve sends a backup to another node. It sends heartbeats while the backup is throttled, or
+// waits for the commit point.
+func (svc *Service) serve(ctx context.Context, s transport.Stream, r request) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	out, end := backupSender{ctx, make(chan []byte)}, make(chan []byte, 1)
-	wg.Go(func() { end <- backupEnd(n.backup(ctx, out, r)) })
-	beat := time.NewTicker(max(n.cfg.LinkTimeout/4, time.Millisecond))
+	out, end := sender{ctx, make(chan []byte)}, make(chan []byte, 1)
+	wg.Go(func() { end <- encodeEnd(svc.backup(ctx, out, r)) })
+	beat := time.NewTicker(max(svc.cfg.LinkTimeout/4, time.Millisecond))
 	defer beat.Stop()
 	for ended := false; !ended; {
 		var msg []byte
@@ -248,7 +248,7 @@ func (n *Service) serveBackup(ctx context.Context, s transport.Stream, r backupR
 		case msg = <-end:
 			ended = true
 		case <-beat.C:
-			msg = backupPart(nil)
+			msg = encodePart(nil)
 		}
 		if ctx.Err() != nil || s.Send(ctx, transport.Frame{Body: msg}) != nil {
 			return

@@ -11,8 +11,8 @@ import (
 )
 
 // leaveOutSplits keeps the traces of splits out of the file: the shards of the other parts, and the
-// notes and marks, which speak of groups that a restored store has nothing to do with.
-func (b *backupFile) leaveOutSplits(v cluster.View) {
+// shard markers, which name groups that a restored store has nothing to do with.
+func (b *file) leaveOutSplits(v cluster.View) {
 	if v.Level < cluster.GrowthLevel {
 		return
 	}
@@ -36,19 +36,21 @@ func (b *backupFile) leaveOutSplits(v cluster.View) {
 		if slots := cluster.Shard(i).Slots(); slots.Overlaps(others) && !slots.Overlaps(kept) {
 			b.captures[i] = emptyCapture{c}
 		} else {
-			b.captures[i] = signlessCapture{c}
+			b.captures[i] = unmarkedCapture{c}
 		}
 	}
 }
 
+// emptyCapture leaves out a whole shard.
 type emptyCapture struct{ storage.Capture }
 
 func (emptyCapture) Extent() (bytes, entries int64) { return 0, 0 }
 func (emptyCapture) Next() (storage.Block, error)   { return storage.Block{}, io.EOF }
 
-type signlessCapture struct{ storage.Capture }
+// unmarkedCapture leaves out the markers of a shard.
+type unmarkedCapture struct{ storage.Capture }
 
-func (c signlessCapture) Next() (storage.Block, error) {
+func (c unmarkedCapture) Next() (storage.Block, error) {
 	b, err := c.Capture.Next()
 	for at := 0; err == nil && at < len(b.Data); {
 		r, size, err := record.Decode(b.Data[at:])

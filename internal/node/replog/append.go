@@ -15,10 +15,10 @@ const largeEntry = 1 << 10
 // which it gets its LSN, like any other. Only a reader of its bytes has to wait.
 type fill struct {
 	lsn cluster.LSN
-	mu  sync.Mutex // held by the writer, which waits for nothing meanwhile; taken after ring.mu
+	mu  sync.Mutex // held by the writer, which waits for nothing meanwhile; taken after Log.mu
 }
 
-// fills are those of one chunk. The slice has room for all that the chunk can get, so none moves.
+// fills are those of one chunk. The slice never outgrows its capacity, so no fill moves.
 type fills []fill
 
 // wait waits until the entries above after, up to last, are complete.
@@ -31,8 +31,8 @@ func (fs fills) wait(after, last cluster.LSN) {
 	}
 }
 
-// over reports whether no writer still copies into the chunk.
-func (fs fills) over() bool {
+// done reports whether no writer still copies into the chunk.
+func (fs fills) done() bool {
 	for i := range fs {
 		if !fs[i].mu.TryLock() {
 			return false
@@ -42,7 +42,7 @@ func (fs fills) over() bool {
 	return true
 }
 
-// Append writes the records to the ring as one entry, and gives them the next LSN. The caller holds
+// Append writes the records to the log as one entry, and gives them the next LSN. The caller holds
 // the locks of their shards.
 func (r *Log) Append(epoch cluster.Epoch, recs []record.Record) (cluster.LSN, error) {
 	return r.AppendTagged(epoch, recs, Tag{})
@@ -56,7 +56,7 @@ type Tag struct {
 
 func (t Tag) hasID() bool { return t.ID.Sender != 0 }
 
-// AppendTagged is append for a write that may be repeated.
+// AppendTagged is Append for a write that may be repeated.
 func (r *Log) AppendTagged(epoch cluster.Epoch, recs []record.Record, t Tag) (cluster.LSN, error) {
 	size := EntryHeader
 	if t.hasID() {
@@ -87,7 +87,7 @@ type placed struct {
 	restock bool  // the entry has begun a chunk, and no spare one is left
 }
 
-// place is the part of append that needs the lock.
+// place is the part of AppendTagged that needs the lock.
 func (r *Log) place(
 	epoch cluster.Epoch, recs []record.Record, size int, t Tag,
 ) (p placed, err error) {
@@ -105,7 +105,7 @@ func (r *Log) place(
 		r.mu.Unlock()
 		return placed{}, ErrMisplaced
 	}
-	c := r.room(size, own)
+	c := r.chunkFor(size, own)
 	c.note(p.lsn)
 	off := len(c.buf)
 	c.buf, c.last = c.buf[:off+size], p.lsn
@@ -126,7 +126,7 @@ func (r *Log) place(
 }
 
 // beginFill returns the locked fill of the chunk's last entry. A chunk that is larger than
-// chunkSize has no room for a second one.
+// chunkSize holds no second one.
 func (c *chunk) beginFill() *fill {
 	if c.fills == nil {
 		c.fills = make(fills, 0, min(cap(c.buf), chunkSize)/largeEntry)
@@ -138,7 +138,7 @@ func (c *chunk) beginFill() *fill {
 	return f
 }
 
-// restock provides the next chunk ahead of its time, so that nobody clears memory under the lock.
+// restock allocates the next chunk in advance, so that nobody clears memory under the lock.
 func (r *Log) restock() {
 	c := newChunk(chunkSize)
 	r.mu.Lock()
@@ -151,13 +151,14 @@ func (r *Log) restock() {
 func (r *Log) CopyEntries(b []byte, first, last cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.room(len(b), nil)
+	c := r.chunkFor(len(b), nil)
 	c.note(first)
 	c.buf = append(c.buf, b...)
 	c.last = last
 	r.grown(last)
 }
 
+// note records the offset of the next entry, if the last mark is far enough behind.
 func (c *chunk) note(lsn cluster.LSN) {
 	if n := len(c.marks); n == 0 || len(c.buf)-c.marks[n-1].off >= markBytes {
 		c.marks = append(c.marks, mark{lsn, len(c.buf)})
@@ -166,15 +167,16 @@ func (c *chunk) note(lsn cluster.LSN) {
 
 func newChunk(size int) *chunk { return &chunk{buf: make([]byte, 0, size)} }
 
-// room returns the chunk to write size bytes to. If it needs a new one, it takes own, unless that
-// is nil. The newest chunk is always kept, so that an entry larger than the limit can be sent too.
-func (r *Log) room(size int, own *chunk) *chunk {
+// chunkFor returns the chunk to write size bytes to. If it needs a new one, it takes own, unless
+// that is nil. The newest chunk is always kept, so that an entry larger than the limit can be sent
+// too.
+func (r *Log) chunkFor(size int, own *chunk) *chunk {
 	if n := len(r.chunks); n > 0 {
 		if c := r.chunks[n-1]; cap(c.buf)-len(c.buf) >= size {
 			return c
 		}
 	}
-	// A new chunk must not push out most of a small ring.
+	// A new chunk must not push out most of a small log.
 	size = max(size, int(min(chunkSize, max(4<<10, min(r.bytes, r.limit/8)))))
 	c := own
 	switch {

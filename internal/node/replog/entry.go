@@ -23,6 +23,7 @@ const (
 	entryHasID  = 1 << 31
 )
 
+// ErrCorrupt is the error of DecodeEntry.
 var ErrCorrupt = errors.New("log: corrupt entry")
 
 // putEntryHeader writes the header of the entry that fills b.
@@ -65,7 +66,9 @@ func putRecords(b []byte, recs []record.Record, lsn cluster.LSN) {
 	}
 }
 
-func entrySize(b []byte) int        { return int(binary.LittleEndian.Uint32(b)) }
+func entrySize(b []byte) int { return int(binary.LittleEndian.Uint32(b)) }
+
+// EntryLSN returns the LSN of the entry at the start of b.
 func EntryLSN(b []byte) cluster.LSN { return cluster.LSN(binary.LittleEndian.Uint64(b[8:])) }
 
 // DecodeEntry reads the entry at the start of b, and appends its records to recs. It returns the

@@ -7,8 +7,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// The data of a store may be older than the first reign of its history. That reign is of epoch 1
-// after a restore. It is of a later one if the history was lost, or has dropped old reigns.
+// The data of a store may be older than the first term of its history. That term is of epoch 1
+// after a restore. It is of a later one if the history was lost, or has dropped old terms.
 func TestVersionsFromBeforeTheOldestReign(t *testing.T) {
 	for _, epoch := range []cluster.Epoch{1, 7} {
 		h := cluster.History{Group: cluster.NewGroupID(),

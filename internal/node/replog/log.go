@@ -14,9 +14,11 @@ const chunkSize = 256 << 10
 var (
 	// ErrMisplaced refuses a try that is not meant for this place in the log. Nothing has happened.
 	// It comes with the present position, and never reaches a caller.
-	ErrMisplaced  = errors.New("the write names another position in the log")
+	ErrMisplaced = errors.New("the write names another position in the log")
+	// ErrGateClosed refuses an append of another epoch, or while the gate is closed.
 	ErrGateClosed = errors.New("log: not accepting writes in this epoch")
-	ErrBehind     = errors.New("log: position is no longer in memory")
+	// ErrBehind means that the log has dropped the entries that a reader asks for.
+	ErrBehind = errors.New("log: position is no longer in memory")
 )
 
 // chunk holds consecutive entries. Its bytes never change once written, and buf never grows beyond
@@ -45,32 +47,34 @@ const markBytes = 8 << 10
 // copies nothing, and another replica needs no buffer: readers get slices of the chunks, which the
 // garbage collector keeps until they are done.
 //
-// Every write of the node takes mu, so little may happen under it (log_append.go).
+// Every write of the node takes mu, so little may happen under it (append.go).
 type Log struct {
-	// What every append changes comes first, in one line of the cache: that line has to move from
+	// What every append changes comes first, in one cache line: that line has to move from
 	// one processor to the next while the lock is held.
 	mu      sync.Mutex
 	end     cluster.LSN
 	shipped cluster.LSN // last LSN that may be read: end, or what the engine has committed
-	next    cluster.LSN // the reign that may append assigns no lower LSN
+	next    cluster.LSN // the term that may append assigns no lower LSN
 	epoch   cluster.Epoch
-	open    bool // the reign of epoch may append
-	held    bool // the engine is on disk, and ship says what may be read
+	open    bool // the term of epoch may append
+	held    bool // the engine is on disk, and Ship says what may be read
 	limit   int64
-	floor   cluster.LSN // LSN before the oldest entry in the ring
+	floor   cluster.LSN // LSN before the oldest entry in the log
 
 	chunks  []*chunk  // oldest first; the last one is being filled
 	bytes   int64     // capacity of all chunks
 	spare   *chunk    // an empty chunk of chunkSize bytes, or nil; not in bytes
 	waiting []*Reader // readers that wait for the next entry
 
-	slack   int64     // bytes that the ring may hold above its limit
+	slack   int64     // bytes that the log may hold above its limit
 	slackAt time.Time // when an entry last needed that much
 
 	Commits wait.Event // for watches: the commit point has moved; has a lock of its own
-	_       [16]byte   // Go puts an object of three whole lines at the start of a line
+	_       [16]byte   // Go puts an object of three cache lines at the start of one
 }
 
+// New returns an empty log of about limit bytes, whose first entry will come after end. With held,
+// readers get only what Ship has released.
 func New(limit int64, end cluster.LSN, held bool) *Log {
 	return &Log{limit: limit, end: end, floor: end, held: held, shipped: end}
 }
@@ -96,7 +100,7 @@ func (r *Log) grown(end cluster.LSN) {
 	}
 }
 
-// OpenGate lets the reign of an epoch append, with LSNs from first on.
+// OpenGate lets the term of an epoch append, with LSNs from first on.
 func (r *Log) OpenGate(epoch cluster.Epoch, first cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,7 +116,7 @@ func (r *Log) CloseGate() cluster.LSN {
 	return r.end
 }
 
-// Restart empties the ring. The next entry comes after end. This is needed whenever the content of
+// Restart empties the log. The next entry comes after end. This is needed whenever the content of
 // the store was replaced.
 func (r *Log) Restart(end cluster.LSN) {
 	r.mu.Lock()
@@ -141,8 +145,8 @@ func (r *Log) trim() {
 		r.bytes -= int64(cap(old.buf))
 		bytes -= int64(cap(old.buf))
 		r.floor = old.last
-		if !old.lent && cap(old.buf) == chunkSize && old.fills.over() {
-			// Without a replica no chunk is ever read. Used again, it need not be cleared.
+		if !old.lent && cap(old.buf) == chunkSize && old.fills.done() {
+			// Without a replica no chunk is ever read. A reused one need not be cleared.
 			old.buf, old.marks, old.fills = old.buf[:0], old.marks[:0], old.fills[:0]
 			r.spare = old
 		}
@@ -166,7 +170,7 @@ func (r *Log) makeSlack() {
 	}
 }
 
-// EndSlack returns the ring to its limit, once the readers have had that much time.
+// EndSlack returns the log to its limit, once the readers have had that much time.
 func (r *Log) EndSlack(after time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,7 +180,7 @@ func (r *Log) EndSlack(after time.Duration) {
 	}
 }
 
-// Bounds returns the LSN before the oldest entry in the ring, and that of the last entry that may
+// Bounds returns the LSN before the oldest entry in the log, and that of the last entry that may
 // be read.
 func (r *Log) Bounds() (floor, end cluster.LSN) {
 	r.mu.Lock()
@@ -191,14 +195,14 @@ func (r *Log) Last() cluster.LSN {
 	return r.end
 }
 
-// Size returns how much memory the ring holds.
+// Size returns how much memory the log holds.
 func (r *Log) Size() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.bytes
 }
 
-// Distance returns roughly how many bytes of entries above after are in the ring.
+// Distance returns roughly how many bytes of entries above after are in the log.
 func (r *Log) Distance(after cluster.LSN) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

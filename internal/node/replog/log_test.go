@@ -115,8 +115,8 @@ func TestRingTrimsWholeChunksAndSaysBehind(t *testing.T) {
 	}
 }
 
-// A ring that lets entries go which its engine has not committed yet has a floor above everything
-// that may be read: nobody is ever in step with it.
+// A log that lets entries go which its engine has not committed yet has a floor above everything
+// that may be read: nobody ever catches up with it.
 func TestRingKeepsWhatMayNotBeReadYet(t *testing.T) {
 	const limit = 64 << 10
 	r := New(limit, 0, true)
@@ -145,7 +145,7 @@ func TestRingKeepsWhatMayNotBeReadYet(t *testing.T) {
 	}
 }
 
-// A slice that was read stays what it was, however far the ring moves on.
+// A slice that was read stays what it was, however far the log moves on.
 func TestRingReadersKeepWhatTheyHold(t *testing.T) {
 	r := openRing(32<<10, 0, 1)
 	mustAppend(t, r, rec("first", 100))
@@ -188,7 +188,7 @@ func TestRingHoldsAnEntryAboveItsLimit(t *testing.T) {
 	}
 }
 
-// The first LSN of a reign may lie above the log's end: positions in the gap lead to its first
+// The first LSN of a term may lie above the log's end: positions in the gap lead to its first
 // entry.
 func TestRingGapAtFirstLSNOfReign(t *testing.T) {
 	r := openRing(1<<20, 0, 1)
@@ -207,7 +207,7 @@ func TestRingGapAtFirstLSNOfReign(t *testing.T) {
 		}
 	}
 	if lsn := mustAppend(t, r, rec("b", 10)); lsn != 100 {
-		t.Fatalf("first LSN of the reign is %d", lsn)
+		t.Fatalf("first LSN of the term is %d", lsn)
 	}
 	<-wake.Wake
 	for _, after := range []cluster.LSN{5, 50, 99} {
@@ -320,7 +320,7 @@ func TestRingDistance(t *testing.T) {
 	}
 }
 
-// Readers see whole entries in order while the ring is written and trimmed.
+// Readers see whole entries in order while the log is written and trimmed.
 func TestRingConcurrentAppendAndRead(t *testing.T) {
 	const n = 5000
 	r := openRing(128<<10, 0, 1)
@@ -361,7 +361,7 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 	wg.Wait()
 }
 
-// TestRingAgainstSlice holds the ring against a plain list of entries.
+// TestRingAgainstSlice holds the log against a plain list of entries.
 func TestRingAgainstSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(1<<10, 64<<10).Draw(t, "limit")
@@ -410,7 +410,7 @@ func TestRingAgainstSlice(t *testing.T) {
 				}
 				r.CopyEntries(body, first, end)
 			},
-			"reign with a gap": func(t *rapid.T) {
+			"term with a gap": func(t *rapid.T) {
 				next = end + 1 + cluster.LSN(rapid.IntRange(0, 20).Draw(t, "gap"))
 				r.OpenGate(testEpoch, next)
 			},

@@ -6,10 +6,10 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// Reader is somebody who may wait for the next entry.
+// Reader lets a goroutine wait for the next entry.
 type Reader struct {
-	Wake  chan struct{} // has room for one value
-	place int           // 1 + its index in ring.waiting, or 0; guarded by ring.mu
+	Wake  chan struct{} // has capacity 1
+	place int           // 1 + its index in Log.waiting, or 0; guarded by Log.mu
 }
 
 // await arranges that a reader is woken when something is appended. Further calls before that
@@ -38,7 +38,7 @@ func (r *Log) Forget(reader *Reader) {
 
 func (r *Log) wake() {
 	if len(r.waiting) == 0 {
-		return // without writing to its line of the cache
+		return // without writing to the cache line
 	}
 	for _, w := range r.waiting {
 		w.place = 0
@@ -52,7 +52,7 @@ func (r *Log) wake() {
 }
 
 // Read returns the entries above after, up to about max bytes, and the LSN of the last of them. The
-// bytes are those of the ring. If there are no such entries yet, read returns nil and arranges that
+// bytes are those of the log. If there are no such entries yet, Read returns nil and arranges that
 // the reader, if any, is woken. If they are gone, it returns ErrBehind.
 func (r *Log) Read(after cluster.LSN, max int, reader *Reader) ([]byte, cluster.LSN, error) {
 	r.mu.Lock()
@@ -131,7 +131,7 @@ func (c *chunk) cut(off, max int, limit cluster.LSN) ([]byte, cluster.LSN) {
 }
 
 // Find returns the LSN of the entry above after that has an ID, or 0. It includes entries that may
-// not be read yet. complete tells whether the ring still holds all entries above after. It reads
+// not be read yet. complete tells whether the log still holds all entries above after. It reads
 // only headers, so it waits for no fill.
 func (r *Log) Find(id WriteID, after cluster.LSN) (lsn cluster.LSN, complete bool) {
 	var parts [][]byte

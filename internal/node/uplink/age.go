@@ -16,7 +16,7 @@ import (
 // and a primary from its lease. The data only moves on from there, so the moment stays true when
 // the link, the lease or the role is lost. It does not outlast the process, whose clock it is on.
 
-// moment is a reading of both clocks, with what the node was then.
+// moment is a reading of both clocks, with the node's identity, term and routes at that time.
 type moment struct {
 	at     time.Duration // on the node's clock
 	wall   int64         // Unix ms
@@ -25,20 +25,21 @@ type moment struct {
 	routes *routing.Routes
 }
 
-// term names a reign.
+// term identifies the term of one primary.
 type term struct {
 	group cluster.GroupID
 	epoch cluster.Epoch
 }
 
 func (l *Tracker) newMoment(in term, at time.Duration) *moment {
-	return &moment{at: at, wall: l.cfg.Wall(), member: l.state.Member(), term: in, routes: l.state.Routes.Load()}
+	return &moment{at: at, wall: l.cfg.Wall(), member: l.state.Member(), term: in,
+		routes: l.state.Routes.Load()}
 }
 
-// Age tells how old a node's data is at most.
+// dataAge tells how old a node's data is at most.
 type dataAge struct {
 	current atomic.Pointer[moment]
-	trusted atomic.Pointer[term] // moments of earlier reigns of that group prove nothing
+	trusted atomic.Pointer[term] // moments of earlier terms of that group prove nothing
 }
 
 // Observe looks at the node's group in a new view. A dispute shows that the primary lacked

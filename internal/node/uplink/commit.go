@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// LastCommit is the last commit point that this node has heard of or, as a primary, has reported.
+// lastCommit is the last commit point that this node has heard of or, as a primary, has reported.
 type lastCommit struct {
 	disk storage.Durable // keeps it across restarts; nil in memory
 

@@ -21,7 +21,7 @@ type Prober struct {
 	sent     []probe       // not answered yet, in order
 	answered []freshness   // answered and not applied yet, in the order of both fields
 	reached  time.Duration // asOf of the latest answer that was applied
-	fit      bool          // there is such an answer
+	known    bool          // there is such an answer
 }
 
 type probe struct {
@@ -29,8 +29,8 @@ type probe struct {
 	at time.Duration // on the node's clock, as all times here: it runs through a suspend
 }
 
-// freshness means that a base which has applied need is at least as new as the primary's was at
-// asOf.
+// freshness means that a base which has applied the LSN need is at least as new as the primary's
+// was at asOf.
 type freshness struct {
 	asOf time.Duration
 	need cluster.LSN
@@ -109,9 +109,9 @@ func (p *Prober) fresh(applied cluster.LSN) (time.Duration, bool) {
 	defer p.mu.Unlock()
 	done := 0
 	for done < len(p.answered) && p.answered[done].need <= applied {
-		p.reached, p.fit = p.answered[done].asOf, true
+		p.reached, p.known = p.answered[done].asOf, true
 		done++
 	}
 	p.answered = append(p.answered[:0], p.answered[done:]...)
-	return p.reached, p.fit
+	return p.reached, p.known
 }

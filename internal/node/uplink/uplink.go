@@ -25,17 +25,20 @@ func (l *Tracker) Gained() {
 	l.bytesAt.Store(now)
 }
 
+// LastProgress returns the time of the last Touch or Gained.
 func (l *Tracker) LastProgress() time.Time { return time.Unix(0, l.progress.Load()) }
 
+// LastBytes returns the time of the last Gained.
 func (l *Tracker) LastBytes() time.Time { return time.Unix(0, l.bytesAt.Load()) }
 
 // CommitPoint is the commit point that a primary has reported to this replica, with the epoch of
-// its reign.
+// its term.
 type CommitPoint struct {
 	Epoch cluster.Epoch
 	LSN   cluster.LSN
 }
 
+// CommitTold returns the commit point of the primary's last heartbeat.
 func (l *Tracker) CommitTold() CommitPoint {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,7 +108,7 @@ func (l *Tracker) Status() Status {
 	return s
 }
 
-// Up notes that a link has been accepted.
+// Up records that a link has been accepted.
 func (l *Tracker) Up(a *Link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,6 +119,7 @@ func (l *Tracker) Up(a *Link) {
 	}
 }
 
+// Down records that a link has ended, unless another one has replaced it.
 func (l *Tracker) Down(a *Link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -124,14 +128,17 @@ func (l *Tracker) Down(a *Link) {
 	}
 }
 
+// Link returns the link that is up, or nil.
 func (l *Tracker) Link() *Link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.a
 }
 
+// Heard records that a frame has arrived.
 func (l *Tracker) Heard(int) { l.LastIO.Store(time.Now().UnixNano()) }
 
+// Beat records a heartbeat of the primary.
 func (l *Tracker) Beat(m wire.Beat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,6 +168,7 @@ type Status struct {
 	LastIO    time.Time
 }
 
+// WakeAck asks for an acknowledgement to be sent. It does not wait.
 func (a *Link) WakeAck() {
 	select {
 	case a.AckWake <- struct{}{}:

@@ -40,7 +40,7 @@ const (
 
 const (
 	// maxFeedEvents is more than one read of the log holds: many small entries, or a large one.
-	maxFeedEvents = watchRead + 2*request.MaxBatchOps
+	maxFeedEvents = readBytes + 2*request.MaxBatchOps
 	// batchHeadBytes is enough for what most batches have before their events.
 	batchHeadBytes = 64
 )

@@ -30,7 +30,8 @@ func TestFeedMessagesStay(t *testing.T) {
 		for end := range msg {
 			_, asRequest := decodeFeedRequest(msg[:end])
 			_, asBatch := decodeFeedBatch(msg[:end], cluster.GroupID{7})
-			if !errors.Is(asRequest, codec.ErrMalformed) || !errors.Is(asBatch, codec.ErrMalformed) {
+			if !errors.Is(asRequest, codec.ErrMalformed) ||
+				!errors.Is(asBatch, codec.ErrMalformed) {
 				t.Errorf("%d bytes of message %d: %v, %v", end, i, asRequest, asBatch)
 			}
 		}

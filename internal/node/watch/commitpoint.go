@@ -9,34 +9,36 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// commitPoints asks groups for their commit points, with one question to a group at a time. Callers
-// share the next question, not the one that is under way: its answer may be older than their call.
-// mu is taken before background.mu, and under no other lock.
+// commitPoints asks groups for their commit points, with one query per group at a time. Callers
+// share the next query, not the one that is under way: its answer may be older than their call.
+// mu is taken before the lock of wait.Tasks, and under no other lock.
 type commitPoints struct {
 	mu   sync.Mutex
-	next map[cluster.GroupID]*question // has the groups that are being asked; nil if nobody waits
+	next map[cluster.GroupID]*query // has the groups that are being asked; nil if nobody waits
 }
 
-// question is answered when done is closed.
-type question struct {
+// query is answered when done is closed.
+type query struct {
 	done   chan struct{}
 	answer feedBatch
 	err    error
 }
 
 // ask returns the commit point of a group. ctx must end when the node closes.
-func (c *commitPoints) ask(ctx context.Context, n *Service, g cluster.GroupID) (feedBatch, error) {
+func (c *commitPoints) ask(
+	ctx context.Context, svc *Service, g cluster.GroupID,
+) (feedBatch, error) {
 	c.mu.Lock()
 	q, running := c.next[g]
 	if q == nil {
 		if c.next == nil {
-			c.next = map[cluster.GroupID]*question{}
+			c.next = map[cluster.GroupID]*query{}
 		}
-		q = &question{done: make(chan struct{})}
+		q = &query{done: make(chan struct{})}
 		c.next[g] = q
 	}
 	if !running {
-		n.tasks.Go(func(ctx context.Context) { c.run(ctx, n, g) })
+		svc.tasks.Go(func(ctx context.Context) { c.run(ctx, svc, g) })
 	}
 	c.mu.Unlock()
 	select {
@@ -48,9 +50,9 @@ func (c *commitPoints) ask(ctx context.Context, n *Service, g cluster.GroupID) (
 }
 
 // run asks a group for as long as somebody waits.
-func (c *commitPoints) run(ctx context.Context, n *Service, g cluster.GroupID) {
+func (c *commitPoints) run(ctx context.Context, svc *Service, g cluster.GroupID) {
 	for q := c.take(g); q != nil; q = c.take(g) {
-		q.err = n.feedOnce(ctx, feedRequest{Group: g}, func(b feedBatch) error {
+		q.err = svc.feedOnce(ctx, feedRequest{Group: g}, func(b feedBatch) error {
 			q.answer = b
 			return nil
 		})
@@ -58,7 +60,7 @@ func (c *commitPoints) run(ctx context.Context, n *Service, g cluster.GroupID) {
 	}
 }
 
-func (c *commitPoints) take(g cluster.GroupID) *question {
+func (c *commitPoints) take(g cluster.GroupID) *query {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q := c.next[g]
@@ -68,32 +70,32 @@ func (c *commitPoints) take(g cluster.GroupID) *question {
 	return q
 }
 
-// CommitPoint returns a committed position that is not before anything that a linearizable read has
+// commitPoint returns a committed position that is not before anything that a linearizable read has
 // shown before the call.
 func (w *watch) commitPoint(ctx context.Context) (feedBatch, error) {
-	n := w.n
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.LinkTimeout)
+	svc := w.svc
+	ctx, cancel := svc.cfg.WithTimeout(ctx, svc.cfg.LinkTimeout)
 	defer cancel()
 	if _, _, err := w.poll(ctx, nil); err != nil {
 		return feedBatch{}, err
 	}
-	s := n.state.Load()
+	s := svc.state.Load()
 	var least cluster.LSN
 	var err error
 	if s.Term != nil && s.Machine.State != replica.Following {
-		err = n.lease.Confirm(ctx, s.Term, n.ring.Last())
+		err = svc.lease.Confirm(ctx, s.Term, svc.log.Last())
 	} else {
-		err = n.link.WaitFresh(ctx, 0)
-		least = n.engine.Base().LSN
+		err = svc.link.WaitFresh(ctx, 0)
+		least = svc.engine.Base().LSN
 	}
 	for err == nil {
-		moved, committed := n.state.Moved.Wait(), n.ring.Commits.Wait()
-		if ok, _ := w.begin(w.from); !ok || n.state.Load() != s {
+		moved, committed := svc.state.Moved.Wait(), svc.log.Commits.Wait()
+		if ok, _ := w.begin(w.from); !ok || svc.state.Load() != s {
 			return feedBatch{}, kverr.ErrLookAgain
 		}
 		if w.at >= least {
 			return feedBatch{Epoch: s.Machine.Epoch, At: w.position(),
-				Slots: n.coord.View().Groups[w.group].Slots}, nil
+				Slots: svc.coord.View().Groups[w.group].Slots}, nil
 		}
 		select {
 		case <-moved:

@@ -11,141 +11,146 @@ import (
 )
 
 // A write must not cost more because many watches wait for other keys. So a watch that has found
-// nothing for itself sleeps, and one goroutine, the lookout, reads the log for all sleepers. It
-// wakes a sleeper before the first entry that concerns it, and tells it how much it may pass over.
+// nothing for itself goes idle, and one goroutine, the dispatcher, reads the log for all idle
+// watches. It wakes a watch before the first entry that concerns it, and tells it how far to skip.
 //
-// The lookout reads by the rules of a watch, and only in the state and history in which its
-// sleepers fell asleep. So it passes over nothing that a sleeper would not have passed over itself.
+// The dispatcher reads by the rules of a watch, and only in the state and history in which its
+// watches went idle. So it skips nothing that they would not have skipped themselves.
 
-// sleepers are the watches of a node that sleep. mu is taken before background.mu, and under no
-// other lock.
-type sleepers struct {
-	mu      sync.Mutex
-	lookout *lookout // takes new sleepers; nil if none runs
+// idleWatches are the idle watches of a node. mu is taken before the lock of wait.Tasks, and under
+// no other lock.
+type idleWatches struct {
+	mu         sync.Mutex
+	dispatcher *dispatcher // takes watches that go idle; nil if none runs
 }
 
-// lookout reads the log for sleeping watches. Its other fields are guarded by sleepers.mu.
-type lookout struct {
-	footing footing
-	reader  *watch
+// dispatcher reads the log for idle watches.
+type dispatcher struct {
+	readState readState
+	reader    *watch
 
-	at       cluster.LSN // no entry up to here concerns a sleeper
-	passed   int64       // bytes of log up to at
-	sleepers prefixIndex[*watch]
+	// Guarded by idleWatches.mu.
+	at     cluster.LSN // no entry up to here concerns an idle watch
+	passed int64       // bytes of log up to at
+	idle   prefixIndex[*watch]
 }
 
-// footing is a state and a history in which the position of a watch was found valid.
-type footing struct {
+// readState is a state and a history in which the position of a watch was found valid.
+type readState struct {
 	state   *state.Snapshot
 	history cluster.History
 	limit   cluster.LSN // up to which the log could be shown
 }
 
-func (a footing) equal(b footing) bool { return a.state == b.state && a.history.Equal(b.history) }
-
-// nap is where a watch's lookout stood when the watch fell asleep, and later when it woke.
-type nap struct {
-	lookout *lookout // nil once the watch is woken
-	at      cluster.LSN
-	passed  int64
+func (a readState) equal(b readState) bool {
+	return a.state == b.state && a.history.Equal(b.history)
 }
 
-// sleep is wait, but not for entries that do not concern the watch. It reports whether it could
-// sleep, and whether a tick has ended that.
-func (w *watch) sleep(ctx context.Context, s signals) (slept, due bool) {
-	if !w.fallAsleep() {
+// idleSpan is what a watch may skip after it was idle. Until it is woken, passed is the
+// dispatcher's count at the start. From then on, at is the end of the span, and passed its size.
+type idleSpan struct {
+	dispatcher *dispatcher // nil once the watch is woken
+	at         cluster.LSN
+	passed     int64
+}
+
+// waitIdle is like wait, but entries that do not concern the watch do not wake it. It reports
+// whether the watch could go idle, and whether a tick has woken it.
+func (w *watch) waitIdle(ctx context.Context, s signals) (wasIdle, due bool) {
+	if !w.goIdle() {
 		return false, false
 	}
-	w.recs = nil // they would keep a chunk that has left the log, for as long as the watch sleeps
+	w.recs = nil // they would keep a chunk that has left the log, while the watch is idle
 	select {
 	case <-s.moved:
-	case <-w.log.Wake:
+	case <-w.cursor.Wake:
 	case <-s.tick:
 		due = true
 	case <-ctx.Done():
 	}
-	w.n.sleepers.mu.Lock()
-	if l := w.nap.lookout; l != nil {
-		l.remove(w)
+	w.svc.idle.mu.Lock()
+	if d := w.span.dispatcher; d != nil {
+		d.remove(w)
 	}
-	w.n.sleepers.mu.Unlock()
-	if w.nap.at > w.at {
-		w.at, w.last = w.nap.at, replog.VersionAt(w.footing.history, w.nap.at)
-		w.passed += w.nap.passed
+	w.svc.idle.mu.Unlock()
+	if w.span.at > w.at {
+		w.at, w.last = w.span.at, replog.VersionAt(w.readState.history, w.span.at)
+		w.passed += w.span.passed
 	}
 	return true, due
 }
 
-// fallAsleep makes the watch a sleeper, unless it has to look at the next entry itself.
-func (w *watch) fallAsleep() bool {
-	switch last, _ := w.footing.history.Last(); {
-	case w.footing.state == nil, w.skip > 0, w.at < w.tell:
+// goIdle hands the watch to the dispatcher, unless it has to look at the next entry itself.
+func (w *watch) goIdle() bool {
+	switch last, _ := w.readState.history.Last(); {
+	case w.readState.state == nil, w.skip > 0, w.at < w.tell:
 		return false
 	case w.at < last.First: // missesEnd has to look at the watch's own prefix
 		return false
-	case w.at > w.footing.limit: // a lookout that began there would take no other sleeper
+	case w.at > w.readState.limit: // a dispatcher that began there could take no other watch
 		return false
 	}
-	all := &w.n.sleepers
+	all := &w.svc.idle
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if w.n.state.Load() != w.footing.state {
+	if w.svc.state.Load() != w.readState.state {
 		return false
 	}
-	if all.lookout == nil || !all.lookout.footing.equal(w.footing) {
-		all.lookout = w.newLookout()
-		w.n.tasks.Go(all.lookout.run)
+	if all.dispatcher == nil || !all.dispatcher.readState.equal(w.readState) {
+		all.dispatcher = w.newDispatcher()
+		w.svc.tasks.Go(all.dispatcher.run)
 	}
-	if all.lookout.at > w.at {
+	if all.dispatcher.at > w.at {
 		return false
 	}
-	all.lookout.add(w)
+	all.dispatcher.add(w)
 	return true
 }
 
-func (w *watch) newLookout() *lookout {
-	r := w.n.newWatch(nil, Position{}, true)
+func (w *watch) newDispatcher() *dispatcher {
+	r := w.svc.newWatch(nil, Position{}, true)
 	r.group, r.at, r.last, r.begun = w.group, w.at, w.last, true
-	return &lookout{footing: w.footing, reader: r, at: w.at}
+	return &dispatcher{readState: w.readState, reader: r, at: w.at}
 }
 
-func (l *lookout) add(w *watch) {
-	l.sleepers.add(w.prefix, w)
-	w.nap = nap{lookout: l, passed: l.passed}
+func (d *dispatcher) add(w *watch) {
+	d.idle.add(w.prefix, w)
+	w.span = idleSpan{dispatcher: d, passed: d.passed}
 }
 
-func (l *lookout) remove(w *watch) {
-	w.nap = nap{at: l.at, passed: l.passed - w.nap.passed}
-	if l.sleepers.remove(w.prefix, w); l.sleepers.isEmpty() {
-		l.reader.again() // so that it ends
+func (d *dispatcher) remove(w *watch) {
+	w.span = idleSpan{at: d.at, passed: d.passed - w.span.passed}
+	if d.idle.remove(w.prefix, w); d.idle.isEmpty() {
+		d.reader.again() // so that it ends
 	}
 }
 
-func (l *lookout) wake(w *watch) {
-	l.remove(w)
+func (d *dispatcher) wake(w *watch) {
+	d.remove(w)
 	w.again()
 }
 
-func (l *lookout) wakeAll() {
-	for w := range l.sleepers.all() {
-		l.wake(w)
+func (d *dispatcher) wakeAll() {
+	for w := range d.idle.all() {
+		d.wake(w)
 	}
 }
 
-// run reads the log until nobody sleeps. If anything is amiss, it wakes all, and each finds out.
-func (l *lookout) run(ctx context.Context) {
-	r := l.reader
+// run reads the log until no watch is idle. After an error or a change of state it wakes all
+// watches, and each finds the cause by itself.
+func (d *dispatcher) run(ctx context.Context) {
+	r := d.reader
 	defer r.close()
-	defer l.dismiss()
+	defer d.stop()
 	for ctx.Err() == nil {
 		s := r.signals(nil)
-		b, limit, err := r.read(&r.log)
-		if err != nil || r.n.state.Load() != l.footing.state ||
-			r.footing.state != nil && !r.footing.equal(l.footing) {
+		b, limit, err := r.read(&r.cursor)
+		if err != nil || r.svc.state.Load() != d.readState.state ||
+			r.readState.state != nil && !r.readState.equal(d.readState) {
 			return
 		}
 		before := r.at
-		if err := l.pass(b, limit); err != nil || l.endIfAlone() {
+		if err := d.dispatch(b, limit); err != nil || d.endIfEmpty() {
 			return
 		}
 		if r.at == before {
@@ -154,67 +159,67 @@ func (l *lookout) run(ctx context.Context) {
 	}
 }
 
-// endIfAlone lets a lookout without sleepers take no more, and reports whether it has none.
-func (l *lookout) endIfAlone() bool {
-	all := &l.reader.n.sleepers
+// endIfEmpty reports whether the dispatcher has no watches. If so, it takes no new ones.
+func (d *dispatcher) endIfEmpty() bool {
+	all := &d.reader.svc.idle
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if l.sleepers.isEmpty() && all.lookout == l {
-		all.lookout = nil
+	if d.idle.isEmpty() && all.dispatcher == d {
+		all.dispatcher = nil
 	}
-	return l.sleepers.isEmpty()
+	return d.idle.isEmpty()
 }
 
-// dismiss wakes all sleepers, and takes no more.
-func (l *lookout) dismiss() {
-	all := &l.reader.n.sleepers
+// stop wakes all watches, and takes no new ones.
+func (d *dispatcher) stop() {
+	all := &d.reader.svc.idle
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if l.wakeAll(); all.lookout == l {
-		all.lookout = nil
+	if d.wakeAll(); all.dispatcher == d {
+		all.dispatcher = nil
 	}
 }
 
-// pass goes over whole entries up to limit, and wakes the sleepers that they concern.
-func (l *lookout) pass(b []byte, limit cluster.LSN) error {
-	r := l.reader
+// dispatch reads whole entries up to limit, and wakes the watches that they concern.
+func (d *dispatcher) dispatch(b []byte, limit cluster.LSN) error {
+	r := d.reader
 	for len(b) > 0 && replog.EntryLSN(b) <= limit {
 		lsn, recs, size, err := replog.DecodeEntry(b, r.recs[:0])
 		if r.recs = recs; err != nil {
 			return err
 		}
-		r.n.sleepers.mu.Lock()
+		r.svc.idle.mu.Lock()
 		for i := range recs {
-			l.wakeFor(&recs[i])
+			d.wakeFor(&recs[i])
 		}
-		l.at, l.passed = lsn, l.passed+int64(size)
-		if r.passed += int64(size); r.passed > r.n.cfg.LogBytes/16 {
+		d.at, d.passed = lsn, d.passed+int64(size)
+		if r.passed += int64(size); r.passed > r.svc.cfg.LogBytes/16 {
 			r.passed = 0
-			l.wakeFeeds()
+			d.wakeFeeds()
 		}
-		r.n.sleepers.mu.Unlock()
-		b, r.at, r.last = b[size:], lsn, replog.VersionAt(l.footing.history, lsn)
+		r.svc.idle.mu.Unlock()
+		b, r.at, r.last = b[size:], lsn, replog.VersionAt(d.readState.history, lsn)
 	}
 	return nil
 }
 
-func (l *lookout) wakeFor(r *record.Record) {
+func (d *dispatcher) wakeFor(r *record.Record) {
 	if record.Hidden(r.Slot, r.Key) {
 		if r.IsNote() || r.Empties() {
-			l.wakeAll()
+			d.wakeAll()
 		}
 		return
 	}
-	for w := range l.sleepers.of(r.Key) {
-		l.wake(w)
+	for w := range d.idle.of(r.Key) {
+		d.wake(w)
 	}
 }
 
 // wakeFeeds lets feeds tell their positions, which must stay well within the log.
-func (l *lookout) wakeFeeds() {
-	for w := range l.sleepers.all() {
+func (d *dispatcher) wakeFeeds() {
+	for w := range d.idle.all() {
 		if !w.only.IsZero() {
-			l.wake(w)
+			d.wake(w)
 		}
 	}
 }

@@ -19,20 +19,20 @@ import (
 // also shows deletions, by leaving keys out, and these have no version in it.
 
 // errCopyInDoubt makes Follow begin again. A forced failover may have dropped what the scan has
-// shown, and no event would correct that. Once the copy is complete, the position tells.
+// shown, and no event would correct that. After the copy is complete, that shows as a gap.
 var errCopyInDoubt = errors.New("the primary of a slot has changed while the keys were copied")
 
 // Follow yields the entries with a prefix and then their changes. It begins again after a gap.
-func (n *Service) Follow(ctx context.Context, prefix []byte, o Options) iter.Seq2[Event, error] {
-	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
-		if err := checkWatchPrefix(prefix); err != nil {
+func (svc *Service) Follow(ctx context.Context, prefix []byte, o Options) iter.Seq2[Event, error] {
+	return svc.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
+		if err := checkPrefix(prefix); err != nil {
 			return err
 		}
 		prefix := bytes.Clone(prefix)
-		pause := watchPause{n: n}
+		pause := backoff{svc: svc}
 		var alarm time.Time
 		for {
-			w := n.newGroupsWatch(prefix, o, func(e Event) bool {
+			w := svc.newGroupsWatch(prefix, o, func(e Event) bool {
 				if e.Complete {
 					pause.last = 0
 				}
@@ -44,12 +44,12 @@ func (n *Service) Follow(ctx context.Context, prefix []byte, o Options) iter.Seq
 				return err
 			}
 			if err := w.await(ctx, func(ctx context.Context) error {
-				return pause.after(ctx, err, n.state.Moved.Wait())
+				return pause.after(ctx, err, svc.state.Moved.Wait())
 			}); err != nil {
 				return err
 			}
 			alarm = w.alarm
-			n.log.Debug("Follow begins again", "error", err)
+			svc.logger.Debug("Follow begins again", "error", err)
 		}
 	})
 }
@@ -88,14 +88,15 @@ func (w *groupsWatch) follow(ctx context.Context) error {
 
 // coveringView returns the present view if, by that view, all keys with the prefix can be followed.
 func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
-	v := w.n.coord.View()
+	v := w.svc.coord.View()
 	// A node that has just started knows neither groups nor the level.
-	if len(v.Groups) > 0 && !w.n.holdsAll(v, w.slots) {
-		err := w.n.state.NeedLevel(ctx, "Follow at other groups")
-		v = w.n.coord.View() // the node may have joined its group during that wait
-		if errors.Is(err, kverr.ErrInvalid) && !w.n.holdsAll(v, w.slots) {
-			err = lasting{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
-				"and the cluster's feature level is too low to watch at others", kverr.ErrCrossGroup)}
+	if len(v.Groups) > 0 && !w.svc.holdsAll(v, w.slots) {
+		err := w.svc.state.NeedLevel(ctx, "Follow at other groups")
+		v = w.svc.coord.View() // the node may have joined its group during that wait
+		if errors.Is(err, kverr.ErrInvalid) && !w.svc.holdsAll(v, w.slots) {
+			err = permanent{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
+				"and the cluster's feature level is too low to watch at others",
+				kverr.ErrCrossGroup)}
 		}
 		if err != nil {
 			return v, err
@@ -108,16 +109,17 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 }
 
 // holdsAll reports whether this node's group owns all of the slots.
-func (n *Service) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
-	g, _, listed := routing.Membership(v, n.state.Member())
+func (svc *Service) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
+	g, _, listed := routing.Membership(v, svc.state.Member())
 	return listed && slots.Minus(g.Slots).IsEmpty()
 }
 
-// CopyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
+// copyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
-	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1, KeysOnly: w.o.KeysOnly}
+	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1,
+		KeysOnly: w.o.KeysOnly}
 	r := routing.New(v)
-	w.n.scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
+	w.svc.scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
 		switch owner, _ := r.To(cluster.KeySlot(it.Key)); {
 		case failed != nil:
 			err = failed

@@ -18,7 +18,7 @@ import (
 // groupsWatch merges the feeds of all groups that hold keys with a prefix. It reads them from
 // relays, in the goroutine of its consumer. Only a fetch has a goroutine of its own.
 type groupsWatch struct {
-	n      *Service
+	svc    *Service
 	prefix []byte
 	slots  cluster.SlotSet // of the prefix
 	o      Options
@@ -30,7 +30,7 @@ type groupsWatch struct {
 	goals   map[cluster.GroupID]Place
 	running map[cluster.GroupID]*groupFeed
 	wake    chan struct{} // a subscription is woken
-	fetched chan groupNews
+	fetched chan fetchResult
 	fetches sync.WaitGroup
 
 	changed   <-chan struct{} // closed when groups or their slots change
@@ -48,20 +48,20 @@ type groupFeed struct {
 	ends     []cluster.LSN      // of the splits whose new groups wait for this feed
 }
 
-// groupNews is the outcome of a fetch.
-type groupNews struct {
+// fetchResult is the outcome of a fetch.
+type fetchResult struct {
 	page []feedBatch
 	feed *groupFeed
 	err  error
 }
 
-func (n *Service) newGroupsWatch(prefix []byte, o Options, yield func(Event) bool) *groupsWatch {
-	return &groupsWatch{n: n, prefix: prefix, slots: prefixSlots(prefix), o: o, yield: yield,
+func (svc *Service) newGroupsWatch(prefix []byte, o Options, yield func(Event) bool) *groupsWatch {
+	return &groupsWatch{svc: svc, prefix: prefix, slots: prefixSlots(prefix), o: o, yield: yield,
 		running: map[cluster.GroupID]*groupFeed{},
-		wake:    make(chan struct{}, 1), fetched: make(chan groupNews)}
+		wake:    make(chan struct{}, 1), fetched: make(chan fetchResult)}
 }
 
-func checkWatchPrefix(prefix []byte) error {
+func checkPrefix(prefix []byte) error {
 	if len(prefix) > record.MaxKey {
 		return fmt.Errorf("%w: prefix of %d bytes, at most %d",
 			kverr.ErrInvalid, len(prefix), record.MaxKey)
@@ -70,21 +70,21 @@ func checkWatchPrefix(prefix []byte) error {
 }
 
 // watchGroups is Watch with AllGroups.
-func (n *Service) watchGroups(
+func (svc *Service) watchGroups(
 	ctx context.Context, prefix []byte, from Position, o Options, yield func(Event) bool,
 ) (err error) {
-	if err := checkWatchPrefix(prefix); err != nil {
+	if err := checkPrefix(prefix); err != nil {
 		return err
 	}
-	if err := n.state.NeedLevel(ctx, "AllGroups"); err != nil {
+	if err := svc.state.NeedLevel(ctx, "AllGroups"); err != nil {
 		return err
 	}
-	w := n.newGroupsWatch(prefix, o, yield)
+	w := svc.newGroupsWatch(prefix, o, yield)
 	w.last = from
 	switch {
 	case from.Places != nil:
 		w.at = from.Places
-		n.state.CatchUp(ctx, w.at.View) // in an older view a new group would seem to have ended
+		svc.state.CatchUp(ctx, w.at.View) // in an older view a new group would seem to have ended
 	case from.From == FromStart:
 		w.at = &Places{}
 	case from.From == FromVersion: // of a host, from before its cluster could have more groups
@@ -120,8 +120,8 @@ func (w *groupsWatch) run(ctx context.Context) error {
 		select {
 		case <-w.wake:
 			err = w.readWoken(ctx)
-		case news := <-w.fetched:
-			err = w.takePage(news)
+		case result := <-w.fetched:
+			err = w.takePage(result)
 		case <-w.changed:
 			err = w.takeView()
 		case <-tick:
@@ -157,7 +157,7 @@ func (w *groupsWatch) progress() error {
 // isCutOff reports whether the watch hears nothing from one of its groups. The stream of a relay
 // may still work while no other can be opened, so a fetch counts by itself.
 func (w *groupsWatch) isCutOff() bool {
-	limit := w.n.cfg.Stretch(w.n.cfg.LinkTimeout)
+	limit := w.svc.cfg.Stretch(w.svc.cfg.LinkTimeout)
 	for _, f := range w.running {
 		if f.relay.silence() > limit ||
 			f.fetching != nil && min(time.Since(f.began), f.relay.fetches.silence()) > limit {
@@ -187,8 +187,8 @@ func (w *groupsWatch) give(e Event) error {
 // takeView compares the position with the present view, and starts and stops feeds accordingly.
 func (w *groupsWatch) takeView() error {
 	var v cluster.View
-	v, w.changed = w.n.layout.look(w.n.coord)
-	if !w.n.state.HasLevel() && !w.n.holdsAll(v, w.slots) {
+	v, w.changed = w.svc.layout.look(w.svc.coord)
+	if !w.svc.state.HasLevel() && !w.svc.holdsAll(v, w.slots) {
 		return &GapError{Why: "this node's group no longer holds the prefix"}
 	}
 	at, err := w.at.under(v, w.slots)
@@ -219,11 +219,11 @@ func (w *groupsWatch) takeView() error {
 
 func (w *groupsWatch) start(p Place) *groupFeed {
 	r := feedRequest{Group: p.Group, From: p.At, Prefix: w.prefix, KeysOnly: w.o.KeysOnly,
-		Beat: w.n.cfg.LinkTimeout / 4}
+		Beat: w.svc.cfg.LinkTimeout / 4}
 	if w.o.Progress > 0 {
 		r.Beat = min(r.Beat, w.o.Progress)
 	}
-	f := &groupFeed{subscription: w.n.relays.subscribe(w.n, r, w.wake)}
+	f := &groupFeed{subscription: w.svc.relays.subscribe(w.svc, r, w.wake)}
 	w.running[p.Group] = f
 	return f
 }
@@ -254,7 +254,7 @@ func (w *groupsWatch) refresh() error {
 // readWoken reads once from each feed that is woken.
 func (w *groupsWatch) readWoken(ctx context.Context) error {
 	// An event has the position in every group. If it is stored, none may be behind its log.
-	if time.Since(w.refreshed) > w.n.cfg.LinkTimeout/4 {
+	if time.Since(w.refreshed) > w.svc.cfg.LinkTimeout/4 {
 		if err := w.refresh(); err != nil {
 			return err
 		}
@@ -287,17 +287,17 @@ func (w *groupsWatch) fetch(ctx context.Context, f *groupFeed, goal Position) {
 		defer stop()
 		page, err := f.subscription.fetch(ctx, goal)
 		select {
-		case w.fetched <- groupNews{page, f, err}:
+		case w.fetched <- fetchResult{page, f, err}:
 		case <-ctx.Done():
 		}
 	})
 }
 
-func (w *groupsWatch) takePage(news groupNews) error {
-	f := news.feed
+func (w *groupsWatch) takePage(result fetchResult) error {
+	f := result.feed
 	f.fetching = nil
 	f.again()
-	for _, b := range news.page {
+	for _, b := range result.page {
 		if err := w.take(f, b); err != nil {
 			return err
 		}
@@ -305,7 +305,7 @@ func (w *groupsWatch) takePage(news groupNews) error {
 	if w.running[f.request.Group] != f {
 		return nil
 	}
-	return news.err
+	return result.err
 }
 
 // take yields the events of a batch.

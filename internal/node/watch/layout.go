@@ -32,7 +32,7 @@ func (l *layout) look(c cluster.Coordinator) (cluster.View, <-chan struct{}) {
 	return l.view, l.changed.Wait()
 }
 
-// sameLayout reports whether two views mean the same to a watch. Below the feature level, it also
+// sameLayout reports whether two views mean the same to a watch. Below state.CallsLevel, it also
 // matters which group the node is in.
 func sameLayout(a, b cluster.View) bool {
 	return min(a.Level, b.Level) >= state.CallsLevel &&

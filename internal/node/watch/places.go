@@ -22,9 +22,10 @@ type Places struct {
 // Place is how far a watch has come in one group.
 type Place struct {
 	Group cluster.GroupID
-	// Slots are those that the group was seen to own. Released ones stay. If another group gets one
-	// of them, keys have vanished, and no log says so. Those of a split stay until At has
-	// passed its end. Only then is the new group listed, so the changes of a key stay in order.
+	// Slots are those that the group was seen to own. Released slots stay listed: if another group
+	// gets one of them, keys have vanished, and no log says so. The slots that leave by a split
+	// stay until At has passed the split. Only then is the new group listed, so that the changes of
+	// a key stay in order.
 	Slots cluster.SlotSet
 	// At is FromNow if the group was not asked, because it held nothing that was watched.
 	At    Position
@@ -109,7 +110,8 @@ func (p Position) passed(lsn cluster.LSN) bool {
 	return p.Version.LSN() > lsn || p.Version.LSN() == lsn && p.Skip == 0
 }
 
-// withBorn lists the groups whose turn has come after a split. It returns l if there are none.
+// withBorn adds the groups that came out of a split which the list has now passed. It returns l if
+// there are none.
 func (l *Places) withBorn(v cluster.View, watched cluster.SlotSet) (*Places, error) {
 	out := l
 	for _, id := range v.GroupIDs() {
@@ -140,7 +142,7 @@ func (l *Places) withBorn(v cluster.View, watched cluster.SlotSet) (*Places, err
 	return out, nil
 }
 
-// withSlots is under for the groups that wait for no other one.
+// withSlots does the work of under for all groups but those whose split the list has yet to pass.
 func (l *Places) withSlots(v cluster.View, watched cluster.SlotSet) (*Places, error) {
 	for _, p := range l.Groups {
 		if _, ok := v.Groups[p.Group]; !ok && p.Slots.Overlaps(watched) {
@@ -183,31 +185,32 @@ func prefixSlots(prefix []byte) cluster.SlotSet {
 }
 
 // Position returns where a watch from FromNow would begin. It waits as long as a request does.
-func (n *Service) Position(ctx context.Context, o Options) (Position, error) {
-	ctx, end := n.tasks.UntilCancel(ctx)
+func (svc *Service) Position(ctx context.Context, o Options) (Position, error) {
+	ctx, end := svc.tasks.UntilCancel(ctx)
 	defer end()
 	if o.AllGroups {
-		if err := n.state.NeedLevel(ctx, "AllGroups"); err != nil {
+		if err := svc.state.NeedLevel(ctx, "AllGroups"); err != nil {
 			return Position{}, err
 		}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, n.state.RequestTimeout(false), kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
+	ctx, cancel := context.WithTimeoutCause(ctx, svc.state.RequestTimeout(false),
+		kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
 	defer cancel()
-	if o.AllGroups || n.cfg.SpansGroups() {
-		l, err := n.waitPlaces(ctx, cluster.AllSlots())
+	if o.AllGroups || svc.cfg.SpansGroups() {
+		l, err := svc.waitPlaces(ctx, cluster.AllSlots())
 		return Position{Places: l}, err
 	}
-	w := n.newWatch(nil, Position{From: FromNow}, true)
+	w := svc.newWatch(nil, Position{From: FromNow}, true)
 	defer w.close()
 	_, _, err := w.poll(ctx, nil)
 	return w.position(), err
 }
 
 // waitPlaces repeats askPlaces until all groups have answered.
-func (n *Service) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
-	for pause := (watchPause{n: n}); ; {
-		moved := n.state.Moved.Wait()
-		l, err := n.askPlaces(ctx, n.coord.View(), watched)
+func (svc *Service) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Places, error) {
+	for pause := (backoff{svc: svc}); ; {
+		moved := svc.state.Moved.Wait()
+		l, err := svc.askPlaces(ctx, svc.coord.View(), watched)
 		if err == nil {
 			return l, nil
 		}
@@ -218,10 +221,10 @@ func (n *Service) waitPlaces(ctx context.Context, watched cluster.SlotSet) (*Pla
 }
 
 // askPlaces asks each group that owns watched slots for its commit point.
-func (n *Service) askPlaces(
+func (svc *Service) askPlaces(
 	ctx context.Context, v cluster.View, watched cluster.SlotSet,
 ) (*Places, error) {
-	if n.tasks.Context().Err() != nil {
+	if svc.tasks.Context().Err() != nil {
 		return nil, kverr.ErrClosed
 	}
 	l := &Places{View: v.Version}
@@ -235,7 +238,7 @@ func (n *Service) askPlaces(
 			continue
 		}
 		all.Go(func() error {
-			b, err := n.commitPoints.ask(ctx, n, p.Group)
+			b, err := svc.commitPoints.ask(ctx, svc, p.Group)
 			if err == nil && !b.Slots.Intersect(watched).Equal(p.Slots.Intersect(watched)) {
 				return fmt.Errorf("%w: the views differ on group %s", kverr.ErrNoOwner, p.Group)
 			}

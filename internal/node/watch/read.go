@@ -26,8 +26,8 @@ func (w *watch) limit(s *state.Snapshot) (cluster.LSN, bool) {
 		(s.Machine.State == replica.Primary || s.Machine.State == replica.Draining):
 		return s.Term.Committed(), true
 	case s.Machine.State == replica.Following:
-		told := w.n.link.CommitTold()
-		return min(told.LSN, w.n.engine.Base().LSN), told.Epoch == s.Machine.Epoch
+		told := w.svc.link.CommitTold()
+		return min(told.LSN, w.svc.engine.Base().LSN), told.Epoch == s.Machine.Epoch
 	}
 	return 0, false
 }
@@ -35,29 +35,29 @@ func (w *watch) limit(s *state.Snapshot) (cluster.LSN, bool) {
 // isCutOff reports whether the group may commit changes that this node does not hear of: it neither
 // leads with a lease, nor follows a primary that has one. Only such a primary answers probes.
 func (w *watch) isCutOff() bool {
-	s := w.n.state.Load()
+	s := w.svc.state.Load()
 	if _, ok := w.limit(s); !ok {
 		return true
 	}
 	if s.Machine.State != replica.Following {
-		return !w.n.lease.Valid()
+		return !w.svc.lease.Valid()
 	}
-	a, cfg := w.n.link.Link(), w.n.cfg
+	a, cfg := w.svc.link.Link(), w.svc.cfg
 	return a != nil && a.InStep.Load() &&
 		a.Probes.Unanswered(cfg.Clock.Now()) > cfg.StretchFor(a.Stream.Peer().ID, cfg.LinkTimeout)
 }
 
 // next returns the next events, up to a bound. It returns none if there are none yet.
 func (w *watch) next() ([]Event, error) {
-	var waits *replog.Reader // a watch that is about to sleep leaves that to the lookout
+	var waits *replog.Reader // a watch that is about to go idle leaves that to the dispatcher
 	if w.busy {
-		waits = &w.log
+		waits = &w.cursor
 	}
 	b, limit, err := w.read(waits)
 	if len(b) == 0 {
 		return nil, err
 	}
-	h := w.footing.history
+	h := w.readState.history
 	if w.missesEnd(h) {
 		return nil, w.gap("a forced failover has dropped changes from before a split", h, limit)
 	}
@@ -67,8 +67,8 @@ func (w *watch) next() ([]Event, error) {
 // read returns the next entries, of which those up to limit may be shown. It returns none if there
 // are none yet.
 func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err error) {
-	w.leased, w.footing = nil, footing{}
-	s := w.n.state.Load()
+	w.leased, w.readState = nil, readState{}
+	s := w.svc.state.Load()
 	switch {
 	case s.Machine.State == replica.Unassigned || s.Machine.State == replica.Failed ||
 		s.Machine.State == replica.Closed:
@@ -76,15 +76,15 @@ func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err err
 	case s.Machine.Group != w.group:
 		return nil, 0, &kverr.OpError{Op: "watch",
 			Err:  fmt.Errorf("%w: this node has left group %s", kverr.ErrInvalid, w.group),
-			Hint: "watch, from the last position, on a member of the group"}
+			Hint: hintWatchAtMember}
 	}
 	limit, ok := w.limit(s)
 	if !ok {
 		return nil, 0, nil
 	}
-	h := w.n.engine.Base().History
-	b, _, err = w.n.ring.Read(w.at, watchRead, waits)
-	if now := w.n.engine.Base().History; w.n.state.Load() != s || !now.Equal(h) {
+	h := w.svc.engine.Base().History
+	b, _, err = w.svc.log.Read(w.at, readBytes, waits)
+	if now := w.svc.engine.Base().History; w.svc.state.Load() != s || !now.Equal(h) {
 		w.again() // what was read may not belong to that history
 		return nil, 0, nil
 	}
@@ -97,7 +97,7 @@ func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err err
 	if errors.Is(err, replog.ErrBehind) {
 		return nil, 0, w.gap(fmt.Sprintf("record %d is no longer in the log", w.at+1), h, limit)
 	}
-	w.footing = footing{s, h, limit}
+	w.readState = readState{s, h, limit}
 	if len(b) > 0 && replog.EntryLSN(b) > limit {
 		// If only this node is required, the commit point is the end of the log, and nothing
 		// announces that it moves. So if it has moved since it was read, look again.
@@ -117,16 +117,16 @@ func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err err
 // holdsLease reports whether a primary may show what it has read. If not, leased tells when to look
 // again.
 func (w *watch) holdsLease() bool {
-	if w.n.lease.Valid() {
+	if w.svc.lease.Valid() {
 		return true
 	}
-	w.leased = w.n.lease.Renewed.Wait()
-	return w.n.lease.Valid()
+	w.leased = w.svc.lease.Renewed.Wait()
+	return w.svc.lease.Valid()
 }
 
-// decode turns whole entries into events, up to limit. It stops after the note of a split.
+// decode turns whole entries into events, up to limit. It stops after the marker of a split.
 func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Event, err error) {
-	for from := w.at; len(b) > 0 && replog.EntryLSN(b) <= limit && w.given.to.IsZero(); {
+	for from := w.at; len(b) > 0 && replog.EntryLSN(b) <= limit && w.split.to.IsZero(); {
 		lsn, recs, size, err := replog.DecodeEntry(b, w.recs[:0])
 		w.recs = recs
 		if err != nil {
@@ -140,7 +140,7 @@ func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Ev
 			return nil, w.gap("slots have come back to the group without their keys", h, limit)
 		}
 		out = w.takeEntry(out, v, recs)
-		if b, w.passed = b[size:], w.passed+int64(size); len(out) >= watchEvents {
+		if b, w.passed = b[size:], w.passed+int64(size); len(out) >= readEvents {
 			break
 		}
 	}
@@ -154,7 +154,7 @@ func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) 
 	for i := w.skip; i < len(recs); i++ {
 		switch r := &recs[i]; {
 		case record.Hidden(r.Slot, r.Key):
-			if own && !w.given.add(r) && w.only.IsZero() { // one split is told at a time
+			if own && !w.split.add(r) && w.only.IsZero() { // one split is told at a time
 				w.from, w.skip, w.part = Position{From: FromVersion, Version: v, Skip: i}, i, v
 				return out
 			}

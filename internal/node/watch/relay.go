@@ -13,12 +13,12 @@ import (
 
 // A relay reads one feed for many watches, and never waits for any of them. It keeps the last
 // batches in a backlog of limited size, from which each watch takes what concerns it
-// (watch_subscription.go). A watch that has read everything sleeps until one of its keys changes.
+// (subscription.go). A watch that has read everything is idle until one of its keys changes.
 //
 // A relay tells no watch of a gap, since the cause may concern only other keys. It begins again at
 // the commit point. Its watches are then behind the backlog, and each asks the primary by itself.
 type relay struct {
-	n       *Service
+	svc     *Service
 	request feedRequest
 	stop    context.CancelFunc
 	fetches *fetches // shared by the relays of the group
@@ -32,8 +32,8 @@ type relay struct {
 	heard      time.Time     // when the last batch arrived
 	err        error         // why the relay has ended
 
-	sleepers prefixIndex[*subscription] // they are at end, wherever that moves
-	waiting  map[*subscription]struct{} // for the next batch, whatever it brings
+	idle    prefixIndex[*subscription] // they are at end, wherever that moves
+	waiting map[*subscription]struct{} // for the next batch, whatever it brings
 }
 
 // keptBatch is a batch in a backlog. It is never changed.
@@ -49,13 +49,13 @@ func (p Position) compare(q Position) int {
 		cmp.Compare(p.Version.LSN(), q.Version.LSN()))
 }
 
-// run fills the backlog until ctx ends, or until an error that lasts.
+// run fills the backlog until ctx ends, or until a permanent error.
 func (r *relay) run(ctx context.Context) error {
-	n, request := r.n, r.request
+	svc, request := r.svc, r.request
 	first := true
-	for pause := (watchPause{n: n}); ; {
-		moved := n.state.Moved.Wait()
-		now, err := n.commitPoints.ask(ctx, n, request.Group)
+	for pause := (backoff{svc: svc}); ; {
+		moved := svc.state.Moved.Wait()
+		now, err := svc.commitPoints.ask(ctx, svc, request.Group)
 		if err == nil {
 			// Watches often begin at the same position, so that of the first one is worth a try.
 			// But if no log has come that far, it would hold up all the others.
@@ -64,7 +64,7 @@ func (r *relay) run(ctx context.Context) error {
 			}
 			first = false
 			r.begin(request.From, now.Epoch)
-			err = n.feed(ctx, request, r.add)
+			err = svc.feed(ctx, request, r.add)
 		}
 		if _, gap := errors.AsType[*GapError](err); gap {
 			r.begin(request.From, 0) // the backlog may hold what a forced failover has dropped
@@ -95,15 +95,15 @@ func (r *relay) fail(err error) {
 // add takes the next batch of the feed, and wakes the watches that it concerns.
 func (r *relay) add(b feedBatch) error {
 	kept := &keptBatch{size: b.own(), feedBatch: b, came: time.Now()}
-	linger := r.n.cfg.Stretch(r.n.cfg.LinkTimeout)
+	linger := r.svc.cfg.Stretch(r.svc.cfg.LinkTimeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for s := range r.waiting {
-		s.rouse()
+		s.wakeUp()
 	}
 	for i := range b.Events {
-		for s := range r.sleepers.of(b.Events[i].Key) {
-			s.rouse()
+		for s := range r.idle.of(b.Events[i].Key) {
+			s.wakeUp()
 		}
 	}
 	if b.At != r.end {
@@ -117,7 +117,7 @@ func (r *relay) add(b feedBatch) error {
 // trim drops the oldest batches. The one that exceeds the limit stays for a while, or the watches
 // that a large value has woken would find it gone. The caller holds mu.
 func (r *relay) trim(linger time.Duration) {
-	for limit := r.n.cfg.LogBytes / 16; r.size > limit; {
+	for limit := r.svc.cfg.LogBytes / 16; r.size > limit; {
 		old := r.backlog[0]
 		if r.size-old.size <= limit && r.heard.Sub(old.came) < linger {
 			return
@@ -130,10 +130,10 @@ func (r *relay) trim(linger time.Duration) {
 // wakeAll lets every watch look again. The caller holds mu.
 func (r *relay) wakeAll() {
 	for s := range r.waiting {
-		s.rouse()
+		s.wakeUp()
 	}
-	for s := range r.sleepers.all() {
-		s.rouse()
+	for s := range r.idle.all() {
+		s.wakeUp()
 	}
 }
 

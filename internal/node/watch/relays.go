@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// The watches of a node share a few feeds of each group (watch_relay.go), however many they are.
+// The watches of a node share a few feeds of each group (relay.go), however many they are.
 // The first prefixes get a feed of their own, so that a node with few watches receives nothing that
 // it does not need. Later ones share a feed of what they have in common, and at last one of all
 // keys. There can be two of those: with values and without.
@@ -21,7 +21,8 @@ const (
 	maxFetches = 4
 )
 
-// relays are the shared feeds of a node. mu is taken before background.mu, and under no other lock.
+// relays are the shared feeds of a node. mu is taken before the lock of wait.Tasks, and under no
+// other lock.
 type relays struct {
 	mu      sync.Mutex
 	byGroup map[cluster.GroupID][]*relay
@@ -29,9 +30,9 @@ type relays struct {
 
 // subscribe returns a subscription to the changes that r asks for. The caller closes it. wake gets
 // a value when there may be something to read.
-func (all *relays) subscribe(n *Service, r feedRequest, wake chan<- struct{}) *subscription {
-	s := &subscription{request: r, epoch: n.coord.View().Groups[r.Group].Epoch, wake: wake,
-		pause: watchPause{n: n}}
+func (all *relays) subscribe(svc *Service, r feedRequest, wake chan<- struct{}) *subscription {
+	s := &subscription{request: r, epoch: svc.coord.View().Groups[r.Group].Epoch, wake: wake,
+		pause: backoff{svc: svc}}
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	others := all.byGroup[r.Group]
@@ -41,7 +42,7 @@ func (all *relays) subscribe(n *Service, r feedRequest, wake chan<- struct{}) *s
 		}
 	}
 	if s.relay == nil {
-		s.relay = all.start(n, widen(r, others), others)
+		s.relay = all.start(svc, widen(r, others), others)
 	}
 	s.relay.users++
 	return s
@@ -76,9 +77,9 @@ func (r *relay) covers(want feedRequest) bool {
 }
 
 // start runs a new relay until its last user leaves, or the node closes. The caller holds mu.
-func (all *relays) start(n *Service, request feedRequest, others []*relay) *relay {
-	ctx, stop := context.WithCancel(n.tasks.Context())
-	r := &relay{n: n, request: request, stop: stop, heard: time.Now(),
+func (all *relays) start(svc *Service, request feedRequest, others []*relay) *relay {
+	ctx, stop := context.WithCancel(svc.tasks.Context())
+	r := &relay{svc: svc, request: request, stop: stop, heard: time.Now(),
 		waiting: map[*subscription]struct{}{}}
 	if len(others) > 0 {
 		r.fetches = others[0].fetches
@@ -89,7 +90,7 @@ func (all *relays) start(n *Service, request feedRequest, others []*relay) *rela
 		all.byGroup = map[cluster.GroupID][]*relay{}
 	}
 	all.byGroup[request.Group] = append(others, r)
-	n.tasks.Go(func(context.Context) {
+	svc.tasks.Go(func(context.Context) {
 		err := r.run(ctx)
 		all.mu.Lock()
 		all.remove(r)

@@ -12,28 +12,28 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// lasting marks an error that another try would meet again.
-type lasting struct{ error }
+// permanent marks an error that another try would meet again.
+type permanent struct{ error }
 
-func (e lasting) Unwrap() error { return e.error }
+func (e permanent) Unwrap() error { return e.error }
 
-// watchPause is the growing wait between the tries of a watch.
-type watchPause struct {
-	n       *Service
+// backoff is the growing wait between the tries of a watch.
+type backoff struct {
+	svc     *Service
 	last    time.Duration
-	refused time.Time // since when all tries were refused a stream
+	refused time.Time // since when every try was refused a stream
 }
 
 // after waits after a try has failed, at most until moved is closed. It returns an error if there
 // is to be no other try.
-func (p *watchPause) after(ctx context.Context, cause error, moved <-chan struct{}) error {
-	if _, ok := errors.AsType[lasting](cause); ok {
+func (p *backoff) after(ctx context.Context, cause error, moved <-chan struct{}) error {
+	if _, ok := errors.AsType[permanent](cause); ok {
 		return cause
 	}
 	if p.refusedForGood(cause) {
-		return lasting{kverr.Both(kverr.ErrNoOwner, cause)}
+		return permanent{kverr.Both(kverr.ErrNoOwner, cause)}
 	}
-	p.last = max(min(2*p.last, p.n.cfg.Lease()/2), p.n.cfg.RetryMin, time.Millisecond)
+	p.last = max(min(2*p.last, p.svc.cfg.Lease()/2), p.svc.cfg.RetryMin, time.Millisecond)
 	t := time.NewTimer(p.last)
 	defer t.Stop()
 	select {
@@ -51,7 +51,7 @@ func (p *watchPause) after(ctx context.Context, cause error, moved <-chan struct
 
 // refusedForGood reports whether a peer has had no stream to spare for as long as a request waits.
 // Unlike a failover, that does not end by itself.
-func (p *watchPause) refusedForGood(cause error) bool {
+func (p *backoff) refusedForGood(cause error) bool {
 	if !errors.Is(cause, transport.ErrTooManyStreams) {
 		p.refused = time.Time{}
 		return false
@@ -59,17 +59,17 @@ func (p *watchPause) refusedForGood(cause error) bool {
 	if p.refused.IsZero() {
 		p.refused = time.Now()
 	}
-	return time.Since(p.refused) >= p.n.state.RequestTimeout(false)
+	return time.Since(p.refused) >= p.svc.state.RequestTimeout(false)
 }
 
 // await runs f, which waits for groups to answer and yields nothing. Once the watch has had no
-// event for LinkTimeout, await tells at each interval that it is cut off, with Progress.
+// event for LinkTimeout, await yields a CutOff event at each interval of Progress.
 func (w *groupsWatch) await(ctx context.Context, f func(context.Context) error) error {
 	if w.o.Progress <= 0 {
 		return f(ctx)
 	}
 	if w.alarm.IsZero() {
-		w.alarm = time.Now().Add(w.n.cfg.Stretch(w.n.cfg.LinkTimeout))
+		w.alarm = time.Now().Add(w.svc.cfg.Stretch(w.svc.cfg.LinkTimeout))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -92,7 +92,7 @@ func (w *groupsWatch) await(ctx context.Context, f func(context.Context) error) 
 
 func (w *groupsWatch) askPlaces(ctx context.Context, v cluster.View) (l *Places, err error) {
 	err = w.await(ctx, func(ctx context.Context) (err error) {
-		l, err = w.n.askPlaces(ctx, v, w.slots)
+		l, err = w.svc.askPlaces(ctx, v, w.slots)
 		return err
 	})
 	return l, err
@@ -100,7 +100,7 @@ func (w *groupsWatch) askPlaces(ctx context.Context, v cluster.View) (l *Places,
 
 func (w *groupsWatch) waitPlaces(ctx context.Context) (l *Places, err error) {
 	err = w.await(ctx, func(ctx context.Context) (err error) {
-		l, err = w.n.waitPlaces(ctx, w.slots)
+		l, err = w.svc.waitPlaces(ctx, w.slots)
 		return err
 	})
 	return l, err

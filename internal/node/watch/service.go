@@ -33,17 +33,17 @@ type Env struct {
 // Service runs the watches of one node, and the feeds that other nodes ask it for.
 type Service struct {
 	cfg    *config.Config
-	log    hclog.Logger
+	logger hclog.Logger
 	coord  cluster.Coordinator
 	state  *state.Shared
-	ring   *replog.Log
+	log    *replog.Log
 	engine storage.Engine
 	lease  *lease.Holder
 	link   *uplink.Tracker
 	tasks  *wait.Tasks
 	scan   func(context.Context, []byte, request.ScanOptions, func(request.Item, error) bool)
 
-	sleepers sleepers
+	idle idleWatches
 
 	// What the watches over all groups share.
 	relays       relays
@@ -54,11 +54,11 @@ type Service struct {
 // New returns a service without watches. Its goroutines belong to env.Tasks.
 func New(env Env) *Service {
 	return &Service{
-		cfg: env.Config, log: env.Config.Logger, coord: env.Config.Coordinator, state: env.State,
-		ring: env.Log, engine: env.Engine, lease: env.Lease, link: env.Link, tasks: env.Tasks,
+		cfg: env.Config, logger: env.Config.Logger, coord: env.Config.Coordinator, state: env.State,
+		log: env.Log, engine: env.Engine, lease: env.Lease, link: env.Link, tasks: env.Tasks,
 		scan: env.Scan,
 	}
 }
 
 // ViewChanged wakes the watches that a new view concerns. The node calls it for each view.
-func (n *Service) ViewChanged() { n.layout.look(n.coord) }
+func (svc *Service) ViewChanged() { svc.layout.look(svc.coord) }

@@ -27,14 +27,14 @@ func (e *SplitError) Error() string {
 // errSpans ends the watch of one group that is to go on over all groups.
 var errSpans = errors.New("the watch covers all groups from here on")
 
-// splitNote is what one entry of the log says about a split.
-type splitNote struct {
+// splitMarker is what one entry of the log says about a split.
+type splitMarker struct {
 	to    cluster.GroupID
 	slots cluster.SlotSet
 }
 
-// add takes a hidden record. It returns false for the note of another split.
-func (s *splitNote) add(r *record.Record) bool {
+// add takes a hidden record. It returns false for the marker of another split.
+func (s *splitMarker) add(r *record.Record) bool {
 	if !r.IsNote() {
 		return true
 	}
@@ -46,33 +46,34 @@ func (s *splitNote) add(r *record.Record) bool {
 	return true
 }
 
-// clears reports whether an assignment empties a watched shard by this record, with no deletions.
+// clears reports whether the record empties a watched shard. An assignment of slots does that, and
+// logs no deletions.
 func (w *watch) clears(r record.Record) bool {
 	return r.Tombstone && r.Empties() && r.Slot.Shard().Slots().Overlaps(prefixSlots(w.prefix))
 }
 
-// tellSplit returns a SplitError if the last entry has noted that watched slots have left. It goes
-// by the note, not by the end in the view: a position may pass that before the split is decided.
-func (w *watch) tellSplit(ctx context.Context) error {
-	note := w.given
-	if w.given = (splitNote{}); note.to.IsZero() {
+// reportSplit returns a SplitError if the last entry marks watched slots as moved. It goes by the
+// marker, not by the end in the view: a position may pass that before the split is decided.
+func (w *watch) reportSplit(ctx context.Context) error {
+	marker := w.split
+	if w.split = (splitMarker{}); marker.to.IsZero() {
 		return nil
 	}
-	ctx, cancel := w.n.cfg.WithTimeout(ctx, w.n.cfg.ProposeTimeout)
+	ctx, cancel := w.svc.cfg.WithTimeout(ctx, w.svc.cfg.ProposeTimeout)
 	defer cancel()
-	_ = w.n.state.WaitView(ctx, func(v cluster.View) bool { return v.Knows(note.to) })
-	e := &SplitError{Group: note.to, Slots: note.slots, Resume: w.position(),
+	_ = w.svc.state.WaitView(ctx, func(v cluster.View) bool { return v.Knows(marker.to) })
+	e := &SplitError{Group: marker.to, Slots: marker.slots, Resume: w.position(),
 		There: Position{From: FromStart}}
-	if g, ok := w.n.coord.View().Groups[note.to]; ok {
-		h := w.n.engine.Base().History
+	if g, ok := w.svc.coord.View().Groups[marker.to]; ok {
+		h := w.svc.engine.Base().History
 		e.Slots = g.Birth.Slots
 		if end := lastBefore(h, g.Birth); end > 0 {
 			e.There = Position{From: FromVersion, Version: replog.VersionAt(h, end)}
 		}
 	}
-	// The notes of one split may take several entries. That of the first watched slot counts.
+	// The markers of one split may take several entries. That of the first watched slot counts.
 	for first := range e.Slots.Intersect(prefixSlots(w.prefix)).All() {
-		if !note.slots.Has(first) {
+		if !marker.slots.Has(first) {
 			break
 		}
 		return e
@@ -83,14 +84,15 @@ func (w *watch) tellSplit(ctx context.Context) error {
 // takeView reports whether a feed is to tell its position because the view has changed. A new
 // member, which may soon lead, has no log from before it came.
 func (w *watch) takeView() bool {
-	r, before := w.n.state.Routes.Load(), w.view
+	r, before := w.svc.state.Routes.Load(), w.view
 	w.view = r.Version
 	return !w.only.IsZero() && r.Level >= cluster.GrowthLevel && r.Version != before
 }
 
 // inherited returns the LSN up to which a history is that of the group's ancestors.
 func inherited(h cluster.History) cluster.LSN {
-	if i := slices.IndexFunc(h.Reigns, func(r cluster.Reign) bool { return r.Group.IsZero() }); i > 0 {
+	i := slices.IndexFunc(h.Reigns, func(r cluster.Reign) bool { return r.Group.IsZero() })
+	if i > 0 {
 		return h.Reigns[i].Before()
 	}
 	return 0
@@ -107,13 +109,13 @@ func lastBefore(h cluster.History, b cluster.Birth) cluster.LSN {
 	return end
 }
 
-// missesEnd reports whether the watch has yet to enter a reign that began without all records up
+// missesEnd reports whether the watch has yet to enter a term that began without all records up
 // to a split. Then the two groups disagree on what the slots held when they were handed on.
 func (w *watch) missesEnd(h cluster.History) bool {
 	if last, _ := h.Last(); last.First <= w.at {
 		return false
 	}
-	for _, g := range w.n.coord.View().Groups {
+	for _, g := range w.svc.coord.View().Groups {
 		if g.ID != w.group && routing.ParentOf(g) != w.group ||
 			!g.Birth.Slots.Overlaps(prefixSlots(w.prefix)) {
 			continue

@@ -13,11 +13,11 @@ func TestTwoSplitsInOneEntryAreToldApart(t *testing.T) {
 		record.NewNote(3, a, c)}
 	w, v := watch{group: a, begun: true}, cluster.NewVersion(a, 1, 7)
 	for i, to := range []cluster.GroupID{b, c} {
-		w.given = splitNote{}
+		w.split = splitMarker{}
 		events, want := w.takeEntry(nil, v, recs),
 			Position{From: FromVersion, Version: v, Skip: 2 - 2*i}
-		if len(events) > 0 || w.given.to != to || w.position() != want {
-			t.Errorf("%v is told at %+v, with %v", w.given.to, w.position(), events)
+		if len(events) > 0 || w.split.to != to || w.position() != want {
+			t.Errorf("%v is told at %+v, with %v", w.split.to, w.position(), events)
 		}
 	}
 }

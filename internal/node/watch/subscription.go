@@ -17,15 +17,15 @@ import (
 // stream is closed before the consumer gets the page, so a slow consumer holds none.
 type subscription struct {
 	relay *relay
-	// From is how far the watch has read. The relay sets it when it wakes a sleeper.
+	// From is how far the watch has read. The relay sets it when it wakes an idle watch.
 	request feedRequest
 	// epoch is that of the group when the watch began. The backlog of an earlier epoch may hold
 	// what a forced failover has dropped since.
-	epoch  cluster.Epoch
-	wake   chan<- struct{}
-	woken  atomic.Bool
-	asleep bool       // guarded by relay.mu
-	pause  watchPause // after fetches that brought nothing
+	epoch cluster.Epoch
+	wake  chan<- struct{}
+	woken atomic.Bool
+	idle  bool    // guarded by relay.mu
+	pause backoff // after fetches that brought nothing
 }
 
 // errFetch is the answer of a backlog that cannot tell what follows a position.
@@ -33,33 +33,33 @@ var errFetch = errors.New("the position is not in the backlog")
 
 func (s *subscription) close() {
 	s.relay.mu.Lock()
-	s.getUp()
+	s.leaveWait()
 	s.relay.mu.Unlock()
-	s.relay.n.relays.leave(s.relay)
+	s.relay.svc.relays.leave(s.relay)
 }
 
-// position returns how far the watch has read, or slept.
+// position returns how far the watch has read, or skipped while it was idle.
 func (s *subscription) position() Position {
 	s.relay.mu.Lock()
 	defer s.relay.mu.Unlock()
-	if s.asleep {
+	if s.idle {
 		return s.relay.end
 	}
 	return s.request.From
 }
 
-// getUp ends a sleep or a wait. The caller holds relay.mu.
-func (s *subscription) getUp() {
+// leaveWait takes the watch out of the relay's idle and waiting sets. The caller holds relay.mu.
+func (s *subscription) leaveWait() {
 	r := s.relay
-	if delete(r.waiting, s); s.asleep {
-		r.sleepers.remove(s.request.Prefix, s)
-		s.asleep, s.request.From = false, r.end
+	if delete(r.waiting, s); s.idle {
+		r.idle.remove(s.request.Prefix, s)
+		s.idle, s.request.From = false, r.end
 	}
 }
 
-// rouse is getUp by the relay, before it moves its end.
-func (s *subscription) rouse() {
-	s.getUp()
+// wakeUp ends the wait and asks the watch to read. The relay calls it before it moves its end.
+func (s *subscription) wakeUp() {
+	s.leaveWait()
 	s.again()
 }
 
@@ -73,17 +73,17 @@ func (s *subscription) again() {
 }
 
 // read returns the next events, if any, and the position after them. It does not wait. Unless it
-// fails, the watch is woken when there is more. With restless, a new position is reason enough.
-func (s *subscription) read(restless bool) (feedBatch, error) {
-	var room [16]*keptBatch
-	at, batches, err := s.next(room[:0], restless)
+// fails, the watch is woken when there is more. With everyBatch, a new position wakes it too.
+func (s *subscription) read(everyBatch bool) (feedBatch, error) {
+	var buf [16]*keptBatch
+	at, batches, err := s.next(buf[:0], everyBatch)
 	out := feedBatch{At: at}
 	if len(batches) == 0 {
 		return out, err
 	}
 	for _, b := range batches {
 		out.Events, out.At, out.Epoch = s.pick(out.Events, b.Events), b.At, b.Epoch
-		if len(out.Events) >= watchEvents {
+		if len(out.Events) >= readEvents {
 			break
 		}
 	}
@@ -92,12 +92,12 @@ func (s *subscription) read(restless bool) (feedBatch, error) {
 	return out, nil
 }
 
-// next returns the position and the batches that follow it, as far as there is room.
-func (s *subscription) next(room []*keptBatch, restless bool) (Position, []*keptBatch, error) {
+// next returns the position and the batches that follow it, as many as fit into buf.
+func (s *subscription) next(buf []*keptBatch, everyBatch bool) (Position, []*keptBatch, error) {
 	r := s.relay
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s.getUp()
+	s.leaveWait()
 	at := s.request.From
 	order := at.compare(r.end)
 	switch {
@@ -108,11 +108,11 @@ func (s *subscription) next(room []*keptBatch, restless bool) (Position, []*kept
 	case at.Skip > 0:
 		return at, nil, errFetch
 	case order < 0:
-		room, err := r.after(at, room)
-		return at, room, err
-	case !restless && r.err == nil:
-		s.asleep = true
-		r.sleepers.add(s.request.Prefix, s)
+		buf, err := r.after(at, buf)
+		return at, buf, err
+	case !everyBatch && r.err == nil:
+		s.idle = true
+		r.idle.add(s.request.Prefix, s)
 		return at, nil, nil
 	}
 	r.waiting[s] = struct{}{}
@@ -121,7 +121,7 @@ func (s *subscription) next(room []*keptBatch, restless bool) (Position, []*kept
 
 // after appends the batches that follow a position before the end. The position must be of the same
 // epoch as a later one in the backlog. Only then is it known to be in the group's history.
-func (r *relay) after(at Position, room []*keptBatch) ([]*keptBatch, error) {
+func (r *relay) after(at Position, buf []*keptBatch) ([]*keptBatch, error) {
 	i, found := slices.BinarySearchFunc(r.backlog, at,
 		func(b *keptBatch, at Position) int { return b.At.compare(at) })
 	switch order := at.compare(r.floor); {
@@ -130,7 +130,7 @@ func (r *relay) after(at Position, room []*keptBatch) ([]*keptBatch, error) {
 	case order < 0, order > 0 && at.Version.Epoch() != r.backlog[i].At.Version.Epoch():
 		return nil, errFetch
 	}
-	return append(room, r.backlog[i:min(len(r.backlog), i+cap(room))]...), nil
+	return append(buf, r.backlog[i:min(len(r.backlog), i+cap(buf))]...), nil
 }
 
 // pick appends the events that concern the watch. They stay parts of the backlog.
@@ -178,7 +178,7 @@ func (f *fetches) silence() time.Duration {
 }
 
 // fetch returns the next changes from the group's primary, up to the relay's end or a goal. An
-// error comes after the batches. The subscription must be awake, and is not read meanwhile.
+// error comes after the batches. The subscription must not be idle, and is not read meanwhile.
 func (s *subscription) fetch(ctx context.Context, goal Position) ([]feedBatch, error) {
 	r := s.relay
 	select {
@@ -203,31 +203,31 @@ func (s *subscription) fetch(ctx context.Context, goal Position) ([]feedBatch, e
 	return page, s.pause.after(ctx, errFetch, nil)
 }
 
-func (s *subscription) page(watch context.Context, goal Position) (page []feedBatch, err error) {
-	ctx, done := context.WithCancel(watch)
+func (s *subscription) page(parent context.Context, goal Position) (page []feedBatch, err error) {
+	ctx, done := context.WithCancel(parent)
 	defer done()
 	request := s.request
 	request.Beat, request.Tell = fetchBeat, goal.Version.LSN()
-	at, room := request.From, int64(fetchBytes)
+	at, left := request.From, int64(fetchBytes)
 	if len(s.relay.fetches.running) == maxFetches {
-		room = watchRead // many watches may be behind, and each keeps its page
+		left = readBytes // many watches may be behind, and each keeps its page
 	}
 	late := time.AfterFunc(fetchTime, done)
 	defer late.Stop()
 	late.Stop()
-	err = s.relay.n.feed(ctx, request, func(b feedBatch) error {
+	err = s.relay.svc.feed(ctx, request, func(b feedBatch) error {
 		if len(page) == 0 {
 			late.Reset(fetchTime)
 			s.relay.fetches.answered.Store(new(time.Now()))
 		}
-		if room -= b.own(); room <= 0 || b.At == at || b.At.compare(goal) >= 0 {
+		if left -= b.own(); left <= 0 || b.At == at || b.At.compare(goal) >= 0 {
 			done()
 		}
 		page, at = append(page, b), b.At
 		return ctx.Err()
 	})
 	if ctx.Err() != nil {
-		return page, watch.Err()
+		return page, parent.Err()
 	}
 	return page, err
 }

@@ -20,7 +20,7 @@ import (
 // A watch reads the node's own log, as a replica's session does, but only up to the commit point.
 // So everything that it delivers is on every member of the in-sync set. After a failover the new
 // primary has it too, and a position is valid on all members. A watch needs no buffer of its own: a
-// slow consumer falls behind the ring, and gets a GapError.
+// slow consumer falls behind the log, and gets a GapError.
 //
 // The log is replaced when the node takes over another node's data. It loses its tail when a
 // failover has dropped that. So a watch looks at the state and the history before and after each
@@ -35,11 +35,12 @@ type Event struct {
 	ExpiresAt int64 // Unix ms; 0: never
 	Deleted   bool
 	Reset     bool     // of Follow: a new copy begins
-	Complete  bool     // of Follow: the copy is whole
+	Complete  bool     // of Follow: the copy is complete
 	CutOff    bool     // with Progress: the watch would not hear of a change now
 	Next      Position // where a watch goes on after this event
 
-	// Key and Value are parts of a log or a backlog, and are copied when the event is yielded.
+	// lent means that Key and Value point into a log or a backlog. They are copied when the event
+	// is yielded.
 	lent bool
 }
 
@@ -57,7 +58,7 @@ type Position struct {
 // Options tell what a watch covers and yields.
 type Options struct {
 	// If Progress is not 0, a watch also yields events without a key, about that often. They tell
-	// how far it has come. None is yielded if that is no news, unless the watch is cut off.
+	// its position. None is yielded if that has not changed, unless the watch is cut off.
 	Progress  time.Duration
 	KeysOnly  bool
 	AllGroups bool
@@ -87,56 +88,56 @@ func (e *GapError) Error() string {
 // Is makes a GapError match ErrVersionGone.
 func (e *GapError) Is(target error) bool { return target == kverr.ErrVersionGone }
 
-// A watch decodes so many bytes of log at a time, and stops at so many events. A single entry may
-// have more of both.
+// A watch reads at most readBytes bytes of log per step, and stops decoding at readEvents events.
+// A single entry may exceed both.
 const (
-	watchRead   = 64 << 10
-	watchEvents = 64
+	readBytes  = 64 << 10
+	readEvents = 64
 )
 
 // watch is the state of a running watch.
 type watch struct {
-	n        *Service
-	prefix   []byte
-	keysOnly bool
-	from     Position
-	only     cluster.GroupID // of a feed: the group that the node must be in
-	view     uint64          // of a feed: the version of the view that it has last looked at
-	born     cluster.SlotSet // the slots that the group took along from another one
-	given    splitNote       // what the last entry has noted, until that is told
-	begun    bool            // from was found in the log
-	passed   int64           // bytes of log that were decoded
-	group    cluster.GroupID
-	at       cluster.LSN     // everything up to this LSN was delivered
-	skip     int             // this many records of the next entry were delivered too
-	part     cluster.Version // version of that entry; zero if skip is 0
-	last     cluster.Version // version of the record at at; zero before the first one
-	tell     cluster.LSN     // of a feed: it does not sleep before it has come so far
-	log      replog.Reader
-	footing  footing // of the last read; zero if that could not check the position
-	busy     bool    // the last entries had events, or the watch could not sleep
-	nap      nap     // guarded by sleepers.mu while the watch sleeps
+	svc       *Service
+	prefix    []byte
+	keysOnly  bool
+	from      Position
+	only      cluster.GroupID // of a feed: the group that the node must be in
+	view      uint64          // of a feed: the version of the view that it has last looked at
+	born      cluster.SlotSet // the slots that the group took along from another one
+	split     splitMarker     // the split that the last entry marks, until that is reported
+	begun     bool            // from was found in the log
+	passed    int64           // bytes of log that were decoded
+	group     cluster.GroupID
+	at        cluster.LSN     // everything up to this LSN was delivered
+	skip      int             // this many records of the next entry were delivered too
+	part      cluster.Version // version of that entry; zero if skip is 0
+	last      cluster.Version // version of the record at at; zero before the first one
+	tell      cluster.LSN     // of a feed: it does not go idle before this LSN
+	cursor    replog.Reader
+	readState readState // of the last read; zero if that could not check the position
+	busy      bool      // the last entries had events, or the watch could not go idle
+	span      idleSpan  // guarded by idleWatches.mu while the watch is idle
 	// leased is closed when there may be a lease again. It is nil if the lease was not missing.
 	leased <-chan struct{}
 	recs   []record.Record
 }
 
-func (n *Service) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
-	return &watch{n: n, prefix: prefix, from: from, keysOnly: keysOnly,
-		log: replog.Reader{Wake: make(chan struct{}, 1)}}
+func (svc *Service) newWatch(prefix []byte, from Position, keysOnly bool) *watch {
+	return &watch{svc: svc, prefix: prefix, from: from, keysOnly: keysOnly,
+		cursor: replog.Reader{Wake: make(chan struct{}, 1)}}
 }
 
-func (w *watch) close() { w.n.ring.Forget(&w.log) }
+func (w *watch) close() { w.svc.log.Forget(&w.cursor) }
 
 // errConsumerLeft ends a watch whose consumer has left its loop.
 var errConsumerLeft = errors.New("the consumer has stopped")
 
 // events returns the sequence of what run yields, followed by the error that ended it.
-func (n *Service) events(
+func (svc *Service) events(
 	ctx context.Context, run func(context.Context, func(Event) bool) error,
 ) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		ctx, end := n.tasks.UntilCancel(ctx)
+		ctx, end := svc.tasks.UntilCancel(ctx)
 		defer end()
 		err := run(ctx, func(e Event) bool {
 			if e.lent {
@@ -153,19 +154,19 @@ func (n *Service) events(
 // Watch yields the changes to keys with a prefix, in the order of the log, as they are committed.
 // It ends when ctx ends, when the node cannot go on, or when the caller stops. If there is an
 // error, it is the last thing that is yielded.
-func (n *Service) Watch(
+func (svc *Service) Watch(
 	ctx context.Context, prefix []byte, from Position, o Options,
 ) iter.Seq2[Event, error] {
-	return n.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
+	return svc.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
 		prefix, from := bytes.Clone(prefix), from
-		if !o.AllGroups && from.Places == nil && !n.cfg.SpansGroups() {
-			w := n.newWatch(prefix, from, o.KeysOnly)
+		if !o.AllGroups && from.Places == nil && !svc.cfg.SpansGroups() {
+			w := svc.newWatch(prefix, from, o.KeysOnly)
 			if err := w.run(ctx, o, yield); err != errSpans {
 				return err
 			}
 			from = w.position()
 		}
-		return n.watchGroups(ctx, prefix, from, o, yield)
+		return svc.watchGroups(ctx, prefix, from, o, yield)
 	})
 }
 
@@ -175,7 +176,7 @@ func (w *watch) run(ctx context.Context, o Options, yield func(Event) bool) erro
 	var told Event
 	for tick := time.Tick(o.Progress); ctx.Err() == nil; {
 		events, due, err := w.poll(ctx, tick)
-		if err == nil && due && len(events) == 0 && w.given.to.IsZero() {
+		if err == nil && due && len(events) == 0 && w.split.to.IsZero() {
 			cutOff := o.Progress > 0 && w.isCutOff()
 			if cutOff || told.CutOff || w.last != told.Version {
 				events = []Event{{Version: w.last, CutOff: cutOff, Next: w.position()}}
@@ -186,10 +187,10 @@ func (w *watch) run(ctx context.Context, o Options, yield func(Event) bool) erro
 				return errConsumerLeft
 			}
 		}
-		if ctx.Err() == nil && w.n.cfg.SpansGroups() { // the level has risen
+		if ctx.Err() == nil && w.svc.cfg.SpansGroups() { // the level has risen
 			return errSpans
 		}
-		if err := cmp.Or(err, w.tellSplit(ctx)); err != nil {
+		if err := cmp.Or(err, w.reportSplit(ctx)); err != nil {
 			return err
 		}
 	}
@@ -197,7 +198,7 @@ func (w *watch) run(ctx context.Context, o Options, yield func(Event) bool) erro
 }
 
 // poll waits until the watch has begun or moved, and returns the events on the way. It also returns
-// after a sleep, and at a tick; then due is set.
+// after the watch was idle, and at a tick. due means that the position is to be reported.
 func (w *watch) poll(
 	ctx context.Context, tick <-chan time.Time,
 ) (events []Event, due bool, err error) {
@@ -210,7 +211,7 @@ func (w *watch) poll(
 			}
 		}
 		if at := w.at; w.begun {
-			if events, err = w.next(); err != nil || w.at != at || !w.given.to.IsZero() {
+			if events, err = w.next(); err != nil || w.at != at || !w.split.to.IsZero() {
 				w.busy = len(events) > 0
 				select {
 				case <-tick:
@@ -223,30 +224,30 @@ func (w *watch) poll(
 		if w.begun && w.takeView() {
 			return nil, true, nil
 		}
-		slept := false
+		wasIdle := false
 		if w.busy || !w.begun {
 			due = w.wait(ctx, s)
 		} else {
-			slept, due = w.sleep(ctx, s)
-			w.busy = !slept
+			wasIdle, due = w.waitIdle(ctx, s)
+			w.busy = !wasIdle
 		}
 		if ctx.Err() != nil {
 			return nil, false, context.Cause(ctx)
 		}
-		if due || slept {
+		if due || wasIdle {
 			return nil, due, nil
 		}
 	}
 }
 
-// signals end the wait of a watch. It gets them before it looks, so that it misses none.
+// signals end the wait of a watch. It gets them before it reads, so that it misses none.
 type signals struct {
 	moved, committed <-chan struct{}
 	tick             <-chan time.Time
 }
 
 func (w *watch) signals(tick <-chan time.Time) signals {
-	return signals{w.n.state.Moved.Wait(), w.n.ring.Commits.Wait(), tick}
+	return signals{w.svc.state.Moved.Wait(), w.svc.log.Commits.Wait(), tick}
 }
 
 // wait waits until there may be more to read, and reports whether a tick came first.
@@ -254,7 +255,7 @@ func (w *watch) wait(ctx context.Context, s signals) (due bool) {
 	select {
 	case <-s.moved:
 	case <-s.committed:
-	case <-w.log.Wake:
+	case <-w.cursor.Wake:
 	case <-w.leased:
 	case <-s.tick:
 		return true
@@ -274,10 +275,10 @@ func (w *watch) position() Position {
 	return Position{From: FromVersion, Version: w.last}
 }
 
-// begin finds the place in the log where the watch begins. It returns false while this node cannot
-// tell.
+// begin finds the place in the log where the watch begins. It returns false while this node does
+// not know that yet.
 func (w *watch) begin(from Position) (bool, error) {
-	s := w.n.state.Load()
+	s := w.svc.state.Load()
 	switch s.Machine.State {
 	case replica.Opening:
 		return false, nil
@@ -291,8 +292,8 @@ func (w *watch) begin(from Position) (bool, error) {
 	if !ok {
 		return false, nil
 	}
-	h := w.n.engine.Base().History
-	w.born = w.n.coord.View().Groups[w.group].Birth.Slots
+	h := w.svc.engine.Base().History
+	w.born = w.svc.coord.View().Groups[w.group].Birth.Slots
 	switch from.From {
 	case FromStart:
 		if !w.only.IsZero() {
@@ -324,9 +325,11 @@ func (w *watch) begin(from Position) (bool, error) {
 	return true, nil
 }
 
+const hintWatchAtMember = "watch, from the last position, on a member of the group"
+
 // stopped returns why a node that is in no group, has failed or is closed has nothing to watch.
 func (w *watch) stopped(s *state.Snapshot) error {
-	e := &kverr.OpError{Op: "watch", Hint: "watch, from the last position, on a member of the group"}
+	e := &kverr.OpError{Op: "watch", Hint: hintWatchAtMember}
 	switch s.Machine.State {
 	case replica.Failed:
 		e.Err = kverr.Both(kverr.ErrStorage, s.Cause)
@@ -338,10 +341,10 @@ func (w *watch) stopped(s *state.Snapshot) error {
 	return e
 }
 
-// again makes the watch look once more without waiting.
+// again ends the present or the next wait of the watch.
 func (w *watch) again() {
 	select {
-	case w.log.Wake <- struct{}{}:
+	case w.cursor.Wake <- struct{}{}:
 	default:
 	}
 }
