@@ -226,13 +226,14 @@ func (g *Term) Entering() bool {
 }
 
 // FindLacking reports whether a required member holds less than it has acknowledged, or less than
-// earlier terms have committed. Its acknowledgements then count no more, and it is a laggard until
-// it has caught up.
+// earlier reigns have committed. Its acknowledgements then count no more, and it is a laggard until
+// it has caught up. A member outside the set, such as a recalled one, need not hold what was
+// committed without it.
 func (g *Term) FindLacking(id cluster.MemberID, holds, committed cluster.LSN) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := g.required[id]
-	if r == nil || r.lacks || holds >= max(r.acked, committed) {
+	if r == nil || r.lacks || holds >= r.acked && (holds >= committed || !r.inView) {
 		return false
 	}
 	r.acked, r.lacks = 0, true

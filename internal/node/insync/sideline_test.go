@@ -67,17 +67,37 @@ type reportsDelays struct {
 
 func (r reportsDelays) Delays() cluster.Delays { return r.delays }
 
-// The primary has died while S was sidelined. Its successor acknowledges nothing alone.
+// startsAlone returns a reign that has only P in its set, on a host with the delay own. S is starved.
+func startsAlone(t *testing.T, own time.Duration, out ...cluster.MemberID) (*Term, cluster.Group) {
+	group := groupOf(1)
+	for _, m := range out {
+		group.Members = append(group.Members, cluster.Member{MemberID: m})
+	}
+	d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{"S": time.Second}}
+	g := testReign(t, group, 5)
+	g.RecallAtStart(cluster.View{Level: cluster.ServiceLevel}, group,
+		&config.Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
+	return g, group
+}
+
+// The primary R has died while S was sidelined. Its successor acknowledges nothing alone.
 func TestNewReignRecallsAStarvedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for own, want := range map[time.Duration]bool{0: true, time.Second: false} {
-			d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{"S": time.Second}}
-			g := testReign(t, withoutS(1), 5)
-			g.RecallAtStart(cluster.View{Level: cluster.ServiceLevel}, withoutS(1),
-				&config.Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
-			if g.Requires(mS) != want {
+			if g, _ := startsAlone(t, own, mR, mS); g.Requires(mS) != want {
 				t.Errorf("with a delay of %v here, S is required: %v", own, !want)
 			}
+		}
+	})
+}
+
+// Writers did not wait for S, so it may hold less than was committed. It has lost nothing.
+func TestRecalledMemberMayBeBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, group := startsAlone(t, 0, mR, mS)
+		g.FindLacking(mS, 3, 5)
+		if !g.DropLaggards(group, g.Laggards(time.Now(), time.Second, cluster.Delays{}), time.Now()) {
+			t.Error("writers do not wait for S")
 		}
 	})
 }
