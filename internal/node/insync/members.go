@@ -100,12 +100,13 @@ func (g *Term) Admits(id cluster.MemberID) bool {
 	return r != nil && (r.inView || r.growing)
 }
 
-// Counts reports whether the latest view that this term has seen shows the member in sync.
+// Counts reports whether the member is a copy: the latest view that this reign has seen shows it in
+// sync, and it is not known to have lost records.
 func (g *Term) Counts(id cluster.MemberID) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r := g.required[id]
-	return r != nil && r.inView
+	return r != nil && r.inView && !r.lacks
 }
 
 // Reached reports whether a required member's base has reached lsn.

@@ -101,3 +101,17 @@ func TestRecalledMemberMayBeBehind(t *testing.T) {
 		}
 	})
 }
+
+// The disk of R was put back while S is sidelined. R must not be able to lead until S is back.
+func TestLackingMemberDoesNotWaitForItsStandIn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := testReign(t, withoutS(2, mR), 5)
+		g.Sideline(mS, 2)
+		g.Ack(mR, 5, epoch0)
+		g.FindLacking(mR, 3, 0)
+		g.DropLaggards(withoutS(2, mR), g.Laggards(epoch0, time.Second, cluster.Delays{}), epoch0)
+		if g.Counts(mR) || !g.Requires(mS) {
+			t.Errorf("R counts: %v, S is required: %v", g.Counts(mR), g.Requires(mS))
+		}
+	})
+}
