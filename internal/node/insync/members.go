@@ -184,7 +184,7 @@ func (g *Term) IsGone(id cluster.MemberID) bool {
 func (g *Term) Expects() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.inSync.Load() > 1 || len(g.gone) > 0
+	return g.inSync.Load() > 1 || len(g.gone) > 0 || len(g.sidelined) > 0
 }
 
 // Laggards returns the required members that hold up the commit point: those that lack some of the

@@ -164,7 +164,8 @@ func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
 // RecallAtStart makes a new term wait for the members that its predecessor has probably sidelined,
 // if the set is too small without them.
 func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
-	if v.Level < cluster.ServiceLevel || Hosts(group) >= Least(group, cfg.MinInSync) {
+	least := Least(group, cfg.MinInSync)
+	if v.Level < cluster.ServiceLevel || len(group.Members) <= least || Hosts(group) >= least {
 		return
 	}
 	d := HostDelays{cfg.ID.Host(), cfg.Delays()}

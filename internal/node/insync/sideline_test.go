@@ -115,3 +115,15 @@ func TestLackingMemberDoesNotWaitForItsStandIn(t *testing.T) {
 		}
 	})
 }
+
+// A host may die of its load. Writers must not wait for it until LagTimeout.
+func TestNewReignDoesNotWaitForADeadStarvedMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if g, _ := startsAlone(t, 0, mS); g.Requires(mS) {
+			t.Error("S is recalled, although a group of two sidelines nobody")
+		}
+		if g, _ := startsAlone(t, 0, mR, mS); !g.Expects() {
+			t.Error("nobody looks whether S is gone")
+		}
+	})
+}
