@@ -202,3 +202,16 @@ func TestStarvedHostIsGivenNoGroupBack(t *testing.T) {
 		c.finds("b", "InSync:true")
 	})
 }
+
+// The primary may close right after its hand-over. So its successor must know whom to recall.
+func TestSidelinedReplicaOutlastsAHandOver(t *testing.T) {
+	withLoadedHosts(t, nil, func(c *loaded) {
+		primary, other, slow := c.roles()
+		c.lasts(3*time.Second, delayOf{slow: starvedDelay})
+		must(c.T, c.up[primary].Node().HandOver(c.within(time.Minute), other))
+		time.Sleep(time.Second)
+		c.inSync(other, primary)
+		c.lasts(11*time.Second, nil)
+		c.inSync(other, primary, slow)
+	})
+}

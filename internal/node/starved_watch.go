@@ -81,6 +81,11 @@ func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	}
 	if w.reign != r {
 		w.reign, w.process = r, map[cluster.MemberID]cluster.Incarnation{}
+		for _, m := range g.Members {
+			if r.KeepsOut(m.MemberID) { // see RecallAtStart
+				w.process[m.MemberID] = v.Nodes[m.Node].Incarnation
+			}
+		}
 	}
 	w.welcome(s)
 	w.sideline(s)

@@ -100,7 +100,7 @@ func (g *Term) Admits(id cluster.MemberID) bool {
 	return r != nil && (r.inView || r.growing)
 }
 
-// Counts reports whether the member is a copy: the latest view that this reign has seen shows it in
+// Counts reports whether the member is a copy: the latest view that this term has seen shows it in
 // sync, and it is not known to have lost records.
 func (g *Term) Counts(id cluster.MemberID) bool {
 	g.mu.Lock()
@@ -227,7 +227,7 @@ func (g *Term) Entering() bool {
 }
 
 // FindLacking reports whether a required member holds less than it has acknowledged, or less than
-// earlier reigns have committed. Its acknowledgements then count no more, and it is a laggard until
+// earlier terms have committed. Its acknowledgements then count no more, and it is a laggard until
 // it has caught up. A member outside the set, such as a recalled one, need not hold what was
 // committed without it.
 func (g *Term) FindLacking(id cluster.MemberID, holds, committed cluster.LSN) bool {

@@ -161,19 +161,20 @@ func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
 	return want
 }
 
-// RecallAtStart makes a new term wait for the members that its predecessor has probably sidelined,
-// if the set is too small without them.
+// RecallAtStart takes over the members that the term before has probably sidelined. Writers wait
+// for them if the set is too small without them, now or later.
 func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
 	least := Least(group, cfg.MinInSync)
-	if v.Level < cluster.ServiceLevel || len(group.Members) <= least || Hosts(group) >= least {
+	if v.Level < cluster.ServiceLevel || len(group.Members) <= least {
 		return
 	}
 	d := HostDelays{cfg.ID.Host(), cfg.Delays()}
 	for _, m := range group.Members {
 		if !m.InSync && !m.Joining && d.StandsOut(m.Node, cfg.ID) {
-			g.Recall(m.MemberID, time.Now())
+			g.Sideline(m.MemberID, least)
 		}
 	}
+	g.recallFor(group, nil, time.Now())
 }
 
 // HostDelays are the scheduling delays as one host knows them.

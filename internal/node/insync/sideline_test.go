@@ -67,7 +67,7 @@ type reportsDelays struct {
 
 func (r reportsDelays) Delays() cluster.Delays { return r.delays }
 
-// startsAlone returns a reign that has only P in its set, on a host with the delay own. S is starved.
+// startsAlone returns a term that has only P in its set, on a host with the delay own. S is starved.
 func startsAlone(t *testing.T, own time.Duration, out ...cluster.MemberID) (*Term, cluster.Group) {
 	group := groupOf(1)
 	for _, m := range out {
@@ -125,5 +125,20 @@ func TestNewReignDoesNotWaitForADeadStarvedMember(t *testing.T) {
 		if g, _ := startsAlone(t, 0, mR, mS); !g.Expects() {
 			t.Error("nobody looks whether S is gone")
 		}
+	})
+}
+
+// R has handed over while S was sidelined, and closes. Its successor acknowledges nothing alone.
+func TestNewReignRecallsAStarvedMemberLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := cluster.Delays{Hosts: map[string]time.Duration{"S": time.Second}}
+		g := testReign(t, withoutS(1, mR), 5)
+		g.RecallAtStart(cluster.View{Level: cluster.ServiceLevel}, withoutS(1, mR),
+			&config.Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
+		if g.Requires(mS) {
+			t.Error("writers wait for S without need")
+		}
+		g.Observe(withoutS(2), epoch0)
+		isWaiting(t, waiting(t.Context(), g, 5))
 	})
 }
