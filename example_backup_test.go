@@ -118,8 +118,7 @@ func ExampleAdopt() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	// Without Adopt the slots would begin empty.
-	adopted, err := n.AssignSlots(ctx, result.Slots, kv.Adopt())
+	adopted, err := n.AssignSlots(ctx, result.Slots, kv.Adopt()) // without Adopt the slots would begin empty
 	if err != nil {
 		log.Fatal(err)
 	}
