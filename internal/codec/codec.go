@@ -6,20 +6,34 @@ import (
 	"fmt"
 )
 
-// ErrMalformed is what the error of every malformed message matches.
+// ErrMalformed is matched by the error of every malformed message.
 var ErrMalformed = errors.New("malformed message")
 
 // Encoder appends the fields of a message. The zero value is ready.
 type Encoder struct{ B []byte }
 
-func (e *Encoder) U8(v uint8)       { e.B = append(e.B, v) }
-func (e *Encoder) U16(v uint16)     { e.B = binary.LittleEndian.AppendUint16(e.B, v) }
-func (e *Encoder) U64(v uint64)     { e.B = binary.LittleEndian.AppendUint64(e.B, v) }
-func (e *Encoder) Uvarint(v uint64) { e.B = binary.AppendUvarint(e.B, v) }
-func (e *Encoder) ID(v [16]byte)    { e.B = append(e.B, v[:]...) }
-func (e *Encoder) Bytes(v []byte)   { e.Uvarint(uint64(len(v))); e.B = append(e.B, v...) }
-func (e *Encoder) Text(v string)    { e.Uvarint(uint64(len(v))); e.B = append(e.B, v...) }
+// U8 appends a byte.
+func (e *Encoder) U8(v uint8) { e.B = append(e.B, v) }
 
+// U16 appends two bytes.
+func (e *Encoder) U16(v uint16) { e.B = binary.LittleEndian.AppendUint16(e.B, v) }
+
+// U64 appends eight bytes.
+func (e *Encoder) U64(v uint64) { e.B = binary.LittleEndian.AppendUint64(e.B, v) }
+
+// Uvarint appends a number of variable length.
+func (e *Encoder) Uvarint(v uint64) { e.B = binary.AppendUvarint(e.B, v) }
+
+// ID appends 16 bytes.
+func (e *Encoder) ID(v [16]byte) { e.B = append(e.B, v[:]...) }
+
+// Bytes appends a length and that many bytes.
+func (e *Encoder) Bytes(v []byte) { e.Uvarint(uint64(len(v))); e.B = append(e.B, v...) }
+
+// Text is Bytes for a string.
+func (e *Encoder) Text(v string) { e.Uvarint(uint64(len(v))); e.B = append(e.B, v...) }
+
+// Bool appends 0 or 1.
 func (e *Encoder) Bool(v bool) {
 	if v {
 		e.U8(1)
@@ -28,13 +42,14 @@ func (e *Encoder) Bool(v bool) {
 	}
 }
 
-// Decoder reads the fields of a message. After the first fault, every field reads as zero, and err
+// Decoder reads the fields of a message. After the first fault, every field reads as zero, and Err
 // has the fault. The decoder never allocates more than the length of the message.
 type Decoder struct {
 	B   []byte
 	Err error
 }
 
+// Fail marks the message as malformed. Only the first fault is kept.
 func (d *Decoder) Fail(what string) {
 	if d.Err == nil {
 		d.Err = fmt.Errorf("%w: %s", ErrMalformed, what)
@@ -42,16 +57,18 @@ func (d *Decoder) Fail(what string) {
 	d.B = nil
 }
 
+// Take returns the next n bytes, as a part of the message.
 func (d *Decoder) Take(n int) []byte {
 	if n < 0 || len(d.B) < n {
 		d.Fail("cut short")
 		return nil
 	}
-	v := d.B[:n:n] // whoever appends to it must not reach what follows
+	v := d.B[:n:n] // an append to it must not overwrite what follows
 	d.B = d.B[n:]
 	return v
 }
 
+// U8 reads a byte.
 func (d *Decoder) U8() uint8 {
 	if v := d.Take(1); v != nil {
 		return v[0]
@@ -59,6 +76,7 @@ func (d *Decoder) U8() uint8 {
 	return 0
 }
 
+// U16 reads two bytes.
 func (d *Decoder) U16() uint16 {
 	if v := d.Take(2); v != nil {
 		return binary.LittleEndian.Uint16(v)
@@ -66,6 +84,7 @@ func (d *Decoder) U16() uint16 {
 	return 0
 }
 
+// U64 reads eight bytes.
 func (d *Decoder) U64() uint64 {
 	if v := d.Take(8); v != nil {
 		return binary.LittleEndian.Uint64(v)
@@ -73,6 +92,7 @@ func (d *Decoder) U64() uint64 {
 	return 0
 }
 
+// Uvarint reads a number of variable length.
 func (d *Decoder) Uvarint() uint64 {
 	v, n := binary.Uvarint(d.B)
 	if n <= 0 {
@@ -83,11 +103,13 @@ func (d *Decoder) Uvarint() uint64 {
 	return v
 }
 
+// ID reads 16 bytes.
 func (d *Decoder) ID() (v [16]byte) {
 	copy(v[:], d.Take(16))
 	return v
 }
 
+// Bool reads 0 or 1.
 func (d *Decoder) Bool() bool {
 	switch d.U8() {
 	case 0:
@@ -109,6 +131,7 @@ func (d *Decoder) Bytes() []byte {
 	return d.Take(int(n))
 }
 
+// Text is Bytes for a string. It returns a copy.
 func (d *Decoder) Text() string { return string(d.Bytes()) }
 
 // End returns the error of a message after its last field was read. Bytes that are left over are an

@@ -16,13 +16,13 @@ var (
 	ErrNoOwner           = errors.New("nobody serves the slot")
 	ErrRecovering        = errors.New("replica is recovering")
 	ErrFenced            = errors.New("primary without a lease")
-	ErrNoQuorum          = errors.New("coordinator does not decide")
+	ErrNoQuorum          = errors.New("coordinator has no quorum or did not answer")
 	ErrBusy              = errors.New("another operation is under way")
 	ErrNotEnoughReplicas = errors.New("not enough members in sync")
 	ErrUnconfirmed       = errors.New("outcome unknown")
 	ErrTooLarge          = errors.New("too large")
 	ErrEmptyKey          = errors.New("empty key")
-	ErrFull              = errors.New("no room left")
+	ErrFull              = errors.New("out of space")
 	ErrStorage           = errors.New("storage failed")
 	ErrVersionGone       = errors.New("version is not in this history")
 	ErrClosed            = errors.New("node is closed")
@@ -108,11 +108,11 @@ func Both(kind, cause error) error {
 // requests and does not answer them.
 var ErrHangs = errors.New("its process does not answer")
 
-// ErrNoPrimary marks the error of a request that did not reach a serving primary. requestRetry waits
-// for one and tries again.
+// ErrNoPrimary marks the error of a request that did not reach a serving primary. Package serve
+// waits for one and tries again.
 var ErrNoPrimary = errors.New("no primary can be reached")
 
-// Without returns what is left of an error when one that it matches has turned out to be wrong.
+// Without returns err without the parts that match wrong, or nil if nothing is left.
 func Without(err, wrong error) error {
 	if !errors.Is(err, wrong) {
 		return err

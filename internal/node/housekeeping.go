@@ -14,9 +14,7 @@ import (
 // housekeep expires entries while this node is primary, drops old tombstones, and frees memory that
 // only bursts of writes need. It also starts eviction, and keeps track of starvation.
 func (n *Node) housekeep(ctx context.Context) error {
-	if c, ok := n.Requests.Cache(); ok {
-		n.tasks.Go(func(ctx context.Context) { n.Requests.KeepSpace(ctx, c) })
-	}
+	n.tasks.Go(n.Requests.KeepSpace)
 	const every = 250 * time.Millisecond
 	var rest time.Time // no search for expired entries before this time
 	passed := 0

@@ -55,9 +55,9 @@ func (n *Node) describe() survey.Node {
 	if s.Sync.Running {
 		d.Sync = &survey.Sync{Percent: s.Sync.Percent, Left: s.Sync.ETA}
 	}
-	if c, ok := n.Requests.Cache(); ok {
+	if c, ok := n.cfg.Cache(); ok {
 		u := c.Usage()
-		if d.Kept, d.Limit = u.Kept, c.Limit; u.Evictable == 0 {
+		if d.Kept, d.Limit = u.Kept, c.Budget().Limit(); u.Evictable == 0 {
 			d.Kept = c.Held() - u.Tombstones // with the index
 		}
 	}

@@ -25,8 +25,8 @@ type KeyPage struct {
 
 // ByKey reads a page in key order. The page may be empty and yet have a cursor.
 func ByKey(ctx context.Context, s Store, q KeyQuery) (KeyPage, error) {
-	p := keyPager{filling{store: s, room: q.Query}, q.Slots}
-	for !p.room.IsEmpty() {
+	p := keyPager{filling{store: s, left: q.Query}, q.Slots}
+	for !p.left.IsEmpty() {
 		keys, cursor, err := p.fromIndex(ctx)
 		if errors.Is(err, storage.ErrNoIndex) {
 			keys, cursor, err = p.fromSlots(ctx)
@@ -47,28 +47,28 @@ func ByKey(ctx context.Context, s Store, q KeyQuery) (KeyPage, error) {
 			// The caller may change the keys that it gets.
 			return KeyPage{p.entries, bytes.Clone(cursor)}, nil
 		}
-		p.room.Range = p.room.After(cursor, p.room.Reverse)
+		p.left.Range = p.left.After(cursor, p.left.Reverse)
 	}
 	return KeyPage{Entries: p.entries}, nil
 }
 
-// keyPager is a page in key order. The range of its room is what it has not read yet.
+// keyPager is a page in key order. Its left.Range is what it has not read yet.
 type keyPager struct {
 	filling
 	slots cluster.SlotSet
 }
 
-// fromIndex returns as many of the next keys as the page has room for. cursor is the last key that
+// fromIndex returns as many of the next keys as fit into the page. cursor is the last key that
 // it has passed, or nil if there are no more.
 func (p *keyPager) fromIndex(ctx context.Context) (_ []storage.Key, cursor []byte, err error) {
 	var l keyList
-	err = p.store.Keys(ctx, p.room.Range, p.room.Reverse, func(key []byte) bool {
+	err = p.store.Keys(ctx, p.left.Range, p.left.Reverse, func(key []byte) bool {
 		if slot := cluster.KeySlot(key); p.slots.Has(slot) {
 			l.add(slot, key)
 		} else {
 			p.skipped++
 		}
-		if len(l.keys) >= p.room.Limit || l.bytes >= p.room.Bytes || p.skipped >= maxSkipped {
+		if len(l.keys) >= p.left.Limit || l.bytes >= p.left.Bytes || p.skipped >= maxSkipped {
 			cursor = bytes.Clone(key)
 		}
 		return cursor == nil
@@ -79,7 +79,7 @@ func (p *keyPager) fromIndex(ctx context.Context) (_ []storage.Key, cursor []byt
 // fromSlots is fromIndex while a disk builds its index. It reads the first keys of every slot. Once
 // it has enough, it asks the other slots only for keys that come before the last of these.
 func (p *keyPager) fromSlots(ctx context.Context) (keys []storage.Key, cursor []byte, err error) {
-	q, size := p.room, 0
+	q, size := p.left, 0
 	q.KeysOnly = true
 	for slot := range p.slots.All() {
 		if p.store.Count(slot) == 0 {

@@ -37,7 +37,7 @@ const (
 // fast if few match, because all of them have to be read and sorted by slot. Nobody knows
 // beforehand which case it is. So the two take turns, with growing shares, until one has ended.
 func BySlot(ctx context.Context, s Store, q SlotQuery) (SlotPage, error) {
-	w := walk{filling: filling{store: s, room: q.Query}, q: &q, next: q.First, cursor: q.Cursor}
+	w := walk{filling: filling{store: s, left: q.Query}, q: &q, next: q.First, cursor: q.Cursor}
 	found := candidates{rest: q.Range, failed: q.First == q.Last || q.IsAll()}
 	// An index in memory is built at its first use. The first slot may show that there is no need.
 	indexTurn := !found.failed && s.Index().State == storage.IndexReady
@@ -101,7 +101,7 @@ func (w *walk) endsBefore(c *candidates) bool {
 	if got == 0 {
 		return false
 	}
-	slotsLeft := int64(passed) * int64(min(w.room.Limit, 1<<30)) / int64(got)
+	slotsLeft := int64(passed) * int64(min(w.left.Limit, 1<<30)) / int64(got)
 	keysLeft := int64(got)*cluster.NumSlots/int64(passed) - int64(c.passed)
 	return slotsLeft < keysLeft/keysPerSlot
 }
@@ -110,7 +110,7 @@ func (w *walk) endsBefore(c *candidates) bool {
 func (w *walk) slots(n int) error {
 	for ; n > 0 && w.goesOn(); n-- {
 		if slot := cluster.Slot(w.next); w.store.Count(slot) > 0 {
-			q := w.room
+			q := w.left
 			q.Range = q.After(w.cursor, q.Reverse)
 			entries, more, err := w.store.Select(slot, q)
 			if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// tagKeys: after so many keys in a row with one {tag}, it is cheaper to read their slot.
+	// After tagKeys keys in a row with one {tag}, it is cheaper to read their slot.
 	tagKeys = 32
 	// maxCandidateBytes bounds the keys that one page keeps. Beyond it the page walks the slots.
 	maxCandidateBytes = 4 << 20

@@ -42,7 +42,7 @@ type MergeQuery struct {
 const (
 	// groupsAtOnce is how many groups a scan asks at the same time.
 	groupsAtOnce = 16
-	// pagesAhead: all groups together are asked for about so many full pages at a time.
+	// pagesAhead is about how many full pages all groups together are asked for at a time.
 	pagesAhead = 8
 	// smallPage is what a group is asked for, however many groups there are.
 	smallPage = 16
@@ -70,7 +70,7 @@ type part[T any] struct {
 	cursor []byte        // of its last answer; nil before the first
 	done   bool          // it has no more
 	limit  int           // of its last request
-	low    int           // it is asked again when it has at most so many items
+	low    int           // it is asked again when it has at most this many items
 }
 
 type merger[T any] struct {
@@ -173,7 +173,9 @@ func (m *merger[T]) take() (out []T) {
 	if runs > 1 {
 		m.sort(out)
 	}
-	m.parts = slices.DeleteFunc(m.parts, func(p *part[T]) bool { return p.done && len(p.items) == 0 })
+	m.parts = slices.DeleteFunc(m.parts, func(p *part[T]) bool {
+		return p.done && len(p.items) == 0
+	})
 	out = out[:min(len(out), m.q.Limit)]
 	m.q.Limit -= len(out)
 	return out
@@ -184,5 +186,7 @@ func (m *merger[T]) compare(item *T, key []byte) int {
 }
 
 func (m *merger[T]) sort(items []T) {
-	sort.Slice(items, func(i, j int) bool { return m.compare(&items[i], m.groups.Key(&items[j])) < 0 })
+	sort.Slice(items, func(i, j int) bool {
+		return m.compare(&items[i], m.groups.Key(&items[j])) < 0
+	})
 }

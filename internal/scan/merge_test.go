@@ -132,7 +132,8 @@ func TestCostOfAMerge(t *testing.T) {
 		{newModel(keysOf("k{a}%04d", 4000), nil), 64, math.MaxInt, 64 + 22, 4000},
 	} {
 		s := newSplitting(d, c.m, page("k", 0), c.groups)
-		if _, err := s.merge(t, c.limit, 256); err != nil || s.asked > c.mostAsked || s.sent > c.mostEntries {
+		if _, err := s.merge(t, c.limit, 256); err != nil || s.asked > c.mostAsked ||
+			s.sent > c.mostEntries {
 			t.Errorf("%d groups, limit %d: %d requests for %d entries: %v",
 				c.groups, c.limit, s.asked, s.sent, err)
 		}

@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// narrowKeys: to look up so many keys costs less than to visit every slot.
+	// Looking up narrowKeys keys costs less than visiting every slot.
 	narrowKeys = 4096
-	// narrowShare: a count by slots in memory reads all records. That costs as much as to look up
-	// one key in so many.
+	// A count by slots in memory reads all records. That costs as much as looking up one key in
+	// narrowShare.
 	narrowShare = 32
-	// smallLimit: a count that ends so early is cheap with the index, however many keys match.
+	// A count that ends at smallLimit is cheap with the index, however many keys match.
 	smallLimit = 64
 )
 
@@ -25,7 +25,7 @@ func Narrow(
 	ctx context.Context, s Store, r storage.Range, limit int, sample cluster.Slot,
 ) (bool, error) {
 	if r.IsAll() {
-		return false, nil // the engine's figures have the answer
+		return false, nil // the engine's stats have the answer
 	}
 	if s.Index().State != storage.IndexReady {
 		if s.Kind() != cluster.MemoryStore {

@@ -39,7 +39,8 @@ func TestBySlotAgainstAModel(t *testing.T) {
 		var got [][]byte
 		for q.First >= 0 && slots.Has(cluster.Slot(q.First)) {
 			p, err := BySlot(t.Context(), m, q)
-			if err != nil || p.Next == q.First && (p.Cursor == nil || bytes.Equal(p.Cursor, q.Cursor)) {
+			if err != nil || p.Next == q.First &&
+				(p.Cursor == nil || bytes.Equal(p.Cursor, q.Cursor)) {
 				t.Fatalf("%+v makes no progress: %v", q, err)
 			}
 			got, q.First, q.Cursor = append(got, keysIn(t, p.Entries, q.Query)...), p.Next, p.Cursor

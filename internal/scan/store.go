@@ -14,26 +14,26 @@ type Store interface {
 	Stats() storage.Stats
 }
 
-// maxSkipped ends a page that has passed so many keys without showing them. A split can leave
+// maxSkipped ends a page that has passed this many keys without showing them. A split can leave
 // millions behind, and one request must not take long.
 const maxSkipped = 4096
 
 // filling is a page that is being filled.
 type filling struct {
 	store   Store
-	room    storage.Query // its Limit and Bytes are what is left
+	left    storage.Query // its Limit and Bytes are what is left
 	entries []storage.Entry
 	skipped int
 }
 
 func (f *filling) full() bool {
-	return f.room.Limit <= 0 || f.room.Bytes <= 0 || f.skipped >= maxSkipped
+	return f.left.Limit <= 0 || f.left.Bytes <= 0 || f.skipped >= maxSkipped
 }
 
 func (f *filling) add(entries []storage.Entry) {
-	f.room.Limit -= len(entries)
+	f.left.Limit -= len(entries)
 	for i := range entries {
-		f.room.Bytes -= len(entries[i].Key) + len(entries[i].Value)
+		f.left.Bytes -= len(entries[i].Key) + len(entries[i].Value)
 	}
 	if f.entries == nil {
 		f.entries = entries
@@ -46,8 +46,8 @@ func (f *filling) add(entries []storage.Entry) {
 func (f *filling) lookUp(keys []storage.Key) (passed int, err error) {
 	for passed < len(keys) && !f.full() {
 		next := keys[passed:]
-		next = next[:min(len(next), f.room.Limit)]
-		entries, read, err := f.store.Lookup(next, f.room.KeysOnly, f.room.Bytes)
+		next = next[:min(len(next), f.left.Limit)]
+		entries, read, err := f.store.Lookup(next, f.left.KeysOnly, f.left.Bytes)
 		if err != nil {
 			return 0, err
 		}

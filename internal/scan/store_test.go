@@ -46,7 +46,9 @@ func newModel(live, gone [][]byte) *model {
 
 // within returns the keys of a range, in a direction.
 func within(keys [][]byte, r storage.Range, reverse bool) [][]byte {
-	keys = keys[sort.Search(len(keys), func(i int) bool { return bytes.Compare(keys[i], r.From) >= 0 }):]
+	keys = keys[sort.Search(len(keys), func(i int) bool {
+		return bytes.Compare(keys[i], r.From) >= 0
+	}):]
 	keys = keys[:sort.Search(len(keys), func(i int) bool { return !r.Has(keys[i]) })]
 	if reverse {
 		keys = slices.Clone(keys)
@@ -179,7 +181,8 @@ func (d dice) bound() []byte {
 
 func (d dice) query() storage.Query {
 	return storage.Query{Range: storage.PrefixRange(d.bound()).Between(d.bound(), d.bound()),
-		Reverse: d.IntN(2) == 0, KeysOnly: d.IntN(2) == 0, Limit: 1 + d.IntN(200), Bytes: 1 + d.IntN(2000)}
+		Reverse: d.IntN(2) == 0, KeysOnly: d.IntN(2) == 0, Limit: 1 + d.IntN(200),
+		Bytes: 1 + d.IntN(2000)}
 }
 
 // run returns neighbouring slots: all, or some.

@@ -15,23 +15,25 @@ type Backoff struct {
 	at       time.Time // earliest start of the next attempt
 }
 
-func (r *Backoff) Failed() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	d := min(r.Max, r.Min<<min(r.failures, 16))
-	r.failures++
-	r.at = time.Now().Add(d/2 + rand.N(d/2+1))
+// Failed records a failed attempt, and sets the pause before the next one.
+func (b *Backoff) Failed() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	d := min(b.Max, b.Min<<min(b.failures, 16))
+	b.failures++
+	b.at = time.Now().Add(d/2 + rand.N(d/2+1))
 }
 
 // Reset resets the backoff: the next attempt counts as the first one.
-func (r *Backoff) Reset() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.failures, r.at = 0, time.Time{}
+func (b *Backoff) Reset() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.failures, b.at = 0, time.Time{}
 }
 
-func (r *Backoff) Left() time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Until(r.at)
+// Left returns how long the next attempt has yet to wait.
+func (b *Backoff) Left() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Until(b.at)
 }

@@ -10,7 +10,7 @@ type Event struct {
 	ch chan struct{}
 }
 
-// Wait returns a channel that the next notify closes.
+// Wait returns a channel that the next Notify closes.
 func (e *Event) Wait() <-chan struct{} {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -20,6 +20,7 @@ func (e *Event) Wait() <-chan struct{} {
 	return e.ch
 }
 
+// Notify wakes all goroutines that wait.
 func (e *Event) Notify() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

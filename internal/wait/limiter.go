@@ -16,6 +16,7 @@ type Limiter struct {
 	free time.Time // when everything that was requested will be paid for
 }
 
+// NewLimiter returns a limiter, or nil if the rate is not positive.
 func NewLimiter(bytesPerSecond int64) *Limiter {
 	if bytesPerSecond <= 0 {
 		return nil
@@ -23,15 +24,19 @@ func NewLimiter(bytesPerSecond int64) *Limiter {
 	return &Limiter{rate: float64(bytesPerSecond)}
 }
 
+// Burst is how far ahead of its rate a Limiter lets callers run.
 const Burst = 125 * time.Millisecond
 
+// Wait waits until n bytes may pass, or ctx ends.
 func (l *Limiter) Wait(ctx context.Context, n int) error {
 	return l.WaitAlive(ctx, n, time.Hour, func() error { return nil })
 }
 
-// WaitAlive is wait for a caller whose peer would take silence for a fault. While it waits, it
+// WaitAlive is Wait for a caller whose peer would take silence for a fault. While it waits, it
 // calls alive at the given interval. If alive returns an error, WaitAlive returns it.
-func (l *Limiter) WaitAlive(ctx context.Context, n int, every time.Duration, alive func() error) (err error) {
+func (l *Limiter) WaitAlive(
+	ctx context.Context, n int, every time.Duration, alive func() error,
+) (err error) {
 	if l == nil || n <= 0 {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// Waiter waits for the commit point, or for what this node's own store has committed, to reach lsn.
+// Waiter waits for the commit point, or for what this node's own store has committed, to reach LSN.
 type Waiter struct {
 	LSN   cluster.LSN
 	Index int // in its heap; -1: in none

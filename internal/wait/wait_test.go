@@ -46,7 +46,9 @@ func TestTasksEndWithWait(t *testing.T) {
 		tasks.Cancel()
 		tasks.Wait()
 		tasks.Go(func(context.Context) { t.Error("a task has begun after Wait") })
-		if err := tasks.Do(func() error { return nil }); !ended || !errors.Is(err, kverr.ErrClosed) {
+		if err := tasks.Do(func() error {
+			return nil
+		}); !ended || !errors.Is(err, kverr.ErrClosed) {
 			t.Errorf("the task has ended: %v; Do returns %v", ended, err)
 		}
 	})

@@ -114,7 +114,7 @@ func (c *Client) watch(ctx context.Context) {
 }
 
 // listen watches the peer while callers wait for answers, or while it hangs. It returns true if the
-// peer hangs and is no longer a primary: waiting for it is in vain.
+// peer hangs and is no longer a primary: waiting for it is useless.
 func (c *Client) listen(ctx context.Context) bool {
 	lease := c.cfg.Lease()
 	least := max(lease/4, time.Millisecond)

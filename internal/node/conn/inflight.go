@@ -16,11 +16,13 @@ type Inflight struct {
 	idle   wait.Event
 }
 
+// Begin counts a request that has arrived.
 func (s *Inflight) Begin() {
 	s.n.Add(1)
 	s.begun.Add(1)
 }
 
+// End counts a request that was answered or dropped.
 func (s *Inflight) End() {
 	if s.n.Add(-1) == 0 {
 		s.idle.Notify()

@@ -97,7 +97,8 @@ func (c *Pool) dial(ctx context.Context, t routing.Target, d *pendingDial) {
 	if d.err = err; err != nil {
 		return
 	}
-	d.client = &Client{cfg: c.cfg, state: c.state, to: t, stream: s, out: NewSender(s, func() {}), took: took,
+	d.client = &Client{cfg: c.cfg, state: c.state, to: t, took: took,
+		stream: s, out: NewSender(s, func() {}),
 		gone: make(chan struct{}), asked: make(chan struct{}, 1), pending: map[uint64]*Reply{}}
 	c.m[t] = d.client
 	c.tasks.Go(d.client.run)
@@ -119,6 +120,7 @@ func (c *Pool) waitReplaced(ctx context.Context, t routing.Target) bool {
 	}
 }
 
+// Close closes all connections, and lets no new ones be made.
 func (c *Pool) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,13 +7,14 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// senderQueue is how many frames may wait for room in a stream. When there are more, the callers of
-// send wait too.
+// senderQueue is how many frames may wait for space in a stream. When there are more, the callers
+// of send wait too.
 const senderQueue = 64
 
 // sender sends frames for many goroutines, in no particular order. A caller passes its frame to the
-// stream directly while the stream has room and no other frame waits. Otherwise the frame goes into
-// a queue, from which run sends. So a slow peer holds up no caller beyond the caller's deadline.
+// stream directly while the stream has space and no other frame waits. Otherwise the frame goes
+// into a queue, from which run sends. So a slow peer holds up no caller beyond the caller's
+// deadline.
 type sender struct {
 	stream transport.Stream
 	try    transport.TrySender // nil: every frame goes through the queue
@@ -24,6 +25,7 @@ type sender struct {
 	sent func()
 }
 
+// NewSender returns a Sender for a stream. The caller starts Run. sent is called after each frame.
 func NewSender(s transport.Stream, sent func()) *sender {
 	try, _ := s.(transport.TrySender)
 	return &sender{stream: s, try: try, queue: make(chan transport.Frame, senderQueue), sent: sent}

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/wire"
 )
 
+// PutItem encodes an Item.
 func PutItem(e *codec.Encoder, it *Item) {
 	e.Bytes(it.Key)
 	e.Bytes(it.Value)
@@ -19,7 +20,8 @@ func PutItem(e *codec.Encoder, it *Item) {
 
 // ReadItem decodes an Item. Its key and value are parts of the message, not copies.
 func ReadItem(d *codec.Decoder) Item {
-	return Item{Key: d.Bytes(), Value: d.Bytes(), Version: wire.ReadVersion(d), ExpiresAt: int64(d.U64())}
+	return Item{Key: d.Bytes(), Value: d.Bytes(), Version: wire.ReadVersion(d),
+		ExpiresAt: int64(d.U64())}
 }
 
 // Kinds of forwarded reads.
@@ -29,6 +31,7 @@ const (
 	readStale
 )
 
+// PutReadOptions encodes the options of a forwarded read.
 func PutReadOptions(e *codec.Encoder, o ReadOptions) {
 	switch {
 	case o.Linearizable:
@@ -68,9 +71,10 @@ const (
 	opShort     OpKind = 0x40 // it has no expiry and no version; from cluster.ServiceLevel on
 )
 
+// PutOps encodes operations in the form that every feature level knows.
 func PutOps(e *codec.Encoder, ops []Op) { PutShortOps(e, ops, false) }
 
-// PutShortOps is ops. With short, it leaves out the fields that most operations do not use.
+// PutShortOps is PutOps. With short, it leaves out the fields that most operations do not use.
 func PutShortOps(e *codec.Encoder, ops []Op, short bool) {
 	e.Uvarint(uint64(len(ops)))
 	for i := range ops {
@@ -99,17 +103,18 @@ func PutShortOps(e *codec.Encoder, ops []Op, short bool) {
 	}
 }
 
+// ReadOps decodes operations. Their keys and values are parts of the message.
 func ReadOps(d *codec.Decoder) []Op { return ReadOpsInto(d, nil) }
 
-// ReadOpsInto is ops. It uses the memory of room if that is enough.
-func ReadOpsInto(d *codec.Decoder, room []Op) []Op {
+// ReadOpsInto is ReadOps. It uses the memory of buf if that is enough.
+func ReadOpsInto(d *codec.Decoder, buf []Op) []Op {
 	const least = 3 + 3
 	n := d.Uvarint()
 	if n > uint64(len(d.B)/least) || n > MaxBatchOps {
 		d.Fail("more operations than fit")
 		return nil
 	}
-	ops := slices.Grow(room[:0], int(n))[:n]
+	ops := slices.Grow(buf[:0], int(n))[:n]
 	for i := range ops {
 		ops[i] = Op{Kind: OpKind(d.U8()), Cond: Cond(d.U8()), KeepTTL: d.Bool(), Key: d.Bytes(),
 			Value: d.Bytes(), Old: d.Bytes()}
@@ -137,6 +142,7 @@ func Put(e *codec.Encoder, q *Request) {
 	wire.PutVersion(e, q.Tried)
 }
 
+// Read decodes what Put has encoded.
 func Read(d *codec.Decoder) *Request {
 	q := &Request{Source: IDSource(d.U8()), Sent: d.Bool(), Name: d.ID(), Hash: d.U64(),
 		Tried: wire.ReadVersion(d)}

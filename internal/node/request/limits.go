@@ -21,8 +21,9 @@ const (
 	maxEntry = record.MaxSize + 64<<10
 )
 
-// CheckOps checks the limits and notes the slots. room is what the log entry needs besides.
-func CheckOps(ops []Op, room int) error {
+// CheckOps checks the limits and sets the Slot of each operation. extra is how many bytes the log
+// entry needs besides the operations.
+func CheckOps(ops []Op, extra int) error {
 	if len(ops) == 0 {
 		return nil
 	}
@@ -30,7 +31,7 @@ func CheckOps(ops []Op, room int) error {
 		return fmt.Errorf("%w: %d operations, a batch has at most %d",
 			kverr.ErrTooLarge, len(ops), MaxBatchOps)
 	}
-	total, encoded := 0, replog.EntryHeader+room
+	total, encoded := 0, replog.EntryHeader+extra
 	for i := range ops {
 		op := &ops[i]
 		if len(op.Key) == 0 {
@@ -70,7 +71,7 @@ func batchCost(key, value []byte) int {
 	return len(key) + len(value)
 }
 
-// checkSize returns ErrTooLarge if so many operations are too much for one entry of the log. total
+// checkSize returns ErrTooLarge if the operations are too large for one entry of the log. total
 // is their cost, and encoded what they take in a frame.
 func checkSize(ops, total, encoded int) error {
 	if encoded > maxEntry {
@@ -78,15 +79,16 @@ func checkSize(ops, total, encoded int) error {
 			kverr.ErrTooLarge, encoded, maxEntry)
 	}
 	if ops > 1 && total > MaxBatchBytes {
-		return fmt.Errorf("%w: batch of %d bytes, at most %d", kverr.ErrTooLarge, total, MaxBatchBytes)
+		return fmt.Errorf("%w: batch of %d bytes, at most %d",
+			kverr.ErrTooLarge, total, MaxBatchBytes)
 	}
 	return nil
 }
 
-// CheckRecords is checkSize for the records that operations have led to. They may be larger than
+// CheckRecords checks the size of the records that operations have led to. They may be larger than
 // the operations: a new expiry is written together with the value that the key holds.
-func CheckRecords(recs []record.Record, room int) error {
-	total, encoded := 0, replog.EntryHeader+room
+func CheckRecords(recs []record.Record, extra int) error {
+	total, encoded := 0, replog.EntryHeader+extra
 	for i := range recs {
 		total += batchCost(recs[i].Key, recs[i].Value)
 		encoded += recs[i].Size()

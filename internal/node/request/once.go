@@ -14,6 +14,7 @@ import (
 // IDSource tells where the ID of a write comes from.
 type IDSource uint8
 
+// The sources of IDs.
 const (
 	NoID    IDSource = iota // the write leaves no receipt
 	DrawnID                 // the call draws it, so it knows of all tries
@@ -44,7 +45,7 @@ type Request struct {
 
 	Wanted   int64 // from the primary: it has not taken the name, and wants one with this time
 	Shift    int64 // by how many ms the primary's clock is ahead, as far as it has said so
-	TriedSum int64 // result of the try at tried
+	TriedSum int64 // result of the try at Tried
 	Unsure   bool  // an earlier try of this call has an unknown outcome
 }
 
@@ -55,13 +56,18 @@ func NewID(ms int64) [16]byte {
 	return id.At(ms)
 }
 
+// HasID reports whether the write has an ID. q may be nil.
 func (q *Request) HasID() bool { return q != nil && q.Source != NoID }
 
+// LeavesReceipt reports whether the present try leaves a receipt. q may be nil.
 func (q *Request) LeavesReceipt() bool { return q != nil && q.Name != record.ReceiptID{} }
 
-// MayHaveTwin reports whether another try of the write may exist. Then even a try that changes
-// nothing leaves a receipt, so that the other one cannot take effect after the caller got an answer.
-func (q *Request) MayHaveTwin() bool { return q.Source == GivenID || q.Sent || !q.Tried.IsZero() }
+// MayHaveDuplicate reports whether another try of the write may exist. Then even a try that changes
+// nothing leaves a receipt, so that the other one cannot take effect after the caller got an
+// answer.
+func (q *Request) MayHaveDuplicate() bool {
+	return q.Source == GivenID || q.Sent || !q.Tried.IsZero()
+}
 
 // ReceiptSize returns how many bytes a log entry needs for the receipt.
 func (q *Request) ReceiptSize() int {
@@ -71,7 +77,8 @@ func (q *Request) ReceiptSize() int {
 	return 0
 }
 
-// Failed returns the error for the caller. That one try has failed says nothing of earlier ones.
+// Failed returns the error for the caller. An earlier try may have happened although the last one
+// has failed.
 func (q *Request) Failed(err error) error {
 	if q == nil || q.Source != GivenID && !q.Unsure || errors.Is(err, kverr.ErrUnconfirmed) {
 		return err
@@ -80,10 +87,11 @@ func (q *Request) Failed(err error) error {
 }
 
 // CheckID returns ErrInvalid unless the ID can be used for the operations. A receipt lies in one
-// slot, and could be parted from keys of another one.
+// slot, and a split could separate it from keys of another one.
 func (q *Request) CheckID(ops []Op) error {
 	if q.Source == GivenID && q.ID == [16]byte{} {
-		return fmt.Errorf("%w: the request ID is zero; draw one with NewRequestID", kverr.ErrInvalid)
+		return fmt.Errorf("%w: the request ID is zero; draw one with NewRequestID",
+			kverr.ErrInvalid)
 	}
 	for i := range ops {
 		if ops[i].Slot != ops[0].Slot {

@@ -16,9 +16,9 @@ type ReadOptions struct {
 	Stale        time.Duration   // > 0: a replica may answer if its data is at most this old
 	AtLeast      cluster.Version // not zero: the read sees this version or a later one
 	LocalOnly    bool
-	Foreign      bool // with LocalOnly: read earlier data, which the node does not serve
-	Clash        bool // an option was given twice, with different values
-	Hops         uint8
+	Foreign      bool  // with LocalOnly: read earlier data, which the node does not serve
+	Clash        bool  // an option was given twice, with different values
+	Hops         uint8 // how often the read was forwarded
 }
 
 // Item is a key and what it holds.
@@ -46,12 +46,14 @@ func (o *ReadOptions) Check() error {
 	return nil
 }
 
+// CheckKey returns an error if a key is empty or too long.
 func CheckKey(key []byte) error {
 	if len(key) == 0 {
 		return kverr.ErrEmptyKey
 	}
 	if len(key) > record.MaxKey {
-		return fmt.Errorf("%w: key of %d bytes, at most %d", kverr.ErrTooLarge, len(key), record.MaxKey)
+		return fmt.Errorf("%w: key of %d bytes, at most %d",
+			kverr.ErrTooLarge, len(key), record.MaxKey)
 	}
 	return nil
 }

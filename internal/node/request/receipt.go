@@ -14,12 +14,21 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
+// A receipt is a hidden record with the outcome of a write that has an ID. It is in the same log
+// entry and the same slot as what the write has changed. So every store has both or neither. Its
+// value is:
+//
+//	uint64 hash of what is written, or the number of an Add or Update at its sender
+//	0, varint sum                                       the write was carried out
+//	1 + index in refusals, uint16 operation, [version]  it was refused; a conflict has a version
+
 // MaxReceipt is enough for the receipt of a write that was carried out.
 const MaxReceipt = 64
 
 // refusals are the errors that depend on what a store holds. Receipts store their indexes, so new
 // ones are added at the end.
-var refusals = [...]error{kverr.ErrConflict, kverr.ErrNotFound, kverr.ErrNotInteger, kverr.ErrOverflow, kverr.ErrInvalid}
+var refusals = [...]error{kverr.ErrConflict, kverr.ErrNotFound, kverr.ErrNotInteger,
+	kverr.ErrOverflow, kverr.ErrInvalid}
 
 func refusalIndex(err error) int {
 	return slices.IndexFunc(refusals[:], func(r error) bool { return errors.Is(err, r) })
@@ -31,6 +40,7 @@ func IsRefusal(err error) bool {
 }
 
 var (
+	// ErrTooOld means that the primary can no longer tell whether the write has happened.
 	ErrTooOld = fmt.Errorf("%w: the request is too old, or clocks differ; do not repeat it (%w)",
 		kverr.ErrUnconfirmed, kverr.ErrVersionGone)
 	errOtherWrite = fmt.Errorf("%w: the request ID was used for another write", kverr.ErrInvalid)
@@ -110,7 +120,7 @@ func (q *Request) Replaces(value []byte) bool {
 }
 
 // CheckAge decides whether a write without a receipt may be carried out. Only the cutoff is needed
-// to keep it from happening twice. The clock bounds how long its receipt takes up room.
+// to keep it from happening twice. The clock bounds how long its receipt takes up space.
 func (q *Request) CheckAge(now, cutoff int64) error {
 	until := q.Name.Time()
 	if q.Source == GivenID {

@@ -41,7 +41,8 @@ func TestGoldenReceipts(t *testing.T) {
 func FuzzReceipt(f *testing.F) {
 	q, ops := sampleRequest()
 	f.Add(encoded(func(e *codec.Encoder) { Put(e, q) }))
-	for _, refusal := range []error{nil, kverr.ErrOverflow, &kverr.ConflictError{Current: q.Tried}} {
+	for _, refusal := range []error{nil, kverr.ErrOverflow,
+		&kverr.ConflictError{Current: q.Tried}} {
 		f.Add(q.Receipt(ops, refusal).Value)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -15,18 +15,18 @@ type Try struct {
 	// ID is zero in a first try on this node. If its outcome is unknown, its version is known.
 	ID     replog.WriteID
 	Number uint64
-	// After confines the try: only that reign may carry it out, and only above that LSN.
+	// After confines the try: only that term may carry it out, and only above that LSN.
 	After cluster.Version
 
 	// These describe the earlier tries whose outcome is unknown.
 	Own      cluster.Version   // of one whose version is known
-	Lost     []cluster.Version // for each reign that may have got one: the lowest after
+	Lost     []cluster.Version // for each term that may have got one: the lowest After
 	LastLost uint64            // number of the last one
 
 	Waiting time.Time // since when Options.Patience counts; zero: anew for each try
 }
 
-// MaxLost is in how many reigns a write may be lost before its sender gives up.
+// MaxLost limits the terms in which a write may be lost. Then its sender gives up.
 const MaxLost = 64
 
 var tryPool = sync.Pool{New: func() any { return new(Try) }}
@@ -40,8 +40,10 @@ func (t *Try) Release() {
 	tryPool.Put(t)
 }
 
+// HasID reports whether the try has an ID. t may be nil.
 func (t *Try) HasID() bool { return t != nil && t.ID.Sender != 0 }
 
+// Repeated reports whether an earlier try has an unknown outcome. t may be nil.
 func (t *Try) Repeated() bool { return t != nil && (len(t.Lost) > 0 || !t.Own.IsZero()) }
 
 // Tag returns what the log needs to know of a try, which may be nil.
@@ -66,7 +68,9 @@ func (t *Try) Lose() {
 		return
 	}
 	t.LastLost = t.Number
-	i := slices.IndexFunc(t.Lost, func(v cluster.Version) bool { return routing.SameTerm(v, t.After) })
+	i := slices.IndexFunc(t.Lost, func(v cluster.Version) bool {
+		return routing.SameTerm(v, t.After)
+	})
 	if i < 0 {
 		t.Lost = append(t.Lost, t.After)
 	} else if t.After.LSN() < t.Lost[i].LSN() {

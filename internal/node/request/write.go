@@ -8,6 +8,7 @@ import (
 // OpKind tells what one operation of a write does.
 type OpKind uint8
 
+// The kinds of operations.
 const (
 	OpSet OpKind = iota
 	OpDelete
@@ -20,6 +21,7 @@ const (
 // Cond is a condition of an operation: what its key must hold.
 type Cond uint8
 
+// The conditions.
 const (
 	CondNone    Cond = iota
 	CondAbsent       // nothing
@@ -41,23 +43,25 @@ type Op struct {
 	TTL       int64 // ms from the moment of the write; used if ExpiresAt is 0
 	Delta     int64
 	Version   cluster.Version
-	Slot      cluster.Slot
+	Slot      cluster.Slot // of Key; CheckOps sets it
 }
 
 // WriteOptions tell how a write is acknowledged and which node may carry it out.
 type WriteOptions struct {
 	Local     bool // AckLocal: do not wait for the in-sync set
 	LocalOnly bool
-	Hops      uint8
+	Hops      uint8    // how often the write was forwarded
 	Repeats   bool     // the node that has the call repeats the write if its outcome is unknown
 	Request   *Request // nil: the version of the write is all that the caller learns
-	// nil: the write is sent once, or has a receipt, or takes the short path here.
+	// Try is nil if the write is sent once, or has a receipt, or takes the short path here.
 	Try *Try
 }
 
 // Blind reports whether the operation does the same, whatever its key holds.
 func (op *Op) Blind() bool { return op.Kind == OpSet && op.Cond == CondNone && !op.KeepTTL }
 
+// Expiry returns when the value that the operation writes expires, or 0. cur is what the key holds,
+// if alive.
 func (op *Op) Expiry(now int64, cur storage.Entry, alive bool) int64 {
 	switch {
 	case op.ExpiresAt != 0:

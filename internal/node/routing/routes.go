@@ -10,18 +10,20 @@ import (
 type Routes struct {
 	Version uint64
 	Level   uint32                   // feature level of the view
-	Owner   [cluster.NumSlots]uint16 // index into targets, plus 1; 0: nobody
+	Owner   [cluster.NumSlots]uint16 // index into Targets, plus 1; 0: nobody
 	Targets []Target
 	slots   []cluster.SlotSet // of each target; then those of nobody
 	Tips    []Tip             // of each target
 }
 
+// Target is a group and its primary. Node is empty if the group has no primary.
 type Target struct {
 	Group cluster.GroupID
 	Node  cluster.NodeID
 	Addr  string
 }
 
+// New returns the routes of a view.
 func New(v cluster.View) *Routes {
 	r := &Routes{Version: v.Version, Level: v.Level}
 	for id, g := range v.Groups {
@@ -51,7 +53,7 @@ func (r *Routes) To(s cluster.Slot) (Target, bool) {
 	return Target{}, false
 }
 
-// SlotsWith returns all slots that have the same owner as s, or none like it.
+// SlotsWith returns all slots that have the same owner as s, or all without an owner if s has none.
 func (r *Routes) SlotsWith(s cluster.Slot) cluster.SlotSet {
 	if i := r.Owner[s]; i > 0 {
 		return r.slots[i-1]

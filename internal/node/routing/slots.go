@@ -8,6 +8,7 @@ import (
 // SlotMap is a set of slots, with one word for each shard.
 type SlotMap [cluster.NumShards]uint64
 
+// NewSlotMap returns the map of a set.
 func NewSlotMap(s cluster.SlotSet) *SlotMap {
 	var m SlotMap
 	for first, last := range s.Ranges() {
@@ -21,6 +22,7 @@ func NewSlotMap(s cluster.SlotSet) *SlotMap {
 	return &m
 }
 
+// Has reports whether the map contains a slot.
 func (m *SlotMap) Has(s cluster.Slot) bool {
 	return m[s/cluster.SlotsPerShard]&(1<<(s%cluster.SlotsPerShard)) != 0
 }
@@ -46,6 +48,7 @@ func FirstSlot(slots cluster.SlotSet) int {
 // ShardMask is a set of shards.
 type ShardMask [cluster.NumShards / 64]uint64
 
+// ShardsOf returns the shards of the records.
 func ShardsOf(recs []record.Record) (m ShardMask) {
 	for i := range recs {
 		s := recs[i].Slot.Shard()
@@ -82,6 +85,7 @@ func (m *SlotMap) setOf(first, last cluster.Slot) cluster.SlotSet {
 	return cluster.SlotSet{}
 }
 
+// HasAll reports whether the map contains the slots of all records.
 func HasAll(m *SlotMap, recs []record.Record) bool {
 	for i := range recs {
 		if !m.Has(recs[i].Slot) {

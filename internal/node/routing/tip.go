@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
+// SameTerm reports whether two versions are of the same group and epoch.
 func SameTerm(a, b cluster.Version) bool {
 	return a.Epoch() == b.Epoch() && a.Group() == b.Group()
 }
@@ -14,14 +15,14 @@ func SameTerm(a, b cluster.Version) bool {
 // tipAge is how long a position counts as recent.
 const tipAge = 250 * time.Millisecond
 
-// position is the last position in a reign's log that this node has heard of.
+// position is the last position in a term's log that this node has heard of.
 type position struct {
-	reign cluster.Version // its LSN does not count
+	term  cluster.Version // its LSN does not count
 	lsn   atomic.Uint64
 	heard atomic.Int64 // Unix ns
 }
 
-// Tip holds the tip of one group. It is empty at first.
+// Tip holds the last known position in the log of one group. It is empty at first.
 type Tip struct{ p atomic.Pointer[position] }
 
 // Recent returns the position, or zero if it is old.
@@ -30,22 +31,24 @@ func (g *Tip) Recent(now time.Time) cluster.Version {
 	if t == nil || time.Duration(now.UnixNano()-t.heard.Load()).Abs() > tipAge {
 		return cluster.Version{}
 	}
-	return cluster.NewVersion(t.reign.Group(), t.reign.Epoch(), cluster.LSN(t.lsn.Load()))
+	return cluster.NewVersion(t.term.Group(), t.term.Epoch(), cluster.LSN(t.lsn.Load()))
 }
 
+// Set replaces the position.
 func (g *Tip) Set(v cluster.Version) {
-	t := &position{reign: v}
+	t := &position{term: v}
 	t.note(v, time.Now())
 	g.p.Store(t)
 }
 
-// Advance takes over the version of a write. That of a write which changed nothing may be old.
+// Advance moves the position to the version of a write, if that is later. A write that changed
+// nothing may return an old version.
 func (g *Tip) Advance(v cluster.Version, sent time.Time) {
 	t := g.p.Load()
 	switch {
-	case t == nil || !SameTerm(t.reign, v) || uint64(v.LSN()) <= t.lsn.Load():
+	case t == nil || !SameTerm(t.term, v) || uint64(v.LSN()) <= t.lsn.Load():
 	case time.Duration(sent.UnixNano()-t.heard.Load()).Abs() < tipAge/8:
-		t.lsn.Store(uint64(v.LSN())) // a look at the clock is not worth its cost
+		t.lsn.Store(uint64(v.LSN())) // reading the clock is not worth its cost
 	default:
 		t.note(v, time.Now())
 	}

@@ -50,7 +50,8 @@ func untilChosen(t *testing.T, chosen func(*testNode, []storage.Victim) error) *
 		if e.Held() > 1<<20/32*31 {
 			t.Fatal("eviction has not begun ahead of the limit")
 		}
-		op := request.Op{Key: fmt.Appendf(nil, "{t}%d", i), Value: make([]byte, 200), Evictable: true}
+		op := request.Op{Key: fmt.Appendf(nil, "{t}%d", i), Value: make([]byte, 200),
+			Evictable: true}
 		if _, err := n.Write(t.Context(), []request.Op{op}, request.WriteOptions{}); err != nil &&
 			!errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatal(err)
@@ -70,7 +71,8 @@ func TestKeyWrittenAfterItWasChosenStays(t *testing.T) {
 			return err
 		})
 		for i, want := range []error{nil, nil, kverr.ErrNotFound} {
-			if _, err := n.Get(t.Context(), victims[i].Key, nil, request.ReadOptions{}); !errors.Is(err, want) {
+			if _, err := n.Get(t.Context(), victims[i].Key, nil,
+				request.ReadOptions{}); !errors.Is(err, want) {
 				t.Errorf("victim %d: %v, want %v", i, err, want)
 			}
 		}
@@ -80,7 +82,8 @@ func TestKeyWrittenAfterItWasChosenStays(t *testing.T) {
 func TestFaultWhileVictimsAreChosen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := untilChosen(t, func(*testNode, []storage.Victim) error { return storage.ErrCorrupt })
-		if s := n.state.Load(); s.Machine.State != replica.Failed || !errors.Is(s.Cause, kverr.ErrStorage) {
+		if s := n.state.Load(); s.Machine.State != replica.Failed ||
+			!errors.Is(s.Cause, kverr.ErrStorage) {
 			t.Errorf("the node is %v: %v", s.Machine.State, s.Cause)
 		}
 	})

@@ -17,13 +17,13 @@ import (
 // It passes over entries in slots that this node does not serve, and leaves them as they are. The
 // engine returns these each time, perhaps before others, so ExpireDue has to ask for more. passed
 // is how many of them the last call found. ExpireDue returns how many it found this time.
-func (n *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
+func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
 	const run = 256
-	begun := n.cfg.Wall() // what expires later is for the next turn
+	begun := srv.cfg.Wall() // what expires later is for the next turn
 	for ctx.Err() == nil && !r.Fenced.Load() {
 		want := run + passed
-		keys, _ := n.engine.Due(min(begun, n.cfg.Wall()), want)
-		s := n.state.Serving.Load()
+		keys, _ := srv.engine.Due(min(begun, srv.cfg.Wall()), want)
+		s := srv.state.Serving.Load()
 		if s == nil || s.Term != r {
 			return passed
 		}
@@ -34,14 +34,14 @@ func (n *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int 
 				passed++
 				continue
 			}
-			lsn, _, err := n.expire(r, k.Slot, k.Key)
+			lsn, _, err := srv.expire(r, k.Slot, k.Key)
 			if err != nil {
 				return passed
 			}
 			last = max(last, lsn)
 		}
-		// Before the deletions are committed, the engine would return the same entries again. It may
-		// return fewer than asked for although there are more, so go on until none is deleted.
+		// Before the deletions are committed, the engine would return the same entries again. It
+		// may return fewer than asked for although there are more, so go on until none is deleted.
 		if len(keys) < want && last == 0 || r.WaitHere(ctx, last) != nil {
 			return passed
 		}
@@ -54,29 +54,29 @@ func (n *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int 
 
 // expire appends the deletion of an entry that has expired. gone is false if the key holds
 // something else now. lsn is the LSN of the key's newest record in the log.
-func (n *Server) expire(
+func (srv *Server) expire(
 	r *insync.Term, slot cluster.Slot, key []byte,
 ) (lsn cluster.LSN, gone bool, err error) {
 	shard := slot.Shard()
-	n.engine.Lock(shard)
+	srv.engine.Lock(shard)
 	defer func() {
-		n.engine.Unlock(shard)
-		n.FaultOfStore(err)
+		srv.engine.Unlock(shard)
+		srv.FaultOfStore(err)
 	}()
-	cur, ok := n.engine.Current(slot, key)
+	cur, ok := srv.engine.Current(slot, key)
 	if !ok || cur.Tombstone {
 		return cur.LSN, true, nil
 	}
-	if cur.ExpiresAt == 0 || cur.ExpiresAt > n.cfg.Wall() {
+	if cur.ExpiresAt == 0 || cur.ExpiresAt > srv.cfg.Wall() {
 		return cur.LSN, false, nil
 	}
 	// A commit on a full disk would fail the node.
-	if err := n.engine.Reserve(0); err != nil && (n.disk == nil || !n.disk.MayExpire()) {
+	if err := srv.engine.Reserve(0); err != nil && (srv.disk == nil || !srv.disk.MayExpire()) {
 		return 0, false, kverr.Both(kverr.ErrFull, err)
 	}
-	lsn, err = n.CommitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})
+	lsn, err = srv.CommitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})
 	if err == nil && !record.Hidden(slot, key) {
-		n.expired.Add(1)
+		srv.expired.Add(1)
 	}
 	return lsn, err == nil, err
 }

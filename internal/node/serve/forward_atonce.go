@@ -24,7 +24,7 @@ const quickValue = 64 << 10
 
 // atOnce holds the memory that the quick requests of one stream share.
 type atOnce struct {
-	n     *Server
+	srv   *Server
 	value []byte
 	write request.Try
 	op    [1]request.Op
@@ -32,11 +32,11 @@ type atOnce struct {
 
 // try returns the answer to a request, or else the job that a worker has to do for it.
 func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, job, bool) {
-	n, j := a.n, job{frame: f}
+	srv, j := a.srv, job{frame: f}
 	h, err := decodeRequestHead(f.Head)
-	s := n.state.Serving.Load()
-	if err != nil || s == nil || n.disk != nil || n.served.Refuses() ||
-		n.state.Routes.Load().Version < h.view {
+	s := srv.state.Serving.Load()
+	if err != nil || s == nil || srv.disk != nil || srv.served.Refuses() ||
+		srv.state.Routes.Load().Version < h.view {
 		return transport.Frame{}, j, false
 	}
 	var e codec.Encoder
@@ -53,7 +53,9 @@ func (a *atOnce) try(ctx context.Context, f transport.Frame) (transport.Frame, j
 }
 
 // get answers a read of a slot that this node serves, unless it asks for Linearizable or AtLeast.
-func (a *atOnce) get(ctx context.Context, s *state.Ownership, id uint64, d *codec.Decoder) (e codec.Encoder) {
+func (a *atOnce) get(
+	ctx context.Context, s *state.Ownership, id uint64, d *codec.Decoder,
+) (e codec.Encoder) {
 	o, key := request.ReadReadOptions(d), d.Bytes()
 	if d.End() != nil || request.CheckKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
 		return e
@@ -62,14 +64,14 @@ func (a *atOnce) get(ctx context.Context, s *state.Ownership, id uint64, d *code
 	if !s.Slots.Has(slot) {
 		return e
 	}
-	it, err := a.n.getHere(ctx, s, slot, key, a.value, o)
+	it, err := a.srv.getHere(ctx, s, slot, key, a.value, o)
 	if err != nil && err != kverr.ErrNotFound {
 		return e
 	}
 	if err == nil && cap(it.Value) <= quickValue {
 		a.value = it.Value[:0]
 	}
-	e = newAnswer(id, len(it.Value)+answerRoom)
+	e = newAnswer(id, len(it.Value)+answerSize)
 	if putOutcome(&e, err) {
 		it.Key = nil
 		request.PutItem(&e, &it)
@@ -79,10 +81,10 @@ func (a *atOnce) get(ctx context.Context, s *state.Ownership, id uint64, d *code
 
 // appended is a write that is in the log, and could not be answered at once after all.
 type appended struct {
-	reign *insync.Term
-	lsn   cluster.LSN
-	o     request.WriteOptions
-	err   error // of the store
+	term *insync.Term
+	lsn  cluster.LSN
+	o    request.WriteOptions
+	err  error // of the store
 }
 
 // set carries out a plain write that no replica has to acknowledge. If it returns neither an answer
@@ -90,9 +92,9 @@ type appended struct {
 func (a *atOnce) set(
 	ctx context.Context, s *state.Ownership, id uint64, d *codec.Decoder,
 ) (e codec.Encoder, w *appended) {
-	n, r := a.n, s.Term
+	srv, r := a.srv, s.Term
 	o := request.WriteOptions{Local: d.Bool(), Hops: d.U8()}
-	if !o.Local && !r.Solo.Load() || len(d.B) > quickValue || !n.takesPlainWrites(s) {
+	if !o.Local && !r.Solo.Load() || len(d.B) > quickValue || !srv.takesPlainWrites(s) {
 		return e, nil
 	}
 	ops := request.ReadOpsInto(d, a.op[:])
@@ -101,11 +103,12 @@ func (a *atOnce) set(
 		request.CheckOps(ops, 0) != nil {
 		return e, nil
 	}
-	lsn, err := n.appendPlain(s, &ops[0], o.Try)
+	lsn, err := srv.appendPlain(s, &ops[0], o.Try)
 	if o.Try = nil; lsn == 0 { // the next request reuses its memory
 		return e, nil
 	}
-	if err != nil || !o.Local && !r.Solo.Load() || !n.lease.HeldBy(r) || n.stillEnough(r, o) != nil {
+	if err != nil || !o.Local && !r.Solo.Load() || !srv.lease.HeldBy(r) ||
+		srv.stillEnough(r, o) != nil {
 		return e, &appended{r, lsn, o, err}
 	}
 	e = newAnswer(id, 0)

@@ -18,7 +18,12 @@ import (
 
 // forwarded returns the request for a write that another node has forwarded.
 func forwarded(local bool, ops ...request.Op) transport.Frame {
-	return frame(encoded(func(e *codec.Encoder) { e.U8(uint8(reqWrite)); e.U64(0); e.U64(0); e.U64(7) }),
+	return frame(encoded(func(e *codec.Encoder) {
+		e.U8(uint8(reqWrite))
+		e.U64(0)
+		e.U64(0)
+		e.U64(7)
+	}),
 		encoded(func(e *codec.Encoder) { e.Bool(local); e.U8(1); request.PutOps(e, ops) }))
 }
 
@@ -55,7 +60,9 @@ func TestWritesAtOnce(t *testing.T) {
 		{"too few replicas", forwarded(false, set),
 			func(n *testNode, _ *clock.Skewed) { n.cfg.MinInSync = 2 }, false, 0},
 		{"writers are slowed down", forwarded(false, set),
-			func(n *testNode, _ *clock.Skewed) { n.state.Serving.Load().Term.Throttle(nil, 1) }, false, 0},
+			func(n *testNode, _ *clock.Skewed) {
+				n.state.Serving.Load().Term.Throttle(nil, 1)
+			}, false, 0},
 		{"the lease is over", forwarded(false, set),
 			func(_ *testNode, c *clock.Skewed) { c.Jump(time.Hour) }, false, 1},
 	} {
@@ -66,7 +73,7 @@ func TestWritesAtOnce(t *testing.T) {
 					tt.setUp(n, c)
 				}
 				before := n.ring.Last()
-				answer, j, ok := (&atOnce{n: n.Server}).try(t.Context(), tt.request)
+				answer, j, ok := (&atOnce{srv: n.Server}).try(t.Context(), tt.request)
 				var want error
 				if j.appended != nil {
 					answer, _ = n.answerRequest(t.Context(), j)
@@ -93,7 +100,8 @@ func lonePrimary(t *testing.T) (*testNode, *clock.Skewed) {
 	if err := n.Assign(t.Context(), cluster.AllSlots()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Write(t.Context(), []request.Op{{Key: []byte("first")}}, request.WriteOptions{}); err != nil {
+	if _, err := n.Write(t.Context(), []request.Op{{Key: []byte("first")}},
+		request.WriteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	synctest.Wait() // no heartbeat is under way

@@ -138,7 +138,10 @@ func steady(t *testing.T, n *testNode, b []byte) []byte {
 	if d.Err != nil {
 		t.Fatalf("%x: %v", b, d.Err)
 	}
-	return append(encoded(func(e *codec.Encoder) { e.Bool(false); wire.PutError(e, worded{err}) }), d.B...)
+	return append(encoded(func(e *codec.Encoder) {
+		e.Bool(false)
+		wire.PutError(e, worded{err})
+	}), d.B...)
 }
 
 // goldenRequests has requests recorded that one node sends and another answers.
@@ -194,7 +197,7 @@ func goldenAsk(
 	}
 	n.state.Routes.Store(r)
 	got, err := x.ask(ctx, n)
-	n.clients.Close()
+	n.conns.Close()
 	cancel()
 	n.tasks.Cancel()
 	n.tasks.Wait()
@@ -209,7 +212,8 @@ func goldenServer(t *testing.T) *testNode {
 		ID: "n2", Engine: memory.New(memory.Options{}), Store: cluster.StoreID{2}, Incarnation: 2,
 		Coordinator: coordinator, Logger: hclog.NewNullLogger(),
 		Clock: clock.New(), Standalone: true, LogBytes: 1 << 20,
-		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second,
+		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second,
+			RetryMin: time.Second,
 			RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	if err != nil {
@@ -258,7 +262,8 @@ func TestGoldenTry(t *testing.T) {
 	const want = "01" + "400000016b017600" + // one operation
 		"80" + "0700000000000000" + "0201" + "01000000000000000000000000000000" + "0405" + "00"
 	ops := []request.Op{{Key: []byte("k"), Value: []byte("v"), Old: []byte{}}}
-	sent := &request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 3, After: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
+	sent := &request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 3,
+		After: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
 	b := encoded(func(e *codec.Encoder) {
 		request.PutShortOps(e, ops, true)
 		request.PutTry(e, sent)

@@ -11,10 +11,10 @@ import (
 )
 
 // forwardGetMany asks the primary of a slot for keys of its group.
-func (n *Server) forwardGetMany(
+func (srv *Server) forwardGetMany(
 	ctx context.Context, slot cluster.Slot, keys []storage.Key, o request.ReadOptions,
 ) ([]request.Item, error) {
-	t, err := n.forwardTo(slot, o.Hops, o.LocalOnly)
+	t, err := srv.forwardTo(slot, o.Hops, o.LocalOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +22,7 @@ func (n *Server) forwardGetMany(
 	e := newRequest(keysSize(keys) + 3*len(keys))
 	request.PutReadOptions(e, o)
 	putKeys(e, keys)
-	d, err := n.call(ctx, t, reqGetMany, e) // not released: the values are parts of its frame
+	d, err := srv.call(ctx, t, reqGetMany, e) // not released: the values are parts of its frame
 	if err != nil {
 		return nil, err
 	}
@@ -33,12 +33,12 @@ func (n *Server) forwardGetMany(
 	return items, d.End()
 }
 
-func (n *Server) answerGetMany(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+func (srv *Server) answerGetMany(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
 	o, keys := request.ReadReadOptions(d), readKeys(d)
 	if err := d.End(); err != nil {
 		return err
 	}
-	items, err := n.getMany(ctx, keys, o)
+	items, err := srv.getMany(ctx, keys, o)
 	// By this node's view the keys may be of several groups. The answer is one frame all the same.
 	for i, size := 0, 0; err == nil && i < len(items); i++ {
 		if size += len(items[i].Value); size > maxManyBytes {

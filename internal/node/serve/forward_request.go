@@ -20,11 +20,12 @@ import (
 // unconfirmed then.
 var errLost = errors.New("the connection was lost")
 
-// toldNotThere is an error of another node. It also matches ErrNoPrimary, so that the request waits.
-type toldNotThere struct{ error }
+// peerNotServing is an error of another node. It also matches ErrNoPrimary, so that the request
+// waits.
+type peerNotServing struct{ error }
 
-func (e *toldNotThere) Unwrap() error        { return e.error }
-func (e *toldNotThere) Is(target error) bool { return target == kverr.ErrNoPrimary }
+func (e *peerNotServing) Unwrap() error        { return e.error }
+func (e *peerNotServing) Is(target error) bool { return target == kverr.ErrNoPrimary }
 
 // maxHops is how often a request may be forwarded: once to the primary that the view names, and
 // once more by that node.
@@ -43,32 +44,35 @@ const (
 )
 
 // forwardTo returns the node to which a request is forwarded, or an error that says why it is not.
-func (n *Server) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (routing.Target, error) {
-	s := n.state.Load()
+func (srv *Server) forwardTo(
+	slot cluster.Slot, hops uint8, localOnly bool,
+) (routing.Target, error) {
+	s := srv.state.Load()
 	if s.Machine.State == replica.Closed {
 		return routing.Target{}, kverr.ErrClosed
 	}
-	r := n.state.Routes.Load()
+	r := srv.state.Routes.Load()
 	t, ok := r.To(slot)
 	if !ok {
-		t, ok = n.state.LatestRoutes().To(slot)
+		t, ok = srv.state.LatestRoutes().To(slot)
 	}
 	switch {
-	case !ok && n.cfg.Hosted && (len(r.Targets) == 0 || len(n.coord.View().Former) == 0):
+	case !ok && srv.cfg.Hosted && (len(r.Targets) == 0 || len(srv.coord.View().Former) == 0):
 		// The first owner of the slot is yet to come.
 		return routing.Target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
 	case !ok:
 		return routing.Target{}, &kverr.MovedError{Slot: slot}
 	case t.Node == "": // the group has no primary at the moment
 		return routing.Target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
-	case t.Node == n.cfg.ID:
-		return routing.Target{}, &notServing{n.whyNot(slot), s}
+	case t.Node == srv.cfg.ID:
+		return routing.Target{}, &notServing{srv.whyNot(slot), s}
 	case localOnly:
 		return routing.Target{}, &kverr.MovedError{Slot: slot, NodeID: t.Node, Addr: t.Addr}
 	case hops >= maxHops:
-		return routing.Target{}, fmt.Errorf("%w: the request was forwarded %d times; retry when the views agree",
+		return routing.Target{}, fmt.Errorf(
+			"%w: the request was forwarded %d times; retry when the views agree",
 			kverr.ErrNoOwner, hops)
-	case n.cfg.Transport == nil:
+	case srv.cfg.Transport == nil:
 		return routing.Target{}, &kverr.MovedError{Slot: slot, NodeID: t.Node, Addr: t.Addr}
 	}
 	return t, nil
@@ -76,21 +80,21 @@ func (n *Server) forwardTo(slot cluster.Slot, hops uint8, localOnly bool) (routi
 
 // whyNot returns why this node does not serve a slot although the view names it as the slot's
 // primary.
-func (n *Server) whyNot(slot cluster.Slot) error {
-	for _, g := range n.state.BarredSlots() {
+func (srv *Server) whyNot(slot cluster.Slot) error {
+	for _, g := range srv.state.BarredSlots() {
 		if g.Slots.Has(slot) {
 			return fmt.Errorf("%w: slot %d was given to group %s; see Status.GivenAway",
 				kverr.ErrNoOwner, slot, g.To)
 		}
 	}
-	s := n.state.Load()
+	s := srv.state.Load()
 	switch s.Machine.State {
 	case replica.Closed:
 		return kverr.ErrClosed
 	case replica.Failed:
 		return kverr.Both(kverr.ErrStorage, s.Cause)
 	case replica.Fenced, replica.Draining, replica.Primary:
-		if why := n.coord.View().Groups[s.Machine.Group].Dispute(); why != nil {
+		if why := srv.coord.View().Groups[s.Machine.Group].Dispute(); why != nil {
 			return kverr.Both(kverr.ErrFenced, why)
 		}
 		return fmt.Errorf("%w: slot %d; the node waits for its lease", kverr.ErrFenced, slot)
@@ -100,8 +104,10 @@ func (n *Server) whyNot(slot cluster.Slot) error {
 	return fmt.Errorf("%w: slot %d; this node is %v", kverr.ErrNoOwner, slot, s.Machine.State)
 }
 
-func (n *Server) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, o request.ReadOptions) (request.Item, error) {
-	t, err := n.forwardTo(slot, o.Hops, o.LocalOnly)
+func (srv *Server) forwardGet(
+	ctx context.Context, slot cluster.Slot, key []byte, o request.ReadOptions,
+) (request.Item, error) {
+	t, err := srv.forwardTo(slot, o.Hops, o.LocalOnly)
 	if err != nil {
 		return request.Item{}, err
 	}
@@ -109,7 +115,7 @@ func (n *Server) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, 
 	e := newRequest(len(key))
 	request.PutReadOptions(e, o)
 	e.Bytes(key)
-	d, err := n.call(ctx, t, reqGet, e)
+	d, err := srv.call(ctx, t, reqGet, e)
 	defer d.release()
 	if err != nil {
 		return request.Item{}, err
@@ -123,12 +129,12 @@ func (n *Server) forwardGet(ctx context.Context, slot cluster.Slot, key []byte, 
 	return it, nil
 }
 
-// requestHead is the length of a request's head: its kind, the time that is left, the version of
+// requestHead is the length of a request's header: its kind, the time that is left, the version of
 // the sender's view, and its ID.
 const requestHead = 1 + 8 + 8 + 8
 
-// newRequest returns an encoder with room for the head, and for a body with size bytes of keys and
-// values.
+// newRequest returns an encoder with space for the header, and for a body with size bytes of keys
+// and values.
 func newRequest(size int) *codec.Encoder {
 	return &codec.Encoder{B: make([]byte, requestHead, requestHead+64+size)}
 }
@@ -145,11 +151,13 @@ func (a *answered) release() { a.frame.Release() }
 
 // call sends a request and waits for the answer. If an answer came, its remaining fields can be
 // decoded next, even if call returns an error.
-func (n *Server) call(ctx context.Context, t routing.Target, kind requestKind, e *codec.Encoder) (d answered, err error) {
+func (srv *Server) call(
+	ctx context.Context, t routing.Target, kind requestKind, e *codec.Encoder,
+) (d answered, err error) {
 	if err := ctx.Err(); err != nil {
 		return d, err // not a byte of it was sent
 	}
-	c, err := n.clients.Get(ctx, t)
+	c, err := srv.conns.Get(ctx, t)
 	if err != nil {
 		return d, notDialled(t, err)
 	}
@@ -162,7 +170,7 @@ func (n *Server) call(ctx context.Context, t routing.Target, kind requestKind, e
 	h := codec.Encoder{B: e.B[:0:requestHead]}
 	h.U8(uint8(kind))
 	h.U64(uint64(timeout))
-	h.U64(n.state.Routes.Load().Version)
+	h.U64(srv.state.Routes.Load().Version)
 	w, err := c.Send(ctx, h, e.B[requestHead:])
 	if err != nil {
 		return d, err
@@ -193,20 +201,22 @@ func refusedBy(t routing.Target, err error) error {
 			kverr.ErrNoOwner, kverr.ErrNoPrimary, t.Node)
 	case errors.Is(err, kverr.ErrNoOwner) || errors.Is(err, kverr.ErrFenced):
 		// The other node knows a later view, which will arrive here too, or it waits for its lease.
-		return &toldNotThere{err}
+		return &peerNotServing{err}
 	}
 	return err
 }
 
 func notDialled(t routing.Target, cause error) error {
-	return fmt.Errorf("%w: %w: dial node %q: %w", kverr.ErrNoOwner, kverr.ErrNoPrimary, t.Node, cause)
+	return fmt.Errorf("%w: %w: dial node %q: %w",
+		kverr.ErrNoOwner, kverr.ErrNoPrimary, t.Node, cause)
 }
 
 // lost returns the error of a request whose answer will not come. A write may have happened. It is
 // sent again only in a way that lets the primary find that out (try.go, once.go).
 func lost(kind requestKind, t routing.Target, cause error) error {
 	if kind == reqWrite {
-		return fmt.Errorf("%w: the connection to node %q was lost: %w", kverr.ErrUnconfirmed, t.Node, cause)
+		return fmt.Errorf("%w: the connection to node %q was lost: %w",
+			kverr.ErrUnconfirmed, t.Node, cause)
 	}
 	return fmt.Errorf("%w: %w to node %q: %w", kverr.ErrNoOwner, errLost, t.Node, cause)
 }

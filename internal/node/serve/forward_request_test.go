@@ -19,12 +19,14 @@ func TestRequestByTheLatestView(t *testing.T) {
 		network := transport.NewNetwork()
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		synctest.Wait()
-		g.replica.state.Routes.Store(routing.New(cluster.View{Version: 1})) // as before the slots were assigned
+		// As before the slots were assigned.
+		g.replica.state.Routes.Store(routing.New(cluster.View{Version: 1}))
 		to, err := g.replica.forwardTo(7, 0, false)
 		if err != nil || to.Node != "n1" {
 			t.Errorf("it goes to %q: %v", to.Node, err)
 		}
-		half := g.coordinator.View() // as while half of them were: a batch goes to one group, not to two
+		// As while half of them were: a batch goes to one group, not to two.
+		half := g.coordinator.View()
 		half.Version--
 		half.Groups = maps.Clone(half.Groups)
 		for id, group := range half.Groups {
@@ -34,7 +36,8 @@ func TestRequestByTheLatestView(t *testing.T) {
 		g.replica.state.Routes.Store(routing.New(half))
 		var ops []request.Op
 		for i := range 20 {
-			ops = append(ops, request.Op{Kind: request.OpSet, Key: fmt.Append(nil, i), Value: []byte("v")})
+			ops = append(ops, request.Op{Kind: request.OpSet, Key: fmt.Append(nil, i),
+				Value: []byte("v")})
 		}
 		if _, err := g.replica.Write(t.Context(), ops, request.WriteOptions{}); err != nil {
 			t.Error(err)

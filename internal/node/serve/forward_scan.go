@@ -21,38 +21,40 @@ const (
 
 // forwardScan asks the primary for a page. It sends reqScan where that is enough, and for KeysOnly
 // while some node may know nothing else.
-func (n *Server) forwardScan(ctx context.Context, asked *pageQuery) (Page, error) {
+func (srv *Server) forwardScan(ctx context.Context, asked *pageQuery) (pageResult, error) {
 	q := *asked
-	t, err := n.forwardTo(cluster.Slot(q.slot), q.read.Hops, q.read.LocalOnly)
+	t, err := srv.forwardTo(cluster.Slot(q.slot), q.read.Hops, q.read.LocalOnly)
 	if err != nil {
-		return Page{}, err
+		return pageResult{}, err
 	}
 	q.read.Hops++
 	kind := reqSelect
 	if q.sorted {
 		kind = reqSorted
-	} else if q.newFeature() == "" && !(q.keysOnly && n.state.HasLevel()) {
+	} else if q.newFeature() == "" && !(q.keysOnly && srv.state.HasLevel()) {
 		kind, q.limit = reqScan, min(q.limit, pageItems)
 	}
 	e := newRequest(len(q.prefix) + len(q.after) + len(q.from) + len(q.to))
 	putPageQuery(e, kind, &q)
-	d, err := n.call(ctx, t, kind, e) // not released: the items are parts of its frame
+	d, err := srv.call(ctx, t, kind, e) // not released: the items are parts of its frame
 	if err != nil {
-		return Page{}, err
+		return pageResult{}, err
 	}
 	p := readPage(&d.Decoder, &q)
 	if err := d.End(); err != nil {
-		return Page{}, err
+		return pageResult{}, err
 	}
 	return p, nil
 }
 
-func (n *Server) answerScan(ctx context.Context, kind requestKind, d *codec.Decoder, e *codec.Encoder) error {
+func (srv *Server) answerScan(
+	ctx context.Context, kind requestKind, d *codec.Decoder, e *codec.Encoder,
+) error {
 	q := readPageQuery(d, kind)
 	if err := d.End(); err != nil {
 		return err
 	}
-	if p, err := n.scanPage(ctx, &q); putOutcome(e, err) {
+	if p, err := srv.scanPage(ctx, &q); putOutcome(e, err) {
 		putPage(e, &q, &p)
 	}
 	return nil
@@ -82,8 +84,8 @@ func putPageQuery(e *codec.Encoder, kind requestKind, q *pageQuery) {
 }
 
 func readPageQuery(d *codec.Decoder, kind requestKind) pageQuery {
-	q := pageQuery{read: request.ReadReadOptions(d), prefix: d.Bytes(), slot: int(d.U16()), last: int(d.U16()),
-		after: d.Bytes()}
+	q := pageQuery{read: request.ReadReadOptions(d), prefix: d.Bytes(),
+		slot: int(d.U16()), last: int(d.U16()), after: d.Bytes()}
 	if kind == reqScan {
 		q.limit = int(d.U16())
 	} else {
@@ -106,7 +108,7 @@ func readPageQuery(d *codec.Decoder, kind requestKind) pageQuery {
 	return q
 }
 
-func putPage(e *codec.Encoder, q *pageQuery, p *Page) {
+func putPage(e *codec.Encoder, q *pageQuery, p *pageResult) {
 	if q.sorted {
 		e.Text(p.Slots.String())
 	} else {
@@ -121,7 +123,7 @@ func putPage(e *codec.Encoder, q *pageQuery, p *Page) {
 }
 
 // readPage decodes the answer to a query.
-func readPage(d *codec.Decoder, q *pageQuery) (p Page) {
+func readPage(d *codec.Decoder, q *pageQuery) (p pageResult) {
 	if q.sorted {
 		p.Slots = wire.ReadSlots(d)
 	} else {
@@ -143,7 +145,7 @@ func readPage(d *codec.Decoder, q *pageQuery) (p Page) {
 }
 
 // isAdvancedBy reports whether a scan gets further with a page.
-func (q *pageQuery) isAdvancedBy(p *Page) bool {
+func (q *pageQuery) isAdvancedBy(p *pageResult) bool {
 	if q.sorted {
 		keys := q.keys()
 		return !p.Slots.IsEmpty() && p.Slots.Minus(q.slots).IsEmpty() &&

@@ -28,32 +28,41 @@ type readMessage struct {
 func readMessages() []readMessage {
 	q := pageQuery{prefix: []byte("p"), from: []byte("pa"), to: []byte("pz"), after: []byte("pm"),
 		slot: 9, limit: 200, between: true, reverse: true}
-	page := func(name string, q pageQuery, p Page) readMessage {
-		return readMessage{name, p, func(e *codec.Encoder, v any) { putPage(e, &q, new(v.(Page))) },
+	page := func(name string, q pageQuery, p pageResult) readMessage {
+		return readMessage{name, p, func(e *codec.Encoder, v any) {
+			putPage(e, &q, new(v.(pageResult)))
+		},
 			func(d *codec.Decoder) any { return readPage(d, &q) }}
 	}
 	k := []byte("k")
 	return []readMessage{
-		{"select", q, func(e *codec.Encoder, v any) { putPageQuery(e, reqSelect, new(v.(pageQuery))) },
+		{"select", q, func(e *codec.Encoder, v any) {
+			putPageQuery(e, reqSelect, new(v.(pageQuery)))
+		},
 			func(d *codec.Decoder) any { return readPageQuery(d, reqSelect) }},
 		{"keys", []storage.Key{{Slot: cluster.KeySlot(k), Key: k}},
 			func(e *codec.Encoder, v any) { putKeys(e, v.([]storage.Key)) },
 			func(d *codec.Decoder) any { return readKeys(d) }},
-		page("last page backwards", q, Page{Next: -1, Items: []request.Item{{Key: k, Value: k}}}),
-		page("count", pageQuery{count: true, limit: 1000}, Page{Next: 64, Count: 300}),
+		page("last page backwards", q, pageResult{Next: -1,
+			Items: []request.Item{{Key: k, Value: k}}}),
+		page("count", pageQuery{count: true, limit: 1000}, pageResult{Next: 64, Count: 300}),
 	}
 }
 
 func sortedMessages() []readMessage {
 	slots := cluster.Slots(9, 20).Union(cluster.Slots(70, 70))
 	q := pageQuery{prefix: []byte("p"), from: []byte("pa"), to: []byte("pz"), after: []byte{},
-		slot: 9, limit: 200, between: true, reverse: true, sorted: true, anyGroup: true, slots: slots}
+		slot: 9, limit: 200, between: true, reverse: true, sorted: true, anyGroup: true,
+		slots: slots}
 	k := []byte("pk")
 	return []readMessage{
-		{"sorted", q, func(e *codec.Encoder, v any) { putPageQuery(e, reqSorted, new(v.(pageQuery))) },
+		{"sorted", q, func(e *codec.Encoder, v any) {
+			putPageQuery(e, reqSorted, new(v.(pageQuery)))
+		},
 			func(d *codec.Decoder) any { return readPageQuery(d, reqSorted) }},
-		{"page", Page{Slots: cluster.Slots(9, 12), After: k, Items: []request.Item{{Key: k, Value: k}}},
-			func(e *codec.Encoder, v any) { putPage(e, &q, new(v.(Page))) },
+		{"page", pageResult{Slots: cluster.Slots(9, 12), After: k,
+			Items: []request.Item{{Key: k, Value: k}}},
+			func(e *codec.Encoder, v any) { putPage(e, &q, new(v.(pageResult))) },
 			func(d *codec.Decoder) any { return readPage(d, &q) }},
 	}
 }
@@ -85,7 +94,7 @@ func checkGoldenReads(t *testing.T, file string, messages []readMessage, kinds .
 // A scan would never end, or lose keys, if it believed such an answer.
 func TestSortedPageMustMakeProgress(t *testing.T) {
 	q := pageQuery{from: []byte("b"), limit: 1, sorted: true, slots: cluster.Slots(0, 9)}
-	for name, p := range map[string]Page{
+	for name, p := range map[string]pageResult{
 		"no slots":                  {},
 		"other slots":               {Slots: cluster.Slots(0, 10)},
 		"a cursor before the range": {Slots: q.slots, After: []byte("a")},
@@ -156,7 +165,8 @@ func TestQueriesReportFaults(t *testing.T) {
 		}
 		fails(n.GetMany(ctx, [][]byte{k}, request.ReadOptions{}))
 		fails(n.Count(ctx, k, request.ScanOptions{}))
-		if _, err := n.Write(ctx, []request.Op{{Kind: request.OpSet, Key: k}}, request.WriteOptions{}); err != nil {
+		if _, err := n.Write(ctx, []request.Op{{Kind: request.OpSet, Key: k}},
+			request.WriteOptions{}); err != nil {
 			t.Fatal(err) // the index needs a key to look up
 		}
 		fails(n.DeletePrefix(ctx, k, request.ScanOptions{}))

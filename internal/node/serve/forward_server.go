@@ -22,50 +22,50 @@ import (
 const maxServed = 256
 
 // Handle handles a stream of forwarded requests.
-func (n *Server) Handle(stream transport.Stream) {
-	ctx, cancel := context.WithCancel(n.tasks.Context())
-	out := conn.NewSender(stream, n.served.End)
+func (srv *Server) Handle(stream transport.Stream) {
+	ctx, cancel := context.WithCancel(srv.tasks.Context())
+	out := conn.NewSender(stream, srv.served.End)
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		out.Run(ctx)
 		cancel() // the stream is broken: no other answer would arrive
 	})
 	w := workers{jobs: make(chan job), run: func(j job) {
-		answer, err := n.answerRequest(ctx, j)
+		answer, err := srv.answerRequest(ctx, j)
 		j.frame.Release()
 		if err != nil {
-			n.log.Warn("a peer sent a malformed request", "peer", stream.Peer().ID, "error", err)
+			srv.log.Warn("a peer sent a malformed request", "peer", stream.Peer().ID, "error", err)
 			stream.Close()
-			n.served.End()
+			srv.served.End()
 			return
 		}
 		if !out.Send(ctx, nil, answer) {
-			n.served.End()
+			srv.served.End()
 		}
 	}}
-	quick := &atOnce{n: n}
+	quick := &atOnce{srv: srv}
 	for {
 		f, err := stream.Recv(ctx)
 		if err != nil {
 			break
 		}
-		n.served.Begin()
+		srv.served.Begin()
 		answer, j, ok := quick.try(ctx, f)
 		if ok {
 			f.Release()
 			if !out.Send(ctx, nil, answer) {
-				n.served.End()
+				srv.served.End()
 			}
 			continue
 		}
 		if !w.give(ctx, &wg, j) {
-			n.served.End()
+			srv.served.End()
 		}
 	}
 	cancel()
 	wg.Wait()
 	for range out.Unsent() {
-		n.served.End()
+		srv.served.End()
 	}
 }
 
@@ -129,7 +129,7 @@ func (w *workers) work(ctx context.Context, j job) {
 	}
 }
 
-// requestHeader is the head of a request.
+// requestHeader is the header of a request.
 type requestHeader struct {
 	kind    requestKind
 	timeout time.Duration // 0: none
@@ -145,7 +145,7 @@ func decodeRequestHead(b []byte) (requestHeader, error) {
 
 // answerRequest carries out a forwarded request and returns the answer. It returns an error if the
 // request is malformed.
-func (n *Server) answerRequest(ctx context.Context, j job) (transport.Frame, error) {
+func (srv *Server) answerRequest(ctx context.Context, j job) (transport.Frame, error) {
 	h, err := decodeRequestHead(j.frame.Head)
 	if err != nil {
 		return transport.Frame{}, err
@@ -155,40 +155,40 @@ func (n *Server) answerRequest(ctx context.Context, j job) (transport.Frame, err
 		ctx, cancel = context.WithTimeout(ctx, h.timeout)
 		defer cancel()
 	}
-	n.state.CatchUp(ctx, h.view)
+	srv.state.CatchUp(ctx, h.view)
 	e, d := newAnswer(h.id, 0), codec.Decoder{B: j.frame.Body}
 	switch kind, w := h.kind, j.appended; {
 	case w != nil:
-		v, err := n.concludeWrite(ctx, w.reign, w.lsn, w.o, w.err)
+		v, err := srv.concludeWrite(ctx, w.term, w.lsn, w.o, w.err)
 		putOutcome(&e, err)
 		wire.PutVersion(&e, v)
-	case n.served.Refuses():
+	case srv.served.Refuses():
 		putOutcome(&e, kverr.ErrClosed)
 		if kind == reqWrite {
 			wire.PutVersion(&e, cluster.Version{})
 		}
 	case kind == reqGet:
-		err = n.answerGet(ctx, &d, &e)
+		err = srv.answerGet(ctx, &d, &e)
 	case kind == reqWrite:
-		err = n.answerWrite(ctx, &d, &e)
+		err = srv.answerWrite(ctx, &d, &e)
 	case kind == reqScan || kind == reqSelect || kind == reqSorted:
-		err = n.answerScan(ctx, kind, &d, &e)
+		err = srv.answerScan(ctx, kind, &d, &e)
 	case kind == reqSplit:
-		err = n.answerSplit(ctx, &d, &e)
+		err = srv.answerSplit(ctx, &d, &e)
 	case kind == reqGetMany:
-		err = n.answerGetMany(ctx, &d, &e)
+		err = srv.answerGetMany(ctx, &d, &e)
 	default:
 		err = fmt.Errorf("%w: request of kind %d", codec.ErrMalformed, kind)
 	}
 	return answerFrame(&e), err
 }
 
-// answerRoom is enough for the head and most bodies of an answer.
-const answerRoom = 64
+// answerSize is enough for the header and most bodies of an answer.
+const answerSize = 64
 
-// newAnswer begins the answer to a request, with room for size more bytes.
+// newAnswer begins the answer to a request, with space for size more bytes.
 func newAnswer(id uint64, size int) codec.Encoder {
-	e := codec.Encoder{B: make([]byte, 0, answerRoom+size)}
+	e := codec.Encoder{B: make([]byte, 0, answerSize+size)}
 	e.U64(id)
 	return e
 }
@@ -206,16 +206,16 @@ func putOutcome(e *codec.Encoder, err error) bool {
 	return err == nil
 }
 
-func (n *Server) answerGet(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+func (srv *Server) answerGet(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
 	o := request.ReadReadOptions(d)
 	key := d.Bytes()
 	if err := d.End(); err != nil {
 		return err
 	}
-	it, err := n.Get(ctx, key, nil, o)
+	it, err := srv.Get(ctx, key, nil, o)
 	if putOutcome(e, err) {
 		it.Key = nil
-		e.B = slices.Grow(e.B, len(it.Value)+answerRoom)
+		e.B = slices.Grow(e.B, len(it.Value)+answerSize)
 		request.PutItem(e, &it)
 	}
 	return nil

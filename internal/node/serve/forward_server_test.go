@@ -120,7 +120,8 @@ func TestRequestsOutOfRange(t *testing.T) {
 		"no limit":      frame(head(reqScan), scan(0, 1, 0)),
 		"limit too big": frame(head(reqScan), scan(0, 1, pageItems+1)),
 	} {
-		if _, err := n.answerRequest(t.Context(), job{frame: f}); !errors.Is(err, codec.ErrMalformed) {
+		_, err := n.answerRequest(t.Context(), job{frame: f})
+		if !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/hessonite/kv/internal/node/routing"
 )
 
-// ForwardSplit asks the primary of a group to split it. The request is sent once.
-func (n *Server) ForwardSplit(
+// ForwardSplit asks the primary of a group to split it, and waits for the outcome up to timeout.
+// The request is sent once.
+func (srv *Server) ForwardSplit(
 	ctx context.Context, g cluster.Group, plan cluster.SplitPlan, timeout time.Duration,
 ) (cluster.GroupID, error) {
 	b, err := cluster.EncodeCommand(cluster.PlanSplit{On: g.On(), Plan: plan})
@@ -21,12 +22,12 @@ func (n *Server) ForwardSplit(
 	}
 	e := newRequest(len(b))
 	e.Bytes(b)
-	ctx, cancel := n.cfg.WithTimeout(ctx, timeout)
+	ctx, cancel := srv.cfg.WithTimeout(ctx, timeout)
 	defer cancel()
-	v := n.coord.View()
-	n.state.CatchUp(ctx, v.Version) // only a primary that the routes name is dialled
+	v := srv.coord.View()
+	srv.state.CatchUp(ctx, v.Version) // only a primary that the routes name is dialled
 	to := routing.Target{Group: g.ID, Node: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}
-	d, err := n.call(ctx, to, reqSplit, e)
+	d, err := srv.call(ctx, to, reqSplit, e)
 	defer d.release()
 	switch {
 	case d.came:
@@ -38,7 +39,9 @@ func (n *Server) ForwardSplit(
 }
 
 // readSplitOutcome decodes what follows the error, or the lack of one, in the answer to a split.
-func readSplitOutcome(d *codec.Decoder, peer cluster.NodeID, err error) (id cluster.GroupID, _ error) {
+func readSplitOutcome(
+	d *codec.Decoder, peer cluster.NodeID, err error,
+) (id cluster.GroupID, _ error) {
 	if err == nil {
 		id = d.ID()
 	} else if len(d.B) > 0 { // a node that is closing gives no hint
@@ -59,12 +62,12 @@ func readSplitRequest(d *codec.Decoder) (cluster.PlanSplit, error) {
 	return p, d.End()
 }
 
-func (n *Server) answerSplit(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+func (srv *Server) answerSplit(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
 	p, err := readSplitRequest(d)
 	if err != nil {
 		return err
 	}
-	id, err := n.env.Split(ctx, p.Group, p.Plan)
+	id, err := srv.env.Split(ctx, p.Group, p.Plan)
 	if op, failed := errors.AsType[*kverr.OpError](kverr.InOp("split", "", err)); failed {
 		putOutcome(e, op.Err)
 		e.Text(op.Hint)

@@ -18,7 +18,8 @@ func FuzzSplitMessages(f *testing.F) {
 	f.Add(make([]byte, len(cluster.GroupID{})))
 	f.Add([]byte("\x04hint\x01"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, err := readSplitRequest((&codec.Decoder{B: b})); err != nil && !errors.Is(err, codec.ErrMalformed) {
+		if _, err := readSplitRequest((&codec.Decoder{B: b})); err != nil &&
+			!errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("as a request: %v", err)
 		}
 		for _, told := range []error{nil, kverr.ErrBusy} {

@@ -11,18 +11,18 @@ import (
 	"github.com/hessonite/kv/internal/node/wire"
 )
 
-func (n *Server) forwardWrite(
+func (srv *Server) forwardWrite(
 	ctx context.Context, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
-	i := firstApart(n.state.Routes.Load(), ops)
+	i := firstApart(srv.state.Routes.Load(), ops)
 	if i > 0 {
-		i = firstApart(n.state.LatestRoutes(), ops)
+		i = firstApart(srv.state.LatestRoutes(), ops)
 	}
 	if i > 0 {
 		return cluster.Version{}, fmt.Errorf("%w: slots %d and %d; give the keys one {tag}",
 			kverr.ErrCrossGroup, ops[0].Slot, ops[i].Slot)
 	}
-	t, err := n.forwardTo(ops[0].Slot, o.Hops, o.LocalOnly)
+	t, err := srv.forwardTo(ops[0].Slot, o.Hops, o.LocalOnly)
 	if err != nil {
 		return cluster.Version{}, err
 	}
@@ -36,7 +36,7 @@ func (n *Server) forwardWrite(
 	if o.Request != nil {
 		request.Put(e, o.Request)
 	}
-	d, err := n.call(ctx, t, reqWrite, e)
+	d, err := srv.call(ctx, t, reqWrite, e)
 	defer d.release()
 	if !d.came {
 		return cluster.Version{}, err
@@ -48,7 +48,8 @@ func (n *Server) forwardWrite(
 // said anything, so the write is unconfirmed.
 func (a *answered) written(err error, q *request.Request) (cluster.Version, error) {
 	v := wire.ReadVersion(&a.Decoder)
-	if q != nil && (err == nil || len(a.B) > 0) { // a node that is closing answers without the results
+	// A node that is closing answers without the results.
+	if q != nil && (err == nil || len(a.B) > 0) {
 		q.Sum, q.Refused, q.Wanted = int64(a.U64()), int(a.U16()), int64(a.U64())
 	}
 	if derr := a.End(); derr != nil {
@@ -57,7 +58,7 @@ func (a *answered) written(err error, q *request.Request) (cluster.Version, erro
 	return v, err
 }
 
-func (n *Server) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
+func (srv *Server) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
 	o := request.WriteOptions{Local: d.Bool(), Hops: d.U8()}
 	ops := request.ReadOps(d)
 	t := request.NewTry()
@@ -68,7 +69,7 @@ func (n *Server) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.Enc
 	if err := d.End(); err != nil {
 		return err
 	}
-	v, err := n.Write(ctx, ops, o)
+	v, err := srv.Write(ctx, ops, o)
 	putOutcome(e, err)
 	wire.PutVersion(e, v)
 	if q := o.Request; q != nil {

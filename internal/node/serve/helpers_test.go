@@ -79,9 +79,11 @@ func (n *testNode) on(c cluster.Coordinator) *testNode {
 func openAlone(t *testing.T, e storage.Engine, c cluster.Coordinator, clk clock.Clock) *testNode {
 	t.Helper()
 	n, err := open(t.Context(), config.Config{
-		ID: "n1", Engine: e, Store: cluster.StoreID{1}, Incarnation: 1, Coordinator: c, Logger: hclog.NewNullLogger(),
-		Clock: clk, Standalone: true, LogBytes: 1 << 20,
-		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
+		ID: "n1", Engine: e, Store: cluster.StoreID{1}, Incarnation: 1, Coordinator: c,
+		Logger: hclog.NewNullLogger(),
+		Clock:  clk, Standalone: true, LogBytes: 1 << 20,
+		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second,
+			RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -100,16 +102,21 @@ type nodePair struct {
 // when the test's bubble ends.
 func openPair(t *testing.T, first, second transport.Transport, opts ...cluster.Option) *nodePair {
 	t.Helper()
-	g := &nodePair{T: t, coordinator: cluster.NewMemory(append(opts, cluster.WithLease(10*time.Second))...)}
+	opts = append(opts, cluster.WithLease(10*time.Second))
+	g := &nodePair{T: t, coordinator: cluster.NewMemory(opts...)}
 	t.Cleanup(func() { g.coordinator.Close() })
 	start := func(id cluster.NodeID, tr transport.Transport) *testNode {
 		n, err := open(t.Context(), config.Config{
-			ID: id, Transport: tr, Engine: memory.New(memory.Options{}), Store: cluster.NewStoreID(), Coordinator: g.coordinator,
+			ID: id, Transport: tr, Engine: memory.New(memory.Options{}),
+			Store: cluster.NewStoreID(), Coordinator: g.coordinator,
 			Logger: hclog.NewNullLogger(), Clock: clock.New(), LogBytes: 16 << 20,
 			Timing: config.Timing{
-				OpenTimeout: time.Second, ConnectTimeout: 3 * time.Second, StallTimeout: 10 * time.Second, InstallTimeout: time.Minute,
-				LinkTimeout: 3 * time.Second, DrainTimeout: 10 * time.Second, SyncPatience: 30 * time.Second, LagTimeout: 5 * time.Second,
-				RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second, ProposeTimeout: time.Second,
+				OpenTimeout: time.Second, ConnectTimeout: 3 * time.Second,
+				StallTimeout: 10 * time.Second, InstallTimeout: time.Minute,
+				LinkTimeout: 3 * time.Second, DrainTimeout: 10 * time.Second,
+				SyncPatience: 30 * time.Second, LagTimeout: 5 * time.Second,
+				RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
+				ProposeTimeout: time.Second,
 			},
 		})
 		if err != nil {

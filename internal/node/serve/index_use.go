@@ -32,8 +32,8 @@ func (u *indexUse) note() {
 }
 
 // IndexUsedSince reports whether scans are using the key index, and since when.
-func (n *Server) IndexUsedSince() (time.Time, bool) {
-	p := n.indexUse.period.Load()
+func (srv *Server) IndexUsedSince() (time.Time, bool) {
+	p := srv.indexUse.period.Load()
 	if p == nil || time.Since(p.last) >= indexUseLasts {
 		return time.Time{}, false
 	}

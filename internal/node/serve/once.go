@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // This file is the caller's side of a write that happens once: it repeats the write until a primary
@@ -16,7 +17,7 @@ import (
 
 // prepareTry names the receipt of the next try. A first try on this node needs none: if its outcome
 // is unknown, its version tells the next primary what to look for.
-func (n *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bool) {
+func (srv *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bool) {
 	q.Wanted = 0
 	switch {
 	case q.Source == request.GivenID:
@@ -26,31 +27,31 @@ func (n *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bool
 	case !forwarded && !q.Unsure:
 		q.Name = record.ReceiptID{}
 		return
-	case q.Shift != 0 || n.state.Routes.Load().Level < cluster.ServiceLevel:
-		q.Name = request.NewID(n.cfg.Wall() + q.Shift + request.KeptDrawn.Milliseconds())
+	case q.Shift != 0 || srv.state.Routes.Load().Level < cluster.ServiceLevel:
+		q.Name = request.NewID(srv.cfg.Wall() + q.Shift + request.KeptDrawn.Milliseconds())
 	default:
-		n.writeIDs.names.give(ops[0].Slot, q)
-		q.Name = n.writeIDs.names.take(ops[0].Slot, n.cfg.Wall())
+		srv.writeIDs.names.give(ops[0].Slot, q)
+		q.Name = srv.writeIDs.names.take(ops[0].Slot, srv.cfg.Wall())
 	}
 	switch {
 	case q.Hash != 0:
 	case q.Source == request.GivenID:
 		q.Hash = request.HashOps(ops)
 	default:
-		q.Hash = n.writeIDs.last.Add(1)
+		q.Hash = srv.writeIDs.last.Add(1)
 	}
 }
 
 // writeExactlyOnce repeats a write with an ID until its outcome is known. Tries may have different
 // versions, so it returns none with an error.
-func (n *Server) writeExactlyOnce(
+func (srv *Server) writeExactlyOnce(
 	ctx context.Context, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
 	q := o.Request
-	defer n.writeIDs.names.give(ops[0].Slot, q)
+	defer srv.writeIDs.names.give(ops[0].Slot, q)
 	var began time.Time
 	for pause := time.Duration(0); ; {
-		v, err := n.deliver(ctx, ops, o)
+		v, err := srv.deliver(ctx, ops, o)
 		switch {
 		case err == nil:
 			if !v.IsZero() && v == q.Tried {
@@ -71,10 +72,10 @@ func (n *Server) writeExactlyOnce(
 		} else if time.Since(began) > request.KeptGiven {
 			err = kverr.Both(request.ErrTooOld, err)
 		}
-		if n.isLasting(err) {
+		if srv.isLasting(err) {
 			return cluster.Version{}, q.Failed(err)
 		}
-		if why := n.tasks.Sleep(ctx, pause); why != nil {
+		if why := srv.tasks.Sleep(ctx, pause); why != nil {
 			return cluster.Version{}, q.Failed(also(err, why))
 		}
 		pause = nextRepeatPause(pause)
@@ -86,14 +87,14 @@ func (n *Server) writeExactlyOnce(
 const maxRepeatPause = 250 * time.Millisecond
 
 func nextRepeatPause(last time.Duration) time.Duration {
-	return min(max(2*last, time.Millisecond), maxRepeatPause)
+	return wait.Double(last, time.Millisecond, maxRepeatPause)
 }
 
 // isLasting reports whether it is of no use to repeat a write after an error.
-func (n *Server) isLasting(err error) bool {
+func (srv *Server) isLasting(err error) bool {
 	var moved *kverr.MovedError
 	return errors.Is(err, kverr.ErrVersionGone) || errors.Is(err, kverr.ErrFull) ||
 		errors.Is(err, kverr.ErrTooLarge) || errors.Is(err, kverr.ErrCrossGroup) ||
-		errors.Is(err, kverr.ErrStorage) && n.cfg.Standalone ||
+		errors.Is(err, kverr.ErrStorage) && srv.cfg.Standalone ||
 		errors.As(err, &moved) && moved.NodeID != ""
 }

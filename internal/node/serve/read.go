@@ -19,34 +19,38 @@ import (
 
 // Value is Get without version and expiry. Most reads are default reads of an entry that has not
 // expired, at the primary. They take a short path. Get answers all others.
-func (n *Server) Value(ctx context.Context, key, dst []byte, o request.ReadOptions) ([]byte, error) {
+func (srv *Server) Value(
+	ctx context.Context, key, dst []byte, o request.ReadOptions,
+) ([]byte, error) {
 	if len(key) > 0 && len(key) <= record.MaxKey &&
 		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
 		slot := cluster.KeySlot(key)
-		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
-			switch e, ok, err := n.engine.Get(slot, key, dst); {
-			case err != nil || !n.stillServes(s):
+		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+			switch e, ok, err := srv.engine.Get(slot, key, dst); {
+			case err != nil || !srv.stillServes(s):
 			case !ok || e.Tombstone:
 				return nil, kverr.ErrNotFound
-			case e.ExpiresAt != 0 && e.ExpiresAt <= n.cfg.Wall():
+			case e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Wall():
 			default:
 				return e.Value, nil
 			}
 		}
 	}
-	it, err := n.Get(ctx, key, dst, o)
+	it, err := srv.Get(ctx, key, dst, o)
 	return it.Value, err
 }
 
 // stillServes reports whether a value that was read from a slot of s may be returned. It is called
 // after the read. If the primary was stopped in between, others may have overwritten the value. If
 // the slot was given away, and perhaps came back, it may have been empty for a moment.
-func (n *Server) stillServes(s *state.Ownership) bool {
-	return n.state.Serving.Load() == s && n.lease.Holds()
+func (srv *Server) stillServes(s *state.Ownership) bool {
+	return srv.state.Serving.Load() == s && srv.lease.Holds()
 }
 
-// Get reads a key. The value is stored in dst if that has room.
-func (n *Server) Get(ctx context.Context, key, dst []byte, o request.ReadOptions) (request.Item, error) {
+// Get reads a key. The value is stored in dst if it fits.
+func (srv *Server) Get(
+	ctx context.Context, key, dst []byte, o request.ReadOptions,
+) (request.Item, error) {
 	if err := request.CheckKey(key); err != nil {
 		return request.Item{}, err
 	}
@@ -54,8 +58,8 @@ func (n *Server) Get(ctx context.Context, key, dst []byte, o request.ReadOptions
 		return request.Item{}, err
 	}
 	slot := cluster.KeySlot(key)
-	p := n.newRequestRetry(o.Hops)
-	it, err := n.getOnce(ctx, &p, slot, key, dst, o)
+	p := srv.newRequestRetry(o.Hops)
+	it, err := srv.getOnce(ctx, &p, slot, key, dst, o)
 	if err == nil || err == kverr.ErrNotFound {
 		return it, err
 	}
@@ -63,53 +67,54 @@ func (n *Server) Get(ctx context.Context, key, dst []byte, o request.ReadOptions
 		if again, err := p.again(ctx, err); !again {
 			return it, err
 		}
-		if it, err = n.getOnce(ctx, &p, slot, key, dst, o); err == nil {
+		if it, err = srv.getOnce(ctx, &p, slot, key, dst, o); err == nil {
 			return it, nil
 		}
 	}
 }
 
-func (n *Server) getOnce(
+func (srv *Server) getOnce(
 	ctx context.Context, p *requestRetry, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
 ) (request.Item, error) {
 	for {
-		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
-			it, err := n.getHere(ctx, s, slot, key, dst, o)
+		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+			it, err := srv.getHere(ctx, s, slot, key, dst, o)
 			if err == kverr.ErrLookAgain {
 				continue
 			}
 			return it, err
 		}
-		if here, err := n.readsHere(ctx, slot, o); err != nil {
+		if here, err := srv.readsHere(ctx, slot, o); err != nil {
 			return request.Item{}, err
 		} else if !here {
 			p.away()
-			return n.forwardGet(ctx, slot, key, o)
+			return srv.forwardGet(ctx, slot, key, o)
 		}
-		if it, err := n.getReplica(slot, key, dst); n.replicates(slot, o) {
+		if it, err := srv.getReplica(slot, key, dst); srv.replicates(slot, o) {
 			return it, err
 		}
 	}
 }
 
 // getHere reads a key as primary.
-func (n *Server) getHere(
-	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+func (srv *Server) getHere(
+	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte,
+	o request.ReadOptions,
 ) (request.Item, error) {
 	r := s.Term
 	if !o.AtLeast.IsZero() {
-		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
+		if err := srv.servesVersion(ctx, s, o.AtLeast); err != nil {
 			return request.Item{}, err
 		}
 	}
-	e, ok, err := n.engine.Get(slot, key, dst)
+	e, ok, err := srv.engine.Get(slot, key, dst)
 	if err != nil {
 		return request.Item{}, ReadFault(err)
 	}
 	seen := e.LSN
-	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= n.cfg.Wall() {
+	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Wall() {
 		// It is gone for the reader, so its deletion goes into the log first.
-		lsn, gone, err := n.expire(r, slot, key)
+		lsn, gone, err := srv.expire(r, slot, key)
 		switch {
 		case staysVisible(err):
 		case err != nil:
@@ -118,7 +123,7 @@ func (n *Server) getHere(
 			if err := r.WaitHere(ctx, lsn); err != nil {
 				return request.Item{}, err
 			}
-			return n.getHere(ctx, s, slot, key, dst, o)
+			return srv.getHere(ctx, s, slot, key, dst, o)
 		default:
 			seen, ok = lsn, false
 			// No reader may see the entry as gone while a crash could undo the deletion.
@@ -127,36 +132,39 @@ func (n *Server) getHere(
 			}
 		}
 	}
-	if err := n.answers(ctx, s, seen, o); err != nil {
+	if err := srv.answers(ctx, s, seen, o); err != nil {
 		return request.Item{}, err
 	}
 	if !ok || e.Tombstone {
 		return request.Item{}, kverr.ErrNotFound
 	}
-	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN),
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(srv.engine, r, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
 }
 
 // answers decides whether a primary may return what it has read. seen is the highest LSN that the
 // answer depends on. Stale and Linearizable reads check the lease by the exact clock, others by the
 // cheaper one.
-func (n *Server) answers(ctx context.Context, s *state.Ownership, seen cluster.LSN, o request.ReadOptions) error {
+func (srv *Server) answers(
+	ctx context.Context, s *state.Ownership, seen cluster.LSN, o request.ReadOptions,
+) error {
 	if o.Linearizable {
-		if err := n.lease.Confirm(ctx, s.Term, seen); err != nil {
+		if err := srv.lease.Confirm(ctx, s.Term, seen); err != nil {
 			return err
 		}
 	}
 	switch {
 	case o.Foreign: // it does not matter who serves the slot
 		return nil
-	case n.state.Serving.Load() != s:
+	case srv.state.Serving.Load() != s:
 		return kverr.ErrLookAgain
-	case o.Stale > 0 && !n.lease.HeldBy(s.Term) || !n.lease.Holds():
+	case o.Stale > 0 && !srv.lease.HeldBy(s.Term) || !srv.lease.Holds():
 		return kverr.ErrLapsed
 	}
 	return nil
 }
 
+// ReadFault returns the error for a caller whose read has failed in the store.
 func ReadFault(err error) error {
 	if errors.Is(err, storage.ErrClosed) {
 		return kverr.ErrClosed
@@ -167,24 +175,26 @@ func ReadFault(err error) error {
 // readsHere decides whether this node answers a read from its own store although it does not serve
 // the slot. A replica does so if the options allow it. readsHere then waits until the replica is
 // fresh enough and has the version that was asked for.
-func (n *Server) readsHere(ctx context.Context, slot cluster.Slot, o request.ReadOptions) (bool, error) {
-	s := n.state.Load()
+func (srv *Server) readsHere(
+	ctx context.Context, slot cluster.Slot, o request.ReadOptions,
+) (bool, error) {
+	s := srv.state.Load()
 	if s.Machine.State == replica.Closed {
 		return false, kverr.ErrClosed
 	}
 	if o.Foreign && o.LocalOnly {
 		return true, nil
 	}
-	if !n.replicates(slot, o) {
+	if !srv.replicates(slot, o) {
 		return false, nil
 	}
 	if !o.AtLeast.IsZero() {
-		if !o.LocalOnly && n.link.LacksEpoch(o.AtLeast) || n.mayBeSplitOff(slot, o) {
+		if !o.LocalOnly && srv.link.LacksEpoch(o.AtLeast) || srv.mayBeSplitOff(slot, o) {
 			return false, nil // the primary knows whether there is such a version
 		}
-		err := n.link.WaitApplied(ctx, o.AtLeast, func() bool { return n.replicates(slot, o) })
+		err := srv.link.WaitApplied(ctx, o.AtLeast, func() bool { return srv.replicates(slot, o) })
 		if err == kverr.ErrLookAgain {
-			return n.readsHere(ctx, slot, o)
+			return srv.readsHere(ctx, slot, o)
 		}
 		if err != nil {
 			return false, err
@@ -193,7 +203,7 @@ func (n *Server) readsHere(ctx context.Context, slot cluster.Slot, o request.Rea
 	if o.Stale <= 0 {
 		return true, nil
 	}
-	return waitYoung(ctx, n, slot, o)
+	return waitYoung(ctx, srv, slot, o)
 }
 
 // replicates reports whether this node's own copy of the slot may answer the read: the node is a
@@ -205,7 +215,7 @@ func (n *Server) readsHere(ctx context.Context, slot cluster.Slot, o request.Rea
 // slot has gone.
 //
 // A primary that has lost its lease or its role counts as a replica while its data is young enough.
-func (n *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
+func (srv *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
 	if o.Foreign && o.LocalOnly {
 		return true
 	}
@@ -215,51 +225,51 @@ func (n *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
 	if o.Hops > 0 && o.Stale > 0 {
 		return false // a forwarded read does not say how old the answer may be
 	}
-	s := n.state.Load()
+	s := srv.state.Load()
 	switch s.Machine.State {
 	case replica.Following, replica.Resyncing, replica.Stale:
 	case replica.Fenced:
-		if !n.link.Allows(o.Stale) {
+		if !srv.link.Allows(o.Stale) {
 			return false
 		}
 	default:
 		return false
 	}
-	r := n.state.Routes.Load()
-	if t, ok := r.To(slot); !ok || t.Group != s.Machine.Group || len(n.state.BarredSlots()) > 0 {
+	r := srv.state.Routes.Load()
+	if t, ok := r.To(slot); !ok || t.Group != s.Machine.Group || len(srv.state.BarredSlots()) > 0 {
 		return false
 	}
-	served, heard := n.link.ServedBy()
+	served, heard := srv.link.ServedBy()
 	if !heard {
 		// A former primary has served by its own view.
-		heard = n.link.Parted.Load() == nil && n.link.Allows(o.Stale)
+		heard = srv.link.Parted.Load() == nil && srv.link.Allows(o.Stale)
 	}
-	return r.Level == 0 || heard && max(served, n.state.Held.SettledBy()) <= r.Version
+	return r.Level == 0 || heard && max(served, srv.state.Held.SettledBy()) <= r.Version
 }
 
 // getReplica reads a key from the base. A replica does not check expiry: it shows an entry until
 // the deletion arrives.
-func (n *Server) getReplica(slot cluster.Slot, key, dst []byte) (request.Item, error) {
-	e, ok, err := n.engine.Get(slot, key, dst)
+func (srv *Server) getReplica(slot cluster.Slot, key, dst []byte) (request.Item, error) {
+	e, ok, err := srv.engine.Get(slot, key, dst)
 	if err != nil {
 		return request.Item{}, ReadFault(err)
 	}
 	if !ok || e.Tombstone {
 		return request.Item{}, kverr.ErrNotFound
 	}
-	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(n.engine, nil, e.LSN),
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(srv.engine, nil, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
 }
 
-// servesVersion is holds for a primary. A primary that was stopped may know nothing of the version,
-// because it comes from the node that has taken over. Then the error says that this node no longer
-// serves.
-func (n *Server) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
-	err := n.link.Holds(v)
+// servesVersion returns an error unless this primary's history contains v. A primary that was
+// stopped may know nothing of the version, because it comes from the node that has taken over. Then
+// the error says that this node no longer serves.
+func (srv *Server) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
+	err := srv.link.Holds(v)
 	if err == nil {
 		return nil
 	}
-	return cmp.Or(n.answers(ctx, s, 0, request.ReadOptions{}), err)
+	return cmp.Or(srv.answers(ctx, s, 0, request.ReadOptions{}), err)
 }
 
 // waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no
@@ -267,23 +277,25 @@ func (n *Server) servesVersion(ctx context.Context, s *state.Ownership, v cluste
 //
 // A link that was just lost is often back soon, as on a busy host or after a failover. So a read
 // waits for it, until the data is too old by more than the time that requests wait for a primary.
-func waitYoung(ctx context.Context, n *Server, slot cluster.Slot, o request.ReadOptions) (bool, error) {
-	for group := n.state.Load().Machine.Group; ; {
-		age, unseen, known := n.link.Age()
+func waitYoung(
+	ctx context.Context, srv *Server, slot cluster.Slot, o request.ReadOptions,
+) (bool, error) {
+	for group := srv.state.Load().Machine.Group; ; {
+		age, unseen, known := srv.link.Age()
 		if known && age <= o.Stale {
 			return true, nil
 		}
-		moved, applied := n.state.Moved.Wait(), n.link.Applied.Wait()
-		err := n.link.WaitFresh(ctx, max(0, o.Stale-unseen))
+		moved, applied := srv.state.Moved.Wait(), srv.link.Applied.Wait()
+		err := srv.link.WaitFresh(ctx, max(0, o.Stale-unseen))
 		if err == nil {
 			return true, nil
 		}
-		if !n.replicates(slot, o) || n.link.Parted.Load() != nil ||
-			n.state.Load().Machine.Group != group {
+		if !srv.replicates(slot, o) || srv.link.Parted.Load() != nil ||
+			srv.state.Load().Machine.Group != group {
 			return false, nil // a split or a promotion has ended the link
 		}
-		age, _, known = n.link.Age()
-		left := n.state.RequestTimeout(o.Hops > 0) - max(0, age-o.Stale)
+		age, _, known = srv.link.Age()
+		left := srv.state.RequestTimeout(o.Hops > 0) - max(0, age-o.Stale)
 		if !errors.Is(err, kverr.ErrRecovering) || !known || left <= 0 {
 			return false, err
 		}
@@ -291,7 +303,7 @@ func waitYoung(ctx context.Context, n *Server, slot cluster.Slot, o request.Read
 		case <-moved:
 		case <-applied:
 		case <-time.After(left):
-			return false, n.link.ErrNoLink()
+			return false, srv.link.ErrNoLink()
 		case <-ctx.Done():
 			return false, kverr.Both(err, ctx.Err())
 		}
@@ -300,11 +312,11 @@ func waitYoung(ctx context.Context, n *Server, slot cluster.Slot, o request.Read
 
 // mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a
 // split, of which this replica's store knows nothing yet. Only a primary can tell.
-func (n *Server) mayBeSplitOff(slot cluster.Slot, o request.ReadOptions) bool {
-	h := n.engine.Base().History
+func (srv *Server) mayBeSplitOff(slot cluster.Slot, o request.ReadOptions) bool {
+	h := srv.engine.Base().History
 	if o.AtLeast.Group() == h.Group || replog.IsPartOf(h, o.AtLeast) {
 		return false
 	}
-	g := n.coord.View().Groups[h.Group]
+	g := srv.coord.View().Groups[h.Group]
 	return !o.LocalOnly || g.Splitting.Slots.Has(slot) || !g.Slots.Has(slot)
 }

@@ -72,7 +72,8 @@ func TestReadersLookAgain(t *testing.T) {
 		assign()
 		k := []byte("k")
 		slot := cluster.KeySlot(k)
-		if _, err := n.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: k, Value: []byte("v")}}, request.WriteOptions{}); err != nil {
+		if _, err := n.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: k,
+			Value: []byte("v")}}, request.WriteOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		away := func() {
@@ -84,7 +85,9 @@ func TestReadersLookAgain(t *testing.T) {
 			}
 		}
 		for what, read := range map[string]func() ([]byte, error){
-			"Value": func() ([]byte, error) { return n.Value(t.Context(), k, nil, request.ReadOptions{}) },
+			"Value": func() ([]byte, error) {
+				return n.Value(t.Context(), k, nil, request.ReadOptions{})
+			},
 			"Get": func() ([]byte, error) {
 				it, err := n.Get(t.Context(), k, nil, request.ReadOptions{})
 				return it.Value, err
@@ -105,7 +108,8 @@ func TestReadersLookAgain(t *testing.T) {
 				return bytes.Repeat([]byte("v"), count), err
 			},
 			"Scan": func() (v []byte, err error) {
-				n.Scan(t.Context(), k, request.ScanOptions{Slot: -1}, func(it request.Item, e error) bool { v, err = it.Value, e; return true })
+				n.Scan(t.Context(), k, request.ScanOptions{Slot: -1},
+					func(it request.Item, e error) bool { v, err = it.Value, e; return true })
 				return v, err
 			},
 		} {

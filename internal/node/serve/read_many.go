@@ -20,7 +20,7 @@ import (
 
 const (
 	maxManyKeys = 8192
-	// maxManyBytes bounds the keys of one group, and their values: each travel in one frame.
+	// maxManyBytes bounds the keys of one group, and also their values. Both travel in one frame.
 	maxManyBytes = record.MaxValue
 	// manyGroups is how many groups one call asks at the same time.
 	manyGroups = 16
@@ -29,9 +29,11 @@ const (
 var errManyBytes = fmt.Errorf("%w: more than %d bytes of keys or of values in one group",
 	kverr.ErrTooLarge, maxManyBytes)
 
-// GetMany reads several keys, those of one group at one moment. The items have no Key. That of a
-// key that holds nothing is the zero Item.
-func (n *Server) GetMany(ctx context.Context, keys [][]byte, o request.ReadOptions) ([]request.Item, error) {
+// GetMany reads several keys, those of one group at one moment. The items have no Key. A missing
+// key gets the zero Item.
+func (srv *Server) GetMany(
+	ctx context.Context, keys [][]byte, o request.ReadOptions,
+) ([]request.Item, error) {
 	if len(keys) > maxManyKeys {
 		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys), maxManyKeys)
 	}
@@ -45,30 +47,32 @@ func (n *Server) GetMany(ctx context.Context, keys [][]byte, o request.ReadOptio
 		}
 		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
 	}
-	if err := n.state.NeedLevel(ctx, "GetMany"); err != nil {
+	if err := srv.state.NeedLevel(ctx, "GetMany"); err != nil {
 		return nil, err
 	}
-	return n.getMany(ctx, placed, o)
+	return srv.getMany(ctx, placed, o)
 }
 
 // getMany reads one key or more. Before each try it looks whether they are still of one group.
-func (n *Server) getMany(ctx context.Context, keys []storage.Key, o request.ReadOptions) ([]request.Item, error) {
-	for p := n.newRequestRetry(o.Hops); ; {
+func (srv *Server) getMany(
+	ctx context.Context, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
+	for p := srv.newRequestRetry(o.Hops); ; {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		r := n.state.Routes.Load()
+		r := srv.state.Routes.Load()
 		if !o.Foreign && !together(r, keys) {
 			// A slot that the group has just got must not be read apart from its others.
-			n.state.CatchUp(ctx, n.coord.View().Version)
-			if r = n.state.Routes.Load(); !together(r, keys) {
-				return n.getGroups(ctx, r, keys, o)
+			srv.state.CatchUp(ctx, srv.coord.View().Version)
+			if r = srv.state.Routes.Load(); !together(r, keys) {
+				return srv.getGroups(ctx, r, keys, o)
 			}
 		}
 		if keysSize(keys) > maxManyBytes {
 			return nil, errManyBytes
 		}
-		items, err := n.getManyOnce(ctx, &p, r, keys, o)
+		items, err := srv.getManyOnce(ctx, &p, r, keys, o)
 		if err == nil {
 			return items, nil
 		}
@@ -95,7 +99,7 @@ func keysSize(keys []storage.Key) (size int) {
 }
 
 // getGroups reads keys of several groups.
-func (n *Server) getGroups(
+func (srv *Server) getGroups(
 	ctx context.Context, r *routing.Routes, keys []storage.Key, o request.ReadOptions,
 ) ([]request.Item, error) {
 	places := map[uint16][]int{} // of each owner's keys
@@ -111,7 +115,7 @@ func (n *Server) getGroups(
 			for i := range at {
 				part[i] = keys[at[i]]
 			}
-			items, err := n.getMany(ctx, part, o)
+			items, err := srv.getMany(ctx, part, o)
 			for i := range items {
 				out[at[i]] = items[i]
 			}
@@ -125,26 +129,27 @@ func (n *Server) getGroups(
 }
 
 // getManyOnce reads keys that are of one group according to r.
-func (n *Server) getManyOnce(
-	ctx context.Context, p *requestRetry, r *routing.Routes, keys []storage.Key, o request.ReadOptions,
+func (srv *Server) getManyOnce(
+	ctx context.Context, p *requestRetry, r *routing.Routes, keys []storage.Key,
+	o request.ReadOptions,
 ) ([]request.Item, error) {
 	slot := keys[0].Slot
-	if s := n.state.Serving.Load(); s != nil {
+	if s := srv.state.Serving.Load(); s != nil {
 		i := slices.IndexFunc(keys, func(k storage.Key) bool { return !s.Slots.Has(k.Slot) })
 		if i < 0 {
-			return n.getManyHere(ctx, s, keys, o)
+			return srv.getManyHere(ctx, s, keys, o)
 		}
 		slot = keys[i].Slot
 	}
-	if here, err := n.readsHere(ctx, slot, o); err != nil {
+	if here, err := srv.readsHere(ctx, slot, o); err != nil {
 		return nil, err
 	} else if !here {
 		p.away()
-		return n.forwardGetMany(ctx, slot, keys, o)
+		return srv.forwardGetMany(ctx, slot, keys, o)
 	}
-	entries, err := n.readEntries(keys)
-	items := n.itemsOf(nil, entries)
-	if !n.replicates(slot, o) || !o.Foreign && n.state.Routes.Load() != r {
+	entries, err := srv.readEntries(keys)
+	items := srv.itemsOf(nil, entries)
+	if !srv.replicates(slot, o) || !o.Foreign && srv.state.Routes.Load() != r {
 		return nil, kverr.ErrLookAgain
 	}
 	return items, err
@@ -152,21 +157,21 @@ func (n *Server) getManyOnce(
 
 // getManyHere reads keys as primary. If some have expired, it appends their deletions and reads all
 // keys again: the answer is always what the store held at one moment.
-func (n *Server) getManyHere(
+func (srv *Server) getManyHere(
 	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
 ) ([]request.Item, error) {
 	if !o.AtLeast.IsZero() {
-		if err := n.servesVersion(ctx, s, o.AtLeast); err != nil {
+		if err := srv.servesVersion(ctx, s, o.AtLeast); err != nil {
 			return nil, err
 		}
 	}
-	// The time stands still, or entries that keep expiring would keep the loop going.
-	for now := n.cfg.Wall(); ctx.Err() == nil; now = min(now, n.cfg.Wall()) {
-		entries, err := n.readEntries(keys)
+	// now never advances. Otherwise entries that keep expiring would keep the loop going.
+	for now := srv.cfg.Wall(); ctx.Err() == nil; now = min(now, srv.cfg.Wall()) {
+		entries, err := srv.readEntries(keys)
 		if err != nil {
 			return nil, err
 		}
-		if again, err := n.expireAmong(ctx, s.Term, keys, entries, now); err != nil {
+		if again, err := srv.expireAmong(ctx, s.Term, keys, entries, now); err != nil {
 			return nil, err
 		} else if again {
 			continue
@@ -175,14 +180,14 @@ func (n *Server) getManyHere(
 		for i := range entries {
 			seen = max(seen, entries[i].LSN)
 		}
-		return n.itemsOf(s.Term, entries), n.answers(ctx, s, seen, o)
+		return srv.itemsOf(s.Term, entries), srv.answers(ctx, s, seen, o)
 	}
 	return nil, ctx.Err()
 }
 
 // expireAmong deletes the entries that have expired. It reports whether some key holds something
 // else now. Entries whose deletion cannot be appended stay.
-func (n *Server) expireAmong(
+func (srv *Server) expireAmong(
 	ctx context.Context, r *insync.Term, keys []storage.Key, entries []storage.Entry, now int64,
 ) (changed bool, err error) {
 	last := cluster.LSN(0)
@@ -190,7 +195,7 @@ func (n *Server) expireAmong(
 		if e := &entries[i]; e.Tombstone || e.ExpiresAt == 0 || e.ExpiresAt > now {
 			continue
 		}
-		lsn, _, err := n.expire(r, keys[i].Slot, keys[i].Key)
+		lsn, _, err := srv.expire(r, keys[i].Slot, keys[i].Key)
 		if staysVisible(err) {
 			continue
 		} else if err != nil {
@@ -204,8 +209,8 @@ func (n *Server) expireAmong(
 	return true, r.WaitHere(ctx, last)
 }
 
-func (n *Server) readEntries(keys []storage.Key) ([]storage.Entry, error) {
-	entries, err := n.engine.GetMany(keys, maxManyBytes)
+func (srv *Server) readEntries(keys []storage.Key) ([]storage.Entry, error) {
+	entries, err := srv.engine.GetMany(keys, maxManyBytes)
 	switch {
 	case errors.Is(err, storage.ErrTooMuch):
 		return nil, errManyBytes
@@ -215,11 +220,12 @@ func (n *Server) readEntries(keys []storage.Key) ([]storage.Entry, error) {
 	return entries, nil
 }
 
-func (n *Server) itemsOf(r *insync.Term, entries []storage.Entry) []request.Item {
+func (srv *Server) itemsOf(r *insync.Term, entries []storage.Entry) []request.Item {
 	items := make([]request.Item, len(entries))
 	for i := range entries {
 		if e := &entries[i]; !e.Tombstone {
-			items[i] = request.Item{Value: e.Value, Version: insync.VersionAt(n.engine, r, e.LSN), ExpiresAt: e.ExpiresAt}
+			items[i] = request.Item{Value: e.Value, Version: insync.VersionAt(srv.engine, r, e.LSN),
+				ExpiresAt: e.ExpiresAt}
 		}
 	}
 	return items

@@ -43,10 +43,13 @@ func TestValueReadsOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, op := range []request.Op{
-			{Key: []byte("stays"), Value: []byte("v")}, {Key: []byte("expires"), Value: []byte("v"), TTL: 1000},
-			{Key: []byte("deleted"), Value: []byte("v")}, {Kind: request.OpDelete, Key: []byte("deleted")},
+			{Key: []byte("stays"), Value: []byte("v")},
+			{Key: []byte("expires"), Value: []byte("v"), TTL: 1000},
+			{Key: []byte("deleted"), Value: []byte("v")},
+			{Kind: request.OpDelete, Key: []byte("deleted")},
 		} {
-			if _, err := n.Write(t.Context(), []request.Op{op}, request.WriteOptions{}); err != nil {
+			if _, err := n.Write(t.Context(), []request.Op{op},
+				request.WriteOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -54,7 +57,8 @@ func TestValueReadsOnce(t *testing.T) {
 			t.Helper()
 			before := e.reads.Load()
 			v, err := n.Value(t.Context(), []byte(key), nil, request.ReadOptions{})
-			if got := e.reads.Load() - before; string(v) != value || !errors.Is(err, want) || got != reads {
+			if got := e.reads.Load() - before; string(v) != value || !errors.Is(err, want) ||
+				got != reads {
 				t.Errorf("%q: %q, %v, in %d reads", key, v, err, got)
 			}
 		}
@@ -64,7 +68,9 @@ func TestValueReadsOnce(t *testing.T) {
 		read("never", "", kverr.ErrNotFound, 1)
 		read("", "", kverr.ErrEmptyKey, 0)
 		time.Sleep(time.Second)
-		if v, err := n.Value(t.Context(), []byte("expires"), nil, request.ReadOptions{}); !errors.Is(err, kverr.ErrNotFound) { // housekeeping may have been there first
+		// Housekeeping may have been there first.
+		if v, err := n.Value(t.Context(), []byte("expires"), nil,
+			request.ReadOptions{}); !errors.Is(err, kverr.ErrNotFound) {
 			t.Errorf("after its time: %q, %v", v, err)
 		}
 		e.fails.Store(true)

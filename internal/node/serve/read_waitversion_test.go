@@ -30,7 +30,9 @@ func TestWaitForVersionEnds(t *testing.T) {
 				defer cancel()
 				done := make(chan error, 1)
 				go func() {
-					_, err := g.replica.Get(ctx, []byte("k"), nil, request.ReadOptions{AtLeast: cluster.NewVersion(group.ID, group.Epoch, 1000)})
+					_, err := g.replica.Get(ctx, []byte("k"), nil,
+						request.ReadOptions{AtLeast: cluster.NewVersion(group.ID, group.Epoch,
+							1000)})
 					done <- err
 				}()
 				synctest.Wait()
@@ -53,7 +55,8 @@ func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
 		g := openPair(t, network.Node("n1"), network.Node("n2"))
 		g.follow()
 		o := request.ReadOptions{Stale: time.Second}
-		if _, err := g.replica.Get(t.Context(), []byte("k"), nil, o); err != kverr.ErrNotFound { // its link tells by which view the primary serves
+		// Its link tells by which view the primary serves.
+		if _, err := g.replica.Get(t.Context(), []byte("k"), nil, o); err != kverr.ErrNotFound {
 			t.Fatal(err)
 		}
 		synctest.Wait() // the replica may not have that view yet
@@ -61,7 +64,8 @@ func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
 		o.Hops = 1
 		request.PutReadOptions(&e, o)
 		d := codec.Decoder{B: e.B}
-		if !g.replica.replicates(0, request.ReadOptions{Stale: time.Second}) || g.replica.replicates(0, request.ReadReadOptions(&d)) {
+		if !g.replica.replicates(0, request.ReadOptions{Stale: time.Second}) ||
+			g.replica.replicates(0, request.ReadReadOptions(&d)) {
 			t.Error("a replica must answer its own clients only")
 		}
 	})

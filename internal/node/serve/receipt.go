@@ -12,16 +12,8 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
-// A receipt is a hidden record with the outcome of a write that has an ID. It is in the same log
-// entry and the same slot as what the write has changed. So every store has both or neither. Its
-// value is:
-//
-//	uint64 hash of what is written, or the number of an Add or Update at its sender
-//	0, varint sum                                       the write was carried out
-//	1 + index in refusals, uint16 operation, [version]  it was refused; a conflict has a version
-
 // nameReceipts adds to the error of a full store how many receipts it holds. No scan shows them,
-// and no deletion frees their room.
+// and no deletion frees their space.
 func nameReceipts(full error, receipts int64) error {
 	if receipts == 0 {
 		return full
@@ -32,19 +24,22 @@ func nameReceipts(full error, receipts int64) error {
 
 // recallLocked looks for an earlier try of a write. If it finds one, it returns its LSN and its
 // outcome. If it returns neither an LSN nor an error, the write is to be carried out now.
-func (n *Server) recallLocked(r *insync.Term, ops []request.Op, q *request.Request) (cluster.LSN, error) {
+func (srv *Server) recallLocked(
+	r *insync.Term, ops []request.Op, q *request.Request,
+) (cluster.LSN, error) {
 	slot := ops[0].Slot
 	// The receipt comes first. If it has just been dropped, the cutoff then shows that.
-	e, ok := n.engine.Current(slot, record.ReceiptKey(slot, q.Name))
+	e, ok := srv.engine.Current(slot, record.ReceiptKey(slot, q.Name))
 	if ok && !e.Tombstone && !q.Replaces(e.Value) {
 		refusal := q.Outcome(e.Value, ops)
 		if c, ok := errors.AsType[*kverr.ConflictError](refusal); ok && !c.Current.IsZero() {
-			c.Current = insync.VersionAt(n.engine, r, c.Current.LSN()) // a restore keeps only the LSN
+			// A restore keeps only the LSN.
+			c.Current = insync.VersionAt(srv.engine, r, c.Current.LSN())
 		}
 		return e.LSN, refusal
 	}
 	if v := q.Tried; !v.IsZero() {
-		switch h := n.engine.Base().History; {
+		switch h := srv.engine.Base().History; {
 		case !canJudge(h, v):
 			return 0, request.ErrTooOld
 		case r.Epoch < v.Epoch(): // this node does not know yet that it was replaced
@@ -53,7 +48,7 @@ func (n *Server) recallLocked(r *insync.Term, ops []request.Op, q *request.Reque
 			return v.LSN(), nil
 		}
 	}
-	return 0, q.CheckAge(n.cfg.Wall(), n.cutoffLocked(slot))
+	return 0, q.CheckAge(srv.cfg.Wall(), srv.cutoffLocked(slot))
 }
 
 // canJudge reports whether a history tells if a try has happened. That holds for tries in its own

@@ -27,7 +27,8 @@ type receiptNames struct {
 func (r *receiptNames) take(slot cluster.Slot, now int64) record.ReceiptID {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	least, most := now+request.KeptDrawn.Milliseconds(), now+(request.KeptDrawn+nameUse).Milliseconds()
+	least := now + request.KeptDrawn.Milliseconds()
+	most := least + nameUse.Milliseconds()
 	if r.until < least || r.until > most {
 		r.until, r.free = most, map[cluster.Slot][]record.ReceiptID{}
 	}

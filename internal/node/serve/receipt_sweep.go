@@ -20,7 +20,7 @@ const sweepEvery = 10 * time.Second
 // SweepReceipts drops old receipts. The primary raises the cutoffs of their slots through the log.
 // Every member then drops what lies below the cutoffs in its own store. So no store lacks a receipt
 // unless it also refuses the receipt's ID.
-func (n *Server) SweepReceipts(ctx context.Context) error {
+func (srv *Server) SweepReceipts(ctx context.Context) error {
 	t := time.NewTicker(sweepEvery)
 	defer t.Stop()
 	for {
@@ -29,31 +29,31 @@ func (n *Server) SweepReceipts(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if s := n.state.Load().Machine.State; s != replica.Primary && s != replica.Following {
+		if s := srv.state.Load().Machine.State; s != replica.Primary && s != replica.Following {
 			continue
 		}
-		if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
+		if srv.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
 			continue
 		}
-		now := n.cfg.Wall()
-		due := append(n.engine.DueReceipts(now), n.dueAhead(now)...)
-		if s := n.state.Serving.Load(); s != nil && len(due) > 0 {
-			n.raiseCutoffs(ctx, s, due)
+		now := srv.cfg.Wall()
+		due := append(srv.engine.DueReceipts(now), srv.dueAhead(now)...)
+		if s := srv.state.Serving.Load(); s != nil && len(due) > 0 {
+			srv.raiseCutoffs(ctx, s, due)
 		}
-		n.env.Tidied(n.engine.DropReceipts(due))
+		srv.env.Tidied(srv.engine.DropReceipts(due))
 	}
 }
 
 // dueAhead returns the slots whose cutoff lies far in the future, because a clock was ahead. New
 // receipts have to lie behind the cutoff, and would pile up until then. So such a cutoff moves on
 // by itself, at half the speed of the clock, which catches up with it in the end.
-func (n *Server) dueAhead(now int64) (due []storage.DueSlot) {
+func (srv *Server) dueAhead(now int64) (due []storage.DueSlot) {
 	const endOfTime = 1<<48 - 2 // times in IDs have 48 bits
-	for _, last := range n.engine.DueReceipts(endOfTime) {
+	for _, last := range srv.engine.DueReceipts(endOfTime) {
 		if last.Cutoff <= now+(request.KeptGiven+request.MaxIDAge).Milliseconds() {
 			continue
 		}
-		e, _, _ := n.engine.Get(last.Slot, record.CutoffKey(last.Slot), nil)
+		e, _, _ := srv.engine.Get(last.Slot, record.CutoffKey(last.Slot), nil)
 		if cutoff := record.CutoffTime(e.Value); cutoff > now {
 			last.Cutoff = min(last.Cutoff, cutoff+sweepEvery.Milliseconds()/2)
 			due = append(due, last)
@@ -64,14 +64,14 @@ func (n *Server) dueAhead(now int64) (due []storage.DueSlot) {
 
 // raiseCutoffs raises the cutoffs of the slots that this node serves, and waits until its store has
 // them. What fails is left for the next turn.
-func (n *Server) raiseCutoffs(ctx context.Context, s *state.Ownership, due []storage.DueSlot) {
+func (srv *Server) raiseCutoffs(ctx context.Context, s *state.Ownership, due []storage.DueSlot) {
 	last := cluster.LSN(0)
 	for _, d := range due {
 		if !s.Writable.Has(d.Slot) {
 			continue
 		}
-		lsn, err := n.raiseCutoff(s.Term, d)
-		n.FaultOfStore(err)
+		lsn, err := srv.raiseCutoff(s.Term, d)
+		srv.FaultOfStore(err)
 		if err != nil {
 			return
 		}
@@ -82,17 +82,17 @@ func (n *Server) raiseCutoffs(ctx context.Context, s *state.Ownership, due []sto
 	_ = s.Term.WaitHere(ctx, last)
 }
 
-func (n *Server) raiseCutoff(r *insync.Term, d storage.DueSlot) (cluster.LSN, error) {
-	n.engine.Lock(d.Slot.Shard())
-	defer n.engine.Unlock(d.Slot.Shard())
-	if n.cutoffLocked(d.Slot) >= d.Cutoff {
+func (srv *Server) raiseCutoff(r *insync.Term, d storage.DueSlot) (cluster.LSN, error) {
+	srv.engine.Lock(d.Slot.Shard())
+	defer srv.engine.Unlock(d.Slot.Shard())
+	if srv.cutoffLocked(d.Slot) >= d.Cutoff {
 		return 0, nil
 	}
-	return n.CommitLocked(r, []record.Record{record.NewCutoff(d.Slot, d.Cutoff)})
+	return srv.CommitLocked(r, []record.Record{record.NewCutoff(d.Slot, d.Cutoff)})
 }
 
 // cutoffLocked returns the time up to which the receipts of a slot may be gone.
-func (n *Server) cutoffLocked(slot cluster.Slot) int64 {
-	e, _ := n.engine.Current(slot, record.CutoffKey(slot))
+func (srv *Server) cutoffLocked(slot cluster.Slot) int64 {
+	e, _ := srv.engine.Current(slot, record.CutoffKey(slot))
 	return record.CutoffTime(e.Value)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -25,11 +26,11 @@ func (e *notServing) Unwrap() error { return e.error }
 // requestRetry decides whether and when to retry a request that no node can serve at the moment. If
 // a primary has just been named, or is handing over, it takes only a moment until a node serves.
 type requestRetry struct {
-	n         *Server
+	srv       *Server
 	forwarded bool            // another node has sent the request, and tries it again itself
-	routes    *routing.Routes // n.state.routes from before the last try
-	// serving is n.state.serving from before the last try. The node may begin to serve after the try has
-	// looked at that, and before again has loaded the state.
+	routes    *routing.Routes // State.Routes from before the last try
+	// serving is State.Serving from before the last try. The node may begin to serve after the try
+	// has looked at that, and before again has loaded the state.
 	serving *state.Ownership
 	// since is when a try first found that this node does not serve the slot; zero until then.
 	since     time.Time
@@ -37,9 +38,9 @@ type requestRetry struct {
 	redialled bool          // a read whose connection was lost has been tried again
 }
 
-func (n *Server) newRequestRetry(hops uint8) requestRetry {
-	return requestRetry{n: n, forwarded: hops > 0, routes: n.state.Routes.Load(),
-		serving: n.state.Serving.Load()}
+func (srv *Server) newRequestRetry(hops uint8) requestRetry {
+	return requestRetry{srv: srv, forwarded: hops > 0, routes: srv.state.Routes.Load(),
+		serving: srv.state.Serving.Load()}
 }
 
 // away notes that the request goes to another node. Its time counts from here, because the other
@@ -51,7 +52,7 @@ func (p *requestRetry) away() {
 }
 
 // limit returns how long the request waits in all.
-func (p *requestRetry) limit() time.Duration { return p.n.state.RequestTimeout(p.forwarded) }
+func (p *requestRetry) limit() time.Duration { return p.srv.state.RequestTimeout(p.forwarded) }
 
 // connect waits for the connection over which this node passes on another node's request, but not
 // beyond the limit. A dial into a partition takes longer, and the sender can only wait meanwhile.
@@ -59,13 +60,13 @@ func (p *requestRetry) connect(ctx context.Context, slot cluster.Slot, hops uint
 	if !p.forwarded {
 		return nil
 	}
-	t, err := p.n.forwardTo(slot, hops, false)
+	t, err := p.srv.forwardTo(slot, hops, false)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithDeadline(ctx, p.since.Add(p.limit()))
 	defer cancel()
-	if _, err = p.n.clients.Get(ctx, t); err == nil {
+	if _, err = p.srv.conns.Get(ctx, t); err == nil {
 		return nil
 	}
 	if ctx.Err() != nil {
@@ -79,26 +80,26 @@ func (p *requestRetry) connect(ctx context.Context, slot cluster.Slot, hops uint
 // refused it. It returns false if another try is of no use or the limit is reached, and the error
 // for the caller, without its notServing.
 func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
-	n := p.n
+	srv := p.srv
 	if errors.Is(err, errLost) && !p.redialled {
 		p.redialled = true
 		return true, nil
 	}
-	s, elsewhere := n.state.Load(), errors.Is(err, kverr.ErrNoPrimary) || errors.Is(err, errLost)
-	if n.cfg.Hosted && !p.forwarded && errors.Is(err, kverr.ErrNotEnoughReplicas) {
+	s, elsewhere := srv.state.Load(), errors.Is(err, kverr.ErrNoPrimary) || errors.Is(err, errLost)
+	if srv.cfg.Hosted && !p.forwarded && errors.Is(err, kverr.ErrNotEnoughReplicas) {
 		elsewhere = true // hosts bring replicas by themselves
 	}
 	if not, ok := err.(*notServing); ok {
 		s, err = not.state, not.error
-	} else if !errors.Is(err, kverr.ErrFenced) && !errors.Is(err, replog.ErrGateClosed) && !elsewhere ||
-		errors.Is(err, kverr.ErrUnconfirmed) {
+	} else if errors.Is(err, kverr.ErrUnconfirmed) ||
+		!errors.Is(err, kverr.ErrFenced) && !errors.Is(err, replog.ErrGateClosed) && !elsewhere {
 		return false, err
 	}
 	switch s.Machine.State {
 	case replica.Closed:
 		return elsewhere || err == kverr.ErrLapsed, err // the next try returns ErrClosed
 	case replica.Failed:
-		if !elsewhere && !n.state.HasSuccessor() {
+		if !elsewhere && !srv.state.HasSuccessor() {
 			return err == kverr.ErrLapsed, err
 		}
 	case replica.Joining:
@@ -115,21 +116,22 @@ func (p *requestRetry) again(ctx context.Context, err error) (bool, error) {
 	}
 	pause := left
 	if elsewhere {
-		p.pause = min(max(2*p.pause, n.cfg.RetryMin, time.Millisecond),
-			max(n.cfg.Lease()/2, time.Millisecond))
+		p.pause = wait.Double(p.pause, max(srv.cfg.RetryMin, time.Millisecond),
+			max(srv.cfg.Lease()/2, time.Millisecond))
 		pause = min(p.pause, left)
 	}
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	for {
-		moved, renewed := n.state.Moved.Wait(), n.lease.Renewed.Wait()
-		r, serving := n.state.Routes.Load(), n.state.Serving.Load()
+		moved, renewed := srv.state.Moved.Wait(), srv.lease.Renewed.Wait()
+		r, serving := srv.state.Routes.Load(), srv.state.Serving.Load()
 		// If the lease is valid again, no other node had taken over, and no event announces that.
-		// But a reign that is fenced meanwhile has to wait for the driver.
-		if err == kverr.ErrLapsed && n.lease.Valid() && (serving == nil || !serving.Term.Fenced.Load()) {
+		// But a term that is fenced meanwhile has to wait for the driver.
+		if err == kverr.ErrLapsed && srv.lease.Valid() &&
+			(serving == nil || !serving.Term.Fenced.Load()) {
 			return true, nil
 		}
-		if n.state.Load() != s || r != p.routes || serving != p.serving {
+		if srv.state.Load() != s || r != p.routes || serving != p.serving {
 			p.routes, p.serving = r, serving
 			return true, nil
 		}

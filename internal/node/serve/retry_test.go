@@ -25,15 +25,17 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 		n.state.Store(&state.Snapshot{})
 		before := &routing.Routes{}
 		n.state.Routes.Store(&routing.Routes{Version: 1})
-		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed), kverr.Both(kverr.ErrFenced, replog.ErrGateClosed)} {
-			p := requestRetry{n: n.Server, routes: before}
+		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed),
+			kverr.Both(kverr.ErrFenced, replog.ErrGateClosed)} {
+			p := requestRetry{srv: n.Server, routes: before}
 			if again, why := p.again(t.Context(), err); !again {
 				t.Errorf("%v: given up: %v", err, why)
 			}
 		}
 		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Joining}})
-		p := requestRetry{n: n.Server, routes: before}
-		if again, why := p.again(t.Context(), kverr.Both(&kverr.MovedError{}, kverr.ErrNoPrimary)); !again {
+		p := requestRetry{srv: n.Server, routes: before}
+		if again, why := p.again(t.Context(),
+			kverr.Both(&kverr.MovedError{}, kverr.ErrNoPrimary)); !again {
 			t.Errorf("a joining node does not wait for another one's failover: %v", why)
 		}
 		recovering := kverr.Both(kverr.ErrRecovering, errors.New("no progress"))
@@ -41,8 +43,9 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 			t.Error("what a joining node would have to answer itself is tried again")
 		}
 		n.state.Store(&state.Snapshot{})
-		p = requestRetry{n: n.Server, routes: before}
-		if again, _ := p.again(t.Context(), kverr.Both(kverr.ErrUnconfirmed, kverr.Both(kverr.ErrFenced, replog.ErrGateClosed))); again {
+		p = requestRetry{srv: n.Server, routes: before}
+		if again, _ := p.again(t.Context(), kverr.Both(kverr.ErrUnconfirmed,
+			kverr.Both(kverr.ErrFenced, replog.ErrGateClosed))); again {
 			t.Error("what may have happened is tried again")
 		}
 	})
@@ -60,7 +63,8 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 		n.state.Serving.Store(&state.Ownership{})
 		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Primary}})
 		began := time.Now()
-		if again, why := p.again(t.Context(), &notServing{kverr.ErrFenced, n.state.Load()}); !again || time.Since(began) != 0 {
+		if again, why := p.again(t.Context(),
+			&notServing{kverr.ErrFenced, n.state.Load()}); !again || time.Since(began) != 0 {
 			t.Errorf("after %v: given up: %v", time.Since(began), why)
 		}
 		if again, _ := p.again(t.Context(), &notServing{kverr.ErrFenced, n.state.Load()}); again {
@@ -80,7 +84,7 @@ func TestPatienceOutlastsAStretchedLease(t *testing.T) {
 			now = now.Add(time.Second)
 			n.state.Peak.Note(delay, now)
 		}
-		if got := (&requestRetry{n: n.Server}).limit(); got != want {
+		if got := (&requestRetry{srv: n.Server}).limit(); got != want {
 			t.Errorf("a request waits %v, want %v", got, want)
 		}
 	}
@@ -93,7 +97,7 @@ func TestPatienceOutlastsAStretchedLease(t *testing.T) {
 	after(70, 0, state.DefaultPatience)
 }
 
-// The lease is back while the driver is between fencing the reign and saying so. A read must wait
+// The lease is back while the driver is between fencing the term and saying so. A read must wait
 // for the driver. If it tried again at once, it would take the processor that the driver needs.
 func TestReadWaitsWhileTheReignIsBeingFenced(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *testNode, _ cluster.Version) {

@@ -14,14 +14,14 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Page is a sequence of entries from one slot or several, in the order of a scan.
-type Page struct {
+// pageResult is a sequence of entries from one slot or several, in the order of a scan.
+type pageResult struct {
 	Items []request.Item
 	Count int // in the place of Items, for a count
 	Next  int // slot to continue with; beyond the last one when the scan is complete
 	After []byte
-	// Slots are those that a page in key order covers. Such a page has no Next, and its After is nil
-	// if there is no more.
+	// Slots are those that a page in key order covers. Such a page has no Next, and its After is
+	// nil if there is no more.
 	Slots cluster.SlotSet
 }
 
@@ -33,13 +33,13 @@ const (
 	PageBytes = 768 << 10
 )
 
-// Scan yields entries with a prefix, slot by slot or in key order. Each entry of a linearizable scan
-// is linearizable by itself. A page may show a part of a batch, because its keys are read one after
-// the other.
-func (n *Server) Scan(
+// Scan yields entries with a prefix, slot by slot or in key order. Each entry of a linearizable
+// scan is linearizable by itself. A page may show a part of a batch, because its keys are read one
+// after the other.
+func (srv *Server) Scan(
 	ctx context.Context, prefix []byte, o request.ScanOptions, yield func(request.Item, error) bool,
 ) {
-	for p, err := range n.pages(ctx, prefix, o) {
+	for p, err := range srv.pages(ctx, prefix, o) {
 		if err != nil {
 			yield(request.Item{}, err)
 			return
@@ -53,33 +53,35 @@ func (n *Server) Scan(
 }
 
 // pages yields the pages of a scan. An error is the last thing that it yields.
-func (n *Server) pages(ctx context.Context, prefix []byte, o request.ScanOptions) iter.Seq2[Page, error] {
-	return func(yield func(Page, error) bool) {
+func (srv *Server) pages(
+	ctx context.Context, prefix []byte, o request.ScanOptions,
+) iter.Seq2[pageResult, error] {
+	return func(yield func(pageResult, error) bool) {
 		q, err := firstPage(&o, prefix)
 		if what := q.newFeature(); err == nil && o.Sorted {
-			err = n.state.NeedLevelOf(ctx, cluster.ServiceLevel, "Sorted")
+			err = srv.state.NeedLevelOf(ctx, cluster.ServiceLevel, "Sorted")
 		} else if err == nil && what != "" {
-			err = n.state.NeedLevel(ctx, what)
+			err = srv.state.NeedLevel(ctx, what)
 		}
 		if err != nil {
-			yield(Page{}, err)
+			yield(pageResult{}, err)
 		} else if q.sorted {
-			(&sortedScan{n, q}).pages(ctx, o.Most(), yield)
-		} else if parts := n.scanParts(q, &o); len(parts) > 1 {
-			n.pagesAhead(ctx, parts, yield)
+			(&sortedScan{srv, q}).pages(ctx, o.Most(), yield)
+		} else if parts := srv.scanParts(q, &o); len(parts) > 1 {
+			srv.pagesAhead(ctx, parts, yield)
 		} else {
-			n.pagesFrom(ctx, q, o.Most(), yield)
+			srv.pagesFrom(ctx, q, o.Most(), yield)
 		}
 	}
 }
 
-// pagesFrom yields pages with so many entries at most. It returns false if the scan is to end.
-func (n *Server) pagesFrom(
-	ctx context.Context, q pageQuery, left int, yield func(Page, error) bool,
+// pagesFrom yields pages with at most left entries in all. It returns false if the scan is to end.
+func (srv *Server) pagesFrom(
+	ctx context.Context, q pageQuery, left int, yield func(pageResult, error) bool,
 ) bool {
 	for left > 0 && q.reaches(q.slot) {
 		q.limit = min(left, q.maxLimit())
-		p, err := n.scanPage(ctx, &q)
+		p, err := srv.scanPage(ctx, &q)
 		if !yield(p, err) || err != nil {
 			return false
 		}
@@ -90,11 +92,11 @@ func (n *Server) pagesFrom(
 }
 
 // scanPage returns the next page from a slot on, from the node that serves the slot.
-func (n *Server) scanPage(ctx context.Context, q *pageQuery) (Page, error) {
-	for p := n.newRequestRetry(q.read.Hops); ; {
+func (srv *Server) scanPage(ctx context.Context, q *pageQuery) (pageResult, error) {
+	for p := srv.newRequestRetry(q.read.Hops); ; {
 		try := *q
-		try.forgetForeignVersion(n.state.Routes.Load())
-		page, err := n.scanOnce(ctx, &p, &try)
+		try.forgetForeignVersion(srv.state.Routes.Load())
+		page, err := srv.scanOnce(ctx, &p, &try)
 		if err == nil {
 			return page, nil
 		}
@@ -104,30 +106,32 @@ func (n *Server) scanPage(ctx context.Context, q *pageQuery) (Page, error) {
 	}
 }
 
-func (n *Server) scanOnce(ctx context.Context, patience *requestRetry, q *pageQuery) (Page, error) {
+func (srv *Server) scanOnce(
+	ctx context.Context, retry *requestRetry, q *pageQuery,
+) (pageResult, error) {
 	if err := ctx.Err(); err != nil {
-		return Page{}, err
+		return pageResult{}, err
 	}
 	for slot, o := cluster.Slot(q.slot), q.read; ; {
-		if s := n.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
-			p, err := n.scanHere(ctx, s, q)
+		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+			p, err := srv.scanHere(ctx, s, q)
 			if err == kverr.ErrLookAgain {
 				continue
 			}
 			return p, err
 		}
-		if here, err := n.readsHere(ctx, slot, o); err != nil {
-			return Page{}, err
+		if here, err := srv.readsHere(ctx, slot, o); err != nil {
+			return pageResult{}, err
 		} else if !here {
-			patience.away()
-			return n.forwardScan(ctx, q)
+			retry.away()
+			return srv.forwardScan(ctx, q)
 		}
-		own, mine := n.state.Routes.Load(), cluster.AllSlots()
+		own, mine := srv.state.Routes.Load(), cluster.AllSlots()
 		if !o.Foreign {
 			mine = own.SlotsWith(slot)
 		}
-		p, err := n.page(ctx, nil, mine, q)
-		if (o.Foreign || n.state.Routes.Load() == own) && n.replicates(slot, o) {
+		p, err := srv.page(ctx, nil, mine, q)
+		if (o.Foreign || srv.state.Routes.Load() == own) && srv.replicates(slot, o) {
 			return p, err
 		}
 	}
@@ -135,45 +139,48 @@ func (n *Server) scanOnce(ctx context.Context, patience *requestRetry, q *pageQu
 
 // scanHere reads a page as primary. It takes the log's end after it has read the page, so that a
 // linearizable scan waits for everything that the page shows.
-func (n *Server) scanHere(ctx context.Context, s *state.Ownership, q *pageQuery) (Page, error) {
+func (srv *Server) scanHere(
+	ctx context.Context, s *state.Ownership, q *pageQuery,
+) (pageResult, error) {
 	if !q.read.AtLeast.IsZero() {
-		if err := n.servesVersion(ctx, s, q.read.AtLeast); err != nil {
-			return Page{}, err
+		if err := srv.servesVersion(ctx, s, q.read.AtLeast); err != nil {
+			return pageResult{}, err
 		}
 	}
-	p, err := n.page(ctx, s.Term, s.Set, q)
+	p, err := srv.page(ctx, s.Term, s.Set, q)
 	if err != nil {
-		return Page{}, err
+		return pageResult{}, err
 	}
 	// On disk, readers see a record a moment before the log shows it.
-	_, end := n.ring.Bounds()
-	end = max(end, n.engine.Base().LSN)
-	if err := n.answers(ctx, s, end, q.read); err != nil {
-		return Page{}, err
+	_, end := srv.ring.Bounds()
+	end = max(end, srv.engine.Base().LSN)
+	if err := srv.answers(ctx, s, end, q.read); err != nil {
+		return pageResult{}, err
 	}
 	return p, nil
 }
 
 // pager makes one page from this node's store.
 type pager struct {
-	Page
-	n    *Server
+	pageResult
+	srv  *Server
 	r    *insync.Term // nil unless the node reads as primary
 	q    *pageQuery
 	mine cluster.SlotSet // the slots that the node may answer for
-	last int             // of those next to the query's first slot, as far as the query goes
-	now  int64           // entries have expired up to this time; 0 without a reign
+	last int             // the last of them that the query reaches without a gap
+	now  int64           // entries have expired up to this time; 0 without a term
 	gone cluster.LSN     // of the last deletion of an expired entry
 }
 
 // page collects or counts entries of slots that this node has, up to a limit. A primary (r is not
 // nil) leaves out entries that have expired, after it has appended their deletions.
-func (n *Server) page(
+func (srv *Server) page(
 	ctx context.Context, r *insync.Term, mine cluster.SlotSet, q *pageQuery,
-) (_ Page, err error) {
-	p := pager{Page: Page{Next: q.slot}, n: n, r: r, q: q, mine: mine, last: q.lastIn(mine)}
+) (_ pageResult, err error) {
+	p := pager{pageResult: pageResult{Next: q.slot}, srv: srv, r: r, q: q, mine: mine,
+		last: q.lastIn(mine)}
 	if r != nil {
-		p.now = n.cfg.Wall()
+		p.now = srv.cfg.Wall()
 	}
 	switch {
 	case q.sorted:
@@ -186,12 +193,12 @@ func (n *Server) page(
 	if err == nil && p.gone > 0 {
 		err = r.WaitHere(ctx, p.gone)
 	}
-	return p.Page, err
+	return p.pageResult, err
 }
 
 // collect fills the page with items in the default order.
 func (p *pager) collect(ctx context.Context) error {
-	page, err := scan.BySlot(ctx, p.n.scanned,
+	page, err := scan.BySlot(ctx, p.srv.scanned,
 		scan.SlotQuery{Query: p.q.query(), First: p.q.slot, Last: p.last, Cursor: p.q.after})
 	if err != nil {
 		return p.fault(ctx, err)
@@ -217,7 +224,7 @@ func (p *pager) show(ctx context.Context, entries []storage.Entry) error {
 			return err
 		} else if shown {
 			p.Items = append(p.Items, request.Item{Key: e.Key, Value: e.Value,
-				Version: insync.VersionAt(p.n.engine, p.r, e.LSN), ExpiresAt: e.ExpiresAt})
+				Version: insync.VersionAt(p.srv.engine, p.r, e.LSN), ExpiresAt: e.ExpiresAt})
 		}
 	}
 	return nil
@@ -228,7 +235,7 @@ func (p *pager) shows(ctx context.Context, e *storage.Entry) (bool, error) {
 	if e.ExpiresAt == 0 || e.ExpiresAt > p.now {
 		return true, nil
 	}
-	shown, lsn, err := p.n.expireShown(ctx, p.r, cluster.KeySlot(e.Key), e)
+	shown, lsn, err := p.srv.expireShown(ctx, p.r, cluster.KeySlot(e.Key), e)
 	if p.gone = max(p.gone, lsn); p.q.keysOnly {
 		e.Value = nil
 	}
@@ -238,10 +245,10 @@ func (p *pager) shows(ctx context.Context, e *storage.Entry) (bool, error) {
 // expireShown handles an entry of a scan that has expired. If the entry is gone, shown is false,
 // and lsn is the LSN of its deletion. If the key was overwritten meanwhile, e becomes the new
 // entry. A node that cannot append keeps showing the entry.
-func (n *Server) expireShown(
+func (srv *Server) expireShown(
 	ctx context.Context, r *insync.Term, slot cluster.Slot, e *storage.Entry,
 ) (shown bool, lsn cluster.LSN, err error) {
-	lsn, gone, err := n.expire(r, slot, e.Key)
+	lsn, gone, err := srv.expire(r, slot, e.Key)
 	switch {
 	case staysVisible(err):
 		return true, 0, nil
@@ -253,7 +260,7 @@ func (n *Server) expireShown(
 	if err := r.WaitHere(ctx, lsn); err != nil {
 		return false, 0, err
 	}
-	cur, ok, err := n.engine.Get(slot, e.Key, nil)
+	cur, ok, err := srv.engine.Get(slot, e.Key, nil)
 	if err != nil {
 		return false, 0, ReadFault(err)
 	}

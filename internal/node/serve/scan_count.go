@@ -17,17 +17,17 @@ const (
 	// pageCount ends the page of a count, with the round that reaches it. So a failover does not
 	// make a long count start over.
 	pageCount = 1 << 20
-	// On disk, a count without a small limit reads so many shards in a round, with so many
-	// goroutines at most. Otherwise a round is one shard.
+	// On disk, a count without a small limit reads roundShards shards in a round, with at most
+	// roundWorkers goroutines. Otherwise a round is one shard.
 	roundShards  = 32
 	roundWorkers = 4
 )
 
 // Count returns how many entries Scan would yield.
-func (n *Server) Count(ctx context.Context, prefix []byte, o request.ScanOptions) (int, error) {
+func (srv *Server) Count(ctx context.Context, prefix []byte, o request.ScanOptions) (int, error) {
 	o.Count = true
 	total := 0
-	for p, err := range n.pages(ctx, prefix, o) {
+	for p, err := range srv.pages(ctx, prefix, o) {
 		if err != nil {
 			return 0, err
 		}
@@ -42,7 +42,7 @@ func (p *pager) count(ctx context.Context) error {
 	if q.slot == p.last {
 		return p.countSlots(ctx)
 	}
-	narrow, err := scan.Narrow(ctx, p.n.scanned, keys, q.limit, cluster.Slot(q.slot))
+	narrow, err := scan.Narrow(ctx, p.srv.scanned, keys, q.limit, cluster.Slot(q.slot))
 	if err != nil {
 		return p.fault(ctx, err)
 	}
@@ -50,7 +50,8 @@ func (p *pager) count(ctx context.Context) error {
 		return p.countSlots(ctx)
 	}
 	if len(q.after) > 0 { // the cursor is of the first slot only
-		if err := p.countKeys(ctx, cluster.Slot(q.slot), keys.After(q.after, q.reverse)); err != nil {
+		rest := keys.After(q.after, q.reverse)
+		if err := p.countKeys(ctx, cluster.Slot(q.slot), rest); err != nil {
 			return err
 		}
 		p.Next += q.step()
@@ -58,7 +59,7 @@ func (p *pager) count(ctx context.Context) error {
 	slots := cluster.Slots(cluster.Slot(min(p.Next, p.last)), cluster.Slot(max(p.Next, p.last)))
 	p.Next = p.last + q.step()
 	return p.countPages(ctx, keys, func(page storage.Query) ([]storage.Entry, []byte, error) {
-		got, err := scan.ByKey(ctx, p.n.scanned, scan.KeyQuery{Query: page, Slots: slots})
+		got, err := scan.ByKey(ctx, p.srv.scanned, scan.KeyQuery{Query: page, Slots: slots})
 		return got.Entries, got.Cursor, err
 	})
 }
@@ -69,7 +70,7 @@ func (p *pager) goesOn() bool { return (p.last-p.Next)*p.q.step() >= 0 }
 // countSlots counts with the engine's Tally, round by round.
 func (p *pager) countSlots(ctx context.Context) error {
 	q, keys, shards := p.q, p.q.keys(), 1
-	if p.n.disk != nil && q.limit > pageCount {
+	if p.srv.disk != nil && q.limit > pageCount {
 		shards = roundShards
 	}
 	var round []storage.TallyQuery
@@ -77,7 +78,7 @@ func (p *pager) countSlots(ctx context.Context) error {
 		for round = round[:0]; p.goesOn() && len(round) < shards; after = nil {
 			round = append(round, p.nextShard(keys, after))
 		}
-		tallies, err := p.n.tally(ctx, round)
+		tallies, err := p.srv.tally(ctx, round)
 		for i := 0; err == nil && i < len(round); i++ {
 			err = p.addTally(ctx, round[i], tallies[i])
 		}
@@ -103,12 +104,12 @@ func (p *pager) nextShard(keys storage.Range, after []byte) storage.TallyQuery {
 }
 
 // tally runs the queries of a round. The calling goroutine is one of the workers.
-func (n *Server) tally(ctx context.Context, round []storage.TallyQuery) ([]storage.Tally, error) {
+func (srv *Server) tally(ctx context.Context, round []storage.TallyQuery) ([]storage.Tally, error) {
 	out, errs := make([]storage.Tally, len(round)), make([]error, len(round))
 	var taken atomic.Int32
 	work := func() {
 		for i := taken.Add(1) - 1; int(i) < len(round) && ctx.Err() == nil; i = taken.Add(1) - 1 {
-			out[i], errs[i] = n.engine.Tally(round[i])
+			out[i], errs[i] = srv.engine.Tally(round[i])
 		}
 	}
 	var wg sync.WaitGroup
@@ -145,7 +146,7 @@ func (p *pager) addTally(ctx context.Context, q storage.TallyQuery, t storage.Ta
 // countKeys counts a slot by reading its keys. It needs little memory, however many have expired.
 func (p *pager) countKeys(ctx context.Context, slot cluster.Slot, keys storage.Range) error {
 	return p.countPages(ctx, keys, func(page storage.Query) ([]storage.Entry, []byte, error) {
-		entries, more, err := p.n.engine.Select(slot, page)
+		entries, more, err := p.srv.engine.Select(slot, page)
 		if !more {
 			return entries, nil, err
 		}

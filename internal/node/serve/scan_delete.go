@@ -29,7 +29,9 @@ const deleteBatches = 3
 // DeletePrefix deletes what Scan would yield, one batch for each page. It returns how many of these
 // entries are known to be gone. Scans and batches are all it needs, so it works at every feature
 // level.
-func (n *Server) DeletePrefix(ctx context.Context, prefix []byte, o request.ScanOptions) (int, error) {
+func (srv *Server) DeletePrefix(
+	ctx context.Context, prefix []byte, o request.ScanOptions,
+) (int, error) {
 	if len(prefix) == 0 {
 		return 0, fmt.Errorf("%w: an empty prefix would delete everything", kverr.ErrInvalid)
 	}
@@ -43,7 +45,7 @@ func (n *Server) DeletePrefix(ctx context.Context, prefix []byte, o request.Scan
 	// A batch that fails ends the scan. It does not end other batches: their outcome would be lost.
 	g, scanning := errgroup.WithContext(ctx)
 	g.SetLimit(deleteBatches)
-	for p, err := range n.pages(scanning, prefix, o) {
+	for p, err := range srv.pages(scanning, prefix, o) {
 		if scanErr = err; err != nil {
 			break
 		}
@@ -52,7 +54,7 @@ func (n *Server) DeletePrefix(ctx context.Context, prefix []byte, o request.Scan
 			if err := scanning.Err(); err != nil {
 				return err
 			}
-			gone, err := n.deleteAll(ctx, ops, request.WriteOptions{LocalOnly: o.LocalOnly})
+			gone, err := srv.deleteAll(ctx, ops, request.WriteOptions{LocalOnly: o.LocalOnly})
 			total.Add(int64(gone))
 			unconfirmed.CompareAndSwap(false, errors.Is(err, kverr.ErrUnconfirmed))
 			return err
@@ -79,20 +81,22 @@ func deletionsOf(items []request.Item, inKeyOrder bool) []request.Op {
 	return ops
 }
 
-// deleteAll writes deletions, and returns how many were acknowledged. It divides them if they are of
-// several groups: after a split, or with Sorted, where they may also be too many for one batch.
-func (n *Server) deleteAll(ctx context.Context, ops []request.Op, o request.WriteOptions) (int, error) {
-	_, err := n.Write(ctx, ops, o)
+// deleteAll writes deletions, and returns how many were acknowledged. It divides them if they are
+// of several groups: after a split, or with Sorted, where they may also be too many for one batch.
+func (srv *Server) deleteAll(
+	ctx context.Context, ops []request.Op, o request.WriteOptions,
+) (int, error) {
+	_, err := srv.Write(ctx, ops, o)
 	if err == nil {
 		return len(ops), nil
 	}
 	if !errors.Is(err, kverr.ErrCrossGroup) && !errors.Is(err, kverr.ErrTooLarge) || len(ops) == 1 {
 		return 0, err
 	}
-	first, err := n.deleteAll(ctx, ops[:len(ops)/2], o)
+	first, err := srv.deleteAll(ctx, ops[:len(ops)/2], o)
 	if err != nil {
 		return first, err
 	}
-	rest, err := n.deleteAll(ctx, ops[len(ops)/2:], o)
+	rest, err := srv.deleteAll(ctx, ops[len(ops)/2:], o)
 	return first + rest, err
 }

@@ -15,8 +15,8 @@ const partsAhead = 8
 // scanParts divides a scan where the owner changes. The view only decides what is asked for in
 // parallel: each page finds its own way, whatever splits meanwhile. A scan with a limit is not
 // divided, since it may end in its first part.
-func (n *Server) scanParts(q pageQuery, o *request.ScanOptions) (parts []pageQuery) {
-	r := n.state.Routes.Load()
+func (srv *Server) scanParts(q pageQuery, o *request.ScanOptions) (parts []pageQuery) {
+	r := srv.state.Routes.Load()
 	if len(r.Targets) < 2 || o.Limit > 0 || o.LocalOnly || q.slot == q.last {
 		return nil
 	}
@@ -35,12 +35,12 @@ func (n *Server) scanParts(q pageQuery, o *request.ScanOptions) (parts []pageQue
 
 // partHead is the first page of a part. For a count it stands for the whole part.
 type partHead struct {
-	Page
+	pageResult
 	err error
 }
 
-func (n *Server) headOf(ctx context.Context, q pageQuery) (h partHead) {
-	n.pagesFrom(ctx, q, math.MaxInt, func(p Page, err error) bool {
+func (srv *Server) headOf(ctx context.Context, q pageQuery) (h partHead) {
+	srv.pagesFrom(ctx, q, math.MaxInt, func(p pageResult, err error) bool {
 		p.Count += h.Count
 		h = partHead{p, err}
 		return q.count
@@ -49,7 +49,9 @@ func (n *Server) headOf(ctx context.Context, q pageQuery) (h partHead) {
 }
 
 // pagesAhead yields the pages of the parts in order, while it asks for the heads of the next ones.
-func (n *Server) pagesAhead(ctx context.Context, parts []pageQuery, yield func(Page, error) bool) {
+func (srv *Server) pagesAhead(
+	ctx context.Context, parts []pageQuery, yield func(pageResult, error) bool,
+) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -60,16 +62,16 @@ func (n *Server) pagesAhead(ctx context.Context, parts []pageQuery, yield func(P
 		for _, next := range parts[len(heads):min(i+partsAhead, len(parts))] {
 			head := make(chan partHead, 1)
 			heads = append(heads, head)
-			wg.Go(func() { head <- n.headOf(ctx, next) })
+			wg.Go(func() { head <- srv.headOf(ctx, next) })
 		}
 		// An error that has waited for its turn may be out of date, so that part is asked again.
 		if h := <-heads[i]; h.err == nil && ctx.Err() == nil || !early {
-			if !yield(h.Page, h.err) || h.err != nil {
+			if !yield(h.pageResult, h.err) || h.err != nil {
 				return
 			}
 			q.slot, q.after = h.Next, h.After
 		}
-		if !n.pagesFrom(ctx, q, math.MaxInt, yield) {
+		if !srv.pagesFrom(ctx, q, math.MaxInt, yield) {
 			return
 		}
 	}

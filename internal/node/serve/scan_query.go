@@ -21,8 +21,8 @@ type pageQuery struct {
 	limit            int
 
 	between, reverse, keysOnly, count bool
-	// sorted: the page is in key order, and of these slots. slot is the first of them. The cursor is
-	// part of the bounds.
+	// sorted: the page is in key order, and of these slots. slot is the first of them. The cursor
+	// is part of the bounds.
 	sorted   bool
 	slots    cluster.SlotSet
 	anyGroup bool // see forgetForeignVersion
@@ -32,7 +32,8 @@ type pageQuery struct {
 func firstPage(o *request.ScanOptions, prefix []byte) (pageQuery, error) {
 	longest := max(len(prefix), len(o.After), len(o.From), len(o.To))
 	if longest > record.MaxKey || o.Slot >= cluster.NumSlots {
-		return pageQuery{}, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", kverr.ErrInvalid)
+		return pageQuery{}, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan",
+			kverr.ErrInvalid)
 	}
 	q := pageQuery{
 		read: o.ReadOptions, last: cluster.NumSlots - 1, after: o.After,

@@ -12,16 +12,19 @@ import (
 
 // sortedScan is a scan in key order. It implements scan.Groups.
 type sortedScan struct {
-	n *Server
-	q pageQuery
+	srv *Server
+	q   pageQuery
 }
 
 // pages yields up to limit entries in pages, of which each may have keys of several groups.
-func (s *sortedScan) pages(ctx context.Context, limit int, yield func(Page, error) bool) {
-	q := scan.MergeQuery{Range: s.q.keys(), Reverse: s.q.reverse, Limit: limit, Page: s.q.maxLimit()}
-	err := scan.Merge(ctx, s, q, func(items []request.Item) bool { return yield(Page{Items: items}, nil) })
+func (s *sortedScan) pages(ctx context.Context, limit int, yield func(pageResult, error) bool) {
+	q := scan.MergeQuery{Range: s.q.keys(), Reverse: s.q.reverse, Limit: limit,
+		Page: s.q.maxLimit()}
+	err := scan.Merge(ctx, s, q, func(items []request.Item) bool {
+		return yield(pageResult{Items: items}, nil)
+	})
 	if err != nil {
-		yield(Page{}, err)
+		yield(pageResult{}, err)
 	}
 }
 
@@ -31,7 +34,7 @@ func (s *sortedScan) Divide(slots cluster.SlotSet) []cluster.SlotSet {
 	if s.q.read.Foreign && s.q.read.LocalOnly {
 		return []cluster.SlotSet{slots}
 	}
-	return s.n.state.Routes.Load().Divide(slots)
+	return s.srv.state.Routes.Load().Divide(slots)
 }
 
 func (s *sortedScan) Ask(
@@ -39,7 +42,7 @@ func (s *sortedScan) Ask(
 ) (scan.Answer[request.Item], error) {
 	q := s.q
 	q.slots, q.slot, q.from, q.to, q.limit = slots, routing.FirstSlot(slots), r.From, r.To, limit
-	p, err := s.n.scanPage(ctx, &q)
+	p, err := s.srv.scanPage(ctx, &q)
 	return scan.Answer[request.Item]{Slots: p.Slots, Items: p.Items, Cursor: p.After}, err
 }
 
@@ -47,7 +50,7 @@ func (s *sortedScan) Ask(
 // answer for.
 func (p *pager) collectSorted(ctx context.Context) error {
 	p.Slots = p.q.slots.Intersect(p.mine)
-	page, err := scan.ByKey(ctx, p.n.scanned, scan.KeyQuery{Query: p.q.query(), Slots: p.Slots})
+	page, err := scan.ByKey(ctx, p.srv.scanned, scan.KeyQuery{Query: p.q.query(), Slots: p.Slots})
 	if err != nil {
 		return p.fault(ctx, err)
 	}
@@ -57,8 +60,8 @@ func (p *pager) collectSorted(ctx context.Context) error {
 
 // forgetForeignVersion lets the primary answer a page of Sorted if the version of AtLeast is of
 // another group. Such a scan asks all groups, and would otherwise always fail in a cluster that has
-// split. The primary has all that the version can stand for here, and the version's own group still
-// reports if it is gone.
+// split. The primary has every write to these slots that the version covers. The version's own
+// group still reports if the version is gone.
 func (q *pageQuery) forgetForeignVersion(r *routing.Routes) {
 	if !q.anyGroup || q.read.AtLeast.IsZero() || q.read.LocalOnly {
 		return

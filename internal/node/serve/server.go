@@ -50,12 +50,12 @@ type Server struct {
 	lease   *lease.Holder
 	link    *uplink.Tracker
 	tasks   *wait.Tasks
-	clients *conn.Pool
+	conns   *conn.Pool
 
-	makesRoom chan struct{} // holds a token while a goroutine frees space
-	evict     evictor
-	indexUse  indexUse
-	expired   atomic.Int64 // entries that this node has deleted because they had expired
+	freeing  chan struct{} // holds a token while a goroutine frees space
+	evict    evictor
+	indexUse indexUse
+	expired  atomic.Int64 // entries that this node has deleted because they had expired
 
 	_        [64]byte // each forwarded request writes what follows, and reads what precedes
 	writeIDs writeIDs
@@ -65,25 +65,25 @@ type Server struct {
 // New returns a server. It starts no goroutine.
 func New(env Env) *Server {
 	cfg := env.Config
-	n := &Server{
+	srv := &Server{
 		env: env, cfg: cfg, log: cfg.Logger, state: env.State, engine: cfg.Engine, ring: env.Log,
 		coord: cfg.Coordinator, lease: env.Lease, link: env.Link, tasks: env.Tasks,
-		clients: conn.NewPool(cfg, env.State, env.Tasks), makesRoom: make(chan struct{}, 1),
+		conns: conn.NewPool(cfg, env.State, env.Tasks), freeing: make(chan struct{}, 1),
 	}
-	n.disk, _ = cfg.Engine.(storage.Durable)
-	n.scanned = &scannedStore{cfg.Engine, &n.indexUse}
-	n.writeIDs.sender = drawSender()
-	return n
+	srv.disk, _ = cfg.Engine.(storage.Durable)
+	srv.scanned = &scannedStore{cfg.Engine, &srv.indexUse}
+	srv.writeIDs.sender = drawSender()
+	return srv
 }
 
 // Evicted returns how many entries this node has evicted.
-func (n *Server) Evicted() int64 { return n.evict.count.Load() }
+func (srv *Server) Evicted() int64 { return srv.evict.count.Load() }
 
 // Expired returns how many entries this node has deleted because they had expired.
-func (n *Server) Expired() int64 { return n.expired.Load() }
+func (srv *Server) Expired() int64 { return srv.expired.Load() }
 
 // Drain refuses further requests of other nodes, and waits until the earlier ones are answered.
-func (n *Server) Drain(ctx context.Context) { n.served.Drain(ctx) }
+func (srv *Server) Drain(ctx context.Context) { srv.served.Drain(ctx) }
 
 // Close closes the connections over which this node forwards requests.
-func (n *Server) Close() { n.clients.Close() }
+func (srv *Server) Close() { srv.conns.Close() }

@@ -35,24 +35,24 @@ func drawSender() uint64 {
 }
 
 // lookInOwnLog learns the version of a lost try if this node has got its entry as a replica. That
-// is enough for a primary that has restarted, and has no log. The entry does not name its reign, so
+// is enough for a primary that has restarted, and has no log. The entry does not name its term, so
 // only one may be in question.
-func lookInOwnLog(t *request.Try, n *Server) {
+func lookInOwnLog(t *request.Try, srv *Server) {
 	if len(t.Lost) != 1 || !t.Own.IsZero() {
 		return
 	}
 	at := t.Lost[0]
-	if lsn, _ := n.ring.Find(t.ID, at.LSN()); lsn > 0 {
+	if lsn, _ := srv.ring.Find(t.ID, at.LSN()); lsn > 0 {
 		t.Own = cluster.NewVersion(at.Group(), at.Epoch(), lsn)
 	}
 }
 
 // writeThroughFailovers carries out a write, and repeats it while its outcome is unknown.
 func writeThroughFailovers(
-	ctx context.Context, n *Server, ops []request.Op, o request.WriteOptions,
+	ctx context.Context, srv *Server, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
 	o.Repeats = true
-	v, appended, err := writeShort(ctx, n, ops, o)
+	v, appended, err := writeShort(ctx, srv, ops, o)
 	if appended && err == nil {
 		return v, nil
 	}
@@ -61,31 +61,33 @@ func writeThroughFailovers(
 	if appended {
 		o.Try.Own = v
 	} else {
-		v, err = n.deliver(ctx, ops, o)
+		v, err = srv.deliver(ctx, ops, o)
 	}
 	if !errors.Is(err, kverr.ErrUnconfirmed) {
 		return v, err
 	}
-	return repeatWrite(ctx, n, ops, o, v, err)
+	return repeatWrite(ctx, srv, ops, o, v, err)
 }
 
 // repeatWrite follows a first try that has returned v and first, which matches ErrUnconfirmed.
 func repeatWrite(
-	ctx context.Context, n *Server, ops []request.Op, o request.WriteOptions, v cluster.Version, first error,
+	ctx context.Context, srv *Server, ops []request.Op, o request.WriteOptions, v cluster.Version,
+	first error,
 ) (cluster.Version, error) {
-	t, retry := o.Try, n.newRequestRetry(0)
+	t, retry := o.Try, srv.newRequestRetry(0)
 	t.Waiting = time.Now()
 	t.Lose()
 	err := first
 	for pause := time.Duration(0); ; pause = nextRepeatPause(pause) {
-		if n.isLasting(err) || time.Since(t.Waiting) >= retry.limit() || len(t.Lost) >= request.MaxLost {
+		if srv.isLasting(err) || time.Since(t.Waiting) >= retry.limit() ||
+			len(t.Lost) >= request.MaxLost {
 			break
 		}
-		if why := n.tasks.Sleep(ctx, pause); why != nil {
+		if why := srv.tasks.Sleep(ctx, pause); why != nil {
 			return v, also(also(first, err), why)
 		}
 		var got cluster.Version
-		if got, err = n.deliver(ctx, ops, o); err == nil || request.IsRefusal(err) {
+		if got, err = srv.deliver(ctx, ops, o); err == nil || request.IsRefusal(err) {
 			return got, err
 		}
 		if !errors.Is(err, kverr.ErrUnconfirmed) {
@@ -108,14 +110,14 @@ func also(err, more error) error {
 
 // tryHere makes a try on this node as primary.
 func tryHere(
-	ctx context.Context, n *Server, r *insync.Term, ops []request.Op, o request.WriteOptions,
+	ctx context.Context, srv *Server, r *insync.Term, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
 	if o.Try.Repeated() {
-		o.Try.Begin(n.writeIDs.sender, n.writeIDs.last.Add(1), r.Version(n.ring.Last()))
+		o.Try.Begin(srv.writeIDs.sender, srv.writeIDs.last.Add(1), r.Version(srv.ring.Last()))
 	} else {
 		o.Try.ID = replog.WriteID{}
 	}
-	v, err := n.writeHere(ctx, r, ops, o)
+	v, err := srv.writeHere(ctx, r, ops, o)
 	if errors.Is(err, replog.ErrMisplaced) {
 		return cluster.Version{}, errMovesOn
 	}

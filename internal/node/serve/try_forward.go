@@ -23,8 +23,8 @@ var errMovesOn = kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary)
 
 // positionFor returns the tip of a slot's group, and a recent position in its log, or zero. A
 // replica of the group takes that from its own log.
-func positionFor(n *Server, slot cluster.Slot, now time.Time) (*routing.Tip, cluster.Version) {
-	r := n.state.Routes.Load()
+func positionFor(srv *Server, slot cluster.Slot, now time.Time) (*routing.Tip, cluster.Version) {
+	r := srv.state.Routes.Load()
 	i := int(r.Owner[slot]) - 1
 	if i < 0 {
 		return new(routing.Tip), cluster.Version{}
@@ -34,8 +34,9 @@ func positionFor(n *Server, slot cluster.Slot, now time.Time) (*routing.Tip, clu
 	if !at.IsZero() {
 		return known, at
 	}
-	if m := &n.state.Load().Machine; m.State == replica.Following && m.Group == r.Targets[i].Group {
-		at = cluster.NewVersion(m.Group, m.Epoch, n.ring.Last())
+	if m := &srv.state.Load().Machine; m.State == replica.Following &&
+		m.Group == r.Targets[i].Group {
+		at = cluster.NewVersion(m.Group, m.Epoch, srv.ring.Last())
 		known.Set(at)
 	}
 	return known, at
@@ -45,19 +46,19 @@ func positionFor(n *Server, slot cluster.Slot, now time.Time) (*routing.Tip, clu
 func tryThere(
 	ctx context.Context, p *requestRetry, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
-	n, now := p.n, time.Now()
-	if p.since.IsZero() { // as p.away does, with one look at the clock for both
+	srv, now := p.srv, time.Now()
+	if p.since.IsZero() { // as p.away does, but with one clock reading
 		p.since = now
 	}
-	lookInOwnLog(o.Try, n)
-	known, at := positionFor(n, ops[0].Slot, now)
+	lookInOwnLog(o.Try, srv)
+	known, at := positionFor(srv, ops[0].Slot, now)
 	for range 3 {
 		var v cluster.Version
 		var err error
-		if o.Try.Begin(n.writeIDs.sender, n.writeIDs.last.Add(1), at); at.IsZero() {
-			v, err = askPosition(ctx, n, ops, o)
+		if o.Try.Begin(srv.writeIDs.sender, srv.writeIDs.last.Add(1), at); at.IsZero() {
+			v, err = askPosition(ctx, srv, ops, o)
 		} else {
-			v, err = n.forwardWrite(ctx, ops, o)
+			v, err = srv.forwardWrite(ctx, ops, o)
 		}
 		if !errors.Is(err, replog.ErrMisplaced) {
 			known.Advance(v, now)
@@ -71,14 +72,17 @@ func tryThere(
 
 // askPosition sends a try without a position, which every primary refuses with ErrMisplaced. It
 // sends only the keys. So the question takes the same way as the write, and can have no effect.
-func askPosition(ctx context.Context, n *Server, ops []request.Op, o request.WriteOptions) (cluster.Version, error) {
+func askPosition(
+	ctx context.Context, srv *Server, ops []request.Op, o request.WriteOptions,
+) (cluster.Version, error) {
 	keys := make([]request.Op, len(ops))
 	for i := range ops {
 		keys[i] = request.Op{Kind: request.OpRequire, Key: ops[i].Key, Slot: ops[i].Slot}
 	}
-	v, err := n.forwardWrite(ctx, keys, o)
+	v, err := srv.forwardWrite(ctx, keys, o)
 	if err == nil || errors.Is(err, kverr.ErrUnconfirmed) {
-		return cluster.Version{}, cmp.Or(ctx.Err(), kverr.Both(errMovesOn, kverr.Without(err, kverr.ErrUnconfirmed)))
+		return cluster.Version{}, cmp.Or(ctx.Err(),
+			kverr.Both(errMovesOn, kverr.Without(err, kverr.ErrUnconfirmed)))
 	}
 	return v, err
 }

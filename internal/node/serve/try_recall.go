@@ -14,8 +14,8 @@ import (
 // This file is the primary's side of a write that outlasts a failover. It carries out a repeated
 // write only if no earlier try has happened, and none can happen any more:
 //
-//   - Each try is confined to one reign. What an earlier reign appends from now on is not part of
-//     this history. A late try in this very reign is refused (lateTries).
+//   - Each try is confined to one term. What an earlier term appends from now on is not part of
+//     this history. A late try in this very term is refused (insync.Term.Late).
 //   - Each try is confined to the log above a position. If this node's log reaches back to there
 //     and lacks the ID, the history lacks it too. So it does if none of the write's keys has
 //     changed since then.
@@ -29,7 +29,7 @@ var (
 		kverr.ErrNoOwner, kverr.ErrNoPrimary)
 )
 
-// fitsLocked reports whether a reign may carry out a try, which may be nil. That the new entry lies
+// fitsLocked reports whether a term may carry out a try, which may be nil. That the new entry lies
 // above the try's position is checked when it gets its LSN.
 func fitsLocked(t *request.Try, r *insync.Term) bool {
 	if !t.HasID() {
@@ -39,10 +39,12 @@ func fitsLocked(t *request.Try, r *insync.Term) bool {
 		!r.Late.Has(t.ID.Sender, t.Number)
 }
 
-// recallTryLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor an
-// error, the write is to be carried out now. All tries of a write take the same locks.
-func recallTryLocked(t *request.Try, n *Server, r *insync.Term, ops []request.Op) (cluster.LSN, error) {
-	h, earlier := n.engine.Base().History, t.Lost
+// recallTryLocked looks for an earlier try, and returns its LSN. If it returns neither an LSN nor
+// an error, the write is to be carried out now. All tries of a write take the same locks.
+func recallTryLocked(
+	t *request.Try, srv *Server, r *insync.Term, ops []request.Op,
+) (cluster.LSN, error) {
+	h, earlier := srv.engine.Base().History, t.Lost
 	if !t.Own.IsZero() {
 		if canJudge(h, t.Own) && h.Contains(t.Own) {
 			return t.Own.LSN(), nil
@@ -66,24 +68,24 @@ func recallTryLocked(t *request.Try, n *Server, r *insync.Term, ops []request.Op
 			r.Late.Refuse(t.ID.Sender, t.LastLost)
 		}
 	}
-	lsn, complete := n.ring.Find(t.ID, from)
-	if lsn == 0 && !complete && mayHaveChangedLocked(n, ops, from) {
+	lsn, complete := srv.ring.Find(t.ID, from)
+	if lsn == 0 && !complete && mayHaveChangedLocked(srv, ops, from) {
 		return 0, errCannotTell
 	}
 	return lsn, nil
 }
 
 // mayHaveChangedLocked reports whether a key of ops may have got a record above an LSN.
-func mayHaveChangedLocked(n *Server, ops []request.Op, above cluster.LSN) bool {
+func mayHaveChangedLocked(srv *Server, ops []request.Op, above cluster.LSN) bool {
 	var absent []cluster.Shard
 	for i := range ops {
-		if e, ok := n.engine.Current(ops[i].Slot, ops[i].Key); !ok {
+		if e, ok := srv.engine.Current(ops[i].Slot, ops[i].Key); !ok {
 			absent = append(absent, ops[i].Slot.Shard())
 		} else if e.LSN > above {
 			return true
 		}
 	}
 	// The horizons come last. If a tombstone has just been dropped, they then show that.
-	horizons := n.engine.Horizons()
+	horizons := srv.engine.Horizons()
 	return slices.ContainsFunc(absent, func(s cluster.Shard) bool { return horizons[s] > above })
 }

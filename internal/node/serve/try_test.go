@@ -25,7 +25,8 @@ func withPrimary(t *testing.T, f func(t *testing.T, n *testNode, at cluster.Vers
 	synctest.Test(t, func(t *testing.T) {
 		network := transport.NewNetwork()
 		n := openPair(t, network.Node("n1"), network.Node("n2")).primary
-		at, err := n.Write(t.Context(), []request.Op{{Key: []byte("first")}}, request.WriteOptions{})
+		at, err := n.Write(t.Context(), []request.Op{{Key: []byte("first")}},
+			request.WriteOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +63,8 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 			"another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 			"ahead":         cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()+1),
 		} {
-			v, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: after}, "v")
+			v, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1,
+				After: after}, "v")
 			if !errors.Is(err, replog.ErrMisplaced) || v != at {
 				t.Errorf("%s: %v, %v; want a refusal with %v", name, v, err, at)
 			}
@@ -74,12 +76,14 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *testNode, at cluster.Version) {
 		slot := cluster.KeySlot([]byte("k"))
-		_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 2, After: at}, "v")
+		_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 2,
+			After: at}, "v")
 		err = errors.Join(err, n.ReleaseSlots(t.Context(), cluster.Slots(slot, slot)))
 		if more := n.Assign(t.Context(), cluster.Slots(slot, slot)); more != nil || err != nil {
 			t.Fatal(err, more)
 		}
-		_, err = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}, "v")
+		_, err = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1,
+			After: at}, "v")
 		if !errors.Is(err, replog.ErrMisplaced) {
 			t.Errorf("got %v, want a refusal", err)
 		}
@@ -88,14 +92,16 @@ func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 
 func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *testNode, at cluster.Version) {
-		at, _ = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}, "v")
+		at, _ = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1,
+			After: at}, "v")
 		n.ring.Restart(at.LSN()) // as after a restart or a full sync
 		for name, lost := range map[string]cluster.Version{
 			"before the log":   cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()-1),
 			"in another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 		} {
-			_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 2, After: at,
-				Lost: []cluster.Version{at, lost}, LastLost: 1}, "v")
+			_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 2,
+				After: at,
+				Lost:  []cluster.Version{at, lost}, LastLost: 1}, "v")
 			if !errors.Is(err, kverr.ErrUnconfirmed) || n.ring.Last() != at.LSN() {
 				t.Errorf("a try that was lost %s: %v", name, err)
 			}
@@ -107,7 +113,8 @@ func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 	withPrimary(t, func(t *testing.T, n *testNode, at cluster.Version) {
 		tr := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
 		_, err := tryAt(t, n, tr, "v")
-		v, more := n.Write(t.Context(), []request.Op{{Kind: request.OpDelete, Key: []byte("k")}}, request.WriteOptions{})
+		v, more := n.Write(t.Context(), []request.Op{{Kind: request.OpDelete, Key: []byte("k")}},
+			request.WriteOptions{})
 		if err := errors.Join(err, more, n.engine.Purge(v.LSN(), 0)); err != nil {
 			t.Fatal(err)
 		}
@@ -131,8 +138,11 @@ func FuzzTry(f *testing.F) {
 		if request.ReadTry(&d, new(request.Try), &o); d.End() != nil || o.Try == nil {
 			return
 		}
-		first, again := o.Try, codec.Decoder{B: encoded(func(e *codec.Encoder) { request.PutTry(e, o.Try) })}
-		if request.ReadTry(&again, new(request.Try), &o); again.End() != nil || !reflect.DeepEqual(o.Try, first) {
+		first, again := o.Try, codec.Decoder{B: encoded(func(e *codec.Encoder) {
+			request.PutTry(e, o.Try)
+		})}
+		if request.ReadTry(&again, new(request.Try), &o); again.End() != nil ||
+			!reflect.DeepEqual(o.Try, first) {
 			t.Fatalf("%+v comes back as %+v", first, o.Try)
 		}
 	})

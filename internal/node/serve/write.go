@@ -22,7 +22,9 @@ import (
 // nil, they have happened, and the returned version is theirs. If the error matches ErrUnconfirmed,
 // they may have happened; if the returned version is not zero, it is theirs in that case. After any
 // other error they have not happened.
-func (n *Server) Write(ctx context.Context, ops []request.Op, o request.WriteOptions) (cluster.Version, error) {
+func (srv *Server) Write(
+	ctx context.Context, ops []request.Op, o request.WriteOptions,
+) (cluster.Version, error) {
 	if err := request.CheckOps(ops, o.Request.ReceiptSize()); err != nil {
 		return cluster.Version{}, err
 	}
@@ -35,20 +37,20 @@ func (n *Server) Write(ctx context.Context, ops []request.Op, o request.WriteOpt
 		return cluster.Version{}, nil
 	}
 	if o.Hops > 0 { // the sender has checked the level, and repeats the write if need be
-		return n.deliver(ctx, ops, o)
+		return srv.deliver(ctx, ops, o)
 	}
 	if what := newIn(ops, o.Request); what != "" {
-		if err := n.state.NeedLevel(ctx, what); err != nil {
+		if err := srv.state.NeedLevel(ctx, what); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}
 	}
 	switch {
 	case o.Request.HasID():
-		return n.writeExactlyOnce(ctx, ops, o)
-	case o.Request == nil && !o.Local && n.state.Routes.Load().Level >= cluster.ServiceLevel:
-		return writeThroughFailovers(ctx, n, ops, o)
+		return srv.writeExactlyOnce(ctx, ops, o)
+	case o.Request == nil && !o.Local && srv.state.Routes.Load().Level >= cluster.ServiceLevel:
+		return writeThroughFailovers(ctx, srv, ops, o)
 	}
-	return n.deliver(ctx, ops, o)
+	return srv.deliver(ctx, ops, o)
 }
 
 // newIn names a part of a write that needs CallsLevel. It returns "" if there is none.
@@ -68,16 +70,18 @@ func newIn(ops []request.Op, q *request.Request) string {
 }
 
 // deliver brings a write to its primary. It tries again only while it knows that nothing happened.
-func (n *Server) deliver(ctx context.Context, ops []request.Op, o request.WriteOptions) (cluster.Version, error) {
-	if v, appended, err := writeShort(ctx, n, ops, o); appended {
+func (srv *Server) deliver(
+	ctx context.Context, ops []request.Op, o request.WriteOptions,
+) (cluster.Version, error) {
+	if v, appended, err := writeShort(ctx, srv, ops, o); appended {
 		return v, err
 	}
-	p := n.newRequestRetry(o.Hops)
+	p := srv.newRequestRetry(o.Hops)
 	if o.Try != nil {
 		p.since = o.Try.Waiting
 	}
 	for {
-		v, err := n.tryWrite(ctx, &p, ops, o)
+		v, err := srv.tryWrite(ctx, &p, ops, o)
 		if err == nil {
 			return v, nil
 		}
@@ -87,20 +91,20 @@ func (n *Server) deliver(ctx context.Context, ops []request.Op, o request.WriteO
 	}
 }
 
-func (n *Server) tryWrite(
+func (srv *Server) tryWrite(
 	ctx context.Context, p *requestRetry, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
-	s := n.state.Serving.Load()
+	s := srv.state.Serving.Load()
 	// A hand-over or a split holds writes.
 	for s != nil && (!s.Write || !ownsAll(s.Writable, ops)) && ownsAll(s.Slots, ops) {
-		if err := n.waitServing(ctx, s); err != nil {
+		if err := srv.waitServing(ctx, s); err != nil {
 			return cluster.Version{}, err
 		}
-		s = n.state.Serving.Load()
+		s = srv.state.Serving.Load()
 	}
 	away := s == nil || !ownsAll(s.Slots, ops)
 	if o.Hops == 0 && o.Request.HasID() {
-		n.prepareTry(o.Request, ops, away)
+		srv.prepareTry(o.Request, ops, away)
 	}
 	own := o.Hops == 0 && o.Try != nil // the tries of other nodes are passed on as they are
 	switch {
@@ -111,18 +115,18 @@ func (n *Server) tryWrite(
 		if err := p.connect(ctx, ops[0].Slot, o.Hops); err != nil {
 			return cluster.Version{}, err
 		}
-		return n.forwardWrite(ctx, ops, o)
+		return srv.forwardWrite(ctx, ops, o)
 	case own:
-		return tryHere(ctx, n, s.Term, ops, o)
+		return tryHere(ctx, srv, s.Term, ops, o)
 	}
-	return n.writeHere(ctx, s.Term, ops, o)
+	return srv.writeHere(ctx, s.Term, ops, o)
 }
 
-// waitServing waits until this node publishes a new ownership in the place of s. The reign may know
+// waitServing waits until this node publishes a new ownership in the place of s. The term may know
 // of the change earlier, but only what is published counts.
-func (n *Server) waitServing(ctx context.Context, s *state.Ownership) error {
-	moved := n.state.Moved.Wait()
-	if n.state.Serving.Load() != s {
+func (srv *Server) waitServing(ctx context.Context, s *state.Ownership) error {
+	moved := srv.state.Moved.Wait()
+	if srv.state.Serving.Load() != s {
 		return nil
 	}
 	select {
@@ -147,7 +151,7 @@ type scratch struct {
 	recs    []record.Record
 	one     [1]record.Record
 	index   map[string]int   // of recs by key, in large batches
-	need    int              // how much room the records took or needed
+	need    int              // how many bytes the records took or needed
 	request *request.Request // of the write; may be nil
 	try     *request.Try     // likewise
 }
@@ -188,13 +192,13 @@ func (sc *scratch) find(key []byte) int {
 }
 
 // writeHere carries out operations on this node as primary.
-func (n *Server) writeHere(
+func (srv *Server) writeHere(
 	ctx context.Context, r *insync.Term, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
 	if err := ctx.Err(); err != nil {
 		return cluster.Version{}, err
 	}
-	if err := n.enoughMembers(ctx, r); err != nil {
+	if err := srv.enoughMembers(ctx, r); err != nil {
 		return cluster.Version{}, err
 	}
 	if o.Try.Repeated() && r.MayMissATail() {
@@ -207,25 +211,26 @@ func (n *Server) writeHere(
 	}
 	sc := scratchPool.Get().(*scratch)
 	sc.request, sc.try = o.Request, o.Try
-	lsn, seen, err := n.appendOps(ctx, r, ops, sc)
+	lsn, seen, err := srv.appendOps(ctx, r, ops, sc)
 	sc.reset()
 	sc.request, sc.try = nil, nil
 	scratchPool.Put(sc)
 	switch {
 	case lsn > 0:
-		return n.concludeWrite(ctx, r, lsn, o, err)
+		return srv.concludeWrite(ctx, r, lsn, o, err)
 	case err == nil:
-		return n.confirmUnchanged(ctx, r, seen, o)
+		return srv.confirmUnchanged(ctx, r, seen, o)
 	case errors.Is(err, kverr.ErrFull):
-		return cluster.Version{}, nameReceipts(err, n.engine.Stats().Receipts)
+		return cluster.Version{}, nameReceipts(err, srv.engine.Stats().Receipts)
 	case errors.Is(err, replog.ErrMisplaced):
-		return r.Version(n.ring.Last()), err
+		return r.Version(srv.ring.Last()), err
 	case request.IsRefusal(err):
 		// This answer tells what a key holds, or that it holds nothing. So it has to be as reliable
 		// as a linearizable read.
-		if werr := n.lease.Confirm(ctx, r, seen); werr != nil {
+		if werr := srv.lease.Confirm(ctx, r, seen); werr != nil {
 			// Whatever the key holds, nothing was written.
-			return cluster.Version{}, cmp.Or(kverr.Without(werr, kverr.ErrUnconfirmed), kverr.ErrFenced)
+			return cluster.Version{}, cmp.Or(kverr.Without(werr, kverr.ErrUnconfirmed),
+				kverr.ErrFenced)
 		}
 		return cluster.Version{}, err
 	}
@@ -234,51 +239,52 @@ func (n *Server) writeHere(
 
 // concludeWrite answers a write that is in the log at lsn. failed is the error of this node's store
 // if that could not apply it. Replicas may have the write all the same.
-func (n *Server) concludeWrite(
+func (srv *Server) concludeWrite(
 	ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions, failed error,
 ) (cluster.Version, error) {
 	if failed != nil {
 		return r.Version(lsn), kverr.Both(kverr.ErrUnconfirmed, failed)
 	}
-	v, err := n.confirmWritten(ctx, r, lsn, o)
+	v, err := srv.confirmWritten(ctx, r, lsn, o)
 	if err != nil {
-		err = n.outlastFence(ctx, r, lsn, o, err)
+		err = srv.outlastFence(ctx, r, lsn, o, err)
 	}
 	return v, err
 }
 
 // confirmUnchanged answers a write that had nothing to append: it changes nothing, or an earlier
 // try has done it. The version is that of the newest record that was looked at.
-func (n *Server) confirmUnchanged(
+func (srv *Server) confirmUnchanged(
 	ctx context.Context, r *insync.Term, seen cluster.LSN, o request.WriteOptions,
 ) (v cluster.Version, err error) {
 	if seen > 0 {
-		v = insync.VersionAt(n.engine, r, seen)
+		v = insync.VersionAt(srv.engine, r, seen)
 	}
-	if err := n.lease.Confirm(ctx, r, seen); err != nil || !o.Request.HasID() && !o.Try.Repeated() {
+	if err := srv.lease.Confirm(ctx, r, seen); err != nil ||
+		!o.Request.HasID() && !o.Try.Repeated() {
 		return v, err
 	}
-	return v, n.stillEnough(r, o)
+	return v, srv.stillEnough(r, o)
 }
 
 // confirmWritten answers a write that was appended at lsn. atOnce.set answers without it if it sees
 // that nothing here would wait or fail, so a new condition belongs there too.
-func (n *Server) confirmWritten(
+func (srv *Server) confirmWritten(
 	ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions,
 ) (cluster.Version, error) {
 	v := r.Version(lsn)
-	if err := n.acknowledge(ctx, r, lsn, o); err != nil {
+	if err := srv.acknowledge(ctx, r, lsn, o); err != nil {
 		return v, err
 	}
-	if !n.lease.HeldBy(r) && lsn > r.DrainedTo() {
+	if !srv.lease.HeldBy(r) && lsn > r.DrainedTo() {
 		return v, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrFenced)
 	}
-	return v, n.stillEnough(r, o)
+	return v, srv.stillEnough(r, o)
 }
 
 // stillEnough returns an error if the in-sync set has become too small while a write waited.
-func (n *Server) stillEnough(r *insync.Term, o request.WriteOptions) error {
-	if need := n.cfg.MinInSync; !o.Local && need > 1 && r.Copies(n.cfg.Hosted) < need {
+func (srv *Server) stillEnough(r *insync.Term, o request.WriteOptions) error {
+	if need := srv.cfg.MinInSync; !o.Local && need > 1 && r.Copies(srv.cfg.Hosted) < need {
 		return kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas)
 	}
 	return nil
@@ -286,7 +292,9 @@ func (n *Server) stillEnough(r *insync.Term, o request.WriteOptions) error {
 
 // acknowledge waits until every member that must have the record has it. The caller checks the
 // lease afterwards: if the process was stopped for longer than the lease, it can notice only then.
-func (n *Server) acknowledge(ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions) error {
+func (srv *Server) acknowledge(
+	ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions,
+) error {
 	if o.Local {
 		return r.WaitHere(ctx, lsn)
 	}

@@ -17,41 +17,45 @@ import (
 // appendOnce checks the conditions, appends one entry and applies it, under the locks of the shards
 // concerned. It returns the LSN of the entry (0 if there was nothing to write), and the highest LSN
 // that the outcome depends on.
-func (n *Server) appendOnce(r *insync.Term, ops []request.Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
+func (srv *Server) appendOnce(
+	r *insync.Term, ops []request.Op, sc *scratch,
+) (lsn, seen cluster.LSN, err error) {
 	shard := ops[0].Slot.Shard()
 	single := true
 	for i := range ops {
 		single = single && ops[i].Slot.Shard() == shard
 	}
 	if single {
-		n.engine.Lock(shard)
-		lsn, seen, err = n.appendLocked(r, ops, sc)
-		n.engine.Unlock(shard)
+		srv.engine.Lock(shard)
+		lsn, seen, err = srv.appendLocked(r, ops, sc)
+		srv.engine.Unlock(shard)
 	} else {
 		var m routing.ShardMask
 		for i := range ops {
 			s := ops[i].Slot.Shard()
 			m[s/64] |= 1 << (s % 64)
 		}
-		m.Each(n.engine.Lock)
-		lsn, seen, err = n.appendLocked(r, ops, sc)
-		m.Each(n.engine.Unlock)
+		m.Each(srv.engine.Lock)
+		lsn, seen, err = srv.appendLocked(r, ops, sc)
+		m.Each(srv.engine.Unlock)
 	}
-	n.FaultOfStore(err)
+	srv.FaultOfStore(err)
 	return lsn, seen, err
 }
 
 // FaultOfStore fails the node if a write has failed in its store. The caller holds no shard's lock.
-func (n *Server) FaultOfStore(err error) {
+func (srv *Server) FaultOfStore(err error) {
 	if errors.Is(err, kverr.ErrStorage) {
-		n.env.Fault(err)
+		srv.env.Fault(err)
 	}
 }
 
-func (n *Server) appendLocked(r *insync.Term, ops []request.Op, sc *scratch) (lsn, seen cluster.LSN, err error) {
-	// The slots may have been released since the caller looked them up (write_gate.go). Then no
+func (srv *Server) appendLocked(
+	r *insync.Term, ops []request.Op, sc *scratch,
+) (lsn, seen cluster.LSN, err error) {
+	// The slots may have been released since the caller looked them up. Then no
 	// condition is checked.
-	s := n.state.Serving.Load()
+	s := srv.state.Serving.Load()
 	if s == nil || s.Term != r || !ownsAll(s.Writable, ops) {
 		return 0, 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
@@ -60,18 +64,18 @@ func (n *Server) appendLocked(r *insync.Term, ops []request.Op, sc *scratch) (ls
 		return 0, 0, replog.ErrMisplaced
 	}
 	if t.Repeated() {
-		if seen, err := recallTryLocked(t, n, r, ops); seen > 0 || err != nil {
+		if seen, err := recallTryLocked(t, srv, r, ops); seen > 0 || err != nil {
 			return 0, seen, err
 		}
 	}
 	if q.LeavesReceipt() {
-		if seen, err := n.recallLocked(r, ops, q); seen > 0 || err != nil {
+		if seen, err := srv.recallLocked(r, ops, q); seen > 0 || err != nil {
 			return 0, seen, err
 		}
 	}
-	seen, refusal := n.decideLocked(r, ops, sc)
+	seen, refusal := srv.decideLocked(r, ops, sc)
 	if refusal != nil {
-		seen, err = n.refuseLocked(r, ops, sc, seen, refusal)
+		seen, err = srv.refuseLocked(r, ops, sc, seen, refusal)
 		return 0, seen, err
 	}
 	if slices.ContainsFunc(ops, func(op request.Op) bool { return op.Kind == request.OpExpire }) {
@@ -79,8 +83,8 @@ func (n *Server) appendLocked(r *insync.Term, ops []request.Op, sc *scratch) (ls
 			return 0, 0, err
 		}
 	}
-	size := roomFor(sc.recs)
-	if q.LeavesReceipt() && (len(sc.recs) > 0 || q.MayHaveTwin()) {
+	size := spaceFor(sc.recs)
+	if q.LeavesReceipt() && (len(sc.recs) > 0 || q.MayHaveDuplicate()) {
 		sc.recs = append(sc.recs, q.Receipt(ops, nil))
 		if size > 0 {
 			size += request.MaxReceipt
@@ -90,19 +94,19 @@ func (n *Server) appendLocked(r *insync.Term, ops []request.Op, sc *scratch) (ls
 		return 0, seen, nil
 	}
 	sc.need = size
-	if err := n.engine.Reserve(size); err != nil {
+	if err := srv.engine.Reserve(size); err != nil {
 		return 0, 0, kverr.Both(kverr.ErrFull, err)
 	}
-	defer n.engine.Release(size)
-	lsn, err = commitTryLocked(t, n, r, sc.recs)
+	defer srv.engine.Release(size)
+	lsn, err = commitTryLocked(t, srv, r, sc.recs)
 	if lsn > 0 && q.HasID() && !q.LeavesReceipt() {
 		q.Tried, q.TriedSum = r.Version(lsn), q.Sum
 	}
 	return lsn, seen, err
 }
 
-// roomFor returns how many bytes to reserve for records. Deletions make room, and need none.
-func roomFor(recs []record.Record) int {
+// spaceFor returns how many bytes to reserve for records. Deletions free space, and need none.
+func spaceFor(recs []record.Record) int {
 	size, deletes := 0, true
 	for i := range recs {
 		size += recs[i].Size()
@@ -117,43 +121,47 @@ func roomFor(recs []record.Record) int {
 // refuseLocked appends what has to be in the log before a refusal is answered: the records that
 // decideLocked has left, and a receipt if another try of the write may still arrive. It returns the
 // LSN to wait for, and the error for the caller.
-func (n *Server) refuseLocked(
+func (srv *Server) refuseLocked(
 	r *insync.Term, ops []request.Op, sc *scratch, seen cluster.LSN, refusal error,
 ) (cluster.LSN, error) {
-	if q := sc.request; q.LeavesReceipt() && q.MayHaveTwin() {
+	if q := sc.request; q.LeavesReceipt() && q.MayHaveDuplicate() {
 		sc.recs = append(sc.recs, q.Receipt(ops, refusal))
 	}
 	if len(sc.recs) == 0 {
 		return seen, refusal
 	}
 	sc.need = 0
-	if err := n.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
+	if err := srv.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
 		return 0, kverr.Both(kverr.ErrFull, err)
 	}
-	lsn, err := n.CommitLocked(r, sc.recs)
+	lsn, err := srv.CommitLocked(r, sc.recs)
 	if err != nil {
 		return seen, err
 	}
 	return lsn, refusal
 }
 
-// CommitLocked appends one entry to the log and applies it. The caller holds the locks of the
-// shards concerned.
-func (n *Server) CommitLocked(r *insync.Term, recs []record.Record) (cluster.LSN, error) {
-	return commitTryLocked((*request.Try)(nil), n, r, recs)
+// CommitLocked appends one entry to the log and applies it, if the term may write to its slots. The
+// caller holds the locks of the shards concerned.
+func (srv *Server) CommitLocked(r *insync.Term, recs []record.Record) (cluster.LSN, error) {
+	return commitTryLocked((*request.Try)(nil), srv, r, recs)
 }
 
 // commitTryLocked is server.CommitLocked for a try of a write. t may be nil.
-func commitTryLocked(t *request.Try, n *Server, r *insync.Term, recs []record.Record) (cluster.LSN, error) {
-	if !n.state.MayAppend(r, recs) {
+func commitTryLocked(
+	t *request.Try, srv *Server, r *insync.Term, recs []record.Record,
+) (cluster.LSN, error) {
+	if !srv.state.MayAppend(r, recs) {
 		return 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
-	return n.ApplyLocked(r, recs, t)
+	return srv.ApplyLocked(r, recs, t)
 }
 
-// ApplyLocked is CommitLocked behind the gate.
-func (n *Server) ApplyLocked(r *insync.Term, recs []record.Record, t *request.Try) (cluster.LSN, error) {
-	lsn, err := n.ring.AppendTagged(r.Epoch, recs, t.Tag())
+// ApplyLocked is CommitLocked without the check of the slots. t is the try of a write, or nil.
+func (srv *Server) ApplyLocked(
+	r *insync.Term, recs []record.Record, t *request.Try,
+) (cluster.LSN, error) {
+	lsn, err := srv.ring.AppendTagged(r.Epoch, recs, t.Tag())
 	switch {
 	case err == replog.ErrMisplaced:
 		return 0, err
@@ -162,7 +170,7 @@ func (n *Server) ApplyLocked(r *insync.Term, recs []record.Record, t *request.Tr
 	case t != nil && !t.HasID():
 		t.Own = r.Version(lsn)
 	}
-	if err := n.engine.Apply(lsn, recs); err != nil {
+	if err := srv.engine.Apply(lsn, recs); err != nil {
 		return lsn, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)
 	}
 	return lsn, nil

@@ -17,32 +17,34 @@ import (
 // decideLocked turns operations into the records of sc. It returns the highest LSN that the outcome
 // depends on, and the refusal if an operation cannot be carried out. A refusal may tell that an
 // expired entry is gone. Then sc holds the deletion of that entry, and otherwise nothing.
-func (n *Server) decideLocked(r *insync.Term, ops []request.Op, sc *scratch) (seen cluster.LSN, refusal error) {
+func (srv *Server) decideLocked(
+	r *insync.Term, ops []request.Op, sc *scratch,
+) (seen cluster.LSN, refusal error) {
 	now := int64(0)
 	sc.reset()
 	for i := range ops {
 		op := &ops[i]
 		if now == 0 && (!op.Blind() || op.TTL != 0) {
-			now = n.cfg.Wall()
+			now = srv.cfg.Wall()
 		}
 		var cur storage.Entry
 		ok := false
 		switch {
 		case !op.Blind():
-			cur, ok = n.lookLocked(op, sc)
+			cur, ok = srv.lookLocked(op, sc)
 			seen = max(seen, cur.LSN)
-		case n.disk != nil:
+		case srv.disk != nil:
 			// An engine on disk may have to look up the old entry in any case. It is better to do
 			// that here than during its commit.
-			n.disk.Sight(op.Slot, op.Key)
+			srv.disk.Sight(op.Slot, op.Key)
 		}
 		alive := ok && isAlive(&cur, now)
-		if !n.meets(r, op, cur, alive) {
+		if !srv.meets(r, op, cur, alive) {
 			refusal = kverr.ErrConflict
 		} else if refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive); refusal == nil {
 			continue
 		}
-		stored, refusal := explainLocked(n, r, ops[:i+1], sc, now, refusal)
+		stored, refusal := explainLocked(srv, r, ops[:i+1], sc, now, refusal)
 		return max(seen, stored), refusal
 	}
 	return seen, nil
@@ -55,20 +57,23 @@ func isAlive(e *storage.Entry, now int64) bool {
 // explainLocked completes the refusal of the last of ops. What the earlier ones would have written
 // is void, so the error describes the stored entry. It also returns the LSN of that entry.
 func explainLocked(
-	n *Server, r *insync.Term, ops []request.Op, sc *scratch, now int64, refusal error,
+	srv *Server, r *insync.Term, ops []request.Op, sc *scratch, now int64, refusal error,
 ) (cluster.LSN, error) {
 	last := len(ops) - 1
 	op := &ops[last]
 	if sc.reset(); sc.request != nil {
 		sc.request.Refused = last
 	}
-	writesKey := func(o request.Op) bool { return o.Kind != request.OpRequire && bytes.Equal(o.Key, op.Key) }
-	if refusal == kverr.ErrConflict && op.Cond == request.CondVersion && slices.ContainsFunc(ops[:last], writesKey) {
+	writesKey := func(o request.Op) bool {
+		return o.Kind != request.OpRequire && bytes.Equal(o.Key, op.Key)
+	}
+	if refusal == kverr.ErrConflict && op.Cond == request.CondVersion &&
+		slices.ContainsFunc(ops[:last], writesKey) {
 		// A conflict would make the caller try again for ever.
 		return 0, fmt.Errorf("%w: operation %d of the batch requires a version of a key that an "+
 			"earlier one writes; put the condition first", kverr.ErrInvalid, len(ops))
 	}
-	cur, ok := n.engine.Current(op.Slot, op.Key)
+	cur, ok := srv.engine.Current(op.Slot, op.Key)
 	alive := ok && isAlive(&cur, now)
 	if entryExpired(cur, ok, alive) {
 		sc.add(record.Record{Slot: op.Slot, Key: op.Key, Tombstone: true}, 1)
@@ -78,14 +83,16 @@ func explainLocked(
 	}
 	e := &kverr.ConflictError{Key: bytes.Clone(op.Key)}
 	if alive {
-		e.Current = insync.VersionAt(n.engine, r, cur.LSN)
+		e.Current = insync.VersionAt(srv.engine, r, cur.LSN)
 	}
 	return cur.LSN, e
 }
 
 // carryOut adds the record of an operation whose condition is met. of is the number of operations.
 // cur is what the key holds, if ok.
-func (sc *scratch) carryOut(op *request.Op, of int, now int64, cur *storage.Entry, ok, alive bool) error {
+func (sc *scratch) carryOut(
+	op *request.Op, of int, now int64, cur *storage.Entry, ok, alive bool,
+) error {
 	rec := record.Record{Slot: op.Slot, Key: op.Key}
 	switch op.Kind {
 	case request.OpRequire:
@@ -98,7 +105,8 @@ func (sc *scratch) carryOut(op *request.Op, of int, now int64, cur *storage.Entr
 			return nil
 		}
 	case request.OpSet:
-		rec.Value, rec.ExpiresAt, rec.Evictable = op.Value, op.Expiry(now, *cur, alive), op.Evictable
+		rec.Value, rec.Evictable = op.Value, op.Evictable
+		rec.ExpiresAt = op.Expiry(now, *cur, alive)
 	case request.OpExpire, request.OpProlong:
 		if !alive {
 			return kverr.AtKey(kverr.ErrNotFound, op.Key)
@@ -106,7 +114,8 @@ func (sc *scratch) carryOut(op *request.Op, of int, now int64, cur *storage.Entr
 		if op.Kind == request.OpProlong && (cur.ExpiresAt == 0 || cur.ExpiresAt >= op.ExpiresAt) {
 			return nil
 		}
-		rec.Value, rec.ExpiresAt, rec.Evictable = cur.Value, op.Expiry(now, *cur, false), cur.Evictable
+		rec.Value, rec.Evictable = cur.Value, cur.Evictable
+		rec.ExpiresAt = op.Expiry(now, *cur, false)
 	case request.OpAdd:
 		sum := op.Delta
 		rec.ExpiresAt, rec.Evictable = op.Expiry(now, *cur, false), op.Evictable
@@ -157,17 +166,17 @@ func entryExpired(cur storage.Entry, ok, alive bool) bool {
 
 // lookLocked returns what a key holds for an operation: what an earlier operation of the same batch
 // wrote, or else what the log says.
-func (n *Server) lookLocked(op *request.Op, sc *scratch) (storage.Entry, bool) {
+func (srv *Server) lookLocked(op *request.Op, sc *scratch) (storage.Entry, bool) {
 	if j := sc.find(op.Key); j >= 0 {
 		b := &sc.recs[j]
 		return storage.Entry{Key: b.Key, Value: b.Value, ExpiresAt: b.ExpiresAt,
 			Tombstone: b.Tombstone, Evictable: b.Evictable}, true
 	}
-	return n.engine.Current(op.Slot, op.Key)
+	return srv.engine.Current(op.Slot, op.Key)
 }
 
 // meets reports whether the key holds what the operation's condition demands.
-func (n *Server) meets(r *insync.Term, op *request.Op, cur storage.Entry, alive bool) bool {
+func (srv *Server) meets(r *insync.Term, op *request.Op, cur storage.Entry, alive bool) bool {
 	met := true
 	switch op.Cond {
 	case request.CondAbsent:
@@ -180,7 +189,7 @@ func (n *Server) meets(r *insync.Term, op *request.Op, cur storage.Entry, alive 
 		if op.Version.IsZero() {
 			met = !alive
 		} else {
-			met = alive && insync.VersionAt(n.engine, r, cur.LSN) == op.Version
+			met = alive && insync.VersionAt(srv.engine, r, cur.LSN) == op.Version
 		}
 	}
 	return met

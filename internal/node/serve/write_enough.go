@@ -14,24 +14,25 @@ import (
 // enoughMembers returns nil if as many members are in sync as MinInSync requires. Others may know
 // of a new member before this node does: its Join may have returned already. So while the outcome
 // of its entry is unknown here, enoughMembers waits, but no longer than a lease.
-func (n *Server) enoughMembers(ctx context.Context, r *insync.Term) error {
-	need := n.cfg.MinInSync
-	if need <= 1 || r.Copies(n.cfg.Hosted) >= need {
+func (srv *Server) enoughMembers(ctx context.Context, r *insync.Term) error {
+	need := srv.cfg.MinInSync
+	if need <= 1 || r.Copies(srv.cfg.Hosted) >= need {
 		return nil
 	}
-	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
+	wctx, cancel := srv.cfg.WithTimeout(ctx, srv.cfg.Lease())
 	defer cancel()
 	over := func(s *state.Snapshot) bool { return s.Term != r }
-	err := n.state.Wait(wctx, func(s *state.Snapshot) bool {
-		return over(s) || r.Copies(n.cfg.Hosted) >= need || !r.Entering()
+	err := srv.state.Wait(wctx, func(s *state.Snapshot) bool {
+		return over(s) || r.Copies(srv.cfg.Hosted) >= need || !r.Entering()
 	})
-	switch has := r.Copies(n.cfg.Hosted); {
+	switch has := r.Copies(srv.cfg.Hosted); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, kverr.ErrClosed):
 		return err
-	case over(n.state.Load()):
-		return kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed) // the request goes to the next primary
+	case over(srv.state.Load()):
+		// The request goes to the next primary.
+		return kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	case has < need:
 		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync",
 			kverr.ErrNotEnoughReplicas, has, need)

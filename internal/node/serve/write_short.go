@@ -20,11 +20,12 @@ func isPlain(ops []request.Op, o request.WriteOptions) bool {
 
 // writeShort carries out a write if it can take the short path. Otherwise nothing has happened.
 func writeShort(
-	ctx context.Context, n *Server, ops []request.Op, o request.WriteOptions,
+	ctx context.Context, srv *Server, ops []request.Op, o request.WriteOptions,
 ) (v cluster.Version, appended bool, err error) {
-	if s := n.state.Serving.Load(); isPlain(ops, o) && n.takesPlainWrites(s) && ctx.Err() == nil {
-		if lsn, failed := n.appendPlain(s, &ops[0], o.Try); lsn > 0 {
-			v, err = n.concludeWrite(ctx, s.Term, lsn, o, failed)
+	if s := srv.state.Serving.Load(); isPlain(ops, o) && srv.takesPlainWrites(s) &&
+		ctx.Err() == nil {
+		if lsn, failed := srv.appendPlain(s, &ops[0], o.Try); lsn > 0 {
+			v, err = srv.concludeWrite(ctx, s.Term, lsn, o, failed)
 			return v, true, err
 		}
 	}
@@ -32,14 +33,17 @@ func writeShort(
 }
 
 // takesPlainWrites reports whether a plain write would be appended without a wait. s may be nil.
-func (n *Server) takesPlainWrites(s *state.Ownership) bool {
-	return s != nil && s.Write && n.disk == nil && s.Term.WriteLimit.Load() == nil &&
-		!n.evict.starved.Load() && (n.cfg.MinInSync <= 1 || s.Term.Copies(n.cfg.Hosted) >= n.cfg.MinInSync)
+func (srv *Server) takesPlainWrites(s *state.Ownership) bool {
+	return s != nil && s.Write && srv.disk == nil && s.Term.WriteLimit.Load() == nil &&
+		!srv.evict.starved.Load() &&
+		(srv.cfg.MinInSync <= 1 || s.Term.Copies(srv.cfg.Hosted) >= srv.cfg.MinInSync)
 }
 
 // appendPlain appends and applies a plain write that CheckOps has accepted. If it returns no LSN,
 // nothing has happened, and the long path has to find out why. The error is that of the store.
-func (n *Server) appendPlain(s *state.Ownership, op *request.Op, t *request.Try) (lsn cluster.LSN, failed error) {
+func (srv *Server) appendPlain(
+	s *state.Ownership, op *request.Op, t *request.Try,
+) (lsn cluster.LSN, failed error) {
 	if !s.Writable.Has(op.Slot) {
 		return 0, nil
 	}
@@ -48,18 +52,18 @@ func (n *Server) appendPlain(s *state.Ownership, op *request.Op, t *request.Try)
 	rec.Slot, rec.Key, rec.Value = op.Slot, op.Key, op.Value
 	rec.ExpiresAt, rec.Evictable = op.ExpiresAt, op.Evictable
 	shard := op.Slot.Shard()
-	n.engine.Lock(shard)
-	if op.TTL != 0 { // no other write pays for a look at the clock
-		rec.ExpiresAt = op.Expiry(n.cfg.Wall(), storage.Entry{}, false)
+	srv.engine.Lock(shard)
+	if op.TTL != 0 { // other writes need not read the clock
+		rec.ExpiresAt = op.Expiry(srv.cfg.Wall(), storage.Entry{}, false)
 	}
 	size := rec.Size()
-	if n.state.Serving.Load() == s && fitsLocked(t, s.Term) && n.engine.Reserve(size) == nil {
-		lsn, failed = commitTryLocked(t, n, s.Term, sc.one[:])
-		n.engine.Release(size)
+	if srv.state.Serving.Load() == s && fitsLocked(t, s.Term) && srv.engine.Reserve(size) == nil {
+		lsn, failed = commitTryLocked(t, srv, s.Term, sc.one[:])
+		srv.engine.Release(size)
 	}
-	n.engine.Unlock(shard)
+	srv.engine.Unlock(shard)
 	sc.reset()
 	scratchPool.Put(sc)
-	n.FaultOfStore(failed)
+	srv.FaultOfStore(failed)
 	return lsn, failed
 }

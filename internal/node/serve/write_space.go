@@ -14,38 +14,39 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// vainRounds is how often a writer may find nothing to evict before it gives up. Once is not enough:
-// the room may belong to evictable entries that are being written at that moment.
-const vainRounds = 3
+// maxEmptyRounds is how often a writer may find nothing to evict before it gives up. Once is not
+// enough: the space may belong to evictable entries that are being written at that moment.
+const maxEmptyRounds = 3
 
-// appendOps calls appendOnce. If the store is full, it makes room and tries again.
-func (n *Server) appendOps(
+// appendOps calls appendOnce. If the store is full, it makes space and tries again.
+func (srv *Server) appendOps(
 	ctx context.Context, r *insync.Term, ops []request.Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
-	if !n.evict.starved.Load() || onlyDeletes(ops) {
-		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, kverr.ErrFull) {
+	if !srv.evict.starved.Load() || onlyDeletes(ops) {
+		if lsn, seen, err = srv.appendOnce(r, ops, sc); !errors.Is(err, kverr.ErrFull) {
 			return lsn, seen, err
 		}
 	}
-	if err := n.lockRoom(ctx); err != nil {
+	if err := srv.lockSpace(ctx); err != nil {
 		return 0, 0, err
 	}
-	defer n.unlockRoom()
-	defer n.evict.starved.Store(false)
-	evicted := n.evict.count.Load()
-	for round, vain := 0, 0; ; round++ {
-		// In the first round, the write may find the room that the last one has made.
-		if lsn, seen, err = n.appendOnce(r, ops, sc); !errors.Is(err, kverr.ErrFull) || vain == vainRounds {
+	defer srv.unlockSpace()
+	defer srv.evict.starved.Store(false)
+	evicted := srv.evict.count.Load()
+	for round, empty := 0, 0; ; round++ {
+		// In the first round, the write may find the space that the last one has made.
+		lsn, seen, err = srv.appendOnce(r, ops, sc)
+		if !errors.Is(err, kverr.ErrFull) || empty == maxEmptyRounds {
 			return lsn, seen, err
 		}
-		c, evicts := n.cacheFor(sc.need)
+		c, evicts := srv.cacheFor(sc.need)
 		if !evicts {
-			if n.makeRoom(min(r.Committed(), n.env.Pinned()), sc.need) {
-				return n.appendOnce(r, ops, sc)
+			if srv.makeSpace(min(r.Committed(), srv.env.Pinned()), sc.need) {
+				return srv.appendOnce(r, ops, sc)
 			}
 			return lsn, seen, err
 		}
-		freed, failed := n.evictFor(ctx, c, r, sc.need, round)
+		freed, failed := srv.evictFor(ctx, c, r, sc.need, round)
 		if failed != nil {
 			// Whatever became of the evictions, the write has not happened.
 			return 0, 0, cmp.Or(kverr.Without(failed, kverr.ErrUnconfirmed), kverr.ErrFenced)
@@ -55,93 +56,97 @@ func (n *Server) appendOps(
 		}
 		// A sync keeps its tombstones, unless that would make the evictions useless.
 		upTo := r.Committed()
-		if n.evict.count.Load() == evicted {
-			upTo = min(upTo, n.env.Pinned())
+		if srv.evict.count.Load() == evicted {
+			upTo = min(upTo, srv.env.Pinned())
 		}
-		if !n.makeRoom(upTo, sc.need) {
-			vain++
+		if !srv.makeSpace(upTo, sc.need) {
+			empty++
 		}
 	}
 }
 
-// onlyDeletes reports whether all operations are deletions, which need not wait for room.
+// onlyDeletes reports whether all operations are deletions, which need not wait for space.
 func onlyDeletes(ops []request.Op) bool {
-	return !slices.ContainsFunc(ops, func(op request.Op) bool { return op.Kind != request.OpDelete })
+	return !slices.ContainsFunc(ops, func(op request.Op) bool {
+		return op.Kind != request.OpDelete
+	})
 }
 
-// lockRoom waits until nobody else makes room.
-func (n *Server) lockRoom(ctx context.Context) error {
+// lockSpace waits until nobody else makes space.
+func (srv *Server) lockSpace(ctx context.Context) error {
 	select {
-	case n.makesRoom <- struct{}{}:
+	case srv.freeing <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (n *Server) unlockRoom() { <-n.makesRoom }
+func (srv *Server) unlockSpace() { <-srv.freeing }
 
-// cacheFor returns the cache if eviction may make room for size bytes. A write that cannot fit in
+// cacheFor returns the cache if eviction may make space for size bytes. A write that cannot fit in
 // any case must not empty it.
-func (n *Server) cacheFor(size int) (cache, bool) {
-	c, ok := n.Cache()
-	if !ok || !c.Budget().Caches() || n.engine.Stats().DiskFull {
+func (srv *Server) cacheFor(size int) (cache, bool) {
+	c, ok := srv.cache()
+	if !ok || !c.Budget().Caches() || srv.engine.Stats().DiskFull {
 		return c, false
 	}
-	// KeepSpace evicts for so many bytes in any case, so a small write needs no estimate.
-	if int64(size) <= c.Limit-c.high() && c.Usage().Evictable > 0 {
+	// KeepSpace frees that many bytes in any case, so a small write needs no estimate.
+	if int64(size) <= c.limit-c.high() && c.Usage().Evictable > 0 {
 		return c, true
 	}
-	s := n.state.Serving.Load()
+	s := srv.state.Serving.Load()
 	// Without slots, evictFor sends the write elsewhere.
 	return c, s == nil || c.CouldFit((*storage.SlotMask)(s.Writable), size)
 }
 
-// evictFor evicts for a write of size bytes that has found no room: the write is large, or KeepSpace
-// has fallen behind. It reports whether it has freed something.
-func (n *Server) evictFor(ctx context.Context, c cache, r *insync.Term, size, round int) (bool, error) {
+// evictFor evicts for a write of size bytes that has found no space: the write is large, or
+// KeepSpace has fallen behind. It reports whether it has freed something.
+func (srv *Server) evictFor(
+	ctx context.Context, c cache, r *insync.Term, size, round int,
+) (bool, error) {
 	if round > 0 {
-		// Other writers have taken the room, or what takes it is not committed yet.
-		n.evict.starved.Store(true)
+		// Other writers have taken the space, or what takes it is not committed yet.
+		srv.evict.starved.Store(true)
 		for s := range cluster.NumShards { // wait for the writes that are under way
-			n.engine.Lock(cluster.Shard(s))
-			n.engine.Unlock(cluster.Shard(s))
+			srv.engine.Lock(cluster.Shard(s))
+			srv.engine.Unlock(cluster.Shard(s))
 		}
-		if err := n.waitForLog(ctx, r); err != nil {
+		if err := srv.waitForLog(ctx, r); err != nil {
 			return false, err
 		}
 	}
-	s := n.state.Serving.Load()
+	s := srv.state.Serving.Load()
 	if s == nil || s.Term != r {
 		return false, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 	}
-	before := n.evict.count.Load()
-	all, err := n.evictRun(ctx, c, s, max(0, c.Held()+int64(size)-c.Limit)+c.run())
-	return all || n.evict.count.Load() != before, err
+	before := srv.evict.count.Load()
+	all, err := srv.evictRun(ctx, c, s, max(0, c.Held()+int64(size)-c.limit)+c.run())
+	return all || srv.evict.count.Load() != before, err
 }
 
-// makeRoom frees what deletions have left, and then drops tombstones up to limit before their time,
-// the oldest first. It reports whether there is then room for a write of size bytes. If a replica
-// is away for longer than the remaining tombstones reach back, it needs a larger sync when it
-// returns. That is better than to refuse a write although everything was deleted. The caller has
-// called lockRoom.
-func (n *Server) makeRoom(limit cluster.LSN, size int) bool {
-	s := n.engine.Stats()
+// makeSpace frees what deletions have left, and then drops tombstones up to limit before their
+// time, the oldest first. It reports whether there is then space for a write of size bytes. If a
+// replica is away for longer than the remaining tombstones reach back, it needs a larger sync when
+// it returns. That is better than to refuse a write although everything was deleted. The caller has
+// called lockSpace.
+func (srv *Server) makeSpace(limit cluster.LSN, size int) bool {
+	s := srv.engine.Stats()
 	if s.DiskFull { // tombstones are not what fills the disk
 		return false
 	}
-	if n.squeeze(size) {
+	if srv.squeeze(size) {
 		return true
 	}
 	for marks := s.MarkBytes; marks > 0; {
-		if err := n.engine.Purge(limit, max(0, marks-max(marks/8, int64(size)))); err != nil {
-			n.env.Tidied(err)
+		if err := srv.engine.Purge(limit, max(0, marks-max(marks/8, int64(size)))); err != nil {
+			srv.env.Tidied(err)
 			return false
 		}
-		if n.squeeze(size) {
+		if srv.squeeze(size) {
 			return true
 		}
-		left := n.engine.Stats().MarkBytes
+		left := srv.engine.Stats().MarkBytes
 		if left >= marks { // replicas still need all of them
 			return false
 		}
@@ -150,17 +155,17 @@ func (n *Server) makeRoom(limit cluster.LSN, size int) bool {
 	return false
 }
 
-// squeeze reports whether there is room for size bytes, after the engine has freed what is dead.
-func (n *Server) squeeze(size int) bool {
-	if n.engine.Reserve(size) == nil {
-		n.engine.Release(size)
+// squeeze reports whether there is space for size bytes, after the engine has freed what is dead.
+func (srv *Server) squeeze(size int) bool {
+	if srv.engine.Reserve(size) == nil {
+		srv.engine.Release(size)
 		return true
 	}
-	e, ok := n.engine.(storage.Settler)
+	e, ok := srv.engine.(storage.Settler)
 	if !ok {
 		return false
 	}
 	ok, err := e.Squeeze(size)
-	n.env.Tidied(err)
+	srv.env.Tidied(err)
 	return ok
 }

@@ -13,7 +13,7 @@ import (
 type peakDelay struct {
 	longest atomic.Int64
 
-	// Only the caller of note uses the rest.
+	// Only the caller of Note uses the rest.
 	spans [2]time.Duration // the longest in the present span of time, and in the one before
 	since time.Time        // when the present span began
 }

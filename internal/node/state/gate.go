@@ -9,29 +9,29 @@ import (
 
 // Everything that appends to the log passes this gate, under the locks of the shards concerned:
 // writes, expiry, and the clearing of slots before they are served. To take slots away, the driver
-// first replaces n.serving, and then takes each shard's lock once. From then on nothing more is
-// appended for those slots. Notes and marks concern shards that the group does not own, and have
-// a check of their own (split_drop.go).
+// first replaces Shared.Serving, and then takes each shard's lock once. From then on nothing more
+// is appended for those slots. Shard markers concern shards that the group does not own. Package
+// node checks those itself.
 
-// MayAppend reports whether a reign may write to the slots of all records.
-func (n *Shared) MayAppend(r *insync.Term, recs []record.Record) bool {
-	if s := n.Serving.Load(); s != nil && s.Term == r && routing.HasAll(s.Writable, recs) {
+// MayAppend reports whether a term may write to the slots of all records.
+func (sh *Shared) MayAppend(r *insync.Term, recs []record.Record) bool {
+	if s := sh.Serving.Load(); s != nil && s.Term == r && routing.HasAll(s.Writable, recs) {
 		return true
 	}
-	c := n.clearing.Load()
-	return c != nil && c.reign == r && routing.HasAll(c.slots, recs)
+	c := sh.clearing.Load()
+	return c != nil && c.term == r && routing.HasAll(c.slots, recs)
 }
 
 // clearing is a set of slots that nobody owns and that a primary empties, because they will be
 // added to its group.
 type clearing struct {
-	reign *insync.Term
+	term  *insync.Term
 	slots *routing.SlotMap
 }
 
-// ClearFor lets a reign write to slots that it does not serve, until the returned function is
+// ClearFor lets a term write to slots that it does not serve, until the returned function is
 // called.
-func (n *Shared) ClearFor(r *insync.Term, slots cluster.SlotSet) func() {
-	n.clearing.Store(&clearing{reign: r, slots: routing.NewSlotMap(slots)})
-	return func() { n.clearing.Store(nil) }
+func (sh *Shared) ClearFor(r *insync.Term, slots cluster.SlotSet) func() {
+	sh.clearing.Store(&clearing{term: r, slots: routing.NewSlotMap(slots)})
+	return func() { sh.clearing.Store(nil) }
 }

@@ -16,7 +16,7 @@ func MovedOn(v cluster.View, on cluster.On) bool {
 	return !ok || g.Epoch > on.Epoch || g.Version > on.Version
 }
 
-// Hold is a set of slots that a reign holds back for one release or split. Two may concern the same
+// Hold is a set of slots that a term holds back for one release or split. Two may concern the same
 // slots. Each ends by itself.
 type Hold struct {
 	Slots cluster.SlotSet
@@ -49,7 +49,7 @@ func (s *Holds) Any() bool {
 	return slices.ContainsFunc(s.items, func(h *Hold) bool { return !h.Reads })
 }
 
-// SettledBy returns the version of the last view by which settle has removed an entry. The node
+// SettledBy returns the version of the last view by which Settle has removed an entry. The node
 // already serves by that view. Its routes may be of an older one for a moment.
 func (s *Holds) SettledBy() uint64 {
 	s.mu.Lock()
@@ -57,6 +57,7 @@ func (s *Holds) SettledBy() uint64 {
 	return s.known
 }
 
+// Add begins to hold back the slots of h.
 func (s *Holds) Add(h *Hold) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,12 +74,15 @@ func (s *Holds) EndReads(h *Hold) {
 	h.Reads, h.Since = false, s.count
 }
 
+// Try records the command that the caller of h has proposed. repeat says that its outcome is
+// unknown.
 func (s *Holds) Try(h *Hold, c cluster.Command, on cluster.On, repeat bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.cmd, h.on, h.repeat = c, on, repeat
 }
 
+// Leave records that the caller of h no longer waits.
 func (s *Holds) Leave(h *Hold) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,7 +96,9 @@ func (s *Holds) Settle(v cluster.View) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := len(s.items)
-	s.items = slices.DeleteFunc(s.items, func(h *Hold) bool { return h.left && (h.cmd == nil || MovedOn(v, h.on)) })
+	s.items = slices.DeleteFunc(s.items, func(h *Hold) bool {
+		return h.left && (h.cmd == nil || MovedOn(v, h.on))
+	})
 	if len(s.items) != before {
 		s.count++
 		s.known = v.Version
@@ -100,7 +106,7 @@ func (s *Holds) Settle(v cluster.View) uint64 {
 	return s.count
 }
 
-// Of returns the slots that a reign holds back.
+// Of returns the slots that a term holds back.
 func (s *Holds) Of(r *insync.Term) (out cluster.SlotSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +118,7 @@ func (s *Holds) Of(r *insync.Term) (out cluster.SlotSet) {
 	return out
 }
 
-// Unread returns those of them that are not read either.
+// Unread returns the slots for which a term holds back reads too.
 func (s *Holds) Unread(r *insync.Term) (out cluster.SlotSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

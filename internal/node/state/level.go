@@ -13,28 +13,28 @@ import (
 const CallsLevel = 3
 
 // HasLevel reports whether the cluster is at CallsLevel.
-func (n *Shared) HasLevel() bool { return n.isAtLevel(CallsLevel) }
+func (sh *Shared) HasLevel() bool { return sh.isAtLevel(CallsLevel) }
 
-func (n *Shared) isAtLevel(level uint32) bool {
-	return n.Routes.Load().Level >= level || n.cfg.Coordinator.View().Level >= level
+func (sh *Shared) isAtLevel(level uint32) bool {
+	return sh.Routes.Load().Level >= level || sh.cfg.Coordinator.View().Level >= level
 }
 
 // NeedLevel returns ErrInvalid unless the cluster is at CallsLevel. what names the call or option.
-// A new cluster raises its level by itself just after its founding, and a node that has just started
-// may have no view yet. So NeedLevel waits for as long as a request waits for a primary.
-func (n *Shared) NeedLevel(ctx context.Context, what string) error {
-	return n.NeedLevelOf(ctx, CallsLevel, what)
+// A new cluster raises its level by itself just after its bootstrap, and a node that has just
+// started may have no view yet. So NeedLevel waits for as long as a request waits for a primary.
+func (sh *Shared) NeedLevel(ctx context.Context, what string) error {
+	return sh.NeedLevelOf(ctx, CallsLevel, what)
 }
 
 // NeedLevelOf is NeedLevel for any level.
-func (n *Shared) NeedLevelOf(ctx context.Context, level uint32, what string) error {
-	if n.isAtLevel(level) {
+func (sh *Shared) NeedLevelOf(ctx context.Context, level uint32, what string) error {
+	if sh.isAtLevel(level) {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, n.RequestTimeout(false))
+	waiting, cancel := context.WithTimeout(ctx, sh.RequestTimeout(false))
 	defer cancel()
-	err := n.Wait(waiting, func(*Snapshot) bool { return n.isAtLevel(level) })
-	v := n.cfg.Coordinator.View()
+	err := sh.Wait(waiting, func(*Snapshot) bool { return sh.isAtLevel(level) })
+	v := sh.cfg.Coordinator.View()
 	switch {
 	case err == nil || errors.Is(err, kverr.ErrClosed):
 		return err

@@ -24,10 +24,10 @@ type Snapshot struct {
 }
 
 // LatestRoutes returns the routes of the coordinator's view. The driver may not have taken that
-// view over yet. So code that would refuse a request because of n.routes looks here first.
-func (n *Shared) LatestRoutes() *routing.Routes {
-	r := n.Routes.Load()
-	if v := n.cfg.Coordinator.View(); v.Version > r.Version {
+// view over yet. So code that would refuse a request because of Shared.Routes looks here first.
+func (sh *Shared) LatestRoutes() *routing.Routes {
+	r := sh.Routes.Load()
+	if v := sh.cfg.Coordinator.View(); v.Version > r.Version {
 		return routing.New(v)
 	}
 	return r
@@ -51,43 +51,44 @@ type Shared struct {
 
 // New returns the state of a node that is being opened.
 func New(cfg *config.Config) *Shared {
-	n := &Shared{cfg: cfg}
-	n.Identity.Store(&cluster.MemberID{Node: cfg.ID, Store: cfg.Store})
-	n.Routes.Store(routing.New(cfg.Coordinator.View()))
-	n.snapshot.Store(&Snapshot{Since: time.Now()})
-	return n
+	sh := &Shared{cfg: cfg}
+	sh.Identity.Store(&cluster.MemberID{Node: cfg.ID, Store: cfg.Store})
+	sh.Routes.Store(routing.New(cfg.Coordinator.View()))
+	sh.snapshot.Store(&Snapshot{Since: time.Now()})
+	return sh
 }
 
 // Load returns the driver's last snapshot.
-func (n *Shared) Load() *Snapshot { return n.snapshot.Load() }
+func (sh *Shared) Load() *Snapshot { return sh.snapshot.Load() }
 
 // Store replaces the snapshot. Only the driver calls it.
-func (n *Shared) Store(s *Snapshot) { n.snapshot.Store(s) }
+func (sh *Shared) Store(s *Snapshot) { sh.snapshot.Store(s) }
 
-// Ownership is what this node has to know to serve a key at once: its reign and its slots. It is
-// replaced as a whole (n.serving), and is nil while the node does not serve.
+// Ownership is what this node has to know to serve a key at once: its term and its slots. It is
+// replaced as a whole (Shared.Serving), and is nil while the node does not serve.
 type Ownership struct {
 	Term     *insync.Term
 	Set      cluster.SlotSet
-	Slots    *routing.SlotMap // set, for quick tests
-	Writable *routing.SlotMap // slots, without those whose writes a split holds
+	Slots    *routing.SlotMap // Set, for quick tests
+	Writable *routing.SlotMap // Slots, without those whose writes a split holds
 	Write    bool             // false while a hand-over holds all writes
 }
 
 // Explain returns what keeps the coordinator from deciding or a group from serving, or nil if that
 // is not known.
-func (n *Shared) Explain() error {
-	if e, ok := n.cfg.Coordinator.(cluster.Explainer); ok {
+func (sh *Shared) Explain() error {
+	if e, ok := sh.cfg.Coordinator.(cluster.Explainer); ok {
 		if err := e.Explain(); err != nil {
 			return err
 		}
 	}
-	return dispute(n.cfg.Coordinator.View())
+	return dispute(sh.cfg.Coordinator.View())
 }
 
 // Explained adds that explanation to an error that does not contain it yet.
-func (n *Shared) Explained(err error) error {
-	if why := n.Explain(); err != nil && why != nil && !strings.Contains(err.Error(), why.Error()) {
+func (sh *Shared) Explained(err error) error {
+	if why := sh.Explain(); err != nil && why != nil &&
+		!strings.Contains(err.Error(), why.Error()) {
 		return fmt.Errorf("%w: %w", err, why)
 	}
 	return err
@@ -95,26 +96,28 @@ func (n *Shared) Explained(err error) error {
 
 // Announced reports whether the view lists this process. Then it shows at least what there was when
 // the node was opened.
-func (n *Shared) Announced() bool { return n.AnnouncedIn(n.cfg.Coordinator.View()) }
+func (sh *Shared) Announced() bool { return sh.AnnouncedIn(sh.cfg.Coordinator.View()) }
 
-func (n *Shared) AnnouncedIn(v cluster.View) bool {
-	me := n.Member()
+// AnnouncedIn is Announced for a given view.
+func (sh *Shared) AnnouncedIn(v cluster.View) bool {
+	me := sh.Member()
 	known := v.Nodes[me.Node]
-	return known.Incarnation == n.cfg.Incarnation && known.Store == me.Store
+	return known.Incarnation == sh.cfg.Incarnation && known.Store == me.Store
 }
 
-func (n *Shared) Member() cluster.MemberID { return *n.Identity.Load() }
+// Member returns this node's ID and that of its store.
+func (sh *Shared) Member() cluster.MemberID { return *sh.Identity.Load() }
 
 // HasSuccessor reports whether another member can take over the group of which the view names this
 // node as primary.
-func (n *Shared) HasSuccessor() bool {
-	g, ok := n.cfg.Coordinator.View().GroupOf(n.cfg.ID)
-	return ok && g.Primary.Node == n.cfg.ID && len(g.InSync()) > 1
+func (sh *Shared) HasSuccessor() bool {
+	g, ok := sh.cfg.Coordinator.View().GroupOf(sh.cfg.ID)
+	return ok && g.Primary.Node == sh.cfg.ID && len(g.InSync()) > 1
 }
 
 // BarredSlots returns the slots of this node's group that its store has given away.
-func (n *Shared) BarredSlots() []GivenSlots {
-	if list := n.Barred.Load(); list != nil {
+func (sh *Shared) BarredSlots() []GivenSlots {
+	if list := sh.Barred.Load(); list != nil {
 		return *list
 	}
 	return nil
