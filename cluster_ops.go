@@ -55,7 +55,7 @@ func (n *Node) AssignSlots(ctx context.Context, slots cluster.SlotSet, opts ...A
 	for _, o := range opts {
 		o.applyAssign(c)
 	}
-	a, err := n.n.AssignSlots(ctx, slots, c.name, c.adopt)
+	a, err := n.n.Operator.AssignSlots(ctx, slots, c.name, c.adopt)
 	return Adopted(a), exported(err)
 }
 
@@ -66,7 +66,7 @@ func (n *Node) AssignSlots(ctx context.Context, slots cluster.SlotSet, opts ...A
 // An error that matches ErrUnconfirmed means that the release is not decided yet. The node goes on
 // asking for it, and serves the slots again only if it is refused.
 func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
-	return exported(n.n.ReleaseSlots(ctx, slots))
+	return exported(n.n.Operator.ReleaseSlots(ctx, slots))
 }
 
 // ReplicateOption changes one Replicate.
@@ -101,14 +101,14 @@ func (n *Node) Replicate(ctx context.Context, primaryID string, opts ...Replicat
 	for _, o := range opts {
 		o.applyReplicate(c)
 	}
-	return exported(n.n.Replicate(ctx, cluster.NodeID(primaryID), c.async))
+	return exported(n.n.Operator.Replicate(ctx, cluster.NodeID(primaryID), c.async))
 }
 
 // Detach makes the node stop following. The node keeps its data, and is Unassigned when Detach
 // returns. An error that matches ErrUnconfirmed means that the view does not show this yet. The node
 // goes on asking for it. An error that matches cluster.ErrRefused means that the node may have the
 // last copy of its group's data. It remains a member.
-func (n *Node) Detach(ctx context.Context) error { return exported(n.n.Detach(ctx)) }
+func (n *Node) Detach(ctx context.Context) error { return exported(n.n.Operator.Detach(ctx)) }
 
 // FailoverOptions change one Failover.
 type FailoverOptions struct {
@@ -134,7 +134,7 @@ type FailoverResult struct {
 // only a member of the in-sync set can take over, and the one that holds the most data of the
 // group's history does. If that is another node, the error names it.
 func (n *Node) Failover(ctx context.Context, o FailoverOptions) (FailoverResult, error) {
-	r, err := n.n.Failover(ctx, o.Force, o.AssertDead)
+	r, err := n.n.Operator.Failover(ctx, o.Force, o.AssertDead)
 	return FailoverResult{Primary: string(r.Primary), Epoch: r.Epoch, LSN: r.LSN, Lost: r.Lost}, exported(err)
 }
 
@@ -150,7 +150,7 @@ func (n *Node) Failover(ctx context.Context, o FailoverOptions) (FailoverResult,
 // matches ErrUnconfirmed, the outcome is open: the node does not serve, and goes on asking, until
 // the coordinator has decided. If it matches ErrConflict, a third node may have taken over.
 func (n *Node) HandOver(ctx context.Context, toID string) error {
-	return exported(node.HandOverAsPlanned(ctx, n.n, cluster.NodeID(toID)))
+	return exported(n.n.Operator.HandOverAsPlanned(ctx, cluster.NodeID(toID)))
 }
 
 // Shutdown closes the node as planned, for instance after SIGTERM. A primary first hands over to
@@ -160,7 +160,7 @@ func (n *Node) HandOver(ctx context.Context, toID string) error {
 // The node is closed when Shutdown returns, whatever the error. An error means that there were
 // replicas and none took over, or that closing failed.
 func (n *Node) Shutdown(ctx context.Context) error {
-	err := exported(n.n.HandOverAll(ctx))
+	err := exported(n.n.Operator.HandOverAll(ctx))
 	return errors.Join(err, n.Close())
 }
 
@@ -182,7 +182,9 @@ func (n *Node) Shutdown(ctx context.Context) error {
 //   - ErrInvalid: the node holds earlier data, and an operator has to decide what becomes of it.
 //   - ErrStorage: the node is Failed.
 //   - cluster.ErrInvalid: the voters are of another cluster.
-func (n *Node) Join(ctx context.Context, group string) error { return exported(n.n.Join(ctx, group)) }
+func (n *Node) Join(ctx context.Context, group string) error {
+	return exported(n.n.Operator.Join(ctx, group))
+}
 
 // ForgetOption changes one Forget.
 type ForgetOption interface{ applyForget(*forgetConfig) }
@@ -206,7 +208,7 @@ func (n *Node) Forget(ctx context.Context, nodeID string, opts ...ForgetOption) 
 	for _, o := range opts {
 		o.applyForget(c)
 	}
-	return exported(n.n.Forget(ctx, cluster.NodeID(nodeID), c.store))
+	return exported(n.n.Operator.Forget(ctx, cluster.NodeID(nodeID), c.store))
 }
 
 // Reset drops the node's data and its assignment. The node is then Unassigned and empty. A
@@ -217,9 +219,9 @@ func (n *Node) Forget(ctx context.Context, nodeID string, opts ...ForgetOption) 
 // asking, and drops its data if the reset is decided. If it is refused, or the members that had a
 // copy go meanwhile, the node keeps its data and serves again.
 func (n *Node) Reset(ctx context.Context) error {
-	err := n.n.Reset(ctx)
+	err := n.n.Operator.Reset(ctx)
 	if err == nil && n.owned != nil {
-		_, err = n.n.AssignSlots(ctx, cluster.AllSlots(), "", false)
+		_, err = n.n.Operator.AssignSlots(ctx, cluster.AllSlots(), "", false)
 	}
 	return exported(err)
 }

@@ -121,7 +121,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	n.n, n.inside = inner, hook.NewInside(inner)
 	if n.owned != nil {
 		if len(n.owned.View().Groups) == 0 {
-			_, err = inner.AssignSlots(ctx, cluster.AllSlots(), "", true)
+			_, err = inner.Operator.AssignSlots(ctx, cluster.AllSlots(), "", true)
 		} else {
 			err = inner.Ready(ctx)
 		}

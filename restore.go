@@ -59,6 +59,6 @@ func Restore(ctx context.Context, n *Node, r io.Reader, opts ...RestoreOption) (
 	for _, o := range opts {
 		o.applyRestore(c)
 	}
-	res, err := n.n.Restore(ctx, c.files)
+	res, err := n.n.Operator.Restore(ctx, c.files)
 	return RestoreResult(res), exported(err)
 }

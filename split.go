@@ -34,7 +34,7 @@ func (n *Node) Split(
 	for _, id := range to {
 		plan.To = append(plan.To, cluster.NodeID(id))
 	}
-	id, err := n.n.Split(ctx, plan)
+	id, err := n.n.Operator.Split(ctx, plan)
 	return id, exported(err)
 }
 

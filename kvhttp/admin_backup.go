@@ -143,7 +143,7 @@ func (a *adminHandler) restoreTarget(r *http.Request) (*kv.Node, error) {
 		return nil, err
 	}
 	// Of the nodes in a group, MayRestore admits only a standalone one.
-	if err := hook.NodeOf(n).MayRestore(); err != nil || n.Status().State != replica.Unassigned {
+	if err := hook.NodeOf(n).Operator.MayRestore(); err != nil || n.Status().State != replica.Unassigned {
 		return n, err
 	}
 	const remedy = "to end that group, `kvctl detach` its replicas and `kvctl reset` its primary"

@@ -317,7 +317,7 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 	case replica.ReleaseLease:
 		n.lease.Release(from)
 	case replica.DropData:
-		if err := n.dropData(); err != nil {
+		if err := n.Operator.dropData(); err != nil {
 			d.post(replica.Event{Kind: replica.StorageFault}, err)
 		}
 	case replica.CountStale:

@@ -52,6 +52,7 @@ func bareNode() *Node {
 		Timing: config.Timing{Patience: 1}}, log: hclog.NewNullLogger(),
 		tasks: wait.NewTasks(),
 		coord: &fleeting{views: []cluster.View{{}}}}
+	n.Operator = newOperator(n)
 	n.cfg.Coordinator = n.coord
 	n.state = state.New(n.cfg)
 	n.link = uplink.New(n.cfg, n.state)

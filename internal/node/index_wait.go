@@ -17,7 +17,7 @@ import (
 
 // waitForIndexes waits until awaited returns no replica, but for at most half of the time that ctx
 // has left. The other half is for the command.
-func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*sender.Session) {
+func (op *operator) waitForIndexes(ctx context.Context, name string, awaited func() []*sender.Session) {
 	links := awaited()
 	if len(links) == 0 {
 		return
@@ -27,23 +27,23 @@ func waitForIndexes(ctx context.Context, n *Node, op string, awaited func() []*s
 		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/2)
 		defer cancel()
 	}
-	n.log.Info("waiting for the key index of a replica", "op", op, "replica", links[0].Member.Node)
+	op.log.Info("waiting for the key index of a replica", "op", name, "replica", links[0].Member.Node)
 	for ; len(links) > 0; links = awaited() {
 		for _, s := range links {
 			s.AskForIndex()
 		}
-		if n.tasks.Sleep(ctx, 2*wire.IndexPause) != nil {
-			n.log.Warn("the key index of a replica is not ready in time, so its scans will be slow",
-				"op", op, "replica", links[0].Member.Node)
+		if op.tasks.Sleep(ctx, 2*wire.IndexPause) != nil {
+			op.log.Warn("the key index of a replica is not ready in time, so its scans will be slow",
+				"op", name, "replica", links[0].Member.Node)
 			return
 		}
 	}
 }
 
 // waitToSplit waits for the indexes of all members that leave: any of them may come to lead.
-func waitToSplit(ctx context.Context, n *Node, plan cluster.SplitPlan) {
-	waitForIndexes(ctx, n, "split", func() (links []*sender.Session) {
-		for _, s := range n.sender.Sessions() {
+func (op *operator) waitToSplit(ctx context.Context, plan cluster.SplitPlan) {
+	op.waitForIndexes(ctx, "split", func() (links []*sender.Session) {
+		for _, s := range op.sender.Sessions() {
 			if slices.Contains(plan.To, s.Member.Node) && s.IndexAwaited() {
 				links = append(links, s)
 			}
@@ -54,10 +54,10 @@ func waitToSplit(ctx context.Context, n *Node, plan cluster.SplitPlan) {
 
 // HandOverAsPlanned is HandOver after the wait for the key index of the successor. If to is "", it
 // prefers a replica for which it need not wait.
-func HandOverAsPlanned(ctx context.Context, n *Node, to cluster.NodeID) error {
+func (op *operator) HandOverAsPlanned(ctx context.Context, to cluster.NodeID) error {
 	chosen := to
-	waitForIndexes(ctx, n, "hand over", func() []*sender.Session {
-		ready, awaited := successors(n, to)
+	op.waitForIndexes(ctx, "hand over", func() []*sender.Session {
+		ready, awaited := op.successors(to)
 		if ready == nil {
 			return awaited
 		}
@@ -66,15 +66,15 @@ func HandOverAsPlanned(ctx context.Context, n *Node, to cluster.NodeID) error {
 		}
 		return nil
 	})
-	return n.HandOver(ctx, chosen)
+	return op.HandOver(ctx, chosen)
 }
 
 // successors looks at the replicas that a hand-over to that node, or to any, could choose. It
 // returns those whose index is awaited, and of the others the one with the longest log.
-func successors(n *Node, to cluster.NodeID) (ready *sender.Session, awaited []*sender.Session) {
-	g, _, _ := routing.Membership(n.coord.View(), n.state.Member())
+func (op *operator) successors(to cluster.NodeID) (ready *sender.Session, awaited []*sender.Session) {
+	g, _, _ := routing.Membership(op.coord.View(), op.state.Member())
 	inSync := g.InSync()
-	for _, s := range n.sender.Sessions() {
+	for _, s := range op.sender.Sessions() {
 		switch {
 		case to != "" && s.Member.Node != to, !s.CaughtUp(), !slices.Contains(inSync, s.Member):
 		case s.IndexAwaited():

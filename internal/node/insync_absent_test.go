@@ -27,7 +27,7 @@ func TestMemberThatIsCutOffIsNotAskedAllTheTime(t *testing.T) {
 		g, _, _ := slowPair(t)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := g.replica.Replicate(ctx, "n1", false); err != nil {
+		if err := g.replica.Operator.Replicate(ctx, "n1", false); err != nil {
 			t.Fatal(err)
 		}
 		r := g.primary.state.Load().Term

@@ -65,25 +65,25 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 		return
 	}
 	n := p.n
-	n.checkReset(v)
+	n.Operator.checkReset(v)
 	var want []wanted
-	if c, order := n.pendingReset(v), n.resetting.Load(); c != nil {
+	if c, order := n.Operator.pendingReset(v), n.Operator.resetting.Load(); c != nil {
 		if !order.asking.Load() { // otherwise the caller of Reset asks
-			want = append(want, wanted{cmd: c, may: n.keepsLastCopy, done: func(err error) {
+			want = append(want, wanted{cmd: c, may: n.Operator.keepsLastCopy, done: func(err error) {
 				if errors.Is(err, cluster.ErrRefused) {
-					n.withdrawReset(order, err)
+					n.Operator.withdrawReset(order, err)
 				}
 			}})
 		}
-	} else if n.resetDecided(v) {
+	} else if n.Operator.resetDecided(v) {
 		// The data is dropped as soon as the state machine allows it. To announce it again would
 		// undo the reset.
 	} else if info, ok := v.Nodes[n.cfg.ID]; !ok || info != n.info() {
 		want = append(want, wanted{cmd: cluster.Announce{Node: n.info()}})
 	} else if g, member, listed := routing.Membership(v, n.state.Member()); listed &&
 		m.State == replica.Unassigned && member.Since <= m.GaveUp {
-		want = append(want, wanted{cmd: cluster.Leave{On: g.On(), Member: member.MemberID}, may: n.keepsLastCopy})
-	} else if c := n.abandoned(g); listed && c != nil {
+		want = append(want, wanted{cmd: cluster.Leave{On: g.On(), Member: member.MemberID}, may: n.Operator.keepsLastCopy})
+	} else if c := n.Operator.abandoned(g); listed && c != nil {
 		want = append(want, wanted{cmd: c})
 	}
 	if m.State == replica.Primary && r != nil {
@@ -99,7 +99,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 		}
 	}
 	want = append(want, wantAll(n.state.Held.Open(v))...)
-	want = append(want, n.withdrawal(v)...)
+	want = append(want, n.Operator.withdrawal(v)...)
 	p.mu.Lock()
 	changed := len(want) > 0
 	p.want = want

@@ -92,11 +92,11 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 		n := openAlone(t, e, l, clock.New())
 		defer n.Close()
 		rest := cluster.AllSlots().Minus(cluster.Slots(slot, slot))
-		if _, err := n.AssignSlots(t.Context(), rest, "", true); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), rest, "", true); err != nil {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		e.then = func() {
@@ -106,7 +106,7 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 			}
 			set(t, n, string(key), 0)
 		}
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", false); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", false); err != nil {
 			t.Error(err)
 		}
 		if v, err := n.Requests.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil || string(v) != "v" {
@@ -123,21 +123,21 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 		e := memory.New(memory.Options{})
 		n := openAlone(t, e, l, clock.New())
 		defer n.Close()
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 			t.Fatal(err)
 		}
 		set(t, n, "k", 0)
-		if err := n.ReleaseSlots(t.Context(), cluster.AllSlots()); err != nil {
+		if err := n.Operator.ReleaseSlots(t.Context(), cluster.AllSlots()); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.Detach(t.Context()); err != nil {
+		if err := n.Operator.Detach(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.OpenGroup); return ok })
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
-		if _, err := n.AssignSlots(t.Context(), cluster.Slots(0, 0), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.Slots(0, 0), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		l.arrive(t)
@@ -160,14 +160,14 @@ func TestLateAdoptionIsRefused(t *testing.T) {
 		n := openAlone(t, memory.New(memory.Options{}), l, clock.New())
 		defer n.Close()
 		assign := func(slots cluster.SlotSet) error {
-			_, err := n.AssignSlots(t.Context(), slots, "", true)
+			_, err := n.Operator.AssignSlots(t.Context(), slots, "", true)
 			return err
 		}
 		if err := assign(cluster.AllSlots()); err != nil {
 			t.Fatal(err)
 		}
 		some := cluster.Slots(0, 99)
-		if err := n.ReleaseSlots(t.Context(), some); err != nil {
+		if err := n.Operator.ReleaseSlots(t.Context(), some); err != nil {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
@@ -209,14 +209,14 @@ func TestLateRequestIsNoConflict(t *testing.T) {
 		n := openAlone(t, memory.New(memory.Options{}), l, clock.New())
 		defer n.Close()
 		some := cluster.Slots(0, 99)
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.ReleaseSlots(t.Context(), some); err != nil {
+		if err := n.Operator.ReleaseSlots(t.Context(), some); err != nil {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
-		if _, err := n.AssignSlots(t.Context(), some, "", true); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), some, "", true); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		done := false
@@ -229,7 +229,7 @@ func TestLateRequestIsNoConflict(t *testing.T) {
 			}
 			return false
 		})
-		if _, err := n.AssignSlots(t.Context(), some, "", true); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), some, "", true); err != nil {
 			t.Error(err)
 		}
 	})

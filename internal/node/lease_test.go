@@ -41,7 +41,7 @@ func TestStatusOfAnOverdueLease(t *testing.T) {
 		c := clock.NewSkewed(clock.New(), 1)
 		n := openAlone(t, memory.New(memory.Options{}), coordinator, c)
 		defer n.Close()
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 			t.Fatal(err)
 		}
 		if !n.Status().CanWrite {
@@ -103,7 +103,7 @@ func TestResetAfterAnOvertakenBeat(t *testing.T) {
 		o := &overtaken{Coordinator: coordinator, held: make(chan struct{}), release: make(chan struct{})}
 		n := openAlone(t, memory.New(memory.Options{}), o, clock.New())
 		defer n.Close()
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 			t.Fatal(err)
 		}
 		o.mu.Lock()
@@ -113,7 +113,7 @@ func TestResetAfterAnOvertakenBeat(t *testing.T) {
 		<-o.held
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := n.Reset(ctx); err != nil {
+		if err := n.Operator.Reset(ctx); err != nil {
 			t.Error(err)
 		}
 	})
@@ -154,14 +154,14 @@ func TestResetBeforeTheLeaseArrives(t *testing.T) {
 		defer n.Close()
 		assigning, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := n.AssignSlots(assigning, cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrUnconfirmed) {
+		if _, err := n.Operator.AssignSlots(assigning, cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("served without a lease: %v", err)
 		}
 		<-l.granted
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		done := make(chan error, 1)
-		go func() { done <- n.Reset(ctx) }()
+		go func() { done <- n.Operator.Reset(ctx) }()
 		time.Sleep(time.Second)
 		close(l.arrives)
 		if err := <-done; err != nil {

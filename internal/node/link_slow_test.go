@@ -106,7 +106,7 @@ func TestSlowLinkCompletesAFirstSync(t *testing.T) {
 				slow()
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 				defer cancel()
-				if err := g.replica.Replicate(ctx, "n1", false); err != nil {
+				if err := g.replica.Operator.Replicate(ctx, "n1", false); err != nil {
 					t.Fatal(err)
 				}
 				if s := g.replica.Status(); s.SyncsFailed != 0 || s.LSN != g.primary.Status().LSN {
@@ -192,7 +192,7 @@ func TestSlowLinkShowsHowFarASyncIs(t *testing.T) {
 		g.put(make([]byte, size))
 		slow()
 		done := make(chan error)
-		go func() { done <- g.replica.Replicate(t.Context(), "n1", false) }()
+		go func() { done <- g.replica.Operator.Replicate(t.Context(), "n1", false) }()
 		read := func(after time.Duration, atLeast, atMost int64) {
 			t.Helper()
 			time.Sleep(after)
@@ -230,7 +230,7 @@ func TestWritersAreSlowedForAReplicaThatChasesTheLog(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		rctx, done := context.WithTimeout(ctx, 2*time.Minute)
 		defer done()
-		if err := g.replica.Replicate(rctx, "n1", false); err != nil {
+		if err := g.replica.Operator.Replicate(rctx, "n1", false); err != nil {
 			t.Errorf("%v; the replica is %v", err, g.replica.Status().Machine)
 		}
 		if rate := g.primary.Status().WriteRate; rate != 0 {

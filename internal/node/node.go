@@ -56,30 +56,19 @@ type Node struct {
 	counters  counters
 	changes   changes
 	surveys   *survey.Rounds[survey.Result]
-	admin     chan struct{} // holds a token while one of the operator's commands runs
 
+	Operator *operator
 	Requests *serve.Server
 	Watches  *watch.Service
 	Backups  *backup.Service
 
 	refused causes // why the cluster refuses this node; used only by proposals
 
-	// restoring is closed when the membership before the last Replicate that failed is restored.
-	restoring atomic.Pointer[chan struct{}]
-
 	openings  atomic.Pointer[[]storage.Opening] // groups that this node has opened, or may open
-	asked     *opened                           // last request for a new group; guarded by admin
 	led       atomic.Pointer[insync.Term]       // the last reign of this process
 	incidents incidents                         // used only by the driver
 
-	// failedPlan is the plan of a split that has failed, until it is withdrawn.
-	failedPlan atomic.Pointer[cluster.PlanSplit]
-	claim      atomic.Pointer[claim]
-	leftover   atomic.Pointer[leftover]
-
-	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
-	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
-	load      loadWatch
+	load loadWatch
 
 	sendLimit, syncLimit *wait.Limiter
 
@@ -106,8 +95,8 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n := &Node{
 		cfg: &cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
 		closed: make(chan struct{}),
-		admin:  make(chan struct{}, 1),
 	}
+	n.Operator = newOperator(n)
 	n.engine = cfg.Engine
 	n.refused.log = n.log
 	n.tasks = wait.NewTasks()
@@ -119,7 +108,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		list := n.disk.Openings()
 		n.openings.Store(&list)
 	}
-	if err := n.finishRestore(); err != nil {
+	if err := n.Operator.finishRestore(); err != nil {
 		n.tasks.Cancel()
 		return nil, errors.Join(err, n.engine.Close())
 	}
@@ -134,12 +123,12 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	})
 	n.lease = lease.New(lease.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Post: n.drv.post,
-		Resetting: func() bool { return n.resetting.Load() != nil },
+		Resetting: func() bool { return n.Operator.resetting.Load() != nil },
 		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
 	n.Requests = serve.New(serve.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,
-		Fault: n.fault, Tidied: n.tidied, Split: n.splitHere,
+		Fault: n.fault, Tidied: n.tidied, Split: n.Operator.splitHere,
 		Pinned: func() cluster.LSN { return n.sender.Pinned() },
 	})
 	n.sender = sender.New(sender.Env{
@@ -177,7 +166,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.housekeep(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.Requests.SweepReceipts(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.dropShards(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.Operator.dropShards(n.tasks.Context()) })
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
 	if cfg.Hosted {
 		return n, nil // proposals announces the node
@@ -364,5 +353,5 @@ func (n *Node) followsLiving(ctx context.Context) bool {
 	}
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease()/4)
 	defer cancel()
-	return n.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
+	return n.Operator.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
 }

@@ -19,21 +19,21 @@ import (
 // adoptable returns the part of free slots in which this node holds all that their last owner
 // acknowledged. It returns an error if the node holds data in them, and it is not known whether
 // that is all.
-func (n *Node) adoptable(v cluster.View, slots cluster.SlotSet) (out []cluster.FormerOwner, err error) {
-	base := n.engine.Base()
+func (op *operator) adoptable(v cluster.View, slots cluster.SlotSet) (out []cluster.FormerOwner, err error) {
+	base := op.engine.Base()
 	for _, f := range formerly(v, slots) {
 		if f.Group != base.History.Group {
 			continue
 		}
 		switch {
-		case n.wroteLast(base.History, f) || f.End != 0 && reaches(base, f):
+		case op.wroteLast(base.History, f) || f.End != 0 && reaches(base, f):
 			out = append(out, f)
-		case n.holdsIn(f.Slots) == 0:
+		case op.holdsIn(f.Slots) == 0:
 		case f.End == 0:
 			return nil, &kverr.OpError{Op: "assign slots", Err: &doubtError{f},
 				Hint: "with Adopt the slots begin with what is here, perhaps outdated; after a Reset of the node they begin empty"}
 		default:
-			n.log.Warn("earlier data is outdated, and not adopted: the slots begin empty",
+			op.log.Warn("earlier data is outdated, and not adopted: the slots begin empty",
 				"slots", f.Slots.String(), "group", f.Group.String(),
 				"lsn", uint64(base.LSN), "left", uint64(f.End))
 		}
@@ -50,8 +50,8 @@ func reaches(b storage.Base, f cluster.FormerOwner) bool {
 
 // wroteLast reports whether this very process led the group when it released the slots, and the
 // store has been under no other reign since.
-func (n *Node) wroteLast(h cluster.History, f cluster.FormerOwner) bool {
-	r, last := n.led.Load(), cluster.Reign{}
+func (op *operator) wroteLast(h cluster.History, f cluster.FormerOwner) bool {
+	r, last := op.led.Load(), cluster.Reign{}
 	if len(h.Reigns) > 0 {
 		last = h.Reigns[len(h.Reigns)-1]
 	}
@@ -59,9 +59,9 @@ func (n *Node) wroteLast(h cluster.History, f cluster.FormerOwner) bool {
 }
 
 // holdsIn returns the number of entries that the store has in the slots.
-func (n *Node) holdsIn(slots cluster.SlotSet) (count int) {
+func (op *operator) holdsIn(slots cluster.SlotSet) (count int) {
 	for s := range slots.All() {
-		count += n.engine.Count(s)
+		count += op.engine.Count(s)
 	}
 	return count
 }
@@ -78,13 +78,13 @@ func (e *doubtError) Error() string {
 func (e *doubtError) Is(target error) bool { return target == kverr.ErrInvalid || target == errNoJoin }
 
 // adopted logs and returns which earlier data was kept.
-func (n *Node) adopted(kept cluster.SlotSet, base storage.Base) Adopted {
+func (op *operator) adopted(kept cluster.SlotSet, base storage.Base) Adopted {
 	last, ok := base.History.Last()
 	if !ok || kept.IsEmpty() {
 		return Adopted{}
 	}
 	a := Adopted{Slots: kept, Group: base.History.Group, Epoch: last.Epoch, LSN: base.LSN}
-	n.log.Info("earlier data was adopted", "slots", kept.String(), "group", a.Group.String(),
+	op.log.Info("earlier data was adopted", "slots", kept.String(), "group", a.Group.String(),
 		"epoch", uint64(a.Epoch), "lsn", uint64(a.LSN))
 	return a
 }

@@ -10,12 +10,12 @@ import (
 
 // Forget removes another node from the view. store is the store that the view must list for the
 // node; if it is zero, any will do.
-func (n *Node) Forget(ctx context.Context, id cluster.NodeID, store cluster.StoreID) error {
-	if id == n.cfg.ID {
+func (op *operator) Forget(ctx context.Context, id cluster.NodeID, store cluster.StoreID) error {
+	if id == op.cfg.ID {
 		return &kverr.OpError{Op: "forget", Peer: id,
 			Err: fmt.Errorf("%w: a node cannot forget itself", kverr.ErrInvalid), Hint: "use Reset"}
 	}
-	_, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
+	_, err := op.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		info, ok := v.Nodes[id]
 		if !ok {
 			return nil, cluster.ErrUnknownNode

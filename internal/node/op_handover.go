@@ -55,32 +55,32 @@ var (
 // After an error this node continues to serve, unless another node took over meanwhile
 // (ErrConflict) or the outcome is unknown (ErrUnconfirmed). In the second case the node keeps
 // asking for the cancellation.
-func (n *Node) HandOver(ctx context.Context, to cluster.NodeID) error {
-	done, err := n.operation("hand over")
+func (op *operator) HandOver(ctx context.Context, to cluster.NodeID) error {
+	done, err := op.operation("hand over")
 	if err != nil {
 		return err
 	}
 	defer done()
-	return kverr.InOp("hand over", to, n.handOver(ctx, to))
+	return kverr.InOp("hand over", to, op.handOver(ctx, to))
 }
 
-func (n *Node) handOver(ctx context.Context, to cluster.NodeID) error {
+func (op *operator) handOver(ctx context.Context, to cluster.NodeID) error {
 	began := time.Now()
-	h, err := n.successor(to)
+	h, err := op.successor(to)
 	if err != nil {
 		return err
 	}
-	n.handing.Store(h)
-	err = n.carryOver(ctx, h)
-	n.handing.Store(nil)
-	n.drv.kick()
+	op.handing.Store(h)
+	err = op.carryOver(ctx, h)
+	op.handing.Store(nil)
+	op.drv.kick()
 	// Whatever carryOver returned, only the view tells how the hand-over ended.
-	wctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	wctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
 	defer cancel()
-	if werr := n.state.WaitView(wctx, h.over); werr != nil {
+	if werr := op.state.WaitView(wctx, h.over); werr != nil {
 		return errors.Join(kverr.ErrUnconfirmed, werr, err)
 	}
-	g := n.coord.View().Groups[h.group]
+	g := op.coord.View().Groups[h.group]
 	switch {
 	case g.Epoch == h.epoch:
 		return notHappened(err)
@@ -88,8 +88,8 @@ func (n *Node) handOver(ctx context.Context, to cluster.NodeID) error {
 		return fmt.Errorf("%w: node %q took over meanwhile", kverr.ErrConflict, g.Primary.Node)
 	}
 	// If the time allows, wait until this node has obeyed the new view.
-	_ = n.state.Wait(wctx, func(s *state.Snapshot) bool { return s.Machine.Epoch > h.epoch })
-	n.log.Info("handed over", "to", h.to.Node, "epoch", uint64(g.Epoch), "took", time.Since(began))
+	_ = op.state.Wait(wctx, func(s *state.Snapshot) bool { return s.Machine.Epoch > h.epoch })
+	op.log.Info("handed over", "to", h.to.Node, "epoch", uint64(g.Epoch), "took", time.Since(began))
 	return nil
 }
 
@@ -100,9 +100,9 @@ func (h *handOver) over(v cluster.View) bool {
 }
 
 // successor checks that this node can hand over, and chooses the member that takes over.
-func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
-	s := n.state.Load()
-	g, ok := n.coord.View().Groups[s.Machine.Group]
+func (op *operator) successor(to cluster.NodeID) (*handOver, error) {
+	s := op.state.Load()
+	g, ok := op.coord.View().Groups[s.Machine.Group]
 	if s.Machine.State != replica.Primary || s.Term == nil || !ok || g.Epoch != s.Machine.Epoch {
 		return nil, &kverr.OpError{Op: "hand over", Peer: to,
 			Err:  fmt.Errorf("%w: this node is %v", kverr.ErrInvalid, s.Machine.State),
@@ -110,7 +110,7 @@ func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 	}
 	h := &handOver{id: cluster.NewTransitionID(), group: g.ID, epoch: g.Epoch, reign: s.Term}
 	for _, m := range g.InSync() {
-		if m == n.state.Member() || to != "" && m.Node != to || !n.linked(m) {
+		if m == op.state.Member() || to != "" && m.Node != to || !op.linked(m) {
 			continue
 		}
 		if h.to == (cluster.MemberID{}) || s.Term.Position(m) > s.Term.Position(h.to) {
@@ -124,7 +124,7 @@ func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 		Hint: "name a replica that is in sync (Status lists them)"}
 	m, member := g.Member(to)
 	switch {
-	case to == n.cfg.ID:
+	case to == op.cfg.ID:
 		e.Err = fmt.Errorf("%w: this node is the primary already", kverr.ErrInvalid)
 	case to == "":
 		e.Err = fmt.Errorf("%w: no replica is in sync", kverr.ErrInvalid)
@@ -141,8 +141,8 @@ func (n *Node) successor(to cluster.NodeID) (*handOver, error) {
 }
 
 // linked reports whether a replica has a link that is up, and has caught up on it.
-func (n *Node) linked(m cluster.MemberID) bool {
-	for _, s := range n.sender.Sessions() {
+func (op *operator) linked(m cluster.MemberID) bool {
+	for _, s := range op.sender.Sessions() {
 		if s.Member == m && s.CaughtUp() {
 			return true
 		}
@@ -151,12 +151,12 @@ func (n *Node) linked(m cluster.MemberID) bool {
 }
 
 // carryOver carries out the steps of the hand-over.
-func (n *Node) carryOver(ctx context.Context, h *handOver) error {
-	if err := n.lease.Renew(ctx, h.reign); err != nil { // the last one before the transition
+func (op *operator) carryOver(ctx context.Context, h *handOver) error {
+	if err := op.lease.Renew(ctx, h.reign); err != nil { // the last one before the transition
 		return err
 	}
-	bctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
-	_, err := n.propose(bctx, func(v cluster.View) (cluster.Command, error) {
+	bctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
+	_, err := op.propose(bctx, func(v cluster.View) (cluster.Command, error) {
 		g, ok := v.Groups[h.group]
 		switch {
 		case !ok || g.Epoch != h.epoch:
@@ -170,18 +170,18 @@ func (n *Node) carryOver(ctx context.Context, h *handOver) error {
 	if err != nil {
 		return err
 	}
-	n.drv.kick()
-	if err := n.drain(ctx, h); err != nil {
+	op.drv.kick()
+	if err := op.drain(ctx, h); err != nil {
 		return err
 	}
-	if err := n.stepDown(ctx, errHandingOver); err != nil {
+	if err := op.stepDown(ctx, errHandingOver); err != nil {
 		return err
 	}
 	// If the release does not arrive at the coordinator, the lease has to end by itself.
-	ctx, cancel = n.cfg.WithTimeout(ctx, n.cfg.Lease()+n.cfg.ProposeTimeout)
+	ctx, cancel = op.cfg.WithTimeout(ctx, op.cfg.Lease()+op.cfg.ProposeTimeout)
 	defer cancel()
 	reignID := cluster.NewUnforcedReignID()
-	_, err = n.proposeReleased(ctx, func(v cluster.View) (cluster.Command, error) {
+	_, err = op.proposeReleased(ctx, func(v cluster.View) (cluster.Command, error) {
 		g, ok := v.Groups[h.group]
 		switch {
 		case !ok || g.Epoch != h.epoch:
@@ -189,19 +189,19 @@ func (n *Node) carryOver(ctx context.Context, h *handOver) error {
 		case g.Transition.ID != h.id:
 			return nil, errCancelled
 		}
-		return n.promoteSuccessor(g, h, reignID)
+		return op.promoteSuccessor(g, h, reignID)
 	})
 	return err
 }
 
 // promoteSuccessor returns the command that completes the hand-over. The new in-sync set is those
 // members of the present one that have everything.
-func (n *Node) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID) (cluster.Command, error) {
-	seal := n.sealAt(h.id)
+func (op *operator) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID) (cluster.Command, error) {
+	seal := op.sealAt(h.id)
 	p := cluster.Promote{On: g.On(), ID: h.id, Primary: h.to, Reign: id,
 		First: max(seal.Next, g.First+1)}
 	for _, m := range g.InSync() {
-		if m == n.state.Member() || h.reign.Reached(m, seal.LSN) {
+		if m == op.state.Member() || h.reign.Reached(m, seal.LSN) {
 			p.InSync = append(p.InSync, m)
 		}
 	}
@@ -214,21 +214,21 @@ func (n *Node) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID
 // drain waits until the driver holds the writes, and then until every member of the in-sync set has
 // everything. When the time is up, it is enough that the successor has everything: the other
 // members catch up with the new primary.
-func (n *Node) drain(ctx context.Context, h *handOver) error {
+func (op *operator) drain(ctx context.Context, h *handOver) error {
 	// No lease is granted while the transition is open. So the present lease must not end before
 	// the writes that wait are answered.
-	limit := min(n.cfg.DrainTimeout, n.cfg.Lease()) / 2
-	ctx, cancel := n.cfg.WithTimeout(ctx, limit)
+	limit := min(op.cfg.DrainTimeout, op.cfg.Lease()) / 2
+	ctx, cancel := op.cfg.WithTimeout(ctx, limit)
 	defer cancel()
-	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Primary || s.Term != h.reign }); err != nil {
+	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Primary || s.Term != h.reign }); err != nil {
 		return fmt.Errorf("hold writes: %w", err)
 	}
-	if s := n.state.Load(); s.Machine.State != replica.Draining || s.Term != h.reign {
+	if s := op.state.Load(); s.Machine.State != replica.Draining || s.Term != h.reign {
 		return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.Machine.State)
 	}
-	end := n.ring.Last() // the log's gate is closed: nothing is appended after this
+	end := op.ring.Last() // the log's gate is closed: nothing is appended after this
 	err := h.reign.Wait(ctx, end)
-	if err == nil && n.lease.HeldBy(h.reign) {
+	if err == nil && op.lease.HeldBy(h.reign) {
 		h.reign.Drained.Store(uint64(end))
 	}
 	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.reign.Reached(h.to, end) {
@@ -260,11 +260,11 @@ func notHappened(err error) error {
 
 // abandoned returns the command that cancels a hand-over of this primary which nobody carries out,
 // or nil.
-func (n *Node) abandoned(g cluster.Group) cluster.Command {
-	if g.Transition.Kind != cluster.HandOver || g.Primary != n.state.Member() {
+func (op *operator) abandoned(g cluster.Group) cluster.Command {
+	if g.Transition.Kind != cluster.HandOver || g.Primary != op.state.Member() {
 		return nil
 	}
-	if h := n.handing.Load(); h != nil && h.id == g.Transition.ID {
+	if h := op.handing.Load(); h != nil && h.id == g.Transition.ID {
 		return nil
 	}
 	return cluster.Cancel{On: g.On(), ID: g.Transition.ID}
@@ -274,40 +274,40 @@ func (n *Node) abandoned(g cluster.Group) cluster.Command {
 // longest log first, until one takes over. If no other replica is left, it waits once, for at most
 // a lease, for one that has just begun to follow, or that has yet to find this new primary.
 // It is no error if a primary has no replica in sync, or if this node does not serve.
-func (n *Node) HandOverAll(ctx context.Context) error {
+func (op *operator) HandOverAll(ctx context.Context) error {
 	select {
-	case n.admin <- struct{}{}:
-		defer func() { <-n.admin }()
+	case op.admin <- struct{}{}:
+		defer func() { <-op.admin }()
 	case <-ctx.Done():
 		return kverr.InOp("hand over", "", ctx.Err())
-	case <-n.drv.done:
+	case <-op.drv.done:
 		return nil
 	}
 	var errs []error
-	tried, waited := map[cluster.MemberID]bool{n.state.Member(): true}, false
+	tried, waited := map[cluster.MemberID]bool{op.state.Member(): true}, false
 	for {
-		s := n.state.Load()
-		g, _, listed := routing.Membership(n.coord.View(), n.state.Member())
-		if s.Machine.State != replica.Primary || s.Term == nil || !listed || n.cfg.Standalone {
+		s := op.state.Load()
+		g, _, listed := routing.Membership(op.coord.View(), op.state.Member())
+		if s.Machine.State != replica.Primary || s.Term == nil || !listed || op.cfg.Standalone {
 			return errors.Join(errs...)
 		}
 		best := cluster.MemberID{}
 		for _, m := range g.InSync() {
-			if !tried[m] && n.linked(m) && (best.Node == "" || s.Term.Position(m) > s.Term.Position(best)) {
+			if !tried[m] && op.linked(m) && (best.Node == "" || s.Term.Position(m) > s.Term.Position(best)) {
 				best = m
 			}
 		}
 		if best.Node == "" {
-			if waited || !n.heirComes(ctx, s.Term, tried) {
+			if waited || !op.heirComes(ctx, s.Term, tried) {
 				return errors.Join(errs...)
 			}
 			waited = true
 			continue
 		}
 		tried[best] = true
-		err := n.handOver(ctx, best.Node)
+		err := op.handOver(ctx, best.Node)
 		if err == nil {
-			n.drainRequests(ctx)
+			op.drainRequests(ctx)
 			return nil
 		}
 		errs = append(errs, kverr.InOp("hand over", best.Node, err))
@@ -315,7 +315,7 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 			return errors.Join(errs...)
 		}
 		// After a cancelled hand-over, this node may be without a lease for a moment.
-		if err := n.state.Wait(ctx, func(s *state.Snapshot) bool {
+		if err := op.state.Wait(ctx, func(s *state.Snapshot) bool {
 			return s.Machine.State != replica.Draining && s.Machine.State != replica.Fenced
 		}); err != nil {
 			return errors.Join(errs...)
@@ -325,17 +325,17 @@ func (n *Node) HandOverAll(ctx context.Context) error {
 
 // heirComes waits, for at most a lease, until a member that was not tried yet has caught up on a
 // link and is in sync. It returns false at once if no member is close to that.
-func (n *Node) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.MemberID]bool) bool {
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
+func (op *operator) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.MemberID]bool) bool {
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.Lease())
 	defer cancel()
-	look := time.NewTicker(n.cfg.RetryMin)
+	look := time.NewTicker(op.cfg.RetryMin)
 	defer look.Stop()
 	for {
-		g, _, _ := routing.Membership(n.coord.View(), n.state.Member())
-		_, end := n.ring.Bounds()
+		g, _, _ := routing.Membership(op.coord.View(), op.state.Member())
+		_, end := op.ring.Bounds()
 		comes := slices.ContainsFunc(g.Members,
 			func(m cluster.Member) bool { return r.Awaits(m.MemberID) })
-		for _, s := range n.sender.Sessions() {
+		for _, s := range op.sender.Sessions() {
 			m, ok := g.Member(s.Member.Node)
 			switch {
 			case !ok || m.MemberID != s.Member || tried[m.MemberID]:
@@ -358,8 +358,8 @@ func (n *Node) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.
 
 // drainRequests waits until the requests of other nodes are answered. New requests are refused, so
 // that their senders ask the new primary.
-func (n *Node) drainRequests(ctx context.Context) {
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
+func (op *operator) drainRequests(ctx context.Context) {
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.Lease())
 	defer cancel()
-	n.Requests.Drain(ctx)
+	op.Requests.Drain(ctx)
 }

@@ -21,31 +21,31 @@ import (
 // Join returns nil once the node leads the group or is in sync in it, also if that was so before
 // the call. Until then it tries again, as long as ctx lasts and the error may pass. So several
 // nodes may start with the same call at the same time, and again after a restart.
-func (n *Node) Join(ctx context.Context, name string) error {
+func (op *operator) Join(ctx context.Context, name string) error {
 	if name == "" || len(name) > cluster.MaxName || !utf8.ValidString(name) {
 		return &kverr.OpError{Op: "join",
 			Err: fmt.Errorf("%w: the name of a group is UTF-8 of 1 to %d bytes, not %.300q",
 				kverr.ErrInvalid, cluster.MaxName, name)}
 	}
-	done, err := n.operation("join")
+	done, err := op.operation("join")
 	if err != nil {
 		return err
 	}
 	defer done()
-	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
-		return kverr.InOp("join", "", n.state.Explained(err))
+	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
+		return kverr.InOp("join", "", op.state.Explained(err))
 	}
 	began := time.Now()
-	told := causes{log: n.log, since: began}
-	for pause := n.cfg.RetryMin; ; pause = min(2*pause, n.cfg.RetryMax) {
-		err := n.joinOnce(ctx, name)
+	told := causes{log: op.log, since: began}
+	for pause := op.cfg.RetryMin; ; pause = min(2*pause, op.cfg.RetryMax) {
+		err := op.joinOnce(ctx, name)
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, errNoGroup) && (!n.state.Announced() || time.Since(began) < n.cfg.Lease()):
+		case errors.Is(err, errNoGroup) && (!op.state.Announced() || time.Since(began) < op.cfg.Lease()):
 			// Another node may have opened the group, and this node hears of it in a moment.
 		case ctx.Err() != nil, final(err), errors.Is(err, kverr.ErrClosed):
-			return n.joinError(ctx, err)
+			return op.joinError(ctx, err)
 		}
 		told.tell("cannot join the group yet", err, "group", name)
 		t := time.NewTimer(pause)
@@ -53,8 +53,8 @@ func (n *Node) Join(ctx context.Context, name string) error {
 		case <-t.C:
 		case <-ctx.Done():
 			t.Stop()
-			return n.joinError(ctx, kverr.Both(err, ctx.Err()))
-		case <-n.drv.done:
+			return op.joinError(ctx, kverr.Both(err, ctx.Err()))
+		case <-op.drv.done:
 			t.Stop()
 			return kverr.ErrClosed
 		}
@@ -63,13 +63,13 @@ func (n *Node) Join(ctx context.Context, name string) error {
 
 // joinError turns the error of a step into that of Join. If ctx has ended, it adds what kept the
 // coordinator from deciding.
-func (n *Node) joinError(ctx context.Context, err error) error {
+func (op *operator) joinError(ctx context.Context, err error) error {
 	e := kverr.OpError{Err: err}
 	if step, ok := kverr.InOp("join", "", err).(*kverr.OpError); ok { //nolint:errorlint // not what it wraps
 		e = *step
 	}
 	if e.Op = "join"; ctx.Err() != nil {
-		e.Err = n.state.Explained(e.Err)
+		e.Err = op.state.Explained(e.Err)
 	}
 	return &e
 }
@@ -88,24 +88,24 @@ func final(err error) bool {
 		errors.Is(err, cluster.ErrInvalid) || errors.Is(err, transport.ErrWrongCluster)
 }
 
-func (n *Node) joinOnce(ctx context.Context, name string) error {
-	s, v := n.state.Load(), n.coord.View()
+func (op *operator) joinOnce(ctx context.Context, name string) error {
+	s, v := op.state.Load(), op.coord.View()
 	if s.Machine.State == replica.Failed {
 		return &kverr.OpError{Op: "join", Err: fmt.Errorf("%w: %w: %w", errNoJoin, kverr.ErrStorage, s.Cause),
 			Hint: "Reset the node first"}
 	}
-	if why := n.stray(v); why != nil {
-		if !n.state.AnnouncedIn(v) {
+	if why := op.stray(v); why != nil {
+		if !op.state.AnnouncedIn(v) {
 			return errOldView
 		}
 		return &kverr.OpError{Op: "join", Err: kverr.Both(errNoJoin, why)}
 	}
-	if own, _, listed := routing.Membership(v, n.state.Member()); listed {
+	if own, _, listed := routing.Membership(v, op.state.Member()); listed {
 		if named, ok := v.GroupNamed(name); ok && own.Continues(named.ID) {
-			return n.waitMember(ctx, own.ID)
+			return op.waitMember(ctx, own.ID)
 		}
-		if !n.leadsNothing() {
-			if !n.state.AnnouncedIn(v) {
+		if !op.leadsNothing() {
+			if !op.state.AnnouncedIn(v) {
 				return errOldView
 			}
 			return &kverr.OpError{Op: "join",
@@ -116,13 +116,13 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 	}
 	g, ok := v.GroupNamed(name)
 	switch {
-	case !n.resettable(v) && !n.state.AnnouncedIn(v):
+	case !op.resettable(v) && !op.state.AnnouncedIn(v):
 		return errOldView
-	case !n.resettable(v):
-		last, _ := n.engine.Base().History.Last()
+	case !op.resettable(v):
+		last, _ := op.engine.Base().History.Last()
 		return &kverr.OpError{Op: "join",
 			Err: fmt.Errorf("%w: %w: it holds data of group %s at epoch %d, of which this cluster knows nothing",
-				errNoJoin, kverr.ErrInvalid, n.engine.Base().History.Group, last.Epoch),
+				errNoJoin, kverr.ErrInvalid, op.engine.Base().History.Group, last.Epoch),
 			Hint: "if the cluster of that data still lives, correct the addresses of its voters; " +
 				"if not, AssignSlots with Adopt keeps the data, and Replicate or Reset drops it"}
 	case !ok && v.Unowned().IsEmpty():
@@ -131,29 +131,29 @@ func (n *Node) joinOnce(ctx context.Context, name string) error {
 				kverr.ErrInvalid, name, groupNames(v))},
 			Hint: "correct the name; AssignSlots with GroupName opens a group without slots"}
 	case !ok:
-		_, err := n.openGroup(ctx, v.Unowned(), name, false)
+		_, err := op.openGroup(ctx, v.Unowned(), name, false)
 		return err
 	case g.Primary.IsZero():
 		return fmt.Errorf("%w: group %q has no primary; wait for a failover, or promote a member by force",
 			kverr.ErrNoOwner, name)
 	}
-	return n.replicate(ctx, g.Primary.Node, false, true)
+	return op.replicate(ctx, g.Primary.Node, false, true)
 }
 
 // resettable reports whether the node's data may be dropped without asking. It may if the node
 // holds none, or if the view knows the group that it is of. A view that does not know the group is
 // that of a new cluster, in which this may be the only copy.
-func (n *Node) resettable(v cluster.View) bool {
-	return v.Knows(n.engine.Base().History.Group) || n.engine.Stats().Entries == 0
+func (op *operator) resettable(v cluster.View) bool {
+	return v.Knows(op.engine.Base().History.Group) || op.engine.Stats().Entries == 0
 }
 
 // waitMember waits until this node, which the view lists in the group, leads it or is in sync in
 // it. It gives up if the view no longer lists the node, if the node has failed, or if the node has
 // given up.
-func (n *Node) waitMember(ctx context.Context, g cluster.GroupID) error {
+func (op *operator) waitMember(ctx context.Context, g cluster.GroupID) error {
 	unlisted := false
-	err := n.waitPlace(ctx, g, n.receiver.Counts.Done.Load(), func(s *state.Snapshot) bool {
-		_, member, listed := routing.Membership(n.coord.View(), n.state.Member())
+	err := op.waitPlace(ctx, g, op.receiver.Counts.Done.Load(), func(s *state.Snapshot) bool {
+		_, member, listed := routing.Membership(op.coord.View(), op.state.Member())
 		unlisted = !listed
 		return !listed || s.Machine.State == replica.Failed ||
 			s.Machine.State == replica.Unassigned && member.Since <= s.Machine.GaveUp

@@ -24,14 +24,14 @@ type opened struct {
 
 // ask returns the request for a new group. It repeats the last one if that was the same and may yet
 // be decided.
-func (n *Node) ask(slots cluster.SlotSet, label string, adopt bool) *opened {
-	if o := n.asked; o == nil || o.View != n.coord.View().Version || o.Node != n.state.Member() ||
+func (op *operator) ask(slots cluster.SlotSet, label string, adopt bool) *opened {
+	if o := op.asked; o == nil || o.View != op.coord.View().Version || o.Node != op.state.Member() ||
 		o.Label != label || o.adopt != adopt || !o.Slots.Equal(slots) {
-		id := groupid.After(n.engine.Base().History.Group)
-		n.asked = &opened{cluster.OpenGroup{Group: id, Label: label,
-			Node: n.state.Member(), Reign: cluster.NewUnforcedReignID(), Slots: slots}, adopt}
+		id := groupid.After(op.engine.Base().History.Group)
+		op.asked = &opened{cluster.OpenGroup{Group: id, Label: label,
+			Node: op.state.Member(), Reign: cluster.NewUnforcedReignID(), Slots: slots}, adopt}
 	}
-	return n.asked
+	return op.asked
 }
 
 // noteOpening notes which of its data this node keeps in a group that it is about to open. On disk
@@ -41,67 +41,67 @@ func (n *Node) ask(slots cluster.SlotSet, label string, adopt bool) *opened {
 // this node, and it does not serve them yet. That may be long after the call that opened the group
 // has ended, and in another process. A process that does not find the note must not drop anything
 // (keptFor).
-func (n *Node) noteOpening(v cluster.View, o storage.Opening) error {
+func (op *operator) noteOpening(v cluster.View, o storage.Opening) error {
 	list := []storage.Opening{o}
-	for _, old := range *n.openings.Load() {
+	for _, old := range *op.openings.Load() {
 		if _, known := v.Groups[old.Group]; old.Group != o.Group && (known || old.View >= v.Version) {
 			list = append(list, old)
 		}
 	}
-	if n.disk != nil && n.engine.Stats().Entries > 0 {
-		if err := n.disk.SetOpenings(list); err != nil {
+	if op.disk != nil && op.engine.Stats().Entries > 0 {
+		if err := op.disk.SetOpenings(list); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
-	n.openings.Store(&list)
+	op.openings.Store(&list)
 	return nil
 }
 
-func (n *Node) openGroup(ctx context.Context, slots cluster.SlotSet, label string, adopt bool) (Adopted, error) {
-	if err := n.flush(ctx); err != nil {
+func (op *operator) openGroup(ctx context.Context, slots cluster.SlotSet, label string, adopt bool) (Adopted, error) {
+	if err := op.flush(ctx); err != nil {
 		return Adopted{}, kverr.InOp("assign slots", "", err)
 	}
-	n.waitAnnounced(ctx)
-	base := n.engine.Base()
-	open := n.ask(slots, label, adopt)
+	op.waitAnnounced(ctx)
+	base := op.engine.Base()
+	open := op.ask(slots, label, adopt)
 	group, kept := open.Group, slots
-	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
+	v, err := op.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		if _, opened := v.Groups[group]; opened {
-			kept, _ = n.keptFor(v.Groups[group])
+			kept, _ = op.keptFor(v.Groups[group])
 			return open.OpenGroup, nil
 		}
 		if err := checkGroupName(v, label, adopt); err != nil {
 			return nil, err
 		}
 		// The base moves if this node follows a primary meanwhile. Then the view has changed too.
-		base = n.engine.Base()
+		base = op.engine.Base()
 		open.View, open.First = v.Version, base.LSN+1
-		signed, err := n.signed(slots)
+		signed, err := op.signed(slots)
 		if err != nil {
 			return nil, err
 		}
 		if kept = slots.Minus(signed); !adopt {
-			if open.Kept, err = n.adoptable(v, kept); err != nil {
+			if open.Kept, err = op.adoptable(v, kept); err != nil {
 				return nil, err
 			}
 			kept = slotsOf(open.Kept)
 		}
-		return open.OpenGroup, n.noteOpening(v,
+		return open.OpenGroup, op.noteOpening(v,
 			storage.Opening{Group: group, Kept: kept, View: v.Version})
 	})
 	if err != nil {
 		return Adopted{}, kverr.InOp("assign slots", "", err)
 	}
-	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool {
+	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool {
 		return s.Machine.Group == group && s.Machine.State == replica.Primary ||
 			s.Machine.State == replica.Failed
 	}); err != nil {
 		return Adopted{}, kverr.Both(kverr.ErrUnconfirmed, err)
 	}
-	if s := n.state.Load(); s.Machine.State == replica.Failed {
+	if s := op.state.Load(); s.Machine.State == replica.Failed {
 		return Adopted{}, &kverr.OpError{Op: "assign slots",
 			Err:  fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrStorage, s.Cause),
 			Hint: "the slots are assigned, and nobody serves them until the node is Reset"}
 	}
-	return n.adopted(kept, base), n.waitAssigned(ctx, v.Version)
+	return op.adopted(kept, base), op.waitAssigned(ctx, v.Version)
 }

@@ -60,16 +60,16 @@ func (n *Node) newerView(ctx context.Context, on cluster.View, c cluster.Command
 
 // proposeReleased is propose for a command that the coordinator refuses until it has received this
 // node's release of its lease.
-func (n *Node) proposeReleased(
+func (op *operator) proposeReleased(
 	ctx context.Context, build func(cluster.View) (cluster.Command, error),
 ) (cluster.View, error) {
 	for {
-		v, err := n.propose(ctx, build)
+		v, err := op.propose(ctx, build)
 		if !errors.Is(err, cluster.ErrAlive) {
 			return v, err
 		}
 		select {
-		case <-time.After(n.cfg.RetryMin):
+		case <-time.After(op.cfg.RetryMin):
 		case <-ctx.Done():
 			return v, fmt.Errorf("%w: %w", kverr.ErrUnconfirmed, err)
 		}
@@ -78,25 +78,25 @@ func (n *Node) proposeReleased(
 
 // operation lets only one operator command run at a time. The caller calls the returned function
 // when the command has ended.
-func (n *Node) operation(op string) (func(), error) {
+func (op *operator) operation(name string) (func(), error) {
 	select {
-	case n.admin <- struct{}{}:
+	case op.admin <- struct{}{}:
 	default:
-		return nil, &kverr.OpError{Op: op, Err: kverr.ErrBusy,
+		return nil, &kverr.OpError{Op: name, Err: kverr.ErrBusy,
 			Hint: "wait for the other command, or cancel its context", Heals: true}
 	}
-	done := func() { <-n.admin }
-	if r := n.restoring.Load(); r != nil {
+	done := func() { <-op.admin }
+	if r := op.restoring.Load(); r != nil {
 		select {
 		case <-*r:
 		default:
 			done()
-			return nil, &kverr.OpError{Op: op,
+			return nil, &kverr.OpError{Op: name,
 				Err:  fmt.Errorf("%w: the membership from before a failed Replicate is being restored", kverr.ErrBusy),
 				Hint: "wait until the coordinator decides", Heals: true}
 		}
 	}
-	if n.state.Load().Machine.State == replica.Closed {
+	if op.state.Load().Machine.State == replica.Closed {
 		done()
 		return nil, kverr.ErrClosed
 	}

@@ -24,20 +24,20 @@ import (
 // ReleaseSlots gives up slots of this primary, so that nobody owns them. Their data stays, but is
 // not served. If the error matches ErrUnconfirmed, the outcome is unknown. The node then keeps
 // asking, and does not serve the slots until it knows.
-func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
-	done, err := n.operation("release slots")
+func (op *operator) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
+	done, err := op.operation("release slots")
 	if err != nil {
 		return err
 	}
 	defer done()
-	s := n.state.Load()
+	s := op.state.Load()
 	if s.Machine.State != replica.Primary || s.Term == nil {
 		return &kverr.OpError{Op: "release slots",
 			Err:  fmt.Errorf("%w: this node is %v", kverr.ErrInvalid, s.Machine.State),
 			Hint: "release them on their primary"}
 	}
 	// A caller may name more slots than the group has, such as all. Only a wrong node is refused.
-	v := n.coord.View()
+	v := op.coord.View()
 	other := slots.Minus(v.Groups[s.Term.Group].Slots).Minus(v.Unowned())
 	if !other.IsEmpty() && other.Equal(slots) {
 		return &kverr.OpError{Op: "release slots",
@@ -45,26 +45,26 @@ func (n *Node) ReleaseSlots(ctx context.Context, slots cluster.SlotSet) error {
 			Hint: "release them on their primary"}
 	}
 	h := &state.Hold{Slots: slots, Term: s.Term}
-	n.state.Held.Add(h)
-	n.drv.kick()
-	err = n.release(ctx, h)
-	n.state.Held.Leave(h)
-	n.drv.kick()
+	op.state.Held.Add(h)
+	op.drv.kick()
+	err = op.release(ctx, h)
+	op.state.Held.Leave(h)
+	op.drv.kick()
 	return kverr.InOp("release slots", "", err)
 }
 
-func (n *Node) release(ctx context.Context, h *state.Hold) error {
-	end, err := n.holdBack(ctx, h)
+func (op *operator) release(ctx context.Context, h *state.Hold) error {
+	end, err := op.holdBack(ctx, h)
 	if err != nil {
 		return err
 	}
-	for v := n.coord.View(); ; {
+	for v := op.coord.View(); ; {
 		g, ok := v.Groups[h.Term.Group]
 		switch {
 		case !ok || !g.Slots.Overlaps(h.Slots):
-			ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
+			ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
 			defer cancel()
-			_ = n.state.WaitRoutes(ctx, v.Version) // best effort: the release is decided
+			_ = op.state.WaitRoutes(ctx, v.Version) // best effort: the release is decided
 			return nil
 		case g.Epoch != h.Term.Epoch:
 			return kverr.ErrFenced
@@ -76,18 +76,18 @@ func (n *Node) release(ctx context.Context, h *state.Hold) error {
 		if _, err := v.Apply(c); err != nil {
 			return err // refused on this version, and the command is for no other
 		}
-		if v, err = n.proposeHeld(ctx, h, c, c.On); err != nil {
+		if v, err = op.proposeHeld(ctx, h, c, c.On); err != nil {
 			return err
 		}
 	}
 }
 
 // holdBack is endWrites for a release.
-func (n *Node) holdBack(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
+func (op *operator) holdBack(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
 	// By then, a member that does not keep up is out of the set.
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.LagTimeout+n.cfg.ProposeTimeout)
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.LagTimeout+op.cfg.ProposeTimeout)
 	defer cancel()
-	end, err := n.endWrites(ctx, h)
+	end, err := op.endWrites(ctx, h)
 	if err != nil && errors.Is(err, ctx.Err()) {
 		return 0, &kverr.OpError{Op: "release slots", Err: err,
 			Hint: "nothing has changed; try again", Heals: true}
@@ -96,23 +96,23 @@ func (n *Node) holdBack(ctx context.Context, h *state.Hold) (cluster.LSN, error)
 }
 
 // waitHeld waits until the driver has obeyed the last change of h.
-func (n *Node) waitHeld(ctx context.Context, h *state.Hold) error {
-	return n.state.Wait(ctx, func(*state.Snapshot) bool { return n.state.Held.Obeyed.Load() >= h.Since })
+func (op *operator) waitHeld(ctx context.Context, h *state.Hold) error {
+	return op.state.Wait(ctx, func(*state.Snapshot) bool { return op.state.Held.Obeyed.Load() >= h.Since })
 }
 
 // endWrites waits until nothing more is written to the slots, and until every member in sync has
 // the last record that was assigned before. It returns the LSN of that record.
-func (n *Node) endWrites(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
-	if err := n.waitHeld(ctx, h); err != nil {
+func (op *operator) endWrites(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
+	if err := op.waitHeld(ctx, h); err != nil {
 		return 0, err
 	}
 	// A writer that has already checked the slots still holds its shard's lock. Taking each lock
 	// once waits for those writers.
 	for s := range h.Slots.Shards() {
-		n.engine.Lock(s)
-		n.engine.Unlock(s)
+		op.engine.Lock(s)
+		op.engine.Unlock(s)
 	}
-	end := n.ring.Last() // not the commit point: later records are on their way to the replicas
+	end := op.ring.Last() // not the commit point: later records are on their way to the replicas
 	switch err := h.Term.Wait(ctx, end); {
 	case err == nil:
 		return end, nil
@@ -125,22 +125,22 @@ func (n *Node) endWrites(ctx context.Context, h *state.Hold) (cluster.LSN, error
 
 // proposeHeld proposes a command. It returns a view in which the command was decided or is refused
 // for ever.
-func (n *Node) proposeHeld(
+func (op *operator) proposeHeld(
 	ctx context.Context, h *state.Hold, c cluster.Command, on cluster.On,
 ) (cluster.View, error) {
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
 	defer cancel()
-	n.state.Held.Try(h, c, on, false)
-	v, err := n.coord.Propose(ctx, c)
+	op.state.Held.Try(h, c, on, false)
+	v, err := op.coord.Propose(ctx, c)
 	if err == nil {
 		return v, nil
 	}
-	n.state.Held.Try(h, c, on, true)
-	n.drv.kick()
-	werr := n.state.WaitView(ctx, func(v cluster.View) bool { return state.MovedOn(v, on) })
+	op.state.Held.Try(h, c, on, true)
+	op.drv.kick()
+	werr := op.state.WaitView(ctx, func(v cluster.View) bool { return state.MovedOn(v, on) })
 	switch {
 	case werr == nil:
-		return n.coord.View(), nil
+		return op.coord.View(), nil
 	case errors.Is(err, cluster.ErrUnavailable):
 		return v, fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum, err)
 	}

@@ -54,7 +54,7 @@ func alone(t *testing.T) (*lossy, *Node) {
 	t.Cleanup(func() { l.Close() })
 	n := openAlone(t, memory.New(memory.Options{}), l, clock.New())
 	t.Cleanup(func() { n.Close() })
-	if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+	if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 		t.Fatal(err)
 	}
 	return l, n
@@ -75,7 +75,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		healed := time.Now().Add(time.Minute)
 		l.lose = func(cluster.ReleaseSlots) bool { return time.Now().Before(healed) }
 		low := cluster.Slots(0, 8191)
-		if err := n.ReleaseSlots(t.Context(), low); !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrNoQuorum) {
+		if err := n.Operator.ReleaseSlots(t.Context(), low); !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatalf("while it is lost: %v", err)
 		}
 		if took := time.Since(healed.Add(-time.Minute)); took > 10*time.Second {
@@ -84,7 +84,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if n.state.Serving.Load().Slots.Any(low) {
 			t.Error("the slots are served, and may be another's at any moment")
 		}
-		if _, err := n.AssignSlots(t.Context(), low, "", true); !errors.Is(err, kverr.ErrBusy) {
+		if _, err := n.Operator.AssignSlots(t.Context(), low, "", true); !errors.Is(err, kverr.ErrBusy) {
 			t.Errorf("slots that are on their way out are assigned: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
@@ -100,7 +100,7 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if len(tried) < 3 {
 			t.Errorf("%d tries", len(tried))
 		}
-		if _, err := n.AssignSlots(t.Context(), low, "", true); err != nil || !n.state.Serving.Load().Slots.Any(low) {
+		if _, err := n.Operator.AssignSlots(t.Context(), low, "", true); err != nil || !n.state.Serving.Load().Slots.Any(low) {
 			t.Errorf("assigned again: %v", err)
 		}
 	})
@@ -120,7 +120,7 @@ func TestReleaseThatIsOvertaken(t *testing.T) {
 			}
 			return n.state.Serving.Load().Slots.Any(first)
 		}
-		if err := n.ReleaseSlots(t.Context(), first); err != nil {
+		if err := n.Operator.ReleaseSlots(t.Context(), first); err != nil {
 			t.Fatal(err)
 		}
 		if free := l.View().Unowned(); !free.Equal(first.Union(last)) || len(l.tries()) != 2 {
@@ -167,7 +167,7 @@ func TestReleasedSlotsStayAsTheyAre(t *testing.T) {
 		set(t, n, "{b}goes", int64(2*time.Minute/time.Millisecond))
 		a, b := cluster.KeySlot([]byte("{a}")), cluster.KeySlot([]byte("{b}"))
 		end := n.ring.Last()
-		if err := n.ReleaseSlots(t.Context(), cluster.Slots(a, a)); err != nil {
+		if err := n.Operator.ReleaseSlots(t.Context(), cluster.Slots(a, a)); err != nil {
 			t.Fatal(err)
 		}
 		if f := l.View().Former; len(f) != 1 || f[0].End != end {
@@ -193,7 +193,7 @@ func TestLocalWriteOfAnOverdueLease(t *testing.T) {
 		c := clock.NewSkewed(clock.New(), 1)
 		n := openAlone(t, memory.New(memory.Options{}), coordinator, c)
 		defer n.Close()
-		if _, err := n.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait() // a beat that is under way would be answered after the jump
@@ -213,7 +213,7 @@ func TestAdoptable(t *testing.T) {
 		set(t, n, "{a}1", 0)
 		set(t, n, "{b}1", 0)
 		a := cluster.KeySlot([]byte("{a}"))
-		if err := n.ReleaseSlots(t.Context(), cluster.Slots(a, a+1)); err != nil {
+		if err := n.Operator.ReleaseSlots(t.Context(), cluster.Slots(a, a+1)); err != nil {
 			t.Fatal(err)
 		}
 		left := l.View().Former[0]
@@ -233,7 +233,7 @@ func TestAdoptable(t *testing.T) {
 		} {
 			n.led.Store(c.led)
 			left.End = c.end
-			got, err := n.adoptable(cluster.View{Former: []cluster.FormerOwner{left}}, c.slots)
+			got, err := n.Operator.adoptable(cluster.View{Former: []cluster.FormerOwner{left}}, c.slots)
 			var op *kverr.OpError
 			if open := errors.As(err, &op) && errors.Is(err, kverr.ErrInvalid) && errors.Is(err, errNoJoin) && op.Hint != ""; open != c.open || err != nil && !open {
 				t.Errorf("%s: %v", c.what, err)

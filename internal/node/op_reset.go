@@ -22,33 +22,33 @@ import (
 // error matches ErrUnconfirmed, the outcome is unknown: the node keeps asking, and drops its data
 // if the reset is decided. If the reset is refused meanwhile, or the other members that had a copy
 // are gone, the node keeps its data and serves again.
-func (n *Node) Reset(ctx context.Context) error {
-	done, err := n.operation("reset")
+func (op *operator) Reset(ctx context.Context) error {
+	done, err := op.operation("reset")
 	if err != nil {
 		return err
 	}
 	defer done()
-	if err := n.keepsLastCopy(ctx); err != nil {
+	if err := op.keepsLastCopy(ctx); err != nil {
 		return kverr.InOp("reset", "", err)
 	}
-	order := n.orderReset(nil)
+	order := op.orderReset(nil)
 	order.copied.Store(false)
-	defer func() { order.copied.Store(n.hasCopy(n.coord.View())) }()
+	defer func() { order.copied.Store(op.hasCopy(op.coord.View())) }()
 	order.asking.Store(true)
-	err = n.tryReset(ctx)
+	err = op.tryReset(ctx)
 	order.asking.Store(false)
 	if err != nil {
 		if !errors.Is(err, kverr.ErrUnconfirmed) {
-			n.resetting.Store(nil) // refused: nothing has changed
-			n.lease.Kick()
+			op.resetting.Store(nil) // refused: nothing has changed
+			op.lease.Kick()
 		}
 		return kverr.InOp("reset", "", err)
 	}
-	n.drv.kick()
+	op.drv.kick()
 	select {
 	case err := <-order.done:
 		return kverr.InOp("reset", "", err)
-	case <-n.drv.done:
+	case <-op.drv.done:
 		return kverr.InOp("reset", "", kverr.Both(kverr.ErrUnconfirmed, kverr.ErrClosed)) // maybe not carried out
 	case <-ctx.Done():
 		return kverr.InOp("reset", "", kverr.Both(kverr.ErrUnconfirmed, ctx.Err()))
@@ -74,20 +74,20 @@ func (o *resetOrder) tell(err error) {
 }
 
 // withdrawReset ends a reset that is not to happen any more.
-func (n *Node) withdrawReset(order *resetOrder, why error) {
-	if order != nil && n.resetting.CompareAndSwap(order, nil) {
+func (op *operator) withdrawReset(order *resetOrder, why error) {
+	if order != nil && op.resetting.CompareAndSwap(order, nil) {
 		order.tell(why)
-		n.lease.Kick()
-		n.drv.kick()
+		op.lease.Kick()
+		op.drv.kick()
 	}
 }
 
 // checkReset withdraws a reset of unknown outcome if the other members that had a copy of the data
 // are gone since the caller has stopped waiting. The caller relied on them.
-func (n *Node) checkReset(v cluster.View) {
-	order := n.resetting.Load()
-	if order != nil && n.pendingReset(v) != nil && order.copied.Load() && !n.hasCopy(v) {
-		n.withdrawReset(order, fmt.Errorf("%w: no other member of the group is in sync any more",
+func (op *operator) checkReset(v cluster.View) {
+	order := op.resetting.Load()
+	if order != nil && op.pendingReset(v) != nil && order.copied.Load() && !op.hasCopy(v) {
+		op.withdrawReset(order, fmt.Errorf("%w: no other member of the group is in sync any more",
 			cluster.ErrRefused))
 	}
 }
@@ -95,14 +95,14 @@ func (n *Node) checkReset(v cluster.View) {
 // keepsLastCopy returns an error if this node may not give up its data, because it is in sync, and the
 // other members in sync are in memory and gone. The view may count them for as long as nobody starts
 // a failover. An operator who wants to end the group calls Forget for them first.
-func (n *Node) keepsLastCopy(ctx context.Context) error {
-	v := n.coord.View()
-	g, me, listed := routing.Membership(v, n.state.Member())
-	if !listed || !me.InSync || !n.hasCopy(v) || n.cfg.Transport == nil {
+func (op *operator) keepsLastCopy(ctx context.Context) error {
+	v := op.coord.View()
+	g, me, listed := routing.Membership(v, op.state.Member())
+	if !listed || !me.InSync || !op.hasCopy(v) || op.cfg.Transport == nil {
 		return nil
 	}
 	caller := ctx
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease()/2)
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.Lease()/2)
 	defer cancel()
 	answers := make(chan bool, len(g.Members))
 	asked := 0
@@ -114,8 +114,8 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 			return nil
 		}
 		asked++
-		n.tasks.Go(func(context.Context) {
-			answers <- n.cfg.Greeter().IsStill(ctx, v.Nodes[m.Node])
+		op.tasks.Go(func(context.Context) {
+			answers <- op.cfg.Greeter().IsStill(ctx, v.Nodes[m.Node])
 		})
 	}
 	for range asked {
@@ -124,7 +124,7 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 			if there {
 				return nil
 			}
-		case <-n.tasks.Context().Done():
+		case <-op.tasks.Context().Done():
 			return kverr.ErrClosed
 		}
 	}
@@ -136,29 +136,29 @@ func (n *Node) keepsLastCopy(ctx context.Context) error {
 }
 
 // hasCopy reports whether another member of this node's group is in sync.
-func (n *Node) hasCopy(v cluster.View) bool {
-	g, _, listed := routing.Membership(v, n.state.Member())
-	return listed && slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool { return m != n.state.Member() })
+func (op *operator) hasCopy(v cluster.View) bool {
+	g, _, listed := routing.Membership(v, op.state.Member())
+	return listed && slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool { return m != op.state.Member() })
 }
 
 // tryReset ends this node's service as a primary and gets the reset decided.
-func (n *Node) tryReset(ctx context.Context) error {
-	err := n.state.WaitView(ctx, func(v cluster.View) bool { _, known := v.Nodes[n.cfg.ID]; return known })
+func (op *operator) tryReset(ctx context.Context) error {
+	err := op.state.WaitView(ctx, func(v cluster.View) bool { _, known := v.Nodes[op.cfg.ID]; return known })
 	if err != nil {
 		return kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	// If the present view already refuses the reset, find that out before service is interrupted.
-	v := n.coord.View()
-	if c := n.pendingReset(v); c != nil {
+	v := op.coord.View()
+	if c := op.pendingReset(v); c != nil {
 		if _, err := v.Apply(c); err != nil {
 			return err
 		}
 	}
-	if err := n.stepDown(ctx, errResetting); err != nil {
+	if err := op.stepDown(ctx, errResetting); err != nil {
 		return err
 	}
-	_, err = n.proposeReleased(ctx, func(v cluster.View) (cluster.Command, error) {
-		return n.pendingReset(v), n.keepsLastCopy(ctx)
+	_, err = op.proposeReleased(ctx, func(v cluster.View) (cluster.Command, error) {
+		return op.pendingReset(v), op.keepsLastCopy(ctx)
 	})
 	return err
 }
@@ -166,72 +166,72 @@ func (n *Node) tryReset(ctx context.Context) error {
 // stepDown ends this node's service as a primary and releases its lease. Then its slots may become
 // free, or another node may serve them. The node gets no new lease while a reset is pending or a
 // transition is open.
-func (n *Node) stepDown(ctx context.Context, why error) error {
-	m := n.state.Load().Machine
+func (op *operator) stepDown(ctx context.Context, why error) error {
+	m := op.state.Load().Machine
 	switch m.State {
 	case replica.Primary, replica.Draining:
 	case replica.Fenced:
 		// A grant may be on its way here. It does not count after this release. If the driver was
 		// told of a grant before, the LeaseLost below undoes that.
-		n.lease.Release(m)
+		op.lease.Release(m)
 	default:
 		return nil
 	}
-	err := n.drv.do(ctx, replica.Event{Kind: replica.LeaseLost, Group: m.Group, Epoch: m.Epoch}, why)
+	err := op.drv.do(ctx, replica.Event{Kind: replica.LeaseLost, Group: m.Group, Epoch: m.Epoch}, why)
 	if err != nil && !errors.Is(err, replica.ErrStaleEvent) {
 		return err
 	}
-	n.lease.Release(m)
+	op.lease.Release(m)
 	return nil
 }
 
 // pendingReset returns the command that has to be decided before the data is dropped, or nil.
-func (n *Node) pendingReset(v cluster.View) cluster.Command {
-	order, me := n.resetting.Load(), n.state.Member()
+func (op *operator) pendingReset(v cluster.View) cluster.Command {
+	order, me := op.resetting.Load(), op.state.Member()
 	// If the store has the new ID already, the reset is being carried out.
-	if order == nil || v.Nodes[n.cfg.ID].MemberID() != me || me.Store == order.to {
+	if order == nil || v.Nodes[op.cfg.ID].MemberID() != me || me.Store == order.to {
 		return nil
 	}
 	return cluster.Reset{Node: me, Store: order.to}
 }
 
 // resetDecided reports whether the view already has this node with the store ID of after the reset.
-func (n *Node) resetDecided(v cluster.View) bool {
-	order := n.resetting.Load()
-	return order != nil && v.Nodes[n.cfg.ID].Store == order.to
+func (op *operator) resetDecided(v cluster.View) bool {
+	order := op.resetting.Load()
+	return order != nil && v.Nodes[op.cfg.ID].Store == order.to
 }
 
 // dropData empties the store, or puts the ordered replacement in the place of its data. The node
 // continues under a new store ID, which is set before the first byte is dropped.
-func (n *Node) dropData() (err error) {
-	id, order := cluster.NewStoreID(), n.resetting.Load()
+func (op *operator) dropData() (err error) {
+	id, order := cluster.NewStoreID(), op.resetting.Load()
 	var outcome error
 	if order != nil {
 		id = order.to
 		defer func() {
-			n.resetting.Store(nil)
+			op.resetting.Store(nil)
 			order.tell(errors.Join(err, outcome))
 		}()
 	}
-	if err := n.rename(id); err != nil {
+	if err := op.rename(id); err != nil {
 		return kverr.Both(kverr.ErrStorage, err)
 	}
 	if with := order.carryOut(); with != nil {
 		outcome = with.put() // if it fails, nothing was dropped
-	} else if err := n.engine.Reset(); err != nil {
+	} else if err := op.engine.Reset(); err != nil {
 		return kverr.Both(kverr.ErrStorage, err)
 	}
-	n.ring.Restart(n.engine.Base().LSN)
+	op.ring.Restart(op.engine.Base().LSN)
 	return nil
 }
 
 // rename gives the node's data another store ID.
-func (n *Node) rename(id cluster.StoreID) error {
-	if d, ok := n.engine.(storage.Durable); ok {
+func (op *operator) rename(id cluster.StoreID) error {
+	if d, ok := op.engine.(storage.Durable); ok {
 		if err := d.SetStoreID(id); err != nil {
 			return err
 		}
 	}
-	n.state.Identity.Store(&cluster.MemberID{Node: n.cfg.ID, Store: id})
+	op.state.Identity.Store(&cluster.MemberID{Node: op.cfg.ID, Store: id})
 	return nil
 }

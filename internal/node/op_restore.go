@@ -43,38 +43,38 @@ type RestoreResult struct {
 
 // Restore replaces the node's data by that of the files: a full backup, and any number of
 // incremental ones on top.
-func (n *Node) Restore(ctx context.Context, files []io.Reader) (RestoreResult, error) {
-	done, err := n.operation("restore")
+func (op *operator) Restore(ctx context.Context, files []io.Reader) (RestoreResult, error) {
+	done, err := op.operation("restore")
 	if err != nil {
 		return RestoreResult{}, err
 	}
 	defer done()
-	ctx, stop := n.tasks.UntilCancel(ctx)
+	ctx, stop := op.tasks.UntilCancel(ctx)
 	defer stop()
-	rs := &restoring{n: n}
+	rs := &restoring{op: op}
 	defer rs.drop()
 	if err := rs.run(ctx, files); err != nil {
 		return RestoreResult{}, kverr.InOp("restore", "", kverr.ClosedOr(ctx, err))
 	}
-	n.log.Info("restored", "version", rs.result.Version.String(), "entries", rs.result.Entries,
+	op.log.Info("restored", "version", rs.result.Version.String(), "entries", rs.result.Entries,
 		"bytes", rs.result.Bytes, "files", len(files))
 	return rs.result, nil
 }
 
 // restoring is the state of a running restore.
 type restoring struct {
-	n       *Node
+	op      *operator
 	staging storage.Staging
 	last    checkpoint.Summary // of the last file that was read
 	result  RestoreResult
 }
 
 func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
-	n := rs.n
-	if err := n.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
+	op := rs.op
+	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
 		return err
 	}
-	if err := n.MayRestore(); err != nil {
+	if err := op.MayRestore(); err != nil {
 		return err
 	}
 	for i, r := range files {
@@ -85,14 +85,14 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 			return err
 		}
 	}
-	if err := n.MayRestore(); err != nil { // the node's state may have changed meanwhile
+	if err := op.MayRestore(); err != nil { // the node's state may have changed meanwhile
 		return err
 	}
-	if err := n.cfg.Hooks.At("restore"); err != nil {
+	if err := op.cfg.Hooks.At("restore"); err != nil {
 		return err
 	}
 	err := rs.replace(ctx)
-	if n.cfg.Standalone && n.state.Load().Machine.State == replica.Unassigned {
+	if op.cfg.Standalone && op.state.Load().Machine.State == replica.Unassigned {
 		// If the install failed, this serves what the node held before.
 		if serr := rs.serve(ctx); serr != nil {
 			err = errors.Join(err, fmt.Errorf("%w: the node does not serve its data yet: %w",
@@ -104,20 +104,20 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 
 // MayRestore returns nil if the node's data may be replaced in its present state. Otherwise the
 // error says how the node gets into such a state.
-func (n *Node) MayRestore() error {
-	s := n.state.Load()
+func (op *operator) MayRestore() error {
+	s := op.state.Load()
 	fail := func(err error, heals bool, hint string) error {
 		return &kverr.OpError{Op: "restore", Err: err, Hint: hint, Heals: heals}
 	}
 	switch state := s.Machine.State; state {
 	case replica.Unassigned:
-		if g, ok := n.coord.View().GroupOf(n.cfg.ID); ok {
+		if g, ok := op.coord.View().GroupOf(op.cfg.ID); ok {
 			return fail(fmt.Errorf("%w: the view still lists this node in group %v", kverr.ErrBusy, g.ID),
 				true, "wait until its detachment is decided")
 		}
 		return nil
 	case replica.Primary, replica.Fenced, replica.Draining:
-		if n.cfg.Standalone {
+		if op.cfg.Standalone {
 			return nil
 		}
 		return fail(fmt.Errorf("%w: this node leads a group (it is %v)", kverr.ErrInvalid, state), false,
@@ -154,14 +154,14 @@ func (rs *restoring) read(ctx context.Context, r io.Reader) error {
 			return fmt.Errorf("read a backup: %w", err)
 		}
 		if sec.Kind == checkpoint.BlockSection {
-			if err := rs.n.syncLimit.Wait(ctx, len(sec.Data)); err != nil {
+			if err := rs.op.syncLimit.Wait(ctx, len(sec.Data)); err != nil {
 				return context.Cause(ctx)
 			}
-			if err := rs.n.needLevelFor(ctx, sec.Data); err != nil {
+			if err := rs.op.needLevelFor(ctx, sec.Data); err != nil {
 				return err
 			}
 		}
-		if err := rs.n.tasks.Do(func() error { return rs.take(&sec, &sum) }); err != nil {
+		if err := rs.op.tasks.Do(func() error { return rs.take(&sec, &sum) }); err != nil {
 			return restoreFault(&checkpoint.FileError{Offset: at.Size, Section: at.Sections,
 				Err: err})
 		}
@@ -244,18 +244,18 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 // stage creates the staging store.
 func (rs *restoring) stage(first *checkpoint.Summary) (err error) {
 	p := storage.StagePlan{Bytes: max(0, first.Bytes)}
-	p.History = cluster.History{Group: groupid.Restored(rs.n.cfg.Wall()),
+	p.History = cluster.History{Group: groupid.Restored(rs.op.cfg.Wall()),
 		Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.NewReignID(), First: 1}}}
 	for i := range p.Kinds {
 		p.Kinds[i] = storage.StageFull
 	}
-	rs.staging, err = rs.n.engine.Stage(p)
+	rs.staging, err = rs.op.engine.Stage(p)
 	return err
 }
 
 func (rs *restoring) drop() {
 	if rs.staging != nil {
-		_ = rs.n.tasks.Do(func() error { rs.staging.Drop(); return nil })
+		_ = rs.op.tasks.Do(func() error { rs.staging.Drop(); return nil })
 	}
 }
 
@@ -263,31 +263,31 @@ func (rs *restoring) drop() {
 // whether that has happened. An error that matches ErrUnconfirmed leaves open only whether the node
 // gets another store ID.
 func (rs *restoring) replace(ctx context.Context) error {
-	n := rs.n
-	if n.cfg.Standalone {
+	op := rs.op
+	if op.cfg.Standalone {
 		// No other node takes part in the decision, so it takes only moments. It must not stop
 		// half-way, because then nobody would serve.
 		var cancel context.CancelFunc
-		ctx, cancel = n.briefly(ctx)
+		ctx, cancel = op.briefly(ctx)
 		defer cancel()
 	}
 	with := &replacement{put: rs.put}
-	order := n.orderReset(with)
-	if err := n.tryReset(ctx); err != nil {
+	order := op.orderReset(with)
+	if err := op.tryReset(ctx); err != nil {
 		if !errors.Is(err, kverr.ErrUnconfirmed) {
-			n.resetting.Store(nil) // refused: all is as it was
-			n.lease.Kick()
+			op.resetting.Store(nil) // refused: all is as it was
+			op.lease.Kick()
 			return err
 		}
 		if order.with.CompareAndSwap(with, keepData) {
 			return err
 		}
 	}
-	n.drv.kick()
+	op.drv.kick()
 	select {
 	case err := <-order.done:
 		return err
-	case <-n.drv.done:
+	case <-op.drv.done:
 	case <-ctx.Done():
 		if order.with.CompareAndSwap(with, keepData) {
 			return kverr.Both(kverr.ErrUnconfirmed, context.Cause(ctx))
@@ -296,7 +296,7 @@ func (rs *restoring) replace(ctx context.Context) error {
 	select { // the data is being installed, or the node is closed
 	case err := <-order.done:
 		return err
-	case <-n.drv.done:
+	case <-op.drv.done:
 	}
 	select { // an outcome that came before the close counts
 	case err := <-order.done:
@@ -308,41 +308,41 @@ func (rs *restoring) replace(ctx context.Context) error {
 
 // put installs the staged data. The driver calls it while nothing else uses the store.
 func (rs *restoring) put() error {
-	n := rs.n
-	if err := n.cfg.Hooks.At("replace"); err != nil {
+	op := rs.op
+	if err := op.cfg.Hooks.At("replace"); err != nil {
 		return err
 	}
-	if err := n.noteRestore(rs.staging.History().Group, rs.last.Slots); err != nil {
+	if err := op.noteRestore(rs.staging.History().Group, rs.last.Slots); err != nil {
 		return err
 	}
 	if err := rs.staging.Install(rs.last.LSN); err != nil {
 		return restoreFault(fmt.Errorf("install what was restored: %w", err))
 	}
-	err := n.cfg.Hooks.At("installed")
+	err := op.cfg.Hooks.At("installed")
 	if err == nil {
-		err = n.finishRestore()
+		err = op.finishRestore()
 	}
 	if err != nil {
-		n.fault(err)
+		op.fault(err)
 		return err
 	}
-	rs.result.Entries = n.engine.Stats().Entries
+	rs.result.Entries = op.engine.Stats().Entries
 	return nil
 }
 
 // serve opens a group with all slots, on the data that a standalone node holds now.
 func (rs *restoring) serve(ctx context.Context) error {
-	ctx, cancel := rs.n.briefly(ctx)
+	ctx, cancel := rs.op.briefly(ctx)
 	defer cancel()
-	_, err := rs.n.openGroup(ctx, cluster.AllSlots(), "", true)
+	_, err := rs.op.openGroup(ctx, cluster.AllSlots(), "", true)
 	return err
 }
 
 // briefly returns a context for a step that must not be cancelled in the middle. It does not end
 // with ctx, but has a deadline.
-func (n *Node) briefly(ctx context.Context) (context.Context, context.CancelFunc) {
+func (op *operator) briefly(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx),
-		n.cfg.InstallTimeout+n.cfg.ProposeTimeout+10*time.Second)
+		op.cfg.InstallTimeout+op.cfg.ProposeTimeout+10*time.Second)
 }
 
 // replacement is what takes the place of the data in a reset. The driver calls put. If put fails,
@@ -361,14 +361,14 @@ var (
 
 // orderReset makes the order for a reset, or takes over an earlier one whose outcome is still open.
 // with takes the place of the data; nil means that nothing does.
-func (n *Node) orderReset(with *replacement) *resetOrder {
+func (op *operator) orderReset(with *replacement) *resetOrder {
 	for {
 		order := &resetOrder{to: cluster.NewStoreID(), done: make(chan error, 1)}
 		order.with.Store(with)
-		if n.resetting.CompareAndSwap(nil, order) {
+		if op.resetting.CompareAndSwap(nil, order) {
 			return order
 		}
-		if order = n.resetting.Load(); order == nil {
+		if order = op.resetting.Load(); order == nil {
 			continue
 		}
 		if earlier := order.with.Load(); earlier != carriedOut && order.with.CompareAndSwap(earlier, with) {
@@ -376,7 +376,7 @@ func (n *Node) orderReset(with *replacement) *resetOrder {
 		}
 		select { // the driver carries it out at this moment, and its caller no longer waits
 		case <-order.done:
-		case <-n.drv.done:
+		case <-op.drv.done:
 			return order
 		}
 	}

@@ -17,42 +17,42 @@ import (
 const restoreNote = math.MaxUint64
 
 // noteRestore notes which slots stay when the data of a group has been installed.
-func (n *Node) noteRestore(group cluster.GroupID, kept cluster.SlotSet) error {
-	return n.setRestoreNotes(storage.Opening{Group: group, Kept: kept, View: restoreNote})
+func (op *operator) noteRestore(group cluster.GroupID, kept cluster.SlotSet) error {
+	return op.setRestoreNotes(storage.Opening{Group: group, Kept: kept, View: restoreNote})
 }
 
 // setRestoreNotes replaces the notes of restores.
-func (n *Node) setRestoreNotes(notes ...storage.Opening) error {
-	list := slices.DeleteFunc(slices.Clone(*n.openings.Load()),
+func (op *operator) setRestoreNotes(notes ...storage.Opening) error {
+	list := slices.DeleteFunc(slices.Clone(*op.openings.Load()),
 		func(o storage.Opening) bool { return o.View == restoreNote })
 	list = append(list, notes...)
-	if n.disk != nil {
-		if err := n.disk.SetOpenings(list); err != nil {
+	if op.disk != nil {
+		if err := op.disk.SetOpenings(list); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
-	n.openings.Store(&list)
+	op.openings.Store(&list)
 	return nil
 }
 
 // finishRestore drops what is not to stay, if the store holds the data that a note names.
-func (n *Node) finishRestore() error {
+func (op *operator) finishRestore() error {
 	noted := false
-	for _, o := range *n.openings.Load() {
+	for _, o := range *op.openings.Load() {
 		if o.View != restoreNote {
 			continue
 		}
 		noted = true
 		outside := cluster.AllSlots().Minus(o.Kept)
-		if o.Group != n.engine.Base().History.Group || outside.IsEmpty() {
+		if o.Group != op.engine.Base().History.Group || outside.IsEmpty() {
 			continue
 		}
-		if err := n.engine.DropSlots(outside); err != nil {
+		if err := op.engine.DropSlots(outside); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
 	if !noted {
 		return nil
 	}
-	return n.setRestoreNotes()
+	return op.setRestoreNotes()
 }

@@ -34,7 +34,7 @@ func FuzzRestoreRecords(f *testing.F) {
 		n := bareNode()
 		n.engine = e
 		n.state.Routes.Store(&routing.Routes{Level: state.CallsLevel})
-		rs := &restoring{n: n}
+		rs := &restoring{op: n.Operator}
 		for i, data := range [][]byte{first, second} {
 			err := rs.read(context.Background(), bytes.NewReader(fileOf(t, data, cluster.Shard(shard), cluster.LSN(10*i), cluster.LSN(10*i+10))))
 			if err == nil {

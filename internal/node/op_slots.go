@@ -25,23 +25,23 @@ type Adopted struct {
 // AssignSlots gives unowned slots to this node: to its group if it is primary, or to a new group if
 // it is Unassigned. It returns when the node serves them. Earlier data is kept only if it is all
 // that the slots' last owner acknowledged, or if adopt is set.
-func (n *Node) AssignSlots(
+func (op *operator) AssignSlots(
 	ctx context.Context, slots cluster.SlotSet, label string, adopt bool,
 ) (Adopted, error) {
-	done, err := n.operation("assign slots")
+	done, err := op.operation("assign slots")
 	if err != nil {
 		return Adopted{}, err
 	}
 	defer done()
 	isOpen := func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }
-	if err := n.state.Wait(ctx, isOpen); err != nil {
+	if err := op.state.Wait(ctx, isOpen); err != nil {
 		return Adopted{}, err
 	}
-	switch s := n.state.Load(); s.Machine.State {
+	switch s := op.state.Load(); s.Machine.State {
 	case replica.Primary:
-		return n.addSlots(ctx, s, slots, adopt)
+		return op.addSlots(ctx, s, slots, adopt)
 	case replica.Unassigned:
-		return n.openGroup(ctx, slots, label, adopt)
+		return op.openGroup(ctx, slots, label, adopt)
 	case replica.Failed:
 		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.Both(kverr.ErrStorage, s.Cause),
 			Hint: "Reset the node"}
@@ -60,24 +60,24 @@ func (n *Node) AssignSlots(
 // that it is not to keep, it deletes that data first. The deletions go through the log, and
 // addSlots waits for them: a member that is promoted after the group has the slots must not find
 // that data either.
-func (n *Node) addSlots(
+func (op *operator) addSlots(
 	ctx context.Context, s *state.Snapshot, slots cluster.SlotSet, adopt bool,
 ) (Adopted, error) {
-	if err := n.waitReleased(ctx, s.Term, slots); err != nil {
+	if err := op.waitReleased(ctx, s.Term, slots); err != nil {
 		return Adopted{}, err
 	}
-	base := n.engine.Base()
-	defer n.endClaim(s.Machine.Group)
+	base := op.engine.Base()
+	defer op.endClaim(s.Machine.Group)
 	var emptied cluster.SlotSet
 	for {
-		v := n.coord.View()
+		v := op.coord.View()
 		g := v.Groups[s.Machine.Group]
 		if _, err := v.Apply(cluster.AddSlots{On: g.On(), Slots: slots}); err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
 		fresh := slots.Minus(g.Slots)
-		n.claimSlots(fresh)
-		signed, err := n.clearSigned(ctx, s.Term, g, fresh)
+		op.claimSlots(fresh)
+		signed, err := op.clearSigned(ctx, s.Term, g, fresh)
 		if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
@@ -87,18 +87,18 @@ func (n *Node) addSlots(
 		// group has owned the slots, the coordinator refuses it.
 		keep := formerly(v, kept)
 		if !adopt {
-			if keep, err = n.adoptable(v, kept); err != nil {
+			if keep, err = op.adoptable(v, kept); err != nil {
 				return Adopted{}, err
 			}
 			kept = slotsOf(keep)
 		}
-		if err := n.clearSlots(ctx, s.Term, fresh.Minus(kept)); errors.Is(err, errOwned) {
+		if err := op.clearSlots(ctx, s.Term, fresh.Minus(kept)); errors.Is(err, errOwned) {
 			continue // the group owns some of the slots by now: fewer are left
 		} else if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
-		s.Term.Gained.Store(uint64(n.ring.Last()))
-		v, err = n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
+		s.Term.Gained.Store(uint64(op.ring.Last()))
+		v, err = op.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 			g, ok := v.Groups[s.Machine.Group]
 			if !ok || g.Epoch != s.Machine.Epoch {
 				return nil, kverr.ErrFenced
@@ -117,17 +117,17 @@ func (n *Node) addSlots(
 		if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
-		return n.adopted(kept, base), n.waitAssigned(ctx, v.Version)
+		return op.adopted(kept, base), op.waitAssigned(ctx, v.Version)
 	}
 }
 
 // waitReleased waits until the outcome of earlier releases of the slots is known. Until then, the
 // view may still give slots to this group that it is about to lose.
-func (n *Node) waitReleased(ctx context.Context, r *insync.Term, slots cluster.SlotSet) error {
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
+func (op *operator) waitReleased(ctx context.Context, r *insync.Term, slots cluster.SlotSet) error {
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
 	defer cancel()
-	decided := func(*state.Snapshot) bool { return !n.state.Held.Of(r).Overlaps(slots) }
-	if err := n.state.Wait(ctx, decided); err != nil {
+	decided := func(*state.Snapshot) bool { return !op.state.Held.Of(r).Overlaps(slots) }
+	if err := op.state.Wait(ctx, decided); err != nil {
 		return &kverr.OpError{Op: "assign slots",
 			Err: fmt.Errorf("%w: it is not decided yet whether these slots are released: %w",
 				kverr.ErrBusy, err),
@@ -139,8 +139,8 @@ func (n *Node) waitReleased(ctx context.Context, r *insync.Term, slots cluster.S
 var errKeptNoMore = errors.New("others have owned the slots since")
 
 // waitAssigned waits until this node has heard of the view that was decided.
-func (n *Node) waitAssigned(ctx context.Context, version uint64) error {
-	if err := n.state.WaitRoutes(ctx, version); err != nil {
+func (op *operator) waitAssigned(ctx context.Context, version uint64) error {
+	if err := op.state.WaitRoutes(ctx, version); err != nil {
 		return kverr.InOp("assign slots", "", kverr.Both(kverr.ErrUnconfirmed, err))
 	}
 	return nil
@@ -153,34 +153,34 @@ var errOwned = errors.New("the slots are assigned already")
 // clearSlots deletes every entry of slots that are not served. The deletions go through the log,
 // and clearSlots waits until the in-sync set has them, also those of an earlier call that has not
 // waited to the end.
-func (n *Node) clearSlots(ctx context.Context, r *insync.Term, slots cluster.SlotSet) error {
+func (op *operator) clearSlots(ctx context.Context, r *insync.Term, slots cluster.SlotSet) error {
 	if slots.IsEmpty() {
 		return nil
 	}
-	defer n.state.ClearFor(r, slots)()
+	defer op.state.ClearFor(r, slots)()
 	last := cluster.LSN(0)
 	for slot := range slots.All() {
 		for {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			recs, err := n.someDeletions(slot)
+			recs, err := op.someDeletions(slot)
 			if err != nil {
 				return serve.ReadFault(err)
 			}
 			if len(recs) == 0 {
 				break
 			}
-			if err := n.engine.Reserve(0); err != nil { // a commit on a full disk fails the node
+			if err := op.engine.Reserve(0); err != nil { // a commit on a full disk fails the node
 				return kverr.Both(kverr.ErrFull, err)
 			}
-			n.engine.Lock(slot.Shard())
+			op.engine.Lock(slot.Shard())
 			// If somebody has written to the slot since the scan, that writer knew that the slot
 			// was assigned. Then the view shows it here too.
-			if err = errOwned; !n.coord.View().Groups[r.Group].Slots.Has(slot) {
-				last, err = n.Requests.CommitLocked(r, recs)
+			if err = errOwned; !op.coord.View().Groups[r.Group].Slots.Has(slot) {
+				last, err = op.Requests.CommitLocked(r, recs)
 			}
-			n.engine.Unlock(slot.Shard())
+			op.engine.Unlock(slot.Shard())
 			if err == nil {
 				err = r.WaitHere(ctx, last)
 			}
@@ -189,17 +189,17 @@ func (n *Node) clearSlots(ctx context.Context, r *insync.Term, slots cluster.Slo
 			}
 		}
 	}
-	return r.Wait(ctx, max(last, n.ring.Last()))
+	return r.Wait(ctx, max(last, op.ring.Last()))
 }
 
 // someDeletions returns tombstones for some entries or receipts of a slot, and none if it is empty.
 // Receipts go last. The clearing may be interrupted and the rest adopted, and a write could then
 // happen again on an entry that has lost its receipt. The slot's cutoff stays: it only rises.
-func (n *Node) someDeletions(slot cluster.Slot) (recs []record.Record, err error) {
+func (op *operator) someDeletions(slot cluster.Slot) (recs []record.Record, err error) {
 	const most = 1024
 	var keys [][]byte
-	if n.engine.Count(slot) > 0 {
-		entries, _, err := n.engine.Scan(slot, nil, nil, most, serve.PageBytes)
+	if op.engine.Count(slot) > 0 {
+		entries, _, err := op.engine.Scan(slot, nil, nil, most, serve.PageBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -208,7 +208,7 @@ func (n *Node) someDeletions(slot cluster.Slot) (recs []record.Record, err error
 		}
 	}
 	if len(keys) == 0 {
-		keys, err = n.engine.ReceiptKeys(slot, most)
+		keys, err = op.engine.ReceiptKeys(slot, most)
 	}
 	for _, key := range keys {
 		recs = append(recs, record.Record{Slot: slot, Key: key, Tombstone: true})

@@ -32,7 +32,7 @@ var errSplitLater = errors.New("the group is not ready to split")
 
 // split is the split that this primary is carrying out.
 type split struct {
-	n     *Node
+	op    *operator
 	reign *insync.Term
 	plan  cluster.SplitPlan
 	id    cluster.GroupID    // of the new group
@@ -41,40 +41,40 @@ type split struct {
 }
 
 // Split carries out a plan in this node's group, and returns the new group once that serves.
-func (n *Node) Split(ctx context.Context, plan cluster.SplitPlan) (id cluster.GroupID, err error) {
-	g, err := n.groupToSplit(ctx, plan)
+func (op *operator) Split(ctx context.Context, plan cluster.SplitPlan) (id cluster.GroupID, err error) {
+	g, err := op.groupToSplit(ctx, plan)
 	switch {
 	case err != nil:
-	case g.Primary == n.state.Member():
-		id, err = n.splitHere(ctx, g.ID, plan)
+	case g.Primary == op.state.Member():
+		id, err = op.splitHere(ctx, g.ID, plan)
 	default:
-		id, err = n.Requests.ForwardSplit(ctx, g, plan, 2*n.splitPatience())
+		id, err = op.Requests.ForwardSplit(ctx, g, plan, 2*op.splitPatience())
 	}
 	if err == nil {
-		err = n.waitBorn(ctx, id)
+		err = op.waitBorn(ctx, id)
 	}
 	return id, kverr.InOp("split", "", err)
 }
 
 // splitPatience is how long a split may wait for members. By then, one that does not keep up is out
 // of the in-sync set.
-func (n *Node) splitPatience() time.Duration {
-	return 2 * (n.cfg.LagTimeout + n.cfg.ProposeTimeout)
+func (op *operator) splitPatience() time.Duration {
+	return 2 * (op.cfg.LagTimeout + op.cfg.ProposeTimeout)
 }
 
 // splitHere splits the group that this node leads. It returns when that is decided.
-func (n *Node) splitHere(
+func (op *operator) splitHere(
 	ctx context.Context, group cluster.GroupID, plan cluster.SplitPlan,
 ) (cluster.GroupID, error) {
-	waitToSplit(ctx, n, plan)
-	done, err := n.operation("split")
+	op.waitToSplit(ctx, plan)
+	done, err := op.operation("split")
 	if err != nil {
 		return cluster.GroupID{}, err
 	}
 	defer done()
-	s := &split{n: n, plan: plan, id: groupid.After(group)}
-	err = n.soon(ctx, func() (err error) {
-		s.reign, err = n.reignToSplit(group, plan)
+	s := &split{op: op, plan: plan, id: groupid.After(group)}
+	err = op.soon(ctx, func() (err error) {
+		s.reign, err = op.reignToSplit(group, plan)
 		return err
 	})
 	if err == nil {
@@ -87,18 +87,18 @@ func (n *Node) splitHere(
 		s.withdraw(ctx, err)
 		return cluster.GroupID{}, err
 	}
-	n.log.Info("the group has split", "group", s.id.String(), "slots", plan.Slots.String())
+	op.log.Info("the group has split", "group", s.id.String(), "slots", plan.Slots.String())
 	return s.id, nil
 }
 
 // reignToSplit returns this node's reign, if that serves all slots of the plan.
-func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*insync.Term, error) {
-	if _, err := n.splitCommand(n.coord.View(), group, plan); err != nil {
+func (op *operator) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*insync.Term, error) {
+	if _, err := op.splitCommand(op.coord.View(), group, plan); err != nil {
 		return nil, err
 	}
-	s := n.state.Serving.Load()
+	s := op.state.Serving.Load()
 	if s == nil || !s.Write || s.Term.Group != group {
-		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, n.state.Load().Machine.State)
+		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, op.state.Load().Machine.State)
 	}
 	for slot := range plan.Slots.All() {
 		if !s.Writable.Has(slot) {
@@ -113,8 +113,8 @@ func (n *Node) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*ins
 // run tries until the split is decided. Between two tries the writes go on, for a pause that
 // doubles.
 func (s *split) run(ctx context.Context) error {
-	until := time.Now().Add(s.n.splitPatience())
-	for pause := s.n.cfg.RetryMin; ; pause *= 2 {
+	until := time.Now().Add(s.op.splitPatience())
+	for pause := s.op.cfg.RetryMin; ; pause *= 2 {
 		err := s.waitReady(ctx, until)
 		began := time.Now()
 		if err == nil {
@@ -128,7 +128,7 @@ func (s *split) run(ctx context.Context) error {
 			return &kverr.OpError{Op: "split", Err: kverr.Both(kverr.ErrBusy, err),
 				Hint: "nothing has changed; try again", Heals: true}
 		}
-		if why := s.n.tasks.Sleep(ctx, pause); why != nil {
+		if why := s.op.tasks.Sleep(ctx, pause); why != nil {
 			return kverr.Both(err, why)
 		}
 	}
@@ -136,22 +136,22 @@ func (s *split) run(ctx context.Context) error {
 
 // try holds the shards back, and proposes one command for one version of the group.
 func (s *split) try(ctx context.Context) error {
-	n := s.n
+	op := s.op
 	h := &state.Hold{Slots: s.plan.Slots, Term: s.reign, Reads: true}
-	n.state.Held.Add(h)
-	n.drv.kick()
-	defer n.drv.kick()
-	defer n.state.Held.Leave(h)
+	op.state.Held.Add(h)
+	op.drv.kick()
+	defer op.drv.kick()
+	defer op.state.Held.Leave(h)
 	end, err := s.hold(ctx, h)
 	if err != nil {
 		return err
 	}
-	c, err := s.command(n.coord.View())
+	c, err := s.command(op.coord.View())
 	if err != nil {
 		return err
 	}
 	c.New, c.End = s.id, end
-	v, err := n.proposeHeld(ctx, h, c, c.On)
+	v, err := op.proposeHeld(ctx, h, c, c.On)
 	if err == nil && !v.Knows(s.id) {
 		return kverr.Both(errSplitLater, errMovedOn)
 	}
@@ -161,21 +161,21 @@ func (s *split) try(ctx context.Context) error {
 // hold ends this node's service of the shards. It returns an LSN that every member in sync has, and
 // after which nothing is written to them.
 func (s *split) hold(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
-	n := s.n
-	budget := min(n.cfg.Lease()/2, maxHold)
+	op := s.op
+	budget := min(op.cfg.Lease()/2, maxHold)
 	ctx, cancel := context.WithTimeout(ctx, budget)
 	defer cancel()
-	end, err := n.endWrites(ctx, h)
+	end, err := op.endWrites(ctx, h)
 	if err == nil {
-		err = n.cfg.Hooks.At("split held")
+		err = op.cfg.Hooks.At("split held")
 	}
 	if err == nil {
-		n.state.Held.EndReads(h)
-		n.drv.kick()
-		err = n.waitHeld(ctx, h)
+		op.state.Held.EndReads(h)
+		op.drv.kick()
+		err = op.waitHeld(ctx, h)
 	}
 	if err == nil {
-		err = n.cfg.Hooks.At("split stopped")
+		err = op.cfg.Hooks.At("split stopped")
 	}
 	if ctx.Err() != nil {
 		return 0, fmt.Errorf("%w: the last writes were not confirmed within %v",
@@ -186,7 +186,7 @@ func (s *split) hold(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
 
 // command returns the command for a view, if the split can still be carried out there.
 func (s *split) command(v cluster.View) (cluster.Split, error) {
-	g, now := v.Groups[s.reign.Group], s.n.state.Load()
+	g, now := v.Groups[s.reign.Group], s.op.state.Load()
 	switch {
 	case now.Machine.State == replica.Closed:
 		return cluster.Split{}, kverr.ErrClosed
@@ -197,15 +197,15 @@ func (s *split) command(v cluster.View) (cluster.Split, error) {
 	case !g.Splitting.Equal(s.plan):
 		return cluster.Split{}, fmt.Errorf("%w: the plan was withdrawn", kverr.ErrConflict)
 	}
-	return s.n.splitCommand(v, g.ID, s.plan)
+	return s.op.splitCommand(v, g.ID, s.plan)
 }
 
 // waitBorn waits until a new group has a primary with a lease, and this node routes to it.
-func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.splitPatience())
+func (op *operator) waitBorn(ctx context.Context, id cluster.GroupID) error {
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.splitPatience())
 	defer cancel()
-	for pause := time.Millisecond; !n.isServed(ctx, id); pause = min(2*pause, n.cfg.RetryMin) {
-		if err := n.tasks.Sleep(ctx, pause); err != nil {
+	for pause := time.Millisecond; !op.isServed(ctx, id); pause = min(2*pause, op.cfg.RetryMin) {
+		if err := op.tasks.Sleep(ctx, pause); err != nil {
 			return &kverr.OpError{Op: "split", Heals: true,
 				Err:  fmt.Errorf("%w: group %s does not serve yet: %w", kverr.ErrUnconfirmed, id, err),
 				Hint: "the split is decided; the group serves as soon as one of its members answers"}
@@ -214,14 +214,14 @@ func (n *Node) waitBorn(ctx context.Context, id cluster.GroupID) error {
 	return nil
 }
 
-func (n *Node) isServed(ctx context.Context, id cluster.GroupID) bool {
-	v := n.coord.View()
+func (op *operator) isServed(ctx context.Context, id cluster.GroupID) bool {
+	v := op.coord.View()
 	switch g := v.Groups[id]; {
-	case g.Primary.IsZero() || n.state.WaitRoutes(ctx, v.Version) != nil:
+	case g.Primary.IsZero() || op.state.WaitRoutes(ctx, v.Version) != nil:
 		return false
-	case g.Primary == n.state.Member():
-		return n.state.Load().Machine.State == replica.Primary
+	case g.Primary == op.state.Member():
+		return op.state.Load().Machine.State == replica.Primary
 	default:
-		return n.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
+		return op.hello(ctx, g, v.Nodes[g.Primary.Node]) == nil
 	}
 }

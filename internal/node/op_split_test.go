@@ -21,7 +21,7 @@ func TestHoldWaitsForAWriterBehindTheGate(t *testing.T) {
 		n.engine.Lock(slot.Shard())
 		ended := make(chan cluster.LSN, 1)
 		go func() {
-			end, _ := n.endWrites(t.Context(), &state.Hold{Slots: slot.Shard().Slots(), Term: r})
+			end, _ := n.Operator.endWrites(t.Context(), &state.Hold{Slots: slot.Shard().Slots(), Term: r})
 			ended <- end
 		}()
 		for range 1000 { // a bubble cannot wait for a goroutine that waits for a mutex

@@ -47,7 +47,7 @@ func openPair(t *testing.T, first, second transport.Transport, opts ...cluster.O
 		return n
 	}
 	g.primary, g.replica = open("n1", first), open("n2", second)
-	if _, err := g.primary.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+	if _, err := g.primary.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
 		t.Fatal(err)
 	}
 	return g
@@ -56,7 +56,7 @@ func openPair(t *testing.T, first, second transport.Transport, opts ...cluster.O
 // follow makes the other node a replica in sync.
 func (g *nodePair) follow() {
 	g.Helper()
-	if err := g.replica.Replicate(g.Context(), "n1", false); err != nil {
+	if err := g.replica.Operator.Replicate(g.Context(), "n1", false); err != nil {
 		g.Fatal(err)
 	}
 	// The driver shows a state before it counts the transition. Wait for both, behind an event

@@ -22,11 +22,11 @@ func (d *driver) reconcile() bool {
 		}
 	}
 	d.publishView(v)
-	if d.n.resetDecided(v) && d.m.State != replica.Opening && d.m.Phase != replica.Installing {
+	if d.n.Operator.resetDecided(v) && d.m.State != replica.Opening && d.m.Phase != replica.Installing {
 		d.take(queued{ev: replica.Event{Kind: replica.Reset, View: v.Version}})
-		return d.n.resetting.Load() == nil
+		return d.n.Operator.resetting.Load() == nil
 	}
-	if why := d.n.stray(v); why != nil {
+	if why := d.n.Operator.stray(v); why != nil {
 		return d.standAside(v, why)
 	}
 	d.showPlan(v)

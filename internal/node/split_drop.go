@@ -21,30 +21,30 @@ import (
 
 // dropper writes the notes and the marks of one reign.
 type dropper struct {
-	n     *Node
+	op    *operator
 	reign *insync.Term
 	since [cluster.NumShards]time.Time // when the shard was first seen as taken up; zero: it is not
 }
 
 // dropShards runs a dropper whenever this node leads a part of a split, until ctx ends.
-func (n *Node) dropShards(ctx context.Context) error {
+func (op *operator) dropShards(ctx context.Context) error {
 	var d *dropper
 	t := time.NewTimer(time.Hour) // set before each wait
 	defer t.Stop()
 	for {
-		moved := n.state.Moved.Wait()
+		moved := op.state.Moved.Wait()
 		var again <-chan time.Time
-		s, v := n.state.Load(), n.coord.View()
+		s, v := op.state.Load(), op.coord.View()
 		if s.Machine.State != replica.Primary || s.Term == nil ||
 			!hasSplit(v.Groups[s.Term.Group]) {
 			d = nil
 		} else if d == nil || d.reign != s.Term {
-			d = &dropper{n: n, reign: s.Term}
+			d = &dropper{op: op, reign: s.Term}
 		}
 		// Frames of the log name the view of the routes. By that, replicas know not to read the
 		// shards.
-		if d != nil && n.state.Routes.Load().Version >= v.Version && d.turn(ctx, v) {
-			t.Reset(n.proposals.pace())
+		if d != nil && op.state.Routes.Load().Version >= v.Version && d.turn(ctx, v) {
+			t.Reset(op.proposals.pace())
 			again = t.C
 		}
 		select {
@@ -58,16 +58,16 @@ func (n *Node) dropShards(ctx context.Context) error {
 
 // turn writes what is due on a view. It reports whether more may become due on the same one.
 func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
-	n, g := d.n, v.Groups[d.reign.Group]
-	owned, changed, bytes := routing.NewSlotMap(g.Slots), n.engine.Changed(), n.engine.ShardBytes()
+	op, g := d.op, v.Groups[d.reign.Group]
+	owned, changed, bytes := routing.NewSlotMap(g.Slots), op.engine.Changed(), op.engine.ShardBytes()
 	var recs []record.Record
 	for i, since := range d.since {
 		shard := cluster.Shard(i)
 		if d.since[i] = (time.Time{}); owned[i] != 0 {
 			continue
 		}
-		signs, err := n.engine.Signs(shard)
-		if n.tidied(err); err != nil || signs.Mark.LSN != 0 {
+		signs, err := op.engine.Signs(shard)
+		if op.tidied(err); err != nil || signs.Mark.LSN != 0 {
 			continue
 		}
 		by, taken := takenUp(v, g.ID, shard)
@@ -76,7 +76,7 @@ func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
 		}
 		if to, ok := heirOf(v, g.ID, shard); ok && signs.Note.From != g.ID {
 			recs = append(recs, record.NewNote(shard, g.ID, to))
-		} else if taken && time.Since(d.since[i]) >= n.cfg.LagTimeout {
+		} else if taken && time.Since(d.since[i]) >= op.cfg.LagTimeout {
 			recs = append(recs, record.NewMark(shard, g.ID, by))
 		}
 	}
@@ -97,7 +97,7 @@ func (d *dropper) letLeave(ctx context.Context, g cluster.Group) {
 	}
 	const longest = 32 * time.Millisecond
 	for pause := time.Millisecond; pause <= longest; pause *= 2 {
-		if !slices.ContainsFunc(d.n.sender.Sessions(), left) || d.n.tasks.Sleep(ctx, pause) != nil {
+		if !slices.ContainsFunc(d.op.sender.Sessions(), left) || d.op.tasks.Sleep(ctx, pause) != nil {
 			return
 		}
 	}
@@ -152,25 +152,25 @@ func standsAlone(g cluster.Group) bool {
 // write appends one entry with those of the signs that are still allowed under their shards' locks.
 // What fails is left for the next turn.
 func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Record) {
-	n := d.n
-	if n.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
+	op := d.op
+	if op.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
 		return
 	}
 	// In this order: a claim ends only when the view shows the outcome of its assignment. The
 	// coordinator may be anybody's code, so it is not asked under the locks.
-	c := n.claim.Load()
-	if n.coord.View().Version != v.Version {
+	c := op.claim.Load()
+	if op.coord.View().Version != v.Version {
 		return
 	}
 	shards := routing.ShardsOf(recs)
-	shards.Each(n.engine.Lock)
+	shards.Each(op.engine.Lock)
 	lsn, dropped, err := d.writeLocked(v, c, recs)
-	shards.Each(n.engine.Unlock)
-	n.Requests.FaultOfStore(err)
+	shards.Each(op.engine.Unlock)
+	op.Requests.FaultOfStore(err)
 	if err == nil && !dropped.IsEmpty() {
-		n.log.Info("shards that another group has taken up were dropped", "slots", dropped.String())
+		op.log.Info("shards that another group has taken up were dropped", "slots", dropped.String())
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.InstallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, op.cfg.InstallTimeout)
 	defer cancel()
 	_ = d.reign.WaitHere(ctx, lsn)
 }
@@ -179,7 +179,7 @@ func (d *dropper) writeLocked(
 	v cluster.View, c *claim, due []record.Record,
 ) (lsn cluster.LSN, dropped cluster.SlotSet, err error) {
 	claimed := c.open(v)
-	if d.n.claim.Load() != c { // an assignment has begun or ended
+	if d.op.claim.Load() != c { // an assignment has begun or ended
 		return 0, dropped, errMovedOn
 	}
 	var recs []record.Record
@@ -193,7 +193,7 @@ func (d *dropper) writeLocked(
 		}
 	}
 	if len(recs) > 0 {
-		lsn, err = d.n.Requests.ApplyLocked(d.reign, recs, nil)
+		lsn, err = d.op.Requests.ApplyLocked(d.reign, recs, nil)
 	}
 	return lsn, dropped, err
 }

@@ -16,19 +16,19 @@ import (
 )
 
 // groupToSplit returns this node's group, if the plan fits it.
-func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster.Group, err error) {
-	if n.tasks.Context().Err() != nil {
+func (op *operator) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster.Group, err error) {
+	if op.tasks.Context().Err() != nil {
 		return g, kverr.ErrClosed
 	}
-	if n.cfg.Transport == nil {
+	if op.cfg.Transport == nil {
 		return g, fmt.Errorf("%w: a node without a transport has no replicas", kverr.ErrInvalid)
 	}
-	err = n.soon(ctx, func() error {
-		v, listed := n.coord.View(), false
-		if g, _, listed = routing.Membership(v, n.state.Member()); !listed {
+	err = op.soon(ctx, func() error {
+		v, listed := op.coord.View(), false
+		if g, _, listed = routing.Membership(v, op.state.Member()); !listed {
 			return fmt.Errorf("%w: this node belongs to no group", kverr.ErrInvalid)
 		}
-		_, err := n.splitCommand(v, g.ID, p)
+		_, err := op.splitCommand(v, g.ID, p)
 		return err
 	})
 	return g, cmp.Or(err, ctx.Err())
@@ -36,10 +36,10 @@ func (n *Node) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster
 
 // soon returns the error of check if that lasts for a lease, or cannot pass. The caller of a
 // command may know a later view than this node does.
-func (n *Node) soon(ctx context.Context, check func() error) (err error) {
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
+func (op *operator) soon(ctx context.Context, check func() error) (err error) {
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.Lease())
 	defer cancel()
-	_ = n.state.Wait(ctx, func(*state.Snapshot) bool {
+	_ = op.state.Wait(ctx, func(*state.Snapshot) bool {
 		err = check()
 		return err == nil || errors.Is(err, cluster.ErrInvalid)
 	})
@@ -47,7 +47,7 @@ func (n *Node) soon(ctx context.Context, check func() error) (err error) {
 }
 
 // splitCommand returns the command, without its End, that would carry out a plan on a view.
-func (n *Node) splitCommand(
+func (op *operator) splitCommand(
 	v cluster.View, group cluster.GroupID, p cluster.SplitPlan,
 ) (c cluster.Split, err error) {
 	g := v.Groups[group]
@@ -67,7 +67,7 @@ func (n *Node) splitCommand(
 	}
 	smaller := min(len(p.To), len(g.InSync())-len(p.To))
 	c = cluster.Split{On: v.Groups[group].On(), By: g.Primary, Plan: p, New: cluster.NewGroupID(),
-		Copies: max(smaller, n.cfg.MinInSync, 1)}
+		Copies: max(smaller, op.cfg.MinInSync, 1)}
 	if _, err = v.Apply(c); err != nil {
 		return c, &kverr.OpError{Op: "split", Err: kverr.Both(kverr.ErrInvalid, err),
 			Hint: "Status lists the replicas in sync; each part needs MinInSync members"}
@@ -77,18 +77,18 @@ func (n *Node) splitCommand(
 
 // announce puts the plan into the view, unless it stands there.
 func (s *split) announce(ctx context.Context) error {
-	n := s.n
-	if old := n.failedPlan.Load(); old != nil && old.Plan.Equal(s.plan) {
-		s.own = n.failedPlan.Swap(nil)
+	op := s.op
+	if old := op.failedPlan.Load(); old != nil && old.Plan.Equal(s.plan) {
+		s.own = op.failedPlan.Swap(nil)
 	}
-	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
 	defer cancel()
-	v, err := n.propose(ctx, func(v cluster.View) (cluster.Command, error) {
+	v, err := op.propose(ctx, func(v cluster.View) (cluster.Command, error) {
 		g := v.Groups[s.reign.Group]
 		if g.Epoch != s.reign.Epoch {
 			return nil, kverr.ErrFenced
 		}
-		if _, err := n.splitCommand(v, g.ID, s.plan); err != nil || g.Splitting.Equal(s.plan) {
+		if _, err := op.splitCommand(v, g.ID, s.plan); err != nil || g.Splitting.Equal(s.plan) {
 			return nil, err
 		}
 		s.own = &cluster.PlanSplit{On: g.On(), Plan: s.plan}
@@ -98,7 +98,7 @@ func (s *split) announce(ctx context.Context) error {
 		return cmp.Or(kverr.Without(err, kverr.ErrUnconfirmed), kverr.ErrNoQuorum) // a plan alone splits nothing
 	}
 	s.view = v.Version
-	return n.cfg.Hooks.At("split planned")
+	return op.cfg.Hooks.At("split planned")
 }
 
 // withdraw takes back a plan of this node's own, after the split has failed with err. If the caller
@@ -107,14 +107,14 @@ func (s *split) withdraw(ctx context.Context, err error) {
 	if s.own == nil {
 		return
 	}
-	n := s.n
-	n.failedPlan.Store(s.own)
-	n.drv.kick()
+	op := s.op
+	op.failedPlan.Store(s.own)
+	op.drv.kick()
 	if errors.Is(err, kverr.ErrUnconfirmed) {
 		return
 	}
-	_ = n.soon(ctx, func() error {
-		if n.withdrawal(n.coord.View()) != nil {
+	_ = op.soon(ctx, func() error {
+		if op.withdrawal(op.coord.View()) != nil {
 			return kverr.ErrBusy
 		}
 		return nil
@@ -122,8 +122,8 @@ func (s *split) withdraw(ctx context.Context, err error) {
 }
 
 // withdrawal returns the proposal that takes the plan of a failed split out of the view, if any.
-func (n *Node) withdrawal(v cluster.View) []wanted {
-	p := n.failedPlan.Load()
+func (op *operator) withdrawal(v cluster.View) []wanted {
+	p := op.failedPlan.Load()
 	if p == nil {
 		return nil
 	}
@@ -131,7 +131,7 @@ func (n *Node) withdrawal(v cluster.View) []wanted {
 		return []wanted{{cmd: cluster.PlanSplit{On: g.On()}}}
 	}
 	if state.MovedOn(v, p.On) { // until then, the plan may still arrive
-		n.failedPlan.CompareAndSwap(p, nil)
+		op.failedPlan.CompareAndSwap(p, nil)
 	}
 	return nil
 }
@@ -139,10 +139,10 @@ func (n *Node) withdrawal(v cluster.View) []wanted {
 // waitReady waits until writes can be expected to be held only for a moment. It polls, because an
 // event for each acknowledgement would cost every write something.
 func (s *split) waitReady(ctx context.Context, until time.Time) error {
-	for pause := time.Millisecond; ; pause = min(2*pause, s.n.cfg.RetryMin) {
+	for pause := time.Millisecond; ; pause = min(2*pause, s.op.cfg.RetryMin) {
 		err := s.ready()
 		if !errors.Is(err, errSplitLater) || time.Now().After(until) ||
-			s.n.tasks.Sleep(ctx, pause) != nil {
+			s.op.tasks.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}
@@ -152,11 +152,11 @@ func (s *split) waitReady(ctx context.Context, until time.Time) error {
 // to leave know the plan. One that hears of no views would be left out of the new group's first
 // set.
 func (s *split) ready() error {
-	v := s.n.coord.View()
+	v := s.op.coord.View()
 	if _, err := s.command(v); err != nil {
 		return err
 	}
-	links := s.n.sender.Sessions()
+	links := s.op.sender.Sessions()
 	for _, m := range v.Groups[s.reign.Group].InSync() {
 		i := slices.IndexFunc(links, func(l *sender.Session) bool { return l.Member == m })
 		switch {
@@ -165,7 +165,7 @@ func (s *split) ready() error {
 			return fmt.Errorf("%w: %q has no link to the primary", errSplitLater, m.Node)
 		case slices.Contains(s.plan.To, m.Node) && links[i].KnownView() < s.view:
 			return fmt.Errorf("%w: %q has not heard of the plan", errSplitLater, m.Node)
-		case s.n.ring.Distance(s.reign.Position(m)) > sender.FrameBytes:
+		case s.op.ring.Distance(s.reign.Position(m)) > sender.FrameBytes:
 			return fmt.Errorf("%w: %q is behind", errSplitLater, m.Node)
 		}
 	}

@@ -20,10 +20,10 @@ import (
 
 // givenAway returns those of the slots whose shards bear a mark, or a note that is not void. A note
 // is void in the group that it names, and wherever that group's data has gone since.
-func (n *Node) givenAway(slots cluster.SlotSet) (out []state.GivenSlots, err error) {
-	h := n.engine.Base().History
+func (op *operator) givenAway(slots cluster.SlotSet) (out []state.GivenSlots, err error) {
+	h := op.engine.Base().History
 	for shard := range slots.Shards() {
-		s, err := n.engine.Signs(shard)
+		s, err := op.engine.Signs(shard)
 		to := s.Mark.To
 		switch {
 		case err != nil:
@@ -57,8 +57,8 @@ func unionOf(list []state.GivenSlots) (out cluster.SlotSet) {
 }
 
 // signed returns the slots that givenAway lists.
-func (n *Node) signed(slots cluster.SlotSet) (cluster.SlotSet, error) {
-	list, err := n.givenAway(slots)
+func (op *operator) signed(slots cluster.SlotSet) (cluster.SlotSet, error) {
+	list, err := op.givenAway(slots)
 	if err != nil {
 		return cluster.SlotSet{}, serve.ReadFault(err)
 	}
@@ -86,7 +86,7 @@ func (d *driver) findBarred(v cluster.View) {
 	var list []state.GivenSlots
 	if d.m.Info().Reads >= replica.ReadStale && n.engine.Base().History.Group == d.m.Group {
 		var err error
-		if list, err = n.givenAway(slots); err != nil {
+		if list, err = n.Operator.givenAway(slots); err != nil {
 			n.tidied(err)
 			list = []state.GivenSlots{{Slots: slots}}
 		}
@@ -114,34 +114,34 @@ func (c *claim) open(v cluster.View) cluster.SlotSet {
 }
 
 // claimSlots adds slots to the claim.
-func (n *Node) claimSlots(slots cluster.SlotSet) {
-	n.claim.Store(&claim{slots: slots.Union(n.claim.Load().open(n.coord.View()))})
+func (op *operator) claimSlots(slots cluster.SlotSet) {
+	op.claim.Store(&claim{slots: slots.Union(op.claim.Load().open(op.coord.View()))})
 }
 
 // endClaim notes that nothing more is proposed for the claim.
-func (n *Node) endClaim(group cluster.GroupID) {
-	v := n.coord.View()
+func (op *operator) endClaim(group cluster.GroupID) {
+	v := op.coord.View()
 	g := v.Groups[group]
 	g.ID = group // it may have ended
-	n.claim.Store(&claim{slots: n.claim.Load().open(v).Minus(g.Slots), on: g.On()})
+	op.claim.Store(&claim{slots: op.claim.Load().open(v).Minus(g.Slots), on: g.On()})
 }
 
 // clearSigned empties the shards of claimed slots that bear a sign, and returns these slots. The
 // caller waits until the in-sync set has that.
-func (n *Node) clearSigned(
+func (op *operator) clearSigned(
 	ctx context.Context, r *insync.Term, g cluster.Group, slots cluster.SlotSet,
 ) (cluster.SlotSet, error) {
 	if hasSplit(g) { // let the store show what the dropper wrote before the claim
 		for s := range slots.Shards() {
-			n.engine.Lock(s)
-			n.engine.Unlock(s)
+			op.engine.Lock(s)
+			op.engine.Unlock(s)
 		}
 		// The entry of an earlier call that has given up must be committed too.
-		if err := r.Wait(ctx, n.ring.Last()); err != nil {
+		if err := r.Wait(ctx, op.ring.Last()); err != nil {
 			return cluster.SlotSet{}, err
 		}
 	}
-	signed, err := n.signed(slots)
+	signed, err := op.signed(slots)
 	if err != nil || signed.IsEmpty() {
 		return signed, err
 	}
@@ -154,14 +154,14 @@ func (n *Node) clearSigned(
 		}
 		recs = append(recs, record.NewClear(s))
 	}
-	if err := n.engine.Reserve(0); err != nil {
+	if err := op.engine.Reserve(0); err != nil {
 		return signed, kverr.Both(kverr.ErrFull, err)
 	}
 	shards := routing.ShardsOf(recs)
-	shards.Each(n.engine.Lock)
-	lsn, err := n.Requests.ApplyLocked(r, recs, nil)
-	shards.Each(n.engine.Unlock)
-	n.Requests.FaultOfStore(err)
+	shards.Each(op.engine.Lock)
+	lsn, err := op.Requests.ApplyLocked(r, recs, nil)
+	shards.Each(op.engine.Unlock)
+	op.Requests.FaultOfStore(err)
 	if err != nil {
 		return signed, err
 	}

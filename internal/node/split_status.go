@@ -25,22 +25,22 @@ func (n *Node) ShardBytes() [cluster.NumShards]int64 { return n.engine.ShardByte
 // hasSplit reports whether a group is one of the parts of a split.
 func hasSplit(g cluster.Group) bool { return g.Copies > 0 }
 
-func (n *Node) describeSplit(s *Status, g cluster.Group, r *insync.Term) {
+func (op *operator) describeSplit(s *Status, g cluster.Group, r *insync.Term) {
 	s.Splitting = cluster.SplitPlan{Slots: g.Splitting.Slots, To: slices.Clone(g.Splitting.To)}
-	s.Held = n.state.Held.Of(r).Intersect(g.Slots)
-	s.GivenAway = n.state.BarredSlots()
+	s.Held = op.state.Held.Of(r).Intersect(g.Slots)
+	s.GivenAway = op.state.BarredSlots()
 	if !hasSplit(g) || s.Holds != g.ID {
 		return
 	}
 	for range 3 { // again if shards are dropped meanwhile
-		shards := n.leftoverShards(g)
-		known := n.leftover.Load()
+		shards := op.leftoverShards(g)
+		known := op.leftover.Load()
 		if known == nil || known.shards != shards {
-			known = n.countLeftover(g, &shards)
+			known = op.countLeftover(g, &shards)
 		}
-		s.LeftoverKeys, s.Engine.Entries = known.keys, max(n.engine.Stats().Entries-known.keys, 0)
-		if known.keys == 0 || n.leftoverShards(g) == shards {
-			n.leftover.Store(known)
+		s.LeftoverKeys, s.Engine.Entries = known.keys, max(op.engine.Stats().Entries-known.keys, 0)
+		if known.keys == 0 || op.leftoverShards(g) == shards {
+			op.leftover.Store(known)
 			return
 		}
 	}
@@ -60,9 +60,9 @@ type leftoverShards [cluster.NumShards]struct {
 	changed cluster.LSN
 }
 
-func (n *Node) leftoverShards(g cluster.Group) (out leftoverShards) {
-	owned, changed := routing.NewSlotMap(g.Slots), n.engine.Changed()
-	for i, bytes := range n.engine.ShardBytes() {
+func (op *operator) leftoverShards(g cluster.Group) (out leftoverShards) {
+	owned, changed := routing.NewSlotMap(g.Slots), op.engine.Changed()
+	for i, bytes := range op.engine.ShardBytes() {
 		if bytes > 0 && owned[i] != 1<<cluster.SlotsPerShard-1 {
 			out[i].owned, out[i].bytes, out[i].changed = owned[i], bytes, changed[i]
 		}
@@ -70,11 +70,11 @@ func (n *Node) leftoverShards(g cluster.Group) (out leftoverShards) {
 	return out
 }
 
-func (n *Node) countLeftover(g cluster.Group, shards *leftoverShards) *leftover {
+func (op *operator) countLeftover(g cluster.Group, shards *leftoverShards) *leftover {
 	l := &leftover{shards: *shards}
 	for i := range shards {
 		if shards[i].bytes > 0 {
-			l.keys += int64(n.holdsIn(cluster.Shard(i).Slots().Minus(g.Slots)))
+			l.keys += int64(op.holdsIn(cluster.Shard(i).Slots().Minus(g.Slots)))
 		}
 	}
 	return l

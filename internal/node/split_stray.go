@@ -21,27 +21,27 @@ import (
 const orderNote = restoreNote - 1
 
 // stray returns why this node must not act on its membership in a view, or nil.
-func (n *Node) stray(v cluster.View) error {
-	m := n.state.Load().Machine
-	g, _, listed := routing.Membership(v, n.state.Member())
+func (op *operator) stray(v cluster.View) error {
+	m := op.state.Load().Machine
+	g, _, listed := routing.Membership(v, op.state.Member())
 	if !listed || m.Phase == replica.Installing || m.Info().Reads == replica.ReadNone {
 		return nil
 	}
-	h := n.engine.Base().History
+	h := op.engine.Base().History
 	ordered := func(o storage.Opening) bool {
 		return o.View == orderNote && o.Group == h.Group || o.View != orderNote && o.Group == g.ID
 	}
 	switch {
-	case h.Group == g.ID || h.Group.IsZero(), slices.ContainsFunc(*n.openings.Load(), ordered):
+	case h.Group == g.ID || h.Group.IsZero(), slices.ContainsFunc(*op.openings.Load(), ordered):
 		return nil
-	case !g.Continues(h.Group) && predatesRecovery(v, h) && n.engine.Stats().Entries > 0:
+	case !g.Continues(h.Group) && predatesRecovery(v, h) && op.engine.Stats().Entries > 0:
 		return fmt.Errorf("%w: this node holds data of group %s, which may have writes that a "+
 			"recovery has lost; Detach keeps the data, and Replicate or Reset drops it",
 			kverr.ErrInvalid, h.Group)
 	case v.Knows(h.Group):
 		return nil
 	case passedThrough(h, g.ID): // even without entries: the lost group may have deleted them
-	case !keepsStrays(v, h) || n.engine.Stats().Entries == 0:
+	case !keepsStrays(v, h) || op.engine.Stats().Entries == 0:
 		return nil
 	}
 	return fmt.Errorf("%w: this node holds data of group %s, of which the view knows nothing; "+
@@ -79,8 +79,8 @@ func (d *driver) standAside(v cluster.View, why error) bool {
 }
 
 // noteOrder notes that this node is ordered to follow a group, whose data may replace its own.
-func (n *Node) noteOrder(group cluster.GroupID) error {
-	h, old := n.engine.Base().History, *n.openings.Load()
+func (op *operator) noteOrder(group cluster.GroupID) error {
+	h, old := op.engine.Base().History, *op.openings.Load()
 	list := slices.DeleteFunc(slices.Clone(old),
 		func(o storage.Opening) bool { return o.View == orderNote })
 	if h.Group != group && !h.Group.IsZero() {
@@ -88,11 +88,11 @@ func (n *Node) noteOrder(group cluster.GroupID) error {
 	} else if len(list) == len(old) {
 		return nil
 	}
-	if n.disk != nil && keepsStrays(n.coord.View(), h) {
-		if err := n.disk.SetOpenings(list); err != nil {
+	if op.disk != nil && keepsStrays(op.coord.View(), h) {
+		if err := op.disk.SetOpenings(list); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
-	n.openings.Store(&list)
+	op.openings.Store(&list)
 	return nil
 }

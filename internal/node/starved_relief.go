@@ -78,7 +78,7 @@ func heirOfStarved(w *loadWatch, s *situation) (to cluster.NodeID) {
 	}
 	for _, m := range s.group.InSync() {
 		host := s.view.Hosts[m.Node.Host()]
-		if s.StandsOut(w.n.cfg.ID, m.Node) && w.n.linked(m) &&
+		if s.StandsOut(w.n.cfg.ID, m.Node) && w.n.Operator.linked(m) &&
 			!w.reign.KeepsOut(m) && !host.Draining && host.Trouble == "" &&
 			(to == "" || w.well(m.Node) && !w.well(to)) {
 			to = m.Node
@@ -90,14 +90,14 @@ func heirOfStarved(w *loadWatch, s *situation) (to cluster.NodeID) {
 // relieve hands over, unless an operator's command runs. It does not wait for the successor's key
 // index: slow scans are better than slow writes.
 func relieve(ctx context.Context, n *Node, to cluster.NodeID, delay time.Duration) {
-	done, err := n.operation("hand over")
+	done, err := n.Operator.operation("hand over")
 	if err != nil {
 		return
 	}
 	defer done()
 	n.log.Warn("this primary is starved of CPU time, it hands over",
 		"to", to, "delay", delay.Round(time.Millisecond))
-	if err := n.handOver(ctx, to); err != nil && ctx.Err() == nil {
+	if err := n.Operator.handOver(ctx, to); err != nil && ctx.Err() == nil {
 		n.log.Warn("the hand-over of a starved primary has failed", "to", to, "error", err)
 	}
 }

@@ -148,7 +148,7 @@ func (w *loadWatch) well(id cluster.NodeID) bool {
 // staying counts the hosts in the set that are not sidelined, have a link, and for which ok holds.
 func (w *loadWatch) staying(s *situation, ok func(cluster.NodeID) bool) int {
 	return insync.HostsWith(s.group, func(m cluster.MemberID) bool {
-		return ok(m.Node) && (m == w.reign.Self || !w.reign.KeepsOut(m) && w.n.linked(m))
+		return ok(m.Node) && (m == w.reign.Self || !w.reign.KeepsOut(m) && w.n.Operator.linked(m))
 	})
 }
 
@@ -194,7 +194,7 @@ func (w *loadWatch) welcome(s *situation) {
 			"member", m.Node, "cause", why)
 		delete(w.process, m)
 		// Without need, writers do not wait for a member that may be dead.
-		if kept := r.KeepsOut(m); kept && (needed || n.linked(m)) {
+		if kept := r.KeepsOut(m); kept && (needed || n.Operator.linked(m)) {
 			r.Recall(m, s.now)
 		} else if kept {
 			r.Release(m)

@@ -166,7 +166,7 @@ func (n *Node) Status() Status {
 	s.Link = n.link.Status()
 	lastReign, _ := base.History.Last()
 	s.Holds, s.HoldsEpoch = base.History.Group, lastReign.Epoch
-	n.describeSplit(&s, g, snap.Term)
+	n.Operator.describeSplit(&s, g, snap.Term)
 	s.Sync = n.receiver.Progress()
 	return s
 }

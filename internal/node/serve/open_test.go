@@ -18,13 +18,24 @@ func init() {
 		if err != nil {
 			return nil, nil, err
 		}
-		return n.Requests, controlPlane{n}, nil
+		return n.Requests, controlPlane{n.Operator, n}, nil
 	}
 }
 
-type controlPlane struct{ *node.Node }
+// commands are the methods of a node's operator that need no adapter.
+type commands interface {
+	ReleaseSlots(context.Context, cluster.SlotSet) error
+	Replicate(context.Context, cluster.NodeID, bool) error
+	Detach(context.Context) error
+	Close() error
+}
+
+type controlPlane struct {
+	commands
+	node *node.Node
+}
 
 func (c controlPlane) Assign(ctx context.Context, slots cluster.SlotSet) error {
-	_, err := c.AssignSlots(ctx, slots, "", true)
+	_, err := c.node.Operator.AssignSlots(ctx, slots, "", true)
 	return err
 }
