@@ -2,6 +2,7 @@ package memory
 
 import (
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -34,11 +35,9 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 	if e.closed.Load() {
 		return nil, storage.ErrClosed
 	}
-	if e.max > 0 {
-		if held := e.held.Load() + e.staged.Load(); !e.cfg.budget.FitsSync(held + p.Bytes) {
-			return nil, fmt.Errorf("%w: %d bytes held and %d expected do not fit into %d; "+
-				"raise MaxMemory", storage.ErrFull, held, p.Bytes, e.max)
-		}
+	if !e.roomToStage(p.Bytes) {
+		return nil, fmt.Errorf("%w: %d bytes held and %d expected do not fit into %d; "+
+			"raise MaxMemory", storage.ErrFull, e.held.Load()+e.staged.Load(), p.Bytes, e.max)
 	}
 	s := &staging{e: e, at: stage.Store{History: p.History}}
 	for i := range s.shards {
@@ -83,13 +82,24 @@ func (s *staging) Begin(
 	return nil
 }
 
+// roomToStage reports whether so many more bytes may be staged. If need be, it drops the indexes
+// of scans: a replica that kept them would stay in recovery. The caller holds no shard's lock.
+func (e *Engine) roomToStage(bytes int64) bool {
+	fits := func() bool { return e.cfg.budget.FitsSync(e.held.Load() + e.staged.Load() + bytes) }
+	if fits() {
+		return true
+	}
+	e.dropIdle(math.MaxInt64) // by then, everything is idle
+	return fits()
+}
+
 // Block implements storage.Staging. The data becomes a part of the store, so the caller must not
 // change it afterwards.
 func (s *staging) Block(shard cluster.Shard, data, token []byte) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if e := s.e; !e.cfg.budget.FitsSync(e.held.Load() + e.staged.Load() + int64(len(data))) {
+	if !s.e.roomToStage(int64(len(data))) {
 		return fmt.Errorf("%w: a block of %d bytes for shard %d; raise MaxMemory",
 			storage.ErrFull, len(data), shard)
 	}
