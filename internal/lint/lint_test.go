@@ -75,7 +75,8 @@ var lintArrows = map[string][]string{
 	"internal/storage/memory": {"cluster", "internal/keytree", "internal/record", "internal/storage",
 		"internal/storage/stage"},
 	"internal/storage/badger": {"cluster", "internal/disk", "internal/record", "internal/storage",
-		"internal/storage/stage", "internal/yield", "checkpoint"},
+		"internal/storage/badger/...", "internal/storage/stage", "internal/yield", "checkpoint"},
+	"internal/storage/badger/scancache": {"cluster", "internal/storage"},
 
 	"cluster/consensus": {"cluster", "cluster/consensus/internal/...", "internal/clock",
 		"internal/disk", "internal/names", "internal/sched", "internal/survey", "transport",

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/scancache"
 )
 
 // content is one open database, with what the engine knows about it. It is either the engine's
@@ -31,6 +32,7 @@ type content struct {
 	emptied [cluster.NumShards]atomic.Pointer[emptying] // the last emptying of each shard
 
 	index keyIndex
+	cache scancache.Cache
 
 	kept atomic.Bool // its files must stay: CURRENT may name it, and only the next Open can tell
 

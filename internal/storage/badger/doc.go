@@ -37,7 +37,7 @@
 //
 // For each shard, two indexes in memory hold a few thousand entries: those that expire first, and the oldest
 // tombstones. When an index is used up, a pass over the shard fills it again, beside the committer.
-// Scans remember ranges without live keys (gaps).
+// Scans remember ranges without live keys (gaps), and small entries (package scancache).
 //
 // # The key index
 //

@@ -73,6 +73,7 @@ func (b *batch) empty(ch *change) error {
 	b.horizons = true
 	if sh.entries+sh.tombs > 0 {
 		b.changeLeftovers()[s] = c.seq
+		c.cache.InvalidateAll(c.seq + 1)
 		c.dead.Add(sh.live)
 		c.touched = nil // a value that was read for its renewal must be looked up again
 	}

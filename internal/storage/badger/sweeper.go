@@ -9,7 +9,7 @@ import (
 const forgetEvery = 60
 
 // sweeper frees the space of long values that nobody needs any more. It also makes the engine
-// forget what it knows about keys, while none is written.
+// forget what it knows about keys, while none is written, and frees an idle scan cache.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
@@ -29,6 +29,7 @@ func (e *Engine) sweeper() {
 			continue
 		}
 		e.cur.Load().forgetGaps()
+		e.cur.Load().cache.Sweep()
 		if idle.since(e.written.Load()) {
 			e.known.forget()
 		}

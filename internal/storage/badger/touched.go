@@ -38,6 +38,7 @@ func (c *content) mayHaveChanged(key []byte) bool { return c.touched == nil || c
 
 // noteWrite notes that a key changes.
 func (c *content) noteWrite(key []byte) {
+	c.cache.Invalidate(key, c.seq+1)
 	if c.touched != nil {
 		c.touched.add(key)
 	}

@@ -1,0 +1,78 @@
+package scancache
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/hessonite/kv/internal/storage"
+)
+
+var (
+	key   = []byte("key")
+	entry = storage.Entry{Value: []byte("value"), LSN: 1 << 60, ExpiresAt: 1 << 41, Evictable: true}
+)
+
+func wantHit(t *testing.T, v View, want bool) {
+	t.Helper()
+	if e, ok := v.Get(key); ok != want || ok && !reflect.DeepEqual(e, entry) {
+		t.Fatalf("Get = %+v, %v; want a hit: %v", e, ok, want)
+	}
+}
+
+// A reader below a change may neither keep what it has read, nor see what later readers have kept.
+func TestReadersBelowAChange(t *testing.T) {
+	for name, change := range map[string]func(*Cache){
+		"before the first scan": func(c *Cache) { c.Invalidate(key, 2) },
+		"of the key":            func(c *Cache) { c.At(1).Put(key, &entry); c.Invalidate(key, 2) },
+		"of all keys":           func(c *Cache) { c.At(1).Put(key, &entry); c.InvalidateAll(2) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var c Cache
+			change(&c)
+			c.At(1).Put(key, &entry)
+			wantHit(t, c.At(2), false)
+			c.At(2).Put(key, &entry)
+			wantHit(t, c.At(1), false)
+			wantHit(t, c.At(3), true)
+		})
+	}
+}
+
+func TestSweepFreesAnIdleCache(t *testing.T) {
+	var c Cache
+	c.At(1).Put(key, &entry)
+	c.Sweep()
+	wantHit(t, c.At(1), true)
+	c.Sweep()
+	c.Sweep()
+	if c.Invalidate(key, 2); c.table.Load() != nil {
+		t.Error("an idle cache keeps its memory")
+	}
+}
+
+func TestPartIsBounded(t *testing.T) {
+	for _, size := range []int{0, 100, maxEntry - 8} {
+		var p part
+		const n = 3 * maxKeys
+		value := func(i uint32) []byte { return bytes.Repeat([]byte{byte(i)}, size) }
+		for i := range uint32(n) {
+			p.put(i, fmt.Append(nil, i), &storage.Entry{Value: value(i)}, 1)
+		}
+		for i := range uint32(n) {
+			e, ok := p.get(i, fmt.Append(nil, i), 1)
+			if ok && (e.Value == nil || !bytes.Equal(e.Value, value(i))) || !ok && i == n-1 {
+				t.Fatalf("entry %d of %d bytes: %+v, %v", i, size, e, ok)
+			}
+		}
+		if _, ok := p.get(n-1, key, 1); ok {
+			t.Error("found another key with the same hash")
+		}
+		for _, c := range p.chunks {
+			if cap(c) > chunkSize || len(p.index) > maxKeys {
+				t.Fatalf("a chunk of %d bytes, and %d keys", cap(c), len(p.index))
+			}
+		}
+	}
+}
