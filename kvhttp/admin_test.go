@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvhttp/internal/orders"
 )
 
 func adminNode(t *testing.T) *kv.Node {
@@ -59,7 +60,7 @@ func TestAdminAdmitsOnlyOperators(t *testing.T) {
 			&tls.ConnectionState{PeerCertificates: chain("ops")}, false},
 	} {
 		h := Admin(n, c.options)
-		for route := range h.(*adminHandler).routes() {
+		for route := range h.(*orders.Handler).Routes() {
 			method, path, _ := strings.Cut(route, " ")
 			w, r := httptest.NewRecorder(), httptest.NewRequest(method, admin.Prefix+path, nil)
 			r.Header.Set("Authorization", "Bearer "+c.token)

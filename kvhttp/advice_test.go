@@ -8,6 +8,9 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -60,32 +63,34 @@ func TestAdvice(t *testing.T) {
 	for _, c := range []struct {
 		state         replica.State
 		changes       string
-		verdict       Verdict
+		verdict       report.Verdict
 		says, command string
 	}{
-		{primary, "alone", VerdictWatch, "has no replica", "kvctl replicate NODE n2"},
-		{primary, "alone hosted", VerdictWatch, "another host", "kvctl plan"},
-		{primary, "alone one-copy", VerdictWatch, "more copies", "kvctl copies 2"},
-		{primary, "alone standalone", VerdictOK, "keep backups", ""},
-		{primary, "alone odd-name", VerdictWatch, "", "kvctl replicate -- NODE '-a; b'"},
-		{primary, "first-sync", VerdictBusy, "first copy to n1", ""},
-		{primary, "first-sync unlinked", VerdictWatch, "no replica is in sync", "kvctl status"},
-		{primary, "first-sync needs-3", VerdictWatch, "refuses writes", ""},
-		{primary, "needs-3", VerdictAct, "Writesrefused", "kvctl replicate NODE n2"},
-		{primary, "disk-low", VerdictWatch, "only 900 MiB left", ""},
-		{primary, "disk-full", VerdictAct, "Writesrefused", ""},
-		{follows, "disk-full", VerdictAct, "about to fail", ""},
-		{outside, "forgotten", VerdictWatch, "was forgotten", "kvctl replicate n2 n1"},
-		{outside, "forgotten hosted spare", VerdictOK, "gives its host a copy", "kvctl plan"},
-		{outside, "new", VerdictWatch, "only if the cluster is new", "kvctl join n2 GROUP"},
-		{outside, "new forgotten", VerdictWatch, "the right cluster", "kvctl status"},
-		{replica.Failed, "", VerdictAct, "Keep its data", ""},
-		{follows, "all-vote", VerdictOK, "3 of 3 vote leader: n1", ""},
-		{follows, "two-vote", VerdictWatch, "Only 2 of 3 voters", "kvctl status"},
-		{follows, "election", VerdictWatch, "have no leader", "kvctl status"},
-		{follows, "no-quorum", VerdictAct, "no quorum", "kvctl status"},
-		{follows, "lost", VerdictAct, "lost its majority", "kvctl status"},
-		{replica.Closed, "no-quorum", VerdictAct, "is closed", ""},
+		{primary, "alone", report.VerdictWatch, "has no replica", "kvctl replicate NODE n2"},
+		{primary, "alone hosted", report.VerdictWatch, "another host", "kvctl plan"},
+		{primary, "alone one-copy", report.VerdictWatch, "more copies", "kvctl copies 2"},
+		{primary, "alone standalone", report.VerdictOK, "keep backups", ""},
+		{primary, "alone odd-name", report.VerdictWatch, "", "kvctl replicate -- NODE '-a; b'"},
+		{primary, "first-sync", report.VerdictBusy, "first copy to n1", ""},
+		{primary, "first-sync unlinked", report.VerdictWatch, "no replica is in sync",
+			"kvctl status"},
+		{primary, "first-sync needs-3", report.VerdictWatch, "refuses writes", ""},
+		{primary, "needs-3", report.VerdictAct, "Writesrefused", "kvctl replicate NODE n2"},
+		{primary, "disk-low", report.VerdictWatch, "only 900 MiB left", ""},
+		{primary, "disk-full", report.VerdictAct, "Writesrefused", ""},
+		{follows, "disk-full", report.VerdictAct, "about to fail", ""},
+		{outside, "forgotten", report.VerdictWatch, "was forgotten", "kvctl replicate n2 n1"},
+		{outside, "forgotten hosted spare", report.VerdictOK, "gives its host a copy",
+			"kvctl plan"},
+		{outside, "new", report.VerdictWatch, "only if the cluster is new", "kvctl join n2 GROUP"},
+		{outside, "new forgotten", report.VerdictWatch, "the right cluster", "kvctl status"},
+		{replica.Failed, "", report.VerdictAct, "Keep its data", ""},
+		{follows, "all-vote", report.VerdictOK, "3 of 3 vote leader: n1", ""},
+		{follows, "two-vote", report.VerdictWatch, "Only 2 of 3 voters", "kvctl status"},
+		{follows, "election", report.VerdictWatch, "have no leader", "kvctl status"},
+		{follows, "no-quorum", report.VerdictAct, "no quorum", "kvctl status"},
+		{follows, "lost", report.VerdictAct, "lost its majority", "kvctl status"},
+		{replica.Closed, "no-quorum", report.VerdictAct, "is closed", ""},
 	} {
 		t.Run(c.state.String()+" "+c.changes, func(t *testing.T) {
 			n := in(replica.Row{State: c.state})
@@ -108,7 +113,7 @@ func TestAdviceNamesNoGoCall(t *testing.T) {
 		for name, change := range adviceChanges {
 			n := in(row)
 			change(n)
-			if s := summarize(n.picture()); call.MatchString(s.Text + " " + s.Advice) {
+			if s := diagnose.Summarize(n.picture()); call.MatchString(s.Text + " " + s.Advice) {
 				t.Errorf("%v, %s: %+v", row, name, s)
 			}
 		}
@@ -139,7 +144,7 @@ func TestBytesHaveUnits(t *testing.T) {
 		n := in(replica.Row{State: replica.Failed})
 		n.s.Reason = errors.New(text)
 		if !strings.Contains(pageWords(t, n, "/"), want) {
-			t.Errorf("%q is shown as %q", text, readable(text))
+			t.Errorf("%q is shown as %q", text, words.WithUnits(text))
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -11,7 +13,8 @@ import (
 func TestFullDisk(t *testing.T) {
 	f := in(replica.Row{State: replica.Primary})
 	f.s.DiskFree, f.s.DiskBytes, f.s.DiskFull = 400<<20, 7<<30, true
-	if s := summarize(f.picture()); s.Verdict != VerdictAct || !strings.Contains(s.Text, "disk") {
+	if s := diagnose.Summarize(f.picture()); s.Verdict != report.VerdictAct ||
+		!strings.Contains(s.Text, "disk") {
 		t.Errorf("%+v", s)
 	}
 }

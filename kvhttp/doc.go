@@ -29,6 +29,9 @@
 // the node will answer a request that is sent to it now, by itself or by forwarding. The body of
 // both is a [HealthReport].
 //
+// The types of the reports are aliases. Package [github.com/hessonite/kv/kvhttp/report] describes
+// their fields.
+//
 // Both handlers only read. They answer GET and HEAD, and reply 405 to any other method. They show
 // no keys and no values. But they show IDs and addresses of nodes, and texts of errors, which may
 // contain paths: serve them to operators, not to the world. They can be mounted below any prefix,

@@ -11,6 +11,8 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -23,7 +25,7 @@ type fake struct {
 
 	minInSync int
 	quorum    *cluster.Quorum
-	found     ClusterReport
+	found     report.ClusterReport
 	others    []subject
 }
 
@@ -80,13 +82,14 @@ func in(row replica.Row) *fake {
 	return f
 }
 
-func (f *fake) picture() picture {
-	return picture{s: f.s, v: f.v, now: testTime, minInSync: f.minInSync, quorum: f.quorum}
+func (f *fake) picture() diagnose.Snapshot {
+	return diagnose.Snapshot{Status: f.s, View: f.v, Now: testTime, MinInSync: f.minInSync,
+		Quorum: f.quorum}
 }
 
-func (f *fake) examine(context.Context) picture               { return f.picture() }
-func (f *fake) survey(context.Context) (ClusterReport, error) { return f.found, nil }
-func (f *fake) siblings() []subject                           { return f.others }
+func (f *fake) examine(context.Context) diagnose.Snapshot            { return f.picture() }
+func (f *fake) survey(context.Context) (report.ClusterReport, error) { return f.found, nil }
+func (f *fake) siblings() []subject                                  { return f.others }
 
 // get asks a handler, and wants an answer of that code.
 func get(t *testing.T, h http.Handler, url string, code int) *httptest.ResponseRecorder {

@@ -6,6 +6,9 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/internal/reply"
+	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -52,7 +55,9 @@ func Require(check func() error) HealthOption {
 // Without it, the supervisor restarts the process, which opens the node again. That ends most
 // faults of a disk that has been repaired, or has room again. With it, the restart is left to the
 // operator, and the rest of the process lives on.
-func KeepFailed() HealthOption { return healthOption(func(h *healthHandler) { h.keepFailed = true }) }
+func KeepFailed() HealthOption {
+	return healthOption(func(h *healthHandler) { h.keepFailed = true })
+}
 
 // Health returns the handler of two probes, livez and readyz. The last part of the path tells them
 // apart. They answer 200 or 503, with a HealthReport.
@@ -77,14 +82,14 @@ func KeepFailed() HealthOption { return healthOption(func(h *healthHandler) { h.
 func Health(n *kv.Node, opts ...HealthOption) http.Handler { return newHealth(n, opts...) }
 
 type healthHandler struct {
-	node       source
+	node       diagnose.Node
 	leading    bool
 	inStep     bool
 	keepFailed bool
 	checks     []func() error
 }
 
-func newHealth(n source, opts ...HealthOption) *healthHandler {
+func newHealth(n diagnose.Node, opts ...HealthOption) *healthHandler {
 	h := &healthHandler{node: n}
 	for _, o := range opts {
 		o.applyHealth(h)
@@ -96,7 +101,7 @@ func (h *healthHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !readOnly(w, r) {
 		return
 	}
-	var judge func(picture) (bool, string)
+	var judge func(diagnose.Snapshot) (bool, string)
 	switch path.Base(r.URL.Path) {
 	case "livez":
 		judge = h.live
@@ -106,23 +111,24 @@ func (h *healthHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "only livez and readyz are served here", http.StatusNotFound)
 		return
 	}
-	p := take(h.node)
+	p := diagnose.TakeSnapshot(h.node)
 	ok, reason := judge(p)
 	code := http.StatusOK
 	if !ok {
 		code = http.StatusServiceUnavailable
 	}
-	last := p.s.Reason
+	last := p.Status.Reason
 	if last == nil {
-		last = p.s.Sync.Err
+		last = p.Status.Sync.Err
 	}
-	sendJSON(w, r, code, HealthReport{OK: ok, Reason: reason, ID: p.s.ID,
-		State: p.s.State.String(), Phase: p.s.Phase.String(), Role: p.s.Role.String(),
-		CanRead: p.s.CanRead, CanWrite: p.s.CanWrite, Error: text(last)})
+	reply.JSON(w, r, code, HealthReport{OK: ok, Reason: reason, ID: p.Status.ID,
+		State: p.Status.State.String(), Phase: p.Status.Phase.String(),
+		Role:    p.Status.Role.String(),
+		CanRead: p.Status.CanRead, CanWrite: p.Status.CanWrite, Error: words.OfError(last)})
 }
 
-func (h *healthHandler) live(p picture) (bool, string) {
-	switch p.s.State {
+func (h *healthHandler) live(p diagnose.Snapshot) (bool, string) {
+	switch p.Status.State {
 	case replica.Closed:
 		return false, "the node is closed"
 	case replica.Failed:
@@ -131,17 +137,17 @@ func (h *healthHandler) live(p picture) (bool, string) {
 	return true, "the node runs"
 }
 
-func (h *healthHandler) ready(p picture) (bool, string) {
+func (h *healthHandler) ready(p diagnose.Snapshot) (bool, string) {
 	for _, check := range h.checks {
 		if err := check(); err != nil {
-			return false, text(err)
+			return false, words.OfError(err)
 		}
 	}
 	if ok, why := answers(p); !ok {
 		return false, why
-	} else if h.leading && !(p.s.CanRead && p.s.CanWrite) {
+	} else if h.leading && !(p.Status.CanRead && p.Status.CanWrite) {
 		return false, "the node does not serve its slots itself"
-	} else if h.inStep && !p.s.CanRead && p.s.State != replica.Following {
+	} else if h.inStep && !p.Status.CanRead && p.Status.State != replica.Following {
 		return false, "the node's own data is not known to be fresh"
 	} else {
 		return true, why
@@ -150,12 +156,12 @@ func (h *healthHandler) ready(p picture) (bool, string) {
 
 // answers reports whether the node can be expected to answer a request that is sent to it now, and
 // why.
-func answers(p picture) (bool, string) {
-	s := p.s
+func answers(p diagnose.Snapshot) (bool, string) {
+	s := p.Status
 	switch s.State {
 	case replica.Primary:
 		if s.Slots == 0 {
-			return forwards(p.v), "its group holds no slots: it can only forward"
+			return diagnose.Forwards(p.View), "its group holds no slots: it can only forward"
 		}
 		if !s.CanRead || !s.CanWrite {
 			return false, "the primary's lease is running out"
@@ -167,17 +173,17 @@ func answers(p picture) (bool, string) {
 		if s.Primary == "" {
 			return false, "its group has no primary"
 		}
-		return true, "it forwards to its primary, " + apart(s.Primary)
+		return true, "it forwards to its primary, " + words.IsolatedName(s.Primary)
 	case replica.Unassigned:
-		if _, listed := p.v.Nodes[cluster.NodeID(s.ID)]; !listed {
+		if _, listed := p.View.Nodes[cluster.NodeID(s.ID)]; !listed {
 			return false, "the cluster does not know the node yet"
 		}
-		for _, g := range p.v.Groups {
+		for _, g := range p.View.Groups {
 			if string(g.Primary.Node) == s.ID {
 				return false, "it is named primary, but does not lead yet"
 			}
 		}
-		if !forwards(p.v) {
+		if !diagnose.Forwards(p.View) {
 			return false, "no group that has a primary holds slots"
 		}
 		return true, "it has no group, and forwards"

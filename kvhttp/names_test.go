@@ -2,12 +2,12 @@ package kvhttp
 
 import (
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -24,25 +24,22 @@ func TestNamesStandApart(t *testing.T) {
 		f.s.Primary = id
 		g := f.v.Groups[testGroup]
 		g.Primary.Node, g.Members[0].Node = cluster.NodeID(id), cluster.NodeID(id)
-		slices.SortFunc(g.Members, func(a, b cluster.Member) int { return strings.Compare(string(a.Node), string(b.Node)) })
+		slices.SortFunc(g.Members, func(a,
+			b cluster.Member) int {
+			return strings.Compare(string(a.Node), string(b.Node))
+		})
 		f.v.Groups[testGroup] = g
 		body := get(t, newStatus(f), "/", http.StatusOK).Body.String()
-		if n := strings.Count(body, want.page); n < 2 || strings.Count(body, ">"+id+"<") != strings.Count(body, "<bdi>"+id+"</bdi>") {
+		if n := strings.Count(body, want.page); n < 2 ||
+			strings.Count(body, ">"+id+"<") != strings.Count(body, "<bdi>"+id+"</bdi>") {
 			t.Errorf("%q: the page shows %q %d times", id, want.page, n)
 		}
-		if got := summarize(f.picture()).Text; !strings.HasSuffix(got, want.text) {
+		if got := diagnose.Summarize(f.picture()).Text; !strings.HasSuffix(got, want.text) {
 			t.Errorf("%q: %q, want %q at its end", id, got, want.text)
 		}
-		if _, why := answers(f.picture()); !strings.HasSuffix(why, strings.TrimSuffix(strings.TrimPrefix(want.text, "its"), ".")) {
+		if _, why := answers(f.picture()); !strings.HasSuffix(why,
+			strings.TrimSuffix(strings.TrimPrefix(want.text, "its"), ".")) {
 			t.Errorf("%q: %q", id, why)
 		}
-	}
-}
-
-func TestJSONEscapesWhatATerminalObeys(t *testing.T) {
-	w := httptest.NewRecorder()
-	sendJSON(w, httptest.NewRequest("GET", "/", nil), 200, "a\u202e\u009bé")
-	if got := w.Body.String(); got != `"a\u202e\u009bé"`+"\n" {
-		t.Errorf("got %+q", got)
 	}
 }

@@ -12,13 +12,14 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
-func fetch(t *testing.T, h http.Handler) Report {
+func fetch(t *testing.T, h http.Handler) report.Report {
 	t.Helper()
-	var r Report
+	var r report.Report
 	if err := json.Unmarshal(get(t, h, "/status.json", 200).Body.Bytes(), &r); err != nil {
 		t.Fatal(err)
 	}
@@ -44,15 +45,18 @@ func TestTransitionsOfARealNode(t *testing.T) {
 		c.WaitState(1, replica.Stale)
 		synctest.Wait()
 		r := fetch(t, h)
-		if r.Summary.Verdict != VerdictWatch || !strings.Contains(r.Summary.Text, "n1") || r.Link == nil || r.Link.Up || r.Link.DownSince == nil || r.Sync == nil {
+		if r.Summary.Verdict != report.VerdictWatch || !strings.Contains(r.Summary.Text, "n1") ||
+			r.Link == nil || r.Link.Up || r.Link.DownSince == nil || r.Sync == nil {
 			t.Errorf("%+v, link %+v, sync %+v", r.Summary, r.Link, r.Sync)
 		}
 		last := r.Transitions[0]
-		if last.From != "Following" || last.To != "Stale" || last.Event != "LinkLost" || last.Cause == "" || last.At.IsZero() {
+		if last.From != "Following" || last.To != "Stale" || last.Event != "LinkLost" ||
+			last.Cause == "" || last.At.IsZero() {
 			t.Errorf("the last transition: %+v", last)
 		}
 		for i := 1; i < len(r.Transitions); i++ {
-			if a, b := r.Transitions[i], r.Transitions[i-1]; a.To != b.From || a.ToPhase != b.FromPhase {
+			if a, b := r.Transitions[i], r.Transitions[i-1]; a.To != b.From ||
+				a.ToPhase != b.FromPhase {
 				t.Errorf("%+v does not follow %+v", b, a)
 			}
 		}
@@ -113,7 +117,8 @@ func TestNothingIsLeftAfterClose(t *testing.T) {
 // While a sync runs, what the page shows is what the node counts: never back, and 100 at the end.
 func TestProgressOfARealSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := kvtest.NewCluster(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) { o.SyncBytesPerSecond = 1 << 20 }))
+		c := kvtest.NewCluster(t, 2,
+			kvtest.WithOptions(func(_ int, o *kv.Options) { o.SyncBytesPerSecond = 1 << 20 }))
 		ctx, cancel := c.Context()
 		defer cancel()
 		if _, err := c.Node(0).AssignSlots(ctx, cluster.AllSlots()); err != nil {
@@ -147,12 +152,14 @@ func TestProgressOfARealSync(t *testing.T) {
 			if last = r.Sync.Percent; last > 0 && last < 100 {
 				between++
 			}
-			if r.Sync.LeftSeconds >= 0 && r.Sync.BytesPerSecond > 500<<10 && r.Sync.BytesPerSecond < 2<<20 {
+			if r.Sync.LeftSeconds >= 0 && r.Sync.BytesPerSecond > 500<<10 &&
+				r.Sync.BytesPerSecond < 2<<20 {
 				known++
 			}
 		}
 		if between < 20 || known < 20 {
-			t.Errorf("seen between 0 and 100 %d times, with rate and time left %d times", between, known)
+			t.Errorf("seen between 0 and 100 %d times, with rate and time left %d times", between,
+				known)
 		}
 	})
 }

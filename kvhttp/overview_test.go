@@ -2,12 +2,12 @@ package kvhttp
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -25,7 +25,7 @@ func TestOverviewIsServedBesideTheNode(t *testing.T) {
 				t.Errorf("%s has no link to %s", url, link)
 			}
 		}
-		var r ClusterReport
+		var r report.ClusterReport
 		err := json.Unmarshal(get(t, h, "/kv/cluster.json", 200).Body.Bytes(), &r)
 		if err != nil || r.By != "n1" || !r.Healthy {
 			t.Errorf("%v: %+v", err, r)
@@ -41,28 +41,12 @@ func TestOverviewIsServedBesideTheNode(t *testing.T) {
 	}
 }
 
-func TestOverviewLinks(t *testing.T) {
-	o := overview{Report: ClusterReport{By: "a", Placement: &PlacementReport{}}}
-	for _, c := range []struct{ id, url, want string }{
-		{"a", "http://a/s/", "./"},
-		{"a#2", "", "./?node=a%232"},
-		{"b", "https://b/s/", "https://b/s/"},
-		{"b#3", "http://[::1]:80/s/?x=1", "http://[::1]:80/s/?node=b%233&x=1"},
-		{"b#3", "", ""},
-		{"b", "javascript:alert(1)", ""},
-	} {
-		if got := o.link(ClusterNode{ID: c.id, Host: c.id[:1], URL: c.url}); got != c.want {
-			t.Errorf("%+v: %q", c, got)
-		}
-	}
-}
-
 func TestOverviewRemembersTheLinkOfASilentNode(t *testing.T) {
 	n := &fake{}
 	h := newStatus(n)
-	for _, b := range []ClusterNode{{Answers: true, URL: "http://b/"}, {}, {}} {
+	for _, b := range []report.ClusterNode{{Answers: true, URL: "http://b/"}, {}, {}} {
 		b.ID, b.Host = "b", "b"
-		n.found.Nodes = []ClusterNode{b}
+		n.found.Nodes = []report.ClusterNode{b}
 		if !strings.Contains(get(t, h, "/cluster", 200).Body.String(), `href="http://b/"`) {
 			t.Errorf("no link to %+v", b)
 		}
@@ -71,36 +55,22 @@ func TestOverviewRemembersTheLinkOfASilentNode(t *testing.T) {
 
 func TestOverviewKeepsTextAsText(t *testing.T) {
 	const x = `'"><img src=x><script>1</script>`
-	n := &fake{found: ClusterReport{Cluster: x, By: x, Text: x + "\u202e\x1b",
-		Problems:  []Problem{{Text: x, Remedy: x, Command: x}},
-		Groups:    []ClusterGroup{{ID: x, Name: x, Members: []string{x}}},
-		Nodes:     []ClusterNode{{ID: x, Addr: x, Text: x, Error: x}, {URL: "http://b/" + x}},
-		Quorum:    &ClusterQuorum{Leader: x, Voters: []ClusterVoter{{ID: x, Addr: x, Error: x}}},
-		Work:      []ClusterWork{{Text: x}},
-		Events:    []ClusterEvent{{Text: x, Group: x}},
-		Placement: &PlacementReport{Hosts: []HostReport{{ID: x, Zone: x, Trouble: x}}},
+	n := &fake{found: report.ClusterReport{Cluster: x, By: x, Text: x + "\u202e\x1b",
+		Problems: []report.Problem{{Text: x, Remedy: x, Command: x}},
+		Groups:   []report.ClusterGroup{{ID: x, Name: x, Members: []string{x}}},
+		Nodes: []report.ClusterNode{{ID: x, Addr: x, Text: x, Error: x},
+			{URL: "http://b/" + x}},
+		Quorum: &report.ClusterQuorum{Leader: x,
+			Voters: []report.ClusterVoter{{ID: x, Addr: x, Error: x}}},
+		Work:   []report.ClusterWork{{Text: x}},
+		Events: []report.ClusterEvent{{Text: x, Group: x}},
+		Placement: &report.PlacementReport{Hosts: []report.HostReport{{ID: x, Zone: x,
+			Trouble: x}}},
 	}}
 	html := get(t, newStatus(n), "/cluster", 200).Body.String()
 	if strings.Count(html, "<script") != 1 || strings.Contains(html, "<img") ||
 		strings.ContainsAny(html, "\u202e\x1b") || strings.Count(wellFormed(t, html), x) < 20 {
 		t.Error(html)
-	}
-}
-
-func TestOverviewShowsTheWorstFirst(t *testing.T) {
-	n := &fake{}
-	for i := 1000; i > 0; i-- {
-		id := fmt.Sprint("kv-", i)
-		n.found.Nodes = append(n.found.Nodes, ClusterNode{ID: id, Host: id, Verdict: VerdictOK})
-	}
-	n.found.Nodes[1].Verdict = VerdictAct
-	for i, want := range []string{"kv-999", "kv-1", "kv-2"} {
-		if got := makeOverview(n.found).Nodes.First[i].ID; got != want {
-			t.Errorf("row %d is %s, not %s", i, got, want)
-		}
-	}
-	if !strings.Contains(pageWords(t, n, "/cluster"), "500 more are in cluster.json") {
-		t.Error("the page is not bounded")
 	}
 }
 

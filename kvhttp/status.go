@@ -1,15 +1,15 @@
 package kvhttp
 
 import (
-	"encoding/json"
 	"net/http"
 	"net/url"
 	"path"
-	"strconv"
 	"strings"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/internal/pages"
+	"github.com/hessonite/kv/kvhttp/internal/reply"
 )
 
 // Status returns the handler of a node's status page. Beside that page it serves status.json, and
@@ -24,12 +24,11 @@ func Status(n *kv.Node) http.Handler { return newStatus(liveNode{n}) }
 type statusHandler struct {
 	own      watched
 	siblings siblings
-	urls     overviewURLs
-	pages    *pages
+	renderer *pages.Renderer
 }
 
 func newStatus(n subject) *statusHandler {
-	return &statusHandler{own: watchNode(n), pages: parsePages(),
+	return &statusHandler{own: watchNode(n), renderer: pages.NewRenderer(),
 		siblings: siblings{known: map[subject]watched{}}}
 }
 
@@ -40,7 +39,7 @@ func (h *statusHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "" && lastOf(r.RequestURI) != "" {
 		// StripPrefix has removed the whole path, and the request lacks the slash that relative
 		// links need. The dot keeps a colon in the name from making it a scheme.
-		query := siblingQuery(r.URL.Query().Get("node"))
+		query := pages.NodeQuery(r.URL.Query().Get("node"))
 		w.Header().Set("Location", "./"+lastOf(r.RequestURI)+"/"+query)
 		w.WriteHeader(http.StatusMovedPermanently)
 		return
@@ -66,12 +65,10 @@ func (h *statusHandler) serveNode(w http.ResponseWriter, r *http.Request, asJSON
 	}
 	seen := n.examine(r.Context())
 	if asJSON {
-		sendJSON(w, r, http.StatusOK, report(seen, n.history))
+		reply.JSON(w, r, http.StatusOK, diagnose.Report(seen, n.history))
 		return
 	}
-	p := makePage(seen, n.history)
-	p.Frame.Sibling = id
-	h.pages.send(w, r, http.StatusOK, "node.html", p)
+	h.renderer.Node(w, r, seen, n.history, id)
 }
 
 func (h *statusHandler) serveOverview(w http.ResponseWriter, r *http.Request, asJSON bool) {
@@ -81,13 +78,11 @@ func (h *statusHandler) serveOverview(w http.ResponseWriter, r *http.Request, as
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	case err != nil:
 		// The page refreshes, so it shows the cluster as soon as the service is back.
-		h.pages.send(w, r, http.StatusServiceUnavailable, "unavailable",
-			overviewWithout(take(h.own), err))
+		h.renderer.Unavailable(w, r, diagnose.TakeSnapshot(h.own), err)
 	case asJSON:
-		sendJSON(w, r, http.StatusOK, found)
+		reply.JSON(w, r, http.StatusOK, found)
 	default:
-		h.urls.complete(found.Nodes)
-		h.pages.send(w, r, http.StatusOK, "cluster.html", makeOverview(found))
+		h.renderer.Cluster(w, r, found)
 	}
 }
 
@@ -115,22 +110,4 @@ func readOnly(w http.ResponseWriter, r *http.Request) bool {
 	head.Set("Allow", "GET, HEAD")
 	http.Error(w, "only GET and HEAD", http.StatusMethodNotAllowed)
 	return false
-}
-
-func sendJSON(w http.ResponseWriter, r *http.Request, code int, v any) {
-	b, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	send(w, r, code, "application/json; charset=utf-8", append(names.EscapeJSON(b), '\n'))
-}
-
-func send(w http.ResponseWriter, r *http.Request, code int, kind string, body []byte) {
-	w.Header().Set("Content-Type", kind)
-	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // HEAD needs it too
-	w.WriteHeader(code)
-	if r.Method != http.MethodHead {
-		_, _ = w.Write(body) // the client may be gone
-	}
 }

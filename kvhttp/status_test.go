@@ -1,6 +1,8 @@
 package kvhttp
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"encoding/xml"
 	"errors"
@@ -18,6 +20,8 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -109,9 +113,11 @@ func TestPolicyFitsThePage(t *testing.T) {
 			t.Fatalf("%d of <%s>", len(parts)-1, tag)
 		}
 		text, _, _ := strings.Cut(parts[1], "</"+tag+">")
-		if len(text) < 500 || !strings.Contains(policy, tag+"-src "+source256(text)+";") {
+		sum := sha256.Sum256([]byte(text))
+		hash := "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
+		if len(text) < 500 || !strings.Contains(policy, tag+"-src "+hash+";") {
 			t.Errorf("<%s> of %d bytes has the hash %s, and the policy is %s", tag, len(text),
-				source256(text), policy)
+				hash, policy)
 		}
 	}
 	if !strings.HasPrefix(policy, "default-src 'none';") || strings.Contains(policy, "unsafe") {
@@ -166,13 +172,13 @@ func TestEveryState(t *testing.T) {
 			if (row.Phase != replica.NoPhase) != (len(m) == 1 && m[0][1] == row.Phase.String()) {
 				t.Errorf("phases lit: %v", m)
 			}
-			s := summarize(n.picture())
+			s := diagnose.Summarize(n.picture())
 			texts[s.Text+string(s.Verdict)] = true
 			if !strings.HasPrefix(s.Text, "n2 ") || !strings.Contains(text, s.Text) ||
 				!strings.Contains(text, s.Advice) || s.Advice == "" {
 				t.Errorf("%+v", s)
 			}
-			if (s.Verdict == VerdictOK) != (s.Heals == HealsNothing) {
+			if (s.Verdict == report.VerdictOK) != (s.Heals == report.HealsNothing) {
 				t.Errorf("a node that is %s heals %q", s.Verdict, s.Heals)
 			}
 			if strings.Contains(text, "%!") || strings.Contains(text, "<nil>") ||
@@ -183,7 +189,7 @@ func TestEveryState(t *testing.T) {
 			if bar != (row.Phase != replica.NoPhase) {
 				t.Errorf("a progress bar is %v", bar)
 			}
-			var r Report
+			var r report.Report
 			if err := json.Unmarshal(get(t, h, "/status.json", 200).Body.Bytes(), &r); err != nil ||
 				r.State.State != row.State.String() || r.Summary != s {
 				t.Errorf("%v: %+v", err, r.State)
@@ -253,19 +259,19 @@ func TestJSONIsAsPromised(t *testing.T) {
 		StoreID: cluster.StoreID{3}, Lag: 42})
 	blank.v = cluster.View{}
 	for name, n := range map[string]*fake{"syncing": syncing, "leading": leading, "blank": blank} {
-		h := &history{since: testTime.Add(-time.Hour)}
+		h := &diagnose.History{Since: testTime.Add(-time.Hour)}
 		if name == "syncing" {
-			h.add(replica.Transition{From: replica.Machine{State: replica.Unassigned},
+			h.Add(replica.Transition{From: replica.Machine{State: replica.Unassigned},
 				To: replica.Machine{State: replica.Joining, Phase: replica.Connecting, Attempt: 3,
 					Epoch: 3},
 				Event: replica.Event{Kind: replica.Follow}, At: testTime.Add(-2 * time.Second)})
-			h.add(replica.Transition{From: replica.Machine{State: replica.Joining,
+			h.Add(replica.Transition{From: replica.Machine{State: replica.Joining,
 				Phase: replica.Connecting}, To: replica.Machine{State: replica.Joining,
 				Phase: replica.Waiting, Attempt: 3, Epoch: 3},
 				Event: replica.Event{Kind: replica.AttemptFailed}, Cause: errPlain,
 				At: testTime.Add(-time.Second), Dropped: 2})
 		}
-		b, err := json.MarshalIndent(report(n.picture(), h), "", "  ")
+		b, err := json.MarshalIndent(diagnose.Report(n.picture(), h), "", "  ")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -298,7 +304,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 			visit(f.Type)
 		}
 	}
-	visit(reflect.TypeFor[Report]())
+	visit(reflect.TypeFor[report.Report]())
 	visit(reflect.TypeFor[HealthReport]())
 	if count < 80 {
 		t.Errorf("only %d fields", count)
@@ -350,48 +356,19 @@ func TestManyNodes(t *testing.T) {
 		!strings.Contains(html, "902 more") {
 		t.Errorf("%d bytes", len(html))
 	}
-	var r Report
+	var r report.Report
 	if err := json.Unmarshal(get(t, h, "/status.json", 200).Body.Bytes(), &r); err != nil ||
 		len(r.View.Nodes) != 1003 {
 		t.Errorf("%v, %d nodes", err, len(r.View.Nodes))
 	}
 }
 
-// Slots that are scattered make a bar of bounded length.
-func TestSlotBar(t *testing.T) {
-	got := spans(cluster.Slots(5, 9).Union(cluster.Slots(100, 100)))
-	if !slices.Equal(got, []slotSpan{{5, 5}, {100, 1}}) {
-		t.Errorf("%v", got)
-	}
-	var odd cluster.SlotSet
-	for i := range cluster.Slot(500) {
-		odd = odd.Union(cluster.Slots(2*i+1, 2*i+1))
-	}
-	odd = odd.Union(cluster.Slots(16383, 16383))
-	if got := spans(odd); !slices.Equal(got, []slotSpan{{0, 1024}, {16320, 64}}) {
-		t.Errorf("%v", got)
-	}
-	if got := spans(cluster.SlotSet{}); len(got) != 0 {
-		t.Errorf("%v", got)
-	}
-}
-
-func TestHistoryIsBounded(t *testing.T) {
-	h := &history{}
-	for i := range 3 * historyLength {
-		tr := replica.Transition{To: replica.Machine{Attempt: replica.Attempt(i)}}
-		if i == 10 {
-			tr.Dropped = 5
-		}
-		h.add(tr)
-	}
-	list, gone := h.last()
-	if len(list) != historyLength || cap(h.list) > 2*historyLength || gone != 2*historyLength+5 ||
-		list[0].To.Attempt != 3*historyLength-1 {
-		t.Errorf("%d in the list, %d gone, the newest is %v", len(list), gone, list[0].To)
-	}
-	if !slices.IsSortedFunc(list,
-		func(a, b replica.Transition) int { return int(b.To.Attempt) - int(a.To.Attempt) }) {
-		t.Error("not the newest first")
-	}
+// The drawing as a whole is looked at when it changes.
+func TestDiagramIsAsItWasLookedAt(t *testing.T) {
+	html := get(t, newStatus(in(replica.Row{State: replica.Resyncing, Phase: replica.CatchingUp})),
+		"/", 200).Body.String()
+	_, rest, _ := strings.Cut(html, `<svg class="machine"`)
+	svg, _, _ := strings.Cut(rest, "</svg>")
+	golden(t, "testdata/diagram.svg",
+		`<svg xmlns="http://www.w3.org/2000/svg" class="machine"`+svg+"</svg>\n")
 }

@@ -3,7 +3,6 @@ package kvhttp
 import (
 	"context"
 	"maps"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -11,33 +10,26 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/report"
 )
 
 // pageTimeout bounds what a page asks of other processes. The script in the browser waits longer.
 const pageTimeout = 12 * time.Second
 
-// withTimeout limits a wait for other processes. While a host is starved, the wait for one that
-// hangs stretches, so the limit comes on top of that.
-func withTimeout(
-	ctx context.Context, n *kv.Node, d time.Duration,
-) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, d+sched.Stretch(0, cluster.DelaysOf(n.Coordinator()).Max()))
-}
-
 // subject is a node that the pages are about.
 type subject interface {
-	source
-	examine(context.Context) picture
-	survey(context.Context) (ClusterReport, error)
+	diagnose.Node
+	examine(context.Context) diagnose.Snapshot
+	survey(context.Context) (report.ClusterReport, error)
 	siblings() []subject // the nodes of its host
 }
 
 type liveNode struct{ *kv.Node }
 
 // examine asks the voters first. That may take a second, and the rest is to be fresh.
-func (n liveNode) examine(ctx context.Context) picture {
-	ctx, cancel := withTimeout(ctx, n.Node, pageTimeout)
+func (n liveNode) examine(ctx context.Context) diagnose.Snapshot {
+	ctx, cancel := diagnose.WithTimeout(ctx, n.Node, pageTimeout)
 	defer cancel()
 	var quorum *cluster.Quorum
 	if voters, ok := n.Coordinator().(cluster.QuorumReporter); ok {
@@ -45,15 +37,15 @@ func (n liveNode) examine(ctx context.Context) picture {
 			quorum = &q
 		}
 	}
-	p := take(n)
-	p.quorum, p.minInSync = quorum, hook.NodeOf(n.Node).MinInSync()
+	p := diagnose.TakeSnapshot(n)
+	p.Quorum, p.MinInSync = quorum, hook.NodeOf(n.Node).MinInSync()
 	return p
 }
 
-func (n liveNode) survey(ctx context.Context) (ClusterReport, error) {
-	ctx, cancel := withTimeout(ctx, n.Node, pageTimeout)
+func (n liveNode) survey(ctx context.Context) (report.ClusterReport, error) {
+	ctx, cancel := diagnose.WithTimeout(ctx, n.Node, pageTimeout)
 	defer cancel()
-	return Survey(ctx, n.Node)
+	return diagnose.Survey(ctx, n.Node)
 }
 
 func (n liveNode) siblings() (all []subject) {
@@ -72,13 +64,13 @@ func (n liveNode) siblings() (all []subject) {
 // watched is a node with the transitions that were observed.
 type watched struct {
 	subject
-	history *history
+	history *diagnose.History
 	stop    func()
 }
 
 func watchNode(n subject) watched {
-	h := &history{since: time.Now().UTC()}
-	return watched{n, h, n.Observe(h.add)}
+	h := &diagnose.History{Since: time.Now().UTC()}
+	return watched{n, h, n.Observe(h.Add)}
 }
 
 // siblings keeps the histories of the other nodes of a host. These nodes come and go, so each
@@ -119,12 +111,4 @@ func (s *siblings) watch(n subject) watched {
 		fresh.stop()
 	}
 	return w
-}
-
-// siblingQuery returns the query that selects a node, or "" for no ID.
-func siblingQuery(id string) string {
-	if id == "" {
-		return ""
-	}
-	return "?node=" + url.QueryEscape(id)
 }

@@ -1,0 +1,244 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+	"github.com/hessonite/kv/kvhttp/report"
+)
+
+// Survey has a node ask all nodes and voters for their state, and judges the answers. See
+// kvhttp.Survey.
+func Survey(ctx context.Context, n *kv.Node) (report.ClusterReport, error) {
+	found, err := hook.NodeOf(n).Survey(ctx)
+	if err != nil {
+		return report.ClusterReport{}, err
+	}
+	return ClusterReport(found), nil
+}
+
+// reportBuilder turns the result of a survey into a report.
+type reportBuilder struct {
+	survey.Result
+	ids     []cluster.NodeID // of all that were asked, in order
+	groups  []cluster.Group  // ordered by their first slot
+	groupOf map[cluster.NodeID]cluster.Group
+	out     report.ClusterReport
+}
+
+// ClusterReport judges the answers of a survey.
+func ClusterReport(found survey.Result) report.ClusterReport {
+	c := newReportBuilder(found)
+	c.listVoters()
+	for _, g := range c.groups {
+		c.listGroup(g)
+	}
+	for _, id := range c.ids {
+		c.out.Nodes = append(c.out.Nodes, c.node(id))
+	}
+	c.listWork()
+	c.listEvents()
+	c.findProblems()
+	c.noteStarved()
+	c.noteUnprotected()
+	c.conclude()
+	return c.out
+}
+
+func newReportBuilder(found survey.Result) *reportBuilder {
+	v := found.View
+	c := &reportBuilder{Result: found, ids: slices.Sorted(maps.Keys(found.Answers)),
+		groupOf: map[cluster.NodeID]cluster.Group{}}
+	c.out = report.ClusterReport{
+		Format: report.Format, At: found.At.UTC(), Cluster: found.Cluster, By: string(found.By),
+		Slots:    report.ClusterSlots{Total: cluster.NumSlots, Unowned: v.Unowned().Len()},
+		Problems: []report.Problem{}, Groups: []report.ClusterGroup{}, Work: []report.ClusterWork{},
+		Events: []report.ClusterEvent{}, View: v.Version, Level: v.Level,
+		Placement: placementReport(v),
+	}
+	for _, id := range v.GroupIDs() {
+		c.groups = append(c.groups, v.Groups[id])
+		for _, m := range v.Groups[id].Members {
+			c.groupOf[m.Node] = v.Groups[id]
+		}
+	}
+	if c.leaderless() && len(c.groups) == 0 { // groups may exist, but nobody knows the view
+		c.out.Slots.Dead, c.out.Slots.Unowned = cluster.NumSlots, 0
+	}
+	first := func(g cluster.Group) int {
+		for s := range g.Slots.All() {
+			return int(s)
+		}
+		return cluster.NumSlots
+	}
+	slices.SortStableFunc(c.groups, func(a, b cluster.Group) int { return first(a) - first(b) })
+	return c
+}
+
+// hosted reports whether hosts place the copies.
+func (c *reportBuilder) hosted() bool { return c.View.Placement.Copies > 0 }
+
+func (c *reportBuilder) standalone() bool {
+	return len(c.ids) == 1 && c.View.Nodes[c.By].Addr == ""
+}
+
+func (c *reportBuilder) leaderless() bool { return c.Quorum != nil && c.Quorum.Leader == "" }
+
+func (c *reportBuilder) listVoters() {
+	q := c.Quorum
+	if q == nil {
+		return
+	}
+	voting, all := q.Count()
+	out := &report.ClusterQuorum{Leader: q.Leader, Term: q.Term, LeaderChanges: q.LeaderChanges,
+		Voting: voting, Needed: all/2 + 1, Voters: []report.ClusterVoter{}}
+	for _, v := range q.Voters {
+		row := report.ClusterVoter{ID: v.ID, Addr: v.Addr, Text: c.voterText(v), Answers: v.Answers,
+			Votes: v.Votes, LogEnd: -1, Error: survey.Text(v.Err)}
+		if v.Answers && !v.Older && !v.Foreign {
+			row.LogEnd = int64(v.Last)
+		}
+		out.Voters = append(out.Voters, row)
+	}
+	c.out.Quorum = out
+}
+
+func (c *reportBuilder) voterText(v cluster.Voter) string {
+	switch {
+	case !v.Answers:
+		return "no answer"
+	case v.Foreign:
+		return "other cluster"
+	case v.Emptied:
+		return "lost its disk"
+	case v.Joining:
+		return "joining"
+	case !v.Votes:
+		return "does not vote"
+	case v.ID == c.Quorum.Leader:
+		return "leader"
+	}
+	return "votes"
+}
+
+// service returns the slots of a group for which its primary says that it takes reads, and writes.
+func (c *reportBuilder) service(g cluster.Group) (reads, writes cluster.SlotSet) {
+	a := c.Answers[g.Primary.Node]
+	if reads = a.Reads.Intersect(g.Slots); !a.DiskFull && a.Lacks == 0 {
+		writes = a.Writes.Intersect(reads)
+	}
+	return reads, writes
+}
+
+func (c *reportBuilder) listGroup(g cluster.Group) {
+	reads, writes := c.service(g)
+	c.out.Slots.Served += writes.Len()
+	c.out.Slots.ReadOnly += reads.Len() - writes.Len()
+	c.out.Slots.Dead += g.Slots.Len() - reads.Len()
+	out := report.ClusterGroup{ID: g.ID.String(), Name: g.Name, Verdict: report.VerdictOK,
+		State: "served",
+		Epoch: uint64(g.Epoch), Primary: string(g.Primary.Node), Slots: g.Slots.Len(),
+		Served: writes.Len(), SlotRanges: g.Slots.String(), Transition: g.Transition.Kind.String(),
+		Members: []string{}, Keys: -1, Bytes: -1}
+	if a := c.Answers[g.Primary.Node]; a.State != "" {
+		out.Keys, out.Bytes = a.Keys, a.Bytes
+	}
+	for _, m := range g.Members {
+		if m.MemberID == g.Primary {
+			out.Members = slices.Insert(out.Members, 0, string(m.Node))
+		} else {
+			out.Members = append(out.Members, string(m.Node))
+		}
+		if m.InSync && c.runs(m.Node) {
+			out.Copies++
+		}
+		verdict, _ := c.condition(m.Node)
+		out.Verdict = worse(out.Verdict, verdict)
+	}
+	switch {
+	case reads.Len() < out.Slots:
+		out.State, out.Verdict = "dead", report.VerdictAct
+	case writes.Len() < out.Slots:
+		out.State, out.Verdict = "read-only", worse(out.Verdict, report.VerdictWatch)
+	case len(g.Members) == 1 && !c.standalone():
+		out.Verdict = worse(out.Verdict, report.VerdictWatch)
+	}
+	c.out.Groups = append(c.out.Groups, out)
+}
+
+// Severity ranks a verdict. A worse one has a higher number.
+func Severity(v report.Verdict) int {
+	return slices.Index([]report.Verdict{report.VerdictOK, report.VerdictBusy, report.VerdictWatch,
+		report.VerdictAct}, v)
+}
+
+func worse(v report.Verdict, w report.Verdict) report.Verdict {
+	if Severity(w) > Severity(v) {
+		return w
+	}
+	return v
+}
+
+// inSync reports whether the cluster has all the copies and votes that it should have.
+func (c *reportBuilder) inSync() bool {
+	idle := func(v cluster.Voter) bool { return !v.Votes }
+	if c.leaderless() || c.Quorum != nil && slices.ContainsFunc(c.Quorum.Voters, idle) {
+		return false
+	}
+	for _, g := range c.groups {
+		behind := func(m cluster.Member) bool { return !c.inStep(g, m) }
+		if g.Transition.Kind != cluster.NoTransition || slices.ContainsFunc(g.Members, behind) ||
+			c.lacksCopies(g) {
+			return false
+		}
+	}
+	return !c.has("gave_up")
+}
+
+func (c *reportBuilder) conclude() {
+	r := &c.out
+	if r.Verdict = report.VerdictOK; len(r.Problems) > 0 {
+		r.Verdict = r.Problems[0].Verdict
+	} else if len(r.Work) > 0 {
+		r.Verdict = report.VerdictBusy
+	}
+	r.Serving = r.Slots.Served == r.Slots.Total
+	r.InSync = r.Serving && c.inSync()
+	r.Healthy = r.InSync && r.Verdict != report.VerdictAct && !c.has("no_answer") &&
+		!c.has("unknown_node")
+	r.Settled = r.Healthy && len(r.Work) == 0 && c.plan() == survey.Plan{}
+	all := words.Count(r.Slots.Total, "slot")
+	switch down := r.Slots.Dead + r.Slots.Unowned; {
+	case down == r.Slots.Total:
+		r.Text = "No slot is served."
+	case down > 0:
+		r.Text = fmt.Sprintf("%s of %s are not served.", words.Number(int64(down)), all)
+	case !r.Serving:
+		r.Text = fmt.Sprintf("%s of %s take no writes.", words.Number(int64(r.Slots.ReadOnly)), all)
+	default:
+		r.Text = fmt.Sprintf("All %s are served.", all)
+	}
+}
+
+// name returns what people call a group.
+func (*reportBuilder) name(g cluster.Group) string {
+	return cmp.Or(g.Name, words.ShortID(g.ID.String()))
+}
+
+// WithTimeout limits a wait for other processes. While a host is starved, the wait for one that
+// hangs stretches, so the limit comes on top of that.
+func WithTimeout(
+	ctx context.Context, n *kv.Node, d time.Duration,
+) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, d+sched.Stretch(0, cluster.DelaysOf(n.Coordinator()).Max()))
+}

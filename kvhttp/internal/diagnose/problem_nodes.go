@@ -1,0 +1,141 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+	"github.com/hessonite/kv/kvhttp/report"
+)
+
+// problemCertificate is how long before its end a certificate is a problem.
+const problemCertificate = 14 * 24 * time.Hour
+
+// checkSilent makes one problem of all nodes that do not answer.
+func (c *reportBuilder) checkSilent() {
+	ids := c.nodes(func(id cluster.NodeID) bool {
+		_, condition := c.condition(id)
+		return condition == ConditionSilent
+	})
+	if len(ids) == 0 {
+		return
+	}
+	p := c.problem(report.VerdictWatch, "no_answer", ids...).
+		says("No answer from %s.", c.list(ids)).
+		because(survey.Text(c.Answers[ids[0]].Err))
+	const start = "Start what is down, or repair the network."
+	switch host := ids[0].Host(); {
+	case c.leaderless() || c.out.Slots.Dead > 0: // one of them may have the last copy
+		p.advises(start).run("status -watch")
+	case c.View.Hosts[host].ID != "":
+		p.advises(start+" If a host is gone for good, add another, and move its copies:").
+			run("drain", cluster.NodeID(host))
+	default:
+		p.advises(start+" If a node is gone for good, forget it:").run("forget", ids[0])
+	}
+}
+
+func (c *reportBuilder) checkNode(id cluster.NodeID) {
+	a := c.Answers[id]
+	primary := cmp.Or(c.View.Groups[a.Holds].Primary.Node, "PRIMARY")
+	if m, member := c.groupOf[id].Member(id); a.Damage != "" && member && m.Restarted {
+		c.problem(report.VerdictWatch, "store_damaged", id).
+			says("%s found its store damaged, and copies its group again.", id).because(a.Damage).
+			advises("Check its disk. The copy needs no command:").run("status -wait insync")
+	}
+	switch _, condition := c.condition(id); condition {
+	case ConditionFailed:
+		p := c.problem(report.VerdictAct, "node_failed", id).
+			says("The storage of %s has failed.", id).because(a.Reason).
+			advises("Repair its disk or make room on it, and restart it.")
+		if reads, _ := c.service(c.groupOf[id]); reads.IsEmpty() { // its data may be needed
+			p.run("status -wait serving")
+		} else {
+			p.advises("%s If its data is damaged, drop it, and let it copy its group again:",
+				p.Remedy).run("reset", id)
+		}
+	case ConditionUnknown:
+		c.problem(report.VerdictWatch, "unknown_node", id).
+			says("The cluster has not admitted the process that runs as %s.", id).
+			advises("After a start this passes. Otherwise it does not reach the coordinator, " +
+				"or two processes have this ID:").run("status -wait healthy")
+	case conditionGaveUp:
+		c.problem(report.VerdictAct, "gave_up", id).
+			says("%s has given up its first sync, and is in no group.", id).because(a.SyncErr).
+			advises("Remove the cause, and begin again:").run("replicate", id, primary)
+	case conditionLeft:
+		c.problem(report.VerdictWatch, "left_group", id).
+			says("%s has data but no group: it was forgotten, detached or restored. Nothing "+
+				"keeps that data up to date.", id).
+			advises("If it is to leave, stop it, and then forget it. To make it a replica again:").
+			run("replicate", id, primary)
+	}
+}
+
+func (c *reportBuilder) checkRoom(id cluster.NodeID) {
+	a, host := c.Answers[id], cluster.NodeID(id.Host())
+	if a.Limit > 0 && a.Kept >= a.Limit/10*9 {
+		c.problem(report.VerdictWatch, "near_limit", id).
+			says("%s holds %s of the %s that it may hold. Writes that do not fit are refused.",
+				id, words.Bytes(a.Kept), words.Bytes(a.Limit)).
+			advises("Delete keys, raise its MaxMemory, or give a part of its slots away:").
+			run("help split")
+	}
+	// The nodes of a host share a disk, so the first speaks for all.
+	switch first := c.Answers[host]; {
+	case a.DiskFull && (id == host || !first.DiskFull):
+		effect := "It fails if the disk fills up further, and could take no writes as primary."
+		if slices.ContainsFunc(c.groups,
+			func(g cluster.Group) bool { return g.Primary.Node.Host() == id.Host() }) {
+			effect = "It refuses writes."
+		}
+		c.problem(report.VerdictAct, "disk_full", id).
+			says("The disk of %s is full: %s free. %s", id, words.Bytes(a.DiskFree), effect).
+			advises("Make room on the disk, or delete keys. It notices that within seconds:").
+			run("status -wait healthy")
+	case a.DiskLow && (id == host || !first.DiskLow):
+		c.problem(report.VerdictWatch, "disk_low", id).
+			says("The disk of %s has only %s free.", id, words.Bytes(a.DiskFree)).
+			advises("Make room or enlarge it, before writes are refused:").run("status -watch")
+	}
+}
+
+func (c *reportBuilder) checkCertificate(id cluster.NodeID) {
+	end, host := c.Answers[id].CertExpires, cluster.NodeID(id.Host())
+	var p *problem
+	switch left := end.Sub(c.At); {
+	case end.IsZero(), left > problemCertificate, id != host && c.hosted():
+		return
+	case left > 0:
+		p = c.problem(report.VerdictWatch, "cert_expiring", id).
+			says("The certificate of %s expires in %s.", id, words.Duration(left.Seconds()))
+	default:
+		p = c.problem(report.VerdictAct, "cert_expired", id).
+			says("The certificate of %s has expired: it gets no new connection.", id)
+	}
+	p.advises(`Replace its files, as "Certificates" in docs/run/operations.md shows. It needs no ` +
+		"restart. Then check the date:").run("status")
+}
+
+func (c *reportBuilder) checkReleases() {
+	older := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Older })
+	if len(older) > 0 {
+		c.problem(report.VerdictWatch, "older_release", older...).
+			says("An older release runs on %s. It tells whether it serves, but nothing of its "+
+				"disk or its syncs.", c.list(older)).
+			advises("Finish the upgrade, host by host. After each:").run("status -wait healthy")
+	}
+	level := cluster.MaxLevel
+	for _, a := range c.Answers {
+		level = min(level, a.MaxLevel)
+	}
+	if level > c.View.Level && len(c.groups) > 0 && !c.leaderless() {
+		c.problem(report.VerdictWatch, "low_level").
+			says("The cluster is at feature level %d, and all its nodes know level %d.",
+				c.View.Level, level).
+			advises("Raise it once you will not go back to the older release:").run("level max")
+	}
+}

@@ -1,0 +1,133 @@
+package diagnose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+	"github.com/hessonite/kv/kvhttp/report"
+)
+
+func (c *reportBuilder) checkForeign() {
+	ids := append(c.voters(func(v cluster.Voter) bool { return v.Foreign }),
+		c.nodes(func(id cluster.NodeID) bool {
+			return errors.Is(c.Answers[id].Err, survey.ErrForeign)
+		})...)
+	slices.Sort(ids)
+	if ids = slices.Compact(ids); len(ids) > 0 {
+		c.problem(report.VerdictAct, "two_clusters", ids...).
+			says("There are two clusters: that of %s, and that of %s. One was recovered or "+
+				"founded without the other.", c.By, c.list(ids)).
+			advises("Keep the one that has the data. Stop the hosts of the other, and follow " +
+				`"A quorum that is lost" in docs/run/operations.md. ` +
+				`To compare, ask a host of each:`).
+			run("status -addr ADDRESS")
+	}
+}
+
+func (c *reportBuilder) checkQuorum() {
+	q := c.Quorum
+	if q == nil {
+		return
+	}
+	voting, all := q.Count()
+	emptied := c.voters(func(v cluster.Voter) bool { return v.Emptied })
+	switch {
+	case q.Leader != "":
+		c.checkVoters()
+	case q.Lost != nil || len(emptied) > 0 && all-len(emptied) <= all/2:
+		c.problem(report.VerdictAct, "majority_lost", emptied...).
+			says("The majority of the %s is lost for good: too many have lost their disks (%s). "+
+				"Waiting does not help.", words.Count(all, "voter"),
+				cmp.Or(c.list(emptied), "now down")).
+			advises("Bring those disks back if you can. Otherwise %s. Writes that it lacks are "+
+				`lost. Follow "For good" in docs/run/operations.md, which has this step:`,
+				c.recovery()).
+			run("recover -dir DIR")
+	case voting > all/2:
+		c.problem(report.VerdictAct, "no_leader").
+			says("The voters have no leader, although %d of %d run.", voting, all).
+			advises("An election takes a second or two. If this lasts, check the network between " +
+				"the voters, and their disks:").run("status -watch")
+	default:
+		c.noQuorum(voting, all)
+	}
+}
+
+func (c *reportBuilder) noQuorum(voting, all int) {
+	missing := c.voters(func(v cluster.Voter) bool { return !v.Votes && !v.Joining })
+	cause := c.Quorum.Err
+	for _, v := range c.Quorum.Voters {
+		cause = cmp.Or(cause, v.Err)
+	}
+	c.problem(report.VerdictAct, "no_quorum", missing...).
+		says("There is no quorum: %s finds %d of %s, and a majority is %d. Primaries get no "+
+			"lease, and nothing fails over.", c.By, voting, words.Count(all, "voter"), all/2+1).
+		because(survey.Text(cause)).
+		advises("Start %s, or repair the network. The cluster then goes on by itself, and "+
+			`nothing is lost. Only if their disks are gone for good, see "kvctl help recover".`,
+			cmp.Or(c.list(missing), "the voters")).run("status -wait serving")
+}
+
+// recovery says which voter to recover from. If several have a log, the answers do not tell:
+// the longer one may be of an earlier term, and lack decisions.
+func (c *reportBuilder) recovery() string {
+	kept := c.voters(func(v cluster.Voter) bool { return !v.Emptied && v.Last > 0 })
+	if len(kept) > 1 {
+		return fmt.Sprintf("stop %s, and recover the cluster from the one whose log ends in the "+
+			`highest term, and then at the highest entry ("kvctl verify DIR")`, c.list(kept))
+	}
+	return fmt.Sprintf("stop %s, and recover the cluster from its directory",
+		cmp.Or(c.list(kept), "the voter that has kept its disk"))
+}
+
+// checkVoters checks the voters of a cluster that has a quorum.
+func (c *reportBuilder) checkVoters() {
+	voting, all := c.Quorum.Count()
+	margin := fmt.Sprintf("%d of %d vote.", voting, all)
+	if voting-1 <= all/2 {
+		margin = fmt.Sprintf("%d of %d vote: if one more fails, the cluster stops.", voting, all)
+	}
+	for _, v := range c.Quorum.Voters {
+		if !v.Votes && !v.Foreign && (!v.Joining || v.Err != nil) {
+			c.voterShort(v, margin)
+		}
+	}
+	hosts := c.nodes(func(id cluster.NodeID) bool { return id.Host() == string(id) })
+	if all < 3 && len(hosts) > 1 {
+		c.problem(report.VerdictWatch, "few_voters").
+			says("The cluster has only %s, and stops if a voter fails.", words.Count(all, "voter")).
+			advises("Start more voters, until there are three. Add those that do not come in by " +
+				"themselves:").run("voters add ID HOST:PORT")
+	}
+}
+
+func (c *reportBuilder) voterShort(v cluster.Voter, margin string) {
+	id := cluster.NodeID(v.ID)
+	switch {
+	case v.Emptied:
+		c.problem(report.VerdictAct, "voter_lost", id).
+			says("Voter %s has lost its disk. %s", id, margin).
+			advises("Remove it. Then add a voter with another ID and an empty directory:").
+			run("voters remove", id)
+	case v.Answers:
+		c.problem(report.VerdictWatch, "voter_short", id).
+			says("Voter %s runs, but does not vote. %s", id, margin).because(survey.Text(v.Err)).
+			advises("After a start this passes. Otherwise remove the cause, and restart it:").
+			run("status -wait healthy")
+	default:
+		p := c.problem(report.VerdictWatch, "voter_short", id).
+			says("Voter %s does not answer. %s", id, margin).
+			advises("Start it, and stop no other voter. If it is gone for good, replace it:")
+		if c.Answers[id].Err == nil { // otherwise the problem of its node has the cause
+			p.because(survey.Text(v.Err))
+		}
+		if p.run("voters remove", id); c.hosted() {
+			p.run("drain", id)
+		}
+	}
+}

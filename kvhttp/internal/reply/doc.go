@@ -1,0 +1,2 @@
+// Package reply writes the HTTP responses of the handlers of kvhttp.
+package reply

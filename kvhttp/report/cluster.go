@@ -1,0 +1,175 @@
+package report
+
+import "time"
+
+// ClusterReport is the state of a whole cluster, by the answers of its nodes and voters. It follows
+// the conventions of Report. Texts may hold any character that an ID or an error holds.
+type ClusterReport struct {
+	Format  int       `json:"format"`
+	At      time.Time `json:"at"`
+	Cluster string    `json:"cluster"` // the transport's ClusterID
+	By      string    `json:"by"`      // the node that has asked the others
+	// Verdict is that of the worst problem. Without one it is VerdictBusy while there is work.
+	Verdict Verdict `json:"verdict"`
+	Text    string  `json:"text"` // one sentence for people
+
+	// Serving means that all slots take reads and writes. Each of the next three includes the one
+	// before it.
+	Serving bool `json:"serving"`
+	// InSync means that every member of a group is in sync and linked to its primary, and that
+	// every voter votes. A rolling restart may go on to the next process.
+	InSync bool `json:"in_sync"`
+	// Healthy means that the other nodes answer too, and that no problem has VerdictAct.
+	Healthy bool `json:"healthy"`
+	// Settled means that no work is under way or planned.
+	Settled bool `json:"settled"`
+
+	Problems []Problem      `json:"problems"` // the worst first
+	Slots    ClusterSlots   `json:"slots"`
+	Groups   []ClusterGroup `json:"groups"` // ordered by their first slot
+	Nodes    []ClusterNode  `json:"nodes"`  // ordered by ID
+	Quorum   *ClusterQuorum `json:"quorum"` // null: the coordinator has no voters
+	Work     []ClusterWork  `json:"work"`
+	Events   []ClusterEvent `json:"events"` // the newest first
+
+	View  uint64 `json:"view"`  // version
+	Level uint32 `json:"level"` // feature level
+	// Placement is null unless hosts place the copies, as those of package kvhost do.
+	Placement *PlacementReport `json:"placement"`
+	// Notices is missing if there are none.
+	Notices []Notice `json:"notices,omitempty"`
+}
+
+// Notice is something that an operator should know, and may have chosen. Unlike a Problem, it
+// changes no verdict.
+type Notice struct {
+	// Kind is "unprotected" (see transport.Stats.Unprotected) or "starved" (see kv.Status.Starved).
+	Kind  string   `json:"kind"`
+	Text  string   `json:"text"`
+	Nodes []string `json:"nodes"` // that it is about
+}
+
+// Problem is something that is wrong with a cluster. Kind and Verdict are for programs. The texts
+// are for people, and may change.
+type Problem struct {
+	Kind    string   `json:"kind"`    // such as "dead_slots"; docs/run/problems.md lists all
+	Verdict Verdict  `json:"verdict"` // VerdictWatch or VerdictAct
+	Text    string   `json:"text"`
+	Remedy  string   `json:"remedy"`
+	Command string   `json:"command"` // to which Remedy leads, quoted for a shell
+	Nodes   []string `json:"nodes"`   // the nodes or voters that it is about
+}
+
+// ClusterSlots counts slots. The other numbers add up to Total.
+type ClusterSlots struct {
+	Total    int `json:"total"`
+	Served   int `json:"served"`    // their primary says that it takes reads and writes
+	ReadOnly int `json:"read_only"` // it refuses or holds writes
+	Dead     int `json:"dead"`      // it serves nothing or does not answer, or there is none
+	Unowned  int `json:"unowned"`   // no group holds them
+}
+
+// ClusterGroup is a group of a ClusterReport.
+type ClusterGroup struct {
+	ID         string   `json:"id"`
+	Name       string   `json:"name"`
+	Verdict    Verdict  `json:"verdict"`
+	State      string   `json:"state"` // "served", "read-only" or "dead": of its worst slots
+	Epoch      uint64   `json:"epoch"`
+	Primary    string   `json:"primary"`
+	Slots      int      `json:"slots"`
+	Served     int      `json:"served"`      // of its slots
+	SlotRanges string   `json:"slot_ranges"` // "0-5460,10923"
+	Transition string   `json:"transition"`  // "none", "failover" or "handover"
+	Members    []string `json:"members"`     // IDs in ClusterReport.Nodes, the primary first
+	Copies     int      `json:"copies"`      // members that answer and are in sync
+	Keys       int64    `json:"keys"`        // as the primary counts them
+	Bytes      int64    `json:"bytes"`
+}
+
+// ClusterNode is a node of a ClusterReport.
+type ClusterNode struct {
+	ID      string  `json:"id"`
+	Host    string  `json:"host"` // "a" for the nodes "a" and "a#2"
+	Addr    string  `json:"addr"`
+	URL     string  `json:"url"`  // its Options.StatusURL: http or https
+	Kind    string  `json:"kind"` // "memory" or "disk"
+	Verdict Verdict `json:"verdict"`
+	// Text is its condition in a few words: "in sync", "syncing 42 %", "no answer", "forwards".
+	Text    string `json:"text"`
+	Answers bool   `json:"answers"`
+	Older   bool   `json:"older"` // it runs a release that does not tell its state
+	Error   string `json:"error"` // why it does not answer, or what has failed there
+
+	State string     `json:"state"` // "Following"
+	Since *time.Time `json:"since"`
+	Group string     `json:"group"` // ID of the group that it is a member of
+	Role  string     `json:"role"`  // in that group: "primary", "replica" or "none"
+	// InSync says that the view counts it among those that may be promoted. It may be dead.
+	InSync bool `json:"in_sync"`
+	// Holds is the group whose data its store holds, up to Epoch and LSN.
+	Holds      string  `json:"holds"`
+	Epoch      int64   `json:"epoch"`
+	LSN        int64   `json:"lsn"`
+	LagRecords int64   `json:"lag_records"` // of a replica, as its primary sees it
+	LagBytes   int64   `json:"lag_bytes"`
+	LagSeconds float64 `json:"lag_seconds"`
+
+	Keys          int64      `json:"keys"`
+	Bytes         int64      `json:"bytes"`           // of live entries
+	DiskBytes     int64      `json:"disk_bytes"`      // that its directory takes; -1 in memory
+	DiskFreeBytes int64      `json:"disk_free_bytes"` // -1 in memory
+	DiskFull      bool       `json:"disk_full"`
+	CertExpires   *time.Time `json:"cert_expires"`
+	MaxLevel      int        `json:"max_level"` // the highest feature level that it knows
+
+	// Index is the state of its key index: "none", "building" or "ready". Work has the progress.
+	Index string `json:"index"`
+
+	SchedulingDelaySeconds float64 `json:"scheduling_delay_seconds"` // see kv.Status
+}
+
+// ClusterQuorum describes the voters.
+type ClusterQuorum struct {
+	Leader        string         `json:"leader"` // "": there is no quorum
+	Term          uint64         `json:"term"`
+	LeaderChanges uint64         `json:"leader_changes"` // that ClusterReport.By has seen
+	Voting        int            `json:"voting"`
+	Needed        int            `json:"needed"` // for a majority
+	Voters        []ClusterVoter `json:"voters"` // ordered by ID
+}
+
+// ClusterVoter is one voter. It need not run a node.
+type ClusterVoter struct {
+	ID   string `json:"id"`
+	Addr string `json:"addr"`
+	// Text is its condition in a few words: "leader", "votes", "no answer", "lost its disk".
+	Text    string `json:"text"`
+	Answers bool   `json:"answers"`
+	Votes   bool   `json:"votes"`
+	LogEnd  int64  `json:"log_end"`
+	Error   string `json:"error"`
+}
+
+// ClusterWork is something that is under way, and ends by itself.
+type ClusterWork struct {
+	// Kind is "sync", "index", "move", "split", "drain", "handover", "failover", "voter" or "plan".
+	Kind        string  `json:"kind"`
+	Text        string  `json:"text"`
+	Group       string  `json:"group"`
+	Node        string  `json:"node"`
+	Percent     float64 `json:"percent"` // from 0 to 100
+	LeftSeconds float64 `json:"left_seconds"`
+}
+
+// ClusterEvent is a change of primary that a running node remembers.
+type ClusterEvent struct {
+	At    time.Time `json:"at"`
+	Kind  string    `json:"kind"` // "failover" or "handover"
+	Text  string    `json:"text"` // "n3 died, n1 took over in 1.1 s"
+	Group string    `json:"group"`
+	From  string    `json:"from"`
+	To    string    `json:"to"`
+	// Seconds is the time from the last sign of the old primary until the new one served.
+	Seconds float64 `json:"seconds"`
+}
