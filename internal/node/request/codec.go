@@ -180,7 +180,7 @@ func ReadTry(d *codec.Decoder, t *Try, o *WriteOptions) {
 		return
 	}
 	d.U8()
-	*t = Try{ID: replog.WriteID{d.U64(), d.Uvarint()}}
+	*t = Try{ID: replog.WriteID{Sender: d.U64(), Number: d.Uvarint()}}
 	t.Number = t.ID.Number + d.Uvarint()
 	t.After = cluster.NewVersion(d.ID(), cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
 	o.Try, o.Repeats = t, true
