@@ -28,5 +28,8 @@
 //	go test -run TestHostsGrow -kills 0 -v           what growth costs; add -entries, -clients
 //	go test -run TestHostsGrow -kills 100 -v         how soon copies are back; add -timeout 3h
 //	go test -run TestBusyService -busy 1m -v         each kind of load; add -timeout 30m
+//	go test -run TestSaturated -saturate 10m -v      load must cause no failover; add -timeout 20m
+//	go test -run TestDamagedHosts -damages 200 -v    a file of one host is damaged; add -timeout 2h
+//	go test -run TestRequestsOutlast -outlast 20 -v  how long requests wait; add -timeout 3h
 //	go test -run '^$' -bench Spread -benchtime 10s   writes per second with and without Spread
 package chaos

@@ -147,7 +147,7 @@ func unresolved(t *testing.T, snippet string) (faults []string) {
 // documentation leads to a file, and to a heading.
 func TestDocumentsAreCompiled(t *testing.T) {
 	code := compiled(t)
-	for _, page := range manual(t) {
+	for _, page := range append(manual(t), "internal/bench/README.md") {
 		b, err := os.ReadFile(page)
 		must(t, err)
 		for _, m := range goBlocks.FindAllStringSubmatch(string(b), -1) {

@@ -44,40 +44,53 @@ func missingTests(page string, tests map[string]bool) (missing []string) {
 	return missing
 }
 
-// Each promise in docs/use/guarantees.md says what it is, how it is kept, what it assumes, and
-// which tests check it. Every test that this page and two others name exists.
+// sections returns the text under each heading of the second level, by its title.
+func sections(t *testing.T, page string) map[string]string {
+	t.Helper()
+	b, err := os.ReadFile(page)
+	must(t, err)
+	bodies := map[string]string{}
+	for _, section := range strings.Split(string(b), "\n## ")[1:] {
+		title, body, _ := strings.Cut(section, "\n")
+		bodies[title] = body
+	}
+	return bodies
+}
+
+// Each guarantee says what it promises and what it assumes. Under the same heading, the page on the
+// protocol says how it is kept, and which tests check it. Every test that the manual names exists.
 func TestGuaranteesNameTests(t *testing.T) {
 	tests := testsOf(t)
 	missing := missingTests("`TestSeeds`, `TestThatNobodyWrote`.", tests)
 	if len(missing) != 1 || missing[0] != "TestThatNobodyWrote" {
 		t.Fatalf("of one test that is there and one that is not, %q are missing", missing)
 	}
-	for _, page := range []string{"docs/use/guarantees.md", "docs/run/operations.md",
-		"docs/run/operations-without-kvhost.md", "docs/internals/testing.md"} {
+	for _, page := range manual(t) {
 		b, err := os.ReadFile(page)
 		must(t, err)
 		for _, name := range missingTests(string(b), tests) {
 			t.Errorf("%s names %s, which no file holds", page, name)
 		}
-		if page != "docs/use/guarantees.md" {
-			continue
-		}
-		for _, section := range strings.Split(string(b), "\n## ")[1:] {
-			title, body, _ := strings.Cut(section, "\n")
-			if title == "What is assumed" {
-				continue
-			}
-			at := 0
-			for _, part := range []string{"\n**Promised.**", "\n**Mechanism.**", "\n**Assumes.**",
-				"\n**Tests.** `Test"} {
-				i := strings.Index(body[at:], part)
-				if i < 0 {
-					t.Errorf("%s: %q has no %q in its place", page, title, strings.TrimSpace(part))
-					break
-				}
-				at += i
+	}
+
+	const promises, mechanisms = "docs/use/guarantees.md", "docs/internals/protocol.md"
+	promised, kept := sections(t, promises), sections(t, mechanisms)
+	delete(promised, "What is assumed")
+	if len(promised) != len(kept) || len(kept) == 0 {
+		t.Errorf("%s has %d promises, and %s %d", promises, len(promised), mechanisms, len(kept))
+	}
+	has := func(page, title, body string, parts ...string) {
+		for _, part := range parts {
+			var ok bool
+			if _, body, ok = strings.Cut(body, "\n"+part); !ok {
+				t.Errorf("%s: %q has no %q in its place", page, title, part)
+				return
 			}
 		}
+	}
+	for title, body := range promised {
+		has(promises, title, body, "**Promised.**", "**Assumes.**")
+		has(mechanisms, title, kept[title], "**Mechanism.**", "**Tests.** `Test")
 	}
 }
 

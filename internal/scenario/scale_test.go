@@ -16,8 +16,8 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// scaleNodes is the number of nodes in the simulations that docs/scale.md describes. By default
-// there are 10, and few of them die.
+// scaleNodes is the number of nodes in the simulations that internal/bench/README.md describes. By
+// default there are 10, and few of them die.
 var scaleNodes = flag.Int("scale", 10, "the number of nodes of the simulated clusters")
 
 // scaleInfo returns a node of a cluster of groups of three. The first node of each group is its
