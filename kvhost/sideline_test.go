@@ -215,3 +215,16 @@ func TestSidelinedReplicaOutlastsAHandOver(t *testing.T) {
 		c.inSync(other, primary, slow)
 	})
 }
+
+func TestCloseBesideASidelinedReplicaIsNoPause(t *testing.T) {
+	withLoadedHosts(t, nil, func(c *loaded) {
+		primary, other, slow := c.roles()
+		c.lasts(3*time.Second, delayOf{slow: starvedDelay})
+		must(c.T, c.up[other].Close())
+		began := time.Now()
+		must(c.T, c.up[primary].Node().Set(c.within(time.Minute), []byte("k"), nil))
+		if took := time.Since(began); took > 300*time.Millisecond {
+			c.Errorf("the write took %v", took)
+		}
+	})
+}

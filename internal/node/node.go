@@ -334,7 +334,8 @@ func (n *Node) leaveSet(ctx context.Context) {
 			g.Transition.Kind == cluster.Failover {
 			return nil, nil // if it is not announced, another process runs under this ID already
 		}
-		if n.cfg.Hosted && m.InSync && insync.Hosts(g) <= n.cfg.MinInSync {
+		if n.cfg.Hosted && m.InSync && insync.Hosts(g) <= n.cfg.MinInSync &&
+			!hasStandIn(g, n.cfg.Delays()) {
 			// No write succeeds without this node anyway. If all hosts are stopping, it may be back
 			// before the primary, and can take over only from within the set.
 			return nil, nil

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -210,4 +211,12 @@ func (w *loadWatch) excuses(g cluster.Group, m replica.Machine) bool {
 	return time.Now().UnixNano() < w.excused.Load() && listed && !me.InSync && !me.Joining &&
 		(m.State == replica.Following || m.State == replica.Resyncing) &&
 		insync.Hosts(g) >= insync.Least(g, w.n.cfg.MinInSync)
+}
+
+// hasStandIn reports whether a starved replica is outside the set, and so has probably been
+// sidelined. The primary recalls it when another member leaves.
+func hasStandIn(g cluster.Group, d cluster.Delays) bool {
+	return slices.ContainsFunc(g.Members, func(m cluster.Member) bool {
+		return !m.InSync && !m.Joining && d.Hosts[m.Node.Host()] > 0
+	})
 }
