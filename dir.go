@@ -102,7 +102,7 @@ func (o *Options) openStore(ctx context.Context) (storage.Engine, cluster.Member
 }
 
 // standaloneView returns the view with which the coordinator of a standalone node begins: the group
-// of the node's store, in a new reign. So versions stay comparable across a restart, and no two
+// of the node's store, in a new term. So versions stay comparable across a restart, and no two
 // records ever have the same version. The view is empty for a store without a history.
 func standaloneView(n cluster.NodeInfo, b storage.Base) (cluster.View, error) {
 	last, ok := b.History.Last()

@@ -59,7 +59,7 @@ var (
 	// ErrEmptyKey means that the key is empty. A key has at least one byte. Do not retry.
 	ErrEmptyKey = kverr.ErrEmptyKey
 	// ErrFull means that Options.MaxMemory is used up, or that the disk is nearly full. Deletions
-	// still succeed, unless the disk has hardly any room at all. Delete something, make room, or
+	// still succeed, unless the disk has hardly any space at all. Delete something, free space, or
 	// raise the limit.
 	ErrFull = kverr.ErrFull
 	// ErrStorage means that the node's storage failed. A running node is then Failed, until it is
@@ -78,7 +78,7 @@ var (
 	// primary.
 	ErrDamaged = storage.ErrDamaged
 	// ErrDisk means that the disk is full, read-only or broken, or that the process may not write
-	// there. Make room or repair the disk, and open the node again.
+	// there. Free space or repair the disk, and open the node again.
 	ErrDisk = storage.ErrDisk
 	// ErrVersionGone means that a Version is not in the history that this node has. A failover has
 	// dropped it, or it is of another group. From Backup it may also mean that deletions since that

@@ -171,16 +171,16 @@ func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte,
 }
 
 // AppendGet appends the value of a key to dst and returns the result. It is Get with the caller's
-// buffer, which grows if it has no room. After an error it returns dst as it was.
+// buffer, which grows if it has no space. After an error it returns dst as it was.
 func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOption) ([]byte, error) {
-	room := dst[len(dst):]
+	spare := dst[len(dst):]
 	r := n.meter.Load().begin(aRead)
-	v, err := n.n.Requests.Value(ctx, key, room, readOptions(opts))
+	v, err := n.n.Requests.Value(ctx, key, spare, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return dst, exported(err)
 	}
-	if len(v) <= cap(room) && len(v) > 0 && &v[0] == &room[:1][0] {
+	if len(v) <= cap(spare) && len(v) > 0 && &v[0] == &spare[:1][0] {
 		return dst[:len(dst)+len(v)], nil
 	}
 	return append(dst, v...), nil

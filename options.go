@@ -55,9 +55,9 @@ type Options struct {
 	// gets a delta. With Dir, records that are not committed yet come on top. After a write of more
 	// than a quarter of the log, twice its size comes on top for LinkTimeout. Default 16 MiB.
 	LogBytes int64
-	// TombstoneBytes limits the room for tombstones, the marks of deleted keys, in memory or with
+	// TombstoneBytes limits the space for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
-	// early if a write would find no room in MaxMemory otherwise, and down to 1/64 of MaxMemory
+	// early if a write would find no space in MaxMemory otherwise, and down to 1/64 of MaxMemory
 	// before entries are evicted. Default 16 MiB.
 	TombstoneBytes int64
 	// SyncBytesPerSecond limits syncs, backups and restores together, in each direction. The log to

@@ -25,7 +25,7 @@ type RequestStats struct {
 	Within  map[time.Duration]uint64
 }
 
-// Requests returns figures of the reads, writes and scans that were called on this node. Each call
+// Requests returns stats of the reads, writes and scans that were called on this node. Each call
 // counts once, here, even if the node repeats or forwards it. The result belongs to the caller.
 //
 // The node begins to count at the first call of Requests. Package kvprom makes that call.

@@ -40,7 +40,7 @@ type RestoreResult struct {
 // makes it the primary of a new group, which replicas can follow.
 //
 // A restore happens as a whole or not at all. Restore fails with ErrBadBackup if a file is not a
-// backup, is damaged or cut off, or is out of order. It fails with ErrFull if there is no room for
+// backup, is damaged or cut off, or is out of order. It fails with ErrFull if there is no space for
 // the old and the new data beside each other. It also fails if a Reader does, if ctx ends, or if
 // the node is closed. In all these cases nothing has changed. With evictable entries, old and new
 // data together may exceed Options.MaxMemory, up to three times.

@@ -55,7 +55,7 @@ type Status struct {
 	Keys         int64
 	LeftoverKeys int64
 	Tombstones   int64
-	Receipts     int64 // of Once, Add and Update; they take room for up to ten minutes
+	Receipts     int64 // of Once, Add and Update; they take space for up to ten minutes
 	LiveBytes    int64 // encoded size of live entries and tombstones
 	// Memory is the number of bytes held for entries: live ones, dead ones and indexes. With Dir it
 	// is the size of the live entries on the disk, and no memory.

@@ -21,9 +21,9 @@ type queue struct {
 	members int // guarded by turns.mu
 }
 
-// turnPatience is how long an Update waits before it tries out of turn. So a function that hangs
+// turnTimeout is how long an Update waits before it tries out of turn. So a function that hangs
 // does not stop the others.
-const turnPatience = time.Second
+const turnTimeout = time.Second
 
 // turn is the place of one Update.
 type turn struct {
@@ -39,12 +39,12 @@ func (t *turn) wait(ctx context.Context, lost bool) {
 	if t.has || t.queue == nil && !t.join(lost) {
 		return
 	}
-	patience := time.NewTimer(turnPatience)
-	defer patience.Stop()
+	timer := time.NewTimer(turnTimeout)
+	defer timer.Stop()
 	select {
 	case t.queue.token <- struct{}{}:
 		t.has = true
-	case <-patience.C:
+	case <-timer.C:
 	case <-ctx.Done():
 	}
 }

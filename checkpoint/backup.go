@@ -33,7 +33,7 @@ type Summary struct {
 func (s Summary) Version() cluster.Version {
 	r, ok := s.History.At(s.LSN)
 	if !ok && len(s.History.Reigns) > 0 {
-		r = s.History.Reigns[0] // nothing was written in the first reign yet
+		r = s.History.Reigns[0] // nothing was written in the first term yet
 	}
 	return cluster.NewVersion(s.History.GroupOf(r), r.Epoch, s.LSN)
 }
@@ -134,7 +134,8 @@ func (b *BackupReader) check(s *Section) error {
 		h := &s.Header
 		b.sum.Cluster, b.sum.History, b.sum.Since, b.sum.Bytes, b.sum.Entries = h.Cluster, h.History, h.Since, h.Bytes, h.Entries
 		if len(h.Shards) != cluster.NumShards || len(h.History.Reigns) == 0 {
-			return fmt.Errorf("%w: it is of %d shards and %d reigns", ErrNotBackup, len(h.Shards), len(h.History.Reigns))
+			return fmt.Errorf("%w: it is of %d shards and %d terms", ErrNotBackup, len(h.Shards),
+				len(h.History.Reigns))
 		}
 	case SlotsSection:
 		b.sum.Slots, b.slotted = s.Slots, true

@@ -97,13 +97,13 @@ func (b *balancer) leadShare() share {
 	return share(max(1, total/hosts))
 }
 
-// explain says so if it is for lack of room that the hosts stay uneven.
+// explain says so if it is for lack of space that the hosts stay uneven.
 func (b *balancer) explain(most, least *host) {
 	for _, g := range b.free {
 		for _, h := range b.active {
 			if g.leader == most && !h.takes(g) && (h == least || g.bytes/2 >= b.floor) {
 				b.wait(g, cluster.NodeID(h.ID), fmt.Sprintf("%s; host %q cannot take %d bytes: %s",
-					b.whyLead(most, least), h.ID, g.bytes, cmp.Or(h.Trouble, "it has no room")))
+					b.whyLead(most, least), h.ID, g.bytes, cmp.Or(h.Trouble, "it has no space")))
 				return
 			}
 		}

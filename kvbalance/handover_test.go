@@ -24,7 +24,7 @@ func TestHandOverWaitsForTheLinksOfANewPrimary(t *testing.T) {
 		if err := r.take(ctx, primary.View(), back); !errors.Is(err, kv.ErrRecovering) {
 			t.Fatalf("while n3 has no link: %v", err)
 		}
-		time.Sleep(linkPatience)
+		time.Sleep(linkTimeout)
 		tc.Must(t, r.take(ctx, primary.View(), back))
 	})
 }

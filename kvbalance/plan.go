@@ -18,7 +18,7 @@ func Plan(v cluster.View, hosts Hosts, sizes Sizes) []Step {
 		return nil
 	}
 	p := newPlanner(v, hosts, &sizes)
-	// The group with the fewest copies is mended first.
+	// The group with the fewest copies is repaired first.
 	urgent := slices.Clone(p.groups)
 	slices.SortStableFunc(urgent, func(a, b *group) int { return len(a.keep) - len(b.keep) })
 	settled := true
@@ -55,7 +55,7 @@ func (p *planner) tend(g *group) (settled bool) {
 		return true
 	case !g.Splitting.IsZero():
 		p.awaitSplit(g)
-	case p.trim(g), p.mend(g), p.startOver(g), p.bringHome(g):
+	case p.trim(g), p.repair(g), p.startOver(g), p.bringHome(g):
 	default:
 		i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return !p.sound(m) })
 		if i >= 0 {
@@ -109,7 +109,7 @@ func (p *planner) relieve(g *group, heirs []cluster.Member, why string) bool {
 }
 
 // leave plans that a replica leaves, if the group can do without it, and reports whether it can.
-// Copies are counted by hosts, which the view does not do. The command's version vouches for that.
+// Copies are counted by hosts, which the view does not do. The command's version guards that.
 func (p *planner) leave(g *group, m cluster.Member, why string) bool {
 	stay := p.soundHosts(g.Group, m.Node)
 	if len(stay) < p.copies && !isNew(m) && !slices.Contains(stay, p.hostOf(m.Node)) {

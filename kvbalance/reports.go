@@ -21,7 +21,7 @@ const (
 	starvedFor = time.Minute     // after its load, a host gets no group to lead for so long
 )
 
-// Measure returns the report of a host that has these nodes, and room for so many more bytes.
+// Measure returns the report of a host that has these nodes, and space for so many more bytes.
 func Measure(nodes []*kv.Node, room int64) Report {
 	r := Report{Room: room, Holds: map[cluster.NodeID]cluster.GroupID{}}
 	for _, n := range nodes {

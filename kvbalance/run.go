@@ -114,7 +114,7 @@ func (r *runner) round(ctx context.Context) {
 		func(_ string, f failure) bool { return time.Since(f.until) > retryMax+stepTimeout })
 	hosts, sizes := r.inputs(v)
 	steps := Plan(v, hosts, sizes)
-	if r.enlist(ctx, v) || r.tendNodes(ctx, v) || r.found(ctx, v) ||
+	if r.enlist(ctx, v) || r.tendNodes(ctx, v) || r.bootstrap(ctx, v) ||
 		r.takeOne(ctx, v, hosts, steps) {
 		r.rest = retryMin // most steps bring a new view before that
 	}

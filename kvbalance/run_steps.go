@@ -124,15 +124,15 @@ func (r *runner) take(ctx context.Context, v cluster.View, s Step) error {
 	}
 }
 
-// linkPatience is how long after its start a primary waits for the links of its replicas.
-const linkPatience = 5 * time.Second
+// linkTimeout is how long after its start a primary waits for the links of its replicas.
+const linkTimeout = 5 * time.Second
 
 // handOver lets a new primary wait until its replicas have dialled it. Otherwise the writes that
 // wait for one of them would end as unconfirmed.
 func handOver(ctx context.Context, primary *kv.Node, to cluster.NodeID) error {
-	s, patience := primary.Status(), stretch(primary.Coordinator(), linkPatience)
+	s, timeout := primary.Status(), stretch(primary.Coordinator(), linkTimeout)
 	for _, r := range s.Replicas {
-		if r.InSync && !r.Linked && time.Since(s.Since) < patience {
+		if r.InSync && !r.Linked && time.Since(s.Since) < timeout {
 			return fmt.Errorf("%w: node %q has no link to its primary yet", kv.ErrRecovering, r.ID)
 		}
 	}

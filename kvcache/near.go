@@ -43,13 +43,13 @@ func (n *near[V]) put(key string, r result[V]) {
 		e.place, old.place.Value = old.place, e
 		e.read.Store(true)
 	} else {
-		n.makeRoom()
+		n.freeSpace()
 		e.place = n.order.PushBack(e)
 	}
 	n.byKey[key] = e
 }
 
-func (n *near[V]) makeRoom() {
+func (n *near[V]) freeSpace() {
 	for len(n.byKey) >= n.limit {
 		if n.hand == nil {
 			n.hand = n.order.Front()

@@ -57,7 +57,7 @@ func (h *Host) isObsolete(v cluster.View, dir string) bool {
 	return false
 }
 
-// continues reports whether a history has the reign of that epoch, and each later reign took over
+// continues reports whether a history has the term of that epoch, and each later term took over
 // everything that was committed. That includes the records up to lsn.
 func continues(h cluster.History, epoch cluster.Epoch, lsn cluster.LSN) bool {
 	i := slices.IndexFunc(h.Reigns, func(r cluster.Reign) bool { return r.Epoch == epoch })

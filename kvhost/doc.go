@@ -1,11 +1,11 @@
 // Package kvhost runs one host of a cluster with one call.
 //
 // Open starts a TCP transport, a voter of the coordinator and a node, all under one ID. In the
-// background the host founds the cluster or joins it, and copies the data. Every host runs the same
-// program with the same Peers, at its first start and at every other.
+// background the host bootstraps the cluster or joins it, and copies the data. Every host runs the
+// same program with the same Peers, at its first start and at every other.
 //
-// A host that Peers lists is a peer: it founds the cluster, and votes. Every host with a directory
-// can hold copies, and runs one node for each. Package kvbalance decides which. With
+// A host that Peers lists is a peer: it bootstraps the cluster, and votes. Every host with a
+// directory can hold copies, and runs one node for each. Package kvbalance decides which. With
 // Options.Spread, a new host takes its share of the data by itself, and Drain empties a host that
 // is to go. A host without a directory only forwards requests.
 //

@@ -87,7 +87,7 @@ func TestUpgradedClusterGetsReadyAtLevelZero(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		h := new(Host)
 		fails(c.T, h.awaitsLevel(cluster.View{}), kv.ErrRecovering)
-		time.Sleep(levelPatience)
+		time.Sleep(levelTimeout)
 		must(c.T, h.awaitsLevel(cluster.View{}))
 	})
 }

@@ -49,8 +49,9 @@ type Options struct {
 	// Copies is how many hosts hold each entry. Default: 3, or the number of peers if that is less,
 	// or Node.MinInSync if that is more.
 	//
-	// Copies, Spread and SplitFloor belong to the cluster, which keeps those of its founders. A
-	// host whose options differ goes by the cluster's, and warns. See SetCopies and SetSpread.
+	// Copies, Spread and SplitFloor belong to the cluster, which keeps those of the peers that
+	// bootstrapped it. A host whose options differ goes by the cluster's, and warns. See SetCopies
+	// and SetSpread.
 	Copies int
 	// Spread lets every host with a Dir lead its share of the data, in groups that split and move
 	// as needed. The keys of one batch then need the same {tag}. Without Spread, one primary takes
@@ -79,8 +80,8 @@ type Options struct {
 	Node kv.Options
 }
 
-// defaultPatience lets a request outlast the start of all hosts.
-const defaultPatience = 10 * time.Second
+// defaultRequestTimeout lets a request outlast the start of all hosts.
+const defaultRequestTimeout = 10 * time.Second
 
 const (
 	defaultCopies    = 3
@@ -120,7 +121,7 @@ func newConfig(o Options) (c settings, err error) {
 
 	c.GoneAfter = cmp.Or(c.GoneAfter, defaultGoneAfter)
 	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))
-	c.Node.Patience = cmp.Or(c.Node.Patience, defaultPatience)
+	c.Node.Patience = cmp.Or(c.Node.Patience, defaultRequestTimeout)
 	if c.Node.MinInSync == 0 && len(c.peers) >= 3 && c.Copies != 1 {
 		c.Node.MinInSync = 2
 	}
@@ -156,7 +157,7 @@ func parsePeers(list []string) (peers []consensus.Peer, err error) {
 	if len(peers) == 0 {
 		return nil, invalid("Options.Peers is empty; list three hosts as ID=host:port")
 	}
-	// Founders write the list into their logs, which must be equal.
+	// The first peers write the list into their logs, which must be equal.
 	slices.SortFunc(peers, func(a, b consensus.Peer) int { return cmp.Compare(a.ID, b.ID) })
 	return peers, nil
 }
@@ -219,7 +220,7 @@ func (c *settings) checkCopies(copies int) error {
 	return nil
 }
 
-// placement returns what this host gives a cluster that it founds.
+// placement returns what this host gives a cluster that it bootstraps.
 func (c *settings) placement() cluster.Placement {
 	copies := cmp.Or(c.Copies, max(min(defaultCopies, len(c.peers)), c.Node.MinInSync))
 	return cluster.Placement{Copies: copies, Spread: c.Spread, Floor: c.SplitFloor}

@@ -16,7 +16,7 @@ type round struct {
 	err   error
 }
 
-// balance founds the cluster or joins it, and takes this host's steps until the host closes.
+// balance bootstraps the cluster or joins it, and takes this host's steps until the host closes.
 func (h *Host) balance() {
 	o := kvbalance.Options{
 		ID: h.cfg.ID, Zone: h.cfg.Zone, Name: h.cfg.Cluster, Placement: h.cfg.placement(),

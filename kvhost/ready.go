@@ -117,9 +117,9 @@ func (h *Host) unready() error {
 	return h.awaitsLevel(v)
 }
 
-// levelPatience is how long readiness waits for the feature level. An upgraded cluster stays at
+// levelTimeout is how long readiness waits for the feature level. An upgraded cluster stays at
 // level 0 until an operator raises it, and must get ready too.
-const levelPatience = 3 * time.Second
+const levelTimeout = 3 * time.Second
 
 // awaitsLevel returns an error while a new cluster is about to raise its feature level. A host that
 // stopped before that would hold the level back, and with it Add, Once and readmission.
@@ -128,7 +128,7 @@ func (h *Host) awaitsLevel(v cluster.View) error {
 		return nil
 	}
 	h.served.CompareAndSwap(nil, new(time.Now()))
-	if time.Since(*h.served.Load()) >= h.stretch(levelPatience) {
+	if time.Since(*h.served.Load()) >= h.stretch(levelTimeout) {
 		h.served.Store(new(time.Time)) // a later load must not take readiness back
 		return nil
 	}

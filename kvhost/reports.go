@@ -45,21 +45,21 @@ func decodeReport(b []byte) (r report, err error) {
 }
 
 func (h *Host) measure() report {
-	nodes, room := h.Nodes(), int64(math.MaxInt64)
+	nodes, space := h.Nodes(), int64(math.MaxInt64)
 	if limit := h.cfg.Node.MaxMemory; limit > 0 {
-		room = limit
+		space = limit
 	}
 	copying := map[cluster.NodeID]float64{}
 	for _, n := range nodes {
 		s := n.Status()
 		if s.DiskFree > 0 { // otherwise it is not known, or Measure finds the disk full
-			room = min(room, s.DiskFree)
+			space = min(space, s.DiskFree)
 		}
 		if s.Sync.Running {
 			copying[cluster.NodeID(s.ID)] = s.Sync.Percent
 		}
 	}
-	r := report{kvbalance.Measure(nodes, room), copying}
+	r := report{kvbalance.Measure(nodes, space), copying}
 	r.Limit = h.cfg.Node.MaxMemory
 	return r
 }

@@ -27,7 +27,7 @@ type GroupBackup struct {
 // Restore prepares the empty Options.Dir of a peer, so that the peers start as a new cluster with
 // the data of a backup. `kvctl restore` calls it. Call it on every peer, with the options for Open.
 //
-// The peer whose ID sorts first gets all groups, and needs room for them. They must be of one
+// The peer whose ID sorts first gets all groups, and needs space for them. They must be of one
 // cluster, and their slots must add up to all. The other peers read no file. They note that they
 // must found no cluster, so the hosts may start in any order. These then place the copies as their
 // options say.
@@ -134,15 +134,15 @@ func (c settings) restore(ctx context.Context, groups []GroupBackup) (err error)
 	return errors.Join(err, c.claimDir(), inParallel(h.Nodes(), (*kv.Node).Close), h.coord.Close())
 }
 
-// foundTimeout bounds the steps of a single voter, which wait only for its disk.
-const foundTimeout = 2 * time.Minute
+// bootstrapTimeout bounds the steps of a single voter, which wait only for its disk.
+const bootstrapTimeout = 2 * time.Minute
 
 func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
-	founding, cancel := context.WithTimeout(ctx, foundTimeout)
+	bootstrap, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	for h.coord.View().Level < cluster.MaxLevel {
-		if !sleep(founding, readyPoll) {
-			return errors.Join(founding.Err(), h.coord.Explain())
+		if !sleep(bootstrap, readyPoll) {
+			return errors.Join(bootstrap.Err(), h.coord.Explain())
 		}
 	}
 	var last kv.RestoreResult

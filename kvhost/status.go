@@ -38,7 +38,7 @@ type Move struct {
 	Percent float64 // how much of the copying is done, from 0 to 100
 }
 
-// Status returns what is in progress, why, and how far it is. It asks no other host, so figures of
+// Status returns what is in progress, why, and how far it is. It asks no other host, so stats of
 // those are about a second old. The caller must not change the moves and steps.
 func (h *Host) Status() Status {
 	v, last := h.coord.View(), h.round.Load()

@@ -53,7 +53,7 @@ func Require(check func() error) HealthOption {
 // KeepFailed makes livez answer 200 for a node whose storage failed.
 //
 // Without it, the supervisor restarts the process, which opens the node again. That ends most
-// faults of a disk that has been repaired, or has room again. With it, the restart is left to the
+// faults of a disk that has been repaired, or has space again. With it, the restart is left to the
 // operator, and the rest of the process lives on.
 func KeepFailed() HealthOption {
 	return healthOption(func(h *healthHandler) { h.keepFailed = true })

@@ -94,7 +94,7 @@ func TestSummaries(t *testing.T) {
 			report.VerdictAct, report.HealsNo, "Remove the cause"},
 		{"unassigned, nobody leads", state(replica.Unassigned, func(n *fake) { n.v.Groups = nil }),
 			report.VerdictWatch, report.HealsMaybe, "Bring back the nodes"},
-		{"a full disk", joining, report.VerdictAct, report.HealsNo, "There is no room"},
+		{"a full disk", joining, report.VerdictAct, report.HealsNo, "There is no space"},
 		{"a broken disk", state(replica.Failed, func(n *fake) { n.s.Reason = wrapped(kv.ErrDisk) }),
 			report.VerdictAct, report.HealsNo, "full, read-only or broken"},
 		{"a damaged file", state(replica.Failed,
@@ -103,7 +103,7 @@ func TestSummaries(t *testing.T) {
 			"restore a backup"},
 		{"no quorum",
 			state(replica.Stale, func(n *fake) { n.s.Sync.Err = wrapped(kv.ErrNoQuorum) }),
-			report.VerdictWatch, report.HealsMaybe, "does not decide"},
+			report.VerdictWatch, report.HealsMaybe, "has no quorum"},
 		{"a hint", state(replica.Stale, func(n *fake) {
 			n.s.Sync.Err = wrapped(&kv.OpError{Op: "replicate", Err: errPlain,
 				Hint: "turn it off and on", Heals: true})

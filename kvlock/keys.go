@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// maxName leaves room in a key for the name, its tag, and the text around them.
+// maxName leaves space in a key for the name, its tag, and the text around them.
 const maxName = kv.MaxKeySize/2 - 16
 
 // keys are where a lock is stored. Their form must never change: processes of different releases
@@ -43,9 +43,9 @@ func tagOf(name string) string {
 	// The whole name decides, but no tag can hold a closing brace. The lowest number with the same
 	// slot stands in. Each slot has one of at most six digits.
 	slot := cluster.KeySlot([]byte(name))
-	var room [8]byte
+	var buf [8]byte
 	for i := int64(0); ; i++ {
-		if tag := strconv.AppendInt(room[:0], i, 10); cluster.KeySlot(tag) == slot {
+		if tag := strconv.AppendInt(buf[:0], i, 10); cluster.KeySlot(tag) == slot {
 			return string(tag)
 		}
 	}

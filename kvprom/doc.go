@@ -1,4 +1,4 @@
-// Package kvprom exposes the figures of a node as metrics for Prometheus:
+// Package kvprom exposes the stats of a node as metrics for Prometheus:
 //
 //	prometheus.MustRegister(kvprom.New(node))
 //
@@ -12,14 +12,14 @@
 // # Names
 //
 // All names begin with hessonite_. Units are seconds, bytes and records. The one exception is the
-// percentage of a sync. It is one of six figures that have their names from Redis' INFO, as in
+// percentage of a sync. It is one of six metrics that have their names from Redis' INFO, as in
 // [kv.Status.Info]: hessonite_master_sync_in_progress, _total_bytes, _read_bytes, _left_bytes,
 // _perc and _last_io_seconds_ago. Names, types and labels are part of the module's compatibility
 // promise, like functions.
 //
 // # What is left out
 //
-// A figure that is not known, or means nothing at the moment, is left out. It is never shown as -1,
+// A value that is not known, or means nothing at the moment, is left out. It is never shown as -1,
 // or as a 0 that could be mistaken for a value. So a primary has no hessonite_link_up, and a
 // replica has no hessonite_replicas. A sync whose size is not known yet has no
 // hessonite_master_sync_total_bytes. [Definition.Only] says when a metric is shown. Flags and

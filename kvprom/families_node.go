@@ -99,7 +99,7 @@ var groupFamilies = []family{
 		Help: "Slots that the group holds, of 16384."},
 		when(inGroup, func(s *kv.Status) float64 { return float64(s.Slots) })},
 	{Definition{Topic: "Group", Name: "hessonite_epoch", Type: Gauge, Only: ofGroup,
-		Help: "Number of the group's reign, as far as the node has heard of it: one more with " +
+		Help: "Number of the group's term, as far as the node has heard of it: one more with " +
 			"each primary."},
 		when(inGroup, func(s *kv.Status) float64 { return float64(s.Epoch) })},
 	{Definition{Topic: "Group", Name: "hessonite_view_version", Type: Gauge,
@@ -153,7 +153,7 @@ var storeFamilies = []family{
 		Help: "Bytes written to the store."},
 		always(func(s *kv.Status) float64 { return float64(s.Written) })},
 	{Definition{Topic: "Store", Name: "hessonite_cleaner_moved_bytes_total", Type: Counter,
-		Help: "Bytes that the cleaner of the store in memory moved, to make room; 0 of a node " +
+		Help: "Bytes that the cleaner of the store in memory moved, to free space; 0 of a node " +
 			"on disk."},
 		always(func(s *kv.Status) float64 { return float64(s.Moved) })},
 	{Definition{Topic: "Store", Name: "hessonite_evicted_entries_total", Type: Counter,

@@ -90,7 +90,8 @@ var syncFamilies = []family{
 			}
 		}},
 	{Definition{Topic: "Sync of a replica", Name: "hessonite_sync_attempts_total", Type: Counter, Labels: []string{"outcome"},
-		Help: "Attempts of this node, as a replica, to be in step with its primary, by outcome: done or failed."},
+		Help: "Attempts of this node, as a replica, to catch up with its primary, by outcome: " +
+			"done or failed."},
 		func(s *kv.Status, put put) {
 			put(float64(s.SyncsDone), "done")
 			put(float64(s.SyncsFailed), "failed")

@@ -61,7 +61,7 @@ func (c *Collector) collectVoters(ch chan<- prometheus.Metric) {
 	defer cancel()
 	q, err := c.voters.Quorum(ctx)
 	if err != nil {
-		return // the figures are not known, and the rest of the scrape is still good
+		return // the stats are not known, and the rest of the scrape is still good
 	}
 	for _, f := range voterFamilies {
 		f.collect(q, c.to(ch, f.Definition))

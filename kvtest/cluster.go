@@ -35,7 +35,7 @@ type Cluster struct {
 type member struct {
 	node      *kv.Node
 	transport transport.Transport
-	door      *door
+	proxy     *coordinatorProxy
 	dir       string // "" if the data is in memory
 }
 
@@ -141,8 +141,8 @@ func ID(i int) string { return fmt.Sprintf("n%d", i+1) }
 func (c *Cluster) start(i int, dir string) {
 	c.t.Helper()
 	m := &member{dir: dir, transport: c.Network.Node(cluster.NodeID(ID(i))),
-		door: newDoor(c.coordinators.Of(i))}
-	o := kv.Options{ID: ID(i), Transport: m.transport, Coordinator: m.door, Dir: dir}
+		proxy: newCoordinatorProxy(c.coordinators.Of(i))}
+	o := kv.Options{ID: ID(i), Transport: m.transport, Coordinator: m.proxy, Dir: dir}
 	if c.configure != nil {
 		c.configure(i, &o)
 	}
@@ -171,7 +171,7 @@ func (c *Cluster) Len() int { return len(c.nodes) }
 // its lease is not released, and no node is told.
 func (c *Cluster) Kill(i int) {
 	m := c.nodes[i]
-	m.door.shut()
+	m.proxy.shut()
 	c.Network.Kill(cluster.NodeID(ID(i)))
 	c.coordinators.Kill(i)
 	if m.dir != "" {
@@ -196,7 +196,7 @@ func (c *Cluster) Restart(i int) {
 	_ = old.transport.Close()
 	ctx, cancel := c.Context()
 	defer cancel()
-	if k, ok := c.Coordinator.(cluster.Keeper); ok && old.door.isShut() {
+	if k, ok := c.Coordinator.(cluster.Keeper); ok && old.proxy.isShut() {
 		select { // wait until the last heartbeat is old enough
 		case <-time.After(k.Lease() * 11 / 10):
 		case <-ctx.Done():
@@ -211,12 +211,12 @@ func (c *Cluster) Restart(i int) {
 // SetQuorum makes the coordinator answer no node, or answer all again.
 func (c *Cluster) SetQuorum(up bool) {
 	for _, m := range c.nodes {
-		m.door.cut(!up)
+		m.proxy.cut(!up)
 	}
 }
 
 // CutCoordinator cuts one node off from the coordinator, or connects it again.
-func (c *Cluster) CutCoordinator(i int, cut bool) { c.nodes[i].door.cut(cut) }
+func (c *Cluster) CutCoordinator(i int, cut bool) { c.nodes[i].proxy.cut(cut) }
 
 // WaitState waits until a node is in a state, and returns its status. The test fails after a
 // minute.

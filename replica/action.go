@@ -29,7 +29,7 @@ const (
 	// FenceReign refuses writes and linearizable reads from here on, and ends those that are
 	// waiting. Their outcome is unconfirmed.
 	FenceReign
-	// CloseReign ends the reign (the leader term) for good. It also drops the links of replicas.
+	// CloseReign ends the term for good. It also drops the links of replicas.
 	CloseReign
 	// ReleaseLease releases the lease.
 	ReleaseLease

@@ -61,7 +61,7 @@ const (
 	// Behind: a node that had caught up has fallen too far behind for the log.
 	Behind
 	// AttemptFailed: the attempt ended with an error. It was refused, the data was corrupt, there
-	// was no room, or the install failed.
+	// was no space, or the install failed.
 	AttemptFailed
 	// LinkLost: the link to the primary broke or went silent.
 	LinkLost

@@ -122,7 +122,7 @@ type line struct {
 	Row
 	Info
 	// leave lists the actions that it takes to leave the row for good: they end the attempt or the
-	// reign that belongs to it. Entries of the table of events refer to them as "leave".
+	// term that belongs to it. Entries of the table of events refer to them as "leave".
 	leave []ActionKind
 }
 
@@ -145,7 +145,7 @@ var lines = [numRows]line{
 		"waits to try again; a finished part of the staging store is kept"}, nil},
 
 	{Row{Following, NoPhase}, Info{RoleReplica, false, ReadStale, WriteNone, NoDeadline, true, "the attempt",
-		"in step with the primary"}, stopAttempt},
+		"caught up with the primary"}, stopAttempt},
 
 	{Row{Resyncing, Connecting}, Info{RoleReplica, false, ReadStale, WriteNone, ConnectDeadline, false, "the attempt",
 		"offers what it has, waits for the answer"}, stopAttempt},

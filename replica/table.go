@@ -40,7 +40,7 @@ const (
 
 // leave stands, in a list of actions, for those that it takes to leave the current row for good
 // (line.leave): StopAttempt where an attempt runs, and FenceReign, CloseReign and ReleaseLease
-// where a reign may be open.
+// where a term may be open.
 const leave = numActions
 
 // do is a list of actions.
@@ -93,8 +93,8 @@ var table = [numEvents][]entry{
 		goes(unassigned, withBase, stale, newAttempt|takeReign, do{StartLink}, "the store is a base of that history"),
 		goes(unassigned, always, joinConnecting, newAttempt|takeReign, do{StartAttempt}, "a base is needed; earlier data is untouched until there is one"),
 		ignores(replicas, sameReign, "follows it already"),
-		goes(replicas, sameGroup|withBase, stale, newAttempt|takeReign, do{leave, StartLink}, "a new reign: the link to the old primary is dropped, what is staged is kept"),
-		goes(replicas, sameGroup, joinConnecting, newAttempt|takeReign, do{leave, StartAttempt}, "a new reign, and still no base: what is staged is kept"),
+		goes(replicas, sameGroup|withBase, stale, newAttempt|takeReign, do{leave, StartLink}, "a new term: the link to the old primary is dropped, what is staged is kept"),
+		goes(replicas, sameGroup, joinConnecting, newAttempt|takeReign, do{leave, StartAttempt}, "a new term, and still no base: what is staged is kept"),
 		goes(replicas, withBase, stale, newAttempt|takeReign, do{leave, DropStaging, StartLink}, "another group, of whose history the store is a base"),
 		goes(replicas, always, joinConnecting, newAttempt|takeReign, do{leave, DropStaging, StartAttempt}, "another group: what was staged for the old one is of no use"),
 		goes(leaders, withBase, stale, newAttempt|takeReign, do{leave, StartLink}, "demoted"),
@@ -107,7 +107,7 @@ var table = [numEvents][]entry{
 		goes(unassigned, always, fenced, takeReign, nil, "named primary; serves when it has a lease"),
 		goes(replicas, always, fenced, takeReign, do{leave, DropStaging}, "promoted; leads with the base that it has"),
 		ignores(leaders, sameReign, "leads already"),
-		goes(leaders, always, fenced, takeReign, do{FenceReign, CloseReign}, "a new reign of the same node"),
+		goes(leaders, always, fenced, takeReign, do{FenceReign, CloseReign}, "a new term of the same node"),
 		ignores(stopped, always, "a node that failed or closed leads nobody"),
 	},
 	Unlisted: {
@@ -125,7 +125,7 @@ var table = [numEvents][]entry{
 		ignores(replicas|leaders, sameReign, "sealed already"),
 		goes(based, always, stale, newAttempt|takeReign, do{leave, StartLink}, "no link of the old epoch is kept; the new effort offers the new one, which the old primary refuses"),
 		goes(joining, always, joinWaiting, newAttempt|takeReign, do{leave}, "no link of the old epoch is kept; what is staged is"),
-		goes(leaders, always, fenced, takeReign, do{leave}, "the reign is over, whoever is promoted"),
+		goes(leaders, always, fenced, takeReign, do{leave}, "the term is over, whoever is promoted"),
 		ignores(stopped, always, "has no say in it"),
 	},
 	HandOverBegun: {

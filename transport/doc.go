@@ -87,7 +87,7 @@
 // a configuration of its own. Certificates are checked when a stream is opened. Open streams are
 // not cut when a certificate expires or is replaced.
 //
-// # Protection from strangers
+// # Protection from unknown peers
 //
 // Anybody can connect to a port. Until a dialler has been identified it costs one place among
 // TCPOptions.MaxHandshakes for at most TCPOptions.HandshakeTimeout, one goroutine, and the work of
@@ -101,8 +101,8 @@
 // Refused connections are counted by reason ([Stats].RefusedFor). Each reason ([Refusal]) is logged
 // at most every ten seconds.
 //
-// There is no limit on how often somebody may connect. If strangers can reach the port and use up
-// processor time with TLS handshakes, put a firewall in front of it.
+// There is no limit on how often somebody may connect. If unknown peers can reach the port and use
+// up processor time with TLS handshakes, put a firewall in front of it.
 //
 // # Versions
 //

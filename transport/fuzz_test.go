@@ -137,7 +137,7 @@ func FuzzFrameRoundTrip(f *testing.F) {
 		body = append(body, make([]byte, pad)...)
 		n := int(copies%64) + 1
 		for range n {
-			if !w.room() {
+			if !w.hasSpace() {
 				w.flush(&wire)
 			}
 			w.add(kindData, &Frame{Head: head, Body: body})

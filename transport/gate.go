@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// gate limits the number of connections in the handshake, which is the phase in which strangers can
-// be. When the gate is full, a new connection still gets in, and an older one has to go: the oldest
-// of the host that has the most. So silent connections keep nobody out. A real node finishes its
-// handshake within a few round trips, and a host full of strangers only replaces its own
+// gate limits the number of connections in the handshake, which is the phase in which unknown peers
+// can be. When the gate is full, a new connection still gets in, and an older one has to go: the
+// oldest of the host that has the most. So silent connections keep nobody out. A real node finishes
+// its handshake within a few round trips, and a host full of unknown peers only replaces its own
 // connections.
 type gate struct {
 	max int

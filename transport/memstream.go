@@ -92,7 +92,7 @@ func (s *memStream) send(ctx context.Context, f Frame) error {
 	return s.post(ctx, it, delay)
 }
 
-// post waits for room, and queues an entry for the other end.
+// post waits for space, and queues an entry for the other end.
 func (s *memStream) post(ctx context.Context, it item, delay time.Duration) error {
 	to := s.other()
 	// If the other end has ended and the news is still in flight, its queue fills up like that of

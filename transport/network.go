@@ -15,7 +15,7 @@ import (
 
 // Defaults that the in-process network and TCP share.
 const (
-	// DefaultMaxFrame is the size limit of a frame, head and body together. It leaves room for the
+	// DefaultMaxFrame is the size limit of a frame, head and body together. It leaves space for the
 	// largest value (64 MiB) and what is sent with it.
 	DefaultMaxFrame = 65 << 20
 	// DefaultHeartbeat is how long an end sends nothing before it sends a heartbeat.

@@ -101,7 +101,7 @@ func connectionLost(err error) bool {
 // refusalLogEvery is the least time between two log lines for the same reason.
 const refusalLogEvery = 10 * time.Second
 
-// refusalLog writes at most one line for each reason every refusalLogEvery, so that strangers
+// refusalLog writes at most one line for each reason every refusalLogEvery, so that unknown peers
 // cannot fill the disk.
 type refusalLog struct {
 	mu     sync.Mutex

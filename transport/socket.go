@@ -13,9 +13,9 @@ type socket struct {
 	*net.TCPConn
 	poller *sched.Poller
 	data   *sched.Waiter // a read would return at once
-	// hasRoom reports whether a frame of maxDirect bytes can be written without waiting. Only the
+	// hasSpace reports whether a frame of maxDirect bytes can be written without waiting. Only the
 	// goroutine whose turn it is to write may call it.
-	hasRoom func() bool
+	hasSpace func() bool
 }
 
 // maxDirect is the size of the largest frame that fits into any socket that is writable, with
@@ -32,7 +32,7 @@ func newSocket(c net.Conn, p *sched.Poller) net.Conn {
 	if err != nil {
 		return c
 	}
-	return &socket{tcp, p, sched.NewWaiter(dataCheck(fd)), roomCheck(fd)}
+	return &socket{tcp, p, sched.NewWaiter(dataCheck(fd)), spaceCheck(fd)}
 }
 
 // Read implements net.Conn.
@@ -52,7 +52,7 @@ func dataCheck(c syscall.RawConn) func() bool {
 	return func() bool { return c.Read(look) != nil || ready }
 }
 
-func roomCheck(c syscall.RawConn) func() bool {
+func spaceCheck(c syscall.RawConn) func() bool {
 	ready := false
 	look := func(fd uintptr) { ready = writable(fd) }
 	return func() bool { return c.Control(look) == nil && ready }

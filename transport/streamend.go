@@ -12,7 +12,7 @@ type streamEnd struct {
 	proto    Protocol
 	peer     Peer
 	readable chan struct{} // holds a token when there may be something to receive
-	writable chan struct{} // holds a token when there may be room to send
+	writable chan struct{} // holds a token when there may be space to send
 	done     chan struct{} // closed when err is set
 
 	// Under the owner's lock.
@@ -47,7 +47,7 @@ func (e *streamEnd) sendable() error {
 	return e.sendErr
 }
 
-// put calls try under the owner's lock, each time that there may be room, until it has queued
+// put calls try under the owner's lock, each time that there may be space, until it has queued
 // something. If gaveUp is true, err is the context's.
 func (e *streamEnd) put(ctx context.Context, mu *sync.Mutex, try func() bool) (gaveUp bool, err error) {
 	for {

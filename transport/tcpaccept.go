@@ -63,7 +63,7 @@ func (t *tcpTransport) receive(e *entrant) {
 			reason = RefusedCrowded
 		}
 		if refused {
-			t.count.refused[reason].Add(1) // before the stranger can notice
+			t.count.refused[reason].Add(1) // before the unknown peer can notice
 		}
 		e.raw.Close()
 	}
@@ -148,7 +148,8 @@ func turnAway(raw net.Conn, why error) {
 
 // errCrowded is the error for a connection that was about to be admitted when the gate had already
 // removed it.
-var errCrowded = errors.New("it gave way to a newer connection: raise MaxHandshakes if it was no stranger")
+var errCrowded = errors.New("it gave way to a newer connection: raise MaxHandshakes if it " +
+	"came from a node")
 
 // greetingError adds a reason to the error of reading a hello. After a TLS handshake with mutual
 // authentication, the first read is also where a dialler learns that its certificate was refused,

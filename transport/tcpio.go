@@ -78,7 +78,7 @@ func (s *tcpStream) readLoop() {
 	}
 }
 
-// deliver waits for room in the queue, which slows a fast peer down. It delivers nothing to a
+// deliver waits for space in the queue, which slows a fast peer down. It delivers nothing to a
 // closed stream.
 func (s *tcpStream) deliver(it item) {
 	for {
@@ -165,7 +165,7 @@ func (s *tcpStream) writeLoop() {
 }
 
 // writeNow writes a small frame on the caller's goroutine, if the writer is idle and the socket has
-// room. It never waits. If it returns false, not a byte was written.
+// space. It never waits. If it returns false, not a byte was written.
 func (s *tcpStream) writeNow(kind frameKind, f Frame) bool {
 	sock, ok := s.raw.(*socket)
 	if !ok || f.Len() > maxDirect {
@@ -180,7 +180,7 @@ func (s *tcpStream) writeNow(kind frameKind, f Frame) bool {
 	s.mu.Lock()
 	next := (s.out.empty() || kind != kindData) && s.sendable() == nil
 	s.mu.Unlock()
-	if !next || !sock.hasRoom() {
+	if !next || !sock.hasSpace() {
 		return false
 	}
 	s.writer.add(kind, &f)
@@ -219,7 +219,7 @@ func (w pieceWriter) Write(b []byte) (n int, err error) {
 // gather takes from the queue what fits into one write. It computes checksums without holding the
 // lock.
 func (s *tcpStream) gather(batch []item) []item {
-	for s.writer.room() {
+	for s.writer.hasSpace() {
 		s.mu.Lock()
 		if s.out.empty() {
 			s.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 )
 
 // The users of a node decide how many streams of the protocol "watch" it opens: an older release
-// opens one for each watch. So these are counted apart. However many there are, they leave room for
-// replication, votes, heartbeats and forwarded requests.
+// opens one for each watch. So these are counted apart. However many there are, they leave space
+// for replication, votes, heartbeats and forwarded requests.
 
 // tally counts streams that peers have opened.
 type tally struct {

@@ -59,7 +59,7 @@ type TCPOptions struct {
 	// take those that the cluster needs. Defaults: 4096, and a quarter of MaxConns, but at least
 	// one.
 	MaxConns, MaxPeerConns int
-	// MaxHandshakes limits the connections that are in the handshake, and so what strangers can
+	// MaxHandshakes limits the connections that are in the handshake, and so what unknown peers can
 	// cost: a goroutine and some 50 KiB each, or half a MiB for one that sends TLS messages of the
 	// largest size. If there are more, the oldest connections of the host that has the most give
 	// way. Default: 128.

@@ -34,7 +34,7 @@ type tcpStream struct {
 	writer  frameWriter
 	loops   atomic.Int32 // loops that are still running
 
-	drained chan struct{} // holds a token when in has room again
+	drained chan struct{} // holds a token when in has space again
 	work    chan struct{} // holds a token when out has an entry or the stream has changed
 	turn    chan struct{} // holds a token while a goroutine uses writer
 	gone    chan struct{} // closed when the peer has closed in an orderly way
@@ -142,7 +142,7 @@ func (s *tcpStream) TrySend(f Frame) bool {
 	return f.Len() <= s.max && (s.sendNow(f) || s.enqueue(item{Frame: f}))
 }
 
-// enqueue gives an item to the writer if there is room, and reports whether it did.
+// enqueue gives an item to the writer if there is space, and reports whether it did.
 func (s *tcpStream) enqueue(it item) bool {
 	s.mu.Lock()
 	took := s.sendable() == nil && s.out.fits(it.Len())

@@ -216,7 +216,7 @@ func cutOff(b []byte, n int) (first, rest []byte) {
 	return b[:n:n], b[n:]
 }
 
-// chunk returns a chunk with room for n bytes.
+// chunk returns a chunk with space for n bytes.
 func (fr *frameReader) chunk(n int) *chunk {
 	if fr.cur == nil || !fr.cur.fits(n) {
 		fr.close()
@@ -249,8 +249,8 @@ type frameWriter struct {
 	bytes   int
 }
 
-// room reports whether another frame may be added.
-func (w *frameWriter) room() bool {
+// hasSpace reports whether another frame may be added.
+func (w *frameWriter) hasSpace() bool {
 	return w.bytes == 0 || (w.bytes < writeBatch && cap(w.scratch)-len(w.scratch) >= frameHeader+2*smallPart)
 }
 

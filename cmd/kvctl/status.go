@@ -22,9 +22,9 @@ const (
 	statusUnknown exitStatus = 3
 	statusWarns   exitStatus = 4
 
-	// statusPatience is how long one address has before the next is asked too. A report takes two
+	// statusTimeout is how long one address has before the next is asked too. A report takes two
 	// seconds while a node hangs.
-	statusPatience = 3 * time.Second
+	statusTimeout = 3 * time.Second
 )
 
 const statusAbout = `Shows the whole cluster, by the answers of its nodes and voters: problems and
@@ -142,7 +142,7 @@ func (s *statusRun) fetch(ctx context.Context) statusAnswer {
 				return a
 			}
 			got = append(got, a)
-		case <-time.After(statusPatience):
+		case <-time.After(statusTimeout):
 			if best := statusBest(got); asked == all && len(got) > 0 && best.err == nil {
 				return best
 			}
@@ -177,7 +177,7 @@ func (cl *client) getReport(ctx context.Context, addr string, into *kvhttp.Clust
 	defer silent.Stop()
 	probe.Go(func() {
 		select {
-		case <-time.After(statusPatience):
+		case <-time.After(statusTimeout):
 			if cl.get(ctx, addr, "nodes", new([]string)) == nil {
 				silent.Stop()
 			}

@@ -131,7 +131,7 @@ func (s *statusRun) onTerminal() bool {
 }
 
 // statusRedraw returns what replaces the content of a terminal by a text. It moves the cursor down
-// without scrolling, so that the problems at the top stay in sight if the text is too long.
+// without scrolling, so that the problems at the top stay visible if the text is too long.
 func statusRedraw(text string) string {
 	const home, clearLine, nextLine, clearRest = "\x1b[H", "\x1b[2K", "\r\x1b[B", "\x1b[J"
 	return home + clearLine + strings.ReplaceAll(text, "\n", nextLine+clearLine) + clearRest

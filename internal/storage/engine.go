@@ -10,7 +10,7 @@ import (
 
 // Errors of engines. Match them with errors.Is.
 var (
-	// ErrFull: there is no room. Nothing was applied.
+	// ErrFull: there is no space. Nothing was applied.
 	ErrFull = errors.New("store is full")
 	// ErrToken: this engine does not know the resume token, or no longer. Begin the shard anew.
 	ErrToken = errors.New("unknown resume token")
@@ -37,7 +37,7 @@ type Entry struct {
 	ExpiresAt int64 // Unix time in ms; 0: never. The engine does not check it
 	// Tombstone: the key was deleted at LSN, and the horizon has not passed that. Value is nil.
 	Tombstone bool
-	Evictable bool // the primary may delete it to make room
+	Evictable bool // the primary may delete it to free space
 }
 
 // Base tells which prefix of which history a store holds.
@@ -69,23 +69,23 @@ type Engine interface {
 	// false if there is none, or if its tombstone is gone. Key and Value are valid until Unlock,
 	// or until the key's next record is applied. The caller holds the shard's lock.
 	Current(slot cluster.Slot, key []byte) (Entry, bool)
-	// Reserve reserves room for records of that many encoded bytes (record.Size) in total. The
+	// Reserve reserves space for records of that many encoded bytes (record.Size) in total. The
 	// caller calls Release with the same number when the records are applied, or will not be. If
-	// there is no room, Reserve returns ErrFull and reserves nothing. Callers reserve 0 bytes for
-	// deletions: there is always room for those, except on a full disk.
+	// there is no space, Reserve returns ErrFull and reserves nothing. Callers reserve 0 bytes for
+	// deletions: there is always space for those, except on a full disk.
 	Reserve(bytes int) error
 	Release(bytes int)
 	// Apply applies all records of one log entry. They have the same LSN. The caller holds the
 	// locks of all shards concerned, and LSNs rise in each shard. The engine copies what it keeps.
-	// An error is a storage fault: the reign has to end. See Signs for records about a whole shard.
+	// An error is a storage fault: the term has to end. See Signs for records about a whole shard.
 	Apply(lsn cluster.LSN, recs []record.Record) error
 	// Skip reports that the log has reached lsn, and that nothing below it is left to apply. The
 	// base's LSN is then at least lsn.
 	Skip(lsn cluster.LSN)
 
-	// Base returns the prefix that Get sees. SetHistory replaces its history, because a reign began
-	// or data was adopted. There may be a gap between the last LSN before a reign and the first one
-	// of the reign (cluster.Reign.Gap).
+	// Base returns the prefix that Get sees. SetHistory replaces its history, because a term began
+	// or data was adopted. There may be a gap between the last LSN before a term and the first one
+	// of the term (cluster.Reign.Gap).
 	Base() Base
 	SetHistory(h cluster.History) error
 	// Changed returns the LSN of each shard's last change. Horizons returns the LSN up to which
@@ -254,7 +254,7 @@ type StagePosition struct {
 	Token    []byte // of the last block, when not complete
 }
 
-// Stats are the engine's figures.
+// Stats are the engine's stats.
 type Stats struct {
 	Entries    int64
 	Hidden     int64 // receipts, cutoffs and signs; Entries and LiveBytes leave them out
@@ -273,7 +273,7 @@ type Stats struct {
 }
 
 // Opening tells which of a node's data counts in a new group: that in the slots Kept. Everything
-// else is dropped when the group's first reign begins.
+// else is dropped when the group's first term begins.
 type Opening struct {
 	Group cluster.GroupID
 	Kept  cluster.SlotSet
@@ -319,7 +319,7 @@ type Durable interface {
 	// earlier one, or zero, after a loss of power.
 	SetCommitPoint(CommitPoint)
 	CommitPoint() CommitPoint
-	// MayExpire reports whether there is room to delete an expired entry. That is so for a while
+	// MayExpire reports whether the engine may delete an expired entry. That is so for a while
 	// after Reserve has begun to refuse deletions, because readers would otherwise get the entry.
 	MayExpire() bool
 	// Damage returns the damage that Open found and went on from, or nil.

@@ -50,7 +50,7 @@ type Usage struct {
 	Kept       int64 // all other records
 }
 
-// Budget is the limit of an engine. It wakes whoever makes room before the limit is reached.
+// Budget is the limit of an engine. It wakes whoever frees space before the limit is reached.
 type Budget struct {
 	limit  int64
 	caches atomic.Bool
@@ -81,13 +81,13 @@ func (b *Budget) Caches() bool { return b.caches.Load() }
 // A full store must fit into an empty one with the same limit. It can be a little above the limit,
 // and its copy is laid out differently. So a sync may exceed the limit by a sixteenth.
 //
-// A cache fills any limit, so a replica would never have room for a sync. It gets the limit three
+// A cache fills any limit, so a replica would never have space for a sync. It gets the limit three
 // times: for the old data, for the new data, and for what changes during the sync.
 func (b *Budget) FitsSync(bytes int64) bool {
 	return b.limit == 0 || bytes-b.limit/16 <= b.limit || b.Caches() && bytes/3 <= b.limit
 }
 
-// Staged returns how many of the bytes in staging stores take room from writers. In a cache they
+// Staged returns how many of the bytes in staging stores take space from writers. In a cache they
 // come on top of the limit.
 func (b *Budget) Staged(bytes int64) int64 {
 	if bytes != 0 && b.Caches() {

@@ -74,7 +74,7 @@ func (r *Range) Has(key []byte) bool {
 	return bytes.Compare(key, r.From) >= 0 && (r.To == nil || bytes.Compare(key, r.To) < 0)
 }
 
-// IsEmpty reports whether the bounds leave room for no key.
+// IsEmpty reports whether no key lies within the bounds.
 func (r *Range) IsEmpty() bool { return r.To != nil && bytes.Compare(r.From, r.To) >= 0 }
 
 // IsAll reports whether the range has no bounds.

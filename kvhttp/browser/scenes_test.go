@@ -97,7 +97,7 @@ func syncs(t *testing.T, a album) {
 	for _, phase := range []string{"CatchingUp", "Installing"} {
 		s.keep("status-joining-"+phase, n2, "State Joining / "+phase)
 	}
-	s.keep("status-following", n2, "All right", "in step")
+	s.keep("status-following", n2, "All right", "has caught up")
 
 	s.net.Isolate("n2")
 	testcluster.Fill(t, n1.Node, "later", 300, 8<<10)

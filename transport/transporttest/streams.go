@@ -389,7 +389,7 @@ func testTrySend(s *suite) {
 	}
 	all.Wait()
 	all.Go(func() {
-		// Send waits until there is room.
+		// Send waits until there is space.
 		if err := a.Send(s.ctx, transport.Frame{Head: []byte("end")}); err != nil {
 			s.Errorf("send: %v", err)
 		}

@@ -23,8 +23,8 @@ type Open func(id cluster.NodeID) (transport.Transport, error)
 // its clean-up to t.Cleanup. The suite closes the transports.
 type Factory func(t testing.TB) Open
 
-// patience limits each test, so that a transport that hangs fails.
-const patience = 30 * time.Second
+// testTimeout limits each test, so that a transport that hangs fails.
+const testTimeout = 30 * time.Second
 
 // Run runs the suite. The tests run one after another, because each counts goroutines. The caller
 // must not run other tests in parallel with them.
@@ -62,7 +62,7 @@ func Run(t *testing.T, f Factory) {
 		t.Run(c.name, func(t *testing.T) {
 			before := runtime.NumGoroutine()
 			t.Cleanup(func() { goroutinesGone(t, before) }) // registered first, runs last
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			t.Cleanup(cancel)
 			s := &suite{T: t, ctx: ctx, open: f(t)}
 			c.test(s)
@@ -173,7 +173,7 @@ func (s *suite) wait(c <-chan struct{}, what string) {
 	select {
 	case <-c:
 	case <-s.ctx.Done():
-		s.Fatalf("%s did not happen within %v", what, patience)
+		s.Fatalf("%s did not happen within %v", what, testTimeout)
 	}
 }
 
@@ -186,7 +186,7 @@ func (s *suite) until(so func() bool, what string) {
 		select {
 		case <-tick.C:
 		case <-s.ctx.Done():
-			s.Fatalf("waited %v for %s", patience, what)
+			s.Fatalf("waited %v for %s", testTimeout, what)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/testsize"
 )
 
-// fork makes e a second node with the same data as n has now. The new node starts a reign of its
+// fork makes e a second node with the same data as n has now. The new node starts a term of its
 // own.
 func fork(t tb, n *node, e storage.Engine) *node {
 	t.Helper()
@@ -372,7 +372,7 @@ type panics struct{}
 func (panics) Helper()                      {}
 func (panics) Fatalf(f string, args ...any) { panic(fmt.Sprintf(f, args...)) }
 
-// testReaders reads keys, scans, counts and figures while each of several shards has a writer.
+// testReaders reads keys, scans, counts and stats while each of several shards has a writer.
 func testReaders(t *testing.T, open Factory) {
 	e := open(t, 0)
 	var lsn atomic.Uint64

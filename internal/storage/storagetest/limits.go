@@ -53,8 +53,8 @@ func testPurge(t *testing.T, open Factory) {
 	check(t, n.e, n.at(n.lsn), keys)
 }
 
-// room returns an error if there is no room for that many bytes.
-func room(e storage.Engine, bytes int) error {
+// tryReserve returns an error if there is no space for that many bytes.
+func tryReserve(e storage.Engine, bytes int) error {
 	err := e.Reserve(bytes)
 	if err == nil {
 		e.Release(bytes)
@@ -62,8 +62,8 @@ func room(e storage.Engine, bytes int) error {
 	return err
 }
 
-// testRoomIsReserved lets several writers reserve room before any of them applies anything. They
-// must not get the same room.
+// testRoomIsReserved lets several writers reserve space before any of them applies anything. They
+// must not get the same space.
 func testRoomIsReserved(t *testing.T, open Factory) {
 	const limit, each = 64 << 20, 1 << 20
 	e := open(t, limit)
@@ -79,7 +79,7 @@ func testRoomIsReserved(t *testing.T, open Factory) {
 	for range taken {
 		e.Release(each)
 	}
-	if err := room(e, limit/2); err != nil {
+	if err := tryReserve(e, limit/2); err != nil {
 		t.Errorf("all was given back: %v", err)
 	}
 }
@@ -103,7 +103,7 @@ func testScanBytes(t *testing.T, open Factory) {
 }
 
 // testFull checks that a full engine refuses writes and applies nothing of them. It still accepts
-// deletions, which free room.
+// deletions, which free space.
 func testFull(t *testing.T, open Factory) {
 	limit := testsize.Pick[int64](4<<20, 4<<20, 16<<20)
 	n := primary(t, open(t, limit))
@@ -111,14 +111,14 @@ func testFull(t *testing.T, open Factory) {
 	var keys [][]byte
 	for {
 		r := set(fmt.Appendf(nil, "full%d", len(keys)), value)
-		err := room(n.e, r.Size())
+		err := tryReserve(n.e, r.Size())
 		if err != nil {
 			n.e.Base() // waits for the commit: what is being committed may have counted twice
-			err = room(n.e, r.Size())
+			err = tryReserve(n.e, r.Size())
 		}
 		if err != nil {
 			if !errors.Is(err, storage.ErrFull) {
-				t.Fatalf("room: %v, want ErrFull", err)
+				t.Fatalf("reserve: %v, want ErrFull", err)
 			}
 			break
 		}
@@ -131,8 +131,8 @@ func testFull(t *testing.T, open Factory) {
 	if s := n.e.Stats(); s.Bytes > limit || s.LiveBytes < limit/3 {
 		t.Fatalf("a full engine of %d bytes holds %d, %d of them live", limit, s.Bytes, s.LiveBytes)
 	}
-	if err := room(n.e, 1200); !errors.Is(err, storage.ErrFull) {
-		t.Fatalf("room: %v, want ErrFull", err)
+	if err := tryReserve(n.e, 1200); !errors.Is(err, storage.ErrFull) {
+		t.Fatalf("reserve: %v, want ErrFull", err)
 	}
 	_, err := n.e.Stage(storage.StagePlan{History: n.hist, Bytes: limit})
 	if !errors.Is(err, storage.ErrFull) {
@@ -146,13 +146,13 @@ func testFull(t *testing.T, open Factory) {
 		t.Fatalf("after all was deleted and purged there are %d entries, %d tombstones and %d bytes",
 			s.Entries, s.Tombstones, s.Bytes)
 	}
-	n.must(room(n.e, 1000))
+	n.must(tryReserve(n.e, 1000))
 	n.write(set(keys[0], "again"))
 	check(t, n.e, n.at(n.lsn), keys)
 }
 
 // testStageFull checks that a sync is refused if it does not fit: at once if its size is known, and
-// otherwise when the room runs out.
+// otherwise when the space runs out.
 func testStageFull(t *testing.T, open Factory) {
 	src := primary(t, open(t, 0))
 	for i := range 6000 {
@@ -176,8 +176,8 @@ func testStageFull(t *testing.T, open Factory) {
 		for b, err := c.Next(); err == nil; b, err = c.Next() {
 			if err := st.Block(shard, b.Data, b.Token); errors.Is(err, storage.ErrFull) {
 				st.Drop()
-				if err := room(dst, 1000); err != nil {
-					t.Fatalf("after the drop there is no room: %v", err)
+				if err := tryReserve(dst, 1000); err != nil {
+					t.Fatalf("after the drop there is no space: %v", err)
 				}
 				return
 			} else if err != nil {

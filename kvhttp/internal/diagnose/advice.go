@@ -76,19 +76,19 @@ func (s summary) addReplica(p Snapshot) summary {
 
 // withDisk puts a lack of space before what is less urgent.
 func withDisk(s kv.Status, out summary) summary {
-	const full = "%s has hardly any room on its disk, %s: "
+	const full = "%s has hardly any space on its disk, %s: "
 	switch free := words.Bytes(s.DiskFree); {
 	case s.DiskFull && s.Role == replica.RolePrimary:
 		return says(report.VerdictAct, full+"writes are refused.", s.ID, free).
 			advise(report.HealsNo,
-				"Make room on the disk, or delete keys: deletions are taken. "+
+				"Free space on the disk, or delete keys: deletions are taken. "+
 					"It goes on by itself within a second or two.")
 	case s.DiskFull:
 		return says(report.VerdictAct, full+"its storage is about to fail.", s.ID, free).
-			advise(report.HealsNo, "Make room on the disk.")
+			advise(report.HealsNo, "Free space on the disk.")
 	case s.DiskLow && out.Verdict == report.VerdictOK:
 		return says(report.VerdictWatch, "%s Its disk has only %s left.", out.Text, free).
-			advise(report.HealsNo, "Make room on the disk before it is full.")
+			advise(report.HealsNo, "Free space on the disk before it is full.")
 	}
 	return out
 }
@@ -134,13 +134,13 @@ var causes = []struct {
 	advice string
 }{
 	{kv.ErrFull, report.HealsNo,
-		"There is no room: delete something, make room on the disk, or raise the memory limit."},
+		"There is no space: delete something, free space on the disk, or raise the memory limit."},
 	{kv.ErrDamaged, report.HealsNo,
 		"A file is damaged: start the node with an empty directory, and " +
 			"let it follow its primary; without one, restore a backup with kvctl restore."},
-	{kv.ErrDisk, report.HealsNo, "The disk is full, read-only or broken: make room or repair it."},
+	{kv.ErrDisk, report.HealsNo, "The disk is full, read-only or broken: free space or repair it."},
 	{kv.ErrNoQuorum, report.HealsMaybe,
-		"The coordinator does not decide: see that it has a quorum, " +
+		"The coordinator has no quorum or did not answer: see that most voters run, " +
 			"and that this node reaches it."},
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// noteUnprotected tells of ports that strangers could use. That is no problem of the report,
+// noteUnprotected tells of ports that unknown peers could use. That is no problem of the report,
 // because it cannot know whether a firewall protects them.
 func (c *reportBuilder) noteUnprotected() {
 	ids := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Unprotected != "" })

@@ -27,7 +27,7 @@ func (c *reportBuilder) findProblems() {
 	c.checkSilent()
 	for _, id := range c.ids {
 		c.checkNode(id)
-		c.checkRoom(id)
+		c.checkSpace(id)
 		c.checkCertificate(id)
 	}
 	for _, g := range c.groups {

@@ -47,7 +47,7 @@ func (c *reportBuilder) checkService(g cluster.Group) {
 			run("failover -force -dry-run", by)
 	case reads.Len() < g.Slots.Len():
 		c.deadSlots(g, g.Slots.Minus(reads))
-	case writes.Len() == g.Slots.Len() || a.DiskFull: // checkRoom reports that
+	case writes.Len() == g.Slots.Len() || a.DiskFull: // checkSpace reports that
 	case a.Lacks > 0:
 		c.adviseCopy(g, c.problem(report.VerdictAct, "too_few_in_sync", id).
 			says("Group %s refuses writes: it needs %d more in sync.", c.name(g), a.Lacks))
@@ -191,7 +191,7 @@ func (c *reportBuilder) checkCopies(g cluster.Group) {
 		case c.sidelined(g, m): // the notice of the starved host tells of it
 		case c.runs(m.Node) && !c.syncs(m.Node) && !slices.Contains(g.Move.To, m.Node):
 			c.problem(report.VerdictWatch, "not_in_sync", m.Node).
-				says("%s is not in step with its primary %s.", m.Node, id).because(a.Reason).
+				says("%s has not caught up with its primary %s.", m.Node, id).because(a.Reason).
 				advises("It keeps trying. If this lasts, check its disk and its link to %s:", id).
 				run("status -wait insync")
 		}
@@ -237,7 +237,7 @@ func (c *reportBuilder) checkPlacement() {
 	}
 	if why := c.plan().Stranded; why != "" {
 		c.problem(report.VerdictWatch, "no_place").says("A copy has no place.").because(why).
-			advises("Add a host, or make room on one. The plan has the details:").run("plan")
+			advises("Add a host, or free space on one. The plan has the details:").run("plan")
 	}
 	for _, id := range c.ids {
 		if why := cmp.Or(c.View.Hosts[string(id)].Trouble, c.Answers[id].Plan.Err); why != "" {

@@ -50,7 +50,7 @@ func (c *reportBuilder) checkNode(id cluster.NodeID) {
 	case ConditionFailed:
 		p := c.problem(report.VerdictAct, "node_failed", id).
 			says("The storage of %s has failed.", id).because(a.Reason).
-			advises("Repair its disk or make room on it, and restart it.")
+			advises("Repair its disk or free space on it, and restart it.")
 		if reads, _ := c.service(c.groupOf[id]); reads.IsEmpty() { // its data may be needed
 			p.run("status -wait serving")
 		} else {
@@ -75,7 +75,7 @@ func (c *reportBuilder) checkNode(id cluster.NodeID) {
 	}
 }
 
-func (c *reportBuilder) checkRoom(id cluster.NodeID) {
+func (c *reportBuilder) checkSpace(id cluster.NodeID) {
 	a, host := c.Answers[id], cluster.NodeID(id.Host())
 	if a.Limit > 0 && a.Kept >= a.Limit/10*9 {
 		c.problem(report.VerdictWatch, "near_limit", id).
@@ -94,12 +94,12 @@ func (c *reportBuilder) checkRoom(id cluster.NodeID) {
 		}
 		c.problem(report.VerdictAct, "disk_full", id).
 			says("The disk of %s is full: %s free. %s", id, words.Bytes(a.DiskFree), effect).
-			advises("Make room on the disk, or delete keys. It notices that within seconds:").
+			advises("Free space on the disk, or delete keys. It notices that within seconds:").
 			run("status -wait healthy")
 	case a.DiskLow && (id == host || !first.DiskLow):
 		c.problem(report.VerdictWatch, "disk_low", id).
 			says("The disk of %s has only %s free.", id, words.Bytes(a.DiskFree)).
-			advises("Make room or enlarge it, before writes are refused:").run("status -watch")
+			advises("Free space or enlarge it, before writes are refused:").run("status -watch")
 	}
 }
 

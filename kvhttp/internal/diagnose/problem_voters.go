@@ -21,7 +21,7 @@ func (c *reportBuilder) checkForeign() {
 	if ids = slices.Compact(ids); len(ids) > 0 {
 		c.problem(report.VerdictAct, "two_clusters", ids...).
 			says("There are two clusters: that of %s, and that of %s. One was recovered or "+
-				"founded without the other.", c.By, c.list(ids)).
+				"bootstrapped without the other.", c.By, c.list(ids)).
 			advises("Keep the one that has the data. Stop the hosts of the other, and follow " +
 				`"A quorum that is lost" in docs/run/operations.md. ` +
 				`To compare, ask a host of each:`).

@@ -183,7 +183,7 @@ func following(p Snapshot) summary {
 				"Wait. If it lasts, look at its lag on the page of the cluster: "+
 					"it is slower than the writers.")
 	}
-	return says(report.VerdictOK, "%s is in step with its primary, %s.", id, from).
+	return says(report.VerdictOK, "%s has caught up with its primary, %s.", id, from).
 		advise(report.HealsNothing, "Nothing.")
 }
 

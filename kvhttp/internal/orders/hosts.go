@@ -38,7 +38,7 @@ func (o *order) showPlan(ctx context.Context) error {
 	resumed := o.view
 	resumed.Placement.Paused = false
 	plan := o.host.Plan(ctx, resumed)
-	rows := [][]string{{"HOST", "ZONE", "LEADS", "HOLDS", "ROOM", "STATE"}}
+	rows := [][]string{{"HOST", "ZONE", "LEADS", "HOLDS", "SPACE", "STATE"}}
 	for _, l := range plan.Loads {
 		rows = append(rows, loadRow(l))
 	}

@@ -43,8 +43,8 @@ func (p *planner) vacant(g *group, others []*host) func(*host) bool {
 	return func(h *host) bool { return memberOn(g.Group, h.ID) == "" && p.fits(h, others) }
 }
 
-// mend plans a copy that the group lacks. It returns false if it lacks none, or can get none.
-func (p *planner) mend(g *group) bool {
+// repair plans a copy that the group lacks. It returns false if it lacks none, or can get none.
+func (p *planner) repair(g *group) bool {
 	gaps := p.gaps(g)
 	if len(gaps) == 0 || gaps[0].to == nil {
 		return false
@@ -62,7 +62,7 @@ func (p *planner) mend(g *group) bool {
 }
 
 // startOver plans that a member leaves whose sync does not fit beside its old data, and reports
-// whether there is one. It would try for ever. mend then makes the copy on an empty node, and the
+// whether there is one. It would try for ever. repair then makes the copy on an empty node, and the
 // old data stays until that is done.
 func (p *planner) startOver(g *group) bool {
 	if p.view.Placement.Paused {

@@ -11,15 +11,15 @@ import (
 )
 
 // A peer that stops early can keep a new cluster below cluster.GrowthLevel. It must serve all the
-// same, so it is founded without a plan, by commands that every level has.
+// same, so it is bootstrapped without a plan, by commands that every level has.
 
 const (
 	lateAfter   = 500 * time.Millisecond // then others open the group of a peer
 	settleAfter = 2 * time.Second        // then the plan makes the copies that are still missing
 )
 
-// found takes the next step of a peer in a cluster that has no placement, or no group.
-func (r *runner) found(ctx context.Context, v cluster.View) bool {
+// bootstrap takes the next step of a peer in a cluster that has no placement, or no group.
+func (r *runner) bootstrap(ctx context.Context, v cluster.View) bool {
 	placed := v.Placement.Copies != 0
 	if !slices.Contains(r.Peers, r.ID) || placed && len(v.Groups) > 0 {
 		return false
