@@ -63,10 +63,13 @@ func openElecting(t *testing.T, silent time.Duration, elections int) (time.Durat
 	defer coordinator.Close()
 	began := time.Now()
 	n, err := Open(t.Context(), config.Config{
-		ID: "n1", Engine: memory.New(memory.Options{}), Store: cluster.StoreID{1}, Incarnation: 1, Logger: hclog.NewNullLogger(),
-		Coordinator: &electing{Coordinator: coordinator, Keeper: coordinator.(cluster.Keeper), quorum: began.Add(silent), begun: began.Add(silent), elections: elections},
-		Clock:       clock.New(), LogBytes: 1 << 20,
-		Timing: config.Timing{OpenTimeout: 5 * time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
+		ID: "n1", Engine: memory.New(memory.Options{}), Store: cluster.StoreID{1}, Incarnation: 1,
+		Logger: hclog.NewNullLogger(),
+		Coordinator: &electing{Coordinator: coordinator, Keeper: coordinator.(cluster.Keeper),
+			quorum: began.Add(silent), begun: began.Add(silent), elections: elections},
+		Clock: clock.New(), LogBytes: 1 << 20,
+		Timing: config.Timing{OpenTimeout: 5 * time.Second, ConnectTimeout: time.Second,
+			RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	took := time.Since(began)
 	if err == nil {

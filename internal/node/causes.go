@@ -16,8 +16,8 @@ type causes struct {
 	told  map[string]bool
 }
 
-// causePatience is how long a call may wait before the log warns of the cause.
-const causePatience = 2 * time.Second
+// warnAfter is how long a call may wait before the log warns of the cause.
+const warnAfter = 2 * time.Second
 
 func (c *causes) tell(what string, err error, args ...any) {
 	// Compare causes without digits: times and sizes differ from try to try.
@@ -28,7 +28,7 @@ func (c *causes) tell(what string, err error, args ...any) {
 		return r
 	}, err.Error())
 	args = append(args, "error", err)
-	if c.told[cause] || time.Since(c.since) < causePatience {
+	if c.told[cause] || time.Since(c.since) < warnAfter {
 		c.log.Debug(what, args...)
 		return
 	}

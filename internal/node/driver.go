@@ -32,7 +32,7 @@ type driver struct {
 	armed     time.Time // when deadline was started
 	joinLimit *time.Timer
 	attempt   *receiver.Attempt // the attempt that runs, or nil
-	reign     *insync.Term
+	term      *insync.Term
 	seal      cluster.Seal
 	ownershipKey
 	done chan struct{}
@@ -111,7 +111,7 @@ func (d *driver) run() {
 		case <-d.deadline.C:
 			d.deadlineFired()
 		case <-d.joinLimit.C:
-			d.patienceFired()
+			d.joinTimedOut()
 		}
 		for {
 			q, ok := d.next()
@@ -245,17 +245,18 @@ func (d *driver) deadlineFired() {
 	})
 }
 
-// patienceFired makes a joining node give up, unless data has arrived within SyncPatience. A node
+// joinTimedOut makes a joining node give up, unless data has arrived within SyncPatience. A node
 // whose data may be all that is left of its group does not give up while no primary answers: an
 // operator decides which copy counts.
-func (d *driver) patienceFired() {
+func (d *driver) joinTimedOut() {
 	if d.m.State != replica.Joining {
 		return
 	}
 	cfg := d.n.cfg
 	// A primary that lives answers at least this often.
 	answers := max(cfg.LinkTimeout, cfg.RetryMax+2*cfg.ConnectTimeout)
-	if _, m, listed := routing.Membership(d.n.coord.View(), d.n.state.Member()); listed && m.Unsure &&
+	_, m, listed := routing.Membership(d.n.coord.View(), d.n.state.Member())
+	if listed && m.Unsure &&
 		time.Since(time.Unix(0, d.n.link.LastIO.Load())) >= answers {
 		d.joinLimit.Reset(d.n.cfg.SyncPatience)
 		return
@@ -268,7 +269,7 @@ func (d *driver) patienceFired() {
 		ev: replica.Event{
 			Kind: replica.PatienceOver, Attempt: d.m.Attempt, View: d.n.coord.View().Version,
 		},
-		cause: errPatience,
+		cause: errJoinTimeout,
 	})
 }
 
@@ -293,25 +294,25 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 			d.attempt.Install()
 		}
 	case replica.OpenReign:
-		d.openReign()
+		d.openTerm()
 	case replica.HoldWrites:
-		if d.reign != nil {
-			d.reign.Hold()
+		if d.term != nil {
+			d.term.Hold()
 		}
 	case replica.ResumeWrites:
-		if d.reign != nil {
-			d.reign.Resume()
+		if d.term != nil {
+			d.term.Resume()
 		}
 	case replica.FenceReign:
-		if d.reign != nil {
-			d.reign.Fence()
-			d.publish(q.cause) // nobody may find a fenced reign in a state that serves
+		if d.term != nil {
+			d.term.Fence()
+			d.publish(q.cause) // nobody may find a fenced term in a state that serves
 		}
 	case replica.CloseReign:
-		if d.reign != nil {
-			d.reign.Fence()
-			d.reign = nil
-			d.publish(q.cause) // from here on, no session of the old reign can enter
+		if d.term != nil {
+			d.term.Fence()
+			d.term = nil
+			d.publish(q.cause) // from here on, no session of the old term can enter
 			n.sender.CloseAll()
 		}
 	case replica.ReleaseLease:
@@ -337,16 +338,16 @@ func (d *driver) stopAttempt(number replica.Attempt) {
 	d.attempt = nil
 }
 
-// openReign starts a reign in the machine's epoch, or continues the one that was fenced.
-func (d *driver) openReign() {
+// openTerm starts a term in the machine's epoch, or continues the one that was fenced.
+func (d *driver) openTerm() {
 	n := d.n
-	if d.reign != nil && d.reign.Group == d.m.Group && d.reign.Epoch == d.m.Epoch {
-		d.reign.Unfence()
+	if d.term != nil && d.term.Group == d.m.Group && d.term.Epoch == d.m.Epoch {
+		d.term.Unfence()
 		return
 	}
 	group, ok := n.coord.View().Groups[d.m.Group]
 	if !ok || group.Epoch != d.m.Epoch {
-		// The view has moved on. The node must not stay Primary without a reign, so it becomes
+		// The view has moved on. The node must not stay Primary without a term, so it becomes
 		// Fenced. Then reconcile finds out what the node is now.
 		d.post(replica.Event{
 			Kind: replica.LeaseLost, Group: d.m.Group, Epoch: d.m.Epoch,
@@ -357,17 +358,17 @@ func (d *driver) openReign() {
 		d.post(replica.Event{Kind: replica.StorageFault}, kverr.Both(kverr.ErrStorage, err))
 		return
 	}
-	d.reign = insync.NewTerm(group, n.state.Member(), n.ring, n.disk != nil, time.Now())
-	d.reign.RecallAtStart(n.coord.View(), group, n.cfg)
-	n.led.Store(d.reign)
+	d.term = insync.NewTerm(group, n.state.Member(), n.ring, n.disk != nil, time.Now())
+	d.term.RecallAtStart(n.coord.View(), group, n.cfg)
+	n.led.Store(d.term)
 	n.ring.OpenGate(group.Epoch, group.First)
 }
 
 // Causes of transitions, for logs and observers.
 var (
-	errUnlisted  = errors.New("this node was removed from its group")
-	errSealed    = errors.New("a failover of the group has begun")
-	errPatience  = errors.New("the first copy of the data made no progress within SyncPatience")
-	errMovedOn   = errors.New("the cluster's view has changed meanwhile")
-	errResetting = errors.New("a reset of this node was ordered")
+	errUnlisted    = errors.New("this node was removed from its group")
+	errSealed      = errors.New("a failover of the group has begun")
+	errJoinTimeout = errors.New("the first copy of the data made no progress within SyncPatience")
+	errMovedOn     = errors.New("the cluster's view has changed meanwhile")
+	errResetting   = errors.New("a reset of this node was ordered")
 )

@@ -19,7 +19,7 @@ type fakeDisk struct {
 
 func (d *fakeDisk) Base() storage.Base { return storage.Base{LSN: d.lsn} }
 
-// The first writers of a reign find it before the state that names it is published. What is
+// The first writers of a term find it before the state that names it is published. What is
 // committed in between counts: nobody may come after them whose commit would wake them.
 func TestCommitBeforeTheReignIsPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -30,9 +30,10 @@ func TestCommitBeforeTheReignIsPublished(t *testing.T) {
 		n.engine, n.disk, n.ring = disk, disk, openRing(1<<20, 0, 1)
 		n.state.Identity.Store(&mP)
 		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Primary}})
-		d := &driver{n: n, m: replica.Machine{State: replica.Primary}, reign: insync.NewTerm(groupOf(1), mP, n.ring, true, epoch0)}
+		d := &driver{n: n, m: replica.Machine{State: replica.Primary},
+			term: insync.NewTerm(groupOf(1), mP, n.ring, true, epoch0)}
 		mustAppend(t, n.ring, rec("k", 1))
-		wrote := waiting(t.Context(), d.reign, 1)
+		wrote := waiting(t.Context(), d.term, 1)
 		disk.lsn = 1
 		n.committed(1, nil)
 		isWaiting(t, wrote)

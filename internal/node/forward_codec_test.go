@@ -36,9 +36,11 @@ func remoteSamples() []error {
 	absent := &kverr.ConflictError{Key: []byte("k")}
 	out := []error{moved, nobody, conflict, absent, fmt.Errorf("ask again: %w", moved),
 		fmt.Errorf("batch: %w", conflict),
-		kverr.Both(kverr.ErrUnconfirmed, context.DeadlineExceeded), kverr.Both(kverr.ErrUnconfirmed, context.Canceled),
+		kverr.Both(kverr.ErrUnconfirmed, context.DeadlineExceeded),
+		kverr.Both(kverr.ErrUnconfirmed, context.Canceled),
 		insync.ErrFencedWait, kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas),
-		kverr.Both(kverr.ErrFull, storage.ErrFull), kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed),
+		kverr.Both(kverr.ErrFull, storage.ErrFull),
+		kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed),
 		kverr.Both(kverr.ErrStorage, errors.New("disk")),
 		fmt.Errorf("%w: %w: %w", kverr.ErrUnconfirmed, kverr.ErrNoQuorum,
 			cluster.ErrUnavailable), errors.New("something else")}
@@ -78,11 +80,14 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 
 // The order of the sentinels is part of the protocol: it must never change.
 func TestWireErrorsOrder(t *testing.T) {
-	want := []error{kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner, kverr.ErrRecovering, kverr.ErrFenced,
+	want := []error{kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner,
+		kverr.ErrRecovering, kverr.ErrFenced,
 		kverr.ErrNoQuorum, kverr.ErrBusy, kverr.ErrNotEnoughReplicas,
-		kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage, kverr.ErrVersionGone, kverr.ErrClosed,
+		kverr.ErrUnconfirmed, kverr.ErrTooLarge, kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage,
+		kverr.ErrVersionGone, kverr.ErrClosed,
 		kverr.ErrInvalid, context.Canceled, context.DeadlineExceeded,
-		storage.ErrDisk, storage.ErrDamaged, kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced}
+		storage.ErrDisk, storage.ErrDamaged, kverr.ErrNotInteger, kverr.ErrOverflow,
+		replog.ErrMisplaced}
 	for i, s := range want {
 		if wire.Sentinels[i] != s {
 			t.Errorf("bit %d is %v, it was %v", i, wire.Sentinels[i], s)

@@ -106,7 +106,10 @@ func FuzzItem(f *testing.F) {
 }
 
 func FuzzOps(f *testing.F) {
-	f.Add(encoded(func(e *codec.Encoder) { request.PutShortOps(e, []request.Op{{Key: []byte("k")}}, true) }))
+	f.Add(encoded(func(e *codec.Encoder) {
+		request.PutShortOps(e, []request.Op{{Key: []byte("k")}},
+			true)
+	}))
 	fuzzMessage(f, []string{"ops"}, decodesOps, func(v any) []byte {
 		return encoded(func(e *codec.Encoder) { request.PutOps(e, v.([]request.Op)) })
 	})

@@ -56,15 +56,18 @@ func TestBeatsNameTheViewFromLevel1(t *testing.T) {
 		var longer atomic.Bool
 		short := len((&wire.Beat{Behind: 1 << 60}).Encode(wire.KindBeat))
 		network := transport.NewNetwork()
-		network.Intercept(func(_, _ cluster.NodeID, p transport.Protocol, f *transport.Frame) transport.Verdict {
-			if k := wire.Kind(f.Head[0]); p == wire.ProtoReplicate && (k == wire.KindBeat || k == wire.KindLog) {
+		network.Intercept(func(_, _ cluster.NodeID, p transport.Protocol,
+			f *transport.Frame) transport.Verdict {
+			if k := wire.Kind(f.Head[0]); p == wire.ProtoReplicate &&
+				(k == wire.KindBeat || k == wire.KindLog) {
 				if len(f.Head) >= short {
 					longer.Store(true)
 				}
 			}
 			return transport.Pass
 		})
-		g := openPair(t, network.Node("n1"), network.Node("n2"), cluster.WithView(cluster.View{Version: 1}))
+		g := openPair(t, network.Node("n1"), network.Node("n2"),
+			cluster.WithView(cluster.View{Version: 1}))
 		g.follow()
 		if v, ok := g.replica.link.ServedBy(); ok {
 			t.Errorf("the replica heard of view %d at level 0", v)
@@ -79,7 +82,8 @@ func TestBeatsNameTheViewFromLevel1(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if got, ok := g.replica.link.ServedBy(); !ok || got < v.Version {
-			t.Errorf("the replica heard of view %d, %v; the level was raised by %d", got, ok, v.Version)
+			t.Errorf("the replica heard of view %d, %v; the level was raised by %d", got, ok,
+				v.Version)
 		}
 	})
 }

@@ -51,7 +51,8 @@ func goldenLines(t testing.TB) map[string][]byte {
 func TestGolden(t *testing.T) {
 	var now bytes.Buffer
 	line := func(name string, b []byte) { fmt.Fprintf(&now, "%s: %x\n", name, b) }
-	for _, p := range []transport.Protocol{wire.ProtoReplicate, wire.ProtoCheckpoint, wire.ProtoRequest} {
+	for _, p := range []transport.Protocol{wire.ProtoReplicate, wire.ProtoCheckpoint,
+		wire.ProtoRequest} {
 		line("protocol "+string(p), []byte(p))
 	}
 	messages := append(testMessages(), otherKinds()...)
@@ -61,7 +62,8 @@ func TestGolden(t *testing.T) {
 	line("log entry", goldenEntry(t))
 	samples := remoteSamples()[:goldenErrors]
 	for i, err := range samples {
-		line(fmt.Sprintf("error %d", i), encoded(func(e *codec.Encoder) { wire.PutError(e, worded{err}) }))
+		line(fmt.Sprintf("error %d", i),
+			encoded(func(e *codec.Encoder) { wire.PutError(e, worded{err}) }))
 	}
 	// Forwarded requests come last in the file. Package serve checks them.
 	if old, err := os.ReadFile(goldenFile); err == nil {
@@ -140,9 +142,12 @@ func otherKinds() []message {
 	return []message{
 		{"log", b, b.Encode(wire.KindLog), kind(wire.KindLog, decodesBeat)},
 		{"probe", k, k.Encode(wire.KindProbe), kind(wire.KindProbe, decodesAck)},
-		{"behind", testStamp, wire.StampOnly(wire.KindBehind, testStamp), kind(wire.KindBehind, decodesStamp)},
-		{"hello", testStamp, wire.StampOnly(wire.KindHello, testStamp), kind(wire.KindHello, decodesStamp)},
-		{"welcome", testStamp, wire.StampOnly(wire.KindWelcome, testStamp), kind(wire.KindWelcome, decodesStamp)},
+		{"behind", testStamp, wire.StampOnly(wire.KindBehind, testStamp),
+			kind(wire.KindBehind, decodesStamp)},
+		{"hello", testStamp, wire.StampOnly(wire.KindHello, testStamp),
+			kind(wire.KindHello, decodesStamp)},
+		{"welcome", testStamp, wire.StampOnly(wire.KindWelcome, testStamp),
+			kind(wire.KindWelcome, decodesStamp)},
 	}
 }
 

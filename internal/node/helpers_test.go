@@ -75,7 +75,8 @@ func (n *Node) on(c cluster.Coordinator) *Node {
 }
 
 func mid(name string) cluster.MemberID {
-	return cluster.MemberID{Node: cluster.NodeID(name), Store: cluster.StoreID{name[0], name[len(name)-1]}}
+	return cluster.MemberID{Node: cluster.NodeID(name),
+		Store: cluster.StoreID{name[0], name[len(name)-1]}}
 }
 
 var (
@@ -85,7 +86,8 @@ var (
 
 // groupOf is a group at a version whose in-sync set is P and the others.
 func groupOf(version uint64, others ...cluster.MemberID) cluster.Group {
-	g := cluster.Group{ID: cluster.GroupID{1}, Version: version, Epoch: testEpoch, First: 1, Primary: mP,
+	g := cluster.Group{ID: cluster.GroupID{1}, Version: version, Epoch: testEpoch, First: 1,
+		Primary: mP,
 		Members: []cluster.Member{{MemberID: mP, InSync: true}}}
 	for _, m := range others {
 		g.Members = append(g.Members, cluster.Member{MemberID: m, InSync: true})
@@ -93,15 +95,15 @@ func groupOf(version uint64, others ...cluster.MemberID) cluster.Group {
 	return g
 }
 
-// testReign is a reign with n records in its log.
-func testReign(t testing.TB, g cluster.Group, n int) *insync.Term {
+// testTerm is a term with n records in its log.
+func testTerm(t testing.TB, g cluster.Group, n int) *insync.Term {
 	t.Helper()
 	r := openRing(1<<20, 0, 1)
-	reign := insync.NewTerm(g, mP, r, false, epoch0)
+	term := insync.NewTerm(g, mP, r, false, epoch0)
 	for range n {
 		mustAppend(t, r, rec("k", 1))
 	}
-	return reign
+	return term
 }
 
 // waiting starts a wait and returns its result; it has begun to wait, or has ended, when waiting

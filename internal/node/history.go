@@ -8,10 +8,10 @@ import (
 )
 
 // A node that begins to lead continues the history of its store, or begins a new one. If it begins
-// a new history, it also begins a new log. The ring still holds records of the store's former
+// a new history, it also begins a new log. The old log still holds records of the store's former
 // group, under LSNs that a member of the new group, or a watch, would ask for.
 
-// beginHistory appends the group's current reign to the store's history.
+// beginHistory appends the group's current term to the store's history.
 func (n *Node) beginHistory(g cluster.Group) error {
 	if err := n.flush(n.tasks.Context()); err != nil {
 		return err
@@ -30,7 +30,7 @@ func (n *Node) beginHistory(g cluster.Group) error {
 		return nil
 	}
 	if g.First <= b.LSN {
-		return fmt.Errorf("%w: the reign of epoch %d would begin at %d, the store ends at %d",
+		return fmt.Errorf("%w: the term of epoch %d would begin at %d, the store ends at %d",
 			kverr.ErrInvalid, g.Epoch, g.First, b.LSN)
 	}
 	h, err := h.Append(cluster.Reign{
@@ -62,12 +62,12 @@ func (n *Node) beginStore(g cluster.Group) error {
 
 // keptFor returns the slots whose data a node keeps when it begins the history of g, although the
 // data comes from another group. These are the slots that it was to adopt when it opened g. All
-// other data is dropped, but only if the node finds its own note of that opening (noteOpening). A
-// node with other data that is to lead g without such a note, for whatever reason, keeps everything
-// and fails.
+// other data is dropped, but only if the node finds its own record of that opening (recordOpening).
+// A node with other data that is to lead g without such a record, for whatever reason, keeps
+// everything and fails.
 func (n *Node) keptFor(g cluster.Group) (cluster.SlotSet, error) {
 	for _, o := range *n.openings.Load() {
-		if o.Group == g.ID && o.View != orderNote {
+		if o.Group == g.ID && o.View != orderView {
 			return o.Kept, nil
 		}
 	}
@@ -81,7 +81,7 @@ func (n *Node) keptFor(g cluster.Group) (cluster.SlotSet, error) {
 }
 
 // foreign describes what a node holds that does not belong to g. It returns "" if there is nothing.
-// Data belongs to the group that its history names, even if that history has no reigns. A store has
+// Data belongs to the group that its history names, even if that history has no terms. A store has
 // such a history after it has lost something in a power failure, or was copied. It is no longer a
 // prefix of the group's history, but it may be all that is left of the group's data.
 func (n *Node) foreign(g cluster.Group) string {
@@ -113,7 +113,7 @@ func (n *Node) sealAt(id cluster.TransitionID) cluster.Seal {
 	if r, ok := b.History.At(lsn); ok {
 		s.Last = r.Epoch
 	}
-	// The last reign may have written nothing. The next one still has to begin after it.
+	// The last term may have written nothing. The next one still has to begin after it.
 	if last, ok := b.History.Last(); ok {
 		s.Next = max(s.Next, last.First+1)
 	}

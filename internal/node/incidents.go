@@ -62,7 +62,7 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 			return "", ""
 		}
 		i.next = 4 * t.At.Sub(i.out)
-		return "this replica does not get in step with the primary",
+		return "this replica does not catch up with the primary",
 			"look at the cause; the replica keeps trying"
 	}
 	return "", ""

@@ -17,7 +17,9 @@ import (
 
 // waitForIndexes waits until awaited returns no replica, but for at most half of the time that ctx
 // has left. The other half is for the command.
-func (op *operator) waitForIndexes(ctx context.Context, name string, awaited func() []*sender.Session) {
+func (op *operator) waitForIndexes(
+	ctx context.Context, name string, awaited func() []*sender.Session,
+) {
 	links := awaited()
 	if len(links) == 0 {
 		return
@@ -27,13 +29,15 @@ func (op *operator) waitForIndexes(ctx context.Context, name string, awaited fun
 		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/2)
 		defer cancel()
 	}
-	op.log.Info("waiting for the key index of a replica", "op", name, "replica", links[0].Member.Node)
+	op.log.Info("waiting for the key index of a replica",
+		"op", name, "replica", links[0].Member.Node)
 	for ; len(links) > 0; links = awaited() {
 		for _, s := range links {
 			s.AskForIndex()
 		}
 		if op.tasks.Sleep(ctx, 2*wire.IndexPause) != nil {
-			op.log.Warn("the key index of a replica is not ready in time, so its scans will be slow",
+			op.log.Warn("the key index of a replica is not ready in time, "+
+				"so its scans will be slow",
 				"op", name, "replica", links[0].Member.Node)
 			return
 		}
@@ -71,7 +75,9 @@ func (op *operator) HandOverAsPlanned(ctx context.Context, to cluster.NodeID) er
 
 // successors looks at the replicas that a hand-over to that node, or to any, could choose. It
 // returns those whose index is awaited, and of the others the one with the longest log.
-func (op *operator) successors(to cluster.NodeID) (ready *sender.Session, awaited []*sender.Session) {
+func (op *operator) successors(
+	to cluster.NodeID,
+) (ready *sender.Session, awaited []*sender.Session) {
 	g, _, _ := routing.Membership(op.coord.View(), op.state.Member())
 	inSync := g.InSync()
 	for _, s := range op.sender.Sessions() {

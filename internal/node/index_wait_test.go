@@ -81,7 +81,7 @@ func eachPlannedChange(t *testing.T, f func(*indexRig, func(context.Context) err
 func TestPlannedChangeWaitsForTheIndex(t *testing.T) {
 	eachPlannedChange(t, func(r *indexRig, do func(context.Context) error) {
 		took, key := r.start(do), tc.KeyIn(cluster.Shard(0).Slots())
-		for second := range int64(6) { // longer than the patience
+		for second := range int64(6) { // longer than the timeout
 			time.Sleep(time.Second)
 			tc.Must(r.t, r.Node(0).Set(tc.Within(r.t, time.Millisecond), key, nil))
 			want := kv.IndexStatus{State: kv.IndexBuilding, Done: 100 * second, Total: 1000,

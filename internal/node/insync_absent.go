@@ -93,20 +93,21 @@ func (c *rollCall) look(ctx context.Context, r *insync.Term) time.Duration {
 	return max(next-time.Since(began), time.Millisecond)
 }
 
-// ask records which members answer within the duration patience.
-func (c *rollCall) ask(ctx context.Context, members []cluster.MemberID, patience time.Duration) {
+// ask records which members answer within the duration timeout.
+func (c *rollCall) ask(ctx context.Context, members []cluster.MemberID, timeout time.Duration) {
 	if len(members) == 0 {
 		return
 	}
 	began := time.Now()
-	ctx, cancel := c.n.cfg.WithTimeout(ctx, patience)
+	ctx, cancel := c.n.cfg.WithTimeout(ctx, timeout)
 	defer cancel()
 	nodes := c.n.coord.View().Nodes
 	answers := make([]bool, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
 		wg.Go(func() {
-			answers[i] = c.n.cfg.Greeter().IsThere(ctx, transport.Peer{ID: m.Node, Addr: nodes[m.Node].Addr})
+			answers[i] = c.n.cfg.Greeter().IsThere(ctx,
+				transport.Peer{ID: m.Node, Addr: nodes[m.Node].Addr})
 		})
 	}
 	wg.Wait()

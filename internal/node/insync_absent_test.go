@@ -12,7 +12,9 @@ import (
 // deaf is a coordinator that has heard of no member for long.
 type deaf struct{ members []cluster.MemberID }
 
-func (d deaf) Liveness(context.Context, cluster.GroupID) (map[cluster.MemberID]time.Duration, error) {
+func (d deaf) Liveness(
+	context.Context, cluster.GroupID,
+) (map[cluster.MemberID]time.Duration, error) {
 	out := map[cluster.MemberID]time.Duration{}
 	for _, m := range d.members {
 		out[m] = 0
@@ -31,7 +33,8 @@ func TestMemberThatIsCutOffIsNotAskedAllTheTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := g.primary.state.Load().Term
-		c := rollCall{n: g.primary, from: deaf{[]cluster.MemberID{g.replica.state.Member()}}, silent: map[cluster.MemberID]bool{}}
+		c := rollCall{n: g.primary, from: deaf{[]cluster.MemberID{g.replica.state.Member()}},
+			silent: map[cluster.MemberID]bool{}}
 		c.look(ctx, r)
 		lease := g.primary.cfg.Lease()
 		if next := c.look(ctx, r); next < lease/8 || r.IsGone(g.replica.state.Member()) {

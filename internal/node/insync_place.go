@@ -25,7 +25,9 @@ import (
 //
 // When ctx ends, the error tells what is missing. It does so too when no data has arrived for
 // SyncPatience.
-func (n *Node) waitPlace(ctx context.Context, g cluster.GroupID, since uint64, over func(*state.Snapshot) bool) error {
+func (n *Node) waitPlace(
+	ctx context.Context, g cluster.GroupID, since uint64, over func(*state.Snapshot) bool,
+) error {
 	var err error
 	placed := false // as of the last look: a moment later the node may have lost its place
 	began := time.Now()

@@ -29,16 +29,20 @@ func TestPlaceIsLookedAtOnce(t *testing.T) {
 	me, id := cluster.MemberID{Node: "n2", Store: cluster.StoreID{2}}, cluster.GroupID{1}
 	view := func(inSync bool) cluster.View {
 		return cluster.View{
-			Nodes:  map[cluster.NodeID]cluster.NodeInfo{me.Node: {ID: me.Node, Store: me.Store, Incarnation: 7}},
-			Groups: map[cluster.GroupID]cluster.Group{id: {ID: id, Epoch: 1, Members: []cluster.Member{{MemberID: me, InSync: inSync}}}},
+			Nodes: map[cluster.NodeID]cluster.NodeInfo{me.Node: {ID: me.Node, Store: me.Store,
+				Incarnation: 7}},
+			Groups: map[cluster.GroupID]cluster.Group{id: {ID: id, Epoch: 1,
+				Members: []cluster.Member{{MemberID: me, InSync: inSync}}}},
 		}
 	}
 	n := bareNode().on(&fleeting{views: []cluster.View{view(true), view(false)}})
 	n.inc, n.cfg.Incarnation = 7, 7
 	n.cfg.ProposeTimeout = time.Second
 	n.state.Identity.Store(&me)
-	n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Following, Group: id, Epoch: 1}})
-	if err := n.waitPlace(t.Context(), id, 0, func(*state.Snapshot) bool { return false }); err != nil {
+	n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Following, Group: id,
+		Epoch: 1}})
+	if err := n.waitPlace(t.Context(), id, 0,
+		func(*state.Snapshot) bool { return false }); err != nil {
 		t.Error(err)
 	}
 }

@@ -43,7 +43,7 @@ type wanted struct {
 // growing is a member that has caught up and is on its way into the in-sync set. It is required
 // already, and is proposed when it has acknowledged target.
 type growing struct {
-	reign  *insync.Term
+	term   *insync.Term
 	target cluster.LSN
 }
 
@@ -69,11 +69,12 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 	var want []wanted
 	if c, order := n.Operator.pendingReset(v), n.Operator.resetting.Load(); c != nil {
 		if !order.asking.Load() { // otherwise the caller of Reset asks
-			want = append(want, wanted{cmd: c, may: n.Operator.keepsLastCopy, done: func(err error) {
-				if errors.Is(err, cluster.ErrRefused) {
-					n.Operator.withdrawReset(order, err)
-				}
-			}})
+			want = append(want,
+				wanted{cmd: c, may: n.Operator.keepsLastCopy, done: func(err error) {
+					if errors.Is(err, cluster.ErrRefused) {
+						n.Operator.withdrawReset(order, err)
+					}
+				}})
 		}
 	} else if n.Operator.resetDecided(v) {
 		// The data is dropped as soon as the state machine allows it. To announce it again would
@@ -82,7 +83,8 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 		want = append(want, wanted{cmd: cluster.Announce{Node: n.info()}})
 	} else if g, member, listed := routing.Membership(v, n.state.Member()); listed &&
 		m.State == replica.Unassigned && member.Since <= m.GaveUp {
-		want = append(want, wanted{cmd: cluster.Leave{On: g.On(), Member: member.MemberID}, may: n.Operator.keepsLastCopy})
+		want = append(want, wanted{cmd: cluster.Leave{On: g.On(), Member: member.MemberID},
+			may: n.Operator.keepsLastCopy})
 	} else if c := n.Operator.abandoned(g); listed && c != nil {
 		want = append(want, wanted{cmd: c})
 	}
@@ -119,7 +121,7 @@ func (p *proposals) readmit(r *insync.Term) {
 		acked := s.Acked()
 		if s.Term == r && s.CaughtUp() && acked >= end &&
 			!r.Admits(s.Member) && !r.IsGone(s.Member) {
-			p.inStep(r, s.Member)
+			p.caughtUp(r, s.Member)
 			r.Ack(s.Member, acked, p.n.now())
 		}
 	}
@@ -147,9 +149,9 @@ func (p *proposals) memberChanges(
 	}
 	for id, gr := range p.grow {
 		m, ok := g.Member(id.Node)
-		if gr.reign != r || !ok || m.MemberID != id || m.InSync || v.Leaving(m) {
+		if gr.term != r || !ok || m.MemberID != id || m.InSync || v.Leaving(m) {
 			delete(p.grow, id)
-			gr.reign.Unrequire(id)
+			gr.term.Unrequire(id)
 			continue
 		}
 		if !r.Reached(id, gr.target) {
@@ -168,9 +170,9 @@ func (p *proposals) memberChanges(
 	return want
 }
 
-// InStep is called when a replica reports that it has caught up. The replica is required from now
+// caughtUp is called when a replica reports that it has caught up. The replica is required from now
 // on. It is proposed when it has acknowledged where the log ends a moment later.
-func (p *proposals) inStep(r *insync.Term, id cluster.MemberID) {
+func (p *proposals) caughtUp(r *insync.Term, id cluster.MemberID) {
 	v := p.n.coord.View()
 	g, ok := v.Groups[r.Group]
 	if !ok || g.Epoch != r.Epoch || r.KeepsOut(id) {
@@ -184,16 +186,16 @@ func (p *proposals) inStep(r *insync.Term, id cluster.MemberID) {
 	}
 }
 
-// grows notes that a member is on its way into the set, and reports whether that is news.
+// grows records that a member is on its way into the set, and reports whether that is news.
 func (p *proposals) grows(r *insync.Term, id cluster.MemberID) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if gr, ok := p.grow[id]; ok && gr.reign == r && r.Admits(id) {
+	if gr, ok := p.grow[id]; ok && gr.term == r && r.Admits(id) {
 		return false
 	}
 	// A member that is on its way must be required. It may be in grow and not be required any more:
-	// the reign may have seen it enter and leave the set while no proposals were computed.
-	p.grow[id] = growing{reign: r, target: r.Require(id, p.n.now())}
+	// the term may have seen it enter and leave the set while no proposals were computed.
+	p.grow[id] = growing{term: r, target: r.Require(id, p.n.now())}
 	return true
 }
 
@@ -203,7 +205,7 @@ func (p *proposals) acked(id cluster.MemberID) {
 	p.mu.Lock()
 	gr, ok := p.grow[id]
 	p.mu.Unlock()
-	if ok && gr.reign.Reached(id, gr.target) {
+	if ok && gr.term.Reached(id, gr.target) {
 		p.n.drv.kick()
 	}
 }
@@ -213,7 +215,7 @@ func (p *proposals) acked(id cluster.MemberID) {
 func (p *proposals) gone(r *insync.Term, id cluster.MemberID) {
 	p.mu.Lock()
 	gr, ok := p.grow[id]
-	if ok && gr.reign == r {
+	if ok && gr.term == r {
 		delete(p.grow, id)
 	}
 	p.mu.Unlock()
@@ -271,7 +273,7 @@ func (p *proposals) run(ctx context.Context) error {
 			err := p.propose(ctx, w)
 			if err != nil && !errors.Is(err, cluster.ErrStaleCommand) && ctx.Err() == nil {
 				p.n.log.Debug("a proposal failed", "command", w.cmd.Name(), "error", err)
-				p.n.noteAnnounce(w.cmd, err)
+				p.n.logAnnounce(w.cmd, err)
 			}
 			if w.done != nil {
 				w.done(err)
@@ -316,7 +318,7 @@ func (p *proposals) bringBack(v cluster.View, g cluster.Group, r *insync.Term) {
 	}
 	for _, s := range p.n.sender.Sessions() {
 		if s.Term == r && s.CaughtUp() && r.Recalls(s.Member) && !r.IsGone(s.Member) {
-			p.inStep(r, s.Member)
+			p.caughtUp(r, s.Member)
 			r.Ack(s.Member, s.Acked(), p.n.now())
 		}
 	}

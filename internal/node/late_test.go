@@ -96,7 +96,8 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
-		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "",
+			false); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		e.then = func() {
@@ -106,10 +107,12 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 			}
 			set(t, n, string(key), 0)
 		}
-		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", false); err != nil {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "",
+			false); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Requests.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil || string(v) != "v" {
+		if v, err := n.Requests.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil ||
+			string(v) != "v" {
 			t.Errorf("an acknowledged write is gone: %q, %v", v, err)
 		}
 	})
@@ -134,10 +137,12 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.OpenGroup); return ok })
-		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "",
+			true); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
-		if _, err := n.Operator.AssignSlots(t.Context(), cluster.Slots(0, 0), "", false); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), cluster.Slots(0, 0), "",
+			false); !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		l.arrive(t)
@@ -146,7 +151,8 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Requests.Value(t.Context(), []byte("k"), nil, request.ReadOptions{}); err != nil || string(v) != "v" {
+		if v, err := n.Requests.Value(t.Context(), []byte("k"), nil,
+			request.ReadOptions{}); err != nil || string(v) != "v" {
 			t.Errorf("%q, %v; the node has failed: %v", v, err, n.state.Load().Cause)
 		}
 	})
@@ -175,7 +181,8 @@ func TestLateAdoptionIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.ownedByAnother(t, some)
-		if _, err := l.Coordinator.Propose(t.Context(), l.kept[0]); !errors.Is(err, cluster.ErrStaleCommand) {
+		if _, err := l.Coordinator.Propose(t.Context(), l.kept[0]); !errors.Is(err,
+			cluster.ErrStaleCommand) {
 			t.Errorf("the node serves what others have overwritten: %v", err)
 		}
 	})
@@ -189,7 +196,8 @@ func (l *late) ownedByAnother(t *testing.T, slots cluster.SlotSet) {
 	for _, c := range []func(cluster.View) cluster.Command{
 		func(cluster.View) cluster.Command { return cluster.Announce{Node: other} },
 		func(v cluster.View) cluster.Command {
-			return cluster.OpenGroup{View: v.Version, Group: id, Node: other.MemberID(), Reign: cluster.NewReignID(), First: 1, Slots: slots}
+			return cluster.OpenGroup{View: v.Version, Group: id, Node: other.MemberID(),
+				Reign: cluster.NewReignID(), First: 1, Slots: slots}
 		},
 		func(v cluster.View) cluster.Command {
 			return cluster.ReleaseSlots{On: v.Groups[id].On(), Slots: slots, End: 7}
@@ -216,7 +224,8 @@ func TestLateRequestIsNoConflict(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.lose(func(c cluster.Command) bool { _, ok := c.(cluster.AddSlots); return ok })
-		if _, err := n.Operator.AssignSlots(t.Context(), some, "", true); !errors.Is(err, kverr.ErrNoQuorum) {
+		if _, err := n.Operator.AssignSlots(t.Context(), some, "", true); !errors.Is(err,
+			kverr.ErrNoQuorum) {
 			t.Fatal(err)
 		}
 		done := false

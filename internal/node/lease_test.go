@@ -22,9 +22,11 @@ import (
 func openAlone(t *testing.T, e storage.Engine, c cluster.Coordinator, clk clock.Clock) *Node {
 	t.Helper()
 	n, err := Open(t.Context(), config.Config{
-		ID: "n1", Engine: e, Store: cluster.StoreID{1}, Incarnation: 1, Coordinator: c, Logger: hclog.NewNullLogger(),
-		Clock: clk, Standalone: true, LogBytes: 1 << 20,
-		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second, RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
+		ID: "n1", Engine: e, Store: cluster.StoreID{1}, Incarnation: 1, Coordinator: c,
+		Logger: hclog.NewNullLogger(),
+		Clock:  clk, Standalone: true, LogBytes: 1 << 20,
+		Timing: config.Timing{OpenTimeout: time.Second, ConnectTimeout: time.Second,
+			RetryMin: time.Second, RetryMax: time.Second, ProposeTimeout: time.Second},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +102,8 @@ func TestResetAfterAnOvertakenBeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		coordinator := cluster.NewMemory(cluster.WithLease(cluster.MaxLease))
 		defer coordinator.Close()
-		o := &overtaken{Coordinator: coordinator, held: make(chan struct{}), release: make(chan struct{})}
+		o := &overtaken{Coordinator: coordinator, held: make(chan struct{}),
+			release: make(chan struct{})}
 		n := openAlone(t, memory.New(memory.Options{}), o, clock.New())
 		defer n.Close()
 		if _, err := n.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
@@ -149,12 +152,14 @@ func TestResetBeforeTheLeaseArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		coordinator := cluster.NewMemory(cluster.WithLease(cluster.MaxLease))
 		defer coordinator.Close()
-		l := &lateAnswer{Coordinator: coordinator, granted: make(chan struct{}), arrives: make(chan struct{})}
+		l := &lateAnswer{Coordinator: coordinator, granted: make(chan struct{}),
+			arrives: make(chan struct{})}
 		n := openAlone(t, memory.New(memory.Options{}), l, clock.New())
 		defer n.Close()
 		assigning, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := n.Operator.AssignSlots(assigning, cluster.AllSlots(), "", true); !errors.Is(err, kverr.ErrUnconfirmed) {
+		if _, err := n.Operator.AssignSlots(assigning, cluster.AllSlots(), "",
+			true); !errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatalf("served without a lease: %v", err)
 		}
 		<-l.granted

@@ -28,7 +28,9 @@ func (n *Node) needLevelFor(ctx context.Context, block []byte) error {
 }
 
 // NeedLevel is NeedLevel for calls that package kv puts together.
-func (n *Node) NeedLevel(ctx context.Context, what string) error { return n.state.NeedLevel(ctx, what) }
+func (n *Node) NeedLevel(ctx context.Context, what string) error {
+	return n.state.NeedLevel(ctx, what)
+}
 
 // tellLevel reports which feature level this node knows, until the cluster is at that level. The
 // coordinator raises the level only when every node has reported that it knows it. tellLevel

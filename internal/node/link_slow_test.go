@@ -75,7 +75,7 @@ var largeWrites = []struct {
 }
 
 // A replica in step stays so, and counts, while the one record that it is sent takes longer than
-// all time-outs.
+// all timeouts.
 func TestSlowLinkKeepsAReplicaInStep(t *testing.T) {
 	for _, c := range largeWrites {
 		t.Run(c.name, func(t *testing.T) {
@@ -159,7 +159,8 @@ func TestStalledMemberIsRemovedInTheMiddleOfARecord(t *testing.T) {
 		if took := time.Since(began); took < 24*time.Second || took > 30*time.Second {
 			t.Errorf("the write took %v; bytes came for 20 s", took)
 		}
-		if m, _ := g.coordinator.View().Groups[g.primary.state.Load().Machine.Group].Member(cluster.NodeID("n2")); m.InSync {
+		if m, _ := g.coordinator.View().Groups[g.primary.state.Load().Machine.Group].Member(
+			cluster.NodeID("n2")); m.InSync {
 			t.Error("a member that receives nothing is in sync")
 		}
 	})
@@ -173,10 +174,12 @@ func TestSlowLinkForwardsLargeValues(t *testing.T) {
 		slow()
 		moves, version := g.replica.Status().Transitions, g.coordinator.View().Version
 		key, value := []byte("k"), make([]byte, 12_000_000)
-		if _, err := g.replica.Requests.Write(t.Context(), []request.Op{{Key: key, Value: value}}, request.WriteOptions{}); err != nil {
+		if _, err := g.replica.Requests.Write(t.Context(), []request.Op{{Key: key, Value: value}},
+			request.WriteOptions{}); err != nil {
 			t.Errorf("forwarded write: %v", err)
 		}
-		it, err := g.replica.Requests.Get(t.Context(), key, nil, request.ReadOptions{Linearizable: true})
+		it, err := g.replica.Requests.Get(t.Context(), key, nil,
+			request.ReadOptions{Linearizable: true})
 		if err != nil || len(it.Value) != len(value) {
 			t.Errorf("forwarded read: %d bytes, %v", len(it.Value), err)
 		}
@@ -197,8 +200,10 @@ func TestSlowLinkShowsHowFarASyncIs(t *testing.T) {
 			t.Helper()
 			time.Sleep(after)
 			s := g.replica.Status().Sync
-			if s.ReadBytes < atLeast || s.ReadBytes > atMost || time.Since(s.LastIO) > 2*time.Second {
-				t.Errorf("%d bytes were read, the last %v ago; want %d to %d", s.ReadBytes, time.Since(s.LastIO), atLeast, atMost)
+			if s.ReadBytes < atLeast || s.ReadBytes > atMost ||
+				time.Since(s.LastIO) > 2*time.Second {
+				t.Errorf("%d bytes were read, the last %v ago; want %d to %d", s.ReadBytes,
+					time.Since(s.LastIO), atLeast, atMost)
 			}
 		}
 		read(30*time.Second, 27e6, 30e6)
@@ -223,7 +228,8 @@ func TestWritersAreSlowedForAReplicaThatChasesTheLog(t *testing.T) {
 		go func() {
 			defer close(written)
 			for i := 0; ctx.Err() == nil; i++ { // a little more than the link takes
-				_, _ = g.primary.Requests.Write(ctx, []request.Op{{Key: fmt.Appendf(nil, "{k}%d", i%50), Value: make([]byte, 110_000)}}, request.WriteOptions{})
+				_, _ = g.primary.Requests.Write(ctx, []request.Op{{Key: fmt.Appendf(nil, "{k}%d",
+					i%50), Value: make([]byte, 110_000)}}, request.WriteOptions{})
 				time.Sleep(100 * time.Millisecond)
 			}
 		}()

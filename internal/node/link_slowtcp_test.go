@@ -77,7 +77,8 @@ func (b behind) Addr() string { return b.addr }
 // The same over real connections: a record that takes longer than the silence that ends a link.
 func TestSlowLinkOverTCP(t *testing.T) {
 	listen := func(id cluster.NodeID) transport.Transport {
-		tr, err := transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: id, ClusterID: "test"})
+		tr, err := transport.ListenTCP("127.0.0.1:0",
+			transport.TCPOptions{NodeID: id, ClusterID: "test"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,21 +14,25 @@ import (
 
 var testStamp = wire.Stamp{Group: cluster.GroupID{1, 2}, Epoch: 7, From: 8, To: 9, Attempt: 10}
 
-func testHistory(group byte, reigns int) cluster.History {
+func testHistory(group byte, terms int) cluster.History {
 	h := cluster.History{Group: cluster.GroupID{group}}
-	for i := range reigns {
+	for i := range terms {
 		first := cluster.LSN(i*100 + 10)
-		h.Reigns = append(h.Reigns, cluster.Reign{Epoch: cluster.Epoch(i + 1), ID: cluster.ReignID{group, byte(i)}, First: first, Gap: cluster.LSN(i % 3)})
+		h.Reigns = append(h.Reigns, cluster.Reign{Epoch: cluster.Epoch(i + 1),
+			ID: cluster.ReignID{group, byte(i)}, First: first, Gap: cluster.LSN(i % 3)})
 	}
 	return h
 }
 
 func testOffer() *wire.Offer {
-	o := &wire.Offer{Stamp: testStamp, Member: cluster.MemberID{Node: "n2", Store: cluster.StoreID{5}},
-		HasBase: true, Base: storage.Base{History: testHistory(1, 3), LSN: 321}, Staging: true, History: testHistory(1, 2)}
+	o := &wire.Offer{Stamp: testStamp,
+		Member:  cluster.MemberID{Node: "n2", Store: cluster.StoreID{5}},
+		HasBase: true, Base: storage.Base{History: testHistory(1, 3),
+			LSN: 321}, Staging: true, History: testHistory(1, 2)}
 	for i := range o.Changed {
 		o.Changed[i] = cluster.LSN(i * i)
-		o.Positions[i] = storage.StagePosition{Kind: storage.StageKind(i % 3), LSN: cluster.LSN(i), Complete: i%2 == 0}
+		o.Positions[i] = storage.StagePosition{Kind: storage.StageKind(i % 3), LSN: cluster.LSN(i),
+			Complete: i%2 == 0}
 		if i%2 == 1 {
 			o.Positions[i].Token = []byte{byte(i), 1, 2}
 		}
@@ -37,9 +41,11 @@ func testOffer() *wire.Offer {
 }
 
 func testAnswer() *wire.Answer {
-	a := &wire.Answer{Stamp: testStamp, History: testHistory(1, 4), Keep: true, LogFrom: 30, End: 40, Streams: 2, Round: 3, Bytes: 1 << 40, Entries: 99}
+	a := &wire.Answer{Stamp: testStamp, History: testHistory(1, 4), Keep: true, LogFrom: 30,
+		End: 40, Streams: 2, Round: 3, Bytes: 1 << 40, Entries: 99}
 	for i := range a.Plans {
-		a.Plans[i] = wire.Plan{Kind: storage.StageKind(i % 3), Stream: i%2 == 0, Resume: i%5 == 0, Above: cluster.LSN(i)}
+		a.Plans[i] = wire.Plan{Kind: storage.StageKind(i % 3), Stream: i%2 == 0, Resume: i%5 == 0,
+			Above: cluster.LSN(i)}
 	}
 	return a
 }
@@ -94,15 +100,19 @@ func encoded(f func(*codec.Encoder)) []byte {
 }
 
 func testMessages() []message {
-	o, bare, a := testOffer(), &wire.Offer{Stamp: testStamp, Member: cluster.MemberID{Node: "n3"}}, testAnswer()
+	o, bare, a := testOffer(), &wire.Offer{Stamp: testStamp,
+		Member: cluster.MemberID{Node: "n3"}}, testAnswer()
 	r := &wire.Refusal{Stamp: testStamp, Code: wire.RefuseEpoch, Text: "another epoch"}
 	b := wire.Beat{Stamp: testStamp, End: 50, Commit: 49, Behind: 1 << 33, Echo: 4}
-	k := wire.Ack{Stamp: testStamp, LSN: 48, InStep: true, Probe: 5}
+	k := wire.Ack{Stamp: testStamp, LSN: 48, CaughtUp: true, Probe: 5}
 	s := wire.OpenStream{Stamp: testStamp, Round: 6, Index: 1}
-	it := request.Item{Key: []byte("k"), Value: []byte("v"), Version: cluster.NewVersion(cluster.GroupID{1}, 2, 3), ExpiresAt: 12345}
+	it := request.Item{Key: []byte("k"), Value: []byte("v"),
+		Version: cluster.NewVersion(cluster.GroupID{1}, 2, 3), ExpiresAt: 12345}
 	ops := []request.Op{
-		{Kind: request.OpSet, Cond: request.CondValue, KeepTTL: true, Key: []byte("a"), Value: []byte("1"), Old: []byte("0"), ExpiresAt: 9, TTL: 8, Version: it.Version},
-		{Kind: request.OpRequire, Cond: request.CondVersion, Key: []byte("b"), Value: []byte{}, Old: []byte{}},
+		{Kind: request.OpSet, Cond: request.CondValue, KeepTTL: true, Key: []byte("a"),
+			Value: []byte("1"), Old: []byte("0"), ExpiresAt: 9, TTL: 8, Version: it.Version},
+		{Kind: request.OpRequire, Cond: request.CondVersion, Key: []byte("b"), Value: []byte{},
+			Old: []byte{}},
 	}
 	ro := request.ReadOptions{Linearizable: true, AtLeast: it.Version, Hops: 1}
 	return []message{
@@ -116,7 +126,8 @@ func testMessages() []message {
 		{"openStream", s, s.Encode(), decodesOpen},
 		{"item", it, encoded(func(e *codec.Encoder) { request.PutItem(e, &it) }), decodesItem},
 		{"ops", ops, encoded(func(e *codec.Encoder) { request.PutOps(e, ops) }), decodesOps},
-		{"readOptions", ro, encoded(func(e *codec.Encoder) { request.PutReadOptions(e, ro) }), decodesReadOptions},
+		{"readOptions", ro, encoded(func(e *codec.Encoder) { request.PutReadOptions(e, ro) }),
+			decodesReadOptions},
 	}
 }
 
@@ -139,7 +150,8 @@ func TestMessagesCutShortOrTooLong(t *testing.T) {
 				break
 			}
 		}
-		if _, err := m.decode(append(m.bytes[:len(m.bytes):len(m.bytes)], 0)); !errors.Is(err, codec.ErrMalformed) {
+		if _, err := m.decode(append(m.bytes[:len(m.bytes):len(m.bytes)], 0)); !errors.Is(err,
+			codec.ErrMalformed) {
 			t.Errorf("%s with a byte too many: %v", m.name, err)
 		}
 	}
@@ -152,7 +164,7 @@ func TestMessagesAnnounceMoreThanTheyHold(t *testing.T) {
 		b      []byte
 		decode func([]byte) (any, error)
 	}{
-		"reigns": {encoded(func(e *codec.Encoder) {
+		"terms": {encoded(func(e *codec.Encoder) {
 			e.U8(uint8(wire.KindAnswer))
 			wire.PutStamp(e, testStamp)
 			e.ID(cluster.GroupID{})
@@ -206,7 +218,10 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	}
 	for _, op := range []request.Op{{Kind: request.OpProlong + 1, Key: []byte("k")},
 		{Cond: request.CondValue + 1, Key: []byte("k")}} {
-		if _, err := decodesOps(encoded(func(e *codec.Encoder) { request.PutOps(e, []request.Op{op}) })); !errors.Is(err, codec.ErrMalformed) {
+		if _, err := decodesOps(encoded(func(e *codec.Encoder) {
+			request.PutOps(e,
+				[]request.Op{op})
+		})); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("unknown operation %d/%d: %v", op.Kind, op.Cond, err)
 		}
 	}
@@ -215,7 +230,10 @@ func TestMessagesWithValuesOutOfRange(t *testing.T) {
 	if _, err := decodesAck(flag); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("a flag that is 2: %v", err)
 	}
-	if _, err := decodesOps(encoded(func(e *codec.Encoder) { request.PutOps(e, make([]request.Op, request.MaxBatchOps+1)) })); !errors.Is(err, codec.ErrMalformed) {
+	if _, err := decodesOps(encoded(func(e *codec.Encoder) {
+		request.PutOps(e,
+			make([]request.Op, request.MaxBatchOps+1))
+	})); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("too many operations: %v", err)
 	}
 }

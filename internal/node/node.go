@@ -65,7 +65,7 @@ type Node struct {
 	refused causes // why the cluster refuses this node; used only by proposals
 
 	openings  atomic.Pointer[[]storage.Opening] // groups that this node has opened, or may open
-	led       atomic.Pointer[insync.Term]       // the last reign of this process
+	led       atomic.Pointer[insync.Term]       // the last term of this process
 	incidents incidents                         // used only by the driver
 
 	load loadWatch
@@ -86,7 +86,8 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	keeper, ok := cfg.Coordinator.(cluster.Keeper)
 	if !ok {
 		return nil, fmt.Errorf(
-			"%w: the coordinator grants no leases; it must implement cluster.Keeper", kverr.ErrInvalid)
+			"%w: the coordinator grants no leases; "+
+				"it must implement cluster.Keeper", kverr.ErrInvalid)
 	}
 	if cfg.Incarnation == 0 {
 		cfg.Incarnation = cluster.NewIncarnation()
@@ -134,7 +135,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.sender = sender.New(sender.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Log: n.ring, Lease: n.lease, Link: n.link,
 		Limit: n.sendLimit, IndexUsed: n.Requests.IndexUsedSince, Lacking: n.drv.kick,
-		CaughtUp: n.proposals.inStep, Acked: n.proposals.acked, Gone: n.proposals.gone,
+		CaughtUp: n.proposals.caughtUp, Acked: n.proposals.acked, Gone: n.proposals.gone,
 	})
 	n.Watches = watch.New(watch.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Engine: n.engine, Lease: n.lease, Link: n.link,
@@ -230,8 +231,8 @@ func (n *Node) announceFirst(open context.Context) error {
 	return nil
 }
 
-// noteAnnounce logs why an announcement was refused.
-func (n *Node) noteAnnounce(c cluster.Command, err error) {
+// logAnnounce logs why an announcement was refused.
+func (n *Node) logAnnounce(c cluster.Command, err error) {
 	if _, ok := c.(cluster.Announce); ok && errors.Is(err, cluster.ErrInvalid) {
 		n.refused.tell("the cluster refuses this node", err)
 	}

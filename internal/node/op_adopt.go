@@ -12,14 +12,16 @@ import (
 // all that was acknowledged there. A replica that left the group before the slots did may hold
 // values that have been overwritten since.
 //
-// The view records the reign and the LSN at which a group released its slots. The store's history
+// The view records the term and the LSN at which a group released its slots. The store's history
 // shows whether the store reaches that record. If the view does not record it, nobody can tell, and
 // an operator has to decide.
 
 // adoptable returns the part of free slots in which this node holds all that their last owner
 // acknowledged. It returns an error if the node holds data in them, and it is not known whether
 // that is all.
-func (op *operator) adoptable(v cluster.View, slots cluster.SlotSet) (out []cluster.FormerOwner, err error) {
+func (op *operator) adoptable(
+	v cluster.View, slots cluster.SlotSet,
+) (out []cluster.FormerOwner, err error) {
 	base := op.engine.Base()
 	for _, f := range formerly(v, slots) {
 		if f.Group != base.History.Group {
@@ -31,7 +33,8 @@ func (op *operator) adoptable(v cluster.View, slots cluster.SlotSet) (out []clus
 		case op.holdsIn(f.Slots) == 0:
 		case f.End == 0:
 			return nil, &kverr.OpError{Op: "assign slots", Err: &doubtError{f},
-				Hint: "with Adopt the slots begin with what is here, perhaps outdated; after a Reset of the node they begin empty"}
+				Hint: "with Adopt the slots begin with what is here, perhaps outdated; " +
+					"after a Reset of the node they begin empty"}
 		default:
 			op.log.Warn("earlier data is outdated, and not adopted: the slots begin empty",
 				"slots", f.Slots.String(), "group", f.Group.String(),
@@ -49,7 +52,7 @@ func reaches(b storage.Base, f cluster.FormerOwner) bool {
 }
 
 // wroteLast reports whether this very process led the group when it released the slots, and the
-// store has been under no other reign since.
+// store has been under no other term since.
 func (op *operator) wroteLast(h cluster.History, f cluster.FormerOwner) bool {
 	r, last := op.led.Load(), cluster.Reign{}
 	if len(h.Reigns) > 0 {
@@ -71,11 +74,14 @@ func (op *operator) holdsIn(slots cluster.SlotSet) (count int) {
 type doubtError struct{ left cluster.FormerOwner }
 
 func (e *doubtError) Error() string {
-	return fmt.Sprintf("%v: this node holds data of group %s in slots %s, and it is not known whether that is all that was acknowledged",
+	return fmt.Sprintf("%v: this node holds data of group %s in slots %s, "+
+		"and it is not known whether that is all that was acknowledged",
 		kverr.ErrInvalid, e.left.Group, e.left.Slots)
 }
 
-func (e *doubtError) Is(target error) bool { return target == kverr.ErrInvalid || target == errNoJoin }
+func (e *doubtError) Is(target error) bool {
+	return target == kverr.ErrInvalid || target == errNoJoin
+}
 
 // adopted logs and returns which earlier data was kept.
 func (op *operator) adopted(kept cluster.SlotSet, base storage.Base) Adopted {

@@ -31,7 +31,8 @@ func (op *operator) Failover(ctx context.Context, force, assertDead bool) (Failo
 	}
 	defer done()
 	if s := op.state.Load(); s.Machine.State == replica.Failed { // it would only stop the primary
-		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: kverr.Both(kverr.ErrStorage, s.Cause),
+		return FailoverResult{}, &kverr.OpError{Op: "failover",
+			Err:  kverr.Both(kverr.ErrStorage, s.Cause),
 			Hint: "run it on another member"}
 	}
 	g, m, listed := routing.Membership(op.coord.View(), op.state.Member())
@@ -65,7 +66,8 @@ func (op *operator) Failover(ctx context.Context, force, assertDead bool) (Failo
 		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: why}
 	}
 	if why := g.Dispute(); why != nil && !force {
-		return FailoverResult{}, &kverr.OpError{Op: "failover", Err: kverr.Both(kverr.ErrInvalid, why)}
+		return FailoverResult{}, &kverr.OpError{Op: "failover",
+			Err: kverr.Both(kverr.ErrInvalid, why)}
 	}
 	if !m.InSync && !force {
 		return FailoverResult{}, &kverr.OpError{Op: "failover",
@@ -106,7 +108,8 @@ func (op *operator) Failover(ctx context.Context, force, assertDead bool) (Failo
 		Lost: force && !m.InSync}
 	if now.Primary.Node != op.cfg.ID {
 		return res, &kverr.OpError{Op: "failover", Peer: now.Primary.Node,
-			Err: fmt.Errorf("%w: another member had the better store and took over", kverr.ErrConflict)}
+			Err: fmt.Errorf("%w: another member had the better store and took over",
+				kverr.ErrConflict)}
 	}
 	return res, op.state.Wait(ctx, func(s *state.Snapshot) bool {
 		return s.Machine.Epoch > now.Epoch ||
@@ -159,12 +162,16 @@ func (op *operator) force(
 // waitLeaseOver waits until the lease of the group's primary is over, or until another epoch has
 // begun. The primary of that epoch renews its own lease for ever, and force does not have to wait
 // for that.
-func (op *operator) waitLeaseOver(ctx context.Context, w cluster.LeaseWaiter, g cluster.Group) error {
+func (op *operator) waitLeaseOver(
+	ctx context.Context, w cluster.LeaseWaiter, g cluster.Group,
+) error {
 	wait, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		defer cancel()
-		_ = op.state.WaitView(wait, func(v cluster.View) bool { return v.Groups[g.ID].Epoch != g.Epoch })
+		_ = op.state.WaitView(wait, func(v cluster.View) bool {
+			return v.Groups[g.ID].Epoch != g.Epoch
+		})
 	})
 	err := w.WaitLeaseOver(wait, g.ID)
 	cancel()

@@ -28,7 +28,8 @@ func checkGroupName(v cluster.View, name string, adopt bool) error {
 		return nil
 	}
 	fail := func(err error, hint string) error {
-		return &kverr.OpError{Op: "open group", Err: noGroup{kverr.Both(kverr.ErrInvalid, err)}, Hint: hint}
+		return &kverr.OpError{Op: "open group", Err: noGroup{kverr.Both(kverr.ErrInvalid, err)},
+			Hint: hint}
 	}
 	for _, id := range v.GroupIDs() {
 		if g := v.Groups[id]; names.Alike(g.Name, name) {

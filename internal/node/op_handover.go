@@ -40,7 +40,7 @@ type handOver struct {
 	group cluster.GroupID
 	epoch cluster.Epoch
 	to    cluster.MemberID
-	reign *insync.Term
+	term  *insync.Term
 }
 
 var (
@@ -96,7 +96,8 @@ func (op *operator) handOver(ctx context.Context, to cluster.NodeID) error {
 // over reports whether the view shows that the hand-over has ended.
 func (h *handOver) over(v cluster.View) bool {
 	g, ok := v.Groups[h.group]
-	return !ok || g.Epoch > h.epoch || g.Transition.ID != h.id && g.Transition.Kind != cluster.Failover
+	return !ok || g.Epoch > h.epoch ||
+		g.Transition.ID != h.id && g.Transition.Kind != cluster.Failover
 }
 
 // successor checks that this node can hand over, and chooses the member that takes over.
@@ -108,7 +109,7 @@ func (op *operator) successor(to cluster.NodeID) (*handOver, error) {
 			Err:  fmt.Errorf("%w: this node is %v", kverr.ErrInvalid, s.Machine.State),
 			Hint: "run it on the primary"}
 	}
-	h := &handOver{id: cluster.NewTransitionID(), group: g.ID, epoch: g.Epoch, reign: s.Term}
+	h := &handOver{id: cluster.NewTransitionID(), group: g.ID, epoch: g.Epoch, term: s.Term}
 	for _, m := range g.InSync() {
 		if m == op.state.Member() || to != "" && m.Node != to || !op.linked(m) {
 			continue
@@ -152,7 +153,7 @@ func (op *operator) linked(m cluster.MemberID) bool {
 
 // carryOver carries out the steps of the hand-over.
 func (op *operator) carryOver(ctx context.Context, h *handOver) error {
-	if err := op.lease.Renew(ctx, h.reign); err != nil { // the last one before the transition
+	if err := op.lease.Renew(ctx, h.term); err != nil { // the last one before the transition
 		return err
 	}
 	bctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
@@ -196,17 +197,20 @@ func (op *operator) carryOver(ctx context.Context, h *handOver) error {
 
 // promoteSuccessor returns the command that completes the hand-over. The new in-sync set is those
 // members of the present one that have everything.
-func (op *operator) promoteSuccessor(g cluster.Group, h *handOver, id cluster.ReignID) (cluster.Command, error) {
+func (op *operator) promoteSuccessor(
+	g cluster.Group, h *handOver, id cluster.ReignID,
+) (cluster.Command, error) {
 	seal := op.sealAt(h.id)
 	p := cluster.Promote{On: g.On(), ID: h.id, Primary: h.to, Reign: id,
 		First: max(seal.Next, g.First+1)}
 	for _, m := range g.InSync() {
-		if m == op.state.Member() || h.reign.Reached(m, seal.LSN) {
+		if m == op.state.Member() || h.term.Reached(m, seal.LSN) {
 			p.InSync = append(p.InSync, m)
 		}
 	}
-	if !h.reign.Reached(h.to, seal.LSN) {
-		return nil, fmt.Errorf("%w: node %q does not have the whole log", kverr.ErrFenced, h.to.Node)
+	if !h.term.Reached(h.to, seal.LSN) {
+		return nil, fmt.Errorf("%w: node %q does not have the whole log", kverr.ErrFenced,
+			h.to.Node)
 	}
 	return p, nil
 }
@@ -220,18 +224,20 @@ func (op *operator) drain(ctx context.Context, h *handOver) error {
 	limit := min(op.cfg.DrainTimeout, op.cfg.Lease()) / 2
 	ctx, cancel := op.cfg.WithTimeout(ctx, limit)
 	defer cancel()
-	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Primary || s.Term != h.reign }); err != nil {
+	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool {
+		return s.Machine.State != replica.Primary || s.Term != h.term
+	}); err != nil {
 		return fmt.Errorf("hold writes: %w", err)
 	}
-	if s := op.state.Load(); s.Machine.State != replica.Draining || s.Term != h.reign {
+	if s := op.state.Load(); s.Machine.State != replica.Draining || s.Term != h.term {
 		return fmt.Errorf("%w: this node is %v", kverr.ErrFenced, s.Machine.State)
 	}
 	end := op.ring.Last() // the log's gate is closed: nothing is appended after this
-	err := h.reign.Wait(ctx, end)
-	if err == nil && op.lease.HeldBy(h.reign) {
-		h.reign.Drained.Store(uint64(end))
+	err := h.term.Wait(ctx, end)
+	if err == nil && op.lease.HeldBy(h.term) {
+		h.term.Drained.Store(uint64(end))
 	}
-	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.reign.Reached(h.to, end) {
+	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.term.Reached(h.to, end) {
 		err = nil
 	}
 	if err != nil {
@@ -250,7 +256,8 @@ func notHappened(err error) error {
 		return err
 	}
 	cause := kverr.Without(err, kverr.ErrUnconfirmed)
-	for _, why := range []error{kverr.ErrNoQuorum, kverr.ErrFenced, context.DeadlineExceeded, context.Canceled} {
+	for _, why := range []error{kverr.ErrNoQuorum, kverr.ErrFenced, context.DeadlineExceeded,
+		context.Canceled} {
 		if errors.Is(err, why) {
 			return kverr.Both(errCancelled, cause)
 		}
@@ -293,7 +300,8 @@ func (op *operator) HandOverAll(ctx context.Context) error {
 		}
 		best := cluster.MemberID{}
 		for _, m := range g.InSync() {
-			if !tried[m] && op.linked(m) && (best.Node == "" || s.Term.Position(m) > s.Term.Position(best)) {
+			if !tried[m] && op.linked(m) &&
+				(best.Node == "" || s.Term.Position(m) > s.Term.Position(best)) {
 				best = m
 			}
 		}
@@ -325,7 +333,9 @@ func (op *operator) HandOverAll(ctx context.Context) error {
 
 // heirComes waits, for at most a lease, until a member that was not tried yet has caught up on a
 // link and is in sync. It returns false at once if no member is close to that.
-func (op *operator) heirComes(ctx context.Context, r *insync.Term, tried map[cluster.MemberID]bool) bool {
+func (op *operator) heirComes(
+	ctx context.Context, r *insync.Term, tried map[cluster.MemberID]bool,
+) bool {
 	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.Lease())
 	defer cancel()
 	look := time.NewTicker(op.cfg.RetryMin)

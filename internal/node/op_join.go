@@ -32,7 +32,8 @@ func (op *operator) Join(ctx context.Context, name string) error {
 		return err
 	}
 	defer done()
-	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
+	if err := op.state.Wait(ctx,
+		func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
 		return kverr.InOp("join", "", op.state.Explained(err))
 	}
 	began := time.Now()
@@ -42,7 +43,8 @@ func (op *operator) Join(ctx context.Context, name string) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, errNoGroup) && (!op.state.Announced() || time.Since(began) < op.cfg.Lease()):
+		case errors.Is(err, errNoGroup) &&
+			(!op.state.Announced() || time.Since(began) < op.cfg.Lease()):
 			// Another node may have opened the group, and this node hears of it in a moment.
 		case ctx.Err() != nil, final(err), errors.Is(err, kverr.ErrClosed):
 			return op.joinError(ctx, err)
@@ -65,7 +67,8 @@ func (op *operator) Join(ctx context.Context, name string) error {
 // coordinator from deciding.
 func (op *operator) joinError(ctx context.Context, err error) error {
 	e := kverr.OpError{Err: err}
-	if step, ok := kverr.InOp("join", "", err).(*kverr.OpError); ok { //nolint:errorlint // not what it wraps
+	//nolint:errorlint // not what it wraps
+	if step, ok := kverr.InOp("join", "", err).(*kverr.OpError); ok {
 		e = *step
 	}
 	if e.Op = "join"; ctx.Err() != nil {
@@ -74,12 +77,13 @@ func (op *operator) joinError(ctx context.Context, err error) error {
 	return &e
 }
 
-// errNoJoin marks an error that no other try can mend.
+// errNoJoin marks an error that no further try can fix.
 var errNoJoin = errors.New("this node cannot join")
 
 // errOldView is the error of a try while the node may not know yet what the cluster has decided.
 // After a restart of all hosts, that lasts until a majority of the voters is back.
-var errOldView = fmt.Errorf("%w, so this node does not know its place in the cluster yet", kverr.ErrNoQuorum)
+var errOldView = fmt.Errorf("%w, so this node does not know its place in the cluster yet",
+	kverr.ErrNoQuorum)
 
 // final reports whether an error of Join stays, however often it tries: a name or the configuration
 // is wrong.
@@ -91,7 +95,8 @@ func final(err error) bool {
 func (op *operator) joinOnce(ctx context.Context, name string) error {
 	s, v := op.state.Load(), op.coord.View()
 	if s.Machine.State == replica.Failed {
-		return &kverr.OpError{Op: "join", Err: fmt.Errorf("%w: %w: %w", errNoJoin, kverr.ErrStorage, s.Cause),
+		return &kverr.OpError{Op: "join",
+			Err:  fmt.Errorf("%w: %w: %w", errNoJoin, kverr.ErrStorage, s.Cause),
 			Hint: "Reset the node first"}
 	}
 	if why := op.stray(v); why != nil {
@@ -121,20 +126,23 @@ func (op *operator) joinOnce(ctx context.Context, name string) error {
 	case !op.resettable(v):
 		last, _ := op.engine.Base().History.Last()
 		return &kverr.OpError{Op: "join",
-			Err: fmt.Errorf("%w: %w: it holds data of group %s at epoch %d, of which this cluster knows nothing",
+			Err: fmt.Errorf("%w: %w: it holds data of group %s at epoch %d, "+
+				"of which this cluster knows nothing",
 				errNoJoin, kverr.ErrInvalid, op.engine.Base().History.Group, last.Epoch),
 			Hint: "if the cluster of that data still lives, correct the addresses of its voters; " +
 				"if not, AssignSlots with Adopt keeps the data, and Replicate or Reset drops it"}
 	case !ok && v.Unowned().IsEmpty():
 		return &kverr.OpError{Op: "join",
-			Err: noGroup{fmt.Errorf("%w: there is no group %q, and a new one would get no slots; there are %s",
+			Err: noGroup{fmt.Errorf(
+				"%w: there is no group %q, and a new one would get no slots; there are %s",
 				kverr.ErrInvalid, name, groupNames(v))},
 			Hint: "correct the name; AssignSlots with GroupName opens a group without slots"}
 	case !ok:
 		_, err := op.openGroup(ctx, v.Unowned(), name, false)
 		return err
 	case g.Primary.IsZero():
-		return fmt.Errorf("%w: group %q has no primary; wait for a failover, or promote a member by force",
+		return fmt.Errorf("%w: group %q has no primary; wait for a failover, "+
+			"or promote a member by force",
 			kverr.ErrNoOwner, name)
 	}
 	return op.replicate(ctx, g.Primary.Node, false, true)

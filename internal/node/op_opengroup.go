@@ -13,8 +13,8 @@ import (
 )
 
 // One command opens a group, and it can be decided on one view only. A caller that takes the
-// command for lost and asks again may get either group. So the node keeps a note of each group that
-// is still possible, and repeats the same request as it was.
+// command for lost and asks again may get either group. So the node keeps a record of each group
+// that is still possible, and repeats the same request as it was.
 
 // opened is a request for a new group.
 type opened struct {
@@ -25,7 +25,8 @@ type opened struct {
 // ask returns the request for a new group. It repeats the last one if that was the same and may yet
 // be decided.
 func (op *operator) ask(slots cluster.SlotSet, label string, adopt bool) *opened {
-	if o := op.asked; o == nil || o.View != op.coord.View().Version || o.Node != op.state.Member() ||
+	if o := op.asked; o == nil || o.View != op.coord.View().Version ||
+		o.Node != op.state.Member() ||
 		o.Label != label || o.adopt != adopt || !o.Slots.Equal(slots) {
 		id := groupid.After(op.engine.Base().History.Group)
 		op.asked = &opened{cluster.OpenGroup{Group: id, Label: label,
@@ -34,17 +35,18 @@ func (op *operator) ask(slots cluster.SlotSet, label string, adopt bool) *opened
 	return op.asked
 }
 
-// noteOpening notes which of its data this node keeps in a group that it is about to open. On disk
-// the note is durable.
+// recordOpening records which of its data this node keeps in a group that it is about to open. On
+// disk the record is durable.
 //
-// The rest of the data is removed when the group's first reign begins. By then the slots belong to
+// The rest of the data is removed when the group's first term begins. By then the slots belong to
 // this node, and it does not serve them yet. That may be long after the call that opened the group
-// has ended, and in another process. A process that does not find the note must not drop anything
+// has ended, and in another process. A process that does not find the record must not drop anything
 // (keptFor).
-func (op *operator) noteOpening(v cluster.View, o storage.Opening) error {
+func (op *operator) recordOpening(v cluster.View, o storage.Opening) error {
 	list := []storage.Opening{o}
 	for _, old := range *op.openings.Load() {
-		if _, known := v.Groups[old.Group]; old.Group != o.Group && (known || old.View >= v.Version) {
+		if _, known := v.Groups[old.Group]; old.Group != o.Group &&
+			(known || old.View >= v.Version) {
 			list = append(list, old)
 		}
 	}
@@ -57,7 +59,9 @@ func (op *operator) noteOpening(v cluster.View, o storage.Opening) error {
 	return nil
 }
 
-func (op *operator) openGroup(ctx context.Context, slots cluster.SlotSet, label string, adopt bool) (Adopted, error) {
+func (op *operator) openGroup(
+	ctx context.Context, slots cluster.SlotSet, label string, adopt bool,
+) (Adopted, error) {
 	if err := op.flush(ctx); err != nil {
 		return Adopted{}, kverr.InOp("assign slots", "", err)
 	}
@@ -76,17 +80,17 @@ func (op *operator) openGroup(ctx context.Context, slots cluster.SlotSet, label 
 		// The base moves if this node follows a primary meanwhile. Then the view has changed too.
 		base = op.engine.Base()
 		open.View, open.First = v.Version, base.LSN+1
-		signed, err := op.signed(slots)
+		marked, err := op.marked(slots)
 		if err != nil {
 			return nil, err
 		}
-		if kept = slots.Minus(signed); !adopt {
+		if kept = slots.Minus(marked); !adopt {
 			if open.Kept, err = op.adoptable(v, kept); err != nil {
 				return nil, err
 			}
 			kept = slotsOf(open.Kept)
 		}
-		return open.OpenGroup, op.noteOpening(v,
+		return open.OpenGroup, op.recordOpening(v,
 			storage.Opening{Group: group, Kept: kept, View: v.Version})
 	})
 	if err != nil {

@@ -31,7 +31,8 @@ func (n *Node) propose(
 		switch {
 		case err == nil:
 			return v, nil
-		case try < 100 && ctx.Err() == nil && !errors.Is(err, cluster.ErrUnavailable) && n.coord.View().Version != decidedOn:
+		case try < 100 && ctx.Err() == nil && !errors.Is(err, cluster.ErrUnavailable) &&
+			n.coord.View().Version != decidedOn:
 			continue // refused, and the view has changed since: build it again
 		case try < 100 && decidedAgainst(err) && n.newerView(ctx, on, c, err):
 			continue
@@ -48,14 +49,17 @@ func (n *Node) propose(
 // when it calls a command stale that is not stale on our view. The coordinator must know a newer
 // view then, which is on its way here. newerView waits no longer than a lease, because the refusal
 // may have had another reason.
-func (n *Node) newerView(ctx context.Context, on cluster.View, c cluster.Command, refusal error) bool {
+func (n *Node) newerView(
+	ctx context.Context, on cluster.View, c cluster.Command, refusal error,
+) bool {
 	stale := errors.Is(refusal, cluster.ErrStaleCommand)
 	if _, err := on.Apply(c); err != nil && (!stale || errors.Is(err, cluster.ErrStaleCommand)) {
 		return false
 	}
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.Lease())
 	defer cancel()
-	return n.state.WaitView(ctx, func(v cluster.View) bool { return v.Version != on.Version }) == nil
+	return n.state.WaitView(ctx,
+		func(v cluster.View) bool { return v.Version != on.Version }) == nil
 }
 
 // proposeReleased is propose for a command that the coordinator refuses until it has received this
@@ -92,7 +96,8 @@ func (op *operator) operation(name string) (func(), error) {
 		default:
 			done()
 			return nil, &kverr.OpError{Op: name,
-				Err:  fmt.Errorf("%w: the membership from before a failed Replicate is being restored", kverr.ErrBusy),
+				Err: fmt.Errorf("%w: the membership from before a failed Replicate is "+
+					"being restored", kverr.ErrBusy),
 				Hint: "wait until the coordinator decides", Heals: true}
 		}
 	}

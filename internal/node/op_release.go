@@ -97,7 +97,9 @@ func (op *operator) holdBack(ctx context.Context, h *state.Hold) (cluster.LSN, e
 
 // waitHeld waits until the driver has obeyed the last change of h.
 func (op *operator) waitHeld(ctx context.Context, h *state.Hold) error {
-	return op.state.Wait(ctx, func(*state.Snapshot) bool { return op.state.Held.Obeyed.Load() >= h.Since })
+	return op.state.Wait(ctx, func(*state.Snapshot) bool {
+		return op.state.Held.Obeyed.Load() >= h.Since
+	})
 }
 
 // endWrites waits until nothing more is written to the slots, and until every member in sync has

@@ -50,7 +50,8 @@ func (l *lossy) tries() []cluster.ReleaseSlots {
 func alone(t *testing.T) (*lossy, *Node) {
 	t.Helper()
 	c := cluster.NewMemory(cluster.WithLease(cluster.MaxLease))
-	l := &lossy{Coordinator: c, Keeper: c.(cluster.Keeper), lose: func(cluster.ReleaseSlots) bool { return false }}
+	l := &lossy{Coordinator: c, Keeper: c.(cluster.Keeper),
+		lose: func(cluster.ReleaseSlots) bool { return false }}
 	t.Cleanup(func() { l.Close() })
 	n := openAlone(t, memory.New(memory.Options{}), l, clock.New())
 	t.Cleanup(func() { n.Close() })
@@ -62,7 +63,8 @@ func alone(t *testing.T) (*lossy, *Node) {
 
 func set(t *testing.T, n *Node, key string, ttl int64) {
 	t.Helper()
-	if _, err := n.Requests.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte(key), Value: []byte("v"), TTL: ttl}}, request.WriteOptions{}); err != nil {
+	if _, err := n.Requests.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte(key),
+		Value: []byte("v"), TTL: ttl}}, request.WriteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -75,7 +77,8 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		healed := time.Now().Add(time.Minute)
 		l.lose = func(cluster.ReleaseSlots) bool { return time.Now().Before(healed) }
 		low := cluster.Slots(0, 8191)
-		if err := n.Operator.ReleaseSlots(t.Context(), low); !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrNoQuorum) {
+		if err := n.Operator.ReleaseSlots(t.Context(), low); !errors.Is(err,
+			kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrNoQuorum) {
 			t.Fatalf("while it is lost: %v", err)
 		}
 		if took := time.Since(healed.Add(-time.Minute)); took > 10*time.Second {
@@ -84,7 +87,8 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if n.state.Serving.Load().Slots.Any(low) {
 			t.Error("the slots are served, and may be another's at any moment")
 		}
-		if _, err := n.Operator.AssignSlots(t.Context(), low, "", true); !errors.Is(err, kverr.ErrBusy) {
+		if _, err := n.Operator.AssignSlots(t.Context(), low, "", true); !errors.Is(err,
+			kverr.ErrBusy) {
 			t.Errorf("slots that are on their way out are assigned: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
@@ -100,7 +104,8 @@ func TestLostReleaseIsRepeated(t *testing.T) {
 		if len(tried) < 3 {
 			t.Errorf("%d tries", len(tried))
 		}
-		if _, err := n.Operator.AssignSlots(t.Context(), low, "", true); err != nil || !n.state.Serving.Load().Slots.Any(low) {
+		if _, err := n.Operator.AssignSlots(t.Context(), low, "", true); err != nil ||
+			!n.state.Serving.Load().Slots.Any(low) {
 			t.Errorf("assigned again: %v", err)
 		}
 	})
@@ -114,7 +119,8 @@ func TestReleaseThatIsOvertaken(t *testing.T) {
 		first, last := cluster.Slots(0, 0), cluster.Slots(100, 200)
 		l.lose = func(c cluster.ReleaseSlots) bool {
 			if len(l.tried) == 1 {
-				if _, err := l.Coordinator.Propose(context.Background(), cluster.ReleaseSlots{On: c.On, Slots: last}); err != nil {
+				if _, err := l.Coordinator.Propose(context.Background(),
+					cluster.ReleaseSlots{On: c.On, Slots: last}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -135,9 +141,11 @@ func TestHeldSlotsAreASet(t *testing.T) {
 	r := &insync.Term{Group: cluster.GroupID{1}, Epoch: 1}
 	on := cluster.On{Group: r.Group, Epoch: 1, Version: 5}
 	at := func(version uint64) cluster.View {
-		return cluster.View{Groups: map[cluster.GroupID]cluster.Group{r.Group: {ID: r.Group, Epoch: 1, Version: version}}}
+		return cluster.View{Groups: map[cluster.GroupID]cluster.Group{r.Group: {ID: r.Group,
+			Epoch: 1, Version: version}}}
 	}
-	open, refused := &state.Hold{Slots: cluster.Slots(0, 10), Term: r}, &state.Hold{Slots: cluster.Slots(5, 20), Term: r}
+	open, refused := &state.Hold{Slots: cluster.Slots(0, 10),
+		Term: r}, &state.Hold{Slots: cluster.Slots(5, 20), Term: r}
 	s.Add(open)
 	s.Add(refused)
 	s.Try(open, cluster.ReleaseSlots{On: on, Slots: open.Slots}, on, true)
@@ -148,7 +156,7 @@ func TestHeldSlotsAreASet(t *testing.T) {
 		t.Errorf("held: %v", got)
 	}
 	if !s.Of(&insync.Term{}).IsEmpty() {
-		t.Error("another reign holds them back")
+		t.Error("another term holds them back")
 	}
 	if after := s.Settle(at(6)); after == before || !s.Of(r).IsEmpty() {
 		t.Errorf("held once it is known: %v", s.Of(r))
@@ -198,7 +206,8 @@ func TestLocalWriteOfAnOverdueLease(t *testing.T) {
 		}
 		synctest.Wait() // a beat that is under way would be answered after the jump
 		c.Jump(time.Minute)
-		_, err := n.Requests.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte("k"), Value: []byte("v")}}, request.WriteOptions{Local: true})
+		_, err := n.Requests.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte("k"),
+			Value: []byte("v")}}, request.WriteOptions{Local: true})
 		if !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrFenced) {
 			t.Errorf("acknowledged: %v", err)
 		}
@@ -233,12 +242,15 @@ func TestAdoptable(t *testing.T) {
 		} {
 			n.led.Store(c.led)
 			left.End = c.end
-			got, err := n.Operator.adoptable(cluster.View{Former: []cluster.FormerOwner{left}}, c.slots)
+			got, err := n.Operator.adoptable(cluster.View{Former: []cluster.FormerOwner{left}},
+				c.slots)
 			var op *kverr.OpError
-			if open := errors.As(err, &op) && errors.Is(err, kverr.ErrInvalid) && errors.Is(err, errNoJoin) && op.Hint != ""; open != c.open || err != nil && !open {
+			if open := errors.As(err, &op) && errors.Is(err, kverr.ErrInvalid) &&
+				errors.Is(err, errNoJoin) && op.Hint != ""; open != c.open || err != nil && !open {
 				t.Errorf("%s: %v", c.what, err)
 			}
-			if want := (cluster.SlotSet{}); c.kept && !slotsOf(got).Equal(c.slots) || !c.kept && !slotsOf(got).Equal(want) {
+			if want := (cluster.SlotSet{}); c.kept && !slotsOf(got).Equal(c.slots) || !c.kept &&
+				!slotsOf(got).Equal(want) {
 				t.Errorf("%s: %v is kept", c.what, slotsOf(got))
 			}
 		}

@@ -56,25 +56,30 @@ func (op *operator) replicate(ctx context.Context, primary cluster.NodeID, async
 		if !ok || now.Primary.Node != primary {
 			return nil, fmt.Errorf("%w: it is not primary any more", kverr.ErrNoOwner)
 		}
-		return cluster.AddMember{On: now.On(), Member: op.state.Member()}, op.noteOrder(g.ID)
+		return cluster.AddMember{On: now.On(), Member: op.state.Member()}, op.recordOrder(g.ID)
 	})
 	if err == nil {
 		if err = op.waitFollowing(ctx, g.ID, since, async); err == nil {
 			return nil
 		}
 		if op.replaced(g.ID, since) {
-			return &kverr.OpError{Op: "replicate", Peer: primary, Err: kverr.Both(kverr.ErrUnconfirmed, err),
+			return &kverr.OpError{Op: "replicate", Peer: primary,
+				Err:   kverr.Both(kverr.ErrUnconfirmed, err),
 				Heals: true,
-				Hint:  "the node has a copy and follows, and is in sync when the primary confirms it; Detach ends that"}
+				Hint: "the node has a copy and follows, " +
+					"and is in sync when the primary confirms it; Detach ends that"}
 		}
 		if stay && ctx.Err() != nil {
 			return &kverr.OpError{Op: "replicate", Peer: primary, Err: err, Heals: true,
-				Hint: "the node continues to copy the group's data; call Join again to wait for it, or Detach to end that"}
+				Hint: "the node continues to copy the group's data; " +
+					"call Join again to wait for it, or Detach to end that"}
 		}
 	}
-	if rerr := op.putBack(ctx, former, wasMember && !leading && !idle, decided.Version); rerr != nil {
-		return kverr.InOp("replicate", primary, fmt.Errorf("%w: %w; the former membership is not restored yet: %w",
-			kverr.ErrUnconfirmed, err, rerr))
+	rerr := op.putBack(ctx, former, wasMember && !leading && !idle, decided.Version)
+	if rerr != nil {
+		return kverr.InOp("replicate", primary,
+			fmt.Errorf("%w: %w; the former membership is not restored yet: %w",
+				kverr.ErrUnconfirmed, err, rerr))
 	}
 	return kverr.InOp("replicate", primary, err)
 }
@@ -83,7 +88,9 @@ func (op *operator) replicate(ctx context.Context, primary cluster.NodeID, async
 // the view does not know the primary, or not as a primary, that may have changed a moment ago: this
 // node hears of a view later than the node that proposed it. So checkPrimary returns such an error
 // only after the time of a lease.
-func (op *operator) checkPrimary(ctx context.Context, primary cluster.NodeID) (cluster.Group, error) {
+func (op *operator) checkPrimary(
+	ctx context.Context, primary cluster.NodeID,
+) (cluster.Group, error) {
 	wctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.Lease())
 	defer cancel()
 	for {
@@ -100,10 +107,12 @@ func (op *operator) checkPrimary(ctx context.Context, primary cluster.NodeID) (c
 	}
 }
 
-// errNotYet marks an error that a later view may put right.
+// errNotYet marks an error that a later view may fix.
 var errNotYet = errors.New("as far as this node knows")
 
-func (op *operator) checkPrimaryOnce(ctx context.Context, primary cluster.NodeID) (cluster.Group, error) {
+func (op *operator) checkPrimaryOnce(
+	ctx context.Context, primary cluster.NodeID,
+) (cluster.Group, error) {
 	fail := func(err error, hint string) (cluster.Group, error) {
 		return cluster.Group{}, &kverr.OpError{Op: "replicate", Peer: primary, Err: err, Hint: hint}
 	}
@@ -163,7 +172,9 @@ func (op *operator) hello(ctx context.Context, g cluster.Group, info cluster.Nod
 
 // waitFollowing waits until the node is in sync (with async, until it has begun to follow), or has
 // given up. since is for waitPlace.
-func (op *operator) waitFollowing(ctx context.Context, g cluster.GroupID, since uint64, async bool) error {
+func (op *operator) waitFollowing(
+	ctx context.Context, g cluster.GroupID, since uint64, async bool,
+) error {
 	former := op.state.Load().Machine.Group
 	in := func(s *state.Snapshot) bool { // a split may take the node along as soon as it is in sync
 		m := s.Machine
@@ -187,7 +198,9 @@ const restoreGrace = 200 * time.Millisecond
 // putBack restores the former membership. It waits for that until restoreGrace after the end of
 // ctx. The restoration then continues by itself, and other operator commands are refused until it
 // has ended.
-func (op *operator) putBack(ctx context.Context, former cluster.Group, wasMember bool, decided uint64) error {
+func (op *operator) putBack(
+	ctx context.Context, former cluster.Group, wasMember bool, decided uint64,
+) error {
 	ended := make(chan struct{})
 	op.restoring.Store(&ended)
 	var err error
@@ -215,8 +228,8 @@ func (op *operator) putBack(ctx context.Context, former cluster.Group, wasMember
 }
 
 // restoreMembership makes the node what it was before a failed Replicate, in bounded time: locally
-// at once, and in the view as soon as the coordinator agrees. decided is the view that may have made
-// it a member. This node may not have seen that view yet.
+// at once, and in the view as soon as the coordinator agrees. decided is the view that may have
+// made it a member. This node may not have seen that view yet.
 func (op *operator) restoreMembership(former cluster.Group, wasMember bool, decided uint64) error {
 	ctx, cancel := op.cfg.WithTimeout(op.tasks.Context(), op.cfg.ProposeTimeout)
 	defer cancel()
@@ -231,7 +244,7 @@ func (op *operator) restoreMembership(former cluster.Group, wasMember bool, deci
 		if !ok || g.Primary.IsZero() {
 			return nil, nil
 		}
-		return cluster.AddMember{On: g.On(), Member: op.state.Member()}, op.noteOrder(g.ID)
+		return cluster.AddMember{On: g.On(), Member: op.state.Member()}, op.recordOrder(g.ID)
 	})
 	return err
 }
@@ -246,7 +259,8 @@ func (op *operator) Detach(ctx context.Context) error {
 	}
 	defer done()
 	if op.leads() && !op.leadsNothing() {
-		return &kverr.OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
+		return &kverr.OpError{Op: "detach",
+			Err:  fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
 			Hint: "hand over first, or release its slots when it is the only member"}
 	}
 	if err := op.keepsLastCopy(ctx); err != nil {
@@ -255,7 +269,9 @@ func (op *operator) Detach(ctx context.Context) error {
 	return kverr.InOp("detach", "", op.detach(ctx))
 }
 
-func (op *operator) leads() bool { return op.state.Load().Machine.Info().Role == replica.RolePrimary }
+func (op *operator) leads() bool {
+	return op.state.Load().Machine.Info().Role == replica.RolePrimary
+}
 
 // leadsNothing reports whether this node leads a group that has no other member and no slots.
 func (op *operator) leadsNothing() bool {
@@ -272,8 +288,10 @@ func (op *operator) detachSince(ctx context.Context, view uint64) error {
 	// The view may name this node as primary before its own state does, for instance by a command
 	// that was decided long after it was proposed. If the node detached then, it would leave a
 	// group that nobody leads and nobody may leave.
-	if g, m, listed := routing.Membership(v, op.state.Member()); listed && g.Primary == m.MemberID && (len(g.Members) > 1 || !g.Slots.IsEmpty()) {
-		return &kverr.OpError{Op: "detach", Err: fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
+	if g, m, listed := routing.Membership(v, op.state.Member()); listed &&
+		g.Primary == m.MemberID && (len(g.Members) > 1 || !g.Slots.IsEmpty()) {
+		return &kverr.OpError{Op: "detach",
+			Err:  fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),
 			Hint: "hand over first, or release its slots when it is the only member"}
 	}
 	// The last copy of a group must not leave it.
@@ -287,7 +305,8 @@ func (op *operator) detachSince(ctx context.Context, view uint64) error {
 	if err := op.drv.do(op.tasks.Context(), ev, nil); err != nil {
 		return err
 	}
-	if err := op.state.WaitView(ctx, func(v cluster.View) bool { return v.Version >= view }); err != nil {
+	if err := op.state.WaitView(ctx,
+		func(v cluster.View) bool { return v.Version >= view }); err != nil {
 		return kverr.Both(kverr.ErrUnconfirmed, err) // proposals asks for the end of the membership
 	}
 	leave := func(v cluster.View) (cluster.Command, error) {
@@ -300,7 +319,8 @@ func (op *operator) detachSince(ctx context.Context, view uint64) error {
 	_, err := op.proposeReleased(ctx, leave)
 	op.drv.kick()
 	if err != nil && !errors.Is(err, kverr.ErrUnconfirmed) && !errors.Is(err, cluster.ErrRefused) {
-		err = kverr.Both(kverr.ErrUnconfirmed, err) // the node is detached, and proposals keeps asking
+		// the node is detached, and proposals keeps asking
+		err = kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	return err
 }

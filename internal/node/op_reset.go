@@ -49,7 +49,8 @@ func (op *operator) Reset(ctx context.Context) error {
 	case err := <-order.done:
 		return kverr.InOp("reset", "", err)
 	case <-op.drv.done:
-		return kverr.InOp("reset", "", kverr.Both(kverr.ErrUnconfirmed, kverr.ErrClosed)) // maybe not carried out
+		// maybe not carried out
+		return kverr.InOp("reset", "", kverr.Both(kverr.ErrUnconfirmed, kverr.ErrClosed))
 	case <-ctx.Done():
 		return kverr.InOp("reset", "", kverr.Both(kverr.ErrUnconfirmed, ctx.Err()))
 	}
@@ -92,9 +93,9 @@ func (op *operator) checkReset(v cluster.View) {
 	}
 }
 
-// keepsLastCopy returns an error if this node may not give up its data, because it is in sync, and the
-// other members in sync are in memory and gone. The view may count them for as long as nobody starts
-// a failover. An operator who wants to end the group calls Forget for them first.
+// keepsLastCopy returns an error if this node may not give up its data, because it is in sync, and
+// the other members in sync are in memory and gone. The view may count them for as long as nobody
+// starts a failover. An operator who wants to end the group calls Forget for them first.
 func (op *operator) keepsLastCopy(ctx context.Context) error {
 	v := op.coord.View()
 	g, me, listed := routing.Membership(v, op.state.Member())
@@ -131,19 +132,23 @@ func (op *operator) keepsLastCopy(ctx context.Context) error {
 	if err := caller.Err(); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: no other member of group %s in sync is alive; promote this node, or forget the others first",
+	return fmt.Errorf("%w: no other member of group %s in sync is alive; promote this node, "+
+		"or forget the others first",
 		cluster.ErrRefused, g.ID)
 }
 
 // hasCopy reports whether another member of this node's group is in sync.
 func (op *operator) hasCopy(v cluster.View) bool {
 	g, _, listed := routing.Membership(v, op.state.Member())
-	return listed && slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool { return m != op.state.Member() })
+	return listed && slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool {
+		return m != op.state.Member()
+	})
 }
 
 // tryReset ends this node's service as a primary and gets the reset decided.
 func (op *operator) tryReset(ctx context.Context) error {
-	err := op.state.WaitView(ctx, func(v cluster.View) bool { _, known := v.Nodes[op.cfg.ID]; return known })
+	err := op.state.WaitView(ctx,
+		func(v cluster.View) bool { _, known := v.Nodes[op.cfg.ID]; return known })
 	if err != nil {
 		return kverr.Both(kverr.ErrUnconfirmed, err)
 	}
@@ -177,7 +182,8 @@ func (op *operator) stepDown(ctx context.Context, why error) error {
 	default:
 		return nil
 	}
-	err := op.drv.do(ctx, replica.Event{Kind: replica.LeaseLost, Group: m.Group, Epoch: m.Epoch}, why)
+	err := op.drv.do(ctx, replica.Event{Kind: replica.LeaseLost, Group: m.Group, Epoch: m.Epoch},
+		why)
 	if err != nil && !errors.Is(err, replica.ErrStaleEvent) {
 		return err
 	}

@@ -28,7 +28,7 @@ import (
 // one step. Nothing can interfere with that, because only the driver changes the node's state. The
 // old data is there until then, and stays if the install fails.
 //
-// The restored store has a history of its own, with one reign, of a group that nobody knows. So no
+// The restored store has a history of its own, with one term, of a group that nobody knows. So no
 // version and no replica of the group that was backed up is taken for one of the restored store.
 // The group that is opened on it begins above its last LSN.
 
@@ -71,7 +71,8 @@ type restoring struct {
 
 func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 	op := rs.op
-	if err := op.state.Wait(ctx, func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
+	if err := op.state.Wait(ctx,
+		func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
 		return err
 	}
 	if err := op.MayRestore(); err != nil {
@@ -112,7 +113,8 @@ func (op *operator) MayRestore() error {
 	switch state := s.Machine.State; state {
 	case replica.Unassigned:
 		if g, ok := op.coord.View().GroupOf(op.cfg.ID); ok {
-			return fail(fmt.Errorf("%w: the view still lists this node in group %v", kverr.ErrBusy, g.ID),
+			return fail(fmt.Errorf("%w: the view still lists this node in group %v", kverr.ErrBusy,
+				g.ID),
 				true, "wait until its detachment is decided")
 		}
 		return nil
@@ -120,14 +122,17 @@ func (op *operator) MayRestore() error {
 		if op.cfg.Standalone {
 			return nil
 		}
-		return fail(fmt.Errorf("%w: this node leads a group (it is %v)", kverr.ErrInvalid, state), false,
-			"restore into a node without a group: hand over and Detach this one, or Reset it if it is the only member")
+		return fail(fmt.Errorf("%w: this node leads a group (it is %v)", kverr.ErrInvalid, state),
+			false,
+			"restore into a node without a group: hand over and Detach this one, "+
+				"or Reset it if it is the only member")
 	case replica.Failed:
 		return fail(kverr.Both(kverr.ErrStorage, s.Cause), false, "Reset the node first")
 	case replica.Closed:
 		return kverr.ErrClosed
 	default:
-		return fail(fmt.Errorf("%w: this node follows a primary (it is %v)", kverr.ErrInvalid, state), false,
+		return fail(fmt.Errorf("%w: this node follows a primary (it is %v)", kverr.ErrInvalid,
+			state), false,
 			"Detach it first; other members of its group keep their data and go on without it")
 	}
 }
@@ -200,7 +205,8 @@ func (rs *restoring) take(sec *checkpoint.Section, sum *checkpoint.Summary) erro
 		}
 	case checkpoint.ShardSection:
 		if sum.LSN < rs.last.LSN {
-			return fmt.Errorf("%w: it ends at LSN %d, the file before it at %d; give the files in the order in which they were made",
+			return fmt.Errorf("%w: it ends at LSN %d, the file before it at %d; "+
+				"give the files in the order in which they were made",
 				kverr.ErrBadBackup, sum.LSN, rs.last.LSN)
 		}
 		kind := storage.StageFull
@@ -232,7 +238,8 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 		return fmt.Errorf("%w: it is of group %v, the file before it of group %v",
 			kverr.ErrBadBackup, next.History.Group, last.History.Group)
 	case next.Since > last.LSN:
-		return fmt.Errorf("%w: it is since LSN %d, the file before it ends at %d; a file between them is missing",
+		return fmt.Errorf("%w: it is since LSN %d, the file before it ends at %d; "+
+			"a file between them is missing",
 			kverr.ErrBadBackup, next.Since, last.LSN)
 	case next.History.Common(last.History, math.MaxUint64, last.LSN) < last.LSN:
 		return fmt.Errorf("%w: a failover has dropped a part of what the file before it holds",
@@ -312,7 +319,7 @@ func (rs *restoring) put() error {
 	if err := op.cfg.Hooks.At("replace"); err != nil {
 		return err
 	}
-	if err := op.noteRestore(rs.staging.History().Group, rs.last.Slots); err != nil {
+	if err := op.recordRestore(rs.staging.History().Group, rs.last.Slots); err != nil {
 		return err
 	}
 	if err := rs.staging.Install(rs.last.LSN); err != nil {
@@ -371,7 +378,8 @@ func (op *operator) orderReset(with *replacement) *resetOrder {
 		if order = op.resetting.Load(); order == nil {
 			continue
 		}
-		if earlier := order.with.Load(); earlier != carriedOut && order.with.CompareAndSwap(earlier, with) {
+		if earlier := order.with.Load(); earlier != carriedOut &&
+			order.with.CompareAndSwap(earlier, with) {
 			return order
 		}
 		select { // the driver carries it out at this moment, and its caller no longer waits

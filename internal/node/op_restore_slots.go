@@ -9,23 +9,23 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// A backup may hold data of slots that its group had released. If anybody owned them since, it was
-// the owner's data that counted, not this. So the last step of a restore drops it. A note on the disk
-// names the slots that stay. If the process ends before that step, Open carries it out.
+// A backup may hold data of slots that its group had released. That data is outdated if anybody has
+// owned the slots since, so the last step of a restore drops it. A record on the disk names the
+// slots that stay. If the process ends before that step, Open carries it out.
 
-// restoreNote marks such a note among the openings of groups: no view has that version.
-const restoreNote = math.MaxUint64
+// restoreView is the View of an opening that holds such a record: no real view has that version.
+const restoreView = math.MaxUint64
 
-// noteRestore notes which slots stay when the data of a group has been installed.
-func (op *operator) noteRestore(group cluster.GroupID, kept cluster.SlotSet) error {
-	return op.setRestoreNotes(storage.Opening{Group: group, Kept: kept, View: restoreNote})
+// recordRestore records which slots stay when the data of a group has been installed.
+func (op *operator) recordRestore(group cluster.GroupID, kept cluster.SlotSet) error {
+	return op.setRestores(storage.Opening{Group: group, Kept: kept, View: restoreView})
 }
 
-// setRestoreNotes replaces the notes of restores.
-func (op *operator) setRestoreNotes(notes ...storage.Opening) error {
+// setRestores replaces the records of restores.
+func (op *operator) setRestores(restores ...storage.Opening) error {
 	list := slices.DeleteFunc(slices.Clone(*op.openings.Load()),
-		func(o storage.Opening) bool { return o.View == restoreNote })
-	list = append(list, notes...)
+		func(o storage.Opening) bool { return o.View == restoreView })
+	list = append(list, restores...)
 	if op.disk != nil {
 		if err := op.disk.SetOpenings(list); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
@@ -35,14 +35,14 @@ func (op *operator) setRestoreNotes(notes ...storage.Opening) error {
 	return nil
 }
 
-// finishRestore drops what is not to stay, if the store holds the data that a note names.
+// finishRestore drops what is not to stay, if the store holds the data of a recorded restore.
 func (op *operator) finishRestore() error {
-	noted := false
+	found := false
 	for _, o := range *op.openings.Load() {
-		if o.View != restoreNote {
+		if o.View != restoreView {
 			continue
 		}
-		noted = true
+		found = true
 		outside := cluster.AllSlots().Minus(o.Kept)
 		if o.Group != op.engine.Base().History.Group || outside.IsEmpty() {
 			continue
@@ -51,8 +51,8 @@ func (op *operator) finishRestore() error {
 			return kverr.Both(kverr.ErrStorage, err)
 		}
 	}
-	if !noted {
+	if !found {
 		return nil
 	}
-	return op.setRestoreNotes()
+	return op.setRestores()
 }

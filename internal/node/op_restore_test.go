@@ -23,7 +23,8 @@ func FuzzRestoreRecords(f *testing.F) {
 	key := []byte("key")
 	slot := cluster.KeySlot(key)
 	good := record.Append(nil, &record.Record{LSN: 7, Slot: slot, Key: key, Value: []byte("value")})
-	two := record.Append(bytes.Clone(good), &record.Record{LSN: 9, Slot: slot, Key: key, Tombstone: true})
+	two := record.Append(bytes.Clone(good),
+		&record.Record{LSN: 9, Slot: slot, Key: key, Tombstone: true})
 	f.Add(good, []byte{}, uint8(slot.Shard()))
 	f.Add(two, good, uint8(slot.Shard()))
 	f.Add(good[:len(good)-1], two, uint8(slot.Shard()))
@@ -36,7 +37,8 @@ func FuzzRestoreRecords(f *testing.F) {
 		n.state.Routes.Store(&routing.Routes{Level: state.CallsLevel})
 		rs := &restoring{op: n.Operator}
 		for i, data := range [][]byte{first, second} {
-			err := rs.read(context.Background(), bytes.NewReader(fileOf(t, data, cluster.Shard(shard), cluster.LSN(10*i), cluster.LSN(10*i+10))))
+			err := rs.read(context.Background(), bytes.NewReader(fileOf(t, data,
+				cluster.Shard(shard), cluster.LSN(10*i), cluster.LSN(10*i+10))))
 			if err == nil {
 				continue
 			}
@@ -62,9 +64,11 @@ func FuzzRestoreRecords(f *testing.F) {
 func fileOf(t *testing.T, data []byte, shard cluster.Shard, since, lsn cluster.LSN) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	w := checkpoint.NewWriter(checkpoint.NewFileSink(&out), binary.LittleEndian.Uint64([]byte("backups!")))
+	w := checkpoint.NewWriter(checkpoint.NewFileSink(&out),
+		binary.LittleEndian.Uint64([]byte("backups!")))
 	h := checkpoint.Header{Since: since, Bytes: -1, Entries: -1}
-	h.History = cluster.History{Group: cluster.GroupID{1}, Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.ReignID{1}, First: 1}}}
+	h.History = cluster.History{Group: cluster.GroupID{1},
+		Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.ReignID{1}, First: 1}}}
 	kind := checkpoint.Full
 	if since > 0 {
 		kind = checkpoint.Delta
@@ -74,7 +78,8 @@ func fileOf(t *testing.T, data []byte, shard cluster.Shard, since, lsn cluster.L
 	}
 	err := errors.Join(w.Header(h), w.Slots(cluster.AllSlots()))
 	for _, s := range h.Shards {
-		err = errors.Join(err, w.BeginShard(checkpoint.ShardHeader{Shard: s, Kind: kind, LSN: lsn, Above: since, Bytes: -1, Entries: -1}))
+		err = errors.Join(err, w.BeginShard(checkpoint.ShardHeader{Shard: s, Kind: kind, LSN: lsn,
+			Above: since, Bytes: -1, Entries: -1}))
 		if s == shard {
 			err = errors.Join(err, w.Block(data, 0, nil))
 		}
@@ -89,10 +94,13 @@ func fileOf(t *testing.T, data []byte, shard cluster.Shard, since, lsn cluster.L
 // A version on the edge of a history: that of the store with which the group began.
 func TestIsPartOf(t *testing.T) {
 	g := cluster.GroupID{1}
-	h := cluster.History{Group: g, Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.ReignID{1}, First: 101}, {Epoch: 2, ID: cluster.ReignID{2}, First: 201, Gap: 10}}}
+	h := cluster.History{Group: g, Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.ReignID{1},
+		First: 101}, {Epoch: 2, ID: cluster.ReignID{2}, First: 201, Gap: 10}}}
 	for v, want := range map[cluster.Version]bool{
-		cluster.NewVersion(g, 1, 100): true, cluster.NewVersion(g, 1, 101): true, cluster.NewVersion(g, 1, 190): true, cluster.NewVersion(g, 2, 201): true,
-		cluster.NewVersion(g, 1, 99): false, cluster.NewVersion(g, 1, 191): false, cluster.NewVersion(g, 1, 201): false, cluster.NewVersion(g, 2, 100): false,
+		cluster.NewVersion(g, 1, 100): true, cluster.NewVersion(g, 1, 101): true,
+		cluster.NewVersion(g, 1, 190): true, cluster.NewVersion(g, 2, 201): true,
+		cluster.NewVersion(g, 1, 99): false, cluster.NewVersion(g, 1, 191): false,
+		cluster.NewVersion(g, 1, 201): false, cluster.NewVersion(g, 2, 100): false,
 		cluster.NewVersion(cluster.GroupID{2}, 1, 100): false, {}: false,
 	} {
 		if got := replog.IsPartOf(h, v); got != want {
@@ -100,6 +108,6 @@ func TestIsPartOf(t *testing.T) {
 		}
 	}
 	if replog.IsPartOf(cluster.History{Group: g}, cluster.NewVersion(g, 1, 0)) {
-		t.Error("a history without reigns has a version")
+		t.Error("a history without terms has a version")
 	}
 }

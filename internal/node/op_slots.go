@@ -43,11 +43,12 @@ func (op *operator) AssignSlots(
 	case replica.Unassigned:
 		return op.openGroup(ctx, slots, label, adopt)
 	case replica.Failed:
-		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.Both(kverr.ErrStorage, s.Cause),
+		return Adopted{}, &kverr.OpError{Op: "assign slots",
+			Err:  kverr.Both(kverr.ErrStorage, s.Cause),
 			Hint: "Reset the node"}
 	case replica.Fenced, replica.Draining:
-		return Adopted{}, &kverr.OpError{Op: "assign slots", Err: kverr.ErrFenced, Hint: "wait for the lease",
-			Heals: true}
+		return Adopted{}, &kverr.OpError{Op: "assign slots",
+			Err: kverr.ErrFenced, Hint: "wait for the lease", Heals: true}
 	default:
 		return Adopted{}, &kverr.OpError{Op: "assign slots",
 			Err: fmt.Errorf("%w: this node follows a primary (it is %v)",
@@ -77,11 +78,11 @@ func (op *operator) addSlots(
 		}
 		fresh := slots.Minus(g.Slots)
 		op.claimSlots(fresh)
-		signed, err := op.clearSigned(ctx, s.Term, g, fresh)
+		marked, err := op.clearMarked(ctx, s.Term, g, fresh)
 		if err != nil {
 			return Adopted{}, kverr.InOp("assign slots", "", err)
 		}
-		emptied = emptied.Union(signed)
+		emptied = emptied.Union(marked)
 		kept := fresh.Minus(emptied).Minus(leftOver(v, g))
 		// keep names the last owners. If the command is lost, and decided long after yet another
 		// group has owned the slots, the coordinator refuses it.

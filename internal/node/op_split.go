@@ -32,23 +32,25 @@ var errSplitLater = errors.New("the group is not ready to split")
 
 // split is the split that this primary is carrying out.
 type split struct {
-	op    *operator
-	reign *insync.Term
-	plan  cluster.SplitPlan
-	id    cluster.GroupID    // of the new group
-	view  uint64             // version of a view that shows the plan
-	own   *cluster.PlanSplit // nil if somebody else has made the plan
+	op   *operator
+	term *insync.Term
+	plan cluster.SplitPlan
+	id   cluster.GroupID    // of the new group
+	view uint64             // version of a view that shows the plan
+	own  *cluster.PlanSplit // nil if somebody else has made the plan
 }
 
 // Split carries out a plan in this node's group, and returns the new group once that serves.
-func (op *operator) Split(ctx context.Context, plan cluster.SplitPlan) (id cluster.GroupID, err error) {
+func (op *operator) Split(
+	ctx context.Context, plan cluster.SplitPlan,
+) (id cluster.GroupID, err error) {
 	g, err := op.groupToSplit(ctx, plan)
 	switch {
 	case err != nil:
 	case g.Primary == op.state.Member():
 		id, err = op.splitHere(ctx, g.ID, plan)
 	default:
-		id, err = op.Requests.ForwardSplit(ctx, g, plan, 2*op.splitPatience())
+		id, err = op.Requests.ForwardSplit(ctx, g, plan, 2*op.splitTimeout())
 	}
 	if err == nil {
 		err = op.waitBorn(ctx, id)
@@ -56,9 +58,9 @@ func (op *operator) Split(ctx context.Context, plan cluster.SplitPlan) (id clust
 	return id, kverr.InOp("split", "", err)
 }
 
-// splitPatience is how long a split may wait for members. By then, one that does not keep up is out
+// splitTimeout is how long a split may wait for members. By then, one that does not keep up is out
 // of the in-sync set.
-func (op *operator) splitPatience() time.Duration {
+func (op *operator) splitTimeout() time.Duration {
 	return 2 * (op.cfg.LagTimeout + op.cfg.ProposeTimeout)
 }
 
@@ -74,7 +76,7 @@ func (op *operator) splitHere(
 	defer done()
 	s := &split{op: op, plan: plan, id: groupid.After(group)}
 	err = op.soon(ctx, func() (err error) {
-		s.reign, err = op.reignToSplit(group, plan)
+		s.term, err = op.termToSplit(group, plan)
 		return err
 	})
 	if err == nil {
@@ -91,14 +93,17 @@ func (op *operator) splitHere(
 	return s.id, nil
 }
 
-// reignToSplit returns this node's reign, if that serves all slots of the plan.
-func (op *operator) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) (*insync.Term, error) {
+// termToSplit returns this node's term, if that serves all slots of the plan.
+func (op *operator) termToSplit(
+	group cluster.GroupID, plan cluster.SplitPlan,
+) (*insync.Term, error) {
 	if _, err := op.splitCommand(op.coord.View(), group, plan); err != nil {
 		return nil, err
 	}
 	s := op.state.Serving.Load()
 	if s == nil || !s.Write || s.Term.Group != group {
-		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced, op.state.Load().Machine.State)
+		return nil, fmt.Errorf("%w: this node is %v", kverr.ErrFenced,
+			op.state.Load().Machine.State)
 	}
 	for slot := range plan.Slots.All() {
 		if !s.Writable.Has(slot) {
@@ -113,7 +118,7 @@ func (op *operator) reignToSplit(group cluster.GroupID, plan cluster.SplitPlan) 
 // run tries until the split is decided. Between two tries the writes go on, for a pause that
 // doubles.
 func (s *split) run(ctx context.Context) error {
-	until := time.Now().Add(s.op.splitPatience())
+	until := time.Now().Add(s.op.splitTimeout())
 	for pause := s.op.cfg.RetryMin; ; pause *= 2 {
 		err := s.waitReady(ctx, until)
 		began := time.Now()
@@ -137,7 +142,7 @@ func (s *split) run(ctx context.Context) error {
 // try holds the shards back, and proposes one command for one version of the group.
 func (s *split) try(ctx context.Context) error {
 	op := s.op
-	h := &state.Hold{Slots: s.plan.Slots, Term: s.reign, Reads: true}
+	h := &state.Hold{Slots: s.plan.Slots, Term: s.term, Reads: true}
 	op.state.Held.Add(h)
 	op.drv.kick()
 	defer op.drv.kick()
@@ -186,11 +191,11 @@ func (s *split) hold(ctx context.Context, h *state.Hold) (cluster.LSN, error) {
 
 // command returns the command for a view, if the split can still be carried out there.
 func (s *split) command(v cluster.View) (cluster.Split, error) {
-	g, now := v.Groups[s.reign.Group], s.op.state.Load()
+	g, now := v.Groups[s.term.Group], s.op.state.Load()
 	switch {
 	case now.Machine.State == replica.Closed:
 		return cluster.Split{}, kverr.ErrClosed
-	case g.Epoch != s.reign.Epoch || now.Term != s.reign || s.reign.Fenced.Load():
+	case g.Epoch != s.term.Epoch || now.Term != s.term || s.term.Fenced.Load():
 		return cluster.Split{}, kverr.ErrFenced
 	case v.Version < s.view:
 		return cluster.Split{}, fmt.Errorf("%w: the view lacks the plan", errSplitLater)
@@ -202,13 +207,15 @@ func (s *split) command(v cluster.View) (cluster.Split, error) {
 
 // waitBorn waits until a new group has a primary with a lease, and this node routes to it.
 func (op *operator) waitBorn(ctx context.Context, id cluster.GroupID) error {
-	ctx, cancel := op.cfg.WithTimeout(ctx, op.splitPatience())
+	ctx, cancel := op.cfg.WithTimeout(ctx, op.splitTimeout())
 	defer cancel()
 	for pause := time.Millisecond; !op.isServed(ctx, id); pause = min(2*pause, op.cfg.RetryMin) {
 		if err := op.tasks.Sleep(ctx, pause); err != nil {
 			return &kverr.OpError{Op: "split", Heals: true,
-				Err:  fmt.Errorf("%w: group %s does not serve yet: %w", kverr.ErrUnconfirmed, id, err),
-				Hint: "the split is decided; the group serves as soon as one of its members answers"}
+				Err: fmt.Errorf("%w: group %s does not serve yet: %w", kverr.ErrUnconfirmed, id,
+					err),
+				Hint: "the split is decided; " +
+					"the group serves as soon as one of its members answers"}
 		}
 	}
 	return nil

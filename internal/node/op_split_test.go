@@ -21,13 +21,15 @@ func TestHoldWaitsForAWriterBehindTheGate(t *testing.T) {
 		n.engine.Lock(slot.Shard())
 		ended := make(chan cluster.LSN, 1)
 		go func() {
-			end, _ := n.Operator.endWrites(t.Context(), &state.Hold{Slots: slot.Shard().Slots(), Term: r})
+			end, _ := n.Operator.endWrites(t.Context(),
+				&state.Hold{Slots: slot.Shard().Slots(), Term: r})
 			ended <- end
 		}()
 		for range 1000 { // a bubble cannot wait for a goroutine that waits for a mutex
 			runtime.Gosched()
 		}
-		lsn, err := n.Requests.ApplyLocked(r, []record.Record{{Slot: slot, Key: key, Value: key}}, nil)
+		lsn, err := n.Requests.ApplyLocked(r, []record.Record{{Slot: slot, Key: key, Value: key}},
+			nil)
 		n.engine.Unlock(slot.Shard())
 		if end := <-ended; err != nil || end != lsn {
 			t.Errorf("the hold ends at %d, and the record is at %d: %v", end, lsn, err)

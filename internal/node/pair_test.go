@@ -21,20 +21,25 @@ type nodePair struct {
 	primary, replica *Node
 }
 
-// openPair opens two nodes with the time-outs that are the defaults of package kv. They are closed
+// openPair opens two nodes with the timeouts that are the defaults of package kv. They are closed
 // when the test's bubble ends.
 func openPair(t *testing.T, first, second transport.Transport, opts ...cluster.Option) *nodePair {
 	t.Helper()
-	g := &nodePair{T: t, coordinator: cluster.NewMemory(append(opts, cluster.WithLease(10*time.Second))...)}
+	g := &nodePair{T: t,
+		coordinator: cluster.NewMemory(append(opts, cluster.WithLease(10*time.Second))...)}
 	t.Cleanup(func() { g.coordinator.Close() })
 	open := func(id cluster.NodeID, tr transport.Transport) *Node {
 		n, err := Open(t.Context(), config.Config{
-			ID: id, Transport: tr, Engine: memory.New(memory.Options{}), Store: cluster.NewStoreID(), Coordinator: g.coordinator,
+			ID: id, Transport: tr, Engine: memory.New(memory.Options{}),
+			Store: cluster.NewStoreID(), Coordinator: g.coordinator,
 			Logger: hclog.NewNullLogger(), Clock: clock.New(), LogBytes: 16 << 20,
 			Timing: config.Timing{
-				OpenTimeout: time.Second, ConnectTimeout: 3 * time.Second, StallTimeout: 10 * time.Second, InstallTimeout: time.Minute,
-				LinkTimeout: 3 * time.Second, DrainTimeout: 10 * time.Second, SyncPatience: 30 * time.Second, LagTimeout: 5 * time.Second,
-				RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second, ProposeTimeout: time.Second,
+				OpenTimeout: time.Second, ConnectTimeout: 3 * time.Second,
+				StallTimeout: 10 * time.Second, InstallTimeout: time.Minute,
+				LinkTimeout: 3 * time.Second, DrainTimeout: 10 * time.Second,
+				SyncPatience: 30 * time.Second, LagTimeout: 5 * time.Second,
+				RetryMin: 50 * time.Millisecond, RetryMax: 5 * time.Second,
+				ProposeTimeout: time.Second,
 			},
 		})
 		if err != nil {
@@ -47,7 +52,8 @@ func openPair(t *testing.T, first, second transport.Transport, opts ...cluster.O
 		return n
 	}
 	g.primary, g.replica = open("n1", first), open("n2", second)
-	if _, err := g.primary.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "", true); err != nil {
+	if _, err := g.primary.Operator.AssignSlots(t.Context(), cluster.AllSlots(), "",
+		true); err != nil {
 		t.Fatal(err)
 	}
 	return g

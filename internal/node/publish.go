@@ -14,7 +14,7 @@ import (
 func (d *driver) publish(cause error) {
 	n := d.n
 	old := n.state.Load()
-	s := &state.Snapshot{Machine: d.m, Term: d.reign, Seal: d.seal, Cause: cause, Since: old.Since}
+	s := &state.Snapshot{Machine: d.m, Term: d.term, Seal: d.seal, Cause: cause, Since: old.Since}
 	if old.Machine.State != d.m.State {
 		s.Since = time.Now()
 	} else if cause == nil {
@@ -22,9 +22,9 @@ func (d *driver) publish(cause error) {
 	}
 	d.publishServing(n.coord.View()) // first: a node that is seen in a serving state must serve
 	n.state.Store(s)
-	if n.disk != nil && d.reign != nil {
-		// When the engine reported its last commit, the reign may not have been visible yet.
-		d.reign.CommittedHere(n.engine.Base().LSN)
+	if n.disk != nil && d.term != nil {
+		// When the engine reported its last commit, the term may not have been visible yet.
+		d.term.CommittedHere(n.engine.Base().LSN)
 	}
 	n.state.Moved.Notify()
 	if d.m.State != old.Machine.State {
@@ -35,7 +35,7 @@ func (d *driver) publish(cause error) {
 // ownershipKey is everything that decides which slots this node serves.
 type ownershipKey struct {
 	version uint64
-	reign   *insync.Term
+	term    *insync.Term
 	fenced  bool
 	state   replica.State
 	held    uint64 // number of the set of slots that are held back
@@ -45,10 +45,10 @@ type ownershipKey struct {
 func (d *driver) publishServing(v cluster.View) {
 	n := d.n
 	from := ownershipKey{
-		version: v.Version, reign: d.reign, state: d.m.State, held: n.state.Held.Settle(v),
+		version: v.Version, term: d.term, state: d.m.State, held: n.state.Held.Settle(v),
 	}
-	if d.reign != nil {
-		from.fenced = d.reign.Fenced.Load()
+	if d.term != nil {
+		from.fenced = d.term.Fenced.Load()
 	}
 	if from == d.ownershipKey {
 		return
@@ -59,9 +59,9 @@ func (d *driver) publishServing(v cluster.View) {
 	d.findBarred(v)
 	d.ownershipKey = from
 	var next *state.Ownership
-	if d.reign != nil && !from.fenced &&
+	if d.term != nil && !from.fenced &&
 		(d.m.State == replica.Primary || d.m.State == replica.Draining) {
-		if g, ok := v.Groups[d.reign.Group]; ok && g.Epoch == d.reign.Epoch && !g.Slots.IsEmpty() {
+		if g, ok := v.Groups[d.term.Group]; ok && g.Epoch == d.term.Epoch && !g.Slots.IsEmpty() {
 			next = d.ownershipOf(g)
 		}
 	}
@@ -89,12 +89,13 @@ func (d *driver) publishServing(v cluster.View) {
 	}
 }
 
-// ownershipOf returns what the reign serves of its group's slots.
+// ownershipOf returns what the term serves of its group's slots.
 func (d *driver) ownershipOf(g cluster.Group) *state.Ownership {
-	slots := g.Slots.Minus(d.n.state.Held.Unread(d.reign)).Minus(unionOf(d.n.state.BarredSlots()))
+	slots := g.Slots.Minus(d.n.state.Held.Unread(d.term)).Minus(unionOf(d.n.state.BarredSlots()))
 	return &state.Ownership{
-		Term: d.reign, Write: d.m.State == replica.Primary, Set: slots,
-		Slots: routing.NewSlotMap(slots), Writable: routing.NewSlotMap(slots.Minus(d.n.state.Held.Of(d.reign))),
+		Term: d.term, Write: d.m.State == replica.Primary, Set: slots,
+		Slots:    routing.NewSlotMap(slots),
+		Writable: routing.NewSlotMap(slots.Minus(d.n.state.Held.Of(d.term))),
 	}
 }
 

@@ -78,6 +78,7 @@ func unserved(v cluster.View) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: no group that has a primary holds slots; bring back the nodes that held them, or Join a group if the cluster is new",
+	return fmt.Errorf("%w: no group that has a primary holds slots; "+
+		"bring back the nodes that held them, or Join a group if the cluster is new",
 		kverr.ErrNoOwner)
 }

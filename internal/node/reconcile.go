@@ -16,13 +16,14 @@ import (
 func (d *driver) reconcile() bool {
 	v := d.n.coord.View()
 	me := d.n.state.Member()
-	if d.reign != nil {
-		if g, ok := v.Groups[d.reign.Group]; ok {
-			d.reign.Observe(g, d.n.now())
+	if d.term != nil {
+		if g, ok := v.Groups[d.term.Group]; ok {
+			d.term.Observe(g, d.n.now())
 		}
 	}
 	d.publishView(v)
-	if d.n.Operator.resetDecided(v) && d.m.State != replica.Opening && d.m.Phase != replica.Installing {
+	if d.n.Operator.resetDecided(v) && d.m.State != replica.Opening &&
+		d.m.Phase != replica.Installing {
 		d.take(queued{ev: replica.Event{Kind: replica.Reset, View: v.Version}})
 		return d.n.Operator.resetting.Load() == nil
 	}
@@ -32,7 +33,7 @@ func (d *driver) reconcile() bool {
 	d.showPlan(v)
 	if g, ok := d.inherits(v); ok {
 		if !d.n.state.AnnouncedIn(v) { // the view may be older than the store
-			d.n.proposals.update(v, d.m, d.reign)
+			d.n.proposals.update(v, d.m, d.term)
 			return false
 		}
 		if err := d.takeName(g); err != nil {
@@ -44,7 +45,7 @@ func (d *driver) reconcile() bool {
 	ev, cause, ok := desired(d.m, v, me, d.n.hasBase)
 	if !ok {
 		d.sealIfAsked(v)
-		d.n.proposals.update(v, d.m, d.reign)
+		d.n.proposals.update(v, d.m, d.term)
 		return false
 	}
 	before := d.m
@@ -53,7 +54,9 @@ func (d *driver) reconcile() bool {
 }
 
 // desired returns the event by which the machine follows the view, or false if none is needed.
-func desired(m replica.Machine, v cluster.View, me cluster.MemberID, hasBase func(cluster.Group) bool) (replica.Event, error, bool) {
+func desired(
+	m replica.Machine, v cluster.View, me cluster.MemberID, hasBase func(cluster.Group) bool,
+) (replica.Event, error, bool) {
 	switch m.State {
 	case replica.Opening, replica.Failed, replica.Closed:
 		return replica.Event{}, nil, false
@@ -70,8 +73,9 @@ func desired(m replica.Machine, v cluster.View, me cluster.MemberID, hasBase fun
 	leading := m.State == replica.Fenced || m.State == replica.Primary ||
 		m.State == replica.Draining
 	if m.State == replica.Unassigned && member.Since <= m.GaveUp {
-		// The node has given up on this membership. proposals asks the coordinator to end it. If that
-		// is refused because this may be the last copy, the node takes the membership up again.
+		// The node has given up on this membership. proposals asks the coordinator to end it. If
+		// that is refused because this may be the last copy, the node takes the membership up
+		// again.
 		_, err := v.Apply(cluster.Leave{On: g.On(), Member: me})
 		if g.Primary == me || !errors.Is(err, cluster.ErrRefused) {
 			return replica.Event{}, nil, false

@@ -14,16 +14,17 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// After a split both groups hold all shards. The old group notes at once which ones it has given
-// away. Each group drops those of the other only when that has copies enough of its own. Both steps
-// follow from the view and the store alone, so a later primary takes up what an earlier one has
-// left.
+// After a split both groups hold all shards. The old group at once marks those that it has given
+// away as moved. Each group drops those of the other only when that has enough copies of its own.
+// Both steps follow from the view and the store alone, so a later primary continues where an
+// earlier one stopped.
 
-// dropper writes the notes and the marks of one reign.
+// dropper writes the shard markers of one term.
 type dropper struct {
-	op    *operator
-	reign *insync.Term
-	since [cluster.NumShards]time.Time // when the shard was first seen as taken up; zero: it is not
+	op   *operator
+	term *insync.Term
+	// since is when each shard was first seen as taken over. It is zero for the others.
+	since [cluster.NumShards]time.Time
 }
 
 // dropShards runs a dropper whenever this node leads a part of a split, until ctx ends.
@@ -38,8 +39,8 @@ func (op *operator) dropShards(ctx context.Context) error {
 		if s.Machine.State != replica.Primary || s.Term == nil ||
 			!hasSplit(v.Groups[s.Term.Group]) {
 			d = nil
-		} else if d == nil || d.reign != s.Term {
-			d = &dropper{op: op, reign: s.Term}
+		} else if d == nil || d.term != s.Term {
+			d = &dropper{op: op, term: s.Term}
 		}
 		// Frames of the log name the view of the routes. By that, replicas know not to read the
 		// shards.
@@ -58,23 +59,24 @@ func (op *operator) dropShards(ctx context.Context) error {
 
 // turn writes what is due on a view. It reports whether more may become due on the same one.
 func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
-	op, g := d.op, v.Groups[d.reign.Group]
-	owned, changed, bytes := routing.NewSlotMap(g.Slots), op.engine.Changed(), op.engine.ShardBytes()
+	op, g := d.op, v.Groups[d.term.Group]
+	owned := routing.NewSlotMap(g.Slots)
+	changed, bytes := op.engine.Changed(), op.engine.ShardBytes()
 	var recs []record.Record
 	for i, since := range d.since {
 		shard := cluster.Shard(i)
 		if d.since[i] = (time.Time{}); owned[i] != 0 {
 			continue
 		}
-		signs, err := op.engine.Signs(shard)
-		if op.tidied(err); err != nil || signs.Mark.LSN != 0 {
+		markers, err := op.engine.Signs(shard)
+		if op.tidied(err); err != nil || markers.Mark.LSN != 0 {
 			continue
 		}
-		by, taken := takenUp(v, g.ID, shard)
+		by, taken := takenOver(v, g.ID, shard)
 		if taken = taken && (changed[i] > 0 || bytes[i] > 0); taken {
 			d.since[i], more = cmp.Or(since, time.Now()), true
 		}
-		if to, ok := heirOf(v, g.ID, shard); ok && signs.Note.From != g.ID {
+		if to, ok := heirOf(v, g.ID, shard); ok && markers.Note.From != g.ID {
 			recs = append(recs, record.NewNote(shard, g.ID, to))
 		} else if taken && time.Since(d.since[i]) >= op.cfg.LagTimeout {
 			recs = append(recs, record.NewMark(shard, g.ID, by))
@@ -87,7 +89,7 @@ func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
 	return more || len(recs) > 0
 }
 
-// letLeave waits a moment for the members that have left to end their links. If the note reached
+// letLeave waits a moment for the members that have left to end their links. If the marker reached
 // only some of them, one of those would have the longest log, and lead in place of the preferred
 // one.
 func (d *dropper) letLeave(ctx context.Context, g cluster.Group) {
@@ -97,7 +99,8 @@ func (d *dropper) letLeave(ctx context.Context, g cluster.Group) {
 	}
 	const longest = 32 * time.Millisecond
 	for pause := time.Millisecond; pause <= longest; pause *= 2 {
-		if !slices.ContainsFunc(d.op.sender.Sessions(), left) || d.op.tasks.Sleep(ctx, pause) != nil {
+		if !slices.ContainsFunc(d.op.sender.Sessions(), left) ||
+			d.op.tasks.Sleep(ctx, pause) != nil {
 			return
 		}
 	}
@@ -122,9 +125,9 @@ func heirOf(v cluster.View, from cluster.GroupID, shard cluster.Shard) (cluster.
 	return cluster.GroupID{}, false
 }
 
-// takenUp reports whether every owner of a shard's slots, and every last owner of its free ones, is
-// another group than self, and needs no other copy. It returns one of these groups.
-func takenUp(
+// takenOver reports whether every owner of a shard's slots, and every last owner of its free ones,
+// is another group than self, and needs no other copy. It returns one of these groups.
+func takenOver(
 	v cluster.View, self cluster.GroupID, shard cluster.Shard,
 ) (by cluster.GroupID, ok bool) {
 	slots, all := shard.Slots(), true
@@ -149,8 +152,8 @@ func standsAlone(g cluster.Group) bool {
 		len(g.InSync()) >= g.Copies && g.Epoch > g.Birth.Epoch
 }
 
-// write appends one entry with those of the signs that are still allowed under their shards' locks.
-// What fails is left for the next turn.
+// write appends one entry with those of the markers that are still allowed under their shards'
+// locks. What fails is left for the next turn.
 func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Record) {
 	op := d.op
 	if op.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
@@ -168,11 +171,12 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 	shards.Each(op.engine.Unlock)
 	op.Requests.FaultOfStore(err)
 	if err == nil && !dropped.IsEmpty() {
-		op.log.Info("shards that another group has taken up were dropped", "slots", dropped.String())
+		op.log.Info("shards that another group has taken up were dropped",
+			"slots", dropped.String())
 	}
 	ctx, cancel := context.WithTimeout(ctx, op.cfg.InstallTimeout)
 	defer cancel()
-	_ = d.reign.WaitHere(ctx, lsn)
+	_ = d.term.WaitHere(ctx, lsn)
 }
 
 func (d *dropper) writeLocked(
@@ -193,7 +197,7 @@ func (d *dropper) writeLocked(
 		}
 	}
 	if len(recs) > 0 {
-		lsn, err = d.op.Requests.ApplyLocked(d.reign, recs, nil)
+		lsn, err = d.op.Requests.ApplyLocked(d.term, recs, nil)
 	}
 	return lsn, dropped, err
 }

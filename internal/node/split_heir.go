@@ -19,7 +19,7 @@ func (d *driver) inherits(v cluster.View) (cluster.Group, bool) {
 		return g, false
 	}
 	h := d.n.engine.Base().History
-	// A joining member came after the split. But a disk that has lost its reigns in a power failure
+	// A joining member came after the split. But a disk that has lost its terms in a power failure
 	// may be all that is left of the group, and is never taken for a base.
 	came := !m.Joining || m.Unsure && len(h.Reigns) == 0
 	return g, came && h.Group != g.ID && g.Continues(h.Group)

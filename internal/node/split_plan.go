@@ -16,7 +16,9 @@ import (
 )
 
 // groupToSplit returns this node's group, if the plan fits it.
-func (op *operator) groupToSplit(ctx context.Context, p cluster.SplitPlan) (g cluster.Group, err error) {
+func (op *operator) groupToSplit(
+	ctx context.Context, p cluster.SplitPlan,
+) (g cluster.Group, err error) {
 	if op.tasks.Context().Err() != nil {
 		return g, kverr.ErrClosed
 	}
@@ -53,7 +55,8 @@ func (op *operator) splitCommand(
 	g := v.Groups[group]
 	switch {
 	case p.IsZero():
-		return c, fmt.Errorf("%w: no slots and no members (%w)", kverr.ErrInvalid, cluster.ErrInvalid)
+		return c, fmt.Errorf("%w: no slots and no members (%w)", kverr.ErrInvalid,
+			cluster.ErrInvalid)
 	case !g.Splitting.IsZero() && !g.Splitting.Equal(p):
 		return c, &kverr.OpError{Op: "split",
 			Err: fmt.Errorf("%w: slots %s are to leave with %q",
@@ -84,8 +87,8 @@ func (s *split) announce(ctx context.Context) error {
 	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.ProposeTimeout)
 	defer cancel()
 	v, err := op.propose(ctx, func(v cluster.View) (cluster.Command, error) {
-		g := v.Groups[s.reign.Group]
-		if g.Epoch != s.reign.Epoch {
+		g := v.Groups[s.term.Group]
+		if g.Epoch != s.term.Epoch {
 			return nil, kverr.ErrFenced
 		}
 		if _, err := op.splitCommand(v, g.ID, s.plan); err != nil || g.Splitting.Equal(s.plan) {
@@ -95,7 +98,8 @@ func (s *split) announce(ctx context.Context) error {
 		return *s.own, nil
 	})
 	if err != nil {
-		return cmp.Or(kverr.Without(err, kverr.ErrUnconfirmed), kverr.ErrNoQuorum) // a plan alone splits nothing
+		// a plan alone splits nothing
+		return cmp.Or(kverr.Without(err, kverr.ErrUnconfirmed), kverr.ErrNoQuorum)
 	}
 	s.view = v.Version
 	return op.cfg.Hooks.At("split planned")
@@ -157,15 +161,15 @@ func (s *split) ready() error {
 		return err
 	}
 	links := s.op.sender.Sessions()
-	for _, m := range v.Groups[s.reign.Group].InSync() {
+	for _, m := range v.Groups[s.term.Group].InSync() {
 		i := slices.IndexFunc(links, func(l *sender.Session) bool { return l.Member == m })
 		switch {
-		case m == s.reign.Self:
-		case i < 0 || !links[i].CaughtUp() || s.reign.IsGone(m):
+		case m == s.term.Self:
+		case i < 0 || !links[i].CaughtUp() || s.term.IsGone(m):
 			return fmt.Errorf("%w: %q has no link to the primary", errSplitLater, m.Node)
 		case slices.Contains(s.plan.To, m.Node) && links[i].KnownView() < s.view:
 			return fmt.Errorf("%w: %q has not heard of the plan", errSplitLater, m.Node)
-		case s.op.ring.Distance(s.reign.Position(m)) > sender.FrameBytes:
+		case s.op.ring.Distance(s.term.Position(m)) > sender.FrameBytes:
 			return fmt.Errorf("%w: %q is behind", errSplitLater, m.Node)
 		}
 	}

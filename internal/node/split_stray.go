@@ -16,9 +16,9 @@ import (
 // So a node whose data the view knows nothing of takes no part in any group, until an operator
 // orders that.
 
-// orderNote marks such an order among the openings of groups: no view has that version. The note
-// names the group whose data may be replaced.
-const orderNote = restoreNote - 1
+// orderView is the View of an opening that records such an order: no real view has that version.
+// The opening names the group whose data may be replaced.
+const orderView = restoreView - 1
 
 // stray returns why this node must not act on its membership in a view, or nil.
 func (op *operator) stray(v cluster.View) error {
@@ -29,7 +29,7 @@ func (op *operator) stray(v cluster.View) error {
 	}
 	h := op.engine.Base().History
 	ordered := func(o storage.Opening) bool {
-		return o.View == orderNote && o.Group == h.Group || o.View != orderNote && o.Group == g.ID
+		return o.View == orderView && o.Group == h.Group || o.View != orderView && o.Group == g.ID
 	}
 	switch {
 	case h.Group == g.ID || h.Group.IsZero(), slices.ContainsFunc(*op.openings.Load(), ordered):
@@ -49,7 +49,7 @@ func (op *operator) stray(v cluster.View) error {
 		kverr.ErrInvalid, h.Group)
 }
 
-// predatesRecovery reports whether the group of a history was recovered after its last reign. The
+// predatesRecovery reports whether the group of a history was recovered after its last term. The
 // view may then have lost the move that brought the data here.
 func predatesRecovery(v cluster.View, h cluster.History) bool {
 	const leap = 1 << 32 // what consensus.Recover adds to each epoch
@@ -57,8 +57,8 @@ func predatesRecovery(v cluster.View, h cluster.History) bool {
 	return keepsStrays(v, h) && last.Epoch/leap < v.Groups[h.Group].Epoch/leap
 }
 
-// keepsStrays reports whether the rule is in force. Earlier releases noted no orders. A view that
-// was recovered may have lost its level too, but a history that has split shows it.
+// keepsStrays reports whether the rule is in force. Earlier releases recorded no orders. A view
+// that was recovered may have lost its level too, but a history that has split shows it.
 func keepsStrays(v cluster.View, h cluster.History) bool {
 	return v.Level >= cluster.GrowthLevel || len(h.Reigns) > 0 && !h.Reigns[0].Group.IsZero()
 }
@@ -70,21 +70,22 @@ func (d *driver) standAside(v cluster.View, why error) bool {
 		d.take(queued{ev: replica.Event{Kind: replica.Unlisted, View: v.Version}, view: true})
 	}
 	// A view from before this process may only be late.
-	if was := n.state.Load().Cause; n.state.AnnouncedIn(v) && (was == nil || was.Error() != why.Error()) {
+	if was := n.state.Load().Cause; n.state.AnnouncedIn(v) &&
+		(was == nil || was.Error() != why.Error()) {
 		n.log.Warn("this node takes no part in its group", "error", why)
 		d.publish(why)
 	}
-	n.proposals.update(v, d.m, d.reign)
+	n.proposals.update(v, d.m, d.term)
 	return d.m != before
 }
 
-// noteOrder notes that this node is ordered to follow a group, whose data may replace its own.
-func (op *operator) noteOrder(group cluster.GroupID) error {
+// recordOrder records that this node is ordered to follow a group, whose data may replace its own.
+func (op *operator) recordOrder(group cluster.GroupID) error {
 	h, old := op.engine.Base().History, *op.openings.Load()
 	list := slices.DeleteFunc(slices.Clone(old),
-		func(o storage.Opening) bool { return o.View == orderNote })
+		func(o storage.Opening) bool { return o.View == orderView })
 	if h.Group != group && !h.Group.IsZero() {
-		list = append(list, storage.Opening{Group: h.Group, View: orderNote})
+		list = append(list, storage.Opening{Group: h.Group, View: orderView})
 	} else if len(list) == len(old) {
 		return nil
 	}

@@ -11,7 +11,8 @@ import (
 
 const (
 	// reliefAfter is how long a primary must stand out as starved before it hands over. It also
-	// waits for reliefTurns turns of its scheduler, because the reports of the others reach it late.
+	// waits for reliefTurns turns of its scheduler, because the reports of the others reach it
+	// late.
 	reliefAfter = 3 * time.Second
 	reliefTurns = 3
 	// reliefRetry is the pause after a hand-over that has failed.
@@ -48,8 +49,8 @@ func (f *relief) noteChange(w *loadWatch, s *situation) {
 	f.notBefore = s.now.Add(f.hold)
 }
 
-// noteSince notes whether this node is the primary, and stands out from a member in sync. A sudden
-// load may cost it its lease for a moment, which does not count.
+// noteSince records whether this node is the primary, and stands out from a member in sync. A
+// sudden load may cost it its lease for a moment, which does not count.
 func (f *relief) noteSince(self cluster.MemberID, s *situation) {
 	better := func(m cluster.MemberID) bool { return s.StandsOut(self.Node, m.Node) }
 	if s.Own > 0 && s.group.Primary == self && slices.ContainsFunc(s.group.InSync(), better) {
@@ -79,7 +80,7 @@ func heirOfStarved(w *loadWatch, s *situation) (to cluster.NodeID) {
 	for _, m := range s.group.InSync() {
 		host := s.view.Hosts[m.Node.Host()]
 		if s.StandsOut(w.n.cfg.ID, m.Node) && w.n.Operator.linked(m) &&
-			!w.reign.KeepsOut(m) && !host.Draining && host.Trouble == "" &&
+			!w.term.KeepsOut(m) && !host.Draining && host.Trouble == "" &&
 			(to == "" || w.well(m.Node) && !w.well(to)) {
 			to = m.Node
 		}

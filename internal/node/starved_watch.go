@@ -41,8 +41,8 @@ type loadWatch struct {
 	wasInSync bool                           // this process has been
 	relief    relief
 
-	// Of the present reign.
-	reign   *insync.Term
+	// Of the present term.
+	term    *insync.Term
 	process map[cluster.MemberID]cluster.Incarnation // that was sidelined
 }
 
@@ -80,8 +80,8 @@ func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	if state.Machine.State != replica.Primary || r == nil || r.Group != g.ID || r.Epoch != g.Epoch {
 		return
 	}
-	if w.reign != r {
-		w.reign, w.process = r, map[cluster.MemberID]cluster.Incarnation{}
+	if w.term != r {
+		w.term, w.process = r, map[cluster.MemberID]cluster.Incarnation{}
 		for _, m := range g.Members {
 			if r.KeepsOut(m.MemberID) { // see RecallAtStart
 				w.process[m.MemberID] = v.Nodes[m.Node].Incarnation
@@ -117,8 +117,8 @@ func (w *loadWatch) noteSpells(s *situation) {
 	}
 }
 
-// noteSince notes which members in sync stand out from this node and enough others. Replicas do so
-// too: after a hand-over, the former primary has stood out for long enough already.
+// noteSince records which members in sync stand out from this node and enough others. Replicas do
+// so too: after a hand-over, the former primary has stood out for long enough already.
 func (w *loadWatch) noteSince(s *situation) {
 	old := w.since
 	if w.since = nil; len(s.Hosts) == 0 {
@@ -149,7 +149,7 @@ func (w *loadWatch) well(id cluster.NodeID) bool {
 // staying counts the hosts in the set that are not sidelined, have a link, and for which ok holds.
 func (w *loadWatch) staying(s *situation, ok func(cluster.NodeID) bool) int {
 	return insync.HostsWith(s.group, func(m cluster.MemberID) bool {
-		return ok(m.Node) && (m == w.reign.Self || !w.reign.KeepsOut(m) && w.n.Operator.linked(m))
+		return ok(m.Node) && (m == w.term.Self || !w.term.KeepsOut(m) && w.n.Operator.linked(m))
 	})
 }
 
@@ -158,21 +158,21 @@ func (w *loadWatch) sideline(s *situation) {
 	n, least := w.n, insync.Least(s.group, w.n.cfg.MinInSync)
 	for m, since := range w.since {
 		better := func(other cluster.NodeID) bool { return s.StandsOut(m.Node, other) }
-		if s.now.Sub(since) < sidelineAfter || !s.undisturbed() || w.reign.KeepsOut(m) ||
+		if s.now.Sub(since) < sidelineAfter || !s.undisturbed() || w.term.KeepsOut(m) ||
 			w.staying(s, better) < least {
 			continue
 		}
 		n.log.Warn("a replica is starved of CPU time, it is proposed out until it is well",
 			"member", m.Node, "delay", s.Of(m.Node).Round(time.Millisecond))
 		w.process[m] = s.view.Nodes[m.Node].Incarnation
-		w.reign.Sideline(m, least)
+		w.term.Sideline(m, least)
 		n.drv.kick()
 	}
 }
 
 // welcome lets members return that were sidelined, when the reason is gone or the set needs them.
 func (w *loadWatch) welcome(s *situation) {
-	n, r := w.n, w.reign
+	n, r := w.n, w.term
 	least := insync.Least(s.group, n.cfg.MinInSync)
 	for m, process := range w.process {
 		why, needed := "", false

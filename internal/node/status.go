@@ -62,7 +62,7 @@ func (r ReplicaStatus) LagTime() time.Duration {
 	return time.Since(r.LastAck)
 }
 
-// Status describes the node. Its state and cause are of one moment; other figures may be a little
+// Status describes the node. Its state and cause are of one moment; other stats may be a little
 // later.
 type Status struct {
 	ID            cluster.NodeID
@@ -107,7 +107,7 @@ type Status struct {
 	SplitStatus
 }
 
-// DiskLow reports whether the disk is full, or soon may be. Compactions need room in proportion to
+// DiskLow reports whether the disk is full, or soon may be. Compactions need space in proportion to
 // the data.
 func (s *Status) DiskLow() bool {
 	e := &s.Engine
@@ -126,8 +126,8 @@ func (n *Node) Status() Status {
 	snap := n.state.Load()
 	v := n.coord.View()
 	base := n.engine.Base()
-	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.state.Member().Store, Machine: snap.Machine,
-		Since: snap.Since, Cause: snap.Cause,
+	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.state.Member().Store,
+		Machine: snap.Machine, Since: snap.Since, Cause: snap.Cause,
 		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version,
 		Index: n.engine.Index(), Delay: n.cfg.Delays().Own}
 	if n.disk != nil {
@@ -146,7 +146,8 @@ func (n *Node) Status() Status {
 	s.SyncsLog, s.SyncsDelta, s.SyncsFull = sent.Log.Load(), sent.Delta.Load(), sent.Full.Load()
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
-	s.Evicted, s.Expired, s.CertExpires = n.Requests.Evicted(), n.Requests.Expired(), n.certExpires()
+	s.Evicted, s.Expired = n.Requests.Evicted(), n.Requests.Expired()
+	s.CertExpires = n.certExpires()
 	g, ok := v.Groups[snap.Machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()
@@ -164,8 +165,8 @@ func (n *Node) Status() Status {
 		s.Sidelined = n.load.excuses(g, snap.Machine)
 	}
 	s.Link = n.link.Status()
-	lastReign, _ := base.History.Last()
-	s.Holds, s.HoldsEpoch = base.History.Group, lastReign.Epoch
+	lastTerm, _ := base.History.Last()
+	s.Holds, s.HoldsEpoch = base.History.Group, lastTerm.Epoch
 	n.Operator.describeSplit(&s, g, snap.Term)
 	s.Sync = n.receiver.Progress()
 	return s
@@ -173,7 +174,7 @@ func (n *Node) Status() Status {
 
 // replicas returns the other members of the group as their primary sees them. A member counts as in
 // sync only when this node's writes wait for it, which is a moment after the view shows it.
-func (n *Node) replicas(g cluster.Group, reign *insync.Term, end cluster.LSN) []ReplicaStatus {
+func (n *Node) replicas(g cluster.Group, term *insync.Term, end cluster.LSN) []ReplicaStatus {
 	linked := map[cluster.MemberID]*sender.Session{}
 	for _, s := range n.sender.Sessions() {
 		linked[s.Member] = s
@@ -184,8 +185,8 @@ func (n *Node) replicas(g cluster.Group, reign *insync.Term, end cluster.LSN) []
 			continue
 		}
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
-			InSync: m.InSync && reign.Counts(m.MemberID)}
-		r.Sidelined = !r.InSync && reign.KeepsOut(m.MemberID)
+			InSync: m.InSync && term.Counts(m.MemberID)}
+		r.Sidelined = !r.InSync && term.KeepsOut(m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
 			r.Linked, r.IndexAwaited = true, s.IndexAwaited()
 			r.LSN, r.LagBytes, r.LastAck = s.Position()

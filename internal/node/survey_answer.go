@@ -32,7 +32,7 @@ func (n *Node) describe() survey.Node {
 		Incarnation: s.Incarnation, URL: n.cfg.StatusURL, MaxLevel: cluster.MaxLevel,
 		View: s.ViewVersion, CertExpires: s.CertExpires, Generation: n.generation(),
 		State: s.Machine.State.String(), Age: time.Since(s.Since), Reason: survey.Text(s.Cause),
-		GaveUp: s.Machine.State == replica.Unassigned && errors.Is(s.Cause, errPatience),
+		GaveUp: s.Machine.State == replica.Unassigned && errors.Is(s.Cause, errJoinTimeout),
 		Group:  s.Machine.Group, Epoch: s.Machine.Epoch, GivenAway: unionOf(s.GivenAway),
 		Linked: s.Link.Up, SyncErr: survey.Text(s.Sync.Err),
 		Holds: s.Holds, HoldsEpoch: s.HoldsEpoch, LSN: s.LSN,

@@ -34,10 +34,10 @@ type tenure struct {
 	process cluster.Incarnation
 	end     cluster.Transition
 	ending  time.Time // when end was first seen
-	lost    time.Time // the primary's last sign, if this node has followed it
+	lost    time.Time // the primary's last sign of life, if this node has followed it
 }
 
-// observe notes the node's group, as the latest view has it.
+// observe records the node's group, as the latest view has it.
 func (c *changes) observe(g cluster.Group) {
 	if g.ID != c.this.group || g.Epoch != c.this.epoch {
 		c.last = c.this
@@ -54,7 +54,7 @@ func (n *Node) noteChange(t replica.Transition) {
 	if from == replica.Following && to != from {
 		for _, e := range []*tenure{&c.this, &c.last} {
 			if e.group == t.From.Group && e.epoch == t.From.Epoch {
-				e.lost = n.lastSign(t)
+				e.lost = n.lastHeard(t)
 			}
 		}
 	}
@@ -63,9 +63,9 @@ func (n *Node) noteChange(t replica.Transition) {
 	}
 }
 
-// lastSign returns until when the primary was there. A link that breaks while heartbeats are on
+// lastHeard returns until when the primary was there. A link that breaks while heartbeats are on
 // time tells that more exactly than the last of them.
-func (n *Node) lastSign(t replica.Transition) time.Time {
+func (n *Node) lastHeard(t replica.Transition) time.Time {
 	heard := time.Unix(0, n.link.LastIO.Load())
 	if t.Event.Kind != replica.Sealed && t.At.Sub(heard) < n.cfg.LinkTimeout/2 {
 		return t.At

@@ -96,7 +96,7 @@ func (a *Attempt) start() {
 		if errors.Is(err, storage.ErrFull) {
 			err = kverr.Both(kverr.ErrFull, err) // there is no space for the sync
 		}
-		if !a.InStep.Load() {
+		if !a.CaughtUp.Load() {
 			a.rcv.Retry.Failed() // the next attempt waits, even if this one was refused at once
 		}
 		a.rcv.status.failed(err)
@@ -246,7 +246,7 @@ func (a *Attempt) look(bytes int64, silent bool) {
 	switch {
 	case bytes > 0:
 		a.rcv.link.Heard(0)
-		if !a.InStep.Load() {
+		if !a.CaughtUp.Load() {
 			a.rcv.status.part(bytes)
 		}
 		a.partial.Store(true)
@@ -297,13 +297,13 @@ func (a *Attempt) acknowledge(ctx context.Context) error {
 		now := a.rcv.cfg.Clock.Now()
 		age.Step(a.rcv.link, &a.Link, now)
 		probe := a.Probes.Ask(now)
-		if !a.InStep.Load() {
+		if !a.CaughtUp.Load() {
 			continue // nothing is acknowledged before the base has caught up
 		}
 		if err := a.index.step(ctx, a); err != nil {
 			return err
 		}
-		m := wire.Ack{Stamp: a.stamp(), LSN: a.rcv.engine.Base().LSN, InStep: true, Probe: probe}
+		m := wire.Ack{Stamp: a.stamp(), LSN: a.rcv.engine.Base().LSN, CaughtUp: true, Probe: probe}
 		if knows := a.knows.Load(); knows != shown {
 			m.View, shown = knows, knows
 		} else if probe != 0 {

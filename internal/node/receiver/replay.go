@@ -43,7 +43,7 @@ func (a *Attempt) replay(ctx context.Context, ans *wire.Answer) error {
 	}
 	a.onBase = true
 	for {
-		if !a.InStep.Load() && a.laps.caughtUp(at, a.end, time.Now()) {
+		if !a.CaughtUp.Load() && a.laps.caughtUp(at, a.end, time.Now()) {
 			a.caughtUp()
 			a.post(replica.InStep, nil)
 		}
@@ -57,7 +57,7 @@ func (a *Attempt) replay(ctx context.Context, ans *wire.Answer) error {
 		if at, err = a.applyToBase(ctx, at, body); err != nil {
 			return err
 		}
-		if !a.InStep.Load() {
+		if !a.CaughtUp.Load() {
 			rcv.status.replayed(len(body), a.behind)
 		}
 		if rcv.disk == nil { // a disk reports its commits itself
@@ -71,7 +71,7 @@ func (a *Attempt) replay(ctx context.Context, ans *wire.Answer) error {
 // code that sees the state Following also sees that the sync is done, and can wait for a fresh
 // read.
 func (a *Attempt) caughtUp() {
-	a.InStep.Store(true)
+	a.CaughtUp.Store(true)
 	if old := a.rcv.link.Parted.Load(); old != &a.Link {
 		a.rcv.link.Parted.CompareAndSwap(old, nil)
 	}

@@ -151,10 +151,10 @@ func (s *Session) heardAck(m wire.Ack) {
 	}
 	s.acked.Store(max(s.acked.Load(), uint64(m.LSN)))
 	s.ackAt.Store(now.UnixNano())
-	if m.InStep && !s.caughtUp.Swap(true) {
+	if m.CaughtUp && !s.caughtUp.Swap(true) {
 		s.Term.Unthrottle(s)
 		snd.env.CaughtUp(s.Term, s.Member)
-	} else if m.InStep && !s.Term.Admits(s.Member) && snd.ring.Distance(m.LSN) <= FrameBytes {
+	} else if m.CaughtUp && !s.Term.Admits(s.Member) && snd.ring.Distance(m.LSN) <= FrameBytes {
 		// The member was removed from the set while this link was silent, and is back on the same
 		// link. So no new link will report that it has caught up.
 		snd.env.CaughtUp(s.Term, s.Member)

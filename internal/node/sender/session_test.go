@@ -63,7 +63,7 @@ func TestRepeatedAcks(t *testing.T) {
 					s.large.Store(2)
 				}
 				for range 20 {
-					s.heardAck(wire.Ack{LSN: 1, InStep: true, Probe: c.probe})
+					s.heardAck(wire.Ack{LSN: 1, CaughtUp: true, Probe: c.probe})
 					time.Sleep(time.Second)
 				}
 				laggards := term.Laggards(time.Now(), 5*time.Second, cluster.Delays{})

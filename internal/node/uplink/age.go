@@ -124,7 +124,7 @@ type AgeProbes struct {
 
 // Step notes what the probes have shown, and asks for another one if that is due.
 func (p *AgeProbes) Step(l *Tracker, a *Link, now time.Duration) {
-	if !a.InStep.Load() {
+	if !a.CaughtUp.Load() {
 		return
 	}
 	if p.asked != nil {

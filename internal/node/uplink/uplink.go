@@ -51,7 +51,7 @@ type Link struct {
 	Epoch     cluster.Epoch
 	Stream    transport.Stream // set before the link is up
 	Probes    Prober
-	InStep    atomic.Bool // the replica has caught up
+	CaughtUp  atomic.Bool // the replica has caught up
 	KeepIndex atomic.Bool // the last beat has asked the replica to keep its key index
 
 	Done    chan struct{} // closed when the attempt has ended

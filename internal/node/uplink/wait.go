@@ -121,7 +121,7 @@ func (l *Tracker) WaitFresh(ctx context.Context, max time.Duration) error {
 	for again := false; ; {
 		ch := l.Applied.Wait()
 		a := l.Link()
-		if a == nil || !a.InStep.Load() {
+		if a == nil || !a.CaughtUp.Load() {
 			return l.ErrNoLink()
 		}
 		if at, ok := a.Probes.fresh(l.cfg.Engine.Base().LSN); ok && at >= asOf {

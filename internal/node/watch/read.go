@@ -43,7 +43,7 @@ func (w *watch) isCutOff() bool {
 		return !w.svc.lease.Valid()
 	}
 	a, cfg := w.svc.link.Link(), w.svc.cfg
-	return a != nil && a.InStep.Load() &&
+	return a != nil && a.CaughtUp.Load() &&
 		a.Probes.Unanswered(cfg.Clock.Now()) > cfg.StretchFor(a.Stream.Peer().ID, cfg.LinkTimeout)
 }
 

@@ -291,9 +291,9 @@ func DecodeBeat(d *codec.Decoder) (Beat, error) {
 // never how far a staging store has.
 type Ack struct {
 	Stamp
-	LSN    cluster.LSN
-	InStep bool // the replica is Following, and may be taken into the in-sync set
-	Probe  uint64
+	LSN      cluster.LSN
+	CaughtUp bool // the replica is Following, and may be taken into the in-sync set
+	Probe    uint64
 	// View is the version of a view that the replica knows. It is sent only if that view shows a
 	// planned split, and so from cluster.GrowthLevel on.
 	View uint64
@@ -305,7 +305,7 @@ func (m *Ack) Encode(kind Kind) []byte {
 	e.U8(uint8(kind))
 	PutStamp(&e, m.Stamp)
 	e.U64(uint64(m.LSN))
-	e.Bool(m.InStep)
+	e.Bool(m.CaughtUp)
 	e.U64(m.Probe)
 	if m.View != 0 {
 		e.U64(m.View)
@@ -315,7 +315,7 @@ func (m *Ack) Encode(kind Kind) []byte {
 
 // DecodeAck reads the message behind its kind.
 func DecodeAck(d *codec.Decoder) (Ack, error) {
-	m := Ack{Stamp: ReadStamp(d), LSN: cluster.LSN(d.U64()), InStep: d.Bool(), Probe: d.U64()}
+	m := Ack{Stamp: ReadStamp(d), LSN: cluster.LSN(d.U64()), CaughtUp: d.Bool(), Probe: d.U64()}
 	if len(d.B) > 0 {
 		if m.View = d.U64(); m.View == 0 {
 			d.Fail("a view that is none")

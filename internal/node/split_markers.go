@@ -15,11 +15,14 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// A shard that bears a note or a mark is outdated or empty, whatever the view says. It is neither
-// served nor adopted. Only an assignment, which empties it, makes it count again.
+// A split leaves a marker on each shard that a group gives away: first "moved"
+// (storage.Signs.Note), and later "dropped" (storage.Signs.Mark). A shard with a marker is outdated
+// or empty, whatever the view says. It is neither served nor adopted, until an assignment empties
+// it.
 
-// givenAway returns those of the slots whose shards bear a mark, or a note that is not void. A note
-// is void in the group that it names, and wherever that group's data has gone since.
+// givenAway returns those of the slots whose shards are marked as dropped or moved. The marker
+// "moved" does not count in the group that the shard moved to, nor wherever that group's data has
+// gone since.
 func (op *operator) givenAway(slots cluster.SlotSet) (out []state.GivenSlots, err error) {
 	h := op.engine.Base().History
 	for shard := range slots.Shards() {
@@ -56,8 +59,8 @@ func unionOf(list []state.GivenSlots) (out cluster.SlotSet) {
 	return out
 }
 
-// signed returns the slots that givenAway lists.
-func (op *operator) signed(slots cluster.SlotSet) (cluster.SlotSet, error) {
+// marked returns the slots that givenAway lists.
+func (op *operator) marked(slots cluster.SlotSet) (cluster.SlotSet, error) {
 	list, err := op.givenAway(slots)
 	if err != nil {
 		return cluster.SlotSet{}, serve.ReadFault(err)
@@ -65,7 +68,7 @@ func (op *operator) signed(slots cluster.SlotSet) (cluster.SlotSet, error) {
 	return unionOf(list), nil
 }
 
-// leftOver returns the free slots in which a part of a split may hold data that bears no sign yet,
+// leftOver returns the free slots in which a part of a split may hold data that has no marker yet,
 // and is due to be dropped. Its backups leave that data out, so it is not adopted either.
 func leftOver(v cluster.View, g cluster.Group) (out cluster.SlotSet) {
 	for _, f := range v.Former {
@@ -76,8 +79,8 @@ func leftOver(v cluster.View, g cluster.Group) (out cluster.SlotSet) {
 	return out
 }
 
-// findBarred compares the view with the signs in the store. They disagree if the view has lost a
-// split. While a store is installed, its signs cannot be read without waiting.
+// findBarred compares the view with the markers in the store. They disagree if the view has lost a
+// split. While a store is installed, its markers cannot be read without waiting.
 func (d *driver) findBarred(v cluster.View) {
 	if d.m.Phase == replica.Installing {
 		return
@@ -118,7 +121,7 @@ func (op *operator) claimSlots(slots cluster.SlotSet) {
 	op.claim.Store(&claim{slots: slots.Union(op.claim.Load().open(op.coord.View()))})
 }
 
-// endClaim notes that nothing more is proposed for the claim.
+// endClaim records that nothing more is proposed for the claim.
 func (op *operator) endClaim(group cluster.GroupID) {
 	v := op.coord.View()
 	g := v.Groups[group]
@@ -126,9 +129,9 @@ func (op *operator) endClaim(group cluster.GroupID) {
 	op.claim.Store(&claim{slots: op.claim.Load().open(v).Minus(g.Slots), on: g.On()})
 }
 
-// clearSigned empties the shards of claimed slots that bear a sign, and returns these slots. The
+// clearMarked empties the shards of claimed slots that have a marker, and returns these slots. The
 // caller waits until the in-sync set has that.
-func (op *operator) clearSigned(
+func (op *operator) clearMarked(
 	ctx context.Context, r *insync.Term, g cluster.Group, slots cluster.SlotSet,
 ) (cluster.SlotSet, error) {
 	if hasSplit(g) { // let the store show what the dropper wrote before the claim
@@ -141,21 +144,21 @@ func (op *operator) clearSigned(
 			return cluster.SlotSet{}, err
 		}
 	}
-	signed, err := op.signed(slots)
-	if err != nil || signed.IsEmpty() {
-		return signed, err
+	marked, err := op.marked(slots)
+	if err != nil || marked.IsEmpty() {
+		return marked, err
 	}
 	var recs []record.Record
-	for s := range signed.Shards() {
+	for s := range marked.Shards() {
 		if own := s.Slots().Intersect(g.Slots); !own.IsEmpty() {
-			return signed, &kverr.OpError{Op: "assign slots",
+			return marked, &kverr.OpError{Op: "assign slots",
 				Err:  fmt.Errorf("%w: that would empty slots %s too", kverr.ErrInvalid, own),
 				Hint: "their shard was given away; release all of it first"}
 		}
 		recs = append(recs, record.NewClear(s))
 	}
 	if err := op.engine.Reserve(0); err != nil {
-		return signed, kverr.Both(kverr.ErrFull, err)
+		return marked, kverr.Both(kverr.ErrFull, err)
 	}
 	shards := routing.ShardsOf(recs)
 	shards.Each(op.engine.Lock)
@@ -163,7 +166,7 @@ func (op *operator) clearSigned(
 	shards.Each(op.engine.Unlock)
 	op.Requests.FaultOfStore(err)
 	if err != nil {
-		return signed, err
+		return marked, err
 	}
-	return signed, r.WaitHere(ctx, lsn)
+	return marked, r.WaitHere(ctx, lsn)
 }
