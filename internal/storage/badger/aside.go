@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // With Options.SetAside, a store that cannot be used moves into a folder of its own directory, and
@@ -98,7 +99,7 @@ type asideError struct {
 func (e asideError) Unwrap() error { return e.error }
 
 func (e asideError) Error() string {
-	return strings.ReplaceAll(e.error.Error(), damagedRemedy, "") + "; it was moved to " + e.dir
+	return strings.ReplaceAll(e.error.Error(), diskerr.Remedy, "") + "; it was moved to " + e.dir
 }
 
 func makeAside(dir string) (string, error) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -126,7 +127,7 @@ func TestResetKeepsADamagedStore(t *testing.T) {
 		check(t, err)
 		c := e.cur.Load()
 		check(t, os.WriteFile(filepath.Join(c.dir, "witness"), nil, 0o600))
-		c.watch.fail(damaged("a flipped bit"))
+		c.watch.fail(diskerr.Damaged("a flipped bit"))
 		h.left.Store(step)
 		_, _ = e.Reset(), e.Close() // either may meet the failure
 		o.Hooks.FS = nil

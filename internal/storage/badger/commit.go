@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -150,7 +151,7 @@ func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {
 		e.glance = glance{at: time.Now(), free: e.space.free.Load()}
 	}
 	if err := b.commitBase(lsn); err != nil {
-		return fmt.Errorf("commit up to record %d: %w", lsn, diskError(e.o.Dir, err))
+		return fmt.Errorf("commit up to record %d: %w", lsn, diskerr.Explain(e.o.Dir, err))
 	}
 	e.writeBack.count(b.long)
 	if c.run%discardEvery == 0 {

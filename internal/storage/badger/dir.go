@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // A node's directory:
@@ -175,7 +176,7 @@ func (d *directory) write(m metaData) error {
 func (d *directory) replace(name string, content func(temp string) ([]byte, error)) error {
 	path := filepath.Join(d.path, name)
 	if err := disk.ReplaceWith(d.fs, path, content); err != nil {
-		return fmt.Errorf("write %s: %w", path, diskError(d.path, err))
+		return fmt.Errorf("write %s: %w", path, diskerr.Explain(d.path, err))
 	}
 	return nil
 }
@@ -197,11 +198,11 @@ func (d *directory) current() (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("read %s: %w", currentFile, diskError(d.path, err))
+		return "", fmt.Errorf("read %s: %w", currentFile, diskerr.Explain(d.path, err))
 	}
 	name, ok := strings.CutSuffix(string(b), "\n")
 	if _, n := ours(name); !ok || n == 0 || !strings.HasPrefix(name, storePrefix) {
-		return "", damaged("%s holds %q", d.file(currentFile), b[:min(len(b), 40)])
+		return "", diskerr.Damaged("%s holds %q", d.file(currentFile), b[:min(len(b), 40)])
 	}
 	return name, nil
 }
@@ -210,7 +211,7 @@ func (d *directory) current() (string, error) {
 func (d *directory) setCurrent(name string) error {
 	// Flush the database's own name first. Writing it into CURRENT does not do that.
 	if err := d.fs.Sync(d.path); err != nil {
-		return fmt.Errorf("flush %s: %w", d.path, diskError(d.path, err))
+		return fmt.Errorf("flush %s: %w", d.path, diskerr.Explain(d.path, err))
 	}
 	return d.replace(currentFile, func(string) ([]byte, error) { return []byte(name + "\n"), nil })
 }
@@ -239,13 +240,13 @@ func (d *directory) flush(files map[string]int64) error {
 	for name := range files {
 		path := d.file(filepath.FromSlash(name))
 		if err := d.fs.Sync(path); err != nil {
-			return fmt.Errorf("flush %s: %w", path, diskError(d.path, err))
+			return fmt.Errorf("flush %s: %w", path, diskerr.Explain(d.path, err))
 		}
 		dirs[filepath.Dir(path)] = true
 	}
 	for dir := range dirs {
 		if err := d.fs.Sync(dir); err != nil {
-			return fmt.Errorf("flush %s: %w", dir, diskError(d.path, err))
+			return fmt.Errorf("flush %s: %w", dir, diskerr.Explain(d.path, err))
 		}
 	}
 	return nil
@@ -282,11 +283,11 @@ func (d *directory) sizes(all bool) (map[string]int64, error) {
 	tables, _, err := readManifest(filepath.Join(d.file(name), manifestFile))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w",
-			filepath.Join(d.file(name), manifestFile), diskError(d.path, err))
+			filepath.Join(d.file(name), manifestFile), diskerr.Explain(d.path, err))
 	}
 	list, err := os.ReadDir(d.file(name))
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", d.file(name), diskError(d.path, err))
+		return nil, fmt.Errorf("list %s: %w", d.file(name), diskerr.Explain(d.path, err))
 	}
 	files, newest, last := map[string]int64{}, "", uint64(0)
 	for _, f := range list {
@@ -305,7 +306,7 @@ func (d *directory) sizes(all bool) (map[string]int64, error) {
 			continue // a compaction has removed it meanwhile
 		}
 		if err != nil {
-			return nil, fmt.Errorf("look at %s: %w", f.Name(), diskError(d.path, err))
+			return nil, fmt.Errorf("look at %s: %w", f.Name(), diskerr.Explain(d.path, err))
 		}
 		files[name+"/"+f.Name()] = info.Size()
 		if ext == ".vlog" {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // spentDue returns a shard whose index of expiries has to be filled again, or false if there is
@@ -160,7 +161,7 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 		if err := e.do(func(c *content) (err error) {
 			more, err = c.purge(limit, keep)
 			if err != nil {
-				err = fmt.Errorf("purge: %w", diskError(e.o.Dir, err))
+				err = fmt.Errorf("purge: %w", diskerr.Explain(e.o.Dir, err))
 			}
 			return err
 		}); err != nil {
@@ -190,7 +191,7 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 			return false, err
 		}
 		if st.kind != kindTombstone || uint64(st.lsn) != it.order {
-			return false, damaged("the index has a tombstone of LSN %d that is not there", it.order)
+			return false, diskerr.Damaged("the index has a tombstone of LSN %d that is not there", it.order)
 		}
 		s := slotOf(key).Shard()
 		if lsn := cluster.LSN(it.order); lsn > c.fig.shards[s].horizon {

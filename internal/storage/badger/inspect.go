@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // Inspection is what Inspect has found.
@@ -23,7 +24,7 @@ type Inspection struct {
 // are those of Open.
 func Inspect(ctx context.Context, dir string) (found Inspection, err error) {
 	if !Exists(dir) {
-		return found, damaged("%s has no %s", dir, metaFile)
+		return found, diskerr.Damaged("%s has no %s", dir, metaFile)
 	}
 	d, err := openDirectory(&Options{Dir: dir})
 	if err != nil {
@@ -36,7 +37,7 @@ func Inspect(ctx context.Context, dir string) (found Inspection, err error) {
 	}
 	name, err := d.current()
 	if err == nil && name == "" {
-		err = damaged("%s has no %s", d.path, currentFile)
+		err = diskerr.Damaged("%s has no %s", d.path, currentFile)
 	}
 	if err == nil {
 		err = d.verify(ctx, name)
@@ -51,12 +52,12 @@ func Inspect(ctx context.Context, dir string) (found Inspection, err error) {
 func verifyValues(dir string) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = damaged("%s: %v", dir, r)
+			err = diskerr.Damaged("%s: %v", dir, r)
 		}
 	}()
 	db, err := badger.OpenManaged(databaseOptions(dir, SyncNever, nil).WithReadOnly(true))
 	if err != nil {
-		return fmt.Errorf("open %s: %w", dir, openError(dir, err))
+		return fmt.Errorf("open %s: %w", dir, diskerr.FromOpen(dir, err))
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	c := newContent(&store{db: db, dir: dir}, &Hooks{})
@@ -65,7 +66,7 @@ func verifyValues(dir string) (err error) {
 	}
 	holes, err := c.holes()
 	if err == nil && len(holes) > 0 {
-		err = damaged("%s: values that cannot be read: %d", dir, len(holes))
+		err = diskerr.Damaged("%s: values that cannot be read: %d", dir, len(holes))
 	}
 	return err
 }

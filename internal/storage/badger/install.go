@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // Install implements storage.Staging. It checks everything before it decides anything.
@@ -190,7 +191,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	if err := b.flush(); err != nil {
 		// The marker may be on the disk all the same. The next Open would then replace this base,
 		// so nothing more may be committed to it.
-		err = fmt.Errorf("decide it: %w", diskError(e.o.Dir, err))
+		err = fmt.Errorf("decide it: %w", diskerr.Explain(e.o.Dir, err))
 		e.fail(err)
 		return err
 	}
@@ -204,7 +205,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 		err = b.carryOut(p, s.spool, b.conclude)
 	}
 	if err != nil {
-		err = fmt.Errorf("carry it out: %w", diskError(e.o.Dir, err))
+		err = fmt.Errorf("carry it out: %w", diskerr.Explain(e.o.Dir, err))
 		e.fail(err)
 		return err
 	}
@@ -311,7 +312,7 @@ func (b *batch) copy(data []byte, counts func(*record.Record) bool) error {
 	for off := 0; off < len(data); {
 		r, n, err := record.Decode(data[off:])
 		if err != nil {
-			return damaged("at byte %d of what was staged: %w", off, err)
+			return diskerr.Damaged("at byte %d of what was staged: %w", off, err)
 		}
 		off += n
 		if !counts(&r) {

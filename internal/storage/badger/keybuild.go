@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // indexRetry is how long a build waits after an error, such as a full disk.
@@ -63,7 +64,7 @@ func (ix *indexer) run() {
 			}
 			if !warned {
 				e.log.Warn("cannot build the key index yet: scans stay slow",
-					"dir", e.o.Dir, "error", diskError(e.o.Dir, err))
+					"dir", e.o.Dir, "error", diskerr.Explain(e.o.Dir, err))
 			}
 			rest = indexRetry
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // A key of data is the slot, big endian, followed by the key. The top bit of the slot is set.
@@ -146,7 +147,7 @@ const (
 func decodeHeader(meta byte, value []byte) (lsn cluster.LSN, expiresAt int64, body []byte, err error) {
 	n := headerOf(meta)
 	if len(value) < n {
-		return 0, 0, nil, damaged("a value cannot be read: it has %d bytes, its header alone %d",
+		return 0, 0, nil, diskerr.Damaged("a value cannot be read: it has %d bytes, its header alone %d",
 			len(value), n)
 	}
 	lsn = cluster.LSN(binary.LittleEndian.Uint64(value))

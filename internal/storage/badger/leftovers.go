@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 const (
@@ -91,7 +92,7 @@ func (e *Engine) removeSome(c *content) error {
 		err = b.commitBase(c.base.LSN)
 	}
 	if err != nil {
-		return fmt.Errorf("shard %d: %w", r.shard, diskError(e.o.Dir, err))
+		return fmt.Errorf("shard %d: %w", r.shard, diskerr.Explain(e.o.Dir, err))
 	}
 	c.removal = r
 	c.letGo()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // loadWorkers is how many goroutines count the entries when a database is opened.
@@ -24,7 +25,7 @@ func (c *content) load() error {
 	}
 	if base.seq != c.seq {
 		if installing, err := c.installing(); err != nil || !installing {
-			return damaged("transactions up to %d, the base knows none above %d", c.seq, base.seq)
+			return diskerr.Damaged("transactions up to %d, the base knows none above %d", c.seq, base.seq)
 		}
 	}
 	return c.count()
@@ -55,7 +56,7 @@ func (c *content) loadFacts(gaps bool) (base ringEntry, err error) {
 		c.base = storage.Base{History: h, LSN: base.lsn}
 		return err
 	}); err != nil {
-		return base, damaged("history: %w", err)
+		return base, diskerr.Damaged("history: %w", err)
 	}
 	if err := get(txn, horizonsKey, c.fig.decodeHorizons); err != nil {
 		return base, err
@@ -72,19 +73,11 @@ func (c *content) loadFacts(gaps bool) (base ringEntry, err error) {
 	return base, nil
 }
 
-// damaged returns the error for a database that cannot be repaired here.
-func damaged(f string, args ...any) error {
-	return fmt.Errorf("%w: "+f+damagedRemedy, append([]any{storage.ErrDamaged}, args...)...)
-}
-
-// damagedRemedy does not advise to remove anything: the directory may be the only copy.
-const damagedRemedy = "; keep the directory, and sync or restore the node into an empty one"
-
 // get reads one of the engine's own keys.
 func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 	it, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
-		return damaged("%q is missing", key[1:])
+		return diskerr.Damaged("%q is missing", key[1:])
 	}
 	if err != nil {
 		return fmt.Errorf("read %q: %w", key[1:], err)
@@ -99,7 +92,7 @@ func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 func (c *content) loadID(txn *badger.Txn) error {
 	return get(txn, contentKey, func(v []byte) error {
 		if len(v) != 9 || v[0] != metaFormat && v[0] != signedFormat {
-			return damaged("content of format %x, this release knows up to %d",
+			return diskerr.Damaged("content of format %x, this release knows up to %d",
 				v[:min(len(v), 1)], signedFormat)
 		}
 		c.id, c.signed = binary.LittleEndian.Uint64(v[1:]), v[0] == signedFormat
@@ -127,13 +120,13 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last ringEntry, err erro
 			return last, err
 		}
 		if r := all[i]; r.run == 0 || r.run%ringSize != i {
-			return last, damaged("run %d in place %d", r.run, i)
+			return last, diskerr.Damaged("run %d in place %d", r.run, i)
 		} else if r.run > last.run {
 			last = r
 		}
 	}
 	if last.run == 0 {
-		return last, damaged("no run was ever committed")
+		return last, diskerr.Damaged("no run was ever committed")
 	}
 	first := max(1, last.run-min(last.run, ringSize-1))
 	for n := first; n <= last.run; n++ {
@@ -142,7 +135,7 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last ringEntry, err erro
 			continue
 		}
 		if r.run != n {
-			return last, damaged("run %d is missing", n)
+			return last, diskerr.Damaged("run %d is missing", n)
 		}
 		for _, s := range r.shards {
 			sh := &c.fig.shards[s.shard]
@@ -163,7 +156,7 @@ func (c *content) count() error {
 	for i := range f.shards {
 		got, want := &f.shards[i], &c.fig.shards[i]
 		if got.entries != want.entries || got.tombs != want.tombs {
-			return damaged("shard %d has %d entries and %d tombstones, it should have %d and %d",
+			return diskerr.Damaged("shard %d has %d entries and %d tombstones, it should have %d and %d",
 				i, got.entries, got.tombs, want.entries, want.tombs)
 		}
 		got.changed, got.horizon, got.generation = want.changed, want.horizon, want.generation

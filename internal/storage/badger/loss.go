@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // verify.go checks the files that Badger cannot open if they are damaged. This file looks for what
@@ -100,7 +101,7 @@ func (e *Engine) admit(c *content, l *loss) error {
 	switch {
 	case l.installing && l.mixes():
 		// The install would build on the damaged base, and claim that the result is complete.
-		return damaged("%s has lost %v during a sync", c.dir, l)
+		return diskerr.Damaged("%s has lost %v during a sync", c.dir, l)
 	case !e.o.Member && c.progress.found.seq > 0:
 		return fmt.Errorf("%w; restore a backup, or remove %s to go on with what is left",
 			what, filepath.Join(c.dir, progressFile))

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -163,17 +162,6 @@ func TestDamagedStoreIsSetAside(t *testing.T) {
 	check(t, e.Close())
 	if e = openTest(t, o); e.Damage() != nil || len(Asides(o.Dir)) != 1 {
 		t.Errorf("the next Open finds %v, and leaves %v", e.Damage(), Asides(o.Dir))
-	}
-}
-
-// A limit of the process says nothing about the store. It may be the same on all hosts, and each of
-// them would set a sound store aside. Badger passes on only the text of such an error.
-func TestLimitIsNoDamage(t *testing.T) {
-	for _, errno := range []error{syscall.ENOMEM, syscall.EAGAIN, syscall.EFBIG, syscall.ENODEV} {
-		err := openError("dir", errors.New("while opening file: 000001.vlog err: "+errno.Error()))
-		if errors.Is(err, storage.ErrDamaged) || !errors.Is(err, storage.ErrDisk) {
-			t.Errorf("%v counts as: %v", errno, err)
-		}
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // manifestFile is Badger's list of its tables. It has a header, and entries that name tables which
@@ -28,13 +30,13 @@ const (
 func readManifest(path string) (tables map[uint64]badger.TableManifest, torn bool, err error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, damaged("it is missing")
+		return nil, false, diskerr.Damaged("it is missing")
 	}
 	if err != nil {
 		return nil, false, err
 	}
 	if err := checkManifest(data); err != nil {
-		return nil, false, damaged("%w", err)
+		return nil, false, diskerr.Damaged("%w", err)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -43,11 +45,11 @@ func readManifest(path string) (tables map[uint64]badger.TableManifest, torn boo
 	defer f.Close()
 	m, end, err := badger.ReplayManifestFile(f, 0, badger.Options{})
 	if err != nil {
-		return nil, false, damaged("%w", err)
+		return nil, false, diskerr.Damaged("%w", err)
 	}
 	for id, t := range m.Tables {
 		if t.Compression != options.None || t.KeyID != 0 {
-			return nil, false, damaged("table %d is compressed or encrypted (%d, key %d), as no release writes them",
+			return nil, false, diskerr.Damaged("table %d is compressed or encrypted (%d, key %d), as no release writes them",
 				id, t.Compression, t.KeyID)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // Keys that begin with 0xff are the engine's own, and describe the database.
@@ -272,7 +273,7 @@ func (d *fields) end(what string) error {
 		d.fail("%d bytes too many", len(d.b))
 	}
 	if d.err != nil {
-		return damaged("%s: %w", what, d.err)
+		return diskerr.Damaged("%s: %w", what, d.err)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
@@ -34,7 +35,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	}
 	to, moveErr := setAside(o.Dir, o.Hooks.fs())
 	if moveErr != nil {
-		return nil, fmt.Errorf("%w; it cannot be set aside: %w", err, diskError(o.Dir, moveErr))
+		return nil, fmt.Errorf("%w; it cannot be set aside: %w", err, diskerr.Explain(o.Dir, moveErr))
 	}
 	return openEngine(ctx, o, asideError{err, to})
 }
@@ -97,11 +98,11 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	stricter := e.o.Sync.Mode == SyncAlways && d.meta.Sync != SyncAlways.String()
 	if d.path != "" && (stricter || d.left.torn) {
 		if err := c.syncFiles(); err != nil {
-			return errors.Join(fmt.Errorf("flush %s: %w", d.path, diskError(d.path, err)), c.close())
+			return errors.Join(fmt.Errorf("flush %s: %w", d.path, diskerr.Explain(d.path, err)), c.close())
 		}
 	}
 	if err := c.progress.restart(c.seq); err != nil {
-		return errors.Join(diskError(d.path, err), c.close())
+		return errors.Join(diskerr.Explain(d.path, err), c.close())
 	}
 	kept, err := d.started(&e.o)
 	if err != nil {
@@ -148,7 +149,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 		return nil, err
 	}
 	if name == "" {
-		return nil, damaged("%s has no %s", d.path, currentFile)
+		return nil, diskerr.Damaged("%s has no %s", d.path, currentFile)
 	}
 	if err := d.verify(ctx, name); err != nil {
 		return nil, err
@@ -164,7 +165,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	}
 	s, err := e.openStore(d.file(name))
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", d.file(name), openError(d.path, err))
+		return nil, fmt.Errorf("open %s: %w", d.file(name), diskerr.FromOpen(d.path, err))
 	}
 	c := newContent(s, &e.o.Hooks)
 	c.known = e.known
@@ -191,7 +192,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 		err = d.tidy(name)
 	}
 	if err != nil {
-		err = fmt.Errorf("open %s: %w", d.file(name), diskError(d.path, err))
+		err = fmt.Errorf("open %s: %w", d.file(name), diskerr.Explain(d.path, err))
 		return nil, errors.Join(err, s.close())
 	}
 	return c, nil
@@ -202,7 +203,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 func (d *directory) sweepEmpty(name string) error {
 	list, err := os.ReadDir(d.file(name))
 	if err != nil {
-		return fmt.Errorf("list %s: %w", d.file(name), diskError(d.path, err))
+		return fmt.Errorf("list %s: %w", d.file(name), diskerr.Explain(d.path, err))
 	}
 	for _, f := range list {
 		if ext := filepath.Ext(f.Name()); ext != ".mem" && ext != ".vlog" {
@@ -213,7 +214,7 @@ func (d *directory) sweepEmpty(name string) error {
 			err = d.fs.Remove(filepath.Join(d.file(name), f.Name()))
 		}
 		if err != nil {
-			return fmt.Errorf("remove an empty log: %w", diskError(d.path, err))
+			return fmt.Errorf("remove an empty log: %w", diskerr.Explain(d.path, err))
 		}
 	}
 	return nil
@@ -266,7 +267,7 @@ func (e *Engine) openBuilt(dir string, d *delta) (*content, error) {
 func (e *Engine) makeContent(dir string, format func(*content) error) (*content, error) {
 	s, err := e.openStore(dir)
 	if err != nil {
-		return nil, fmt.Errorf("make a database in %s: %w", e.o.Dir, diskError(e.o.Dir, err))
+		return nil, fmt.Errorf("make a database in %s: %w", e.o.Dir, diskerr.Explain(e.o.Dir, err))
 	}
 	c := newContent(s, &e.o.Hooks)
 	err = format(c)
@@ -274,7 +275,7 @@ func (e *Engine) makeContent(dir string, format func(*content) error) (*content,
 		err = c.syncFiles() // CURRENT may name it before anything else is flushed
 	}
 	if err != nil {
-		err = fmt.Errorf("make a database in %s: %w", e.o.Dir, diskError(e.o.Dir, err))
+		err = fmt.Errorf("make a database in %s: %w", e.o.Dir, diskerr.Explain(e.o.Dir, err))
 		return nil, errors.Join(err, s.close())
 	}
 	return c, nil
@@ -292,18 +293,18 @@ func (d *directory) hasSpool() bool {
 func (d *directory) tidy(keep string) error {
 	list, err := os.ReadDir(d.path)
 	if err != nil {
-		return fmt.Errorf("list %s: %w", d.path, diskError(d.path, err))
+		return fmt.Errorf("list %s: %w", d.path, diskerr.Explain(d.path, err))
 	}
 	for _, f := range list {
 		known, n := ours(f.Name())
 		if f.Name() != keep && mayBeMarked(d.file(f.Name())) {
 			if err := d.keepAside(f.Name()); err != nil {
-				return fmt.Errorf("set %s aside: %w", f.Name(), diskError(d.path, err))
+				return fmt.Errorf("set %s aside: %w", f.Name(), diskerr.Explain(d.path, err))
 			}
 		} else if n > 0 && f.Name() != keep ||
 			known && strings.HasSuffix(f.Name(), disk.TempSuffix) {
 			if err := d.fs.RemoveAll(d.file(f.Name())); err != nil {
-				return fmt.Errorf("remove %s: %w", f.Name(), diskError(d.path, err))
+				return fmt.Errorf("remove %s: %w", f.Name(), diskerr.Explain(d.path, err))
 			}
 		}
 	}

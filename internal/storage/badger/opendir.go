@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // openDirectory locks the directory and reads META. It changes nothing that was there. A new
@@ -29,7 +30,7 @@ func openDirectory(o *Options) (d *directory, err error) {
 	}
 	if o.Hooks.OpenErr != nil {
 		if err := o.Hooks.OpenErr(); err != nil {
-			return nil, diskError(o.Dir, err)
+			return nil, diskerr.Explain(o.Dir, err)
 		}
 	}
 	path, err := filepath.Abs(o.Dir)
@@ -40,18 +41,18 @@ func openDirectory(o *Options) (d *directory, err error) {
 		return nil, err
 	}
 	if err := disk.MkdirAll(o.Hooks.fs(), path); err != nil {
-		return nil, fmt.Errorf("make %s: %w", path, diskError(path, err))
+		return nil, fmt.Errorf("make %s: %w", path, diskerr.Explain(path, err))
 	}
 	d = &directory{path: path, fs: o.Hooks.fs(), boot: bootID(&o.Hooks), fileID: o.Hooks.fileID}
 	list, err := os.ReadDir(path)
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", path, diskError(path, err))
+		return nil, fmt.Errorf("list %s: %w", path, diskerr.Explain(path, err))
 	}
 	if err := d.mine(list); err != nil {
 		return nil, err
 	}
 	if d.lock, err = lock(d.file(lockFile)); err != nil {
-		return nil, fmt.Errorf("lock %s: %w", path, diskError(path, err))
+		return nil, fmt.Errorf("lock %s: %w", path, diskerr.Explain(path, err))
 	}
 	held := d.lock
 	defer func() {
@@ -62,7 +63,7 @@ func openDirectory(o *Options) (d *directory, err error) {
 	// Another process may have had the directory between the list and the lock. It may have made a
 	// database with the next number.
 	if list, err = os.ReadDir(path); err != nil {
-		return nil, fmt.Errorf("list %s: %w", path, diskError(path, err))
+		return nil, fmt.Errorf("list %s: %w", path, diskerr.Explain(path, err))
 	}
 	if err := d.mine(list); err != nil {
 		return nil, err
@@ -90,7 +91,7 @@ func (d *directory) mine(list []fs.DirEntry) error {
 		d.next = max(d.next, n)
 	}
 	if !meta && others != "" {
-		return damaged("%s holds %s, but no %s", d.path, others, metaFile)
+		return diskerr.Damaged("%s holds %s, but no %s", d.path, others, metaFile)
 	}
 	return nil
 }
@@ -118,20 +119,20 @@ func (d *directory) read(o *Options) error {
 		return d.write(d.meta)
 	}
 	if err != nil {
-		return fmt.Errorf("read %s: %w", d.file(metaFile), diskError(d.path, err))
+		return fmt.Errorf("read %s: %w", d.file(metaFile), diskerr.Explain(d.path, err))
 	}
 	var m metaData
 	if err := json.Unmarshal(b, &m); err != nil {
-		return damaged("%s: %w", d.file(metaFile), err)
+		return diskerr.Damaged("%s: %w", d.file(metaFile), err)
 	}
 	switch {
 	case m.isDamaged():
-		return damaged("%s does not match its checksum", d.file(metaFile))
+		return diskerr.Damaged("%s does not match its checksum", d.file(metaFile))
 	case m.Format > dirFormat:
 		return foreign("%s has format %d, this release knows %d; use a newer release",
 			d.path, m.Format, dirFormat)
 	case m.Format < 1 || m.Node == "" || len(m.Node) > cluster.MaxNodeID || m.Store.IsZero():
-		return damaged("%s is not complete", d.file(metaFile))
+		return diskerr.Damaged("%s is not complete", d.file(metaFile))
 	case o.Node != "" && o.Node != m.Node:
 		return foreign("%s belongs to node %q, this is node %q; name the directory of this one, or an empty one",
 			d.path, m.Node, o.Node)
@@ -141,7 +142,7 @@ func (d *directory) read(o *Options) error {
 	}
 	for name := range m.Files {
 		if !listed.MatchString(name) {
-			return damaged("%s names the file %q", d.file(metaFile), name)
+			return diskerr.Damaged("%s names the file %q", d.file(metaFile), name)
 		}
 	}
 	m.Cluster, m.Sum = cmp.Or(m.Cluster, o.Cluster), ""

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // plan says what an install does to the base. It is the last thing in a spool.
@@ -124,7 +125,7 @@ func decodeMarker(b []byte) (m marker, err error) {
 		return m, err
 	}
 	if _, n := ours(m.spool); n == 0 || !strings.HasPrefix(m.spool, spoolPrefix) {
-		return m, damaged("marker of an install that names %q", m.spool)
+		return m, diskerr.Damaged("marker of an install that names %q", m.spool)
 	}
 	m.plan = segs[0]
 	return m, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // isHidden reports whether a key of data is that of a hidden record.
@@ -143,7 +144,7 @@ func (e *Engine) DropReceipts(slots []storage.DueSlot) error {
 	for len(slots) > 0 {
 		if err := e.do(func(c *content) (err error) {
 			if slots, err = c.dropReceipts(slots); err != nil {
-				return fmt.Errorf("drop receipts: %w", diskError(e.o.Dir, err))
+				return fmt.Errorf("drop receipts: %w", diskerr.Explain(e.o.Dir, err))
 			}
 			return nil
 		}); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -304,7 +305,7 @@ func (c *content) longEntry(it *badger.Item) (*badger.Entry, error) {
 	}
 	// Badger returns nothing for a value that fails its checksum.
 	if entry.UserMeta&flagLong != 0 && len(entry.Value) != c.valueLen(it) {
-		return nil, damaged("the value of a key of slot %d cannot be read", slotOf(entry.Key))
+		return nil, diskerr.Damaged("the value of a key of slot %d cannot be read", slotOf(entry.Key))
 	}
 	return entry, nil
 }

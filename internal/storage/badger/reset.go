@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // Reset implements storage.Engine. An empty database replaces the present one, which is removed.
@@ -44,7 +45,7 @@ func (e *Engine) switchTo(c *content, name string) error {
 	}
 	if old := e.cur.Load(); e.setsAside(old) {
 		if err := markDamaged(e.dir.fs, old.dir); err != nil {
-			return diskError(e.dir.path, err)
+			return diskerr.Explain(e.dir.path, err)
 		}
 	}
 	if e.dir.path != "" {
@@ -99,7 +100,7 @@ func (e *Engine) DropSlots(slots cluster.SlotSet) error {
 	return e.do(func(c *content) error {
 		defer e.known.forget()
 		if err := c.dropSlots(slots); err != nil {
-			return fmt.Errorf("drop slots: %w", diskError(e.o.Dir, err))
+			return fmt.Errorf("drop slots: %w", diskerr.Explain(e.o.Dir, err))
 		}
 		return nil
 	})

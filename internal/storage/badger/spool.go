@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // spool is a staging file. Many goroutines append encoded records to it. At its end is the plan,
@@ -50,7 +51,7 @@ func newSpool(d *directory) (*spool, error) {
 	s.path, s.fs = d.file(s.name), d.fs
 	f, err := d.fs.OpenFile(s.path, os.O_CREATE|os.O_EXCL|os.O_RDWR)
 	if err != nil {
-		return nil, fmt.Errorf("make a staging file: %w", diskError(d.path, err))
+		return nil, fmt.Errorf("make a staging file: %w", diskerr.Explain(d.path, err))
 	}
 	s.f = f
 	if _, err := s.append(spoolMagic, 0); err != nil {
@@ -64,21 +65,21 @@ func openSpool(d *directory, name string) (*spool, error) {
 	s := &spool{name: name, path: d.file(name), fs: d.fs}
 	f, err := d.fs.OpenFile(s.path, os.O_RDONLY)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, damaged("%s is missing, which an unfinished install needs", s.path)
+		return nil, diskerr.Damaged("%s is missing, which an unfinished install needs", s.path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open a staging file: %w", diskError(d.path, err))
+		return nil, fmt.Errorf("open a staging file: %w", diskerr.Explain(d.path, err))
 	}
 	s.f = f
 	info, err := f.Stat()
 	if err != nil {
-		err = fmt.Errorf("look at a staging file: %w", diskError(d.path, err))
+		err = fmt.Errorf("look at a staging file: %w", diskerr.Explain(d.path, err))
 		return nil, errors.Join(err, f.Close())
 	}
 	s.end.Store(info.Size())
 	magic := make([]byte, len(spoolMagic))
 	if _, err := f.ReadAt(magic, 0); err != nil || !bytes.Equal(magic, spoolMagic) {
-		return nil, errors.Join(damaged("%s does not begin like a staging file", s.path), f.Close())
+		return nil, errors.Join(diskerr.Damaged("%s does not begin like a staging file", s.path), f.Close())
 	}
 	return s, nil
 }
@@ -95,7 +96,7 @@ func (s *spool) append(data []byte, above uint64) (segment, error) {
 	}
 	if _, err := s.f.WriteAt(data, seg.off); err != nil {
 		return seg, fmt.Errorf("write %d bytes to %s: %w",
-			len(data), s.path, diskError(filepath.Dir(s.path), err))
+			len(data), s.path, diskerr.Explain(filepath.Dir(s.path), err))
 	}
 	return seg, nil
 }
@@ -108,7 +109,7 @@ func (s *spool) read(seg segment, buf []byte) ([]byte, error) {
 		return s.mem[seg.off], nil
 	}
 	if end := s.end.Load(); seg.off < 0 || seg.size < 0 || seg.off > end || seg.size > end-seg.off {
-		return nil, damaged("%s has %d bytes, it should hold %d at %d",
+		return nil, diskerr.Damaged("%s has %d bytes, it should hold %d at %d",
 			s.path, end, seg.size, seg.off)
 	}
 	if int64(cap(buf)) < seg.size {
@@ -116,10 +117,10 @@ func (s *spool) read(seg segment, buf []byte) ([]byte, error) {
 	}
 	buf = buf[:seg.size]
 	if _, err := s.f.ReadAt(buf, seg.off); err != nil {
-		return nil, damaged("read %d bytes at %d of %s: %w", seg.size, seg.off, s.path, err)
+		return nil, diskerr.Damaged("read %d bytes at %d of %s: %w", seg.size, seg.off, s.path, err)
 	}
 	if crc32.Checksum(buf, castagnoli) != seg.sum {
-		return nil, damaged("%d bytes at %d of %s fail verification", seg.size, seg.off, s.path)
+		return nil, diskerr.Damaged("%d bytes at %d of %s fail verification", seg.size, seg.off, s.path)
 	}
 	return buf, nil
 }
@@ -131,7 +132,7 @@ func (s *spool) sync() error {
 	}
 	dir := filepath.Dir(s.path)
 	if err := errors.Join(s.f.Sync(), s.fs.Sync(dir)); err != nil {
-		return fmt.Errorf("flush %s: %w", s.path, diskError(dir, err))
+		return fmt.Errorf("flush %s: %w", s.path, diskerr.Explain(dir, err))
 	}
 	return nil
 }

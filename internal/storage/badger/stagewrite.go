@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // logRun is how many bytes of the log go into one segment of a spool.
@@ -80,7 +81,7 @@ func (s *staging) make() (err error) {
 	}
 	b, err := e.newBuilder(e.storePath(s.name))
 	if err != nil {
-		return fmt.Errorf("make a database in %s: %w", e.o.Dir, diskError(e.o.Dir, err))
+		return fmt.Errorf("make a database in %s: %w", e.o.Dir, diskerr.Explain(e.o.Dir, err))
 	}
 	s.build.Store(b)
 	return nil
@@ -106,7 +107,7 @@ func (s *staging) finishBuild() error {
 
 // spoiled returns an error after which the staging store cannot continue.
 func (s *staging) spoiled(what string, err error) error {
-	return fmt.Errorf("%w: %s in %s: %w", storage.ErrSpoiled, what, s.e.o.Dir, diskError(s.e.o.Dir, err))
+	return fmt.Errorf("%w: %s in %s: %w", storage.ErrSpoiled, what, s.e.o.Dir, diskerr.Explain(s.e.o.Dir, err))
 }
 
 // enterShard adds verified records to the database. They are from a shard's first stream.

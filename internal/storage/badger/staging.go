@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/stage"
 )
 
@@ -86,7 +87,7 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 	}
 	var err error
 	if s.spool, err = newSpool(e.dir); err != nil {
-		return nil, diskError(e.o.Dir, err)
+		return nil, diskerr.Explain(e.o.Dir, err)
 	}
 	if full {
 		s.name = e.dir.newName(storePrefix)

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -21,7 +20,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/table"
 
-	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
 // Badger trusts its files. If one is cut short, the process ends when Badger opens it. If a block
@@ -35,25 +34,25 @@ const verifyWorkers = 2
 func (d *directory) verify(ctx context.Context, name string) error {
 	dir := d.file(name)
 	if info, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return damaged("%s names %s, which is missing", currentFile, dir)
+		return diskerr.Damaged("%s names %s, which is missing", currentFile, dir)
 	} else if err != nil {
-		return fmt.Errorf("look at %s: %w", dir, diskError(d.path, err))
+		return fmt.Errorf("look at %s: %w", dir, diskerr.Explain(d.path, err))
 	} else if !info.IsDir() {
-		return damaged("%s is not a directory", dir)
+		return diskerr.Damaged("%s is not a directory", dir)
 	}
 	if err := d.verifySizes(); err != nil {
 		return err
 	}
 	if err := verifyHeaders(dir); err != nil {
-		return diskError(d.path, err)
+		return diskerr.Explain(d.path, err)
 	}
 	path := filepath.Join(dir, manifestFile)
 	tables, torn, err := readManifest(path)
 	if err == nil && torn && !d.left.torn {
-		err = damaged("its last entry is cut short")
+		err = diskerr.Damaged("its last entry is cut short")
 	}
 	if err != nil {
-		return fmt.Errorf("read %s: %w", path, diskError(d.path, err))
+		return fmt.Errorf("read %s: %w", path, diskerr.Explain(d.path, err))
 	}
 	d.tabled, err = verifyTables(ctx, dir, tables)
 	return err
@@ -68,9 +67,9 @@ func (d *directory) verifySizes() error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !d.meta.Clean:
 		case errors.Is(err, fs.ErrNotExist):
-			return damaged("%s is missing", d.file(name))
+			return diskerr.Damaged("%s is missing", d.file(name))
 		case err != nil:
-			return fmt.Errorf("look at %s: %w", name, diskError(d.path, err))
+			return fmt.Errorf("look at %s: %w", name, diskerr.Explain(d.path, err))
 		case info.Size() == 0 && !d.meta.Clean &&
 			(filepath.Ext(name) == ".sst" || filepath.Ext(name) == ".vlog"):
 			// Badger empties a file before it removes it, and was killed in between. If MANIFEST
@@ -80,7 +79,7 @@ func (d *directory) verifySizes() error {
 			// Badger had cut the file to that length, and the loss of power has undone it. Nothing
 			// points to what is behind it.
 		case info.Size() != want:
-			return damaged("%s has %d bytes, it should have %d", d.file(name), info.Size(), want)
+			return diskerr.Damaged("%s has %d bytes, it should have %d", d.file(name), info.Size(), want)
 		}
 	}
 	return nil
@@ -107,7 +106,7 @@ func verifyHeaders(dir string) error {
 			return err
 		case isLog && len(head) >= 8 && binary.BigEndian.Uint64(head) != 0,
 			!isLog && string(head[min(len(head), 16):]) != "Hello Badger":
-			return damaged("%s has a wrong header", path)
+			return diskerr.Damaged("%s has a wrong header", path)
 		}
 	}
 	return nil
@@ -158,17 +157,17 @@ func verifyTables(
 func verifyTable(path string, id uint64, m badger.TableManifest) (highest uint64, err error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, damaged("table %s is missing", path)
+		return 0, diskerr.Damaged("table %s is missing", path)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read a table: %w", diskError(path, err))
+		return 0, fmt.Errorf("read a table: %w", diskerr.Explain(path, err))
 	}
 	index, err := verifyFooter(data)
 	if err == nil {
 		err = verifyBlocks(data, index, id, m)
 	}
 	if err != nil {
-		return 0, damaged("table %s: %w", path, err)
+		return 0, diskerr.Damaged("table %s: %w", path, err)
 	}
 	return fb.GetRootAsTableIndex(index, 0).MaxVersion(), nil
 }
@@ -216,16 +215,4 @@ func verifyFooter(data []byte) (index []byte, err error) {
 		return nil, errors.New("the index is damaged, or the file was cut short")
 	}
 	return index, nil
-}
-
-// openError returns the error for a database that Badger did not open although its files have
-// passed all checks.
-func openError(dir string, err error) error {
-	if strings.Contains(err.Error(), "Another process is using this Badger database") {
-		return fmt.Errorf("%w by another process; stop that one: %w", storage.ErrLocked, err)
-	}
-	if err = diskError(dir, err); errors.Is(err, storage.ErrDisk) {
-		return err
-	}
-	return damaged("%w", err)
 }
