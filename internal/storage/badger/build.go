@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // builder fills a new database with whole shards, whose records arrive in the order of their keys.
@@ -177,19 +178,19 @@ func (b *builder) add(shard cluster.Shard, data []byte) error {
 	for off := 0; off < len(data); {
 		rec, n := record.Trusted(data[off:])
 		off += n
-		ch := newChange(rec.LSN, &rec)
-		r.d.replace(ch.key, entryState{kind: kindNone}, ch.state())
+		ch := layout.NewChange(rec.LSN, &rec)
+		r.d.replace(ch.Key, layout.State{Kind: layout.KindNone}, ch.State())
 		if r.chunk == 0 {
 			r.chunk, r.size = b.nextChunk(), 0
 		}
 		badger.KVToBuffer(&pb.KV{
-			Key:      ch.key,
-			Value:    ch.value,
-			UserMeta: []byte{ch.meta},
+			Key:      ch.Key,
+			Value:    ch.Value,
+			UserMeta: []byte{ch.Meta},
 			Version:  buildSeq,
 			StreamId: r.chunk,
 		}, r.buf)
-		r.last = ch.key
+		r.last = ch.Key
 		r.size += tableCost(&ch)
 		if r.size >= buildChunk {
 			if err := b.write(r, true); err != nil {
@@ -202,12 +203,12 @@ func (b *builder) add(shard cluster.Shard, data []byte) error {
 
 // tableCost returns the most bytes that a change takes in a table. Its key may also be in the
 // index.
-func tableCost(ch *change) int {
-	n := 2*len(ch.key) + 64
-	if ch.meta&flagLong != 0 {
+func tableCost(ch *layout.Change) int {
+	n := 2*len(ch.Key) + 64
+	if ch.Meta&layout.FlagLong != 0 {
 		return n
 	}
-	return n + len(ch.value)
+	return n + len(ch.Value)
 }
 
 // follows reports whether the keys in data rise, and continue those of the run.
@@ -217,7 +218,7 @@ func (r *buildRun) follows(data []byte) bool {
 	for i, off := 0, 0; off < len(data); i++ {
 		rec, n := record.Trusted(data[off:])
 		off += n
-		key := dataKey(buf[i&1][:0], rec.Slot, rec.Key)
+		key := layout.Key(buf[i&1][:0], rec.Slot, rec.Key)
 		buf[i&1] = key
 		if bytes.Compare(last, key) >= 0 {
 			return false

@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -63,7 +64,7 @@ func buildShards(rnd *rand.Rand, entries, size int) (shards [cluster.NumShards][
 }
 
 func bySlot(a, b record.Record) int {
-	return bytes.Compare(dataKey(nil, a.Slot, a.Key), dataKey(nil, b.Slot, b.Key))
+	return bytes.Compare(layout.Key(nil, a.Slot, a.Key), layout.Key(nil, b.Slot, b.Key))
 }
 
 // blocks are runs of encoded records.

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // blockSize is the size from which on a block of a capture is complete. Only the last one is
@@ -101,9 +102,9 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 	if err := p.check(req); err != nil {
 		return nil, err
 	}
-	p.floors[0] = floor(c.shown, p.from.at)
+	p.floors[0] = layout.SeqFloor(c.shown, p.from.at)
 	if req.Above > 0 {
-		p.floors[1] = floor(c.shown, req.Above)
+		p.floors[1] = layout.SeqFloor(c.shown, req.Above)
 	}
 	if p.from.key != nil || req.Above > 0 {
 		p.bytes, p.entries = p.guess(req.Above)
@@ -115,8 +116,8 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 // open starts the pass.
 func (p *capture) open() {
 	p.txn = p.c.read(p.seq)
-	p.it = p.c.iterate(p.txn, p.shard, badger.IteratorOptions{Prefix: shardPrefix(p.shard)})
-	p.it.Seek(shardFirst(p.shard))
+	p.it = p.c.iterate(p.txn, p.shard, badger.IteratorOptions{Prefix: layout.ShardPrefix(p.shard)})
+	p.it.Seek(layout.ShardFirst(p.shard))
 }
 
 // check verifies the request. The caller holds the content's lock.
@@ -133,7 +134,7 @@ func (p *capture) check(req storage.CaptureRequest) error {
 		return err
 	}
 	if last.content != p.token.content || last.generation != p.token.generation ||
-		last.above != req.Above || last.at > p.lsn || !inShard(last.key, p.shard) {
+		last.above != req.Above || last.at > p.lsn || !layout.InShard(last.key, p.shard) {
 		return fmt.Errorf("%w: shard %d: of another store or stream; begin the shard anew",
 			storage.ErrToken, p.shard)
 	}
@@ -185,7 +186,7 @@ func (p *capture) Next() (b storage.Block, err error) {
 	end := true
 	for ; p.it.Valid(); p.it.Next() {
 		key := p.it.Item().Key()
-		if !inShard(key, p.shard) {
+		if !layout.InShard(key, p.shard) {
 			break
 		}
 		if len(b.Data) >= blockSize {
@@ -241,12 +242,12 @@ func (p *capture) take(b *storage.Block, it *badger.Item, key []byte) error {
 		verr := it.Value(func(v []byte) error {
 			var r record.Record
 			var body []byte
-			r.Evictable = meta&flagEvictable != 0
-			if r.LSN, r.ExpiresAt, body, err = decodeHeader(meta, v); err != nil || r.LSN <= above {
+			r.Evictable = meta&layout.FlagEvictable != 0
+			if r.LSN, r.ExpiresAt, body, err = layout.DecodeHeader(meta, v); err != nil || r.LSN <= above {
 				return nil
 			}
-			r.Slot, r.Key = slotOf(key), key[slotSize:]
-			if meta&flagTombstone != 0 {
+			r.Slot, r.Key = layout.SlotOf(key), key[layout.SlotSize:]
+			if meta&layout.FlagTombstone != 0 {
 				r.Tombstone = true
 			} else {
 				r.Value = body

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -99,7 +100,7 @@ func (e *Engine) run() bool {
 	for _, entry := range taken {
 		for i := range entry.changes {
 			ch := &entry.changes[i]
-			e.shards[slotOf(ch.key).Shard()].settle(ch, e.known)
+			e.shards[layout.SlotOf(ch.Key).Shard()].settle(ch, e.known)
 		}
 	}
 	if b.leftovers != nil {
@@ -133,11 +134,11 @@ func (e *Engine) gather(b *batch, taken []*logEntry) (_ []*logEntry, bytes int64
 }
 
 // log adds a change of the log.
-func (b *batch) log(ch *change) error {
-	if !ch.note {
-		b.d.shard(slotOf(ch.key).Shard()).changed = &ch.lsn
+func (b *batch) log(ch *layout.Change) error {
+	if !ch.Marker {
+		b.d.shard(layout.SlotOf(ch.Key).Shard()).changed = &ch.LSN
 	}
-	if ch.empties {
+	if ch.Empties {
 		return b.empty(ch)
 	}
 	return b.put(ch, false)

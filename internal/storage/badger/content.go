@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/scancache"
 )
 
@@ -43,7 +44,7 @@ type content struct {
 	failed error
 	seq    uint64 // of the last transaction
 	run    uint64 // number of the last entry in the ring
-	marks  []mark
+	marks  []layout.Watermark
 	unset  int  // runs since the last mark
 	staged bool // a staging store, whose base is at no LSN yet: a mark would be wrong
 	// touched notes the changes that are made while long values are renewed; nil: nobody asks
@@ -51,15 +52,15 @@ type content struct {
 	// grounded is set when a level below 0 holds keys of the engine's own; see ground
 	grounded bool
 
-	signed    bool   // the format is signedFormat
-	leftovers voided // as in emptiedKey
+	signed    bool          // the format is signedFormat
+	leftovers layout.Voided // as in emptiedKey
 	removal   removal
 	removing  bool // a remover is running
 
 	mu        sync.RWMutex
 	fig       figures
 	base      storage.Base
-	shown     []mark              // the marks as readers see them; the slice is never changed
+	shown     []layout.Watermark  // the marks as readers see them; the slice is never changed
 	ending    bool                // no new captures are allowed
 	captures  map[*capture]uint64 // with the sequence number at which each of them reads
 	gaps      map[cluster.Slot]*slotGaps
@@ -86,7 +87,7 @@ func (c *content) format(d *delta) error {
 	b := c.begin()
 	defer b.discard()
 	b.d = d
-	if err := b.set(contentKey, binary.LittleEndian.AppendUint64([]byte{metaFormat},
+	if err := b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{layout.MetaFormat},
 		c.id)); err != nil {
 		return err
 	}
@@ -115,8 +116,8 @@ type batch struct {
 	history  *cluster.History // is written when the base moves; nil: it stays
 	horizons bool             // the horizons are written when the base moves
 
-	leftovers voided // are written when the base moves; nil: they stay
-	signed    bool   // it raises the format
+	leftovers layout.Voided // are written when the base moves; nil: they stay
+	signed    bool          // it raises the format
 }
 
 // maxLong is how many bytes of long values a transaction takes. It takes more only if a single log
@@ -144,7 +145,7 @@ func (b *batch) discard() { b.txn.Discard() }
 
 // cost returns the size that Badger counts for an entry.
 func (c *content) cost(key, value []byte) int64 {
-	if len(value) >= valueThreshold && !c.inMemory {
+	if len(value) >= layout.ValueThreshold && !c.inMemory {
 		return int64(len(key)) + 12 + 2 + 10
 	}
 	return int64(len(key)+len(value)) + 2 + 10
@@ -153,8 +154,8 @@ func (c *content) cost(key, value []byte) int64 {
 // fits reports whether the transaction has room for count more entries with that cost, and for that
 // many more bytes of long values.
 func (b *batch) fits(count int, cost, long int64) bool {
-	return b.count+int64(count)+metaReserveCount < b.c.db.MaxBatchCount() &&
-		b.size+cost+metaReserve < b.c.db.MaxBatchSize() &&
+	return b.count+int64(count)+layout.MetaReserveCount < b.c.db.MaxBatchCount() &&
+		b.size+cost+layout.MetaReserve < b.c.db.MaxBatchSize() &&
 		(b.long == 0 || b.long+long <= maxLong)
 }
 
@@ -162,7 +163,7 @@ func (b *batch) enter(e *badger.Entry) error {
 	b.c.noteWrite(e.Key)
 	b.count++
 	b.size += b.c.cost(e.Key, e.Value)
-	if len(e.Value) >= valueThreshold {
+	if len(e.Value) >= layout.ValueThreshold {
 		b.long += int64(len(e.Value))
 	}
 	if err := b.txn.SetEntry(e); err != nil {
@@ -172,38 +173,38 @@ func (b *batch) enter(e *badger.Entry) error {
 }
 
 // put adds a change. If newer is set and the key already holds something newer, put does nothing.
-func (b *batch) put(ch *change, newer bool) error {
-	prev := ch.prev
-	if prev.kind == kindUnknown {
+func (b *batch) put(ch *layout.Change, newer bool) error {
+	prev := ch.Prev
+	if prev.Kind == layout.KindUnknown {
 		var err error
-		if prev, err = b.c.look(b.txn, ch.key, newer); err != nil {
+		if prev, err = b.c.look(b.txn, ch.Key, newer); err != nil {
 			return err
 		}
 	}
-	if newer && prev.kind != kindNone && prev.lsn > ch.lsn {
+	if newer && prev.Kind != layout.KindNone && prev.LSN > ch.LSN {
 		return nil
 	}
-	if err := b.enter(&badger.Entry{Key: ch.key, Value: ch.value, UserMeta: ch.meta}); err != nil {
+	if err := b.enter(&badger.Entry{Key: ch.Key, Value: ch.Value, UserMeta: ch.Meta}); err != nil {
 		return err
 	}
-	return b.replace(ch.key, prev, ch.state())
+	return b.replace(ch.Key, prev, ch.State())
 }
 
 // replace counts what a change does to the figures, and adds what it does to the key index.
-func (b *batch) replace(key []byte, prev, now entryState) error {
-	if prev.kind == kindEntry && prev.size >= valueThreshold {
-		b.c.dead.Add(int64(prev.size))
+func (b *batch) replace(key []byte, prev, now layout.State) error {
+	if prev.Kind == layout.KindEntry && prev.Size >= layout.ValueThreshold {
+		b.c.dead.Add(int64(prev.Size))
 	}
 	b.d.replace(key, prev, now)
-	return b.reindex(key, prev.kind, now.kind)
+	return b.reindex(key, prev.Kind, now.Kind)
 }
 
 // remove deletes a key, whether it holds an entry or a tombstone.
-func (b *batch) remove(key []byte, prev entryState) error {
+func (b *batch) remove(key []byte, prev layout.State) error {
 	if err := b.erase(key); err != nil {
 		return err
 	}
-	return b.replace(key, prev, entryState{kind: kindNone})
+	return b.replace(key, prev, layout.State{Kind: layout.KindNone})
 }
 
 // erase deletes a key, and leaves the figures as they are.
@@ -219,13 +220,13 @@ func (b *batch) erase(key []byte) error {
 
 // look looks up what a key of data holds. It is only sure to return the LSN if wantLSN is set,
 // because the LSN of a long value costs a read.
-func (c *content) look(txn *badger.Txn, key []byte, wantLSN bool) (s entryState, err error) {
+func (c *content) look(txn *badger.Txn, key []byte, wantLSN bool) (s layout.State, err error) {
 	defer c.guard(faults(), &err)
 	for range 3 { // for the same reason as in get
 		var it *badger.Item
 		it, err = c.find(txn, key)
 		if errors.Is(err, badger.ErrKeyNotFound) {
-			return entryState{kind: kindNone}, nil
+			return layout.State{Kind: layout.KindNone}, nil
 		}
 		if err == nil {
 			s, err = c.stateOf(it, wantLSN)
@@ -234,28 +235,28 @@ func (c *content) look(txn *badger.Txn, key []byte, wantLSN bool) (s entryState,
 			return s, nil
 		}
 	}
-	return entryState{}, fmt.Errorf("look up a key of slot %d: %w", slotOf(key), err)
+	return layout.State{}, fmt.Errorf("look up a key of slot %d: %w", layout.SlotOf(key), err)
 }
 
 // stateOf returns the state of an item, as look does.
-func (c *content) stateOf(it *badger.Item, wantLSN bool) (s entryState, err error) {
+func (c *content) stateOf(it *badger.Item, wantLSN bool) (s layout.State, err error) {
 	meta := it.UserMeta()
-	s.kind, s.evictable = kindEntry, meta&flagEvictable != 0
-	if meta&flagTombstone != 0 {
-		s.kind = kindTombstone
+	s.Kind, s.Evictable = layout.KindEntry, meta&layout.FlagEvictable != 0
+	if meta&layout.FlagTombstone != 0 {
+		s.Kind = layout.KindTombstone
 	}
 	// For an entry that is pending in the transaction, Badger reports no size. But it has the value
 	// at hand.
 	pending := it.ValueSize() == 0
 	if !pending {
-		s.size = recordSize(meta, len(it.Key()), c.valueLen(it)-headerOf(meta))
-		if meta&flagLong != 0 && meta&flagExpires == 0 && !wantLSN {
+		s.Size = layout.RecordSize(meta, len(it.Key()), c.valueLen(it)-layout.HeaderSize(meta))
+		if meta&layout.FlagLong != 0 && meta&layout.FlagExpires == 0 && !wantLSN {
 			return s, nil
 		}
 	}
 	verr := it.Value(func(v []byte) error {
-		if s.lsn, s.expiresAt, _, err = decodeHeader(meta, v); pending {
-			s.size = recordSize(meta, len(it.Key()), len(v)-headerOf(meta))
+		if s.LSN, s.ExpiresAt, _, err = layout.DecodeHeader(meta, v); pending {
+			s.Size = layout.RecordSize(meta, len(it.Key()), len(v)-layout.HeaderSize(meta))
 		}
 		return nil
 	})
@@ -264,7 +265,7 @@ func (c *content) stateOf(it *badger.Item, wantLSN bool) (s entryState, err erro
 
 // valueLen returns the exact length of an item's value, header included, without reading it.
 func (c *content) valueLen(it *badger.Item) int {
-	if it.UserMeta()&flagLong == 0 || c.inMemory {
+	if it.UserMeta()&layout.FlagLong == 0 || c.inMemory {
 		return int(it.ValueSize())
 	}
 	// An entry in the value log has two bytes, three varints (the lengths of key and value, and an
@@ -348,8 +349,8 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 		horizons = c.fig.appendHorizons(nil, b.d)
 	}
 	c.mu.RUnlock()
-	value := ring.append(make([]byte, 0, 32+16*len(ring.shards)))
-	if err := b.setFlagged(ringKey(ring.run), value, c.index.flag); err != nil {
+	value := ring.Append(make([]byte, 0, 32+16*len(ring.Shards)))
+	if err := b.setFlagged(layout.RingKey(ring.Run), value, c.index.flag); err != nil {
 		return err
 	}
 	if b.history != nil {
@@ -357,12 +358,12 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 		if err != nil {
 			return fmt.Errorf("encode the history: %w", err)
 		}
-		if err := b.set(historyKey, h); err != nil {
+		if err := b.set(layout.HistoryKey, h); err != nil {
 			return err
 		}
 	}
 	if b.horizons {
-		if err := b.set(horizonsKey, horizons); err != nil {
+		if err := b.set(layout.HorizonsKey, horizons); err != nil {
 			return err
 		}
 	}
@@ -373,16 +374,16 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 	if c.unset++; c.unset >= marksEvery || b.history != nil {
 		c.unset = 0
 		if !c.staged {
-			marks = addMark(slices.Clone(marks), mark{lsn, c.seq + 1})
+			marks = layout.AddWatermark(slices.Clone(marks), layout.Watermark{LSN: lsn, Seq: c.seq + 1})
 		}
-		if err := b.set(marksKey, appendMarks(nil, marks)); err != nil {
+		if err := b.set(layout.WatermarksKey, layout.AppendWatermarks(nil, marks)); err != nil {
 			return err
 		}
 	}
 	if err := b.commit(); err != nil {
 		return err
 	}
-	c.run, c.marks = ring.run, marks
+	c.run, c.marks = ring.Run, marks
 	if b.leftovers != nil {
 		c.setLeftovers(b.leftovers)
 	}
@@ -429,10 +430,10 @@ func (c *content) letGo() {
 	}
 }
 
-// anchor writes contentKey again, with the same value, so that the transaction has one of the
+// anchor writes ContentKey again, with the same value, so that the transaction has one of the
 // engine's own keys. commitBase always writes one. ground says why.
 func (b *batch) anchor() error {
-	it, err := b.txn.Get(contentKey)
+	it, err := b.txn.Get(layout.ContentKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil
 	}
@@ -443,7 +444,7 @@ func (b *batch) anchor() error {
 	if err != nil {
 		return err
 	}
-	return b.set(contentKey, id)
+	return b.set(layout.ContentKey, id)
 }
 
 // ground reports whether compactions may discard anything.
@@ -459,7 +460,7 @@ func (c *content) ground() bool {
 	}
 	for _, t := range c.db.Tables() {
 		left, right := y.ParseKey(t.Left), y.ParseKey(t.Right)
-		if t.Level > 0 && bytes.Compare(left, contentKey) <= 0 && bytes.Compare(contentKey, right) <= 0 {
+		if t.Level > 0 && bytes.Compare(left, layout.ContentKey) <= 0 && bytes.Compare(layout.ContentKey, right) <= 0 {
 			c.grounded = true
 		}
 	}

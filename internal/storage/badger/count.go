@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 const (
@@ -53,7 +54,7 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	}
 	txn := c.read(seq)
 	defer txn.Discard()
-	n.it = c.iterate(txn, q.Shard, badger.IteratorOptions{Prefix: shardPrefix(q.Shard)})
+	n.it = c.iterate(txn, q.Shard, badger.IteratorOptions{Prefix: layout.ShardPrefix(q.Shard)})
 	defer n.it.Close()
 	for slot := range q.Slots() {
 		if err := n.slot(slot); err != nil {
@@ -98,10 +99,10 @@ func (n *counting) slot(slot cluster.Slot) error {
 	dead := 0
 	for n.advance(n.keys.from); before(n.it, n.keys.to); {
 		switch x := n.it.Item(); {
-		case isHidden(x.Key()):
-			n.advance(behind(hiddenRange(slot)))
+		case layout.IsHidden(x.Key()):
+			n.advance(behind(layout.HiddenPrefix(slot)))
 			continue
-		case x.UserMeta()&flagTombstone != 0:
+		case x.UserMeta()&layout.FlagTombstone != 0:
 			if dead++; dead == gapKeys {
 				n.c.watchSlot(slot)
 			}
@@ -118,14 +119,14 @@ func (n *counting) slot(slot cluster.Slot) error {
 // add counts a live item. It reads the item's header only if it may have expired.
 func (n *counting) add(x *badger.Item) (goOn bool, err error) {
 	expiresAt := int64(0)
-	if n.due && x.UserMeta()&flagExpires != 0 {
+	if n.due && x.UserMeta()&layout.FlagExpires != 0 {
 		e, err := bareEntry(x)
 		if err != nil {
 			return false, err
 		}
 		expiresAt = e.ExpiresAt
 	}
-	return n.out.Add(&n.q, slotOf(x.Key()), x.Key()[slotSize:], expiresAt), nil
+	return n.out.Add(&n.q, layout.SlotOf(x.Key()), x.Key()[layout.SlotSize:], expiresAt), nil
 }
 
 // advance moves the iterator forward, to the first key that is not less than key.
@@ -151,10 +152,10 @@ func (n *counting) outside(slot cluster.Slot) (count int, ok bool) {
 			switch x := n.it.Item(); {
 			case steps == fewOutside:
 				return 0, false
-			case isHidden(x.Key()):
-				n.it.Seek(behind(hiddenRange(slot)))
+			case layout.IsHidden(x.Key()):
+				n.it.Seek(behind(layout.HiddenPrefix(slot)))
 				continue
-			case x.UserMeta()&flagTombstone == 0:
+			case x.UserMeta()&layout.FlagTombstone == 0:
 				count++
 			}
 			n.it.Next()

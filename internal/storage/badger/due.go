@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // spentDue returns a shard whose index of expiries has to be filled again, or false if there is
@@ -71,12 +72,12 @@ func (e *Engine) dueFound(c *content, s cluster.Shard, now int64, max int) (keys
 		return nil, 0, err
 	}
 	from := e.passed.from
-	e.passed.from, err = c.refill(s, from, func(key []byte, st entryState) bool {
-		if late := now - st.expiresAt; late >= 0 {
+	e.passed.from, err = c.refill(s, from, func(key []byte, st layout.State) bool {
+		if late := now - st.ExpiresAt; late >= 0 {
 			if late > overdue {
 				overdue = late
 			}
-			keys = append(keys, storage.DueKey{Slot: slotOf(key), Key: bytes.Clone(key[slotSize:])})
+			keys = append(keys, storage.DueKey{Slot: layout.SlotOf(key), Key: bytes.Clone(key[layout.SlotSize:])})
 		}
 		return len(keys) < max
 	})
@@ -114,7 +115,7 @@ func (e *Engine) dueIndexed(c *content, now int64, max int) (keys []storage.DueK
 				return false
 			}
 			keys = append(keys, storage.DueKey{
-				Slot: slotOf([]byte(it.key)), Key: []byte(it.key[slotSize:]),
+				Slot: layout.SlotOf([]byte(it.key)), Key: []byte(it.key[layout.SlotSize:]),
 			})
 			return true
 		})
@@ -190,10 +191,10 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if st.kind != kindTombstone || uint64(st.lsn) != it.order {
+		if st.Kind != layout.KindTombstone || uint64(st.LSN) != it.order {
 			return false, diskerr.Damaged("the index has a tombstone of LSN %d that is not there", it.order)
 		}
-		s := slotOf(key).Shard()
+		s := layout.SlotOf(key).Shard()
 		if lsn := cluster.LSN(it.order); lsn > c.fig.shards[s].horizon {
 			b.d.shard(s).horizon = &lsn // the items come in the order of their LSNs
 			b.horizons = true
@@ -229,7 +230,7 @@ func (c *content) oldest(limit cluster.LSN, keep int64) (out []item) {
 			continue
 		}
 		out = append(out, h.item)
-		left -= int64(recordSize(flagTombstone, len(h.key), 0))
+		left -= int64(layout.RecordSize(layout.FlagTombstone, len(h.key), 0))
 		if next, ok := c.fig.shards[h.shard].graves.after(h.item); ok && next.order <= uint64(limit) {
 			heads[0].item = next
 			heap.Fix(&heads, 0)

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -101,7 +102,7 @@ func TestDueWhileTheCommitterIsBusy(t *testing.T) {
 	check(t, <-done)
 	key := []byte("{tag}new")
 	written := false
-	_, err := c.refill(shard, nil, func([]byte, entryState) bool { // in the middle of a pass
+	_, err := c.refill(shard, nil, func([]byte, layout.State) bool { // in the middle of a pass
 		if !written {
 			written = true
 			check(t, applyEntry(e, lsn+1, []record.Record{{Slot: cluster.KeySlot(key), Key: key, Value: []byte("v"), ExpiresAt: 1}}))
@@ -209,7 +210,7 @@ func TestCaptureWhileReset(t *testing.T) {
 	}
 	for c.release(); !c.db.IsClosed(); runtime.Gosched() { // Capture returns
 	}
-	if _, _, err := c.get(dataKey(nil, 1, []byte("k")), nil); err == nil {
+	if _, _, err := c.get(layout.Key(nil, 1, []byte("k")), nil); err == nil {
 		t.Error("a closed database was read")
 	}
 	if f := e.queue.failure(); f != nil {

@@ -1,14 +1,13 @@
 package badger
 
 import (
-	"encoding/binary"
 	"errors"
 	"maps"
-	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // A log entry that empties a shard deletes no key. Its transaction notes the sequence number before
@@ -39,10 +38,10 @@ func (c *content) emptiedUpTo(txn *badger.Txn, s cluster.Shard) uint64 {
 // leftOver reports whether an item is a leftover for the transaction that has read it.
 func (c *content) leftOver(txn *badger.Txn, it *badger.Item) bool {
 	key := it.Key()
-	if key[0] == metaPrefix || len(key) < slotSize {
+	if key[0] == layout.MetaPrefix || len(key) < layout.SlotSize {
 		return false
 	}
-	upTo := c.emptiedUpTo(txn, slotOf(key).Shard())
+	upTo := c.emptiedUpTo(txn, layout.SlotOf(key).Shard())
 	return upTo != 0 && it.Version() <= upTo
 }
 
@@ -65,11 +64,11 @@ func (c *content) iterate(
 }
 
 // empty adds a change that empties its shard. The batch must have no other change of that shard.
-func (b *batch) empty(ch *change) error {
-	c, s := b.c, slotOf(ch.key).Shard()
+func (b *batch) empty(ch *layout.Change) error {
+	c, s := b.c, layout.SlotOf(ch.Key).Shard()
 	sh, sd := &c.fig.shards[s], b.d.shard(s)
 	generation := sh.generation + 1
-	sd.emptied, sd.horizon, sd.generation = true, &ch.lsn, &generation
+	sd.emptied, sd.horizon, sd.generation = true, &ch.LSN, &generation
 	b.horizons = true
 	if sh.entries+sh.tombs > 0 {
 		b.changeLeftovers()[s] = c.seq
@@ -77,20 +76,17 @@ func (b *batch) empty(ch *change) error {
 		c.dead.Add(sh.live)
 		c.touched = nil // a value that was read for its renewal must be looked up again
 	}
-	if ch.meta&flagTombstone != 0 {
+	if ch.Meta&layout.FlagTombstone != 0 {
 		return nil
 	}
-	ch.prev = entryState{kind: kindNone}
+	ch.Prev = layout.State{Kind: layout.KindNone}
 	return b.put(ch, false)
 }
 
-// voided maps shards to the highest version that does not count there.
-type voided map[cluster.Shard]uint64
-
 // changeLeftovers returns what the batch will write to emptiedKey when the base moves.
-func (b *batch) changeLeftovers() voided {
+func (b *batch) changeLeftovers() layout.Voided {
 	if b.leftovers == nil {
-		b.leftovers = voided{}
+		b.leftovers = layout.Voided{}
 		maps.Copy(b.leftovers, b.c.leftovers)
 	}
 	return b.leftovers
@@ -106,11 +102,11 @@ func (b *batch) noteEmptied() error {
 	if b.leftovers == nil {
 		return nil
 	}
-	return b.set(emptiedKey, b.leftovers.encode())
+	return b.set(emptiedKey, b.leftovers.Encode())
 }
 
 // setLeftovers takes over a committed value of emptiedKey, before readers see its transaction.
-func (c *content) setLeftovers(l voided) {
+func (c *content) setLeftovers(l layout.Voided) {
 	c.leftovers = l
 	for s, seq := range l {
 		if last := c.emptied[s].Load(); last == nil || last.seq < seq {
@@ -124,32 +120,10 @@ func (c *content) loadLeftovers(txn *badger.Txn) error {
 		return nil
 	}
 	return get(txn, emptiedKey, func(v []byte) error {
-		l, err := decodeLeftovers(v)
+		l, err := layout.DecodeVoided(v)
 		if err == nil {
 			c.setLeftovers(l)
 		}
 		return err
 	})
-}
-
-func (l voided) encode() []byte {
-	b := binary.AppendUvarint([]byte{metaFormat}, uint64(len(l)))
-	for _, s := range slices.Sorted(maps.Keys(l)) {
-		b = binary.AppendUvarint(append(b, byte(s)), l[s])
-	}
-	return b
-}
-
-func decodeLeftovers(b []byte) (voided, error) {
-	d := fields{b: b}
-	d.format()
-	l := voided{}
-	for n := d.uint(); n > 0 && d.err == nil; n-- {
-		s, seq := cluster.Shard(d.byte()), d.uint()
-		if seq == 0 || l[s] != 0 {
-			d.fail("shard %d up to version %d", s, seq)
-		}
-		l[s] = seq
-	}
-	return l, d.end("emptied shards")
 }

@@ -16,14 +16,15 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
-var voidedCodec = codec[voided]{
+var voidedCodec = codec[layout.Voided]{
 	fault:   storage.ErrDamaged,
-	decode:  decodeLeftovers,
-	encode:  voided.encode,
-	samples: []voided{{}, {0: 1, 255: math.MaxUint64}},
+	decode:  layout.DecodeVoided,
+	encode:  layout.Voided.Encode,
+	samples: []layout.Voided{{}, {0: 1, 255: math.MaxUint64}},
 }
 
 func FuzzLeftovers(f *testing.F) { voidedCodec.fuzz(f) }
@@ -117,7 +118,7 @@ func (l *leaving) has(want int) {
 func (l *leaving) stored() (n int) {
 	txn := l.cur.Load().read(latest)
 	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: shardPrefix(l.slot.Shard())})
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: layout.ShardPrefix(l.slot.Shard())})
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		n++
@@ -201,7 +202,7 @@ func TestPendingDrop(t *testing.T) {
 
 // Writing a long value again gives it a new version. That must not bring a dropped one back.
 func TestDroppedValuesAreNotRenewed(t *testing.T) {
-	l := newLeaving(t, beforePowerLoss(t), 3, 2*valueThreshold)
+	l := newLeaving(t, beforePowerLoss(t), 3, 2*layout.ValueThreshold)
 	c := l.cur.Load()
 	read := func() (found []*badger.Entry) {
 		check(t, c.eachLong(nil, func(it *badger.Item) error {
@@ -233,7 +234,7 @@ func wantFormat(t *testing.T, e *Engine, want byte) {
 	t.Helper()
 	txn := e.cur.Load().read(latest)
 	defer txn.Discard()
-	check(t, get(txn, contentKey, func(v []byte) error {
+	check(t, get(txn, layout.ContentKey, func(v []byte) error {
 		if v[0] != want {
 			return fmt.Errorf("format %d, want %d", v[0], want)
 		}
@@ -244,7 +245,7 @@ func wantFormat(t *testing.T, e *Engine, want byte) {
 // However a sign comes, earlier releases refuse the database from then on.
 func TestSignsRaiseTheFormat(t *testing.T) {
 	l := newLeaving(t, beforePowerLoss(t), 1, 10)
-	wantFormat(t, l.Engine, metaFormat)
+	wantFormat(t, l.Engine, layout.MetaFormat)
 	l.write(record.NewNote(l.slot.Shard(), cluster.GroupID{1}, cluster.GroupID{2}))
 	l.has(1)
 	wantFormat(t, l.Engine, signedFormat)

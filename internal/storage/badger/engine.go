@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // Engine keeps its entries in a directory. Its methods are safe for concurrent use, by the rules of
@@ -165,9 +166,9 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 				storage.ErrCorrupt, lsn, last, recs[i].Slot.Shard())
 		}
 		ch := &entry.changes[i]
-		*ch = newChange(lsn, &recs[i])
-		entry.cost += int64(len(ch.key) + len(ch.value) + 24)
-		entry.size += int64(ch.size)
+		*ch = layout.NewChange(lsn, &recs[i])
+		entry.cost += int64(len(ch.Key) + len(ch.Value) + 24)
+		entry.size += int64(ch.Size)
 		if recs[i].Evictable {
 			e.budget.SawEvictable()
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 const (
@@ -30,17 +31,17 @@ type cached struct {
 }
 
 // note notes that an entry has come (n is 1) or gone (n is -1).
-func (c *cached) note(key []byte, s entryState, n int64) {
-	if !s.evictable {
+func (c *cached) note(key []byte, s layout.State, n int64) {
+	if !s.Evictable {
 		return
 	}
 	if c.slots == nil {
 		c.slots = new([cluster.SlotsPerShard]int64)
 	}
-	c.slots[slotOf(key)%cluster.SlotsPerShard] += n * int64(s.size)
+	c.slots[layout.SlotOf(key)%cluster.SlotsPerShard] += n * int64(s.Size)
 	c.count += n
-	c.bytes += n * int64(s.size)
-	if s.expiresAt != 0 {
+	c.bytes += n * int64(s.Size)
+	if s.ExpiresAt != 0 {
 		c.expiring += n
 	}
 }
@@ -59,19 +60,19 @@ func (c *cached) add(d *cached) {
 }
 
 // dueItem returns the item of an entry in the index of expiries. The key of an evictable entry
-// lacks slotBit there, so that the mark takes no memory.
-func dueItem(key []byte, s entryState) item {
-	if s.evictable {
+// lacks SlotBit there, so that the mark takes no memory.
+func dueItem(key []byte, s layout.State) item {
+	if s.Evictable {
 		key = append(make([]byte, 0, keptKey), key...)
-		key[0] &^= slotBit >> 8
+		key[0] &^= layout.SlotBit >> 8
 	}
-	return item{uint64(s.expiresAt), string(key)}
+	return item{uint64(s.ExpiresAt), string(key)}
 }
 
 // evictable is for an item that dueItem has made.
-func (a item) evictable() bool { return a.key[0]&(slotBit>>8) == 0 }
+func (a item) evictable() bool { return a.key[0]&(layout.SlotBit>>8) == 0 }
 
-func (a item) slot() cluster.Slot { return slotOf([]byte(a.key[:slotSize])) }
+func (a item) slot() cluster.Slot { return layout.SlotOf([]byte(a.key[:layout.SlotSize])) }
 
 // Budget implements storage.Evicter.
 func (e *Engine) Budget() *storage.Budget { return e.budget }
@@ -203,7 +204,7 @@ func (c *content) expiringFirst(slots *storage.SlotMask, n int) (keys [][]byte) 
 	}
 	trim()
 	for _, it := range best {
-		keys = append(keys, dataKey(nil, it.slot(), []byte(it.key[slotSize:])))
+		keys = append(keys, layout.Key(nil, it.slot(), []byte(it.key[layout.SlotSize:])))
 	}
 	return keys
 }
@@ -217,15 +218,15 @@ func (c *content) candidates(keys [][]byte) (list []candidate, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if st.evictable {
+		if st.Evictable {
 			list = append(list, newCandidate(key, st))
 		}
 	}
 	return list, nil
 }
 
-func newCandidate(key []byte, st entryState) candidate {
-	return candidate{storage.Victim{Slot: slotOf(key), Key: key[slotSize:], LSN: st.lsn}, st.size}
+func newCandidate(key []byte, st layout.State) candidate {
+	return candidate{storage.Victim{Slot: layout.SlotOf(key), Key: key[layout.SlotSize:], LSN: st.LSN}, st.Size}
 }
 
 // addOld fills a list up to n candidates, with the oldest of a sample.
@@ -271,17 +272,17 @@ func (s *sample) take(c *content, slots *storage.SlotMask, h *hand) error {
 		}
 		end := h.slot + run
 		if run > 0 {
-			from := dataKey(nil, h.slot, h.key)
-			err := c.eachUntil(h.slot.Shard(), from, c.readSeq.Load(), func(key []byte, st entryState) bool {
+			from := layout.Key(nil, h.slot, h.key)
+			err := c.eachUntil(h.slot.Shard(), from, c.readSeq.Load(), func(key []byte, st layout.State) bool {
 				if s.want == 0 {
-					*h = hand{slotOf(key), bytes.Clone(key[slotSize:])}
+					*h = hand{layout.SlotOf(key), bytes.Clone(key[layout.SlotSize:])}
 					left = 0
 					return false
 				}
-				if slotOf(key) < end {
+				if layout.SlotOf(key) < end {
 					s.add(key, st)
 				}
-				return slotOf(key) < end
+				return layout.SlotOf(key) < end
 			})
 			if err != nil || left == 0 {
 				return err
@@ -293,13 +294,13 @@ func (s *sample) take(c *content, slots *storage.SlotMask, h *hand) error {
 	return nil
 }
 
-func (s *sample) add(key []byte, st entryState) {
-	if !st.evictable || s.seen[string(key[slotSize:])] {
+func (s *sample) add(key []byte, st layout.State) {
+	if !st.Evictable || s.seen[string(key[layout.SlotSize:])] {
 		return
 	}
-	s.seen[string(key[slotSize:])] = true
+	s.seen[string(key[layout.SlotSize:])] = true
 	s.want--
-	if st.lsn == 0 {
+	if st.LSN == 0 {
 		s.long = append(s.long, bytes.Clone(key))
 	} else {
 		s.found = append(s.found, newCandidate(bytes.Clone(key), st))

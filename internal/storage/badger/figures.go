@@ -3,6 +3,7 @@ package badger
 import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // shardFigures is what the engine knows about a shard, at the sequence number at which readers
@@ -127,11 +128,11 @@ func (d *delta) reset() {
 const gatherLimit = 1 << 16
 
 // replace notes that a key has changed from one state to another.
-func (d *delta) replace(key []byte, from, to entryState) {
-	slot := slotOf(key)
+func (d *delta) replace(key []byte, from, to layout.State) {
+	slot := layout.SlotOf(key)
 	sd := d.shard(slot.Shard())
-	switch lived, lives := from.kind == kindEntry, to.kind == kindEntry; {
-	case isHidden(key):
+	switch lived, lives := from.Kind == layout.KindEntry, to.Kind == layout.KindEntry; {
+	case layout.IsHidden(key):
 		sd.hidden.note(key, from, -1)
 		sd.hidden.note(key, to, +1)
 	case lived && !lives:
@@ -155,22 +156,22 @@ func (d *delta) replace(key []byte, from, to entryState) {
 // giveUp stops gathering index operations: the indexes will be filled again.
 func (sd *shardDelta) giveUp() { sd.lazy, sd.due, sd.graves = true, nil, nil }
 
-func (sd *shardDelta) count(key []byte, s entryState, n int64) {
-	if s.kind != kindEntry && s.kind != kindTombstone {
+func (sd *shardDelta) count(key []byte, s layout.State, n int64) {
+	if s.Kind != layout.KindEntry && s.Kind != layout.KindTombstone {
 		return
 	}
-	sd.live += n * int64(s.size)
-	if s.kind == kindTombstone {
+	sd.live += n * int64(s.Size)
+	if s.Kind == layout.KindTombstone {
 		sd.tombs += n
-		sd.tombBytes += n * int64(s.size)
+		sd.tombBytes += n * int64(s.Size)
 		if !sd.lazy {
-			sd.graves = append(sd.graves, indexOp{item{uint64(s.lsn), string(key)}, n > 0})
+			sd.graves = append(sd.graves, indexOp{item{uint64(s.LSN), string(key)}, n > 0})
 		}
 		return
 	}
 	sd.entries += n
 	sd.cached.note(key, s, n)
-	if s.expiresAt != 0 && !sd.lazy {
+	if s.ExpiresAt != 0 && !sd.lazy {
 		sd.due = append(sd.due, indexOp{dueItem(key, s), n > 0})
 	}
 }

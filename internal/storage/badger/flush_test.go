@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // Each flush of an install over the base may fail, and the next one succeed without the data. So
@@ -121,7 +122,7 @@ func TestTransactionWithoutOwnKeys(t *testing.T) {
 	check(t, e.do(func(c *content) error {
 		b := c.begin()
 		defer b.discard()
-		key := dataKey(nil, cluster.KeySlot([]byte("k")), []byte("k"))
+		key := layout.Key(nil, cluster.KeySlot([]byte("k")), []byte("k"))
 		it, err := b.txn.Get(key)
 		check(t, err)
 		v, err := it.ValueCopy(nil)

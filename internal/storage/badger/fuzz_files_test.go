@@ -20,6 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // FuzzDirectory: META and CURRENT as they may be found.
@@ -146,8 +147,8 @@ func sampleTable(f *testing.F) (blocks, index []byte) {
 	defer b.Close()
 	for i := range 40 {
 		r := record.Record{LSN: 5, Key: []byte{'k', byte(i)}, Value: bytes.Repeat([]byte("v"), i)}
-		ch := newChange(r.LSN, &r)
-		b.Add(y.KeyWithTs(ch.key, 9), y.ValueStruct{Value: ch.value, UserMeta: ch.meta}, 0)
+		ch := layout.NewChange(r.LSN, &r)
+		b.Add(y.KeyWithTs(ch.Key, 9), y.ValueStruct{Value: ch.Value, UserMeta: ch.Meta}, 0)
 	}
 	data := b.Finish()
 	index, err := verifyFooter(data)

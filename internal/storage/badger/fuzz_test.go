@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // What comes from a disk may be anything. It is a typed error, allocates no more than a small
@@ -100,20 +101,20 @@ func (c codec[T]) check(t *testing.T, name string) {
 	}
 }
 
-var ringCodec = codec[ringEntry]{
+var ringCodec = codec[layout.RingEntry]{
 	fault:  storage.ErrDamaged,
-	decode: decodeRing,
-	encode: func(r ringEntry) []byte { return r.append(nil) },
-	samples: []ringEntry{
-		{run: 1, seq: 1},
-		{run: 7, seq: 9, lsn: 100, shards: []ringShard{{3, 90, 5, 1}, {4, 0, 0, 0}}},
-		{run: 1 << 40, seq: math.MaxUint64, lsn: 1 << 50, shards: []ringShard{{255, 1<<50 + 1, 1 << 30, 1 << 20}}},
+	decode: layout.DecodeRing,
+	encode: func(r layout.RingEntry) []byte { return r.Append(nil) },
+	samples: []layout.RingEntry{
+		{Run: 1, Seq: 1},
+		{Run: 7, Seq: 9, LSN: 100, Shards: []layout.RingShard{{3, 90, 5, 1}, {4, 0, 0, 0}}},
+		{Run: 1 << 40, Seq: math.MaxUint64, LSN: 1 << 50, Shards: []layout.RingShard{{255, 1<<50 + 1, 1 << 30, 1 << 20}}},
 	},
 }
 
 func FuzzRing(f *testing.F) { ringCodec.fuzz(f) }
 
-// kept are the figures of a shard that horizonsKey holds.
+// kept are the figures of a shard that HorizonsKey holds.
 type kept struct {
 	horizon    cluster.LSN
 	generation uint64
@@ -141,11 +142,11 @@ var horizonsCodec = codec[[cluster.NumShards]kept]{
 
 func FuzzHorizons(f *testing.F) { horizonsCodec.fuzz(f) }
 
-var marksCodec = codec[[]mark]{
+var marksCodec = codec[[]layout.Watermark]{
 	fault:   storage.ErrDamaged,
-	decode:  decodeMarks,
-	encode:  func(m []mark) []byte { return appendMarks(nil, m) },
-	samples: [][]mark{nil, {{1, 2}, {3, 4}}, make([]mark, maxMarks)},
+	decode:  layout.DecodeWatermarks,
+	encode:  func(m []layout.Watermark) []byte { return layout.AppendWatermarks(nil, m) },
+	samples: [][]layout.Watermark{nil, {{1, 2}, {3, 4}}, make([]layout.Watermark, layout.MaxWatermarks)},
 }
 
 func FuzzMarks(f *testing.F) { marksCodec.fuzz(f) }
@@ -217,17 +218,17 @@ func FuzzToken(f *testing.F) { tokenCodec.fuzz(f) }
 // FuzzHeader: a value as it lies in the database, with any flags.
 func FuzzHeader(f *testing.F) {
 	for _, r := range []record.Record{{LSN: 5, Key: []byte("k"), Value: []byte("v"), ExpiresAt: 7}, {LSN: 6, Key: []byte("k"), Tombstone: true}} {
-		ch := newChange(r.LSN, &r)
-		f.Add(ch.meta, ch.value)
+		ch := layout.NewChange(r.LSN, &r)
+		f.Add(ch.Meta, ch.Value)
 	}
 	f.Fuzz(func(t *testing.T, meta byte, b []byte) {
 		var body []byte
 		var err error
-		bounded(t, len(b), 0, func() { _, _, body, err = decodeHeader(meta, b) })
+		bounded(t, len(b), 0, func() { _, _, body, err = layout.DecodeHeader(meta, b) })
 		if err != nil && !errors.Is(err, storage.ErrDamaged) {
 			t.Fatal(err)
 		}
-		if err == nil && len(body)+headerOf(meta) != len(b) {
+		if err == nil && len(body)+layout.HeaderSize(meta) != len(b) {
 			t.Fatalf("a body of %d bytes in %d", len(body), len(b))
 		}
 	})
@@ -237,7 +238,7 @@ func FuzzHeader(f *testing.F) {
 func FuzzChange(f *testing.F) {
 	f.Add(uint64(5), int64(7), false, []byte("k"), []byte("v"))
 	f.Add(uint64(6), int64(0), true, []byte("{tag}k"), []byte{})
-	f.Add(uint64(6), int64(1), false, []byte("adger!"), bytes.Repeat([]byte("v"), valueThreshold))
+	f.Add(uint64(6), int64(1), false, []byte("adger!"), bytes.Repeat([]byte("v"), layout.ValueThreshold))
 	f.Fuzz(func(t *testing.T, lsn uint64, expiresAt int64, tombstone bool, key, value []byte) {
 		if len(key) == 0 || len(key) > record.MaxKey {
 			return
@@ -246,19 +247,19 @@ func FuzzChange(f *testing.F) {
 		if !tombstone {
 			r.Value, r.ExpiresAt = value, max(expiresAt, 0)
 		}
-		ch := newChange(r.LSN, &r)
-		gotLSN, gotExpires, body, err := decodeHeader(ch.meta, ch.value)
+		ch := layout.NewChange(r.LSN, &r)
+		gotLSN, gotExpires, body, err := layout.DecodeHeader(ch.Meta, ch.Value)
 		if err != nil || gotLSN != r.LSN || gotExpires != r.ExpiresAt || !bytes.Equal(body, r.Value) {
 			t.Fatalf("%+v became %d, %d, %q, %v", r, gotLSN, gotExpires, body, err)
 		}
-		if !bytes.Equal(ch.key, dataKey(nil, r.Slot, key)) || slotOf(ch.key) != r.Slot || !inShard(ch.key, r.Slot.Shard()) {
-			t.Fatalf("the key of slot %d became %q", r.Slot, ch.key)
+		if !bytes.Equal(ch.Key, layout.Key(nil, r.Slot, key)) || layout.SlotOf(ch.Key) != r.Slot || !layout.InShard(ch.Key, r.Slot.Shard()) {
+			t.Fatalf("the key of slot %d became %q", r.Slot, ch.Key)
 		}
-		if n := recordSize(ch.meta, len(ch.key), len(body)); n != r.Size() || ch.size != n {
-			t.Fatalf("a record of %d bytes is taken for one of %d, %d", r.Size(), ch.size, n)
+		if n := layout.RecordSize(ch.Meta, len(ch.Key), len(body)); n != r.Size() || ch.Size != n {
+			t.Fatalf("a record of %d bytes is taken for one of %d, %d", r.Size(), ch.Size, n)
 		}
-		if first := shardFirst(r.Slot.Shard()); bytes.Compare(first, ch.key) > 0 || !bytes.HasPrefix(ch.key, shardPrefix(r.Slot.Shard())) {
-			t.Fatalf("a pass over shard %d from %q does not meet %q", r.Slot.Shard(), first, ch.key)
+		if first := layout.ShardFirst(r.Slot.Shard()); bytes.Compare(first, ch.Key) > 0 || !bytes.HasPrefix(ch.Key, layout.ShardPrefix(r.Slot.Shard())) {
+			t.Fatalf("a pass over shard %d from %q does not meet %q", r.Slot.Shard(), first, ch.Key)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // A deleted key stays in the tables for a while: first as a tombstone, for replicas, and then as
@@ -148,11 +149,11 @@ func (c *content) live(d *delta) {
 		return
 	}
 	for _, key := range d.born {
-		if g := c.gaps[slotOf([]byte(key))]; g != nil {
+		if g := c.gaps[layout.SlotOf([]byte(key))]; g != nil {
 			g.born(key)
 		}
 		if index != nil {
-			index.born(string(rune(indexPrefix)) + key[slotSize:])
+			index.born(string(rune(indexPrefix)) + key[layout.SlotSize:])
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // sizeRecord is where an archive keeps the length of a file. Most of a database's files end in a
@@ -97,18 +98,18 @@ func describe(t *testing.T, e *Engine) []byte {
 		}
 		var keys [][]byte
 		c := e.cur.Load()
-		check(t, c.eachState(shard, c.readSeq.Load(), func(key []byte, _ entryState) { keys = append(keys, bytes.Clone(key)) }))
+		check(t, c.eachState(shard, c.readSeq.Load(), func(key []byte, _ layout.State) { keys = append(keys, bytes.Clone(key)) }))
 		for _, key := range keys {
-			slot := slotOf(key)
-			it, ok, err := e.Get(slot, key[slotSize:], nil)
+			slot := layout.SlotOf(key)
+			it, ok, err := e.Get(slot, key[layout.SlotSize:], nil)
 			check(t, err)
 			switch {
 			case !ok:
-				line("%s is not there", key[slotSize:])
+				line("%s is not there", key[layout.SlotSize:])
 			case it.Tombstone:
-				line("slot %d, %s: %d, deleted", slot, key[slotSize:], it.LSN)
+				line("slot %d, %s: %d, deleted", slot, key[layout.SlotSize:], it.LSN)
 			default:
-				line("slot %d, %s: %d, expires %d, %d bytes %.8x", slot, key[slotSize:], it.LSN, it.ExpiresAt, len(it.Value), sha256.Sum256(it.Value))
+				line("slot %d, %s: %d, expires %d, %d bytes %.8x", slot, key[layout.SlotSize:], it.LSN, it.ExpiresAt, len(it.Value), sha256.Sum256(it.Value))
 			}
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // What any released version has written is read for ever, and means the same. A change of a format
@@ -66,7 +67,7 @@ func (c codec[T]) golden(name string) (out []goldenValue) {
 // goldenRecord is the key and the value that a record becomes.
 func goldenRecord(name string, r record.Record) []goldenValue {
 	r.Slot = cluster.KeySlot(r.Key)
-	ch := newChange(r.LSN, &r)
+	ch := layout.NewChange(r.LSN, &r)
 	same := func(got, want any) error {
 		if !reflect.DeepEqual(got, want) {
 			return fmt.Errorf("it is %+v, want %+v", got, want)
@@ -74,11 +75,11 @@ func goldenRecord(name string, r record.Record) []goldenValue {
 		return nil
 	}
 	return []goldenValue{
-		{name + "/key", ch.key, func(b []byte) error { return same(b, dataKey(nil, r.Slot, r.Key)) }},
-		{name + "/flags", []byte{ch.meta}, func(b []byte) error { return same(b[0], ch.meta) }},
-		{name + "/value", ch.value, func(b []byte) error {
-			lsn, expires, body, err := decodeHeader(ch.meta, b)
-			got := record.Record{LSN: lsn, Slot: r.Slot, Key: r.Key, Tombstone: ch.meta&flagTombstone != 0, ExpiresAt: expires}
+		{name + "/key", ch.Key, func(b []byte) error { return same(b, layout.Key(nil, r.Slot, r.Key)) }},
+		{name + "/flags", []byte{ch.Meta}, func(b []byte) error { return same(b[0], ch.Meta) }},
+		{name + "/value", ch.Value, func(b []byte) error {
+			lsn, expires, body, err := layout.DecodeHeader(ch.Meta, b)
+			got := record.Record{LSN: lsn, Slot: r.Slot, Key: r.Key, Tombstone: ch.Meta&layout.FlagTombstone != 0, ExpiresAt: expires}
 			if !got.Tombstone {
 				got.Value = body
 			}
@@ -90,7 +91,7 @@ func goldenRecord(name string, r record.Record) []goldenValue {
 func goldenValues(t *testing.T) []goldenValue {
 	const id = 0x0102030405060708
 	content := func(b []byte) error {
-		if len(b) != 9 || b[0] != metaFormat || binary.LittleEndian.Uint64(b[1:]) != id {
+		if len(b) != 9 || b[0] != layout.MetaFormat || binary.LittleEndian.Uint64(b[1:]) != id {
 			return fmt.Errorf("content %x", b)
 		}
 		return nil
@@ -113,13 +114,13 @@ func goldenValues(t *testing.T) []goldenValue {
 		return s.f.Close()
 	}
 	all := []goldenValue{
-		{"keys/content", contentKey, isKey(contentKey)},
-		{"keys/history", historyKey, isKey(historyKey)},
-		{"keys/horizons", horizonsKey, isKey(horizonsKey)},
-		{"keys/marks", marksKey, isKey(marksKey)},
-		{"keys/marker", markerKey, isKey(markerKey)},
-		{"keys/run/65", ringKey(65), isKey(ringKey(65))},
-		{"content", binary.LittleEndian.AppendUint64([]byte{metaFormat}, id), content},
+		{"keys/content", layout.ContentKey, isKey(layout.ContentKey)},
+		{"keys/history", layout.HistoryKey, isKey(layout.HistoryKey)},
+		{"keys/horizons", layout.HorizonsKey, isKey(layout.HorizonsKey)},
+		{"keys/marks", layout.WatermarksKey, isKey(layout.WatermarksKey)},
+		{"keys/marker", layout.InstallKey, isKey(layout.InstallKey)},
+		{"keys/run/65", layout.RingKey(65), isKey(layout.RingKey(65))},
+		{"content", binary.LittleEndian.AppendUint64([]byte{layout.MetaFormat}, id), content},
 		{"staging/begin", spoolMagic, spool},
 	}
 	all = append(all, ringCodec.golden("ring")...)

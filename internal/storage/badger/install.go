@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // Install implements storage.Staging. It checks everything before it decides anything.
@@ -174,7 +175,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	began := time.Now()
 	b := s.on.begin()
 	defer b.discard()
-	if err = b.set(markerKey, m.encode()); err == nil && s.signed() {
+	if err = b.set(layout.InstallKey, m.encode()); err == nil && s.signed() {
 		err = b.raiseFormat()
 	}
 	if err != nil {
@@ -318,8 +319,8 @@ func (b *batch) copy(data []byte, counts func(*record.Record) bool) error {
 		if !counts(&r) {
 			continue
 		}
-		ch := newChange(r.LSN, &r)
-		if !b.fitsKey(ch.key, ch.value) || b.size > maxRun {
+		ch := layout.NewChange(r.LSN, &r)
+		if !b.fitsKey(ch.Key, ch.Value) || b.size > maxRun {
 			if err := b.step(); err != nil {
 				return err
 			}
@@ -342,7 +343,7 @@ func (b *batch) conclude(p *plan) error {
 	}
 	b.history, b.horizons = &p.history, true
 	b.count++
-	if err := b.txn.Delete(markerKey); err != nil {
+	if err := b.txn.Delete(layout.InstallKey); err != nil {
 		return err
 	}
 	if err := c.hooks.at("install: conclude"); err != nil {
@@ -355,7 +356,7 @@ func (b *batch) conclude(p *plan) error {
 func (e *Engine) rollForward(c *content) error {
 	txn := c.read(latest)
 	defer txn.Discard()
-	it, err := txn.Get(markerKey)
+	it, err := txn.Get(layout.InstallKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // indexRetry is how long a build waits after an error, such as a full disk.
@@ -197,11 +198,11 @@ func (b *batch) correct(s *indexStep, done int64) (err error) {
 	for _, fix := range s.fixes {
 		if b.c.index.touched.has(fix.key) {
 			key := fix.key[1:]
-			x, err := b.c.find(b.txn, dataKey(nil, cluster.KeySlot(key), key))
+			x, err := b.c.find(b.txn, layout.Key(nil, cluster.KeySlot(key), key))
 			if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 				return err
 			}
-			fix.lives = err == nil && x.UserMeta()&flagTombstone == 0
+			fix.lives = err == nil && x.UserMeta()&layout.FlagTombstone == 0
 		}
 		if err := b.setIndexed(fix.key, fix.lives); err != nil {
 			return err

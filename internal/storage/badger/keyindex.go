@@ -11,11 +11,12 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // The key index has a key without a value for each entry that users see: indexPrefix, followed by
 // the key without its slot. It changes in the transaction in which an entry is born or dies. It may
-// also have the keys of leftovers, until these are removed. isHidden and slotOf do not apply to its
+// also have the keys of leftovers, until these are removed. IsHidden and SlotOf do not apply to its
 // keys.
 //
 // The index lies below the data. Above it, between the data and the engine's own keys, compactions
@@ -69,7 +70,7 @@ func indexKey(key []byte) []byte {
 }
 
 // dataStart is above the index, and below all other keys of the engine.
-var dataStart = []byte{slotBit >> 8}
+var dataStart = []byte{layout.SlotBit >> 8}
 
 // Index implements storage.KeyIndex.
 func (e *Engine) Index() storage.IndexStatus {
@@ -87,16 +88,16 @@ func (e *Engine) Index() storage.IndexStatus {
 func (e *Engine) KeepIndex() {}
 
 // reindex adds what the change of a key of data does to the index.
-func (b *batch) reindex(key []byte, prev, now entryKind) error {
-	lived, lives := prev == kindEntry, now == kindEntry
-	if prev == kindNone && now == kindTombstone && b.c.leftovers[slotOf(key).Shard()] != 0 {
+func (b *batch) reindex(key []byte, prev, now layout.Kind) error {
+	lived, lives := prev == layout.KindEntry, now == layout.KindEntry
+	if prev == layout.KindNone && now == layout.KindTombstone && b.c.leftovers[layout.SlotOf(key).Shard()] != 0 {
 		lived = true // the tombstone may hide a leftover from the remover
 	}
 	x := &b.c.index
-	if lived == lives || x.off || isHidden(key) {
+	if lived == lives || x.off || layout.IsHidden(key) {
 		return nil
 	}
-	key = indexKey(key[slotSize:])
+	key = indexKey(key[layout.SlotSize:])
 	if x.touched != nil {
 		x.touched.add(key)
 	}
@@ -121,7 +122,7 @@ func (e *Engine) loadIndex(c *content) (err error) {
 	defer c.guard(faults(), &err)
 	txn := c.read(latest)
 	defer txn.Discard()
-	run, err := txn.Get(ringKey(c.run))
+	run, err := txn.Get(layout.RingKey(c.run))
 	if err != nil {
 		return fmt.Errorf("read the last run: %w", err)
 	}

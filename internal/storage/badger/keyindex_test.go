@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -45,9 +46,9 @@ func checkIndexed(t testing.TB, e *Engine) {
 		if size == 0 {
 			continue
 		}
-		check(t, c.eachState(cluster.Shard(s), c.readSeq.Load(), func(key []byte, st entryState) {
-			if st.kind == kindEntry && !isHidden(key) {
-				want = append(want, string(key[slotSize:]))
+		check(t, c.eachState(cluster.Shard(s), c.readSeq.Load(), func(key []byte, st layout.State) {
+			if st.Kind == layout.KindEntry && !layout.IsHidden(key) {
+				want = append(want, string(key[layout.SlotSize:]))
 			}
 		}))
 	}
@@ -249,7 +250,7 @@ func TestIndexOfQueuesHasGaps(t *testing.T) {
 		defer b.discard()
 		b.d.tells = false
 		key := []byte(name(1) + "0007")
-		ch := newChange(c.base.LSN, &record.Record{Slot: cluster.KeySlot(key), Key: key})
+		ch := layout.NewChange(c.base.LSN, &record.Record{Slot: cluster.KeySlot(key), Key: key})
 		check(t, b.put(&ch, false))
 		return b.commitBase(c.base.LSN)
 	}))

@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -58,7 +59,7 @@ func (r *round) readShard(c *content, s cluster.Shard) (err error) {
 	}
 	txn := c.read(seq)
 	defer txn.Discard()
-	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: shardPrefix(s)})
+	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: layout.ShardPrefix(s)})
 	defer it.Close()
 	for i, n := range counts {
 		if n > 0 {
@@ -70,14 +71,14 @@ func (r *round) readShard(c *content, s cluster.Shard) (err error) {
 }
 
 func (r *round) readSlot(it *badger.Iterator, slot cluster.Slot) {
-	it.Seek(dataKey(nil, slot, r.from[1:]))
-	for n := 1; it.Valid() && slotOf(it.Item().Key()) == slot; {
+	it.Seek(layout.Key(nil, slot, r.from[1:]))
+	for n := 1; it.Valid() && layout.SlotOf(it.Item().Key()) == slot; {
 		x := it.Item()
-		if isHidden(x.Key()) {
-			it.Seek(behind(hiddenRange(slot)))
+		if layout.IsHidden(x.Key()) {
+			it.Seek(behind(layout.HiddenPrefix(slot)))
 			continue
 		}
-		key := indexKey(x.Key()[slotSize:])
+		key := indexKey(x.Key()[layout.SlotSize:])
 		if bytes.Compare(key, r.to) >= 0 {
 			return
 		}
@@ -85,7 +86,7 @@ func (r *round) readSlot(it *badger.Iterator, slot cluster.Slot) {
 			r.to = key
 			return
 		}
-		if x.UserMeta()&flagTombstone == 0 {
+		if x.UserMeta()&layout.FlagTombstone == 0 {
 			r.keys, r.size = append(r.keys, key), r.size+len(key)+keyOverhead
 		}
 		if r.size > roundBytes {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // known remembers the entries that were written last. It holds what a change has to know about the
@@ -91,35 +92,35 @@ func (s *knownSet) free() int {
 }
 
 // get returns the state of a key (with its slot), without its LSN. If the key is not here, the kind
-// is kindUnknown.
-func (k *known) get(key []byte) entryState {
+// is KindUnknown.
+func (k *known) get(key []byte) layout.State {
 	h := k.key(key)
 	p := k.part(h)
 	defer p.mu.Unlock()
 	if len(p.sets) == 0 {
-		return entryState{}
+		return layout.State{}
 	}
 	s := p.set(h)
 	i := s.find(h)
 	if i < 0 {
-		return entryState{}
+		return layout.State{}
 	}
 	return s.state(i)
 }
 
-func (s *knownSet) state(i int) entryState {
-	return entryState{
-		kind: kindEntry, expiresAt: s.due[i],
-		size: int(s.size[i] &^ knownEvictable), evictable: s.size[i]&knownEvictable != 0,
+func (s *knownSet) state(i int) layout.State {
+	return layout.State{
+		Kind: layout.KindEntry, ExpiresAt: s.due[i],
+		Size: int(s.size[i] &^ knownEvictable), Evictable: s.size[i]&knownEvictable != 0,
 	}
 }
 
 // note notes what was committed for a key.
-func (k *known) note(key []byte, st entryState) {
+func (k *known) note(key []byte, st layout.State) {
 	h := k.key(key)
 	p := k.part(h)
 	defer p.mu.Unlock()
-	if st.kind == kindEntry {
+	if st.Kind == layout.KindEntry {
 		p.put(h, st)
 	} else if len(p.sets) > 0 {
 		s := p.set(h)
@@ -131,7 +132,7 @@ func (k *known) note(key []byte, st entryState) {
 
 // fill adds an entry that Open has found, if there is room. So the first write to that key needs no
 // lookup.
-func (k *known) fill(key []byte, st entryState) {
+func (k *known) fill(key []byte, st layout.State) {
 	h := k.key(key)
 	p := k.part(h)
 	defer p.mu.Unlock()
@@ -159,14 +160,14 @@ func (p *knownPart) place(key knownKey) (*knownSet, int) {
 	return s, i
 }
 
-func (p *knownPart) put(key knownKey, st entryState) {
+func (p *knownPart) put(key knownKey, st layout.State) {
 	s, i := p.place(key)
 	if i < 0 {
 		i = int(s.next % knownWays)
 		s.next++
 	}
-	s.hash[i], s.check[i], s.due[i], s.size[i] = key.hash, key.check, st.expiresAt, uint32(st.size)
-	if st.evictable {
+	s.hash[i], s.check[i], s.due[i], s.size[i] = key.hash, key.check, st.ExpiresAt, uint32(st.Size)
+	if st.Evictable {
 		s.size[i] |= knownEvictable
 	}
 }
@@ -198,11 +199,11 @@ func (k *known) forget() {
 // Sight implements storage.Durable. The committer does not have to look up what Sight has found.
 func (e *Engine) Sight(slot cluster.Slot, key []byte) {
 	sh := &e.shards[slot.Shard()]
-	sh.buf = dataKey(sh.buf[:0], slot, key)
+	sh.buf = layout.Key(sh.buf[:0], slot, key)
 	if len(sh.seen) == maxSeen || sh.pends.get(sh.buf) != nil || sh.pends.emptying.Load() != nil {
 		return
 	}
-	if state := e.known.get(sh.buf); state.kind != kindUnknown {
+	if state := e.known.get(sh.buf); state.Kind != layout.KindUnknown {
 		sh.see(state)
 		return
 	}

@@ -8,28 +8,29 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
 // What is known of a key is what was noted last, or nothing.
 func TestKnownIsExact(t *testing.T) {
 	k, rnd := newKnown(), rand.New(rand.NewPCG(1, 2))
-	want, found := map[string]entryState{}, 0
+	want, found := map[string]layout.State{}, 0
 	looks := testsize.Pick(50_000, 50_000, 200_000)
 	for range looks {
 		key := fmt.Appendf(nil, "key%d", rnd.IntN(looks/10))
-		if got := k.get(key); got.kind != kindUnknown {
+		if got := k.get(key); got.Kind != layout.KindUnknown {
 			found++
 			if got != want[string(key)] {
 				t.Fatalf("%s: %+v is known, %+v was noted", key, got, want[string(key)])
 			}
 		}
-		st := entryState{kind: kindEntry, expiresAt: rnd.Int64N(3), size: 1 + rnd.IntN(100)}
+		st := layout.State{Kind: layout.KindEntry, ExpiresAt: rnd.Int64N(3), Size: 1 + rnd.IntN(100)}
 		if rnd.IntN(4) == 0 {
-			st = entryState{kind: kindTombstone, lsn: 7, size: 20}
+			st = layout.State{Kind: layout.KindTombstone, LSN: 7, Size: 20}
 		}
 		k.note(key, st)
-		if want[string(key)] = st; st.kind == kindTombstone {
+		if want[string(key)] = st; st.Kind == layout.KindTombstone {
 			delete(want, string(key))
 		}
 	}
@@ -38,7 +39,7 @@ func TestKnownIsExact(t *testing.T) {
 	}
 	k.forget()
 	for key := range want {
-		if got := k.get([]byte(key)); got.kind != kindUnknown {
+		if got := k.get([]byte(key)); got.Kind != layout.KindUnknown {
 			t.Fatalf("%s: %+v is known, all was forgotten", key, got)
 		}
 	}
@@ -51,7 +52,7 @@ func TestKnownIsBounded(t *testing.T) {
 	k := newKnown()
 	key := func(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
 	for i := range keys {
-		k.note(key(i), entryState{kind: kindEntry, size: 1 + i})
+		k.note(key(i), layout.State{Kind: layout.KindEntry, Size: 1 + i})
 	}
 	bytes := uintptr(0)
 	for i := range k.parts {
@@ -62,10 +63,10 @@ func TestKnownIsBounded(t *testing.T) {
 	}
 	found := 0
 	for i := keys - last; i < keys; i++ {
-		if got := k.get(key(i)); got.kind != kindUnknown {
+		if got := k.get(key(i)); got.Kind != layout.KindUnknown {
 			found++
-			if got.size != 1+i {
-				t.Fatalf("%s: a size of %d is known, not %d", key(i), got.size, 1+i)
+			if got.Size != 1+i {
+				t.Fatalf("%s: a size of %d is known, not %d", key(i), got.Size, 1+i)
 			}
 		}
 	}
@@ -81,7 +82,7 @@ func TestKnownInEngine(t *testing.T) {
 	check(t, e.SetHistory(stepsHistory(t, 1)))
 	key, lsn := []byte("key"), cluster.LSN(0)
 	slot := cluster.KeySlot(key)
-	full := dataKey(nil, slot, key)
+	full := layout.Key(nil, slot, key)
 	write := func(value string, tombstone, foresee bool) {
 		t.Helper()
 		lsn++
@@ -100,9 +101,9 @@ func TestKnownInEngine(t *testing.T) {
 		// The committer releases writers first, and notes their keys before it takes a job.
 		check(t, e.do(func(*content) error { return nil }))
 	}
-	expect := func(when string, kind entryKind, entries, tombs int64) {
+	expect := func(when string, kind layout.Kind, entries, tombs int64) {
 		t.Helper()
-		if got := e.known.get(full); got.kind != kind {
+		if got := e.known.get(full); got.Kind != kind {
 			t.Errorf("%s: %+v is known", when, got)
 		}
 		s := e.Stats()
@@ -115,24 +116,24 @@ func TestKnownInEngine(t *testing.T) {
 				when, s, e.Count(slot), f.live(), entries, tombs)
 		}
 	}
-	expect("nothing written", kindUnknown, 0, 0)
+	expect("nothing written", layout.KindUnknown, 0, 0)
 	for _, foresee := range []bool{true, false} {
 		write("one", false, foresee)
-		expect("written", kindEntry, 1, 0)
+		expect("written", layout.KindEntry, 1, 0)
 		write("longer than that", false, foresee)
-		expect("written over", kindEntry, 1, 0)
+		expect("written over", layout.KindEntry, 1, 0)
 		write("", true, foresee)
-		expect("deleted", kindUnknown, 0, 1)
+		expect("deleted", layout.KindUnknown, 0, 1)
 		write("again", false, foresee)
-		expect("written again", kindEntry, 1, 0)
+		expect("written again", layout.KindEntry, 1, 0)
 		check(t, e.DropSlots(cluster.Slots(slot, slot)))
-		expect("dropped", kindUnknown, 0, 0)
+		expect("dropped", layout.KindUnknown, 0, 0)
 		write("once more", false, foresee)
-		expect("written after that", kindEntry, 1, 0)
+		expect("written after that", layout.KindEntry, 1, 0)
 		check(t, e.Reset())
 		lsn = 0
 		check(t, e.SetHistory(stepsHistory(t, 1)))
-		expect("reset", kindUnknown, 0, 0)
+		expect("reset", layout.KindUnknown, 0, 0)
 	}
 }
 
@@ -160,11 +161,11 @@ func TestKnownAfterOpen(t *testing.T) {
 	defer e.Close()
 	for i := range 50 {
 		key := fmt.Appendf(nil, "{bulk}%d", i)
-		full := dataKey(nil, cluster.KeySlot(key), key)
+		full := layout.Key(nil, cluster.KeySlot(key), key)
 		got := e.known.get(full)
 		_, want, err := e.cur.Load().get(full, nil)
 		check(t, err)
-		if want.lsn = 0; got != want || got.kind != kindEntry {
+		if want.LSN = 0; got != want || got.Kind != layout.KindEntry {
 			t.Fatalf("%s: %+v is known, %+v is there", key, got, want)
 		}
 	}

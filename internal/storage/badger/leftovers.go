@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 const (
@@ -80,7 +81,7 @@ func (e *Engine) removeSome(c *content) error {
 	r := c.removal
 	if r.from == nil || c.leftovers[r.shard] != r.upTo {
 		s := slices.Min(slices.Collect(maps.Keys(c.leftovers)))
-		r = removal{s, c.leftovers[s], shardFirst(s)}
+		r = removal{s, c.leftovers[s], layout.ShardFirst(s)}
 	}
 	b := c.begin()
 	defer b.discard()
@@ -107,11 +108,11 @@ func (b *batch) removeLeftovers(r removal) (next []byte, err error) {
 	txn := c.read(c.seq)
 	defer txn.Discard()
 	// Without AllVersions, one call of Next would pass any number of keys that are deleted already.
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: shardPrefix(r.shard), AllVersions: true})
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: layout.ShardPrefix(r.shard), AllVersions: true})
 	defer it.Close()
 	var key []byte
 	it.Seek(r.from)
-	for n := 0; it.Valid() && inShard(it.Item().Key(), r.shard); it.Next() {
+	for n := 0; it.Valid() && layout.InShard(it.Item().Key(), r.shard); it.Next() {
 		x := it.Item()
 		if n++; bytes.Equal(x.Key(), key) {
 			continue // an older version
@@ -121,8 +122,8 @@ func (b *batch) removeLeftovers(r removal) (next []byte, err error) {
 			return key, nil
 		}
 		if x.Version() <= r.upTo && !x.IsDeletedOrExpired() {
-			if err = b.erase(key); err == nil && x.UserMeta()&flagTombstone == 0 {
-				err = b.reindex(key, kindEntry, kindNone)
+			if err = b.erase(key); err == nil && x.UserMeta()&layout.FlagTombstone == 0 {
+				err = b.reindex(key, layout.KindEntry, layout.KindNone)
 			}
 			if err != nil {
 				return nil, err

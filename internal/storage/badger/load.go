@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // loadWorkers is how many goroutines count the entries when a database is opened.
@@ -23,16 +24,16 @@ func (c *content) load() error {
 	if err != nil {
 		return err
 	}
-	if base.seq != c.seq {
+	if base.Seq != c.seq {
 		if installing, err := c.installing(); err != nil || !installing {
-			return diskerr.Damaged("transactions up to %d, the base knows none above %d", c.seq, base.seq)
+			return diskerr.Damaged("transactions up to %d, the base knows none above %d", c.seq, base.Seq)
 		}
 	}
 	return c.count()
 }
 
 // loadFacts reads everything except the entries. gaps is for loadRing.
-func (c *content) loadFacts(gaps bool) (base ringEntry, err error) {
+func (c *content) loadFacts(gaps bool) (base layout.RingEntry, err error) {
 	defer c.guard(faults(), &err)
 	c.seq = c.db.MaxVersion()
 	c.readSeq.Store(c.seq)
@@ -47,28 +48,28 @@ func (c *content) loadFacts(gaps bool) (base ringEntry, err error) {
 	if base, err = c.loadRing(txn, gaps); err != nil {
 		return base, err
 	}
-	c.readSeq.Store(base.seq)
-	if err := get(txn, historyKey, func(v []byte) error {
+	c.readSeq.Store(base.Seq)
+	if err := get(txn, layout.HistoryKey, func(v []byte) error {
 		h, rest, err := cluster.DecodeHistory(v)
 		if err == nil && len(rest) > 0 {
 			err = fmt.Errorf("%d bytes too many", len(rest))
 		}
-		c.base = storage.Base{History: h, LSN: base.lsn}
+		c.base = storage.Base{History: h, LSN: base.LSN}
 		return err
 	}); err != nil {
 		return base, diskerr.Damaged("history: %w", err)
 	}
-	if err := get(txn, horizonsKey, c.fig.decodeHorizons); err != nil {
+	if err := get(txn, layout.HorizonsKey, c.fig.decodeHorizons); err != nil {
 		return base, err
 	}
-	if err := get(txn, marksKey, func(v []byte) (err error) {
-		c.marks, err = decodeMarks(v)
+	if err := get(txn, layout.WatermarksKey, func(v []byte) (err error) {
+		c.marks, err = layout.DecodeWatermarks(v)
 		return err
 	}); err != nil {
 		return base, err
 	}
 	// Everything that was committed up to now has this sequence number or a lower one.
-	c.marks = addMark(c.marks, mark{base.lsn, base.seq})
+	c.marks = layout.AddWatermark(c.marks, layout.Watermark{base.LSN, base.Seq})
 	c.shown = c.marks
 	return base, nil
 }
@@ -90,8 +91,8 @@ func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 }
 
 func (c *content) loadID(txn *badger.Txn) error {
-	return get(txn, contentKey, func(v []byte) error {
-		if len(v) != 9 || v[0] != metaFormat && v[0] != signedFormat {
+	return get(txn, layout.ContentKey, func(v []byte) error {
+		if len(v) != 9 || v[0] != layout.MetaFormat && v[0] != signedFormat {
 			return diskerr.Damaged("content of format %x, this release knows up to %d",
 				v[:min(len(v), 1)], signedFormat)
 		}
@@ -102,10 +103,10 @@ func (c *content) loadID(txn *badger.Txn) error {
 
 // loadRing reads the figures in the ring, and returns the entry of the last run. With gaps, runs may
 // be missing.
-func (c *content) loadRing(txn *badger.Txn, gaps bool) (last ringEntry, err error) {
-	var all [ringSize]ringEntry
-	for i := range uint64(ringSize) {
-		it, err := txn.Get(ringKey(i))
+func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, err error) {
+	var all [layout.RingSize]layout.RingEntry
+	for i := range uint64(layout.RingSize) {
+		it, err := txn.Get(layout.RingKey(i))
 		if errors.Is(err, badger.ErrKeyNotFound) {
 			continue // the database is new
 		}
@@ -114,35 +115,35 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last ringEntry, err erro
 		}
 		v, err := ownValue(txn, it)
 		if err == nil {
-			all[i], err = decodeRing(v)
+			all[i], err = layout.DecodeRing(v)
 		}
 		if err != nil {
 			return last, err
 		}
-		if r := all[i]; r.run == 0 || r.run%ringSize != i {
-			return last, diskerr.Damaged("run %d in place %d", r.run, i)
-		} else if r.run > last.run {
+		if r := all[i]; r.Run == 0 || r.Run%layout.RingSize != i {
+			return last, diskerr.Damaged("run %d in place %d", r.Run, i)
+		} else if r.Run > last.Run {
 			last = r
 		}
 	}
-	if last.run == 0 {
+	if last.Run == 0 {
 		return last, diskerr.Damaged("no run was ever committed")
 	}
-	first := max(1, last.run-min(last.run, ringSize-1))
-	for n := first; n <= last.run; n++ {
-		r := all[n%ringSize]
-		if r.run != n && gaps {
+	first := max(1, last.Run-min(last.Run, layout.RingSize-1))
+	for n := first; n <= last.Run; n++ {
+		r := all[n%layout.RingSize]
+		if r.Run != n && gaps {
 			continue
 		}
-		if r.run != n {
+		if r.Run != n {
 			return last, diskerr.Damaged("run %d is missing", n)
 		}
-		for _, s := range r.shards {
-			sh := &c.fig.shards[s.shard]
-			sh.changed, sh.entries, sh.tombs = s.changed, s.entries, s.tombs
+		for _, s := range r.Shards {
+			sh := &c.fig.shards[s.Shard]
+			sh.changed, sh.entries, sh.tombs = s.Changed, s.Entries, s.Tombstones
 		}
 	}
-	c.run = last.run
+	c.run = last.Run
 	return last, nil
 }
 
@@ -193,25 +194,25 @@ func (c *content) recount(seq uint64) (*figures, error) {
 
 func (c *content) recountShard(s cluster.Shard, seq uint64, f *figures) error {
 	sh := &f.shards[s]
-	return c.eachState(s, seq, func(key []byte, st entryState) {
-		sh.live += int64(st.size)
-		if st.kind == kindTombstone {
+	return c.eachState(s, seq, func(key []byte, st layout.State) {
+		sh.live += int64(st.Size)
+		if st.Kind == layout.KindTombstone {
 			sh.tombs++
-			sh.tombBytes += int64(st.size)
-			sh.graves.add(item{uint64(st.lsn), string(key)})
+			sh.tombBytes += int64(st.Size)
+			sh.graves.add(item{uint64(st.LSN), string(key)})
 			return
 		}
 		sh.entries++
 		sh.cached.note(key, st, +1)
-		if isHidden(key) {
+		if layout.IsHidden(key) {
 			sh.hidden.note(key, st, +1)
 			return
 		}
 		if c.known != nil {
 			c.known.fill(key, st)
 		}
-		f.counts[slotOf(key)]++
-		if st.expiresAt != 0 {
+		f.counts[layout.SlotOf(key)]++
+		if st.ExpiresAt != 0 {
 			sh.due.add(dueItem(key, st))
 		}
 	})
@@ -219,26 +220,26 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *figures) error {
 
 // eachState calls f with each entry and tombstone of a shard that a reader at seq sees. The key is
 // valid only during the call.
-func (c *content) eachState(s cluster.Shard, seq uint64, f func(key []byte, st entryState)) error {
-	return c.eachUntil(s, nil, seq, func(key []byte, st entryState) bool {
+func (c *content) eachState(s cluster.Shard, seq uint64, f func(key []byte, st layout.State)) error {
+	return c.eachUntil(s, nil, seq, func(key []byte, st layout.State) bool {
 		f(key, st)
 		return true
 	})
 }
 
 // eachUntil is eachState, but begins at a key (nil: the first one) and ends when f returns false.
-func (c *content) eachUntil(s cluster.Shard, from []byte, seq uint64, f func(key []byte, st entryState) bool) (err error) {
+func (c *content) eachUntil(s cluster.Shard, from []byte, seq uint64, f func(key []byte, st layout.State) bool) (err error) {
 	defer c.guard(faults(), &err)
 	txn := c.read(seq)
 	defer txn.Discard()
-	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: shardPrefix(s)})
+	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: layout.ShardPrefix(s)})
 	defer it.Close()
 	if from == nil {
-		from = shardFirst(s)
+		from = layout.ShardFirst(s)
 	}
 	for it.Seek(from); it.Valid(); it.Next() {
 		key := it.Item().Key()
-		if !inShard(key, s) {
+		if !layout.InShard(key, s) {
 			break
 		}
 		st, err := c.stateOf(it.Item(), false)

@@ -7,6 +7,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/scancache"
 )
 
@@ -35,7 +36,7 @@ func (e *Engine) Lookup(
 	full := make([]byte, 0, 64)
 	for ; read < len(keys) && size > 0; read++ {
 		k := keys[read]
-		full = dataKey(full[:0], k.Slot, k.Key)
+		full = layout.Key(full[:0], k.Slot, k.Key)
 		en, ok := cache.Get(full)
 		if !ok {
 			if en, ok, err = c.liveEntry(txn, full, keysOnly); err != nil {
@@ -57,7 +58,7 @@ func (c *content) liveEntry(
 ) (en storage.Entry, ok bool, err error) {
 	x, err := c.find(txn, key)
 	switch {
-	case errors.Is(err, badger.ErrKeyNotFound), err == nil && x.UserMeta()&flagTombstone != 0:
+	case errors.Is(err, badger.ErrKeyNotFound), err == nil && x.UserMeta()&layout.FlagTombstone != 0:
 		return en, false, nil
 	case err == nil && keysOnly:
 		en, err = bareEntry(x)

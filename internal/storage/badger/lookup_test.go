@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // checkLookup compares Lookup with Get, which has no cache. It leaves the keys in the cache.
@@ -64,7 +65,7 @@ func TestScanCacheIsExact(t *testing.T) {
 			commitKeys(t, e, false, keys[0])
 			checkLookup(t, e, keys)
 			c := e.cur.Load()
-			if _, ok := c.cache.At(c.readSeq.Load()).Get(dataKey(nil, slot, []byte(keys[0]))); !ok {
+			if _, ok := c.cache.At(c.readSeq.Load()).Get(layout.Key(nil, slot, []byte(keys[0]))); !ok {
 				t.Fatal("the entry is not in the cache")
 			}
 			change(t, e)

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // verify.go checks the files that Badger cannot open if they are damaged. This file looks for what
@@ -22,7 +23,7 @@ type loss struct {
 	// no part of an install.
 	unfinished bool
 
-	base       ringEntry
+	base       layout.RingEntry
 	installing bool
 }
 
@@ -51,7 +52,7 @@ func (d *directory) findLoss(c *content) (l loss, err error) {
 	if l.installing, err = c.installing(); err != nil {
 		return l, err
 	}
-	l.unfinished = l.base.seq != c.seq && !l.installing
+	l.unfinished = l.base.Seq != c.seq && !l.installing
 	l.tail = max(c.progress.found.seq, c.seq) - c.seq
 	if l.gap = d.left.mixed; !l.gap && !d.left.closed {
 		if l.gap, err = c.hasGap(d.tabled); err != nil {

@@ -1,17 +1,21 @@
 package badger
 
-import "github.com/dgraph-io/badger/v4"
+import (
+	"github.com/dgraph-io/badger/v4"
 
-// The engine's own keys begin with metaPrefix, and lie beside the entries. The longest histories,
+	"github.com/hessonite/kv/internal/storage/badger/layout"
+)
+
+// The engine's own keys begin with MetaPrefix, and lie beside the entries. The longest histories,
 // and the figures of all shards, are so long that Badger puts them into the value log. After a loss
 // of power, the key may be on the disk and the value not. So such a value is written a second time,
 // in parts that are short enough to lie beside their keys.
 
-// partSize keeps a part below valueThreshold, together with what Badger adds.
+// partSize keeps a part below ValueThreshold, together with what Badger adds.
 const partSize = 900
 
 func partKey(key []byte, n byte) []byte {
-	return append([]byte{metaPrefix, 'p', 'a', 'r', 't', n}, key[1:]...)
+	return append([]byte{layout.MetaPrefix, 'p', 'a', 'r', 't', n}, key[1:]...)
 }
 
 // set writes one of the engine's own keys.
@@ -20,7 +24,7 @@ func (b *batch) set(key, value []byte) error { return b.setFlagged(key, value, 0
 // setFlagged is set with a meta byte.
 func (b *batch) setFlagged(key, value []byte, meta byte) error {
 	err := b.enter(badger.NewEntry(key, value).WithMeta(meta))
-	if len(value) < valueThreshold {
+	if len(value) < layout.ValueThreshold {
 		return err
 	}
 	// The last part is shorter than partSize.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // A history of many reigns is so long that it lies in the value log. A loss of power that takes the
@@ -55,7 +56,7 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 		if got := e.Base().History; !got.Equal(h) {
 			t.Errorf("a history of %d reigns is left of one of %d", len(got.Reigns), len(h.Reigns))
 		}
-		check(t, e.do(func(c *content) error { return c.renewSome([]*badger.Entry{{Key: historyKey}}, latest) }))
+		check(t, e.do(func(c *content) error { return c.renewSome([]*badger.Entry{{Key: layout.HistoryKey}}, latest) }))
 		check(t, e.Close())
 	}
 }
@@ -63,7 +64,7 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 // A value that is written twice in one transaction has no parts of the first one left behind it.
 func TestPartsOfAShorterValue(t *testing.T) {
 	e := openTest(t, Options{Dir: t.TempDir(), MinFree: -1})
-	key := []byte{metaPrefix, 't'}
+	key := []byte{layout.MetaPrefix, 't'}
 	want := bytes.Repeat([]byte("b"), 3*partSize)
 	check(t, e.do(func(c *content) error {
 		b := c.begin()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // shardLock is the lock of a shard that callers take. It also holds what was applied to the shard
@@ -22,7 +23,7 @@ type shardLock struct {
 // sighting is a key and what it holds.
 type sighting struct {
 	key   []byte
-	state entryState
+	state layout.State
 }
 
 // maxSeen is how many sightings are kept. keptKey is the largest size of a key's buffer that is
@@ -36,13 +37,13 @@ const (
 // committer never takes a lock that callers hold.
 type pends struct {
 	mu sync.Mutex
-	m  map[string]*change
+	m  map[string]*layout.Change
 	// emptying is the last change that empties the shard, until it is committed. Meanwhile, what
 	// the database and known say about the shard is void.
-	emptying atomic.Pointer[change]
+	emptying atomic.Pointer[layout.Change]
 }
 
-func (p *pends) get(key []byte) *change {
+func (p *pends) get(key []byte) *layout.Change {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.m[string(key)]
@@ -64,7 +65,7 @@ func (e *Engine) Unlock(s cluster.Shard) {
 }
 
 // see notes what the key in buf holds.
-func (sh *shardLock) see(state entryState) {
+func (sh *shardLock) see(state layout.State) {
 	n := len(sh.seen)
 	switch {
 	case n == maxSeen:
@@ -79,39 +80,39 @@ func (sh *shardLock) see(state entryState) {
 }
 
 // add makes a change pending. The caller holds the shard's lock.
-func (sh *shardLock) add(ch *change, known *known) {
+func (sh *shardLock) add(ch *layout.Change, known *known) {
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
-	if ch.empties {
+	if ch.Empties {
 		sh.pends.m, sh.seen = nil, sh.seen[:0]
 		sh.pends.emptying.Store(ch)
-		if ch.meta&flagTombstone != 0 {
+		if ch.Meta&layout.FlagTombstone != 0 {
 			return
 		}
 	}
-	sighted := sh.takeSighting(ch.key)
-	if old := sh.pends.m[string(ch.key)]; old != nil {
-		ch.prev = old.state()
+	sighted := sh.takeSighting(ch.Key)
+	if old := sh.pends.m[string(ch.Key)]; old != nil {
+		ch.Prev = old.State()
 	} else if sh.pends.emptying.Load() == nil {
-		ch.prev = sighted
-		if ch.prev.kind == kindUnknown {
-			ch.prev = known.get(ch.key)
+		ch.Prev = sighted
+		if ch.Prev.Kind == layout.KindUnknown {
+			ch.Prev = known.get(ch.Key)
 		}
 	}
-	if ch.prev.kind == kindTombstone || isHidden(ch.key) {
+	if ch.Prev.Kind == layout.KindTombstone || layout.IsHidden(ch.Key) {
 		// A tombstone or a receipt may be removed before the commit, so the committer has to look
 		// for itself.
-		ch.prev = entryState{}
+		ch.Prev = layout.State{}
 	}
 	if sh.pends.m == nil {
-		sh.pends.m = map[string]*change{}
+		sh.pends.m = map[string]*layout.Change{}
 	}
-	sh.pends.m[string(ch.key)] = ch
+	sh.pends.m[string(ch.Key)] = ch
 }
 
 // takeSighting returns what Current or Sight has found for a key since Lock. It forgets that,
 // because the key is about to change.
-func (sh *shardLock) takeSighting(key []byte) (state entryState) {
+func (sh *shardLock) takeSighting(key []byte) (state layout.State) {
 	for i := range sh.seen {
 		if s := &sh.seen[i]; bytes.Equal(s.key, key) {
 			state, s.key = s.state, s.key[:0]
@@ -121,29 +122,29 @@ func (sh *shardLock) takeSighting(key []byte) (state entryState) {
 }
 
 // drop removes a refused change from pends, unless a later change has taken its place.
-func (sh *shardLock) drop(ch *change) {
+func (sh *shardLock) drop(ch *layout.Change) {
 	sh.pends.emptying.CompareAndSwap(ch, nil)
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
-	if sh.pends.m[string(ch.key)] == ch {
-		delete(sh.pends.m, string(ch.key))
+	if sh.pends.m[string(ch.Key)] == ch {
+		delete(sh.pends.m, string(ch.Key))
 	}
 }
 
 // settle removes a committed change from pends, unless a later change has taken its place. In the
 // same step it notes the change in known, so that a later change finds it in one place or the
 // other.
-func (sh *shardLock) settle(ch *change, known *known) {
-	if ch.empties {
+func (sh *shardLock) settle(ch *layout.Change, known *known) {
+	if ch.Empties {
 		known.forget()
 		sh.pends.emptying.CompareAndSwap(ch, nil)
 	}
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
-	if sh.pends.m[string(ch.key)] == ch {
-		delete(sh.pends.m, string(ch.key))
-		if !isHidden(ch.key) {
-			known.note(ch.key, ch.state())
+	if sh.pends.m[string(ch.Key)] == ch {
+		delete(sh.pends.m, string(ch.Key))
+		if !layout.IsHidden(ch.Key) {
+			known.note(ch.Key, ch.State())
 		}
 	}
 }
@@ -152,10 +153,10 @@ func (sh *shardLock) settle(ch *change, known *known) {
 // disk.
 func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	sh := &e.shards[slot.Shard()]
-	full := dataKey(sh.buf[:0], slot, key)
+	full := layout.Key(sh.buf[:0], slot, key)
 	sh.buf = full
 	if ch := sh.pends.get(full); ch != nil {
-		return ch.entry(), true
+		return ch.Entry(), true
 	}
 	if sh.pends.emptying.Load() != nil {
 		return storage.Entry{}, false
@@ -170,9 +171,9 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 		e.fail(err)
 		return storage.Entry{}, false
 	}
-	state.evictable = out.Evictable
+	state.Evictable = out.Evictable
 	sh.see(state)
-	if state.kind == kindNone {
+	if state.Kind == layout.KindNone {
 		return storage.Entry{}, false
 	}
 	out.Key = key

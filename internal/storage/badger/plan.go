@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // plan says what an install does to the base. It is the last thing in a spool.
@@ -25,7 +26,7 @@ type planShard struct {
 }
 
 func (p *plan) encode() ([]byte, error) {
-	b := []byte{metaFormat}
+	b := []byte{layout.MetaFormat}
 	b = binary.AppendUvarint(b, uint64(p.lsn))
 	h, err := p.history.AppendBinary(nil)
 	if err != nil {
@@ -60,46 +61,46 @@ func appendSegments(b []byte, segs []segment) []byte {
 }
 
 func decodePlan(b []byte) (*plan, error) {
-	d := fields{b: b}
-	d.format()
-	p := &plan{lsn: cluster.LSN(d.uint())}
-	h, rest, err := cluster.DecodeHistory(d.bytes())
+	d := layout.Decoder{Rest: b}
+	d.Format()
+	p := &plan{lsn: cluster.LSN(d.Uint())}
+	h, rest, err := cluster.DecodeHistory(d.Bytes())
 	if err != nil || len(rest) > 0 {
-		d.fail("history: %v", err)
+		d.Fail("history: %v", err)
 	}
 	p.history = h
 	for i := range p.shards {
 		sh := &p.shards[i]
-		sh.full = d.byte() != 0
-		sh.changed, sh.horizon = cluster.LSN(d.uint()), cluster.LSN(d.uint())
-		sh.logFrom = int(d.uint())
-		sh.segs = d.segments()
+		sh.full = d.Byte() != 0
+		sh.changed, sh.horizon = cluster.LSN(d.Uint()), cluster.LSN(d.Uint())
+		sh.logFrom = int(d.Uint())
+		sh.segs = decodeSegments(&d)
 	}
-	p.log = d.segments()
+	p.log = decodeSegments(&d)
 	for i := range p.shards {
 		if n := p.shards[i].logFrom; n < 0 || n > len(p.log) {
-			d.fail("shard %d takes the log from part %d of %d", i, n, len(p.log))
+			d.Fail("shard %d takes the log from part %d of %d", i, n, len(p.log))
 		}
 	}
-	return p, d.end("plan of an install")
+	return p, d.End("plan of an install")
 }
 
-func (d *fields) segments() []segment {
-	n := d.uint()
-	if n > uint64(len(d.b))/4 {
-		d.fail("%d segments", n)
+func decodeSegments(d *layout.Decoder) []segment {
+	n := d.Uint()
+	if n > uint64(len(d.Rest))/4 {
+		d.Fail("%d segments", n)
 		return nil
 	}
 	segs := make([]segment, 0, n)
 	for range n {
 		segs = append(segs, segment{
-			off: int64(d.uint()), size: int64(d.uint()), sum: uint32(d.uint()), above: d.uint(),
+			off: int64(d.Uint()), size: int64(d.Uint()), sum: uint32(d.Uint()), above: d.Uint(),
 		})
 	}
 	return segs
 }
 
-// marker is the value of markerKey while an install is being carried out. It says where the plan
+// marker is the value of InstallKey while an install is being carried out. It says where the plan
 // is.
 type marker struct {
 	spool string
@@ -107,21 +108,21 @@ type marker struct {
 }
 
 func (m *marker) encode() []byte {
-	b := []byte{metaFormat}
+	b := []byte{layout.MetaFormat}
 	b = binary.AppendUvarint(b, uint64(len(m.spool)))
 	b = append(b, m.spool...)
 	return appendSegments(b, []segment{m.plan})
 }
 
 func decodeMarker(b []byte) (m marker, err error) {
-	d := fields{b: b}
-	d.format()
-	m.spool = string(d.bytes())
-	segs := d.segments()
+	d := layout.Decoder{Rest: b}
+	d.Format()
+	m.spool = string(d.Bytes())
+	segs := decodeSegments(&d)
 	if len(segs) != 1 {
-		d.fail("%d plans", len(segs))
+		d.Fail("%d plans", len(segs))
 	}
-	if err := d.end("marker of an install"); err != nil {
+	if err := d.End("marker of an install"); err != nil {
 		return m, err
 	}
 	if _, n := ours(m.spool); n == 0 || !strings.HasPrefix(m.spool, spoolPrefix) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -39,7 +40,7 @@ func copyOf(t *testing.T, dir string) string {
 // A loss of power takes the end of one memtable's log, and leaves the next log. The store may hold
 // outdated values, so it is no prefix of any history any more. It can be opened, also a second time.
 func TestPowerLostBetweenTwoLogs(t *testing.T) {
-	for _, more := range []int{5, 2 * ringSize} {
+	for _, more := range []int{5, 2 * layout.RingSize} {
 		t.Run(fmt.Sprint(more), func(t *testing.T) {
 			o := beforePowerLoss(t)
 			e := openAt(t, o)

@@ -7,22 +7,23 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // logEntry holds the changes of one LSN.
 type logEntry struct {
 	lsn     cluster.LSN
-	changes []change
-	cost    int64     // roughly what Badger counts for it
-	size    int64     // of the encoded records
-	empties bool      // it empties shards, and is a run by itself
-	one     [1]change // most entries have one change, which then needs no allocation of its own
+	changes []layout.Change
+	cost    int64            // roughly what Badger counts for it
+	size    int64            // of the encoded records
+	empties bool             // it empties shards, and is a run by itself
+	one     [1]layout.Change // most entries have one change, which then needs no allocation of its own
 }
 
 func newLogEntry(lsn cluster.LSN, changes int) *logEntry {
 	e := &logEntry{lsn: lsn}
 	if e.changes = e.one[:]; changes != 1 {
-		e.changes = make([]change, changes)
+		e.changes = make([]layout.Change, changes)
 	}
 	return e
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // Get implements storage.Engine. It reads the state after the last committed run.
@@ -18,15 +19,15 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 	}
 	defer c.release()
 	var buf [128]byte
-	out, state, err := c.get(dataKey(buf[:0], slot, key), dst)
+	out, state, err := c.get(layout.Key(buf[:0], slot, key), dst)
 	if err != nil {
 		return storage.Entry{}, false, err
 	}
-	return out, state.kind != kindNone, nil
+	return out, state.Kind != layout.KindNone, nil
 }
 
 // get reads a key of data. It copies the value into dst, if that is large enough.
-func (c *content) get(key, dst []byte) (storage.Entry, entryState, error) {
+func (c *content) get(key, dst []byte) (storage.Entry, layout.State, error) {
 	p := c.pins.begin()
 	defer c.pins.end(p)
 	// If Badger moves a value after its place was looked up, the read fails, and the next try finds
@@ -34,15 +35,15 @@ func (c *content) get(key, dst []byte) (storage.Entry, entryState, error) {
 	var err error
 	for range 3 {
 		var out storage.Entry
-		var state entryState
+		var state layout.State
 		if out, state, err = c.getOnce(key, dst); err == nil {
 			return out, state, nil
 		}
 	}
-	return storage.Entry{}, entryState{}, fmt.Errorf("read a key of slot %d: %w", slotOf(key), err)
+	return storage.Entry{}, layout.State{}, fmt.Errorf("read a key of slot %d: %w", layout.SlotOf(key), err)
 }
 
-func (c *content) getOnce(key, dst []byte) (out storage.Entry, state entryState, err error) {
+func (c *content) getOnce(key, dst []byte) (out storage.Entry, state layout.State, err error) {
 	defer c.guard(faults(), &err)
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
@@ -51,10 +52,10 @@ func (c *content) getOnce(key, dst []byte) (out storage.Entry, state entryState,
 
 func (c *content) getIn(
 	txn *badger.Txn, key, dst []byte,
-) (out storage.Entry, state entryState, err error) {
+) (out storage.Entry, state layout.State, err error) {
 	it, err := c.find(txn, key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
-		return out, entryState{kind: kindNone}, nil
+		return out, layout.State{Kind: layout.KindNone}, nil
 	}
 	if err != nil {
 		return out, state, err
@@ -64,20 +65,20 @@ func (c *content) getIn(
 
 // entryOf returns the entry that an item holds, and its state. It copies the value, into dst if
 // that is large enough.
-func (c *content) entryOf(it *badger.Item, dst []byte) (out storage.Entry, state entryState, err error) {
+func (c *content) entryOf(it *badger.Item, dst []byte) (out storage.Entry, state layout.State, err error) {
 	meta := it.UserMeta()
-	out.Evictable = meta&flagEvictable != 0
+	out.Evictable = meta&layout.FlagEvictable != 0
 	verr := it.Value(func(v []byte) error {
 		var body []byte
-		if out.LSN, out.ExpiresAt, body, err = decodeHeader(meta, v); err != nil {
+		if out.LSN, out.ExpiresAt, body, err = layout.DecodeHeader(meta, v); err != nil {
 			return nil
 		}
-		state = entryState{
-			kind: kindEntry, lsn: out.LSN, expiresAt: out.ExpiresAt,
-			size: recordSize(meta, len(it.Key()), len(body)),
+		state = layout.State{
+			Kind: layout.KindEntry, LSN: out.LSN, ExpiresAt: out.ExpiresAt,
+			Size: layout.RecordSize(meta, len(it.Key()), len(body)),
 		}
-		if meta&flagTombstone != 0 {
-			out.Tombstone, state.kind = true, kindTombstone
+		if meta&layout.FlagTombstone != 0 {
+			out.Tombstone, state.Kind = true, layout.KindTombstone
 			return nil
 		}
 		if dst == nil || cap(dst) < len(body) {
@@ -104,12 +105,12 @@ func (e *Engine) GetMany(keys []storage.Key, bytes int) (_ []storage.Entry, err 
 	out := make([]storage.Entry, len(keys))
 	var full []byte
 	for i, k := range keys {
-		full = dataKey(full[:0], k.Slot, k.Key)
-		var state entryState
+		full = layout.Key(full[:0], k.Slot, k.Key)
+		var state layout.State
 		if out[i], state, err = c.getIn(txn, full, nil); err != nil {
 			return nil, fmt.Errorf("read a key of slot %d: %w", k.Slot, err)
 		}
-		out[i].Tombstone = state.kind != kindEntry
+		out[i].Tombstone = state.Kind != layout.KindEntry
 		if bytes -= len(out[i].Value); bytes < 0 {
 			return nil, storage.ErrTooMuch
 		}

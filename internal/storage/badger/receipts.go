@@ -11,15 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
-
-// isHidden reports whether a key of data is that of a hidden record.
-func isHidden(key []byte) bool { return record.Hidden(slotOf(key), key[slotSize:]) }
-
-// hiddenRange returns the prefix of a slot's hidden keys in the database.
-func hiddenRange(slot cluster.Slot) []byte {
-	return dataKey(nil, slot, []byte(record.HiddenPrefix(slot)))
-}
 
 // hidden holds the figures of a shard's hidden entries, or a change of them.
 type hidden struct {
@@ -33,18 +26,18 @@ type hidden struct {
 type period struct{ first, last int64 }
 
 // note counts what a hidden key has come to hold (n is 1), or no longer holds (n is -1).
-func (h *hidden) note(key []byte, st entryState, n int64) {
-	if st.kind != kindEntry {
+func (h *hidden) note(key []byte, st layout.State, n int64) {
+	if st.Kind != layout.KindEntry {
 		return
 	}
-	if record.IsSign(slotOf(key), key[slotSize:]) {
+	if record.IsSign(layout.SlotOf(key), key[layout.SlotSize:]) {
 		h.signs += n
 	}
 	h.count += n
-	h.bytes += n * int64(st.size)
-	if at, ok := record.ReceiptTime(key[slotSize:]); ok {
+	h.bytes += n * int64(st.Size)
+	if at, ok := record.ReceiptTime(key[layout.SlotSize:]); ok {
 		if h.receipts += n; n > 0 {
-			h.widen(slotOf(key), period{at, at})
+			h.widen(layout.SlotOf(key), period{at, at})
 		}
 	}
 }
@@ -87,7 +80,7 @@ func (e *Engine) DueReceipts(now int64) (due []storage.DueSlot) {
 // storedReceipt is a receipt in the database.
 type storedReceipt struct {
 	key   []byte // with the slot
-	state entryState
+	state layout.State
 }
 
 // noReceipt stands for the time of the next receipt if there is none.
@@ -107,13 +100,13 @@ func (c *content) receipts(
 	if next = noReceipt; !ok {
 		return nil, next, nil
 	}
-	from := dataKey(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.first)))
-	err = c.eachUntil(slot.Shard(), from, c.readSeq.Load(), func(key []byte, st entryState) bool {
-		at, receipt := record.ReceiptTime(key[slotSize:])
+	from := layout.Key(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.first)))
+	err = c.eachUntil(slot.Shard(), from, c.readSeq.Load(), func(key []byte, st layout.State) bool {
+		at, receipt := record.ReceiptTime(key[layout.SlotSize:])
 		switch {
-		case slotOf(key) != slot || !isHidden(key):
+		case layout.SlotOf(key) != slot || !layout.IsHidden(key):
 			return false
-		case st.kind != kindEntry || !receipt:
+		case st.Kind != layout.KindEntry || !receipt:
 		case at > until || len(list) == limit:
 			next = at
 			return false
@@ -134,7 +127,7 @@ func (e *Engine) ReceiptKeys(slot cluster.Slot, max int) (keys [][]byte, err err
 	defer c.release()
 	list, _, err := c.receipts(slot, noReceipt, max)
 	for _, r := range list {
-		keys = append(keys, r.key[slotSize:])
+		keys = append(keys, r.key[layout.SlotSize:])
 	}
 	return keys, err
 }
@@ -164,7 +157,7 @@ func (c *content) dropReceipts(slots []storage.DueSlot) ([]storage.DueSlot, erro
 	firsts, removed := map[cluster.Slot]int64{}, false
 	for budget := purgeStep; budget > 0 && len(slots) > 0; budget -= slotCost {
 		slot := slots[0].Slot
-		cutoff, _, err := c.get(dataKey(nil, slot, record.CutoffKey(slot)), nil)
+		cutoff, _, err := c.get(layout.Key(nil, slot, record.CutoffKey(slot)), nil)
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // When an index has run empty, a pass over its shard fills it again. That may take as long as a
@@ -40,7 +41,7 @@ func (f *filling) note(sd *shardDelta) {
 // If each is not nil, refill calls it with every entry that expires. When each returns false, the
 // pass ends, and at is the key of that entry. The indexes are filled only by a pass that goes from
 // the first key to the last.
-func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st entryState) bool) (at []byte, err error) {
+func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st layout.State) bool) (at []byte, err error) {
 	p := c.pins.begin()
 	defer c.pins.end(p)
 	f := &filling{}
@@ -57,13 +58,13 @@ func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st 
 		}
 	}()
 	due, graves := index{limit: limit}, index{limit: limit}
-	err = c.eachUntil(s, from, seq, func(key []byte, st entryState) bool {
+	err = c.eachUntil(s, from, seq, func(key []byte, st layout.State) bool {
 		c.visited.Add(1)
 		switch {
 		case from != nil && bytes.Equal(key, from):
-		case st.kind == kindTombstone:
-			graves.add(item{uint64(st.lsn), string(key)})
-		case st.expiresAt != 0:
+		case st.Kind == layout.KindTombstone:
+			graves.add(item{uint64(st.LSN), string(key)})
+		case st.ExpiresAt != 0:
 			due.add(dueItem(key, st))
 			if each != nil && !each(key, st) {
 				at = bytes.Clone(key)

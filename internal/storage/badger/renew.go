@@ -14,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -203,10 +204,10 @@ func (c *content) eachLong(quit <-chan struct{}, f func(it *badger.Item) error) 
 // engine's own keys, the size does: of a value in the value log, Badger reports a little more than
 // the real size.
 func inValueLog(it *badger.Item) bool {
-	if it.Key()[0] == metaPrefix {
-		return it.ValueSize() >= valueThreshold
+	if it.Key()[0] == layout.MetaPrefix {
+		return it.ValueSize() >= layout.ValueThreshold
 	}
-	return it.UserMeta()&flagLong != 0
+	return it.UserMeta()&layout.FlagLong != 0
 }
 
 // liveLong returns, for each end, how many bytes are live between the end before it and this one.
@@ -296,7 +297,7 @@ func (e *Engine) renewUpTo(r *renewal, seq uint64) error {
 // longEntry returns what renews an item. The value of one of the engine's own keys is left out.
 func (c *content) longEntry(it *badger.Item) (*badger.Entry, error) {
 	entry := &badger.Entry{Key: it.KeyCopy(nil), UserMeta: it.UserMeta()}
-	if entry.Key[0] == metaPrefix {
+	if entry.Key[0] == layout.MetaPrefix {
 		return entry, nil
 	}
 	var err error
@@ -304,8 +305,8 @@ func (c *content) longEntry(it *badger.Item) (*badger.Entry, error) {
 		return nil, err
 	}
 	// Badger returns nothing for a value that fails its checksum.
-	if entry.UserMeta&flagLong != 0 && len(entry.Value) != c.valueLen(it) {
-		return nil, diskerr.Damaged("the value of a key of slot %d cannot be read", slotOf(entry.Key))
+	if entry.UserMeta&layout.FlagLong != 0 && len(entry.Value) != c.valueLen(it) {
+		return nil, diskerr.Damaged("the value of a key of slot %d cannot be read", layout.SlotOf(entry.Key))
 	}
 	return entry, nil
 }
@@ -344,7 +345,7 @@ func (b *batch) renewNow(key []byte, seq uint64) error {
 	if it.Version() > seq || !inValueLog(it) {
 		return nil
 	}
-	if key[0] == metaPrefix {
+	if key[0] == layout.MetaPrefix {
 		value, err := ownValue(b.txn, it)
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // Reset implements storage.Engine. An empty database replaces the present one, which is removed.
@@ -122,7 +123,7 @@ func (c *content) dropSlots(slots cluster.SlotSet) error {
 	for s := range slots.Shards() {
 		// Receipts go last: what an interruption leaves may be adopted.
 		for _, hidden := range []bool{false, true} {
-			which := func(key []byte) bool { return slots.Has(slotOf(key)) && isHidden(key) == hidden }
+			which := func(key []byte) bool { return slots.Has(layout.SlotOf(key)) && layout.IsHidden(key) == hidden }
 			if err := c.drop(s, which); err != nil {
 				return err
 			}
@@ -153,7 +154,7 @@ func (b *batch) dropShard(s cluster.Shard, which func(key []byte) bool, full fun
 		more = false
 		n := 0
 		var failed error
-		err := c.eachUntil(s, from, c.seq, func(key []byte, st entryState) bool {
+		err := c.eachUntil(s, from, c.seq, func(key []byte, st layout.State) bool {
 			if !which(key) {
 				return true
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // After a loss of power, the disk may have the log of a memtable without the value log that it
@@ -43,7 +44,7 @@ func (c *content) salvage(l *loss) error {
 	if err != nil {
 		return err
 	}
-	lsn := l.base.lsn
+	lsn := l.base.LSN
 	for i := range f.shards {
 		sh := &f.shards[i]
 		sh.changed, sh.horizon, sh.generation = lsn, lsn, c.fig.shards[i].generation+1
@@ -56,7 +57,7 @@ func (c *content) salvage(l *loss) error {
 	}
 	// The history keeps its group, so that the group's operator can promote what is left by force.
 	b.history, b.horizons = &cluster.History{Group: c.base.History.Group}, true
-	for range ringSize { // so that no gap is left in the ring
+	for range layout.RingSize { // so that no gap is left in the ring
 		if err := b.commitBase(lsn); err != nil {
 			return err
 		}
@@ -76,7 +77,7 @@ func (c *content) hasGap(above uint64) (gap bool, err error) {
 	above = max(above, buildSeq) // a store that was built begins after that
 	txn := c.read(latest)
 	defer txn.Discard()
-	return c.gapAmong([]byte{metaPrefix}, txn, above) && c.gapAmong(nil, txn, above), nil
+	return c.gapAmong([]byte{layout.MetaPrefix}, txn, above) && c.gapAmong(nil, txn, above), nil
 }
 
 // gapAmong reports whether the keys with a prefix have no version for some transaction.
@@ -133,7 +134,7 @@ func (b *batch) dropHoles(holes [][]byte) error {
 func (c *content) installing() (bool, error) {
 	txn := c.read(latest)
 	defer txn.Discard()
-	_, err := txn.Get(markerKey)
+	_, err := txn.Get(layout.InstallKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return false, nil
 	}
@@ -149,7 +150,7 @@ func (c *content) holes() (keys [][]byte, err error) {
 	defer it.Close()
 	for it.Seek(dataStart); it.Valid(); it.Next() {
 		item := it.Item()
-		if key := item.Key(); key[0] == metaPrefix || item.UserMeta()&flagLong == 0 {
+		if key := item.Key(); key[0] == layout.MetaPrefix || item.UserMeta()&layout.FlagLong == 0 {
 			continue
 		}
 		if c.leftOver(txn, item) { // its value log may have been removed
@@ -157,7 +158,7 @@ func (c *content) holes() (keys [][]byte, err error) {
 		}
 		err := item.Value(func(v []byte) error {
 			// Badger returns an empty value if it cannot find the value.
-			_, _, _, err := decodeHeader(item.UserMeta(), v)
+			_, _, _, err := layout.DecodeHeader(item.UserMeta(), v)
 			return err
 		})
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // Scan implements storage.Engine.
@@ -33,7 +34,7 @@ func (e *Engine) Select(
 		} else {
 			en, _, err = c.entryOf(x, nil)
 		}
-		en.Key = bytes.Clone(x.Key()[slotSize:])
+		en.Key = bytes.Clone(x.Key()[layout.SlotSize:])
 		out = append(out, en)
 		q.Bytes -= len(en.Key) + len(en.Value)
 		more = q.Bytes <= 0 || len(out) >= q.Limit
@@ -47,9 +48,9 @@ func (e *Engine) Select(
 
 // bareEntry returns the entry that a live item holds, without key and value.
 func bareEntry(x *badger.Item) (out storage.Entry, err error) {
-	out.Evictable = x.UserMeta()&flagEvictable != 0
+	out.Evictable = x.UserMeta()&layout.FlagEvictable != 0
 	err = x.Value(func(v []byte) (err error) {
-		out.LSN, out.ExpiresAt, _, err = decodeHeader(x.UserMeta(), v)
+		out.LSN, out.ExpiresAt, _, err = layout.DecodeHeader(x.UserMeta(), v)
 		return err
 	})
 	return out, err
@@ -60,11 +61,11 @@ type keyRange struct{ from, to []byte }
 
 // set makes it a range of one slot. It uses the memory of the earlier bounds.
 func (k *keyRange) set(slot cluster.Slot, r *storage.Range) {
-	k.from = dataKey(k.from[:0], slot, r.From)
+	k.from = layout.Key(k.from[:0], slot, r.From)
 	if r.To == nil {
 		slot++
 	}
-	k.to = dataKey(k.to[:0], slot, r.To)
+	k.to = layout.Key(k.to[:0], slot, r.To)
 }
 
 // visitor gets the items of a scan, until it returns false or an error.
@@ -88,7 +89,7 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 	defer p.end()
 	txn := c.read(p.seq)
 	defer txn.Discard()
-	o := badger.IteratorOptions{Prefix: dataKey(nil, slot, prefix), Reverse: reverse}
+	o := badger.IteratorOptions{Prefix: layout.Key(nil, slot, prefix), Reverse: reverse}
 	it := c.iterate(txn, slot.Shard(), o)
 	defer it.Close()
 	return run(p, it, k, f)
@@ -97,9 +98,9 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 func (p *passing) ascend(it *badger.Iterator, k keyRange, f visitor) error {
 	for it.Seek(p.next(k.from)); before(it, k.to); {
 		switch x := it.Item(); {
-		case isHidden(x.Key()):
-			it.Seek(behind(hiddenRange(p.slot)))
-		case x.UserMeta()&flagTombstone != 0:
+		case layout.IsHidden(x.Key()):
+			it.Seek(behind(layout.HiddenPrefix(p.slot)))
+		case x.UserMeta()&layout.FlagTombstone != 0:
 			p.skip()
 			it.Next()
 		default:
@@ -126,10 +127,10 @@ func (p *passing) descend(it *badger.Iterator, k keyRange, f visitor) error {
 	for seekBelow(it, k.to); it.Valid() && bytes.Compare(it.Item().Key(), k.from) >= 0; {
 		x := it.Item()
 		switch {
-		case isHidden(x.Key()):
-			seekBelow(it, hiddenRange(p.slot))
+		case layout.IsHidden(x.Key()):
+			seekBelow(it, layout.HiddenPrefix(p.slot))
 			continue
-		case x.UserMeta()&flagTombstone != 0:
+		case x.UserMeta()&layout.FlagTombstone != 0:
 			p.skip()
 		default:
 			if p.long() {

@@ -7,9 +7,10 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// signedFormat replaces metaFormat in contentKey with the first note or emptied shard. Releases
+// signedFormat replaces MetaFormat in ContentKey with the first note or emptied shard. Releases
 // that know neither would serve what was given away. They refuse this format.
 const signedFormat = 2
 
@@ -50,7 +51,7 @@ func (b *batch) bringsSigns() bool {
 // raiseFormat lets the transaction change the database's format to signedFormat.
 func (b *batch) raiseFormat() error {
 	b.signed = true
-	return b.set(contentKey, binary.LittleEndian.AppendUint64([]byte{signedFormat}, b.c.id))
+	return b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{signedFormat}, b.c.id))
 }
 
 // signed reports whether a sign may have been staged.
@@ -72,9 +73,9 @@ func (b *batch) dropPartedNotes(p *plan) error {
 			continue
 		}
 		slot, name := record.NoteKey(cluster.Shard(i))
-		key := dataKey(nil, slot, name)
+		key := layout.Key(nil, slot, name)
 		st, err := b.c.look(b.txn, key, true)
-		if err == nil && st.lsn > common {
+		if err == nil && st.LSN > common {
 			err = b.remove(key, st)
 		}
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // logRun is how many bytes of the log go into one segment of a spool.
@@ -150,8 +151,8 @@ func (s *staging) enter(data []byte, above cluster.LSN) error {
 // put adds a record to the present transaction. If there is no room, put first commits that and
 // begins another. The caller has the turn.
 func (s *staging) put(r *record.Record) error {
-	ch := newChange(r.LSN, r)
-	if !s.b.fits(1, s.fresh.cost(ch.key, ch.value), int64(len(ch.value))) || s.b.size > maxRun {
+	ch := layout.NewChange(r.LSN, r)
+	if !s.b.fits(1, s.fresh.cost(ch.Key, ch.Value), int64(len(ch.Value))) || s.b.size > maxRun {
 		if err := s.commit(); err != nil {
 			return err
 		}

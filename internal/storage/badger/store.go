@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // Sizes of a database. They suit one that is a guest in somebody's process. An idle database takes
@@ -66,7 +67,7 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 		WithNumLevelZeroTablesStall(8).
 		WithNumCompactors(2).
 		WithNumGoroutines(1).
-		WithValueThreshold(valueThreshold).
+		WithValueThreshold(layout.ValueThreshold).
 		WithValueLogFileSize(valueLogSize).
 		WithVerifyValueChecksum(true).
 		// Badger takes a bad block for absent keys. So verify.go checks the tables beforehand.

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // logEnd says that everything in the value logs up to number last has a version up to seq.
@@ -36,13 +38,13 @@ func decodeEnds(id uint64, b []byte) (ends []logEnd) {
 		binary.LittleEndian.Uint64(b) != id {
 		return nil
 	}
-	d := fields{b: b[8:n]}
-	for en := (logEnd{}); len(d.b) > 0 && d.err == nil; {
-		en.last += d.uint()
-		en.seq += d.uint()
+	d := layout.Decoder{Rest: b[8:n]}
+	for en := (logEnd{}); len(d.Rest) > 0 && d.Err == nil; {
+		en.last += d.Uint()
+		en.seq += d.Uint()
 		ends = append(ends, en)
 	}
-	if d.err != nil {
+	if d.Err != nil {
 		return nil
 	}
 	return ends
