@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -25,7 +26,7 @@ func (e *Engine) committer() {
 	e.startRemover()
 	others := yield.Turn{Starved: e.o.Starved}
 	for {
-		e.queue.tellFault()
+		e.queue.ReportFault()
 		for e.run() {
 			if e.taken < manyEntries || e.o.Sync.Mode == SyncAlways {
 				others.Give()
@@ -52,7 +53,7 @@ func (e *Engine) committer() {
 		case <-e.quit:
 			for e.run() {
 			}
-			e.queue.tellFault()
+			e.queue.ReportFault()
 			return
 		}
 	}
@@ -72,19 +73,19 @@ const (
 // hold them.
 func (e *Engine) run() bool {
 	c := e.cur.Load()
-	if e.queue.failure() != nil || e.queue.idleAt(c.base.LSN) {
+	if e.queue.Err() != nil || e.queue.IdleAt(c.base.LSN) {
 		return false
 	}
 	b := c.beginWith(e.delta)
 	defer b.discard()
 	defer e.delta.reset()
-	taken, bytes, err := e.gather(b, make([]*logEntry, 0, 64))
+	taken, bytes, err := e.gather(b, make([]*queue.Entry, 0, 64))
 	if err != nil {
 		e.fail(err)
 		return false
 	}
 	e.taken = len(taken)
-	lsn := e.queue.reached()
+	lsn := e.queue.Reached()
 	if len(taken) == 0 && lsn == c.base.LSN {
 		return false
 	}
@@ -93,13 +94,13 @@ func (e *Engine) run() bool {
 		return false
 	}
 	// The writers need not wait for settle: until then, pends says the same as the database.
-	e.queue.commit(lsn, bytes)
+	e.queue.Commit(lsn, bytes)
 	if e.budget.Caches() {
 		e.budget.Holds(e.Held())
 	}
 	for _, entry := range taken {
-		for i := range entry.changes {
-			ch := &entry.changes[i]
+		for i := range entry.Changes {
+			ch := &entry.Changes[i]
 			e.shards[layout.SlotOf(ch.Key).Shard()].settle(ch, e.known)
 		}
 	}
@@ -111,23 +112,23 @@ func (e *Engine) run() bool {
 
 // gather moves the entries of the next run from the queue into a batch. It appends them to taken,
 // and also returns their size.
-func (e *Engine) gather(b *batch, taken []*logEntry) (_ []*logEntry, bytes int64, err error) {
+func (e *Engine) gather(b *batch, taken []*queue.Entry) (_ []*queue.Entry, bytes int64, err error) {
 	cost := int64(0)
 	for {
-		entry := e.queue.take(func(en *logEntry) bool {
+		entry := e.queue.Take(func(en *queue.Entry) bool {
 			// The key index at most doubles what an entry takes.
-			return len(taken) == 0 || !en.empties && !taken[0].empties &&
-				cost+en.cost <= maxRun && b.fits(2*len(en.changes), 2*en.cost, 0)
+			return len(taken) == 0 || !en.Empties && !taken[0].Empties &&
+				cost+en.Cost <= maxRun && b.fits(2*len(en.Changes), 2*en.Cost, 0)
 		})
 		if entry == nil {
 			return taken, bytes, nil
 		}
 		taken = append(taken, entry)
-		cost += entry.cost
-		bytes += entry.size
-		for i := range entry.changes {
-			if err := b.log(&entry.changes[i]); err != nil {
-				return nil, 0, fmt.Errorf("add record %d to a transaction: %w", entry.lsn, err)
+		cost += entry.Cost
+		bytes += entry.Size
+		for i := range entry.Changes {
+			if err := b.log(&entry.Changes[i]); err != nil {
+				return nil, 0, fmt.Errorf("add record %d to a transaction: %w", entry.LSN, err)
 			}
 		}
 	}
@@ -164,7 +165,7 @@ func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {
 // fail ends all committing. What is committed can still be read.
 func (e *Engine) fail(err error) {
 	e.log.Error("storage fault: nothing is committed any more", "dir", e.o.Dir, "error", err)
-	e.queue.fail(err)
+	e.queue.Fail(err)
 	e.rouse()
 }
 
@@ -172,15 +173,15 @@ func (e *Engine) fail(err error) {
 // committer may be stuck in Badger, so the goroutine that found the fault also reports it.
 func (e *Engine) stalled(err error) {
 	e.fail(err)
-	e.queue.tellFault()
+	e.queue.ReportFault()
 }
 
 // syncNow flushes what was committed. It serves SyncEvery.
 func (e *Engine) syncNow() {
-	if e.queue.failure() != nil {
+	if e.queue.Err() != nil {
 		return
 	}
-	if err := e.flush(e.cur.Load()); err != nil && e.queue.failure() == nil {
+	if err := e.flush(e.cur.Load()); err != nil && e.queue.Err() == nil {
 		e.log.Warn("cannot flush; the next turn tries again", "dir", e.o.Dir, "error", err)
 	}
 }

@@ -74,7 +74,7 @@ func testCompactionsWaitForFiles(t *testing.T) {
 	}
 	more()
 	<-done
-	check(t, e.queue.failure())
+	check(t, e.queue.Err())
 	check(t, e.Close())
 	e, err := openCheap(t.Context(), e.o) // counts
 	check(t, err)

@@ -213,7 +213,7 @@ func TestCaptureWhileReset(t *testing.T) {
 	if _, _, err := c.get(layout.Key(nil, 1, []byte("k")), nil); err == nil {
 		t.Error("a closed database was read")
 	}
-	if f := e.queue.failure(); f != nil {
+	if f := e.queue.Err(); f != nil {
 		t.Errorf("the new store is failed: %v", f)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/queue"
 )
 
 // Engine keeps its entries in a directory. Its methods are safe for concurrent use, by the rules of
@@ -25,7 +26,7 @@ type Engine struct {
 
 	shards [cluster.NumShards]shardLock
 	known  *known
-	queue  queue
+	queue  queue.Queue
 	work   chan func() // jobs that the committer does between two runs
 	wake   chan struct{}
 	quit   chan struct{}
@@ -138,7 +139,7 @@ func (e *Engine) Release(bytes int) {
 // Held implements storage.Evicter. Records that are being committed at this moment
 // may count twice, but always count.
 func (e *Engine) Held() int64 {
-	pending := e.queue.pending()
+	pending := e.queue.Pending()
 	c := e.cur.Load()
 	c.mu.RLock()
 	live := c.fig.live()
@@ -157,18 +158,18 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if err != nil {
 		return err
 	}
-	entry := newLogEntry(lsn, len(recs))
-	entry.empties = empties
+	entry := queue.NewEntry(lsn, len(recs))
+	entry.Empties = empties
 	for i := range recs {
 		sh := &e.shards[recs[i].Slot.Shard()]
 		if last := cluster.LSN(sh.last.Load()); lsn < last {
 			return fmt.Errorf("%w: LSN %d after %d in shard %d",
 				storage.ErrCorrupt, lsn, last, recs[i].Slot.Shard())
 		}
-		ch := &entry.changes[i]
+		ch := &entry.Changes[i]
 		*ch = layout.NewChange(lsn, &recs[i])
-		entry.cost += int64(len(ch.Key) + len(ch.Value) + 24)
-		entry.size += int64(ch.Size)
+		entry.Cost += int64(len(ch.Key) + len(ch.Value) + 24)
+		entry.Size += int64(ch.Size)
 		if recs[i].Evictable {
 			e.budget.SawEvictable()
 		}
@@ -176,22 +177,22 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	for i := range recs {
 		sh := &e.shards[recs[i].Slot.Shard()]
 		sh.last.Store(uint64(lsn))
-		sh.add(&entry.changes[i], e.known)
+		sh.add(&entry.Changes[i], e.known)
 	}
-	if err := e.queue.push(entry); err != nil {
+	if err := e.queue.Push(entry); err != nil {
 		for i := range recs {
-			e.shards[recs[i].Slot.Shard()].drop(&entry.changes[i])
+			e.shards[recs[i].Slot.Shard()].drop(&entry.Changes[i])
 		}
 		return err
 	}
-	e.written.Add(entry.size)
+	e.written.Add(entry.Size)
 	e.rouse()
 	return nil
 }
 
 // Skip implements storage.Engine.
 func (e *Engine) Skip(lsn cluster.LSN) {
-	e.queue.skip(lsn)
+	e.queue.Skip(lsn)
 	e.rouse()
 }
 
@@ -206,18 +207,18 @@ func (e *Engine) rouse() {
 // OnCommit implements storage.Durable. f runs on the committer, so it must be quick, and must not
 // wait for the engine. If the committer is stuck, the goroutine that found that out calls f with
 // the fault.
-func (e *Engine) OnCommit(f func(committed cluster.LSN, fault error)) { e.queue.onCommit(f) }
+func (e *Engine) OnCommit(f func(committed cluster.LSN, fault error)) { e.queue.OnCommit(f) }
 
 // Flush implements storage.Durable. If a lower LSN was neither applied nor skipped, Flush waits for
 // that one, too.
 func (e *Engine) Flush(ctx context.Context) error {
-	ch, err := e.queue.flushed()
+	ch, err := e.queue.Flushed()
 	if ch == nil {
 		return err
 	}
 	select {
 	case <-ch:
-		return e.queue.failure()
+		return e.queue.Err()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -227,7 +228,7 @@ func (e *Engine) Flush(ctx context.Context) error {
 // waits, so callers that write much call Pace before they take a lock. A fault ends the wait, too.
 func (e *Engine) Pace(ctx context.Context) error {
 	for {
-		ch, err := e.queue.pace(e.o.MaxPending)
+		ch, err := e.queue.Pace(e.o.MaxPending)
 		if ch == nil {
 			return err
 		}
@@ -256,7 +257,7 @@ func (e *Engine) SetHistory(h cluster.History) error {
 		if err := b.commitBase(c.base.LSN); err != nil {
 			return err
 		}
-		e.queue.follow(h)
+		e.queue.Follow(h)
 		return nil
 	})
 }
@@ -301,7 +302,7 @@ func (e *Engine) Stats() storage.Stats {
 		s.MarkBytes += sh.tombBytes
 	}
 	c.mu.RUnlock()
-	s.Bytes += e.staged.Load() + e.queue.pending()
+	s.Bytes += e.staged.Load() + e.queue.Pending()
 	return s
 }
 
@@ -309,7 +310,7 @@ func (e *Engine) Stats() storage.Stats {
 // do returns that instead and does not run f.
 func (e *Engine) do(f func(c *content) error) error {
 	return e.onCommitter(func() error {
-		if err := e.queue.failure(); err != nil {
+		if err := e.queue.Err(); err != nil {
 			return err
 		}
 		return f(e.cur.Load())
@@ -380,7 +381,7 @@ func (e *Engine) end() error {
 	c.release()
 	<-c.drained
 	e.wg.Wait()
-	fault := e.queue.end()
+	fault := e.queue.Close()
 	err := c.close()
 	clean := err == nil && fault == nil
 	return errors.Join(err, e.dir.close(clean))

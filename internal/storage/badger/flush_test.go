@@ -35,7 +35,7 @@ func TestFlushOfAnInstallFails(t *testing.T) {
 		if n.Load() <= int64(fails) {
 			t.Fatalf("the install had %d flushes", n.Load())
 		}
-		if e.queue.failure() == nil {
+		if e.queue.Err() == nil {
 			t.Errorf("flush %d failed, and the engine continues; install: %v", fails, err)
 		}
 		_ = e.Close()

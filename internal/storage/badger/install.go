@@ -38,7 +38,7 @@ func (s *staging) Install(lsn cluster.LSN) error {
 	late, err := e.giveCommitter(func() error {
 		for e.run() { // everything that was applied belongs to the base
 		}
-		if err := e.queue.failure(); err != nil {
+		if err := e.queue.Err(); err != nil {
 			return err
 		}
 		if err := s.fits(lsn); err != nil {
@@ -212,7 +212,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	}
 	// A loss of power may leave the marker on the disk, but not the end of the install. So the
 	// staging file is needed until the end is on the disk, too.
-	if err := e.flush(s.on); e.queue.failure() != nil {
+	if err := e.flush(s.on); e.queue.Err() != nil {
 		return err
 	} else if err != nil {
 		e.log.Warn("cannot flush what was installed; the staging file stays until the next start",

@@ -60,7 +60,7 @@ func (ix *indexer) run() {
 	for warned := false; !ix.c.index.ready(); {
 		rest, err := ix.advance()
 		if err != nil {
-			if e.cur.Load() != ix.c || e.closed.Load() || e.queue.failure() != nil {
+			if e.cur.Load() != ix.c || e.closed.Load() || e.queue.Err() != nil {
 				return
 			}
 			if !warned {

@@ -60,7 +60,7 @@ func (e *Engine) remover(c *content) {
 		switch {
 		case err == nil && more:
 			t.Reset(max(time.Millisecond, removeRest*time.Since(began)))
-		case err == nil || e.closed.Load() || e.queue.failure() != nil:
+		case err == nil || e.closed.Load() || e.queue.Err() != nil:
 			return
 		default:
 			e.log.Warn("cannot remove the keys of a dropped shard yet",

@@ -82,7 +82,7 @@ func compacted(t testing.TB) (*Engine, *content) {
 		check(t, err)
 		flushed = len(logs) == 1
 	}
-	check(t, e.queue.failure())
+	check(t, e.queue.Err())
 	return e, c
 }
 
@@ -123,7 +123,7 @@ func testLostTable(t *testing.T) {
 		defer os.Remove(path)
 	}
 	_ = c.db.Flatten(1)
-	if err := e.queue.failure(); !errors.Is(err, storage.ErrDisk) || !strings.Contains(err.Error(), "compaction") {
+	if err := e.queue.Err(); !errors.Is(err, storage.ErrDisk) || !strings.Contains(err.Error(), "compaction") {
 		t.Errorf("after a lost table: %v", err)
 	}
 }
@@ -138,7 +138,7 @@ func TestLogThatCannotBeMade(t *testing.T) {
 		_ = os.Mkdir(filepath.Join(storeDir(e), fmt.Sprintf("%05d.mem", id)), 0o755)
 	}
 	bulk(t, e, lsn, 10_000)
-	if err := e.queue.failure(); err == nil {
+	if err := e.queue.Err(); err == nil {
 		t.Fatal("all was committed")
 	}
 	key := []byte("{bulk}1")
@@ -168,7 +168,7 @@ func TestUnreadablePage(t *testing.T) {
 	if _, _, err := e.Get(cluster.KeySlot(key), key, nil); !errors.Is(err, storage.ErrDisk) || len(tables) == 0 {
 		t.Errorf("a read of %d tables that are gone: %v", len(tables), err)
 	}
-	if err := e.queue.failure(); !errors.Is(err, storage.ErrDisk) {
+	if err := e.queue.Err(); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("the node goes on: %v", err)
 	}
 }

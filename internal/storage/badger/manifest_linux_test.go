@@ -52,7 +52,7 @@ func testListOfTables(t *testing.T) {
 	if err := c.db.Flatten(1); err == nil {
 		t.Error("there was no compaction")
 	}
-	if err := e.queue.failure(); !errors.Is(err, storage.ErrDisk) {
+	if err := e.queue.Err(); !errors.Is(err, storage.ErrDisk) {
 		t.Errorf("the engine goes on: %v", err)
 	}
 	restore()

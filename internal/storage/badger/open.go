@@ -73,7 +73,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	if fault := e.queue.failure(); fault != nil { // the disk works again, but this engine does not
+	if fault := e.queue.Err(); fault != nil { // the disk works again, but this engine does not
 		return nil, errors.Join(fault, e.Close())
 	}
 	return e, nil

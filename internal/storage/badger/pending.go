@@ -191,6 +191,6 @@ func (e *Engine) restart(base storage.Base) {
 		sh.pends.emptying.Store(nil)
 		sh.pends.mu.Unlock()
 	}
-	e.queue.restart(base.LSN, base.History)
+	e.queue.Restart(base.LSN, base.History)
 	e.noteBase()
 }

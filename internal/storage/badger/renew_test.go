@@ -126,7 +126,7 @@ func testRoomOfReplacedValues(t *testing.T) {
 		check(t, err)
 		l.verify()
 	}
-	check(t, l.e.queue.failure())
+	check(t, l.e.queue.Err())
 	check(t, l.e.Close())
 }
 

@@ -26,7 +26,7 @@ func (e *Engine) Reset() error {
 			return errors.Join(fmt.Errorf("reset: %w", err), c.close(), c.remove())
 		}
 		e.stalls.forget()
-		e.queue.revive()
+		e.queue.Revive()
 		return nil
 	})
 }

@@ -141,7 +141,7 @@ func checkState(t testing.TB, e *Engine, want map[string]record.Record, keys int
 	if st := e.Stats(); st.Entries != total || st.Tombstones != tombs {
 		t.Fatalf("stats tell of %d entries and %d tombstones, there are %d and %d", st.Entries, st.Tombstones, total, tombs)
 	}
-	if e.queue.failure() == nil { // otherwise no index is built
+	if e.queue.Err() == nil { // otherwise no index is built
 		checkIndexed(t, e)
 	}
 }

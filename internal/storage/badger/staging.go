@@ -240,7 +240,7 @@ func (s *staging) applyLog(lsn cluster.LSN, recs []record.Record) error {
 	return nil
 }
 
-// logEntry adds the records of a log entry to the shards that lack them.
+// Entry adds the records of a log entry to the shards that lack them.
 func (s *staging) logEntry(lsn cluster.LSN, recs []record.Record) error {
 	var concerned []record.Record
 	for i := range recs {

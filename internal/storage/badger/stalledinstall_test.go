@@ -62,7 +62,7 @@ func TestStalledInstall(t *testing.T) {
 					t.Errorf("the base is at %d after %v", e.Base().LSN, err)
 				}
 				lsn := e.Base().LSN
-				if e.queue.failure() == nil { // what is acknowledged from now on must be there later
+				if e.queue.Err() == nil { // what is acknowledged from now on must be there later
 					lsn++
 					check(t, s.apply(e, lsn))
 					check(t, e.Flush(t.Context()))

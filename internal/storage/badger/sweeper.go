@@ -21,7 +21,7 @@ func (e *Engine) sweeper() {
 		case <-t.C:
 		}
 		if err := e.renew(&r); err != nil && !errors.Is(err, errQuit) &&
-			!e.closed.Load() && e.queue.failure() == nil {
+			!e.closed.Load() && e.queue.Err() == nil {
 			e.log.Warn("cannot free the space of values that were replaced", "dir", e.o.Dir, "error", err)
 			r.again = time.Now().Add(forgetEvery * renewEvery)
 		}

@@ -1,4 +1,4 @@
-package badger
+package queue
 
 import (
 	"container/heap"
@@ -10,44 +10,44 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// logEntry holds the changes of one LSN.
-type logEntry struct {
-	lsn     cluster.LSN
-	changes []layout.Change
-	cost    int64            // roughly what Badger counts for it
-	size    int64            // of the encoded records
-	empties bool             // it empties shards, and is a run by itself
+// Entry holds the changes of one LSN.
+type Entry struct {
+	LSN     cluster.LSN
+	Changes []layout.Change
+	Cost    int64            // roughly what Badger counts for it
+	Size    int64            // of the encoded records
+	Empties bool             // it empties shards, and is a run by itself
 	one     [1]layout.Change // most entries have one change, which then needs no allocation of its own
 }
 
-func newLogEntry(lsn cluster.LSN, changes int) *logEntry {
-	e := &logEntry{lsn: lsn}
-	if e.changes = e.one[:]; changes != 1 {
-		e.changes = make([]layout.Change, changes)
+func NewEntry(lsn cluster.LSN, changes int) *Entry {
+	e := &Entry{LSN: lsn}
+	if e.Changes = e.one[:]; changes != 1 {
+		e.Changes = make([]layout.Change, changes)
 	}
 	return e
 }
 
-// queue holds what was applied and is not committed yet. Many goroutines add entries, nearly in the
+// Queue holds what was applied and is not committed yet. Many goroutines add entries, nearly in the
 // order of their LSNs. The entries leave in exactly that order.
-type queue struct {
+type Queue struct {
 	mu      sync.Mutex
 	waiting entryHeap
 	next    cluster.LSN // the next LSN; it may turn out to have no entry
 	skipped cluster.LSN // up to here, an LSN has an entry only if it is in waiting
 	// reigns are those of the history. There may be a gap in the LSNs before the first one of a
 	// reign. That LSN then follows the last one that the reign took over.
-	reigns  []cluster.Reign
-	highest cluster.LSN // applied or skipped
-	done    cluster.LSN // committed
-	bytes   int64       // of what is not committed
-	fault   error
-	told    bool // tell has had the fault
-	telling bool // a call of tell is under way
-	closed  bool
-	waiters []waiter
-	paced   chan struct{} // closed when bytes go down; nil if nobody waits
-	tell    func(cluster.LSN, error)
+	reigns    []cluster.Reign
+	highest   cluster.LSN // applied or skipped
+	done      cluster.LSN // committed
+	bytes     int64       // of what is not committed
+	fault     error
+	reported  bool // tell has had the fault
+	reporting bool // a call of tell is under way
+	closed    bool
+	waiters   []waiter
+	paced     chan struct{} // closed when bytes go down; nil if nobody waits
+	report    func(cluster.LSN, error)
 }
 
 type waiter struct {
@@ -56,12 +56,12 @@ type waiter struct {
 }
 
 // entryHeap is a heap, ordered by LSN.
-type entryHeap []*logEntry
+type entryHeap []*Entry
 
 func (h entryHeap) Len() int           { return len(h) }
-func (h entryHeap) Less(i, j int) bool { return h[i].lsn < h[j].lsn }
+func (h entryHeap) Less(i, j int) bool { return h[i].LSN < h[j].LSN }
 func (h entryHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *entryHeap) Push(x any)        { *h = append(*h, x.(*logEntry)) }
+func (h *entryHeap) Push(x any)        { *h = append(*h, x.(*Entry)) }
 func (h *entryHeap) Pop() any {
 	old := *h
 	x := old[len(old)-1]
@@ -70,8 +70,8 @@ func (h *entryHeap) Pop() any {
 	return x
 }
 
-// restart sets the queue to a base, and drops what was waiting.
-func (q *queue) restart(base cluster.LSN, h cluster.History) {
+// Restart sets the queue to a base, and drops what was waiting.
+func (q *Queue) Restart(base cluster.LSN, h cluster.History) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.reigns = h.Reigns
@@ -80,7 +80,7 @@ func (q *queue) restart(base cluster.LSN, h cluster.History) {
 	q.committed(base)
 }
 
-func (q *queue) push(e *logEntry) error {
+func (q *Queue) Push(e *Entry) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
@@ -88,17 +88,17 @@ func (q *queue) push(e *logEntry) error {
 		return q.fault
 	case q.closed:
 		return storage.ErrClosed
-	case e.lsn < q.next:
+	case e.LSN < q.next:
 		return fmt.Errorf("%w: LSN %d is applied after the log has gone on to %d",
-			storage.ErrCorrupt, e.lsn, q.next)
+			storage.ErrCorrupt, e.LSN, q.next)
 	}
 	heap.Push(&q.waiting, e)
-	q.highest = max(q.highest, e.lsn)
-	q.bytes += e.size
+	q.highest = max(q.highest, e.LSN)
+	q.bytes += e.Size
 	return nil
 }
 
-func (q *queue) skip(lsn cluster.LSN) {
+func (q *Queue) Skip(lsn cluster.LSN) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.fault != nil {
@@ -108,33 +108,33 @@ func (q *queue) skip(lsn cluster.LSN) {
 	q.highest = max(q.highest, lsn)
 }
 
-// idleAt reports whether a base at that LSN has nothing to commit.
-func (q *queue) idleAt(base cluster.LSN) bool {
+// IdleAt reports whether a base at that LSN has nothing to commit.
+func (q *Queue) IdleAt(base cluster.LSN) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiting) == 0 && q.skipped <= base && q.next == base+1
 }
 
-// take returns the next entry, if it is there and fit accepts it for the run. Otherwise it returns
+// Take returns the next entry, if it is there and fit accepts it for the run. Otherwise it returns
 // nil.
-func (q *queue) take(fit func(*logEntry) bool) *logEntry {
+func (q *Queue) Take(fit func(*Entry) bool) *Entry {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.waiting) == 0 || q.fault != nil {
 		return nil
 	}
 	e := q.waiting[0]
-	if e.lsn != q.next && e.lsn > q.skipped && !q.opens(e.lsn) || !fit(e) {
+	if e.LSN != q.next && e.LSN > q.skipped && !q.opens(e.LSN) || !fit(e) {
 		return nil
 	}
 	heap.Pop(&q.waiting)
-	q.next = e.lsn + 1
+	q.next = e.LSN + 1
 	return e
 }
 
 // opens reports whether the LSN is the first one of a reign, and the last one that the reign took
 // over has been taken. The caller holds mu.
-func (q *queue) opens(lsn cluster.LSN) bool {
+func (q *Queue) opens(lsn cluster.LSN) bool {
 	for i := len(q.reigns) - 1; i >= 0 && q.reigns[i].First >= lsn; i-- {
 		if r := q.reigns[i]; r.First == lsn {
 			return r.Before() == q.next-1
@@ -143,46 +143,46 @@ func (q *queue) opens(lsn cluster.LSN) bool {
 	return false
 }
 
-// follow sets the history whose reigns the LSNs follow.
-func (q *queue) follow(h cluster.History) {
+// Follow sets the history whose reigns the LSNs follow.
+func (q *Queue) Follow(h cluster.History) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.reigns = h.Reigns
 }
 
-// reached returns the LSN that the base has once everything that take has returned is committed.
-func (q *queue) reached() cluster.LSN {
+// Reached returns the LSN that the base has once everything that take has returned is committed.
+func (q *Queue) Reached() cluster.LSN {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.skipped >= q.next && (len(q.waiting) == 0 || q.waiting[0].lsn > q.skipped) {
+	if q.skipped >= q.next && (len(q.waiting) == 0 || q.waiting[0].LSN > q.skipped) {
 		q.next = q.skipped + 1
 	}
 	return q.next - 1
 }
 
-// commit notes that the base has reached the LSN, wakes those who wait for it, and calls tell.
-func (q *queue) commit(lsn cluster.LSN, bytes int64) {
+// Commit notes that the base has reached the LSN, wakes those who wait for it, and calls tell.
+func (q *Queue) Commit(lsn cluster.LSN, bytes int64) {
 	q.mu.Lock()
 	q.bytes -= bytes
 	q.committed(lsn)
-	tell := q.tell
-	if q.told || tell == nil { // after the fault, tell gets nothing more
+	tell := q.report
+	if q.reported || tell == nil { // after the fault, tell gets nothing more
 		q.mu.Unlock()
 		return
 	}
-	q.telling = true
+	q.reporting = true
 	q.mu.Unlock()
 	tell(lsn, nil)
-	q.endTelling()
+	q.endReport()
 }
 
-func (q *queue) endTelling() {
+func (q *Queue) endReport() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.telling = false
+	q.reporting = false
 }
 
-func (q *queue) committed(lsn cluster.LSN) {
+func (q *Queue) committed(lsn cluster.LSN) {
 	q.done = lsn
 	kept := q.waiters[:0]
 	for _, w := range q.waiters {
@@ -197,15 +197,15 @@ func (q *queue) committed(lsn cluster.LSN) {
 	q.unpace()
 }
 
-func (q *queue) unpace() {
+func (q *Queue) unpace() {
 	if q.paced != nil {
 		close(q.paced)
 		q.paced = nil
 	}
 }
 
-// fail ends all committing.
-func (q *queue) fail(err error) {
+// Fail ends all committing.
+func (q *Queue) Fail(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.fault == nil {
@@ -214,33 +214,33 @@ func (q *queue) fail(err error) {
 	}
 }
 
-// tellFault calls tell with the fault, once. The committer calls tellFault, and so does a goroutine
+// ReportFault calls tell with the fault, once. The committer calls ReportFault, and so does a goroutine
 // that finds out that the committer is stuck. If a call of tell is under way, the committer calls
-// tellFault after it.
-func (q *queue) tellFault() {
+// ReportFault after it.
+func (q *Queue) ReportFault() {
 	q.mu.Lock()
-	if q.fault == nil || q.told || q.telling || q.tell == nil {
+	if q.fault == nil || q.reported || q.reporting || q.report == nil {
 		q.mu.Unlock()
 		return
 	}
-	q.told, q.telling = true, true
-	tell, lsn, fault := q.tell, q.done, q.fault
+	q.reported, q.reporting = true, true
+	tell, lsn, fault := q.report, q.done, q.fault
 	q.mu.Unlock()
 	tell(lsn, fault)
-	q.endTelling()
+	q.endReport()
 }
 
-// revive ends a fault. What the engine held is gone.
-func (q *queue) revive() {
+// Revive ends a fault. What the engine held is gone.
+func (q *Queue) Revive() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.closed {
-		q.fault, q.told = nil, false
+		q.fault, q.reported = nil, false
 	}
 }
 
-// end closes the queue, and returns the fault if there was one.
-func (q *queue) end() error {
+// Close closes the queue, and returns the fault if there was one.
+func (q *Queue) Close() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
@@ -252,7 +252,7 @@ func (q *queue) end() error {
 	return fault
 }
 
-func (q *queue) wakeAll() {
+func (q *Queue) wakeAll() {
 	for _, w := range q.waiters {
 		close(w.ch)
 	}
@@ -260,28 +260,28 @@ func (q *queue) wakeAll() {
 	q.unpace()
 }
 
-func (q *queue) failure() error {
+func (q *Queue) Err() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.fault
 }
 
-func (q *queue) onCommit(f func(cluster.LSN, error)) {
+func (q *Queue) OnCommit(f func(cluster.LSN, error)) {
 	q.mu.Lock()
-	q.tell = f
+	q.report = f
 	q.mu.Unlock()
-	q.tellFault() // there may have been a fault already
+	q.ReportFault() // there may have been a fault already
 }
 
-func (q *queue) pending() int64 {
+func (q *Queue) Pending() int64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.bytes
 }
 
-// flushed returns a channel that is closed when everything that was applied is committed. It
+// Flushed returns a channel that is closed when everything that was applied is committed. It
 // returns nil if it is committed already. If there is a fault, it returns nil and the fault.
-func (q *queue) flushed() (<-chan struct{}, error) {
+func (q *Queue) Flushed() (<-chan struct{}, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.fault != nil || q.done >= q.highest {
@@ -292,9 +292,9 @@ func (q *queue) flushed() (<-chan struct{}, error) {
 	return w.ch, nil
 }
 
-// pace returns a channel that is closed when fewer bytes wait than now. It returns nil if fewer
+// Pace returns a channel that is closed when fewer bytes wait than now. It returns nil if fewer
 // than limit bytes wait. If there is a fault, it returns nil and the fault.
-func (q *queue) pace(limit int64) (<-chan struct{}, error) {
+func (q *Queue) Pace(limit int64) (<-chan struct{}, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.fault != nil || q.bytes < limit {
