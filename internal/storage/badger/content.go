@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/scancache"
+	"github.com/hessonite/kv/internal/storage/badger/statecache"
 )
 
 // content is one open database, with what the engine knows about it. It is either the engine's
@@ -24,7 +25,7 @@ type content struct {
 	*store
 	id    uint64 // chosen when the database was made; part of each token
 	hooks *Hooks
-	known *known // recount adds the entries that it finds; nil: it does not
+	known *statecache.Cache // recount adds the entries that it finds; nil: it does not
 
 	// readSeq is the sequence number at which readers read: that of the last transaction that moved
 	// the base.

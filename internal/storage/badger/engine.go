@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
+	"github.com/hessonite/kv/internal/storage/badger/statecache"
 )
 
 // Engine keeps its entries in a directory. Its methods are safe for concurrent use, by the rules of
@@ -25,7 +26,7 @@ type Engine struct {
 	dir *directory // has no path in memory
 
 	shards [cluster.NumShards]shardLock
-	known  *known
+	known  *statecache.Cache
 	queue  queue.Queue
 	work   chan func() // jobs that the committer does between two runs
 	wake   chan struct{}

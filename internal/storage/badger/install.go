@@ -220,7 +220,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	} else {
 		s.spool.kept.Store(false)
 	}
-	e.known.forget()
+	e.known.Clear()
 	e.restart(e.Base())
 	e.installNS.Store(max(1, time.Since(began).Nanoseconds()))
 	return e.o.Hooks.at("install: done")

@@ -169,7 +169,7 @@ func (c *content) count() error {
 // recount counts everything that a reader at seq sees.
 func (c *content) recount(seq uint64) (*figures, error) {
 	if c.known != nil {
-		c.known.forget()
+		c.known.Clear()
 	}
 	f := new(figures)
 	shards := make(chan cluster.Shard, cluster.NumShards)
@@ -209,7 +209,7 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *figures) error {
 			return
 		}
 		if c.known != nil {
-			c.known.fill(key, st)
+			c.known.Fill(key, st)
 		}
 		f.counts[layout.SlotOf(key)]++
 		if st.ExpiresAt != 0 {

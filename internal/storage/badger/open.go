@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/statecache"
 )
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
@@ -51,7 +52,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		o:      o,
 		log:    o.Logger,
 		dir:    d,
-		known:  newKnown(),
+		known:  statecache.New(),
 		point:  newCommitPoint(),
 		damage: damage,
 		work:   make(chan func()),

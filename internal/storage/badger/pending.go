@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/statecache"
 )
 
 // shardLock is the lock of a shard that callers take. It also holds what was applied to the shard
@@ -80,7 +81,7 @@ func (sh *shardLock) see(state layout.State) {
 }
 
 // add makes a change pending. The caller holds the shard's lock.
-func (sh *shardLock) add(ch *layout.Change, known *known) {
+func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
 	if ch.Empties {
@@ -96,7 +97,7 @@ func (sh *shardLock) add(ch *layout.Change, known *known) {
 	} else if sh.pends.emptying.Load() == nil {
 		ch.Prev = sighted
 		if ch.Prev.Kind == layout.KindUnknown {
-			ch.Prev = known.get(ch.Key)
+			ch.Prev = known.Get(ch.Key)
 		}
 	}
 	if ch.Prev.Kind == layout.KindTombstone || layout.IsHidden(ch.Key) {
@@ -134,9 +135,9 @@ func (sh *shardLock) drop(ch *layout.Change) {
 // settle removes a committed change from pends, unless a later change has taken its place. In the
 // same step it notes the change in known, so that a later change finds it in one place or the
 // other.
-func (sh *shardLock) settle(ch *layout.Change, known *known) {
+func (sh *shardLock) settle(ch *layout.Change, known *statecache.Cache) {
 	if ch.Empties {
-		known.forget()
+		known.Clear()
 		sh.pends.emptying.CompareAndSwap(ch, nil)
 	}
 	sh.pends.mu.Lock()
@@ -144,7 +145,7 @@ func (sh *shardLock) settle(ch *layout.Change, known *known) {
 	if sh.pends.m[string(ch.Key)] == ch {
 		delete(sh.pends.m, string(ch.Key))
 		if !layout.IsHidden(ch.Key) {
-			known.note(ch.Key, ch.State())
+			known.Put(ch.Key, ch.State())
 		}
 	}
 }
@@ -193,4 +194,32 @@ func (e *Engine) restart(base storage.Base) {
 	}
 	e.queue.Restart(base.LSN, base.History)
 	e.noteBase()
+}
+
+// Sight implements storage.Durable. The committer does not have to look up what Sight has found.
+func (e *Engine) Sight(slot cluster.Slot, key []byte) {
+	sh := &e.shards[slot.Shard()]
+	sh.buf = layout.Key(sh.buf[:0], slot, key)
+	if len(sh.seen) == maxSeen || sh.pends.get(sh.buf) != nil || sh.pends.emptying.Load() != nil {
+		return
+	}
+	if state := e.known.Get(sh.buf); state.Kind != layout.KindUnknown {
+		sh.see(state)
+		return
+	}
+	c, err := e.use()
+	if err != nil {
+		return // Apply will return the error
+	}
+	defer c.release()
+	p := c.pins.begin()
+	defer c.pins.end(p)
+	txn := c.read(c.readSeq.Load())
+	defer txn.Discard()
+	state, err := c.look(txn, sh.buf, false)
+	if err != nil {
+		e.fail(err)
+		return
+	}
+	sh.see(state)
 }

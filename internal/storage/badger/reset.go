@@ -67,7 +67,7 @@ func (e *Engine) switchTo(c *content, name string) error {
 		e.fail(err)
 	}
 	old := e.setBase(c)
-	e.known.forget()
+	e.known.Clear()
 	e.restart(c.base)
 	old.endCaptures()
 	old.release()
@@ -99,7 +99,7 @@ func (e *Engine) setsAside(c *content) bool {
 // dropped. If DropSlots is interrupted, it has to be called again.
 func (e *Engine) DropSlots(slots cluster.SlotSet) error {
 	return e.do(func(c *content) error {
-		defer e.known.forget()
+		defer e.known.Clear()
 		if err := c.dropSlots(slots); err != nil {
 			return fmt.Errorf("drop slots: %w", diskerr.Explain(e.o.Dir, err))
 		}
