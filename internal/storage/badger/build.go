@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // builder fills a new database with whole shards, whose records arrive in the order of their keys.
@@ -51,7 +52,7 @@ type buildRun struct {
 	last  []byte
 	chunk uint32 // number of the table that is being filled; 0: none
 	size  int
-	d     *delta
+	d     *stats.Delta
 	buf   *z.Buffer
 }
 
@@ -124,7 +125,7 @@ func (b *builder) run(shard cluster.Shard) (*buildRun, error) {
 		return nil, errOrder
 	}
 	if r == nil {
-		r = &buildRun{d: newDelta(), buf: newBuildBuffer()}
+		r = &buildRun{d: stats.NewDelta(), buf: newBuildBuffer()}
 		b.runs = append(b.runs, r)
 	}
 	r.shard, r.ended = shard, false
@@ -179,7 +180,7 @@ func (b *builder) add(shard cluster.Shard, data []byte) error {
 		rec, n := record.Trusted(data[off:])
 		off += n
 		ch := layout.NewChange(rec.LSN, &rec)
-		r.d.replace(ch.Key, layout.State{Kind: layout.KindNone}, ch.State())
+		r.d.Replace(ch.Key, layout.State{Kind: layout.KindNone}, ch.State())
 		if r.chunk == 0 {
 			r.chunk, r.size = b.nextChunk(), 0
 		}
@@ -265,22 +266,22 @@ func (b *builder) fail(err error) error {
 
 // finish ends the build and closes the database. It returns the delta between an empty database and
 // this one.
-func (b *builder) finish() (*delta, error) {
+func (b *builder) finish() (*stats.Delta, error) {
 	_ = b.share.Acquire(context.Background(), buildShares)
 	defer b.share.Release(buildShares)
 	if b.ended {
 		return nil, b.fail(errors.New("it was finished, and could not be opened"))
 	}
 	b.ended = true
-	d := newDelta()
+	d := stats.NewDelta()
 	for _, r := range b.runs {
 		if err := b.write(r, true); err != nil {
 			break
 		}
-		for _, s := range r.d.used {
-			*d.shard(s) = *r.d.shards[s] // no two runs have a shard in common
+		for _, s := range r.d.Used {
+			*d.Shard(s) = *r.d.Shards[s] // no two runs have a shard in common
 		}
-		maps.Copy(d.counts, r.d.counts)
+		maps.Copy(d.Counts, r.d.Counts)
 	}
 	if b.err != nil {
 		return nil, errors.Join(b.err, b.discard(true))

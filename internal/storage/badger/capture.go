@@ -94,11 +94,11 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 	if c.ending {
 		return nil, storage.ErrClosed
 	}
-	sh := &c.fig.shards[shard]
-	p := &capture{c: c, shard: shard, lsn: c.base.LSN, horizon: sh.horizon, seq: c.readSeq.Load()}
-	p.want = sh.entries + sh.tombs
-	p.bytes, p.entries = sh.live, p.want
-	p.token = token{content: c.id, generation: sh.generation, above: req.Above, at: p.lsn}
+	sh := &c.stats.Shards[shard]
+	p := &capture{c: c, shard: shard, lsn: c.base.LSN, horizon: sh.Horizon, seq: c.readSeq.Load()}
+	p.want = sh.Entries + sh.Tombstones
+	p.bytes, p.entries = sh.Live, p.want
+	p.token = token{content: c.id, generation: sh.Generation, above: req.Above, at: p.lsn}
 	if err := p.check(req); err != nil {
 		return nil, err
 	}

@@ -78,7 +78,7 @@ func (e *Engine) run() bool {
 	}
 	b := c.beginWith(e.delta)
 	defer b.discard()
-	defer e.delta.reset()
+	defer e.delta.Reset()
 	taken, bytes, err := e.gather(b, make([]*queue.Entry, 0, 64))
 	if err != nil {
 		e.fail(err)
@@ -137,7 +137,7 @@ func (e *Engine) gather(b *batch, taken []*queue.Entry) (_ []*queue.Entry, bytes
 // log adds a change of the log.
 func (b *batch) log(ch *layout.Change) error {
 	if !ch.Marker {
-		b.d.shard(layout.SlotOf(ch.Key).Shard()).changed = &ch.LSN
+		b.d.Shard(layout.SlotOf(ch.Key).Shard()).Changed = &ch.LSN
 	}
 	if ch.Empties {
 		return b.empty(ch)

@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/scancache"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // content is one open database, with what the engine knows about it. It is either the engine's
@@ -59,7 +60,7 @@ type content struct {
 	removing  bool // a remover is running
 
 	mu        sync.RWMutex
-	fig       figures
+	stats     stats.Store
 	base      storage.Base
 	shown     []layout.Watermark  // the marks as readers see them; the slice is never changed
 	ending    bool                // no new captures are allowed
@@ -83,7 +84,7 @@ func newContent(s *store, h *Hooks) *content {
 
 // format writes the engine's own keys into a new database. The delta says what the database already
 // holds.
-func (c *content) format(d *delta) error {
+func (c *content) format(d *stats.Delta) error {
 	c.id = uint64(cluster.NewIncarnation())
 	b := c.begin()
 	defer b.discard()
@@ -113,7 +114,7 @@ type batch struct {
 	count    int64
 	size     int64
 	long     int64 // bytes that go to the value log
-	d        *delta
+	d        *stats.Delta
 	history  *cluster.History // is written when the base moves; nil: it stays
 	horizons bool             // the horizons are written when the base moves
 
@@ -127,12 +128,12 @@ const maxLong = 8 << 20
 
 // begin starts a transaction. It reads everything that was committed, even what readers do not see
 // yet.
-func (c *content) begin() *batch { return c.beginWith(newDelta()) }
+func (c *content) begin() *batch { return c.beginWith(stats.NewDelta()) }
 
 // beginWith is begin for a caller that has a delta.
-func (c *content) beginWith(d *delta) *batch {
+func (c *content) beginWith(d *stats.Delta) *batch {
 	b := &batch{c: c, d: d}
-	b.d.tells = c.watches.Load()
+	b.d.CollectsBorn = c.watches.Load()
 	b.renew()
 	return b
 }
@@ -196,7 +197,7 @@ func (b *batch) replace(key []byte, prev, now layout.State) error {
 	if prev.Kind == layout.KindEntry && prev.Size >= layout.ValueThreshold {
 		b.c.dead.Add(int64(prev.Size))
 	}
-	b.d.replace(key, prev, now)
+	b.d.Replace(key, prev, now)
 	return b.reindex(key, prev.Kind, now.Kind)
 }
 
@@ -344,10 +345,10 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 	// Only this goroutine changes the figures that are read here. But other goroutines fill
 	// indexes.
 	c.mu.RLock()
-	ring := c.fig.ring(c.run+1, c.seq+1, lsn, b.d)
+	ring := c.stats.Ring(c.run+1, c.seq+1, lsn, b.d)
 	var horizons []byte
 	if b.horizons {
-		horizons = c.fig.appendHorizons(nil, b.d)
+		horizons = c.stats.AppendHorizons(nil, b.d)
 	}
 	c.mu.RUnlock()
 	value := ring.Append(make([]byte, 0, 32+16*len(ring.Shards)))
@@ -393,10 +394,10 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 }
 
 // publish shows readers everything that was committed.
-func (c *content) publish(d *delta, lsn cluster.LSN, h *cluster.History) {
+func (c *content) publish(d *stats.Delta, lsn cluster.LSN, h *cluster.History) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.fig.apply(d)
+	c.stats.Apply(d)
 	c.live(d)
 	c.base.LSN = lsn
 	if h != nil {

@@ -72,11 +72,11 @@ func (n *counting) readFigures() (seq uint64, total int) {
 	defer c.mu.RUnlock()
 	for slot := range n.q.Slots() {
 		i := slot % cluster.SlotsPerShard
-		n.counts[i], n.watched[i] = c.fig.counts[slot], c.gaps[slot] != nil
+		n.counts[i], n.watched[i] = c.stats.Counts[slot], c.gaps[slot] != nil
 		total += int(n.counts[i])
 	}
-	first, ok, spent := c.fig.shards[n.q.Shard].due.first()
-	n.due = n.q.Now > 0 && (spent || ok && first.order <= uint64(n.q.Now))
+	first, ok, spent := c.stats.Shards[n.q.Shard].DueIndex.First()
+	n.due = n.q.Now > 0 && (spent || ok && first.Order <= uint64(n.q.Now))
 	return c.readSeq.Load(), total
 }
 

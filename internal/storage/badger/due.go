@@ -10,18 +10,8 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
-
-// spentDue returns a shard whose index of expiries has to be filled again, or false if there is
-// none. The caller holds the content's lock.
-func (f *figures) spentDue() (cluster.Shard, bool) {
-	for i := range f.shards {
-		if _, _, spent := f.shards[i].due.first(); spent {
-			return cluster.Shard(i), true
-		}
-	}
-	return 0, false
-}
 
 // duePass is how far Due has come in a shard whose index is used up. If more entries have expired
 // than the caller asked for, the next call continues from there. So each key is met once.
@@ -42,7 +32,7 @@ func (e *Engine) Due(now int64, max int) (keys []storage.DueKey, overdue int64) 
 	defer c.release()
 	for {
 		c.mu.RLock()
-		s, spent := c.fig.spentDue()
+		s, spent := c.stats.SpentDue()
 		c.mu.RUnlock()
 		if !spent {
 			return e.dueIndexed(c, now, max)
@@ -96,8 +86,8 @@ func (e *Engine) dueIndexed(c *content, now int64, max int) (keys []storage.DueK
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	var heads headHeap
-	for i := range c.fig.shards {
-		if it, ok, _ := c.fig.shards[i].due.first(); ok && it.order <= uint64(now) {
+	for i := range c.stats.Shards {
+		if it, ok, _ := c.stats.Shards[i].DueIndex.First(); ok && it.Order <= uint64(now) {
 			heads = append(heads, head{it, cluster.Shard(i)})
 		}
 	}
@@ -106,16 +96,16 @@ func (e *Engine) dueIndexed(c *content, now int64, max int) (keys []storage.DueK
 		return nil, 0
 	}
 	heap.Init(&heads)
-	overdue = now - int64(heads[0].order)
+	overdue = now - int64(heads[0].Order)
 	e.overdue.Store(overdue)
 	for len(heads) > 0 && len(keys) < max {
 		h := heap.Pop(&heads).(head)
-		c.fig.shards[h.shard].due.each(func(it item) bool {
-			if it.order > uint64(now) || len(keys) == max {
+		c.stats.Shards[h.shard].DueIndex.Each(func(it stats.Item) bool {
+			if it.Order > uint64(now) || len(keys) == max {
 				return false
 			}
 			keys = append(keys, storage.DueKey{
-				Slot: layout.SlotOf([]byte(it.key)), Key: []byte(it.key[layout.SlotSize:]),
+				Slot: layout.SlotOf([]byte(it.Key)), Key: []byte(it.Key[layout.SlotSize:]),
 			})
 			return true
 		})
@@ -125,7 +115,7 @@ func (e *Engine) dueIndexed(c *content, now int64, max int) (keys []storage.DueK
 
 // head is the lowest item of a shard's index.
 type head struct {
-	item
+	stats.Item
 	shard cluster.Shard
 }
 
@@ -133,7 +123,7 @@ type head struct {
 type headHeap []head
 
 func (h headHeap) Len() int           { return len(h) }
-func (h headHeap) Less(i, j int) bool { return h[i].less(h[j].item) }
+func (h headHeap) Less(i, j int) bool { return h[i].Less(h[j].Item) }
 func (h headHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
 func (h *headHeap) Push(x any)        { *h = append(*h, x.(head)) }
 func (h *headHeap) Pop() any {
@@ -154,7 +144,7 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 		if err != nil {
 			return err
 		}
-		err = c.fillGraves()
+		err = c.fillTombstoneIndexes()
 		c.release()
 		if err != nil {
 			return fmt.Errorf("purge: %w", err)
@@ -183,7 +173,7 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 	b := c.begin()
 	defer b.discard()
 	for _, it := range graves {
-		key := []byte(it.key)
+		key := []byte(it.Key)
 		if !b.fits(1, c.cost(key, nil), 0) {
 			break
 		}
@@ -191,12 +181,12 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if st.Kind != layout.KindTombstone || uint64(st.LSN) != it.order {
-			return false, diskerr.Damaged("the index has a tombstone of LSN %d that is not there", it.order)
+		if st.Kind != layout.KindTombstone || uint64(st.LSN) != it.Order {
+			return false, diskerr.Damaged("the index has a tombstone of LSN %d that is not there", it.Order)
 		}
 		s := layout.SlotOf(key).Shard()
-		if lsn := cluster.LSN(it.order); lsn > c.fig.shards[s].horizon {
-			b.d.shard(s).horizon = &lsn // the items come in the order of their LSNs
+		if lsn := cluster.LSN(it.Order); lsn > c.stats.Shards[s].Horizon {
+			b.d.Shard(s).Horizon = &lsn // the items come in the order of their LSNs
 			b.horizons = true
 		}
 		if err := b.remove(key, st); err != nil {
@@ -209,30 +199,30 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 // oldest returns the tombstones that the next step drops, in the order of their LSNs. These are the
 // oldest ones, until only keep bytes are left, and all that lie at or below the horizon of their
 // shard.
-func (c *content) oldest(limit cluster.LSN, keep int64) (out []item) {
+func (c *content) oldest(limit cluster.LSN, keep int64) (out []stats.Item) {
 	var heads headHeap
-	for i := range c.fig.shards {
-		it, ok, spent := c.fig.shards[i].graves.first()
+	for i := range c.stats.Shards {
+		it, ok, spent := c.stats.Shards[i].TombstoneIndex.First()
 		if spent { // it was used up since the indexes were filled: Purge comes again later
 			return nil
 		}
-		if ok && it.order <= uint64(limit) {
+		if ok && it.Order <= uint64(limit) {
 			heads = append(heads, head{it, cluster.Shard(i)})
 		}
 	}
 	heap.Init(&heads)
-	left := c.fig.tombBytes() - keep
+	left := c.stats.TombstoneBytes() - keep
 	for len(heads) > 0 && len(out) < purgeStep {
 		h := heads[0]
-		needless := cluster.LSN(h.order) <= c.fig.shards[h.shard].horizon
+		needless := cluster.LSN(h.Order) <= c.stats.Shards[h.shard].Horizon
 		if left <= 0 && !needless {
 			heap.Pop(&heads)
 			continue
 		}
-		out = append(out, h.item)
-		left -= int64(layout.RecordSize(layout.FlagTombstone, len(h.key), 0))
-		if next, ok := c.fig.shards[h.shard].graves.after(h.item); ok && next.order <= uint64(limit) {
-			heads[0].item = next
+		out = append(out, h.Item)
+		left -= int64(layout.RecordSize(layout.FlagTombstone, len(h.Key), 0))
+		if next, ok := c.stats.Shards[h.shard].TombstoneIndex.After(h.Item); ok && next.Order <= uint64(limit) {
+			heads[0].Item = next
 			heap.Fix(&heads, 0)
 		} else {
 			heap.Pop(&heads)

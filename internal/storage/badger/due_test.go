@@ -86,7 +86,7 @@ func TestDueWhileTheCommitterIsBusy(t *testing.T) {
 	c := e.cur.Load()
 	c.mu.Lock()
 	shard := cluster.KeySlot([]byte("{tag}")).Shard()
-	c.fig.shards[shard].due.forget()
+	c.stats.Shards[shard].DueIndex.Forget()
 	c.mu.Unlock()
 	busy, done := make(chan struct{}), make(chan error)
 	go func() {

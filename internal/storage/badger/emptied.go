@@ -66,14 +66,14 @@ func (c *content) iterate(
 // empty adds a change that empties its shard. The batch must have no other change of that shard.
 func (b *batch) empty(ch *layout.Change) error {
 	c, s := b.c, layout.SlotOf(ch.Key).Shard()
-	sh, sd := &c.fig.shards[s], b.d.shard(s)
-	generation := sh.generation + 1
-	sd.emptied, sd.horizon, sd.generation = true, &ch.LSN, &generation
+	sh, sd := &c.stats.Shards[s], b.d.Shard(s)
+	generation := sh.Generation + 1
+	sd.Emptied, sd.Horizon, sd.Generation = true, &ch.LSN, &generation
 	b.horizons = true
-	if sh.entries+sh.tombs > 0 {
+	if sh.Entries+sh.Tombstones > 0 {
 		b.changeLeftovers()[s] = c.seq
 		c.cache.InvalidateAll(c.seq + 1)
-		c.dead.Add(sh.live)
+		c.dead.Add(sh.Live)
 		c.touched = nil // a value that was read for its renewal must be looked up again
 	}
 	if ch.Meta&layout.FlagTombstone != 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // Engine keeps its entries in a directory. Its methods are safe for concurrent use, by the rules of
@@ -60,8 +61,8 @@ type Engine struct {
 	// Only the committer uses the following fields.
 
 	glance glance
-	taken  int    // entries in the last run
-	delta  *delta // empty between two runs, which share its memory
+	taken  int          // entries in the last run
+	delta  *stats.Delta // empty between two runs, which share its memory
 }
 
 var _ storage.Durable = (*Engine)(nil)
@@ -143,7 +144,7 @@ func (e *Engine) Held() int64 {
 	pending := e.queue.Pending()
 	c := e.cur.Load()
 	c.mu.RLock()
-	live := c.fig.live()
+	live := c.stats.Live()
 	c.mu.RUnlock()
 	return live + pending
 }
@@ -268,7 +269,7 @@ func (e *Engine) Changed() storage.ShardLSNs {
 	c := e.cur.Load()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.fig.changed()
+	return c.stats.Changed()
 }
 
 // Horizons implements storage.Engine.
@@ -276,7 +277,7 @@ func (e *Engine) Horizons() storage.ShardLSNs {
 	c := e.cur.Load()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.fig.horizons()
+	return c.stats.Horizons()
 }
 
 // Stats implements storage.Engine. Bytes does not include what else is on the disk: older versions,
@@ -292,15 +293,15 @@ func (e *Engine) Stats() storage.Stats {
 		DiskFull:  e.space.full.Load(),
 	}
 	c.mu.RLock()
-	for i := range c.fig.shards {
-		sh := &c.fig.shards[i]
-		s.Entries += sh.entries - sh.hidden.count
-		s.Hidden += sh.hidden.count
-		s.Receipts += sh.hidden.receipts
-		s.Tombstones += sh.tombs
-		s.LiveBytes += sh.live - sh.hidden.bytes
-		s.Bytes += sh.live
-		s.MarkBytes += sh.tombBytes
+	for i := range c.stats.Shards {
+		sh := &c.stats.Shards[i]
+		s.Entries += sh.Entries - sh.Hidden.Count
+		s.Hidden += sh.Hidden.Count
+		s.Receipts += sh.Hidden.Receipts
+		s.Tombstones += sh.Tombstones
+		s.LiveBytes += sh.Live - sh.Hidden.Bytes
+		s.Bytes += sh.Live
+		s.MarkBytes += sh.TombstoneBytes
 	}
 	c.mu.RUnlock()
 	s.Bytes += e.staged.Load() + e.queue.Pending()

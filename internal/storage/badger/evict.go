@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 const (
@@ -22,57 +23,6 @@ const (
 )
 
 var _ storage.Evicter = (*Engine)(nil)
-
-// cached are the figures of a shard's evictable entries, or a change in them.
-type cached struct {
-	count, bytes int64
-	expiring     int64
-	slots        *[cluster.SlotsPerShard]int64 // bytes in each slot; nil: there never was an entry
-}
-
-// note notes that an entry has come (n is 1) or gone (n is -1).
-func (c *cached) note(key []byte, s layout.State, n int64) {
-	if !s.Evictable {
-		return
-	}
-	if c.slots == nil {
-		c.slots = new([cluster.SlotsPerShard]int64)
-	}
-	c.slots[layout.SlotOf(key)%cluster.SlotsPerShard] += n * int64(s.Size)
-	c.count += n
-	c.bytes += n * int64(s.Size)
-	if s.ExpiresAt != 0 {
-		c.expiring += n
-	}
-}
-
-func (c *cached) add(d *cached) {
-	if d.slots == nil {
-		return
-	}
-	if c.slots == nil {
-		c.slots = new([cluster.SlotsPerShard]int64)
-	}
-	for i, n := range d.slots {
-		c.slots[i] += n
-	}
-	c.count, c.bytes, c.expiring = c.count+d.count, c.bytes+d.bytes, c.expiring+d.expiring
-}
-
-// dueItem returns the item of an entry in the index of expiries. The key of an evictable entry
-// lacks SlotBit there, so that the mark takes no memory.
-func dueItem(key []byte, s layout.State) item {
-	if s.Evictable {
-		key = append(make([]byte, 0, keptKey), key...)
-		key[0] &^= layout.SlotBit >> 8
-	}
-	return item{uint64(s.ExpiresAt), string(key)}
-}
-
-// evictable is for an item that dueItem has made.
-func (a item) evictable() bool { return a.key[0]&(layout.SlotBit>>8) == 0 }
-
-func (a item) slot() cluster.Slot { return layout.SlotOf([]byte(a.key[:layout.SlotSize])) }
 
 // Budget implements storage.Evicter.
 func (e *Engine) Budget() *storage.Budget { return e.budget }
@@ -87,12 +37,12 @@ func (e *Engine) Usage() storage.Usage {
 func (c *content) usage() (u storage.Usage, count int64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for i := range c.fig.shards {
-		sh := &c.fig.shards[i]
-		count += sh.cached.count
-		u.Evictable += sh.cached.bytes
-		u.Tombstones += sh.tombBytes
-		u.Kept += sh.live - sh.cached.bytes - sh.tombBytes
+	for i := range c.stats.Shards {
+		sh := &c.stats.Shards[i]
+		count += sh.Evictable.Count
+		u.Evictable += sh.Evictable.Bytes
+		u.Tombstones += sh.TombstoneBytes
+		u.Kept += sh.Live - sh.Evictable.Bytes - sh.TombstoneBytes
 	}
 	return u, count
 }
@@ -103,19 +53,11 @@ func (e *Engine) CouldFit(slots *storage.SlotMask, size int) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	need := int64(size)
-	for i := range c.fig.shards {
-		sh := &c.fig.shards[i]
-		need += sh.live - sh.tombBytes - sh.cached.bytesIn(slots[i])
+	for i := range c.stats.Shards {
+		sh := &c.stats.Shards[i]
+		need += sh.Live - sh.TombstoneBytes - sh.Evictable.BytesIn(slots[i])
 	}
 	return need <= e.o.MaxBytes
-}
-
-// bytesIn returns the size of the evictable entries in the slots whose bits are set.
-func (c *cached) bytesIn(slots uint64) (sum int64) {
-	for i := 0; c.slots != nil && i < len(c.slots); i++ {
-		sum += c.slots[i] * int64(slots>>i&1)
-	}
-	return sum
 }
 
 // noteBase tells the budget of evictable entries in a base that was loaded or installed.
@@ -180,31 +122,31 @@ func (e *Engine) Victims(slots *storage.SlotMask, want int64) (out []storage.Vic
 
 // expiringFirst returns the keys of up to n evictable entries of the slots, by their expiry.
 func (c *content) expiringFirst(slots *storage.SlotMask, n int) (keys [][]byte) {
-	var best []item
+	var best []stats.Item
 	bound := ^uint64(0)
 	trim := func() {
-		slices.SortFunc(best, func(a, b item) int { return cmp.Compare(a.order, b.order) })
+		slices.SortFunc(best, func(a, b stats.Item) int { return cmp.Compare(a.Order, b.Order) })
 		if len(best) >= n {
-			best, bound = best[:n], best[n-1].order
+			best, bound = best[:n], best[n-1].Order
 		}
 	}
 	for i := range cluster.NumShards {
 		c.mu.RLock()
-		if sh := &c.fig.shards[i]; sh.cached.expiring > 0 && slots[i] != 0 {
-			sh.due.each(func(it item) bool {
-				if it.order < bound && it.evictable() && slots.Has(it.slot()) {
+		if sh := &c.stats.Shards[i]; sh.Evictable.Expiring > 0 && slots[i] != 0 {
+			sh.DueIndex.Each(func(it stats.Item) bool {
+				if it.Order < bound && it.Evictable() && slots.Has(it.Slot()) {
 					if best = append(best, it); len(best) == 2*n {
 						trim()
 					}
 				}
-				return it.order < bound
+				return it.Order < bound
 			})
 		}
 		c.mu.RUnlock()
 	}
 	trim()
 	for _, it := range best {
-		keys = append(keys, layout.Key(nil, it.slot(), []byte(it.key[layout.SlotSize:])))
+		keys = append(keys, layout.Key(nil, it.Slot(), []byte(it.Key[layout.SlotSize:])))
 	}
 	return keys
 }
@@ -314,7 +256,7 @@ func (c *content) nextCached(slots *storage.SlotMask, from cluster.Slot) (skip, 
 	const few = 16
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	sizes := c.fig.shards[from.Shard()].cached.slots
+	sizes := c.stats.Shards[from.Shard()].Evictable.Slots
 	for i := range cluster.SlotsPerShard - from%cluster.SlotsPerShard {
 		slot := from + i
 		switch {
@@ -322,7 +264,7 @@ func (c *content) nextCached(slots *storage.SlotMask, from cluster.Slot) (skip, 
 			run = i + 1 - skip
 		case run == 0:
 			skip++
-		case !slots.Has(slot) || c.fig.counts[slot] > few:
+		case !slots.Has(slot) || c.stats.Counts[slot] > few:
 			return skip, run
 		}
 	}

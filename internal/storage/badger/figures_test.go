@@ -61,15 +61,15 @@ func recounted(t *testing.T, e *Engine) {
 	c := e.cur.Load()
 	f, err := c.recount(c.readSeq.Load())
 	check(t, err)
-	for i := range f.shards {
-		has, there := &c.fig.shards[i], &f.shards[i]
-		if a, b := has.cached, there.cached; a.count != b.count || a.bytes != b.bytes ||
-			a.expiring != b.expiring || b.slots != nil && *a.slots != *b.slots {
+	for i := range f.Shards {
+		has, there := &c.stats.Shards[i], &f.Shards[i]
+		if a, b := has.Evictable, there.Evictable; a.Count != b.Count || a.Bytes != b.Bytes ||
+			a.Expiring != b.Expiring || b.Slots != nil && *a.Slots != *b.Slots {
 			t.Errorf("shard %d: evictable entries are %+v, want %+v", i, a, b)
 		}
-		if has.entries != there.entries || has.tombs != there.tombs || has.live != there.live || has.tombBytes != there.tombBytes {
+		if has.Entries != there.Entries || has.Tombstones != there.Tombstones || has.Live != there.Live || has.TombstoneBytes != there.TombstoneBytes {
 			t.Errorf("shard %d: %d entries, %d tombstones, of %d and %d bytes; there are %d and %d, of %d and %d", i,
-				has.entries, has.tombs, has.live, has.tombBytes, there.entries, there.tombs, there.live, there.tombBytes)
+				has.Entries, has.Tombstones, has.Live, has.TombstoneBytes, there.Entries, there.Tombstones, there.Live, there.TombstoneBytes)
 		}
 	}
 }

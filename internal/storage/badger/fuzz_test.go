@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // What comes from a disk may be anything. It is a typed error, allocates no more than a small
@@ -123,19 +124,19 @@ type kept struct {
 var horizonsCodec = codec[[cluster.NumShards]kept]{
 	fault: storage.ErrDamaged,
 	decode: func(b []byte) (out [cluster.NumShards]kept, err error) {
-		var fig figures
-		err = fig.decodeHorizons(b)
+		var fig stats.Store
+		err = fig.DecodeHorizons(b)
 		for i := range out {
-			out[i] = kept{fig.shards[i].horizon, fig.shards[i].generation}
+			out[i] = kept{fig.Shards[i].Horizon, fig.Shards[i].Generation}
 		}
 		return out, err
 	},
 	encode: func(v [cluster.NumShards]kept) []byte {
-		var fig figures
+		var fig stats.Store
 		for i := range v {
-			fig.shards[i].horizon, fig.shards[i].generation = v[i].horizon, v[i].generation
+			fig.Shards[i].Horizon, fig.Shards[i].Generation = v[i].horizon, v[i].generation
 		}
-		return fig.appendHorizons(nil, newDelta())
+		return fig.AppendHorizons(nil, stats.NewDelta())
 	},
 	samples: [][cluster.NumShards]kept{{}, {0: {1, 2}, 7: {1 << 40, 3}, 255: {math.MaxUint64, math.MaxUint64}}},
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // A deleted key stays in the tables for a while: first as a tombstone, for replicas, and then as
@@ -132,23 +133,23 @@ func (g *slotGaps) bornSince(births int) (keys []string, known bool) {
 
 // live tells the watched slots which keys a delta has brought to life. The caller holds the
 // content's lock.
-func (c *content) live(d *delta) {
+func (c *content) live(d *stats.Delta) {
 	if len(c.gaps) == 0 {
 		return
 	}
 	index := c.gaps[indexSlot]
-	if !d.tells { // the delta began before a slot was watched, and has collected no keys
-		if index != nil && len(d.counts) > 0 {
+	if !d.CollectsBorn { // the delta began before a slot was watched, and has collected no keys
+		if index != nil && len(d.Counts) > 0 {
 			index.bornUnseen()
 		}
-		for slot := range d.counts {
+		for slot := range d.Counts {
 			if g := c.gaps[slot]; g != nil {
 				g.bornUnseen()
 			}
 		}
 		return
 	}
-	for _, key := range d.born {
+	for _, key := range d.Born {
 		if g := c.gaps[layout.SlotOf([]byte(key))]; g != nil {
 			g.born(key)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -322,8 +323,8 @@ func TestWriteFromBeforeTheWatchEndsAllGaps(t *testing.T) {
 	if early.note("a", "m"); c.gaps[gapSlot].list.end([]byte("b")) == nil {
 		t.Fatal("no gap was noted")
 	}
-	d := newDelta()
-	d.counts[gapSlot]++
+	d := stats.NewDelta()
+	d.Counts[gapSlot]++
 	c.live(d)
 	if late.note("n", "z"); len(c.gaps[gapSlot].list) > 0 {
 		t.Errorf("the gaps %v may hide a key", c.gaps[gapSlot].list)

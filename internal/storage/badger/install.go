@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // Install implements storage.Staging. It checks everything before it decides anything.
@@ -93,10 +94,10 @@ func (s *staging) fits(lsn cluster.LSN) error {
 			return fmt.Errorf("%w: shard %d is at %d, not at %d",
 				storage.ErrIncomplete, i, sh.LSN, lsn)
 		}
-		base := &cur.fig.shards[i]
-		if !sh.Full && (cur != s.on || base.changed > sh.Base || base.generation != sh.Generation) {
+		base := &cur.stats.Shards[i]
+		if !sh.Full && (cur != s.on || base.Changed > sh.Base || base.Generation != sh.Generation) {
 			return fmt.Errorf("%w: shard %d of the base has changed since (at %d; staged on %d)",
-				storage.ErrIncomplete, i, base.changed, sh.Base)
+				storage.ErrIncomplete, i, base.Changed, sh.Base)
 		}
 	}
 	return nil
@@ -104,10 +105,10 @@ func (s *staging) fits(lsn cluster.LSN) error {
 
 // figures returns the LSN of the shard's last change and its horizon, as they are after the
 // install.
-func (sh *stagedShard) figures(base *shardFigures) (changed, horizon cluster.LSN) {
+func (sh *stagedShard) figures(base *stats.Shard) (changed, horizon cluster.LSN) {
 	changed, horizon = sh.High, sh.Horizon
 	if !sh.Full {
-		changed, horizon = max(changed, base.changed), max(horizon, base.horizon)
+		changed, horizon = max(changed, base.Changed), max(horizon, base.Horizon)
 	}
 	// The last change may have been a deletion whose tombstone is gone.
 	return max(changed, min(horizon, sh.LSN)), horizon
@@ -130,9 +131,9 @@ func (s *staging) installFresh(lsn cluster.LSN) error {
 	c.staged = false
 	generation := uint64(1)
 	for i := range s.shards {
-		sd := s.b.d.shard(cluster.Shard(i))
+		sd := s.b.d.Shard(cluster.Shard(i))
 		changed, horizon := s.shards[i].figures(nil)
-		sd.changed, sd.horizon, sd.generation = &changed, &horizon, &generation
+		sd.Changed, sd.Horizon, sd.Generation = &changed, &horizon, &generation
 	}
 	h := s.at.History
 	s.b.history, s.b.horizons = &h, true
@@ -239,7 +240,7 @@ func (s *staging) writePlan(lsn cluster.LSN) (*marker, *plan, error) {
 		sh := &s.shards[i]
 		ps := &p.shards[i]
 		ps.full, ps.logFrom, ps.segs = sh.Full, sh.logFrom, sh.segs
-		ps.changed, ps.horizon = sh.figures(&s.on.fig.shards[i])
+		ps.changed, ps.horizon = sh.figures(&s.on.stats.Shards[i])
 	}
 	b, err := p.encode()
 	if err != nil {
@@ -336,10 +337,10 @@ func (b *batch) copy(data []byte, counts func(*record.Record) bool) error {
 func (b *batch) conclude(p *plan) error {
 	c := b.c
 	for i := range p.shards {
-		sd := b.d.shard(cluster.Shard(i))
+		sd := b.d.Shard(cluster.Shard(i))
 		sh := p.shards[i]
-		generation := c.fig.shards[i].generation + 1
-		sd.changed, sd.horizon, sd.generation = &sh.changed, &sh.horizon, &generation
+		generation := c.stats.Shards[i].Generation + 1
+		sd.Changed, sd.Horizon, sd.Generation = &sh.changed, &sh.horizon, &generation
 	}
 	b.history, b.horizons = &p.history, true
 	b.count++
@@ -399,12 +400,12 @@ func (c *content) rollForward(from *spool, m marker) error {
 		if err != nil {
 			return err
 		}
-		for i := range f.shards {
-			got, was := &f.shards[i], &c.fig.shards[i]
-			got.changed, got.horizon, got.generation = was.changed, was.horizon, was.generation
+		for i := range f.Shards {
+			got, was := &f.Shards[i], &c.stats.Shards[i]
+			got.Changed, got.Horizon, got.Generation = was.Changed, was.Horizon, was.Generation
 		}
-		c.fig = *f
-		b.d = newDelta()
+		c.stats = *f
+		b.d = stats.NewDelta()
 		return b.conclude(p)
 	})
 }

@@ -163,7 +163,7 @@ func (e *Engine) checkIndex(c *content) (sound bool, err error) {
 	var lacks [cluster.NumShards]int64
 	c.mu.RLock()
 	for s := range lacks {
-		lacks[s] = c.fig.shards[s].visible()
+		lacks[s] = c.stats.Shards[s].Visible()
 	}
 	txn := c.read(c.readSeq.Load())
 	c.mu.RUnlock()
@@ -186,15 +186,12 @@ func (e *Engine) checkIndex(c *content) (sound bool, err error) {
 	return true, nil
 }
 
-// visible returns how many entries users see in the shard.
-func (sh *shardFigures) visible() int64 { return sh.entries - sh.hidden.count }
-
 // visible returns how many entries users see.
 func (c *content) visible() (n int64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	for s := range c.fig.shards {
-		n += c.fig.shards[s].visible()
+	for s := range c.stats.Shards {
+		n += c.stats.Shards[s].Visible()
 	}
 	return n
 }

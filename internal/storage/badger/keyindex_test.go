@@ -248,7 +248,7 @@ func TestIndexOfQueuesHasGaps(t *testing.T) {
 	check(t, e.do(func(c *content) error { // a run that began before the index was watched
 		b := c.begin()
 		defer b.discard()
-		b.d.tells = false
+		b.d.CollectsBorn = false
 		key := []byte(name(1) + "0007")
 		ch := layout.NewChange(c.base.LSN, &record.Record{Slot: cluster.KeySlot(key), Key: key})
 		check(t, b.put(&ch, false))

@@ -52,7 +52,7 @@ func (r *round) readShard(c *content, s cluster.Shard) (err error) {
 	defer c.pins.end(c.pins.begin())
 	first := cluster.Slot(s) * cluster.SlotsPerShard
 	c.mu.RLock()
-	seq, counts := c.readSeq.Load(), [cluster.SlotsPerShard]int32(c.fig.counts[first:])
+	seq, counts := c.readSeq.Load(), [cluster.SlotsPerShard]int32(c.stats.Counts[first:])
 	c.mu.RUnlock()
 	if counts == [cluster.SlotsPerShard]int32{} {
 		return nil

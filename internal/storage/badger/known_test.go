@@ -45,9 +45,9 @@ func TestKnownInEngine(t *testing.T) {
 		f, err := c.recount(c.readSeq.Load())
 		check(t, err)
 		if s.Entries != entries || s.Tombstones != tombs || int64(e.Count(slot)) != entries ||
-			s.LiveBytes != f.live() {
+			s.LiveBytes != f.Live() {
 			t.Errorf("%s: %+v, count %d, and there are %d bytes; want %d entries and %d tombstones",
-				when, s, e.Count(slot), f.live(), entries, tombs)
+				when, s, e.Count(slot), f.Live(), entries, tombs)
 		}
 	}
 	expect("nothing written", layout.KindUnknown, 0, 0)

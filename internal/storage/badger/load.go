@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // loadWorkers is how many goroutines count the entries when a database is opened.
@@ -59,7 +60,7 @@ func (c *content) loadFacts(gaps bool) (base layout.RingEntry, err error) {
 	}); err != nil {
 		return base, diskerr.Damaged("history: %w", err)
 	}
-	if err := get(txn, layout.HorizonsKey, c.fig.decodeHorizons); err != nil {
+	if err := get(txn, layout.HorizonsKey, c.stats.DecodeHorizons); err != nil {
 		return base, err
 	}
 	if err := get(txn, layout.WatermarksKey, func(v []byte) (err error) {
@@ -139,8 +140,8 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, e
 			return last, diskerr.Damaged("run %d is missing", n)
 		}
 		for _, s := range r.Shards {
-			sh := &c.fig.shards[s.Shard]
-			sh.changed, sh.entries, sh.tombs = s.Changed, s.Entries, s.Tombstones
+			sh := &c.stats.Shards[s.Shard]
+			sh.Changed, sh.Entries, sh.Tombstones = s.Changed, s.Entries, s.Tombstones
 		}
 	}
 	c.run = last.Run
@@ -154,24 +155,24 @@ func (c *content) count() error {
 	if err != nil {
 		return err
 	}
-	for i := range f.shards {
-		got, want := &f.shards[i], &c.fig.shards[i]
-		if got.entries != want.entries || got.tombs != want.tombs {
+	for i := range f.Shards {
+		got, want := &f.Shards[i], &c.stats.Shards[i]
+		if got.Entries != want.Entries || got.Tombstones != want.Tombstones {
 			return diskerr.Damaged("shard %d has %d entries and %d tombstones, it should have %d and %d",
-				i, got.entries, got.tombs, want.entries, want.tombs)
+				i, got.Entries, got.Tombstones, want.Entries, want.Tombstones)
 		}
-		got.changed, got.horizon, got.generation = want.changed, want.horizon, want.generation
+		got.Changed, got.Horizon, got.Generation = want.Changed, want.Horizon, want.Generation
 	}
-	c.fig = *f
+	c.stats = *f
 	return nil
 }
 
 // recount counts everything that a reader at seq sees.
-func (c *content) recount(seq uint64) (*figures, error) {
+func (c *content) recount(seq uint64) (*stats.Store, error) {
 	if c.known != nil {
 		c.known.Clear()
 	}
-	f := new(figures)
+	f := new(stats.Store)
 	shards := make(chan cluster.Shard, cluster.NumShards)
 	for s := range cluster.NumShards {
 		shards <- cluster.Shard(s)
@@ -192,28 +193,28 @@ func (c *content) recount(seq uint64) (*figures, error) {
 	return f, errors.Join(errs[:]...)
 }
 
-func (c *content) recountShard(s cluster.Shard, seq uint64, f *figures) error {
-	sh := &f.shards[s]
+func (c *content) recountShard(s cluster.Shard, seq uint64, f *stats.Store) error {
+	sh := &f.Shards[s]
 	return c.eachState(s, seq, func(key []byte, st layout.State) {
-		sh.live += int64(st.Size)
+		sh.Live += int64(st.Size)
 		if st.Kind == layout.KindTombstone {
-			sh.tombs++
-			sh.tombBytes += int64(st.Size)
-			sh.graves.add(item{uint64(st.LSN), string(key)})
+			sh.Tombstones++
+			sh.TombstoneBytes += int64(st.Size)
+			sh.TombstoneIndex.Add(stats.Item{uint64(st.LSN), string(key)})
 			return
 		}
-		sh.entries++
-		sh.cached.note(key, st, +1)
+		sh.Entries++
+		sh.Evictable.Note(key, st, +1)
 		if layout.IsHidden(key) {
-			sh.hidden.note(key, st, +1)
+			sh.Hidden.Note(key, st, +1)
 			return
 		}
 		if c.known != nil {
 			c.known.Fill(key, st)
 		}
-		f.counts[layout.SlotOf(key)]++
+		f.Counts[layout.SlotOf(key)]++
 		if st.ExpiresAt != 0 {
-			sh.due.add(dueItem(key, st))
+			sh.DueIndex.Add(stats.DueItem(key, st))
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
@@ -123,7 +124,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	}
 	e.setBase(c)
 	e.restart(c.base)
-	e.delta, e.writeBack.due = newDelta(), make(chan struct{}, 1)
+	e.delta, e.writeBack.due = stats.NewDelta(), make(chan struct{}, 1)
 	go e.committer()
 	if d.path != "" {
 		e.wg.Go(e.sweeper)
@@ -252,13 +253,13 @@ func (e *Engine) firstBase() (*content, error) {
 func (e *Engine) newContent(dir string) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
 		c.index.complete()
-		return c.format(newDelta())
+		return c.format(stats.NewDelta())
 	})
 }
 
 // openBuilt opens the database of a staging store. d is the delta between an empty database and
 // this one.
-func (e *Engine) openBuilt(dir string, d *delta) (*content, error) {
+func (e *Engine) openBuilt(dir string, d *stats.Delta) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
 		c.seq, c.staged, c.index.off = buildSeq, true, true
 		return c.format(d)

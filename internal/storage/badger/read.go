@@ -123,5 +123,5 @@ func (e *Engine) Count(slot cluster.Slot) int {
 	c := e.cur.Load()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return int(c.fig.counts[slot])
+	return int(c.stats.Counts[slot])
 }

@@ -12,63 +12,17 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
-
-// hidden holds the figures of a shard's hidden entries, or a change of them.
-type hidden struct {
-	count, bytes int64
-	signs        int64                   // how many of them are notes and marks
-	receipts     int64                   // and how many are receipts
-	periods      map[cluster.Slot]period // of the slots that may have receipts
-}
-
-// period contains the times of all receipts of a slot. Only DropReceipts narrows it.
-type period struct{ first, last int64 }
-
-// note counts what a hidden key has come to hold (n is 1), or no longer holds (n is -1).
-func (h *hidden) note(key []byte, st layout.State, n int64) {
-	if st.Kind != layout.KindEntry {
-		return
-	}
-	if record.IsSign(layout.SlotOf(key), key[layout.SlotSize:]) {
-		h.signs += n
-	}
-	h.count += n
-	h.bytes += n * int64(st.Size)
-	if at, ok := record.ReceiptTime(key[layout.SlotSize:]); ok {
-		if h.receipts += n; n > 0 {
-			h.widen(layout.SlotOf(key), period{at, at})
-		}
-	}
-}
-
-func (h *hidden) add(change *hidden) {
-	h.count += change.count
-	h.signs += change.signs
-	h.receipts += change.receipts
-	h.bytes += change.bytes
-	for slot, p := range change.periods {
-		h.widen(slot, p)
-	}
-}
-
-func (h *hidden) widen(slot cluster.Slot, p period) {
-	if old, ok := h.periods[slot]; ok {
-		p = period{min(p.first, old.first), max(p.last, old.last)}
-	} else if h.periods == nil {
-		h.periods = map[cluster.Slot]period{}
-	}
-	h.periods[slot] = p
-}
 
 // DueReceipts implements storage.Receipts.
 func (e *Engine) DueReceipts(now int64) (due []storage.DueSlot) {
 	c := e.cur.Load()
 	c.mu.RLock()
-	for i := range c.fig.shards {
-		for slot, p := range c.fig.shards[i].hidden.periods {
-			if p.first <= now {
-				due = append(due, storage.DueSlot{Slot: slot, Cutoff: min(now, p.last)})
+	for i := range c.stats.Shards {
+		for slot, p := range c.stats.Shards[i].Hidden.Periods {
+			if p.First <= now {
+				due = append(due, storage.DueSlot{Slot: slot, Cutoff: min(now, p.Last)})
 			}
 		}
 	}
@@ -95,12 +49,12 @@ func (c *content) receipts(
 	pin := c.pins.begin()
 	defer c.pins.end(pin)
 	c.mu.RLock()
-	p, ok := c.fig.shards[slot.Shard()].hidden.periods[slot]
+	p, ok := c.stats.Shards[slot.Shard()].Hidden.Periods[slot]
 	c.mu.RUnlock()
 	if next = noReceipt; !ok {
 		return nil, next, nil
 	}
-	from := layout.Key(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.first)))
+	from := layout.Key(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.First)))
 	err = c.eachUntil(slot.Shard(), from, c.readSeq.Load(), func(key []byte, st layout.State) bool {
 		at, receipt := record.ReceiptTime(key[layout.SlotSize:])
 		switch {
@@ -190,11 +144,11 @@ func (c *content) narrow(firsts map[cluster.Slot]int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for slot, first := range firsts {
-		periods := c.fig.shards[slot.Shard()].hidden.periods
+		periods := c.stats.Shards[slot.Shard()].Hidden.Periods
 		if first == noReceipt {
 			delete(periods, slot)
 		} else {
-			periods[slot] = period{first, periods[slot].last}
+			periods[slot] = stats.Period{first, periods[slot].Last}
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // When an index has run empty, a pass over its shard fills it again. That may take as long as a
@@ -16,25 +17,6 @@ import (
 // items. So a shard from which everything is removed takes no more than indexShare passes.
 const indexShare = 16
 
-// filling is a pass over a shard that is under way.
-type filling struct {
-	due, graves []indexOp // committed since the pass began; protected by the content's lock
-	void        bool      // there was too much to note
-}
-
-// maxNoted is how many changes a pass notes. If there are more, the pass is in vain.
-const maxNoted = 1 << 18
-
-// note notes what was committed.
-func (f *filling) note(sd *shardDelta) {
-	f.void = f.void || sd.lazy || len(f.due)+len(f.graves) > maxNoted
-	if f.void {
-		f.due, f.graves = nil, nil
-		return
-	}
-	f.due, f.graves = append(f.due, sd.due...), append(f.graves, sd.graves...)
-}
-
 // refill makes a pass over a shard and fills its indexes. The pass begins after the key from, or at
 // the first key if from is nil.
 //
@@ -44,28 +26,28 @@ func (f *filling) note(sd *shardDelta) {
 func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st layout.State) bool) (at []byte, err error) {
 	p := c.pins.begin()
 	defer c.pins.end(p)
-	f := &filling{}
+	f := &stats.Refill{}
 	c.mu.Lock()
-	sh := &c.fig.shards[s]
-	sh.filling = f
-	seq, limit := c.readSeq.Load(), max(indexLimit, int(sh.entries+sh.tombs)/indexShare)
+	sh := &c.stats.Shards[s]
+	sh.Refill = f
+	seq, limit := c.readSeq.Load(), max(stats.IndexLimit, int(sh.Entries+sh.Tombstones)/indexShare)
 	c.mu.Unlock()
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if sh.filling == f {
-			sh.filling = nil
+		if sh.Refill == f {
+			sh.Refill = nil
 		}
 	}()
-	due, graves := index{limit: limit}, index{limit: limit}
+	due, graves := stats.Index{Limit: limit}, stats.Index{Limit: limit}
 	err = c.eachUntil(s, from, seq, func(key []byte, st layout.State) bool {
 		c.visited.Add(1)
 		switch {
 		case from != nil && bytes.Equal(key, from):
 		case st.Kind == layout.KindTombstone:
-			graves.add(item{uint64(st.LSN), string(key)})
+			graves.Add(stats.Item{Order: uint64(st.LSN), Key: string(key)})
 		case st.ExpiresAt != 0:
-			due.add(dueItem(key, st))
+			due.Add(stats.DueItem(key, st))
 			if each != nil && !each(key, st) {
 				at = bytes.Clone(key)
 				return false
@@ -78,23 +60,23 @@ func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if sh.filling != f || f.void {
+	if sh.Refill != f || f.Void {
 		return nil, errOvertaken
 	}
-	due.apply(f.due)
-	graves.apply(f.graves)
-	sh.due, sh.graves = due, graves
+	due.Apply(f.DueOps)
+	graves.Apply(f.TombstoneOps)
+	sh.DueIndex, sh.TombstoneIndex = due, graves
 	return nil, nil
 }
 
 // errOvertaken says that too much was written during a pass. Another pass follows soon.
 var errOvertaken = errors.New("too much was written meanwhile")
 
-// fillGraves fills the indexes in which Purge looks for the oldest tombstones.
-func (c *content) fillGraves() error {
-	for i := range c.fig.shards {
+// fillTombstoneIndexes fills the indexes in which Purge looks for the oldest tombstones.
+func (c *content) fillTombstoneIndexes() error {
+	for i := range c.stats.Shards {
 		c.mu.RLock()
-		_, _, spent := c.fig.shards[i].graves.first()
+		_, _, spent := c.stats.Shards[i].TombstoneIndex.First()
 		c.mu.RUnlock()
 		if !spent {
 			continue

@@ -113,9 +113,9 @@ func (c *content) dropSlots(slots cluster.SlotSet) error {
 	defer func() { b.discard() }()
 	b.horizons = true
 	for s := range slots.Shards() {
-		generation := c.fig.shards[s].generation + 1
-		sd := b.d.shard(s)
-		sd.changed, sd.horizon, sd.generation = &lsn, &lsn, &generation
+		generation := c.stats.Shards[s].Generation + 1
+		sd := b.d.Shard(s)
+		sd.Changed, sd.Horizon, sd.Generation = &lsn, &lsn, &generation
 	}
 	if err := b.commitBase(lsn); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // After a loss of power, the disk may have the log of a memtable without the value log that it
@@ -45,15 +46,15 @@ func (c *content) salvage(l *loss) error {
 		return err
 	}
 	lsn := l.base.LSN
-	for i := range f.shards {
-		sh := &f.shards[i]
-		sh.changed, sh.horizon, sh.generation = lsn, lsn, c.fig.shards[i].generation+1
+	for i := range f.Shards {
+		sh := &f.Shards[i]
+		sh.Changed, sh.Horizon, sh.Generation = lsn, lsn, c.stats.Shards[i].Generation+1
 	}
-	c.fig = *f
-	b.d = newDelta()
-	for i := range f.shards { // write all figures, as if all shards had changed
-		sd := b.d.shard(cluster.Shard(i))
-		sd.changed, sd.horizon, sd.generation = &lsn, &lsn, &f.shards[i].generation
+	c.stats = *f
+	b.d = stats.NewDelta()
+	for i := range f.Shards { // write all figures, as if all shards had changed
+		sd := b.d.Shard(cluster.Shard(i))
+		sd.Changed, sd.Horizon, sd.Generation = &lsn, &lsn, &f.Shards[i].Generation
 	}
 	// The history keeps its group, so that the group's operator can promote what is left by force.
 	b.history, b.horizons = &cluster.History{Group: c.base.History.Group}, true

@@ -18,7 +18,7 @@ const signedFormat = 2
 func (e *Engine) Signs(shard cluster.Shard) (storage.Signs, error) {
 	c := e.cur.Load()
 	c.mu.RLock()
-	none := c.fig.shards[shard].hidden.signs == 0
+	none := c.stats.Shards[shard].Hidden.Markers == 0
 	c.mu.RUnlock()
 	if none && !e.closed.Load() {
 		return storage.Signs{}, nil
@@ -32,16 +32,16 @@ func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for i := range out {
-		sh := &c.fig.shards[i]
-		out[i] = sh.live - sh.hidden.bytes - sh.tombBytes
+		sh := &c.stats.Shards[i]
+		out[i] = sh.Live - sh.Hidden.Bytes - sh.TombstoneBytes
 	}
 	return out
 }
 
 // bringsSigns reports whether the batch empties a shard, or changes one that has a sign then.
 func (b *batch) bringsSigns() bool {
-	for _, s := range b.d.used {
-		if sd := b.d.shards[s]; sd.emptied || b.c.fig.shards[s].hidden.signs+sd.hidden.signs > 0 {
+	for _, s := range b.d.Used {
+		if sd := b.d.Shards[s]; sd.Emptied || b.c.stats.Shards[s].Hidden.Markers+sd.Hidden.Markers > 0 {
 			return true
 		}
 	}
@@ -69,7 +69,7 @@ func (b *batch) dropPartedNotes(p *plan) error {
 	base := b.c.base
 	common := min(p.lsn, base.LSN, p.history.Common(base.History, math.MaxUint64, base.LSN))
 	for i := range p.shards {
-		if p.shards[i].full || b.c.fig.shards[i].hidden.signs == 0 {
+		if p.shards[i].full || b.c.stats.Shards[i].Hidden.Markers == 0 {
 			continue
 		}
 		slot, name := record.NoteKey(cluster.Shard(i))

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
 // logRun is how many bytes of the log go into one segment of a spool.
@@ -74,7 +75,7 @@ func (s *staging) sealLog() (int, error) {
 func (s *staging) make() (err error) {
 	e := s.e
 	if e.dir.path == "" {
-		s.fresh, err = e.openBuilt("", newDelta())
+		s.fresh, err = e.openBuilt("", stats.NewDelta())
 		if err == nil {
 			s.b = s.fresh.begin()
 		}

@@ -124,7 +124,7 @@ func (s *staging) ground() error {
 	s.on.mu.RLock()
 	defer s.on.mu.RUnlock()
 	return s.at.Ground(base, func(i cluster.Shard) (cluster.LSN, uint64) {
-		return s.on.fig.shards[i].changed, s.on.fig.shards[i].generation
+		return s.on.stats.Shards[i].Changed, s.on.stats.Shards[i].Generation
 	})
 }
 

@@ -1,0 +1,54 @@
+package stats
+
+import (
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
+)
+
+// hidden holds the figures of a shard's hidden entries, or a change of them.
+type hidden struct {
+	Count, Bytes int64
+	Markers      int64                   // how many of them are notes and marks
+	Receipts     int64                   // and how many are receipts
+	Periods      map[cluster.Slot]Period // of the slots that may have receipts
+}
+
+// Period contains the times of all receipts of a slot. Only DropReceipts narrows it.
+type Period struct{ First, Last int64 }
+
+// Note counts what a hidden key has come to hold (n is 1), or no longer holds (n is -1).
+func (h *hidden) Note(key []byte, st layout.State, n int64) {
+	if st.Kind != layout.KindEntry {
+		return
+	}
+	if record.IsSign(layout.SlotOf(key), key[layout.SlotSize:]) {
+		h.Markers += n
+	}
+	h.Count += n
+	h.Bytes += n * int64(st.Size)
+	if at, ok := record.ReceiptTime(key[layout.SlotSize:]); ok {
+		if h.Receipts += n; n > 0 {
+			h.widen(layout.SlotOf(key), Period{at, at})
+		}
+	}
+}
+
+func (h *hidden) add(change *hidden) {
+	h.Count += change.Count
+	h.Markers += change.Markers
+	h.Receipts += change.Receipts
+	h.Bytes += change.Bytes
+	for slot, p := range change.Periods {
+		h.widen(slot, p)
+	}
+}
+
+func (h *hidden) widen(slot cluster.Slot, p Period) {
+	if old, ok := h.Periods[slot]; ok {
+		p = Period{min(p.First, old.First), max(p.Last, old.Last)}
+	} else if h.Periods == nil {
+		h.Periods = map[cluster.Slot]Period{}
+	}
+	h.Periods[slot] = p
+}
