@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/gaps"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/scancache"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
@@ -65,7 +66,7 @@ type content struct {
 	shown     []layout.Watermark  // the marks as readers see them; the slice is never changed
 	ending    bool                // no new captures are allowed
 	captures  map[*capture]uint64 // with the sequence number at which each of them reads
-	gaps      map[cluster.Slot]*slotGaps
+	gaps      map[cluster.Slot]*gaps.Slot
 	watches   atomic.Bool   // gaps is not empty
 	dead      atomic.Int64  // bytes of long values that were replaced or deleted
 	visited   atomic.Int64  // keys seen to fill indexes, and dead keys that scans have passed

@@ -2,13 +2,10 @@ package badger
 
 import (
 	"bytes"
-	"slices"
-	"sort"
-	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/gaps"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
@@ -29,107 +26,13 @@ const (
 	// watched.
 	gapKeys = 256
 	gapTime = time.Millisecond
-	// maxGaps is how many ranges are remembered for a slot, and gapSlots how many slots are
-	// watched. A scan can still note a range if gapBorn keys have come to life meanwhile.
-	maxGaps  = 64
+	// gapSlots is how many slots are watched.
 	gapSlots = 1024
-	gapBorn  = 1024
-	// maxIndexGaps is maxGaps for the key index, which has the queues of all slots.
+	// maxIndexGaps is MaxRanges for the key index, which has the queues of all slots.
 	maxIndexGaps = 4096
 	// gapIdle is the time after which a slot that nobody scans is no longer watched.
 	gapIdle = time.Minute
 )
-
-// gap is a range of keys (with their slot) without a live key. to itself is not in it.
-type gap struct{ from, to string }
-
-// gapList holds gaps in order. They neither overlap nor touch. Scans read a list without a lock, so
-// it is replaced, and never changed.
-type gapList []gap
-
-// slotGaps is what is known about a slot that is watched.
-type slotGaps struct {
-	scans atomic.Int32 // that are running; it rises only under the content's lock
-	used  atomic.Int64 // when the last one began, in Unix nanoseconds
-	limit int          // of the list's length; 0: maxGaps
-
-	// The content's lock protects the rest.
-	list   gapList
-	births int      // counts the keys that have come to life
-	recent []string // the last of those keys; they are kept only for running scans
-}
-
-// end returns the end of the gap that contains the key, or nil.
-func (l gapList) end(key []byte) []byte {
-	i := sort.Search(len(l), func(i int) bool { return l[i].to > string(key) })
-	if i == len(l) || l[i].from > string(key) {
-		return nil
-	}
-	return []byte(l[i].to)
-}
-
-// start returns the start of the gap that reaches up to the key, or nil.
-func (l gapList) start(key []byte) []byte {
-	i := sort.Search(len(l), func(i int) bool { return l[i].to >= string(key) })
-	if i == len(l) || l[i].from >= string(key) {
-		return nil
-	}
-	return []byte(l[i].from)
-}
-
-// add adds a gap, and joins it with those that it overlaps or touches.
-func (g *slotGaps) add(n gap) {
-	if len(g.list) == max(g.limit, maxGaps) {
-		g.list = nil
-	}
-	g.list = slices.DeleteFunc(slices.Clone(g.list), func(x gap) bool {
-		if x.to < n.from || n.to < x.from {
-			return false
-		}
-		n = gap{min(n.from, x.from), max(n.to, x.to)}
-		return true
-	})
-	i, _ := slices.BinarySearchFunc(g.list, n.from,
-		func(x gap, from string) int { return strings.Compare(x.from, from) })
-	g.list = slices.Insert(g.list, i, n)
-}
-
-// born notes that a key has come to life.
-func (g *slotGaps) born(key string) {
-	g.births++
-	if len(g.recent) == 2*gapBorn {
-		g.recent = slices.Delete(g.recent, 0, gapBorn)
-	}
-	if g.scans.Load() > 0 {
-		g.recent = append(g.recent, key)
-	} else {
-		g.recent = nil
-	}
-	i := sort.Search(len(g.list), func(i int) bool { return g.list[i].to > key })
-	if i == len(g.list) || g.list[i].from > key {
-		return
-	}
-	g.list = slices.Clone(g.list)
-	g.list[i].to = key // a later scan finds the rest again
-	if key == g.list[i].from {
-		g.list = slices.Delete(g.list, i, i+1)
-	}
-}
-
-// bornUnseen notes that keys have come to life, and that it is not known which.
-func (g *slotGaps) bornUnseen() {
-	g.births++
-	g.list, g.recent = nil, nil
-}
-
-// bornSince returns the keys that have come to life since g.births was births, if all are known.
-func (g *slotGaps) bornSince(births int) (keys []string, known bool) {
-	first := len(g.recent) - (g.births - births)
-	if first < 0 {
-		return nil, false
-	}
-	return g.recent[first:], true
-}
 
 // live tells the watched slots which keys a delta has brought to life. The caller holds the
 // content's lock.
@@ -140,21 +43,21 @@ func (c *content) live(d *stats.Delta) {
 	index := c.gaps[indexSlot]
 	if !d.CollectsBorn { // the delta began before a slot was watched, and has collected no keys
 		if index != nil && len(d.Counts) > 0 {
-			index.bornUnseen()
+			index.BornUnseen()
 		}
 		for slot := range d.Counts {
 			if g := c.gaps[slot]; g != nil {
-				g.bornUnseen()
+				g.BornUnseen()
 			}
 		}
 		return
 	}
 	for _, key := range d.Born {
 		if g := c.gaps[layout.SlotOf([]byte(key))]; g != nil {
-			g.born(key)
+			g.Born(key)
 		}
 		if index != nil {
-			index.born(string(rune(indexPrefix)) + key[layout.SlotSize:])
+			index.Born(string(rune(indexPrefix)) + key[layout.SlotSize:])
 		}
 	}
 }
@@ -167,13 +70,13 @@ func (c *content) watchSlot(slot cluster.Slot) {
 		return
 	}
 	if c.gaps == nil || len(c.gaps) == gapSlots {
-		c.gaps = map[cluster.Slot]*slotGaps{} // running scans keep theirs, which nobody else sees
+		c.gaps = map[cluster.Slot]*gaps.Slot{} // running scans keep theirs, which nobody else sees
 	}
-	g := &slotGaps{}
+	g := &gaps.Slot{}
 	if slot == indexSlot {
-		g.limit = maxIndexGaps
+		g.Limit = maxIndexGaps
 	}
-	g.used.Store(time.Now().UnixNano())
+	g.Used.Store(time.Now().UnixNano())
 	c.gaps[slot] = g
 	c.watches.Store(true)
 }
@@ -183,11 +86,11 @@ func (c *content) forgetGaps() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for slot, g := range c.gaps {
-		if g.scans.Load() > 0 {
+		if g.Scans.Load() > 0 {
 			continue
 		}
-		g.recent = nil
-		if time.Since(time.Unix(0, g.used.Load())) > gapIdle {
+		g.Recent = nil
+		if time.Since(time.Unix(0, g.Used.Load())) > gapIdle {
 			delete(c.gaps, slot)
 		}
 	}
@@ -200,9 +103,9 @@ type passing struct {
 	slot cluster.Slot
 	seq  uint64 // the scan reads at this sequence number
 
-	g      *slotGaps // nil: the slot is not watched
-	gaps   gapList   // g.list at seq
-	births int       // g.births at seq
+	g      *gaps.Slot // nil: the slot is not watched
+	gaps   gaps.List  // g.list at seq
+	births int        // g.births at seq
 
 	from  []byte    // where the present series of dead keys began; backwards, its upper end
 	since time.Time // when it began
@@ -216,8 +119,8 @@ func (c *content) pass(slot cluster.Slot, start []byte) *passing {
 	if c.watches.Load() {
 		c.mu.RLock()
 		if p.g = c.gaps[slot]; p.g != nil {
-			p.gaps, p.births = p.g.list, p.g.births
-			p.g.scans.Add(1)
+			p.gaps, p.births = p.g.List, p.g.Births
+			p.g.Scans.Add(1)
 		}
 		p.seq = c.readSeq.Load()
 		c.mu.RUnlock()
@@ -226,7 +129,7 @@ func (c *content) pass(slot cluster.Slot, start []byte) *passing {
 	}
 	p.since = time.Now()
 	if p.g != nil {
-		p.g.used.Store(p.since.UnixNano())
+		p.g.Used.Store(p.since.UnixNano())
 		p.from = bytes.Clone(start)
 	}
 	return p
@@ -256,7 +159,7 @@ func (p *passing) next(start []byte) []byte {
 
 // jump returns the end of a gap that contains the present position. It returns nil if none is
 // known.
-func (p *passing) jump() []byte { return p.gaps.end(p.from) }
+func (p *passing) jump() []byte { return p.gaps.End(p.from) }
 
 // beginBelow is begin for a scan that goes backwards.
 func (p *passing) beginBelow(live []byte) {
@@ -267,7 +170,7 @@ func (p *passing) beginBelow(live []byte) {
 }
 
 // jumpBack returns the start of a gap that reaches up to a key. It returns nil if none is known.
-func (p *passing) jumpBack(key []byte) []byte { return p.gaps.start(key) }
+func (p *passing) jumpBack(key []byte) []byte { return p.gaps.Start(key) }
 
 // alive ends a series of dead keys, at a live key or at the end of the scan.
 func (p *passing) alive(at []byte) {
@@ -287,15 +190,15 @@ func (p *passing) note(from, to string) {
 	}
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
-	n := gap{from, to}
-	born, known := p.g.bornSince(p.births)
+	n := gaps.Range{From: from, To: to}
+	born, known := p.g.BornSince(p.births)
 	for _, key := range born {
-		if key >= n.from {
-			n.to = min(n.to, key)
+		if key >= n.From {
+			n.To = min(n.To, key)
 		}
 	}
-	if known && n.from < n.to {
-		p.g.add(n)
+	if known && n.From < n.To {
+		p.g.Add(n)
 	}
 }
 
@@ -303,7 +206,7 @@ func (p *passing) note(from, to string) {
 func (p *passing) end() {
 	p.c.visited.Add(int64(p.total))
 	if p.g != nil {
-		p.g.scans.Add(-1)
+		p.g.Scans.Add(-1)
 	}
 }
 

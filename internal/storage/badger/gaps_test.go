@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/gaps"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -286,7 +287,7 @@ func TestKeyBornInGapDuringScan(t *testing.T) {
 		}
 		return keys
 	}
-	for _, others := range []int{0, gapBorn, 2 * gapBorn, 3 * gapBorn} {
+	for _, others := range []int{0, gaps.MaxBorn, 2 * gaps.MaxBorn, 3 * gaps.MaxBorn} {
 		t.Run(fmt.Sprint(others), func(t *testing.T) {
 			l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: -1})}
 			defer l.e.Close()
@@ -320,14 +321,14 @@ func TestWriteFromBeforeTheWatchEndsAllGaps(t *testing.T) {
 	c := &content{}
 	c.watchSlot(gapSlot)
 	early, late := c.pass(gapSlot, nil), c.pass(gapSlot, nil)
-	if early.note("a", "m"); c.gaps[gapSlot].list.end([]byte("b")) == nil {
+	if early.note("a", "m"); c.gaps[gapSlot].List.End([]byte("b")) == nil {
 		t.Fatal("no gap was noted")
 	}
 	d := stats.NewDelta()
 	d.Counts[gapSlot]++
 	c.live(d)
-	if late.note("n", "z"); len(c.gaps[gapSlot].list) > 0 {
-		t.Errorf("the gaps %v may hide a key", c.gaps[gapSlot].list)
+	if late.note("n", "z"); len(c.gaps[gapSlot].List) > 0 {
+		t.Errorf("the gaps %v may hide a key", c.gaps[gapSlot].List)
 	}
 }
 
@@ -337,37 +338,17 @@ func TestNewKeysAreKeptOnlyForRunningScans(t *testing.T) {
 	c.watchSlot(gapSlot)
 	g := c.gaps[gapSlot]
 	for what, release := range map[string]func(){
-		"a new key": func() { g.born("b") }, "housekeeping": c.forgetGaps,
+		"a new key": func() { g.Born("b") }, "housekeeping": c.forgetGaps,
 	} {
 		p := c.pass(gapSlot, nil)
-		g.born("a")
+		g.Born("a")
 		release()
-		if keys, known := g.bornSince(p.births); !known || !slices.Contains(keys, "a") {
+		if keys, known := g.BornSince(p.births); !known || !slices.Contains(keys, "a") {
 			t.Errorf("after %s, a running scan learns of %q", what, keys)
 		}
 		p.end()
-		if release(); g.recent != nil {
-			t.Errorf("after %s, %q are kept for no scan", what, g.recent)
-		}
-	}
-}
-
-// A running scan keeps the gaps that it began with, whatever is learned meanwhile.
-func TestGapListIsNeverChanged(t *testing.T) {
-	var g slotGaps
-	for _, step := range []struct {
-		do   func()
-		want gapList
-	}{
-		{func() { g.add(gap{"m", "p"}) }, gapList{{"m", "p"}}},
-		{func() { g.add(gap{"a", "c"}) }, gapList{{"a", "c"}, {"m", "p"}}},
-		{func() { g.add(gap{"c", "e"}) }, gapList{{"a", "e"}, {"m", "p"}}},
-		{func() { g.born("n") }, gapList{{"a", "e"}, {"m", "n"}}},
-		{func() { g.born("a") }, gapList{{"m", "n"}}},
-	} {
-		kept, was := g.list, slices.Clone(g.list)
-		if step.do(); !slices.Equal(g.list, step.want) || !slices.Equal(kept, was) {
-			t.Fatalf("%v became %v, want %v; a scan is left with %v", was, g.list, step.want, kept)
+		if release(); g.Recent != nil {
+			t.Errorf("after %s, %q are kept for no scan", what, g.Recent)
 		}
 	}
 }

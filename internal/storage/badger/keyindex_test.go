@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/gaps"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
@@ -213,7 +214,7 @@ func TestSightCountsOnce(t *testing.T) {
 
 // Both ends of many queues are found without passing the keys that were there before.
 func TestIndexOfQueuesHasGaps(t *testing.T) {
-	const queues, dead = maxGaps + 2, gapKeys / 2
+	const queues, dead = gaps.MaxRanges + 2, gapKeys / 2
 	e := openTest(t, Options{})
 	name := func(q int) string { return fmt.Sprintf("{%d}/", q) }
 	for q := range queues {

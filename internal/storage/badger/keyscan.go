@@ -78,9 +78,9 @@ func (p *passing) liveKeys(w *indexWalk, f func(key []byte) bool) {
 			note()
 			p.dead = gapKeys
 		}
-		jump := p.gaps.end
+		jump := p.gaps.End
 		if w.reverse {
-			jump = p.gaps.start
+			jump = p.gaps.Start
 		}
 		if to := jump(w.key); to != nil {
 			w.it.Seek(to)

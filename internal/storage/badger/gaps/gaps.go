@@ -1,0 +1,106 @@
+package gaps
+
+import (
+	"slices"
+	"sort"
+	"strings"
+	"sync/atomic"
+)
+
+const (
+	// MaxRanges is how many ranges are remembered for a slot.
+	MaxRanges = 64
+	// MaxBorn is how many keys may come to life during a scan that still notes a range.
+	MaxBorn = 1024
+)
+
+// Range is a range of keys (with their slot) without a live key. to itself is not in it.
+type Range struct{ From, To string }
+
+// List holds gaps in order. They neither overlap nor touch. Scans read a list without a lock, so
+// it is replaced, and never changed.
+type List []Range
+
+// Slot is what is known about a slot that is watched.
+type Slot struct {
+	Scans atomic.Int32 // that are running; it rises only under the content's lock
+	Used  atomic.Int64 // when the last one began, in Unix nanoseconds
+	Limit int          // of the list's length; 0: MaxRanges
+
+	// The content's lock protects the rest.
+	List   List
+	Births int      // counts the keys that have come to life
+	Recent []string // the last of those keys; they are kept only for running scans
+}
+
+// End returns the end of the gap that contains the key, or nil.
+func (l List) End(key []byte) []byte {
+	i := sort.Search(len(l), func(i int) bool { return l[i].To > string(key) })
+	if i == len(l) || l[i].From > string(key) {
+		return nil
+	}
+	return []byte(l[i].To)
+}
+
+// Start returns the start of the gap that reaches up to the key, or nil.
+func (l List) Start(key []byte) []byte {
+	i := sort.Search(len(l), func(i int) bool { return l[i].To >= string(key) })
+	if i == len(l) || l[i].From >= string(key) {
+		return nil
+	}
+	return []byte(l[i].From)
+}
+
+// Add adds a gap, and joins it with those that it overlaps or touches.
+func (g *Slot) Add(n Range) {
+	if len(g.List) == max(g.Limit, MaxRanges) {
+		g.List = nil
+	}
+	g.List = slices.DeleteFunc(slices.Clone(g.List), func(x Range) bool {
+		if x.To < n.From || n.To < x.From {
+			return false
+		}
+		n = Range{min(n.From, x.From), max(n.To, x.To)}
+		return true
+	})
+	i, _ := slices.BinarySearchFunc(g.List, n.From,
+		func(x Range, from string) int { return strings.Compare(x.From, from) })
+	g.List = slices.Insert(g.List, i, n)
+}
+
+// Born notes that a key has come to life.
+func (g *Slot) Born(key string) {
+	g.Births++
+	if len(g.Recent) == 2*MaxBorn {
+		g.Recent = slices.Delete(g.Recent, 0, MaxBorn)
+	}
+	if g.Scans.Load() > 0 {
+		g.Recent = append(g.Recent, key)
+	} else {
+		g.Recent = nil
+	}
+	i := sort.Search(len(g.List), func(i int) bool { return g.List[i].To > key })
+	if i == len(g.List) || g.List[i].From > key {
+		return
+	}
+	g.List = slices.Clone(g.List)
+	g.List[i].To = key // a later scan finds the rest again
+	if key == g.List[i].From {
+		g.List = slices.Delete(g.List, i, i+1)
+	}
+}
+
+// BornUnseen notes that keys have come to life, and that it is not known which.
+func (g *Slot) BornUnseen() {
+	g.Births++
+	g.List, g.Recent = nil, nil
+}
+
+// BornSince returns the keys that have come to life since g.births was births, if all are known.
+func (g *Slot) BornSince(births int) (keys []string, known bool) {
+	first := len(g.Recent) - (g.Births - births)
+	if first < 0 {
+		return nil, false
+	}
+	return g.Recent[first:], true
+}
