@@ -65,7 +65,7 @@ type metaData struct {
 	// version that the tables had then. Badger adds what is in its logs to the tables, and a gap
 	// could no longer be seen.
 	Tabled *uint64 `json:",omitempty"`
-	// Ends says what the value logs hold (encodeEnds). A release that does not know it drops it. That
+	// Ends says what the value logs hold (EncodeEnds). A release that does not know it drops it. That
 	// is right: such a release may also lose a value log and use its number again.
 	Ends []byte `json:",omitempty"`
 	// Openings are the last notes about groups that the node was about to open.

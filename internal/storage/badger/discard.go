@@ -2,15 +2,13 @@ package badger
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
 // discardFile is where Badger notes how much of each value log is dead. Each log has an entry of 16
@@ -30,7 +28,7 @@ const (
 // renewDiscard writes the file anew. It need not survive a loss of power.
 func renewDiscard(dir string) error {
 	path := filepath.Join(dir, discardFile)
-	logs, err := valueLogs(dir)
+	logs, err := vlog.List(dir)
 	if err != nil {
 		return err
 	}
@@ -65,27 +63,6 @@ func discards(entries []byte) []byte {
 		next++
 	}
 	return append(entries, make([]byte, discardEntry)...)
-}
-
-// valueLogs returns the value logs in a directory, by their numbers.
-func valueLogs(dir string) (map[uint64]fs.FileInfo, error) {
-	list, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	logs := map[uint64]fs.FileInfo{}
-	for _, f := range list {
-		number, ok := strings.CutSuffix(f.Name(), ".vlog")
-		if !ok {
-			continue
-		}
-		id, err := strconv.ParseUint(number, 10, 32)
-		info, ierr := f.Info()
-		if err == nil && ierr == nil {
-			logs[id] = info
-		}
-	}
-	return logs, nil
 }
 
 // plausible returns the entries of b that can be true, and an entry for each other value log,

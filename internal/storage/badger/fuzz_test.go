@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"math"
 	"reflect"
-	"slices"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
@@ -151,20 +150,6 @@ var marksCodec = codec[[]layout.Watermark]{
 }
 
 func FuzzMarks(f *testing.F) { marksCodec.fuzz(f) }
-
-func FuzzEnds(f *testing.F) {
-	f.Add(encodeEnds(7, nil))
-	f.Add(encodeEnds(7, []logEnd{{1, 2}, {1 << 30, 1 << 60}}))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		ends := decodeEnds(7, b)
-		if again := decodeEnds(7, encodeEnds(7, ends)); !slices.Equal(again, ends) {
-			t.Fatalf("%v became %v", ends, again)
-		}
-		if decodeEnds(8, encodeEnds(7, []logEnd{{1, 2}})) != nil {
-			t.Fatal("the ends of another content")
-		}
-	})
-}
 
 var planCodec = codec[*plan]{
 	fault:  storage.ErrDamaged,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -26,7 +27,7 @@ import (
 // version up to some sequence number. When most of these logs is dead, the engine renews the rest:
 // ordinary transactions write it again. Then the logs are removed as a whole.
 //
-// The longer that waits, the less is left to renew; worthIt decides. While others write, the logs take
+// The longer that waits, the less is left to renew; WorthRenewing decides. While others write, the logs take
 // up to two and a half times the live data, apart from the log that is being written.
 
 const (
@@ -50,7 +51,7 @@ const (
 // renewal is how far this work has come. Only the sweeper uses it.
 type renewal struct {
 	of    *content
-	ends  []logEnd
+	ends  []vlog.End
 	left  int64     // size of the finished value logs at the last pass
 	dead  int64     // content.dead at the last pass
 	again time.Time // when there may be another pass
@@ -58,7 +59,7 @@ type renewal struct {
 	wrote int64     // Engine.written when others were last busy
 	calm  time.Time // from then on they are not
 	later bool      // the last pass has left something for that time
-	spent *logEnd   // nothing in the logs up to here is live any more
+	spent *vlog.End // nothing in the logs up to here is live any more
 	past  uint64    // once all readers are here, nobody looks for anything in these logs
 
 	// dropped are value logs that Badger has yet to remove. It waits until nobody reads anything.
@@ -73,7 +74,7 @@ func (e *Engine) renew(r *renewal) error {
 	}
 	defer c.release()
 	if r.of != c {
-		*r = renewal{of: c, ends: decodeEnds(c.id, e.dir.ends()), dropped: map[uint64]bool{}}
+		*r = renewal{of: c, ends: vlog.DecodeEnds(c.id, e.dir.ends()), dropped: map[uint64]bool{}}
 	}
 	logs, newest, err := finishedLogs(c.dir)
 	if err != nil || len(logs) == 0 {
@@ -111,18 +112,18 @@ func (e *Engine) renew(r *renewal) error {
 		return err
 	}
 	r.again = time.Now().Add(lookShare * time.Since(began))
-	use := logUse{r.ends, live, logs}
-	end, ok, later := use.worthIt(e.roomToRenew(c), busy)
+	use := vlog.Usage{Ends: r.ends, Live: live, Sizes: logs}
+	end, ok, later := use.WorthRenewing(e.roomToRenew(c), busy)
 	r.later = later
 	if !ok {
-		_, roomy, more := use.worthIt(math.MaxInt64, busy)
+		_, roomy, more := use.WorthRenewing(math.MaxInt64, busy)
 		r.later = r.later || more
 		if !roomy {
 			r.left, r.dead = total, dead
 		} // otherwise look again soon: there may be room then
 		return nil
 	}
-	if err := e.renewUpTo(r, end.seq); err != nil {
+	if err := e.renewUpTo(r, end.Seq); err != nil {
 		return err
 	}
 	if err := e.flush(c); err != nil { // before the old values go
@@ -136,7 +137,7 @@ func (e *Engine) renew(r *renewal) error {
 // finishedLogs returns how much of the disk each value log takes that is no longer written, and the
 // number of the one that is.
 func finishedLogs(dir string) (sizes map[uint64]int64, newest uint64, err error) {
-	logs, err := valueLogs(dir)
+	logs, err := vlog.List(dir)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -211,11 +212,11 @@ func inValueLog(it *badger.Item) bool {
 }
 
 // liveLong returns, for each end, how many bytes are live between the end before it and this one.
-func (c *content) liveLong(ends []logEnd, quit <-chan struct{}) ([]int64, error) {
+func (c *content) liveLong(ends []vlog.End, quit <-chan struct{}) ([]int64, error) {
 	live := make([]int64, len(ends))
 	err := c.eachLong(quit, func(it *badger.Item) error {
-		i, _ := slices.BinarySearchFunc(ends, it.Version(), func(en logEnd, version uint64) int {
-			if en.seq < version {
+		i, _ := slices.BinarySearchFunc(ends, it.Version(), func(en vlog.End, version uint64) int {
+			if en.Seq < version {
 				return -1
 			}
 			return 1
@@ -379,7 +380,7 @@ func (e *Engine) dropSpent(r *renewal, c *content) error {
 		return err
 	}
 	for id := range logs {
-		if id > end.last || r.dropped[id] {
+		if id > end.Last || r.dropped[id] {
 			continue
 		}
 		r.dropped[id] = true
@@ -387,7 +388,7 @@ func (e *Engine) dropSpent(r *renewal, c *content) error {
 			return fmt.Errorf("remove value log %d: %w", id, err)
 		}
 	}
-	r.ends = slices.DeleteFunc(r.ends, func(en logEnd) bool { return en.last <= end.last })
+	r.ends = slices.DeleteFunc(r.ends, func(en vlog.End) bool { return en.Last <= end.Last })
 	r.left = 0
 	return nil
 }
@@ -405,12 +406,12 @@ const valueLogHeader = 20
 // The committer calls dropLog, because Badger reads here, without a lock, what a commit writes.
 func (c *content) dropLog(id uint64) (err error) {
 	defer c.guard(faults(), &err)
-	f, err := os.OpenFile(valueLogPath(c.dir, id), os.O_WRONLY, 0)
+	f, err := os.OpenFile(vlog.Path(c.dir, id), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	if _, err = f.WriteAt(make([]byte, 64), valueLogHeader); err == nil {
-		giveBack(f) // Badger may keep the file as long as somebody reads
+		vlog.FreeBlocks(f) // Badger may keep the file as long as somebody reads
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -68,7 +69,7 @@ func (l *longValues) verify() {
 // taken is what the value logs take.
 func taken(t testing.TB, e *Engine) (sum int64) {
 	t.Helper()
-	logs, err := valueLogs(storeDir(e))
+	logs, err := vlog.List(storeDir(e))
 	check(t, err)
 	for _, info := range logs {
 		sum += takenBytes(info)

@@ -2,97 +2,16 @@ package badger
 
 import (
 	"fmt"
-	"math"
-	"math/rand/v2"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
-
-// TestWorthRenewing writes values into a model of the value logs, and renews what worthIt says. The
-// logs stay small, and little is written twice. When nobody writes any more, they shrink further.
-func TestWorthRenewing(t *testing.T) {
-	const keys, logSize = 10_000, 800 // in values
-	for _, tt := range []struct {
-		name     string
-		next     func(i int) int // the key that is written
-		most     float64         // size of the finished logs, in live data
-		renewals float64         // for each write
-	}{
-		{"at random", func(int) int { return rand.IntN(keys) }, 2.7, 0.25},
-		{"in turn", func(i int) int { return i % keys }, 2.7, 0.01},
-		{"half of them never again", func(i int) int {
-			if i < keys {
-				return i
-			}
-			return rand.IntN(keys / 2)
-		}, 2.7, 0.6},
-	} {
-		where := map[int]uint64{} // the log that has a key's value
-		sizes, now, filled := map[uint64]int64{}, uint64(1), 0
-		write := func(key int) {
-			where[key] = now
-			if filled++; filled == logSize {
-				sizes[now] = logSize
-				now, filled = now+1, 0
-			}
-		}
-		renewed, most := 0, 0.0
-		renew := func(busy bool) {
-			u := logUse{sizes: sizes}
-			for id := uint64(1); id < now; id++ {
-				if sizes[id] > 0 {
-					u.ends = append(u.ends, logEnd{last: id})
-				}
-			}
-			u.live = make([]int64, len(u.ends))
-			for _, id := range where {
-				for i, en := range u.ends {
-					if id == en.last {
-						u.live[i]++
-					}
-				}
-			}
-			end, ok, _ := u.worthIt(math.MaxInt64, busy)
-			if !ok {
-				return
-			}
-			for key, id := range where {
-				if id <= end.last {
-					write(key)
-					renewed++
-				}
-			}
-			for id := range sizes {
-				if id <= end.last {
-					delete(sizes, id)
-				}
-			}
-		}
-		const writes = 20 * keys
-		for i := range writes {
-			write(tt.next(i))
-			if i%logSize == 0 {
-				renew(true)
-				most = max(most, float64(len(sizes)*logSize)/float64(len(where)))
-			}
-		}
-		again := float64(renewed) / writes
-		if most > tt.most || again > tt.renewals {
-			t.Errorf("%s: the logs took %.2f times the live data, and %.2f values were renewed for each write", tt.name, most, again)
-		}
-		renew(false)
-		if left := float64(len(sizes)*logSize) / keys; left > 2 {
-			t.Errorf("%s: when nobody writes, the logs take %.2f times the live data", tt.name, left)
-		}
-		t.Logf("%s: %.2f, %.2f", tt.name, most, again)
-	}
-}
 
 // What is renewed goes to several value logs, and each of them can be renewed by itself later.
 func TestRenewedLogsHaveEnds(t *testing.T) {
@@ -133,7 +52,7 @@ func TestEndsAreForgotten(t *testing.T) {
 		boot = next
 		e, err := openCheap(t.Context(), o)
 		check(t, err)
-		ends := decodeEnds(e.cur.Load().id, e.dir.ends())
+		ends := vlog.DecodeEnds(e.cur.Load().id, e.dir.ends())
 		if (len(ends) == 0) != (next == "b") {
 			t.Errorf("boot %s: the ends are %v", next, ends)
 		}

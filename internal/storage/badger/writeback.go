@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
+
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
 // When a value log is full, Badger flushes it, whatever the sync policy says. All writers and the
@@ -52,12 +54,12 @@ func (e *Engine) writeBackLogs() {
 
 func (e *Engine) writeBackNewest() error {
 	dir := e.cur.Load().dir
-	logs, err := valueLogs(dir)
+	logs, err := vlog.List(dir)
 	if err != nil || len(logs) == 0 {
 		return err
 	}
 	newest := slices.Max(slices.Collect(maps.Keys(logs)))
-	f, err := os.Open(valueLogPath(dir, newest))
+	f, err := os.Open(vlog.Path(dir, newest))
 	if err != nil {
 		return err
 	}
@@ -65,8 +67,8 @@ func (e *Engine) writeBackNewest() error {
 	end := takenBytes(logs[newest]) // the rest of the file is a hole
 	// With another policy, each flush would write a whole huge page.
 	if e.o.Sync.Mode == SyncNever {
-		cacheAhead(f, end)
+		vlog.CacheAhead(f, end, 2*writeBackEvery)
 	}
 	defer e.writeBack.seen.Store(end)
-	return startWriteBack(f, end)
+	return vlog.StartWriteBack(f, end)
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
 // A value log is written out while it grows, so that little is left when Badger flushes it. That
@@ -24,7 +26,7 @@ func TestValueLogIsWrittenBack(t *testing.T) {
 	check(t, e.Flush(t.Context()))
 	_, newest, err := finishedLogs(storeDir(e))
 	check(t, err)
-	f, err := os.Open(valueLogPath(storeDir(e), newest))
+	f, err := os.Open(vlog.Path(storeDir(e), newest))
 	check(t, err)
 	defer f.Close()
 	began := time.Now()
@@ -36,7 +38,7 @@ func TestValueLogIsWrittenBack(t *testing.T) {
 	if dirty := dirtyBytes(t, f); dirty > values*size/2 {
 		t.Errorf("%d bytes of the value log are not being written", dirty)
 	}
-	if got := taken(t, e); got > values*size+2*hugePage {
+	if got := taken(t, e); got > values*size+2*vlog.HugePage {
 		t.Errorf("%d bytes of values take %d", values*size, got)
 	}
 	l.verify()
