@@ -127,7 +127,7 @@ func TestResetKeepsADamagedStore(t *testing.T) {
 		check(t, err)
 		c := e.cur.Load()
 		check(t, os.WriteFile(filepath.Join(c.dir, "witness"), nil, 0o600))
-		c.watch.fail(diskerr.Damaged("a flipped bit"))
+		c.monitor.Fail(diskerr.Damaged("a flipped bit"))
 		h.left.Store(step)
 		_, _ = e.Reset(), e.Close() // either may meet the failure
 		o.Hooks.FS = nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
@@ -80,10 +81,10 @@ var errOrder = errors.New("not in the order of the keys")
 
 // newBuilder creates a database for a build. What goes into it is flushed only when it is closed.
 func (e *Engine) newBuilder(dir string) (*builder, error) {
-	if err := e.files.forOpening(dir); err != nil {
+	if err := e.files.ForOpening(dir); err != nil {
 		return nil, err
 	}
-	log := logger{Logger: e.log.Named("badger"), stalls: e.stalls}
+	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
 	o := databaseOptions(dir, SyncNever, log).WithBaseTableSize(buildTable).WithNumCompactors(0)
 	if e.o.Hooks.Badger != nil {
 		o = e.o.Hooks.Badger(o)

@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -21,12 +22,12 @@ type heldCompaction struct {
 }
 
 func (l *heldCompaction) Debugf(f string, args ...any) {
-	if f == saysAdded && l.held.CompareAndSwap(false, true) {
+	if f == guard.MsgAdded && l.held.CompareAndSwap(false, true) {
 		l.first <- args[0].(int)
 		<-l.resume
 	}
 	l.Logger.Debugf(f, args...)
-	if f == saysDone && args[0].(int) == 0 && args[1].(int) == 0 {
+	if f == guard.MsgDone && args[0].(int) == 0 && args[1].(int) == 0 {
 		select {
 		case l.merged <- struct{}{}:
 		default:
@@ -101,18 +102,4 @@ func deletedKeyStaysAway(t *testing.T) bool {
 	}
 	check(t, e.Close())
 	return merged
-}
-
-// Another compaction may take a table over before the one that has made it says that it is done.
-func TestTableThatWasTakenOver(t *testing.T) {
-	c := compaction{above: 5, keys: []uint64{100, 100, 30}, seen: map[uint64]uint32{}}
-	c.see([]badger.TableInfo{{ID: 3, KeyCount: 30}, {ID: 6, KeyCount: 100}})
-	c.see([]badger.TableInfo{{ID: 7, KeyCount: 100}})
-	if n := c.lost(); n != 30 {
-		t.Errorf("%d keys count as lost, want 30", n)
-	}
-	c.see([]badger.TableInfo{{ID: 8, KeyCount: 30}})
-	if n := c.lost(); n != 0 {
-		t.Errorf("%d keys count as lost, want none", n)
-	}
 }

@@ -317,7 +317,7 @@ func (b *batch) commit() error {
 	if c.failed != nil {
 		return c.failed
 	}
-	err := c.watch.files.forCommit()
+	err := c.monitor.Files.ForCommit()
 	if err == nil {
 		err = b.txn.CommitAt(c.seq+1, nil)
 	}
@@ -325,7 +325,7 @@ func (b *batch) commit() error {
 		err = c.flushNames(c.hooks.fs())
 	}
 	if err == nil {
-		err = c.watch.failure() // for example, a flush that failed
+		err = c.monitor.Err() // for example, a flush that failed
 	}
 	if err == nil {
 		err = c.progress.write(c.seq + 1)

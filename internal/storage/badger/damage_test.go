@@ -24,6 +24,7 @@ import (
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -140,15 +141,15 @@ func TestDamagedDirectory(t *testing.T) {
 			edit(t, filepath.Join(dir, currentFile), func([]byte) []byte { return []byte("store-77\n") })
 		}, "missing"},
 		{"the database is missing", func(t *testing.T, dir string) {
-			check(t, remove(filepath.Dir(files(t, dir, manifestFile)[0])))
+			check(t, remove(filepath.Dir(files(t, dir, guard.ManifestFile)[0])))
 		}, "missing"},
 		{"the database is a file", func(t *testing.T, dir string) {
-			db := filepath.Dir(files(t, dir, manifestFile)[0])
+			db := filepath.Dir(files(t, dir, guard.ManifestFile)[0])
 			check(t, remove(db))
 			check(t, os.WriteFile(db, nil, 0o600))
 		}, "not a directory"},
-		{"MANIFEST is missing", func(t *testing.T, dir string) { check(t, remove(files(t, dir, manifestFile)[0])) }, manifestFile},
-		{"MANIFEST is cut short", func(t *testing.T, dir string) { edit(t, files(t, dir, manifestFile)[0], half) }, manifestFile},
+		{"MANIFEST is missing", func(t *testing.T, dir string) { check(t, remove(files(t, dir, guard.ManifestFile)[0])) }, guard.ManifestFile},
+		{"MANIFEST is cut short", func(t *testing.T, dir string) { edit(t, files(t, dir, guard.ManifestFile)[0], half) }, guard.ManifestFile},
 		{"a table is missing", func(t *testing.T, dir string) { check(t, remove(files(t, dir, "*.sst")[0])) }, "missing"},
 		{"a table is cut short", func(t *testing.T, dir string) { edit(t, files(t, dir, "*.sst")[0], half) }, ".sst"},
 		{"a value log is missing", func(t *testing.T, dir string) { check(t, remove(files(t, dir, "*.vlog")[0])) }, "missing"},
@@ -218,7 +219,7 @@ func TestFlippedBits(t *testing.T) {
 		}
 		list := files(t, o.Dir, "*.sst")
 		if i%4 == 3 {
-			list = files(t, o.Dir, manifestFile)
+			list = files(t, o.Dir, guard.ManifestFile)
 		}
 		path := list[rnd.IntN(len(list))]
 		where := 0
@@ -450,7 +451,7 @@ func TestEmptyLogs(t *testing.T) {
 	o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	s, to := written(t, o)
 	edit(t, filepath.Join(o.Dir, metaFile), crashed)
-	dir := filepath.Dir(files(t, o.Dir, manifestFile)[0])
+	dir := filepath.Dir(files(t, o.Dir, guard.ManifestFile)[0])
 	check(t, os.WriteFile(filepath.Join(dir, "99999.mem"), nil, 0o600))
 	check(t, os.WriteFile(filepath.Join(dir, "999999.vlog"), nil, 0o600))
 	e := openTest(t, o)

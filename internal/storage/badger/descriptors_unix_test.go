@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -35,15 +36,15 @@ func testCommitsWaitForFiles(t *testing.T) {
 	n := testsize.Pick(2500, 2500, 10_000) // more than two memtables
 	e := openAt(t, Options{Dir: t.TempDir()})
 	defer e.Close()
-	more := fewFiles(t, sparedFiles/2)
-	time.Sleep(filesEvery) // the next commit checks again
+	more := fewFiles(t, guard.SpareFiles/2)
+	time.Sleep(guard.FilesEvery) // the next commit checks again
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		bulk(t, e, 0, n)
 	}()
-	for !e.files.lacks.Load() {
-		time.Sleep(filesEvery)
+	for !e.files.Scarce.Load() {
+		time.Sleep(guard.FilesEvery)
 	}
 	select {
 	case <-done:
@@ -63,14 +64,14 @@ func TestCompactionsWaitForFiles(t *testing.T) { synctest.Test(t, testCompaction
 func testCompactionsWaitForFiles(t *testing.T) {
 	e, c := compacted(t)
 	defer e.Close()
-	more := fewFiles(t, sparedFiles/2)
+	more := fewFiles(t, guard.SpareFiles/2)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		_ = c.db.Flatten(1)
 	}()
-	for !e.files.lacks.Load() {
-		time.Sleep(filesEvery)
+	for !e.files.Scarce.Load() {
+		time.Sleep(guard.FilesEvery)
 	}
 	more()
 	<-done

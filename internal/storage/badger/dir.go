@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 )
 
 // A node's directory:
@@ -280,10 +281,10 @@ func (d *directory) sizes(all bool) (map[string]int64, error) {
 	if err != nil {
 		return nil, err
 	}
-	tables, _, err := readManifest(filepath.Join(d.file(name), manifestFile))
+	tables, _, err := guard.ReadManifest(filepath.Join(d.file(name), guard.ManifestFile))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w",
-			filepath.Join(d.file(name), manifestFile), diskerr.Explain(d.path, err))
+			filepath.Join(d.file(name), guard.ManifestFile), diskerr.Explain(d.path, err))
 	}
 	list, err := os.ReadDir(d.file(name))
 	if err != nil {
@@ -298,7 +299,7 @@ func (d *directory) sizes(all bool) (map[string]int64, error) {
 			_, listed := tables[id]
 			fixed = ok && listed
 		}
-		if !fixed && !(all && f.Name() == manifestFile) {
+		if !fixed && !(all && f.Name() == guard.ManifestFile) {
 			continue
 		}
 		info, err := f.Info()

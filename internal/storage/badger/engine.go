@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
@@ -45,8 +46,8 @@ type Engine struct {
 	passed   duePass // only Due uses it
 	hand     hand    // only Victims uses it
 	budget   *storage.Budget
-	stalls   *stalls
-	files    *descriptors
+	stalls   *guard.Stalls
+	files    *guard.Descriptors
 	point    *commitPoint
 	damage   error // what Open has found and gone on from
 
@@ -320,7 +321,7 @@ func (e *Engine) do(f func(c *content) error) error {
 }
 
 // onCommitter runs f on the committer, between two runs, and returns its error. If the disk stalls,
-// onCommitter stops waiting after stallPatience, and f may still be carried out.
+// onCommitter stops waiting after StallTimeout, and f may still be carried out.
 func (e *Engine) onCommitter(f func() error) error {
 	_, err := e.giveCommitter(f)
 	return err
@@ -338,7 +339,7 @@ func (e *Engine) giveCommitter(f func() error) (late <-chan struct{}, err error)
 		ferr = f()
 		close(done)
 	}
-	work, quit, stalled := e.work, e.quit, e.stalls.seen()
+	work, quit, stalled := e.work, e.quit, e.stalls.Seen()
 	var give <-chan time.Time
 	for {
 		select {
@@ -350,9 +351,9 @@ func (e *Engine) giveCommitter(f func() error) (late <-chan struct{}, err error)
 		case <-quit:
 			return nil, storage.ErrClosed
 		case <-stalled:
-			stalled, give = nil, time.After(stallPatience)
+			stalled, give = nil, time.After(guard.StallTimeout)
 		case <-give:
-			return late, e.stalls.err()
+			return late, e.stalls.Err()
 		}
 	}
 }
@@ -366,7 +367,7 @@ func (e *Engine) giveCommitter(f func() error) (late <-chan struct{}, err error)
 func (e *Engine) Close() error {
 	e.ending.Do(func() {
 		e.closed.Store(true)
-		_, e.endErr = e.stalls.bounded(func() error {
+		_, e.endErr = e.stalls.Bounded(func() error {
 			e.stagings.dropAll()
 			close(e.quit)
 			return e.end()

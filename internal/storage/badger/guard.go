@@ -24,8 +24,8 @@ func (s *store) guard(before bool, err *error) {
 	debug.SetPanicOnFault(before)
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("%w: %s cannot be read: %v", storage.ErrDisk, s.dir, cause)
-		s.watch.fail(*err)
+		s.monitor.Fail(*err)
 	} else if *err != nil && s.member && errors.Is(*err, storage.ErrDamaged) {
-		s.watch.fail(*err)
+		s.monitor.Fail(*err)
 	}
 }

@@ -79,7 +79,7 @@ const (
 // happens.
 func (s *staging) decide() error {
 	if !s.fate.CompareAndSwap(undecided, decided) {
-		return s.e.stalls.err()
+		return s.e.stalls.Err()
 	}
 	return nil
 }
@@ -303,7 +303,7 @@ func (b *batch) step() error {
 	if err := b.c.hooks.at("install: copy"); err != nil {
 		return err
 	}
-	if err := b.c.watch.room(); err != nil { // Badger would end the process on a disk that is full
+	if err := b.c.monitor.Space(); err != nil { // Badger would end the process on a disk that is full
 		return err
 	}
 	return b.flush()

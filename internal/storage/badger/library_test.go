@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -72,9 +71,7 @@ func compacted(t testing.TB) (*Engine, *content) {
 	c := e.cur.Load()
 	bulk(t, e, 0, 5*tableBulk)
 	for done := 0; done == 0; time.Sleep(time.Second) {
-		c.watch.mu.Lock()
-		done = c.watch.checked
-		c.watch.mu.Unlock()
+		done = c.monitor.Compactions()
 	}
 	bulk(t, e, e.Base().LSN, tableBulk*3/2)
 	for flushed := false; !flushed; synctest.Wait() {
@@ -84,27 +81,6 @@ func compacted(t testing.TB) (*Engine, *content) {
 	}
 	check(t, e.queue.Err())
 	return e, c
-}
-
-// What this package listens for is what Badger says, word for word.
-func TestBadgerSays(t *testing.T) {
-	file, _ := runtime.FuncForPC(reflect.ValueOf(badger.Open).Pointer()).FileLine(0)
-	dir := filepath.Dir(file)
-	if _, err := os.Stat(dir); err != nil {
-		t.Logf("Badger's source is not at hand: %v", err)
-		return
-	}
-	var source []byte
-	for _, name := range []string{"levels.go", "value.go", "db.go"} {
-		b, err := os.ReadFile(filepath.Join(dir, name))
-		check(t, err)
-		source = append(source, b...)
-	}
-	for _, says := range []string{saysAdded, saysDone, saysFailed, saysUnsynced, saysNotOpen, stallText} {
-		if !bytes.Contains(source, []byte(strings.TrimSuffix(strconv.Quote(says), `"`))) {
-			t.Errorf("Badger does not say %q any more", says)
-		}
-	}
 }
 
 // A compaction that cannot make a table drops its keys. The node is Failed when it has ended.
@@ -178,7 +154,7 @@ func TestFlushThatFailsInSilence(t *testing.T) {
 	e := openAt(t, Options{Dir: t.TempDir(), Sync: Sync{Mode: SyncAlways}})
 	defer e.Close()
 	lsn := bulk(t, e, 0, 50)
-	logger{Logger: e.log, stalls: e.stalls, watch: e.cur.Load().watch}.Errorf(saysUnsynced, errors.New("input/output error"))
+	guard.Logger{Logger: e.log, Stalls: e.stalls, Monitor: e.cur.Load().monitor}.Errorf(guard.MsgUnsynced, errors.New("input/output error"))
 	bulk(t, e, lsn, 50)
 	if err := e.Flush(t.Context()); !errors.Is(err, storage.ErrDisk) || e.Base().LSN != lsn {
 		t.Errorf("%v, and the base went from %d to %d", err, lsn, e.Base().LSN)
@@ -189,12 +165,14 @@ func TestFlushThatFailsInSilence(t *testing.T) {
 func TestDamagedDiscard(t *testing.T) {
 	dir := t.TempDir()
 	e := openAt(t, Options{Dir: dir})
-	path, lsn := filepath.Join(storeDir(e), discardFile), bulk(t, e, 0, 50)
+	path, lsn := filepath.Join(storeDir(e), guard.DiscardFile), bulk(t, e, 0, 50)
 	check(t, e.Close())
 	huge := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, 1), 1<<63)
 	for what, make := range map[string]func() error{
-		"cut short":          func() error { return os.WriteFile(path, huge[:9], 0o600) },
-		"impossible":         func() error { return os.WriteFile(path, bytes.Repeat(huge, discardSize/discardEntry), 0o600) },
+		"cut short": func() error { return os.WriteFile(path, huge[:9], 0o600) },
+		"impossible": func() error {
+			return os.WriteFile(path, bytes.Repeat(huge, guard.DiscardSize/guard.DiscardEntry), 0o600)
+		},
 		"another's":          func() error { return os.WriteFile(path, bytes.Repeat([]byte("text"), 1000), 0o600) },
 		"not to be opened":   func() error { return errors.Join(os.Remove(path), os.Mkdir(path, 0o700)) },
 		"not there any more": func() error { return os.RemoveAll(path) },
@@ -211,25 +189,6 @@ func TestDamagedDiscard(t *testing.T) {
 			t.Errorf("%s: close: %v", what, err)
 		}
 	}
-}
-
-func FuzzDiscard(f *testing.F) {
-	entry := func(id, n uint64) []byte {
-		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, id), n)
-	}
-	f.Add(append(entry(2, 50), entry(1, 100)...))
-	f.Add(append(entry(1, 101), 1, 2, 3))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		sizes := map[uint64]int64{1: 100, 2: 50, 7: 0}
-		last := uint64(0)
-		for out := plausible(b, sizes); len(out) > 0; out = out[discardEntry:] {
-			id, n := binary.BigEndian.Uint64(out), binary.BigEndian.Uint64(out[8:])
-			if size, ok := sizes[id]; !ok || id <= last || n > uint64(size) {
-				t.Fatalf("file %d has %d dead bytes", id, n)
-			}
-			last = id
-		}
-	})
 }
 
 // seenNames is what a directory held when it was flushed last.

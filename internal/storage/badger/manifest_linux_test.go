@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -48,7 +49,7 @@ func TestListOfTablesCannotBeWritten(t *testing.T) { synctest.Test(t, testListOf
 func testListOfTables(t *testing.T) {
 	e, c := compacted(t)
 	lsn := e.Base().LSN
-	restore := noWrites(t, filepath.Join(c.dir, manifestFile))
+	restore := noWrites(t, filepath.Join(c.dir, guard.ManifestFile))
 	if err := c.db.Flatten(1); err == nil {
 		t.Error("there was no compaction")
 	}

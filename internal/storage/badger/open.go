@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
@@ -61,9 +62,9 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		quit:   make(chan struct{}),
 		done:   make(chan struct{}),
 	}
-	e.stalls = newStalls(o.Dir, e.stalled)
-	e.files = &descriptors{lock: d.lock, log: o.Logger}
-	late, err := e.stalls.bounded(func() error { return e.open(ctx) })
+	e.stalls = guard.NewStalls(o.Dir, e.stalled)
+	e.files = &guard.Descriptors{File: d.lock, Log: o.Logger}
+	late, err := e.stalls.Bounded(func() error { return e.open(ctx) })
 	if late != nil { // the directory stays locked until the disk accepts what was committed
 		go func() {
 			<-late

@@ -1,19 +1,17 @@
 package badger
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/yield"
@@ -416,32 +414,8 @@ func (c *content) dropLog(id uint64) (err error) {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if err := markDead(c.dir, id); err != nil {
+	if err := guard.MarkDead(c.dir, id); err != nil {
 		return err
 	}
 	return c.db.RunValueLogGC(1 - 1e-9)
-}
-
-// markDead notes in DISCARD that this value log has more dead bytes than any other, so that Badger
-// chooses it. Badger has mapped the file, and sees the change.
-func markDead(dir string, id uint64) error {
-	f, err := os.OpenFile(filepath.Join(dir, discardFile), os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	key := binary.BigEndian.AppendUint64(nil, id)
-	for at, slot := int64(0), make([]byte, discardEntry); ; at += discardEntry {
-		_, err := f.ReadAt(slot, at)
-		if err != nil || at > 0 && bytes.Equal(slot[:8], make([]byte, 8)) {
-			// There were so many value logs since the database was opened that the file has no
-			// entry for this one. Write it anew, with the numbers from this one on.
-			_, err := f.WriteAt(discards(binary.BigEndian.AppendUint64(key, math.MaxInt64/2)), 0)
-			return err
-		}
-		if bytes.Equal(slot[:8], key) {
-			_, err := f.WriteAt(binary.BigEndian.AppendUint64(nil, math.MaxInt64/2), at+8)
-			return err
-		}
-	}
 }

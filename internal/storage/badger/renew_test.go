@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
@@ -262,8 +263,8 @@ func TestBadValueIsNotRenewed(t *testing.T) {
 // There is no end to the value logs that can go.
 func TestMarkDead(t *testing.T) {
 	dir := t.TempDir()
-	check(t, renewDiscard(dir))
+	check(t, guard.RenewDiscard(dir))
 	for _, id := range []uint64{1, 65_535, 65_536, 65_537, 200_000} {
-		check(t, markDead(dir, id))
+		check(t, guard.MarkDead(dir, id))
 	}
 }

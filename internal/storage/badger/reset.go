@@ -25,7 +25,7 @@ func (e *Engine) Reset() error {
 		if err := e.switchTo(c, name); err != nil {
 			return errors.Join(fmt.Errorf("reset: %w", err), c.close(), c.remove())
 		}
-		e.stalls.forget()
+		e.stalls.Reset()
 		e.queue.Revive()
 		return nil
 	})
@@ -91,7 +91,7 @@ func (e *Engine) discard(old *content) error {
 }
 
 func (e *Engine) setsAside(c *content) bool {
-	return e.o.SetAside && c.dir != "" && errors.Is(c.watch.failure(), storage.ErrDamaged)
+	return e.o.SetAside && c.dir != "" && errors.Is(c.monitor.Err(), storage.ErrDamaged)
 }
 
 // DropSlots implements storage.Engine. Before it removes the first key, it raises the horizons of

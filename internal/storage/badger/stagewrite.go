@@ -227,7 +227,7 @@ func (s *staging) ended() bool {
 // dropLate drops a staging store whose last call was given up and has ended since. The disk may stall
 // again.
 func (s *staging) dropLate() {
-	late, err := s.e.stalls.bounded(func() error { s.drop(); return nil })
+	late, err := s.e.stalls.Bounded(func() error { s.drop(); return nil })
 	if late != nil {
 		s.stuck.Store(&late)
 		s.e.log.Warn("cannot remove a staging store yet; the next sync or start will", "error", err)

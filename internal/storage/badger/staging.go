@@ -131,7 +131,7 @@ func (s *staging) ground() error {
 // usable returns an error if the staging store has ended. The caller holds life.
 func (s *staging) usable() error {
 	if s.stuck.Load() != nil {
-		return s.e.stalls.err()
+		return s.e.stalls.Err()
 	}
 	if s.over || s.e.closed.Load() {
 		return fmt.Errorf("%w: the staging store was installed or dropped", storage.ErrClosed)
@@ -143,12 +143,12 @@ func (s *staging) usable() error {
 // return. Then writing gives up f, and with it the staging store.
 func (s *staging) writing(f func() error) error {
 	if s.stuck.Load() != nil {
-		return s.e.stalls.err()
+		return s.e.stalls.Err()
 	}
 	if !s.apart() {
 		return f()
 	}
-	late, err := s.e.stalls.bounded(f)
+	late, err := s.e.stalls.Bounded(f)
 	if late != nil {
 		s.stuck.Store(&late)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -40,7 +41,7 @@ func TestStalledInstall(t *testing.T) {
 				s := script{seed: 4, keys: 50}
 				s.fill(t, e, stepsHistory(t, 1), stepsOld)
 				stall := func() {
-					l := logger{Logger: e.log, stalls: e.stalls}
+					l := guard.Logger{Logger: e.log, Stalls: e.stalls}
 					l.Errorf("error flushing memtable to disk: %v, retrying", errors.New("too many open files"))
 				}
 				if c.before {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -41,7 +42,7 @@ func TestStalledDisk(t *testing.T) {
 		blocked = true
 		check(t, s.apply(e, 11))
 		synctest.Wait() // the committer is stuck
-		l := logger{Logger: e.log, stalls: e.stalls}
+		l := guard.Logger{Logger: e.log, Stalls: e.stalls}
 		for range 3 {
 			l.Errorf("error flushing memtable to disk: %v, retrying", errors.New("no such device"))
 		}
@@ -72,36 +73,6 @@ func TestStalledDisk(t *testing.T) {
 	})
 }
 
-// Other errors of Badger's are no stall.
-func TestNoStall(t *testing.T) {
-	s := newStalls("dir", func(error) { t.Error("told of a stall") })
-	s.look("error while deleting a file: no such file")
-	done := make(chan struct{})
-	close(done)
-	if !s.wait(done) {
-		t.Error("gave up without a stall")
-	}
-}
-
-// A call that began before a Reset hears of a stall that comes after it.
-func TestStallAfterReset(t *testing.T) {
-	s := newStalls("dir", func(error) {})
-	seen := s.seen()
-	s.forget()
-	s.note()
-	select {
-	case <-seen:
-	default:
-		t.Error("the call does not hear of the stall")
-	}
-	s.forget()
-	select {
-	case <-s.seen():
-		t.Error("the stall is not forgotten")
-	default:
-	}
-}
-
 // A staging store of its own stalls, too: who fills it and who drops it get an answer, and the
 // engine ends.
 func TestStalledStaging(t *testing.T) {
@@ -128,7 +99,7 @@ func TestStalledStaging(t *testing.T) {
 			t.Fatalf("it was not held up: %v", err)
 		default:
 		}
-		l := logger{Logger: e.log, stalls: e.stalls}
+		l := guard.Logger{Logger: e.log, Stalls: e.stalls}
 		l.Errorf("error flushing memtable to disk: %v, retrying", errors.New("no such device"))
 		begun := time.Now()
 		if err := <-ended; !errors.Is(err, storage.ErrDisk) {

@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -37,7 +38,7 @@ type store struct {
 	drained  chan struct{} // closed when refs has reached zero
 	inMemory bool
 	pins     pins
-	watch    *watch
+	monitor  *guard.Monitor
 	progress *progressWriter // nil in memory
 	always   bool            // each commit is flushed
 	member   bool            // see Options.Member
@@ -78,24 +79,25 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 // openStore opens the database in a directory, or creates it. If dir is "", the database is in
 // memory.
 func (e *Engine) openStore(dir string) (*store, error) {
-	w := e.newWatch(dir)
+	w := guard.NewMonitor(dir, e.files, e.stalls, e.roomToCompact, e.stalled)
 	s := &store{
 		dir:      dir,
 		drained:  make(chan struct{}),
 		inMemory: dir == "",
-		watch:    w,
+		monitor:  w,
 		always:   e.o.Sync.Mode == SyncAlways,
 		member:   e.o.Member,
 	}
 	if !s.inMemory {
-		if err := e.files.forOpening(dir); err != nil {
+		if err := e.files.ForOpening(dir); err != nil {
 			return nil, err
 		}
-		if err := renewDiscard(dir); err != nil {
+		if err := guard.RenewDiscard(dir); err != nil {
 			return nil, err
 		}
 	}
-	o := databaseOptions(dir, e.o.Sync.Mode, logger{e.log.Named("badger"), e.stalls, w})
+	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls, Monitor: w}
+	o := databaseOptions(dir, e.o.Sync.Mode, log)
 	if e.o.Hooks.Badger != nil {
 		o = e.o.Hooks.Badger(o)
 	}
@@ -103,7 +105,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 	if s.db, err = badger.OpenManaged(o); err != nil {
 		return nil, err
 	}
-	w.db.Store(s.db)
+	w.Opened(s.db)
 	s.refs.Store(1)
 	if !s.inMemory {
 		if s.progress, err = openProgress(dir, e.point); err != nil {
@@ -134,7 +136,7 @@ func (s *store) release() {
 
 // close closes the database. Nobody may use it any more.
 func (s *store) close() error {
-	s.watch.close()
+	s.monitor.Close()
 	if err := errors.Join(s.db.Close(), s.progress.close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)
 	}

@@ -1,4 +1,4 @@
-package badger
+package guard
 
 import (
 	"errors"
@@ -21,72 +21,72 @@ import (
 // wait or fail.
 
 const (
-	// sparedFiles is how many must be free for a commit or a compaction to go on.
-	sparedFiles = 32
+	// SpareFiles is how many must be free for a commit or a compaction to go on.
+	SpareFiles = 32
 	// openedFiles is more than the number of files that a new database opens.
 	openedFiles = 16
-	// filesEvery is how often commits check, at most.
-	filesEvery = 10 * time.Millisecond
-	// filesPatience is how long commits wait. Then the node is Failed, so that another one can
+	// FilesEvery is how often commits check, at most.
+	FilesEvery = 10 * time.Millisecond
+	// filesTimeout is how long commits wait. Then the node is Failed, so that another one can
 	// lead.
-	filesPatience = 10 * time.Second
-	filesPause    = 100 * time.Millisecond
+	filesTimeout = 10 * time.Second
+	filesPause   = 100 * time.Millisecond
 )
 
-// descriptors watches the file descriptors of the process, for one engine.
-type descriptors struct {
-	lock   *os.File // any open file
-	log    hclog.Logger
+// Descriptors watches the file descriptors of the process, for one engine.
+type Descriptors struct {
+	File   *os.File // any open file
+	Log    hclog.Logger
 	looked atomic.Int64 // time of the last check by a commit, in ns
-	lacks  atomic.Bool
+	Scarce atomic.Bool
 }
 
 // left returns nil if Badger can open n more files.
-func (f *descriptors) left(n int) error {
-	if f == nil || f.lock == nil {
+func (f *Descriptors) left(n int) error {
+	if f == nil || f.File == nil {
 		return nil
 	}
-	if err := spare(f.lock, n); err != nil {
-		if !f.lacks.Swap(true) {
-			f.log.Warn("hardly a file descriptor is left: writes wait until some are free; raise the limit (ulimit -n)",
+	if err := spare(f.File, n); err != nil {
+		if !f.Scarce.Swap(true) {
+			f.Log.Warn("hardly a file descriptor is left: writes wait until some are free; raise the limit (ulimit -n)",
 				"error", err)
 		}
 		return fmt.Errorf("%w: this process has too many open files; raise the limit (ulimit -n): %w",
 			storage.ErrDisk, err)
 	}
-	if f.lacks.Swap(false) {
-		f.log.Info("enough file descriptors are free again")
+	if f.Scarce.Swap(false) {
+		f.Log.Info("enough file descriptors are free again")
 	}
 	return nil
 }
 
-// forCommit waits until there are enough for the files that a commit may cause Badger to make.
-func (f *descriptors) forCommit() error {
+// ForCommit waits until there are enough for the files that a commit may cause Badger to make.
+func (f *Descriptors) ForCommit() error {
 	if f == nil {
 		return nil
 	}
 	now := time.Now()
-	if now.UnixNano()-f.looked.Load() < int64(filesEvery) {
+	if now.UnixNano()-f.looked.Load() < int64(FilesEvery) {
 		return nil
 	}
 	f.looked.Store(now.UnixNano())
 	for {
-		err := f.left(sparedFiles)
-		if err == nil || time.Since(now) > filesPatience {
+		err := f.left(SpareFiles)
+		if err == nil || time.Since(now) > filesTimeout {
 			return err
 		}
 		time.Sleep(filesPause)
 	}
 }
 
-// forOpening returns nil if there are enough to open the database in dir. Badger ends the process
+// ForOpening returns nil if there are enough to open the database in dir. Badger ends the process
 // if it cannot open its first files.
-func (f *descriptors) forOpening(dir string) error {
+func (f *Descriptors) ForOpening(dir string) error {
 	list, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return f.left(sparedFiles + openedFiles + len(list))
+	return f.left(SpareFiles + openedFiles + len(list))
 }
 
 // probeFile is created and removed again, to see whether a file can be made.
@@ -110,11 +110,11 @@ func probe(dir string) error {
 // forTable waits until a compaction can make its table. It goes on waiting even if the database is
 // being closed, because without the table its keys would be gone. But it then calls stuck once,
 // with what it waits for.
-func (f *descriptors) forTable(dir string, room func() error, closing <-chan struct{}, stuck func(error)) {
+func (f *Descriptors) forTable(dir string, room func() error, closing <-chan struct{}, stuck func(error)) {
 	for {
 		err := room()
 		if err == nil {
-			err = f.left(sparedFiles)
+			err = f.left(SpareFiles)
 		}
 		if err == nil {
 			err = probe(dir)

@@ -1,4 +1,4 @@
-package badger
+package guard
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// watch follows what a database writes to its log. Some faults are reported nowhere else:
+// Monitor follows what a database writes to its log. Some faults are reported nowhere else:
 //
 //   - If a compaction cannot make a table, it continues without it and removes the old ones. Their
 //     keys are gone. So before each table, watch waits until a table can be made. After each
@@ -23,11 +23,11 @@ import (
 //
 // Badger calls the logger on the goroutine that does the work, so watch can make that goroutine
 // wait.
-type watch struct {
+type Monitor struct {
 	dir     string
-	files   *descriptors
-	room    func() error // returns an error if a compaction has no room
-	tell    func(error)  // reports a fault: nothing may be committed or answered any more
+	Files   *Descriptors
+	Space   func() error // returns an error if a compaction has no room
+	report  func(error)  // reports a fault: nothing may be committed or answered any more
 	stuck   func(error)  // reports what keeps the database from being closed
 	closing chan struct{}
 	closed  sync.Once
@@ -72,57 +72,70 @@ func (c *compaction) see(list []badger.TableInfo) {
 	}
 }
 
-func (e *Engine) newWatch(dir string) *watch {
-	stuck := func(err error) { e.stalls.look(stallText + err.Error()) }
-	return &watch{
+// NewMonitor returns the monitor of the database in dir. space returns an error while the disk has no
+// space for a compaction. report gets the first fault.
+func NewMonitor(
+	dir string, files *Descriptors, stalls *Stalls, space func() error, report func(error),
+) *Monitor {
+	return &Monitor{
 		dir:     dir,
-		files:   e.files,
-		room:    e.roomToCompact,
-		tell:    e.stalled,
-		stuck:   stuck,
+		Files:   files,
+		Space:   space,
+		report:  report,
+		stuck:   func(err error) { stalls.inspect(msgStall + err.Error()) },
 		closing: make(chan struct{}),
 		running: map[int]*compaction{},
 	}
 }
 
+// Opened gives the monitor its database, once that is open.
+func (w *Monitor) Opened(db *badger.DB) { w.db.Store(db) }
+
+// Compactions returns how many compactions have ended.
+func (w *Monitor) Compactions() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.checked
+}
+
 // Format strings of messages that Badger logs. TestBadgerSays fails if a later release changes
 // them.
 const (
-	saysAdded    = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
-	saysDone     = "[Compactor: %d] Compaction for level: %d DONE"
-	saysFailed   = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v"
-	saysUnsynced = "Error while curlf sync: %v\n"
-	saysNotOpen  = "Received err: %v. Cleaning up..."
+	MsgAdded    = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
+	MsgDone     = "[Compactor: %d] Compaction for level: %d DONE"
+	msgFailed   = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v"
+	MsgUnsynced = "Error while curlf sync: %v\n"
+	msgNotOpen  = "Received err: %v. Cleaning up..."
 )
 
-// hear looks at a message before it is formatted.
-func (w *watch) hear(format string, args []any) {
+// observe looks at a message before it is formatted.
+func (w *Monitor) observe(format string, args []any) {
 	if w == nil {
 		return
 	}
 	switch format {
-	case saysAdded:
+	case MsgAdded:
 		w.builds(args[0].(int), args[1].(uint64))
-	case saysDone:
+	case MsgDone:
 		w.done(args[0].(int))
-	case saysFailed: // the compaction has removed its new tables, and nothing else
+	case msgFailed: // the compaction has removed its new tables, and nothing else
 		w.mu.Lock()
 		delete(w.running, args[0].(int))
 		w.mu.Unlock()
-		if err, ok := args[1].(error); ok && strings.Contains(err.Error(), filepath.Join(w.dir, manifestFile)) {
-			w.fail(fmt.Errorf("%w: the list of tables in %s could not be written, and may name tables that are gone: %w",
+		if err, ok := args[1].(error); ok && strings.Contains(err.Error(), filepath.Join(w.dir, ManifestFile)) {
+			w.Fail(fmt.Errorf("%w: the list of tables in %s could not be written, and may name tables that are gone: %w",
 				storage.ErrDisk, w.dir, err))
 		}
-	case saysNotOpen: // Badger waits for its compactions, which may wait for room
-		w.close()
-	case saysUnsynced:
-		w.fail(fmt.Errorf("%w: values could not be flushed to %s: %v",
+	case msgNotOpen: // Badger waits for its compactions, which may wait for room
+		w.Close()
+	case MsgUnsynced:
+		w.Fail(fmt.Errorf("%w: values could not be flushed to %s: %v",
 			storage.ErrDisk, w.dir, args[0]))
 	}
 }
 
 // builds notes a table that a compaction is about to make, and waits until it can be made.
-func (w *watch) builds(compactor int, keys uint64) {
+func (w *Monitor) builds(compactor int, keys uint64) {
 	var list []badger.TableInfo
 	if db := w.db.Load(); db != nil {
 		list = db.Tables()
@@ -145,11 +158,11 @@ func (w *watch) builds(compactor int, keys uint64) {
 	}
 	c.keys = append(c.keys, keys)
 	w.mu.Unlock()
-	w.files.forTable(w.dir, w.room, w.closing, w.stuck)
+	w.Files.forTable(w.dir, w.Space, w.closing, w.stuck)
 }
 
 // done verifies that a compaction has made all its tables.
-func (w *watch) done(compactor int) {
+func (w *Monitor) done(compactor int) {
 	var list []badger.TableInfo
 	db := w.db.Load()
 	if db != nil {
@@ -167,29 +180,29 @@ func (w *watch) done(compactor int) {
 		return
 	}
 	if lost := c.lost(); lost > 0 {
-		w.fail(fmt.Errorf("%w: %s did not take a table of a compaction: %d entries or older versions are gone; repair the disk, remove the directory and let the node sync anew",
+		w.Fail(fmt.Errorf("%w: %s did not take a table of a compaction: %d entries or older versions are gone; repair the disk, remove the directory and let the node sync anew",
 			storage.ErrDisk, w.dir, lost))
 	}
 }
 
-func (w *watch) fail(err error) {
+func (w *Monitor) Fail(err error) {
 	select {
 	case <-w.closing: // faults of a database that is being closed say nothing about the disk
 		return
 	default:
 	}
 	if w.fault.CompareAndSwap(nil, &err) {
-		w.tell(err)
+		w.report(err)
 	}
 }
 
-// failure returns the fault that was found, or nil.
-func (w *watch) failure() error {
+// Err returns the fault that was found, or nil.
+func (w *Monitor) Err() error {
 	if err := w.fault.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-// close ends all waiting. It is called before the database is closed.
-func (w *watch) close() { w.closed.Do(func() { close(w.closing) }) }
+// Close ends all waiting. It is called before the database is closed.
+func (w *Monitor) Close() { w.closed.Do(func() { close(w.closing) }) }

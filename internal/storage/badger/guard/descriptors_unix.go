@@ -1,6 +1,6 @@
 //go:build unix && !aix && !solaris
 
-package badger
+package guard
 
 import (
 	"os"

@@ -1,4 +1,4 @@
-package badger
+package guard
 
 import (
 	"encoding/binary"
@@ -13,10 +13,12 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
-// manifestFile is Badger's list of its tables. It has a header, and entries that name tables which
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// ManifestFile is Badger's list of its tables. It has a header, and entries that name tables which
 // were added or removed. Badger replays the entries one by one. If one has a level that is out of
 // range, Badger allocates that many levels.
-const manifestFile = "MANIFEST"
+const ManifestFile = "MANIFEST"
 
 const (
 	manifestHeader = 8
@@ -24,10 +26,10 @@ const (
 	maxLevels = 7
 )
 
-// readManifest returns the list of tables. torn reports that the last entry of the file is cut
+// ReadManifest returns the list of tables. torn reports that the last entry of the file is cut
 // short. A loss of power during a write can do that, and Badger can deal with it. But there may
 // also be a worse cause.
-func readManifest(path string) (tables map[uint64]badger.TableManifest, torn bool, err error) {
+func ReadManifest(path string) (tables map[uint64]badger.TableManifest, torn bool, err error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, diskerr.Damaged("it is missing")
