@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
 // With Options.SetAside, a store that cannot be used moves into a folder of its own directory, and
@@ -56,8 +57,8 @@ func AsidePoint(folder string) (storage.CommitPoint, bool) {
 	if err != nil || len(list) != 1 {
 		return storage.CommitPoint{}, false
 	}
-	b, err := os.ReadFile(filepath.Join(folder, list[0].Name(), progressFile))
-	p := decodeProgress(b).point
+	b, err := os.ReadFile(filepath.Join(folder, list[0].Name(), progress.FileName))
+	p := progress.Decode(b).Point
 	return p, err == nil && !p.Group.IsZero()
 }
 

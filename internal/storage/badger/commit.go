@@ -48,7 +48,7 @@ func (e *Engine) committer() {
 			job()
 		case <-tick:
 			e.syncNow()
-		case <-e.point.due.C:
+		case <-e.point.Due.C:
 			e.savePoint()
 		case <-e.quit:
 			for e.run() {

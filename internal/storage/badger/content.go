@@ -328,7 +328,7 @@ func (b *batch) commit() error {
 		err = c.monitor.Err() // for example, a flush that failed
 	}
 	if err == nil {
-		err = c.progress.write(c.seq + 1)
+		err = c.progress.Write(c.seq + 1)
 	}
 	if err != nil {
 		c.failed = fmt.Errorf("commit %d entries: %w", b.count-1, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
@@ -48,7 +49,7 @@ type Engine struct {
 	budget   *storage.Budget
 	stalls   *guard.Stalls
 	files    *guard.Descriptors
-	point    *commitPoint
+	point    *progress.CommitPoint
 	damage   error // what Open has found and gone on from
 
 	written   atomic.Int64

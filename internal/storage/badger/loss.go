@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
 // verify.go checks the files that Badger cannot open if they are damaged. This file looks for what
@@ -16,7 +17,7 @@ import (
 
 // loss is what an open database lacks.
 type loss struct {
-	tail  uint64   // transactions at the end, according to progressFile
+	tail  uint64   // transactions at the end, according to FileName
 	gap   bool     // transactions in the middle
 	holes [][]byte // keys whose long values cannot be read
 	// unfinished means that transactions follow the last one that moved the base, and that they are
@@ -53,7 +54,7 @@ func (d *directory) findLoss(c *content) (l loss, err error) {
 		return l, err
 	}
 	l.unfinished = l.base.Seq != c.seq && !l.installing
-	l.tail = max(c.progress.found.seq, c.seq) - c.seq
+	l.tail = max(c.progress.Found.Seq, c.seq) - c.seq
 	if l.gap = d.left.mixed; !l.gap && !d.left.closed {
 		if l.gap, err = c.hasGap(d.tabled); err != nil {
 			return l, err
@@ -103,12 +104,12 @@ func (e *Engine) admit(c *content, l *loss) error {
 	case l.installing && l.mixes():
 		// The install would build on the damaged base, and claim that the result is complete.
 		return diskerr.Damaged("%s has lost %v during a sync", c.dir, l)
-	case !e.o.Member && c.progress.found.seq > 0:
+	case !e.o.Member && c.progress.Found.Seq > 0:
 		return fmt.Errorf("%w; restore a backup, or remove %s to go on with what is left",
-			what, filepath.Join(c.dir, progressFile))
+			what, filepath.Join(c.dir, progress.FileName))
 	}
 	e.damage, d.left.whole, d.left.torn = what, false, true
-	// The next commit overwrites progressFile, and with it the evidence.
+	// The next commit overwrites FileName, and with it the evidence.
 	return d.setStore(cluster.NewStoreID())
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -111,7 +112,7 @@ func TestStandaloneStoreThatLostItsEnd(t *testing.T) {
 	k := newKilledStore(t)
 	o := k.copied(t)
 	check(t, os.Truncate(files(t, o.Dir, "*.mem")[0], 2000))
-	note := files(t, o.Dir, progressFile)[0]
+	note := files(t, o.Dir, progress.FileName)[0]
 	for range 2 {
 		_, err := openCheap(t.Context(), o)
 		if !errors.Is(err, storage.ErrDamaged) || !strings.Contains(err.Error(), "remove "+note) {
@@ -171,7 +172,7 @@ func TestCommitPointIsKept(t *testing.T) {
 		o := killedStore{}.options(t.TempDir())
 		want := storage.CommitPoint{Group: cluster.NewGroupID(), Epoch: 2, LSN: 7}
 		openTest(t, o).SetCommitPoint(want)
-		time.Sleep(2 * pointDelay)
+		time.Sleep(2 * progress.PointDelay)
 		died := t.TempDir()
 		check(t, dircopy.Copy(o.Dir, died))
 		o.Dir = died
@@ -184,13 +185,13 @@ func TestCommitPointIsKept(t *testing.T) {
 // flushedProgress tells what the file held at each flush.
 type flushedProgress struct {
 	disk.File
-	flushes chan progress
+	flushes chan progress.Position
 }
 
 func (f flushedProgress) Sync() error {
-	b := make([]byte, progressSize)
+	b := make([]byte, progress.Size)
 	_, err := f.ReadAt(b, 0)
-	f.flushes <- decodeProgress(b)
+	f.flushes <- progress.Decode(b)
 	return err
 }
 
@@ -202,22 +203,13 @@ func TestProgressIsFlushed(t *testing.T) {
 		e := openTest(t, o)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		c, flushes := e.cur.Load(), make(chan progress, 100)
-		c.progress.f = flushedProgress{c.progress.f, flushes}
+		c, flushes := e.cur.Load(), make(chan progress.Position, 100)
+		c.progress.File = flushedProgress{c.progress.File, flushes}
 		script{seed: 1, keys: 10}.fill(t, e, stepsHistory(t, 1), 20)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if n := len(flushes); n == 0 || n > 2 || (<-flushes).seq != c.readSeq.Load() {
+		if n := len(flushes); n == 0 || n > 2 || (<-flushes).Seq != c.readSeq.Load() {
 			t.Errorf("%d flushes; want one or two, with the last transaction", n)
-		}
-	})
-}
-
-func FuzzProgress(f *testing.F) {
-	f.Add(progress{9, storage.CommitPoint{Group: cluster.GroupID{1}, Epoch: 2, LSN: 3}}.append(nil))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if p := decodeProgress(b); p != (progress{}) && !bytes.Equal(p.append(nil), b) {
-			t.Errorf("%x is read as %+v", b, p)
 		}
 	})
 }

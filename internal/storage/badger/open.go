@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
@@ -55,7 +56,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		log:    o.Logger,
 		dir:    d,
 		known:  statecache.New(),
-		point:  newCommitPoint(),
+		point:  progress.NewCommitPoint(),
 		damage: damage,
 		work:   make(chan func()),
 		wake:   make(chan struct{}, 1),
@@ -104,7 +105,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 			return errors.Join(fmt.Errorf("flush %s: %w", d.path, diskerr.Explain(d.path, err)), c.close())
 		}
 	}
-	if err := c.progress.restart(c.seq); err != nil {
+	if err := c.progress.Restart(c.seq); err != nil {
 		return errors.Join(diskerr.Explain(d.path, err), c.close())
 	}
 	kept, err := d.started(&e.o)
@@ -172,7 +173,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	}
 	c := newContent(s, &e.o.Hooks)
 	c.known = e.known
-	e.point.point = s.progress.found.point
+	e.point.Restore(s.progress.Found.Point)
 	err = e.mend(c)
 	if err == nil {
 		err = c.load()

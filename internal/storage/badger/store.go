@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
 // Sizes of a database. They suit one that is a guest in somebody's process. An idle database takes
@@ -39,9 +40,9 @@ type store struct {
 	inMemory bool
 	pins     pins
 	monitor  *guard.Monitor
-	progress *progressWriter // nil in memory
-	always   bool            // each commit is flushed
-	member   bool            // see Options.Member
+	progress *progress.Writer // nil in memory
+	always   bool             // each commit is flushed
+	member   bool             // see Options.Member
 	// named is the time of the directory's last change, as it was at the last flush of the
 	// directory. Only the writer uses it.
 	named time.Time
@@ -108,7 +109,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 	w.Opened(s.db)
 	s.refs.Store(1)
 	if !s.inMemory {
-		if s.progress, err = openProgress(dir, e.point); err != nil {
+		if s.progress, err = progress.Open(dir, e.point); err != nil {
 			return nil, errors.Join(err, s.close())
 		}
 	}
@@ -137,7 +138,7 @@ func (s *store) release() {
 // close closes the database. Nobody may use it any more.
 func (s *store) close() error {
 	s.monitor.Close()
-	if err := errors.Join(s.db.Close(), s.progress.close()); err != nil {
+	if err := errors.Join(s.db.Close(), s.progress.Close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)
 	}
 	return nil
