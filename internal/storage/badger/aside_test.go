@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -37,7 +38,7 @@ func (h *halfway) Rename(from, to string) error {
 }
 
 func (h *halfway) Sync(path string) error {
-	if strings.Contains(path, storePrefix) { // Close flushes each file of the new database
+	if strings.Contains(path, datadir.StorePrefix) { // Close flushes each file of the new database
 		return nil
 	}
 	return h.step(func() error { return nil })
@@ -63,7 +64,7 @@ func eachFailure(t *testing.T, every int32, f func(h *halfway, step int32)) {
 // fakeStore makes a directory that looks like a store. Its database holds the file "witness".
 func fakeStore(t *testing.T, dir string) {
 	check(t, os.MkdirAll(filepath.Join(dir, "store-1"), 0o700))
-	for _, name := range []string{metaFile, currentFile, "store-1/witness"} {
+	for _, name := range []string{datadir.MetaFile, datadir.CurrentFile, "store-1/witness"} {
 		check(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
 }
@@ -79,7 +80,7 @@ func TestSetAsideFailsHalfway(t *testing.T) {
 		dir := t.TempDir()
 		fakeStore(t, dir)
 		h.left.Store(step)
-		_, err := setAside(dir, h)
+		_, err := datadir.SetAside(dir, h)
 		if (err != nil) != h.failed.Load() {
 			t.Fatalf("step %d: %v", step, err)
 		}
@@ -87,10 +88,10 @@ func TestSetAsideFailsHalfway(t *testing.T) {
 			t.Fatalf("step %d leaves a part of the store in %v", step, Asides(dir))
 		}
 		if Exists(dir) {
-			_, err = setAside(dir, disk.OS{})
+			_, err = datadir.SetAside(dir, disk.OS{})
 			check(t, err)
 		}
-		if witnesses(dir, asidePrefix+"*") != 1 {
+		if witnesses(dir, datadir.AsidePrefix+"*") != 1 {
 			t.Fatalf("step %d loses the database", step)
 		}
 	})
@@ -100,14 +101,14 @@ func TestSetAsideFailsHalfway(t *testing.T) {
 func TestPassOnAsidesFailsHalfway(t *testing.T) {
 	eachFailure(t, 1, func(h *halfway, step int32) {
 		from, to := t.TempDir(), t.TempDir()
-		fakeStore(t, filepath.Join(from, asidePrefix+"1"))
+		fakeStore(t, filepath.Join(from, datadir.AsidePrefix+"1"))
 		fakeStore(t, from)
-		check(t, markDamaged(disk.OS{}, filepath.Join(from, "store-1")))
+		check(t, datadir.MarkDamaged(disk.OS{}, filepath.Join(from, "store-1")))
 		h.left.Store(step)
 		if err := PassOnAsides(h, from, to, false); err != nil {
 			check(t, PassOnAsides(disk.OS{}, from, to, false))
 		}
-		if n := witnesses(to, asidePrefix+"*"); n != 2 {
+		if n := witnesses(to, datadir.AsidePrefix+"*"); n != 2 {
 			t.Fatalf("step %d: %d of 2 databases have arrived", step, n)
 		}
 	})
@@ -132,7 +133,7 @@ func TestResetKeepsADamagedStore(t *testing.T) {
 		_, _ = e.Reset(), e.Close() // either may meet the failure
 		o.Hooks.FS = nil
 		check(t, openTest(t, o).Close())
-		if witnesses(o.Dir)+witnesses(o.Dir, asidePrefix+"*") != 1 {
+		if witnesses(o.Dir)+witnesses(o.Dir, datadir.AsidePrefix+"*") != 1 {
 			t.Fatalf("step %d (killed: %v) loses the database", step, h.killed)
 		}
 	})

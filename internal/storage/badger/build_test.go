@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -341,7 +342,7 @@ func TestBuildFails(t *testing.T) {
 			if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the directory is left: %v", err)
 			}
-			if left, _ := filepath.Glob(filepath.Join(e.o.Dir, spoolPrefix+"*")); len(left) > 0 {
+			if left, _ := filepath.Glob(filepath.Join(e.o.Dir, datadir.SpoolPrefix+"*")); len(left) > 0 {
 				t.Errorf("files are left: %v", left)
 			}
 			got, ok, err := e.Get(cluster.KeySlot([]byte("k")), []byte("k"), nil)

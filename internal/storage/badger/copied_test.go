@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
 // A copy of a directory is no member of a group: its original may have gone on. What was copied
@@ -34,10 +35,10 @@ func TestCopiedDirectory(t *testing.T) {
 			o := o
 			o.Dir = dir
 			if name == "begun" { // an Open that ended early has not made it the original
-				d, err := openDirectory(&o)
+				d, err := datadir.Open(o.directory())
 				check(t, err)
-				check(t, d.starting())
-				check(t, unlock(d.lock))
+				check(t, d.Starting())
+				check(t, datadir.Unlock(d.Lock))
 			}
 			e := openTest(t, o)
 			now := e.StoreID()
@@ -83,7 +84,7 @@ func TestMovedDirectory(t *testing.T) {
 	check(t, os.Rename(killed, moved))
 	o.Dir = moved
 	again("renamed")
-	edit(t, filepath.Join(moved, metaFile), func(b []byte) []byte {
+	edit(t, filepath.Join(moved, datadir.MetaFile), func(b []byte) []byte {
 		lines := strings.Split(string(b), "\n")
 		for i, l := range lines {
 			if strings.Contains(l, `"File"`) {

@@ -22,8 +22,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
-	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
@@ -50,7 +50,7 @@ func sums(t testing.TB, dir string) map[string][32]byte {
 	t.Helper()
 	m := map[string][32]byte{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || d.Name() == lockFile {
+		if err != nil || d.IsDir() || d.Name() == datadir.LockFile {
 			return err
 		}
 		b, err := os.ReadFile(path)
@@ -125,20 +125,20 @@ func TestDamagedDirectory(t *testing.T) {
 		damage func(t *testing.T, dir string)
 		hint   string
 	}{
-		{"META is missing", func(t *testing.T, dir string) { check(t, remove(filepath.Join(dir, metaFile))) }, metaFile},
-		{"META is cut short", func(t *testing.T, dir string) { edit(t, filepath.Join(dir, metaFile), half) }, metaFile},
+		{"META is missing", func(t *testing.T, dir string) { check(t, remove(filepath.Join(dir, datadir.MetaFile))) }, datadir.MetaFile},
+		{"META is cut short", func(t *testing.T, dir string) { edit(t, filepath.Join(dir, datadir.MetaFile), half) }, datadir.MetaFile},
 		{"META is empty", func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, metaFile), func(b []byte) []byte { return nil })
-		}, metaFile},
+			edit(t, filepath.Join(dir, datadir.MetaFile), func(b []byte) []byte { return nil })
+		}, datadir.MetaFile},
 		{"META holds nothing", func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, metaFile), func(b []byte) []byte { return []byte("{}") })
-		}, metaFile},
-		{"CURRENT is missing", func(t *testing.T, dir string) { check(t, remove(filepath.Join(dir, currentFile))) }, currentFile},
+			edit(t, filepath.Join(dir, datadir.MetaFile), func(b []byte) []byte { return []byte("{}") })
+		}, datadir.MetaFile},
+		{"CURRENT is missing", func(t *testing.T, dir string) { check(t, remove(filepath.Join(dir, datadir.CurrentFile))) }, datadir.CurrentFile},
 		{"CURRENT names a path", func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, currentFile), func([]byte) []byte { return []byte("../store-1\n") })
-		}, currentFile},
+			edit(t, filepath.Join(dir, datadir.CurrentFile), func([]byte) []byte { return []byte("../store-1\n") })
+		}, datadir.CurrentFile},
 		{"CURRENT names what is not there", func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, currentFile), func([]byte) []byte { return []byte("store-77\n") })
+			edit(t, filepath.Join(dir, datadir.CurrentFile), func([]byte) []byte { return []byte("store-77\n") })
 		}, "missing"},
 		{"the database is missing", func(t *testing.T, dir string) {
 			check(t, remove(filepath.Dir(files(t, dir, guard.ManifestFile)[0])))
@@ -165,7 +165,7 @@ func TestDamagedDirectory(t *testing.T) {
 				o.Dir = filepath.Join(t.TempDir(), "copy")
 				check(t, dircopy.Copy(master.Dir, o.Dir))
 				if !clean {
-					edit(t, filepath.Join(o.Dir, metaFile), crashed)
+					edit(t, filepath.Join(o.Dir, datadir.MetaFile), crashed)
 				}
 				tc.damage(t, o.Dir)
 				refused(t, o, storage.ErrDamaged, tc.hint)
@@ -178,12 +178,12 @@ func TestDamagedDirectory(t *testing.T) {
 
 // crashed makes META as if the process had been killed, with no files listed.
 func crashed(b []byte) []byte {
-	var m metaData
+	var m datadir.Meta
 	if err := json.Unmarshal(b, &m); err != nil {
 		panic(err)
 	}
 	m.Clean, m.Files = false, nil
-	m.Sum = m.sum()
+	m.Sum = m.Checksum()
 	b, err := json.Marshal(m)
 	if err != nil {
 		panic(err)
@@ -215,7 +215,7 @@ func TestFlippedBits(t *testing.T) {
 		o.Dir = filepath.Join(t.TempDir(), "copy")
 		check(t, dircopy.Copy(master.Dir, o.Dir))
 		if i%2 == 0 {
-			edit(t, filepath.Join(o.Dir, metaFile), crashed)
+			edit(t, filepath.Join(o.Dir, datadir.MetaFile), crashed)
 		}
 		list := files(t, o.Dir, "*.sst")
 		if i%4 == 3 {
@@ -269,7 +269,7 @@ func TestForeignDirectory(t *testing.T) {
 
 	newer := Options{Dir: t.TempDir(), MinFree: -1}
 	written(t, newer)
-	edit(t, filepath.Join(newer.Dir, metaFile), func(b []byte) []byte {
+	edit(t, filepath.Join(newer.Dir, datadir.MetaFile), func(b []byte) []byte {
 		b = bytes.Replace(b, []byte(`"Sum": "`), []byte(`"Sum": "another `), 1)
 		return bytes.Replace(b, []byte(`"Format": 1`), []byte(`"Format": 99`), 1)
 	})
@@ -450,24 +450,10 @@ func TestResetEndsAFault(t *testing.T) {
 func TestEmptyLogs(t *testing.T) {
 	o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	s, to := written(t, o)
-	edit(t, filepath.Join(o.Dir, metaFile), crashed)
+	edit(t, filepath.Join(o.Dir, datadir.MetaFile), crashed)
 	dir := filepath.Dir(files(t, o.Dir, guard.ManifestFile)[0])
 	check(t, os.WriteFile(filepath.Join(dir, "99999.mem"), nil, 0o600))
 	check(t, os.WriteFile(filepath.Join(dir, "999999.vlog"), nil, 0o600))
 	e := openTest(t, o)
 	checkState(t, e, s.at(to), s.keys)
-}
-
-// A kill between the two steps in which Badger removes a table leaves it empty, and unnamed: that
-// is no damage.
-func TestTableThatWasBeingRemoved(t *testing.T) {
-	o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
-	d := &directory{fs: disk.OS{}, path: o.Dir}
-	d.meta.Files = map[string]int64{"000006.sst": 407}
-	check(t, os.WriteFile(d.file("000006.sst"), nil, 0o600))
-	check(t, d.verifySizes())
-	d.meta.Clean = true
-	if err := d.verifySizes(); !errors.Is(err, storage.ErrDamaged) {
-		t.Errorf("after a clean end: %v", err)
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
@@ -26,7 +27,7 @@ import (
 type Engine struct {
 	o   Options
 	log hclog.Logger
-	dir *directory // has no path in memory
+	dir *datadir.Dir // has no path in memory
 
 	shards [cluster.NumShards]shardLock
 	known  *statecache.Cache
@@ -73,17 +74,17 @@ var _ storage.Durable = (*Engine)(nil)
 func (e *Engine) Kind() cluster.StoreKind { return cluster.DiskStore }
 
 // NodeID returns the node's ID, which the directory keeps.
-func (e *Engine) NodeID() cluster.NodeID { return e.dir.node() }
+func (e *Engine) NodeID() cluster.NodeID { return e.dir.NodeID() }
 
 // StoreID implements storage.Durable.
-func (e *Engine) StoreID() cluster.StoreID { return e.dir.store() }
+func (e *Engine) StoreID() cluster.StoreID { return e.dir.StoreID() }
 
 // SetStoreID implements storage.Durable.
 func (e *Engine) SetStoreID(id cluster.StoreID) error {
 	if e.closed.Load() {
 		return storage.ErrClosed
 	}
-	return e.dir.setStore(id)
+	return e.dir.SetStoreID(id)
 }
 
 // SetOpenings implements storage.Durable.
@@ -91,15 +92,11 @@ func (e *Engine) SetOpenings(list []storage.Opening) error {
 	if e.closed.Load() {
 		return storage.ErrClosed
 	}
-	return e.dir.change(func(m *metaData) { m.Openings = list })
+	return e.dir.ChangeMeta(func(m *datadir.Meta) { m.Openings = list })
 }
 
 // Openings implements storage.Durable.
-func (e *Engine) Openings() []storage.Opening {
-	e.dir.mu.Lock()
-	defer e.dir.mu.Unlock()
-	return e.dir.meta.Openings
-}
+func (e *Engine) Openings() []storage.Opening { return e.dir.Openings() }
 
 // use returns the present content. The caller has to release it.
 func (e *Engine) use() (*content, error) {
@@ -388,5 +385,5 @@ func (e *Engine) end() error {
 	fault := e.queue.Close()
 	err := c.close()
 	clean := err == nil && fault == nil
-	return errors.Join(err, e.dir.close(clean))
+	return errors.Join(err, e.dir.Close(clean))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -77,7 +78,7 @@ func (f *flushFirst) Sync(path string) error {
 }
 
 func (f *flushFirst) RemoveAll(path string) error {
-	if strings.HasPrefix(filepath.Base(path), spoolPrefix) {
+	if strings.HasPrefix(filepath.Base(path), datadir.SpoolPrefix) {
 		f.removed.Store(true)
 	}
 	return f.unflushed.RemoveAll(path)

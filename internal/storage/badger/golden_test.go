@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,7 +16,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -105,8 +104,8 @@ func goldenValues(t *testing.T) []goldenValue {
 		}
 	}
 	spool := func(b []byte) error {
-		d := &directory{fs: disk.OS{}, path: t.TempDir()}
-		check(t, os.WriteFile(d.file("staging-1"), append(bytes.Clone(b), "run"...), 0o600))
+		d := &datadir.Dir{FS: disk.OS{}, Path: t.TempDir()}
+		check(t, os.WriteFile(d.File("staging-1"), append(bytes.Clone(b), "run"...), 0o600))
 		s, err := openSpool(d, "staging-1")
 		if err != nil {
 			return err
@@ -163,48 +162,29 @@ func TestGoldenValues(t *testing.T) {
 
 // TestGoldenMeta: the small files beside the database.
 func TestGoldenMeta(t *testing.T) {
-	m := metaData{
-		Format: dirFormat, Cluster: "orders", Node: "n1", Store: cluster.StoreID{1, 2, 3}, Boot: "the machine's", Sync: SyncAlways.String(),
+	m := datadir.Meta{
+		Format: datadir.Format, Cluster: "orders", Node: "n1", Store: cluster.StoreID{1, 2, 3}, Boot: "the machine's", Sync: SyncAlways.String(),
 		Clean: true, Files: map[string]int64{"store-7/MANIFEST": 28, "store-7/000001.sst": 657254, "store-7/000001.vlog": 20}, Ready: true,
 	}
-	d := &directory{fs: disk.OS{}, path: t.TempDir(), meta: m}
-	check(t, d.write(m))
-	check(t, d.setCurrent("store-7"))
-	for name, as := range map[string]string{metaFile: "META-with-sum", currentFile: currentFile} {
-		now, err := os.ReadFile(d.file(name))
+	d := &datadir.Dir{FS: disk.OS{}, Path: t.TempDir(), Meta: m}
+	check(t, d.WriteMeta(m))
+	check(t, d.SetCurrent("store-7"))
+	for name, as := range map[string]string{datadir.MetaFile: "META-with-sum", datadir.CurrentFile: datadir.CurrentFile} {
+		now, err := os.ReadFile(d.File(name))
 		check(t, err)
 		golden(t, as, now)
 	}
-	for _, name := range []string{metaFile, "META-with-sum"} {
+	for _, name := range []string{datadir.MetaFile, "META-with-sum"} {
 		b, err := os.ReadFile(filepath.Join(goldenDir, name))
 		check(t, err)
-		check(t, os.WriteFile(d.file(metaFile), b, 0o600))
-		d.meta = metaData{}
-		check(t, d.read(&Options{Cluster: "orders", Node: "n1"}))
-		if !reflect.DeepEqual(d.meta, m) {
-			t.Errorf("%s is read as %+v, want %+v", name, d.meta, m)
+		check(t, os.WriteFile(d.File(datadir.MetaFile), b, 0o600))
+		d.Meta = datadir.Meta{}
+		check(t, d.ReadMeta(&datadir.Options{Cluster: "orders", Node: "n1"}))
+		if !reflect.DeepEqual(d.Meta, m) {
+			t.Errorf("%s is read as %+v, want %+v", name, d.Meta, m)
 		}
 	}
-	if name, err := d.current(); err != nil || name != "store-7" {
+	if name, err := d.Current(); err != nil || name != "store-7" {
 		t.Errorf("CURRENT is read as %q, %v", name, err)
-	}
-}
-
-// What a later release adds to META is left alone, unless that release says by the format that it
-// must be known.
-func TestMetaOfALaterRelease(t *testing.T) {
-	m := newMeta(&Options{Node: "n"})
-	b, err := json.Marshal(m)
-	check(t, err)
-	read := func(b []byte) error {
-		d := &directory{fs: disk.OS{}, path: t.TempDir()}
-		check(t, os.WriteFile(d.file(metaFile), b, 0o600))
-		return d.read(&Options{})
-	}
-	if err := read(bytes.Replace(b, []byte("{"), []byte(`{"Added":[1],`), 1)); err != nil {
-		t.Errorf("with a field more: %v", err)
-	}
-	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":2`), 1)); !errors.Is(err, storage.ErrForeign) {
-		t.Errorf("with a later format: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
@@ -24,26 +25,26 @@ type Inspection struct {
 // are those of Open.
 func Inspect(ctx context.Context, dir string) (found Inspection, err error) {
 	if !Exists(dir) {
-		return found, diskerr.Damaged("%s has no %s", dir, metaFile)
+		return found, diskerr.Damaged("%s has no %s", dir, datadir.MetaFile)
 	}
-	d, err := openDirectory(&Options{Dir: dir})
+	d, err := datadir.Open((&Options{Dir: dir}).directory())
 	if err != nil {
 		return found, err
 	}
-	defer func() { err = errors.Join(err, unlock(d.lock)) }()
-	found = Inspection{Node: d.meta.Node, Closed: d.meta.Clean, Copied: d.left.copied}
-	if !d.meta.Ready {
+	defer func() { err = errors.Join(err, datadir.Unlock(d.Lock)) }()
+	found = Inspection{Node: d.Meta.Node, Closed: d.Meta.Clean, Copied: d.Left.Copied}
+	if !d.Meta.Ready {
 		return found, nil
 	}
-	name, err := d.current()
+	name, err := d.Current()
 	if err == nil && name == "" {
-		err = diskerr.Damaged("%s has no %s", d.path, currentFile)
+		err = diskerr.Damaged("%s has no %s", d.Path, datadir.CurrentFile)
 	}
 	if err == nil {
-		err = d.verify(ctx, name)
+		err = d.Verify(ctx, name)
 	}
 	if err == nil && found.Closed {
-		err = verifyValues(d.file(name))
+		err = verifyValues(d.File(name))
 	}
 	return found, err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
@@ -46,7 +47,7 @@ func (l *loss) String() string {
 }
 
 // findLoss changes nothing. It reads every long value.
-func (d *directory) findLoss(c *content) (l loss, err error) {
+func findLoss(d *datadir.Dir, c *content) (l loss, err error) {
 	if l.base, err = c.loadFacts(true); err != nil {
 		return l, err
 	}
@@ -55,8 +56,8 @@ func (d *directory) findLoss(c *content) (l loss, err error) {
 	}
 	l.unfinished = l.base.Seq != c.seq && !l.installing
 	l.tail = max(c.progress.Found.Seq, c.seq) - c.seq
-	if l.gap = d.left.mixed; !l.gap && !d.left.closed {
-		if l.gap, err = c.hasGap(d.tabled); err != nil {
+	if l.gap = d.Left.Mixed; !l.gap && !d.Left.Closed {
+		if l.gap, err = c.hasGap(d.Tabled); err != nil {
 			return l, err
 		}
 	}
@@ -70,21 +71,21 @@ func (d *directory) findLoss(c *content) (l loss, err error) {
 // value, and the read of that value reports it.
 func (e *Engine) mend(c *content) error {
 	d := e.dir
-	if d.left.closed && !e.o.Member {
+	if d.Left.Closed && !e.o.Member {
 		return nil
 	}
-	l, err := d.findLoss(c)
+	l, err := findLoss(d, c)
 	if err != nil {
 		return err
 	}
 	switch {
-	case d.left.whole && (l.tail > 0 || l.mixes()):
+	case d.Left.Whole && (l.tail > 0 || l.mixes()):
 		err = e.admit(c, &l)
 	case len(l.holes) > 0:
 		e.log.Warn("values are missing, because of a loss of power or because the directory was "+
 			"copied while the node ran: their entries are dropped, and the other data no longer "+
 			"belongs to any history", "dir", e.o.Dir, "dropped", len(l.holes))
-	case l.gap && !d.left.mixed:
+	case l.gap && !d.Left.Mixed:
 		e.log.Warn("a loss of power has taken transactions out of the middle: some values may be "+
 			"outdated, and the data no longer belongs to any history", "dir", e.o.Dir)
 	}
@@ -108,9 +109,9 @@ func (e *Engine) admit(c *content, l *loss) error {
 		return fmt.Errorf("%w; restore a backup, or remove %s to go on with what is left",
 			what, filepath.Join(c.dir, progress.FileName))
 	}
-	e.damage, d.left.whole, d.left.torn = what, false, true
+	e.damage, d.Left.Whole, d.Left.Torn = what, false, true
 	// The next commit overwrites FileName, and with it the evidence.
-	return d.setStore(cluster.NewStoreID())
+	return d.SetStoreID(cluster.NewStoreID())
 }
 
 // Damage implements storage.Durable.

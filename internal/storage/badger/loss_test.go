@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
@@ -132,7 +133,7 @@ func TestFlippedBitInMeta(t *testing.T) {
 	k := newKilledStore(t)
 	for from, to := range map[string]string{`"node"`: `"nod%"`, `"Format": 1`: `"Format": 3`} {
 		o := k.copied(t)
-		edit(t, filepath.Join(o.Dir, metaFile), func(b []byte) []byte {
+		edit(t, filepath.Join(o.Dir, datadir.MetaFile), func(b []byte) []byte {
 			return bytes.Replace(b, []byte(from), []byte(to), 1)
 		})
 		refused(t, o, storage.ErrDamaged, "checksum")

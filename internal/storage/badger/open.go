@@ -4,13 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 
-	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
@@ -37,7 +33,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	if !o.SetAside || !errors.Is(err, storage.ErrDamaged) || errors.Is(err, storage.ErrDisk) {
 		return e, err
 	}
-	to, moveErr := setAside(o.Dir, o.Hooks.fs())
+	to, moveErr := datadir.SetAside(o.Dir, o.Hooks.fs())
 	if moveErr != nil {
 		return nil, fmt.Errorf("%w; it cannot be set aside: %w", err, diskerr.Explain(o.Dir, moveErr))
 	}
@@ -46,7 +42,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 
 // openEngine opens the directory as it is. damage is why an earlier store was set aside, or nil.
 func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
-	d, err := openDirectory(&o)
+	d, err := datadir.Open(o.directory())
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +60,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		done:   make(chan struct{}),
 	}
 	e.stalls = guard.NewStalls(o.Dir, e.stalled)
-	e.files = &guard.Descriptors{File: d.lock, Log: o.Logger}
+	e.files = &guard.Descriptors{File: d.Lock, Log: o.Logger}
 	late, err := e.stalls.Bounded(func() error { return e.open(ctx) })
 	if late != nil { // the directory stays locked until the disk accepts what was committed
 		go func() {
@@ -88,8 +84,8 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 func (e *Engine) open(ctx context.Context) (err error) {
 	d := e.dir
 	defer func() {
-		if err != nil && d.path != "" {
-			err = errors.Join(err, unlock(d.lock))
+		if err != nil && d.Path != "" {
+			err = errors.Join(err, datadir.Unlock(d.Lock))
 		}
 	}()
 	c, err := e.openBase(ctx)
@@ -99,41 +95,41 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	// From here on, META may say that a loss of power takes nothing. So flush what a former process has
 	// left to the operating system. And META forgets that there was something to salvage, so flush what
 	// was salvaged.
-	stricter := e.o.Sync.Mode == SyncAlways && d.meta.Sync != SyncAlways.String()
-	if d.path != "" && (stricter || d.left.torn) {
+	stricter := e.o.Sync.Mode == SyncAlways && d.Meta.Sync != SyncAlways.String()
+	if d.Path != "" && (stricter || d.Left.Torn) {
 		if err := c.syncFiles(); err != nil {
-			return errors.Join(fmt.Errorf("flush %s: %w", d.path, diskerr.Explain(d.path, err)), c.close())
+			return errors.Join(fmt.Errorf("flush %s: %w", d.Path, diskerr.Explain(d.Path, err)), c.close())
 		}
 	}
 	if err := c.progress.Restart(c.seq); err != nil {
-		return errors.Join(diskerr.Explain(d.path, err), c.close())
+		return errors.Join(diskerr.Explain(d.Path, err), c.close())
 	}
-	kept, err := d.started(&e.o)
+	kept, err := d.Started(e.o.Sync.Mode.String())
 	if err != nil {
 		return errors.Join(err, c.close())
 	}
 	switch {
 	case e.damage != nil:
 		e.log.Error("the store was damaged: the data gets a new identity, and a node of a cluster "+
-			"gets what is missing from its group", "cause", e.damage, "store", d.store(),
+			"gets what is missing from its group", "cause", e.damage, "store", d.StoreID(),
 			"remedy", "check the disk")
-	case d.left.copied:
+	case d.Left.Copied:
 		e.log.Warn("the directory is a copy, and its original may have been used since: the data gets a new identity, and a node of a cluster gets what is missing from its group",
-			"dir", e.o.Dir, "store", d.store())
+			"dir", e.o.Dir, "store", d.StoreID())
 	case !kept:
 		e.log.Warn("the machine was restarted before the store was closed: what was written last may be missing, so the data gets a new identity",
-			"dir", e.o.Dir, "store", d.store(), "sync", e.o.Sync.Mode)
+			"dir", e.o.Dir, "store", d.StoreID(), "sync", e.o.Sync.Mode)
 	}
 	e.setBase(c)
 	e.restart(c.base)
 	e.delta, e.writeBack.due = stats.NewDelta(), make(chan struct{}, 1)
 	go e.committer()
-	if d.path != "" {
+	if d.Path != "" {
 		e.wg.Go(e.sweeper)
 		e.wg.Go(e.watchSpace)
 		e.wg.Go(e.writeBackLogs)
 	}
-	if d.path != "" && e.o.Sync.Mode == SyncAlways {
+	if d.Path != "" && e.o.Sync.Mode == SyncAlways {
 		e.wg.Go(e.flushProgress)
 	}
 	return nil
@@ -142,34 +138,34 @@ func (e *Engine) open(ctx context.Context) (err error) {
 // openBase opens the database that CURRENT names, or creates the first one.
 func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	d := e.dir
-	if d.path == "" {
+	if d.Path == "" {
 		return e.newContent("")
 	}
-	if !d.meta.Ready {
+	if !d.Meta.Ready {
 		return e.firstBase()
 	}
-	name, err := d.current()
+	name, err := d.Current()
 	if err != nil {
 		return nil, err
 	}
 	if name == "" {
-		return nil, diskerr.Damaged("%s has no %s", d.path, currentFile)
+		return nil, diskerr.Damaged("%s has no %s", d.Path, datadir.CurrentFile)
 	}
-	if err := d.verify(ctx, name); err != nil {
+	if err := d.Verify(ctx, name); err != nil {
 		return nil, err
 	}
-	if err := d.starting(); err != nil {
+	if err := d.Starting(); err != nil {
 		return nil, err
 	}
-	if err := d.sweepEmpty(name); err != nil {
+	if err := d.SweepEmpty(name); err != nil {
 		return nil, err
 	}
-	if err := d.noteTabled(); err != nil {
+	if err := d.NoteTabled(); err != nil {
 		return nil, err
 	}
-	s, err := e.openStore(d.file(name))
+	s, err := e.openStore(d.File(name))
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", d.file(name), diskerr.FromOpen(d.path, err))
+		return nil, fmt.Errorf("open %s: %w", d.File(name), diskerr.FromOpen(d.Path, err))
 	}
 	c := newContent(s, &e.o.Hooks)
 	c.known = e.known
@@ -181,66 +177,44 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	if err == nil {
 		err = e.rollForward(c)
 	}
-	if err == nil && d.left.mixed {
+	if err == nil && d.Left.Mixed {
 		err = c.leaveHistory()
 	}
 	if err == nil {
 		err = e.loadIndex(c)
 	}
-	if err == nil && d.hasSpool() {
+	if err == nil && d.HasSpool() {
 		// tidy removes the staging files. A loss of power must not bring back an install that has
 		// ended and needs one.
 		err = c.syncFiles()
 	}
 	if err == nil {
-		err = d.tidy(name)
+		err = d.Tidy(name)
 	}
 	if err != nil {
-		err = fmt.Errorf("open %s: %w", d.file(name), diskerr.Explain(d.path, err))
+		err = fmt.Errorf("open %s: %w", d.File(name), diskerr.Explain(d.Path, err))
 		return nil, errors.Join(err, s.close())
 	}
 	return c, nil
-}
-
-// sweepEmpty removes empty logs of Badger's. Badger creates a log first, and then gives it its
-// size. If the process dies in between, Badger cannot open that log again.
-func (d *directory) sweepEmpty(name string) error {
-	list, err := os.ReadDir(d.file(name))
-	if err != nil {
-		return fmt.Errorf("list %s: %w", d.file(name), diskerr.Explain(d.path, err))
-	}
-	for _, f := range list {
-		if ext := filepath.Ext(f.Name()); ext != ".mem" && ext != ".vlog" {
-			continue
-		}
-		info, err := f.Info()
-		if err == nil && info.Size() == 0 {
-			err = d.fs.Remove(filepath.Join(d.file(name), f.Name()))
-		}
-		if err != nil {
-			return fmt.Errorf("remove an empty log: %w", diskerr.Explain(d.path, err))
-		}
-	}
-	return nil
 }
 
 // firstBase creates the first database. It removes what an earlier attempt has left, in which
 // nothing was ever stored.
 func (e *Engine) firstBase() (*content, error) {
 	d := e.dir
-	if err := d.tidy(""); err != nil {
+	if err := d.Tidy(""); err != nil {
 		return nil, err
 	}
 	if err := e.o.Hooks.at("first: begin"); err != nil {
 		return nil, err
 	}
-	name := d.newName(storePrefix)
-	c, err := e.newContent(d.file(name))
+	name := d.NewName(datadir.StorePrefix)
+	c, err := e.newContent(d.File(name))
 	if err != nil {
 		return nil, err
 	}
 	if err = e.o.Hooks.at("first: made"); err == nil {
-		err = d.setCurrent(name)
+		err = d.SetCurrent(name)
 	}
 	if err == nil {
 		err = e.o.Hooks.at("first: current")
@@ -283,34 +257,4 @@ func (e *Engine) makeContent(dir string, format func(*content) error) (*content,
 		return nil, errors.Join(err, s.close())
 	}
 	return c, nil
-}
-
-func (d *directory) hasSpool() bool {
-	list, err := os.ReadDir(d.path)
-	return err != nil || slices.ContainsFunc(list, func(f os.DirEntry) bool {
-		return strings.HasPrefix(f.Name(), spoolPrefix)
-	})
-}
-
-// tidy removes all databases except keep, all staging files, and the temporary files of META and
-// CURRENT. It sets a database aside instead if that is marked as damaged.
-func (d *directory) tidy(keep string) error {
-	list, err := os.ReadDir(d.path)
-	if err != nil {
-		return fmt.Errorf("list %s: %w", d.path, diskerr.Explain(d.path, err))
-	}
-	for _, f := range list {
-		known, n := ours(f.Name())
-		if f.Name() != keep && mayBeMarked(d.file(f.Name())) {
-			if err := d.keepAside(f.Name()); err != nil {
-				return fmt.Errorf("set %s aside: %w", f.Name(), diskerr.Explain(d.path, err))
-			}
-		} else if n > 0 && f.Name() != keep ||
-			known && strings.HasSuffix(f.Name(), disk.TempSuffix) {
-			if err := d.fs.RemoveAll(d.file(f.Name())); err != nil {
-				return fmt.Errorf("remove %s: %w", f.Name(), diskerr.Explain(d.path, err))
-			}
-		}
-	}
-	return nil
 }

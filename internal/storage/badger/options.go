@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
 // SyncMode says when commits are flushed to the disk.
@@ -34,7 +35,7 @@ func (m SyncMode) String() string {
 	case SyncEvery:
 		return "every"
 	case SyncAlways:
-		return "always"
+		return datadir.SyncAlways
 	}
 	return fmt.Sprintf("SyncMode(%d)", uint8(m))
 }
@@ -147,12 +148,13 @@ func (h *Hooks) fs() disk.FS {
 	return disk.OS{}
 }
 
-// fileID returns the ID of a file.
-func (h *Hooks) fileID(path string) string {
-	if h.FileID != nil {
-		return h.FileID(path)
+// directory returns the options of the node's directory.
+func (o *Options) directory() *datadir.Options {
+	return &datadir.Options{
+		Dir: o.Dir, InMemory: o.InMemory, Node: o.Node, Cluster: o.Cluster,
+		Sync: o.Sync.Mode.String(),
+		FS:   o.Hooks.FS, BootID: o.Hooks.BootID, FileID: o.Hooks.FileID, OpenErr: o.Hooks.OpenErr,
 	}
-	return disk.FileID(path)
 }
 
 // at calls the hook of a step.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
@@ -125,7 +126,7 @@ func decodeMarker(b []byte) (m marker, err error) {
 	if err := d.End("marker of an install"); err != nil {
 		return m, err
 	}
-	if _, n := ours(m.spool); n == 0 || !strings.HasPrefix(m.spool, spoolPrefix) {
+	if _, n := datadir.ParseName(m.spool); n == 0 || !strings.HasPrefix(m.spool, datadir.SpoolPrefix) {
 		return m, diskerr.Damaged("marker of an install that names %q", m.spool)
 	}
 	m.plan = segs[0]

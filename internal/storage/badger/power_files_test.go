@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/disk/powerloss"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
@@ -67,7 +68,7 @@ func newMachine(t *testing.T, mode SyncMode) *machine {
 	var err error
 	m.d, err = powerloss.New(powerloss.Options{
 		Root:    root,
-		Foreign: func(dir string) bool { return strings.HasPrefix(filepath.Base(dir), storePrefix) },
+		Foreign: func(dir string) bool { return strings.HasPrefix(filepath.Base(dir), datadir.StorePrefix) },
 		Flushed: func(name string) bool {
 			ext := filepath.Ext(name)
 			return ext != ".mem" && ext != ".vlog" || mode == SyncAlways

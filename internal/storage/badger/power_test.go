@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
 // power stands for a machine that loses its power: of the databases' files it keeps how they were
@@ -52,7 +53,7 @@ func (p *power) lost() (dirs []string) {
 		to := filepath.Join(p.copies, fmt.Sprint(p.n))
 		p.n++
 		check(p.t, dircopy.Copy(p.o.Dir, to))
-		stores, err := filepath.Glob(filepath.Join(to, storePrefix+"*"))
+		stores, err := filepath.Glob(filepath.Join(to, datadir.StorePrefix+"*"))
 		check(p.t, err)
 		for _, s := range stores {
 			was := filepath.Join(image, filepath.Base(s))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
@@ -72,7 +73,7 @@ func (e *Engine) renew(r *renewal) error {
 	}
 	defer c.release()
 	if r.of != c {
-		*r = renewal{of: c, ends: vlog.DecodeEnds(c.id, e.dir.ends()), dropped: map[uint64]bool{}}
+		*r = renewal{of: c, ends: vlog.DecodeEnds(c.id, e.dir.Ends()), dropped: map[uint64]bool{}}
 	}
 	logs, newest, err := finishedLogs(c.dir)
 	if err != nil || len(logs) == 0 {
@@ -142,7 +143,7 @@ func finishedLogs(dir string) (sizes map[uint64]int64, newest uint64, err error)
 	sizes = map[uint64]int64{}
 	for id, info := range logs {
 		newest = max(newest, id)
-		sizes[id] = takenBytes(info)
+		sizes[id] = datadir.TakenBytes(info)
 	}
 	delete(sizes, newest)
 	return sizes, newest, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/synctest"
@@ -73,7 +74,7 @@ func taken(t testing.TB, e *Engine) (sum int64) {
 	logs, err := vlog.List(storeDir(e))
 	check(t, err)
 	for _, info := range logs {
-		sum += takenBytes(info)
+		sum += datadir.TakenBytes(info)
 	}
 	return sum
 }
@@ -141,7 +142,7 @@ func smallDisk(o *Options, size int64) *atomic.Int64 {
 		free := size - others.Load()
 		for _, log := range logs {
 			if info, err := os.Stat(log); err == nil {
-				free -= takenBytes(info)
+				free -= datadir.TakenBytes(info)
 			}
 		}
 		return free, err

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
@@ -17,7 +18,7 @@ import (
 // That also ends a fault, unless the disk does not even accept the empty database.
 func (e *Engine) Reset() error {
 	return e.onCommitter(func() error {
-		name := e.dir.newName(storePrefix)
+		name := e.dir.NewName(datadir.StorePrefix)
 		c, err := e.newContent(e.storePath(name))
 		if err != nil {
 			return err
@@ -32,10 +33,10 @@ func (e *Engine) Reset() error {
 }
 
 func (e *Engine) storePath(name string) string {
-	if e.dir.path == "" {
+	if e.dir.Path == "" {
 		return ""
 	}
-	return e.dir.file(name)
+	return e.dir.File(name)
 }
 
 // switchTo durably makes another content the base, and releases the old one. The committer calls
@@ -45,12 +46,12 @@ func (e *Engine) switchTo(c *content, name string) error {
 		return err
 	}
 	if old := e.cur.Load(); e.setsAside(old) {
-		if err := markDamaged(e.dir.fs, old.dir); err != nil {
-			return diskerr.Explain(e.dir.path, err)
+		if err := datadir.MarkDamaged(e.dir.FS, old.dir); err != nil {
+			return diskerr.Explain(e.dir.Path, err)
 		}
 	}
-	if e.dir.path != "" {
-		if err := e.dir.setCurrent(name); err != nil {
+	if e.dir.Path != "" {
+		if err := e.dir.SetCurrent(name); err != nil {
 			var unsure *disk.UnsureError
 			if errors.As(err, &unsure) {
 				// The next Open may find either of them. So nothing may be committed that it might
@@ -85,7 +86,7 @@ func (e *Engine) switchTo(c *content, name string) error {
 func (e *Engine) discard(old *content) error {
 	err := old.close()
 	if e.setsAside(old) {
-		return errors.Join(err, e.dir.keepAside(filepath.Base(old.dir)))
+		return errors.Join(err, e.dir.KeepAside(filepath.Base(old.dir)))
 	}
 	return errors.Join(err, old.remove())
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
 // A disk that is really full ends the process, because Badger writes through memory maps. So the
@@ -148,19 +149,19 @@ func (e *Engine) free() (int64, error) {
 	if e.o.Hooks.Free != nil {
 		return e.o.Hooks.Free()
 	}
-	return freeBytes(e.dir.path)
+	return datadir.FreeBytes(e.dir.Path)
 }
 
 // measure adds up what the directory's files take on the disk. Their lengths would not do, because
 // Badger makes files longer than their content.
 func (e *Engine) measure() {
 	sum := int64(0)
-	_ = filepath.WalkDir(e.dir.path, func(_ string, f fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(e.dir.Path, func(_ string, f fs.DirEntry, err error) error {
 		if err != nil || f.IsDir() {
 			return nil // it was removed meanwhile
 		}
 		if info, err := f.Info(); err == nil {
-			sum += takenBytes(info)
+			sum += datadir.TakenBytes(info)
 		}
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
@@ -42,16 +43,16 @@ type segment struct {
 	above uint64
 }
 
-func newSpool(d *directory) (*spool, error) {
-	s := &spool{name: d.newName(spoolPrefix)}
-	if d.path == "" {
+func newSpool(d *datadir.Dir) (*spool, error) {
+	s := &spool{name: d.NewName(datadir.SpoolPrefix)}
+	if d.Path == "" {
 		s.mem = map[int64][]byte{}
 		return s, nil
 	}
-	s.path, s.fs = d.file(s.name), d.fs
-	f, err := d.fs.OpenFile(s.path, os.O_CREATE|os.O_EXCL|os.O_RDWR)
+	s.path, s.fs = d.File(s.name), d.FS
+	f, err := d.FS.OpenFile(s.path, os.O_CREATE|os.O_EXCL|os.O_RDWR)
 	if err != nil {
-		return nil, fmt.Errorf("make a staging file: %w", diskerr.Explain(d.path, err))
+		return nil, fmt.Errorf("make a staging file: %w", diskerr.Explain(d.Path, err))
 	}
 	s.f = f
 	if _, err := s.append(spoolMagic, 0); err != nil {
@@ -61,19 +62,19 @@ func newSpool(d *directory) (*spool, error) {
 }
 
 // openSpool opens the spool that a marker names.
-func openSpool(d *directory, name string) (*spool, error) {
-	s := &spool{name: name, path: d.file(name), fs: d.fs}
-	f, err := d.fs.OpenFile(s.path, os.O_RDONLY)
+func openSpool(d *datadir.Dir, name string) (*spool, error) {
+	s := &spool{name: name, path: d.File(name), fs: d.FS}
+	f, err := d.FS.OpenFile(s.path, os.O_RDONLY)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, diskerr.Damaged("%s is missing, which an unfinished install needs", s.path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open a staging file: %w", diskerr.Explain(d.path, err))
+		return nil, fmt.Errorf("open a staging file: %w", diskerr.Explain(d.Path, err))
 	}
 	s.f = f
 	info, err := f.Stat()
 	if err != nil {
-		err = fmt.Errorf("look at a staging file: %w", diskerr.Explain(d.path, err))
+		err = fmt.Errorf("look at a staging file: %w", diskerr.Explain(d.Path, err))
 		return nil, errors.Join(err, f.Close())
 	}
 	s.end.Store(info.Size())

@@ -74,7 +74,7 @@ func (s *staging) sealLog() (int, error) {
 // transactions instead: it would be gone at the end of a build, which closes the database.
 func (s *staging) make() (err error) {
 	e := s.e
-	if e.dir.path == "" {
+	if e.dir.Path == "" {
 		s.fresh, err = e.openBuilt("", stats.NewDelta())
 		if err == nil {
 			s.b = s.fresh.begin()

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/stage"
 )
@@ -90,7 +91,7 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 		return nil, diskerr.Explain(e.o.Dir, err)
 	}
 	if full {
-		s.name = e.dir.newName(storePrefix)
+		s.name = e.dir.NewName(datadir.StorePrefix)
 		if err := s.make(); err != nil {
 			return nil, errors.Join(err, s.spool.drop())
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/testsize"
 )
@@ -229,18 +230,18 @@ func TestCrashAtEachStepOfAnInstall(t *testing.T) {
 }
 
 // leftovers are the files of a directory that do not belong to the base.
-func leftovers(t testing.TB, d *directory) []string {
+func leftovers(t testing.TB, d *datadir.Dir) []string {
 	t.Helper()
-	base, err := d.current()
+	base, err := d.Current()
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := filepath.Glob(filepath.Join(d.path, "*"))
+	files, err := filepath.Glob(filepath.Join(d.Path, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return slices.DeleteFunc(files, func(f string) bool {
-		return slices.Contains([]string{base, metaFile, currentFile, lockFile}, filepath.Base(f))
+		return slices.Contains([]string{base, datadir.MetaFile, datadir.CurrentFile, datadir.LockFile}, filepath.Base(f))
 	})
 }
 

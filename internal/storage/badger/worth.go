@@ -3,6 +3,7 @@ package badger
 import (
 	"os"
 
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
@@ -17,7 +18,7 @@ func (e *Engine) noteEnds(r *renewal, newest uint64) error {
 		return err
 	}
 	r.ends = append(r.ends, vlog.End{Last: newest - 1, Seq: <-seq})
-	if err := e.dir.change(func(m *metaData) { m.Ends = vlog.EncodeEnds(c.id, r.ends) }); err != nil {
+	if err := e.dir.ChangeMeta(func(m *datadir.Meta) { m.Ends = vlog.EncodeEnds(c.id, r.ends) }); err != nil {
 		e.log.Debug("cannot note what the value logs hold", "dir", e.o.Dir, "error", err)
 	}
 	return nil

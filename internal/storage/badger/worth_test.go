@@ -52,7 +52,7 @@ func TestEndsAreForgotten(t *testing.T) {
 		boot = next
 		e, err := openCheap(t.Context(), o)
 		check(t, err)
-		ends := vlog.DecodeEnds(e.cur.Load().id, e.dir.ends())
+		ends := vlog.DecodeEnds(e.cur.Load().id, e.dir.Ends())
 		if (len(ends) == 0) != (next == "b") {
 			t.Errorf("boot %s: the ends are %v", next, ends)
 		}

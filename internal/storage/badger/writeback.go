@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
@@ -64,7 +65,7 @@ func (e *Engine) writeBackNewest() error {
 		return err
 	}
 	defer f.Close()
-	end := takenBytes(logs[newest]) // the rest of the file is a hole
+	end := datadir.TakenBytes(logs[newest]) // the rest of the file is a hole
 	// With another policy, each flush would write a whole huge page.
 	if e.o.Sync.Mode == SyncNever {
 		vlog.CacheAhead(f, end, 2*writeBackEvery)

@@ -1,6 +1,6 @@
 //go:build unix && !aix && !solaris
 
-package badger
+package datadir
 
 import (
 	"errors"
@@ -31,22 +31,22 @@ func lock(path string) (*os.File, error) {
 	return f, nil
 }
 
-// unlock releases the lock. Closing the file is not enough: a process that is just being started
+// Unlock releases the lock. Closing the file is not enough: a process that is just being started
 // has a copy of the descriptor for a moment, and would keep the lock.
-func unlock(f *os.File) error {
+func Unlock(f *os.File) error {
 	return errors.Join(unix.Flock(int(f.Fd()), unix.LOCK_UN), f.Close())
 }
 
-// takenBytes returns how much of the disk a file takes.
-func takenBytes(info fs.FileInfo) int64 {
+// TakenBytes returns how much of the disk a file takes.
+func TakenBytes(info fs.FileInfo) int64 {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		return int64(st.Blocks) * 512
 	}
 	return info.Size()
 }
 
-// freeBytes returns how much this process can still write to a directory's disk.
-func freeBytes(path string) (int64, error) {
+// FreeBytes returns how much this process can still write to a directory's disk.
+func FreeBytes(path string) (int64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
 		return 0, err

@@ -1,4 +1,4 @@
-package badger
+package datadir
 
 import (
 	"os"
@@ -8,9 +8,9 @@ import (
 // bootID returns an ID that changes whenever the machine starts. While it is the same, everything
 // that a process left to the operating system is still there. It is "" if the system has no such
 // ID.
-func bootID(h *Hooks) string {
-	if h.BootID != nil {
-		return h.BootID()
+func bootID(o *Options) string {
+	if o.BootID != nil {
+		return o.BootID()
 	}
 	b, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

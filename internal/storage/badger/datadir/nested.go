@@ -1,4 +1,4 @@
-package badger
+package datadir
 
 import (
 	"encoding/json"
@@ -10,12 +10,12 @@ import (
 // find it at its next start, and refuse to open. A directory that already exists is accepted,
 // because it may be all that is left.
 func notWithin(path string) error {
-	if _, err := os.Lstat(filepath.Join(path, metaFile)); err == nil {
+	if _, err := os.Lstat(filepath.Join(path, MetaFile)); err == nil {
 		return nil
 	}
 	for outer := filepath.Dir(resolved(path)); ; outer = filepath.Dir(outer) {
-		b, err := os.ReadFile(filepath.Join(outer, metaFile))
-		var m metaData
+		b, err := os.ReadFile(filepath.Join(outer, MetaFile))
+		var m Meta
 		if err == nil && json.Unmarshal(b, &m) == nil && m.Format > 0 && !m.Store.IsZero() {
 			return foreign("%s would be inside %s, the directory of node %q; name one outside of it",
 				path, outer, m.Node)

@@ -1,4 +1,4 @@
-package badger
+package datadir
 
 import (
 	"encoding/json"
@@ -22,27 +22,22 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 )
 
-// A node's directory:
-//
-//	META         owner, store ID, and how the directory was left (JSON; replaced as a whole)
-//	CURRENT      the name of the database that is the base
-//	store-<n>/   a Badger database: the base, or a leftover of a sync, which Open removes
-//	staging-<n>  a staging store that is incomplete, or is being copied (see install.go)
-//	damaged-<t>/ a store that was set aside (see aside.go)
-//	LOCK         locked while the directory is open
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Names in the directory.
 const (
-	metaFile    = "META"
-	currentFile = "CURRENT"
-	lockFile    = "LOCK"
-	storePrefix = "store-"
-	spoolPrefix = "staging-"
+	MetaFile    = "META"
+	CurrentFile = "CURRENT"
+	LockFile    = "LOCK"
+	StorePrefix = "store-"
+	SpoolPrefix = "staging-"
 )
 
-// dirFormat is the version of this layout. A release reads all versions up to its own.
-const dirFormat = 1
+// Format is the version of this layout. A release reads all versions up to its own.
+const Format = 1
 
-// metaData is what META holds.
-type metaData struct {
+// Meta is what META holds.
+type Meta struct {
 	Format  int
 	Cluster string
 	Node    cluster.NodeID
@@ -75,9 +70,9 @@ type metaData struct {
 	Sum string `json:",omitempty"`
 }
 
-// sum returns the checksum of META. It leaves out Boot and File: wrong ones only cost the data its
+// Checksum returns the checksum of META. It leaves out Boot and File: wrong ones only cost the data its
 // identity. A later release must leave out the fields that it adds.
-func (m metaData) sum() string {
+func (m Meta) Checksum() string {
 	m.Boot, m.File, m.Sum = "", "", ""
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
 	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
@@ -85,88 +80,95 @@ func (m metaData) sum() string {
 
 // isDamaged reports whether META differs from its checksum. A later format may have another kind of
 // checksum, so it counts as damaged only if the number of the format is all that is wrong.
-func (m metaData) isDamaged() bool {
-	if m.Format > dirFormat {
-		m.Format = dirFormat
-		return m.Sum == m.sum()
+func (m Meta) isDamaged() bool {
+	if m.Format > Format {
+		m.Format = Format
+		return m.Sum == m.Checksum()
 	}
-	return m.Sum != "" && m.Sum != m.sum()
+	return m.Sum != "" && m.Sum != m.Checksum()
 }
 
 // isCopy cannot be the ID of a file.
 const isCopy = "copy"
 
-// directory is a node's open directory. An engine in memory has one without a path. Its methods are
+// Dir is a node's open directory. An engine in memory has one without a path. Its methods are
 // safe for concurrent use.
-type directory struct {
-	path string // "" in memory
-	fs   disk.FS
+type Dir struct {
+	Path string // "" in memory
+	FS   disk.FS
 	boot string // the machine's boot ID; "" if the system has none
-	lock *os.File
-	left left
-	// tabled is the highest version in the tables that Open has found. What is above it comes from the
+	Lock *os.File
+	Left left
+	// Tabled is the highest version in the tables that Open has found. What is above it comes from the
 	// logs of memtables.
-	tabled uint64
+	Tabled uint64
 	// fileID returns the ID of a file. If it is nil, META does not say in which file it is.
 	fileID func(path string) string
 
 	writing sync.Mutex // held for a whole change of META; taken before mu, which is free meanwhile
 	mu      sync.Mutex
-	meta    metaData
+	Meta    Meta
 	next    uint64 // the last number that a store or a staging file got
 }
 
-func (d *directory) node() cluster.NodeID {
+func (d *Dir) NodeID() cluster.NodeID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.meta.Node
+	return d.Meta.Node
 }
 
-func (d *directory) store() cluster.StoreID {
+func (d *Dir) StoreID() cluster.StoreID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.meta.Store
+	return d.Meta.Store
 }
 
-func (d *directory) ends() []byte {
+func (d *Dir) Ends() []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.meta.Ends
+	return d.Meta.Ends
 }
 
-func (d *directory) setStore(id cluster.StoreID) error {
-	return d.change(func(m *metaData) { m.Store = id })
+// Openings returns the last notes about groups that the node was about to open.
+func (d *Dir) Openings() []storage.Opening {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.Meta.Openings
 }
 
-// change replaces META. f makes the change.
-func (d *directory) change(f func(*metaData)) error {
+func (d *Dir) SetStoreID(id cluster.StoreID) error {
+	return d.ChangeMeta(func(m *Meta) { m.Store = id })
+}
+
+// ChangeMeta replaces META. f makes the change.
+func (d *Dir) ChangeMeta(f func(*Meta)) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	d.mu.Lock()
-	m := d.meta
+	m := d.Meta
 	d.mu.Unlock()
 	f(&m)
-	if err := d.write(m); err != nil {
+	if err := d.WriteMeta(m); err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.meta = m
+	d.Meta = m
 	return nil
 }
 
-func (d *directory) write(m metaData) error {
-	if d.path == "" {
+func (d *Dir) WriteMeta(m Meta) error {
+	if d.Path == "" {
 		return nil
 	}
-	return d.replace(metaFile, func(temp string) ([]byte, error) {
+	return d.replace(MetaFile, func(temp string) ([]byte, error) {
 		if m.File == "" && d.fileID != nil {
 			m.File = d.fileID(temp)
 		}
-		m.Sum = m.sum()
+		m.Sum = m.Checksum()
 		b, err := json.MarshalIndent(m, "", "  ")
 		if err != nil {
-			return nil, fmt.Errorf("encode %s: %w", metaFile, err)
+			return nil, fmt.Errorf("encode %s: %w", MetaFile, err)
 		}
 		return append(b, '\n'), nil
 	})
@@ -174,52 +176,52 @@ func (d *directory) write(m metaData) error {
 
 // replace writes a small file in one atomic and durable step. If the error is a *disk.UnsureError,
 // the file may have been replaced.
-func (d *directory) replace(name string, content func(temp string) ([]byte, error)) error {
-	path := filepath.Join(d.path, name)
-	if err := disk.ReplaceWith(d.fs, path, content); err != nil {
-		return fmt.Errorf("write %s: %w", path, diskerr.Explain(d.path, err))
+func (d *Dir) replace(name string, content func(temp string) ([]byte, error)) error {
+	path := filepath.Join(d.Path, name)
+	if err := disk.ReplaceWith(d.FS, path, content); err != nil {
+		return fmt.Errorf("write %s: %w", path, diskerr.Explain(d.Path, err))
 	}
 	return nil
 }
 
-// newName returns a name that is not in use, for a store or a staging file.
-func (d *directory) newName(prefix string) string {
+// NewName returns a name that is not in use, for a store or a staging file.
+func (d *Dir) NewName(prefix string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.next++
 	return prefix + strconv.FormatUint(d.next, 10)
 }
 
-func (d *directory) file(name string) string { return filepath.Join(d.path, name) }
+func (d *Dir) File(name string) string { return filepath.Join(d.Path, name) }
 
-// current returns the name of the database that is the base, or "" if there is none.
-func (d *directory) current() (string, error) {
-	b, err := os.ReadFile(d.file(currentFile))
+// Current returns the name of the database that is the base, or "" if there is none.
+func (d *Dir) Current() (string, error) {
+	b, err := os.ReadFile(d.File(CurrentFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("read %s: %w", currentFile, diskerr.Explain(d.path, err))
+		return "", fmt.Errorf("read %s: %w", CurrentFile, diskerr.Explain(d.Path, err))
 	}
 	name, ok := strings.CutSuffix(string(b), "\n")
-	if _, n := ours(name); !ok || n == 0 || !strings.HasPrefix(name, storePrefix) {
-		return "", diskerr.Damaged("%s holds %q", d.file(currentFile), b[:min(len(b), 40)])
+	if _, n := ParseName(name); !ok || n == 0 || !strings.HasPrefix(name, StorePrefix) {
+		return "", diskerr.Damaged("%s holds %q", d.File(CurrentFile), b[:min(len(b), 40)])
 	}
 	return name, nil
 }
 
-// setCurrent makes a database the base. The caller has flushed the database.
-func (d *directory) setCurrent(name string) error {
+// SetCurrent makes a database the base. The caller has flushed the database.
+func (d *Dir) SetCurrent(name string) error {
 	// Flush the database's own name first. Writing it into CURRENT does not do that.
-	if err := d.fs.Sync(d.path); err != nil {
-		return fmt.Errorf("flush %s: %w", d.path, diskerr.Explain(d.path, err))
+	if err := d.FS.Sync(d.Path); err != nil {
+		return fmt.Errorf("flush %s: %w", d.Path, diskerr.Explain(d.Path, err))
 	}
-	return d.replace(currentFile, func(string) ([]byte, error) { return []byte(name + "\n"), nil })
+	return d.replace(CurrentFile, func(string) ([]byte, error) { return []byte(name + "\n"), nil })
 }
 
-// close notes how the directory was left, and unlocks it.
-func (d *directory) close(clean bool) error {
-	if d.path == "" {
+// Close notes how the directory was left, and unlocks it.
+func (d *Dir) Close(clean bool) error {
+	if d.Path == "" {
 		return nil
 	}
 	var err error
@@ -229,25 +231,25 @@ func (d *directory) close(clean bool) error {
 			err = d.flush(files)
 		}
 		if err == nil {
-			err = d.change(func(m *metaData) { m.Clean, m.Files = true, files })
+			err = d.ChangeMeta(func(m *Meta) { m.Clean, m.Files = true, files })
 		}
 	}
-	return errors.Join(err, unlock(d.lock))
+	return errors.Join(err, Unlock(d.Lock))
 }
 
 // flush flushes the closed base, because META is about to say that all of it is there.
-func (d *directory) flush(files map[string]int64) error {
+func (d *Dir) flush(files map[string]int64) error {
 	dirs := map[string]bool{}
 	for name := range files {
-		path := d.file(filepath.FromSlash(name))
-		if err := d.fs.Sync(path); err != nil {
-			return fmt.Errorf("flush %s: %w", path, diskerr.Explain(d.path, err))
+		path := d.File(filepath.FromSlash(name))
+		if err := d.FS.Sync(path); err != nil {
+			return fmt.Errorf("flush %s: %w", path, diskerr.Explain(d.Path, err))
 		}
 		dirs[filepath.Dir(path)] = true
 	}
 	for dir := range dirs {
-		if err := d.fs.Sync(dir); err != nil {
-			return fmt.Errorf("flush %s: %w", dir, diskerr.Explain(d.path, err))
+		if err := d.FS.Sync(dir); err != nil {
+			return fmt.Errorf("flush %s: %w", dir, diskerr.Explain(d.Path, err))
 		}
 	}
 	return nil
@@ -259,10 +261,10 @@ var (
 	listed = regexp.MustCompile(`^store-[1-9][0-9]{0,18}/(MANIFEST|[0-9]{6,20}\.(sst|vlog))$`)
 )
 
-// ours reports whether a name is one that this package gives, and returns the number in it.
-func ours(name string) (bool, uint64) {
+// ParseName reports whether a name is one that this package gives, and returns the number in it.
+func ParseName(name string) (bool, uint64) {
 	switch strings.TrimSuffix(name, disk.TempSuffix) {
-	case metaFile, currentFile, lockFile:
+	case MetaFile, CurrentFile, LockFile:
 		return true, 0
 	}
 	m := names.FindStringSubmatch(name)
@@ -276,19 +278,19 @@ func ours(name string) (bool, uint64) {
 // sizes returns the lengths of the base's files. It leaves out tables that MANIFEST does not name,
 // because Badger may be about to write them. Unless all is set, it also leaves out the files that
 // still change: MANIFEST and the newest value log.
-func (d *directory) sizes(all bool) (map[string]int64, error) {
-	name, err := d.current()
+func (d *Dir) sizes(all bool) (map[string]int64, error) {
+	name, err := d.Current()
 	if err != nil {
 		return nil, err
 	}
-	tables, _, err := guard.ReadManifest(filepath.Join(d.file(name), guard.ManifestFile))
+	tables, _, err := guard.ReadManifest(filepath.Join(d.File(name), guard.ManifestFile))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w",
-			filepath.Join(d.file(name), guard.ManifestFile), diskerr.Explain(d.path, err))
+			filepath.Join(d.File(name), guard.ManifestFile), diskerr.Explain(d.Path, err))
 	}
-	list, err := os.ReadDir(d.file(name))
+	list, err := os.ReadDir(d.File(name))
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", d.file(name), diskerr.Explain(d.path, err))
+		return nil, fmt.Errorf("list %s: %w", d.File(name), diskerr.Explain(d.Path, err))
 	}
 	files, newest, last := map[string]int64{}, "", uint64(0)
 	for _, f := range list {
@@ -307,7 +309,7 @@ func (d *directory) sizes(all bool) (map[string]int64, error) {
 			continue // a compaction has removed it meanwhile
 		}
 		if err != nil {
-			return nil, fmt.Errorf("look at %s: %w", f.Name(), diskerr.Explain(d.path, err))
+			return nil, fmt.Errorf("look at %s: %w", f.Name(), diskerr.Explain(d.Path, err))
 		}
 		files[name+"/"+f.Name()] = info.Size()
 		if ext == ".vlog" {

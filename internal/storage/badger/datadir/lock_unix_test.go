@@ -1,6 +1,6 @@
 //go:build unix && !aix && !solaris
 
-package badger
+package datadir
 
 import (
 	"path/filepath"
@@ -12,15 +12,15 @@ import (
 // A process that is being started while a store is closed has a copy of the lock's file until it
 // runs its program. The directory can be opened again all the same.
 func TestLockEndsWhileAProcessStarts(t *testing.T) {
-	path := filepath.Join(t.TempDir(), lockFile)
+	path := filepath.Join(t.TempDir(), LockFile)
 	f, err := lock(path)
 	check(t, err)
 	child, err := unix.Dup(int(f.Fd()))
 	check(t, err)
 	defer unix.Close(child)
-	check(t, unlock(f))
+	check(t, Unlock(f))
 	if f, err = lock(path); err != nil {
 		t.Fatal(err)
 	}
-	check(t, unlock(f))
+	check(t, Unlock(f))
 }

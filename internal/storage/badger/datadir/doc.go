@@ -1,0 +1,10 @@
+// Package datadir manages a node's directory around its Badger databases. It locks the directory,
+// says whose it is and how the last process left it, and verifies the files. The directory holds:
+//
+//	META         owner, store ID, and how the directory was left (JSON; replaced as a whole)
+//	CURRENT      the name of the database that is the base
+//	store-<n>/   a Badger database: the base, or a leftover of a sync, which Open removes
+//	staging-<n>  a staging store that is incomplete, or is being copied over the base
+//	damaged-<t>/ a store that was set aside (see aside.go)
+//	LOCK         locked while the directory is open
+package datadir

@@ -1,0 +1,250 @@
+package datadir
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+)
+
+// Options say which directory to open, and for whom.
+type Options struct {
+	Dir      string
+	InMemory bool           // there are no files, and Dir is not used
+	Node     cluster.NodeID // "": the one in the directory, or a new one
+	Cluster  string         // "" is not checked
+	Sync     string         // the name of the sync mode
+
+	// Tests set the following fields. Each may be nil.
+
+	FS      disk.FS
+	BootID  func() string
+	FileID  func(path string) string
+	OpenErr func() error
+}
+
+// SyncAlways is the name of the sync mode that loses nothing when the power fails.
+const SyncAlways = "always"
+
+// Open locks the directory and reads META. It changes nothing that was there. A new
+// directory gets a META that is not ready.
+func Open(o *Options) (d *Dir, err error) {
+	if o.InMemory {
+		d = &Dir{}
+		d.Meta = newMeta(o)
+		return d, nil
+	}
+	if runtime.GOOS == "windows" {
+		return nil, fmt.Errorf("data in a directory is not supported on windows, where it could not be made durable: %w",
+			errors.ErrUnsupported)
+	}
+	if o.OpenErr != nil {
+		if err := o.OpenErr(); err != nil {
+			return nil, diskerr.Explain(o.Dir, err)
+		}
+	}
+	path, err := filepath.Abs(o.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("directory %q: %w", o.Dir, err)
+	}
+	if err := notWithin(path); err != nil {
+		return nil, err
+	}
+	fsys := cmp.Or[disk.FS](o.FS, disk.OS{})
+	if err := disk.MkdirAll(fsys, path); err != nil {
+		return nil, fmt.Errorf("make %s: %w", path, diskerr.Explain(path, err))
+	}
+	d = &Dir{Path: path, FS: fsys, boot: bootID(o), fileID: o.FileID}
+	if d.fileID == nil {
+		d.fileID = disk.FileID
+	}
+	list, err := os.ReadDir(path)
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", path, diskerr.Explain(path, err))
+	}
+	if err := d.mine(list); err != nil {
+		return nil, err
+	}
+	if d.Lock, err = lock(d.File(LockFile)); err != nil {
+		return nil, fmt.Errorf("lock %s: %w", path, diskerr.Explain(path, err))
+	}
+	held := d.Lock
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, Unlock(held))
+		}
+	}()
+	// Another process may have had the directory between the list and the lock. It may have made a
+	// database with the next number.
+	if list, err = os.ReadDir(path); err != nil {
+		return nil, fmt.Errorf("list %s: %w", path, diskerr.Explain(path, err))
+	}
+	if err := d.mine(list); err != nil {
+		return nil, err
+	}
+	if err := d.ReadMeta(o); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// mine verifies that nobody else keeps anything in the directory.
+func (d *Dir) mine(list []fs.DirEntry) error {
+	meta, others := false, ""
+	for _, f := range list {
+		known, n := ParseName(f.Name())
+		switch {
+		case f.Name() == MetaFile:
+			meta = true
+		case f.Name() == "lost+found", strings.HasPrefix(f.Name(), AsidePrefix):
+		case !known:
+			return foreign("%s holds %q; name a directory for this node alone", d.Path, f.Name())
+		case f.Name() == CurrentFile || n > 0:
+			others = f.Name()
+		}
+		d.next = max(d.next, n)
+	}
+	if !meta && others != "" {
+		return diskerr.Damaged("%s holds %s, but no %s", d.Path, others, MetaFile)
+	}
+	return nil
+}
+
+func newMeta(o *Options) Meta {
+	m := Meta{
+		Format:  Format,
+		Cluster: o.Cluster,
+		Node:    o.Node,
+		Store:   cluster.NewStoreID(),
+		Sync:    o.Sync,
+	}
+	if m.Node == "" {
+		m.Node = cluster.NodeID(cluster.NewID().String())
+	}
+	return m
+}
+
+// ReadMeta reads META, or writes the first one.
+func (d *Dir) ReadMeta(o *Options) error {
+	b, err := os.ReadFile(d.File(MetaFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		d.Meta = newMeta(o)
+		d.Left = d.Meta.left(d.boot)
+		return d.WriteMeta(d.Meta)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", d.File(MetaFile), diskerr.Explain(d.Path, err))
+	}
+	var m Meta
+	if err := json.Unmarshal(b, &m); err != nil {
+		return diskerr.Damaged("%s: %w", d.File(MetaFile), err)
+	}
+	switch {
+	case m.isDamaged():
+		return diskerr.Damaged("%s does not match its checksum", d.File(MetaFile))
+	case m.Format > Format:
+		return foreign("%s has format %d, this release knows %d; use a newer release",
+			d.Path, m.Format, Format)
+	case m.Format < 1 || m.Node == "" || len(m.Node) > cluster.MaxNodeID || m.Store.IsZero():
+		return diskerr.Damaged("%s is not complete", d.File(MetaFile))
+	case o.Node != "" && o.Node != m.Node:
+		return foreign("%s belongs to node %q, this is node %q; name the directory of this one, or an empty one",
+			d.Path, m.Node, o.Node)
+	case o.Cluster != "" && m.Cluster != "" && o.Cluster != m.Cluster:
+		return foreign("%s belongs to cluster %q, this is cluster %q; name the directory of this one, or an empty one",
+			d.Path, m.Cluster, o.Cluster)
+	}
+	for name := range m.Files {
+		if !listed.MatchString(name) {
+			return diskerr.Damaged("%s names the file %q", d.File(MetaFile), name)
+		}
+	}
+	m.Cluster, m.Sum = cmp.Or(m.Cluster, o.Cluster), ""
+	if m.File == isCopy || d.fileID != nil && disk.OtherFile(m.File, d.fileID(d.File(MetaFile))) {
+		m.File = isCopy
+	} else {
+		m.File = ""
+	}
+	d.Meta, d.Left = m, m.left(d.boot)
+	return nil
+}
+
+// left is how the last process left a directory. It is determined once, because Open then changes
+// what it depends on.
+type left struct {
+	// Closed says that the last process closed the directory.
+	Closed bool
+	// Copied says that the directory is a copy. Its original may have been used since.
+	Copied bool
+	// Mixed says that the directory is a copy of one that was not closed: it was open, or its
+	// process had died. The files may be of different moments.
+	Mixed bool
+	// Torn says that what was written last may be missing or incomplete. Either the directory is
+	// mixed, or the machine, and not only the process, may have stopped before the directory was
+	// closed.
+	Torn bool
+	// Whole says that nothing that was acknowledged can be missing.
+	Whole bool
+}
+
+func (m *Meta) left(boot string) left {
+	l := left{Closed: m.Clean, Copied: m.File == isCopy}
+	l.Mixed = l.Copied && !m.Clean
+	l.Torn = l.Mixed || !m.Clean && (m.Boot == "" || m.Boot != boot)
+	l.Whole = !l.Copied && (!m.Ready || !l.Torn || m.Sync == SyncAlways)
+	return l
+}
+
+// Starting notes that the directory is not closed, before Badger changes the first file.
+func (d *Dir) Starting() error {
+	if !d.Meta.Clean {
+		// META says so already. Its boot ID must stay, because it shows that something may be
+		// missing.
+		return nil
+	}
+	return d.ChangeMeta(func(m *Meta) { m.Clean, m.Files, m.Boot = false, nil, d.boot })
+}
+
+// NoteTabled keeps tabled for later starts if this one does not get to its end.
+func (d *Dir) NoteTabled() error {
+	if d.Left.Closed {
+		return nil
+	}
+	if d.Meta.Tabled != nil {
+		d.Tabled = *d.Meta.Tabled
+		return nil
+	}
+	tabled := d.Tabled
+	return d.ChangeMeta(func(m *Meta) { m.Tabled = &tabled })
+}
+
+// Started notes that the directory is in use from now on. Nothing is acknowledged before that note
+// is on the disk. The data keeps its store ID only if nothing that was acknowledged can be missing.
+func (d *Dir) Started(syncMode string) (kept bool, err error) {
+	if d.Path == "" {
+		return true, nil
+	}
+	files, err := d.sizes(false)
+	if err != nil {
+		return false, err
+	}
+	return d.Left.Whole, d.ChangeMeta(func(m *Meta) {
+		if !d.Left.Whole {
+			m.Store = cluster.NewStoreID()
+		}
+		m.File, m.Tabled = "", nil
+		if d.Left.Torn { // the number of a value log that was lost is used again
+			m.Ends = nil
+		}
+		m.Boot, m.Sync, m.Clean, m.Files, m.Ready = d.boot, syncMode, false, files, true
+	})
+}
