@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/spool"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -59,7 +60,7 @@ func (c codec[T]) try(t *testing.T, b []byte) {
 	t.Helper()
 	var v T
 	var err error
-	bounded(t, len(b), 2*int(reflect.TypeFor[plan]().Size()), func() { v, err = c.decode(b) })
+	bounded(t, len(b), 2*int(reflect.TypeFor[spool.Plan]().Size()), func() { v, err = c.decode(b) })
 	if err != nil {
 		if !errors.Is(err, c.fault) {
 			t.Fatalf("%v, want %v", err, c.fault)
@@ -151,40 +152,40 @@ var marksCodec = codec[[]layout.Watermark]{
 
 func FuzzMarks(f *testing.F) { marksCodec.fuzz(f) }
 
-var planCodec = codec[*plan]{
+var planCodec = codec[*spool.Plan]{
 	fault:  storage.ErrDamaged,
-	decode: decodePlan,
-	encode: func(p *plan) []byte {
-		b, err := p.encode()
+	decode: spool.DecodePlan,
+	encode: func(p *spool.Plan) []byte {
+		b, err := p.Encode()
 		if err != nil {
 			panic(err)
 		}
 		return b
 	},
-	samples: []*plan{samplePlan()},
+	samples: []*spool.Plan{samplePlan()},
 }
 
-func samplePlan() *plan {
+func samplePlan() *spool.Plan {
 	h, err := cluster.History{Group: cluster.GroupID{1}}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{2}, First: 3})
 	if err != nil {
 		panic(err)
 	}
-	p := &plan{lsn: 900, history: h, log: []segment{{20, 30, 1 << 31, 0}, {50, 1, 2, 0}}}
-	for i := range p.shards {
-		p.shards[i].segs = []segment{} // as they are decoded
+	p := &spool.Plan{LSN: 900, History: h, Log: []spool.Segment{{20, 30, 1 << 31, 0}, {50, 1, 2, 0}}}
+	for i := range p.Shards {
+		p.Shards[i].Segs = []spool.Segment{} // as they are decoded
 	}
-	p.shards[5] = planShard{full: true, changed: 899, horizon: 7, segs: []segment{{51, 6, 7, 8}, {57, 1 << 40, 0, 1 << 60}}}
-	p.shards[255].logFrom = 2
+	p.Shards[5] = spool.PlanShard{Full: true, Changed: 899, Horizon: 7, Segs: []spool.Segment{{51, 6, 7, 8}, {57, 1 << 40, 0, 1 << 60}}}
+	p.Shards[255].LogFrom = 2
 	return p
 }
 
 func FuzzPlan(f *testing.F) { planCodec.fuzz(f) }
 
-var markerCodec = codec[marker]{
+var markerCodec = codec[spool.Install]{
 	fault:   storage.ErrDamaged,
-	decode:  decodeMarker,
-	encode:  func(m marker) []byte { return m.encode() },
-	samples: []marker{{spool: "staging-7", plan: segment{1, 2, 3, 4}}},
+	decode:  spool.DecodeInstall,
+	encode:  func(m spool.Install) []byte { return m.Encode() },
+	samples: []spool.Install{{Spool: "staging-7", Plan: spool.Segment{1, 2, 3, 4}}},
 }
 
 func FuzzMarker(f *testing.F) { markerCodec.fuzz(f) }

@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/spool"
 )
 
 // What any released version has written is read for ever, and means the same. A change of a format
@@ -103,14 +104,14 @@ func goldenValues(t *testing.T) []goldenValue {
 			return nil
 		}
 	}
-	spool := func(b []byte) error {
+	readSpool := func(b []byte) error {
 		d := &datadir.Dir{FS: disk.OS{}, Path: t.TempDir()}
 		check(t, os.WriteFile(d.File("staging-1"), append(bytes.Clone(b), "run"...), 0o600))
-		s, err := openSpool(d, "staging-1")
+		s, err := spool.Open(d, "staging-1")
 		if err != nil {
 			return err
 		}
-		return s.f.Close()
+		return s.F.Close()
 	}
 	all := []goldenValue{
 		{"keys/content", layout.ContentKey, isKey(layout.ContentKey)},
@@ -120,7 +121,7 @@ func goldenValues(t *testing.T) []goldenValue {
 		{"keys/marker", layout.InstallKey, isKey(layout.InstallKey)},
 		{"keys/run/65", layout.RingKey(65), isKey(layout.RingKey(65))},
 		{"content", binary.LittleEndian.AppendUint64([]byte{layout.MetaFormat}, id), content},
-		{"staging/begin", spoolMagic, spool},
+		{"staging/begin", spool.Magic, readSpool},
 	}
 	all = append(all, ringCodec.golden("ring")...)
 	all = append(all, horizonsCodec.golden("horizons")...)

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/spool"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -53,7 +54,7 @@ func (s *staging) Install(lsn cluster.LSN) error {
 			return err
 		}
 		s.end()
-		if err := s.spool.drop(); err != nil {
+		if err := s.spool.Drop(); err != nil {
 			e.log.Warn("cannot remove a staging file; the next start will", "error", err)
 		}
 		return nil
@@ -176,20 +177,20 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	began := time.Now()
 	b := s.on.begin()
 	defer b.discard()
-	if err = b.set(layout.InstallKey, m.encode()); err == nil && s.signed() {
+	if err = b.set(layout.InstallKey, m.Encode()); err == nil && s.signed() {
 		err = b.raiseFormat()
 	}
 	if err != nil {
 		return err
 	}
 	// All that was staged is written once more. If there is no room for that, it must not begin.
-	if err := e.needDisk(e.o.MinFree + s.spool.end.Load()); err != nil {
+	if err := e.needDisk(e.o.MinFree + s.spool.End.Load()); err != nil {
 		return err
 	}
 	if err := s.decide(); err != nil {
 		return err
 	}
-	s.spool.kept.Store(true)
+	s.spool.Kept.Store(true)
 	if err := b.flush(); err != nil {
 		// The marker may be on the disk all the same. The next Open would then replace this base,
 		// so nothing more may be committed to it.
@@ -219,7 +220,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 		e.log.Warn("cannot flush what was installed; the staging file stays until the next start",
 			"dir", e.o.Dir, "error", err)
 	} else {
-		s.spool.kept.Store(false)
+		s.spool.Kept.Store(false)
 	}
 	e.known.Clear()
 	e.restart(e.Base())
@@ -229,61 +230,61 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 
 // writePlan appends the plan to the spool and flushes the spool. It returns the marker that names
 // the plan, and the plan.
-func (s *staging) writePlan(lsn cluster.LSN) (*marker, *plan, error) {
+func (s *staging) writePlan(lsn cluster.LSN) (*spool.Install, *spool.Plan, error) {
 	s.logMu.Lock()
 	defer s.logMu.Unlock()
 	if err := s.flushLog(); err != nil {
 		return nil, nil, err
 	}
-	p := &plan{lsn: lsn, history: s.at.History, log: s.log}
+	p := &spool.Plan{LSN: lsn, History: s.at.History, Log: s.log}
 	for i := range s.shards {
 		sh := &s.shards[i]
-		ps := &p.shards[i]
-		ps.full, ps.logFrom, ps.segs = sh.Full, sh.logFrom, sh.segs
-		ps.changed, ps.horizon = sh.figures(&s.on.stats.Shards[i])
+		ps := &p.Shards[i]
+		ps.Full, ps.LogFrom, ps.Segs = sh.Full, sh.logFrom, sh.segs
+		ps.Changed, ps.Horizon = sh.figures(&s.on.stats.Shards[i])
 	}
-	b, err := p.encode()
+	b, err := p.Encode()
 	if err != nil {
 		return nil, nil, fmt.Errorf("encode the plan: %w", err)
 	}
-	m := &marker{spool: s.spool.name}
-	if m.plan, err = s.spool.append(b, 0); err == nil {
-		err = s.spool.sync()
+	m := &spool.Install{Spool: s.spool.Name}
+	if m.Plan, err = s.spool.Append(b, 0); err == nil {
+		err = s.spool.Sync()
 	}
 	return m, p, err
 }
 
 // carryOut copies what the plan names over the base, in transactions that readers do not see. Then
 // conclude moves the base. If carryOut is interrupted, it can be repeated from the start.
-func (b *batch) carryOut(p *plan, from *spool, conclude func(*plan) error) error {
+func (b *batch) carryOut(p *spool.Plan, from *spool.File, conclude func(*spool.Plan) error) error {
 	all := func([]byte) bool { return true }
 	var buf []byte
 	err := b.dropPartedNotes(p)
 	if err != nil {
 		return fmt.Errorf("remove notes: %w", err)
 	}
-	for i := range p.shards {
-		s, sh := cluster.Shard(i), &p.shards[i]
-		if sh.full {
+	for i := range p.Shards {
+		s, sh := cluster.Shard(i), &p.Shards[i]
+		if sh.Full {
 			if err := b.dropShard(s, all, b.step); err != nil {
 				return fmt.Errorf("empty shard %d: %w", i, err)
 			}
 		}
-		for _, seg := range sh.segs {
-			if buf, err = from.read(seg, buf); err != nil {
+		for _, seg := range sh.Segs {
+			if buf, err = from.Read(seg, buf); err != nil {
 				return err
 			}
-			newer := func(r *record.Record) bool { return uint64(r.LSN) > seg.above }
+			newer := func(r *record.Record) bool { return uint64(r.LSN) > seg.Above }
 			if err := b.copy(buf, newer); err != nil {
 				return fmt.Errorf("copy shard %d: %w", i, err)
 			}
 		}
 	}
-	for n, seg := range p.log {
-		if buf, err = from.read(seg, buf); err != nil {
+	for n, seg := range p.Log {
+		if buf, err = from.Read(seg, buf); err != nil {
 			return err
 		}
-		lacked := func(r *record.Record) bool { return n >= p.shards[r.Slot.Shard()].logFrom }
+		lacked := func(r *record.Record) bool { return n >= p.Shards[r.Slot.Shard()].LogFrom }
 		if err := b.copy(buf, lacked); err != nil {
 			return fmt.Errorf("copy the log: %w", err)
 		}
@@ -334,15 +335,15 @@ func (b *batch) copy(data []byte, counts func(*record.Record) bool) error {
 }
 
 // conclude moves the base to where the plan leads, and removes the marker, in one transaction.
-func (b *batch) conclude(p *plan) error {
+func (b *batch) conclude(p *spool.Plan) error {
 	c := b.c
-	for i := range p.shards {
+	for i := range p.Shards {
 		sd := b.d.Shard(cluster.Shard(i))
-		sh := p.shards[i]
+		sh := p.Shards[i]
 		generation := c.stats.Shards[i].Generation + 1
-		sd.Changed, sd.Horizon, sd.Generation = &sh.changed, &sh.horizon, &generation
+		sd.Changed, sd.Horizon, sd.Generation = &sh.Changed, &sh.Horizon, &generation
 	}
-	b.history, b.horizons = &p.history, true
+	b.history, b.horizons = &p.History, true
 	b.count++
 	if err := b.txn.Delete(layout.InstallKey); err != nil {
 		return err
@@ -350,7 +351,7 @@ func (b *batch) conclude(p *plan) error {
 	if err := c.hooks.at("install: conclude"); err != nil {
 		return err
 	}
-	return b.commitBase(p.lsn)
+	return b.commitBase(p.LSN)
 }
 
 // rollForward completes an install that was decided before the engine was closed or killed.
@@ -361,17 +362,17 @@ func (e *Engine) rollForward(c *content) error {
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil
 	}
-	var m marker
+	var m spool.Install
 	if err == nil {
 		err = it.Value(func(v []byte) (err error) {
-			m, err = decodeMarker(v)
+			m, err = spool.DecodeInstall(v)
 			return err
 		})
 	}
 	if err != nil {
 		return err
 	}
-	from, err := openSpool(e.dir, m.spool)
+	from, err := spool.Open(e.dir, m.Spool)
 	if err != nil {
 		return err
 	}
@@ -379,21 +380,21 @@ func (e *Engine) rollForward(c *content) error {
 	if err = c.rollForward(from, m); err == nil {
 		err = c.syncFiles()
 	}
-	return errors.Join(err, from.f.Close())
+	return errors.Join(err, from.F.Close())
 }
 
-func (c *content) rollForward(from *spool, m marker) error {
-	raw, err := from.read(m.plan, nil)
+func (c *content) rollForward(from *spool.File, m spool.Install) error {
+	raw, err := from.Read(m.Plan, nil)
 	if err != nil {
 		return err
 	}
-	p, err := decodePlan(raw)
+	p, err := spool.DecodePlan(raw)
 	if err != nil {
 		return err
 	}
 	b := c.begin()
 	defer b.discard()
-	return b.carryOut(p, from, func(p *plan) error {
+	return b.carryOut(p, from, func(p *spool.Plan) error {
 		// Some of the plan may have been copied before. Then what was counted now is not the
 		// difference to the base, so everything is counted anew.
 		f, err := c.recount(c.seq)

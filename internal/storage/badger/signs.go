@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/spool"
 )
 
 // signedFormat replaces MetaFormat in ContentKey with the first note or emptied shard. Releases
@@ -65,11 +66,11 @@ func (s *staging) signed() bool {
 }
 
 // dropPartedNotes removes the notes of the base that the plan's history does not have.
-func (b *batch) dropPartedNotes(p *plan) error {
+func (b *batch) dropPartedNotes(p *spool.Plan) error {
 	base := b.c.base
-	common := min(p.lsn, base.LSN, p.history.Common(base.History, math.MaxUint64, base.LSN))
-	for i := range p.shards {
-		if p.shards[i].full || b.c.stats.Shards[i].Hidden.Markers == 0 {
+	common := min(p.LSN, base.LSN, p.History.Common(base.History, math.MaxUint64, base.LSN))
+	for i := range p.Shards {
+		if p.Shards[i].Full || b.c.stats.Shards[i].Hidden.Markers == 0 {
 			continue
 		}
 		slot, name := record.NoteKey(cluster.Shard(i))

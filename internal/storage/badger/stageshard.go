@@ -3,6 +3,7 @@ package badger
 import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/spool"
 	"github.com/hessonite/kv/internal/storage/stage"
 )
 
@@ -11,7 +12,7 @@ type stagedShard struct {
 	stage.Shard
 	s *staging
 
-	segs    []segment
+	segs    []spool.Segment
 	done    int   // how many of them are from finished streams
 	logFrom int   // the first segment of the log that concerns the shard
 	held    int64 // bytes of records
@@ -42,7 +43,7 @@ func (sh *stagedShard) Cut() { sh.cut(sh.done) }
 // cut drops all segments after the first n.
 func (sh *stagedShard) cut(n int) {
 	for _, seg := range sh.segs[n:] {
-		sh.hold(-seg.size)
+		sh.hold(-seg.Size)
 	}
 	sh.segs = sh.segs[:n]
 	sh.done = min(sh.done, n)
@@ -64,8 +65,8 @@ func (sh *stagedShard) block(data, token []byte) error {
 		if sh.direct() {
 			err = sh.s.enterShard(sh.Number, data)
 		} else {
-			var seg segment
-			if seg, err = sh.s.spool.append(data, uint64(sh.End)); err == nil {
+			var seg spool.Segment
+			if seg, err = sh.s.spool.Append(data, uint64(sh.End)); err == nil {
 				sh.segs = append(sh.segs, seg)
 			}
 		}
@@ -90,8 +91,8 @@ func (sh *stagedShard) finish() error {
 		var buf []byte
 		for _, seg := range sh.segs {
 			var err error
-			if buf, err = sh.s.spool.read(seg, buf); err == nil {
-				err = sh.s.enter(buf, cluster.LSN(seg.above))
+			if buf, err = sh.s.spool.Read(seg, buf); err == nil {
+				err = sh.s.enter(buf, cluster.LSN(seg.Above))
 			}
 			if err != nil {
 				return err

@@ -52,7 +52,7 @@ func (s *staging) flushLog() error {
 	if len(s.logBuf) == 0 {
 		return nil
 	}
-	seg, err := s.spool.append(s.logBuf, 0)
+	seg, err := s.spool.Append(s.logBuf, 0)
 	if err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (s *staging) end() {
 
 // discard removes the files. The caller holds life.
 func (s *staging) discard() error {
-	err := s.spool.drop()
+	err := s.spool.Drop()
 	switch b := s.build.Load(); {
 	case s.fresh != nil:
 		s.b.discard()

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/spool"
 	"github.com/hessonite/kv/internal/storage/stage"
 )
 
@@ -21,7 +22,7 @@ type staging struct {
 	e     *Engine
 	on    *content // the base on which it builds
 	name  string   // name of the database of its own; "": it goes on top of the base
-	spool *spool
+	spool *spool.File
 
 	// life is held for writing by what ends the staging store: Install, Drop and the engine's
 	// Close.
@@ -37,7 +38,7 @@ type staging struct {
 	at stage.Store
 
 	logMu   sync.Mutex
-	log     []segment // only on top of the base: records of all shards
+	log     []spool.Segment // only on top of the base: records of all shards
 	logBuf  []byte
 	logHeld int64
 
@@ -87,13 +88,13 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 		return nil, err
 	}
 	var err error
-	if s.spool, err = newSpool(e.dir); err != nil {
+	if s.spool, err = spool.Create(e.dir); err != nil {
 		return nil, diskerr.Explain(e.o.Dir, err)
 	}
 	if full {
 		s.name = e.dir.NewName(datadir.StorePrefix)
 		if err := s.make(); err != nil {
-			return nil, errors.Join(err, s.spool.drop())
+			return nil, errors.Join(err, s.spool.Drop())
 		}
 	}
 	e.stagings.add(s)

@@ -1,4 +1,4 @@
-package badger
+package spool
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -17,9 +18,9 @@ import (
 // FuzzSpool: a staging file, and a part of it as a marker or a plan names it.
 func FuzzSpool(f *testing.F) {
 	run := record.Append(nil, &record.Record{LSN: 5, Key: []byte("k"), Value: []byte("v")})
-	file := append(bytes.Clone(spoolMagic), run...)
-	f.Add(file, int64(len(spoolMagic)), int64(len(run)), crc32.Checksum(run, castagnoli))
-	f.Add(file, int64(len(spoolMagic)), int64(len(run))+1, uint32(0))
+	file := append(bytes.Clone(Magic), run...)
+	f.Add(file, int64(len(Magic)), int64(len(run)), crc32.Checksum(run, castagnoli))
+	f.Add(file, int64(len(Magic)), int64(len(run))+1, uint32(0))
 	f.Add(file, int64(-1), int64(1), uint32(0))
 	f.Add(file, int64(math.MaxInt64), int64(math.MaxInt64), uint32(0))
 	f.Add(file, int64(0), int64(math.MaxInt64), uint32(0))
@@ -31,11 +32,11 @@ func FuzzSpool(f *testing.F) {
 		check(t, os.WriteFile(d.File(name), b, 0o600))
 		var got []byte
 		var err error
-		bounded(t, len(b), 0, func() {
-			var s *spool
-			if s, err = openSpool(d, name); err == nil {
-				got, err = s.read(segment{off: off, size: size, sum: sum}, nil)
-				err = errors.Join(err, s.f.Close())
+		bounded(t, len(b), func() {
+			var s *File
+			if s, err = Open(d, name); err == nil {
+				got, err = s.Read(Segment{Offset: off, Size: size, Sum: sum}, nil)
+				err = errors.Join(err, s.F.Close())
 			}
 		})
 		if err != nil {
@@ -44,8 +45,23 @@ func FuzzSpool(f *testing.F) {
 			}
 			return
 		}
-		if !bytes.HasPrefix(b, spoolMagic) || !bytes.Equal(got, b[off:off+size]) || crc32.Checksum(got, castagnoli) != sum {
+		if !bytes.HasPrefix(b, Magic) || !bytes.Equal(got, b[off:off+size]) || crc32.Checksum(got, castagnoli) != sum {
 			t.Fatalf("%d bytes at %d of %q are read as %q", size, off, b, got)
 		}
 	})
+}
+
+func check(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// bounded runs a decoder, and fails if it allocates more than a multiple of what it was given.
+func bounded(t *testing.T, given int, f func()) {
+	t.Helper()
+	if got, limit := alloc.Bytes(f), uint64(64*given+alloc.Slack); got > limit {
+		t.Fatalf("%d bytes allocated for %d, at most %d", got, given, limit)
+	}
 }

@@ -1,0 +1,157 @@
+package spool
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// File is a staging file. Many goroutines append encoded records to it. At its end is the plan,
+// which says which of these records count. The file means nothing unless a marker in the database
+// names the plan.
+type File struct {
+	Name string
+	path string // "" in memory
+	F    disk.File
+	fs   disk.FS
+	End  atomic.Int64
+	// Kept says that a marker may name the file. It then stays until the install is known to be
+	// done.
+	Kept atomic.Bool
+
+	mu  sync.Mutex
+	mem map[int64][]byte // in memory
+}
+
+var Magic = []byte("hessonite staging 1\n")
+
+// Segment is a part of a spool: encoded records, or the plan.
+type Segment struct {
+	Offset int64
+	Size   int64
+	Sum    uint32
+	// Above: the shard already has records with this LSN or a lower one, or they were deleted.
+	Above uint64
+}
+
+func Create(d *datadir.Dir) (*File, error) {
+	s := &File{Name: d.NewName(datadir.SpoolPrefix)}
+	if d.Path == "" {
+		s.mem = map[int64][]byte{}
+		return s, nil
+	}
+	s.path, s.fs = d.File(s.Name), d.FS
+	f, err := d.FS.OpenFile(s.path, os.O_CREATE|os.O_EXCL|os.O_RDWR)
+	if err != nil {
+		return nil, fmt.Errorf("make a staging file: %w", diskerr.Explain(d.Path, err))
+	}
+	s.F = f
+	if _, err := s.Append(Magic, 0); err != nil {
+		return nil, errors.Join(err, s.Drop())
+	}
+	return s, nil
+}
+
+// Open opens the spool that a marker names.
+func Open(d *datadir.Dir, name string) (*File, error) {
+	s := &File{Name: name, path: d.File(name), fs: d.FS}
+	f, err := d.FS.OpenFile(s.path, os.O_RDONLY)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, diskerr.Damaged("%s is missing, which an unfinished install needs", s.path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open a staging file: %w", diskerr.Explain(d.Path, err))
+	}
+	s.F = f
+	info, err := f.Stat()
+	if err != nil {
+		err = fmt.Errorf("look at a staging file: %w", diskerr.Explain(d.Path, err))
+		return nil, errors.Join(err, f.Close())
+	}
+	s.End.Store(info.Size())
+	magic := make([]byte, len(Magic))
+	if _, err := f.ReadAt(magic, 0); err != nil || !bytes.Equal(magic, Magic) {
+		return nil, errors.Join(diskerr.Damaged("%s does not begin like a staging file", s.path), f.Close())
+	}
+	return s, nil
+}
+
+// Append writes data as a new segment at the end.
+func (s *File) Append(data []byte, above uint64) (Segment, error) {
+	seg := Segment{Size: int64(len(data)), Sum: crc32.Checksum(data, castagnoli), Above: above}
+	seg.Offset = s.End.Add(seg.Size) - seg.Size
+	if s.F == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.mem[seg.Offset] = append([]byte(nil), data...)
+		return seg, nil
+	}
+	if _, err := s.F.WriteAt(data, seg.Offset); err != nil {
+		return seg, fmt.Errorf("write %d bytes to %s: %w",
+			len(data), s.path, diskerr.Explain(filepath.Dir(s.path), err))
+	}
+	return seg, nil
+}
+
+// Read reads a segment and verifies it. It uses buf if that is large enough.
+func (s *File) Read(seg Segment, buf []byte) ([]byte, error) {
+	if s.F == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		return s.mem[seg.Offset], nil
+	}
+	if end := s.End.Load(); seg.Offset < 0 || seg.Size < 0 || seg.Offset > end || seg.Size > end-seg.Offset {
+		return nil, diskerr.Damaged("%s has %d bytes, it should hold %d at %d",
+			s.path, end, seg.Size, seg.Offset)
+	}
+	if int64(cap(buf)) < seg.Size {
+		buf = make([]byte, seg.Size)
+	}
+	buf = buf[:seg.Size]
+	if _, err := s.F.ReadAt(buf, seg.Offset); err != nil {
+		return nil, diskerr.Damaged("read %d bytes at %d of %s: %w", seg.Size, seg.Offset, s.path, err)
+	}
+	if crc32.Checksum(buf, castagnoli) != seg.Sum {
+		return nil, diskerr.Damaged("%d bytes at %d of %s fail verification", seg.Size, seg.Offset, s.path)
+	}
+	return buf, nil
+}
+
+// Sync flushes the file and its name.
+func (s *File) Sync() error {
+	if s.F == nil {
+		return nil
+	}
+	dir := filepath.Dir(s.path)
+	if err := errors.Join(s.F.Sync(), s.fs.Sync(dir)); err != nil {
+		return fmt.Errorf("flush %s: %w", s.path, diskerr.Explain(dir, err))
+	}
+	return nil
+}
+
+// Drop removes the file. If an install that was decided may need it, drop leaves it for the next
+// Open.
+func (s *File) Drop() error {
+	s.mu.Lock()
+	s.mem = nil
+	s.mu.Unlock()
+	if s.F == nil {
+		return nil
+	}
+	err := s.F.Close()
+	if s.Kept.Load() {
+		return err
+	}
+	return errors.Join(err, s.fs.Remove(s.path))
+}
