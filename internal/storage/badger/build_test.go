@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testsize"
@@ -133,7 +134,7 @@ func TestBuild(t *testing.T) {
 func TestBuildOfTheLongestKeys(t *testing.T) {
 	e := openTest(t, Options{Hooks: realSizes})
 	var shards [cluster.NumShards][]record.Record
-	const twoTablesEach = buildChunk / record.MaxKey * 5 / 4 // a key counts twice
+	const twoTablesEach = bulkload.ChunkSize / record.MaxKey * 5 / 4 // a key counts twice
 	keys := testsize.Pick(twoTablesEach, twoTablesEach, 2000)
 	for i := range keys {
 		key := fmt.Appendf(nil, "{%04d}%s", i, strings.Repeat("k", record.MaxKey-6))
@@ -160,10 +161,10 @@ func build(t *testing.T, e *Engine, shards *[cluster.NumShards][]record.Record, 
 		t.Fatal("the building has ended before the install")
 	}
 	check(t, st.Install(buildLSN))
-	if b.chunks < uint32(2*streams) {
-		t.Errorf("%d tables, several are wanted for each stream", b.chunks)
+	if b.Chunks < uint32(2*streams) {
+		t.Errorf("%d tables, several are wanted for each stream", b.Chunks)
 	}
-	return int(b.chunks)
+	return int(b.Chunks)
 }
 
 func checkTables(t *testing.T, want int, e *Engine) {
@@ -205,7 +206,7 @@ func TestBuildWithGaps(t *testing.T) {
 	const streams = 2
 	check(t, bringAll(st, &shards, streams))
 	b := st.(*staging).build.Load()
-	if b == nil || len(b.runs) > streams {
+	if b == nil || len(b.Runs) > streams {
 		t.Fatalf("it is built in more than %d runs: %+v", streams, b)
 	}
 	check(t, st.Install(buildLSN))

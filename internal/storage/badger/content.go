@@ -309,10 +309,8 @@ func (b *batch) flush() error {
 
 func (b *batch) commit() error {
 	c := b.c
-	if c.hooks.Commit != nil {
-		if err := c.hooks.Commit(); err != nil {
-			return err
-		}
+	if err := c.hooks.commit(); err != nil {
+		return err
 	}
 	if c.failed != nil {
 		return c.failed

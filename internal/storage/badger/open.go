@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
@@ -237,7 +238,7 @@ func (e *Engine) newContent(dir string) (*content, error) {
 // this one.
 func (e *Engine) openBuilt(dir string, d *stats.Delta) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
-		c.seq, c.staged, c.index.off = buildSeq, true, true
+		c.seq, c.staged, c.index.off = bulkload.Seq, true, true
 		return c.format(d)
 	})
 }

@@ -164,3 +164,11 @@ func (h *Hooks) at(step string) error {
 	}
 	return h.Step(step)
 }
+
+// commit calls the hook of a transaction.
+func (h *Hooks) commit() error {
+	if h.Commit == nil {
+		return nil
+	}
+	return h.Commit()
+}

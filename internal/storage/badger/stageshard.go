@@ -86,7 +86,7 @@ func (sh *stagedShard) finish() error {
 	}
 	if sh.s.apart() {
 		if b := sh.s.build.Load(); b != nil {
-			b.end(sh.Number)
+			b.End(sh.Number)
 		}
 		var buf []byte
 		for _, seg := range sh.segs {

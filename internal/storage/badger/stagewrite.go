@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
@@ -95,7 +96,7 @@ func (s *staging) finishBuild() error {
 	if b == nil {
 		return nil
 	}
-	d, err := b.finish()
+	d, err := b.Finish()
 	if err != nil {
 		return s.spoiled("build", err)
 	}
@@ -118,10 +119,10 @@ func (s *staging) enterShard(shard cluster.Shard, data []byte) error {
 		if err := s.e.checkDisk(); err != nil {
 			return err
 		}
-		switch err := b.add(shard, data); {
+		switch err := b.Add(shard, data); {
 		case err == nil:
 			return nil
-		case !errors.Is(err, errOrder):
+		case !errors.Is(err, bulkload.ErrOrder):
 			return s.spoiled("build", err)
 		}
 	}
@@ -272,7 +273,7 @@ func (s *staging) discard() error {
 		s.b.discard()
 		err = errors.Join(err, s.fresh.close(), s.fresh.remove())
 	case b != nil:
-		err = errors.Join(err, b.discard(s.e.checkDisk() == nil),
+		err = errors.Join(err, b.Discard(s.e.checkDisk() == nil),
 			s.e.o.Hooks.fs().RemoveAll(s.e.storePath(s.name)))
 	}
 	return err

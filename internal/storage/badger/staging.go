@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/spool"
@@ -48,7 +49,7 @@ type staging struct {
 	// turn holds the token of the goroutine that writes, or ends the build. It is not a mutex,
 	// because that goroutine may wait for the disk (see builder.share).
 	turn  chan struct{}
-	build atomic.Pointer[builder]
+	build atomic.Pointer[bulkload.Builder]
 	fresh *content // the database; nil during the build
 	b     *batch   // what is not committed in fresh
 

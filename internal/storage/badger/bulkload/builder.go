@@ -1,4 +1,4 @@
-package badger
+package bulkload
 
 import (
 	"bytes"
@@ -14,24 +14,23 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
-// builder fills a new database with whole shards, whose records arrive in the order of their keys.
+// Builder fills a new database with whole shards, whose records arrive in the order of their keys.
 // It writes them directly into tables. Transactions would write each record to a log, to a
 // memtable, to a table, and again in every compaction.
 //
-// A builder refuses records in any other order. The caller then finishes the database as it is, and
+// A Builder refuses records in any other order. The caller then finishes the database as it is, and
 // continues with transactions.
 //
 // Until then nothing else may use the database, and nobody can read it: it belongs to a
 // StreamWriter, which begins by deleting everything.
-type builder struct {
-	db    *badger.DB
-	sw    *badger.StreamWriter
-	hooks *Hooks
+type Builder struct {
+	db   *badger.DB
+	sw   *badger.StreamWriter
+	hook func() error
 	// share lets finish wait for the goroutines that add: each of them holds 1, and finish takes
 	// all. It is not a mutex, because they wait for the disk. In tests with virtual time
 	// (synctest), time stands still while a goroutine waits for a mutex.
@@ -40,9 +39,9 @@ type builder struct {
 	mu     sync.Mutex
 	err    error // the build failed
 	ended  bool
-	runs   []*buildRun
+	Runs   []*buildRun
 	shards [cluster.NumShards]*buildRun // the run that each shard goes to, or went to
-	chunks uint32
+	Chunks uint32
 }
 
 // buildRun is a series of neighbouring shards that one stream brings, one after the other. Its keys
@@ -58,76 +57,65 @@ type buildRun struct {
 }
 
 const (
-	// buildSeq is the sequence number of everything that is built.
-	buildSeq = 1
-	// buildChunk is how many bytes go into one table. For the StreamWriter, each table is a stream
+	// Seq is the sequence number of everything that is built.
+	Seq = 1
+	// ChunkSize is how many bytes go into one table. For the StreamWriter, each table is a stream
 	// of its own. If it had to begin another table in the middle of a stream, and could not make
 	// one, it would panic in its own goroutine and end the process.
-	buildChunk = 15 << 20
-	// buildTable is Badger's BaseTableSize during a build. A StreamWriter makes tables of 32 times
+	ChunkSize = 15 << 20
+	// BaseTableSize is Badger's BaseTableSize during a build. A StreamWriter makes tables of 32 times
 	// that size, and allocates twice the size of a table for each one that is being filled.
-	buildTable = 512 << 10
-	// buildRuns is how many runs there may be. Each has a table that is being filled. There is one
+	BaseTableSize = 512 << 10
+	// maxRuns is how many runs there may be. Each has a table that is being filled. There is one
 	// run for each stream that is under way, and a few are left by streams that were cut.
-	buildRuns = 6
-	// buildBuffer is more than a block of a stream takes, unless the block holds a long value.
-	buildBuffer = 256 << 10
-	// buildShares is more than the number of goroutines that add at the same time.
-	buildShares = 1 << 20
+	maxRuns = 6
+	// bufferSize is more than a block of a stream takes, unless the block holds a long value.
+	bufferSize = 256 << 10
+	// shares is more than the number of goroutines that add at the same time.
+	shares = 1 << 20
 )
 
-// errOrder reports that records cannot be added to a build.
-var errOrder = errors.New("not in the order of the keys")
+// ErrOrder reports that records cannot be added to a build.
+var ErrOrder = errors.New("not in the order of the keys")
 
-// newBuilder creates a database for a build. What goes into it is flushed only when it is closed.
-func (e *Engine) newBuilder(dir string) (*builder, error) {
-	if err := e.files.ForOpening(dir); err != nil {
-		return nil, err
-	}
-	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
-	o := databaseOptions(dir, SyncNever, log).WithBaseTableSize(buildTable).WithNumCompactors(0)
-	if e.o.Hooks.Badger != nil {
-		o = e.o.Hooks.Badger(o)
-	}
-	db, err := badger.OpenManaged(o)
-	if err != nil {
-		return nil, err
-	}
-	b := &builder{
+// New takes over a new database, and closes it if it fails. The builder calls hook before
+// it adds records; an error ends the build.
+func New(db *badger.DB, hook func() error) (*Builder, error) {
+	b := &Builder{
 		db:    db,
 		sw:    db.NewStreamWriter(),
-		hooks: &e.o.Hooks,
-		share: semaphore.NewWeighted(buildShares),
+		hook:  hook,
+		share: semaphore.NewWeighted(shares),
 	}
 	if err := b.sw.Prepare(); err != nil {
-		return nil, errors.Join(err, b.discard(true))
+		return nil, errors.Join(err, b.Discard(true))
 	}
 	return b, nil
 }
 
 // run returns the run that a shard goes to: the one that brought the shard before it, or a new one.
-func (b *builder) run(shard cluster.Shard) (*buildRun, error) {
+func (b *Builder) run(shard cluster.Shard) (*buildRun, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.err != nil {
 		return nil, b.err
 	}
 	if b.ended {
-		return nil, errOrder
+		return nil, ErrOrder
 	}
 	if r := b.shards[shard]; r != nil {
 		if r.ended || r.shard != shard {
-			return nil, errOrder // the shard was complete, and is sent again
+			return nil, ErrOrder // the shard was complete, and is sent again
 		}
 		return r, nil
 	}
 	r := b.before(shard)
-	if r == nil && len(b.runs) == buildRuns {
-		return nil, errOrder
+	if r == nil && len(b.Runs) == maxRuns {
+		return nil, ErrOrder
 	}
 	if r == nil {
-		r = &buildRun{d: stats.NewDelta(), buf: newBuildBuffer()}
-		b.runs = append(b.runs, r)
+		r = &buildRun{d: stats.NewDelta(), buf: newBuffer()}
+		b.Runs = append(b.Runs, r)
 	}
 	r.shard, r.ended = shard, false
 	b.shards[shard] = r
@@ -135,7 +123,7 @@ func (b *builder) run(shard cluster.Shard) (*buildRun, error) {
 }
 
 // before returns the run that has ended with the preceding shard and can continue, or nil.
-func (b *builder) before(shard cluster.Shard) *buildRun {
+func (b *Builder) before(shard cluster.Shard) *buildRun {
 	if shard == 0 {
 		return nil
 	}
@@ -145,10 +133,10 @@ func (b *builder) before(shard cluster.Shard) *buildRun {
 	return nil
 }
 
-func newBuildBuffer() *z.Buffer { return z.NewBuffer(buildBuffer, "hessonite") }
+func newBuffer() *z.Buffer { return z.NewBuffer(bufferSize, "hessonite") }
 
-// end notes that a shard is complete.
-func (b *builder) end(shard cluster.Shard) {
+// End notes that a shard is complete.
+func (b *Builder) End(shard cluster.Shard) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.shards[shard] == nil && !b.ended {
@@ -161,8 +149,8 @@ func (b *builder) end(shard cluster.Shard) {
 	}
 }
 
-// add adds verified records of a shard to the build. If it returns errOrder, it has added none.
-func (b *builder) add(shard cluster.Shard, data []byte) error {
+// Add adds verified records of a shard to the build. If it returns ErrOrder, it has added none.
+func (b *Builder) Add(shard cluster.Shard, data []byte) error {
 	_ = b.share.Acquire(context.Background(), 1) // fails only if the context ends
 	defer b.share.Release(1)
 	r, err := b.run(shard)
@@ -170,12 +158,10 @@ func (b *builder) add(shard cluster.Shard, data []byte) error {
 		return err
 	}
 	if !r.follows(data) {
-		return errOrder
+		return ErrOrder
 	}
-	if b.hooks.Commit != nil {
-		if err := b.hooks.Commit(); err != nil {
-			return b.fail(err)
-		}
+	if err := b.hook(); err != nil {
+		return b.fail(err)
 	}
 	for off := 0; off < len(data); {
 		rec, n := record.Trusted(data[off:])
@@ -189,12 +175,12 @@ func (b *builder) add(shard cluster.Shard, data []byte) error {
 			Key:      ch.Key,
 			Value:    ch.Value,
 			UserMeta: []byte{ch.Meta},
-			Version:  buildSeq,
+			Version:  Seq,
 			StreamId: r.chunk,
 		}, r.buf)
 		r.last = ch.Key
 		r.size += tableCost(&ch)
-		if r.size >= buildChunk {
+		if r.size >= ChunkSize {
 			if err := b.write(r, true); err != nil {
 				return err
 			}
@@ -230,30 +216,30 @@ func (r *buildRun) follows(data []byte) bool {
 	return true
 }
 
-func (b *builder) nextChunk() uint32 {
+func (b *Builder) nextChunk() uint32 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.chunks++
-	return b.chunks
+	b.Chunks++
+	return b.Chunks
 }
 
 // write passes the gathered records to the StreamWriter. If end is set, it also ends the table.
-func (b *builder) write(r *buildRun, end bool) error {
+func (b *Builder) write(r *buildRun, end bool) error {
 	if end && r.chunk != 0 {
 		badger.KVToBuffer(&pb.KV{StreamId: r.chunk, StreamDone: true}, r.buf)
 		r.chunk = 0
 	}
 	err := b.sw.Write(r.buf)
-	if r.buf.LenNoPadding() > buildBuffer { // a long value has enlarged it
+	if r.buf.LenNoPadding() > bufferSize { // a long value has enlarged it
 		_ = r.buf.Release()
-		r.buf = newBuildBuffer()
+		r.buf = newBuffer()
 	}
 	r.buf.Reset()
 	return b.fail(err)
 }
 
 // fail notes an error. What was built is useless from then on.
-func (b *builder) fail(err error) error {
+func (b *Builder) fail(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -265,17 +251,17 @@ func (b *builder) fail(err error) error {
 	return err
 }
 
-// finish ends the build and closes the database. It returns the delta between an empty database and
+// Finish ends the build and closes the database. It returns the delta between an empty database and
 // this one.
-func (b *builder) finish() (*stats.Delta, error) {
-	_ = b.share.Acquire(context.Background(), buildShares)
-	defer b.share.Release(buildShares)
+func (b *Builder) Finish() (*stats.Delta, error) {
+	_ = b.share.Acquire(context.Background(), shares)
+	defer b.share.Release(shares)
 	if b.ended {
 		return nil, b.fail(errors.New("it was finished, and could not be opened"))
 	}
 	b.ended = true
 	d := stats.NewDelta()
-	for _, r := range b.runs {
+	for _, r := range b.Runs {
 		if err := b.write(r, true); err != nil {
 			break
 		}
@@ -285,7 +271,7 @@ func (b *builder) finish() (*stats.Delta, error) {
 		maps.Copy(d.Counts, r.d.Counts)
 	}
 	if b.err != nil {
-		return nil, errors.Join(b.err, b.discard(true))
+		return nil, errors.Join(b.err, b.Discard(true))
 	}
 	b.release()
 	err := b.sw.Flush()
@@ -295,17 +281,17 @@ func (b *builder) finish() (*stats.Delta, error) {
 	return d, nil
 }
 
-func (b *builder) release() {
-	for _, r := range b.runs {
+func (b *Builder) release() {
+	for _, r := range b.Runs {
 		_ = r.buf.Release() // cannot fail for a buffer in memory
 	}
-	b.runs = nil
+	b.Runs = nil
 }
 
-// discard gives up the build. The files stay. If the disk has room, unfinished tables are still
+// Discard gives up the build. The files stay. If the disk has room, unfinished tables are still
 // written, because that releases their memory. Cancel alone does not: Badger keeps the memory in a
 // list for as long as the process lives.
-func (b *builder) discard(room bool) error {
+func (b *Builder) Discard(room bool) error {
 	b.release()
 	if room {
 		_ = b.sw.Flush() // the result does not matter

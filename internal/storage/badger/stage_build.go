@@ -1,0 +1,25 @@
+package badger
+
+import (
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/internal/storage/badger/bulkload"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
+)
+
+// newBuilder creates a database for a build. What goes into it is flushed only when it is closed.
+func (e *Engine) newBuilder(dir string) (*bulkload.Builder, error) {
+	if err := e.files.ForOpening(dir); err != nil {
+		return nil, err
+	}
+	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
+	o := databaseOptions(dir, SyncNever, log).WithBaseTableSize(bulkload.BaseTableSize).WithNumCompactors(0)
+	if e.o.Hooks.Badger != nil {
+		o = e.o.Hooks.Badger(o)
+	}
+	db, err := badger.OpenManaged(o)
+	if err != nil {
+		return nil, err
+	}
+	return bulkload.New(db, e.o.Hooks.commit)
+}
