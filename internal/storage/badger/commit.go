@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/yield"
@@ -146,11 +147,11 @@ func (b *batch) log(ch *layout.Change) error {
 }
 
 func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {
-	if e.glance.due(b.size+b.long, e.o.MinFree) {
-		if err := e.needDisk(e.o.MinFree / 2); err != nil {
+	if e.glance.Due(b.size+b.long, e.o.MinFree) {
+		if err := e.space.Need(e.o.MinFree / 2); err != nil {
 			return err
 		}
-		e.glance = glance{at: time.Now(), free: e.space.free.Load()}
+		e.glance = diskspace.Sample{At: time.Now(), Free: e.space.Free.Load()}
 	}
 	if err := b.commitBase(lsn); err != nil {
 		return fmt.Errorf("commit up to record %d: %w", lsn, diskerr.Explain(e.o.Dir, err))

@@ -24,6 +24,7 @@ import (
 	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 	"github.com/hessonite/kv/internal/testsize"
@@ -406,12 +407,12 @@ func TestRoomComesBack(t *testing.T) {
 		free.Store(150)
 		check(t, s.apply(e, 11))
 		check(t, e.Flush(t.Context()))
-		time.Sleep(10 * spaceEvery)
+		time.Sleep(10 * diskspace.CheckEvery)
 		if err := e.Reserve(1); !errors.Is(err, storage.ErrFull) {
 			t.Fatalf("room with %d bytes left: %v", free.Load(), err)
 		}
 		free.Store(1000)
-		time.Sleep(2 * spaceEvery)
+		time.Sleep(2 * diskspace.CheckEvery)
 		check(t, e.Reserve(1))
 		check(t, e.Close())
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
@@ -58,12 +59,12 @@ type Engine struct {
 	reserved  atomic.Int64 // bytes of records that are about to be applied; 0 without MaxBytes
 	overdue   atomic.Int64
 	installNS atomic.Int64
-	space     space
+	space     *diskspace.Monitor
 	writeBack writeBack
 
 	// Only the committer uses the following fields.
 
-	glance glance
+	glance diskspace.Sample
 	taken  int          // entries in the last run
 	delta  *stats.Delta // empty between two runs, which share its memory
 }
@@ -112,7 +113,7 @@ func (e *Engine) use() (*content, error) {
 
 // Reserve implements storage.Engine. Records that wait for their commit count, too.
 func (e *Engine) Reserve(bytes int) error {
-	if err := e.diskRoom(bytes); err != nil || bytes == 0 {
+	if err := e.space.CheckWrite(bytes); err != nil || bytes == 0 {
 		return err
 	}
 	if e.o.MaxBytes == 0 {
@@ -287,9 +288,9 @@ func (e *Engine) Stats() storage.Stats {
 		Written:   e.written.Load(),
 		Overdue:   e.overdue.Load(),
 		InstallNS: e.installNS.Load(),
-		DiskFree:  e.space.free.Load(),
-		DiskBytes: e.space.taken.Load(),
-		DiskFull:  e.space.full.Load(),
+		DiskFree:  e.space.Free.Load(),
+		DiskBytes: e.space.Taken.Load(),
+		DiskFull:  e.space.Full.Load(),
 	}
 	c.mu.RLock()
 	for i := range c.stats.Shards {
@@ -387,3 +388,9 @@ func (e *Engine) end() error {
 	clean := err == nil && fault == nil
 	return errors.Join(err, e.dir.Close(clean))
 }
+
+// MayExpire implements storage.Durable.
+func (e *Engine) MayExpire() bool { return e.space.Need(e.o.MinFree/4*3) == nil }
+
+// checkDisk verifies that the disk has room for a sync. Committing what a log brings needs less.
+func (e *Engine) checkDisk() error { return e.space.Need(e.o.MinFree) }

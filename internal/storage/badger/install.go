@@ -184,7 +184,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 		return err
 	}
 	// All that was staged is written once more. If there is no room for that, it must not begin.
-	if err := e.needDisk(e.o.MinFree + s.spool.End.Load()); err != nil {
+	if err := e.space.Need(e.o.MinFree + s.spool.End.Load()); err != nil {
 		return err
 	}
 	if err := s.decide(); err != nil {

@@ -81,7 +81,7 @@ func (ix *indexer) run() {
 // advance does the next step. It returns how long that has kept the committer from the writers.
 func (ix *indexer) advance() (took time.Duration, err error) {
 	// The build must not take the room that writes need.
-	if err := ix.e.needDisk(ix.e.o.MinFree / 4 * 9); err != nil {
+	if err := ix.e.space.Need(ix.e.o.MinFree / 4 * 9); err != nil {
 		return 0, err
 	}
 	if bytes.Equal(ix.r.from, indexEnd) {

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
@@ -60,6 +61,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		quit:   make(chan struct{}),
 		done:   make(chan struct{}),
 	}
+	e.space = diskspace.New(o.Dir, d.Path, o.MinFree, o.Logger, o.Hooks.Free)
 	e.stalls = guard.NewStalls(o.Dir, e.stalled)
 	e.files = &guard.Descriptors{File: d.Lock, Log: o.Logger}
 	late, err := e.stalls.Bounded(func() error { return e.open(ctx) })
@@ -127,7 +129,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	go e.committer()
 	if d.Path != "" {
 		e.wg.Go(e.sweeper)
-		e.wg.Go(e.watchSpace)
+		e.wg.Go(func() { e.space.Run(e.quit) })
 		e.wg.Go(e.writeBackLogs)
 	}
 	if d.Path != "" && e.o.Sync.Mode == SyncAlways {

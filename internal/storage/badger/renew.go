@@ -93,7 +93,7 @@ func (e *Engine) renew(r *renewal) error {
 		}
 		total += size
 	}
-	dead, full := c.dead.Load(), e.space.full.Load()
+	dead, full := c.dead.Load(), e.space.Full.Load()
 	if now := e.written.Load(); now-r.wrote >= busyBytes {
 		r.wrote, r.calm = now, time.Now().Add(calmAfter)
 	}
@@ -153,7 +153,7 @@ func finishedLogs(dir string) (sizes map[uint64]int64, newest uint64, err error)
 // to be refused. Once they are, it may use the reserve, but not what deletions need. It leaves the
 // reserve alone as long as somebody captures a shard, because nothing can be freed before that ends.
 func (e *Engine) roomToRenew(c *content) int64 {
-	free, err := e.free()
+	free, err := e.space.ReadFree()
 	if err != nil || e.o.MinFree < 0 {
 		return math.MaxInt64
 	}
@@ -161,7 +161,7 @@ func (e *Engine) roomToRenew(c *content) int64 {
 	captured := len(c.captures) > 0
 	c.mu.RUnlock()
 	least := 2 * e.o.MinFree
-	if e.space.full.Load() && !captured {
+	if e.space.Full.Load() && !captured {
 		least = e.o.MinFree
 	}
 	room := free - least
@@ -250,7 +250,7 @@ func (e *Engine) renewUpTo(r *renewal, seq uint64) error {
 		batch := found // if the disk stalls, the committer may still be at it when this returns
 		err := onWriter(func() error {
 			// Renewing takes room before it frees any, and others may have taken it meanwhile.
-			if err := e.needDisk(e.o.MinFree*3/4 + bytes); err != nil {
+			if err := e.space.Need(e.o.MinFree*3/4 + bytes); err != nil {
 				return err
 			}
 			return c.renewSome(batch, seq)

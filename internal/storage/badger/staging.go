@@ -114,7 +114,7 @@ func (e *Engine) stageRoom(bytes int64) error {
 	if e.o.MinFree < 0 {
 		return nil
 	}
-	if free, err := e.free(); err == nil && free < bytes+2*e.o.MinFree {
+	if free, err := e.space.ReadFree(); err == nil && free < bytes+2*e.o.MinFree {
 		return fmt.Errorf("%w: the disk of %s has %d bytes left, %d more are needed, and %d are kept free; free some space",
 			storage.ErrFull, e.o.Dir, free, bytes, 2*e.o.MinFree)
 	}

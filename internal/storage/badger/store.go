@@ -80,7 +80,7 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 // openStore opens the database in a directory, or creates it. If dir is "", the database is in
 // memory.
 func (e *Engine) openStore(dir string) (*store, error) {
-	w := guard.NewMonitor(dir, e.files, e.stalls, e.roomToCompact, e.stalled)
+	w := guard.NewMonitor(dir, e.files, e.stalls, e.space.CheckCompaction, e.stalled)
 	s := &store{
 		dir:      dir,
 		drained:  make(chan struct{}),
