@@ -412,7 +412,7 @@ const discardEvery = 16
 // letGo allows Badger to discard versions that no reader needs any more. The writer calls it now
 // and then.
 func (c *content) letGo() {
-	if !c.pins.olderEmpty() {
+	if !c.pins.OlderEmpty() {
 		return
 	}
 	c.mu.Lock()
@@ -422,7 +422,7 @@ func (c *content) letGo() {
 	}
 	c.discardAt = c.readSeq.Load()
 	c.mu.Unlock()
-	c.pins.turn()
+	c.pins.Turn()
 	if at > 0 {
 		if c.ground() {
 			c.db.SetDiscardTs(at)

@@ -43,7 +43,7 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	}
 	defer c.release()
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	n := counting{c: c, q: q}
 	seq, total := n.readFigures()
 	switch {

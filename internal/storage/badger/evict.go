@@ -97,7 +97,7 @@ func (e *Engine) Victims(slots *storage.SlotMask, want int64) (out []storage.Vic
 		return nil, err
 	}
 	defer c.release()
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	u, count := c.usage()
 	if count == 0 {
 		return nil, nil

@@ -159,7 +159,7 @@ func (x *keyIndex) loadCursor(txn *badger.Txn) error {
 // entries. Badger takes keys that it has lost for absent ones, so only a count can tell.
 func (e *Engine) checkIndex(c *content) (sound bool, err error) {
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	var lacks [cluster.NumShards]int64
 	c.mu.RLock()
 	for s := range lacks {

@@ -49,7 +49,7 @@ func (r *round) follow() *round {
 // readShard adds the keys of a shard, as readers see it now.
 func (r *round) readShard(c *content, s cluster.Shard) (err error) {
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	first := cluster.Slot(s) * cluster.SlotsPerShard
 	c.mu.RLock()
 	seq, counts := c.readSeq.Load(), [cluster.SlotsPerShard]int32(c.stats.Counts[first:])
@@ -142,7 +142,7 @@ func (s *indexStep) fix(key []byte, lives bool) {
 // compare returns the next step: the first differences between the round and the index.
 func (r *round) compare(c *content) (s indexStep, err error) {
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
 	w := walkIndex(txn, r.keyRange, false)

@@ -40,7 +40,7 @@ func (e *Engine) Keys(
 		k.to = indexKey(r.To)
 	}
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	p := c.pass(indexSlot, nil)
 	defer p.end()
 	txn := c.read(p.seq)

@@ -25,7 +25,7 @@ func (e *Engine) Lookup(
 	}
 	defer c.release()
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
 	var cache scancache.View

@@ -212,8 +212,8 @@ func (e *Engine) Sight(slot cluster.Slot, key []byte) {
 		return // Apply will return the error
 	}
 	defer c.release()
-	p := c.pins.begin()
-	defer c.pins.end(p)
+	p := c.pins.Begin()
+	defer c.pins.End(p)
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
 	state, err := c.look(txn, sh.buf, false)

@@ -28,8 +28,8 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 
 // get reads a key of data. It copies the value into dst, if that is large enough.
 func (c *content) get(key, dst []byte) (storage.Entry, layout.State, error) {
-	p := c.pins.begin()
-	defer c.pins.end(p)
+	p := c.pins.Begin()
+	defer c.pins.End(p)
 	// If Badger moves a value after its place was looked up, the read fails, and the next try finds
 	// it. This is a precaution: dropLog keeps Badger from moving values.
 	var err error
@@ -99,7 +99,7 @@ func (e *Engine) GetMany(keys []storage.Key, bytes int) (_ []storage.Entry, err 
 	}
 	defer c.release()
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
 	out := make([]storage.Entry, len(keys))

@@ -46,8 +46,8 @@ const noReceipt = math.MaxInt64
 func (c *content) receipts(
 	slot cluster.Slot, until int64, limit int,
 ) (list []storedReceipt, next int64, err error) {
-	pin := c.pins.begin()
-	defer c.pins.end(pin)
+	pin := c.pins.Begin()
+	defer c.pins.End(pin)
 	c.mu.RLock()
 	p, ok := c.stats.Shards[slot.Shard()].Hidden.Periods[slot]
 	c.mu.RUnlock()

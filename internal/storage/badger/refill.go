@@ -24,8 +24,8 @@ const indexShare = 16
 // pass ends, and at is the key of that entry. The indexes are filled only by a pass that goes from
 // the first key to the last.
 func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st layout.State) bool) (at []byte, err error) {
-	p := c.pins.begin()
-	defer c.pins.end(p)
+	p := c.pins.Begin()
+	defer c.pins.End(p)
 	f := &stats.Refill{}
 	c.mu.Lock()
 	sh := &c.stats.Shards[s]

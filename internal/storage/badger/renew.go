@@ -173,8 +173,8 @@ var errQuit = errors.New("the engine is being closed")
 // eachLong calls f with every key whose value is in a value log, until f returns an error.
 func (c *content) eachLong(quit <-chan struct{}, f func(it *badger.Item) error) (err error) {
 	defer c.guard(faults(), &err)
-	p := c.pins.begin()
-	defer c.pins.end(p)
+	p := c.pins.Begin()
+	defer c.pins.End(p)
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{})

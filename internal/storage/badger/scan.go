@@ -77,7 +77,7 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 		return nil
 	}
 	defer c.guard(faults(), &err)
-	defer c.pins.end(c.pins.begin())
+	defer c.pins.End(c.pins.Begin())
 	var k keyRange
 	k.set(slot, r)
 	start, prefix, run := k.from, r.Prefix, (*passing).ascend

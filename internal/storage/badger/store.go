@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/pins"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
@@ -38,7 +39,7 @@ type store struct {
 	refs     atomic.Int64
 	drained  chan struct{} // closed when refs has reached zero
 	inMemory bool
-	pins     pins
+	pins     pins.Counter
 	monitor  *guard.Monitor
 	progress *progress.Writer // nil in memory
 	always   bool             // each commit is flushed
@@ -167,36 +168,3 @@ func (s *store) read(seq uint64) *badger.Txn { return s.db.NewTransactionAt(seq,
 
 // latest is above all sequence numbers.
 const latest = math.MaxUint64
-
-// pins counts the short reads that run, so that versions which one of them may need are not
-// discarded. It counts in two halves: the reads that began before the last call of turn, and those
-// that began after it. When the older half is empty, everybody reads at or above the sequence
-// number that was current at that call.
-type pins struct {
-	epoch  atomic.Uint64
-	counts [2]struct {
-		n atomic.Int64
-		_ [56]byte // so that each has a cache line
-	}
-}
-
-// begin counts a read, and returns what end needs. The reader must choose its sequence number after
-// begin.
-func (p *pins) begin() uint64 {
-	for {
-		e := p.epoch.Load()
-		p.counts[e&1].n.Add(1)
-		if p.epoch.Load() == e {
-			return e
-		}
-		p.counts[e&1].n.Add(-1)
-	}
-}
-
-func (p *pins) end(e uint64) { p.counts[e&1].n.Add(-1) }
-
-// turn makes the present half the older one. The other half must be empty.
-func (p *pins) turn() { p.epoch.Add(1) }
-
-// olderEmpty reports whether all reads of the older half have ended.
-func (p *pins) olderEmpty() bool { return p.counts[(p.epoch.Load()+1)&1].n.Load() == 0 }
