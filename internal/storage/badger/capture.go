@@ -24,8 +24,8 @@ const blockSize = 64 << 10
 type capture struct {
 	c       *content
 	shard   cluster.Shard
-	token   token // without its key
-	from    token // where the earlier stream was cut
+	token   layout.Token // without its key
+	from    layout.Token // where the earlier stream was cut
 	lsn     cluster.LSN
 	horizon cluster.LSN
 	seq     uint64
@@ -98,15 +98,15 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 	p := &capture{c: c, shard: shard, lsn: c.base.LSN, horizon: sh.Horizon, seq: c.readSeq.Load()}
 	p.want = sh.Entries + sh.Tombstones
 	p.bytes, p.entries = sh.Live, p.want
-	p.token = token{content: c.id, generation: sh.Generation, above: req.Above, at: p.lsn}
+	p.token = layout.Token{Content: c.id, Generation: sh.Generation, Above: req.Above, At: p.lsn}
 	if err := p.check(req); err != nil {
 		return nil, err
 	}
-	p.floors[0] = layout.SeqFloor(c.shown, p.from.at)
+	p.floors[0] = layout.SeqFloor(c.shown, p.from.At)
 	if req.Above > 0 {
 		p.floors[1] = layout.SeqFloor(c.shown, req.Above)
 	}
-	if p.from.key != nil || req.Above > 0 {
+	if p.from.Key != nil || req.Above > 0 {
 		p.bytes, p.entries = p.guess(req.Above)
 	}
 	c.captures[p] = p.seq
@@ -129,18 +129,18 @@ func (p *capture) check(req storage.CaptureRequest) error {
 	if len(req.Token) == 0 {
 		return nil
 	}
-	last, err := decodeToken(req.Token)
+	last, err := layout.DecodeToken(req.Token)
 	if err != nil {
 		return err
 	}
-	if last.content != p.token.content || last.generation != p.token.generation ||
-		last.above != req.Above || last.at > p.lsn || !layout.InShard(last.key, p.shard) {
+	if last.Content != p.token.Content || last.Generation != p.token.Generation ||
+		last.Above != req.Above || last.At > p.lsn || !layout.InShard(last.Key, p.shard) {
 		return fmt.Errorf("%w: shard %d: of another store or stream; begin the shard anew",
 			storage.ErrToken, p.shard)
 	}
-	if p.horizon > min(last.at, req.Position) {
+	if p.horizon > min(last.At, req.Position) {
 		return fmt.Errorf("%w: shard %d: the stream to resume was cut at %d, deletions are gone up to %d",
-			storage.ErrHorizon, p.shard, last.at, p.horizon)
+			storage.ErrHorizon, p.shard, last.At, p.horizon)
 	}
 	p.from = last
 	return nil
@@ -152,7 +152,7 @@ func (p *capture) guess(above cluster.LSN) (bytes, entries int64) {
 	if above > 0 {
 		share = float64(p.lsn-min(p.lsn, above)) / float64(p.lsn+1)
 	}
-	if p.from.key != nil {
+	if p.from.Key != nil {
 		share /= 2
 	}
 	return int64(share * float64(p.bytes)), int64(share * float64(p.entries))
@@ -212,29 +212,29 @@ func (p *capture) Next() (b storage.Block, err error) {
 	if end {
 		p.bytes, p.entries = p.sent, p.count
 	}
-	b.Token = p.cut().encode()
+	b.Token = p.cut().Encode()
 	return b, nil
 }
 
 // cut returns the token for the position after the last key that was seen.
-func (p *capture) cut() token {
+func (p *capture) cut() layout.Token {
 	t := p.token
 	if p.old {
 		// The receiver still stands where the earlier stream was cut. If this stream is cut too,
 		// what it has sent so far is sent again.
-		t.key, t.at = p.from.key, p.from.at
+		t.Key, t.At = p.from.Key, p.from.At
 	} else {
-		t.key, t.at = cutOf(p.last), p.lsn
+		t.Key, t.At = layout.TokenKey(p.last), p.lsn
 	}
 	return t
 }
 
 // take appends an item's record to the block, if it is wanted.
 func (p *capture) take(b *storage.Block, it *badger.Item, key []byte) error {
-	above, low := p.token.above, p.floors[1]
-	old := p.from.key != nil && string(key) <= string(p.from.key)
+	above, low := p.token.Above, p.floors[1]
+	old := p.from.Key != nil && string(key) <= string(p.from.Key)
 	if old {
-		above, low = p.from.at, p.floors[0]
+		above, low = p.from.At, p.floors[0]
 	}
 	if it.Version() > low {
 		meta := it.UserMeta()

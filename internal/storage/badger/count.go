@@ -100,7 +100,7 @@ func (n *counting) slot(slot cluster.Slot) error {
 	for n.advance(n.keys.from); before(n.it, n.keys.to); {
 		switch x := n.it.Item(); {
 		case layout.IsHidden(x.Key()):
-			n.advance(behind(layout.HiddenPrefix(slot)))
+			n.advance(layout.PrefixEnd(layout.HiddenPrefix(slot)))
 			continue
 		case x.UserMeta()&layout.FlagTombstone != 0:
 			if dead++; dead == gapKeys {
@@ -153,7 +153,7 @@ func (n *counting) outside(slot cluster.Slot) (count int, ok bool) {
 			case steps == fewOutside:
 				return 0, false
 			case layout.IsHidden(x.Key()):
-				n.it.Seek(behind(layout.HiddenPrefix(slot)))
+				n.it.Seek(layout.PrefixEnd(layout.HiddenPrefix(slot)))
 				continue
 			case x.UserMeta()&layout.FlagTombstone == 0:
 				count++

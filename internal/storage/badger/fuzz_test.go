@@ -190,13 +190,15 @@ var markerCodec = codec[spool.Install]{
 
 func FuzzMarker(f *testing.F) { markerCodec.fuzz(f) }
 
-var tokenCodec = codec[token]{
-	fault:   storage.ErrToken,
-	decode:  decodeToken,
-	encode:  token.encode,
-	samples: []token{{1, 2, 3, 4, []byte("\x80\x01key")}},
+var tokenCodec = codec[layout.Token]{
+	fault:  storage.ErrToken,
+	decode: layout.DecodeToken,
+	encode: layout.Token.Encode,
+	samples: []layout.Token{
+		{Content: 1, Generation: 2, Above: 3, At: 4, Key: []byte("\x80\x01key")},
+	},
 	mend: func(b []byte) []byte {
-		return binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, castagnoli))
+		return binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 	},
 }
 

@@ -57,7 +57,7 @@ func (c *content) live(d *stats.Delta) {
 			g.Born(key)
 		}
 		if index != nil {
-			index.Born(string(rune(indexPrefix)) + key[layout.SlotSize:])
+			index.Born(string(rune(layout.IndexPrefix)) + key[layout.SlotSize:])
 		}
 	}
 }
@@ -208,15 +208,4 @@ func (p *passing) end() {
 	if p.g != nil {
 		p.g.Scans.Add(-1)
 	}
-}
-
-// behind returns the first key after all keys with the prefix. There is one, because a key of data
-// begins with a slot, and no slot is encoded as 0xffff.
-func behind(prefix []byte) []byte {
-	end := bytes.Clone(prefix)
-	for end[len(end)-1] == 0xff {
-		end = end[:len(end)-1]
-	}
-	end[len(end)-1]++
-	return end
 }

@@ -22,17 +22,6 @@ import (
 
 var gapSlot = cluster.KeySlot([]byte("{q}"))
 
-func TestBehind(t *testing.T) {
-	for prefix, want := range map[string]string{
-		"\x80\x00": "\x80\x01", "\x91\xd1": "\x91\xd2", "\x80\xff\xff": "\x81", "\x80\xff": "\x81",
-		"\x80a\xff": "\x80b",
-	} {
-		if got := string(behind([]byte(prefix))); got != want {
-			t.Errorf("behind %q lies %q, want %q", prefix, got, want)
-		}
-	}
-}
-
 // line writes entries of one slot, several at a time.
 type line struct {
 	t   testing.TB

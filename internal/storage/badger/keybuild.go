@@ -48,10 +48,10 @@ func (e *Engine) setBase(c *content) (old *content) {
 // begin lets the next round begin at a key of the index, or at the first one.
 func (ix *indexer) begin(from []byte) {
 	if from == nil {
-		from = indexKey(nil)
+		from = layout.IndexKey(nil)
 		ix.c.index.done.Store(0)
 	}
-	ix.r, ix.read = &round{keyRange: keyRange{from, indexEnd}, quota: firstQuota}, false
+	ix.r, ix.read = &round{keyRange: keyRange{from, layout.IndexEnd}, quota: firstQuota}, false
 }
 
 // run builds until the index is ready, or its content is no longer the base.
@@ -84,7 +84,7 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 	if err := ix.e.space.Need(ix.e.o.MinFree / 4 * 9); err != nil {
 		return 0, err
 	}
-	if bytes.Equal(ix.r.from, indexEnd) {
+	if bytes.Equal(ix.r.from, layout.IndexEnd) {
 		return 0, ix.finish()
 	}
 	if !ix.read {
@@ -97,7 +97,7 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 		return 0, err
 	}
 	began, done := time.Now(), ix.c.index.done.Load()+int64(s.taken)
-	if err := ix.commit(runIndexing, func(b *batch) error { return b.correct(&s, done) }); err != nil {
+	if err := ix.commit(layout.RunIndexing, func(b *batch) error { return b.correct(&s, done) }); err != nil {
 		return 0, err
 	}
 	ix.c.index.done.Store(done)
@@ -139,7 +139,7 @@ func (ix *indexer) finish() error {
 			return nil
 		}
 	}
-	return ix.commit(runIndexed, func(b *batch) error { return b.erase(cursorKey) })
+	return ix.commit(layout.RunIndexed, func(b *batch) error { return b.erase(layout.CursorKey) })
 }
 
 // reading runs f, and keeps the database open meanwhile.
@@ -183,7 +183,7 @@ func (ix *indexer) commit(flag byte, fill func(*batch) error) error {
 			c.index.flag = before
 			return err
 		}
-		if flag == runIndexed {
+		if flag == layout.RunIndexed {
 			c.index.complete()
 		}
 		c.letGo()
@@ -208,5 +208,5 @@ func (b *batch) correct(s *indexStep, done int64) (err error) {
 			return err
 		}
 	}
-	return b.set(cursorKey, append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.next...))
+	return b.set(layout.CursorKey, append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.next...))
 }

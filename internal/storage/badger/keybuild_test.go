@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -207,8 +208,8 @@ func TestDamagedIndexIsBuiltAnew(t *testing.T) {
 		e = restarted(t, e, false)
 		g.pass(1)
 		for _, fix := range []indexFix{
-			{indexKey([]byte("a10")), false}, {indexKey([]byte("k1")), false},
-			{indexKey([]byte("never written")), true},
+			{layout.IndexKey([]byte("a10")), false}, {layout.IndexKey([]byte("k1")), false},
+			{layout.IndexKey([]byte("never written")), true},
 		} {
 			check(t, e.do(func(c *content) error {
 				b := c.begin()
@@ -230,14 +231,14 @@ func TestBuildWithLongKeys(t *testing.T) {
 	for i := 0; i < roundBytes/record.MaxKey+32; i += 32 {
 		commitKeys(t, e, false, numbered(format, i, i+32)...)
 	}
-	r := &round{keyRange: keyRange{indexKey(nil), indexEnd}, quota: firstQuota}
+	r := &round{keyRange: keyRange{layout.IndexKey(nil), layout.IndexEnd}, quota: firstQuota}
 	for s := range cluster.NumShards {
 		check(t, r.readShard(e.cur.Load(), cluster.Shard(s)))
 		if n := len(r.keys) * record.MaxKey; n > roundBytes {
 			t.Fatalf("a round holds %d bytes", n)
 		}
 	}
-	if bytes.Equal(r.to, indexEnd) {
+	if bytes.Equal(r.to, layout.IndexEnd) {
 		t.Error("the round has all keys")
 	}
 	checkIndexed(t, restarted(t, e, false))

@@ -14,26 +14,6 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// The key index has a key without a value for each entry that users see: indexPrefix, followed by
-// the key without its slot. It changes in the transaction in which an entry is born or dies. It may
-// also have the keys of leftovers, until these are removed. IsHidden and SlotOf do not apply to its
-// keys.
-//
-// The index lies below the data. Above it, between the data and the engine's own keys, compactions
-// after mere overwrites would write it again.
-const indexPrefix = 0x01
-
-// Each run says in the meta byte of its ring entry how far the index can be trusted. Without a
-// flag, it cannot: earlier releases set none, and let the index go stale. Nor do the runs of a
-// salvage and of an install that Open finishes, because they come before loadIndex.
-const (
-	runIndexed  = 0x10 // the index is complete
-	runIndexing = 0x20 // it is complete below the key in cursorKey
-)
-
-// cursorKey holds how many keys the build has passed, in 8 bytes, and the key at which it goes on.
-var cursorKey = []byte("\xffcursor")
-
 // keyIndex is the state of a content's key index.
 type keyIndex struct {
 	built       chan struct{} // closed when it has all keys
@@ -51,7 +31,7 @@ type keyIndex struct {
 
 // complete notes that the index has all keys.
 func (x *keyIndex) complete() {
-	x.flag, x.touched = runIndexed, nil
+	x.flag, x.touched = layout.RunIndexed, nil
 	close(x.built)
 }
 
@@ -63,14 +43,6 @@ func (x *keyIndex) ready() bool {
 		return false
 	}
 }
-
-// indexKey returns the key of the index for a user's key.
-func indexKey(key []byte) []byte {
-	return append(append(make([]byte, 0, 1+len(key)), indexPrefix), key...)
-}
-
-// dataStart is above the index, and below all other keys of the engine.
-var dataStart = []byte{layout.SlotBit >> 8}
 
 // Index implements storage.KeyIndex.
 func (e *Engine) Index() storage.IndexStatus {
@@ -97,7 +69,7 @@ func (b *batch) reindex(key []byte, prev, now layout.Kind) error {
 	if lived == lives || x.off || layout.IsHidden(key) {
 		return nil
 	}
-	key = indexKey(key[layout.SlotSize:])
+	key = layout.IndexKey(key[layout.SlotSize:])
 	if x.touched != nil {
 		x.touched.add(key)
 	}
@@ -127,9 +99,9 @@ func (e *Engine) loadIndex(c *content) (err error) {
 		return fmt.Errorf("read the last run: %w", err)
 	}
 	switch run.UserMeta() {
-	case runIndexing:
+	case layout.RunIndexing:
 		return c.index.loadCursor(txn)
-	case runIndexed:
+	case layout.RunIndexed:
 		if sound, err := e.checkIndex(c); !sound {
 			return err
 		}
@@ -140,7 +112,7 @@ func (e *Engine) loadIndex(c *content) (err error) {
 
 // loadCursor lets the build go on where it was. Without a cursor it begins anew.
 func (x *keyIndex) loadCursor(txn *badger.Txn) error {
-	it, err := txn.Get(cursorKey)
+	it, err := txn.Get(layout.CursorKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil
 	}
@@ -148,8 +120,8 @@ func (x *keyIndex) loadCursor(txn *badger.Txn) error {
 	if err == nil {
 		v, err = ownValue(txn, it)
 	}
-	if len(v) > 8 && (v[8] == indexPrefix || bytes.Equal(v[8:], indexEnd)) {
-		x.flag, x.cursor = runIndexing, v[8:]
+	if len(v) > 8 && (v[8] == layout.IndexPrefix || bytes.Equal(v[8:], layout.IndexEnd)) {
+		x.flag, x.cursor = layout.RunIndexing, v[8:]
 		x.done.Store(int64(binary.LittleEndian.Uint64(v) &^ (1 << 63)))
 	}
 	return err
@@ -168,7 +140,7 @@ func (e *Engine) checkIndex(c *content) (sound bool, err error) {
 	txn := c.read(c.readSeq.Load())
 	c.mu.RUnlock()
 	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{indexPrefix}})
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{layout.IndexPrefix}})
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		if e.closed.Load() {

@@ -43,7 +43,7 @@ func (r *round) follow() *round {
 	case r.size < roundBytes/8:
 		quota = min(quota*4, roundBytes/keyOverhead)
 	}
-	return &round{keyRange: keyRange{r.to, indexEnd}, quota: quota}
+	return &round{keyRange: keyRange{r.to, layout.IndexEnd}, quota: quota}
 }
 
 // readShard adds the keys of a shard, as readers see it now.
@@ -75,10 +75,10 @@ func (r *round) readSlot(it *badger.Iterator, slot cluster.Slot) {
 	for n := 1; it.Valid() && layout.SlotOf(it.Item().Key()) == slot; {
 		x := it.Item()
 		if layout.IsHidden(x.Key()) {
-			it.Seek(behind(layout.HiddenPrefix(slot)))
+			it.Seek(layout.PrefixEnd(layout.HiddenPrefix(slot)))
 			continue
 		}
-		key := indexKey(x.Key()[layout.SlotSize:])
+		key := layout.IndexKey(x.Key()[layout.SlotSize:])
 		if bytes.Compare(key, r.to) >= 0 {
 			return
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // indexSlot stands for the key index among the slots that have gaps.
@@ -16,9 +17,6 @@ const indexSlot = cluster.Slot(cluster.NumSlots)
 // gapPiece is how many dead keys a scan passes before it notes them, though more follow. At the end
 // of a long series, so many keys may have been born in the whole store that it can note nothing.
 const gapPiece = 16 * gapKeys
-
-// indexEnd is above all keys of the index.
-var indexEnd = []byte{indexPrefix + 1}
 
 // Keys implements storage.KeyIndex. It reads the state after the last committed run.
 func (e *Engine) Keys(
@@ -35,9 +33,9 @@ func (e *Engine) Keys(
 	if r.IsEmpty() {
 		return nil
 	}
-	k := keyRange{indexKey(r.From), indexEnd}
+	k := keyRange{layout.IndexKey(r.From), layout.IndexEnd}
 	if r.To != nil {
-		k.to = indexKey(r.To)
+		k.to = layout.IndexKey(r.To)
 	}
 	defer c.guard(faults(), &err)
 	defer c.pins.End(c.pins.Begin())

@@ -181,7 +181,7 @@ func (c *content) eachLong(quit <-chan struct{}, f func(it *badger.Item) error) 
 	defer it.Close()
 	var others yield.Turn
 	n := 0
-	for it.Seek(dataStart); it.Valid(); it.Next() {
+	for it.Seek(layout.DataStart); it.Valid(); it.Next() {
 		if n++; n%politeKeys == 0 {
 			others.Give()
 		}

@@ -150,7 +150,7 @@ func (c *content) holes() (keys [][]byte, err error) {
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{})
 	defer it.Close()
-	for it.Seek(dataStart); it.Valid(); it.Next() {
+	for it.Seek(layout.DataStart); it.Valid(); it.Next() {
 		item := it.Item()
 		if key := item.Key(); key[0] == layout.MetaPrefix || item.UserMeta()&layout.FlagLong == 0 {
 			continue

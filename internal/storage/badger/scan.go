@@ -99,7 +99,7 @@ func (p *passing) ascend(it *badger.Iterator, k keyRange, f visitor) error {
 	for it.Seek(p.next(k.from)); before(it, k.to); {
 		switch x := it.Item(); {
 		case layout.IsHidden(x.Key()):
-			it.Seek(behind(layout.HiddenPrefix(p.slot)))
+			it.Seek(layout.PrefixEnd(layout.HiddenPrefix(p.slot)))
 		case x.UserMeta()&layout.FlagTombstone != 0:
 			p.skip()
 			it.Next()

@@ -1,4 +1,4 @@
-package badger
+package layout
 
 import (
 	"encoding/binary"
@@ -11,25 +11,25 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// token says where a stream of captures of one shard stands. Its owner holds what the shard held at
+// Token says where a stream of captures of one shard stands. Its owner holds what the shard held at
 // the LSN at, for all keys up to and including key, and nothing after that. Only the store that
 // made a token understands it, also after it was opened again.
-type token struct {
-	content    uint64 // ID of the content
-	generation uint64 // of the shard
-	above      cluster.LSN
-	at         cluster.LSN
-	key        []byte // with its slot
+type Token struct {
+	Content    uint64 // ID of the content
+	Generation uint64 // of the shard
+	Above      cluster.LSN
+	At         cluster.LSN
+	Key        []byte // with its slot
 }
 
 const tokenHead = 4 * 8
 
-func (t token) encode() []byte {
-	b := make([]byte, 0, tokenHead+len(t.key)+4)
-	for _, v := range [...]uint64{t.content, t.generation, uint64(t.above), uint64(t.at)} {
+func (t Token) Encode() []byte {
+	b := make([]byte, 0, tokenHead+len(t.Key)+4)
+	for _, v := range [...]uint64{t.Content, t.Generation, uint64(t.Above), uint64(t.At)} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	b = append(b, t.key...)
+	b = append(b, t.Key...)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -37,17 +37,17 @@ func (t token) encode() []byte {
 // bytes are sent again.
 const maxTokenKey = 2 << 10
 
-// cutOf returns the position after a key, as a token stores it.
-func cutOf(key []byte) []byte { return append([]byte(nil), key[:min(len(key), maxTokenKey)]...) }
+// TokenKey returns the position after a key, as a token stores it.
+func TokenKey(key []byte) []byte { return append([]byte(nil), key[:min(len(key), maxTokenKey)]...) }
 
-func decodeToken(b []byte) (token, error) {
+func DecodeToken(b []byte) (Token, error) {
 	n := len(b) - 4
 	if n < tokenHead || n > tokenHead+maxTokenKey ||
 		crc32.Checksum(b[:n], castagnoli) != binary.LittleEndian.Uint32(b[n:]) {
-		return token{}, fmt.Errorf("%w: %d bytes that no store of this kind made; begin the shard anew",
+		return Token{}, fmt.Errorf("%w: %d bytes that no store of this kind made; begin the shard anew",
 			storage.ErrToken, len(b))
 	}
 	v := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
 	key := append([]byte(nil), b[tokenHead:n]...)
-	return token{v(0), v(1), cluster.LSN(v(2)), cluster.LSN(v(3)), key}, nil
+	return Token{v(0), v(1), cluster.LSN(v(2)), cluster.LSN(v(3)), key}, nil
 }
