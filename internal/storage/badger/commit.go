@@ -147,11 +147,11 @@ func (b *batch) log(ch *layout.Change) error {
 }
 
 func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {
-	if e.glance.Due(b.size+b.long, e.o.MinFree) {
+	if e.spaceSample.Due(b.size+b.long, e.o.MinFree) {
 		if err := e.space.Need(e.o.MinFree / 2); err != nil {
 			return err
 		}
-		e.glance = diskspace.Sample{At: time.Now(), Free: e.space.Free.Load()}
+		e.spaceSample = diskspace.Sample{At: time.Now(), Free: e.space.Free.Load()}
 	}
 	if err := b.commitBase(lsn); err != nil {
 		return fmt.Errorf("commit up to record %d: %w", lsn, diskerr.Explain(e.o.Dir, err))

@@ -44,21 +44,21 @@ type content struct {
 
 	// failed is set when a transaction has failed. It is not known whether that one was committed,
 	// and its sequence number must not be used again. So nothing more is committed.
-	failed error
-	seq    uint64 // of the last transaction
-	run    uint64 // number of the last entry in the ring
-	marks  []layout.Watermark
-	unset  int  // runs since the last mark
-	staged bool // a staging store, whose base is at no LSN yet: a mark would be wrong
+	failed     error
+	seq        uint64 // of the last transaction
+	run        uint64 // number of the last entry in the ring
+	watermarks []layout.Watermark
+	unset      int  // runs since the last mark
+	staged     bool // a staging store, whose base is at no LSN yet: a mark would be wrong
 	// touched notes the changes that are made while long values are renewed; nil: nobody asks
 	touched *touched
 	// grounded is set when a level below 0 holds keys of the engine's own; see ground
 	grounded bool
 
-	signed    bool          // the format is signedFormat
-	leftovers layout.Voided // as in emptiedKey
-	removal   removal
-	removing  bool // a remover is running
+	hasMarkers bool          // the format is markerFormat
+	leftovers  layout.Voided // as in emptiedKey
+	removal    removal
+	removing   bool // a remover is running
 
 	mu        sync.RWMutex
 	stats     stats.Store
@@ -74,8 +74,8 @@ type content struct {
 	discardAt uint64        // no short read is below this once the older half of the pins is empty
 }
 
-// marksEvery is the number of runs from one mark to the next.
-const marksEvery = 4096
+// watermarkEvery is the number of runs from one mark to the next.
+const watermarkEvery = 4096
 
 func newContent(s *store, h *Hooks) *content {
 	c := &content{store: s, hooks: h, captures: map[*capture]uint64{}}
@@ -119,8 +119,8 @@ type batch struct {
 	history  *cluster.History // is written when the base moves; nil: it stays
 	horizons bool             // the horizons are written when the base moves
 
-	leftovers layout.Voided // are written when the base moves; nil: they stay
-	signed    bool          // it raises the format
+	leftovers    layout.Voided // are written when the base moves; nil: they stay
+	raisesFormat bool          // it raises the format
 }
 
 // maxLong is how many bytes of long values a transaction takes. It takes more only if a single log
@@ -333,7 +333,7 @@ func (b *batch) commit() error {
 		return c.failed
 	}
 	c.seq++
-	c.signed = c.signed || b.signed
+	c.hasMarkers = c.hasMarkers || b.raisesFormat
 	return nil
 }
 
@@ -371,8 +371,8 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 	if err := b.noteEmptied(); err != nil {
 		return err
 	}
-	marks := c.marks
-	if c.unset++; c.unset >= marksEvery || b.history != nil {
+	marks := c.watermarks
+	if c.unset++; c.unset >= watermarkEvery || b.history != nil {
 		c.unset = 0
 		if !c.staged {
 			marks = layout.AddWatermark(slices.Clone(marks), layout.Watermark{LSN: lsn, Seq: c.seq + 1})
@@ -384,7 +384,7 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 	if err := b.commit(); err != nil {
 		return err
 	}
-	c.run, c.marks = ring.Run, marks
+	c.run, c.watermarks = ring.Run, marks
 	if b.leftovers != nil {
 		c.setLeftovers(b.leftovers)
 	}
@@ -402,7 +402,7 @@ func (c *content) publish(d *stats.Delta, lsn cluster.LSN, h *cluster.History) {
 	if h != nil {
 		c.base.History = *h
 	}
-	c.shown = c.marks
+	c.shown = c.watermarks
 	c.readSeq.Store(c.seq)
 }
 

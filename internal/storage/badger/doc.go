@@ -42,13 +42,13 @@
 // # The key index
 //
 // A second key space has the keys that users see in their own order, without slot and value
-// (keyindex.go). A transaction changes it when a key is born or dies, so an overwrite pays nothing.
+// (index.go). A transaction changes it when a key is born or dies, so an overwrite pays nothing.
 // Captures do not hold it, and earlier releases ignore it.
 //
 // Each run says whether the index can be trusted, and Open counts its keys. It is built anew if the
 // last run was one of an earlier release, a salvage or an install that Open has finished, if the
 // count is wrong, and after a full sync. A goroutine merges the slots in rounds of bounded memory
-// (keymerge.go), and has the committer correct the index in small steps (keybuild.go). It goes on
+// (index_merge.go), and has the committer correct the index in small steps (index_build.go). It goes on
 // after a restart. Until it has ended, [Engine.Keys] returns storage.ErrNoIndex.
 //
 // # Emptied shards

@@ -94,7 +94,7 @@ func (b *batch) changeLeftovers() layout.Voided {
 
 // noteEmptied adds what the database has to know about signs and emptied shards.
 func (b *batch) noteEmptied() error {
-	if !b.c.signed && b.bringsSigns() {
+	if !b.c.hasMarkers && b.bringsMarkers() {
 		if err := b.raiseFormat(); err != nil {
 			return err
 		}

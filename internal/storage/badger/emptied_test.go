@@ -249,7 +249,7 @@ func TestSignsRaiseTheFormat(t *testing.T) {
 	wantFormat(t, l.Engine, layout.MetaFormat)
 	l.write(record.NewNote(l.slot.Shard(), cluster.GroupID{1}, cluster.GroupID{2}))
 	l.has(1)
-	wantFormat(t, l.Engine, signedFormat)
+	wantFormat(t, l.Engine, markerFormat)
 
 	e := openTest(t, Options{MinFree: -1})
 	st, err := e.Stage(fullPlan(l.Base().History))
@@ -258,7 +258,7 @@ func TestSignsRaiseTheFormat(t *testing.T) {
 		stageShard(t, st, l.Engine, s, storage.StageFull, storage.CaptureRequest{})
 	}
 	check(t, st.Install(l.lsn))
-	wantFormat(t, e, signedFormat)
+	wantFormat(t, e, markerFormat)
 }
 
 func TestStagedDropSurvivesACrash(t *testing.T) {
@@ -276,7 +276,7 @@ func TestStagedDropSurvivesACrash(t *testing.T) {
 		if err := st.Install(l.lsn + 1); err == nil {
 			t.Fatalf("no crash at %q", at)
 		}
-		wantFormat(t, l.Engine, signedFormat)
+		wantFormat(t, l.Engine, markerFormat)
 		l.o.Hooks.Step = nil
 		l.crash()
 		l.has(0)

@@ -64,9 +64,9 @@ type Engine struct {
 
 	// Only the committer uses the following fields.
 
-	glance diskspace.Sample
-	taken  int          // entries in the last run
-	delta  *stats.Delta // empty between two runs, which share its memory
+	spaceSample diskspace.Sample
+	taken       int          // entries in the last run
+	delta       *stats.Delta // empty between two runs, which share its memory
 }
 
 var _ storage.Durable = (*Engine)(nil)

@@ -108,8 +108,8 @@ var ringCodec = codec[layout.RingEntry]{
 	encode: func(r layout.RingEntry) []byte { return r.Append(nil) },
 	samples: []layout.RingEntry{
 		{Run: 1, Seq: 1},
-		{Run: 7, Seq: 9, LSN: 100, Shards: []layout.RingShard{{3, 90, 5, 1}, {4, 0, 0, 0}}},
-		{Run: 1 << 40, Seq: math.MaxUint64, LSN: 1 << 50, Shards: []layout.RingShard{{255, 1<<50 + 1, 1 << 30, 1 << 20}}},
+		{Run: 7, Seq: 9, LSN: 100, Shards: []layout.RingShard{{Shard: 3, Changed: 90, Entries: 5, Tombstones: 1}, {Shard: 4, Changed: 0, Entries: 0, Tombstones: 0}}},
+		{Run: 1 << 40, Seq: math.MaxUint64, LSN: 1 << 50, Shards: []layout.RingShard{{Shard: 255, Changed: 1<<50 + 1, Entries: 1 << 30, Tombstones: 1 << 20}}},
 	},
 }
 
@@ -147,7 +147,7 @@ var marksCodec = codec[[]layout.Watermark]{
 	fault:   storage.ErrDamaged,
 	decode:  layout.DecodeWatermarks,
 	encode:  func(m []layout.Watermark) []byte { return layout.AppendWatermarks(nil, m) },
-	samples: [][]layout.Watermark{nil, {{1, 2}, {3, 4}}, make([]layout.Watermark, layout.MaxWatermarks)},
+	samples: [][]layout.Watermark{nil, {{LSN: 1, Seq: 2}, {LSN: 3, Seq: 4}}, make([]layout.Watermark, layout.MaxWatermarks)},
 }
 
 func FuzzMarks(f *testing.F) { marksCodec.fuzz(f) }
@@ -170,11 +170,11 @@ func samplePlan() *spool.Plan {
 	if err != nil {
 		panic(err)
 	}
-	p := &spool.Plan{LSN: 900, History: h, Log: []spool.Segment{{20, 30, 1 << 31, 0}, {50, 1, 2, 0}}}
+	p := &spool.Plan{LSN: 900, History: h, Log: []spool.Segment{{Offset: 20, Size: 30, Sum: 1 << 31, Above: 0}, {Offset: 50, Size: 1, Sum: 2, Above: 0}}}
 	for i := range p.Shards {
 		p.Shards[i].Segs = []spool.Segment{} // as they are decoded
 	}
-	p.Shards[5] = spool.PlanShard{Full: true, Changed: 899, Horizon: 7, Segs: []spool.Segment{{51, 6, 7, 8}, {57, 1 << 40, 0, 1 << 60}}}
+	p.Shards[5] = spool.PlanShard{Full: true, Changed: 899, Horizon: 7, Segs: []spool.Segment{{Offset: 51, Size: 6, Sum: 7, Above: 8}, {Offset: 57, Size: 1 << 40, Sum: 0, Above: 1 << 60}}}
 	p.Shards[255].LogFrom = 2
 	return p
 }
@@ -185,7 +185,7 @@ var markerCodec = codec[spool.Install]{
 	fault:   storage.ErrDamaged,
 	decode:  spool.DecodeInstall,
 	encode:  func(m spool.Install) []byte { return m.Encode() },
-	samples: []spool.Install{{Spool: "staging-7", Plan: spool.Segment{1, 2, 3, 4}}},
+	samples: []spool.Install{{Spool: "staging-7", Plan: spool.Segment{Offset: 1, Size: 2, Sum: 3, Above: 4}}},
 }
 
 func FuzzMarker(f *testing.F) { markerCodec.fuzz(f) }

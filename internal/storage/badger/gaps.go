@@ -15,7 +15,7 @@ import (
 // queue, there are as many dead keys in front of it as there were messages. So when a scan has
 // passed many dead keys, later scans note the ranges without live keys, and leave them out. Writers
 // report each key that comes to life in such a slot. The key index has deletion marks too, and is
-// watched like one more slot (keyscan.go).
+// watched like one more slot (index_scan.go).
 //
 // Badger passes its own marks unseen, so only a scan's time tells of them. But a scan also takes
 // long if it loses its processor. So any busy slot may be watched, and that must cost little: a

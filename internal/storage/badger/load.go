@@ -64,14 +64,14 @@ func (c *content) loadFacts(gaps bool) (base layout.RingEntry, err error) {
 		return base, err
 	}
 	if err := get(txn, layout.WatermarksKey, func(v []byte) (err error) {
-		c.marks, err = layout.DecodeWatermarks(v)
+		c.watermarks, err = layout.DecodeWatermarks(v)
 		return err
 	}); err != nil {
 		return base, err
 	}
 	// Everything that was committed up to now has this sequence number or a lower one.
-	c.marks = layout.AddWatermark(c.marks, layout.Watermark{base.LSN, base.Seq})
-	c.shown = c.marks
+	c.watermarks = layout.AddWatermark(c.watermarks, layout.Watermark{LSN: base.LSN, Seq: base.Seq})
+	c.shown = c.watermarks
 	return base, nil
 }
 
@@ -93,11 +93,11 @@ func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 
 func (c *content) loadID(txn *badger.Txn) error {
 	return get(txn, layout.ContentKey, func(v []byte) error {
-		if len(v) != 9 || v[0] != layout.MetaFormat && v[0] != signedFormat {
+		if len(v) != 9 || v[0] != layout.MetaFormat && v[0] != markerFormat {
 			return diskerr.Damaged("content of format %x, this release knows up to %d",
-				v[:min(len(v), 1)], signedFormat)
+				v[:min(len(v), 1)], markerFormat)
 		}
-		c.id, c.signed = binary.LittleEndian.Uint64(v[1:]), v[0] == signedFormat
+		c.id, c.hasMarkers = binary.LittleEndian.Uint64(v[1:]), v[0] == markerFormat
 		return nil
 	})
 }
@@ -200,7 +200,7 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *stats.Store) erro
 		if st.Kind == layout.KindTombstone {
 			sh.Tombstones++
 			sh.TombstoneBytes += int64(st.Size)
-			sh.TombstoneIndex.Add(stats.Item{uint64(st.LSN), string(key)})
+			sh.TombstoneIndex.Add(stats.Item{Order: uint64(st.LSN), Key: string(key)})
 			return
 		}
 		sh.Entries++

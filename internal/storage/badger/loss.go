@@ -65,11 +65,11 @@ func findLoss(d *datadir.Dir, c *content) (l loss, err error) {
 	return l, err
 }
 
-// mend finds out what a database has lost, and salvages the rest.
+// repair finds out what a database has lost, and salvages the rest.
 //
 // A standalone node does not check a directory that was closed: it could not replace a damaged
 // value, and the read of that value reports it.
-func (e *Engine) mend(c *content) error {
+func (e *Engine) repair(c *content) error {
 	d := e.dir
 	if d.Left.Closed && !e.o.Member {
 		return nil

@@ -173,7 +173,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	c := newContent(s, &e.o.Hooks)
 	c.known = e.known
 	e.point.Restore(s.progress.Found.Point)
-	err = e.mend(c)
+	err = e.repair(c)
 	if err == nil {
 		err = c.load()
 	}

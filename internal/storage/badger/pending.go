@@ -17,12 +17,12 @@ type shardLock struct {
 	mu    sync.Mutex
 	last  atomic.Uint64 // LSN of the last Apply
 	buf   []byte        // for encoding keys
-	seen  []sighting    // found by Current and Sight since Lock: the committer need not look again
+	seen  []lookedUp    // found by Current and Sight since Lock: the committer need not look again
 	pends pends
 }
 
-// sighting is a key and what it holds.
-type sighting struct {
+// lookedUp is a key and what it holds.
+type lookedUp struct {
 	key   []byte
 	state layout.State
 }
@@ -74,7 +74,7 @@ func (sh *shardLock) see(state layout.State) {
 	case n < cap(sh.seen):
 		sh.seen = sh.seen[:n+1]
 	default:
-		sh.seen = append(sh.seen, sighting{})
+		sh.seen = append(sh.seen, lookedUp{})
 	}
 	s := &sh.seen[n]
 	s.key, s.state = append(s.key[:0], sh.buf...), state
@@ -91,7 +91,7 @@ func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 			return
 		}
 	}
-	sighted := sh.takeSighting(ch.Key)
+	sighted := sh.takeLookedUp(ch.Key)
 	if old := sh.pends.m[string(ch.Key)]; old != nil {
 		ch.Prev = old.State()
 	} else if sh.pends.emptying.Load() == nil {
@@ -111,9 +111,9 @@ func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 	sh.pends.m[string(ch.Key)] = ch
 }
 
-// takeSighting returns what Current or Sight has found for a key since Lock. It forgets that,
+// takeLookedUp returns what Current or Sight has found for a key since Lock. It forgets that,
 // because the key is about to change.
-func (sh *shardLock) takeSighting(key []byte) (state layout.State) {
+func (sh *shardLock) takeLookedUp(key []byte) (state layout.State) {
 	for i := range sh.seen {
 		if s := &sh.seen[i]; bytes.Equal(s.key, key) {
 			state, s.key = s.state, s.key[:0]

@@ -148,7 +148,7 @@ func (c *content) narrow(firsts map[cluster.Slot]int64) {
 		if first == noReceipt {
 			delete(periods, slot)
 		} else {
-			periods[slot] = stats.Period{first, periods[slot].Last}
+			periods[slot] = stats.Period{First: first, Last: periods[slot].Last}
 		}
 	}
 }

@@ -177,7 +177,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	began := time.Now()
 	b := s.on.begin()
 	defer b.discard()
-	if err = b.set(layout.InstallKey, m.Encode()); err == nil && s.signed() {
+	if err = b.set(layout.InstallKey, m.Encode()); err == nil && s.hasMarkers() {
 		err = b.raiseFormat()
 	}
 	if err != nil {
@@ -259,7 +259,7 @@ func (s *staging) writePlan(lsn cluster.LSN) (*spool.Install, *spool.Plan, error
 func (b *batch) carryOut(p *spool.Plan, from *spool.File, conclude func(*spool.Plan) error) error {
 	all := func([]byte) bool { return true }
 	var buf []byte
-	err := b.dropPartedNotes(p)
+	err := b.dropPartedMarkers(p)
 	if err != nil {
 		return fmt.Errorf("remove notes: %w", err)
 	}

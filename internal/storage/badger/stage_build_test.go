@@ -366,7 +366,7 @@ func stageAtLength(t *testing.T, st storage.Staging, spared cluster.Shard) {
 		if shard == spared {
 			continue
 		}
-		for range marksEvery/2/keys + 2 { // two transactions each
+		for range watermarkEvery/2/keys + 2 { // two transactions each
 			check(t, st.Begin(shard, storage.StageFull, buildLSN, 0, false))
 			check(t, st.Block(shard, record.Append(nil, &r), []byte("token")))
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/spool"
 )
 
-// signedFormat replaces MetaFormat in ContentKey with the first note or emptied shard. Releases
+// markerFormat replaces MetaFormat in ContentKey with the first note or emptied shard. Releases
 // that know neither would serve what was given away. They refuse this format.
-const signedFormat = 2
+const markerFormat = 2
 
 // Signs implements storage.Engine. It reads the database only if the shard has a sign.
 func (e *Engine) Signs(shard cluster.Shard) (storage.Signs, error) {
@@ -39,8 +39,8 @@ func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
 	return out
 }
 
-// bringsSigns reports whether the batch empties a shard, or changes one that has a sign then.
-func (b *batch) bringsSigns() bool {
+// bringsMarkers reports whether the batch empties a shard, or changes one that has a sign then.
+func (b *batch) bringsMarkers() bool {
 	for _, s := range b.d.Used {
 		if sd := b.d.Shards[s]; sd.Emptied || b.c.stats.Shards[s].Hidden.Markers+sd.Hidden.Markers > 0 {
 			return true
@@ -49,14 +49,14 @@ func (b *batch) bringsSigns() bool {
 	return false
 }
 
-// raiseFormat lets the transaction change the database's format to signedFormat.
+// raiseFormat lets the transaction change the database's format to markerFormat.
 func (b *batch) raiseFormat() error {
-	b.signed = true
-	return b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{signedFormat}, b.c.id))
+	b.raisesFormat = true
+	return b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{markerFormat}, b.c.id))
 }
 
-// signed reports whether a sign may have been staged.
-func (s *staging) signed() bool {
+// hasMarkers reports whether a sign may have been staged.
+func (s *staging) hasMarkers() bool {
 	for i := range s.shards {
 		if s.shards[i].Signed {
 			return true
@@ -65,8 +65,8 @@ func (s *staging) signed() bool {
 	return false
 }
 
-// dropPartedNotes removes the notes of the base that the plan's history does not have.
-func (b *batch) dropPartedNotes(p *spool.Plan) error {
+// dropPartedMarkers removes the notes of the base that the plan's history does not have.
+func (b *batch) dropPartedMarkers(p *spool.Plan) error {
 	base := b.c.base
 	common := min(p.LSN, base.LSN, p.History.Common(base.History, math.MaxUint64, base.LSN))
 	for i := range p.Shards {
