@@ -35,6 +35,8 @@ const (
 	lintRaft      = lintConsensus + "raftnode"
 )
 
+const lintBadger = "internal/storage/badger/"
+
 // lintArrows names, for each package of this module, the others that it may import outside its
 // tests; "x/..." is x and all below it. Imports point one way: from kv to internal/node, then to
 // the parts that know nothing of each other, then to cluster. A new package needs a line.
@@ -76,7 +78,26 @@ var lintArrows = map[string][]string{
 		"internal/storage/stage"},
 	"internal/storage/badger": {"cluster", "internal/disk", "internal/record", "internal/storage",
 		"internal/storage/badger/...", "internal/storage/stage", "internal/yield", "checkpoint"},
-	"internal/storage/badger/scancache": {"cluster", "internal/storage"},
+	lintBadger + "bulkload": {"cluster", "internal/record", lintBadger + "layout",
+		lintBadger + "stats"},
+	lintBadger + "datadir": {"cluster", "internal/disk", "internal/storage",
+		lintBadger + "diskerr", lintBadger + "guard"},
+	lintBadger + "diskerr":   {"internal/storage"},
+	lintBadger + "diskspace": {"internal/storage", lintBadger + "datadir"},
+	lintBadger + "gaps":      {},
+	lintBadger + "guard":     {"internal/storage", lintBadger + "diskerr", lintBadger + "vlog"},
+	lintBadger + "layout": {"cluster", "internal/record", "internal/storage",
+		lintBadger + "diskerr"},
+	lintBadger + "pins":      {},
+	lintBadger + "progress":  {"cluster", "internal/disk", "internal/storage"},
+	lintBadger + "queue":     {"cluster", "internal/storage", lintBadger + "layout"},
+	lintBadger + "scancache": {"cluster", "internal/storage"},
+	lintBadger + "spool": {"cluster", "internal/disk", lintBadger + "datadir",
+		lintBadger + "diskerr", lintBadger + "layout"},
+	lintBadger + "statecache": {lintBadger + "layout"},
+	lintBadger + "stats": {"cluster", "internal/record", "internal/storage",
+		lintBadger + "layout"},
+	lintBadger + "vlog": {lintBadger + "layout"},
 
 	"cluster/consensus": {"cluster", "cluster/consensus/internal/...", "internal/clock",
 		"internal/disk", "internal/names", "internal/sched", "internal/survey", "transport",
