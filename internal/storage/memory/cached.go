@@ -106,9 +106,9 @@ func (t *table) behind(b *block) bool {
 	return b.cache != nil && b.cache.pass != 0 && b.cache.pass == t.cached.pass
 }
 
-// roomBeside is room for one of the blocks that grow beside the active one, up to full bytes. Each
+// blockBeside is room for one of the blocks that grow beside the active one, up to full bytes. Each
 // shard has them, so they take their memory bit by bit.
-func (t *table) roomBeside(side **block, size, full int) (*block, error) {
+func (t *table) blockBeside(side **block, size, full int) (*block, error) {
 	b := *side
 	if b == nil || len(b.data)+size > full {
 		b, err := t.newBlock(make([]byte, 0, size))
@@ -136,17 +136,17 @@ func (c *cached) close(b *block) {
 // roomForNew returns the block to which a record of the log is appended.
 func (t *table) roomForNew(r *record.Record, size int) (*block, error) {
 	if r.Tombstone && t.cached.bytes > 0 {
-		return t.roomBeside(&t.cached.tombstones, size, t.blockSize()/4)
+		return t.blockBeside(&t.cached.tombstones, size, t.blockSize()/4)
 	}
-	return t.room(size)
+	return t.blockWithSpace(size)
 }
 
 // roomForMoved returns the block to which the cleaner moves a record of the block from.
 func (t *table) roomForMoved(from *block, size int) (*block, error) {
 	if t.behind(from) {
-		return t.roomBeside(&t.cached.survivors, size, t.blockSize())
+		return t.blockBeside(&t.cached.survivors, size, t.blockSize())
 	}
-	return t.room(size)
+	return t.blockWithSpace(size)
 }
 
 // readmit notes that the cleaner has moved an evictable record.

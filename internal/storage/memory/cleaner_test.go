@@ -122,7 +122,7 @@ func checkTable(t testing.TB, sh *shard) {
 		}
 	}
 	held += checkOrders(t, sh)
-	held += int64(len(sh.due.chunks))*(dueChunk*16+8) + int64(sh.graves.n)*graveSize
+	held += int64(len(sh.due.chunks))*(dueChunk*16+8) + int64(sh.tombstones.n)*tombstoneRefSize
 	if held != sh.held {
 		t.Fatalf("table tells of %d bytes, holds %d", sh.held, held)
 	}
@@ -279,8 +279,8 @@ func TestStaleItemsAreDropped(t *testing.T) {
 	}
 	sh := w.e.shard(cluster.KeySlot([]byte("{stale}")))
 	checkTable(t, sh)
-	if sh.due.n > 1000 || sh.graves.n > 1000 {
-		t.Errorf("%d expiries and %d tombstones are remembered of 100 keys", sh.due.n, sh.graves.n)
+	if sh.due.n > 1000 || sh.tombstones.n > 1000 {
+		t.Errorf("%d expiries and %d tombstones are remembered of 100 keys", sh.due.n, sh.tombstones.n)
 	}
 	if keys, _ := w.e.Due(1<<40, 1000); len(keys) != 50 {
 		t.Errorf("%d keys are due, want 50", len(keys))

@@ -84,7 +84,7 @@ func (sh *shard) tallySlot(q *storage.TallyQuery, slot cluster.Slot, t *storage.
 
 // count returns how many keys of a slot lie in a range.
 func (o *slotOrder) count(slot cluster.Slot, r *storage.Range) int {
-	var room [2]keyRoom
+	var room [2]keyBuffer
 	from, to := bounds(&room, slot, r)
 	return max(0, o.tree.Rank(to)-o.tree.Rank(from))
 }

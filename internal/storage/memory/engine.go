@@ -184,8 +184,8 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 		}
 	}
 	for i := range recs {
-		if i%foreseen == 0 {
-			e.Foresee(recs[i:min(i+foreseen, len(recs))])
+		if i%prefetchBatch == 0 {
+			e.Foresee(recs[i:min(i+prefetchBatch, len(recs))])
 		}
 		r := recs[i]
 		r.LSN = lsn

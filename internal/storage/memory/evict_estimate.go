@@ -38,7 +38,7 @@ func (t *table) freeable(slots uint64) int64 {
 			parts += int64(unused)
 		}
 	}
-	graves := graveSize * int64(t.graves.n)
+	graves := tombstoneRefSize * int64(t.tombstones.n)
 	if evictable+t.tombBytes == t.live {
 		return all + graves + t.sortedBytes()
 	}

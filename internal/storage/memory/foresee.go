@@ -9,9 +9,9 @@ import (
 
 var _ storage.Foreseer = (*Engine)(nil)
 
-// foreseen is how many records are looked up together. With fewer, the processor waits more often.
+// prefetchBatch is how many records are looked up together. With fewer, the processor waits more often.
 // With more, it has to keep track of too many.
-const foreseen = 16
+const prefetchBatch = 16
 
 // Foresee implements storage.Foreseer.
 //
@@ -21,17 +21,17 @@ const foreseen = 16
 // the processor waits for all of them together. Apply then finds everything in the cache. With a
 // million entries, that makes Apply a third faster.
 func (e *Engine) Foresee(recs []record.Record) {
-	for len(recs) > foreseen {
-		e.foresee(recs[:foreseen])
-		recs = recs[foreseen:]
+	for len(recs) > prefetchBatch {
+		e.prefetch(recs[:prefetchBatch])
+		recs = recs[prefetchBatch:]
 	}
 	if len(recs) > 1 {
-		e.foresee(recs)
+		e.prefetch(recs)
 	}
 }
 
-func (e *Engine) foresee(recs []record.Record) {
-	var ways [foreseen]struct {
+func (e *Engine) prefetch(recs []record.Record) {
+	var ways [prefetchBatch]struct {
 		sh   *shard
 		tag  uint32
 		refs []ref

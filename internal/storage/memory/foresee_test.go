@@ -21,7 +21,7 @@ func TestForesee(t *testing.T) {
 	const keys = 3000
 	lsn := cluster.LSN(0)
 	for range 1000 {
-		recs := make([]record.Record, rng.IntN(3*foreseen))
+		recs := make([]record.Record, rng.IntN(3*prefetchBatch))
 		for i := range recs {
 			lsn++
 			key := benchKey(make([]byte, 16), rng.Uint64N(keys))
@@ -64,10 +64,10 @@ func BenchmarkApply(b *testing.B) {
 	for _, told := range []bool{false, true} {
 		b.Run(fmt.Sprintf("told=%v", told), func(b *testing.B) {
 			benchParallel(b, 1, func(rng *rand.Rand, n int) {
-				var recs [foreseen]record.Record
-				var bufs [foreseen][16]byte
+				var recs [prefetchBatch]record.Record
+				var bufs [prefetchBatch][16]byte
 				value := make([]byte, 100)
-				for ; n > 0; n -= foreseen {
+				for ; n > 0; n -= prefetchBatch {
 					for i := range recs {
 						lsn++
 						key := benchKey(bufs[i][:], rng.Uint64N(benchKeys))

@@ -7,46 +7,46 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
-// grave stands for a tombstone. It is stale once the key was set again or the tombstone is gone.
-type grave struct {
+// tombstoneRef stands for a tombstone. It is stale once the key was set again or the tombstone is gone.
+type tombstoneRef struct {
 	lsn  cluster.LSN
 	hash uint64
 }
 
-const graveChunk = 256
+const tombstoneChunk = 256
 
-// graves lists the tombstones of a table by rising LSN. It consists of chunks, so that it never has
+// tombstoneIndex lists the tombstones of a table by rising LSN. It consists of chunks, so that it never has
 // to copy much at once.
-type graves struct {
-	chunks [][]grave
+type tombstoneIndex struct {
+	chunks [][]tombstoneRef
 	n      int
 	cursor int // the chunk in which stale graves are looked for next
 }
 
-// graveSize is the size of a grave in bytes.
-const graveSize = 16
+// tombstoneRefSize is the size of a grave in bytes.
+const tombstoneRefSize = 16
 
 // push adds a grave at the end. The LSNs must rise from call to call, or stay the same.
-func (g *graves) push(it grave) {
+func (g *tombstoneIndex) push(it tombstoneRef) {
 	last := len(g.chunks) - 1
 	if last < 0 || len(g.chunks[last]) == cap(g.chunks[last]) {
-		size := graveChunk
+		size := tombstoneChunk
 		if last < 0 {
 			size = 16
 		}
-		g.chunks = append(g.chunks, make([]grave, 0, size))
+		g.chunks = append(g.chunks, make([]tombstoneRef, 0, size))
 		last++
 	}
 	g.chunks[last] = append(g.chunks[last], it)
 	g.n++
 }
 
-// dig notes a tombstone. While too many graves are stale, it now and then removes the stale ones of
+// indexTombstone notes a tombstone. While too many graves are stale, it now and then removes the stale ones of
 // one chunk.
-func (t *table) dig(it grave) {
-	g := &t.graves
+func (t *table) indexTombstone(it tombstoneRef) {
+	g := &t.tombstones
 	g.push(it)
-	t.grow(graveSize)
+	t.grow(tombstoneRefSize)
 	if g.n <= 2*t.tombs+64 || g.n%32 != 0 {
 		return
 	}
@@ -54,9 +54,9 @@ func (t *table) dig(it grave) {
 		g.cursor = 0
 	}
 	c := g.chunks[g.cursor]
-	kept := slices.DeleteFunc(c, func(it grave) bool { _, _, ok := t.tombstone(it); return !ok })
+	kept := slices.DeleteFunc(c, func(it tombstoneRef) bool { _, _, ok := t.tombstone(it); return !ok })
 	g.n -= len(c) - len(kept)
-	t.grow(-graveSize * int64(len(c)-len(kept)))
+	t.grow(-tombstoneRefSize * int64(len(c)-len(kept)))
 	g.chunks[g.cursor] = kept
 	if len(kept) == 0 && g.cursor < len(g.chunks)-1 {
 		g.chunks = slices.Delete(g.chunks, g.cursor, g.cursor+1)
@@ -67,7 +67,7 @@ func (t *table) dig(it grave) {
 
 // tombstone finds the tombstone that a grave stands for. It returns the tombstone's place in its
 // segment of the index, and the ref there. It returns false if the grave is stale.
-func (t *table) tombstone(it grave) (place uint32, at ref, ok bool) {
+func (t *table) tombstone(it tombstoneRef) (place uint32, at ref, ok bool) {
 	tag := tagOf(it.hash)
 	refs := t.index.refs(tag)
 	if len(refs) == 0 {
@@ -90,8 +90,8 @@ func (t *table) tombstone(it grave) (place uint32, at ref, ok bool) {
 // oldest returns the LSN of the oldest tombstone, or false if there is none. It drops up to steps
 // stale graves. If there are more before the oldest tombstone, the LSN that it returns is too low.
 func (t *table) oldest(steps int) (cluster.LSN, bool) {
-	for t.graves.n > 0 {
-		it := t.graves.first()
+	for t.tombstones.n > 0 {
+		it := t.tombstones.first()
 		if _, _, ok := t.tombstone(it); ok || steps == 0 {
 			return it.lsn, true
 		}
@@ -102,7 +102,7 @@ func (t *table) oldest(steps int) (cluster.LSN, bool) {
 }
 
 // first returns the first grave. There must be one.
-func (g *graves) first() grave {
+func (g *tombstoneIndex) first() tombstoneRef {
 	for len(g.chunks[0]) == 0 {
 		g.chunks = slices.Delete(g.chunks, 0, 1)
 	}
@@ -111,25 +111,25 @@ func (g *graves) first() grave {
 
 // bypass drops the first grave.
 func (t *table) bypass() {
-	g := &t.graves
+	g := &t.tombstones
 	g.first()
 	g.chunks[0] = g.chunks[0][1:]
 	g.n--
 	if len(g.chunks[0]) == 0 {
 		g.chunks = slices.Delete(g.chunks, 0, 1)
 	}
-	t.grow(-graveSize)
+	t.grow(-tombstoneRefSize)
 }
 
 // upTo returns the number of graves at or below the LSN.
-func (g *graves) upTo(lsn cluster.LSN) int {
+func (g *tombstoneIndex) upTo(lsn cluster.LSN) int {
 	n := 0
 	for _, c := range g.chunks {
 		if len(c) == 0 || c[len(c)-1].lsn <= lsn {
 			n += len(c)
 			continue
 		}
-		i, _ := slices.BinarySearchFunc(c, lsn, func(it grave, lsn cluster.LSN) int {
+		i, _ := slices.BinarySearchFunc(c, lsn, func(it tombstoneRef, lsn cluster.LSN) int {
 			if it.lsn <= lsn {
 				return -1
 			}

@@ -87,7 +87,7 @@ func (sh *stagedShard) install(base *shard) {
 	} else {
 		high = max(high, cluster.LSN(base.changed.Load()))
 		horizon = max(horizon, sh.Horizon)
-		base.dropNoteAbove(sh.Number, sh.Base)
+		base.dropMarkerAbove(sh.Number, sh.Base)
 		sh.overlay(base)
 	}
 	// If the shard's last change was a deletion, its tombstone may be gone, and then only the
@@ -99,7 +99,7 @@ func (sh *stagedShard) install(base *shard) {
 
 // overlay puts the chunks on top of the base's shard. They become blocks of it.
 func (sh *stagedShard) overlay(base *shard) {
-	var graves []grave
+	var graves []tombstoneRef
 	for i := range sh.chunks {
 		c := &sh.chunks[i]
 		if c.log && cap(c.data)-len(c.data) > cap(c.data)/8 {

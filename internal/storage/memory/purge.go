@@ -72,7 +72,7 @@ func (e *Engine) purgeCut(limit cluster.LSN, keep int64) (cluster.LSN, bool) {
 			if piles[i].bytes > 0 {
 				sh := &e.shards[i]
 				sh.mu.RLock()
-				sum += int64(sh.graves.upTo(mid)) * piles[i].size
+				sum += int64(sh.tombstones.upTo(mid)) * piles[i].size
 				sh.mu.RUnlock()
 			}
 		}
@@ -92,10 +92,10 @@ func (sh *shard) purge(cut cluster.LSN) (more bool, err error) {
 	defer sh.mu.Unlock()
 	const step = 128
 	for range step {
-		if sh.graves.n == 0 || sh.graves.first().lsn > cut {
+		if sh.tombstones.n == 0 || sh.tombstones.first().lsn > cut {
 			return false, sh.clean(0)
 		}
-		it := sh.graves.first()
+		it := sh.tombstones.first()
 		if i, at, ok := sh.tombstone(it); ok {
 			if uint64(it.lsn) > sh.horizon.Load() {
 				sh.horizon.Store(uint64(it.lsn)) // before the tombstone goes

@@ -37,8 +37,8 @@ func (e *Engine) emptyAt(sh *shard, lsn cluster.LSN) {
 	e.clear(sh)
 }
 
-// dropNoteAbove removes the shard's note if it is later than lsn.
-func (t *table) dropNoteAbove(shard cluster.Shard, lsn cluster.LSN) {
+// dropMarkerAbove removes the shard's note if it is later than lsn.
+func (t *table) dropMarkerAbove(shard cluster.Shard, lsn cluster.LSN) {
 	if t.hidden.count == 0 {
 		return
 	}

@@ -17,16 +17,16 @@ type slotOrder struct {
 	used  lastUse
 }
 
-// keyRoom is room on the stack for a slotKey of usual length.
-type keyRoom [96]byte
+// keyBuffer is room on the stack for a slotKey of usual length.
+type keyBuffer [96]byte
 
 // slotKey returns a key with its slot's number within the shard in front.
-func (r *keyRoom) slotKey(slot cluster.Slot, key []byte) []byte {
+func (r *keyBuffer) slotKey(slot cluster.Slot, key []byte) []byte {
 	return append(append(r[:0], byte(slot%cluster.SlotsPerShard)), key...)
 }
 
 // bounds returns the bounds in a slotOrder of a range of one slot.
-func bounds(room *[2]keyRoom, slot cluster.Slot, r *storage.Range) (from, to []byte) {
+func bounds(room *[2]keyBuffer, slot cluster.Slot, r *storage.Range) (from, to []byte) {
 	from, to = room[0].slotKey(slot, r.From), room[1].slotKey(slot, r.To)
 	if r.To == nil {
 		to[0]++
@@ -51,7 +51,7 @@ func (t *table) born(slot cluster.Slot, key []byte) {
 func (t *table) died(slot cluster.Slot, key []byte) {
 	t.counts[slot%cluster.SlotsPerShard]--
 	if t.bySlot != nil {
-		var room keyRoom
+		var room keyBuffer
 		t.grow(t.bySlot.tree.Remove(room.slotKey(slot, key)))
 	}
 	if x := t.byKey; x != nil {
@@ -61,7 +61,7 @@ func (t *table) died(slot cluster.Slot, key []byte) {
 
 // sort adds a key to the table's order.
 func (t *table) sort(slot cluster.Slot, key []byte) {
-	var room keyRoom
+	var room keyBuffer
 	if n := t.bySlot.tree.Add(room.slotKey(slot, key)); n != 0 {
 		t.grow(n)
 	}
@@ -155,7 +155,7 @@ func (e *Engine) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry, bo
 
 // page finds the records of one page.
 func (t *table) page(o *slotOrder, slot cluster.Slot, q storage.Query) (raws [][]byte, more bool) {
-	var room [2]keyRoom
+	var room [2]keyBuffer
 	from, to := bounds(&room, slot, &q.Range)
 	walk(o.tree, from, to, q.Reverse, func(key []byte) bool {
 		key = key[1:]

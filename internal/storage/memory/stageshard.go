@@ -16,8 +16,8 @@ type stagedShard struct {
 	stage.Shard
 	s *staging
 
-	table  *table  // of a full shard
-	graves []grave // the table's tombstones, in the order in which they came; finish sorts them
+	table  *table         // of a full shard
+	graves []tombstoneRef // the table's tombstones, in the order in which they came; finish sorts them
 	// chunks go on top of the base's shard. In a full shard, they hold a delta while it is
 	// streamed, and go on top of the table. The first done chunks come from finished deltas and
 	// from the log.
@@ -171,7 +171,7 @@ const copyBelow = 2 << 10
 // take puts verified records on top of the table. It does not copy them, unless they are small in
 // total (copyBelow). Records do not count if their LSN is at most above, or if the table has a
 // newer one of the same key.
-func (t *table) take(data []byte, above cluster.LSN, graves *[]grave) error {
+func (t *table) take(data []byte, above cluster.LSN, graves *[]tombstoneRef) error {
 	if len(data) < copyBelow {
 		return t.takeCopy(data, above, graves)
 	}
@@ -189,7 +189,7 @@ func (t *table) take(data []byte, above cluster.LSN, graves *[]grave) error {
 	return nil
 }
 
-func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]grave) error {
+func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]tombstoneRef) error {
 	b, err := t.newBlock(data)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]grave) error
 		} else {
 			t.enter(&r, size, k, makeRef(tagOf(k.hash), b.number, off))
 			if r.Tombstone {
-				*graves = append(*graves, grave{r.LSN, k.hash})
+				*graves = append(*graves, tombstoneRef{r.LSN, k.hash})
 			}
 		}
 		off += size
@@ -212,7 +212,7 @@ func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]grave) error
 	return nil
 }
 
-func (t *table) takeCopy(data []byte, above cluster.LSN, graves *[]grave) error {
+func (t *table) takeCopy(data []byte, above cluster.LSN, graves *[]tombstoneRef) error {
 	for off := 0; off < len(data); {
 		r, size := record.Trusted(data[off:])
 		off += size
@@ -220,7 +220,7 @@ func (t *table) takeCopy(data []byte, above cluster.LSN, graves *[]grave) error 
 		if r.LSN <= above || t.hasNewer(k, r.LSN) {
 			continue
 		}
-		b, err := t.room(size)
+		b, err := t.blockWithSpace(size)
 		if err != nil {
 			return err
 		}
@@ -228,7 +228,7 @@ func (t *table) takeCopy(data []byte, above cluster.LSN, graves *[]grave) error 
 		t.extend(b, record.Append(b.data, &r), r.LSN)
 		t.enter(&r, size, k, at)
 		if r.Tombstone {
-			*graves = append(*graves, grave{r.LSN, k.hash})
+			*graves = append(*graves, tombstoneRef{r.LSN, k.hash})
 		}
 	}
 	return nil
@@ -240,9 +240,9 @@ func (t *table) hasNewer(k sought, lsn cluster.LSN) bool {
 }
 
 // bring adds graves, in any order. They must be above those that the table has.
-func (t *table) bring(g []grave) {
-	slices.SortFunc(g, func(a, b grave) int { return cmp.Compare(a.lsn, b.lsn) })
+func (t *table) bring(g []tombstoneRef) {
+	slices.SortFunc(g, func(a, b tombstoneRef) int { return cmp.Compare(a.lsn, b.lsn) })
 	for _, it := range g {
-		t.dig(it)
+		t.indexTombstone(it)
 	}
 }

@@ -51,10 +51,10 @@ type table struct {
 	byKey     *keyIndex // nil unless the engine has a key index, and its build has come here
 	counts    [cluster.SlotsPerShard]int32
 
-	due    dueHeap
-	graves graves
-	hidden hidden
-	cached cached
+	due        dueHeap
+	tombstones tombstoneIndex
+	hidden     hidden
+	cached     cached
 }
 
 func newTable(cfg *settings, gauge *atomic.Int64) table {
@@ -153,7 +153,7 @@ func (t *table) put(r *record.Record, size int, alone bool) error {
 	t.extend(b, record.Append(b.data, r), r.LSN)
 	t.enter(r, size, k, makeRef(tagOf(k.hash), b.number, offset))
 	if r.Tombstone {
-		t.dig(grave{r.LSN, k.hash})
+		t.indexTombstone(tombstoneRef{r.LSN, k.hash})
 	}
 	return t.clean(size)
 }
