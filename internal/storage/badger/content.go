@@ -48,8 +48,8 @@ type content struct {
 	seq        uint64 // of the last transaction
 	run        uint64 // number of the last entry in the ring
 	watermarks []layout.Watermark
-	unset      int  // runs since the last mark
-	staged     bool // a staging store, whose base is at no LSN yet: a mark would be wrong
+	unset      int  // runs since the last watermark
+	staged     bool // a staging store, whose base is at no LSN yet: no watermarks
 	// touched notes the changes that are made while long values are renewed; nil: nobody asks
 	touched *touched
 	// grounded is set when a level below 0 holds keys of the engine's own; see ground
@@ -63,7 +63,7 @@ type content struct {
 	mu        sync.RWMutex
 	stats     stats.Store
 	base      storage.Base
-	shown     []layout.Watermark  // the marks as readers see them; the slice is never changed
+	shown     []layout.Watermark  // as readers see them; the slice is never changed
 	ending    bool                // no new captures are allowed
 	captures  map[*capture]uint64 // with the sequence number at which each of them reads
 	gaps      map[cluster.Slot]*gaps.Slot
@@ -74,7 +74,7 @@ type content struct {
 	discardAt uint64        // no short read is below this once the older half of the pins is empty
 }
 
-// watermarkEvery is the number of runs from one mark to the next.
+// watermarkEvery is the number of runs from one watermark to the next.
 const watermarkEvery = 4096
 
 func newContent(s *store, h *Hooks) *content {
@@ -107,7 +107,7 @@ func (c *content) remove() error {
 	return c.hooks.fs().RemoveAll(c.dir)
 }
 
-// batch is a transaction that is being put together. publish shows its figures to readers, possibly
+// batch is a transaction that is being put together. publish shows its stats to readers, possibly
 // several transactions later.
 type batch struct {
 	c        *content
@@ -154,7 +154,7 @@ func (c *content) cost(key, value []byte) int64 {
 	return int64(len(key)+len(value)) + 2 + 10
 }
 
-// fits reports whether the transaction has room for count more entries with that cost, and for that
+// fits reports whether the transaction has space for count more entries with that cost, and for that
 // many more bytes of long values.
 func (b *batch) fits(count int, cost, long int64) bool {
 	return b.count+int64(count)+layout.MetaReserveCount < b.c.db.MaxBatchCount() &&
@@ -193,7 +193,7 @@ func (b *batch) put(ch *layout.Change, newer bool) error {
 	return b.replace(ch.Key, prev, ch.State())
 }
 
-// replace counts what a change does to the figures, and adds what it does to the key index.
+// replace counts what a change does to the stats, and adds what it does to the key index.
 func (b *batch) replace(key []byte, prev, now layout.State) error {
 	if prev.Kind == layout.KindEntry && prev.Size >= layout.ValueThreshold {
 		b.c.dead.Add(int64(prev.Size))
@@ -210,7 +210,7 @@ func (b *batch) remove(key []byte, prev layout.State) error {
 	return b.replace(key, prev, layout.State{Kind: layout.KindNone})
 }
 
-// erase deletes a key, and leaves the figures as they are.
+// erase deletes a key, and leaves the stats as they are.
 func (b *batch) erase(key []byte) error {
 	b.c.noteWrite(key)
 	b.count++
@@ -341,7 +341,7 @@ func (b *batch) commit() error {
 // was committed.
 func (b *batch) commitBase(lsn cluster.LSN) error {
 	c := b.c
-	// Only this goroutine changes the figures that are read here. But other goroutines fill
+	// Only this goroutine changes the stats that are read here. But other goroutines fill
 	// indexes.
 	c.mu.RLock()
 	ring := c.stats.Ring(c.run+1, c.seq+1, lsn, b.d)

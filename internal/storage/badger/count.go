@@ -12,7 +12,7 @@ import (
 
 const (
 	// fewOutside: if a large slot has at most so many keys outside a range, it is cheaper to count
-	// those, and to take them from the slot's figure.
+	// those, and to take them from the slot's count.
 	fewOutside = 256
 	// seekSteps is about how many steps of an iterator cost as much as one seek.
 	seekSteps = 8
@@ -45,7 +45,7 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	defer c.guard(faults(), &err)
 	defer c.pins.End(c.pins.Begin())
 	n := counting{c: c, q: q}
-	seq, total := n.readFigures()
+	seq, total := n.readStats()
 	switch {
 	case total == 0 || q.IsEmpty():
 		return storage.Tally{}, nil
@@ -64,9 +64,9 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	return n.out, nil
 }
 
-// readFigures notes the figures. It returns their sequence number, and how many entries the slots
+// readStats notes the stats. It returns their sequence number, and how many entries the slots
 // hold.
-func (n *counting) readFigures() (seq uint64, total int) {
+func (n *counting) readStats() (seq uint64, total int) {
 	c := n.c
 	c.mu.RLock()
 	defer c.mu.RUnlock()

@@ -393,7 +393,7 @@ func fillDisk(t *testing.T) {
 	checkState(t, e, s.at(12), s.keys)
 }
 
-// A disk that has room again is found to have it, though nothing is committed that would tell.
+// A disk that has space again is found to have it, though nothing is committed that would tell.
 func TestRoomComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var free atomic.Int64

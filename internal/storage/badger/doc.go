@@ -1,6 +1,6 @@
 // Package badger is the storage engine that keeps its entries on disk, in a Badger database.
 //
-// A node has one database; dir.go lists the files around it. A key in the database is a slot,
+// A node has one database; package datadir has the files around it. A key in the database is a slot,
 // followed by the key. A value is a header with the LSN and the expiry, followed by the value. A
 // deletion leaves a tombstone, which is an ordinary entry with a flag.
 //
@@ -23,15 +23,15 @@
 // applies the log, call [Engine.Pace] before they take a lock. [Engine.Reserve] counts what is
 // pending.
 //
-// # Figures
+// # Stats
 //
-// The engine keeps figures in memory, such as the number of entries in each slot, and the LSN of
+// The engine keeps stats in memory, such as the number of entries in each slot, and the LSN of
 // each shard's last change. Some of them cannot be counted again. These are also in the database,
 // in a ring of small keys, of which each run replaces one. Open counts all entries and compares the
 // result with the ring.
 //
-// To keep the figures exact, the engine has to know what each change replaces. It remembers the
-// size and expiry of the entries that were written last, up to a limit (known). Any other key has
+// To keep the stats exact, the engine has to know what each change replaces. It remembers the
+// size and expiry of the entries that were written last, up to a limit (package statecache). Any other key has
 // to be looked up: by the writer, under the shard's lock (Current, Sight), or else by the
 // committer.
 //
@@ -64,9 +64,9 @@
 //
 //   - If all shards are sent in full, the staging store is a database in a directory of its own. It
 //     becomes the base when the file CURRENT names it. While records arrive in the order of their
-//     keys, as a capture of this engine sends them, they go directly into tables (builder). Once
+//     keys, as a capture of this engine sends them, they go directly into tables (package bulkload). Once
 //     one does not, the database continues with transactions.
-//   - Any other staging store is a file (spool). When it is complete, a marker in the database
+//   - Any other staging store is a file (package spool). When it is complete, a marker in the database
 //     decides the install. The file is then copied over the base, while readers still see the old
 //     state. If the process dies, the next Open finishes the install.
 //
@@ -83,5 +83,25 @@
 // that (Options.MinFree). Badger also treats a block that it cannot read as if its keys did not
 // exist. So Open verifies the files and counts the keys, and each capture counts them again.
 // And it takes damage in a write-ahead log for the log's end. So the engine notes its last
-// transaction in a file of its own (progress.go), and Open compares the two (loss.go).
+// transaction in a file of its own (package progress), and Open compares the two (loss.go).
+//
+// # The packages below
+//
+//	layout      how keys and values are encoded
+//	queue       log entries that wait for their commit
+//	stats       counts, sizes and small indexes in memory
+//	statecache  what the latest writes have stored
+//	scancache   small entries that scans have read
+//	gaps        ranges without live keys
+//	pins        the short reads that are running
+//	bulkload    a full sync, written into tables
+//	spool       the staging file of any other sync
+//	datadir     the node's directory
+//	progress    the file that names the last transaction
+//	vlog        the files of the value log
+//	diskspace   the free space on the disk
+//	diskerr     errors with a remedy
+//	guard       guards against Badger's defects
+//
+// None of them knows the engine.
 package badger

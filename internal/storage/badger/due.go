@@ -165,14 +165,14 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 // purge does one step, and reports whether there is more to do.
 func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 	c.mu.RLock()
-	graves := c.oldest(limit, keep)
+	tombstones := c.oldest(limit, keep)
 	c.mu.RUnlock()
-	if len(graves) == 0 {
+	if len(tombstones) == 0 {
 		return false, nil
 	}
 	b := c.begin()
 	defer b.discard()
-	for _, it := range graves {
+	for _, it := range tombstones {
 		key := []byte(it.Key)
 		if !b.fits(1, c.cost(key, nil), 0) {
 			break

@@ -151,7 +151,7 @@ func (e *Engine) Held() int64 {
 
 // Apply implements storage.Engine. It only adds the entry to the queue. The committer takes entries
 // in the order of their LSNs. It takes none before each lower LSN was applied, or is known to have
-// no entry (after Skip, or in the gap before a reign).
+// no entry (after Skip, or in the gap before a term).
 func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if e.closed.Load() {
 		return storage.ErrClosed
@@ -392,5 +392,5 @@ func (e *Engine) end() error {
 // MayExpire implements storage.Durable.
 func (e *Engine) MayExpire() bool { return e.space.Need(e.o.MinFree/4*3) == nil }
 
-// checkDisk verifies that the disk has room for a sync. Committing what a log brings needs less.
+// checkDisk verifies that the disk has space for a sync. Committing what a log brings needs less.
 func (e *Engine) checkDisk() error { return e.space.Need(e.o.MinFree) }

@@ -115,7 +115,7 @@ var ringCodec = codec[layout.RingEntry]{
 
 func FuzzRing(f *testing.F) { ringCodec.fuzz(f) }
 
-// kept are the figures of a shard that HorizonsKey holds.
+// kept are the stats of a shard that HorizonsKey holds.
 type kept struct {
 	horizon    cluster.LSN
 	generation uint64

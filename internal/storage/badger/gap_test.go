@@ -7,7 +7,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
-// The first record of a reign follows what the reign took over, across a gap in the LSNs that
+// The first record of a term follows what the term took over, across a gap in the LSNs that
 // nobody announces. Whatever comes before that in another order waits.
 func TestReignThatBeginsWithAGap(t *testing.T) {
 	e := openTest(t, Options{})
@@ -39,7 +39,7 @@ func TestReignThatBeginsWithAGap(t *testing.T) {
 	}
 	set(1)
 	at(1)
-	// Two reigns later, of which one wrote nothing.
+	// Two terms later, of which one wrote nothing.
 	for _, r := range []cluster.Reign{{Epoch: 2, ID: cluster.ReignID{2}, First: 10, Gap: 8}, {Epoch: 3, ID: cluster.ReignID{3}, First: 20, Gap: 18}} {
 		if h, err = h.Append(r); err != nil {
 			t.Fatal(err)

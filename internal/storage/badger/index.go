@@ -84,7 +84,7 @@ func (b *batch) setIndexed(key []byte, lives bool) error {
 	return b.erase(key)
 }
 
-// fitsKey reports whether the transaction has room for a change of a key, and of the index.
+// fitsKey reports whether the transaction has space for a change of a key, and of the index.
 func (b *batch) fitsKey(key, value []byte) bool {
 	return b.fits(2, b.c.cost(key, value)+b.c.cost(key, nil), int64(len(value)))
 }

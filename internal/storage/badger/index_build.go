@@ -80,7 +80,7 @@ func (ix *indexer) run() {
 
 // advance does the next step. It returns how long that has kept the committer from the writers.
 func (ix *indexer) advance() (took time.Duration, err error) {
-	// The build must not take the room that writes need.
+	// The build must not take the space that writes need.
 	if err := ix.e.space.Need(ix.e.o.MinFree / 4 * 9); err != nil {
 		return 0, err
 	}

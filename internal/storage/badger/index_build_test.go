@@ -176,7 +176,7 @@ func TestBuildBesideWriters(t *testing.T) {
 	checkIndexed(t, e)
 }
 
-// A build leaves the rest of a full disk to the writers, and goes on when there is room.
+// A build leaves the rest of a full disk to the writers, and goes on when there is space.
 func TestBuildWaitsForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var free atomic.Int64

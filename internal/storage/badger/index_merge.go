@@ -30,7 +30,7 @@ type round struct {
 	size int
 	// quota is how many keys the round reads of one slot. The next key there becomes its bound.
 	quota  int
-	wasCut bool // it had to give up keys for lack of room
+	wasCut bool // it had to give up keys for lack of space
 	others yield.Turn
 }
 
@@ -99,13 +99,13 @@ func (r *round) readSlot(it *badger.Iterator, slot cluster.Slot) {
 	}
 }
 
-// trim sorts the keys. It keeps those below the bound, and lowers that until they fit into room.
-func (r *round) trim(room int) {
+// trim sorts the keys. It keeps those below the bound, and lowers that until they fit into space.
+func (r *round) trim(space int) {
 	r.keys = slices.DeleteFunc(r.keys, func(key []byte) bool { return bytes.Compare(key, r.to) >= 0 })
 	slices.SortFunc(r.keys, bytes.Compare)
 	r.size = 0
 	for i, key := range r.keys {
-		if r.size > room {
+		if r.size > space {
 			r.to, r.keys, r.wasCut = key, slices.Delete(r.keys, i, len(r.keys)), true
 			return
 		}

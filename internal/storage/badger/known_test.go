@@ -10,7 +10,7 @@ import (
 )
 
 // A write that was foreseen, and one that was not, find what they replace without a look, as long
-// as nothing else has changed the content; and whatever does, the figures stay exact.
+// as nothing else has changed the content; and whatever does, the stats stay exact.
 func TestKnownInEngine(t *testing.T) {
 	e := openTest(t, Options{Node: "node", MinFree: -1})
 	check(t, e.SetHistory(stepsHistory(t, 1)))

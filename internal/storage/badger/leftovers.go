@@ -75,7 +75,7 @@ func (e *Engine) removeSome(c *content) error {
 	if err := e.o.Hooks.at("leftovers: remove"); err != nil {
 		return err
 	}
-	if err := e.space.Need(e.o.MinFree * 3 / 4); err != nil { // deletions take room at first
+	if err := e.space.Need(e.o.MinFree * 3 / 4); err != nil { // deletions take space at first
 		return err
 	}
 	r := c.removal

@@ -19,7 +19,7 @@ import (
 const loadWorkers = 4
 
 // load reads what the database knows about itself, and counts its entries in one pass over the
-// keys. The result must match the figures that the last runs wrote.
+// keys. The result must match the stats that the last runs wrote.
 func (c *content) load() error {
 	base, err := c.loadFacts(false)
 	if err != nil {
@@ -102,7 +102,7 @@ func (c *content) loadID(txn *badger.Txn) error {
 	})
 }
 
-// loadRing reads the figures in the ring, and returns the entry of the last run. With gaps, runs may
+// loadRing reads the stats in the ring, and returns the entry of the last run. With gaps, runs may
 // be missing.
 func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, err error) {
 	var all [layout.RingSize]layout.RingEntry
@@ -148,7 +148,7 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, e
 	return last, nil
 }
 
-// count makes a pass over all keys. It fills in the figures that are not kept, and verifies the
+// count makes a pass over all keys. It fills in the stats that are not kept, and verifies the
 // others.
 func (c *content) count() error {
 	f, err := c.recount(c.readSeq.Load())

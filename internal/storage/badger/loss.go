@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
-// verify.go checks the files that Badger cannot open if they are damaged. This file looks for what
+// Package guard checks the files that Badger cannot open if they are damaged. This file looks for what
 // Badger leaves out in silence: transactions of its write-ahead logs, and long values.
 
 // loss is what an open database lacks.

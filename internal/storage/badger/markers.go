@@ -11,11 +11,11 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/spool"
 )
 
-// markerFormat replaces MetaFormat in ContentKey with the first note or emptied shard. Releases
+// markerFormat replaces MetaFormat in ContentKey with the first shard marker or emptied shard. Releases
 // that know neither would serve what was given away. They refuse this format.
 const markerFormat = 2
 
-// Signs implements storage.Engine. It reads the database only if the shard has a sign.
+// Signs implements storage.Engine. It reads the database only if the shard has a marker.
 func (e *Engine) Signs(shard cluster.Shard) (storage.Signs, error) {
 	c := e.cur.Load()
 	c.mu.RLock()
@@ -39,7 +39,7 @@ func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
 	return out
 }
 
-// bringsMarkers reports whether the batch empties a shard, or changes one that has a sign then.
+// bringsMarkers reports whether the batch empties a shard, or changes one that has a marker then.
 func (b *batch) bringsMarkers() bool {
 	for _, s := range b.d.Used {
 		if sd := b.d.Shards[s]; sd.Emptied || b.c.stats.Shards[s].Hidden.Markers+sd.Hidden.Markers > 0 {
@@ -55,7 +55,7 @@ func (b *batch) raiseFormat() error {
 	return b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{markerFormat}, b.c.id))
 }
 
-// hasMarkers reports whether a sign may have been staged.
+// hasMarkers reports whether a shard marker may have been staged.
 func (s *staging) hasMarkers() bool {
 	for i := range s.shards {
 		if s.shards[i].Signed {
@@ -65,7 +65,7 @@ func (s *staging) hasMarkers() bool {
 	return false
 }
 
-// dropPartedMarkers removes the notes of the base that the plan's history does not have.
+// dropPartedMarkers removes the shard markers of the base that the plan's history does not have.
 func (b *batch) dropPartedMarkers(p *spool.Plan) error {
 	base := b.c.base
 	common := min(p.LSN, base.LSN, p.History.Common(base.History, math.MaxUint64, base.LSN))

@@ -66,13 +66,13 @@ type Options struct {
 	// Logger gets the engine's and Badger's messages. nil: none.
 	Logger hclog.Logger
 	// MaxBytes is how many bytes of encoded records the engine may hold. Staging stores and records
-	// that wait for their commit count, too. Zero: as many as the disk has room for.
+	// that wait for their commit count, too. Zero: as many as the disk has space for.
 	MaxBytes int64
 	// MaxPending is how many bytes may wait for their commit before Pace holds writers up. Zero: 16
 	// MiB.
 	MaxPending int64
 	// MinFree is how many bytes must be free on the disk for normal work. Below twice that, Reserve
-	// refuses writes. Below half of it, nothing is committed. space.go lists all the steps. The
+	// refuses writes. Below half of it, nothing is committed. Package diskspace lists all the steps. The
 	// reason is that Badger writes through memory maps: a disk that is really full would end the
 	// process. Zero: 256 MiB; negative: not checked.
 	MinFree int64

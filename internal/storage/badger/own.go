@@ -7,7 +7,7 @@ import (
 )
 
 // The engine's own keys begin with MetaPrefix, and lie beside the entries. The longest histories,
-// and the figures of all shards, are so long that Badger puts them into the value log. After a loss
+// and the stats of all shards, are so long that Badger puts them into the value log. After a loss
 // of power, the key may be on the disk and the value not. So such a value is written a second time,
 // in parts that are short enough to lie beside their keys.
 

@@ -14,9 +14,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// A history of many reigns is so long that it lies in the value log. A loss of power that takes the
+// A history of many terms is so long that it lies in the value log. A loss of power that takes the
 // value log, and leaves the keys, does not take the store: the history is there, and so it is after
-// the room of old values was given back.
+// the space of old values was given back.
 func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 	o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	o.Hooks.BootID = func() string { return "first" }
@@ -25,7 +25,7 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 	check(t, err)
 	h := cluster.History{Group: cluster.GroupID{1}}
 	for i := range uint64(cluster.MaxReigns) {
-		h, err = h.Fork(cluster.NewGroupID()).Append(cluster.Reign{ // as long as a reign gets
+		h, err = h.Fork(cluster.NewGroupID()).Append(cluster.Reign{ // as long as a term gets
 			Epoch: cluster.Epoch(i<<53 + 1), ID: cluster.NewReignID(),
 			First: cluster.LSN(i<<53 + 1), Gap: cluster.LSN(i << 53),
 		})

@@ -127,7 +127,7 @@ func TestPowerLostAfterAValueLogWasCut(t *testing.T) {
 }
 
 // The disk fills up while an install copies what was staged over the base. The install is an error,
-// and so is Open until there is room. Then it is completed.
+// and so is Open until there is space. Then it is completed.
 func TestInstallOverTheBaseFillsTheDisk(t *testing.T) {
 	var free atomic.Int64
 	free.Store(1 << 40)

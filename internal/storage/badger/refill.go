@@ -39,13 +39,13 @@ func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st 
 			sh.Refill = nil
 		}
 	}()
-	due, graves := stats.Index{Limit: limit}, stats.Index{Limit: limit}
+	due, tombstones := stats.Index{Limit: limit}, stats.Index{Limit: limit}
 	err = c.eachUntil(s, from, seq, func(key []byte, st layout.State) bool {
 		c.visited.Add(1)
 		switch {
 		case from != nil && bytes.Equal(key, from):
 		case st.Kind == layout.KindTombstone:
-			graves.Add(stats.Item{Order: uint64(st.LSN), Key: string(key)})
+			tombstones.Add(stats.Item{Order: uint64(st.LSN), Key: string(key)})
 		case st.ExpiresAt != 0:
 			due.Add(stats.DueItem(key, st))
 			if each != nil && !each(key, st) {
@@ -64,8 +64,8 @@ func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st 
 		return nil, errOvertaken
 	}
 	due.Apply(f.DueOps)
-	graves.Apply(f.TombstoneOps)
-	sh.DueIndex, sh.TombstoneIndex = due, graves
+	tombstones.Apply(f.TombstoneOps)
+	sh.DueIndex, sh.TombstoneIndex = due, tombstones
 	return nil, nil
 }
 

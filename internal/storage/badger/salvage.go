@@ -15,7 +15,7 @@ import (
 
 // After a loss of power, the disk may have the log of a memtable without the value log that it
 // points into. Then there are entries whose long values are missing (holes), and the store is no
-// prefix of any history. The engine keeps what can be read, with a history without reigns. A
+// prefix of any history. The engine keeps what can be read, with a history without terms. A
 // standalone node continues with that in a new group. A node of a cluster has no base then, and
 // syncs anew. Damage to these files has the same effects (loss.go).
 //
@@ -31,7 +31,7 @@ import (
 // table to which the record went, because another table had replaced that one by then. So such a
 // copy is treated as a store with holes, whether any are found or not. So is a store with a gap.
 
-// salvage drops the entries whose values cannot be read. It does not trust the figures in the
+// salvage drops the entries whose values cannot be read. It does not trust the stats in the
 // database.
 func (c *content) salvage(l *loss) error {
 	if l.installing && len(l.holes) == 0 {
@@ -53,7 +53,7 @@ func (c *content) salvage(l *loss) error {
 	}
 	c.stats = *f
 	b.d = stats.NewDelta()
-	for i := range f.Shards { // write all figures, as if all shards had changed
+	for i := range f.Shards { // write all stats, as if all shards had changed
 		sd := b.d.Shard(cluster.Shard(i))
 		sd.Changed, sd.Horizon, sd.Generation = &lsn, &lsn, &f.Shards[i].Generation
 	}
@@ -96,7 +96,7 @@ func (c *content) gapAmong(prefix []byte, txn *badger.Txn, above uint64) bool {
 	return uint64(len(seen)) < highest-above
 }
 
-// leaveHistory takes the reigns out of the base's history, so that the base is a prefix of none.
+// leaveHistory takes the terms out of the base's history, so that the base is a prefix of none.
 func (c *content) leaveHistory() error {
 	if len(c.base.History.Reigns) == 0 {
 		return nil

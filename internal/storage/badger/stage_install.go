@@ -104,9 +104,9 @@ func (s *staging) fits(lsn cluster.LSN) error {
 	return nil
 }
 
-// figures returns the LSN of the shard's last change and its horizon, as they are after the
+// lsns returns the LSN of the shard's last change and its horizon, as they are after the
 // install.
-func (sh *stagedShard) figures(base *stats.Shard) (changed, horizon cluster.LSN) {
+func (sh *stagedShard) lsns(base *stats.Shard) (changed, horizon cluster.LSN) {
 	changed, horizon = sh.High, sh.Horizon
 	if !sh.Full {
 		changed, horizon = max(changed, base.Changed), max(horizon, base.Horizon)
@@ -133,7 +133,7 @@ func (s *staging) installFresh(lsn cluster.LSN) error {
 	generation := uint64(1)
 	for i := range s.shards {
 		sd := s.b.d.Shard(cluster.Shard(i))
-		changed, horizon := s.shards[i].figures(nil)
+		changed, horizon := s.shards[i].lsns(nil)
 		sd.Changed, sd.Horizon, sd.Generation = &changed, &horizon, &generation
 	}
 	h := s.at.History
@@ -183,7 +183,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	if err != nil {
 		return err
 	}
-	// All that was staged is written once more. If there is no room for that, it must not begin.
+	// All that was staged is written once more. If there is no space for that, it must not begin.
 	if err := e.space.Need(e.o.MinFree + s.spool.End.Load()); err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func (s *staging) writePlan(lsn cluster.LSN) (*spool.Install, *spool.Plan, error
 		sh := &s.shards[i]
 		ps := &p.Shards[i]
 		ps.Full, ps.LogFrom, ps.Segs = sh.Full, sh.logFrom, sh.segs
-		ps.Changed, ps.Horizon = sh.figures(&s.on.stats.Shards[i])
+		ps.Changed, ps.Horizon = sh.lsns(&s.on.stats.Shards[i])
 	}
 	b, err := p.Encode()
 	if err != nil {
@@ -304,7 +304,8 @@ func (b *batch) step() error {
 	if err := b.c.hooks.at("install: copy"); err != nil {
 		return err
 	}
-	if err := b.c.monitor.Space(); err != nil { // Badger would end the process on a disk that is full
+	// Badger would end the process on a disk that is full.
+	if err := b.c.monitor.Space(); err != nil {
 		return err
 	}
 	return b.flush()

@@ -68,7 +68,7 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 		return nil, err
 	}
 	e.stagings.dropUnwanted()
-	if err := e.stageRoom(p.Bytes); err != nil {
+	if err := e.checkStageSpace(p.Bytes); err != nil {
 		return nil, err
 	}
 	s := &staging{
@@ -105,8 +105,8 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 // apart reports whether the staging store is a database of its own.
 func (s *staging) apart() bool { return s.name != "" }
 
-// stageRoom returns ErrFull if there is no room for that many bytes beside the base.
-func (e *Engine) stageRoom(bytes int64) error {
+// checkStageSpace returns ErrFull if there is no space for that many bytes beside the base.
+func (e *Engine) checkStageSpace(bytes int64) error {
 	if held := e.Held() + e.staged.Load(); !e.budget.FitsSync(held + bytes) {
 		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; raise the limit",
 			storage.ErrFull, held, bytes, e.o.MaxBytes)
@@ -189,7 +189,7 @@ func (s *staging) block(shard cluster.Shard, data, token []byte) error {
 	if err := s.usable(); err != nil {
 		return err
 	}
-	if err := s.e.stageRoom(int64(len(data))); err != nil {
+	if err := s.e.checkStageSpace(int64(len(data))); err != nil {
 		return fmt.Errorf("block of shard %d: %w", shard, err)
 	}
 	if err := s.shards[shard].block(data, token); err != nil {

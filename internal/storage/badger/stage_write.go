@@ -150,7 +150,7 @@ func (s *staging) enter(data []byte, above cluster.LSN) error {
 	return nil
 }
 
-// put adds a record to the present transaction. If there is no room, put first commits that and
+// put adds a record to the present transaction. If there is no space, put first commits that and
 // begins another. The caller has the turn.
 func (s *staging) put(r *record.Record) error {
 	ch := layout.NewChange(r.LSN, r)
@@ -250,7 +250,7 @@ func (s *staging) drop() {
 	}
 }
 
-// end notes that the staging store has ended, and releases its room.
+// end notes that the staging store has ended, and releases its space.
 func (s *staging) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

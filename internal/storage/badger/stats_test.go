@@ -55,7 +55,7 @@ func TestFiguresOfAKeyThatIsCopiedTwice(t *testing.T) {
 	}
 }
 
-// recounted compares the figures with what is there.
+// recounted compares the stats with what is there.
 func recounted(t *testing.T, e *Engine) {
 	t.Helper()
 	c := e.cur.Load()

@@ -22,7 +22,7 @@ import (
 // less than 24 MiB of heap, nearly all of it for the memtable that is written next, and 200 MiB of
 // sparse files.
 const (
-	// memTableSize also bounds a transaction, to 15 % of it. That has room for two of the largest
+	// memTableSize also bounds a transaction, to 15 % of it. That has space for two of the largest
 	// batches, and for what a run adds to each.
 	memTableSize = 18 << 20
 	// valueLogSize is more than one transaction writes to the value log: a value of 64 MiB, or 8
@@ -73,7 +73,7 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 		WithValueThreshold(layout.ValueThreshold).
 		WithValueLogFileSize(valueLogSize).
 		WithVerifyValueChecksum(true).
-		// Badger takes a bad block for absent keys. So verify.go checks the tables beforehand.
+		// Badger takes a bad block for absent keys. So package guard checks the tables beforehand.
 		WithChecksumVerificationMode(options.NoVerification).
 		WithNumVersionsToKeep(1)
 }

@@ -63,7 +63,7 @@ func TestEndsAreForgotten(t *testing.T) {
 	}
 }
 
-// After a restart, the value logs can still be renewed one after the other. So it takes little room
+// After a restart, the value logs can still be renewed one after the other. So it takes little space
 // to free a lot.
 func TestRenewAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -112,14 +112,14 @@ func (e *Engine) renew(r *renewal) error {
 	}
 	r.again = time.Now().Add(lookShare * time.Since(began))
 	use := vlog.Usage{Ends: r.ends, Live: live, Sizes: logs}
-	end, ok, later := use.WorthRenewing(e.roomToRenew(c), busy)
+	end, ok, later := use.WorthRenewing(e.spaceToRenew(c), busy)
 	r.later = later
 	if !ok {
-		_, roomy, more := use.WorthRenewing(math.MaxInt64, busy)
+		_, worthIt, more := use.WorthRenewing(math.MaxInt64, busy)
 		r.later = r.later || more
-		if !roomy {
+		if !worthIt {
 			r.left, r.dead = total, dead
-		} // otherwise look again soon: there may be room then
+		} // otherwise look again soon: there may be space then
 		return nil
 	}
 	if err := e.renewUpTo(r, end.Seq); err != nil {
@@ -149,10 +149,10 @@ func finishedLogs(dir string) (sizes map[uint64]int64, newest uint64, err error)
 	return sizes, newest, nil
 }
 
-// roomToRenew returns how much may be renewed before anything is freed. That must not cause writes
+// spaceToRenew returns how much may be renewed before anything is freed. That must not cause writes
 // to be refused. Once they are, it may use the reserve, but not what deletions need. It leaves the
 // reserve alone as long as somebody captures a shard, because nothing can be freed before that ends.
-func (e *Engine) roomToRenew(c *content) int64 {
+func (e *Engine) spaceToRenew(c *content) int64 {
 	free, err := e.space.ReadFree()
 	if err != nil || e.o.MinFree < 0 {
 		return math.MaxInt64
@@ -164,8 +164,8 @@ func (e *Engine) roomToRenew(c *content) int64 {
 	if e.space.Full.Load() && !captured {
 		least = e.o.MinFree
 	}
-	room := free - least
-	return max(room-room/8, 0) // others take some meanwhile
+	space := free - least
+	return max(space-space/8, 0) // others take some meanwhile
 }
 
 var errQuit = errors.New("the engine is being closed")
@@ -249,7 +249,7 @@ func (e *Engine) renewUpTo(r *renewal, seq uint64) error {
 		bytes := size
 		batch := found // if the disk stalls, the committer may still be at it when this returns
 		err := onWriter(func() error {
-			// Renewing takes room before it frees any, and others may have taken it meanwhile.
+			// Renewing takes space before it frees any, and others may have taken it meanwhile.
 			if err := e.space.Need(e.o.MinFree*3/4 + bytes); err != nil {
 				return err
 			}

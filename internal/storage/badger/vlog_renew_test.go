@@ -79,7 +79,7 @@ func taken(t testing.TB, e *Engine) (sum int64) {
 	return sum
 }
 
-// The room of long values that were replaced is given back, whether or not Badger ever compacts;
+// The space of long values that were replaced is given back, whether or not Badger ever compacts;
 // those that live stay, and what was deleted stays gone, whatever writers do meanwhile, and after a
 // restart.
 func TestRoomOfReplacedValues(t *testing.T) { synctest.Test(t, testRoomOfReplacedValues) }
@@ -151,7 +151,7 @@ func smallDisk(o *Options, size int64) *atomic.Int64 {
 }
 
 // Long values are deleted on a disk that is nearly full, and nothing is written any more. Their space
-// is given back, and writes are accepted again. If there is no room to write the rest again, that
+// is given back, and writes are accepted again. If there is no space to write the rest again, that
 // waits until there is.
 func TestDeletedValuesMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

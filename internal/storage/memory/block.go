@@ -47,7 +47,7 @@ func (b *block) held() int64 {
 	return int64(cap(b.data)+blockOverhead+lists) + b.cache.size()
 }
 
-// newBlock adds a block that uses data: an empty slice with room for records, or a slice of
+// newBlock adds a block that uses data: an empty slice with space for records, or a slice of
 // records.
 func (t *table) newBlock(data []byte) (*block, error) {
 	number := uint32(len(t.blocks))
@@ -153,7 +153,7 @@ func (t *table) extend(b *block, data []byte, lsn cluster.LSN) {
 	b.note(lsn)
 }
 
-// note counts an appended record in the block's figures.
+// note counts an appended record in the block's stats.
 func (b *block) note(lsn cluster.LSN) {
 	if b.entries == 0 || lsn < b.low {
 		b.low = lsn

@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Tally implements storage.Queries. The figures or the order of the shard answer where they can.
+// Tally implements storage.Queries. The stats or the order of the shard answer where they can.
 // For all other slots it walks the shard's index once.
 func (e *Engine) Tally(q storage.TallyQuery) (storage.Tally, error) {
 	sh := &e.shards[q.Shard]
@@ -84,8 +84,8 @@ func (sh *shard) tallySlot(q *storage.TallyQuery, slot cluster.Slot, t *storage.
 
 // count returns how many keys of a slot lie in a range.
 func (o *slotOrder) count(slot cluster.Slot, r *storage.Range) int {
-	var room [2]keyBuffer
-	from, to := bounds(&room, slot, r)
+	var buf [2]keyBuffer
+	from, to := bounds(&buf, slot, r)
 	return max(0, o.tree.Rank(to)-o.tree.Rank(from))
 }
 

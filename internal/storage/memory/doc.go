@@ -51,13 +51,13 @@
 // A shard has no order of its own. Scans use two kinds of trees (package keytree), which hold keys
 // without values. The key index has the keys of all shards. The order of a shard has its keys by
 // slot, for Select and Tally. A tree is built when it is first needed, counts for MaxMemory, and is
-// dropped after ten minutes without a use, or when a sync needs its room. Only the birth and the
+// dropped after ten minutes without a use, or when a sync needs its space. Only the birth and the
 // death of a key touch it, under the lock of the key's shard. So overwrites and Get pay nothing.
 //
 // A build holds a shard's lock for a few keys at a time, and writers keep the tree meanwhile. The
 // first scan of a shard builds its order. A goroutine builds the key index.
 //
-// When a sync or a sign replaces a shard's table, its order goes with it. The key index stays, and
+// When a sync or a shard marker replaces a shard's table, its order goes with it. The key index stays, and
 // the goroutine corrects it. First it adds the keys of the new table, while scans wait. Then it
 // removes those that are gone, which scans skip until then.
 //

@@ -16,7 +16,7 @@ import (
 type Options struct {
 	// MaxMemory limits how many bytes the engine holds. Blocks and indexes count, and so do dead
 	// records and staging stores. Zero means no limit. The engine can exceed the limit by one block
-	// for each concurrent writer, and by deletions, which need room before they free any.
+	// for each concurrent writer, and by deletions, which need space before they free any.
 	MaxMemory int64
 	// BlockSize is the size of the blocks of large shards, in bytes. It is a power of two from 4
 	// KiB to 256 KiB. Zero means 256 KiB. With a small MaxMemory, blocks are smaller.

@@ -38,12 +38,12 @@ func (t *table) freeable(slots uint64) int64 {
 			parts += int64(unused)
 		}
 	}
-	graves := tombstoneRefSize * int64(t.tombstones.n)
+	tombstones := tombstoneRefSize * int64(t.tombstones.n)
 	if evictable+t.tombBytes == t.live {
-		return all + graves + t.sortedBytes()
+		return all + tombstones + t.sortedBytes()
 	}
 	// The cleaner moves what stays to blocks that it does not fill.
-	return whole + graves + max(0, parts-int64(t.blockSize()))
+	return whole + tombstones + max(0, parts-int64(t.blockSize()))
 }
 
 // evictableIn returns the size of a block's evictable entries of the slots.

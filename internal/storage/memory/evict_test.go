@@ -107,7 +107,7 @@ func TestNewEntriesGetTimeToBeRead(t *testing.T) {
 	}
 }
 
-// Eviction, the cleaner and purges take turns. The figures stay right, and the hand finds all
+// Eviction, the cleaner and purges take turns. The stats stay right, and the hand finds all
 // evictable entries of the slots that it is given.
 func TestEvictionKeepsTablesRight(t *testing.T) {
 	seed := rand.Uint64()

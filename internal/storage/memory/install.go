@@ -99,7 +99,7 @@ func (sh *stagedShard) install(base *shard) {
 
 // overlay puts the chunks on top of the base's shard. They become blocks of it.
 func (sh *stagedShard) overlay(base *shard) {
-	var graves []tombstoneRef
+	var tombstones []tombstoneRef
 	for i := range sh.chunks {
 		c := &sh.chunks[i]
 		if c.log && cap(c.data)-len(c.data) > cap(c.data)/8 {
@@ -107,9 +107,9 @@ func (sh *stagedShard) overlay(base *shard) {
 		}
 		// Only a lack of block numbers could make this fail, and fits has checked that there are
 		// enough.
-		_ = base.take(c.data, c.above, &graves)
+		_ = base.take(c.data, c.above, &tombstones)
 	}
-	base.bring(graves)
+	base.bring(tombstones)
 	sh.hold(-sh.held)
 	sh.chunks = nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// A replica must not stay in recovery because scans have built indexes that take the sync's room.
+// A replica must not stay in recovery because scans have built indexes that take the sync's space.
 func TestIndexesGiveWayToASync(t *testing.T) {
 	scans := map[string]func(*testing.T, *Engine){
 		"the key index": func(t *testing.T, e *Engine) {
@@ -53,7 +53,7 @@ func TestIndexesGiveWayToASync(t *testing.T) {
 			stage(plain)
 
 			scan(t, w.e)
-			w.syncFrom(from) // its plan names no size, so only its blocks lack room
+			w.syncFrom(from) // its plan names no size, so only its blocks lack space
 			checkKeyIndex(t, w.e, keys)
 		})
 	}

@@ -60,7 +60,7 @@ func (e *Engine) empty() {
 		sh.horizon.Store(0)
 	}
 	if x := e.keys.current.Load(); x != nil {
-		x.grow(x.tree.Clear()) // at once, because a sync may need the room
+		x.grow(x.tree.Clear()) // at once, because a sync may need the space
 	}
 	e.history = cluster.History{}
 	e.lsn.Store(0)

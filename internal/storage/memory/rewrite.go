@@ -21,7 +21,7 @@ const stretchSize = 16 // in bytes
 // nothing to clean, and the index stays as it is.
 func (t *table) rewrite(old ref, r *record.Record, hash uint64) bool {
 	b, raw := t.blocks[old.number()], t.at(old)
-	// With the same head, the records have the same size and count in the same figures. Tombstones,
+	// With the same head, the records have the same size and count in the same stats. Tombstones,
 	// hidden records and evictable ones are also listed elsewhere, by their LSN or their place.
 	if b.frozen || record.HeadOf(raw) != r.Head() ||
 		r.Tombstone || r.Evictable || record.Hidden(r.Slot, r.Key) {

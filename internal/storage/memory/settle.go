@@ -12,7 +12,7 @@ import (
 const (
 	// restPercent is how many bytes may be dead in a shard at rest, in percent of the live ones.
 	// Cleaning below slackPercent while nobody waits costs the writers nothing. The next burst of
-	// writes even finds more room before it has to clean.
+	// writes even finds more space before it has to clean.
 	restPercent = 10
 	// A shard is at rest if at most one part in restShare of it was written from one Settle to the
 	// next, restLooks times in a row. Once is not enough: on a busy machine, writers can be held up
@@ -23,7 +23,7 @@ const (
 	// under a shard's lock at a time.
 	settleTurn = 8 << 20
 	settleStep = 32 << 10
-	// squeezeShare replaces worthCleaning when writes are refused for lack of room.
+	// squeezeShare replaces worthCleaning when writes are refused for lack of space.
 	squeezeShare = 32
 	// idleLook is how often Settle looks for what scans no longer use, in seconds.
 	idleLook = 10

@@ -162,7 +162,7 @@ func TestSettleIsBounded(t *testing.T) {
 func TestSettleAfterPurge(t *testing.T) {
 	const keys = 20_000
 	w := &writer{t: t, e: New(Options{})}
-	long := strings.Repeat("k", 300) // of a tombstone, the key is what takes room
+	long := strings.Repeat("k", 300) // of a tombstone, the key is what takes space
 	for i := range keys {
 		w.stamp(fmt.Sprint(long, i), 1, 0)
 	}

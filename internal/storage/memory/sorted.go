@@ -17,7 +17,7 @@ type slotOrder struct {
 	used  lastUse
 }
 
-// keyBuffer is room on the stack for a slotKey of usual length.
+// keyBuffer is space on the stack for a slotKey of usual length.
 type keyBuffer [96]byte
 
 // slotKey returns a key with its slot's number within the shard in front.
@@ -26,8 +26,8 @@ func (r *keyBuffer) slotKey(slot cluster.Slot, key []byte) []byte {
 }
 
 // bounds returns the bounds in a slotOrder of a range of one slot.
-func bounds(room *[2]keyBuffer, slot cluster.Slot, r *storage.Range) (from, to []byte) {
-	from, to = room[0].slotKey(slot, r.From), room[1].slotKey(slot, r.To)
+func bounds(buf *[2]keyBuffer, slot cluster.Slot, r *storage.Range) (from, to []byte) {
+	from, to = buf[0].slotKey(slot, r.From), buf[1].slotKey(slot, r.To)
 	if r.To == nil {
 		to[0]++
 	}
@@ -51,8 +51,8 @@ func (t *table) born(slot cluster.Slot, key []byte) {
 func (t *table) died(slot cluster.Slot, key []byte) {
 	t.counts[slot%cluster.SlotsPerShard]--
 	if t.bySlot != nil {
-		var room keyBuffer
-		t.grow(t.bySlot.tree.Remove(room.slotKey(slot, key)))
+		var buf keyBuffer
+		t.grow(t.bySlot.tree.Remove(buf.slotKey(slot, key)))
 	}
 	if x := t.byKey; x != nil {
 		x.grow(x.tree.Remove(key))
@@ -61,8 +61,8 @@ func (t *table) died(slot cluster.Slot, key []byte) {
 
 // sort adds a key to the table's order.
 func (t *table) sort(slot cluster.Slot, key []byte) {
-	var room keyBuffer
-	if n := t.bySlot.tree.Add(room.slotKey(slot, key)); n != 0 {
+	var buf keyBuffer
+	if n := t.bySlot.tree.Add(buf.slotKey(slot, key)); n != 0 {
 		t.grow(n)
 	}
 }
@@ -155,8 +155,8 @@ func (e *Engine) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry, bo
 
 // page finds the records of one page.
 func (t *table) page(o *slotOrder, slot cluster.Slot, q storage.Query) (raws [][]byte, more bool) {
-	var room [2]keyBuffer
-	from, to := bounds(&room, slot, &q.Range)
+	var buf [2]keyBuffer
+	from, to := bounds(&buf, slot, &q.Range)
 	walk(o.tree, from, to, q.Reverse, func(key []byte) bool {
 		key = key[1:]
 		if raw, ok := t.get(t.hash(key), key); ok {

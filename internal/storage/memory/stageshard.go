@@ -16,8 +16,8 @@ type stagedShard struct {
 	stage.Shard
 	s *staging
 
-	table  *table         // of a full shard
-	graves []tombstoneRef // the table's tombstones, in the order in which they came; finish sorts them
+	table      *table         // of a full shard
+	tombstones []tombstoneRef // the table's tombstones, in the order in which they came; finish sorts them
 	// chunks go on top of the base's shard. In a full shard, they hold a delta while it is
 	// streamed, and go on top of the table. The first done chunks come from finished deltas and
 	// from the log.
@@ -40,7 +40,7 @@ func (sh *stagedShard) Clear() error {
 		sh.table.discard()
 		sh.table = nil
 	}
-	sh.graves = nil
+	sh.tombstones = nil
 	sh.cut(0)
 	return nil
 }
@@ -98,7 +98,7 @@ func (sh *stagedShard) block(data, token []byte) error {
 	if len(data) > 0 {
 		data = data[:len(data):len(data)]
 		if sh.Full && !sh.Whole {
-			err = sh.work(func(t *table) error { return t.take(data, 0, &sh.graves) })
+			err = sh.work(func(t *table) error { return t.take(data, 0, &sh.tombstones) })
 		} else {
 			sh.chunks = append(sh.chunks, chunk{data: data, above: sh.End})
 			sh.hold(int64(len(data)))
@@ -119,17 +119,17 @@ func (sh *stagedShard) finish() error {
 	if sh.Full {
 		err := sh.work(func(t *table) error {
 			for _, c := range sh.chunks {
-				if err := t.take(c.data, c.above, &sh.graves); err != nil {
+				if err := t.take(c.data, c.above, &sh.tombstones); err != nil {
 					return err
 				}
 			}
-			t.bring(sh.graves)
+			t.bring(sh.tombstones)
 			return nil
 		})
 		if err != nil {
 			return err
 		}
-		sh.graves = nil
+		sh.tombstones = nil
 		sh.cut(0)
 	}
 	sh.done = len(sh.chunks)
@@ -171,9 +171,9 @@ const copyBelow = 2 << 10
 // take puts verified records on top of the table. It does not copy them, unless they are small in
 // total (copyBelow). Records do not count if their LSN is at most above, or if the table has a
 // newer one of the same key.
-func (t *table) take(data []byte, above cluster.LSN, graves *[]tombstoneRef) error {
+func (t *table) take(data []byte, above cluster.LSN, tombstones *[]tombstoneRef) error {
 	if len(data) < copyBelow {
-		return t.takeCopy(data, above, graves)
+		return t.takeCopy(data, above, tombstones)
 	}
 	for len(data) > 0 {
 		// A ref has few bits for the offset. So a long sequence becomes several blocks.
@@ -181,7 +181,7 @@ func (t *table) take(data []byte, above cluster.LSN, graves *[]tombstoneRef) err
 		for end < len(data) && end <= maxOffset {
 			end += record.SizeOf(data[end:])
 		}
-		if err := t.takeBlock(data[:end:end], above, graves); err != nil {
+		if err := t.takeBlock(data[:end:end], above, tombstones); err != nil {
 			return err
 		}
 		data = data[end:]
@@ -189,7 +189,7 @@ func (t *table) take(data []byte, above cluster.LSN, graves *[]tombstoneRef) err
 	return nil
 }
 
-func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]tombstoneRef) error {
+func (t *table) takeBlock(data []byte, above cluster.LSN, tombstones *[]tombstoneRef) error {
 	b, err := t.newBlock(data)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]tombstoneRef
 		} else {
 			t.enter(&r, size, k, makeRef(tagOf(k.hash), b.number, off))
 			if r.Tombstone {
-				*graves = append(*graves, tombstoneRef{r.LSN, k.hash})
+				*tombstones = append(*tombstones, tombstoneRef{r.LSN, k.hash})
 			}
 		}
 		off += size
@@ -212,7 +212,7 @@ func (t *table) takeBlock(data []byte, above cluster.LSN, graves *[]tombstoneRef
 	return nil
 }
 
-func (t *table) takeCopy(data []byte, above cluster.LSN, graves *[]tombstoneRef) error {
+func (t *table) takeCopy(data []byte, above cluster.LSN, tombstones *[]tombstoneRef) error {
 	for off := 0; off < len(data); {
 		r, size := record.Trusted(data[off:])
 		off += size
@@ -228,7 +228,7 @@ func (t *table) takeCopy(data []byte, above cluster.LSN, graves *[]tombstoneRef)
 		t.extend(b, record.Append(b.data, &r), r.LSN)
 		t.enter(&r, size, k, at)
 		if r.Tombstone {
-			*graves = append(*graves, tombstoneRef{r.LSN, k.hash})
+			*tombstones = append(*tombstones, tombstoneRef{r.LSN, k.hash})
 		}
 	}
 	return nil
@@ -239,7 +239,7 @@ func (t *table) hasNewer(k sought, lsn cluster.LSN) bool {
 	return k.ref != nil && record.LSNOf(t.at(*k.ref)) > lsn
 }
 
-// bring adds graves, in any order. They must be above those that the table has.
+// bring adds items to the tombstone index, in any order. They must be above those that the table has.
 func (t *table) bring(g []tombstoneRef) {
 	slices.SortFunc(g, func(a, b tombstoneRef) int { return cmp.Compare(a.lsn, b.lsn) })
 	for _, it := range g {

@@ -120,7 +120,7 @@ func TestLargeRunBecomesBlocks(t *testing.T) {
 	}
 }
 
-// TestDropGivesBack: a staging store that is dropped leaves nothing in the figures, whatever it
+// TestDropGivesBack: a staging store that is dropped leaves nothing in the stats, whatever it
 // held.
 func TestDropGivesBack(t *testing.T) {
 	h := testHistory()

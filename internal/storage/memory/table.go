@@ -215,7 +215,7 @@ func (t *table) enter(r *record.Record, size int, k sought, at ref) {
 	}
 }
 
-// kill marks a record as dead to which the index no longer points. It updates the table's figures,
+// kill marks a record as dead to which the index no longer points. It updates the table's stats,
 // except for the number of entries in the slot. It returns whether the record counted there,
 // and the entry's expiry.
 func (t *table) kill(old ref) (entry bool, expiry int64) {

@@ -288,12 +288,12 @@ func (b *Builder) release() {
 	b.Runs = nil
 }
 
-// Discard gives up the build. The files stay. If the disk has room, unfinished tables are still
+// Discard gives up the build. The files stay. If the disk has space, unfinished tables are still
 // written, because that releases their memory. Cancel alone does not: Badger keeps the memory in a
 // list for as long as the process lives.
-func (b *Builder) Discard(room bool) error {
+func (b *Builder) Discard(hasSpace bool) error {
 	b.release()
-	if room {
+	if hasSpace {
 		_ = b.sw.Flush() // the result does not matter
 	}
 	b.sw.Cancel()

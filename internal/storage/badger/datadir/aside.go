@@ -20,6 +20,7 @@ const AsidePrefix = "damaged-"
 // take the database for a leftover of a sync, and remove it.
 const damageMark = "DAMAGED"
 
+// MarkDamaged marks a database, so that Open sets it aside instead of removing it.
 func MarkDamaged(fsys disk.FS, database string) error {
 	return disk.Replace(fsys, filepath.Join(database, damageMark), nil)
 }
@@ -30,6 +31,7 @@ func MayBeMarked(database string) bool {
 	return IsDatabase(filepath.Base(database)) && !errors.Is(err, os.ErrNotExist)
 }
 
+// IsDatabase reports whether a name in the directory is that of a database.
 func IsDatabase(name string) bool {
 	_, n := ParseName(name)
 	return n > 0 && strings.HasPrefix(name, StorePrefix)

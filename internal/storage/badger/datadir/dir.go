@@ -111,18 +111,21 @@ type Dir struct {
 	next    uint64 // the last number that a store or a staging file got
 }
 
+// NodeID returns the ID of the node that owns the directory.
 func (d *Dir) NodeID() cluster.NodeID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.Meta.Node
 }
 
+// StoreID returns the identity of the data.
 func (d *Dir) StoreID() cluster.StoreID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.Meta.Store
 }
 
+// Ends returns what META says about the value logs.
 func (d *Dir) Ends() []byte {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -136,6 +139,7 @@ func (d *Dir) Openings() []storage.Opening {
 	return d.Meta.Openings
 }
 
+// SetStoreID durably gives the data another identity.
 func (d *Dir) SetStoreID(id cluster.StoreID) error {
 	return d.ChangeMeta(func(m *Meta) { m.Store = id })
 }
@@ -157,6 +161,7 @@ func (d *Dir) ChangeMeta(f func(*Meta)) error {
 	return nil
 }
 
+// WriteMeta replaces the file META, and leaves d.Meta as it is.
 func (d *Dir) WriteMeta(m Meta) error {
 	if d.Path == "" {
 		return nil
@@ -192,6 +197,7 @@ func (d *Dir) NewName(prefix string) string {
 	return prefix + strconv.FormatUint(d.next, 10)
 }
 
+// File returns the path of a name in the directory.
 func (d *Dir) File(name string) string { return filepath.Join(d.Path, name) }
 
 // Current returns the name of the database that is the base, or "" if there is none.

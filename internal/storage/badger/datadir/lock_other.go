@@ -13,6 +13,7 @@ import (
 // own lock is off.
 func lock(path string) (*os.File, error) { return os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) }
 
+// Unlock closes the file.
 func Unlock(f *os.File) error { return f.Close() }
 
 // TakenBytes returns the length of a file. These systems do not say how much of the disk it takes.

@@ -33,6 +33,7 @@ func (d *Dir) SweepEmpty(name string) error {
 	return nil
 }
 
+// HasSpool reports whether the directory may hold a staging file.
 func (d *Dir) HasSpool() bool {
 	list, err := os.ReadDir(d.Path)
 	return err != nil || slices.ContainsFunc(list, func(f os.DirEntry) bool {

@@ -14,7 +14,6 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
-
 // Monitor is what the engine knows about the disk.
 type Monitor struct {
 	dir     string // as the options name it, for messages
@@ -75,10 +74,10 @@ func (s *Monitor) noteFree(free int64) {
 	full := free < limit
 	switch was := s.Full.Swap(full); {
 	case full && !was:
-		s.log.Warn("the disk is nearly full: writes are refused, deletions are taken; make room, or delete keys",
+		s.log.Warn("the disk is nearly full: writes are refused, deletions are taken; free some space, or delete keys",
 			"dir", s.dir, "free", free, "kept_free", 2*s.minFree)
 	case was && !full:
-		s.log.Info("the disk has room again", "dir", s.dir, "free", free)
+		s.log.Info("the disk has space again", "dir", s.dir, "free", free)
 	}
 }
 
@@ -111,7 +110,7 @@ type Sample struct {
 	written int64 // since then
 }
 
-// sampleFor is how long one look suffices while there is plenty of room.
+// sampleFor is how long one look suffices while there is plenty of space.
 const sampleFor = 10 * time.Millisecond
 
 // Due reports whether the committer has to look before it writes that many bytes. What it writes
@@ -122,7 +121,7 @@ func (g *Sample) Due(bytes, minFree int64) bool {
 	return g.Free < 4*minFree || g.written > minFree/16 || time.Since(g.At) > sampleFor
 }
 
-// CheckCompaction returns an error if the disk lacks room for a compaction, which writes its tables
+// CheckCompaction returns an error if the disk lacks space for a compaction, which writes its tables
 // before it removes the old ones.
 func (s *Monitor) CheckCompaction() error {
 	if free, err := s.ReadFree(); err == nil && s.minFree > 0 && free < s.minFree/4 {
@@ -131,7 +130,7 @@ func (s *Monitor) CheckCompaction() error {
 	return nil
 }
 
-// CheckWrite returns ErrFull if the disk has no room for a write, or, if bytes is 0, for a deletion.
+// CheckWrite returns ErrFull if the disk has no space for a write, or, if bytes is 0, for a deletion.
 func (s *Monitor) CheckWrite(bytes int) error {
 	if bytes == 0 && s.exhausted.Load() {
 		return fmt.Errorf("%w: the disk of %s has less than %d bytes left, too few even for deletions; free some",
@@ -144,6 +143,7 @@ func (s *Monitor) CheckWrite(bytes int) error {
 	return nil
 }
 
+// ReadFree asks the disk for its free bytes.
 func (s *Monitor) ReadFree() (int64, error) {
 	if s.hook != nil {
 		return s.hook()

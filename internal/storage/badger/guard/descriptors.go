@@ -17,7 +17,7 @@ import (
 // Badger makes files whenever it needs them: a write-ahead log in the middle of a commit, and
 // tables in a compaction. If it cannot make one, it drops the keys of the compaction for good,
 // reads through a nil pointer, or ends the process. So the engine keeps file descriptors free for
-// Badger, as it keeps room on the disk. When too few are free, commits, compactions and openings
+// Badger, as it keeps space on the disk. When too few are free, commits, compactions and openings
 // wait or fail.
 
 const (
@@ -110,9 +110,9 @@ func probe(dir string) error {
 // forTable waits until a compaction can make its table. It goes on waiting even if the database is
 // being closed, because without the table its keys would be gone. But it then calls stuck once,
 // with what it waits for.
-func (f *Descriptors) forTable(dir string, room func() error, closing <-chan struct{}, stuck func(error)) {
+func (f *Descriptors) forTable(dir string, space func() error, closing <-chan struct{}, stuck func(error)) {
 	for {
-		err := room()
+		err := space()
 		if err == nil {
 			err = f.left(SpareFiles)
 		}

@@ -21,6 +21,7 @@ import (
 // true.
 const DiscardFile = "DISCARD"
 
+// Sizes of an entry and of the whole file.
 const (
 	DiscardEntry = 16
 	DiscardSize  = 1 << 20 // as Badger makes it

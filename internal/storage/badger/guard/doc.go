@@ -1,3 +1,37 @@
-// Package guard protects the disk engine from defects of Badger v4. Each guard answers one defect,
-// and can go when Badger has fixed it. The names on the right are in Badger's source.
+// Package guard protects the disk engine from defects of Badger. Each guard answers a defect of
+// v4.9, named here by Badger's file and function, and can go when Badger has fixed it.
+//
+// [Monitor] finds the faults that Badger only logs, or not even that:
+//
+//   - levels.go, subcompact: a compaction that cannot create a table drops the error, and with it
+//     the table's keys.
+//   - levels.go, runCompactDef: a compaction that cannot write MANIFEST removes its new tables,
+//     though the file may name them.
+//   - value.go, valueLog.write: a flush of the value log that fails does not fail the commit.
+//
+// [Stalls] bounds the waits of callers:
+//
+//   - db.go, flushMemtable: Badger tries for ever to write a memtable, and writers wait meanwhile.
+//
+// [Descriptors] keeps file descriptors free:
+//
+//   - db.go, ensureRoomForWrite: if it cannot create a write-ahead log, it leaves a nil memtable,
+//     and the next read panics.
+//   - value.go, valueLog.init: if it cannot open DISCARD, it ends the process.
+//
+// [ReadManifest], [VerifyHeaders], [VerifyTables] and [RenewDiscard] check files that Badger
+// trusts:
+//
+//   - manifest.go, applyManifestChange: it allocates as many levels as an entry names.
+//   - levels.go, revertToManifest: it removes the tables that a damaged MANIFEST does not name.
+//   - table/table.go, initIndex: it reads the footer of a table without a check of its lengths.
+//   - level_handler.go, levelHandler.get: it takes a block that it cannot read for absent keys.
+//   - db.go, Open: it refuses a file that claims to be encrypted, but leaves goroutines behind.
+//   - discard.go, InitDiscardStats: it takes the length and the numbers of DISCARD as they are.
+//
+// [MarkDead] steers value.go, pickLog, which has no way to ask for a certain value log. [Logger]
+// feeds Monitor and Stalls with Badger's messages.
+//
+// Package progress answers one more defect: memtable.go, logFile.iterate takes damage in a
+// write-ahead log for its end.
 package guard

@@ -15,18 +15,18 @@ import (
 // Monitor follows what a database writes to its log. Some faults are reported nowhere else:
 //
 //   - If a compaction cannot make a table, it continues without it and removes the old ones. Their
-//     keys are gone. So before each table, watch waits until a table can be made. After each
+//     keys are gone. So before each table, the monitor waits until a table can be made. After each
 //     compaction, it checks that all its tables are there.
 //   - If a compaction cannot write the list of tables, it removes its new tables, and the list may
 //     name them.
 //   - With SyncAlways, a flush of the value log that fails is only logged.
 //
-// Badger calls the logger on the goroutine that does the work, so watch can make that goroutine
+// Badger calls the logger on the goroutine that does the work, so the monitor can make that goroutine
 // wait.
 type Monitor struct {
 	dir     string
 	Files   *Descriptors
-	Space   func() error // returns an error if a compaction has no room
+	Space   func() error // returns an error if a compaction has no space
 	report  func(error)  // reports a fault: nothing may be committed or answered any more
 	stuck   func(error)  // reports what keeps the database from being closed
 	closing chan struct{}
@@ -126,7 +126,7 @@ func (w *Monitor) observe(format string, args []any) {
 			w.Fail(fmt.Errorf("%w: the list of tables in %s could not be written, and may name tables that are gone: %w",
 				storage.ErrDisk, w.dir, err))
 		}
-	case msgNotOpen: // Badger waits for its compactions, which may wait for room
+	case msgNotOpen: // Badger waits for its compactions, which may wait for space
 		w.Close()
 	case MsgUnsynced:
 		w.Fail(fmt.Errorf("%w: values could not be flushed to %s: %v",
@@ -185,6 +185,7 @@ func (w *Monitor) done(compactor int) {
 	}
 }
 
+// Fail reports a fault, if it is the first one and the database is not being closed.
 func (w *Monitor) Fail(err error) {
 	select {
 	case <-w.closing: // faults of a database that is being closed say nothing about the disk

@@ -20,8 +20,9 @@ type Stalls struct {
 	over chan struct{} // closed at the first stall; see seen
 }
 
-func NewStalls(dir string, tell func(error)) *Stalls {
-	return &Stalls{dir: dir, over: make(chan struct{}), report: tell}
+// NewStalls returns the guard for the databases in dir. It calls report at each stall.
+func NewStalls(dir string, report func(error)) *Stalls {
+	return &Stalls{dir: dir, over: make(chan struct{}), report: report}
 }
 
 // Seen returns a channel that is closed once the disk has stalled.

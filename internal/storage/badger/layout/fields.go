@@ -7,13 +7,14 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
 
-// Decoder decodes what the functions above have encoded. It keeps the first error, and decodes
+// Decoder decodes the engine's own values. It keeps the first error, and decodes
 // nothing after that.
 type Decoder struct {
 	Rest []byte
 	Err  error
 }
 
+// Fail ends the decoding with an error.
 func (d *Decoder) Fail(f string, args ...any) {
 	if d.Err == nil {
 		d.Err = fmt.Errorf(f, args...)
@@ -21,6 +22,7 @@ func (d *Decoder) Fail(f string, args ...any) {
 	d.Rest = nil
 }
 
+// Byte decodes one byte.
 func (d *Decoder) Byte() byte {
 	if len(d.Rest) == 0 {
 		d.Fail("cut short")
@@ -31,12 +33,14 @@ func (d *Decoder) Byte() byte {
 	return v
 }
 
+// Format decodes a format byte, and fails unless it is MetaFormat.
 func (d *Decoder) Format() {
 	if v := d.Byte(); d.Err == nil && v != MetaFormat {
 		d.Fail("format %d, this release knows %d", v, MetaFormat)
 	}
 }
 
+// Uint decodes an unsigned varint.
 func (d *Decoder) Uint() uint64 {
 	v, n := binary.Uvarint(d.Rest)
 	if n <= 0 {
@@ -57,6 +61,7 @@ func (d *Decoder) int() int64 {
 	return v
 }
 
+// Bytes decodes a length and as many bytes. They share the memory of the input.
 func (d *Decoder) Bytes() []byte {
 	n := d.Uint()
 	if n > uint64(len(d.Rest)) {

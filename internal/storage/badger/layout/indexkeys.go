@@ -2,7 +2,6 @@ package layout
 
 import (
 	"bytes"
-
 )
 
 // PrefixEnd returns the first key after all keys with the prefix. There is one, because a key of data

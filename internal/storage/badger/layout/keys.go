@@ -32,8 +32,9 @@ const (
 // says where its value is.
 const ValueThreshold = 1 << 10
 
+// Sizes of the fields in a value's header.
 const (
-	LsnSize    = 8
+	LSNSize    = 8
 	ExpirySize = 8
 )
 
@@ -64,9 +65,9 @@ type Change struct {
 // HeaderSize returns the length of the header in front of a value.
 func HeaderSize(meta byte) int {
 	if meta&FlagExpires != 0 {
-		return LsnSize + ExpirySize
+		return LSNSize + ExpirySize
 	}
-	return LsnSize
+	return LSNSize
 }
 
 // NewChange encodes a record. It copies the key and the value.
@@ -134,8 +135,10 @@ type State struct {
 	Size      int // of the encoded record
 }
 
+// Kind says what a key holds.
 type Kind uint8
 
+// The kinds.
 const (
 	KindUnknown Kind = iota // has to be looked up
 	KindNone
@@ -152,7 +155,7 @@ func DecodeHeader(meta byte, value []byte) (lsn cluster.LSN, expiresAt int64, bo
 	}
 	lsn = cluster.LSN(binary.LittleEndian.Uint64(value))
 	if meta&FlagExpires != 0 {
-		expiresAt = int64(binary.LittleEndian.Uint64(value[LsnSize:]))
+		expiresAt = int64(binary.LittleEndian.Uint64(value[LSNSize:]))
 	}
 	return lsn, expiresAt, value[n:], nil
 }
@@ -171,6 +174,7 @@ func RecordSize(meta byte, key, body int) int {
 // ShardFirst and InShard mark the limits of the shard's own.
 func ShardPrefix(s cluster.Shard) []byte { return []byte{byte(SlotBit>>8) | byte(s>>2)} }
 
+// ShardFirst returns the lowest key that a shard can have.
 func ShardFirst(s cluster.Shard) []byte {
 	return binary.BigEndian.AppendUint16(nil, uint16(s)*cluster.SlotsPerShard|SlotBit)
 }

@@ -24,6 +24,7 @@ type Token struct {
 
 const tokenHead = 4 * 8
 
+// Encode returns the token with a checksum.
 func (t Token) Encode() []byte {
 	b := make([]byte, 0, tokenHead+len(t.Key)+4)
 	for _, v := range [...]uint64{t.Content, t.Generation, uint64(t.Above), uint64(t.At)} {
@@ -40,6 +41,7 @@ const maxTokenKey = 2 << 10
 // TokenKey returns the position after a key, as a token stores it.
 func TokenKey(key []byte) []byte { return append([]byte(nil), key[:min(len(key), maxTokenKey)]...) }
 
+// DecodeToken decodes a token. Its errors match storage.ErrToken.
 func DecodeToken(b []byte) (Token, error) {
 	n := len(b) - 4
 	if n < tokenHead || n > tokenHead+maxTokenKey ||

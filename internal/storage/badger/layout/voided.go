@@ -11,6 +11,7 @@ import (
 // Voided maps shards to the highest version that does not count there.
 type Voided map[cluster.Shard]uint64
 
+// Encode returns the value that the database stores.
 func (l Voided) Encode() []byte {
 	b := binary.AppendUvarint([]byte{MetaFormat}, uint64(len(l)))
 	for _, s := range slices.Sorted(maps.Keys(l)) {
@@ -19,6 +20,7 @@ func (l Voided) Encode() []byte {
 	return b
 }
 
+// DecodeVoided decodes what Encode has returned.
 func DecodeVoided(b []byte) (Voided, error) {
 	d := Decoder{Rest: b}
 	d.Format()

@@ -15,12 +15,12 @@ type Watermark struct {
 	Seq uint64
 }
 
-// MaxWatermarks is how many marks are kept. When there are more, every second one of the older half is
+// MaxWatermarks is how many watermarks are kept. When there are more, every second one of the older half is
 // dropped.
 const MaxWatermarks = 128
 
-// AddWatermark adds a mark. After an install, LSNs may be lower than before. Marks at or above the new
-// LSN then say less than the new mark, and are dropped.
+// AddWatermark adds a watermark. After an install, LSNs may be lower than before. Watermarks at or above the new
+// LSN then say less than the new watermark, and are dropped.
 func AddWatermark(marks []Watermark, m Watermark) []Watermark {
 	for len(marks) > 0 && marks[len(marks)-1].LSN >= m.LSN {
 		marks = marks[:len(marks)-1]
@@ -58,6 +58,7 @@ func SeqFloor(marks []Watermark, above cluster.LSN) uint64 {
 	return marks[i-1].Seq
 }
 
+// AppendWatermarks appends the value of WatermarksKey to b.
 func AppendWatermarks(b []byte, marks []Watermark) []byte {
 	b = append(b, MetaFormat)
 	b = binary.AppendUvarint(b, uint64(len(marks)))
@@ -68,6 +69,7 @@ func AppendWatermarks(b []byte, marks []Watermark) []byte {
 	return b
 }
 
+// DecodeWatermarks decodes the value of WatermarksKey.
 func DecodeWatermarks(b []byte) (marks []Watermark, err error) {
 	d := Decoder{Rest: b}
 	d.Format()

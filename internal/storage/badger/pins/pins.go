@@ -27,6 +27,7 @@ func (p *Counter) Begin() uint64 {
 	}
 }
 
+// End ends the read for which Begin has returned e.
 func (p *Counter) End(e uint64) { p.counts[e&1].n.Add(-1) }
 
 // Turn makes the present half the older one. The other half must be empty.

@@ -63,6 +63,7 @@ type Writer struct {
 	buf   [Size]byte
 }
 
+// Open opens or creates the file in the directory of a database, and reads it.
 func Open(dir string, point *CommitPoint) (*Writer, error) {
 	f, err := os.OpenFile(filepath.Join(dir, FileName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -105,6 +106,7 @@ func (w *Writer) Restart(seq uint64) error {
 	return w.File.Sync()
 }
 
+// Close closes the file. It accepts a nil writer.
 func (w *Writer) Close() error {
 	if w == nil {
 		return nil
@@ -126,12 +128,14 @@ type CommitPoint struct {
 // PointDelay is how long a commit point may wait for its write.
 const PointDelay = 10 * time.Millisecond
 
+// NewCommitPoint returns a zero point whose timer is stopped.
 func NewCommitPoint() *CommitPoint {
 	p := &CommitPoint{Due: time.NewTimer(time.Hour), Written: make(chan struct{}, 1)}
 	p.Due.Stop()
 	return p
 }
 
+// Get returns the point.
 func (p *CommitPoint) Get() storage.CommitPoint {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,9 +17,10 @@ type Entry struct {
 	Cost    int64            // roughly what Badger counts for it
 	Size    int64            // of the encoded records
 	Empties bool             // it empties shards, and is a run by itself
-	one     [1]layout.Change // most entries have one change, which then needs no allocation of its own
+	one     [1]layout.Change // saves an allocation: most entries have one change
 }
 
+// NewEntry returns an entry with that many empty changes.
 func NewEntry(lsn cluster.LSN, changes int) *Entry {
 	e := &Entry{LSN: lsn}
 	if e.Changes = e.one[:]; changes != 1 {
@@ -36,14 +37,14 @@ type Queue struct {
 	next    cluster.LSN // the next LSN; it may turn out to have no entry
 	skipped cluster.LSN // up to here, an LSN has an entry only if it is in waiting
 	// reigns are those of the history. There may be a gap in the LSNs before the first one of a
-	// reign. That LSN then follows the last one that the reign took over.
+	// term. That LSN then follows the last one that the term took over.
 	reigns    []cluster.Reign
 	highest   cluster.LSN // applied or skipped
 	done      cluster.LSN // committed
 	bytes     int64       // of what is not committed
 	fault     error
-	reported  bool // tell has had the fault
-	reporting bool // a call of tell is under way
+	reported  bool // report has had the fault
+	reporting bool // a call of report is under way
 	closed    bool
 	waiters   []waiter
 	paced     chan struct{} // closed when bytes go down; nil if nobody waits
@@ -80,6 +81,7 @@ func (q *Queue) Restart(base cluster.LSN, h cluster.History) {
 	q.committed(base)
 }
 
+// Push adds an entry. It fails after a fault, or if the queue has passed the LSN.
 func (q *Queue) Push(e *Entry) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -98,6 +100,7 @@ func (q *Queue) Push(e *Entry) error {
 	return nil
 }
 
+// Skip notes that no LSN up to this one gets an entry any more.
 func (q *Queue) Skip(lsn cluster.LSN) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -132,7 +135,7 @@ func (q *Queue) Take(fit func(*Entry) bool) *Entry {
 	return e
 }
 
-// opens reports whether the LSN is the first one of a reign, and the last one that the reign took
+// opens reports whether the LSN is the first one of a term, and the last one that the term took
 // over has been taken. The caller holds mu.
 func (q *Queue) opens(lsn cluster.LSN) bool {
 	for i := len(q.reigns) - 1; i >= 0 && q.reigns[i].First >= lsn; i-- {
@@ -143,7 +146,7 @@ func (q *Queue) opens(lsn cluster.LSN) bool {
 	return false
 }
 
-// Follow sets the history whose reigns the LSNs follow.
+// Follow sets the history whose terms the LSNs follow.
 func (q *Queue) Follow(h cluster.History) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -160,19 +163,19 @@ func (q *Queue) Reached() cluster.LSN {
 	return q.next - 1
 }
 
-// Commit notes that the base has reached the LSN, wakes those who wait for it, and calls tell.
+// Commit notes that the base has reached the LSN, wakes those who wait for it, and calls report.
 func (q *Queue) Commit(lsn cluster.LSN, bytes int64) {
 	q.mu.Lock()
 	q.bytes -= bytes
 	q.committed(lsn)
-	tell := q.report
-	if q.reported || tell == nil { // after the fault, tell gets nothing more
+	report := q.report
+	if q.reported || report == nil { // after the fault, report gets nothing more
 		q.mu.Unlock()
 		return
 	}
 	q.reporting = true
 	q.mu.Unlock()
-	tell(lsn, nil)
+	report(lsn, nil)
 	q.endReport()
 }
 
@@ -214,8 +217,8 @@ func (q *Queue) Fail(err error) {
 	}
 }
 
-// ReportFault calls tell with the fault, once. The committer calls ReportFault, and so does a goroutine
-// that finds out that the committer is stuck. If a call of tell is under way, the committer calls
+// ReportFault calls report with the fault, once. The committer calls ReportFault, and so does a goroutine
+// that finds out that the committer is stuck. If a call of report is under way, the committer calls
 // ReportFault after it.
 func (q *Queue) ReportFault() {
 	q.mu.Lock()
@@ -224,9 +227,9 @@ func (q *Queue) ReportFault() {
 		return
 	}
 	q.reported, q.reporting = true, true
-	tell, lsn, fault := q.report, q.done, q.fault
+	report, lsn, fault := q.report, q.done, q.fault
 	q.mu.Unlock()
-	tell(lsn, fault)
+	report(lsn, fault)
 	q.endReport()
 }
 
@@ -260,12 +263,14 @@ func (q *Queue) wakeAll() {
 	q.unpace()
 }
 
+// Err returns the fault, or nil.
 func (q *Queue) Err() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.fault
 }
 
+// OnCommit sets the callback that gets each commit, and the fault.
 func (q *Queue) OnCommit(f func(cluster.LSN, error)) {
 	q.mu.Lock()
 	q.report = f
@@ -273,6 +278,7 @@ func (q *Queue) OnCommit(f func(cluster.LSN, error)) {
 	q.ReportFault() // there may have been a fault already
 }
 
+// Pending returns the bytes that are not committed.
 func (q *Queue) Pending() int64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()

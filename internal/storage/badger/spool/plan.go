@@ -18,6 +18,7 @@ type Plan struct {
 	Log     []Segment // records of all shards
 }
 
+// PlanShard is what a plan says about one shard.
 type PlanShard struct {
 	Full    bool // nothing stays of the base's shard
 	Changed cluster.LSN
@@ -26,6 +27,7 @@ type PlanShard struct {
 	Segs    []Segment
 }
 
+// Encode returns the bytes that are stored.
 func (p *Plan) Encode() ([]byte, error) {
 	b := []byte{layout.MetaFormat}
 	b = binary.AppendUvarint(b, uint64(p.LSN))
@@ -61,6 +63,7 @@ func appendSegments(b []byte, segs []Segment) []byte {
 	return b
 }
 
+// DecodePlan decodes a plan. Its errors match storage.ErrDamaged.
 func DecodePlan(b []byte) (*Plan, error) {
 	d := layout.Decoder{Rest: b}
 	d.Format()
@@ -108,6 +111,7 @@ type Install struct {
 	Plan  Segment
 }
 
+// Encode returns the bytes that are stored.
 func (m *Install) Encode() []byte {
 	b := []byte{layout.MetaFormat}
 	b = binary.AppendUvarint(b, uint64(len(m.Spool)))
@@ -115,6 +119,7 @@ func (m *Install) Encode() []byte {
 	return appendSegments(b, []Segment{m.Plan})
 }
 
+// DecodeInstall decodes the value of layout.InstallKey.
 func DecodeInstall(b []byte) (m Install, err error) {
 	d := layout.Decoder{Rest: b}
 	d.Format()

@@ -34,6 +34,7 @@ type File struct {
 	mem map[int64][]byte // in memory
 }
 
+// Magic is how a staging file begins.
 var Magic = []byte("hessonite staging 1\n")
 
 // Segment is a part of a spool: encoded records, or the plan.
@@ -45,6 +46,7 @@ type Segment struct {
 	Above uint64
 }
 
+// Create creates a staging file with a new name in the directory.
 func Create(d *datadir.Dir) (*File, error) {
 	s := &File{Name: d.NewName(datadir.SpoolPrefix)}
 	if d.Path == "" {

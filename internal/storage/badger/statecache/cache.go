@@ -50,6 +50,7 @@ type set struct {
 // hashes holds a key's hashes.
 type hashes struct{ hash, check uint64 }
 
+// New returns an empty cache.
 func New() *Cache {
 	return &Cache{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 }
@@ -129,7 +130,7 @@ func (k *Cache) Put(key []byte, st layout.State) {
 	}
 }
 
-// Fill adds an entry that Open has found, if there is room. So the first write to that key needs no
+// Fill adds an entry that Open has found, if there is space. So the first write to that key needs no
 // lookup.
 func (k *Cache) Fill(key []byte, st layout.State) {
 	h := k.key(key)
@@ -171,7 +172,7 @@ func (p *part) put(key hashes, st layout.State) {
 	}
 }
 
-// grow doubles the number of sets. The keys of one set are spread over two, so there is room.
+// grow doubles the number of sets. The keys of one set are spread over two, so there is space.
 func (p *part) grow() {
 	old := p.sets
 	p.sets = make([]set, 2*len(old))

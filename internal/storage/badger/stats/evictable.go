@@ -5,7 +5,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// Evictable are the figures of a shard's evictable entries, or a change in them.
+// Evictable holds the stats of a shard's evictable entries, or a change in them.
 type Evictable struct {
 	Count, Bytes int64
 	Expiring     int64
@@ -42,7 +42,7 @@ func (c *Evictable) add(d *Evictable) {
 }
 
 // DueItem returns the item of an entry in the index of expiries. The key of an evictable entry
-// lacks SlotBit there, so that the mark takes no memory.
+// lacks SlotBit there, so that the flag takes no memory.
 func DueItem(key []byte, s layout.State) Item {
 	if s.Evictable {
 		key = append(make([]byte, 0, 128), key...)
@@ -54,6 +54,7 @@ func DueItem(key []byte, s layout.State) Item {
 // Evictable is for an item that DueItem has made.
 func (a Item) Evictable() bool { return a.Key[0]&(layout.SlotBit>>8) == 0 }
 
+// Slot returns the slot of the item's key.
 func (a Item) Slot() cluster.Slot { return layout.SlotOf([]byte(a.Key[:layout.SlotSize])) }
 
 // BytesIn returns the size of the evictable entries in the slots whose bits are set.

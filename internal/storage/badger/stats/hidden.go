@@ -6,10 +6,10 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// hidden holds the figures of a shard's hidden entries, or a change of them.
+// hidden holds the stats of a shard's hidden entries, or a change of them.
 type hidden struct {
 	Count, Bytes int64
-	Markers      int64                   // how many of them are notes and marks
+	Markers      int64                   // how many of them are shard markers
 	Receipts     int64                   // and how many are receipts
 	Periods      map[cluster.Slot]Period // of the slots that may have receipts
 }

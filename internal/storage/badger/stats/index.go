@@ -16,6 +16,7 @@ type Item struct {
 	Key   string
 }
 
+// Less orders items by Order, and then by Key.
 func (a Item) Less(b Item) bool {
 	return cmp.Or(cmp.Compare(a.Order, b.Order), strings.Compare(a.Key, b.Key)) < 0
 }
@@ -29,6 +30,7 @@ type Index struct {
 	Limit int                 // 0: IndexLimit
 }
 
+// Add adds an item, unless it is at or above the bound.
 func (x *Index) Add(it Item) {
 	if x.bound != nil && !it.Less(*x.bound) {
 		return

@@ -12,7 +12,7 @@ import (
 type Shard struct {
 	Changed        cluster.LSN // kept
 	Horizon        cluster.LSN // kept
-	Generation     uint64      // kept; changes when content is replaced or dropped, which voids tokens
+	Generation     uint64      // kept; changes, and voids tokens, if content is replaced or dropped
 	Entries        int64       // kept; Open verifies it
 	Tombstones     int64       // kept; Open verifies it
 	Live           int64       // bytes of encoded records, tombstones included
@@ -24,12 +24,13 @@ type Shard struct {
 	Evictable      Evictable
 }
 
-// Store are the figures of all shards and slots.
+// Store holds the stats of all shards and slots.
 type Store struct {
 	Shards [cluster.NumShards]Shard
 	Counts [cluster.NumSlots]int32
 }
 
+// Changed returns the LSN of each shard's last change.
 func (f *Store) Changed() (out storage.ShardLSNs) {
 	for i := range f.Shards {
 		out[i] = f.Shards[i].Changed
@@ -37,6 +38,7 @@ func (f *Store) Changed() (out storage.ShardLSNs) {
 	return out
 }
 
+// Horizons returns each shard's horizon.
 func (f *Store) Horizons() (out storage.ShardLSNs) {
 	for i := range f.Shards {
 		out[i] = f.Shards[i].Horizon
@@ -44,6 +46,7 @@ func (f *Store) Horizons() (out storage.ShardLSNs) {
 	return out
 }
 
+// Live returns the bytes of all encoded records, tombstones included.
 func (f *Store) Live() (n int64) {
 	for i := range f.Shards {
 		n += f.Shards[i].Live
@@ -51,6 +54,7 @@ func (f *Store) Live() (n int64) {
 	return n
 }
 
+// TombstoneBytes returns the bytes of all tombstones.
 func (f *Store) TombstoneBytes() (n int64) {
 	for i := range f.Shards {
 		n += f.Shards[i].TombstoneBytes
@@ -58,7 +62,7 @@ func (f *Store) TombstoneBytes() (n int64) {
 	return n
 }
 
-// Delta is what one or more transactions change in the figures. It is applied when readers begin to
+// Delta is what one or more transactions change in the stats. It is applied when readers begin to
 // see these transactions.
 type Delta struct {
 	Shards       [cluster.NumShards]*shardDelta
@@ -91,10 +95,12 @@ type indexOp struct {
 	add bool
 }
 
+// NewDelta returns an empty delta.
 func NewDelta() *Delta {
 	return &Delta{Counts: map[cluster.Slot]int32{}}
 }
 
+// Shard returns the changes of a shard, and counts the shard as used.
 func (d *Delta) Shard(s cluster.Shard) *shardDelta {
 	sd := d.Shards[s]
 	if sd != nil {
@@ -176,7 +182,7 @@ func (sd *shardDelta) count(key []byte, s layout.State, n int64) {
 	}
 }
 
-// Apply applies the delta to the figures.
+// Apply applies the delta to the stats.
 func (f *Store) Apply(d *Delta) {
 	for slot, n := range d.Counts {
 		f.Counts[slot] += n
@@ -223,6 +229,7 @@ func (sd *shardDelta) applyStored(sh *Shard) {
 	sh.Tombstones += sd.tombs
 }
 
+// Apply adds and removes items, in the order of ops.
 func (x *Index) Apply(ops []indexOp) {
 	for _, op := range ops {
 		if op.add {
@@ -249,8 +256,9 @@ func (sh *Shard) Visible() int64 { return sh.Entries - sh.Hidden.Count }
 
 // Refill is a pass over a shard that is under way.
 type Refill struct {
-	DueOps, TombstoneOps []indexOp // committed since the pass began; protected by the content's lock
-	Void                 bool      // there was too much to note
+	// What was committed since the pass began. The engine's lock protects it.
+	DueOps, TombstoneOps []indexOp
+	Void                 bool // there was too much to note
 }
 
 // maxNoted is how many changes a pass notes. If there are more, the pass is in vain.

@@ -7,10 +7,10 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// turn is how many shards' figures each run writes in any case.
+// turn is how many shards' stats each run writes in any case.
 const turn = cluster.NumShards / layout.RingSize
 
-// Ring returns the entry of the next run, with the figures as they are after the delta.
+// Ring returns the entry of the next run, with the stats as they are after the delta.
 func (f *Store) Ring(run, seq uint64, lsn cluster.LSN, d *Delta) layout.RingEntry {
 	r := layout.RingEntry{Run: run, Seq: seq, LSN: lsn, Shards: make([]layout.RingShard, 0, turn+len(d.Used))}
 	add := func(s cluster.Shard) {
@@ -34,7 +34,7 @@ func (f *Store) Ring(run, seq uint64, lsn cluster.LSN, d *Delta) layout.RingEntr
 	return r
 }
 
-// AppendHorizons appends the value of HorizonsKey, with the figures as they are after the delta.
+// AppendHorizons appends the value of HorizonsKey, with the stats as they are after the delta.
 func (f *Store) AppendHorizons(b []byte, d *Delta) []byte {
 	b = append(b, layout.MetaFormat)
 	for i := range f.Shards {
@@ -48,6 +48,7 @@ func (f *Store) AppendHorizons(b []byte, d *Delta) []byte {
 	return b
 }
 
+// DecodeHorizons takes over the value of layout.HorizonsKey.
 func (f *Store) DecodeHorizons(b []byte) error {
 	d := layout.Decoder{Rest: b}
 	d.Format()

@@ -31,6 +31,7 @@ func List(dir string) (map[uint64]fs.FileInfo, error) {
 	return logs, nil
 }
 
+// Path returns the path of the value log with that number.
 func Path(dir string, id uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%06d.vlog", id))
 }

@@ -13,14 +13,14 @@ type Usage struct {
 }
 
 // WorthRenewing returns up to which end the value logs should be renewed now. At least half of what they
-// hold up to there is dead, and the rest fits into the room.
+// hold up to there is dead, and the rest fits into the space.
 //
 // While others are busy, it takes only what is cheap: at most an eighth lives. If the logs take more
 // than two and a half times the live data, it takes as many of the oldest as bring them down to
 // twice. If keys are overwritten at random, about a sixth of those lives. All that is worth it would
 // be most of the live data each time. So that waits until others are no longer busy, and later is
 // set.
-func (u *Usage) WorthRenewing(room int64, busy bool) (end End, ok, later bool) {
+func (u *Usage) WorthRenewing(space int64, busy bool) (end End, ok, later bool) {
 	total, lives := int64(0), int64(0)
 	for _, n := range u.Sizes {
 		total += n
@@ -34,7 +34,7 @@ func (u *Usage) WorthRenewing(room int64, busy bool) (end End, ok, later bool) {
 	for i, en := range u.Ends {
 		size, rest = size+sizes[i], rest+u.Live[i]
 		switch {
-		case size == 0 || 2*rest > size || rest > room:
+		case size == 0 || 2*rest > size || rest > space:
 		case !busy || pressed || 8*rest <= size:
 			end, ok = en, true
 			pressed = pressed && total-size+rest > 2*lives

@@ -20,13 +20,13 @@ const tombstoneChunk = 256
 type tombstoneIndex struct {
 	chunks [][]tombstoneRef
 	n      int
-	cursor int // the chunk in which stale graves are looked for next
+	cursor int // the chunk in which stale items are looked for next
 }
 
-// tombstoneRefSize is the size of a grave in bytes.
+// tombstoneRefSize is the size of an item in bytes.
 const tombstoneRefSize = 16
 
-// push adds a grave at the end. The LSNs must rise from call to call, or stay the same.
+// push adds an item at the end. The LSNs must rise from call to call, or stay the same.
 func (g *tombstoneIndex) push(it tombstoneRef) {
 	last := len(g.chunks) - 1
 	if last < 0 || len(g.chunks[last]) == cap(g.chunks[last]) {
@@ -41,7 +41,7 @@ func (g *tombstoneIndex) push(it tombstoneRef) {
 	g.n++
 }
 
-// indexTombstone notes a tombstone. While too many graves are stale, it now and then removes the stale ones of
+// indexTombstone notes a tombstone. While too many items are stale, it now and then removes the stale ones of
 // one chunk.
 func (t *table) indexTombstone(it tombstoneRef) {
 	g := &t.tombstones
@@ -65,8 +65,8 @@ func (t *table) indexTombstone(it tombstoneRef) {
 	g.cursor++
 }
 
-// tombstone finds the tombstone that a grave stands for. It returns the tombstone's place in its
-// segment of the index, and the ref there. It returns false if the grave is stale.
+// tombstone finds the tombstone that an item stands for. It returns the tombstone's place in its
+// segment of the index, and the ref there. It returns false if the item is stale.
 func (t *table) tombstone(it tombstoneRef) (place uint32, at ref, ok bool) {
 	tag := tagOf(it.hash)
 	refs := t.index.refs(tag)
@@ -88,7 +88,7 @@ func (t *table) tombstone(it tombstoneRef) (place uint32, at ref, ok bool) {
 }
 
 // oldest returns the LSN of the oldest tombstone, or false if there is none. It drops up to steps
-// stale graves. If there are more before the oldest tombstone, the LSN that it returns is too low.
+// stale items. If there are more before the oldest tombstone, the LSN that it returns is too low.
 func (t *table) oldest(steps int) (cluster.LSN, bool) {
 	for t.tombstones.n > 0 {
 		it := t.tombstones.first()
@@ -101,7 +101,7 @@ func (t *table) oldest(steps int) (cluster.LSN, bool) {
 	return 0, false
 }
 
-// first returns the first grave. There must be one.
+// first returns the first item. There must be one.
 func (g *tombstoneIndex) first() tombstoneRef {
 	for len(g.chunks[0]) == 0 {
 		g.chunks = slices.Delete(g.chunks, 0, 1)
@@ -109,7 +109,7 @@ func (g *tombstoneIndex) first() tombstoneRef {
 	return g.chunks[0][0]
 }
 
-// bypass drops the first grave.
+// bypass drops the first item.
 func (t *table) bypass() {
 	g := &t.tombstones
 	g.first()
@@ -121,7 +121,7 @@ func (t *table) bypass() {
 	t.grow(-tombstoneRefSize)
 }
 
-// upTo returns the number of graves at or below the LSN.
+// upTo returns the number of items at or below the LSN.
 func (g *tombstoneIndex) upTo(lsn cluster.LSN) int {
 	n := 0
 	for _, c := range g.chunks {

@@ -37,7 +37,7 @@ func (e *Engine) emptyAt(sh *shard, lsn cluster.LSN) {
 	e.clear(sh)
 }
 
-// dropMarkerAbove removes the shard's note if it is later than lsn.
+// dropMarkerAbove removes the shard's marker if it is later than lsn.
 func (t *table) dropMarkerAbove(shard cluster.Shard, lsn cluster.LSN) {
 	if t.hidden.count == 0 {
 		return

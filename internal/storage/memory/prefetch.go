@@ -16,7 +16,7 @@ const prefetchBatch = 16
 // Foresee implements storage.Foreseer.
 //
 // To replace a record, the processor follows a chain of three or four reads: a place in the index,
-// the old record, the figures of its block. These are scattered over memory, and each read has to
+// the old record, the stats of its block. These are scattered over memory, and each read has to
 // wait for the one before. Foresee takes one step of the chain at a time for many records, so that
 // the processor waits for all of them together. Apply then finds everything in the cache. With a
 // million entries, that makes Apply a third faster.
@@ -55,7 +55,7 @@ func (e *Engine) prefetch(recs []record.Record) {
 	runtime.KeepAlive(touched)
 }
 
-// touch reads the first record with this tag, its key, and the figures of its block. Very rarely,
+// touch reads the first record with this tag, its key, and the stats of its block. Very rarely,
 // that is the record of another key; then the reads are of no use.
 func (t *table) touch(refs []ref, tag uint32, key int) int {
 	mask := uint32(len(refs) - 1)
