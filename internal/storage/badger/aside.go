@@ -28,7 +28,9 @@ func Asides(dir string) (paths []string) {
 // false if that is not known for all that the folder holds.
 func AsidePoint(folder string) (storage.CommitPoint, bool) {
 	list, err := os.ReadDir(folder)
-	list = slices.DeleteFunc(list, func(f os.DirEntry) bool { return !datadir.IsDatabase(f.Name()) })
+	list = slices.DeleteFunc(list, func(f os.DirEntry) bool {
+		return !datadir.IsDatabase(f.Name())
+	})
 	if err != nil || len(list) != 1 {
 		return storage.CommitPoint{}, false
 	}
@@ -47,7 +49,8 @@ func PassOnAsides(fsys disk.FS, from, to string, damaged bool) error {
 	var folders []string
 	for _, f := range list {
 		path := filepath.Join(from, f.Name())
-		if damaged = damaged || datadir.MayBeMarked(path); strings.HasPrefix(f.Name(), datadir.AsidePrefix) {
+		damaged = damaged || datadir.MayBeMarked(path)
+		if strings.HasPrefix(f.Name(), datadir.AsidePrefix) {
 			folders = append(folders, path)
 		}
 	}

@@ -80,7 +80,11 @@ func TestNewHistoryOnAFullDisk(t *testing.T) {
 	st := s.stage(t, e, stepsHistory(t, 1), false, true)
 	defer st.Drop()
 	full.Store(true)
-	other := cluster.History{Group: cluster.GroupID{9}, Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.ReignID{9}, First: 1}}}
+	other := cluster.History{
+		Group: cluster.GroupID{9}, Reigns: []cluster.Reign{
+			{Epoch: 1, ID: cluster.ReignID{9}, First: 1},
+		},
+	}
 	if err := st.Rehistory(other); !errors.Is(err, storage.ErrSpoiled) {
 		t.Errorf("rehistory: %v", err)
 	}

@@ -139,7 +139,8 @@ func (p *capture) check(req storage.CaptureRequest) error {
 			storage.ErrToken, p.shard)
 	}
 	if p.horizon > min(last.At, req.Position) {
-		return fmt.Errorf("%w: shard %d: the stream to resume was cut at %d, deletions are gone up to %d",
+		return fmt.Errorf("%w: shard %d: the stream to resume was cut at %d, deletions are gone "+
+			"up to %d",
 			storage.ErrHorizon, p.shard, last.At, p.horizon)
 	}
 	p.from = last
@@ -177,7 +178,8 @@ func (p *capture) Next() (b storage.Block, err error) {
 	defer p.mu.Unlock()
 	defer p.c.guard(faults(), &err)
 	if p.ended {
-		return storage.Block{}, fmt.Errorf("shard %d: the data was replaced or closed while it was read: %w",
+		return storage.Block{}, fmt.Errorf("shard %d: the data was replaced or closed while it "+
+			"was read: %w",
 			p.shard, storage.ErrClosed)
 	}
 	if p.it == nil {
@@ -200,7 +202,8 @@ func (p *capture) Next() (b storage.Block, err error) {
 	}
 	if end && p.passed != p.want {
 		// Badger leaves out keys that it cannot read.
-		return storage.Block{}, fmt.Errorf("%w: shard %d has %d entries, %d were found; reset the node and let it sync anew",
+		return storage.Block{}, fmt.Errorf("%w: shard %d has %d entries, %d were found; reset "+
+			"the node and let it sync anew",
 			storage.ErrDamaged, p.shard, p.want, p.passed)
 	}
 	if b.Entries == 0 {
@@ -243,7 +246,8 @@ func (p *capture) take(b *storage.Block, it *badger.Item, key []byte) error {
 			var r record.Record
 			var body []byte
 			r.Evictable = meta&layout.FlagEvictable != 0
-			if r.LSN, r.ExpiresAt, body, err = layout.DecodeHeader(meta, v); err != nil || r.LSN <= above {
+			if r.LSN, r.ExpiresAt, body, err = layout.DecodeHeader(meta, v); err != nil ||
+				r.LSN <= above {
 				return nil
 			}
 			r.Slot, r.Key = layout.SlotOf(key), key[layout.SlotSize:]

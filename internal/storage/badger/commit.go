@@ -63,9 +63,9 @@ func (e *Engine) committer() {
 const (
 	// maxRun is roughly how many bytes of entries a run takes.
 	maxRun = 1 << 20
-	// If a run had manyEntries, the next one begins at once, with those that are there. While Badger
-	// writes these, the other writers prepare theirs. With SyncAlways, it is more important that many
-	// share a flush.
+	// If a run had manyEntries, the next one begins at once, with those that are there. While
+	// Badger writes these, the other writers prepare theirs. With SyncAlways, it is more important
+	// that many share a flush.
 	manyEntries = 16
 )
 

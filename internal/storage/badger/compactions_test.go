@@ -54,11 +54,13 @@ func TestDeletedKeyStaysAway(t *testing.T) {
 	t.Error("they never were")
 }
 
-// deletedKeyStaysAway returns false if the compactors did not work as they have to for this test. The
-// first compaction may be that of the compactor that merges level 0, or take so many tables that too
-// few are left.
+// deletedKeyStaysAway returns false if the compactors did not work as they have to for this test.
+// The first compaction may be that of the compactor that merges level 0, or take so many tables
+// that too few are left.
 func deletedKeyStaysAway(t *testing.T) bool {
-	l := &heldCompaction{first: make(chan int, 1), resume: make(chan struct{}), merged: make(chan struct{}, 1)}
+	l := &heldCompaction{
+		first: make(chan int, 1), resume: make(chan struct{}), merged: make(chan struct{}, 1),
+	}
 	o := Options{Dir: t.TempDir(), MinFree: -1}
 	o.Hooks.Badger = func(o badger.Options) badger.Options {
 		l.Logger = o.Logger

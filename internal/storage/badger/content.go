@@ -154,8 +154,8 @@ func (c *content) cost(key, value []byte) int64 {
 	return int64(len(key)+len(value)) + 2 + 10
 }
 
-// fits reports whether the transaction has space for count more entries with that cost, and for that
-// many more bytes of long values.
+// fits reports whether the transaction has space for count more entries with that cost, and for
+// that many more bytes of long values.
 func (b *batch) fits(count int, cost, long int64) bool {
 	return b.count+int64(count)+layout.MetaReserveCount < b.c.db.MaxBatchCount() &&
 		b.size+cost+layout.MetaReserve < b.c.db.MaxBatchSize() &&
@@ -170,7 +170,8 @@ func (b *batch) enter(e *badger.Entry) error {
 		b.long += int64(len(e.Value))
 	}
 	if err := b.txn.SetEntry(e); err != nil {
-		return fmt.Errorf("add to a transaction of %d entries and %d bytes: %w", b.count, b.size, err)
+		return fmt.Errorf("add to a transaction of %d entries and %d bytes: %w",
+			b.count, b.size, err)
 	}
 	return nil
 }
@@ -216,7 +217,8 @@ func (b *batch) erase(key []byte) error {
 	b.count++
 	b.size += b.c.cost(key, nil)
 	if err := b.txn.Delete(key); err != nil {
-		return fmt.Errorf("delete in a transaction of %d entries and %d bytes: %w", b.count, b.size, err)
+		return fmt.Errorf("delete in a transaction of %d entries and %d bytes: %w",
+			b.count, b.size, err)
 	}
 	return nil
 }
@@ -375,7 +377,8 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 	if c.unset++; c.unset >= watermarkEvery || b.history != nil {
 		c.unset = 0
 		if !c.staged {
-			marks = layout.AddWatermark(slices.Clone(marks), layout.Watermark{LSN: lsn, Seq: c.seq + 1})
+			marks = layout.AddWatermark(slices.Clone(marks),
+				layout.Watermark{LSN: lsn, Seq: c.seq + 1})
 		}
 		if err := b.set(layout.WatermarksKey, layout.AppendWatermarks(nil, marks)); err != nil {
 			return err
@@ -461,7 +464,8 @@ func (c *content) ground() bool {
 	}
 	for _, t := range c.db.Tables() {
 		left, right := y.ParseKey(t.Left), y.ParseKey(t.Right)
-		if t.Level > 0 && bytes.Compare(left, layout.ContentKey) <= 0 && bytes.Compare(layout.ContentKey, right) <= 0 {
+		if t.Level > 0 && bytes.Compare(left, layout.ContentKey) <= 0 &&
+			bytes.Compare(layout.ContentKey, right) <= 0 {
 			c.grounded = true
 		}
 	}

@@ -52,7 +52,9 @@ func child(arg string) {
 	fmt.Fprintln(out, "open", e.Base().LSN, e.StoreID())
 	out.Flush()
 	if len(e.Base().History.Reigns) == 0 {
-		h, err := cluster.History{Group: cluster.NewGroupID()}.Append(cluster.Reign{Epoch: 1, ID: cluster.NewReignID(), First: 1})
+		h, err := cluster.History{
+			Group: cluster.NewGroupID(),
+		}.Append(cluster.Reign{Epoch: 1, ID: cluster.NewReignID(), First: 1})
 		if err == nil {
 			err = e.SetHistory(h)
 		}
@@ -169,7 +171,10 @@ func TestKill(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	modes := []Sync{{}, {Mode: SyncAlways}, {Mode: SyncEvery, Every: 3 * time.Millisecond}}
 	for n := 0; n < *kills; n += 4 {
-		a := childArg{Dir: t.TempDir(), Seed: rnd.Uint64(), Keys: 300, Long: rnd.IntN(3) == 0, Sync: modes[n/4%len(modes)]}
+		a := childArg{
+			Dir: t.TempDir(), Seed: rnd.Uint64(), Keys: 300, Long: rnd.IntN(3) == 0,
+			Sync: modes[n/4%len(modes)],
+		}
 		t.Run(fmt.Sprintf("%s %d", a.Sync.Mode, n/4), func(t *testing.T) { testKill(t, a, rnd) })
 	}
 }

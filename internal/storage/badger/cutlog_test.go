@@ -35,7 +35,9 @@ func TestWriteAheadLogIsCutShort(t *testing.T) {
 	for lsn := cluster.LSN(1); lsn <= entries; lsn++ {
 		var recs []record.Record
 		for i := range pair {
-			recs = append(recs, record.Record{Slot: slot, Key: key(lsn, i), Value: make([]byte, 100)})
+			recs = append(recs, record.Record{
+				Slot: slot, Key: key(lsn, i), Value: make([]byte, 100),
+			})
 		}
 		check(t, applyEntry(e, lsn, recs))
 		check(t, e.Flush(t.Context()))
@@ -58,12 +60,14 @@ func TestWriteAheadLogIsCutShort(t *testing.T) {
 		last := e.Base().LSN
 		reached[last] = true
 		if kept := e.StoreID() == id; kept != (last == entries) || kept != (e.Damage() == nil) {
-			t.Errorf("the store ends at %d; it keeps its ID: %v; damage: %v", last, kept, e.Damage())
+			t.Errorf("the store ends at %d; it keeps its ID: %v; damage: %v",
+				last, kept, e.Damage())
 		}
 		for lsn := cluster.LSN(1); lsn <= entries; lsn++ {
 			for i := range pair {
 				if _, ok, err := e.Get(slot, key(lsn, i), nil); err != nil || ok != (lsn <= last) {
-					t.Errorf("record %d of entry %d is there: %v (%v), and the store ends at %d", i, lsn, ok, err, last)
+					t.Errorf("record %d of entry %d is there: %v (%v), and the store ends at %d",
+						i, lsn, ok, err, last)
 				}
 			}
 		}

@@ -126,20 +126,32 @@ func TestDamagedDirectory(t *testing.T) {
 		damage func(t *testing.T, dir string)
 		hint   string
 	}{
-		{"META is missing", func(t *testing.T, dir string) { check(t, remove(filepath.Join(dir, datadir.MetaFile))) }, datadir.MetaFile},
-		{"META is cut short", func(t *testing.T, dir string) { edit(t, filepath.Join(dir, datadir.MetaFile), half) }, datadir.MetaFile},
+		{"META is missing", func(t *testing.T, dir string) {
+			check(t, remove(filepath.Join(dir, datadir.MetaFile)))
+		}, datadir.MetaFile},
+		{"META is cut short", func(t *testing.T, dir string) {
+			edit(t, filepath.Join(dir, datadir.MetaFile), half)
+		}, datadir.MetaFile},
 		{"META is empty", func(t *testing.T, dir string) {
 			edit(t, filepath.Join(dir, datadir.MetaFile), func(b []byte) []byte { return nil })
 		}, datadir.MetaFile},
 		{"META holds nothing", func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, datadir.MetaFile), func(b []byte) []byte { return []byte("{}") })
+			edit(t, filepath.Join(dir, datadir.MetaFile), func(b []byte) []byte {
+				return []byte("{}")
+			})
 		}, datadir.MetaFile},
-		{"CURRENT is missing", func(t *testing.T, dir string) { check(t, remove(filepath.Join(dir, datadir.CurrentFile))) }, datadir.CurrentFile},
+		{"CURRENT is missing", func(t *testing.T, dir string) {
+			check(t, remove(filepath.Join(dir, datadir.CurrentFile)))
+		}, datadir.CurrentFile},
 		{"CURRENT names a path", func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, datadir.CurrentFile), func([]byte) []byte { return []byte("../store-1\n") })
+			edit(t, filepath.Join(dir, datadir.CurrentFile), func([]byte) []byte {
+				return []byte("../store-1\n")
+			})
 		}, datadir.CurrentFile},
 		{"CURRENT names what is not there", func(t *testing.T, dir string) {
-			edit(t, filepath.Join(dir, datadir.CurrentFile), func([]byte) []byte { return []byte("store-77\n") })
+			edit(t, filepath.Join(dir, datadir.CurrentFile), func([]byte) []byte {
+				return []byte("store-77\n")
+			})
 		}, "missing"},
 		{"the database is missing", func(t *testing.T, dir string) {
 			check(t, remove(filepath.Dir(files(t, dir, guard.ManifestFile)[0])))
@@ -149,12 +161,24 @@ func TestDamagedDirectory(t *testing.T) {
 			check(t, remove(db))
 			check(t, os.WriteFile(db, nil, 0o600))
 		}, "not a directory"},
-		{"MANIFEST is missing", func(t *testing.T, dir string) { check(t, remove(files(t, dir, guard.ManifestFile)[0])) }, guard.ManifestFile},
-		{"MANIFEST is cut short", func(t *testing.T, dir string) { edit(t, files(t, dir, guard.ManifestFile)[0], half) }, guard.ManifestFile},
-		{"a table is missing", func(t *testing.T, dir string) { check(t, remove(files(t, dir, "*.sst")[0])) }, "missing"},
-		{"a table is cut short", func(t *testing.T, dir string) { edit(t, files(t, dir, "*.sst")[0], half) }, ".sst"},
-		{"a value log is missing", func(t *testing.T, dir string) { check(t, remove(files(t, dir, "*.vlog")[0])) }, "missing"},
-		{"a value log is cut short", func(t *testing.T, dir string) { edit(t, files(t, dir, "*.vlog")[0], half) }, "bytes"},
+		{"MANIFEST is missing", func(t *testing.T, dir string) {
+			check(t, remove(files(t, dir, guard.ManifestFile)[0]))
+		}, guard.ManifestFile},
+		{"MANIFEST is cut short", func(t *testing.T, dir string) {
+			edit(t, files(t, dir, guard.ManifestFile)[0], half)
+		}, guard.ManifestFile},
+		{"a table is missing", func(t *testing.T, dir string) {
+			check(t, remove(files(t, dir, "*.sst")[0]))
+		}, "missing"},
+		{"a table is cut short", func(t *testing.T, dir string) {
+			edit(t, files(t, dir, "*.sst")[0], half)
+		}, ".sst"},
+		{"a value log is missing", func(t *testing.T, dir string) {
+			check(t, remove(files(t, dir, "*.vlog")[0]))
+		}, "missing"},
+		{"a value log is cut short", func(t *testing.T, dir string) {
+			edit(t, files(t, dir, "*.vlog")[0], half)
+		}, "bytes"},
 	}
 	for _, tc := range tests {
 		for _, clean := range []bool{true, false} {
@@ -309,7 +333,9 @@ func TestOpenCancelled(t *testing.T) {
 func TestUnwritableDirectory(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EROFS, syscall.ENOSPC, syscall.EACCES} {
 		o := Options{Dir: t.TempDir(), MinFree: -1}
-		o.Hooks.OpenErr = func() error { return &fs.PathError{Op: "mkdir", Path: o.Dir, Err: errno} }
+		o.Hooks.OpenErr = func() error {
+			return &fs.PathError{Op: "mkdir", Path: o.Dir, Err: errno}
+		}
 		_, err := openCheap(t.Context(), o)
 		if !errors.Is(err, storage.ErrDisk) || !errors.Is(err, errno) {
 			t.Errorf("%v: %v", errno, err)

@@ -23,7 +23,9 @@ func fewFiles(t testing.TB, n int) (more func()) {
 	check(t, err)
 	var was unix.Rlimit
 	check(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &was))
-	check(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: uint64(len(list) + n), Max: was.Max}))
+	check(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{
+		Cur: uint64(len(list) + n), Max: was.Max,
+	}))
 	more = func() { _ = unix.Setrlimit(unix.RLIMIT_NOFILE, &was) }
 	t.Cleanup(more)
 	return more

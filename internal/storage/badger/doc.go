@@ -1,8 +1,8 @@
 // Package badger is the storage engine that keeps its entries on disk, in a Badger database.
 //
-// A node has one database; package datadir has the files around it. A key in the database is a slot,
-// followed by the key. A value is a header with the LSN and the expiry, followed by the value. A
-// deletion leaves a tombstone, which is an ordinary entry with a flag.
+// A node has one database; package datadir has the files around it. A key in the database is a
+// slot, followed by the key. A value is a header with the LSN and the expiry, followed by the
+// value. A deletion leaves a tombstone, which is an ordinary entry with a flag.
 //
 // # Committing
 //
@@ -31,13 +31,13 @@
 // result with the ring.
 //
 // To keep the stats exact, the engine has to know what each change replaces. It remembers the
-// size and expiry of the entries that were written last, up to a limit (package statecache). Any other key has
-// to be looked up: by the writer, under the shard's lock (Current, Sight), or else by the
-// committer.
+// size and expiry of the entries that were written last, up to a limit (package statecache). Any
+// other key has to be looked up: by the writer, under the shard's lock (Current, Sight), or else by
+// the committer.
 //
-// For each shard, two indexes in memory hold a few thousand entries: those that expire first, and the oldest
-// tombstones. When an index is used up, a pass over the shard fills it again, beside the committer.
-// Scans remember ranges without live keys (gaps), and small entries (package scancache).
+// For each shard, two indexes in memory hold a few thousand entries: those that expire first, and
+// the oldest tombstones. When an index is used up, a pass over the shard fills it again, beside the
+// committer. Scans remember ranges without live keys (gaps), and small entries (package scancache).
 //
 // # The key index
 //
@@ -48,8 +48,8 @@
 // Each run says whether the index can be trusted, and Open counts its keys. It is built anew if the
 // last run was one of an earlier release, a salvage or an install that Open has finished, if the
 // count is wrong, and after a full sync. A goroutine merges the slots in rounds of bounded memory
-// (index_merge.go), and has the committer correct the index in small steps (index_build.go). It goes on
-// after a restart. Until it has ended, [Engine.Keys] returns storage.ErrNoIndex.
+// (index_merge.go), and has the committer correct the index in small steps (index_build.go). It
+// goes on after a restart. Until it has ended, [Engine.Keys] returns storage.ErrNoIndex.
 //
 // # Emptied shards
 //
@@ -64,11 +64,11 @@
 //
 //   - If all shards are sent in full, the staging store is a database in a directory of its own. It
 //     becomes the base when the file CURRENT names it. While records arrive in the order of their
-//     keys, as a capture of this engine sends them, they go directly into tables (package bulkload). Once
-//     one does not, the database continues with transactions.
-//   - Any other staging store is a file (package spool). When it is complete, a marker in the database
-//     decides the install. The file is then copied over the base, while readers still see the old
-//     state. If the process dies, the next Open finishes the install.
+//     keys, as a capture of this engine sends them, they go directly into tables (package
+//     bulkload). Once one does not, the database continues with transactions.
+//   - Any other staging store is a file (package spool). When it is complete, a marker in the
+//     database decides the install. The file is then copied over the base, while readers still see
+//     the old state. If the process dies, the next Open finishes the install.
 //
 // # The disk
 //

@@ -52,7 +52,9 @@ func (e *Engine) Due(now int64, max int) (keys []storage.DueKey, overdue int64) 
 
 // dueFound looks for expired entries in the order of their keys, and stops after max of them. If
 // one pass gets through the whole shard, it also fills the index.
-func (e *Engine) dueFound(c *content, s cluster.Shard, now int64, max int) (keys []storage.DueKey, overdue int64, err error) {
+func (e *Engine) dueFound(
+	c *content, s cluster.Shard, now int64, max int,
+) (keys []storage.DueKey, overdue int64, err error) {
 	if e.passed.of != c || e.passed.shard != s {
 		e.passed = duePass{of: c, shard: s}
 	}
@@ -67,7 +69,9 @@ func (e *Engine) dueFound(c *content, s cluster.Shard, now int64, max int) (keys
 			if late > overdue {
 				overdue = late
 			}
-			keys = append(keys, storage.DueKey{Slot: layout.SlotOf(key), Key: bytes.Clone(key[layout.SlotSize:])})
+			keys = append(keys, storage.DueKey{
+				Slot: layout.SlotOf(key), Key: bytes.Clone(key[layout.SlotSize:]),
+			})
 		}
 		return len(keys) < max
 	})
@@ -182,7 +186,8 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 			return false, err
 		}
 		if st.Kind != layout.KindTombstone || uint64(st.LSN) != it.Order {
-			return false, diskerr.Damaged("the index has a tombstone of LSN %d that is not there", it.Order)
+			return false, diskerr.Damaged("the index has a tombstone of LSN %d that is not there",
+				it.Order)
 		}
 		s := layout.SlotOf(key).Shard()
 		if lsn := cluster.LSN(it.Order); lsn > c.stats.Shards[s].Horizon {
@@ -221,7 +226,8 @@ func (c *content) oldest(limit cluster.LSN, keep int64) (out []stats.Item) {
 		}
 		out = append(out, h.Item)
 		left -= int64(layout.RecordSize(layout.FlagTombstone, len(h.Key), 0))
-		if next, ok := c.stats.Shards[h.shard].TombstoneIndex.After(h.Item); ok && next.Order <= uint64(limit) {
+		if next, ok := c.stats.Shards[h.shard].TombstoneIndex.After(h.Item); ok &&
+			next.Order <= uint64(limit) {
 			heads[0].Item = next
 			heap.Fix(&heads, 0)
 		} else {

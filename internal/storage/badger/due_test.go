@@ -22,7 +22,9 @@ func expiring(t testing.TB, e *Engine, n int) cluster.LSN {
 		var recs []record.Record
 		for j := range 500 {
 			key := fmt.Appendf(nil, "{tag}%07d", i+j)
-			recs = append(recs, record.Record{Slot: cluster.KeySlot(key), Key: key, Value: []byte("v"), ExpiresAt: 1000})
+			recs = append(recs, record.Record{
+				Slot: cluster.KeySlot(key), Key: key, Value: []byte("v"), ExpiresAt: 1000,
+			})
 		}
 		lsn++
 		check(t, e.Pace(t.Context()))
@@ -105,14 +107,17 @@ func TestDueWhileTheCommitterIsBusy(t *testing.T) {
 	_, err := c.refill(shard, nil, func([]byte, layout.State) bool { // in the middle of a pass
 		if !written {
 			written = true
-			check(t, applyEntry(e, lsn+1, []record.Record{{Slot: cluster.KeySlot(key), Key: key, Value: []byte("v"), ExpiresAt: 1}}))
+			check(t, applyEntry(e, lsn+1, []record.Record{
+				{Slot: cluster.KeySlot(key), Key: key, Value: []byte("v"), ExpiresAt: 1},
+			}))
 			check(t, e.Flush(t.Context()))
 		}
 		return true
 	})
 	check(t, err)
 	if keys, _ := e.Due(500, 100); len(keys) != 1 || string(keys[0].Key) != string(key) {
-		t.Errorf("%d keys are due, want the one that was written while the index was filled", len(keys))
+		t.Errorf("%d keys are due, want the one that was written while the index was filled",
+			len(keys))
 	}
 }
 
@@ -125,7 +130,10 @@ func TestDueBesideUnservedSlots(t *testing.T) {
 		for i := 0; i < n; i += 500 {
 			var recs []record.Record
 			for j := range min(500, n) {
-				recs = append(recs, record.Record{Slot: slot, Key: fmt.Appendf(nil, "%07d", from+i+j), Value: []byte("v"), ExpiresAt: at})
+				recs = append(recs, record.Record{
+					Slot: slot, Key: fmt.Appendf(nil, "%07d", from+i+j), Value: []byte("v"),
+					ExpiresAt: at,
+				})
 			}
 			lsn++
 			check(t, e.Pace(t.Context()))
@@ -172,7 +180,8 @@ func TestDueBesideUnservedSlots(t *testing.T) {
 	for range 100 {
 		round(4000)
 	}
-	t.Logf("left: served %d, foreign %d, other shard %d; passed %d", e.Count(served), e.Count(foreign), e.Count(other), passed)
+	t.Logf("left: served %d, foreign %d, other shard %d; passed %d",
+		e.Count(served), e.Count(foreign), e.Count(other), passed)
 	if e.Count(served) != 0 || e.Count(other) != 0 {
 		t.Error("served entries that have expired stay")
 	}

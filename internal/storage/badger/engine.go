@@ -125,7 +125,8 @@ func (e *Engine) Reserve(bytes int) error {
 	held := e.Held() + e.budget.Staged(e.staged.Load()) + reserved - int64(bytes)
 	if held+int64(bytes) > e.o.MaxBytes {
 		e.reserved.Add(-int64(bytes))
-		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; delete keys or raise the limit",
+		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; delete keys or "+
+			"raise the limit",
 			storage.ErrFull, held, bytes, e.o.MaxBytes)
 	}
 	return nil

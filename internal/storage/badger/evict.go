@@ -168,7 +168,9 @@ func (c *content) candidates(keys [][]byte) (list []candidate, err error) {
 }
 
 func newCandidate(key []byte, st layout.State) candidate {
-	return candidate{storage.Victim{Slot: layout.SlotOf(key), Key: key[layout.SlotSize:], LSN: st.LSN}, st.Size}
+	return candidate{
+		storage.Victim{Slot: layout.SlotOf(key), Key: key[layout.SlotSize:], LSN: st.LSN}, st.Size,
+	}
 }
 
 // addOld fills a list up to n candidates, with the oldest of a sample.
@@ -215,17 +217,18 @@ func (s *sample) take(c *content, slots *storage.SlotMask, h *hand) error {
 		end := h.slot + run
 		if run > 0 {
 			from := layout.Key(nil, h.slot, h.key)
-			err := c.eachUntil(h.slot.Shard(), from, c.readSeq.Load(), func(key []byte, st layout.State) bool {
-				if s.want == 0 {
-					*h = hand{layout.SlotOf(key), bytes.Clone(key[layout.SlotSize:])}
-					left = 0
-					return false
-				}
-				if layout.SlotOf(key) < end {
-					s.add(key, st)
-				}
-				return layout.SlotOf(key) < end
-			})
+			err := c.eachUntil(h.slot.Shard(), from, c.readSeq.Load(),
+				func(key []byte, st layout.State) bool {
+					if s.want == 0 {
+						*h = hand{layout.SlotOf(key), bytes.Clone(key[layout.SlotSize:])}
+						left = 0
+						return false
+					}
+					if layout.SlotOf(key) < end {
+						s.add(key, st)
+					}
+					return layout.SlotOf(key) < end
+				})
 			if err != nil || left == 0 {
 				return err
 			}

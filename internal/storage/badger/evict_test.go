@@ -61,7 +61,8 @@ func TestVictims(t *testing.T) {
 		}
 		for key, rank := range left {
 			if rank < latest {
-				t.Fatalf("%s expires at %d and stays, another one went that has %d", key, rank, latest)
+				t.Fatalf("%s expires at %d and stays, another one went that has %d",
+					key, rank, latest)
 			}
 		}
 		check(t, e.Flush(t.Context()))

@@ -112,8 +112,8 @@ func TestStagingFileStaysUntilTheInstallIsFlushed(t *testing.T) {
 	}
 }
 
-// In earlier releases, an install wrote transactions without a key of the engine's own. After a loss
-// of power that took nothing, the store keeps its history.
+// In earlier releases, an install wrote transactions without a key of the engine's own. After a
+// loss of power that took nothing, the store keeps its history.
 func TestTransactionWithoutOwnKeys(t *testing.T) {
 	o := beforePowerLoss(t)
 	e := openAt(t, o)

@@ -36,7 +36,8 @@ type codec[T any] struct {
 	decode  func([]byte) (T, error)
 	encode  func(T) []byte
 	samples []T
-	mend    func([]byte) []byte // makes a checksum right, so that what is behind it is met, too; nil: there is none
+	// Makes a checksum right, so that what is behind it is met, too; nil: there is none.
+	mend func([]byte) []byte
 }
 
 // fuzz holds a decoder against any bytes.
@@ -108,8 +109,18 @@ var ringCodec = codec[layout.RingEntry]{
 	encode: func(r layout.RingEntry) []byte { return r.Append(nil) },
 	samples: []layout.RingEntry{
 		{Run: 1, Seq: 1},
-		{Run: 7, Seq: 9, LSN: 100, Shards: []layout.RingShard{{Shard: 3, Changed: 90, Entries: 5, Tombstones: 1}, {Shard: 4, Changed: 0, Entries: 0, Tombstones: 0}}},
-		{Run: 1 << 40, Seq: math.MaxUint64, LSN: 1 << 50, Shards: []layout.RingShard{{Shard: 255, Changed: 1<<50 + 1, Entries: 1 << 30, Tombstones: 1 << 20}}},
+		{
+			Run: 7, Seq: 9, LSN: 100, Shards: []layout.RingShard{
+				{
+					Shard: 3, Changed: 90, Entries: 5, Tombstones: 1,
+				}, {Shard: 4, Changed: 0, Entries: 0, Tombstones: 0},
+			},
+		},
+		{
+			Run: 1 << 40, Seq: math.MaxUint64, LSN: 1 << 50, Shards: []layout.RingShard{
+				{Shard: 255, Changed: 1<<50 + 1, Entries: 1 << 30, Tombstones: 1 << 20},
+			},
+		},
 	},
 }
 
@@ -138,16 +149,20 @@ var horizonsCodec = codec[[cluster.NumShards]kept]{
 		}
 		return fig.AppendHorizons(nil, stats.NewDelta())
 	},
-	samples: [][cluster.NumShards]kept{{}, {0: {1, 2}, 7: {1 << 40, 3}, 255: {math.MaxUint64, math.MaxUint64}}},
+	samples: [][cluster.NumShards]kept{
+		{}, {0: {1, 2}, 7: {1 << 40, 3}, 255: {math.MaxUint64, math.MaxUint64}},
+	},
 }
 
 func FuzzHorizons(f *testing.F) { horizonsCodec.fuzz(f) }
 
 var marksCodec = codec[[]layout.Watermark]{
-	fault:   storage.ErrDamaged,
-	decode:  layout.DecodeWatermarks,
-	encode:  func(m []layout.Watermark) []byte { return layout.AppendWatermarks(nil, m) },
-	samples: [][]layout.Watermark{nil, {{LSN: 1, Seq: 2}, {LSN: 3, Seq: 4}}, make([]layout.Watermark, layout.MaxWatermarks)},
+	fault:  storage.ErrDamaged,
+	decode: layout.DecodeWatermarks,
+	encode: func(m []layout.Watermark) []byte { return layout.AppendWatermarks(nil, m) },
+	samples: [][]layout.Watermark{
+		nil, {{LSN: 1, Seq: 2}, {LSN: 3, Seq: 4}}, make([]layout.Watermark, layout.MaxWatermarks),
+	},
 }
 
 func FuzzMarks(f *testing.F) { marksCodec.fuzz(f) }
@@ -166,15 +181,27 @@ var planCodec = codec[*spool.Plan]{
 }
 
 func samplePlan() *spool.Plan {
-	h, err := cluster.History{Group: cluster.GroupID{1}}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{2}, First: 3})
+	h, err := cluster.History{
+		Group: cluster.GroupID{1},
+	}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{2}, First: 3})
 	if err != nil {
 		panic(err)
 	}
-	p := &spool.Plan{LSN: 900, History: h, Log: []spool.Segment{{Offset: 20, Size: 30, Sum: 1 << 31, Above: 0}, {Offset: 50, Size: 1, Sum: 2, Above: 0}}}
+	p := &spool.Plan{
+		LSN: 900, History: h, Log: []spool.Segment{
+			{Offset: 20, Size: 30, Sum: 1 << 31, Above: 0}, {Offset: 50, Size: 1, Sum: 2, Above: 0},
+		},
+	}
 	for i := range p.Shards {
 		p.Shards[i].Segs = []spool.Segment{} // as they are decoded
 	}
-	p.Shards[5] = spool.PlanShard{Full: true, Changed: 899, Horizon: 7, Segs: []spool.Segment{{Offset: 51, Size: 6, Sum: 7, Above: 8}, {Offset: 57, Size: 1 << 40, Sum: 0, Above: 1 << 60}}}
+	p.Shards[5] = spool.PlanShard{
+		Full: true, Changed: 899, Horizon: 7, Segs: []spool.Segment{
+			{
+				Offset: 51, Size: 6, Sum: 7, Above: 8,
+			}, {Offset: 57, Size: 1 << 40, Sum: 0, Above: 1 << 60},
+		},
+	}
 	p.Shards[255].LogFrom = 2
 	return p
 }
@@ -182,10 +209,12 @@ func samplePlan() *spool.Plan {
 func FuzzPlan(f *testing.F) { planCodec.fuzz(f) }
 
 var markerCodec = codec[spool.Install]{
-	fault:   storage.ErrDamaged,
-	decode:  spool.DecodeInstall,
-	encode:  func(m spool.Install) []byte { return m.Encode() },
-	samples: []spool.Install{{Spool: "staging-7", Plan: spool.Segment{Offset: 1, Size: 2, Sum: 3, Above: 4}}},
+	fault:  storage.ErrDamaged,
+	decode: spool.DecodeInstall,
+	encode: func(m spool.Install) []byte { return m.Encode() },
+	samples: []spool.Install{
+		{Spool: "staging-7", Plan: spool.Segment{Offset: 1, Size: 2, Sum: 3, Above: 4}},
+	},
 }
 
 func FuzzMarker(f *testing.F) { markerCodec.fuzz(f) }
@@ -198,7 +227,8 @@ var tokenCodec = codec[layout.Token]{
 		{Content: 1, Generation: 2, Above: 3, At: 4, Key: []byte("\x80\x01key")},
 	},
 	mend: func(b []byte) []byte {
-		return binary.LittleEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
+		return binary.LittleEndian.AppendUint32(bytes.Clone(b),
+			crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
 	},
 }
 
@@ -206,7 +236,10 @@ func FuzzToken(f *testing.F) { tokenCodec.fuzz(f) }
 
 // FuzzHeader: a value as it lies in the database, with any flags.
 func FuzzHeader(f *testing.F) {
-	for _, r := range []record.Record{{LSN: 5, Key: []byte("k"), Value: []byte("v"), ExpiresAt: 7}, {LSN: 6, Key: []byte("k"), Tombstone: true}} {
+	for _, r := range []record.Record{
+		{LSN: 5, Key: []byte("k"), Value: []byte("v"), ExpiresAt: 7},
+		{LSN: 6, Key: []byte("k"), Tombstone: true},
+	} {
 		ch := layout.NewChange(r.LSN, &r)
 		f.Add(ch.Meta, ch.Value)
 	}
@@ -227,27 +260,33 @@ func FuzzHeader(f *testing.F) {
 func FuzzChange(f *testing.F) {
 	f.Add(uint64(5), int64(7), false, []byte("k"), []byte("v"))
 	f.Add(uint64(6), int64(0), true, []byte("{tag}k"), []byte{})
-	f.Add(uint64(6), int64(1), false, []byte("adger!"), bytes.Repeat([]byte("v"), layout.ValueThreshold))
+	f.Add(uint64(6), int64(1), false, []byte("adger!"),
+		bytes.Repeat([]byte("v"), layout.ValueThreshold))
 	f.Fuzz(func(t *testing.T, lsn uint64, expiresAt int64, tombstone bool, key, value []byte) {
 		if len(key) == 0 || len(key) > record.MaxKey {
 			return
 		}
-		r := record.Record{LSN: cluster.LSN(lsn), Slot: cluster.KeySlot(key), Key: key, Tombstone: tombstone}
+		r := record.Record{
+			LSN: cluster.LSN(lsn), Slot: cluster.KeySlot(key), Key: key, Tombstone: tombstone,
+		}
 		if !tombstone {
 			r.Value, r.ExpiresAt = value, max(expiresAt, 0)
 		}
 		ch := layout.NewChange(r.LSN, &r)
 		gotLSN, gotExpires, body, err := layout.DecodeHeader(ch.Meta, ch.Value)
-		if err != nil || gotLSN != r.LSN || gotExpires != r.ExpiresAt || !bytes.Equal(body, r.Value) {
+		if err != nil || gotLSN != r.LSN || gotExpires != r.ExpiresAt ||
+			!bytes.Equal(body, r.Value) {
 			t.Fatalf("%+v became %d, %d, %q, %v", r, gotLSN, gotExpires, body, err)
 		}
-		if !bytes.Equal(ch.Key, layout.Key(nil, r.Slot, key)) || layout.SlotOf(ch.Key) != r.Slot || !layout.InShard(ch.Key, r.Slot.Shard()) {
+		if !bytes.Equal(ch.Key, layout.Key(nil, r.Slot, key)) || layout.SlotOf(ch.Key) != r.Slot ||
+			!layout.InShard(ch.Key, r.Slot.Shard()) {
 			t.Fatalf("the key of slot %d became %q", r.Slot, ch.Key)
 		}
 		if n := layout.RecordSize(ch.Meta, len(ch.Key), len(body)); n != r.Size() || ch.Size != n {
 			t.Fatalf("a record of %d bytes is taken for one of %d, %d", r.Size(), ch.Size, n)
 		}
-		if first := layout.ShardFirst(r.Slot.Shard()); bytes.Compare(first, ch.Key) > 0 || !bytes.HasPrefix(ch.Key, layout.ShardPrefix(r.Slot.Shard())) {
+		if first := layout.ShardFirst(r.Slot.Shard()); bytes.Compare(first, ch.Key) > 0 ||
+			!bytes.HasPrefix(ch.Key, layout.ShardPrefix(r.Slot.Shard())) {
 			t.Fatalf("a pass over shard %d from %q does not meet %q", r.Slot.Shard(), first, ch.Key)
 		}
 	})

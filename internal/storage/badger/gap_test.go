@@ -11,7 +11,9 @@ import (
 // nobody announces. Whatever comes before that in another order waits.
 func TestReignThatBeginsWithAGap(t *testing.T) {
 	e := openTest(t, Options{})
-	h, err := cluster.History{Group: cluster.GroupID{1}}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{1}, First: 1})
+	h, err := cluster.History{
+		Group: cluster.GroupID{1},
+	}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{1}, First: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +42,10 @@ func TestReignThatBeginsWithAGap(t *testing.T) {
 	set(1)
 	at(1)
 	// Two terms later, of which one wrote nothing.
-	for _, r := range []cluster.Reign{{Epoch: 2, ID: cluster.ReignID{2}, First: 10, Gap: 8}, {Epoch: 3, ID: cluster.ReignID{3}, First: 20, Gap: 18}} {
+	for _, r := range []cluster.Reign{
+		{Epoch: 2, ID: cluster.ReignID{2}, First: 10, Gap: 8},
+		{Epoch: 3, ID: cluster.ReignID{3}, First: 20, Gap: 18},
+	} {
 		if h, err = h.Append(r); err != nil {
 			t.Fatal(err)
 		}

@@ -44,7 +44,10 @@ func pack(t *testing.T, dir string) []byte {
 		if err != nil {
 			return err
 		}
-		h := &tar.Header{Format: tar.FormatPAX, Name: filepath.ToSlash(name), Mode: 0o600, PAXRecords: map[string]string{sizeRecord: strconv.Itoa(len(b))}}
+		h := &tar.Header{
+			Format: tar.FormatPAX, Name: filepath.ToSlash(name), Mode: 0o600,
+			PAXRecords: map[string]string{sizeRecord: strconv.Itoa(len(b))},
+		}
 		b = bytes.TrimRight(b, "\x00")
 		h.Size = int64(len(b))
 		if err := w.WriteHeader(h); err != nil {
@@ -98,7 +101,9 @@ func describe(t *testing.T, e *Engine) []byte {
 		}
 		var keys [][]byte
 		c := e.cur.Load()
-		check(t, c.eachState(shard, c.readSeq.Load(), func(key []byte, _ layout.State) { keys = append(keys, bytes.Clone(key)) }))
+		check(t, c.eachState(shard, c.readSeq.Load(), func(key []byte, _ layout.State) {
+			keys = append(keys, bytes.Clone(key))
+		}))
 		for _, key := range keys {
 			slot := layout.SlotOf(key)
 			it, ok, err := e.Get(slot, key[layout.SlotSize:], nil)
@@ -109,7 +114,8 @@ func describe(t *testing.T, e *Engine) []byte {
 			case it.Tombstone:
 				line("slot %d, %s: %d, deleted", slot, key[layout.SlotSize:], it.LSN)
 			default:
-				line("slot %d, %s: %d, expires %d, %d bytes %.8x", slot, key[layout.SlotSize:], it.LSN, it.ExpiresAt, len(it.Value), sha256.Sum256(it.Value))
+				line("slot %d, %s: %d, expires %d, %d bytes %.8x", slot, key[layout.SlotSize:],
+					it.LSN, it.ExpiresAt, len(it.Value), sha256.Sum256(it.Value))
 			}
 		}
 	}
@@ -121,8 +127,10 @@ func describe(t *testing.T, e *Engine) []byte {
 // goldenOptions are those that the golden directories are made and opened with.
 func goldenOptions(dir string) Options {
 	o := Options{Dir: dir, Node: "n1", Cluster: "orders", MinFree: -1, Hooks: realSizes}
-	o.Hooks.BootID = func() string { return "golden" }       // the machine has not been restarted since
-	o.Hooks.FileID = func(string) string { return "golden" } // and this is the directory that it had
+	// The machine has not been restarted since.
+	o.Hooks.BootID = func() string { return "golden" }
+	// And this is the directory that it had.
+	o.Hooks.FileID = func(string) string { return "golden" }
 	return o
 }
 
@@ -182,7 +190,8 @@ func TestGoldenDirectories(t *testing.T) {
 			dir := unpack(t, b)
 			if name == "killed" {
 				for _, pattern := range []string{"staging-*", "store-*/*.mem"} {
-					if list, err := filepath.Glob(filepath.Join(dir, pattern)); err != nil || len(list) == 0 {
+					if list, err := filepath.Glob(filepath.Join(dir, pattern)); err != nil ||
+						len(list) == 0 {
 						t.Errorf("there is no %s, %v", pattern, err)
 					}
 				}
@@ -197,7 +206,8 @@ func TestGoldenDirectories(t *testing.T) {
 			check(t, script{seed: 9, keys: 1}.apply(e, lsn)) // changes key0
 			check(t, e.Close())
 			e = openTest(t, goldenOptions(dir))
-			if got := string(describe(t, e)); !strings.Contains(got, fmt.Sprintf("base %d,", lsn)) || !strings.Contains(got, fmt.Sprintf("key0: %d,", lsn)) {
+			if got := string(describe(t, e)); !strings.Contains(got, fmt.Sprintf("base %d,",
+				lsn)) || !strings.Contains(got, fmt.Sprintf("key0: %d,", lsn)) {
 				t.Errorf("entry %d is not in\n%s", lsn, got)
 			}
 		})

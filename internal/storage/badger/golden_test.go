@@ -53,13 +53,14 @@ type goldenValue struct {
 
 func (c codec[T]) golden(name string) (out []goldenValue) {
 	for i, v := range c.samples {
-		out = append(out, goldenValue{fmt.Sprintf("%s/%d", name, i), c.encode(v), func(b []byte) error {
-			got, err := c.decode(b)
-			if err == nil && !reflect.DeepEqual(got, v) {
-				err = fmt.Errorf("it is %+v, want %+v", got, v)
-			}
-			return err
-		}})
+		out = append(out,
+			goldenValue{fmt.Sprintf("%s/%d", name, i), c.encode(v), func(b []byte) error {
+				got, err := c.decode(b)
+				if err == nil && !reflect.DeepEqual(got, v) {
+					err = fmt.Errorf("it is %+v, want %+v", got, v)
+				}
+				return err
+			}})
 	}
 	return out
 }
@@ -75,11 +76,16 @@ func goldenRecord(name string, r record.Record) []goldenValue {
 		return nil
 	}
 	return []goldenValue{
-		{name + "/key", ch.Key, func(b []byte) error { return same(b, layout.Key(nil, r.Slot, r.Key)) }},
+		{name + "/key", ch.Key, func(b []byte) error {
+			return same(b, layout.Key(nil, r.Slot, r.Key))
+		}},
 		{name + "/flags", []byte{ch.Meta}, func(b []byte) error { return same(b[0], ch.Meta) }},
 		{name + "/value", ch.Value, func(b []byte) error {
 			lsn, expires, body, err := layout.DecodeHeader(ch.Meta, b)
-			got := record.Record{LSN: lsn, Slot: r.Slot, Key: r.Key, Tombstone: ch.Meta&layout.FlagTombstone != 0, ExpiresAt: expires}
+			got := record.Record{
+				LSN: lsn, Slot: r.Slot, Key: r.Key, Tombstone: ch.Meta&layout.FlagTombstone != 0,
+				ExpiresAt: expires,
+			}
 			if !got.Tombstone {
 				got.Value = body
 			}
@@ -129,10 +135,18 @@ func goldenValues(t *testing.T) []goldenValue {
 	all = append(all, planCodec.golden("plan")...)
 	all = append(all, markerCodec.golden("marker")...)
 	all = append(all, tokenCodec.golden("token")...)
-	all = append(all, goldenRecord("entry", record.Record{LSN: 5, Key: []byte("{tag}key"), Value: []byte("value")})...)
-	all = append(all, goldenRecord("expiring", record.Record{LSN: 1 << 40, Key: []byte("k"), Value: []byte{}, ExpiresAt: 1767225600000})...)
-	all = append(all, goldenRecord("tombstone", record.Record{LSN: 7, Key: []byte("gone"), Tombstone: true})...)
-	return append(all, goldenRecord("long", record.Record{LSN: 8, Key: []byte("k"), Value: make([]byte, 4<<10)})...)
+	all = append(all, goldenRecord("entry", record.Record{
+		LSN: 5, Key: []byte("{tag}key"), Value: []byte("value"),
+	})...)
+	all = append(all, goldenRecord("expiring", record.Record{
+		LSN: 1 << 40, Key: []byte("k"), Value: []byte{}, ExpiresAt: 1767225600000,
+	})...)
+	all = append(all, goldenRecord("tombstone", record.Record{
+		LSN: 7, Key: []byte("gone"), Tombstone: true,
+	})...)
+	return append(all, goldenRecord("long", record.Record{
+		LSN: 8, Key: []byte("k"), Value: make([]byte, 4<<10),
+	})...)
 }
 
 // TestGoldenValues: every value of the engine's own, and how an entry lies in the database. The
@@ -164,13 +178,18 @@ func TestGoldenValues(t *testing.T) {
 // TestGoldenMeta: the small files beside the database.
 func TestGoldenMeta(t *testing.T) {
 	m := datadir.Meta{
-		Format: datadir.Format, Cluster: "orders", Node: "n1", Store: cluster.StoreID{1, 2, 3}, Boot: "the machine's", Sync: SyncAlways.String(),
-		Clean: true, Files: map[string]int64{"store-7/MANIFEST": 28, "store-7/000001.sst": 657254, "store-7/000001.vlog": 20}, Ready: true,
+		Format: datadir.Format, Cluster: "orders", Node: "n1",
+		Store: cluster.StoreID{1, 2, 3}, Boot: "the machine's", Sync: SyncAlways.String(),
+		Clean: true, Files: map[string]int64{
+			"store-7/MANIFEST": 28, "store-7/000001.sst": 657254, "store-7/000001.vlog": 20,
+		}, Ready: true,
 	}
 	d := &datadir.Dir{FS: disk.OS{}, Path: t.TempDir(), Meta: m}
 	check(t, d.WriteMeta(m))
 	check(t, d.SetCurrent("store-7"))
-	for name, as := range map[string]string{datadir.MetaFile: "META-with-sum", datadir.CurrentFile: datadir.CurrentFile} {
+	for name, as := range map[string]string{
+		datadir.MetaFile: "META-with-sum", datadir.CurrentFile: datadir.CurrentFile,
+	} {
 		now, err := os.ReadFile(d.File(name))
 		check(t, err)
 		golden(t, as, now)

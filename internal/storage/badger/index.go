@@ -62,7 +62,8 @@ func (e *Engine) KeepIndex() {}
 // reindex adds what the change of a key of data does to the index.
 func (b *batch) reindex(key []byte, prev, now layout.Kind) error {
 	lived, lives := prev == layout.KindEntry, now == layout.KindEntry
-	if prev == layout.KindNone && now == layout.KindTombstone && b.c.leftovers[layout.SlotOf(key).Shard()] != 0 {
+	if prev == layout.KindNone && now == layout.KindTombstone &&
+		b.c.leftovers[layout.SlotOf(key).Shard()] != 0 {
 		lived = true // the tombstone may hide a leftover from the remover
 	}
 	x := &b.c.index

@@ -93,11 +93,16 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 		}
 	}
 	var s indexStep
-	if err := ix.reading(func() (err error) { s, err = ix.r.compare(ix.c); return err }); err != nil {
+	if err := ix.reading(func() (err error) {
+		s, err = ix.r.compare(ix.c)
+		return err
+	}); err != nil {
 		return 0, err
 	}
 	began, done := time.Now(), ix.c.index.done.Load()+int64(s.taken)
-	if err := ix.commit(layout.RunIndexing, func(b *batch) error { return b.correct(&s, done) }); err != nil {
+	if err := ix.commit(layout.RunIndexing, func(b *batch) error {
+		return b.correct(&s, done)
+	}); err != nil {
 		return 0, err
 	}
 	ix.c.index.done.Store(done)
@@ -208,5 +213,6 @@ func (b *batch) correct(s *indexStep, done int64) (err error) {
 			return err
 		}
 	}
-	return b.set(layout.CursorKey, append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.next...))
+	return b.set(layout.CursorKey,
+		append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.next...))
 }

@@ -109,8 +109,10 @@ func TestKillAtEachStepOfABuild(t *testing.T) {
 		steps := 0
 		for before := (storage.IndexStatus{}); before.State != storage.IndexReady; steps++ {
 			e = restarted(t, e, true)
-			if got := e.Index(); got.Done != before.Done || got.Total != e.Stats().Entries || steps > 9 {
-				t.Fatalf("after %d steps the build was at %+v, and goes on at %+v", steps, before, got)
+			if got := e.Index(); got.Done != before.Done || got.Total != e.Stats().Entries ||
+				steps > 9 {
+				t.Fatalf("after %d steps the build was at %+v, and goes on at %+v",
+					steps, before, got)
 			}
 			g.pass(1)
 			before = e.Index()

@@ -58,7 +58,8 @@ func (c *content) liveEntry(
 ) (en storage.Entry, ok bool, err error) {
 	x, err := c.find(txn, key)
 	switch {
-	case errors.Is(err, badger.ErrKeyNotFound), err == nil && x.UserMeta()&layout.FlagTombstone != 0:
+	case errors.Is(err, badger.ErrKeyNotFound),
+		err == nil && x.UserMeta()&layout.FlagTombstone != 0:
 		return en, false, nil
 	case err == nil && keysOnly:
 		en, err = bareEntry(x)

@@ -49,7 +49,8 @@ func TestScanCacheIsExact(t *testing.T) {
 			check(t, e.DropSlots(cluster.AllSlots()))
 		},
 		"emptied shard": func(t *testing.T, e *Engine) {
-			commitRecords(t, e, record.NewMark(slot.Shard(), cluster.GroupID{1}, cluster.GroupID{2}))
+			commitRecords(t, e,
+				record.NewMark(slot.Shard(), cluster.GroupID{1}, cluster.GroupID{2}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -65,7 +66,8 @@ func TestScanCacheIsExact(t *testing.T) {
 			commitKeys(t, e, false, keys[0])
 			checkLookup(t, e, keys)
 			c := e.cur.Load()
-			if _, ok := c.cache.At(c.readSeq.Load()).Get(layout.Key(nil, slot, []byte(keys[0]))); !ok {
+			if _, ok := c.cache.At(c.readSeq.Load()).Get(layout.Key(nil, slot,
+				[]byte(keys[0]))); !ok {
 				t.Fatal("the entry is not in the cache")
 			}
 			change(t, e)

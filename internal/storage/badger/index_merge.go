@@ -101,7 +101,9 @@ func (r *round) readSlot(it *badger.Iterator, slot cluster.Slot) {
 
 // trim sorts the keys. It keeps those below the bound, and lowers that until they fit into space.
 func (r *round) trim(space int) {
-	r.keys = slices.DeleteFunc(r.keys, func(key []byte) bool { return bytes.Compare(key, r.to) >= 0 })
+	r.keys = slices.DeleteFunc(r.keys, func(key []byte) bool {
+		return bytes.Compare(key, r.to) >= 0
+	})
 	slices.SortFunc(r.keys, bytes.Compare)
 	r.size = 0
 	for i, key := range r.keys {

@@ -73,7 +73,9 @@ func commitKeys(t testing.TB, e *Engine, tombstone bool, keys ...string) {
 	var recs []record.Record
 	for _, k := range keys {
 		key := []byte(k)
-		recs = append(recs, record.Record{Slot: cluster.KeySlot(key), Key: key, Tombstone: tombstone})
+		recs = append(recs, record.Record{
+			Slot: cluster.KeySlot(key), Key: key, Tombstone: tombstone,
+		})
 	}
 	commitRecords(t, e, recs...)
 }

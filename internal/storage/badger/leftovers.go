@@ -108,7 +108,9 @@ func (b *batch) removeLeftovers(r removal) (next []byte, err error) {
 	txn := c.read(c.seq)
 	defer txn.Discard()
 	// Without AllVersions, one call of Next would pass any number of keys that are deleted already.
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: layout.ShardPrefix(r.shard), AllVersions: true})
+	it := txn.NewIterator(badger.IteratorOptions{
+		Prefix: layout.ShardPrefix(r.shard), AllVersions: true,
+	})
 	defer it.Close()
 	var key []byte
 	it.Seek(r.from)

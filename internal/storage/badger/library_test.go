@@ -99,7 +99,8 @@ func testLostTable(t *testing.T) {
 		defer os.Remove(path)
 	}
 	_ = c.db.Flatten(1)
-	if err := e.queue.Err(); !errors.Is(err, storage.ErrDisk) || !strings.Contains(err.Error(), "compaction") {
+	if err := e.queue.Err(); !errors.Is(err, storage.ErrDisk) ||
+		!strings.Contains(err.Error(), "compaction") {
 		t.Errorf("after a lost table: %v", err)
 	}
 }
@@ -141,7 +142,8 @@ func TestUnreadablePage(t *testing.T) {
 		check(t, os.Truncate(path, 0))
 	}
 	key := []byte("{bulk}1")
-	if _, _, err := e.Get(cluster.KeySlot(key), key, nil); !errors.Is(err, storage.ErrDisk) || len(tables) == 0 {
+	if _, _, err := e.Get(cluster.KeySlot(key), key, nil); !errors.Is(err, storage.ErrDisk) ||
+		len(tables) == 0 {
 		t.Errorf("a read of %d tables that are gone: %v", len(tables), err)
 	}
 	if err := e.queue.Err(); !errors.Is(err, storage.ErrDisk) {
@@ -154,7 +156,9 @@ func TestFlushThatFailsInSilence(t *testing.T) {
 	e := openAt(t, Options{Dir: t.TempDir(), Sync: Sync{Mode: SyncAlways}})
 	defer e.Close()
 	lsn := bulk(t, e, 0, 50)
-	guard.Logger{Logger: e.log, Stalls: e.stalls, Monitor: e.cur.Load().monitor}.Errorf(guard.MsgUnsynced, errors.New("input/output error"))
+	guard.Logger{
+		Logger: e.log, Stalls: e.stalls, Monitor: e.cur.Load().monitor,
+	}.Errorf(guard.MsgUnsynced, errors.New("input/output error"))
 	bulk(t, e, lsn, 50)
 	if err := e.Flush(t.Context()); !errors.Is(err, storage.ErrDisk) || e.Base().LSN != lsn {
 		t.Errorf("%v, and the base went from %d to %d", err, lsn, e.Base().LSN)
@@ -171,10 +175,15 @@ func TestDamagedDiscard(t *testing.T) {
 	for what, make := range map[string]func() error{
 		"cut short": func() error { return os.WriteFile(path, huge[:9], 0o600) },
 		"impossible": func() error {
-			return os.WriteFile(path, bytes.Repeat(huge, guard.DiscardSize/guard.DiscardEntry), 0o600)
+			return os.WriteFile(path, bytes.Repeat(huge, guard.DiscardSize/guard.DiscardEntry),
+				0o600)
 		},
-		"another's":          func() error { return os.WriteFile(path, bytes.Repeat([]byte("text"), 1000), 0o600) },
-		"not to be opened":   func() error { return errors.Join(os.Remove(path), os.Mkdir(path, 0o700)) },
+		"another's": func() error {
+			return os.WriteFile(path, bytes.Repeat([]byte("text"), 1000), 0o600)
+		},
+		"not to be opened": func() error {
+			return errors.Join(os.Remove(path), os.Mkdir(path, 0o700))
+		},
 		"not there any more": func() error { return os.RemoveAll(path) },
 	} {
 		check(t, os.RemoveAll(path))

@@ -27,7 +27,8 @@ func (c *content) load() error {
 	}
 	if base.Seq != c.seq {
 		if installing, err := c.installing(); err != nil || !installing {
-			return diskerr.Damaged("transactions up to %d, the base knows none above %d", c.seq, base.Seq)
+			return diskerr.Damaged("transactions up to %d, the base knows none above %d",
+				c.seq, base.Seq)
 		}
 	}
 	return c.count()
@@ -158,7 +159,8 @@ func (c *content) count() error {
 	for i := range f.Shards {
 		got, want := &f.Shards[i], &c.stats.Shards[i]
 		if got.Entries != want.Entries || got.Tombstones != want.Tombstones {
-			return diskerr.Damaged("shard %d has %d entries and %d tombstones, it should have %d and %d",
+			return diskerr.Damaged("shard %d has %d entries and %d tombstones, it should have %d "+
+				"and %d",
 				i, got.Entries, got.Tombstones, want.Entries, want.Tombstones)
 		}
 		got.Changed, got.Horizon, got.Generation = want.Changed, want.Horizon, want.Generation
@@ -221,7 +223,9 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *stats.Store) erro
 
 // eachState calls f with each entry and tombstone of a shard that a reader at seq sees. The key is
 // valid only during the call.
-func (c *content) eachState(s cluster.Shard, seq uint64, f func(key []byte, st layout.State)) error {
+func (c *content) eachState(
+	s cluster.Shard, seq uint64, f func(key []byte, st layout.State),
+) error {
 	return c.eachUntil(s, nil, seq, func(key []byte, st layout.State) bool {
 		f(key, st)
 		return true
@@ -229,7 +233,9 @@ func (c *content) eachState(s cluster.Shard, seq uint64, f func(key []byte, st l
 }
 
 // eachUntil is eachState, but begins at a key (nil: the first one) and ends when f returns false.
-func (c *content) eachUntil(s cluster.Shard, from []byte, seq uint64, f func(key []byte, st layout.State) bool) (err error) {
+func (c *content) eachUntil(
+	s cluster.Shard, from []byte, seq uint64, f func(key []byte, st layout.State) bool,
+) (err error) {
 	defer c.guard(faults(), &err)
 	txn := c.read(seq)
 	defer txn.Discard()

@@ -13,8 +13,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
-// Package guard checks the files that Badger cannot open if they are damaged. This file looks for what
-// Badger leaves out in silence: transactions of its write-ahead logs, and long values.
+// Package guard checks the files that Badger cannot open if they are damaged. This file looks for
+// what Badger leaves out in silence: transactions of its write-ahead logs, and long values.
 
 // loss is what an open database lacks.
 type loss struct {

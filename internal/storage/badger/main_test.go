@@ -16,8 +16,8 @@ func TestMain(m *testing.M) {
 		child(arg)
 		return
 	}
-	// Each database allocates megabytes that soon are garbage. With the default, the runtime returns
-	// them to the kernel and faults them in again, for each database.
+	// Each database allocates megabytes that soon are garbage. With the default, the runtime
+	// returns them to the kernel and faults them in again, for each database.
 	debug.SetGCPercent(400)
 	flag.Parse()
 	set := false

@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/spool"
 )
 
-// markerFormat replaces MetaFormat in ContentKey with the first shard marker or emptied shard. Releases
-// that know neither would serve what was given away. They refuse this format.
+// markerFormat replaces MetaFormat in ContentKey with the first shard marker or emptied shard.
+// Releases that know neither would serve what was given away. They refuse this format.
 const markerFormat = 2
 
 // Signs implements storage.Engine. It reads the database only if the shard has a marker.
@@ -42,7 +42,8 @@ func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
 // bringsMarkers reports whether the batch empties a shard, or changes one that has a marker then.
 func (b *batch) bringsMarkers() bool {
 	for _, s := range b.d.Used {
-		if sd := b.d.Shards[s]; sd.Emptied || b.c.stats.Shards[s].Hidden.Markers+sd.Hidden.Markers > 0 {
+		if sd := b.d.Shards[s]; sd.Emptied ||
+			b.c.stats.Shards[s].Hidden.Markers+sd.Hidden.Markers > 0 {
 			return true
 		}
 	}

@@ -37,7 +37,8 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	}
 	to, moveErr := datadir.SetAside(o.Dir, o.Hooks.fs())
 	if moveErr != nil {
-		return nil, fmt.Errorf("%w; it cannot be set aside: %w", err, diskerr.Explain(o.Dir, moveErr))
+		return nil, fmt.Errorf("%w; it cannot be set aside: %w",
+			err, diskerr.Explain(o.Dir, moveErr))
 	}
 	return openEngine(ctx, o, asideError{err, to})
 }
@@ -95,13 +96,14 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// From here on, META may say that a loss of power takes nothing. So flush what a former process has
-	// left to the operating system. And META forgets that there was something to salvage, so flush what
-	// was salvaged.
+	// From here on, META may say that a loss of power takes nothing. So flush what a former process
+	// has left to the operating system. And META forgets that there was something to salvage, so
+	// flush what was salvaged.
 	stricter := e.o.Sync.Mode == SyncAlways && d.Meta.Sync != SyncAlways.String()
 	if d.Path != "" && (stricter || d.Left.Torn) {
 		if err := c.syncFiles(); err != nil {
-			return errors.Join(fmt.Errorf("flush %s: %w", d.Path, diskerr.Explain(d.Path, err)), c.close())
+			return errors.Join(fmt.Errorf("flush %s: %w", d.Path, diskerr.Explain(d.Path, err)),
+				c.close())
 		}
 	}
 	if err := c.progress.Restart(c.seq); err != nil {
@@ -117,10 +119,12 @@ func (e *Engine) open(ctx context.Context) (err error) {
 			"gets what is missing from its group", "cause", e.damage, "store", d.StoreID(),
 			"remedy", "check the disk")
 	case d.Left.Copied:
-		e.log.Warn("the directory is a copy, and its original may have been used since: the data gets a new identity, and a node of a cluster gets what is missing from its group",
+		e.log.Warn("the directory is a copy, and its original may have been used since: the data "+
+			"gets a new identity, and a node of a cluster gets what is missing from its group",
 			"dir", e.o.Dir, "store", d.StoreID())
 	case !kept:
-		e.log.Warn("the machine was restarted before the store was closed: what was written last may be missing, so the data gets a new identity",
+		e.log.Warn("the machine was restarted before the store was closed: what was written last "+
+			"may be missing, so the data gets a new identity",
 			"dir", e.o.Dir, "store", d.StoreID(), "sync", e.o.Sync.Mode)
 	}
 	e.setBase(c)

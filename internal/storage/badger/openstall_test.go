@@ -30,11 +30,14 @@ func noTables(t *testing.T, s script) (o, broken Options, mend func()) {
 	check(t, e.Close())
 	o.Dir = killed
 	const tables = 100
-	table := func(n int) string { return filepath.Join(killed, "store-1", fmt.Sprintf("%06d.sst", n)) }
+	table := func(n int) string {
+		return filepath.Join(killed, "store-1", fmt.Sprintf("%06d.sst", n))
+	}
 	broken = o
 	broken.Hooks.Badger = func(b badger.Options) badger.Options {
 		check(t, dircopy.File(filepath.Join(b.Dir, "00001.mem"), filepath.Join(b.Dir, "00002.mem")))
-		// Two logs, and only the goroutine that writes the first one to a table can take the second.
+		// Two logs, and only the goroutine that writes the first one to a table can take the
+		// second.
 		return smallSizes(b).WithNumMemtables(0).WithLogger(onTables{b.Logger, func() {
 			for n := range tables {
 				check(t, os.Mkdir(table(n), 0o700)) // no file can be made there

@@ -56,7 +56,9 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 		if got := e.Base().History; !got.Equal(h) {
 			t.Errorf("a history of %d reigns is left of one of %d", len(got.Reigns), len(h.Reigns))
 		}
-		check(t, e.do(func(c *content) error { return c.renewSome([]*badger.Entry{{Key: layout.HistoryKey}}, latest) }))
+		check(t, e.do(func(c *content) error {
+			return c.renewSome([]*badger.Entry{{Key: layout.HistoryKey}}, latest)
+		}))
 		check(t, e.Close())
 	}
 }

@@ -62,13 +62,17 @@ var every = flag.Int64("every", testsize.Pick[int64](6, 6, 1),
 func newMachine(t *testing.T, mode SyncMode) *machine {
 	m := &machine{t: t, rnd: rand.New(rand.NewPCG(1, 2)), every: *every}
 	root := t.TempDir()
-	m.o = Options{Dir: filepath.Join(root, "of", "node"), Node: "node", MinFree: -1, Sync: Sync{Mode: mode}}
+	m.o = Options{
+		Dir: filepath.Join(root, "of", "node"), Node: "node", MinFree: -1, Sync: Sync{Mode: mode},
+	}
 	m.o.Hooks.BootID = func() string { return "first" }
 	m.o.Hooks.FileID = func(string) string { return "the machine's" }
 	var err error
 	m.d, err = powerloss.New(powerloss.Options{
-		Root:    root,
-		Foreign: func(dir string) bool { return strings.HasPrefix(filepath.Base(dir), datadir.StorePrefix) },
+		Root: root,
+		Foreign: func(dir string) bool {
+			return strings.HasPrefix(filepath.Base(dir), datadir.StorePrefix)
+		},
 		Flushed: func(name string) bool {
 			ext := filepath.Ext(name)
 			return ext != ".mem" && ext != ".vlog" || mode == SyncAlways
@@ -88,7 +92,10 @@ func (m *machine) cut(op string) {
 	if m.over.Load() || op != theEnd && m.cuts.Add(1)%m.every != 0 {
 		return
 	}
-	l := lostPower{before: op, always: m.o.Sync.Mode == SyncAlways, whole: m.whole.Load() || m.o.Sync.Mode == SyncAlways}
+	l := lostPower{
+		before: op, always: m.o.Sync.Mode == SyncAlways, whole: m.whole.Load() ||
+			m.o.Sync.Mode == SyncAlways,
+	}
 	if e := m.e.Load(); e != nil {
 		l.id, l.floor, l.closed = e.StoreID(), e.Base().LSN, e.closed.Load()
 	}
@@ -144,14 +151,18 @@ func (m *machine) comeBack(same func(t testing.TB, e *Engine)) {
 			m.t.Fatalf("the power was lost before %s, with %s: %v", l.before, l.What, err)
 		}
 		if left := leftovers(m.t, e.dir); len(left) > 0 {
-			m.t.Errorf("the power was lost before %s, with %s: left over: %v", l.before, l.What, left)
+			m.t.Errorf("the power was lost before %s, with %s: left over: %v",
+				l.before, l.What, left)
 		}
 		switch b := e.Base(); {
 		case l.always && !l.id.IsZero() && e.StoreID() != l.id:
-			m.t.Errorf("the power was lost before %s, with %s: the store is another one, though all was flushed", l.before, l.What)
+			m.t.Errorf("the power was lost before %s, with %s: the store is another one, though "+
+				"all was flushed", l.before, l.What)
 		case e.StoreID() == l.id && b.LSN < l.floor:
-			m.t.Errorf("the power was lost before %s, with %s: the store is at %d, %d was committed", l.before, l.What, b.LSN, l.floor)
-		case e.StoreID() == l.id || l.whole || len(b.History.Reigns) > 0: // in others values may be missing
+			m.t.Errorf("the power was lost before %s, with %s: the store is at %d, %d was "+
+				"committed", l.before, l.What, b.LSN, l.floor)
+		// In others values may be missing.
+		case e.StoreID() == l.id || l.whole || len(b.History.Reigns) > 0:
 			same(m.t, e)
 			kept++
 		}
@@ -213,7 +224,8 @@ func TestPowerLostInAReset(t *testing.T) {
 		s.fill(t, e, stepsHistory(t, 1), 50)
 		m.every = (m.every + 1) / 2
 		m.over.Store(false)
-		m.e.Store(nil) // who resets gives the data another name first, under which nothing is promised
+		// Who resets gives the data another name first, under which nothing is promised.
+		m.e.Store(nil)
 		check(t, e.SetStoreID(cluster.StoreID{7}))
 		check(t, e.Reset())
 		check(t, e.Close())
@@ -244,10 +256,13 @@ func TestPowerLostInAnInstall(t *testing.T) {
 			}
 			inModes(t, testsize.Pick(one, one, modes), func(t *testing.T, mode SyncMode) {
 				m := newMachine(t, mode)
-				m.over.Store(true) // at first it is as in the other tests, and there are many writes
+				// At first it is as in the other tests, and there are many writes.
+				m.over.Store(true)
 				c.old.fill(t, m.open(), stepsHistory(t, byte(c.old.seed)), stepsOld)
-				e := m.e.Swap(nil) // an install may lead back: what it stands on is what is promised
-				st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full, c.mixed)
+				// An install may lead back: what it stands on is what is promised.
+				e := m.e.Swap(nil)
+				st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full,
+					c.mixed)
 				m.every = (m.every + 1) / 2 // an install has fewer changes
 				m.over.Store(false)
 				m.cutAtSteps(e)
@@ -371,7 +386,8 @@ func TestFaultAtEachChangeOfAFile(t *testing.T) {
 					o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 					o.Hooks.FS = d
 					e := c.open(t, o)
-					st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full, c.mixed)
+					st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1),
+						c.full, c.mixed)
 					d.arm(at, late)
 					err := st.Install(stepsNew)
 					if d.mu.Lock(); d.hit == "" {
@@ -391,7 +407,9 @@ func TestFaultAtEachChangeOfAFile(t *testing.T) {
 					if e.Flush(t.Context()) == nil { // then what is committed now must be there
 						more = base + 1
 						key := []byte("more")
-						check(t, applyEntry(e, more, []record.Record{{LSN: more, Slot: cluster.KeySlot(key), Key: key, Value: key}}))
+						check(t, applyEntry(e, more, []record.Record{
+							{LSN: more, Slot: cluster.KeySlot(key), Key: key, Value: key},
+						}))
 						check(t, e.Flush(t.Context()))
 					}
 					_ = e.Close()

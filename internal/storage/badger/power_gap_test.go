@@ -38,7 +38,8 @@ func copyOf(t *testing.T, dir string) string {
 }
 
 // A loss of power takes the end of one memtable's log, and leaves the next log. The store may hold
-// outdated values, so it is no prefix of any history any more. It can be opened, also a second time.
+// outdated values, so it is no prefix of any history any more. It can be opened, also a second
+// time.
 func TestPowerLostBetweenTwoLogs(t *testing.T) {
 	for _, more := range []int{5, 2 * layout.RingSize} {
 		t.Run(fmt.Sprint(more), func(t *testing.T) {
@@ -59,7 +60,8 @@ func TestPowerLostBetweenTwoLogs(t *testing.T) {
 				put(t, e2, &lsn, "other", 10)
 			}
 			logs := files(t, copyOf(t, killed.Dir), "*.mem")
-			to := filepath.Join(filepath.Dir(files(t, left, "*.mem")[0]), filepath.Base(logs[len(logs)-1]))
+			to := filepath.Join(filepath.Dir(files(t, left, "*.mem")[0]),
+				filepath.Base(logs[len(logs)-1]))
 			check(t, dircopy.File(logs[len(logs)-1], to))
 			died := afterPowerLoss(o, left)
 			died.Hooks.Step = func(step string) error {
@@ -176,7 +178,9 @@ func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
 	st, err := e.Stage(fullPlan(buildHistory(t)))
 	check(t, err)
 	of := func(key string) record.Record {
-		return record.Record{LSN: buildLSN, Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: []byte("v")}
+		return record.Record{
+			LSN: buildLSN, Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: []byte("v"),
+		}
 	}
 	want := of("wanted")
 	first := want.Slot.Shard()
@@ -202,8 +206,8 @@ func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
 	}
 }
 
-// A pass finds that too little of the value logs is dead to renew the rest. Then the disk gets full,
-// and it is worth it.
+// A pass finds that too little of the value logs is dead to renew the rest. Then the disk gets
+// full, and it is worth it.
 func TestFullDiskRenewsMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const soon = 10 * renewEvery

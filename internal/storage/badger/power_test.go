@@ -104,7 +104,8 @@ func TestPowerLostAfterAnInstall(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			p := newPower(t, Sync{})
 			e := c.open(t, p.o)
-			st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full, c.mixed)
+			st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full,
+				c.mixed)
 			check(t, e.cur.Load().syncFiles())
 			step := ""
 			p.watch()

@@ -24,9 +24,13 @@ func TestPowerLostWithValues(t *testing.T) {
 	check(t, dircopy.Copy(p.o.Dir, was))
 	key := []byte("k")
 	slot := cluster.KeySlot(key)
-	check(t, applyEntry(e, 1, []record.Record{{LSN: 1, Slot: slot, Key: key, Value: bytes.Repeat([]byte("v"), 10000)}}))
+	check(t, applyEntry(e, 1, []record.Record{
+		{LSN: 1, Slot: slot, Key: key, Value: bytes.Repeat([]byte("v"), 10000)},
+	}))
 	other := cluster.KeySlot([]byte("short"))
-	check(t, applyEntry(e, 2, []record.Record{{LSN: 2, Slot: other, Key: []byte("short"), Value: []byte("s")}}))
+	check(t, applyEntry(e, 2, []record.Record{
+		{LSN: 2, Slot: other, Key: []byte("short"), Value: []byte("s")},
+	}))
 	check(t, e.Flush(t.Context()))
 	lost := filepath.Join(t.TempDir(), "lost")
 	check(t, dircopy.Copy(p.o.Dir, lost))
@@ -53,9 +57,11 @@ func TestPowerLostWithValues(t *testing.T) {
 		t.Errorf("the value that is lost: %v, %v", ok, err)
 	}
 	if e2.StoreID() == e.StoreID() || len(e2.Base().History.Reigns) != 0 || e2.Base().LSN != 2 {
-		t.Errorf("with values missing the store is %s at %d of %v", e2.StoreID(), e2.Base().LSN, e2.Base().History)
+		t.Errorf("with values missing the store is %s at %d of %v",
+			e2.StoreID(), e2.Base().LSN, e2.Base().History)
 	}
-	if got, ok, err := e2.Get(other, []byte("short"), nil); !ok || err != nil || string(got.Value) != "s" {
+	if got, ok, err := e2.Get(other, []byte("short"), nil); !ok || err != nil ||
+		string(got.Value) != "s" {
 		t.Errorf("a value that is not lost: %q, %v, %v", got.Value, ok, err)
 	}
 	if n := e2.Stats().Entries; n != 1 {

@@ -40,7 +40,8 @@ func (c *content) get(key, dst []byte) (storage.Entry, layout.State, error) {
 			return out, state, nil
 		}
 	}
-	return storage.Entry{}, layout.State{}, fmt.Errorf("read a key of slot %d: %w", layout.SlotOf(key), err)
+	return storage.Entry{}, layout.State{}, fmt.Errorf("read a key of slot %d: %w",
+		layout.SlotOf(key), err)
 }
 
 func (c *content) getOnce(key, dst []byte) (out storage.Entry, state layout.State, err error) {
@@ -65,7 +66,9 @@ func (c *content) getIn(
 
 // entryOf returns the entry that an item holds, and its state. It copies the value, into dst if
 // that is large enough.
-func (c *content) entryOf(it *badger.Item, dst []byte) (out storage.Entry, state layout.State, err error) {
+func (c *content) entryOf(
+	it *badger.Item, dst []byte,
+) (out storage.Entry, state layout.State, err error) {
 	meta := it.UserMeta()
 	out.Evictable = meta&layout.FlagEvictable != 0
 	verr := it.Value(func(v []byte) error {

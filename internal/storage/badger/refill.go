@@ -23,7 +23,9 @@ const indexShare = 16
 // If each is not nil, refill calls it with every entry that expires. When each returns false, the
 // pass ends, and at is the key of that entry. The indexes are filled only by a pass that goes from
 // the first key to the last.
-func (c *content) refill(s cluster.Shard, from []byte, each func(key []byte, st layout.State) bool) (at []byte, err error) {
+func (c *content) refill(
+	s cluster.Shard, from []byte, each func(key []byte, st layout.State) bool,
+) (at []byte, err error) {
 	p := c.pins.Begin()
 	defer c.pins.End(p)
 	f := &stats.Refill{}

@@ -124,7 +124,9 @@ func (c *content) dropSlots(slots cluster.SlotSet) error {
 	for s := range slots.Shards() {
 		// Receipts go last: what an interruption leaves may be adopted.
 		for _, hidden := range []bool{false, true} {
-			which := func(key []byte) bool { return slots.Has(layout.SlotOf(key)) && layout.IsHidden(key) == hidden }
+			which := func(key []byte) bool {
+				return slots.Has(layout.SlotOf(key)) && layout.IsHidden(key) == hidden
+			}
 			if err := c.drop(s, which); err != nil {
 				return err
 			}

@@ -23,8 +23,8 @@ import (
 // (installOver). So only copied data can lack values, and it is copied again.
 
 // Badger begins the log of the next memtable before the last one is on the disk. So a loss of power
-// may also take a piece out of the middle, of which the entries show nothing (hasGap). Some keys may
-// then hold outdated values.
+// may also take a piece out of the middle, of which the entries show nothing (hasGap). Some keys
+// may then hold outdated values.
 
 // A copy of a directory that was made while the node ran (mixed) may lack anything, even without a
 // trace. For example, it may have a log as it was before a record was written there, and lack the
@@ -111,8 +111,8 @@ func (c *content) leaveHistory() error {
 // next Open finds no holes. But it finds a base that is behind the last transaction, and salvages
 // again.
 //
-// It does not look for older values: Badger gives the number of a lost value log to the next one, so
-// an old pointer may lead to the value of another key.
+// It does not look for older values: Badger gives the number of a lost value log to the next one,
+// so an old pointer may lead to the value of another key.
 func (b *batch) dropHoles(holes [][]byte) error {
 	for _, key := range holes {
 		if !b.fits(1, b.c.cost(key, nil), 0) {

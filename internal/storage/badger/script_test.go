@@ -127,8 +127,10 @@ func checkState(t testing.TB, e *Engine, want map[string]record.Record, keys int
 		}
 		switch {
 		case !ok && there && w.Tombstone && w.LSN <= horizons[slot.Shard()]:
-		case ok != there || got.LSN != w.LSN || got.Tombstone != w.Tombstone || got.ExpiresAt != w.ExpiresAt || !bytes.Equal(got.Value, w.Value):
-			t.Fatalf("%s at %d: there is %d (%v) %.20q, the log says %d (%v) %.20q", key, e.Base().LSN, got.LSN, ok, got.Value, w.LSN, there, w.Value)
+		case ok != there || got.LSN != w.LSN || got.Tombstone != w.Tombstone ||
+			got.ExpiresAt != w.ExpiresAt || !bytes.Equal(got.Value, w.Value):
+			t.Fatalf("%s at %d: there is %d (%v) %.20q, the log says %d (%v) %.20q",
+				key, e.Base().LSN, got.LSN, ok, got.Value, w.LSN, there, w.Value)
 		}
 	}
 	total := int64(0)
@@ -139,7 +141,8 @@ func checkState(t testing.TB, e *Engine, want map[string]record.Record, keys int
 		}
 	}
 	if st := e.Stats(); st.Entries != total || st.Tombstones != tombs {
-		t.Fatalf("stats tell of %d entries and %d tombstones, there are %d and %d", st.Entries, st.Tombstones, total, tombs)
+		t.Fatalf("stats tell of %d entries and %d tombstones, there are %d and %d",
+			st.Entries, st.Tombstones, total, tombs)
 	}
 	if e.queue.Err() == nil { // otherwise no index is built
 		checkIndexed(t, e)

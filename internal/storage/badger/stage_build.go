@@ -13,7 +13,8 @@ func (e *Engine) newBuilder(dir string) (*bulkload.Builder, error) {
 		return nil, err
 	}
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
-	o := databaseOptions(dir, SyncNever, log).WithBaseTableSize(bulkload.BaseTableSize).WithNumCompactors(0)
+	o := databaseOptions(dir, SyncNever, log).
+		WithBaseTableSize(bulkload.BaseTableSize).WithNumCompactors(0)
 	if e.o.Hooks.Badger != nil {
 		o = e.o.Hooks.Badger(o)
 	}

@@ -28,7 +28,9 @@ import (
 const buildLSN = 1000
 
 func buildHistory(t testing.TB) cluster.History {
-	h, err := cluster.History{Group: cluster.GroupID{7}}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{7}, First: 1})
+	h, err := cluster.History{
+		Group: cluster.GroupID{7},
+	}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{7}, First: 1})
 	check(t, err)
 	return h
 }
@@ -43,11 +45,15 @@ func fullPlan(h cluster.History) storage.StagePlan {
 
 // buildShards are entries by shard, in the order of their keys, some of them tombstones, some with
 // long values.
-func buildShards(rnd *rand.Rand, entries, size int) (shards [cluster.NumShards][]record.Record, all map[string]record.Record) {
+func buildShards(
+	rnd *rand.Rand, entries, size int,
+) (shards [cluster.NumShards][]record.Record, all map[string]record.Record) {
 	all = map[string]record.Record{}
 	for i := range entries {
 		key := fmt.Appendf(nil, "key%d", i)
-		r := record.Record{LSN: 1 + cluster.LSN(rnd.IntN(buildLSN-1)), Slot: cluster.KeySlot(key), Key: key}
+		r := record.Record{
+			LSN: 1 + cluster.LSN(rnd.IntN(buildLSN-1)), Slot: cluster.KeySlot(key), Key: key,
+		}
 		switch rnd.IntN(10) {
 		case 0:
 			r.Tombstone = true
@@ -124,7 +130,8 @@ func reopened(t *testing.T, e *Engine) *Engine {
 func TestBuild(t *testing.T) {
 	entries, streams := testsize.Pick(21_000, 21_000, 50_000), testsize.Pick(1, 1, 2)
 	e := openTest(t, Options{Hooks: realSizes})
-	shards, all := buildShards(rand.New(rand.NewPCG(1, 1)), entries, 900) // several tables for each stream
+	// Several tables for each stream.
+	shards, all := buildShards(rand.New(rand.NewPCG(1, 1)), entries, 900)
 	checkTables(t, build(t, e, &shards, streams), e)
 	checkState(t, e, all, entries)
 	checkState(t, reopened(t, e), all, entries)
@@ -151,7 +158,9 @@ func TestBuildOfTheLongestKeys(t *testing.T) {
 }
 
 // build stages and installs shards, and returns how many tables were wanted.
-func build(t *testing.T, e *Engine, shards *[cluster.NumShards][]record.Record, streams int) (chunks int) {
+func build(
+	t *testing.T, e *Engine, shards *[cluster.NumShards][]record.Record, streams int,
+) (chunks int) {
 	t.Helper()
 	st, err := e.Stage(fullPlan(buildHistory(t)))
 	check(t, err)
@@ -181,7 +190,9 @@ func checkTables(t *testing.T, want int, e *Engine) {
 }
 
 func checkOverlap(t *testing.T, tables []badger.TableInfo) {
-	slices.SortFunc(tables, func(a, b badger.TableInfo) int { return bytes.Compare(a.Left, b.Left) })
+	slices.SortFunc(tables, func(a, b badger.TableInfo) int {
+		return bytes.Compare(a.Left, b.Left)
+	})
 	for i := range tables[1:] {
 		if bytes.Compare(tables[i].Right, tables[i+1].Left) >= 0 {
 			t.Errorf("tables %d and %d overlap", i, i+1)
@@ -259,7 +270,9 @@ func TestBuildFromWhateverComes(t *testing.T) {
 			}
 			if rnd.IntN(2) == 0 {
 				key := []byte("key7")
-				r := record.Record{LSN: buildLSN + 1, Slot: cluster.KeySlot(key), Key: key, Value: []byte("log")}
+				r := record.Record{
+					LSN: buildLSN + 1, Slot: cluster.KeySlot(key), Key: key, Value: []byte("log"),
+				}
 				all["key7"] = r
 				check(t, st.ApplyLog(r.LSN, []record.Record{r}))
 				check(t, st.Install(r.LSN))
@@ -273,7 +286,10 @@ func TestBuildFromWhateverComes(t *testing.T) {
 }
 
 // bringOddly streams a shard not as it should be.
-func bringOddly(t *testing.T, rnd *rand.Rand, st storage.Staging, s cluster.Shard, recs []record.Record, all map[string]record.Record) {
+func bringOddly(
+	t *testing.T, rnd *rand.Rand, st storage.Staging, s cluster.Shard, recs []record.Record,
+	all map[string]record.Record,
+) {
 	t.Helper()
 	half := len(recs) / 2
 	check(t, st.Begin(s, storage.StageFull, buildLSN-1, 0, false))
@@ -314,14 +330,18 @@ func bringOddly(t *testing.T, rnd *rand.Rand, st storage.Staging, s cluster.Shar
 func TestBuildFails(t *testing.T) {
 	shards, _ := buildShards(rand.New(rand.NewPCG(3, 1)), testsize.Pick(5000, 5000, 30_000), 1500)
 	for name, breakIt := range map[string]func(*testing.T, *Engine, string){
-		"the directory is gone": func(t *testing.T, _ *Engine, dir string) { check(t, os.RemoveAll(dir)) },
+		"the directory is gone": func(t *testing.T, _ *Engine, dir string) {
+			check(t, os.RemoveAll(dir))
+		},
 		"nothing is committed": func(_ *testing.T, e *Engine, _ string) {
 			e.o.Hooks.Commit = func() error { return errors.New("planned fault") }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := openTest(t, Options{})
-			check(t, applyEntry(e, 1, []record.Record{{Slot: cluster.KeySlot([]byte("k")), Key: []byte("k"), Value: []byte("v")}}))
+			check(t, applyEntry(e, 1, []record.Record{
+				{Slot: cluster.KeySlot([]byte("k")), Key: []byte("k"), Value: []byte("v")},
+			}))
 			check(t, e.Flush(t.Context()))
 			st, err := e.Stage(fullPlan(buildHistory(t)))
 			check(t, err)
@@ -343,7 +363,8 @@ func TestBuildFails(t *testing.T) {
 			if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 				t.Errorf("the directory is left: %v", err)
 			}
-			if left, _ := filepath.Glob(filepath.Join(e.o.Dir, datadir.SpoolPrefix+"*")); len(left) > 0 {
+			if left, _ := filepath.Glob(filepath.Join(e.o.Dir,
+				datadir.SpoolPrefix+"*")); len(left) > 0 {
 				t.Errorf("files are left: %v", left)
 			}
 			got, ok, err := e.Get(cluster.KeySlot([]byte("k")), []byte("k"), nil)
@@ -383,7 +404,9 @@ func TestDeltaAfterALongSync(t *testing.T) {
 	st, err := e.Stage(fullPlan(buildHistory(t)))
 	check(t, err)
 	of := func(key string) record.Record {
-		return record.Record{LSN: buildLSN, Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: []byte("v")}
+		return record.Record{
+			LSN: buildLSN, Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Value: []byte("v"),
+		}
 	}
 	want := of("wanted")
 	first := want.Slot.Shard()

@@ -198,8 +198,8 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 		e.fail(err)
 		return err
 	}
-	// From here on there is no way back. The marker has to be on the disk before anything is copied:
-	// without it, a loss of power could leave a mixture.
+	// From here on there is no way back. The marker has to be on the disk before anything is
+	// copied: without it, a loss of power could leave a mixture.
 	err = e.o.Hooks.at("install: decided")
 	if err == nil {
 		err = s.on.syncFiles()

@@ -115,7 +115,8 @@ func (e *Engine) checkStageSpace(bytes int64) error {
 		return nil
 	}
 	if free, err := e.space.ReadFree(); err == nil && free < bytes+2*e.o.MinFree {
-		return fmt.Errorf("%w: the disk of %s has %d bytes left, %d more are needed, and %d are kept free; free some space",
+		return fmt.Errorf("%w: the disk of %s has %d bytes left, %d more are needed, and %d are "+
+			"kept free; free some space",
 			storage.ErrFull, e.o.Dir, free, bytes, 2*e.o.MinFree)
 	}
 	return nil
@@ -159,11 +160,15 @@ func (s *staging) writing(f func() error) error {
 }
 
 // Begin implements storage.Staging.
-func (s *staging) Begin(shard cluster.Shard, kind storage.StageKind, lsn, horizon cluster.LSN, resume bool) error {
+func (s *staging) Begin(
+	shard cluster.Shard, kind storage.StageKind, lsn, horizon cluster.LSN, resume bool,
+) error {
 	return s.writing(func() error { return s.begin(shard, kind, lsn, horizon, resume) })
 }
 
-func (s *staging) begin(shard cluster.Shard, kind storage.StageKind, lsn, horizon cluster.LSN, resume bool) error {
+func (s *staging) begin(
+	shard cluster.Shard, kind storage.StageKind, lsn, horizon cluster.LSN, resume bool,
+) error {
 	s.life.RLock()
 	defer s.life.RUnlock()
 	if err := s.usable(); err != nil {

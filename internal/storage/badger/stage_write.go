@@ -110,7 +110,8 @@ func (s *staging) finishBuild() error {
 
 // spoiled returns an error after which the staging store cannot continue.
 func (s *staging) spoiled(what string, err error) error {
-	return fmt.Errorf("%w: %s in %s: %w", storage.ErrSpoiled, what, s.e.o.Dir, diskerr.Explain(s.e.o.Dir, err))
+	return fmt.Errorf("%w: %s in %s: %w",
+		storage.ErrSpoiled, what, s.e.o.Dir, diskerr.Explain(s.e.o.Dir, err))
 }
 
 // enterShard adds verified records to the database. They are from a shard's first stream.
@@ -225,8 +226,8 @@ func (s *staging) ended() bool {
 	}
 }
 
-// dropLate drops a staging store whose last call was given up and has ended since. The disk may stall
-// again.
+// dropLate drops a staging store whose last call was given up and has ended since. The disk may
+// stall again.
 func (s *staging) dropLate() {
 	late, err := s.e.stalls.Bounded(func() error { s.drop(); return nil })
 	if late != nil {

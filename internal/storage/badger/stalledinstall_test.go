@@ -20,7 +20,10 @@ func TestStalledInstall(t *testing.T) {
 		before  bool   // the disk stalled before, and works again since a Reset
 		happens bool
 	}{
-		{name: "after a stall that is over", full: true, step: "flushed", before: true, happens: true},
+		{
+			name: "after a stall that is over", full: true, step: "flushed",
+			before: true, happens: true,
+		},
 		{name: "before it is decided", full: true, step: "flushed"},
 		{name: "when it is decided", full: true, step: "switch: before", happens: true},
 		{name: "over the base, before it is decided", step: "flushed"},
@@ -42,7 +45,8 @@ func TestStalledInstall(t *testing.T) {
 				s.fill(t, e, stepsHistory(t, 1), stepsOld)
 				stall := func() {
 					l := guard.Logger{Logger: e.log, Stalls: e.stalls}
-					l.Errorf("error flushing memtable to disk: %v, retrying", errors.New("too many open files"))
+					l.Errorf("error flushing memtable to disk: %v, retrying",
+						errors.New("too many open files"))
 				}
 				if c.before {
 					stall()

@@ -92,7 +92,8 @@ func TestStalledStaging(t *testing.T) {
 		st := s.stage(t, e, stepsHistory(t, 1), true, false)
 		blocked.Store(true)
 		ended := make(chan error, 1)
-		go func() { ended <- st.Begin(0, storage.StageFull, stepsNew, 0, false) }() // commits what was staged before
+		// Commits what was staged before.
+		go func() { ended <- st.Begin(0, storage.StageFull, stepsNew, 0, false) }()
 		synctest.Wait()
 		select {
 		case err := <-ended:

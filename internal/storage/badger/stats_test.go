@@ -41,7 +41,10 @@ func TestFiguresOfAKeyThatIsCopiedTwice(t *testing.T) {
 		key := []byte("key")
 		var data []byte
 		for i := range 50 {
-			data = record.Append(data, &record.Record{LSN: cluster.LSN(i + 1), Slot: cluster.KeySlot(key), Key: key, Value: make([]byte, size)})
+			data = record.Append(data, &record.Record{
+				LSN: cluster.LSN(i + 1), Slot: cluster.KeySlot(key), Key: key,
+				Value: make([]byte, size),
+			})
 		}
 		check(t, e.do(func(c *content) error {
 			b := c.begin()
@@ -67,9 +70,12 @@ func recounted(t *testing.T, e *Engine) {
 			a.Expiring != b.Expiring || b.Slots != nil && *a.Slots != *b.Slots {
 			t.Errorf("shard %d: evictable entries are %+v, want %+v", i, a, b)
 		}
-		if has.Entries != there.Entries || has.Tombstones != there.Tombstones || has.Live != there.Live || has.TombstoneBytes != there.TombstoneBytes {
-			t.Errorf("shard %d: %d entries, %d tombstones, of %d and %d bytes; there are %d and %d, of %d and %d", i,
-				has.Entries, has.Tombstones, has.Live, has.TombstoneBytes, there.Entries, there.Tombstones, there.Live, there.TombstoneBytes)
+		if has.Entries != there.Entries || has.Tombstones != there.Tombstones ||
+			has.Live != there.Live || has.TombstoneBytes != there.TombstoneBytes {
+			t.Errorf("shard %d: %d entries, %d tombstones, of %d and %d bytes; there are %d and "+
+				"%d, of %d and %d", i,
+				has.Entries, has.Tombstones, has.Live, has.TombstoneBytes,
+				there.Entries, there.Tombstones, there.Live, there.TombstoneBytes)
 		}
 	}
 }

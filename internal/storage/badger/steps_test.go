@@ -30,7 +30,9 @@ const (
 // stepsHistory is the history of a sender; another number is another one.
 func stepsHistory(t testing.TB, group byte) cluster.History {
 	t.Helper()
-	h, err := cluster.History{Group: cluster.GroupID{group}}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{group}, First: 1})
+	h, err := cluster.History{
+		Group: cluster.GroupID{group},
+	}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{group}, First: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +59,9 @@ func (s script) fill(t testing.TB, e storage.Engine, h cluster.History, to clust
 
 // stage brings everything over that the engine needs to become what the script is at stepsNew.
 // Every third shard is full if mixed is set.
-func (s script) stage(t testing.TB, e *Engine, h cluster.History, full, mixed bool) storage.Staging {
+func (s script) stage(
+	t testing.TB, e *Engine, h cluster.History, full, mixed bool,
+) storage.Staging {
 	t.Helper()
 	src := memory.New(memory.Options{})
 	defer src.Close()
@@ -89,7 +93,10 @@ func (s script) stage(t testing.TB, e *Engine, h cluster.History, full, mixed bo
 	return st
 }
 
-func stageShard(t testing.TB, st storage.Staging, src storage.Engine, shard cluster.Shard, kind storage.StageKind, req storage.CaptureRequest) {
+func stageShard(
+	t testing.TB, st storage.Staging, src storage.Engine, shard cluster.Shard,
+	kind storage.StageKind, req storage.CaptureRequest,
+) {
 	t.Helper()
 	c, err := src.Capture(shard, req)
 	if err != nil {
@@ -117,7 +124,9 @@ func stageShard(t testing.TB, st storage.Staging, src storage.Engine, shard clus
 }
 
 // at is a copy of the model's state.
-func (s script) at(lsn cluster.LSN) map[string]record.Record { return maps.Clone(s.model().at(lsn)) }
+func (s script) at(lsn cluster.LSN) map[string]record.Record {
+	return maps.Clone(s.model().at(lsn))
+}
 
 // stepsCase is a base and what shall take its place.
 type stepsCase struct {
@@ -199,7 +208,8 @@ func TestCrashAtEachStepOfAnInstall(t *testing.T) {
 				return nil
 			}
 			e := c.open(t, o)
-			st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full, c.mixed)
+			st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full,
+				c.mixed)
 			installing.Store(true)
 			if err := st.Install(stepsNew); err != nil {
 				t.Fatal(err)
@@ -241,7 +251,9 @@ func leftovers(t testing.TB, d *datadir.Dir) []string {
 		t.Fatal(err)
 	}
 	return slices.DeleteFunc(files, func(f string) bool {
-		return slices.Contains([]string{base, datadir.MetaFile, datadir.CurrentFile, datadir.LockFile}, filepath.Base(f))
+		return slices.Contains([]string{
+			base, datadir.MetaFile, datadir.CurrentFile, datadir.LockFile,
+		}, filepath.Base(f))
 	})
 }
 
@@ -251,7 +263,9 @@ func TestFaultAtEachStepOfAnInstall(t *testing.T) {
 	t.Parallel()
 	fault := errors.New("no room for that")
 	for _, c := range sampledCases() {
-		steps := []string{"install: spooled", "commit", "install: decided", "install: copy", "install: conclude"}
+		steps := []string{
+			"install: spooled", "commit", "install: decided", "install: copy", "install: conclude",
+		}
 		if c.full {
 			steps = []string{"commit", "switch: before", "switch: decided"}
 		}
@@ -272,11 +286,14 @@ func TestFaultAtEachStepOfAnInstall(t *testing.T) {
 					return nil
 				}
 				e := c.open(t, o)
-				st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full, c.mixed)
+				st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full,
+					c.mixed)
 				broken.Store(true)
 				err := st.Install(stepsNew)
 				broken.Store(false)
-				decided := slices.Contains([]string{"install: decided", "install: copy", "install: conclude", "switch: decided"}, step)
+				decided := slices.Contains([]string{
+					"install: decided", "install: copy", "install: conclude", "switch: decided",
+				}, step)
 				switch {
 				case step == "switch: decided": // the new data is there; what comes then fails
 				case !errors.Is(err, fault):
@@ -286,7 +303,8 @@ func TestFaultAtEachStepOfAnInstall(t *testing.T) {
 					if err := e.Flush(t.Context()); !errors.Is(err, fault) {
 						t.Fatalf("after a decided install that failed, Flush says %v", err)
 					}
-				case step == "commit" && !c.full: // the transaction that decides: nobody knows whether it is on the disk
+				// The transaction that decides: nobody knows whether it is on the disk.
+				case step == "commit" && !c.full:
 					if err := e.Flush(t.Context()); !errors.Is(err, fault) {
 						t.Fatalf("after an install of unknown outcome, Flush says %v", err)
 					}
@@ -322,7 +340,9 @@ func TestCrashAtEachStepOfTheFirstOpen(t *testing.T) {
 		t.Fatalf("%d steps", n)
 	}
 	for i := range n {
-		e := openTest(t, Options{Dir: filepath.Join(copies, fmt.Sprint(i)), Node: "node", MinFree: -1})
+		e := openTest(t, Options{
+			Dir: filepath.Join(copies, fmt.Sprint(i)), Node: "node", MinFree: -1,
+		})
 		if b := e.Base(); b.LSN != 0 {
 			t.Fatalf("step %d: the base is at %d", i, b.LSN)
 		}

@@ -10,7 +10,8 @@ import (
 func TestLargestBatchFitsTwice(t *testing.T) {
 	const ops, bytes = 8192, 1 << 20
 	c := openTest(t, Options{Hooks: realSizes}).cur.Load()
-	entry := c.cost(make([]byte, layout.SlotSize), make([]byte, layout.LSNSize+layout.ExpirySize)) // beside its key and value
+	// Beside its key and value.
+	entry := c.cost(make([]byte, layout.SlotSize), make([]byte, layout.LSNSize+layout.ExpirySize))
 	if need, have := 2*(bytes+ops*entry)+layout.MetaReserve, c.db.MaxBatchSize(); need >= have {
 		t.Errorf("%d bytes are needed, a transaction holds %d", need, have)
 	}

@@ -22,7 +22,8 @@ func (e *Engine) sweeper() {
 		}
 		if err := e.renew(&r); err != nil && !errors.Is(err, errQuit) &&
 			!e.closed.Load() && e.queue.Err() == nil {
-			e.log.Warn("cannot free the space of values that were replaced", "dir", e.o.Dir, "error", err)
+			e.log.Warn("cannot free the space of values that were replaced",
+				"dir", e.o.Dir, "error", err)
 			r.again = time.Now().Add(forgetEvery * renewEvery)
 		}
 		if n%forgetEvery != 0 {

@@ -40,7 +40,8 @@ func TestRenewedValuesDoNotComeBack(t *testing.T) {
 		for key, want := range map[string]int{"replaced": 6000, "deleted": 0, "same": 5000} {
 			got, _, err := e.Get(cluster.KeySlot([]byte(key)), []byte(key), nil)
 			check(t, err)
-			if !bytes.Equal(got.Value, bytes.Repeat([]byte("v"), want)) || got.Tombstone != (want == 0) {
+			if !bytes.Equal(got.Value, bytes.Repeat([]byte("v"), want)) ||
+				got.Tombstone != (want == 0) {
 				t.Errorf("unseen %v: %s has %d bytes, want %d", unseen, key, len(got.Value), want)
 			}
 		}

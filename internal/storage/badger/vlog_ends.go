@@ -18,7 +18,9 @@ func (e *Engine) noteEnds(r *renewal, newest uint64) error {
 		return err
 	}
 	r.ends = append(r.ends, vlog.End{Last: newest - 1, Seq: <-seq})
-	if err := e.dir.ChangeMeta(func(m *datadir.Meta) { m.Ends = vlog.EncodeEnds(c.id, r.ends) }); err != nil {
+	if err := e.dir.ChangeMeta(func(m *datadir.Meta) {
+		m.Ends = vlog.EncodeEnds(c.id, r.ends)
+	}); err != nil {
 		e.log.Debug("cannot note what the value logs hold", "dir", e.o.Dir, "error", err)
 	}
 	return nil

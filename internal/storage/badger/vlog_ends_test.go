@@ -39,7 +39,9 @@ func TestRenewedLogsHaveEnds(t *testing.T) {
 // about it is forgotten. It is also forgotten if the data came from a copy.
 func TestEndsAreForgotten(t *testing.T) {
 	boot := "a"
-	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: Hooks{BootID: func() string { return boot }, FileID: func(string) string { return "f" }}}
+	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: Hooks{BootID: func() string {
+		return boot
+	}, FileID: func(string) string { return "f" }}}
 	e := openAt(t, o)
 	lsn := cluster.LSN(0)
 	put(t, e, &lsn, "k", 9000)
@@ -63,8 +65,8 @@ func TestEndsAreForgotten(t *testing.T) {
 	}
 }
 
-// After a restart, the value logs can still be renewed one after the other. So it takes little space
-// to free a lot.
+// After a restart, the value logs can still be renewed one after the other. So it takes little
+// space to free a lot.
 func TestRenewAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const logs = 5
@@ -94,7 +96,8 @@ func TestRenewAfterARestart(t *testing.T) {
 		before := taken(t, l.e)
 		time.Sleep(time.Minute)
 		if now := taken(t, l.e); now > before*2/3 {
-			t.Errorf("a third of %d MiB lives, and after a minute the logs take %d MiB", before>>20, now>>20)
+			t.Errorf("a third of %d MiB lives, and after a minute the logs take %d MiB",
+				before>>20, now>>20)
 		}
 		l.verify()
 		check(t, l.e.Close())

@@ -26,21 +26,21 @@ import (
 // version up to some sequence number. When most of these logs is dead, the engine renews the rest:
 // ordinary transactions write it again. Then the logs are removed as a whole.
 //
-// The longer that waits, the less is left to renew; WorthRenewing decides. While others write, the logs take
-// up to two and a half times the live data, apart from the log that is being written.
+// The longer that waits, the less is left to renew; WorthRenewing decides. While others write, the
+// logs take up to two and a half times the live data, apart from the log that is being written.
 
 const (
 	// renewEvery is how often the engine looks at the value logs. renewStep is how much they must
-	// have grown, or how much of them must have died, since the last pass over the keys before there
-	// is another one.
+	// have grown, or how much of them must have died, since the last pass over the keys before
+	// there is another one.
 	renewEvery = time.Second
 	renewStep  = 32 << 20
 	// renewRun is how many bytes one transaction renews. Writers can commit between two of these.
 	renewRun = 2 << 20
 	// lookShare bounds the time that passes over the keys take: to one part in lookShare.
 	lookShare = 20
-	// politeKeys is how many keys a pass looks at before it lets others run. Without that, a writer may
-	// have to wait until the scheduler takes the processor away, 10 ms later.
+	// politeKeys is how many keys a pass looks at before it lets others run. Without that, a writer
+	// may have to wait until the scheduler takes the processor away, 10 ms later.
 	politeKeys = 32
 	// Others are busy if they write busyBytes within calmAfter.
 	busyBytes = 1 << 20
@@ -151,7 +151,8 @@ func finishedLogs(dir string) (sizes map[uint64]int64, newest uint64, err error)
 
 // spaceToRenew returns how much may be renewed before anything is freed. That must not cause writes
 // to be refused. Once they are, it may use the reserve, but not what deletions need. It leaves the
-// reserve alone as long as somebody captures a shard, because nothing can be freed before that ends.
+// reserve alone as long as somebody captures a shard, because nothing can be freed before that
+// ends.
 func (e *Engine) spaceToRenew(c *content) int64 {
 	free, err := e.space.ReadFree()
 	if err != nil || e.o.MinFree < 0 {
@@ -306,7 +307,8 @@ func (c *content) longEntry(it *badger.Item) (*badger.Entry, error) {
 	}
 	// Badger returns nothing for a value that fails its checksum.
 	if entry.UserMeta&layout.FlagLong != 0 && len(entry.Value) != c.valueLen(it) {
-		return nil, diskerr.Damaged("the value of a key of slot %d cannot be read", layout.SlotOf(entry.Key))
+		return nil, diskerr.Damaged("the value of a key of slot %d cannot be read",
+			layout.SlotOf(entry.Key))
 	}
 	return entry, nil
 }

@@ -52,7 +52,9 @@ func (l *longValues) write(key string, size int) {
 	value := bytes.Repeat(fmt.Appendf(nil, "%08d", l.lsn), size/8) // none: a deletion
 	k := []byte(key)
 	check(l.t, l.e.Pace(l.t.Context()))
-	check(l.t, applyEntry(l.e, l.lsn, []record.Record{{Slot: cluster.KeySlot(k), Key: k, Value: value, Tombstone: size == 0}}))
+	check(l.t, applyEntry(l.e, l.lsn, []record.Record{
+		{Slot: cluster.KeySlot(k), Key: k, Value: value, Tombstone: size == 0},
+	}))
 	l.want[key] = value
 }
 
@@ -62,8 +64,10 @@ func (l *longValues) verify() {
 	check(l.t, l.e.Flush(l.t.Context()))
 	for key, want := range l.want {
 		got, ok, err := l.e.Get(cluster.KeySlot([]byte(key)), []byte(key), nil)
-		if err != nil || (ok && !got.Tombstone) != (len(want) > 0) || !bytes.Equal(got.Value, want) {
-			l.t.Fatalf("%s has %d bytes %.10q, want %d %.10q (%v)", key, len(got.Value), got.Value, len(want), want, err)
+		if err != nil || (ok && !got.Tombstone) != (len(want) > 0) ||
+			!bytes.Equal(got.Value, want) {
+			l.t.Fatalf("%s has %d bytes %.10q, want %d %.10q (%v)",
+				key, len(got.Value), got.Value, len(want), want, err)
 		}
 	}
 }
@@ -90,7 +94,9 @@ func testRoomOfReplacedValues(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: logsOf(logSize)}
-	l := &longValues{t: t, e: openAt(t, o), rnd: rand.New(rand.NewPCG(seed, 0)), want: map[string][]byte{}}
+	l := &longValues{
+		t: t, e: openAt(t, o), rnd: rand.New(rand.NewPCG(seed, 0)), want: map[string][]byte{},
+	}
 	most := 2*logSize + renewStep
 	for round := range 2 {
 		for i, wrote := 0, int64(0); i < 450 || wrote <= most; i++ {
@@ -133,8 +139,8 @@ func testRoomOfReplacedValues(t *testing.T) {
 	check(t, l.e.Close())
 }
 
-// smallDisk lets the value logs of a store be on a disk of that size. It returns what others take of
-// it.
+// smallDisk lets the value logs of a store be on a disk of that size. It returns what others take
+// of it.
 func smallDisk(o *Options, size int64) *atomic.Int64 {
 	others, dir := new(atomic.Int64), o.Dir
 	o.Hooks.Free = func() (int64, error) {
@@ -150,9 +156,9 @@ func smallDisk(o *Options, size int64) *atomic.Int64 {
 	return others
 }
 
-// Long values are deleted on a disk that is nearly full, and nothing is written any more. Their space
-// is given back, and writes are accepted again. If there is no space to write the rest again, that
-// waits until there is.
+// Long values are deleted on a disk that is nearly full, and nothing is written any more. Their
+// space is given back, and writes are accepted again. If there is no space to write the rest again,
+// that waits until there is.
 func TestDeletedValuesMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const soon = 10 * renewEvery
@@ -178,7 +184,8 @@ func TestDeletedValuesMakeRoom(t *testing.T) {
 		}
 		others.Store(0)
 		if time.Sleep(soon); l.e.Reserve(largeValue) != nil {
-			t.Errorf("three of four of %d values are deleted, and the value logs take %d bytes", n, taken(t, l.e))
+			t.Errorf("three of four of %d values are deleted, and the value logs take %d bytes",
+				n, taken(t, l.e))
 		}
 		l.verify()
 		check(t, l.e.Close())
@@ -190,7 +197,12 @@ func put(t testing.TB, e *Engine, lsn *cluster.LSN, key string, size int) {
 	*lsn++
 	k := []byte(key)
 	check(t, e.Pace(t.Context()))
-	check(t, applyEntry(e, *lsn, []record.Record{{Slot: cluster.KeySlot(k), Key: k, Value: bytes.Repeat([]byte("v"), size), Tombstone: size == 0}}))
+	check(t, applyEntry(e, *lsn, []record.Record{
+		{
+			Slot: cluster.KeySlot(k), Key: k, Value: bytes.Repeat([]byte("v"), size),
+			Tombstone: size == 0,
+		},
+	}))
 	check(t, e.Flush(t.Context()))
 }
 
@@ -233,7 +245,8 @@ func TestBadValueIsNotRenewed(t *testing.T) {
 		put(t, e, &lsn, "bad", 9000)
 		put(t, e, &lsn, "good", 9000)
 		check(t, e.Close())
-		e, err := openCheap(t.Context(), o) // so that it is not the last log, which Badger would cut
+		// So that it is not the last log, which Badger would cut.
+		e, err := openCheap(t.Context(), o)
 		check(t, err)
 		put(t, e, &lsn, "more", 9000)
 		check(t, e.Close())

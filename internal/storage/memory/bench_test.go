@@ -186,7 +186,8 @@ func BenchmarkSet(b *testing.B) {
 				}
 			})
 			after := e.Stats()
-			b.ReportMetric(float64(after.Moved-before.Moved)/float64(after.Written-before.Written), "moved/written")
+			b.ReportMetric(float64(after.Moved-before.Moved)/float64(after.Written-before.Written),
+				"moved/written")
 		})
 		b.Run(fmt.Sprintf("map/goroutines=%d", g), func(b *testing.B) {
 			benchParallel(b, g, func(rng *rand.Rand, n int) {
@@ -248,7 +249,11 @@ func BenchmarkSync(b *testing.B) {
 			b.Run(fmt.Sprintf("value=%d/streams=%d", size, streams), func(b *testing.B) {
 				keys := benchKeys
 				e := New(Options{})
-				h := cluster.History{Group: cluster.NewGroupID(), Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.NewReignID(), First: 1}}}
+				h := cluster.History{
+					Group: cluster.NewGroupID(), Reigns: []cluster.Reign{
+						{Epoch: 1, ID: cluster.NewReignID(), First: 1},
+					},
+				}
 				if err := e.SetHistory(h); err != nil {
 					b.Fatal(err)
 				}

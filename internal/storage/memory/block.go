@@ -110,8 +110,8 @@ func (t *table) blockSize() int {
 	return min(1<<bits.Len64(want-1), t.cfg.blockSize)
 }
 
-// blockWithSpace returns a block to which size bytes can be appended. A large record gets a block of its own,
-// of exactly its size.
+// blockWithSpace returns a block to which size bytes can be appended. A large record gets a block
+// of its own, of exactly its size.
 func (t *table) blockWithSpace(size int) (*block, error) {
 	if b := t.active; b != nil && cap(b.data)-len(b.data) >= size {
 		return b, nil

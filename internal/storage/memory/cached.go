@@ -106,8 +106,8 @@ func (t *table) behind(b *block) bool {
 	return b.cache != nil && b.cache.pass != 0 && b.cache.pass == t.cached.pass
 }
 
-// blockBeside is blockWithSpace for one of the blocks that grow beside the active one, up to full bytes. Each
-// shard has them, so they take their memory bit by bit.
+// blockBeside is blockWithSpace for one of the blocks that grow beside the active one, up to full
+// bytes. Each shard has them, so they take their memory bit by bit.
 func (t *table) blockBeside(side **block, size, full int) (*block, error) {
 	b := *side
 	if b == nil || len(b.data)+size > full {

@@ -280,7 +280,8 @@ func TestStaleItemsAreDropped(t *testing.T) {
 	sh := w.e.shard(cluster.KeySlot([]byte("{stale}")))
 	checkTable(t, sh)
 	if sh.due.n > 1000 || sh.tombstones.n > 1000 {
-		t.Errorf("%d expiries and %d tombstones are remembered of 100 keys", sh.due.n, sh.tombstones.n)
+		t.Errorf("%d expiries and %d tombstones are remembered of 100 keys",
+			sh.due.n, sh.tombstones.n)
 	}
 	if keys, _ := w.e.Due(1<<40, 1000); len(keys) != 50 {
 		t.Errorf("%d keys are due, want 50", len(keys))

@@ -57,9 +57,9 @@
 // A build holds a shard's lock for a few keys at a time, and writers keep the tree meanwhile. The
 // first scan of a shard builds its order. A goroutine builds the key index.
 //
-// When a sync or a shard marker replaces a shard's table, its order goes with it. The key index stays, and
-// the goroutine corrects it. First it adds the keys of the new table, while scans wait. Then it
-// removes those that are gone, which scans skip until then.
+// When a sync or a shard marker replaces a shard's table, its order goes with it. The key index
+// stays, and the goroutine corrects it. First it adds the keys of the new table, while scans wait.
+// Then it removes those that are gone, which scans skip until then.
 //
 // # Syncs
 //

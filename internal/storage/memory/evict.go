@@ -16,10 +16,11 @@ const (
 	youngShare = 10
 	// A pass ends when less than one byte in routeShare lies between the hand and those entries.
 	routeShare = 32
-	// A pass also ends when it has seen passLength times as many bytes as the cache has. While no new
-	// entry is read, the hand never catches up, and would leave old ones behind it for ever.
+	// A pass also ends when it has seen passLength times as many bytes as the cache has. While no
+	// new entry is read, the hand never catches up, and would leave old ones behind it for ever.
 	passLength = 16
-	// After so many passes without a victim, readers are faster than the hand, and it spares nothing.
+	// After so many passes without a victim, readers are faster than the hand, and it spares
+	// nothing.
 	patientPasses = 3
 )
 
@@ -222,7 +223,9 @@ func (sh *shard) sweepSome(at stop) (more bool, err error) {
 func (e *Engine) Compact(target, percent int64) error {
 	for idle := 0; idle < cluster.NumShards && e.held.Load() > target; e.hand.next++ {
 		sh := &e.shards[e.hand.next]
-		_, more, err := sh.settleSome(func() int64 { return sh.live * percent / 100 }, worthCleaning)
+		_, more, err := sh.settleSome(func() int64 {
+			return sh.live * percent / 100
+		}, worthCleaning)
 		if err != nil {
 			return fmt.Errorf("compact shard %d: %w", e.hand.next, err)
 		}

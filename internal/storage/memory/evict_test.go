@@ -39,7 +39,8 @@ func (w *writer) evict(slots *storage.SlotMask) int {
 	w.t.Helper()
 	victims, err := w.e.Victims(slots, 1)
 	for _, v := range victims {
-		if e, _ := w.e.Current(v.Slot, v.Key); !e.Evictable || e.LSN != v.LSN || !slots.Has(v.Slot) {
+		if e, _ := w.e.Current(v.Slot, v.Key); !e.Evictable || e.LSN != v.LSN ||
+			!slots.Has(v.Slot) {
 			w.t.Fatalf("victim %s at %d holds %+v", v.Key, v.LSN, e)
 		}
 		w.del(string(v.Key))

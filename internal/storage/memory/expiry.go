@@ -192,7 +192,9 @@ func (e *Engine) Due(now int64, max int) (keys []storage.DueKey, overdue int64) 
 			before := len(keys)
 			more = sh.collect(now, max-before, func(r record.Record) {
 				oldest = min(oldest, r.ExpiresAt)
-				keys = append(keys, storage.DueKey{Slot: r.Slot, Key: append([]byte(nil), r.Key...)})
+				keys = append(keys, storage.DueKey{
+					Slot: r.Slot, Key: append([]byte(nil), r.Key...),
+				})
 			})
 			sh.setDue()
 			sh.mu.Unlock()

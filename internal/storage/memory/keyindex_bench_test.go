@@ -37,11 +37,17 @@ func BenchmarkKeyIndex(b *testing.B) {
 			}
 			x.writes(b, "without", 'a')
 			b.Run("build", x.build)
-			indexed := x.e.Keys(b.Context(), storage.Range{}, false, func([]byte) bool { return false })
+			indexed := x.e.Keys(b.Context(), storage.Range{}, false, func([]byte) bool {
+				return false
+			})
 			noError(b, indexed)
 			x.run(b, "ten", func(b *testing.B, key []byte) { x.scan(b, key[:13], false, 10) })
-			x.run(b, "ten reverse", func(b *testing.B, key []byte) { x.scan(b, key[:13], true, 10) })
-			x.run(b, "none", func(b *testing.B, key []byte) { x.scan(b, append(key[:13], 'x'), false, 0) })
+			x.run(b, "ten reverse", func(b *testing.B, key []byte) {
+				x.scan(b, key[:13], true, 10)
+			})
+			x.run(b, "none", func(b *testing.B, key []byte) {
+				x.scan(b, append(key[:13], 'x'), false, 0)
+			})
 			x.writes(b, "with", 'b')
 		})
 	}

@@ -38,8 +38,8 @@ func indexed(t testing.TB, e *Engine) (keys []string) {
 	return keys
 }
 
-// checkKeyIndex verifies that the index has the wanted keys at once, no others at rest, and that the
-// engine counts its bytes.
+// checkKeyIndex verifies that the index has the wanted keys at once, no others at rest, and that
+// the engine counts its bytes.
 func checkKeyIndex(t *testing.T, e *Engine, want []string) {
 	t.Helper()
 	got := indexed(t, e)
@@ -199,7 +199,8 @@ func TestKeysWaitsForTheBuild(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	err := w.e.Keys(ended, storage.Range{}, false, never)
-	if state := w.e.Index().State; !errors.Is(err, context.Canceled) || state != storage.IndexBuilding {
+	if state := w.e.Index().State; !errors.Is(err, context.Canceled) ||
+		state != storage.IndexBuilding {
 		t.Errorf("state %d: %v", state, err)
 	}
 	var wg sync.WaitGroup
@@ -211,7 +212,8 @@ func TestKeysWaitsForTheBuild(t *testing.T) {
 	w.e.Unlock(200)
 	wg.Wait()
 	w.e.KeepIndex()
-	if !errors.Is(err, storage.ErrClosed) || w.e.Index().State != storage.IndexNone || w.e.Held() != 0 {
+	if !errors.Is(err, storage.ErrClosed) || w.e.Index().State != storage.IndexNone ||
+		w.e.Held() != 0 {
 		t.Errorf("after Close: %v, %+v, %d bytes", err, w.e.Index(), w.e.Held())
 	}
 }
@@ -225,8 +227,10 @@ func TestIdleIndexIsDropped(t *testing.T) {
 			t.Helper()
 			time.Sleep(d)
 			noError(t, w.e.Settle())
-			if got := w.e.Index().State; got != want || (w.e.Held() == before) != (got == storage.IndexNone) {
-				t.Fatalf("state %d, want %d; the index takes %d bytes", got, want, w.e.Held()-before)
+			if got := w.e.Index().State; got != want ||
+				(w.e.Held() == before) != (got == storage.IndexNone) {
+				t.Fatalf("state %d, want %d; the index takes %d bytes",
+					got, want, w.e.Held()-before)
 			}
 		}
 		after(time.Minute, storage.IndexNone)
@@ -253,7 +257,8 @@ func TestLookup(t *testing.T) {
 	}
 	got, read, err := w.e.Lookup(keys, false, 22)
 	w.stamp("b", 10, 2)
-	if err != nil || read != 4 || len(got) != 2 || got[1].Value[0] != 1 || &got[1].Key[0] != &keys[3].Key[0] {
+	if err != nil || read != 4 || len(got) != 2 || got[1].Value[0] != 1 ||
+		&got[1].Key[0] != &keys[3].Key[0] {
 		t.Fatal(got, read, err)
 	}
 	if sh := w.e.shard(keys[3].Slot); sh.borrowers.Load() != 0 {

@@ -9,8 +9,8 @@ import (
 
 var _ storage.Foreseer = (*Engine)(nil)
 
-// prefetchBatch is how many records are looked up together. With fewer, the processor waits more often.
-// With more, it has to keep track of too many.
+// prefetchBatch is how many records are looked up together. With fewer, the processor waits more
+// often. With more, it has to keep track of too many.
 const prefetchBatch = 16
 
 // Foresee implements storage.Foreseer.

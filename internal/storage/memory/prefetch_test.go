@@ -25,7 +25,9 @@ func TestForesee(t *testing.T) {
 		for i := range recs {
 			lsn++
 			key := benchKey(make([]byte, 16), rng.Uint64N(keys))
-			recs[i] = record.Record{LSN: lsn, Slot: cluster.KeySlot(key), Key: key, Tombstone: rng.IntN(4) == 0}
+			recs[i] = record.Record{
+				LSN: lsn, Slot: cluster.KeySlot(key), Key: key, Tombstone: rng.IntN(4) == 0,
+			}
 			if !recs[i].Tombstone {
 				recs[i].Value = make([]byte, rng.IntN(2)*minBlock)
 			}
@@ -72,7 +74,10 @@ func BenchmarkApply(b *testing.B) {
 						lsn++
 						key := benchKey(bufs[i][:], rng.Uint64N(benchKeys))
 						binary.LittleEndian.PutUint64(value, lsn)
-						recs[i] = record.Record{LSN: cluster.LSN(lsn), Slot: cluster.KeySlot(key), Key: key, Value: value}
+						recs[i] = record.Record{
+							LSN: cluster.LSN(lsn), Slot: cluster.KeySlot(key), Key: key,
+							Value: value,
+						}
 					}
 					if told {
 						e.Foresee(recs[:])

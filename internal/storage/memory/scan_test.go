@@ -121,7 +121,8 @@ func TestScanWithEqualTags(t *testing.T) {
 	w := &writer{t: t, e: e}
 	var slots []cluster.Slot
 	for i := 0; len(slots) < 4; i++ {
-		if slot := cluster.KeySlot(fmt.Append(nil, "{", i, "}")); slot.Shard() == 7 && !slices.Contains(slots, slot) {
+		if slot := cluster.KeySlot(fmt.Append(nil, "{", i, "}")); slot.Shard() == 7 &&
+			!slices.Contains(slots, slot) {
 			slots = append(slots, slot)
 			for k := range keys / 4 {
 				w.set(fmt.Sprint("{", i, "}", k), 1)
@@ -166,7 +167,8 @@ func TestChangesWhileSorting(t *testing.T) {
 				}
 			}
 			checkTable(t, sh)
-			if got, want := len(scanSlot(t, e, slot, 100)), e.Count(slot); got != want || want == 0 {
+			if got, want := len(scanSlot(t, e, slot, 100)), e.Count(slot); got != want ||
+				want == 0 {
 				t.Errorf("changed at pause %d: %d entries of %d", at, got, want)
 			}
 		}

@@ -25,7 +25,8 @@ func (e *Engine) Snapshot(above cluster.LSN) (storage.Base, []storage.Capture, e
 	for i := range s.take {
 		s.take[i] = func() {
 			// This cannot fail: there is no token, and mark has checked the horizons.
-			c, _ := e.captureLocked(cluster.Shard(i), storage.CaptureRequest{Above: above}, s.base.LSN)
+			c, _ := e.captureLocked(cluster.Shard(i), storage.CaptureRequest{Above: above},
+				s.base.LSN)
 			s.captures[i] = c
 		}
 	}

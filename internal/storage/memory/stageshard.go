@@ -16,8 +16,9 @@ type stagedShard struct {
 	stage.Shard
 	s *staging
 
-	table      *table         // of a full shard
-	tombstones []tombstoneRef // the table's tombstones, in the order in which they came; finish sorts them
+	table *table // of a full shard
+	// The table's tombstones, in the order in which they came; finish sorts them.
+	tombstones []tombstoneRef
 	// chunks go on top of the base's shard. In a full shard, they hold a delta while it is
 	// streamed, and go on top of the table. The first done chunks come from finished deltas and
 	// from the log.
@@ -239,7 +240,8 @@ func (t *table) hasNewer(k sought, lsn cluster.LSN) bool {
 	return k.ref != nil && record.LSNOf(t.at(*k.ref)) > lsn
 }
 
-// bring adds items to the tombstone index, in any order. They must be above those that the table has.
+// bring adds items to the tombstone index, in any order. They must be above those that the table
+// has.
 func (t *table) bring(g []tombstoneRef) {
 	slices.SortFunc(g, func(a, b tombstoneRef) int { return cmp.Compare(a.lsn, b.lsn) })
 	for _, it := range g {

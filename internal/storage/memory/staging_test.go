@@ -11,7 +11,11 @@ import (
 )
 
 func testHistory() cluster.History {
-	return cluster.History{Group: cluster.NewGroupID(), Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.NewReignID(), First: 1}}}
+	return cluster.History{
+		Group: cluster.NewGroupID(), Reigns: []cluster.Reign{
+			{Epoch: 1, ID: cluster.NewReignID(), First: 1},
+		},
+	}
 }
 
 func encode(recs ...record.Record) (b []byte) {
@@ -23,7 +27,9 @@ func encode(recs ...record.Record) (b []byte) {
 }
 
 // oneShard is a plan in which all shards but one take only the log.
-func oneShard(shard cluster.Shard, kind storage.StageKind) (kinds [cluster.NumShards]storage.StageKind) {
+func oneShard(
+	shard cluster.Shard, kind storage.StageKind,
+) (kinds [cluster.NumShards]storage.StageKind) {
 	kinds[shard] = kind
 	return kinds
 }
@@ -53,7 +59,9 @@ func TestDeltaWithOldRecords(t *testing.T) {
 		if err := e.Purge(3, 0); err != nil {
 			t.Fatal(err)
 		}
-		st, err := e.Stage(storage.StagePlan{History: h, Kinds: oneShard(shard, storage.StageDelta)})
+		st, err := e.Stage(storage.StagePlan{
+			History: h, Kinds: oneShard(shard, storage.StageDelta),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,7 +103,10 @@ func TestLargeRunBecomesBlocks(t *testing.T) {
 	h := testHistory()
 	var recs []record.Record
 	for i := range 3000 {
-		recs = append(recs, record.Record{LSN: cluster.LSN(i + 1), Key: []byte("{run}" + string(rune('a'+i%26)) + string(rune('0'+i))), Value: make([]byte, 500)})
+		recs = append(recs, record.Record{
+			LSN: cluster.LSN(i + 1), Key: []byte("{run}" +
+				string(rune('a'+i%26)) + string(rune('0'+i))), Value: make([]byte, 500),
+		})
 	}
 	shard := cluster.KeySlot([]byte("{run}")).Shard()
 	e := New(Options{})
@@ -139,7 +150,9 @@ func TestDropGivesBack(t *testing.T) {
 	for i := range 500 {
 		w.set("{drop}"+string(rune('0'+i)), 300)
 	}
-	for _, kind := range []storage.StageKind{storage.StageLog, storage.StageDelta, storage.StageFull} {
+	for _, kind := range []storage.StageKind{
+		storage.StageLog, storage.StageDelta, storage.StageFull,
+	} {
 		st, err := dst.Stage(storage.StagePlan{History: h, Kinds: oneShard(shard, kind)})
 		if err != nil {
 			t.Fatal(err)
@@ -154,11 +167,15 @@ func TestDropGivesBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			b, err := c.Next()
-			if err := errors.Join(err, st.Begin(shard, kind, c.LSN(), 0, false), st.Block(shard, b.Data, b.Token), st.End(shard)); err != nil {
+			if err := errors.Join(err, st.Begin(shard, kind, c.LSN(), 0, false),
+				st.Block(shard, b.Data, b.Token), st.End(shard)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		rec := record.Record{Key: []byte("{drop}log"), Value: make([]byte, 100), Slot: cluster.KeySlot([]byte("{drop}"))}
+		rec := record.Record{
+			Key: []byte("{drop}log"), Value: make([]byte, 100),
+			Slot: cluster.KeySlot([]byte("{drop}")),
+		}
 		if err := st.ApplyLog(w.lsn+1, []record.Record{rec}); err != nil {
 			t.Fatal(err)
 		}
@@ -177,12 +194,19 @@ func TestDropGivesBack(t *testing.T) {
 func FuzzBlock(f *testing.F) {
 	a, b := []byte("{f}a"), []byte("{f}b")
 	slot := cluster.KeySlot(a)
-	f.Add(encode(record.Record{LSN: 1, Key: a, Value: []byte("v")}, record.Record{LSN: 2, Key: b, Tombstone: true}), []byte(nil), true)
-	f.Add(encode(record.Record{LSN: 3, Key: a, Value: []byte("v"), ExpiresAt: 7}), encode(record.Record{LSN: 2, Key: a, Tombstone: true}), false)
+	f.Add(encode(record.Record{
+		LSN: 1, Key: a, Value: []byte("v"),
+	}, record.Record{LSN: 2, Key: b, Tombstone: true}), []byte(nil), true)
+	f.Add(encode(record.Record{LSN: 3, Key: a, Value: []byte("v"), ExpiresAt: 7}),
+		encode(record.Record{LSN: 2, Key: a, Tombstone: true}), false)
 	f.Add(encode(pad("{f}a", 2), pad("{f}a", 1)), encode(pad("{f}b", 9)), true)
 	f.Fuzz(func(t *testing.T, one, two []byte, full bool) {
 		const end = 10
-		h := cluster.History{Group: cluster.GroupID{1}, Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.ReignID{1}, First: 1}}}
+		h := cluster.History{
+			Group: cluster.GroupID{1}, Reigns: []cluster.Reign{
+				{Epoch: 1, ID: cluster.ReignID{1}, First: 1},
+			},
+		}
 		e := New(Options{})
 		shard := slot.Shard()
 		kind := storage.StageDelta
@@ -201,7 +225,8 @@ func FuzzBlock(f *testing.F) {
 			var err error
 			got := alloc.Bytes(func() { err = st.Block(shard, data, []byte("t")) })
 			if limit := uint64(64*len(data) + alloc.Slack); got > limit {
-				t.Fatalf("%d bytes were allocated for a block of %d, %d are the most", got, len(data), limit)
+				t.Fatalf("%d bytes were allocated for a block of %d, %d are the most",
+					got, len(data), limit)
 			}
 			if err != nil {
 				if !errors.Is(err, storage.ErrCorrupt) {
@@ -231,7 +256,8 @@ func FuzzBlock(f *testing.F) {
 		for key, r := range newest {
 			for _, e := range []*Engine{e, other} {
 				got, ok, err := e.Get(r.Slot, []byte(key), nil)
-				if err != nil || !ok || got.LSN != r.LSN || got.Tombstone != r.Tombstone || string(got.Value) != string(r.Value) {
+				if err != nil || !ok || got.LSN != r.LSN || got.Tombstone != r.Tombstone ||
+					string(got.Value) != string(r.Value) {
 					t.Fatalf("%q: %+v, %v, %v; want %+v", key, got, ok, err, r)
 				}
 			}

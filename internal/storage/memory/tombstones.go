@@ -7,7 +7,8 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
-// tombstoneRef stands for a tombstone. It is stale once the key was set again or the tombstone is gone.
+// tombstoneRef stands for a tombstone. It is stale once the key was set again or the tombstone is
+// gone.
 type tombstoneRef struct {
 	lsn  cluster.LSN
 	hash uint64
@@ -15,8 +16,8 @@ type tombstoneRef struct {
 
 const tombstoneChunk = 256
 
-// tombstoneIndex lists the tombstones of a table by rising LSN. It consists of chunks, so that it never has
-// to copy much at once.
+// tombstoneIndex lists the tombstones of a table by rising LSN. It consists of chunks, so that it
+// never has to copy much at once.
 type tombstoneIndex struct {
 	chunks [][]tombstoneRef
 	n      int
@@ -41,8 +42,8 @@ func (g *tombstoneIndex) push(it tombstoneRef) {
 	g.n++
 }
 
-// indexTombstone notes a tombstone. While too many items are stale, it now and then removes the stale ones of
-// one chunk.
+// indexTombstone notes a tombstone. While too many items are stale, it now and then removes the
+// stale ones of one chunk.
 func (t *table) indexTombstone(it tombstoneRef) {
 	g := &t.tombstones
 	g.push(it)
@@ -54,7 +55,10 @@ func (t *table) indexTombstone(it tombstoneRef) {
 		g.cursor = 0
 	}
 	c := g.chunks[g.cursor]
-	kept := slices.DeleteFunc(c, func(it tombstoneRef) bool { _, _, ok := t.tombstone(it); return !ok })
+	kept := slices.DeleteFunc(c, func(it tombstoneRef) bool {
+		_, _, ok := t.tombstone(it)
+		return !ok
+	})
 	g.n -= len(c) - len(kept)
 	t.grow(-tombstoneRefSize * int64(len(c)-len(kept)))
 	g.chunks[g.cursor] = kept

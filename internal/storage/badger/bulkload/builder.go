@@ -63,8 +63,8 @@ const (
 	// of its own. If it had to begin another table in the middle of a stream, and could not make
 	// one, it would panic in its own goroutine and end the process.
 	ChunkSize = 15 << 20
-	// BaseTableSize is Badger's BaseTableSize during a build. A StreamWriter makes tables of 32 times
-	// that size, and allocates twice the size of a table for each one that is being filled.
+	// BaseTableSize is Badger's BaseTableSize during a build. A StreamWriter makes tables of 32
+	// times that size, and allocates twice the size of a table for each one that is being filled.
 	BaseTableSize = 512 << 10
 	// maxRuns is how many runs there may be. Each has a table that is being filled. There is one
 	// run for each stream that is under way, and a few are left by streams that were cut.

@@ -96,7 +96,8 @@ func (d *Dir) KeepAside(name string) error {
 	d.mu.Unlock()
 	m.File, m.Files, m.Ends, m.Openings = isCopy, nil, nil, nil
 	aside := &Dir{Path: to, FS: d.FS}
-	if err := errors.Join(aside.WriteMeta(m), aside.SetCurrent(name), d.FS.Sync(d.Path)); err != nil {
+	if err := errors.Join(aside.WriteMeta(m), aside.SetCurrent(name),
+		d.FS.Sync(d.Path)); err != nil {
 		return errors.Join(err, d.FS.RemoveAll(to))
 	}
 	return moveAll(d.FS, d.Path, to, []string{name})

@@ -57,12 +57,12 @@ type Meta struct {
 	// is in another file. File is then isCopy, until the data has a new identity. In memory, File
 	// is "" unless it is isCopy.
 	File string `json:",omitempty"`
-	// Tabled is set from the first start after a crash until the store is checked. It is the highest
-	// version that the tables had then. Badger adds what is in its logs to the tables, and a gap
-	// could no longer be seen.
+	// Tabled is set from the first start after a crash until the store is checked. It is the
+	// highest version that the tables had then. Badger adds what is in its logs to the tables, and
+	// a gap could no longer be seen.
 	Tabled *uint64 `json:",omitempty"`
-	// Ends says what the value logs hold (EncodeEnds). A release that does not know it drops it. That
-	// is right: such a release may also lose a value log and use its number again.
+	// Ends says what the value logs hold (EncodeEnds). A release that does not know it drops it.
+	// That is right: such a release may also lose a value log and use its number again.
 	Ends []byte `json:",omitempty"`
 	// Openings are the last notes about groups that the node was about to open.
 	Openings []storage.Opening `json:",omitempty"`
@@ -70,8 +70,8 @@ type Meta struct {
 	Sum string `json:",omitempty"`
 }
 
-// Checksum returns the checksum of META. It leaves out Boot and File: wrong ones only cost the data its
-// identity. A later release must leave out the fields that it adds.
+// Checksum returns the checksum of META. It leaves out Boot and File: wrong ones only cost the data
+// its identity. A later release must leave out the fields that it adds.
 func (m Meta) Checksum() string {
 	m.Boot, m.File, m.Sum = "", "", ""
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
@@ -99,8 +99,8 @@ type Dir struct {
 	boot string // the machine's boot ID; "" if the system has none
 	Lock *os.File
 	Left left
-	// Tabled is the highest version in the tables that Open has found. What is above it comes from the
-	// logs of memtables.
+	// Tabled is the highest version in the tables that Open has found. What is above it comes from
+	// the logs of memtables.
 	Tabled uint64
 	// fileID returns the ID of a file. If it is nil, META does not say in which file it is.
 	fileID func(path string) string

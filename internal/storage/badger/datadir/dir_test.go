@@ -43,7 +43,8 @@ func FuzzDirectory(f *testing.F) {
 	}
 	f.Add([]byte("{}"), []byte(""))
 	f.Add([]byte(`{"Format":2}`), []byte("store-0\n"))
-	f.Add([]byte(`{"Format":1,"Node":"n","Store":"01000000000000000000000000000000","Files":{"store-1/\u0000":1,"../x":1}}`), []byte("store-1\n"))
+	f.Add([]byte(`{"Format":1,"Node":"n","Store":"01000000000000000000000000000000",`+
+		`"Files":{"store-1/\u0000":1,"../x":1}}`), []byte("store-1\n"))
 	dir := f.TempDir()
 	check(f, os.Mkdir(filepath.Join(dir, "store-1"), 0o700))
 	f.Fuzz(func(t *testing.T, meta, current []byte) {
@@ -60,7 +61,8 @@ func FuzzDirectory(f *testing.F) {
 				err = errors.Join(err, Unlock(d.Lock))
 			}
 		})
-		if err != nil && !errors.Is(err, storage.ErrDamaged) && !errors.Is(err, storage.ErrForeign) {
+		if err != nil && !errors.Is(err, storage.ErrDamaged) &&
+			!errors.Is(err, storage.ErrForeign) {
 			t.Fatal(err)
 		}
 		if d == nil {
@@ -90,7 +92,8 @@ func TestMetaOfALaterRelease(t *testing.T) {
 	if err := read(bytes.Replace(b, []byte("{"), []byte(`{"Added":[1],`), 1)); err != nil {
 		t.Errorf("with a field more: %v", err)
 	}
-	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":2`), 1)); !errors.Is(err, storage.ErrForeign) {
+	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":2`), 1)); !errors.Is(err,
+		storage.ErrForeign) {
 		t.Errorf("with a later format: %v", err)
 	}
 }

@@ -23,8 +23,8 @@ func lock(path string) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("%w by another process; stop that one, or name another directory",
-				storage.ErrLocked)
+			return nil, fmt.Errorf("%w by another process; stop that one, "+
+				"or name another directory", storage.ErrLocked)
 		}
 		return nil, err
 	}

@@ -17,8 +17,8 @@ func notWithin(path string) error {
 		b, err := os.ReadFile(filepath.Join(outer, MetaFile))
 		var m Meta
 		if err == nil && json.Unmarshal(b, &m) == nil && m.Format > 0 && !m.Store.IsZero() {
-			return foreign("%s would be inside %s, the directory of node %q; name one outside of it",
-				path, outer, m.Node)
+			return foreign("%s would be inside %s, the directory of node %q; "+
+				"name one outside of it", path, outer, m.Node)
 		}
 		if outer == filepath.Dir(outer) {
 			return nil

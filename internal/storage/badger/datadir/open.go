@@ -44,7 +44,8 @@ func Open(o *Options) (d *Dir, err error) {
 		return d, nil
 	}
 	if runtime.GOOS == "windows" {
-		return nil, fmt.Errorf("data in a directory is not supported on windows, where it could not be made durable: %w",
+		return nil, fmt.Errorf("data in a directory is not supported on windows, where it could "+
+			"not be made durable: %w",
 			errors.ErrUnsupported)
 	}
 	if o.OpenErr != nil {
@@ -157,10 +158,12 @@ func (d *Dir) ReadMeta(o *Options) error {
 	case m.Format < 1 || m.Node == "" || len(m.Node) > cluster.MaxNodeID || m.Store.IsZero():
 		return diskerr.Damaged("%s is not complete", d.File(MetaFile))
 	case o.Node != "" && o.Node != m.Node:
-		return foreign("%s belongs to node %q, this is node %q; name the directory of this one, or an empty one",
+		return foreign("%s belongs to node %q, this is node %q; name the directory of this one, "+
+			"or an empty one",
 			d.Path, m.Node, o.Node)
 	case o.Cluster != "" && m.Cluster != "" && o.Cluster != m.Cluster:
-		return foreign("%s belongs to cluster %q, this is cluster %q; name the directory of this one, or an empty one",
+		return foreign("%s belongs to cluster %q, this is cluster %q; name the directory of this "+
+			"one, or an empty one",
 			d.Path, m.Cluster, o.Cluster)
 	}
 	for name := range m.Files {

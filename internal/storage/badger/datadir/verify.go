@@ -67,7 +67,8 @@ func (d *Dir) verifySizes() error {
 			// Badger had cut the file to that length, and the loss of power has undone it. Nothing
 			// points to what is behind it.
 		case info.Size() != want:
-			return diskerr.Damaged("%s has %d bytes, it should have %d", d.File(name), info.Size(), want)
+			return diskerr.Damaged("%s has %d bytes, it should have %d",
+				d.File(name), info.Size(), want)
 		}
 	}
 	return nil

@@ -22,23 +22,28 @@ func Explain(dir string, err error) error {
 		errors.Is(err, storage.ErrDamaged) || errors.Is(err, storage.ErrLocked):
 		return err
 	case says(syscall.ENOSPC), says(syscall.EDQUOT):
-		return fmt.Errorf("%w: the disk of %s is full; free some space: %w", storage.ErrDisk, dir, err)
+		return fmt.Errorf("%w: the disk of %s is full; free some space: %w",
+			storage.ErrDisk, dir, err)
 	case says(syscall.EROFS):
-		return fmt.Errorf("%w: %s is on a read-only file system; mount it for writing (it may have been remounted after a fault): %w",
+		return fmt.Errorf("%w: %s is on a read-only file system; mount it for writing (it may "+
+			"have been remounted after a fault): %w",
 			storage.ErrDisk, dir, err)
 	case errors.Is(err, fs.ErrPermission), says(syscall.EACCES), says(syscall.EPERM):
 		return fmt.Errorf("%w: this process may not write to %s; give its user the directory: %w",
 			storage.ErrDisk, dir, err)
 	case says(syscall.EIO):
-		return fmt.Errorf("%w: the disk of %s does not work; replace it, and let the node sync anew: %w",
+		return fmt.Errorf("%w: the disk of %s does not work; replace it, and let the node sync "+
+			"anew: %w",
 			storage.ErrDisk, dir, err)
 	case says(syscall.ENOTDIR):
-		return fmt.Errorf("%w: %s is not a directory; name another one: %w", storage.ErrDisk, dir, err)
+		return fmt.Errorf("%w: %s is not a directory; name another one: %w",
+			storage.ErrDisk, dir, err)
 	case says(syscall.EMFILE), says(syscall.ENFILE):
-		return fmt.Errorf("%w: too many open files; raise the limit (ulimit -n): %w", storage.ErrDisk, err)
+		return fmt.Errorf("%w: too many open files; raise the limit (ulimit -n): %w",
+			storage.ErrDisk, err)
 	case says(syscall.ENOMEM), says(syscall.EAGAIN):
-		return fmt.Errorf("%w: this process cannot map the files of %s; raise its limits of memory "+
-			"(ulimit -v, vm.max_map_count): %w", storage.ErrDisk, dir, err)
+		return fmt.Errorf("%w: this process cannot map the files of %s; raise its limits of "+
+			"memory (ulimit -v, vm.max_map_count): %w", storage.ErrDisk, dir, err)
 	case says(syscall.EFBIG):
 		return fmt.Errorf("%w: a file in %s may not grow; raise the limit (ulimit -f): %w",
 			storage.ErrDisk, dir, err)

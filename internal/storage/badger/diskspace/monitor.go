@@ -74,7 +74,8 @@ func (s *Monitor) noteFree(free int64) {
 	full := free < limit
 	switch was := s.Full.Swap(full); {
 	case full && !was:
-		s.log.Warn("the disk is nearly full: writes are refused, deletions are taken; free some space, or delete keys",
+		s.log.Warn("the disk is nearly full: writes are refused, deletions are taken; free some "+
+			"space, or delete keys",
 			"dir", s.dir, "free", free, "kept_free", 2*s.minFree)
 	case was && !full:
 		s.log.Info("the disk has space again", "dir", s.dir, "free", free)
@@ -96,7 +97,8 @@ func (s *Monitor) Need(least int64) error {
 	}
 	s.noteFree(free)
 	if free < least {
-		return fmt.Errorf("%w: the disk of %s has only %d bytes left, %d are kept free; free some space and open the node again",
+		return fmt.Errorf("%w: the disk of %s has only %d bytes left, %d are kept free; free "+
+			"some space and open the node again",
 			storage.ErrDisk, s.dir, free, least)
 	}
 	return nil
@@ -121,8 +123,8 @@ func (g *Sample) Due(bytes, minFree int64) bool {
 	return g.Free < 4*minFree || g.written > minFree/16 || time.Since(g.At) > sampleFor
 }
 
-// CheckCompaction returns an error if the disk lacks space for a compaction, which writes its tables
-// before it removes the old ones.
+// CheckCompaction returns an error if the disk lacks space for a compaction, which writes its
+// tables before it removes the old ones.
 func (s *Monitor) CheckCompaction() error {
 	if free, err := s.ReadFree(); err == nil && s.minFree > 0 && free < s.minFree/4 {
 		return fmt.Errorf("%w: the disk of %s has only %d bytes left", storage.ErrDisk, s.dir, free)
@@ -130,14 +132,17 @@ func (s *Monitor) CheckCompaction() error {
 	return nil
 }
 
-// CheckWrite returns ErrFull if the disk has no space for a write, or, if bytes is 0, for a deletion.
+// CheckWrite returns ErrFull if the disk has no space for a write, or, if bytes is 0, for a
+// deletion.
 func (s *Monitor) CheckWrite(bytes int) error {
 	if bytes == 0 && s.exhausted.Load() {
-		return fmt.Errorf("%w: the disk of %s has less than %d bytes left, too few even for deletions; free some",
+		return fmt.Errorf("%w: the disk of %s has less than %d bytes left, too few even for "+
+			"deletions; free some",
 			storage.ErrFull, s.dir, s.minFree)
 	}
 	if bytes > 0 && s.Full.Load() {
-		return fmt.Errorf("%w: the disk of %s has less than %d bytes left; free some, or delete keys",
+		return fmt.Errorf("%w: the disk of %s has less than %d bytes left; free some, or delete "+
+			"keys",
 			storage.ErrFull, s.dir, 2*s.minFree)
 	}
 	return nil

@@ -48,11 +48,12 @@ func (f *Descriptors) left(n int) error {
 	}
 	if err := spare(f.File, n); err != nil {
 		if !f.Scarce.Swap(true) {
-			f.Log.Warn("hardly a file descriptor is left: writes wait until some are free; raise the limit (ulimit -n)",
+			f.Log.Warn("hardly a file descriptor is left: writes wait until some are free; raise "+
+				"the limit (ulimit -n)",
 				"error", err)
 		}
-		return fmt.Errorf("%w: this process has too many open files; raise the limit (ulimit -n): %w",
-			storage.ErrDisk, err)
+		return fmt.Errorf("%w: this process has too many open files; "+
+			"raise the limit (ulimit -n): %w", storage.ErrDisk, err)
 	}
 	if f.Scarce.Swap(false) {
 		f.Log.Info("enough file descriptors are free again")
@@ -110,7 +111,9 @@ func probe(dir string) error {
 // forTable waits until a compaction can make its table. It goes on waiting even if the database is
 // being closed, because without the table its keys would be gone. But it then calls stuck once,
 // with what it waits for.
-func (f *Descriptors) forTable(dir string, space func() error, closing <-chan struct{}, stuck func(error)) {
+func (f *Descriptors) forTable(
+	dir string, space func() error, closing <-chan struct{}, stuck func(error),
+) {
 	for {
 		err := space()
 		if err == nil {

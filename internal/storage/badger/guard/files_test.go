@@ -79,13 +79,17 @@ func TestManifestLevels(t *testing.T) {
 	for _, tc := range []struct {
 		level uint64
 		want  error
-	}{{0, nil}, {maxLevels - 1, nil}, {maxLevels, storage.ErrDamaged}, {math.MaxUint32, storage.ErrDamaged}} {
+	}{
+		{0, nil}, {maxLevels - 1, nil}, {maxLevels, storage.ErrDamaged},
+		{math.MaxUint32, storage.ErrDamaged},
+	} {
 		check(t, os.WriteFile(path, manifestOf(manifestSample(tc.level)), 0o600))
 		tables, torn, err := ReadManifest(path)
 		if !errors.Is(err, tc.want) || torn {
 			t.Errorf("level %d: %v", tc.level, err)
 		}
-		if want := (map[uint64]badger.TableManifest{1: {Level: uint8(tc.level)}}); err == nil && !reflect.DeepEqual(tables, want) {
+		if want := (map[uint64]badger.TableManifest{1: {Level: uint8(tc.level)}}); err == nil &&
+			!reflect.DeepEqual(tables, want) {
 			t.Errorf("level %d: %v, want %v", tc.level, tables, want)
 		}
 	}
@@ -93,7 +97,10 @@ func TestManifestLevels(t *testing.T) {
 
 // sampleTable is a small table of Badger's, without its footer, and its index.
 func sampleTable(f *testing.F) (blocks, index []byte) {
-	b := table.NewTableBuilder(table.Options{BlockSize: 512, TableSize: 1 << 20, BloomFalsePositive: 0.01, ChkMode: options.NoVerification})
+	b := table.NewTableBuilder(table.Options{
+		BlockSize: 512, TableSize: 1 << 20, BloomFalsePositive: 0.01,
+		ChkMode: options.NoVerification,
+	})
 	defer b.Close()
 	for i := range 40 {
 		r := record.Record{LSN: 5, Key: []byte{'k', byte(i)}, Value: bytes.Repeat([]byte("v"), i)}

@@ -51,7 +51,8 @@ func ReadManifest(path string) (tables map[uint64]badger.TableManifest, torn boo
 	}
 	for id, t := range m.Tables {
 		if t.Compression != options.None || t.KeyID != 0 {
-			return nil, false, diskerr.Damaged("table %d is compressed or encrypted (%d, key %d), as no release writes them",
+			return nil, false, diskerr.Damaged("table %d is compressed or encrypted (%d, key "+
+				"%d), as no release writes them",
 				id, t.Compression, t.KeyID)
 		}
 	}

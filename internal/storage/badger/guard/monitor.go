@@ -21,8 +21,8 @@ import (
 //     name them.
 //   - With SyncAlways, a flush of the value log that fails is only logged.
 //
-// Badger calls the logger on the goroutine that does the work, so the monitor can make that goroutine
-// wait.
+// Badger calls the logger on the goroutine that does the work, so the monitor can make that
+// goroutine wait.
 type Monitor struct {
 	dir     string
 	Files   *Descriptors
@@ -72,8 +72,8 @@ func (c *compaction) see(list []badger.TableInfo) {
 	}
 }
 
-// NewMonitor returns the monitor of the database in dir. space returns an error while the disk has no
-// space for a compaction. report gets the first fault.
+// NewMonitor returns the monitor of the database in dir. space returns an error while the disk has
+// no space for a compaction. report gets the first fault.
 func NewMonitor(
 	dir string, files *Descriptors, stalls *Stalls, space func() error, report func(error),
 ) *Monitor {
@@ -122,8 +122,10 @@ func (w *Monitor) observe(format string, args []any) {
 		w.mu.Lock()
 		delete(w.running, args[0].(int))
 		w.mu.Unlock()
-		if err, ok := args[1].(error); ok && strings.Contains(err.Error(), filepath.Join(w.dir, ManifestFile)) {
-			w.Fail(fmt.Errorf("%w: the list of tables in %s could not be written, and may name tables that are gone: %w",
+		if err, ok := args[1].(error); ok &&
+			strings.Contains(err.Error(), filepath.Join(w.dir, ManifestFile)) {
+			w.Fail(fmt.Errorf("%w: the list of tables in %s could not be written, and may name "+
+				"tables that are gone: %w",
 				storage.ErrDisk, w.dir, err))
 		}
 	case msgNotOpen: // Badger waits for its compactions, which may wait for space
@@ -180,7 +182,8 @@ func (w *Monitor) done(compactor int) {
 		return
 	}
 	if lost := c.lost(); lost > 0 {
-		w.Fail(fmt.Errorf("%w: %s did not take a table of a compaction: %d entries or older versions are gone; repair the disk, remove the directory and let the node sync anew",
+		w.Fail(fmt.Errorf("%w: %s did not take a table of a compaction: %d entries or older "+
+			"versions are gone; repair the disk, remove the directory and let the node sync anew",
 			storage.ErrDisk, w.dir, lost))
 	}
 }

@@ -106,6 +106,7 @@ func (s *Stalls) Bounded(f func() error) (late <-chan struct{}, err error) {
 
 // Err returns the error of a call that was given up because the disk stalled.
 func (s *Stalls) Err() error {
-	return fmt.Errorf("%w: the disk of %s does not accept what was committed; Badger keeps trying until this process ends; repair the disk and start the process again",
+	return fmt.Errorf("%w: the disk of %s does not accept what was committed; Badger keeps "+
+		"trying until this process ends; repair the disk and start the process again",
 		storage.ErrDisk, s.dir)
 }

@@ -81,7 +81,8 @@ func VerifyTables(
 				}
 				if errs[w] = ctx.Err(); errs[w] == nil {
 					high := uint64(0)
-					high, errs[w] = verifyTable(table.NewFilename(ids[i], dir), ids[i], tables[ids[i]])
+					high, errs[w] = verifyTable(table.NewFilename(ids[i], dir), ids[i],
+						tables[ids[i]])
 					highs[w] = max(highs[w], high)
 				}
 				if errs[w] != nil {

@@ -4,8 +4,8 @@ import (
 	"bytes"
 )
 
-// PrefixEnd returns the first key after all keys with the prefix. There is one, because a key of data
-// begins with a slot, and no slot is encoded as 0xffff.
+// PrefixEnd returns the first key after all keys with the prefix. There is one, because a key of
+// data begins with a slot, and no slot is encoded as 0xffff.
 func PrefixEnd(prefix []byte) []byte {
 	end := bytes.Clone(prefix)
 	for end[len(end)-1] == 0xff {

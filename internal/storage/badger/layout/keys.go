@@ -147,10 +147,13 @@ const (
 )
 
 // DecodeHeader reads the header in front of a value.
-func DecodeHeader(meta byte, value []byte) (lsn cluster.LSN, expiresAt int64, body []byte, err error) {
+func DecodeHeader(
+	meta byte, value []byte,
+) (lsn cluster.LSN, expiresAt int64, body []byte, err error) {
 	n := HeaderSize(meta)
 	if len(value) < n {
-		return 0, 0, nil, diskerr.Damaged("a value cannot be read: it has %d bytes, its header alone %d",
+		return 0, 0, nil, diskerr.Damaged("a value cannot be read: it has %d bytes, its header "+
+			"alone %d",
 			len(value), n)
 	}
 	lsn = cluster.LSN(binary.LittleEndian.Uint64(value))

@@ -46,7 +46,8 @@ func DecodeToken(b []byte) (Token, error) {
 	n := len(b) - 4
 	if n < tokenHead || n > tokenHead+maxTokenKey ||
 		crc32.Checksum(b[:n], castagnoli) != binary.LittleEndian.Uint32(b[n:]) {
-		return Token{}, fmt.Errorf("%w: %d bytes that no store of this kind made; begin the shard anew",
+		return Token{}, fmt.Errorf("%w: %d bytes that no store of this kind made; begin the "+
+			"shard anew",
 			storage.ErrToken, len(b))
 	}
 	v := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }

@@ -7,20 +7,20 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// Watermark says that every record with an LSN above lsn was committed at a sequence number above seq.
-// So a pass that looks for newer records can leave out entries by their sequence number, without
-// reading their values.
+// Watermark says that every record with an LSN above lsn was committed at a sequence number above
+// seq. So a pass that looks for newer records can leave out entries by their sequence number,
+// without reading their values.
 type Watermark struct {
 	LSN cluster.LSN
 	Seq uint64
 }
 
-// MaxWatermarks is how many watermarks are kept. When there are more, every second one of the older half is
-// dropped.
+// MaxWatermarks is how many watermarks are kept. When there are more, every second one of the older
+// half is dropped.
 const MaxWatermarks = 128
 
-// AddWatermark adds a watermark. After an install, LSNs may be lower than before. Watermarks at or above the new
-// LSN then say less than the new watermark, and are dropped.
+// AddWatermark adds a watermark. After an install, LSNs may be lower than before. Watermarks at or
+// above the new LSN then say less than the new watermark, and are dropped.
 func AddWatermark(marks []Watermark, m Watermark) []Watermark {
 	for len(marks) > 0 && marks[len(marks)-1].LSN >= m.LSN {
 		marks = marks[:len(marks)-1]

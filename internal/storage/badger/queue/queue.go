@@ -217,9 +217,9 @@ func (q *Queue) Fail(err error) {
 	}
 }
 
-// ReportFault calls report with the fault, once. The committer calls ReportFault, and so does a goroutine
-// that finds out that the committer is stuck. If a call of report is under way, the committer calls
-// ReportFault after it.
+// ReportFault calls report with the fault, once. The committer calls ReportFault, and so does a
+// goroutine that finds out that the committer is stuck. If a call of report is under way, the
+// committer calls ReportFault after it.
 func (q *Queue) ReportFault() {
 	q.mu.Lock()
 	if q.fault == nil || q.reported || q.reporting || q.report == nil {

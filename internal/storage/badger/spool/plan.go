@@ -131,7 +131,8 @@ func DecodeInstall(b []byte) (m Install, err error) {
 	if err := d.End("marker of an install"); err != nil {
 		return m, err
 	}
-	if _, n := datadir.ParseName(m.Spool); n == 0 || !strings.HasPrefix(m.Spool, datadir.SpoolPrefix) {
+	if _, n := datadir.ParseName(m.Spool); n == 0 ||
+		!strings.HasPrefix(m.Spool, datadir.SpoolPrefix) {
 		return m, diskerr.Damaged("marker of an install that names %q", m.Spool)
 	}
 	m.Plan = segs[0]

@@ -84,7 +84,8 @@ func Open(d *datadir.Dir, name string) (*File, error) {
 	s.End.Store(info.Size())
 	magic := make([]byte, len(Magic))
 	if _, err := f.ReadAt(magic, 0); err != nil || !bytes.Equal(magic, Magic) {
-		return nil, errors.Join(diskerr.Damaged("%s does not begin like a staging file", s.path), f.Close())
+		return nil, errors.Join(diskerr.Damaged("%s does not begin like a staging file", s.path),
+			f.Close())
 	}
 	return s, nil
 }
@@ -113,7 +114,8 @@ func (s *File) Read(seg Segment, buf []byte) ([]byte, error) {
 		defer s.mu.Unlock()
 		return s.mem[seg.Offset], nil
 	}
-	if end := s.End.Load(); seg.Offset < 0 || seg.Size < 0 || seg.Offset > end || seg.Size > end-seg.Offset {
+	if end := s.End.Load(); seg.Offset < 0 || seg.Size < 0 || seg.Offset > end ||
+		seg.Size > end-seg.Offset {
 		return nil, diskerr.Damaged("%s has %d bytes, it should hold %d at %d",
 			s.path, end, seg.Size, seg.Offset)
 	}
@@ -122,10 +124,12 @@ func (s *File) Read(seg Segment, buf []byte) ([]byte, error) {
 	}
 	buf = buf[:seg.Size]
 	if _, err := s.F.ReadAt(buf, seg.Offset); err != nil {
-		return nil, diskerr.Damaged("read %d bytes at %d of %s: %w", seg.Size, seg.Offset, s.path, err)
+		return nil, diskerr.Damaged("read %d bytes at %d of %s: %w",
+			seg.Size, seg.Offset, s.path, err)
 	}
 	if crc32.Checksum(buf, castagnoli) != seg.Sum {
-		return nil, diskerr.Damaged("%d bytes at %d of %s fail verification", seg.Size, seg.Offset, s.path)
+		return nil, diskerr.Damaged("%d bytes at %d of %s fail verification",
+			seg.Size, seg.Offset, s.path)
 	}
 	return buf, nil
 }

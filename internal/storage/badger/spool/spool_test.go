@@ -45,7 +45,8 @@ func FuzzSpool(f *testing.F) {
 			}
 			return
 		}
-		if !bytes.HasPrefix(b, Magic) || !bytes.Equal(got, b[off:off+size]) || crc32.Checksum(got, castagnoli) != sum {
+		if !bytes.HasPrefix(b, Magic) || !bytes.Equal(got, b[off:off+size]) ||
+			crc32.Checksum(got, castagnoli) != sum {
 			t.Fatalf("%d bytes at %d of %q are read as %q", size, off, b, got)
 		}
 	})

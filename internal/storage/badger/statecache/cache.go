@@ -130,8 +130,8 @@ func (k *Cache) Put(key []byte, st layout.State) {
 	}
 }
 
-// Fill adds an entry that Open has found, if there is space. So the first write to that key needs no
-// lookup.
+// Fill adds an entry that Open has found, if there is space. So the first write to that key needs
+// no lookup.
 func (k *Cache) Fill(key []byte, st layout.State) {
 	h := k.key(key)
 	p := k.part(h)

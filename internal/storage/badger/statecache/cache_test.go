@@ -23,7 +23,9 @@ func TestKnownIsExact(t *testing.T) {
 				t.Fatalf("%s: %+v is known, %+v was noted", key, got, want[string(key)])
 			}
 		}
-		st := layout.State{Kind: layout.KindEntry, ExpiresAt: rnd.Int64N(3), Size: 1 + rnd.IntN(100)}
+		st := layout.State{
+			Kind: layout.KindEntry, ExpiresAt: rnd.Int64N(3), Size: 1 + rnd.IntN(100),
+		}
 		if rnd.IntN(4) == 0 {
 			st = layout.State{Kind: layout.KindTombstone, LSN: 7, Size: 20}
 		}

@@ -171,7 +171,9 @@ func (sd *shardDelta) count(key []byte, s layout.State, n int64) {
 		sd.tombs += n
 		sd.tombBytes += n * int64(s.Size)
 		if !sd.lazy {
-			sd.TombstoneOps = append(sd.TombstoneOps, indexOp{Item{uint64(s.LSN), string(key)}, n > 0})
+			sd.TombstoneOps = append(sd.TombstoneOps, indexOp{
+				Item{uint64(s.LSN), string(key)}, n > 0,
+			})
 		}
 		return
 	}
@@ -271,5 +273,6 @@ func (f *Refill) note(sd *shardDelta) {
 		f.DueOps, f.TombstoneOps = nil, nil
 		return
 	}
-	f.DueOps, f.TombstoneOps = append(f.DueOps, sd.DueOps...), append(f.TombstoneOps, sd.TombstoneOps...)
+	f.DueOps = append(f.DueOps, sd.DueOps...)
+	f.TombstoneOps = append(f.TombstoneOps, sd.TombstoneOps...)
 }

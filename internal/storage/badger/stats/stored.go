@@ -12,7 +12,9 @@ const turn = cluster.NumShards / layout.RingSize
 
 // Ring returns the entry of the next run, with the stats as they are after the delta.
 func (f *Store) Ring(run, seq uint64, lsn cluster.LSN, d *Delta) layout.RingEntry {
-	r := layout.RingEntry{Run: run, Seq: seq, LSN: lsn, Shards: make([]layout.RingShard, 0, turn+len(d.Used))}
+	r := layout.RingEntry{
+		Run: run, Seq: seq, LSN: lsn, Shards: make([]layout.RingShard, 0, turn+len(d.Used)),
+	}
 	add := func(s cluster.Shard) {
 		sh := f.Shards[s]
 		if sd := d.Shards[s]; sd != nil {

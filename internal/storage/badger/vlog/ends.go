@@ -12,8 +12,8 @@ type End struct{ Last, Seq uint64 }
 
 var endsTable = crc32.MakeTable(crc32.Castagnoli)
 
-// EncodeEnds returns what META says about the value logs of a content. An end takes some four bytes:
-// it is written as the distance from the one before it.
+// EncodeEnds returns what META says about the value logs of a content. An end takes some four
+// bytes: it is written as the distance from the one before it.
 func EncodeEnds(id uint64, ends []End) []byte {
 	b := binary.LittleEndian.AppendUint64(nil, id)
 	var before End
@@ -25,8 +25,8 @@ func EncodeEnds(id uint64, ends []End) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, endsTable))
 }
 
-// DecodeEnds returns the ends that belong to a content. It returns none if b is not whole or belongs
-// to another one: the ends only save work.
+// DecodeEnds returns the ends that belong to a content. It returns none if b is not whole or
+// belongs to another one: the ends only save work.
 func DecodeEnds(id uint64, b []byte) (ends []End) {
 	n := len(b) - crc32.Size
 	if n < 8 || binary.LittleEndian.Uint32(b[n:]) != crc32.Checksum(b[:n], endsTable) ||

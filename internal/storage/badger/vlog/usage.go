@@ -12,14 +12,14 @@ type Usage struct {
 	Sizes map[uint64]int64 // of the logs
 }
 
-// WorthRenewing returns up to which end the value logs should be renewed now. At least half of what they
-// hold up to there is dead, and the rest fits into the space.
+// WorthRenewing returns up to which end the value logs should be renewed now. At least half of what
+// they hold up to there is dead, and the rest fits into the space.
 //
-// While others are busy, it takes only what is cheap: at most an eighth lives. If the logs take more
-// than two and a half times the live data, it takes as many of the oldest as bring them down to
-// twice. If keys are overwritten at random, about a sixth of those lives. All that is worth it would
-// be most of the live data each time. So that waits until others are no longer busy, and later is
-// set.
+// While others are busy, it takes only what is cheap: at most an eighth lives. If the logs take
+// more than two and a half times the live data, it takes as many of the oldest as bring them down
+// to twice. If keys are overwritten at random, about a sixth of those lives. All that is worth it
+// would be most of the live data each time. So that waits until others are no longer busy, and
+// later is set.
 func (u *Usage) WorthRenewing(space int64, busy bool) (end End, ok, later bool) {
 	total, lives := int64(0), int64(0)
 	for _, n := range u.Sizes {
@@ -49,7 +49,9 @@ func (u *Usage) WorthRenewing(space int64, busy bool) (end End, ok, later bool) 
 func (u *Usage) perEnd() []int64 {
 	sizes := make([]int64, len(u.Ends))
 	for id, n := range u.Sizes {
-		i, _ := slices.BinarySearchFunc(u.Ends, id, func(en End, id uint64) int { return cmp.Compare(en.Last, id) })
+		i, _ := slices.BinarySearchFunc(u.Ends, id, func(en End, id uint64) int {
+			return cmp.Compare(en.Last, id)
+		})
 		if i < len(sizes) {
 			sizes[i] += n
 		}

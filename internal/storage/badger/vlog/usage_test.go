@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// TestWorthRenewing writes values into a model of the value logs, and renews what WorthRenewing says. The
-// logs stay small, and little is written twice. When nobody writes any more, they shrink further.
+// TestWorthRenewing writes values into a model of the value logs, and renews what WorthRenewing
+// says. The logs stay small, and little is written twice. When nobody writes any more, they shrink
+// further.
 func TestWorthRenewing(t *testing.T) {
 	const keys, logSize = 10_000, 800 // in values
 	for _, tt := range []struct {
@@ -76,11 +77,13 @@ func TestWorthRenewing(t *testing.T) {
 		}
 		again := float64(renewed) / writes
 		if most > tt.most || again > tt.renewals {
-			t.Errorf("%s: the logs took %.2f times the live data, and %.2f values were renewed for each write", tt.name, most, again)
+			t.Errorf("%s: the logs took %.2f times the live data, and %.2f values were renewed "+
+				"for each write", tt.name, most, again)
 		}
 		renew(false)
 		if left := float64(len(sizes)*logSize) / keys; left > 2 {
-			t.Errorf("%s: when nobody writes, the logs take %.2f times the live data", tt.name, left)
+			t.Errorf("%s: when nobody writes, the logs take %.2f times the live data",
+				tt.name, left)
 		}
 		t.Logf("%s: %.2f, %.2f", tt.name, most, again)
 	}

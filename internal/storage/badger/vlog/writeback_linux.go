@@ -19,9 +19,9 @@ func StartWriteBack(f *os.File, end int64) error {
 	return unix.SyncFileRange(int(f.Fd()), 0, end-HugePage, unix.SYNC_FILE_RANGE_WRITE)
 }
 
-// CacheAhead lets the kernel prepare size bytes of pages after end, as huge ones if it can. Otherwise it
-// would allocate and clear each page in the middle of a commit. CacheAhead does so only on ext4,
-// where that is known to help and takes no space on the disk.
+// CacheAhead lets the kernel prepare size bytes of pages after end, as huge ones if it can.
+// Otherwise it would allocate and clear each page in the middle of a commit. CacheAhead does so
+// only on ext4, where that is known to help and takes no space on the disk.
 func CacheAhead(f *os.File, end int64, size int) {
 	var fs unix.Statfs_t
 	if unix.Fstatfs(int(f.Fd()), &fs) != nil || fs.Type != unix.EXT4_SUPER_MAGIC {
