@@ -267,6 +267,7 @@ func TestPowerLostInAnInstall(t *testing.T) {
 				m.over.Store(false)
 				m.cutAtSteps(e)
 				check(t, st.Install(stepsNew))
+				awaitIndex(t, e) // a copy of the files must not be made beside its commits
 				m.cut(theEnd)
 				m.over.Store(true) // Close is as in the other tests
 				check(t, e.Close())
