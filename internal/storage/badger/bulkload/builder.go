@@ -291,7 +291,12 @@ func (b *Builder) release() {
 // Discard gives up the build. The files stay. If the disk has space, unfinished tables are still
 // written, because that releases their memory. Cancel alone does not: Badger keeps the memory in a
 // list for as long as the process lives.
+//
+// A second call does nothing: Badger panics if it flushes an unfinished table twice.
 func (b *Builder) Discard(hasSpace bool) error {
+	if b.db.IsClosed() {
+		return nil
+	}
 	b.release()
 	if hasSpace {
 		_ = b.sw.Flush() // the result does not matter
