@@ -95,17 +95,6 @@ func groupOf(version uint64, others ...cluster.MemberID) cluster.Group {
 	return g
 }
 
-// testTerm is a term with n records in its log.
-func testTerm(t testing.TB, g cluster.Group, n int) *insync.Term {
-	t.Helper()
-	r := openRing(1<<20, 0, 1)
-	term := insync.NewTerm(g, mP, r, false, epoch0)
-	for range n {
-		mustAppend(t, r, rec("k", 1))
-	}
-	return term
-}
-
 // waiting starts a wait and returns its result; it has begun to wait, or has ended, when waiting
 // returns. In a bubble.
 func waiting(ctx context.Context, g *insync.Term, lsn cluster.LSN) <-chan error {

@@ -141,7 +141,7 @@ func (r *relay) wakeAll() {
 func (r *relay) silence() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return time.Now().Sub(r.heard)
+	return time.Since(r.heard)
 }
 
 // eventBytes is about what an event or a batch takes in memory, without keys and values.
