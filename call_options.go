@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/node/request"
 )
 
@@ -20,7 +21,7 @@ type Version = cluster.Version
 // Linearizable cannot be combined with Stale. EarlierData cannot be combined with Linearizable,
 // Stale or AtLeast. Such a read fails with ErrInvalid.
 type ReadOption interface {
-	applyRead(request.ReadOptions) request.ReadOptions // by value: a pointer would allocate
+	applyRead(node.ReadOptions) node.ReadOptions // by value: a pointer would allocate
 }
 
 // WriteOption changes one write. Without options a write has no condition, and is acknowledged when
@@ -39,7 +40,7 @@ type ReadOption interface {
 type WriteOption interface{ applyWrite(*writeConfig) }
 
 // ScanOption changes one scan. Every option of a read is also one of a scan.
-type ScanOption interface{ applyScan(*request.ScanOptions) }
+type ScanOption interface{ applyScan(*node.ScanOptions) }
 
 // ReadScanOption is an option of both reads and scans.
 type ReadScanOption interface {
@@ -112,11 +113,11 @@ func (w *writeConfig) apply(opts []WriteOption, fits choices) error {
 
 type linearizable struct{}
 
-func (linearizable) applyRead(o request.ReadOptions) request.ReadOptions {
+func (linearizable) applyRead(o node.ReadOptions) node.ReadOptions {
 	o.Linearizable = true
 	return o
 }
-func (linearizable) applyScan(o *request.ScanOptions) { o.Linearizable = true }
+func (linearizable) applyScan(o *node.ScanOptions) { o.Linearizable = true }
 
 // Linearizable makes a read see every write that was acknowledged before the read began, and
 // nothing that an automatic failover can lose. In a scan this holds for each entry by itself, but
@@ -125,12 +126,12 @@ func Linearizable() ReadScanOption { return linearizable{} }
 
 type stale time.Duration
 
-func (s stale) applyRead(o request.ReadOptions) request.ReadOptions {
+func (s stale) applyRead(o node.ReadOptions) node.ReadOptions {
 	o.Clash = o.Clash || o.Stale != 0 && o.Stale != time.Duration(s)
 	o.Stale = time.Duration(s)
 	return o
 }
-func (s stale) applyScan(o *request.ScanOptions) { o.ReadOptions = s.applyRead(o.ReadOptions) }
+func (s stale) applyScan(o *node.ScanOptions) { readWith(o, s) }
 
 // Stale lets a replica answer. The answer is a consistent prefix of the group's history, and was
 // the primary's state at most max before the read began. It may show writes that a failover drops.
@@ -143,12 +144,12 @@ func Stale(max time.Duration) ReadScanOption { return stale(max) }
 
 type atLeast Version
 
-func (v atLeast) applyRead(o request.ReadOptions) request.ReadOptions {
+func (v atLeast) applyRead(o node.ReadOptions) node.ReadOptions {
 	o.Clash = o.Clash || !o.AtLeast.IsZero() && o.AtLeast != Version(v)
 	o.AtLeast = Version(v)
 	return o
 }
-func (v atLeast) applyScan(o *request.ScanOptions) { o.ReadOptions = v.applyRead(o.ReadOptions) }
+func (v atLeast) applyScan(o *node.ScanOptions) { readWith(o, v) }
 
 // AtLeast lets a replica answer once it has applied version v, so that callers read their own
 // writes. The read waits for that until ctx ends. It fails with ErrVersionGone if v is not in the
@@ -157,11 +158,11 @@ func AtLeast(v Version) ReadScanOption { return atLeast(v) }
 
 type localOnly struct{}
 
-func (localOnly) applyRead(o request.ReadOptions) request.ReadOptions {
+func (localOnly) applyRead(o node.ReadOptions) node.ReadOptions {
 	o.LocalOnly = true
 	return o
 }
-func (localOnly) applyScan(o *request.ScanOptions) { o.LocalOnly = true }
+func (localOnly) applyScan(o *node.ScanOptions) { o.LocalOnly = true }
 func (localOnly) applyWrite(w *writeConfig) {
 	w.choose(aPlace, true)
 	w.opts.LocalOnly = true
@@ -179,11 +180,11 @@ func LocalOnly() interface {
 
 type foreign struct{}
 
-func (foreign) applyRead(o request.ReadOptions) request.ReadOptions {
+func (foreign) applyRead(o node.ReadOptions) node.ReadOptions {
 	o.Foreign, o.LocalOnly = true, true
 	return o
 }
-func (foreign) applyScan(o *request.ScanOptions) { o.Foreign, o.LocalOnly = true, true }
+func (foreign) applyScan(o *node.ScanOptions) { o.Foreign, o.LocalOnly = true, true }
 
 // EarlierData reads what this node itself holds, whichever node serves the slot. It promises
 // nothing about the age of the data. It can read, for instance, the data that an Unassigned or
@@ -316,3 +317,8 @@ func (o writeVersion) applyWrite(w *writeConfig) {
 // A write that changes nothing gets the version of what it has seen of its keys. That is the zero
 // version if they have left no trace. With Once it gets a new version.
 func WriteVersion(v *Version) WriteOption { return writeVersion{v} }
+
+// readWith applies an option of reads to a scan.
+func readWith(o *node.ScanOptions, opt ReadOption) {
+	o.ReadOptions = request.ReadOptions(opt.applyRead(node.ReadOptions(o.ReadOptions)))
+}

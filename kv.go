@@ -210,7 +210,7 @@ func item(it request.Item) Item {
 }
 
 func readOptions(opts []ReadOption) request.ReadOptions {
-	var o request.ReadOptions
+	var o node.ReadOptions
 	for _, opt := range opts {
 		if _, ok := opt.(localOnly); ok { // servers pass it with every read, and this saves a call
 			o.LocalOnly = true
@@ -218,7 +218,7 @@ func readOptions(opts []ReadOption) request.ReadOptions {
 		}
 		o = opt.applyRead(o)
 	}
-	return o
+	return request.ReadOptions(o)
 }
 
 // Set sets the value of a key. The caller may reuse key and value when Set returns. Set removes an

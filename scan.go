@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/node/request"
 )
 
@@ -41,11 +42,11 @@ func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter
 }
 
 func scanOptions(opts []ScanOption) request.ScanOptions {
-	o := request.ScanOptions{Slot: -1}
+	o := node.ScanOptions{Slot: -1}
 	for _, opt := range opts {
 		opt.applyScan(&o)
 	}
-	return o
+	return request.ScanOptions(o)
 }
 
 // Count returns how many entries Scan would yield with the same arguments. They are counted where
@@ -88,7 +89,7 @@ func (n *Node) deletePrefix(ctx context.Context, prefix []byte, opts []ScanOptio
 
 type sorted struct{}
 
-func (sorted) applyScan(o *request.ScanOptions) { o.Sorted = true }
+func (sorted) applyScan(o *node.ScanOptions) { o.Sorted = true }
 
 // Sorted makes a scan yield its entries in key order, byte by byte, over all slots and groups. It
 // goes with every other option. Its cost follows its result: each group is asked for its next keys.
@@ -102,7 +103,7 @@ func Sorted() ScanOption { return sorted{} }
 
 type between struct{ from, to []byte }
 
-func (b between) applyScan(o *request.ScanOptions) {
+func (b between) applyScan(o *node.ScanOptions) {
 	same := bytes.Equal(o.From, b.from) && bytes.Equal(o.To, b.to) && (o.To == nil) == (b.to == nil)
 	o.Clash = o.Clash || o.Between && !same
 	o.Between, o.From, o.To = true, b.from, b.to
@@ -114,7 +115,7 @@ func Between(from, to []byte) ScanOption { return between{from, to} }
 
 type reverse struct{}
 
-func (reverse) applyScan(o *request.ScanOptions) { o.Reverse = true }
+func (reverse) applyScan(o *node.ScanOptions) { o.Reverse = true }
 
 // Reverse makes a scan go backwards. After goes on in that direction. The keys are in order as a
 // whole only with Sorted, or if they have one {tag}. It needs feature level 3.
@@ -122,7 +123,7 @@ func Reverse() ScanOption { return reverse{} }
 
 type after struct{ key []byte }
 
-func (a after) applyScan(o *request.ScanOptions) {
+func (a after) applyScan(o *node.ScanOptions) {
 	o.Clash = o.Clash || o.After != nil && !bytes.Equal(o.After, a.key)
 	o.After = a.key
 }
@@ -133,7 +134,7 @@ func After(cursor []byte) ScanOption { return after{cursor} }
 
 type limit int
 
-func (l limit) applyScan(o *request.ScanOptions) {
+func (l limit) applyScan(o *node.ScanOptions) {
 	o.Clash = o.Clash || o.Limit != 0 && o.Limit != int(l)
 	o.Limit = int(l)
 }
@@ -143,7 +144,7 @@ func Limit(n int) ScanOption { return limit(n) }
 
 type inSlot cluster.Slot
 
-func (s inSlot) applyScan(o *request.ScanOptions) {
+func (s inSlot) applyScan(o *node.ScanOptions) {
 	o.Clash = o.Clash || o.Slot >= 0 && o.Slot != int(s)
 	o.Slot = int(s)
 }
@@ -159,8 +160,8 @@ type ScanWatchOption interface {
 
 type keysOnly struct{}
 
-func (keysOnly) applyScan(o *request.ScanOptions) { o.KeysOnly = true }
-func (keysOnly) applyWatch(c *watchConfig)        { c.keysOnly = true }
+func (keysOnly) applyScan(o *node.ScanOptions) { o.KeysOnly = true }
+func (keysOnly) applyWatch(c *watchConfig)     { c.keysOnly = true }
 
 // KeysOnly leaves the values out of a scan or a watch. Value is nil. From feature level 3 on, it is
 // not sent between nodes either.
