@@ -462,3 +462,20 @@ func TestLintRootIsSmall(t *testing.T) {
 			len(entries), most)
 	}
 }
+
+// Only a package boundary lets the compiler say who may use what, so no package grows without end.
+func TestLintPackagesAreSmall(t *testing.T) {
+	const most = 8000
+	lines := map[string]int{}
+	lintFiles(t, ".go", func(path, text string) {
+		if !strings.HasSuffix(path, "_test.go") {
+			lines[filepath.Dir(path)] += strings.Count(text, "\n")
+		}
+	})
+	for dir, n := range lines {
+		if n > most {
+			t.Errorf("%s has %d lines without its tests, at most %d: move a part into a package",
+				dir, n, most)
+		}
+	}
+}
