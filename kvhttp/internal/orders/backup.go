@@ -148,14 +148,29 @@ func (a *Handler) restoreTarget(r *http.Request) (*kv.Node, error) {
 		n.Status().State != replica.Unassigned {
 		return n, err
 	}
+	// The operator may just have ended the group at another node, whose view is ahead.
+	ctx, cancel := context.WithTimeout(r.Context(), viewLag)
+	defer cancel()
+	_ = n.Wait(ctx, func(kv.Status) bool { // it looks once at least, and err has the outcome
+		err = groupInTheWay(n.View(), slots, q.Get("name"))
+		return err == nil
+	})
+	return n, err
+}
+
+// viewLag is how long a restore waits for the news that a group has ended.
+const viewLag = time.Second
+
+// groupInTheWay returns an error if a group has the name or some of the slots.
+func groupInTheWay(v cluster.View, slots cluster.SlotSet, name string) error {
 	const remedy = "to end that group, `kvctl detach` its replicas and `kvctl reset` its primary"
-	if owned := slots.Minus(n.View().Unowned()); !owned.IsEmpty() {
-		return nil, fmt.Errorf("a group still holds slots %s; %s", owned, remedy)
+	if owned := slots.Minus(v.Unowned()); !owned.IsEmpty() {
+		return fmt.Errorf("a group still holds slots %s; %s", owned, remedy)
 	}
-	if _, taken := n.View().GroupNamed(q.Get("name")); taken && q.Get("name") != "" {
-		return nil, fmt.Errorf("a group still has the name %q; %s", q.Get("name"), remedy)
+	if _, taken := v.GroupNamed(name); taken && name != "" {
+		return fmt.Errorf("a group still has the name %q; %s", name, remedy)
 	}
-	return n, nil
+	return nil
 }
 
 func (a *Handler) serveRestoreCheck(w http.ResponseWriter, r *http.Request) error {
