@@ -41,7 +41,8 @@ func (r *runner) awaitsIndex(v cluster.View, s Step) bool {
 	return slices.ContainsFunc(r.status[g.Primary.Node].Replicas, func(m kv.ReplicaStatus) bool {
 		id := cluster.NodeID(m.ID)
 		return m.IndexAwaited &&
-			(s.Kind == HandOver && s.Node == id || s.Kind == Split && slices.Contains(g.Move.To, id))
+			(s.Kind == HandOver && s.Node == id ||
+				s.Kind == Split && slices.Contains(g.Move.To, id))
 	})
 }
 

@@ -162,13 +162,15 @@ func TestBusyHostsChangeNothing(t *testing.T) {
 		c.lasts(time.Second, nil)
 		c.lasts(2500*time.Millisecond, delayOf{primary: starvedDelay})
 		c.lasts(5*time.Second,
-			delayOf{primary: time.Second, slow: 60 * time.Millisecond, other: 60 * time.Millisecond})
+			delayOf{primary: time.Second, slow: 60 * time.Millisecond,
+				other: 60 * time.Millisecond})
 		if g := c.group(primary); g.Version != version {
 			c.Fatalf("the group has changed: %+v", g)
 		}
 		c.lasts(3*time.Second, delayOf{slow: starvedDelay})
 		c.inSync(primary, other)
-		c.lasts(time.Second, delayOf{slow: starvedDelay, primary: starvedDelay, other: starvedDelay})
+		c.lasts(time.Second,
+			delayOf{slow: starvedDelay, primary: starvedDelay, other: starvedDelay})
 		time.Sleep(500 * time.Millisecond)
 		c.inSync(primary, other, slow)
 	})

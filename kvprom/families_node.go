@@ -176,7 +176,8 @@ var indexFamilies = []family{
 		}},
 	{Definition{Topic: "Key index", Name: "hessonite_index_build_ratio", Type: Gauge,
 		Only: "while the index is built",
-		Help: "About how much of the key index is built, from 0 to 1. Scans are slow until the end."},
+		Help: "About how much of the key index is built, from 0 to 1. " +
+			"Scans are slow until the end."},
 		when(func(s *kv.Status) bool { return s.Index.State == kv.IndexBuilding },
 			func(s *kv.Status) float64 { return s.Index.Percent / 100 })},
 }

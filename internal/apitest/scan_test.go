@@ -327,8 +327,9 @@ func TestSortedWithEachKindOfRead(t *testing.T) {
 			want = append(want, fmt.Sprintf("k%02d", i))
 			must(t, c.Node(1).Set(ctx, []byte(want[i]), nil, kv.WriteVersion(&v)))
 		}
+		kinds := []kv.ScanOption{kv.Linearizable(), kv.AtLeast(v), kv.Stale(time.Hour)}
 		for i := range c.Len() {
-			for _, how := range []kv.ScanOption{kv.Linearizable(), kv.AtLeast(v), kv.Stale(time.Hour)} {
+			for _, how := range kinds {
 				if got := sortedKeys(t, c.Node(i), how); !slices.Equal(got, want) {
 					t.Errorf("node %d, %#v: %q", i, how, got)
 				}

@@ -163,7 +163,8 @@ func (l *leaf) halves() (left, right *leaf, bound []byte) {
 	}
 	var h header
 	left = &leaf{data: bytes.Clone(l.data[:off]), keys: l.keys / 2}
-	right = &leaf{data: slices.Concat(h.of(0, len(key)), key, l.data[next:]), keys: l.keys - left.keys}
+	right = &leaf{data: slices.Concat(h.of(0, len(key)), key, l.data[next:]),
+		keys: l.keys - left.keys}
 	return left, right, bytes.Clone(key[:shared+1])
 }
 
@@ -175,7 +176,8 @@ func (l *leaf) join(right *leaf) *leaf {
 	_, first, next := right.item(0)
 	shared := l.seek(first).before
 	var h header
-	data := slices.Concat(l.data, h.of(shared, len(first)-shared), first[shared:], right.data[next:])
+	data := slices.Concat(l.data, h.of(shared, len(first)-shared),
+		first[shared:], right.data[next:])
 	return &leaf{data: data, keys: l.keys + right.keys}
 }
 

@@ -151,7 +151,8 @@ func leavesOf(l *leaf, low []byte) []child {
 		return []child{{leaf: l, low: low, keys: l.keys}}
 	}
 	left, right, bound := l.halves()
-	return []child{{leaf: left, low: low, keys: left.keys}, {leaf: right, low: bound, keys: right.keys}}
+	return []child{{leaf: left, low: low, keys: left.keys},
+		{leaf: right, low: bound, keys: right.keys}}
 }
 
 func weight(leaves []child) (n int64) {

@@ -32,7 +32,9 @@ func (m *model) change(key []byte, add bool) {
 	}
 }
 
-func collect(walk func(from, to []byte, f func([]byte) bool), from, to []byte, n int) (out []string) {
+func collect(
+	walk func(from, to []byte, f func([]byte) bool), from, to []byte, n int,
+) (out []string) {
 	walk(from, to, func(key []byte) bool {
 		out = append(out, string(key))
 		return len(out) < n

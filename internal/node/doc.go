@@ -40,5 +40,5 @@
 //   - wire: the messages between nodes.
 //   - conn, pull: connections for forwarded requests, and streams for watches and backups.
 //
-// docs/internals/architecture.md follows a write, and a sync that fails, through these packages.
+// docs/internals/architecture.md follows a write through these packages.
 package node

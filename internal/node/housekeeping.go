@@ -66,3 +66,7 @@ func (n *Node) tidied(err error) {
 		n.fault(kverr.Both(kverr.ErrStorage, err))
 	}
 }
+
+// lookCost is how long the search for expired entries rests for each entry that it has passed over.
+// That is about fifty times what passing over it takes.
+const lookCost = 20 * time.Microsecond

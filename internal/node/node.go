@@ -279,10 +279,6 @@ func (n *Node) watchView(ctx context.Context) error {
 	return nil
 }
 
-// lookCost is how long the search for expired entries rests for each entry that it has passed over.
-// That is about fifty times what passing over it takes.
-const lookCost = 20 * time.Microsecond
-
 // fault reports that the storage has failed, which ends the node's service.
 func (n *Node) fault(err error) {
 	n.drv.post(replica.Event{Kind: replica.StorageFault}, err)

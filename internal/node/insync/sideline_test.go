@@ -67,7 +67,8 @@ type reportsDelays struct {
 
 func (r reportsDelays) Delays() cluster.Delays { return r.delays }
 
-// startsAlone returns a term that has only P in its set, on a host with the delay own. S is starved.
+// startsAlone returns a term that has only P in its set, on a host with the delay own. S is
+// starved.
 func startsAlone(t *testing.T, own time.Duration, out ...cluster.MemberID) (*Term, cluster.Group) {
 	group := groupOf(1)
 	for _, m := range out {
@@ -96,7 +97,8 @@ func TestRecalledMemberMayBeBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, group := startsAlone(t, 0, mR, mS)
 		g.FindLacking(mS, 3, 5)
-		if !g.DropLaggards(group, g.Laggards(time.Now(), time.Second, cluster.Delays{}), time.Now()) {
+		if !g.DropLaggards(group,
+			g.Laggards(time.Now(), time.Second, cluster.Delays{}), time.Now()) {
 			t.Error("writers do not wait for S")
 		}
 	})

@@ -33,7 +33,8 @@ func (s state) visible() (live []record.Record) {
 func inKeyOrder(t tb, e storage.Engine, q storage.Query) (all []storage.Entry) {
 	t.Helper()
 	for {
-		p, err := scan.ByKey(context.Background(), e, scan.KeyQuery{Query: q, Slots: cluster.AllSlots()})
+		p, err := scan.ByKey(context.Background(), e,
+			scan.KeyQuery{Query: q, Slots: cluster.AllSlots()})
 		if err != nil {
 			t.Fatalf("in key order: %v", err)
 		}
@@ -84,16 +85,19 @@ func (a *asker) askOrders(keys storage.Range, want []record.Record) {
 	q := storage.Query{Range: keys, Reverse: a.IntN(2) == 0, KeysOnly: a.IntN(2) == 0,
 		Limit: 10 + a.IntN(len(a.keys)/2), Bytes: 200 + a.IntN(8*len(a.keys))}
 	bySlot := slices.Clone(want)
-	slices.SortStableFunc(bySlot, func(x, y record.Record) int { return cmp.Compare(x.Slot, y.Slot) })
+	slices.SortStableFunc(bySlot,
+		func(x, y record.Record) int { return cmp.Compare(x.Slot, y.Slot) })
 	if want = slices.Clone(want); q.Reverse {
 		slices.Reverse(want)
 		slices.Reverse(bySlot)
 	}
 	if got := inSlotOrder(a.t, a.e, q); !same(got, bySlot, q.KeysOnly) {
-		a.t.Fatalf("%+v by slot: %d entries that are not the %d of the model", q, len(got), len(want))
+		a.t.Fatalf("%+v by slot: %d entries that are not the %d of the model",
+			q, len(got), len(want))
 	}
 	if got := inKeyOrder(a.t, a.e, q); !same(got, want, q.KeysOnly) {
-		a.t.Fatalf("%+v by key: %d entries that are not the %d of the model", q, len(got), len(want))
+		a.t.Fatalf("%+v by key: %d entries that are not the %d of the model",
+			q, len(got), len(want))
 	}
 }
 

@@ -50,7 +50,8 @@ func TestOverviewShowsTheWorstFirst(t *testing.T) {
 	var found report.ClusterReport
 	for i := 1000; i > 0; i-- {
 		id := fmt.Sprint("kv-", i)
-		found.Nodes = append(found.Nodes, report.ClusterNode{ID: id, Host: id, Verdict: report.VerdictOK})
+		found.Nodes = append(found.Nodes,
+			report.ClusterNode{ID: id, Host: id, Verdict: report.VerdictOK})
 	}
 	found.Nodes[1].Verdict = report.VerdictAct
 	for i, want := range []string{"kv-999", "kv-1", "kv-2"} {
