@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"sync"
+	"sync/atomic"
 	"testing"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -75,4 +78,33 @@ func TestPartIsBounded(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Each transaction changes the key, so a reader may only find the entry of its own sequence number.
+func TestReadersBesideAWriter(t *testing.T) {
+	var c Cache
+	var committed atomic.Uint64
+	var wg sync.WaitGroup
+	for reader := range 3 {
+		wg.Go(func() {
+			for i := range 5000 {
+				if reader == 0 && i%2 == 0 { // this one is also the writer
+					c.Invalidate(key, committed.Load()+1)
+					committed.Add(1)
+				}
+				seq := committed.Load()
+				v := c.At(seq)
+				if e, ok := v.Get(key); ok && e.LSN != cluster.LSN(seq) {
+					t.Errorf("a reader at %d finds the entry of %d", seq, e.LSN)
+					return
+				}
+				v.Put(key, &storage.Entry{LSN: cluster.LSN(seq)})
+				if i%500 == 0 {
+					c.Sweep()
+					c.Sweep()
+				}
+			}
+		})
+	}
+	wg.Wait()
 }
