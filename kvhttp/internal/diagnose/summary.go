@@ -223,7 +223,7 @@ func fenced(p Snapshot) summary {
 		out.Advice = "Wait. If it does not end within some seconds, no member in sync answers: " +
 			"bring one back."
 	case cluster.HandOver:
-		out.Text = id + " does not serve any more: a hand-over of its group is not decided yet."
+		out.Text = id + " does not serve any more: a hand-over of its group is not committed yet."
 		out.Advice = "Wait. It ends when this node reaches the coordinator; if its process ends, " +
 			"a failover replaces it."
 	}

@@ -175,7 +175,7 @@ func (a *Handler) checkOrder(r *http.Request, given admin.Order) (_ *order, err 
 // operator's last order. It refuses without a quorum: a proposal would be left open then.
 func (o *order) catchUp(ctx context.Context) error {
 	if q := o.found.Quorum; q != nil && q.Leader == "" {
-		return admin.Errorf(admin.Passing, "there is no quorum, so nothing can be decided: "+
+		return admin.Errorf(admin.Passing, "there is no quorum, so no change can be committed: "+
 			"%d of %d voters vote, and none leads; see `kvctl status`", q.Voting, len(q.Voters))
 	}
 	if o.node.Coordinator().View().Version >= o.found.View {

@@ -74,7 +74,7 @@ func Duration(seconds float64) string {
 	case seconds < 0 || math.IsNaN(seconds):
 		return "–"
 	case seconds > 100*365*86400:
-		return "for ever"
+		return "forever"
 	case seconds == 0:
 		return "0 s"
 	case seconds < 1:

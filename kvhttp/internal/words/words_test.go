@@ -19,7 +19,7 @@ func TestWords(t *testing.T) {
 		{Duration(0), "0 s"}, {Duration(0.02), "20 ms"}, {Duration(1e-9), "1 ms"},
 		{Duration(59.9), "59 s"},
 		{Duration(60), "1 min 0 s"}, {Duration(3600), "1 h 0 min"}, {Duration(90061), "1 d 1 h"},
-		{Duration(-1), "–"}, {Duration(math.NaN()), "–"}, {Duration(math.Inf(1)), "for ever"},
+		{Duration(-1), "–"}, {Duration(math.NaN()), "–"}, {Duration(math.Inf(1)), "forever"},
 		{TimeLeft(0), "less than 1 s left"}, {TimeLeft(61), "1 min 1 s left"},
 		{Number(0), "0"}, {Number(999), "999"}, {Number(1000), "1,000"},
 		{Number(1234567), "1,234,567"}, {Number(-1), "–"},
