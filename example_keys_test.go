@@ -51,23 +51,26 @@ func ExampleSorted_pages() {
 	defer n.Close()
 
 	prefix := []byte("order/ann/")
+	const size = 2
 	var cursor []byte
-	for i := range 2 {
-		fmt.Println("page", i+1)
-		page := n.Scan(ctx, prefix, kv.Sorted(), kv.After(cursor), kv.Limit(2))
-		for it, err := range page {
+	for {
+		got := 0
+		for it, err := range n.Scan(ctx, prefix, kv.Sorted(), kv.After(cursor), kv.Limit(size)) {
 			if err != nil {
 				log.Fatal(err)
 			}
 			fmt.Printf("%s\n", it.Key)
-			cursor = it.Key
+			cursor, got = it.Key, got+1
 		}
+		if got < size {
+			break // a short or empty page is the last one
+		}
+		fmt.Println("next page")
 	}
 	// Output:
-	// page 1
 	// order/ann/2025-01-20
 	// order/ann/2025-03-02
-	// page 2
+	// next page
 	// order/ann/2025-03-14
 }
 
