@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
@@ -153,7 +154,9 @@ func TestRequestsThatWaitToBeSent(t *testing.T) {
 func TestRequestsAfterAPrimaryHasBegunToHang(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := quartet(t)
-		// So the next write is sent at once.
+		// The node learns a position in the log, so the next write is sent at once. A view that is
+		// still on its way would make it forget that.
+		synctest.Wait()
 		must(t, c.Node(3).Set(t.Context(), []byte("first"), nil))
 		hang(c, 0)
 		if err := c.Node(3).Set(within(t, 600*time.Millisecond), []byte("first"), nil); !errors.Is(err, kv.ErrUnconfirmed) {

@@ -122,7 +122,13 @@ func (m *machine) open() *Engine {
 // first two.
 func (m *machine) cutAtSteps(e *Engine) {
 	seen := map[string]int{}
+	before := e.o.Hooks.Step
 	step := func(s string) error {
+		if before != nil {
+			if err := before(s); err != nil {
+				return err
+			}
+		}
 		if s == "install: decided" || s == "switch: decided" {
 			m.whole.Store(true)
 		}
@@ -256,6 +262,7 @@ func TestPowerLostInAnInstall(t *testing.T) {
 			}
 			inModes(t, testsize.Pick(one, one, modes), func(t *testing.T, mode SyncMode) {
 				m := newMachine(t, mode)
+				m.o.Hooks.Step = withoutIndexBuild
 				// At first it is as in the other tests, and there are many writes.
 				m.over.Store(true)
 				c.old.fill(t, m.open(), stepsHistory(t, byte(c.old.seed)), stepsOld)
@@ -267,7 +274,6 @@ func TestPowerLostInAnInstall(t *testing.T) {
 				m.over.Store(false)
 				m.cutAtSteps(e)
 				check(t, st.Install(stepsNew))
-				awaitIndex(t, e) // a copy of the files must not be made beside its commits
 				m.cut(theEnd)
 				m.over.Store(true) // Close is as in the other tests
 				check(t, e.Close())
@@ -282,6 +288,15 @@ func TestPowerLostInAnInstall(t *testing.T) {
 			})
 		})
 	}
+}
+
+// withoutIndexBuild keeps a build of the key index from committing. A loss of power is a copy of
+// the files, one after the other, so nothing may write meanwhile.
+func withoutIndexBuild(step string) error {
+	if step == "index: step" {
+		return errFaulty
+	}
+	return nil
 }
 
 // faulty is a disk one of whose changes fails, before it is done or after.
