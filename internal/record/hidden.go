@@ -9,11 +9,12 @@ import (
 
 // Each slot has a range of keys that users cannot reach. These keys begin with a hash tag that
 // belongs to another shard, so a user's key with the same bytes is stored in that other shard. Logs,
-// syncs and backups carry hidden records like any others. There are three kinds:
+// syncs and backups carry hidden records like any others. There are four kinds:
 //
 //	tag, uint16 slot                            the slot's cutoff; its value is an int64 time
 //	tag, uint16 slot, uint48 time, 10 bytes     a receipt, which is kept until that time
 //	tag, uint16 slot, 1 byte                    a shard's note or mark (sign.go)
+//	tag, uint16 slot, 1 byte, uint16            an intent or a decision (transaction.go)
 //
 // A receipt holds the outcome of a write that must happen only once. The cutoff only rises. Each
 // node drops the receipts up to the cutoff by itself, without tombstones. Numbers are big endian, so
@@ -88,7 +89,7 @@ func ReceiptTime(key []byte) (int64, bool) {
 
 func (r *Record) verifyHidden() error {
 	known := len(r.Key) == receiptKeySize || len(r.Key) == cutoffKeySize && len(r.Value) == 8 ||
-		r.validSign()
+		r.validSign() || IsTxnKey(r.Slot, r.Key)
 	if !known || r.ExpiresAt != 0 || r.Evictable ||
 		binary.BigEndian.Uint16(r.Key[len(hiddenTag):]) != uint16(r.Slot) {
 		return fmt.Errorf("%w: malformed hidden record in slot %d", ErrCorrupt, r.Slot)
