@@ -118,6 +118,12 @@ type Engine interface {
 	// ShardBytes returns the size of each shard's encoded entries, without tombstones and hidden
 	// records. The caller holds no shard's lock.
 	ShardBytes() [cluster.NumShards]int64
+	// TxnKeys returns the keys of all intents and decisions (record.TxnKey) that Current would
+	// find, without tombstones and in no particular order. It may also list keys that are gone, or
+	// list one twice. The list is complete only for slots to which nothing is appended during the
+	// call. It comes from memory, and costs next to nothing while it is empty. The caller holds no
+	// shard's lock.
+	TxnKeys() []Key
 
 	// Capture captures a shard as it is at this moment, for streaming. It does not stop writers.
 	Capture(shard cluster.Shard, req CaptureRequest) (Capture, error)
@@ -257,7 +263,7 @@ type StagePosition struct {
 // Stats are the engine's stats.
 type Stats struct {
 	Entries    int64
-	Hidden     int64 // receipts, cutoffs and signs; Entries and LiveBytes leave them out
+	Hidden     int64 // records that users do not see; Entries and LiveBytes leave them out
 	Receipts   int64 // how many of the hidden records are receipts
 	Tombstones int64
 	LiveBytes  int64 // valid encoded records, tombstones included

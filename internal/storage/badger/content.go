@@ -55,10 +55,10 @@ type content struct {
 	// grounded is set when a level below 0 holds keys of the engine's own; see ground
 	grounded bool
 
-	hasMarkers bool          // the format is markerFormat
-	leftovers  layout.Voided // as in emptiedKey
-	removal    removal
-	removing   bool // a remover is running
+	formatNumber byte          // as in ContentKey
+	leftovers    layout.Voided // as in emptiedKey
+	removal      removal
+	removing     bool // a remover is running
 
 	mu        sync.RWMutex
 	stats     stats.Store
@@ -86,7 +86,7 @@ func newContent(s *store, h *Hooks) *content {
 // format writes the engine's own keys into a new database. The delta says what the database already
 // holds.
 func (c *content) format(d *stats.Delta) error {
-	c.id = uint64(cluster.NewIncarnation())
+	c.id, c.formatNumber = uint64(cluster.NewIncarnation()), layout.MetaFormat
 	b := c.begin()
 	defer b.discard()
 	b.d = d
@@ -120,7 +120,7 @@ type batch struct {
 	horizons bool             // the horizons are written when the base moves
 
 	leftovers    layout.Voided // are written when the base moves; nil: they stay
-	raisesFormat bool          // it raises the format
+	formatNumber byte          // to which it raises the format; 0: that stays
 }
 
 // maxLong is how many bytes of long values a transaction takes. It takes more only if a single log
@@ -335,7 +335,7 @@ func (b *batch) commit() error {
 		return c.failed
 	}
 	c.seq++
-	c.hasMarkers = c.hasMarkers || b.raisesFormat
+	c.formatNumber = max(c.formatNumber, b.formatNumber)
 	return nil
 }
 
@@ -369,6 +369,9 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 		if err := b.set(layout.HorizonsKey, horizons); err != nil {
 			return err
 		}
+	}
+	if err := b.raiseFormat(b.neededFormat()); err != nil {
+		return err
 	}
 	if err := b.noteEmptied(); err != nil {
 		return err

@@ -2,7 +2,8 @@
 //
 // A node has one database; package datadir has the files around it. A key in the database is a
 // slot, followed by the key. A value is a header with the LSN and the expiry, followed by the
-// value. A deletion leaves a tombstone, which is an ordinary entry with a flag.
+// value. A deletion leaves a tombstone, which is an ordinary entry with a flag. The database's
+// format rises only with the first record that needs it (format.go).
 //
 // # Committing
 //
@@ -33,7 +34,7 @@
 // To keep the stats exact, the engine has to know what each change replaces. It remembers the
 // size and expiry of the entries that were written last, up to a limit (package statecache). Any
 // other key has to be looked up: by the writer, under the shard's lock (Current, Sight), or else by
-// the committer.
+// the committer. The stats also list the keys of intents and decisions (txnkeys.go).
 //
 // For each shard, two indexes in memory hold a few thousand entries: those that expire first, and
 // the oldest tombstones. When an index is used up, a pass over the shard fills it again, beside the

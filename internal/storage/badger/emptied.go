@@ -92,13 +92,8 @@ func (b *batch) changeLeftovers() layout.Voided {
 	return b.leftovers
 }
 
-// noteEmptied adds what the database has to know about shard markers and emptied shards.
+// noteEmptied adds what the database has to know about emptied shards.
 func (b *batch) noteEmptied() error {
-	if !b.c.hasMarkers && b.bringsMarkers() {
-		if err := b.raiseFormat(); err != nil {
-			return err
-		}
-	}
 	if b.leftovers == nil {
 		return nil
 	}

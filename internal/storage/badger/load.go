@@ -94,11 +94,11 @@ func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 
 func (c *content) loadID(txn *badger.Txn) error {
 	return get(txn, layout.ContentKey, func(v []byte) error {
-		if len(v) != 9 || v[0] != layout.MetaFormat && v[0] != markerFormat {
+		if len(v) != 9 || v[0] < layout.MetaFormat || v[0] > txnFormat {
 			return diskerr.Damaged("content of format %x, this release knows up to %d",
-				v[:min(len(v), 1)], markerFormat)
+				v[:min(len(v), 1)], txnFormat)
 		}
-		c.id, c.hasMarkers = binary.LittleEndian.Uint64(v[1:]), v[0] == markerFormat
+		c.id, c.formatNumber = binary.LittleEndian.Uint64(v[1:]), v[0]
 		return nil
 	})
 }
@@ -199,6 +199,10 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *stats.Store) erro
 	sh := &f.Shards[s]
 	return c.eachState(s, seq, func(key []byte, st layout.State) {
 		sh.Live += int64(st.Size)
+		hidden := layout.IsHidden(key)
+		if hidden {
+			sh.Hidden.Note(key, st, +1)
+		}
 		if st.Kind == layout.KindTombstone {
 			sh.Tombstones++
 			sh.TombstoneBytes += int64(st.Size)
@@ -207,8 +211,7 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *stats.Store) erro
 		}
 		sh.Entries++
 		sh.Evictable.Note(key, st, +1)
-		if layout.IsHidden(key) {
-			sh.Hidden.Note(key, st, +1)
+		if hidden {
 			return
 		}
 		if c.known != nil {
@@ -235,11 +238,18 @@ func (c *content) eachState(
 // eachUntil is eachState, but begins at a key (nil: the first one) and ends when f returns false.
 func (c *content) eachUntil(
 	s cluster.Shard, from []byte, seq uint64, f func(key []byte, st layout.State) bool,
+) error {
+	return c.eachWith(layout.ShardPrefix(s), s, from, seq, f)
+}
+
+// eachWith is eachUntil for the keys with a prefix.
+func (c *content) eachWith(
+	prefix []byte, s cluster.Shard, from []byte, seq uint64, f func([]byte, layout.State) bool,
 ) (err error) {
 	defer c.guard(faults(), &err)
 	txn := c.read(seq)
 	defer txn.Discard()
-	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: layout.ShardPrefix(s)})
+	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: prefix})
 	defer it.Close()
 	if from == nil {
 		from = layout.ShardFirst(s)

@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"encoding/binary"
 	"math"
 
 	"github.com/hessonite/kv/cluster"
@@ -10,10 +9,6 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/spool"
 )
-
-// markerFormat replaces MetaFormat in ContentKey with the first shard marker or emptied shard.
-// Releases that know neither would serve what was given away. They refuse this format.
-const markerFormat = 2
 
 // Signs implements storage.Engine. It reads the database only if the shard has a marker.
 func (e *Engine) Signs(shard cluster.Shard) (storage.Signs, error) {
@@ -37,33 +32,6 @@ func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
 		out[i] = sh.Live - sh.Hidden.Bytes - sh.TombstoneBytes
 	}
 	return out
-}
-
-// bringsMarkers reports whether the batch empties a shard, or changes one that has a marker then.
-func (b *batch) bringsMarkers() bool {
-	for _, s := range b.d.Used {
-		if sd := b.d.Shards[s]; sd.Emptied ||
-			b.c.stats.Shards[s].Hidden.Markers+sd.Hidden.Markers > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// raiseFormat lets the transaction change the database's format to markerFormat.
-func (b *batch) raiseFormat() error {
-	b.raisesFormat = true
-	return b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{markerFormat}, b.c.id))
-}
-
-// hasMarkers reports whether a shard marker may have been staged.
-func (s *staging) hasMarkers() bool {
-	for i := range s.shards {
-		if s.shards[i].Signed {
-			return true
-		}
-	}
-	return false
 }
 
 // dropPartedMarkers removes the shard markers of the base that the plan's history does not have.

@@ -42,6 +42,8 @@ type pends struct {
 	// emptying is the last change that empties the shard, until it is committed. Meanwhile, what
 	// the database and known say about the shard is void.
 	emptying atomic.Pointer[layout.Change]
+	// txns is set while m may hold an intent or a decision. It is written under mu.
+	txns atomic.Bool
 }
 
 func (p *pends) get(key []byte) *layout.Change {
@@ -104,6 +106,9 @@ func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 		// A tombstone or a receipt may be removed before the commit, so the committer has to look
 		// for itself.
 		ch.Prev = layout.State{}
+		if layout.IsTxnKey(ch.Key) {
+			sh.pends.txns.Store(true)
+		}
 	}
 	if sh.pends.m == nil {
 		sh.pends.m = map[string]*layout.Change{}

@@ -41,8 +41,8 @@ type storedReceipt struct {
 const noReceipt = math.MaxInt64
 
 // receipts returns up to limit receipts of a slot whose time is at most until, and the time of the
-// next one. It begins at the slot's period, because Badger would be slow to pass the deleted keys
-// before that.
+// next one. It keeps to the slot's period. Badger would be slow to pass the deleted keys before
+// that, and the many old versions of the intents behind it.
 func (c *content) receipts(
 	slot cluster.Slot, until int64, limit int,
 ) (list []storedReceipt, next int64, err error) {
@@ -54,12 +54,11 @@ func (c *content) receipts(
 	if next = noReceipt; !ok {
 		return nil, next, nil
 	}
-	from := layout.Key(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.First)))
-	err = c.eachUntil(slot.Shard(), from, c.readSeq.Load(), func(key []byte, st layout.State) bool {
+	from, prefix := receiptKeys(slot, p)
+	seq := c.readSeq.Load()
+	err = c.eachWith(prefix, slot.Shard(), from, seq, func(key []byte, st layout.State) bool {
 		at, receipt := record.ReceiptTime(key[layout.SlotSize:])
 		switch {
-		case layout.SlotOf(key) != slot || !layout.IsHidden(key):
-			return false
 		case st.Kind != layout.KindEntry || !receipt:
 		case at > until || len(list) == limit:
 			next = at
@@ -70,6 +69,19 @@ func (c *content) receipts(
 		return true
 	})
 	return list, next, err
+}
+
+// receiptKeys returns the lowest key that a receipt of a period can have, and what all such keys
+// begin with.
+func receiptKeys(slot cluster.Slot, p stats.Period) (first, prefix []byte) {
+	first = layout.Key(nil, slot, record.ReceiptKey(slot, record.ReceiptID{}.At(p.First)))
+	// The byte behind the time differs, so the prefix ends there at the latest.
+	last := layout.Key(nil, slot, record.ReceiptKey(slot, record.ReceiptID{6: 1}.At(p.Last)))
+	n := 0
+	for first[n] == last[n] {
+		n++
+	}
+	return first, first[:n]
 }
 
 // ReceiptKeys implements storage.Receipts.

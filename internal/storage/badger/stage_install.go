@@ -177,8 +177,8 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	began := time.Now()
 	b := s.on.begin()
 	defer b.discard()
-	if err = b.set(layout.InstallKey, m.Encode()); err == nil && s.hasMarkers() {
-		err = b.raiseFormat()
+	if err = b.set(layout.InstallKey, m.Encode()); err == nil {
+		err = b.raiseFormat(s.neededFormat())
 	}
 	if err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 // sparse files.
 const (
 	// memTableSize also bounds a transaction, to 15 % of it. That has space for two of the largest
-	// batches, and for what a run adds to each.
+	// batches, and for what a run adds to each. The largest commit across groups nearly fills it.
 	memTableSize = 18 << 20
 	// valueLogSize is more than one transaction writes to the value log: a value of 64 MiB, or 8
 	// MiB of shorter ones. Badger maps twice that size, so the mapping never has to grow while

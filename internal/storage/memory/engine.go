@@ -34,8 +34,10 @@ func (o Options) settings() settings {
 	for o.MaxMemory > 0 && size > tinyBlock && int64(size)*cluster.NumShards > o.MaxMemory/8 {
 		size /= 2
 	}
-	budget := storage.NewBudget(o.MaxMemory)
-	return settings{seed: maphash.MakeSeed(), blockSize: size, budget: budget}
+	return settings{
+		seed: maphash.MakeSeed(), blockSize: size, budget: storage.NewBudget(o.MaxMemory),
+		txnHints: new(txnHints),
+	}
 }
 
 // cacheLine is the size of a cache line in bytes. Processors slow each other down if they write to
@@ -96,7 +98,7 @@ type shard struct {
 
 	buildMu sync.Mutex // held while the shard is sorted; lock it before mu
 	number  cluster.Shard
-	_       [31]byte // fills the last line of the cache
+	_       [23]byte // fills the last line of the cache
 }
 
 // New returns an empty engine. Options that are not valid are replaced by their defaults.

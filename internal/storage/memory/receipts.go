@@ -14,6 +14,7 @@ import (
 type hidden struct {
 	count, bytes int64
 	receipts     *btree.BTreeG[receipt] // nil while there are none
+	txns         storage.TxnCounts
 }
 
 // receipt names a receipt. Receipts are ordered by slot, then by time.
@@ -46,6 +47,7 @@ func (t *table) countHidden(slot cluster.Slot, key []byte, size int, n int64) {
 	h.count += n
 	h.bytes += n * int64(size)
 	if _, ok := record.ReceiptTime(key); !ok {
+		t.countTxn(slot, key, n)
 		return
 	}
 	t.grow(n * receiptOverhead)

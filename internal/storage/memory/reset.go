@@ -28,6 +28,9 @@ func (sh *shard) replace(t table) {
 	if t.byKey != nil {
 		t.byKey.replaced(sh.number, sh.entries > 0, t.entries > 0)
 	}
+	if len(t.hidden.txns) > 0 { // TxnKeys may have cleared the hint while the table was staged
+		t.cfg.txnHints.set(sh.number)
+	}
 	sh.discard()
 	sh.table = t
 }

@@ -15,6 +15,7 @@ type settings struct {
 	seed      maphash.Seed
 	blockSize int
 	budget    *storage.Budget
+	txnHints  *txnHints
 }
 
 // table is the content of one shard, in the base or in a staging store. It has no lock of its own:

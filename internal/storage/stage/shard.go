@@ -23,6 +23,7 @@ type Shard struct {
 	Horizon    cluster.LSN // the sender's; the highest one, if the shard goes on top of something
 	High       cluster.LSN // the highest of all records but notes
 	Signed     bool        // a note or a mark has come at some time
+	SawTxn     bool        // likewise an intent, a decision, or the tombstone of one
 
 	Complete  bool
 	Streaming bool
@@ -143,9 +144,11 @@ func (sh *Shard) Verify(data []byte, most int) (high cluster.LSN, err error) {
 	return high, nil
 }
 
-// see notes whether a record is a sign. It returns its LSN, or 0 if it does not count as a change.
+// see notes whether a record is a sign, or belongs to a transaction. It returns its LSN, or 0 if it
+// does not count as a change.
 func (sh *Shard) see(r *record.Record) cluster.LSN {
 	sh.Signed = sh.Signed || record.IsSign(r.Slot, r.Key)
+	sh.SawTxn = sh.SawTxn || record.IsTxnKey(r.Slot, r.Key)
 	if r.IsNote() {
 		return 0
 	}

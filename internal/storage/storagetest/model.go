@@ -179,7 +179,7 @@ func check(t tb, e storage.Engine, want state, keys [][]byte) {
 	checkShards(t, e, want)
 	checkKeyOrder(t, e, want)
 	horizons := e.Horizons()
-	entries, tombs := int64(0), int64(0)
+	entries, tombs := int64(0), checkTxnKeys(t, e, want)
 	perSlot := map[cluster.Slot][]string{}
 	for _, key := range keys {
 		slot := cluster.KeySlot(key)
@@ -297,11 +297,11 @@ func checkScan(t tb, e storage.Engine, slot cluster.Slot, names []string, want s
 	}
 }
 
-// keysOf returns the keys of a state, sorted.
+// keysOf returns the keys of a state that are not hidden, sorted.
 func keysOf(s state) [][]byte {
 	var keys [][]byte
 	for _, k := range slices.Sorted(maps.Keys(s)) {
-		if r := s[k]; !record.IsSign(r.Slot, r.Key) {
+		if r := s[k]; !record.Hidden(r.Slot, r.Key) {
 			keys = append(keys, []byte(k))
 		}
 	}

@@ -23,7 +23,7 @@ func drawValue(t *rapid.T, lsn cluster.LSN) string {
 }
 
 // drawWrite draws one write: a set, with or without an expiry, a deletion or a batch. Now and then
-// it is a sign.
+// it is a sign, or has intents and decisions.
 func (n *node) drawWrite(t *rapid.T) {
 	if rapid.IntRange(0, 31).Draw(t, "sign") == 7 {
 		n.drawSign(t)
@@ -40,8 +40,12 @@ func (n *node) drawWrite(t *rapid.T) {
 		}
 		return r
 	}
+	var recs []record.Record
+	if rapid.IntRange(0, 7).Draw(t, "transaction") == 3 {
+		recs = n.drawTxnRecords(t)
+	}
 	if rapid.IntRange(0, 7).Draw(t, "batch") > 0 {
-		n.write(one())
+		n.write(append(recs, one())...)
 		return
 	}
 	byKey := map[string]record.Record{}
@@ -49,7 +53,6 @@ func (n *node) drawWrite(t *rapid.T) {
 		r := one()
 		byKey[string(r.Key)] = r
 	}
-	var recs []record.Record
 	for _, key := range keysOf(byKey) {
 		recs = append(recs, byKey[string(key)])
 	}
@@ -94,6 +97,7 @@ func testOperations(t *testing.T, open Factory) {
 			"purge":  n.drawPurge,
 			"skip":   func(*rapid.T) { n.lsn++; n.e.Skip(n.lsn) },
 			"due":    n.checkDue,
+			"txns":   func(rt *rapid.T) { checkTxnKeys(rt, e, n.at(n.lsn)) },
 			"scan": func(rt *rapid.T) {
 				if _, _, err := e.Scan(cluster.KeySlot(drawKey(rt)), nil, nil, 5, manyBytes); err != nil {
 					rt.Fatalf("scan: %v", err)

@@ -190,6 +190,9 @@ func InShard(key []byte, s cluster.Shard) bool {
 // IsHidden reports whether a key of data is that of a hidden record.
 func IsHidden(key []byte) bool { return record.Hidden(SlotOf(key), key[SlotSize:]) }
 
+// IsTxnKey reports whether a key of data is that of an intent or a decision.
+func IsTxnKey(key []byte) bool { return record.IsTxnKey(SlotOf(key), key[SlotSize:]) }
+
 // HiddenPrefix returns the prefix of a slot's hidden keys in the database.
 func HiddenPrefix(slot cluster.Slot) []byte {
 	return Key(nil, slot, []byte(record.HiddenPrefix(slot)))

@@ -3,6 +3,7 @@ package stats
 import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -12,6 +13,8 @@ type hidden struct {
 	Markers      int64                   // how many of them are shard markers
 	Receipts     int64                   // and how many are receipts
 	Periods      map[cluster.Slot]Period // of the slots that may have receipts
+	Txns         storage.TxnCounts       // the intents and decisions
+	SawTxn       bool                    // one of these, or the tombstone of one, has come
 }
 
 // Period contains the times of all receipts of a slot. Only DropReceipts narrows it.
@@ -19,9 +22,13 @@ type Period struct{ First, Last int64 }
 
 // Note counts what a hidden key has come to hold (n is 1), or no longer holds (n is -1).
 func (h *hidden) Note(key []byte, st layout.State, n int64) {
+	if n > 0 && st.Kind != layout.KindNone && layout.IsTxnKey(key) {
+		h.SawTxn = true
+	}
 	if st.Kind != layout.KindEntry {
 		return
 	}
+	h.Txns.Note(layout.SlotOf(key), key[layout.SlotSize:], n)
 	if record.IsSign(layout.SlotOf(key), key[layout.SlotSize:]) {
 		h.Markers += n
 	}
@@ -39,6 +46,9 @@ func (h *hidden) add(change *hidden) {
 	h.Markers += change.Markers
 	h.Receipts += change.Receipts
 	h.Bytes += change.Bytes
+	if h.SawTxn = h.SawTxn || change.SawTxn; change.Txns != nil {
+		h.Txns.Add(change.Txns)
+	}
 	for slot, p := range change.Periods {
 		h.widen(slot, p)
 	}

@@ -1,0 +1,57 @@
+package badger
+
+import (
+	"encoding/binary"
+
+	"github.com/hessonite/kv/internal/storage/badger/layout"
+)
+
+// ContentKey begins with the database's format. That is layout.MetaFormat at first. It rises in the
+// transaction that brings the first record which earlier releases would get wrong, and never falls.
+// Releases refuse a format that they do not know.
+const (
+	// markerFormat comes with a shard marker or an emptied shard. Releases that know neither would
+	// serve what was given away.
+	markerFormat = 2
+	// txnFormat comes with an intent, a decision, or the tombstone of one. Releases that know none
+	// would write past an intent, and refuse these records in a sync.
+	txnFormat = 3
+)
+
+// neededFormat returns the lowest format for the shards that the batch changes.
+func (b *batch) neededFormat() byte {
+	need := byte(layout.MetaFormat)
+	for _, s := range b.d.Used {
+		has, sd := &b.c.stats.Shards[s].Hidden, b.d.Shards[s]
+		if has.SawTxn || sd.Hidden.SawTxn {
+			return txnFormat
+		}
+		if sd.Emptied || has.Markers+sd.Hidden.Markers > 0 {
+			need = markerFormat
+		}
+	}
+	return need
+}
+
+// neededFormat returns the lowest format for all that may have been staged.
+func (s *staging) neededFormat() byte {
+	need := byte(layout.MetaFormat)
+	for i := range s.shards {
+		if s.shards[i].SawTxn {
+			return txnFormat
+		}
+		if s.shards[i].Signed {
+			need = markerFormat
+		}
+	}
+	return need
+}
+
+// raiseFormat lets the transaction change the database's format, unless that is high enough.
+func (b *batch) raiseFormat(to byte) error {
+	if to <= b.c.formatNumber {
+		return nil
+	}
+	b.formatNumber = to
+	return b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{to}, b.c.id))
+}
