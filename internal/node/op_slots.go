@@ -1,9 +1,11 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -11,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -159,13 +162,13 @@ func (op *operator) clearSlots(ctx context.Context, r *insync.Term, slots cluste
 		return nil
 	}
 	defer op.state.ClearFor(r, slots)()
-	last := cluster.LSN(0)
+	last, txnKeys := cluster.LSN(0), txnKeysOf(op.engine, slots)
 	for slot := range slots.All() {
 		for {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			recs, err := op.someDeletions(slot)
+			recs, err := op.someDeletions(slot, txnKeys)
 			if err != nil {
 				return serve.ReadFault(err)
 			}
@@ -193,14 +196,20 @@ func (op *operator) clearSlots(ctx context.Context, r *insync.Term, slots cluste
 	return r.Wait(ctx, max(last, op.ring.Last()))
 }
 
-// someDeletions returns tombstones for some entries or receipts of a slot, and none if it is empty.
+// mostDeletions is how many tombstones someDeletions returns at most.
+const mostDeletions = 1024
+
+// someDeletions returns tombstones for some entries, intents, decisions or receipts of a slot, and
+// none if it is empty. It takes the keys of intents and decisions out of txnKeys.
+//
 // Receipts go last. The clearing may be interrupted and the rest adopted, and a write could then
 // happen again on an entry that has lost its receipt. The slot's cutoff stays: it only rises.
-func (op *operator) someDeletions(slot cluster.Slot) (recs []record.Record, err error) {
-	const most = 1024
+func (op *operator) someDeletions(
+	slot cluster.Slot, txnKeys map[cluster.Slot][][]byte,
+) (recs []record.Record, err error) {
 	var keys [][]byte
 	if op.engine.Count(slot) > 0 {
-		entries, _, err := op.engine.Scan(slot, nil, nil, most, serve.PageBytes)
+		entries, _, err := op.engine.Scan(slot, nil, nil, mostDeletions, serve.PageBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -208,11 +217,31 @@ func (op *operator) someDeletions(slot cluster.Slot) (recs []record.Record, err 
 			keys = append(keys, e.Key)
 		}
 	}
+	if left := txnKeys[slot]; len(keys) == 0 && len(left) > 0 {
+		n := min(len(left), mostDeletions)
+		keys, txnKeys[slot] = left[:n], left[n:]
+	}
 	if len(keys) == 0 {
-		keys, err = op.engine.ReceiptKeys(slot, most)
+		keys, err = op.engine.ReceiptKeys(slot, mostDeletions)
 	}
 	for _, key := range keys {
 		recs = append(recs, record.Record{Slot: slot, Key: key, Tombstone: true})
 	}
 	return recs, err
+}
+
+// txnKeysOf returns the keys of the intents and decisions in slots that are not served, each once.
+// Nobody adds any there, so one list is enough for all of the slots.
+func txnKeysOf(e storage.Engine, slots cluster.SlotSet) map[cluster.Slot][][]byte {
+	bySlot := map[cluster.Slot][][]byte{}
+	for _, k := range e.TxnKeys() {
+		if slots.Has(k.Slot) {
+			bySlot[k.Slot] = append(bySlot[k.Slot], k.Key)
+		}
+	}
+	for slot, keys := range bySlot {
+		slices.SortFunc(keys, bytes.Compare)
+		bySlot[slot] = slices.CompactFunc(keys, bytes.Equal)
+	}
+	return bySlot
 }

@@ -215,6 +215,9 @@ func (svc *Service) capture(ctx context.Context, since cluster.Version) (*file, 
 	if err != nil {
 		return nil, snapshotFault(err)
 	}
+	for i, c := range captures {
+		captures[i] = filteredCapture{c}
+	}
 	b := &file{svc: svc, captures: captures,
 		sum: checkpoint.Summary{History: base.History, Since: since.LSN(), LSN: base.LSN}}
 	if !since.IsZero() && (since.LSN() > base.LSN || !replog.IsPartOf(base.History, since)) {

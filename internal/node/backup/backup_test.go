@@ -27,15 +27,26 @@ func (c *listedBlocks) Next() (b storage.Block, err error) {
 	return b, nil
 }
 
-func TestBackupLeavesSignsOut(t *testing.T) {
-	sign := record.NewNote(0, cluster.GroupID{1}, cluster.GroupID{2})
-	note, key := record.Append(nil, &sign), record.Append(nil, &record.Record{Key: []byte("k")})
-	shared := slices.Concat(note, key, note)
-	c := unmarkedCapture{&listedBlocks{blocks: []storage.Block{
-		{Data: note, Entries: 1}, {Data: shared, Entries: 3}}}}
-	if b, err := c.Next(); !bytes.Equal(b.Data, key) || b.Entries != 1 ||
-		!bytes.HasPrefix(shared, note) {
-		t.Errorf("%+v, %v", b, err)
+func TestBackupLeavesSignsAndIntentsOut(t *testing.T) {
+	key := record.Append(nil, &record.Record{Key: []byte("k")})
+	receipt := record.Append(nil, &record.Record{Key: record.ReceiptKey(0, record.ReceiptID{})})
+	for _, r := range []record.Record{
+		record.NewNote(0, cluster.GroupID{1}, cluster.GroupID{2}),
+		{Key: record.TxnKey(0, record.Intent, 1), Value: key},
+		{Key: record.TxnKey(0, record.Decision, 0), Tombstone: true},
+	} {
+		out := record.Append(nil, &r)
+		shared := slices.Concat(key, out, receipt, out, out, key)
+		before := bytes.Clone(shared)
+		c := filteredCapture{&listedBlocks{blocks: []storage.Block{
+			{Data: out, Entries: 1}, {Data: shared, Entries: 6}, {Data: out, Entries: 1}}}}
+		if b, err := c.Next(); !bytes.Equal(b.Data, slices.Concat(key, receipt, key)) ||
+			b.Entries != 3 || !bytes.Equal(shared, before) {
+			t.Errorf("%q: %+v, %v", r.Key, b, err)
+		}
+		if b, err := c.Next(); err != io.EOF {
+			t.Errorf("%q: at the end: %+v, %v", r.Key, b, err)
+		}
 	}
 }
 
