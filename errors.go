@@ -28,7 +28,8 @@ var (
 	ErrNotInteger = kverr.ErrNotInteger
 	// ErrOverflow means that the sum of an Add does not fit into an int64. Do not retry.
 	ErrOverflow = kverr.ErrOverflow
-	// ErrCrossGroup means that no single group holds all keys of a batch. Give the keys one {tag}.
+	// ErrCrossGroup means that no single group holds all keys of a batch. Use Transact, or give
+	// the keys one {tag}.
 	ErrCrossGroup = kverr.ErrCrossGroup
 	// ErrNoOwner means that no node can be asked for the slot now. The slot is not assigned, its
 	// group has no primary, or the primary cannot be reached. errors.As may find a *MovedError.

@@ -1,6 +1,10 @@
 package kv
 
-import "context"
+import (
+	"context"
+
+	"github.com/hessonite/kv/internal/node/request"
+)
 
 // GetMany reads several keys, with one request to each group that holds some. The items are in the
 // order of the keys, and Item.Key is the key that was passed. For a key that holds nothing, Exists
@@ -18,6 +22,11 @@ func (n *Node) GetMany(ctx context.Context, keys [][]byte, opts ...ReadOption) (
 	if err != nil {
 		return nil, exported(err)
 	}
+	return itemsFor(keys, found), nil
+}
+
+// itemsFor returns the items that a read of keys has found.
+func itemsFor(keys [][]byte, found []request.Item) []Item {
 	items := make([]Item, len(found))
 	for i := range found {
 		if !found[i].Version.IsZero() {
@@ -25,5 +34,5 @@ func (n *Node) GetMany(ctx context.Context, keys [][]byte, opts ...ReadOption) (
 		}
 		items[i].Key = keys[i]
 	}
-	return items, nil
+	return items
 }

@@ -98,6 +98,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		LogBytes:           o.LogBytes,
 		SyncBytesPerSecond: o.SyncBytesPerSecond,
 		TombstoneBytes:     o.TombstoneBytes,
+		SnapshotBytes:      o.SnapshotBytes,
 		Timing: config.Timing{
 			OpenTimeout:    openTimeout,
 			ConnectTimeout: o.ConnectTimeout,

@@ -60,6 +60,9 @@ type Options struct {
 	// early if a write would find no space in MaxMemory otherwise, and down to 1/64 of MaxMemory
 	// before entries are evicted. Default 16 MiB.
 	TombstoneBytes int64
+	// SnapshotBytes limits the old entries that a primary keeps in memory for running Snapshots.
+	// Above it, the oldest of them fails with ErrVersionGone. Default 64 MiB.
+	SnapshotBytes int64
 	// SyncBytesPerSecond limits syncs, backups and restores together, in each direction. The log to
 	// replicas that have caught up is not limited, because writers wait for it. 0 means no limit.
 	SyncBytesPerSecond int64
@@ -144,6 +147,7 @@ func (o Options) Validate() error {
 	}{
 		{"MinInSync", int64(o.MinInSync)}, {"MaxMemory", o.MaxMemory}, {"LogBytes", o.LogBytes},
 		{"TombstoneBytes", o.TombstoneBytes}, {"SyncBytesPerSecond", o.SyncBytesPerSecond},
+		{"SnapshotBytes", o.SnapshotBytes},
 		{"Patience", int64(o.Patience)}, {"SyncPatience", int64(o.SyncPatience)},
 		{"LagTimeout", int64(o.LagTimeout)}, {"LinkTimeout", int64(o.LinkTimeout)},
 		{"StallTimeout", int64(o.StallTimeout)}, {"ConnectTimeout", int64(o.ConnectTimeout)},
@@ -160,6 +164,7 @@ func (o Options) Validate() error {
 func (o Options) withDefaults() Options {
 	o.LogBytes = orDefault(o.LogBytes, 16<<20)
 	o.TombstoneBytes = orDefault(o.TombstoneBytes, 16<<20)
+	o.SnapshotBytes = orDefault(o.SnapshotBytes, 64<<20)
 	o.SyncPatience = orDefault(o.SyncPatience, 30*time.Second)
 	o.LagTimeout = orDefault(o.LagTimeout, 5*time.Second)
 	o.LinkTimeout = orDefault(o.LinkTimeout, 3*time.Second)

@@ -74,9 +74,9 @@ type Options struct {
 	// Logger, so these must be empty. Two defaults differ: MinInSync is 2 with three or more peers
 	// unless Copies is 1, and Patience is 10 s.
 	//
-	// SyncBytesPerSecond limits all nodes of the host together. MaxMemory, LogBytes and
-	// TombstoneBytes apply to each node, so to each copy of a group. The host as a whole is limited
-	// by its disk.
+	// SyncBytesPerSecond limits all nodes of the host together. MaxMemory, LogBytes,
+	// TombstoneBytes and SnapshotBytes apply to each node, so to each copy of a group. The host as a
+	// whole is limited by its disk.
 	Node kv.Options
 }
 

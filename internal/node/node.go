@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/backup"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/pull"
@@ -24,6 +25,7 @@ import (
 	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/watch"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -57,10 +59,11 @@ type Node struct {
 	changes   changes
 	surveys   *survey.Rounds[survey.Result]
 
-	Operator *operator
-	Requests *serve.Server
-	Watches  *watch.Service
-	Backups  *backup.Service
+	Operator     *operator
+	Requests     *serve.Server
+	Transactions *txn.Service
+	Watches      *watch.Service
+	Backups      *backup.Service
 
 	refused causes // why the cluster refuses this node; used only by proposals
 
@@ -127,11 +130,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		Resetting: func() bool { return n.Operator.resetting.Load() != nil },
 		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
-	n.Requests = serve.New(serve.Env{
-		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,
-		Fault: n.fault, Tidied: n.tidied, Split: n.Operator.splitHere,
-		Pinned: func() cluster.LSN { return n.sender.Pinned() },
-	})
+	n.openRequests()
 	n.sender = sender.New(sender.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Log: n.ring, Lease: n.lease, Link: n.link,
 		Limit: n.sendLimit, IndexUsed: n.Requests.IndexUsedSince, Lacking: n.drv.kick,
@@ -167,6 +166,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.housekeep(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.Requests.SweepReceipts(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.Transactions.Sweep(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.Operator.dropShards(n.tasks.Context()) })
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
 	if cfg.Hosted {
@@ -177,6 +177,26 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// openRequests makes the parts that serve reads, writes and transactions.
+func (n *Node) openRequests() {
+	table := conflict.New(conflict.Options{
+		Stretch: n.cfg.Stretch, SnapshotBytes: n.cfg.SnapshotBytes,
+		Patience: func() time.Duration { return n.state.RequestTimeout(false) },
+	})
+	n.Requests = serve.New(serve.Env{
+		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,
+		Table: table, Fault: n.fault, Tidied: n.tidied, Split: n.Operator.splitHere,
+		Pinned: func() cluster.LSN { return n.sender.Pinned() },
+		Answer: func(ctx context.Context, s *state.Ownership, m serve.Message) ([]byte, error) {
+			return n.Transactions.Answer(ctx, s, m)
+		},
+	})
+	n.Transactions = txn.New(txn.Env{
+		Config: n.cfg, State: n.state, Log: n.ring, Tasks: n.tasks, Table: table,
+		Server: n.Requests,
+	})
 }
 
 // servePull handles a stream on which another node asks for a backup, or for a group's changes.

@@ -74,6 +74,10 @@ func (d *driver) publishServing(v cluster.View) {
 		*old.Writable == *next.Writable:
 		return
 	}
+	if err := n.Transactions.Load(old, next); err != nil {
+		n.fault(err)
+		next = nil // without its intents, a slot would take writes that must wait
+	}
 	n.state.Serving.Store(next)
 	defer n.state.Moved.Notify()
 	if old == nil {
@@ -87,6 +91,7 @@ func (d *driver) publishServing(v cluster.View) {
 			n.engine.Unlock(cluster.Shard(shard))
 		}
 	}
+	n.Transactions.Unload(next)
 }
 
 // ownershipOf returns what the term serves of its group's slots.

@@ -123,8 +123,7 @@ func TestBackupsHaveNoIntents(t *testing.T) {
 		restored := openAlone(t, memory.New(memory.Options{}), c, clock.New())
 		t.Cleanup(func() { restored.Close() })
 		_, err := restored.Operator.Restore(t.Context(), files)
-		s := restored.engine.Stats()
-		if err != nil || s.Entries != 2 || s.Hidden+s.Tombstones != 0 {
+		if s := restored.engine.Stats(); err != nil || s.Entries != 2 || s.Hidden+s.Tombstones != 0 {
 			t.Errorf("%+v: %v", s, err)
 		}
 	})

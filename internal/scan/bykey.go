@@ -96,12 +96,12 @@ func (p *keyPager) fromSlots(ctx context.Context) (keys []storage.Key, cursor []
 			keys, size = append(keys, storage.Key{Slot: slot, Key: e.Key}), size+len(e.Key)
 		}
 		if more { // nothing is known of this slot beyond its last key
-			q.Range = through(q.Range, entries[len(entries)-1].Key, q.Reverse)
+			q.Range = q.Through(entries[len(entries)-1].Key, q.Reverse)
 		}
 		if more || len(keys)/2 >= q.Limit || size/2 >= q.Bytes {
 			keys, size = firstOf(keys, &q)
 			cursor = keys[len(keys)-1].Key
-			q.Range = through(q.Range, cursor, q.Reverse)
+			q.Range = q.Through(cursor, q.Reverse)
 		}
 	}
 	if n := len(keys); n > 0 {
@@ -121,14 +121,6 @@ func firstOf(keys []storage.Key, q *storage.Query) (_ []storage.Key, size int) {
 	}
 	clear(keys[n:])
 	return keys[:n], size
-}
-
-// through returns the part of a range that a scan passes up to a key, with that key.
-func through(r storage.Range, key []byte, reverse bool) storage.Range {
-	if reverse {
-		return r.Between(key, nil)
-	}
-	return r.Between(nil, append(slices.Clip(key), 0))
 }
 
 // compare compares two keys in a scan's direction.

@@ -69,6 +69,14 @@ func (r Range) After(key []byte, reverse bool) Range {
 	return r.Between(append(slices.Clip(key), 0), nil)
 }
 
+// Through returns the part of the range that a scan passes up to a key, with that key.
+func (r Range) Through(key []byte, reverse bool) Range {
+	if reverse {
+		return r.Between(key, nil)
+	}
+	return r.Between(nil, append(slices.Clip(key), 0))
+}
+
 // Has reports whether a key is in the range.
 func (r *Range) Has(key []byte) bool {
 	return bytes.Compare(key, r.From) >= 0 && (r.To == nil || bytes.Compare(key, r.To) < 0)

@@ -42,6 +42,7 @@ type Config struct {
 	LogBytes           int64 // size of the log
 	SyncBytesPerSecond int64 // 0: no limit
 	TombstoneBytes     int64 // size of the tombstones that are kept for replicas that are away
+	SnapshotBytes      int64 // size of the old entries that are kept for snapshots
 
 	Timing
 	// Hooks are called at certain steps by tests of this module. Nil functions are not called.

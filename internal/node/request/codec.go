@@ -29,11 +29,14 @@ const (
 	readDefault = iota
 	readLinearizable
 	readStale
+	readPastIntents
 )
 
 // PutReadOptions encodes the options of a forwarded read.
 func PutReadOptions(e *codec.Encoder, o ReadOptions) {
 	switch {
+	case o.PastIntents:
+		e.U8(readPastIntents)
 	case o.Linearizable:
 		e.U8(readLinearizable)
 	case o.Stale > 0:
@@ -53,6 +56,8 @@ func ReadReadOptions(d *codec.Decoder) (o ReadOptions) {
 	case readDefault:
 	case readLinearizable:
 		o.Linearizable = true
+	case readPastIntents:
+		o.Linearizable, o.PastIntents = true, true
 	case readStale:
 		o.Stale = math.MaxInt64
 	default:

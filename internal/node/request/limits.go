@@ -31,35 +31,59 @@ func CheckOps(ops []Op, extra int) error {
 		return fmt.Errorf("%w: %d operations, a batch has at most %d",
 			kverr.ErrTooLarge, len(ops), MaxBatchOps)
 	}
-	total, encoded := 0, replog.EntryHeader+extra
+	s := Size{encoded: extra}
 	for i := range ops {
-		op := &ops[i]
-		if len(op.Key) == 0 {
-			return kverr.ErrEmptyKey
+		if err := s.count(&ops[i]); err != nil {
+			return err
 		}
-		if len(op.Key) > record.MaxKey {
-			return fmt.Errorf("%w: key of %d bytes, at most %d",
-				kverr.ErrTooLarge, len(op.Key), record.MaxKey)
-		}
-		if len(op.Value) > record.MaxValue {
-			return fmt.Errorf("%w: value of %d bytes, at most %d",
-				kverr.ErrTooLarge, len(op.Value), record.MaxValue)
-		}
-		if op.ExpiresAt < 0 || op.TTL < 0 {
-			return fmt.Errorf("%w: negative expiry", kverr.ErrInvalid)
-		}
-		encoded += record.HeaderSize + record.ExpirySize + len(op.Key) + len(op.Value) + len(op.Old)
-		if len(op.Old) > record.MaxValue {
-			return fmt.Errorf("%w: expected value of %d bytes, at most %d",
-				kverr.ErrTooLarge, len(op.Old), record.MaxValue)
-		}
-		total += batchCost(op.Key, op.Value)
-		if op.Kind == OpAdd {
-			total, encoded = total+MaxDigits, encoded+MaxDigits
-		}
-		op.Slot = cluster.KeySlot(op.Key)
 	}
-	return checkSize(len(ops), total, encoded)
+	return checkSize(s.ops, s.cost, replog.EntryHeader+s.encoded)
+}
+
+// Size adds up the operations of one write.
+type Size struct{ ops, cost, encoded int }
+
+// Add is CheckOps for operations that come one by one.
+func (s *Size) Add(op *Op) error {
+	if s.ops == MaxBatchOps {
+		return fmt.Errorf("%w: more than %d operations", kverr.ErrTooLarge, MaxBatchOps)
+	}
+	if err := s.count(op); err != nil {
+		return err
+	}
+	return checkSize(s.ops, s.cost, replog.EntryHeader+s.encoded)
+}
+
+// Bytes returns the size of the operations' records at most.
+func (s *Size) Bytes() int { return s.encoded }
+
+func (s *Size) count(op *Op) error {
+	s.ops++
+	if len(op.Key) == 0 {
+		return kverr.ErrEmptyKey
+	}
+	if len(op.Key) > record.MaxKey {
+		return fmt.Errorf("%w: key of %d bytes, at most %d",
+			kverr.ErrTooLarge, len(op.Key), record.MaxKey)
+	}
+	if len(op.Value) > record.MaxValue {
+		return fmt.Errorf("%w: value of %d bytes, at most %d",
+			kverr.ErrTooLarge, len(op.Value), record.MaxValue)
+	}
+	if op.ExpiresAt < 0 || op.TTL < 0 {
+		return fmt.Errorf("%w: negative expiry", kverr.ErrInvalid)
+	}
+	s.encoded += record.HeaderSize + record.ExpirySize + len(op.Key) + len(op.Value) + len(op.Old)
+	if len(op.Old) > record.MaxValue {
+		return fmt.Errorf("%w: expected value of %d bytes, at most %d",
+			kverr.ErrTooLarge, len(op.Old), record.MaxValue)
+	}
+	s.cost += batchCost(op.Key, op.Value)
+	if op.Kind == OpAdd {
+		s.cost, s.encoded = s.cost+MaxDigits, s.encoded+MaxDigits
+	}
+	op.Slot = cluster.KeySlot(op.Key)
+	return nil
 }
 
 // batchCost returns what an operation or a record adds to the size of a batch. Large values are

@@ -96,7 +96,8 @@ func (q *Request) CheckID(ops []Op) error {
 	for i := range ops {
 		if ops[i].Slot != ops[0].Slot {
 			return fmt.Errorf("%w: Once and Update need keys of one slot, not of %d and %d; "+
-				"give the keys one {tag}", kverr.ErrInvalid, ops[0].Slot, ops[i].Slot)
+				"use Transact, or give the keys one {tag}",
+				kverr.ErrInvalid, ops[0].Slot, ops[i].Slot)
 		}
 	}
 	return nil

@@ -19,6 +19,9 @@ type ReadOptions struct {
 	Foreign      bool  // with LocalOnly: read earlier data, which the node does not serve
 	Clash        bool  // an option was given twice, with different values
 	Hops         uint8 // how often the read was forwarded
+	// PastIntents lets a linearizable read show what a key with an intent has held so far, without
+	// waiting. From cluster.ServiceLevel on.
+	PastIntents bool
 }
 
 // Item is a key and what it holds.

@@ -1,7 +1,11 @@
 package request
 
 import (
+	"bytes"
+	"strconv"
+
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -55,6 +59,7 @@ type WriteOptions struct {
 	Request   *Request // nil: the version of the write is all that the caller learns
 	// Try is nil if the write is sent once, or has a receipt, or takes the short path here.
 	Try *Try
+	Run *Run // nil unless the write is that of a transaction
 }
 
 // Blind reports whether the operation does the same, whatever its key holds.
@@ -72,4 +77,22 @@ func (op *Op) Expiry(now int64, cur storage.Entry, alive bool) int64 {
 		return cur.ExpiresAt
 	}
 	return 0
+}
+
+// AddTo adds delta to a decimal integer. Like Redis, it accepts only the form that it would write
+// itself. So "007" stays the text that it is.
+func AddTo(value []byte, delta int64) (int64, error) {
+	if len(value) > MaxDigits {
+		return 0, kverr.ErrNotInteger
+	}
+	var buf [MaxDigits]byte
+	old, err := strconv.ParseInt(string(value), 10, 64)
+	if err != nil || !bytes.Equal(value, strconv.AppendInt(buf[:0], old, 10)) {
+		return 0, kverr.ErrNotInteger
+	}
+	sum := old + delta
+	if sum > old != (delta > 0) {
+		return 0, kverr.ErrOverflow
+	}
+	return sum, nil
 }

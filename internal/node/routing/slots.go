@@ -51,11 +51,13 @@ type ShardMask [cluster.NumShards / 64]uint64
 // ShardsOf returns the shards of the records.
 func ShardsOf(recs []record.Record) (m ShardMask) {
 	for i := range recs {
-		s := recs[i].Slot.Shard()
-		m[s/64] |= 1 << (s % 64)
+		m.Add(recs[i].Slot.Shard())
 	}
 	return m
 }
+
+// Add adds a shard to the set.
+func (m *ShardMask) Add(s cluster.Shard) { m[s/64] |= 1 << (s % 64) }
 
 // Each calls f for each shard of the set, in ascending order.
 func (m *ShardMask) Each(f func(cluster.Shard)) {

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
@@ -27,6 +28,8 @@ const (
 
 const (
 	maxEvictRun = 1 << 20
+	// maxSpared ends a run that keeps getting victims with intents.
+	maxSpared = 16
 	// evictBatch is how many deletions share an entry of the log. That many of the longest keys
 	// fit.
 	evictBatch = request.MaxBatchBytes / record.MaxKey
@@ -138,7 +141,8 @@ func (srv *Server) evictRun(
 		err = c.Compact(target, primaryDead)
 	}
 	// Count what is evicted, and not what is held: writers fill the store meanwhile.
-	for want = min(want, c.Held()-target); err == nil && want > 0; {
+	spared := 0
+	for want = min(want, c.Held()-target); err == nil && want > 0 && spared < maxSpared; {
 		var victims []storage.Victim
 		if victims, err = c.Victims((*storage.SlotMask)(s.Writable), want); len(victims) == 0 {
 			break
@@ -146,6 +150,9 @@ func (srv *Server) evictRun(
 		bytes, failed := srv.evictAll(ctx, r, victims)
 		if failed != nil {
 			return false, failed
+		}
+		if _, intents := srv.table.Intents(); bytes == 0 && intents {
+			spared++
 		}
 		want -= bytes
 		err = c.Sweep()
@@ -187,13 +194,14 @@ func (srv *Server) evictAll(
 }
 
 // evictLocked appends one entry that deletes victims of one shard, and returns their size. A key
-// that was written since it was chosen stays. recs is an empty buffer.
+// that was written since it was chosen stays, and so does one with an intent. recs is an empty buffer.
 func (srv *Server) evictLocked(
 	r *insync.Term, victims []storage.Victim, recs []record.Record,
 ) (int64, error) {
 	bytes := 0
 	for _, v := range victims {
-		if cur, ok := srv.engine.Current(v.Slot, v.Key); ok && cur.Evictable && cur.LSN == v.LSN {
+		if cur, ok := srv.engine.Current(v.Slot, v.Key); ok && cur.Evictable && cur.LSN == v.LSN &&
+			srv.table.Holds(v.Slot, v.Key) != conflict.Prepared {
 			recs = append(recs, record.Record{Slot: v.Slot, Key: v.Key, Tombstone: true})
 			bytes += record.HeaderSize + len(v.Key) + len(cur.Value)
 		}

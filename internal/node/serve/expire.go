@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
@@ -14,7 +15,7 @@ import (
 // ExpireDue appends the deletions of entries that have expired. It does so in several steps, so
 // that writers get their turn.
 //
-// It passes over entries in slots that this node does not serve, and leaves them as they are. The
+// It passes over entries that a transaction holds, or whose slots this node does not serve. The
 // engine returns these each time, perhaps before others, so ExpireDue has to ask for more. passed
 // is how many of them the last call found. ExpireDue returns how many it found this time.
 func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
@@ -35,7 +36,9 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 				continue
 			}
 			lsn, _, err := srv.expire(r, k.Slot, k.Key)
-			if err != nil {
+			if err == errHeld {
+				passed++
+			} else if err != nil {
 				return passed
 			}
 			last = max(last, lsn)
@@ -70,6 +73,11 @@ func (srv *Server) expire(
 	if cur.ExpiresAt == 0 || cur.ExpiresAt > srv.cfg.Wall() {
 		return cur.LSN, false, nil
 	}
+	// Readers must not keep an entry alive for long: it may be that of a lock.
+	if held := srv.table.Holds(slot, key); held == conflict.Prepared ||
+		held == conflict.Locked && srv.cfg.Wall()-cur.ExpiresAt < conflict.LockLimit.Milliseconds() {
+		return 0, false, errHeld
+	}
 	// A commit on a full disk would fail the node.
 	if err := srv.engine.Reserve(0); err != nil && (srv.disk == nil || !srv.disk.MayExpire()) {
 		return 0, false, kverr.Both(kverr.ErrFull, err)
@@ -81,8 +89,11 @@ func (srv *Server) expire(
 	return lsn, err == nil, err
 }
 
-// staysVisible reports whether expire could not append the deletion, because writes are held or the
-// disk is full. Readers still get the entry then: nobody may see it as gone before the log says so.
+var errHeld = errors.New("a transaction holds the key")
+
+// staysVisible reports whether expire could not append the deletion, because the key or all writes
+// are held, or the disk is full. Readers still get the entry then: nobody may see it as gone before
+// the log says so.
 func staysVisible(err error) bool {
-	return errors.Is(err, replog.ErrGateClosed) || errors.Is(err, kverr.ErrFull)
+	return err == errHeld || errors.Is(err, replog.ErrGateClosed) || errors.Is(err, kverr.ErrFull)
 }

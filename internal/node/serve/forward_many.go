@@ -6,7 +6,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -21,12 +20,12 @@ func (srv *Server) forwardGetMany(
 	o.Hops++
 	e := newRequest(keysSize(keys) + 3*len(keys))
 	request.PutReadOptions(e, o)
-	putKeys(e, keys)
+	request.PutKeys(e, keys)
 	d, err := srv.call(ctx, t, reqGetMany, e) // not released: the values are parts of its frame
 	if err != nil {
 		return nil, err
 	}
-	items := readItems(&d.Decoder, len(keys))
+	items := request.ReadItems(&d.Decoder, len(keys))
 	if len(items) != len(keys) {
 		d.Fail("fewer items than keys")
 	}
@@ -34,7 +33,7 @@ func (srv *Server) forwardGetMany(
 }
 
 func (srv *Server) answerGetMany(ctx context.Context, d *codec.Decoder, e *codec.Encoder) error {
-	o, keys := request.ReadReadOptions(d), readKeys(d)
+	o, keys := request.ReadReadOptions(d), request.ReadKeys(d)
 	if err := d.End(); err != nil {
 		return err
 	}
@@ -46,33 +45,7 @@ func (srv *Server) answerGetMany(ctx context.Context, d *codec.Decoder, e *codec
 		}
 	}
 	if putOutcome(e, err) {
-		putItems(e, items)
+		request.PutItems(e, items)
 	}
 	return nil
-}
-
-func putKeys(e *codec.Encoder, keys []storage.Key) {
-	e.Uvarint(uint64(len(keys)))
-	for _, k := range keys {
-		e.Bytes(k.Key)
-	}
-}
-
-// readKeys decodes one key or more. They are parts of the message.
-func readKeys(d *codec.Decoder) []storage.Key {
-	n := d.Uvarint()
-	if n == 0 || n > uint64(min(maxManyKeys, len(d.B)/2)) {
-		d.Fail("number of keys out of range")
-		return nil
-	}
-	keys := make([]storage.Key, n)
-	for i := range keys {
-		key := d.Bytes()
-		if len(key) == 0 || len(key) > record.MaxKey {
-			d.Fail("length of a key out of range")
-			return nil
-		}
-		keys[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
-	}
-	return keys
 }

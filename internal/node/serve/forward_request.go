@@ -41,7 +41,12 @@ const (
 	reqGetMany // from CallsLevel on
 	reqSplit   // from cluster.GrowthLevel on
 	reqSorted  // a page in key order; from cluster.ServiceLevel on
+	reqMessage // a Message; from cluster.ServiceLevel on
+	reqOnce    // likewise, with Message.Once
 )
+
+// isSentOnce reports whether a request whose answer is lost is unconfirmed. Others are sent again.
+func (k requestKind) isSentOnce() bool { return k == reqWrite || k == reqOnce }
 
 // forwardTo returns the node to which a request is forwarded, or an error that says why it is not.
 func (srv *Server) forwardTo(
@@ -179,7 +184,7 @@ func (srv *Server) call(
 	case err == nil:
 	case err != ctx.Err():
 		return d, lost(kind, t, err)
-	case kind == reqWrite:
+	case kind.isSentOnce():
 		return d, kverr.Both(kverr.ErrUnconfirmed, err)
 	default:
 		return d, err
@@ -214,7 +219,7 @@ func notDialled(t routing.Target, cause error) error {
 // lost returns the error of a request whose answer will not come. A write may have happened. It is
 // sent again only in a way that lets the primary find that out (try.go, once.go).
 func lost(kind requestKind, t routing.Target, cause error) error {
-	if kind == reqWrite {
+	if kind.isSentOnce() {
 		return fmt.Errorf("%w: the connection to node %q was lost: %w",
 			kverr.ErrUnconfirmed, t.Node, cause)
 	}

@@ -3,20 +3,12 @@ package serve
 import (
 	"context"
 	"math"
-	"slices"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
-)
-
-// itemWire is the size of an encoded item with an empty key and value. Their lengths take at most
-// itemLengths more bytes.
-const (
-	itemWire    = 1 + 1 + 32 + 8
-	itemLengths = 2 + 3
 )
 
 // forwardScan asks the primary for a page. It sends reqScan where that is enough, and for KeysOnly
@@ -118,7 +110,7 @@ func putPage(e *codec.Encoder, q *pageQuery, p *pageResult) {
 	if q.count {
 		e.Uvarint(uint64(p.Count))
 	} else {
-		putItems(e, p.Items)
+		request.PutItems(e, p.Items)
 	}
 }
 
@@ -133,7 +125,7 @@ func readPage(d *codec.Decoder, q *pageQuery) (p pageResult) {
 	if q.count {
 		p.Count = int(min(d.Uvarint(), uint64(q.limit)))
 	} else {
-		p.Items = readItems(d, q.limit)
+		p.Items = request.ReadItems(d, q.limit)
 	}
 	for i := 0; q.keysOnly && i < len(p.Items); i++ {
 		p.Items[i].Value = nil // reqScan brings them all the same
@@ -152,30 +144,4 @@ func (q *pageQuery) isAdvancedBy(p *pageResult) bool {
 			(p.After == nil || keys.Has(p.After))
 	}
 	return (p.Next-q.slot)*q.step() > 0 || p.Next == q.slot && len(p.After) > 0
-}
-
-func putItems(e *codec.Encoder, items []request.Item) {
-	e.Uvarint(uint64(len(items)))
-	size := 0
-	for i := range items {
-		size += itemWire + itemLengths + len(items[i].Key) + len(items[i].Value)
-	}
-	e.B = slices.Grow(e.B, size)
-	for i := range items {
-		request.PutItem(e, &items[i])
-	}
-}
-
-// readItems decodes up to most items. Their keys and values are parts of the message.
-func readItems(d *codec.Decoder, most int) []request.Item {
-	n := d.Uvarint()
-	if n > uint64(min(most, len(d.B)/itemWire)) {
-		d.Fail("more items than fit")
-		return nil
-	}
-	items := make([]request.Item, n)
-	for i := range items {
-		items[i] = request.ReadItem(d)
-	}
-	return items
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -23,7 +24,7 @@ const maxServed = 256
 
 // Handle handles a stream of forwarded requests.
 func (srv *Server) Handle(stream transport.Stream) {
-	ctx, cancel := context.WithCancel(srv.tasks.Context())
+	ctx, cancel := context.WithCancel(conflict.LimitWaiters(srv.tasks.Context(), maxServed/2))
 	out := conn.NewSender(stream, srv.served.End)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -177,6 +178,8 @@ func (srv *Server) answerRequest(ctx context.Context, j job) (transport.Frame, e
 		err = srv.answerSplit(ctx, &d, &e)
 	case kind == reqGetMany:
 		err = srv.answerGetMany(ctx, &d, &e)
+	case kind == reqMessage || kind == reqOnce:
+		err = srv.answerMessage(ctx, kind, &d, &e)
 	default:
 		err = fmt.Errorf("%w: request of kind %d", codec.ErrMalformed, kind)
 	}

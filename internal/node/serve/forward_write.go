@@ -14,12 +14,13 @@ import (
 func (srv *Server) forwardWrite(
 	ctx context.Context, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
-	i := firstApart(srv.state.Routes.Load(), ops)
+	i := firstApart(srv.state.Routes.Load(), routedBy(ops, o.Run))
 	if i > 0 {
 		i = firstApart(srv.state.LatestRoutes(), ops)
 	}
 	if i > 0 {
-		return cluster.Version{}, fmt.Errorf("%w: slots %d and %d; give the keys one {tag}",
+		return cluster.Version{}, fmt.Errorf(
+			"%w: slots %d and %d; use Transact, or give the keys one {tag}",
 			kverr.ErrCrossGroup, ops[0].Slot, ops[i].Slot)
 	}
 	t, err := srv.forwardTo(ops[0].Slot, o.Hops, o.LocalOnly)
@@ -35,6 +36,9 @@ func (srv *Server) forwardWrite(
 	}
 	if o.Request != nil {
 		request.Put(e, o.Request)
+	}
+	if o.Run != nil {
+		request.PutRun(e, o.Run)
 	}
 	d, err := srv.call(ctx, t, reqWrite, e)
 	defer d.release()
@@ -65,6 +69,9 @@ func (srv *Server) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.E
 	defer t.Release()
 	if request.ReadTry(d, t, &o); len(d.B) > 0 {
 		o.Request = request.Read(d)
+	}
+	if len(d.B) > 0 && o.Request.HasID() {
+		o.Run = request.ReadRun(d)
 	}
 	if err := d.End(); err != nil {
 		return err

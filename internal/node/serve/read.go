@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -104,6 +105,12 @@ func (srv *Server) getHere(
 	r := s.Term
 	if !o.AtLeast.IsZero() {
 		if err := srv.servesVersion(ctx, s, o.AtLeast); err != nil {
+			return request.Item{}, err
+		}
+	}
+	if srv.meetsIntents(o) {
+		rd := srv.table.ReadKeys(nil, []storage.Key{{Slot: slot, Key: bytes.Clone(key)}})
+		if err := rd.AwaitIntents(ctx); err != nil {
 			return request.Item{}, err
 		}
 	}

@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	maxManyKeys = 8192
 	// maxManyBytes bounds the keys of one group, and also their values. Both travel in one frame.
 	maxManyBytes = record.MaxValue
 	// manyGroups is how many groups one call asks at the same time.
@@ -34,8 +33,9 @@ var errManyBytes = fmt.Errorf("%w: more than %d bytes of keys or of values in on
 func (srv *Server) GetMany(
 	ctx context.Context, keys [][]byte, o request.ReadOptions,
 ) ([]request.Item, error) {
-	if len(keys) > maxManyKeys {
-		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys), maxManyKeys)
+	if len(keys) > request.MaxManyKeys {
+		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys),
+			request.MaxManyKeys)
 	}
 	if err := o.Check(); err != nil || len(keys) == 0 {
 		return nil, err
@@ -155,8 +155,7 @@ func (srv *Server) getManyOnce(
 	return items, err
 }
 
-// getManyHere reads keys as primary. If some have expired, it appends their deletions and reads all
-// keys again: the answer is always what the store held at one moment.
+// getManyHere reads keys as primary.
 func (srv *Server) getManyHere(
 	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
 ) ([]request.Item, error) {
@@ -165,6 +164,21 @@ func (srv *Server) getManyHere(
 			return nil, err
 		}
 	}
+	before, some := srv.table.Intents()
+	if !o.Linearizable || !some {
+		items, err := srv.getManyStored(ctx, s, keys, o)
+		if after, _ := srv.table.Intents(); !o.Linearizable || after == before {
+			return items, err
+		}
+	}
+	return srv.getManyAmongIntents(ctx, s, keys)
+}
+
+// getManyStored returns what the store holds at one moment. If some keys have expired, it appends
+// their deletions and reads all keys again.
+func (srv *Server) getManyStored(
+	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
+) ([]request.Item, error) {
 	// now never advances. Otherwise entries that keep expiring would keep the loop going.
 	for now := srv.cfg.Wall(); ctx.Err() == nil; now = min(now, srv.cfg.Wall()) {
 		entries, err := srv.readEntries(keys)

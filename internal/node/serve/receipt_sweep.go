@@ -85,14 +85,14 @@ func (srv *Server) raiseCutoffs(ctx context.Context, s *state.Ownership, due []s
 func (srv *Server) raiseCutoff(r *insync.Term, d storage.DueSlot) (cluster.LSN, error) {
 	srv.engine.Lock(d.Slot.Shard())
 	defer srv.engine.Unlock(d.Slot.Shard())
-	if srv.cutoffLocked(d.Slot) >= d.Cutoff {
+	if srv.CutoffLocked(d.Slot) >= d.Cutoff {
 		return 0, nil
 	}
 	return srv.CommitLocked(r, []record.Record{record.NewCutoff(d.Slot, d.Cutoff)})
 }
 
-// cutoffLocked returns the time up to which the receipts of a slot may be gone.
-func (srv *Server) cutoffLocked(slot cluster.Slot) int64 {
+// CutoffLocked returns the time up to which the receipts of a slot may be gone.
+func (srv *Server) CutoffLocked(slot cluster.Slot) int64 {
 	e, _ := srv.engine.Current(slot, record.CutoffKey(slot))
 	return record.CutoffTime(e.Value)
 }

@@ -147,6 +147,11 @@ func (srv *Server) scanHere(
 			return pageResult{}, err
 		}
 	}
+	if srv.meetsIntents(q.read) {
+		if err := srv.table.ReadRange(nil, q.keys(), false).AwaitIntents(ctx); err != nil {
+			return pageResult{}, err
+		}
+	}
 	p, err := srv.page(ctx, s.Term, s.Set, q)
 	if err != nil {
 		return pageResult{}, err

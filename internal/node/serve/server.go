@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/replog"
@@ -26,6 +27,7 @@ type Env struct {
 	Lease  *lease.Holder
 	Link   *uplink.Tracker
 	Tasks  *wait.Tasks
+	Table  *conflict.Table
 	// Fault ends the node's service after its storage has failed. It must not wait.
 	Fault func(error)
 	// Tidied takes the outcome of a clean-up in the store, and calls Fault if that has failed.
@@ -34,6 +36,8 @@ type Env struct {
 	Pinned func() cluster.LSN
 	// Split splits the group that this node leads, for another node that was asked to.
 	Split func(context.Context, cluster.GroupID, cluster.SplitPlan) (cluster.GroupID, error)
+	// Answer answers a Message for a slot that this node serves.
+	Answer func(context.Context, *state.Ownership, Message) ([]byte, error)
 }
 
 // Server carries out the requests of one node, or forwards them to the primary of their slots.
@@ -51,6 +55,7 @@ type Server struct {
 	link    *uplink.Tracker
 	tasks   *wait.Tasks
 	conns   *conn.Pool
+	table   *conflict.Table
 
 	freeing  chan struct{} // holds a token while a goroutine frees space
 	evict    evictor
@@ -69,6 +74,7 @@ func New(env Env) *Server {
 		env: env, cfg: cfg, log: cfg.Logger, state: env.State, engine: cfg.Engine, ring: env.Log,
 		coord: cfg.Coordinator, lease: env.Lease, link: env.Link, tasks: env.Tasks,
 		conns: conn.NewPool(cfg, env.State, env.Tasks), freeing: make(chan struct{}, 1),
+		table: env.Table,
 	}
 	srv.disk, _ = cfg.Engine.(storage.Durable)
 	srv.scanned = &scannedStore{cfg.Engine, &srv.indexUse}

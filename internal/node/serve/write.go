@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
@@ -28,7 +29,7 @@ func (srv *Server) Write(
 	if err := request.CheckOps(ops, o.Request.ReceiptSize()); err != nil {
 		return cluster.Version{}, err
 	}
-	if o.Request.HasID() && o.Hops == 0 {
+	if o.Request.HasID() && o.Hops == 0 && o.Run == nil {
 		if err := o.Request.CheckID(ops); err != nil {
 			return cluster.Version{}, err
 		}
@@ -102,7 +103,7 @@ func (srv *Server) tryWrite(
 		}
 		s = srv.state.Serving.Load()
 	}
-	away := s == nil || !ownsAll(s.Slots, ops)
+	away := s == nil || !ownsAll(s.Slots, routedBy(ops, o.Run))
 	if o.Hops == 0 && o.Request.HasID() {
 		srv.prepareTry(o.Request, ops, away)
 	}
@@ -154,6 +155,8 @@ type scratch struct {
 	need    int              // how many bytes the records took or needed
 	request *request.Request // of the write; may be nil
 	try     *request.Try     // likewise
+	writer  conflict.Writer
+	wait    *conflict.Wait // goes with errWaits
 }
 
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
@@ -210,10 +213,10 @@ func (srv *Server) writeHere(
 		}
 	}
 	sc := scratchPool.Get().(*scratch)
-	sc.request, sc.try = o.Request, o.Try
-	lsn, seen, err := srv.appendOps(ctx, r, ops, sc)
+	sc.request, sc.try, sc.writer.Run = o.Request, o.Try, o.Run
+	lsn, seen, err := srv.appendInTurn(ctx, r, ops, sc)
 	sc.reset()
-	sc.request, sc.try = nil, nil
+	sc.request, sc.try, sc.writer, sc.wait = nil, nil, conflict.Writer{}, nil
 	scratchPool.Put(sc)
 	switch {
 	case lsn > 0:

@@ -7,10 +7,12 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -32,8 +34,7 @@ func (srv *Server) appendOnce(
 	} else {
 		var m routing.ShardMask
 		for i := range ops {
-			s := ops[i].Slot.Shard()
-			m[s/64] |= 1 << (s % 64)
+			m.Add(ops[i].Slot.Shard())
 		}
 		m.Each(srv.engine.Lock)
 		lsn, seen, err = srv.appendLocked(r, ops, sc)
@@ -56,8 +57,8 @@ func (srv *Server) appendLocked(
 	// The slots may have been released since the caller looked them up. Then no
 	// condition is checked.
 	s := srv.state.Serving.Load()
-	if s == nil || s.Term != r || !ownsAll(s.Writable, ops) {
-		return 0, 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+	if s == nil || s.Term != r || !ownsAll(s.Writable, routedBy(ops, sc.writer.Run)) {
+		return 0, 0, ErrHeld
 	}
 	q, t := sc.request, sc.try
 	if !fitsLocked(t, r) {
@@ -73,6 +74,17 @@ func (srv *Server) appendLocked(
 			return 0, seen, err
 		}
 	}
+	if err := srv.admitLocked(s, ops, sc); err != nil {
+		return srv.turnAwayLocked(r, ops, sc, err)
+	}
+	return srv.carryOutLocked(s, ops, sc)
+}
+
+// carryOutLocked is appendLocked for a write that has not happened yet, and need not wait.
+func (srv *Server) carryOutLocked(
+	s *state.Ownership, ops []request.Op, sc *scratch,
+) (lsn, seen cluster.LSN, err error) {
+	r, q, run := s.Term, sc.request, sc.writer.Run
 	seen, refusal := srv.decideLocked(r, ops, sc)
 	if refusal != nil {
 		seen, err = srv.refuseLocked(r, ops, sc, seen, refusal)
@@ -83,6 +95,9 @@ func (srv *Server) appendLocked(
 			return 0, 0, err
 		}
 	}
+	if run != nil && run.Stager != nil {
+		sc.addAbsent(ops)
+	}
 	size := spaceFor(sc.recs)
 	if q.LeavesReceipt() && (len(sc.recs) > 0 || q.MayHaveDuplicate()) {
 		sc.recs = append(sc.recs, q.Receipt(ops, nil))
@@ -91,6 +106,9 @@ func (srv *Server) appendLocked(
 		}
 	}
 	if len(sc.recs) == 0 {
+		if run != nil {
+			srv.table.End(run.ID)
+		}
 		return 0, seen, nil
 	}
 	sc.need = size
@@ -98,7 +116,11 @@ func (srv *Server) appendLocked(
 		return 0, 0, kverr.Both(kverr.ErrFull, err)
 	}
 	defer srv.engine.Release(size)
-	lsn, err = commitTryLocked(t, srv, r, sc.recs)
+	if run == nil {
+		lsn, err = commitTryLocked(sc.try, srv, r, sc.recs)
+	} else if lsn, err = srv.commitRunLocked(s, sc); err == conflict.ErrBroken {
+		return srv.turnAwayLocked(r, ops, sc, err)
+	}
 	if lsn > 0 && q.HasID() && !q.LeavesReceipt() {
 		q.Tried, q.TriedSum = r.Version(lsn), q.Sum
 	}
@@ -152,13 +174,22 @@ func commitTryLocked(
 	t *request.Try, srv *Server, r *insync.Term, recs []record.Record,
 ) (cluster.LSN, error) {
 	if !srv.state.MayAppend(r, recs) {
-		return 0, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+		return 0, ErrHeld
 	}
 	return srv.ApplyLocked(r, recs, t)
 }
 
 // ApplyLocked is CommitLocked without the check of the slots. t is the try of a write, or nil.
 func (srv *Server) ApplyLocked(
+	r *insync.Term, recs []record.Record, t *request.Try,
+) (cluster.LSN, error) {
+	srv.table.Break(recs)
+	srv.table.Save(recs, srv.engine)
+	return srv.logLocked(r, recs, t)
+}
+
+// logLocked appends and applies records that have passed the conflict table.
+func (srv *Server) logLocked(
 	r *insync.Term, recs []record.Record, t *request.Try,
 ) (cluster.LSN, error) {
 	lsn, err := srv.ring.AppendTagged(r.Epoch, recs, t.Tag())

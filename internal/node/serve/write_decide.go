@@ -39,7 +39,7 @@ func (srv *Server) decideLocked(
 			srv.disk.Sight(op.Slot, op.Key)
 		}
 		alive := ok && isAlive(&cur, now)
-		if !srv.meets(r, op, cur, alive) {
+		if !srv.meets(r, op, cur, alive) || entryExpired(cur, ok, alive) && sc.mayHaveRead(op) {
 			refusal = kverr.ErrConflict
 		} else if refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive); refusal == nil {
 			continue
@@ -121,7 +121,7 @@ func (sc *scratch) carryOut(
 		rec.ExpiresAt, rec.Evictable = op.Expiry(now, *cur, false), op.Evictable
 		if alive {
 			var err error
-			if sum, err = addTo(cur.Value, op.Delta); err != nil {
+			if sum, err = request.AddTo(cur.Value, op.Delta); err != nil {
 				return kverr.AtKey(err, op.Key)
 			}
 			rec.ExpiresAt, rec.Evictable = cur.ExpiresAt, cur.Evictable
@@ -138,24 +138,6 @@ func (sc *scratch) carryOut(
 		sc.add(rec, of)
 	}
 	return nil
-}
-
-// addTo adds delta to a decimal integer. Like Redis, it accepts only the form that it would write
-// itself. So "007" stays the text that it is.
-func addTo(value []byte, delta int64) (int64, error) {
-	if len(value) > request.MaxDigits {
-		return 0, kverr.ErrNotInteger
-	}
-	var buf [request.MaxDigits]byte
-	old, err := strconv.ParseInt(string(value), 10, 64)
-	if err != nil || !bytes.Equal(value, strconv.AppendInt(buf[:0], old, 10)) {
-		return 0, kverr.ErrNotInteger
-	}
-	sum := old + delta
-	if sum > old != (delta > 0) {
-		return 0, kverr.ErrOverflow
-	}
-	return sum, nil
 }
 
 // entryExpired reports whether the store still has an entry that has expired. An entry with LSN 0

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
-	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
 )
 
@@ -32,7 +31,7 @@ func (srv *Server) enoughMembers(ctx context.Context, r *insync.Term) error {
 		return err
 	case over(srv.state.Load()):
 		// The request goes to the next primary.
-		return kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+		return ErrHeld
 	case has < need:
 		return fmt.Errorf("%w: %d of %d; attach replicas, or lower MinInSync",
 			kverr.ErrNotEnoughReplicas, has, need)

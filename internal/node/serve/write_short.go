@@ -57,7 +57,8 @@ func (srv *Server) appendPlain(
 		rec.ExpiresAt = op.Expiry(srv.cfg.Wall(), storage.Entry{}, false)
 	}
 	size := rec.Size()
-	if srv.state.Serving.Load() == s && fitsLocked(t, s.Term) && srv.engine.Reserve(size) == nil {
+	if srv.state.Serving.Load() == s && fitsLocked(t, s.Term) &&
+		srv.table.Allows(op.Slot, op.Key) && srv.engine.Reserve(size) == nil {
 		lsn, failed = commitTryLocked(t, srv, s.Term, sc.one[:])
 		srv.engine.Release(size)
 	}

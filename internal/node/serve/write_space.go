@@ -9,7 +9,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
-	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -118,7 +117,7 @@ func (srv *Server) evictFor(
 	}
 	s := srv.state.Serving.Load()
 	if s == nil || s.Term != r {
-		return false, kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+		return false, ErrHeld
 	}
 	before := srv.evict.count.Load()
 	all, err := srv.evictRun(ctx, c, s, max(0, c.Held()+int64(size)-c.limit)+c.run())

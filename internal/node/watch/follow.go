@@ -118,6 +118,7 @@ func (svc *Service) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1,
 		KeysOnly: w.o.KeysOnly}
+	o.PastIntents = v.Level >= cluster.ServiceLevel // the watch shows their resolves
 	r := routing.New(v)
 	w.svc.scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
 		switch owner, _ := r.To(cluster.KeySlot(it.Key)); {

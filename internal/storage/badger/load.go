@@ -94,12 +94,9 @@ func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 
 func (c *content) loadID(txn *badger.Txn) error {
 	return get(txn, layout.ContentKey, func(v []byte) error {
-		if len(v) > 0 && v[0] > txnFormat { // not damage: the store would be set aside for that
-			return fmt.Errorf("%w: the database has format %d, this release knows up to %d; use a "+
-				"newer release", storage.ErrForeign, v[0], txnFormat)
-		}
-		if len(v) != 9 || v[0] < layout.MetaFormat {
-			return diskerr.Damaged("the content's format and ID are %x", v)
+		if len(v) != 9 || v[0] < layout.MetaFormat || v[0] > txnFormat {
+			return diskerr.Damaged("content of format %x, this release knows up to %d",
+				v[:min(len(v), 1)], txnFormat)
 		}
 		c.id, c.formatNumber = binary.LittleEndian.Uint64(v[1:]), v[0]
 		return nil

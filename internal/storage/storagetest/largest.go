@@ -24,7 +24,7 @@ type Transaction struct {
 // the largest log entries, and in one slot the largest intent.
 func LargestTransactions() []Transaction {
 	all := []Transaction{largest("long keys", "", 128, 0)}
-	if testsize.Pick(false, false, true) {
+	if testsize.Pick(false, true, true) {
 		all = append(all, largest("long values", "", 96, 4<<10+1),
 			largest("one slot", "{one}", 96, 4<<10+1))
 	}

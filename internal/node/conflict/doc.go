@@ -1,0 +1,17 @@
+// Package conflict is the conflict table of a primary. It knows what open transactions have read,
+// locked or prepared, and decides what a write does about that. It reads no store and sends no
+// message.
+//
+//	Entry of    Made by                        A write to it
+//	a reader    a read of a run                goes ahead, and breaks the run
+//	a lock      a run that has lost; a cut     waits, or breaks the run (wait.go)
+//	a waiter    a request that waits           waits, if it is younger
+//	an intent   a prepare                      waits
+//	a snapshot  a cut that was pinned          first saves the old entry
+//
+// Lock order: the locks of shards, then Table.mu, then the log's. A write calls Admit, Break and
+// Save while it holds the locks of its shards. A read enters the table first, and then takes each
+// of its shards' locks once. So every write either meets the read's entry, or is visible to it.
+//
+// docs/internals/transactions.md has the whole protocol.
+package conflict

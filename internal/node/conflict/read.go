@@ -1,0 +1,225 @@
+package conflict
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// MaxRanges is how many ranges the table keeps. Each write has to look at all of them.
+const MaxRanges = 1024
+
+// Read is a read of a run on its way through the table. It takes these steps:
+//
+//  1. Enter.
+//  2. Take the lock of each of its shards once.
+//  3. AwaitIntents.
+//  4. Read the store.
+//  5. Close. If a write has come in between, go back to step 2.
+//
+// After an error the caller calls Fail.
+type Read struct {
+	asker
+	t       *Table
+	run     *Run // nil for a read of no transaction
+	scope   scope
+	reverse bool
+	hit     []byte // the first key in the read's direction that was written since it began
+}
+
+// ReadKeys begins a read of keys. Without a run, only AwaitIntents may be called.
+func (t *Table) ReadKeys(run *Run, keys []storage.Key) *Read {
+	return t.newRead(run, scope{keys: keys}, false)
+}
+
+// ReadRange is ReadKeys for a page of a scan. The range is all that the scan has left.
+func (t *Table) ReadRange(run *Run, r storage.Range, reverse bool) *Read {
+	// The table keeps the bounds for longer than the request lives.
+	r = storage.Range{From: bytes.Clone(r.From), To: bytes.Clone(r.To)}
+	return t.newRead(run, scope{span: &r}, reverse)
+}
+
+func (t *Table) newRead(run *Run, s scope, reverse bool) *Read {
+	rd := &Read{t: t, run: run, scope: s, reverse: reverse}
+	if rd.plain = run == nil; run != nil {
+		rd.id = run.id
+	}
+	return rd
+}
+
+// Enter enters the read's keys or range. A run that takes locks waits for them.
+func (rd *Read) Enter(ctx context.Context) error {
+	for {
+		w, err := rd.tryEnter()
+		if w == nil {
+			return err
+		}
+		if err := rd.t.Await(ctx, w); err != nil {
+			return err
+		}
+	}
+}
+
+func (rd *Read) tryEnter() (*Wait, error) {
+	t := rd.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if rd.scope.span != nil && len(t.ranges) >= MaxRanges && rd.place == nil || rd.isCopy() {
+		t.breakAll([]*holder{&rd.run.holder})
+	}
+	if rd.mode = rd.run.mode; rd.run.broken || rd.mode == snapshot {
+		return nil, ErrBroken
+	}
+	if rd.mode == Shared || rd.mode == Exclusive {
+		if w := t.admit(&rd.asker, rd.scope, rd.run); w != nil {
+			return w, nil
+		}
+	}
+	t.enter(&rd.run.holder, rd.scope, rd)
+	t.leave(&rd.asker)
+	return nil, nil
+}
+
+// isCopy reports whether another read of the run is under way for one of the keys. That is so if a
+// request was sent again. A key has one entry, so only that read would hear of a write.
+func (rd *Read) isCopy() bool {
+	for _, k := range rd.scope.keys {
+		for _, e := range rd.t.keys[string(k.Key)] {
+			if e.of == &rd.run.holder && e.read != nil {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// AwaitIntents waits for the intents that there are now. A later one counts as a write.
+//
+// A read without locks holds up nobody, so it aborts no intent either.
+func (rd *Read) AwaitIntents(ctx context.Context) error {
+	upTo, some := rd.t.Intents()
+	for some {
+		w, err := rd.nextIntent(upTo)
+		if w == nil {
+			return err
+		}
+		if err := rd.t.Await(ctx, w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (rd *Read) nextIntent(upTo uint64) (w *Wait, err error) {
+	t := rd.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if rd.run != nil && rd.run.broken {
+		return nil, ErrBroken
+	}
+	for e := range t.overlapping(rd.scope) {
+		if e.of.mode != intent || e.of.number > upTo {
+			continue
+		}
+		if w == nil {
+			rd.arrive(time.Now())
+			w = rd.waitFor(e, time.Time{}, rd.run)
+		}
+		if rd.mode == Optimistic {
+			break
+		}
+		t.woundIfOlder(&rd.asker, e.of)
+	}
+	return w, nil
+}
+
+// note records a write to a key of the read.
+func (rd *Read) note(key []byte) {
+	if rd.hit == nil || bytes.Compare(key, rd.hit) < 0 != rd.reverse {
+		rd.hit = append(rd.hit[:0], key...)
+	}
+}
+
+// Again begins the read anew at step 2.
+func (rd *Read) Again() {
+	rd.t.mu.Lock()
+	defer rd.t.mu.Unlock()
+	rd.hit = nil
+}
+
+// Close reports whether what was read is still so. From then on, a write to it breaks the run.
+// cursor is the last key of a page after which more follow, and otherwise nil. The range is trimmed
+// to it, or the head of a busy queue could never be read.
+func (rd *Read) Close(cursor []byte) (bool, error) {
+	t := rd.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if rd.run.broken {
+		return false, ErrBroken
+	}
+	span := rd.scope.span
+	if cursor != nil {
+		trimmed := span.Through(bytes.Clone(cursor), rd.reverse)
+		span = &trimmed
+	}
+	if rd.hit != nil && (span == nil || span.Has(rd.hit)) {
+		return false, nil
+	}
+	for _, e := range rd.own() {
+		if e.read = nil; span != nil {
+			e.span = span
+			rd.run.wake()
+			t.join(e)
+			break
+		}
+	}
+	return true, nil
+}
+
+// own returns the entries that the read has made and not closed.
+func (rd *Read) own() (entries []*entry) {
+	list := rd.run.entries
+	// They stand together, and mostly at the end.
+	for i := len(list) - 1; i >= 0 && (list[i].read == rd || entries == nil); i-- {
+		if list[i].read == rd {
+			entries = append(entries, list[i])
+		}
+	}
+	return entries
+}
+
+// join merges a range into another one of its run that it touches, so that a scan has one range.
+func (t *Table) join(e *entry) {
+	reaches := func(a, b *storage.Range) bool {
+		return a.To == nil || bytes.Compare(a.To, b.From) >= 0
+	}
+	for _, o := range t.ranges {
+		if o == e || o.of != e.of || o.read != nil ||
+			!reaches(o.span, e.span) || !reaches(e.span, o.span) {
+			continue
+		}
+		if bytes.Compare(e.span.From, o.span.From) < 0 {
+			o.span.From = e.span.From
+		}
+		if o.span.To != nil && (e.span.To == nil || bytes.Compare(e.span.To, o.span.To) > 0) {
+			o.span.To = e.span.To
+		}
+		t.remove(e)
+		e.of.entries = slices.DeleteFunc(e.of.entries, func(x *entry) bool { return x == e })
+		return
+	}
+}
+
+// Fail ends a read that was not closed. If it has made entries, the table forgets the run.
+func (rd *Read) Fail() {
+	t := rd.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.leave(&rd.asker)
+	if len(rd.own()) > 0 && t.runs[rd.id] == rd.run {
+		t.end(rd.run)
+	}
+}

@@ -1,0 +1,232 @@
+package conflict
+
+import (
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// Options are the settings of a table.
+type Options struct {
+	// Stretch lengthens a timeout while hosts are starved. The table calls it under its mutex.
+	Stretch func(time.Duration) time.Duration
+	// Patience returns how long a request waits for an intent.
+	Patience func() time.Duration
+	// SnapshotBytes limits the entries that are saved for all snapshots together.
+	SnapshotBytes int64
+}
+
+// Table is the conflict table of one node.
+type Table struct {
+	// These count entries, so that a request need not take mu while it can meet none.
+	inShard   [cluster.NumShards]atomic.Int32
+	spans     atomic.Int32
+	intents   atomic.Int32
+	snapshots atomic.Int32
+	prepared  atomic.Uint64 // how many intents there have been
+
+	o     Options
+	busy  chan struct{}
+	wound chan struct{}
+
+	mu      sync.Mutex
+	keys    map[string][]*entry
+	ranges  []*entry
+	runs    map[request.RunID]*Run
+	pinned  []*Run // the snapshots, the oldest first
+	saved   int64  // bytes of their saved entries
+	wounded []request.RunID
+}
+
+// New returns an empty table.
+func New(o Options) *Table {
+	return &Table{o: o, busy: make(chan struct{}, 1), wound: make(chan struct{}, 1),
+		keys: map[string][]*entry{}, runs: map[request.RunID]*Run{}}
+}
+
+// Mode tells what the reads of a run do to writers.
+type Mode uint8
+
+// The modes of runs. The others are of entries that no read has made.
+const (
+	Optimistic Mode = iota // a write breaks the run
+	Shared                 // locks of a run that will not write
+	Exclusive              // locks of a run that may write
+	Cut                    // holds off writes for a moment, until Pin
+	snapshot
+	intent
+	write
+	prepare
+)
+
+// holder owns entries. It is a run, an intent or a request that waits. Table.mu guards it.
+type holder struct {
+	id      request.RunID
+	mode    Mode
+	waits   bool          // it has not got what it wants yet
+	limit   time.Duration // of a cut: for how long it holds off writes
+	number  uint64        // of an intent: its place in Table.prepared
+	wounded bool          // of an intent: an older request waits for it
+	broken  bool          // of a run
+	entries []*entry
+	changed chan struct{} // closed when it lets go of something; nil while nobody waits
+}
+
+// entry is a key or a range that a holder has.
+type entry struct {
+	of    *holder
+	key   string
+	shard cluster.Shard
+	span  *storage.Range // nil for a key
+	since time.Time
+	// read is set until the read that has made the entry has its answer. Until then a write does
+	// not break the run. The read looks again instead.
+	read *Read
+}
+
+// scope is what a request is about: some keys, or a range.
+type scope struct {
+	keys []storage.Key
+	span *storage.Range
+}
+
+func (h *holder) signal() <-chan struct{} {
+	if h.changed == nil {
+		h.changed = make(chan struct{})
+	}
+	return h.changed
+}
+
+func (h *holder) wake() {
+	if h.changed != nil {
+		close(h.changed)
+		h.changed = nil
+	}
+}
+
+// Idle reports whether a write to a shard meets no entry. The caller holds the shard's lock.
+func (t *Table) Idle(s cluster.Shard) bool { return t.inShard[s].Load() == 0 && t.spans.Load() == 0 }
+
+// Busy gets a signal when the table gets its first run, or an intent.
+func (t *Table) Busy() <-chan struct{} { return t.busy }
+
+// Wake signals Busy.
+func (t *Table) Wake() { ring(t.busy) }
+
+func ring(bell chan struct{}) {
+	select {
+	case bell <- struct{}{}:
+	default:
+	}
+}
+
+// enter gives a holder the entries of a scope. It leaves out keys that the holder has already.
+func (t *Table) enter(h *holder, s scope, rd *Read) {
+	now := time.Now()
+	if s.span != nil {
+		span := *s.span
+		e := &entry{of: h, span: &span, since: now, read: rd}
+		h.entries, t.ranges = append(h.entries, e), append(t.ranges, e)
+		t.spans.Add(1)
+	}
+	for _, k := range s.keys {
+		list := t.keys[string(k.Key)]
+		if slices.ContainsFunc(list, func(e *entry) bool { return e.of == h }) {
+			continue
+		}
+		e := &entry{of: h, key: string(k.Key), shard: k.Slot.Shard(), since: now, read: rd}
+		h.entries, t.keys[e.key] = append(h.entries, e), append(list, e)
+		t.inShard[e.shard].Add(1)
+	}
+}
+
+// remove takes an entry out of the table, but not out of its holder's list.
+func (t *Table) remove(e *entry) {
+	without := func(list []*entry) []*entry {
+		i := slices.Index(list, e)
+		return slices.Delete(list, i, i+1)
+	}
+	if e.span != nil {
+		t.ranges = without(t.ranges)
+		t.spans.Add(-1)
+		return
+	}
+	if t.keys[e.key] = without(t.keys[e.key]); len(t.keys[e.key]) == 0 {
+		delete(t.keys, e.key)
+	}
+	t.inShard[e.shard].Add(-1)
+}
+
+// release removes all entries of a holder, and wakes the requests that wait for it.
+func (t *Table) release(h *holder) {
+	for _, e := range h.entries {
+		t.remove(e)
+	}
+	h.entries = nil
+	h.wake()
+}
+
+// breakAll breaks runs. Callers collect them first, because this changes the lists of entries.
+func (t *Table) breakAll(runs []*holder) {
+	for _, h := range runs {
+		h.broken = true
+		t.release(h)
+	}
+}
+
+// at yields the entries that have a key.
+func (t *Table) at(key []byte, yield func(*entry) bool) bool {
+	for _, e := range t.keys[string(key)] {
+		if !yield(e) {
+			return false
+		}
+	}
+	for _, e := range t.ranges {
+		if e.span.Has(key) && !yield(e) {
+			return false
+		}
+	}
+	return true
+}
+
+// overlapping yields the entries that share a key with a scope, some of them several times.
+func (t *Table) overlapping(s scope) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		for _, k := range s.keys {
+			if !t.at(k.Key, yield) {
+				return
+			}
+		}
+		if s.span == nil {
+			return
+		}
+		for _, e := range t.ranges {
+			if both := e.span.Between(s.span.From, s.span.To); !both.IsEmpty() && !yield(e) {
+				return
+			}
+		}
+		for key, list := range t.keys {
+			if key < string(s.span.From) || s.span.To != nil && key >= string(s.span.To) {
+				continue
+			}
+			for _, e := range list {
+				if !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Size returns how many runs the table knows, and how many keys and ranges have entries.
+func (t *Table) Size() (runs, entries int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.runs), len(t.keys) + len(t.ranges)
+}

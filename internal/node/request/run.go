@@ -1,0 +1,76 @@
+package request
+
+import (
+	"cmp"
+
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// Age tells when a transaction was called. The call keeps it over all its runs.
+type Age struct {
+	Time   int64 // Unix ns, by the caller's clock
+	Random uint64
+}
+
+// RunID names one run of a transaction: one call of its function.
+type RunID struct {
+	Age Age
+	N   uint64
+}
+
+// Beats reports whether a run wins a conflict with another one: its call is older, or the other one
+// is an earlier run of the same call.
+func (id RunID) Beats(other RunID) bool {
+	return cmp.Or(cmp.Compare(id.Age.Time, other.Age.Time),
+		cmp.Compare(id.Age.Random, other.Age.Random), cmp.Compare(other.N, id.N)) < 0
+}
+
+// Run is what a write needs to commit a run.
+type Run struct {
+	ID RunID
+	// Tokens are those under which the run has read. The write is refused unless all are intact.
+	Tokens []uint64
+	Reads  bool // the run has read something, here or elsewhere
+	// Stager is set if the write only prepares the run. It is not forwarded.
+	Stager Stager
+}
+
+// Stager turns the records of a prepare into intents. Its caller holds the locks of their shards.
+type Stager interface {
+	// Stage returns what to append in the place of the records.
+	Stage([]record.Record) ([]record.Record, error)
+	// Staged reports that this is in the log.
+	Staged()
+}
+
+// PutRunID encodes a RunID.
+func PutRunID(e *codec.Encoder, id RunID) {
+	e.U64(uint64(id.Age.Time))
+	e.U64(id.Age.Random)
+	e.Uvarint(id.N)
+}
+
+// ReadRunID decodes a RunID.
+func ReadRunID(d *codec.Decoder) RunID {
+	return RunID{Age{int64(d.U64()), d.U64()}, d.Uvarint()}
+}
+
+// PutRun encodes a Run. In a write it follows the Request.
+func PutRun(e *codec.Encoder, r *Run) {
+	PutRunID(e, r.ID)
+	e.Bool(r.Reads)
+	e.Uvarint(uint64(len(r.Tokens)))
+	for _, t := range r.Tokens {
+		e.U64(t)
+	}
+}
+
+// ReadRun decodes a Run.
+func ReadRun(d *codec.Decoder) *Run {
+	r := &Run{ID: ReadRunID(d), Reads: d.Bool()}
+	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+		r.Tokens = append(r.Tokens, d.U64())
+	}
+	return r
+}

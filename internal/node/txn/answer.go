@@ -1,0 +1,185 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/serve"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// Answer carries out a message for a slot that this node serves.
+func (svc *Service) Answer(
+	ctx context.Context, s *state.Ownership, sent serve.Message,
+) ([]byte, error) {
+	m, err := decodeMessage(sent.Body)
+	if err != nil {
+		return nil, err
+	}
+	a, err := svc.answer(ctx, s, m)
+	if err != nil {
+		return nil, err
+	}
+	return a.encode(), nil
+}
+
+func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) (answer, error) {
+	switch m.kind {
+	case msgRead, msgPage:
+		return svc.answerRead(ctx, s, m)
+	case msgCheck:
+		if _, err := svc.Table.Check(m.run.ID, m.run.Tokens, s); err != nil {
+			return answer{}, err
+		}
+		return answer{}, svc.Server.ConfirmRead(ctx, s, 0)
+	case msgEnd:
+		svc.Table.End(m.run.ID)
+	case msgRenew:
+		svc.Table.Begin(m.run.ID, conflict.Optimistic, 0, s)
+	case msgLock:
+		return svc.answerLock(ctx, s, m)
+	case msgPin:
+		return answer{}, svc.pin(ctx, s, m.run.ID, m.run.Tokens)
+	case msgPrepare:
+		return svc.answerPrepare(ctx, s, m)
+	case msgCommit:
+		return svc.answerCommit(ctx, s, m)
+	case msgResolve:
+		return svc.answerResolve(ctx, s, m)
+	case msgAsk:
+		return svc.answerAsk(ctx, s, m)
+	case msgForget:
+		return answer{}, svc.forget(s, m)
+	}
+	return answer{}, nil
+}
+
+// moved is the answer to a message with slots that this node does not serve.
+func moved(s *state.Ownership) answer { return answer{moved: true, served: s.Set} }
+
+func (svc *Service) answerRead(
+	ctx context.Context, s *state.Ownership, m *message,
+) (a answer, err error) {
+	if slices.ContainsFunc(m.keys, func(k storage.Key) bool { return !s.Slots.Has(k.Slot) }) {
+		return moved(s), nil
+	}
+	if m.kind == msgPage {
+		if m.query.Slots = m.query.Slots.Intersect(s.Set); m.query.Slots.IsEmpty() {
+			return a, codec.ErrMalformed
+		}
+		a.served = m.query.Slots
+	}
+	if len(m.run.Tokens) > 0 {
+		return svc.readSnapshot(ctx, s, m, a)
+	}
+	run := svc.Table.Begin(m.run.ID, m.mode, 0, s)
+	if a.token = run.Token; m.kind == msgRead {
+		a.items, err = svc.Server.ReadKeys(ctx, s, run, m.keys)
+	} else {
+		a.items, a.cursor, err = svc.Server.ReadPage(ctx, s, run, m.query)
+	}
+	if err == nil { // the run may have been broken while the read waited for the commit point
+		_, err = svc.Table.Check(m.run.ID, []uint64{a.token}, s)
+	}
+	if err != nil {
+		svc.Table.End(m.run.ID) // the caller may have no token that would lead it here
+	}
+	return a, err
+}
+
+// readSnapshot needs no lease: what was pinned does not change. But the store must still be the one
+// that was pinned.
+func (svc *Service) readSnapshot(
+	ctx context.Context, s *state.Ownership, m *message, a answer,
+) (answer, error) {
+	run, err := svc.Table.Check(m.run.ID, m.run.Tokens, s)
+	switch {
+	case err != nil:
+	case m.kind == msgRead:
+		a.items, err = svc.Server.SnapshotKeys(s, run, m.keys)
+	default:
+		a.items, a.cursor, err = svc.Server.SnapshotPage(ctx, s, run, m.query)
+	}
+	if svc.State.Serving.Load() != s {
+		return a, conflict.ErrSnapshotGone
+	}
+	return a, err
+}
+
+func (svc *Service) answerLock(ctx context.Context, s *state.Ownership, m *message) (answer, error) {
+	run := svc.Table.Begin(m.run.ID, conflict.Cut, m.hold, s)
+	a := answer{token: run.Token, served: m.query.Slots.Intersect(s.Set)}
+	err := svc.Server.LockRange(ctx, s, run, m.query.Range)
+	if err == nil && m.yes && a.served.Equal(m.query.Slots) {
+		err = svc.pin(ctx, s, m.run.ID, []uint64{a.token})
+	}
+	if err != nil {
+		svc.Table.End(m.run.ID)
+	}
+	return a, err
+}
+
+// pin turns a lock into a snapshot. It waits for the commit point only afterwards, so that a slow
+// replica stalls no writer.
+func (svc *Service) pin(
+	ctx context.Context, s *state.Ownership, id request.RunID, tokens []uint64,
+) error {
+	run, err := svc.Table.Check(id, tokens, s)
+	if err == nil {
+		err = svc.Table.Pin(run)
+	}
+	if err != nil {
+		return err
+	}
+	return svc.Server.ConfirmRead(ctx, s, svc.Log.Last())
+}
+
+func (svc *Service) answerPrepare(
+	ctx context.Context, s *state.Ownership, m *message,
+) (answer, error) {
+	if err := request.CheckOps(m.ops, request.MaxReceipt); err != nil {
+		return answer{}, err
+	}
+	if slices.ContainsFunc(m.ops, func(op request.Op) bool { return !s.Slots.Has(op.Slot) }) {
+		return moved(s), nil
+	}
+	if slices.ContainsFunc(m.ops, func(op request.Op) bool { return op.Slot == m.home }) {
+		if wanted := svc.wantedTime(m); wanted != 0 {
+			return answer{wanted: wanted}, nil
+		}
+		svc.Table.Begin(m.run.ID, conflict.Optimistic, 0, s) // the first renewal
+	}
+	m.run.Stager = &staging{ledger: &svc.ledger, head: intentHead{m.txn, m.run.ID, m.home}}
+	err := svc.Server.Prepare(ctx, s.Term, m.ops, &m.run)
+	if errors.Is(err, kverr.ErrCrossGroup) {
+		return answer{}, kverr.ErrLookAgain
+	}
+	return answer{}, err
+}
+
+// wantedTime returns 0 if the home can keep a receipt under the ID of a transaction for long enough,
+// and otherwise the time that the ID should have.
+func (svc *Service) wantedTime(m *message) int64 {
+	q := receiptOf(m.txn)
+	q.Sent = false
+	svc.Config.Engine.Lock(m.home.Shard())
+	cutoff := svc.Server.CutoffLocked(m.home)
+	svc.Config.Engine.Unlock(m.home.Shard())
+	now := svc.Config.Wall()
+	if q.CheckAge(now, cutoff) == nil {
+		return 0
+	}
+	return max(now, cutoff) + request.KeptDrawn.Milliseconds()
+}
+
+// serves reports whether the node serves all slots.
+func serves(s *state.Ownership, slots []cluster.Slot) bool {
+	return !slices.ContainsFunc(slots, func(slot cluster.Slot) bool { return !s.Slots.Has(slot) })
+}

@@ -1,0 +1,238 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/wait"
+)
+
+// MaxSpanBytes limits the writes of a transaction that spans groups. An intent is one value.
+const MaxSpanBytes = 32 << 20
+
+// maxRepeatPause is the longest pause before a commit or a resolve is sent again.
+const maxRepeatPause = 250 * time.Millisecond
+
+// commit makes the run's writes happen. Without writes there is nothing to do: each read has
+// checked the earlier ones.
+func (tx *Tx) commit() (cluster.Version, error) {
+	ops := tx.writes.ops
+	if len(ops) == 0 {
+		return cluster.Version{}, nil
+	}
+	if err := request.CheckOps(ops, request.MaxReceipt); err != nil {
+		return cluster.Version{}, err
+	}
+	if tx.isInOneGroup() {
+		if v, err := tx.commitInOne(); !errors.Is(err, kverr.ErrCrossGroup) ||
+			errors.Is(err, kverr.ErrUnconfirmed) {
+			return v, err
+		}
+	}
+	if size := tx.writes.size.Bytes(); size > MaxSpanBytes {
+		return cluster.Version{}, fmt.Errorf("%w: a transaction across groups writes %d bytes, "+
+			"at most %d", kverr.ErrTooLarge, size, MaxSpanBytes)
+	}
+	// The ID is new in each run, so that the abort of one run says nothing about the next.
+	id := request.NewID(tx.svc.Config.Wall() + tx.shift + request.KeptDrawn.Milliseconds())
+	c := twoPhases{Tx: tx, txn: id, home: ops[0].Slot, slots: tx.writes.slots()}
+	return c.commit()
+}
+
+// isInOneGroup reports whether this node's view has all that the run has touched in one group. The
+// primary has the last word.
+func (tx *Tx) isInOneGroup() bool {
+	r := tx.svc.State.Routes.Load()
+	owner := r.Owner[tx.writes.ops[0].Slot]
+	return !slices.ContainsFunc(tx.tokens, func(t *token) bool { return r.Owner[t.slot] != owner }) &&
+		!slices.ContainsFunc(tx.writes.ops, func(op request.Op) bool { return r.Owner[op.Slot] != owner })
+}
+
+// commitInOne commits with one write, which happens once as that of an Update does.
+func (tx *Tx) commitInOne() (cluster.Version, error) {
+	run := &request.Run{ID: tx.id, Reads: len(tx.tokens) > 0}
+	for _, t := range tx.tokens {
+		run.Tokens = append(run.Tokens, t.value)
+	}
+	v, err := tx.svc.Server.Write(tx.ctx, tx.writes.ops,
+		request.WriteOptions{Run: run, Request: &request.Request{Source: request.DrawnID}})
+	for _, t := range tx.tokens {
+		t.ends = err == nil
+	}
+	return v, err
+}
+
+// twoPhases is the commit of a run that spans groups.
+type twoPhases struct {
+	*Tx
+	txn   record.ReceiptID
+	home  cluster.Slot   // decides the transaction
+	slots []cluster.Slot // all that get intents
+}
+
+func (c *twoPhases) message(k kind) *message {
+	return &message{kind: k, run: request.Run{ID: c.id}, txn: c.txn, home: c.home}
+}
+
+func (c *twoPhases) commit() (cluster.Version, error) {
+	a, err := c.decide()
+	if errors.Is(err, kverr.ErrUnconfirmed) {
+		return cluster.Version{}, err // the primaries find out
+	} else if err != nil {
+		c.abort()
+		return cluster.Version{}, err
+	}
+	// A default read after the call must see all writes, so every slot has to be resolved first.
+	err = c.repeat(func() (bool, error) {
+		err := c.svc.resolve(c.ctx, c.message(msgResolve), a.left, committed)
+		return err != nil, err
+	})
+	if err != nil {
+		return cluster.Version{}, unconfirmed(err)
+	}
+	if len(a.left) > 0 {
+		c.svc.background(func(ctx context.Context) {
+			_, _ = c.svc.send(ctx, c.home, c.message(msgForget))
+		})
+	}
+	return a.version, nil
+}
+
+// decide prepares, checks and commits. After an error other than ErrUnconfirmed, the transaction
+// can never commit.
+func (c *twoPhases) decide() (a answer, err error) {
+	// Without renewals, a prepare that takes long would be aborted in every run.
+	defer every(askAfter/4, func() {
+		c.svc.background(func(ctx context.Context) {
+			_, _ = c.svc.send(ctx, c.home, c.message(msgRenew))
+		})
+	})()
+	err = spread(c.svc, c.writes.ops, func(op request.Op) cluster.Slot { return op.Slot }, c.prepare)
+	if request.IsRefusal(err) && !isLoss(err) {
+		// The refusal of an Add tells what a key holds. That must fit what the run has read.
+		return a, cmp.Or(c.checkAll(func(*token) bool { return true }), err)
+	}
+	if err == nil {
+		// Only now: two runs could pass an earlier check together, and then write what the other
+		// one has read.
+		err = c.checkAll(c.uncovered())
+	}
+	if err != nil {
+		return a, err
+	}
+	return c.sendCommit()
+}
+
+// prepare appends the intents of the operations of one group.
+func (c *twoPhases) prepare(ops []request.Op) (answer, error) {
+	m := c.message(msgPrepare)
+	m.ops, m.run.Reads = ops, len(c.tokens) > 0
+	var tokens []*token
+	for i := range ops {
+		if t := c.keys[string(ops[i].Key)]; t != nil && !slices.Contains(tokens, t) {
+			tokens, m.run.Tokens = append(tokens, t), append(m.run.Tokens, t.value)
+		}
+	}
+	a, err := c.svc.send(c.ctx, ops[0].Slot, m)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case errors.Is(err, kverr.ErrUnconfirmed): // whatever has become of it, it is aborted
+		return a, cmp.Or(c.ctx.Err(), conflict.ErrBroken)
+	case err == nil && a.wanted != 0:
+		c.shift += a.wanted - c.txn.Time()
+		return a, conflict.ErrBroken
+	}
+	for _, t := range tokens {
+		t.ends = err == nil && !a.moved
+	}
+	return a, err
+}
+
+// uncovered returns a test for the tokens with a read that none of the run's intents protects.
+func (c *twoPhases) uncovered() func(*token) bool {
+	open, written := map[*token]bool{}, c.writes.index()
+	for key, t := range c.keys {
+		if written[key] == nil {
+			open[t] = true
+		}
+	}
+	return func(t *token) bool { return t.ranges || open[t] }
+}
+
+// sendCommit sends the commit until the home has answered it. Once one may have arrived, only the
+// home can say that the transaction has not happened.
+func (c *twoPhases) sendCommit() (a answer, err error) {
+	m, unsure := c.message(msgCommit), false
+	m.slots = c.slots
+	err = c.repeat(func() (bool, error) {
+		a, err = c.svc.send(c.ctx, c.home, m)
+		unsure = unsure || errors.Is(err, kverr.ErrUnconfirmed)
+		return unsure && err != nil && !errors.Is(err, kverr.ErrVersionGone), err
+	})
+	switch {
+	case err != nil && unsure:
+		return a, unconfirmed(err)
+	case err == nil && a.outcome != committed:
+		return a, conflict.ErrBroken
+	}
+	return a, err
+}
+
+// repeat calls f until it asks for no more, the context ends, or receipts are no longer kept.
+func (c *twoPhases) repeat(f func() (again bool, err error)) error {
+	for began, pause := time.Now(), time.Duration(0); ; {
+		again, err := f()
+		if !again || time.Since(began) > request.KeptGiven {
+			return err
+		}
+		if why := c.svc.Tasks.Sleep(c.ctx, pause); why != nil {
+			return kverr.Both(err, why)
+		}
+		pause = wait.Double(pause, time.Millisecond, maxRepeatPause)
+	}
+}
+
+func unconfirmed(err error) error {
+	if errors.Is(err, kverr.ErrUnconfirmed) {
+		return err
+	}
+	return kverr.Both(kverr.ErrUnconfirmed, err)
+}
+
+// abort drops the intents, also after the context has ended. It waits for that a little, so that
+// the next run does not meet them.
+func (c *twoPhases) abort() {
+	done := make(chan struct{})
+	c.svc.background(func(ctx context.Context) {
+		defer close(done)
+		_ = c.svc.resolve(ctx, c.message(msgResolve), c.slots, aborted)
+	})
+	t := time.NewTimer(longWait)
+	defer t.Stop()
+	select {
+	case <-done:
+	case <-t.C:
+	case <-c.ctx.Done():
+	}
+}
+
+// resolve tells the primaries of slots the outcome of the transaction that m names. It returns nil
+// when every slot is covered.
+func (svc *Service) resolve(ctx context.Context, m *message, slots []cluster.Slot, o outcome) error {
+	return spread(svc, slots, func(s cluster.Slot) cluster.Slot { return s },
+		func(part []cluster.Slot) (answer, error) {
+			m := *m
+			m.kind, m.slots, m.yes = msgResolve, part, o == committed
+			return svc.send(ctx, part[0], &m)
+		})
+}

@@ -1,0 +1,21 @@
+// Package txn runs transactions and snapshots over any keys.
+//
+// The caller's side is on the node that has the call:
+//
+//	transact.go   runs the function until a run succeeds
+//	read.go       reads, and checks that all reads are of one state
+//	scan.go       the same for scans
+//	writes.go     collects the writes, and shows them to the run's reads
+//	commit.go     commits in one group, or in two phases across groups
+//	snapshot.go   makes a cut of all groups
+//
+// The primary's side answers its messages (message.go):
+//
+//	answer.go     reads, checks, cuts and prepares
+//	decide.go     commits, aborts and resolves
+//	ledger.go     knows the intents and decisions of the slots that the node serves
+//	sweep.go      finishes what callers have left behind
+//
+// Package conflict decides what waits and what breaks, and package serve touches the store.
+// docs/internals/transactions.md says why the protocol is right.
+package txn

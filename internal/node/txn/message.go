@@ -1,0 +1,216 @@
+package txn
+
+import (
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/serve"
+	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+type kind uint8
+
+// The kinds of messages. Their numbers are part of the protocol.
+const (
+	msgRead    kind = iota + 1 // keys; with a token, of a snapshot
+	msgPage                    // likewise for a page in key order
+	msgCheck                   // are the tokens intact?
+	msgEnd                     // forget the run
+	msgLock                    // the first round of a cut
+	msgPin                     // its second round
+	msgPrepare                 // append intents
+	msgRenew                   // to the home: the caller is alive
+	msgCommit                  // to the home
+	msgResolve                 // turn intents into records, or drop them
+	msgAsk                     // to the home: what has become of the transaction?
+	msgForget                  // to the home: no intent is left
+)
+
+// pageItems is how many items a page has at most.
+const pageItems = 256
+
+// message is a request for a primary. Each kind uses some of the fields.
+type message struct {
+	kind kind
+	run  request.Run
+
+	mode  conflict.Mode
+	keys  []storage.Key
+	query scan.KeyQuery
+	hold  time.Duration // for how long a cut holds off writes
+
+	txn   record.ReceiptID // names the commit of a run
+	home  cluster.Slot
+	ops   []request.Op
+	slots []cluster.Slot // with intents
+
+	// yes means: pin at once (msgLock), it has committed (msgResolve), abort it even if the caller
+	// is alive (msgAsk).
+	yes bool
+}
+
+type outcome uint8
+
+const (
+	undecided outcome = iota
+	committed
+	aborted
+)
+
+// answer is what a primary replies.
+type answer struct {
+	// moved means that nothing has happened, because the primary has only some slots of the
+	// message. It has those of served.
+	moved  bool
+	served cluster.SlotSet // otherwise those that a page or a cut covers
+	token  uint64
+	items  []request.Item
+	cursor []byte
+
+	wanted  int64 // of the home's prepare: it wants an ID with this time
+	outcome outcome
+	version cluster.Version // of a commit that has resolved all intents
+	left    []cluster.Slot  // whose intents a commit has not resolved
+}
+
+func (m *message) encode() []byte {
+	size := 128
+	for i := range m.ops {
+		size += request.OpSize + len(m.ops[i].Key) + len(m.ops[i].Value)
+	}
+	e := codec.Encoder{B: make([]byte, 0, size)}
+	e.U8(uint8(m.kind))
+	request.PutRun(&e, &m.run)
+	e.U8(uint8(m.mode))
+	e.Bool(m.yes)
+	switch m.kind {
+	case msgRead:
+		request.PutKeys(&e, m.keys)
+	case msgPage, msgLock:
+		putQuery(&e, &m.query)
+		e.Uvarint(uint64(m.hold))
+	case msgPrepare, msgCommit, msgResolve, msgAsk, msgForget:
+		e.ID(m.txn)
+		e.U16(uint16(m.home))
+		putSlots(&e, m.slots)
+		request.PutShortOps(&e, m.ops, true)
+	}
+	return e.B
+}
+
+// decodeMessage decodes a message. Keys and values are parts of b.
+func decodeMessage(b []byte) (*message, error) {
+	d := codec.Decoder{B: b}
+	m := &message{kind: kind(d.U8()), run: *request.ReadRun(&d), mode: conflict.Mode(d.U8()),
+		yes: d.Bool()}
+	switch m.kind {
+	case msgRead:
+		m.keys = request.ReadKeys(&d)
+	case msgPage, msgLock:
+		m.query, m.hold = readQuery(&d), time.Duration(min(d.Uvarint(), uint64(conflict.Silence)))
+	case msgPrepare, msgCommit, msgResolve, msgAsk, msgForget:
+		m.txn, m.home, m.slots, m.ops = d.ID(), readSlot(&d), readSlots(&d), request.ReadOps(&d)
+	case msgCheck, msgEnd, msgPin, msgRenew:
+	default:
+		d.Fail("unknown kind of message")
+	}
+	if m.mode > conflict.Cut || m.kind == msgPrepare && len(m.ops) == 0 ||
+		(m.kind == msgCommit || m.kind == msgResolve) && len(m.slots) == 0 ||
+		m.kind == msgPin && len(m.run.Tokens) == 0 {
+		d.Fail("an incomplete message")
+	}
+	return m, d.End()
+}
+
+func putQuery(e *codec.Encoder, q *scan.KeyQuery) {
+	e.Text(q.Slots.String())
+	e.Bytes(q.Prefix)
+	e.Bytes(q.From)
+	if e.Bool(q.To != nil); q.To != nil {
+		e.Bytes(q.To)
+	}
+	e.Bool(q.Reverse)
+	e.Bool(q.KeysOnly)
+	e.Uvarint(uint64(q.Limit))
+}
+
+func readQuery(d *codec.Decoder) (q scan.KeyQuery) {
+	q.Slots = wire.ReadSlots(d)
+	q.Range = storage.PrefixRange(d.Bytes())
+	q.Range = q.Between(d.Bytes(), nil)
+	if d.Bool() {
+		q.Range = q.Between(nil, append([]byte{}, d.Bytes()...))
+	}
+	q.Reverse, q.KeysOnly = d.Bool(), d.Bool()
+	q.Limit, q.Bytes = int(min(max(d.Uvarint(), 1), pageItems)), serve.PageBytes
+	return q
+}
+
+func putSlots(e *codec.Encoder, slots []cluster.Slot) {
+	e.Uvarint(uint64(len(slots)))
+	for _, s := range slots {
+		e.U16(uint16(s))
+	}
+}
+
+func readSlot(d *codec.Decoder) cluster.Slot {
+	s := cluster.Slot(d.U16())
+	if s >= cluster.NumSlots {
+		d.Fail("slot out of range")
+		return 0
+	}
+	return s
+}
+
+func readSlots(d *codec.Decoder) (slots []cluster.Slot) {
+	n := d.Uvarint()
+	if n > request.MaxBatchOps {
+		d.Fail("too many slots")
+	}
+	for ; n > 0 && d.Err == nil; n-- {
+		slots = append(slots, readSlot(d))
+	}
+	return slots
+}
+
+func (a *answer) encode() []byte {
+	e := codec.Encoder{B: make([]byte, 0, 192)}
+	e.Bool(a.moved)
+	if e.Bool(!a.served.IsEmpty()); !a.served.IsEmpty() {
+		e.Text(a.served.String())
+	}
+	e.U64(a.token)
+	e.Bytes(a.cursor)
+	e.Uvarint(uint64(a.wanted))
+	e.U8(uint8(a.outcome))
+	if e.Bool(!a.version.IsZero()); !a.version.IsZero() {
+		wire.PutVersion(&e, a.version)
+	}
+	putSlots(&e, a.left)
+	request.PutItems(&e, a.items)
+	return e.B
+}
+
+// decodeAnswer decodes an answer. Its items are parts of b.
+func decodeAnswer(b []byte) (a answer, err error) {
+	d := codec.Decoder{B: b}
+	if a.moved = d.Bool(); d.Bool() {
+		a.served = wire.ReadSlots(&d)
+	}
+	a.token, a.cursor = d.U64(), append([]byte(nil), d.Bytes()...)
+	a.wanted, a.outcome = int64(d.Uvarint()), outcome(d.U8())
+	if d.Bool() {
+		a.version = wire.ReadVersion(&d)
+	}
+	a.left, a.items = readSlots(&d), request.ReadItems(&d, request.MaxManyKeys)
+	if a.outcome > aborted {
+		d.Fail("unknown outcome")
+	}
+	return a, d.End()
+}

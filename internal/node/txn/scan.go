@@ -1,0 +1,162 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// Scan yields entries in key order. It shows the writes that the run had made when it began.
+func (tx *Tx) Scan(prefix []byte, o request.ScanOptions, yield func(request.Item) bool) error {
+	if err := tx.usable(); err != nil {
+		return err
+	}
+	s, err := tx.newScan(prefix, &o)
+	if err == nil {
+		s.yield = yield
+		err = s.run()
+	}
+	if err != nil {
+		return tx.Spoil(err)
+	}
+	return nil
+}
+
+// scanning is a scan of a run. It implements scan.Groups.
+type scanning struct {
+	tx    *Tx
+	q     scan.KeyQuery // its Limit is what is left to yield
+	own   [][]byte      // the keys that the run has written and the scan has not passed
+	ops   int           // how many of the run's operations count
+	yield func(request.Item) bool
+	err   error
+}
+
+func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions) (*scanning, error) {
+	switch {
+	case o.Clash:
+		return nil, o.Check()
+	case o.ReadOptions != request.ReadOptions{}:
+		return nil, fmt.Errorf("%w: a scan in a transaction takes no options of reads",
+			kverr.ErrInvalid)
+	case max(len(prefix), len(o.After), len(o.From), len(o.To)) > record.MaxKey ||
+		o.Slot >= cluster.NumSlots:
+		return nil, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", kverr.ErrInvalid)
+	case tx.scans == MaxScans && !tx.isSnapshot():
+		return nil, fmt.Errorf("%w: a transaction has at most %d scans; use Snapshot",
+			kverr.ErrTooLarge, MaxScans)
+	}
+	tx.scans++
+	s := &scanning{tx: tx, ops: len(tx.writes.ops), q: scan.KeyQuery{Slots: slotsOf(prefix)}}
+	if o.Slot >= 0 {
+		s.q.Slots = s.q.Slots.Intersect(cluster.Slots(cluster.Slot(o.Slot), cluster.Slot(o.Slot)))
+	}
+	// The caller may use its buffers again while it reads the entries.
+	s.q.Range = storage.PrefixRange(bytes.Clone(prefix)).
+		Between(bytes.Clone(o.From), bytes.Clone(o.To)).After(bytes.Clone(o.After), o.Reverse)
+	s.q.Reverse, s.q.KeysOnly, s.q.Limit = o.Reverse, o.KeysOnly, o.Most()
+	s.own = tx.writes.keysIn(&s.q)
+	return s, tx.checkPrefix(prefix)
+}
+
+// slotsOf returns the slots that keys with a prefix may have.
+func slotsOf(prefix []byte) cluster.SlotSet {
+	if only, ok := cluster.PrefixSlot(prefix); ok {
+		return cluster.Slots(only, only)
+	}
+	return cluster.AllSlots()
+}
+
+func (s *scanning) run() error {
+	if s.q.IsEmpty() {
+		return nil
+	}
+	// Each of the run's own deletions may hide a stored entry.
+	q := scan.MergeQuery{Range: s.q.Range, Reverse: s.q.Reverse, Page: pageItems,
+		Limit: min(s.q.Limit, math.MaxInt-len(s.own)) + len(s.own)}
+	more := true
+	err := scan.Merge(s.tx.ctx, s, q, func(items []request.Item) bool {
+		more = s.verify()
+		for i := 0; more && i < len(items); i++ {
+			more = s.showOwnBefore(items[i].Key) && s.show(items[i].Key, items[i])
+		}
+		return more
+	})
+	if err != nil {
+		return err
+	}
+	if more && s.verify() { // that there is no more is a read too
+		s.showOwnBefore(nil)
+	}
+	return s.err
+}
+
+func (s *scanning) verify() bool {
+	s.err = s.tx.verify()
+	return s.err == nil
+}
+
+// showOwnBefore yields what the run has written to keys that are not stored, up to a stored key, or
+// to the end for nil.
+func (s *scanning) showOwnBefore(key []byte) bool {
+	for ; len(s.own) > 0; s.own = s.own[1:] {
+		order := bytes.Compare(s.own[0], key)
+		if key != nil && order != 0 && order > 0 != s.q.Reverse {
+			break
+		}
+		if order != 0 && !s.show(bytes.Clone(s.own[0]), request.Item{}) {
+			return false
+		}
+	}
+	return true
+}
+
+// show yields what a key holds after the run's writes. It reports whether the scan goes on.
+func (s *scanning) show(key []byte, stored request.Item) bool {
+	if s.q.KeysOnly {
+		stored.Value = []byte("0") // the value was not sent, and an Add must not fail for that
+	}
+	it, err := s.tx.writes.upTo(s.ops, key, stored, s.tx.svc.Config.Wall)
+	if s.err = err; err != nil || it.Version.IsZero() {
+		return err == nil
+	}
+	it.Key = key
+	if s.q.Limit--; !s.yield(it) {
+		return false
+	}
+	s.err = s.tx.usable()
+	return s.q.Limit > 0 && s.err == nil
+}
+
+func (s *scanning) Key(it *request.Item) []byte { return it.Key }
+
+func (s *scanning) Divide(slots cluster.SlotSet) []cluster.SlotSet {
+	return s.tx.svc.State.Routes.Load().Divide(slots.Intersect(s.q.Slots))
+}
+
+func (s *scanning) Ask(
+	_ context.Context, slots cluster.SlotSet, r storage.Range, limit int,
+) (scan.Answer[request.Item], error) {
+	m := &message{kind: msgPage, query: s.q}
+	m.query.Slots, m.query.Range, m.query.Limit = slots, r, limit
+	a, err := s.tx.read(cluster.Slot(routing.FirstSlot(slots)), m)
+	if err == nil && (!a.covers(slots) || a.cursor != nil && !r.Has(a.cursor)) {
+		err = fmt.Errorf("%w: a page that makes no progress", codec.ErrMalformed)
+	}
+	return scan.Answer[request.Item]{Slots: a.served, Items: a.items, Cursor: a.cursor}, err
+}
+
+// covers reports whether an answer is for some of the slots that were asked for, and no others.
+func (a *answer) covers(asked cluster.SlotSet) bool {
+	return !a.served.IsEmpty() && a.served.Minus(asked).IsEmpty()
+}

@@ -1,0 +1,109 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/serve"
+)
+
+// groupsAtOnce is how many groups a call asks at the same time.
+const groupsAtOnce = 16
+
+// send brings a message to the primary of a slot. A prepare that may have arrived is never sent
+// again: a late copy would be applied twice. A commit is sent again only by a caller that knows of
+// it.
+func (svc *Service) send(ctx context.Context, slot cluster.Slot, m *message) (answer, error) {
+	once := m.kind == msgPrepare || m.kind == msgCommit
+	b, err := svc.Server.Send(ctx, serve.Message{Slot: slot, Body: m.encode(), Once: once})
+	if err != nil {
+		return answer{}, err
+	}
+	a, err := decodeAnswer(b)
+	if err == nil && a.moved && !a.served.Has(slot) {
+		err = codec.ErrMalformed
+	}
+	if err != nil && once {
+		err = kverr.Both(kverr.ErrUnconfirmed, err)
+	}
+	return a, err
+}
+
+// spread divides items by their groups, and calls do for each part, in parallel. If a primary has
+// only some slots of its part, that part is divided anew. spread waits for all parts: one that is
+// cancelled could leave an intent that nobody knows of.
+func spread[T any](
+	svc *Service, items []T, slotOf func(T) cluster.Slot, do func([]T) (answer, error),
+) error {
+	r := svc.State.Routes.Load()
+	var parts [][]T
+	for len(items) > 0 {
+		owner := r.Owner[slotOf(items[0])]
+		var part []T
+		part, items = divide(items, func(x T) bool { return r.Owner[slotOf(x)] == owner })
+		parts = append(parts, part)
+	}
+	return inParallel(parts, func(part []T) error {
+		for {
+			a, err := do(part)
+			if err != nil || !a.moved {
+				return err
+			}
+			var gone []T
+			part, gone = divide(part, func(x T) bool { return a.served.Has(slotOf(x)) })
+			if err := spread(svc, gone, slotOf, do); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// divide returns the items for which in is true, and the others, both in their order.
+func divide[T any](items []T, in func(T) bool) (these, others []T) {
+	if !slices.ContainsFunc(items, func(x T) bool { return !in(x) }) {
+		return items, nil
+	}
+	for _, x := range items {
+		if in(x) {
+			these = append(these, x)
+		} else {
+			others = append(others, x)
+		}
+	}
+	return these, others
+}
+
+// inParallel calls f for all parts. Of several errors it prefers one that another run cannot help.
+func inParallel[T any](parts []T, f func(T) error) error {
+	switch len(parts) {
+	case 0:
+		return nil
+	case 1:
+		return f(parts[0])
+	}
+	errs := make([]error, len(parts))
+	var g errgroup.Group
+	g.SetLimit(groupsAtOnce - 1)
+	for i := 1; i < len(parts); i++ {
+		g.Go(func() error { errs[i] = f(parts[i]); return nil })
+	}
+	errs[0] = f(parts[0])
+	_ = g.Wait()
+	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !isLoss(err) }); i >= 0 {
+		return errs[i]
+	}
+	return cmp.Or(errs...)
+}
+
+// isLoss reports whether an error ends a run, but not its call.
+func isLoss(err error) bool {
+	return !errors.Is(err, kverr.ErrUnconfirmed) &&
+		(errors.Is(err, kverr.ErrConflict) || errors.Is(err, kverr.ErrBusy))
+}

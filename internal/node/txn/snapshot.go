@@ -1,0 +1,135 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// A cut takes two rounds. The first locks the prefix in every group, and waits until no intent is
+// left in it. The second pins each group whose lock is unbroken. So there was a moment at which all
+// groups held what they pin. In one round, a cut could have a later write without an earlier one.
+
+const (
+	firstHold = 100 * time.Millisecond // for how long writes wait for a cut; doubles with each try
+	cutTries  = 4
+	restShare = 10 // a cut rests that many times as long as it has held writes in vain
+)
+
+var errNoCut = fmt.Errorf("%w: the groups did not all hold their writes at one moment in %d tries; "+
+	"one may be slow, or wait for a transaction", kverr.ErrBusy, cutTries)
+
+// Snapshot calls f once, with the keys of a prefix as they were at one moment.
+func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) error) error {
+	if len(prefix) > record.MaxKey {
+		return fmt.Errorf("%w: a prefix of %d bytes", kverr.ErrInvalid, len(prefix))
+	}
+	if err := svc.State.NeedLevelOf(ctx, cluster.ServiceLevel, "Snapshot"); err != nil {
+		return err
+	}
+	for id := (request.RunID{Age: svc.newAge()}); id.N < cutTries; id.N++ {
+		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: conflict.Cut, prefix: bytes.Clone(prefix)}
+		held, err := tx.cut(svc.Config.Stretch(firstHold << id.N))
+		if err == nil {
+			_, _, err = tx.run(f)
+			return err
+		}
+		if tx.end(); !isLoss(err) {
+			return err
+		}
+		if id.N+1 < cutTries {
+			if err := svc.Tasks.Sleep(ctx, restShare*held); err != nil {
+				return err
+			}
+		}
+		id.Age.Time = 0 // from now on no prepare is older, and breaks the cut early
+	}
+	return errNoCut
+}
+
+// cut pins all groups at one moment. It returns for how long it may have held writes.
+func (tx *Tx) cut(hold time.Duration) (held time.Duration, err error) {
+	parts := tx.svc.ownedParts(slotsOf(tx.prefix))
+	if len(parts) > 1 { // writes must not wait while a group has no primary
+		err = inParallel(parts, func(slots cluster.SlotSet) error {
+			_, err := tx.svc.send(tx.ctx, firstOf(slots), &message{kind: msgCheck})
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	began := time.Now()
+	err = inParallel(parts, func(slots cluster.SlotSet) error {
+		return tx.lock(slots, hold, len(parts) == 1)
+	})
+	if err == nil && !tx.tokens[0].pinned {
+		err = inParallel(tx.known(), func(t *token) error {
+			run := request.Run{ID: tx.id, Tokens: []uint64{t.value}}
+			_, err := tx.svc.send(tx.ctx, t.slot, &message{kind: msgPin, run: run})
+			return err
+		})
+	}
+	return min(time.Since(began), hold), err
+}
+
+// ownedParts divides slots by their groups. It leaves out those of no group, unless that is all.
+func (svc *Service) ownedParts(slots cluster.SlotSet) []cluster.SlotSet {
+	r := svc.State.LatestRoutes()
+	parts := r.Divide(slots)
+	if last := len(parts) - 1; last > 0 && r.Owner[firstOf(parts[last])] == 0 {
+		return parts[:last]
+	}
+	return parts
+}
+
+func firstOf(slots cluster.SlotSet) cluster.Slot { return cluster.Slot(routing.FirstSlot(slots)) }
+
+// lock locks the prefix at the primaries of slots. With alone, a primary that has all of them pins
+// at once: one group needs one round.
+func (tx *Tx) lock(slots cluster.SlotSet, hold time.Duration, alone bool) error {
+	m := &message{kind: msgLock, run: request.Run{ID: tx.id}, mode: conflict.Cut, hold: hold}
+	m.query.Range = storage.PrefixRange(tx.prefix)
+	for m.yes = alone; !slots.IsEmpty(); m.yes = false {
+		m.query.Slots = slots
+		a, err := tx.svc.send(tx.ctx, firstOf(slots), m)
+		if err != nil {
+			return err
+		} else if !a.covers(slots) {
+			return fmt.Errorf("%w: a cut of other slots", codec.ErrMalformed)
+		}
+		tx.mu.Lock()
+		t := tx.tokenFor(a.token, firstOf(slots))
+		t.slots, t.pinned = t.slots.Union(a.served), m.yes && a.served.Equal(slots)
+		tx.mu.Unlock()
+		slots = slots.Minus(a.served)
+	}
+	return nil
+}
+
+// readSnapshot sends a read with the token under which its slot was pinned.
+func (tx *Tx) readSnapshot(slot cluster.Slot, m *message) (answer, error) {
+	for _, t := range tx.known() {
+		if !t.slots.Has(slot) {
+			continue
+		}
+		m.run.Tokens = []uint64{t.value}
+		a, err := tx.svc.send(tx.ctx, slot, m)
+		if errors.Is(err, kverr.ErrConflict) {
+			err = conflict.ErrSnapshotGone
+		}
+		return a, err
+	}
+	return answer{}, &kverr.MovedError{Slot: slot}
+}

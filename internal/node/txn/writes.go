@@ -1,0 +1,130 @@
+package txn
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// pending is the version of what a run has written itself. No entry has it.
+var pending = cluster.NewVersion(cluster.GroupID{}, 0, 1)
+
+// writes are the operations of a run. They wait at the caller until the commit.
+type writes struct {
+	ops  []request.Op
+	size request.Size
+	// byKey lists the operations of each key, among the first indexed ones. It is made only for a
+	// run that reads after it has written.
+	byKey   map[string][]int
+	indexed int
+}
+
+// Write adds an operation, and copies its key and value. A fault spoils the run.
+func (tx *Tx) Write(op request.Op) {
+	if tx.over {
+		panic("kv: a write to a transaction whose function has returned") // it would be lost
+	}
+	if tx.spoiled != nil {
+		return
+	}
+	if err := tx.writes.size.Add(&op); err != nil {
+		tx.spoiled = err
+		return
+	}
+	both := slices.Concat(op.Key, op.Value)
+	op.Key, op.Value = both[:len(op.Key):len(op.Key)], both[len(op.Key):]
+	tx.writes.ops = append(tx.writes.ops, op)
+}
+
+func (w *writes) index() map[string][]int {
+	for ; w.indexed < len(w.ops); w.indexed++ {
+		if w.byKey == nil {
+			w.byKey = map[string][]int{}
+		}
+		key := string(w.ops[w.indexed].Key)
+		w.byKey[key] = append(w.byKey[key], w.indexed)
+	}
+	return w.byKey
+}
+
+// resets reports whether an operation does not depend on what its key holds.
+func (w *writes) resets(i int) bool { return w.ops[i].Blind() || w.ops[i].Kind == request.OpDelete }
+
+// replaces reports whether the run has written a key in such a way that its stored entry no longer
+// matters.
+func (w *writes) replaces(key []byte) bool {
+	return slices.ContainsFunc(w.index()[string(key)], w.resets)
+}
+
+// upTo returns what a key holds after the first n operations, if the store has it. The caller owns
+// the value.
+func (w *writes) upTo(n int, key []byte, it request.Item, wall func() int64) (request.Item, error) {
+	list := w.index()[string(key)]
+	end, _ := slices.BinarySearch(list, n)
+	if end == 0 {
+		return it, nil
+	}
+	first := end - 1
+	for first > 0 && !w.resets(list[first]) {
+		first--
+	}
+	for _, i := range list[first:end] {
+		var err error
+		if it, err = apply(&w.ops[i], it, wall()); err != nil {
+			return it, kverr.AtKey(err, key)
+		}
+	}
+	it.Value = bytes.Clone(it.Value)
+	return it, nil
+}
+
+// apply foresees what a primary makes of an operation. An expiry counts from this node's clock.
+func apply(op *request.Op, old request.Item, now int64) (request.Item, error) {
+	exists := !old.Version.IsZero()
+	it := request.Item{Value: op.Value, Version: pending,
+		ExpiresAt: op.Expiry(now, storage.Entry{ExpiresAt: old.ExpiresAt}, exists)}
+	switch op.Kind {
+	case request.OpDelete:
+		return request.Item{}, nil
+	case request.OpAdd:
+		sum := op.Delta
+		if exists {
+			var err error
+			if sum, err = request.AddTo(old.Value, op.Delta); err != nil {
+				return it, err
+			}
+			it.ExpiresAt = old.ExpiresAt
+		}
+		it.Value = strconv.AppendInt(nil, sum, 10)
+	}
+	return it, nil
+}
+
+// keysIn returns the written keys that a scan passes, in its order.
+func (w *writes) keysIn(q *scan.KeyQuery) (keys [][]byte) {
+	for _, list := range w.index() {
+		if op := &w.ops[list[0]]; q.Has(op.Key) && q.Slots.Has(op.Slot) {
+			keys = append(keys, op.Key)
+		}
+	}
+	if slices.SortFunc(keys, bytes.Compare); q.Reverse {
+		slices.Reverse(keys)
+	}
+	return keys
+}
+
+// slots returns the slots that are written, in ascending order.
+func (w *writes) slots() []cluster.Slot {
+	slots := make([]cluster.Slot, len(w.ops))
+	for i := range w.ops {
+		slots[i] = w.ops[i].Slot
+	}
+	slices.Sort(slots)
+	return slices.Compact(slots)
+}
