@@ -50,6 +50,8 @@ type Status struct {
 	Index    IndexStatus
 	Replicas []ReplicaStatus // of a primary, ordered by ID
 
+	Transactions TransactionStatus
+
 	// Keys counts the entries. In a group that has split, or came out of a split, it counts those
 	// in the group's slots, and LeftoverKeys counts the others until they are dropped.
 	Keys         int64
@@ -162,6 +164,28 @@ type ReplicaStatus struct {
 	Sidelined bool
 }
 
+// TransactionStatus counts transactions, and shows those that hold keys.
+type TransactionStatus struct {
+	// Calls counts the calls of Transact and ReadTransact on this node since Open. A run is one call
+	// of their function.
+	Calls     uint64
+	Conflicts uint64 // runs that have lost to another writer, or whose primary has changed
+	Retries   uint64 // runs after the first one of a call
+
+	// Runs is how many runs and snapshots, of any node, are open at this primary.
+	Runs int
+	// Intents are the prepared writes of transactions that span groups, one for each slot. Other
+	// writes to their keys wait. An intent normally lasts for a few round trips.
+	Intents int
+	// Decisions are the transactions that this primary has committed, and whose intents may be left
+	// in other groups.
+	Decisions int
+	// OldestIntent is how long this primary has had its oldest intent, and OldestHome the slot whose
+	// primary decides it. An intent stays until that primary answers. Without intents both are 0.
+	OldestIntent time.Duration
+	OldestHome   cluster.Slot
+}
+
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on
 // the number of entries.
 func (n *Node) Status() Status { return status(n.n.Status()) }
@@ -190,6 +214,10 @@ func status(s node.Status) Status {
 		StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents,
 		Transitions: s.Transitions, Flaps: s.Flaps, Entered: s.Entered,
 	}
+	t := s.Transactions
+	out.Transactions = TransactionStatus{Calls: t.Calls, Conflicts: t.Conflicts, Retries: t.Retries,
+		Runs: t.Runs, Intents: t.Intents, Decisions: t.Decisions,
+		OldestIntent: t.Oldest, OldestHome: t.OldestHome}
 	for _, g := range s.GivenAway {
 		out.GivenAway = append(out.GivenAway, GivenSlots(g))
 	}

@@ -3,6 +3,7 @@ package kvhttp_test
 import (
 	"errors"
 	"fmt"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -49,6 +50,41 @@ func surveyShows(t *testing.T, v any, patterns ...string) {
 			t.Errorf("%q is missing in\n%s", p, s)
 		}
 	}
+}
+
+// The caller of a transaction dies while its home is cut off. The intent in the other group stays.
+func TestSurveyFindsAStuckIntent(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewGroup(t, 1, kvtest.Split(3))
+		home, other := tc.KeyIn(cluster.Slots(1, 5000)), tc.KeyIn(cluster.Slots(6000, 9000))
+		c.Network.Isolate("n1")
+		var caller sync.WaitGroup
+		n := c.Node(2)
+		caller.Go(func() {
+			_ = n.Transact(t.Context(), func(tx *kv.Tx) error {
+				tx.Set(home, nil)
+				tx.Set(other, nil)
+				return nil
+			})
+		})
+		c.WaitStatus(1, "prepared", func(s kv.Status) bool { return s.Transactions.Intents == 1 })
+		c.Kill(2)
+		caller.Wait()
+		c.Restart(2)
+		r := surveyed(t, c.Node(1), "failover_waits", "stuck_intent", "no_answer", "no_replica",
+			"no_replica")
+		slot := cluster.KeySlot(home)
+		surveyShows(t, r.Problems[1], fmt.Sprintf("on n2 for 1. s.*slot %d, in group main\\.", slot),
+			"n2 reaches that group's primary, n1")
+		surveyShows(t, *r.Transactions, fmt.Sprintf("Intents:1 .*Home:%d}", slot))
+		page := httptest.NewRecorder()
+		kvhttp.Status(c.Node(1)).ServeHTTP(page, httptest.NewRequest("GET", "/cluster", nil))
+		surveyShows(t, page.Body, fmt.Sprintf("of 1; home: slot %d<", slot))
+
+		c.Network.Heal()
+		r = surveyed(t, c.Node(1), "no_replica", "no_replica", "no_replica")
+		surveyShows(t, *r.Transactions, "Intents:0 .*Seconds:0 .*Home:-1}")
+	})
 }
 
 func TestSurveyOfAStandaloneNode(t *testing.T) {

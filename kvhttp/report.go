@@ -65,6 +65,8 @@ type (
 	StoreReport = report.StoreReport
 	// IndexReport is the state of the key index, and the progress of its build: see kv.IndexStatus.
 	IndexReport = report.IndexReport
+	// TransactionReport counts transactions, and shows those that hold keys.
+	TransactionReport = report.TransactionReport
 	// CounterReport counts events since the node was opened.
 	CounterReport = report.CounterReport
 	// ViewReport is the cluster's configuration as the node knows it.

@@ -329,6 +329,30 @@ func TestPageShowsTheKeyIndex(t *testing.T) {
 	}
 }
 
+func TestPageShowsTransactions(t *testing.T) {
+	n := in(replica.Row{State: replica.Primary})
+	if page := get(t, newStatus(n), "/", 200).Body.String(); strings.Contains(page, "intent") ||
+		strings.Contains(page, "Transactions") {
+		t.Errorf("a node without transactions tells of them:\n%s", page)
+	}
+	n.s.Transactions = kv.TransactionStatus{Calls: 1001, Conflicts: 2, Retries: 3, Runs: 4,
+		Intents: 5, Decisions: 6, OldestIntent: 17 * time.Second, OldestHome: 8}
+	for path, wants := range map[string][]string{
+		"/": {"1,001 <small>conflicts: 2, retries: 3", "17 s <small>of 5; home: slot 8",
+			"has blocked keys on n2 for 17 s. Its home is slot 8"},
+		"/status.json": {`"verdict": "act"`, `"calls": 1001, "conflicts": 2, "retries": 3, ` +
+			`"runs": 4, "intents": 5, "decisions": 6, "oldest_intent_seconds": 17, ` +
+			`"oldest_intent_home": 8`},
+	} {
+		body := strings.Join(strings.Fields(get(t, newStatus(n), path, 200).Body.String()), " ")
+		for _, want := range wants {
+			if !strings.Contains(body, want) {
+				t.Errorf("%s lacks %q:\n%s", path, want, body)
+			}
+		}
+	}
+}
+
 func TestPageTellsOfStarvation(t *testing.T) {
 	n := in(replica.Row{State: replica.Following})
 	for _, starved := range []bool{false, true} {

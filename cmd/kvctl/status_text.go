@@ -30,6 +30,7 @@ func statusText(r kvhttp.ClusterReport) string {
 	p.notices()
 	p.work()
 	p.groups()
+	p.transactions()
 	p.voters()
 	p.events()
 	return p.String()
@@ -155,6 +156,21 @@ func statusNumber(n int64) string {
 		return ""
 	}
 	return strconv.FormatInt(n, 10)
+}
+
+// transactions says nothing in a cluster that has none.
+func (p *statusPage) transactions() {
+	t := p.Transactions
+	if t == nil || t.Calls == 0 && t.Intents == 0 {
+		return
+	}
+	p.heading("Transactions: calls %d, conflicts %d, retries %d, intents %d",
+		t.Calls, t.Conflicts, t.Retries, t.Intents)
+	if t.Intents > 0 {
+		age := time.Duration(t.OldestIntentSeconds * float64(time.Second))
+		p.paragraph("  ", fmt.Sprintf("The oldest intent is %v old. Its home is slot %d.",
+			age.Round(time.Millisecond), t.OldestIntentHome))
+	}
 }
 
 func (p *statusPage) voters() {

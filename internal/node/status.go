@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/sender"
+	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -84,6 +85,7 @@ type Status struct {
 	Replicas      []ReplicaStatus
 	Engine        storage.Stats
 	Index         storage.IndexStatus
+	Transactions  txn.Stats
 	LogBytes      int64
 	LogFloor      cluster.LSN
 	StaleEvents   uint64
@@ -147,7 +149,7 @@ func (n *Node) Status() Status {
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired = n.Requests.Evicted(), n.Requests.Expired()
-	s.CertExpires = n.certExpires()
+	s.CertExpires, s.Transactions = n.certExpires(), n.Transactions.Stats()
 	g, ok := v.Groups[snap.Machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -42,6 +43,7 @@ func (n *Node) describe() survey.Node {
 		Changes: n.changes.recent(), Damage: survey.Text(s.Damage),
 		Delay: s.Delay, Starved: s.Delay >= StarvedFrom,
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
+		Transactions: describeTransactions(s.Transactions),
 	}
 	n.describeService(&d)
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {
@@ -65,6 +67,12 @@ func (n *Node) describe() survey.Node {
 		d.Plan = n.cfg.Plan()
 	}
 	return d
+}
+
+func describeTransactions(s txn.Stats) *survey.Transactions {
+	return &survey.Transactions{Calls: s.Calls, Conflicts: s.Conflicts, Retries: s.Retries,
+		Runs: s.Runs, Intents: s.Intents, Decisions: s.Decisions,
+		OldestIntent: s.Oldest, OldestHome: s.OldestHome}
 }
 
 func (n *Node) generation() cluster.ID {

@@ -73,6 +73,8 @@ type Node struct {
 	Index        string
 	IndexPercent float64
 
+	Transactions *Transactions // nil from a release that has none
+
 	Changes []Change
 	Plan    Plan // only from the first node of a host
 }
@@ -85,6 +87,14 @@ type Replica struct {
 	LagTime        time.Duration
 	IndexAwaited   bool
 	Sidelined      bool
+}
+
+// Transactions has the fields of kv.TransactionStatus.
+type Transactions struct {
+	Calls, Conflicts, Retries uint64
+	Runs, Intents, Decisions  int
+	OldestIntent              time.Duration
+	OldestHome                cluster.Slot
 }
 
 // Sync is the progress of a sync.

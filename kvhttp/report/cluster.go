@@ -36,6 +36,9 @@ type ClusterReport struct {
 	Level uint32 `json:"level"` // feature level
 	// Placement is null unless hosts place the copies, as those of package kvhost do.
 	Placement *PlacementReport `json:"placement"`
+	// Transactions adds up those of Nodes, and has the oldest intent of all. It is null if no node
+	// has told of them.
+	Transactions *TransactionReport `json:"transactions"`
 	// Notices is missing if there are none.
 	Notices []Notice `json:"notices,omitempty"`
 }
@@ -127,6 +130,9 @@ type ClusterNode struct {
 	Index string `json:"index"`
 
 	SchedulingDelaySeconds float64 `json:"scheduling_delay_seconds"` // see kv.Status
+
+	// Transactions is null if it does not answer, or its release has none.
+	Transactions *TransactionReport `json:"transactions"`
 }
 
 // ClusterQuorum describes the voters.

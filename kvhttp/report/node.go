@@ -34,6 +34,8 @@ type Report struct {
 	Transitions     []TransitionReport `json:"transitions"`
 	TransitionsGone uint64             `json:"transitions_gone"`
 	WatchedSince    time.Time          `json:"watched_since"` // when kvhttp.Status was called
+
+	Transactions TransactionReport `json:"transactions"`
 }
 
 // Verdict says in one word whether a node is all right.
@@ -182,6 +184,21 @@ type IndexReport struct {
 	DoneKeys  int64   `json:"done_keys"`  // 0 outside a build
 	TotalKeys int64   `json:"total_keys"` // an estimate; 0 outside a build
 	Percent   float64 `json:"percent"`    // 100 if the index is ready, and only then
+}
+
+// TransactionReport counts transactions, and shows those that hold keys: see kv.TransactionStatus.
+type TransactionReport struct {
+	// These count the calls on the node, since it was opened.
+	Calls     uint64 `json:"calls"`
+	Conflicts uint64 `json:"conflicts"`
+	Retries   uint64 `json:"retries"`
+
+	// These are what the node has now, as a primary.
+	Runs                int     `json:"runs"`
+	Intents             int     `json:"intents"`
+	Decisions           int     `json:"decisions"`
+	OldestIntentSeconds float64 `json:"oldest_intent_seconds"` // 0 without intents
+	OldestIntentHome    int     `json:"oldest_intent_home"`    // a slot; -1 without intents
 }
 
 // CounterReport counts events since the node was opened.

@@ -46,6 +46,7 @@ func ClusterReport(found survey.Result) report.ClusterReport {
 	for _, id := range c.ids {
 		c.out.Nodes = append(c.out.Nodes, c.node(id))
 	}
+	c.out.Transactions = sumTransactions(c.out.Nodes)
 	c.listWork()
 	c.listEvents()
 	c.findProblems()
@@ -231,9 +232,9 @@ func (c *reportBuilder) conclude() {
 }
 
 // name returns what people call a group.
-func (*reportBuilder) name(g cluster.Group) string {
-	return cmp.Or(g.Name, words.ShortID(g.ID.String()))
-}
+func (*reportBuilder) name(g cluster.Group) string { return groupName(g) }
+
+func groupName(g cluster.Group) string { return cmp.Or(g.Name, words.ShortID(g.ID.String())) }
 
 // WithTimeout limits a wait for other processes. While a host is starved, the wait for one that
 // hangs stretches, so the limit comes on top of that.

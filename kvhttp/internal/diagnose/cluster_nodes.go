@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -162,6 +163,9 @@ func (c *reportBuilder) addAnswer(out *report.ClusterNode, a survey.Node) {
 	}
 	if a.MaxLevel >= cluster.ServiceLevel { // an earlier release does not measure it
 		out.SchedulingDelaySeconds = a.Delay.Seconds()
+	}
+	if a.Transactions != nil {
+		out.Transactions = new(transactionReport(kv.TransactionStatus(*a.Transactions)))
 	}
 	if survey.IsLink(a.URL) {
 		out.URL = a.URL

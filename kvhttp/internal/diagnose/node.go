@@ -83,7 +83,7 @@ func Report(p Snapshot, h *History) report.Report {
 			StaleEvents: s.StaleEvents, Transitions: s.Transitions},
 		Replicas: []report.ReplicaReport{}, View: viewReport(p.View),
 		Transitions:  []report.TransitionReport{},
-		WatchedSince: h.Since,
+		WatchedSince: h.Since, Transactions: transactionReport(s.Transactions),
 	}
 	if s.Role == replica.RoleReplica {
 		r.Link = &report.LinkReport{Up: s.Link.Up, DownSince: known(s.Link.DownSince),

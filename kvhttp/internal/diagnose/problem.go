@@ -29,6 +29,7 @@ func (c *reportBuilder) findProblems() {
 		c.checkNode(id)
 		c.checkSpace(id)
 		c.checkCertificate(id)
+		c.checkIntent(id)
 	}
 	for _, g := range c.groups {
 		c.checkCopies(g)

@@ -71,7 +71,7 @@ func TestProblemsOfRareStates(t *testing.T) {
 			c.a.Starved, c.a.Delay = true, 150*time.Millisecond
 			c.b.Starved, c.b.Delay = true, 1900*time.Millisecond
 		},
-		"SchedulingDelaySeconds:0.05}.*SchedulingDelaySeconds:-1}.*Notices:\\[\\]": func(c c) {
+		"SchedulingDelaySeconds:0.05 .*SchedulingDelaySeconds:-1 .*Notices:\\[\\]": func(c c) {
 			c.a.MaxLevel, c.a.Delay = cluster.ServiceLevel, 50*time.Millisecond
 		},
 		"Verdict:busy.*Healthy:true Settled:false.*Index:building.*" +
@@ -80,6 +80,20 @@ func TestProblemsOfRareStates(t *testing.T) {
 		},
 		"b builds its key index; a hand-over or split to it waits": func(c c) {
 			c.b.Index, c.a.Replicas[0].IndexAwaited = "none", true
+		},
+		"stuck_intent.*on a for 11 s.*slot 9000, in group.*primary, a,": func(c c) {
+			c.a.Transactions = intentOf(11 * time.Second)
+		},
+		"stuck_intent.*slot 9000, which no group holds.*assign -adopt": func(c c) {
+			c.a.Transactions, c.g.Slots = intentOf(time.Hour), half
+		},
+		"stuck_intent.*which has no primary.*-wait serving": func(c c) {
+			c.b.Transactions, c.g.Primary = intentOf(time.Hour), cluster.MemberID{}
+		},
+		`Problems:\[\].*Transactions:0x`: func(c c) { c.a.Transactions = intentOf(9 * time.Second) },
+		`Problems:\[\].*SchedulingDelaySeconds:1 `: func(c c) {
+			c.a.Transactions = intentOf(11 * time.Second)
+			c.b.MaxLevel, c.b.Delay = cluster.ServiceLevel, time.Second
 		},
 		"kvctl release a 0-8191.*Dead:8192": func(c c) {
 			c.a.Reads, c.a.GivenAway = c.g.Slots.Minus(half), half
@@ -119,6 +133,27 @@ func TestProblemsOfRareStates(t *testing.T) {
 	}
 }
 
+func intentOf(age time.Duration) *survey.Transactions {
+	return &survey.Transactions{Intents: 1, OldestIntent: age, OldestHome: 9000}
+}
+
+func TestTransactionsAddUp(t *testing.T) {
+	c := newClusterCase()
+	if r := c.report(); r.Transactions != nil || r.Nodes[0].Transactions != nil {
+		t.Errorf("nodes of an earlier release have transactions: %+v", r.Transactions)
+	}
+	c.a.Transactions = &survey.Transactions{Calls: 1, Conflicts: 2, Retries: 3, Runs: 4, Intents: 5,
+		Decisions: 6, OldestIntent: 7 * time.Second, OldestHome: 8}
+	c.b.Transactions = &survey.Transactions{Calls: 10, Conflicts: 20, Retries: 30, Runs: 40,
+		Intents: 50, Decisions: 60, OldestIntent: time.Second, OldestHome: 80}
+	c.Answers["c"] = survey.Answer{Older: true}
+	want := report.TransactionReport{Calls: 11, Conflicts: 22, Retries: 33, Runs: 44, Intents: 55,
+		Decisions: 66, OldestIntentSeconds: 7, OldestIntentHome: 8}
+	if got := c.report().Transactions; got == nil || *got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 func TestProblemsAreDocumented(t *testing.T) {
 	doc, err := os.ReadFile("../../../docs/run/problems.md")
 	files, _ := filepath.Glob("problem_*s.go")
@@ -141,6 +176,7 @@ func FuzzSurveyAnswer(f *testing.F) {
 	f.Add(survey.Encode(newClusterCase().a.Node))
 	f.Add([]byte(`{"Reads":"0-99","Lacks":-1,"Sync":{},"Changes":[{"Took":5}]}`))
 	f.Add([]byte(`{"Reads":"0-16383","DiskFull":true}`))
+	f.Add([]byte(`{"Transactions":{"OldestIntent":99000000000,"OldestHome":65535}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c := newClusterCase()
 		c.a.Node, c.a.Err = survey.Decode[survey.Node](b)

@@ -60,6 +60,7 @@ func NewRenderer() *Renderer {
 		"badge":         badge,
 		"readable":      func(s string) string { return words.Visible(words.WithUnits(s)) },
 		"count":         func(n int) string { return words.Number(int64(n)) },
+		"total":         func(n uint64) string { return words.Number(int64(n)) },
 		"clock":         func(t time.Time) string { return t.UTC().Format(time.TimeOnly) },
 		"date":          func(t time.Time) string { return t.UTC().Format(time.DateOnly) },
 		"stamp":         func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
