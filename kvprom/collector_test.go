@@ -39,6 +39,8 @@ func ofAPrimary() kv.Status {
 		Index:     kv.IndexStatus{State: kv.IndexReady, Percent: 100},
 		WriteRate: 109, SyncsLog: 110, SyncsDelta: 111, SyncsFull: 112, StaleMessages: 113, StaleEvents: 114, Transitions: 115,
 		Entered: map[replica.State]uint64{replica.Unassigned: 1, replica.Fenced: 2, replica.Primary: 3, replica.Draining: 4},
+		Transactions: kv.TransactionStatus{Calls: 141, Conflicts: 142, Retries: 143, Runs: 144,
+			Intents: 145, Decisions: 146, OldestIntent: 147 * time.Millisecond, OldestHome: 148},
 	}
 }
 

@@ -154,6 +154,22 @@ func lostWrites(j *job) {
 	c.Network.Heal()
 }
 
+// lostHome lets a transaction prepare in one group, and wait for its home in the other.
+func lostHome(j *job) {
+	c := kvtest.NewGroup(j, 1, kvtest.Split(2),
+		kvtest.WithCoordinator(cluster.WithLease(5*time.Second)),
+		kvtest.WithOptions(func(_ int, o *kv.Options) { o.Patience = time.Hour }))
+	j.scrapes(registry(j, c.Node(1)))
+	c.Kill(0)
+	j.keeps(func() {
+		_ = c.Node(1).Transact(j.Context(), func(tx *kv.Tx) error {
+			tx.Delete(testcluster.KeyIn(cluster.Slots(0, 8191)))
+			tx.Delete(testcluster.KeyIn(cluster.Slots(8192, 16383)))
+			return nil
+		})
+	})
+}
+
 func oldView(j *job) {
 	c := j.group(2, 0)
 	c.CutCoordinator(1, true)

@@ -37,6 +37,7 @@ var incidents = map[string]struct {
 	"futile-sync":  {futileSync, "StuckSync SyncFails ReplicaGaveUp"},
 	"endless-sync": {endlessSync, "WritersSlowed"},
 	"lost-writes":  {lostWrites, "DroppedTail"},
+	"lost-home":    {lostHome, "StuckIntent"},
 	"old-view":     {oldView, "ViewBehind"},
 	"filling-disk": {diskWith(700 << 20), "DiskLow DiskSpaceLow"},
 	"full-disk":    {diskWith(400 << 20), "DiskFull"},

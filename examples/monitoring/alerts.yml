@@ -388,6 +388,19 @@ groups:
             They were unconfirmed or AckLocal writes, or a forced failover has lost them. Tell the
             owners of the data. `kvctl status` shows whether the group is whole again.
 
+      - alert: HessoniteStuckIntent
+        expr: hessonite_transaction_oldest_intent_seconds > 10
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            An unfinished transaction has blocked keys on node {{ $labels.node }} for
+            {{ $value | humanizeDuration }}.
+          description: >-
+            It ends by itself once this node reaches the primary of the transaction's home slot, and
+            both take writes. `kvctl status` names that slot, and says what is missing.
+
       - alert: HessoniteExpiryLag
         expr: hessonite_expiry_lag_seconds > 300 and hessonite_can_write == 1
         for: 10m

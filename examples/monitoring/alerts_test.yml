@@ -263,6 +263,18 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteExpiryLag", alertstate="firing", severity="warning", job="h", instance="b", node="n2"}', value: 1}
 
+  # An intent waits for a slow failover. A later one stays.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_transaction_oldest_intent_seconds{node="n2"}', values: '0 15 30 45 0x3 5+15x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 1m15s, exp_samples: []}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 3m, exp_samples: []}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 4m30s
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HessoniteStuckIntent", alertstate="firing", severity="critical", node="n2"}', value: 1}
+
   # The only target of a job with any name goes down. Jobs without nodes do not count.
   - interval: 15s
     input_series:
