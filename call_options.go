@@ -122,6 +122,10 @@ func (linearizable) applyScan(o *node.ScanOptions) { o.Linearizable = true }
 // Linearizable makes a read see every write that was acknowledged before the read began, and
 // nothing that an automatic failover can lose. In a scan this holds for each entry by itself, but
 // not for the whole scan, nor for a page.
+//
+// While a transaction across groups commits, the read waits for its keys, and a scan for all keys
+// in its range. After Options.Patience the wait ends with ErrNoOwner. Other reads show the old
+// value at once.
 func Linearizable() ReadScanOption { return linearizable{} }
 
 type stale time.Duration

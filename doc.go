@@ -27,6 +27,8 @@
 //   - Write: [Node.Set], [Node.Delete], and [Node.Write] for a [Batch]. [Once] makes each safe to
 //     repeat.
 //   - Change what is there: [Node.Add], [Node.Update], [Node.CompareAndSet].
+//   - Change several keys: [Node.Transact]. Read them at one moment: [Node.ReadTransact], and
+//     [Node.Snapshot] for many.
 //   - Let entries go: [TTL], [Node.Expire], [Node.Persist], [Node.Touch], [Evictable].
 //   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix]. [Sorted] gives key order.
 //   - Hear of changes: [Node.Follow], [Node.Watch], [Node.Position].

@@ -22,7 +22,8 @@ var (
 	ErrNotFound = kverr.ErrNotFound
 	// ErrConflict means that a condition was not met. errors.As finds a *ConflictError. Look at the
 	// key and decide again. From Failover and HandOver it means that another node has become the
-	// primary, or that the hand-over was cancelled.
+	// primary, or that the hand-over was cancelled. From Transact and ReadTransact it means that
+	// the function is too slow for keys that others keep writing. There is no *ConflictError then.
 	ErrConflict = kverr.ErrConflict
 	// ErrNotInteger means that Add found something other than a decimal int64. Do not retry.
 	ErrNotInteger = kverr.ErrNotInteger
@@ -33,7 +34,8 @@ var (
 	ErrCrossGroup = kverr.ErrCrossGroup
 	// ErrNoOwner means that no node can be asked for the slot now. The slot is not assigned, its
 	// group has no primary, or the primary cannot be reached. errors.As may find a *MovedError.
-	// Retry when the view has changed.
+	// Retry when the view has changed. It also ends the wait for a key that an undecided
+	// transaction holds: see Status.Transactions.
 	ErrNoOwner = kverr.ErrNoOwner
 	// ErrRecovering means that the node is a replica whose data is not fresh enough, or not yet.
 	// Retry, or read from the primary.
@@ -45,7 +47,9 @@ var (
 	// that the command was not decided.
 	ErrNoQuorum = kverr.ErrNoQuorum
 	// ErrBusy means that another operator's command runs on this node, or that the coordinator has
-	// not decided an earlier one yet, such as a Detach. Retry when that is done.
+	// not decided an earlier one yet, such as a Detach. Retry when that is done. From Snapshot it
+	// means that the groups did not all hold their writes at one moment. With ErrNoOwner it means
+	// that too many requests wait for transactions. Retry later.
 	ErrBusy = kverr.ErrBusy
 	// ErrNotEnoughReplicas means that fewer members are in sync than Options.MinInSync requires.
 	// Nothing was applied, unless ErrUnconfirmed matches too.
@@ -55,7 +59,7 @@ var (
 	// only with the same Once, or with a condition such as IfVersion. If a write with a condition
 	// then fails with an error other than ErrConflict, the first one may have happened all the same.
 	ErrUnconfirmed = kverr.ErrUnconfirmed
-	// ErrTooLarge means that a key, value or batch is above the limits. Do not retry.
+	// ErrTooLarge means that a key, value, batch or transaction is above the limits. Do not retry.
 	ErrTooLarge = kverr.ErrTooLarge
 	// ErrEmptyKey means that the key is empty. A key has at least one byte. Do not retry.
 	ErrEmptyKey = kverr.ErrEmptyKey
@@ -84,7 +88,8 @@ var (
 	// ErrVersionGone means that a Version is not in the history that this node has. A failover has
 	// dropped it, or it is of another group. From Backup it may also mean that deletions since that
 	// version are forgotten. Do not retry with that version. Together with ErrUnconfirmed it
-	// means that the outcome of a write can no longer be learned. Do not repeat that write.
+	// means that the outcome of a write can no longer be learned. Do not repeat that write. From a
+	// read of a Snapshot it means that the snapshot has ended. Take a new one.
 	ErrVersionGone = kverr.ErrVersionGone
 	// ErrClosed means that the node was closed.
 	ErrClosed = kverr.ErrClosed

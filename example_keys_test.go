@@ -2,8 +2,10 @@ package kv_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
+	"strconv"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -120,6 +122,74 @@ func ExampleNode_GetMany() {
 	// Output:
 	// user:1 true "Ada"
 	// user:2 false ""
+}
+
+// Money moves between two accounts, whichever groups hold them. The second transfer finds too
+// little, and writes nothing.
+func ExampleNode_Transact() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	ann, bob := []byte("balance/ann"), []byte("balance/bob")
+	_ = n.Set(ctx, ann, []byte("10"))
+	errTooLittle := errors.New("too little money")
+
+	for range 2 {
+		err := n.Transact(ctx, func(tx *kv.Tx) error {
+			value, err := tx.Get(ann)
+			if err != nil {
+				return err
+			}
+			if has, _ := strconv.Atoi(string(value)); has < 7 {
+				return errTooLittle // nothing is written
+			}
+			tx.Add(ann, -7)
+			tx.Add(bob, 7)
+			return nil
+		})
+		left, _ := n.Get(ctx, ann)
+		got, _ := n.Get(ctx, bob)
+		fmt.Printf("ann %s, bob %s: %v\n", left, got, err)
+	}
+	// Output:
+	// ann 3, bob 7: <nil>
+	// ann 3, bob 7: too little money
+}
+
+// A report adds up the balances of one moment, whatever is written meanwhile.
+func ExampleNode_Snapshot() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	_ = n.Set(ctx, []byte("balance/ann"), []byte("10"))
+	err = n.Transact(ctx, func(tx *kv.Tx) error { // all or nothing; tx can read and scan too
+		tx.Add([]byte("balance/ann"), -7)
+		tx.Add([]byte("balance/bob"), 7)
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	sum := 0
+	err = n.Snapshot(ctx, []byte("balance/"), func(tx *kv.ReadTx) error {
+		for it, err := range tx.Scan([]byte("balance/")) {
+			if err != nil {
+				return err
+			}
+			has, _ := strconv.Atoi(string(it.Value))
+			sum += has
+		}
+		return nil
+	})
+	fmt.Println(sum, err)
+	// Output: 10 <nil>
 }
 
 func ExampleNode_DeletePrefix() {

@@ -137,7 +137,7 @@ func ExampleSlogLogger() {
 }
 
 // A batch happens whole or not at all. In a cluster its keys must belong to one group: give them
-// the same {tag}.
+// the same {tag}. Transact takes any keys.
 func ExampleNode_Write() {
 	ctx := context.Background()
 	n := open(ctx)
@@ -346,15 +346,14 @@ func ExampleNode_Update() {
 		log.Fatal(err)
 	}
 	defer n.Close()
-	_ = n.Set(ctx, []byte("{show}left"), []byte("1"))
+	_ = n.Set(ctx, []byte("tickets"), []byte("1"))
 	errSoldOut := errors.New("sold out")
 	for _, buyer := range []string{"ann", "bob"} {
-		_, err := n.Update(ctx, []byte("{show}left"), func(old kv.Item, b *kv.Batch) error {
+		_, err := n.Update(ctx, []byte("tickets"), func(old kv.Item, b *kv.Batch) error {
 			if left, _ := strconv.Atoi(string(old.Value)); left == 0 {
 				return errSoldOut
 			}
 			b.Add(old.Key, -1)
-			b.Set([]byte("{show}ticket:"+buyer), nil)
 			return nil
 		})
 		fmt.Println(buyer, err)

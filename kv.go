@@ -263,7 +263,11 @@ func (n *Node) one(ctx context.Context, op request.Op, opts []WriteOption, fits 
 }
 
 // Write applies the operations of a batch, all or none, and returns their version. One group must
-// hold all keys, or Write fails with ErrCrossGroup. An empty batch does nothing.
+// hold all keys, or Write fails with ErrCrossGroup: Transact takes any keys. An empty batch does
+// nothing.
+//
+// Like every write and condition, a batch waits while a transaction holds one of its keys. If that
+// lasts for Options.Patience, it fails with ErrNoOwner, and nothing has happened.
 //
 // Write accepts the options AckInSync, AckLocal, LocalOnly, Once and WriteVersion. Conditions and
 // expiries are options of the batch's operations.

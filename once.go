@@ -59,7 +59,8 @@ func (id once) applyWrite(w *writeConfig) {
 // with ErrUnconfirmed and ErrVersionGone, and is never carried out. Stop trying then.
 //
 // The keys of a batch must be in one slot, so give them one {tag}. Otherwise the write fails with
-// ErrInvalid. So does another write to that slot under the same ID.
+// ErrInvalid. So does another write to that slot under the same ID. Transact takes any keys, but no
+// Once: to make it safe to repeat, let its function look for a key of the request, and set it.
 func Once(id RequestID) WriteOption { return once(id) }
 
 // Add adds delta to the integer that a key holds, in one step at the primary, and returns the sum.

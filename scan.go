@@ -16,7 +16,8 @@ import (
 //
 // A scan is not a snapshot. It reads one page at a time, and the keys of a page one after the
 // other. Each entry is what its key held at some moment of the scan, but two entries may be from
-// different moments. If a batch is written during the scan, the scan may show a part of it.
+// different moments. If a batch is written during the scan, the scan may show a part of it. The
+// same holds for a transaction. For entries of one moment, use Snapshot.
 //
 // Without Limit, several groups are asked at a time, and up to eight pages are read ahead. Sorted
 // holds a page of every group.

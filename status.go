@@ -166,8 +166,8 @@ type ReplicaStatus struct {
 
 // TransactionStatus counts transactions, and shows those that hold keys.
 type TransactionStatus struct {
-	// Calls counts the calls of Transact and ReadTransact on this node since Open. A run is one call
-	// of their function.
+	// Calls counts the calls of Transact and ReadTransact on this node since Open. A run is one
+	// call of their function.
 	Calls     uint64
 	Conflicts uint64 // runs that have lost to another writer, or whose primary has changed
 	Retries   uint64 // runs after the first one of a call
@@ -180,8 +180,8 @@ type TransactionStatus struct {
 	// Decisions are the transactions that this primary has committed, and whose intents may be left
 	// in other groups.
 	Decisions int
-	// OldestIntent is how long this primary has had its oldest intent, and OldestHome the slot whose
-	// primary decides it. An intent stays until that primary answers. Without intents both are 0.
+	// OldestIntent is how long this primary has had its oldest intent, and OldestHome the slot
+	// whose primary decides it. It stays until that primary answers. Without intents both are 0.
 	OldestIntent time.Duration
 	OldestHome   cluster.Slot
 }

@@ -23,7 +23,8 @@ import (
 //
 // Many Updates of one key hold each other up. On a node that is not the primary, an Update succeeds
 // only if no other node changes the key for a round trip; it tries until ctx ends. For a counter,
-// use Add.
+// use Add. To read several keys, to write to other slots, or for a key that many nodes change, use
+// Transact.
 //
 // Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
 func (n *Node) Update(

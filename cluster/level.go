@@ -34,6 +34,7 @@ import "context"
 //   - Longer leases for starved processes, with their limit in the voters' log and snapshots.
 //   - Requests for scans in key order.
 //   - A primary asks its replicas to keep their key indexes, and they report on them.
+//   - Requests for transactions and snapshots, and their intents and decisions in logs and stores.
 const MaxLevel uint32 = 5
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

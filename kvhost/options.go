@@ -54,8 +54,12 @@ type Options struct {
 	// and SetSpread.
 	Copies int
 	// Spread lets every host with a Dir lead its share of the data, in groups that split and move
-	// as needed. The keys of one batch then need the same {tag}. Without Spread, one primary takes
-	// all writes.
+	// as needed. Without Spread, one primary takes all writes.
+	//
+	// With Spread, Transact and Snapshot still take any keys, but those of one batch need the same
+	// {tag}. A default read may see one group's part of a transaction before another's. Half of one
+	// can remain after a forced failover, a release of slots, or a restore: see "Transactions" in
+	// docs/use/guarantees.md.
 	Spread bool
 	// SplitFloor is the fewest bytes that a split leaves in either part. Default: 16 MiB.
 	SplitFloor int64

@@ -74,7 +74,8 @@ func TestSurveyFindsAStuckIntent(t *testing.T) {
 		r := surveyed(t, c.Node(1), "failover_waits", "stuck_intent", "no_answer", "no_replica",
 			"no_replica")
 		slot := cluster.KeySlot(home)
-		surveyShows(t, r.Problems[1], fmt.Sprintf("on n2 for 1. s.*slot %d, in group main\\.", slot),
+		surveyShows(t, r.Problems[1],
+			fmt.Sprintf("on n2 for 1. s.*slot %d, in group main\\.", slot),
 			"n2 reaches that group's primary, n1")
 		surveyShows(t, *r.Transactions, fmt.Sprintf("Intents:1 .*Home:%d}", slot))
 		page := httptest.NewRecorder()

@@ -10,8 +10,8 @@ import (
 	"github.com/hessonite/kv/kvhttp/report"
 )
 
-// intentTooLong is the age from which an intent is stuck. Primaries finish the transaction of a dead
-// caller within seconds, also across a failover.
+// intentTooLong is the age from which an intent is stuck. Primaries finish the transaction of a
+// dead caller within seconds, also across a failover.
 const intentTooLong = 10 * time.Second
 
 // oldestIntent is the oldest intent of a node. Without one, its age is 0.

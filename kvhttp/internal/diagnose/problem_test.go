@@ -90,7 +90,9 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"stuck_intent.*which has no primary.*-wait serving": func(c c) {
 			c.b.Transactions, c.g.Primary = intentOf(time.Hour), cluster.MemberID{}
 		},
-		`Problems:\[\].*Transactions:0x`: func(c c) { c.a.Transactions = intentOf(9 * time.Second) },
+		`Problems:\[\].*Transactions:0x`: func(c c) {
+			c.a.Transactions = intentOf(9 * time.Second)
+		},
 		`Problems:\[\].*SchedulingDelaySeconds:1 `: func(c c) {
 			c.a.Transactions = intentOf(11 * time.Second)
 			c.b.MaxLevel, c.b.Delay = cluster.ServiceLevel, time.Second

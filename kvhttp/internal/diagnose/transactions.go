@@ -31,7 +31,8 @@ func sumTransactions(nodes []report.ClusterNode) (sum *report.TransactionReport)
 		sum.Intents += t.Intents
 		sum.Decisions += t.Decisions
 		if t.Intents > 0 && t.OldestIntentSeconds >= sum.OldestIntentSeconds {
-			sum.OldestIntentSeconds, sum.OldestIntentHome = t.OldestIntentSeconds, t.OldestIntentHome
+			sum.OldestIntentSeconds = t.OldestIntentSeconds
+			sum.OldestIntentHome = t.OldestIntentHome
 		}
 	}
 	return sum
