@@ -56,7 +56,7 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 	case msgAsk:
 		return svc.answerAsk(ctx, s, m)
 	case msgForget:
-		return answer{}, svc.forget(s, m)
+		return svc.answerForget(s, m)
 	}
 	return answer{}, nil
 }

@@ -100,9 +100,7 @@ func (c *twoPhases) commit() (cluster.Version, error) {
 		return cluster.Version{}, unconfirmed(err)
 	}
 	if len(a.left) > 0 {
-		c.svc.background(func(ctx context.Context) {
-			_, _ = c.svc.send(ctx, c.home, c.message(msgForget))
-		})
+		c.svc.forgetSoon(finished{c.txn, c.home})
 	}
 	return a.version, nil
 }

@@ -34,7 +34,7 @@ type change struct {
 	recs     []record.Record
 	resolved []*intent
 	decided  *decision
-	forgets  *decision
+	forgets  []*decision
 	seen     cluster.LSN // without records: the entry that the answer depends on
 }
 
@@ -206,15 +206,4 @@ func (svc *Service) answerAsk(
 		return a, err
 	}
 	return a, svc.confirm(ctx, s, lsn)
-}
-
-// forget deletes a decision whose intents are all resolved. Nothing waits for that.
-func (svc *Service) forget(s *state.Ownership, m *message) error {
-	_, err := svc.write(s, []cluster.Slot{m.home}, func(c *change) error {
-		if d := svc.ledger.decisionOf(m.txn); d != nil && d.slot == m.home {
-			c.forgets, c.recs = d, append(c.recs, d.tombstone())
-		}
-		return nil
-	})
-	return err
 }

@@ -13,6 +13,7 @@
 //
 //	answer.go     reads, checks, cuts and prepares
 //	decide.go     commits, aborts and resolves
+//	forget.go     deletes decisions, many at a time
 //	ledger.go     knows the intents and decisions of the slots that the node serves
 //	sweep.go      finishes what callers have left behind
 //

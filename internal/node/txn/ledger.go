@@ -132,7 +132,7 @@ func (l *ledger) note(c *change, term *insync.Term, lsn cluster.LSN) {
 		d.chore, l.decisions[d.txn], l.taken[d.place] = newChore(), d, true
 		l.table.Wake()
 	}
-	if d := c.forgets; d != nil {
+	for _, d := range c.forgets {
 		l.dropDecision(d)
 	}
 	for _, in := range c.resolved {

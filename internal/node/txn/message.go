@@ -29,7 +29,7 @@ const (
 	msgCommit                  // to the home
 	msgResolve                 // turn intents into records, or drop them
 	msgAsk                     // to the home: what has become of the transaction?
-	msgForget                  // to the home: no intent is left
+	msgForget                  // to homes: these transactions have no intent left
 )
 
 // pageItems is how many items a page has at most.
@@ -49,6 +49,7 @@ type message struct {
 	home  cluster.Slot
 	ops   []request.Op
 	slots []cluster.Slot // with intents
+	done  []finished
 
 	// yes means: pin at once (msgLock), it has committed (msgResolve), abort it even if the caller
 	// is alive (msgAsk).
@@ -95,7 +96,9 @@ func (m *message) encode() []byte {
 	case msgPage, msgLock:
 		putQuery(&e, &m.query)
 		e.Uvarint(uint64(m.hold))
-	case msgPrepare, msgCommit, msgResolve, msgAsk, msgForget:
+	case msgForget:
+		putFinished(&e, m.done)
+	case msgPrepare, msgCommit, msgResolve, msgAsk:
 		e.ID(m.txn)
 		e.U16(uint16(m.home))
 		putSlots(&e, m.slots)
@@ -114,7 +117,9 @@ func decodeMessage(b []byte) (*message, error) {
 		m.keys = request.ReadKeys(&d)
 	case msgPage, msgLock:
 		m.query, m.hold = readQuery(&d), time.Duration(min(d.Uvarint(), uint64(conflict.Silence)))
-	case msgPrepare, msgCommit, msgResolve, msgAsk, msgForget:
+	case msgForget:
+		m.done = readFinished(&d)
+	case msgPrepare, msgCommit, msgResolve, msgAsk:
 		m.txn, m.home, m.slots, m.ops = d.ID(), readSlot(&d), readSlots(&d), request.ReadOps(&d)
 	case msgCheck, msgEnd, msgPin, msgRenew:
 	default:

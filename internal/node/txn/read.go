@@ -55,8 +55,15 @@ func (tx *Tx) get(keys [][]byte) ([]request.Item, error) {
 		return nil, err
 	}
 	items := make([]request.Item, len(keys))
-	err = spread(tx.svc, wanted, func(k wantedKey) cluster.Slot { return k.Slot },
-		func(part []wantedKey) (answer, error) { return tx.getPart(part, items) })
+	// The last read needs no check, and a check on this host costs little. So its keys come first.
+	near, far := divide(wanted, func(k wantedKey) bool { return tx.svc.isNear(k.Slot) })
+	for _, round := range [...][]wantedKey{near, far} {
+		if err == nil && len(round) > 0 {
+			tx.unchecked = tx.unchecked[:0]
+			err = spread(tx.svc, round, func(k wantedKey) cluster.Slot { return k.Slot },
+				func(part []wantedKey) (answer, error) { return tx.getPart(part, items) })
+		}
+	}
 	if err == nil {
 		err = tx.verify()
 	}

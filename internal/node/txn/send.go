@@ -36,6 +36,12 @@ func (svc *Service) send(ctx context.Context, slot cluster.Slot, m *message) (an
 	return a, err
 }
 
+// isNear reports whether the primary of a slot is on this host.
+func (svc *Service) isNear(slot cluster.Slot) bool {
+	t, _ := svc.State.Routes.Load().To(slot)
+	return t.Node.Host() == svc.Config.ID.Host()
+}
+
 // spread divides items by their groups, and calls do for each part, in parallel. If a primary has
 // only some slots of its part, that part is divided anew. spread waits for all parts: one that is
 // cancelled could leave an intent that nobody knows of.

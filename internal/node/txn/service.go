@@ -29,6 +29,7 @@ type Env struct {
 type Service struct {
 	Env
 	ledger ledger
+	done   finishedList
 
 	lastAge                   atomic.Int64
 	calls, conflicts, retries atomic.Uint64

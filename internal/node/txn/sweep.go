@@ -111,9 +111,8 @@ func (svc *Service) settle(ctx context.Context, t *prepared, force bool) {
 // finish resolves all intents of a decision, and then deletes it.
 func (svc *Service) finish(ctx context.Context, d *decision) {
 	defer svc.ledger.tried(&d.chore)
-	m := d.message(msgForget)
-	if svc.resolve(ctx, m, d.slots, committed) == nil {
-		_, _ = svc.send(ctx, d.home, m)
+	if svc.resolve(ctx, d.message(msgResolve), d.slots, committed) == nil {
+		svc.forgetSoon(finished{d.txn, d.home})
 	}
 }
 

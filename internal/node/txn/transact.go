@@ -51,7 +51,7 @@ type Tx struct {
 	tokens    []*token
 	keys      map[string]*token // that were read
 	keyBytes  int
-	unchecked []*token // of the reads since the last check
+	unchecked []*token // of the last round of reads, until verify
 	waited    time.Duration
 }
 
