@@ -198,6 +198,7 @@ var lintArrows = map[string][]string{
 	"internal/storage/storagetest": {"cluster", "internal/record", "internal/scan",
 		"internal/storage", "internal/testsize"},
 	"internal/testcluster": {"..."},
+	"internal/txnsim":      {},
 	"kvbalance":            {"", "cluster", "internal/sched", "replica", "internal/wait"},
 	"kvcache":              {"", "cluster", "internal/clock", "internal/wait"},
 	"kvlock": {"", "cluster", "internal/clock", "internal/groupid", "replica",

@@ -1,0 +1,206 @@
+package txnsim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvtest"
+)
+
+const rounds = 9 // each has one fault
+
+// undo ends a fault.
+type undo struct {
+	at time.Time
+	do func()
+}
+
+// torment runs the rounds, and then ends all faults.
+func (w *world) torment() {
+	faults := []func(sighting){w.cutLink, w.cutLink, w.slowLink, w.partition, w.isolate,
+		w.freezeView, w.cancelCaller, w.killCaller, w.killCaller, w.killTarget, w.killTarget,
+		w.split, w.move, w.handOver}
+	steps := []step{stepPrepare, stepPrepare, stepCommit, stepCommit, stepResolve, stepCheck,
+		stepRead, stepPage, stepWrite, stepLock}
+	for round := range rounds {
+		w.launch(3)
+		at, fault := pick(w.r, steps...), pick(w.r, faults...)
+		if round < 3 && len(w.c.Coordinator.View().Groups) == 1 {
+			fault = w.split
+		} else if round%4 == 3 { // so that every seed has a chance to leave intents behind
+			at, fault = pick(w.r, stepPrepare, stepCommit), pick(w.r, w.killCaller, w.abandon)
+		}
+		fault(w.ambush(at))
+		w.launch(1)
+		w.pass(pick(w.r, 10*maxDelay, 30*maxDelay, 2*lease))
+	}
+	for len(w.undos) > 0 {
+		w.pass(time.Until(w.undos[0].at))
+	}
+	w.note("all faults have ended")
+}
+
+// ambush waits for a step of the protocol. It returns while the request is on its way, or while its
+// answer is, or a little later. If the step does not come, any link will do.
+func (w *world) ambush(wanted step) sighting {
+	defer w.tap.clear()
+	seen := make(chan sighting, 1)
+	late := time.Now().Add(20 * maxDelay)
+	w.tap.on(func(s sighting) bool { return s.step == wanted || time.Now().After(late) },
+		func(s sighting) { seen <- s })
+	nodes := w.r.Perm(len(w.hosts))
+	s := sighting{from: nodes[0], to: nodes[1]}
+	select {
+	case s = <-seen:
+	case <-time.After(30 * maxDelay):
+	}
+	d := w.delays[[2]int{s.from, s.to}]
+	time.Sleep(pick(w.r, d/2, d+time.Microsecond, between(w.r, d, d+3*maxDelay)))
+	w.note("step %d from %s to %s", s.step, nodeID(s.from), nodeID(s.to))
+	return s
+}
+
+// pass lets time go by, and ends the faults that are due.
+func (w *world) pass(d time.Duration) {
+	until := time.Now().Add(d)
+	for len(w.undos) > 0 && !w.undos[0].at.After(until) {
+		u := w.undos[0]
+		w.undos = w.undos[1:]
+		time.Sleep(time.Until(u.at))
+		u.do()
+	}
+	time.Sleep(time.Until(until))
+}
+
+// lasts notes a fault that ends after a while: before a lease is over, or after it, or after an
+// intent has begun to ask its home.
+func (w *world) lasts(what string, nodes []int, end func()) {
+	d := pick(w.r, between(w.r, 0, lease/2), between(w.r, lease, 2*lease), 5*lease)
+	w.does(what, nodes...)
+	w.undos = append(w.undos, undo{time.Now().Add(d), func() {
+		w.note("end of: %s", what)
+		end()
+	}})
+	slices.SortStableFunc(w.undos, func(a, b undo) int { return a.at.Compare(b.at) })
+}
+
+func (w *world) does(what string, nodes ...int) {
+	w.total.add("faults: " + what)
+	for _, i := range nodes {
+		what += " " + kvtest.ID(i)
+	}
+	w.note("%s", what)
+}
+
+func (w *world) healLink(i, j int) {
+	w.c.Network.HealLink(nodeID(i), nodeID(j))
+	w.c.Network.Delay(nodeID(i), nodeID(j), w.delays[[2]int{i, j}])
+}
+
+// cutLink loses a request or its answer.
+func (w *world) cutLink(s sighting) {
+	w.does("cut link", s.from, s.to)
+	w.c.Network.Cut(nodeID(s.from), nodeID(s.to))
+}
+
+// slowLink delays the link of a request, or another one of its primary.
+func (w *world) slowLink(s sighting) {
+	other := pick(w.r, s.from, (s.to+1+w.r.IntN(len(w.hosts)-1))%len(w.hosts))
+	w.c.Network.Delay(nodeID(other), nodeID(s.to), between(w.r, 3*maxDelay, 20*maxDelay))
+	w.lasts("slow link", []int{other, s.to}, func() { w.healLink(other, s.to) })
+}
+
+// partition holds back requests or answers. They arrive late, unless the link is cut first.
+func (w *world) partition(s sighting) {
+	if w.r.IntN(2) == 0 {
+		s.from, s.to = s.to, s.from
+	}
+	w.c.Network.Partition(nodeID(s.from), nodeID(s.to))
+	w.lasts("partition", []int{s.from, s.to}, func() { w.healLink(s.from, s.to) })
+}
+
+// isolate cuts a primary off from the coordinator, and from all nodes but the caller.
+func (w *world) isolate(s sighting) {
+	w.c.CutCoordinator(s.to, true)
+	for i := range w.hosts {
+		if i != s.to && i != s.from {
+			w.c.Network.Hang(nodeID(s.to), nodeID(i))
+		}
+	}
+	w.lasts("isolate", []int{s.to}, func() {
+		w.c.CutCoordinator(s.to, false)
+		for i := range w.hosts {
+			if i != s.to {
+				w.healLink(s.to, i)
+			}
+		}
+	})
+}
+
+// freezeView lets a caller go on with an old view, and has an operator change the cluster.
+func (w *world) freezeView(s sighting) {
+	v := w.c.Coordinator.View()
+	for i := range w.hosts {
+		if _, member := v.GroupOf(nodeID(i)); !member {
+			s.from = i
+		}
+	}
+	w.c.CutCoordinator(s.from, true)
+	w.lasts("old view", []int{s.from}, func() { w.c.CutCoordinator(s.from, false) })
+	pick(w.r, w.split, w.handOver)(s)
+}
+
+func (w *world) cancelCaller(s sighting) {
+	w.does("cancel calls", s.from)
+	w.hosts[s.from].Load().cancelCalls()
+}
+
+// abandon cancels a call, and loses its request or the answer.
+func (w *world) abandon(s sighting) {
+	w.cancelCaller(s)
+	w.cutLink(s)
+}
+
+func (w *world) killCaller(s sighting) { w.kill(s, s.from) }
+func (w *world) killTarget(s sighting) { w.kill(s, s.to) }
+
+// kill kills a node, and starts it again later. If that would lose data, it cuts a link instead.
+func (w *world) kill(s sighting, i int) {
+	if w.hosts[i].Load().dead.Load() || !w.condemn(i) {
+		w.cutLink(s)
+		return
+	}
+	w.c.Kill(i)
+	w.lasts("kill", []int{i}, func() {
+		w.c.Restart(i)
+		w.adopt(i)
+	})
+}
+
+// condemn marks a node as dead, unless it may have the last copy of something.
+func (w *world) condemn(i int) bool {
+	w.c.CutCoordinator(i, true) // from now on it takes nobody out of the in-sync set
+	time.Sleep(time.Nanosecond)
+	w.danger.Lock()
+	defer w.danger.Unlock()
+	g, member := w.c.Coordinator.View().GroupOf(nodeID(i))
+	goes := func(id cluster.NodeID) bool { return slices.Contains(g.Splitting.To, id) }
+	spare := w.disk || !member || g.Transition.Kind == cluster.NoTransition &&
+		slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool {
+			return m.Node != nodeID(i) && goes(m.Node) == goes(nodeID(i)) && w.isAlive(m)
+		})
+	if w.hosts[i].Load().dead.Store(spare); !spare {
+		w.c.CutCoordinator(i, false)
+	}
+	return spare
+}
+
+// isAlive reports whether a member runs, and still has its store.
+func (w *world) isAlive(m cluster.MemberID) bool {
+	if m.IsZero() {
+		return false
+	}
+	p := w.hosts[indexOf(m.Node)].Load()
+	return !p.dead.Load() && p.Status().StoreID == m.Store
+}
