@@ -81,7 +81,8 @@ func TestTransfersKeepTheSum(t *testing.T) {
 			n, rnd := c.Node(i%c.Len()), rand.New(rand.NewPCG(seed, uint64(i)))
 			wg.Go(func() {
 				for range 25 {
-					from, to, all := account(rnd.IntN(accounts)), account(rnd.IntN(accounts)), rnd.IntN(4) == 0
+					from, to := account(rnd.IntN(accounts)), account(rnd.IntN(accounts))
+					all := rnd.IntN(4) == 0
 					var err error
 					switch rnd.IntN(8) {
 					case 0:
@@ -89,7 +90,9 @@ func TestTransfersKeepTheSum(t *testing.T) {
 					case 1:
 						err = n.ReadTransact(ctx, wantTotal(total))
 					default:
-						err = n.Transact(ctx, func(tx *kv.Tx) error { return transfer(tx, from, to, all) })
+						err = n.Transact(ctx, func(tx *kv.Tx) error {
+							return transfer(tx, from, to, all)
+						})
 					}
 					if err != nil {
 						t.Errorf("seed %d, client %d: %v", seed, i, err)
