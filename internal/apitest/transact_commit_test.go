@@ -218,6 +218,22 @@ func TestCommitGoesOnAtTheNextHome(t *testing.T) {
 	})
 }
 
+// Until the replica has the commit, a failover could undo it. So nobody may act on it.
+func TestCommitWaitsForItsReplica(t *testing.T) {
+	inTwoGroups(t, func(t *testing.T, r *txRig) {
+		commit := r.hold(aCommit, replicaB, primaryA)
+		c := r.transact(r.ctx, replicaB, r.addToBoth)
+		r.Network.Stall("n1", "n2")
+		commit.release()
+		time.Sleep(2 * time.Second) // the participant asks, and the home finishes old decisions
+		c.waits()
+		r.has(replicaB, "-", r.b)
+		r.Network.Heal()
+		c.ends(nil).ran(1)
+		r.has(replicaB, "10 10")
+	})
+}
+
 func TestIntentsAndDecisionsSurviveOnDisk(t *testing.T) {
 	txSetup{disk: true}.run(t, func(t *testing.T, r *txRig) {
 		resolve := r.hold(aResolve, caller, primaryB)

@@ -108,9 +108,13 @@ func (svc *Service) settle(ctx context.Context, t *prepared, force bool) {
 	}
 }
 
-// finish resolves all intents of a decision, and then deletes it.
+// finish resolves all intents of a decision, and then deletes it. It asks first, as a participant
+// does: until the commit point has passed the decision, a failover may undo it.
 func (svc *Service) finish(ctx context.Context, d *decision) {
 	defer svc.ledger.tried(&d.chore)
+	if a, err := svc.send(ctx, d.home, d.message(msgAsk)); err != nil || a.outcome != committed {
+		return
+	}
 	if svc.resolve(ctx, d.message(msgResolve), d.slots, committed) == nil {
 		svc.forgetSoon(finished{d.txn, d.home})
 	}
