@@ -229,3 +229,32 @@ func TestSlowFunctionFailsAfterLosingItsLocksTwice(t *testing.T) {
 		r.rests(0)
 	})
 }
+
+func TestFailingCutsStallWritesLittle(t *testing.T) {
+	// With a tag, the cut is of one group, which serves. It waits for the intent there.
+	for _, tagged := range []bool{false, true} {
+		inTwoGroups(t, func(t *testing.T, r *txRig) {
+			tag := "{" + string(r.b) + "}"
+			r.b = []byte(tag + "stuck")
+			p := r.prepare(r.addToBoth)
+			r.Kill(primaryA)
+			r.Kill(caller)
+			<-p.done
+			n, stalled, prefix := r.Node(primaryB), time.Duration(0), []byte(tag)
+			want := kv.ErrBusy
+			if !tagged {
+				prefix, want = nil, kv.ErrNoOwner
+			}
+			stop := r.repeat(1, 10*time.Millisecond, func(int) error {
+				defer func(began time.Time) { stalled += time.Since(began) }(time.Now())
+				return n.Set(r.ctx, []byte(tag+"free"), nil)
+			})
+			took := r.start(func() error {
+				return n.Snapshot(r.ctx, prefix, func(*kv.ReadTx) error { return errPlanned })
+			}).ends(want).took
+			if stop(); stalled > took/10 {
+				t.Errorf("with prefix %q, writes have waited for %v of %v", prefix, stalled, took)
+			}
+		})
+	}
+}

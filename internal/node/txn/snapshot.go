@@ -48,10 +48,9 @@ func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) err
 		if tx.end(); !isLoss(err) {
 			return err
 		}
-		if id.N+1 < cutTries {
-			if err := svc.Tasks.Sleep(ctx, restShare*held); err != nil {
-				return err
-			}
+		// Also after the last try, which is the longest: the caller may call again at once.
+		if err := svc.Tasks.Sleep(ctx, restShare*held); err != nil {
+			return err
 		}
 		id.Age.Time = 0 // from now on no prepare is older, and breaks the cut early
 	}
