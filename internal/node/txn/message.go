@@ -125,9 +125,10 @@ func decodeMessage(b []byte) (*message, error) {
 	default:
 		d.Fail("unknown kind of message")
 	}
+	ofCut := m.kind == msgPin || m.kind == msgRead && m.mode == conflict.Cut
 	if m.mode > conflict.Cut || m.kind == msgPrepare && len(m.ops) == 0 ||
 		(m.kind == msgCommit || m.kind == msgResolve) && len(m.slots) == 0 ||
-		m.kind == msgPin && len(m.run.Tokens) == 0 {
+		ofCut && len(m.run.Tokens) == 0 {
 		d.Fail("an incomplete message")
 	}
 	return m, d.End()

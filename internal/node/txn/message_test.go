@@ -1,0 +1,213 @@
+package txn
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/alloc"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/serve"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+var update = flag.Bool("update", false, "write the golden files; only before their first release")
+
+// SampleToken is the token of all samples.
+const SampleToken = 0x7172737475767778
+
+var (
+	sampleKey  = []byte("{g}key")
+	sampleSlot = cluster.KeySlot(sampleKey)
+	sampleRun  = request.RunID{Age: request.Age{Time: 0x0102030405060708, Random: 0x11}, N: 300}
+	// A bubble begins in the year 2000, so a home in a bubble accepts this ID.
+	sampleTxn = record.ReceiptID{6: 1, 2, 3, 4, 5, 6, 7, 8, 9, 10}.At(946684800000 + 60000)
+)
+
+// sample is a value with its encoding.
+type sample struct {
+	name  string
+	value any
+	code  []byte
+}
+
+// format is a decoder. It also returns the encoding of what it has decoded.
+type format func([]byte) (value any, again []byte, err error)
+
+func messageFormat(b []byte) (any, []byte, error) {
+	m, err := decodeMessage(b)
+	return m, m.encode(), err
+}
+
+func answerFormat(b []byte) (any, []byte, error) {
+	a, err := decodeAnswer(b)
+	return a, a.encode(), err
+}
+
+func runFormat(b []byte) (any, []byte, error) {
+	d, e := codec.Decoder{B: b}, codec.Encoder{}
+	r := request.ReadRun(&d)
+	request.PutRun(&e, r)
+	return r, e.B, d.End()
+}
+
+func sampleMessages() (list []sample) {
+	run := request.Run{ID: sampleRun}
+	withToken := request.Run{ID: sampleRun, Tokens: []uint64{SampleToken}}
+	add := func(name string, m *message) { list = append(list, sample{name, m, m.encode()}) }
+	keys := []storage.Key{{Slot: sampleSlot, Key: sampleKey}}
+	q := scan.KeyQuery{Slots: cluster.AllSlots()}
+	q.Range, q.Limit, q.Bytes = storage.PrefixRange([]byte("{g}")), pageItems, serve.PageBytes
+	narrow := q
+	narrow.Slots, narrow.Range = cluster.Slots(64, 8191), q.Between([]byte("{g}b"), []byte("{g}y"))
+	narrow.Reverse, narrow.KeysOnly, narrow.Limit = true, true, 2
+	slots, none := []cluster.Slot{1, sampleSlot}, []byte{}
+	ops := []request.Op{
+		{Kind: request.OpSet, Key: sampleKey, Value: []byte("value"), Old: none, TTL: 5000},
+		{Kind: request.OpAdd, Key: []byte("{g}sum"), Value: none, Old: none, Delta: -2,
+			Evictable: true},
+		{Kind: request.OpDelete, Key: []byte("{g}gone"), Value: none, Old: none},
+	}
+	add("read", &message{kind: msgRead, run: run, mode: conflict.Exclusive, keys: keys})
+	add("read of a snapshot",
+		&message{kind: msgRead, run: withToken, mode: conflict.Cut, keys: keys})
+	add("page", &message{kind: msgPage, run: run, mode: conflict.Shared, query: narrow})
+	add("check", &message{kind: msgCheck, run: withToken})
+	add("end", &message{kind: msgEnd, run: run})
+	add("lock", &message{kind: msgLock, run: run, mode: conflict.Cut, query: q, yes: true,
+		hold: 100 * time.Millisecond})
+	add("pin", &message{kind: msgPin, run: withToken})
+	add("prepare", &message{kind: msgPrepare, run: request.Run{ID: sampleRun, Reads: true},
+		txn: sampleTxn, home: sampleSlot, ops: ops})
+	add("renew", &message{kind: msgRenew, run: run})
+	add("commit", &message{kind: msgCommit, run: run, txn: sampleTxn, home: sampleSlot,
+		slots: slots})
+	add("resolve", &message{kind: msgResolve, run: run, txn: sampleTxn, home: 1, slots: slots,
+		yes: true})
+	add("ask", &message{kind: msgAsk, run: run, txn: sampleTxn, home: sampleSlot, yes: true})
+	add("forget", &message{kind: msgForget, done: []finished{{sampleTxn, sampleSlot}}})
+	return list
+}
+
+func sampleAnswers() (list []sample) {
+	add := func(name string, a answer) { list = append(list, sample{name, a, a.encode()}) }
+	v, none := cluster.NewVersion(cluster.GroupID{1, 2}, 3, 4), []request.Item{}
+	add("answer: done", answer{items: none})
+	add("answer: moved", answer{moved: true, served: cluster.Slots(0, 63), items: none})
+	add("answer: page", answer{served: cluster.AllSlots(), token: SampleToken, cursor: sampleKey,
+		items: []request.Item{{Key: sampleKey, Value: []byte("value"), Version: v, ExpiresAt: 5}}})
+	add("answer: another time", answer{wanted: sampleTxn.Time(), items: none})
+	add("answer: committed", answer{outcome: committed, version: v, items: none})
+	add("answer: intents left", answer{outcome: committed, left: []cluster.Slot{1, 2}, items: none})
+	add("answer: aborted", answer{outcome: aborted, items: none})
+	return list
+}
+
+// checkGolden compares samples with the lines of a file, and decodes those lines.
+func checkGolden(t *testing.T, file string, decode format, samples []sample) {
+	t.Helper()
+	var text []byte
+	for _, s := range samples {
+		text = fmt.Appendf(text, "%s: %s\n", s.name, hex.EncodeToString(s.code))
+		if got, _, err := decode(s.code); err != nil || !reflect.DeepEqual(got, s.value) {
+			t.Errorf("%s is read as\n%+v, want\n%+v: %v", s.name, got, s.value, err)
+		}
+	}
+	if *update {
+		if err := os.WriteFile(file, text, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want, err := os.ReadFile(file); err != nil || !bytes.Equal(text, want) {
+		t.Errorf("the format has changed:\n%s\nwant:\n%s\n%v", text, want, err)
+	}
+}
+
+func TestGoldenMessages(t *testing.T) {
+	checkGolden(t, "testdata/wire1-level5-messages.txt", messageFormat, sampleMessages())
+	checkGolden(t, "testdata/wire1-level5-answers.txt", answerFormat, sampleAnswers())
+}
+
+func TestIncompleteMessagesAreRefused(t *testing.T) {
+	keys := []storage.Key{{Key: sampleKey}}
+	for _, m := range []*message{
+		{}, {kind: msgForget + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
+		{kind: msgResolve}, {kind: msgPin}, {kind: msgCheck, mode: conflict.Cut + 1},
+		{kind: msgAsk, home: cluster.NumSlots},
+		{kind: msgCommit, slots: []cluster.Slot{cluster.NumSlots}},
+		{kind: msgForget, done: make([]finished, maxForgets+1)},
+		{kind: msgRead, keys: keys, mode: conflict.Cut}, // only a lock begins a cut
+	} {
+		if _, err := decodeMessage(m.encode()); !errors.Is(err, codec.ErrMalformed) {
+			t.Errorf("%.200s: %v", fmt.Sprintf("%+v", m), err)
+		}
+	}
+	for _, s := range sampleMessages() {
+		for n := range len(s.code) {
+			if _, err := decodeMessage(s.code[:n]); err == nil {
+				t.Errorf("%s is accepted with %d of %d bytes", s.name, n, len(s.code))
+			}
+		}
+	}
+}
+
+// fuzzFormat checks that a decoder refuses its input, or returns something that it can encode and
+// decode again. Whatever lengths the input announces, it allocates little.
+func fuzzFormat(f *testing.F, decode format, samples []sample) {
+	for _, s := range samples {
+		f.Add(s.code)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		var code []byte
+		var err error
+		if used := alloc.Bytes(func() { _, code, err = decode(b) }); used > uint64(
+			256*len(b)+alloc.Slack) {
+			t.Fatalf("%d bytes were allocated for %d", used, len(b))
+		}
+		if err != nil {
+			if !errors.Is(err, codec.ErrMalformed) {
+				t.Fatalf("an error of no type: %v", err)
+			}
+			return
+		}
+		if _, again, err := decode(code); err != nil || !bytes.Equal(again, code) {
+			t.Fatalf("%x became %x, and then %x: %v", b, code, again, err)
+		}
+	})
+}
+
+func FuzzMessage(f *testing.F) { fuzzFormat(f, messageFormat, sampleMessages()) }
+
+func FuzzAnswer(f *testing.F) { fuzzFormat(f, answerFormat, sampleAnswers()) }
+
+func FuzzRun(f *testing.F) {
+	var e codec.Encoder
+	request.PutRun(&e, &request.Run{ID: sampleRun, Reads: true, Tokens: []uint64{1, SampleToken}})
+	fuzzFormat(f, runFormat, []sample{{code: e.B}})
+}
+
+// SampleMessages returns encoded samples by their names, for the tests that need a whole node.
+func SampleMessages() map[string][]byte {
+	codes := map[string][]byte{}
+	for _, s := range sampleMessages() {
+		codes[s.name] = s.code
+	}
+	return codes
+}
+
+// TokenOf returns the token of an encoded answer.
+func TokenOf(b []byte) (uint64, error) {
+	a, err := decodeAnswer(b)
+	return a.token, err
+}
