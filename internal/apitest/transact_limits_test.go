@@ -134,8 +134,8 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 	})
 }
 
-// It has as many operations as fit, nearly all in slots of their own and in one group. At the long
-// size they also have as many bytes as fit, and the nodes are on disk.
+// From the medium size on it has as many operations as fit, in thousands of slots, and nearly all
+// in one group. At the long size it is near both limits of bytes too, and the nodes are on disk.
 func TestLargestTransactionAcrossGroups(t *testing.T) {
 	const large = 4<<10 + 1 // such a value counts as 32 bytes in a batch
 	size, big := testsize.Pick(10, 10, 128), testsize.Pick(0, 0, 7700)
