@@ -115,7 +115,9 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 					return nil
 				})
 			})
-			wantOutcome(t, err, kv.ErrTooLarge)
+			if wantOutcome(t, err, kv.ErrTooLarge); raceEnabled {
+				used /= 2 // the compiler does not optimize slices.Concat then
+			}
 			if used > uint64(c.mostBytes+alloc.Slack) || r.Node(primaryA).Status().LSN != before {
 				t.Errorf("%+v: %d bytes were allocated, or the log has grown", c, used)
 			}

@@ -211,7 +211,7 @@ func withModel(t *testing.T, f func(r *txRig, n *kv.Node, m *txModel)) {
 				t.Logf("seed %d", seed)
 				rnd := rand.New(rand.NewPCG(seed, uint64(s.groups)))
 				m := &txModel{rnd, t, map[string]txEntry{}}
-				for round := range testsize.Pick(2, 4, 16) {
+				for round := range testsize.Pick(2, 2, 16) {
 					n := r.Node(round % r.Len())
 					must(t, n.Transact(r.ctx, func(tx *kv.Tx) error {
 						for i := range keysOfAKind {

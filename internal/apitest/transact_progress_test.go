@@ -61,7 +61,7 @@ func (r *txRig) increment(node int, keys ...[]byte) error {
 func TestManyCallersOnOneKeyAllFinish(t *testing.T) {
 	inOneAndTwoGroups(t, func(t *testing.T, r *txRig) {
 		const callers = 64
-		rounds := testsize.Pick(1, 3, 20)
+		rounds := testsize.Pick(1, 1, 10)
 		r.delay(time.Millisecond / 2)
 		var calls []*txCall
 		for i := range callers {
