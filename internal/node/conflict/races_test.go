@@ -86,3 +86,37 @@ func TestSavedEntriesAreCopies(t *testing.T) {
 		t.Errorf("the snapshot has %q, %v", got[0].Value, err)
 	}
 }
+
+// The request of a cut may arrive again after the pin. A write must still find the snapshot's
+// range, also if the table has no room for another one.
+func TestLateCopyOfACutLeavesItsSnapshotWhole(t *testing.T) {
+	table := quietTable()
+	var run *Run
+	for i := range MaxRanges {
+		run = table.Begin(request.RunID{N: uint64(i)}, Cut, time.Second, nil)
+		carryOut(t, table.ReadRange(run, storage.Range{}, false))
+	}
+	if err := table.Pin(run); err != nil {
+		t.Fatal(err)
+	}
+	if err := table.ReadRange(run, storage.Range{}, false).Enter(t.Context()); err != ErrBroken {
+		t.Fatalf("the copy gets %v", err)
+	}
+	table.Save(recordOf("a"), lentValue("old"))
+}
+
+// Cuts seem older than any write if their caller's clock is behind. So they do not give way.
+func TestWriteBreaksCutsThatKeepComing(t *testing.T) {
+	table, k := quietTable(), placed("a")[0]
+	ops := []request.Op{{Kind: request.OpSet, Slot: k.Slot, Key: k.Key}}
+	carryOut(t, table.ReadRange(table.Begin(request.RunID{}, Cut, time.Hour, nil), storage.Range{},
+		false))
+	var w Writer
+	if wait, _ := table.Admit(&w, ops, nil); wait == nil {
+		t.Fatal("the write does not wait")
+	}
+	w.place.stalled = w.place.stalled.Add(-LockLimit)
+	if wait, _ := table.Admit(&w, ops, nil); wait != nil {
+		t.Fatal("the write still waits")
+	}
+}

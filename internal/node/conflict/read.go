@@ -67,16 +67,24 @@ func (rd *Read) tryEnter() (*Wait, error) {
 	t := rd.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if rd.mode = rd.run.mode; rd.mode == snapshot { // only End may take its range away
+		return nil, ErrBroken
+	}
 	if rd.scope.span != nil && len(t.ranges) >= MaxRanges && rd.place == nil || rd.isCopy() {
 		t.breakAll([]*holder{&rd.run.holder})
 	}
-	if rd.mode = rd.run.mode; rd.run.broken || rd.mode == snapshot {
+	if rd.run.broken {
 		return nil, ErrBroken
 	}
-	if rd.mode == Shared || rd.mode == Exclusive {
-		if w := t.admit(&rd.asker, rd.scope, rd.run); w != nil {
-			return w, nil
-		}
+	var w *Wait
+	switch rd.mode {
+	case Shared, Exclusive:
+		w = t.admit(&rd.asker, rd.scope, rd.run)
+	case Cut:
+		w = t.giveWay(&rd.asker, rd.scope, rd.run)
+	}
+	if w != nil {
+		return w, nil
 	}
 	t.enter(&rd.run.holder, rd.scope, rd)
 	t.leave(&rd.asker)

@@ -71,6 +71,7 @@ type holder struct {
 	mode    Mode
 	waits   bool          // it has not got what it wants yet
 	limit   time.Duration // of a cut: for how long it holds off writes
+	stalled time.Time     // of a waiter: since when only cuts hold it up; otherwise zero
 	number  uint64        // of an intent: its place in Table.prepared
 	wounded bool          // of an intent: an older request waits for it
 	broken  bool          // of a run

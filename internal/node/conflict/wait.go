@@ -57,7 +57,13 @@ func (a *asker) meets(h *holder) bool {
 func (t *Table) breaksAt(a *asker, e *entry, now time.Time) time.Time {
 	switch h := e.of; {
 	case h.mode == Cut && (a.mode != prepare || !a.id.Beats(h.id)):
-		return e.since.Add(h.limit) // a cut waits only for intents, so others need not wound it
+		// A cut waits for no lock, so others need not wound it.
+		at := e.since.Add(h.limit)
+		if a.place == nil || a.place.stalled.IsZero() {
+			return at
+		}
+		// The cuts of a caller whose clock is behind do not give way.
+		return earlier(at, a.place.stalled.Add(t.o.Stretch(LockLimit)))
 	case a.id.Beats(h.id):
 		return now
 	case a.plain:
@@ -67,6 +73,13 @@ func (t *Table) breaksAt(a *asker, e *entry, now time.Time) time.Time {
 	}
 	// A long queue must not make a run break each lock as soon as it is granted.
 	return later(a.since, e.since).Add(t.o.Stretch(LockLimit))
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
 }
 
 func later(a, b time.Time) time.Time {
@@ -82,6 +95,7 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	var obstacle *entry
 	var losers []*holder
 	var now, until time.Time
+	onlyCuts := true
 	for e := range t.overlapping(s) {
 		h := e.of
 		if h == a.place || !a.meets(h) {
@@ -100,6 +114,7 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 			}
 			continue
 		}
+		onlyCuts = onlyCuts && (h.mode == Cut || !h.stalled.IsZero())
 		// Each waiter waits for the one before it, so that one release wakes one request.
 		if obstacle == nil || h.waits && (!obstacle.of.waits || obstacle.of.id.Beats(h.id)) {
 			obstacle, until = e, at
@@ -113,7 +128,35 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		a.place = &holder{id: a.id, mode: a.mode, waits: true}
 		t.enter(a.place, s, nil)
 	}
+	a.place.noteStall(onlyCuts, now)
 	return a.waitFor(obstacle, until, run)
+}
+
+// noteStall notes whether only cuts hold up a waiter. A change wakes those who wait for it.
+func (h *holder) noteStall(onlyCuts bool, now time.Time) {
+	if onlyCuts != h.stalled.IsZero() {
+		return
+	}
+	if h.stalled = (time.Time{}); onlyCuts {
+		h.stalled = now
+	}
+	h.wake()
+}
+
+// giveWay makes a cut wait for the writes that other cuts have held up since before its call.
+// Otherwise cuts that overlap would starve them. It waits no longer than it may hold writes itself.
+func (t *Table) giveWay(a *asker, s scope, cut *Run) *Wait {
+	for e := range t.overlapping(s) {
+		if at := e.of.stalled; at.IsZero() || at.UnixNano() >= a.id.Age.Time {
+			continue
+		}
+		a.arrive(time.Now())
+		if until := a.since.Add(cut.limit); time.Now().Before(until) {
+			return a.waitFor(e, until, cut)
+		}
+		break
+	}
+	return nil
 }
 
 // arrive notes when a request first meets an obstacle. That is the age of a plain one.
