@@ -103,6 +103,9 @@ func apply(op *request.Op, old request.Item, now int64) (request.Item, error) {
 		}
 		it.Value = strconv.AppendInt(nil, sum, 10)
 	}
+	if it.ExpiresAt == op.ExpiresAt && it.ExpiresAt != 0 && it.ExpiresAt <= now {
+		return request.Item{}, nil // for the primary too, a later Add begins at zero
+	}
 	return it, nil
 }
 
