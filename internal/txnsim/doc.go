@@ -11,8 +11,10 @@
 //
 // Each fault waits for a step of the protocol on the network, such as a prepare. It then cuts or
 // slows a link, cancels or kills the caller, kills or isolates a primary, freezes a view, splits a
-// group, moves a copy or hands over. One seed in eight runs on disk. No fault destroys the last
-// copy of any data. In the end no intent, decision, run or table entry may be left.
+// group, moves a copy or hands over. One seed in eight runs on disk, and in one of seven the
+// clocks are minutes apart. No fault destroys the last copy of any data.
+//
+// In the end no intent, decision, run or table entry may be left.
 //
 //	go test ./internal/txnsim                                           a few seeds
 //	go test ./internal/txnsim -run Seeds -first 1 -seeds 10000 -cpu 1 -timeout 0 -v

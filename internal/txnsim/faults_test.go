@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
-const rounds = 9 // each has one fault
+const rounds = 8 // each has one fault
 
 // undo ends a fault.
 type undo struct {
@@ -20,7 +20,7 @@ type undo struct {
 func (w *world) torment() {
 	faults := []func(sighting){w.cutLink, w.cutLink, w.slowLink, w.partition, w.isolate,
 		w.freezeView, w.cancelCaller, w.killCaller, w.killCaller, w.killTarget, w.killTarget,
-		w.split, w.move, w.handOver}
+		w.strand, w.split, w.move, w.handOver}
 	steps := []step{stepPrepare, stepPrepare, stepCommit, stepCommit, stepResolve, stepCheck,
 		stepRead, stepPage, stepWrite, stepLock}
 	for round := range rounds {
@@ -29,7 +29,8 @@ func (w *world) torment() {
 		if round < 3 && len(w.c.Coordinator.View().Groups) == 1 {
 			fault = w.split
 		} else if round%4 == 3 { // so that every seed has a chance to leave intents behind
-			at, fault = pick(w.r, stepPrepare, stepCommit), pick(w.r, w.killCaller, w.abandon)
+			at = pick(w.r, stepPrepare, stepCommit)
+			fault = pick(w.r, w.killCaller, w.abandon, w.strand)
 		}
 		fault(w.ambush(at))
 		w.launch(1)
@@ -136,6 +137,28 @@ func (w *world) isolate(s sighting) {
 			}
 		}
 	})
+}
+
+// strand keeps what a primary appends from its replicas, and then kills it. Meanwhile it has its
+// lease, and its timers may act on what the failover will undo.
+func (w *world) strand(s sighting) {
+	g, _ := w.c.Coordinator.View().GroupOf(nodeID(s.to))
+	replicas := w.replicas(g)
+	if g.Primary.Node != nodeID(s.to) || len(replicas) == 0 {
+		w.abandon(s)
+		return
+	}
+	if w.does("strand", s.to); s.step == stepCommit {
+		w.cancelCaller(s) // or it would repeat its commit at the next primary
+	}
+	for _, id := range replicas {
+		w.c.Network.Partition(nodeID(s.to), cluster.NodeID(id))
+	}
+	w.pass(pick(w.r, 10*maxDelay, 5*lease, 5*lease))
+	w.killTarget(s)
+	for _, id := range replicas {
+		w.healLink(s.to, indexOf(cluster.NodeID(id)))
+	}
 }
 
 // freezeView lets a caller go on with an old view, and has an operator change the cluster.

@@ -63,7 +63,7 @@ func TestStepsWaitForTheCommitPoint(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onStage(t, func(s *stage) {
 				result := s.stopAt(c.at, c.primary, c.primary, c.primary+1, s.countUp(new(int)))
-				time.Sleep(500 * time.Millisecond)
+				time.Sleep(2500 * time.Millisecond) // timers must not take it either
 				s.want(c.shown...)
 				s.wantWaiting(result)
 				s.release(result)

@@ -133,9 +133,14 @@ func (w *world) open() {
 }
 
 func (w *world) configure(i int, o *kv.Options) {
-	o.LogBytes, o.LagTimeout = 1<<20, 600*time.Millisecond
+	o.LogBytes = 1 << 20
 	o.RetryMin, o.RetryMax = 10*time.Millisecond, 300*time.Millisecond
 	r := rand.New(rand.NewPCG(w.seed, uint64(i)+1))
+	o.LagTimeout = pick(r, 2*lease, 8*lease, 8*lease)
+	if w.seed%7 == 0 { // the IDs of transactions have the caller's time
+		off := between(r, -2*time.Minute, 2*time.Minute)
+		testcluster.SetWall(o, func() time.Time { return time.Now().Add(off) })
+	}
 	var mu sync.Mutex
 	// Reads must meet writes that the disk does not show yet.
 	testcluster.SetCommit(o, func() error {
