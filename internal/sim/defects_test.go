@@ -20,7 +20,7 @@ import (
 
 var (
 	simDefects = flag.Bool("defects", false, "TestDefects builds each planted defect and looks for it")
-	simDefect  = flag.String("defect", "", "TestDefects builds this planted defect, and looks for it")
+	simDefect  = flag.String("defect", "", "TestDefects builds and looks for these planted defects, as txn-*")
 )
 
 const (
@@ -45,7 +45,7 @@ func TestDefects(t *testing.T) {
 	some := false
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
-		if *simDefect != "" && name != *simDefect {
+		if wanted, _ := filepath.Match(cmp.Or(*simDefect, "*"), name); !wanted {
 			continue
 		}
 		some = true
@@ -76,7 +76,7 @@ type defect struct {
 	text    string   // what it breaks, in a sentence
 	plan    string   // only seeds of such plans can show it
 	seeds   int      // within how many it must be found
-	test    []string // or the package and the name of the test that finds it, if no seed can
+	test    []string // the package and the name of another test that finds it; it gets seeds as -seeds
 	patches []patch
 }
 
@@ -124,7 +124,7 @@ func parseDefect(text string) (defect, error) {
 			return d, fmt.Errorf("a part begins with %q", mark)
 		}
 	}
-	if d.rule == "" || d.text == "" || (d.seeds > 0) == (len(d.test) == 2) || len(d.patches) == 0 {
+	if d.rule == "" || d.text == "" || d.seeds <= 0 && len(d.test) != 2 || len(d.patches) == 0 {
 		return d, fmt.Errorf("rule, defect, patch, or one of seeds and test is missing")
 	}
 	newPlan(1).has(d.plan) // panics if there is no such plan
@@ -182,11 +182,16 @@ func (d *defect) findByTest(t *testing.T, patched map[string]string) {
 	cmd := exec.CommandContext(t.Context(), buildPatched(t, dir, patched),
 		"-test.run", "^"+d.test[1]+"$", "-test.failfast", "-test.timeout", batchTimeout.String())
 	cmd.Dir = t.TempDir() // a failing property test leaves a file
+	failed := "--- FAIL: " + d.test[1]
+	if d.seeds > 0 {
+		cmd.Args, failed = append(cmd.Args, "-seeds", fmt.Sprint(d.seeds)), failed+"/seed="
+	}
 	out, _ := cmd.CombinedOutput()
-	if !bytes.Contains(out, []byte("--- FAIL: "+d.test[1])) {
+	if !bytes.Contains(out, []byte(failed)) {
 		t.Fatalf("rule %s: not found by %s: %s\n%.500s", d.rule, d.test[1], d.text, out)
 	}
-	t.Logf("rule %s: found by %s%.200s", d.rule, d.test[1], firstFailure(out))
+	by := regexp.MustCompile(failed + `\S*`).Find(out)[len("--- FAIL: "):]
+	t.Logf("rule %s: found by %s%.200s", d.rule, by, firstFailure(out))
 }
 
 // confirm is the first failure whose seed does not fail without the defect.
