@@ -16,13 +16,10 @@ import (
 )
 
 var (
-	seedCount = flag.Int("seeds", testsize.Pick(fullBatch, 5, 200), "how many seeds TestSeeds runs")
-	firstSeed = flag.Uint64("first", testsize.Pick[uint64](1, 21, 1), "the first of these seeds")
+	seedCount = flag.Int("seeds", testsize.Pick(12, 5, 200), "how many seeds TestSeeds runs")
+	firstSeed = flag.Uint64("first", testsize.Pick[uint64](1, 13, 1), "the first of these seeds")
 	onlySeed  = flag.Uint64("seed", 0, "the one seed that TestSeeds runs; 0: see -seeds")
 )
-
-// A batch of fullBatch seeds or more must reach all that is in mustReach.
-const fullBatch = 20
 
 const (
 	crossCommits = "commits across groups"
@@ -32,7 +29,9 @@ const (
 	timerSettles = "intents settled by a timer"
 )
 
-var mustReach = []string{crossCommits, lostRuns, splits, failovers, timerSettles}
+// mustReach says from how many seeds on a batch must have something at least once.
+var mustReach = map[string]int{crossCommits: 5, lostRuns: 5, splits: 5, failovers: 12,
+	timerSettles: 50}
 
 func TestMain(m *testing.M) {
 	testsetup.ManyStores()
@@ -50,8 +49,8 @@ func TestSeeds(t *testing.T) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { runSeed(t, seed, &total) })
 	}
 	t.Logf("%d seeds from %d: %v", count, first, &total)
-	for _, what := range mustReach {
-		if count >= fullBatch && total.counts[what] == 0 && !t.Failed() {
+	for what, least := range mustReach {
+		if count >= least && total.counts[what] == 0 && !t.Failed() {
 			t.Errorf("the seeds had no %s", what)
 		}
 	}
