@@ -70,6 +70,10 @@ func (srv *Server) forwardMessage(ctx context.Context, p *requestRetry, m Messag
 	e.U16(uint16(m.Slot))
 	e.B = append(e.B, m.Body...)
 	d, err := srv.call(ctx, t, kind, e) // not released: the answer is a part of its frame
+	if m.Once && d.Err != nil {
+		// An answer that does not decode may have said anything.
+		err = kverr.Both(kverr.ErrUnconfirmed, err)
+	}
 	return d.B, err
 }
 

@@ -51,6 +51,19 @@ func (srv *Server) FaultOfStore(err error) {
 	}
 }
 
+// misread returns an error if the disk has failed. The store may then have shown a key as absent
+// because it could not read it. An entry that builds on that is never committed, but a refusal or a
+// deletion of nothing needs none. The error matches ErrFenced, so that the write is sent again.
+func (srv *Server) misread() error {
+	if srv.disk == nil {
+		return nil
+	}
+	if err := srv.disk.Fault(); err != nil {
+		return fmt.Errorf("%w: %w: %w", kverr.ErrStorage, err, kverr.ErrFenced)
+	}
+	return nil
+}
+
 func (srv *Server) appendLocked(
 	r *insync.Term, ops []request.Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
@@ -86,6 +99,9 @@ func (srv *Server) carryOutLocked(
 ) (lsn, seen cluster.LSN, err error) {
 	r, q, run := s.Term, sc.request, sc.writer.Run
 	seen, refusal := srv.decideLocked(r, ops, sc)
+	if err := srv.misread(); err != nil {
+		return 0, 0, err
+	}
 	if refusal != nil {
 		seen, err = srv.refuseLocked(r, ops, sc, seen, refusal)
 		return 0, seen, err

@@ -186,6 +186,9 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	return out, true
 }
 
+// Fault implements storage.Durable.
+func (e *Engine) Fault() error { return e.queue.Err() }
+
 // restart forgets everything that is pending, because the content was replaced or has just been
 // opened.
 func (e *Engine) restart(base storage.Base) {
