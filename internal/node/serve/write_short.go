@@ -59,7 +59,11 @@ func (srv *Server) appendPlain(
 	size := rec.Size()
 	if srv.state.Serving.Load() == s && fitsLocked(t, s.Term) &&
 		srv.table.Allows(op.Slot, op.Key) && srv.engine.Reserve(size) == nil {
-		lsn, failed = commitTryLocked(t, srv, s.Term, sc.one[:])
+		if srv.table.Idle(shard) { // the gate is passed: s is current, and has the slot
+			lsn, failed = srv.logLocked(s.Term, sc.one[:], t)
+		} else {
+			lsn, failed = commitTryLocked(t, srv, s.Term, sc.one[:])
+		}
 		srv.engine.Release(size)
 	}
 	srv.engine.Unlock(shard)
