@@ -56,6 +56,9 @@ func TestDefects(t *testing.T) {
 			must(t, err)
 			patched, err := d.apply()
 			must(t, err)
+			if d.test != nil && !hasTest(t, d.test[0], d.test[1]) {
+				t.Fatalf("%s has no %s", d.test[0], d.test[1])
+			}
 			if *simDefects || *simDefect != "" {
 				t.Parallel()
 				d.find(t, patched)
@@ -174,6 +177,17 @@ func (d *defect) find(t *testing.T, patched map[string]string) {
 		ran, first = ran+len(seeds), seeds[len(seeds)-1]+1
 	}
 	t.Errorf("rule %s: not found within %d seeds: %s", d.rule, d.seeds, d.text)
+}
+
+// hasTest reports whether a package has a test. It may have moved with its code.
+func hasTest(t *testing.T, pkg, name string) bool {
+	files, err := filepath.Glob(filepath.Join(moduleRoot, pkg, "*_test.go"))
+	must(t, err)
+	return slices.ContainsFunc(files, func(file string) bool {
+		text, err := os.ReadFile(file)
+		must(t, err)
+		return bytes.Contains(text, []byte("\nfunc "+name+"("))
+	})
 }
 
 // findByTest expects one of the normal tests to fail with the defect in place.
