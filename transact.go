@@ -28,8 +28,9 @@ import (
 // Readers other than transactions, snapshots and Linearizable ones may see one group's part a
 // moment before another's.
 //
-// A transaction writes at most what one Batch holds, and 32 MiB if it spans groups. It reads at most
-// 65,536 keys of 8 MiB in all, and has at most 64 scans. Beyond that it fails with ErrTooLarge.
+// A transaction writes at most what one Batch holds, and 32 MiB if it spans groups. It reads at
+// most 65,536 keys of 8 MiB in all, and has at most 64 scans. Beyond that it fails with
+// ErrTooLarge.
 //
 // Transact accepts WriteVersion. Writes in several groups get the zero version, for which AtLeast
 // reads at the primary. It needs feature level 5, and fails with ErrInvalid below it.
@@ -61,8 +62,8 @@ func (n *Node) ReadTransact(ctx context.Context, f func(*ReadTx) error) error {
 
 // Snapshot calls f once, with the keys of a prefix as they were at one moment of the call, in all
 // groups. f may take as long as it needs, and read any amount. Writers go on meanwhile: they wait
-// only for about a round trip at the start. Nothing expires in a snapshot. A read outside the prefix
-// fails with ErrInvalid.
+// only for about a round trip at the start. Nothing expires in a snapshot. A read outside the
+// prefix fails with ErrInvalid.
 //
 // Each primary keeps what is overwritten, up to Options.SnapshotBytes. Beyond that, or if a primary
 // or its slots change, reads fail with ErrVersionGone: call Snapshot again. It fails with ErrBusy
@@ -121,8 +122,8 @@ func (o *ownError) or(err error, end func(error) error) error {
 // that has got it returns. The caller owns what it returns.
 type ReadTx struct{ t *txn.Tx }
 
-// Tx is a ReadTx that can write. Its writes wait at the caller until the function returns. Its reads
-// show them, with a version that no entry has.
+// Tx is a ReadTx that can write. Its writes wait at the caller until the function returns. Its
+// reads show them, with a version that no entry has.
 //
 // A write copies its key and value. A key or an option that does not fit spoils the run, and
 // Transact returns the error. A write after the function has returned panics.
@@ -183,9 +184,9 @@ func (tx *Tx) Set(key, value []byte, opts ...WriteOption) {
 	tx.write(request.Op{Kind: request.OpSet, Key: key, Value: value}, opts)
 }
 
-// Add adds delta to the integer that a key holds, as Node.Add does, with the options of Set. It does
-// not read the key, so transactions that only add to a counter do not conflict. If the key holds no
-// integer, Transact fails with ErrNotInteger.
+// Add adds delta to the integer that a key holds, as Node.Add does, with the options of Set. It
+// does not read the key, so transactions that only add to a counter do not conflict. If the key
+// holds no integer, Transact fails with ErrNotInteger.
 func (tx *Tx) Add(key []byte, delta int64, opts ...WriteOption) {
 	tx.write(request.Op{Kind: request.OpAdd, Key: key, Delta: delta}, opts)
 }

@@ -20,7 +20,7 @@ import (
 
 var (
 	simDefects = flag.Bool("defects", false, "TestDefects builds each planted defect and looks for it")
-	simDefect  = flag.String("defect", "", "TestDefects builds and looks for these planted defects, as txn-*")
+	simDefect  = flag.String("defect", "", "TestDefects looks for these planted defects, as txn-*")
 )
 
 const (

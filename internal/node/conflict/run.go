@@ -97,7 +97,8 @@ func (t *Table) end(r *Run) {
 	}
 }
 
-// Sweep forgets the runs that are silent, and those of other owners. It reports whether any is left.
+// Sweep forgets the runs that are silent, and those of other owners. It reports whether any is
+// left.
 func (t *Table) Sweep(owner any) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

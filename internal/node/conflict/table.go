@@ -112,7 +112,9 @@ func (h *holder) wake() {
 }
 
 // Idle reports whether a write to a shard meets no entry. The caller holds the shard's lock.
-func (t *Table) Idle(s cluster.Shard) bool { return t.inShard[s].Load() == 0 && t.spans.Load() == 0 }
+func (t *Table) Idle(s cluster.Shard) bool {
+	return t.inShard[s].Load() == 0 && t.spans.Load() == 0
+}
 
 // Busy gets a signal when the table gets its first run, or an intent.
 func (t *Table) Busy() <-chan struct{} { return t.busy }

@@ -5,5 +5,6 @@
 // A write passes through write.go, which finds its primary; write_decide.go, which turns operations
 // into records; and write_append.go, which appends them. try.go and once.go repeat a write whose
 // outcome is unknown. The forward files hold both ends of a forwarded request. The run files are
-// where reads and writes meet the conflict table, and message.go carries the requests of package txn.
+// where reads and writes meet the conflict table, and message.go carries the requests of package
+// txn.
 package serve

@@ -194,7 +194,8 @@ func (srv *Server) evictAll(
 }
 
 // evictLocked appends one entry that deletes victims of one shard, and returns their size. A key
-// that was written since it was chosen stays, and so does one with an intent. recs is an empty buffer.
+// that was written since it was chosen stays, and so does one with an intent. recs is an empty
+// buffer.
 func (srv *Server) evictLocked(
 	r *insync.Term, victims []storage.Victim, recs []record.Record,
 ) (int64, error) {

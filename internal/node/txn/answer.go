@@ -113,7 +113,9 @@ func (svc *Service) readSnapshot(
 	return a, err
 }
 
-func (svc *Service) answerLock(ctx context.Context, s *state.Ownership, m *message) (answer, error) {
+func (svc *Service) answerLock(
+	ctx context.Context, s *state.Ownership, m *message,
+) (answer, error) {
 	run := svc.Table.Begin(m.run.ID, conflict.Cut, m.hold, s)
 	a := answer{token: run.Token, served: m.query.Slots.Intersect(s.Set)}
 	err := svc.Server.LockRange(ctx, s, run, m.query.Range)
@@ -164,8 +166,8 @@ func (svc *Service) answerPrepare(
 	return answer{}, err
 }
 
-// wantedTime returns 0 if the home can keep a receipt under the ID of a transaction for long enough,
-// and otherwise the time that the ID should have.
+// wantedTime returns 0 if the home can keep a receipt under the ID of a transaction for long
+// enough, and otherwise the time that the ID should have.
 func (svc *Service) wantedTime(m *message) int64 {
 	q := receiptOf(m.txn)
 	q.Sent = false

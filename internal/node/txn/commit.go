@@ -53,8 +53,10 @@ func (tx *Tx) commit() (cluster.Version, error) {
 func (tx *Tx) isInOneGroup() bool {
 	r := tx.svc.State.Routes.Load()
 	owner := r.Owner[tx.writes.ops[0].Slot]
-	return !slices.ContainsFunc(tx.tokens, func(t *token) bool { return r.Owner[t.slot] != owner }) &&
-		!slices.ContainsFunc(tx.writes.ops, func(op request.Op) bool { return r.Owner[op.Slot] != owner })
+	readApart := func(t *token) bool { return r.Owner[t.slot] != owner }
+	writtenApart := func(op request.Op) bool { return r.Owner[op.Slot] != owner }
+	return !slices.ContainsFunc(tx.tokens, readApart) &&
+		!slices.ContainsFunc(tx.writes.ops, writtenApart)
 }
 
 // commitInOne commits with one write, which happens once as that of an Update does.
@@ -226,7 +228,9 @@ func (c *twoPhases) abort() {
 
 // resolve tells the primaries of slots the outcome of the transaction that m names. It returns nil
 // when every slot is covered.
-func (svc *Service) resolve(ctx context.Context, m *message, slots []cluster.Slot, o outcome) error {
+func (svc *Service) resolve(
+	ctx context.Context, m *message, slots []cluster.Slot, o outcome,
+) error {
 	return spread(svc, slots, func(s cluster.Slot) cluster.Slot { return s },
 		func(part []cluster.Slot) (answer, error) {
 			m := *m

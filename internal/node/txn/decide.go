@@ -16,9 +16,9 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
-// The home slot decides a transaction: the first receipt under its ID says commit or abort. Receipts
-// are dropped after a minute, and a participant may be away for longer. So a commit also leaves a
-// decision, which stays until every intent is resolved.
+// The home slot decides a transaction: the first receipt under its ID says commit or abort.
+// Receipts are dropped after a minute, and a participant may be away for longer. So a commit also
+// leaves a decision, which stays until every intent is resolved.
 //
 // These entries ignore MaxMemory, the write limit and locks. Their keys are held already, and other
 // writes wait for them.
@@ -38,8 +38,8 @@ type change struct {
 	seen     cluster.LSN // without records: the entry that the answer depends on
 }
 
-// write locks the shards of slots, lets build fill a change, and appends it. It returns the LSN that
-// the answer depends on.
+// write locks the shards of slots, lets build fill a change, and appends it. It returns the LSN
+// that the answer depends on.
 func (svc *Service) write(
 	s *state.Ownership, slots []cluster.Slot, build func(*change) error,
 ) (lsn cluster.LSN, err error) {

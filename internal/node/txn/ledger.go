@@ -54,8 +54,8 @@ type decision struct {
 	slots []cluster.Slot
 }
 
-// ending is an intent that the log has resolved. It holds its keys until the commit point has passed
-// that entry: before that, a read on disk would find the old values.
+// ending is an intent that the log has resolved. It holds its keys until the commit point has
+// passed that entry: before that, a read on disk would find the old values.
 type ending struct {
 	term *insync.Term
 	lsn  cluster.LSN

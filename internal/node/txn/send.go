@@ -102,7 +102,8 @@ func inParallel[T any](parts []T, f func(T) error) error {
 	}
 	errs[0] = f(parts[0])
 	_ = g.Wait()
-	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !isLoss(err) }); i >= 0 {
+	lasts := func(err error) bool { return err != nil && !isLoss(err) }
+	if i := slices.IndexFunc(errs, lasts); i >= 0 {
 		return errs[i]
 	}
 	return cmp.Or(errs...)

@@ -27,8 +27,8 @@ const (
 	restShare = 10 // a cut rests that many times as long as it has held writes in vain
 )
 
-var errNoCut = fmt.Errorf("%w: the groups did not all hold their writes at one moment in %d tries; "+
-	"one may be slow, or wait for a transaction", kverr.ErrBusy, cutTries)
+var errNoCut = fmt.Errorf("%w: the groups did not all hold their writes at one moment "+
+	"in %d tries; one may be slow, or wait for a transaction", kverr.ErrBusy, cutTries)
 
 // Snapshot calls f once, with the keys of a prefix as they were at one moment.
 func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) error) error {
