@@ -87,6 +87,7 @@ type Status struct {
 	Index         storage.IndexStatus
 	Transactions  txn.Stats
 	LogBytes      int64
+	LogShipped    int64 // LogBytes without what the engine has yet to commit
 	LogFloor      cluster.LSN
 	StaleEvents   uint64
 	StaleMessages uint64
@@ -136,7 +137,7 @@ func (n *Node) Status() Status {
 		s.Damage = n.disk.Damage()
 	}
 	floor, end := n.ring.Bounds()
-	s.LogFloor, s.LogBytes = floor, n.ring.Size()
+	s.LogFloor, s.LogBytes, s.LogShipped = floor, n.ring.Size(), n.ring.ShippedSize()
 	serving := n.state.Serving.Load()
 	s.CanRead = serving != nil
 	// A node that was stopped or suspended may not have noticed yet that its lease is over.

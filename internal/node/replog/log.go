@@ -202,6 +202,18 @@ func (r *Log) Size() int64 {
 	return r.bytes
 }
 
+// ShippedSize is Size without the chunks that hold entries which may not be read yet. The limit is
+// for this size.
+func (r *Log) ShippedSize() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := r.bytes
+	for i := len(r.chunks) - 1; i >= 0 && r.chunks[i].last > r.shipped; i-- {
+		n -= int64(cap(r.chunks[i].buf))
+	}
+	return n
+}
+
 // Distance returns roughly how many bytes of entries above after are in the log.
 func (r *Log) Distance(after cluster.LSN) int64 {
 	r.mu.Lock()
