@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
@@ -129,6 +130,21 @@ func storyInProcess(t *testing.T, step string, nth int, silent bool) {
 	})
 }
 
+// writeUntil gives a replica something to catch up with, however late its sync begins.
+func writeUntil(ctx context.Context, p *kv.Node, reached <-chan struct{}) {
+	for i := 0; ; i = (i + 1) % 1000 {
+		// A busy machine may cost the primary its lease for a moment, so errors do not count.
+		_ = p.Set(ctx, key("new", i), value("again", i, 100), kv.AckLocal())
+		select {
+		case <-time.After(time.Millisecond):
+		case <-reached:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // play plays the story on a stage.
 func play(t *testing.T, g *trigger, silent bool, c stage) {
 	p, r, step := c.p, c.r, g.step
@@ -149,34 +165,23 @@ func play(t *testing.T, g *trigger, silent bool, c stage) {
 	fill(t, p, "new", 2000, 100)
 	g.arm()
 	result := make(chan error, 1)
-	go func() { result <- r.Replicate(ctx, kvtest.ID(0)) }()
-	writer := make(chan struct{})
+	replicate := func() { result <- r.Replicate(ctx, kvtest.ID(0)) }
+	go replicate()
+	var writer sync.WaitGroup
 	if step == "entries" {
-		go func() { // something to catch up with
-			defer close(writer)
-			for i := range 1000 {
-				if p.Set(ctx, key("new", i), value("again", i, 100), kv.AckLocal()) != nil {
-					return
-				}
-				select {
-				case <-time.After(time.Millisecond):
-				case <-ctx.Done():
-				}
-			}
-		}()
-	} else {
-		close(writer)
+		writer.Go(func() { writeUntil(ctx, p, g.gate.Reached) })
 	}
-	for reached := false; !reached; {
+	for pending, reached := result, false; !reached; {
 		select {
 		case <-g.gate.Reached:
 			reached = true
-		case err := <-result:
+		case <-ctx.Done():
+			t.Fatalf("the replica never reached %q: %+v", step, r.Status())
+		case err := <-pending:
 			// The replica has caught up. The step comes next, or has come already.
 			if err == nil && (step == "installed" || step == "entries") {
 				result <- nil
-				<-g.gate.Reached
-				reached = true
+				pending = nil
 				continue
 			}
 			// In real time a node has little patience, and a busy machine may need more. The
@@ -184,7 +189,7 @@ func play(t *testing.T, g *trigger, silent bool, c stage) {
 			if err == nil || r.Status().State != replica.Unassigned {
 				t.Fatalf("Replicate ended before %q: %v; %+v", step, err, r.Status())
 			}
-			go func() { result <- r.Replicate(ctx, kvtest.ID(0)) }()
+			go replicate()
 		}
 	}
 	if silent {
@@ -194,7 +199,7 @@ func play(t *testing.T, g *trigger, silent bool, c stage) {
 	}
 	close(g.gate.Open)
 	err = <-result
-	<-writer
+	writer.Wait()
 
 	switch s := r.Status(); {
 	case err == nil || errors.Is(err, kv.ErrUnconfirmed):
