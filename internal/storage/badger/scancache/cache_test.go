@@ -55,13 +55,29 @@ func TestSweepFreesAnIdleCache(t *testing.T) {
 	}
 }
 
+func TestFullPartAdmitsFewEntries(t *testing.T) {
+	var p part
+	for i := uint32(0); !p.full; i++ {
+		p.put(i, key, &entry, 1)
+	}
+	before := len(p.index)
+	for i := range uint32(10 * admitEvery) {
+		p.put(1<<30+i, key, &entry, 1)
+	}
+	if got := len(p.index) - before; got != 10 {
+		t.Errorf("%d of %d entries were admitted, want 10", got, 10*admitEvery)
+	}
+}
+
 func TestPartIsBounded(t *testing.T) {
 	for _, size := range []int{0, 100, maxEntry - 8} {
 		var p part
 		const n = 3 * maxKeys
 		value := func(i uint32) []byte { return bytes.Repeat([]byte{byte(i)}, size) }
 		for i := range uint32(n) {
-			p.put(i, fmt.Append(nil, i), &storage.Entry{Value: value(i)}, 1)
+			for range admitEvery {
+				p.put(i, fmt.Append(nil, i), &storage.Entry{Value: value(i)}, 1)
+			}
 		}
 		for i := range uint32(n) {
 			e, ok := p.get(i, fmt.Append(nil, i), 1)

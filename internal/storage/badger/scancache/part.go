@@ -18,6 +18,9 @@ const (
 	maxHeader = 2 * binary.MaxVarintLen64
 	// maxKeys bounds the index of a part whose entries are tiny.
 	maxKeys = 3500
+	// A full part admits one of so many entries. If scans range over much more than the cache holds,
+	// few entries are read again before they go, and keeping each would cost more than it saves.
+	admitEvery = 4
 )
 
 // part holds the entries of some keys in a ring of chunks. When the ring is full, the oldest chunk
@@ -30,6 +33,8 @@ type part struct {
 	index   map[uint32]place // by hash; of two keys with one hash, the later one stays
 	chunks  [numChunks][]byte
 	newest  uint8
+	full    bool  // the ring has gone round
+	refused uint8 // entries since the last one that was admitted
 }
 
 // place is where an entry lies: its key, its value, and then LSN and expiry as varints.
@@ -72,12 +77,18 @@ func (p *part) put(hash uint32, key []byte, e *storage.Entry, seq uint64) {
 	if seq < p.changed {
 		return
 	}
+	if p.full {
+		if p.refused = (p.refused + 1) % admitEvery; p.refused != 0 {
+			return
+		}
+	}
 	if p.index == nil {
 		p.index = map[uint32]place{}
 	}
 	size := len(key) + len(e.Value) + maxHeader
 	for len(p.chunks[p.newest])+size > chunkSize || len(p.index) >= maxKeys {
 		p.newest = (p.newest + 1) % numChunks
+		p.full = p.full || p.newest == 0
 		p.chunks[p.newest] = p.chunks[p.newest][:0]
 		maps.DeleteFunc(p.index, func(_ uint32, at place) bool { return at.chunk == p.newest })
 	}
