@@ -179,7 +179,7 @@ func (b *batch) enter(e *badger.Entry) error {
 // put adds a change. If newer is set and the key already holds something newer, put does nothing.
 func (b *batch) put(ch *layout.Change, newer bool) error {
 	prev := ch.Prev
-	if prev.Kind == layout.KindUnknown {
+	if prev.Kind == layout.KindUnknown || b.c.mayBePurged(ch.Key, prev) {
 		var err error
 		if prev, err = b.c.look(b.txn, ch.Key, newer); err != nil {
 			return err
@@ -192,6 +192,13 @@ func (b *batch) put(ch *layout.Change, newer bool) error {
 		return err
 	}
 	return b.replace(ch.Key, prev, ch.State())
+}
+
+// mayBePurged reports whether a key held a tombstone that may be gone by now. Purge drops none
+// without raising the horizon to it.
+func (c *content) mayBePurged(key []byte, st layout.State) bool {
+	return st.Kind == layout.KindTombstone &&
+		st.LSN <= c.stats.Shards[layout.SlotOf(key).Shard()].Horizon
 }
 
 // replace counts what a change does to the stats, and adds what it does to the key index.

@@ -102,19 +102,20 @@ func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 			ch.Prev = known.Get(ch.Key)
 		}
 	}
-	if ch.Prev.Kind == layout.KindTombstone || layout.IsHidden(ch.Key) {
-		// A tombstone or a receipt may be removed before the commit, so the committer has to look
-		// for itself.
+	if layout.IsTxnKey(ch.Key) {
+		sh.pends.txns.Store(true)
+	}
+	if isSwept(ch.Key) { // that may happen before the commit, so the committer looks for itself
 		ch.Prev = layout.State{}
-		if layout.IsTxnKey(ch.Key) {
-			sh.pends.txns.Store(true)
-		}
 	}
 	if sh.pends.m == nil {
 		sh.pends.m = map[string]*layout.Change{}
 	}
 	sh.pends.m[string(ch.Key)] = ch
 }
+
+// isSwept reports whether the entry of a key may go without a record in the log.
+func isSwept(key []byte) bool { return layout.IsHidden(key) && !layout.IsTxnKey(key) }
 
 // takeLookedUp returns what Current or Sight has found for a key since Lock. It forgets that,
 // because the key is about to change.
@@ -149,7 +150,7 @@ func (sh *shardLock) settle(ch *layout.Change, known *statecache.Cache) {
 	defer sh.pends.mu.Unlock()
 	if sh.pends.m[string(ch.Key)] == ch {
 		delete(sh.pends.m, string(ch.Key))
-		if !layout.IsHidden(ch.Key) {
+		if !isSwept(ch.Key) {
 			known.Put(ch.Key, ch.State())
 		}
 	}

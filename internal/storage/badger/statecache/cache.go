@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"sync"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -11,9 +12,9 @@ import (
 // entry that it replaces: size and expiry. So most writes to keys that are written often need no
 // lookup in the database, which would search its memtables and several tables.
 //
-// It holds only committed entries: pends has the changes that are still pending. It holds no
-// tombstones, because a purge may remove them. So it changes only when a run is committed. When the
-// content changes in any other way, everything here is forgotten.
+// It holds only committed entries: pends has the changes that are still pending. It changes only
+// when a run is committed. A purge may remove a tombstone that is still here, so the caller compares
+// its LSN with the horizon. When the content changes in any other way, everything is forgotten.
 //
 // Keys are told apart by 128 bits of hashes, whose seeds are random and secret. The size is
 // bounded: 64 parts of 512 sets of 232 bytes, 7.6 MB. Open fills it, and it is released when
@@ -29,6 +30,7 @@ const (
 	ways     = 8
 
 	evictableBit = 1 << 31 // in the size of an evictable entry
+	tombstoneBit = 1 << 30 // in the size of a tombstone
 )
 
 // part has a lock of its own, which is the last to be taken: the caller holds the lock of a
@@ -42,7 +44,7 @@ type part struct {
 type set struct {
 	hash  [ways]uint64
 	check [ways]uint64
-	due   [ways]int64
+	due   [ways]int64 // of a tombstone: its LSN
 	size  [ways]uint32
 	next  uint32 // which place is replaced next, when all are taken
 }
@@ -91,8 +93,8 @@ func (s *set) free() int {
 	return -1
 }
 
-// Get returns the state of a key (with its slot), without its LSN. If the key is not here, the kind
-// is KindUnknown.
+// Get returns the state of a key (with its slot). Only a tombstone has its LSN. If the key is not
+// here, the kind is KindUnknown.
 func (k *Cache) Get(key []byte) layout.State {
 	h := k.key(key)
 	p := k.part(h)
@@ -109,25 +111,24 @@ func (k *Cache) Get(key []byte) layout.State {
 }
 
 func (s *set) state(i int) layout.State {
+	if s.size[i]&tombstoneBit != 0 {
+		return layout.State{
+			Kind: layout.KindTombstone, LSN: cluster.LSN(s.due[i]),
+			Size: int(s.size[i] &^ tombstoneBit),
+		}
+	}
 	return layout.State{
 		Kind: layout.KindEntry, ExpiresAt: s.due[i],
 		Size: int(s.size[i] &^ evictableBit), Evictable: s.size[i]&evictableBit != 0,
 	}
 }
 
-// Put notes what was committed for a key.
+// Put notes the entry or the tombstone that was committed for a key.
 func (k *Cache) Put(key []byte, st layout.State) {
 	h := k.key(key)
 	p := k.part(h)
 	defer p.mu.Unlock()
-	if st.Kind == layout.KindEntry {
-		p.put(h, st)
-	} else if len(p.sets) > 0 {
-		s := p.set(h)
-		if i := s.find(h); i >= 0 {
-			s.size[i] = 0
-		}
-	}
+	p.put(h, st)
 }
 
 // Fill adds an entry that Open has found, if there is space. So the first write to that key needs
@@ -167,7 +168,9 @@ func (p *part) put(key hashes, st layout.State) {
 		s.next++
 	}
 	s.hash[i], s.check[i], s.due[i], s.size[i] = key.hash, key.check, st.ExpiresAt, uint32(st.Size)
-	if st.Evictable {
+	if st.Kind == layout.KindTombstone {
+		s.due[i], s.size[i] = int64(st.LSN), s.size[i]|tombstoneBit
+	} else if st.Evictable {
 		s.size[i] |= evictableBit
 	}
 }

@@ -30,11 +30,9 @@ func TestKnownIsExact(t *testing.T) {
 			st = layout.State{Kind: layout.KindTombstone, LSN: 7, Size: 20}
 		}
 		k.Put(key, st)
-		if want[string(key)] = st; st.Kind == layout.KindTombstone {
-			delete(want, string(key))
-		}
+		want[string(key)] = st
 	}
-	if most := looks * 3 / 4 * 9 / 10; found < most*9/10 {
+	if most := looks * 9 / 10; found < most*9/10 {
 		t.Errorf("%d looks found something, not about %d", found, most)
 	}
 	k.Clear()

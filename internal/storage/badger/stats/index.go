@@ -1,11 +1,6 @@
 package stats
 
-import (
-	"cmp"
-	"strings"
-
-	"github.com/tidwall/btree"
-)
+import "github.com/tidwall/btree"
 
 // IndexLimit is how many items of a shard an index keeps, unless its own limit is higher.
 const IndexLimit = 4096
@@ -18,7 +13,7 @@ type Item struct {
 
 // Less orders items by Order, and then by Key.
 func (a Item) Less(b Item) bool {
-	return cmp.Or(cmp.Compare(a.Order, b.Order), strings.Compare(a.Key, b.Key)) < 0
+	return a.Order < b.Order || a.Order == b.Order && a.Key < b.Key
 }
 
 // Index holds the lowest items of a shard: the entries that expire first, or the oldest tombstones.
