@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -102,7 +103,7 @@ func TestInterruptedRestoreLeavesNoEmptyNode(t *testing.T) {
 	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
 		d.set(c.Node(0), "a")
 		d.kvctl("backup out", 0)
-		set, err := readBackup(d.Context(), "out")
+		set, err := backupset.Read(d.Context(), "out")
 		d.must(err)
 		d.flip(d.glob("out/*.backup", 1)[0]) // after the check
 		ctx, cancel := context.WithCancel(d.Context())

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,8 +16,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/names"
 )
 
 const (
@@ -51,7 +50,7 @@ type backupJob struct {
 	stale bool
 
 	cl      *client
-	earlier backupSet
+	earlier backupset.Set
 }
 
 func (b *backupJob) run(ctx context.Context, c *console, args []string) (err error) {
@@ -64,7 +63,7 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 		return err
 	}
 	if b.since != "" {
-		if b.earlier, err = readBackup(ctx, b.since); err != nil {
+		if b.earlier, err = backupset.Read(ctx, b.since); err != nil {
 			return fmt.Errorf("-since: %w", err)
 		}
 	}
@@ -72,7 +71,7 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 		s, err := b.write(ctx, target)
 		switch {
 		case err == nil:
-			printParagraphs(c.out, append(s.describe(), target+" is complete."))
+			printParagraphs(c.out, append(describeBackup(s), target+" is complete."))
 			return nil
 		case !errors.Is(err, errGroupsChanged) || try == backupTries:
 			return fmt.Errorf("no backup was made: %w", err)
@@ -84,7 +83,7 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 var errGroupsChanged = errors.New("the groups have changed meanwhile")
 
 // write makes the backup under a hidden name, and then renames it.
-func (b *backupJob) write(ctx context.Context, target string) (s backupSet, err error) {
+func (b *backupJob) write(ctx context.Context, target string) (s backupset.Set, err error) {
 	above := filepath.Dir(target)
 	dir, err := os.MkdirTemp(above, ".kvctl-partial-")
 	if err != nil {
@@ -94,10 +93,9 @@ func (b *backupJob) write(ctx context.Context, target string) (s backupSet, err 
 	if s, err = b.fetchAll(ctx, dir); err != nil {
 		return s, err
 	}
-	text, err := json.MarshalIndent(s, "", "  ")
+	text, err := s.Encode()
 	if err == nil {
-		text = append(names.EscapeJSON(text), '\n')
-		err = disk.Replace(disk.OS{}, filepath.Join(dir, manifestName), text)
+		err = disk.Replace(disk.OS{}, filepath.Join(dir, backupset.ManifestName), text)
 	}
 	if err == nil {
 		err = os.Rename(dir, target)
@@ -118,8 +116,8 @@ func (b *backupJob) route(name string, q url.Values) string {
 	return name + "?" + q.Encode()
 }
 
-func (b *backupJob) fetchAll(ctx context.Context, dir string) (backupSet, error) {
-	s := backupSet{Format: manifestFormat, Made: time.Now().UTC(), Stale: b.stale}
+func (b *backupJob) fetchAll(ctx context.Context, dir string) (backupset.Set, error) {
+	s := backupset.Set{Format: backupset.Format, Made: time.Now().UTC(), Stale: b.stale}
 	var groups []admin.Group
 	if _, err := b.cl.getAny(ctx, b.route("groups", url.Values{}), &groups); err != nil {
 		return s, err
@@ -132,9 +130,9 @@ func (b *backupJob) fetchAll(ctx context.Context, dir string) (backupSet, error)
 		if err != nil {
 			return s, fmt.Errorf("slots %s: %w", g.Slots, err)
 		}
-		s.Slots, s.Groups = s.Slots.Union(g.Slots), append(s.Groups, backupChain{g.Name, files})
+		s.Slots, s.Groups = s.Slots.Union(g.Slots), append(s.Groups, backupset.Chain{Name: g.Name, Files: files})
 	}
-	if err := s.arrange(); err != nil {
+	if err := s.Arrange(); err != nil {
 		return s, fmt.Errorf("%w: %w", errGroupsChanged, err)
 	}
 	return s, nil
@@ -142,27 +140,27 @@ func (b *backupJob) fetchAll(ctx context.Context, dir string) (backupSet, error)
 
 func (b *backupJob) fetchGroup(
 	ctx context.Context, dir string, g admin.Group,
-) (files []backupFile, err error) {
+) (files []backupset.File, err error) {
 	var since cluster.Version
 	for _, old := range b.earlier.Groups {
-		last := old.last()
+		last := old.Last()
 		if last.History.Group == g.ID && last.Slots.Equal(g.Slots) && len(old.Files) < maxChain {
 			files, since = slices.Clone(old.Files), last.Version()
 		}
 	}
 	route := b.route("backup", url.Values{"group": {g.ID.String()}, "since": {since.String()}})
 	name := func(i int) string { return fmt.Sprintf("%s.%d.backup", g.ID, i) }
-	var f backupFile
+	var f backupset.File
 	_, err = b.cl.first(ctx, func(addr string) (err error) {
 		f, err = b.download(ctx, addr, route, filepath.Join(dir, name(len(files))))
 		return err
 	})
-	if err != nil || f.sum.Since == 0 {
-		return []backupFile{f}, err
+	if err != nil || f.Summary.Since == 0 {
+		return []backupset.File{f}, err
 	}
 	for i := range files {
 		files[i].Name = name(i)
-		if err := linkOrCopy(files[i].path, filepath.Join(dir, name(i))); err != nil {
+		if err := linkOrCopy(files[i].Path, filepath.Join(dir, name(i))); err != nil {
 			return nil, err
 		}
 	}
@@ -172,7 +170,7 @@ func (b *backupJob) fetchGroup(
 // download checks a file while it arrives.
 func (b *backupJob) download(
 	ctx context.Context, addr, route, path string,
-) (f backupFile, _ error) {
+) (f backupset.File, _ error) {
 	ctx, progress, stop := untilStalled(ctx, backupStall)
 	defer stop()
 	answer, err := b.cl.send(ctx, http.MethodGet, addr, route, nil)
@@ -181,7 +179,7 @@ func (b *backupJob) download(
 	}
 	defer answer.Body.Close()
 	err = writeFlushed(path, func(w io.Writer) (err error) {
-		f, err = scanBackupFile(path, io.TeeReader(answer.Body, io.MultiWriter(w, progress)))
+		f, err = backupset.Scan(path, io.TeeReader(answer.Body, io.MultiWriter(w, progress)))
 		return err
 	})
 	if why, _ := url.QueryUnescape(answer.Trailer.Get(admin.ErrorTrailer)); why != "" {

@@ -194,23 +194,3 @@ func TestStandaloneNodeAndItsDirectory(t *testing.T) {
 		d.kvctl("verify "+t.TempDir(), 1, "no node")
 	})
 }
-
-func FuzzManifest(f *testing.F) {
-	for _, name := range []string{"x.backup", "../x", "/x", "..", ""} {
-		f.Add(`{"format":1,"slots":"0-9","groups":[{"files":[{"name":"` + name + `"}]}]}`)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		s, err := decodeManifest(strings.NewReader(text))
-		if err != nil {
-			return
-		}
-		s.describe()
-		for _, g := range s.Groups {
-			for _, file := range g.Files {
-				if file.Name == ".." || strings.Contains(file.Name, "/") {
-					t.Fatalf("%q leads out of the directory", file.Name)
-				}
-			}
-		}
-	})
-}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -124,7 +125,7 @@ func TestBackupStaysInItsDirectory(t *testing.T) {
 			d.kvctl("verify out", 1, file, "link")
 			d.kvctl("backup -since out next", 1, file)
 			d.kvctl("restore -standalone -dir node out", 1, file)
-			if filepath.Base(file) != manifestName {
+			if filepath.Base(file) != backupset.ManifestName {
 				d.kvctl("verify "+file, 0) // the operator has named it
 			}
 			d.must(os.Rename("outside", file))

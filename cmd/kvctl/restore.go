@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/kvhost"
 )
@@ -60,7 +61,7 @@ type restoreJob struct {
 	dir, id, peers, cluster, to string
 	standalone                  bool
 
-	set backupSet
+	set backupset.Set
 }
 
 func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err error) {
@@ -76,11 +77,11 @@ func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err er
 		return usagef("give -id, -peers and -dir; or -to; or -standalone and -dir")
 	}
 	if len(args) > 0 {
-		if r.set, err = readBackup(ctx, args...); err != nil {
+		if r.set, err = backupset.Read(ctx, args...); err != nil {
 			return err
 		}
-		r.cluster = cmp.Or(r.cluster, r.set.cluster())
-		printParagraphs(c.errs, r.set.describe())
+		r.cluster = cmp.Or(r.cluster, r.set.Cluster())
+		printParagraphs(c.errs, describeBackup(r.set))
 	} else if r.cluster == "" || r.firstPeer() == r.id {
 		return usagef("restore needs BACKUP")
 	}
@@ -107,7 +108,7 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 	}
 	var groups []kvhost.GroupBackup
 	for _, g := range r.set.Groups {
-		files, err := g.open(ctx)
+		files, err := g.Open(ctx)
 		if err != nil {
 			return err
 		}
@@ -130,7 +131,7 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error)
 	if len(r.set.Groups) > 1 {
 		return errors.New("a standalone node holds one group, and the backup has more")
 	}
-	files, err := r.set.Groups[0].open(ctx)
+	files, err := r.set.Groups[0].Open(ctx)
 	if err != nil {
 		return err
 	}
@@ -164,7 +165,7 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error)
 
 // upload is the restore of one group into a running node.
 type upload struct {
-	backupChain
+	backupset.Chain
 	addr, route string
 }
 
@@ -215,11 +216,11 @@ func (r *restoreJob) planUploads(
 		if slices.Contains(nodes[:i], nodes[i]) {
 			return nil, nil, usagef("-to names %q twice; a node holds one group", nodes[i])
 		}
-		q := url.Values{"node": {nodes[i]}, "name": {g.Name}, "slots": {g.last().Slots.String()}}
+		q := url.Values{"node": {nodes[i]}, "name": {g.Name}, "slots": {g.Last().Slots.String()}}
 		for _, f := range g.Files {
-			q.Add("size", fmt.Sprint(f.sum.Size))
+			q.Add("size", fmt.Sprint(f.Summary.Size))
 		}
-		u, check := upload{backupChain: g, route: "restore?" + q.Encode()}, admin.Result{}
+		u, check := upload{Chain: g, route: "restore?" + q.Encode()}, admin.Result{}
 		if u.addr, err = cl.find(ctx, nodes[i]); err == nil {
 			err = cl.get(ctx, u.addr, u.route, &check)
 		}
@@ -227,7 +228,7 @@ func (r *restoreJob) planUploads(
 			return nil, nil, fmt.Errorf("node %q: %w", nodes[i], err)
 		}
 		uploads[i] = u
-		effects = append(effects, fmt.Sprintf("%s It gets slots %s.", check.Text, g.last().Slots))
+		effects = append(effects, fmt.Sprintf("%s It gets slots %s.", check.Text, g.Last().Slots))
 	}
 	if len(uploads) == 0 {
 		return nil, nil, usagef("-to names no node")
@@ -241,7 +242,7 @@ const restoreStall = 30 * time.Minute
 func (u upload) send(ctx context.Context, cl *client) (result admin.Result, err error) {
 	ctx, progress, stop := untilStalled(ctx, restoreStall)
 	defer stop()
-	files, err := u.open(ctx)
+	files, err := u.Open(ctx)
 	if err != nil {
 		return result, err
 	}

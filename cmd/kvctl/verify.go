@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/storage/badger"
 )
 
@@ -34,7 +35,7 @@ func verifyPaths(ctx context.Context, c *console, paths []string) (err error) {
 		switch {
 		case !isDir(path):
 			files = append(files, path)
-		case pathExists(path, manifestName):
+		case pathExists(path, backupset.ManifestName):
 			err = errors.Join(err, verifyBackup(ctx, c, path))
 		default:
 			err = errors.Join(err, verifyStopped(ctx, c, path))
@@ -47,11 +48,11 @@ func verifyPaths(ctx context.Context, c *console, paths []string) (err error) {
 }
 
 func verifyBackup(ctx context.Context, c *console, paths ...string) error {
-	s, err := readBackup(ctx, paths...)
+	s, err := backupset.Read(ctx, paths...)
 	if err != nil {
 		return err
 	}
-	printParagraphs(c.out, s.describe())
+	printParagraphs(c.out, describeBackup(s))
 	if s.Format == 0 && s.Slots.Len() < cluster.NumSlots {
 		return errors.New("the files are intact, but do not hold all slots")
 	}
@@ -146,4 +147,14 @@ func inspectNodes(
 		ids, text = append(ids, found.Node), append(text, line)
 	}
 	return ids, text, err
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+func pathExists(parts ...string) bool {
+	_, err := os.Lstat(filepath.Join(parts...))
+	return err == nil
 }

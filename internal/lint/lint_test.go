@@ -70,6 +70,8 @@ var lintArrows = map[string][]string{
 
 	"internal/groupid": {"cluster"},
 
+	"internal/backupset": {"checkpoint", "cluster", "internal/disk", "internal/names"},
+
 	"internal/storage":       {"cluster", "internal/record"},
 	"internal/scan":          {"cluster", "internal/storage"},
 	"internal/storage/stage": {"cluster", "internal/record", "internal/storage"},
@@ -224,6 +226,7 @@ var lintArrows = map[string][]string{
 		"internal/storage/badger", "internal/survey", "kvbalance", "kvhttp", "replica",
 		"transport"},
 	"cmd/kvctl": {"", "checkpoint", "cluster", "cluster/consensus", "internal/admin",
+		"internal/backupset",
 		"internal/certfile", "internal/disk", "internal/names", "internal/storage/badger",
 		"internal/timeflag", "kvhost", "kvhttp", "transport"},
 }
