@@ -96,7 +96,7 @@ var lintArrows = map[string][]string{
 	lintBadger + "scancache": {"cluster", "internal/storage"},
 	lintBadger + "spool": {"cluster", "internal/disk", lintBadger + "datadir",
 		lintBadger + "diskerr", lintBadger + "layout"},
-	lintBadger + "statecache": {lintBadger + "layout"},
+	lintBadger + "statecache": {"cluster", lintBadger + "layout"},
 	lintBadger + "stats": {"cluster", "internal/record", "internal/storage",
 		lintBadger + "layout"},
 	lintBadger + "vlog": {lintBadger + "layout"},
