@@ -220,6 +220,11 @@ var lintArrows = map[string][]string{
 		"kvhttp/internal/diagnose", "kvhttp/internal/reply", "kvhttp/internal/words",
 		"kvhttp/report", "replica"},
 
+	"kvarchive/archivetest": {"kvarchive"},
+	"kvarchive": {"", "checkpoint", "cluster", "internal/backupset", "internal/disk",
+		"internal/groupid", "internal/hook", "internal/node", "internal/record", "internal/wait",
+		"kvlock"},
+
 	"kvtest": {"", "cluster", "internal/dircopy", "internal/synctest", "replica", "transport"},
 	"kvhost": {"", "cluster", "cluster/consensus", "internal/admin", "internal/disk",
 		"internal/hook", "internal/mux", "internal/names", "internal/node/...", "internal/sched",

@@ -1,0 +1,2 @@
+// Package archivetest checks that an implementation of kvarchive.Store keeps its promises.
+package archivetest
