@@ -2,10 +2,80 @@ package kv
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"io"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/disk"
 )
+
+// BackupDir backs up the whole cluster into a new directory, which `kvctl verify` and
+// `kvctl restore` accept. It works on any node, and on a standalone one. All groups are of one
+// moment, as with BackupCluster. If a primary changes meanwhile, it tries again, twice at most.
+//
+// The directory appears only when it is complete, checked and flushed. If it exists, the error
+// matches fs.ErrExist. The directory above it must exist.
+func BackupDir(ctx context.Context, n *Node, dir string, opts ...BackupOption) (err error) {
+	var earlier backupset.Set
+	for _, o := range opts {
+		if earlier, err = backupset.Read(ctx, o.earlierDir()); err != nil {
+			return fmt.Errorf("kv: the backup to build on: %w", err)
+		}
+	}
+	fill := func(d *backupset.Draft) error {
+		d.Cut = true
+		_, err := n.BackupCluster(ctx, d.Since(), func(id cluster.GroupID) (io.WriteCloser, error) {
+			return d.Create(id, n.View().Groups[id].Name)
+		})
+		return err
+	}
+	for range 3 {
+		_, err = backupset.Write(ctx, disk.OS{}, dir, earlier, fill)
+		if !errors.Is(err, ErrVersionGone) && !errors.Is(err, ErrRecovering) {
+			break
+		}
+	}
+	return err
+}
+
+// BackupOption changes one BackupDir.
+type BackupOption interface{ earlierDir() string }
+
+type buildOn string
+
+func (b buildOn) earlierDir() string { return string(b) }
+
+// BuildOn makes BackupDir fetch only what has changed since the backup in dir, where that is
+// possible. It checks the files of dir, and links or copies them. So any backup can be deleted at
+// any time.
+func BuildOn(dir string) BackupOption { return buildOn(dir) }
+
+// BackupCluster writes a file for each group that has slots, all as they were at one moment of the
+// call. So they hold every write that was acknowledged before the call, and each transaction wholly
+// or not at all. It works on any node, and needs feature level 5. Writers wait for about two round
+// trips at the start, as for Snapshot. For files on a disk, BackupDir is simpler.
+//
+// It returns the version of each file. If since has a version of a group, that group's file is
+// incremental. If that version is gone, the file is full. checkpoint.Verify tells which it is, and
+// the group's slots. Once create is called for a group, View has the group and its name.
+//
+// It calls create in the order of the slots, and closes each writer before it creates the next.
+// After a failure it calls CloseWithError instead, if the writer has that method, as a pipe does.
+// The files are a backup only if BackupCluster returns nil.
+//
+// Each primary keeps overwritten entries until its file is written. So the backup ends with
+// context.DeadlineExceeded if one call of create, Write or Close takes two minutes. It fails with
+// ErrBusy if it finds no moment at which all groups hold their writes, and with ErrVersionGone or
+// ErrRecovering if a primary or its slots change before its file is written. Try again then.
+func (n *Node) BackupCluster(
+	ctx context.Context, since map[cluster.GroupID]Version,
+	create func(cluster.GroupID) (io.WriteCloser, error),
+) (map[cluster.GroupID]Version, error) {
+	versions, err := n.n.Backups.BackupCluster(ctx, since, create)
+	return versions, exported(err)
+}
 
 // Backup writes the group that this node belongs to, with all its slots, to w. The entries are one
 // consistent prefix of the group's history. Writes go on meanwhile. Backup works on the primary,
@@ -36,7 +106,7 @@ import (
 //
 // On the node of a kvhost.Host, from feature level 4 on, Backup writes the whole cluster, even if
 // the node holds no copy. If the cluster has several groups, it fails with ErrCrossGroup: use
-// BackupGroup.
+// BackupDir or BackupCluster.
 //
 // When ctx ends, Backup returns after the call of w.Write that is under way. It neither syncs nor
 // closes w. Several backups may run at a time.
@@ -48,8 +118,8 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since Version) (Version,
 // BackupGroup is Backup for any group of the view, through any node. A node that is not in sync
 // with the group gets the file from the primary, which needs feature level 4.
 //
-// The files of several groups are of different moments, and a group may split between them. They
-// hold the whole cluster if their slots, which checkpoint.Verify reports, add up to all.
+// The files of several calls are of different moments, so they may hold half a transaction. To save
+// all groups, use BackupDir or BackupCluster.
 func (n *Node) BackupGroup(
 	ctx context.Context, w io.Writer, group cluster.GroupID, since Version,
 ) (Version, error) {

@@ -144,7 +144,7 @@ var lintArrows = map[string][]string{
 		"internal/node/config", "internal/node/lease", "internal/node/pull",
 		"internal/node/replog", "internal/node/routing", "internal/node/state",
 		"internal/node/uplink", "internal/node/wire", "internal/record", "internal/storage",
-		"internal/wait", "replica", "transport"},
+		"internal/node/txn", "internal/wait", "replica", "transport"},
 	"internal/node/watch": {"cluster", "internal/codec", "internal/kverr", "internal/node/config",
 		"internal/node/lease", "internal/node/pull", "internal/node/replog",
 		"internal/node/request", "internal/node/routing", "internal/node/state",
@@ -182,7 +182,7 @@ var lintArrows = map[string][]string{
 		"internal/storage/badger", "internal/survey"},
 	"": {"cluster", "replica", "checkpoint", "transport", "internal/clock", "internal/hook",
 		"internal/kverr", "internal/names", "internal/node/...", "internal/storage/...",
-		"internal/survey"},
+		"internal/backupset", "internal/disk", "internal/survey"},
 
 	// These are on top: none of the packages above imports them.
 	"cluster/clustertest":      {"cluster", "internal/clock", "internal/synctest"},

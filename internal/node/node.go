@@ -142,7 +142,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	})
 	n.Backups = backup.New(backup.Env{
 		Config: n.cfg, State: n.state, Lease: n.lease, Link: n.link, Tasks: n.tasks,
-		SendLimit: n.sendLimit,
+		SendLimit: n.sendLimit, CaptureAll: n.Transactions.CaptureAll,
 	})
 	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {
@@ -196,6 +196,9 @@ func (n *Node) openRequests() {
 	n.Transactions = txn.New(txn.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Tasks: n.tasks, Table: table,
 		Server: n.Requests,
+		Capture: func(slots cluster.SlotSet, since txn.Since) (txn.Capture, error) {
+			return n.Backups.Capture(slots, since)
+		},
 	})
 }
 

@@ -196,6 +196,11 @@ func (svc *Service) capture(ctx context.Context, since cluster.Version) (*file, 
 			return nil, err
 		}
 	}
+	return svc.snapshot(since)
+}
+
+// snapshot captures all shards as they are now.
+func (svc *Service) snapshot(since cluster.Version) (*file, error) {
 	e, ok := svc.cfg.Engine.(storage.Snapshotter)
 	if !ok {
 		return nil, fmt.Errorf("%w: the engine (%T) takes no snapshots",

@@ -65,6 +65,7 @@ func TestFailedBackupLacksItsEnd(t *testing.T) {
 func FuzzBackupMessages(f *testing.F) {
 	v := cluster.NewVersion(cluster.GroupID{7}, 1, 2)
 	f.Add(request{Group: v.Group(), Since: v, Whole: true}.encode())
+	f.Add(request{Group: v.Group(), Token: 9}.encode())
 	f.Add(encodePart([]byte("part")))
 	f.Add(encodeEnd(v, nil))
 	f.Add(encodeEnd(v, kverr.ErrFenced))

@@ -22,8 +22,9 @@ import (
 type request struct {
 	Group cluster.GroupID // zero: the group of the node
 	Since cluster.Version
-	Whole bool // no other group may have slots
-	stale bool // this node's own copy will do, however old it is; not sent
+	Whole bool   // no other group may have slots
+	Token uint64 // of a kept file; zero, and not sent, if the node should capture one
+	stale bool   // this node's own copy will do, however old it is; not sent
 }
 
 // The first byte of each frame of the answer.
@@ -42,6 +43,9 @@ func (r request) encode() []byte {
 	e.ID(r.Group)
 	wire.PutVersion(&e, r.Since)
 	e.Bool(r.Whole)
+	if r.Token != 0 {
+		e.U64(r.Token)
+	}
 	return e.B
 }
 
@@ -49,6 +53,9 @@ func decodeRequest(msg []byte) (r request, ok bool) {
 	d := codec.Decoder{B: msg}
 	mark := cluster.GroupID(d.ID())
 	r = request{Group: d.ID(), Since: wire.ReadVersion(&d), Whole: d.Bool()}
+	if len(d.B) > 0 {
+		r.Token = d.U64()
+	}
 	return r, d.End() == nil && mark.IsZero() && !r.Group.IsZero()
 }
 
@@ -59,7 +66,7 @@ func (r request) fits(v cluster.View, group cluster.GroupID) error {
 	}
 	for id, g := range v.Groups {
 		if r.Whole && id != group && !g.Slots.IsEmpty() {
-			return &kverr.OpError{Op: "backup", Hint: "call BackupGroup for each group of the view",
+			return &kverr.OpError{Op: "backup", Hint: "call kv.BackupDir or BackupCluster",
 				Err: fmt.Errorf("%w: a file holds one group, and the cluster has more",
 					kverr.ErrCrossGroup)}
 		}
@@ -195,7 +202,7 @@ func (out sender) Write(b []byte) (int, error) {
 		select {
 		case out.frames <- encodePart(part):
 		case <-out.ctx.Done():
-			return 0, out.ctx.Err()
+			return 0, context.Cause(out.ctx)
 		}
 	}
 	return len(b), nil
@@ -238,7 +245,13 @@ func (svc *Service) serve(ctx context.Context, s transport.Stream, r request) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	out, end := sender{ctx, make(chan []byte)}, make(chan []byte, 1)
-	wg.Go(func() { end <- encodeEnd(svc.backup(ctx, out, r)) })
+	wg.Go(func() {
+		if r.Token != 0 {
+			end <- encodeEnd(svc.sendKept(ctx, out.frames, r.Token))
+		} else {
+			end <- encodeEnd(svc.backup(ctx, out, r))
+		}
+	})
 	beat := time.NewTicker(max(svc.cfg.LinkTimeout/4, time.Millisecond))
 	defer beat.Stop()
 	for ended := false; !ended; {

@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"context"
+
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
@@ -21,6 +24,8 @@ type Env struct {
 	Tasks  *wait.Tasks
 	// SendLimit is the rate that backups share with the syncs that the node sends.
 	SendLimit *wait.Limiter
+	// CaptureAll makes a cut. Its primaries call Service.Capture.
+	CaptureAll func(context.Context, txn.Since, func([]txn.Captured) error) error
 }
 
 // Service makes the backups of one node, and those that other nodes ask it for.
@@ -34,6 +39,9 @@ type Service struct {
 	link      *uplink.Tracker
 	tasks     *wait.Tasks
 	sendLimit *wait.Limiter
+
+	captureAll func(context.Context, txn.Since, func([]txn.Captured) error) error
+	shelf      shelf
 }
 
 // New returns a service. It has no goroutine between backups.
@@ -42,5 +50,6 @@ func New(env Env) *Service {
 	return &Service{
 		cfg: cfg, log: cfg.Logger, coord: cfg.Coordinator, engine: cfg.Engine, state: env.State,
 		lease: env.Lease, link: env.Link, tasks: env.Tasks, sendLimit: env.SendLimit,
+		captureAll: env.CaptureAll,
 	}
 }

@@ -47,6 +47,8 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 		return svc.answerLock(ctx, s, m)
 	case msgPin:
 		return answer{}, svc.pin(ctx, s, m.run.ID, m.run.Tokens)
+	case msgCapture:
+		return svc.answerCapture(ctx, s, m)
 	case msgPrepare:
 		return svc.answerPrepare(ctx, s, m)
 	case msgCommit:

@@ -30,6 +30,7 @@ const (
 	msgResolve                 // turn intents into records, or drop them
 	msgAsk                     // to the home: what has become of the transaction?
 	msgForget                  // to homes: these transactions have no intent left
+	msgCapture                 // the second round of a cut for a backup
 )
 
 // pageItems is how many items a page has at most.
@@ -44,6 +45,7 @@ type message struct {
 	keys  []storage.Key
 	query scan.KeyQuery
 	hold  time.Duration // for how long a cut holds off writes
+	since Since         // of a backup; query.Slots are all that it has locked
 
 	txn   record.ReceiptID // names the commit of a run
 	home  cluster.Slot
@@ -72,11 +74,11 @@ type answer struct {
 	served cluster.SlotSet // otherwise those that a page or a cut covers
 	token  uint64
 	items  []request.Item
-	cursor []byte
+	cursor []byte // of a page; of a capture, the ID of its node
 
 	wanted  int64 // of the home's prepare: it wants an ID with this time
 	outcome outcome
-	version cluster.Version // of a commit that has resolved all intents
+	version cluster.Version // of a commit that has resolved all intents, or of a capture
 	left    []cluster.Slot  // whose intents a commit has not resolved
 }
 
@@ -96,6 +98,9 @@ func (m *message) encode() []byte {
 	case msgPage, msgLock:
 		putQuery(&e, &m.query)
 		e.Uvarint(uint64(m.hold))
+	case msgCapture:
+		e.Text(m.query.Slots.String())
+		putSince(&e, m.since)
 	case msgForget:
 		putFinished(&e, m.done)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:
@@ -117,6 +122,8 @@ func decodeMessage(b []byte) (*message, error) {
 		m.keys = request.ReadKeys(&d)
 	case msgPage, msgLock:
 		m.query, m.hold = readQuery(&d), time.Duration(min(d.Uvarint(), uint64(conflict.Silence)))
+	case msgCapture:
+		m.query.Slots, m.since = wire.ReadSlots(&d), readSince(&d)
 	case msgForget:
 		m.done = readFinished(&d)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:
@@ -125,7 +132,8 @@ func decodeMessage(b []byte) (*message, error) {
 	default:
 		d.Fail("unknown kind of message")
 	}
-	ofCut := m.kind == msgPin || m.kind == msgRead && m.mode == conflict.Cut
+	ofCut := m.kind == msgPin || m.kind == msgCapture ||
+		m.kind == msgRead && m.mode == conflict.Cut
 	if m.mode > conflict.Cut || m.kind == msgPrepare && len(m.ops) == 0 ||
 		(m.kind == msgCommit || m.kind == msgResolve) && len(m.slots) == 0 ||
 		ofCut && len(m.run.Tokens) == 0 {

@@ -97,6 +97,9 @@ func sampleMessages() (list []sample) {
 		yes: true})
 	add("ask", &message{kind: msgAsk, run: run, txn: sampleTxn, home: sampleSlot, yes: true})
 	add("forget", &message{kind: msgForget, done: []finished{{sampleTxn, sampleSlot}}})
+	add("capture", &message{kind: msgCapture, run: withToken,
+		query: scan.KeyQuery{Slots: cluster.AllSlots()},
+		since: Since{{1}: cluster.NewVersion(cluster.GroupID{1}, 3, 4), {2}: {}}})
 	return list
 }
 
@@ -142,9 +145,9 @@ func TestGoldenMessages(t *testing.T) {
 func TestIncompleteMessagesAreRefused(t *testing.T) {
 	keys := []storage.Key{{Key: sampleKey}}
 	for _, m := range []*message{
-		{}, {kind: msgForget + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
+		{}, {kind: msgCapture + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
 		{kind: msgResolve}, {kind: msgPin}, {kind: msgCheck, mode: conflict.Cut + 1},
-		{kind: msgAsk, home: cluster.NumSlots},
+		{kind: msgAsk, home: cluster.NumSlots}, {kind: msgCapture},
 		{kind: msgCommit, slots: []cluster.Slot{cluster.NumSlots}},
 		{kind: msgForget, done: make([]finished, maxForgets+1)},
 		{kind: msgRead, keys: keys, mode: conflict.Cut}, // only a lock begins a cut

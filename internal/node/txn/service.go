@@ -23,6 +23,8 @@ type Env struct {
 	Tasks  *wait.Tasks
 	Table  *conflict.Table
 	Server *serve.Server
+	// Capture captures the store for a backup of these slots.
+	Capture func(cluster.SlotSet, Since) (Capture, error)
 }
 
 // Service runs the transactions of one node, and answers those of all nodes for its slots.

@@ -38,27 +38,35 @@ func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) err
 	if err := svc.State.NeedLevelOf(ctx, cluster.ServiceLevel, "Snapshot"); err != nil {
 		return err
 	}
+	tx, err := svc.cut(ctx, prefix, nil)
+	if err == nil {
+		_, _, err = tx.run(f)
+	}
+	return err
+}
+
+// cut returns a run that has pinned a prefix. If pin is not nil, it is the second round.
+func (svc *Service) cut(ctx context.Context, prefix []byte, pin func(*Tx) error) (*Tx, error) {
 	for id := (request.RunID{Age: svc.newAge()}); id.N < cutTries; id.N++ {
 		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: conflict.Cut, prefix: bytes.Clone(prefix)}
-		held, err := tx.cut(svc.Config.Stretch(firstHold << id.N))
+		held, err := tx.tryCut(svc.Config.Stretch(firstHold<<id.N), pin)
 		if err == nil {
-			_, _, err = tx.run(f)
-			return err
+			return tx, nil
 		}
 		if tx.end(); !isLoss(err) {
-			return err
+			return nil, err
 		}
 		// Also after the last try, which is the longest: the caller may call again at once.
 		if err := svc.Tasks.Sleep(ctx, restShare*held); err != nil {
-			return err
+			return nil, err
 		}
 		id.Age.Time = 0 // from now on no prepare is older, and breaks the cut early
 	}
-	return errNoCut
+	return nil, errNoCut
 }
 
-// cut pins all groups at one moment. It returns for how long it may have held writes.
-func (tx *Tx) cut(hold time.Duration) (held time.Duration, err error) {
+// tryCut pins all groups at one moment. It returns for how long it may have held writes.
+func (tx *Tx) tryCut(hold time.Duration, pin func(*Tx) error) (held time.Duration, err error) {
 	parts := tx.svc.ownedParts(slotsOf(tx.prefix))
 	if len(parts) > 1 { // writes must not wait while a group has no primary
 		err = inParallel(parts, func(slots cluster.SlotSet) error {
@@ -71,9 +79,11 @@ func (tx *Tx) cut(hold time.Duration) (held time.Duration, err error) {
 	}
 	began := time.Now()
 	err = inParallel(parts, func(slots cluster.SlotSet) error {
-		return tx.lock(slots, hold, len(parts) == 1)
+		return tx.lock(slots, hold, len(parts) == 1 && pin == nil)
 	})
-	if err == nil && !tx.tokens[0].pinned {
+	if err == nil && pin != nil {
+		err = pin(tx)
+	} else if err == nil && !tx.tokens[0].pinned {
 		err = inParallel(tx.known(), func(t *token) error {
 			run := request.Run{ID: tx.id, Tokens: []uint64{t.value}}
 			_, err := tx.svc.send(tx.ctx, t.slot, &message{kind: msgPin, run: run})

@@ -1,0 +1,152 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/wire"
+)
+
+// A backup of the cluster is a cut of all keys. Its second round captures each primary's store, so
+// the table saves no entries for it. A capture lasts as long as its run: until the caller ends it
+// or falls silent, or the primary or its slots change.
+
+// Since has, for some groups, the version on which their backup should build.
+type Since = map[cluster.GroupID]cluster.Version
+
+// Capture is a primary's store at one moment.
+type Capture interface {
+	Version() cluster.Version
+	// Keep offers the capture under a token, and closes it when ended is closed.
+	Keep(token uint64, ended <-chan struct{})
+	// Close is for a capture that was not kept.
+	Close()
+}
+
+// Captured tells where the capture of one group is kept.
+type Captured struct {
+	Node    cluster.NodeID
+	Token   uint64
+	Version cluster.Version
+	slot    cluster.Slot
+}
+
+// CaptureAll has all groups captured at one moment, and calls f with them in the order of their
+// slots. The primaries keep the captures until f returns or ctx ends.
+func (svc *Service) CaptureAll(ctx context.Context, since Since, f func([]Captured) error) error {
+	if err := svc.State.NeedLevelOf(ctx, cluster.ServiceLevel, "a backup of one cut"); err != nil {
+		return err
+	}
+	var all []Captured
+	tx, err := svc.cut(ctx, nil, func(tx *Tx) (err error) {
+		all, err = tx.capture(since)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	stopRenewing := every(conflict.Silence/4, tx.renew)
+	end := sync.OnceFunc(func() { stopRenewing(); tx.end() })
+	defer end()
+	defer context.AfterFunc(ctx, end)() // f may be stuck in its caller's code
+	return f(all)
+}
+
+// capture is the second round of the cut.
+func (tx *Tx) capture(since Since) (all []Captured, err error) {
+	defer every(conflict.Silence/4, tx.renew)() // one group may wait long for its commit point
+	var locked cluster.SlotSet
+	for _, t := range tx.known() {
+		locked = locked.Union(t.slots)
+	}
+	err = inParallel(tx.known(), func(t *token) error {
+		m := &message{kind: msgCapture, since: since}
+		m.run, m.query.Slots = request.Run{ID: tx.id, Tokens: []uint64{t.value}}, locked
+		a, err := tx.svc.send(tx.ctx, t.slot, m)
+		if err == nil && a.version.IsZero() {
+			err = codec.ErrMalformed
+		}
+		tx.mu.Lock()
+		defer tx.mu.Unlock()
+		all = append(all, Captured{cluster.NodeID(a.cursor), t.value, a.version, t.slot})
+		return err
+	})
+	slices.SortFunc(all, func(a, b Captured) int { return int(a.slot) - int(b.slot) })
+	return all, err
+}
+
+func (svc *Service) answerCapture(
+	ctx context.Context, s *state.Ownership, m *message,
+) (a answer, err error) {
+	run, err := svc.Table.Check(m.run.ID, m.run.Tokens, s)
+	if err != nil {
+		return a, err
+	}
+	if svc.hasOwner(cluster.AllSlots().Minus(m.query.Slots)) {
+		err = conflict.ErrBroken // the caller's view is old, so its cut lacks a group
+	} else if a.version, err = svc.captureUnder(run, s, m.since); err == nil {
+		err = svc.Server.ConfirmRead(ctx, s, a.version.LSN())
+	}
+	if err != nil {
+		svc.Table.End(m.run.ID)
+	}
+	a.cursor = []byte(svc.Config.ID)
+	return a, err
+}
+
+// captureUnder tests the lock after it has captured the store. A write that broke the lock between
+// an earlier test and the capture would be in this group's file, and a write before it in none.
+func (svc *Service) captureUnder(
+	run *conflict.Run, s *state.Ownership, since Since,
+) (cluster.Version, error) {
+	c, err := svc.Capture(s.Set, since)
+	if err != nil {
+		return cluster.Version{}, err
+	}
+	ended, err := svc.Table.Release(run)
+	if err != nil || svc.State.Serving.Load() != s {
+		c.Close()
+		return cluster.Version{}, conflict.ErrBroken
+	}
+	c.Keep(run.Token, ended)
+	return c.Version(), nil
+}
+
+func (svc *Service) hasOwner(slots cluster.SlotSet) bool {
+	r := svc.State.LatestRoutes()
+	for slot := range slots.All() {
+		if r.Owner[slot] != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func putSince(e *codec.Encoder, since Since) {
+	e.Uvarint(uint64(len(since)))
+	order := func(a, b cluster.GroupID) int { return bytes.Compare(a[:], b[:]) }
+	for _, id := range slices.SortedFunc(maps.Keys(since), order) {
+		e.ID(id)
+		wire.PutVersion(e, since[id])
+	}
+}
+
+func readSince(d *codec.Decoder) Since {
+	since, n := Since{}, d.Uvarint()
+	if n > cluster.NumSlots {
+		d.Fail("too many groups")
+	}
+	for ; n > 0 && d.Err == nil; n-- {
+		id := d.ID()
+		since[id] = wire.ReadVersion(d)
+	}
+	return since
+}
