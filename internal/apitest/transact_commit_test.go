@@ -26,7 +26,16 @@ var (
 )
 
 func (s commitStep) run(t *testing.T, f func(*testing.T, *txRig)) {
-	t.Run(s.name, func(t *testing.T) { inTwoGroups(t, func(t *testing.T, r *txRig) { f(t, r) }) })
+	t.Run(s.name, func(t *testing.T) {
+		switch {
+		case s == homePrepare:
+			txSetup{}.withoutLastAgent(t, func(t *testing.T, r *txRig) { f(t, r) })
+		case s.kind == aWrite:
+			inTwoGroups(t, func(t *testing.T, r *txRig) { f(t, r) })
+		default:
+			inBothCommits(t, func(t *testing.T, r *txRig) { f(t, r) })
+		}
+	})
 }
 
 func TestPrimariesFinishForADeadCaller(t *testing.T) {
@@ -58,7 +67,8 @@ func TestLostAnswerDoesNotRepeatATransaction(t *testing.T) {
 		step.run(t, func(t *testing.T, r *txRig) {
 			lost := r.loseAnswer(step.kind, caller, step.to)
 			r.transact(r.ctx, caller, r.addToBoth).ends(nil).ran(runs)
-			if r.has(caller, "10 10"); lost.seen.Load() < 2 {
+			once := step == commitAtHome && !r.allPrepare // the caller asks instead
+			if r.has(caller, "10 10"); (lost.seen.Load() == 1) != once {
 				t.Errorf("the message was sent %d times", lost.seen.Load())
 			}
 			r.rests(0)
@@ -101,7 +111,7 @@ func TestContextEndsDuringACommit(t *testing.T) {
 }
 
 func TestLateCommitFindsTheAbort(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	inBothCommits(t, func(t *testing.T, r *txRig) {
 		ctx, cancel := context.WithCancel(r.ctx)
 		commit := r.hold(aCommit, caller, primaryA)
 		c := r.transact(ctx, caller, r.addToBoth)
@@ -120,7 +130,7 @@ func TestLateCommitFindsTheAbort(t *testing.T) {
 }
 
 func TestOlderCallAbortsAnIntent(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	inBothCommits(t, func(t *testing.T, r *txRig) {
 		open := make(chan struct{})
 		older := r.transact(r.ctx, replicaB, func(tx *kv.Tx, _ int) error {
 			<-open
@@ -130,8 +140,8 @@ func TestOlderCallAbortsAnIntent(t *testing.T) {
 		younger := r.prepare(r.addToBoth)
 		close(open)
 		older.ends(nil).ran(1).after(0, 10*time.Millisecond)
-		// The home still has its intent. The commit must find the refusal there.
-		r.wantIntents(primaryA, 1)
+		// A home that has prepared still has its intent. The commit must find the refusal there.
+		r.wantIntents(primaryA, r.homeIntents())
 		younger.held.release()
 		younger.ends(nil).ran(2)
 		r.has(caller, "10 11")
@@ -141,7 +151,7 @@ func TestOlderCallAbortsAnIntent(t *testing.T) {
 
 // Each has prepared the key that the other one waits for.
 func TestCrossedPreparesDoNotDeadlock(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	txSetup{}.withoutLastAgent(t, func(t *testing.T, r *txRig) {
 		toB, toA := r.hold(aPrepare, caller, primaryB), r.hold(aPrepare, replicaB, primaryA)
 		older := r.transact(r.ctx, caller, r.addToBoth)
 		younger := r.transact(r.ctx, replicaB, r.addToBoth)
@@ -165,7 +175,9 @@ func TestSplitDividesAMessage(t *testing.T) {
 			})
 			r.splitOff(r.b)
 			held.release()
-			c.ends(nil).ran(1)
+			if c.ends(nil); !r.allPrepare { // otherwise the split may break a read
+				c.ran(1)
+			}
 			r.has(caller, "10 10 10", r.a, r.b, stays)
 			r.rests(0)
 		})
@@ -187,7 +199,7 @@ func TestSplitDividesAMessage(t *testing.T) {
 
 // The participant hears nothing for longer than receipts are kept, and the home fails over.
 func TestDecisionOutlastsItsReceiptAndItsPrimary(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	inBothCommits(t, func(t *testing.T, r *txRig) {
 		ctx, cancel := context.WithCancel(r.ctx)
 		r.hold(aResolve, caller, primaryB)
 		r.hold(aResolve, primaryA, primaryB)
@@ -208,7 +220,7 @@ func TestDecisionOutlastsItsReceiptAndItsPrimary(t *testing.T) {
 }
 
 func TestCommitGoesOnAtTheNextHome(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	inBothCommits(t, func(t *testing.T, r *txRig) {
 		r.hold(aCommit, replicaB, primaryA)
 		c := r.transact(r.ctx, replicaB, r.addToBoth)
 		r.Kill(primaryA)
@@ -220,7 +232,7 @@ func TestCommitGoesOnAtTheNextHome(t *testing.T) {
 
 // Until the replica has the commit, a failover could undo it. So nobody may act on it.
 func TestCommitWaitsForItsReplica(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	inBothCommits(t, func(t *testing.T, r *txRig) {
 		commit := r.hold(aCommit, replicaB, primaryA)
 		c := r.transact(r.ctx, replicaB, r.addToBoth)
 		r.Network.Stall("n1", "n2")
@@ -235,7 +247,7 @@ func TestCommitWaitsForItsReplica(t *testing.T) {
 }
 
 func TestIntentsAndDecisionsSurviveOnDisk(t *testing.T) {
-	txSetup{disk: true}.run(t, func(t *testing.T, r *txRig) {
+	txSetup{disk: true}.inBothCommits(t, func(t *testing.T, r *txRig) {
 		resolve := r.hold(aResolve, caller, primaryB)
 		c := r.transact(r.ctx, caller, r.addToBoth)
 		r.wantIntents(primaryB, 1)

@@ -50,6 +50,25 @@ func TestTransactionDeletesAKeyThatThePrimaryCannotRead(t *testing.T) {
 	})
 }
 
+// The value is damaged after the prepare. The resolve must not leave its deletion out.
+func TestResolveDeletesAKeyThatThePrimaryCannotRead(t *testing.T) {
+	dirs := map[int]string{}
+	setup := txSetup{disk: true, options: func(i int, o *kv.Options) { dirs[i] = o.Dir }}
+	setup.run(t, func(t *testing.T, r *txRig) {
+		value := bytes.Repeat([]byte("v"), 8<<10)
+		r.set(string(value), r.b)
+		p := r.prepare(func(tx *kv.Tx, _ int) error {
+			tx.Set(r.a, []byte("1"))
+			tx.Delete(r.b)
+			return nil
+		})
+		damageValue(t, dirs[primaryB], value)
+		p.commit()
+		r.WaitState(replicaB, replica.Primary)
+		r.has(caller, "1 -")
+	})
+}
+
 // garbling empties the answer to the first commit.
 type garbling struct{ transport.Transport }
 
@@ -86,7 +105,7 @@ func (s *garblingStream) Recv(ctx context.Context) (transport.Frame, error) {
 // An answer that does not decode may have said "committed". So the caller must not abort.
 func TestGarbledAnswerDoesNotAbortACommit(t *testing.T) {
 	setup := txSetup{options: func(_ int, o *kv.Options) { o.Transport = garbling{o.Transport} }}
-	setup.run(t, func(t *testing.T, r *txRig) {
+	setup.inBothCommits(t, func(t *testing.T, r *txRig) {
 		c := r.transact(r.ctx, caller, r.addToBoth)
 		<-c.done
 		r.has(caller, "10 10")

@@ -241,7 +241,7 @@ func TestCloseDuringATransaction(t *testing.T) {
 		{"resolve", aResolve, primaryB, kv.ErrUnconfirmed, "10 10"},
 	} {
 		t.Run(step.name, func(t *testing.T) {
-			inTwoGroups(t, func(t *testing.T, r *txRig) {
+			inBothCommits(t, func(t *testing.T, r *txRig) {
 				r.hold(step.kind, caller, step.to)
 				c := r.transact(r.ctx, caller, func(tx *kv.Tx, run int) error {
 					_, _ = tx.GetMany([][]byte{r.a, r.b})

@@ -1,11 +1,14 @@
 package apitest
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -27,8 +30,10 @@ const (
 	aWrite   txMessage = 0xff // a forwarded write, such as the commit within one group
 )
 
+const hopsAndSlot = 3 // bytes of a request before the message
+
 func kindOfRequest(f transport.Frame) txMessage {
-	const reqWrite, reqMessage, reqOnce, hopsAndSlot = 2, 8, 9, 3
+	const reqWrite, reqMessage, reqOnce = 2, 8, 9
 	switch f.Head[0] {
 	case reqWrite:
 		return aWrite
@@ -43,6 +48,7 @@ type messageFault struct {
 	kind     txMessage
 	from, to int
 	open     chan struct{} // they wait until it is closed; nil: the first answer is lost
+	breaks   bool          // only the first one waits, and its sender's stream breaks
 	seen     atomic.Int32
 }
 
@@ -52,6 +58,13 @@ func (r *txRig) hold(kind txMessage, from, to int) *messageFault {
 }
 
 func (f *messageFault) release() { close(f.open) }
+
+// delayForGood breaks the stream of the next such message, for its sender. The message arrives all
+// the same after release, as it may through a node that forwards it.
+func (r *txRig) delayForGood(kind txMessage, from, to int) *messageFault {
+	return r.plan(&messageFault{kind: kind, from: from, to: to, open: make(chan struct{}),
+		breaks: true})
+}
 
 // loseAnswer breaks the stream when the answer to the next such message arrives.
 func (r *txRig) loseAnswer(kind txMessage, from, to int) *messageFault {
@@ -104,6 +117,11 @@ func (s *faultyStream) Send(ctx context.Context, f transport.Frame) error {
 	r := s.of.rig
 	switch fault := r.faultFor(kindOfRequest(f), s.of.node, string(s.Peer().ID)); {
 	case fault == nil:
+	case fault.breaks:
+		if fault.seen.Add(1) == 1 {
+			s.deliverLate(fault, f)
+			return s.Close()
+		}
 	case fault.open != nil:
 		fault.seen.Add(1)
 		r.tasks.Go(func() {
@@ -118,6 +136,19 @@ func (s *faultyStream) Send(ctx context.Context, f transport.Frame) error {
 		s.doomed.Store(string(f.Head[len(f.Head)-8:]), true)
 	}
 	return s.send(ctx, f)
+}
+
+// deliverLate hands a message of package txn to its primary once the fault is released.
+func (s *faultyStream) deliverLate(fault *messageFault, f transport.Frame) {
+	r, body := s.of.rig, bytes.Clone(f.Body[hopsAndSlot:])
+	r.tasks.Go(func() {
+		select {
+		case <-fault.open:
+			svc := hook.NodeOf(r.Node(fault.to)).Transactions
+			_, _ = svc.Answer(r.ctx, svc.State.Serving.Load(), serve.Message{Body: body})
+		case <-r.ctx.Done():
+		}
+	})
 }
 
 func (s *faultyStream) send(ctx context.Context, f transport.Frame) error {

@@ -108,7 +108,7 @@ func strictReads(r *txRig, n *kv.Node, key []byte) []func() error {
 
 // The home shows its part already, so a strict read must not miss the other part.
 func TestStrictReadsWaitForAnIntent(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	inBothCommits(t, func(t *testing.T, r *txRig) {
 		resolve := r.hold(aResolve, caller, primaryB)
 		c := r.transact(r.ctx, caller, r.addToBoth)
 		r.has(caller, "10 -")
@@ -176,7 +176,7 @@ func writesAfterAnIntent(r *txRig, n *kv.Node) []laterWrite {
 }
 
 func TestDeleteOfAnAbsentKeyHoldsIt(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	inBothCommits(t, func(t *testing.T, r *txRig) {
 		w := listen(t, r.Node(primaryB), "", kv.Now)
 		p := r.prepare(func(tx *kv.Tx, _ int) error {
 			tx.Set(r.a, []byte("1"))
@@ -299,7 +299,7 @@ func TestCacheTakesWritesBesideAnIntent(t *testing.T) {
 }
 
 func TestResolveIgnoresMaxMemory(t *testing.T) {
-	limitedTo(cacheLimit).run(t, func(t *testing.T, r *txRig) {
+	limitedTo(cacheLimit).withoutLastAgent(t, func(t *testing.T, r *txRig) {
 		large := make([]byte, 100<<10)
 		write := func(tx *kv.Tx, _ int) error {
 			tx.Set(r.a, large)
@@ -402,7 +402,7 @@ func (r *txRig) splitOff(key []byte) {
 func TestIntentOutlastsItsPrimary(t *testing.T) {
 	for name, change := range primaryChanges() {
 		t.Run(name, func(t *testing.T) {
-			inTwoGroups(t, func(t *testing.T, r *txRig) {
+			inBothCommits(t, func(t *testing.T, r *txRig) {
 				stays := r.key(1, "stays")
 				p := r.prepare(func(tx *kv.Tx, run int) error {
 					_ = r.addToBoth(tx, run)
@@ -426,7 +426,7 @@ func TestIntentOutlastsItsPrimary(t *testing.T) {
 }
 
 func TestTransactionNeedsMinInSync(t *testing.T) {
-	txSetup{options: func(_ int, o *kv.Options) { o.MinInSync = 2 }}.run(t,
+	txSetup{options: func(_ int, o *kv.Options) { o.MinInSync = 2 }}.inBothCommits(t,
 		func(t *testing.T, r *txRig) {
 			p := r.prepare(r.addToBoth)
 			r.Kill(replicaB)
@@ -454,10 +454,11 @@ func TestTransactionOfACallerWithAWrongClock(t *testing.T) {
 				if i == caller {
 					testcluster.SetWall(o, func() time.Time { return time.Now().Add(off) })
 				}
-			}}.run(t, func(t *testing.T, r *txRig) {
+			}}.inBothCommits(t, func(t *testing.T, r *txRig) {
 				// The repeats must find their receipts.
 				r.loseAnswer(aCommit, caller, primaryA)
 				r.transact(r.ctx, caller, r.addToBoth).ends(nil)
+				r.allPrepare = false
 				if off.Abs() < request.MaxIDAge { // otherwise it is unconfirmed, as an Update is
 					r.loseAnswer(aWrite, caller, primaryA)
 				}

@@ -142,8 +142,13 @@ func TestLargestTransactionAcrossGroups(t *testing.T) {
 	const large = 4<<10 + 1 // such a value counts as 32 bytes in a batch
 	size, big := testsize.Pick(10, 10, 128), testsize.Pick(0, 0, 7700)
 	count := testsize.Pick(request.MaxBatchOps/8, request.MaxBatchOps, request.MaxBatchOps)
-	for _, home := range []int{0, 1}[:testsize.Pick(1, 2, 2)] {
+	for _, c := range []struct {
+		home       int
+		allPrepare bool
+	}{{1, false}, {1, true}, {0, false}, {0, true}}[:testsize.Pick(2, 3, 4)] {
 		txSetup{disk: testsize.Pick(false, false, true)}.run(t, func(t *testing.T, r *txRig) {
+			r.allPrepare = c.allPrepare
+			home := c.home
 			keys, values := [][]byte{r.key(home, "home")}, [][]byte{nil}
 			for i := 1; i < count; i++ {
 				keys = append(keys, r.key(i/(count-1)^1, fmt.Sprintf("%0*d", max(size-44, 4), i)))

@@ -169,7 +169,7 @@ func TestHeadOfABusyQueueCanBeRead(t *testing.T) {
 }
 
 func TestCommitGetsPastWritesThatWait(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
+	txSetup{}.withoutLastAgent(t, func(t *testing.T, r *txRig) {
 		const writes = 1000
 		p := r.prepare(r.addToBoth)
 		var calls []*txCall

@@ -34,6 +34,9 @@ type txRig struct {
 	ctx    context.Context
 	groups int
 	a, b   []byte // a key of the first group, and one of the last group
+	// allPrepare makes transact also read another key in both these groups. Then the home's group
+	// is not the last agent, and prepares too.
+	allPrepare bool
 
 	tasks  sync.WaitGroup
 	mu     sync.Mutex
@@ -83,6 +86,31 @@ func inOneAndTwoGroups(t *testing.T, f func(*testing.T, *txRig)) {
 			txSetup{groups: groups}.run(t, func(t *testing.T, r *txRig) { f(t, r) })
 		})
 	}
+}
+
+// inBothCommits runs f without a last agent, and with one.
+func (s txSetup) inBothCommits(t *testing.T, f func(*testing.T, *txRig)) {
+	for name, allPrepare := range map[string]bool{"all prepare": true, "last agent": false} {
+		t.Run(name, func(t *testing.T) {
+			s.run(t, func(t *testing.T, r *txRig) { r.allPrepare = allPrepare; f(t, r) })
+		})
+	}
+}
+
+func (s txSetup) withoutLastAgent(t *testing.T, f func(*testing.T, *txRig)) {
+	s.run(t, func(t *testing.T, r *txRig) { r.allPrepare = true; f(t, r) })
+}
+
+func inBothCommits(t *testing.T, f func(*testing.T, *txRig)) {
+	txSetup{}.inBothCommits(t, func(t *testing.T, r *txRig) { f(t, r) })
+}
+
+// homeIntents returns how many intents addToBoth leaves at its home before the commit.
+func (r *txRig) homeIntents() int {
+	if r.allPrepare {
+		return 1
+	}
+	return 0
 }
 
 // key returns a key of a group that begins with name.
@@ -182,14 +210,20 @@ func (r *txRig) launch(f func(*txCall) error) *txCall {
 func (r *txRig) transact(ctx context.Context, node int, f func(*kv.Tx, int) error) *txCall {
 	n := r.Node(node)
 	c := r.launch(func(c *txCall) error {
-		return n.Transact(ctx, func(tx *kv.Tx) error { c.runs++; return f(tx, c.runs) })
+		return n.Transact(ctx, func(tx *kv.Tx) error {
+			if c.runs++; r.allPrepare {
+				_, _ = tx.GetMany([][]byte{r.key(0, "read"), r.key(r.groups-1, "read")})
+			}
+			return f(tx, c.runs)
+		})
 	})
 	time.Sleep(time.Millisecond)
 	synctest.Wait()
 	return c
 }
 
-// addToBoth adds 10 to the keys a and b, so a write that happens twice shows. a is its home.
+// addToBoth adds 10 to the keys a and b, so a write that happens twice shows. a is its home,
+// unless the call is on primaryA and has a last agent.
 func (r *txRig) addToBoth(tx *kv.Tx, _ int) error {
 	tx.Add(r.a, 10)
 	tx.Add(r.b, 10)

@@ -29,6 +29,9 @@ type stage struct {
 	ctx     context.Context
 	tap     *tap
 	a, b, c []byte // in ascending order of their shards
+	// allPrepare makes countUp also read another key in both groups. Then the home's group is not
+	// the last agent, and prepares too.
+	allPrepare bool
 }
 
 // onStage runs f in virtual time. Afterwards nothing of any transaction may be left.
@@ -49,6 +52,15 @@ func onStage(t *testing.T, f func(s *stage)) {
 		s.Network.Heal()
 		awaitRest(t, s.Cluster)
 	})
+}
+
+// inBothCommits runs f on a stage with a last agent, and on one without.
+func inBothCommits(t *testing.T, f func(s *stage)) {
+	for name, allPrepare := range map[string]bool{"all prepare": true, "last agent": false} {
+		t.Run(name, func(t *testing.T) {
+			onStage(t, func(s *stage) { s.allPrepare = allPrepare; f(s) })
+		})
+	}
 }
 
 func keyIn(shard cluster.Shard) []byte {
@@ -124,7 +136,9 @@ func (s *stage) release(results ...<-chan error) {
 func (s *stage) countUp(runs *int) func() error {
 	return func() error {
 		return s.Node(caller).Transact(s.ctx, func(tx *kv.Tx) error {
-			*runs++
+			if *runs++; s.allPrepare {
+				_, _ = tx.GetMany([][]byte{keyIn(1), keyIn(cluster.NumShards - 3)})
+			}
 			for _, key := range [][]byte{s.a, s.b, s.c} {
 				tx.Add(key, 1)
 			}

@@ -13,7 +13,7 @@ import (
 // The primaries abort a transaction whose caller is silent. Its commit then comes too late. That
 // says nothing about its next run.
 func TestLateCommitIsRefused(t *testing.T) {
-	onStage(t, func(s *stage) {
+	inBothCommits(t, func(s *stage) {
 		runs := 0
 		result := s.hold(stepCommit, home, s.countUp(&runs))
 		time.Sleep(3 * time.Second)
@@ -25,7 +25,7 @@ func TestLateCommitIsRefused(t *testing.T) {
 }
 
 func TestLostAnswerOfACommit(t *testing.T) {
-	onStage(t, func(s *stage) {
+	inBothCommits(t, func(s *stage) {
 		runs := 0
 		result := s.stopAt(stepCommit, home, home, caller, s.countUp(&runs))
 		s.Network.Cut(nodeID(caller), nodeID(home))
@@ -38,7 +38,7 @@ func TestLostAnswerOfACommit(t *testing.T) {
 
 // A copy of a prepare could arrive after the resolve, and happen twice. So the run is given up.
 func TestPrepareIsNotRepeated(t *testing.T) {
-	onStage(t, func(s *stage) {
+	inBothCommits(t, func(s *stage) {
 		runs := 0
 		result := s.stopAt(stepPrepare, away, away, caller, s.countUp(&runs))
 		s.Network.Cut(nodeID(caller), nodeID(away))
@@ -61,7 +61,7 @@ func TestStepsWaitForTheCommitPoint(t *testing.T) {
 		"resolve": {stepResolve, away, []string{"1", "1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onStage(t, func(s *stage) {
+			inBothCommits(t, func(s *stage) {
 				result := s.stopAt(c.at, c.primary, c.primary, c.primary+1, s.countUp(new(int)))
 				time.Sleep(2500 * time.Millisecond) // timers must not take it either
 				s.want(c.shown...)
@@ -75,7 +75,7 @@ func TestStepsWaitForTheCommitPoint(t *testing.T) {
 
 // A participant must not hear of an abort that a failover of the home can undo.
 func TestAbortWaitsForTheCommitPoint(t *testing.T) {
-	onStage(t, func(s *stage) {
+	inBothCommits(t, func(s *stage) {
 		result := s.hold(stepCommit, home, s.countUp(new(int)))
 		s.Network.Partition(nodeID(home), nodeID(homeReplica))
 		time.Sleep(2500 * time.Millisecond)
@@ -88,7 +88,7 @@ func TestAbortWaitsForTheCommitPoint(t *testing.T) {
 }
 
 func TestDecisionOutlastsItsReceipt(t *testing.T) {
-	onStage(t, func(s *stage) {
+	inBothCommits(t, func(s *stage) {
 		ctx := s.ctx
 		var cancel context.CancelFunc
 		s.ctx, cancel = context.WithCancel(ctx)
@@ -123,7 +123,7 @@ func TestIntentsFollowTheirSlots(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onStage(t, func(s *stage) {
+			inBothCommits(t, func(s *stage) {
 				result := s.hold(stepResolve, away, s.countUp(new(int)))
 				change(s)
 				s.release(result)

@@ -114,7 +114,7 @@ func TestCutHasNoLaterWriteWithoutAnEarlierOne(t *testing.T) {
 }
 
 func TestCutWaitsForIntents(t *testing.T) {
-	onStage(t, func(s *stage) {
+	inBothCommits(t, func(s *stage) {
 		result := s.hold(stepResolve, away, s.countUp(new(int)))
 		snapshot := s.start(s.snapshotOn(homeReplica, true))
 		time.Sleep(10 * time.Millisecond)

@@ -32,11 +32,12 @@ type Run struct {
 	// Tokens are those under which the run has read. The write is refused unless all are intact.
 	Tokens []uint64
 	Reads  bool // the run has read something, here or elsewhere
-	// Stager is set if the write only prepares the run. It is not forwarded.
+	// Stager is set if the run spans groups. It is not forwarded.
 	Stager Stager
 }
 
-// Stager turns the records of a prepare into intents. Its caller holds the locks of their shards.
+// Stager turns the records of a prepare into intents, or adds the decision to those of a last
+// agent. Its caller holds the locks of their shards.
 type Stager interface {
 	// Stage returns what to append in the place of the records.
 	Stage([]record.Record) ([]record.Record, error)

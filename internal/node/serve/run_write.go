@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -95,15 +96,17 @@ func (sc *scratch) addAbsent(ops []request.Op) {
 	}
 }
 
-// commitRunLocked appends the records of a commit, or the intents of a prepare, if the run is
+// commitRunLocked appends the records of a commit, or what its Stager makes of them, if the run is
 // intact.
 func (srv *Server) commitRunLocked(s *state.Ownership, sc *scratch) (lsn cluster.LSN, err error) {
 	recs, stager := sc.recs, sc.writer.Run.Stager
-	if stager == nil {
-		srv.table.Save(recs, srv.engine)
-	} else if recs, err = stager.Stage(recs); err != nil {
-		return 0, err
+	if stager != nil {
+		recs, err = stager.Stage(recs)
+		if err = cmp.Or(srv.misread(), err); err != nil { // Stage may read the store
+			return 0, err
+		}
 	}
+	srv.table.Save(recs, srv.engine)
 	if !srv.state.MayAppend(s.Term, recs) {
 		return 0, ErrHeld
 	}
@@ -118,8 +121,8 @@ func (srv *Server) commitRunLocked(s *state.Ownership, sc *scratch) (lsn cluster
 	return lsn, err
 }
 
-// Prepare appends the intents of operations that CheckOps has accepted, and waits for the commit
-// point. The error is ErrCrossGroup if this node serves only some of their slots.
+// Prepare appends what the run's Stager makes of operations that CheckOps has accepted, and waits
+// for the commit point. The error is ErrCrossGroup if this node serves only some of their slots.
 func (srv *Server) Prepare(
 	ctx context.Context, r *insync.Term, ops []request.Op, run *request.Run,
 ) error {
@@ -132,6 +135,9 @@ func (srv *Server) Prepare(
 func (srv *Server) ResolveLocked(r *insync.Term, recs []record.Record) (cluster.LSN, error) {
 	if !srv.state.MayAppend(r, recs) {
 		return 0, ErrHeld
+	}
+	if err := srv.misread(); err != nil { // replicas would take an entry that lacks a deletion
+		return 0, err
 	}
 	if err := srv.engine.Reserve(0); err != nil { // a commit on a full disk would fail the node
 		return 0, kverr.Both(kverr.ErrFull, err)

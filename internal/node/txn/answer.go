@@ -50,8 +50,13 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 	case msgCapture:
 		return svc.answerCapture(ctx, s, m)
 	case msgPrepare:
-		return svc.answerPrepare(ctx, s, m)
+		m.run.Stager = &staging{ledger: &svc.ledger, head: intentHead{m.txn, m.run.ID, m.home}}
+		return svc.answerOps(ctx, s, m)
 	case msgCommit:
+		if len(m.ops) > 0 {
+			m.run.Stager = &lastCommit{svc: svc, s: s, m: m}
+			return svc.answerOps(ctx, s, m)
+		}
 		return svc.answerCommit(ctx, s, m)
 	case msgResolve:
 		return svc.answerResolve(ctx, s, m)
@@ -145,11 +150,15 @@ func (svc *Service) pin(
 	return svc.Server.ConfirmRead(ctx, s, svc.Log.Last())
 }
 
-func (svc *Service) answerPrepare(
+// answerOps carries out the operations of a prepare or of the last agent, as the Stager of m says.
+func (svc *Service) answerOps(
 	ctx context.Context, s *state.Ownership, m *message,
 ) (answer, error) {
 	if err := request.CheckOps(m.ops, request.MaxReceipt); err != nil {
 		return answer{}, err
+	}
+	if m.kind == msgCommit && m.ops[0].Slot != m.home { // the write would not lock the home's shard
+		return answer{}, codec.ErrMalformed
 	}
 	if slices.ContainsFunc(m.ops, func(op request.Op) bool { return !s.Slots.Has(op.Slot) }) {
 		return moved(s), nil
@@ -158,9 +167,10 @@ func (svc *Service) answerPrepare(
 		if wanted := svc.wantedTime(m); wanted != 0 {
 			return answer{wanted: wanted}, nil
 		}
-		svc.Table.Begin(m.run.ID, conflict.Optimistic, 0, s) // the first renewal
+		if m.kind == msgPrepare {
+			svc.Table.Begin(m.run.ID, conflict.Optimistic, 0, s) // the first renewal
+		}
 	}
-	m.run.Stager = &staging{ledger: &svc.ledger, head: intentHead{m.txn, m.run.ID, m.home}}
 	err := svc.Server.Prepare(ctx, s.Term, m.ops, &m.run)
 	if errors.Is(err, kverr.ErrCrossGroup) {
 		return answer{}, kverr.ErrLookAgain

@@ -23,6 +23,7 @@ func FuzzService(f *testing.F) {
 		{"read", "prepare", "commit"}, {"prepare", "ask", "commit"},
 		{"lock", "pin", "read of a snapshot"}, {"page", "check", "end"}, {"renew", "lock", "pin"},
 		{"read", "pin", "prepare"}, {"prepare", "resolve", "forget"},
+		{"read", "commit of a last agent", "forget"}, {"read", "ask", "commit of a last agent"},
 	} {
 		f.Add(m[names[0]], m[names[1]], m[names[2]])
 	}

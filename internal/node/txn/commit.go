@@ -44,7 +44,7 @@ func (tx *Tx) commit() (cluster.Version, error) {
 	}
 	// The ID is new in each run, so that the abort of one run says nothing about the next.
 	id := request.NewID(tx.svc.Config.Wall() + tx.shift + request.KeptDrawn.Milliseconds())
-	c := twoPhases{Tx: tx, txn: id, home: ops[0].Slot, slots: tx.writes.slots()}
+	c := twoPhases{Tx: tx, txn: id, home: ops[0].Slot}
 	return c.commit()
 }
 
@@ -78,7 +78,7 @@ type twoPhases struct {
 	*Tx
 	txn   record.ReceiptID
 	home  cluster.Slot   // decides the transaction
-	slots []cluster.Slot // all that get intents
+	slots []cluster.Slot // all that may have intents, in ascending order
 }
 
 func (c *twoPhases) message(k kind) *message {
@@ -102,7 +102,7 @@ func (c *twoPhases) commit() (cluster.Version, error) {
 		return cluster.Version{}, unconfirmed(err)
 	}
 	if len(a.left) > 0 {
-		c.svc.forgetSoon(finished{c.txn, c.home})
+		c.svc.forgetSoon(finished{txn: c.txn, home: c.home})
 	}
 	return a.version, nil
 }
@@ -110,45 +110,81 @@ func (c *twoPhases) commit() (cluster.Version, error) {
 // decide prepares, checks and commits. After an error other than ErrUnconfirmed, the transaction
 // can never commit.
 func (c *twoPhases) decide() (a answer, err error) {
+	uncovered := c.uncovered()
+	last, first := c.chooseHome(uncovered) // before the renewals, which go to the home
 	// Without renewals, a prepare that takes long would be aborted in every run.
 	defer every(askAfter/4, func() {
 		c.svc.background(func(ctx context.Context) {
 			_, _ = c.svc.send(ctx, c.home, c.message(msgRenew))
 		})
 	})()
-	err = spread(c.svc, c.writes.ops, func(op request.Op) cluster.Slot { return op.Slot }, c.prepare)
+	a, err = c.prepareAndCommit(first, last, uncovered)
 	if request.IsRefusal(err) && !isLoss(err) {
 		// The refusal of an Add tells what a key holds. That must fit what the run has read.
 		return a, cmp.Or(c.checkAll(func(*token) bool { return true }), err)
 	}
-	if err == nil {
-		// Only now: two runs could pass an earlier check together, and then write what the other
-		// one has read.
-		err = c.checkAll(c.uncovered())
-	}
-	if err != nil {
-		return a, err
-	}
-	return c.sendCommit()
+	return a, err
 }
 
-// prepare appends the intents of the operations of one group.
-func (c *twoPhases) prepare(ops []request.Op) (answer, error) {
-	m := c.message(msgPrepare)
-	m.ops, m.run.Reads = ops, len(c.tokens) > 0
-	var tokens []*token
+// prepareAndCommit prepares first, and commits with last. If last is empty, or some of its slots
+// have moved, all operations are prepared.
+func (c *twoPhases) prepareAndCommit(
+	first, last []request.Op, uncovered []*token,
+) (a answer, err error) {
+	if err := c.prepareAll(first); err != nil {
+		return a, err
+	}
+	if len(last) > 0 {
+		if a, err = c.commitWith(last, uncovered); err != nil || !a.moved {
+			return a, err
+		}
+		if err := c.prepareAll(last); err != nil {
+			return a, err
+		}
+	}
+	// Only now: two runs could pass an earlier check together, and then write what the other one
+	// has read.
+	if err := inParallel(uncovered, func(t *token) error { return c.check(c.ctx, t) }); err != nil {
+		return a, err
+	}
+	m := c.message(msgCommit)
+	m.slots = c.slots
+	return c.askHome(m, false)
+}
+
+// prepareAll appends the intents of operations, in all their groups.
+func (c *twoPhases) prepareAll(ops []request.Op) error {
+	for i := range ops {
+		c.slots = append(c.slots, ops[i].Slot)
+	}
+	slices.Sort(c.slots)
+	c.slots = slices.Compact(c.slots)
+	return spread(c.svc, ops, func(op request.Op) cluster.Slot { return op.Slot },
+		func(part []request.Op) (answer, error) {
+			a, err := c.sendOps(c.message(msgPrepare), part, nil)
+			if errors.Is(err, kverr.ErrUnconfirmed) { // whatever has become of it, it is aborted
+				err = cmp.Or(c.ctx.Err(), conflict.ErrBroken)
+			}
+			return a, err
+		})
+}
+
+// sendOps sends the operations of one group in m. The primary checks the tokens of their keys, and
+// those that are given.
+func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answer, error) {
 	for i := range ops {
 		if t := c.keys[string(ops[i].Key)]; t != nil && !slices.Contains(tokens, t) {
-			tokens, m.run.Tokens = append(tokens, t), append(m.run.Tokens, t.value)
+			tokens = append(tokens, t)
 		}
+	}
+	m.ops, m.run.Reads = ops, len(c.tokens) > 0
+	for _, t := range tokens {
+		m.run.Tokens = append(m.run.Tokens, t.value)
 	}
 	a, err := c.svc.send(c.ctx, ops[0].Slot, m)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case errors.Is(err, kverr.ErrUnconfirmed): // whatever has become of it, it is aborted
-		return a, cmp.Or(c.ctx.Err(), conflict.ErrBroken)
-	case err == nil && a.wanted != 0:
+	if err == nil && a.wanted != 0 {
 		c.shift += a.wanted - c.txn.Time()
 		return a, conflict.ErrBroken
 	}
@@ -158,22 +194,22 @@ func (c *twoPhases) prepare(ops []request.Op) (answer, error) {
 	return a, err
 }
 
-// uncovered returns a test for the tokens with a read that none of the run's intents protects.
-func (c *twoPhases) uncovered() func(*token) bool {
+// uncovered returns the tokens with a range, or with a key that the run does not write. No intent
+// protects these reads.
+func (c *twoPhases) uncovered() []*token {
 	open, written := map[*token]bool{}, c.writes.index()
 	for key, t := range c.keys {
 		if written[key] == nil {
 			open[t] = true
 		}
 	}
-	return func(t *token) bool { return t.ranges || open[t] }
+	tokens, _ := divide(c.known(), func(t *token) bool { return t.ranges || open[t] })
+	return slices.Clip(tokens)
 }
 
-// sendCommit sends the commit until the home has answered it. Once one may have arrived, only the
-// home can say that the transaction has not happened.
-func (c *twoPhases) sendCommit() (a answer, err error) {
-	m, unsure := c.message(msgCommit), false
-	m.slots = c.slots
+// askHome sends m until the home has told the outcome. unsure means that a commit may have arrived
+// already. From then on, only the home can say that the transaction has not happened.
+func (c *twoPhases) askHome(m *message, unsure bool) (a answer, err error) {
 	err = c.repeat(func() (bool, error) {
 		a, err = c.svc.send(c.ctx, c.home, m)
 		unsure = unsure || errors.Is(err, kverr.ErrUnconfirmed)
@@ -182,6 +218,8 @@ func (c *twoPhases) sendCommit() (a answer, err error) {
 	switch {
 	case err != nil && unsure:
 		return a, unconfirmed(err)
+	case err == nil && a.outcome == forgotten:
+		return a, unconfirmed(request.ErrTooOld)
 	case err == nil && a.outcome != committed:
 		return a, conflict.ErrBroken
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/hessonite/kv/internal/record"
 )
 
-// The home slot decides a transaction: the first receipt under its ID says commit or abort.
-// Receipts are dropped after a minute, and a participant may be away for longer. So a commit also
-// leaves a decision, which stays until every intent is resolved.
+// The home slot decides a transaction: the first receipt or decision under its ID counts. Receipts
+// are dropped after a minute, and a participant may be away for longer. So a decision stays until
+// every intent is resolved. A last agent (last_agent.go) writes only the decision.
 //
 // These entries ignore MaxMemory, the write limit and locks. Their keys are held already, and other
 // writes wait for them.
@@ -134,23 +134,27 @@ func (svc *Service) addResolves(
 	return nil
 }
 
-// addWrites adds the records of an intent, without deletions of keys that hold nothing.
+// addWrites adds the records of an intent.
 func (svc *Service) addWrites(c *change, txn record.ReceiptID, in *intent) error {
-	engine := svc.Config.Engine
-	e, _ := engine.Current(in.slot, in.key())
+	e, _ := svc.Config.Engine.Current(in.slot, in.key())
 	head, recs, err := decodeIntent(in.slot, bytes.Clone(e.Value)) // the entry will delete it
 	if err != nil || head.txn != txn {
 		return fmt.Errorf("%w: an intent in slot %d cannot be read", kverr.ErrStorage, in.slot)
 	}
+	svc.addRecords(c, recs)
+	return nil
+}
+
+// addRecords adds records, without deletions of keys that hold nothing.
+func (svc *Service) addRecords(c *change, recs []record.Record) {
 	for _, r := range recs {
 		if r.Tombstone {
-			if old, ok := engine.Current(r.Slot, r.Key); !ok || old.Tombstone {
+			if old, ok := svc.Config.Engine.Current(r.Slot, r.Key); !ok || old.Tombstone {
 				continue
 			}
 		}
 		c.recs = append(c.recs, r)
 	}
-	return nil
 }
 
 func (svc *Service) answerResolve(
@@ -179,8 +183,8 @@ func (svc *Service) answerResolve(
 	return answer{}, svc.confirm(ctx, s, lsn)
 }
 
-// answerAsk tells a participant the outcome of a transaction. If there is none yet, it aborts the
-// transaction, unless only a timer asks and the caller is alive.
+// answerAsk tells a participant or the caller the outcome of a transaction. If there is none yet,
+// it aborts the transaction, unless only a timer asks and the caller is alive.
 func (svc *Service) answerAsk(
 	ctx context.Context, s *state.Ownership, m *message,
 ) (a answer, err error) {
@@ -195,11 +199,13 @@ func (svc *Service) answerAsk(
 			return err
 		case !m.yes && svc.Table.HeardWithin(m.run.ID, askAfter):
 			return nil
-		case m.txn.Time() > svc.Server.CutoffLocked(m.home): // otherwise a commit is too old anyway
+		case m.txn.Time() <= svc.Server.CutoffLocked(m.home): // a commit is too old now
+			a.outcome = forgotten
+		default:
 			refusal := &kverr.ConflictError{}
 			c.recs = append(c.recs, receiptOf(m.txn).Receipt([]request.Op{{Slot: m.home}}, refusal))
+			a.outcome = aborted
 		}
-		a.outcome = aborted
 		return nil
 	})
 	if err != nil || a.outcome == undecided {

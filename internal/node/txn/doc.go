@@ -7,6 +7,7 @@
 //	scan.go       the same for scans
 //	writes.go     collects the writes, and shows them to the run's reads
 //	commit.go     commits in one group, or in two phases across groups
+//	last_agent.go lets the home's group commit without a prepare
 //	snapshot.go   makes a cut of all groups
 //
 // The primary's side answers its messages (message.go):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/wait"
@@ -23,6 +24,9 @@ const (
 type finished struct {
 	txn  record.ReceiptID
 	home cluster.Slot
+	// unheard means that the caller may still ask for the outcome. The commit of a last agent has
+	// no receipt, so one takes the place of the decision.
+	unheard bool
 }
 
 type finishedList struct {
@@ -66,8 +70,12 @@ func (svc *Service) answerForget(s *state.Ownership, m *message) (answer, error)
 	_, err := svc.write(s, homes, func(c *change) error {
 		for _, f := range m.done {
 			d := svc.ledger.decisionOf(f.txn)
-			if d != nil && d.slot == f.home && !slices.Contains(c.forgets, d) {
-				c.forgets, c.recs = append(c.forgets, d), append(c.recs, d.tombstone())
+			if d == nil || d.slot != f.home || slices.Contains(c.forgets, d) {
+				continue
+			}
+			c.forgets, c.recs = append(c.forgets, d), append(c.recs, d.tombstone())
+			if f.unheard && f.txn.Time() > svc.Server.CutoffLocked(f.home) {
+				c.recs = append(c.recs, receiptOf(f.txn).Receipt([]request.Op{{Slot: f.home}}, nil))
 			}
 		}
 		return nil
@@ -80,6 +88,7 @@ func putFinished(e *codec.Encoder, list []finished) {
 	for _, f := range list {
 		e.ID(f.txn)
 		e.U16(uint16(f.home))
+		e.Bool(f.unheard)
 	}
 }
 
@@ -89,7 +98,7 @@ func readFinished(d *codec.Decoder) (list []finished) {
 		d.Fail("too many transactions")
 	}
 	for ; n > 0 && d.Err == nil; n-- {
-		list = append(list, finished{d.ID(), readSlot(d)})
+		list = append(list, finished{d.ID(), readSlot(d), d.Bool()})
 	}
 	return list
 }

@@ -26,7 +26,7 @@ const (
 	msgPin                     // its second round
 	msgPrepare                 // append intents
 	msgRenew                   // to the home: the caller is alive
-	msgCommit                  // to the home
+	msgCommit                  // to the home; with ops, it is the last agent
 	msgResolve                 // turn intents into records, or drop them
 	msgAsk                     // to the home: what has become of the transaction?
 	msgForget                  // to homes: these transactions have no intent left
@@ -64,6 +64,9 @@ const (
 	undecided outcome = iota
 	committed
 	aborted
+	// forgotten means that the receipt may have been dropped. An intent that is left is aborted,
+	// because a commit would still have its decision. But the caller cannot tell what has happened.
+	forgotten
 )
 
 // answer is what a primary replies.
@@ -76,7 +79,7 @@ type answer struct {
 	items  []request.Item
 	cursor []byte // of a page; of a capture, the ID of its node
 
-	wanted  int64 // of the home's prepare: it wants an ID with this time
+	wanted  int64 // of the home: it wants an ID with this time
 	outcome outcome
 	version cluster.Version // of a commit that has resolved all intents, or of a capture
 	left    []cluster.Slot  // whose intents a commit has not resolved
@@ -223,7 +226,7 @@ func decodeAnswer(b []byte) (a answer, err error) {
 		a.version = wire.ReadVersion(&d)
 	}
 	a.left, a.items = readSlots(&d), request.ReadItems(&d, request.MaxManyKeys)
-	if a.outcome > aborted {
+	if a.outcome > forgotten {
 		d.Fail("unknown outcome")
 	}
 	return a, d.End()

@@ -93,10 +93,14 @@ func sampleMessages() (list []sample) {
 	add("renew", &message{kind: msgRenew, run: run})
 	add("commit", &message{kind: msgCommit, run: run, txn: sampleTxn, home: sampleSlot,
 		slots: slots})
+	add("commit of a last agent", &message{kind: msgCommit, txn: sampleTxn, home: sampleSlot,
+		run: request.Run{ID: sampleRun, Reads: true, Tokens: []uint64{SampleToken}},
+		ops: ops, slots: slots[:1]})
 	add("resolve", &message{kind: msgResolve, run: run, txn: sampleTxn, home: 1, slots: slots,
 		yes: true})
 	add("ask", &message{kind: msgAsk, run: run, txn: sampleTxn, home: sampleSlot, yes: true})
-	add("forget", &message{kind: msgForget, done: []finished{{sampleTxn, sampleSlot}}})
+	add("forget", &message{kind: msgForget,
+		done: []finished{{sampleTxn, 1, false}, {sampleTxn, sampleSlot, true}}})
 	add("capture", &message{kind: msgCapture, run: withToken,
 		query: scan.KeyQuery{Slots: cluster.AllSlots()},
 		since: Since{{1}: cluster.NewVersion(cluster.GroupID{1}, 3, 4), {2}: {}}})
@@ -114,6 +118,7 @@ func sampleAnswers() (list []sample) {
 	add("answer: committed", answer{outcome: committed, version: v, items: none})
 	add("answer: intents left", answer{outcome: committed, left: []cluster.Slot{1, 2}, items: none})
 	add("answer: aborted", answer{outcome: aborted, items: none})
+	add("answer: forgotten", answer{outcome: forgotten, items: none})
 	return list
 }
 

@@ -17,9 +17,9 @@ import (
 // groupsAtOnce is how many groups a call asks at the same time.
 const groupsAtOnce = 16
 
-// send brings a message to the primary of a slot. A prepare that may have arrived is never sent
-// again: a late copy would be applied twice. A commit is sent again only by a caller that knows of
-// it.
+// send brings a message to the primary of a slot. Operations that may have arrived are never sent
+// again: a late copy would be applied twice. A commit without them is sent again only by a caller
+// that knows of it.
 func (svc *Service) send(ctx context.Context, slot cluster.Slot, m *message) (answer, error) {
 	once := m.kind == msgPrepare || m.kind == msgCommit
 	b, err := svc.Server.Send(ctx, serve.Message{Slot: slot, Body: m.encode(), Once: once})

@@ -116,7 +116,7 @@ func (svc *Service) finish(ctx context.Context, d *decision) {
 		return
 	}
 	if svc.resolve(ctx, d.message(msgResolve), d.slots, committed) == nil {
-		svc.forgetSoon(finished{d.txn, d.home})
+		svc.forgetSoon(finished{txn: d.txn, home: d.home, unheard: true})
 	}
 }
 

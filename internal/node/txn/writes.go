@@ -121,13 +121,3 @@ func (w *writes) keysIn(q *scan.KeyQuery) (keys [][]byte) {
 	}
 	return keys
 }
-
-// slots returns the slots that are written, in ascending order.
-func (w *writes) slots() []cluster.Slot {
-	slots := make([]cluster.Slot, len(w.ops))
-	for i := range w.ops {
-		slots[i] = w.ops[i].Slot
-	}
-	slices.Sort(slots)
-	return slices.Compact(slots)
-}
