@@ -57,10 +57,12 @@ func (d *Decoder) Fail(what string) {
 	d.B = nil
 }
 
+const cutShort = "cut short"
+
 // Take returns the next n bytes, as a part of the message.
 func (d *Decoder) Take(n int) []byte {
 	if n < 0 || len(d.B) < n {
-		d.Fail("cut short")
+		d.Fail(cutShort)
 		return nil
 	}
 	v := d.B[:n:n] // an append to it must not overwrite what follows
@@ -69,31 +71,41 @@ func (d *Decoder) Take(n int) []byte {
 }
 
 // U8 reads a byte.
-func (d *Decoder) U8() uint8 {
-	if v := d.Take(1); v != nil {
-		return v[0]
+func (d *Decoder) U8() (v uint8) {
+	if len(d.B) == 0 {
+		d.Fail(cutShort)
+		return 0
 	}
-	return 0
+	v, d.B = d.B[0], d.B[1:]
+	return v
 }
 
 // U16 reads two bytes.
-func (d *Decoder) U16() uint16 {
-	if v := d.Take(2); v != nil {
-		return binary.LittleEndian.Uint16(v)
+func (d *Decoder) U16() (v uint16) {
+	if len(d.B) < 2 {
+		d.Fail(cutShort)
+		return 0
 	}
-	return 0
+	v, d.B = binary.LittleEndian.Uint16(d.B), d.B[2:]
+	return v
 }
 
 // U64 reads eight bytes.
-func (d *Decoder) U64() uint64 {
-	if v := d.Take(8); v != nil {
-		return binary.LittleEndian.Uint64(v)
+func (d *Decoder) U64() (v uint64) {
+	if len(d.B) < 8 {
+		d.Fail(cutShort)
+		return 0
 	}
-	return 0
+	v, d.B = binary.LittleEndian.Uint64(d.B), d.B[8:]
+	return v
 }
 
 // Uvarint reads a number of variable length.
 func (d *Decoder) Uvarint() uint64 {
+	if b := d.B; len(b) > 0 && b[0] < 0x80 { // most numbers take one byte
+		d.B = b[1:]
+		return uint64(b[0])
+	}
 	v, n := binary.Uvarint(d.B)
 	if n <= 0 {
 		d.Fail("bad number")
@@ -105,7 +117,11 @@ func (d *Decoder) Uvarint() uint64 {
 
 // ID reads 16 bytes.
 func (d *Decoder) ID() (v [16]byte) {
-	copy(v[:], d.Take(16))
+	if len(d.B) < len(v) {
+		d.Fail(cutShort)
+		return v
+	}
+	v, d.B = [16]byte(d.B), d.B[len(v):]
 	return v
 }
 
