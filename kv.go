@@ -91,6 +91,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Clock:              o.test.Clock,
 		Standalone:         n.owned != nil,
 		Hosted:             hosted,
+		Worker:             host.Worker,
 		Budget:             host.Budget,
 		Plan:               host.Plan,
 		StatusURL:          o.StatusURL,

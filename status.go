@@ -14,6 +14,7 @@ type Status struct {
 	Incarnation cluster.Incarnation
 	StoreID     cluster.StoreID
 	CertExpires time.Time // when the certificate of its transport expires; zero: it has none
+	Worker      bool      // the node is that of a worker of kvhost, which no view lists
 
 	State    replica.State
 	Phase    replica.Phase // of the sync that runs
@@ -210,7 +211,7 @@ func status(s node.Status) Status {
 		SchedulingDelay: s.Delay, Starved: s.Delay >= node.StarvedFrom,
 		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull,
 		SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed, DroppedTail: s.DroppedTail,
-		Damage:        exported(s.Damage),
+		Damage: exported(s.Damage), Worker: s.Worker,
 		StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents,
 		Transitions: s.Transitions, Flaps: s.Flaps, Entered: s.Entered,
 	}

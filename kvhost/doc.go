@@ -7,7 +7,12 @@
 // A host that Peers lists is a peer: it bootstraps the cluster, and votes. Every host with a
 // directory can hold copies, and runs one node for each. Package kvbalance decides which. With
 // Options.Spread, a new host takes its share of the data by itself, and Drain empties a host that
-// is to go. A host without a directory only forwards requests.
+// is to go.
+//
+// A worker is a host with only Cluster and Peers. It listens nowhere and holds nothing. It follows
+// the view at one voter, and sends each request to the primary. The cluster does not know it, so
+// workers may come and go in any number. A host without Dir that sets Advertise differs only in
+// that the view lists it while it runs.
 //
 // Hosts may start in any order, and their addresses may change. If a peer comes back without its
 // disk, the others admit it as a new voter and send it the data. Only if a majority of the disks is

@@ -112,7 +112,7 @@ func isStranded(s kvbalance.Step) bool {
 }
 
 // planAfresh asks all hosts, and plans. The planner's last round may not know a host that was added
-// a moment ago, and a host that only forwards runs no planner.
+// a moment ago, and a host without Dir runs no planner.
 func (h *Host) planAfresh(ctx context.Context, v cluster.View) []kvbalance.Step {
 	_ = inParallel(slices.Collect(maps.Keys(v.Hosts)), func(id string) error {
 		_, err := h.ask(ctx, id, h.addrOf(id)) // the contact keeps the outcome

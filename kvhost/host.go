@@ -62,6 +62,9 @@ func listenTCP(c *settings) (transport.Transport, error) {
 	if err := o.Validate(); err != nil {
 		return nil, invalid("%w", err)
 	}
+	if c.isWorker() {
+		return transport.NewTCPClient(o)
+	}
 	return transport.ListenTCP(c.Listen, o)
 }
 
@@ -75,7 +78,7 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 	}
 	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{}}
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
-	h.shared.Nodes = h.Nodes
+	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()
 	h.shared.Plan = h.planSummary
 	if h.transport, err = listen(&cfg); err != nil {
 		return nil, err
@@ -106,8 +109,11 @@ func (h *Host) startLoops() {
 		h.loops.Go(h.balance)
 		h.loops.Go(h.logProgress)
 		h.loops.Go(h.mendStores)
+		h.loops.Go(h.forgetDeparted)
 	}
-	h.loops.Go(h.tendVotes)
+	if !h.cfg.isWorker() {
+		h.loops.Go(h.tendVotes)
+	}
 	h.loops.Go(h.warnOfOptions)
 	h.loops.Go(h.logObstacles)
 }
@@ -115,7 +121,7 @@ func (h *Host) startLoops() {
 func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, error) {
 	o := consensus.Options{
 		ID: h.cfg.ID, Transport: h.transport, Peers: h.cfg.peers, Logger: h.cfg.Logger,
-		Readmit: true,
+		Readmit: true, Passive: h.cfg.isWorker(),
 	}
 	if h.cfg.Dir != "" {
 		o.StandBy, o.Voter = true, !h.cfg.isPeer
@@ -211,8 +217,8 @@ func (h *Host) waitLeaderless(ctx context.Context) {
 	}
 }
 
-// signOff removes a host that only forwards from the view. Such hosts often have a new name at each
-// start, and the view would grow for ever.
+// signOff removes a host without data from the view. Such hosts often have a new name at each
+// start, and a leader of the previous release does not forget them.
 func (h *Host) signOff(s kv.Status) {
 	v := h.coord.View()
 	me := v.Nodes[cluster.NodeID(s.ID)]

@@ -69,6 +69,8 @@ func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 	}
 	if h.cfg.Dir != "" {
 		o.Dir = h.cfg.dirOf(number)
+	} else {
+		o.Transport = loyal{o.Transport.(port), h.coord}
 	}
 	n, err := kv.Open(ctx, o)
 	if err == nil {

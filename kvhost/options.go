@@ -19,22 +19,24 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// Options configure a host. A peer needs Cluster, Dir and Peers.
+// Options configure a host. A peer needs Cluster, Dir and Peers. A worker, which is a host without
+// Dir, Advertise and Listen, needs only Cluster and Peers.
 type Options struct {
 	// Cluster is the name of the cluster, the same on every host. Hosts of other clusters are
 	// refused.
 	Cluster string
-	// ID names the host. Default: os.Hostname(), which in a StatefulSet is the name of the pod.
+	// ID names the host. Default: os.Hostname(), which in a StatefulSet is the name of the pod. A
+	// worker adds a random suffix to it, or to "worker".
 	ID string
 	// Listen is the address at which the host accepts other hosts, such as ":7000". Default: the
 	// port of Advertise on all interfaces, or Advertise itself if that is a loopback address.
 	Listen string
 	// Advertise is the host:port that other hosts dial. Default: the address that Peers gives for
-	// ID. A host that is no peer must set it.
+	// ID. A host that has a Dir and is no peer must set it.
 	Advertise string
 	// Dir is the directory for the host's data and votes. A peer needs one. It belongs to one ID in
 	// one cluster: Open refuses another's with kv.ErrForeign. Any host with a Dir can be given
-	// copies, and the vote of a peer that is drained or gone. A host without one only forwards.
+	// copies, and the vote of a peer that is drained or gone.
 	Dir string
 	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked
 	// up at each dial. A single peer works too, but survives no failure.
@@ -70,7 +72,7 @@ type Options struct {
 	// It should be longer than a reboot. Default: 10 minutes.
 	GoneAfter time.Duration
 	// TLSFiles turns on mutual TLS between the hosts. Without it, whoever reaches Listen can pass
-	// for a host.
+	// for a host. Workers may share a certificate, whatever name of this cluster it has.
 	TLSFiles transport.TLSFiles
 	// Logger receives the log of all parts. Default: no log.
 	Logger hclog.Logger
@@ -106,7 +108,7 @@ func invalid(format string, args ...any) error {
 // newConfig checks the options, and reports all faults at once.
 func newConfig(o Options) (c settings, err error) {
 	c.Options = o
-	if c.ID == "" {
+	if c.ID == "" && !c.isWorker() {
 		if c.ID, err = os.Hostname(); err != nil {
 			return c, invalid("Options.ID is empty, and the host has no name: %w", err)
 		}
@@ -117,7 +119,9 @@ func newConfig(o Options) (c settings, err error) {
 			c.isPeer, c.Advertise = true, cmp.Or(c.Advertise, p.Addr)
 		}
 	}
-	if err == nil {
+	if c.isWorker() {
+		c.ID = workerID(c.ID)
+	} else if err == nil {
 		err = c.checkPlace()
 	}
 	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode(),

@@ -31,7 +31,8 @@ const (
 //   - consensus.ErrMajorityLost: most peers have lost their disks. The error names the command.
 //   - consensus.ErrRemoved: this peer was removed, or runs with a disk that was replaced.
 //   - consensus.ErrDiverged: a disk was put back, and the voters have decided differently since.
-//   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is.
+//   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is. For a host
+//     without Dir, a cluster that was restored or recovered since is another one.
 //   - kv.ErrStorage: the disk has failed.
 //   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes.
 //   - kv.ErrClosed: the host is closed.
@@ -74,6 +75,9 @@ func (h *Host) await(ctx context.Context) error {
 // callRoll asks for the missing peers until ctx ends. It returns the last complete answer, or else
 // what it has.
 func (h *Host) callRoll(ctx context.Context) (missing error) {
+	if h.cfg.isWorker() && !sleep(ctx, rollCall/10) { // most are ready by then, and need not ask
+		return nil
+	}
 	for first := ctx.Err() == nil; first || sleep(ctx, rollCall); first = false {
 		call, cancel := context.WithTimeout(ctx, h.stretch(rollCall))
 		if err := h.coord.Missing(call); first || ctx.Err() == nil {
@@ -138,6 +142,9 @@ func (h *Host) awaitsLevel(v cluster.View) error {
 // unserved returns why the view lets no host take writes, or nil.
 func (h *Host) unserved(v cluster.View) error {
 	minInSync := h.cfg.Node.MinInSync
+	if h.cfg.Dir == "" { // its options need not say how many copies there are
+		minInSync = min(minInSync, h.copies(v))
+	}
 	if len(v.Groups) == 0 {
 		return fmt.Errorf("%w: no peer has opened the group yet", kv.ErrNoOwner)
 	}
@@ -157,9 +164,10 @@ func (h *Host) unserved(v cluster.View) error {
 	return nil
 }
 
-// announced reports whether the view knows this process. An older view may be far out of date.
+// announced reports whether the view knows this process. An older view may be far out of date. A
+// worker has no older one.
 func announced(v cluster.View, s kv.Status) bool {
-	return v.Nodes[cluster.NodeID(s.ID)].Incarnation == s.Incarnation
+	return s.Worker && v.Version > 0 || v.Nodes[cluster.NodeID(s.ID)].Incarnation == s.Incarnation
 }
 
 // lacks returns why the host does not do its part for a group yet, or nil.
@@ -222,6 +230,8 @@ func (h *Host) obstacle() error {
 		}
 	}
 	switch err := h.coord.Status().Err; {
+	case errors.Is(err, consensus.ErrOtherCluster) && h.cfg.Dir == "":
+		return alias{restartAdvice(err), kv.ErrInvalid}
 	case errors.Is(err, consensus.ErrDisk), errors.Is(err, consensus.ErrLaterRelease):
 		return alias{err, kv.ErrStorage}
 	case errors.Is(err, consensus.ErrRemoved), errors.Is(err, consensus.ErrDiverged):

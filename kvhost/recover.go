@@ -28,7 +28,7 @@ import (
 //
 // Empty no directory that still has data: it may hold later writes than this host. On every other
 // host that has one, peer or not, remove only "raft" in it. Start those hosts together with this
-// one. Restart the hosts that only forward: they stay with the cluster as it was.
+// one. Restart the workers: they stay with the cluster as it was.
 //
 // If no copy that is left was in sync, the group waits for Node.Failover with Force. Ready says so.
 // Each group needs its own call, on one of its members among Host.Nodes.

@@ -15,7 +15,9 @@ import (
 
 const (
 	starvedDelay = 500 * time.Millisecond
-	starvedWait  = 4 * time.Second // for an answer; longer than the time-outs of quiet hosts
+	// starvedWait is how long an answer takes: longer than the time-outs of quiet hosts. A host
+	// without Dir needs two answers to begin a watch.
+	starvedWait = 3500 * time.Millisecond
 )
 
 // starving is a transport that reports a scheduling delay while on is set. Surveys, reports and
@@ -56,7 +58,7 @@ func (s slowStream) Recv(ctx context.Context) (transport.Frame, error) {
 	return s.Stream.Recv(ctx)
 }
 
-// withStarvedHosts runs f with three hosts, and a host "d" that only forwards.
+// withStarvedHosts runs f with three hosts, and a host "d" without Dir.
 func withStarvedHosts(t *testing.T, f func(*hosts)) {
 	withHosts(t, func(c *hosts) {
 		var on atomic.Bool

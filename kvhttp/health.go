@@ -175,7 +175,7 @@ func answers(p diagnose.Snapshot) (bool, string) {
 		}
 		return true, "it forwards to its primary, " + words.IsolatedName(s.Primary)
 	case replica.Unassigned:
-		if _, listed := p.View.Nodes[cluster.NodeID(s.ID)]; !listed {
+		if _, listed := p.View.Nodes[cluster.NodeID(s.ID)]; !listed && !s.Worker {
 			return false, "the cluster does not know the node yet"
 		}
 		for _, g := range p.View.Groups {

@@ -96,7 +96,8 @@
 // When all places are taken, a new connection replaces the oldest one of the host that has the
 // most. A host is an IPv4 address, or 64 bits of an IPv6 address. So neither ten thousand silent
 // connections nor a host that keeps opening new ones can keep a node out. MaxConns and MaxPeerConns
-// limit identified peers. Streams of the protocol "watch" are counted apart from all others.
+// limit identified peers. Streams of the protocol "watch" are counted apart from all others, and so
+// are those of clients, which only dial ([NewTCPClient]).
 //
 // Refused connections are counted by reason ([Stats].RefusedFor). Each reason ([Refusal]) is logged
 // at most every ten seconds.

@@ -169,7 +169,7 @@ func TestVersionsMeet(t *testing.T) {
 				if code, chosen, err := to.judge(h, nil); chosen != c.chosen || (code == answerOK) != (c.chosen != 0) {
 					t.Errorf("%s answers %s with version %d, %v; want %d", to.o.NodeID, from.o.NodeID, chosen, err, c.chosen)
 				} else if err == nil {
-					to.leave("x", h.proto)
+					to.leave(h.peer(), h.proto)
 				}
 				s, err := from.Dial(t.Context(), Peer{ID: to.o.NodeID, Addr: to.Addr()}, "test")
 				switch {

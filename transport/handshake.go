@@ -51,10 +51,12 @@ type hello struct {
 	idle           time.Duration // how long it tolerates silence; in milliseconds on the wire
 	cluster        string
 	node           cluster.NodeID // the dialling node
-	addr           string         // the address at which it can be dialled
+	addr           string         // the address at which it can be dialled; "" for a client
 	want           cluster.NodeID // the node that should answer; "" for any
 	proto          Protocol
 }
+
+func (h *hello) peer() Peer { return Peer{ID: h.node, Addr: h.addr} }
 
 // answerCode is the result of a hello.
 type answerCode uint8

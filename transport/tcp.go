@@ -16,8 +16,8 @@ import (
 // tcpTransport is the Transport over TCP. Each stream is one connection.
 type tcpTransport struct {
 	o        TCPOptions
-	versions [2]uint16 // oldest and newest; tests set other ones
-	listener net.Listener
+	versions [2]uint16    // oldest and newest; tests set other ones
+	listener net.Listener // nil in a client
 	addr     string
 	handlers registry
 	pools    pools
@@ -37,6 +37,7 @@ type tcpTransport struct {
 	streams map[*tcpStream]struct{}
 	inbound tally // those of streams that peers opened, except for watches
 	watches tally
+	clients tally // all that peers without an address opened
 }
 
 var (
@@ -63,13 +64,10 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 		return nil, fmt.Errorf("options of the TCP transport: %w", err)
 	}
 	t := &tcpTransport{o: o.withDefaults(), versions: versions, addr: o.Advertise}
-	t.delays.meter = sched.NewMeter()
-	t.delays.poller = sched.NewPoller(t.delays.meter)
-	source, watch, err := newTLSSource(&t.o, &t.count)
+	watch, err := t.prepare()
 	if err != nil {
 		return nil, err
 	}
-	t.tls = source
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
@@ -85,16 +83,29 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 		}
 	}
 	t.count.unprotected = t.warnAboutTLS()
+	t.start(watch)
+	t.running.Go(t.acceptLoop)
+	return t, nil
+}
+
+// prepare makes the parts that need no goroutine yet. Its result is for start.
+func (t *tcpTransport) prepare() (watchFiles func(context.Context), err error) {
+	t.delays.meter = sched.NewMeter()
+	t.delays.poller = sched.NewPoller(t.delays.meter)
+	t.tls, watchFiles, err = newTLSSource(&t.o, &t.count)
+	return watchFiles, err
+}
+
+// start makes the transport ready to dial.
+func (t *tcpTransport) start(watchFiles func(context.Context)) {
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.slots = make(chan struct{}, t.o.MaxHandshakes)
 	t.gate.max = t.o.MaxHandshakes
 	t.streams = make(map[*tcpStream]struct{})
-	t.running.Go(t.acceptLoop)
 	t.running.Go(t.watchDelay)
-	if watch != nil {
-		t.running.Go(func() { watch(t.ctx) })
+	if watchFiles != nil {
+		t.running.Go(func() { watchFiles(t.ctx) })
 	}
-	return t, nil
 }
 
 // Addr implements Transport.
@@ -119,7 +130,9 @@ func (t *tcpTransport) Close() error {
 		open = append(open, s)
 	}
 	t.mu.Unlock()
-	t.listener.Close()
+	if !t.o.client {
+		t.listener.Close()
+	}
 	for _, s := range open {
 		s.hurry()
 	}
@@ -191,7 +204,7 @@ func (t *tcpTransport) introduce(
 	h := hello{
 		oldest: t.versions[0], newest: t.versions[1],
 		maxFrame: uint32(t.o.MaxFrame), idle: t.o.IdleTimeout,
-		cluster: t.o.ClusterID, node: t.o.NodeID, addr: t.addr, want: to.ID, proto: p,
+		cluster: t.o.ClusterID, node: t.name(), addr: t.addr, want: to.ID, proto: p,
 	}
 	if _, err := conn.Write(h.encode()); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)

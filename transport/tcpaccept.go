@@ -83,12 +83,12 @@ func (t *tcpTransport) admit(e *entrant) error {
 		return err
 	}
 	if !stopped {
-		t.leave(s.peer.ID, s.proto)
+		t.leave(s.peer, s.proto)
 		return ErrClosed
 	}
 	e.raw.SetDeadline(time.Time{})
 	if !s.start(true) {
-		t.leave(s.peer.ID, s.proto)
+		t.leave(s.peer, s.proto)
 		return ErrClosed
 	}
 	t.count.accepted.Add(1)
@@ -120,7 +120,7 @@ func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
 		a.code, a.version, refusal = t.judge(h, conn)
 	}
 	if refusal == nil && !t.gate.pass(e) {
-		t.leave(h.node, h.proto)
+		t.leave(h.peer(), h.proto)
 		return nil, errCrowded
 	}
 	if refusal != nil {
@@ -131,11 +131,11 @@ func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
 		return nil, refusal
 	}
 	if err != nil {
-		t.leave(h.node, h.proto)
+		t.leave(h.peer(), h.proto)
 		return nil, err
 	}
 	s.proto = h.proto
-	s.settle(Peer{ID: h.node, Addr: h.addr}, a.version, h.maxFrame, h.idle)
+	s.settle(h.peer(), a.version, h.maxFrame, h.idle)
 	return s, nil
 }
 
@@ -191,7 +191,7 @@ func (t *tcpTransport) judge(h hello, conn net.Conn) (answerCode, uint16, error)
 	if !t.handlers.serves(h.proto) {
 		return answerNoHandler, 0, refuse(RefusedNoHandler, fmt.Errorf("%w: %q, asked for by %q", ErrNoHandler, h.proto, h.node))
 	}
-	if err := t.enter(h.node, h.proto); err != nil {
+	if err := t.enter(h.peer(), h.proto); err != nil {
 		return answerBusy, 0, refuse(RefusedFull, err)
 	}
 	return answerOK, version, nil

@@ -57,7 +57,9 @@ func (t *tcpTransport) watchDelay() {
 	r := newReporter()
 	t.delays.meter.Run(t.ctx, func() {
 		delay := t.delays.meter.Delay()
-		r.report(t, delay)
+		if !t.o.client {
+			r.report(t, delay)
+		}
 		t.delays.poller.Start(t.ctx, &t.running)
 		t.delays.expire(delay)
 	})

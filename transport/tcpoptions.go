@@ -56,8 +56,8 @@ type TCPOptions struct {
 	// MaxConns limits the streams that all peers together may have open to this node. MaxPeerConns
 	// limits those of a single peer. Without TLS, a peer's claim about its ID is believed.
 	// Streams of watches and backups are counted apart, up to the same limits, so that they cannot
-	// take those that the cluster needs. Defaults: 4096, and a quarter of MaxConns, but at least
-	// one.
+	// take those that the cluster needs. So are the streams of all clients (NewTCPClient), up to
+	// MaxConns. Defaults: 4096, and a quarter of MaxConns, but at least one.
 	MaxConns, MaxPeerConns int
 	// MaxHandshakes limits the connections that are in the handshake, and so what unknown peers can
 	// cost: a goroutine and some 50 KiB each, or half a MiB for one that sends TLS messages of the
@@ -80,6 +80,8 @@ type TCPOptions struct {
 	// with the number of suppressed ones), failures to accept, reloaded certificates, and missing
 	// TLS. Default: no log.
 	Logger hclog.Logger
+
+	client bool // see NewTCPClient
 }
 
 // Validate returns everything that is wrong with the options, joined.

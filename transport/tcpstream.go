@@ -98,7 +98,7 @@ func (s *tcpStream) leave() {
 	t.mu.Unlock()
 	t.count.open.Add(-1)
 	if s.inbound {
-		t.leave(s.peer.ID, s.proto)
+		t.leave(s.peer, s.proto)
 	}
 }
 

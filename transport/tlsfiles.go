@@ -41,7 +41,7 @@ func openTLSFiles(o *TCPOptions, count *counters) (*certfile.Source, error) {
 	f, err := certfile.Open(certfile.Options{
 		Cert: o.TLSFiles.CertFile, Key: o.TLSFiles.KeyFile, CA: o.TLSFiles.CAFile,
 		Mutual: true,
-		Fits:   func(cert *x509.Certificate) error { return names(cert, o.ClusterID, o.NodeID) },
+		Fits:   func(c *x509.Certificate) error { return names(c, o.ClusterID, o.nameIn(c)) },
 		Log:    o.Logger,
 		Config: func(own tls.Certificate, authorities *x509.CertPool) *tls.Config {
 			lastRead = mutualTLS(own, authorities)

@@ -151,8 +151,12 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	if c.store != nil && !o.old {
 		c.wg.Go(c.exchangeMarks)
 	}
-	c.wg.Go(c.watch)
-	c.wg.Go(c.checkPeerAddresses)
+	if o.Passive {
+		c.wg.Go(c.watchPassively)
+	} else {
+		c.wg.Go(c.watch)
+		c.wg.Go(c.checkPeerAddresses)
+	}
 	if len(o.Seeds) > 0 {
 		c.wg.Go(c.searchSeeds)
 	}

@@ -53,6 +53,10 @@ type Options struct {
 	// Voter makes the node a voter although Peers does not list it. It waits until AddVoter adds
 	// it.
 	Voter bool
+	// Passive is for a node that is no voter, sends no heartbeats, and may come and go by the
+	// hundred. The coordinator keeps one stream, to a voter that it picks at random. There it
+	// learns the view and the leader. If the votes move, it looks for them at the view's hosts.
+	Passive bool
 	// Readmit lets a voter of Peers that has lost its disk come back under the same ID, without an
 	// operator. The remaining majority removes the old voter and admits the new disk, which gets
 	// its vote when it has the log. The old disk never votes in its place. This needs feature level
@@ -146,6 +150,9 @@ func (o Options) Validate() error {
 		fault("Options.Dir is set, as for a voter, and Options.Peers lists %s, not %q; "+
 			"correct one of them, or set Options.Voter for one that is added later",
 			peerNames(o.Peers), o.ID)
+	}
+	if o.Passive && o.votes() {
+		fault("Options.Passive is set for a voter")
 	}
 	if o.StandBy && (!o.Readmit || o.Dir == "") {
 		fault("Options.StandBy needs Options.Readmit and Options.Dir")

@@ -45,7 +45,7 @@ const (
 Keep "data": it may hold later writes than this host.
 If this host is not in Peers, put it there on all hosts, in place of a lost one.
 Start this host first, and the others as soon as it answers.
-Restart the hosts that only forward.
+Restart the workers.
 `
 	voterRecovered = `Recovered. On every other voter, remove the voter's directory ("raft").
 Keep "data": it may hold later writes than this node.

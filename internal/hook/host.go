@@ -12,6 +12,7 @@ type Host struct {
 	Nodes  any // a func() []*kv.Node, for the status pages; this package cannot import kv
 	// HasCopies says that other hosts keep copies, so that a damaged store can be replaced.
 	HasCopies bool
+	Worker    bool // see config.Config.Worker
 }
 
 // Hosted is a cluster.Coordinator that brings a Host to the node that uses it.

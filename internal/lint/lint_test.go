@@ -149,7 +149,7 @@ var lintArrows = map[string][]string{
 		"internal/node/lease", "internal/node/pull", "internal/node/replog",
 		"internal/node/request", "internal/node/routing", "internal/node/state",
 		"internal/node/uplink", "internal/node/wire", "internal/record", "internal/storage",
-		"internal/wait", "replica", "transport"},
+		"internal/survey", "internal/wait", "replica", "transport"},
 	"internal/node/receiver": {"checkpoint", "cluster", "internal/codec", "internal/kverr",
 		"internal/node/config", "internal/node/replog", "internal/node/routing",
 		"internal/node/state", "internal/node/uplink", "internal/node/wire", "internal/record",

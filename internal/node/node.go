@@ -160,14 +160,10 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	}
 	n.loops.Go(func() error { n.drv.run(); return nil })
 	n.loops.Go(func() error { return n.watchView(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.lease.Run(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.proposals.run(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.tellLevel(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.housekeep(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.Requests.SweepReceipts(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.Transactions.Sweep(n.tasks.Context()) })
-	n.loops.Go(func() error { return n.Operator.dropShards(n.tasks.Context()) })
+	if !cfg.Worker {
+		n.startMemberLoops()
+	}
 	n.drv.post(replica.Event{Kind: replica.Opened}, nil)
 	if cfg.Hosted {
 		return n, nil // proposals announces the node
@@ -177,6 +173,17 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// startMemberLoops starts what a node needs that the cluster knows, and that may hold data.
+func (n *Node) startMemberLoops() {
+	n.loops.Go(func() error { return n.lease.Run(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.proposals.run(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.tellLevel(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.Requests.SweepReceipts(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.Transactions.Sweep(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.Operator.dropShards(n.tasks.Context()) })
 }
 
 // openRequests makes the parts that serve reads, writes and transactions.
@@ -319,7 +326,9 @@ func (n *Node) Close() error {
 		// The link must be gone by now. On a link that is up, the node reports that it has caught
 		// up, and the primary would take it back into the set.
 		n.leaveSet(ctx)
-		n.lease.Goodbye(ctx)
+		if !n.cfg.Worker {
+			n.lease.Goodbye(ctx)
+		}
 		cancel()
 		n.stop()
 	})

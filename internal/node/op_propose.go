@@ -83,6 +83,10 @@ func (op *operator) proposeReleased(
 // operation lets only one operator command run at a time. The caller calls the returned function
 // when the command has ended.
 func (op *operator) operation(name string) (func(), error) {
+	if op.cfg.Worker {
+		return nil, &kverr.OpError{Op: name, Hint: "call it on a host with a Dir",
+			Err: fmt.Errorf("%w: a worker holds no data", kverr.ErrInvalid)}
+	}
 	select {
 	case op.admin <- struct{}{}:
 	default:

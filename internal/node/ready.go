@@ -54,7 +54,7 @@ func unready(s Status, v cluster.View) error {
 		}
 		return nil
 	case replica.Unassigned:
-		if _, known := v.Nodes[s.ID]; !known {
+		if _, known := v.Nodes[s.ID]; !known && !s.Worker {
 			return errors.New("the cluster does not know this node yet")
 		}
 		for _, g := range v.Groups {

@@ -67,6 +67,7 @@ func (r ReplicaStatus) LagTime() time.Duration {
 // later.
 type Status struct {
 	ID            cluster.NodeID
+	Worker        bool
 	Incarnation   cluster.Incarnation
 	Store         cluster.StoreID
 	Machine       replica.Machine
@@ -132,7 +133,7 @@ func (n *Node) Status() Status {
 	s := Status{ID: n.cfg.ID, Incarnation: n.inc, Store: n.state.Member().Store,
 		Machine: snap.Machine, Since: snap.Since, Cause: snap.Cause,
 		LSN: base.LSN, Engine: n.engine.Stats(), ViewVersion: v.Version,
-		Index: n.engine.Index(), Delay: n.cfg.Delays().Own}
+		Index: n.engine.Index(), Delay: n.cfg.Delays().Own, Worker: n.cfg.Worker}
 	if n.disk != nil {
 		s.Damage = n.disk.Damage()
 	}

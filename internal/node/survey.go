@@ -64,7 +64,7 @@ func (n *Node) surveyRound(ctx context.Context) (survey.Result, int) {
 		r.askAll(ctx, r.View.Nodes)
 	}
 	maps.DeleteFunc(r.Answers, func(id cluster.NodeID, _ survey.Answer) bool {
-		return r.View.Nodes[id].ID == "" && id != r.By
+		return r.View.Nodes[id].ID == "" && (id != r.By || n.cfg.Worker)
 	})
 	r.At = time.Now()
 	return r.Result, r.asked

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	protoSurvey     transport.Protocol = "survey"
+	protoSurvey                        = survey.NodeProtocol
 	protoSurveyView transport.Protocol = "survey-view"
 )
 

@@ -47,6 +47,9 @@ func Ask[T any](ctx context.Context, t transport.Transport, to transport.Peer,
 	return decode(f.Body)
 }
 
+// NodeProtocol is where a node answers with its Node.
+const NodeProtocol transport.Protocol = "survey"
+
 // Encode returns the answer that carries a state.
 func Encode(state any) []byte {
 	b, _ := json.Marshal(state) // the peer reports an empty answer as malformed

@@ -36,6 +36,7 @@ func (svc *Service) BackupCluster(
 	defer done()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	svc.state.WaitFirstView(ctx)
 	// A caller may collect versions for years. Only those of today's groups are sent.
 	since, groups := maps.Clone(since), svc.coord.View().Groups
 	maps.DeleteFunc(since,

@@ -78,6 +78,7 @@ func (r request) fits(v cluster.View, group cluster.GroupID) error {
 func (svc *Service) backupWhole(
 	ctx context.Context, w io.Writer, r request,
 ) (cluster.Version, error) {
+	svc.state.WaitFirstView(ctx)
 	v := svc.coord.View()
 	for id, g := range v.Groups {
 		if g.Slots.IsEmpty() {
@@ -106,6 +107,7 @@ func (svc *Service) backupAtMember(
 ) (at cluster.Version, err error) {
 	ctx, done := svc.tasks.UntilCancel(ctx)
 	defer done()
+	svc.state.WaitFirstView(ctx)
 	v := svc.coord.View()
 	g, known := v.Groups[r.Group]
 	switch m, _ := g.Member(svc.cfg.ID); {

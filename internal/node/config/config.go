@@ -32,6 +32,9 @@ type Config struct {
 	// then does not wait for the coordinator. Requests wait for the first group and for its
 	// replicas.
 	Hosted bool
+	// Worker means that the node only makes requests. It never announces itself, sends no
+	// heartbeats, and can be in no group.
+	Worker bool
 	Budget *Budget // shared with the host's other nodes; nil: SyncBytesPerSecond applies
 
 	// Surveys get these two. Plan is nil without a host.
@@ -140,7 +143,8 @@ func (c *Config) Deadline(m replica.Machine) time.Duration {
 func (c *Config) Lease() time.Duration { return c.Keeper.Lease() }
 
 // SpansGroups reports whether watches and backups of this node cover the whole cluster. The user of
-// a host has no say in which group its node is, so that must make no difference.
+// a host has no say in which group its node is, so that must make no difference. A worker has
+// no group, and may have no view yet.
 func (c *Config) SpansGroups() bool {
-	return c.Hosted && c.Coordinator.View().Level >= cluster.GrowthLevel
+	return c.Worker || c.Hosted && c.Coordinator.View().Level >= cluster.GrowthLevel
 }

@@ -188,7 +188,7 @@ func prefixSlots(prefix []byte) cluster.SlotSet {
 func (svc *Service) Position(ctx context.Context, o Options) (Position, error) {
 	ctx, end := svc.tasks.UntilCancel(ctx)
 	defer end()
-	if o.AllGroups {
+	if o.AllGroups || svc.cfg.Worker {
 		if err := svc.state.NeedLevel(ctx, "AllGroups"); err != nil {
 			return Position{}, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -49,10 +50,10 @@ func (p *backoff) after(ctx context.Context, cause error, moved <-chan struct{})
 	return fmt.Errorf("%w; the last try: %v", end, cause)
 }
 
-// refusedForGood reports whether a peer has had no stream to spare for as long as a request waits.
-// Unlike a failover, that does not end by itself.
+// refusedForGood reports whether a peer has had no stream to spare, or has been of another cluster,
+// for as long as a request waits. Unlike a failover, that does not end by itself.
 func (p *backoff) refusedForGood(cause error) bool {
-	if !errors.Is(cause, transport.ErrTooManyStreams) {
+	if !errors.Is(cause, transport.ErrTooManyStreams) && !errors.Is(cause, survey.ErrForeign) {
 		p.refused = time.Time{}
 		return false
 	}

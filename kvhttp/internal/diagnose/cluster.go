@@ -90,7 +90,7 @@ func newReportBuilder(found survey.Result) *reportBuilder {
 func (c *reportBuilder) hosted() bool { return c.View.Placement.Copies > 0 }
 
 func (c *reportBuilder) standalone() bool {
-	return len(c.ids) == 1 && c.View.Nodes[c.By].Addr == ""
+	return len(c.ids) == 1 && c.ids[0] == c.By && c.View.Nodes[c.By].Addr == ""
 }
 
 func (c *reportBuilder) leaderless() bool { return c.Quorum != nil && c.Quorum.Leader == "" }

@@ -96,6 +96,12 @@ func unassigned(p Snapshot) summary {
 	_, listed := p.View.Nodes[cluster.NodeID(s.ID)]
 	_, spare := p.View.Hosts[cluster.NodeID(s.ID).Host()] // its host deals with its data
 	switch {
+	case s.Worker && Forwards(p.View):
+		return says(report.VerdictOK, "%s is a worker. It sends its requests to the hosts.", s.ID).
+			advise(report.HealsNothing, "Nothing.")
+	case s.Worker:
+		return says(report.VerdictWatch, "%s is a worker, and knows no primary.", s.ID).
+			advise(report.HealsMaybe, "Start the peers, or correct its Peers.").run("status")
 	case !listed:
 		return says(report.VerdictWatch,
 			"%s belongs to no group, and the cluster does not know it.", s.ID).

@@ -14,6 +14,9 @@ import (
 // alive and which leader it follows. Otherwise a voter that hangs or has lost its leader would
 // leave this coordinator with an old view.
 type Watcher struct {
+	// OnPing, if set, gets each answer to the question of which leader the voter follows.
+	OnPing func(Code, []byte)
+
 	s       transport.Stream
 	arrived *arrivals
 	timeout func() time.Duration // how long the voter may be silent, or know no leader
@@ -49,6 +52,9 @@ func (w *Watcher) Next(ctx context.Context) (transport.Frame, error) {
 				w.follows = w.heard
 				return f, err
 			}
+			if w.OnPing != nil {
+				w.OnPing(c, f.Body)
+			}
 			if c != CodeNotLeader || len(f.Body) > 0 {
 				w.follows = w.heard
 			}
@@ -63,11 +69,34 @@ func (w *Watcher) Next(ctx context.Context) (transport.Frame, error) {
 		case time.Since(w.heard) >= w.timeout():
 			return f, fmt.Errorf("%w: nothing for %v", errHangs, time.Since(w.heard))
 		}
-		sctx, cancel := context.WithTimeout(ctx, w.timeout())
-		err = w.s.Send(sctx, pingFrame())
-		cancel()
-		if err != nil {
+		if err := w.ping(ctx); err != nil {
 			return f, err
 		}
 	}
+}
+
+// Greet asks the voter which leader it follows, and passes the answer to OnPing. Call it before
+// AskWatch is sent.
+func (w *Watcher) Greet(ctx context.Context) error {
+	if err := w.ping(ctx); err != nil {
+		return err
+	}
+	f, err := w.s.Recv(ctx)
+	if err != nil {
+		return err
+	}
+	_, c, err := DecodeAnswer(f.Head)
+	if err != nil {
+		return err
+	}
+	if w.OnPing(c, f.Body); c == CodeNotLeader && len(f.Body) == 0 {
+		return errNoLeader
+	}
+	return nil
+}
+
+func (w *Watcher) ping(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, w.timeout())
+	defer cancel()
+	return w.s.Send(ctx, pingFrame())
 }
