@@ -17,23 +17,32 @@ var (
 	homeLeaves = bounds{groups: [2]slots{home | second, third}, leaving: home, pending: 1}
 	// The split divides the requests to the other group.
 	thirdLeaves = bounds{groups: [2]slots{home, second | third}, leaving: third, pending: 1}
+
+	lastApart = bounds{groups: [2]slots{home, second}, failovers: 2, pending: 3, lastAgent: true}
+	// The split divides the commit of the last agent, or takes its decision.
+	lastLeaves = bounds{groups: [2]slots{home | second, third}, leaving: home, pending: 1,
+		lastAgent: true}
 )
 
 // everyLayout returns the ways to have three slots in one or two groups, and to split one off.
+// The first ones have a last agent.
 func everyLayout(failovers, pending uint8) []bounds {
 	return []bounds{
-		{[2]slots{home, second | third}, third, failovers, pending},
-		{[2]slots{home | second, third}, second, failovers, pending},
-		{[2]slots{home | second, third}, home, failovers, pending},
-		{[2]slots{home | second | third}, third, failovers, pending},
-		{[2]slots{home | second | third}, home | second, failovers, pending},
-		{[2]slots{home | second | third}, home, failovers, pending},
-		{[2]slots{home | second | third}, second | third, failovers, pending},
+		{[2]slots{home, second | third}, third, failovers, pending, true},
+		{[2]slots{home | second, third}, second, failovers, pending, true},
+		{[2]slots{home | second, third}, home, failovers, pending, true},
+		{[2]slots{home, second | third}, third, failovers, pending, false},
+		{[2]slots{home | second, third}, second, failovers, pending, false},
+		{[2]slots{home | second, third}, home, failovers, pending, false},
+		{[2]slots{home | second | third}, third, failovers, pending, false},
+		{[2]slots{home | second | third}, home | second, failovers, pending, false},
+		{[2]slots{home | second | third}, home, failovers, pending, false},
+		{[2]slots{home | second | third}, second | third, failovers, pending, false},
 	}
 }
 
 func TestCommitIsAtomic(t *testing.T) {
-	all := append([]bounds{apart, secondLeaves, homeLeaves, thirdLeaves},
+	all := append([]bounds{apart, secondLeaves, homeLeaves, thirdLeaves, lastApart, lastLeaves},
 		everyLayout(testsize.Pick[uint8](1, 1, 3), testsize.Pick[uint8](2, 2, 3))...)
 	for _, b := range all {
 		t.Run(fmt.Sprintf("%+v", b), func(t *testing.T) {
@@ -82,6 +91,17 @@ func TestPlantedDefects(t *testing.T) {
 		{"the decision stays behind in a split", homeLeaves, unreadable},
 		{"the receipt stays behind in a split", homeLeaves, half},
 		{"the cutoff stays behind in a split", homeLeaves, half},
+
+		{"the commit of a last agent is sent again", lastApart, appliedTwice},
+		{"the caller prepares after a lost answer", lastApart, denied},
+		{"the caller aborts after a lost answer", lastApart, denied},
+		{"a last agent ignores the receipt", lastApart, half},
+		{"a last agent ignores the cutoff", lastApart, half},
+		{"a last agent answers before its commit point", lastApart, undecided},
+		{"an ask ignores the decision", lastApart, denied},
+		{"the finisher leaves no receipt", lastApart, denied},
+		{"forgotten counts as refused", lastApart, denied},
+		{"a last agent ignores slots that have left", lastLeaves, half},
 	} {
 		t.Run(c.defect, func(t *testing.T) {
 			r := search(c.in, c.defect)

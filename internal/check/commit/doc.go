@@ -7,6 +7,9 @@
 // part of a log beyond the commit point. A split holds the writes to some slots. Then it is
 // withdrawn, or gives these slots to a new group, and so divides requests that are on their way.
 //
+// The home's group may be the last agent. Its commit then brings its operations, and is sent once.
+// The caller may hear the answer to any ask in its place.
+//
 // These rules must hold:
 //
 //   - No slot applies the transaction twice, or before the home has decided to commit.

@@ -12,7 +12,7 @@ func (m *model) advance(i int) {
 	copy(g.waiting[1:], g.waiting[2:])
 	g.log[maxPending], g.waiting[maxPending] = store{}, answers{}
 	g.pending--
-	t.decided = t.decided || g.log[0].receipt == success
+	t.decided = t.decided || g.log[0].receipt == success || g.log[0].decision
 	m.heal(groupNames[i], "moves its commit point")
 }
 

@@ -3,8 +3,11 @@ package commit
 // homeSteps are those of the primary that serves the home slot.
 func (m *model) homeSteps() {
 	i := m.from.homeGroup()
+	if m.from.lastSent {
+		m.commitLast(i)
+	}
 	// A caller that gave up before any copy had arrived knew that none would.
-	if m.from.caller == committing || m.from.arrived {
+	if m.from.last == 0 && (m.from.caller == committing || m.from.arrived) {
 		m.commit(i)
 	}
 	m.ask(i)
@@ -56,16 +59,22 @@ func (m *model) coveredBefore(i int) slots {
 	return 0
 }
 
-// ask answers a primary that wants to end an intent. A late question can arrive at any time, but
-// only an intent makes sure that one comes.
+// ask answers a primary that wants to end an intent, or the caller of a last agent. A late question
+// can arrive at any time, but only an intent makes sure that one comes.
 func (m *model) ask(i int) {
 	t := m.fork()
 	early := m.planted("an outcome is told before its commit point")
 	outcome, what := aborted, "answers an ask with abort"
+	if t.last != 0 {
+		outcome |= refused
+	}
 	switch h := t.groups[i].end(); {
-	case h.decision || h.receipt == success:
+	case h.decision && !m.planted("an ask ignores the decision"), h.receipt == success:
 		outcome, what = committed, "answers an ask with commit"
 	case h.cutoff:
+		if !m.planted("forgotten counts as refused") {
+			outcome = aborted
+		}
 		early = early || m.planted("an abort by the cutoff does not wait")
 	case h.receipt == refusal || m.planted("an abort leaves no receipt"):
 	case m.mayAppend(i, home):
@@ -101,11 +110,20 @@ func (m *model) finish(i int) {
 	}
 	m.fork().answer(i, answers{outcomes: committed}, m.planted("the finisher does not wait"))
 	m.heal("home", "sends the resolves of an old decision")
-	done := m.from.sent.covered == m.all ||
-		m.from.told(committed) && m.planted("a decision is deleted early")
-	if done && m.mayAppend(i, home) {
-		h.decision = false
-		m.fork().groups[i].append(h)
-		m.heal("home", "deletes the decision")
+	done := m.resolved() || m.from.told(committed) && m.planted("a decision is deleted early")
+	if !done || !m.mayAppend(i, home) {
+		return
 	}
+	if h.decision = false; m.from.caller == saidNil {
+		m.fork().groups[i].append(h)
+		m.step("home", "deletes the decision for the caller")
+	}
+	if !h.cutoff && !m.planted("the finisher leaves no receipt") {
+		h.receipt = success
+	}
+	m.fork().groups[i].append(h)
+	m.heal("home", "deletes the decision")
 }
+
+// resolved reports whether resolves have covered all slots that had intents.
+func (m *model) resolved() bool { return m.from.sent.covered|m.from.last == m.all }

@@ -8,6 +8,7 @@ type bounds struct {
 	leaving   slots    // what a split may take from one of them
 	failovers uint8
 	pending   uint8 // the most entries of a log beyond its commit point
+	lastAgent bool  // the first group prepares nothing, unless it finds that slots have left
 }
 
 // model yields the steps from one state at a time.
@@ -25,7 +26,10 @@ func search(b bounds, defect string) explore.Result {
 	m := &model{bounds: b, defect: defect, all: b.groups[0] | b.groups[1]}
 	var start state
 	start.groups[0].slots, start.groups[1].slots = b.groups[0], b.groups[1]
-	start.sendPrepares(m.all)
+	if b.lastAgent {
+		start.last = b.groups[0]
+	}
+	start.sendPrepares(m.all &^ start.last)
 	return explore.Search(explore.Model[state]{
 		Start: start, Next: m.next, Broken: m.broken, AtRest: atRest,
 	})

@@ -6,7 +6,7 @@ func (m *model) requestSteps(i int) {
 	s := m.from
 	for in := home; in <= m.all; in++ {
 		together := in&^m.groups[0] == 0 || in&^m.groups[1] == 0
-		if !together || in&s.writable(i) == 0 {
+		if !together || in&s.writable(i) == 0 || in&s.last != 0 {
 			continue
 		}
 		if s.prepares&(1<<in) != 0 {

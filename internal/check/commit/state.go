@@ -57,7 +57,7 @@ type outcomes uint8
 const (
 	committed outcomes = 1 << iota // to a commit or an ask; resolves may follow
 	aborted                        // to an ask, or by the caller itself; aborts may follow
-	refused                        // to a commit; the caller may run its function again
+	refused                        // to the caller, which may run its function again
 )
 
 func (a *answers) add(b answers) {
@@ -89,7 +89,7 @@ type callerPhase uint8
 
 const (
 	preparing  callerPhase = iota
-	committing             // it has sent commit, and repeats that
+	committing             // it has sent commit, and repeats that; after a last agent's, it asks
 	saidNil
 	saidNo // it has reported that the transaction has not happened
 )
@@ -99,8 +99,10 @@ type state struct {
 	prepares uint8    // on their way; bit n is the prepare for the set of slots n
 	sent     answers
 	caller   callerPhase
+	last     slots // whose operations the commit brings; they have no intents
+	lastSent bool  // that commit is on its way
 	arrived  bool  // a copy of the commit has reached the home
-	decided  bool  // a receipt of success has passed the commit point
+	decided  bool  // a receipt of success or a decision has passed the commit point
 	held     slots // by a split
 	failures uint8
 	bare     slots // a deposed primary lives on, and has no intents for these; only for a defect

@@ -10,7 +10,8 @@
 // Each primary has a conflict table. It keeps a run under the run's ID, and draws a token when it
 // first sees that. A failover or a split empties the table of all but intents. A primary may also
 // forget a single run, and draw a new token for it. A read only waits for intents. A prepare breaks
-// readers, and a resolve does not.
+// readers, and a resolve does not. Any group may be the last agent, and commit without a
+// prepare.
 //
 // # What is left out
 //

@@ -108,6 +108,12 @@ var defects = []struct {
 	{"a cut passes an intent", world{}, "w:xy, cut:xyz"},
 	{"a cut takes one round", world{}, "w:x, w:y, cut:xyz"},
 
+	{"a last agent passes an intent", world{}, "w:xy, w:xy, r:xy"},
+	{"a last agent breaks no reader", world{}, "w:xy, r:x r:y"},
+	{"a last agent does not check the reads of its keys", world{}, "w:x, r:x w:xy"},
+	{"a last agent checks only the reads of its keys", world{}, "r:z w:xy, r:x w:z"},
+	{"a last agent ignores reads in other groups", world{}, "r:z w:xy, r:y w:z"},
+
 	{"an unknown token is intact", failing, "w:x, r:x w:x"},
 	{"a new primary loads no intents", failing, "w:xy, r:x r:y"},
 	{"a check goes by the ID alone", forgetful, "w:xz, r:x r:z"},

@@ -95,6 +95,7 @@ func (m *model) callSteps() {
 		m.check()
 	case writing:
 		m.eachGroup(m.write)
+		m.eachGroup(m.commitLast)
 		m.abort()
 	case committing, preparing:
 		m.apply(m.fork())

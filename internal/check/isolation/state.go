@@ -45,7 +45,7 @@ const (
 	paging                     // a primary reads a page
 	checkingReads              // before the function gets what was read
 	checkingEarly              // before the writes; only with defects
-	writing                    // the caller sends a prepare, or a commit within one group
+	writing                    // the caller sends a prepare, or a commit with operations
 	committing                 // that commit has passed the table, and holds its shards' locks
 	preparing                  // likewise a prepare
 	checkingLate               // after all prepares
