@@ -27,11 +27,14 @@ const (
 	splits       = "splits"
 	failovers    = "failovers"
 	timerSettles = "intents settled by a timer"
+
+	lastCommits     = "commits sent to a last agent"
+	preparedCommits = "commits sent to a home that has prepared"
 )
 
 // mustReach says from how many seeds on a batch must have something at least once.
 var mustReach = map[string]int{crossCommits: 5, lostRuns: 5, splits: 5, failovers: 12,
-	timerSettles: 50}
+	timerSettles: 50, lastCommits: 5, preparedCommits: 5}
 
 func TestMain(m *testing.M) {
 	testsetup.ManyStores()

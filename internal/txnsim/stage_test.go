@@ -41,7 +41,7 @@ func onStage(t *testing.T, f func(s *stage)) {
 			a: keyIn(0), b: keyIn(cluster.NumShards - 2), c: keyIn(cluster.NumShards - 1)}
 		s.Cluster = kvtest.NewCluster(t, caller+1,
 			kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
-		s.tap = newTap(s.Network, func() {})
+		s.tap = newTap(s.Network, func(string) {})
 		testcluster.Primary(t, s.Cluster, home)
 		for i := homeReplica; i <= awayReplica; i++ {
 			testcluster.Follow(t, s.Cluster, i, home)

@@ -42,11 +42,12 @@ type sighting struct {
 	from, to int
 	step     step
 	forced   bool // of an ask: it is not that of a timer
+	last     bool // of a commit: it has the operations of a last agent
 }
 
 // tap reads the requests on a network, so that a fault can hit a step of the protocol.
 type tap struct {
-	settled func() // a home has told a timer the outcome of a transaction
+	count func(what string) // tallies kinds of commits, and the outcomes that timers hear
 
 	mu    sync.Mutex
 	traps []*trap
@@ -63,8 +64,8 @@ type trap struct {
 	spring func(sighting)
 }
 
-func newTap(n *transport.Network, settled func()) *tap {
-	t := &tap{settled: settled, asks: map[asked]bool{}}
+func newTap(n *transport.Network, count func(string)) *tap {
+	t := &tap{count: count, asks: map[asked]bool{}}
 	n.Intercept(t.intercept)
 	return t
 }
@@ -108,7 +109,11 @@ func sight(f *transport.Frame) (s sighting, ok bool) {
 	s.step = step(d.U8())
 	request.ReadRun(&d)
 	d.U8() // the mode
-	s.forced = d.Bool()
+	if s.forced = d.Bool(); s.step == stepCommit {
+		d.Take(16 + 2)               // the ID and the home
+		d.Take(2 * int(d.Uvarint())) // the slots
+		s.last = d.Uvarint() > 0
+	}
 	return s, true
 }
 
@@ -118,6 +123,11 @@ func (t *tap) sent(s sighting, a asked) *trap {
 	defer t.mu.Unlock()
 	if delete(t.asks, a); s.step == stepAsk && !s.forced {
 		t.asks[a] = true
+	}
+	if s.last {
+		t.count(lastCommits)
+	} else if s.step == stepCommit {
+		t.count(preparedCommits)
 	}
 	for i, tr := range t.traps {
 		if tr.wants(s) {
@@ -139,6 +149,6 @@ func (t *tap) answered(a asked, body []byte) {
 	d.Bytes()     // the cursor
 	d.Uvarint()   // the wanted time
 	if delete(t.asks, a); d.U8() != 0 {
-		t.settled()
+		t.count(timerSettles)
 	}
 }

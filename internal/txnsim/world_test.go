@@ -129,7 +129,7 @@ func (w *world) open() {
 			w.healLink(i, j)
 		}
 	}
-	w.tap = newTap(network, func() { w.total.add(timerSettles) })
+	w.tap = newTap(network, w.total.add)
 }
 
 func (w *world) configure(i int, o *kv.Options) {
