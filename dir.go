@@ -66,19 +66,30 @@ func (o *Options) checkID() error {
 	return nil
 }
 
-// openStore opens the engine that the options ask for. It also returns the node's ID and the ID of
-// its data.
-func (o *Options) openStore(ctx context.Context) (storage.Engine, cluster.MemberID, error) {
+// identity is what a store knows of its node.
+type identity struct {
+	cluster.MemberID
+	died cluster.Incarnation // see config.Config.Died
+}
+
+// openStore opens the engine that the options ask for, for one incarnation of the node.
+func (o *Options) openStore(
+	ctx context.Context, inc cluster.Incarnation,
+) (storage.Engine, identity, error) {
 	wrap := o.test.Engine
 	if wrap == nil {
 		wrap = func(e storage.Engine) storage.Engine { return e }
 	}
 	if o.Dir == "" {
-		return wrap(memory.New(memory.Options{MaxMemory: o.MaxMemory})), cluster.MemberID{Node: o.id, Store: cluster.NewStoreID()}, nil
+		me := identity{MemberID: cluster.MemberID{Node: o.id, Store: cluster.NewStoreID()}}
+		return wrap(memory.New(memory.Options{MaxMemory: o.MaxMemory})), me, nil
 	}
 	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
 		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: o.test.SetAside,
 		Hooks: o.test.Disk}
+	if b.Member {
+		b.Incarnation = inc
+	}
 	if r, ok := o.Coordinator.(cluster.DelayReporter); ok {
 		b.Starved = func() bool { return r.Delays().Own > 0 }
 	}
@@ -93,12 +104,12 @@ func (o *Options) openStore(ctx context.Context) (storage.Engine, cluster.Member
 	}
 	e, err := badger.Open(ctx, b)
 	if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
-		return nil, cluster.MemberID{}, fmt.Errorf("open the store in %s: %w", o.Dir, err)
+		return nil, identity{}, fmt.Errorf("open the store in %s: %w", o.Dir, err)
 	}
 	if err != nil {
-		return nil, cluster.MemberID{}, fmt.Errorf("%w: open the store in %s: %w", ErrStorage, o.Dir, err)
+		return nil, identity{}, fmt.Errorf("%w: open the store in %s: %w", ErrStorage, o.Dir, err)
 	}
-	return wrap(e), cluster.MemberID{Node: e.NodeID(), Store: e.StoreID()}, nil
+	return wrap(e), identity{cluster.MemberID{Node: e.NodeID(), Store: e.StoreID()}, e.Died()}, nil
 }
 
 // standaloneView returns the view with which the coordinator of a standalone node begins: the group

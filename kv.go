@@ -57,12 +57,13 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		return nil, err
 	}
 	o := opts.withDefaults()
-	engine, me, err := o.openStore(ctx)
+	inc := cluster.NewIncarnation()
+	engine, me, err := o.openStore(ctx, inc)
 	if err != nil {
 		return nil, exported(err)
 	}
 	n := &Node{turns: new(turns)}
-	c, inc := o.Coordinator, cluster.NewIncarnation()
+	c := o.Coordinator
 	if c == nil {
 		info := cluster.NodeInfo{
 			ID: me.Node, Incarnation: inc, Store: me.Store, Kind: engine.Kind(),
@@ -85,6 +86,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Engine:             engine,
 		Store:              me.Store,
 		Incarnation:        inc,
+		Died:               me.died,
 		Transport:          o.Transport,
 		Coordinator:        c,
 		Logger:             o.Logger,

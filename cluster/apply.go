@@ -101,6 +101,9 @@ func (v View) announce(c Announce) (View, error) {
 	g, member := v.GroupOf(n.ID)
 	switch {
 	case !known || !member:
+	case v.Level >= ServiceLevel && n.continues(old):
+		next = next.withGroup(g.continued(n), 0)
+		next.Version = v.Version + 1
 	case old.Store != n.Store:
 		next = next.withGroup(g.restarted(n, v.Version+1), 0)
 		next.Version = v.Version + 1

@@ -24,6 +24,9 @@ type On struct {
 // and not in sync. If it was the primary, the group has no primary until a failover. If all members
 // of the group had in-memory stores, and all have come back under other stores, the group ends and
 // its slots become free.
+//
+// There is one exception, from ServiceLevel on: a copy of the store that the view names, which was
+// closed by the incarnation that the view names (NewCopyID). It takes the place of that member.
 type Announce struct{ Node NodeInfo }
 
 // OpenGroup opens a new group with unowned slots and makes the node its primary. The node must have

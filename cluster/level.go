@@ -35,6 +35,7 @@ import "context"
 //   - Requests for scans in key order.
 //   - A primary asks its replicas to keep their key indexes, and they report on them.
 //   - Requests for transactions and snapshots, and their intents and decisions in logs and stores.
+//   - A complete copy of a directory takes the place of its original (Announce).
 const MaxLevel uint32 = 5
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

@@ -151,6 +151,8 @@ func (h *Host) unserved(v cluster.View) error {
 	for _, g := range v.Groups {
 		switch inSync := len(g.InSync()); {
 		case g.Slots.IsEmpty():
+		case g.UnsureCopy() != "":
+			return fmt.Errorf("%w: %w", kv.ErrNoOwner, g.Copied())
 		case inSync == 0:
 			return fmt.Errorf("%w: every copy may lack its last writes, as after a loss of power "+
 				"or damage; call Failover with Force on the group's node with the highest LSN; %s",

@@ -142,7 +142,8 @@ func inspectNodes(
 				"last writes and its long values were not checked.", dir, found.Node)
 		}
 		if found.Copied {
-			line += " The directory is a copy, so the node will not count as in sync."
+			line += " The directory is a copy. It counts as in sync only if it was made after " +
+				"the node's last Close."
 		}
 		ids, text = append(ids, found.Node), append(text, line)
 	}

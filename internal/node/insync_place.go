@@ -112,6 +112,8 @@ func (n *Node) missing(s *state.Snapshot, id cluster.GroupID) error {
 	switch {
 	case ok && g.Primary == n.state.Member():
 		return why("this node is named primary, and is %v: it has no lease yet", s.Machine.State)
+	case g.UnsureCopy() != "":
+		return why("%w", g.Copied())
 	case ok && g.Transition.Kind == cluster.Failover, ok && g.Primary.IsZero():
 		return why("the group has no primary now; a failover has to end first")
 	case s.Machine.State == replica.Following:

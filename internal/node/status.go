@@ -157,6 +157,9 @@ func (n *Node) Status() Status {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()
 		s.Primary, s.PrimaryAddr = g.Primary.Node, v.Nodes[g.Primary.Node].Addr
 	}
+	if why := g.Copied(); why != nil && snap.Machine.State != replica.Failed {
+		s.Cause = why
+	}
 	switch info := snap.Machine.Info(); {
 	case info.Role == replica.RolePrimary && snap.Term != nil:
 		s.LSN, s.Commit = end, snap.Term.Committed()

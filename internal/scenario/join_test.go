@@ -153,9 +153,9 @@ func TestReplicateSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-// A copy of a directory may lack writes that were acknowledged later, for example if it was made
-// while the node ran. A node that starts on such a copy does not lead by itself. An operator has to
-// say that there is nothing better.
+// A copy of a directory may lack writes that were acknowledged later: it was made while the node
+// ran, or the node has run again. A node that starts on such a copy does not lead by itself. An
+// operator has to say that there is nothing better.
 func TestCopiedDirectoryDoesNotLead(t *testing.T) {
 	for _, running := range []bool{true, false} {
 		t.Run(fmt.Sprint("running ", running), func(t *testing.T) { bubble(t, func(t *testing.T) { copiedDirectory(t, running) }) })
@@ -182,11 +182,13 @@ func copiedDirectory(t *testing.T, running bool) {
 	}
 	// Package dircopy makes a copy that stands for the original. Undo that.
 	must(t, os.WriteFile(filepath.Join(copied, "META"), b, 0o600))
-	if running {
-		must(t, c.Node(0).Set(ctx, []byte("after"), []byte("v")))
-		c.Kill(0)
-		dir += "-left"
+	if !running {
+		c.Restart(0)
+		must(t, c.Node(0).Join(ctx, "orders"))
 	}
+	must(t, c.Node(0).Set(ctx, []byte("after"), []byte("v")))
+	c.Kill(0)
+	dir += "-left"
 	must(t, os.RemoveAll(dir))
 	must(t, os.Rename(copied, dir))
 	c.Restart(0)
@@ -194,6 +196,8 @@ func copiedDirectory(t *testing.T, running bool) {
 	if err := n.Join(within(t, time.Minute), "orders"); err == nil {
 		_, err := n.Get(ctx, []byte("after"))
 		t.Fatalf("the copy leads by itself; a read of the write that it may lack: %v", err)
+	} else if !strings.Contains(err.Error(), "is a copy") {
+		t.Errorf("Join does not name the cause: %v", err)
 	}
 	r, err := n.Failover(ctx, kv.FailoverOptions{Force: true})
 	if err != nil || !r.Lost {

@@ -22,6 +22,7 @@ type Config struct {
 	Engine      storage.Engine
 	Store       cluster.StoreID
 	Incarnation cluster.Incarnation // zero: Open draws one
+	Died        cluster.Incarnation // the one before, if it left Store without closing it
 	Transport   transport.Transport // nil: standalone
 	Coordinator cluster.Coordinator // must also implement cluster.Keeper
 	Keeper      cluster.Keeper      // Open sets it to the Coordinator

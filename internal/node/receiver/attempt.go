@@ -184,6 +184,9 @@ func (a *Attempt) run(ctx context.Context) error {
 // connect dials the primary that the view names. With untilUp (the node is Stale) it keeps
 // dialling, with backoff, until the primary accepts.
 func (a *Attempt) connect(ctx context.Context) error {
+	if err := a.rcv.state.WaitView(ctx, a.rcv.mayFollow); err != nil {
+		return err
+	}
 	a.waitFirstPrimary(ctx)
 	for {
 		if d := a.rcv.Retry.Left(); d > 0 && a.untilUp {

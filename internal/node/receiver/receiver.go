@@ -84,3 +84,11 @@ func (rcv *Receiver) Progress() checkpoint.Stats { return rcv.status.snapshot() 
 
 // DropStaging drops the staging store that an attempt has left. No attempt may be running.
 func (rcv *Receiver) DropStaging() { rcv.parked.drop() }
+
+// mayFollow reports whether this process may acknowledge anything. While the view names one that
+// has closed the directory, a copy from then counts as complete, so the original must not get ahead
+// of it. After a kill there is no such copy, and writers need not wait for the announcement.
+func (rcv *Receiver) mayFollow(v cluster.View) bool {
+	known := v.Nodes[rcv.cfg.ID].Incarnation
+	return known == rcv.inc || known != 0 && known == rcv.cfg.Died
+}

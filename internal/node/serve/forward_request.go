@@ -68,7 +68,11 @@ func (srv *Server) forwardTo(
 	case !ok:
 		return routing.Target{}, &kverr.MovedError{Slot: slot}
 	case t.Node == "": // the group has no primary at the moment
-		return routing.Target{}, kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
+		err := kverr.Both(&kverr.MovedError{Slot: slot}, kverr.ErrNoPrimary)
+		if why := srv.coord.View().Groups[t.Group].Copied(); why != nil {
+			err = fmt.Errorf("%w: %w", err, why)
+		}
+		return routing.Target{}, err
 	case t.Node == srv.cfg.ID:
 		return routing.Target{}, &notServing{srv.whyNot(slot), s}
 	case localOnly:

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -82,7 +83,7 @@ func (sh *Shared) Explain() error {
 			return err
 		}
 	}
-	return dispute(sh.cfg.Coordinator.View())
+	return stopped(sh.cfg.Coordinator.View())
 }
 
 // Explained adds that explanation to an error that does not contain it yet.
@@ -129,10 +130,10 @@ type GivenSlots struct {
 	To    cluster.GroupID
 }
 
-// dispute returns why a group of the view is stopped, or nil.
-func dispute(v cluster.View) error {
+// stopped returns why a group of the view waits for an operator, or nil.
+func stopped(v cluster.View) error {
 	for _, id := range v.GroupIDs() {
-		if err := v.Groups[id].Dispute(); err != nil {
+		if err := cmp.Or(v.Groups[id].Dispute(), v.Groups[id].Copied()); err != nil {
 			return err
 		}
 	}

@@ -37,7 +37,7 @@ func TestCopiedDirectory(t *testing.T) {
 			if name == "begun" { // an Open that ended early has not made it the original
 				d, err := datadir.Open(o.directory())
 				check(t, err)
-				check(t, d.Starting())
+				check(t, d.Starting("store-1"))
 				check(t, datadir.Unlock(d.Lock))
 			}
 			e := openTest(t, o)

@@ -80,6 +80,10 @@ func (e *Engine) NodeID() cluster.NodeID { return e.dir.NodeID() }
 // StoreID implements storage.Durable.
 func (e *Engine) StoreID() cluster.StoreID { return e.dir.StoreID() }
 
+// Died returns the last Options.Incarnation before this one if it did not close the directory, or
+// else zero.
+func (e *Engine) Died() cluster.Incarnation { return e.dir.Left.Died }
+
 // SetStoreID implements storage.Durable.
 func (e *Engine) SetStoreID(id cluster.StoreID) error {
 	if e.closed.Load() {

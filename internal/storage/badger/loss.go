@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
@@ -111,7 +110,7 @@ func (e *Engine) admit(c *content, l *loss) error {
 	}
 	e.damage, d.Left.Whole, d.Left.Torn = what, false, true
 	// The next commit overwrites FileName, and with it the evidence.
-	return d.SetStoreID(cluster.NewStoreID())
+	return d.SetStoreID(d.NewStoreID())
 }
 
 // Damage implements storage.Durable.

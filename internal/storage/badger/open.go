@@ -93,6 +93,10 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		}
 	}()
 	c, err := e.openBase(ctx)
+	if d.Left.Copied && errors.Is(err, storage.ErrDamaged) {
+		return fmt.Errorf("%w; the directory is a copy: close the original, and copy all of it "+
+			"again", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -118,6 +122,9 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		e.log.Error("the store was damaged: the data gets a new identity, and a node of a cluster "+
 			"gets what is missing from its group", "cause", e.damage, "store", d.StoreID(),
 			"remedy", "check the disk")
+	case d.Left.Claims:
+		e.log.Info("the directory is a copy of a closed one, and takes its place unless that has "+
+			"been used since", "dir", e.o.Dir, "store", d.StoreID())
 	case d.Left.Copied:
 		e.log.Warn("the directory is a copy, and its original may have been used since: the data "+
 			"gets a new identity, and a node of a cluster gets what is missing from its group",
@@ -161,7 +168,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	if err := d.Verify(ctx, name); err != nil {
 		return nil, err
 	}
-	if err := d.Starting(); err != nil {
+	if err := d.Starting(name); err != nil {
 		return nil, err
 	}
 	if err := d.SweepEmpty(name); err != nil {

@@ -58,6 +58,9 @@ type Options struct {
 	// Member says that the node belongs to a cluster, which can replace what is damaged. Open then
 	// verifies all values, and goes on with what is sound. Damage that a read finds is a fault.
 	Member bool
+	// Incarnation is that of a Member. With it, a copy of the closed directory can show the cluster
+	// that it is complete.
+	Incarnation cluster.Incarnation
 	// SetAside keeps a store that is too damaged for that in a folder of Dir (see Asides). Open
 	// begins an empty one in its place, and so does Reset.
 	SetAside bool
@@ -152,8 +155,8 @@ func (h *Hooks) fs() disk.FS {
 func (o *Options) directory() *datadir.Options {
 	return &datadir.Options{
 		Dir: o.Dir, InMemory: o.InMemory, Node: o.Node, Cluster: o.Cluster,
-		Sync: o.Sync.Mode.String(),
-		FS:   o.Hooks.FS, BootID: o.Hooks.BootID, FileID: o.Hooks.FileID, OpenErr: o.Hooks.OpenErr,
+		Sync: o.Sync.Mode.String(), Incarnation: o.Incarnation,
+		FS: o.Hooks.FS, BootID: o.Hooks.BootID, FileID: o.Hooks.FileID, OpenErr: o.Hooks.OpenErr,
 	}
 }
 

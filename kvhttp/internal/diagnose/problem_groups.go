@@ -140,6 +140,9 @@ func (c *reportBuilder) furthest(
 func (c *reportBuilder) failoverWaits(g cluster.Group, p *problem) {
 	p.Kind = "failover_waits"
 	p.Text += " No member in sync is there to take over."
+	if id := g.UnsureCopy(); id != "" {
+		p.Text += fmt.Sprintf(" The directory of %s is a copy that may be out of date.", id)
+	}
 	var awaited []cluster.NodeID
 	for _, m := range g.InSync() {
 		awaited = append(awaited, m.Node)

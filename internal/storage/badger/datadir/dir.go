@@ -57,6 +57,9 @@ type Meta struct {
 	// is in another file. File is then isCopy, until the data has a new identity. In memory, File
 	// is "" unless it is isCopy.
 	File string `json:",omitempty"`
+	// Incarnation is that of the member of a cluster which has the directory open, or had it open
+	// last. A release that does not know it drops it, so it never names an earlier one.
+	Incarnation cluster.Incarnation `json:",omitempty"`
 	// Tabled is set from the first start after a crash until the store is checked. It is the
 	// highest version that the tables had then. Badger adds what is in its logs to the tables, and
 	// a gap could no longer be seen.
@@ -70,10 +73,10 @@ type Meta struct {
 	Sum string `json:",omitempty"`
 }
 
-// Checksum returns the checksum of META. It leaves out Boot and File: wrong ones only cost the data
-// its identity. A later release must leave out the fields that it adds.
+// Checksum returns the checksum of META. It leaves out Boot, File and Incarnation: wrong ones only
+// cost the data its identity. A later release must leave out the fields that it adds.
 func (m Meta) Checksum() string {
-	m.Boot, m.File, m.Sum = "", "", ""
+	m.Boot, m.File, m.Incarnation, m.Sum = "", "", 0, ""
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
 	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
 }
@@ -97,6 +100,7 @@ type Dir struct {
 	Path string // "" in memory
 	FS   disk.FS
 	boot string // the machine's boot ID; "" if the system has none
+	inc  cluster.Incarnation
 	Lock *os.File
 	Left left
 	// Tabled is the highest version in the tables that Open has found. What is above it comes from

@@ -23,6 +23,8 @@ type Options struct {
 	Node     cluster.NodeID // "": the one in the directory, or a new one
 	Cluster  string         // "" is not checked
 	Sync     string         // the name of the sync mode
+	// Incarnation is that of the node, if it belongs to a cluster.
+	Incarnation cluster.Incarnation
 
 	// Tests set the following fields. Each may be nil.
 
@@ -64,7 +66,7 @@ func Open(o *Options) (d *Dir, err error) {
 	if err := disk.MkdirAll(fsys, path); err != nil {
 		return nil, fmt.Errorf("make %s: %w", path, diskerr.Explain(path, err))
 	}
-	d = &Dir{Path: path, FS: fsys, boot: bootID(o), fileID: o.FileID}
+	d = &Dir{Path: path, FS: fsys, boot: bootID(o), inc: o.Incarnation, fileID: o.FileID}
 	if d.fileID == nil {
 		d.fileID = disk.FileID
 	}
@@ -139,7 +141,7 @@ func (d *Dir) ReadMeta(o *Options) error {
 	b, err := os.ReadFile(d.File(MetaFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		d.Meta = newMeta(o)
-		d.Left = d.Meta.left(d.boot)
+		d.Left = d.Meta.left(d.boot, d.inc)
 		return d.WriteMeta(d.Meta)
 	}
 	if err != nil {
@@ -177,7 +179,7 @@ func (d *Dir) ReadMeta(o *Options) error {
 	} else {
 		m.File = ""
 	}
-	d.Meta, d.Left = m, m.left(d.boot)
+	d.Meta, d.Left = m, m.left(d.boot, d.inc)
 	return nil
 }
 
@@ -188,6 +190,11 @@ type left struct {
 	Closed bool
 	// Copied says that the directory is a copy. Its original may have been used since.
 	Copied bool
+	// Claims says that the directory is a copy of one that a member had closed. It lacks nothing if
+	// the cluster has seen no later incarnation of the node.
+	Claims bool
+	// Died is the incarnation that had the directory open last, if that did not close it.
+	Died cluster.Incarnation
 	// Mixed says that the directory is a copy of one that was not closed: it was open, or its
 	// process had died. The files may be of different moments.
 	Mixed bool
@@ -195,26 +202,42 @@ type left struct {
 	// mixed, or the machine, and not only the process, may have stopped before the directory was
 	// closed.
 	Torn bool
-	// Whole says that nothing that was acknowledged can be missing.
+	// Whole says that nothing that was acknowledged can be missing. With Claims, the cluster checks
+	// that.
 	Whole bool
 }
 
-func (m *Meta) left(boot string) left {
+func (m *Meta) left(boot string, inc cluster.Incarnation) left {
 	l := left{Closed: m.Clean, Copied: m.File == isCopy}
 	l.Mixed = l.Copied && !m.Clean
 	l.Torn = l.Mixed || !m.Clean && (m.Boot == "" || m.Boot != boot)
-	l.Whole = !l.Copied && (!m.Ready || !l.Torn || m.Sync == SyncAlways)
+	l.Claims = l.Copied && m.Clean && m.Incarnation != 0 && inc != 0
+	l.Whole = l.Claims || !l.Copied && (!m.Ready || !l.Torn || m.Sync == SyncAlways)
+	if !m.Clean {
+		l.Died = m.Incarnation
+	}
 	return l
 }
 
-// Starting notes that the directory is not closed, before Badger changes the first file.
-func (d *Dir) Starting() error {
+// Starting notes that the directory is not closed, before Badger changes the first file of the
+// database. A copy makes its claim in the same step, so that it outlasts a crash.
+func (d *Dir) Starting(name string) error {
 	if !d.Meta.Clean {
 		// META says so already. Its boot ID must stay, because it shows that something may be
 		// missing.
 		return nil
 	}
-	return d.ChangeMeta(func(m *Meta) { m.Clean, m.Files, m.Boot = false, nil, d.boot })
+	if d.Left.Claims {
+		if err := d.settleCopy(name); err != nil {
+			return err
+		}
+	}
+	return d.ChangeMeta(func(m *Meta) {
+		if d.Left.Claims {
+			m.Store, m.File = cluster.NewCopyID(m.Store, m.Incarnation), ""
+		}
+		m.Clean, m.Files, m.Boot, m.Incarnation = false, nil, d.boot, d.inc
+	})
 }
 
 // NoteTabled keeps tabled for later starts if this one does not get to its end.
@@ -242,9 +265,9 @@ func (d *Dir) Started(syncMode string) (kept bool, err error) {
 	}
 	return d.Left.Whole, d.ChangeMeta(func(m *Meta) {
 		if !d.Left.Whole {
-			m.Store = cluster.NewStoreID()
+			m.Store = d.NewStoreID()
 		}
-		m.File, m.Tabled = "", nil
+		m.File, m.Tabled, m.Incarnation = "", nil, d.inc
 		if d.Left.Torn { // the number of a value log that was lost is used again
 			m.Ends = nil
 		}
