@@ -34,7 +34,7 @@
 //   - Hear of changes: [Node.Follow], [Node.Watch], [Node.Position].
 //   - Build a cluster: [Node.Join], [Node.AssignSlots], [Node.ReleaseSlots], [Node.Replicate].
 //   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],
-//     [Node.Reset], [Node.Backup], [Restore].
+//     [Node.Reset], [BackupDir], [Node.Backup], [Restore].
 //   - Inspect a node: [Node.Ready], [Node.Status], [Node.View], [Node.Wait], [Node.Observe].
 //
 // Package kvlock has locks and elections, kvcache a typed cache, and kvtest clusters for tests.

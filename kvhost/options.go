@@ -60,7 +60,7 @@ type Options struct {
 	//
 	// With Spread, Transact and Snapshot still take any keys, but those of one batch need the same
 	// {tag}. A default read may see one group's part of a transaction before another's. Half of one
-	// can remain after a forced failover, a release of slots, or a restore: see "Transactions" in
+	// can remain after a forced failover or a release of slots: see "Transactions" in
 	// docs/use/guarantees.md.
 	Spread bool
 	// SplitFloor is the fewest bytes that a split leaves in either part. Default: 16 MiB.

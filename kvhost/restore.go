@@ -18,7 +18,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// GroupBackup is the backup of one group, as Node.BackupGroup wrote it.
+// GroupBackup is the backup of one group, as Node.BackupCluster or BackupGroup wrote it.
 type GroupBackup struct {
 	Name  string      // that the restored group gets; may be empty
 	Files []io.Reader // a full backup, and then the incremental ones in their order

@@ -94,7 +94,9 @@ func TestBackupOfAReplicaThatHasDroppedOutUnawares(t *testing.T) {
 		}
 		c.Network.Heal()
 		c.WaitState(1, replica.Resyncing)
-		d.kvctl("backup -addr http://n2 old", 1, "no backup was made")
+		d.serve("old", withoutCuts(c.Node(1)))
+		d.kvctl("backup -addr http://old old", 1, "no backup was made")
+		d.kvctl("backup -addr http://n2 new", 0, "LSN 401") // a cut is the primary's data
 	})
 }
 

@@ -1,19 +1,24 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"maps"
+	"mime"
+	"mime/multipart"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/backupset"
@@ -23,15 +28,15 @@ import (
 const (
 	backupTries = 3
 	backupStall = 5 * time.Minute // without a byte; then a transfer is given up
-	maxChain    = 32              // files of a group; then comes a full backup
 )
 
 func backupCommand() command {
 	return command{
 		name: "backup", args: "BACKUP", min: 1, max: 1, online: true, files: true,
 		summary: "back up all groups into a new directory",
-		about: `Clients go on meanwhile. Each group is saved as it was at one moment. BACKUP
-appears only when it is complete, checked and flushed to the disk.
+		about: `Clients go on meanwhile. All groups are saved as they were at one moment. If
+that fails, or with -stale, each is saved at a moment of its own, and kvctl says
+so. BACKUP appears only when it is complete, checked and flushed to the disk.
 
 With -since, only changes are fetched where that is possible. The earlier files
 are linked or copied into BACKUP, so any backup can be deleted at any time.`,
@@ -67,46 +72,61 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 			return fmt.Errorf("-since: %w", err)
 		}
 	}
+	s, err := b.write(ctx, c, target)
+	if err != nil {
+		return fmt.Errorf("no backup was made: %w", err)
+	}
+	printParagraphs(c.out, append(describeBackup(s), target+" is complete."))
+	return nil
+}
+
+// write tries a cut first. It tries that again only if the transfer breaks off: the cluster has
+// repeated the cut itself, and each try holds up writers.
+func (b *backupJob) write(ctx context.Context, c *console, target string) (backupset.Set, error) {
+	whyNoCut := ""
+	if b.stale {
+		whyNoCut = "-stale was given"
+	}
 	for try := 1; ; try++ {
-		s, err := b.write(ctx, target)
+		s, err := backupset.Write(ctx, disk.OS{}, target, b.earlier,
+			func(d *backupset.Draft) error { return b.fetch(ctx, d, whyNoCut) })
+		inCut := errors.As(err, new(cutError))
 		switch {
-		case err == nil:
-			printParagraphs(c.out, append(describeBackup(s), target+" is complete."))
-			return nil
-		case !errors.Is(err, errGroupsChanged) || try == backupTries:
-			return fmt.Errorf("no backup was made: %w", err)
+		case err == nil || ctx.Err() != nil:
+			return s, err
+		case inCut && (try == backupTries || !errors.As(err, new(brokenOff))):
+			whyNoCut, try = fmt.Sprintf("%.500s", err), 0
+			c.complain("no cut was made: " + whyNoCut + "; saving each group by itself")
+		case inCut || errors.Is(err, backupset.ErrMisfit) && try < backupTries:
+			c.complain(err.Error() + "; starting again")
+		default:
+			return s, err
 		}
-		c.complain(err.Error() + "; starting again")
 	}
 }
 
-var errGroupsChanged = errors.New("the groups have changed meanwhile")
+// cutError is the error of a cut.
+type cutError struct{ error }
 
-// write makes the backup under a hidden name, and then renames it.
-func (b *backupJob) write(ctx context.Context, target string) (s backupset.Set, err error) {
-	above := filepath.Dir(target)
-	dir, err := os.MkdirTemp(above, ".kvctl-partial-")
+func (e cutError) Unwrap() error { return e.error }
+
+func (b *backupJob) fetch(ctx context.Context, d *backupset.Draft, whyNoCut string) error {
+	d.Stale, d.Cut, d.WhyNoCut = b.stale, whyNoCut == "", whyNoCut
+	var groups []admin.Group
+	addr, err := b.cl.getAny(ctx, b.route("groups", url.Values{}), &groups)
 	if err != nil {
-		return s, err
+		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if s, err = b.fetchAll(ctx, dir); err != nil {
-		return s, err
+	for _, g := range groups {
+		d.Slots = d.Slots.Union(g.Slots)
 	}
-	text, err := s.Encode()
-	if err == nil {
-		err = disk.Replace(disk.OS{}, filepath.Join(dir, backupset.ManifestName), text)
+	if !d.Cut {
+		return b.fetchEach(ctx, d, groups)
 	}
-	if err == nil {
-		err = os.Rename(dir, target)
+	if err := b.fetchCut(ctx, d, addr); err != nil {
+		return cutError{err}
 	}
-	if err != nil {
-		return s, err
-	}
-	if err = (disk.OS{}).Sync(above); err != nil {
-		dir = target
-	}
-	return s, err
+	return nil
 }
 
 func (b *backupJob) route(name string, q url.Values) string {
@@ -116,76 +136,88 @@ func (b *backupJob) route(name string, q url.Values) string {
 	return name + "?" + q.Encode()
 }
 
-func (b *backupJob) fetchAll(ctx context.Context, dir string) (backupset.Set, error) {
-	s := backupset.Set{Format: backupset.Format, Made: time.Now().UTC(), Stale: b.stale}
-	var groups []admin.Group
-	if _, err := b.cl.getAny(ctx, b.route("groups", url.Values{}), &groups); err != nil {
-		return s, err
-	}
-	if len(groups) == 0 {
-		return s, errors.New("the cluster has no groups")
-	}
-	for _, g := range groups {
-		files, err := b.fetchGroup(ctx, dir, g)
-		if err != nil {
-			return s, fmt.Errorf("slots %s: %w", g.Slots, err)
-		}
-		s.Slots, s.Groups = s.Slots.Union(g.Slots), append(s.Groups, backupset.Chain{Name: g.Name, Files: files})
-	}
-	if err := s.Arrange(); err != nil {
-		return s, fmt.Errorf("%w: %w", errGroupsChanged, err)
-	}
-	return s, nil
-}
-
-func (b *backupJob) fetchGroup(
-	ctx context.Context, dir string, g admin.Group,
-) (files []backupset.File, err error) {
-	var since cluster.Version
-	for _, old := range b.earlier.Groups {
-		last := old.Last()
-		if last.History.Group == g.ID && last.Slots.Equal(g.Slots) && len(old.Files) < maxChain {
-			files, since = slices.Clone(old.Files), last.Version()
-		}
-	}
-	route := b.route("backup", url.Values{"group": {g.ID.String()}, "since": {since.String()}})
-	name := func(i int) string { return fmt.Sprintf("%s.%d.backup", g.ID, i) }
-	var f backupset.File
-	_, err = b.cl.first(ctx, func(addr string) (err error) {
-		f, err = b.download(ctx, addr, route, filepath.Join(dir, name(len(files))))
+// fetchCut fetches all groups as they were at one moment.
+func (b *backupJob) fetchCut(ctx context.Context, d *backupset.Draft, addr string) error {
+	since, err := json.Marshal(slices.Collect(maps.Values(d.Since())))
+	if err != nil {
 		return err
-	})
-	if err != nil || f.Summary.Since == 0 {
-		return []backupset.File{f}, err
 	}
-	for i := range files {
-		files[i].Name = name(i)
-		if err := linkOrCopy(files[i].Path, filepath.Join(dir, name(i))); err != nil {
-			return nil, err
-		}
-	}
-	return append(files, f), nil
+	return b.download(ctx, http.MethodPost, addr, "cut", since,
+		func(h http.Header, body io.Reader) error {
+			_, params, err := mime.ParseMediaType(h.Get("Content-Type"))
+			parts := multipart.NewReader(body, params["boundary"])
+			for err == nil {
+				var part *multipart.Part
+				if part, err = parts.NextRawPart(); err == io.EOF { // the last boundary
+					return nil
+				} else if err == nil {
+					err = savePart(d, part)
+				}
+			}
+			return err
+		})
 }
 
-// download checks a file while it arrives.
+func savePart(d *backupset.Draft, part *multipart.Part) error {
+	id, badID := cluster.ParseID(part.Header.Get(admin.GroupHeader))
+	name, err := url.QueryUnescape(part.Header.Get(admin.NameHeader))
+	if err = errors.Join(badID, err); err != nil {
+		return err
+	}
+	return saveFile(d, cluster.GroupID(id), name, part)
+}
+
+// fetchEach fetches one group after the other, each from the first address that has it.
+func (b *backupJob) fetchEach(ctx context.Context, d *backupset.Draft, groups []admin.Group) error {
+	since := d.Since()
+	for _, g := range groups {
+		q := url.Values{"group": {g.ID.String()}, "since": {since[g.ID].String()}}
+		save := func(_ http.Header, body io.Reader) error { return saveFile(d, g.ID, g.Name, body) }
+		_, err := b.cl.first(ctx, func(addr string) error {
+			return b.download(ctx, http.MethodGet, addr, b.route("backup", q), nil, save)
+		})
+		if err != nil {
+			return fmt.Errorf("slots %s: %w", g.Slots, err)
+		}
+	}
+	return nil
+}
+
+// saveFile checks a file while it arrives, so that a transfer that fails can be repeated.
+func saveFile(d *backupset.Draft, id cluster.GroupID, name string, content io.Reader) error {
+	out, err := d.Create(id, name)
+	if err != nil {
+		return err
+	}
+	_, err = checkpoint.Verify(io.TeeReader(content, out), checkpoint.Limits{})
+	return errors.Join(err, out.Close())
+}
+
+// brokenOff is the error of a transfer that had begun.
+type brokenOff struct{ error }
+
+func (e brokenOff) Unwrap() error { return e.error }
+
+// download gives the answer to a request to save. It gives up if the transfer stands still.
 func (b *backupJob) download(
-	ctx context.Context, addr, route, path string,
-) (f backupset.File, _ error) {
+	ctx context.Context, method, addr, route string, body []byte,
+	save func(http.Header, io.Reader) error,
+) error {
 	ctx, progress, stop := untilStalled(ctx, backupStall)
 	defer stop()
-	answer, err := b.cl.send(ctx, http.MethodGet, addr, route, nil)
+	answer, err := b.cl.send(ctx, method, addr, route, bytes.NewReader(body))
 	if err != nil {
-		return f, cmp.Or(context.Cause(ctx), err)
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer answer.Body.Close()
-	err = writeFlushed(path, func(w io.Writer) (err error) {
-		f, err = backupset.Scan(path, io.TeeReader(answer.Body, io.MultiWriter(w, progress)))
-		return err
-	})
+	err = save(answer.Header, io.TeeReader(answer.Body, progress))
 	if why, _ := url.QueryUnescape(answer.Trailer.Get(admin.ErrorTrailer)); why != "" {
 		err = errors.New(why)
 	}
-	return f, cmp.Or(context.Cause(ctx), err)
+	if err != nil {
+		return brokenOff{cmp.Or(context.Cause(ctx), err)}
+	}
+	return nil
 }
 
 // untilStalled returns a context that ends when nothing is written to progress for a while.
@@ -205,31 +237,4 @@ type stallTimer struct {
 func (t stallTimer) Write(b []byte) (int, error) {
 	t.Reset(t.d)
 	return len(b), nil
-}
-
-func writeFlushed(path string, fill func(io.Writer) error) error {
-	out, err := disk.OS{}.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
-	if err != nil {
-		return err
-	}
-	if err = fill(out); err == nil {
-		err = out.Sync()
-	}
-	return errors.Join(err, out.Close())
-}
-
-func linkOrCopy(from, to string) error {
-	from, err := filepath.EvalSymlinks(from)
-	if err != nil || os.Link(from, to) == nil {
-		return err
-	}
-	in, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	return writeFlushed(to, func(w io.Writer) error {
-		_, err := io.Copy(w, in)
-		return err
-	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/testport"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -38,14 +39,22 @@ func (d *desk) flip(path string) {
 	d.must(os.WriteFile(path, b, 0o600))
 }
 
-// onBackup serves a node, and lets f meddle with each request for a file.
+// onBackup serves a node, and lets f meddle with each request for files.
 func (d *desk) onBackup(n *kv.Node, f func(http.ResponseWriter) http.ResponseWriter) {
 	d.serve(n.Status().ID, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/backup") {
+		if strings.HasSuffix(r.URL.Path, "/backup") || strings.HasSuffix(r.URL.Path, "/cut") {
 			w = f(w)
 		}
 		deskAdmin(n).ServeHTTP(w, r)
 	}))
+}
+
+// withoutCuts is a handler that lacks the route for cuts, as that of 532478a does.
+func withoutCuts(n *kv.Node) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.URL.Path = strings.Replace(r.URL.Path, "/cut", "/unknown", 1)
+		deskAdmin(n).ServeHTTP(w, r)
+	})
 }
 
 func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
@@ -61,12 +70,19 @@ func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
 			}
 			time.Sleep(time.Minute) // until both parts have dropped the other's shards
 		})
-		d.onBackup(n, func(w http.ResponseWriter) http.ResponseWriter { split(); return w })
-		d.kvctl("backup old", 0, "starting again", "slots 0-8191", "slots 8192-16383")
+		d.serve("n1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.HasSuffix(r.URL.Path, "/backup") {
+				split()
+			}
+			withoutCuts(n).ServeHTTP(w, r)
+		}))
+		d.kvctl("backup old", 0, "by itself", "starting again", "slots 0-8191", "slots 8192-16383")
+		d.kvctl("verify old", 0, "half a transaction: this release does not serve")
+		d.serve("n1", deskAdmin(n))
 		d.kvctl("backup old", 1, "overwrites nothing")
 		d.must(n.Delete(d.Context(), []byte("b")))
 		d.set(n, "c")
-		d.kvctl("backup -since old new", 0, "1 incremental")
+		d.kvctl("backup -since old new", 0, "1 incremental", "All groups are of one moment")
 		d.must(os.RemoveAll("old"))
 		d.glob("*", 1)
 		d.checkVerify(d.glob("new/*.backup", 4))
@@ -161,6 +177,58 @@ func TestFailedBackupLeavesNothing(t *testing.T) {
 	})
 }
 
+// onWrite calls a function before each write.
+type onWrite struct {
+	http.ResponseWriter
+	f func()
+}
+
+func (w onWrite) Write(b []byte) (int, error) {
+	w.f()
+	return w.ResponseWriter.Write(b)
+}
+
+func twoGroups(t testing.TB, n int, opts ...kvtest.Option) *kvtest.Cluster {
+	return kvtest.NewGroup(t, n/2, append(opts, kvtest.Split(2))...)
+}
+
+func TestCutThatBreaksOffIsRepeated(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atDesk(t, twoGroups, 4, func(d *desk, c *kvtest.Cluster) {
+		d.set(c.Node(0), "a")
+		kill := sync.OnceFunc(func() { c.Kill(2) })
+		d.onBackup(c.Node(0),
+			func(w http.ResponseWriter) http.ResponseWriter { return onWrite{w, kill} })
+		d.kvctl("backup -addr http://n1 out", 0, "starting again", "All groups are of one moment")
+		d.kvctl("backup -stale stale", 0, "half a transaction: -stale")
+
+		d.must(kv.BackupDir(d.Context(), c.Node(1), "go", kv.BuildOn("out")))
+		d.kvctl("verify go", 0, "1 incremental", "of one moment", "intact and complete")
+		for _, dir := range []string{"out", "go"} {
+			s, err := backupset.Read(d.Context(), dir)
+			if d.must(err); s.Groups[0].Name != "main" || s.Groups[1].Name != "main-2" {
+				d.Errorf("%s has the groups %q and %q", dir, s.Groups[0].Name, s.Groups[1].Name)
+			}
+		}
+	})
+}
+
+func TestBackupBelowTheLevelOfCuts(t *testing.T) {
+	t.Chdir(t.TempDir())
+	old := func(t testing.TB, n int, _ ...kvtest.Option) *kvtest.Cluster {
+		view := cluster.View{Version: 1, Level: cluster.GrowthLevel}
+		return twoGroups(t, n, kvtest.WithCoordinator(cluster.WithView(view)))
+	}
+	atDesk(t, old, 2, func(d *desk, c *kvtest.Cluster) {
+		d.kvctl("backup out", 0, "by itself", "half a transaction: a cut needs feature level 5")
+		err := kv.BackupDir(d.Context(), c.Node(0), "go")
+		if !errors.Is(err, kv.ErrInvalid) {
+			d.Errorf("BackupDir: %v", err)
+		}
+		d.glob("*", 1)
+	})
+}
+
 func TestStandaloneNodeAndItsDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	kvtest.Bubble(t, func(t *testing.T) {
@@ -175,7 +243,10 @@ func TestStandaloneNodeAndItsDirectory(t *testing.T) {
 		d.serve("one", deskAdmin(n))
 		d.kvctl("backup empty", 0)
 		d.must(n.Set(t.Context(), []byte("long"), make([]byte, 1<<20)))
-		d.kvctl("backup -since empty out", 0)
+		d.must(kv.BackupDir(t.Context(), n, "out", kv.BuildOn("empty")))
+		if text := d.kvctl("backup -since out next", 0); strings.Contains(text, "no cut") {
+			t.Error("a standalone node makes no cut")
+		}
 		d.set(n, "later")
 		d.kvctl("restore -to one out -yes", 0, "keys: 2")
 		d.holds(n, 1)

@@ -29,6 +29,15 @@ func describeBackup(s backupset.Set) []string {
 		}
 		text = append(text, line)
 	}
+	if len(s.Groups) > 1 && s.Cut {
+		text = append(text, "All groups are of one moment.")
+	} else if len(s.Groups) > 1 {
+		line := "Each group is of a moment of its own, so it may hold half a transaction"
+		if s.WhyNoCut != "" {
+			line += ": " + s.WhyNoCut
+		}
+		text = append(text, line+".")
+	}
 	if s.Stale {
 		text = append(text, "It was made with -stale, so its data may be older.")
 	}

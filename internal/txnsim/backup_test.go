@@ -70,8 +70,9 @@ func (a *archive) restored(t *testing.T) map[string]string {
 		result, err := kv.Restore(t.Context(), n, bytes.NewReader(chain[0]), later...)
 		testcluster.Must(t, err)
 		slots += result.Slots.Len()
-		for key, value := range testcluster.Dump(t, n) {
-			all[key] = value
+		for item, err := range n.Scan(t.Context(), nil) {
+			testcluster.Must(t, err)
+			all[string(item.Key)] = string(item.Value)
 		}
 	}
 	if slots != cluster.NumSlots {

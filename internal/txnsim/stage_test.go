@@ -35,12 +35,12 @@ type stage struct {
 }
 
 // onStage runs f in virtual time. Afterwards nothing of any transaction may be left.
-func onStage(t *testing.T, f func(s *stage)) {
+func onStage(t *testing.T, f func(s *stage), opts ...kvtest.Option) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &stage{t: t, ctx: testcluster.Within(t, 10*time.Minute),
 			a: keyIn(0), b: keyIn(cluster.NumShards - 2), c: keyIn(cluster.NumShards - 1)}
 		s.Cluster = kvtest.NewCluster(t, caller+1,
-			kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
+			append(opts, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))...)
 		s.tap = newTap(s.Network, func(string) {})
 		testcluster.Primary(t, s.Cluster, home)
 		for i := homeReplica; i <= awayReplica; i++ {

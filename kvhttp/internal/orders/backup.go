@@ -87,7 +87,7 @@ func (a *Handler) serveBackup(w http.ResponseWriter, r *http.Request) error {
 	if err := awaitPrimary(r, n, g); err != nil {
 		return err
 	}
-	out := &backupStream{w: w}
+	out := &backupStream{w: w, contentType: "application/octet-stream"}
 	backUp := func(since kv.Version) (kv.Version, error) {
 		if r.URL.Query().Has("stale") {
 			return kv.BackupStale(r.Context(), n, out, g.ID, since)
@@ -99,24 +99,30 @@ func (a *Handler) serveBackup(w http.ResponseWriter, r *http.Request) error {
 		_, err = backUp(kv.Version{})
 	}
 	a.logger(r).Info("an operator has asked for a backup", "group", g.ID.String(), "error", err)
-	if err != nil && out.begun {
-		w.Header().Set(admin.ErrorTrailer, url.QueryEscape(fmt.Sprintf("%.500s", err)))
+	return out.end(err)
+}
+
+// backupStream gives each step of a transfer a deadline, because the whole may take hours.
+type backupStream struct {
+	w           http.ResponseWriter
+	body        io.Reader
+	contentType string
+	begun       bool
+}
+
+// end returns the error of a backup, unless it is too late for a status code.
+func (s *backupStream) end(err error) error {
+	if err != nil && s.begun {
+		s.w.Header().Set(admin.ErrorTrailer, url.QueryEscape(fmt.Sprintf("%.500s", err)))
 		return nil
 	}
 	return err
 }
 
-// backupStream gives each step of a transfer a deadline, because the whole may take hours.
-type backupStream struct {
-	w     http.ResponseWriter
-	body  io.Reader
-	begun bool
-}
-
 func (s *backupStream) Write(b []byte) (int, error) {
 	if !s.begun {
 		s.begun = true
-		s.w.Header().Set("Content-Type", "application/octet-stream")
+		s.w.Header().Set("Content-Type", s.contentType)
 		s.w.Header().Set("Trailer", admin.ErrorTrailer)
 	}
 	_ = http.NewResponseController(s.w).SetWriteDeadline(time.Now().Add(backupStall))

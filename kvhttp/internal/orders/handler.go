@@ -48,6 +48,7 @@ func (a *Handler) Routes() map[string]routeFunc {
 
 		"GET groups":  a.serveGroups,
 		"GET backup":  a.serveBackup,
+		"POST cut":    a.serveCut,
 		"GET restore": a.serveRestoreCheck,
 		"PUT restore": a.serveRestore,
 	}
