@@ -3,6 +3,8 @@ package transport
 import (
 	"errors"
 	"testing"
+
+	"github.com/hessonite/kv/cluster"
 )
 
 func client(t *testing.T, o TCPOptions) Transport {
@@ -30,5 +32,24 @@ func TestClientsTakeNoStreamOfTheCluster(t *testing.T) {
 	}
 	if _, err := NewTCPClient(TCPOptions{NodeID: "c", Advertise: "c:1"}); err == nil {
 		t.Error("a client has an address")
+	}
+}
+
+func TestStarvedClientStretchesNoTimeOut(t *testing.T) {
+	a, c := listen(t, TCPOptions{NodeID: "a"}), client(t, TCPOptions{NodeID: "c"})
+	b := listen(t, TCPOptions{NodeID: "b"})
+	b.Handle("test", func(s Stream) { s.Recv(t.Context()) })
+	dial := func(from Transport) {
+		if _, err := from.Dial(t.Context(), Peer{Addr: b.Addr()}, "test"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dial(c)
+	starve(t)
+	waitFor(t, func() bool { return cluster.DelaysOf(c).Own > 0 })
+	dial(a) // a report of c would arrive before that of a
+	waitFor(t, func() bool { return cluster.DelaysOf(b).Hosts["a"] > 0 })
+	if d, heard := cluster.DelaysOf(b).Hosts["c"]; heard {
+		t.Errorf("the client has reported %v", d)
 	}
 }
