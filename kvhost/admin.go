@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvbalance"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -28,6 +29,10 @@ func (h administered) CheckCopies(copies int) error { return h.cfg.checkCopies(c
 func (h administered) Plan(ctx context.Context, v cluster.View) (p admin.Plan) {
 	for _, step := range h.planAfresh(ctx, v) {
 		p.Steps = append(p.Steps, describeStep(v, step))
+	}
+	if len(p.Steps) == 0 {
+		hosts, sizes := h.lastHeard(v)
+		p.Idle = kvbalance.Explain(v, hosts, sizes)
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
 		s := h.hostStatus(v, id)

@@ -82,6 +82,19 @@ func TestAdminPlacesCopies(t *testing.T) {
 	})
 }
 
+func TestPlanSaysWhyOneTagIsNotSpread(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Spread, o.SplitFloor = true, 16<<10 }
+		c.start("a", "b", "c")
+		for i := range byte(20) {
+			key := append([]byte("{shop}"), i)
+			must(t, c.up["a"].Node().Set(c.Context(), key, make([]byte, 4<<10)))
+		}
+		c.settle("a")
+		c.order(admin.Order{Name: "plan"}, "No step is planned", "100 % of the data", "{tag}")
+	})
+}
+
 // recoverBehind recovers host a, whose view counts it as in sync although it has missed a write.
 // Host c has lost its disk, and b is down.
 func (c *hosts) recoverBehind() {

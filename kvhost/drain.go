@@ -118,6 +118,12 @@ func (h *Host) planAfresh(ctx context.Context, v cluster.View) []kvbalance.Step 
 		_, err := h.ask(ctx, id, h.addrOf(id)) // the contact keeps the outcome
 		return err
 	})
+	hosts, sizes := h.lastHeard(v)
+	return kvbalance.Plan(v, hosts, sizes)
+}
+
+// lastHeard returns what the hosts of a view have last told this one.
+func (h *Host) lastHeard(v cluster.View) (kvbalance.Hosts, kvbalance.Sizes) {
 	hosts, sizes := kvbalance.Hosts{}, kvbalance.Sizes{}
 	for id := range v.Hosts {
 		c := h.contact(id)
@@ -129,5 +135,5 @@ func (h *Host) planAfresh(ctx context.Context, v cluster.View) []kvbalance.Step 
 			sizes[shard] = max(sizes[shard], bytes)
 		}
 	}
-	return kvbalance.Plan(v, hosts, sizes)
+	return hosts, sizes
 }

@@ -15,6 +15,11 @@ func (h *Host) planSummary() (p survey.Plan) {
 	if last == nil { // the host is opening
 		return p
 	}
+	for id := range h.coord.View().Hosts {
+		if h.gone(id) {
+			p.Gone = append(p.Gone, id)
+		}
+	}
 	p.Err = survey.Text(last.err)
 	for _, s := range last.steps {
 		if isStranded(s) {

@@ -3,7 +3,9 @@ package kvhost
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv/kvhttp"
 )
@@ -29,7 +31,7 @@ func TestSurveyWhileVotersAreLost(t *testing.T) {
 		c.count("a", 1)
 		c.finds("a", allIsWell+".*Voting:3 Needed:2")
 		c.kill("c")
-		c.finds("a", "Serving:true InSync:false.*voter_short.*kvctl drain c")
+		c.finds("a", "Serving:true InSync:false.*no_answer.*2 of 3 vote")
 		c.kill("b")
 		c.finds("a", "no_quorum.*Start b and c.*Dead:16384.*Voting:1")
 
@@ -48,6 +50,27 @@ func TestSurveyWhileVotersAreLost(t *testing.T) {
 		must(t, Recover(c.Context(), c.options("a").Dir))
 		c.start("a")
 		c.finds("b", allIsWell)
+	})
+}
+
+func TestDeadHostIsOneProblem(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Spread, o.GoneAfter = true, 20*time.Second }
+		c.start("a", "b", "c")
+		c.kill("c")
+		time.Sleep(10 * time.Second)
+		r, err := kvhttp.Survey(c.Context(), c.up["a"].Node())
+		must(t, err)
+		if p := r.Problems; len(p) != 1 || p[0].Command != "kvctl status -wait healthy" ||
+			!strings.HasPrefix(p[0].Text, "No answer from c. 2 of 3 vote") {
+			t.Errorf("after ten seconds: %+v", p)
+		}
+		time.Sleep(20 * time.Second)
+		r, err = kvhttp.Survey(c.Context(), c.up["b"].Node()) // nobody has asked b before
+		must(t, err)
+		if p := r.Problems[0]; p.Command != "kvctl drain c" {
+			t.Errorf("when it stays away: %+v", p)
+		}
 	})
 }
 

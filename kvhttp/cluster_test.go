@@ -122,7 +122,7 @@ func TestSurveyOfFailovers(t *testing.T) {
 		heir := c.Primary()
 		took := time.Since(killed).Seconds()
 		r := surveyed(t, c.Node(1-heir), "no_answer")
-		surveyShows(t, r, "Serving:true InSync:false", "kvctl forget n3")
+		surveyShows(t, r, "Serving:true InSync:false", "kvctl status -wait healthy")
 		surveyShows(t, r.Events[0], "n3 died, "+kvtest.ID(heir)+" took over in")
 		if got := r.Events[0].Seconds; got > took || got < took-0.1 {
 			t.Errorf("the failover took %v s, and the event says %v", took, got)

@@ -30,6 +30,8 @@ func TestStatusExits(t *testing.T) {
 		c.Kill(0)
 		d.kvctl("status", 1, "ACT NOW: No slot is served", "as n2 finds it")
 		d.kvctl("status -wait serving", 0, "n1 died")
+		d.kvctl("status", 4, "No answer from n1", "kvctl status -wait healthy")
+		time.Sleep(10 * time.Minute)
 		d.kvctl("status", 4, "No answer from n1", "kvctl forget n1")
 		d.kvctl("status -wait insync -timeout 5s", 1, "Waiting: No answer", "gave up")
 		d.kvctl("status -addr http://nobody", 3, "connection refused")

@@ -27,6 +27,7 @@ type Host interface {
 type Plan struct {
 	Loads []Load
 	Steps []string
+	Idle  string // why there are no steps
 }
 
 // Load is the share of a host, in bytes.

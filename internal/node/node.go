@@ -58,6 +58,7 @@ type Node struct {
 	counters  counters
 	changes   changes
 	surveys   *survey.Rounds[survey.Result]
+	absences  survey.Absences // used only by the rounds of surveys
 
 	Operator     *operator
 	Requests     *serve.Server

@@ -67,6 +67,7 @@ func (n *Node) surveyRound(ctx context.Context) (survey.Result, int) {
 		return r.View.Nodes[id].ID == "" && (id != r.By || n.cfg.Worker)
 	})
 	r.At = time.Now()
+	r.Away = n.absences.Note(r.Result)
 	return r.Result, r.asked
 }
 

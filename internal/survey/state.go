@@ -16,6 +16,7 @@ type Result struct {
 	View    cluster.View
 	Answers map[cluster.NodeID]Answer // of By, and of each node of View
 	Quorum  *cluster.Quorum           // nil: the coordinator has no voters
+	Away    map[cluster.NodeID]bool   // nodes and voters that stay away; see Absences
 }
 
 // ErrForeign is the Answer.Err of a node whose coordinator is of another generation.
@@ -117,9 +118,10 @@ type Change struct {
 
 // Plan is the outcome of the last round of a host's planner.
 type Plan struct {
-	Next     string // the reason of the first step or wait that is left
-	Stranded string // why a copy has no place
-	Err      string // why a step has failed
+	Next     string   // the reason of the first step or wait that is left
+	Stranded string   // why a copy has no place
+	Err      string   // why a step has failed
+	Gone     []string `json:",omitempty"` // hosts that have been silent for GoneAfter
 }
 
 // IsLink reports whether a page may link to s, and show it to anybody.

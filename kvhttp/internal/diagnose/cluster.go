@@ -217,7 +217,8 @@ func (c *reportBuilder) conclude() {
 	r.InSync = r.Serving && c.inSync()
 	r.Healthy = r.InSync && r.Verdict != report.VerdictAct && !c.has("no_answer") &&
 		!c.has("unknown_node")
-	r.Settled = r.Healthy && len(r.Work) == 0 && c.plan() == survey.Plan{}
+	plan := c.plan()
+	r.Settled = r.Healthy && len(r.Work) == 0 && plan.Next == "" && plan.Stranded == ""
 	all := words.Count(r.Slots.Total, "slot")
 	switch down := r.Slots.Dead + r.Slots.Unowned; {
 	case down == r.Slots.Total:

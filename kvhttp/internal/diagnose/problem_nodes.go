@@ -14,27 +14,40 @@ import (
 // problemCertificate is how long before its end a certificate is a problem.
 const problemCertificate = 14 * 24 * time.Hour
 
-// checkSilent makes one problem of all nodes that do not answer.
+func (c *reportBuilder) silent(id cluster.NodeID) bool {
+	_, condition := c.condition(id)
+	return condition == ConditionSilent
+}
+
+// checkSilent makes one problem of all nodes that do not answer, and of their votes. It offers to
+// remove only one that stays away: most are just being restarted.
 func (c *reportBuilder) checkSilent() {
-	ids := c.nodes(func(id cluster.NodeID) bool {
-		_, condition := c.condition(id)
-		return condition == ConditionSilent
-	})
+	ids := c.nodes(c.silent)
 	if len(ids) == 0 {
 		return
 	}
+	named := slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool {
+		host := cluster.NodeID(id.Host())
+		return c.hosted() && id != host && c.silent(host) // it stands for all its nodes
+	})
 	p := c.problem(report.VerdictWatch, "no_answer", ids...).
-		says("No answer from %s.", c.list(ids)).
-		because(survey.Text(c.Answers[ids[0]].Err))
-	const start = "Start what is down, or repair the network."
-	switch host := ids[0].Host(); {
+		says("No answer from %s.", c.list(named))
+	start := "Start what is down, or repair the network."
+	if !c.leaderless() && len(c.voters(c.silentWithItsNode)) > 0 {
+		p.Text += " " + c.margin()
+		start += " Stop no other voter."
+	}
+	p.because(survey.Text(c.Answers[ids[0]].Err))
+	switch i := slices.IndexFunc(named, func(id cluster.NodeID) bool { return c.Away[id] }); {
 	case c.leaderless() || c.out.Slots.Dead > 0: // one of them may have the last copy
-		p.advises(start).run("status -watch")
-	case c.View.Hosts[host].ID != "":
-		p.advises(start+" If a host is gone for good, add another, and move its copies:").
-			run("drain", cluster.NodeID(host))
+		p.advises("%s", start).run("status -watch")
+	case i < 0:
+		p.advises("%s", start).run("status -wait healthy")
+	case c.View.Hosts[named[i].Host()].ID != "":
+		p.advises("%s If a host is gone for good, add another, and move its copies:", start).
+			run("drain", cluster.NodeID(named[i].Host()))
 	default:
-		p.advises(start+" If a node is gone for good, forget it:").run("forget", ids[0])
+		p.advises("%s If a node is gone for good, forget it:", start).run("forget", named[i])
 	}
 }
 

@@ -59,10 +59,24 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"Healthy:true.*cert_expiring.* 1 h": func(c c) { c.b.CertExpires = c.At.Add(time.Hour) },
 		"Healthy:false.*cert_expired":       func(c c) { c.b.CertExpires = c.At },
 		"Settled:false.*next: why":          func(c c) { c.b.Plan.Next = "why" },
-		"few_voters":                        func(c c) { c.Quorum.Voters = c.Quorum.Voters[:2] },
-		"move_failed":                       func(c c) { c.b.Plan.Err = "why" },
-		"low_level":                         func(c c) { c.a.MaxLevel, c.b.MaxLevel = 1, 1 },
-		"Host:b Addr: URL: ":                func(c c) { c.b.URL = "javascript:alert(1)" },
+		`\[{Kind:no_answer[^}]*2 of 3 vote[^}]*-wait healthy[^}]*} {Kind:no_replica`: func(c c) {
+			c.b, c.Quorum.Voters[1] = survey.Answer{Err: os.ErrClosed}, cluster.Voter{ID: "b"}
+		},
+		"voter_short.*kvctl status -wait healthy": func(c c) {
+			c.Quorum.Voters[2] = cluster.Voter{ID: "c"}
+		},
+		"voter_short.*kvctl voters remove c": func(c c) {
+			c.Quorum.Voters[2], c.Away = cluster.Voter{ID: "c"}, map[cluster.NodeID]bool{"c": true}
+		},
+		"failover_waits.*directory of b is a copy.*kvctl failover -force b": func(c c) {
+			c.g.Primary, c.g.Members = cluster.MemberID{}, c.g.Members[1:]
+			m := &c.g.Members[0]
+			m.InSync, m.Unsure, m.Store = false, true, cluster.NewCopyID(m.Store, 0)
+		},
+		"few_voters":         func(c c) { c.Quorum.Voters = c.Quorum.Voters[:2] },
+		"move_failed":        func(c c) { c.b.Plan.Err = "why" },
+		"low_level":          func(c c) { c.a.MaxLevel, c.b.MaxLevel = 1, 1 },
+		"Host:b Addr: URL: ": func(c c) { c.b.URL = "javascript:alert(1)" },
 		`Verdict:ok.*Problems:\[\].*unprotected Text:a is open. Not protected either: b\.`: func(c c) {
 			c.a.Unprotected, c.b.Unprotected = "is open", "is open"
 			c.Answers["b#2"] = survey.Answer{Node: survey.Node{Unprotected: "is open"}}

@@ -85,16 +85,26 @@ func (c *reportBuilder) recovery() string {
 		cmp.Or(c.list(kept), "the voter that has kept its disk"))
 }
 
+// margin says how far a cluster that has a quorum is from losing it.
+func (c *reportBuilder) margin() string {
+	voting, all := c.Quorum.Count()
+	if voting-1 <= all/2 {
+		return fmt.Sprintf("%d of %d vote: if one more fails, the cluster stops.", voting, all)
+	}
+	return fmt.Sprintf("%d of %d vote.", voting, all)
+}
+
+// silentWithItsNode reports whether checkSilent tells of a voter.
+func (c *reportBuilder) silentWithItsNode(v cluster.Voter) bool {
+	return !v.Answers && c.silent(cluster.NodeID(v.ID))
+}
+
 // checkVoters checks the voters of a cluster that has a quorum.
 func (c *reportBuilder) checkVoters() {
-	voting, all := c.Quorum.Count()
-	margin := fmt.Sprintf("%d of %d vote.", voting, all)
-	if voting-1 <= all/2 {
-		margin = fmt.Sprintf("%d of %d vote: if one more fails, the cluster stops.", voting, all)
-	}
+	_, all := c.Quorum.Count()
 	for _, v := range c.Quorum.Voters {
-		if !v.Votes && !v.Foreign && (!v.Joining || v.Err != nil) {
-			c.voterShort(v, margin)
+		if !v.Votes && !v.Foreign && (!v.Joining || v.Err != nil) && !c.silentWithItsNode(v) {
+			c.voterShort(v, c.margin())
 		}
 	}
 	hosts := c.nodes(func(id cluster.NodeID) bool { return id.Host() == string(id) })
@@ -121,11 +131,13 @@ func (c *reportBuilder) voterShort(v cluster.Voter, margin string) {
 			run("status -wait healthy")
 	default:
 		p := c.problem(report.VerdictWatch, "voter_short", id).
-			says("Voter %s does not answer. %s", id, margin).
-			advises("Start it, and stop no other voter. If it is gone for good, replace it:")
-		if c.Answers[id].Err == nil { // otherwise the problem of its node has the cause
-			p.because(survey.Text(v.Err))
+			says("Voter %s does not answer. %s", id, margin).because(survey.Text(v.Err)).
+			advises("Start it, and stop no other voter.")
+		if !c.Away[id] {
+			p.run("status -wait healthy")
+			return
 		}
+		p.Remedy += " If it is gone for good, replace it:"
 		if p.run("voters remove", id); c.hosted() {
 			p.run("drain", id)
 		}

@@ -57,7 +57,7 @@ func (o *order) showPlan(ctx context.Context) error {
 		o.note("%s: %s", next, step)
 	}
 	if len(plan.Steps) == 0 {
-		o.say("No step is planned.")
+		o.say("No step is planned. %s", plan.Idle)
 	}
 	return nil
 }
