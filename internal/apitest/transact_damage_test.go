@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -50,7 +51,8 @@ func TestTransactionDeletesAKeyThatThePrimaryCannotRead(t *testing.T) {
 	})
 }
 
-// The value is damaged after the prepare. The resolve must not leave its deletion out.
+// The value is damaged after the prepare. A resolve without its deletion must not enter the log,
+// from which the replica could get it.
 func TestResolveDeletesAKeyThatThePrimaryCannotRead(t *testing.T) {
 	dirs := map[int]string{}
 	setup := txSetup{disk: true, options: func(i int, o *kv.Options) { dirs[i] = o.Dir }}
@@ -62,8 +64,12 @@ func TestResolveDeletesAKeyThatThePrimaryCannotRead(t *testing.T) {
 			tx.Delete(r.b)
 			return nil
 		})
+		log := hook.NodeOf(r.Node(primaryB)).Transactions.Log
+		prepared := log.Last()
 		damageValue(t, dirs[primaryB], value)
-		p.commit()
+		if p.commit(); log.Last() != prepared {
+			t.Error("the primary has appended an entry after its read had failed")
+		}
 		r.WaitState(replicaB, replica.Primary)
 		r.has(caller, "1 -")
 	})
