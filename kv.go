@@ -98,6 +98,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Plan:               host.Plan,
 		StatusURL:          o.StatusURL,
 		MinInSync:          o.MinInSync,
+		Lowered:            host.MinInSync,
 		LogBytes:           o.LogBytes,
 		SyncBytesPerSecond: o.SyncBytesPerSecond,
 		TombstoneBytes:     o.TombstoneBytes,

@@ -99,6 +99,7 @@ func (p *planner) addHosts(hosts Hosts) {
 	for id, info := range p.view.Hosts {
 		h, heard := hosts[id]
 		h.Away = h.Away || h.Gone || !heard
+		info.Draining = info.Draining || h.Leaving
 		p.byID[id] = &host{HostInfo: info, Host: h}
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.byID)) {
@@ -192,8 +193,8 @@ func (p *planner) sortMembers(g *group) {
 		func(m cluster.Member) bool { return p.hostOf(m.Node) == nil })
 	slices.SortStableFunc(list, func(a, b cluster.Member) int {
 		return cmp.Or(prefer(p.sound(a), p.sound(b)), prefer(!isNew(a), !isNew(b)),
-			prefer(a.MemberID == g.Primary, b.MemberID == g.Primary),
-			p.peersFirst(p.hostOf(a.Node), p.hostOf(b.Node)))
+			p.peersFirst(p.hostOf(a.Node), p.hostOf(b.Node)),
+			prefer(a.MemberID == g.Primary, b.MemberID == g.Primary))
 	})
 	for _, m := range list {
 		if len(g.keep) < p.copies && p.unwanted(m) == "" &&

@@ -177,8 +177,8 @@ func (p *planner) forget(h *host) {
 			p.steps = append(p.steps, s)
 		}
 	}
-	if _, listed := p.view.Hosts[h.ID]; listed && len(nodes) == 0 {
-		s.Command = cluster.SetHost{Old: h.HostInfo}
+	if info, listed := p.view.Hosts[h.ID]; listed && len(nodes) == 0 {
+		s.Command = cluster.SetHost{Old: info}
 		p.steps = append(p.steps, s)
 	}
 }

@@ -24,6 +24,8 @@ type Report struct {
 	// Dropping lists the groups that it leads and that still hold shards of others, after a split.
 	// A copy that is made now would take those along.
 	Dropping []cluster.GroupID
+	// Leaving makes the plan treat the host as drained. Measure leaves it to the caller.
+	Leaving bool `json:"-"`
 }
 
 // Host is what a planner knows of a host, apart from the view.

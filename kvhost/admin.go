@@ -27,6 +27,9 @@ type administered struct{ *Host }
 func (h administered) CheckCopies(copies int) error { return h.cfg.checkCopies(copies) }
 
 func (h administered) Plan(ctx context.Context, v cluster.View) (p admin.Plan) {
+	if open := h.change.state().open; open != "" {
+		p.Steps = append(p.Steps, open)
+	}
 	for _, step := range h.planAfresh(ctx, v) {
 		p.Steps = append(p.Steps, describeStep(v, step))
 	}

@@ -45,7 +45,7 @@ func (h *Host) expectsRepair(v cluster.View, s kv.Status) bool {
 	g, _ := v.GroupOf(cluster.NodeID(s.ID))
 	others := hostsInSync(g)
 	delete(others, h.cfg.ID)
-	return len(others) >= max(1, min(h.cfg.Node.MinInSync, h.copies(v)-1))
+	return len(others) >= max(1, min(h.minInSync(), h.copies(v)-1))
 }
 
 // ledByAnother reports whether another node leads the group of this one.

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
 // What a host keeps in Options.Dir.
@@ -23,6 +24,10 @@ const (
 	retiredDir = "retired" // of a node, while it is being removed
 	// restoringDir holds what Restore has made so far.
 	restoringDir = "restoring"
+	// adoptingDir is empty. It stands until the data of a standalone node is that of a cluster.
+	adoptingDir = "adopting"
+	// leavingDir is the directory of the node that Standalone is moving up.
+	leavingDir = "leaving"
 )
 
 // owner is the content of ownerFile. The voter opens before the node and does not know whose
@@ -32,12 +37,25 @@ type owner struct {
 	Cluster string `json:"cluster"`
 	ID      string `json:"id"`
 	Addr    string `json:"addr"` // as last advertised, for Recover
+	lists          // earlier releases write none
 	// Sum tells a flipped bit from another owner. Earlier releases write none, and ignore it.
 	Sum string `json:"sum,omitempty"`
 }
 
+// lists is what a host remembers of Options.Peers, as IDs with commas.
+type lists struct {
+	// Settled are the peers by which the cluster last went, as far as this host knows.
+	Settled string `json:"peers,omitempty"`
+	// Tried are other peers with which the host has run since. The cluster may have followed them
+	// half-way, so going back to Settled is a change too.
+	Tried string `json:"tried,omitempty"`
+}
+
 func (o owner) summed() owner {
 	text := fmt.Appendf(nil, "%d\n%s\n%s\n%s", o.Format, o.Cluster, o.ID, o.Addr)
+	if o.lists != (lists{}) {
+		text = fmt.Appendf(text, "\n%s\n%s", o.Settled, o.Tried)
+	}
 	o.Sum = fmt.Sprintf("%08x", crc32.ChecksumIEEE(text))
 	return o
 }
@@ -86,11 +104,16 @@ func (c *settings) checkDir() error {
 	if c.Dir == "" {
 		return nil
 	}
-	if badger.Exists(c.Dir) {
-		return fmt.Errorf("%w: %w: %s is the directory of a node; a host keeps that in %s",
-			kv.ErrStorage, kv.ErrForeign, c.Dir, filepath.Join(c.Dir, nodeDir))
+	if holds(c.Dir, leavingDir) {
+		return fmt.Errorf("%w: %w: %s is half-way to a standalone node; "+
+			"the command is `kvctl standalone -dir DIR`", kv.ErrStorage, kv.ErrForeign, c.Dir)
 	}
-	if _, err := os.Stat(filepath.Join(c.Dir, restoringDir)); err == nil {
+	if badger.Exists(c.Dir) && !datadir.IsStandalone(c.Dir) {
+		return fmt.Errorf("%w: %w: %s is the directory of a node of a cluster, or is damaged; "+
+			"name the directory of a host, or of a standalone node", kv.ErrStorage, kv.ErrForeign,
+			c.Dir)
+	}
+	if holds(c.Dir, restoringDir) {
 		return fmt.Errorf("%w: %w: a restore into %s has not finished; repeat it",
 			kv.ErrStorage, kv.ErrDamaged, c.Dir)
 	}
@@ -107,6 +130,12 @@ func (c *settings) checkDir() error {
 	return err
 }
 
+// holds reports whether a directory has an entry of that name.
+func holds(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, name))
+	return err == nil
+}
+
 // lostVotes reports whether the node's directory has outlived the voter's, which is made first.
 func (c *settings) lostVotes() bool {
 	files, _ := os.ReadDir(filepath.Join(c.Dir, voterDir)) // the voter reports a faulty disk
@@ -115,11 +144,13 @@ func (c *settings) lostVotes() bool {
 
 // claimDir notes the owner of the directory. The node must be open: it has then locked the
 // directory, and has checked the owner of one that was made without this package.
-func (c *settings) claimDir() error {
+func (c *settings) claimDir(peers lists) error {
 	if c.Dir == "" {
 		return nil
 	}
 	me := c.owner()
+	me.lists = peers
+	me = me.summed()
 	old, err := readOwner(c.Dir)
 	if old == me || err != nil && !errors.Is(err, kv.ErrDamaged) {
 		return err // without a write, a host can start on a full disk
@@ -128,8 +159,8 @@ func (c *settings) claimDir() error {
 	if err == nil {
 		err = disk.Replace(disk.OS{}, filepath.Join(c.Dir, ownerFile), append(text, '\n'))
 	}
-	if old.summed() == me {
-		return nil // only the checksum was missing, and the next start tries again
+	if old.lists = peers; old.summed() == me {
+		return nil // the owner is right, and the next start tries again
 	}
 	return diskError(err)
 }

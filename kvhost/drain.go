@@ -101,7 +101,8 @@ func (h *Host) leftOn(ctx context.Context, id string) (left []string, err error)
 	}
 	free := func(p consensus.Peer) bool { return indexOf(voters, p.ID) < 0 }
 	if votes && len(voters) <= len(h.cfg.peers) && !slices.ContainsFunc(h.ableToVote(v), free) {
-		err = errors.Join(err, fmt.Errorf("its vote has %w: add a host with a Dir", ErrNowhere))
+		err = errors.Join(err, fmt.Errorf("its vote has %w: add a host with a Dir; for fewer "+
+			"peers, take it out of Peers instead, and restart the hosts in turn", ErrNowhere))
 	}
 	return left, err
 }

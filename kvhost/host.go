@@ -29,6 +29,7 @@ type Host struct {
 	node      *kv.Node  // the first
 	round     atomic.Pointer[round]
 	served    atomic.Pointer[time.Time] // when only the feature level was first seen lacking
+	change    change                    // of the peers
 
 	mu       sync.Mutex
 	nodes    map[int]*kv.Node // by number
@@ -84,6 +85,11 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 		return nil, err
 	}
 	h.mux = mux.New(h.transport, cluster.NodeID(cfg.ID))
+	// New peers found no cluster while this host listens.
+	if err := h.cfg.adopt(ctx); err != nil {
+		return nil, errors.Join(err, h.mux.Close())
+	}
+	h.change.begin(&h.cfg)
 	if h.coord, err = h.openCoordinator(ctx); err != nil {
 		return nil, errors.Join(err, h.mux.Close())
 	}
@@ -92,7 +98,7 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 	}
 	h.life, h.end = context.WithCancel(context.Background())
 	h.close = sync.OnceValue(h.shutdown)
-	if err = cfg.claimDir(); err == nil {
+	if err = cfg.claimDir(h.cfg.noted); err == nil {
 		err = h.reopenNodes(ctx)
 	}
 	if err != nil {
@@ -109,6 +115,7 @@ func (h *Host) startLoops() {
 		h.loops.Go(h.balance)
 		h.loops.Go(h.logProgress)
 		h.loops.Go(h.mendStores)
+		h.loops.Go(h.followPeers)
 		h.loops.Go(h.forgetDeparted)
 	}
 	if !h.cfg.isWorker() {
@@ -188,6 +195,7 @@ func (h *Host) shutdown() error {
 		h.cfg.Logger.Warn("no other host took over", "error", handErr)
 	}
 	h.signOff(last)
+	h.leaveView()
 	return errors.Join(err, h.coord.Close(), h.mux.Close())
 }
 

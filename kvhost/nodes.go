@@ -63,6 +63,9 @@ func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 	o.ID, o.Logger = string(mux.Name(cluster.NodeID(h.cfg.ID), number)), h.cfg.Logger
 	shared := h.shared
 	shared.HasCopies = h.copies(h.coord.View()) > 1
+	if most := h.cfg.defaultMinInSync(countIDs(h.cfg.noted.Settled)); h.cfg.followsPeers {
+		o.MinInSync, shared.MinInSync = max(o.MinInSync, most), h.minInSync
+	}
 	o.Transport, o.Coordinator = h.mux.Node(number), hosted{h.coord, shared}
 	if number > 1 {
 		o.Logger = o.Logger.Named("node" + strconv.Itoa(number))

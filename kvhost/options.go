@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/transport"
 )
@@ -32,14 +33,22 @@ type Options struct {
 	// port of Advertise on all interfaces, or Advertise itself if that is a loopback address.
 	Listen string
 	// Advertise is the host:port that other hosts dial. Default: the address that Peers gives for
-	// ID. A host that has a Dir and is no peer must set it.
+	// ID. A host that has a Dir and is no peer must set it. But one that was taken out of Peers may
+	// leave it empty: it then keeps its last address, and gives all its copies away.
 	Advertise string
 	// Dir is the directory for the host's data and votes. A peer needs one. It belongs to one ID in
 	// one cluster: Open refuses another's with kv.ErrForeign. Any host with a Dir can be given
 	// copies, and the vote of a peer that is drained or gone.
+	//
+	// It may be the directory of a standalone node: a peer then founds the cluster with its data.
+	// Standalone is the way back.
 	Dir string
 	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked
 	// up at each dial. A single peer works too, but survives no failure.
+	//
+	// To change the peers, restart all hosts in turn with the new list, also those that leave. The
+	// voters, and the defaults of Copies and Node.MinInSync, follow when all peers that run have it.
+	// The list must keep one of the old peers. See docs/run/peers.md.
 	Peers []string
 	// WaitForAllPeers lets the peers found a cluster only when every one of them answers and is
 	// empty. Set it on all hosts. Without it, a majority is enough: two peers that have lost their
@@ -53,7 +62,8 @@ type Options struct {
 	//
 	// Copies, Spread and SplitFloor belong to the cluster, which keeps those of the peers that
 	// bootstrapped it. A host whose options differ goes by the cluster's, and warns. See SetCopies
-	// and SetSpread.
+	// and SetSpread. If no peer sets Copies, a change of Peers gives the cluster the new default,
+	// unless it keeps more or fewer copies than both the old and the new one.
 	Copies int
 	// Spread lets every host with a Dir lead its share of the data, in groups that split and move
 	// as needed. Without Spread, one primary takes all writes.
@@ -78,7 +88,8 @@ type Options struct {
 	Logger hclog.Logger
 	// Node holds the other options of the nodes. The host sets ID, Dir, Transport, Coordinator and
 	// Logger, so these must be empty. Two defaults differ: MinInSync is 2 with three or more peers
-	// unless Copies is 1, and Patience is 10 s.
+	// unless Copies is 1, and Patience is 10 s. After a single peer, MinInSync rises only when a
+	// second copy is in sync.
 	//
 	// SyncBytesPerSecond limits all nodes of the host together. MaxMemory, LogBytes,
 	// TombstoneBytes and SnapshotBytes apply to each node, so to each copy of a group. The host as a
@@ -99,6 +110,12 @@ type settings struct {
 	Options
 	peers  []consensus.Peer
 	isPeer bool
+	// unlisted means that the host was taken out of Peers, and has no Advertise to stay by.
+	unlisted bool
+	noted    lists // as of Open
+	// followsPeers means that Node.MinInSync is the default.
+	followsPeers bool
+	fs           disk.FS // for adopt; tests make it fail
 }
 
 func invalid(format string, args ...any) error {
@@ -107,7 +124,7 @@ func invalid(format string, args ...any) error {
 
 // newConfig checks the options, and reports all faults at once.
 func newConfig(o Options) (c settings, err error) {
-	c.Options = o
+	c.Options, c.fs = o, disk.OS{}
 	if c.ID == "" && !c.isWorker() {
 		if c.ID, err = os.Hostname(); err != nil {
 			return c, invalid("Options.ID is empty, and the host has no name: %w", err)
@@ -119,6 +136,7 @@ func newConfig(o Options) (c settings, err error) {
 			c.isPeer, c.Advertise = true, cmp.Or(c.Advertise, p.Addr)
 		}
 	}
+	c.recall()
 	if c.isWorker() {
 		c.ID = workerID(c.ID)
 	} else if err == nil {
@@ -130,13 +148,54 @@ func newConfig(o Options) (c settings, err error) {
 	c.GoneAfter = cmp.Or(c.GoneAfter, defaultGoneAfter)
 	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))
 	c.Node.Patience = cmp.Or(c.Node.Patience, defaultRequestTimeout)
-	if c.Node.MinInSync == 0 && len(c.peers) >= 3 && c.Copies != 1 {
-		c.Node.MinInSync = 2
+	if c.followsPeers = c.Node.MinInSync == 0; c.followsPeers {
+		c.Node.MinInSync = c.defaultMinInSync(len(c.peers))
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}
 	return c, err
+}
+
+// recall adds what the directory says about the host's last run. checkDir reports its faults.
+func (c *settings) recall() {
+	if c.noted.Settled = c.peerIDs(); c.Dir == "" {
+		return
+	}
+	if o, err := readOwner(c.Dir); err == nil && o.ID == c.ID {
+		c.note(cmp.Or(o.Settled, c.peerIDs()), o.Tried)
+		c.unlisted, c.Advertise = c.Advertise == "", cmp.Or(c.Advertise, o.Addr)
+	}
+}
+
+func (c *settings) note(settled, tried string) {
+	if settled != c.peerIDs() {
+		tried = c.peerIDs()
+	}
+	c.noted = lists{settled, tried}
+}
+
+// peerIDs returns the IDs of the peers, in order and with commas.
+func (c *settings) peerIDs() string {
+	var ids []string
+	for _, p := range c.peers {
+		ids = append(ids, p.ID)
+	}
+	return strings.Join(ids, ",")
+}
+
+func (c *settings) defaultMinInSync(peers int) int {
+	if peers >= 3 && c.Copies != 1 {
+		return 2
+	}
+	return 0
+}
+
+func (c *settings) defaultCopies(peers int) int {
+	if c.followsPeers {
+		return min(defaultCopies, peers)
+	}
+	return max(min(defaultCopies, peers), c.Node.MinInSync)
 }
 
 func checkName(field, name string) error {
@@ -230,7 +289,7 @@ func (c *settings) checkCopies(copies int) error {
 
 // placement returns what this host gives a cluster that it bootstraps.
 func (c *settings) placement() cluster.Placement {
-	copies := cmp.Or(c.Copies, max(min(defaultCopies, len(c.peers)), c.Node.MinInSync))
+	copies := cmp.Or(c.Copies, c.defaultCopies(len(c.peers)))
 	return cluster.Placement{Copies: copies, Spread: c.Spread, Floor: c.SplitFloor}
 }
 

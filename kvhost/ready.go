@@ -23,13 +23,14 @@ const (
 // Ready waits until the host serves or forwards reads and writes. It must also have all its copies
 // in sync, and its vote if it is to have one. So once a restarted host is ready, the next one may
 // stop. A copy that is still moving in does not count, nor does one that is sidelined because the
-// host is starved.
+// host is starved. After a change of Options.Peers, the host that restarts last also waits until
+// the votes have moved, and the hosts that leave are empty.
 //
 // If ctx ends first, the error says what the host waits for. It names each peer that is missing,
 // and why. The host goes on trying. Ready returns early if only an operator can help:
 //
 //   - consensus.ErrMajorityLost: most peers have lost their disks. The error names the command.
-//   - consensus.ErrRemoved: this peer was removed, or runs with a disk that was replaced.
+//   - consensus.ErrRemoved: this peer runs with a disk that was replaced.
 //   - consensus.ErrDiverged: a disk was put back, and the voters have decided differently since.
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is. For a host
 //     without Dir, a cluster that was restored or recovered since is another one.
@@ -97,6 +98,10 @@ func (h *Host) unready() error {
 	switch _, known := v.Nodes[cluster.NodeID(s.ID)]; {
 	case voter.Err != nil:
 		return voter.Err
+	case voter.Leader == "" && h.cfg.noted.Tried != "" && h.changing():
+		return fmt.Errorf("%w: Peers has changed, and most of the earlier peers must run until "+
+			"the votes have moved; start them with the new Peers; if their disks are gone, the "+
+			"command is `kvctl recover -dir DIR`", kv.ErrNoQuorum)
 	case voter.Leader == "":
 		return kv.ErrNoQuorum
 	case !announced(v, s) && known:
@@ -104,7 +109,7 @@ func (h *Host) unready() error {
 			"if that lasts, two hosts have the same ID", kv.ErrRecovering)
 	case !announced(v, s), h.cfg.Dir != "" && v.Placement.Copies != 0 && v.Hosts[s.ID].ID == "":
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
-	case h.cfg.isPeer && !voter.Votes && !voter.StandsBy && !v.Hosts[s.ID].Draining:
+	case h.awaitsVote(v, voter):
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
 	}
 	if err := h.unserved(v); err != nil {
@@ -118,7 +123,17 @@ func (h *Host) unready() error {
 			return err
 		}
 	}
-	return h.awaitsLevel(v)
+	return cmp.Or(h.awaitsLevel(v), h.awaitsPeers(v))
+}
+
+// awaitsVote reports whether this is a peer that is about to get a vote. A new peer gets none while
+// hosts run with the old list, and must not hold up their restarts.
+func (h *Host) awaitsVote(v cluster.View, voter consensus.Status) bool {
+	info := v.Hosts[h.cfg.ID]
+	if !h.cfg.isPeer || voter.Votes || info.Draining {
+		return false
+	}
+	return !voter.StandsBy || info.ID != "" && mayVote(info) && !h.change.state().disputed
 }
 
 // levelTimeout is how long readiness waits for the feature level. An upgraded cluster stays at
@@ -141,7 +156,7 @@ func (h *Host) awaitsLevel(v cluster.View) error {
 
 // unserved returns why the view lets no host take writes, or nil.
 func (h *Host) unserved(v cluster.View) error {
-	minInSync := h.cfg.Node.MinInSync
+	minInSync := h.minInSync()
 	if h.cfg.Dir == "" { // its options need not say how many copies there are
 		minInSync = min(minInSync, h.copies(v))
 	}
@@ -250,6 +265,22 @@ func (h *Host) obstacle() error {
 	if err := h.round.Load().err; errors.Is(err, kv.ErrInvalid) &&
 		v.Placement.Copies == 0 {
 		return err
+	}
+	return h.strayData()
+}
+
+// strayData returns an error if a node holds data that the cluster lacks.
+func (h *Host) strayData() error {
+	for _, n := range h.Nodes() {
+		s := n.Status()
+		v := h.coord.View() // no older than the status
+		if _, member := v.GroupOf(cluster.NodeID(s.ID)); !member && s.Keys > 0 &&
+			len(v.Groups) > 0 && announced(v, s) && !s.Holds.IsZero() && !v.Knows(s.Holds) {
+			return invalid("node %q holds %d keys of group %s, which this cluster lacks; if they "+
+				"are of another cluster, correct Dir or Peers; if a recovery has lost their group, "+
+				"see `kvctl status`; to drop them, the command is `kvctl reset %s`",
+				s.ID, s.Keys, s.Holds, s.ID)
+		}
 	}
 	return nil
 }

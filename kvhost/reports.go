@@ -29,6 +29,11 @@ const (
 type report struct {
 	kvbalance.Report
 	Copying map[cluster.NodeID]float64 // how far its running syncs are, in percent
+	// Peers are the IDs in its Options.Peers. Earlier releases leave out this and what follows.
+	Peers      string `json:",omitempty"`
+	SetsCopies bool   `json:",omitempty"` // Options.Copies is not the default
+	Changing   bool   `json:",omitempty"` // it has not seen the cluster follow its Peers yet
+	Unlisted   bool   `json:",omitempty"` // see settings.unlisted
 }
 
 func decodeReport(b []byte) (r report, err error) {
@@ -59,7 +64,9 @@ func (h *Host) measure() report {
 			copying[cluster.NodeID(s.ID)] = s.Sync.Percent
 		}
 	}
-	r := report{kvbalance.Measure(nodes, space), copying}
+	r := report{Report: kvbalance.Measure(nodes, space), Copying: copying,
+		Peers: h.cfg.peerIDs(), SetsCopies: h.cfg.Copies != 0, Unlisted: h.cfg.unlisted,
+		Changing: h.changing()}
 	r.Limit = h.cfg.Node.MaxMemory
 	return r
 }
@@ -127,6 +134,7 @@ func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, erro
 	ctx, cancel := context.WithTimeout(ctx, h.stretch(askTimeout))
 	defer cancel()
 	r, err := h.fetch(ctx, id, addr)
+	r.Leaving = r.Unlisted && r.Peers == h.cfg.peerIDs() && h.change.state().agreed
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := h.contacts[id]

@@ -53,7 +53,11 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 	if err := beginRestore(o.Dir); err != nil {
 		return err
 	}
-	if err := cfg.restore(ctx, groups); err != nil {
+	var fill func(*Host) error
+	if cfg.peers[0].ID == cfg.ID {
+		fill = func(h *Host) error { return h.restoreGroups(ctx, groups) }
+	}
+	if err := cfg.runAlone(ctx, fill); err != nil {
 		return errors.Join(err, emptyDir(cfg.Dir))
 	}
 	return diskError(moveUp(cfg.Dir))
@@ -109,9 +113,11 @@ func (o owner) unreachable() (transport.Transport, error) {
 	})
 }
 
-// restore runs the host as a cluster of its own, without a planner.
-func (c settings) restore(ctx context.Context, groups []GroupBackup) (err error) {
-	c.Node.MinInSync, c.Node.SyncBytesPerSecond = 0, 0
+// runAlone runs the host as a cluster of its own, without a planner, and lets fill give it groups.
+// Without fill, it only prepares a peer that waits for that cluster.
+func (c settings) runAlone(ctx context.Context, fill func(*Host) error) (err error) {
+	c.Node.MinInSync, c.Node.SyncBytesPerSecond, c.followsPeers = 0, 0, false
+	c.Copies = 1 // no other copy could replace a damaged store
 	h := &Host{cfg: c, nodes: map[int]*kv.Node{}}
 	h.shared.Budget = config.NewBudget(0)
 	if h.transport, err = c.owner().unreachable(); err != nil {
@@ -119,25 +125,29 @@ func (c settings) restore(ctx context.Context, groups []GroupBackup) (err error)
 	}
 	h.mux = mux.New(h.transport, cluster.NodeID(c.ID))
 	defer func() { err = errors.Join(err, h.mux.Close()) }()
-	first := c.peers[0].ID == c.ID
 	h.coord, err = consensus.Open(ctx, consensus.Options{
 		ID: c.ID, Dir: filepath.Join(c.Dir, voterDir), Transport: h.transport, Logger: c.Logger,
-		Peers: []consensus.Peer{{ID: c.ID, Addr: c.Advertise}}, NeverFound: !first,
-		ManualFailover: true, // restoreGroups closes primaries
+		Peers: []consensus.Peer{{ID: c.ID, Addr: c.Advertise}}, NeverFound: fill == nil,
+		ManualFailover: true, // fill closes primaries
 	})
 	if err != nil {
 		return voterError(err)
 	}
-	if first {
-		err = h.restoreGroups(ctx, groups)
+	if fill != nil {
+		if err = h.awaitLevel(ctx); err == nil {
+			err = fill(h)
+		}
 	}
-	return errors.Join(err, c.claimDir(), inParallel(h.Nodes(), (*kv.Node).Close), h.coord.Close())
+	if err == nil {
+		err = c.claimDir(c.noted)
+	}
+	return errors.Join(err, inParallel(h.Nodes(), (*kv.Node).Close), h.coord.Close())
 }
 
 // bootstrapTimeout bounds the steps of a single voter, which wait only for its disk.
 const bootstrapTimeout = 2 * time.Minute
 
-func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
+func (h *Host) awaitLevel(ctx context.Context) error {
 	bootstrap, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	for h.coord.View().Level < cluster.MaxLevel {
@@ -145,6 +155,10 @@ func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
 			return errors.Join(bootstrap.Err(), h.coord.Explain())
 		}
 	}
+	return nil
+}
+
+func (h *Host) restoreGroups(ctx context.Context, groups []GroupBackup) error {
 	var last kv.RestoreResult
 	for i, g := range groups {
 		n, result, err := h.restoreNode(ctx, i+1, g.Files)

@@ -49,6 +49,19 @@ func (h *Host) moveVotes() error {
 			zones[zone]++
 		}
 	}
+	// A host that was started with an old list must not take the votes of the others away.
+	switch a := h.accord(v, voters); {
+	case len(leaving) > 0:
+		if !a.whole() && len(a.older) == 0 && len(voters) > len(h.cfg.peers)+1 {
+			return nil
+		}
+	case a.whole():
+		if a.changed { // otherwise an operator has added them
+			leaving = h.surplus(v, voters)
+		}
+	case len(a.differ) > 0 || len(a.older) == 0 || h.changing():
+		return nil
+	}
 	able := h.ableToVote(v)
 	slices.SortStableFunc(able, func(a, b consensus.Peer) int {
 		return zones[v.Hosts[a.ID].Zone] - zones[v.Hosts[b.ID].Zone]
@@ -67,15 +80,28 @@ func (h *Host) leaves(ctx context.Context, v cluster.View, p consensus.Peer) boo
 	return !v.Placement.Paused && (info.Draining || h.gone(p.ID))
 }
 
+// surplus returns the hosts that vote and are no peers, if there are more votes than peers.
+func (h *Host) surplus(v cluster.View, voters []consensus.Peer) (ids []string) {
+	for _, p := range voters {
+		_, isHost := v.Hosts[p.ID]
+		if isHost && len(voters) > len(h.cfg.peers) && indexOf(h.cfg.peers, p.ID) < 0 {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
 // ableToVote returns the hosts that answer and are to stay.
 func (h *Host) ableToVote(v cluster.View) (able []consensus.Peer) {
 	for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
-		if info := v.Hosts[id]; !info.Draining && info.Trouble == "" && h.contact(id).answers() {
+		if c := h.contact(id); mayVote(v.Hosts[id]) && c.answers() && !c.Unlisted {
 			able = append(able, consensus.Peer{ID: id, Addr: h.addrOf(id)})
 		}
 	}
 	return able
 }
+
+func mayVote(info cluster.HostInfo) bool { return !info.Draining && info.Trouble == "" }
 
 func indexOf(list []consensus.Peer, id string) int {
 	return slices.IndexFunc(list, func(p consensus.Peer) bool { return p.ID == id })

@@ -26,6 +26,7 @@ type peerReport struct {
 	fresh      map[string]cluster.ID // first voters that would bootstrap now, and their disks
 	blank      map[string]bool       // first voters that have just bootstrapped
 	either     map[string]bool
+	opening    bool       // a peer listens, and has not opened its coordinator yet
 	belongs    bool       // a cluster exists
 	generation cluster.ID // of that cluster, if a voter tells it
 	lost       error      // ErrStateLost, if a voter knows this node by another disk
@@ -42,6 +43,7 @@ func (c *Coordinator) collectReport() peerReport {
 		case errors.Is(s.err, ErrProtocol):
 			n.belongs = true // an older release bootstraps a cluster as soon as it starts
 		case s.err != nil:
+			n.opening = n.opening || errors.Is(s.err, transport.ErrNoHandler)
 		case !s.generation.IsZero():
 			n.belongs, n.generation = true, s.generation
 			if !s.recorded.IsZero() && s.recorded != c.disk() {
@@ -84,6 +86,8 @@ func (c *Coordinator) bootstrapOrJoin() error {
 		return errors.New("waiting for all peers, because one may have the log of a cluster")
 	case !c.isFirstVoter() || ready <= all/2:
 		return errors.New("a majority of the first voters has to be up to bootstrap a cluster")
+	case n.opening && c.opts.StandBy: // a host may be taking over the data of a standalone node
+		return errors.New("waiting for a peer that is opening its directory")
 	case len(n.blank) == 0 && ready < all && c.othersCome():
 		return errors.New("waiting a moment for the rest of the first voters")
 	}

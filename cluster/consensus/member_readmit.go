@@ -75,6 +75,11 @@ func (c *Coordinator) requestAdmission(again bool) error {
 	if !errors.Is(err, cluster.ErrFeatureLevel) && !errors.Is(err, ErrProtocol) {
 		return err
 	}
+	if c.opts.StandBy && !c.hasState() && c.View().Level >= cluster.GrowthLevel {
+		c.outside.Store(nil)
+		c.noteUnlisted("the leader lacks it in its Peers")
+		return nil
+	}
 	// The leader gives no server IDs. A voter that starts for the first time needs none.
 	if !again && !c.idNamesDisk() {
 		if err := c.requestJoin(); !errors.Is(err, ErrStateLost) {

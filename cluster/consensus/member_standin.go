@@ -25,7 +25,8 @@ var errStandsBy = errors.New("it stands by")
 //
 // able lists nodes with Options.StandBy that run and are to stay, the preferred ones first. A vote
 // is removed only after another was added, and only if a majority of the rest works. A node of
-// Options.Peers gets its vote back when it is able. So at rest there are as many votes as Peers.
+// Options.Peers gets a vote when it is able, however it lost its own. So at rest there are as many
+// votes as Peers. The leader goes by its own list: do not call MoveVotes while that may be wrong.
 func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Peer) error {
 	if c.leads() == nil || c.fsm.latest().Level < cluster.GrowthLevel {
 		return nil
@@ -90,7 +91,7 @@ func (c *Coordinator) nextMove(
 		return c.leastNeeded(going), Peer{}
 	case surplus && len(standIns) > 0:
 		return c.leastNeeded(standIns), Peer{}
-	case len(going) > 0 && len(free) > 0, len(standIns) > 0 && peer >= 0:
+	case len(going) > 0 && len(free) > 0, peer >= 0:
 		return "", free[max(peer, 0)]
 	}
 	return "", Peer{}
@@ -135,7 +136,10 @@ func (c *Coordinator) lookForServerID() error {
 	}
 	if !lists(list, c.opts.ID) {
 		c.unlistedAt.Store(new(time.Now()))
-		return nil
+		// An empty peer goes on asking: the leader may have it in its Peers by now.
+		if c.opts.Voter || c.hasState() {
+			return nil
+		}
 	}
 	if !c.hasState() {
 		return c.claim(wishServerID) // the server ID may be that of a disk that this node has lost
@@ -157,22 +161,16 @@ func (c *Coordinator) sitsOut() bool {
 	return at != nil && time.Since(*at) < c.stepTimeout()
 }
 
-// noteUnlisted notes that this node is not listed. That is no fault in a stand-in, or in a peer for
-// which there is one.
+// noteUnlisted notes that this node is not listed. With Options.StandBy that is no fault.
 func (c *Coordinator) noteUnlisted(advice string) {
-	if c.opts.StandBy {
-		ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
-		defer cancel()
-		list, err := c.Voters(ctx)
-		if err != nil {
-			return // the next round asks again
-		}
-		if c.opts.Voter || len(list) >= len(c.opts.Peers) {
-			c.removed.Store(&errStandsBy)
-			c.log.Info("this voter stands by, because others have the votes",
-				"voters", peerNames(list))
-			return
-		}
+	if !c.opts.StandBy {
+		c.noteRemoval(advice)
+		return
 	}
-	c.noteRemoval(advice)
+	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
+	defer cancel()
+	if list, err := c.Voters(ctx); err == nil { // otherwise the next round asks again
+		c.removed.Store(&errStandsBy)
+		c.log.Info("this voter stands by, because others have the votes", "voters", peerNames(list))
+	}
 }

@@ -70,6 +70,7 @@ type Options struct {
 	Readmit bool
 	// StandBy lets MoveVotes give this node a vote, and take it away. Without a vote it follows the
 	// voters as any other node does. It needs Readmit and Dir, and Voter unless Peers lists it.
+	// Such a voter bootstraps no cluster while a peer listens and has not opened its coordinator.
 	StandBy bool
 	// Returning says that this host may have been in a cluster, although Dir is empty. It then
 	// bootstraps one only when all of Peers answer and know of none, since one that is down may

@@ -69,6 +69,12 @@ func (c *Coordinator) pollVoters(ctx context.Context) (cluster.Quorum, int) {
 	c.polls.servers = c.serversBy(p)
 	q := p.quorum(c.polls.servers)
 	q.LeaderChanges, q.Err = c.polls.leaders.note(q.Leader, q.Term), c.Status().Err
+	for _, peer := range c.foreignPeers() { // they were to be voters
+		if _, asked := p[peer.ID]; !asked {
+			q.Voters = append(q.Voters, cluster.Voter{ID: peer.ID, Addr: peer.Addr, Joining: true,
+				Answers: true, Foreign: true, Err: ErrOtherCluster})
+		}
+	}
 	return q, len(p)
 }
 

@@ -19,7 +19,7 @@ func commands() []command {
 		votersCommand(), addVoterCommand(), removeVoterCommand(), levelCommand(),
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
-		backupCommand(), verifyCommand(), restoreCommand(), recoverCommand(),
+		backupCommand(), verifyCommand(), restoreCommand(), recoverCommand(), standaloneCommand(),
 		helpCommand(), completionCommand(), versionCommand(),
 	}
 }

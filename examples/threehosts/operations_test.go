@@ -129,8 +129,7 @@ func replaceHost(d *drill) {
 	d.kill("n3")
 	d.do(drain)
 
-	d.says(d.run("kvctl voters"), " n4 ")
-	d.set("peers")
+	d.variables = append(d.variables, "peers=n1=10.0.0.1:7001,n2=10.0.0.2:7001,n4=10.0.0.4:7001")
 	d.restartEach("kvctl status -wait healthy", "n4", "n2", "n1")
 	d.set("export KVCTL_ADDR")
 	d.run("kvctl status -wait settled")

@@ -41,6 +41,8 @@ type clients struct {
 	f    *fleet
 	stop context.CancelFunc
 	wg   sync.WaitGroup
+	// lacksMajority is called with mu held. By default all hosts vote.
+	lacksMajority func([]hostState) bool
 
 	mu       sync.Mutex
 	rnd      *rand.Rand // nil until they begin
@@ -55,8 +57,18 @@ type clients struct {
 func newClients(f *fleet) *clients {
 	return &clients{
 		f: f, stop: func() {}, hosts: make([]hostState, len(f.procs)),
-		waiting: map[*request]chan struct{}{},
+		waiting: map[*request]chan struct{}{}, lacksMajority: mostAreDown,
 	}
+}
+
+func mostAreDown(hosts []hostState) bool {
+	up := 0
+	for _, h := range hosts {
+		if h.up {
+			up++
+		}
+	}
+	return up <= len(hosts)/2
 }
 
 func (c *clients) begin(seed uint64) {
@@ -97,7 +109,10 @@ func (c *clients) burst() {
 	c.mu.Lock()
 	var writes []<-chan struct{}
 	for _, kind := range slices.Repeat(callKinds, 3) {
-		for i := range c.hosts {
+		for i, h := range c.hosts {
+			if !h.up {
+				continue
+			}
 			if done := c.send(i, kind); kind == callSet {
 				writes = append(writes, done)
 			}
@@ -121,16 +136,12 @@ func (c *clients) hostIsDown(i int, dead, primary bool) {
 
 // mark notes in a request how the hosts are now. The caller holds mu.
 func (c *clients) mark(r *request) {
-	up := 0
 	for _, h := range c.hosts {
-		if h.up {
-			up++
-		}
 		r.primaryDead = r.primaryDead || h.dead && h.primary
 		r.otherDead = r.otherDead || h.dead && !h.primary
 	}
 	r.hostDown = r.hostDown || !c.hosts[r.host].up
-	r.majorityDown = r.majorityDown || up <= len(c.hosts)/2
+	r.majorityDown = r.majorityDown || c.lacksMajority(c.hosts)
 }
 
 // send begins a request. The caller holds mu.

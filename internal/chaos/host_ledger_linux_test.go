@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,6 +39,8 @@ type ledger struct {
 	requests []*request
 	verdicts map[string]int
 	longest  map[string][]time.Duration // of each round, by its kind
+	// settler is the host that repeats requests of unknown outcome; nil: their own.
+	settler *int
 }
 
 func newLedger(f *fleet) *ledger {
@@ -64,7 +67,7 @@ func (l *ledger) enter(requests []*request) (longest time.Duration) {
 		}
 		// Only after the verdict: the same ID settles the outcome, so that the count is exact.
 		if r.Err != "" && (r.Kind == callAddOnce || r.Kind == callSetOnce) {
-			if r.Result = l.f.procs[r.host].ask(r.Call); r.Err != "" {
+			if r.Result = l.f.procs[*cmp.Or(l.settler, &r.host)].ask(r.Call); r.Err != "" {
 				t.Errorf("%s, sent again after the round: %s", r.Kind, r.Text)
 			}
 		}

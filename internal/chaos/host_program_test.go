@@ -37,6 +37,9 @@ func hostProgram(a childArg, log hclog.Logger) error {
 	if a.Host.SyncAlways {
 		node.Sync = kv.SyncAlways
 	}
+	if len(a.Host.Peers) == 0 {
+		return standaloneProgram(ctx, a, log)
+	}
 	h, err := kvhost.Open(ctx, kvhost.Options{
 		Cluster: group, ID: a.ID, Listen: a.Addr, Dir: a.dataDir(), Peers: a.Host.Peers,
 		Logger:    log,
@@ -48,6 +51,19 @@ func hostProgram(a childArg, log hclog.Logger) error {
 	}
 	work(ctx, h, a.Control)
 	return h.Close()
+}
+
+// standaloneProgram is the same service before it has peers.
+func standaloneProgram(ctx context.Context, a childArg, log hclog.Logger) error {
+	n, err := kv.Open(ctx, kv.Options{Dir: a.dataDir(), Logger: log})
+	if err != nil {
+		return err
+	}
+	s := &hostService{service: service{&child{node: n}}}
+	defer offer(a.Control, s).Close()
+	<-ctx.Done()
+	s.open.Lock()
+	return n.Close()
 }
 
 // runHost runs the program as on a machine whose only name server is that of the test. Errors
@@ -111,7 +127,7 @@ func (s *hostService) Call(c Call, r *Result) error {
 	defer cancel()
 	read := func(v []byte, err error) { r.Value = string(v); r.set(err) }
 	added := func(sum int64, err error) { read(strconv.AppendInt(nil, sum, 10), err) }
-	switch n, key := s.host.Node(), []byte(c.Key); c.Kind {
+	switch n, key := s.h.node, []byte(c.Key); c.Kind {
 	case callSet:
 		r.set(n.Set(ctx, key, key))
 	case callSetOnce:

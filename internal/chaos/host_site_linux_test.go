@@ -167,13 +167,13 @@ func (s *site) stop(sig syscall.Signal, hosts ...int) {
 	}
 }
 
-// await asks until the answer is nil. All hosts have to be up.
+// await asks until the answer is nil. No host may end meanwhile.
 func (s *site) await(what string, ask func() error) {
 	s.t.Helper()
 	end := time.Now().Add(time.Minute)
 	for err := ask(); err != nil; err = ask() {
 		for _, p := range s.procs {
-			if p.ended() {
+			if p.ended() && p.cmd != nil { // otherwise the test has stopped it
 				s.t.Fatalf("%s has ended by itself: %v", p.id(), p.cmd.ProcessState)
 			}
 		}

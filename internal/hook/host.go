@@ -13,6 +13,8 @@ type Host struct {
 	// HasCopies says that other hosts keep copies, so that a damaged store can be replaced.
 	HasCopies bool
 	Worker    bool // see config.Config.Worker
+	// MinInSync, if set, lowers Options.MinInSync while the number of peers changes.
+	MinInSync func() int
 }
 
 // Hosted is a cluster.Coordinator that brings a Host to the node that uses it.

@@ -290,8 +290,8 @@ func (n *Node) now() time.Time { return time.Now() }
 // Coordinator returns Config.Coordinator.
 func (n *Node) Coordinator() cluster.Coordinator { return n.coord }
 
-// MinInSync returns Config.MinInSync.
-func (n *Node) MinInSync() int { return n.cfg.MinInSync }
+// MinInSync returns how many members in sync a write needs now.
+func (n *Node) MinInSync() int { return n.cfg.Need() }
 
 // Hosted reports whether package kvhost runs the node.
 func (n *Node) Hosted() bool { return n.cfg.Hosted }
@@ -364,7 +364,7 @@ func (n *Node) leaveSet(ctx context.Context) {
 			g.Transition.Kind == cluster.Failover {
 			return nil, nil // if it is not announced, another process runs under this ID already
 		}
-		if n.cfg.Hosted && m.InSync && insync.Hosts(g) <= n.cfg.MinInSync &&
+		if n.cfg.Hosted && m.InSync && insync.Hosts(g) <= n.cfg.Need() &&
 			!hasStandIn(g, n.cfg.Delays()) {
 			// No write succeeds without this node anyway. If all hosts are stopping, it may be back
 			// before the primary, and can take over only from within the set.

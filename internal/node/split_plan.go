@@ -70,7 +70,7 @@ func (op *operator) splitCommand(
 	}
 	smaller := min(len(p.To), len(g.InSync())-len(p.To))
 	c = cluster.Split{On: v.Groups[group].On(), By: g.Primary, Plan: p, New: cluster.NewGroupID(),
-		Copies: max(smaller, op.cfg.MinInSync, 1)}
+		Copies: max(smaller, op.cfg.Need(), 1)}
 	if _, err = v.Apply(c); err != nil {
 		return c, &kverr.OpError{Op: "split", Err: kverr.Both(kverr.ErrInvalid, err),
 			Hint: "Status lists the replicas in sync; each part needs MinInSync members"}

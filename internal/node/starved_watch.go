@@ -128,7 +128,7 @@ func (w *loadWatch) noteSince(s *situation) {
 	for _, m := range s.group.InSync() {
 		better := func(other cluster.MemberID) bool { return s.StandsOut(m.Node, other.Node) }
 		if better(w.n.state.Member()) &&
-			insync.HostsWith(s.group, better) >= insync.Least(s.group, w.n.cfg.MinInSync) {
+			insync.HostsWith(s.group, better) >= insync.Least(s.group, w.n.cfg.Need()) {
 			w.since[m] = cmp.Or(old[m], s.now)
 		}
 	}
@@ -155,7 +155,7 @@ func (w *loadWatch) staying(s *situation, ok func(cluster.NodeID) bool) int {
 
 // sideline sidelines the replicas that have stood out for long enough.
 func (w *loadWatch) sideline(s *situation) {
-	n, least := w.n, insync.Least(s.group, w.n.cfg.MinInSync)
+	n, least := w.n, insync.Least(s.group, w.n.cfg.Need())
 	for m, since := range w.since {
 		better := func(other cluster.NodeID) bool { return s.StandsOut(m.Node, other) }
 		if s.now.Sub(since) < sidelineAfter || !s.undisturbed() || w.term.KeepsOut(m) ||
@@ -173,7 +173,7 @@ func (w *loadWatch) sideline(s *situation) {
 // welcome lets members return that were sidelined, when the reason is gone or the set needs them.
 func (w *loadWatch) welcome(s *situation) {
 	n, r := w.n, w.term
-	least := insync.Least(s.group, n.cfg.MinInSync)
+	least := insync.Least(s.group, n.cfg.Need())
 	for m, process := range w.process {
 		why, needed := "", false
 		switch {
@@ -210,7 +210,7 @@ func (w *loadWatch) excuses(g cluster.Group, m replica.Machine) bool {
 	me, listed := g.Member(w.n.cfg.ID)
 	return time.Now().UnixNano() < w.excused.Load() && listed && !me.InSync && !me.Joining &&
 		(m.State == replica.Following || m.State == replica.Resyncing) &&
-		insync.Hosts(g) >= insync.Least(g, w.n.cfg.MinInSync)
+		insync.Hosts(g) >= insync.Least(g, w.n.cfg.Need())
 }
 
 // hasStandIn reports whether a starved replica is outside the set, and so has probably been

@@ -88,7 +88,7 @@ func (n *Node) describeService(d *survey.Node) {
 	if s == nil || !n.lease.HeldBy(s.Term) {
 		return
 	}
-	d.Reads, d.Lacks = s.Slots.Set(), max(0, n.cfg.MinInSync-s.Term.Copies(n.cfg.Hosted))
+	d.Reads, d.Lacks = s.Slots.Set(), max(0, n.cfg.Need()-s.Term.Copies(n.cfg.Hosted))
 	if s.Write {
 		d.Writes = s.Writable.Set()
 	}

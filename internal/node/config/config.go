@@ -42,6 +42,9 @@ type Config struct {
 	StatusURL string
 	Plan      func() survey.Plan
 
+	// Lowered, if set, returns what a write needs now. That is never more than MinInSync.
+	Lowered func() int
+
 	MinInSync          int   // least number of members in sync for a write; 0 or 1: any
 	LogBytes           int64 // size of the log
 	SyncBytesPerSecond int64 // 0: no limit
@@ -51,6 +54,19 @@ type Config struct {
 	Timing
 	// Hooks are called at certain steps by tests of this module. Nil functions are not called.
 	Hooks Hooks
+}
+
+// Need returns how many members in sync a write needs now.
+func (c *Config) Need() int {
+	if c.Lowered != nil {
+		return c.Lowered()
+	}
+	return c.MinInSync
+}
+
+// Enough reports whether so many members in sync are enough for a write.
+func (c *Config) Enough(members int) bool {
+	return max(1, members) >= c.MinInSync || max(1, members) >= c.Need()
 }
 
 // Timing holds the node's waits. Package kv documents them and their defaults.

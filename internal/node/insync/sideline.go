@@ -164,7 +164,7 @@ func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
 // RecallAtStart takes over the members that the term before has probably sidelined. Writers wait
 // for them if the set is too small without them, now or later.
 func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
-	least := Least(group, cfg.MinInSync)
+	least := Least(group, cfg.Need())
 	if v.Level < cluster.ServiceLevel || len(group.Members) <= least {
 		return
 	}

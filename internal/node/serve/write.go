@@ -287,7 +287,7 @@ func (srv *Server) confirmWritten(
 
 // stillEnough returns an error if the in-sync set has become too small while a write waited.
 func (srv *Server) stillEnough(r *insync.Term, o request.WriteOptions) error {
-	if need := srv.cfg.MinInSync; !o.Local && need > 1 && r.Copies(srv.cfg.Hosted) < need {
+	if !o.Local && !srv.cfg.Enough(r.Copies(srv.cfg.Hosted)) {
 		return kverr.Both(kverr.ErrUnconfirmed, kverr.ErrNotEnoughReplicas)
 	}
 	return nil

@@ -14,10 +14,10 @@ import (
 // of a new member before this node does: its Join may have returned already. So while the outcome
 // of its entry is unknown here, enoughMembers waits, but no longer than a lease.
 func (srv *Server) enoughMembers(ctx context.Context, r *insync.Term) error {
-	need := srv.cfg.MinInSync
-	if need <= 1 || r.Copies(srv.cfg.Hosted) >= need {
+	if srv.cfg.Enough(r.Copies(srv.cfg.Hosted)) {
 		return nil
 	}
+	need := srv.cfg.Need()
 	wctx, cancel := srv.cfg.WithTimeout(ctx, srv.cfg.Lease())
 	defer cancel()
 	over := func(s *state.Snapshot) bool { return s.Term != r }

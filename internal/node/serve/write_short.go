@@ -36,7 +36,7 @@ func writeShort(
 func (srv *Server) takesPlainWrites(s *state.Ownership) bool {
 	return s != nil && s.Write && srv.disk == nil && s.Term.WriteLimit.Load() == nil &&
 		!srv.evict.starved.Load() &&
-		(srv.cfg.MinInSync <= 1 || s.Term.Copies(srv.cfg.Hosted) >= srv.cfg.MinInSync)
+		srv.cfg.Enough(s.Term.Copies(srv.cfg.Hosted))
 }
 
 // appendPlain appends and applies a plain write that CheckOps has accepted. If it returns no LSN,

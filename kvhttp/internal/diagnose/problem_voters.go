@@ -22,8 +22,9 @@ func (c *reportBuilder) checkForeign() {
 		c.problem(report.VerdictAct, "two_clusters", ids...).
 			says("There are two clusters: that of %s, and that of %s. One was recovered or "+
 				"bootstrapped without the other.", c.By, c.list(ids)).
-			advises("Keep the one that has the data. Stop the hosts of the other, and follow " +
-				`"A quorum that is lost" in docs/run/operations.md. ` +
+			advises("Keep the one that has the data. Stop the hosts of the other, move their " +
+				"directories away, and start them again. If the one that you keep has no leader, " +
+				`follow "A quorum that is lost" in docs/run/operations.md instead. ` +
 				`To compare, ask a host of each:`).
 			run("status -addr ADDRESS")
 	}

@@ -6,5 +6,6 @@
 //	store-<n>/   a Badger database: the base, or a leftover of a sync, which Open removes
 //	staging-<n>  a staging store that is incomplete, or is being copied over the base
 //	damaged-<t>/ a store that was set aside (see aside.go)
+//	former-host-<n>/ what else the directory held when it was a host's (see move.go)
 //	LOCK         locked while the directory is open
 package datadir

@@ -108,7 +108,11 @@ func (d *Dir) mine(list []fs.DirEntry) error {
 		switch {
 		case f.Name() == MetaFile:
 			meta = true
-		case f.Name() == "lost+found", strings.HasPrefix(f.Name(), AsidePrefix):
+		case f.Name() == "lost+found", strings.HasPrefix(f.Name(), AsidePrefix),
+			strings.HasPrefix(f.Name(), FormerHostPrefix):
+		case !known && isOfHost(list):
+			return foreign("%s is the directory of a host; open it with kvhost, or make it that "+
+				"of a standalone node: `kvctl standalone -dir DIR`", d.Path)
 		case !known:
 			return foreign("%s holds %q; name a directory for this node alone", d.Path, f.Name())
 		case f.Name() == CurrentFile || n > 0:
