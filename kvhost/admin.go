@@ -27,7 +27,7 @@ type administered struct{ *Host }
 func (h administered) CheckCopies(copies int) error { return h.cfg.checkCopies(copies) }
 
 func (h administered) Plan(ctx context.Context, v cluster.View) (p admin.Plan) {
-	if open := h.change.state().open; open != "" {
+	if open := h.openChange(); open != "" {
 		p.Steps = append(p.Steps, open)
 	}
 	for _, step := range h.planAfresh(ctx, v) {

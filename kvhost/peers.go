@@ -81,6 +81,28 @@ func (h *Host) awaitsPeers(v cluster.View) error {
 	return nil
 }
 
+// openChange tells an operator what is left of a change. A host that has not restarted yet knows of
+// it only by the reports of others.
+func (h *Host) openChange() string {
+	var ids []string
+	for _, id := range slices.Sorted(maps.Keys(h.coord.View().Hosts)) {
+		c := h.contact(id)
+		isPeer := slices.Contains(strings.Split(c.Peers, ","), id)
+		if c.answers() && c.Peers != h.cfg.peerIDs() && (isPeer || c.Changing) {
+			ids = append(ids, id)
+		}
+	}
+	if open := h.change.state().open; open != "" || len(ids) == 0 {
+		return open
+	}
+	return "the peers change: " + h.otherLists(ids)
+}
+
+func (h *Host) otherLists(ids []string) string {
+	return fmt.Sprintf("%q have other Peers than %q; restart the hosts with one list",
+		ids, h.cfg.ID)
+}
+
 // accord sorts the voters and the peers by the lists that they have last reported.
 type accord struct {
 	agree, differ []string
@@ -175,8 +197,7 @@ func (h *Host) advance(
 	absent, voteless := h.lackingPeers(v, voters, a)
 	switch {
 	case len(a.differ) > 0:
-		return fmt.Sprintf("%q have other Peers than %q; restart the hosts with one list",
-			a.differ, h.cfg.ID), true
+		return h.otherLists(a.differ), true
 	case len(a.older) > 0:
 		return fmt.Sprintf("%q run an earlier release; upgrade them", a.older), true
 	case !a.certain:

@@ -176,6 +176,9 @@ func TestOldListTakesNothingAway(t *testing.T) {
 		if next := a.planSummary().Next; !strings.Contains(next, `["b" "c"] have other Peers`) {
 			c.Errorf("the report says %q", next)
 		}
+		if next := c.up["b"].openChange(); !strings.Contains(next, `["a"] have other Peers`) {
+			c.Errorf("a host that has not restarted says %q", next)
+		}
 
 		c.stop("bc")
 		time.Sleep(3 * time.Second)

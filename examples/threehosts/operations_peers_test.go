@@ -48,7 +48,7 @@ func TestOperationsOnPeers(t *testing.T) {
 				d.services[id] = as(d.services["n1"], "n1", id)
 			}
 			d.inTurn("n2")
-			d.until("kvctl plan", 0, `["n1"] have other Peers`)
+			d.until("kvctl plan", 0, "have other Peers")
 			d.inTurn("n1", "n3")
 			wait := d.next("kvctl status")
 			d.do(wait)
