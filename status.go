@@ -52,6 +52,7 @@ type Status struct {
 	Replicas []ReplicaStatus // of a primary, ordered by ID
 
 	Transactions TransactionStatus
+	Archive      ArchiveStatus
 
 	// Keys counts the entries. In a group that has split, or came out of a split, it counts those
 	// in the group's slots, and LeftoverKeys counts the others until they are dropped.
@@ -187,6 +188,19 @@ type TransactionStatus struct {
 	OldestHome   cluster.Slot
 }
 
+// ArchiveStatus is the state of the cluster's continuous backup. It is zero unless kvarchive.Run
+// was called with this node. Of several archives, it shows the one that is most overdue.
+type ArchiveStatus struct {
+	Name    string
+	LastCut time.Time // when the last good cut began; zero: there was none
+	// Age is the time since LastCut, or since the archive began if there was none. It also grows
+	// while this node hears nothing of the archive.
+	Age       time.Duration
+	WarnAfter time.Duration // the Age from which the archive is late
+	Holder    string        // the node that made the last attempt
+	Failure   string        // why that has failed; "" if it has not
+}
+
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on
 // the number of entries.
 func (n *Node) Status() Status { return status(n.n.Status()) }
@@ -219,6 +233,9 @@ func status(s node.Status) Status {
 	out.Transactions = TransactionStatus{Calls: t.Calls, Conflicts: t.Conflicts, Retries: t.Retries,
 		Runs: t.Runs, Intents: t.Intents, Decisions: t.Decisions,
 		OldestIntent: t.Oldest, OldestHome: t.OldestHome}
+	if s.Archive != nil {
+		out.Archive = ArchiveStatus(*s.Archive)
+	}
 	for _, g := range s.GivenAway {
 		out.GivenAway = append(out.GivenAway, GivenSlots(g))
 	}

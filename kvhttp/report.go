@@ -67,6 +67,8 @@ type (
 	IndexReport = report.IndexReport
 	// TransactionReport counts transactions, and shows those that hold keys.
 	TransactionReport = report.TransactionReport
+	// ArchiveReport is the state of a continuous backup: see kv.ArchiveStatus.
+	ArchiveReport = report.ArchiveReport
 	// CounterReport counts events since the node was opened.
 	CounterReport = report.CounterReport
 	// ViewReport is the cluster's configuration as the node knows it.

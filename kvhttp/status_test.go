@@ -353,6 +353,20 @@ func TestPageShowsTransactions(t *testing.T) {
 	}
 }
 
+func TestPageShowsTheArchive(t *testing.T) {
+	n := in(replica.Row{State: replica.Primary})
+	for want, a := range map[string]kv.ArchiveStatus{
+		"17 s ago": {Name: "main", LastCut: time.Unix(1, 0), Age: 17 * time.Second},
+		"none in 17 s <small>disk full": {
+			Name: "main", Age: 17 * time.Second, Failure: "disk full"},
+	} {
+		n.s.Archive = a
+		if page := get(t, newStatus(n), "/", 200).Body.String(); !strings.Contains(page, want) {
+			t.Errorf("the page lacks %q:\n%s", want, page)
+		}
+	}
+}
+
 func TestPageTellsOfStarvation(t *testing.T) {
 	n := in(replica.Row{State: replica.Following})
 	for _, starved := range []bool{false, true} {

@@ -4,6 +4,8 @@ package kvprom_test
 
 import (
 	"crypto/rand"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -12,6 +14,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -167,6 +170,15 @@ func lostHome(j *job) {
 			tx.Delete(testcluster.KeyIn(cluster.Slots(8192, 16383)))
 			return nil
 		})
+	})
+}
+
+// noArchive runs an archive whose directory cannot be made.
+func noArchive(j *job) {
+	n := j.group(1, 1).Node(0)
+	store := kvarchive.Dir(filepath.Join(os.DevNull, "archive"))
+	j.keeps(func() {
+		_ = kvarchive.Run(j.Context(), n, store, kvarchive.Options{WarnAfter: time.Second})
 	})
 }
 

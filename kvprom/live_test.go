@@ -38,6 +38,7 @@ var incidents = map[string]struct {
 	"endless-sync": {endlessSync, "WritersSlowed"},
 	"lost-writes":  {lostWrites, "DroppedTail"},
 	"lost-home":    {lostHome, "StuckIntent"},
+	"no-archive":   {noArchive, "ArchiveLate"},
 	"old-view":     {oldView, "ViewBehind"},
 	"filling-disk": {diskWith(700 << 20), "DiskLow DiskSpaceLow"},
 	"full-disk":    {diskWith(400 << 20), "DiskFull"},

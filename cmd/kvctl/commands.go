@@ -19,7 +19,8 @@ func commands() []command {
 		votersCommand(), addVoterCommand(), removeVoterCommand(), levelCommand(),
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
-		backupCommand(), verifyCommand(), restoreCommand(), recoverCommand(), standaloneCommand(),
+		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), recoverCommand(),
+		standaloneCommand(),
 		helpCommand(), completionCommand(), versionCommand(),
 	}
 }

@@ -37,10 +37,14 @@ With -cluster, those need no BACKUP. Then start the hosts in any order.
 Nodes that you place: -to names a running node without a group for each group,
 in the order that kvctl verify shows. "-" leaves a group out.
 
-A standalone node: give -id if it has one in its options.`,
+A standalone node: give -id if it has one in its options.
+
+With -at, BACKUP is the directory of a continuous backup. kvctl takes its last
+cut at or before TIME, which needs a zone, or is "latest".`,
 		examples: `kvctl restore -id n1 -peers n1=a:7001,n2=b:7001,n3=c:7001 -dir data monday
 kvctl restore -to n1,n4 monday
-kvctl restore -standalone -dir data monday`,
+kvctl restore -standalone -dir data monday
+kvctl restore -standalone -dir data -at 2027-01-31T14:05Z /mnt/archive`,
 		setup: func(f *flag.FlagSet) action {
 			var r restoreJob
 			f.StringVar(&r.dir, "dir", "", "restore into `DIR`")
@@ -49,6 +53,8 @@ kvctl restore -standalone -dir data monday`,
 			f.StringVar(&r.cluster, "cluster", "", "the cluster's `NAME` (default: as in BACKUP)")
 			f.BoolVar(&r.standalone, "standalone", false, "-dir is that of a standalone node")
 			f.StringVar(&r.to, "to", "", "restore into these running `NODES`")
+			f.StringVar(&r.at, "at", "", "restore an archive as it was at `TIME`")
+			f.StringVar(&r.timeline, "timeline", "", "with -at: look only in the timeline `NAME`")
 			return r.run
 		},
 	}
@@ -59,6 +65,7 @@ const restoringDir = "restoring"
 
 type restoreJob struct {
 	dir, id, peers, cluster, to string
+	at, timeline                string
 	standalone                  bool
 
 	set backupset.Set
@@ -77,7 +84,7 @@ func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err er
 		return usagef("give -id, -peers and -dir; or -to; or -standalone and -dir")
 	}
 	if len(args) > 0 {
-		if r.set, err = backupset.Read(ctx, args...); err != nil {
+		if r.set, err = r.read(ctx, c, args); err != nil {
 			return err
 		}
 		r.cluster = cmp.Or(r.cluster, r.set.Cluster())
@@ -88,6 +95,23 @@ func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err er
 	ctx, closeFiles := context.WithCancel(ctx)
 	defer closeFiles()
 	return restore(ctx, c)
+}
+
+// read checks every byte of the backup.
+func (r *restoreJob) read(ctx context.Context, c *console, args []string) (backupset.Set, error) {
+	switch {
+	case r.at == "" && (r.timeline != "" || isArchive(args[0])):
+		return backupset.Set{}, usagef("to restore from an archive, give -at TIME or -at latest")
+	case r.at == "":
+		return backupset.Read(ctx, args...)
+	case len(args) > 1:
+		return backupset.Set{}, usagef("-at needs one directory")
+	}
+	at, err := parseMoment(r.at)
+	if err != nil {
+		return backupset.Set{}, err
+	}
+	return readMoment(ctx, c, args[0], at, r.timeline)
 }
 
 func (r *restoreJob) firstPeer() string {

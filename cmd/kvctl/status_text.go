@@ -31,6 +31,7 @@ func statusText(r kvhttp.ClusterReport) string {
 	p.work()
 	p.groups()
 	p.transactions()
+	p.archive()
 	p.voters()
 	p.events()
 	return p.String()
@@ -170,6 +171,23 @@ func (p *statusPage) transactions() {
 		age := time.Duration(t.OldestIntentSeconds * float64(time.Second))
 		p.paragraph("  ", fmt.Sprintf("The oldest intent is %v old. Its home is slot %d.",
 			age.Round(time.Millisecond), t.OldestIntentHome))
+	}
+}
+
+func (p *statusPage) archive() {
+	a := p.Archive
+	if a == nil {
+		return
+	}
+	age := time.Duration(a.AgeSeconds * float64(time.Second)).Round(time.Second)
+	if a.LastCut == nil {
+		p.heading("Archive: no cut in %v", age)
+	} else {
+		p.heading("Archive: the last good cut is %v old", age)
+	}
+	if a.Failure != "" {
+		p.paragraph("  ",
+			fmt.Sprintf("The last attempt, by %s, has failed: %s", a.Holder, a.Failure))
 	}
 }
 

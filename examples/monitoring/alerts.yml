@@ -401,6 +401,21 @@ groups:
             It ends by itself once this node reaches the primary of the transaction's home slot, and
             both take writes. `kvctl status` names that slot, and says what is missing.
 
+      - alert: HessoniteArchiveLate
+        expr: >-
+          min by (job) (hessonite_archive_age_seconds)
+          > max by (job) (hessonite_archive_warn_after_seconds)
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The continuous backup of {{ $labels.job }} has made no good cut for
+            {{ $value | humanizeDuration }}.
+          description: >-
+            A restore would lose all that was written since. `kvctl status` shows why the last
+            attempt has failed. See that the archive's store is there and has space.
+
       - alert: HessoniteExpiryLag
         expr: hessonite_expiry_lag_seconds > 300 and hessonite_can_write == 1
         for: 10m

@@ -275,6 +275,21 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteStuckIntent", alertstate="firing", severity="critical", node="n2"}', value: 1}
 
+  # One host hears nothing of the archive. After 20 minutes the cuts stop, and after 40 they go on.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_archive_age_seconds{job="h", node="n1"}', values: '0+15x170'}
+      - {series: 'hessonite_archive_age_seconds{job="h", node="n2"}', values: '5x79 5+15x79 5x10'}
+      - {series: 'hessonite_archive_warn_after_seconds{job="h", node="n1"}', values: '600x170'}
+      - {series: 'hessonite_archive_warn_after_seconds{job="h", node="n2"}', values: '600x170'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: []}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 32m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HessoniteArchiveLate", alertstate="firing", severity="warning", job="h"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 42m, exp_samples: []}
+
   # The only target of a job with any name goes down. Jobs without nodes do not count.
   - interval: 15s
     input_series:

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
 )
 
@@ -23,6 +24,7 @@ import (
 type hostArg struct {
 	Peers      []string
 	NameServer string
+	Archive    string // a directory; "": none
 
 	Spread, SyncAlways  bool
 	SplitFloor          int64
@@ -49,7 +51,13 @@ func hostProgram(a childArg, log hclog.Logger) error {
 	if err != nil {
 		return err
 	}
+	var archive sync.WaitGroup
+	if a.Host.Archive != "" {
+		store := kvarchive.Dir(a.Host.Archive)
+		archive.Go(func() { _ = kvarchive.Run(ctx, h.Node(), store, kvarchive.Options{}) })
+	}
 	work(ctx, h, a.Control)
+	archive.Wait()
 	return h.Close()
 }
 

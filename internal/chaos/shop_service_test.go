@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/chaos/shop"
 )
@@ -74,6 +75,12 @@ func (s *hostService) Payments(after string, out *[]Payment) error {
 		*out, err = shop.Page[shop.Transfer](ctx, store, shop.Transfers, after, 1000)
 		return err
 	})
+}
+
+// Archive returns what the host knows of the archive.
+func (s *hostService) Archive(_ int, out *kv.ArchiveStatus) error {
+	*out = s.host.Node().Status().Archive
+	return nil
 }
 
 // Leftovers counts the intents and decisions of the host's primaries.

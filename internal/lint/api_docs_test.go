@@ -82,6 +82,7 @@ func compiled(t *testing.T) string {
 	for _, pattern := range []string{
 		"example*_test.go", "kvtest/example_test.go", "kvhttp/example_test.go", "kvprom/example_test.go", "examples/*/main.go",
 		"kvcache/example_test.go", "kvlock/example_test.go", "kvhost/example*_test.go",
+		"kvarchive/example_test.go",
 		"internal/scenario/operations_steps_test.go",
 		"examples/recipes/*/recipe.go",
 	} {

@@ -222,8 +222,8 @@ var lintArrows = map[string][]string{
 
 	"kvarchive/archivetest": {"kvarchive"},
 	"kvarchive": {"", "checkpoint", "cluster", "internal/backupset", "internal/disk",
-		"internal/groupid", "internal/hook", "internal/node", "internal/record", "internal/wait",
-		"kvlock"},
+		"internal/groupid", "internal/hook", "internal/node", "internal/record", "internal/survey",
+		"internal/wait", "kvlock"},
 
 	"kvtest": {"", "cluster", "internal/dircopy", "internal/synctest", "replica", "transport"},
 	"kvhost": {"", "cluster", "cluster/consensus", "internal/admin", "internal/disk",
@@ -233,7 +233,7 @@ var lintArrows = map[string][]string{
 	"cmd/kvctl": {"", "checkpoint", "cluster", "cluster/consensus", "internal/admin",
 		"internal/backupset",
 		"internal/certfile", "internal/disk", "internal/names", "internal/storage/badger",
-		"internal/timeflag", "kvhost", "kvhttp", "transport"},
+		"internal/timeflag", "kvarchive", "kvhost", "kvhttp", "transport"},
 }
 
 // lintDirect are the direct requirements of this module, and what each is for.

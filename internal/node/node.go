@@ -65,6 +65,7 @@ type Node struct {
 	Transactions *txn.Service
 	Watches      *watch.Service
 	Backups      *backup.Service
+	Archives     archives
 
 	refused causes // why the cluster refuses this node; used only by proposals
 

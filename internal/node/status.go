@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -87,6 +88,7 @@ type Status struct {
 	Engine        storage.Stats
 	Index         storage.IndexStatus
 	Transactions  txn.Stats
+	Archive       *survey.Archive
 	LogBytes      int64
 	LogShipped    int64 // LogBytes without what the engine has yet to commit
 	LogFloor      cluster.LSN
@@ -152,6 +154,7 @@ func (n *Node) Status() Status {
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired = n.Requests.Evicted(), n.Requests.Expired()
 	s.CertExpires, s.Transactions = n.certExpires(), n.Transactions.Stats()
+	s.Archive = n.Archives.worst()
 	g, ok := v.Groups[snap.Machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()

@@ -43,7 +43,7 @@ func (n *Node) describe() survey.Node {
 		Changes: n.changes.recent(), Damage: survey.Text(s.Damage),
 		Delay: s.Delay, Starved: s.Delay >= StarvedFrom,
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
-		Transactions: describeTransactions(s.Transactions),
+		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,
 	}
 	n.describeService(&d)
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {

@@ -75,6 +75,7 @@ type Node struct {
 	IndexPercent float64
 
 	Transactions *Transactions // nil from a release that has none
+	Archive      *Archive      `json:",omitempty"`
 
 	Changes []Change
 	Plan    Plan // only from the first node of a host
@@ -97,6 +98,17 @@ type Transactions struct {
 	OldestIntent              time.Duration
 	OldestHome                cluster.Slot
 }
+
+// Archive has the fields of kv.ArchiveStatus.
+type Archive struct {
+	Name            string
+	LastCut         time.Time
+	Age, WarnAfter  time.Duration
+	Holder, Failure string
+}
+
+// Overdue returns for how long the age has been a problem. Before that it is negative.
+func (a Archive) Overdue() time.Duration { return a.Age - a.WarnAfter }
 
 // Sync is the progress of a sync.
 type Sync struct {

@@ -36,6 +36,8 @@ type Report struct {
 	WatchedSince    time.Time          `json:"watched_since"` // when kvhttp.Status was called
 
 	Transactions TransactionReport `json:"transactions"`
+	// Archive is null unless the node runs a continuous backup.
+	Archive *ArchiveReport `json:"archive"`
 }
 
 // Verdict says in one word whether a node is all right.
@@ -199,6 +201,16 @@ type TransactionReport struct {
 	Decisions           int     `json:"decisions"`
 	OldestIntentSeconds float64 `json:"oldest_intent_seconds"` // 0 without intents
 	OldestIntentHome    int     `json:"oldest_intent_home"`    // a slot; -1 without intents
+}
+
+// ArchiveReport is the state of a continuous backup: see kv.ArchiveStatus.
+type ArchiveReport struct {
+	Name             string     `json:"name"`
+	LastCut          *time.Time `json:"last_cut"`
+	AgeSeconds       float64    `json:"age_seconds"`
+	WarnAfterSeconds float64    `json:"warn_after_seconds"`
+	Holder           string     `json:"holder"`
+	Failure          string     `json:"failure"`
 }
 
 // CounterReport counts events since the node was opened.

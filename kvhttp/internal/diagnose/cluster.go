@@ -47,6 +47,8 @@ func ClusterReport(found survey.Result) report.ClusterReport {
 		c.out.Nodes = append(c.out.Nodes, c.node(id))
 	}
 	c.out.Transactions = sumTransactions(c.out.Nodes)
+	archive, _ := c.archive()
+	c.out.Archive = archiveReport(archive)
 	c.listWork()
 	c.listEvents()
 	c.findProblems()

@@ -8,6 +8,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
@@ -84,6 +85,7 @@ func Report(p Snapshot, h *History) report.Report {
 		Replicas: []report.ReplicaReport{}, View: viewReport(p.View),
 		Transitions:  []report.TransitionReport{},
 		WatchedSince: h.Since, Transactions: transactionReport(s.Transactions),
+		Archive: archiveReport(survey.Archive(s.Archive)),
 	}
 	if s.Role == replica.RoleReplica {
 		r.Link = &report.LinkReport{Up: s.Link.Up, DownSince: known(s.Link.DownSince),

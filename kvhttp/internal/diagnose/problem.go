@@ -35,6 +35,7 @@ func (c *reportBuilder) findProblems() {
 		c.checkCopies(g)
 	}
 	c.checkPlacement()
+	c.checkArchive()
 	c.checkReleases()
 	slices.SortStableFunc(c.out.Problems, func(a, b report.Problem) int {
 		return Severity(b.Verdict) - Severity(a.Verdict)

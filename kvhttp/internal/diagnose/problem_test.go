@@ -95,6 +95,19 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"b builds its key index; a hand-over or split to it waits": func(c c) {
 			c.b.Index, c.a.Replicas[0].IndexAwaited = "none", true
 		},
+		"archive_late.*cut of the archive main is 11 min.* old.*disk full": func(c c) {
+			c.a.Archive = &survey.Archive{Name: "main", Age: time.Second, WarnAfter: time.Minute}
+			c.b.Archive = &survey.Archive{Name: "main", LastCut: time.Unix(1, 0),
+				Age: 11 * time.Minute, WarnAfter: time.Minute, Failure: "disk full"}
+		},
+		"archive_late.*archive far has made no cut in": func(c c) {
+			c.a.Archive = &survey.Archive{Name: "main", Age: time.Second, WarnAfter: time.Minute}
+			c.b.Archive = &survey.Archive{Name: "far", Age: time.Hour, WarnAfter: time.Minute}
+		},
+		`Problems:\[\].*Archive:0x`: func(c c) { // a is cut off from the news
+			c.a.Archive = &survey.Archive{Name: "main", Age: time.Hour, WarnAfter: time.Minute}
+			c.b.Archive = &survey.Archive{Name: "main", LastCut: time.Now(), WarnAfter: time.Minute}
+		},
 		"stuck_intent.*on a for 11 s.*slot 9000, in group.*primary, a,": func(c c) {
 			c.a.Transactions = intentOf(11 * time.Second)
 		},

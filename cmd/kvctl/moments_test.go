@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvarchive"
+	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvtest"
+)
+
+func (d *desk) archive(n *kv.Node) (stop func()) {
+	ctx, cancel := context.WithCancel(d.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = kvarchive.Run(ctx, n, kvarchive.Dir("archive"), kvarchive.Options{}) })
+	stop = func() { cancel(); running.Wait() }
+	d.Cleanup(stop)
+	return stop
+}
+
+func TestRestoreToAMoment(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
+		n := c.Node(0)
+		d.kvctl("moments archive", 1, "archive")
+		d.kvctl("moments .", 1, "no archive")
+		time.Sleep(time.Until(time.Date(2000, 1, 1, 0, 0, 45, 0, time.UTC)))
+		stop := d.archive(n)
+		for _, key := range []string{"a", "b", "c"} {
+			time.Sleep(time.Second)
+			d.set(n, key)
+			time.Sleep(9 * time.Second)
+		}
+		time.Sleep(7 * time.Second)
+		d.kvctl("status", 4, "Archive: the last good cut is 7s old")
+		stop()
+		d.kvctl("moments archive", 0, "cuts: 4", "first: 2000-01-01T00:00:45.000Z",
+			"last: 2000-01-01T00:01:15.000Z", "longest gap: 10s")
+		timeline := strings.Fields(d.kvctl("moments -all archive", 0))[1]
+
+		d.kvctl("reset n1 -yes", 0)
+		const restore = "restore -to n1 -yes archive "
+		d.kvctl(strings.TrimSpace(restore), 2, "give -at")
+		d.kvctl(restore+"-at 2000-01-01T00:01", 2, "zone")
+		d.kvctl(restore+"-at 2000-01-01T00:00Z", 1, "the first cut is of 2000-01-01T00:00:45")
+		d.kvctl(restore+"-at latest -timeline other", 1, "no cut")
+		fulls := d.glob("archive/data/*/*_full", 2)
+		d.flip(fulls[0])
+		d.kvctl(restore+"-at 2000-01-01T00:01Z", 1, "at byte")
+		d.flip(fulls[0])
+		d.kvctl(restore+"-at 2000-01-01T01:01+01:00 -timeline "+timeline, 0, "00:00:55.000Z")
+		d.reads(n, "a", nil)
+		d.reads(n, "b", kv.ErrNotFound)
+
+		// The restored node goes on in the same directory.
+		defer d.archive(n)()
+		time.Sleep(15 * time.Second)
+		if text := d.kvctl("moments archive", 0); strings.Count(text, "Timeline") != 2 {
+			d.Errorf("want two timelines:\n%s", text)
+		}
+		d.must(os.Remove(fulls[1]))
+		d.kvctl(restore+"-at 2000-01-01T00:01:15Z", 1, "is missing")
+	})
+}
+
+func TestParseMoment(t *testing.T) {
+	want := time.Date(2027, 1, 31, 14, 5, 0, 0, time.UTC)
+	for text, valid := range map[string]bool{
+		"2027-01-31T14:05Z": true, "2027-01-31 14:05:00 UTC": true, "2027-01-31 15:05 +01:00": true,
+		"2027-01-31T14:05:00.000Z": true, "2027-01-31 14:05": false, "2027-01-31": false,
+		"2027-01-31 15:05 CET": false,
+	} {
+		if got, err := parseMoment(text); valid != (err == nil) || valid && !got.Equal(want) {
+			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+}
+
+func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {
+	text := statusText(kvhttp.ClusterReport{
+		Archive: &kvhttp.ArchiveReport{AgeSeconds: 61, Holder: "n2", Failure: "no space"}})
+	if !strings.Contains(text, "no cut in 1m1s\n  The last attempt, by n2, has failed: no space") {
+		t.Error(text)
+	}
+}

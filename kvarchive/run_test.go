@@ -1,0 +1,288 @@
+package kvarchive
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/kvtest"
+)
+
+func TestRunRefusesBadOptions(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		for _, o := range []Options{{Every: 10}, {Keep: 7}, {Keep: -time.Hour}, {Timeout: -1},
+			{WarnAfter: 1}, {Name: "a/b"}} {
+			if err := Run(r.Context(), r.Node(0), r.store, o); !errors.Is(err, kv.ErrInvalid) {
+				r.Errorf("%+v: %v, want ErrInvalid", o, err)
+			}
+		}
+		if err := Run(r.Context(), r.Node(0), nil, Options{}); !errors.Is(err, kv.ErrInvalid) {
+			r.Errorf("without a store: %v, want ErrInvalid", err)
+		}
+	})
+}
+
+// With little data, the increments soon outgrow the full file. With more, the chains are long.
+func TestEachMomentWithinKeepIsRestorable(t *testing.T) {
+	for _, padding := range []int{0, 400} {
+		inRig(t, 1, 2, func(r *rig) {
+			r.pad(padding, 1000)
+			r.options.Keep = 5 * every
+			r.run(0)
+			r.run(1)
+			r.work(0, 16)
+			for age := time.Duration(0); age <= r.options.Keep; age += r.options.Keep / 2 {
+				r.checkAt(time.Now().Add(-age), every)
+			}
+			fulls := len(r.store.names("_full"))
+			if n := len(r.moments()); n > 9 || fulls > 4 == (padding > 0) {
+				r.Errorf("with padding %d: %d cuts, %d full files", padding, n, fulls)
+			}
+			if first := r.store.names("-1_full"); len(first) > 0 {
+				r.Errorf("the first files are still there: %q", first)
+			}
+			r.checkTidy()
+		})
+	}
+}
+
+// The lock and the news change between any two cuts, by writes that are forwarded or not.
+func TestUnchangedGroupsGetNoFiles(t *testing.T) {
+	for holder := range 2 {
+		inRig(t, 1, 2, func(r *rig) {
+			r.options.Keep = 3 * every
+			r.work(0, 1)
+			r.run(holder)
+			pass(12*every + every/2)
+			if files := r.store.names(dataFolder); len(files) != 2 {
+				r.Errorf("an idle cluster has written %q", files)
+			}
+			r.checkNow()
+			must(r, r.Node(0).Delete(r.Context(), []byte("a")))
+			pass(every)
+			all := r.moments()
+			got, _ := r.restore(all[len(all)-1])
+			if files := r.store.names(dataFolder); len(files) != 3 || got != "0 1" {
+				r.Errorf("after a deletion in one group: %s, from %q", got, files)
+			}
+		})
+	}
+}
+
+func TestChainBeginsAnewAtItsLimit(t *testing.T) {
+	c := chain{Files: maxChain - 1, FullBytes: 100, Bytes: 200}
+	longer, larger := c, c
+	longer.Files++
+	larger.Bytes++
+	if c.spent() || !longer.spent() || !larger.spent() {
+		t.Errorf("spent: %v, %v, %v", c.spent(), longer.spent(), larger.spent())
+	}
+}
+
+func TestManifestsDoNotGrow(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		cuts := testsize.Pick(12, 12, maxChain+5)
+		r.pad(cuts, 50_000)
+		r.run(0)
+		r.work(0, cuts)
+		r.checkNow()
+		for _, name := range r.store.names(cutsFolder) {
+			r.store.locked(func() {
+				if size := len(r.store.objects[name]); size > 500 {
+					r.Errorf("%s has %d bytes", name, size)
+				}
+			})
+		}
+		if fulls := r.store.names("_full"); len(fulls) != 1+cuts/maxChain {
+			r.Errorf("%d cuts have the full files %q", cuts, fulls)
+		}
+	})
+}
+
+func TestRest(t *testing.T) {
+	const s = time.Second
+	for _, test := range []struct {
+		cut     *cut
+		failure error
+		want    time.Duration
+	}{
+		{&cut{pinned: 5 * s}, nil, 100 * s},
+		{&cut{pinned: 5 * s, waited: 4 * s}, nil, 20 * s},
+		{&cut{pinned: 90 * s, waited: 90 * s}, errAway, 90 * s},
+		{&cut{pinned: 5 * s, full: true}, nil, 60 * s},
+		{&cut{pinned: 5 * s, full: true}, errAway, 100 * s},
+	} {
+		if got := test.cut.rest(test.failure); got != test.want {
+			t.Errorf("after %v, %v of it for the store: %v, want %v",
+				test.cut.pinned, test.cut.waited, got, test.want)
+		}
+	}
+	kvtest.Bubble(t, func(t *testing.T) {
+		slow := kvtest.WithOptions(func(_ int, o *kv.Options) { o.SyncBytesPerSecond = 1 << 20 })
+		r := newRig(t, newStore(t), 1, slow)
+		r.pad(10, 60_000)
+		r.run(0)
+		pass(8 * s)
+		if n := len(r.moments()); n != 1 {
+			t.Errorf("%d cuts in 8 s, though the first has taken half a second", n)
+		}
+	})
+}
+
+func TestSplitFailoverAndNewHolder(t *testing.T) {
+	inRig(t, 4, 1, func(r *rig) {
+		r.pad(600, 1000)
+		r.run(0)
+		r.work(1, 2)
+		for i := 1; i < 4; i++ {
+			r.run(i)
+		}
+		before := time.Now()
+		_, err := r.Node(0).Split(r.Context(), cluster.Slots(8192, 16383), []string{"n3", "n4"})
+		must(r, err)
+		r.work(1, 2)
+		r.checkNow()
+		pass(10 * time.Second) // each part drops the other's shards, which ends its chain
+		r.work(1, 1)
+		r.checkNow()
+		fulls, killed := r.store.names("_full"), time.Now()
+		r.Kill(0) // a primary, and the holder
+		pass(5 * time.Second)
+		if a := r.Node(3).Status().Archive; a.Age < 5*time.Second || a.Holder != "n1" {
+			r.Errorf("without a holder: %+v", a)
+		}
+		r.awaitCut(3, 2*lockTTL)
+		r.Logf("the cuts have paused for %v", r.Node(3).Status().Archive.LastCut.Sub(killed))
+		r.work(1, 2)
+		r.checkNow()
+		r.checkAt(before, every)
+		r.checkAt(killed, every)
+		if now := r.store.names("_full"); !slices.Equal(now, fulls) {
+			r.Errorf("the next holder has not continued the chains: %q, then %q", fulls, now)
+		}
+	})
+}
+
+func TestTwoArchivesOfOneCluster(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		far := newStore(r.T)
+		runOn(r.T, r.Node(0), far, Options{Name: "far", Every: every})
+		r.run(0)
+		r.work(0, 2)
+		far.setFault(away)
+		r.work(0, 3)
+		r.checkNow()
+		if a := r.Node(0).Status().Archive; a.Name != "far" || a.LastCut.IsZero() {
+			r.Errorf("the status shows %+v, want the archive that fails", a)
+		}
+	})
+}
+
+// untouched returns a check that the store still has all that it has now.
+func (r *rig) untouched() (check func()) {
+	before := r.store.names("")
+	return func() {
+		r.Helper()
+		now := r.store.names("")
+		for _, name := range before {
+			if !slices.Contains(now, name) {
+				r.Errorf("%s is gone", name)
+			}
+		}
+	}
+}
+
+func timelinesOf(all []Moment) []string {
+	names := map[string]bool{}
+	for _, m := range all {
+		names[m.Timeline] = true
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+func TestAnotherClusterIsLeftAlone(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		other := newRig(r.T, r.store, 1)
+		r.options.Keep = every
+		stop := other.run(0)
+		r.run(0)
+		other.work(0, 2)
+		stop()
+		firsts := slices.DeleteFunc(r.moments(), func(m Moment) bool { return m.cut.Number != 1 })
+		must(r, r.store.Put(r.Context(), "data/notes.txt", strings.NewReader("not ours")))
+		r.work(0, 5)
+		whole := 0
+		for _, m := range firsts {
+			if _, err := Describe(r.Context(), r.store, m); err == nil {
+				whole++
+			}
+		}
+		if whole != 1 || len(r.store.names("notes")) != 1 {
+			r.Errorf("%d of the first cuts are left, want that of the other cluster", whole)
+		}
+	})
+}
+
+func TestRestoreBeginsATimeline(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		ctx := t.Context()
+		n, err := kv.Open(ctx, kv.Options{})
+		must(t, err)
+		t.Cleanup(func() { n.Close() })
+		r := &rig{T: t, store: newStore(t)}
+		stop := runOn(t, n, r.store, Options{Every: every, Keep: 4 * every})
+		must(t, n.Set(ctx, []byte("a"), []byte("1")))
+		pass(2*every + every/2)
+		stop()
+		old, check := r.moments(), r.untouched()
+		// This backup knows the last cut, so only the restore itself tells the two apart.
+		var backup strings.Builder
+		_, err = n.Backup(ctx, &backup, kv.Version{})
+		must(t, err)
+		_, err = kv.Restore(ctx, n, strings.NewReader(backup.String()))
+		must(t, err)
+		r.store.setFault(away)
+		runOn(t, n, r.store, Options{Every: every, Keep: 4 * every})
+		pass(2 * every)
+		if a := n.Status().Archive; !a.LastCut.IsZero() {
+			t.Errorf("the restored node shows a cut of the old timeline: %+v", a)
+		}
+		r.store.setFault(nil)
+		pass(10 * every)
+		check()
+		for at, same := range map[time.Time]bool{old[2].Time: true, time.Now(): false} {
+			m, err := Find(ctx, r.store, at, "")
+			if err != nil || (m.Timeline == old[0].Timeline) != same {
+				t.Errorf("for %v: %+v, %v", at, m, err)
+			}
+		}
+	})
+}
+
+// An older copy of a cluster has an older state, and the same groups.
+func TestOlderCopyBeginsATimeline(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		key := []byte("kvarchive:{kvarchive}main:state")
+		stop := r.run(0)
+		r.work(0, 2)
+		older, err := r.Node(0).Get(r.Context(), key)
+		must(r, err)
+		r.work(0, 2)
+		stop()
+		check := r.untouched()
+		must(r, r.Node(0).Set(r.Context(), key, older))
+		r.options.Keep = every
+		r.run(0)
+		r.work(0, 4)
+		r.checkNow()
+		if check(); len(timelinesOf(r.moments())) != 2 {
+			r.Errorf("timelines: %q", timelinesOf(r.moments()))
+		}
+	})
+}

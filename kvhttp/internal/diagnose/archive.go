@@ -1,0 +1,59 @@
+package diagnose
+
+import (
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+	"github.com/hessonite/kv/kvhttp/report"
+)
+
+func archiveReport(a survey.Archive) *report.ArchiveReport {
+	if a.Name == "" {
+		return nil
+	}
+	return &report.ArchiveReport{Name: a.Name, LastCut: known(a.LastCut),
+		AgeSeconds: a.Age.Seconds(), WarnAfterSeconds: a.WarnAfter.Seconds(),
+		Holder: a.Holder, Failure: a.Failure}
+}
+
+// archive returns the worst archive of the cluster, and a node that tells of it. For each archive,
+// the latest news count: a node that is cut off has old ones.
+func (c *reportBuilder) archive() (worst survey.Archive, by cluster.NodeID) {
+	latest := map[string]cluster.NodeID{}
+	for _, id := range c.ids {
+		if a := c.Answers[id].Archive; a != nil {
+			if other, ok := latest[a.Name]; !ok || isLater(*a, *c.Answers[other].Archive) {
+				latest[a.Name] = id
+			}
+		}
+	}
+	for _, id := range c.ids {
+		if a := c.Answers[id].Archive; a != nil && latest[a.Name] == id &&
+			(by == "" || a.Overdue() > worst.Overdue()) {
+			worst, by = *a, id
+		}
+	}
+	return worst, by
+}
+
+// isLater does not go by the smaller age. A node that has just started knows of no cut, and counts
+// from its start.
+func isLater(a, b survey.Archive) bool {
+	return a.LastCut.After(b.LastCut) || a.LastCut.Equal(b.LastCut) && a.Age > b.Age
+}
+
+// checkArchive only warns, so that a store that is away holds up no rolling restart.
+func (c *reportBuilder) checkArchive() {
+	a, by := c.archive()
+	if a.Overdue() <= 0 {
+		return
+	}
+	text := "The last good cut of the archive %s is %s old."
+	if a.LastCut.IsZero() {
+		text = "The archive %s has made no cut in %s."
+	}
+	c.problem(report.VerdictWatch, "archive_late", by).
+		says(text, a.Name, words.Duration(a.Age.Seconds())).because(a.Failure).
+		advises("See that its store is there and has space, that all groups take writes, and " +
+			"that a host calls kvarchive.Run:").run("status -watch")
+}
