@@ -140,7 +140,8 @@ func TestPeersComeAndGo(t *testing.T) {
 // As a StatefulSet does it: the last two stop first, and never learn of the change.
 func TestOldVolumesGetVotes(t *testing.T) {
 	withHosts(t, func(c *hosts) {
-		c.found("abcde")
+		c.found("abc") // so that the two that stop hold no copies
+		c.roll("deabc", "abcde")
 		c.stop("de")
 		c.roll("cba", "abc")
 		if got := c.voters("a"); got != "abc" {
