@@ -24,7 +24,7 @@ jobs:
       - &checkout
         uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # for the base of the change, and the commit that kvprom requires
+          fetch-depth: 0 # for the base of the change, and the commits that the modules require
           persist-credentials: false
       - &trust
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -32,6 +32,11 @@ jobs:
         uses: actions/setup-node@v5
         with:
           node-version: 20
+      - &micromamba # for the step s3
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
       - uses: actions/cache@v4
         with: &caches
           path: |
@@ -68,6 +73,7 @@ jobs:
       - *checkout
       - *trust
       - *node
+      - *micromamba
       - uses: actions/cache/restore@v4
         with: *caches
       - run: .ci/run long "$STEP"

@@ -60,7 +60,8 @@ func readFiles(ctx context.Context, paths []string) (s Set, err error) {
 		}
 	}
 	slices.SortFunc(files, func(a, b File) int {
-		return cmp.Or(cmp.Compare(a.Summary.LSN, b.Summary.LSN), cmp.Compare(a.Summary.Since, b.Summary.Since))
+		return cmp.Or(cmp.Compare(a.Summary.LSN, b.Summary.LSN),
+			cmp.Compare(a.Summary.Since, b.Summary.Since))
 	})
 	for _, f := range files {
 		i := slices.IndexFunc(s.Groups,
