@@ -94,6 +94,20 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+// The clock of the second cut was ahead, or that of the third behind.
+func TestLatestCutDependsOnNoClock(t *testing.T) {
+	var all []Moment
+	for i, number := range []uint64{1, 3, 2} {
+		all = append(all,
+			Moment{Time: time.Unix(int64(i), 0), Timeline: "a", cut: cutName{Number: number}})
+	}
+	for at, want := range map[time.Time]uint64{time.Now().Add(time.Hour): 3, time.Unix(9, 0): 2} {
+		if m, err := choose(all, at); err != nil || m.cut.Number != want {
+			t.Errorf("at %v: cut %d, %v; want %d", at, m.cut.Number, err, want)
+		}
+	}
+}
+
 // goldenManifest is format 1. Later releases must read it, under goldenName.
 const (
 	goldenName     = "cuts/20270131-140500-abcd2345/20270131-140510.123_2_7-wxyz2345-3.json"

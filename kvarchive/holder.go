@@ -248,5 +248,6 @@ func (h *holder) tell(ctx context.Context, failure error) {
 }
 
 func (h *holder) publishPlan() {
-	h.plan.Store(&plan{timeline: h.state.Timeline, last: h.last, chains: h.chains, done: h.attempt})
+	h.plan.Store(&plan{timeline: h.state.Timeline, last: h.last, chains: h.chains, done: h.attempt,
+		maxGap: max(h.Keep/4, 2*h.Every)})
 }

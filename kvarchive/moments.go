@@ -67,6 +67,7 @@ func Moments(ctx context.Context, s Store) ([]Moment, error) {
 }
 
 // Find returns the last cut at or before a time. If timeline is not empty, it looks only there.
+// For a time in the future it returns the cut that was made last, even if clocks were wrong.
 //
 // Otherwise it passes from one timeline to the next, as the cluster did when it was restored. It
 // fails with ErrAmbiguous if the store has clusters of different names, or if another timeline was
@@ -108,6 +109,13 @@ func choose(all []Moment, at time.Time) (Moment, error) {
 		if other != own && !first[other].After(last[own]) && !first[own].After(last[other]) {
 			return Moment{}, fmt.Errorf("%w: the timelines %s and %s overlap",
 				ErrAmbiguous, own, other)
+		}
+	}
+	if at.After(time.Now()) && !last[own].After(at) {
+		for _, m := range all {
+			if m.Timeline == own && m.cut.Number > found.cut.Number {
+				found = m
+			}
 		}
 	}
 	return found, nil

@@ -22,7 +22,9 @@ type Options struct {
 	// Every is the time from one cut to the next. Default 10 s, at least 100 ms. After a cut that
 	// gave the cluster much work, the archive rests for 20 times as long as that took.
 	Every time.Duration
-	// Keep is how long each moment stays restorable. Default 7 days. The last cut always stays.
+	// Keep is how long each moment stays restorable. Default 7 days. The last cut always stays. A
+	// gap between two cuts counts for a quarter of Keep at most, or twice Every if that is longer.
+	// So a host whose clock is far ahead does not empty the archive.
 	Keep time.Duration
 	// Timeout bounds one cut, and so how long the primaries keep overwritten entries for a slow
 	// store. It must allow for a full backup. Default 15 minutes.

@@ -286,3 +286,48 @@ func TestOlderCopyBeginsATimeline(t *testing.T) {
 		}
 	})
 }
+
+// To a sweep, a pause looks like a holder whose clock is ahead by as much.
+func TestJumpOfTheClockKeepsEarlierCuts(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		r.options.Keep = 8 * every
+		stop := r.run(0)
+		r.work(0, 3)
+		stop()
+		first := r.moments()[0]
+		pass(2 * r.options.Keep)
+		r.run(0)
+		r.work(0, 2)
+		if got := r.moments()[0]; got != first {
+			r.Errorf("the first cut is of %v, want %v", got.Time, first.Time)
+		}
+		r.work(0, 6)
+		if r.moments()[0] == first {
+			r.Error("the first cut does not expire")
+		}
+	})
+}
+
+func TestCutoffOverGaps(t *testing.T) {
+	const keep, maxGap = 40, 10
+	for _, test := range []struct {
+		times []int64 // by the numbers of the cuts; the last one is now
+		want  int64
+	}{
+		{[]int64{0, 10, 20, 30, 40, 50}, 10},
+		{[]int64{0, 10, 20, 30, 40, 1050}, 10},       // the clock is ahead
+		{[]int64{0, 10, 20, 1030, 40, 50}, 0},        // it was ahead
+		{[]int64{0, 10, 20, -970, 40, 50}, 0},        // it was behind
+		{[]int64{-900, 0, 10, 20, 30, 40, 50}, 10},   // the gap has expired
+		{[]int64{0, 10, 20, 30, 40, 50, -940}, -980}, // it is behind
+	} {
+		var cuts []cutName
+		for _, at := range test.times {
+			cuts = append(cuts, cutName{Time: time.Unix(at, 0)})
+		}
+		cutoff := cuts[len(cuts)-1].Time.Add(-keep * time.Second)
+		if got := overGaps(cuts, cutoff, maxGap*time.Second).Unix(); got != test.want {
+			t.Errorf("%v: the cutoff is %d, want %d", test.times, got, test.want)
+		}
+	}
+}

@@ -18,9 +18,10 @@ var errForeignCut = errors.New("the store has a cut that this cluster has not ma
 // are of later attempts. So a plan stays safe while the holder goes on, and after it was deposed.
 type plan struct {
 	timeline string
-	last     manifest // zero before the first cut
-	chains   []chain  // that the next cut continues
-	done     attempt  // none up to this one can become a cut any more
+	last     manifest      // zero before the first cut
+	chains   []chain       // that the next cut continues
+	done     attempt       // none up to this one can become a cut any more
+	maxGap   time.Duration // see overGaps
 }
 
 func (h *holder) keepSweeping(ctx context.Context) {
@@ -57,6 +58,7 @@ func (p *plan) inspect(ctx context.Context, s Store, cutoff time.Time) (in inven
 	if err != nil {
 		return in, err
 	}
+	cutoff = overGaps(cuts, cutoff, p.maxGap)
 	keeps := map[attempt]bool{}
 	for i, c := range cuts {
 		if i == len(cuts)-1 || c.Time.After(cutoff) || cuts[i+1].Time.After(cutoff) {
@@ -89,6 +91,21 @@ func (p *plan) inspect(ctx context.Context, s Store, cutoff time.Time) (in inven
 		}
 	}
 	return in, nil
+}
+
+// overGaps moves a cutoff back, so that no gap between two cuts counts for more than maxGap.
+// Otherwise one holder whose clock is far ahead would delete all earlier cuts.
+func overGaps(cuts []cutName, cutoff time.Time, maxGap time.Duration) time.Time {
+	moved := cutoff
+	for i := len(cuts) - 1; i > 0 && cuts[i].Time.After(moved); i-- {
+		// A step back counts for nothing, so it makes up for the jump that it corrects.
+		gap := cuts[i].Time.Sub(cuts[i-1].Time)
+		moved = moved.Add(min(max(gap, 0), maxGap) - gap)
+	}
+	if moved.After(cutoff) {
+		return cutoff
+	}
+	return moved
 }
 
 // covers reports whether an attempt is over.

@@ -1,6 +1,7 @@
 package backupset
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ const (
 	Format = 1
 
 	maxManifest = 16 << 20
+	// maxCommas bounds the number of files and groups, which take far more memory than their text.
+	maxCommas = 1 << 18
 )
 
 // Set is the backup of a cluster. As JSON, it is the manifest.
@@ -68,7 +71,14 @@ func (s Set) Encode() ([]byte, error) {
 
 // Decode reads a manifest. No name of a file in it leads out of a directory.
 func Decode(r io.Reader) (s Set, err error) {
-	err = json.NewDecoder(io.LimitReader(r, maxManifest)).Decode(&s)
+	text, err := io.ReadAll(io.LimitReader(r, maxManifest))
+	if err != nil {
+		return s, err
+	}
+	if bytes.Count(text, []byte(",")) > maxCommas {
+		return s, errors.New("it lists too many files")
+	}
+	err = json.NewDecoder(bytes.NewReader(text)).Decode(&s)
 	switch {
 	case s.Format > Format:
 		return s, fmt.Errorf("a later release wrote it, in format %d", s.Format)
