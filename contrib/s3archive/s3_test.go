@@ -32,6 +32,7 @@ func TestOnSeaweedFS(t *testing.T) {
 	t.Run("Conformance", func(t *testing.T) {
 		archivetest.Run(t, func(t *testing.T) kvarchive.Store { return s.open(t, nil) })
 	})
+	t.Run("RestoreMoments", s.restoreMoments)
 	t.Run("PagedList", s.pagedList)
 	t.Run("LargeObject", s.largeObject)
 	t.Run("Retries", s.retries)
