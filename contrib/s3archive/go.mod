@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hessonite/kv => ../../
 
 require (
-	github.com/hessonite/kv v0.0.0-20261227102248-34be627b6a8d
+	github.com/hessonite/kv v0.0.0-20261227102428-c99699f4529b
 	github.com/minio/minio-go/v7 v7.4.1
 )
 
