@@ -1,6 +1,7 @@
 package kvhost
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,9 @@ func (c *settings) adopt(ctx context.Context) (err error) {
 		return invalid("%s holds the data of a standalone node, which only a peer can bring into "+
 			"a cluster; list %q in Options.Peers, or name an empty directory", c.Dir, c.ID)
 	}
+	if err := c.checkStandalone(ctx); err != nil {
+		return err
+	}
 	lock, err := datadir.Lock(c.Dir)
 	if err != nil {
 		return storeError(c.Dir, err)
@@ -61,6 +65,29 @@ func (c *settings) adopt(ctx context.Context) (err error) {
 		c.Logger.Info("the data of a standalone node is that of the cluster now", "dir", c.Dir)
 	}
 	return diskError(err)
+}
+
+// checkStandalone refuses a damaged store while kv.Open still takes its directory. A member would
+// drop what is damaged and count on its group, and the new group has nothing else.
+func (c *settings) checkStandalone(ctx context.Context) error {
+	if holds(c.Dir, adoptingDir) {
+		return nil // an earlier call has checked it
+	}
+	dir := c.Dir
+	if !badger.Exists(dir) {
+		dir = c.dirOf(1)
+	}
+	// Open finds what is missing after a crash. Inspect reads the long values of a closed store.
+	e, err := badger.Open(ctx, badger.Options{Dir: dir, Logger: c.Logger.Named("badger")})
+	if err == nil {
+		err = e.Close()
+	}
+	if err == nil {
+		if _, err = badger.Inspect(ctx, dir); errors.Is(err, kv.ErrDamaged) {
+			err = fmt.Errorf("%w; or write or delete the damaged keys through kv.Open", err)
+		}
+	}
+	return cmp.Or(ctx.Err(), storeError(c.Dir, err))
 }
 
 // moveDown leaves the store in nodeDir under this host's ID, and no voter.

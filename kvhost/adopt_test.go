@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger"
 )
 
 // countAlone opens a standalone node, adds one, and checks the sum.
@@ -77,6 +78,46 @@ func TestStandaloneDirectoryIsRefused(t *testing.T) {
 		_, err = open(c.Context(), o, c.listen)
 		fails(c.T, err, kv.ErrInvalid, `list "d" in Options.Peers`)
 		c.countAlone(o.Dir, 1)
+	})
+}
+
+// No other copy could replace what a member drops.
+func TestDamagedStandaloneIsNotAdopted(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		o, key := c.listing("a", "a"), []byte("k")
+		set := func(value []byte) {
+			n, err := kv.Open(c.Context(), kv.Options{Dir: o.Dir})
+			must(c.T, err)
+			must(c.T, errors.Join(n.Set(c.Context(), key, value), n.Close()))
+		}
+		set(make([]byte, 5000))
+		logs, err := filepath.Glob(filepath.Join(o.Dir, "store-*", "*.vlog"))
+		must(c.T, err)
+		flipByte(c.T, logs[0])
+		h, err := open(c.Context(), o, c.listen)
+		if err == nil {
+			defer h.Close()
+			_, lost := h.Node().Get(c.within(time.Minute), key)
+			c.Log("the key:", lost, "ready:", h.Ready(c.within(time.Minute)))
+		}
+		fails(c.T, err, kv.ErrDamaged, "through kv.Open")
+		set([]byte("v"))
+		c.roll("a", "a")
+	})
+}
+
+// A cluster that runs without this package may have the name "". Each member would found its own.
+func TestMemberOfANamelessClusterIsNotAdopted(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		o := c.options("a")
+		e, err := badger.Open(c.Context(), badger.Options{Dir: o.Dir, Member: true, Incarnation: 1})
+		must(c.T, err)
+		must(c.T, e.Close())
+		h, err := open(c.Context(), o, c.listen)
+		if err == nil {
+			defer h.Close()
+		}
+		fails(c.T, err, kv.ErrForeign, "node of a cluster")
 	})
 }
 

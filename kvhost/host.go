@@ -77,6 +77,9 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 	if err := errors.Join(ctx.Err(), cfg.checkDir()); err != nil {
 		return nil, err
 	}
+	if err := cfg.checkOldPeer(); err != nil {
+		return nil, err
+	}
 	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{}}
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
 	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()

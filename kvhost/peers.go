@@ -2,8 +2,10 @@ package kvhost
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -58,6 +60,24 @@ func (c *change) state() progress {
 func (h *Host) changing() bool { return h.change.lists.Load().Tried != "" }
 
 func countIDs(list string) int { return strings.Count(list, ",") + 1 }
+
+func (c *settings) listsPeer(id string) bool { return indexOf(c.peers, id) >= 0 }
+
+// checkOldPeer refuses a list without any earlier peer on a peer that has never voted. It would ask
+// only the new peers, and found an empty cluster with them.
+func (c *settings) checkOldPeer() error {
+	o, _ := readOwner(c.Dir) // checkDir reports its faults
+	if !c.isPeer || o.Settled == "" ||
+		slices.ContainsFunc(strings.Split(o.Settled+","+o.Tried, ","), c.listsPeer) {
+		return nil
+	}
+	_, err := consensus.Inspect(filepath.Join(c.Dir, voterDir))
+	if !errors.Is(err, consensus.ErrNoState) {
+		return nil // its log names the voters, or the voter reports the fault
+	}
+	return invalid("Options.Peers keeps none of the earlier peers (%s), so this host would found "+
+		"an empty cluster; keep one of them in this step, or name an empty directory", o.Settled)
+}
 
 // minInSync returns how many hosts in sync a write needs now.
 func (h *Host) minInSync() int {

@@ -187,6 +187,28 @@ func TestOldListTakesNothingAway(t *testing.T) {
 	})
 }
 
+// A host without a vote is made the only peer. The rule is to keep an old one.
+func TestListWithoutAnOldPeer(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("ab")
+		spare := c.listing("d", "ab")
+		spare.Advertise = "d:1"
+		must(c.T, c.open(spare).Ready(c.within(time.Minute)))
+		c.stop("d")
+		c.roll("ab", "d")
+		time.Sleep(10 * time.Second)
+		if got := c.voters("a"); got != "ab" {
+			c.Errorf("%q vote", got)
+		}
+		h, err := open(c.Context(), c.listing("d", "d"), c.listen)
+		if err == nil {
+			defer h.Close()
+			c.Log("ready:", h.Ready(c.within(time.Minute)))
+		}
+		fails(c.T, err, kv.ErrInvalid, "keep one of them")
+	})
+}
+
 func TestCopiesThatWereSetStay(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Copies = 2 }

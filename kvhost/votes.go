@@ -56,6 +56,9 @@ func (h *Host) moveVotes() error {
 			return nil
 		}
 	case a.whole():
+		if !slices.ContainsFunc(a.agree, h.cfg.listsPeer) {
+			return nil // no peer of the new list is in this cluster, so the list may be a mistake
+		}
 		if a.changed { // otherwise an operator has added them
 			leaving = h.surplus(v, voters)
 		}

@@ -25,11 +25,13 @@ func isOfHost(list []fs.DirEntry) bool {
 	return slices.ContainsFunc(list, func(f fs.DirEntry) bool { return f.Name() == "host.json" })
 }
 
-// IsStandalone reports whether a directory holds a store that belongs to no cluster.
+// IsStandalone reports whether a directory holds a store that belongs to no cluster. A cluster may
+// have the name "", so only the incarnation tells its members.
 func IsStandalone(dir string) bool {
 	b, err := os.ReadFile(filepath.Join(dir, MetaFile))
 	var m Meta
-	return err == nil && json.Unmarshal(b, &m) == nil && !m.isDamaged() && m.Cluster == ""
+	return err == nil && json.Unmarshal(b, &m) == nil && !m.isDamaged() &&
+		m.Cluster == "" && m.Incarnation == 0
 }
 
 // Lock locks a directory as Open does. Unlock releases it.
@@ -67,6 +69,6 @@ func Disown(fsys disk.FS, dir string, node cluster.NodeID) error {
 		return err
 	}
 	return d.ChangeMeta(func(m *Meta) {
-		m.Node, m.Cluster = cmp.Or(node, cluster.NodeID(m.Node.Host())), ""
+		m.Node, m.Cluster, m.Incarnation = cmp.Or(node, cluster.NodeID(m.Node.Host())), "", 0
 	})
 }
