@@ -200,8 +200,10 @@ func (h *Host) followOnce(v cluster.View) {
 	p := progress{agreed: a.whole(), disputed: len(a.differ)+len(a.older) > 0}
 	if h.changing() {
 		if p.open, p.patient = h.advance(ctx, v, voters, a); p.open == "" {
-			h.settle()
-		} else {
+			absent, _ := h.lackingPeers(v, voters, a)
+			p.open, p.patient = h.settle(absent), true
+		}
+		if p.open != "" {
 			p.open = "the peers change: " + p.open
 		}
 	}
@@ -294,14 +296,23 @@ func (h *Host) copiesToMove(v cluster.View, patient bool) (string, bool) {
 }
 
 // settle notes that the cluster goes by this host's list. Without the note, the next start only
-// looks at the change again.
-func (h *Host) settle() {
+// looks at the change again. The change stays open for absent peers, so that they get their votes
+// whenever they start. settle returns what is left to do.
+func (h *Host) settle(absent []string) (open string) {
 	peers := lists{Settled: h.cfg.peerIDs()}
-	h.change.lists.Store(&peers)
-	h.cfg.Logger.Info("the cluster has followed the peers", "peers", peers.Settled)
+	if len(absent) > 0 {
+		peers.Tried, open = peers.Settled, fmt.Sprintf("start %q", absent)
+	}
+	if *h.change.lists.Swap(&peers) == peers {
+		return open
+	}
+	if open == "" {
+		h.cfg.Logger.Info("the cluster has followed the peers", "peers", peers.Settled)
+	}
 	if err := h.cfg.claimDir(peers); err != nil {
 		h.cfg.Logger.Warn("cannot note the peers", "error", err)
 	}
+	return open
 }
 
 // leaveView takes an unlisted host out of the view when it closes, if it has no vote and no copy.
@@ -314,6 +325,10 @@ func (h *Host) leaveView() {
 	defer cancel()
 	voters, err := h.coord.Voters(ctx)
 	v := h.coord.View()
+	// A host that has just lost its vote gets the next views late.
+	for err == nil && indexOf(voters, h.cfg.ID) < 0 && h.isMember(v) && sleep(ctx, readyPoll) {
+		v = h.coord.View()
+	}
 	var steps []cluster.Command
 	for _, n := range h.Nodes() {
 		s := n.Status()
@@ -330,4 +345,12 @@ func (h *Host) leaveView() {
 	if err != nil {
 		h.cfg.Logger.Info("this host stays in the view", "error", err)
 	}
+}
+
+// isMember reports whether a node of this host belongs to a group.
+func (h *Host) isMember(v cluster.View) bool {
+	return slices.ContainsFunc(v.NodeIDs(), func(id cluster.NodeID) bool {
+		_, member := v.GroupOf(id)
+		return member && id.Host() == h.cfg.ID
+	})
 }

@@ -147,8 +147,22 @@ func TestOldVolumesGetVotes(t *testing.T) {
 		if got := c.voters("a"); got != "abc" {
 			c.Fatalf("%s vote", got)
 		}
-		c.roll("decba", "abcde")
+		c.roll("dcba", "abcde")
+		c.until("d votes", func() bool { return c.voters("a") == "abcd" })
+		time.Sleep(3 * time.Second) // the others have done all that they can without e
+		c.roll("e", "abcde")
 		c.follows("abcde", 3, 2)
+	})
+}
+
+func TestRemovedPeerStaysRemoved(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("abc")
+		must(c.T, c.up["a"].Coordinator().RemoveVoter(c.within(time.Minute), "c"))
+		time.Sleep(10 * time.Second)
+		if got := c.voters("a"); got != "ab" {
+			c.Errorf("%s vote", got)
+		}
 	})
 }
 

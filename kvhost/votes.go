@@ -50,7 +50,8 @@ func (h *Host) moveVotes() error {
 		}
 	}
 	// A host that was started with an old list must not take the votes of the others away.
-	switch a := h.accord(v, voters); {
+	a := h.accord(v, voters)
+	switch {
 	case len(leaving) > 0:
 		if !a.whole() && len(a.older) == 0 && len(voters) > len(h.cfg.peers)+1 {
 			return nil
@@ -66,6 +67,12 @@ func (h *Host) moveVotes() error {
 		return nil
 	}
 	able := h.ableToVote(v)
+	standsIn := func(p consensus.Peer) bool { return !h.cfg.listsPeer(p.ID) }
+	if !a.changed && len(leaving) == 0 && !slices.ContainsFunc(voters, standsIn) {
+		// A peer that lacks a vote now was removed by an operator.
+		able = slices.DeleteFunc(able,
+			func(p consensus.Peer) bool { return indexOf(voters, p.ID) < 0 })
+	}
 	slices.SortStableFunc(able, func(a, b consensus.Peer) int {
 		return zones[v.Hosts[a.ID].Zone] - zones[v.Hosts[b.ID].Zone]
 	})

@@ -57,5 +57,6 @@ func (c *Coordinator) secondCluster() error {
 	}
 	return fmt.Errorf("%w: peers %q run a cluster without %q, which was the only peer, or was "+
 		"recovered or restored; to go on with its data, stop them, move their directories away, "+
-		"and start them while it runs", ErrOtherCluster, foreign, c.opts.ID)
+		"and start them while it runs; to go on with theirs, move its directory away",
+		ErrOtherCluster, foreign, c.opts.ID)
 }

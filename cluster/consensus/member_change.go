@@ -27,7 +27,7 @@ func (c *Coordinator) AddVoter(ctx context.Context, p Peer) error {
 
 // RemoveVoter removes a voter: for good, or to replace it by one with an empty directory and
 // another ID. With Options.Readmit, a voter of Peers stays removed only while it has its disk.
-// MoveVotes, which package kvhost calls, also gives it a vote again.
+// Package kvhost also gives it a vote again when Peers changes.
 //
 // The leader refuses with cluster.ErrRefused unless a majority of the remaining voters stores a new
 // entry. So while a voter is down, remove that one first.
