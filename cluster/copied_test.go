@@ -17,7 +17,9 @@ func TestOnlyACompleteCopyKeepsItsPlace(t *testing.T) {
 	}{
 		"complete":        {ServiceLevel, func(*story, NodeInfo) {}, true},
 		"below its level": {GrowthLevel, func(*story, NodeInfo) {}, false},
-		"original ran":    {ServiceLevel, func(s *story, n NodeInfo) { announce(s, n.Store) }, false},
+		"original ran": {ServiceLevel, func(s *story, n NodeInfo) {
+			announce(s, n.Store)
+		}, false},
 		"another copy ran": {ServiceLevel, func(s *story, n NodeInfo) {
 			announce(s, NewCopyID(n.Store, n.Incarnation))
 		}, false},

@@ -9,9 +9,13 @@ import (
 
 func TestExplainAnEmptyPlan(t *testing.T) {
 	for want, change := range map[string]func(*world){
-		"about equal shares":                  func(*world) {},
-		"Spread is off":                       func(w *world) { w.place(func(p *cluster.Placement) { p.Spread = false }) },
-		`"h01" is starv`:                      func(w *world) { w.set(1, func(h *Host) { h.Starved = true }) },
+		"about equal shares": func(*world) {},
+		"Spread is off": func(w *world) {
+			w.place(func(p *cluster.Placement) { p.Spread = false })
+		},
+		`"h01" is starv`: func(w *world) {
+			w.set(1, func(h *Host) { h.Starved = true })
+		},
 		"Slots 64-127 hold 100 % of the data": func(w *world) { w.sizes = Sizes{1: 1 << 30} },
 		"below SplitFloor": func(w *world) {
 			w.sizes = Sizes{}

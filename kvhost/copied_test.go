@@ -51,7 +51,8 @@ func TestClosedClusterServesFromCopies(t *testing.T) {
 		must(t, inParallel(all, (*Host).Close))
 	}
 	run("old", 1)
-	cp := exec.CommandContext(ctx, "cp", "-a", filepath.Join(root, "old"), filepath.Join(root, "new"))
+	cp := exec.CommandContext(ctx, "cp", "-a",
+		filepath.Join(root, "old"), filepath.Join(root, "new"))
 	if out, err := cp.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -47,7 +47,7 @@ type Options struct {
 	// up at each dial. A single peer works too, but survives no failure.
 	//
 	// To change the peers, restart all hosts in turn with the new list, also those that leave. The
-	// voters, and the defaults of Copies and Node.MinInSync, follow when all peers that run have it.
+	// voters, and the defaults of Copies and Node.MinInSync, follow once all running peers have it.
 	// The list must keep one of the old peers. See docs/run/peers.md.
 	Peers []string
 	// WaitForAllPeers lets the peers found a cluster only when every one of them answers and is

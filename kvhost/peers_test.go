@@ -250,7 +250,8 @@ func TestNewPeersFoundASecondCluster(t *testing.T) {
 		for id, h := range c.up {
 			r, err := kvhttp.Survey(c.Context(), h.Node())
 			must(c.T, err)
-			if text, _ := json.Marshal(r.Problems); !strings.Contains(string(text), "two clusters") {
+			text, _ := json.Marshal(r.Problems)
+			if !strings.Contains(string(text), "two clusters") {
 				c.Errorf("%s reports %s", id, text)
 			}
 		}

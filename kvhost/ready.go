@@ -277,8 +277,8 @@ func (h *Host) strayData() error {
 		if _, member := v.GroupOf(cluster.NodeID(s.ID)); !member && s.Keys > 0 &&
 			len(v.Groups) > 0 && announced(v, s) && !s.Holds.IsZero() && !v.Knows(s.Holds) {
 			return invalid("node %q holds %d keys of group %s, which this cluster lacks; if they "+
-				"are of another cluster, correct Dir or Peers; if a recovery has lost their group, "+
-				"see `kvctl status`; to drop them, the command is `kvctl reset %s`",
+				"are of another cluster, correct Dir or Peers; if a recovery has lost their "+
+				"group, see `kvctl status`; to drop them, the command is `kvctl reset %s`",
 				s.ID, s.Keys, s.Holds, s.ID)
 		}
 	}

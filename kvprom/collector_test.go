@@ -41,7 +41,9 @@ func ofAPrimary() kv.Status {
 		Entered: map[replica.State]uint64{replica.Unassigned: 1, replica.Fenced: 2, replica.Primary: 3, replica.Draining: 4},
 		Transactions: kv.TransactionStatus{Calls: 141, Conflicts: 142, Retries: 143, Runs: 144,
 			Intents: 145, Decisions: 146, OldestIntent: 147 * time.Millisecond, OldestHome: 148},
-		Archive: kv.ArchiveStatus{Name: "main", Age: 151 * time.Second, WarnAfter: 152 * time.Second},
+		Archive: kv.ArchiveStatus{
+			Name: "main", Age: 151 * time.Second, WarnAfter: 152 * time.Second,
+		},
 	}
 }
 

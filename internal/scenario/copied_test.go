@@ -33,9 +33,10 @@ func TestOriginalWaitsForItsAnnouncement(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				var frozen atomic.Bool
-				c := newCluster(t, 2, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
+				freezing := kvtest.WithOptions(func(_ int, o *kv.Options) {
 					o.Coordinator = undecided{o.Coordinator.(keeper), &frozen}
-				}))
+				})
+				c := newCluster(t, 2, kvtest.OnDisk(), freezing)
 				ctx := within(t, time.Hour)
 				must(t, c.Node(0).Join(ctx, "orders"))
 				must(t, c.Node(1).Join(ctx, "orders"))

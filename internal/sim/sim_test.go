@@ -56,7 +56,7 @@ var regressions = []struct {
 	{8238, "a Replicate that was cut off had not seen yet that it was decided: the node said that it is no member, and became one"},
 	{19532, "this package's own operator gave a sync over a slow link too little time, each time anew"},
 	{22603, "writers that were as fast as a replica's link kept it out for as long as they wrote"},
-	{531092, "this package's own check counted a large value that a starved disk had yet to commit"},
+	{531092, "this package's own check counted what a starved disk had yet to commit"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and

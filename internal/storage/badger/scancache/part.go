@@ -18,7 +18,7 @@ const (
 	maxHeader = 2 * binary.MaxVarintLen64
 	// maxKeys bounds the index of a part whose entries are tiny.
 	maxKeys = 3500
-	// A full part admits one of so many entries. If scans range over much more than the cache holds,
+	// A full part admits one of so many entries. If scans range over far more than the cache holds,
 	// few entries are read again before they go, and keeping each would cost more than it saves.
 	admitEvery = 4
 )

@@ -13,8 +13,8 @@ import (
 // lookup in the database, which would search its memtables and several tables.
 //
 // It holds only committed entries: pends has the changes that are still pending. It changes only
-// when a run is committed. A purge may remove a tombstone that is still here, so the caller compares
-// its LSN with the horizon. When the content changes in any other way, everything is forgotten.
+// when a run is committed. A purge may remove a tombstone that is still here, so the caller
+// compares its LSN with the horizon. When the content changes in another way, all is forgotten.
 //
 // Keys are told apart by 128 bits of hashes, whose seeds are random and secret. The size is
 // bounded: 64 parts of 512 sets of 232 bytes, 7.6 MB. Open fills it, and it is released when
