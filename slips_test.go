@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -135,8 +137,11 @@ func certify(dir string, hosts ...*slipHost) {
 // Three hosts start, and one setting of the third is wrong. The output of that host names the node
 // that is concerned, the setting, and how to correct it. An operator needs no debugger.
 func TestSlipsAreNamed(t *testing.T) {
-	var cases sync.WaitGroup // all at once, because they mostly wait for elections
-	defer cases.Wait()
+	// The cases mostly wait for elections. But on a busy machine each starved host polls its
+	// sockets, and under the race detector 27 of them would keep each other starved.
+	var cases errgroup.Group
+	cases.SetLimit(testsize.Pick(5, 2, 2))
+	defer func() { _ = cases.Wait() }()
 	for name, c := range map[string]struct {
 		slip func(t *testing.T, h *slipHost)
 		want []string
@@ -158,7 +163,7 @@ func TestSlipsAreNamed(t *testing.T) {
 	} {
 		test := func(t *testing.T) {
 			hosts := slipHosts(t, name == "certificate")
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
 			joined := make(chan error, 2)
 			for _, h := range hosts[:2] {
@@ -189,7 +194,7 @@ func TestSlipsAreNamed(t *testing.T) {
 			cancel()
 			<-ran
 		}
-		cases.Go(func() { t.Run(name, test) })
+		cases.Go(func() error { t.Run(name, test); return nil })
 	}
 }
 
