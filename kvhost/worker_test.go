@@ -95,11 +95,15 @@ func TestWorkerOutlastsFailoverAndSplit(t *testing.T) {
 
 		primary, _, _ := c.roles()
 		c.kill(primary)
+		// A write waits for the new primary. A backup does not.
+		must(c.T, w.Node().Set(c.Context(), []byte("first"), nil))
 		callEverything(c.T, "after a failover", w)
 		c.start(primary)
 		must(c.T, w.SetSpread(c.Context(), true))
 		c.until("a split", func() bool { return len(w.Node().View().Groups) > 1 })
 		c.settle("a")
+		must(c.T, w.Pause(c.Context())) // or the calls' own writes may cause another split
+		time.Sleep(3 * time.Second)
 		callEverything(c.T, "after a split", w)
 		must(c.T, w.Node().Set(c.Context(), []byte("last"), nil))
 		for e, err := range w.Node().Watch(c.within(time.Minute), []byte("last"), from) {
@@ -123,6 +127,7 @@ func TestWorkerOutlastsItsPeers(t *testing.T) {
 		late, _ := c.worker() // its peer runs, and has no vote
 		must(c.T, late.Ready(c.within(10*time.Second)))
 		c.kill("a")
+		must(c.T, w.Node().Set(c.Context(), []byte("first"), nil))
 		callEverything(c.T, "after the data and the vote have moved", w)
 		time.Sleep(time.Second)
 		must(c.T, errors.Join(w.Ready(c.within(time.Second)), late.Ready(c.within(time.Second))))
