@@ -15,6 +15,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -72,7 +73,9 @@ func TestReplicaLeavesRecoveryWhenPrimaryDies(t *testing.T) {
 	each("in process", 1, func(t *testing.T, step string, nth int, silent bool) {
 		bubble(t, func(t *testing.T) { storyInProcess(t, step, nth, silent) })
 	})
-	each("TCP", 12, storyOverTCP) // these mostly wait for deadlines, in real time
+	// These mostly wait for deadlines, in real time. Under the race detector, many at once would
+	// keep each other starved.
+	each("TCP", testsize.Pick(12, 4, 4), storyOverTCP)
 }
 
 // trigger stops the replica when it reaches a step for the nth time since the trigger was armed.

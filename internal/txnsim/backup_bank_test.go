@@ -72,8 +72,11 @@ func (ts *tills) backUp(t *testing.T, a *archive, n *kv.Node) error {
 
 func TestBackupsBesideTransfers(t *testing.T) {
 	engines := map[string][]kvtest.Option{"memory": nil, "disk": {kvtest.OnDisk()}}
-	for range testsize.Pick(1, 1, 20) {
-		seed := rand.Uint64()
+	seeds := []uint64{1268468665829023869} // it cuts before a split's new group has written anything
+	for range testsize.Pick(0, 1, 20) {
+		seeds = append(seeds, rand.Uint64())
+	}
+	for _, seed := range seeds {
 		for engine, opts := range engines {
 			t.Run(fmt.Sprintf("%s/seed=%d", engine, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { backUpTransfers(t, seed, opts...) })

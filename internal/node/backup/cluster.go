@@ -45,9 +45,9 @@ func (svc *Service) BackupCluster(
 	err := svc.captureAll(ctx, since, func(parts []txn.Captured) error {
 		for _, p := range parts {
 			if err := svc.writePart(ctx, p, &watched{create: create, cancel: cancel}); err != nil {
-				return fmt.Errorf("group %s: %w", p.Version.Group(), err)
+				return fmt.Errorf("group %s: %w", p.Group, err)
 			}
-			versions[p.Version.Group()] = p.Version
+			versions[p.Group] = p.Version
 		}
 		return nil
 	})
@@ -63,7 +63,7 @@ func (svc *Service) BackupCluster(
 func (svc *Service) writePart(ctx context.Context, p txn.Captured, out *watched) error {
 	primary, err := svc.awaitInView(ctx, p)
 	if err == nil {
-		err = out.open(p.Version.Group())
+		err = out.open(p.Group)
 	}
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (svc *Service) writePart(ctx context.Context, p txn.Captured, out *watched)
 	if primary.ID == svc.cfg.ID {
 		err = svc.copyKept(ctx, out, p.Token)
 	} else {
-		_, err = svc.fetch(ctx, out, primary, request{Group: p.Version.Group(), Token: p.Token})
+		_, err = svc.fetch(ctx, out, primary, request{Group: p.Group, Token: p.Token})
 	}
 	return out.close(err)
 }
@@ -83,7 +83,7 @@ func (svc *Service) awaitInView(ctx context.Context, p txn.Captured) (transport.
 	defer cancel()
 	for wait.Err() == nil {
 		v := svc.coord.View()
-		_, hasGroup := v.Groups[p.Version.Group()]
+		_, hasGroup := v.Groups[p.Group]
 		if n, hasNode := v.Nodes[p.Node]; hasGroup && hasNode {
 			return transport.Peer{ID: p.Node, Addr: n.Addr}, nil
 		}

@@ -62,6 +62,8 @@ func (svc *Service) Capture(slots cluster.SlotSet, since txn.Since) (txn.Capture
 	return &kept{file: b}, nil
 }
 
+func (k *kept) Group() cluster.GroupID { return k.sum.History.Group }
+
 func (k *kept) Version() cluster.Version { return k.sum.Version() }
 
 func (k *kept) Close() { k.close() }

@@ -24,6 +24,9 @@ type Since = map[cluster.GroupID]cluster.Version
 
 // Capture is a primary's store at one moment.
 type Capture interface {
+	// Group is the group that has the store. Version names its parent instead, until a group that
+	// came out of a split has written a record.
+	Group() cluster.GroupID
 	Version() cluster.Version
 	// Keep offers the capture under a token, and closes it when ended is closed.
 	Keep(token uint64, ended <-chan struct{})
@@ -33,6 +36,7 @@ type Capture interface {
 
 // Captured tells where the capture of one group is kept.
 type Captured struct {
+	Group   cluster.GroupID
 	Node    cluster.NodeID
 	Token   uint64
 	Version cluster.Version
@@ -71,12 +75,14 @@ func (tx *Tx) capture(since Since) (all []Captured, err error) {
 		m := &message{kind: msgCapture, since: since}
 		m.run, m.query.Slots = request.Run{ID: tx.id, Tokens: []uint64{t.value}}, locked
 		a, err := tx.svc.send(tx.ctx, t.slot, m)
-		if err == nil && a.version.IsZero() {
+		d := codec.Decoder{B: a.cursor}
+		group, node := cluster.GroupID(d.ID()), cluster.NodeID(d.Text())
+		if err == nil && (a.version.IsZero() || d.End() != nil) {
 			err = codec.ErrMalformed
 		}
 		tx.mu.Lock()
 		defer tx.mu.Unlock()
-		all = append(all, Captured{cluster.NodeID(a.cursor), t.value, a.version, t.slot})
+		all = append(all, Captured{group, node, t.value, a.version, t.slot})
 		return err
 	})
 	slices.SortFunc(all, func(a, b Captured) int { return int(a.slot) - int(b.slot) })
@@ -92,13 +98,12 @@ func (svc *Service) answerCapture(
 	}
 	if svc.hasOwner(cluster.AllSlots().Minus(m.query.Slots)) {
 		err = conflict.ErrBroken // the caller's view is old, so its cut lacks a group
-	} else if a.version, err = svc.captureUnder(run, s, m.since); err == nil {
+	} else if a, err = svc.captureUnder(run, s, m.since); err == nil {
 		err = svc.Server.ConfirmRead(ctx, s, a.version.LSN())
 	}
 	if err != nil {
 		svc.Table.End(m.run.ID)
 	}
-	a.cursor = []byte(svc.Config.ID)
 	return a, err
 }
 
@@ -106,18 +111,22 @@ func (svc *Service) answerCapture(
 // an earlier test and the capture would be in this group's file, and a write before it in none.
 func (svc *Service) captureUnder(
 	run *conflict.Run, s *state.Ownership, since Since,
-) (cluster.Version, error) {
+) (answer, error) {
 	c, err := svc.Capture(s.Set, since)
 	if err != nil {
-		return cluster.Version{}, err
+		return answer{}, err
 	}
 	ended, err := svc.Table.Release(run)
 	if err != nil || svc.State.Serving.Load() != s {
 		c.Close()
-		return cluster.Version{}, conflict.ErrBroken
+		return answer{}, conflict.ErrBroken
 	}
+	var where codec.Encoder
+	where.ID(c.Group())
+	where.Text(string(svc.Config.ID))
+	a := answer{version: c.Version(), cursor: where.B}
 	c.Keep(run.Token, ended)
-	return c.Version(), nil
+	return a, nil
 }
 
 func (svc *Service) hasOwner(slots cluster.SlotSet) bool {
