@@ -63,13 +63,10 @@ type seeker struct {
 }
 
 func newSeeker(n *kv.Node, name string, ttl time.Duration) (*seeker, error) {
-	switch {
-	case n == nil:
-		return nil, fmt.Errorf("%w: a lock needs a node", kv.ErrInvalid)
-	case ttl < minTTL:
+	if ttl < minTTL {
 		return nil, fmt.Errorf("%w: a lock's TTL of %v, at least %v", kv.ErrInvalid, ttl, minTTL)
 	}
-	k, err := keysOf(name)
+	k, err := locate(n, name)
 	if err != nil {
 		return nil, err
 	}

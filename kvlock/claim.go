@@ -2,7 +2,6 @@ package kvlock
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -40,7 +39,7 @@ type claim struct {
 // take draws the next token and sets the lock, both or neither. It returns a moment that is not
 // after the write.
 func (c *claim) take(ctx context.Context) (since time.Duration, err error) {
-	c.value = []byte(rand.Text())
+	c.value = newValue(c.node.Status().ID)
 	c.taken, err = c.node.Update(ctx, c.keys.token, func(old kv.Item, b *kv.Batch) error {
 		token, err := nextToken(old)
 		if err != nil {
@@ -112,6 +111,16 @@ func (c *claim) remove(ctx context.Context) error {
 	b.RequireValue(c.keys.lock, c.value)
 	b.Delete(c.keys.lock)
 	_, err := c.node.Write(ctx, &b)
+	return err
+}
+
+// retire makes the lock last until t without its holder, or fails with ErrConflict.
+func (c *claim) retire(ctx context.Context, t time.Time) error {
+	done := retired(c.value)
+	err := c.node.CompareAndSet(ctx, c.keys.lock, c.value, done, kv.ExpireAt(t))
+	if errors.Is(err, kv.ErrConflict) { // an earlier try may have happened
+		err = c.node.CompareAndSet(ctx, c.keys.lock, done, done, kv.ExpireAt(t))
+	}
 	return err
 }
 

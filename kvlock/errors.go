@@ -41,3 +41,10 @@ func retry(ctx context.Context, f func(context.Context) error) error {
 		}
 	}
 }
+
+// retryFor is retry for a limited time.
+func retryFor(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return retry(ctx, f)
+}

@@ -19,6 +19,14 @@ type keys struct {
 	token []byte // holds the last token
 }
 
+// locate checks the arguments that all calls have, and returns the keys of the lock.
+func locate(n *kv.Node, name string) (keys, error) {
+	if n == nil {
+		return keys{}, fmt.Errorf("%w: a lock needs a node", kv.ErrInvalid)
+	}
+	return keysOf(name)
+}
+
 func keysOf(name string) (keys, error) {
 	switch {
 	case name == "":

@@ -25,6 +25,7 @@ type Lock struct {
 	end     context.CancelCauseFunc
 	since   atomic.Int64 // a reading of the clock from before the last good renewal
 	gone    atomic.Bool  // the store is known not to have this lock any more
+	kept    atomic.Bool  // ReleaseAt has succeeded
 	keepers sync.WaitGroup
 }
 
@@ -116,11 +117,41 @@ func (l *Lock) Release(ctx context.Context) error {
 	return fmt.Errorf("release %q: %w", l.claim.keys.lock, err)
 }
 
+// ReleaseAt ends the lock's context, its renewals and its guard now, but leaves the lock taken
+// until t by the primary's clock, also if this process ends. So a job that many hosts start at
+// about the same time runs once, however short it is. With a time in the past it is Release.
+//
+// It fails with ErrLost if the lock was lost or released before. It tries as long as Release does.
+// After another error the lock expires at t, or after its TTL. After nil, further calls of Release
+// and ReleaseAt do nothing.
+func (l *Lock) ReleaseAt(ctx context.Context, t time.Time) error {
+	if !t.After(time.Now()) {
+		return l.Release(ctx)
+	}
+	l.end(nil)
+	l.keepers.Wait()
+	if l.kept.Load() {
+		return nil
+	}
+	retire := func(ctx context.Context) error { return l.claim.retire(ctx, t) }
+	err := retryFor(context.WithoutCancel(ctx), cleanUpFor, retire)
+	if err != nil && !final(err) && ctx.Err() == nil {
+		err = retryFor(ctx, l.claim.ttl-cleanUpFor, retire)
+	}
+	if errors.Is(err, kv.ErrConflict) {
+		err = ErrLost
+	}
+	if err != nil {
+		return fmt.Errorf("release %q: %w", l.claim.keys.lock, err)
+	}
+	l.kept.Store(true)
+	l.gone.Store(true)
+	return nil
+}
+
 // free tries for so long to get this lock out of the store.
 func (l *Lock) free(ctx context.Context, limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if err := retry(ctx, l.claim.remove); err != nil && !errors.Is(err, kv.ErrConflict) {
+	if err := retryFor(ctx, limit, l.claim.remove); err != nil && !errors.Is(err, kv.ErrConflict) {
 		return err
 	}
 	l.gone.Store(true)

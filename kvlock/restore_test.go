@@ -41,8 +41,8 @@ func restore(t *testing.T, n *kv.Node, file []byte) {
 	is(t, err, nil)
 }
 
-// turnOfEarlierRelease takes and frees the lock as commit 532478a does, and returns the token.
-func turnOfEarlierRelease(t *testing.T, n *kv.Node) (token uint64, err error) {
+// takeAsEarlierRelease takes the lock as commit 532478a does, and returns the token.
+func takeAsEarlierRelease(t *testing.T, n *kv.Node) (token uint64, err error) {
 	lock, counter := []byte("kvlock:{jobs}jobs:lock"), []byte("kvlock:{jobs}jobs:token")
 	_, err = n.Update(t.Context(), counter, func(old kv.Item, b *kv.Batch) error {
 		token, _ = strconv.ParseUint(string(old.Value), 10, 64)
@@ -51,8 +51,14 @@ func turnOfEarlierRelease(t *testing.T, n *kv.Node) (token uint64, err error) {
 		b.Set(lock, []byte("earlier"), kv.IfAbsent(), kv.TTL(ttl))
 		return nil
 	})
+	return token, err
+}
+
+// turnOfEarlierRelease also frees the lock.
+func turnOfEarlierRelease(t *testing.T, n *kv.Node) (uint64, error) {
+	token, err := takeAsEarlierRelease(t, n)
 	if err == nil {
-		err = n.Delete(t.Context(), lock)
+		err = n.Delete(t.Context(), seek(t, n).keys.lock)
 	}
 	return token, err
 }
