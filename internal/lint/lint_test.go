@@ -220,6 +220,11 @@ var lintArrows = map[string][]string{
 		"kvhttp/internal/diagnose", "kvhttp/internal/reply", "kvhttp/internal/words",
 		"kvhttp/report", "replica"},
 
+	"contrib/internal/adapt": {"", "internal/wait"},
+	"contrib/kvfiber":        {"", "contrib/internal/adapt"},
+	"contrib/kvhttprate":     {"", "contrib/internal/adapt"},
+	"contrib/kvscs":          {"", "contrib/internal/adapt"},
+
 	"kvarchive/archivetest": {"kvarchive"},
 	"kvarchive": {"", "checkpoint", "cluster", "internal/backupset", "internal/disk",
 		"internal/groupid", "internal/hook", "internal/node", "internal/record", "internal/survey",

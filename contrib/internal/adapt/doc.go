@@ -1,0 +1,5 @@
+// Package adapt has what the adapters in contrib share: the form of their keys, and their patience.
+//
+// Adapters in other modules import it, and a program may combine an old one with a new root module.
+// So its names keep their meaning, as if it were public.
+package adapt

@@ -1,0 +1,9 @@
+// Package kvfiber is a storage for the middleware of github.com/gofiber/fiber, v2 and v3.
+//
+//	app.Use(session.New(session.Config{Storage: kvfiber.New(h.Node(), "sessions")}))
+//
+// Reads are linearizable. A call waits through a failover. If its context has no deadline, it ends
+// after 30 seconds at the latest.
+//
+// A value is stored under "fiber/NAME/KEY".
+package kvfiber

@@ -1,0 +1,97 @@
+package kvfiber
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/contrib/internal/adapt"
+)
+
+// Storage implements fiber.Storage. Its methods are safe for concurrent use. They keep no key or
+// value that they are given, so Fiber may reuse its buffers.
+type Storage struct {
+	node   *kv.Node
+	prefix string
+}
+
+// New returns a storage. All storages of a cluster that have the same name share their keys. Give
+// each middleware a name of its own.
+func New(n *kv.Node, name string) *Storage { return &Storage{n, adapt.Prefix("fiber", name)} }
+
+func (s *Storage) key(key string) []byte { return []byte(s.prefix + key) }
+
+// fits is false for a key that cannot have been stored. Clients may send any session ID.
+func (s *Storage) fits(key string) bool { return len(s.prefix)+len(key) <= kv.MaxKeySize }
+
+// GetWithContext returns the value of a key, or nil and no error if it has none.
+func (s *Storage) GetWithContext(ctx context.Context, key string) ([]byte, error) {
+	if !s.fits(key) {
+		return nil, nil
+	}
+	ctx, cancel := adapt.Bound(ctx)
+	defer cancel()
+	value, err := s.node.Get(ctx, s.key(key), kv.Linearizable())
+	if errors.Is(err, kv.ErrNotFound) {
+		return nil, nil
+	}
+	return value, err
+}
+
+// SetWithContext sets a value that expires after ttl: never if that is zero, and at once if it is
+// negative. It ignores an empty key or value, as Fiber requires.
+func (s *Storage) SetWithContext(
+	ctx context.Context, key string, value []byte, ttl time.Duration,
+) error {
+	if key == "" || len(value) == 0 {
+		return nil
+	}
+	if ttl < 0 {
+		return s.DeleteWithContext(ctx, key)
+	}
+	ctx, cancel := adapt.Bound(ctx)
+	defer cancel()
+	if ttl == 0 {
+		return s.node.Set(ctx, s.key(key), value)
+	}
+	return s.node.Set(ctx, s.key(key), value, kv.TTL(ttl))
+}
+
+// DeleteWithContext deletes the value of a key, if it has one.
+func (s *Storage) DeleteWithContext(ctx context.Context, key string) error {
+	if !s.fits(key) {
+		return nil
+	}
+	ctx, cancel := adapt.Bound(ctx)
+	defer cancel()
+	return s.node.Delete(ctx, s.key(key))
+}
+
+// ResetWithContext deletes all keys of this name, and no others. What is set meanwhile may stay.
+// After an error some keys may be left: call it again.
+func (s *Storage) ResetWithContext(ctx context.Context) error {
+	ctx, cancel := adapt.Bound(ctx)
+	defer cancel()
+	_, err := s.node.DeletePrefix(ctx, []byte(s.prefix))
+	return err
+}
+
+// Get is GetWithContext without a context.
+func (s *Storage) Get(key string) ([]byte, error) {
+	return s.GetWithContext(context.Background(), key)
+}
+
+// Set is SetWithContext without a context.
+func (s *Storage) Set(key string, value []byte, ttl time.Duration) error {
+	return s.SetWithContext(context.Background(), key, value, ttl)
+}
+
+// Delete is DeleteWithContext without a context.
+func (s *Storage) Delete(key string) error { return s.DeleteWithContext(context.Background(), key) }
+
+// Reset is ResetWithContext without a context.
+func (s *Storage) Reset() error { return s.ResetWithContext(context.Background()) }
+
+// Close does nothing. The node belongs to the caller, and stays open.
+func (s *Storage) Close() error { return nil }
