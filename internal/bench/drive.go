@@ -127,8 +127,10 @@ func (d *drive) figures(
 
 // cpuSeconds is how long processors have worked for this process, in steps of 10 ms; 0 where that
 // cannot be read. It tells two lanes apart even while others keep the machine busy.
-func cpuSeconds() float64 {
-	b, err := os.ReadFile("/proc/self/stat")
+func cpuSeconds() float64 { return cpuSecondsOf("self") }
+
+func cpuSecondsOf(pid string) float64 {
+	b, err := os.ReadFile("/proc/" + pid + "/stat")
 	if err != nil {
 		return 0
 	}

@@ -4,12 +4,16 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/pprof"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hessonite/kv/internal/bench/member"
 )
 
 // works are all that can be measured, in the order of the report.
@@ -18,14 +22,44 @@ func works() []work {
 		latencyWorks(), forwardWorks(), scanWorks(), memoryWorks(), growthWorks(), evictWorks())
 }
 
+// described are all works, also those on three hosts, for lists and tables.
+func described() []work {
+	all := works()
+	for _, h := range hostWorks() {
+		all = append(all, *h.work())
+	}
+	return all
+}
+
+// beMember never returns if this process was started as one of three hosts.
+func beMember() {
+	if len(os.Args) != 2 || os.Args[1] != memberArg {
+		return
+	}
+	if err := member.Serve(os.Stdin, os.Stdout, openMember); err != nil {
+		log.Fatal(err)
+	}
+	os.Exit(0)
+}
+
 func main() {
+	beMember()
 	var o options
-	flag.StringVar(&o.what, "what", "all", "the works to measure, separated by commas; a prefix stands for all that begin so")
+	flag.StringVar(&o.what, "what", "all", "the works to measure, separated by commas; "+
+		"a prefix stands for all that begin so, unless a dot follows it")
 	flag.IntVar(&o.runs, "runs", 5, "how often each lane runs")
 	flag.Float64Var(&o.scale, "scale", 1, "the share of entries and operations to measure with")
-	flag.StringVar(&o.results, "results", "results.json", "the file that figures are kept in; those of works that are measured again are replaced")
+	flag.StringVar(&o.results, "results", "results.json", "the file that figures are kept in; "+
+		"those of lanes that are measured again are replaced")
+	flag.BoolVar(&o.add, "add", false, "add the runs to those in -results, and replace none")
+	flag.StringVar(&o.merge, "merge", "", "measure nothing: take this file's figures into -results")
+	flag.StringVar(&o.stores, "stores", "kv,etcd,nats", "on three hosts: the stores to measure")
+	flag.Float64Var(&o.seconds, "seconds", 4, "on three hosts: how long a work lasts")
+	flag.StringVar(&o.profiles, "profiles", "",
+		"on three hosts: write profiles of kv's members into this directory")
 	flag.StringVar(&o.only, "only", "", "measure only lanes whose name begins so")
-	flag.StringVar(&o.render, "render", "", "measure nothing: write plots and tables from -results into this directory")
+	flag.StringVar(&o.render, "render", "",
+		"measure nothing: write plots and tables into this directory, from its results.json")
 	flag.BoolVar(&o.list, "list", false, "list the works and their lanes")
 	flag.StringVar(&o.lane, "lane", "", "run one lane, work/lane, in this process, and print its figures")
 	flag.StringVar(&o.cpu, "cpuprofile", "", "with -lane: write a profile of the processor to this file")
@@ -42,25 +76,28 @@ func main() {
 
 type options struct {
 	what, results, only, render, lane, cpu, heap string
+	merge, stores, profiles                      string
 	runs                                         int
-	scale                                        float64
-	list                                         bool
+	scale, seconds                               float64
+	list, add                                    bool
 }
 
 func (o *options) do(ctx context.Context) error {
 	switch {
 	case o.list:
-		for _, w := range works() {
-			fmt.Printf("%-18s %s\n", w.name, w.title)
+		for _, w := range described() {
+			fmt.Printf("%-19s %s\n", w.name, w.title)
 			for _, l := range w.lanes {
-				fmt.Printf("%-18s   %s\n", "", l.name)
+				fmt.Printf("%-19s   %s\n", "", l.name)
 			}
 		}
 		return nil
 	case o.lane != "":
 		return o.oneLane(ctx)
+	case o.merge != "":
+		return o.mergeFile()
 	case o.render != "":
-		r, err := readResults(o.results)
+		r, err := readMeasured(filepath.Join(o.render, "results.json"))
 		if err != nil {
 			return err
 		}
@@ -69,25 +106,44 @@ func (o *options) do(ctx context.Context) error {
 	return o.measure(ctx)
 }
 
-// chosen are the works that were asked for.
-func (o *options) chosen() ([]work, error) {
-	all := works()
-	if o.what == "all" {
-		return all, nil
-	}
-	var out []work
-	for _, name := range strings.Split(o.what, ",") {
-		n := len(out)
-		for _, w := range all {
-			if strings.HasPrefix(w.name, name) {
-				out = append(out, w)
+// chosen are the works that were asked for. Those on three hosts take hours, so "all" leaves them
+// out, and "three" stands for them.
+func (o *options) chosen() (list []work, onHosts []hostWork, _ error) {
+	asked, used := strings.Split(o.what, ","), map[string]bool{}
+	wanted := func(name, family string) (yes bool) {
+		for _, a := range asked {
+			exact, isExact := strings.CutSuffix(a, ".")
+			if a == family || name == exact || !isExact && strings.HasPrefix(name, a) {
+				used[a], yes = true, true
 			}
 		}
-		if len(out) == n {
-			return nil, fmt.Errorf("no work is named %q; -list names them", name)
+		return yes
+	}
+	list = slices.DeleteFunc(works(), func(w work) bool { return !wanted(w.name, "all") })
+	onHosts = slices.DeleteFunc(hostWorks(),
+		func(h hostWork) bool { return !wanted(h.name, "three") })
+	for _, a := range asked {
+		if !used[a] {
+			return nil, nil, fmt.Errorf("no work is named %q; -list names them", a)
 		}
 	}
-	return out, nil
+	return list, onHosts, nil
+}
+
+// mergeFile takes the figures of another file into the results.
+func (o *options) mergeFile() error {
+	kept, err := readResults(o.results)
+	if err != nil {
+		return err
+	}
+	from, err := readMeasured(o.merge)
+	if err != nil {
+		return err
+	}
+	for name, m := range from.Works {
+		kept.merge(name, m, o.add)
+	}
+	return kept.save(o.results)
 }
 
 func (o *options) oneLane(ctx context.Context) error {
@@ -137,7 +193,7 @@ func (o *options) profile() (stop func(), err error) {
 
 // measure runs the works, and prints and keeps what was measured, a work at a time.
 func (o *options) measure(ctx context.Context) error {
-	list, err := o.chosen()
+	list, onHosts, err := o.chosen()
 	if err != nil {
 		return err
 	}
@@ -158,7 +214,7 @@ func (o *options) measure(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return o.measureHosts(ctx, onHosts, kept)
 }
 
 // run runs each lane of a work, in turn, so many times.

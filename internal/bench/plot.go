@@ -114,12 +114,14 @@ func linearAxis(most, first, last float64) *axis {
 // sketch is an SVG that is being written.
 type sketch struct{ bytes.Buffer }
 
-func newSketch(title string) *sketch {
+func newSketch(title string) *sketch { return newSketchOf(title, plotLeft, plotHeight) }
+
+func newSketchOf(title string, left float64, height int) *sketch {
 	s := &sketch{}
 	fmt.Fprintf(s, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" font-family="system-ui, sans-serif" font-size="%d">`+"\n",
-		plotWidth, plotHeight, plotFont)
+		plotWidth, height, plotFont)
 	fmt.Fprintf(s, "<title>%s</title>\n", escape(title))
-	s.text(plotLeft, 24, "start", title, `font-weight="600" font-size="15"`)
+	s.text(left, 24, "start", title, `font-weight="600" font-size="15"`)
 	return s
 }
 

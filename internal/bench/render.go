@@ -22,10 +22,11 @@ func plots() []plot {
 		{"latency", "latency.svg", "Latency of a write, by the clock of who asks", drawLatency},
 		{"writes-growth", "writers.svg", "Acknowledged writes, by the number of writers", drawWriters},
 		{"memory", "memory.svg", "Memory for an entry of 100 bytes", drawMemory},
+		{"hosts-overwrite", "hosts.svg", "Calls a second, beside embedded etcd and NATS", drawHosts},
 	}
 }
 
-// render writes plots and tables into a directory.
+// render writes plots and tables into a directory, and one table into the page of the same name.
 func (r *results) render(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -41,10 +42,11 @@ func (r *results) render(dir string) error {
 		}
 		files[p.work] = append(files[p.work], p)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "tables.md"), []byte(r.tables(works(), files)), 0o644); err != nil {
+	tables := r.tables(described(), files)
+	if err := os.WriteFile(filepath.Join(dir, "tables.md"), []byte(tables), 0o644); err != nil {
 		return fmt.Errorf("write the tables: %w", err)
 	}
-	return nil
+	return r.renderPage(filepath.Clean(dir) + ".md")
 }
 
 // line has a point for each lane of a work, or for each figure of a lane: x says of which number it

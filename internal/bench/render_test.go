@@ -144,11 +144,11 @@ func everything() *results {
 	}
 	r := &results{Works: map[string]*measured{
 		"growth-entries": of("1e4", "1e5"), "growth-size": of("16 B", "1 KiB"), "latency": of("kv", "map"), "writes-growth": of("kv TCP", "raft TCP"),
-		"memory": of("kv", "map"),
+		"memory": of("kv", "map"), "hosts-overwrite": of(laneKV, laneEtcd),
 	}}
 	for _, m := range r.Works {
 		for i, l := range m.Order {
-			f := figures{"seconds": float64(i + 1), "bytes/entry": 100, "ops/s w=1": 1e4, "ops/s w=64": 1e5}
+			f := figures{rateFigure: 1e4, "seconds": float64(i + 1), "bytes/entry": 100, "ops/s w=1": 1e4, "ops/s w=64": 1e5}
 			for _, phase := range []string{phaseBefore, phaseDuring, phaseAfter} {
 				tell(f, "", phase, &latencies{n: 1, max: 1e6})
 				tell(f, "probe ", phase, &latencies{n: 1, max: 1e6})
@@ -175,7 +175,7 @@ func TestRender(t *testing.T) {
 			continue
 		}
 		drawn(t, svg)
-		if listed := slices.ContainsFunc(works(), func(w work) bool { return w.name == p.work }); listed && !bytes.Contains(tables, []byte(p.file)) {
+		if listed := slices.ContainsFunc(described(), func(w work) bool { return w.name == p.work }); listed && !bytes.Contains(tables, []byte(p.file)) {
 			t.Errorf("the tables do not show %s", p.file)
 		}
 	}

@@ -27,7 +27,7 @@ type results struct {
 type measured struct {
 	Title   string               `json:"title"`
 	When    time.Time            `json:"when"`
-	Runs    int                  `json:"runs"`
+	Runs    int                  `json:"runs"` // of the lane that has the fewest
 	Scale   float64              `json:"scale"`
 	Machine string               `json:"machine"`
 	Commit  string               `json:"commit"`
@@ -50,6 +50,15 @@ func readResults(file string) (*results, error) {
 	return r, nil
 }
 
+// readMeasured is readResults for a file that must have figures.
+func readMeasured(file string) (*results, error) {
+	r, err := readResults(file)
+	if err == nil && len(r.Works) == 0 {
+		err = fmt.Errorf("%s has no results", file)
+	}
+	return r, err
+}
+
 func (r *results) save(file string) error {
 	b, err := json.MarshalIndent(r, "", "\t")
 	if err != nil {
@@ -59,13 +68,45 @@ func (r *results) save(file string) error {
 }
 
 func (r *results) put(w *work, samples map[string][]figures, o *options, when time.Time) {
-	m := &measured{Title: w.title, When: when.UTC().Truncate(time.Second), Runs: o.runs, Scale: o.scale, Machine: machine(), Commit: commit(), Samples: samples}
+	r.merge(w.name, newMeasured(w, samples, o, when), o.add)
+}
+
+func newMeasured(w *work, samples map[string][]figures, o *options, when time.Time) *measured {
+	m := &measured{Title: w.title, When: when.UTC().Truncate(time.Second), Scale: o.scale,
+		Machine: machine(), Commit: commit(), Samples: samples}
 	for _, l := range w.lanes {
 		if len(samples[l.name]) > 0 {
 			m.Order = append(m.Order, l.name)
 		}
 	}
-	r.Works[w.name] = m
+	return m
+}
+
+// merge keeps the lanes of m. Their runs replace the earlier ones, or with add follow them. Other
+// lanes of the work stay, unless they have another scale and so cannot be compared.
+func (r *results) merge(name string, m *measured, add bool) {
+	if len(m.Order) == 0 {
+		return
+	}
+	if old := r.Works[name]; old != nil && old.Scale == m.Scale {
+		order := slices.Clone(old.Order)
+		for _, l := range m.Order {
+			if !slices.Contains(order, l) {
+				order = append(order, l)
+			}
+		}
+		for l, runs := range old.Samples {
+			if add || len(m.Samples[l]) == 0 {
+				m.Samples[l] = slices.Concat(runs, m.Samples[l])
+			}
+		}
+		m.Order = order
+	}
+	m.Runs = len(m.Samples[m.Order[0]])
+	for _, l := range m.Order {
+		m.Runs = min(m.Runs, len(m.Samples[l]))
+	}
+	r.Works[name] = m
 }
 
 // machine says on what was measured.
@@ -116,6 +157,10 @@ func (r *results) of(f ref) (stat, bool) {
 			all = append(all, v)
 		}
 	}
+	return statOf(all)
+}
+
+func statOf(all []float64) (stat, bool) {
 	if len(all) == 0 {
 		return stat{}, false
 	}
@@ -130,6 +175,9 @@ func (r *results) of(f ref) (stat, bool) {
 // print writes a work's figures and its targets.
 func (r *results) print(out io.Writer, w *work) {
 	m := r.Works[w.name]
+	if m == nil {
+		return
+	}
 	fmt.Fprintf(out, "\n%s: %s (%d runs, scale %g)\n", w.name, w.title, m.Runs, m.Scale)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, l := range m.Order {
@@ -146,14 +194,22 @@ func (r *results) print(out io.Writer, w *work) {
 	}
 }
 
-// verdict says whether a target is reached; false if one of its figures was not measured.
-func (r *results) verdict(g target) (string, bool) {
+// ratio is what a target compares; false if one of its figures was not measured.
+func (r *results) ratio(g target) (float64, bool) {
+	if g.per.lane == betterPeer {
+		return r.lead(g.of)
+	}
 	of, ok1 := r.of(g.of)
 	per, ok2 := r.of(g.per)
-	if !ok1 || !ok2 || per.median == 0 {
+	return of.median / per.median, ok1 && ok2 && per.median != 0
+}
+
+// verdict says whether a target is reached; false if one of its figures was not measured.
+func (r *results) verdict(g target) (string, bool) {
+	ratio, ok := r.ratio(g)
+	if !ok {
 		return "", false
 	}
-	ratio := of.median / per.median
 	switch {
 	case g.onlyTells:
 		return fmt.Sprintf("%.3g", ratio), true

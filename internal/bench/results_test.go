@@ -95,7 +95,7 @@ func TestResultsAreKept(t *testing.T) {
 		t.Fatalf("without a file: %v, %v", r, err)
 	}
 	w := work{name: "w", title: "title", lanes: []lane{{name: "a"}, {name: "gone"}, {name: "b"}}}
-	r.put(&w, map[string][]figures{"b": {{"x": 1}}, "a": {{"x": 0.1}, {"x": 2}}}, &options{runs: 2, scale: 0.5}, time.Now())
+	r.put(&w, map[string][]figures{"b": {{"x": 1}, {"x": 1}}, "a": {{"x": 0.1}, {"x": 2}}}, &options{runs: 2, scale: 0.5}, time.Now())
 	if got := r.Works["w"].Order; !reflect.DeepEqual(got, []string{"a", "b"}) {
 		t.Errorf("the lanes are %v", got)
 	}

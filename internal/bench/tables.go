@@ -124,12 +124,10 @@ func (r *results) judged(g target) (ratio, wanted, reached string) {
 	default:
 		wanted = fmt.Sprintf("≥ %g", g.limit)
 	}
-	of, ok1 := r.of(g.of)
-	per, ok2 := r.of(g.per)
-	if !ok1 || !ok2 || per.median == 0 {
+	v, ok := r.ratio(g)
+	if !ok {
 		return "not measured", wanted, ""
 	}
-	v := of.median / per.median
 	ratio = fmt.Sprintf("%.3g", v)
 	switch {
 	case g.onlyTells:

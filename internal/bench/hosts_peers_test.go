@@ -1,0 +1,12 @@
+//go:build peers
+
+package main
+
+import "testing"
+
+// TestPeers has a tag, because etcd and NATS take minutes to compile.
+func TestPeers(t *testing.T) {
+	for _, store := range []string{laneEtcd, laneNATS} {
+		t.Run(store, func(t *testing.T) { smokeHosts(t, store) })
+	}
+}
