@@ -24,9 +24,10 @@ type timetable struct {
 
 func newTimetable() *timetable { return &timetable{start: time.Now().Add(time.Second)} }
 
-func (tt *timetable) schedule(t *testing.T, host int, o gocron.SchedulerOption) gocron.Scheduler {
+func (tt *timetable) schedule(
+	t *testing.T, late time.Duration, o gocron.SchedulerOption,
+) gocron.Scheduler {
 	s := result(gocron.NewScheduler(o)).of(t)
-	late := []time.Duration{0, hop, 300 * time.Millisecond}[host]
 	result(s.NewJob(gocron.DurationJob(interval), gocron.NewTask(func() {
 		tt.mu.Lock()
 		defer tt.mu.Unlock()
@@ -53,9 +54,9 @@ func (tt *timetable) wantEachOnce(t *testing.T) {
 func TestLockerRunsEachJobOnce(t *testing.T) {
 	inFailovers(t, 32, func(t *testing.T, c *split) {
 		tt := newTimetable()
-		for i, h := range c.hosts {
-			locker := kvgocron.NewLocker(h.Node(), "shop", 0)
-			defer tt.schedule(t, i, gocron.WithDistributedLocker(locker)).Shutdown()
+		for i, late := range []time.Duration{0, hop, 300 * hop} {
+			locker := kvgocron.NewLocker(c.hosts[i].Node(), "shop", 0)
+			defer tt.schedule(t, late, gocron.WithDistributedLocker(locker)).Shutdown()
 		}
 		tt.awaitRun(1)
 		c.killSoon()
@@ -93,7 +94,7 @@ func TestElectorRunsEachJobOnce(t *testing.T) {
 			} else {
 				is(t, elector.IsLeader(t.Context()), kvgocron.ErrNotLeader)
 			}
-			s := tt.schedule(t, i*2%3, gocron.WithDistributedElector(elector))
+			s := tt.schedule(t, time.Duration(i)*300*hop, gocron.WithDistributedElector(elector))
 			stop = append(stop, sync.OnceFunc(func() {
 				is(t, s.Shutdown(), nil)
 				is(t, elector.Close(), nil)

@@ -65,11 +65,15 @@ func TestSessionsOutlastAFailover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFailovers(t, 12, func(t *testing.T, c *split) {
-				hosts := c.each(service)
+				// Fiber v3 holds a mutex of the process while it saves, and virtual time stands
+				// still while anybody waits for a mutex. So requests take turns.
+				hosts, turn := c.each(service), make(chan struct{}, 1)
 				c.killDuring(func(i int) {
 					b := newBrowser()
 					for visit := 1; visit <= 6; visit++ {
+						turn <- struct{}{}
 						_, body := b.get(hosts[(i+visit)%3], "/fiber")
+						<-turn
 						equal(t, "answer", body, fmt.Sprint("visit ", visit))
 					}
 				})
