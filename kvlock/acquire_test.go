@@ -77,15 +77,13 @@ func TestOneHolderAtATime(t *testing.T) {
 	})
 }
 
-func TestWaitingWritesNothing(t *testing.T) {
+func TestFailedTryWritesNothing(t *testing.T) {
 	everywhere(t, func(t *testing.T, c *kvtest.Cluster, i int) {
 		acquire(t, c.Node(2))
 		before, began := c.Node(primary).Status().LSN, time.Now()
 		_, err := TryAcquire(t.Context(), c.Node(i), name, ttl)
 		is(t, err, ErrHeld)
-		_, err = Acquire(within(t, ttl/4), c.Node(i), name, ttl)
-		is(t, err, context.DeadlineExceeded)
-		tookAtMost(t, began, ttl/4+atOnce)
+		tookAtMost(t, began, atOnce)
 		if now := c.Node(primary).Status().LSN; now != before {
 			t.Errorf("the log went from %d to %d", before, now)
 		}
@@ -114,9 +112,9 @@ func TestWaiterOfAnotherGroup(t *testing.T) {
 		}
 		first, began := acquire(t, c.Node(0)), time.Now()
 		c.Kill(2) // a third group is down
-		time.AfterFunc(maxLook/2, func() { _ = first.Release(t.Context()) })
+		time.AfterFunc(2*watchPause, func() { _ = first.Release(t.Context()) })
 		acquire(t, c.Node(1))
-		tookAtMost(t, began, maxLook/2+atOnce)
+		tookAtMost(t, began, 2*watchPause+atOnce)
 	})
 }
 
@@ -148,38 +146,41 @@ func TestUnconfirmedAcquireLeavesNoLock(t *testing.T) {
 		began := time.Now()
 		_, err := TryAcquire(within(t, atOnce), c.Node(i), name, ttl)
 		is(t, err, kv.ErrUnconfirmed)
-		tookAtMost(t, began, atOnce+cleanUpFor)
+		is(t, err, context.DeadlineExceeded)
+		tookAtMost(t, began, atOnce+lingerFor+cleanUpFor)
 		c.Network.Heal()
 		isFree(t, c.Node(primary))
 	})
 }
 
-// The write hangs on its way, and the withdrawal overtakes it through another node.
-func TestWithdrawnClaimCannotArriveLate(t *testing.T) {
+// The seal hangs on its way, and the withdrawal overtakes it through another node.
+func TestWithdrawnClaimCannotBeSealed(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *kvtest.Cluster) {
-		late := &claim{target: seek(t, c.Node(outsider)).target}
-		late.clock = clockFunc(func() time.Duration { // read between the look and the write
-			// A node that has just written sends its next write without a question before it.
-			is(t, c.Node(outsider).Set(t.Context(), []byte("other"), nil), nil)
-			c.Network.Stall(id(outsider), id(primary))
-			return 0
-		})
-		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(atOnce, cancel)
-		_, err := late.take(ctx)
+		late := newClaim(seek(t, c.Node(outsider)).target)
+		is(t, late.take(t.Context(), scene{}, nil), nil)
+		_, err := Holder(t.Context(), late.node, name)
+		is(t, err, kv.ErrNotFound)
+		c.Network.Stall(id(outsider), id(primary))
+		_, err = late.seal(within(t, atOnce))
 		is(t, err, kv.ErrUnconfirmed)
 		late.node = c.Node(follower)
 		is(t, late.withdraw(t.Context()), nil)
+		next := acquire(t, late.node)
 		c.Network.Heal()
 		time.Sleep(atOnce)
-		isFree(t, late.node)
-
-		next := acquire(t, late.node)
-		if next.Token() <= late.token {
-			t.Errorf("token %d was not used up", late.token)
-		}
 		is(t, late.withdraw(t.Context()), nil)
 		is(t, writeGuarded(t.Context(), late.node, next), nil)
+	})
+}
+
+// Its process has died after the first write, or that write has come after its withdrawal.
+func TestUnsealedClaimBlocksBriefly(t *testing.T) {
+	alone(t, func(t *testing.T, n *kv.Node) {
+		dead, began := newClaim(seek(t, n).target), time.Now()
+		dead.ttl = time.Hour
+		is(t, dead.take(t.Context(), scene{}, nil), nil)
+		acquire(t, n)
+		tookAtMost(t, began, maxPending+atOnce)
 	})
 }
 
@@ -227,36 +228,24 @@ func TestAcquireOutlastsAnOutage(t *testing.T) {
 	})
 }
 
-// Thousands of waiters that each looked every second would overload the primary.
-func TestWaiterLooksOnlyWithoutItsWatch(t *testing.T) {
+func TestWaiterWithoutItsWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := kvtest.NewCluster(t, 2)
 		is(t, c.Node(0).Join(t.Context(), "main"), nil)
 		held, err := Acquire(t.Context(), c.Node(0), name, time.Hour)
 		is(t, err, nil)
-		var looks atomic.Int64
-		var deaf atomic.Bool
-		c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol, f *transport.Frame) (
+		c.Network.Intercept(func(_, _ cluster.NodeID, p transport.Protocol, f *transport.Frame) (
 			pass transport.Verdict,
 		) {
-			if p == "request" && from == id(1) {
-				looks.Add(1)
-			} else if p == "watch" && deaf.Load() {
+			if p == "watch" {
 				f.Body = nil
 			}
 			return pass
 		})
-		time.AfterFunc(time.Minute, func() {
-			if n := looks.Load(); n > 5 {
-				t.Errorf("%d requests in a minute", n)
-			}
-			deaf.Store(true)
-		})
-		time.AfterFunc(time.Minute+2*checkWatch, func() { _ = held.Release(t.Context()) })
+		time.AfterFunc(ttl, func() { _ = held.Release(t.Context()) })
 		began := time.Now()
-		next, err := Acquire(within(t, 2*time.Minute), c.Node(1), name, ttl)
-		is(t, err, nil)
-		tookAtMost(t, began, time.Minute+2*checkWatch+maxLook+atOnce)
+		next := acquire(t, c.Node(1))
+		tookAtMost(t, began, ttl+maxSeatTTL/2+atOnce)
 		is(t, next.Release(t.Context()), nil)
 	})
 }

@@ -2,16 +2,17 @@ package kvlock
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
-	"fmt"
-	"math"
 	"strconv"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/groupid"
 )
+
+// maxPending is how long a claim without a token blocks the lock at most. It outlasts a failover.
+const maxPending = 10 * time.Second
 
 // target is a lock that somebody wants, and the node through which it is reached.
 type target struct {
@@ -27,63 +28,51 @@ func (t target) renewAfter() time.Duration { return t.ttl / 3 }
 // safeFor is how long a holder relies on a renewal. The rest of the TTL is for clocks that differ.
 func (t target) safeFor() time.Duration { return t.ttl - t.ttl/10 }
 
-// claim is one try to get a lock. Its methods are all the writes of this package.
+// claim is one try to get a lock. Its methods are all the writes to the lock's key.
 type claim struct {
 	target
-	value   []byte // tells this claim from all others; a version would change with each renewal
-	token   uint64
-	counter kv.Version // of the token's key, before this claim
-	taken   kv.Version // of the write that took the lock
+	id    string     // tells this claim from all others; a version would change with each renewal
+	count uint64     // the lowest token that the lock's counter allows
+	taken kv.Version // of the write that took the lock
+	token uint64
+	value []byte // of the lock's key; nil before seal
 }
 
-// take draws the next token and sets the lock, both or neither. It returns a moment that is not
-// after the write.
-func (c *claim) take(ctx context.Context) (since time.Duration, err error) {
-	c.value = newValue(c.node.Status().ID)
-	c.taken, err = c.node.Update(ctx, c.keys.token, func(old kv.Item, b *kv.Batch) error {
-		token, err := nextToken(old)
-		if err != nil {
-			return fmt.Errorf("%w: %q holds %.32q", err, c.keys.token, old.Value)
-		}
-		since, c.token, c.counter = c.clock.Now(), token, old.Version
-		b.Set(c.keys.token, strconv.AppendUint(nil, token, 10))
-		b.Set(c.keys.lock, c.value, kv.IfAbsent(), kv.TTL(c.ttl))
-		return nil
-	})
-	return since, err
-}
+func newClaim(t target) *claim { return &claim{target: t, id: rand.Text()} }
 
-func nextToken(old kv.Item) (uint64, error) {
-	if !old.Exists() {
-		return 1, nil
+// take sets the lock if it is free, and if the counter is still as in the scene. In the same write
+// a waiter gives up its seat.
+func (c *claim) take(ctx context.Context, sc scene, mine ticket) (err error) {
+	if c.count, err = nextCount(sc.counter); err != nil {
+		return err
 	}
-	last, err := strconv.ParseUint(string(old.Value), 10, 64)
-	switch {
-	case err != nil:
-		return 0, kv.ErrNotInteger
-	case last == math.MaxUint64:
-		return 0, kv.ErrOverflow
-	}
-	return last + 1, nil
-}
-
-// outrank raises a token that was drawn from a restored counter. The counter has lost the tokens
-// that were issued after the backup. But no lock is taken each microsecond, so those are all below
-// the time of the restore in microseconds. This costs one write for each lock and restore.
-func (c *claim) outrank(ctx context.Context) error {
-	floor := 1000 * uint64(groupid.RestoredAt(c.taken.Group()))
-	if c.token >= floor {
-		return nil
-	}
-	c.token = floor
 	var b kv.Batch
-	b.RequireValue(c.keys.lock, c.value)
-	b.Set(c.keys.token, strconv.AppendUint(nil, floor, 10))
-	_, err := c.node.Write(ctx, &b)
-	if errors.Is(err, kv.ErrConflict) {
-		return ErrLost
-	}
+	b.Require(c.keys.token, sc.counter.Version)
+	b.Set(c.keys.lock, pendingValue(c.id), kv.IfAbsent(), kv.TTL(min(c.ttl, maxPending)))
+	sc.vacate(&b, mine)
+	c.taken, err = c.node.Write(ctx, &b)
 	return err
+}
+
+// seal stores the token, which only the version of take could tell, and begins the TTL. It returns
+// a moment that is not after the write.
+func (c *claim) seal(ctx context.Context) (since time.Duration, err error) {
+	c.token = max(tokenAt(c.taken), c.count)
+	c.value = heldValue(c.id, c.token, idOf(c.node))
+	var b kv.Batch
+	b.Set(c.keys.lock, c.value, kv.IfVersion(c.taken), kv.TTL(c.ttl))
+	// A counter rises by one with each write, so it is behind the LSN. If it is ahead all the same,
+	// as after a restore by an earlier release, it has to stay.
+	if othersCount(c.node) || c.token > tokenAt(c.taken) {
+		b.Set(c.keys.token, strconv.AppendUint(nil, c.token, 10))
+	} else {
+		b.Delete(c.keys.token)
+	}
+	since = c.clock.Now()
+	if _, err = c.node.Write(ctx, &b); errors.Is(err, kv.ErrConflict) {
+		err = ErrLost
+	}
+	return since, err
 }
 
 // renew begins the TTL anew, or fails with ErrConflict. It may be repeated, and may arrive late.
@@ -106,9 +95,11 @@ func (c *claim) freshen(ctx context.Context, since time.Duration) (time.Duration
 }
 
 // remove frees the lock if this claim has it, and fails with ErrConflict otherwise.
-func (c *claim) remove(ctx context.Context) error {
+func (c *claim) remove(ctx context.Context) error { return c.removeValue(ctx, c.value) }
+
+func (c *claim) removeValue(ctx context.Context, value []byte) error {
 	var b kv.Batch
-	b.RequireValue(c.keys.lock, c.value)
+	b.RequireValue(c.keys.lock, value)
 	b.Delete(c.keys.lock)
 	_, err := c.node.Write(ctx, &b)
 	return err
@@ -124,22 +115,16 @@ func (c *claim) retire(ctx context.Context, t time.Time) error {
 	return err
 }
 
-// withdraw undoes a take of unknown outcome. After nil the claim does not have the lock, and never
-// will.
+// withdraw undoes a claim that has failed. A seal that is still on its way fails once the pending
+// value is gone, so that goes first. A take that is still on its way cannot be stopped: it blocks
+// the lock for maxPending at most.
 func (c *claim) withdraw(ctx context.Context) error {
-	if err := c.remove(ctx); !errors.Is(err, kv.ErrConflict) {
-		return err
+	err := c.removeValue(ctx, pendingValue(c.id))
+	if errors.Is(err, kv.ErrConflict) && c.value != nil {
+		err = c.remove(ctx)
 	}
-	// The take may still be on its way. It depends on the version of the counter, so it fails once
-	// its token is used up.
-	token := strconv.AppendUint(nil, c.token, 10)
-	err := c.node.Set(ctx, c.keys.token, token, kv.IfVersion(c.counter))
-	if !errors.Is(err, kv.ErrConflict) {
-		return err
+	if errors.Is(err, kv.ErrConflict) {
+		return nil
 	}
-	// Somebody has moved the counter. That may have been the take, just now.
-	if err := c.remove(ctx); !errors.Is(err, kv.ErrConflict) {
-		return err
-	}
-	return nil
+	return err
 }

@@ -2,7 +2,18 @@
 //
 // [Acquire] waits for a lock, [TryAcquire] does not, and [Lead] runs a function whenever this
 // process has the lock. They work through any node. A lock is renewed until it is released. If its
-// holder dies, it is free after its TTL at the latest.
+// holder dies, it is free after its TTL at the latest. [Holder] and [Follow] tell who has it.
+//
+// # Waiters
+//
+// Waiters get the lock in about the order of their arrival, by the wall clocks of their hosts. One
+// that comes later than a waiter with a seat stays behind it, whatever its clock says.
+//
+// Of the waiters on one node, only the first talks to the store. It has one of the lock's 32 seats,
+// which costs a read and a write each half of the seat's TTL. That is the lock's TTL, but at most
+// five seconds, and so long does a dead node hold up the others. If more nodes wait, those with the
+// latest waiters look as often for a seat. Waiters of commit 532478a know no seats, and jump the
+// queue.
 //
 // # What holds whatever clocks do
 //
@@ -25,11 +36,11 @@
 // # After a restore
 //
 // The tokens of a restored cluster are above all that the earlier one can have issued. They begin
-// at the Unix time of the restore in microseconds, so they need 64 bits. This assumes that:
+// at the Unix time of the restore in nanoseconds. This assumes that:
 //
 //   - the earlier cluster has stopped;
 //   - if that was itself restored, the clock of the restoring host shows a later time than it did
-//     then, by a microsecond for each time that the lock was taken since;
+//     then, by a nanosecond for each write that the restore undoes;
 //   - the restoring program and all hosts are newer than commit 532478a. An older process still
 //     respects the lock, but draws low tokens until a newer one has held it.
 //
@@ -37,7 +48,12 @@
 //
 // # What is stored
 //
-// A lock has two keys that begin with "kvlock:". They lie in the slot that its name would have as a
-// key: the name's {tag} decides, or else the whole name. One key is there while the lock is held.
-// The other counts the tokens, and stays for good. Whoever deletes it makes tokens begin anew.
+// The keys of a lock begin with "kvlock:". They lie in the slot that its name would have as a key:
+// the name's {tag} decides, or else the whole name. One is there while the lock is held, and one
+// for each seat. A renewal needs no room in a full store.
+//
+// From feature level 5 on, nothing stays: a token is the position of a write in the group's log.
+// Below it, each name also leaves a counter with its last token, because commit 532478a counts on
+// from there. The next holder at level 5 deletes it, and [DeleteCounters] deletes all. So from then
+// on a process of 532478a would draw low tokens, also from the directory of a standalone node.
 package kvlock

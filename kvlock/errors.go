@@ -3,6 +3,7 @@ package kvlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -11,7 +12,7 @@ import (
 
 // Errors of this package. Match them with errors.Is. All others are those of package kv.
 var (
-	// ErrHeld means that TryAcquire found the lock taken, by this process or another.
+	// ErrHeld means that TryAcquire found the lock taken or waited for, by any process.
 	ErrHeld = errors.New("kvlock: the lock is held")
 	// ErrLost is the cause of a lock's context if somebody else may hold the lock by now. From
 	// TryAcquire it means that the lock expired before the store had confirmed it: try again.
@@ -47,4 +48,12 @@ func retryFor(ctx context.Context, limit time.Duration, f func(context.Context) 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return retry(ctx, f)
+}
+
+// ended returns an error that matches both err and the error of ctx, which has ended.
+func ended(ctx context.Context, err error) error {
+	if errors.Is(err, ctx.Err()) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }

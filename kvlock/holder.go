@@ -1,15 +1,19 @@
 package kvlock
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"iter"
-	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/wait"
 )
+
+// followLook is how often Follow looks by itself, in case its watch is cut off.
+const followLook = 5 * time.Second
 
 // Info says who has a lock. The zero value means nobody.
 type Info struct {
@@ -18,7 +22,21 @@ type Info struct {
 	// the holder's clock. Both are zero for a holder of commit 532478a.
 	Node  string
 	Since time.Time
-	Token uint64 // as Lock.Token returns it
+	// Token is the holder's Lock.Token. For a holder of 532478a it is the lock's counter, which a
+	// failed try of another such process may have raised.
+	Token uint64
+}
+
+// nodeID remembers the ID of a node, because Status costs more than an acquisition.
+type nodeID struct {
+	once sync.Once
+	id   string
+}
+
+func idOf(n *kv.Node) string {
+	known := hook.Attached[nodeID](n)
+	known.once.Do(func() { known.id = n.Status().ID })
+	return known.id
 }
 
 // Holder returns who has the lock with that name, or an error that matches kv.ErrNotFound if nobody
@@ -41,12 +59,10 @@ func Holder(ctx context.Context, n *kv.Node, name string) (Info, error) {
 
 func holder(ctx context.Context, n *kv.Node, k keys) (Info, error) {
 	items, err := n.GetMany(ctx, [][]byte{k.lock, k.token}, kv.Linearizable())
-	if err != nil || !items[0].Exists() {
+	if err != nil {
 		return Info{}, err
 	}
-	info := describe(items[0].Value)
-	info.Token, _ = strconv.ParseUint(string(items[1].Value), 10, 64)
-	return info, nil
+	return describe(items[0].Value, items[1].Value), nil
 }
 
 // Follow yields who has the lock with that name: at once, and then after each change. It yields the
@@ -61,26 +77,28 @@ func Follow(ctx context.Context, n *kv.Node, name string) iter.Seq2[Info, error]
 			yield(Info{}, err)
 			return
 		}
+		w := newWatcher(target{node: n, keys: k})
+		w.start()
+		defer w.stop()
 		var last *Info
-		for e, err := range n.Follow(ctx, k.lock) {
-			if err == nil && !e.Complete && !bytes.Equal(e.Key, k.lock) {
-				continue
-			}
-			var now Info
-			if err == nil {
-				err = retry(ctx, func(ctx context.Context) (err error) {
-					now, err = holder(ctx, n, k)
-					return err
-				})
-			}
-			if err != nil {
+		for {
+			now, err := holder(ctx, n, k)
+			pause := followLook
+			switch {
+			case final(err):
 				yield(Info{}, fmt.Errorf("follow %q: %w", name, err))
 				return
+			case err != nil:
+				pause = retryPause
+			case last == nil || *last != now:
+				if last = &now; !yield(now, nil) {
+					return
+				}
 			}
-			if (last == nil || *last != now) && !yield(now, nil) {
+			if wait.SleepOrWake(ctx, pause, w.changed) != nil {
+				yield(Info{}, fmt.Errorf("follow %q: %w", name, ctx.Err()))
 				return
 			}
-			last = &now
 		}
 	}
 }

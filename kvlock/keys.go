@@ -1,7 +1,9 @@
 package kvlock
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -9,14 +11,33 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
+const keyPrefix, counterSuffix = "kvlock:", ":token"
+
 // maxName leaves space in a key for the name, its tag, and the text around them.
 const maxName = kv.MaxKeySize/2 - 16
 
 // keys are where a lock is stored. Their form must never change: processes of different releases
 // have to exclude each other.
 type keys struct {
-	lock  []byte // holds the holder's random value, and expires
-	token []byte // holds the last token
+	lock  []byte // holds the holder's value, and expires
+	token []byte // the counter, which holds the last token for commit 532478a
+}
+
+// seat returns the key of a seat. It begins with the lock's key, so one watch covers both.
+func (k keys) seat(i int) []byte {
+	return strconv.AppendInt(append(slices.Clip(k.lock), '#'), int64(i), 10)
+}
+
+// index returns the number of the seat with that key, theLock, or nowhere.
+func (k keys) index(key []byte) int {
+	if bytes.Equal(key, k.lock) {
+		return theLock
+	}
+	i, err := strconv.Atoi(string(key[bytes.LastIndexByte(key, '#')+1:]))
+	if err != nil || i < 0 || i >= numSeats || !bytes.Equal(key, k.seat(i)) {
+		return nowhere
+	}
+	return i
 }
 
 // locate checks the arguments that all calls have, and returns the keys of the lock.
@@ -35,8 +56,8 @@ func keysOf(name string) (keys, error) {
 		return keys{}, fmt.Errorf("%w: a lock's name of %d bytes, at most %d",
 			kv.ErrTooLarge, len(name), maxName)
 	}
-	stem := "kvlock:{" + tagOf(name) + "}" + name
-	return keys{lock: []byte(stem + ":lock"), token: []byte(stem + ":token")}, nil
+	stem := keyPrefix + "{" + tagOf(name) + "}" + name
+	return keys{lock: []byte(stem + ":lock"), token: []byte(stem + counterSuffix)}, nil
 }
 
 // tagOf returns a tag that leads to the slot of name.

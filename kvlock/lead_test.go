@@ -65,7 +65,7 @@ func TestTakeOverAfterAShutdown(t *testing.T) {
 		first, stopFirst := campaign(t, c.Node(i))
 		<-first
 		next, stopNext := campaign(t, c.Node(j))
-		time.Sleep(maxLook * 3 / 2) // between two looks
+		time.Sleep(maxSeatTTL * 3 / 4) // between two looks
 		stopped := time.Now()
 		is(t, stopFirst(), context.Canceled)
 		is(t, c.Node(i).Shutdown(t.Context()), nil)
@@ -73,7 +73,7 @@ func TestTakeOverAfterAShutdown(t *testing.T) {
 		t.Logf("%v of virtual time", took)
 		limit := atOnce
 		if i == primary {
-			limit = maxLook / 4 // the store's hand-over comes in between
+			limit = watchPause // the store's hand-over comes in between
 		}
 		if took < 0 || took > limit {
 			t.Error("the next leader did not take over at once")
@@ -85,8 +85,9 @@ func TestTakeOverAfterAShutdown(t *testing.T) {
 func TestLeadRunsAgainAfterALoss(t *testing.T) {
 	alone(t, func(t *testing.T, n *kv.Node) {
 		errDone := errors.New("done")
+		run := 0
 		f := func(ctx context.Context, l *Lock) error {
-			switch l.Token() {
+			switch run++; run {
 			case 1: // a renewal finds out
 				expire(t, l)
 				<-ctx.Done()

@@ -82,9 +82,9 @@ func (l *Lock) lost() bool { return errors.Is(context.Cause(l.ctx), ErrLost) }
 // documentation.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Token returns a number that is higher than that of every earlier holder, not always by one. Pass
-// it to whatever the lock protects outside the store, and let that refuse lower ones than it has
-// seen.
+// Token returns a number that is higher than that of every earlier holder, by any amount. It needs
+// 64 bits. Pass it to whatever the lock protects outside the store, and let that refuse lower ones
+// than it has seen.
 func (l *Lock) Token() uint64 { return l.claim.token }
 
 // Guard adds a condition to b: the batch is applied only while the lock is held, and fails with

@@ -2,7 +2,7 @@ package kvlock
 
 import (
 	"context"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -10,50 +10,83 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-const (
-	// A waiter looks at the lock by itself while its watch may miss a release, or hear it late.
-	minLook = 10 * time.Millisecond
-	maxLook = time.Second
-	// checkWatch is how often a watch tells whether it is cut off.
-	checkWatch = 5 * time.Second
-	// watchPause follows a watch that has ended, and bounds the wait for its position.
-	watchPause = maxLook / 4
-)
+// watchPause follows a watch that has ended, and bounds the wait for its position.
+const watchPause = 250 * time.Millisecond
 
-// nextLook returns how long to wait for a lock that expires at that time. A look makes the primary
-// delete it then, without a wait for the next sweep. If the time has passed, the clock of this
-// machine is ahead, and the waits grow again.
-//
-// A waiter that has lost a race does not know the time. It must not rely on its watch alone, which
-// says nothing if a failover drops the winner's write before the watch has seen it.
-func nextLook(expires time.Time, watched bool) time.Duration {
-	d := max(time.Until(expires).Abs(), minLook)
-	if watched && !expires.IsZero() {
-		return d
-	}
-	return min(d, maxLook)
+// watcher tells when the keys of a lock may have changed. A watch can miss that, or hear it late,
+// so its user also looks by itself.
+type watcher struct {
+	target
+	gone    [numSeats + 1]chan struct{} // a seat, or theLock, may have been deleted
+	changed chan struct{}               // the lock's key may hold something else
+	cancel  context.CancelFunc          // nil until start
+	running sync.WaitGroup
 }
 
-// watch signals whenever the lock may have become free, until ctx ends. watched is set while no
-// release can go unnoticed. A change of that is signalled too.
-func (t target) watch(ctx context.Context, wake chan<- struct{}, watched *atomic.Bool) {
-	signal := func() {
+func newWatcher(t target) *watcher { return &watcher{target: t} }
+
+// start begins to watch, unless that has happened. The caller must call stop.
+func (w *watcher) start() {
+	if w.cancel != nil {
+		return
+	}
+	for i := range w.gone {
+		w.gone[i] = make(chan struct{}, 1)
+	}
+	w.changed = make(chan struct{}, 1)
+	ctx, cancel := context.WithCancel(context.Background())
+	w.cancel = cancel
+	w.running.Go(func() { w.run(ctx) })
+}
+
+func (w *watcher) stop() {
+	if w.cancel != nil {
+		w.cancel()
+		w.running.Wait()
+	}
+}
+
+// forget drops the signals of deletions so far. Call it before a look, which will show them.
+func (w *watcher) forget() {
+	for _, c := range w.gone {
 		select {
-		case wake <- struct{}{}:
+		case <-c:
 		default:
 		}
 	}
+}
+
+func (w *watcher) run(ctx context.Context) {
 	for again := true; again; again = wait.Sleep(ctx, watchPause) == nil {
-		from, opts := t.position(ctx)
-		watched.Store(from != kv.Now) // else only the first event shows that the watch has begun
-		signal()                      // for a release between the last look and this position
-		opts = append(opts, kv.Progress(checkWatch))
-		for e, err := range t.node.Watch(ctx, t.keys.lock, from, opts...) {
-			sound := err == nil && !e.CutOff
-			if watched.Swap(sound) != sound || err != nil || e.Deleted {
-				signal()
+		from, opts := w.position(ctx)
+		w.signalAll() // for a change between the last look and this position
+		for e, err := range w.node.Watch(ctx, w.keys.lock, from, append(opts, kv.KeysOnly())...) {
+			if err != nil {
+				w.signalAll()
+				break
+			}
+			i := w.keys.index(e.Key)
+			if i == theLock {
+				signal(w.changed)
+			}
+			if i != nowhere && e.Deleted {
+				signal(w.gone[i])
 			}
 		}
+	}
+}
+
+func (w *watcher) signalAll() {
+	signal(w.changed)
+	for _, c := range w.gone {
+		signal(c)
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 

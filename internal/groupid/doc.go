@@ -1,6 +1,6 @@
 // Package groupid puts the time of a restore into the IDs of the groups that hold its data.
 //
-// A restore brings back old counters, and package kvlock has to raise its tokens above those that
+// A restore takes the LSNs back, and package kvlock has to raise its tokens above those that
 // were lost. The ID is the place for that time, because each write returns it in its version, and
 // because every release stores it and passes it on unchanged.
 //

@@ -1,14 +1,32 @@
 package hook
 
-import "github.com/hessonite/kv/internal/node"
+import (
+	"sync"
+
+	"github.com/hessonite/kv/internal/node"
+)
 
 // Inside is embedded in kv.Node. It has no exported member, so it adds nothing to the API.
-type Inside struct{ node *node.Node }
+type Inside struct {
+	node     *node.Node
+	attached *sync.Map // from a nil *T to the *T
+}
 
 // NewInside returns the Inside of a node.
-func NewInside(n *node.Node) Inside { return Inside{n} }
+func NewInside(n *node.Node) Inside { return Inside{n, new(sync.Map)} }
 
-func (i Inside) inner() *node.Node { return i.node }
+func (i Inside) inner() Inside { return i }
 
 // NodeOf returns the node within a *kv.Node.
-func NodeOf(n interface{ inner() *node.Node }) *node.Node { return n.inner() }
+func NodeOf(n interface{ inner() Inside }) *node.Node { return n.inner().node }
+
+// Attached returns the one T of a *kv.Node, which begins as the zero value. So calls of a package
+// on one node can share something without global state.
+func Attached[T any](n interface{ inner() Inside }) *T {
+	all, key := n.inner().attached, (*T)(nil)
+	v, ok := all.Load(key)
+	if !ok {
+		v, _ = all.LoadOrStore(key, new(T))
+	}
+	return v.(*T)
+}

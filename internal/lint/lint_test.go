@@ -203,8 +203,8 @@ var lintArrows = map[string][]string{
 	"internal/txnsim":      {},
 	"kvbalance":            {"", "cluster", "internal/sched", "replica", "internal/wait"},
 	"kvcache":              {"", "cluster", "internal/clock", "internal/wait"},
-	"kvlock": {"", "cluster", "internal/clock", "internal/groupid", "replica",
-		"internal/wait"},
+	"kvlock": {"", "cluster", "internal/clock", "internal/groupid", "internal/hook",
+		"internal/kverr", "internal/wait", "replica"},
 	"replica/gen":             {"replica"},
 	"transport/transporttest": {"cluster", "transport"},
 

@@ -27,6 +27,10 @@ func (w *trial) startClients() {
 		w.startWanderers()
 		return
 	}
+	if *simLocks {
+		w.startContenders()
+		return
+	}
 	if w.plan.split {
 		w.startGrowthClients()
 		return

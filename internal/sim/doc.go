@@ -68,6 +68,7 @@
 //	go test ./internal/sim -run Seeds -seeds 20000          more
 //	go test ./internal/sim -run Seeds -plan split           only with splits
 //	go test ./internal/sim -run Seeds -plan starved         mostly late wake-ups
+//	go test ./internal/sim -run Seeds -locks -seeds 5000    only the clients of the lock, which is faster
 //	go test ./internal/sim -run Seeds -seed 17 -count 20    one of them
 //	go test ./internal/sim -run Shrink -v -seed 17          the faults of that seed which it takes to fail
 //	go test ./internal/sim -run Defects -defects -v         planted defects, and the seeds that it takes to find each

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -13,7 +14,7 @@ import (
 	"github.com/hessonite/kv/kvlock"
 )
 
-// Two clients contend for one lock. They write guarded batches without a look at its context,
+// Three clients contend for one lock. They write guarded batches without a look at its context,
 // and also with the lock that they had before, as a process does that was stopped for long. Each
 // batch sets a key of its own, so the store shows in the end which were applied, and in what order.
 
@@ -29,7 +30,14 @@ type locks struct {
 	top   uint64 // the highest token so far
 	over  uint64 // locks up to this token are known to be released, or to have a successor
 	lost  int    // of all, before they were released
+	kept  []kept
 	deeds []*deed
+}
+
+// kept is a lock that ReleaseAt has left taken.
+type kept struct {
+	token uint64
+	until time.Time
 }
 
 // deed is a guarded batch.
@@ -42,7 +50,7 @@ type deed struct {
 }
 
 func (w *trial) startContenders() {
-	for i := range uint64(2) {
+	for i := range uint64(3) {
 		w.client(240+i, 300*time.Millisecond, atLevel(w.contender()))
 	}
 }
@@ -63,7 +71,7 @@ func (w *trial) contender() clientStep {
 				w.writeGuarded(r, l)
 			}
 		}
-		w.release(l)
+		w.release(r, l)
 		former = l
 	}
 }
@@ -74,6 +82,8 @@ func (w *trial) acquire(ctx context.Context, r *rand.Rand, n *kv.Node) *kvlock.L
 	s.mu.Lock()
 	before := s.top
 	s.mu.Unlock()
+	ctx, cancel := patient(ctx, r) // so that there is a queue
+	defer cancel()
 	l, err := pick(r, kvlock.Acquire, kvlock.TryAcquire)(ctx, n, lockName, lockTTL)
 	if err != nil {
 		return nil
@@ -95,12 +105,18 @@ func (w *trial) acquire(ctx context.Context, r *rand.Rand, n *kv.Node) *kvlock.L
 			w.fail("lock %d is acquired while the context of lock %d lasts", l.Token(), other.Token())
 		}
 	}
+	for _, k := range s.kept {
+		if !w.plan.jumps && k.token < l.Token() && time.Until(k.until) > lockTTL/10 {
+			w.fail("lock %d is acquired while lock %d is kept", l.Token(), k.token)
+		}
+	}
 	s.all, s.top, s.over = append(s.all, l), max(s.top, l.Token()), max(s.over, l.Token()-1)
 	return l
 }
 
-func (w *trial) release(l *kvlock.Lock) {
-	err := l.Release(context.Background())
+func (w *trial) release(r *rand.Rand, l *kvlock.Lock) {
+	until := time.Now().Add(between(r, 0, 3*lockTTL) - 2*lockTTL) // mostly in the past
+	err := l.ReleaseAt(context.Background(), until)
 	cause := context.Cause(l.Context())
 	w.trace.add("lock %d is released (%v): %v", l.Token(), cause, err)
 	s := &w.locks
@@ -111,6 +127,7 @@ func (w *trial) release(l *kvlock.Lock) {
 	case errors.Is(cause, kvlock.ErrLost):
 		s.lost++
 	case err == nil:
+		s.kept = append(s.kept, kept{l.Token(), until})
 		s.over = max(s.over, l.Token())
 	}
 }
@@ -145,6 +162,7 @@ func (w *trial) finishLocking() {
 		return
 	}
 	ctx := within(w.t, time.Minute)
+	w.locksLeaveNothing(ctx)
 	var applied []*deed
 	for _, d := range w.locks.deeds {
 		d.version = w.atRest(ctx, d.key).Version
@@ -163,6 +181,20 @@ func (w *trial) finishLocking() {
 	for i := 1; i < len(applied); i++ {
 		if a, b := applied[i-1], applied[i]; b.token < a.token {
 			w.fail("%s of lock %d was applied after %s of lock %d", b.key, b.token, a.key, a.token)
+		}
+	}
+}
+
+// locksLeaveNothing checks that whatever is left of the lock and its waiters will expire.
+func (w *trial) locksLeaveNothing(ctx context.Context) {
+	stem := "kvlock:{account}" + lockName
+	keys := []string{stem + ":token", stem + ":lock"}
+	for i := range 32 {
+		keys = append(keys, fmt.Sprint(stem, ":lock#", i))
+	}
+	for _, key := range keys {
+		if it := w.atRest(ctx, []byte(key)); it.Exists() && it.ExpiresAt.IsZero() {
+			w.fail("%s stays for good", key)
 		}
 	}
 }

@@ -32,6 +32,7 @@ var (
 	simOnly  = flag.String("only", "", "with -seed: run only these of its faults, as 3,7,12; none: -")
 	simTrace = flag.Bool("trace", false, "print to stderr what happens as it happens, as for a run that does not end")
 	simPairs = flag.Bool("pairs", false, "say at the end which pairs of the table of states and events no run reached")
+	simLocks = flag.Bool("locks", false, "of the clients, run only those that contend for a lock")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
 		"cache, restore, starve, starved, misreport")
@@ -107,6 +108,9 @@ func runSeeds(t *testing.T, first uint64, count int) {
 func runSeed(t *testing.T, seed uint64) {
 	w := &trial{seed: seed, plan: newPlan(seed)}
 	w.plan.keep(*simOnly)
+	if *simLocks {
+		w.plan.extras, w.plan.bulk = extras{}, 0
+	}
 	defer func() {
 		if t.Failed() {
 			w.trace.print(t)

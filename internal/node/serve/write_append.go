@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -115,6 +116,9 @@ func (srv *Server) carryOutLocked(
 		sc.addAbsent(ops)
 	}
 	size := spaceFor(sc.recs)
+	if run == nil && !q.LeavesReceipt() && renews(ops) {
+		size = 0
+	}
 	if q.LeavesReceipt() && (len(sc.recs) > 0 || q.MayHaveDuplicate()) {
 		sc.recs = append(sc.recs, q.Receipt(ops, nil))
 		if size > 0 {
@@ -154,6 +158,18 @@ func spaceFor(recs []record.Record) int {
 		return 0
 	}
 	return size
+}
+
+// maxRenewed is the largest value that renews accepts. A store may keep the old record for a while.
+const maxRenewed = 4 << 10
+
+// renews reports whether a write only gives an entry a new expiry, by setting the value that it
+// requires. That needs no space: the holder of a lock must not lose it because the store is full.
+func renews(ops []request.Op) bool {
+	op := &ops[0]
+	return len(ops) == 1 && op.Kind == request.OpSet && op.Cond == request.CondValue &&
+		(op.TTL != 0 || op.ExpiresAt != 0) && !op.Evictable &&
+		len(op.Value) <= maxRenewed && bytes.Equal(op.Value, op.Old)
 }
 
 // refuseLocked appends what has to be in the log before a refusal is answered: the records that

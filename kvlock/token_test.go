@@ -77,11 +77,79 @@ func TestTokensRiseAcrossRestores(t *testing.T) {
 	})
 }
 
-func TestRestoredLockBesideAnEarlierRelease(t *testing.T) {
+// belowLevel returns a node of a cluster that may have hosts of commit 532478a. It has no slots.
+func belowLevel(t *testing.T) *kv.Node {
+	view := cluster.View{Version: 1, Level: cluster.GrowthLevel}
+	return kvtest.NewCluster(t, 1, kvtest.WithCoordinator(cluster.WithView(view))).Node(0)
+}
+
+func TestTokensRiseThroughAnUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, ctx, last := belowLevel(t), within(t, time.Minute), uint64(0)
+		is(t, n.Join(ctx, "main"), nil)
+		for range 3 {
+			old, err := turnOfEarlierRelease(t, n)
+			if err != nil || old <= last {
+				t.Fatalf("token %d follows token %d: %v", old, last, err)
+			}
+			last = turns(t, n, old)
+		}
+		unused, err := TryAcquire(ctx, n, "unused", ttl)
+		is(t, err, nil)
+		is(t, unused.Release(ctx), nil)
+		_, err = DeleteCounters(ctx, n)
+		is(t, err, kv.ErrInvalid)
+
+		is(t, n.Wait(ctx, func(kv.Status) bool {
+			_, _ = n.Coordinator().Propose(ctx, cluster.SetLevel{Level: cluster.ServiceLevel})
+			return !othersCount(n)
+		}), nil)
+		turns(t, n, last) // the first one deletes the counter
+		if deleted, err := DeleteCounters(ctx, n); deleted != 1 || err != nil {
+			t.Errorf("%d counters were deleted: %v", deleted, err)
+		}
+		nothingIsLeft(t, n)
+	})
+}
+
+func TestCounterThatIsAheadStays(t *testing.T) {
 	alone(t, func(t *testing.T, n *kv.Node) {
-		file := backUp(t, n)
+		is(t, n.Set(t.Context(), seek(t, n).keys.token, []byte("1000000")), nil)
+		last := turns(t, n, 1000000)
+		_, err := DeleteCounters(t.Context(), n)
+		is(t, err, nil)
+		turns(t, n, last)
+	})
+}
+
+func TestTokensRiseWhereverTheSlotGoes(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *kvtest.Cluster) {
+		ctx, n := within(t, time.Minute), c.Node(outsider)
+		slots := cluster.KeySlot([]byte(name)).Shard().Slots()
 		last := turns(t, n, 0)
+		_, err := c.Node(primary).Split(ctx, slots, []string{kvtest.ID(1)})
+		is(t, err, nil)
+		last = turns(t, n, last)
+		is(t, n.Replicate(ctx, kvtest.ID(1)), nil) // a move
+		c.Kill(1)
+		last = turns(t, n, last)
+		is(t, n.Forget(ctx, kvtest.ID(1)), nil)
+		is(t, n.ReleaseSlots(ctx, slots), nil)
+		is(t, n.Detach(ctx), nil)
+		_, err = n.AssignSlots(ctx, slots)
+		is(t, err, nil)
+		turns(t, n, last)
+	})
+}
+
+func TestRestoredLockBesideAnEarlierRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lost, n := kvtest.NewGroup(t, 1).Node(0), belowLevel(t)
+		file := backUp(t, lost)
+		last := turns(t, lost, 0)
 		restore(t, n, file)
+		_, failed := n.AssignSlots(t.Context(), cluster.AllSlots(), kv.Adopt())
+		is(t, failed, nil)
 		_, err := turnOfEarlierRelease(t, n) // it must not hide the restore
 		is(t, err, nil)
 		l := acquire(t, n)
