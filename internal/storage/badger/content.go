@@ -17,7 +17,6 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/gaps"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/scancache"
-	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -27,7 +26,6 @@ type content struct {
 	*store
 	id    uint64 // chosen when the database was made; part of each token
 	hooks *Hooks
-	known *statecache.Cache // recount adds the entries that it finds; nil: it does not
 
 	// readSeq is the sequence number at which readers read: that of the last transaction that moved
 	// the base.

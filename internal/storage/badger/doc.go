@@ -32,9 +32,10 @@
 // result with the ring.
 //
 // To keep the stats exact, the engine has to know what each change replaces. It remembers the
-// size and expiry of the entries that were written last, up to a limit (package statecache). Any
-// other key has to be looked up: by the writer, under the shard's lock (Current, Sight), or else by
-// the committer. The stats also list the keys of intents and decisions (txnkeys.go).
+// size and expiry of entries, up to a limit (package statecache). Any other key has to be looked
+// up: by the writer, under the shard's lock (Current, Sight), or else by the committer. After many
+// lookups, a pass reads all keys if they fit (known.go). From then on no write needs a lookup. The
+// stats also list the keys of intents and decisions (txnkeys.go).
 //
 // For each shard, two indexes in memory hold a few thousand entries: those that expire first, and
 // the oldest tombstones. When an index is used up, a pass over the shard fills it again, beside the
@@ -91,7 +92,7 @@
 //	layout      how keys and values are encoded
 //	queue       log entries that wait for their commit
 //	stats       counts, sizes and small indexes in memory
-//	statecache  what the latest writes have stored
+//	statecache  what each key holds, without its value
 //	scancache   small entries that scans have read
 //	gaps        ranges without live keys
 //	pins        the short reads that are running

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -154,7 +155,7 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 			return fmt.Errorf("purge: %w", err)
 		}
 		if err := e.do(func(c *content) (err error) {
-			more, err = c.purge(limit, keep)
+			more, err = c.purge(limit, keep, e.known)
 			if err != nil {
 				err = fmt.Errorf("purge: %w", diskerr.Explain(e.o.Dir, err))
 			}
@@ -167,7 +168,9 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 }
 
 // purge does one step, and reports whether there is more to do.
-func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
+func (c *content) purge(
+	limit cluster.LSN, keep int64, known *statecache.Cache,
+) (more bool, err error) {
 	c.mu.RLock()
 	tombstones := c.oldest(limit, keep)
 	c.mu.RUnlock()
@@ -176,9 +179,10 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 	}
 	b := c.begin()
 	defer b.discard()
-	for _, it := range tombstones {
+	for i, it := range tombstones {
 		key := []byte(it.Key)
 		if !b.fits(1, c.cost(key, nil), 0) {
+			tombstones = tombstones[:i]
 			break
 		}
 		st, err := c.look(b.txn, key, true)
@@ -198,7 +202,13 @@ func (c *content) purge(limit cluster.LSN, keep int64) (more bool, err error) {
 			return false, err
 		}
 	}
-	return true, b.commitBase(c.base.LSN)
+	if err := b.commitBase(c.base.LSN); err != nil {
+		return false, err
+	}
+	for _, it := range tombstones {
+		known.Purged([]byte(it.Key))
+	}
+	return true, nil
 }
 
 // oldest returns the tombstones that the next step drops, in the order of their LSNs. These are the

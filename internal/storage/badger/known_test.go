@@ -1,12 +1,18 @@
 package badger
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/statecache"
+	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testsize"
 )
 
 // A write that was foreseen, and one that was not, find what they replace without a look, as long
@@ -50,7 +56,7 @@ func TestKnownInEngine(t *testing.T) {
 				when, s, e.Count(slot), f.Live(), entries, tombs)
 		}
 	}
-	expect("nothing written", layout.KindUnknown, 0, 0)
+	expect("nothing written", layout.KindNone, 0, 0)
 	for _, foresee := range []bool{true, false} {
 		write("one", false, foresee)
 		expect("written", layout.KindEntry, 1, 0)
@@ -62,7 +68,7 @@ func TestKnownInEngine(t *testing.T) {
 		expect("written again", layout.KindEntry, 1, 0)
 		write("", true, foresee)
 		check(t, e.Purge(lsn, 0))
-		expect("purged", layout.KindTombstone, 0, 0)
+		expect("purged", layout.KindNone, 0, 0)
 		write("after the purge", false, foresee)
 		expect("written after the purge", layout.KindEntry, 1, 0)
 		check(t, e.DropSlots(cluster.Slots(slot, slot)))
@@ -72,7 +78,7 @@ func TestKnownInEngine(t *testing.T) {
 		check(t, e.Reset())
 		lsn = 0
 		check(t, e.SetHistory(stepsHistory(t, 1)))
-		expect("reset", layout.KindUnknown, 0, 0)
+		expect("reset", layout.KindNone, 0, 0)
 	}
 }
 
@@ -88,24 +94,84 @@ func TestIdleness(t *testing.T) {
 	}
 }
 
-// What Open has counted is known: the first write to a key need not look it up.
-func TestKnownAfterOpen(t *testing.T) {
-	o := Options{Dir: t.TempDir(), MinFree: -1}
-	e := openAt(t, o)
-	bulk(t, e, 0, 50)
-	check(t, e.Close())
-	o.Node = "node"
-	e, err := openCheap(t.Context(), o)
-	check(t, err)
-	defer e.Close()
-	for i := range 50 {
-		key := fmt.Appendf(nil, "{bulk}%d", i)
+// After a restart, writes look their keys up until that has cost as much as a pass over all keys.
+// From then on all keys are known, and so are those that are absent.
+func TestKnownAfterLookups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := Options{Dir: t.TempDir(), MinFree: -1, Node: "node"}
+		s, lsn := script{seed: 1, keys: 1000}, cluster.LSN(0)
+		e := openAt(t, o)
+		write := func(n int) {
+			for range n {
+				lsn++
+				check(t, s.apply(e, lsn))
+			}
+			check(t, e.Flush(t.Context()))
+			time.Sleep(2 * renewEvery)
+		}
+		write(500)
+		check(t, e.Close())
+		e = openTest(t, o)
+		absent := layout.Key(nil, 0, []byte("absent"))
+		if write(5); e.known.Get(absent).Kind != layout.KindUnknown {
+			t.Error("a few lookups have caused a pass")
+		}
+		write(100)
+		if n := knownKeys(t, e, s.keys); n != s.keys {
+			t.Errorf("%d of %d keys are known", n, s.keys)
+		}
+	})
+}
+
+// knownKeys verifies what the state cache says about the keys of a script, and returns of how many
+// it says anything.
+func knownKeys(t *testing.T, e *Engine, keys int) (n int) {
+	t.Helper()
+	check(t, e.do(func(*content) error { return nil })) // the last run is settled
+	c := e.cur.Load()
+	for k := range keys {
+		key := fmt.Appendf(nil, "key%d", k)
 		full := layout.Key(nil, cluster.KeySlot(key), key)
 		got := e.known.Get(full)
-		_, want, err := e.cur.Load().get(full, nil)
+		if got.Kind == layout.KindUnknown {
+			continue
+		}
+		_, want, err := c.get(full, nil)
 		check(t, err)
-		if want.LSN = 0; got != want || got.Kind != layout.KindEntry {
+		if want.Kind == layout.KindEntry {
+			want.LSN = 0
+		}
+		if n++; got != want && !(want.Kind == layout.KindNone && c.mayBePurged(full, got)) {
 			t.Fatalf("%s: %+v is known, %+v is there", key, got, want)
+		}
+	}
+	return n
+}
+
+// Passes run beside writes and purges, with a cache that is large enough and with one that is not.
+func TestKnownBesideWrites(t *testing.T) {
+	for _, bytes := range []int64{statecache.MaxBytes, 0} {
+		s, lsn := script{seed: rand.Uint64(), keys: 2000}, cluster.LSN(0)
+		t.Logf("seed %d", s.seed)
+		e := openAt(t, Options{InMemory: true})
+		t.Cleanup(func() { check(t, e.Close()) })
+		check(t, e.do(func(*content) error { e.known = statecache.New(bytes); return nil }))
+		for range testsize.Pick(3, 3, 100) {
+			e.known.Clear()
+			passed := make(chan error, 1)
+			go func() { passed <- e.known.Pass(e.eachKnown) }()
+			for range 10 {
+				for range 100 {
+					lsn++
+					check(t, s.apply(e, lsn))
+				}
+				check(t, e.Purge(lsn, 0))
+			}
+			check(t, errors.Join(<-passed, e.Flush(t.Context())))
+			if n := knownKeys(t, e, s.keys); n != s.keys && bytes > 0 {
+				t.Errorf("%d of %d keys are known", n, s.keys)
+			}
+			recounted(t, e)
 		}
 	}
 }

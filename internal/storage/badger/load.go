@@ -171,9 +171,6 @@ func (c *content) count() error {
 
 // recount counts everything that a reader at seq sees.
 func (c *content) recount(seq uint64) (*stats.Store, error) {
-	if c.known != nil {
-		c.known.Clear()
-	}
 	f := new(stats.Store)
 	shards := make(chan cluster.Shard, cluster.NumShards)
 	for s := range cluster.NumShards {
@@ -213,9 +210,6 @@ func (c *content) recountShard(s cluster.Shard, seq uint64, f *stats.Store) erro
 		sh.Evictable.Note(key, st, +1)
 		if hidden {
 			return
-		}
-		if c.known != nil {
-			c.known.Fill(key, st)
 		}
 		f.Counts[layout.SlotOf(key)]++
 		if st.ExpiresAt != 0 {

@@ -12,7 +12,6 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
-	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -54,7 +53,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		o:      o,
 		log:    o.Logger,
 		dir:    d,
-		known:  statecache.New(),
+		known:  newKnown(),
 		point:  progress.NewCommitPoint(),
 		damage: damage,
 		work:   make(chan func()),
@@ -182,7 +181,6 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 		return nil, fmt.Errorf("open %s: %w", d.File(name), diskerr.FromOpen(d.Path, err))
 	}
 	c := newContent(s, &e.o.Hooks)
-	c.known = e.known
 	e.point.Restore(s.progress.Found.Point)
 	err = e.repair(c)
 	if err == nil {

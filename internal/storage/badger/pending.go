@@ -98,7 +98,7 @@ func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 		ch.Prev = old.State()
 	} else if sh.pends.emptying.Load() == nil {
 		ch.Prev = sighted
-		if ch.Prev.Kind == layout.KindUnknown {
+		if ch.Prev.Kind == layout.KindUnknown && !isSwept(ch.Key) {
 			ch.Prev = known.Get(ch.Key)
 		}
 	}
@@ -150,9 +150,9 @@ func (sh *shardLock) settle(ch *layout.Change, known *statecache.Cache) {
 	defer sh.pends.mu.Unlock()
 	if sh.pends.m[string(ch.Key)] == ch {
 		delete(sh.pends.m, string(ch.Key))
-		if !isSwept(ch.Key) {
-			known.Put(ch.Key, ch.State())
-		}
+	}
+	if !isSwept(ch.Key) {
+		known.Put(ch.Key, ch.State())
 	}
 }
 
@@ -193,6 +193,7 @@ func (e *Engine) Fault() error { return e.queue.Err() }
 // restart forgets everything that is pending, because the content was replaced or has just been
 // opened.
 func (e *Engine) restart(base storage.Base) {
+	e.forget()
 	for i := range e.shards {
 		sh := &e.shards[i]
 		sh.last.Store(0)

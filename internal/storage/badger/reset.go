@@ -68,7 +68,6 @@ func (e *Engine) switchTo(c *content, name string) error {
 		e.fail(err)
 	}
 	old := e.setBase(c)
-	e.known.Clear()
 	e.restart(c.base)
 	old.endCaptures()
 	old.release()

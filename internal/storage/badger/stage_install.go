@@ -222,7 +222,6 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	} else {
 		s.spool.Kept.Store(false)
 	}
-	e.known.Clear()
 	e.restart(e.Base())
 	e.installNS.Store(max(1, time.Since(began).Nanoseconds()))
 	return e.o.Hooks.at("install: done")

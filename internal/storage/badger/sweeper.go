@@ -8,8 +8,8 @@ import (
 // The sweeper checks once in forgetEvery turns whether anything was written since the last check.
 const forgetEvery = 60
 
-// sweeper frees the space of long values that nobody needs any more. It also makes the engine
-// forget what it knows about keys, while none is written, and frees an idle scan cache.
+// sweeper frees the space of long values that nobody needs any more. It also fills the state
+// cache, clears it while nothing is written, and frees an idle scan cache.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
@@ -20,6 +20,7 @@ func (e *Engine) sweeper() {
 			return
 		case <-t.C:
 		}
+		e.learnIfDue()
 		if err := e.renew(&r); err != nil && !errors.Is(err, errQuit) &&
 			!e.closed.Load() && e.queue.Err() == nil {
 			e.log.Warn("cannot free the space of values that were replaced",

@@ -4,197 +4,148 @@ import (
 	"hash/maphash"
 	"sync"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// Cache remembers the entries that were written last. It holds what a change has to know about the
-// entry that it replaces: size and expiry. So most writes to keys that are written often need no
-// lookup in the database, which would search its memtables and several tables.
-//
-// It holds only committed entries: pends has the changes that are still pending. It changes only
-// when a run is committed. A purge may remove a tombstone that is still here, so the caller
-// compares its LSN with the horizon. When the content changes in another way, all is forgotten.
-//
-// Keys are told apart by 128 bits of hashes, whose seeds are random and secret. The size is
-// bounded: 64 parts of 512 sets of 232 bytes, 7.6 MB. Open fills it, and it is released when
-// nothing was written for some time.
+// Cache holds only what is committed. The caller reports each change with Put or Purged, or else
+// calls Clear after it. The cache may keep a tombstone that was purged, so the caller compares its
+// LSN with the horizon.
 type Cache struct {
-	seeds [2]maphash.Seed
-	parts [numParts]part
+	seeds    [2]maphash.Seed
+	maxSlots int // of a part
+	parts    [numParts]part
 }
 
 const (
-	numParts = 64
-	maxSets  = 512 // of a part; the number of sets is always a power of two
-	ways     = 8
+	numParts = 256
 
-	evictableBit = 1 << 31 // in the size of an evictable entry
-	tombstoneBit = 1 << 30 // in the size of a tombstone
+	// MaxBytes is the most that a cache takes. It then holds 1.8 million keys.
+	MaxBytes = 48 << 20
+	// lookupCost is about how many keys a pass reads in the time of one lookup.
+	lookupCost = 8
 )
 
-// part has a lock of its own, which is the last to be taken: the caller holds the lock of a
-// shard's pends, or none.
+// part holds the keys that share some bits of a hash. Its lock is the last to be taken.
 type part struct {
-	mu   sync.Mutex
-	sets []set
+	mu sync.Mutex
+	table
+	complete bool  // a key that is not here is absent
+	filling  bool  // a pass is running, and no key has gone since it began
+	misses   int64 // since the last pass began, or the cache was cleared
 }
 
-// set holds keys that have the same place in a part. A size of 0 marks a free place.
-type set struct {
-	hash  [ways]uint64
-	check [ways]uint64
-	due   [ways]int64 // of a tombstone: its LSN
-	size  [ways]uint32
-	next  uint32 // which place is replaced next, when all are taken
+// New returns an empty cache that is not complete. It takes at most about so many bytes, and never
+// more than MaxBytes.
+func New(bytes int64) *Cache {
+	return &Cache{
+		seeds:    [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		maxSlots: max(minSlots, int(min(bytes, MaxBytes)/numParts/slotBytes)),
+	}
 }
 
-// hashes holds a key's hashes.
-type hashes struct{ hash, check uint64 }
-
-// New returns an empty cache.
-func New() *Cache {
-	return &Cache{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
-}
-
-func (k *Cache) key(key []byte) hashes {
-	return hashes{maphash.Bytes(k.seeds[0], key), maphash.Bytes(k.seeds[1], key)}
-}
-
-// part returns the part to which a key belongs, locked.
-func (k *Cache) part(key hashes) *part {
-	p := &k.parts[key.hash%numParts]
+// lock returns the part to which a key belongs, locked, and the key's tag.
+func (k *Cache) lock(key []byte) (*part, tag) {
+	second := maphash.Bytes(k.seeds[1], key)
+	t := tag{maphash.Bytes(k.seeds[0], key), uint32(second >> 32)}
+	p := &k.parts[second%numParts]
 	p.mu.Lock()
-	return p
+	return p, t
 }
 
-// set returns the set to which a key belongs. The part must not be empty.
-func (p *part) set(key hashes) *set {
-	return &p.sets[key.hash/numParts%uint64(len(p.sets))]
-}
-
-// find returns the index of a key, or -1.
-func (s *set) find(key hashes) int {
-	for i, h := range s.hash {
-		if h == key.hash && s.check[i] == key.check && s.size[i] != 0 {
-			return i
-		}
+// each calls f with each part, locked.
+func (k *Cache) each(f func(*part)) {
+	for i := range k.parts {
+		p := &k.parts[i]
+		p.mu.Lock()
+		f(p)
+		p.mu.Unlock()
 	}
-	return -1
 }
 
-// free returns the index of a free place, or -1.
-func (s *set) free() int {
-	for i, size := range s.size {
-		if size == 0 {
-			return i
-		}
-	}
-	return -1
-}
-
-// Get returns the state of a key (with its slot). Only a tombstone has its LSN. If the key is not
-// here, the kind is KindUnknown.
+// Get returns the state of a key (with its slot). Only a tombstone has its LSN. If the cache cannot
+// tell, the kind is KindUnknown.
 func (k *Cache) Get(key []byte) layout.State {
-	h := k.key(key)
-	p := k.part(h)
+	p, t := k.lock(key)
 	defer p.mu.Unlock()
-	if len(p.sets) == 0 {
-		return layout.State{}
+	if i, ok := p.find(t); ok {
+		return p.state(i)
 	}
-	s := p.set(h)
-	i := s.find(h)
-	if i < 0 {
-		return layout.State{}
+	if p.complete {
+		return layout.State{Kind: layout.KindNone}
 	}
-	return s.state(i)
-}
-
-func (s *set) state(i int) layout.State {
-	if s.size[i]&tombstoneBit != 0 {
-		return layout.State{
-			Kind: layout.KindTombstone, LSN: cluster.LSN(s.due[i]),
-			Size: int(s.size[i] &^ tombstoneBit),
-		}
-	}
-	return layout.State{
-		Kind: layout.KindEntry, ExpiresAt: s.due[i],
-		Size: int(s.size[i] &^ evictableBit), Evictable: s.size[i]&evictableBit != 0,
-	}
+	p.misses++
+	return layout.State{}
 }
 
 // Put notes the entry or the tombstone that was committed for a key.
 func (k *Cache) Put(key []byte, st layout.State) {
-	h := k.key(key)
-	p := k.part(h)
+	p, t := k.lock(key)
 	defer p.mu.Unlock()
-	p.put(h, st)
+	if i, ok := p.find(t); ok {
+		p.setState(i, st)
+	} else {
+		p.add(t, st, k.maxSlots)
+	}
 }
 
-// Fill adds an entry that Open has found, if there is space. So the first write to that key needs
-// no lookup.
-func (k *Cache) Fill(key []byte, st layout.State) {
-	h := k.key(key)
-	p := k.part(h)
+// add adds a key that is not here. If the part is full, another key goes.
+func (p *part) add(t tag, st layout.State, maxSlots int) {
+	if !p.makeRoom(maxSlots) {
+		p.remove(p.random())
+		p.complete, p.filling = false, false
+	}
+	p.insert(t, st)
+}
+
+// Purged notes that the tombstone of a key has gone.
+func (k *Cache) Purged(key []byte) {
+	p, t := k.lock(key)
 	defer p.mu.Unlock()
-	if _, i := p.place(h); i >= 0 {
-		p.put(h, st)
+	// During a pass the tombstone stays. Otherwise the pass could add what the key held before.
+	if i, ok := p.find(t); ok && !p.filling && p.state(i).Kind == layout.KindTombstone {
+		p.remove(i)
 	}
 }
 
-// place returns the set of a key and its index there. For a new key that is a free place, or -1 if
-// there is none.
-func (p *part) place(key hashes) (*set, int) {
-	if len(p.sets) == 0 {
-		p.sets = make([]set, 1)
-	}
-	s := p.set(key)
-	i := s.find(key)
-	if i < 0 {
-		i = s.free()
-	}
-	for i < 0 && len(p.sets) < maxSets {
-		p.grow()
-		s = p.set(key)
-		i = s.free()
-	}
-	return s, i
+// Clear drops everything and releases the memory. A pass that is running is in vain.
+func (k *Cache) Clear() { k.clear(false) }
+
+// Emptied is Clear for a database that has no keys. The cache is then complete.
+func (k *Cache) Emptied() { k.clear(true) }
+
+func (k *Cache) clear(complete bool) {
+	k.each(func(p *part) {
+		p.table, p.complete, p.filling, p.misses = table{}, complete, false, 0
+	})
 }
 
-func (p *part) put(key hashes, st layout.State) {
-	s, i := p.place(key)
-	if i < 0 {
-		i = int(s.next % ways)
-		s.next++
-	}
-	s.hash[i], s.check[i], s.due[i], s.size[i] = key.hash, key.check, st.ExpiresAt, uint32(st.Size)
-	if st.Kind == layout.KindTombstone {
-		s.due[i], s.size[i] = int64(st.LSN), s.size[i]|tombstoneBit
-	} else if st.Evictable {
-		s.size[i] |= evictableBit
-	}
+// WantsPass reports whether a pass over so many keys is worth it: they fit, and the lookups that
+// the cache could not save have already cost as much.
+func (k *Cache) WantsPass(keys int64) bool {
+	misses := int64(0)
+	k.each(func(p *part) { misses += p.misses })
+	// Some parts get more keys than others.
+	fits := keys <= int64(numParts*capacity(k.maxSlots))/10*9
+	return fits && misses > 0 && misses*lookupCost >= keys
 }
 
-// grow doubles the number of sets. The keys of one set are spread over two, so there is space.
-func (p *part) grow() {
-	old := p.sets
-	p.sets = make([]set, 2*len(old))
-	for n := range old {
-		for i, size := range old[n].size {
-			if size != 0 {
-				key := hashes{old[n].hash[i], old[n].check[i]}
-				p.put(key, old[n].state(i))
-			}
+// Pass makes the cache complete, unless it is cleared meanwhile or the keys do not fit. read has to
+// call add for each key, with a state that the key has had since Pass was called. Other methods may
+// run meanwhile, but no second Pass.
+func (k *Cache) Pass(read func(add func(key []byte, st layout.State)) error) error {
+	k.each(func(p *part) { p.filling, p.misses = !p.complete, 0 })
+	err := read(func(key []byte, st layout.State) {
+		p, t := k.lock(key)
+		defer p.mu.Unlock()
+		if _, ok := p.find(t); !ok && p.filling { // what is here is at least as new
+			p.add(t, st, k.maxSlots)
 		}
-	}
-}
-
-// Clear drops everything and releases the memory.
-func (k *Cache) Clear() {
-	for i := range k.parts {
-		p := &k.parts[i]
-		p.mu.Lock()
-		p.sets = nil
-		p.mu.Unlock()
-	}
+	})
+	k.each(func(p *part) {
+		if p.filling && err == nil {
+			p.complete, p.misses = true, 0
+		}
+		p.filling = false
+	})
+	return err
 }

@@ -1,74 +1,179 @@
 package statecache
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 	"unsafe"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testsize"
 )
 
-// What is known of a key is what was noted last, or nothing.
-func TestKnownIsExact(t *testing.T) {
-	k, rnd := New(), rand.New(rand.NewPCG(1, 2))
-	want, found := map[string]layout.State{}, 0
-	looks := testsize.Pick(50_000, 50_000, 200_000)
-	for range looks {
-		key := fmt.Appendf(nil, "key%d", rnd.IntN(looks/10))
-		if got := k.Get(key); got.Kind != layout.KindUnknown {
-			found++
-			if got != want[string(key)] {
-				t.Fatalf("%s: %+v is known, %+v was noted", key, got, want[string(key)])
-			}
-		}
-		st := layout.State{
-			Kind: layout.KindEntry, ExpiresAt: rnd.Int64N(3), Size: 1 + rnd.IntN(100),
-		}
-		if rnd.IntN(4) == 0 {
-			st = layout.State{Kind: layout.KindTombstone, LSN: 7, Size: 20}
-		}
-		k.Put(key, st)
-		want[string(key)] = st
+func keyOf(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
+
+func entry(size int) layout.State { return layout.State{Kind: layout.KindEntry, Size: size} }
+
+// database changes its keys at random, and tells its cache.
+type database struct {
+	*Cache
+	t      *testing.T
+	rnd    *rand.Rand
+	states []layout.State
+}
+
+func newDatabase(t *testing.T, bytes int64, keys int) *database {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	d := &database{New(bytes), t, rand.New(rand.NewPCG(seed, 0)), make([]layout.State, keys)}
+	for i := range d.states {
+		d.states[i].Kind = layout.KindNone
 	}
-	if most := looks * 9 / 10; found < most*9/10 {
-		t.Errorf("%d looks found something, not about %d", found, most)
+	return d
+}
+
+func (d *database) change(i int) {
+	st := entry(1 + d.rnd.IntN(65<<20))
+	switch n := d.rnd.IntN(8); {
+	case n < 4 && d.states[i].Kind == layout.KindTombstone:
+		d.states[i] = layout.State{Kind: layout.KindNone}
+		d.Purged(keyOf(i))
+		return
+	case n < 3:
+		st.Kind, st.LSN = layout.KindTombstone, cluster.LSN(d.rnd.Uint64())
+	case n < 6:
+		st.ExpiresAt, st.Evictable = d.rnd.Int64(), n == 5
 	}
-	k.Clear()
-	for key := range want {
-		if got := k.Get([]byte(key)); got.Kind != layout.KindUnknown {
-			t.Fatalf("%s: %+v is known, all was forgotten", key, got)
-		}
+	d.states[i] = st
+	d.Put(keyOf(i), st)
+}
+
+func (d *database) churn(n int) {
+	for range n {
+		d.change(d.rnd.IntN(len(d.states)))
 	}
 }
 
-// However many keys are noted: it takes no more than its bound, and of the last ones most are
-// known.
-func TestKnownIsBounded(t *testing.T) {
-	const keys, last = 400_000, 40_000
-	k := New()
-	key := func(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
-	for i := range keys {
-		k.Put(key(i), layout.State{Kind: layout.KindEntry, Size: 1 + i})
-	}
-	bytes := uintptr(0)
-	for i := range k.parts {
-		bytes += uintptr(len(k.parts[i].sets)) * unsafe.Sizeof(set{})
-	}
-	if bytes > 15<<19 {
-		t.Errorf("%d bytes are taken", bytes)
-	}
-	found := 0
-	for i := keys - last; i < keys; i++ {
-		if got := k.Get(key(i)); got.Kind != layout.KindUnknown {
-			found++
-			if got.Size != 1+i {
-				t.Fatalf("%s: a size of %d is known, not %d", key(i), got.Size, 1+i)
-			}
+// known verifies what the cache says, and returns of how many keys it says anything.
+func (d *database) known() (n int) {
+	d.t.Helper()
+	for i, want := range d.states {
+		got := d.Get(keyOf(i))
+		if got.Kind == layout.KindUnknown {
+			continue
+		}
+		purged := got.Kind == layout.KindTombstone && want.Kind == layout.KindNone
+		if n++; got != want && !purged {
+			d.t.Fatalf("key %d: %+v is known, %+v is there", i, got, want)
 		}
 	}
-	if found < last*95/100 {
-		t.Errorf("%d of the last %d keys are known", found, last)
+	return n
+}
+
+// read reads the keys as they were when it was called. It calls meanwhile before it reports any.
+func (d *database) read(meanwhile func()) func(func([]byte, layout.State)) error {
+	return func(add func([]byte, layout.State)) error {
+		was := append([]layout.State(nil), d.states...)
+		meanwhile()
+		for i, st := range was {
+			if st.Kind != layout.KindNone {
+				add(keyOf(i), st)
+			}
+		}
+		return nil
+	}
+}
+
+func (d *database) pass(meanwhile func()) {
+	if err := d.Pass(d.read(meanwhile)); err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func TestCompleteWhileKeysFit(t *testing.T) {
+	keys := testsize.Pick(10_000, 10_000, 200_000)
+	d := newDatabase(t, MaxBytes, keys)
+	if n := d.known(); n != 0 {
+		t.Errorf("a new cache knows %d keys", n)
+	}
+	d.Emptied()
+	d.churn(4 * keys)
+	if n := d.known(); n != keys {
+		t.Errorf("%d of %d keys are known", n, keys)
+	}
+	for i, st := range d.states {
+		if st.Kind == layout.KindNone && d.Get(keyOf(i)) != st {
+			t.Fatalf("the tombstone of key %d has stayed", i)
+		}
+	}
+	d.Clear()
+	if n := d.known(); n != 0 {
+		t.Errorf("%d keys are known after Clear", n)
+	}
+	d.pass(func() { d.churn(4 * keys) })
+	if n := d.known(); n != keys {
+		t.Errorf("%d of %d keys are known after a pass", n, keys)
+	}
+}
+
+// A cache that is too small says less, but nothing wrong.
+func TestExactWhenFull(t *testing.T) {
+	const keys, bytes = 10_000, numParts * 30 * slotBytes
+	d := newDatabase(t, bytes, keys)
+	d.Emptied()
+	for range 3 {
+		d.churn(2 * keys)
+		if n := d.known(); n < keys/2 || n == keys {
+			t.Errorf("%d of %d keys are known", n, keys)
+		}
+		d.pass(func() { d.churn(keys) })
+		d.known()
+	}
+	taken := 0
+	d.each(func(p *part) { taken += cap(p.slots)*int(unsafe.Sizeof(slot{})) + cap(p.extra)*8 })
+	if taken > bytes {
+		t.Errorf("%d bytes are taken, not %d", taken, bytes)
+	}
+}
+
+func TestPassInVain(t *testing.T) {
+	d := newDatabase(t, MaxBytes, 1000)
+	d.churn(2000)
+	d.Clear()
+	broken := errors.New("broken")
+	err := d.Pass(func(func([]byte, layout.State)) error { return broken })
+	if n := d.known(); n != 0 || !errors.Is(err, broken) {
+		t.Errorf("%d keys are known after a pass that returned %v", n, err)
+	}
+	d.pass(func() {
+		d.churn(2000)
+		d.Clear()
+	})
+	if n := d.known(); n != 0 {
+		t.Errorf("%d keys are known from before Clear", n)
+	}
+}
+
+func TestWantsPass(t *testing.T) {
+	k := New(numParts * minSlots * slotBytes)
+	if k.WantsPass(0) {
+		t.Error("a pass is wanted, though nothing was looked up")
+	}
+	for i := range 100 {
+		k.Get(keyOf(i))
+	}
+	if !k.WantsPass(100*lookupCost) || k.WantsPass(101*lookupCost) {
+		t.Errorf("100 lookups do not pay for exactly %d keys", 100*lookupCost)
+	}
+	for i := range 1000 {
+		k.Get(keyOf(i))
+	}
+	if k.WantsPass(numParts * minSlots) {
+		t.Error("a pass is wanted, though the keys do not fit")
+	}
+	if n := numParts * capacity(New(1<<40).maxSlots); n/100_000 != 18 {
+		t.Errorf("the largest cache holds %d keys", n)
 	}
 }

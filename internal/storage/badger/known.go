@@ -1,0 +1,80 @@
+package badger
+
+import (
+	"runtime/debug"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/statecache"
+	"github.com/hessonite/kv/internal/yield"
+)
+
+// knownShare bounds an engine's state cache to one part in knownShare of the process's memory
+// limit. A host may have an engine for each of nine groups.
+const knownShare = 16
+
+// newKnown returns the state cache of an engine. It holds all keys but the swept ones.
+func newKnown() *statecache.Cache { return statecache.New(debug.SetMemoryLimit(-1) / knownShare) }
+
+// forget clears the state cache, because the content was replaced or has just been opened. Only the
+// writer calls it.
+func (e *Engine) forget() {
+	if all, _ := e.cur.Load().keyCount(); all == 0 {
+		e.known.Emptied()
+	} else {
+		e.known.Clear()
+	}
+}
+
+// keyCount returns how many entries and tombstones there are, and how many hidden entries.
+func (c *content) keyCount() (all, hidden int64) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for i := range c.stats.Shards {
+		sh := &c.stats.Shards[i]
+		all, hidden = all+sh.Entries+sh.Tombstones, hidden+sh.Hidden.Count
+	}
+	return all, hidden
+}
+
+// learnIfDue makes the state cache complete if that is worth it. The sweeper calls it.
+func (e *Engine) learnIfDue() {
+	if all, hidden := e.cur.Load().keyCount(); !e.known.WantsPass(all - hidden) {
+		return
+	}
+	if err := e.known.Pass(e.eachKnown); err != nil {
+		e.log.Debug("cannot read all keys: writes look them up", "dir", e.o.Dir, "error", err)
+	}
+}
+
+// eachKnown calls f with each key that belongs into the state cache.
+func (e *Engine) eachKnown(f func(key []byte, st layout.State)) error {
+	c, err := e.use()
+	if err != nil {
+		return err
+	}
+	defer c.release()
+	var others yield.Turn
+	n := 0
+	visit := func(key []byte, st layout.State) bool {
+		if !isSwept(key) {
+			f(key, st)
+		}
+		if n++; n%politeKeys == 0 {
+			others.Give()
+		}
+		return !e.closed.Load()
+	}
+	for s := range cluster.NumShards {
+		pin := c.pins.Begin()
+		err := c.eachUntil(cluster.Shard(s), nil, c.readSeq.Load(), visit)
+		c.pins.End(pin)
+		if err != nil {
+			return err
+		}
+		if e.closed.Load() {
+			return errQuit
+		}
+	}
+	return nil
+}
