@@ -18,9 +18,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
-// Sizes of a database. They suit one that is a guest in somebody's process. An idle database takes
-// less than 24 MiB of heap, nearly all of it for the memtable that is written next, and 200 MiB of
-// sparse files.
+// Sizes of a database. They suit one that is a guest in somebody's process. Each memtable of a busy
+// database takes 24 MiB of heap. An idle one has a small memtable (calm.go), and 200 MiB of sparse
+// files.
 const (
 	// memTableSize also bounds a transaction, to 15 % of it. That has space for two of the largest
 	// batches, and for what a run adds to each. The largest commit across groups nearly fills it.
@@ -41,6 +41,7 @@ type store struct {
 	inMemory bool
 	pins     pins.Counter
 	monitor  *guard.Monitor
+	memtable *guard.Memtable  // may be nil
 	progress *progress.Writer // nil in memory
 	always   bool             // each commit is flushed
 	member   bool             // see Options.Member
@@ -108,6 +109,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		return nil, err
 	}
 	w.Opened(s.db)
+	s.memtable = guard.NewMemtable(s.db)
 	s.refs.Store(1)
 	if !s.inMemory {
 		if s.progress, err = progress.Open(dir, e.point); err != nil {

@@ -9,7 +9,7 @@ import (
 const forgetEvery = 60
 
 // sweeper frees the space of long values that nobody needs any more. It also fills the state
-// cache, clears it while nothing is written, and frees an idle scan cache.
+// cache, clears it while nothing is written, and frees an idle scan cache and a calm memtable.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
@@ -26,6 +26,9 @@ func (e *Engine) sweeper() {
 			e.log.Warn("cannot free the space of values that were replaced",
 				"dir", e.o.Dir, "error", err)
 			r.again = time.Now().Add(forgetEvery * renewEvery)
+		}
+		if n%calmEvery == 0 {
+			e.shrinkIfCalm()
 		}
 		if n%forgetEvery != 0 {
 			continue

@@ -29,6 +29,10 @@
 //   - db.go, Open: it refuses a file that claims to be encrypted, but leaves goroutines behind.
 //   - discard.go, InitDiscardStats: it takes the length and the numbers of DISCARD as they are.
 //
+// [Memtable] saves memory:
+//
+//   - memtable.go, openMemTable: it allocates a whole memtable, even if nothing is ever written.
+//
 // [MarkDead] steers value.go, pickLog, which has no way to ask for a certain value log. [Logger]
 // feeds Monitor and Stalls with Badger's messages.
 //
