@@ -50,7 +50,7 @@
 // Each run says whether the index can be trusted, and Open counts its keys. It is built anew if the
 // last run was one of an earlier release, a salvage or an install that Open has finished, if the
 // count is wrong, and after a full sync. A goroutine merges the slots in rounds of bounded memory
-// (index_merge.go), and has the committer correct the index in small steps (index_build.go). It
+// (package indexmerge), and has the committer correct the index in small steps (index_build.go). It
 // goes on after a restart. Until it has ended, [Engine.Keys] returns storage.ErrNoIndex.
 //
 // # Emptied shards
@@ -94,6 +94,7 @@
 //	stats       counts, sizes and small indexes in memory
 //	statecache  what each key holds, without its value
 //	scancache   small entries that scans have read
+//	indexmerge  the differences between the key index and the slots
 //	gaps        ranges without live keys
 //	pins        the short reads that are running
 //	bulkload    a full sync, written into tables

@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/maphash"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -22,7 +22,7 @@ const indexRetry = time.Second
 type indexer struct {
 	e       *Engine
 	c       *content
-	r       *round
+	r       *indexmerge.Round
 	read    bool // the round has its keys
 	resumed bool // an earlier process has built a part
 }
@@ -51,7 +51,7 @@ func (ix *indexer) begin(from []byte) {
 		from = layout.IndexKey(nil)
 		ix.c.index.done.Store(0)
 	}
-	ix.r, ix.read = &round{keyRange: keyRange{from, layout.IndexEnd}, quota: firstQuota}, false
+	ix.r, ix.read = indexmerge.NewRound(from), false
 }
 
 // run builds until the index is ready, or its content is no longer the base.
@@ -84,7 +84,7 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 	if err := ix.e.space.Need(ix.e.o.MinFree / 4 * 9); err != nil {
 		return 0, err
 	}
-	if bytes.Equal(ix.r.from, layout.IndexEnd) {
+	if ix.r.AtEnd() {
 		return 0, ix.finish()
 	}
 	if !ix.read {
@@ -92,23 +92,22 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 			return 0, err
 		}
 	}
-	var s indexStep
+	var s indexmerge.Step
 	if err := ix.reading(func() (err error) {
-		s, err = ix.r.compare(ix.c)
+		s, err = ix.c.compare(ix.r)
 		return err
 	}); err != nil {
 		return 0, err
 	}
-	began, done := time.Now(), ix.c.index.done.Load()+int64(s.taken)
+	began, done := time.Now(), ix.c.index.done.Load()+int64(s.Taken)
 	if err := ix.commit(layout.RunIndexing, func(b *batch) error {
 		return b.correct(&s, done)
 	}); err != nil {
 		return 0, err
 	}
 	ix.c.index.done.Store(done)
-	ix.r.from, ix.r.keys = s.next, ix.r.keys[s.taken:]
-	if bytes.Equal(s.next, ix.r.to) {
-		ix.r, ix.read = ix.r.follow(), false
+	if next := ix.r.Advance(&s); next != ix.r {
+		ix.r, ix.read = next, false
 	}
 	return time.Since(began), nil
 }
@@ -116,15 +115,15 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 // readRound reads the keys of a round. It holds on to old versions for one shard at a time.
 func (ix *indexer) readRound() error {
 	c, r := ix.c, ix.r
-	r.keys, r.size = nil, 0
 	err := ix.onCommitter(func() error {
 		c.index.touched = &touched{seed: maphash.MakeSeed()}
 		return nil
 	})
-	for s := 0; s < cluster.NumShards && err == nil; s++ {
-		err = ix.reading(func() error { return r.readShard(c, cluster.Shard(s)) })
+	if err == nil {
+		err = r.Read(func(s cluster.Shard) error {
+			return ix.reading(func() error { return c.mergeShard(r, s) })
+		})
 	}
-	r.trim(roundBytes)
 	c.index.total.Store(c.visible())
 	ix.read = err == nil
 	return err
@@ -198,21 +197,21 @@ func (ix *indexer) commit(flag byte, fill func(*batch) error) error {
 
 // correct adds a step of a build, and the cursor after it. A key that may have been born or have
 // died since the round began is looked up.
-func (b *batch) correct(s *indexStep, done int64) (err error) {
+func (b *batch) correct(s *indexmerge.Step, done int64) (err error) {
 	defer b.c.guard(faults(), &err)
-	for _, fix := range s.fixes {
-		if b.c.index.touched.has(fix.key) {
-			key := fix.key[1:]
+	for _, fix := range s.Fixes {
+		if b.c.index.touched.has(fix.Key) {
+			key := fix.Key[1:]
 			x, err := b.c.find(b.txn, layout.Key(nil, cluster.KeySlot(key), key))
 			if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 				return err
 			}
-			fix.lives = err == nil && x.UserMeta()&layout.FlagTombstone == 0
+			fix.Lives = err == nil && x.UserMeta()&layout.FlagTombstone == 0
 		}
-		if err := b.setIndexed(fix.key, fix.lives); err != nil {
+		if err := b.setIndexed(fix.Key, fix.Lives); err != nil {
 			return err
 		}
 	}
 	return b.set(layout.CursorKey,
-		append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.next...))
+		append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.Next...))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/synctest"
 )
@@ -46,8 +47,8 @@ func leaveStale(t *testing.T, e *Engine) {
 	commitKeys(t, e, false, numbered("a%d", 0, 20)...)
 	asEarlierRelease(t, e)
 	commitKeys(t, e, true, numbered("a%d", 0, 10)...)
-	commitKeys(t, e, false, numbered("k%d", 0, stepKeys)...)
-	commitKeys(t, e, false, numbered("{x}%d", 0, 2*firstQuota)...)
+	commitKeys(t, e, false, numbered("k%d", 0, indexmerge.StepKeys)...)
+	commitKeys(t, e, false, numbered("{x}%d", 0, 2*indexmerge.FirstQuota)...)
 }
 
 // gate lets only so many steps of a build pass.
@@ -75,7 +76,7 @@ func TestStaleIndexIsNotTrusted(t *testing.T) {
 		o := beforePowerLoss(t)
 		o.Hooks.Step = g.hook
 		e := openTest(t, o)
-		commitKeys(t, e, false, numbered("{x}%02d", 10, 10+2*firstQuota)...)
+		commitKeys(t, e, false, numbered("{x}%02d", 10, 10+2*indexmerge.FirstQuota)...)
 		for i := range 4 {
 			asEarlierRelease(t, e)
 			commitKeys(t, e, true, fmt.Sprintf("{x}%02d", 10+i))
@@ -209,14 +210,14 @@ func TestDamagedIndexIsBuiltAnew(t *testing.T) {
 		leaveStale(t, e)
 		e = restarted(t, e, false)
 		g.pass(1)
-		for _, fix := range []indexFix{
-			{layout.IndexKey([]byte("a10")), false}, {layout.IndexKey([]byte("k1")), false},
-			{layout.IndexKey([]byte("never written")), true},
+		for _, fix := range []indexmerge.Fix{
+			{Key: layout.IndexKey([]byte("a10"))}, {Key: layout.IndexKey([]byte("k1"))},
+			{Key: layout.IndexKey([]byte("never written")), Lives: true},
 		} {
 			check(t, e.do(func(c *content) error {
 				b := c.begin()
 				defer b.discard()
-				return errors.Join(b.setIndexed(fix.key, fix.lives), b.commitBase(c.base.LSN))
+				return errors.Join(b.setIndexed(fix.Key, fix.Lives), b.commitBase(c.base.LSN))
 			}))
 			e = restarted(t, e, false)
 			g.pass(100)
@@ -230,17 +231,17 @@ func TestBuildWithLongKeys(t *testing.T) {
 	e := openTest(t, Options{Hooks: realSizes})
 	asEarlierRelease(t, e)
 	format := "%04d" + strings.Repeat("k", record.MaxKey-4)
-	for i := 0; i < roundBytes/record.MaxKey+32; i += 32 {
+	for i := 0; i < indexmerge.RoundBytes/record.MaxKey+32; i += 32 {
 		commitKeys(t, e, false, numbered(format, i, i+32)...)
 	}
-	r := &round{keyRange: keyRange{layout.IndexKey(nil), layout.IndexEnd}, quota: firstQuota}
+	r := indexmerge.NewRound(layout.IndexKey(nil))
 	for s := range cluster.NumShards {
-		check(t, r.readShard(e.cur.Load(), cluster.Shard(s)))
-		if n := len(r.keys) * record.MaxKey; n > roundBytes {
+		check(t, e.cur.Load().mergeShard(r, cluster.Shard(s)))
+		if n := r.Len() * record.MaxKey; n > indexmerge.RoundBytes {
 			t.Fatalf("a round holds %d bytes", n)
 		}
 	}
-	if bytes.Equal(r.to, layout.IndexEnd) {
+	if bytes.Equal(r.Bound(), layout.IndexEnd) {
 		t.Error("the round has all keys")
 	}
 	checkIndexed(t, restarted(t, e, false))

@@ -1,13 +1,11 @@
 package badger
 
 import (
-	"bytes"
 	"context"
-
-	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -43,97 +41,46 @@ func (e *Engine) Keys(
 	defer p.end()
 	txn := c.read(p.seq)
 	defer txn.Discard()
-	w := walkIndex(txn, k, reverse)
-	defer w.it.Close()
-	p.liveKeys(&w, f)
+	w := indexmerge.NewWalk(txn, k.from, k.to, reverse)
+	defer w.Close()
+	p.liveKeys(&w, reverse, f)
 	return nil
 }
 
 // liveKeys calls f with the live keys of a walk. It uses and notes gaps.
-func (p *passing) liveKeys(w *indexWalk, f func(key []byte) bool) {
+func (p *passing) liveKeys(w *indexmerge.Walk, reverse bool, f func(key []byte) bool) {
 	var first, last []byte // of the present series of dead keys
 	note := func() {
-		if p.dead >= gapKeys && w.reverse {
+		if p.dead >= gapKeys && reverse {
 			p.note(string(last), string(first)+"\x00")
 		} else if p.dead >= gapKeys {
 			p.note(string(first), string(last)+"\x00")
 		}
 	}
-	for w.next() {
-		if w.live {
+	for w.Next() {
+		if w.Live {
 			note()
-			if p.dead = 0; !f(w.key[1:]) {
+			if p.dead = 0; !f(w.Key[1:]) {
 				return
 			}
 			continue
 		}
 		if p.dead == 0 {
-			first = append(first[:0], w.key...)
+			first = append(first[:0], w.Key...)
 		}
-		last = append(last[:0], w.key...)
-		p.dead, p.total = p.dead+w.versions, p.total+w.versions
+		last = append(last[:0], w.Key...)
+		p.dead, p.total = p.dead+w.Versions, p.total+w.Versions
 		if p.dead >= gapPiece {
 			note()
 			p.dead = gapKeys
 		}
 		jump := p.gaps.End
-		if w.reverse {
+		if reverse {
 			jump = p.gaps.Start
 		}
-		if to := jump(w.key); to != nil {
-			w.it.Seek(to)
+		if to := jump(w.Key); to != nil {
+			w.Seek(to)
 		}
 	}
 	note()
-}
-
-// indexWalk goes through a range of the index, and stops at deleted keys too. An ordinary iterator
-// would pass any number of those unseen, even beyond the range.
-type indexWalk struct {
-	it      *badger.Iterator
-	keys    keyRange
-	reverse bool
-
-	key      []byte // valid until the next call of next
-	live     bool
-	versions int
-}
-
-// walkIndex begins a walk. The caller closes its iterator.
-func walkIndex(txn *badger.Txn, k keyRange, reverse bool) indexWalk {
-	// With the prefix that both bounds have, Badger leaves out the tables that lack it.
-	n := 1
-	for n < min(len(k.from), len(k.to)) && k.from[n] == k.to[n] {
-		n++
-	}
-	it := txn.NewIterator(badger.IteratorOptions{
-		Prefix: k.from[:n], Reverse: reverse, AllVersions: true,
-	})
-	if reverse {
-		for it.Seek(k.to); it.Valid() && bytes.Equal(it.Item().Key(), k.to); {
-			it.Next()
-		}
-	} else {
-		it.Seek(k.from)
-	}
-	return indexWalk{it: it, keys: k, reverse: reverse}
-}
-
-// next goes to the next key, and reports whether there is one.
-func (w *indexWalk) next() bool {
-	if !w.it.Valid() {
-		return false
-	}
-	x := w.it.Item()
-	if w.reverse && bytes.Compare(x.Key(), w.keys.from) < 0 ||
-		!w.reverse && bytes.Compare(x.Key(), w.keys.to) >= 0 {
-		return false
-	}
-	w.key, w.live, w.versions = append(w.key[:0], x.Key()...), !x.IsDeletedOrExpired(), 1
-	for w.it.Next(); w.it.Valid() && bytes.Equal(w.it.Item().Key(), w.key); w.it.Next() {
-		if w.versions++; w.reverse { // backwards, the newest version comes last
-			w.live = !w.it.Item().IsDeletedOrExpired()
-		}
-	}
-	return true
 }
