@@ -29,6 +29,10 @@ const (
 	// MiB of shorter ones. Badger maps twice that size, so the mapping never has to grow while
 	// others read.
 	valueLogSize = 80 << 20
+	// baseLevelSize is the size of the level that level 0 is merged into. Badger's 10 MiB are far
+	// less than one merge brings, so a level would only pass everything on. Without that level,
+	// compactions of 700 MiB take a quarter less time.
+	baseLevelSize = 128 << 20
 )
 
 // store is one open Badger database. It counts its users, and the engine is one of them as long as
@@ -69,6 +73,7 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 		WithNumMemtables(2).
 		WithNumLevelZeroTables(4).
 		WithNumLevelZeroTablesStall(8).
+		WithBaseLevelSize(baseLevelSize).
 		WithNumCompactors(2).
 		WithNumGoroutines(1).
 		WithValueThreshold(layout.ValueThreshold).

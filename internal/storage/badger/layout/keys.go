@@ -29,7 +29,8 @@ const (
 // ValueThreshold is the size from which on a value, with its header, goes to the value log. In a
 // table, each compaction would write the value again, which makes writes of 1 KiB half as fast. For
 // shorter values the difference is small. Earlier releases used 4 KiB. So only the flag of an entry
-// says where its value is.
+// says where its value is. The threshold must not fall further: 532478a would renew a shorter value
+// into a table, and keep its flag.
 const ValueThreshold = 1 << 10
 
 // Sizes of the fields in a value's header.
