@@ -87,6 +87,12 @@
 // And it takes damage in a write-ahead log for the log's end. So the engine notes its last
 // transaction in a file of its own (package progress), and Open compares the two (loss.go).
 //
+// # Memory
+//
+// A memtable takes 24 MiB, and a host may have nine engines. So the memtable is small until it has
+// to grow, and shrinks again after some calm seconds (calm.go). The state cache and the scan cache
+// are freed when nobody uses them.
+//
 // # The packages below
 //
 //	layout      how keys and values are encoded
