@@ -194,7 +194,7 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	}
 	r.lease.grant(b, now+c.opts.drifted(length))
 	n.granted = max(n.granted, b.Seq)
-	return Grant{Epoch: g.Epoch, For: length}, nil
+	return Grant{Epoch: g.Epoch, For: length, SendEarly: c.replacesRestarted(v)}, nil
 }
 
 // Release handles the release of a lease, or the message that a node is closing, as Keeper.Release

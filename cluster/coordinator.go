@@ -89,6 +89,10 @@ type Seal struct {
 type Grant struct {
 	Epoch Epoch
 	For   time.Duration // zero: no lease
+	// SendEarly lets the holder send records while its own disk commits them. After a crash it may
+	// then hold less than a replica, which is promoted in its place. So the coordinator allows it
+	// only with AutoFailover, and from ServiceLevel on.
+	SendEarly bool
 }
 
 // LeaseWaiter is an optional interface of coordinators that implement Keeper. It tells when the

@@ -10,8 +10,7 @@ import "slices"
 func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedMember, []MemberID) {
 	sealed = complete(g, sealed)
 	candidates := sealed
-	// Without automatic failover, a primary that comes back must lead again.
-	if c.opts.AutoFailover && v.Level >= ServiceLevel {
+	if c.replacesRestarted(v) {
 		candidates = withLog(g, sealed)
 	}
 	best := choose(g, candidates)
@@ -28,6 +27,12 @@ func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedM
 		return best, ready
 	}
 	return best, all
+}
+
+// replacesRestarted reports whether a primary that has restarted gives way to a replica. Without
+// automatic failover, it must lead again.
+func (c *Controller) replacesRestarted(v View) bool {
+	return c.opts.AutoFailover && v.Level >= ServiceLevel
 }
 
 // complete returns the members that provably hold every acknowledged write: those that hold as much

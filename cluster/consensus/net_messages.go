@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"time"
@@ -64,13 +65,20 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 }
 
 func encodeGrant(g cluster.Grant) []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(g.Epoch)), uint64(g.For))
+	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(g.Epoch)), uint64(g.For))
+	if g.SendEarly { // only at a level at which all nodes know it
+		b = append(b, 1)
+	}
+	return b
 }
 
 func decodeGrant(b []byte) (g cluster.Grant, err error) {
 	r := &codec.Decoder{B: b}
 	g.Epoch = cluster.Epoch(r.Uvarint())
 	g.For = time.Duration(min(r.Uvarint(), uint64(cluster.MaxLease)))
+	if bytes.Equal(r.B, []byte{1}) {
+		g.SendEarly = r.U8() == 1
+	}
 	return g, wire.End(r)
 }
 

@@ -9,8 +9,16 @@ import (
 )
 
 // An engine on disk commits later than Apply returns. This file deals with the consequences. A
-// record is sent, acknowledged and shown only once it is committed. Code that builds on the end of
-// the store first waits until everything that was applied is committed.
+// record is acknowledged and shown only once it is committed. Code that builds on the end of the
+// store first waits until everything that was applied is committed.
+
+// committing is called by the engine when it begins to commit the log up to an LSN. A primary sends
+// these records now, so that all disks work side by side. The commit point still waits for its own.
+func (n *Node) committing(lsn cluster.LSN) {
+	if n.lease.SendEarly.Load() {
+		n.ring.ShipEarly(lsn)
+	}
+}
 
 // committed is called by the engine after each transaction, with the LSN that is committed, or with
 // the fault that ended all committing.

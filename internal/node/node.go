@@ -158,6 +158,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 			endSurveys)
 	}
 	if n.disk != nil {
+		n.disk.BeforeCommit(n.committing)
 		n.disk.OnCommit(n.committed)
 	}
 	n.loops.Go(func() error { n.drv.run(); return nil })

@@ -305,6 +305,9 @@ type Durable interface {
 	// its own, one call at a time, and without holding a lock. OnCommit is called once, before the
 	// first Apply.
 	OnCommit(f func(committed cluster.LSN, fault error))
+	// BeforeCommit is OnCommit for the beginning of a run. f gets the LSN that the base will have,
+	// unless the commit fails.
+	BeforeCommit(f func(cluster.LSN))
 	// Fault returns the fault that has ended all committing, or nil. If Current cannot read a key,
 	// it returns false, and that is such a fault. So callers ask before they act on its results.
 	Fault() error

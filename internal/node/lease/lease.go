@@ -57,6 +57,8 @@ type Holder struct {
 
 	Renewed wait.Event    // a lease was granted
 	granted atomic.Uint64 // Seq of the heartbeat that got it
+
+	SendEarly atomic.Bool // as the last grant has said
 }
 
 // New returns a holder without a lease. It sends no heartbeat before Run.
@@ -162,6 +164,7 @@ func (k *Holder) beat(ctx context.Context) {
 		return
 	}
 	k.group, k.epoch = b.Group, g.Epoch
+	k.SendEarly.Store(g.SendEarly)
 	k.until.Store(int64(until))
 	k.over.Reset(left)
 	// Post it under the mutex. So when the lease has been released, this event is either in the

@@ -69,8 +69,10 @@ type Log struct {
 	slack   int64     // bytes that the log may hold above its limit
 	slackAt time.Time // when an entry last needed that much
 
+	early cluster.LSN // see ShipEarly
+
 	Commits wait.Event // for watches: the commit point has moved; has a lock of its own
-	_       [16]byte   // Go puts an object of three cache lines at the start of one
+	_       [8]byte    // Go puts an object of three cache lines at the start of one
 }
 
 // New returns an empty log of about limit bytes, whose first entry will come after end. With held,
@@ -79,16 +81,24 @@ func New(limit int64, end cluster.LSN, held bool) *Log {
 	return &Log{limit: limit, end: end, floor: end, held: held, shipped: end}
 }
 
-// Ship lets readers have the log up to lsn. A replica must get nothing that this node's own store
-// may yet fail to commit.
+// Ship lets readers have the log up to lsn, which this node's own store has committed.
 func (r *Log) Ship(lsn cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if lsn = min(lsn, r.end); lsn > r.shipped {
 		r.shipped = lsn
 		r.trim()
-		r.wake()
+		r.wake(lsn > r.early, true)
 	}
+}
+
+// ShipEarly is Ship for readers with Early set. The store has accepted the entries, and may yet
+// fail to commit them.
+func (r *Log) ShipEarly(lsn cluster.LSN) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.early = min(lsn, r.end)
+	r.wake(true, false)
 }
 
 // grown records the new end of the log. The caller holds mu.
@@ -96,7 +106,7 @@ func (r *Log) grown(end cluster.LSN) {
 	r.end = end
 	if !r.held {
 		r.shipped = end
-		r.wake()
+		r.wake(true, true)
 	}
 }
 
@@ -122,8 +132,8 @@ func (r *Log) Restart(end cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.chunks, r.bytes, r.spare = nil, 0, nil
-	r.end, r.floor, r.shipped = end, end, end
-	r.wake()
+	r.end, r.floor, r.shipped, r.early = end, end, end, 0
+	r.wake(true, true)
 }
 
 // trim drops the oldest chunks. Entries that may not be read yet stay, and do not count against the

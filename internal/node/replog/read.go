@@ -9,14 +9,21 @@ import (
 // Reader lets a goroutine wait for the next entry.
 type Reader struct {
 	Wake  chan struct{} // has capacity 1
-	place int           // 1 + its index in Log.waiting, or 0; guarded by Log.mu
+	Early bool          // it also gets what ShipEarly has released; only Read looks at it
+
+	// Log.mu guards these.
+	place int  // 1 + its index in Log.waiting, or 0
+	early bool // Early, when it began to wait
 }
 
 // await arranges that a reader is woken when something is appended. Further calls before that
-// change nothing: while nothing is written, a reader looks again with every heartbeat. The caller
+// add nothing: while nothing is written, a reader looks again with every heartbeat. The caller
 // holds mu.
 func (r *Log) await(reader *Reader) {
-	if reader != nil && reader.place == 0 {
+	if reader == nil {
+		return
+	}
+	if reader.early = reader.Early; reader.place == 0 {
 		r.waiting = append(r.waiting, reader)
 		reader.place = len(r.waiting)
 	}
@@ -36,38 +43,49 @@ func (r *Log) Forget(reader *Reader) {
 	r.waiting = r.waiting[:last]
 }
 
-func (r *Log) wake() {
+// wake wakes the readers that are early, those that are not, or both. The caller holds mu.
+func (r *Log) wake(early, others bool) {
 	if len(r.waiting) == 0 {
 		return // without writing to the cache line
 	}
+	kept := r.waiting[:0]
 	for _, w := range r.waiting {
+		if w.early && !early || !w.early && !others {
+			kept = append(kept, w)
+			w.place = len(kept)
+			continue
+		}
 		w.place = 0
 		select {
 		case w.Wake <- struct{}{}:
 		default:
 		}
 	}
-	clear(r.waiting)
-	r.waiting = r.waiting[:0]
+	clear(r.waiting[len(kept):])
+	r.waiting = kept
 }
 
-// Read returns the entries above after, up to about max bytes, and the LSN of the last of them. The
-// bytes are those of the log. If there are no such entries yet, Read returns nil and arranges that
-// the reader, if any, is woken. If they are gone, it returns ErrBehind.
-func (r *Log) Read(after cluster.LSN, max int, reader *Reader) ([]byte, cluster.LSN, error) {
+// Read returns the entries above after, up to about size bytes, and the LSN of the last of them.
+// The bytes are those of the log. If there are no such entries yet, Read returns nil and arranges
+// that the reader, if any, is woken. If they are gone, it returns ErrBehind.
+func (r *Log) Read(after cluster.LSN, size int, reader *Reader) ([]byte, cluster.LSN, error) {
 	r.mu.Lock()
 	if after < r.floor {
 		r.mu.Unlock()
 		return nil, 0, ErrBehind
 	}
-	if after >= r.shipped {
+	limit := r.shipped
+	if reader != nil && reader.Early {
+		limit = max(limit, r.early)
+	}
+	if after >= limit {
 		r.await(reader)
 		r.mu.Unlock()
 		return nil, after, nil
 	}
 	c := r.chunkAbove(after)
 	c.lent = true
-	b, last := c.cut(c.seek(after), max, r.shipped)
+	b, last := c.cut(c.seek(after), size, limit)
 	fills := c.fills
 	r.mu.Unlock()
 	fills.wait(after, last)

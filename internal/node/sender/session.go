@@ -192,6 +192,11 @@ func (s *Session) serve(ctx context.Context) error {
 	for {
 		select {
 		case o := <-s.offers:
+			// An earlier link may have brought the replica records that are still on their way to
+			// this node's disk. They must not pass for those of another history.
+			if err := s.Term.WaitHere(ctx, min(o.Base.LSN, s.snd.ring.Last())); err != nil {
+				return err
+			}
 			s.checkOffer(o)
 			a := s.snd.decide(s, o)
 			if err := s.send(ctx, a.Encode(), nil); err != nil {
@@ -234,6 +239,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		// Yield first, so that writers that are about to append share this frame. A frame for all
 		// of them costs the two nodes little more than a frame for one.
 		others.Give()
+		reader.Early = s.caughtUp.Load()
 		body, last, err := snd.ring.Read(from, FrameBytes, reader)
 		if errors.Is(err, replog.ErrBehind) {
 			snd.log.Info("a replica fell behind the log", "replica", s.Member.Node, "lsn", from)

@@ -270,13 +270,16 @@ func (srv *Server) getReplica(slot cluster.Slot, key, dst []byte) (request.Item,
 
 // servesVersion returns an error unless this primary's history contains v. A primary that was
 // stopped may know nothing of the version, because it comes from the node that has taken over. Then
-// the error says that this node no longer serves.
+// the error says that this node no longer serves. A replica may show a version before this node's
+// disk has committed it, so servesVersion waits for that.
 func (srv *Server) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
-	err := srv.link.Holds(v)
-	if err == nil {
+	if err := srv.link.Holds(v); err != nil {
+		return cmp.Or(srv.answers(ctx, s, 0, request.ReadOptions{}), err)
+	}
+	if srv.disk == nil || v.LSN() <= srv.engine.Base().LSN {
 		return nil
 	}
-	return cmp.Or(srv.answers(ctx, s, 0, request.ReadOptions{}), err)
+	return srv.lease.Confirm(ctx, s.Term, min(v.LSN(), srv.ring.Last()))
 }
 
 // waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no

@@ -153,6 +153,9 @@ func (e *Engine) commitRun(c *content, b *batch, lsn cluster.LSN) error {
 		}
 		e.spaceSample = diskspace.Sample{At: time.Now(), Free: e.space.Free.Load()}
 	}
+	if announce := e.announce.Load(); announce != nil {
+		(*announce)(lsn)
+	}
 	if err := b.commitBase(lsn); err != nil {
 		return fmt.Errorf("commit up to record %d: %w", lsn, diskerr.Explain(e.o.Dir, err))
 	}

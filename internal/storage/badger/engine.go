@@ -39,6 +39,8 @@ type Engine struct {
 	done   chan struct{} // closed when the committer has ended
 	wg     sync.WaitGroup
 
+	announce atomic.Pointer[func(cluster.LSN)] // see BeforeCommit
+
 	// cur is the content that readers see. The committer replaces it.
 	cur    atomic.Pointer[content]
 	closed atomic.Bool
@@ -215,6 +217,9 @@ func (e *Engine) rouse() {
 // wait for the engine. If the committer is stuck, the goroutine that found that out calls f with
 // the fault.
 func (e *Engine) OnCommit(f func(committed cluster.LSN, fault error)) { e.queue.OnCommit(f) }
+
+// BeforeCommit implements storage.Durable. f runs on the committer, too.
+func (e *Engine) BeforeCommit(f func(cluster.LSN)) { e.announce.Store(&f) }
 
 // Flush implements storage.Durable. If a lower LSN was neither applied nor skipped, Flush waits for
 // that one, too.
