@@ -91,6 +91,7 @@ var lintArrows = map[string][]string{
 	lintBadger + "indexmerge": {"cluster", "internal/yield", lintBadger + "layout"},
 	lintBadger + "layout": {"cluster", "internal/record", "internal/storage",
 		lintBadger + "diskerr"},
+	lintBadger + "logpages":  {},
 	lintBadger + "pins":      {},
 	lintBadger + "progress":  {"cluster", "internal/disk", "internal/storage"},
 	lintBadger + "queue":     {"cluster", "internal/storage", lintBadger + "layout"},

@@ -329,6 +329,7 @@ func (b *batch) commit() error {
 	}
 	if err == nil && c.always && !c.inMemory {
 		err = c.flushNames(c.hooks.fs())
+		_, _ = c.writeAhead.Appended(b.size), c.values.Appended(b.long) // they only save time
 	}
 	if err == nil {
 		err = c.monitor.Err() // for example, a flush that failed

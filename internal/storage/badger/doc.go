@@ -108,6 +108,7 @@
 //	datadir     the node's directory
 //	progress    the file that names the last transaction
 //	vlog        the files of the value log
+//	logpages    the next pages of both logs, prepared for short flushes
 //	diskspace   the free space on the disk
 //	diskerr     errors with a remedy
 //	guard       guards against Badger's defects

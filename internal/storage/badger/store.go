@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/logpages"
 	"github.com/hessonite/kv/internal/storage/badger/pins"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
@@ -52,6 +53,8 @@ type store struct {
 	// named is the time of the directory's last change, as it was at the last flush of the
 	// directory. Only the writer uses it.
 	named time.Time
+	// With always, the writer prepares the pages of these logs.
+	writeAhead, values logpages.Log
 }
 
 func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Options {
@@ -95,6 +98,9 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		monitor:  w,
 		always:   e.o.Sync.Mode == SyncAlways,
 		member:   e.o.Member,
+
+		writeAhead: logpages.WriteAhead(dir),
+		values:     logpages.Values(dir),
 	}
 	if !s.inMemory {
 		if err := e.files.ForOpening(dir); err != nil {
