@@ -58,6 +58,7 @@ var regressions = []struct {
 	{19532, "this package's own operator gave a sync over a slow link too little time, each time anew"},
 	{22603, "writers that were as fast as a replica's link kept it out for as long as they wrote"},
 	{531092, "this package's own check counted what a starved disk had yet to commit"},
+	{222, "damage brought back records that a failover had dropped, and they stopped the group"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and

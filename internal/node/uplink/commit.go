@@ -1,6 +1,7 @@
 package uplink
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
@@ -59,6 +60,15 @@ func (c *lastCommit) MissingIn(ans *wire.Answer, base storage.Base) uint64 {
 		!ans.History.UnforcedSince(p.Epoch) {
 		return 0
 	}
+	// Damage may have taken the base back to before the term of the point, and to records that this
+	// term has dropped. A primary that knows the term has all that was committed before it.
+	if !hasEpoch(base.History, p.Epoch) && hasEpoch(ans.History, p.Epoch) {
+		return 0
+	}
 	committed := min(p.LSN, base.LSN)
 	return uint64(committed - ans.History.Common(base.History, ans.End, committed))
+}
+
+func hasEpoch(h cluster.History, e cluster.Epoch) bool {
+	return slices.ContainsFunc(h.Reigns, func(r cluster.Reign) bool { return r.Epoch == e })
 }
