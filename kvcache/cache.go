@@ -21,9 +21,10 @@ var errClosed = fmt.Errorf("kvcache: the cache was closed: %w", kv.ErrClosed)
 
 // Cache holds values of type V under one prefix. It is safe for concurrent use.
 type Cache[V any] struct {
-	n   *kv.Node
-	o   Options[V]
-	now func() time.Duration // goes on in a suspend, so near entries age then too
+	n     *kv.Node
+	o     Options[V]
+	codec codec[V]
+	now   func() time.Duration // goes on in a suspend, so near entries age then too
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -32,6 +33,7 @@ type Cache[V any] struct {
 	mu      sync.RWMutex
 	near    near[V]
 	flights map[string]*flight[V] // those that a Get may join
+	outages map[outage]bool
 }
 
 // New returns a cache on a node. It does not wait for the store. Options that make no sense are
@@ -43,7 +45,8 @@ func New[V any](n *kv.Node, o Options[V]) (*Cache[V], error) {
 	if err := o.complete(); err != nil {
 		return nil, err
 	}
-	c := &Cache[V]{n: n, o: o, now: clock.Recent(clock.New()), flights: map[string]*flight[V]{}}
+	c := &Cache[V]{n: n, o: o, codec: newCodec(o), now: clock.Recent(clock.New()),
+		flights: map[string]*flight[V]{}, outages: map[outage]bool{}}
 	c.near.limit, c.near.byKey = o.Near, map[string]*nearEntry[V]{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if o.Near > 0 {
@@ -59,8 +62,12 @@ func New[V any](n *kv.Node, o Options[V]) (*Cache[V], error) {
 // only after LoadTimeout or with Close. Its error goes to those who wait in this process, and is
 // not kept, except for kv.ErrNotFound (see Options.Missing). A panic becomes ErrPanicked.
 //
-// If the store refuses, or does not answer within a tenth of LoadTimeout (at least a second), load
-// is called all the same. Then each node loads for itself.
+// Get waits for one load of another node, and no longer than LoadTimeout. If that load stores
+// nothing, this node loads too.
+//
+// If the store refuses or does not answer, each node loads for itself. The store gets a tenth of
+// LoadTimeout, and at least a second. A read gets at most half of the time that ctx has left, but
+// 100 ms in any case. After one such wait, no Get waits for that group until it answers again.
 func (c *Cache[V]) Get(
 	ctx context.Context, key string, load func(context.Context) (V, error),
 ) (V, error) {

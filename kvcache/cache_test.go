@@ -1,6 +1,7 @@
 package kvcache_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ var (
 // open returns a cache whose watch has begun.
 func open(t *testing.T, n *kv.Node, o options) *cache {
 	t.Helper()
-	o.Prefix, o.TTL = "c:", time.Minute
+	o.Prefix, o.TTL = "c:", cmp.Or(o.TTL, time.Minute)
 	c, err := kvcache.New(n, o)
 	must(t, err)
 	t.Cleanup(func() { c.Close() })
@@ -247,7 +248,9 @@ func TestBadArguments(t *testing.T) {
 		n, long := kvtest.NewGroup(t, 1).Node(0), strings.Repeat("k", kv.MaxKeySize+1)
 		for i, o := range []options{{TTL: 1}, {Prefix: "c"}, {Prefix: long, TTL: 1},
 			{Prefix: "c", TTL: 1, Near: -1}, {Prefix: "c", TTL: 1, Missing: -1},
-			{Prefix: "c", TTL: 1, MaxStale: -1}, {Prefix: "c", TTL: 1, LoadTimeout: -1}} {
+			{Prefix: "c", TTL: 1, MaxStale: -1}, {Prefix: "c", TTL: 1, LoadTimeout: -1},
+			{Prefix: "c", TTL: 1, StaleIfError: -1},
+			{Prefix: "c", TTL: 1, StaleWhileRevalidate: -1}} {
 			if _, err := kvcache.New(n, o); !errors.Is(err, kv.ErrInvalid) {
 				t.Errorf("options %d: %v", i, err)
 			}
@@ -255,7 +258,8 @@ func TestBadArguments(t *testing.T) {
 		if _, err := kvcache.New(nil, options{Prefix: "c", TTL: 1}); !errors.Is(err, kv.ErrInvalid) {
 			t.Errorf("no node: %v", err)
 		}
-		c := open(t, n, options{MaxStale: 1<<63 - 1, LoadTimeout: 1<<63 - 1})
+		c := open(t, n, options{MaxStale: 1<<63 - 1, LoadTimeout: 1<<63 - 1,
+			StaleIfError: 1<<63 - 1})
 		wantError(t, c, "k", nil, kv.ErrInvalid)
 		wantError(t, c, long, gives(1), kv.ErrTooLarge)
 		wantValue(t, c, "", slowly(time.Second, 1), 1)
@@ -264,7 +268,8 @@ func TestBadArguments(t *testing.T) {
 
 // Whatever a key holds is either a result, or is replaced by one.
 func FuzzStored(f *testing.F) {
-	for _, s := range []string{"", "\x015", "\x01{", "\x02", "\x02x", "\x03mark", "text"} {
+	for _, s := range []string{"", "\x015", "\x01{", "\x02", "\x02x", "\x03mark", "text",
+		"\x04short", "\x04shape...fresh...5", "\x05token...until...shape...fresh...5"} {
 		f.Add([]byte(s))
 	}
 	n, c := standalone(f, 0)

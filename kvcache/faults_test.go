@@ -127,14 +127,19 @@ func TestAnswerToAMarkIsLost(t *testing.T) {
 	})
 }
 
+// groupAtLevel returns two nodes that stay at a feature level.
+func groupAtLevel(t *testing.T, level uint32) *kvtest.Cluster {
+	return kvtest.NewGroup(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) {
+		o.Coordinator = struct { // the node cannot tell its level
+			cluster.Coordinator
+			cluster.Keeper
+		}{o.Coordinator, o.Coordinator.(cluster.Keeper)}
+	}), kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: level})))
+}
+
 func TestBelowTheLevel(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		g := kvtest.NewGroup(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) {
-			o.Coordinator = struct { // the node cannot tell its level
-				cluster.Coordinator
-				cluster.Keeper
-			}{o.Coordinator, o.Coordinator.(cluster.Keeper)}
-		}), kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: 2})))
+		g := groupAtLevel(t, 2)
 		a, b := open(t, g.Node(0), options{}), open(t, g.Node(1), options{Near: 9})
 		wantValue(t, a, "k", gives(1), 1)
 		wantValue(t, b, "k", gives(2), 1)
@@ -164,6 +169,13 @@ func TestMoreThanTheStoreHolds(t *testing.T) {
 
 // A source counts upwards, and each change is followed by Delete, while both primaries are killed.
 func TestNothingOlderThanADelete(t *testing.T) {
+	t.Run("fresh values", func(t *testing.T) { testNothingOlder(t, options{}) })
+	t.Run("old values", func(t *testing.T) {
+		testNothingOlder(t, options{TTL: 20 * time.Millisecond, StaleWhileRevalidate: time.Minute})
+	})
+}
+
+func testNothingOlder(t *testing.T, o options) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	bubble(t, func(t *testing.T) {
@@ -175,7 +187,8 @@ func TestNothingOlderThanADelete(t *testing.T) {
 		locked := func(f func()) { mu.Lock(); defer mu.Unlock(); f() }
 		var caches []*cache
 		for i := range floor {
-			caches = append(caches, open(t, g.Node(2+i), options{Near: i, MaxStale: maxStale}))
+			o.Near, o.MaxStale = i, maxStale
+			caches = append(caches, open(t, g.Node(2+i), o))
 		}
 		change := func(i, k int) {
 			var v int

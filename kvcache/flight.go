@@ -2,6 +2,7 @@ package kvcache
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"time"
@@ -12,11 +13,13 @@ import (
 
 // flight gets one key for all callers in this process who ask meanwhile.
 type flight[V any] struct {
-	key    string
-	load   func(context.Context) (V, error)
-	wake   chan struct{} // the key has changed
-	done   chan struct{} // closed when result is set
-	result result[V]
+	key      string
+	load     func(context.Context) (V, error)
+	values   context.Context // of the first caller, without its end
+	patience time.Duration   // for a read of the store; only fetch uses it
+	wake     chan struct{}   // the key has changed
+	done     chan struct{}   // closed when result is set
+	result   result[V]
 
 	// The cache's mutex guards the rest.
 	waiting int
@@ -32,6 +35,9 @@ type result[V any] struct {
 	good    time.Duration // a waiting Get that began until then may return it
 	keep    time.Duration // it may be a near entry until then
 }
+
+// isFailure reports whether the source has given no answer.
+func (r *result[V]) isFailure() bool { return r.err != nil && !errors.Is(r.err, kv.ErrNotFound) }
 
 // failed returns an error that is for all who wait now, and for nobody else.
 func (c *Cache[V]) failed(err error) result[V] {
@@ -52,10 +58,10 @@ func (c *Cache[V]) await(
 	}
 	f := c.flights[key]
 	if f == nil {
-		f = &flight[V]{key: key, load: load, wake: make(chan struct{}, 1), done: make(chan struct{})}
+		f = &flight[V]{key: key, load: load, values: context.WithoutCancel(ctx),
+			patience: c.patience(ctx), wake: make(chan struct{}, 1), done: make(chan struct{})}
 		c.flights[key] = f
-		c.guard(func() { f.result = c.fetch(context.WithoutCancel(ctx), f) },
-			func(err error) { c.land(f, err) })
+		c.guard(func() { f.result = c.fetch(f) }, func(err error) { c.land(f, err) })
 	}
 	f.waiting++
 	c.mu.Unlock()

@@ -69,7 +69,7 @@ func (c *Cache[V]) changed(key string, v kv.Version) {
 }
 
 // includes reports whether what was read at one version is known not to be older than a change. So
-// the events of a load's own mark and value drop nothing.
+// the events of a load's own claim and value drop nothing.
 func includes(read, change kv.Version) bool {
 	return change.IsZero() ||
 		read.Group() == change.Group() && read.Epoch() == change.Epoch() && read.LSN() >= change.LSN()

@@ -2,7 +2,6 @@ package kvcache
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -24,8 +23,31 @@ type Options[V any] struct {
 	MaxStale time.Duration
 	// LoadTimeout limits one load. After that, another node loads. Default: 10 s.
 	LoadTimeout time.Duration
-	// Encode and Decode convert values for the store. Default: encoding/json. An error of Encode is
-	// that of Get. What does not decode is loaded again, so V may change between releases.
+
+	// StaleWhileRevalidate is for how long after its TTL Get returns a value at once, while one
+	// node loads the new one. Such a load goes on after its Get has returned, and nobody sees its
+	// error.
+	//
+	// StaleIfError is for how long after its TTL Get returns a value in place of the error of a
+	// load. kv.ErrNotFound is an answer and no error: it removes the old value.
+	//
+	// Old values are only in the store, so Delete removes them too, and none is served while the
+	// store does not answer. Their age is judged by the clocks of the hosts. Below feature level 5
+	// both options have no effect.
+	StaleWhileRevalidate time.Duration
+	StaleIfError         time.Duration
+
+	// Encode and Decode convert values for the store. An error of Encode is that of Get. What does
+	// not decode is loaded again.
+	//
+	// The default is encoding/json. If neither is set, a hit returns what was loaded:
+	//
+	//   - Get fails with kv.ErrInvalid for a value that would come back changed: an unexported
+	//     field that is set, an int in an any, a string that is no UTF-8. Fields with the tag
+	//     `json:"-"` are not checked, nor is the inside of a type with MarshalJSON or MarshalText.
+	//   - An entry that was written for other fields is loaded again, so V may change between
+	//     releases. One from below feature level 5 shows only the fields that are in its JSON, so a
+	//     new field with omitempty goes unnoticed there.
 	Encode func(V) ([]byte, error)
 	Decode func([]byte) (V, error)
 }
@@ -42,21 +64,21 @@ func (o *Options[V]) complete() error {
 		return invalid("TTL must be positive")
 	case o.Missing < 0 || o.Near < 0 || o.MaxStale < 0 || o.LoadTimeout < 0:
 		return invalid("Missing, Near, MaxStale and LoadTimeout must not be negative")
+	case o.StaleWhileRevalidate < 0 || o.StaleIfError < 0:
+		return invalid("StaleWhileRevalidate and StaleIfError must not be negative")
 	}
 	o.TTL, o.Missing = min(o.TTL, forever), min(o.Missing, forever)
 	o.MaxStale = min(cmp.Or(o.MaxStale, 5*time.Second), forever)
 	o.LoadTimeout = min(cmp.Or(o.LoadTimeout, 10*time.Second), forever)
-	if o.Encode == nil {
-		o.Encode = func(v V) ([]byte, error) { return json.Marshal(v) }
-	}
-	if o.Decode == nil {
-		o.Decode = func(b []byte) (V, error) {
-			var v V
-			err := json.Unmarshal(b, &v)
-			return v, err
-		}
-	}
+	o.StaleWhileRevalidate = min(o.StaleWhileRevalidate, forever)
+	o.StaleIfError = min(o.StaleIfError, forever)
 	return nil
 }
+
+// grace returns how long a value is kept beyond its TTL.
+func (o *Options[V]) grace() time.Duration { return max(o.StaleWhileRevalidate, o.StaleIfError) }
+
+// storeTimeout limits a call to the store.
+func (o *Options[V]) storeTimeout() time.Duration { return max(o.LoadTimeout/10, time.Second) }
 
 func invalid(why string) error { return fmt.Errorf("kvcache: %w: %s", kv.ErrInvalid, why) }
