@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/txn"
 )
 
 // Update changes a key depending on what it holds. f gets the entry and an empty batch, and adds
@@ -21,10 +22,13 @@ import (
 // An error of f is returned as it is, and nothing has happened. If a condition that f has added is
 // not met, Update fails with ErrConflict.
 //
-// Many Updates of one key hold each other up. On a node that is not the primary, an Update succeeds
-// only if no other node changes the key for a round trip; it tries until ctx ends. For a counter,
-// use Add. To read several keys, to write to other slots, or for a key that many nodes change, use
-// Transact.
+// After two lost runs Update locks the key as Transact does, so every node gets its turn. Writers
+// wait up to a second for that lock. A call whose f is too slow for that twice goes on without it,
+// and so does every call below feature level 5. It then succeeds only if nobody changes the key
+// during a run and a round trip; it tries until ctx ends.
+//
+// Many Updates of one key hold each other up. For a counter, use Add. To read several keys, or to
+// write to other slots, use Transact.
 //
 // Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
 func (n *Node) Update(
@@ -41,22 +45,19 @@ func (n *Node) Update(
 	if err := n.n.NeedLevel(ctx, "Update"); err != nil {
 		return c.ends(Version{}, err)
 	}
-	place := turn{of: n.turns, key: key}
-	defer place.leave()
+	u := update{n: n, key: key, localOnly: c.config.opts.LocalOnly}
+	u.place = turn{of: n.turns, key: key}
+	defer u.end()
 	var b Batch
-	// A linearizable read waits for the commit, and by then a busy key has changed again. So after a
-	// lost try Update reads without waiting. The condition of the write makes that safe.
-	for lost, committed := false, true; ; lost = true {
-		place.wait(ctx, lost)
-		old, err := n.held(ctx, key,
-			request.ReadOptions{Linearizable: committed, LocalOnly: c.config.opts.LocalOnly})
+	for needsCommit := true; ; u.lost++ {
+		old, committed, err := u.read(ctx, needsCommit)
 		if err != nil {
 			return c.ends(Version{}, err)
 		}
 		b.Reset()
 		err = f(old, &b)
 		if !committed && (err != nil || b.Len() == 0) {
-			committed = true // no write confirms what f has seen, and a failover could undo it
+			needsCommit = true // no write confirms what f has seen, and a failover could undo it
 			continue
 		}
 		if err != nil {
@@ -70,22 +71,64 @@ func (n *Node) Update(
 			Version: old.Version}
 		q := &c.config.request
 		*q, c.config.opts.Request = request.Request{Source: request.DrawnID}, q
-		v, err := n.n.Requests.Write(ctx, slices.Insert(b.ops, 0, unchanged), c.config.opts)
+		v, err := u.write(ctx, slices.Insert(b.ops, 0, unchanged), c.config.opts)
 		if !errors.Is(err, ErrConflict) || q.Refused != 0 {
 			return c.ends(v, err)
 		}
-		committed = false
+		// A linearizable read waits for the commit, and by then a busy key has changed again. So
+		// the next run reads without waiting. The condition of the write makes that safe.
+		needsCommit = false
 	}
 }
 
-// held returns what a key holds, or that it holds nothing.
-func (n *Node) held(ctx context.Context, key []byte, o request.ReadOptions) (Item, error) {
+// update is what one call of Update keeps from run to run.
+type update struct {
+	n         *Node
+	key       []byte
+	localOnly bool
+	lost      int          // runs before this one
+	place     turn         // among the Updates of this node
+	lock      *txn.KeyLock // against all other writers; nil in the first run
+}
+
+// read begins a run. It returns what the key holds, or that it holds nothing, and whether that is
+// known to be committed.
+func (u *update) read(ctx context.Context, needsCommit bool) (_ Item, committed bool, err error) {
+	u.place.wait(ctx, u.lost > 0)
 	if err := ctx.Err(); err != nil {
-		return Item{}, err
+		return Item{}, false, err
 	}
-	it, err := n.n.Requests.Get(ctx, key, nil, o)
-	if errors.Is(err, ErrNotFound) {
-		return Item{Key: key}, nil
+	var it request.Item
+	if u.place.has && u.lost > 0 {
+		if u.lock == nil {
+			u.lock = u.n.n.Transactions.NewKeyLock(u.key, u.localOnly)
+		}
+		it, committed, err = u.lock.Take(ctx, u.lost)
 	}
-	return item(it), err
+	if !committed && err == nil {
+		committed = needsCommit
+		it, err = u.n.n.Requests.Get(ctx, u.key, nil,
+			request.ReadOptions{Linearizable: committed, LocalOnly: u.localOnly})
+	}
+	if errors.Is(err, ErrNotFound) || err == nil && it.Version.IsZero() {
+		return Item{Key: u.key}, committed, nil
+	}
+	it.Key = u.key
+	return item(it), committed, err
+}
+
+func (u *update) write(
+	ctx context.Context, ops []request.Op, o request.WriteOptions,
+) (Version, error) {
+	if u.lock == nil {
+		return u.n.n.Requests.Write(ctx, ops, o)
+	}
+	return u.lock.Write(ctx, ops, o)
+}
+
+func (u *update) end() {
+	if u.lock != nil {
+		u.lock.End()
+	}
+	u.place.leave()
 }

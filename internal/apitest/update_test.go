@@ -9,6 +9,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -82,11 +83,151 @@ func TestUpdatesTakeTurns(t *testing.T) {
 	})
 }
 
-// At the primary an Update gets through while others keep changing the key. What it reports without
-// a write is committed, although it does not wait for that before a write.
+// groupAtLevel returns nodes that stay at a feature level.
+func groupAtLevel(t testing.TB, nodes int, level uint32) *kvtest.Cluster {
+	return kvtest.NewGroup(t, nodes, kvtest.WithOptions(func(_ int, o *kv.Options) {
+		o.Coordinator = struct { // the node cannot tell its level
+			cluster.Coordinator
+			cluster.Keeper
+		}{o.Coordinator, o.Coordinator.(cluster.Keeper)}
+	}), kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: level})))
+}
+
+func TestUpdateBesideARivalAtThePrimary(t *testing.T) {
+	thinks := func(ctx context.Context, n *kv.Node, key []byte) (int64, error) {
+		return 0, errorOf(n.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
+			time.Sleep(100 * time.Microsecond)
+			b.Set(key, plusOne(old.Value))
+			return nil
+		}))
+	}
+	for name, rival := range map[string]counter{"Update": countByUpdate, "Add": countByAdd} {
+		bubble(t, func(t *testing.T) {
+			c, k := kvtest.NewGroup(t, 2), []byte("k")
+			c.Network.Delay("n1", "n2", time.Millisecond)
+			var done [2]int64
+			var wg sync.WaitGroup
+			ctx, end := within(t, 5*time.Second), time.Now().Add(time.Second)
+			for i, count := range []counter{rival, thinks} {
+				wg.Go(func() {
+					for ; time.Now().Before(end); done[i]++ {
+						if _, err := count(ctx, c.Node(i), k); err != nil {
+							t.Error(err)
+						}
+					}
+				})
+			}
+			wg.Wait()
+			wantSum(t, c.Node(0), "k", 0, done[0]+done[1])
+			if t.Logf("beside %s: %v", name, done); done[1] < done[0]/10 {
+				t.Errorf("the replica has %d Updates, the rival %d", done[1], done[0])
+			}
+		})
+	}
+}
+
+// However a run with the lock ends, the next writer does not wait for it.
+func TestUpdateGivesItsLockBack(t *testing.T) {
+	hereAndThere(t, func(t *testing.T, ctx context.Context, n *kv.Node) {
+		k := []byte("k")
+		for name, c := range map[string]struct {
+			fill func(*kv.Batch) error
+			want error
+		}{
+			"empty": {func(*kv.Batch) error { return nil }, nil},
+			"error": {func(*kv.Batch) error { return errPlanned }, errPlanned},
+			"condition": {func(b *kv.Batch) error { b.Delete(k, kv.IfExists()); return nil },
+				kv.ErrConflict},
+			"other slot": {func(b *kv.Batch) error { b.Set([]byte("j"), nil); return nil },
+				kv.ErrInvalid},
+		} {
+			began, runs := time.Now(), 0
+			_, err := n.Update(ctx, k, func(old kv.Item, b *kv.Batch) error {
+				switch runs++; runs { // the first two lose
+				case 1:
+					b.Delete(k)
+					return n.Set(ctx, k, nil)
+				case 2:
+					b.Delete(k)
+					return n.Delete(ctx, k)
+				}
+				if old.Value != nil || string(old.Key) != "k" {
+					t.Errorf("%s: the absent key is %+v", name, old)
+				}
+				return c.fill(b)
+			})
+			if must(t, n.Set(ctx, k, nil)); !errors.Is(err, c.want) || time.Since(began) > 0 {
+				t.Errorf("%s: %v, and the next write after %v", name, err, time.Since(began))
+			}
+		}
+	})
+}
+
+// A caller that leaves while it waits for the lock must not get it afterwards.
+func TestUpdateLeavesTheQueue(t *testing.T) {
+	hereAndThere(t, func(t *testing.T, ctx context.Context, n *kv.Node) {
+		k, began, runs := []byte("k"), time.Now(), 0
+		locked := make(chan struct{})
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		holdLock := func() {
+			tries := 0
+			_ = n.Transact(ctx, func(tx *kv.Tx) error {
+				_, _ = tx.Get(k)
+				if tx.Delete(k); tries < 2 {
+					tries++
+					return n.Set(ctx, k, nil)
+				}
+				close(locked)
+				time.Sleep(200 * time.Millisecond)
+				return nil
+			})
+		}
+		_, err := n.Update(within(t, 100*time.Millisecond), k, func(_ kv.Item, b *kv.Batch) error {
+			if runs++; runs == 1 {
+				b.Delete(k)
+				return n.Set(ctx, k, nil)
+			}
+			wg.Go(holdLock)
+			select { // an empty batch makes the next run read, with no write that would wait
+			case <-locked:
+			case <-ctx.Done():
+			}
+			time.Sleep(time.Millisecond)
+			return nil
+		})
+		if !errors.Is(err, context.DeadlineExceeded) || runs != 2 {
+			t.Errorf("after %d runs: %v", runs, err)
+		}
+		if must(t, n.Set(ctx, k, nil)); time.Since(began) > 300*time.Millisecond {
+			t.Errorf("the next write has come through after %v", time.Since(began))
+		}
+	})
+}
+
+// A slow function stalls writers twice. Its Update then goes on without the lock.
+func TestSlowUpdate(t *testing.T) {
+	hereAndThere(t, func(t *testing.T, ctx context.Context, n *kv.Node) {
+		k, runs, began := []byte("k"), 0, time.Now()
+		_, err := n.Update(ctx, k, func(_ kv.Item, b *kv.Batch) error {
+			b.Delete(k)
+			if runs++; runs == 7 {
+				return nil
+			}
+			time.Sleep(time.Millisecond) // makes the other writer the younger one
+			return n.Set(ctx, k, nil)    // waits for the lock, and breaks it
+		})
+		if took := time.Since(began); err != nil || runs != 7 || took/time.Second != 2 {
+			t.Errorf("%v after %d runs and %v", err, runs, took)
+		}
+	})
+}
+
+// Without locks too, an Update at the primary gets through while others keep changing the key. What
+// it reports without a write is committed, although it does not wait for that before a write.
 func TestUpdateOfABusyKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, k := kvtest.NewGroup(t, 2), []byte("k")
+		c, k := groupAtLevel(t, 2, 4), []byte("k")
 		c.Network.Delay("n1", "n2", time.Millisecond)
 		n, busy := c.Node(0), within(t, 200*time.Millisecond)
 		var wg sync.WaitGroup

@@ -9,6 +9,7 @@
 //	commit.go     commits in one group, or in two phases across groups
 //	last_agent.go lets the home's group commit without a prepare
 //	snapshot.go   makes a cut of all groups
+//	keylock.go    lends the lock of a run to an Update that has lost
 //
 // The primary's side answers its messages (message.go):
 //
