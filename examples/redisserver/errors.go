@@ -101,8 +101,6 @@ func (s *server) explain(err error) string {
 		return outOfMemory
 	case errors.Is(err, kv.ErrStorage):
 		return "MISCONF the node's storage has failed: " + resp.Clean([]byte(err.Error()))
-	case errors.Is(err, kv.ErrTooLarge):
-		return stringTooLong
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return "ERR timeout: nothing was done"
 	}

@@ -45,12 +45,21 @@ func TestPassword(t *testing.T) {
 	if err := r.Set(t.Context(), "a", 1, 0).Err(); err != nil {
 		t.Error(err)
 	}
+	checkLengthsBeforeAuth(t, s.addr)
+}
+
+// checkLengthsBeforeAuth also runs against Redis itself.
+func checkLengthsBeforeAuth(t *testing.T, addr string) {
 	for raw, want := range map[string]string{
-		"*1\r\n$20000\r\n": "-ERR Protocol error: unauthenticated bulk length\r\n",
-		"*11\r\n":          "-ERR Protocol error: unauthenticated multibulk length\r\n",
+		"*1\r\n$20000\r\n":     "unauthenticated bulk length",
+		"*1\r\n$536870912\r\n": "unauthenticated bulk length",
+		"*1\r\n$536870913\r\n": "invalid bulk length",
+		"*11\r\n":              "unauthenticated multibulk length",
+		"*2147483647\r\n":      "unauthenticated multibulk length",
+		"*2147483648\r\n":      "invalid multibulk length",
 	} {
-		if got := hears(t, s.addr, raw); got != want {
-			t.Errorf("%q: %q", raw, got)
+		if got := hears(t, addr, raw); got != "-ERR Protocol error: "+want+"\r\n" {
+			t.Errorf("%q: %q, want %s", raw, got, want)
 		}
 	}
 }
@@ -73,7 +82,7 @@ func TestMalformedRequests(t *testing.T) {
 	s := start(t)
 	for _, raw := range []string{
 		"*x\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*2\r\n$1\r\na\r\n+x\r\n", "\"unbalanced\r\n", "*1\r\n$9223372036854775807\r\n",
-		"*9223372036854775807\r\n", "*1048577\r\n", "*1\r\n$99999999999\r\n",
+		"*9223372036854775807\r\n", "*1048577\r\n", "*1\r\n$99999999999\r\n", "*1\r\n$100000000\r\n",
 		strings.Repeat("x", resp.MaxLine+1), "*1\r\n$" + strings.Repeat("1", resp.MaxLine),
 	} {
 		if got := hears(t, s.addr, raw); !strings.HasPrefix(got, "-ERR Protocol error") {
@@ -83,9 +92,13 @@ func TestMalformedRequests(t *testing.T) {
 	large := strings.Repeat("x", 64<<20)
 	c := talkTo(t, s.addr)
 	const tooLong = "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n"
+	const longKey = "-ERR too large: key of 40960 bytes, at most 32768\r\n"
+	key := strings.Repeat("k", 40<<10)
 	for _, tt := range [][]string{
 		{okReply, "set", "a", large}, {fmt.Sprintf(":%d\r\n", len(large)), "strlen", "a"},
-		{tooLong, "append", "a", "x"}, {tooLong, "set", strings.Repeat("k", 40<<10), "x"},
+		{tooLong, "append", "a", "x"}, {tooLong, "setrange", "a", "67108864", "x"},
+		{longKey, "set", key, "x"}, {longKey, "get", key}, {longKey, "incr", key},
+		{longKey, "append", key, "x"}, {longKey, "mget", "b", key},
 	} {
 		if got := c.do(t, tt[1:]...); got != tt[0] {
 			t.Errorf("%.40q: %.80q, want %q", tt[1:], got, tt[0])

@@ -84,6 +84,11 @@ func TestRecordedReplies(t *testing.T) {
 	}
 }
 
+func TestLengthsBeforeAuthInRedis(t *testing.T) {
+	t.Parallel()
+	checkLengthsBeforeAuth(t, redisServer(t, "--requirepass", "secret"))
+}
+
 func rewrite(t *testing.T, file string, steps []step) {
 	t.Helper()
 	old, err := os.ReadFile("testdata/" + file)

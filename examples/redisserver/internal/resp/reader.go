@@ -20,6 +20,9 @@ const (
 
 	unauthWords = 10 // before the password is given, as in Redis
 	unauthBytes = 16 << 10
+	// Only above these does Redis tell such a client that a length is invalid.
+	redisWords = 1<<31 - 1
+	redisBytes = 512 << 20
 
 	firstRead, leastRead = 16 << 10, 4 << 10 // free buffer space for a read
 	growth               = 1 << 20           // the buffer grows only as bytes arrive
@@ -133,10 +136,10 @@ func (r *Reader) request(b []byte, unauth bool) (whole bool, err error) {
 			switch {
 			case end == 0:
 				return false, err
-			case n > MaxRequest:
-				return false, protocolError("invalid bulk length")
 			case unauth && n > unauthBytes:
 				return false, protocolError("unauthenticated bulk length")
+			case n > MaxRequest:
+				return false, protocolError("invalid bulk length")
 			case r.size+wordOverhead*len(r.spans)+n > MaxRequest:
 				return false, protocolError("too big request")
 			}
@@ -176,10 +179,10 @@ func (r *Reader) first(b []byte, unauth bool) (whole bool, err error) {
 	}
 	n, err := ParseInt(line[1:])
 	switch {
+	case err == nil && unauth && n > unauthWords && n <= redisWords:
+		return false, protocolError("unauthenticated multibulk length")
 	case err != nil || n > maxWords:
 		return false, protocolError("invalid multibulk length")
-	case unauth && n > unauthWords:
-		return false, protocolError("unauthenticated multibulk length")
 	}
 	r.left = max(int(n), 0)
 	return r.left == 0, nil
@@ -199,7 +202,7 @@ func wordAt(b []byte, at int) (size, end int, err error) {
 		return 0, 0, protocolError(fmt.Sprintf("expected '$', got '%s'", Clean(b[at:at+1])))
 	}
 	n, err := ParseInt(line[1:])
-	if err != nil || n < 0 || n > MaxRequest {
+	if err != nil || n < 0 || n > redisBytes {
 		return 0, 0, protocolError("invalid bulk length")
 	}
 	return int(n), end, nil
