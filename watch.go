@@ -21,6 +21,17 @@ type Event struct {
 	// Deleted is set if the key was deleted or has expired. It is also set if the slot left the
 	// group and came back without the key.
 	Deleted bool
+	// Expired is set with Deleted if the entry had expired. An eviction is no expiry. An expired
+	// entry that is overwritten before the primary has deleted it yields only the write.
+	//
+	// Where the log cannot tell, an expiry has only Deleted: if it happened below feature level 5,
+	// and maybe if a transaction across groups was the first to delete the expired entry.
+	Expired bool
+	// EndsBatch is set in the last event that this watch yields of a batch, of a single write, or
+	// of one group's part of a transaction. Keys outside the prefix do not count. That holds at
+	// every feature level, and if a watch resumes within a batch. It is never set without a Key.
+	// The entries that Follow has scanned belong to no batch, so each of them has it.
+	EndsBatch bool
 	// Reset and Complete are the markers of Follow: a new copy begins, and that copy is complete.
 	Reset, Complete bool
 	// CutOff is set only with Progress, in an Event without a key: the watch has no contact
@@ -153,9 +164,9 @@ func Progress(every time.Duration) WatchOption { return progress(every) }
 // it from the last event's Position.
 //
 // Every change that Watch yields is on all members of the in-sync set, and survives every failover
-// that is not forced. The changes of one batch have one Version and follow each other. A change of
-// the expiry is a change. Watch covers the group that this node belongs to. For keys of several
-// groups, use AllGroups. The node of a kvhost.Host does that by itself.
+// that is not forced. The changes of one batch have one Version and follow each other, up to
+// EndsBatch. A change of the expiry is a change. Watch covers the group that this node belongs to.
+// For keys of several groups, use AllGroups. The node of a kvhost.Host does that by itself.
 //
 // A watch ends when ctx does, when the node leaves its group, fails or is closed, or with a
 // *GapError or *SplitError. The error is the last thing that it yields. The events are read from
@@ -218,6 +229,7 @@ func events(inner iter.Seq2[watch.Event, error], keysOnly bool) iter.Seq2[Event,
 
 func event(e watch.Event, keysOnly bool) Event {
 	out := Event{Key: e.Key, Value: e.Value, Version: e.Version, Deleted: e.Deleted,
+		Expired: e.Expired, EndsBatch: e.EndsBatch(),
 		Reset: e.Reset, Complete: e.Complete, CutOff: e.CutOff, next: e.Next}
 	if keysOnly {
 		out.Value = nil

@@ -30,6 +30,7 @@ import "context"
 // Level 5 (ServiceLevel) adds:
 //
 //   - IDs of writes in the log, by which a node learns the outcome of a write after a failover.
+//   - A mark on the deletions of expired entries, in the log and in the feeds of watches.
 //   - A shorter encoding of forwarded writes.
 //   - Longer leases for starved processes, with their limit in the voters' log and snapshots.
 //   - Requests for scans in key order.

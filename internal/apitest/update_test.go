@@ -83,14 +83,17 @@ func TestUpdatesTakeTurns(t *testing.T) {
 	})
 }
 
-// groupAtLevel returns nodes that stay at a feature level.
-func groupAtLevel(t testing.TB, nodes int, level uint32) *kvtest.Cluster {
-	return kvtest.NewGroup(t, nodes, kvtest.WithOptions(func(_ int, o *kv.Options) {
+// groupAtLevel returns two nodes that stay at a feature level.
+func groupAtLevel(t testing.TB, level uint32, opts ...kvtest.Option) *kvtest.Cluster {
+	view := cluster.WithView(cluster.View{Version: 1, Level: level})
+	silent := kvtest.WithOptions(func(_ int, o *kv.Options) {
 		o.Coordinator = struct { // the node cannot tell its level
 			cluster.Coordinator
 			cluster.Keeper
 		}{o.Coordinator, o.Coordinator.(cluster.Keeper)}
-	}), kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: level})))
+	})
+	return kvtest.NewGroup(t, 2,
+		append([]kvtest.Option{silent, kvtest.WithCoordinator(view)}, opts...)...)
 }
 
 func TestUpdateBesideARivalAtThePrimary(t *testing.T) {
@@ -227,7 +230,7 @@ func TestSlowUpdate(t *testing.T) {
 // it reports without a write is committed, although it does not wait for that before a write.
 func TestUpdateOfABusyKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, k := groupAtLevel(t, 2, 4), []byte("k")
+		c, k := groupAtLevel(t, 4), []byte("k")
 		c.Network.Delay("n1", "n2", time.Millisecond)
 		n, busy := c.Node(0), within(t, 200*time.Millisecond)
 		var wg sync.WaitGroup

@@ -36,6 +36,7 @@ type Record struct {
 	Slot      cluster.Slot
 	Tombstone bool
 	Evictable bool  // the primary may delete the entry to make room. Never set for a tombstone
+	Expired   bool  // a tombstone of an entry that had expired. Only the log keeps this (replog)
 	ExpiresAt int64 // Unix time in ms; 0: never. Always 0 for a tombstone
 	Key       []byte
 	Value     []byte // nil for a tombstone

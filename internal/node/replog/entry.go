@@ -16,11 +16,13 @@ import (
 //	[uint64 sender, uint64 number]   the ID of the write, if the number of records has entryHasID
 //	the records (package record), each with the entry's LSN
 //
-// IDs are written from cluster.ServiceLevel on. They are in logs only, never in a store.
+// In a tombstone that is Expired, the LSN has the bit lsnExpired flipped. That mark and the IDs are
+// written from cluster.ServiceLevel on. They are in logs only, never in a store.
 const (
 	EntryHeader = 16
 	entryIDSize = 16
 	entryHasID  = 1 << 31
+	lsnExpired  = 1 << 63
 )
 
 // ErrCorrupt is the error of DecodeEntry.
@@ -61,8 +63,11 @@ func recordsOffset(b []byte) int {
 func putRecords(b []byte, recs []record.Record, lsn cluster.LSN) {
 	b = b[:recordsOffset(b)]
 	for i := range recs {
-		recs[i].LSN = lsn
-		b = record.Append(b, &recs[i])
+		r := &recs[i]
+		if r.LSN = lsn; r.Expired {
+			r.LSN ^= lsnExpired
+		}
+		b, r.LSN = record.Append(b, r), lsn
 	}
 }
 
@@ -92,7 +97,9 @@ func DecodeEntry(b []byte, recs []record.Record) (cluster.LSN, []record.Record, 
 		if err != nil {
 			return 0, recs, 0, fmt.Errorf("%w: LSN %d: %w", ErrCorrupt, lsn, err)
 		}
-		if r.LSN != lsn {
+		if r.Tombstone && r.LSN == lsn^lsnExpired {
+			r.LSN, r.Expired = lsn, true
+		} else if r.LSN != lsn {
 			return 0, recs, 0, fmt.Errorf("%w: LSN %d holds a record of LSN %d",
 				ErrCorrupt, lsn, r.LSN)
 		}

@@ -82,11 +82,17 @@ func (srv *Server) expire(
 	if err := srv.engine.Reserve(0); err != nil && (srv.disk == nil || !srv.disk.MayExpire()) {
 		return 0, false, kverr.Both(kverr.ErrFull, err)
 	}
-	lsn, err = srv.CommitLocked(r, []record.Record{{Slot: slot, Key: key, Tombstone: true}})
+	lsn, err = srv.CommitLocked(r, []record.Record{srv.expiryOf(slot, key)})
 	if err == nil && !record.Hidden(slot, key) {
 		srv.expired.Add(1)
 	}
 	return lsn, err == nil, err
+}
+
+// expiryOf returns the tombstone of an entry that has expired. It says so if all hosts understand.
+func (srv *Server) expiryOf(slot cluster.Slot, key []byte) record.Record {
+	return record.Record{Slot: slot, Key: key, Tombstone: true,
+		Expired: srv.state.Routes.Load().Level >= cluster.ServiceLevel}
 }
 
 var errHeld = errors.New("a transaction holds the key")

@@ -42,12 +42,23 @@ func (srv *Server) decideLocked(
 		if !srv.meets(r, op, cur, alive) || entryExpired(cur, ok, alive) && sc.mayHaveRead(op) {
 			refusal = kverr.ErrConflict
 		} else if refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive); refusal == nil {
+			if entryExpired(cur, ok, alive) {
+				srv.markExpiry(op, sc)
+			}
 			continue
 		}
 		stored, refusal := explainLocked(srv, r, ops[:i+1], sc, now, refusal)
 		return max(seen, stored), refusal
 	}
 	return seen, nil
+}
+
+// markExpiry marks the deletion that an operation has left of an expired entry. So a watch reports
+// the expiry whether the sweep or a write has come first.
+func (srv *Server) markExpiry(op *request.Op, sc *scratch) {
+	if j := sc.find(op.Key); j >= 0 && sc.recs[j].Tombstone {
+		sc.recs[j] = srv.expiryOf(op.Slot, op.Key)
+	}
 }
 
 func isAlive(e *storage.Entry, now int64) bool {
@@ -76,7 +87,7 @@ func explainLocked(
 	cur, ok := srv.engine.Current(op.Slot, op.Key)
 	alive := ok && isAlive(&cur, now)
 	if entryExpired(cur, ok, alive) {
-		sc.add(record.Record{Slot: op.Slot, Key: op.Key, Tombstone: true}, 1)
+		sc.add(srv.expiryOf(op.Slot, op.Key), 1)
 	}
 	if refusal != kverr.ErrConflict {
 		return cur.LSN, refusal

@@ -38,6 +38,24 @@ const (
 	feedFailed
 )
 
+// The last byte of an event. Older hosts know only the first two. They never meet the third,
+// because no log has an expiry below cluster.ServiceLevel.
+const (
+	keySet uint8 = iota
+	keyDeleted
+	keyExpired
+)
+
+func changeOf(e *Event) uint8 {
+	switch {
+	case e.Expired:
+		return keyExpired
+	case e.Deleted:
+		return keyDeleted
+	}
+	return keySet
+}
+
 const (
 	// maxFeedEvents is more than one read of the log holds: many small entries, or a large one.
 	maxFeedEvents = readBytes + 2*request.MaxBatchOps
@@ -107,7 +125,7 @@ func (b *feedBatch) encode() []byte {
 		e.Bytes(ev.Key)
 		e.Bytes(ev.Value)
 		e.Uvarint(uint64(ev.ExpiresAt))
-		e.Bool(ev.Deleted)
+		e.U8(changeOf(ev))
 	}
 	return e.B
 }
@@ -141,8 +159,10 @@ func decodeFeedBatch(msg []byte, g cluster.GroupID) (feedBatch, error) {
 	for ; count > 0 && d.Err == nil; count-- {
 		e := Event{Next: readPosition(&d, g), Key: bytes.Clone(d.Bytes())}
 		e.Value = append(e.Value, d.Bytes()...)
-		e.Version, e.ExpiresAt, e.Deleted = e.Next.Version, int64(d.Uvarint()), d.Bool()
-		if e.Next.From != FromVersion || request.CheckKey(e.Key) != nil {
+		e.Version, e.ExpiresAt = e.Next.Version, int64(d.Uvarint())
+		change := d.U8()
+		e.Deleted, e.Expired = change != keySet, change == keyExpired
+		if change > keyExpired || e.Next.From != FromVersion || request.CheckKey(e.Key) != nil {
 			d.Fail("bad event")
 		}
 		b.Events = append(b.Events, e)

@@ -16,13 +16,16 @@ func feedSamples() [][]byte {
 	r := feedRequest{Group: g, From: at, Prefix: []byte("k"), KeysOnly: true, Beat: 6, Tell: 8}
 	b := feedBatch{Epoch: 3, At: at, Slots: cluster.Slots(1, 2),
 		Events: []Event{{Key: []byte("k"), Value: []byte("v"), ExpiresAt: 9, Next: at}}}
+	gone := feedBatch{Epoch: 3, At: at, Events: []Event{{Key: []byte("d"), Deleted: true, Next: at},
+		{Key: []byte("x"), Deleted: true, Expired: true, Next: at}}}
 	return [][]byte{r.encode(), b.encode(),
-		encodeFeedEnd(&GapError{Why: "g"}), encodeFeedEnd(errors.New("e"))}
+		encodeFeedEnd(&GapError{Why: "g"}), encodeFeedEnd(errors.New("e")), gone.encode()}
 }
 
 func TestFeedMessagesStay(t *testing.T) {
 	want := []string{"0700000000000000000000000000000002030405016b010608",
-		"01030203040503312d320102030405016b01760900", "020167", "030165"}
+		"01030203040503312d320102030405016b01760900", "020167", "030165",
+		"0103020304050002020304050164000001020304050178000002"}
 	for i, msg := range feedSamples() {
 		if got := hex.EncodeToString(msg); got != want[i] {
 			t.Errorf("message %d is %s, want %s", i, got, want[i])

@@ -176,7 +176,7 @@ func (w *groupsWatch) tell(e Event) error {
 // give completes the position of an event, and yields it.
 func (w *groupsWatch) give(e Event) error {
 	if e.Next.Places = w.at; w.goals != nil {
-		e.Next = Position{From: FromNowhere}
+		e.Next = Position{From: FromNowhere, Skip: e.Next.Skip} // for EndsBatch
 	}
 	if w.last, w.alarm = e.Next, (time.Time{}); !w.yield(e) {
 		return errConsumerLeft

@@ -163,7 +163,7 @@ func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) 
 				r.Value = nil
 			}
 			out = append(out, Event{Key: r.Key, Value: r.Value, lent: true,
-				Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone,
+				Version: v, ExpiresAt: r.ExpiresAt, Deleted: r.Tombstone, Expired: r.Expired,
 				Next: Position{From: FromVersion, Version: v, Skip: i + 1}})
 		}
 	}

@@ -34,6 +34,7 @@ type Event struct {
 	Version   cluster.Version
 	ExpiresAt int64 // Unix ms; 0: never
 	Deleted   bool
+	Expired   bool     // with Deleted: the log says that the entry had expired
 	Reset     bool     // of Follow: a new copy begins
 	Complete  bool     // of Follow: the copy is complete
 	CutOff    bool     // with Progress: the watch would not hear of a change now
@@ -43,6 +44,10 @@ type Event struct {
 	// is yielded.
 	lent bool
 }
+
+// EndsBatch reports whether the watch yields nothing more of the event's log entry. Whoever leaves
+// out events clears Skip in the last one that stays. Feeds of every release do.
+func (e *Event) EndsBatch() bool { return e.Key != nil && e.Next.Skip == 0 }
 
 // Position is a place in a group's log.
 type Position struct {
