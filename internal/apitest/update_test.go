@@ -97,17 +97,17 @@ func groupAtLevel(t testing.TB, level uint32, opts ...kvtest.Option) *kvtest.Clu
 }
 
 func TestUpdateBesideARivalAtThePrimary(t *testing.T) {
-	thinks := func(ctx context.Context, n *kv.Node, key []byte) (int64, error) {
-		return 0, errorOf(n.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
-			time.Sleep(100 * time.Microsecond)
-			b.Set(key, plusOne(old.Value))
-			return nil
-		}))
-	}
 	for name, rival := range map[string]counter{"Update": countByUpdate, "Add": countByAdd} {
 		bubble(t, func(t *testing.T) {
 			c, k := kvtest.NewGroup(t, 2), []byte("k")
 			c.Network.Delay("n1", "n2", time.Millisecond)
+			thinks := func(ctx context.Context, n *kv.Node, key []byte) (int64, error) {
+				return 0, errorOf(n.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
+					time.Sleep(100 * time.Microsecond)
+					b.Set(key, plusOne(old.Value))
+					return nil
+				}))
+			}
 			var done [2]int64
 			var wg sync.WaitGroup
 			ctx, end := within(t, 5*time.Second), time.Now().Add(time.Second)
