@@ -6,14 +6,14 @@
 //
 // # Waiters
 //
-// Waiters get the lock in about the order of their arrival, by the wall clocks of their hosts. One
-// that comes later than a waiter with a seat stays behind it, whatever its clock says.
+// Waiters get the lock in about the order of their arrival, by the wall clocks of their hosts. A
+// clock that is behind lets nobody pass a waiter that its node has heard of.
 //
 // Of the waiters on one node, only the first talks to the store. It has one of the lock's 32 seats,
 // which costs a read and a write each half of the seat's TTL. That is the lock's TTL, but at most
-// five seconds, and so long does a dead node hold up the others. If more nodes wait, those with the
-// latest waiters look as often for a seat. Waiters of commit 532478a know no seats, and jump the
-// queue.
+// five seconds. A dead node holds up the others until its seat expires. If more than 32 nodes wait,
+// those with the latest waiters look for a seat at the same interval. Waiters of commit 532478a
+// know no seats, and jump the queue.
 //
 // # What holds whatever clocks do
 //

@@ -1,6 +1,7 @@
 package kvlock
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -24,6 +25,7 @@ type line struct {
 	front   *semaphore.Weighted // it serves its waiters in order
 	watcher *watcher
 	members int   // guarded by lines.mu
+	first   int64 // the highest arrival in a seat at the first look, 0 before that; likewise
 	latest  int64 // the highest arrival that was given out or seen in a seat; likewise
 }
 
@@ -61,12 +63,12 @@ func (l *line) leave() {
 func (l *line) note(arrival int64) {
 	l.of.mu.Lock()
 	defer l.of.mu.Unlock()
-	l.latest = max(l.latest, arrival)
+	l.first, l.latest = cmp.Or(l.first, arrival), max(l.latest, arrival)
 }
 
 // arrive returns the arrival of a waiter that came at that time. It is later than all that the line
 // knows of, so a clock that is behind lets nobody jump the queue. It is 0 while the line has not
-// looked at the store: call it again after note.
+// looked at the store: call arrivedEarly after note.
 func (l *line) arrive(at time.Time) int64 {
 	l.of.mu.Lock()
 	defer l.of.mu.Unlock()
@@ -75,6 +77,16 @@ func (l *line) arrive(at time.Time) int64 {
 	}
 	l.latest = max(l.latest+1, at.UnixMicro())
 	return l.latest
+}
+
+// arrivedEarly is arrive for a waiter that came before the first look. It goes behind those that
+// had a seat then, but not behind all that have come since.
+func (l *line) arrivedEarly(at time.Time) int64 {
+	l.of.mu.Lock()
+	defer l.of.mu.Unlock()
+	arrival := max(l.first+1, at.UnixMicro())
+	l.latest = max(l.latest, arrival)
+	return arrival
 }
 
 // await waits until the caller is at the front. After nil it must call pass.

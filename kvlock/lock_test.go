@@ -12,10 +12,6 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
-type clockFunc func() time.Duration
-
-func (f clockFunc) Now() time.Duration { return f() }
-
 func TestLockLastsUntilRelease(t *testing.T) {
 	everywhere(t, func(t *testing.T, c *kvtest.Cluster, i int) {
 		n, short := c.Node(i), within(t, atOnce)

@@ -80,6 +80,25 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 	})
 }
 
+// The first waiters all come before their node has looked at the store.
+func TestBurstKeepsItsPlace(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *kvtest.Cluster) {
+		first, ctx := acquire(t, c.Node(primary)), within(t, time.Minute)
+		c.Network.Stall(id(outsider), id(primary))
+		var waiters crowd
+		for range 4 {
+			waiters.add(ctx, t, c.Node(outsider), false)
+		}
+		c.Network.Heal()
+		for _, i := range []int{follower, follower, outsider} {
+			time.Sleep(atOnce)
+			waiters.add(ctx, t, c.Node(i), false)
+		}
+		is(t, first.Release(ctx), nil)
+		waiters.wasServedInOrder(t)
+	})
+}
+
 func TestEachWorkerGetsItsShare(t *testing.T) {
 	for _, hold := range []time.Duration{0, 20 * time.Millisecond} {
 		inCluster(t, func(t *testing.T, c *kvtest.Cluster) {
@@ -234,8 +253,12 @@ func TestSlowClockJumpsNoQueue(t *testing.T) {
 	alone(t, func(t *testing.T, n *kv.Node) {
 		early := newTicket(time.Now().Add(time.Hour).UnixMicro())
 		is(t, n.Set(t.Context(), seek(t, n).keys.seat(0), early), nil)
-		_, err := Acquire(within(t, ttl), n, name, ttl)
-		is(t, err, context.DeadlineExceeded)
+		var waiters crowd
+		waiters.add(within(t, ttl), t, n, true)
+		waiters.add(within(t, 2*ttl), t, n, true) // it comes after the first look
+		if waiters.Wait(); len(waiters.served) > 0 {
+			t.Errorf("the waiters %v have jumped the queue", waiters.served)
+		}
 	})
 }
 

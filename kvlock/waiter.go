@@ -99,7 +99,7 @@ func (w *waiter) step(ctx context.Context) (*Lock, nap, error) {
 func (w *waiter) drawTicket(sc scene) {
 	w.line.note(sc.latest())
 	if w.arrival == 0 {
-		w.arrival = w.line.arrive(w.came)
+		w.arrival = w.line.arrivedEarly(w.came)
 	}
 	if w.ticket == nil {
 		w.ticket = newTicket(w.arrival)

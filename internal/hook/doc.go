@@ -4,5 +4,5 @@
 // the type. Without a Set, no hook is called.
 //
 // In the same way, package kvhost marks the nodes that it runs (Hosted), and other packages of this
-// module reach the node within a kv.Node (NodeOf).
+// module reach the node within a kv.Node (NodeOf), or keep something with it (Attached).
 package hook
