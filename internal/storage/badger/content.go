@@ -325,6 +325,7 @@ func (b *batch) commit() error {
 	err := c.monitor.Files.ForCommit()
 	if err == nil {
 		c.memtable.MakeRoom(b.count, b.size)
+		c.valueFlush.Set(b.long > 0)
 		err = b.txn.CommitAt(c.seq+1, nil)
 	}
 	if err == nil && c.always && !c.inMemory {

@@ -53,8 +53,9 @@ type store struct {
 	// named is the time of the directory's last change, as it was at the last flush of the
 	// directory. Only the writer uses it.
 	named time.Time
-	// With always, the writer prepares the pages of these logs.
+	// With always, these keep the writer's flushes short.
 	writeAhead, values logpages.Log
+	valueFlush         guard.ValueFlush
 }
 
 func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Options {
@@ -120,7 +121,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		return nil, err
 	}
 	w.Opened(s.db)
-	s.memtable = guard.NewMemtable(s.db)
+	s.memtable, s.valueFlush = guard.NewMemtable(s.db), guard.NewValueFlush(s.db)
 	s.refs.Store(1)
 	if !s.inMemory {
 		if s.progress, err = progress.Open(dir, e.point); err != nil {

@@ -2,9 +2,6 @@ package guard
 
 import (
 	"reflect"
-	"runtime/debug"
-	"slices"
-	"strings"
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
@@ -41,9 +38,6 @@ const (
 	// the version, and the flags. slack covers entries that Badger adds, and the head.
 	entryBytes = int64(skl.MaxNodeSize) + 8 + 8 + 16
 	slack      = 32 << 10
-
-	badgerModule  = "github.com/dgraph-io/badger/v4"
-	badgerRelease = "v4.9."
 )
 
 // NewMemtable returns the Memtable of a database that has just been opened, and shrinks it. It
@@ -61,39 +55,6 @@ func NewMemtable(db *badger.DB) *Memtable {
 	}
 	m.Shrink()
 	return m
-}
-
-// knownBadger reports whether Badger has the release and the fields that Memtable expects.
-func knownBadger() bool {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, dep := range info.Deps {
-			if dep.Path == badgerModule &&
-				(dep.Replace != nil || !strings.HasPrefix(dep.Version, badgerRelease)) {
-				return false
-			}
-		}
-	}
-	db := reflect.TypeFor[badger.DB]()
-	lock, _ := db.FieldByName("lock")
-	mt, ok := db.FieldByName("mt")
-	if !ok || lock.Type != reflect.TypeFor[sync.RWMutex]() ||
-		mt.Type.String() != "*badger.memTable" {
-		return false
-	}
-	var fields []string
-	for f := range mt.Type.Elem().Fields() {
-		fields = append(fields, f.Name+" "+f.Type.String())
-	}
-	return slices.Equal(fields, []string{
-		"sl *skl.Skiplist", "wal *badger.logFile", "maxVersion uint64", "opt badger.Options",
-		"buf *bytes.Buffer",
-	})
-}
-
-// private returns a private field of a struct, so that it can be read and set.
-func private(v reflect.Value, name string) reflect.Value {
-	f := v.FieldByName(name)
-	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
 }
 
 // list returns the skiplist that is written next. It needs no lock, because only a commit makes
