@@ -186,7 +186,9 @@ func TestUpdateLeavesTheQueue(t *testing.T) {
 				return nil
 			})
 		}
-		_, err := n.Update(within(t, 100*time.Millisecond), k, func(_ kv.Item, b *kv.Batch) error {
+		short, leave := context.WithCancel(ctx) // the primary would know a deadline
+		defer time.AfterFunc(100*time.Millisecond, leave).Stop()
+		_, err := n.Update(short, k, func(_ kv.Item, b *kv.Batch) error {
 			if runs++; runs == 1 {
 				b.Delete(k)
 				return n.Set(ctx, k, nil)
@@ -199,7 +201,7 @@ func TestUpdateLeavesTheQueue(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			return nil
 		})
-		if !errors.Is(err, context.DeadlineExceeded) || runs != 2 {
+		if !errors.Is(err, context.Canceled) || runs != 2 {
 			t.Errorf("after %d runs: %v", runs, err)
 		}
 		if must(t, n.Set(ctx, k, nil)); time.Since(began) > 300*time.Millisecond {
