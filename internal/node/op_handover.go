@@ -216,8 +216,8 @@ func (op *operator) promoteSuccessor(
 }
 
 // drain waits until the driver holds the writes, and then until every member of the in-sync set has
-// everything. When the time is up, it is enough that the successor has everything: the other
-// members catch up with the new primary.
+// everything. When the time is up, it is enough that this node and the successor have everything:
+// the other members catch up with the new primary.
 func (op *operator) drain(ctx context.Context, h *handOver) error {
 	// No lease is granted while the transition is open. So the present lease must not end before
 	// the writes that wait are answered.
@@ -236,6 +236,10 @@ func (op *operator) drain(ctx context.Context, h *handOver) error {
 	err := h.term.Wait(ctx, end)
 	if err == nil && op.lease.HeldBy(h.term) {
 		h.term.Drained.Store(uint64(end))
+	}
+	// The next term begins after this node's seal, so that must not be less than the successor has.
+	if err != nil && op.disk != nil && op.engine.Base().LSN < end {
+		return fmt.Errorf("this node's disk does not reach the end of the log: %w", err)
 	}
 	if err != nil && !errors.Is(err, kverr.ErrFenced) && h.term.Reached(h.to, end) {
 		err = nil

@@ -145,3 +145,30 @@ func TestPrimaryLosesWhatItHasSent(t *testing.T) {
 		tc.Same(t, h.Node(0), h.Node(h.Primary()))
 	})
 }
+
+// The successor has the whole log, but the primary's disk never gets its end. The next term must
+// not begin within what the successor holds.
+func TestHandOverWhileTheLastCommitFails(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		h, ctx := holdCommit(t, 1), within(t, time.Minute)
+		ended := make(chan error, 1)
+		go func() { ended <- h.Node(0).HandOver(ctx, "") }()
+		h.WaitState(0, replica.Draining)
+		h.WaitStatus(0, "the end of the drain",
+			func(s kv.Status) bool { return s.State != replica.Draining })
+		time.Sleep(100 * time.Millisecond)
+		h.outcome <- errors.New("the disk is broken")
+		if err := <-ended; err == nil {
+			t.Error("the hand-over has happened")
+		}
+		must(t, <-h.added)
+		for i := 1; i < h.Len(); i++ {
+			if s := h.Node(i).Status(); s.State == replica.Failed {
+				t.Errorf("node %d has failed: %v", i, s.Reason)
+			}
+		}
+		if got, err := h.Node(2).Get(ctx, earlyKey); err != nil || string(got) != "2" {
+			t.Errorf("the counter is %q, %v", got, err)
+		}
+	})
+}
