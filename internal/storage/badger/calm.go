@@ -10,7 +10,8 @@ func (e *Engine) shrinkIfCalm() {
 		return
 	}
 	err := e.do(func(c *content) error {
-		if !c.memtable.Calm() || c.memtable.Shrink() {
+		// After a commit has failed, Badger may have no memtable.
+		if c.failed != nil || !c.memtable.Calm() || c.memtable.Shrink() {
 			return nil
 		}
 		if err := e.checkDisk(); err != nil {
@@ -20,6 +21,7 @@ func (e *Engine) shrinkIfCalm() {
 		b := c.begin()
 		defer b.discard()
 		if err := b.commitBase(c.base.LSN); err != nil {
+			e.fail(err) // nothing can be committed any more, and no writer may come to find out
 			return err
 		}
 		c.memtable.Shrink()

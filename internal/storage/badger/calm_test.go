@@ -1,11 +1,15 @@
 package badger
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/synctest"
 )
 
@@ -55,5 +59,23 @@ func TestIdleEnginesAreSmall(t *testing.T) {
 			t.Errorf("the copy is at %d", lsn)
 		}
 		s.model().check(t, crashed)
+	})
+}
+
+// Badger has no memtable after it could not make the next log. That is a fault, and no panic.
+func TestCalmEngineCannotMakeALog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1, Hooks: realSizes})
+		defer e.Close()
+		for lsn := cluster.LSN(0); e.written.Load() < guard.SmallBytes; {
+			lsn = bulk(t, e, lsn, 1000)
+		}
+		for id := range 50 {
+			_ = os.Mkdir(filepath.Join(storeDir(e), fmt.Sprintf("%05d.mem", id)), 0o755)
+		}
+		time.Sleep(4 * calmEvery * renewEvery)
+		if e.Fault() == nil {
+			t.Error("the engine goes on")
+		}
 	})
 }
