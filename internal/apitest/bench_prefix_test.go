@@ -82,10 +82,12 @@ func fillUsers(b *testing.B, n *kv.Node, users int) {
 			batch.Reset()
 		}
 	}
-	for busy := time.Hour; busy > 50*time.Millisecond; {
+	// Within ten seconds, a calm node writes its memtable into a table. A compaction may follow.
+	for calm := 0; calm < 12; calm++ {
 		before := processorTime()
-		<-time.After(time.Second)
-		busy = processorTime() - before
+		if <-time.After(time.Second); processorTime()-before > 50*time.Millisecond {
+			calm = 0
+		}
 	}
 }
 
