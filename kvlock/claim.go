@@ -109,6 +109,9 @@ func (c *claim) removeValue(ctx context.Context, value []byte) error {
 func (c *claim) retire(ctx context.Context, t time.Time) error {
 	done := retired(c.value)
 	err := c.node.CompareAndSet(ctx, c.keys.lock, c.value, done, kv.ExpireAt(t))
+	if errors.Is(err, kv.ErrFull) { // only the same value needs no room
+		err = c.node.CompareAndSet(ctx, c.keys.lock, c.value, c.value, kv.ExpireAt(t))
+	}
 	if errors.Is(err, kv.ErrConflict) { // an earlier try may have happened
 		err = c.node.CompareAndSet(ctx, c.keys.lock, done, done, kv.ExpireAt(t))
 	}

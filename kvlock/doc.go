@@ -19,7 +19,9 @@
 //
 // A batch with [Lock.Guard] is applied only while the lock is held, and each holder has a higher
 // [Lock.Token] than all before it. Only a loss of acknowledged writes breaks that: a forced
-// failover, kv.Adopt of outdated data, or the loss of every copy. For a restore, see below.
+// failover, kv.Adopt of outdated data, or the loss of every copy. So does a slot that begins empty,
+// after Reset or with a new owner that lacks its data, even if it held no key. For a restore, see
+// below.
 //
 // # What depends on clocks
 //

@@ -124,6 +124,9 @@ func (l *Lock) Release(ctx context.Context) error {
 // It fails with ErrLost if the lock was lost or released before. It tries as long as Release does.
 // After another error the lock expires at t, or after its TTL. After nil, further calls of Release
 // and ReleaseAt do nothing.
+//
+// In a full store it only moves the lock's expiry. The guard then holds until t, and a renewal that
+// is still on its way may set the expiry back to the TTL.
 func (l *Lock) ReleaseAt(ctx context.Context, t time.Time) error {
 	if !t.After(time.Now()) {
 		return l.Release(ctx)

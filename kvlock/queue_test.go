@@ -310,6 +310,8 @@ func TestLockLastsInAFullStore(t *testing.T) {
 				defer n.Close()
 				l, err := Acquire(ctx, n, name, time.Second)
 				is(t, err, nil)
+				job, err := Acquire(ctx, n, "job", time.Second)
+				is(t, err, nil)
 				for i, size := 0, 16<<10; size > 0; i++ {
 					if err := n.Set(ctx, fmt.Append(nil, i), make([]byte, size)); err != nil {
 						is(t, err, kv.ErrFull)
@@ -321,7 +323,15 @@ func TestLockLastsInAFullStore(t *testing.T) {
 				other := retired(l.claim.value) // only the same value needs no room
 				is(t, n.CompareAndSet(ctx, l.claim.keys.lock, l.claim.value, other, kv.TTL(ttl)),
 					kv.ErrFull)
+				is(t, job.ReleaseAt(ctx, time.Now().Add(5*time.Second)), nil)
+				is(t, job.Release(ctx), nil)
 				is(t, l.Release(ctx), nil)
+				time.Sleep(4 * time.Second)
+				_, err = TryAcquire(ctx, n, "job", time.Second)
+				is(t, err, ErrHeld)
+				time.Sleep(2 * time.Second)
+				_, err = Holder(ctx, n, "job")
+				is(t, err, kv.ErrNotFound)
 			})
 		})
 	}
