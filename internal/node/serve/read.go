@@ -279,7 +279,10 @@ func (srv *Server) servesVersion(ctx context.Context, s *state.Ownership, v clus
 	if srv.disk == nil || v.LSN() <= srv.engine.Base().LSN {
 		return nil
 	}
-	return srv.lease.Confirm(ctx, s.Term, min(v.LSN(), srv.ring.Last()))
+	if s.Term.WaitHere(ctx, min(v.LSN(), srv.ring.Last())) != nil {
+		return cmp.Or(ctx.Err(), kverr.ErrFenced) // a read is never unconfirmed
+	}
+	return nil
 }
 
 // waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no

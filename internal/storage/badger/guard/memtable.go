@@ -31,9 +31,11 @@ type Memtable struct {
 const (
 	// SmallBytes is the size of a small skiplist.
 	SmallBytes = 3 << 20
-	// calmBytes is how much a calm database adds from one call of Calm to the next. A skiplist has
-	// so much room after Shrink.
-	calmBytes = 1 << 20
+	// roomBytes is how much room a skiplist has after Shrink.
+	roomBytes = 1 << 20
+	// calmBytes is how much a calm database adds from one call of Calm to the next. It is low,
+	// because small memtables make small tables, and so more compactions for each byte.
+	calmBytes = 64 << 10
 	// entryBytes is the most that a skiplist adds to a key and its value: a node, its alignment,
 	// the version, and the flags. slack covers entries that Badger adds, and the head.
 	entryBytes = int64(skl.MaxNodeSize) + 8 + 8 + 16
@@ -84,7 +86,7 @@ func (m *Memtable) Calm() bool {
 	}
 	written := m.written
 	m.written = 0
-	return written < calmBytes-slack
+	return written < calmBytes
 }
 
 // Shrink makes the memtable small. It returns false if that holds too much: see Retire.
@@ -93,7 +95,7 @@ func (m *Memtable) Shrink() bool {
 		return true
 	}
 	list := m.list()
-	if list.MemSize() > SmallBytes-calmBytes {
+	if list.MemSize() > SmallBytes-roomBytes {
 		return false
 	}
 	if list != m.small {
