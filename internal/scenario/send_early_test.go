@@ -108,7 +108,7 @@ func TestReplicaThatIsAheadComesBackByTheLog(t *testing.T) {
 		h.Network.Intercept(func(
 			_, to cluster.NodeID, p transport.Protocol, _ *transport.Frame,
 		) transport.Verdict {
-			if to == "n1" && p == "replicate" && !cut.Swap(true) {
+			if string(to) == kvtest.ID(1) && p == "replicate" && !cut.Swap(true) {
 				return transport.Break
 			}
 			return transport.Pass
