@@ -139,7 +139,8 @@ func requests(c *kvtest.Cluster) (sum uint64) {
 	return sum
 }
 
-// The count includes what all others do while a waiter has its turn.
+// The count includes what all others do while a waiter has its turn. A turn costs a little more if
+// it stays on the same node, so the waiters arrive in the same order in both runs.
 func TestCostDoesNotGrowWithWaiters(t *testing.T) {
 	const turns = 24
 	cost := func(waiters int) (each float64) {
@@ -159,6 +160,7 @@ func TestCostDoesNotGrowWithWaiters(t *testing.T) {
 			l := acquire(t, c.Node(primary))
 			for i := range waiters {
 				arrive(i)
+				time.Sleep(latency / 100)
 			}
 			time.Sleep(atOnce)
 			before := requests(c)
@@ -175,7 +177,7 @@ func TestCostDoesNotGrowWithWaiters(t *testing.T) {
 		t.Logf("%d waiters: %.1f requests for each turn", waiters, each)
 		return each
 	}
-	if few, many := cost(10), cost(1000); many > few+1 {
+	if few, many := cost(10), cost(1000); many > few+0.5 {
 		t.Error("the cost grows")
 	}
 }
