@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/kvlock"
 )
 
 // countAlone opens a standalone node, adds one, and checks the sum.
@@ -41,6 +42,35 @@ func TestStandaloneBecomesThreePeersAndBack(t *testing.T) {
 		fails(c.T, Standalone(c.Context(), dir), kv.ErrInvalid, "only voter")
 		must(c.T, Standalone(c.Context(), c.options("c").Dir))
 		c.countAlone(c.options("c").Dir, 3)
+	})
+}
+
+// Released locks leave no key. Only the position of the empty store keeps their tokens rising.
+func TestTokensRiseFromStandaloneToPeersAndBack(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		dir, last := c.options("a").Dir, uint64(0)
+		turn := func(n *kv.Node) {
+			l, err := kvlock.Acquire(c.within(time.Minute), n, "jobs", 10*time.Second)
+			must(c.T, err)
+			if l.Token() <= last {
+				c.Errorf("token %d follows token %d", l.Token(), last)
+			}
+			last = l.Token()
+			must(c.T, l.Release(c.Context()))
+		}
+		alone := func() {
+			n, err := kv.Open(c.Context(), kv.Options{Dir: dir})
+			must(c.T, err)
+			turn(n)
+			turn(n)
+			must(c.T, n.Close())
+		}
+		alone()
+		c.roll("a", "a")
+		turn(c.up["a"].Node())
+		c.stop("a")
+		must(c.T, Standalone(c.Context(), dir))
+		alone()
 	})
 }
 
