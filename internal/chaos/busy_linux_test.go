@@ -41,6 +41,7 @@ func busyCases() []busyCase {
 		{"primary-64", Burden{Goroutines: 64}, "leader", "primary"},
 		{"replica-64", Burden{Goroutines: 64}, "leader", "other"},
 		{"allocating-16", Burden{Goroutines: 16, Allocate: true}, "other", ""},
+		{"allocating-64", Burden{Goroutines: 64, Allocate: true}, "other", ""},
 		{"one-processor-16", Burden{Goroutines: 16, Procs: 1}, "other", ""},
 	}
 	if given("busy") {

@@ -9,9 +9,9 @@
 //   - By a channel or a timer: it runs next, unless another goroutine is woken first. Then it waits
 //     for up to a turn.
 //
-// While the service also allocates heavily, an allocation can wait for a turn as well: the
-// collector queues it behind the service's goroutines. So this package allocates nothing while it
-// measures, reports and polls.
+// While the service also allocates heavily, the collector queues allocations behind the service's
+// goroutines. Each size of object can then cost a whole collection, even if a yield is quick. So a
+// probe allocates as a request does. The code that reports and polls allocates nothing.
 //
 // A yield measures the delay, and a timer can still report it in time. Only speed and
 // availability depend on these habits of the runtime. Safety never does.

@@ -22,6 +22,9 @@ const (
 	memory = 500 * time.Millisecond
 	// maxProbes is how many probes run at a time at most.
 	maxProbes = 64
+	// A probe allocates objects of so many sizes. A few show that allocations wait. A request
+	// needs about as many as a probe of a starved process.
+	calmSizes, starvedSizes = 4, 32
 )
 
 // Meter measures the scheduling delay of this process. It is safe for concurrent use.
@@ -29,9 +32,12 @@ type Meter struct {
 	start  time.Time // the moments below count from here
 	probe  func()    // m.yield, made once
 	probes sync.WaitGroup
-	known  atomic.Int64           // the delay when a probe last began or ended
-	oldest atomic.Int64           // when the oldest running probe began; negative: none runs
-	sink   atomic.Pointer[[]byte] // see yield
+	known  atomic.Int64 // the delay when a probe last began or ended
+	oldest atomic.Int64 // when the oldest running probe began; negative: none runs
+
+	// The last objects of allocate. Storing them keeps them off the stack.
+	plain    atomic.Pointer[byte]
+	pointers atomic.Pointer[*byte]
 
 	mu      sync.Mutex
 	running queue[probe]     // probes end in about the order in which they began
@@ -100,10 +106,20 @@ func (m *Meter) yield() {
 	defer m.probes.Done()
 	runtime.Gosched()
 	if m.Starved() {
-		// The collector may hold up each goroutine that needs a new span of memory.
-		m.sink.Store(new(make([]byte, 8<<10)))
+		m.allocate(starvedSizes)
+	} else {
+		m.allocate(calmSizes)
 	}
 	m.end()
+}
+
+// allocate makes objects of so many sizes, with and without pointers. Each kind needs a new span
+// of memory after a collection, and the collector may hold up a goroutine for each of these.
+func (m *Meter) allocate(sizes int) {
+	for i := 1; i <= sizes; i++ {
+		m.plain.Store(&make([]byte, 16*i)[0])
+		m.pointers.Store(&make([]*byte, 2*i)[0])
+	}
 }
 
 func (m *Meter) end() {
