@@ -220,26 +220,35 @@ func (w pieceWriter) Write(b []byte) (n int, err error) {
 // lock.
 func (s *tcpStream) gather(batch []item) []item {
 	for s.writer.hasSpace() {
-		s.mu.Lock()
-		if s.out.empty() {
-			s.mu.Unlock()
+		first := len(batch)
+		if batch = s.take(batch); len(batch) == first {
 			break
 		}
-		it := s.out.pop()
-		s.mu.Unlock()
-		batch = append(batch, it)
-		switch it.kind {
-		case itemFin:
-			s.writer.add(kindCloseWrite, &Frame{})
-		case itemDelay:
-			s.writer.add(kindDelay, &it.Frame)
-		default:
-			s.t.count.framesOut.Add(1)
-			s.writer.add(kindData, &it.Frame)
+		for i := first; i < len(batch); i++ {
+			switch it := &batch[i]; it.kind {
+			case itemFin:
+				s.writer.add(kindCloseWrite, &Frame{})
+			case itemDelay:
+				s.writer.add(kindDelay, &it.Frame)
+			default:
+				s.t.count.framesOut.Add(1)
+				s.writer.add(kindData, &it.Frame)
+			}
 		}
 	}
 	if len(batch) > 0 {
 		wake(s.writable)
+	}
+	return batch
+}
+
+// take moves as many items from the queue to batch as are sure to fit into the writer.
+func (s *tcpStream) take(batch []item) []item {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for bytes := 0; !s.out.empty() && s.writer.hasSpaceAfter(bytes); {
+		batch = append(batch, s.out.pop())
+		bytes += frameHeader + batch[len(batch)-1].Len()
 	}
 	return batch
 }

@@ -250,8 +250,12 @@ type frameWriter struct {
 }
 
 // hasSpace reports whether another frame may be added.
-func (w *frameWriter) hasSpace() bool {
-	return w.bytes == 0 || (w.bytes < writeBatch && cap(w.scratch)-len(w.scratch) >= frameHeader+2*smallPart)
+func (w *frameWriter) hasSpace() bool { return w.hasSpaceAfter(0) }
+
+// hasSpaceAfter reports whether that is sure to hold after frames with so many bytes were added.
+func (w *frameWriter) hasSpaceAfter(bytes int) bool {
+	return w.bytes+bytes < writeBatch &&
+		len(w.scratch)+bytes+frameHeader+2*smallPart <= scratchSize
 }
 
 func (w *frameWriter) add(kind frameKind, f *Frame) {

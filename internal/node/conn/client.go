@@ -32,8 +32,7 @@ type Client struct {
 	hangs  atomic.Bool   // the peer has not answered lately, and did not answer a hello either
 
 	mu      sync.Mutex
-	next    uint64
-	pending map[uint64]*Reply
+	pending pending
 	// spare holds used *reply values. It belongs to the client, because a channel must not leave
 	// the testing/synctest bubble that it was made in.
 	spare sync.Pool
@@ -89,10 +88,9 @@ func (c *Client) run(ctx context.Context) {
 	c.mu.Lock()
 	c.err = err
 	close(c.gone)
-	for _, w := range c.pending {
+	for _, w := range c.pending.end() {
 		w.done <- struct{}{}
 	}
-	c.pending = nil
 	c.mu.Unlock()
 }
 
@@ -163,7 +161,7 @@ func (c *Client) listen(ctx context.Context) bool {
 func (c *Client) waited() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.pending) > 0
+	return c.pending.count > 0
 }
 
 func (c *Client) receive(ctx context.Context) error {
@@ -179,8 +177,7 @@ func (c *Client) receive(ctx context.Context) error {
 			return h.Err
 		}
 		c.mu.Lock()
-		w := c.pending[id]
-		delete(c.pending, id)
+		w := c.pending.take(id)
 		c.mu.Unlock()
 		if w != nil {
 			w.frame, w.came = f, true
@@ -194,14 +191,11 @@ func (c *Client) receive(ctx context.Context) error {
 func (c *Client) Send(ctx context.Context, head codec.Encoder, body []byte) (*Reply, error) {
 	w := c.reply()
 	c.mu.Lock()
-	if c.pending == nil {
-		c.mu.Unlock()
+	added := c.pending.add(w)
+	c.mu.Unlock()
+	if !added {
 		return nil, c.unsent()
 	}
-	c.next++
-	w.id = c.next
-	c.pending[w.id] = w
-	c.mu.Unlock()
 	select {
 	case c.asked <- struct{}{}:
 	default:
@@ -242,5 +236,5 @@ func (c *Client) unsent() error {
 func (c *Client) forget(w *Reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.pending, w.id)
+	c.pending.take(w.id)
 }

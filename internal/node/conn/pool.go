@@ -99,7 +99,7 @@ func (c *Pool) dial(ctx context.Context, t routing.Target, d *pendingDial) {
 	}
 	d.client = &Client{cfg: c.cfg, state: c.state, to: t, took: took,
 		stream: s, out: NewSender(s, func() {}),
-		gone: make(chan struct{}), asked: make(chan struct{}, 1), pending: map[uint64]*Reply{}}
+		gone: make(chan struct{}), asked: make(chan struct{}, 1)}
 	c.m[t] = d.client
 	c.tasks.Go(d.client.run)
 }

@@ -22,12 +22,31 @@ import (
 // the next read.
 const quickValue = 64 << 10
 
+// blockSize is how much memory is allocated at a time for short answers.
+const blockSize = 4 << 10
+
 // atOnce holds the memory that the quick requests of one stream share.
 type atOnce struct {
 	srv   *Server
 	value []byte
 	write request.Try
 	op    [1]request.Op
+	block []byte // what no answer has used yet
+}
+
+// newAnswer is like the function newAnswer, but short answers share one allocation.
+func (a *atOnce) newAnswer(id uint64, size int) codec.Encoder {
+	need := answerSize + size
+	if need > blockSize/8 {
+		return newAnswer(id, size)
+	}
+	if len(a.block) < need {
+		a.block = make([]byte, blockSize)
+	}
+	e := codec.Encoder{B: a.block[:0:need]}
+	a.block = a.block[need:]
+	e.U64(id)
+	return e
 }
 
 // try returns the answer to a request, or else the job that a worker has to do for it.
@@ -71,7 +90,7 @@ func (a *atOnce) get(
 	if err == nil && cap(it.Value) <= quickValue {
 		a.value = it.Value[:0]
 	}
-	e = newAnswer(id, len(it.Value)+answerSize)
+	e = a.newAnswer(id, len(it.Value)+answerSize)
 	if putOutcome(&e, err) {
 		it.Key = nil
 		request.PutItem(&e, &it)
@@ -111,7 +130,7 @@ func (a *atOnce) set(
 		srv.stillEnough(r, o) != nil {
 		return e, &appended{r, lsn, o, err}
 	}
-	e = newAnswer(id, 0)
+	e = a.newAnswer(id, 0)
 	putOutcome(&e, nil)
 	wire.PutVersion(&e, r.Version(lsn))
 	return e, nil
