@@ -81,8 +81,8 @@ type Options struct {
 	MinFree int64
 	// Starved reports whether the process has a scheduling delay. It may be nil.
 	Starved func() bool
-	// InMemory keeps everything in memory, for simulations. Dir is not used, and values are limited
-	// to 1 MiB.
+	// InMemory keeps everything in memory, for tests. Dir is not used, and values must be shorter
+	// than 256 KiB.
 	InMemory bool
 
 	// Hooks are for tests.

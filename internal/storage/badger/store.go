@@ -59,6 +59,10 @@ type store struct {
 }
 
 func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Options {
+	threshold := int64(layout.ValueThreshold)
+	if dir == "" {
+		threshold = 256 << 10 // there is no value log, so Badger takes only shorter values
+	}
 	return badger.DefaultOptions(dir).
 		WithInMemory(dir == "").
 		WithLogger(log).
@@ -80,7 +84,7 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 		WithBaseLevelSize(baseLevelSize).
 		WithNumCompactors(2).
 		WithNumGoroutines(1).
-		WithValueThreshold(layout.ValueThreshold).
+		WithValueThreshold(threshold).
 		WithValueLogFileSize(valueLogSize).
 		WithVerifyValueChecksum(true).
 		// Badger takes a bad block for absent keys. So package guard checks the tables beforehand.
