@@ -29,6 +29,9 @@ func withCrowd(t *testing.T, f func(*crowd)) {
 	t.Parallel() // most of the time goes into waiting for the first election
 	c := &crowd{hosts: &hosts{T: t, dir: t.TempDir(), up: map[string]*Host{}},
 		each: testsize.Pick(100, 100, 20_000), ports: map[string]transport.Transport{}}
+	if raceEnabled { // it makes a large crowd 30 times as slow
+		c.each = min(c.each, 500)
+	}
 	var peers []string
 	for _, id := range []string{"a", "b", "c", "web"} {
 		port, err := transport.ListenTCP("127.0.0.1:0",

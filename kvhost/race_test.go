@@ -1,0 +1,5 @@
+//go:build race
+
+package kvhost
+
+const raceEnabled = true
