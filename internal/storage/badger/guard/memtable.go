@@ -3,6 +3,7 @@ package guard
 import (
 	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/skl"
@@ -115,11 +116,11 @@ func (m *Memtable) Retire() {
 // resize replaces the memtable by a copy with a skiplist of the given size, and returns that.
 func (m *Memtable) resize(size int64) *skl.Skiplist {
 	old, list := m.list(), skl.NewSkiplist(size)
-	it := old.NewIterator()
-	for it.SeekToFirst(); it.Valid(); it.Next() {
-		list.Put(it.Key(), it.Value())
-	}
-	_ = it.Close() // it never fails
+	from, to := partsOf(old), partsOf(list)
+	// Nodes refer to each other by offsets, and the head has the same one in every skiplist. So the
+	// bytes can be copied as they are. A commit would wait far longer for a Put of each entry.
+	to.used.Store(uint32(copy(to.buf, from.buf[:from.used.Load()])))
+	to.height.Store(from.height.Load())
 
 	// OnClose removes the write-ahead log, which now belongs to the copy.
 	list.OnClose, old.OnClose = old.OnClose, nil
@@ -132,4 +133,21 @@ func (m *Memtable) resize(size int64) *skl.Skiplist {
 	m.lock.Unlock()
 	old.DecrRef() // the last reader frees its memory
 	return list
+}
+
+// skiplistParts are the private fields of a skiplist that hold its entries.
+type skiplistParts struct {
+	height *atomic.Int32
+	used   *atomic.Uint32 // bytes of buf
+	buf    []byte
+}
+
+func partsOf(list *skl.Skiplist) skiplistParts {
+	v := reflect.ValueOf(list).Elem()
+	arena := private(v, "arena").Elem()
+	return skiplistParts{
+		height: private(v, "height").Addr().Interface().(*atomic.Int32),
+		used:   private(arena, "n").Addr().Interface().(*atomic.Uint32),
+		buf:    private(arena, "buf").Bytes(),
+	}
 }
