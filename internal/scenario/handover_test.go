@@ -149,6 +149,10 @@ func TestScenario25HandOverFails(t *testing.T) {
 					o.LagTimeout, o.LinkTimeout = 20*time.Second, 15*time.Second
 				}))
 				p := c.Node(0)
+				// On disk the hand-over would wait for the report that the key index is built.
+				for synctest.Wait(); p.Status().Replicas[0].IndexAwaited; {
+					time.Sleep(100 * time.Millisecond)
+				}
 				c.Network.Hang("n1", "n2") // so that n2 cannot catch up
 				c.Network.Hang("n2", "n1")
 				wrote := make(chan error, 1)
