@@ -64,6 +64,7 @@ func (srv *Server) Handle(stream transport.Stream) {
 		}
 	}
 	cancel()
+	close(w.jobs)
 	wg.Wait()
 	for range out.Unsent() {
 		srv.served.End()
@@ -102,7 +103,7 @@ func (w *workers) give(ctx context.Context, wg *sync.WaitGroup, j job) bool {
 		w.n.Add(1)
 		wg.Go(func() {
 			defer w.n.Add(-1)
-			w.work(ctx, j)
+			w.work(j)
 		})
 		return true
 	}
@@ -115,16 +116,12 @@ func (w *workers) give(ctx context.Context, wg *sync.WaitGroup, j job) bool {
 	}
 }
 
-func (w *workers) work(ctx context.Context, j job) {
-	for {
+// work carries out j and further requests, until jobs is closed or enough other workers are idle.
+func (w *workers) work(j job) {
+	for open := true; open; j, open = <-w.jobs {
 		w.run(j)
-		if w.idle.Add(1) > idleWorkers { // enough others are idle
+		if w.idle.Add(1) > idleWorkers {
 			w.idle.Add(-1)
-			return
-		}
-		select {
-		case j = <-w.jobs:
-		case <-ctx.Done():
 			return
 		}
 	}
