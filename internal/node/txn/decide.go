@@ -136,8 +136,12 @@ func (svc *Service) addResolves(
 
 // addWrites adds the records of an intent.
 func (svc *Service) addWrites(c *change, txn record.ReceiptID, in *intent) error {
-	e, _ := svc.Config.Engine.Current(in.slot, in.key())
-	head, recs, err := decodeIntent(in.slot, bytes.Clone(e.Value)) // the entry will delete it
+	value := in.value
+	if value == nil {
+		e, _ := svc.Config.Engine.Current(in.slot, in.key())
+		value = bytes.Clone(e.Value) // the entry will delete it
+	}
+	head, recs, err := decodeIntent(in.slot, value)
 	if err != nil || head.txn != txn {
 		return fmt.Errorf("%w: an intent in slot %d cannot be read", kverr.ErrStorage, in.slot)
 	}

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math"
@@ -42,9 +43,13 @@ type prepared struct {
 // intent is what a transaction has prepared in one slot.
 type intent struct {
 	place
-	txn  record.ReceiptID
-	hold *conflict.Intent
+	txn   record.ReceiptID
+	hold  *conflict.Intent
+	value []byte // as it is stored; nil if it is longer than keptIntent
 }
+
+// keptIntent is the size up to which the ledger keeps a copy of an intent, to save its lookup.
+const keptIntent = 1 << 10
 
 // decision says that a transaction has committed.
 type decision struct {
@@ -80,10 +85,15 @@ func (l *ledger) free(slot cluster.Slot, kind record.TxnKind) (place, error) {
 	return p, nil
 }
 
-func (l *ledger) addIntent(p place, head intentHead, recs []record.Record) {
+// addIntent enters an intent with its records. value is what the store has for it.
+func (l *ledger) addIntent(p place, head intentHead, recs []record.Record, value []byte) {
 	keys := make([]storage.Key, len(recs))
 	for i := range recs {
 		keys[i] = storage.Key{Slot: p.slot, Key: recs[i].Key}
+	}
+	in := &intent{place: p, txn: head.txn}
+	if len(value) <= keptIntent {
+		in.value = bytes.Clone(value)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -95,8 +105,8 @@ func (l *ledger) addIntent(p place, head intentHead, recs []record.Record) {
 		t = &prepared{intentHead: head, chore: newChore()}
 		l.prepared[head.txn] = t
 	}
-	l.taken[p] = true
-	t.intents = append(t.intents, &intent{p, head.txn, l.table.AddIntent(head.run, keys)})
+	l.taken[p], in.hold = true, l.table.AddIntent(head.run, keys)
+	t.intents = append(t.intents, in)
 }
 
 // intentsIn returns the intents of a transaction in some slots, which are in ascending order.
@@ -252,7 +262,7 @@ func (svc *Service) load(k storage.Key) error {
 	}
 	head, recs, err := decodeIntent(k.Slot, e.Value)
 	if err == nil {
-		svc.ledger.addIntent(p, head, recs)
+		svc.ledger.addIntent(p, head, recs, e.Value)
 	}
 	return err
 }
@@ -269,14 +279,19 @@ func (svc *Service) Unload(now *state.Ownership) {
 type staging struct {
 	ledger *ledger
 	head   intentHead
-	places []place
-	parts  [][]record.Record
+	parts  []stagedIntent
+}
+
+type stagedIntent struct {
+	place place
+	recs  []record.Record
+	value []byte
 }
 
 func (st *staging) Stage(recs []record.Record) (intents []record.Record, err error) {
 	recs = slices.Clone(recs)
 	slices.SortFunc(recs, func(a, b record.Record) int { return cmp.Compare(a.Slot, b.Slot) })
-	for st.places, st.parts = nil, nil; len(recs) > 0; {
+	for st.parts = nil; len(recs) > 0; {
 		n := 1
 		for n < len(recs) && recs[n].Slot == recs[0].Slot {
 			n++
@@ -285,15 +300,15 @@ func (st *staging) Stage(recs []record.Record) (intents []record.Record, err err
 		if err != nil {
 			return nil, err
 		}
-		intents = append(intents,
-			record.Record{Slot: p.slot, Key: p.key(), Value: encodeIntent(st.head, recs[:n])})
-		st.places, st.parts, recs = append(st.places, p), append(st.parts, recs[:n]), recs[n:]
+		value := encodeIntent(st.head, recs[:n])
+		intents = append(intents, record.Record{Slot: p.slot, Key: p.key(), Value: value})
+		st.parts, recs = append(st.parts, stagedIntent{p, recs[:n], value}), recs[n:]
 	}
 	return intents, nil
 }
 
 func (st *staging) Staged() {
-	for i, p := range st.places {
-		st.ledger.addIntent(p, st.head, st.parts[i])
+	for _, p := range st.parts {
+		st.ledger.addIntent(p.place, st.head, p.recs, p.value)
 	}
 }
