@@ -61,6 +61,11 @@ func CutoffKey(slot cluster.Slot) []byte {
 	return binary.BigEndian.AppendUint16(key, uint16(slot))
 }
 
+// IsCutoff reports whether a key that is stored in a slot is that of its cutoff.
+func IsCutoff(slot cluster.Slot, key []byte) bool {
+	return len(key) == cutoffKeySize && Hidden(slot, key)
+}
+
 // NewCutoff returns the record that sets a slot's cutoff.
 func NewCutoff(slot cluster.Slot, ms int64) Record {
 	value := binary.BigEndian.AppendUint64(nil, uint64(ms))

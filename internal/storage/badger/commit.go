@@ -128,7 +128,11 @@ func (e *Engine) gather(b *batch, taken []*queue.Entry) (_ []*queue.Entry, bytes
 		cost += entry.Cost
 		bytes += entry.Size
 		for i := range entry.Changes {
-			if err := b.log(&entry.Changes[i]); err != nil {
+			ch := &entry.Changes[i]
+			if b.c.lacksReceipt(ch.Key, b.d) {
+				ch.Prev.Kind = layout.KindNone
+			}
+			if err := b.log(ch); err != nil {
 				return nil, 0, fmt.Errorf("add record %d to a transaction: %w", entry.LSN, err)
 			}
 		}

@@ -16,13 +16,21 @@ const knownShare = 16
 // newKnown returns the state cache of an engine. It holds all keys but the swept ones.
 func newKnown() *statecache.Cache { return statecache.New(debug.SetMemoryLimit(-1) / knownShare) }
 
-// forget clears the state cache, because the content was replaced or has just been opened. Only the
+// forget clears the caches, because the content was replaced or has just been opened. Only the
 // writer calls it.
 func (e *Engine) forget() {
+	e.clearCaches()
 	if all, _ := e.cur.Load().keyCount(); all == 0 {
 		e.known.Emptied()
-	} else {
-		e.known.Clear()
+	}
+}
+
+// clearCaches drops what the engine remembers of its keys. It must follow each change of the
+// content that does not come through the log.
+func (e *Engine) clearCaches() {
+	e.known.Clear()
+	for i := range e.shards {
+		e.shards[i].cutoffs.clear()
 	}
 }
 

@@ -19,6 +19,8 @@ type shardLock struct {
 	buf   []byte        // for encoding keys
 	seen  []lookedUp    // found by Current and Sight since Lock: the committer need not look again
 	pends pends
+
+	cutoffs cutoffCache
 }
 
 // lookedUp is a key and what it holds.
@@ -86,6 +88,7 @@ func (sh *shardLock) see(state layout.State) {
 func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
+	sh.cutoffs.changes(ch)
 	if ch.Empties {
 		sh.pends.m, sh.seen = nil, sh.seen[:0]
 		sh.pends.emptying.Store(ch)
@@ -168,15 +171,25 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	if sh.pends.emptying.Load() != nil {
 		return storage.Entry{}, false
 	}
+	cached := sh.cutoffs.placeOf(full)
+	if cached != nil && cached.known {
+		return cached.entry(key)
+	}
 	c, err := e.use()
 	if err != nil {
 		return storage.Entry{}, false
 	}
 	defer c.release()
+	if c.lacksReceipt(full, nil) {
+		return storage.Entry{}, false
+	}
 	out, state, err := c.get(full, nil)
 	if err != nil {
 		e.fail(err)
 		return storage.Entry{}, false
+	}
+	if cached != nil {
+		cached.set(out, state.Kind)
 	}
 	state.Evictable = out.Evictable
 	sh.see(state)

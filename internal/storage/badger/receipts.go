@@ -31,6 +31,22 @@ func (e *Engine) DueReceipts(now int64) (due []storage.DueSlot) {
 	return due
 }
 
+// lacksReceipt reports whether a key is that of a receipt which the database cannot hold, even with
+// the changes in d. That is so for most new receipts, and it saves their lookups. d may be nil.
+func (c *content) lacksReceipt(key []byte, d *stats.Delta) bool {
+	at, isReceipt := record.ReceiptTime(key[layout.SlotSize:])
+	if !isReceipt || !layout.IsHidden(key) {
+		return false
+	}
+	slot := layout.SlotOf(key)
+	if d != nil && !d.Shard(slot.Shard()).Hidden.Lacks(slot, at) {
+		return false
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.stats.Shards[slot.Shard()].Hidden.Lacks(slot, at)
+}
+
 // storedReceipt is a receipt in the database.
 type storedReceipt struct {
 	key   []byte // with the slot

@@ -99,7 +99,7 @@ func (e *Engine) setsAside(c *content) bool {
 // dropped. If DropSlots is interrupted, it has to be called again.
 func (e *Engine) DropSlots(slots cluster.SlotSet) error {
 	return e.do(func(c *content) error {
-		defer e.known.Clear()
+		defer e.clearCaches()
 		if err := c.dropSlots(slots); err != nil {
 			return fmt.Errorf("drop slots: %w", diskerr.Explain(e.o.Dir, err))
 		}

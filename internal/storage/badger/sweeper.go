@@ -36,7 +36,7 @@ func (e *Engine) sweeper() {
 		e.cur.Load().forgetGaps()
 		e.cur.Load().cache.Sweep()
 		if idle.since(e.written.Load()) {
-			e.known.Clear()
+			e.clearCaches()
 		}
 	}
 }

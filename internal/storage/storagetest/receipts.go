@@ -1,6 +1,7 @@
 package storagetest
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -11,6 +12,48 @@ import (
 
 // RunReceipts tests storage.Receipts, in the store that was written and in a copy of it.
 func RunReceipts(t *testing.T, open Factory) {
+	t.Run("drop", func(t *testing.T) { testDropReceipts(t, open) })
+	t.Run("current", func(t *testing.T) { testCurrentCutoff(t, open) })
+}
+
+// An engine may remember a cutoff. Current must show each change of it all the same.
+func testCurrentCutoff(t *testing.T, open Factory) {
+	src, dst := primary(t, open(t, 0)), open(t, 0)
+	slot := cluster.KeySlot([]byte("k"))
+	key := record.CutoffKey(slot)
+	want := func(when string, e storage.Engine, cutoff int64) {
+		t.Helper()
+		// After this step of the committer no change is pending, which would hide what is remembered.
+		src.must(e.DropReceipts([]storage.DueSlot{{Slot: slot}}))
+		e.Lock(slot.Shard())
+		defer e.Unlock(slot.Shard())
+		for range 2 {
+			got, ok := e.Current(slot, key)
+			if record.CutoffTime(got.Value) != cutoff || (ok && !got.Tombstone) != (cutoff > 0) {
+				t.Fatalf("%s: %+v, %v, want the cutoff %d", when, got, ok, cutoff)
+			}
+		}
+	}
+	want("at first", src.e, 0)
+	want("before the copy", dst, 0)
+	for i, end := range []func(){
+		func() { src.write(record.Record{Slot: slot, Key: key, Tombstone: true}) },
+		func() { src.write(record.NewClear(slot.Shard())) },
+		func() { src.must(src.e.DropSlots(cluster.Slots(slot, slot))) },
+	} {
+		src.write(record.NewCutoff(slot, 5), record.NewCutoff(slot+1, 6))
+		want("set", src.e, 5)
+		src.write(record.NewCutoff(slot, 7))
+		if want("raised", src.e, 7); i == 0 {
+			copyAll(t, src, dst)
+			want("copied", dst, 7)
+		}
+		end()
+		want(fmt.Sprint("removed in way ", i), src.e, 0)
+	}
+}
+
+func testDropReceipts(t *testing.T, open Factory) {
 	const receipts, cutoff = 1500, 1200 // several steps of each engine
 	src, dst := primary(t, open(t, 0)), open(t, 0)
 	slot := cluster.KeySlot([]byte("k"))

@@ -12,6 +12,7 @@ type hidden struct {
 	Count, Bytes int64
 	Markers      int64                   // how many of them are shard markers
 	Receipts     int64                   // and how many are receipts
+	Deleted      int64                   // the tombstones of receipts
 	Periods      map[cluster.Slot]Period // of the slots that may have receipts
 	Txns         storage.TxnCounts       // the intents and decisions
 	SawTxn       bool                    // one of these, or the tombstone of one, has come
@@ -25,6 +26,10 @@ func (h *hidden) Note(key []byte, st layout.State, n int64) {
 	if n > 0 && st.Kind != layout.KindNone && layout.IsTxnKey(key) {
 		h.SawTxn = true
 	}
+	at, isReceipt := record.ReceiptTime(key[layout.SlotSize:])
+	if isReceipt && st.Kind == layout.KindTombstone {
+		h.Deleted += n
+	}
 	if st.Kind != layout.KindEntry {
 		return
 	}
@@ -34,11 +39,17 @@ func (h *hidden) Note(key []byte, st layout.State, n int64) {
 	}
 	h.Count += n
 	h.Bytes += n * int64(st.Size)
-	if at, ok := record.ReceiptTime(key[layout.SlotSize:]); ok {
+	if isReceipt {
 		if h.Receipts += n; n > 0 {
 			h.widen(layout.SlotOf(key), Period{at, at})
 		}
 	}
+}
+
+// Lacks reports whether the stats rule out a receipt with that time, and its tombstone too.
+func (h *hidden) Lacks(slot cluster.Slot, at int64) bool {
+	p, some := h.Periods[slot]
+	return h.Deleted == 0 && (!some || at < p.First || at > p.Last)
 }
 
 func (h *hidden) add(change *hidden) {
@@ -46,6 +57,7 @@ func (h *hidden) add(change *hidden) {
 	h.Markers += change.Markers
 	h.Receipts += change.Receipts
 	h.Bytes += change.Bytes
+	h.Deleted += change.Deleted
 	if h.SawTxn = h.SawTxn || change.SawTxn; change.Txns != nil {
 		h.Txns.Add(change.Txns)
 	}
