@@ -3,6 +3,7 @@ package chaos
 import (
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -56,9 +57,14 @@ func busyCases() []busyCase {
 //
 // The test is not parallel, because it would starve the others.
 func TestBusyService(t *testing.T) {
-	for _, c := range busyCases() {
+	cases, program := busyCases(), os.Args[0]
+	if len(cases) > 1 {
+		// With the race detector, the busiest hosts are too slow for the default Patience.
+		program = hostBinary(t)
+	}
+	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			w := newSetters(t)
+			w := newSetters(t, program)
 			primary := w.makePrimary(c.primary)
 			time.Sleep(*busyAfter)
 			before, busy := w.epoch(primary), -1
@@ -108,7 +114,7 @@ func (w *setters) awaitSidelined(busy int) {
 // happens twice.
 func TestSetsOutlastKills(t *testing.T) {
 	t.Parallel()
-	w := newSetters(t)
+	w := newSetters(t, os.Args[0])
 	for range testsize.Pick(1, 2, 20) {
 		primary := w.hostThatIs("primary")
 		w.killPrimary(primary, 8)
@@ -128,8 +134,11 @@ type setters struct {
 	acked []string
 }
 
-func newSetters(t *testing.T) *setters {
+func newSetters(t *testing.T, program string) *setters {
 	w := &setters{site: newSite(t, 3, hostArg{})}
+	for _, p := range w.procs {
+		p.program = program
+	}
 	w.start(0, 1, 2)
 	w.ready()
 	return w
