@@ -23,7 +23,7 @@ func testCurrentCutoff(t *testing.T, open Factory) {
 	key := record.CutoffKey(slot)
 	want := func(when string, e storage.Engine, cutoff int64) {
 		t.Helper()
-		// After this step of the committer no change is pending, which would hide what is remembered.
+		// A pending change would hide a remembered cutoff. None is left after this step.
 		src.must(e.DropReceipts([]storage.DueSlot{{Slot: slot}}))
 		e.Lock(slot.Shard())
 		defer e.Unlock(slot.Shard())

@@ -37,7 +37,8 @@ func knownBadger() bool {
 	vlog, ok := db.FieldByName("vlog")
 	return ok && vlog.Type.Kind() == reflect.Struct &&
 		slices.Contains(fields(reflect.TypeFor[skl.Skiplist]()), "height atomic.Int32") &&
-		slices.Equal(fields(reflect.TypeFor[skl.Arena]()), []string{"n atomic.Uint32", "buf []uint8"}) &&
+		slices.Equal(fields(reflect.TypeFor[skl.Arena]()),
+			[]string{"n atomic.Uint32", "buf []uint8"}) &&
 		slices.Contains(fields(vlog.Type), "opt badger.Options") &&
 		slices.Equal(fields(mt.Type.Elem()), []string{
 			"sl *skl.Skiplist", "wal *badger.logFile", "maxVersion uint64", "opt badger.Options",
