@@ -57,13 +57,12 @@ func busyCases() []busyCase {
 //
 // The test is not parallel, because it would starve the others.
 func TestBusyService(t *testing.T) {
-	cases, program := busyCases(), os.Args[0]
-	if len(cases) > 1 {
-		// With the race detector, the busiest hosts are too slow for the default Patience.
-		program = hostBinary(t)
-	}
-	for _, c := range cases {
+	for _, c := range busyCases() {
 		t.Run(c.name, func(t *testing.T) {
+			program := os.Args[0]
+			if c.Goroutines >= 64 { // with the race detector, such hosts are too slow for Patience
+				program = hostBinary(t)
+			}
 			w := newSetters(t, program)
 			primary := w.makePrimary(c.primary)
 			time.Sleep(*busyAfter)
