@@ -105,9 +105,12 @@ func (n *Node) Replicate(ctx context.Context, primaryID string, opts ...Replicat
 }
 
 // Detach makes the node stop following. The node keeps its data, and is Unassigned when Detach
-// returns. An error that matches ErrUnconfirmed means that the view does not show this yet. The node
-// goes on asking for it. An error that matches cluster.ErrRefused means that the node may have the
-// last copy of its group's data. It remains a member.
+// returns. An error that matches ErrUnconfirmed means that the view does not show this yet. The
+// node goes on asking for it. An error that matches cluster.ErrRefused means that the node may have
+// the last copy of its group's data. It remains a member.
+//
+// An error that matches ErrNoQuorum, but not ErrUnconfirmed, means that the coordinator has not
+// accepted the node since Open. The node may then be a member without knowing it. Call again.
 func (n *Node) Detach(ctx context.Context) error { return exported(n.n.Operator.Detach(ctx)) }
 
 // FailoverOptions change one Failover.

@@ -65,7 +65,7 @@ func (op *operator) openGroup(
 	if err := op.flush(ctx); err != nil {
 		return Adopted{}, kverr.InOp("assign slots", "", err)
 	}
-	op.waitAnnounced(ctx)
+	_ = op.waitAnnounced(ctx) // otherwise the coordinator's error says what is wrong
 	base := op.engine.Base()
 	open := op.ask(slots, label, adopt)
 	group, kept := open.Group, slots

@@ -35,7 +35,7 @@ func (op *operator) replicate(ctx context.Context, primary cluster.NodeID, async
 	if err != nil {
 		return err
 	}
-	op.waitAnnounced(ctx)
+	_ = op.waitAnnounced(ctx) // otherwise the coordinator's error says what is wrong
 	former, _, wasMember := routing.Membership(op.coord.View(), op.state.Member())
 	since := op.receiver.Counts.Done.Load()
 	leading := wasMember && op.leadsNothing() // it leads an empty group: nothing to restore
@@ -251,13 +251,28 @@ func (op *operator) restoreMembership(former cluster.Group, wasMember bool, deci
 
 // Detach makes the node stop following. Its data stays. The node is then Unassigned, whatever the
 // coordinator says. If the error matches ErrUnconfirmed, the view does not show that yet, and the
-// node keeps asking for it.
+// node keeps asking for it. After ErrNoQuorum alone, the node may still turn out to be a member.
 func (op *operator) Detach(ctx context.Context) error {
 	done, err := op.operation("detach")
 	if err != nil {
 		return err
 	}
 	defer done()
+	if !op.state.Announced() {
+		// The view may be older than the store, and lack a membership that the node would take up
+		// afterwards. So the node detaches now, which needs no quorum, and again on a later view.
+		if err := op.detachIfAllowed(ctx); err != nil {
+			return err
+		}
+		if err := op.waitAnnounced(ctx); err != nil {
+			return &kverr.OpError{Op: "detach", Err: err, Heals: errors.Is(err, kverr.ErrNoQuorum),
+				Hint: "the node does not know yet whether it is a member; call Detach again"}
+		}
+	}
+	return op.detachIfAllowed(ctx)
+}
+
+func (op *operator) detachIfAllowed(ctx context.Context) error {
 	if op.leads() && !op.leadsNothing() {
 		return &kverr.OpError{Op: "detach",
 			Err:  fmt.Errorf("%w: this node leads its group", kverr.ErrInvalid),

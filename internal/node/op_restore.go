@@ -86,6 +86,10 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 			return err
 		}
 	}
+	// A view from before this process may lack the node's membership.
+	if err := op.state.WaitView(ctx, op.state.AnnouncedIn); err != nil {
+		return kverr.Both(kverr.ErrUnconfirmed, err)
+	}
 	if err := op.MayRestore(); err != nil { // the node's state may have changed meanwhile
 		return err
 	}

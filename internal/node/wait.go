@@ -2,20 +2,23 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/state"
 )
 
 // waitAnnounced waits until the cluster knows this process. That is soon after Open, unless the
-// coordinator has no quorum. If the wait times out (ProposeTimeout), the caller proposes its
-// command all the same, and the coordinator's error says what is wrong.
-func (n *Node) waitAnnounced(ctx context.Context) {
+// coordinator has no quorum. The wait ends after ProposeTimeout, with ErrNoQuorum.
+func (n *Node) waitAnnounced(ctx context.Context) error {
 	ctx, cancel := n.cfg.WithTimeout(ctx, n.cfg.ProposeTimeout)
 	defer cancel()
-	_ = n.state.Wait(ctx, func(*state.Snapshot) bool { return n.state.Announced() })
+	err := n.state.WaitView(ctx, n.state.AnnouncedIn)
+	if err != nil && !errors.Is(err, kverr.ErrClosed) {
+		return kverr.Both(kverr.ErrNoQuorum, err)
+	}
+	return err
 }
 
 // Wait waits until ok returns true for the node's status. It looks whenever the state, the view or

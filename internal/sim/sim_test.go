@@ -59,6 +59,7 @@ var regressions = []struct {
 	{22603, "writers that were as fast as a replica's link kept it out for as long as they wrote"},
 	{531092, "this package's own check counted what a starved disk had yet to commit"},
 	{222, "damage brought back records that a failover had dropped, and they stopped the group"},
+	{713592, "Detach succeeded before a restarted node had a view, and the node followed again"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and
