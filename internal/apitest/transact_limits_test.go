@@ -2,6 +2,7 @@ package apitest
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -107,6 +108,7 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 			}
 			value, before := make([]byte, c.size), r.Node(primaryA).Status().LSN
 			var err error
+			runtime.GC() // or a collection that value has started counts what the nodes did before
 			used := alloc.Bytes(func() {
 				err = r.Node(primaryA).Transact(r.ctx, func(tx *kv.Tx) error {
 					for range c.count {
