@@ -300,6 +300,9 @@ type Durable interface {
 	// be applied before the shard's lock is released. The engine can look up what it needs for its
 	// statistics now, in the caller's goroutine. The caller holds the shard's lock.
 	Sight(slot cluster.Slot, key []byte)
+	// Applied returns the LSN of the last record that was applied to a shard, or 0. Once that is
+	// committed, readers see all that the shard had at the call. It needs no lock.
+	Applied(cluster.Shard) cluster.LSN
 	// OnCommit sets a function that is called after each committed run. It gets the LSN that the
 	// base has now, or the fault that ended all committing. The engine calls it from a goroutine of
 	// its own, one call at a time, and without holding a lock. OnCommit is called once, before the

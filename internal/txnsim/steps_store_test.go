@@ -149,6 +149,39 @@ func TestReadWaitsForAPendingWrite(t *testing.T) {
 	})
 }
 
+// A read waits for the disk if any of its shards has a pending write, and only then.
+func TestReadWaitsOnlyForItsOwnShards(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const commitTime = 10 * time.Millisecond
+		ctx, n, e := watchedNode(t)
+		below, written, above := []byte("b"), []byte("c"), []byte("a")
+		if lo, mid, hi := cluster.KeySlot(below).Shard(), cluster.KeySlot(written).Shard(),
+			cluster.KeySlot(above).Shard(); lo >= mid || mid >= hi {
+			t.Fatalf("the shards %d, %d and %d do not ascend", lo, mid, hi)
+		}
+		testcluster.Must(t, errors.Join(n.Set(ctx, below, nil), n.Set(ctx, above, nil)))
+		set := make(chan error, 1)
+		e.beforeCommit.set(func() { time.Sleep(commitTime) })
+		go func() { set <- n.Set(ctx, written, []byte("1")) }()
+		synctest.Wait()
+		read := func(keys ...[]byte) (items []kv.Item, took time.Duration) {
+			began := time.Now()
+			testcluster.Must(t, n.ReadTransact(ctx, func(tx *kv.ReadTx) (err error) {
+				items, err = tx.GetMany(keys)
+				return err
+			}))
+			return items, time.Since(began)
+		}
+		if _, took := read(below, above); took > 0 {
+			t.Errorf("a read of other shards has waited for %v", took)
+		}
+		if items, took := read(below, written, above); string(items[1].Value) != "1" {
+			t.Errorf("after %v, a read finds %q in the written key", took, items[1].Value)
+		}
+		testcluster.Must(t, <-set)
+	})
+}
+
 func TestSnapshotMeetsAWriteBeforeItsLookAtTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, n, e := watchedNode(t)

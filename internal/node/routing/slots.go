@@ -1,6 +1,8 @@
 package routing
 
 import (
+	"math/bits"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -61,11 +63,9 @@ func (m *ShardMask) Add(s cluster.Shard) { m[s/64] |= 1 << (s % 64) }
 
 // Each calls f for each shard of the set, in ascending order.
 func (m *ShardMask) Each(f func(cluster.Shard)) {
-	for w, bits := range m {
-		for i := 0; bits != 0; i, bits = i+1, bits>>1 {
-			if bits&1 != 0 {
-				f(cluster.Shard(w*64 + i))
-			}
+	for w, word := range m {
+		for ; word != 0; word &= word - 1 {
+			f(cluster.Shard(w*64 + bits.TrailingZeros64(word)))
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (srv *Server) readInTable(
 		var cursor []byte
 		again := false
 		if err = rd.AwaitIntents(ctx); err == nil && look != nil {
-			if err = srv.awaitDisk(ctx, s); err == nil {
+			if err = srv.awaitDisk(ctx, s, shards); err == nil {
 				cursor, again, err = look()
 			}
 		}
@@ -138,12 +138,17 @@ func (srv *Server) readInTable(
 	return unconfirmedRead(err)
 }
 
-// awaitDisk waits until the store shows all that is in the log.
-func (srv *Server) awaitDisk(ctx context.Context, s *state.Ownership) error {
+// awaitDisk waits until the store shows all that the log has for some shards. Under load the end of
+// the log is never committed, but most shards have nothing pending.
+func (srv *Server) awaitDisk(
+	ctx context.Context, s *state.Ownership, shards *routing.ShardMask,
+) error {
 	if srv.disk == nil {
 		return ctx.Err()
 	}
-	return s.Term.WaitHere(ctx, srv.ring.Last())
+	last := cluster.LSN(0)
+	shards.Each(func(shard cluster.Shard) { last = max(last, srv.disk.Applied(shard)) })
+	return s.Term.WaitHere(ctx, last)
 }
 
 // ConfirmRead returns nil once no failover can undo the log up to seen, and this node has been the

@@ -200,6 +200,11 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	return out, true
 }
 
+// Applied implements storage.Durable.
+func (e *Engine) Applied(s cluster.Shard) cluster.LSN {
+	return cluster.LSN(e.shards[s].last.Load())
+}
+
 // Fault implements storage.Durable.
 func (e *Engine) Fault() error { return e.queue.Err() }
 
