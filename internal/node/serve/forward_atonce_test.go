@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -76,7 +77,7 @@ func TestWritesAtOnce(t *testing.T) {
 				answer, j, ok := (&atOnce{srv: n.Server}).try(t.Context(), tt.request)
 				var want error
 				if j.appended != nil {
-					answer, _ = n.answerRequest(t.Context(), j)
+					answer, _ = n.answerRequest(wait.NewTimeouts(t.Context()), j)
 					want = kverr.ErrUnconfirmed
 				}
 				if got := n.ring.Last() - before; ok != tt.answered || got != tt.entries {

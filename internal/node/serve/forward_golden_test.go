@@ -28,6 +28,7 @@ import (
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -46,7 +47,7 @@ func FuzzRequest(f *testing.F) {
 		var answer transport.Frame
 		var err error
 		fuzzFrugal(t, len(head)+len(body),
-			func() { answer, err = n.answerRequest(t.Context(), job{frame: frame(head, body)}) })
+			func() { answer, err = n.answerRequest(wait.NewTimeouts(t.Context()), job{frame: frame(head, body)}) })
 		if err != nil {
 			if !errors.Is(err, codec.ErrMalformed) {
 				t.Fatalf("an error of no type: %v", err)
@@ -152,7 +153,7 @@ func goldenRequests(t *testing.T, line func(string, []byte)) {
 		var asked, answered transport.Frame
 		_, _ = goldenAsk(t, x, func(f transport.Frame) transport.Frame {
 			asked = f
-			got, err := server.answerRequest(t.Context(), job{frame: f})
+			got, err := server.answerRequest(wait.NewTimeouts(t.Context()), job{frame: f})
 			if err != nil {
 				t.Errorf("%s: %v", x.name, err)
 			}
@@ -238,7 +239,7 @@ func TestGoldenRequests(t *testing.T) {
 		server := goldenServer(t)
 		defer server.Close()
 		for _, x := range goldenExchanges() {
-			f, err := server.answerRequest(t.Context(),
+			f, err := server.answerRequest(wait.NewTimeouts(t.Context()),
 				job{frame: frame(was[x.name+", head"], was[x.name+", body"])})
 			if err != nil || !bytes.Equal(f.Head, was[x.name+", answer's head"]) ||
 				!bytes.Equal(steady(t, server, f.Body), was[x.name+", answer"]) {

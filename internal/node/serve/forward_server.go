@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -31,8 +32,9 @@ func (srv *Server) Handle(stream transport.Stream) {
 		out.Run(ctx)
 		cancel() // the stream is broken: no other answer would arrive
 	})
+	timeouts := wait.NewTimeouts(ctx)
 	w := workers{jobs: make(chan job), run: func(j job) {
-		answer, err := srv.answerRequest(ctx, j)
+		answer, err := srv.answerRequest(timeouts, j)
 		j.frame.Release()
 		if err != nil {
 			srv.log.Warn("a peer sent a malformed request", "peer", stream.Peer().ID, "error", err)
@@ -143,16 +145,13 @@ func decodeRequestHead(b []byte) (requestHeader, error) {
 
 // answerRequest carries out a forwarded request and returns the answer. It returns an error if the
 // request is malformed.
-func (srv *Server) answerRequest(ctx context.Context, j job) (transport.Frame, error) {
+func (srv *Server) answerRequest(timeouts *wait.Timeouts, j job) (transport.Frame, error) {
 	h, err := decodeRequestHead(j.frame.Head)
 	if err != nil {
 		return transport.Frame{}, err
 	}
-	if h.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, h.timeout)
-		defer cancel()
-	}
+	ctx, release := timeouts.After(h.timeout)
+	defer release()
 	srv.state.CatchUp(ctx, h.view)
 	e, d := newAnswer(h.id, 0), codec.Decoder{B: j.frame.Body}
 	switch kind, w := h.kind, j.appended; {

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -120,12 +121,12 @@ func TestRequestsOutOfRange(t *testing.T) {
 		"no limit":      frame(head(reqScan), scan(0, 1, 0)),
 		"limit too big": frame(head(reqScan), scan(0, 1, pageItems+1)),
 	} {
-		_, err := n.answerRequest(t.Context(), job{frame: f})
+		_, err := n.answerRequest(wait.NewTimeouts(t.Context()), job{frame: f})
 		if !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := n.answerRequest(t.Context(),
+	if _, err := n.answerRequest(wait.NewTimeouts(t.Context()),
 		job{frame: frame(head(reqScan), scan(0, 1, pageItems))}); err != nil {
 		t.Errorf("a request in range: %v", err)
 	}
