@@ -1,13 +1,22 @@
 package storage
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 )
 
-// TxnCounts holds the keys of intents and decisions, or a change of them. Engines implement TxnKeys
-// with it. It is nil while it is empty, so that a burst of transactions leaves no memory behind.
-type TxnCounts map[txnKey]int64
+// TxnCounts holds the keys of a shard's intents and decisions, or a change of them. Engines
+// implement TxnKeys with it. It is nil while it is empty, so that a burst of transactions leaves no
+// memory behind. Mostly it is empty or has one key, so a sorted list costs much less than a map.
+type TxnCounts []txnCount
+
+type txnCount struct {
+	txnKey
+	count int16
+}
 
 type txnKey struct {
 	slot cluster.Slot
@@ -15,39 +24,44 @@ type txnKey struct {
 	n    uint16
 }
 
+func (c txnCount) compare(k txnKey) int {
+	return cmp.Or(cmp.Compare(c.slot, k.slot), cmp.Compare(c.kind, k.kind), cmp.Compare(c.n, k.n))
+}
+
 // Note counts that an entry has come (n is 1) or gone (n is -1). It ignores any key but that of an
 // intent or a decision, and reports whether it was one.
 func (c *TxnCounts) Note(slot cluster.Slot, key []byte, n int64) bool {
 	kind, number, ok := record.ParseTxnKey(slot, key)
 	if ok {
-		c.count(txnKey{slot, kind, number}, n)
+		c.add(txnCount{txnKey{slot, kind, number}, int16(n)})
 	}
 	return ok
 }
 
 // Add applies a change.
 func (c *TxnCounts) Add(change TxnCounts) {
-	for k, n := range change {
-		c.count(k, n)
+	for _, one := range change {
+		c.add(one)
 	}
 }
 
-func (c *TxnCounts) count(k txnKey, n int64) {
-	switch n += (*c)[k]; {
-	case n == 0:
-		if delete(*c, k); len(*c) == 0 {
-			*c = nil
-		}
-	case *c == nil:
-		*c = TxnCounts{k: n}
+func (c *TxnCounts) add(change txnCount) {
+	list := *c
+	switch i, found := slices.BinarySearchFunc(list, change.txnKey, txnCount.compare); {
+	case !found:
+		*c = slices.Insert(list, i, change)
+	case list[i].count+change.count != 0:
+		list[i].count += change.count
+	case len(list) > 1:
+		*c = slices.Delete(list, i, i+1)
 	default:
-		(*c)[k] = n
+		*c = nil
 	}
 }
 
-// AppendKeys appends the keys to dst, in no particular order.
+// AppendKeys appends the keys to dst.
 func (c TxnCounts) AppendKeys(dst []Key) []Key {
-	for k := range c {
+	for _, k := range c {
 		dst = append(dst, Key{k.slot, record.TxnKey(k.slot, k.kind, k.n)})
 	}
 	return dst

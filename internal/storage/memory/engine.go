@@ -98,7 +98,7 @@ type shard struct {
 
 	buildMu sync.Mutex // held while the shard is sorted; lock it before mu
 	number  cluster.Shard
-	_       [23]byte // fills the last line of the cache
+	_       [7]byte // fills the last line of the cache
 }
 
 // New returns an empty engine. Options that are not valid are replaced by their defaults.

@@ -8,7 +8,7 @@ import (
 )
 
 // txnOverhead is about how many bytes the key of an intent or a decision takes in its list.
-const txnOverhead = 32
+const txnOverhead = 16
 
 // txnHints tells which shards of the base may hold intents or decisions, so that TxnKeys need not
 // wait for the locks of the others. Only TxnKeys clears a hint, under the shard's lock.

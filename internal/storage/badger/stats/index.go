@@ -33,7 +33,7 @@ func (x *Index) Add(it Item) {
 	if x.tree == nil {
 		x.tree = btree.NewBTreeGOptions(Item.Less, btree.Options{NoLocks: true, Degree: 16})
 	}
-	x.tree.Set(it)
+	x.tree.Load(it) // Set, but faster for the highest item, which a new tombstone is
 	if x.tree.Len() > max(x.Limit, IndexLimit) {
 		last, _ := x.tree.PopMax()
 		x.bound = &last
