@@ -3,7 +3,6 @@ package guard
 import (
 	"reflect"
 	"sync"
-	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/skl"
@@ -27,6 +26,8 @@ type Memtable struct {
 	full    int64         // the size of Badger's own skiplists
 	small   *skl.Skiplist // the last small one that was put in place
 	written int64         // at most so many bytes were added since the last call of Calm
+
+	expected []search // see Expect
 }
 
 const (
@@ -116,10 +117,10 @@ func (m *Memtable) Retire() {
 // resize replaces the memtable by a copy with a skiplist of the given size, and returns that.
 func (m *Memtable) resize(size int64) *skl.Skiplist {
 	old, list := m.list(), skl.NewSkiplist(size)
-	from, to := partsOf(old), partsOf(list)
+	from, to := inside(old), inside(list)
 	// Nodes refer to each other by offsets, and the head has the same one in every skiplist. So the
 	// bytes can be copied as they are. A commit would wait far longer for a Put of each entry.
-	to.used.Store(uint32(copy(to.buf, from.buf[:from.used.Load()])))
+	to.arena.used.Store(uint32(copy(to.arena.buf, from.arena.buf[:old.MemSize()])))
 	to.height.Store(from.height.Load())
 
 	// OnClose removes the write-ahead log, which now belongs to the copy.
@@ -133,21 +134,4 @@ func (m *Memtable) resize(size int64) *skl.Skiplist {
 	m.lock.Unlock()
 	old.DecrRef() // the last reader frees its memory
 	return list
-}
-
-// skiplistParts are the private fields of a skiplist that hold its entries.
-type skiplistParts struct {
-	height *atomic.Int32
-	used   *atomic.Uint32 // bytes of buf
-	buf    []byte
-}
-
-func partsOf(list *skl.Skiplist) skiplistParts {
-	v := reflect.ValueOf(list).Elem()
-	arena := private(v, "arena").Elem()
-	return skiplistParts{
-		height: private(v, "height").Addr().Interface().(*atomic.Int32),
-		used:   private(arena, "n").Addr().Interface().(*atomic.Uint32),
-		buf:    private(arena, "buf").Bytes(),
-	}
 }

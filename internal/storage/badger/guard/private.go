@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"unsafe"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/skl"
@@ -35,16 +37,46 @@ func knownBadger() bool {
 		return false
 	}
 	vlog, ok := db.FieldByName("vlog")
-	return ok && vlog.Type.Kind() == reflect.Struct &&
-		slices.Contains(fields(reflect.TypeFor[skl.Skiplist]()), "height atomic.Int32") &&
-		slices.Equal(fields(reflect.TypeFor[skl.Arena]()),
-			[]string{"n atomic.Uint32", "buf []uint8"}) &&
+	return ok && vlog.Type.Kind() == reflect.Struct && knownSkiplist() &&
 		slices.Contains(fields(vlog.Type), "opt badger.Options") &&
 		slices.Equal(fields(mt.Type.Elem()), []string{
 			"sl *skl.Skiplist", "wal *badger.logFile", "maxVersion uint64", "opt badger.Options",
 			"buf *bytes.Buffer",
 		})
 }
+
+// skiplist has the layout of skl.Skiplist. Its nodes refer to each other by their offsets in buf.
+type skiplist struct {
+	height atomic.Int32
+	head   *byte
+	_      atomic.Int32
+	arena  *struct {
+		used atomic.Uint32
+		buf  []byte
+	}
+	_ func()
+}
+
+// Where a node has the offset of its key, and those of the next nodes, from the lowest level up.
+const (
+	nodeKey   = 8
+	nodeTower = 16
+)
+
+func knownSkiplist() bool {
+	list := reflect.TypeFor[skl.Skiplist]()
+	return slices.Equal(fields(list), []string{
+		"height atomic.Int32", "head *skl.node", "ref atomic.Int32", "arena *skl.Arena",
+		"OnClose func()",
+	}) && slices.Equal(fields(list.Field(1).Type.Elem()), []string{
+		"value atomic.Uint64", "keyOffset uint32", "keySize uint16", "height uint16",
+		"tower [20]atomic.Uint32",
+	}) && slices.Equal(fields(reflect.TypeFor[skl.Arena]()),
+		[]string{"n atomic.Uint32", "buf []uint8"})
+}
+
+// inside returns the private fields of a skiplist. knownBadger must be true.
+func inside(list *skl.Skiplist) *skiplist { return (*skiplist)(unsafe.Pointer(list)) }
 
 // fields returns the name and type of each field of a struct.
 func fields(t reflect.Type) (list []string) {
