@@ -14,19 +14,22 @@ import (
 type Entry struct {
 	LSN     cluster.LSN
 	Changes []layout.Change
-	Cost    int64            // roughly what Badger counts for it
-	Size    int64            // of the encoded records
-	Empties bool             // it empties shards, and is a run by itself
-	one     [1]layout.Change // saves an allocation: most entries have one change
+	Cost    int64 // roughly what Badger counts for it
+	Size    int64 // of the encoded records
+	Empties bool  // it empties shards, and is a run by itself
 }
 
 // NewEntry returns an entry with that many empty changes.
 func NewEntry(lsn cluster.LSN, changes int) *Entry {
-	e := &Entry{LSN: lsn}
-	if e.Changes = e.one[:]; changes != 1 {
-		e.Changes = make([]layout.Change, changes)
+	if changes != 1 {
+		return &Entry{LSN: lsn, Changes: make([]layout.Change, changes)}
 	}
-	return e
+	both := new(struct { // saves an allocation: most entries have one change
+		Entry
+		one [1]layout.Change
+	})
+	both.LSN, both.Changes = lsn, both.one[:]
+	return &both.Entry
 }
 
 // Queue holds what was applied and is not committed yet. Many goroutines add entries, nearly in the
