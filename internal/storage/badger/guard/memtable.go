@@ -28,6 +28,7 @@ type Memtable struct {
 	written int64         // at most so many bytes were added since the last call of Calm
 
 	expected []search // see Expect
+	touched  byte     // see skiplist.find
 }
 
 const (

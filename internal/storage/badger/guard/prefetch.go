@@ -2,7 +2,6 @@ package guard
 
 import (
 	"encoding/binary"
-	"math"
 	"math/bits"
 	"unsafe"
 )
@@ -19,6 +18,8 @@ const (
 	sideBySide = 16
 	// maxExpected bounds the searches before one commit. More would not stay in the cache.
 	maxExpected = 256
+	// nodeEnd is about where a node and its key end. That may be in a second line of the cache.
+	nodeEnd = 56
 )
 
 // search is on its way to the last node below a key. It compares only the first bytes of keys.
@@ -28,7 +29,6 @@ type search struct {
 	level  int
 	at     uint32 // a node below the key
 	next   uint32 // the node that follows it on that level; 0: none
-	found  uint64 // the prefix of next
 }
 
 func searchFor(key []byte) search {
@@ -50,48 +50,49 @@ func (m *Memtable) Prefetch() {
 		return
 	}
 	if len(m.expected) > 2 { // a lone write and the commit's own key would gain nothing
-		inside(m.list()).find(m.expected)
+		m.touched = inside(m.list()).find(m.expected)
 	}
 	m.expected = m.expected[:0]
 }
 
-// find carries out searches. It changes their order.
-func (l *skiplist) find(all []search) {
+// find carries out searches. It changes their order. The result means nothing, but without it the
+// compiler would leave out the fetches.
+func (l *skiplist) find(all []search) (touched byte) {
 	buf := l.arena.buf
 	head := uint32(uintptr(unsafe.Pointer(l.head)) - uintptr(unsafe.Pointer(&buf[0])))
 	for i := range all {
-		all[i].at, all[i].level = head, int(l.height.Load())-1
+		all[i].at, all[i].level = head, int(l.height.Load())
 	}
 	for len(all) > 0 {
 		now := all[:min(len(all), sideBySide)]
-		for i := range now {
-			now[i].look(buf)
+		for i := range now { // nothing here depends on a fetch, so they all overlap
+			node := int(now[i].next)
+			touched += buf[node+nodeKey] + buf[min(node+nodeEnd, len(buf)-1)]
 		}
 		done := 0
 		for i := range now {
-			if !now[i].step() {
+			if !now[i].step(buf) {
 				now[i], now[done] = now[done], now[i]
 				done++
 			}
 		}
 		all = all[done:]
 	}
+	return touched
 }
 
-// look fetches the next node. It decides nothing by what that holds, so the processor can go on to
-// the next search meanwhile. Each key has at least the eight bytes of its version.
-func (s *search) look(buf []byte) {
-	s.next = binary.NativeEndian.Uint32(buf[int(s.at)+nodeTower+4*s.level:])
-	if s.found = math.MaxUint64; s.next != 0 {
-		s.found = binary.BigEndian.Uint64(buf[binary.NativeEndian.Uint32(buf[s.next+nodeKey:]):])
+// step goes to the next node, or else one level down. It returns false at the end.
+func (s *search) step(buf []byte) bool {
+	if s.level--; s.next != 0 {
+		key := buf[binary.NativeEndian.Uint32(buf[s.next+nodeKey:]):] // its version has eight bytes
+		// A branch would be guessed wrong half of the time.
+		_, below := bits.Sub64(binary.BigEndian.Uint64(key), s.prefix, 0)
+		s.at += (s.next - s.at) * uint32(below)
+		s.level += int(below)
 	}
-}
-
-// step goes to the next node, or else one level down. It returns false at the end. It computes
-// rather than branches, because the processor would guess wrong half of the time.
-func (s *search) step() bool {
-	_, below := bits.Sub64(s.found, s.prefix, 0)
-	s.at += (s.next - s.at) * uint32(below)
-	s.level -= 1 - int(below)
-	return s.level >= 0
+	if s.level < 0 {
+		return false
+	}
+	s.next = binary.NativeEndian.Uint32(buf[int(s.at)+nodeTower+4*s.level:])
+	return true
 }

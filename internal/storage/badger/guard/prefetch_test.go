@@ -2,6 +2,7 @@ package guard
 
 import (
 	"encoding/binary"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -29,9 +30,14 @@ func TestSearchesEndWhereBadgersDo(t *testing.T) {
 		}
 		inside(list).find(searches)
 		for _, s := range searches {
-			if want := firstFrom(list, s.prefix); s.level != -1 || s.found != want {
+			buf, found := inside(list).arena.buf, uint64(math.MaxUint64)
+			if s.next != 0 {
+				key := binary.NativeEndian.Uint32(buf[s.next+nodeKey:])
+				found = binary.BigEndian.Uint64(buf[key:])
+			}
+			if want := firstFrom(list, s.prefix); s.level != -1 || found != want {
 				t.Fatalf("the search for %016x ends on level %d before %016x, want %016x",
-					s.prefix, s.level, s.found, want)
+					s.prefix, s.level, found, want)
 			}
 		}
 		for range 20 { // with keys of one length, the prefixes are in the order of the list
@@ -48,7 +54,7 @@ func firstFrom(list *skl.Skiplist, prefix uint64) uint64 {
 	defer it.Close()
 	it.Seek(y.KeyWithTs(binary.BigEndian.AppendUint64(nil, prefix), 0))
 	if !it.Valid() {
-		return 1<<64 - 1
+		return math.MaxUint64
 	}
 	return binary.BigEndian.Uint64(it.Key())
 }
