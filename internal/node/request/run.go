@@ -68,8 +68,8 @@ func PutRun(e *codec.Encoder, r *Run) {
 }
 
 // ReadRun decodes a Run.
-func ReadRun(d *codec.Decoder) *Run {
-	r := &Run{ID: ReadRunID(d), Reads: d.Bool()}
+func ReadRun(d *codec.Decoder) Run {
+	r := Run{ID: ReadRunID(d), Reads: d.Bool()}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		r.Tokens = append(r.Tokens, d.U64())
 	}

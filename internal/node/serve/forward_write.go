@@ -71,7 +71,8 @@ func (srv *Server) answerWrite(ctx context.Context, d *codec.Decoder, e *codec.E
 		o.Request = request.Read(d)
 	}
 	if len(d.B) > 0 && o.Request.HasID() {
-		o.Run = request.ReadRun(d)
+		run := request.ReadRun(d)
+		o.Run = &run
 	}
 	if err := d.End(); err != nil {
 		return err

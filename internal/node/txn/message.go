@@ -86,7 +86,7 @@ type answer struct {
 }
 
 func (m *message) encode() []byte {
-	size := 128
+	size := 80
 	for i := range m.ops {
 		size += request.OpSize + len(m.ops[i].Key) + len(m.ops[i].Value)
 	}
@@ -118,7 +118,7 @@ func (m *message) encode() []byte {
 // decodeMessage decodes a message. Keys and values are parts of b.
 func decodeMessage(b []byte) (*message, error) {
 	d := codec.Decoder{B: b}
-	m := &message{kind: kind(d.U8()), run: *request.ReadRun(&d), mode: conflict.Mode(d.U8()),
+	m := &message{kind: kind(d.U8()), run: request.ReadRun(&d), mode: conflict.Mode(d.U8()),
 		yes: d.Bool()}
 	switch m.kind {
 	case msgRead:
@@ -197,7 +197,7 @@ func readSlots(d *codec.Decoder) (slots []cluster.Slot) {
 }
 
 func (a *answer) encode() []byte {
-	e := codec.Encoder{B: make([]byte, 0, 192)}
+	e := codec.Encoder{B: make([]byte, 0, 16)} // enough for most answers without items
 	e.Bool(a.moved)
 	if e.Bool(!a.served.IsEmpty()); !a.served.IsEmpty() {
 		e.Text(a.served.String())

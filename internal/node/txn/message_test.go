@@ -58,7 +58,7 @@ func answerFormat(b []byte) (any, []byte, error) {
 func runFormat(b []byte) (any, []byte, error) {
 	d, e := codec.Decoder{B: b}, codec.Encoder{}
 	r := request.ReadRun(&d)
-	request.PutRun(&e, r)
+	request.PutRun(&e, &r)
 	return r, e.B, d.End()
 }
 

@@ -6,16 +6,20 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// Shard is what the engine knows about a shard, at the sequence number at which readers
-// read. The fields marked "kept" cannot be counted again, or serve to verify the count. They are
-// also in the database, and change there in the same transactions as the data.
+// Stored is the part of a shard's stats that cannot be counted again, or serves to verify the
+// count. It is also in the database, and changes there in the same transactions as the data.
+type Stored struct {
+	Changed    cluster.LSN
+	Horizon    cluster.LSN
+	Generation uint64 // changes, and voids tokens, if content is replaced or dropped
+	Entries    int64  // Open verifies it
+	Tombstones int64  // likewise
+}
+
+// Shard is what the engine knows about a shard, at the sequence number at which readers read.
 type Shard struct {
-	Changed        cluster.LSN // kept
-	Horizon        cluster.LSN // kept
-	Generation     uint64      // kept; changes, and voids tokens, if content is replaced or dropped
-	Entries        int64       // kept; Open verifies it
-	Tombstones     int64       // kept; Open verifies it
-	Live           int64       // bytes of encoded records, tombstones included
+	Stored
+	Live           int64 // bytes of encoded records, tombstones included
 	TombstoneBytes int64
 	DueIndex       Index // by expiry
 	TombstoneIndex Index // tombstones by LSN
@@ -195,7 +199,7 @@ func (f *Store) Apply(d *Delta) {
 			*sh = Shard{}
 			clear(f.Counts[int(s)*cluster.SlotsPerShard:][:cluster.SlotsPerShard])
 		}
-		sd.applyStored(sh)
+		sd.applyStored(&sh.Stored)
 		sh.Live += sd.live
 		sh.Evictable.add(&sd.evictable)
 		sh.Hidden.add(&sd.Hidden)
@@ -214,7 +218,7 @@ func (f *Store) Apply(d *Delta) {
 }
 
 // applyStored applies the part of the delta that is kept in the database.
-func (sd *shardDelta) applyStored(sh *Shard) {
+func (sd *shardDelta) applyStored(sh *Stored) {
 	if sd.Changed != nil {
 		sh.Changed = *sd.Changed
 	}

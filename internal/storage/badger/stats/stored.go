@@ -16,7 +16,7 @@ func (f *Store) Ring(run, seq uint64, lsn cluster.LSN, d *Delta) layout.RingEntr
 		Run: run, Seq: seq, LSN: lsn, Shards: make([]layout.RingShard, 0, turn+len(d.Used)),
 	}
 	add := func(s cluster.Shard) {
-		sh := f.Shards[s]
+		sh := f.Shards[s].Stored
 		if sd := d.Shards[s]; sd != nil {
 			sd.applyStored(&sh)
 		}
@@ -40,7 +40,7 @@ func (f *Store) Ring(run, seq uint64, lsn cluster.LSN, d *Delta) layout.RingEntr
 func (f *Store) AppendHorizons(b []byte, d *Delta) []byte {
 	b = append(b, layout.MetaFormat)
 	for i := range f.Shards {
-		sh := f.Shards[i]
+		sh := f.Shards[i].Stored
 		if sd := d.Shards[cluster.Shard(i)]; sd != nil {
 			sd.applyStored(&sh)
 		}
