@@ -37,7 +37,7 @@ func newSocket(c net.Conn, p *sched.Poller) net.Conn {
 	return &socket{tcp, p, sched.NewWaiter(dataCheck(fd)), spaceCheck(fd), reads, writes}
 }
 
-// Read implements net.Conn.
+// Read implements net.Conn. Two calls must not overlap.
 func (s *socket) Read(b []byte) (int, error) {
 	s.poller.Wait(s.data)
 	if isShort(b) {

@@ -12,9 +12,9 @@ import (
 )
 
 // Package net tells the scheduler of each system call, in case it blocks. If the call is not back
-// after 20 µs, another thread takes the processor over. But calls on these sockets never block, and
-// a short one often takes that long: the kernel also delivers the bytes. So short calls bypass the
-// scheduler, and only the waits between them go through package net.
+// after 20 µs, another thread takes the processor over. On a busy machine even a short call may
+// take that long, although calls on these sockets never block. So short calls bypass the scheduler,
+// and only the waits between them go through package net.
 //
 // The race detector must see that a read follows a write, so a build with it leaves this out.
 

@@ -3,6 +3,7 @@ package wait
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"testing"
 	"time"
@@ -88,7 +89,7 @@ func TestNoLimiterDoesNotLimit(t *testing.T) {
 		if l != nil {
 			t.Fatalf("a limiter for rate %d", rate)
 		}
-		if err := l.Wait(t.Context(), 1<<40); err != nil {
+		if err := l.Wait(t.Context(), math.MaxInt); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,9 +14,9 @@ import (
 // Prefetch only reads. A search that takes a wrong turn costs nothing but time.
 
 const (
-	// sideBySide is how many searches take turns. A processor awaits no more fetches at a time.
+	// sideBySide is how many searches take turns. A processor awaits only a few fetches at once.
 	sideBySide = 16
-	// maxExpected bounds the searches before one commit. More would not stay in the cache.
+	// maxExpected bounds the searches before one commit. Their nodes have to stay in the cache.
 	maxExpected = 256
 	// nodeEnd is about where a node and its key end. That may be in a second line of the cache.
 	nodeEnd = 56
