@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testcluster"
-	"github.com/hessonite/kv/internal/testsetup"
+	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsetup"
 )
 
 // TestMain lets a process of this test binary be one of the hosts of Example_threeNodesTCP.

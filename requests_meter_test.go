@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Slow requests come in a fixed rhythm here, which a sample of every 64th would miss or exaggerate.

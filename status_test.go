@@ -6,7 +6,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	tc "github.com/hessonite/kv/internal/testcluster"
+	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/checkpoint"
-	"github.com/hessonite/kv/internal/alloc"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 // frugal fails if reading allocates more than a small multiple of the bytes that are there, beside

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/alloc"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 // exampleView has a bit of everything.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/disk/powerloss"
+	"github.com/hessonite/kv/internal/testing/powerloss"
 )
 
 func must(t testing.TB, err error) {

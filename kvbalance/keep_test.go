@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	tc "github.com/hessonite/kv/internal/testcluster"
+	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
 

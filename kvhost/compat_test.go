@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/compat"
+	"github.com/hessonite/kv/internal/testing/compat"
 	"github.com/hessonite/kv/kvlock"
 )
 

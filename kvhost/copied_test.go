@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testing/testport"
 )
 
 // tellsCopies reports whether the file system of the tests can tell a copy from its original.

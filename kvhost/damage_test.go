@@ -10,8 +10,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 func (c *hosts) storeDir(id string) string { return filepath.Join(c.dir, id, nodeDir) }

@@ -3,7 +3,7 @@ package kvhost
 import (
 	"testing"
 
-	"github.com/hessonite/kv/internal/testsetup"
+	"github.com/hessonite/kv/internal/testing/testsetup"
 )
 
 func TestMain(m *testing.M) {

@@ -14,7 +14,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	tc "github.com/hessonite/kv/internal/testcluster"
+	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/synctest"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 

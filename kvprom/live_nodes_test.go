@@ -13,7 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"

@@ -3,7 +3,7 @@ package kvtest
 import (
 	"testing"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Bubble runs f in virtual time, as Test of testing/synctest does. Under the race detector it sets

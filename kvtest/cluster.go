@@ -10,7 +10,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )

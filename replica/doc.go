@@ -55,7 +55,7 @@
 //
 // # Tests
 //
-// The tests of this package visit every pair of row and event. Package internal/check tests the
+// The tests of this package visit every pair of row and event. Package internal/testing/check tests the
 // machine in a cluster in which messages are lost and nodes die.
 package replica
 

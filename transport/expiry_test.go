@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testcert"
+	"github.com/hessonite/kv/internal/testing/testcert"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/alloc"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 // frugal fails if reading allocates more than a small multiple of the bytes that are there, beside

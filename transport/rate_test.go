@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // arrived checks how much of what was sent has arrived by now.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Factory opens the coordinators that Run tests.

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/synctest"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // TestCloseWhileItTakesOver closes a voter at the moment at which it has been elected and asks for

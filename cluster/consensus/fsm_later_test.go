@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // A voter that cannot read an entry of the log stops, says so, and lives on; the others decide

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func readmit(o *consensus.Options) { o.Readmit, o.Timing = true, consensus.ForLAN() }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func (g *group) explains(id string, want error, text string) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/disk/powerloss"
+	"github.com/hessonite/kv/internal/testing/powerloss"
 )
 
 // A voter whose machine loses its power has all that it had taken part in: its log and snapshots,

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/testcert"
+	"github.com/hessonite/kv/internal/testing/testcert"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )

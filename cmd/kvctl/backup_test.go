@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/backupset"
-	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/compat"
+	"github.com/hessonite/kv/internal/testing/compat"
 	"github.com/hessonite/kv/kvtest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/contrib/kvhttprate"
 	"github.com/hessonite/kv/contrib/kvlimiter"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // admitted sends four requests of one client to each host, in a failover.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/kvhost"
 )
 

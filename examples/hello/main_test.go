@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testing/testport"
 )
 
 // hostEnv makes a process of this test binary one of the three hosts.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hessonite/kv/internal/dircopy"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 // Every directory that this program uses has a file with this name and this text. The program takes

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // watchedClient is a client whose other end is returned, with a watchdog that looks at it until the

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testcert"
+	"github.com/hessonite/kv/internal/testing/testcert"
 )
 
 // Files of certificates as people save them: the server speaks TLS with them, or says what is wrong

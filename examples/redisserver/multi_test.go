@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"

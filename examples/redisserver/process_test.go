@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/tui"
-	"github.com/hessonite/kv/internal/testport"
-	"github.com/hessonite/kv/internal/testproc"
+	"github.com/hessonite/kv/internal/testing/testport"
+	"github.com/hessonite/kv/internal/testing/testproc"
 )
 
 // argsEnv makes a process of this test binary a server: it holds its arguments.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/tui"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var (

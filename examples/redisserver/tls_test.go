@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testcert"
+	"github.com/hessonite/kv/internal/testing/testcert"
 	"github.com/hessonite/kv/transport"
 	"github.com/redis/go-redis/v9"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // benchmark is redis-benchmark; it must end well, and show no error.

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/peers"
-	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/transport"
 )
 

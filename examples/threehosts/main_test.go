@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testport"
+	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/kvhttp"
 )
 

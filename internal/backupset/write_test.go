@@ -13,8 +13,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/disk/powerloss"
-	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testing/powerloss"
+	"github.com/hessonite/kv/internal/testing/testcluster"
 )
 
 // writer returns a function that backs up a node with one entry.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // smokeScale is so small that only what cannot be left out takes time.

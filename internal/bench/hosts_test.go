@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/bench/member"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/hessonite/kv/internal/testcert"
+	"github.com/hessonite/kv/internal/testing/testcert"
 )
 
 func utf16Of(order binary.AppendByteOrder, text []byte) (b []byte) {

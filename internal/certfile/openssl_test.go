@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testcert"
+	"github.com/hessonite/kv/internal/testing/testcert"
 )
 
 // The commands that errors name make files that can be used.

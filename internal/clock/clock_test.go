@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // TestVirtual: in a bubble the clock runs in the bubble's time, to the nanosecond.

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 // fuzzFrugal fails if f allocates more than a small multiple of the bytes that came, whatever

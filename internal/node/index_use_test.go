@@ -7,7 +7,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	tc "github.com/hessonite/kv/internal/testcluster"
+	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
-	tc "github.com/hessonite/kv/internal/testcluster"
+	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	kv "github.com/hessonite/kv"
-	tc "github.com/hessonite/kv/internal/testcluster"
+	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
 

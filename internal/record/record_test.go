@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/alloc"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 func drawRecord(t *rapid.T) Record {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestRoundsAreSharedFreshAndSpaced(t *testing.T) {

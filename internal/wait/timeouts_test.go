@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestTimeoutIsNeverShortAndHardlyLonger(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestPausesDoubleUpToTheLimit(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestSleepOrWake(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testcluster"
+	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/transport"
 )

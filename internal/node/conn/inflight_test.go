@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Who hands over answers what was on its way to it too: it is idle when nothing has come for a

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 func sampleRequest() (*Request, []Op) {

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 var primaryID, replicaID = cluster.MemberID{Node: "n1"}, cluster.MemberID{Node: "n2"}

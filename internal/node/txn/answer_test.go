@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/txn"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // FuzzService: whatever messages a primary gets, it goes on taking writes, and in the end nothing

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 // takesPlace reports whether a cluster that knows the first store, in incarnation 1, lets the

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 // A copy of a directory is no member of a group: its original may have gone on. What was copied

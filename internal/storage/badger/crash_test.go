@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
-	"github.com/hessonite/kv/internal/testproc"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testproc"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // childEnv tells a process of this test binary to be a child that writes until it is killed.

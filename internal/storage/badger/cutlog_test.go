@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 // A write-ahead log that ends anywhere, even in the middle of a transaction, is read up to there:

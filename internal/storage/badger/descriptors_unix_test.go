@@ -12,8 +12,8 @@ import (
 
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/synctest"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // fewFiles leaves this process so many file descriptors, until more is called.

@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/spool"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 // What comes from a disk may be anything. It is a typed error, allocates no more than a small

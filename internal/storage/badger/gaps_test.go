@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/gaps"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var gapSlot = cluster.KeySlot([]byte("{q}"))

@@ -17,8 +17,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 // sizeRecord is where an archive keeps the length of a file. Most of a database's files end in a

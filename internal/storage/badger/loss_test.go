@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/damage"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
-	"github.com/hessonite/kv/internal/synctest"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/damage"
+	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // killedStore is what a killed process has left: a table, a write-ahead log and two value logs.

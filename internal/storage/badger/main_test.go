@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // TestMain also is the main of the processes that the crash tests kill. Databases take time to

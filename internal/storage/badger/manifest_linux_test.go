@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // noWrites makes each write to an open file of this process fail, until restore is called.

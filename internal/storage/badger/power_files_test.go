@@ -15,10 +15,10 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/disk/powerloss"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/powerloss"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // machine loses its power before each change that the engine makes to its files, and each time

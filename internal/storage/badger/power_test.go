@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 // power stands for a machine that loses its power: of the databases' files it keeps how they were

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
 // Of what was written since the last flush the machine kept the memtable's log and not the value

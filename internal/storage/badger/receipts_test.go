@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/storagetest"
+	"github.com/hessonite/kv/internal/testing/storagetest"
 )
 
 func TestReceipts(t *testing.T) {

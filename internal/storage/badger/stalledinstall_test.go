@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/synctest"
+	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // An install takes longer than Install waits for a disk that has stalled. It happens or it does

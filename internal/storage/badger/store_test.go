@@ -6,7 +6,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/storagetest"
+	"github.com/hessonite/kv/internal/testing/storagetest"
 )
 
 // A transaction holds two of the largest batches of package node, and what a run adds to them.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/storagetest"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/storagetest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // openTest opens an engine, which is closed when the test ends.

@@ -13,13 +13,13 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/dircopy"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
-	"github.com/hessonite/kv/internal/synctest"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // Tests that fill value logs scale the logs, the values and the disk alike. They cannot go below a

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // writer writes to one engine with rising LSNs. Its methods do not call Helper, which takes as

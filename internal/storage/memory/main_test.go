@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // TestMain sets how many cases package rapid draws. The command line overrides that.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/storagetest"
+	"github.com/hessonite/kv/internal/testing/storagetest"
 )
 
 func TestSuite(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 // A kill between the two steps in which Badger removes a table leaves it empty, and unnamed: that

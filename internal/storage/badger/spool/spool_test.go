@@ -8,11 +8,11 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hessonite/kv/internal/alloc"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/testing/alloc"
 )
 
 // FuzzSpool: a staging file, and a part of it as a marker or a plan names it.

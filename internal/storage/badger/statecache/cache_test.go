@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/testsize"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func keyOf(i int) []byte { return fmt.Appendf(nil, "key%d", i) }

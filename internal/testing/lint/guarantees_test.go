@@ -1,0 +1,137 @@
+package lint
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// testsOf returns the names of all tests in the module's files.
+func testsOf(t *testing.T) map[string]bool {
+	t.Helper()
+	names := map[string]bool{}
+	lintFiles(t, "_test.go", func(path, text string) {
+		f, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		for _, d := range f.Decls {
+			fn, ok := d.(*ast.FuncDecl)
+			if ok && fn.Recv == nil && strings.HasPrefix(fn.Name.Name, "Test") {
+				names[fn.Name.Name] = true
+			}
+		}
+	})
+	return names
+}
+
+var testName = regexp.MustCompile("`(Test[^`/]*)")
+
+// missingTests returns the names of tests on a page that no test has.
+func missingTests(page string, tests map[string]bool) (missing []string) {
+	for _, m := range testName.FindAllStringSubmatch(page, -1) {
+		if !tests[m[1]] {
+			missing = append(missing, m[1])
+		}
+	}
+	return missing
+}
+
+// sections returns the text under each heading of the second level, by its title.
+func sections(t *testing.T, page string) map[string]string {
+	t.Helper()
+	b, err := os.ReadFile(page)
+	must(t, err)
+	bodies := map[string]string{}
+	for _, section := range strings.Split(string(b), "\n## ")[1:] {
+		title, body, _ := strings.Cut(section, "\n")
+		bodies[title] = body
+	}
+	return bodies
+}
+
+// Each guarantee says what it promises and what it assumes. Under the same heading, the page on the
+// protocol says how it is kept, and which tests check it. Every test that the manual names exists.
+func TestGuaranteesNameTests(t *testing.T) {
+	tests := testsOf(t)
+	missing := missingTests("`TestSeeds`, `TestThatNobodyWrote`.", tests)
+	if len(missing) != 1 || missing[0] != "TestThatNobodyWrote" {
+		t.Fatalf("of one test that is there and one that is not, %q are missing", missing)
+	}
+	for _, page := range manual(t) {
+		b, err := os.ReadFile(page)
+		must(t, err)
+		for _, name := range missingTests(string(b), tests) {
+			t.Errorf("%s names %s, which no file holds", page, name)
+		}
+	}
+
+	const promises, mechanisms = "docs/use/guarantees.md", "docs/internals/protocol.md"
+	promised, kept := sections(t, promises), sections(t, mechanisms)
+	delete(promised, "What is assumed")
+	if len(promised) != len(kept) || len(kept) == 0 {
+		t.Errorf("%s has %d promises, and %s %d", promises, len(promised), mechanisms, len(kept))
+	}
+	has := func(page, title, body string, parts ...string) {
+		for _, part := range parts {
+			var ok bool
+			if _, body, ok = strings.Cut(body, "\n"+part); !ok {
+				t.Errorf("%s: %q has no %q in its place", page, title, part)
+				return
+			}
+		}
+	}
+	for title, body := range promised {
+		has(promises, title, body, "**Promised.**", "**Assumes.**")
+		has(mechanisms, title, kept[title], "**Mechanism.**", "**Tests.** `Test")
+	}
+}
+
+// Tests and planted defects cite numbers of rules and scenarios. A page beside them has a line for
+// each number. The table of defects names every defect, with its rule and its number of seeds.
+func TestDocumentsExplainNumbers(t *testing.T) {
+	const defects = "internal/testing/sim/testdata/defects/README.md"
+	const scenarios = "internal/testing/scenario/README.md"
+	listed := map[string][]string{}
+	for _, page := range []string{defects, scenarios} {
+		for _, cells := range rows(t, page) {
+			listed[strings.Trim(cells[0], "`")] = cells
+		}
+	}
+	for n := 1; n <= lintScenarios; n++ {
+		if number := fmt.Sprintf("%02d", n); listed[number] == nil {
+			t.Errorf("%s has no row for scenario %s", scenarios, number)
+		}
+	}
+	page, err := os.ReadFile(defects)
+	must(t, err)
+	files, err := filepath.Glob(filepath.Join(filepath.Dir(defects), "*.txt"))
+	must(t, err)
+	if len(files) == 0 {
+		t.Errorf("no defects beside %s", defects)
+	}
+	header := regexp.MustCompile(`(?m)^rule: (\S+) [\s\S]*?^seeds: (\d+)$`)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		must(t, err)
+		name := strings.TrimSuffix(filepath.Base(file), ".txt")
+		m := header.FindStringSubmatch(string(text))
+		if m == nil {
+			t.Errorf("%s names no rule, or no seeds after it", file)
+			continue
+		}
+		if cells := listed[name]; len(cells) < 5 || cells[2] != m[2] || cells[4] != m[1] {
+			t.Errorf("%s has no row for %s with %s seeds and rule %s", defects, name, m[2], m[1])
+		}
+		if !strings.Contains(string(page), "\n- **"+m[1]+"** ") {
+			t.Errorf("%s does not explain rule %s", defects, m[1])
+		}
+	}
+}

@@ -1,0 +1,26 @@
+// Package txnsim checks transactions and snapshots on whole clusters, under seeded faults in
+// virtual time. It has only tests.
+//
+// A seed is a short run with dense faults. It has one of three workloads:
+//
+//   - Lists, as in Elle. Calls read lists and append unique numbers, by transactions, snapshots,
+//     plain writes and Linearizable reads. Their dependencies and their order in time form no
+//     cycle. Failed runs count as readers. Nothing appears twice, or after a refusal.
+//   - A bank whose accounts open and close. The sum is right in every run and in every snapshot.
+//   - Phantoms. A call inserts a key only if its scan finds too few, and otherwise deletes one.
+//
+// Each fault waits for a step of the protocol on the network, such as a prepare. It then cuts or
+// slows a link, cancels or kills the caller, kills or isolates a primary, freezes a view, splits a
+// group, moves a copy or hands over. One seed in eight runs on disk, and in one of seven the
+// clocks are minutes apart. No fault destroys the last copy of any data.
+//
+// In the end no intent, decision, run or table entry may be left.
+//
+//	go test ./internal/testing/txnsim                                           a few seeds
+//	go test ./internal/testing/txnsim -run Seeds -first 1 -seeds 10000 -cpu 1 -timeout 0 -v
+//	go test ./internal/testing/txnsim -run Seeds -seed 17 -count 20             one of them
+//
+// A seed fixes what everybody draws, but not how goroutines take turns. So repeat a failed seed.
+//
+// Directed tests (steps_*_test.go) set up the moments that seeds seldom reach.
+package txnsim
