@@ -98,7 +98,11 @@ type Hooks struct {
 	FileID  func(path string) string // instead of the file system's
 	OpenErr func() error             // instead of making the directory
 	FS      disk.FS                  // instead of the operating system's
-	// Badger changes the settings of the databases.
+	// Small gives the databases small memtables and tables, which makes them much cheaper to open
+	// and close. A write of more than about 200 KiB of keys and short values may then be refused.
+	// So tests of size limits must not set it.
+	Small bool
+	// Badger changes the settings of the databases, after Small.
 	Badger func(badger.Options) badger.Options
 }
 
@@ -149,6 +153,17 @@ func (h *Hooks) fs() disk.FS {
 		return h.FS
 	}
 	return disk.OS{}
+}
+
+// adjust returns the settings of a database as the hooks want them.
+func (h *Hooks) adjust(o badger.Options) badger.Options {
+	if h.Small {
+		o = o.WithMemTableSize(2 << 20).WithBaseTableSize(o.BaseTableSize / 16)
+	}
+	if h.Badger != nil {
+		o = h.Badger(o)
+	}
+	return o
 }
 
 // directory returns the options of the node's directory.

@@ -15,9 +15,7 @@ func (e *Engine) newBuilder(dir string) (*bulkload.Builder, error) {
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
 	o := databaseOptions(dir, SyncNever, log).
 		WithBaseTableSize(bulkload.BaseTableSize).WithNumCompactors(0)
-	if e.o.Hooks.Badger != nil {
-		o = e.o.Hooks.Badger(o)
-	}
+	o = e.o.Hooks.adjust(o)
 	db, err := badger.OpenManaged(o)
 	if err != nil {
 		return nil, err

@@ -116,10 +116,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		}
 	}
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls, Monitor: w}
-	o := databaseOptions(dir, e.o.Sync.Mode, log)
-	if e.o.Hooks.Badger != nil {
-		o = e.o.Hooks.Badger(o)
-	}
+	o := e.o.Hooks.adjust(databaseOptions(dir, e.o.Sync.Mode, log))
 	var err error
 	if s.db, err = badger.OpenManaged(o); err != nil {
 		return nil, err
