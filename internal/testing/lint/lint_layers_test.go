@@ -1,0 +1,88 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// lintLayers lists the layers from the top down. A package may depend on its own layer and on those
+// below. It belongs to the first layer that matches it, and "..." matches any ending.
+//
+// A package that matches no layer, such as most small ones in internal, needs no line. What it
+// imports counts against every package that imports it.
+var lintLayers = [][]string{
+	{"cmd/...", "contrib/..."},
+	{"kv..."}, // what is built on the public API
+	{""},      // the public API
+	{"internal/node/..."},
+	{"cluster/consensus/...", "internal/storage/badger/...", "internal/storage/memory/..."},
+	{"internal/storage/...", "checkpoint/...", "replica/...", "transport/..."},
+	{"cluster/..."},
+}
+
+// lintForTests are the packages that only tests use. They stand outside the layers, and may import
+// anything.
+var lintForTests = []string{"internal/testing/...", "kvtest/...", "cluster/clustertest",
+	"transport/transporttest", "kvarchive/archivetest"}
+
+// lintMatches reports whether one of the patterns matches a package. "x/..." includes x.
+func lintMatches(name string, patterns ...string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool {
+		prefix, open := strings.CutSuffix(p, "...")
+		return p == name || open && strings.HasPrefix(name+"/", prefix)
+	})
+}
+
+// lintEachDependency calls f for each package of the product, with each package of this module that
+// it imports, directly or through others.
+func lintEachDependency(t *testing.T, f func(from, to string)) {
+	t.Helper()
+	for _, p := range lintList(t, "./...") {
+		for _, path := range p.Deps {
+			if lintOwn(path) && !lintMatches(p.name(), lintForTests...) {
+				f(p.name(), lintName(path))
+			}
+		}
+	}
+}
+
+func TestLintImportsPointDownwards(t *testing.T) {
+	depth := func(name string) int {
+		return slices.IndexFunc(lintLayers, func(l []string) bool { return lintMatches(name, l...) })
+	}
+	lintEachDependency(t, func(from, to string) {
+		if d := depth(to); d >= 0 && d < depth(from) {
+			t.Errorf("./%s depends on ./%s, which is in a higher layer", from, to)
+		}
+	})
+}
+
+func TestLintProductImportsNoTestHelpers(t *testing.T) {
+	lintEachDependency(t, func(from, to string) {
+		if lintMatches(to, lintForTests...) {
+			t.Errorf("./%s depends on ./%s, which is only for tests", from, to)
+		}
+	})
+}
+
+// A node works with any engine and any coordinator, so it knows only their interfaces.
+func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
+	lintEachDependency(t, func(from, to string) {
+		if lintMatches(from, "internal/node/...") && lintMatches(to, "cluster/consensus/...",
+			"internal/storage/badger/...", "internal/storage/memory/...") {
+			t.Errorf("./%s depends on ./%s: use storage.Engine or cluster.Coordinator", from, to)
+		}
+	})
+}
+
+// The workarounds for hashicorp/raft hold only if no other package calls it.
+func TestLintRaftIsBehindOnePackage(t *testing.T) {
+	const raftnode = "cluster/consensus/internal/raftnode"
+	for _, p := range lintList(t, "./...") {
+		if slices.Contains(p.Imports, "github.com/hashicorp/raft") &&
+			!lintMatches(p.name(), raftnode+"/...") {
+			t.Errorf("%s imports hashicorp/raft; go through %s", p.ImportPath, raftnode)
+		}
+	}
+}
