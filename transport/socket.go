@@ -15,8 +15,7 @@ type socket struct {
 	data   *sched.Waiter // a read would return at once
 	// hasSpace reports whether a frame of maxDirect bytes can be written without waiting. Only the
 	// goroutine whose turn it is to write may call it.
-	hasSpace      func() bool
-	reads, writes *shortCalls
+	hasSpace func() bool
 }
 
 // maxDirect is the size of the largest frame that fits into any socket that is writable, with
@@ -33,31 +32,14 @@ func newSocket(c net.Conn, p *sched.Poller) net.Conn {
 	if err != nil {
 		return c
 	}
-	reads, writes := newShortCalls(fd)
-	return &socket{tcp, p, sched.NewWaiter(dataCheck(fd)), spaceCheck(fd), reads, writes}
+	return &socket{tcp, p, sched.NewWaiter(dataCheck(fd)), spaceCheck(fd)}
 }
 
-// Read implements net.Conn. Two calls must not overlap.
+// Read implements net.Conn.
 func (s *socket) Read(b []byte) (int, error) {
 	s.poller.Wait(s.data)
-	if isShort(b) {
-		return s.reads.move(b)
-	}
 	return s.TCPConn.Read(b)
 }
-
-// Write implements net.Conn. Two calls must not overlap.
-func (s *socket) Write(b []byte) (n int, err error) {
-	if !isShort(b) {
-		return s.TCPConn.Write(b)
-	}
-	for took := 0; n < len(b) && err == nil; n += took {
-		took, err = s.writes.move(b[n:])
-	}
-	return n, err
-}
-
-func isShort(b []byte) bool { return len(b) > 0 && len(b) <= maxShort }
 
 // dataCheck returns a function that reports whether a read would return at once: with data, or
 // because the deadline has passed or the connection has ended.

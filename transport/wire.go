@@ -288,16 +288,10 @@ func (w *frameWriter) cut() {
 }
 
 // flush writes everything that was added, and returns the number of bytes written.
-func (w *frameWriter) flush(to io.Writer) (n int64, err error) {
+func (w *frameWriter) flush(to io.Writer) (int64, error) {
 	w.cut()
-	if len(w.pending) == 1 { // WriteTo would bypass socket.Write
-		var took int
-		took, err = to.Write(w.pending[0])
-		n = int64(took)
-	} else {
-		w.rest = w.pending
-		n, err = w.rest.WriteTo(to)
-	}
+	w.rest = w.pending
+	n, err := w.rest.WriteTo(to)
 	clear(w.pending)
 	w.pending, w.scratch, w.from, w.bytes = w.pending[:0], w.scratch[:0], 0, 0
 	return n, err

@@ -162,7 +162,6 @@ func (b *batch) fits(count int, cost, long int64) bool {
 
 func (b *batch) enter(e *badger.Entry) error {
 	b.c.noteWrite(e.Key)
-	b.c.memtable.Expect(e.Key)
 	b.count++
 	b.size += b.c.cost(e.Key, e.Value)
 	if len(e.Value) >= layout.ValueThreshold {
@@ -220,7 +219,6 @@ func (b *batch) remove(key []byte, prev layout.State) error {
 // erase deletes a key, and leaves the stats as they are.
 func (b *batch) erase(key []byte) error {
 	b.c.noteWrite(key)
-	b.c.memtable.Expect(key)
 	b.count++
 	b.size += b.c.cost(key, nil)
 	if err := b.txn.Delete(key); err != nil {
@@ -327,7 +325,6 @@ func (b *batch) commit() error {
 	err := c.monitor.Files.ForCommit()
 	if err == nil {
 		c.memtable.MakeRoom(b.count, b.size)
-		c.memtable.Prefetch()
 		c.valueFlush.Set(b.long > 0)
 		err = b.txn.CommitAt(c.seq+1, nil)
 	}

@@ -29,11 +29,10 @@
 //   - db.go, Open: it refuses a file that claims to be encrypted, but leaves goroutines behind.
 //   - discard.go, InitDiscardStats: it takes the length and the numbers of DISCARD as they are.
 //
-// [Memtable] saves memory. [Memtable.Prefetch] and [ValueFlush] save time. They use private fields,
-// and so do nothing with another release of Badger:
+// [Memtable] saves memory, and [ValueFlush] saves time. They use private fields, and so do nothing
+// with another release of Badger:
 //
 //   - memtable.go, openMemTable: it allocates a whole memtable, even if nothing is ever written.
-//   - skl/skl.go, Put: it searches for one key at a time, and waits for each node.
 //   - value.go, valueLog.write: it flushes the value log, even if nothing was written.
 //
 // [MarkDead] steers value.go, pickLog, which has no way to ask for a certain value log. [Logger]

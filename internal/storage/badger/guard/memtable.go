@@ -26,9 +26,6 @@ type Memtable struct {
 	full    int64         // the size of Badger's own skiplists
 	small   *skl.Skiplist // the last small one that was put in place
 	written int64         // at most so many bytes were added since the last call of Calm
-
-	expected []search // see Expect
-	touched  byte     // see skiplist.find
 }
 
 const (

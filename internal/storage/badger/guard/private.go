@@ -57,12 +57,6 @@ type skiplist struct {
 	_ func()
 }
 
-// Where a node has the offset of its key, and those of the next nodes, from the lowest level up.
-const (
-	nodeKey   = 8
-	nodeTower = 16
-)
-
 func knownSkiplist() bool {
 	list := reflect.TypeFor[skl.Skiplist]()
 	return slices.Equal(fields(list), []string{
