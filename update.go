@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/txn"
 )
@@ -42,7 +43,7 @@ func (n *Node) Update(
 	if f == nil {
 		return c.ends(Version{}, fmt.Errorf("%w: Update without a function", ErrInvalid))
 	}
-	if err := n.n.NeedLevel(ctx, "Update"); err != nil {
+	if err := n.n.Need(ctx, feature.Receipts, "Update"); err != nil {
 		return c.ends(Version{}, err)
 	}
 	u := update{n: n, key: key, localOnly: c.config.opts.LocalOnly}

@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"unicode/utf8"
+
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // Length limits of the texts in a view, in bytes. Longer texts are refused (ErrInvalid).
@@ -29,8 +31,9 @@ const (
 // Apply cannot know which nodes are alive. The coordinator enforces the rules about that
 // (ErrAlive).
 func (v View) Apply(c Command) (View, error) {
-	if growthIn(c) && v.Level < GrowthLevel {
-		return v, fmt.Errorf("%w: this %s needs level %d", ErrFeatureLevel, c.Name(), GrowthLevel)
+	if growthIn(c) && !feature.Splits.OpenAt(v.Level) {
+		return v, fmt.Errorf("%w: this %s needs level %d", ErrFeatureLevel, c.Name(),
+			feature.Splits)
 	}
 	next, err := v.apply(c)
 	if err != nil {
@@ -101,13 +104,13 @@ func (v View) announce(c Announce) (View, error) {
 	g, member := v.GroupOf(n.ID)
 	switch {
 	case !known || !member:
-	case v.Level >= ServiceLevel && n.continues(old):
+	case feature.CopiedDirectories.OpenAt(v.Level) && n.continues(old):
 		next = next.withGroup(g.continued(n), 0)
 		next.Version = v.Version + 1
 	case old.Store != n.Store:
 		next = next.withGroup(g.restarted(n, v.Version+1), 0)
 		next.Version = v.Version + 1
-	case old.Incarnation != n.Incarnation && v.Level >= 2:
+	case old.Incarnation != n.Incarnation && feature.RestartRaisesVersion.OpenAt(v.Level):
 		// What the former process has proposed may still arrive. It asked to leave the in-sync set,
 		// and its successor must not be kept out for that. The group's new version has it refused.
 		next = next.withGroup(g, 0)
@@ -168,8 +171,9 @@ func (v View) openGroup(c OpenGroup) (View, error) {
 
 // releaseSlots frees slots, and records the LSN at which the group left them.
 func (v View) releaseSlots(c ReleaseSlots) (View, error) {
-	if c.End != 0 && v.Level < 1 {
-		return v, fmt.Errorf("%w: a release that says where it ended needs level 1", ErrFeatureLevel)
+	if c.End != 0 && !feature.SlotReleaseEnd.OpenAt(v.Level) {
+		return v, fmt.Errorf("%w: a release that says where it ended needs level %d",
+			ErrFeatureLevel, feature.SlotReleaseEnd)
 	}
 	g, changed, err := v.changedGroup(c.On, func(g *Group) error {
 		if g.Slots = g.Slots.Minus(c.Slots); g.Splitting.fits(g) != nil {

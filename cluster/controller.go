@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // Controller is the part of a coordinator that knows which nodes are alive. It answers heartbeats
@@ -228,8 +230,9 @@ func (c *Controller) Release(v View, b Beat, now time.Duration) error {
 	// cannot tell whether that was granted before this release. And a release that arrives after a
 	// grant for a later epoch does not concern that grant.
 	if r.lease.grantedTo(b) {
-		// Below ServiceLevel no node says which answers it has, and no lease is stretched.
-		r.lease.forget(n.postdates(b) || v.Level < ServiceLevel || now >= r.lease.inherited)
+		// Without stretched leases, no node says which answers it has.
+		r.lease.forget(n.postdates(b) || !feature.StretchedLeases.OpenAt(v.Level) ||
+			now >= r.lease.inherited)
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // A copy of a directory gets a new store ID, because its original may start again. The copy is
@@ -76,5 +78,5 @@ func (g Group) Copied() error {
 		"serves by itself only if it was made after the node's last Close, at feature level %d); "+
 		"start all members of group %s, and if none takes over, call Failover with Force on the "+
 		"one with the highest LSN; the command is `kvctl failover -force NODE`",
-		id, ServiceLevel, g.ID)
+		id, feature.CopiedDirectories, g.ID)
 }

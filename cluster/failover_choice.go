@@ -1,6 +1,10 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/hessonite/kv/internal/feature"
+)
 
 // A member that has restarted (Seal.Restarted) differs from the others in two ways. Its disk may
 // have been put back, so it may lack acknowledged writes. And it has no log, so as a primary it
@@ -32,7 +36,7 @@ func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedM
 // replacesRestarted reports whether a primary that has restarted gives way to a replica. Without
 // automatic failover, it must lead again.
 func (c *Controller) replacesRestarted(v View) bool {
-	return c.opts.AutoFailover && v.Level >= ServiceLevel
+	return c.opts.AutoFailover && feature.EarlySend.OpenAt(v.Level)
 }
 
 // complete returns the members that provably hold every acknowledged write: those that hold as much

@@ -1,6 +1,10 @@
 package cluster
 
-import "context"
+import (
+	"context"
+
+	"github.com/hessonite/kv/internal/feature"
+)
 
 // MaxLevel is the highest feature level that this version of the package knows.
 //
@@ -40,7 +44,7 @@ import "context"
 const MaxLevel uint32 = 5
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.
-const ServiceLevel uint32 = 5
+const ServiceLevel uint32 = uint32(feature.Transactions)
 
 // Knower is implemented by coordinators that can raise the feature level safely. They refuse
 // SetLevel until every node of the view has reported that it knows the new level. The reports are

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // Local is the host that Run works for. Its methods must be safe for concurrent use.
@@ -51,7 +52,7 @@ func (o Options) check(l Local) error {
 		return fmt.Errorf("%w: Run needs a host, a coordinator, a name, and no negative GoneAfter",
 			kv.ErrInvalid)
 	}
-	v := cluster.View{Level: cluster.GrowthLevel}
+	v := cluster.View{Level: uint32(feature.Placement)}
 	_, host := v.Apply(cluster.SetHost{New: cluster.HostInfo{ID: o.ID, Zone: o.Zone}})
 	_, placement := v.Apply(cluster.SetPlacement{New: o.Placement})
 	if err := errors.Join(host, placement); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
@@ -131,7 +132,7 @@ func (r *runner) callRoll(ctx context.Context) {
 		v := r.Coordinator.View()
 		ids := slices.AppendSeq(slices.Clone(r.Peers), maps.Keys(v.Hosts))
 		slices.Sort(ids)
-		if ids = slices.Compact(ids); v.Level >= cluster.GrowthLevel {
+		if ids = slices.Compact(ids); feature.Placement.OpenAt(v.Level) {
 			r.ask(ctx, ids)
 		}
 		r.roll.mu.Lock()

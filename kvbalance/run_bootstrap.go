@@ -8,9 +8,10 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 )
 
-// A peer that stops early can keep a new cluster below cluster.GrowthLevel. It must serve all the
+// A peer that stops early can keep a new cluster below feature.Placement. It must serve all the
 // same, so it is bootstrapped without a plan, by commands that every level has.
 
 const (
@@ -51,7 +52,7 @@ func (r *runner) bootstrap(ctx context.Context, v cluster.View) bool {
 			func(ctx context.Context) error { return r.openGroup(ctx, v, slots) })
 	}
 	joined, lacking := r.joinGroups(ctx, v)
-	if joined || pending || placed || v.Level < cluster.GrowthLevel ||
+	if joined || pending || placed || !feature.Placement.OpenAt(v.Level) ||
 		lacking && time.Since(r.began) < settleAfter {
 		return joined
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
@@ -29,7 +30,7 @@ func (r *runner) enlist(ctx context.Context, v cluster.View) bool {
 	old := v.Hosts[r.ID]
 	now := cluster.HostInfo{ID: r.ID, Zone: r.Zone, Draining: old.Draining,
 		Trouble: r.health.trouble(r.fault(v))}
-	return v.Level >= cluster.GrowthLevel && now != old &&
+	return feature.Placement.OpenAt(v.Level) && now != old &&
 		r.decide(ctx, cluster.SetHost{Old: old, New: now},
 			cmp.Or(now.Trouble, "this host takes part"))
 }

@@ -6,12 +6,11 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
+
+	"github.com/hessonite/kv/internal/feature"
 )
 
 const (
-	// evictableLevel is the feature level that kv.Evictable needs.
-	evictableLevel = 3
 	// maxTries is how often a flight tries to claim a key, and how often a deletion is sent while
 	// its outcome stays unknown.
 	maxTries = 3
@@ -58,7 +57,7 @@ func (c *Cache[V]) entryOf(l loaded) write {
 		return write{entry{tag: tagMissing}, l.ttl}
 	}
 	w := write{entry{tag: tagValue, value: l.encoded}, l.ttl}
-	if c.n.View().Level >= cluster.ServiceLevel {
+	if feature.CacheShapes.OpenAt(c.n.View().Level) {
 		w.tag, w.shape = tagShaped, c.codec.shape
 		if grace := c.o.grace(); grace > 0 {
 			w.freshUntil, w.life = time.Now().Add(l.ttl).UnixMilli(), l.ttl+grace
@@ -91,7 +90,7 @@ func (c *Cache[V]) replace(key string, old kv.Version, w write) (v kv.Version, e
 		unchanged = kv.IfVersion(old)
 	}
 	opts := []kv.WriteOption{unchanged, kv.TTL(w.life), kv.AckInSync(), kv.WriteVersion(&v)}
-	if w.tag != tagClaim && c.n.View().Level >= evictableLevel {
+	if w.tag != tagClaim && feature.Eviction.OpenAt(c.n.View().Level) {
 		opts = append(opts, kv.Evictable())
 	}
 	began := time.Now()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/kvbalance"
 )
 
@@ -81,9 +82,9 @@ func (h *Host) decide(ctx context.Context, build func(cluster.View) (cluster.Com
 			if !errors.Is(err, cluster.ErrStaleCommand) && !errors.Is(err, cluster.ErrUnavailable) {
 				return voterError(err)
 			}
-		case v.Version > 0 && v.Level < cluster.GrowthLevel:
+		case v.Version > 0 && !feature.Placement.OpenAt(v.Level):
 			err = invalid("placement needs feature level %d, and the cluster is at level %d; "+
-				"an upgraded cluster gets there by cluster.SetLevel", cluster.GrowthLevel, v.Level)
+				"an upgraded cluster gets there by cluster.SetLevel", feature.Placement, v.Level)
 		}
 		if !sleep(ctx, 50*time.Millisecond) {
 			return alias{err, ctx.Err()}

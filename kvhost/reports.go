@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// protoReport answers each frame with the host's report. It is used from cluster.GrowthLevel on.
+// protoReport answers each frame with the host's report. It is used from feature.Placement on.
 const protoReport transport.Protocol = "report"
 
 const (

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -31,7 +32,7 @@ func (h *Host) moveVotes() error {
 	v := h.coord.View()
 	leads := h.coord.Status().Leader == h.cfg.ID
 	// A host without a log learns only by asking who the voters are by now.
-	if v.Level < cluster.GrowthLevel || !leads && h.cfg.Dir != "" {
+	if !feature.StandIns.OpenAt(v.Level) || !leads && h.cfg.Dir != "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(h.life, h.stretch(voteTimeout))

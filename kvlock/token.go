@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/groupid"
 )
 
@@ -38,7 +38,7 @@ func nextCount(counter kv.Item) (uint64, error) {
 }
 
 // othersCount reports whether the cluster may have hosts that take their tokens from counters.
-func othersCount(n *kv.Node) bool { return n.View().Level < cluster.ServiceLevel }
+func othersCount(n *kv.Node) bool { return !feature.LocksWithoutCounters.OpenAt(n.View().Level) }
 
 // DeleteCounters deletes the key that each lock's name has left behind below feature level 5, and
 // returns how many it has deleted. Call it once after an upgrade from commit 532478a, if that has
@@ -47,7 +47,7 @@ func othersCount(n *kv.Node) bool { return n.View().Level < cluster.ServiceLevel
 func DeleteCounters(ctx context.Context, n *kv.Node) (deleted int, _ error) {
 	if n == nil || othersCount(n) {
 		return 0, fmt.Errorf("%w: DeleteCounters needs a node at feature level %d",
-			kv.ErrInvalid, cluster.ServiceLevel)
+			kv.ErrInvalid, feature.LocksWithoutCounters)
 	}
 	for it, err := range n.Scan(ctx, []byte(keyPrefix)) {
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -89,7 +90,7 @@ func (l *leadership) commitForLeases() error {
 // nextLimit returns the limit that leases need now. 0 stands for Options.Cluster.Lease.
 func (l *leadership) nextLimit(old time.Duration) time.Duration {
 	v := l.c.fsm.latest()
-	if v.Level < cluster.ServiceLevel {
+	if !feature.StretchedLeases.OpenAt(v.Level) {
 		return 0
 	}
 	l.mu.Lock()
@@ -111,7 +112,7 @@ func (l *leadership) nextLimit(old time.Duration) time.Duration {
 
 // readable drops what an older leader would misread. Such a leader grants no longer leases anyway.
 func (c *Coordinator) readable(b cluster.Beat) cluster.Beat {
-	if c.View().Level < cluster.ServiceLevel {
+	if !feature.StretchedLeases.OpenAt(c.View().Level) {
 		b.Unstretched, b.Answered = false, 0
 	}
 	return b

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // AddVoterAt is AddVoter for callers that do not import this package, such as kvhttp.Admin.
@@ -65,7 +66,7 @@ func (c *Coordinator) invite(ctx context.Context, p Peer) (serverid.ID, error) {
 		// shows when it is dialled.
 		return server, nil
 	}
-	if c.fsm.latest().Level >= diskIDLevel && !s.disk.IsZero() &&
+	if feature.DiskIDs.OpenAt(c.fsm.latest().Level) && !s.disk.IsZero() &&
 		c.checkCandidate(ctx, p, s.disk) == nil {
 		return serverid.WithDisk(p.ID, s.disk), nil
 	}

@@ -9,10 +9,6 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 )
 
-// diskIDLevel is the feature level from which all voters can read a server ID that names a disk.
-// See package serverid.
-const diskIDLevel = 3
-
 // serverIDKey is set if this voter's server ID names its disk. It holds the generation that gave
 // the server ID.
 var serverIDKey = []byte("hessonite/seat")

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // A voter with an empty directory either starts for the first time or has lost its disk. A voter
@@ -140,7 +141,8 @@ func (c *Coordinator) noticeRemoval() {
 	case !lists(list, c.opts.ID):
 		c.noteUnlisted("its node goes on; for another voter, start one with another ID and an " +
 			"empty directory")
-	case c.store != nil && !c.inTouch() && (c.opts.Readmit || c.View().Level >= diskIDLevel):
+	case c.store != nil && !c.inTouch() &&
+		(c.opts.Readmit || feature.DiskIDs.OpenAt(c.View().Level)):
 		// the node may be listed with another disk; the next round asks again
 		_ = c.claim(wishNothing)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // With Options.Readmit, an empty disk comes in by three entries of the log. The first removes the
@@ -75,7 +76,7 @@ func (c *Coordinator) requestAdmission(again bool) error {
 	if !errors.Is(err, cluster.ErrFeatureLevel) && !errors.Is(err, ErrProtocol) {
 		return err
 	}
-	if c.opts.StandBy && !c.hasState() && c.View().Level >= cluster.GrowthLevel {
+	if c.opts.StandBy && !c.hasState() && feature.StandIns.OpenAt(c.View().Level) {
 		c.outside.Store(nil)
 		c.noteUnlisted("the leader lacks it in its Peers")
 		return nil
@@ -188,13 +189,13 @@ func (l *leadership) permitServerID(m claim) error {
 	case !c.opts.Readmit || !listed && !lists(c.opts.Peers, m.ID):
 		return fmt.Errorf("%w: the leader, %q, needs Options.Readmit, and %q in its Peers",
 			cluster.ErrFeatureLevel, c.opts.ID, m.ID)
-	case level >= diskIDLevel:
+	case feature.DiskIDs.OpenAt(level):
 		return nil
 	case c.levelIsDue() && c.clock.Now()-l.from < c.stepTimeout():
 		return unavailable(errors.New("the feature level is about to rise"))
 	default:
 		return fmt.Errorf("%w: the cluster is at level %d; upgrade all hosts, and raise it to %d",
-			cluster.ErrFeatureLevel, level, diskIDLevel)
+			cluster.ErrFeatureLevel, level, feature.DiskIDs)
 	}
 }
 

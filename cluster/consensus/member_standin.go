@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // A stand-in has the vote of a peer that is leaving or gone. A vote moves by three entries of the
@@ -28,7 +29,7 @@ var errStandsBy = errors.New("it stands by")
 // Options.Peers gets a vote when it is able, however it lost its own. So at rest there are as many
 // votes as Peers. The leader goes by its own list: do not call MoveVotes while that may be wrong.
 func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Peer) error {
-	if c.leads() == nil || c.fsm.latest().Level < cluster.GrowthLevel {
+	if c.leads() == nil || !feature.StandIns.OpenAt(c.fsm.latest().Level) {
 		return nil
 	}
 	before := c.raft().Servers()
@@ -125,7 +126,7 @@ func (c *Coordinator) isStandbyOrUnlisted() bool {
 
 // lookForServerID takes the server ID that the leader has added for this node, if there is one.
 func (c *Coordinator) lookForServerID() error {
-	if c.View().Level < cluster.GrowthLevel {
+	if !feature.StandIns.OpenAt(c.View().Level) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())

@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 )
 
-// needLevelFor is NeedLevel for a block of a backup, if older releases cannot read its records.
+// needLevelFor is Need for a block of a backup, if older releases cannot read its records.
 func (n *Node) needLevelFor(ctx context.Context, block []byte) error {
-	if n.state.HasLevel() {
+	if n.state.Has(feature.Receipts) && n.state.Has(feature.Eviction) {
 		return nil
 	}
 	for len(block) > 0 {
@@ -20,16 +21,17 @@ func (n *Node) needLevelFor(ctx context.Context, block []byte) error {
 			break // the staging store reports it
 		}
 		if r.Evictable || record.Hidden(r.Slot, r.Key) {
-			return n.state.NeedLevel(ctx, "a backup with receipts or evictable entries")
+			return n.state.Need(ctx, max(feature.Receipts, feature.Eviction),
+				"a backup with receipts or evictable entries")
 		}
 		block = block[size:]
 	}
 	return nil
 }
 
-// NeedLevel is NeedLevel for calls that package kv puts together.
-func (n *Node) NeedLevel(ctx context.Context, what string) error {
-	return n.state.NeedLevel(ctx, what)
+// Need is state.Shared.Need for calls that package kv puts together.
+func (n *Node) Need(ctx context.Context, g feature.Gate, what string) error {
+	return n.state.Need(ctx, g, what)
 }
 
 // tellLevel reports which feature level this node knows, until the cluster is at that level. The

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
@@ -70,7 +71,7 @@ func (op *operator) release(ctx context.Context, h *state.Hold) error {
 			return kverr.ErrFenced
 		}
 		c := cluster.ReleaseSlots{On: g.On(), Slots: h.Slots}
-		if v.Level >= 1 {
+		if feature.SlotReleaseEnd.OpenAt(v.Level) {
 			c.End = end
 		}
 		if _, err := v.Apply(c); err != nil {

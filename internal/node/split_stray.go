@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/storage"
@@ -60,7 +61,7 @@ func predatesRecovery(v cluster.View, h cluster.History) bool {
 // keepsStrays reports whether the rule is in force. Earlier releases recorded no orders. A view
 // that was recovered may have lost its level too, but a history that has split shows it.
 func keepsStrays(v cluster.View, h cluster.History) bool {
-	return v.Level >= cluster.GrowthLevel || len(h.Reigns) > 0 && !h.Reigns[0].Group.IsZero()
+	return feature.StrayData.OpenAt(v.Level) || len(h.Reigns) > 0 && !h.Reigns[0].Group.IsZero()
 }
 
 // standAside keeps the node Unassigned, and shows why. It reports whether the machine has changed.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/sched"
@@ -64,7 +65,7 @@ func (w *loadWatch) look(delays cluster.Delays, now time.Time) {
 	v, state := n.coord.View(), n.state.Load()
 	g, me, listed := routing.Membership(v, n.state.Member())
 	// Below that level a host may report no delay, however busy it is.
-	if !listed || v.Level < cluster.ServiceLevel {
+	if !listed || !feature.DelayReports.OpenAt(v.Level) {
 		return
 	}
 	s := &situation{insync.HostDelays{Self: n.cfg.ID.Host(), Delays: delays}, v, g, now}

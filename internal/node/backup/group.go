@@ -11,13 +11,14 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
 
-// request asks a member for a backup. From cluster.GrowthLevel on it may open a stream of
+// request asks a member for a backup. From feature.RemoteBackups on it may open a stream of
 // ProtoWatch. It begins with a zero group, which no request of a watch has.
 type request struct {
 	Group cluster.GroupID // zero: the group of the node
@@ -117,9 +118,9 @@ func (svc *Service) backupAtMember(
 		err = fmt.Errorf("%w: there is no group %s", kverr.ErrInvalid, r.Group)
 	case m.InSync:
 		at, err = svc.backup(ctx, w, r)
-	case v.Level < cluster.GrowthLevel || svc.cfg.Transport == nil:
+	case !feature.RemoteBackups.OpenAt(v.Level) || svc.cfg.Transport == nil:
 		err = fmt.Errorf("%w: a backup of another node needs a Transport and feature level %d",
-			kverr.ErrInvalid, cluster.GrowthLevel)
+			kverr.ErrInvalid, feature.RemoteBackups)
 	case g.Primary.IsZero():
 		err = fmt.Errorf("%w: group %s has no primary", kverr.ErrRecovering, r.Group)
 	default:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
@@ -163,5 +164,5 @@ func (c *Config) Lease() time.Duration { return c.Keeper.Lease() }
 // a host has no say in which group its node is, so that must make no difference. A worker has
 // no group, and may have no view yet.
 func (c *Config) SpansGroups() bool {
-	return c.Worker || c.Hosted && c.Coordinator.View().Level >= cluster.GrowthLevel
+	return c.Worker || c.Hosted && feature.HostsSpanGroups.OpenAt(c.Coordinator.View().Level)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/sched"
 )
@@ -165,7 +166,7 @@ func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
 // for them if the set is too small without them, now or later.
 func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
 	least := Least(group, cfg.Need())
-	if v.Level < cluster.ServiceLevel || len(group.Members) <= least {
+	if !feature.DelayReports.OpenAt(v.Level) || len(group.Members) <= least {
 		return
 	}
 	d := HostDelays{cfg.ID.Host(), cfg.Delays()}

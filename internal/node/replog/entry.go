@@ -17,7 +17,7 @@ import (
 //	the records (package record), each with the entry's LSN
 //
 // In a tombstone that is Expired, the LSN has the bit lsnExpired flipped. That mark and the IDs are
-// written from cluster.ServiceLevel on. They are in logs only, never in a store.
+// written with feature.ExpiryMarks and feature.WriteIDs. They are in logs only, never in a store.
 const (
 	EntryHeader = 16
 	entryIDSize = 16

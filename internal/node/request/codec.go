@@ -73,7 +73,7 @@ const OpSize = 64
 // These flags are added to the kind of an operation.
 const (
 	opEvictable OpKind = 0x80 // it has the option Evictable
-	opShort     OpKind = 0x40 // it has no expiry and no version; from cluster.ServiceLevel on
+	opShort     OpKind = 0x40 // it has no expiry and no version; from feature.WriteIDs on
 )
 
 // PutOps encodes operations in the form that every feature level knows.

@@ -20,7 +20,7 @@ type ReadOptions struct {
 	Clash        bool  // an option was given twice, with different values
 	Hops         uint8 // how often the read was forwarded
 	// PastIntents lets a linearizable read show what a key with an intent has held so far, without
-	// waiting. From cluster.ServiceLevel on.
+	// waiting. From feature.Transactions on.
 	PastIntents bool
 }
 

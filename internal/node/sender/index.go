@@ -3,13 +3,13 @@ package sender
 import (
 	"time"
 
-	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Scans must be fast right after a failover. So from cluster.ServiceLevel on, a primary says in
+// Scans must be fast right after a failover. So from feature.ReplicaIndexes on, a primary says in
 // each beat whether scans use its key index, and its replicas keep theirs while they hear that.
 // They report the state of their indexes, for which hand-overs and splits wait (index_wait.go of
 // package node).
@@ -17,7 +17,7 @@ import (
 // asksForIndex reports whether this primary tells its replicas to keep their key indexes.
 func (snd *Sender) asksForIndex() (since time.Time, asks bool) {
 	since, used := snd.env.IndexUsed()
-	return since, used && snd.state.Routes.Load().Level >= cluster.ServiceLevel
+	return since, used && feature.ReplicaIndexes.OpenAt(snd.state.Routes.Load().Level)
 }
 
 // replicaIndex is what a primary has heard of the key index of a replica.

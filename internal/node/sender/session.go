@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -180,7 +181,7 @@ func (s *Session) Kick() {
 // release also repeats acknowledgements when readers ask for probes. So below level 1 a repeated
 // one counts only while a large frame is under way.
 func (s *Session) receives(lsn cluster.LSN) bool {
-	return s.large.Load() > uint64(lsn) || s.snd.coord.View().Level > 0
+	return s.large.Load() > uint64(lsn) || feature.ProgressAcks.OpenAt(s.snd.coord.View().Level)
 }
 
 // serve answers offers, and sends the log once nothing is left to be streamed.
@@ -335,10 +336,10 @@ func (s *Session) beat() wire.Beat {
 // view returns the number of the view by which this node serves. It returns 0 while a replica may
 // be of the first release, which would not understand the number.
 func (s *Session) view() uint64 {
-	if s.level == 0 { // it never goes down, so there is no need to look again
+	if !feature.ViewInLog.OpenAt(s.level) { // it never goes down, so there is no need to look again
 		s.level = s.snd.coord.View().Level
 	}
-	if s.level == 0 {
+	if !feature.ViewInLog.OpenAt(s.level) {
 		return 0
 	}
 	return max(s.snd.state.Routes.Load().Version, s.snd.state.Held.SettledBy())

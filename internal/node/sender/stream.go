@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -60,7 +61,7 @@ func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
 		stats := snd.engine.Stats()
 		a.Bytes = stats.LiveBytes * full / cluster.NumShards
 		a.Entries = stats.Entries * full / cluster.NumShards
-		a.Cache = snd.cfg.Evicts() && snd.state.HasLevel()
+		a.Cache = snd.cfg.Evicts() && snd.state.Has(feature.Eviction)
 		snd.startRound(s, o, a)
 	}
 	return a

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
@@ -92,7 +93,7 @@ func (srv *Server) expire(
 // expiryOf returns the tombstone of an entry that has expired. It says so if all hosts understand.
 func (srv *Server) expiryOf(slot cluster.Slot, key []byte) record.Record {
 	return record.Record{Slot: slot, Key: key, Tombstone: true,
-		Expired: srv.state.Routes.Load().Level >= cluster.ServiceLevel}
+		Expired: feature.ExpiryMarks.OpenAt(srv.state.Routes.Load().Level)}
 }
 
 var errHeld = errors.New("a transaction holds the key")

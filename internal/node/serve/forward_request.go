@@ -37,11 +37,11 @@ const (
 	reqGet requestKind = iota + 1
 	reqWrite
 	reqScan
-	reqSelect  // a scan with more options, or a count; from CallsLevel on
-	reqGetMany // from CallsLevel on
-	reqSplit   // from cluster.GrowthLevel on
-	reqSorted  // a page in key order; from cluster.ServiceLevel on
-	reqMessage // a Message; from cluster.ServiceLevel on
+	reqSelect  // a scan with more options, or a count; needs feature.ScanOptions
+	reqGetMany // needs feature.GetMany
+	reqSplit   // needs feature.Splits
+	reqSorted  // a page in key order; needs feature.SortedScans
+	reqMessage // a Message; needs feature.Transactions
 	reqOnce    // likewise, with Message.Once
 )
 

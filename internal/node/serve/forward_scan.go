@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -23,7 +24,7 @@ func (srv *Server) forwardScan(ctx context.Context, asked *pageQuery) (pageResul
 	kind := reqSelect
 	if q.sorted {
 		kind = reqSorted
-	} else if q.newFeature() == "" && !(q.keysOnly && srv.state.HasLevel()) {
+	} else if q.newFeature() == "" && !(q.keysOnly && srv.state.Has(feature.ScanOptions)) {
 		kind, q.limit = reqScan, min(q.limit, pageItems)
 	}
 	e := newRequest(len(q.prefix) + len(q.after) + len(q.from) + len(q.to))

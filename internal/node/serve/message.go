@@ -22,7 +22,7 @@ type Message struct {
 }
 
 // Send brings a message to its primary, on this node or another one, and returns the answer. It
-// waits for a primary as other requests do. The cluster must be at cluster.ServiceLevel.
+// waits for a primary as other requests do. The cluster must have feature.Transactions.
 func (srv *Server) Send(ctx context.Context, m Message) ([]byte, error) {
 	for p := srv.newRequestRetry(m.hops); ; {
 		answer, err := srv.sendOnce(ctx, &p, m)

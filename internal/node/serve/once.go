@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
@@ -27,7 +28,7 @@ func (srv *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bo
 	case !forwarded && !q.Unsure:
 		q.Name = record.ReceiptID{}
 		return
-	case q.Shift != 0 || srv.state.Routes.Load().Level < cluster.ServiceLevel:
+	case q.Shift != 0 || !feature.ReceiptReuse.OpenAt(srv.state.Routes.Load().Level):
 		q.Name = request.NewID(srv.cfg.Wall() + q.Shift + request.KeptDrawn.Milliseconds())
 	default:
 		srv.writeIDs.names.give(ops[0].Slot, q)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
@@ -251,7 +252,8 @@ func (srv *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
 		// A former primary has served by its own view.
 		heard = srv.link.Parted.Load() == nil && srv.link.Allows(o.Stale)
 	}
-	return r.Level == 0 || heard && max(served, srv.state.Held.SettledBy()) <= r.Version
+	return !feature.ViewInLog.OpenAt(r.Level) ||
+		heard && max(served, srv.state.Held.SettledBy()) <= r.Version
 }
 
 // getReplica reads a key from the base. A replica does not check expiry: it shows an entry until

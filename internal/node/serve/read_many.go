@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
@@ -47,7 +48,7 @@ func (srv *Server) GetMany(
 		}
 		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
 	}
-	if err := srv.state.NeedLevel(ctx, "GetMany"); err != nil {
+	if err := srv.state.Need(ctx, feature.GetMany, "GetMany"); err != nil {
 		return nil, err
 	}
 	return srv.getMany(ctx, placed, o)

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
@@ -59,9 +60,9 @@ func (srv *Server) pages(
 	return func(yield func(pageResult, error) bool) {
 		q, err := firstPage(&o, prefix)
 		if what := q.newFeature(); err == nil && o.Sorted {
-			err = srv.state.NeedLevelOf(ctx, cluster.ServiceLevel, "Sorted")
+			err = srv.state.Need(ctx, feature.SortedScans, "Sorted")
 		} else if err == nil && what != "" {
-			err = srv.state.NeedLevel(ctx, what)
+			err = srv.state.Need(ctx, feature.ScanOptions, what)
 		}
 		if err != nil {
 			yield(pageResult{}, err)

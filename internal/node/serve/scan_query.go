@@ -70,7 +70,7 @@ func (q *pageQuery) sortByKey(o *request.ScanOptions) {
 	q.sorted = !tagged && o.Slot < 0 && !o.Count && !o.AnyOrder
 }
 
-// newFeature names what the query needs CallsLevel for, if anything.
+// newFeature names what the query needs feature.ScanOptions for, if anything.
 func (q *pageQuery) newFeature() string {
 	switch {
 	case q.count:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 )
@@ -38,7 +39,7 @@ func (srv *Server) Touch(ctx context.Context, key []byte, ttl int64) (request.It
 // that, which fails if the key is busy.
 func (srv *Server) prolong(ctx context.Context, it request.Item, until int64) error {
 	op := request.Op{Kind: request.OpProlong, Key: it.Key, ExpiresAt: until}
-	if !srv.state.HasLevel() {
+	if !srv.state.Has(feature.Prolong) {
 		op.Kind, op.Cond, op.Version = request.OpExpire, request.CondVersion, it.Version
 	}
 	_, err := srv.Write(ctx, []request.Op{op}, request.WriteOptions{})

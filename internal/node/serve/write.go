@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
@@ -40,34 +41,35 @@ func (srv *Server) Write(
 	if o.Hops > 0 { // the sender has checked the level, and repeats the write if need be
 		return srv.deliver(ctx, ops, o)
 	}
-	if what := newIn(ops, o.Request); what != "" {
-		if err := srv.state.NeedLevel(ctx, what); err != nil {
+	if gate, what := gateOf(ops, o.Request); what != "" {
+		if err := srv.state.Need(ctx, gate, what); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}
 	}
 	switch {
 	case o.Request.HasID():
 		return srv.writeExactlyOnce(ctx, ops, o)
-	case o.Request == nil && !o.Local && srv.state.Routes.Load().Level >= cluster.ServiceLevel:
+	case o.Request == nil && !o.Local && feature.WriteIDs.OpenAt(srv.state.Routes.Load().Level):
 		return writeThroughFailovers(ctx, srv, ops, o)
 	}
 	return srv.deliver(ctx, ops, o)
 }
 
-// newIn names a part of a write that needs CallsLevel. It returns "" if there is none.
-func newIn(ops []request.Op, q *request.Request) string {
+// gateOf names a part of a write that is behind a gate, or returns "" if there is none. The first
+// such part is enough, because these gates open at the same level.
+func gateOf(ops []request.Op, q *request.Request) (_ feature.Gate, what string) {
 	for i := range ops {
 		switch {
 		case ops[i].Kind == request.OpAdd:
-			return "Add"
+			return feature.Counters, "Add"
 		case ops[i].Evictable:
-			return "Evictable"
+			return feature.Eviction, "Evictable"
 		}
 	}
 	if q != nil {
-		return "Once"
+		return feature.Receipts, "Once"
 	}
-	return ""
+	return 0, ""
 }
 
 // deliver brings a write to its primary. It tries again only while it knows that nothing happened.

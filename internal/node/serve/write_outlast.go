@@ -14,7 +14,7 @@ import (
 //
 // When the host that leads the voters dies, writes wait for its copy, and the primary's lease may
 // run out during the election. A moment later the same term continues, with the write in its
-// log. A write that is repeated finds that out by its next try. Below cluster.ServiceLevel a plain
+// log. A write that is repeated finds that out by its next try. Below feature.WriteIDs a plain
 // write is not repeated, and waits for it here.
 func (srv *Server) outlastFence(
 	ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions, err error,

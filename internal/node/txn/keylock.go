@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
@@ -60,7 +61,8 @@ func (l *KeyLock) Take(ctx context.Context, lost int) (it request.Item, taken bo
 }
 
 func (l *KeyLock) canAsk() bool {
-	return l.svc.State.Routes.Load().Level >= cluster.ServiceLevel && (!l.localOnly || l.isHere())
+	return feature.Transactions.OpenAt(l.svc.State.Routes.Load().Level) &&
+		(!l.localOnly || l.isHere())
 }
 
 func (l *KeyLock) isHere() bool {

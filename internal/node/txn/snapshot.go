@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -35,7 +36,7 @@ func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) err
 	if len(prefix) > record.MaxKey {
 		return fmt.Errorf("%w: a prefix of %d bytes", kverr.ErrInvalid, len(prefix))
 	}
-	if err := svc.State.NeedLevelOf(ctx, cluster.ServiceLevel, "Snapshot"); err != nil {
+	if err := svc.State.Need(ctx, feature.Transactions, "Snapshot"); err != nil {
 		return err
 	}
 	tx, err := svc.cut(ctx, prefix, nil)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -69,7 +70,7 @@ type token struct {
 func (svc *Service) Transact(
 	ctx context.Context, readOnly bool, f func(*Tx) error,
 ) (cluster.Version, error) {
-	if err := svc.State.NeedLevelOf(ctx, cluster.ServiceLevel, "a transaction"); err != nil {
+	if err := svc.State.Need(ctx, feature.Transactions, "a transaction"); err != nil {
 		return cluster.Version{}, err
 	}
 	svc.calls.Add(1)

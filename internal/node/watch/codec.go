@@ -39,7 +39,7 @@ const (
 )
 
 // The last byte of an event. Older hosts know only the first two. They never meet the third,
-// because no log has an expiry below cluster.ServiceLevel.
+// because no log has an expiry below feature.ExpiryMarks.
 const (
 	keySet uint8 = iota
 	keyDeleted

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/transport"
@@ -55,7 +56,7 @@ func (svc *Service) bridge(
 ) error {
 	v := svc.coord.View()
 	g := v.Groups[r.Group]
-	if v.Level < cluster.GrowthLevel {
+	if !feature.WatchesAskReplicas.OpenAt(v.Level) {
 		return nil
 	}
 	goal, err := svc.commitPoints.ask(ctx, svc, r.Group)
@@ -98,11 +99,11 @@ func (svc *Service) bridgeAt(
 	return moved
 }
 
-// feeder returns the node to ask for a group's changes. Below state.CallsLevel no other node can
-// be asked.
+// feeder returns the node to ask for a group's changes. Without feature.RemoteWatches no other
+// node can be asked.
 func (svc *Service) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
 	id := v.Groups[g].Primary.Node
-	if !svc.state.HasLevel() {
+	if !svc.state.Has(feature.RemoteWatches) {
 		id = svc.cfg.ID
 	}
 	return transport.Peer{ID: id, Addr: v.Nodes[id].Addr}
@@ -136,7 +137,7 @@ func (svc *Service) feedAt(
 	case from.ID == svc.cfg.ID:
 		err := svc.feedHere(ctx, r, deliver)
 		if errors.Is(err, kverr.ErrStorage) && ctx.Err() == nil &&
-			!(svc.state.HasLevel() && svc.state.HasSuccessor()) {
+			!(svc.state.Has(feature.RemoteWatches) && svc.state.HasSuccessor()) {
 			return permanent{err}
 		}
 		return err

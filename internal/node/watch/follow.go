@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
@@ -91,7 +92,7 @@ func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
 	v := w.svc.coord.View()
 	// A node that has just started knows neither groups nor the level.
 	if len(v.Groups) > 0 && !w.svc.holdsAll(v, w.slots) {
-		err := w.svc.state.NeedLevel(ctx, "Follow at other groups")
+		err := w.svc.state.Need(ctx, feature.RemoteWatches, "Follow at other groups")
 		v = w.svc.coord.View() // the node may have joined its group during that wait
 		if errors.Is(err, kverr.ErrInvalid) && !w.svc.holdsAll(v, w.slots) {
 			err = permanent{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
@@ -118,7 +119,7 @@ func (svc *Service) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1,
 		KeysOnly: w.o.KeysOnly}
-	o.PastIntents = v.Level >= cluster.ServiceLevel // the watch shows their resolves
+	o.PastIntents = feature.Transactions.OpenAt(v.Level) // the watch shows their resolves
 	r := routing.New(v)
 	w.svc.scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
 		switch owner, _ := r.To(cluster.KeySlot(it.Key)); {

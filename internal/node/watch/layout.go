@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/routing"
-	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -32,10 +32,10 @@ func (l *layout) look(c cluster.Coordinator) (cluster.View, <-chan struct{}) {
 	return l.view, l.changed.Wait()
 }
 
-// sameLayout reports whether two views mean the same to a watch. Below state.CallsLevel, it also
-// matters which group the node is in.
+// sameLayout reports whether two views mean the same to a watch. Without feature.RemoteWatches, it
+// also matters which group the node is in.
 func sameLayout(a, b cluster.View) bool {
-	return min(a.Level, b.Level) >= state.CallsLevel &&
+	return feature.RemoteWatches.OpenAt(min(a.Level, b.Level)) &&
 		maps.EqualFunc(a.Groups, b.Groups, func(a, b cluster.Group) bool {
 			return a.Slots.Equal(b.Slots) && routing.ParentOf(a) == routing.ParentOf(b)
 		})

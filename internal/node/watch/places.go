@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
 )
@@ -189,7 +190,7 @@ func (svc *Service) Position(ctx context.Context, o Options) (Position, error) {
 	ctx, end := svc.tasks.UntilCancel(ctx)
 	defer end()
 	if o.AllGroups || svc.cfg.Worker {
-		if err := svc.state.NeedLevel(ctx, "AllGroups"); err != nil {
+		if err := svc.state.Need(ctx, feature.RemoteWatches, "AllGroups"); err != nil {
 			return Position{}, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
@@ -86,7 +87,7 @@ func (w *watch) reportSplit(ctx context.Context) error {
 func (w *watch) takeView() bool {
 	r, before := w.svc.state.Routes.Load(), w.view
 	w.view = r.Version
-	return !w.only.IsZero() && r.Level >= cluster.GrowthLevel && r.Version != before
+	return !w.only.IsZero() && feature.Splits.OpenAt(r.Level) && r.Version != before
 }
 
 // inherited returns the LSN up to which a history is that of the group's ancestors.

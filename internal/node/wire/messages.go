@@ -15,7 +15,7 @@ const (
 	ProtoReplicate  transport.Protocol = "replicate"  // a replica's link: offers, answers, log
 	ProtoCheckpoint transport.Protocol = "checkpoint" // shards of one round of an attempt
 	ProtoRequest    transport.Protocol = "request"    // forwarded reads and writes
-	ProtoWatch      transport.Protocol = "watch"      // a group's changes; from state.CallsLevel on
+	ProtoWatch      transport.Protocol = "watch"      // a group's changes; feature.RemoteWatches
 )
 
 // Kind is the first byte of a frame's head on a replication link.
@@ -33,7 +33,7 @@ const (
 	KindProbe                   // replica: a KindAck that asks for a beat, for Stale reads
 	KindHello                   // replica: only asks whether an offer would be accepted
 	KindWelcome                 // primary: an offer would be accepted
-	KindIndex                   // replica: the state of its key index; from ServiceLevel on
+	KindIndex                   // replica: the state of its key index; feature.ReplicaIndexes
 )
 
 // Stamp binds a message to one attempt between two incarnations in one epoch. A message whose stamp
@@ -149,7 +149,7 @@ type Answer struct {
 	Entries int64
 	Plans   [cluster.NumShards]Plan
 	// Cache: the primary evicts, so its data fills any limit. It is sent only if it is set, from
-	// state.CallsLevel on.
+	// feature.Eviction on.
 	Cache bool
 }
 
@@ -252,7 +252,7 @@ type Beat struct {
 	// level 1 on; 0 means that it was not.
 	View uint64
 	// KeepIndex says that scans use the primary's key index. It is sent only if it is set, after
-	// View, from cluster.ServiceLevel on.
+	// View, from feature.ReplicaIndexes on.
 	KeepIndex bool
 }
 
@@ -295,7 +295,7 @@ type Ack struct {
 	CaughtUp bool // the replica is Following, and may be taken into the in-sync set
 	Probe    uint64
 	// View is the version of a view that the replica knows. It is sent only if that view shows a
-	// planned split, and so from cluster.GrowthLevel on.
+	// planned split, and so from feature.Splits on.
 	View uint64
 }
 

@@ -7,6 +7,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
@@ -161,7 +162,7 @@ func (c *reportBuilder) addAnswer(out *report.ClusterNode, a survey.Node) {
 	if a.DiskBytes > 0 || a.DiskFree > 0 || a.DiskFull {
 		out.DiskBytes, out.DiskFreeBytes = a.DiskBytes, a.DiskFree
 	}
-	if a.MaxLevel >= cluster.ServiceLevel { // an earlier release does not measure it
+	if feature.DelayReports.OpenAt(a.MaxLevel) { // an earlier release does not measure it
 		out.SchedulingDelaySeconds = a.Delay.Seconds()
 	}
 	if a.Transactions != nil {

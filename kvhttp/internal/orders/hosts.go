@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 )
 
@@ -21,12 +22,12 @@ func (o *order) checkPlacement() error {
 	if o.view.Placement.Copies != 0 {
 		return nil
 	}
-	if o.view.Level >= cluster.GrowthLevel {
+	if feature.Placement.OpenAt(o.view.Level) {
 		return admin.Errorf(admin.Passing, "the hosts have yet to agree on the placement")
 	}
 	return admin.Errorf(admin.Passing, "the hosts place no copies yet; that needs feature level "+
 		"%d, and the cluster is at %d; after an upgrade, run `kvctl level max`",
-		cluster.GrowthLevel, o.view.Level)
+		feature.Placement, o.view.Level)
 }
 
 func (o *order) showPlan(ctx context.Context) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
@@ -82,7 +83,7 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 func (c *conn) Write(p []byte) (int, error) {
-	if c.level != nil && c.level() > 0 {
+	if c.level != nil && feature.OnlyRaftProtocol2.OpenAt(c.level()) {
 		return 0, fmt.Errorf("%w: this connection is of level 0", cluster.ErrFeatureLevel)
 	}
 	n := 0

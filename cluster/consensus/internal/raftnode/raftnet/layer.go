@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
@@ -153,7 +154,7 @@ func New(t transport.Transport, self serverid.Address, env Env) *Layer {
 		closed: make(chan struct{}), conns: map[*conn]struct{}{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	first := t.Handle(Protocol1, func(s transport.Stream) {
-		if now := l.env.Level(); now > 0 {
+		if now := l.env.Level(); feature.OnlyRaftProtocol2.OpenAt(now) {
 			l.env.OnRefusal(s.Peer().ID, fmt.Errorf("%w: it is of the first release, "+
 				"and the cluster is at level %d; start a newer program there",
 				cluster.ErrFeatureLevel, now))
@@ -177,7 +178,7 @@ func (l *Layer) Unregister() { l.remove() }
 func (l *Layer) dial(ctx context.Context, to transport.Peer) (s transport.Stream, first bool,
 	err error) {
 	s, err = l.t.Dial(ctx, to, Protocol2)
-	if errors.Is(err, transport.ErrNoHandler) && l.env.Level() == 0 {
+	if errors.Is(err, transport.ErrNoHandler) && !feature.OnlyRaftProtocol2.OpenAt(l.env.Level()) {
 		if s, err = l.t.Dial(ctx, to, Protocol1); err == nil {
 			l.env.OnFirstRelease(to.ID)
 		}
