@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -76,7 +76,8 @@ type identity struct {
 func (o *Options) openStore(
 	ctx context.Context, inc cluster.Incarnation,
 ) (storage.Engine, identity, error) {
-	wrap := o.test.Engine
+	set := private.Of(o)
+	wrap := set.Engine
 	if wrap == nil {
 		wrap = func(e storage.Engine) storage.Engine { return e }
 	}
@@ -85,16 +86,13 @@ func (o *Options) openStore(
 		return wrap(memory.New(memory.Options{MaxMemory: o.MaxMemory})), me, nil
 	}
 	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
-		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: o.test.SetAside,
-		Hooks: o.test.Disk}
+		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: set.SetAside,
+		Hooks: set.Disk}
 	if b.Member {
 		b.Incarnation = inc
 	}
 	if r, ok := o.Coordinator.(cluster.DelayReporter); ok {
 		b.Starved = func() bool { return r.Delays().Own > 0 }
-	}
-	if c, ok := o.Coordinator.(hook.Hosted); ok {
-		b.SetAside = c.Host().HasCopies
 	}
 	if o.ID != "" {
 		b.Node = o.id

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/private"
 )
 
 // Node is one member of a cluster, or a standalone store. Its methods are safe for concurrent use.
@@ -76,11 +77,8 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		n.owned = cluster.NewMemory(cluster.WithLease(standaloneLease), cluster.WithView(v))
 		c = n.owned
 	}
-	var host hook.Host
-	carrier, hosted := c.(hook.Hosted)
-	if hosted {
-		host = carrier.Host()
-	}
+	set := private.Of(&o)
+	host := set.Host
 	inner, err := node.Open(ctx, config.Config{
 		ID:                 me.Node,
 		Engine:             engine,
@@ -90,9 +88,9 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Transport:          o.Transport,
 		Coordinator:        c,
 		Logger:             o.Logger,
-		Clock:              o.test.Clock,
+		Clock:              set.Clock,
 		Standalone:         n.owned != nil,
-		Hosted:             hosted,
+		Hosted:             set.Hosted,
 		Worker:             host.Worker,
 		Budget:             host.Budget,
 		Plan:               host.Plan,
@@ -117,13 +115,13 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 			RetryMax:       o.RetryMax,
 			ProposeTimeout: proposeTimeout,
 		},
-		Hooks: o.test.Node,
+		Hooks: set.Node,
 	})
 	if err != nil {
 		n.closeOwned()
 		return nil, exported(err)
 	}
-	n.n, n.inside = inner, hook.NewInside(inner)
+	n.n, n.inside = inner, hook.NewInside(inner, host)
 	if n.owned != nil {
 		if len(n.owned.View().Groups) == 0 {
 			_, err = inner.Operator.AssignSlots(ctx, cluster.AllSlots(), "", true)

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -95,9 +96,12 @@ type Options struct {
 	// failure, and has jitter. Defaults 50 ms and 5 s.
 	RetryMin, RetryMax time.Duration
 
-	test hook.Set // set by tests of this module
-	id   cluster.NodeID
+	settings
+	id cluster.NodeID
 }
+
+// settings keeps the name of the embedded field unexported.
+type settings = private.Part[hook.Settings]
 
 const (
 	installTimeout = time.Minute
@@ -175,13 +179,8 @@ func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	if c, ok := o.Transport.(hook.Carrier); ok {
-		o.test = c.Hooks()
-	} else if c, ok := o.Logger.(hook.Carrier); ok {
-		o.test = c.Hooks()
-	}
-	if o.test.Clock == nil {
-		o.test.Clock = clock.New()
+	if s := private.Of(&o); s.Clock == nil {
+		s.Clock = clock.New()
 	}
 	if o.id = cluster.NodeID(o.ID); o.ID == "" {
 		o.id = cluster.NodeID("node-" + cluster.NewID().String()[:12])

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/kvlock"
+	"github.com/hessonite/kv/transport"
 )
 
 // countAlone opens a standalone node, adds one, and checks the sum.
@@ -86,9 +87,8 @@ func TestStandaloneThatWasMovedByHand(t *testing.T) {
 // A large store takes long to open. The empty peers must not go ahead meanwhile.
 func TestPeersWaitForOneThatOpens(t *testing.T) {
 	withHosts(t, func(c *hosts) {
-		cfg, err := newConfig(c.options("a"))
-		must(c.T, err)
-		listening, err := c.listen(&cfg)
+		listening, err := c.net.Listen(
+			transport.MemoryOptions{NodeID: "a", ClusterID: "orders", Addr: "a:1"})
 		must(c.T, err)
 		defer listening.Close()
 		c.open(c.options("b"))
@@ -102,10 +102,10 @@ func TestStandaloneDirectoryIsRefused(t *testing.T) {
 		o.Advertise = "d:1"
 		n, err := kv.Open(c.Context(), kv.Options{Dir: o.Dir})
 		must(c.T, err)
-		_, err = open(c.Context(), c.listing("d", "d"), c.listen)
+		_, err = c.try(c.Context(), c.listing("d", "d"))
 		fails(c.T, err, kv.ErrLocked)
 		must(c.T, n.Close())
-		_, err = open(c.Context(), o, c.listen)
+		_, err = c.try(c.Context(), o)
 		fails(c.T, err, kv.ErrInvalid, `list "d" in Options.Peers`)
 		c.countAlone(o.Dir, 1)
 	})
@@ -124,7 +124,7 @@ func TestDamagedStandaloneIsNotAdopted(t *testing.T) {
 		logs, err := filepath.Glob(filepath.Join(o.Dir, "store-*", "*.vlog"))
 		must(c.T, err)
 		flipByte(c.T, logs[0])
-		h, err := open(c.Context(), o, c.listen)
+		h, err := c.try(c.Context(), o)
 		if err == nil {
 			defer h.Close()
 			_, lost := h.Node().Get(c.within(time.Minute), key)
@@ -143,7 +143,7 @@ func TestMemberOfANamelessClusterIsNotAdopted(t *testing.T) {
 		e, err := badger.Open(c.Context(), badger.Options{Dir: o.Dir, Member: true, Incarnation: 1})
 		must(c.T, err)
 		must(c.T, e.Close())
-		h, err := open(c.Context(), o, c.listen)
+		h, err := c.try(c.Context(), o)
 		if err == nil {
 			defer h.Close()
 		}
@@ -238,7 +238,7 @@ func TestConversionsSurviveACrash(t *testing.T) {
 			err = standalone(c.Context(), dyingFS{left: new(steps)}, o.Dir)
 			died = died || errors.Is(err, errDied)
 			if whole(); holds(o.Dir, leavingDir) {
-				_, err = open(c.Context(), o, c.listen)
+				_, err = c.try(c.Context(), o)
 				fails(c.T, err, kv.ErrForeign, "kvctl standalone")
 			}
 			must(c.T, Standalone(c.Context(), o.Dir))

@@ -23,11 +23,13 @@ type hosts struct {
 	up  map[string]*Host
 	// adjust changes the options of all hosts.
 	adjust func(*Options)
+	// wrap, if set, changes the transports of the hosts that are opened from now on.
+	wrap func(id string, t transport.Transport) transport.Transport
 }
 
 func withHosts(t *testing.T, f func(*hosts)) {
 	synctest.Test(t, func(t *testing.T) {
-		f(&hosts{t, transport.NewNetwork(), t.TempDir(), map[string]*Host{}, func(*Options) {}})
+		f(&hosts{t, transport.NewNetwork(), t.TempDir(), map[string]*Host{}, func(*Options) {}, nil})
 	})
 }
 
@@ -38,15 +40,32 @@ func (c *hosts) options(id string) Options {
 	return o
 }
 
-func (c *hosts) listen(cfg *settings) (transport.Transport, error) {
-	return c.net.Listen(transport.MemoryOptions{
+// try opens a host on the network. Its transport closes with it.
+func (c *hosts) try(ctx context.Context, o Options) (*Host, error) {
+	cfg, err := newConfig(o)
+	if err != nil {
+		return nil, err
+	}
+	end, err := c.net.Listen(transport.MemoryOptions{
 		NodeID: cluster.NodeID(cfg.ID), ClusterID: cfg.Cluster, Addr: cfg.Advertise,
 	})
+	if err != nil {
+		return nil, err
+	}
+	if o.ID, o.Transport = cfg.ID, end; c.wrap != nil {
+		o.Transport = c.wrap(cfg.ID, end)
+	}
+	h, err := Open(ctx, o)
+	if err != nil {
+		return nil, errors.Join(err, end.Close())
+	}
+	h.cfg.Transport = nil
+	return h, nil
 }
 
 func (c *hosts) open(o Options) *Host {
 	c.Helper()
-	h, err := open(c.Context(), o, c.listen)
+	h, err := c.try(c.Context(), o)
 	must(c.T, err)
 	c.Cleanup(func() { must(c.T, h.Close()) })
 	c.up[o.ID] = h

@@ -88,7 +88,7 @@ func TestOnlyCopyIsNotSetAside(t *testing.T) {
 		c.count("a", 1)
 		c.kill("a")
 		must(c.T, os.Truncate(c.storeFile("a", "*.sst"), 50))
-		_, err := open(c.Context(), c.options("a"), c.listen)
+		_, err := c.try(c.Context(), c.options("a"))
 		fails(c.T, err, kv.ErrDamaged)
 		c.hasAsides("a", 0)
 	})

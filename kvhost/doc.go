@@ -19,5 +19,6 @@
 // lost does an operator have to act: see Recover. Set Options.WaitForAllPeers, so that the emptied
 // peers do not found a new cluster then.
 //
-// Programs that bring their own transport or coordinator use kv.Open instead.
+// Options.Transport replaces TCP. On a transport.Network a whole cluster runs in virtual time, and
+// kvtest.NewHosts opens one for a test. Programs that bring their own coordinator use kv.Open.
 package kvhost

@@ -15,7 +15,9 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -38,7 +40,10 @@ type Host struct {
 	life  context.Context // ends when Close begins
 	end   context.CancelFunc
 	loops sync.WaitGroup
-	close func() error
+
+	closing     wait.Once
+	closeErr    error
+	stopReports func() // nil unless the host answers for its reports
 }
 
 const (
@@ -50,26 +55,7 @@ const (
 // host votes, joins and syncs, for as long as that takes. ctx bounds only the call to Open.
 //
 // Wrong options match kv.ErrInvalid. After an error nothing is left open.
-func Open(ctx context.Context, o Options) (*Host, error) { return open(ctx, o, listenTCP) }
-
-// listener makes the transport of a host.
-type listener func(*settings) (transport.Transport, error)
-
-func listenTCP(c *settings) (transport.Transport, error) {
-	o := transport.TCPOptions{
-		NodeID: cluster.NodeID(c.ID), ClusterID: c.Cluster, Advertise: c.Advertise,
-		TLSFiles: c.TLSFiles, Logger: c.Logger,
-	}
-	if err := o.Validate(); err != nil {
-		return nil, invalid("%w", err)
-	}
-	if c.isWorker() {
-		return transport.NewTCPClient(o)
-	}
-	return transport.ListenTCP(c.Listen, o)
-}
-
-func open(ctx context.Context, o Options, listen listener) (*Host, error) {
+func Open(ctx context.Context, o Options) (*Host, error) {
 	cfg, err := newConfig(o)
 	if err != nil {
 		return nil, err
@@ -84,23 +70,22 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
 	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()
 	h.shared.Plan = h.planSummary
-	if h.transport, err = listen(&cfg); err != nil {
+	if h.transport, err = cfg.listen(); err != nil {
 		return nil, err
 	}
 	h.mux = mux.New(h.transport, cluster.NodeID(cfg.ID))
 	// New peers found no cluster while this host listens.
 	if err := h.cfg.adopt(ctx); err != nil {
-		return nil, errors.Join(err, h.mux.Close())
+		return nil, errors.Join(err, h.closeTransport())
 	}
 	h.change.begin(&h.cfg)
 	if h.coord, err = h.openCoordinator(ctx); err != nil {
-		return nil, errors.Join(err, h.mux.Close())
+		return nil, errors.Join(err, h.closeTransport())
 	}
 	if h.node, err = h.openNode(ctx, 1); err != nil {
-		return nil, errors.Join(err, h.coord.Close(), h.mux.Close())
+		return nil, errors.Join(err, h.coord.Close(), h.closeTransport())
 	}
 	h.life, h.end = context.WithCancel(context.Background())
-	h.close = sync.OnceValue(h.shutdown)
 	if err = cfg.claimDir(h.cfg.noted); err == nil {
 		err = h.reopenNodes(ctx)
 	}
@@ -114,7 +99,7 @@ func open(ctx context.Context, o Options, listen listener) (*Host, error) {
 func (h *Host) startLoops() {
 	h.round.Store(&round{})
 	if h.cfg.Dir != "" {
-		h.transport.Handle(protoReport, h.serveReports) // closing the transport removes it
+		h.stopReports = h.transport.Handle(protoReport, h.serveReports)
 		h.loops.Go(h.balance)
 		h.loops.Go(h.logProgress)
 		h.loops.Go(h.mendStores)
@@ -133,6 +118,7 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 		ID: h.cfg.ID, Transport: h.transport, Peers: h.cfg.peers, Logger: h.cfg.Logger,
 		Readmit: true, Passive: h.cfg.isWorker(),
 	}
+	*private.Of(&o) = private.Of(&h.cfg.Node).Voter
 	if h.cfg.Dir != "" {
 		o.StandBy, o.Voter = true, !h.cfg.isPeer
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)
@@ -173,12 +159,16 @@ func (h *Host) Node() *kv.Node { return h.node }
 func (h *Host) Coordinator() *consensus.Coordinator { return h.coord }
 
 // Close stops the host. Its primaries first hand over, for at most 10 s. Then the nodes, the
-// coordinator and the transport close. Close takes no context, because that of a signal has ended
-// by now. Requests that are under way through this host fail, so stop your own server first.
+// coordinator and the host's own transport close. Close takes no context, because that of a signal
+// has ended by now. Requests that are under way through this host fail, so stop your own server
+// first.
 //
 // It is no error if no other host takes over, as when all stop together: the data is on the disk.
 // Close is idempotent. When it returns, nothing of the host is running.
-func (h *Host) Close() error { return h.close() }
+func (h *Host) Close() error {
+	h.closing.Do(func() { h.closeErr = h.shutdown() })
+	return h.closeErr
+}
 
 func (h *Host) shutdown() error {
 	h.end()
@@ -199,7 +189,7 @@ func (h *Host) shutdown() error {
 	}
 	h.signOff(last)
 	h.leaveView()
-	return errors.Join(err, h.coord.Close(), h.mux.Close())
+	return errors.Join(err, h.coord.Close(), h.closeTransport())
 }
 
 // shutNodesDown hands all groups over at once. Before a split, a primary may have a replica on its

@@ -13,10 +13,9 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage/badger"
 )
 
@@ -45,14 +44,6 @@ func (h *Host) numbered(number int) *kv.Node {
 	return h.nodes[number]
 }
 
-// hosted tells a node that a host runs it.
-type hosted struct {
-	*consensus.Coordinator
-	shared hook.Host
-}
-
-func (c hosted) Host() hook.Host { return c.shared }
-
 // dirOf returns the directory of a node: "data", "data#2" and so on.
 func (c *settings) dirOf(number int) string {
 	return filepath.Join(c.Dir, string(mux.Name(nodeDir, number)))
@@ -61,12 +52,12 @@ func (c *settings) dirOf(number int) string {
 func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 	o := h.cfg.Node
 	o.ID, o.Logger = string(mux.Name(cluster.NodeID(h.cfg.ID), number)), h.cfg.Logger
-	shared := h.shared
-	shared.HasCopies = h.copies(h.coord.View()) > 1
+	set := private.Of(&o)
+	set.Hosted, set.Host, set.SetAside = true, h.shared, h.copies(h.coord.View()) > 1
 	if most := h.cfg.defaultMinInSync(countIDs(h.cfg.noted.Settled)); h.cfg.followsPeers {
-		o.MinInSync, shared.MinInSync = max(o.MinInSync, most), h.minInSync
+		o.MinInSync, set.Host.MinInSync = max(o.MinInSync, most), h.minInSync
 	}
-	o.Transport, o.Coordinator = h.mux.Node(number), hosted{h.coord, shared}
+	o.Transport, o.Coordinator = h.mux.Node(number), h.coord
 	if number > 1 {
 		o.Logger = o.Logger.Named("node" + strconv.Itoa(number))
 	}

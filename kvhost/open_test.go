@@ -81,7 +81,7 @@ func TestFailedOpenReleasesEverything(t *testing.T) {
 		for _, name := range []string{voterDir + "/raft.db", nodeDir,
 			ownerFile + ".tmp", "data#2"} {
 			must(c.T, os.MkdirAll(filepath.Join(o.Dir, name, "in the way"), 0o700))
-			if _, err := open(c.Context(), o, c.listen); err == nil {
+			if _, err := c.try(c.Context(), o); err == nil {
 				c.Fatalf("opened in spite of %s", name)
 			}
 			must(c.T, os.RemoveAll(filepath.Join(o.Dir, name)))

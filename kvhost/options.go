@@ -27,7 +27,7 @@ type Options struct {
 	// refused.
 	Cluster string
 	// ID names the host. Default: os.Hostname(), which in a StatefulSet is the name of the pod. A
-	// worker adds a random suffix to it, or to "worker".
+	// worker adds a random suffix to it, or to "worker". With Transport, the default is its ID.
 	ID string
 	// Listen is the address at which the host accepts other hosts, such as ":7000". Default: the
 	// port of Advertise on all interfaces, or Advertise itself if that is a loopback address.
@@ -84,6 +84,11 @@ type Options struct {
 	// TLSFiles turns on mutual TLS between the hosts. Without it, whoever reaches Listen can pass
 	// for a host. Workers may share a certificate, whatever name of this cluster it has.
 	TLSFiles transport.TLSFiles
+	// Transport connects the host to the others, in place of TCP. It must answer as ID, belong to
+	// Cluster, and have the address that Peers or Advertise gives. Listen and TLSFiles must be
+	// empty. A worker takes its ID from the transport, so give each one a transport with an ID of
+	// its own. The host does not close it. Tests get a whole cluster from kvtest.NewHosts.
+	Transport transport.Transport
 	// Logger receives the log of all parts. Default: no log.
 	Logger hclog.Logger
 	// Node holds the other options of the nodes. The host sets ID, Dir, Transport, Coordinator and
@@ -125,6 +130,9 @@ func invalid(format string, args ...any) error {
 // newConfig checks the options, and reports all faults at once.
 func newConfig(o Options) (c settings, err error) {
 	c.Options, c.fs = o, disk.OS{}
+	if t, ok := c.Transport.(transport.Identified); ok && c.ID == "" {
+		c.ID = string(t.NodeID())
+	}
 	if c.ID == "" && !c.isWorker() {
 		if c.ID, err = os.Hostname(); err != nil {
 			return c, invalid("Options.ID is empty, and the host has no name: %w", err)
@@ -137,13 +145,13 @@ func newConfig(o Options) (c settings, err error) {
 		}
 	}
 	c.recall()
-	if c.isWorker() {
+	if _, named := c.Transport.(transport.Identified); c.isWorker() && !named {
 		c.ID = workerID(c.ID)
-	} else if err == nil {
+	} else if err == nil && !c.isWorker() {
 		err = c.checkPlace()
 	}
 	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode(),
-		c.checkGrowth())
+		c.checkGrowth(), c.checkTransport())
 
 	c.GoneAfter = cmp.Or(c.GoneAfter, defaultGoneAfter)
 	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))

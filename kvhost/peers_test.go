@@ -214,7 +214,7 @@ func TestListWithoutAnOldPeer(t *testing.T) {
 		if got := c.voters("a"); got != "ab" {
 			c.Errorf("%q vote", got)
 		}
-		h, err := open(c.Context(), c.listing("d", "d"), c.listen)
+		h, err := c.try(c.Context(), c.listing("d", "d"))
 		if err == nil {
 			defer h.Close()
 			c.Log("ready:", h.Ready(c.within(time.Minute)))

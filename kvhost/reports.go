@@ -195,12 +195,12 @@ func (h *Host) swapIdle(id string, s transport.Stream) (old transport.Stream) {
 	return old
 }
 
-// dropContacts forgets the hosts that are no longer asked.
-func (h *Host) dropContacts() {
+// dropContacts forgets the hosts that were not asked for that long, and closes their streams.
+func (h *Host) dropContacts(idle time.Duration) {
 	var old []contact
 	h.mu.Lock()
 	for id, c := range h.contacts {
-		if time.Since(c.asked) > reportIdle {
+		if time.Since(c.asked) >= idle {
 			old = append(old, c)
 			delete(h.contacts, id)
 		}

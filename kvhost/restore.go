@@ -46,7 +46,8 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 	tcp := transport.TCPOptions{
 		NodeID: cluster.NodeID(cfg.ID), ClusterID: cfg.Cluster, Advertise: cfg.Advertise,
 	}
-	if err := tcp.Validate(); err != nil { // the address goes into the voter's log
+	// The address goes into the voter's log.
+	if err := tcp.Validate(); err != nil && cfg.Transport == nil {
 		return invalid("%w", err)
 	}
 	cfg.Dir = filepath.Join(o.Dir, restoringDir)
@@ -123,8 +124,9 @@ func (c settings) runAlone(ctx context.Context, fill func(*Host) error) (err err
 	if h.transport, err = c.owner().unreachable(); err != nil {
 		return err
 	}
+	h.cfg.Transport = nil // so that the host closes this one
 	h.mux = mux.New(h.transport, cluster.NodeID(c.ID))
-	defer func() { err = errors.Join(err, h.mux.Close()) }()
+	defer func() { err = errors.Join(err, h.closeTransport()) }()
 	h.coord, err = consensus.Open(ctx, consensus.Options{
 		ID: c.ID, Dir: filepath.Join(c.Dir, voterDir), Transport: h.transport, Logger: c.Logger,
 		Peers: []consensus.Peer{{ID: c.ID, Addr: c.Advertise}}, NeverFound: fill == nil,

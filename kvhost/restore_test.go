@@ -70,7 +70,7 @@ func TestRestoreOfSeveralGroups(t *testing.T) {
 		fails(c.T, Restore(ctx, a, backup()[0], backup()[0]), kv.ErrBadBackup, "too")
 		foreign := standaloneBackup(c.T)
 		fails(c.T, Restore(ctx, a, backup()[0], foreign), kv.ErrBadBackup, "two clusters")
-		_, err := open(ctx, a, c.listen)
+		_, err := c.try(ctx, a)
 		fails(c.T, err, kv.ErrDamaged, "has not finished")
 		groups, asked := backup(), false
 		groups[1].Files[0] = io.MultiReader(onRead(func() {
@@ -118,7 +118,7 @@ func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
 		c.kill("a", "b", "c", "d")
 		c.loseDisk("a", "b")
 		must(c.T, Recover(c.Context(), c.options("d").Dir))
-		_, err := open(c.Context(), c.options("d"), c.listen)
+		_, err := c.try(c.Context(), c.options("d"))
 		fails(c.T, err, kv.ErrInvalid, "put it into Peers")
 		c.adjust = func(o *Options) { o.Peers[2] = "d=d:1" }
 		c.start("d", "a", "b")

@@ -66,13 +66,11 @@ func withLoadedHosts(t *testing.T, adjust func(*Options), f func(*loaded)) {
 		defer c.set(nil)
 		for _, id := range []string{"a", "b", "c"} {
 			o := c.options(id)
-			h, err := open(c.Context(), o, func(cfg *settings) (transport.Transport, error) {
-				quiet, err := c.listen(cfg)
-				return reporting{quiet, id, c}, err
-			})
-			must(c.T, err)
-			c.Cleanup(func() { must(c.T, h.Close()) })
-			c.up[id] = h
+			c.wrap = func(id string, quiet transport.Transport) transport.Transport {
+				return reporting{quiet, id, c}
+			}
+			c.open(o)
+			c.wrap = nil
 		}
 		c.finds("a", allIsWell)
 		f(c)

@@ -68,13 +68,11 @@ func withStarvedHosts(t *testing.T, f func(*hosts)) {
 			if id == "d" {
 				o.Dir, o.Advertise = "", "d:1"
 			}
-			h, err := open(c.Context(), o, func(cfg *settings) (transport.Transport, error) {
-				quiet, err := c.listen(cfg)
-				return starving{quiet, &on}, err
-			})
-			must(c.T, err)
-			c.Cleanup(func() { must(c.T, h.Close()) })
-			c.up[id] = h
+			c.wrap = func(id string, quiet transport.Transport) transport.Transport {
+				return starving{quiet, &on}
+			}
+			c.open(o)
+			c.wrap = nil
 		}
 		c.finds("a", allIsWell)
 		on.Store(true)

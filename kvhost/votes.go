@@ -18,7 +18,7 @@ const voteTimeout = 5 * time.Second
 // tendVotes moves the votes of hosts that are drained or gone, until the host closes.
 func (h *Host) tendVotes() {
 	for told := false; sleep(h.life, time.Second); {
-		h.dropContacts()
+		h.dropContacts(reportIdle)
 		err := h.moveVotes()
 		refused := errors.Is(err, cluster.ErrRefused) // other errors pass with the next election
 		if refused && !told {

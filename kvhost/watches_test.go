@@ -44,9 +44,9 @@ func withCrowd(t *testing.T, f func(*crowd)) {
 		if id != "web" {
 			o.Dir = filepath.Join(c.dir, id)
 		}
-		h, err := open(t.Context(), o, func(*settings) (transport.Transport, error) {
-			return port, nil
-		})
+		o.Transport = port
+		t.Cleanup(func() { must(t, port.Close()) })
+		h, err := Open(t.Context(), o)
 		must(t, err)
 		t.Cleanup(func() { must(t, h.Close()) })
 		c.up[id] = h

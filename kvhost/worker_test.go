@@ -27,12 +27,12 @@ import (
 func (c *hosts) worker() (w *Host, dials *dialCounter) {
 	c.Helper()
 	o := c.options("")
-	w, err := open(c.Context(), Options{Cluster: o.Cluster, Peers: o.Peers, Node: o.Node},
-		func(cfg *settings) (_ transport.Transport, err error) {
-			dials = &dialCounter{}
-			dials.Transport, err = c.listen(cfg)
-			return dials, err
-		})
+	c.wrap = func(_ string, t transport.Transport) transport.Transport {
+		dials = &dialCounter{Transport: t}
+		return dials
+	}
+	w, err := c.try(c.Context(), Options{Cluster: o.Cluster, Peers: o.Peers, Node: o.Node})
+	c.wrap = nil
 	must(c.T, err)
 	c.Cleanup(func() { must(c.T, w.Close()) })
 	return w, dials

@@ -49,11 +49,7 @@ func (n liveNode) survey(ctx context.Context) (report.ClusterReport, error) {
 }
 
 func (n liveNode) siblings() (all []subject) {
-	host, ok := n.Coordinator().(hook.Hosted)
-	if !ok {
-		return nil
-	}
-	if nodes, ok := host.Host().Nodes.(func() []*kv.Node); ok {
+	if nodes, ok := hook.HostOf(n.Node).Nodes.(func() []*kv.Node); ok {
 		for _, other := range nodes() {
 			all = append(all, liveNode{other})
 		}

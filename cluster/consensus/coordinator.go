@@ -92,7 +92,7 @@ type Coordinator struct {
 	ctx    context.Context // for everything that runs
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	ending sync.Once
+	ending wait.Once
 	endErr error
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -41,11 +42,11 @@ func LogLength(c *Coordinator) (uint64, error) {
 }
 
 // OnDisk puts the directory of a voter on a disk of the tests.
-func OnDisk(o *Options, d disk.FS) { o.fs, o.noFlush = d, false }
+func OnDisk(o *Options, d disk.FS) { private.Of(o).FS, private.Of(o).NoFlush = d, false }
 
 // Cheap saves a voter the flushes of its log, and sets how often it checks for a snapshot.
 func Cheap(o *Options, snapshotEvery time.Duration) {
-	o.noFlush, o.fs, o.snapshotEvery = true, unflushed{}, snapshotEvery
+	private.Of(o).NoFlush, private.Of(o).FS, o.snapshotEvery = true, unflushed{}, snapshotEvery
 }
 
 type unflushed struct{ disk.OS }
@@ -55,7 +56,7 @@ func (unflushed) Sync(string) error { return nil }
 // FailAt lets the nth write to a voter's log fail, counted from 0. reached is called then.
 func FailAt(o *Options, n int, reached func()) {
 	var writes atomic.Int64
-	o.beforeWrite = func() error {
+	private.Of(o).BeforeWrite = func() error {
 		if writes.Add(1) != int64(n)+1 {
 			return nil
 		}
@@ -67,7 +68,7 @@ func FailAt(o *Options, n int, reached func()) {
 // StallWrites lets writes to a voter's log wait until the channel is closed that stalled returns,
 // if it returns one.
 func StallWrites(o *Options, stalled func() <-chan struct{}) {
-	o.beforeWrite = func() error {
+	private.Of(o).BeforeWrite = func() error {
 		if c := stalled(); c != nil {
 			<-c
 		}

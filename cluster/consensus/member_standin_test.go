@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -39,7 +40,8 @@ func (e *electorate) start(ids string) {
 	for id := range strings.SplitSeq(ids, "") {
 		o := Options{ID: id, Dir: filepath.Join(e.dir, id),
 			Transport: e.net.Node(cluster.NodeID(id)),
-			Readmit:   true, StandBy: true, Voter: !strings.Contains(e.peers, id), noFlush: true}
+			Readmit:   true, StandBy: true, Voter: !strings.Contains(e.peers, id)}
+		private.Of(&o).NoFlush = true
 		for p := range strings.SplitSeq(e.peers, "") {
 			o.Peers = append(o.Peers, Peer{p, "mem://" + p})
 		}

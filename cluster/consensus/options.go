@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -96,7 +97,7 @@ type Options struct {
 	// Logger receives the log. The default is no log.
 	Logger hclog.Logger
 
-	fs disk.FS // for tests; nil: the operating system's
+	diskHooks // for tests
 	// later is for tests: a kind of entry that this voter reads and others do not.
 	later byte
 	// level is the feature level that this voter knows. Tests use older ones.
@@ -105,10 +106,14 @@ type Options struct {
 	// know.
 	old bool
 
-	beforeWrite   func() error  // for tests: makes writes to the log fail
-	noFlush       bool          // for tests: writes to the log are not flushed
 	snapshotEvery time.Duration // for tests; 0: snapshotInterval
 }
+
+// diskHooks keeps the name of the embedded field unexported.
+type diskHooks = private.Part[disk.Hooks]
+
+// fs returns what changes the voter's files.
+func (o *Options) fs() disk.FS { return private.Of(o).FS }
 
 // Timing holds the timing settings of Raft.
 type Timing struct {
@@ -259,11 +264,12 @@ func (o Options) withDefaults() Options {
 	if o.level == 0 && !o.old {
 		o.level = cluster.MaxLevel
 	}
-	if o.fs == nil {
-		o.fs = disk.OS{}
+	hooks := private.Of(&o)
+	if hooks.FS == nil {
+		hooks.FS = disk.OS{}
 	}
-	if o.beforeWrite == nil {
-		o.beforeWrite = func() error { return nil }
+	if hooks.BeforeWrite == nil {
+		hooks.BeforeWrite = func() error { return nil }
 	}
 	return o
 }

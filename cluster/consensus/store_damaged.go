@@ -39,7 +39,7 @@ func (o Options) remedy() string {
 func (c *Coordinator) openSoundStorage() (raftnode.Storage, error) {
 	dir := c.opts.Dir
 	if dir != "" && raftstore.Exists(dir, raftstore.MovingDir) {
-		if err := raftstore.SetAside(c.opts.fs, dir); err != nil {
+		if err := raftstore.SetAside(c.opts.fs(), dir); err != nil {
 			return raftnode.Storage{}, err
 		}
 	}
@@ -53,7 +53,7 @@ func (c *Coordinator) openSoundStorage() (raftnode.Storage, error) {
 	if !c.opts.comesBack() {
 		return raftnode.Storage{}, fmt.Errorf("%w; %s", err, c.opts.remedy())
 	}
-	if fault := errors.Join(c.closeStore(), raftstore.SetAside(c.opts.fs, dir)); fault != nil {
+	if fault := errors.Join(c.closeStore(), raftstore.SetAside(c.opts.fs(), dir)); fault != nil {
 		return raftnode.Storage{}, errors.Join(err, fault)
 	}
 	c.damage.Store(new(errAside(dir, err)))
@@ -77,7 +77,7 @@ func (c *Coordinator) settleDamage() error {
 			return err
 		}
 	}
-	if fs, dir := c.opts.fs, c.opts.Dir; raftstore.Exists(dir, raftstore.DamagedDir) {
+	if fs, dir := c.opts.fs(), c.opts.Dir; raftstore.Exists(dir, raftstore.DamagedDir) {
 		old := filepath.Join(dir, raftstore.OldDamagedDir)
 		err := errors.Join(fs.RemoveAll(old),
 			fs.Rename(filepath.Join(dir, raftstore.DamagedDir), old))

@@ -40,7 +40,7 @@ func (c *Coordinator) openDisk() error {
 		}
 	}
 	if now := originOf(c.disk()); !bytes.Equal(origin, now) {
-		if err := disk.Replace(c.opts.fs, path, now); err != nil {
+		if err := disk.Replace(c.opts.fs(), path, now); err != nil {
 			c.log.Debug("cannot note the origin of this voter's directory", "error", err)
 		}
 	}

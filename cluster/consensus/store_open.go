@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/private"
 )
 
 // Keys in the stable store that belong to this package.
@@ -22,7 +23,7 @@ func (c *Coordinator) openStorage() (raftnode.Storage, error) {
 	if c.opts.Dir == "" {
 		return raftnode.InMemory(), nil
 	}
-	if err := disk.MkdirAll(c.opts.fs, c.opts.Dir); err != nil {
+	if err := disk.MkdirAll(c.opts.fs(), c.opts.Dir); err != nil {
 		return raftnode.Storage{}, fmt.Errorf("make %s: %w", c.opts.Dir, err)
 	}
 	if err := raftstore.CheckLogExists(c.opts.Dir); err != nil {
@@ -32,8 +33,8 @@ func (c *Coordinator) openStorage() (raftnode.Storage, error) {
 	if err != nil {
 		return raftnode.Storage{}, err
 	}
-	s.BeforeWrite = c.opts.beforeWrite
-	s.SkipFlushes(c.opts.noFlush)
+	s.BeforeWrite = private.Of(&c.opts).BeforeWrite
+	s.SkipFlushes(private.Of(&c.opts).NoFlush)
 	c.store = s
 	if err := c.openDisk(); err != nil {
 		return raftnode.Storage{}, err
@@ -67,14 +68,14 @@ func (c *Coordinator) loadSnapshots() (*raftstore.Snapshots, error) {
 	// their files. A voter whose log has vanished would vote as if it never had before. The log's
 	// entry comes first: see CheckLogExists.
 	dir := c.opts.Dir
-	if err := c.opts.fs.Sync(dir); err != nil {
+	if err := c.opts.fs().Sync(dir); err != nil {
 		return nil, fmt.Errorf("flush %s: %w", dir, err)
 	}
 	snaps, err := raftstore.OpenSnapshots(dir, c.store)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.opts.fs.Sync(dir); err != nil {
+	if err := c.opts.fs().Sync(dir); err != nil {
 		return nil, fmt.Errorf("flush %s: %w", dir, err)
 	}
 	last, needless, err := snaps.Check()
@@ -83,7 +84,7 @@ func (c *Coordinator) loadSnapshots() (*raftstore.Snapshots, error) {
 	}
 	for _, path := range needless {
 		c.log.Warn("this voter removes a damaged snapshot that it does not need", "dir", path)
-		if err := c.opts.fs.RemoveAll(path); err != nil {
+		if err := c.opts.fs().RemoveAll(path); err != nil {
 			return nil, err
 		}
 	}

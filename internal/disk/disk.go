@@ -29,6 +29,13 @@ type FS interface {
 	Sync(path string) error
 }
 
+// Hooks stand between a voter and its disk, so that tests can make that slow or let it fail.
+type Hooks struct {
+	FS          FS           // nil: the operating system's
+	BeforeWrite func() error // is called before each write to the log; may be nil
+	NoFlush     bool         // writes to the log are not flushed
+}
+
 // File is an open file.
 type File interface {
 	io.Writer

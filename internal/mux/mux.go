@@ -42,7 +42,7 @@ type Mux struct {
 	inner   transport.Transport // dials itself
 }
 
-// New takes over the transport of a host.
+// New shares the transport of a host among its nodes.
 func New(t transport.Transport, host cluster.NodeID) *Mux {
 	m := &Mux{host: host, outer: t, inner: transport.NewNetwork().Node(host)}
 	if c, ok := t.(transport.Clustered); ok {
@@ -51,11 +51,12 @@ func New(t transport.Transport, host cluster.NodeID) *Mux {
 	return m
 }
 
-// Node returns the transport of the node with that number. Closing it closes the whole Mux.
+// Node returns the transport of the node with that number. Closing it closes the whole Mux, and the
+// host's transport.
 func (m *Mux) Node(number int) transport.Transport { return port{m, number} }
 
-// Close closes all streams and the host's transport. It is idempotent.
-func (m *Mux) Close() error { return errors.Join(m.inner.Close(), m.outer.Close()) }
+// Close closes the streams between the host's nodes, but not its transport. It is idempotent.
+func (m *Mux) Close() error { return m.inner.Close() }
 
 // port is the transport of one node.
 type port struct {
@@ -65,6 +66,9 @@ type port struct {
 
 // Addr implements transport.Transport.
 func (p port) Addr() string { return p.outer.Addr() }
+
+// Close implements transport.Transport.
+func (p port) Close() error { return errors.Join(p.Mux.Close(), p.outer.Close()) }
 
 // NodeID implements transport.Identified.
 func (p port) NodeID() cluster.NodeID { return Name(p.host, p.number) }

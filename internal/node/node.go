@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -80,7 +79,7 @@ type Node struct {
 	tasks    *wait.Tasks // everything that runs in the background
 	loops    errgroup.Group
 	remove   []func()
-	closing  sync.Once
+	closing  wait.Once
 	closed   chan struct{}
 	closeErr error // written before closed is closed
 }

@@ -12,7 +12,7 @@ import (
 func TestHostedReplicasServeAfterAllHaveStopped(t *testing.T) {
 	tc.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 3, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
-			o.Coordinator = hostedCoordinator{o.Coordinator.(keepingCoordinator)}
+			tc.Hooks(o).Hosted = true
 			o.MinInSync = 2
 		}))
 		tc.Must(t, c.Node(0).Set(t.Context(), []byte("k"), []byte("1")))

@@ -7,20 +7,10 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/hook"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
-
-type keepingCoordinator interface {
-	cluster.Coordinator
-	cluster.Keeper
-}
-
-type hostedCoordinator struct{ keepingCoordinator }
-
-func (hostedCoordinator) Host() hook.Host { return hook.Host{} }
 
 const outlastPatience = 20 * time.Second
 
@@ -32,7 +22,7 @@ func fencedWrite(
 	c := kvtest.NewGroup(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false),
 		cluster.WithView(cluster.View{Version: 1, Level: level})),
 		kvtest.WithOptions(func(_ int, o *kv.Options) {
-			o.Coordinator = hostedCoordinator{o.Coordinator.(keepingCoordinator)}
+			tc.Hooks(o).Hosted = true
 			o.Patience, o.MinInSync = outlastPatience, minInSync
 		}))
 	c.CutCoordinator(0, true)

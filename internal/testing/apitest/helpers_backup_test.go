@@ -9,12 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/hook"
 )
 
 // stores are the ways in which a node can keep its data. What the tests say of backups holds for
@@ -47,21 +44,6 @@ func eachStore(
 			})
 		})
 	}
-}
-
-// hookedLogger carries hooks to a standalone node.
-type hookedLogger struct {
-	hclog.Logger
-	set hook.Set
-}
-
-func (l hookedLogger) Hooks() hook.Set { return l.set }
-
-// setStandaloneStep is testcluster.SetStep for a node without a transport.
-func setStandaloneStep(o *kv.Options, f func(step string) error) {
-	l := hookedLogger{Logger: hclog.NewNullLogger()}
-	l.set.Node.Step = f
-	o.Logger = l
 }
 
 // backup makes a backup, and checks that it verifies.

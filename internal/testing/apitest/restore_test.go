@@ -211,7 +211,7 @@ func TestRestoreThatCannotBeInstalled(t *testing.T) {
 		failing := ""
 		a := open()
 		b := open(func(o *kv.Options) {
-			setStandaloneStep(o, func(step string) error {
+			testcluster.SetStep(o, func(step string) error {
 				if step == failing {
 					return errPlanned
 				}
@@ -342,7 +342,7 @@ func TestRestoreOfExpiredEntries(t *testing.T) {
 		full, _ := backup(t, a, kv.Version{})
 		time.Sleep(2 * time.Minute)
 		var o kv.Options
-		setStandaloneStep(&o, func(step string) error {
+		testcluster.SetStep(&o, func(step string) error {
 			if step == "replace" {
 				time.Sleep(time.Second) // time for what still asks the coordinator
 			}
@@ -406,7 +406,7 @@ func TestRestoreEndsBeforeItsLastStep(t *testing.T) {
 	want := content(t, a)
 	maps.DeleteFunc(want, func(k, _ string) bool { return released.Has(cluster.KeySlot([]byte(k))) })
 	o := kv.Options{Dir: t.TempDir()}
-	setStandaloneStep(&o, func(step string) error {
+	testcluster.SetStep(&o, func(step string) error {
 		if step == "installed" {
 			return errPlanned
 		}
@@ -437,7 +437,7 @@ func TestRestoreAndReopen(t *testing.T) {
 	var g *testcluster.Gate
 	open := func() *kv.Node {
 		o := kv.Options{Dir: dir}
-		setStandaloneStep(&o, func(step string) error {
+		testcluster.SetStep(&o, func(step string) error {
 			if g != nil && step == "restore" {
 				g.Pass()
 			}

@@ -10,12 +10,11 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
-	"github.com/hessonite/kv/transport"
 )
 
 // The primary is cut off from all others, with clients on its side that keep writing. Its lease
@@ -130,7 +129,7 @@ func TestScenario33OrderedWhileAutomatic(t *testing.T) {
 			}
 		}}
 		c := trio(t, kvtest.WithCoordinator(cluster.WithAutoFailover(true)), kvtest.WithOptions(func(_ int, o *kv.Options) {
-			o.Transport = hooked{o.Transport, hook.Set{Node: seals}}
+			testcluster.Hooks(o).Node = seals
 		}))
 		ctx := within(t, time.Minute)
 		before := c.Coordinator.View()
@@ -227,14 +226,6 @@ func (o overtaken) WaitLeaseOver(ctx context.Context, g cluster.GroupID) error {
 	}
 	return o.LeaseWaiter.WaitLeaseOver(ctx, g)
 }
-
-// hooked is a node's transport that carries hooks.
-type hooked struct {
-	transport.Transport
-	set hook.Set
-}
-
-func (h hooked) Hooks() hook.Set { return h.set }
 
 // Two groups lose their primaries at once. In every view each slot has exactly one owner, and both
 // groups are served again.

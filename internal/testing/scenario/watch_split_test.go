@@ -10,7 +10,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -236,20 +236,10 @@ func TestForcedFailoverBehindASplitIsAGap(t *testing.T) {
 	})
 }
 
-// hostMark makes a node take itself for that of a host.
-type hostMark struct{ fullCoordinator }
-
-type fullCoordinator interface {
-	cluster.Coordinator
-	cluster.Keeper
-	cluster.Knower
-}
-
-func (hostMark) Host() hook.Host { return hook.Host{} }
-
+// markedAsHosts makes each node take itself for that of a host.
 func markedAsHosts() kvtest.Option {
 	return kvtest.WithOptions(func(_ int, o *kv.Options) {
-		o.Coordinator = hostMark{o.Coordinator.(fullCoordinator)}
+		testcluster.Hooks(o).Hosted = true
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -92,15 +91,11 @@ func (g *gate) isShut() bool {
 	return g.shut != nil
 }
 
-// stoppable is a node's transport, with the gate and what else tests change in that node.
+// stoppable is a node's transport, with the gate.
 type stoppable struct {
 	transport.Transport
-	gate  *gate
-	hooks hook.Set
+	gate *gate
 }
-
-// Hooks implements hook.Carrier.
-func (t *stoppable) Hooks() hook.Set { return t.hooks }
 
 // ClusterID implements transport.Clustered.
 func (t *stoppable) ClusterID() string { return t.Transport.(transport.Clustered).ClusterID() }
@@ -221,7 +216,6 @@ func (c *stoppableCoordinator) Liveness(ctx context.Context, g cluster.GroupID) 
 }
 
 var (
-	_ hook.Carrier             = (*stoppable)(nil)
 	_ transport.Clustered      = (*stoppable)(nil)
 	_ transport.ArrivalCounter = (*stoppableStream)(nil)
 	_ cluster.Keeper           = (*stoppableCoordinator)(nil)

@@ -8,7 +8,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -57,7 +57,7 @@ func (h *host) id() string { return kvtest.ID(h.i) }
 // configure puts everything that can be broken between a node and the world.
 func (h *host) configure(o *kv.Options) {
 	h.clock.Store(clock.NewSkewed(clock.New(), h.rate))
-	var set hook.Set
+	set := private.Of(o)
 	set.Clock = &stoppableClock{h.clock.Load(), &h.gate}
 	set.Engine = h.store.wrap
 	set.Node.Wall = func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) }
@@ -71,7 +71,7 @@ func (h *host) configure(o *kv.Options) {
 	}
 	set.Disk.Commit, set.SetAside, h.dir = h.commit, h.w.plan.damage, o.Dir
 	h.end.Store(new(o.Transport))
-	o.Transport = &stoppable{Transport: o.Transport, gate: &h.gate, hooks: set}
+	o.Transport = &stoppable{Transport: o.Transport, gate: &h.gate}
 	o.Coordinator = &stoppableCoordinator{&flaky{Coordinator: o.Coordinator, w: h.w, h: h}, &h.gate}
 }
 

@@ -6,7 +6,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvtest"
@@ -30,12 +30,12 @@ func (e busyShard) Lock(s cluster.Shard) {
 func TestSplitWaitsForTheShardsLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var busy gate
-		hooks := hook.Set{Engine: func(e storage.Engine) storage.Engine {
+		wrap := func(e storage.Engine) storage.Engine {
 			return busyShard{e.(storage.Snapshotter), &busy}
-		}}
+		}
 		p := kvtest.NewGroup(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) {
 			if i == 0 {
-				o.Transport = &stoppable{Transport: o.Transport, gate: new(gate), hooks: hooks}
+				private.Of(o).Engine = wrap
 			}
 		})).Node(0)
 		ctx, done := within(t, time.Minute), make(chan error)

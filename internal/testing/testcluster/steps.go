@@ -9,31 +9,15 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/replica"
-	"github.com/hessonite/kv/transport"
 )
 
 // ErrPlanned is the error of a fault that a test has planned.
 var ErrPlanned = errors.New("planned fault")
 
-// carrier is a node's transport that also carries hooks.
-type carrier struct {
-	transport.Transport
-	set hook.Set
-}
-
-// Hooks implements hook.Carrier.
-func (c *carrier) Hooks() hook.Set { return c.set }
-
 // Hooks returns what a test can change within a node that is about to be opened.
-func Hooks(o *kv.Options) *hook.Set {
-	c, ok := o.Transport.(*carrier)
-	if !ok {
-		c = &carrier{Transport: o.Transport}
-		o.Transport = c
-	}
-	return &c.set
-}
+func Hooks(o *kv.Options) *hook.Settings { return private.Of(o) }
 
 // SetStep sets a function that is called at the steps of a replica's attempt to sync. It can act,
 // or let the step fail.

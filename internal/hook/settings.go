@@ -1,0 +1,41 @@
+package hook
+
+import (
+	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/survey"
+)
+
+// Settings are the private part of kv.Options: see package private. The zero value changes nothing.
+type Settings struct {
+	// Hosted says that package kvhost runs the node, or that the node is to behave as if it did.
+	Hosted bool
+	Host   Host
+	// SetAside lets the node replace a damaged store, because other hosts keep copies.
+	SetAside bool
+
+	// The rest is for tests.
+
+	Node config.Hooks
+	Disk badger.Hooks
+	// Voter applies to the voter of a host, if these are the settings of kvhost.Options.Node.
+	Voter disk.Hooks
+	// Clock is the clock by which the node counts its leases.
+	Clock clock.Clock
+	// Engine wraps the node's engine. If the given engine implements storage.Durable, the returned
+	// one must do so too.
+	Engine func(storage.Engine) storage.Engine
+}
+
+// Host is what a node knows of the host that runs it.
+type Host struct {
+	Budget *config.Budget // for the syncs of all nodes of the host
+	Plan   func() survey.Plan
+	Nodes  any  // a func() []*kv.Node, for the status pages; this package cannot import kv
+	Worker bool // see config.Config.Worker
+	// MinInSync, if set, lowers Options.MinInSync while the number of peers changes.
+	MinInSync func() int
+}

@@ -1,0 +1,61 @@
+package kvhost
+
+import (
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/transport"
+)
+
+// checkTransport checks that Options.Transport fits the other options.
+func (c *settings) checkTransport() error {
+	if c.Transport == nil {
+		return nil
+	}
+	if c.Listen != "" || c.TLSFiles != (transport.TLSFiles{}) {
+		return invalid("Options.Listen and Options.TLSFiles are for the host's own TCP " +
+			"transport; leave them empty with Options.Transport")
+	}
+	if t, ok := c.Transport.(transport.Identified); ok && string(t.NodeID()) != c.ID {
+		return invalid("Options.ID is %q, and Options.Transport answers as %q", c.ID, t.NodeID())
+	}
+	if t, ok := c.Transport.(transport.Clustered); ok && t.ClusterID() != c.Cluster {
+		return invalid("Options.Cluster is %q, and Options.Transport belongs to %q",
+			c.Cluster, t.ClusterID())
+	}
+	if addr := c.Transport.Addr(); c.Advertise != "" && addr != c.Advertise {
+		return invalid("the other hosts dial this one at %q, and Options.Transport is at %q",
+			c.Advertise, addr)
+	}
+	return nil
+}
+
+// listen returns Options.Transport, or else starts the host's own.
+func (c *settings) listen() (transport.Transport, error) {
+	if c.Transport != nil {
+		return c.Transport, nil
+	}
+	o := transport.TCPOptions{
+		NodeID: cluster.NodeID(c.ID), ClusterID: c.Cluster, Advertise: c.Advertise,
+		TLSFiles: c.TLSFiles, Logger: c.Logger,
+	}
+	if err := o.Validate(); err != nil {
+		return nil, invalid("%w", err)
+	}
+	if c.isWorker() {
+		return transport.NewTCPClient(o)
+	}
+	return transport.ListenTCP(c.Listen, o)
+}
+
+// closeTransport ends the host's use of its transport, and closes that if it is the host's own.
+func (h *Host) closeTransport() error {
+	if h.stopReports != nil {
+		h.stopReports()
+	}
+	h.dropContacts(0)
+	if h.cfg.Transport != nil {
+		return h.mux.Close()
+	}
+	return errors.Join(h.mux.Close(), h.transport.Close())
+}
