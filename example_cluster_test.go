@@ -376,19 +376,18 @@ func ExampleNode_Observe() {
 	// Joining to Following by Installed
 }
 
-// A test of a service. In a bubble of testing/synctest, leases and time-outs take no real time.
+// A test of a service. In a bubble of testing/synctest, it does not wait for the lease to end.
 func TestFailover(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
-		c := kvtest.NewGroup(t, 3) // node 0 is the primary, the others are in sync
-		ctx, cancel := c.Context()
-		defer cancel()
-		if err := c.Node(0).Set(ctx, []byte("k"), []byte("v")); err != nil {
+		c, ctx, key := kvtest.NewHosts(t, 3), t.Context(), []byte("k")
+		if err := c.Node(0).Set(ctx, key, []byte("v")); err != nil {
 			t.Fatal(err)
 		}
 
-		c.Kill(0) // like the death of its process: the node hands nothing over
+		primary := c.Primary(key)
+		c.Kill(primary) // like kill -9: the host hands nothing over
 
-		value, err := c.Node(1).Get(ctx, []byte("k")) // waits for the new primary
+		value, err := c.Node((primary+1)%3).Get(ctx, key) // waits for the new primary
 		if err != nil || string(value) != "v" {
 			t.Fatalf("after the failover: %q, %v", value, err)
 		}

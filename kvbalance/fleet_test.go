@@ -1,4 +1,4 @@
-package kvbalance
+package kvbalance_test
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	. "github.com/hessonite/kv/kvbalance"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -73,8 +75,8 @@ func (f *fleet) start(hosts ...int) {
 func (f *fleet) startWith(i int, configure func(*kv.Options)) *machine {
 	m := &machine{f: f, configure: configure, nodes: map[cluster.NodeID]*kv.Node{},
 		ends: map[cluster.NodeID]transport.Transport{}}
-	dirs, _ := filepath.Glob(filepath.Join(f.dir, name(i)+"#*"))
-	for _, dir := range append(dirs, name(i)) {
+	dirs, _ := filepath.Glob(filepath.Join(f.dir, HostName(i)+"#*"))
+	for _, dir := range append(dirs, HostName(i)) {
 		_, err := m.Open(tc.Within(f.t, time.Minute), cluster.NodeID(filepath.Base(dir)))
 		tc.Must(f.t, err)
 	}
@@ -83,8 +85,8 @@ func (f *fleet) startWith(i int, configure func(*kv.Options)) *machine {
 	m.stop = func() { cancel(); tc.Must(f.t, <-done) }
 	f.machines[i].Store(m)
 	go func() {
-		done <- Run(ctx, m, Options{ID: name(i), Coordinator: m.line(), Name: "test",
-			Peers: []string{name(0), name(1), name(2)}, Placement: f.placement,
+		done <- Run(ctx, m, Options{ID: HostName(i), Coordinator: m.line(), Name: "test",
+			Peers: []string{HostName(0), HostName(1), HostName(2)}, Placement: f.placement,
 			GoneAfter: goneAfter,
 			Observe: func(steps []Step, err error) {
 				m.mu.Lock()
@@ -228,7 +230,7 @@ func (f *fleet) check(v, next cluster.View, c cluster.Command) {
 			old, _ := v.Owner(s * cluster.SlotsPerShard)
 			now, _ := next.Owner(s * cluster.SlotsPerShard)
 			if now.Version != old.Version &&
-				countHosts(now.InSync()) < min(countHosts(old.InSync()), v.Placement.Copies) {
+				CountHosts(now.InSync()) < min(CountHosts(old.InSync()), v.Placement.Copies) {
 				f.t.Errorf("%s has cost a copy:\n%v\n%v", c.Name(), old, now)
 				return
 			}
@@ -273,7 +275,7 @@ func (f *fleet) rest() cluster.View {
 		return time.Since(since) > 2500*time.Millisecond
 	})
 	for _, g := range last.Groups {
-		if n := f.placement.Copies; len(g.Members) != n || countHosts(g.InSync()) != n {
+		if n := f.placement.Copies; len(g.Members) != n || CountHosts(g.InSync()) != n {
 			f.t.Fatalf("at rest: %v", g)
 		}
 	}
@@ -283,8 +285,8 @@ func (f *fleet) rest() cluster.View {
 func (f *fleet) drain(hosts ...int) {
 	for _, i := range hosts {
 		_, err := f.Coordinator.Propose(tc.Within(f.t, time.Minute), cluster.SetHost{
-			Old: f.Coordinator.View().Hosts[name(i)],
-			New: cluster.HostInfo{ID: name(i), Draining: true}})
+			Old: f.Coordinator.View().Hosts[HostName(i)],
+			New: cluster.HostInfo{ID: HostName(i), Draining: true}})
 		tc.Must(f.t, err)
 	}
 }

@@ -1,12 +1,13 @@
-package kvbalance
+package kvbalance_test
 
 import (
 	"errors"
 	"testing"
 	"time"
 
+	. "github.com/hessonite/kv/kvbalance"
+
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -19,12 +20,11 @@ func TestHandOverWaitsForTheLinksOfANewPrimary(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 
 		primary := c.Node(1)
-		r := runner{nodes: map[cluster.NodeID]*kv.Node{"n2": primary}}
 		back := Step{Kind: HandOver, Group: primary.Status().Group, Node: "n1"}
-		if err := r.take(ctx, primary.View(), back); !errors.Is(err, kv.ErrRecovering) {
+		if err := Take(ctx, primary, back); !errors.Is(err, kv.ErrRecovering) {
 			t.Fatalf("while n3 has no link: %v", err)
 		}
-		time.Sleep(linkTimeout)
-		tc.Must(t, r.take(ctx, primary.View(), back))
+		time.Sleep(LinkTimeout)
+		tc.Must(t, Take(ctx, primary, back))
 	})
 }

@@ -1,10 +1,10 @@
-package kvbalance
+package kvbalance_test
 
 import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
+	. "github.com/hessonite/kv/kvbalance"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -24,25 +24,21 @@ func TestStepsWaitForTheKeyIndex(t *testing.T) {
 		g := v.Groups[s.Group]
 		g.Move.To = []cluster.NodeID{"n2"}
 		v.Groups = map[cluster.GroupID]cluster.Group{g.ID: g}
-		o := Options{ID: "n1", Coordinator: c.Coordinator, Logger: hclog.NewNullLogger()}
-		r := runner{Options: o, failures: map[string]failure{}, rest: retryMax,
-			nodes:  map[cluster.NodeID]*kv.Node{"n1": primary},
-			status: map[cluster.NodeID]kv.Status{"n1": s}}
 		steps := []Step{
 			{Kind: Split, Host: "n1", Group: g.ID},
 			{Kind: HandOver, Host: "n1", Group: g.ID, Node: "n2"},
 		}
 
 		began := time.Now()
-		if r.takeOne(t.Context(), v, nil, steps) || len(r.errs) > 0 || time.Since(began) > 0 ||
-			r.rest != indexPause {
-			t.Fatalf("after %v: errors %v, next round in %v", time.Since(began), r.errs, r.rest)
+		taken, rest, errs := TakeOne(t.Context(), primary, v, steps)
+		if taken || len(errs) > 0 || time.Since(began) > 0 || rest != IndexPause {
+			t.Fatalf("after %v: errors %v, next round in %v", time.Since(began), errs, rest)
 		}
 		index[1].Finish()
-		r.status["n1"] = c.WaitStatus(0, "told of the index",
+		c.WaitStatus(0, "told of the index",
 			func(s kv.Status) bool { return !s.Replicas[0].IndexAwaited })
-		if !r.takeOne(t.Context(), v, nil, steps[1:]) || c.Primary() != 1 {
-			t.Fatalf("no hand-over: %v", r.errs)
+		if taken, _, errs = TakeOne(t.Context(), primary, v, steps[1:]); !taken || c.Primary() != 1 {
+			t.Fatalf("no hand-over: %v", errs)
 		}
 	})
 }

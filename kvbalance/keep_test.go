@@ -1,4 +1,4 @@
-package kvbalance
+package kvbalance_test
 
 import (
 	"testing"

@@ -2,7 +2,7 @@
 
 // With the race detector these tests would take minutes.
 
-package kvbalance
+package kvbalance_test
 
 import (
 	"testing"

@@ -1,4 +1,4 @@
-package kvbalance
+package kvbalance_test
 
 import (
 	"errors"
@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	. "github.com/hessonite/kv/kvbalance"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -52,7 +54,7 @@ func TestRunFounds(t *testing.T) {
 				primaries = append(primaries, g.Primary)
 			}
 			if len(v.Groups) != want ||
-				!old && (countHosts(primaries) != want || v.Placement != f.placement) {
+				!old && (CountHosts(primaries) != want || v.Placement != f.placement) {
 				t.Fatal(v)
 			}
 		})
@@ -70,7 +72,7 @@ func TestRunRefusesBadOptions(t *testing.T) {
 		func(o *Options) { o.GoneAfter = -1 },
 		func(o *Options) { o.Placement.Copies = 0 },
 	} {
-		o := Options{ID: "a", Name: "n", Coordinator: c, Placement: spread()}
+		o := Options{ID: "a", Name: "n", Coordinator: c, Placement: SpreadOfThree()}
 		if spoil(&o); !errors.Is(Run(t.Context(), &machine{}, o), kv.ErrInvalid) {
 			t.Errorf("case %d is accepted", i)
 		}
@@ -86,11 +88,11 @@ func (f *fleet) even(from, n int) {
 		nodes = append(nodes, f.machines[i].Load().Nodes()...)
 	}
 	sizes := Measure(nodes, 0).Sizes
-	led, held := unevenness(v, &sizes, n)
-	all := bytesOf(cluster.Group{Slots: cluster.AllSlots()}, &sizes)
+	led, held := Unevenness(v, &sizes, n)
+	all := BytesOf(cluster.Group{Slots: cluster.AllSlots()}, &sizes)
 	f.t.Logf("%d to %d hosts: %d groups, led ±%.0f %%, held ±%.0f %%, copied %.2f, minimum %.2f",
 		from, n, len(v.Groups), 100*led, 100*held, float64(f.copied.Swap(0))/float64(all),
-		minimum(from, n)*float64(f.placement.Copies)/3)
+		Minimum(from, n)*float64(f.placement.Copies)/3)
 	if led > 0.25 {
 		f.t.Errorf("uneven:\n%v", v)
 	}
@@ -102,7 +104,7 @@ func (f *fleet) midMove(pick func(cluster.Group, cluster.Member) cluster.NodeID)
 	for v := range f.Coordinator.Watch(tc.Within(f.t, time.Minute)) {
 		for _, g := range v.Groups {
 			for _, m := range g.Members {
-				if host := pick(g, m).Host(); isNew(m) && host > name(0) {
+				if host := pick(g, m).Host(); IsNew(m) && host > HostName(0) {
 					return int(host[2] - '0')
 				}
 			}
@@ -157,7 +159,7 @@ func cannotTake(t *testing.T, fault, text string) {
 		f.until("the plan says why not", func(v cluster.View) bool {
 			m.full.Store(fault == "room" && copying.Load())
 			steps, _ := f.plan(0)
-			return says(steps, "no host can take") && strings.Contains(v.Hosts["h03"].Trouble, text)
+			return Says(steps, "no host can take") && strings.Contains(v.Hosts["h03"].Trouble, text)
 		})
 		f.start(4)
 		if _, member := f.rest().GroupOf("h04"); !member {
@@ -178,7 +180,7 @@ func TestScenario65HostReturnsTooLate(t *testing.T) {
 		tc.Fill(t, f.front(), "k", 10, 10)
 		f.kill(1)
 		died := time.Now()
-		f.until("a new copy", func(v cluster.View) bool { return needed(v, "h03") })
+		f.until("a new copy", func(v cluster.View) bool { return Needed(v, "h03") })
 		if time.Since(died) < goneAfter {
 			t.Errorf("replaced after %v", time.Since(died))
 		}
@@ -216,7 +218,7 @@ func TestRunKeepsDataOfAnUnknownGroup(t *testing.T) {
 		f.until("another node takes the copy", func(v cluster.View) bool {
 			g, _ := v.GroupOf("h01#2")
 			steps, _ := f.plan(0)
-			return len(g.InSync()) == 3 && len(steps) == 1 && says(steps, "kept for an operator")
+			return len(g.InSync()) == 3 && len(steps) == 1 && Says(steps, "kept for an operator")
 		})
 		if keys := m.node("h01").Status().Keys; keys != 10 {
 			t.Errorf("%d keys are left", keys)

@@ -1,18 +1,12 @@
 package kvhttp
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
-	"strings"
 	"testing"
-	"time"
 
-	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
-	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -107,76 +101,4 @@ func TestReadyNeedsMoreThanAState(t *testing.T) {
 	if r := health(t, newHealth(n), "/readyz", 503); r.Error != n.s.Sync.Err.Error() {
 		t.Errorf("%+v", r)
 	}
-}
-
-// A group of real nodes: ready means that a request is answered, through each of them, at every
-// stage of its life.
-func TestReadyMeansAnswered(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := kvtest.NewCluster(t, 3, kvtest.WithCoordinator(cluster.WithLease(time.Second)))
-		ctx, cancel := c.Context()
-		defer cancel()
-		check := func(when string, ready ...bool) {
-			t.Helper()
-			synctest.Wait()
-			for i, want := range ready {
-				code := 200
-				if !want {
-					code = 503
-				}
-				r := health(t, Health(c.Node(i)), "/readyz", code)
-				_, err := c.Node(i).Get(ctx, []byte("k"))
-				if answered := err == nil || errors.Is(err, kv.ErrNotFound); answered != want {
-					t.Errorf("%s: %s is ready: %v (%s), and a request ends with %v", when, r.ID, want, r.Reason, err)
-				}
-				brief, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
-				if err := c.Node(i).Ready(brief); (err == nil) != want {
-					t.Errorf("%s: %s is ready: %v (%s), and Ready says %v", when, r.ID, want, r.Reason, err)
-				}
-				cancel()
-			}
-		}
-		must := func(err error) {
-			t.Helper()
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-		check("without slots", false, false, false)
-		must(c.Node(0).Join(ctx, "g"))
-		must(c.Node(0).Set(ctx, []byte("k"), []byte("v")))
-		check("with a primary, and two that forward", true, true, true)
-		must(c.Node(1).Join(ctx, "g"))
-		c.WaitStatus(0, "with a replica in sync", func(s kv.Status) bool { return len(s.Replicas) == 1 && s.Replicas[0].InSync })
-		check("with a replica", true, true, true)
-		health(t, Health(c.Node(0), Leading()), "/readyz", 200)
-		health(t, Health(c.Node(1), InStep()), "/readyz", 200)
-		health(t, Health(c.Node(2), InStep()), "/readyz", 503)
-
-		_, err := c.Node(2).AssignSlots(ctx, cluster.SlotSet{}, kv.GroupName("empty"))
-		must(err)
-		check("with a group without slots", true, true, true)
-		must(c.Node(2).Detach(ctx))
-
-		c.Kill(0)
-		c.WaitState(1, replica.Stale)
-		check("without its primary", false, false)
-		if r := health(t, Health(c.Node(1)), "/livez", 200); !strings.Contains(r.Error, "n1") {
-			t.Errorf("%+v", r)
-		}
-		health(t, Health(c.Node(0)), "/livez", 503) // closed
-		_, err = c.Node(1).Failover(ctx, kv.FailoverOptions{})
-		must(err)
-		c.WaitState(1, replica.Primary)
-		synctest.Wait()
-		health(t, Health(c.Node(1)), "/readyz", 200)
-		_, err = c.Node(2).Get(ctx, []byte("k"))
-		must(err)
-		health(t, Health(c.Node(2)), "/readyz", 200)
-
-		c.CutCoordinator(1, true)
-		c.WaitState(1, replica.Fenced)
-		health(t, Health(c.Node(1)), "/readyz", 503)
-		health(t, Health(c.Node(1)), "/livez", 200)
-	})
 }

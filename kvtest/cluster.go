@@ -10,7 +10,9 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -21,14 +23,15 @@ type Cluster struct {
 	Network     *transport.Network
 	Coordinator cluster.Coordinator
 
-	t            testing.TB
-	configure    func(i int, o *kv.Options)
-	open         func(*transport.Network, cluster.Options) Coordinators
-	coordinators Coordinators
-	disk         bool
-	groups       int // what Split has asked for, or 1
-	groupSize    int // nodes in each group; 0 unless NewGroup has made the cluster
-	nodes        []*member
+	t             testing.TB
+	configure     func(i int, o *kv.Options)
+	configureHost func(i int, o *kvhost.Options)
+	open          func(*transport.Network, cluster.Options) Coordinators
+	coordinators  Coordinators
+	disk          bool
+	groups        int // what Split has asked for, or 1
+	groupSize     int // nodes in each group; 0 unless NewGroup has made the cluster
+	nodes         []*member
 }
 
 // member is one node, and what would die with its process.
@@ -39,11 +42,12 @@ type member struct {
 	dir       string // "" if the data is in memory
 }
 
-// Option changes NewCluster and NewGroup.
+// Option changes NewHosts, NewCluster or NewGroup.
 type Option func(*Cluster, *[]cluster.Option)
 
 // WithOptions calls f with the index and the options of each node before the node is opened, and
-// again before Restart opens it. f may change the options.
+// again before Restart opens it. f may change the options. For NewHosts, they are those of
+// kvhost.Options.Node.
 func WithOptions(f func(i int, o *kv.Options)) Option {
 	return func(c *Cluster, _ *[]cluster.Option) { c.configure = f }
 }
@@ -111,6 +115,9 @@ func configured(t testing.TB, opts []Option) (*Cluster, []cluster.Option) {
 // openNodes opens the network, the coordinator and n nodes.
 func (c *Cluster) openNodes(n int, copts []cluster.Option) {
 	c.t.Helper()
+	if c.configureHost != nil {
+		c.t.Fatal("kvtest.WithHostOptions is an option of NewHosts")
+	}
 	c.nodes = make([]*member, n)
 	if c.Network == nil {
 		c.Network = transport.NewNetwork()
@@ -143,6 +150,7 @@ func (c *Cluster) start(i int, dir string) {
 	m := &member{dir: dir, transport: c.Network.Node(cluster.NodeID(ID(i))),
 		proxy: newCoordinatorProxy(c.coordinators.Of(i))}
 	o := kv.Options{ID: ID(i), Transport: m.transport, Coordinator: m.proxy, Dir: dir}
+	private.Of(&o).Hosted = c.groups > 1 // see Split
 	if c.configure != nil {
 		c.configure(i, &o)
 	}

@@ -1,14 +1,27 @@
-// Package kvtest makes whole clusters for tests in one call. A cluster has nodes in memory, an
-// in-process network with faults, and an in-process coordinator.
+// Package kvtest opens whole clusters for tests in one call, and lets a test harm them.
 //
-//	c := kvtest.NewGroup(t, 3)
-//	primary, replica := c.Node(0), c.Node(1)
+// [NewHosts] runs package kvhost as production does, with voters on Raft and data on Badger. A test
+// can kill, restart, add and drain its hosts, and make their links and disks sick:
 //
-// With [Split], the slots are divided among several such groups.
+//	kvtest.Bubble(t, func(t *testing.T) {
+//		c := kvtest.NewHosts(t, 3)
+//		c.Kill(c.Primary(key))
+//		...
+//	})
 //
-// It works inside a testing/synctest bubble, where hours of leases and time-outs take no time, and
-// outside of one. Everything is closed when the test ends. That waits for the goroutines of the
-// nodes, so a test does not pass if a node leaves one behind.
+// [NewGroup] and [NewCluster] open bare nodes, in memory and with one coordinator in the process.
+// They cost less, and are for programs that call kv.Open with parts of their own.
+//
+// Everything is closed when the test ends. That waits for the goroutines of the nodes, so a test
+// does not pass if a node leaves one behind.
+//
+// # Virtual time
+//
+// All of it works in real time, and in the virtual time of a testing/synctest bubble, where a test
+// does not wait for leases and time-outs. Virtual time still costs processor time, because each
+// heartbeat is sent. An idle hour takes about half a minute with three hosts, and about a second
+// with a group of three bare nodes. So shorten long periods in a test, such as that of a nightly
+// job.
 //
 // Begin a bubble with [Bubble] instead of synctest.Test. The race detector of Go 1.26 can crash in
 // a bubble that runs on several processors, and Bubble prevents that. So does go test -race -cpu 1.

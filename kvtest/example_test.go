@@ -13,8 +13,8 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// A service must live through the death of its primary. In a bubble of testing/synctest the same
-// takes no time at all.
+// A service must live through the death of its primary. In a Bubble the test would not wait for the
+// lease to end.
 func ExampleNewCluster() {
 	t := &exampleT{} // in a test: its *testing.T
 	defer t.end()

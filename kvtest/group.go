@@ -12,7 +12,8 @@ import (
 
 // Split makes NewGroup open that many groups of n nodes each, as in a cluster that has grown. The
 // groups divide the shards evenly, in their order. Every node answers for every key, and a batch
-// with keys of two groups fails with kv.ErrCrossGroup.
+// with keys of two groups fails with kv.ErrCrossGroup. The nodes behave as those of package kvhost
+// do, which is where clusters grow: Watch, Follow, Position and Backup cover all groups.
 //
 // Group g, from 0, has the nodes g*n to g*n+n-1, and the first of them leads it. The groups are
 // named "main", "main-2", "main-3" and so on. There can be 1 to cluster.NumShards of them.

@@ -55,6 +55,11 @@ func (n *Network) Delay(a, b cluster.NodeID, d time.Duration) {
 	n.both(a, b, func(f *linkFaults) { f.delay = d })
 }
 
+// DelayOneWay is Delay for the frames that one node sends to another.
+func (n *Network) DelayOneWay(from, to cluster.NodeID, d time.Duration) {
+	n.change(func() { n.linkLocked(from, to).set.delay = d })
+}
+
 // Rate limits each stream between two nodes to the given number of bytes per second, in each
 // direction. 0 means no limit. A large frame arrives little by little, as [ArrivalCounter] shows.
 // Data in flight continues at the new rate.
@@ -67,6 +72,11 @@ func (n *Network) Rate(a, b cluster.NodeID, bytesPerSecond int64) {
 // seed.
 func (n *Network) Drop(a, b cluster.NodeID, p float64) {
 	n.both(a, b, func(f *linkFaults) { f.drop = p })
+}
+
+// DropOneWay is Drop for the frames that one node sends to another.
+func (n *Network) DropOneWay(from, to cluster.NodeID, p float64) {
+	n.change(func() { n.linkLocked(from, to).set.drop = p })
 }
 
 // Hang makes two nodes silent to each other, as if one of the processes were stopped. Dials are

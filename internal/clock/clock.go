@@ -15,7 +15,14 @@ type Clock interface {
 
 // New returns the machine's clock. It begins at zero. Where the system can tell, it also counts the
 // time in which the machine is suspended.
-func New() Clock { return newAwake(suspended()) }
+func New() Clock {
+	// Only the virtual time of testing/synctest has no monotonic reading. No suspend affects it, and
+	// asking the system would take a fifth of the processor time of an idle node there.
+	if now := time.Now(); now == now.Round(0) {
+		return newAwake(func() time.Duration { return 0 })
+	}
+	return newAwake(suspended())
+}
 
 const (
 	// Asking the system for the suspended time costs system calls. The clock asks when the wall

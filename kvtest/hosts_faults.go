@@ -1,0 +1,58 @@
+package kvtest
+
+import (
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+func nodeID(i int) cluster.NodeID { return cluster.NodeID(ID(i)) }
+
+// SlowLink delays all that one host sends to another by d. The other direction stays as it is.
+func (c *Hosts) SlowLink(from, to int, d time.Duration) {
+	c.Network.DelayOneWay(nodeID(from), nodeID(to), d)
+}
+
+// LossyLink loses each message that one host sends to another with a probability from 0 to 1. As
+// over TCP, no message is lost in silence: its connection breaks. The other direction stays as it
+// is.
+func (c *Hosts) LossyLink(from, to int, probability float64) {
+	c.Network.DropOneWay(nodeID(from), nodeID(to), probability)
+}
+
+// DeadLink lets nothing through from one host to another. The other direction stays as it is, but
+// connections between the two break after some seconds, and new ones hang.
+func (c *Hosts) DeadLink(from, to int) { c.Network.Partition(nodeID(from), nodeID(to)) }
+
+// HealLink ends the faults between two hosts, in both directions.
+func (c *Hosts) HealLink(a, b int) { c.Network.HealLink(nodeID(a), nodeID(b)) }
+
+// SlowDisk makes each commit of a host's nodes, and each write of its voter, take d longer. Like
+// the other faults of a disk, that lasts until HealDisk, also through a restart.
+func (c *Hosts) SlowDisk(i int, d time.Duration) {
+	c.machine(i).disk.change(func(s *diskState) { s.delay = d })
+}
+
+// HangDisk makes the commits of a host's nodes, and the writes of its voter, wait until HealDisk.
+// Reads go on, as they do from the operating system's cache.
+func (c *Hosts) HangDisk(i int) { c.machine(i).disk.change(func(s *diskState) { s.hung = true }) }
+
+// FillDisk leaves a host's nodes that many free bytes, as if another program had filled the disk.
+// Below 512 MiB a primary refuses writes, and below 128 MiB a node that must commit fails. The
+// voter goes on in the file that it has.
+func (c *Hosts) FillDisk(i int, free int64) {
+	c.machine(i).disk.change(func(s *diskState) { s.full, s.free = true, max(free, 0) })
+}
+
+// HealDisk ends the faults of a host's disk. Writes that hang go on.
+func (c *Hosts) HealDisk(i int) {
+	c.machine(i).disk.change(func(s *diskState) { s.delay, s.hung, s.full = 0, false, false })
+}
+
+// Heal ends all faults of links and disks. It starts no host.
+func (c *Hosts) Heal() {
+	c.Network.Heal()
+	for i := range c.Len() {
+		c.HealDisk(i)
+	}
+}
