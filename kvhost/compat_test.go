@@ -1,6 +1,8 @@
 package kvhost
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/compat"
+	"github.com/hessonite/kv/kvcache"
 	"github.com/hessonite/kv/kvlock"
 )
 
@@ -34,6 +37,7 @@ func (c *hosts) upgrade(was *compat.State) {
 	c.start("a", "b", "c")
 	ctx, b := c.within(5*time.Minute), c.up["b"].Node()
 	c.hasGroups(was)
+	c.finishesTransactions()
 	c.hasCopies(was)
 	was.CheckReceipts(ctx, c.T, b)
 	was.CheckScan(ctx, c.T, b)
@@ -58,6 +62,39 @@ func (c *hosts) upgrade(was *compat.State) {
 		c.Errorf("token %d follows token %d", l.Token(), was.Token)
 	}
 	must(c.T, l.Release(ctx))
+	c.hasCached(n, was)
+}
+
+// finishesTransactions waits until no intent and no decision is left.
+func (c *hosts) finishesTransactions() {
+	c.Helper()
+	ctx := c.within(time.Minute)
+	for _, h := range c.up {
+		for _, n := range h.Nodes() {
+			for s := n.Status(); s.Transactions.Intents+s.Transactions.Decisions > 0; s = n.Status() {
+				if time.Sleep(100 * time.Millisecond); ctx.Err() != nil {
+					c.Fatalf("%s still has %+v", s.ID, s.Transactions)
+				}
+			}
+		}
+	}
+}
+
+// hasCached checks that a cache serves its old values while it cannot load new ones.
+func (c *hosts) hasCached(n *kv.Node, was *compat.State) {
+	c.Helper()
+	cache, err := kvcache.New(n, kvcache.Options[string]{Prefix: "cache/", TTL: time.Second,
+		StaleWhileRevalidate: time.Hour})
+	must(c.T, err)
+	defer cache.Close()
+	for _, key := range was.Cached {
+		got, err := cache.Get(c.within(time.Minute), key, func(context.Context) (string, error) {
+			return "", errors.New("the source is down")
+		})
+		if got != key || err != nil {
+			c.Errorf("the cache has %q as %q, %v", key, got, err)
+		}
+	}
 }
 
 // hasGroups compares the view of each host. A node that doubted its data would have a new store ID.

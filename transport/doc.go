@@ -108,8 +108,8 @@
 // # Versions
 //
 // Each end offers the oldest and the newest version of the frame format that it supports. The two
-// use the newest version that they have in common. The directory testdata has examples of version
-// 1. This package reads and writes version 1 in exactly that form for as long as it supports it.
+// use the newest version that they have in common. The directory testdata has examples of each
+// version. This package reads and writes it in exactly that form for as long as it supports it.
 // Version 2 adds the frame in which a starved process reports its scheduling delay.
 //
 // # Writing another transport

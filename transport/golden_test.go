@@ -148,6 +148,37 @@ func TestGoldenStream(t *testing.T) {
 	}
 }
 
+// A node understands the recorded stream of a starved peer that speaks version 2.
+func TestGoldenDelay(t *testing.T) {
+	b := listenAs(t, TCPOptions{NodeID: "b", ClusterID: "prod", MaxFrame: 1 << 16,
+		IdleTimeout: 30 * time.Second, Heartbeat: 15 * time.Second},
+		[2]uint16{oldestVersion, newestVersion})
+	b.Handle("test", func(s Stream) {
+		f, err := s.Recv(context.Background())
+		if err != nil || string(f.Head) != "head" || string(f.Body) != "body" {
+			t.Errorf("the frame after the delay is %q, %q, %v", f.Head, f.Body, err)
+		}
+		if got := b.Delays().Hosts["a"]; got != 1500*time.Millisecond {
+			t.Errorf("the peer's delay is %v", got)
+		}
+		if _, err := s.Recv(context.Background()); err != io.EOF {
+			t.Errorf("after the last frame: %v", err)
+		}
+		s.CloseWrite()
+	})
+	c := stranger(t, b)
+	c.Write(golden(t, "v2/hello"))
+	want := golden(t, "v2/answer")
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("answer %x, %v", got, err)
+	}
+	c.Write(golden(t, "v2/frames"))
+	if _, err := io.ReadAll(c); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Releases in a row form one cluster, whoever dials; releases further apart say why they do not.
 func TestVersionsMeet(t *testing.T) {
 	for _, c := range []struct {

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/hessonite/kv/internal/testing/compat"
+	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -19,13 +21,45 @@ func TestCompatBackupSet(t *testing.T) {
 			was.Restored()
 			atDesk(t, kvtest.NewCluster, len(was.Groups), func(d *desk, c *kvtest.Cluster) {
 				d.kvctl("verify set", 0, "1 incremental", "intact and complete")
-				var nodes []string
-				for i := range c.Len() {
-					nodes = append(nodes, kvtest.ID(i))
-				}
-				d.kvctl("restore -to "+strings.Join(nodes, ",")+" set -yes", 0)
+				d.kvctl("restore -to "+allNodes(c)+" set -yes", 0)
 				was.CheckScan(d.Context(), d.T, c.Node(0))
 			})
 		})
 	}
+}
+
+// Each cut in the archive of an earlier release is intact, and the last one restores every entry.
+func TestCompatArchive(t *testing.T) {
+	for _, release := range compat.Releases() {
+		was := release.State(t, "closed")
+		if was.Cuts == 0 {
+			continue // the release had no archives
+		}
+		t.Run(string(release), func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			release.Unpack(t, "archive", "archive")
+			was.Restored()
+			was.Archived()
+			atDesk(t, kvtest.NewCluster, len(was.Groups), func(d *desk, c *kvtest.Cluster) {
+				d.kvctl("moments archive", 0, fmt.Sprint("cuts: ", was.Cuts))
+				store := kvarchive.Dir("archive")
+				moments, err := kvarchive.Moments(d.Context(), store)
+				d.must(err)
+				for i, m := range moments {
+					d.must(kvarchive.Fetch(d.Context(), store, m, fmt.Sprint("cut", i)))
+					d.kvctl(fmt.Sprint("verify cut", i), 0, "intact and complete")
+				}
+				d.kvctl("restore -to "+allNodes(c)+" -at latest archive -yes", 0)
+				was.CheckScan(d.Context(), d.T, c.Node(0))
+			})
+		})
+	}
+}
+
+func allNodes(c *kvtest.Cluster) string {
+	var nodes []string
+	for i := range c.Len() {
+		nodes = append(nodes, kvtest.ID(i))
+	}
+	return strings.Join(nodes, ",")
 }

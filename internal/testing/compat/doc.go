@@ -1,5 +1,6 @@
 // Package compat gives tests what earlier releases have left on a disk: the directories of three
-// hosts whose group has split, once closed and once killed, and a backup set of kvctl.
+// hosts whose group has split, once closed and once killed, and a backup set of kvctl. From
+// 97ee58f1 on there is an archive too, and the killed hosts have left transactions open.
 //
 // Each folder in testdata is one release. The script generate there adds the next one. The tests
 // that open the data are in kvhost and cmd/kvctl.

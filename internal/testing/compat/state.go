@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,9 +28,17 @@ type State struct {
 	Groups    []Group // in the order of View.GroupIDs
 	Receipts  []Receipt
 	Token     uint64 // the last one of the lock "released"; the lock "held" is held
+	// Cached are keys of a kvcache with the prefix "cache/". Each is its own value, and past its TTL.
+	Cached []string
+	Cuts   int // in the archive, whose last cut holds the state "closed"; 0 if there is no archive
+	// Decided and Undecided count the transactions across groups that were open at the kill. The
+	// entries include all writes of the former, and none of the latter.
+	Decided, Undecided int
 
 	// entries maps a key to its version, expiry and hash, or to deleted.
 	entries map[string]string
+	// unlisted begins the keys that may exist although entries lacks them.
+	unlisted []string
 }
 
 // Group is a group whose members were all in sync.
@@ -57,7 +66,7 @@ const (
 // State returns the state "closed" or "killed". The backup set holds the former.
 func (r Release) State(t testing.TB, name string) *State {
 	t.Helper()
-	s := &State{entries: map[string]string{}}
+	s := &State{entries: map[string]string{}, unlisted: []string{busy}}
 	must(t, json.Unmarshal(r.read(t, name+".json"), s))
 	for line := range strings.Lines(string(r.read(t, name+".txt"))) {
 		quoted, what, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
@@ -89,6 +98,16 @@ func (s *State) Restored() {
 	}
 }
 
+// Archived makes the checks ignore the archive's own keys, which change after each cut.
+func (s *State) Archived() {
+	s.unlisted = []string{"kvarchive:", "kvlock:{kvarchive}"}
+	maps.DeleteFunc(s.entries, func(key, _ string) bool { return s.isUnlisted(key) })
+}
+
+func (s *State) isUnlisted(key string) bool {
+	return slices.ContainsFunc(s.unlisted, func(p string) bool { return strings.HasPrefix(key, p) })
+}
+
 // CheckScan checks that a scan of all groups yields every entry, and no other.
 func (s *State) CheckScan(ctx context.Context, t testing.TB, n *kv.Node) {
 	t.Helper()
@@ -99,7 +118,7 @@ func (s *State) CheckScan(ctx context.Context, t testing.TB, n *kv.Node) {
 		_, listed := s.entries[key]
 		if want, ok := left[key]; ok && !strings.HasSuffix(fact(it), want) {
 			t.Errorf("the scan has %q as\n%s, not\n%s", key, fact(it), want)
-		} else if !ok && (listed || !strings.HasPrefix(key, busy)) {
+		} else if !ok && (listed || !s.isUnlisted(key)) {
 			t.Errorf("the scan has %q too often", key)
 		}
 		delete(left, key)
