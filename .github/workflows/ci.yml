@@ -10,57 +10,37 @@ on:
 permissions:
   contents: read
 
+env:
+  CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+  SIZE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
+    && 'long' || '' }}
+
 jobs:
-  # .ci/run installs Debian's packages as root, and its pods need namespaces. So each job runs in a
-  # privileged container of Debian. Tests keep files in /dev/shm if it is large.
-  change:
-    if: github.event_name == 'push' || github.event_name == 'pull_request'
+  # Finds the steps that this change needs, or those of the long run.
+  steps:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
-    container: &debian
-      image: golang:1.26-bookworm
-      options: --privileged --init --shm-size=8g
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
     steps:
       - &checkout
         uses: actions/checkout@v5
         with:
           fetch-depth: 0 # for the base of the change, and the commits that the modules require
           persist-credentials: false
-      - &trust
-        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - &node
-        uses: actions/setup-node@v5
+      - uses: actions/setup-go@v6
         with:
-          node-version: 20
-      - &micromamba # for the step s3
-        uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-          generate-run-shell: false
-      - uses: actions/cache@v4
-        with: &caches
-          path: |
-            /go/pkg/mod
-            ~/.cache/go-build
-            ~/.cache/staticcheck
-          key: go-${{ hashFiles('**/go.sum', '.ci/tools') }}
-          restore-keys: go-
-      - run: .ci/run
-        env:
-          CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
-
-  steps:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-latest
-    timeout-minutes: 5
-    outputs:
-      names: ${{ steps.list.outputs.names }}
-    steps:
-      - *checkout
+          go-version-file: go.mod
+          cache: false
       - id: list
-        run: echo "names=$(.ci/run long list | jq -cRn '[inputs]')" >>"$GITHUB_OUTPUT"
+        shell: bash # with pipefail
+        run: |
+          names=$(.ci/run ${SIZE:+"$SIZE"} list | jq -cRn '[inputs]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
 
-  long:
+  # .ci/run installs Debian's packages as root, and its pods need namespaces. So each job runs in a
+  # privileged container of Debian. Tests keep files in /dev/shm if it is large.
+  step:
     needs: steps
     strategy:
       fail-fast: false
@@ -68,14 +48,29 @@ jobs:
         step: ${{ fromJSON(needs.steps.outputs.names) }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
-    container: *debian
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size=8g
     steps:
       - *checkout
-      - *trust
-      - *node
-      - *micromamba
-      - uses: actions/cache/restore@v4
-        with: *caches
-      - run: .ci/run long "$STEP"
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.step == 'clients'
+        uses: actions/setup-node@v5
+        with:
+          node-version: 20
+      - if: matrix.step == 's3'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+          generate-run-shell: false
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/staticcheck
+          key: go-${{ matrix.step }}-${{ hashFiles('**/go.sum', '.ci/tools') }}
+          restore-keys: go-${{ matrix.step }}-
+      - run: .ci/run ${SIZE:+"$SIZE"} "$STEP"
         env:
           STEP: ${{ matrix.step }}
