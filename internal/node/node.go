@@ -294,6 +294,9 @@ func (n *Node) Coordinator() cluster.Coordinator { return n.coord }
 // MinInSync returns how many members in sync a write needs now.
 func (n *Node) MinInSync() int { return n.cfg.Need() }
 
+// ID returns the node's ID. Unlike Status, it reads no clock.
+func (n *Node) ID() cluster.NodeID { return n.cfg.ID }
+
 // Hosted reports whether package kvhost runs the node.
 func (n *Node) Hosted() bool { return n.cfg.Hosted }
 

@@ -30,9 +30,9 @@ func (w *trial) follows(ctx context.Context, _ *rand.Rand, n *kv.Node) {
 	c := w.consumer
 	g, ok := mainGroup(w.newest())
 	opts := []kv.WatchOption{kv.Progress(50 * time.Millisecond)}
-	if w.plan.split {
+	if w.plan.split && !w.plan.hosted {
 		opts = append(opts, kv.AllGroups())
-	} else if !ok || n.Status().Group != g.ID {
+	} else if !w.plan.hosted && (!ok || n.Status().Group != g.ID) { // a host's watch covers all
 		return
 	}
 	if c.gap && !w.catchUp(ctx, n) {
@@ -45,7 +45,7 @@ func (w *trial) follows(ctx context.Context, _ *rand.Rand, n *kv.Node) {
 			w.missed(g.ID, gap)
 			return
 		case err != nil:
-			if errors.Is(err, kv.ErrInvalid) && w.plan.split {
+			if errors.Is(err, kv.ErrInvalid) && (w.plan.split || w.plan.hosted) {
 				w.fail("a watch from %s: %v", c.at, err)
 			}
 			return
@@ -61,7 +61,7 @@ func (w *trial) follows(ctx context.Context, _ *rand.Rand, n *kv.Node) {
 func (w *trial) missed(group cluster.GroupID, gap *kv.GapError) {
 	c := w.consumer
 	v, err := cluster.ParseVersion(string(gap.Resume))
-	if !w.plan.split && (err != nil || v.Group() != group) {
+	if !w.plan.split && !w.plan.hosted && (err != nil || v.Group() != group) {
 		w.trace.add("consumer: gap in another group: %v", gap)
 		return
 	}

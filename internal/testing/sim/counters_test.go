@@ -194,7 +194,7 @@ func (w *trial) finishCounting() {
 
 // atRest is what a key holds after the run; nothing is a zero item.
 func (w *trial) atRest(ctx context.Context, key []byte) kv.Item {
-	it, ok := w.lookup(ctx, w.hosts[w.leader()].node.Load(), key, kv.Linearizable())
+	it, ok := w.lookup(ctx, w.hosts[max(0, w.leader())].node.Load(), key, kv.Linearizable())
 	if !ok {
 		w.t.Fatalf("%q cannot be read at rest", key)
 	}

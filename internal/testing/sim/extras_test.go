@@ -17,7 +17,7 @@ const extrasStream = 74766
 func drawExtras(seed uint64, p plan) (e extras) {
 	r := rand.New(rand.NewPCG(seed, extrasStream))
 	follow, cache, restore := r.IntN(5) == 0, r.IntN(6) == 0, r.IntN(8) == 0
-	ordinary := !p.split && !p.wander && p.rate == 0
+	ordinary := !p.split && !p.hosted && !p.wander && p.rate == 0
 	e.follow = follow
 	// A paced sync of a full cache would be slower than its writers.
 	e.cache = cache && ordinary && p.syncRate == 0

@@ -11,6 +11,8 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/rig"
+	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -29,6 +31,12 @@ func (w *trial) torment() {
 // does notes what the nemesis does.
 func (w *trial) does(n int, what, format string, args ...any) {
 	w.trace.add("fault %d: %s%s", n, what, fmt.Sprintf(format, args...))
+	w.tally(what)
+}
+
+func (w *trial) tally(what string) {
+	w.counting.Lock()
+	defer w.counting.Unlock()
 	if w.did == nil {
 		w.did = map[string]int{}
 	}
@@ -71,31 +79,12 @@ func (w *trial) fault(n int, r *rand.Rand) {
 
 // faultLinks does something to the links between two nodes.
 func (w *trial) faultLinks(n int, r *rand.Rand, i, j int) {
-	net, a, b := w.c.Network, nodeID(i), nodeID(j)
-	switch r.IntN(11) {
-	case 0, 1:
-		w.does(n, "cut", " %s %s", a, b)
-		net.Cut(a, b)
-	case 2:
-		w.does(n, "partition", " %s -> %s", a, b)
-		net.Partition(a, b)
-	case 3:
-		w.does(n, "isolate", " %s", a)
-		net.Isolate(a)
-	case 4:
-		w.does(n, "hang", " %s %s", a, b)
-		net.Hang(a, b)
-	case 5:
-		w.does(n, "stall", " %s %s", a, b)
-		net.Stall(a, b)
-	case 6:
-		d := between(r, time.Millisecond, 100*time.Millisecond)
-		w.does(n, "delay", " %s %s by %v", a, b, d)
-		net.Delay(a, b, d)
-	case 7:
-		w.does(n, "drop", " %s %s", a, b)
-		net.Drop(a, b, 0.05)
-	case 8:
+	a, b := nodeID(i), nodeID(j)
+	switch kind := r.IntN(rig.LinkFaults + 3); {
+	case kind < rig.LinkFaults:
+		name, details := rig.HarmLink(w.net, kind, r, a, b)
+		w.does(n, name, "%s", details)
+	case kind == rig.LinkFaults:
 		w.does(n, "corrupt", " a block between %s and %s", a, b)
 		w.corrupt(a, b)
 	default:
@@ -117,8 +106,8 @@ func (w *trial) cutOffTogether(n int) bool {
 	w.does(n, "together", ": %s and %s are cut off", nodeID(p), nodeID(q))
 	for _, i := range []int{p, q} {
 		w.c.CutCoordinator(i, true)
-		w.c.Network.Partition(nodeID(i), third)
-		w.c.Network.Partition(third, nodeID(i))
+		w.net.Partition(nodeID(i), third)
+		w.net.Partition(third, nodeID(i))
 	}
 	time.Sleep(between(r, 2*w.plan.lease, 6*w.plan.lease))
 	w.healLinks()
@@ -129,7 +118,7 @@ func (w *trial) cutOffTogether(n int) bool {
 // other.
 func (w *trial) corrupt(a, b cluster.NodeID) {
 	var once sync.Once
-	w.c.Network.Intercept(func(from, to cluster.NodeID, p transport.Protocol, f *transport.Frame) transport.Verdict {
+	w.net.Intercept(func(from, to cluster.NodeID, p transport.Protocol, f *transport.Frame) transport.Verdict {
 		if len(f.Body) == 0 || !strings.Contains(string(p), "checkpoint") || !(from == a && to == b || from == b && to == a) {
 			return transport.Pass
 		}
@@ -157,7 +146,7 @@ func (w *trial) faultCoordinator(n int, r *rand.Rand, i int) {
 		w.c.SetQuorum(true)
 	case 3: // alone in every way
 		w.does(n, "alone", " %s", nodeID(i))
-		w.c.Network.Isolate(nodeID(i))
+		w.net.Isolate(nodeID(i))
 		w.c.CutCoordinator(i, true)
 		time.Sleep(between(r, 0, 3*w.plan.lease))
 	}
@@ -166,7 +155,27 @@ func (w *trial) faultCoordinator(n int, r *rand.Rand, i int) {
 // faultHost does something to a node's process or machine.
 func (w *trial) faultHost(n int, r *rand.Rand, i, j int) {
 	h := w.hosts[i]
-	switch x := r.IntN(8); {
+	switch x := r.IntN(processFaults + 2); {
+	case x < processFaults-1 || x < processFaults && w.plan.jumps:
+		w.faultProcess(n, r, h, x)
+	case x == processFaults:
+		w.breakStore(n, i)
+	default:
+		d := between(r, 0, 3*time.Second)
+		w.does(n, "full", " store of %s for %v", h.id(), d)
+		h.store.full.Store(true)
+		w.operators.Go(func() {
+			time.Sleep(d)
+			h.store.full.Store(false)
+		})
+	}
+}
+
+const processFaults = 6
+
+// faultProcess stops a process, or does something to its clocks. x is below processFaults.
+func (w *trial) faultProcess(n int, r *rand.Rand, h *host, x int) {
+	switch {
 	case x < 3:
 		d := between(r, w.plan.lease/4, 3*w.plan.lease)
 		w.does(n, "stop", " %s for %v", h.id(), d)
@@ -183,21 +192,11 @@ func (w *trial) faultHost(n int, r *rand.Rand, i, j int) {
 		d := between(r, -5*time.Second, 5*time.Second)
 		w.does(n, "wall clock", " of %s is off by %v", h.id(), d)
 		h.wall.Store(int64(d))
-	case x == 6:
-		w.breakStore(n, i)
-	default:
-		d := between(r, 0, 3*time.Second)
-		w.does(n, "full", " store of %s for %v", h.id(), d)
-		h.store.full.Store(true)
-		w.operators.Go(func() {
-			time.Sleep(d)
-			h.store.full.Store(false)
-		})
 	}
 }
 
 func (w *trial) healLinks() {
-	w.c.Network.Heal()
+	w.net.Heal()
 	w.narrow()
 	w.c.SetQuorum(true)
 }
@@ -206,7 +205,7 @@ func (w *trial) healLinks() {
 func (w *trial) leader() int {
 	g, ok := mainGroup(w.newest())
 	for i := range w.hosts {
-		if ok && g.Primary.Node == nodeID(i) {
+		if ok && g.Primary.Node.Host() == kvtest.ID(i) {
 			return i
 		}
 	}
@@ -215,6 +214,9 @@ func (w *trial) leader() int {
 
 // newest is the newest view that anybody has heard of.
 func (w *trial) newest() cluster.View {
+	if w.plan.hosted {
+		return w.fleet.View()
+	}
 	v := w.c.Coordinator.View()
 	for _, h := range w.hosts {
 		if n := h.awake(); n != nil {
@@ -317,10 +319,7 @@ func (w *trial) breakStore(n, i int) {
 }
 
 func (w *trial) bury(i int) {
-	h := w.hosts[i]
-	h.node.Store(nil)
-	h.gate.open()
-	h.scheduler.relieve()
+	w.hosts[i].abandon()
 	w.c.Kill(i)
 }
 

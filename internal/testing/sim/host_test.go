@@ -54,12 +54,21 @@ func nodeID(i int) cluster.NodeID { return cluster.NodeID(kvtest.ID(i)) }
 
 func (h *host) id() string { return kvtest.ID(h.i) }
 
-// configure puts everything that can be broken between a node and the world.
+// configure puts everything that can be broken between a bare node and the world.
 func (h *host) configure(o *kv.Options) {
+	h.hook(o)
+	set := private.Of(o)
+	set.Engine, set.SetAside, h.dir = h.store.wrap, h.w.plan.damage, o.Dir
+	h.end.Store(new(o.Transport))
+	o.Transport = &stoppable{Transport: o.Transport, gate: &h.gate}
+	o.Coordinator = &stoppableCoordinator{&flaky{Coordinator: o.Coordinator, w: h.w, h: h}, &h.gate}
+}
+
+// hook gives the nodes of a new process their clocks, and lets their steps fail or take long.
+func (h *host) hook(o *kv.Options) {
 	h.clock.Store(clock.NewSkewed(clock.New(), h.rate))
 	set := private.Of(o)
 	set.Clock = &stoppableClock{h.clock.Load(), &h.gate}
-	set.Engine = h.store.wrap
 	set.Node.Wall = func() time.Time { return time.Now().Add(time.Duration(h.wall.Load())) }
 	set.Node.Step = h.step
 	set.Node.Event = func(m replica.Machine, e replica.Event) {
@@ -69,10 +78,7 @@ func (h *host) configure(o *kv.Options) {
 			h.store.written.forget()
 		}
 	}
-	set.Disk.Commit, set.SetAside, h.dir = h.commit, h.w.plan.damage, o.Dir
-	h.end.Store(new(o.Transport))
-	o.Transport = &stoppable{Transport: o.Transport, gate: &h.gate}
-	o.Coordinator = &stoppableCoordinator{&flaky{Coordinator: o.Coordinator, w: h.w, h: h}, &h.gate}
+	set.Disk.Commit = h.commit
 }
 
 // commit is called before each transaction of a store on the disk. Some take their time.
@@ -126,6 +132,13 @@ func (h *host) adopt() {
 	h.node.Store(n)
 }
 
+// abandon takes a process that is about to end out of the trial.
+func (h *host) abandon() {
+	h.node.Store(nil)
+	h.gate.open()
+	h.scheduler.relieve()
+}
+
 // awake is the node, if it runs and is not stopped.
 func (h *host) awake() *kv.Node {
 	if h.gate.isShut() {
@@ -136,6 +149,7 @@ func (h *host) awake() *kv.Node {
 
 // stop holds the node for a while, as SIGSTOP would. Nobody waits for it.
 func (h *host) stop(d time.Duration) {
+	h.w.disturbed(d)
 	h.gate.close()
 	h.w.operators.Go(func() {
 		time.Sleep(d)

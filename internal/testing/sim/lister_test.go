@@ -26,13 +26,15 @@ const lumpKeys = 3 * 36
 func lumpKey(i int) []byte { return fmt.Appendf(nil, "lump-{%c}-%d", 'a'+i%3, i) }
 
 func (w *trial) seedLumps(ctx context.Context) {
-	var b kv.Batch
+	var lumps [3]kv.Batch // hosts may have several groups from the start
 	for i := range lumpKeys {
-		b.Set(lumpKey(i), nil)
+		lumps[i%3].Set(lumpKey(i), nil)
 		w.growth.lumps = append(w.growth.lumps, line{key: lumpKey(i)})
 	}
-	_, err := w.c.Node(0).Write(ctx, &b)
-	must(w.t, err)
+	for i := range lumps {
+		_, err := w.first().Write(ctx, &lumps[i])
+		must(w.t, err)
+	}
 }
 
 // listing is a scan that takes several pages.

@@ -21,7 +21,7 @@ const (
 func (w *trial) narrow() {
 	for i := range simNodes {
 		for j := range i {
-			w.c.Network.Rate(nodeID(i), nodeID(j), w.plan.rate)
+			w.net.Rate(nodeID(i), nodeID(j), w.plan.rate)
 		}
 	}
 }

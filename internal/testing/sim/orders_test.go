@@ -66,7 +66,7 @@ func (w *trial) command(r *rand.Rand, n *kv.Node, i, j int) (string, func(contex
 			what = "failover by force"
 			if p := w.leader(); p >= 0 && p != i && r.IntN(2) == 0 { // the case that Force is for, but for the primary, which lives
 				what += ", of " + kvtest.ID(p) + " cut off"
-				w.c.Network.Isolate(nodeID(p))
+				w.net.Isolate(nodeID(p))
 				w.c.CutCoordinator(p, true)
 			}
 		}

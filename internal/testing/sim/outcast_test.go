@@ -3,12 +3,9 @@ package sim
 import (
 	"context"
 	"errors"
-	"fmt"
-	"hash/maphash"
 	"math/rand/v2"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -26,42 +23,16 @@ type outcast struct {
 	removed bool // and that was decided
 }
 
-// decided is what all voters of a run have shown, from their first start to their last.
-type decided struct {
-	mu         sync.Mutex
-	seed       maphash.Seed
-	views      map[uint64]uint64 // a hash of each, by version
-	generation cluster.ID
-}
-
 // follow checks whatever a coordinator shows until it is closed: all of them belong to one cluster,
 // which decides each version once.
 func (v *voters) follow(id string, c *consensus.Coordinator) {
 	v.followers.Go(func() {
 		for view := range c.Watch(context.Background()) {
-			if fault := v.decided.add(view, c.Status().Generation); fault != "" {
-				v.w.fail("the voter of %s: %s", id, fault)
+			if _, err := v.decided.Add(view, c.Status().Generation); err != nil {
+				v.w.fail("the voter of %s: %v", id, err)
 			}
 		}
 	})
-}
-
-func (d *decided) add(view cluster.View, g cluster.ID) string {
-	hash := maphash.Bytes(d.seed, cluster.EncodeView(view))
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	was, known := d.views[view.Version]
-	d.views[view.Version] = hash
-	if d.generation.IsZero() {
-		d.generation = g
-	}
-	switch {
-	case !g.IsZero() && g != d.generation:
-		return fmt.Sprintf("it is of generation %s, others are of %s: there are two clusters", g, d.generation)
-	case known && was != hash:
-		return fmt.Sprintf("view %d was decided twice", view.Version)
-	}
-	return ""
 }
 
 // castOut lets a voter lose its vote now and then, in place of another fault.
@@ -95,7 +66,7 @@ func (w *trial) empty(n int, r *rand.Rand, i, late, cut int) {
 	behind := r.IntN(3) > 0
 	if behind {
 		w.does(n, "isolate", " %s", nodeID(late))
-		w.c.Network.Isolate(nodeID(late))
+		w.net.Isolate(nodeID(late))
 		time.Sleep(between(r, w.plan.lease, 3*w.plan.lease))
 	}
 	if w.hosts[i].node.Load() != nil {
@@ -109,7 +80,7 @@ func (w *trial) empty(n int, r *rand.Rand, i, late, cut int) {
 	w.voters.outcast = &outcast{i: i, emptied: true}
 	if behind {
 		w.healLinks()
-		w.c.Network.Isolate(nodeID(cut))
+		w.net.Isolate(nodeID(cut))
 		d := between(r, 3*w.plan.lease, 6*w.plan.lease) // a restart takes one, and then waits for a majority
 		w.operators.Go(func() {
 			time.Sleep(d)

@@ -57,7 +57,7 @@ func (w *trial) park(t *testing.T, p place) {
 				t.Fatalf("%s is never held at %s", nodeID(i), p)
 			}
 			for j := range simNodes { // whoever is parked where links begin needs one that begins
-				w.c.Network.Cut(nodeID(i), nodeID(j))
+				w.net.Cut(nodeID(i), nodeID(j))
 			}
 		}
 		time.Sleep(testsize.Pick(3*time.Second, 3*time.Second, 10*time.Second))

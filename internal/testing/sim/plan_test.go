@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hessonite/kv/internal/testing/rig"
 )
 
 // plan is what a seed fixes about a whole run.
@@ -19,6 +21,9 @@ type plan struct {
 	starve    bool // goroutines wake up late at times (starve_test.go)
 	starved   bool // and that is half of all faults
 	misreport bool // hosts report no delay, or a wrong one (reports_test.go)
+	hosted    bool // the nodes are those of kvhost (hosted_test.go)
+	defaults  bool // and have its time-outs and sizes
+	fleet     rig.Plan
 	more      int  // nodes besides the first three
 	auto      bool // automatic failover
 	spare     bool // the spare slots are assigned from the start
@@ -80,11 +85,13 @@ func newPlan(seed uint64) plan {
 	for n := range 10 + r.IntN(20) {
 		p.faults = append(p.faults, fault{n: n, wait: between(r, 0, pause)})
 	}
-	if seed >= firstSplitSeed {
+	if seed >= rig.FirstHostSeed {
+		p.host(seed, r)
+	} else if seed >= firstSplitSeed {
 		p.grow(seed, r)
 	}
 	p.extras = drawExtras(seed, p)
-	p.starved = seed >= firstStarvedSeed && !p.split
+	p.starved = seed >= firstStarvedSeed && seed < firstSplitSeed
 	p.starve = p.starved || seed%11 == 4 // no seed of the regressions
 	p.misreport = p.starve && seed%7 < 3
 	return p
@@ -99,7 +106,8 @@ func (p plan) has(properties string) bool {
 			"wander": p.wander, "follow": p.follow, "cache": p.cache, "restore": p.restore,
 			"damage": p.damage, "starve": p.starve, "starved": p.starved, "misreport": p.misreport,
 			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
-			"auto": p.auto, "jumps": p.jumps}[name]
+			"auto": p.auto, "jumps": p.jumps, "hosts": p.hosted, "grows": p.fleet.Grows,
+			"archive": p.fleet.Archive}[name]
 		if !known {
 			panic(fmt.Sprintf("no plan has the property %q", name))
 		}
@@ -131,11 +139,8 @@ func (p *plan) keep(list string) {
 	p.faults = kept
 }
 
-func (p plan) needsDir() bool { return p.raft || p.disk }
+func (p plan) needsDir() bool { return (p.raft || p.disk) && !p.hosted }
 
-func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+func pick[T any](r *rand.Rand, from ...T) T { return rig.Pick(r, from...) }
 
-// between is a random duration from lo to hi.
-func between(r *rand.Rand, lo, hi time.Duration) time.Duration {
-	return lo + time.Duration(r.Int64N(int64(hi-lo)+1))
-}
+func between(r *rand.Rand, lo, hi time.Duration) time.Duration { return rig.Between(r, lo, hi) }

@@ -19,8 +19,8 @@ const repairLimit = time.Minute
 func (w *trial) heal() {
 	w.trace.add("all faults end")
 	w.faulty.Store(false)
-	w.c.Network.Intercept(nil)
-	w.c.Network.Heal()
+	w.net.Intercept(nil)
+	w.net.Heal()
 	w.narrow()
 	for i, h := range w.hosts {
 		h.resume()
@@ -28,7 +28,7 @@ func (w *trial) heal() {
 		h.report(0, 0)
 		h.store.full.Store(false)
 		h.wall.Store(0)
-		if h.node.Load() != nil {
+		if h.node.Load() != nil && !w.plan.hosted {
 			w.c.CutCoordinator(i, false)
 		}
 	}
@@ -201,13 +201,15 @@ type entry struct {
 }
 
 // dump is everything that a node itself holds.
-func (w *trial) dump(i int) map[string]entry {
+func (w *trial) dump(i int) map[string]entry { return w.dumpNode(w.hosts[i].node.Load()) }
+
+func (w *trial) dumpNode(n *kv.Node) map[string]entry {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	out := map[string]entry{}
-	for it, err := range w.hosts[i].node.Load().Scan(ctx, nil, kv.EarlierData()) {
+	for it, err := range n.Scan(ctx, nil, kv.EarlierData()) {
 		if err != nil {
-			w.t.Fatalf("scan %s: %v", nodeID(i), err)
+			w.t.Fatalf("scan %s: %v", n.Status().ID, err)
 		}
 		out[string(it.Key)] = entry{it.Version, milli(it.ExpiresAt), string(it.Value)}
 	}

@@ -198,7 +198,7 @@ func failsOver(t *testing.T, seed uint64, reported bool) (began bool) {
 		began = after.Epoch != before.Epoch || after.Transition.Kind != cluster.NoTransition
 	})
 	if began && reported {
-		w.trace.print(t)
+		w.trace.Print(t)
 	}
 	return began
 }

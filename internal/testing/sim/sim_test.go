@@ -14,13 +14,14 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-// Unless flags select the seeds, TestSeeds runs so many without splits, and so many with. The first
-// twenty have every kind of plan. .ci/run runs the quick size too, so the medium size goes on from
+// Unless flags select the seeds, TestSeeds runs so many of each range. The first twenty on bare
+// nodes have every kind of plan. .ci/run runs the quick size too, so the medium size goes on from
 // there, and does not repeat the regressions.
 var (
 	defaultSeeds   = testsize.Pick(20, 12, 200)
 	defaultSplits  = testsize.Pick(2, 2, 12)
 	defaultStarved = testsize.Pick(1, 1, 24)
+	defaultHosts   = testsize.Pick(8, 6, 200)
 	defaultFirst   = testsize.Pick[uint64](1, 23, 1)
 	runRegressions = testsize.Pick(true, false, true)
 )
@@ -35,7 +36,7 @@ var (
 	simLocks = flag.Bool("locks", false, "of the clients, run only those that contend for a lock")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
-		"cache, restore, starve, starved, misreport")
+		"cache, restore, starve, starved, misreport, hosts, grows, archive")
 )
 
 // regressions are seeds that failed once, with what they found. They run first. A seed fixes what
@@ -81,6 +82,7 @@ func TestSeeds(t *testing.T) {
 	}
 	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
 	if !seedsAreSelected() {
+		runSeeds(t, firstOf("hosts", defaultFirst), defaultHosts)
 		runSeeds(t, firstOf("split", defaultFirst), defaultSplits)
 		runSeeds(t, firstOf("starved", defaultFirst), defaultStarved)
 	}
@@ -115,7 +117,7 @@ func runSeed(t *testing.T, seed uint64) {
 	}
 	defer func() {
 		if t.Failed() {
-			w.trace.print(t)
+			w.trace.Print(t)
 			t.Logf("plan: %+v", w.plan)
 			t.Logf("to run this seed again: go test -run 'TestSeeds$' -count 20 ./internal/testing/sim -seed %d; with fewer faults: -run TestShrink -v", seed)
 		}

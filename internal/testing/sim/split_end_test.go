@@ -122,6 +122,14 @@ func (w *trial) finishGrowing() {
 	if w.t.Failed() {
 		return
 	}
+	w.finishGroups()
+	if w.plan.spare {
+		must(w.t, w.first().Set(within(w.t, time.Minute), w.growth.spare.keyIn(-1), nil))
+	}
+}
+
+// finishGroups checks, at rest, all that the clients wrote.
+func (w *trial) finishGroups() {
 	w.finishCounting()
 	w.finishLocking()
 	w.finalReads()
@@ -132,9 +140,6 @@ func (w *trial) finishGrowing() {
 	}
 	if sum != bankTotal {
 		w.fail("bank %q holds %d instead of %d", spreadBank, sum, bankTotal)
-	}
-	if w.plan.spare {
-		must(w.t, w.c.Node(0).Set(ctx, w.growth.spare.keyIn(-1), nil))
 	}
 }
 
@@ -209,19 +214,19 @@ func (w *trial) samplesDropped() error {
 func (w *trial) groupsEqual() error {
 	all := map[string]entry{}
 	for _, g := range w.newest().Groups {
-		first := w.hostOf(g.Members[0].Node)
-		want := w.dump(first.i)
+		first := g.Members[0].Node
+		want := w.dumpNode(w.running(first))
 		for k := range want {
 			if slot := cluster.KeySlot([]byte(k)); slot < spareFirst && !g.Slots.Has(slot) {
-				return fmt.Errorf("%s has not dropped %q in slot %d", first.id(), k, slot)
+				return fmt.Errorf("%s has not dropped %q in slot %d", first, k, slot)
 			}
 		}
 		for _, m := range g.Members[1:] {
-			if err := differ(want, w.dump(w.hostOf(m.Node).i)); err != nil {
-				return fmt.Errorf("%s and %s differ: %w", first.id(), m.Node, err)
+			if err := differ(want, w.dumpNode(w.running(m.Node))); err != nil {
+				return fmt.Errorf("%s and %s differ: %w", first, m.Node, err)
 			}
-			if a, b := first.node.Load().Status().Keys, w.running(m.Node).Status().Keys; a != b {
-				return fmt.Errorf("%s counts %d keys, and %s %d", first.id(), a, m.Node, b)
+			if a, b := w.running(first).Status().Keys, w.running(m.Node).Status().Keys; a != b {
+				return fmt.Errorf("%s counts %d keys, and %s %d", first, a, m.Node, b)
 			}
 		}
 		maps.Copy(all, want)

@@ -12,17 +12,21 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/rig"
 )
 
 // In some plans there are more nodes. Their group splits, the parts split again, and copies move
 // from node to node. A split takes milliseconds, so random faults would seldom hit it: the nemesis
 // lies in wait for its steps.
 
-// firstSplitSeed and all seeds above it have such plans.
+// firstSplitSeed is the first seed with such a plan. The last one comes before rig.FirstHostSeed.
 const firstSplitSeed = 1_000_000
 
 // firstOf is the seed at which to begin the search for plans with some properties.
 func firstOf(properties string, first uint64) uint64 {
+	if first < rig.FirstHostSeed && slices.Contains(strings.Split(properties, ","), "hosts") {
+		return rig.FirstHostSeed + first
+	}
 	if first < firstSplitSeed && slices.Contains(strings.Split(properties, ","), "split") {
 		return firstSplitSeed + first
 	}
@@ -87,13 +91,15 @@ func (w *trial) seedGrowth(ctx context.Context) {
 		must(w.t, w.set(ctx, mainKey("doomed", i), []byte("doomed")))
 	}
 	w.seedLumps(ctx)
-	members := max(4, len(w.hosts)-w.rng(5).IntN(2))
-	for i := simNodes; i < members; i++ {
-		w.follow(i)
+	if !w.plan.hosted {
+		members := max(4, len(w.hosts)-w.rng(5).IntN(2))
+		for i := simNodes; i < members; i++ {
+			w.follow(i)
+		}
+		w.awaitLevel()
 	}
-	w.awaitLevel()
 	g := &w.growth
-	for it, err := range w.c.Node(0).Scan(ctx, []byte("old-")) {
+	for it, err := range w.first().Scan(ctx, []byte("old-")) {
 		must(w.t, err)
 		l := line{key: it.Key, version: it.Version}
 		if g.old = append(g.old, l); len(g.old)%18 == 1 {
@@ -147,6 +153,9 @@ func (w *trial) hostOf(id cluster.NodeID) *host {
 
 // running is the node with an ID, or nil.
 func (w *trial) running(id cluster.NodeID) *kv.Node {
+	if w.plan.hosted {
+		return w.fleet.Find(id)
+	}
 	if h := w.hostOf(id); h != nil {
 		return h.node.Load()
 	}
@@ -309,7 +318,7 @@ func (w *trial) splitInAmbush(n int, r *rand.Rand) {
 	if r.IntN(3) == 0 && !g.Primary.IsZero() { // so that the hold takes time, and members differ
 		slow, d := pick(r, g.Members...).Node, between(r, time.Millisecond, 40*time.Millisecond)
 		w.does(n, "delay", " %s %s by %v", g.Primary.Node, slow, d)
-		w.c.Network.Delay(g.Primary.Node, slow, d)
+		w.net.Delay(g.Primary.Node, slow, d)
 	}
 	if !w.orderSplit(n, r, g) {
 		w.strike(n, r, g)

@@ -130,7 +130,11 @@ func (w *trial) starveHosts(n int) bool {
 	}
 	w.does(n, "starve", " %s for %v, each wake-up by up to %v, reported as %v",
 		who, length, most, reported)
+	w.disturbed(length)
 	for _, h := range hosts {
+		if h.end.Load() == nil { // it has not been added yet
+			continue
+		}
 		h.scheduler.starve(length, most, rand.New(rand.NewPCG(r.Uint64(), 0)))
 		h.report(reported, length)
 	}

@@ -50,7 +50,7 @@ func (w *trial) seedTrail() {
 		for step := lane; step < trailLength; step += trailLanes {
 			batch.Set(t.key(step), nil)
 		}
-		_, err := w.c.Node(0).Write(within(w.t, time.Minute), &batch)
+		_, err := w.first().Write(within(w.t, time.Minute), &batch)
 		must(w.t, err)
 	}
 	t.acked.Store(trailLength - 1)

@@ -13,6 +13,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -37,14 +38,17 @@ func spareSlots() cluster.SlotSet { return cluster.Slots(spareFirst, cluster.Num
 
 // trial is one run: the cluster, those who use it, and what they saw.
 type trial struct {
-	seed    uint64
-	plan    plan
-	dir     string     // of voters; "" if nothing is kept on a disk
-	t       *testing.T // of the bubble
-	c       *kvtest.Cluster
-	trace   trace
-	history history
-	covered coverage
+	seed     uint64
+	plan     plan
+	dir      string          // of voters; "" if nothing is kept on a disk
+	t        *testing.T      // of the bubble
+	c        *kvtest.Cluster // of bare nodes; nil in plans for kvhost
+	fleet    *rig.Fleet      // the other way round
+	net      *transport.Network
+	schedule rig.Schedule // of the fleet
+	trace    trace
+	history  history
+	covered  coverage
 
 	hosts  []*host
 	faulty atomic.Bool // hooks and coordinators misbehave
@@ -78,7 +82,8 @@ type trial struct {
 	clients   sync.WaitGroup
 	operators sync.WaitGroup
 	reporters sync.WaitGroup
-	did       map[string]int // faults, by kind
+	counting  sync.Mutex
+	did       map[string]int // faults, by kind; under counting
 	reigns    int            // of the main group
 	began     time.Time
 	lasted    time.Duration // in virtual time
@@ -97,6 +102,10 @@ func (w *trial) fail(format string, args ...any) {
 // run is the whole run, in its bubble.
 func (w *trial) run(t *testing.T) {
 	w.begin(t)
+	if w.plan.hosted {
+		w.runOnHosts()
+		return
+	}
 	w.open()
 	w.seedData()
 	w.seedExtras()
@@ -156,17 +165,26 @@ func (w *trial) end(stop func()) {
 	w.lasted = time.Since(w.began)
 }
 
-func (w *trial) open() {
+// prepare makes the network and the machines.
+func (w *trial) prepare() {
 	p := w.plan
-	network := transport.NewNetwork(transport.WithSeed(w.seed), transport.WithIdleTimeout(time.Second),
+	w.net = transport.NewNetwork(transport.WithSeed(w.seed), transport.WithIdleTimeout(time.Second),
 		transport.WithDialTimeout(time.Second), transport.WithLatency(p.latency))
+	if p.defaults {
+		w.net = transport.NewNetwork(transport.WithSeed(w.seed), transport.WithLatency(p.latency))
+	}
 	w.dice.steps, w.dice.answers = w.rng(1), w.rng(2)
 	clocks := w.rng(4)
 	w.hosts = make([]*host, simNodes+p.more)
 	for i := range w.hosts {
 		w.hosts[i] = newHost(w, i, 1+p.drift*(2*clocks.Float64()-1)/2)
 	}
-	opts := []kvtest.Option{kvtest.WithNetwork(network), kvtest.WithOptions(w.configure),
+}
+
+func (w *trial) open() {
+	w.prepare()
+	p := w.plan
+	opts := []kvtest.Option{kvtest.WithNetwork(w.net), kvtest.WithOptions(w.configure),
 		kvtest.WithCoordinator(cluster.WithAutoFailover(p.auto), cluster.WithLease(p.lease), cluster.WithDrift(maxDrift))}
 	if p.disk {
 		opts = append(opts, kvtest.OnDisk())
@@ -187,15 +205,25 @@ func (w *trial) open() {
 // configure makes the options of a node.
 func (w *trial) configure(i int, o *kv.Options) {
 	p := w.plan
-	o.LogBytes, o.TombstoneBytes, o.MinInSync, o.SyncBytesPerSecond = p.logBytes, p.tombs, p.minInSync, p.syncRate
-	o.LinkTimeout, o.StallTimeout, o.ConnectTimeout = 500*time.Millisecond, stallTimeout, connectTimeout
-	o.SyncPatience, o.LagTimeout = syncPatience, lagTimeout
-	o.RetryMin, o.RetryMax = 10*time.Millisecond, retryMax
+	w.hurry(o)
+	o.MinInSync, o.SyncBytesPerSecond = p.minInSync, p.syncRate
 	if p.cache {
 		o.MaxMemory = cacheLimit
 	}
 	w.hosts[i].configure(o)
 }
+
+// hurry gives a node small logs and short time-outs, so that more happens in a run.
+func (w *trial) hurry(o *kv.Options) {
+	o.LogBytes, o.TombstoneBytes = w.plan.logBytes, w.plan.tombs
+	o.LinkTimeout = 500 * time.Millisecond
+	o.StallTimeout, o.ConnectTimeout = stallTimeout, connectTimeout
+	o.SyncPatience, o.LagTimeout = syncPatience, lagTimeout
+	o.RetryMin, o.RetryMax = 10*time.Millisecond, retryMax
+}
+
+// first is the node of the first host. It must be running.
+func (w *trial) first() *kv.Node { return w.hosts[0].node.Load() }
 
 // seedData makes n1 primary of all that is checked, the others its replicas, and gives them
 // something to sync.
@@ -229,7 +257,7 @@ func (w *trial) seedData() {
 
 // fill writes what is there from the start.
 func (w *trial) fill(ctx context.Context) {
-	if w.plan.minInSync > 1 { // without a replica nothing can be written
+	if w.plan.minInSync > 1 && !w.plan.hosted { // without a replica nothing can be written
 		w.follow(1)
 	}
 	for i := range oldKeys {
@@ -266,7 +294,7 @@ func (w *trial) follow(i int) {
 // set writes through n1, which may not know its replica yet that it needs.
 func (w *trial) set(ctx context.Context, key, value []byte) error {
 	for {
-		err := w.c.Node(0).Set(ctx, key, value)
+		err := w.first().Set(ctx, key, value)
 		if !errors.Is(err, kv.ErrNotEnoughReplicas) {
 			return err
 		}

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"hash/maphash"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -31,7 +31,7 @@ type voters struct {
 	added   bool                // the extra one votes, as far as its operator knows
 
 	outcast   *outcast // who has lost its vote, or nil
-	decided   decided
+	decided   rig.Decisions
 	followers sync.WaitGroup
 }
 
@@ -41,8 +41,7 @@ const (
 )
 
 func newVoters(w *trial, network *transport.Network, o cluster.Options, dir string) *voters {
-	v := &voters{w: w, network: network, options: o, opened: map[int]*consensus.Coordinator{}, dirs: map[int]string{},
-		decided: decided{seed: maphash.MakeSeed(), views: map[uint64]uint64{}}}
+	v := &voters{w: w, network: network, options: o, opened: map[int]*consensus.Coordinator{}, dirs: map[int]string{}}
 	for i := range simNodes {
 		v.peers = append(v.peers, consensus.Peer{ID: kvtest.ID(i), Addr: network.Node(nodeID(i)).Addr()})
 		v.dirs[i] = filepath.Join(dir, "voter-"+kvtest.ID(i))

@@ -336,8 +336,8 @@ func (w *trial) forceStranger(ctx context.Context, n *kv.Node) error {
 	if !ok || before == 0 || held == g.ID {
 		return errors.New("it is no stranger")
 	}
-	w.c.Network.Intercept(breakCheckpoints)
-	defer w.c.Network.Intercept(nil)
+	w.net.Intercept(breakCheckpoints)
+	defer w.net.Intercept(nil)
 	if err := n.Replicate(ctx, string(g.Primary.Node), kv.Async()); err != nil {
 		return err
 	}

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"testing"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -20,6 +20,9 @@ func (w *trial) watch() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
+		if w.plan.hosted { // the fleet traces the views
+			return
+		}
 		last := cluster.Epoch(0)
 		for v := range w.c.Coordinator.Watch(ctx) {
 			if w.plan.split {
@@ -40,6 +43,11 @@ func (w *trial) watch() (stop func()) {
 		last := map[cluster.Incarnation]kv.SyncStatus{}
 		for ctx.Err() == nil {
 			w.look(last)
+			if w.plan.hosted {
+				w.lookAtHosts()
+				time.Sleep(100 * time.Millisecond)
+				continue
+			}
 			for i := 0; w.plan.split && i < 8; i++ { // the status of so many nodes would cost too much
 				time.Sleep(40 * time.Millisecond)
 				w.lookAtShards()
@@ -96,7 +104,9 @@ func (w *trial) look(last map[cluster.Incarnation]kv.SyncStatus) {
 		}
 		last[s.Incarnation] = s.Sync
 		w.lookAtLog(n, s)
-		w.overdue(i, s)
+		if !w.plan.defaults { // its limits are those of hurry
+			w.overdue(i, s)
+		}
 		if g, ok := mainGroup(w.newest()); ok && !w.plan.split && s.CanWrite && s.Group == g.ID {
 			serving = append(serving, s)
 		}
@@ -110,6 +120,8 @@ func (w *trial) look(last map[cluster.Incarnation]kv.SyncStatus) {
 func (w *trial) lookAtLog(n *kv.Node, s kv.Status) {
 	room := w.plan.logBytes + w.plan.logBytes/8 + 8<<10
 	switch {
+	case w.plan.defaults:
+		return // no run writes as much as the log holds by default
 	case w.plan.rate > 0:
 		room += 2 * largest // the slack after a large entry
 	case w.plan.bulk > 0:
@@ -135,7 +147,7 @@ func (w *trial) lookTwice(serving []kv.Status) {
 			old = s
 		}
 	}
-	for i := range simNodes {
+	for i := range w.hosts {
 		n := w.hosts[i].awake()
 		if n == nil || nodeID(i) != cluster.NodeID(old.ID) {
 			continue
@@ -150,35 +162,14 @@ func (w *trial) lookTwice(serving []kv.Status) {
 }
 
 // trace keeps what happened, in virtual time.
-type trace struct {
-	mu    sync.Mutex
-	start time.Time
-	lines []string
-	lost  int
-}
+type trace struct{ rig.Trace }
 
-func (t *trace) begin() { t.start = time.Now() }
-
-func (t *trace) add(format string, args ...any) {
-	line := fmt.Sprintf("%8.3fs ", time.Since(t.start).Seconds()) + fmt.Sprintf(format, args...)
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (t *trace) begin() {
 	if *simTrace {
-		fmt.Fprintln(os.Stderr, line)
+		t.Begin(os.Stderr)
+	} else {
+		t.Begin(nil)
 	}
-	if len(t.lines) == 20000 {
-		t.lines, t.lost = t.lines[10000:], t.lost+10000
-	}
-	t.lines = append(t.lines, line)
 }
 
-func (t *trace) print(to *testing.T) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.lost > 0 {
-		to.Logf("%d earlier lines are not kept", t.lost)
-	}
-	for _, l := range t.lines {
-		to.Log(l)
-	}
-}
+func (t *trace) add(format string, args ...any) { t.Add(format, args...) }

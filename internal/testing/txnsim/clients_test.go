@@ -36,7 +36,7 @@ func (w *world) launch(clients int) {
 }
 
 func (c *client) step() {
-	if c.p = c.w.hosts[c.r.IntN(len(c.w.hosts))].Load(); c.p.dead.Load() {
+	if c.p = c.w.hosts[c.r.IntN(len(c.w.hosts))].Load(); c.p == nil || c.p.dead.Load() {
 		return
 	}
 	limit := 4 * time.Second
@@ -71,15 +71,20 @@ var errGivenUp = errors.New("the function gives up")
 var excused = []error{context.Canceled, context.DeadlineExceeded, errGivenUp, kv.ErrUnconfirmed,
 	kv.ErrNoOwner, kv.ErrFenced, kv.ErrRecovering, kv.ErrBusy, kv.ErrConflict, kv.ErrVersionGone}
 
+// excusedOnHosts are those of sick disks, and of kvhost's default for MinInSync.
+var excusedOnHosts = []error{kv.ErrFull, kv.ErrDisk, kv.ErrNotEnoughReplicas}
+
 // ended returns what the error of a call promises.
 func (c *client) ended(what string, err error) outcome {
+	is := func(e error) bool { return errors.Is(err, e) }
 	switch {
 	case c.p.dead.Load():
 		return unknown
 	case err == nil:
 		c.w.total.add("calls that succeeded")
 		return done
-	case !slices.ContainsFunc(excused, func(e error) bool { return errors.Is(err, e) }):
+	case c.w.fleet != nil && slices.ContainsFunc(excusedOnHosts, is):
+	case !slices.ContainsFunc(excused, is):
 		c.w.fail("%s on %s: %v", what, c.p.id, err)
 	}
 	if c.w.note("%s on %s: %v", what, c.p.id, err); errors.Is(err, kv.ErrUnconfirmed) {

@@ -10,23 +10,22 @@ import (
 
 const rounds = 8 // each has one fault
 
-// undo ends a fault.
-type undo struct {
-	at time.Time
-	do func()
-}
-
 // torment runs the rounds, and then ends all faults.
 func (w *world) torment() {
 	faults := []func(sighting){w.cutLink, w.cutLink, w.slowLink, w.partition, w.isolate,
 		w.freezeView, w.cancelCaller, w.killCaller, w.killCaller, w.killTarget, w.killTarget,
 		w.strand, w.split, w.move, w.handOver}
+	if w.fleet != nil {
+		faults = w.hostFaults()
+	}
 	steps := []step{stepPrepare, stepPrepare, stepCommit, stepCommit, stepResolve, stepCheck,
 		stepRead, stepPage, stepWrite, stepLock}
 	for round := range rounds {
 		w.launch(3)
 		at, fault := pick(w.r, steps...), pick(w.r, faults...)
-		if round < 3 && len(w.c.Coordinator.View().Groups) == 1 {
+		if round == 1 && w.added() < len(w.hosts) { // early, so that faults hit the moves
+			fault = w.operate
+		} else if round < 3 && w.fleet == nil && len(w.view().Groups) == 1 {
 			fault = w.split
 		} else if round%4 == 3 { // so that every seed has a chance to leave intents behind
 			at = pick(w.r, stepPrepare, stepCommit)
@@ -34,11 +33,9 @@ func (w *world) torment() {
 		}
 		fault(w.ambush(at))
 		w.launch(1)
-		w.pass(pick(w.r, 10*maxDelay, 30*maxDelay, 2*lease))
+		w.schedule.Pass(pick(w.r, 10*maxDelay, 30*maxDelay, 2*w.lease))
 	}
-	for len(w.undos) > 0 {
-		w.pass(time.Until(w.undos[0].at))
-	}
+	w.schedule.Finish()
 	w.note("all faults have ended")
 }
 
@@ -50,7 +47,7 @@ func (w *world) ambush(wanted step) sighting {
 	late := time.Now().Add(20 * maxDelay)
 	w.tap.on(func(s sighting) bool { return s.step == wanted || time.Now().After(late) },
 		func(s sighting) { seen <- s })
-	nodes := w.r.Perm(len(w.hosts))
+	nodes := w.r.Perm(w.added())
 	s := sighting{from: nodes[0], to: nodes[1]}
 	select {
 	case s = <-seen:
@@ -62,28 +59,18 @@ func (w *world) ambush(wanted step) sighting {
 	return s
 }
 
-// pass lets time go by, and ends the faults that are due.
-func (w *world) pass(d time.Duration) {
-	until := time.Now().Add(d)
-	for len(w.undos) > 0 && !w.undos[0].at.After(until) {
-		u := w.undos[0]
-		w.undos = w.undos[1:]
-		time.Sleep(time.Until(u.at))
-		u.do()
-	}
-	time.Sleep(time.Until(until))
-}
-
 // lasts notes a fault that ends after a while: before a lease is over, or after it, or after an
 // intent has begun to ask its home.
 func (w *world) lasts(what string, nodes []int, end func()) {
-	d := pick(w.r, between(w.r, 0, lease/2), between(w.r, lease, 2*lease), 5*lease)
+	d := pick(w.r, between(w.r, 0, w.lease/2), between(w.r, w.lease, 2*w.lease), 5*w.lease)
 	w.does(what, nodes...)
-	w.undos = append(w.undos, undo{time.Now().Add(d), func() {
+	if w.fleet != nil {
+		w.fleet.Unwell(d)
+	}
+	w.schedule.After(d, func() {
 		w.note("end of: %s", what)
 		end()
-	}})
-	slices.SortStableFunc(w.undos, func(a, b undo) int { return a.at.Compare(b.at) })
+	})
 }
 
 func (w *world) does(what string, nodes ...int) {
@@ -95,20 +82,29 @@ func (w *world) does(what string, nodes ...int) {
 }
 
 func (w *world) healLink(i, j int) {
-	w.c.Network.HealLink(nodeID(i), nodeID(j))
-	w.c.Network.Delay(nodeID(i), nodeID(j), w.delays[[2]int{i, j}])
+	w.net.HealLink(nodeID(i), nodeID(j))
+	w.net.Delay(nodeID(i), nodeID(j), w.delays[[2]int{i, j}])
+}
+
+func (w *world) healLinks() {
+	w.net.Heal()
+	for i := range w.hosts {
+		for j := range i {
+			w.healLink(i, j)
+		}
+	}
 }
 
 // cutLink loses a request or its answer.
 func (w *world) cutLink(s sighting) {
 	w.does("cut link", s.from, s.to)
-	w.c.Network.Cut(nodeID(s.from), nodeID(s.to))
+	w.net.Cut(nodeID(s.from), nodeID(s.to))
 }
 
 // slowLink delays the link of a request, or another one of its primary.
 func (w *world) slowLink(s sighting) {
 	other := pick(w.r, s.from, (s.to+1+w.r.IntN(len(w.hosts)-1))%len(w.hosts))
-	w.c.Network.Delay(nodeID(other), nodeID(s.to), between(w.r, 3*maxDelay, 20*maxDelay))
+	w.net.Delay(nodeID(other), nodeID(s.to), between(w.r, 3*maxDelay, 20*maxDelay))
 	w.lasts("slow link", []int{other, s.to}, func() { w.healLink(other, s.to) })
 }
 
@@ -117,7 +113,7 @@ func (w *world) partition(s sighting) {
 	if w.r.IntN(2) == 0 {
 		s.from, s.to = s.to, s.from
 	}
-	w.c.Network.Partition(nodeID(s.from), nodeID(s.to))
+	w.net.Partition(nodeID(s.from), nodeID(s.to))
 	w.lasts("partition", []int{s.from, s.to}, func() { w.healLink(s.from, s.to) })
 }
 
@@ -126,7 +122,7 @@ func (w *world) isolate(s sighting) {
 	w.c.CutCoordinator(s.to, true)
 	for i := range w.hosts {
 		if i != s.to && i != s.from {
-			w.c.Network.Hang(nodeID(s.to), nodeID(i))
+			w.net.Hang(nodeID(s.to), nodeID(i))
 		}
 	}
 	w.lasts("isolate", []int{s.to}, func() {
@@ -142,23 +138,34 @@ func (w *world) isolate(s sighting) {
 // strand keeps what a primary appends from its replicas, and then kills it. Meanwhile it has its
 // lease, and its timers may act on what the failover will undo.
 func (w *world) strand(s sighting) {
-	g, _ := w.c.Coordinator.View().GroupOf(nodeID(s.to))
-	replicas := w.replicas(g)
-	if g.Primary.Node != nodeID(s.to) || len(replicas) == 0 {
+	replicas := w.replicasOf(s.to)
+	if len(replicas) == 0 {
 		w.abandon(s)
 		return
 	}
 	if w.does("strand", s.to); s.step == stepCommit {
 		w.cancelCaller(s) // or it would repeat its commit at the next primary
 	}
-	for _, id := range replicas {
-		w.c.Network.Partition(nodeID(s.to), cluster.NodeID(id))
+	for _, i := range replicas {
+		w.net.Partition(nodeID(s.to), nodeID(i))
 	}
-	w.pass(pick(w.r, 10*maxDelay, 5*lease, 5*lease))
+	w.schedule.Pass(pick(w.r, 10*maxDelay, 5*w.lease, 5*w.lease))
 	w.killTarget(s)
-	for _, id := range replicas {
-		w.healLink(s.to, indexOf(cluster.NodeID(id)))
+	for _, i := range replicas {
+		w.healLink(s.to, i)
 	}
+}
+
+// replicasOf returns the other hosts that have a replica in sync of a group that host i leads.
+func (w *world) replicasOf(i int) (hosts []int) {
+	for _, g := range w.view().Groups {
+		if g.Primary.Node.Host() == kvtest.ID(i) {
+			for _, id := range w.replicas(g) {
+				hosts = append(hosts, indexOf(cluster.NodeID(id)))
+			}
+		}
+	}
+	return slices.DeleteFunc(hosts, func(j int) bool { return j == i })
 }
 
 // freezeView lets a caller go on with an old view, and has an operator change the cluster.
@@ -190,6 +197,10 @@ func (w *world) killTarget(s sighting) { w.kill(s, s.to) }
 
 // kill kills a node, and starts it again later. If that would lose data, it cuts a link instead.
 func (w *world) kill(s sighting, i int) {
+	if w.fleet != nil {
+		w.fleet.Crash(w.r, i)
+		return
+	}
 	if w.hosts[i].Load().dead.Load() || !w.condemn(i) {
 		w.cutLink(s)
 		return

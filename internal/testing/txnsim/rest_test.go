@@ -15,13 +15,28 @@ import (
 // conflict.Silence.
 const restLimit = 30 * time.Second
 
-func (w *world) awaitRest() { awaitRest(w.t, w.c) }
+func (w *world) awaitRest() {
+	if w.fleet == nil {
+		awaitRest(w.t, w.c)
+		return
+	}
+	awaitNothingLeft(w.t, func() error { return leftOver(w.fleet.View(), w.fleet.Nodes()) })
+}
 
-// awaitRest waits until all groups serve, and nothing of any transaction is left.
 func awaitRest(t *testing.T, c *kvtest.Cluster) {
 	t.Helper()
+	var nodes []*kv.Node
+	for i := range c.Len() {
+		nodes = append(nodes, c.Node(i))
+	}
+	awaitNothingLeft(t, func() error { return leftOver(c.Coordinator.View(), nodes) })
+}
+
+// awaitNothingLeft waits until all groups serve, and nothing of any transaction is left.
+func awaitNothingLeft(t *testing.T, leftOver func() error) {
+	t.Helper()
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		err := leftOver(c)
+		err := leftOver()
 		if err == nil {
 			return
 		}
@@ -31,22 +46,24 @@ func awaitRest(t *testing.T, c *kvtest.Cluster) {
 	}
 }
 
-func leftOver(c *kvtest.Cluster) error {
-	for i := range c.Len() {
-		s := hook.NodeOf(c.Node(i)).Transactions.Stats()
-		if s.Runs+s.Entries+s.Intents+s.Decisions > 0 {
-			return fmt.Errorf("%s has %+v", kvtest.ID(i), s)
+func leftOver(v cluster.View, all []*kv.Node) error {
+	nodes := map[cluster.NodeID]*kv.Node{}
+	for _, n := range all {
+		inner := hook.NodeOf(n)
+		nodes[inner.ID()] = n
+		if s := inner.Transactions.Stats(); s.Runs+s.Entries+s.Intents+s.Decisions > 0 {
+			return fmt.Errorf("%s has %+v", inner.ID(), s)
 		}
 	}
-	for _, g := range c.Coordinator.View().Groups {
-		if g.Primary.IsZero() || !c.Node(indexOf(g.Primary.Node)).Status().CanWrite {
+	for _, g := range v.Groups {
+		if p := nodes[g.Primary.Node]; p == nil || !p.Status().CanWrite {
 			return fmt.Errorf("nobody serves %v", g)
 		}
 		for _, m := range g.Members {
-			if !m.InSync {
+			if !m.InSync || nodes[m.Node] == nil {
 				return fmt.Errorf("%s is not in sync in %v", m.Node, g)
 			}
-			if key := storedIn(c.Node(indexOf(m.Node)), g.Slots); key != nil {
+			if key := storedIn(nodes[m.Node], g.Slots); key != nil {
 				return fmt.Errorf("the store of %s has the intent or decision %q", m.Node, key)
 			}
 		}

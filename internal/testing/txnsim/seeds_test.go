@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsetup"
 	"github.com/hessonite/kv/internal/testing/testsize"
@@ -18,14 +19,15 @@ import (
 var (
 	seedCount = flag.Int("seeds", testsize.Pick(12, 5, 200), "how many seeds TestSeeds runs")
 	firstSeed = flag.Uint64("first", testsize.Pick[uint64](1, 13, 1), "the first of these seeds")
+	onHosts   = flag.Bool("hosts", false, "the seeds count from the first one on kvhost")
 	onlySeed  = flag.Uint64("seed", 0, "the one seed that TestSeeds runs; 0: see -seeds")
 )
 
 const (
 	crossCommits = "commits across groups"
 	lostRuns     = "lost runs"
-	splits       = "splits"
-	failovers    = "failovers"
+	splits       = rig.Splits
+	failovers    = rig.Failovers
 	timerSettles = "intents settled by a timer"
 
 	lastCommits     = "commits sent to a last agent"
@@ -41,18 +43,35 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestSeeds runs its seeds one after the other, so that -failfast ends it at the first failure.
+// TestSeeds runs the seeds that the flags select. Without flags it runs some on bare nodes, and
+// some on kvhost.
 func TestSeeds(t *testing.T) {
-	first, count := *firstSeed, *seedCount
-	if *onlySeed != 0 {
-		first, count = *onlySeed, 1
+	selected := false
+	flag.Visit(func(f *flag.Flag) { selected = selected || f.Name == "seeds" || f.Name == "first" })
+	switch {
+	case *onlySeed != 0:
+		runSeeds(t, *onlySeed, 1)
+	case *onHosts:
+		runSeeds(t, rig.FirstHostSeed+*firstSeed, *seedCount)
+	case selected:
+		runSeeds(t, *firstSeed, *seedCount)
+	default:
+		runSeeds(t, *firstSeed, *seedCount)
+		runSeeds(t, rig.FirstHostSeed+*firstSeed, testsize.Pick(6, 3, 200))
 	}
+}
+
+// runSeeds runs one seed after the other, so that -failfast ends it at the first failure.
+func runSeeds(t *testing.T, first uint64, count int) {
 	var total tally
 	for seed := first; seed < first+uint64(count); seed++ {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { runSeed(t, seed, &total) })
 	}
 	t.Logf("%d seeds from %d: %v", count, first, &total)
 	for what, least := range mustReach {
+		if first >= rig.FirstHostSeed && what == splits {
+			least = 50 // hosts split only when one is added, and not always then
+		}
 		if count >= least && total.counts[what] == 0 && !t.Failed() {
 			t.Errorf("the seeds had no %s", what)
 		}
@@ -63,7 +82,7 @@ func runSeed(t *testing.T, seed uint64, total *tally) {
 	w := newWorld(seed, total)
 	defer func() {
 		if t.Failed() {
-			t.Logf("what happened:\n%s", strings.Join(w.trace, "\n"))
+			w.trace.Print(t)
 			t.Logf("again: go test ./internal/testing/txnsim -run Seeds -count 20 -seed %d", seed)
 		}
 	}()

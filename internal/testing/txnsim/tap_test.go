@@ -2,6 +2,7 @@ package txnsim
 
 import (
 	"encoding/binary"
+	"strings"
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
@@ -86,7 +87,8 @@ func (t *tap) clear() {
 func (t *tap) intercept(
 	from, to cluster.NodeID, p transport.Protocol, f *transport.Frame,
 ) transport.Verdict {
-	if p != wire.ProtoRequest || len(f.Head) < answerHead {
+	name, _, _ := strings.Cut(string(p), "#") // the further nodes of a host add their number
+	if name != string(wire.ProtoRequest) || len(f.Head) < answerHead {
 		return transport.Pass
 	}
 	id := binary.LittleEndian.Uint64(f.Head[len(f.Head)-answerHead:])

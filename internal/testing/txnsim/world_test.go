@@ -2,7 +2,6 @@ package txnsim
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	lease    = 300 * time.Millisecond
-	maxDelay = 4 * time.Millisecond // of a sound link
+	lease    = 300 * time.Millisecond // of bare nodes
+	maxDelay = 4 * time.Millisecond   // of a sound link
 )
 
 // workload is what the clients of a seed do.
@@ -42,22 +42,23 @@ type world struct {
 	total *tally
 
 	t      *testing.T
-	c      *kvtest.Cluster
+	c      *kvtest.Cluster // of bare nodes; nil on kvhost
+	fleet  *rig.Fleet      // the other way round
+	net    *transport.Network
+	lease  time.Duration
 	tap    *tap
 	hosts  []atomic.Pointer[process]
 	delays map[[2]int]time.Duration // of the sound links
-	began  time.Time
-	tasks  sync.WaitGroup // clients and operators
+	tasks  sync.WaitGroup           // clients and operators
 
 	// Only the goroutine of the test uses these.
-	r     *rand.Rand
-	undos []undo
+	r        *rand.Rand
+	schedule rig.Schedule
 
 	ordering atomic.Bool // an operator is at work
 	danger   sync.Mutex  // a kill and a leave must not each rely on the other's copy
 
-	mu    sync.Mutex
-	trace []string
+	trace rig.Trace
 }
 
 // process is one life of a node.
@@ -69,6 +70,12 @@ type process struct {
 	calls  context.Context
 	cancel context.CancelFunc
 	mu     sync.Mutex // guards calls and cancel
+}
+
+func newProcess(i int, n *kv.Node) *process {
+	p := &process{Node: n, id: kvtest.ID(i)}
+	p.calls, p.cancel = context.WithCancel(context.Background())
+	return p
 }
 
 func newWorld(seed uint64, total *tally) *world {
@@ -86,12 +93,22 @@ func (w *world) newWorkload() workload {
 }
 
 func (w *world) run(t *testing.T) {
-	w.t, w.began, w.load = t, time.Now(), w.newWorkload()
-	w.open()
-	defer w.countViews()()
+	w.t, w.load = t, w.newWorkload()
+	w.trace.Begin(nil)
+	if w.seed >= rig.FirstHostSeed {
+		w.openFleet()
+	} else {
+		w.open()
+		defer w.countViews()()
+	}
+	w.prepare()
 	defer w.tasks.Wait()
 	w.torment()
 	w.tasks.Wait()
+	if w.fleet != nil {
+		w.checkFailures()
+		w.fleet.Rest()
+	}
 	w.awaitRest()
 	c := w.newClient()
 	c.ctx, c.p = testcluster.Within(t, time.Minute), w.hosts[c.r.IntN(len(w.hosts))].Load()
@@ -102,41 +119,59 @@ func (w *world) run(t *testing.T) {
 // open makes one group of all nodes but the last one.
 func (w *world) open() {
 	nodes := 5 + w.r.IntN(2)
-	network := transport.NewNetwork(transport.WithSeed(w.seed),
+	w.lease = lease
+	w.net = transport.NewNetwork(transport.WithSeed(w.seed),
 		transport.WithIdleTimeout(2*time.Second), transport.WithDialTimeout(time.Second))
-	opts := []kvtest.Option{kvtest.WithNetwork(network), kvtest.WithOptions(w.configure),
+	opts := []kvtest.Option{kvtest.WithNetwork(w.net), kvtest.WithOptions(w.configure),
 		kvtest.WithCoordinator(cluster.WithAutoFailover(true), cluster.WithLease(lease))}
 	if w.disk { // stores on disk cost most
 		nodes, opts = 4, append(opts, kvtest.OnDisk())
 	}
 	w.note("%T on %d nodes, on disk: %v", w.load, nodes, w.disk)
 	w.c = kvtest.NewCluster(w.t, nodes, opts...)
-	w.hosts, w.delays = make([]atomic.Pointer[process], nodes), map[[2]int]time.Duration{}
-	first := testcluster.Primary(w.t, w.c, 0)
+	w.makeRoom(nodes)
+	testcluster.Primary(w.t, w.c, 0)
 	for i := range nodes {
 		if w.adopt(i); i > 0 && i < nodes-1 {
 			testcluster.Follow(w.t, w.c, i, 0)
 		}
 	}
-	testcluster.Must(w.t, first.Transact(w.t.Context(), func(tx *kv.Tx) error {
+}
+
+func (w *world) makeRoom(hosts int) {
+	w.hosts, w.delays = make([]atomic.Pointer[process], hosts), map[[2]int]time.Duration{}
+}
+
+// prepare writes what is there from the start, and gives the links their delays.
+func (w *world) prepare() {
+	testcluster.Must(w.t, w.hosts[0].Load().Transact(w.t.Context(), func(tx *kv.Tx) error {
 		w.load.prepare(tx)
 		return nil
 	}))
-	for i := range nodes {
+	for i := range w.hosts {
 		for j := range i {
 			d := between(w.r, maxDelay/20, maxDelay)
 			w.delays[[2]int{i, j}], w.delays[[2]int{j, i}] = d, d
-			w.healLink(i, j)
 		}
 	}
-	w.tap = newTap(network, w.total.add)
+	w.healLinks()
+	w.tap = newTap(w.net, w.total.add)
 }
 
+// configure makes the options of a bare node.
 func (w *world) configure(i int, o *kv.Options) {
 	o.LogBytes = 1 << 20
 	o.RetryMin, o.RetryMax = 10*time.Millisecond, 300*time.Millisecond
-	r := rand.New(rand.NewPCG(w.seed, uint64(i)+1))
-	o.LagTimeout = pick(r, 2*lease, 8*lease, 8*lease)
+	o.LagTimeout = pick(w.sourceOf(i), 2*lease, 8*lease, 8*lease)
+	w.disturb(i, o)
+}
+
+func (w *world) sourceOf(i int) *rand.Rand { return rand.New(rand.NewPCG(w.seed, uint64(i)+1)) }
+
+// disturb gives the nodes of a process a disk that takes its time, and in some seeds a wrong clock.
+func (w *world) disturb(i int, o *kv.Options) {
+	r := w.sourceOf(i)
+	testcluster.Hooks(o).Disk.Small = true
 	if w.seed%7 == 0 { // the IDs of transactions have the caller's time
 		off := between(r, -2*time.Minute, 2*time.Minute)
 		testcluster.SetWall(o, func() time.Time { return time.Now().Add(off) })
@@ -154,8 +189,7 @@ func (w *world) configure(i int, o *kv.Options) {
 
 // adopt lets the clients use a node that was started.
 func (w *world) adopt(i int) {
-	p := &process{Node: w.c.Node(i), id: kvtest.ID(i)}
-	p.calls, p.cancel = context.WithCancel(context.Background())
+	p := newProcess(i, w.c.Node(i))
 	p.Observe(func(tr replica.Transition) {
 		if tr.To.State == replica.Failed && !p.dead.Load() {
 			w.fail("%s has failed: %v", p.id, tr.Cause)
@@ -189,11 +223,22 @@ func (w *world) countViews() (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-func (w *world) note(format string, args ...any) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.trace = append(w.trace,
-		fmt.Sprintf("%9.4f ", time.Since(w.began).Seconds())+fmt.Sprintf(format, args...))
+func (w *world) note(format string, args ...any) { w.trace.Add(format, args...) }
+
+// view returns the newest view.
+func (w *world) view() cluster.View {
+	if w.fleet != nil {
+		return w.fleet.View()
+	}
+	return w.c.Coordinator.View()
+}
+
+// added returns how many hosts there are so far.
+func (w *world) added() int {
+	if w.fleet != nil {
+		return w.fleet.Len()
+	}
+	return len(w.hosts)
 }
 
 func (w *world) fail(format string, args ...any) {
@@ -204,11 +249,11 @@ func (w *world) fail(format string, args ...any) {
 
 func nodeID(i int) cluster.NodeID { return cluster.NodeID(kvtest.ID(i)) }
 
-// indexOf is the reverse of nodeID, for up to nine nodes.
+// indexOf returns the index of the host of a node, for up to nine hosts.
 func indexOf(id cluster.NodeID) int { return int(id[1] - '1') }
 
 func between(r *rand.Rand, least, most time.Duration) time.Duration {
-	return least + time.Duration(r.Int64N(int64(most-least)+1))
+	return rig.Between(r, least, most)
 }
 
-func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
+func pick[T any](r *rand.Rand, from ...T) T { return rig.Pick(r, from...) }

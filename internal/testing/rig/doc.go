@@ -1,0 +1,12 @@
+// Package rig holds what the simulations, the scenarios and the tests with real processes share.
+//
+// The hosts are those that users get: kvtest.NewHosts, or kvtest.NewCluster for bare nodes. On top
+// of them this package has:
+//
+//   - Fleet, a cluster of kvhost with the faults that a seed may draw for it (Fleet.Strike), and
+//     with what must hold for it whatever its clients do (Fleet.Rest).
+//   - HarmLink, the faults of a link, and Schedule, which ends faults after a while.
+//   - Decisions, the check that all voters show the same views.
+//   - History and Register, which check that calls on a key are linearizable.
+//   - Trace, the story that a failed seed prints.
+package rig

@@ -1,0 +1,200 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvtest"
+)
+
+const lease = cluster.DefaultLease
+
+// harm is what is wrong with a fleet at present.
+type harm struct {
+	lasting  int // faults that have not ended
+	sickDisk [Spare + 1]atomic.Bool
+}
+
+// SickDisk reports whether the disk of a host is slow, hung or full.
+func (f *Fleet) SickDisk(i int) bool { return f.harm.sickDisk[i].Load() }
+
+// Strike does one thing to host i, or to its link with host j. Both must have been added. The fault
+// ends by the Schedule. None destroys the last copy of anything, so nothing acknowledged may be
+// lost.
+func (f *Fleet) Strike(r *rand.Rand, i, j int) {
+	switch x := r.IntN(20); {
+	case x < 4:
+		name, details := HarmLink(f.Network, r.IntN(LinkFaults), r, id(i), id(j))
+		f.lasts(r, name, details, f.sim.HealLinks)
+	case x < 6:
+		f.harmOneWay(r, i, j)
+	case x < 10 && i != Worker:
+		f.harmDisk(r, i)
+	case x < 13:
+		f.Crash(r, i)
+	case x < 15:
+		f.redeploy(r, i)
+	case x < 16:
+		f.replaceDisk(r, i)
+	default:
+		f.Operate(r, i)
+	}
+}
+
+func id(i int) cluster.NodeID { return cluster.NodeID(kvtest.ID(i)) }
+
+func (f *Fleet) does(name, details string) {
+	f.sim.Count(name)
+	f.sim.Trace.Add("fault: %s%s", name, details)
+}
+
+// lasts notes a fault that ends after a while: before a lease is over, after it, or after the host
+// counts as gone in some plans.
+func (f *Fleet) lasts(r *rand.Rand, name, details string, end func()) {
+	f.does(name, details)
+	f.harm.lasting++
+	d := Pick(r, Between(r, 0, lease/2), Between(r, lease, 2*lease), Between(r, lease, 6*lease))
+	f.sim.Schedule.After(d, func() {
+		f.sim.Trace.Add("end of: %s%s", name, details)
+		end()
+		f.harm.lasting--
+	})
+}
+
+// Unwell notes a fault of the simulation's own that lasts for d. No disk is lost meanwhile.
+func (f *Fleet) Unwell(d time.Duration) {
+	f.harm.lasting++
+	f.sim.Schedule.After(d, func() { f.harm.lasting-- })
+}
+
+// RanOutOfSpace reports whether a node has failed because its disk was full.
+func RanOutOfSpace(s kv.Status) bool {
+	return errors.Is(s.Reason, kv.ErrDisk) && strings.Contains(s.Reason.Error(), "bytes left")
+}
+
+func (f *Fleet) harmOneWay(r *rand.Rand, i, j int) {
+	name := "lossy one way"
+	if r.IntN(2) == 0 {
+		f.LossyLink(i, j, Pick(r, 0.02, 0.3))
+	} else {
+		name = "slow one way"
+		f.SlowLink(i, j, Between(r, time.Millisecond, 400*time.Millisecond))
+	}
+	f.lasts(r, name, fmt.Sprintf(" %s -> %s", id(i), id(j)), f.sim.HealLinks)
+}
+
+func (f *Fleet) harmDisk(r *rand.Rand, i int) {
+	f.harm.sickDisk[i].Store(true)
+	name, details := "hung disk", " of "+kvtest.ID(i)
+	switch r.IntN(3) {
+	case 0:
+		f.HangDisk(i)
+	case 1:
+		d := Pick(r, Between(r, 0, 30*time.Millisecond), Between(r, 0, 700*time.Millisecond))
+		name, details = "slow disk", fmt.Sprintf("%s by %v", details, d)
+		f.SlowDisk(i, d)
+	default:
+		free := Pick[int64](r, 0, 200<<20, 400<<20) // the steps of package diskspace
+		name, details = "full disk", fmt.Sprintf("%s with %d MiB", details, free>>20)
+		f.FillDisk(i, free)
+	}
+	f.lasts(r, name, details, func() { f.healDisk(i) })
+}
+
+func (f *Fleet) healDisk(i int) {
+	f.HealDisk(i)
+	f.harm.sickDisk[i].Store(false)
+}
+
+// Crash kills a host, and starts it again later. Its disk keeps all that it has acknowledged, so
+// any number of hosts may be dead at once.
+func (f *Fleet) Crash(r *rand.Rand, i int) {
+	f.sim.Ending(i)
+	f.Kill(i)
+	f.lasts(r, "kill", " "+kvtest.ID(i), func() { f.revive(i) })
+}
+
+// redeploy stops a host in order, and starts it again later. Close waits for the host's disk.
+func (f *Fleet) redeploy(r *rand.Rand, i int) {
+	f.lasts(r, "stop", " "+kvtest.ID(i), func() { f.revive(i) })
+	f.healDisk(i)
+	f.sim.Ending(i)
+	f.Stop(i)
+}
+
+// replaceDisk gives a host an empty disk, if all else is well. Otherwise it only kills the host.
+func (f *Fleet) replaceDisk(r *rand.Rand, i int) {
+	if f.harm.lasting > 0 || i == Worker || f.whole() != nil {
+		f.Crash(r, i)
+		return
+	}
+	f.sim.Ending(i)
+	f.LoseDisk(i)
+	f.lasts(r, "lost disk", " of "+kvtest.ID(i), func() { f.revive(i) })
+}
+
+// revive starts a host unless it runs. Open needs the disk.
+func (f *Fleet) revive(i int) {
+	if i < f.Len() {
+		if f.Running(i) {
+			return
+		}
+		f.healDisk(i)
+	}
+	f.Start(i)
+	f.adopt(i)
+}
+
+// Operate does what operators do, through host i: it adds a host, drains one, hands a group over,
+// or pauses the planner for a while. It does not wait for the outcome.
+func (f *Fleet) Operate(r *rand.Rand, i int) {
+	h, target := f.Host(i), Pick(r, 0, 1, 2, Spare)
+	switch x := r.IntN(4); {
+	case f.Len() < f.plan.Hosts():
+		f.Grow()
+	case x < 2 && f.plan.Grows && f.drained < 0:
+		f.drained = target
+		f.order("drain", " "+kvtest.ID(target), func(ctx context.Context) error {
+			return h.Drain(ctx, kvtest.ID(target))
+		})
+	case x == 0:
+		f.order("pause", "", h.Pause) // Rest resumes
+	default:
+		f.handOver(r, h)
+	}
+}
+
+// Grow adds the spare host, if the plan has one and it is not there yet.
+func (f *Fleet) Grow() {
+	if f.Len() < f.plan.Hosts() {
+		f.does("add host", "")
+		f.revive(Spare)
+	}
+}
+
+func (f *Fleet) handOver(r *rand.Rand, h *kvhost.Host) {
+	v := f.View()
+	g := v.Groups[Pick(r, v.GroupIDs()...)]
+	n, to := f.Find(g.Primary.Node), string(Pick(r, g.Members...).Node)
+	if n == nil {
+		n = h.Node() // which must refuse
+	}
+	f.order("hand-over", " to "+to, func(ctx context.Context) error { return n.HandOver(ctx, to) })
+}
+
+func (f *Fleet) order(name, details string, do func(context.Context) error) {
+	f.does(name, details)
+	f.operators.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*lease)
+		defer cancel()
+		f.sim.Trace.Add("%s%s: %v", name, details, do(ctx))
+	})
+}
