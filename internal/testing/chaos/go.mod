@@ -5,7 +5,6 @@ go 1.26.0
 replace github.com/hessonite/kv => ../../..
 
 require (
-	github.com/anishathalye/porcupine v1.3.1
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hessonite/kv v0.0.0-00010101000000-000000000000
 	golang.org/x/net v0.57.0
@@ -13,6 +12,7 @@ require (
 )
 
 require (
+	github.com/anishathalye/porcupine v1.3.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/dgraph-io/badger/v4 v4.9.6 // indirect
 	github.com/dgraph-io/ristretto/v2 v2.2.0 // indirect

@@ -5,7 +5,7 @@ package chaos
 import (
 	"testing"
 
-	"github.com/anishathalye/porcupine"
+	"github.com/hessonite/kv/internal/testing/rig"
 )
 
 // The model takes histories that a register can have, and no others: a check that accepts all finds
@@ -46,16 +46,22 @@ func TestRegisterModel(t *testing.T) {
 		{"swap refused", []any{set("a"), done, swap, found("a", "conflict"), get, saw("a")}, true},
 		{"swap refused, and done", []any{set("a"), done, swap, found("a", "conflict"), get, saw("s")}, false},
 	} {
-		var h []porcupine.Operation
+		var h rig.History
 		for i := 0; i < len(c.ops); i += 2 {
-			o := porcupine.Operation{ClientId: i, Input: c.ops[i], Output: c.ops[i+1], Call: int64(i), Return: int64(i + 1)}
-			if o.Output.(Result).Err == "unknown" {
-				o.Return = never
-			}
-			h = append(h, o)
+			in, out := registerCall(c.ops[i].(Op), c.ops[i+1].(Result))
+			h.Add("r", &rig.Register, in, out, h.Call())
 		}
-		if got := porcupine.CheckOperations(registerModel, h); got != c.want {
-			t.Errorf("%s: the model says %v", c.what, got)
+		verdict := &verdict{TB: t}
+		if h.Check(verdict); verdict.refused == c.want {
+			t.Errorf("%s: the model says %v", c.what, !verdict.refused)
 		}
 	}
 }
+
+// verdict is a test that notes whether a history was refused.
+type verdict struct {
+	testing.TB
+	refused bool
+}
+
+func (v *verdict) Errorf(string, ...any) { v.refused = true }

@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -11,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
+	"github.com/hessonite/kv/internal/testing/rig"
 )
 
 // workload is the clients of a fleet, and what they were answered.
@@ -21,9 +22,11 @@ type workload struct {
 	stop  chan struct{}
 	wg    sync.WaitGroup
 
+	history rig.History // of the registers
+
 	mu        sync.Mutex
-	history   map[string][]porcupine.Operation // of registers, by key
-	added     map[string]string                // of the set of unique keys: what came of each
+	seen      map[string]string // a value that each register had not long ago
+	added     map[string]string // of the set of unique keys: what came of each
 	transfers map[string]move
 	count     map[string]int // of operations, by outcome
 	pause     time.Duration  // the longest that no write was acknowledged
@@ -45,14 +48,13 @@ type move struct {
 const (
 	accounts = 10
 	deposit  = 1000
-	never    = int64(1) << 62 // when an operation ends of which nobody knows
 	opTime   = 3 * time.Second
 )
 
 func account(i int) string { return fmt.Sprintf("{bank}%d", i) }
 
 func newWorkload(f *fleet) *workload {
-	return &workload{f: f, began: time.Now(), stop: make(chan struct{}), history: map[string][]porcupine.Operation{}, added: map[string]string{},
+	return &workload{f: f, began: time.Now(), stop: make(chan struct{}), seen: map[string]string{}, added: map[string]string{},
 		transfers: map[string]move{}, count: map[string]int{}, lastAck: time.Now(),
 		ticks: &counter{name: "tick"}, large: &counter{name: "large", size: 2 << 20}, queued: make(chan struct{}, 200)}
 }
@@ -131,40 +133,49 @@ func (w *workload) register(rnd *rand.Rand, client, n int) {
 	case "delete":
 		op.Value = ""
 	}
-	call := time.Since(w.began)
-	r := w.do(rnd, op)
-	back := time.Since(w.began)
-	o := porcupine.Operation{ClientId: client, Input: op, Call: int64(call), Output: r, Return: int64(back)}
-	switch r.Err {
-	case "down", "failed":
-		return // it has not happened
-	case "unknown":
-		if op.Kind == "get" {
-			return
-		}
-		o.Return = never
+	call := w.history.Call()
+	in, out := registerCall(op, w.do(rnd, op))
+	w.history.Add(key, &rig.Register, in, out, call)
+	if value := cmp.Or(in.New, out.Value); out.Outcome == rig.Done && value != "" {
+		w.mu.Lock()
+		w.seen[key] = value
+		w.mu.Unlock()
 	}
-	w.mu.Lock()
-	w.history[key] = append(w.history[key], o)
-	w.mu.Unlock()
+}
+
+// registerCall translates a call and its answer for rig.Register.
+func registerCall(op Op, r Result) (rig.Input, rig.Output) {
+	out := rig.Output{Outcome: map[string]rig.Outcome{"": rig.Done, "absent": rig.Conflict,
+		"conflict": rig.Conflict, "unknown": rig.Unknown, "down": rig.Failed,
+		"failed": rig.Failed}[r.Err]}
+	switch op.Kind {
+	case "get":
+		if out.Value = r.Value; r.Err == "absent" {
+			out.Outcome = rig.Done
+		} else if out.Outcome == rig.Unknown {
+			out.Outcome = rig.Failed // it says nothing
+		}
+		return rig.Input{Op: rig.Get}, out
+	case "delete":
+		return rig.Input{Op: rig.Delete}, out
+	case "cas":
+		return rig.Input{Op: rig.Compare, Old: op.Old, New: op.Value}, out
+	case "swap":
+		if out.Outcome == rig.Conflict { // another wrote meanwhile, perhaps what was there before
+			out.Outcome = rig.Failed
+		}
+		if r.Found { // it says itself what it found, unless nobody heard it
+			return rig.Input{Op: rig.Compare, Old: r.Value, New: op.Value}, out
+		}
+	}
+	return rig.Input{Op: rig.Set, New: op.Value}, out
 }
 
 // lastSeen is a value that the register had not long ago.
 func (w *workload) lastSeen(key string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	h := w.history[key]
-	for i := len(h) - 1; i >= 0; i-- {
-		in, out := h[i].Input.(Op), h[i].Output.(Result)
-		seen := in.Value
-		if in.Kind == "get" {
-			seen = out.Value
-		}
-		if out.Err == "" && seen != "" {
-			return seen
-		}
-	}
-	return "nothing"
+	return cmp.Or(w.seen[key], "nothing")
 }
 
 // add writes a key that nobody else does.
@@ -241,54 +252,9 @@ func (w *workload) check(t *testing.T, end map[string]string) {
 	if sum != accounts*deposit {
 		t.Errorf("the accounts hold %d, not %d", sum, accounts*deposit)
 	}
-	w.checkRegisters(t)
-}
-
-// registerModel is a register that may be empty.
-var registerModel = porcupine.Model{
-	Init: func() any { return "" },
-	Step: func(state, input, output any) (bool, any) {
-		s, in, out := state.(string), input.(Op), output.(Result)
-		switch in.Kind {
-		case "get":
-			return s == out.Value && (out.Err == "absent") == (s == ""), state
-		case "set", "delete":
-			return true, in.Value
-		}
-		swapped := s == in.Old
-		if in.Kind == "swap" { // it says itself what it found, unless nobody heard it
-			swapped = s == out.Value || !out.Found
-		}
-		switch {
-		case in.Kind == "swap" && out.Err == "conflict": // another wrote meanwhile, perhaps what was there before
-			return true, state
-		case out.Err == "unknown" && !swapped:
-			return true, state
-		case out.Err == "unknown":
-			return true, in.Value
-		case out.Err == "":
-			return swapped, in.Value
-		}
-		return !swapped, state
-	},
-	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v: %+v", input, output) },
-}
-
-func (w *workload) checkRegisters(t *testing.T) {
-	ops := 0
-	for key, h := range w.history {
-		ops += len(h)
-		switch porcupine.CheckOperationsTimeout(registerModel, h, time.Minute) {
-		case porcupine.Illegal:
-			t.Errorf("the history of %s is not linearizable:", key)
-			for _, o := range h {
-				t.Logf("  %9.4f to %9.4f client %d %+v: %+v", time.Duration(o.Call).Seconds(), time.Duration(o.Return).Seconds(), o.ClientId, o.Input, o.Output)
-			}
-		case porcupine.Unknown:
-			t.Errorf("the history of %s, of %d operations, could not be checked within a minute", key, len(h))
-		}
+	if undecided := w.history.Check(t); undecided > 0 {
+		t.Errorf("the histories of %d registers could not be checked in time", undecided)
 	}
-	t.Logf("%d registers, %d operations on them", len(w.history), ops)
 }
 
 func (w *workload) String() string {

@@ -89,7 +89,7 @@ type Fleet struct {
 // The events that a Fleet counts, besides its faults.
 const (
 	Splits    = "splits"
-	Moves     = "moves"
+	Moves     = "moves that ended"
 	Failovers = "failovers"
 )
 

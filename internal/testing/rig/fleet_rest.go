@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	restLimit = time.Minute // for each step of Rest
+	// restLimit is for each step of Rest. After a host was starved, the planner waits for a minute.
+	restLimit = 2 * time.Minute
 	cutEvery  = 2 * time.Second
 )
 
@@ -57,11 +58,16 @@ func (f *Fleet) Settle() {
 
 // await waits until check finds nothing amiss.
 func (f *Fleet) await(check func(context.Context) error) {
+	last := ""
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*lease)
 		err := check(ctx)
 		if cancel(); err == nil {
 			return
+		}
+		if err.Error() != last {
+			last = err.Error()
+			f.sim.Trace.Add("not well yet: %s", last)
 		}
 		if time.Since(began) > restLimit {
 			for i := range f.Len() {

@@ -12,6 +12,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -103,11 +104,11 @@ func (w *trial) useRegister(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	i := r.IntN(registerCount)
 	k := mainKey("reg", i)
 	value := w.history.fresh()
-	write := func(in input, do func() error) outcome {
-		call := w.history.call()
+	write := func(in rig.Input, do func() error) outcome {
+		call := w.history.Call()
 		err := do()
 		out := outcomeOf(err)
-		w.history.add(fmt.Sprintf("register %d", i), &register, in, output{outcome: out}, call)
+		w.history.Add(fmt.Sprintf("register %d", i), &rig.Register, in, rig.Output{Outcome: out}, call)
 		return out
 	}
 	switch x := r.IntN(100); {
@@ -121,21 +122,21 @@ func (w *trial) useRegister(ctx context.Context, r *rand.Rand, n *kv.Node) {
 		// The other clients write the register before a Set is repeated after a failover.
 		ctx, cancel := patient(ctx, r)
 		defer cancel()
-		write(input{op: opSet, new: value}, func() error { return n.Set(ctx, k, []byte(value)) })
+		write(rig.Input{Op: rig.Set, New: value}, func() error { return n.Set(ctx, k, []byte(value)) })
 	case x < 72:
-		write(input{op: opDelete}, func() error { return n.Delete(ctx, k) })
+		write(rig.Input{Op: rig.Delete}, func() error { return n.Delete(ctx, k) })
 	case x < 80:
-		write(input{op: opCompare, new: value}, func() error { return n.Set(ctx, k, []byte(value), kv.IfAbsent()) })
+		write(rig.Input{Op: rig.Compare, New: value}, func() error { return n.Set(ctx, k, []byte(value), kv.IfAbsent()) })
 	case x < 90:
 		if old, ok := w.read(ctx, n, i, kv.Linearizable()); ok && len(old.Value) > 0 {
-			write(input{op: opCompare, old: string(old.Value), new: value}, func() error { return n.CompareAndSet(ctx, k, old.Value, []byte(value)) })
+			write(rig.Input{Op: rig.Compare, Old: string(old.Value), New: value}, func() error { return n.CompareAndSet(ctx, k, old.Value, []byte(value)) })
 		}
 	default:
 		old, ok := w.read(ctx, n, i, kv.Linearizable())
 		if !ok {
 			return
 		}
-		in := input{op: opCompare, old: string(old.Value), new: value}
+		in := rig.Input{Op: rig.Compare, Old: string(old.Value), New: value}
 		set := func() error { return n.Set(ctx, k, []byte(value), kv.IfVersion(old.Version)) }
 		if write(in, set) == unknown {
 			// With the version it can be repeated: applied once, or a conflict; never twice.
@@ -148,7 +149,7 @@ func (w *trial) useRegister(ctx context.Context, r *rand.Rand, n *kv.Node) {
 
 // read reads a register and records what it saw. Of a key that holds nothing the item is zero.
 func (w *trial) read(ctx context.Context, n *kv.Node, i int, opts ...kv.ReadOption) (kv.Item, bool) {
-	call := w.history.call()
+	call := w.history.Call()
 	it, err := n.Lookup(ctx, mainKey("reg", i), opts...)
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		if w.ending.Load() {
@@ -156,7 +157,7 @@ func (w *trial) read(ctx context.Context, n *kv.Node, i int, opts ...kv.ReadOpti
 		}
 		return kv.Item{}, false
 	}
-	w.history.add(fmt.Sprintf("register %d", i), &register, input{op: opGet}, output{value: string(it.Value)}, call)
+	w.history.Add(fmt.Sprintf("register %d", i), &rig.Register, rig.Input{Op: rig.Get}, rig.Output{Value: string(it.Value)}, call)
 	return it, true
 }
 

@@ -70,10 +70,8 @@ func (t *totals) add(w *trial) {
 	for f, n := range w.did {
 		t.faults[f] += n
 	}
-	for _, o := range w.history.registers {
-		for _, op := range o.all {
-			t.ops[op.Output.(returned).result()]++
-		}
+	for out, n := range w.history.Outcomes() {
+		t.ops[out] += n
 	}
 	for _, c := range slices.Concat(w.counters.add.calls, w.counters.update.calls,
 		w.counters.once.calls, w.counters.plain.calls) {

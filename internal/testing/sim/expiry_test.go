@@ -11,6 +11,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/rig"
 )
 
 // A register whose value may expire. From the time on that its writer gave it, by a clock that may
@@ -29,7 +30,7 @@ type mortal struct {
 }
 
 type mortalInput struct {
-	op   opKind
+	op   rig.Op
 	new  mortal
 	keep bool // the write keeps whatever expiry there is
 }
@@ -56,11 +57,11 @@ func expiringStep(s mortal, i mortalInput, o mortalOutput) (next []any) {
 	}
 	for _, s := range states {
 		switch {
-		case i.op == opGet:
+		case i.op == rig.Get:
 			if o.saw == s {
 				next = append(next, s)
 			}
-		case i.op == opCompare && s.value != "": // if absent
+		case i.op == rig.Compare && s.value != "": // if absent
 			if o.outcome != done {
 				next = append(next, s)
 			}
@@ -78,31 +79,31 @@ func expiringStep(s mortal, i mortalInput, o mortalOutput) (next []any) {
 func (w *trial) useExpiring(ctx context.Context, r *rand.Rand, n *kv.Node) {
 	i := r.IntN(expiringCount)
 	k := mainKey("mortal", i)
-	call := w.history.call()
+	call := w.history.Call()
 	add := func(in mortalInput, out mortalOutput) {
 		if out.now = w.wallPassed(); out.outcome == unknown {
 			out.now = math.MaxInt64
 		}
-		w.history.add(fmt.Sprintf("expiring register %d", i), &expiringRegister, in, out, call)
+		w.history.Add(fmt.Sprintf("expiring register %d", i), &expiringRegister, in, out, call)
 	}
 	if r.IntN(2) == 0 {
 		it, err := n.Lookup(ctx, k, kv.Linearizable())
 		switch {
 		case errors.Is(err, kv.ErrNotFound):
-			add(mortalInput{op: opGet}, mortalOutput{})
+			add(mortalInput{op: rig.Get}, mortalOutput{})
 		case err == nil:
-			add(mortalInput{op: opGet}, mortalOutput{saw: mortal{string(it.Value), milli(it.ExpiresAt)}})
+			add(mortalInput{op: rig.Get}, mortalOutput{saw: mortal{string(it.Value), milli(it.ExpiresAt)}})
 		}
 		return
 	}
-	in := mortalInput{op: opSet, new: mortal{value: w.history.fresh()}}
+	in := mortalInput{op: rig.Set, new: mortal{value: w.history.fresh()}}
 	var opts []kv.WriteOption
 	switch r.IntN(4) {
 	case 0:
 		in.keep = true
 		opts = append(opts, kv.KeepTTL())
 	case 1:
-		in.op = opCompare
+		in.op = rig.Compare
 		opts = append(opts, kv.IfAbsent())
 		fallthrough
 	default:
@@ -143,7 +144,7 @@ func (w *trial) outlived() bool {
 	return true
 }
 
-func (i mortalInput) wrote() string     { return i.new.value }
-func (i mortalInput) wanted() string    { return "" }
-func (o mortalOutput) result() outcome  { return o.outcome }
-func (o mortalOutput) observed() string { return o.saw.value }
+func (i mortalInput) Wrote() string     { return i.new.value }
+func (i mortalInput) Wanted() string    { return "" }
+func (o mortalOutput) Result() outcome  { return o.outcome }
+func (o mortalOutput) Observed() string { return o.saw.value }

@@ -127,7 +127,7 @@ func runSeed(t *testing.T, seed uint64) {
 	}
 	synctest.Test(t, w.run)
 	if !t.Failed() && !w.plan.lossy {
-		w.undecided = w.history.check(t)
+		w.undecided = w.history.Check(t)
 	}
 	total.add(w)
 }
