@@ -278,7 +278,7 @@ func runBatch(t *testing.T, binary, plan string, seeds []uint64) (out []byte, ok
 }
 
 var (
-	failedSeed = regexp.MustCompile(`--- FAIL: TestSeeds/seed=(\d+) .*\n\s+\S+_test\.go:\d+: (.*)`)
+	failedSeed = regexp.MustCompile(`--- FAIL: TestSeeds/seed=(\d+) .*\n\s+\S+\.go:\d+: (.*)`)
 	hungSeed   = regexp.MustCompile(`panic: test timed out after [\s\S]*?TestSeeds/seed=(\d+) `)
 	panicked   = regexp.MustCompile(`(?m)^(?:panic|fatal error): .*`)
 )

@@ -33,11 +33,12 @@
 // narrow and values large, or the rate of a sync is limited and values take longer than a link may
 // be silent (narrow_test.go).
 //
-// Seeds from 1,000,000 on have four to seven nodes. Their group splits again and again, and copies
-// move from node to node, while faults hit each step of that (split_test.go). There, each key
-// counts once in all groups together, nothing is written to shards that have left, no shard is
-// dropped while it is needed, and all others are in the end. The watch covers all groups. A client
-// pages through scans, sorted or not: each key that stays comes once and in order (lister_test.go).
+// Seeds from 1,000,000 to 1,999,999 have four to seven nodes. Their group splits again and again,
+// and copies move from node to node, while faults hit each step of that (split_test.go). There,
+// each key counts once in all groups together, nothing is written to shards that have left, no
+// shard is dropped while it is needed, and all others are in the end. The watch covers all groups.
+// A client pages through scans, sorted or not: each key that stays comes once and in order
+// (lister_test.go).
 //
 // In one of eleven plans, the goroutines of one host or of all wake up late at times, each time by
 // up to seconds, as under a starved scheduler. Seeds from 500,000 to 999,999 make that half of
@@ -47,6 +48,11 @@
 // In one of ten plans without splits, acknowledged writes may be lost: there the nemesis kills
 // without looking, and operators promote by force. In all others it destroys a store only while
 // another member holds everything.
+//
+// Seeds from 2,000,000 on run on package kvhost, as users do: with voters on Raft, the planner, a
+// worker, and at times the archive (hosted_test.go). They have the same clients and checks. Their
+// faults are those of rig.Fleet, and stops, starvation and wrong clocks. Half of them have the
+// default time-outs, and a third have Spread. No operator repairs their groups.
 //
 // # What must hold
 //
@@ -63,15 +69,18 @@
 //
 // # Using it
 //
-//	go test ./internal/testing/sim                                  20 seeds, and 2 with splits
-//	go test ./internal/testing/sim -tags=long                       200 seeds, and 12 with splits
-//	go test ./internal/testing/sim -run Seeds -seeds 20000          more
-//	go test ./internal/testing/sim -run Seeds -plan split           only with splits
-//	go test ./internal/testing/sim -run Seeds -plan starved         mostly late wake-ups
-//	go test ./internal/testing/sim -run Seeds -locks -seeds 5000    only the clients of the lock, which is faster
-//	go test ./internal/testing/sim -run Seeds -seed 17 -count 20    one of them
-//	go test ./internal/testing/sim -run Shrink -v -seed 17          the faults of that seed which it takes to fail
-//	go test ./internal/testing/sim -run Defects -defects -v         planted defects, and the seeds that it takes to find each
+// In this directory:
+//
+//	go test                                  20 seeds, 2 with splits, and 8 on kvhost
+//	go test -tags=long                       200 seeds, 12 with splits, and 200 on kvhost
+//	go test -run Seeds -seeds 20000          more
+//	go test -run Seeds -plan hosts           only on kvhost
+//	go test -run Seeds -plan split           only with splits
+//	go test -run Seeds -plan starved         mostly late wake-ups
+//	go test -run Seeds -locks -seeds 5000    only the clients of the lock, which is faster
+//	go test -run Seeds -seed 17 -count 20    one of them
+//	go test -run Shrink -v -seed 17          the faults of that seed which it takes to fail
+//	go test -run Defects -defects -v         planted defects, and the seeds that find each
 //
 // What a seed fixes is the plan and what everybody draws; how the goroutines of a bubble take turns
 // it does not. So a seed that failed is run again some times.

@@ -14,11 +14,15 @@
 // group, moves a copy or hands over. One seed in eight runs on disk, and in one of seven the
 // clocks are minutes apart. No fault destroys the last copy of any data.
 //
-// In the end no intent, decision, run or table entry may be left.
+// Seeds from 2,000,000 on run on package kvhost, mostly with Spread (hosted_test.go). There the
+// hosts split and move their groups by themselves, and the faults include those of rig.Fleet.
 //
-//	go test ./internal/testing/txnsim                                           a few seeds
-//	go test ./internal/testing/txnsim -run Seeds -first 1 -seeds 10000 -cpu 1 -timeout 0 -v
-//	go test ./internal/testing/txnsim -run Seeds -seed 17 -count 20             one of them
+// In the end no intent, decision, run or table entry may be left. In this directory:
+//
+//	go test                                                          a few seeds of both kinds
+//	go test -run Seeds -first 1 -seeds 10000 -cpu 1 -timeout 0 -v    on bare nodes
+//	go test -run Seeds -hosts -seeds 2000 -cpu 1 -timeout 0 -v       on kvhost
+//	go test -run Seeds -seed 17 -count 20                            one of them
 //
 // A seed fixes what everybody draws, but not how goroutines take turns. So repeat a failed seed.
 //
