@@ -400,6 +400,7 @@ func TestTCPSilentPeerBreaks(t *testing.T) {
 
 // Heartbeats keep an idle stream, also when the two ends have different ideas of silence.
 func TestTCPHeartbeatsKeepIdleStreams(t *testing.T) {
+	t.Parallel()
 	a, b := tcpPair(t, TCPOptions{IdleTimeout: 500 * time.Millisecond}, TCPOptions{Heartbeat: time.Hour, IdleTimeout: 3 * time.Hour})
 	idle := time.After(1500 * time.Millisecond)
 	ctx, cancel := context.WithCancel(t.Context())

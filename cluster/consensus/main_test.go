@@ -7,12 +7,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testsetup"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestMain(m *testing.M) {
 	// Each of Raft's connections allocates large buffers, and little of that stays alive.
 	debug.SetGCPercent(400)
+	// Each entry of Raft is a flush. The larger sizes wait for a real disk.
+	if testsize.Pick(true, false, false) {
+		testsetup.ManyStores()
+	}
 	// Voters in a bubble mostly wake each other, which costs more across processors. -cpu
 	// overrides this.
 	runtime.GOMAXPROCS(testsize.Pick(1, 1, 0))

@@ -38,8 +38,7 @@ func expiring(t testing.TB, e *Engine, n int) cluster.LSN {
 // shard is not read again for each few thousand of them.
 func TestManyExpire(t *testing.T) {
 	t.Parallel()
-	// The race detector makes each key costly, so the medium size has the fewest.
-	for _, n := range testsize.Pick([]int{40_000}, []int{10_000}, []int{10_000, 100_000}) {
+	for _, n := range testsize.Pick([]int{10_000}, []int{10_000}, []int{10_000, 100_000}) {
 		e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
 		lsn, gone := expiring(t, e, n), 0
 		for {

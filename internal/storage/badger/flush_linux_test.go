@@ -12,6 +12,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
+// useDisk makes t.TempDir use a real disk at every size, for a test about the file system.
+func useDisk(t *testing.T) { t.Setenv("TMPDIR", diskTempDir) }
+
 // Badger flushes through its memory maps, which no hook sees. So the test looks at the option.
 func TestValueLogIsFlushedIfItHasChanged(t *testing.T) {
 	e := openAt(t, Options{Dir: t.TempDir(), Sync: Sync{Mode: SyncAlways}})
@@ -43,6 +46,7 @@ func TestValueLogIsFlushedIfItHasChanged(t *testing.T) {
 }
 
 func TestFlushedLogGetsItsBlocksInAdvance(t *testing.T) {
+	useDisk(t)
 	e := openAt(t, Options{Dir: t.TempDir(), Sync: Sync{Mode: SyncAlways}})
 	defer e.Close()
 	bulk(t, e, 0, 250)

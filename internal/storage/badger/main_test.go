@@ -6,8 +6,12 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"github.com/hessonite/kv/internal/testing/testsetup"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
+
+// diskTempDir is the directory for temporary files before TestMain has changed it.
+var diskTempDir string
 
 // TestMain also is the main of the processes that the crash tests kill. Databases take time to
 // open, so package rapid draws fewer cases than it would, unless it is told how many.
@@ -19,6 +23,11 @@ func TestMain(m *testing.M) {
 	// Each database allocates megabytes that soon are garbage. With the default, the runtime
 	// returns them to the kernel and faults them in again, for each database.
 	debug.SetGCPercent(400)
+	// Files in memory save a third of the time. The larger sizes use a real disk.
+	diskTempDir = os.TempDir()
+	if testsize.Pick(true, false, false) {
+		testsetup.ManyStores()
+	}
 	flag.Parse()
 	set := false
 	flag.Visit(func(f *flag.Flag) { set = set || f.Name == "rapid.checks" })

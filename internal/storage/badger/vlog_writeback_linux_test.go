@@ -17,6 +17,7 @@ import (
 // A value log is written out while it grows, so that little is left when Badger flushes it. That
 // changes no value, and takes no space.
 func TestValueLogIsWrittenBack(t *testing.T) {
+	useDisk(t)
 	const values, size = 40, 1 << 20
 	e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
 	l := &longValues{t: t, e: e, rnd: rand.New(rand.NewPCG(1, 0)), want: map[string][]byte{}}

@@ -12,6 +12,8 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // stores are the ways in which a node can keep its data. What the tests say of backups holds for
@@ -34,6 +36,7 @@ func eachStore(
 				t.Helper()
 				var o kv.Options
 				store(t, &o)
+				private.Of(&o).Disk.Small = testsize.Pick(true, true, false)
 				for _, c := range change {
 					c(&o)
 				}

@@ -95,7 +95,7 @@ func (cfg Config) with(d Defects) Config {
 // was acknowledged or seen; and from each there is a path to rest, at which every decided promotion
 // has been carried out.
 func TestEveryState(t *testing.T) {
-	limit := testsize.Pick(medium, medium, large)
+	limit := testsize.Pick(small, medium, large)
 	if underRace {
 		limit = small
 	}

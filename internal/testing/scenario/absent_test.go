@@ -116,7 +116,7 @@ func TestRestartedWhileThePrimaryIsMissed(t *testing.T) {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				ctx := within(t, time.Hour)
-				c := newCluster(t, 2, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
+				c := newCluster(t, 2, onDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
 				for i := range c.Len() {
 					must(t, c.Node(i).Join(ctx, "g"))
 				}

@@ -13,8 +13,8 @@ import (
 // primary goes on.
 func TestSuccessorCloses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := joined(t, 3, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)),
-			kvtest.WithOptions(func(_ int, o *kv.Options) { o.LagTimeout = time.Minute }))
+		c := joined(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false)),
+			onDisk(func(_ int, o *kv.Options) { o.LagTimeout = time.Minute }))
 		c.Network.Stall("n1", "n3")
 		must(t, c.Node(0).Set(within(t, time.Minute), []byte("x"), []byte("v"), kv.AckLocal()))
 		time.Sleep(100 * time.Millisecond)
@@ -35,7 +35,7 @@ func TestSuccessorCloses(t *testing.T) {
 // takes over.
 func TestSealedReplicaCloses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := joined(t, 3, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
+		c := joined(t, 3, onDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
 		c.Kill(0)
 		go func() { _, _ = c.Node(1).Failover(within(t, time.Minute), kv.FailoverOptions{}) }()
 		time.Sleep(200 * time.Millisecond)

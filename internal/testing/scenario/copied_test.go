@@ -36,7 +36,7 @@ func TestOriginalWaitsForItsAnnouncement(t *testing.T) {
 				freezing := kvtest.WithOptions(func(_ int, o *kv.Options) {
 					o.Coordinator = undecided{o.Coordinator.(keeper), &frozen}
 				})
-				c := newCluster(t, 2, kvtest.OnDisk(), freezing)
+				c := newCluster(t, 2, onDisk(), freezing)
 				ctx := within(t, time.Hour)
 				must(t, c.Node(0).Join(ctx, "orders"))
 				must(t, c.Node(1).Join(ctx, "orders"))

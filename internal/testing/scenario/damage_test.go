@@ -28,9 +28,9 @@ const badDiskKeys = 20
 
 func newBadDisk(t *testing.T) *badDisk {
 	b := &badDisk{t: t, snapshot: t.TempDir()}
-	b.Cluster = kvtest.NewCluster(t, 3, kvtest.OnDisk(),
+	b.Cluster = kvtest.NewCluster(t, 3,
 		kvtest.WithCoordinator(cluster.WithAutoFailover(true)),
-		kvtest.WithOptions(func(i int, o *kv.Options) {
+		onDisk(func(i int, o *kv.Options) {
 			if i == 0 {
 				b.dir = o.Dir
 			}

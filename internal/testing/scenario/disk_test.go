@@ -20,13 +20,27 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
+// onDisk is kvtest.OnDisk with small memtables, except at the long size. It takes the place of
+// kvtest.WithOptions, of which a cluster keeps only the last.
+func onDisk(change ...func(i int, o *kv.Options)) kvtest.Option {
+	return func(c *kvtest.Cluster, coordinator *[]cluster.Option) {
+		kvtest.OnDisk()(c, coordinator)
+		kvtest.WithOptions(func(i int, o *kv.Options) {
+			testcluster.Hooks(o).Disk.Small = testsize.Pick(true, true, false)
+			for _, f := range change {
+				f(i, o)
+			}
+		})(c, coordinator)
+	}
+}
+
 // bothEngines runs a test with nodes in memory and with nodes on disk, in virtual time.
 func bothEngines(t *testing.T, f func(t *testing.T, opts ...kvtest.Option)) {
 	t.Run("memory", func(t *testing.T) {
 		bubble(t, func(t *testing.T) { f(t) })
 	})
 	t.Run("disk", func(t *testing.T) {
-		bubble(t, func(t *testing.T) { f(t, kvtest.OnDisk()) })
+		bubble(t, func(t *testing.T) { f(t, onDisk()) })
 	})
 }
 
@@ -56,7 +70,7 @@ func scenario14(t *testing.T, set func(*kv.Options), breakIt, mendIt func(dir st
 		var armed atomic.Bool
 		broken := make(chan struct{}, 1)
 		dir := ""
-		c := newCluster(t, 2, kvtest.OnDisk(), kvtest.WithOptions(func(i int, o *kv.Options) {
+		c := newCluster(t, 2, onDisk(func(i int, o *kv.Options) {
 			o.SyncPatience = 10 * time.Minute
 			if i != 1 {
 				return
@@ -106,7 +120,7 @@ func TestScenario22ReplicaRestarts(t *testing.T) {
 }
 
 func scenario22(t *testing.T, how string, away bool) {
-	c := newCluster(t, 2, kvtest.OnDisk(), kvtest.WithOptions(func(i int, o *kv.Options) { o.LogBytes = 64 << 10 }))
+	c := newCluster(t, 2, onDisk(func(i int, o *kv.Options) { o.LogBytes = 64 << 10 }))
 	p := primary(t, c, 0)
 	fill(t, p, "a", 1000, 100)
 	follow(t, c, 1, 0)
@@ -160,7 +174,7 @@ func scenario22(t *testing.T, how string, away bool) {
 func TestScenario37OnlyAReplicaReturns(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 3, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
+		c := newCluster(t, 3, onDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
 		p := primary(t, c, 0)
 		follow(t, c, 1, 0)
 		follow(t, c, 2, 0)
@@ -332,7 +346,7 @@ func TestScenario42KilledBeforeTheCommit(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var stuck atomic.Bool
 		release := make(chan struct{})
-		c := newCluster(t, 2, kvtest.OnDisk(), kvtest.WithOptions(func(i int, o *kv.Options) {
+		c := newCluster(t, 2, onDisk(func(i int, o *kv.Options) {
 			if i == 0 {
 				testcluster.SetCommit(o, func() error {
 					if stuck.Load() {

@@ -55,7 +55,7 @@ func (b behind) Watch(ctx context.Context) iter.Seq[cluster.View] {
 func restartedWithoutView(t *testing.T) (c *kvtest.Cluster, catchUp func()) {
 	t.Helper()
 	var caughtUp chan struct{}
-	c = joined(t, 3, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
+	c = joined(t, 3, onDisk(func(_ int, o *kv.Options) {
 		if caughtUp != nil {
 			o.Coordinator = behind{o.Coordinator, o.Coordinator.(cluster.Keeper), caughtUp}
 		}

@@ -34,7 +34,7 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 		defer lock.Release(cr.ctx)
 		cr.begin()
 		leaders, spare := []int{0}, 11
-		for born := 1; born <= testsize.Pick(10, 5, 10); born++ {
+		for born := 1; born <= testsize.Pick(5, 5, 10); born++ {
 			from := leaders[0]
 			must(t, c.Node(born).Replicate(cr.ctx, kvtest.ID(from)))
 			cr.during(func() { halve(t, c, from, born) })

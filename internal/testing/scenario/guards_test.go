@@ -9,7 +9,6 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -18,7 +17,7 @@ import (
 func TestFailoverOnAFailedNodeLeavesThePrimaryAlone(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var broken atomic.Bool
-		c := tc.NewGroup(t, 2, kvtest.OnDisk(), kvtest.WithOptions(func(i int, o *kv.Options) {
+		c := tc.NewGroup(t, 2, onDisk(func(i int, o *kv.Options) {
 			tc.SetCommit(o, func() error {
 				if i == 1 && broken.Load() {
 					return tc.ErrPlanned

@@ -14,7 +14,7 @@ import (
 // that its own disk has not committed yet. The hand-over waits for them, and they are acknowledged.
 func TestHandOverOnSlowDisks(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := trio(t, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
+		c := trio(t, onDisk(func(_ int, o *kv.Options) {
 			testcluster.SetCommit(o, func() error { time.Sleep(7 * time.Millisecond); return nil })
 		}))
 		w := startWriters(t, c.Node(0), c.Node(1), c.Node(2))

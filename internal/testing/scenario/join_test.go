@@ -164,8 +164,8 @@ func TestCopiedDirectoryDoesNotLead(t *testing.T) {
 
 func copiedDirectory(t *testing.T, running bool) {
 	dir := ""
-	c := newCluster(t, 1, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(true)),
-		kvtest.WithOptions(func(_ int, o *kv.Options) { dir = o.Dir }))
+	c := newCluster(t, 1, kvtest.WithCoordinator(cluster.WithAutoFailover(true)),
+		onDisk(func(_ int, o *kv.Options) { dir = o.Dir }))
 	ctx := within(t, time.Hour)
 	must(t, c.Node(0).Join(ctx, "orders"))
 	must(t, c.Node(0).Set(ctx, []byte("before"), []byte("v")))

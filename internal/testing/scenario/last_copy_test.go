@@ -3,7 +3,7 @@ package scenario
 import (
 	"context"
 	"errors"
-	"os"
+	"os/exec"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -59,7 +59,7 @@ func TestLastCopiesWaitForTheOperator(t *testing.T) {
 				for _, i := range []int{2, 1, 0} { // n3's copy is the oldest
 					must(t, c.Node(0).Set(ctx, []byte{byte('0' + i)}, []byte("v")))
 					time.Sleep(5 * time.Second)
-					must(t, os.CopyFS(dirs[i]+"-copy", os.DirFS(dirs[i])))
+					copyByHand(t, dirs[i], dirs[i]+"-copy")
 				}
 				for i := range c.Len() {
 					dirs[i] += "-copy"
@@ -92,7 +92,7 @@ func TestJoinOfLastCopies(t *testing.T) {
 		c := joined(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) { o.Dir = dirs[i] }))
 		time.Sleep(5 * time.Second)
 		for i := range dirs {
-			must(t, os.CopyFS(dirs[i]+"-copy", os.DirFS(dirs[i])))
+			copyByHand(t, dirs[i], dirs[i]+"-copy")
 			dirs[i] += "-copy"
 		}
 		for i := range dirs {
@@ -289,8 +289,8 @@ func TestLastCopyFollowsNobodyElse(t *testing.T) {
 func TestReplicaStaysWithAFailedPrimary(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var broken atomic.Bool
-		c := joined(t, 2, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)),
-			kvtest.WithOptions(func(i int, o *kv.Options) {
+		c := joined(t, 2, kvtest.WithCoordinator(cluster.WithAutoFailover(false)),
+			onDisk(func(i int, o *kv.Options) {
 				if i == 0 {
 					testcluster.SetCommit(o, func() error {
 						if broken.Load() {
@@ -308,4 +308,13 @@ func TestReplicaStaysWithAFailedPrimary(t *testing.T) {
 		time.Sleep(time.Minute)
 		has(t, c, 1)
 	})
+}
+
+// copyByHand copies a directory as an operator does, so a node can tell that it is a copy.
+// os.CopyFS would write out the holes in the files of an open store, which are 200 MiB.
+func copyByHand(t *testing.T, from, to string) {
+	t.Helper()
+	if out, err := exec.Command("cp", "-R", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 }

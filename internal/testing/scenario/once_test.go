@@ -265,7 +265,7 @@ func TestReceiptsOnAFullDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var free, ahead atomic.Int64
 		free.Store(1 << 40)
-		n := kvtest.NewGroup(t, 1, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
+		n := kvtest.NewGroup(t, 1, onDisk(func(_ int, o *kv.Options) {
 			testcluster.SetFree(o, func() (int64, error) { return free.Load(), nil })
 			testcluster.SetWall(o, func() time.Time {
 				return time.Now().Add(time.Duration(ahead.Load()))

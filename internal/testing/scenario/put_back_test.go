@@ -71,8 +71,8 @@ func groupWithSnapshot(
 	t *testing.T, coord *slowToNotice, members, bad int,
 ) (*kvtest.Cluster, func()) {
 	dir, snapshot := "", t.TempDir()
-	c := kvtest.NewCluster(t, members, kvtest.OnDisk(), coord.option(),
-		kvtest.WithOptions(func(i int, o *kv.Options) {
+	c := kvtest.NewCluster(t, members, coord.option(),
+		onDisk(func(i int, o *kv.Options) {
 			if i == bad {
 				dir = o.Dir
 			}

@@ -22,7 +22,7 @@ import (
 func acrossARestart(
 	t *testing.T, through int, arrives bool, write func(context.Context, *kv.Node) error,
 ) (*kv.Node, error) {
-	c := newCluster(t, 3, kvtest.OnDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
+	c := newCluster(t, 3, onDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
 	primary(t, c, 0)
 	follow(t, c, 1, 0)
 	time.Sleep(time.Second) // every node learns of the feature level
@@ -98,7 +98,7 @@ func TestWritesOutlastAQuickRestart(t *testing.T) {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				coord := newSlowToNotice()
-				c := kvtest.NewCluster(t, 4, kvtest.OnDisk(), coord.option())
+				c := kvtest.NewCluster(t, 4, onDisk(), coord.option())
 				primary(t, c, 0)
 				for i := 1; i < test.members; i++ {
 					follow(t, c, i, 0)

@@ -3,7 +3,7 @@ package testsetup
 import "runtime/debug"
 
 // ManyStores makes it cheaper to open and close stores. TestMain calls it. Tests that are about
-// disks do not.
+// disks do so only at the quick size.
 func ManyStores() {
 	// Each store allocates megabytes that soon are garbage. By default the runtime would return
 	// them to the kernel, and fault them in again for the next store.
