@@ -132,11 +132,13 @@ func TestReadyMeansAnswered(t *testing.T) {
 				r := kvhttp.Probe(t, kvhttp.Health(c.Node(i)), "/readyz", code)
 				_, err := c.Node(i).Get(ctx, []byte("k"))
 				if answered := err == nil || errors.Is(err, kv.ErrNotFound); answered != want {
-					t.Errorf("%s: %s is ready: %v (%s), and a request ends with %v", when, r.ID, want, r.Reason, err)
+					t.Errorf("%s: %s is ready: %v (%s), and a request ends with %v",
+						when, r.ID, want, r.Reason, err)
 				}
 				brief, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 				if err := c.Node(i).Ready(brief); (err == nil) != want {
-					t.Errorf("%s: %s is ready: %v (%s), and Ready says %v", when, r.ID, want, r.Reason, err)
+					t.Errorf("%s: %s is ready: %v (%s), and Ready says %v",
+						when, r.ID, want, r.Reason, err)
 				}
 				cancel()
 			}
@@ -152,7 +154,9 @@ func TestReadyMeansAnswered(t *testing.T) {
 		must(c.Node(0).Set(ctx, []byte("k"), []byte("v")))
 		check("with a primary, and two that forward", true, true, true)
 		must(c.Node(1).Join(ctx, "g"))
-		c.WaitStatus(0, "with a replica in sync", func(s kv.Status) bool { return len(s.Replicas) == 1 && s.Replicas[0].InSync })
+		c.WaitStatus(0, "with a replica in sync", func(s kv.Status) bool {
+			return len(s.Replicas) == 1 && s.Replicas[0].InSync
+		})
 		check("with a replica", true, true, true)
 		kvhttp.Probe(t, kvhttp.Health(c.Node(0), kvhttp.Leading()), "/readyz", 200)
 		kvhttp.Probe(t, kvhttp.Health(c.Node(1), kvhttp.InStep()), "/readyz", 200)
@@ -166,7 +170,8 @@ func TestReadyMeansAnswered(t *testing.T) {
 		c.Kill(0)
 		c.WaitState(1, replica.Stale)
 		check("without its primary", false, false)
-		if r := kvhttp.Probe(t, kvhttp.Health(c.Node(1)), "/livez", 200); !strings.Contains(r.Error, "n1") {
+		r := kvhttp.Probe(t, kvhttp.Health(c.Node(1)), "/livez", 200)
+		if !strings.Contains(r.Error, "n1") {
 			t.Errorf("%+v", r)
 		}
 		kvhttp.Probe(t, kvhttp.Health(c.Node(0)), "/livez", 503) // closed

@@ -50,7 +50,8 @@ func TestKilledHostHandsNothingOverAndKeepsItsData(t *testing.T) {
 		count(t, c.Node(primary), 1)
 		store := c.Node(primary).Status().StoreID
 		c.Kill(primary)
-		if _, err := c.Node(primary).Get(t.Context(), []byte(counter)); !errors.Is(err, kv.ErrClosed) {
+		_, err := c.Node(primary).Get(t.Context(), []byte(counter))
+		if !errors.Is(err, kv.ErrClosed) {
 			t.Errorf("a read through the dead host: %v", err)
 		}
 		if took := count(t, c.Node(second), 2); took < cluster.DefaultLease/2 {
@@ -175,7 +176,8 @@ func TestSickDisks(t *testing.T) {
 		c.FillDisk(second, 0)
 		time.Sleep(2 * time.Second)
 		count(t, c.Node(primary), 3)
-		if s := c.Node(second).Status(); s.State != replica.Failed || !errors.Is(s.Reason, kv.ErrDisk) {
+		s := c.Node(second).Status()
+		if s.State != replica.Failed || !errors.Is(s.Reason, kv.ErrDisk) {
 			t.Errorf("the replica on a full disk is %v: %v", s.State, s.Reason)
 		}
 	})
@@ -199,7 +201,9 @@ func TestHungDiskStopsItsVoter(t *testing.T) {
 func TestWatchCoversAllGroups(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) *kv.Node{
 		"hosts": func(t *testing.T) *kv.Node { return kvtest.NewHosts(t, 3, spread()).Node(0) },
-		"split": func(t *testing.T) *kv.Node { return kvtest.NewGroup(t, 2, kvtest.Split(3)).Node(0) },
+		"split": func(t *testing.T) *kv.Node {
+			return kvtest.NewGroup(t, 2, kvtest.Split(3)).Node(0)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) {
@@ -228,7 +232,9 @@ func TestArchiveGoesOnAfterAKill(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, store := kvtest.NewHosts(t, 3), kvarchive.Dir(t.TempDir())
 		ended := make(chan error, 2)
-		archive := func(n *kv.Node) { ended <- kvarchive.Run(t.Context(), n, store, kvarchive.Options{}) }
+		archive := func(n *kv.Node) {
+			ended <- kvarchive.Run(t.Context(), n, store, kvarchive.Options{})
+		}
 		go archive(c.Node(0))
 		time.Sleep(time.Second)
 		go archive(c.Node(1))

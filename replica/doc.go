@@ -55,8 +55,8 @@
 //
 // # Tests
 //
-// The tests of this package visit every pair of row and event. Package internal/testing/check tests the
-// machine in a cluster in which messages are lost and nodes die.
+// The tests of this package visit every pair of row and event. Package internal/testing/check tests
+// the machine in a cluster in which messages are lost and nodes die.
 package replica
 
 //go:generate go run ./gen -o ../docs/internals/states.md

@@ -184,8 +184,9 @@ func lintReadTime(t *testing.T, packages map[string]*lintTime, name, text string
 	packages[key].files = append(packages[key].files, f)
 }
 
-// Tests wait for events or run in a bubble, so none sleeps in real time. Those of internal/testing/chaos
-// may: their processes live in real time, and have to be left alone for a while.
+// Tests wait for events or run in a bubble, so none sleeps in real time. Those of
+// internal/testing/chaos may: their processes live in real time, and have to be left alone for a
+// while.
 func TestLintTestsSleepInBubbles(t *testing.T) {
 	packages := map[string]*lintTime{}
 	lintFiles(t, ".go", func(name, text string) {

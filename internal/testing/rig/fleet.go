@@ -135,7 +135,8 @@ func (f *Fleet) adopt(i int) {
 	})
 	if f.archive != nil && i < Peers {
 		f.followers.Go(func() {
-			err := kvarchive.Run(f.archiving, h.Node(), f.archive, kvarchive.Options{Every: cutEvery})
+			o := kvarchive.Options{Every: cutEvery}
+			err := kvarchive.Run(f.archiving, h.Node(), f.archive, o)
 			if !errors.Is(err, kv.ErrClosed) && !errors.Is(err, context.Canceled) {
 				f.fail("the archive of %s has ended: %v", kvtest.ID(i), err)
 			}

@@ -105,7 +105,8 @@ func (f *Fleet) whole() error {
 			return fmt.Errorf("%s is at view %d of %d", kvtest.ID(i), seen, v.Version)
 		}
 		if s := h.Status(); len(s.Steps)+len(s.Moves) > 0 {
-			return fmt.Errorf("%s plans %v, with moves %v (%v)", kvtest.ID(i), s.Steps, s.Moves, s.Err)
+			return fmt.Errorf("%s plans %v, with moves %v (%v)",
+				kvtest.ID(i), s.Steps, s.Moves, s.Err)
 		}
 	}
 	for _, g := range v.Groups {

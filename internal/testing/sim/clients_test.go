@@ -108,7 +108,8 @@ func (w *trial) useRegister(ctx context.Context, r *rand.Rand, n *kv.Node) {
 		call := w.history.Call()
 		err := do()
 		out := outcomeOf(err)
-		w.history.Add(fmt.Sprintf("register %d", i), &rig.Register, in, rig.Output{Outcome: out}, call)
+		w.history.Add(fmt.Sprintf("register %d", i), &rig.Register,
+			in, rig.Output{Outcome: out}, call)
 		return out
 	}
 	switch x := r.IntN(100); {
@@ -122,14 +123,18 @@ func (w *trial) useRegister(ctx context.Context, r *rand.Rand, n *kv.Node) {
 		// The other clients write the register before a Set is repeated after a failover.
 		ctx, cancel := patient(ctx, r)
 		defer cancel()
-		write(rig.Input{Op: rig.Set, New: value}, func() error { return n.Set(ctx, k, []byte(value)) })
+		write(rig.Input{Op: rig.Set, New: value},
+			func() error { return n.Set(ctx, k, []byte(value)) })
 	case x < 72:
-		write(rig.Input{Op: rig.Delete}, func() error { return n.Delete(ctx, k) })
+		write(rig.Input{Op: rig.Delete},
+			func() error { return n.Delete(ctx, k) })
 	case x < 80:
-		write(rig.Input{Op: rig.Compare, New: value}, func() error { return n.Set(ctx, k, []byte(value), kv.IfAbsent()) })
+		write(rig.Input{Op: rig.Compare, New: value},
+			func() error { return n.Set(ctx, k, []byte(value), kv.IfAbsent()) })
 	case x < 90:
 		if old, ok := w.read(ctx, n, i, kv.Linearizable()); ok && len(old.Value) > 0 {
-			write(rig.Input{Op: rig.Compare, Old: string(old.Value), New: value}, func() error { return n.CompareAndSet(ctx, k, old.Value, []byte(value)) })
+			write(rig.Input{Op: rig.Compare, Old: string(old.Value), New: value},
+				func() error { return n.CompareAndSet(ctx, k, old.Value, []byte(value)) })
 		}
 	default:
 		old, ok := w.read(ctx, n, i, kv.Linearizable())
@@ -157,7 +162,8 @@ func (w *trial) read(ctx context.Context, n *kv.Node, i int, opts ...kv.ReadOpti
 		}
 		return kv.Item{}, false
 	}
-	w.history.Add(fmt.Sprintf("register %d", i), &rig.Register, rig.Input{Op: rig.Get}, rig.Output{Value: string(it.Value)}, call)
+	w.history.Add(fmt.Sprintf("register %d", i), &rig.Register,
+		rig.Input{Op: rig.Get}, rig.Output{Value: string(it.Value)}, call)
 	return it, true
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// Seeds from rig.FirstHostSeed on run on kvhost. The clients and their checks are those of the other
-// seeds. The faults are those of rig.Fleet, and those of a process: stops, starvation and clocks.
+// Seeds from rig.FirstHostSeed on run on kvhost. The clients and their checks are those of the
+// other seeds. The faults are those of rig.Fleet, and stops, starvation and wrong clocks.
 
 // host makes a plan one for kvhost. The hosts decide what the operators of bare nodes do.
 func (p *plan) host(seed uint64, r *rand.Rand) {
