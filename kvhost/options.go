@@ -86,8 +86,9 @@ type Options struct {
 	TLSFiles transport.TLSFiles
 	// Transport connects the host to the others, in place of TCP. It must answer as ID, belong to
 	// Cluster, and have the address that Peers or Advertise gives. Listen and TLSFiles must be
-	// empty. A worker takes its ID from the transport, so give each one a transport with an ID of
-	// its own. The host does not close it. Tests get a whole cluster from kvtest.NewHosts.
+	// empty. If it implements transport.Identified, a worker takes its ID from it, so give each
+	// worker a transport with an ID of its own. The host does not close the transport. Tests get a
+	// whole cluster from kvtest.NewHosts.
 	Transport transport.Transport
 	// Logger receives the log of all parts. Default: no log.
 	Logger hclog.Logger

@@ -25,7 +25,7 @@ type Cluster struct {
 
 	t             testing.TB
 	configure     func(i int, o *kv.Options)
-	configureHost func(i int, o *kvhost.Options)
+	configureHost []func(i int, o *kvhost.Options)
 	open          func(*transport.Network, cluster.Options) Coordinators
 	coordinators  Coordinators
 	disk          bool

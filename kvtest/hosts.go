@@ -27,10 +27,11 @@ const (
 
 // Hosts is a cluster of package kvhost within a test. The hosts are named n1, n2, …, and the
 // methods take their index, from 0. They are what runs in production, with voters on Raft and data
-// on Badger. Only the network is replaced.
+// on Badger. The network is replaced, and most flushes are left out, because no test loses power.
 //
 // Host, Node, Len, Running and the methods for links and disks may be called from any goroutine.
-// The others may end the test, so they must be called from the test's goroutine.
+// The others may end the test, so they must be called from the test's goroutine. An index that no
+// host has panics.
 type Hosts struct {
 	// Network connects the hosts. It has more faults than the methods of Hosts offer.
 	Network *transport.Network
@@ -57,9 +58,10 @@ type machine struct {
 
 // WithHostOptions makes NewHosts call f with the index and the options of a host, each time before
 // the host is opened. f may change all options but Cluster, ID and Dir, and may wrap the Transport.
-// The address of a host, as Peers needs it, is "mem://" followed by its ID.
+// The address of a host, as Peers needs it, is "mem://" followed by its ID. If the option is
+// given several times, the functions are called in order.
 func WithHostOptions(f func(i int, o *kvhost.Options)) Option {
-	return func(c *Cluster, _ *[]cluster.Option) { c.configureHost = f }
+	return func(c *Cluster, _ *[]cluster.Option) { c.configureHost = append(c.configureHost, f) }
 }
 
 // NewHosts opens a cluster of n hosts, and waits until all of them are ready. The first three are
@@ -178,7 +180,7 @@ func (c *Hosts) open(i int, m *machine) {
 	if f := c.setup.configure; f != nil {
 		f(i, &o.Node)
 	}
-	if f := c.setup.configureHost; f != nil {
+	for _, f := range c.setup.configureHost {
 		f(i, &o)
 	}
 	m.disk.mount(&o)
@@ -202,11 +204,16 @@ func (c *Hosts) Ready(hosts ...int) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	for i := range c.Len() {
-		if len(hosts) == 0 && c.Running(i) || slices.Contains(hosts, i) {
-			if err := c.Host(i).Ready(ctx); err != nil {
-				c.t.Fatal(err)
+	if len(hosts) == 0 {
+		for i := range c.Len() {
+			if c.Running(i) {
+				hosts = append(hosts, i)
 			}
+		}
+	}
+	for _, i := range hosts {
+		if err := c.Host(i).Ready(ctx); err != nil {
+			c.t.Fatal(err)
 		}
 	}
 }
@@ -235,7 +242,8 @@ func (c *Hosts) takeOut(m *machine) (end transport.Transport) {
 }
 
 // Stop closes a host in order, as a deployment does: its primaries hand over first. The test fails
-// if Close returns an error, or takes a minute. Stop does nothing if the host does not run.
+// if Close returns an error, or takes a minute. Close waits for a disk that hangs, so end such a
+// host with Kill. Stop does nothing if the host does not run.
 func (c *Hosts) Stop(i int) {
 	c.t.Helper()
 	m := c.machine(i)
@@ -252,8 +260,13 @@ func (c *Hosts) Stop(i int) {
 			c.t.Errorf("stop %s: %v", m.id, err)
 		}
 	case <-time.After(patience):
+		if m.disk.hangs() {
+			c.t.Errorf("stop %s: Close waits for its disk; call HealDisk first, or Kill", m.id)
+		} else {
+			c.t.Errorf("stop %s: Close has not returned within %v", m.id, patience)
+		}
 		m.disk.unmount()
-		c.t.Errorf("stop %s: Close has not returned within %v (%v)", m.id, patience, <-closed)
+		<-closed
 	}
 }
 

@@ -6,45 +6,47 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-func nodeID(i int) cluster.NodeID { return cluster.NodeID(ID(i)) }
+func (c *Hosts) id(i int) cluster.NodeID { return cluster.NodeID(c.machine(i).id) }
 
 // SlowLink delays all that one host sends to another by d. The other direction stays as it is.
 func (c *Hosts) SlowLink(from, to int, d time.Duration) {
-	c.Network.DelayOneWay(nodeID(from), nodeID(to), d)
+	c.Network.DelayOneWay(c.id(from), c.id(to), d)
 }
 
 // LossyLink loses each message that one host sends to another with a probability from 0 to 1. As
 // over TCP, no message is lost in silence: its connection breaks. The other direction stays as it
 // is.
 func (c *Hosts) LossyLink(from, to int, probability float64) {
-	c.Network.DropOneWay(nodeID(from), nodeID(to), probability)
+	c.Network.DropOneWay(c.id(from), c.id(to), probability)
 }
 
 // DeadLink lets nothing through from one host to another. The other direction stays as it is, but
 // connections between the two break after some seconds, and new ones hang.
-func (c *Hosts) DeadLink(from, to int) { c.Network.Partition(nodeID(from), nodeID(to)) }
+func (c *Hosts) DeadLink(from, to int) { c.Network.Partition(c.id(from), c.id(to)) }
 
 // HealLink ends the faults between two hosts, in both directions.
-func (c *Hosts) HealLink(a, b int) { c.Network.HealLink(nodeID(a), nodeID(b)) }
+func (c *Hosts) HealLink(a, b int) { c.Network.HealLink(c.id(a), c.id(b)) }
 
 // SlowDisk makes each commit of a host's nodes, and each write of its voter, take d longer. Like
-// the other faults of a disk, that lasts until HealDisk, also through a restart.
+// the other faults of a disk, that lasts until HealDisk, also if the host is killed.
 func (c *Hosts) SlowDisk(i int, d time.Duration) {
 	c.machine(i).disk.change(func(s *diskState) { s.delay = d })
 }
 
 // HangDisk makes the commits of a host's nodes, and the writes of its voter, wait until HealDisk.
-// Reads go on, as they do from the operating system's cache.
+// Reads go on, as they do from the operating system's cache. A primary keeps its role meanwhile, as
+// it does in production, so give each write a deadline.
 func (c *Hosts) HangDisk(i int) { c.machine(i).disk.change(func(s *diskState) { s.hung = true }) }
 
 // FillDisk leaves a host's nodes that many free bytes, as if another program had filled the disk.
 // Below 512 MiB a primary refuses writes, and below 128 MiB a node that must commit fails. The
-// voter goes on in the file that it has.
+// voter is not affected: it mostly overwrites its own file, which needs no space.
 func (c *Hosts) FillDisk(i int, free int64) {
 	c.machine(i).disk.change(func(s *diskState) { s.full, s.free = true, max(free, 0) })
 }
 
-// HealDisk ends the faults of a host's disk. Writes that hang go on.
+// HealDisk ends the faults of a host's disk. Writes that hang go on. A node that has failed stays
+// so until its host is restarted, as it does in production.
 func (c *Hosts) HealDisk(i int) {
 	c.machine(i).disk.change(func(s *diskState) { s.delay, s.hung, s.full = 0, false, false })
 }

@@ -200,7 +200,10 @@ func TestHungDiskStopsItsVoter(t *testing.T) {
 // A test must see what production sees, whichever way it has made its groups.
 func TestWatchCoversAllGroups(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) *kv.Node{
-		"hosts": func(t *testing.T) *kv.Node { return kvtest.NewHosts(t, 3, spread()).Node(0) },
+		"hosts": func(t *testing.T) *kv.Node {
+			other := kvtest.WithHostOptions(func(int, *kvhost.Options) {}) // must not undo the first
+			return kvtest.NewHosts(t, 3, spread(), other).Node(0)
+		},
 		"split": func(t *testing.T) *kv.Node {
 			return kvtest.NewGroup(t, 2, kvtest.Split(3)).Node(0)
 		},
@@ -279,6 +282,8 @@ func (r refusal) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
+func (r refusal) Errorf(format string, args ...any) { r.end(fmt.Errorf(format, args...)) }
+
 func TestSlipsEndTheTestAndSayWhy(t *testing.T) {
 	for want, slip := range map[string]func(testing.TB){
 		"at least one":       func(t testing.TB) { kvtest.NewHosts(t, 0) },
@@ -289,6 +294,12 @@ func TestSlipsEndTheTestAndSayWhy(t *testing.T) {
 		},
 		"it is running": func(t testing.TB) { kvtest.NewHosts(t, 1).Start(0) },
 		"nowhere to go": func(t testing.TB) { kvtest.NewHosts(t, 1).Drain(0) },
+		"Close waits for its disk": func(t testing.TB) {
+			c := kvtest.NewHosts(t, 1)
+			c.HangDisk(0)
+			time.Sleep(time.Second) // the voter begins a write
+			c.Stop(0)
+		},
 		"call HealDisk": func(t testing.TB) {
 			c := kvtest.NewHosts(t, 1)
 			c.HangDisk(0)
@@ -298,11 +309,13 @@ func TestSlipsEndTheTestAndSayWhy(t *testing.T) {
 	} {
 		kvtest.Bubble(t, func(t *testing.T) {
 			ctx, end := context.WithCancelCause(t.Context())
+			ended := make(chan struct{})
 			go func() {
+				defer close(ended)
 				defer end(errors.New("the test goes on"))
 				slip(refusal{t, end})
 			}()
-			if <-ctx.Done(); !strings.Contains(context.Cause(ctx).Error(), want) {
+			if <-ended; !strings.Contains(context.Cause(ctx).Error(), want) {
 				t.Errorf("%q is missing in: %v", want, context.Cause(ctx))
 			}
 		})

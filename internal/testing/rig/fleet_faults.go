@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/replica"
 )
 
 const lease = cluster.DefaultLease
@@ -75,11 +76,6 @@ func (f *Fleet) Unwell(d time.Duration) {
 	f.sim.Schedule.After(d, func() { f.harm.lasting-- })
 }
 
-// RanOutOfSpace reports whether a node has failed because its disk was full.
-func RanOutOfSpace(s kv.Status) bool {
-	return errors.Is(s.Reason, kv.ErrDisk) && strings.Contains(s.Reason.Error(), "bytes left")
-}
-
 func (f *Fleet) harmOneWay(r *rand.Rand, i, j int) {
 	name := "lossy one way"
 	if r.IntN(2) == 0 {
@@ -114,10 +110,30 @@ func (f *Fleet) healDisk(i int) {
 	f.harm.sickDisk[i].Store(false)
 }
 
+// ErrPlanned is the error with which a simulation lets a step fail.
+var ErrPlanned = errors.New("planned fault")
+
+// ending is called before a host is killed or stopped. A node that fails stays so until then, and
+// Rest ends its host. So each failure is seen here. Only a planned fault or a full disk excuses it.
+func (f *Fleet) ending(i int) {
+	if f.sim.Ending(i); !f.Running(i) {
+		return
+	}
+	for _, n := range f.Host(i).Nodes() {
+		s := n.Status()
+		if s.State != replica.Failed || errors.Is(s.Reason, ErrPlanned) {
+			continue
+		}
+		if !errors.Is(s.Reason, kv.ErrDisk) || !strings.Contains(s.Reason.Error(), "bytes left") {
+			f.fail("%s has failed: %v", s.ID, s.Reason)
+		}
+	}
+}
+
 // Crash kills a host, and starts it again later. Its disk keeps all that it has acknowledged, so
 // any number of hosts may be dead at once.
 func (f *Fleet) Crash(r *rand.Rand, i int) {
-	f.sim.Ending(i)
+	f.ending(i)
 	f.Kill(i)
 	f.lasts(r, "kill", " "+kvtest.ID(i), func() { f.revive(i) })
 }
@@ -126,7 +142,7 @@ func (f *Fleet) Crash(r *rand.Rand, i int) {
 func (f *Fleet) redeploy(r *rand.Rand, i int) {
 	f.lasts(r, "stop", " "+kvtest.ID(i), func() { f.revive(i) })
 	f.healDisk(i)
-	f.sim.Ending(i)
+	f.ending(i)
 	f.Stop(i)
 }
 
@@ -136,7 +152,7 @@ func (f *Fleet) replaceDisk(r *rand.Rand, i int) {
 		f.Crash(r, i)
 		return
 	}
-	f.sim.Ending(i)
+	f.ending(i)
 	f.LoseDisk(i)
 	f.lasts(r, "lost disk", " of "+kvtest.ID(i), func() { f.revive(i) })
 }

@@ -84,7 +84,7 @@ func (f *Fleet) restartFailed() {
 		if s := n.Status(); s.State == replica.Failed {
 			i := Index(cluster.NodeID(s.ID))
 			f.does("restart of a failed node", fmt.Sprintf(" %s: %v", s.ID, s.Reason))
-			f.sim.Ending(i)
+			f.ending(i)
 			f.Kill(i)
 			f.revive(i)
 		}

@@ -1,16 +1,16 @@
 package sim
 
 import (
-	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/rig"
 )
 
-var errPlanned = errors.New("planned fault")
+var errPlanned = rig.ErrPlanned
 
 // storeFaults are what is wrong with a node's store.
 type storeFaults struct {

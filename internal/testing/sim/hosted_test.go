@@ -1,15 +1,12 @@
 package sim
 
 import (
-	"errors"
 	"math/rand/v2"
 	"time"
 
-	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvhost"
-	"github.com/hessonite/kv/replica"
 )
 
 // Seeds from rig.FirstHostSeed on run on kvhost. The clients and their checks are those of the
@@ -110,8 +107,7 @@ func (w *trial) disturbed(d time.Duration) {
 	}
 }
 
-// lookAtHosts checks the further nodes of the hosts too. A node may fail only for a fault that was
-// planned, and its log keeps to the limit.
+// lookAtHosts checks the logs of the further nodes of the hosts too.
 func (w *trial) lookAtHosts() {
 	for i := range w.fleet.Len() {
 		h := w.hosts[i]
@@ -122,15 +118,7 @@ func (w *trial) lookAtHosts() {
 			h.held.Store(time.Now().UnixNano())
 		}
 		for _, n := range w.fleet.Host(i).Nodes() {
-			s := n.Status()
-			if s.State == replica.Failed && h.awake() != nil && !plannedFailure(s) {
-				w.fail("%s failed: %v", s.ID, s.Reason)
-			}
-			w.lookAtLog(n, s)
+			w.lookAtLog(n, n.Status())
 		}
 	}
-}
-
-func plannedFailure(s kv.Status) bool {
-	return errors.Is(s.Reason, errPlanned) || rig.RanOutOfSpace(s)
 }

@@ -4,7 +4,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvhost"
-	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -38,12 +37,3 @@ func (w *world) hostFaults() []func(sighting) {
 func (w *world) strikeCaller(s sighting) { w.fleet.Strike(w.r, s.from, s.to) }
 func (w *world) strikeTarget(s sighting) { w.fleet.Strike(w.r, s.to, s.from) }
 func (w *world) operate(s sighting)      { w.fleet.Operate(w.r, s.from) }
-
-// checkFailures reports nodes that have failed for another reason than a full disk.
-func (w *world) checkFailures() {
-	for _, n := range w.fleet.Nodes() {
-		if s := n.Status(); s.State == replica.Failed && !rig.RanOutOfSpace(s) {
-			w.fail("%s has failed: %v", s.ID, s.Reason)
-		}
-	}
-}

@@ -106,7 +106,6 @@ func (w *world) run(t *testing.T) {
 	w.torment()
 	w.tasks.Wait()
 	if w.fleet != nil {
-		w.checkFailures()
 		w.fleet.Rest()
 	}
 	w.awaitRest()
