@@ -71,8 +71,11 @@ func (c *hosts) finishesTransactions() {
 	ctx := c.within(time.Minute)
 	for _, h := range c.up {
 		for _, n := range h.Nodes() {
-			for s := n.Status(); s.Transactions.Intents+s.Transactions.Decisions > 0; s = n.Status() {
-				if time.Sleep(100 * time.Millisecond); ctx.Err() != nil {
+			for ; ; time.Sleep(100 * time.Millisecond) {
+				s := n.Status()
+				if s.Transactions.Intents+s.Transactions.Decisions == 0 {
+					break
+				} else if ctx.Err() != nil {
 					c.Fatalf("%s still has %+v", s.ID, s.Transactions)
 				}
 			}

@@ -28,7 +28,7 @@ type State struct {
 	Groups    []Group // in the order of View.GroupIDs
 	Receipts  []Receipt
 	Token     uint64 // the last one of the lock "released"; the lock "held" is held
-	// Cached are keys of a kvcache with the prefix "cache/". Each is its own value, and past its TTL.
+	// Cached are keys of a kvcache with the prefix "cache/". Each is its own, outdated value.
 	Cached []string
 	Cuts   int // in the archive, whose last cut holds the state "closed"; 0 if there is no archive
 	// Decided and Undecided count the transactions across groups that were open at the kill. The

@@ -53,7 +53,9 @@ func TestChangesOfTheAPI(t *testing.T) {
 		"a deleted package": {"rm -r p", true},
 		"a fresh clone":     {"true", true},
 	} {
-		t.Run(name, func(t *testing.T) { expectChanged(t, clone+" && "+c.change, "-api", c.changed) })
+		t.Run(name, func(t *testing.T) {
+			expectChanged(t, clone+" && "+c.change, "-api", c.changed)
+		})
 	}
 }
 
