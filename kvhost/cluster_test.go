@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -23,25 +24,27 @@ type hosts struct {
 	up  map[string]*Host
 	// adjust changes the options of all hosts.
 	adjust func(*Options)
-	// wrap, if set, changes the transports of the hosts that are opened from now on.
-	wrap func(id string, t transport.Transport) transport.Transport
 }
 
 func withHosts(t *testing.T, f func(*hosts)) {
 	synctest.Test(t, func(t *testing.T) {
-		f(&hosts{t, transport.NewNetwork(), t.TempDir(), map[string]*Host{}, func(*Options) {}, nil})
+		f(&hosts{t, transport.NewNetwork(), t.TempDir(), map[string]*Host{}, func(*Options) {}})
 	})
 }
 
 func (c *hosts) options(id string) Options {
 	o := Options{Cluster: "orders", ID: id, Dir: filepath.Join(c.dir, id),
 		Peers: []string{"a=a:1", "b=b:1", "c=c:1"}}
+	private.Of(&o.Node).Disk.Small = true
 	c.adjust(&o)
 	return o
 }
 
+// wrapper changes the transport of a host.
+type wrapper func(transport.Transport) transport.Transport
+
 // try opens a host on the network. Its transport closes with it.
-func (c *hosts) try(ctx context.Context, o Options) (*Host, error) {
+func (c *hosts) try(ctx context.Context, o Options, wrappers ...wrapper) (*Host, error) {
 	cfg, err := newConfig(o)
 	if err != nil {
 		return nil, err
@@ -52,8 +55,9 @@ func (c *hosts) try(ctx context.Context, o Options) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.ID, o.Transport = cfg.ID, end; c.wrap != nil {
-		o.Transport = c.wrap(cfg.ID, end)
+	o.ID, o.Transport = cfg.ID, end
+	for _, wrap := range wrappers {
+		o.Transport = wrap(o.Transport)
 	}
 	h, err := Open(ctx, o)
 	if err != nil {
@@ -63,9 +67,9 @@ func (c *hosts) try(ctx context.Context, o Options) (*Host, error) {
 	return h, nil
 }
 
-func (c *hosts) open(o Options) *Host {
+func (c *hosts) open(o Options, wrappers ...wrapper) *Host {
 	c.Helper()
-	h, err := c.try(c.Context(), o)
+	h, err := c.try(c.Context(), o, wrappers...)
 	must(c.T, err)
 	c.Cleanup(func() { must(c.T, h.Close()) })
 	c.up[o.ID] = h

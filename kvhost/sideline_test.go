@@ -66,11 +66,9 @@ func withLoadedHosts(t *testing.T, adjust func(*Options), f func(*loaded)) {
 		defer c.set(nil)
 		for _, id := range []string{"a", "b", "c"} {
 			o := c.options(id)
-			c.wrap = func(id string, quiet transport.Transport) transport.Transport {
+			c.open(o, func(quiet transport.Transport) transport.Transport {
 				return reporting{quiet, id, c}
-			}
-			c.open(o)
-			c.wrap = nil
+			})
 		}
 		c.finds("a", allIsWell)
 		f(c)

@@ -68,11 +68,9 @@ func withStarvedHosts(t *testing.T, f func(*hosts)) {
 			if id == "d" {
 				o.Dir, o.Advertise = "", "d:1"
 			}
-			c.wrap = func(id string, quiet transport.Transport) transport.Transport {
+			c.open(o, func(quiet transport.Transport) transport.Transport {
 				return starving{quiet, &on}
-			}
-			c.open(o)
-			c.wrap = nil
+			})
 		}
 		c.finds("a", allIsWell)
 		on.Store(true)

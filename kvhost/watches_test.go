@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -186,5 +187,48 @@ func (c *crowd) waitForLock(n *kv.Node, signals chan<- error) {
 	if signals <- err; err == nil {
 		<-c.ctx.Done()
 		_ = l.Release(c.ctx) // it ends the renewals
+	}
+}
+
+// A host that has just started has no view yet, so it cannot know that its cluster has several
+// groups. These calls must wait for the view, and not fall back on the first node's own group.
+func TestCallsOfARestartedHostCoverAllGroups(t *testing.T) {
+	for name, call := range map[string]func(c *hosts, n *kv.Node, from kv.Position){
+		"Watch": func(c *hosts, n *kv.Node, _ kv.Position) {
+			seen := 0
+			for _, err := range n.Watch(c.within(time.Minute), []byte("key"), kv.Start) {
+				if _, gap := errors.AsType[*kv.GapError](err); gap { // the log began anew
+					return
+				}
+				must(c.T, err)
+				if seen++; seen == 10 {
+					return
+				}
+			}
+		},
+		"Position": func(c *hosts, n *kv.Node, before kv.Position) {
+			now, err := n.Position(c.within(time.Minute))
+			if must(c.T, err); len(now) < len(before) {
+				c.Errorf("the position was %s, and is now %s", before, now)
+			}
+		},
+		"Backup": func(c *hosts, n *kv.Node, _ kv.Position) {
+			_, err := n.Backup(c.within(time.Minute), io.Discard, kv.Version{})
+			fails(c.T, err, kv.ErrCrossGroup)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHosts(t, func(c *hosts) {
+				c.adjust = func(o *Options) { o.Spread, o.Copies = true, 2 }
+				c.start("a", "b", "c")
+				for i := range 10 {
+					must(c.T, c.up["a"].Node().Set(c.Context(), fmt.Append(nil, "key", i), nil))
+				}
+				from, err := c.up["a"].Node().Position(c.Context())
+				must(c.T, err)
+				c.kill("a")
+				call(c, c.open(c.options("a")).Node(), from)
+			})
+		})
 	}
 }

@@ -27,12 +27,11 @@ import (
 func (c *hosts) worker() (w *Host, dials *dialCounter) {
 	c.Helper()
 	o := c.options("")
-	c.wrap = func(_ string, t transport.Transport) transport.Transport {
-		dials = &dialCounter{Transport: t}
-		return dials
-	}
-	w, err := c.try(c.Context(), Options{Cluster: o.Cluster, Peers: o.Peers, Node: o.Node})
-	c.wrap = nil
+	w, err := c.try(c.Context(), Options{Cluster: o.Cluster, Peers: o.Peers, Node: o.Node},
+		func(t transport.Transport) transport.Transport {
+			dials = &dialCounter{Transport: t}
+			return dials
+		})
 	must(c.T, err)
 	c.Cleanup(func() { must(c.T, w.Close()) })
 	return w, dials

@@ -49,7 +49,9 @@ func (svc *Service) Backup(
 	ctx context.Context, w io.Writer, since cluster.Version,
 ) (cluster.Version, error) {
 	r := request{Since: since}
-	if svc.cfg.SpansGroups() {
+	if spans, err := svc.state.SpansGroups(ctx); err != nil {
+		return cluster.Version{}, kverr.InOp("backup", "", err)
+	} else if spans {
 		return svc.backupWhole(ctx, w, r)
 	}
 	v, err := svc.backup(ctx, w, r)

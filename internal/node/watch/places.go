@@ -194,16 +194,20 @@ func (svc *Service) Position(ctx context.Context, o Options) (Position, error) {
 			return Position{}, err
 		}
 	}
+	spans, err := svc.state.SpansGroups(ctx)
+	if err != nil {
+		return Position{}, err
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, svc.state.RequestTimeout(false),
 		kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
 	defer cancel()
-	if o.AllGroups || svc.cfg.SpansGroups() {
+	if o.AllGroups || spans {
 		l, err := svc.waitPlaces(ctx, cluster.AllSlots())
 		return Position{Places: l}, err
 	}
 	w := svc.newWatch(nil, Position{From: FromNow}, true)
 	defer w.close()
-	_, _, err := w.poll(ctx, nil)
+	_, _, err = w.poll(ctx, nil)
 	return w.position(), err
 }
 

@@ -164,7 +164,11 @@ func (svc *Service) Watch(
 ) iter.Seq2[Event, error] {
 	return svc.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
 		prefix, from := bytes.Clone(prefix), from
-		if !o.AllGroups && from.Places == nil && !svc.cfg.SpansGroups() {
+		spans, err := svc.state.SpansGroups(ctx)
+		if err != nil {
+			return err
+		}
+		if !o.AllGroups && from.Places == nil && !spans {
 			w := svc.newWatch(prefix, from, o.KeysOnly)
 			if err := w.run(ctx, o, yield); err != errSpans {
 				return err

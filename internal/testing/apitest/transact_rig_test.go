@@ -61,6 +61,7 @@ func (s txSetup) run(t *testing.T, f func(*testing.T, *txRig)) {
 		}
 		t.Cleanup(r.tasks.Wait)
 		configure := func(i int, o *kv.Options) {
+			testcluster.Hooks(o).Hosted = false // the tests watch and back up single groups
 			if o.Transport = (faultyTransport{o.Transport, r, i}); s.options != nil {
 				s.options(i, o)
 			}

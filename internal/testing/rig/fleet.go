@@ -71,9 +71,10 @@ type Simulation struct {
 // any goroutine. The other methods are for the test's.
 type Fleet struct {
 	*kvtest.Hosts
-	plan Plan
-	sim  Simulation
-	t    *testing.T
+	plan   Plan
+	sim    Simulation
+	t      *testing.T
+	opened time.Time
 
 	decisions Decisions
 	archive   kvarchive.Store // nil unless the plan has one
@@ -95,7 +96,7 @@ const (
 
 // NewFleet returns a fleet that is not open yet, so that the simulation's functions can use it.
 func NewFleet(t *testing.T, p Plan, sim Simulation) *Fleet {
-	return &Fleet{plan: p, sim: sim, t: t, drained: -1}
+	return &Fleet{plan: p, sim: sim, t: t, opened: time.Now(), drained: -1}
 }
 
 // Open starts the peers and the worker, and waits until they are ready.

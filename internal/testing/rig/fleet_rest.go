@@ -21,8 +21,8 @@ const (
 )
 
 // Rest ends all faults, and checks that the cluster gets well. In the end all hosts are ready,
-// every group has all its copies in sync, the planner has nothing left to do, a drained host is
-// empty, and the archive has a new cut. Clients may go on meanwhile.
+// every group has all its copies in sync, the planner has nothing left to do, and a drained host
+// is empty. Clients may go on meanwhile.
 //
 // No operator helps, with one exception: a host whose node has failed is restarted, because kvhost
 // does not reopen such a node.
@@ -31,7 +31,7 @@ func (f *Fleet) Rest() {
 	f.operators.Wait()
 	f.Grow()
 	f.sim.Trace.Add("all faults have ended")
-	f.await(func(ctx context.Context) error {
+	f.await(restLimit, func(ctx context.Context) error {
 		f.restartFailed()
 		err := f.Host(0).Resume(ctx)
 		if err == nil && f.drained >= 0 {
@@ -40,16 +40,21 @@ func (f *Fleet) Rest() {
 		return err
 	})
 	f.Settle()
-	if f.archive != nil {
-		since := time.Now()
-		f.await(func(ctx context.Context) error { return f.fetchCut(ctx, since) })
+}
+
+// EndArchive checks that the archive gets a new cut, if the plan has one, and then ends it. After a
+// cut that the faults have held up, the archive rests 20 times as long as that cut took.
+func (f *Fleet) EndArchive() {
+	if since := time.Now(); f.archive != nil {
+		f.await(restLimit+20*since.Sub(f.opened),
+			func(ctx context.Context) error { return f.fetchCut(ctx, since) })
 		f.endCuts()
 	}
 }
 
 // Settle waits until the cluster is whole and the planner has nothing left to do.
 func (f *Fleet) Settle() {
-	f.await(func(context.Context) error {
+	f.await(restLimit, func(context.Context) error {
 		f.restartFailed()
 		return f.whole()
 	})
@@ -57,7 +62,7 @@ func (f *Fleet) Settle() {
 }
 
 // await waits until check finds nothing amiss.
-func (f *Fleet) await(check func(context.Context) error) {
+func (f *Fleet) await(limit time.Duration, check func(context.Context) error) {
 	last := ""
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*lease)
@@ -69,12 +74,12 @@ func (f *Fleet) await(check func(context.Context) error) {
 			last = err.Error()
 			f.sim.Trace.Add("not well yet: %s", last)
 		}
-		if time.Since(began) > restLimit {
+		if time.Since(began) > limit {
 			for i := range f.Len() {
 				f.sim.Trace.Add("%s: %+v\n%+v", kvtest.ID(i), f.Host(i).Status(),
 					f.Host(i).Coordinator().Status())
 			}
-			f.t.Fatalf("%v after all faults have ended: %v", restLimit, err)
+			f.t.Fatalf("%v after all faults have ended: %v", limit, err)
 		}
 	}
 }

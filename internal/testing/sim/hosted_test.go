@@ -41,6 +41,7 @@ func (w *trial) runOnHosts() {
 	w.fleet.Rest()
 	w.ending.Store(true)
 	w.clients.Wait()
+	w.fleet.EndArchive()
 	w.fleet.Settle()
 	w.await(500*time.Millisecond, w.groupsEqual)
 	if !w.t.Failed() {

@@ -61,6 +61,7 @@ var regressions = []struct {
 	{531092, "this package's own check counted what a starved disk had yet to commit"},
 	{222, "damage brought back records that a failover had dropped, and they stopped the group"},
 	{713592, "Detach succeeded before a restarted node had a view, and the node followed again"},
+	{2000730, "a watch on a host that had just restarted did not wait for the first view"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and

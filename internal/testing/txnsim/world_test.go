@@ -107,6 +107,7 @@ func (w *world) run(t *testing.T) {
 	w.tasks.Wait()
 	if w.fleet != nil {
 		w.fleet.Rest()
+		w.fleet.EndArchive()
 	}
 	w.awaitRest()
 	c := w.newClient()
