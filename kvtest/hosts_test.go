@@ -297,7 +297,7 @@ func TestSlipsEndTheTestAndSayWhy(t *testing.T) {
 		"Close waits for its disk": func(t testing.TB) {
 			c := kvtest.NewHosts(t, 1)
 			c.HangDisk(0)
-			time.Sleep(time.Second) // the voter begins a write
+			_ = c.Host(0).Pause(context.Background()) // the voter begins a write
 			c.Stop(0)
 		},
 		"call HealDisk": func(t testing.TB) {
