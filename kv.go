@@ -77,7 +77,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		n.owned = cluster.NewMemory(cluster.WithLease(standaloneLease), cluster.WithView(v))
 		c = n.owned
 	}
-	set := private.Of(&o)
+	set := private.Of(&o.settings)
 	host := set.Host
 	inner, err := node.Open(ctx, config.Config{
 		ID:                 me.Node,

@@ -113,7 +113,7 @@ type Options struct {
 type diskHooks = private.Part[disk.Hooks]
 
 // fs returns what changes the voter's files.
-func (o *Options) fs() disk.FS { return private.Of(o).FS }
+func (o *Options) fs() disk.FS { return private.Of(&o.diskHooks).FS }
 
 // Timing holds the timing settings of Raft.
 type Timing struct {

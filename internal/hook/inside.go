@@ -9,12 +9,12 @@ import (
 // Inside is embedded in kv.Node. It has no exported member, so it adds nothing to the API.
 type Inside struct {
 	node     *node.Node
-	host     Host
+	host     *Host     // a pointer keeps kv.Node comparable
 	attached *sync.Map // from a nil *T to the *T
 }
 
 // NewInside returns the Inside of a node.
-func NewInside(n *node.Node, h Host) Inside { return Inside{n, h, new(sync.Map)} }
+func NewInside(n *node.Node, h Host) Inside { return Inside{n, &h, new(sync.Map)} }
 
 func (i Inside) inner() Inside { return i }
 
@@ -22,7 +22,7 @@ func (i Inside) inner() Inside { return i }
 func NodeOf(n interface{ inner() Inside }) *node.Node { return n.inner().node }
 
 // HostOf returns the host of a *kv.Node. It is zero if package kvhost does not run the node.
-func HostOf(n interface{ inner() Inside }) Host { return n.inner().host }
+func HostOf(n interface{ inner() Inside }) Host { return *n.inner().host }
 
 // Attached returns the one T of a *kv.Node, which begins as the zero value. So calls of a package
 // on one node can share something without global state.
