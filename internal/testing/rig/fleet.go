@@ -67,8 +67,8 @@ type Simulation struct {
 	Count func(what string)
 }
 
-// Fleet is a cluster of kvhost in a simulation. View, Find, Nodes and SickDisk may be called from
-// any goroutine. The other methods are for the test's.
+// Fleet is a cluster of kvhost in a simulation. View, Find, Nodes, SickDisk and HasFilled may be
+// called from any goroutine. The other methods are for the test's.
 type Fleet struct {
 	*kvtest.Hosts
 	plan   Plan

@@ -22,10 +22,14 @@ const lease = cluster.DefaultLease
 type harm struct {
 	lasting  int // faults that have not ended
 	sickDisk [Spare + 1]atomic.Bool
+	filled   atomic.Bool
 }
 
 // SickDisk reports whether the disk of a host is slow, hung or full.
 func (f *Fleet) SickDisk(i int) bool { return f.harm.sickDisk[i].Load() }
+
+// HasFilled reports whether any disk has been full in this run.
+func (f *Fleet) HasFilled() bool { return f.harm.filled.Load() }
 
 // Strike does one thing to host i, or to its link with host j. Both must have been added. The fault
 // ends by the Schedule. None destroys the last copy of anything, so nothing acknowledged may be
@@ -100,6 +104,7 @@ func (f *Fleet) harmDisk(r *rand.Rand, i int) {
 	default:
 		free := Pick[int64](r, 0, 200<<20, 400<<20) // the steps of package diskspace
 		name, details = "full disk", fmt.Sprintf("%s with %d MiB", details, free>>20)
+		f.harm.filled.Store(true)
 		f.FillDisk(i, free)
 	}
 	f.lasts(r, name, details, func() { f.healDisk(i) })

@@ -116,6 +116,7 @@ func (w *trial) acquire(ctx context.Context, r *rand.Rand, n *kv.Node) *kvlock.L
 
 func (w *trial) release(r *rand.Rand, l *kvlock.Lock) {
 	until := time.Now().Add(between(r, 0, 3*lockTTL) - 2*lockTTL) // mostly in the past
+	keeps := until.After(time.Now())
 	err := l.ReleaseAt(context.Background(), until)
 	cause := context.Cause(l.Context())
 	w.trace.add("lock %d is released (%v): %v", l.Token(), cause, err)
@@ -126,6 +127,8 @@ func (w *trial) release(r *rand.Rand, l *kvlock.Lock) {
 	case w.plan.lossy:
 	case errors.Is(cause, kvlock.ErrLost):
 		s.lost++
+	case keeps && w.plan.hosted && w.fleet.HasFilled():
+		// In a full store ReleaseAt only moves the expiry, and the guard holds until then.
 	case err == nil:
 		s.kept = append(s.kept, kept{l.Token(), until})
 		s.over = max(s.over, l.Token())
