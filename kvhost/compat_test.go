@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/compat"
 	"github.com/hessonite/kv/kvcache"
 	"github.com/hessonite/kv/kvlock"
@@ -33,7 +34,10 @@ func TestCompatHosts(t *testing.T) {
 func (c *hosts) upgrade(was *compat.State) {
 	time.Sleep(time.Until(was.Written.Add(10 * time.Second)))
 	// The voters' logs hold the addresses. Here they are only names on the network in memory.
-	c.adjust = func(o *Options) { o.Cluster, o.Peers = was.Cluster, was.Peers }
+	c.adjust = func(o *Options) {
+		o.Cluster, o.Peers = was.Cluster, was.Peers
+		private.Of(&o.Node).Disk.Small = false // the logs were written with large memtables
+	}
 	c.start("a", "b", "c")
 	ctx, b := c.within(5*time.Minute), c.up["b"].Node()
 	c.hasGroups(was)
@@ -127,13 +131,17 @@ func (c *hosts) hasGroups(was *compat.State) {
 }
 
 // hasCopies checks the store of each member. A full sync would hide that one had lost its data.
+//
+// Killed hosts differ by a write that was not acknowledged. If the member that lacks it is the
+// first to be back, it leads, and the others get the shard of that write anew.
 func (c *hosts) hasCopies(was *compat.State) {
 	c.Helper()
 	for _, h := range c.up {
 		for _, n := range h.Nodes() {
 			s := n.Status()
-			if s.SyncsFull != 0 {
-				c.Errorf("%s had to send a full copy", s.ID)
+			tailOnly := s.DroppedTail > 0 && s.Sync.ReadEntries < s.Keys/10
+			if s.Sync.Kind == "full" && !tailOnly {
+				c.Errorf("%s has needed a full copy of %d entries", s.ID, s.Sync.ReadEntries)
 			}
 			if g, ok := n.View().GroupOf(cluster.NodeID(s.ID)); ok {
 				was.CheckCopy(c.within(time.Minute), c.T, n, g.Slots)
