@@ -63,7 +63,7 @@ func (c *hosts) try(ctx context.Context, o Options, wrappers ...wrapper) (*Host,
 	if err != nil {
 		return nil, errors.Join(err, end.Close())
 	}
-	h.cfg.Transport = nil
+	h.ownsTransport = true
 	return h, nil
 }
 

@@ -41,9 +41,10 @@ type Host struct {
 	end   context.CancelFunc
 	loops sync.WaitGroup
 
-	closing     wait.Once
-	closeErr    error
-	stopReports func() // nil unless the host answers for its reports
+	closing       wait.Once
+	closeErr      error
+	ownsTransport bool   // the host has started it, and closes it
+	stopReports   func() // nil unless the host answers for its reports
 }
 
 const (
@@ -73,6 +74,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	if h.transport, err = cfg.listen(); err != nil {
 		return nil, err
 	}
+	h.ownsTransport = cfg.Transport == nil
 	h.mux = mux.New(h.transport, cluster.NodeID(cfg.ID))
 	// New peers found no cluster while this host listens.
 	if err := h.cfg.adopt(ctx); err != nil {

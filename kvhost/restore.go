@@ -124,7 +124,7 @@ func (c settings) runAlone(ctx context.Context, fill func(*Host) error) (err err
 	if h.transport, err = c.owner().unreachable(); err != nil {
 		return err
 	}
-	h.cfg.Transport = nil // so that the host closes this one
+	h.ownsTransport = true
 	h.mux = mux.New(h.transport, cluster.NodeID(c.ID))
 	defer func() { err = errors.Join(err, h.closeTransport()) }()
 	h.coord, err = consensus.Open(ctx, consensus.Options{

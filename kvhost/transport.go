@@ -54,7 +54,7 @@ func (h *Host) closeTransport() error {
 		h.stopReports()
 	}
 	h.dropContacts(0)
-	if h.cfg.Transport != nil {
+	if !h.ownsTransport {
 		return h.mux.Close()
 	}
 	return errors.Join(h.mux.Close(), h.transport.Close())
