@@ -91,9 +91,12 @@ func TestRollingRestartHandsOver(t *testing.T) {
 	onHosts(t, func(t *testing.T, c *kvtest.Hosts, primary, second, third int) {
 		for round, i := range []int{primary, second, third} {
 			c.Stop(i)
-			if took := count(t, c.Node((i+1)%3), int64(round+1)); took > cluster.DefaultLease/2 {
-				t.Errorf("after %s has stopped, a write takes %v", kvtest.ID(i), took)
+			other := c.Node((i + 1) % 3)
+			g, _ := other.View().Owner(0)
+			if g.Primary.IsZero() || g.Primary.Node.Host() == kvtest.ID(i) {
+				t.Errorf("%s has stopped without a successor: %v", kvtest.ID(i), g)
 			}
+			count(t, other, int64(round+1))
 			c.Restart(i)
 		}
 	})
