@@ -94,6 +94,8 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Worker:             host.Worker,
 		Budget:             host.Budget,
 		Plan:               host.Plan,
+		Health:             host.Health,
+		Link:               host.Link,
 		StatusURL:          o.StatusURL,
 		MinInSync:          o.MinInSync,
 		Lowered:            host.MinInSync,

@@ -35,6 +35,10 @@ func (v View) Apply(c Command) (View, error) {
 		return v, fmt.Errorf("%w: this %s needs level %d", ErrFeatureLevel, c.Name(),
 			feature.Splits)
 	}
+	if healthIn(c) && !feature.Health.OpenAt(v.Level) {
+		return v, fmt.Errorf("%w: this %s needs level %d", ErrFeatureLevel, c.Name(),
+			feature.Health)
+	}
 	next, err := v.apply(c)
 	if err != nil {
 		return v, err
@@ -58,6 +62,10 @@ func (v View) apply(c Command) (View, error) {
 		return v.changeGroup(c.On, func(g *Group) error { return v.confirm(g, c) })
 	case Shrink:
 		return v.changeGroup(c.On, func(g *Group) error { return v.shrink(g, c) })
+	case Sideline:
+		return v.changeGroup(c.On, func(g *Group) error { return v.sideline(g, c) })
+	case SetTrouble:
+		return v.setTrouble(c)
 	case Leave:
 		return v.changeGroup(c.On, func(g *Group) error { return g.leave(c) })
 	case Begin:
@@ -102,6 +110,9 @@ func (v View) announce(c Announce) (View, error) {
 	}
 	next := v.withNode(n)
 	g, member := v.GroupOf(n.ID)
+	if member && old.Incarnation != n.Incarnation {
+		g = g.withTrouble(n.ID, Well, false)
+	}
 	switch {
 	case !known || !member:
 	case feature.CopiedDirectories.OpenAt(v.Level) && n.continues(old):

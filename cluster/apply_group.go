@@ -58,7 +58,8 @@ func (v View) confirm(g *Group, c Confirm) error {
 	case !m.InSync && v.Leaving(*m):
 		return fmt.Errorf("%w: %s is closing", ErrRefused, c.Member)
 	}
-	m.InSync, m.Joining, m.Restarted, m.Unsure = true, false, false, false
+	m.InSync = true
+	m.admit()
 	return nil
 }
 
@@ -206,7 +207,7 @@ func (v View) promote(g *Group, c Promote) error {
 	for i := range g.Members {
 		m := &g.Members[i]
 		if m.InSync = slices.Contains(c.InSync, m.MemberID); m.InSync {
-			m.Joining, m.Restarted, m.Unsure = false, false, false
+			m.admit()
 		}
 		if m.MemberID == c.Primary {
 			m.Since = v.Version + 1

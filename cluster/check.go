@@ -25,6 +25,7 @@ func (v View) Check() error {
 	v.checkGroups(bad)
 	v.checkFormer(bad)
 	v.checkPlacement(bad)
+	v.checkHealth(bad)
 	return errors.Join(faults...)
 }
 

@@ -17,17 +17,21 @@ var ErrFormat = fmt.Errorf("%w encoding", ErrInvalid)
 // Version 1 is the format of the first release. Version 2 adds one field to each former owner and
 // to a release of slots: the LSN at which the group left the slots. It is used only where such an
 // LSN is known, which is possible from feature level 1 on. Version 3 adds what GrowthLevel
-// brings, and is likewise used only for values that have some of it.
+// brings, and is likewise used only for values that have some of it. Version 4 has all fields of
+// version 3, and adds the health of members and HostInfo.Preferred, again only where there is any.
 
 const (
 	formatVersion = 1
 	formatEnds    = 2
 	formatGrowth  = 3
+	formatHealth  = 4
 )
 
 // formatOf returns the format version to write: the oldest one that can hold all the data.
-func formatOf(ends, growth bool) byte {
+func formatOf(ends, growth, health bool) byte {
 	switch {
+	case health:
+		return formatHealth
 	case growth:
 		return formatGrowth
 	case ends:
@@ -68,7 +72,8 @@ type reader struct {
 	err    error
 	ends   bool // the format includes the LSNs at which slots were left
 	left   bool // at least one of these LSNs was not zero
-	growth bool // the format is formatGrowth
+	growth bool // the format is formatGrowth, or a later one
+	health bool // the format is formatHealth
 }
 
 func (r *reader) fail(format string, args ...any) {
@@ -174,9 +179,9 @@ func (r *reader) slots() SlotSet {
 // version reads the format version.
 func (r *reader) version() {
 	v := r.byte()
-	r.ends, r.growth = v >= formatEnds, v == formatGrowth
-	if v < formatVersion || v > formatGrowth {
-		r.fail("version %d of the format, this program knows 1 to %d", v, formatGrowth)
+	r.ends, r.growth, r.health = v >= formatEnds, v >= formatGrowth, v == formatHealth
+	if v < formatVersion || v > formatHealth {
+		r.fail("version %d of the format, this program knows 1 to %d", v, formatHealth)
 	}
 }
 

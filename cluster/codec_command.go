@@ -27,6 +27,8 @@ const (
 	codePlanMove
 	codeSetPlacement
 	codeSetHost
+	codeSideline
+	codeSetTrouble
 )
 
 // EncodeCommand encodes a command. It returns an error that matches ErrInvalid if the command is
@@ -45,7 +47,7 @@ func EncodeCommand(c Command) ([]byte, error) {
 
 func encodeCommand(c Command) ([]byte, error) {
 	ends := endsIn(c)
-	b := []byte{formatOf(ends, growthIn(c))}
+	b := []byte{formatOf(ends, growthIn(c), healthIn(c))}
 	switch c := c.(type) {
 	case Announce:
 		return appendNode(append(b, codeAnnounce), c.Node), nil
@@ -89,7 +91,12 @@ func encodeCommand(c Command) ([]byte, error) {
 	case SetPlacement:
 		return appendPlacement(appendPlacement(append(b, codeSetPlacement), c.Old), c.New), nil
 	case SetHost:
-		return appendHost(appendHost(append(b, codeSetHost), c.Old), c.New), nil
+		b = appendHost(append(b, codeSetHost), c.Old, healthIn(c))
+		return appendHost(b, c.New, healthIn(c)), nil
+	case Sideline:
+		return appendSideline(b, c), nil
+	case SetTrouble:
+		return appendTrouble(b, c), nil
 	case Begin:
 		b = append(appendOn(b, codeBegin, c.On), byte(c.Kind))
 		b = append(b, c.ID[:]...)
@@ -148,7 +155,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	r := reader{b: b}
 	r.version()
 	c := r.command(r.byte())
-	r.needsGrowth(growthIn(c))
+	r.needs(growthIn(c), healthIn(c))
 	if err := r.end(); err != nil {
 		return nil, err
 	}
@@ -186,6 +193,10 @@ func (r *reader) command(code byte) Command {
 		return SetPlacement{Old: r.placement(), New: r.placement()}
 	case codeSetHost:
 		return SetHost{Old: r.host(), New: r.host()}
+	case codeSideline:
+		return r.sideline()
+	case codeSetTrouble:
+		return r.trouble()
 	case codeBegin:
 		return Begin{On: r.on(), Kind: TransitionKind(r.byte()), ID: TransitionID(r.id()), To: NodeID(r.text(MaxNodeID))}
 	case codePromote:

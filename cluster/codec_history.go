@@ -5,7 +5,7 @@ import "encoding/binary"
 // AppendBinary appends the encoding of the history, which DecodeHistory reads. It never fails.
 func (h History) AppendBinary(b []byte) ([]byte, error) {
 	forked := h.forked()
-	b = append(b, formatOf(false, forked))
+	b = append(b, formatOf(false, forked, false))
 	b = append(b, h.Group[:]...)
 	b = binary.AppendUvarint(b, uint64(len(h.Reigns)))
 	var last Reign
@@ -52,7 +52,7 @@ func DecodeHistory(b []byte) (h History, rest []byte, err error) {
 		}
 		h.Reigns[i] = last
 	}
-	if r.needsGrowth(h.forked()); r.err == nil {
+	if r.needs(h.forked(), false); r.err == nil {
 		if err := h.Validate(); err != nil {
 			r.fail("%w", err)
 		}

@@ -3,10 +3,10 @@ package cluster
 import "encoding/binary"
 
 // appendHosts appends the fields that formatGrowth adds to a view.
-func appendHosts(b []byte, v View) []byte {
+func appendHosts(b []byte, v View, health bool) []byte {
 	b = binary.AppendUvarint(appendPlacement(b, v.Placement), uint64(len(v.Hosts)))
 	for _, id := range v.hostIDs() {
-		b = appendHost(b, v.Hosts[id])
+		b = appendHost(b, v.Hosts[id], health)
 	}
 	return b
 }
@@ -39,13 +39,17 @@ func (r *reader) placement() Placement {
 		Floor: int64(r.number())}
 }
 
-func appendHost(b []byte, h HostInfo) []byte {
-	return appendText(appendBool(appendText(appendText(b, h.ID), h.Zone), h.Draining), h.Trouble)
+func appendHost(b []byte, h HostInfo, health bool) []byte {
+	b = appendText(appendBool(appendText(appendText(b, h.ID), h.Zone), h.Draining), h.Trouble)
+	if health {
+		b = appendBool(b, h.Preferred)
+	}
+	return b
 }
 
 func (r *reader) host() HostInfo {
 	return HostInfo{ID: r.text(MaxNodeID), Zone: r.text(MaxName), Draining: r.bool(),
-		Trouble: r.text(MaxReason)}
+		Trouble: r.text(MaxReason), Preferred: r.health && r.bool()}
 }
 
 func appendMove(b []byte, m Move) []byte {

@@ -85,9 +85,10 @@ func (r *reader) copies() int {
 	return int(n)
 }
 
-// needsGrowth verifies that formatGrowth was used if the value needs it, and only then.
-func (r *reader) needsGrowth(needed bool) {
-	if needed != r.growth {
+// needs verifies that formatGrowth and formatHealth were used if the value needs them, and only
+// then.
+func (r *reader) needs(growth, health bool) {
+	if health != r.health || (growth || health) != r.growth {
 		r.fail("the version of the format does not fit the content")
 	}
 }

@@ -107,8 +107,8 @@ func TestCommandCodec(t *testing.T) {
 			t.Errorf("EncodeCommand(%#v) = %x, %v", c, b, err)
 		}
 	}
-	if _, err := DecodeCommand([]byte{4, 1}); !errors.Is(err, ErrFormat) ||
-		!strings.Contains(err.Error(), "version 4") {
+	if _, err := DecodeCommand([]byte{5, 1}); !errors.Is(err, ErrFormat) ||
+		!strings.Contains(err.Error(), "version 5") {
 		t.Errorf("a later format: %v", err)
 	}
 	b, _ := EncodeCommand(Forget{Node: MemberID{"a", StoreID{1}}})

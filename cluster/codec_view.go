@@ -8,9 +8,10 @@ import (
 
 // EncodeView encodes a view. Equal views have equal encodings.
 func EncodeView(v View) []byte {
-	growth := v.grown()
+	health := v.hasHealth()
+	growth := health || v.grown()
 	ends := growth || knowEnds(v.Former)
-	b := []byte{formatOf(ends, growth)}
+	b := []byte{formatOf(ends, growth, health)}
 	b = binary.AppendUvarint(b, v.Version)
 	b = binary.AppendUvarint(b, uint64(v.Level))
 	b = binary.AppendUvarint(b, uint64(len(v.Nodes)))
@@ -22,9 +23,12 @@ func EncodeView(v View) []byte {
 		if b = appendGroup(b, v.Groups[id]); growth {
 			b = appendGrowth(b, v.Groups[id])
 		}
+		if health {
+			b = appendHealth(b, v.Groups[id])
+		}
 	}
 	if b = appendFormer(b, v.Former, ends); growth {
-		b = appendHosts(b, v)
+		b = appendHosts(b, v, health)
 	}
 	return b
 }
@@ -97,7 +101,7 @@ func DecodeView(b []byte) (View, error) {
 	if v.Former = r.former(); r.growth {
 		r.hostsOf(&v)
 	}
-	r.needsGrowth(v.grown())
+	r.needs(v.grown(), v.hasHealth())
 	if err := r.end(); err != nil {
 		return View{}, err
 	}
@@ -184,6 +188,9 @@ func (r *reader) group() Group {
 	g.Transition = Transition{Kind: TransitionKind(r.byte()), ID: TransitionID(r.id()), To: NodeID(r.text(MaxNodeID))}
 	if r.growth {
 		r.growthOf(&g)
+	}
+	if r.health {
+		r.healthOf(&g)
 	}
 	return g
 }

@@ -43,6 +43,7 @@ type nodeRecord struct {
 	granted     uint64        // Seq of the latest heartbeat that was granted a lease
 	released    uint64        // Seq of the latest release
 	answered    uint64        // Seq of the first grant that it is known to have received
+	renewal     time.Duration // Beat.Renewal of its last heartbeat
 	knows       uint32        // highest feature level that it reported to know
 }
 
@@ -164,7 +165,7 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	if n.gone {
 		return Grant{}, fmt.Errorf("%w: node %q has reported that it is closing", ErrRefused, b.Node.Node)
 	}
-	n.last = now
+	n.last, n.renewal = now, b.Renewal
 	g, ok := v.Groups[b.Group]
 	if !ok {
 		return Grant{}, nil
@@ -367,13 +368,13 @@ func (c *Controller) permitLoss(v, next View, now time.Duration) error {
 
 // sealed returns the members in sync that have sealed themselves for the open transition, with
 // their seals, in the order of their node IDs. patience is until when it is worth waiting for
-// others: a member may still answer unless it has been silent for a lease. It is zero if there is
-// no such member.
+// others: a member may still answer unless it has been silent for a lease, or its disk hangs. It is
+// zero if there is no such member.
 func (c *Controller) sealed(g Group, r *groupRecord, now time.Duration) (out []sealedMember, patience time.Duration) {
 	for _, m := range g.InSync() {
 		if s, ok := r.seals[m]; ok {
 			out = append(out, sealedMember{m, s})
-		} else if c.alive(m.Node, now) {
+		} else if c.alive(m.Node, now) && g.healthOf(m).Trouble != HungDisk {
 			patience = max(patience, c.nodes[m.Node].last+c.patience(m.Node))
 		}
 	}

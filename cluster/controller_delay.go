@@ -17,7 +17,7 @@ func (c *Controller) UseDelays(delay func(NodeID) time.Duration) { c.delays = de
 
 // patience returns how long a node counts as alive after its last sign of life.
 func (c *Controller) patience(id NodeID) time.Duration {
-	return sched.Stretch(c.opts.wait(), c.delays(id))
+	return sched.Stretch(c.opts.drifted(c.fitted(id)), c.delays(id))
 }
 
 // refuseTwin returns why another process may not announce itself under the ID of a node that counts
@@ -59,7 +59,7 @@ func (c *Controller) Hear(v View, b Beat, now time.Duration) {
 	if err != nil || n.gone {
 		return
 	}
-	n.last = now
+	n.last, n.renewal = now, b.Renewal
 	if g := v.Groups[b.Group]; b.asksFor(g) && b.Seq >= n.released {
 		c.groups[g.ID].asked = now
 	}
@@ -77,7 +77,19 @@ const MaxStretchedLease = sched.MaxWait
 // leaseFor returns how long a node's lease has to last. It counts from one question, and must hold
 // until the answer to the next has arrived.
 func (c *Controller) leaseFor(id NodeID) time.Duration {
-	return sched.Stretch(c.opts.Lease, c.delays(id))
+	return sched.Stretch(c.fitted(id), c.delays(id))
+}
+
+// MaxFittedLease is the most to which slow renewals lengthen a lease.
+const MaxFittedLease = 4 * time.Second
+
+// fitted returns the length of a lease that lasts for four of a node's renewals. They are slow if
+// the voters are far apart, or if most of their disks are slow.
+func (c *Controller) fitted(id NodeID) time.Duration {
+	if n := c.nodes[id]; n != nil {
+		return max(c.opts.Lease, 4*min(n.renewal, MaxFittedLease/4))
+	}
+	return c.opts.Lease
 }
 
 // LeaseNeeded returns the length of the longest lease that a primary needs now.

@@ -45,7 +45,7 @@ type Keeper interface {
 	// releases can overtake each other on the network.
 	Release(ctx context.Context, b Beat) error
 	// Lease returns how long a lease lasts. Holders renew it about three times in that time. While
-	// a process is starved (Delays), a Grant may be longer.
+	// a process is starved (Delays), or renewals are slow (Beat.Renewal), a Grant may be longer.
 	Lease() time.Duration
 }
 
@@ -67,6 +67,9 @@ type Beat struct {
 	// Answered is the Seq of the latest heartbeat whose grant the sender has received, or zero. It
 	// proves to a coordinator that has just taken over that the message is not older than that.
 	Answered uint64
+	// Renewal is how long the answers to the sender's requests for a lease usually take, or zero.
+	// The coordinator may then grant four times as much, up to MaxFittedLease.
+	Renewal time.Duration
 }
 
 // Seal is a member's answer to an open transition. The member accepts nothing more of the old

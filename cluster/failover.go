@@ -1,6 +1,9 @@
 package cluster
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Never is returned by Step when it waits only for events.
 const Never = time.Duration(1<<63 - 1)
@@ -58,7 +61,7 @@ func (c *Controller) begins(v View, g Group, now time.Duration) (NodeID, time.Du
 		// It has released its lease, and will promote or cancel.
 		return "", n.last + c.patience(g.Primary.Node)
 	}
-	if g.Primary.IsZero() {
+	if g.Primary.IsZero() || c.resigns(g, now) {
 		return "", now
 	}
 	due := c.leaseEnd(g.ID)
@@ -77,6 +80,14 @@ func (c *Controller) heir(g Group, now time.Duration) bool {
 		}
 	}
 	return false
+}
+
+// resigns reports whether the primary asks to be replaced, and a member in sync would do better.
+func (c *Controller) resigns(g Group, now time.Duration) bool {
+	own := g.healthOf(g.Primary)
+	return own.Declines && slices.ContainsFunc(g.InSync(), func(m MemberID) bool {
+		return g.healthOf(m).Trouble < own.Trouble && c.alive(m.Node, now)
+	})
 }
 
 // finish ends an open failover once the old lease is over and the members have had time to answer.

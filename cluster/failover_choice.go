@@ -15,13 +15,13 @@ func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedM
 	sealed = complete(g, sealed)
 	candidates := sealed
 	if c.replacesRestarted(v) {
-		candidates = withLog(g, sealed)
+		candidates = fittest(v, g, withLog(g, willing(g, sealed)))
 	}
 	best := choose(g, candidates)
 	var all, ready []MemberID
 	for _, s := range sealed {
 		all = append(all, s.MemberID)
-		if !s.Restarted || !best.before(s) {
+		if !s.Restarted && g.healthOf(s.MemberID).Trouble == Well || !best.before(s) {
 			ready = append(ready, s.MemberID)
 		}
 	}
@@ -71,4 +71,46 @@ func withLog(g Group, sealed []sealedMember) []sealedMember {
 		return sealed
 	}
 	return out
+}
+
+// willing leaves out the members that are too sick to lead, unless all are. A primary that declines
+// would win otherwise, because it has the longest log. What only it holds was never confirmed.
+func willing(g Group, sealed []sealedMember) []sealedMember {
+	return lowest(sealed, func(s sealedMember) int {
+		h := g.healthOf(s.MemberID)
+		if named := s.Node == g.Transition.To && s.MemberID != g.Primary; named ||
+			h.Trouble < FullDisk && !(h.Declines && s.MemberID == g.Primary) {
+			return 0
+		}
+		return int(h.Trouble)
+	})
+}
+
+// fittest decides between members that hold equally much: by their health, and then by their zone.
+// It leaves the choice of an operator, and the old primary, to choose.
+func fittest(v View, g Group, sealed []sealedMember) []sealedMember {
+	rank := func(s sealedMember) int {
+		h := g.healthOf(s.MemberID)
+		rank := 4 * int(h.Trouble)
+		if h.Declines {
+			rank += 2
+		}
+		if !v.Hosts[s.Node.Host()].Preferred {
+			rank++
+		}
+		return rank
+	}
+	return slices.DeleteFunc(slices.Clone(sealed), func(s sealedMember) bool {
+		return s.Node != g.Transition.To && s.MemberID != g.Primary &&
+			slices.ContainsFunc(sealed, func(t sealedMember) bool {
+				return t.MemberID != g.Primary && !t.before(s) && rank(t) < rank(s)
+			})
+	})
+}
+
+// lowest returns the members with the lowest rank.
+func lowest(sealed []sealedMember, rank func(sealedMember) int) []sealedMember {
+	best := rank(slices.MinFunc(sealed, func(s, t sealedMember) int { return rank(s) - rank(t) }))
+	return slices.DeleteFunc(slices.Clone(sealed),
+		func(s sealedMember) bool { return rank(s) > best })
 }

@@ -41,7 +41,13 @@ import (
 //   - A primary asks its replicas to keep their key indexes, and they report on them.
 //   - Requests for transactions and snapshots, and their intents and decisions in logs and stores.
 //   - A complete copy of a directory takes the place of its original (Announce).
-const MaxLevel uint32 = 5
+//
+// Level 6 adds:
+//
+//   - The health of members in the view (Member.Health), and the commands that set it.
+//   - Hosts on which primaries should be (HostInfo.Preferred).
+//   - Longer leases for primaries whose renewals take long (Beat.Renewal).
+const MaxLevel uint32 = 6
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.
 const ServiceLevel uint32 = uint32(feature.Transactions)

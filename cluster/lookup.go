@@ -194,6 +194,7 @@ func (g Group) String() string {
 				b.WriteString("+" + f.name)
 			}
 		}
+		b.WriteString(m.Health.marks())
 	}
 	return b.String()
 }

@@ -27,6 +27,9 @@ type HostInfo struct {
 	Zone     string // hosts of one zone may fail together; "" is a zone of its own
 	Draining bool   // its copies are to go elsewhere
 	Trouble  string // why it takes no new copy for now; the host sets and clears it
+	// Preferred means that the host is in the zone in which primaries should be. The host sets it,
+	// from feature level 6 on.
+	Preferred bool
 }
 
 // Host returns the ID of the host that runs the node: "a" for both "a" and "a#2".

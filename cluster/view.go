@@ -60,7 +60,8 @@ type Member struct {
 	Since uint64
 	// Left is the incarnation in which the node asked to leave the in-sync set, because it was
 	// closing. The node is not confirmed again before it has come back in another incarnation.
-	Left Incarnation
+	Left   Incarnation
+	Health Health
 }
 
 // Group is a replica set: a primary, its replicas, and the slots that they hold.

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/node/config"
@@ -36,6 +37,7 @@ type Host struct {
 	mu       sync.Mutex
 	nodes    map[int]*kv.Node // by number
 	contacts map[string]contact
+	paths    map[string]path // to other hosts
 
 	life  context.Context // ends when Close begins
 	end   context.CancelFunc
@@ -46,11 +48,6 @@ type Host struct {
 	ownsTransport bool   // the host has started it, and closes it
 	stopReports   func() // nil unless the host answers for its reports
 }
-
-const (
-	handOverTimeout = 10 * time.Second // not stretched: supervisors wait for a fixed time
-	signOffTimeout  = 2 * time.Second
-)
 
 // Open listens, loads Options.Dir, and returns. It waits for no other host. In the background the
 // host votes, joins and syncs, for as long as that takes. ctx bounds only the call to Open.
@@ -67,10 +64,12 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	if err := cfg.checkOldPeer(); err != nil {
 		return nil, err
 	}
-	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{}}
+	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{},
+		paths: map[string]path{}}
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
 	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()
-	h.shared.Plan = h.planSummary
+	h.shared.Plan, h.shared.Link = h.planSummary, h.link
+	h.shared.Health = health.Options{Patient: cfg.KeepSlowReplicas, SidelineFar: cfg.SidelineFar}
 	if h.transport, err = cfg.listen(); err != nil {
 		return nil, err
 	}
@@ -119,6 +118,8 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 	o := consensus.Options{
 		ID: h.cfg.ID, Transport: h.transport, Peers: h.cfg.peers, Logger: h.cfg.Logger,
 		Readmit: true, Passive: h.cfg.isWorker(),
+		Cluster: cluster.Options{Lease: h.cfg.Lease},
+		Timing:  consensus.Timing{Heartbeat: h.cfg.Heartbeat},
 	}
 	*private.Of(&o) = private.Of(&h.cfg.Node).Voter
 	if h.cfg.Dir != "" {
@@ -159,83 +160,6 @@ func (h *Host) Node() *kv.Node { return h.node }
 
 // Coordinator returns the coordinator, to list, add and remove voters. The host closes it.
 func (h *Host) Coordinator() *consensus.Coordinator { return h.coord }
-
-// Close stops the host. Its primaries first hand over, for at most 10 s. Then the nodes, the
-// coordinator and the host's own transport close. Close takes no context, because that of a signal
-// has ended by now. Requests that are under way through this host fail, so stop your own server
-// first.
-//
-// It is no error if no other host takes over, as when all stop together: the data is on the disk.
-// Close is idempotent. When it returns, nothing of the host is running.
-func (h *Host) Close() error {
-	h.closing.Do(func() { h.closeErr = h.shutdown() })
-	return h.closeErr
-}
-
-func (h *Host) shutdown() error {
-	h.end()
-	h.loops.Wait()
-	last := h.node.Status()
-	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
-	defer cancel()
-	h.loops.Go(func() {
-		h.waitLeaderless(ctx)
-		cancel()
-	})
-	handErr := h.shutNodesDown(ctx)
-	cancel()
-	h.loops.Wait()
-	err := inParallel(h.Nodes(), (*kv.Node).Close) // repeats the outcome of closing alone
-	if handErr != nil && err == nil {
-		h.cfg.Logger.Warn("no other host took over", "error", handErr)
-	}
-	h.signOff(last)
-	h.leaveView()
-	return errors.Join(err, h.coord.Close(), h.closeTransport())
-}
-
-// shutNodesDown hands all groups over at once. Before a split, a primary may have a replica on its
-// own host. That one closes first, so that it does not take over.
-func (h *Host) shutNodesDown(ctx context.Context) error {
-	var siblings, rest []*kv.Node
-	for _, n := range h.Nodes() {
-		if s := n.Status(); s.Primary != s.ID && cluster.NodeID(s.Primary).Host() == h.cfg.ID {
-			siblings = append(siblings, n)
-		} else {
-			rest = append(rest, n)
-		}
-	}
-	shut := func(n *kv.Node) error { return n.Shutdown(ctx) }
-	return errors.Join(inParallel(siblings, shut), inParallel(rest, shut))
-}
-
-// waitLeaderless returns when ctx ends, or the voters have had no leader for longer than an
-// election takes. Then the other hosts have stopped too, and no hand-over can be decided.
-func (h *Host) waitLeaderless(ctx context.Context) {
-	election := 2 * h.coord.Lease()
-	for led := time.Now(); time.Since(led) < h.stretch(election) && sleep(ctx, readyPoll); {
-		if h.coord.Status().Leader != "" {
-			led = time.Now()
-		}
-	}
-}
-
-// signOff removes a host without data from the view. Such hosts often have a new name at each
-// start, and a leader of the previous release does not forget them.
-func (h *Host) signOff(s kv.Status) {
-	v := h.coord.View()
-	me := v.Nodes[cluster.NodeID(s.ID)]
-	_, member := v.GroupOf(me.ID)
-	if _, holds := v.Hosts[s.ID]; holds || member || h.cfg.isPeer ||
-		me.Incarnation != s.Incarnation {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), h.stretch(signOffTimeout))
-	defer cancel()
-	if _, err := h.coord.Propose(ctx, cluster.Forget{Node: me.MemberID()}); err != nil {
-		h.cfg.Logger.Info("this host stays in the view", "error", err)
-	}
-}
 
 // stretch lengthens a time-out while a host is starved. Such a host is slow, not gone.
 func (h *Host) stretch(d time.Duration) time.Duration {

@@ -78,6 +78,23 @@ type Options struct {
 	// Zone names the hosts that may fail together with this one. Copies of an entry go to different
 	// zones, as far as there are enough. Default: a zone of its own.
 	Zone string
+	// PrimaryZone names the zone in which primaries should be, usually that of most callers. A
+	// primary returns there once that zone has a healthy copy in sync. Give all hosts the same one.
+	// It needs feature level 6. Default: any zone. See docs/run/regions.md.
+	PrimaryZone string
+	// SidelineFar lets writers go on without a replica that is much farther from the primary than
+	// the others. A write in three regions then takes one round trip to the nearest. The far replica
+	// still follows, but is not in sync: if the two others lose their last writes together, as in a
+	// loss of power, only a forced failover helps. Give all hosts the same value.
+	SidelineFar bool
+	// KeepSlowReplicas turns sidelining off. Writers then wait for a replica however slow it is,
+	// until it has made no progress for Node.LagTimeout. It excludes SidelineFar.
+	KeepSlowReplicas bool
+	// Lease is the shortest lease of a primary, and so about how long a failover takes. Heartbeat is
+	// how long a voter hears nothing from its leader before it stands for election. Both grow by
+	// themselves beside slow disks, and a lease also over long distances. Give all hosts the same
+	// values. Default: 1 s and 500 ms.
+	Lease, Heartbeat time.Duration
 	// GoneAfter is how long another host may be silent before its copies and its vote are replaced.
 	// It should be longer than a reboot. Default: 10 minutes.
 	GoneAfter time.Duration
@@ -109,6 +126,7 @@ const defaultRequestTimeout = 10 * time.Second
 const (
 	defaultCopies    = 3
 	defaultGoneAfter = 10 * time.Minute
+	minTiming        = 10 * time.Millisecond // of Lease and Heartbeat
 )
 
 // settings is Options after they were checked, with defaults in place of zero values.
@@ -152,7 +170,7 @@ func newConfig(o Options) (c settings, err error) {
 		err = c.checkPlace()
 	}
 	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode(),
-		c.checkGrowth(), c.checkTransport())
+		c.checkGrowth(), c.checkTransport(), c.checkHealth())
 
 	c.GoneAfter = cmp.Or(c.GoneAfter, defaultGoneAfter)
 	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))
@@ -284,6 +302,23 @@ func (c *settings) checkGrowth() error {
 			cluster.MaxName)
 	case c.Copies != 0:
 		return c.checkCopies(c.Copies)
+	}
+	return nil
+}
+
+func (c *settings) checkHealth() error {
+	switch {
+	case len(c.PrimaryZone) > cluster.MaxName || names.Check(c.PrimaryZone) != nil:
+		return invalid("Options.PrimaryZone is %.300q; give a name of at most %d bytes",
+			c.PrimaryZone, cluster.MaxName)
+	case c.PrimaryZone != "" && c.Zone == "" && c.Dir != "":
+		return invalid("Options.PrimaryZone is set, and Options.Zone is empty")
+	case c.SidelineFar && c.KeepSlowReplicas:
+		return invalid("Options.SidelineFar and Options.KeepSlowReplicas exclude each other")
+	case c.Lease != 0 && (c.Lease < minTiming || c.Lease > cluster.MaxLease),
+		c.Heartbeat != 0 && (c.Heartbeat < minTiming || c.Heartbeat > cluster.MaxLease):
+		return invalid("Options.Lease is %v and Options.Heartbeat %v; give %v to %v, or zero",
+			c.Lease, c.Heartbeat, minTiming, cluster.MaxLease)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/kvbalance"
 	"github.com/hessonite/kv/transport"
 )
@@ -34,6 +35,8 @@ type report struct {
 	SetsCopies bool   `json:",omitempty"` // Options.Copies is not the default
 	Changing   bool   `json:",omitempty"` // it has not seen the cluster follow its Peers yet
 	Unlisted   bool   `json:",omitempty"` // see settings.unlisted
+	// Links has the hosts to which its links are good.
+	Links map[string]health.Good `json:",omitempty"`
 }
 
 func decodeReport(b []byte) (r report, err error) {
@@ -66,7 +69,7 @@ func (h *Host) measure() report {
 	}
 	r := report{Report: kvbalance.Measure(nodes, space), Copying: copying,
 		Peers: h.cfg.peerIDs(), SetsCopies: h.cfg.Copies != 0, Unlisted: h.cfg.unlisted,
-		Changing: h.changing()}
+		Changing: h.changing(), Links: h.goodLinks()}
 	r.Limit = h.cfg.Node.MaxMemory
 	return r
 }
@@ -133,7 +136,9 @@ func (h *Host) addrOf(id string) string {
 func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.stretch(askTimeout))
 	defer cancel()
+	began := time.Now()
 	r, err := h.fetch(ctx, id, addr)
+	h.notePath(id, began, r, err)
 	r.Leaving = r.Unlisted && r.Peers == h.cfg.peerIDs() && h.change.state().agreed
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -108,4 +108,11 @@ const (
 	// LocksWithoutCounters lets kvlock take its tokens from the versions of writes alone.
 	// An older host draws them from a counter, and would give out lower ones.
 	LocksWithoutCounters Gate = 5
+
+	// Health lets the view record what is wrong with members, and on which hosts primaries should
+	// be. An older voter cannot decode the commands, and an older node cannot decode the views.
+	Health Gate = 6
+	// FittedLeases lets a heartbeat say how long renewals take, so that the lease fits that.
+	// An older leader would refuse such a heartbeat.
+	FittedLeases Gate = 6
 )

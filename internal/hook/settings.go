@@ -3,6 +3,7 @@ package hook
 import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
@@ -38,4 +39,6 @@ type Host struct {
 	Worker bool // see config.Config.Worker
 	// MinInSync, if set, lowers Options.MinInSync while the number of peers changes.
 	MinInSync func() int
+	Health    health.Options
+	Link      func(host string) health.Link // see config.Config.Link
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
@@ -42,6 +43,11 @@ type Config struct {
 	// Surveys get these two. Plan is nil without a host.
 	StatusURL string
 	Plan      func() survey.Plan
+
+	// Health holds the host's options for sick replicas. Link returns what the host knows about its
+	// link to another host, and does not wait. It is nil without a host.
+	Health health.Options
+	Link   func(host string) health.Link
 
 	// Lowered, if set, returns what a write needs now. That is never more than MinInSync.
 	Lowered func() int

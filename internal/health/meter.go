@@ -1,0 +1,79 @@
+package health
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Pace is what a Meter has measured since it was last read.
+type Pace struct {
+	// Lag is how long a record takes, from when it is sent to a member until the member has it. It is
+	// the last known value if no record was under way.
+	Lag time.Duration
+	// Busy is for how long any record was under way.
+	Busy time.Duration
+}
+
+// Meter measures the pace of one member. It follows one record at a time, so its cost does not grow
+// with their number. The zero value is ready, and the methods are safe for concurrent use.
+type Meter struct {
+	mu               sync.Mutex    // no other lock is taken while it is held
+	followed, newest record        // followed is zero if no record is under way
+	counted          time.Time     // up to when the followed record counts in busy
+	busy             time.Duration // since the last Read
+	sum              time.Duration // of the lags since then
+	arrived          int           // records in sum
+	lag              time.Duration // as last read
+}
+
+type record struct {
+	lsn  cluster.LSN
+	sent time.Time
+}
+
+// Sent notes that the log up to lsn is on its way to the member.
+func (m *Meter) Sent(lsn cluster.LSN, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.newest = (record{lsn, now}); m.followed.lsn == 0 {
+		m.followed, m.counted = m.newest, now
+	}
+}
+
+// Arrived notes that the member has the log up to lsn.
+func (m *Meter) Arrived(lsn cluster.LSN, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.followed.lsn == 0 || lsn < m.followed.lsn {
+		return
+	}
+	m.count(now)
+	m.sum, m.arrived = m.sum+now.Sub(m.followed.sent), m.arrived+1
+	if m.followed = m.newest; m.newest.lsn <= lsn {
+		m.followed = record{}
+	}
+}
+
+func (m *Meter) count(now time.Time) {
+	if now.After(m.counted) {
+		m.busy, m.counted = m.busy+now.Sub(m.counted), now
+	}
+}
+
+// Read returns the pace since the last call.
+func (m *Meter) Read(now time.Time) Pace {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.arrived > 0 {
+		m.lag = m.sum / time.Duration(m.arrived)
+	}
+	if m.followed.lsn != 0 {
+		m.count(now)
+		m.lag = max(m.lag, now.Sub(m.followed.sent))
+	}
+	p := Pace{Lag: m.lag, Busy: m.busy}
+	m.busy, m.sum, m.arrived = 0, 0, 0
+	return p
+}
