@@ -4,7 +4,8 @@
 // of them this package has:
 //
 //   - Fleet, a cluster of kvhost with the faults that a seed may draw for it (Fleet.Strike), and
-//     with what must hold for it whatever its clients do (Fleet.Rest).
+//     with what must hold for it whatever its clients do (Fleet.Rest). Other faults last until
+//     Fleet.Cure, and Fleet.Suffices says whether the healthy hosts must serve meanwhile.
 //   - HarmLink, the faults of a link, and Schedule, which ends faults after a while.
 //   - Decisions, the check that all voters show the same views.
 //   - History and Register, which check that calls on a key are linearizable.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,6 +86,8 @@ type Fleet struct {
 
 	harm    harm
 	drained int // the host that is being drained, or -1
+
+	rolesChanged atomic.Int64 // Unix ns
 }
 
 // The events that a Fleet counts, besides its faults.
@@ -122,7 +125,9 @@ func (f *Fleet) configure(i int, o *kvhost.Options) {
 		o.SplitFloor = 1
 	}
 	private.Of(&o.Node).Disk.Small = true
+	o.Transport = dialler{o.Transport, &f.harm}
 	f.sim.Configure(i, o)
+	f.protect(i, o)
 }
 
 // adopt takes a host that was started into the run.
@@ -159,6 +164,7 @@ func (f *Fleet) see(i int, h *kvhost.Host, v cluster.View) {
 		old, known := before.Groups[id]
 		if g.Version != old.Version {
 			f.sim.Trace.Add("view %d: %v", v.Version, g)
+			f.noteRoles(old, g)
 		}
 		switch {
 		case !known && !g.Birth.IsZero():

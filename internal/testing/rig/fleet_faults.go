@@ -22,6 +22,8 @@ const lease = cluster.DefaultLease
 type harm struct {
 	lasting  int // faults that have not ended
 	sickDisk [Spare + 1]atomic.Bool
+	readOnly [Spare + 1]atomic.Bool
+	port     [Spare + 1]atomic.Int32
 	filled   atomic.Bool
 }
 

@@ -69,7 +69,7 @@ func (w *trial) startClients() {
 
 // client does something again and again, with a pause, until the run ends.
 func (w *trial) client(stream uint64, pause time.Duration, do func(context.Context, *rand.Rand, *kv.Node)) {
-	r := w.rng(stream)
+	r, pause := w.rng(stream), w.plan.pace(pause)
 	w.clients.Go(func() {
 		for !w.ending.Load() {
 			if n := w.someone(r); n != nil {

@@ -54,6 +54,9 @@
 // faults are those of rig.Fleet, and stops, starvation and wrong clocks. Half of them have the
 // default time-outs, and a third have Spread. No operator repairs their groups.
 //
+// Seeds from 3,000,000 on are liveness runs on kvhost. After a few such faults, a host falls sick
+// for good, and the others must serve as if it were dead (liveness_test.go).
+//
 // # What must hold
 //
 // At every moment: voters are of one cluster, which decides each view once, no two nodes answer for
@@ -75,6 +78,7 @@
 //	go test -tags=long                       200 seeds, 12 with splits, and 200 on kvhost
 //	go test -run Seeds -seeds 20000          more
 //	go test -run Seeds -plan hosts           only on kvhost
+//	go test -run Seeds -plan liveness        with hosts that stay sick
 //	go test -run Seeds -plan split           only with splits
 //	go test -run Seeds -plan starved         mostly late wake-ups
 //	go test -run Seeds -locks -seeds 5000    only the clients of the lock, which is faster

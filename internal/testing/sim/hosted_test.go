@@ -38,6 +38,9 @@ func (w *trial) runOnHosts() {
 	w.schedule.Finish()
 	w.heal()
 	w.operators.Wait()
+	if w.plan.live != nil {
+		w.outlast()
+	}
 	w.fleet.Rest()
 	w.ending.Store(true)
 	w.clients.Wait()
@@ -60,6 +63,9 @@ func (w *trial) openFleet() {
 			if !w.plan.defaults {
 				w.hurry(&o.Node)
 			}
+			if l := w.plan.live; l != nil && l.smallLog {
+				o.Node.LogBytes = 8 << 10
+			}
 			h.hook(&o.Node)
 			h.end.Store(new(o.Transport))
 			o.Transport = starvable{&stoppable{Transport: o.Transport, gate: &h.gate}, &h.reports}
@@ -76,6 +82,9 @@ func (w *trial) seedHosts() {
 	w.fill(ctx)
 	if w.plan.split {
 		w.seedGrowth(ctx)
+	}
+	if w.plan.split && w.plan.live != nil { // its few faults leave no time for the splits
+		w.fleet.Settle()
 	}
 }
 

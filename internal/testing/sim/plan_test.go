@@ -24,9 +24,10 @@ type plan struct {
 	hosted    bool // the nodes are those of kvhost (hosted_test.go)
 	defaults  bool // and have its time-outs and sizes
 	fleet     rig.Plan
-	more      int  // nodes besides the first three
-	auto      bool // automatic failover
-	spare     bool // the spare slots are assigned from the start
+	live      *liveness // nil unless hosts fall sick for good (liveness_test.go)
+	more      int       // nodes besides the first three
+	auto      bool      // automatic failover
+	spare     bool      // the spare slots are assigned from the start
 	lease     time.Duration
 	drift     float64 // how far clocks run apart, within what the coordinator reckons with
 	jumps     bool    // wall clocks jump
@@ -94,6 +95,9 @@ func newPlan(seed uint64) plan {
 	p.starved = seed >= firstStarvedSeed && seed < firstSplitSeed
 	p.starve = p.starved || seed%11 == 4 // no seed of the regressions
 	p.misreport = p.starve && seed%7 < 3
+	if seed >= firstLivenessSeed {
+		p.sicken(seed)
+	}
 	return p
 }
 
@@ -108,6 +112,9 @@ func (p plan) has(properties string) bool {
 			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps, "hosts": p.hosted, "grows": p.fleet.Grows,
 			"archive": p.fleet.Archive}[name]
+		if !known {
+			has, known = p.live.has(name)
+		}
 		if !known {
 			panic(fmt.Sprintf("no plan has the property %q", name))
 		}

@@ -36,7 +36,8 @@ var (
 	simLocks = flag.Bool("locks", false, "of the clients, run only those that contend for a lock")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
-		"cache, restore, starve, starved, misreport, hosts, grows, archive")
+		"cache, restore, starve, starved, misreport, hosts, grows, archive, liveness; and of liveness "+
+		"runs: sick-primary, sick-leader, calm, small-log, long, one-fault, or a fault as hung-disk")
 )
 
 // regressions are seeds that failed once, with what they found. They run first. A seed fixes what
@@ -120,6 +121,9 @@ func runSeed(t *testing.T, seed uint64) {
 		if t.Failed() {
 			w.trace.Print(t)
 			t.Logf("plan: %+v", w.plan)
+			if w.plan.live != nil {
+				t.Logf("and for good: %+v", *w.plan.live)
+			}
 			t.Logf("to run this seed again: go test -run 'TestSeeds$' -count 20 ./internal/testing/sim -seed %d; with fewer faults: -run TestShrink -v", seed)
 		}
 	}()

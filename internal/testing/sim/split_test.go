@@ -24,6 +24,11 @@ const firstSplitSeed = 1_000_000
 
 // firstOf is the seed at which to begin the search for plans with some properties.
 func firstOf(properties string, first uint64) uint64 {
+	for name := range strings.SplitSeq(properties, ",") {
+		if _, ofLiveness := new(liveness).has(name); ofLiveness && first < firstLivenessSeed {
+			return firstLivenessSeed + first
+		}
+	}
 	if first < rig.FirstHostSeed && slices.Contains(strings.Split(properties, ","), "hosts") {
 		return rig.FirstHostSeed + first
 	}

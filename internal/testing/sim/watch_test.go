@@ -45,7 +45,7 @@ func (w *trial) watch() (stop func()) {
 			w.look(last)
 			if w.plan.hosted {
 				w.lookAtHosts()
-				time.Sleep(100 * time.Millisecond)
+				time.Sleep(min(w.plan.pace(100*time.Millisecond), 500*time.Millisecond))
 				continue
 			}
 			for i := 0; w.plan.split && i < 8; i++ { // the status of so many nodes would cost too much
