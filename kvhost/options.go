@@ -44,7 +44,8 @@ type Options struct {
 	// Standalone is the way back.
 	Dir string
 	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked
-	// up at each dial. A single peer works too, but survives no failure.
+	// up at each dial. If that fails or is slow, the host dials the address that the name had last.
+	// A single peer works too, but survives no failure.
 	//
 	// To change the peers, restart all hosts in turn with the new list, also those that leave. The
 	// voters, and the defaults of Copies and Node.MinInSync, follow once all running peers have it.

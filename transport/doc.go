@@ -66,6 +66,14 @@
 // [ListenTCP] connects processes, with or without TLS. Both implementations fail in the same two
 // ways, by a reset or by silence, and both pass the same test suite.
 //
+// # Names
+//
+// Over TCP, each dial of a DNS name looks it up, so a new address is followed at once. If the
+// look-up fails, or takes more than 100 ms, the transport dials the addresses that the name had
+// last. The handshake checks that the same node answers there. The name of a peer that dials in is
+// looked up ahead of need, and the source of its connection is the last resort. Up to 4096 names
+// are remembered, in memory only: after a restart, a peer is found by a look-up or by its own dial.
+//
 // # Identity under TLS
 //
 // With TLS, a certificate tells which node a peer is. These rules apply at both ends. Names are

@@ -26,11 +26,12 @@ type tcpTransport struct {
 	tls      tlsSource // nil without TLS
 	gate     gate
 	delays   delays
+	book     addressBook
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	slots   chan struct{}  // one token for each running handshake
-	running sync.WaitGroup // accept loop, handshakes, readers and writers
+	running sync.WaitGroup // accept loop, handshakes, look-ups, readers and writers
 
 	mu      sync.Mutex
 	closed  bool
@@ -102,6 +103,7 @@ func (t *tcpTransport) start(watchFiles func(context.Context)) {
 	t.slots = make(chan struct{}, t.o.MaxHandshakes)
 	t.gate.max = t.o.MaxHandshakes
 	t.streams = make(map[*tcpStream]struct{})
+	t.book.entries = make(map[string]*nameEntry)
 	t.running.Go(t.watchDelay)
 	if watchFiles != nil {
 		t.running.Go(func() { watchFiles(t.ctx) })
@@ -170,11 +172,21 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
 
+	if hasName(to.Addr) {
+		return t.dialName(ctx, to, p)
+	}
 	var d net.Dialer
 	raw, err := d.DialContext(ctx, "tcp", to.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
+	return t.open(ctx, raw, to, p)
+}
+
+// open makes a stream of a connection that this end has dialled, or closes it.
+func (t *tcpTransport) open(
+	ctx context.Context, raw net.Conn, to Peer, p Protocol,
+) (*tcpStream, error) {
 	raw = newSocket(raw, t.delays.poller)
 	interrupted := context.AfterFunc(ctx, func() { raw.SetDeadline(time.Unix(1, 0)) })
 	s, err := t.introduce(ctx, raw, to, p)

@@ -92,6 +92,7 @@ func (t *tcpTransport) admit(e *entrant) error {
 		return ErrClosed
 	}
 	t.count.accepted.Add(1)
+	t.dialledBy(s.peer, e.raw.RemoteAddr())
 	if !t.handlers.start(s.proto, s) {
 		s.Close() // the handler was removed a moment ago
 	}

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -82,6 +83,10 @@ type TCPOptions struct {
 	Logger hclog.Logger
 
 	client bool // see NewTCPClient
+	// resolver is set by tests, in place of net.DefaultResolver.
+	resolver interface {
+		LookupIPAddr(ctx context.Context, host string) ([]net.IPAddr, error)
+	}
 }
 
 // Validate returns everything that is wrong with the options, joined.
