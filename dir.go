@@ -69,7 +69,8 @@ func (o *Options) checkID() error {
 // identity is what a store knows of its node.
 type identity struct {
 	cluster.MemberID
-	died cluster.Incarnation // see config.Config.Died
+	died   cluster.Incarnation         // see config.Config.Died
+	reopen func(context.Context) error // see config.Config.Reopen
 }
 
 // openStore opens the engine that the options ask for, for one incarnation of the node.
@@ -107,7 +108,13 @@ func (o *Options) openStore(
 	if err != nil {
 		return nil, identity{}, fmt.Errorf("%w: open the store in %s: %w", ErrStorage, o.Dir, err)
 	}
-	return wrap(e), identity{cluster.MemberID{Node: e.NodeID(), Store: e.StoreID()}, e.Died()}, nil
+	me := identity{MemberID: cluster.MemberID{Node: e.NodeID(), Store: e.StoreID()}, died: e.Died()}
+	if !set.Hosted {
+		return wrap(e), me, nil
+	}
+	r := badger.NewReopener(e)
+	me.reopen = r.Reopen
+	return wrap(r), me, nil
 }
 
 // standaloneView returns the view with which the coordinator of a standalone node begins: the group

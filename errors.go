@@ -83,7 +83,8 @@ var (
 	// primary.
 	ErrDamaged = storage.ErrDamaged
 	// ErrDisk means that the disk is full, read-only or broken, or that the process may not write
-	// there. Free space or repair the disk, and open the node again.
+	// there. Free space or repair the disk. Package kvhost then reopens its nodes; others must be
+	// opened again.
 	ErrDisk = storage.ErrDisk
 	// ErrVersionGone means that a Version is not in the history that this node has. A failover has
 	// dropped it, or it is of another group. From Backup it may also mean that deletions since that

@@ -85,6 +85,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Store:              me.Store,
 		Incarnation:        inc,
 		Died:               me.died,
+		Reopen:             me.reopen,
 		Transport:          o.Transport,
 		Coordinator:        c,
 		Logger:             o.Logger,

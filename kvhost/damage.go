@@ -21,12 +21,14 @@ func (h *Host) copies(v cluster.View) int {
 	return cmp.Or(v.Placement.Copies, h.cfg.placement().Copies)
 }
 
-// mendStores runs until the host closes.
+// mendStores reopens and replaces the stores that have failed, until the host closes.
 func (h *Host) mendStores() {
-	kept := map[string]bool{}
+	kept, tries := map[string]bool{}, map[int]reopening{}
 	for sleep(h.life, time.Second) {
 		for number, n := range h.numberedNodes() {
 			switch v, s := h.coord.View(), n.Status(); {
+			case h.expectsReopening(s):
+				tries[number] = h.reopenIfDue(n, s, tries[number])
 			case h.expectsRepair(v, s) && ledByAnother(v, s):
 				h.resetDamaged(n, s)
 			case s.State != replica.Failed && announced(v, s) && h.hasAllCopies(v):

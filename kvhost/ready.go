@@ -34,7 +34,8 @@ const (
 //   - consensus.ErrDiverged: a disk was put back, and the voters have decided differently since.
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is. For a host
 //     without Dir, a cluster that was restored or recovered since is another one.
-//   - kv.ErrStorage: the disk has failed.
+//   - kv.ErrStorage: a write of the voter has failed, or a store is damaged and cannot be replaced.
+//     For other faults of its disk Ready waits, because the host reopens its nodes.
 //   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes.
 //   - kv.ErrClosed: the host is closed.
 func (h *Host) Ready(ctx context.Context) error {
@@ -93,6 +94,10 @@ func (h *Host) callRoll(ctx context.Context) (missing error) {
 func (h *Host) unready() error {
 	if err := h.obstacle(); err != nil {
 		return err
+	}
+	if s := h.telling().Status(); s.State == replica.Failed {
+		return fmt.Errorf("%w: node %q has failed, and the host mends it when it can: %w",
+			kv.ErrRecovering, s.ID, s.Reason)
 	}
 	v, s, voter := h.coord.View(), h.node.Status(), h.coord.Status()
 	switch _, known := v.Nodes[cluster.NodeID(s.ID)]; {
@@ -234,11 +239,11 @@ func unsynced(v cluster.View, m cluster.Member, n *kv.Node) error {
 // obstacle returns what keeps the host from being ready until an operator acts, or nil.
 func (h *Host) obstacle() error {
 	v := h.coord.View()
-	switch s := h.telling().Status(); {
-	case h.life.Err() != nil || s.State == replica.Closed && s.ID == h.cfg.ID:
+	if h.life.Err() != nil || h.node.Status().State == replica.Closed {
 		return kv.ErrClosed
-	case s.State == replica.Failed && !h.expectsRepair(v, s):
-		return errors.Join(kv.ErrStorage, s.Reason)
+	}
+	if err := h.lastingFailure(); err != nil {
+		return err
 	}
 	for _, id := range v.GroupIDs() {
 		if err := v.Groups[id].Dispute(); err != nil && announced(v, h.node.Status()) {

@@ -50,6 +50,11 @@ func Require(check func() error) HealthOption {
 	return healthOption(func(h *healthHandler) { h.checks = append(h.checks, check) })
 }
 
+// RequireAlive is Require for livez. check should fail only if a restart would help.
+func RequireAlive(check func() error) HealthOption {
+	return healthOption(func(h *healthHandler) { h.vital = append(h.vital, check) })
+}
+
 // KeepFailed makes livez answer 200 for a node whose storage failed.
 //
 // Without it, the supervisor restarts the process, which opens the node again. That ends most
@@ -86,7 +91,8 @@ type healthHandler struct {
 	leading    bool
 	inStep     bool
 	keepFailed bool
-	checks     []func() error
+	checks     []func() error // of readyz
+	vital      []func() error // of livez
 }
 
 func newHealth(n diagnose.Node, opts ...HealthOption) *healthHandler {
@@ -128,6 +134,11 @@ func (h *healthHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *healthHandler) live(p diagnose.Snapshot) (bool, string) {
+	for _, check := range h.vital {
+		if err := check(); err != nil {
+			return false, words.OfError(err)
+		}
+	}
 	switch p.Status.State {
 	case replica.Closed:
 		return false, "the node is closed"

@@ -45,8 +45,8 @@ func (c *Hosts) FillDisk(i int, free int64) {
 	c.machine(i).disk.change(func(s *diskState) { s.full, s.free = true, max(free, 0) })
 }
 
-// HealDisk ends the faults of a host's disk. Writes that hang go on. A node that has failed stays
-// so until its host is restarted, as it does in production.
+// HealDisk ends the faults of a host's disk. Writes that hang go on. The host reopens a node that
+// has failed within about 30 s, as it does in production.
 func (c *Hosts) HealDisk(i int) {
 	c.machine(i).disk.change(func(s *diskState) { s.delay, s.hung, s.full = 0, false, false })
 }

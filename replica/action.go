@@ -38,6 +38,9 @@ const (
 	// CountStale counts an event that was dropped because it belongs to another attempt, epoch or
 	// view.
 	CountStale
+	// StartAnew forgets what the node knew beside its store, as a restart would: its log, and that
+	// it has led or caught up. The node takes over the identity of the reopened store.
+	StartAnew
 
 	numActions
 )

@@ -80,6 +80,8 @@ const (
 	Reset
 	// Close: the node closes.
 	Close
+	// Reopened: the storage engine of a failed node was closed and opened again.
+	Reopened
 
 	numEvents
 )

@@ -128,6 +128,20 @@ func TestFailedIsLeftByReset(t *testing.T) {
 	}
 }
 
+// TestOnlyFailedIsReopened, and the node then gives up on no view that it had not before.
+func TestOnlyFailedIsReopened(t *testing.T) {
+	for _, m := range machines() {
+		to, _, err := Next(m, fresh(m, Reopened))
+		want := Machine{State: Unassigned, Attempt: m.Attempt, GaveUp: m.GaveUp}
+		if m.State != Failed {
+			want = m
+		}
+		if to != want || (err == nil) != (m.State == Failed) {
+			t.Errorf("%s reopened: %s, %v", m, to, err)
+		}
+	}
+}
+
 // TestPermissionsFollowFromTheRow: who may write or answer linearizably has a lease; who is
 // recovering serves nothing of the group.
 func TestPermissionsFollowFromTheRow(t *testing.T) {

@@ -166,8 +166,8 @@ var lines = [numRows]line{
 	{Row{Draining, NoPhase}, Info{RolePrimary, false, ReadAll, WriteHeld, DrainDeadline, false, "the hand-over",
 		"primary that holds its writes for a hand-over"}, endReign},
 
-	{Row{Failed, NoPhase}, Info{RoleNone, false, ReadNone, WriteNone, NoDeadline, true, "the operator",
-		"the storage failed; the reason is kept, the lease given back; left by Reset and Close"}, nil},
+	{Row{Failed, NoPhase}, Info{RoleNone, false, ReadNone, WriteNone, NoDeadline, true, "its host, or the operator",
+		"the storage failed; the reason is kept, the lease given back; left by Reopened, Reset and Close"}, nil},
 	{Row{Closed, NoPhase}, Info{RoleNone, false, ReadNone, WriteNone, NoDeadline, true, "nobody",
 		"the end"}, nil},
 }

@@ -181,7 +181,7 @@ func (e effort) after(actions []Action) (effort, error) {
 				return e, errors.New("writes resumed that nobody held")
 			}
 			e.held = false
-		case DropStaging, DropData:
+		case DropStaging, DropData, StartAnew:
 			if e.running != 0 {
 				return e, fmt.Errorf("%s while %d runs", a, e.running)
 			}

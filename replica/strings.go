@@ -24,13 +24,14 @@ var eventNames = [numEvents]string{
 	Received: "Received", Refetch: "Refetch", CaughtUp: "CaughtUp", InStep: "InStep", Installed: "Installed",
 	Behind: "Behind", AttemptFailed: "AttemptFailed", LinkLost: "LinkLost", PatienceOver: "PatienceOver",
 	Detach: "Detach", StorageFault: "StorageFault", Reset: "Reset", Close: "Close",
+	Reopened: "Reopened",
 }
 
 var actionNames = [numActions]string{
 	StopAttempt: "StopAttempt", DropStaging: "DropStaging", StartAttempt: "StartAttempt", StartLink: "StartLink",
 	Install: "Install", OpenReign: "OpenReign", HoldWrites: "HoldWrites", ResumeWrites: "ResumeWrites",
 	FenceReign: "FenceReign", CloseReign: "CloseReign", ReleaseLease: "ReleaseLease", DropData: "DropData",
-	CountStale: "CountStale",
+	CountStale: "CountStale", StartAnew: "StartAnew",
 }
 
 var deadlineNames = [numDeadlines]string{

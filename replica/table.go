@@ -225,7 +225,7 @@ var table = [numEvents][]entry{
 		goes(unassigned, always, unassigned, giveUp, nil, "does not start again from this view"),
 		goes(replicas, always, unassigned, dropReign|giveUp, do{leave, DropStaging}, "keeps the data"),
 		goes(leaders, always, unassigned, dropReign|giveUp, do{leave}, "keeps the data"),
-		refuses(failed, "the storage failed: use Reset, or close and open the node again"),
+		refuses(failed, "the storage failed: wait until the store is reopened, or use Reset"),
 		refuses(closed, "the node is closed"),
 	},
 	StorageFault: {
@@ -234,6 +234,11 @@ var table = [numEvents][]entry{
 		goes(installing, always, failed, nothing, do{leave}, "nothing can be served; what is staged is left for the next Open"),
 		goes(leaders, always, failed, nothing, do{leave}, "nothing can be served; another may take over at once"),
 		ignores(stopped, always, "the first fault counts"),
+	},
+	Reopened: {
+		goes(failed, always, unassigned, dropReign, do{DropStaging, StartAnew},
+			"as after a restart: what the view says is compared next"),
+		refuses(every&^failed, "only a node that has failed is reopened"),
 	},
 	Reset: {
 		defers(opening, "the store is not open yet"),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -25,6 +26,8 @@ type driver struct {
 	wake   chan struct{}
 	closed bool
 
+	syncs atomic.Uint64 // how many had caught up when the store was last reopened
+
 	// Only the driver's goroutine uses the fields below.
 	m         replica.Machine
 	deferred  []queued // events to present again when the phase has ended
@@ -43,6 +46,7 @@ type queued struct {
 	cause error
 	reply chan error // gets the outcome; may be nil
 	view  bool       // the event follows from the view alone: reconcile has made it
+	final bool       // the cause replaces the one for which the node has failed
 }
 
 func newDriver(n *Node) *driver {
@@ -160,6 +164,8 @@ func (d *driver) take(q queued) {
 	}
 	if to != from {
 		d.moved(from, q)
+	} else if q.final && to.State == replica.Failed {
+		d.publish(q.cause)
 	}
 	if q.reply != nil {
 		q.reply <- err
@@ -321,6 +327,8 @@ func (d *driver) act(a replica.Action, from replica.Machine, q queued) {
 		if err := n.Operator.dropData(); err != nil {
 			d.post(replica.Event{Kind: replica.StorageFault}, err)
 		}
+	case replica.StartAnew:
+		d.startAnew()
 	case replica.CountStale:
 		// take has counted it
 	}

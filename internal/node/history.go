@@ -109,7 +109,7 @@ func (n *Node) sealAt(id cluster.TransitionID) cluster.Seal {
 	_, end := n.ring.Bounds()
 	lsn := max(b.LSN, end)
 	s := cluster.Seal{Transition: id, LSN: lsn, Next: lsn + 1}
-	s.Restarted = n.led.Load() == nil && n.receiver.Counts.Done.Load() == 0
+	s.Restarted = n.led.Load() == nil && n.receiver.Counts.Done.Load() == n.drv.syncs.Load()
 	if r, ok := b.History.At(lsn); ok {
 		s.Last = r.Epoch
 	}

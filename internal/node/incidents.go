@@ -36,7 +36,8 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 	switch {
 	case to == replica.Failed && from != replica.Failed:
 		return "this node has failed and serves nothing",
-			"repair what the cause names and open the node again, or Reset it"
+			"repair what the cause names; kvhost then reopens the node, " +
+				"otherwise open it again, or Reset it"
 	case t.Event.Kind == replica.LeaseLost && t.Cause == lease.ErrOver: //nolint:errorlint // itself
 		return "the lease is lost: this primary serves nothing until it has another",
 			"check that this node reaches the voters, that a majority of them runs, " +

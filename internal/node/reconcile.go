@@ -130,6 +130,11 @@ func (d *driver) sealIfAsked(v cluster.View) {
 	if d.seal.Transition == g.Transition.ID || d.m.State == replica.Joining {
 		return
 	}
+	// The coordinator would keep a seal for records that a reopened store lacks.
+	if err := d.n.flush(d.n.tasks.Context()); err != nil {
+		d.n.fault(err)
+		return
+	}
 	d.seal = d.n.sealAt(g.Transition.ID)
 	d.publish(nil)
 	d.n.lease.Kick()

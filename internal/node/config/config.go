@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -35,6 +36,9 @@ type Config struct {
 	// then does not wait for the coordinator. Requests wait for the first group and for its
 	// replicas.
 	Hosted bool
+	// Reopen closes the engine and opens it again, in place. It is nil unless the node is hosted,
+	// and on disk.
+	Reopen func(context.Context) error
 	// Worker means that the node only makes requests. It never announces itself, sends no
 	// heartbeats, and can be in no group.
 	Worker bool

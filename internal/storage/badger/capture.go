@@ -91,8 +91,8 @@ func (e *Engine) Snapshot(above cluster.LSN) (storage.Base, []storage.Capture, e
 // capture registers a capture. As long as it is registered, the versions that it reads are kept.
 // The caller holds the content's lock.
 func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*capture, error) {
-	if c.ending {
-		return nil, storage.ErrClosed
+	if why := c.ended.Load(); why != nil {
+		return nil, *why
 	}
 	sh := &c.stats.Shards[shard]
 	p := &capture{c: c, shard: shard, lsn: c.base.LSN, horizon: sh.Horizon, seq: c.readSeq.Load()}
@@ -180,7 +180,7 @@ func (p *capture) Next() (b storage.Block, err error) {
 	if p.ended {
 		return storage.Block{}, fmt.Errorf("shard %d: the data was replaced or closed while it "+
 			"was read: %w",
-			p.shard, storage.ErrClosed)
+			p.shard, p.c.whyEnded())
 	}
 	if p.it == nil {
 		p.open()
@@ -289,10 +289,18 @@ func (p *capture) end() {
 	}
 }
 
+// whyEnded returns the error of a capture that has ended.
+func (c *content) whyEnded() error {
+	if why := c.ended.Load(); why != nil {
+		return *why
+	}
+	return storage.ErrClosed
+}
+
 // endCaptures ends all captures of a content that will be closed, and allows no new ones.
-func (c *content) endCaptures() {
+func (c *content) endCaptures(why error) {
 	c.mu.Lock()
-	c.ending = true
+	c.ended.Store(&why)
 	var all []*capture
 	for p := range c.captures {
 		all = append(all, p)

@@ -61,9 +61,9 @@ type content struct {
 	mu        sync.RWMutex
 	stats     stats.Store
 	base      storage.Base
-	shown     []layout.Watermark  // as readers see them; the slice is never changed
-	ending    bool                // no new captures are allowed
-	captures  map[*capture]uint64 // with the sequence number at which each of them reads
+	shown     []layout.Watermark    // as readers see them; the slice is never changed
+	ended     atomic.Pointer[error] // why no new captures are allowed; set under mu
+	captures  map[*capture]uint64   // with the sequence number at which each of them reads
 	gaps      map[cluster.Slot]*gaps.Slot
 	watches   atomic.Bool   // gaps is not empty
 	dead      atomic.Int64  // bytes of long values that were replaced or deleted

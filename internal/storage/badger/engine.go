@@ -44,8 +44,10 @@ type Engine struct {
 	// cur is the content that readers see. The committer replaces it.
 	cur    atomic.Pointer[content]
 	closed atomic.Bool
-	ending sync.Once
-	endErr error
+	// makesWay is set before the engine is closed so that another one can be opened in its place.
+	makesWay atomic.Bool
+	ending   sync.Once
+	endErr   error
 
 	stagings stagings
 	passed   duePass // only Due uses it
@@ -57,8 +59,8 @@ type Engine struct {
 	damage   error // what Open has found and gone on from
 
 	written   atomic.Int64
-	staged    atomic.Int64 // bytes in staging stores
-	reserved  atomic.Int64 // bytes of records that are about to be applied; 0 without MaxBytes
+	staged    atomic.Int64  // bytes in staging stores
+	reserved  *atomic.Int64 // bytes of records that are about to be applied; 0 without MaxBytes
 	overdue   atomic.Int64
 	installNS atomic.Int64
 	space     *diskspace.Monitor
@@ -89,7 +91,7 @@ func (e *Engine) Died() cluster.Incarnation { return e.dir.Left.Died }
 // SetStoreID implements storage.Durable.
 func (e *Engine) SetStoreID(id cluster.StoreID) error {
 	if e.closed.Load() {
-		return storage.ErrClosed
+		return e.errClosed()
 	}
 	return e.dir.SetStoreID(id)
 }
@@ -97,7 +99,7 @@ func (e *Engine) SetStoreID(id cluster.StoreID) error {
 // SetOpenings implements storage.Durable.
 func (e *Engine) SetOpenings(list []storage.Opening) error {
 	if e.closed.Load() {
-		return storage.ErrClosed
+		return e.errClosed()
 	}
 	return e.dir.ChangeMeta(func(m *datadir.Meta) { m.Openings = list })
 }
@@ -105,11 +107,20 @@ func (e *Engine) SetOpenings(list []storage.Opening) error {
 // Openings implements storage.Durable.
 func (e *Engine) Openings() []storage.Opening { return e.dir.Openings() }
 
+// errClosed returns the error of a call that finds the engine closed. If it is being reopened, its
+// node is not closed, and the caller gets the fault.
+func (e *Engine) errClosed() error {
+	if e.makesWay.Load() {
+		return e.queue.Err()
+	}
+	return storage.ErrClosed
+}
+
 // use returns the present content. The caller has to release it.
 func (e *Engine) use() (*content, error) {
 	for {
 		if e.closed.Load() {
-			return nil, storage.ErrClosed
+			return nil, e.errClosed()
 		}
 		if c := e.cur.Load(); c.acquire() {
 			return c, nil
@@ -161,7 +172,7 @@ func (e *Engine) Held() int64 {
 // no entry (after Skip, or in the gap before a term).
 func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if e.closed.Load() {
-		return storage.ErrClosed
+		return e.errClosed()
 	}
 	empties, err := storage.Empties(recs)
 	if err != nil {
@@ -340,7 +351,7 @@ func (e *Engine) onCommitter(f func() error) error {
 // given up f and f is still running, late is closed when f ends.
 func (e *Engine) giveCommitter(f func() error) (late <-chan struct{}, err error) {
 	if e.closed.Load() {
-		return nil, storage.ErrClosed
+		return nil, e.errClosed()
 	}
 	var ferr error
 	done := make(chan struct{})
@@ -358,7 +369,7 @@ func (e *Engine) giveCommitter(f func() error) (late <-chan struct{}, err error)
 		case <-done:
 			return nil, ferr
 		case <-quit:
-			return nil, storage.ErrClosed
+			return nil, e.errClosed()
 		case <-stalled:
 			stalled, give = nil, time.After(guard.StallTimeout)
 		case <-give:
@@ -389,7 +400,7 @@ func (e *Engine) Close() error {
 func (e *Engine) end() error {
 	<-e.done
 	c := e.cur.Load()
-	c.endCaptures()
+	c.endCaptures(e.errClosed())
 	c.release()
 	<-c.drained
 	e.wg.Wait()

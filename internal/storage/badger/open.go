@@ -49,17 +49,18 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{
-		budget: storage.NewBudget(o.MaxBytes),
-		o:      o,
-		log:    o.Logger,
-		dir:    d,
-		known:  newKnown(),
-		point:  progress.NewCommitPoint(),
-		damage: damage,
-		work:   make(chan func()),
-		wake:   make(chan struct{}, 1),
-		quit:   make(chan struct{}),
-		done:   make(chan struct{}),
+		budget:   o.budget,
+		reserved: o.reserved,
+		o:        o,
+		log:      o.Logger,
+		dir:      d,
+		known:    newKnown(),
+		point:    progress.NewCommitPoint(),
+		damage:   damage,
+		work:     make(chan func()),
+		wake:     make(chan struct{}, 1),
+		quit:     make(chan struct{}),
+		done:     make(chan struct{}),
 	}
 	e.space = diskspace.New(o.Dir, d.Path, o.MinFree, o.Logger, o.Hooks.Free)
 	e.stalls = guard.NewStalls(o.Dir, e.stalled)

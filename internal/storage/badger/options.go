@@ -2,6 +2,7 @@ package badger
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -87,6 +88,10 @@ type Options struct {
 
 	// Hooks are for tests.
 	Hooks Hooks
+
+	// An engine takes these over from the one that it replaces, because callers hold on to them.
+	budget   *storage.Budget
+	reserved *atomic.Int64
 }
 
 // Hooks are the places where tests inject faults.
@@ -140,6 +145,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MinFree == 0 {
 		o.MinFree = defaultMinFree
+	}
+	if o.budget == nil {
+		o.budget, o.reserved = storage.NewBudget(o.MaxBytes), new(atomic.Int64)
 	}
 	if o.InMemory {
 		o.Dir, o.MinFree = "", -1

@@ -69,7 +69,7 @@ func (e *Engine) switchTo(c *content, name string) error {
 	}
 	old := e.setBase(c)
 	e.restart(c.base)
-	old.endCaptures()
+	old.endCaptures(storage.ErrClosed)
 	old.release()
 	e.wg.Go(func() {
 		<-old.drained

@@ -62,7 +62,7 @@ var _ storage.Staging = (*staging)(nil)
 // base that has changed after the end of the common history.
 func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 	if e.closed.Load() {
-		return nil, storage.ErrClosed
+		return nil, e.errClosed()
 	}
 	if err := e.checkDisk(); err != nil {
 		return nil, err

@@ -137,6 +137,7 @@ func (f *Fleet) adopt(i int) {
 	f.followers.Go(func() {
 		for v := range h.Coordinator().Watch(context.Background()) {
 			f.see(i, h, v)
+			f.checkFailures(i, h)
 		}
 	})
 	if f.archive != nil && i < Peers {

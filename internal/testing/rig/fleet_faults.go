@@ -120,15 +120,19 @@ func (f *Fleet) healDisk(i int) {
 // ErrPlanned is the error with which a simulation lets a step fail.
 var ErrPlanned = errors.New("planned fault")
 
-// ending is called before a host is killed or stopped. A node that fails stays so until then, and
-// Rest ends its host. So each failure is seen here. Only a planned fault or a full disk excuses it.
+// ending is called before a host is killed or stopped.
 func (f *Fleet) ending(i int) {
-	if f.sim.Ending(i); !f.Running(i) {
-		return
-	}
-	for _, n := range f.Host(i).Nodes() {
+	f.sim.Ending(i)
+	f.checkFailures(i, f.Host(i))
+}
+
+// checkFailures looks at the failed nodes of a host. Only a planned fault or a full disk excuses
+// a failure. The host reopens such a node, so the rig also looks at each change of the view.
+func (f *Fleet) checkFailures(i int, h *kvhost.Host) {
+	for _, n := range h.Nodes() {
 		s := n.Status()
-		if s.State != replica.Failed || errors.Is(s.Reason, ErrPlanned) {
+		if s.State != replica.Failed || errors.Is(s.Reason, ErrPlanned) || !f.Running(i) ||
+			f.Host(i) != h {
 			continue
 		}
 		if !errors.Is(s.Reason, kv.ErrDisk) || !strings.Contains(s.Reason.Error(), "bytes left") {

@@ -22,17 +22,13 @@ const (
 
 // Rest ends all faults, and checks that the cluster gets well. In the end all hosts are ready,
 // every group has all its copies in sync, the planner has nothing left to do, and a drained host
-// is empty. Clients may go on meanwhile.
-//
-// No operator helps, with one exception: a host whose node has failed is restarted, because kvhost
-// does not reopen such a node.
+// is empty. Clients may go on meanwhile. No operator helps.
 func (f *Fleet) Rest() {
 	f.sim.Schedule.Finish()
 	f.operators.Wait()
 	f.Grow()
 	f.sim.Trace.Add("all faults have ended")
 	f.await(restLimit, func(ctx context.Context) error {
-		f.restartFailed()
 		err := f.Host(0).Resume(ctx)
 		if err == nil && f.drained >= 0 {
 			err = f.Host(0).Drain(ctx, kvtest.ID(f.drained))
@@ -54,10 +50,7 @@ func (f *Fleet) EndArchive() {
 
 // Settle waits until the cluster is whole and the planner has nothing left to do.
 func (f *Fleet) Settle() {
-	f.await(restLimit, func(context.Context) error {
-		f.restartFailed()
-		return f.whole()
-	})
+	f.await(restLimit, func(context.Context) error { return f.whole() })
 	f.sim.Trace.Add("all is well")
 }
 
@@ -80,18 +73,6 @@ func (f *Fleet) await(limit time.Duration, check func(context.Context) error) {
 					f.Host(i).Coordinator().Status())
 			}
 			f.t.Fatalf("%v after all faults have ended: %v", limit, err)
-		}
-	}
-}
-
-func (f *Fleet) restartFailed() {
-	for _, n := range f.Nodes() {
-		if s := n.Status(); s.State == replica.Failed {
-			i := Index(cluster.NodeID(s.ID))
-			f.does("restart of a failed node", fmt.Sprintf(" %s: %v", s.ID, s.Reason))
-			f.ending(i)
-			f.Kill(i)
-			f.revive(i)
 		}
 	}
 }

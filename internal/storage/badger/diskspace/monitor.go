@@ -89,7 +89,7 @@ func (s *Monitor) Need(least int64) error {
 	}
 	free, err := s.ReadFree()
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w: %s is gone; bring it back and open the node again: %w",
+		return fmt.Errorf("%w: %s is gone; bring it back: %w",
 			storage.ErrDisk, s.dir, err)
 	}
 	if err != nil {
@@ -98,7 +98,7 @@ func (s *Monitor) Need(least int64) error {
 	s.noteFree(free)
 	if free < least {
 		return fmt.Errorf("%w: the disk of %s has only %d bytes left, %d are kept free; free "+
-			"some space and open the node again",
+			"some space",
 			storage.ErrDisk, s.dir, free, least)
 	}
 	return nil

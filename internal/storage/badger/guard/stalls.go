@@ -107,6 +107,6 @@ func (s *Stalls) Bounded(f func() error) (late <-chan struct{}, err error) {
 // Err returns the error of a call that was given up because the disk stalled.
 func (s *Stalls) Err() error {
 	return fmt.Errorf("%w: the disk of %s does not accept what was committed; Badger keeps "+
-		"trying until this process ends; repair the disk and start the process again",
+		"trying, and the directory stays locked until the disk works again",
 		storage.ErrDisk, s.dir)
 }
