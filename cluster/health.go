@@ -53,6 +53,10 @@ type Health struct {
 // Ailment returns the worse of Trouble and Sidelined.
 func (h Health) Ailment() Ailment { return max(h.Trouble, h.Sidelined) }
 
+// IsFar reports whether the member is a healthy copy that is out of the in-sync set only for its
+// distance.
+func (m Member) IsFar() bool { return m.Health.Ailment() == Far && !m.Joining && !m.Unsure }
+
 // marks returns the health as Group.String shows it.
 func (h Health) marks() (s string) {
 	if h.Trouble != Well {

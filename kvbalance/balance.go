@@ -36,6 +36,7 @@ func (s share) gain(from, to, weight int64) float64 {
 type balancer struct {
 	*planner
 	active     []*host  // by rising led weight
+	leaders    []*host  // those of active that are to lead
 	free       []*group // that have no move under way
 	lead, hold share
 }
@@ -57,11 +58,12 @@ func (p *planner) balance() {
 			b.free = append(b.free, g)
 		}
 	}
+	b.leaders = leadersOf(b.active)
 	b.lead, b.hold = b.leadShare(), share(held/int64(len(b.active)))
-	least, most := b.active[0], b.active[len(b.active)-1]
+	least, most := b.leaders[0], b.leaders[len(b.leaders)-1]
 	uneven := b.lead.worth(most.leads, least.leads)
 	switch {
-	case uneven && (b.handOver() || b.split(true) || b.moveLead()):
+	case b.intoZone(), uneven && (b.handOver() || b.split(true) || b.moveLead()):
 	case p.moving():
 		// What is under way may yet be cheaper to move than anything that is free.
 	case uneven && b.split(false), b.moveCopy():
@@ -88,7 +90,7 @@ func (b *balancer) leadShare() share {
 		}
 	}
 	slices.Sort(weights)
-	hosts := int64(len(b.active))
+	hosts := int64(len(b.leaders))
 	for _, w := range slices.Backward(weights) {
 		if w > total/hosts && w < total {
 			total, hosts = total-w, hosts-1
@@ -100,7 +102,7 @@ func (b *balancer) leadShare() share {
 // explain says so if it is for lack of space that the hosts stay uneven.
 func (b *balancer) explain(most, least *host) {
 	for _, g := range b.free {
-		for _, h := range b.active {
+		for _, h := range b.leaders {
 			if g.leader == most && !h.takes(g) && (h == least || g.bytes/2 >= b.floor) {
 				b.wait(g, cluster.NodeID(h.ID), fmt.Sprintf("%s; host %q cannot take %d bytes: %s",
 					b.whyLead(most, least), h.ID, g.bytes, cmp.Or(h.Trouble, "it has no space")))
@@ -132,7 +134,7 @@ func (b *balancer) handOver() bool {
 	for _, g := range b.free {
 		for _, h := range b.places(g.keep) {
 			if gain := b.lead.gain(g.leader.leads, h.leads, g.weight); gain > best.gain &&
-				!h.ailing() {
+				h.fit() && slices.Contains(b.leaders, h) {
 				best = choice{gain: gain, g: g, to: h}
 			}
 		}
@@ -148,7 +150,7 @@ func (b *balancer) handOver() bool {
 func (b *balancer) moveLead() bool {
 	var best choice
 	for _, g := range b.free {
-		for _, h := range b.active {
+		for _, h := range b.leaders {
 			gain := b.lead.gain(g.leader.leads, h.leads, g.weight)
 			if gain <= best.gain || !b.lead.worth(g.leader.leads, h.leads) {
 				continue

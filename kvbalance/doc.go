@@ -15,5 +15,10 @@
 //     a group splits only if it is too large for any host, or nothing else helps.
 //  3. With Placement.Spread, each host holds its share of the bytes, as far as whole groups allow.
 //
-// A copy leaves only when enough others are in sync. Nothing is ever promoted by force.
+// If some hosts are cluster.HostInfo.Preferred, they share the leading among themselves. A host
+// with a sick member is given no group to lead, unless a drain has no other way, and nothing is
+// balanced meanwhile. A member that is sidelined only for its distance counts as a copy.
+//
+// A copy leaves only when enough others are healthy, and two of them in sync. Nothing is ever
+// promoted by force.
 package kvbalance

@@ -14,21 +14,27 @@ func Explain(v cluster.View, hosts Hosts, sizes Sizes) string {
 		return "Spread is off, so groups move only to replace a copy."
 	}
 	p := newPlanner(v, hosts, &sizes)
-	var leads []int64
+	var active []*host
 	for _, h := range p.hosts {
-		if h.Starved {
-			return fmt.Sprintf("Nothing is spread while host %q is starved.", h.ID)
+		if h.sick != "" {
+			return fmt.Sprintf("Nothing is spread while host %q %s.", h.ID, h.sick)
 		} else if h.active() {
-			leads = append(leads, h.leads)
+			active = append(active, h)
 		}
 	}
-	if len(leads) < 2 {
+	if len(active) < 2 {
 		return "There is no second host to spread the data to."
+	}
+	var leads []int64
+	for _, h := range leadersOf(active) {
+		leads = append(leads, h.leads)
 	}
 	bytes, weight := p.measure(cluster.AllSlots())
 	even, most := share(weight/int64(len(leads))), slices.Max(sizes[:])
 	largest := cluster.Shard(slices.Index(sizes[:], most))
 	switch {
+	case len(leads) < len(active) && !even.worth(slices.Max(leads), slices.Min(leads)):
+		return "Only the hosts of the preferred zone lead, and their shares are about equal."
 	case !even.worth(slices.Max(leads), slices.Min(leads)):
 		return "The hosts lead about equal shares."
 	case even.over(most):

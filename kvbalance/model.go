@@ -34,6 +34,9 @@ type host struct {
 	Host
 	leads, holds int64 // weights
 	in, out      bool  // a copy comes in, or goes out
+	// sick says what makes it a bad primary, or is "". What is wrong with one of its members is
+	// wrong with the host.
+	sick string
 }
 
 // active reports whether the host takes a share.
@@ -101,6 +104,9 @@ func (p *planner) addHosts(hosts Hosts) {
 		h.Away = h.Away || h.Gone || !heard
 		info.Draining = info.Draining || h.Leaving
 		p.byID[id] = &host{HostInfo: info, Host: h}
+		if h.Starved {
+			p.byID[id].sick = "is starved"
+		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.byID)) {
 		p.hosts = append(p.hosts, p.byID[id])
@@ -126,6 +132,9 @@ func (p *planner) addGroup(of cluster.Group) {
 	g := &group{Group: of}
 	for _, m := range g.Members {
 		p.member[m.Node] = true
+		if h := p.hostOf(m.Node); h != nil {
+			h.sick = cmp.Or(h.sick, sickness(m))
+		}
 	}
 	for _, id := range slices.Concat(g.Move.To, g.Splitting.To) {
 		p.named[id] = g.ID
@@ -192,9 +201,10 @@ func (p *planner) sortMembers(g *group) {
 	list := slices.DeleteFunc(slices.Clone(g.Members),
 		func(m cluster.Member) bool { return p.hostOf(m.Node) == nil })
 	slices.SortStableFunc(list, func(a, b cluster.Member) int {
-		return cmp.Or(prefer(p.sound(a), p.sound(b)), prefer(!isNew(a), !isNew(b)),
-			p.peersFirst(p.hostOf(a.Node), p.hostOf(b.Node)),
-			prefer(a.MemberID == g.Primary, b.MemberID == g.Primary))
+		x, y := p.hostOf(a.Node), p.hostOf(b.Node)
+		return cmp.Or(prefer(p.healthy(a), p.healthy(b)), prefer(!isNew(a), !isNew(b)),
+			p.peersFirst(x, y), prefer(a.MemberID == g.Primary, b.MemberID == g.Primary),
+			prefer(x.Preferred, y.Preferred), prefer(a.InSync, b.InSync))
 	})
 	for _, m := range list {
 		if len(g.keep) < p.copies && p.unwanted(m) == "" &&
@@ -215,7 +225,7 @@ func (p *planner) unwanted(m cluster.Member) string {
 		return fmt.Sprintf("host %q is drained", h.ID)
 	case h.Away && isNew(m):
 		return fmt.Sprintf("host %q does not answer", h.ID)
-	case h.ailing() && !m.InSync:
+	case h.ailing() && !m.InSync && !m.IsFar():
 		return fmt.Sprintf("host %q cannot hold the copy: %s",
 			h.ID, cmp.Or(h.Trouble, "it is full"))
 	}
@@ -231,11 +241,31 @@ func (p *planner) sound(m cluster.Member) bool {
 	return m.InSync && h != nil && !h.Away
 }
 
+// far reports whether the member would be sound, but for its distance.
+func (p *planner) far(m cluster.Member) bool {
+	h := p.hostOf(m.Node)
+	return m.IsFar() && h != nil && !h.Away
+}
+
+// healthy reports whether the member counts as a copy. Nothing waits for it.
+func (p *planner) healthy(m cluster.Member) bool { return p.sound(m) || p.far(m) }
+
 // soundHosts returns the hosts that have a sound copy of a group, apart from some nodes.
-func (p *planner) soundHosts(g cluster.Group, without ...cluster.NodeID) (out []*host) {
+func (p *planner) soundHosts(g cluster.Group, without ...cluster.NodeID) []*host {
+	return p.hostsWith(g, p.sound, without)
+}
+
+// healthyHosts is soundHosts with the copies that are far.
+func (p *planner) healthyHosts(g cluster.Group, without ...cluster.NodeID) []*host {
+	return p.hostsWith(g, p.healthy, without)
+}
+
+func (p *planner) hostsWith(
+	g cluster.Group, ok func(cluster.Member) bool, without []cluster.NodeID,
+) (out []*host) {
 	for _, m := range g.Members {
 		h := p.hostOf(m.Node)
-		if p.sound(m) && !slices.Contains(without, m.Node) && !slices.Contains(out, h) {
+		if ok(m) && !slices.Contains(without, m.Node) && !slices.Contains(out, h) {
 			out = append(out, h)
 		}
 	}
@@ -328,7 +358,7 @@ func (p *planner) surplus(id cluster.GroupID) bool {
 	}
 	for _, g := range p.view.Groups {
 		led := !g.Primary.IsZero() && g.Transition.Kind != cluster.Failover
-		if g.Continues(id) && (!led || len(p.soundHosts(g)) < p.copies) {
+		if g.Continues(id) && (!led || len(p.healthyHosts(g)) < p.copies) {
 			return false
 		}
 	}

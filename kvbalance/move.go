@@ -44,15 +44,26 @@ func (p *planner) advance(g *group) {
 	case !m.Slots.IsEmpty() && slices.Contains(m.To, primary):
 		stay := slices.DeleteFunc(slices.Clone(g.Members),
 			func(o cluster.Member) bool { return slices.Contains(m.To, o.Node) })
-		p.relieve(g, stay, "the primary must stay in a split")
+		if !p.relieve(g, stay, false, "the primary must stay in a split") {
+			p.end(g, "withdrawn: no healthy member could lead the part that stays")
+		}
 	case !m.Slots.IsEmpty():
 		p.atPrimary(Split, g, m.To[0], m.Reason)
-	case primary == m.From, m.Lead && primary != m.To[0]:
+	case m.Lead && primary != m.To[0]:
 		p.atPrimary(HandOver, g, m.To[0], m.Reason)
-	case leaves && p.leave(g, from, m.Reason):
+	case primary == m.From && p.relieve(g, p.heirs(g), false, m.Reason):
+	case primary != m.From && leaves && p.leave(g, from, m.Reason):
 	default:
 		p.end(g, "the move is done")
 	}
+}
+
+// heirs returns the members that stay after a move which takes the primary away.
+func (p *planner) heirs(g *group) []cluster.Member {
+	return slices.DeleteFunc(slices.Clone(g.Members), func(m cluster.Member) bool {
+		return m.MemberID == g.Primary ||
+			!slices.Contains(g.keep, m) && !slices.Contains(g.Move.To, m.Node)
+	})
 }
 
 // copyNext plans the first copy that the move lacks, and reports whether there is one. They are
@@ -81,6 +92,9 @@ func (p *planner) copyNext(g *group) bool {
 func (p *planner) stuck(g *group) string {
 	for _, id := range g.Move.To {
 		m, member := g.Member(id)
+		if m.Health.Sidelined > cluster.Far && !isNew(m) {
+			return fmt.Sprintf("node %q %s", id, sickness(m))
+		}
 		m.Node, m.Joining, m.Restarted = id, true, false // nobody waits for a target to come back
 		if why := p.unwanted(m); why != "" {
 			return why
@@ -93,13 +107,17 @@ func (p *planner) stuck(g *group) string {
 			return fmt.Sprintf("node %q has other data", id)
 		}
 	}
-	switch to := g.Move.To; {
+	switch to, first := g.Move.To, p.hostOf(g.Move.To[0]); {
+	case g.Move.Lead && to[0] != g.Primary.Node && first.sick != "":
+		return fmt.Sprintf("host %q %s", first.ID, first.sick)
+	case g.Move.Lead && to[0] != g.Primary.Node && p.leavesZone(g, first):
+		return fmt.Sprintf("host %q is outside the preferred zone", first.ID)
 	case g.Move.Slots.IsEmpty():
 	case p.view.Placement.Paused:
 		return "moves are paused"
 	case !p.view.Placement.Spread || len(to) != p.copies || g.Move.Slots.Equal(g.Slots):
 		return "the split is no longer wanted"
-	case len(p.soundHosts(g.Group, to...)) < p.copies:
+	case len(p.healthyHosts(g.Group, to...)) < p.copies:
 		return "the part that stays would lack a copy"
 	case p.overshoots(g):
 		return "the sizes have changed, and the split would not help"

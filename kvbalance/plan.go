@@ -26,8 +26,9 @@ func Plan(v cluster.View, hosts Hosts, sizes Sizes) []Step {
 		p.nowhere(g)
 		settled = p.tend(g) && settled
 	}
-	starved := slices.ContainsFunc(p.hosts, func(h *host) bool { return h.Starved })
-	if settled && !starved && v.Placement.Spread {
+	// A sick host leads less than its share. That passes, and a split for it could not be undone.
+	sick := slices.ContainsFunc(p.hosts, func(h *host) bool { return h.sick != "" })
+	if settled && !sick && v.Placement.Spread {
 		p.balance()
 	}
 	if !v.Placement.Paused {
@@ -55,15 +56,23 @@ func (p *planner) tend(g *group) (settled bool) {
 		return true
 	case !g.Splitting.IsZero():
 		p.awaitSplit(g)
-	case p.trim(g), p.repair(g), p.startOver(g), p.bringHome(g):
+	case p.trim(g), p.repair(g), p.startOver(g), p.callIn(g), p.bringHome(g):
 	default:
-		i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return !p.sound(m) })
+		i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return !p.healthy(m) })
 		if i >= 0 {
-			p.wait(g, g.keep[i].Node, "this copy is away or not in sync")
+			p.wait(g, g.keep[i].Node, absence(g.keep[i]))
 		}
 		return i < 0
 	}
 	return false
+}
+
+// absence says why a member does not count as a copy.
+func absence(m cluster.Member) string {
+	if why := m.Health.Sidelined; why > cluster.Far {
+		return fmt.Sprintf("this copy is sidelined (%v)", why)
+	}
+	return "this copy is away or not in sync"
 }
 
 // awaitSplit leaves an operator's split alone, unless it keeps lost copies from being made anew.
@@ -84,8 +93,13 @@ func (p *planner) trim(g *group) bool {
 		switch {
 		case p.view.Placement.Paused && !isNew(m):
 		case m.MemberID == g.Primary:
-			if p.relieve(g, g.keep, why) {
+			// While a copy is lacking, the primary could not leave, and the new one may be fit.
+			whole := len(g.keep) == p.copies
+			if p.relieve(g, g.keep, whole && p.unwanted(m) != "", why) {
 				return true
+			}
+			if whole && !slices.ContainsFunc(g.keep, p.far) {
+				p.wait(g, m.Node, why+"; no healthy member can take over")
 			}
 		case p.leave(g, m, why):
 			return true
@@ -94,52 +108,39 @@ func (p *planner) trim(g *group) bool {
 	return false
 }
 
-// relieve plans a hand-over to the sound heir that leads least, and reports whether there is one.
-func (p *planner) relieve(g *group, heirs []cluster.Member, why string) bool {
-	var to cluster.NodeID
-	for _, m := range heirs {
-		if p.sound(m) && (to == "" || p.hostOf(m.Node).leads < p.hostOf(to).leads) {
-			to = m.Node
-		}
-	}
-	if to != "" {
-		p.atPrimary(HandOver, g, to, why)
-	}
-	return to != ""
-}
-
 // leave plans that a replica leaves, if the group can do without it, and reports whether it can.
 // Copies are counted by hosts, which the view does not do. The command's version guards that.
 func (p *planner) leave(g *group, m cluster.Member, why string) bool {
-	stay := p.soundHosts(g.Group, m.Node)
+	stay, inSync := p.healthyHosts(g.Group, m.Node), p.soundHosts(g.Group, m.Node)
 	if len(stay) < p.copies && !isNew(m) && !slices.Contains(stay, p.hostOf(m.Node)) {
 		return false
 	}
-	if p.apart(stay) < p.apart(p.soundHosts(g.Group)) {
+	if p.apart(stay) < p.apart(p.healthyHosts(g.Group)) {
 		return false // it would cost a zone
 	}
-	leave := cluster.Leave{On: g.On(), Member: m.MemberID, Copies: min(len(stay), p.copies)}
+	if len(inSync) < min(len(p.soundHosts(g.Group)), p.copies, 2) {
+		return false // a far copy could not take over; see callIn
+	}
+	leave := cluster.Leave{On: g.On(), Member: m.MemberID, Copies: min(len(inSync), p.copies)}
 	p.propose(g, m.Node, leave, why)
 	return true
 }
 
-// bringHome gives a group back to the node that is to lead it, or makes the primary that node.
-func (p *planner) bringHome(g *group) bool {
-	i := slices.IndexFunc(g.keep, func(m cluster.Member) bool { return m.Node == g.Home })
-	switch want := p.view.Placement; {
-	case !want.Spread || want.Paused || g.Home == g.Primary.Node:
+// callIn plans a move to a far copy that must be in sync before an extra member can go, and reports
+// whether there is one. A primary does not keep the target of a move out for its distance.
+func (p *planner) callIn(g *group) bool {
+	far, from := slices.IndexFunc(g.keep, p.far), slices.IndexFunc(g.extra, p.sound)
+	if far < 0 || from < 0 || p.view.Placement.Paused {
 		return false
-	case i < 0:
-		m := cluster.Move{To: []cluster.NodeID{g.Primary.Node}, Lead: true,
-			Reason: "it has no home yet"}
-		p.propose(g, m.To[0], cluster.PlanMove{On: g.On(), View: p.view.Version, Move: m}, m.Reason)
-		return true
 	}
-	if p.hostOf(g.Home).Starved {
-		p.wait(g, g.Home, "its home is starved")
-		return true
+	m, kept := g.extra[from], cluster.Group{Members: g.keep}
+	if len(p.healthyHosts(kept)) < p.copies || len(p.soundHosts(kept)) >= min(p.copies, 2) ||
+		!p.hostOf(g.keep[far].Node).fit() {
+		return false
 	}
-	return !p.hostOf(g.Home).ailing() && p.relieve(g, g.keep[i:i+1], "that node is its home")
+	p.begin(g, cluster.Move{From: m.Node, To: []cluster.NodeID{g.keep[far].Node},
+		Reason: cmp.Or(p.unwanted(m), "this copy is one too many")})
+	return true
 }
 
 // emptyNodes plans what becomes of the data on nodes that are in no group.

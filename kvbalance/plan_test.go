@@ -59,8 +59,14 @@ func TestPlanUnderRandomEvents(t *testing.T) {
 			for s := range w.sizes {
 				w.sizes[s] = int64(w.rand.ExpFloat64() * float64(int(32<<20)>>(seed%3*3)))
 			}
+			if seed%4 == 1 {
+				w.preferred = "z1"
+			}
 			for range 30 {
 				w.disturb(w.rand.IntN(n))
+				if seed%3 == 1 {
+					w.sicken(w.rand.IntN(n))
+				}
 				for i := w.rand.IntN(20); i > 0 && w.step(); i-- {
 				}
 			}
@@ -71,6 +77,7 @@ func TestPlanUnderRandomEvents(t *testing.T) {
 			w.place(func(p *cluster.Placement) { p.Paused = false })
 			for i := range n {
 				w.add(i)
+				w.cure(i)
 			}
 			w.rests()
 		})

@@ -98,9 +98,14 @@ func (p *planner) nowhere(g *group) {
 
 // emptiest returns the best host for a new copy among those that are ok, or nil.
 func (p *planner) emptiest(g *group, ok func(*host) bool) (best *host) {
+	lacksZone := !slices.ContainsFunc(p.places(g.keep), func(h *host) bool { return h.Preferred })
+	compare := func(a, b *host) int {
+		return cmp.Or(p.peersFirst(a, b), prefer(a.sick == "", b.sick == ""),
+			prefer(lacksZone && a.Preferred, lacksZone && b.Preferred),
+			cmp.Compare(a.holds, b.holds))
+	}
 	for _, h := range p.hosts {
-		if h.takes(g) && ok(h) &&
-			(best == nil || cmp.Or(p.peersFirst(h, best), cmp.Compare(h.holds, best.holds)) < 0) {
+		if h.takes(g) && ok(h) && (best == nil || compare(h, best) < 0) {
 			best = h
 		}
 	}

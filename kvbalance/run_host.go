@@ -29,7 +29,8 @@ const (
 func (r *runner) enlist(ctx context.Context, v cluster.View) bool {
 	old := v.Hosts[r.ID]
 	now := cluster.HostInfo{ID: r.ID, Zone: r.Zone, Draining: old.Draining,
-		Trouble: r.health.trouble(r.fault(v))}
+		Trouble:   r.health.trouble(r.fault(v)),
+		Preferred: r.Zone != "" && r.Zone == r.PrimaryZone && feature.Health.OpenAt(v.Level)}
 	return feature.Placement.OpenAt(v.Level) && now != old &&
 		r.decide(ctx, cluster.SetHost{Old: old, New: now},
 			cmp.Or(now.Trouble, "this host takes part"))
@@ -89,7 +90,12 @@ func (r *runner) fault(v cluster.View) error {
 			p.mark, p.since = mark, time.Now()
 		}
 		r.health.incoming[id] = p
+		g, _ := v.GroupOf(id)
+		m, _ := g.Member(id)
 		switch err := s.Sync.Err; {
+		case m.Health.Sidelined > cluster.Far && !isNew(m) && !g.Move.Slots.IsEmpty():
+			// The split is withdrawn and the copy dropped, so the view forgets the reason.
+			fault = fmt.Errorf("node %q %s", id, sickness(m))
 		case s.SyncsFailed > p.failed &&
 			(errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrStorage)):
 			fault = fmt.Errorf("node %q: %w", id, err)

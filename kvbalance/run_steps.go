@@ -79,8 +79,8 @@ func reliesOn(v cluster.View, s Step) (hosts []string) {
 	for _, id := range move.Move.To {
 		hosts = append(hosts, id.Host())
 	}
-	for _, m := range v.Groups[s.Group].InSync() {
-		if m != leave.Member {
+	for _, m := range v.Groups[s.Group].Members {
+		if (m.InSync || m.IsFar()) && m.MemberID != leave.Member {
 			hosts = append(hosts, m.Node.Host())
 		}
 	}

@@ -16,11 +16,11 @@ func (b *balancer) split(tooLarge bool) bool {
 		return cmp.Or(cmp.Compare(y.leader.leads, x.leader.leads), cmp.Compare(x.weight, y.weight))
 	})
 	for _, g := range groups {
-		i := slices.IndexFunc(b.active, func(h *host) bool { return h.takes(g) })
+		i := slices.IndexFunc(b.leaders, func(h *host) bool { return h.takes(g) })
 		if i < 0 || len(g.keep) < b.copies || tooLarge && !b.lead.over(g.weight) {
 			continue
 		}
-		from, to := g.leader, b.active[i]
+		from, to := g.leader, b.leaders[i]
 		if from.leads <= int64(b.lead) || !b.lead.worth(from.leads, to.leads) {
 			continue
 		}

@@ -35,7 +35,8 @@ type Host struct {
 	Away   bool // it does not answer
 	Gone   bool // it has been away for so long that its copies are made anew
 	// Starved means that it has lately been starved while the planning host was not. It is given no
-	// group to lead, because it would hand that over again.
+	// group to lead, because it would hand that over again. From feature level 6 on, the view also
+	// tells which hosts are sick.
 	Starved bool
 }
 

@@ -20,14 +20,18 @@ type world struct {
 	zones  int
 	copied int64
 	taken  int // steps
+
+	ailments  map[string]cluster.Ailment // for which primaries sideline the members of a host
+	preferred string                     // zone
 }
 
 func name(i int) string { return fmt.Sprintf("h%02d", i) }
 
 // newWorld founds a cluster, and fills each shard with 32 MiB.
 func newWorld(t *testing.T, seed uint64, peers, zones int, p cluster.Placement) *world {
-	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), hosts: Hosts{}, zones: zones}
-	w.apply(cluster.SetLevel{Level: cluster.GrowthLevel})
+	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 0)), hosts: Hosts{}, zones: zones,
+		ailments: map[string]cluster.Ailment{}}
+	w.apply(cluster.SetLevel{Level: cluster.MaxLevel})
 	w.apply(cluster.SetPlacement{New: p})
 	r := runner{Options: Options{Placement: p}}
 	for i := range peers {
@@ -77,6 +81,7 @@ func (w *world) add(i int) {
 	info := cluster.HostInfo{ID: name(i)}
 	if w.zones > 0 {
 		info.Zone = fmt.Sprint("z", i%w.zones)
+		info.Preferred = info.Zone == w.preferred
 	}
 	w.node(cluster.NodeID(info.ID))
 	w.apply(cluster.SetHost{Old: w.v.Hosts[info.ID], New: info})
@@ -98,7 +103,8 @@ func full(h *Host) { h.Room = 0 }
 
 func (w *world) drain(i int) {
 	if old, ok := w.v.Hosts[name(i)]; ok {
-		now := cluster.HostInfo{ID: old.ID, Zone: old.Zone, Draining: true}
+		now := old
+		now.Draining = true
 		w.apply(cluster.SetHost{Old: old, New: now})
 	}
 }
@@ -163,7 +169,18 @@ func (w *world) byItself(g cluster.Group) func() {
 		return func() { w.promote(g, cluster.Failover, alive[max(i, 0)].Node) }
 	}
 	for _, m := range g.Members {
-		switch h := w.hosts[m.Node.Host()]; {
+		switch h, why := w.hosts[m.Node.Host()], w.keptOut(g, m); {
+		case why != cluster.Well && why == m.Health.Sidelined:
+		case why != cluster.Well:
+			return func() {
+				w.apply(cluster.Sideline{On: g.On(), By: g.Primary, Member: m.MemberID, Cause: why})
+				if old := w.v.Hosts[m.Node.Host()]; why != cluster.Far &&
+					slices.Contains(g.Splitting.To, m.Node) { // see runner.fault
+					now := old
+					now.Trouble = "sick"
+					w.apply(cluster.SetHost{Old: old, New: now})
+				}
+			}
 		case m.InSync && h.Away:
 			return func() { w.apply(cluster.Shrink{On: g.On(), By: g.Primary, Member: m.MemberID}) }
 		case !m.InSync && !h.Away && h.Room > 0:
@@ -174,6 +191,30 @@ func (w *world) byItself(g cluster.Group) func() {
 		}
 	}
 	return nil
+}
+
+// keptOut returns why a primary sidelines a member.
+func (w *world) keptOut(g cluster.Group, m cluster.Member) cluster.Ailment {
+	why := w.ailments[m.Node.Host()]
+	others := slices.DeleteFunc(w.alive(g), func(o cluster.MemberID) bool {
+		return o == m.MemberID || slices.Contains(g.Move.To, o.Node)
+	})
+	if m.MemberID == g.Primary || m.Joining || countHosts(others) < 2 ||
+		why == cluster.Far && slices.Contains(g.Move.To, m.Node) {
+		return cluster.Well
+	}
+	return why
+}
+
+// copies returns the members that are alive, or only far.
+func (w *world) copies(g cluster.Group) []cluster.MemberID {
+	list := w.alive(g)
+	for _, m := range g.Members {
+		if m.IsFar() && !w.hosts[m.Node.Host()].Away {
+			list = append(list, m.MemberID)
+		}
+	}
+	return list
 }
 
 func (w *world) promote(g cluster.Group, kind cluster.TransitionKind, to cluster.NodeID) {
@@ -195,7 +236,7 @@ func countHosts(members []cluster.MemberID) int {
 
 func (w *world) take(s Step) {
 	g, copies, holds := w.v.Groups[s.Group], w.v.Placement.Copies, w.hosts[s.Node.Host()].Holds
-	before, born := countHosts(w.alive(g)), cluster.GroupID(w.id())
+	before, born := countHosts(w.copies(g)), cluster.GroupID(w.id())
 	data, has := holds[s.Node]
 	if w.hosts[s.Host].Away || s.Kind == Empty && before < copies ||
 		s.Kind == Follow && (has && data != g.ID ||
@@ -216,12 +257,14 @@ func (w *world) take(s Step) {
 		w.promote(g, cluster.HandOver, s.Node)
 	case Split:
 		w.apply(cluster.Split{On: g.On(), By: g.Primary, Plan: g.Splitting, New: born,
-			Copies: copies})
+			Copies: min(copies, len(g.InSync())-len(g.Move.To))})
 	case Empty:
 		delete(holds, s.Node)
 	}
 	for _, id := range []cluster.GroupID{g.ID, born} {
-		if now, ok := w.v.Groups[id]; ok && countHosts(w.alive(now)) < min(before, copies) {
+		now, ok := w.v.Groups[id]
+		if ok && (countHosts(w.copies(now)) < min(before, copies) ||
+			s.Kind == Propose && countHosts(w.alive(now)) < min(countHosts(w.alive(g)), copies, 2)) {
 			w.t.Fatalf("%v has cost a copy:\n%v\n%v", s, g, now)
 		}
 	}
@@ -263,7 +306,7 @@ func (w *world) rests() {
 		for _, m := range g.Members {
 			zones[w.v.Hosts[m.Node.Host()].Zone] = true
 		}
-		if len(g.Members) != copies || countHosts(w.alive(g)) != copies || !g.Move.IsZero() ||
+		if len(g.Members) != copies || countHosts(w.copies(g)) != copies || !g.Move.IsZero() ||
 			!g.Splitting.IsZero() || g.Copies > copies || w.zones >= copies && len(zones) < copies {
 			w.t.Fatalf("badly placed: %v\n%v", g, w.v)
 		}

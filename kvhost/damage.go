@@ -68,15 +68,25 @@ func (h *Host) resetDamaged(n *kv.Node, s kv.Status) {
 		"node", s.ID, "cause", s.Reason, "remedy", "check the disk")
 }
 
-// hasAllCopies reports whether every group has all its copies in sync, under a primary that was not
-// forced.
+// hasAllCopies reports whether every group has all its copies, under a primary that was not forced.
 func (h *Host) hasAllCopies(v cluster.View) bool {
 	for _, g := range v.Groups {
-		if len(hostsInSync(g)) < h.copies(v) || !g.Reign.Unforced() || g.Transition.Disputed() {
+		if healthyCopies(g) < h.copies(v) || !g.Reign.Unforced() || g.Transition.Disputed() {
 			return false
 		}
 	}
 	return len(v.Groups) > 0
+}
+
+// healthyCopies counts the hosts whose copy is in sync, or is left out only for its distance.
+func healthyCopies(g cluster.Group) int {
+	hosts := hostsInSync(g)
+	for _, m := range g.Members {
+		if m.IsFar() {
+			hosts[m.Node.Host()] = true
+		}
+	}
+	return len(hosts)
 }
 
 func hostsInSync(g cluster.Group) map[string]bool {

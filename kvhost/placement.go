@@ -21,7 +21,8 @@ type round struct {
 func (h *Host) balance() {
 	o := kvbalance.Options{
 		ID: h.cfg.ID, Zone: h.cfg.Zone, Name: h.cfg.Cluster, Placement: h.cfg.placement(),
-		GoneAfter: h.cfg.GoneAfter, Coordinator: h.coord, Logger: h.cfg.Logger,
+		PrimaryZone: h.cfg.PrimaryZone, GoneAfter: h.cfg.GoneAfter,
+		Coordinator: h.coord, Logger: h.cfg.Logger,
 		Observe: func(steps []kvbalance.Step, err error) { h.round.Store(&round{steps, err}) },
 	}
 	for _, p := range h.cfg.peers {

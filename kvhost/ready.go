@@ -201,7 +201,7 @@ func (h *Host) lacks(v cluster.View, g cluster.Group) error {
 			continue
 		}
 		holds = true
-		if m.Joining && !m.Restarted && len(g.InSync()) >= copies {
+		if m.Joining && !m.Restarted && healthyCopies(g) >= copies {
 			continue // a copy that moves in is not missed yet
 		}
 		if err := unsynced(v, m, h.numbered(number)); err != nil {

@@ -148,8 +148,14 @@ func takenOver(
 // standsAlone reports whether a group serves with all its copies. Before its first own epoch, a
 // member that counts may still read the log of the former group, and would find the drop there.
 func standsAlone(g cluster.Group) bool {
+	copies := 0
+	for _, m := range g.Members {
+		if m.InSync || m.IsFar() {
+			copies++
+		}
+	}
 	return !g.Primary.IsZero() && g.Transition.Kind == cluster.NoTransition &&
-		len(g.InSync()) >= g.Copies && g.Epoch > g.Birth.Epoch
+		copies >= g.Copies && g.Epoch > g.Birth.Epoch
 }
 
 // write appends one entry with those of the markers that are still allowed under their shards'
