@@ -89,6 +89,14 @@ type Status struct {
 	// serves then, but slowly: see "A busy service" in docs/run/tuning.md.
 	SchedulingDelay time.Duration
 	Starved         bool
+	// Trouble is what this node finds wrong with itself, such as a disk that hangs.
+	Trouble cluster.Ailment
+	// Sick lists the sick members of all groups, ordered by ID. Below feature level 6, a node knows
+	// that only of itself and of its replicas. See "Sick hosts" in docs/run/problems.md.
+	Sick []SickMember
+	// Renewal is how long a renewal of this node's lease usually takes: the way to the voters, and
+	// their flushes. 0 means that it is not known.
+	Renewal time.Duration
 
 	// SyncsLog, SyncsDelta and SyncsFull count the rounds of syncs that this node answered as
 	// primary, by what the shard that needed most got.
@@ -162,8 +170,16 @@ type ReplicaStatus struct {
 	// for its key index. That needs feature level 5, and a primary that has its own index and is
 	// not starved. It ends if the build has not advanced for SyncPatience.
 	IndexAwaited bool
-	// Sidelined says that the primary keeps it out of the in-sync set while its host is starved.
+	// Sidelined says that it follows, but the primary keeps it out of the in-sync set. It is
+	// recalled if another member is lost.
 	Sidelined bool
+	// Cause is why the primary keeps it out, whether or not it follows, or cluster.Well.
+	Cause cluster.Ailment
+	// Distance is the shortest round trip that was seen to its host. It is 0 without kvhost.
+	Distance time.Duration
+	// Far says that it is in sync, and much farther away than the others. So every write waits for
+	// Distance, which kvhost.Options.SidelineFar would spare.
+	Far bool
 }
 
 // TransactionStatus counts transactions, and shows those that hold keys.
@@ -203,7 +219,11 @@ type ArchiveStatus struct {
 
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on
 // the number of entries.
-func (n *Node) Status() Status { return status(n.n.Status()) }
+func (n *Node) Status() Status {
+	s := status(n.n.Status())
+	s.Sick = sickMembers(s, n.View())
+	return s
+}
 
 func status(s node.Status) Status {
 	info := s.Machine.Info()
@@ -223,6 +243,7 @@ func status(s node.Status) Status {
 		DiskFull: s.Engine.DiskFull, DiskLow: s.DiskLow(), Evicted: s.Evicted,
 		InstallPause: time.Duration(s.Engine.InstallNS), WriteRate: s.WriteRate,
 		SchedulingDelay: s.Delay, Starved: s.Delay >= node.StarvedFrom,
+		Trouble: s.Trouble, Renewal: s.Renewal,
 		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull,
 		SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed, DroppedTail: s.DroppedTail,
 		Damage: exported(s.Damage), Worker: s.Worker,
@@ -251,7 +272,7 @@ func status(s node.Status) Status {
 		out.Replicas = append(out.Replicas, ReplicaStatus{
 			ID: string(r.Node), StoreID: r.Store, InSync: r.InSync, Linked: r.Linked, LSN: r.LSN,
 			Lag: r.Lag, LagBytes: r.LagBytes, LagTime: r.LagTime(), IndexAwaited: r.IndexAwaited,
-			Sidelined: r.Sidelined,
+			Sidelined: r.Sidelined, Cause: r.Cause, Distance: r.Distance, Far: r.Far,
 		})
 	}
 	return out

@@ -63,7 +63,8 @@ func (w *world) roles() string {
 	}
 	slices.Sort(leads)
 	slices.Sort(holds)
-	return strings.Join(slices.Compact(leads), "") + " of " + strings.Join(slices.Compact(holds), "")
+	leads, holds = slices.Compact(leads), slices.Compact(holds)
+	return strings.Join(leads, "") + " of " + strings.Join(holds, "")
 }
 
 func TestPlanGoesByHealthAndZone(t *testing.T) {

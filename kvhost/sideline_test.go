@@ -108,7 +108,7 @@ func TestStarvedReplicaIsSidelined(t *testing.T) {
 		c.count(slow, 1)
 		c.inSync(primary, other)
 		must(c.T, c.up[slow].unready())
-		c.finds(primary, "Verdict:(ok|busy) .*InSync:false.*Problems:\\[\\].*sidelined")
+		c.finds(primary, "Verdict:watch .*InSync:false.*Kind:sick_cpu.*sidelined")
 
 		version, syncs := c.group(primary).Version, c.status(slow).SyncsDone
 		for i := range int64(2) { // bursts

@@ -29,6 +29,11 @@ type HostStatus struct {
 	SilentSince  time.Time // zero while it answers
 	Leads, Holds int64     // bytes of the groups that it leads, and that it has in sync
 	Room         int64     // bytes that a further copy may have
+	// Ailment is the worst of its members, as Sick in kv.Status has them, or cluster.Well. A host
+	// that is silent is at least cluster.Unreachable.
+	Ailment cluster.Ailment
+	// Declines says that one of its members has lately given up leading, or asks to be replaced.
+	Declines bool
 }
 
 // Move is a move or a split that is under way.
@@ -48,7 +53,9 @@ func (h *Host) Status() Status {
 	}
 	if h.cfg.Dir != "" {
 		for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
-			s.Hosts = append(s.Hosts, h.hostStatus(v, id))
+			host := h.hostStatus(v, id)
+			host.Ailment = ailmentOf(host, s.Nodes)
+			s.Hosts = append(s.Hosts, host)
 		}
 	}
 	return s
@@ -62,6 +69,8 @@ func (h *Host) hostStatus(v cluster.View, id string) HostStatus {
 		if !slices.ContainsFunc(g.Members, here) {
 			continue // the last report of a silent host may still list the group
 		}
+		s.Declines = s.Declines || slices.ContainsFunc(g.Members,
+			func(m cluster.Member) bool { return here(m) && m.Health.Declines })
 		for shard := range g.Slots.Shards() {
 			if s.Holds += c.Sizes[shard]; g.Primary.Node.Host() == id {
 				s.Leads += c.Sizes[shard]
@@ -69,6 +78,21 @@ func (h *Host) hostStatus(v cluster.View, id string) HostStatus {
 		}
 	}
 	return s
+}
+
+// ailmentOf returns the worst that these nodes know of a host.
+func ailmentOf(host HostStatus, nodes []kv.Status) (worst cluster.Ailment) {
+	if !host.SilentSince.IsZero() {
+		worst = cluster.Unreachable
+	}
+	for _, n := range nodes {
+		for _, m := range n.Sick {
+			if cluster.NodeID(m.ID).Host() == host.ID {
+				worst = max(worst, m.Ailment)
+			}
+		}
+	}
+	return worst
 }
 
 func (h *Host) moves(v cluster.View) (moves []Move) {

@@ -42,6 +42,8 @@ const (
 type (
 	// Report is the content of status.json.
 	Report = report.Report
+	// SickReport is a member that is sick, or does not answer.
+	SickReport = report.SickReport
 	// Verdict says in one word whether a node is all right.
 	Verdict = report.Verdict
 	// Heals says whether a problem passes by itself.

@@ -68,8 +68,8 @@ func (t Type) valueType() prometheus.ValueType {
 
 // families are all families, in the order of the documentation.
 var families = slices.Concat(stateFamilies, groupFamilies, linkFamilies, syncFamilies,
-	replicaFamilies, storeFamilies, indexFamilies, transactionFamilies, archiveFamilies,
-	tlsFamilies)
+	replicaFamilies, healthFamilies, storeFamilies, indexFamilies, transactionFamilies,
+	archiveFamilies, tlsFamilies)
 
 // always, when and known return the collect function of a family that has one value.
 

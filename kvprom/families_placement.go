@@ -29,10 +29,17 @@ var viewFamilies = []viewFamily{
 		func(v cluster.View) float64 {
 			return tally(v.Groups, func(g cluster.Group) bool { return !g.Move.IsZero() })
 		}),
-	placement("groups_lacking_copies", "Groups with slots and fewer members in sync than are wanted.",
+	placement("groups_lacking_copies", "Groups with slots and fewer members in sync than are "+
+		"wanted. A member that is sidelined only for its distance counts as in sync.",
 		func(v cluster.View) float64 {
 			return tally(v.Groups, func(g cluster.Group) bool {
-				return !g.Slots.IsEmpty() && len(g.InSync()) < v.Placement.Copies
+				copies := 0
+				for _, m := range g.Members {
+					if m.InSync || m.IsFar() {
+						copies++
+					}
+				}
+				return !g.Slots.IsEmpty() && copies < v.Placement.Copies
 			})
 		}),
 	placement("copies_to_drain", "Copies that are still on hosts that are drained.",

@@ -42,7 +42,7 @@ var incidents = map[string]struct {
 	"old-view":     {oldView, "ViewBehind"},
 	"filling-disk": {diskWith(700 << 20), "DiskLow DiskSpaceLow"},
 	"full-disk":    {diskWith(400 << 20), "DiskFull"},
-	"broken-disk":  {brokenDisk, "NodeFailed"},
+	"broken-disk":  {brokenDisk, "NodeFailed MemberSick"},
 	"hanging-disk": {hangingDisk, "ExpiryLag WritersWait"},
 	"last-week":    {certificateFor(7 * 24 * time.Hour), "CertificateExpiresSoon"},
 	"last-hour":    {certificateFor(time.Hour), "CertificateExpires"},

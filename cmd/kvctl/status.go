@@ -32,7 +32,7 @@ their remedies, work in progress, groups and voters. It needs no quorum.
 
 -wait waits for one of these. Each includes the one before it.
   serving   all slots take reads and writes
-  insync    all members are in sync and all voters vote: one host may stop
+  insync    all members are in sync (or far), all voters vote: one host may stop
   healthy   all other nodes answer too, and nothing needs an operator now
   settled   no sync, move, split or drain is under way or planned
 It outlasts addresses that do not answer. Limit it with -timeout.

@@ -109,10 +109,22 @@ groups:
         annotations:
           summary: Writes at node {{ $labels.node }} take more than half a second, or do not end.
           description: >-
-            A write waits for every member in sync. `kvctl status` shows which one lags. Repair its
-            disk or its network, or take it out with `kvctl drain HOST` under kvhost, or else
-            `kvctl detach NODE`. If none lags, look at the primary's disk, and run
-            `kvctl handover PRIMARY`.
+            A write waits for every member in sync. `kvctl status` shows which one lags. kvhost
+            works around one sick host by itself, so there look for several. Without kvhost, take
+            a slow replica out with `kvctl detach NODE`, or run `kvctl handover PRIMARY`.
+
+      # A sick member comes back for a try now and then.
+      - alert: HessoniteMemberSick
+        expr: max by (job, member, cause) (max_over_time(hessonite_member_sick[1m]))
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.member }} of {{ $labels.job }} is sick ({{ $labels.cause }}).
+          description: >-
+            The cause names its disk or its link, or its processors if it is starved. Its group
+            goes on without it if it can, with one copy fewer in sync. `kvctl status` says what to
+            check. It returns by itself once it keeps pace.
 
       - alert: HessoniteNodeFailed
         expr: hessonite_state{state="failed"} == 1
@@ -130,11 +142,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The disk of {{ $labels.instance }} is nearly full; writes are refused.
+          summary: The disk of {{ $labels.instance }} is nearly full; it takes no writes.
           description: >-
             Free disk space, or delete keys. The node then goes on by itself. With still less
-            space it refuses deletions too, and a replica fails. `kvctl status` shows who has space,
-            and `kvctl handover PRIMARY -to NODE` lets that member lead.
+            space it refuses deletions too, and a replica fails. Under kvhost, members that have
+            space serve meanwhile. Otherwise `kvctl handover PRIMARY -to NODE` lets one lead.
 
       - alert: HessoniteDiskSpaceLow
         expr: >-
@@ -255,6 +267,7 @@ groups:
         expr: >-
           hessonite_replica_in_sync == 0
           unless on (job, instance, node) hessonite_placement_groups_lacking_copies == 0
+          unless on (job, instance, node, replica) hessonite_replica_sidelined{cause="far"}
         for: 15m
         labels:
           severity: warning
@@ -264,7 +277,7 @@ groups:
             of an hour.
           description: >-
             `kvctl status` shows its state and its sync. If it is linked and does not catch up, look
-            at its disk. If it is sidelined, its host needs more CPU time. If it is gone for good,
+            at its disk. If it is sidelined, the report names the cause. If it is gone for good,
             run `kvctl forget NODE`.
 
       - alert: HessoniteCopiesLacking
@@ -373,8 +386,8 @@ groups:
           summary: Node {{ $labels.node }} loses its link or its lease again and again.
           description: >-
             The process, its disk or the network pauses for longer than LinkTimeout or the lease.
-            Repair that, or raise these times on all nodes. If the primary is the cause, run
-            `kvctl handover PRIMARY`.
+            Repair that, or raise these times on all nodes. `kvctl status` names a host that is
+            sick. Without kvhost, run `kvctl handover PRIMARY` if that is the primary.
 
       - alert: HessoniteDroppedTail
         expr: increase(hessonite_dropped_tail_records_total[15m]) > 0

@@ -125,6 +125,21 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteReplicaOutOfSync", alertstate="firing", severity="warning", job="h", instance="a", node="n1", replica="n2"}', value: 1}
 
+  # n2 is sick, and gets a try now and then. n3 is only far, and n4 is sick for two minutes.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_member_sick{job="h", instance="a", node="n1", member="n2", cause="slow_disk"}', values: '1x10 stale 1x100'}
+      - {series: 'hessonite_member_sick{job="h", instance="c", node="n3", member="n2", cause="slow_disk"}', values: '1x10 stale 1x100'}
+      - {series: 'hessonite_member_sick{job="h", instance="a", node="n1", member="n4", cause="starved"}', values: '1x8 stale'}
+      - {series: 'hessonite_replica_in_sync{job="h", instance="a", node="n1", replica="n3"}', values: '0x110'}
+      - {series: 'hessonite_replica_sidelined{job="h", instance="a", node="n1", replica="n3", cause="far"}', values: '1x110'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: 'count_over_time(ALERTS{alertstate="firing"}[20m]) > bool 0'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="HessoniteMemberSick", alertstate="firing", severity="warning", job="h", member="n2", cause="slow_disk"}', value: 1}
+
   # Syncs: n2's stops in the middle; n3's goes on, slowly; n4 begins another one right after one; n5 catches up for ever.
   - interval: 15s
     input_series:

@@ -41,7 +41,7 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 	case t.Event.Kind == replica.LeaseLost && t.Cause == lease.ErrOver: //nolint:errorlint // itself
 		return "the lease is lost: this primary serves nothing until it has another",
 			"check that this node reaches the voters, that a majority of them runs, " +
-				"and that no host is paused or starved of CPU time"
+				"that their disks are not slow, and that no host is paused or starved of CPU time"
 	case t.Event.Kind == replica.Sealed && t.Cause != errSealed: //nolint:errorlint // itself
 		return "the group is stopped, because its primary lacks acknowledged writes",
 			"do what the cause says"

@@ -53,7 +53,10 @@ type ReplicaStatus struct {
 	LastAck  time.Time
 
 	IndexAwaited bool
-	Sidelined    bool
+	Sidelined    bool            // it is kept out of the set, although it follows
+	Cause        cluster.Ailment // why it is kept out
+	Distance     time.Duration   // the shortest round trip that was seen to its host
+	Far          bool            // it is in sync, and every write waits for that distance
 }
 
 // LagTime returns the time since the replica's last acknowledgement, if it is behind.
@@ -107,9 +110,11 @@ type Status struct {
 	Expired       int64
 	CertExpires   time.Time
 	ViewVersion   uint64
-	WriteRate     int64         // bytes per second that writers are limited to; 0: no limit
-	Delay         time.Duration // the scheduling delay of this process
-	Sidelined     bool          // this replica is probably out of the set because it is starved
+	WriteRate     int64           // bytes per second that writers are limited to; 0: no limit
+	Delay         time.Duration   // the scheduling delay of this process
+	Sidelined     bool            // this replica is kept out of the set, and would serve if recalled
+	Trouble       cluster.Ailment // of this node, also if the view does not show it
+	Renewal       time.Duration   // how long a renewal of the lease usually takes
 	SplitStatus
 }
 

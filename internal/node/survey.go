@@ -119,7 +119,9 @@ func (r *surveyRound) ask(ctx context.Context, to transport.Peer) (a survey.Answ
 	if t == nil {
 		return survey.Answer{Err: transport.ErrUnreachable}
 	}
+	began := time.Now()
 	a.Node, a.Err = survey.Ask(ctx, t, to, protoSurvey, survey.Decode[survey.Node])
+	a.Took = time.Since(began)
 	if errors.Is(a.Err, transport.ErrNoHandler) {
 		return r.askOlder(ctx, to)
 	}

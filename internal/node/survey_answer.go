@@ -41,7 +41,7 @@ func (n *Node) describe() survey.Node {
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
 		DiskLow: s.DiskLow(), DiskFull: s.Engine.DiskFull,
 		Changes: n.changes.recent(), Damage: survey.Text(s.Damage),
-		Delay: s.Delay, Starved: s.Delay >= StarvedFrom,
+		Delay: s.Delay, Starved: s.Delay >= StarvedFrom, Trouble: s.Trouble, Renewal: s.Renewal,
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
 		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,
 	}
@@ -52,7 +52,8 @@ func (n *Node) describe() survey.Node {
 	for _, r := range s.Replicas {
 		d.Replicas = append(d.Replicas, survey.Replica{Store: r.Store, InSync: r.InSync,
 			Linked: r.Linked, Lag: int64(r.Lag), LagBytes: r.LagBytes, LagTime: r.LagTime(),
-			IndexAwaited: r.IndexAwaited, Sidelined: r.Sidelined})
+			IndexAwaited: r.IndexAwaited, Sidelined: r.Sidelined,
+			Cause: r.Cause, Distance: r.Distance, Far: r.Far})
 	}
 	if s.Sync.Running {
 		d.Sync = &survey.Sync{Percent: s.Sync.Percent, Left: s.Sync.ETA}

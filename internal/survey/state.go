@@ -29,6 +29,7 @@ type Answer struct {
 	// what it serves.
 	Older bool
 	Err   error
+	Took  time.Duration // from the dial to the answer; 0 for the node that asks
 }
 
 // Node is what a node says about itself. The names of its fields, and of those within, are the wire
@@ -43,6 +44,9 @@ type Node struct {
 	Unprotected string        // see transport.Stats
 	Delay       time.Duration // the scheduling delay of its process; from feature level 5
 	Starved     bool          // see kv.Status
+
+	Trouble cluster.Ailment `json:",omitempty"` // see kv.Status
+	Renewal time.Duration   `json:",omitempty"`
 
 	State  string
 	Age    time.Duration // of State
@@ -89,6 +93,10 @@ type Replica struct {
 	LagTime        time.Duration
 	IndexAwaited   bool
 	Sidelined      bool
+
+	Cause    cluster.Ailment `json:",omitempty"` // see kv.ReplicaStatus
+	Distance time.Duration   `json:",omitempty"`
+	Far      bool            `json:",omitempty"`
 }
 
 // Transactions has the fields of kv.TransactionStatus.

@@ -53,8 +53,8 @@ func TestRoundThatIsCutShortCountsForNobody(t *testing.T) {
 // A field that is renamed would be empty at the nodes of another release.
 func TestWireFormat(t *testing.T) {
 	want, err := os.ReadFile("testdata/node.json")
-	got := Encode(Node{Replicas: []Replica{{}}, Sync: &Sync{}, Changes: []Change{{}},
-		Transactions: &Transactions{}})
+	got := Encode(Node{Replicas: []Replica{{Cause: 1, Distance: 1, Far: true}}, Sync: &Sync{},
+		Changes: []Change{{}}, Transactions: &Transactions{}, Trouble: 1, Renewal: 1})
 	if err != nil || string(got) != strings.TrimSpace(string(want)) {
 		t.Errorf("%v; got\n%s", err, got)
 	}

@@ -17,7 +17,8 @@ type ClusterReport struct {
 	// before it.
 	Serving bool `json:"serving"`
 	// InSync means that every member of a group is in sync and linked to its primary, and that
-	// every voter votes. A rolling restart may go on to the next process.
+	// every voter votes. A rolling restart may go on to the next process. A member counts too if it
+	// follows, and is sidelined only for its distance.
 	InSync bool `json:"in_sync"`
 	// Healthy means that the other nodes answer too, and that no problem has VerdictAct.
 	Healthy bool `json:"healthy"`
@@ -48,7 +49,8 @@ type ClusterReport struct {
 // Notice is something that an operator should know, and may have chosen. Unlike a Problem, it
 // changes no verdict.
 type Notice struct {
-	// Kind is "unprotected" (see transport.Stats.Unprotected) or "starved" (see kv.Status.Starved).
+	// Kind is "unprotected" (see transport.Stats.Unprotected), "starved" (see kv.Status.Starved),
+	// "distance", "far" or "declines". docs/run/problems.md explains them.
 	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`
 	Nodes []string `json:"nodes"` // that it is about
@@ -132,6 +134,13 @@ type ClusterNode struct {
 	Index string `json:"index"`
 
 	SchedulingDelaySeconds float64 `json:"scheduling_delay_seconds"` // see kv.Status
+
+	// Ailment is what is wrong with it, as in SickReport, or "". Sidelined is why its primary keeps
+	// it out of the in-sync set: an ailment, "far", or "".
+	Ailment         string  `json:"ailment"`
+	Sidelined       string  `json:"sidelined"`
+	Declines        bool    `json:"declines"`         // it does not want to lead
+	DistanceSeconds float64 `json:"distance_seconds"` // of a replica, from its primary
 
 	// Transactions is null if it does not answer, or its release has none.
 	Transactions *TransactionReport `json:"transactions"`

@@ -38,6 +38,18 @@ type Report struct {
 	Transactions TransactionReport `json:"transactions"`
 	// Archive is null unless the node runs a continuous backup.
 	Archive *ArchiveReport `json:"archive"`
+	// Sick lists the sick members of all groups, ordered by ID: see kv.Status.
+	Sick []SickReport `json:"sick"`
+}
+
+// SickReport is a member that is sick, or does not answer.
+type SickReport struct {
+	ID   string `json:"id"`
+	Host string `json:"host"`
+	// Ailment is "starved", "slow link", "unreachable", "slow disk", "full disk", "hung disk" or
+	// "failed store".
+	Ailment   string `json:"ailment"`
+	Sidelined bool   `json:"sidelined"` // writes do not wait for it
 }
 
 // Verdict says in one word whether a node is all right.
@@ -81,6 +93,9 @@ type NodeReport struct {
 	// SchedulingDelaySeconds and Starved are those of kv.Status. They change no verdict.
 	SchedulingDelaySeconds float64 `json:"scheduling_delay_seconds"`
 	Starved                bool    `json:"starved"`
+	// Trouble is the ailment that the node finds in itself, as in SickReport, or "".
+	Trouble        string  `json:"trouble"`
+	RenewalSeconds float64 `json:"renewal_seconds"` // how long a renewal of its lease usually takes
 }
 
 // StateReport is the state of the node's machine, and its row in the table of states: see
@@ -157,6 +172,10 @@ type ReplicaReport struct {
 	LagSeconds float64 `json:"lag_seconds"` // since its last acknowledgement, if it is behind
 	// IndexAwaited says that a hand-over or split would wait for its key index.
 	IndexAwaited bool `json:"index_awaited"`
+	// Sidelined is why it is kept out of the in-sync set: an ailment, "far", or "".
+	Sidelined       string  `json:"sidelined"`
+	DistanceSeconds float64 `json:"distance_seconds"` // the shortest round trip to its host
+	Far             bool    `json:"far"`              // every write waits for that distance
 }
 
 // StoreReport describes the data that the node holds.
@@ -258,6 +277,11 @@ type ViewMemberReport struct {
 	Joining   bool   `json:"joining"`   // has not caught up yet
 	Restarted bool   `json:"restarted"` // came back with another store, and has not caught up since
 	Unsure    bool   `json:"unsure"`    // restarted, and may still have most of its data
+	// Trouble is the ailment that it finds in itself, and Sidelined why its primary keeps it out of
+	// the in-sync set. Declines says that it does not want to lead. See cluster.Health.
+	Trouble   string `json:"trouble"`
+	Sidelined string `json:"sidelined"`
+	Declines  bool   `json:"declines"`
 }
 
 // ViewNodeReport is a node that the view lists. The view does not tell whether the node runs.

@@ -17,6 +17,8 @@ type HostReport struct {
 	Trouble  string `json:"trouble"` // why it takes no new copy for now
 	Copies   int    `json:"copies"`  // how many of its nodes are members of a group
 	Slots    int    `json:"slots"`   // that it leads
+	// Preferred says that it is in the zone in which primaries should be.
+	Preferred bool `json:"preferred"`
 }
 
 // MoveReport is a move or a split that is under way.

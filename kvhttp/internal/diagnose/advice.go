@@ -82,7 +82,8 @@ func withDisk(s kv.Status, out summary) summary {
 		return says(report.VerdictAct, full+"writes are refused.", s.ID, free).
 			advise(report.HealsNo,
 				"Free space on the disk, or delete keys: deletions are taken. "+
-					"It goes on by itself within a second or two.")
+					"It goes on by itself within a second or two. Under kvhost, a member in sync "+
+					"that has space takes over meanwhile.")
 	case s.DiskFull:
 		return says(report.VerdictAct, full+"its storage is about to fail.", s.ID, free).
 			advise(report.HealsNo, "Free space on the disk.")

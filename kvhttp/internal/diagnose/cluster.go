@@ -53,6 +53,8 @@ func ClusterReport(found survey.Result) report.ClusterReport {
 	c.listEvents()
 	c.findProblems()
 	c.noteStarved()
+	c.noteDistances()
+	c.noteDeclines()
 	c.noteUnprotected()
 	c.conclude()
 	return c.out
@@ -137,7 +139,8 @@ func (c *reportBuilder) voterText(v cluster.Voter) string {
 // service returns the slots of a group for which its primary says that it takes reads, and writes.
 func (c *reportBuilder) service(g cluster.Group) (reads, writes cluster.SlotSet) {
 	a := c.Answers[g.Primary.Node]
-	if reads = a.Reads.Intersect(g.Slots); !a.DiskFull && a.Lacks == 0 {
+	reads = a.Reads.Intersect(g.Slots)
+	if !a.DiskFull && a.Lacks == 0 && a.Trouble != cluster.HungDisk {
 		writes = a.Writes.Intersect(reads)
 	}
 	return reads, writes
@@ -199,7 +202,7 @@ func (c *reportBuilder) inSync() bool {
 		return false
 	}
 	for _, g := range c.groups {
-		behind := func(m cluster.Member) bool { return !c.inStep(g, m) }
+		behind := func(m cluster.Member) bool { return !c.inStep(g, m) && !c.far(g, m) }
 		if g.Transition.Kind != cluster.NoTransition || slices.ContainsFunc(g.Members, behind) ||
 			c.lacksCopies(g) {
 			return false
@@ -221,7 +224,7 @@ func (c *reportBuilder) conclude() {
 		!c.has("unknown_node")
 	plan := c.plan()
 	r.Settled = r.Healthy && len(r.Work) == 0 && plan.Next == "" && plan.Stranded == ""
-	all := words.Count(r.Slots.Total, "slot")
+	all, sick := words.Count(r.Slots.Total, "slot"), c.sickHosts()
 	switch down := r.Slots.Dead + r.Slots.Unowned; {
 	case down == r.Slots.Total:
 		r.Text = "No slot is served."
@@ -229,6 +232,10 @@ func (c *reportBuilder) conclude() {
 		r.Text = fmt.Sprintf("%s of %s are not served.", words.Number(int64(down)), all)
 	case !r.Serving:
 		r.Text = fmt.Sprintf("%s of %s take no writes.", words.Number(int64(r.Slots.ReadOnly)), all)
+	case len(sick) == 1:
+		r.Text = fmt.Sprintf("All %s are served, but %s is sick.", all, sick[0])
+	case len(sick) > 1:
+		r.Text = fmt.Sprintf("All %s are served, but %s are sick.", all, c.list(sick))
 	default:
 		r.Text = fmt.Sprintf("All %s are served.", all)
 	}

@@ -71,7 +71,7 @@ func (c *reportBuilder) drained(id cluster.NodeID) bool {
 func (c *reportBuilder) condition(id cluster.NodeID) (report.Verdict, string) {
 	a, g := c.Answers[id], c.groupOf[id]
 	m, member := g.Member(id)
-	switch {
+	switch h := c.health(id); {
 	case errors.Is(a.Err, survey.ErrForeign):
 		return report.VerdictAct, "other cluster"
 	case c.drained(id):
@@ -91,11 +91,19 @@ func (c *reportBuilder) condition(id cluster.NodeID) (report.Verdict, string) {
 	case !member:
 		return c.outsider(id)
 	case m.MemberID == g.Primary:
-		return c.leader(g)
+		verdict, text := c.leader(g)
+		if c.sick(id) {
+			return worse(verdict, report.VerdictWatch), text + ", " + h.Ailment().String()
+		}
+		return verdict, text
+	case c.sick(id) && h.Sidelined != cluster.Well:
+		return report.VerdictWatch, "sidelined, " + h.Ailment().String()
+	case c.sick(id):
+		return report.VerdictWatch, h.Ailment().String()
 	case c.inStep(g, m):
 		return report.VerdictOK, "in sync"
-	case c.sidelined(g, m):
-		return report.VerdictOK, "sidelined"
+	case c.far(g, m):
+		return report.VerdictOK, "follows, far"
 	case c.syncs(id):
 		return report.VerdictBusy, fmt.Sprintf("syncing %d %%", int(a.Sync.Percent))
 	case !a.Linked && !a.Older:
@@ -136,8 +144,13 @@ func (c *reportBuilder) node(id cluster.NodeID) report.ClusterNode {
 		Answers: a.Err == nil, Older: a.Older, Error: survey.Text(a.Err),
 		Epoch: -1, LSN: -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1,
 		Keys: -1, Bytes: -1, DiskBytes: -1, DiskFreeBytes: -1, MaxLevel: -1,
-		SchedulingDelaySeconds: -1}
+		SchedulingDelaySeconds: -1, DistanceSeconds: -1}
 	out.Verdict, out.Text = c.condition(id)
+	h := c.health(id)
+	out.Sidelined, out.Declines = ailmentName(h.Sidelined), h.Declines
+	if h.Ailment() > cluster.Far {
+		out.Ailment = h.Ailment().String()
+	}
 	if info, listed := c.View.Nodes[id]; listed {
 		out.Addr, out.Kind = info.Addr, info.Kind.String()
 	}
@@ -147,6 +160,7 @@ func (c *reportBuilder) node(id cluster.NodeID) report.ClusterNode {
 			out.Role = "primary"
 		} else if r := c.link(g, m); r.Linked {
 			out.LagRecords, out.LagBytes, out.LagSeconds = r.Lag, r.LagBytes, r.LagTime.Seconds()
+			out.DistanceSeconds = secondsIfKnown(r.Distance)
 		}
 	}
 	if a.Err == nil && !a.Older {

@@ -66,7 +66,8 @@ func Report(p Snapshot, h *History) report.Report {
 		Node: report.NodeReport{ID: s.ID, Addr: p.View.Nodes[cluster.NodeID(s.ID)].Addr,
 			Incarnation:            fmt.Sprintf("%016x", uint64(s.Incarnation)),
 			StoreID:                s.StoreID.String(),
-			SchedulingDelaySeconds: s.SchedulingDelay.Seconds(), Starved: s.Starved},
+			SchedulingDelaySeconds: s.SchedulingDelay.Seconds(), Starved: s.Starved,
+			Trouble: ailmentName(s.Trouble), RenewalSeconds: secondsIfKnown(s.Renewal)},
 		State: stateReport(s),
 		Group: groupReport(p),
 		Sync:  syncReport(s.Sync),
@@ -85,7 +86,7 @@ func Report(p Snapshot, h *History) report.Report {
 		Replicas: []report.ReplicaReport{}, View: viewReport(p.View),
 		Transitions:  []report.TransitionReport{},
 		WatchedSince: h.Since, Transactions: transactionReport(s.Transactions),
-		Archive: archiveReport(survey.Archive(s.Archive)),
+		Archive: archiveReport(survey.Archive(s.Archive)), Sick: []report.SickReport{},
 	}
 	if s.Role == replica.RoleReplica {
 		r.Link = &report.LinkReport{Up: s.Link.Up, DownSince: known(s.Link.DownSince),
@@ -93,6 +94,10 @@ func Report(p Snapshot, h *History) report.Report {
 	}
 	for _, m := range s.Replicas {
 		r.Replicas = append(r.Replicas, replicaReport(m))
+	}
+	for _, m := range s.Sick {
+		r.Sick = append(r.Sick, report.SickReport{ID: m.ID, Host: cluster.NodeID(m.ID).Host(),
+			Ailment: ailmentName(m.Ailment), Sidelined: m.Sidelined})
 	}
 	list, gone := h.Last()
 	for _, t := range list {
@@ -144,7 +149,8 @@ func syncReport(s kv.SyncStatus) *report.SyncReport {
 func replicaReport(m kv.ReplicaStatus) report.ReplicaReport {
 	r := report.ReplicaReport{ID: m.ID, StoreID: m.StoreID.String(), InSync: m.InSync,
 		Linked: m.Linked,
-		LSN:    -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1, IndexAwaited: m.IndexAwaited}
+		LSN:    -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1, IndexAwaited: m.IndexAwaited,
+		Sidelined: ailmentName(m.Cause), DistanceSeconds: secondsIfKnown(m.Distance), Far: m.Far}
 	if m.Linked {
 		r.LSN, r.LagRecords, r.LagBytes = int64(m.LSN), int64(m.Lag), m.LagBytes
 		r.LagSeconds = m.LagTime.Seconds()
@@ -165,7 +171,9 @@ func viewReport(v cluster.View) report.ViewReport {
 		for _, m := range g.Members {
 			out.Members = append(out.Members,
 				report.ViewMemberReport{ID: string(m.Node), InSync: m.InSync,
-					Joining: m.Joining, Restarted: m.Restarted, Unsure: m.Unsure})
+					Joining: m.Joining, Restarted: m.Restarted, Unsure: m.Unsure,
+					Trouble: ailmentName(m.Health.Trouble), Declines: m.Health.Declines,
+					Sidelined: ailmentName(m.Health.Sidelined)})
 		}
 		r.Groups = append(r.Groups, out)
 	}
@@ -207,6 +215,9 @@ func apartIn(p Snapshot) *strings.Replacer {
 	ids := []string{p.Status.ID, p.Status.Primary}
 	for _, r := range p.Status.Replicas {
 		ids = append(ids, r.ID)
+	}
+	for _, m := range p.Status.Sick {
+		ids = append(ids, cluster.NodeID(m.ID).Host())
 	}
 	// Longer names come first, because one may begin with another.
 	slices.SortFunc(ids, func(a, b string) int { return len(b) - len(a) })

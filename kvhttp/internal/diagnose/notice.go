@@ -10,7 +10,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
-	"github.com/hessonite/kv/replica"
 )
 
 // noteUnprotected tells of ports that unknown peers could use. That is no problem of the report,
@@ -42,7 +41,8 @@ const StarvedAdvice = "Requests and failovers take longer. Give the service more
 	`fewer of its goroutines compute at a time. See "A busy service" in docs/run/tuning.md.`
 
 // noteStarved tells of hosts whose goroutines wait long for a processor. That is no problem of the
-// report, because such hosts serve: a peak of traffic must not fail a script's check.
+// report, because such hosts serve: a peak of traffic must not fail a script's check. It becomes
+// one when a host is so much worse off than the others that it is sidelined.
 func (c *reportBuilder) noteStarved() {
 	ids := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Starved })
 	if len(ids) == 0 {
@@ -63,19 +63,49 @@ func (c *reportBuilder) noteStarved() {
 	}
 	notice.Text = fmt.Sprintf("Starved of CPU time: goroutines wait for a processor on %s. %s",
 		c.list(hosts), StarvedAdvice)
-	sidelined := c.nodes(func(id cluster.NodeID) bool {
-		m, member := c.groupOf[id].Member(id)
-		return member && c.sidelined(c.groupOf[id], m)
-	})
-	if len(sidelined) > 0 {
-		notice.Text += fmt.Sprintf(" Sidelined, so that writes do not wait: %s.", c.list(sidelined))
-	}
 	c.out.Notices = append(c.out.Notices, notice)
 }
 
-// sidelined reports whether a member follows, and its primary keeps it out of the in-sync set
-// because it is starved.
-func (c *reportBuilder) sidelined(g cluster.Group, m cluster.Member) bool {
-	link := c.link(g, m)
-	return link.Sidelined && link.Linked && c.runs(m.Node) && c.is(m.Node, replica.Following)
+// noteDistances tells what far replicas cost, and what is weaker without them. It gives the longest
+// distance of each kind.
+func (c *reportBuilder) noteDistances() {
+	var waitedFor, spared []cluster.NodeID
+	var cost, saving time.Duration
+	for _, g := range c.groups {
+		for _, m := range g.Members {
+			switch link := c.link(g, m); {
+			case m.MemberID == g.Primary:
+			case link.Far:
+				waitedFor, cost = append(waitedFor, m.Node), max(cost, link.Distance)
+			case c.far(g, m):
+				spared, saving = append(spared, m.Node), max(saving, link.Distance)
+			}
+		}
+	}
+	c.note("distance", waitedFor, "Every write waits for a replica that is much farther away than "+
+		"the others: %s, with a round trip of %s. The option SidelineFar of kvhost can spare that, "+
+		"at the price of one copy in sync.", c.list(waitedFor), millis(cost))
+	c.note("far", spared, "Writes do not wait for %s, with a round trip of %s, as SidelineFar "+
+		"asks. If all members in sync lose their last writes together, as in a loss of power, "+
+		"only a forced failover helps.", c.list(spared), millis(saving))
+}
+
+// noteDeclines tells of replicas that were sick as primaries. Some faults show only in that role.
+func (c *reportBuilder) noteDeclines() {
+	ids := c.nodes(func(id cluster.NodeID) bool {
+		return c.health(id).Declines && c.groupOf[id].Primary.Node != id
+	})
+	c.note("declines", ids, "Sick as primary, and not given that role back for a minute or more: "+
+		"%s. The log of that host has the cause.", c.list(ids))
+}
+
+// note adds a notice, unless it is about nobody.
+func (c *reportBuilder) note(kind string, about []cluster.NodeID, format string, args ...any) {
+	notice := report.Notice{Kind: kind, Text: fmt.Sprintf(format, args...)}
+	for _, id := range about {
+		notice.Nodes = append(notice.Nodes, string(id))
+	}
+	if len(about) > 0 {
+		c.out.Notices = append(c.out.Notices, notice)
+	}
 }

@@ -29,7 +29,7 @@ func placementReport(v cluster.View) *report.PlacementReport {
 	for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
 		h := v.Hosts[id]
 		r.Hosts = append(r.Hosts, report.HostReport{ID: id, Zone: h.Zone, Draining: h.Draining,
-			Trouble: h.Trouble, Copies: copies[id], Slots: slots[id]})
+			Trouble: h.Trouble, Copies: copies[id], Slots: slots[id], Preferred: h.Preferred})
 	}
 	return r
 }

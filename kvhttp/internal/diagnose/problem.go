@@ -21,7 +21,10 @@ func (c *reportBuilder) findProblems() {
 	c.checkForeign()
 	c.checkQuorum()
 	c.checkUnowned()
+	c.checkSick()
+	c.checkRenewals()
 	for _, g := range c.groups {
+		c.checkResigned(g)
 		c.checkService(g)
 	}
 	c.checkSilent()

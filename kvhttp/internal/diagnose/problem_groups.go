@@ -48,6 +48,7 @@ func (c *reportBuilder) checkService(g cluster.Group) {
 	case reads.Len() < g.Slots.Len():
 		c.deadSlots(g, g.Slots.Minus(reads))
 	case writes.Len() == g.Slots.Len() || a.DiskFull: // checkSpace reports that
+	case a.Trouble == cluster.HungDisk: // and checkSick this
 	case a.Lacks > 0:
 		c.adviseCopy(g, c.problem(report.VerdictAct, "too_few_in_sync", id).
 			says("Group %s refuses writes: it needs %d more in sync.", c.name(g), a.Lacks))
@@ -81,12 +82,14 @@ func (c *reportBuilder) deadSlots(g cluster.Group, dead cluster.SlotSet) {
 		c.failoverWaits(g, p)
 	case g.Transition.Kind != cluster.NoTransition:
 		p.advises("This ends by itself, usually within seconds:").run("status -wait serving")
-	case c.runs(id):
-		p.advises("If this lasts, check that %s reaches the coordinator:", id).
+	case c.runs(id) && c.has("slow_voters") && !resigns(g):
+		p.advises("The disks of the voters are too slow for a lease. %s Then wait:", adviceVoters).
+			run("status -wait serving")
+	case c.runs(id) && !resigns(g):
+		p.advises("If this lasts, check the disks of the voters, and that %s reaches them:", id).
 			run("status -wait serving")
 	default:
-		p.advises("%s is in sync, and takes over within seconds. If failover is manual, order "+
-			"it. No acknowledged write is lost:", heir).run("failover", heir)
+		p.advises(adviceFailover, heir).run("failover", heir)
 	}
 }
 
@@ -105,6 +108,8 @@ func (c *reportBuilder) whyDead(g cluster.Group) string {
 		why = "has given them to a group that the voters have lost"
 	case g.Transition.Kind != cluster.NoTransition:
 		why = "is being replaced"
+	case resigns(g):
+		why = "has given up its role"
 	case !a.Reads.IsEmpty():
 		why = "waits for a decision about them"
 	}
@@ -119,7 +124,12 @@ func (c *reportBuilder) starts(m cluster.Member) bool {
 
 // heir returns a member that could lead without a loss, or "".
 func (c *reportBuilder) heir(g cluster.Group) cluster.NodeID {
-	return c.furthest(g, func(m cluster.Member) bool { return m.InSync })
+	willing := func(m cluster.Member) bool {
+		return m.InSync && m.Health.Trouble < cluster.FullDisk &&
+			(m.MemberID != g.Primary || !m.Health.Declines)
+	}
+	return cmp.Or(c.furthest(g, willing),
+		c.furthest(g, func(m cluster.Member) bool { return m.InSync }))
 }
 
 // furthest returns the running member with the latest data, of those for which ok is true.
@@ -191,7 +201,7 @@ func (c *reportBuilder) checkCopies(g cluster.Group) {
 			// A first sync is no fault.
 		case c.inStep(g, m), c.syncs(m.Node) && m.Joining && !m.Restarted:
 			spare = spare || !c.hosted() || m.Node.Host() != id.Host()
-		case c.sidelined(g, m): // the notice of the starved host tells of it
+		case c.far(g, m), c.sick(m.Node), a.DiskFull: // a notice or another problem tells of it
 		case c.runs(m.Node) && !c.syncs(m.Node) && !slices.Contains(g.Move.To, m.Node):
 			c.problem(report.VerdictWatch, "not_in_sync", m.Node).
 				says("%s has not caught up with its primary %s.", m.Node, id).because(a.Reason).

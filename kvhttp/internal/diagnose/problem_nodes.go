@@ -103,7 +103,9 @@ func (c *reportBuilder) checkSpace(id cluster.NodeID) {
 		effect := "It fails if the disk fills up further, and could take no writes as primary."
 		if slices.ContainsFunc(c.groups,
 			func(g cluster.Group) bool { return g.Primary.Node.Host() == id.Host() }) {
-			effect = "It refuses writes."
+			effect = "It refuses writes, until a member in sync that has space takes over."
+		} else if c.health(id).Sidelined != cluster.Well {
+			effect = "It is sidelined, and writes go on without it. " + weaker
 		}
 		c.problem(report.VerdictAct, "disk_full", id).
 			says("The disk of %s is full: %s free. %s", id, words.Bytes(a.DiskFree), effect).

@@ -22,7 +22,7 @@ const fencedTooLong = 15 * time.Second
 func Summarize(p Snapshot) report.Summary {
 	out := judge(p)
 	if p.Status.State != replica.Failed && p.Status.State != replica.Closed {
-		out = withVoters(p, withDisk(p.Status, withIntent(p, out)))
+		out = withVoters(p, withSick(p, withDisk(p.Status, withIntent(p, out))))
 	}
 	names := apartIn(p)
 	out.Text, out.Advice = names.Replace(out.Text), names.Replace(out.Advice)
@@ -179,6 +179,12 @@ func following(p Snapshot) summary {
 			advise(report.HealsMaybe,
 				"Wait. If it lasts for more than some seconds, look at the other "+
 					"members.").run("status")
+	case me.IsFar():
+		return says(report.VerdictOK, "%s follows %s from far away. Writes do not wait for it.", id,
+			from).advise(report.HealsNothing, "Nothing.")
+	case me.Health.Sidelined != cluster.Well: // withSick says why
+		return says(report.VerdictBusy, "%s follows %s, and does not count as in sync.", id, from).
+			advise(report.HealsMaybe, "It returns by itself once it keeps pace.")
 	case !me.InSync && !me.Joining && p.Status.Starved:
 		return says(report.VerdictBusy, "%s follows %s, and does not count as in sync.", id, from).
 			advise(report.HealsYes, "A primary sidelines a starved replica until its load is over.")
@@ -223,6 +229,10 @@ func fenced(p Snapshot) summary {
 		id).
 		advise(report.HealsMaybe,
 			adviceQuorum+" It goes on by itself then, or follows whoever took over.")
+	if took := p.Status.Renewal; took >= slowRenewal {
+		out.Advice = fmt.Sprintf("Renewals of its lease have taken %s. Unless the voters are that "+
+			"far away, their disks are slow. %s", millis(took), out.Advice)
+	}
 	switch p.View.Groups[p.Status.Group].Transition.Kind {
 	case cluster.Failover:
 		out.Text = id + " does not serve any more: a failover of its group is under way."

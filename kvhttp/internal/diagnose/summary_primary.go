@@ -26,6 +26,7 @@ func leading(p Snapshot) summary {
 	out := withoutReplicas(p, what)
 	if len(s.Replicas) > 0 {
 		out = withReplicas(p, what)
+		out.Text += distances(s.Replicas)
 	}
 	if p.LacksMembers() {
 		out.Text = fmt.Sprintf("%s, but refuses writes: they need %d members in sync.",
@@ -53,12 +54,14 @@ func withoutReplicas(p Snapshot, what string) summary {
 }
 
 func withReplicas(p Snapshot, what string) summary {
-	var copying, sidelined, out, unlinked []string
+	var copying, far, sidelined, out, unlinked []string
 	for _, r := range p.Status.Replicas {
 		m, _ := p.View.Groups[p.Status.Group].Member(cluster.NodeID(r.ID))
 		switch {
 		case !r.InSync && r.Linked && m.Joining:
 			copying = append(copying, r.ID)
+		case r.Cause == cluster.Far && r.Linked:
+			far = append(far, r.ID)
 		case r.Sidelined && r.Linked:
 			sidelined = append(sidelined, r.ID)
 		case !r.InSync:
@@ -68,7 +71,7 @@ func withReplicas(p Snapshot, what string) summary {
 		}
 	}
 	all := len(p.Status.Replicas)
-	good := all - len(out) - len(copying) - len(sidelined)
+	good := all - len(out) - len(copying) - len(far) - len(sidelined)
 	look := "Look at " + strings.Join(out, ", ") + ". A replica that runs catches up by itself."
 	switch {
 	case len(out) > 0 && good == 0:
@@ -92,11 +95,12 @@ func withReplicas(p Snapshot, what string) summary {
 			strings.Join(copying, ", ")).
 			advise(report.HealsYes, "Wait. A new replica is in sync when its copy is complete.")
 	case len(sidelined) > 0:
-		return says(report.VerdictBusy, "%s, and has sidelined %s: starved of CPU time.", what,
-			strings.Join(sidelined, ", ")).
-			advise(report.HealsYes,
-				"Nothing. Writes do not wait for a starved replica. It is in sync "+
-					"again when its load is over, or when the group needs it.")
+		return says(report.VerdictBusy, "%s, and %d of %d replicas are in sync.", what, good, all).
+			advise(report.HealsMaybe, "A sidelined replica returns by itself once it keeps pace, "+
+				"or when the group needs it.")
+	case len(far) > 0:
+		return says(report.VerdictOK, "%s, and %d of %d replicas are in sync.", what, good, all).
+			advise(report.HealsNothing, "Nothing.")
 	}
 	return says(report.VerdictOK, "%s; %s in sync.", what, allReplicas(all)).
 		advise(report.HealsNothing, "Nothing.")
