@@ -133,8 +133,9 @@ groups:
         annotations:
           summary: The storage of node {{ $labels.node }} has failed.
           description: >-
-            It serves nothing. `kvctl status` says why. Repair the disk and restart the node. If
-            another member has the data, `kvctl reset NODE` drops this copy instead.
+            It serves nothing. `kvctl status` says why. Repair the disk. kvhost then reopens the
+            node; otherwise restart it. If another member has the data, `kvctl reset NODE` drops
+            this copy instead.
 
       # The nodes of a host share a disk and a certificate, so these alerts are for the process.
       - alert: HessoniteDiskFull

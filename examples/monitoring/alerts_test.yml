@@ -53,7 +53,8 @@ tests:
             exp_annotations:
               summary: The storage of node n1 has failed.
               description: >-
-                It serves nothing. `kvctl status` says why. Repair the disk and restart the node.
+                It serves nothing. `kvctl status` says why. Repair the disk.
+                kvhost then reopens the node; otherwise restart it.
                 If another member has the data, `kvctl reset NODE` drops this copy instead.
 
   # The disk is nearly full: no waiting. Another one will be within a day, and says so when that has lasted for an hour.

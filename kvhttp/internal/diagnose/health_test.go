@@ -54,6 +54,11 @@ func TestReportNamesTheSickHost(t *testing.T) {
 			full.DiskFull, full.Trouble = true, cluster.FullDisk
 			c.Answers["c"] = full
 		},
+		only("node_failed", "Its host then reopens it"): func(c c) {
+			c.addThird(cluster.FailedStore)
+			c.Answers["c"] = survey.Answer{Node: survey.Node{State: "Failed"}}
+			c.View.Placement.Copies = 3
+		},
 		"Verdict:act Text:16,384 of.*" + only("sick_disk", "hangs. It still leads"): func(c c) {
 			c.a.Trouble = cluster.HungDisk
 		},

@@ -61,9 +61,13 @@ func (c *reportBuilder) checkNode(id cluster.NodeID) {
 	}
 	switch _, condition := c.condition(id); condition {
 	case ConditionFailed:
+		then := ", and restart it."
+		if c.hosted() {
+			then = ". Its host then reopens it within about 30 s."
+		}
 		p := c.problem(report.VerdictAct, "node_failed", id).
 			says("The storage of %s has failed.", id).because(a.Reason).
-			advises("Repair its disk or free space on it, and restart it.")
+			advises("Repair its disk or free space on it%s", then)
 		if reads, _ := c.service(c.groupOf[id]); reads.IsEmpty() { // its data may be needed
 			p.run("status -wait serving")
 		} else {

@@ -79,7 +79,10 @@ func judge(p Snapshot) summary {
 
 // failedNode suggests a reset only if another node leads: else this may be the last copy.
 func failedNode(p Snapshot) summary {
-	const repair = "Start the node again when its disk is in order."
+	repair := "Start the node again when its disk is in order."
+	if placedByHosts(p) {
+		repair = "Repair its disk or free space on it. Its host then reopens it within about 30 s."
+	}
 	out := says(report.VerdictAct, "%s serves nothing of its own: its storage has failed.",
 		p.Status.ID)
 	g, _ := p.View.GroupOf(cluster.NodeID(p.Status.ID))
