@@ -18,7 +18,11 @@ type kvMember struct {
 }
 
 func openMember(ctx context.Context, c member.Config) (member.Store, error) {
-	o := kvhost.Options{Cluster: "bench", ID: member.Name(c.Host), Dir: c.Dir}
+	o := kvhost.Options{Cluster: "bench", ID: member.Name(c.Host), Dir: c.Dir,
+		Listen: c.Listen, SidelineFar: c.SidelineFar}
+	if c.Regions {
+		o.Zone, o.PrimaryZone = member.Name(c.Host), member.Name(0)
+	}
 	for i, addr := range c.Addrs {
 		o.Peers = append(o.Peers, member.Name(i)+"="+addr)
 	}

@@ -9,4 +9,5 @@ func TestPeers(t *testing.T) {
 	for _, store := range []string{laneEtcd, laneNATS} {
 		t.Run(store, func(t *testing.T) { smokeHosts(t, store) })
 	}
+	t.Run("etcd with faults", func(t *testing.T) { smokeFaults(t, laneEtcd) })
 }

@@ -92,12 +92,20 @@ type trio struct {
 }
 
 // start starts the members of c.Store. The end of ctx kills them, which ends every wait for them.
-func (s *scratch) start(ctx context.Context, c member.Config) (_ *trio, err error) {
+func (s *scratch) start(ctx context.Context, c member.Config) (*trio, error) {
+	return s.startBehind(ctx, c, nil)
+}
+
+// startBehind is start with proxies between the members, unless n is nil. The caller closes n.
+func (s *scratch) startBehind(ctx context.Context, c member.Config, n *links) (_ *trio, err error) {
 	program, err := s.program(ctx, c.Store)
 	if err != nil {
 		return nil, err
 	}
-	t := &trio{dir: filepath.Join(s.dir, c.Store)}
+	t := &trio{}
+	if t.dir, err = os.MkdirTemp(s.dir, c.Store); err != nil {
+		return nil, err
+	}
 	ctx, t.cancel = context.WithCancel(ctx)
 	defer func() {
 		if err != nil {
@@ -109,13 +117,27 @@ func (s *scratch) start(ctx context.Context, c member.Config) (_ *trio, err erro
 			return nil, err
 		}
 	}
+	var behind [member.Hosts]string
+	if n != nil {
+		for i := range behind {
+			if behind[i], err = t.reserve(); err != nil {
+				return nil, err
+			}
+		}
+		if err := n.open(c.Addrs, behind); err != nil {
+			return nil, err
+		}
+	}
 	for i := range member.Hosts {
-		c.Host, c.Dir = i, filepath.Join(t.dir, member.Name(i))
+		c.Host, c.Dir, c.Listen = i, filepath.Join(t.dir, member.Name(i)), behind[i]
 		if c.ClientAddr, err = t.reserve(); err != nil {
 			return nil, err
 		}
 		cmd := exec.CommandContext(ctx, program, memberArg)
 		cmd.Stderr, cmd.ExtraFiles = os.Stderr, []*os.File{s.pipe}
+		if c.OwnDisk {
+			cmd.SysProcAttr = member.OwnMounts()
+		}
 		if err := t.add(cmd, c); err != nil {
 			return nil, err
 		}

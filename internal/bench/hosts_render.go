@@ -125,7 +125,7 @@ const (
 	tableEnds   = "<!-- end of the table -->\n"
 )
 
-// renderPage replaces the table in a page, if there is such a page.
+// renderPage replaces the tables in a page, if there is such a page.
 func (r *results) renderPage(file string) error {
 	page, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -139,7 +139,14 @@ func (r *results) renderPage(file string) error {
 	if !ok {
 		return fmt.Errorf("%s lacks the lines %q and %q", file, tableBegins, tableEnds)
 	}
-	return os.WriteFile(file, []byte(before+tableBegins+r.hostsTable()+tableEnds+after), 0o644)
+	text := before + tableBegins + r.hostsTable() + tableEnds + after
+	if before, rest, wanted := strings.Cut(text, faultsBegin); wanted {
+		if _, after, ok = strings.Cut(rest, tableEnds); !ok {
+			return fmt.Errorf("%s lacks the line %q after %q", file, tableEnds, faultsBegin)
+		}
+		text = before + faultsBegin + r.faultsTable() + tableEnds + after
+	}
+	return os.WriteFile(file, []byte(text), 0o644)
 }
 
 // The chart has a panel for each work, in pixels.

@@ -41,7 +41,7 @@ func smokeHosts(t *testing.T, store string) {
 	if long {
 		o.what, o.profiles = o.what+",flushed,large,transfer,busy-light", t.TempDir()
 	}
-	_, list, err := o.chosen()
+	_, list, _, err := o.chosen()
 	must(t, err)
 	for i := range list {
 		if !long {
@@ -94,7 +94,7 @@ func TestChosenWorks(t *testing.T) {
 		"list.,machine":      "list",
 		"all":                "",
 	} {
-		_, list, err := (&options{what: what}).chosen()
+		_, list, _, err := (&options{what: what}).chosen()
 		must(t, err)
 		var names []string
 		for _, h := range list {
@@ -104,7 +104,7 @@ func TestChosenWorks(t *testing.T) {
 			t.Errorf("%s chooses %q, want %q", what, got, want)
 		}
 	}
-	if _, _, err := (&options{what: "hosts,none"}).chosen(); err == nil {
+	if _, _, _, err := (&options{what: "hosts,none"}).chosen(); err == nil {
 		t.Error("an unknown work was accepted")
 	}
 }

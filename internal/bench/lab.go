@@ -29,7 +29,7 @@ type work struct {
 }
 
 // target is a ratio that is to be reached: the median of one figure of a lane beside the median of
-// another, perhaps of another work.
+// another, perhaps of another work. Without per, the limit is for the figure itself.
 type target struct {
 	text      string // what is compared
 	of, per   ref

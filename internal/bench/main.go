@@ -28,6 +28,9 @@ func described() []work {
 	for _, h := range hostWorks() {
 		all = append(all, *h.work())
 	}
+	for _, w := range faultWorks() {
+		all = append(all, *w.work())
+	}
 	return all
 }
 
@@ -55,6 +58,9 @@ func main() {
 	flag.StringVar(&o.merge, "merge", "", "measure nothing: take this file's figures into -results")
 	flag.StringVar(&o.stores, "stores", "kv,etcd,nats", "on three hosts: the stores to measure")
 	flag.Float64Var(&o.seconds, "seconds", 4, "on three hosts: how long a work lasts")
+	flag.DurationVar(&o.lasting, "lasting", 0,
+		"with faults: how long a work lasts (default: a minute, and an hour for healthy)")
+	flag.IntVar(&o.parallel, "parallel", 1, "with faults: how many works run at a time")
 	flag.StringVar(&o.profiles, "profiles", "",
 		"on three hosts: write profiles of kv's members into this directory")
 	flag.StringVar(&o.only, "only", "", "measure only lanes whose name begins so")
@@ -77,7 +83,8 @@ func main() {
 type options struct {
 	what, results, only, render, lane, cpu, heap string
 	merge, stores, profiles                      string
-	runs                                         int
+	runs, parallel                               int
+	lasting                                      time.Duration
 	scale, seconds                               float64
 	list, add                                    bool
 }
@@ -107,8 +114,8 @@ func (o *options) do(ctx context.Context) error {
 }
 
 // chosen are the works that were asked for. Those on three hosts take hours, so "all" leaves them
-// out, and "three" stands for them.
-func (o *options) chosen() (list []work, onHosts []hostWork, _ error) {
+// out, and "three" stands for them. Those with faults are "faults", except for "healthy".
+func (o *options) chosen() (list []work, onHosts []hostWork, faults []faultWork, _ error) {
 	asked, used := strings.Split(o.what, ","), map[string]bool{}
 	wanted := func(name, family string) (yes bool) {
 		for _, a := range asked {
@@ -122,12 +129,14 @@ func (o *options) chosen() (list []work, onHosts []hostWork, _ error) {
 	list = slices.DeleteFunc(works(), func(w work) bool { return !wanted(w.name, "all") })
 	onHosts = slices.DeleteFunc(hostWorks(),
 		func(h hostWork) bool { return !wanted(h.name, "three") })
+	faults = slices.DeleteFunc(faultWorks(),
+		func(w faultWork) bool { return !wanted(w.name, w.family) })
 	for _, a := range asked {
 		if !used[a] {
-			return nil, nil, fmt.Errorf("no work is named %q; -list names them", a)
+			return nil, nil, nil, fmt.Errorf("no work is named %q; -list names them", a)
 		}
 	}
-	return list, onHosts, nil
+	return list, onHosts, faults, nil
 }
 
 // mergeFile takes the figures of another file into the results.
@@ -193,7 +202,7 @@ func (o *options) profile() (stop func(), err error) {
 
 // measure runs the works, and prints and keeps what was measured, a work at a time.
 func (o *options) measure(ctx context.Context) error {
-	list, onHosts, err := o.chosen()
+	list, onHosts, faults, err := o.chosen()
 	if err != nil {
 		return err
 	}
@@ -214,7 +223,10 @@ func (o *options) measure(ctx context.Context) error {
 			return err
 		}
 	}
-	return o.measureHosts(ctx, onHosts, kept)
+	if err := o.measureHosts(ctx, onHosts, kept); err != nil {
+		return err
+	}
+	return o.measureFaults(ctx, faults, kept)
 }
 
 // run runs each lane of a work, in turn, so many times.

@@ -33,6 +33,7 @@ type measured struct {
 	Commit  string               `json:"commit"`
 	Order   []string             `json:"order"`
 	Samples map[string][]figures `json:"samples"`
+	Notes   []string             `json:"notes,omitempty"` // each begins with its lane and a comma
 }
 
 func readResults(file string) (*results, error) {
@@ -100,6 +101,10 @@ func (r *results) merge(name string, m *measured, add bool) {
 				m.Samples[l] = slices.Concat(runs, m.Samples[l])
 			}
 		}
+		m.Notes = append(slices.DeleteFunc(slices.Clone(old.Notes), func(note string) bool {
+			lane, _, _ := strings.Cut(note, ",")
+			return !add && slices.Contains(m.Order, lane)
+		}), m.Notes...)
 		m.Order = order
 	}
 	m.Runs = len(m.Samples[m.Order[0]])
@@ -187,6 +192,9 @@ func (r *results) print(out io.Writer, w *work) {
 		}
 	}
 	t.Flush()
+	for _, note := range m.Notes {
+		fmt.Fprintf(out, "  %s\n", note)
+	}
 	for _, g := range w.targets {
 		if s, ok := r.verdict(g); ok {
 			fmt.Fprintf(out, "  %s: %s\n", g.text, s)
@@ -200,6 +208,9 @@ func (r *results) ratio(g target) (float64, bool) {
 		return r.lead(g.of)
 	}
 	of, ok1 := r.of(g.of)
+	if g.per == (ref{}) {
+		return of.median, ok1
+	}
 	per, ok2 := r.of(g.per)
 	return of.median / per.median, ok1 && ok2 && per.median != 0
 }

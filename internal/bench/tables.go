@@ -25,6 +25,12 @@ func (r *results) tables(all []work, files map[string][]plot) string {
 			fmt.Fprintf(&b, "![%s](%s)\n\n", p.title, p.file)
 		}
 		table(&b, r.cells(w.name, m))
+		if len(m.Notes) > 0 {
+			fmt.Fprintf(&b, "\n- %s\n", strings.Join(m.Notes, "\n- "))
+		}
+	}
+	if faults := r.faultsTable(); faults != "" {
+		b.WriteString("\n## Faults that stay\n\n" + faults)
 	}
 	b.WriteString("\n## Targets\n\n")
 	table(&b, r.targets(all))
@@ -105,7 +111,7 @@ func (r *results) targets(all []work) [][]string {
 		for _, g := range w.targets {
 			ratio, wanted, reached := r.judged(g)
 			figure := g.of.figure
-			if g.per.figure != figure {
+			if g.per.figure != figure && g.per != (ref{}) {
 				figure += " / " + g.per.figure
 			}
 			out = append(out, []string{w.name, g.text, figure, ratio, wanted, reached})

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// callTimeout is the deadline of each call.
-const callTimeout = 10 * time.Second
+// CallTimeout is the deadline of each call.
+const CallTimeout = 10 * time.Second
 
 // key is the i-th key, such as "u0000012.i3". Ten items share the prefix of a user.
 func key(i int) string { return fmt.Sprintf("%si%d", prefix(i), i%10) }
@@ -32,6 +32,7 @@ func Plus(value string, delta int) string {
 func (r *Report) Add(o Report) {
 	r.Calls, r.Errors = r.Calls+o.Calls, r.Errors+o.Errors
 	r.Error, r.Took = cmp.Or(r.Error, o.Error), max(r.Took, o.Took)
+	r.History = cmp.Or(r.History, o.History)
 	if r.Latencies == nil {
 		r.Latencies = map[time.Duration]int{}
 	}
@@ -107,7 +108,7 @@ func (c *client) load(next *atomic.Int64) error {
 
 // timed makes one call for the i-th key, and counts it.
 func (c *client) timed(o Order, i int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), CallTimeout)
 	defer cancel()
 	began := time.Now()
 	err := c.call(ctx, o, i)
@@ -160,7 +161,7 @@ func (s *service) outlast(ctx context.Context) (Report, error) {
 	defer stop()
 	for i, tick := 0, time.Tick(50*time.Millisecond); writes.Err() == nil; i++ {
 		all.Go(func() {
-			call, cancel := context.WithTimeout(writes, callTimeout)
+			call, cancel := context.WithTimeout(writes, CallTimeout)
 			defer cancel()
 			if s.store.Set(call, key(i%s.Entries), make([]byte, s.Size)) == nil {
 				stop()

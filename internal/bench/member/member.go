@@ -18,17 +18,32 @@ const Hosts = 3
 type Config struct {
 	Store      string
 	Host       int           // its index in Addrs
-	Addrs      [Hosts]string // where the members listen for each other
+	Addrs      [Hosts]string // where the members dial each other
+	Listen     string        // where this one listens, if a proxy has its place in Addrs
 	ClientAddr string        // for stores that must listen for clients; nobody dials it
 	Dir        string
 	Flush      bool // an acknowledged write must survive a loss of power
 	Spread     bool // every host leads a part of the keys, if the store can do that
 	Entries    int  // a multiple of ten
 	Size       int  // the mean size of a value
+
+	OwnDisk     bool // Dir is a file system of its own, in memory; the process needs OwnMounts
+	Regions     bool // each host is a zone, and the leader should be in that of host 0
+	SidelineFar bool // writes need not wait for the farthest host
 }
 
 // Name is the name of the i-th host.
 func Name(i int) string { return fmt.Sprint("h", i) }
+
+// Index is the inverse of Name. It returns -1 for any other name.
+func Index(name string) int {
+	for i := range Hosts {
+		if Name(i) == name {
+			return i
+		}
+	}
+	return -1
+}
 
 // Store is what the service needs. A call that a store lacks returns errors.ErrUnsupported.
 type Store interface {
@@ -70,6 +85,11 @@ const (
 	Compute  Kind = "compute"  // Clients goroutines compute from now on
 	Allocate Kind = "allocate" // the same, and they allocate all the time
 	Outlast  Kind = "outlast"  // answers as soon as a write succeeds
+
+	TellRoles   Kind = "roles"        // needs a Steerable
+	HandOver    Kind = "hand over"    // the same; if it fails, the Report has an Error
+	SlowFlushes Kind = "slow flushes" // from now on, each takes Lasting longer
+	FillDisk    Kind = "fill disk"    // needs Config.OwnDisk
 )
 
 // Order is one task for a member.
@@ -80,6 +100,10 @@ type Order struct {
 	Lasting time.Duration
 	Loaded  bool   // the store has its entries
 	Profile string // the file for a profile of the processor, if one is wanted
+	Paced   bool   // the clients rest between calls, and the Report has Each
+	Probes  bool   // with Paced: other calls are made while the clients stand still
+	Watch   bool   // the Report has a History; needs a Watchable
+	To      int    // the host that shall lead
 }
 
 // Report answers an Order.
@@ -89,6 +113,9 @@ type Report struct {
 	Took          time.Duration
 	Latencies     map[time.Duration]int // of all calls, also of those that failed
 	Leads         bool
+	Roles         Roles
+	Each          []Call
+	History       *History
 }
 
 // patience bounds every wait for the store, except single calls.
@@ -127,6 +154,11 @@ func obey(
 ) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	if c.OwnDisk {
+		if err := mountDisk(c.Dir); err != nil {
+			return err
+		}
+	}
 	store, err := open(ctx, c)
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
@@ -183,6 +215,21 @@ func (s *service) do(o Order) (Report, error) {
 		return Report{}, nil
 	case Outlast:
 		return s.outlast(ctx)
+	case TellRoles, HandOver:
+		return s.steer(o)
+	case SlowFlushes:
+		return Report{}, slowFlushes(o.Lasting)
+	case FillDisk:
+		if !s.OwnDisk {
+			return Report{}, errors.New("the disk is not this member's own")
+		}
+		return Report{}, fillDisk(s.Dir)
+	}
+	switch {
+	case o.Paced:
+		return s.paced(o), nil
+	case o.Watch:
+		return s.watched(o)
 	}
 	return s.drive(o)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -25,7 +26,8 @@ func openEtcd(ctx context.Context, c member.Config) (member.Store, error) {
 	at := func(addr string) []url.URL { return []url.URL{{Scheme: "http", Host: addr}} }
 	o := embed.NewConfig()
 	o.Name, o.Dir, o.LogLevel = member.Name(c.Host), c.Dir, "fatal"
-	o.ListenPeerUrls, o.AdvertisePeerUrls = at(c.Addrs[c.Host]), at(c.Addrs[c.Host])
+	o.ListenPeerUrls = at(cmp.Or(c.Listen, c.Addrs[c.Host]))
+	o.AdvertisePeerUrls = at(c.Addrs[c.Host])
 	o.ListenClientUrls, o.AdvertiseClientUrls = at(c.ClientAddr), at(c.ClientAddr)
 	var peers []string
 	for i, addr := range c.Addrs {
@@ -109,6 +111,23 @@ func (s etcdStore) Transfer(ctx context.Context, from, to string) error {
 }
 
 func (s etcdStore) Leads() bool { return s.server.Leader() == s.server.MemberID() }
+
+func (s etcdStore) Roles() member.Roles {
+	leader := -1
+	if m := s.server.Cluster().Member(s.server.Leader()); m != nil {
+		leader = member.Index(m.Name)
+	}
+	return member.Roles{Leader: leader, Voter: leader}
+}
+
+func (s etcdStore) HandOver(ctx context.Context, to int) error {
+	for _, m := range s.server.Cluster().Members() {
+		if m.Name == member.Name(to) {
+			return s.server.MoveLeader(ctx, uint64(s.server.MemberID()), uint64(m.ID))
+		}
+	}
+	return fmt.Errorf("%s is no member", member.Name(to))
+}
 
 // Settle makes a linearizable read, which waits until this host has applied all that is committed.
 func (s etcdStore) Settle(ctx context.Context, _ bool) error {
