@@ -72,7 +72,11 @@ type Coordinator struct {
 	// heard is Options.Generation, or else the generation of the voter that was watched first.
 	heard   atomic.Pointer[cluster.ID]
 	leading atomic.Pointer[leadership]
-	missing missing // missing voters, and why they are missing
+	// began is notified when Raft makes this voter the leader. interrupted is notified when it cannot
+	// go on leading, although Raft may not know that yet.
+	began, interrupted wait.Event
+	yielded            atomic.Pointer[yielded]
+	missing            missing // missing voters, and why they are missing
 
 	// stopped is closed when this voter has to stop, because its fsm has halted or its disk has
 	// failed.
@@ -144,8 +148,9 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		c.wg.Go(c.runMembership)
 		c.wg.Go(c.pollLoss)
 		c.wg.Go(c.raft().WatchLeader)
-		if _, ok := o.Transport.(cluster.DelayReporter); ok {
-			c.wg.Go(c.raft().StretchTimeouts)
+		c.wg.Go(c.watchHealth)
+		if _, ok := o.Transport.(cluster.DelayReporter); ok || c.store != nil {
+			c.wg.Go(func() { c.raft().StretchTimeouts(ok) })
 		}
 	}
 	if c.store != nil && !o.old {
@@ -205,6 +210,7 @@ func (c *Coordinator) followLeadership() {
 			if !leads {
 				continue
 			}
+			c.began.Notify()
 			ctx, cancel := context.WithCancel(c.ctx)
 			stop = cancel
 			wg.Go(func() { c.takeOver(ctx) })

@@ -167,8 +167,11 @@ func (l *leadership) propose(ctx context.Context, cmd cluster.Command) (cluster.
 	if err != nil {
 		return cluster.View{}, err
 	}
+	interrupted := l.c.interrupted.Wait()
 	select {
 	case l.turn <- struct{}{}:
+	case <-interrupted:
+		return cluster.View{}, errNotLeader
 	case <-ctx.Done():
 		return cluster.View{}, unavailable(ctx.Err())
 	case <-l.ctx.Done():
@@ -204,6 +207,8 @@ func (l *leadership) propose(ctx context.Context, cmd cluster.Command) (cluster.
 	})
 	select {
 	case <-decided:
+	case <-interrupted:
+		return cluster.View{}, errInterrupted
 	case <-ctx.Done():
 		return cluster.View{}, unavailable(ctx.Err())
 	}
@@ -256,7 +261,7 @@ func (l *leadership) beat(ctx context.Context, b cluster.Beat) (cluster.Grant, e
 
 // awaitTick returns the answer that the next tick gives to a heartbeat.
 func (l *leadership) awaitTick(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
-	w := &want{beat: b, done: make(chan struct{})}
+	w, interrupted := &want{beat: b, done: make(chan struct{})}, l.c.interrupted.Wait()
 	l.mu.Lock()
 	l.wants = append(l.wants, w)
 	l.mu.Unlock()
@@ -267,6 +272,8 @@ func (l *leadership) awaitTick(ctx context.Context, b cluster.Beat) (cluster.Gra
 	select {
 	case <-w.done:
 		return w.grant, w.err
+	case <-interrupted: // the controller may still get the heartbeat, so no other must
+		return cluster.Grant{}, errInterrupted
 	case <-ctx.Done():
 		return cluster.Grant{}, unavailable(ctx.Err())
 	case <-l.ctx.Done():
@@ -354,4 +361,7 @@ func (l *leadership) leaseLeft(ctx context.Context, g cluster.GroupID) (time.Dur
 
 func unavailable(err error) error { return fmt.Errorf("%w: %w", cluster.ErrUnavailable, err) }
 
-var errNotLeader = errors.New("not the leader")
+var (
+	errNotLeader   = errors.New("not the leader")
+	errInterrupted = unavailable(errors.New("the leader is sick, and cannot go on"))
+)

@@ -53,7 +53,7 @@ func (c *Coordinator) newController(now time.Duration) *cluster.Controller {
 	v, last := c.fsm.latest(), time.Duration(c.inherited.entries.Load())
 	ctl := cluster.NewController(c.opts.Cluster, v, now)
 	ctl.UseDelays(func(id cluster.NodeID) time.Duration {
-		return max(c.delay(), c.Delays().With(id))
+		return max(c.majorityDelay(), c.Delays().With(id))
 	})
 	ctl.Inherit(last, c.fsm.leaseLimit())
 	// If the last leader's host has died, the election and the wait for its nodes overlap.
@@ -114,6 +114,9 @@ func (l *leadership) nextLimit(old time.Duration) time.Duration {
 func (c *Coordinator) readable(b cluster.Beat) cluster.Beat {
 	if !feature.StretchedLeases.OpenAt(c.View().Level) {
 		b.Unstretched, b.Answered = false, 0
+	}
+	if !feature.FittedLeases.OpenAt(c.View().Level) {
+		b.Renewal = 0
 	}
 	return b
 }

@@ -125,7 +125,8 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kin
 	case rep.Code != wire.CodeOK:
 		return nil, true, wire.ErrorOf(rep.Code, string(rep.Body))
 	}
-	if c.raft() == nil || c.isStandbyOrUnlisted() { // one that asked the leader first gets no hint
+	// One that asked the leader first gets no hint.
+	if c.raft() == nil || c.isStandbyOrUnlisted() || c.stalls() || c.hasYielded() {
 		c.leader.CompareAndSwap(nil, &to)
 	}
 	return rep.Body, true, nil
@@ -133,7 +134,7 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kin
 
 // target returns the peer to ask: the leader if it is known, otherwise one voter after the other.
 func (c *Coordinator) target(try uint64) (transport.Peer, bool) {
-	if c.raft() != nil {
+	if c.raft() != nil && !c.stalls() { // otherwise Raft may have missed an election
 		if a, id := c.raft().Leader(); a != "" && id.Node() != c.opts.ID {
 			return a.Peer(), true
 		}

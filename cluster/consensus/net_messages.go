@@ -38,8 +38,11 @@ func encodeBeat(v cluster.Beat) []byte {
 	b = binary.AppendUvarint(b, uint64(v.Sealed.LSN))
 	b = binary.AppendUvarint(b, uint64(v.Sealed.Next))
 	b = binary.AppendUvarint(b, v.Seq)
-	if v.Answered != 0 {
+	if v.Answered != 0 || v.Renewal > 0 {
 		b = binary.AppendUvarint(b, v.Answered)
+	}
+	if v.Renewal > 0 {
+		b = binary.AppendUvarint(b, uint64(v.Renewal))
 	}
 	return b
 }
@@ -60,6 +63,9 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 	v.Seq = r.Uvarint()
 	if len(r.B) > 0 {
 		v.Answered = r.Uvarint()
+	}
+	if len(r.B) > 0 {
+		v.Renewal = time.Duration(min(r.Uvarint(), uint64(cluster.MaxLease)))
 	}
 	return v, wire.End(r)
 }

@@ -200,7 +200,8 @@ func (c *Coordinator) serveWatch(ctx context.Context, answer func(wire.Code, []b
 // inTouch reports whether this voter leads or has heard from its leader recently, and can write
 // down what it hears.
 func (c *Coordinator) inTouch() bool {
-	if c.raft() == nil || c.fsm.halted() != nil || c.diskFault() != nil || c.stalls() {
+	if c.raft() == nil || c.fsm.halted() != nil || c.diskFault() != nil || c.stalls() ||
+		c.hasYielded() {
 		return false
 	}
 	return c.leading.Load() != nil || c.raft().IsLeader() ||

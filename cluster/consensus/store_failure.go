@@ -61,7 +61,7 @@ func (c *Coordinator) stalls() bool {
 
 // leads returns the state of this voter's leadership, or nil if it does not lead, or cannot.
 func (c *Coordinator) leads() *leadership {
-	if c.stalls() {
+	if c.stalls() || c.hasYielded() {
 		return nil
 	}
 	return c.leading.Load()

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -21,6 +22,45 @@ func (c *Coordinator) delay() time.Duration {
 	}
 	return longest
 }
+
+// majorityDelay returns the longest scheduling delay within the quickest majority that has this
+// voter in it. A decision does not wait for the others.
+func (c *Coordinator) majorityDelay() time.Duration {
+	d := c.Delays()
+	if len(d.Hosts) == 0 {
+		return d.Own
+	}
+	var answering []time.Duration
+	voters := 0
+	for _, s := range c.raft().Servers() {
+		if !s.Votes {
+			continue
+		}
+		if voters++; s.ID.Node() == c.opts.ID || c.raft().Reachable(s.ID) {
+			answering = append(answering, d.With(cluster.NodeID(s.ID.Node())))
+		}
+	}
+	if len(answering) <= voters/2 {
+		return c.delay()
+	}
+	slices.Sort(answering)
+	return answering[voters/2]
+}
+
+// electionTimeout returns how long this voter waits for a leader, or as a candidate for votes. An
+// election takes several writes in a row, so the time grows with them. That also keeps a voter with
+// a slow disk from standing for election while a quicker one can.
+func (c *Coordinator) electionTimeout() time.Duration {
+	timeout := c.stretch(c.opts.Timing.Heartbeat)
+	if c.store == nil {
+		return timeout
+	}
+	return max(timeout, min(electionWrites*c.store.WriteTime(), cluster.MaxFittedLease))
+}
+
+// electionWrites is how many writes an election may take: three of the candidate, three of a voter,
+// and some room.
+const electionWrites = 8
 
 // stretch returns a time-out for an exchange with the voters.
 func (c *Coordinator) stretch(d time.Duration) time.Duration { return sched.Stretch(d, c.delay()) }

@@ -108,6 +108,7 @@ func (c *Coordinator) raftEnv() raftnode.Env {
 		NamesDisk: c.idNamesDisk,
 		Stretch:   c.stretch,
 		Timeout:   c.stepTimeout,
+		Election:  c.electionTimeout,
 		CheckCampaign: func() error {
 			if c.sitsOut() {
 				return errStandsBy

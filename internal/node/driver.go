@@ -26,7 +26,8 @@ type driver struct {
 	wake   chan struct{}
 	closed bool
 
-	syncs atomic.Uint64 // how many had caught up when the store was last reopened
+	syncs     atomic.Uint64             // how many had caught up when the store was last reopened
+	stepBegan atomic.Pointer[time.Time] // of the step under way, which may wait for the disk
 
 	// Only the driver's goroutine uses the fields below.
 	m         replica.Machine
@@ -118,6 +119,7 @@ func (d *driver) run() {
 			d.joinTimedOut()
 		}
 		for {
+			d.stepBegan.Store(new(time.Now()))
 			q, ok := d.next()
 			if ok {
 				d.take(q)
@@ -127,6 +129,7 @@ func (d *driver) run() {
 				break
 			}
 		}
+		d.stepBegan.Store(nil)
 	}
 	d.deadline.Stop()
 	d.joinLimit.Stop()

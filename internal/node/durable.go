@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -15,6 +16,7 @@ import (
 // committing is called by the engine when it begins to commit the log up to an LSN. A primary sends
 // these records now, so that all disks work side by side. The commit point still waits for its own.
 func (n *Node) committing(lsn cluster.LSN) {
+	n.health.disk.Sent(lsn, time.Now())
 	if n.lease.SendEarly.Load() {
 		n.ring.ShipEarly(lsn)
 	}
@@ -27,6 +29,7 @@ func (n *Node) committed(lsn cluster.LSN, fault error) {
 		n.fault(kverr.Both(kverr.ErrStorage, fault))
 		return
 	}
+	n.health.disk.Arrived(lsn, time.Now())
 	n.ring.Ship(lsn)
 	if r := n.state.Load().Term; r != nil {
 		r.CommittedHere(lsn)

@@ -28,6 +28,7 @@ func TestCommitBeforeTheReignIsPublished(t *testing.T) {
 		defer c.Close()
 		n := bareNode().on(c)
 		n.engine, n.disk, n.ring = disk, disk, openRing(1<<20, 0, 1)
+		n.health = newHealthWatch(n)
 		n.state.Identity.Store(&mP)
 		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Primary}})
 		d := &driver{n: n, m: replica.Machine{State: replica.Primary},

@@ -31,7 +31,6 @@ func (n *Node) housekeep(ctx context.Context) error {
 		}
 		delays := n.cfg.Delays()
 		n.state.Peak.Note(delays.Max(), time.Now())
-		n.load.look(delays, time.Now())
 		if n.cfg.ID.Host() == string(n.cfg.ID) { // the first node speaks for its host
 			starvation.note(n.log, delays.Own, time.Now())
 		}

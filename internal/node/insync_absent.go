@@ -64,7 +64,7 @@ func (c *rollCall) look(ctx context.Context, r *insync.Term) time.Duration {
 	var doubtful []cluster.MemberID
 	for id, left := range alive {
 		switch gone := r.IsGone(id); {
-		case id == r.Self || !gone && !r.Requires(id):
+		case id == r.Self || !gone && !r.Requires(id) && !r.KeepsOut(id):
 		case left > margin:
 			delete(c.silent, id)
 			if r.SetGone(id, false) {
@@ -83,9 +83,11 @@ func (c *rollCall) look(ctx context.Context, r *insync.Term) time.Duration {
 			// If it comes back and only the coordinator does not hear it, it has to be asked again.
 			delete(c.silent, id)
 			r.SetGone(id, true)
-			c.n.log.Warn("a member of the in-sync set is gone, it is proposed out",
-				"member", id.Node)
-			c.n.drv.kick()
+			if r.Requires(id) {
+				c.n.log.Warn("a member of the in-sync set is gone, it is proposed out",
+					"member", id.Node)
+			}
+			c.n.health.kick()
 		}
 	}
 	began := time.Now()

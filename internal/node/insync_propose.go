@@ -3,11 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
@@ -20,7 +20,7 @@ import (
 //   - Leave, if the view lists the node in a group that it has given up on.
 //   - Reset, if a reset was ordered.
 //   - Cancel, for a hand-over of this primary that nobody carries out.
-//   - Confirm and Shrink, if this primary's in-sync set has to change.
+//   - Confirm, Shrink and Sideline, if this primary's in-sync set has to change.
 //   - ReleaseSlots and Split, if their outcome is unknown.
 //   - PlanSplit, to withdraw the plan of a split that has failed.
 //
@@ -90,14 +90,11 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 	}
 	if m.State == replica.Primary && r != nil {
 		if g, ok := v.Groups[r.Group]; ok && g.Epoch == r.Epoch {
-			laggards := r.Laggards(n.now(), n.cfg.LagTimeout, n.cfg.Delays())
-			if r.DropLaggards(g, laggards, n.now()) {
-				laggards = slices.DeleteFunc(laggards, r.Counts)
-			}
+			leavers := r.Leavers(g, n.now())
 			p.bringBack(v, g, r)
 			p.readmit(r)
-			want = append(want, p.memberChanges(v, g, r, laggards)...)
-			want = append(want, wantAll(insync.RemovalsOfStarved(g, r))...)
+			want = append(want, p.memberChanges(v, g, r, leavers)...)
+			want = append(want, wantAll(records(v, g, r))...)
 		}
 	}
 	want = append(want, wantAll(n.state.Held.Open(v))...)
@@ -112,9 +109,8 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 }
 
 // readmit finds members outside the set that have the whole log, on links on which they have caught
-// up. Such a member may have hung for a while, and been removed for that. If nobody writes, it may
-// have sent its last acknowledgement before the removal was decided, and no other follows that
-// would bring it back.
+// up. If nobody writes, no acknowledgement follows the end of a probation that would bring such a
+// member back.
 func (p *proposals) readmit(r *insync.Term) {
 	_, end := r.Log.Bounds()
 	for _, s := range p.n.sender.Sessions() {
@@ -130,21 +126,16 @@ func (p *proposals) readmit(r *insync.Term) {
 // memberChanges returns the proposals by which a primary adds members to the in-sync set and
 // removes others from it.
 func (p *proposals) memberChanges(
-	v cluster.View, g cluster.Group, r *insync.Term, laggards []cluster.MemberID,
+	v cluster.View, g cluster.Group, r *insync.Term, leavers []cluster.MemberID,
 ) []wanted {
-	n := p.n
 	var want []wanted
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, id := range laggards {
+	for _, id := range leavers {
 		delete(p.grow, id)
 		r.Unrequire(id)
 		if r.Requires(id) {
-			if !r.IsGone(id) { // rollCall has logged that already
-				n.log.Warn("a member of the in-sync set does not keep up, it is proposed out",
-					"member", id.Node)
-			}
-			want = append(want, wanted{cmd: cluster.Shrink{On: g.On(), By: r.Self, Member: id}})
+			want = append(want, wanted{cmd: removal(v, g, r, id)})
 		}
 	}
 	for id, gr := range p.grow {
@@ -166,6 +157,29 @@ func (p *proposals) memberChanges(
 				}
 			},
 		})
+	}
+	return want
+}
+
+// removal returns the command that takes a member out of the in-sync set, with the reason if the
+// view can hold it.
+func removal(v cluster.View, g cluster.Group, r *insync.Term, id cluster.MemberID) cluster.Command {
+	if a := r.Absence(id); !a.IsZero() && feature.Health.OpenAt(v.Level) {
+		return cluster.Sideline{On: g.On(), By: r.Self, Member: id, Cause: a.Cause,
+			Probation: a.Probation}
+	}
+	return cluster.Shrink{On: g.On(), By: r.Self, Member: id}
+}
+
+// records returns the commands that correct what the view says about members outside the set.
+func records(v cluster.View, g cluster.Group, r *insync.Term) (want []cluster.Command) {
+	for _, m := range g.Members {
+		a := r.Absence(m.MemberID)
+		if feature.Health.OpenAt(v.Level) && !m.InSync && !r.Requires(m.MemberID) &&
+			(a.Cause != m.Health.Sidelined || a.Probation != m.Health.Probation) {
+			want = append(want, cluster.Sideline{On: g.On(), By: r.Self, Member: m.MemberID,
+				Cause: a.Cause, Probation: a.Probation})
+		}
 	}
 	return want
 }
@@ -254,8 +268,7 @@ func (p *proposals) run(ctx context.Context) error {
 			return nil
 		case <-p.wake:
 		case <-retry.C:
-			// Compute again: a member may count as a laggard by now, and a refused command may be
-			// allowed.
+			// Compute again: a refused command may be allowed by now.
 			p.n.drv.kick()
 			retry.Reset(p.pace())
 			continue

@@ -71,7 +71,7 @@ type Node struct {
 	led       atomic.Pointer[insync.Term]       // the last term of this process
 	incidents incidents                         // used only by the driver
 
-	load loadWatch
+	health *healthWatch
 
 	sendLimit, syncLimit *wait.Limiter
 
@@ -118,7 +118,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	}
 	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
 	n.sendLimit, n.syncLimit = cfg.Limits()
-	n.load.n = n
+	n.health = newHealthWatch(n)
 	n.drv = newDriver(n)
 	n.proposals = newProposals(n)
 	n.receiver = receiver.New(receiver.Env{
@@ -182,6 +182,9 @@ func (n *Node) startMemberLoops() {
 	n.loops.Go(func() error { return n.proposals.run(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.tellLevel(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.callRoll(n.tasks.Context()) })
+	if !n.cfg.Standalone {
+		n.loops.Go(func() error { return n.health.run(n.tasks.Context()) })
+	}
 	n.loops.Go(func() error { return n.Requests.SweepReceipts(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.Transactions.Sweep(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.Operator.dropShards(n.tasks.Context()) })
@@ -307,6 +310,7 @@ func (n *Node) watchView(ctx context.Context) error {
 	for range n.coord.Watch(ctx) {
 		n.drv.kick()
 		n.lease.Kick()
+		n.health.kick()
 		n.state.Moved.Notify()
 		n.Watches.ViewChanged()
 	}

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/hessonite/kv/cluster"
 )
 
 func TestStarvationIsLoggedSparingly(t *testing.T) {
@@ -35,23 +33,4 @@ func TestStarvationIsLoggedSparingly(t *testing.T) {
 			t.Errorf("step %d: %q", i, got)
 		}
 	}
-}
-
-// A load that follows the primary moves the role ever more rarely.
-func TestHoldDownDoubles(t *testing.T) {
-	w := &loadWatch{spells: map[cluster.NodeID]spell{mP.Node: {}, mR.Node: {}}}
-	s := &situation{now: epoch0}
-	change := func(to cluster.MemberID, want time.Duration) {
-		t.Helper()
-		s.group.Primary = to
-		if w.relief.noteChange(w, s); w.relief.hold != want {
-			t.Fatalf("the hold-down is %v, want %v", w.relief.hold, want)
-		}
-	}
-	change(mS, 0)
-	change(mP, 0) // S was not starved
-	change(mR, holdMin)
-	change(mP, 2*holdMin)
-	s.now = s.now.Add(2 * holdMax)
-	change(mR, holdMin)
 }

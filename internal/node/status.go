@@ -160,6 +160,7 @@ func (n *Node) Status() Status {
 	s.Evicted, s.Expired = n.Requests.Evicted(), n.Requests.Expired()
 	s.CertExpires, s.Transactions = n.certExpires(), n.Transactions.Stats()
 	s.Archive = n.Archives.worst()
+	s.Trouble, s.Renewal = n.health.found.Load().Trouble, n.lease.Renewal()
 	g, ok := v.Groups[snap.Machine.Group]
 	if ok {
 		s.GroupName, s.Slots = g.Name, g.Slots.Len()
@@ -177,7 +178,7 @@ func (n *Node) Status() Status {
 		}
 	case info.Role == replica.RoleReplica:
 		s.Commit = min(n.link.Commit(), base.LSN)
-		s.Sidelined = n.load.excuses(g, snap.Machine)
+		s.Sidelined = n.health.standsBy(v, g, snap.Machine)
 	}
 	s.Link = n.link.Status()
 	lastTerm, _ := base.History.Last()
@@ -201,7 +202,11 @@ func (n *Node) replicas(g cluster.Group, term *insync.Term, end cluster.LSN) []R
 		}
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
 			InSync: m.InSync && term.Counts(m.MemberID)}
-		r.Sidelined = !r.InSync && term.KeepsOut(m.MemberID)
+		if a := term.Absence(m.MemberID); !r.InSync {
+			r.Sidelined, r.Cause = a.StandsIn, a.Cause
+		}
+		r.Distance = n.linkTo(m.Node).Distance
+		r.Far = r.InSync && slices.Contains(n.health.found.Load().Far, m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
 			r.Linked, r.IndexAwaited = true, s.IndexAwaited()
 			r.LSN, r.LagBytes, r.LastAck = s.Position()

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/health"
 )
 
 // required is a member whose acknowledgement the commit point waits for. The member is in the
@@ -14,7 +14,7 @@ type required struct {
 	acked cluster.LSN
 	heard bool      // it has sent an acknowledgement in this term
 	lacks bool      // see FindLacking
-	since time.Time // last sign of progress, or when the member became required
+	since time.Time // last sign of progress, or when it became required; zero while it lacks nothing
 	// growing means that the member has caught up and is on its way into the set. It has yet to be
 	// proposed, or to be proposed again if that was refused.
 	growing bool
@@ -151,7 +151,7 @@ func (g *Term) Awaits(id cluster.MemberID) bool {
 }
 
 // Lives records that part of a record has arrived at a member since it last acknowledged one. A
-// large record takes its time on a slow link, which must not make the member a laggard.
+// large record takes its time on a slow link, which must not count as a stall.
 func (g *Term) Lives(id cluster.MemberID, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -187,30 +187,24 @@ func (g *Term) Expects() bool {
 	return g.inSync.Load() > 1 || len(g.gone) > 0 || len(g.sidelined) > 0
 }
 
-// Laggards returns the required members that hold up the commit point: those that lack some of the
-// log, and have neither acknowledged nor received any more of it for the duration timeout. It also
-// returns those that are gone, or have lost records.
-func (g *Term) Laggards(
-	now time.Time, timeout time.Duration, d cluster.Delays,
-) []cluster.MemberID {
+// Describe adds what the term knows of a member to its signs. A required member stalls while it
+// lacks some of the log, and neither acknowledges nor receives any more of it.
+func (g *Term) Describe(m *health.Member, now time.Time) {
 	_, end := g.Log.Bounds()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	var out []cluster.MemberID
-	for id, r := range g.required {
-		if g.gone[id] || r.lacks {
-			out = append(out, id)
-			continue
-		}
-		if r.acked >= end {
-			r.since = now
-			continue
-		}
-		if now.Sub(r.since) >= sched.Stretch(timeout, d.With(id.Node)) {
-			out = append(out, id)
-		}
+	r := g.required[m.MemberID]
+	m.Required, m.Recalled = r != nil, g.sidelined[m.MemberID].recalled
+	m.Out, m.Gone = g.absenceLocked(m.MemberID), g.gone[m.MemberID]
+	switch {
+	case r == nil:
+	case r.acked >= end:
+		r.since = time.Time{}
+	case r.since.IsZero():
+		r.since = now
+	default:
+		m.Stall = now.Sub(r.since)
 	}
-	return out
 }
 
 // Entering reports whether a member's entry was proposed or it is recalled, and the view does not
@@ -227,7 +221,7 @@ func (g *Term) Entering() bool {
 }
 
 // FindLacking reports whether a required member holds less than it has acknowledged, or less than
-// earlier terms have committed. Its acknowledgements then count no more, and it is a laggard until
+// earlier terms have committed. Its acknowledgements then count no more, and it leaves the set until
 // it has caught up. A member outside the set, such as a recalled one, need not hold what was
 // committed without it.
 func (g *Term) FindLacking(id cluster.MemberID, holds, committed cluster.LSN) bool {

@@ -1,32 +1,33 @@
 package insync
 
 import (
-	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/sched"
 )
 
-// A primary sidelines a starved replica: it proposes it out of the in-sync set, and does not admit
-// it although it follows. The node decides when. This file keeps that from costing a copy.
+// A primary sidelines a sick replica: it proposes it out of the in-sync set, and does not admit it
+// although it follows. Package health decides when. This file keeps that from costing a copy.
 // If the set becomes too small, the member is recalled: writers wait for it from that moment on,
-// and no other member is proposed out until it is back, or has turned out to be a laggard itself.
+// and no other member is proposed out until it is back, or has turned out to be lost itself.
 //
 // Members leave and enter the set as any other does, so no acknowledged write depends on this.
 
-// absence is what a term knows of a member that it has sidelined.
+// absence is what a term knows of a member that it keeps out.
 type absence struct {
-	least    int    // the member is recalled when fewer hosts than this are left in the set
+	health.Absence
+	least    int    // if it stands in, it is recalled when fewer hosts than this are left in the set
 	version  uint64 // of the group, on which its removal was last proposed
 	recalled bool
 }
 
-// Least returns how many hosts must stay in the set if a member is sidelined.
-func Least(g cluster.Group, minInSync int) int {
-	return max(minInSync, 2, len(g.Members)/2+1)
+// MayStandIn reports whether a member that was sidelined for a cause probably still follows.
+func MayStandIn(cause cluster.Ailment) bool {
+	return cause != cluster.Well && cause < cluster.Unreachable
 }
 
 // HostsWith counts the hosts that have a member in sync for which ok holds.
@@ -40,38 +41,42 @@ func HostsWith(g cluster.Group, ok func(cluster.MemberID) bool) int {
 	return len(hosts)
 }
 
-// Sideline asks for the removal of a member from the set, and keeps it out.
-func (g *Term) Sideline(id cluster.MemberID, least int) {
+// Rule asks for the removal of a member from the set, and keeps it out. The zero Absence ends that.
+// A recall that has come first goes on, unless the member is lost.
+func (g *Term) Rule(id cluster.MemberID, a health.Absence, least int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.sidelined[id] = absence{least: least, version: g.sidelined[id].version}
+	switch old := g.sidelined[id]; {
+	case old.recalled && (a.IsZero() || a.StandsIn):
+	case a.IsZero():
+		delete(g.sidelined, id)
+	default:
+		g.sidelined[id] = absence{Absence: a, least: least, version: old.version}
+	}
+}
+
+// Absence returns why a member is kept out. It is zero if the member is recalled.
+func (g *Term) Absence(id cluster.MemberID) health.Absence {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.absenceLocked(id)
+}
+
+func (g *Term) absenceLocked(id cluster.MemberID) health.Absence {
+	if a := g.sidelined[id]; !a.recalled {
+		return a.Absence
+	}
+	return health.Absence{}
 }
 
 // KeepsOut reports whether a member is sidelined, and not recalled.
-func (g *Term) KeepsOut(id cluster.MemberID) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.keepsOutLocked(id)
-}
-
-func (g *Term) keepsOutLocked(id cluster.MemberID) bool {
-	a, ok := g.sidelined[id]
-	return ok && !a.recalled
-}
+func (g *Term) KeepsOut(id cluster.MemberID) bool { return !g.Absence(id).IsZero() }
 
 // Release ends the sidelining of a member.
 func (g *Term) Release(id cluster.MemberID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.sidelined, id)
-}
-
-// Recall makes writers wait for a member from now on, whether or not it has a link.
-func (g *Term) Recall(id cluster.MemberID, now time.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.recallLocked(id, now)
-	g.advance()
 }
 
 func (g *Term) recallLocked(id cluster.MemberID, now time.Time) {
@@ -85,24 +90,16 @@ func (g *Term) recallLocked(id cluster.MemberID, now time.Time) {
 	}
 }
 
-// recallFor recalls the members that the set needs if some others leave it.
-func (g *Term) recallFor(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if len(g.sidelined) > 0 {
-		g.recallForLocked(group, leaving, now)
-		g.advance()
-	}
-}
-
-// recallForLocked also ends the recall of members that are back. A recall lasts as long as a
-// removal that was proposed may still be decided.
-func (g *Term) recallForLocked(group cluster.Group, leaving []cluster.MemberID, now time.Time) {
+// recallForLocked recalls the members that the set needs, now or when others have left it. It also
+// ends the recall of members that are back. A recall lasts as long as a removal that was proposed
+// may still be decided.
+func (g *Term) recallForLocked(group cluster.Group, now time.Time) {
 	if len(g.sidelined) == 0 {
 		return
 	}
 	stay := HostsWith(group, func(id cluster.MemberID) bool {
-		return !g.keepsOutLocked(id) && !slices.Contains(leaving, id)
+		r := g.required[id]
+		return g.absenceLocked(id).IsZero() && (r == nil || !r.lacks)
 	})
 	for id, a := range g.sidelined {
 		switch m, _ := group.Member(id.Node); {
@@ -113,7 +110,7 @@ func (g *Term) recallForLocked(group cluster.Group, leaving []cluster.MemberID, 
 			}
 		case a.recalled && m.InSync && group.Version > a.version:
 			delete(g.sidelined, id)
-		case a.recalled || stay < a.least:
+		case a.recalled || a.StandsIn && stay < a.least:
 			g.recallLocked(id, now)
 		}
 	}
@@ -127,55 +124,55 @@ func (g *Term) Recalls(id cluster.MemberID) bool {
 	return g.sidelined[id].recalled && r != nil && !r.inView
 }
 
-// removes reports whether a member's removal is to be proposed on that version, and records it.
-func (g *Term) removes(id cluster.MemberID, version uint64) bool {
+// Leavers returns the members for which writers wait, and should not. It first recalls those that
+// have to stand in for them. Until these are back, the set keeps its copies.
+func (g *Term) Leavers(group cluster.Group, now time.Time) (leavers []cluster.MemberID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.keepsOutLocked(id) {
-		return false
-	}
-	g.sidelined[id] = absence{least: g.sidelined[id].least, version: version}
-	return true
-}
-
-// DropLaggards ends the recall of members that are laggards, and recalls those that have to stand
-// in for laggards. It reports whether the set must keep its members until one of these is back.
-func (g *Term) DropLaggards(group cluster.Group, laggards []cluster.MemberID, now time.Time) bool {
-	for _, id := range laggards {
-		g.Release(id)
-	}
-	g.recallFor(group, laggards, now)
-	return slices.ContainsFunc(group.Members,
-		func(m cluster.Member) bool { return g.Recalls(m.MemberID) })
-}
-
-// RemovalsOfStarved returns the proposals that remove sidelined members from the set.
-func RemovalsOfStarved(g cluster.Group, r *Term) (want []cluster.Command) {
-	if g.Transition.Kind != cluster.NoTransition {
-		return nil // the member may be about to take over
-	}
-	for _, id := range g.InSync() {
-		if r.removes(id, g.Version) {
-			want = append(want, cluster.Shrink{On: g.On(), By: r.Self, Member: id})
+	for id, r := range g.required {
+		if r.lacks && g.sidelined[id].recalled {
+			delete(g.sidelined, id)
 		}
 	}
-	return want
+	g.recallForLocked(group, now)
+	g.advance()
+	waits := false
+	for id, r := range g.required {
+		waits = waits || g.sidelined[id].recalled && !r.inView
+	}
+	for id, r := range g.required {
+		a, out := g.sidelined[id]
+		switch {
+		case r.lacks: // it must not be able to lead
+		case !out || a.recalled, waits && r.inView:
+			continue
+		case a.StandsIn && r.inView && group.Transition.Kind != cluster.NoTransition:
+			continue // it may be about to take over
+		default:
+			a.version = group.Version
+			g.sidelined[id] = a
+		}
+		leavers = append(leavers, id)
+	}
+	return leavers
 }
 
-// RecallAtStart takes over the members that the term before has probably sidelined. Writers wait
-// for them if the set is too small without them, now or later.
+// RecallAtStart takes over the members that the term before has sidelined. Writers wait for those
+// that stand in if the set is too small without them, now or later. Below feature.Health the view
+// does not name them, and the term takes the starved members outside the set.
 func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
-	least := Least(group, cfg.Need())
-	if !feature.DelayReports.OpenAt(v.Level) || len(group.Members) <= least {
-		return
-	}
+	least := health.Least(group, cfg.Need())
 	d := HostDelays{cfg.ID.Host(), cfg.Delays()}
 	for _, m := range group.Members {
-		if !m.InSync && !m.Joining && d.StandsOut(m.Node, cfg.ID) {
-			g.Sideline(m.MemberID, least)
+		a := health.Absence{Cause: m.Health.Sidelined, Probation: m.Health.Probation}
+		if feature.DelayReports.OpenAt(v.Level) && !feature.Health.OpenAt(v.Level) &&
+			!m.InSync && !m.Joining && d.StandsOut(m.Node, cfg.ID) {
+			a = health.Absence{Cause: cluster.Starved, Probation: health.StarvedProbation}
 		}
+		a.StandsIn = MayStandIn(a.Cause) && len(group.Members) > least && !v.Leaving(m)
+		g.Rule(m.MemberID, a, least)
 	}
-	g.recallFor(group, nil, time.Now())
+	g.Leavers(group, time.Now())
 }
 
 // HostDelays are the scheduling delays as one host knows them.

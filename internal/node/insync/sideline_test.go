@@ -1,13 +1,30 @@
 package insync
 
 import (
+	"cmp"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
+
+var (
+	slow = health.Absence{Cause: cluster.SlowDisk, Probation: time.Second, StandsIn: true}
+	lost = health.Absence{Cause: cluster.Unreachable, Probation: time.Second}
+)
+
+func leave(t *testing.T, g *Term, group cluster.Group, want ...cluster.MemberID) {
+	t.Helper()
+	got := g.Leavers(group, epoch0)
+	slices.SortFunc(got, func(a, b cluster.MemberID) int { return cmp.Compare(a.Node, b.Node) })
+	if !slices.Equal(got, want) {
+		t.Fatalf("%v are to leave, want %v", got, want)
+	}
+}
 
 // withoutS returns groupOf with S as a member outside the set.
 func withoutS(version uint64, inSync ...cluster.MemberID) cluster.Group {
@@ -23,7 +40,7 @@ func withoutS(version uint64, inSync ...cluster.MemberID) cluster.Group {
 func TestSidelinedMemberIsRecalledBeforeAWriteIsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, groupOf(1, mR, mS), 5)
-		g.Sideline(mS, 2)
+		g.Rule(mS, slow, 2)
 		g.Observe(withoutS(2, mR), epoch0)
 		mustAppend(t, g.Log, rec("k", 1))
 		g.Ack(mR, 6, epoch0)
@@ -42,21 +59,18 @@ func TestSidelinedMemberIsRecalledBeforeAWriteIsAlone(t *testing.T) {
 // R lags while the removal of S is on its way. R stays until S is back, or lags too.
 func TestLaggardStaysUntilItsStandInIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, lags := testReign(t, groupOf(1, mR, mS), 5), []cluster.MemberID{mR}
-		g.Sideline(mS, 2)
-		if len(RemovalsOfStarved(groupOf(1, mR, mS), g)) != 1 {
-			t.Fatal("S is not proposed out")
-		}
-		if g.DropLaggards(groupOf(1, mR, mS), lags, epoch0) || g.KeepsOut(mS) {
+		g := testReign(t, groupOf(1, mR, mS), 5)
+		g.Rule(mS, slow, 2)
+		leave(t, g, groupOf(1, mR, mS), mS)
+		g.Rule(mR, lost, 2)
+		if g.Leavers(groupOf(1, mR, mS), epoch0); g.KeepsOut(mS) {
 			t.Fatal("S is in the set, and should simply stay")
 		}
 		g.Observe(withoutS(2, mR), epoch0)
-		if !g.DropLaggards(withoutS(2, mR), lags, epoch0) {
-			t.Error("R may leave before S is back")
-		}
-		if g.DropLaggards(withoutS(2, mR), append(lags, mS), epoch0) {
-			t.Error("writers wait for two laggards for ever")
-		}
+		g.Rule(mS, slow, 2) // by a look from before the recall
+		leave(t, g, withoutS(2, mR))
+		g.Rule(mS, lost, 2)
+		leave(t, g, withoutS(2, mR), mR, mS)
 	})
 }
 
@@ -97,8 +111,7 @@ func TestRecalledMemberMayBeBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, group := startsAlone(t, 0, mR, mS)
 		g.FindLacking(mS, 3, 5)
-		if !g.DropLaggards(group,
-			g.Laggards(time.Now(), time.Second, cluster.Delays{}), time.Now()) {
+		if leave(t, g, group); !g.Recalls(mS) {
 			t.Error("writers do not wait for S")
 		}
 	})
@@ -108,10 +121,10 @@ func TestRecalledMemberMayBeBehind(t *testing.T) {
 func TestLackingMemberDoesNotWaitForItsStandIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := testReign(t, withoutS(2, mR), 5)
-		g.Sideline(mS, 2)
+		g.Rule(mS, slow, 2)
 		g.Ack(mR, 5, epoch0)
 		g.FindLacking(mR, 3, 0)
-		g.DropLaggards(withoutS(2, mR), g.Laggards(epoch0, time.Second, cluster.Delays{}), epoch0)
+		leave(t, g, withoutS(2, mR), mR)
 		if g.Counts(mR) || !g.Requires(mS) {
 			t.Errorf("R counts: %v, S is required: %v", g.Counts(mR), g.Requires(mS))
 		}
@@ -142,5 +155,23 @@ func TestNewReignRecallsAStarvedMemberLater(t *testing.T) {
 		}
 		g.Observe(withoutS(2), epoch0)
 		isWaiting(t, waiting(t.Context(), g, 5))
+	})
+}
+
+// The view tells a new term who is sidelined. Only a member that probably follows is recalled.
+func TestNewReignKeepsTheSidelinedOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for cause, recalled := range map[cluster.Ailment]bool{
+			cluster.Far: true, cluster.SlowDisk: true, cluster.HungDisk: false,
+		} {
+			group := groupOf(1)
+			group.Members = append(group.Members, cluster.Member{MemberID: mR},
+				cluster.Member{MemberID: mS, Health: cluster.Health{Sidelined: cause}})
+			g := testReign(t, group, 5)
+			g.RecallAtStart(cluster.View{Level: cluster.MaxLevel}, group, &config.Config{})
+			if g.Requires(mS) != recalled || g.KeepsOut(mS) == recalled {
+				t.Errorf("%v: required %v, kept out %v", cause, g.Requires(mS), g.KeepsOut(mS))
+			}
+		}
 	})
 }

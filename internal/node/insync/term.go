@@ -55,7 +55,7 @@ type Term struct {
 	required  map[cluster.MemberID]*required // without this node
 	outrun    map[cluster.MemberID]int64     // see Outran
 	gone      map[cluster.MemberID]bool      // see SetGone
-	sidelined map[cluster.MemberID]absence   // starved members; see sideline.go
+	sidelined map[cluster.MemberID]absence   // see sideline.go
 	slowFor   any                            // the sync that WriteLimit is for; nil without one
 	waiters   wait.LSNHeap                   // requests that wait for the commit point
 	spare     sync.Pool                      // of *wait.Waiter
@@ -123,7 +123,7 @@ func (g *Term) Observe(group cluster.Group, now time.Time) {
 			delete(g.required, id)
 		}
 	}
-	g.recallForLocked(group, nil, now) // before the commit point moves without a member that left
+	g.recallForLocked(group, now) // before the commit point moves without a member that left
 	g.advance()
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
@@ -263,30 +264,27 @@ func TestReignHoldAndResume(t *testing.T) {
 	mustAppend(t, g.Log, rec("k", 1))
 }
 
-func TestReignLaggards(t *testing.T) {
+func TestReignStalls(t *testing.T) {
 	g := testReign(t, groupOf(1, mR, mS), 10)
 	at := func(s int) time.Time { return epoch0.Add(time.Duration(s) * time.Second) }
+	stalls := func(second int, r, s time.Duration) {
+		t.Helper()
+		for id, want := range map[cluster.MemberID]time.Duration{mR: r, mS: s} {
+			m := health.Member{Member: cluster.Member{MemberID: id}}
+			if g.Describe(&m, at(second)); m.Stall != want*time.Second {
+				t.Fatalf("at %d, %v has stalled for %v", second, id, m.Stall)
+			}
+		}
+	}
 	g.Ack(mR, 10, at(1))
 	g.Ack(mS, 5, at(3))
-	if got := g.Laggards(at(7), 5*time.Second, cluster.Delays{}); len(got) != 0 {
-		t.Fatalf("at 7: %v", got)
-	}
-	if got := g.Laggards(at(8), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mS {
-		t.Fatalf("at 8: %v", got)
-	}
+	stalls(7, 0, 4)
 	g.Ack(mS, 5, at(9)) // no progress
-	if got := g.Laggards(at(9), 5*time.Second, cluster.Delays{}); len(got) != 1 {
-		t.Fatalf("after an acknowledgement without progress: %v", got)
-	}
+	stalls(9, 0, 6)
 	mustAppend(t, g.Log, rec("k", 1))
 	g.Ack(mS, 6, at(10))
-	// R had everything at 9.
-	if got := g.Laggards(at(13), 5*time.Second, cluster.Delays{}); len(got) != 0 {
-		t.Fatalf("at 13: %v", got)
-	}
-	if got := g.Laggards(at(14), 5*time.Second, cluster.Delays{}); len(got) != 1 || got[0] != mR {
-		t.Fatalf("at 14: %v", got)
-	}
+	stalls(11, 0, 1) // R is first seen to lack something
+	stalls(14, 3, 4)
 }
 
 // A member that is gone is named at once, and is waited for all the same until the view shows that
@@ -298,15 +296,14 @@ func TestReignWaitsForWhoIsGone(t *testing.T) {
 	if !g.SetGone(mS, true) || g.SetGone(mS, true) {
 		t.Error("it is not news once")
 	}
-	if got := g.Laggards(epoch0, time.Hour, cluster.Delays{}); len(got) != 1 || got[0] != mS {
-		t.Fatalf("named are %v", got)
-	}
+	g.Rule(mS, lost, 2)
+	leave(t, g, groupOf(1, mR, mS), mS)
 	g.Unrequire(mS)
 	if got := g.Committed(); got != 9 {
 		t.Fatalf("committed up to %d while it is in the set", got)
 	}
 	g.Ack(mS, 9, epoch0)
-	if g.IsGone(mS) || len(g.Laggards(epoch0, time.Hour, cluster.Delays{})) != 0 {
+	if g.IsGone(mS) {
 		t.Error("it has said something, and still counts as gone")
 	}
 	g.SetGone(mS, true)

@@ -14,7 +14,6 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
@@ -59,6 +58,7 @@ type Holder struct {
 	granted atomic.Uint64 // Seq of the heartbeat that got it
 
 	SendEarly atomic.Bool // as the last grant has said
+	renewals  renewals
 }
 
 // New returns a holder without a lease. It sends no heartbeat before Run.
@@ -140,12 +140,7 @@ func (k *Holder) beat(ctx context.Context) {
 	from := k.cfg.Clock.Now()
 	// Only this goroutine extends the lease, so the promise holds until the answer comes.
 	b.Unstretched = time.Duration(k.until.Load()) <= from+k.cfg.Lease()
-	// Wait for half a lease at most. If one answer is lost, there is time for another heartbeat
-	// before the lease is over.
-	bctx, cancel := sched.WithTimeout(ctx, max(k.cfg.Lease()/2, 10*time.Millisecond),
-		func() time.Duration { return k.cfg.Delays().Max() })
-	g, err := k.cfg.Keeper.Beat(bctx, b)
-	cancel()
+	g, err := k.ask(ctx, b)
 	if err != nil {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -39,6 +40,8 @@ type Session struct {
 	ctx     context.Context // of this link; set before the session is entered
 	cancel  context.CancelCauseFunc
 	done    chan struct{}
+
+	Pace health.Meter // of the records that are sent after the replica has caught up
 
 	offers   chan *wire.Offer
 	probe    atomic.Uint64 // last probe that was received and not answered; 0: none
@@ -152,6 +155,7 @@ func (s *Session) heardAck(m wire.Ack) {
 	}
 	s.acked.Store(max(s.acked.Load(), uint64(m.LSN)))
 	s.ackAt.Store(now.UnixNano())
+	s.Pace.Arrived(m.LSN, now)
 	if m.CaughtUp && !s.caughtUp.Swap(true) {
 		s.Term.Unthrottle(s)
 		snd.env.CaughtUp(s.Term, s.Member)
@@ -266,17 +270,15 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 			if len(body) > FrameBytes {
 				s.large.Store(uint64(last))
 			}
+			if s.caughtUp.Load() {
+				s.Pace.Sent(last, time.Now())
+			}
 			if err := s.send(ctx, m.Encode(wire.KindLog), body); err != nil {
 				return err
 			}
 			if !s.caughtUp.Load() {
 				rate := chase.advance(int64(len(body)), last, m.End, m.Behind, time.Now())
-				if rate > 0 {
-					s.Term.Throttle(s, rate)
-					if s.caughtUp.Load() { // just now: nothing else would lift the limit
-						s.Term.Unthrottle(s)
-					}
-				}
+				s.throttle(rate)
 			}
 			from = last
 			total += int64(len(body))

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
@@ -66,8 +67,9 @@ func TestRepeatedAcks(t *testing.T) {
 					s.heardAck(wire.Ack{LSN: 1, CaughtUp: true, Probe: c.probe})
 					time.Sleep(time.Second)
 				}
-				laggards := term.Laggards(time.Now(), 5*time.Second, cluster.Delays{})
-				if stays := len(laggards) == 0; stays != c.stays {
+				m := health.Member{Member: cluster.Member{MemberID: replicaID}}
+				term.Describe(&m, time.Now())
+				if stays := m.Stall < 5*time.Second; stays != c.stays {
 					t.Errorf("the member stays in the set: %v, want %v", stays, c.stays)
 				}
 			})

@@ -23,8 +23,11 @@ type chase struct {
 }
 
 // slowWriters slows writers down from the start if they have outrun the member's last link.
-func (s *Session) slowWriters() {
-	if rate := s.Term.Outran(s.Member, 0); rate > 0 && !s.caughtUp.Load() {
+func (s *Session) slowWriters() { s.throttle(s.Term.Outran(s.Member, 0)) }
+
+// throttle slows writers down to a positive rate until the member has caught up, unless it is sick.
+func (s *Session) throttle(rate int64) {
+	if rate > 0 && !s.caughtUp.Load() && s.Term.Absence(s.Member).MayThrottle() {
 		s.Term.Throttle(s, rate)
 		if s.caughtUp.Load() { // just now: nothing else would lift the limit
 			s.Term.Unthrottle(s)
@@ -69,6 +72,9 @@ func (c *chase) advance(sent int64, at, end cluster.LSN, left int64, now time.Ti
 // throttleForRound slows writers down if a sync needs too many rounds. rate is how many bytes a
 // second the last round has sent.
 func (snd *Sender) throttleForRound(s *Session, round uint64, rate int64) {
+	if !s.Term.Absence(s.Member).MayThrottle() {
+		return
+	}
 	// In a cache each write brings a deletion too. The primary cannot keep many of those, and the
 	// replica has no space for many long rounds.
 	if snd.cfg.Evicts() {

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,17 +32,8 @@ func (n *Node) HandOver() {
 	defer n.raft().DeregisterObserver(o)
 	timer := stoppedTimer()
 	defer timer.Stop()
-	me := raft.ServerID(n.env.ServerID())
-	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(me),
-		Addr: n.network.EncodePeer(me, n.network.LocalAddr())}
 	for _, s := range n.successors() {
-		id, at := raft.ServerID(s.ID), raft.ServerAddress(s.Address)
-		if id == me || !s.Votes {
-			continue
-		}
-		if err := n.network.TimeoutNow(id, at, &raft.TimeoutNowRequest{RPCHeader: head},
-			&raft.TimeoutNowResponse{}); err != nil {
-			n.config.Logger.Debug("a voter cannot be asked to lead", "voter", id, "error", err)
+		if !n.askToLead(s) {
 			continue
 		}
 		timer.Reset(n.env.Stretch(n.config.Heartbeat / 4))
@@ -53,17 +45,44 @@ func (n *Node) HandOver() {
 	}
 }
 
-// successors returns the voters, with those last that have not answered lately: they may hang.
+// HandOverTo asks the voter of a node to stand for election, and reports whether it will. That ends
+// this leader's term. It needs nothing of Raft's main loop, which may wait for the disk.
+func (n *Node) HandOverTo(node string) bool {
+	return slices.ContainsFunc(n.Servers(),
+		func(s Server) bool { return s.ID.Node() == node && n.askToLead(s) })
+}
+
+// askToLead asks another voter to stand for election at once, and reports whether it has answered.
+func (n *Node) askToLead(s Server) bool {
+	me := raft.ServerID(n.env.ServerID())
+	if raft.ServerID(s.ID) == me || !s.Votes {
+		return false
+	}
+	head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(me),
+		Addr: n.network.EncodePeer(me, n.network.LocalAddr())}
+	err := n.network.TimeoutNow(raft.ServerID(s.ID), raft.ServerAddress(s.Address),
+		&raft.TimeoutNowRequest{RPCHeader: head}, &raft.TimeoutNowResponse{})
+	if err != nil {
+		n.config.Logger.Debug("a voter cannot be asked to lead", "voter", s.ID, "error", err)
+	}
+	return err == nil
+}
+
+// successors returns the voters, with those last that are slow or have not answered lately: they may
+// hang.
 func (n *Node) successors() []Server {
-	var up, silent []Server
+	var up, slow, silent []Server
 	for _, s := range n.Servers() {
-		if n.Reachable(s.ID) {
-			up = append(up, s)
-		} else {
+		switch takes, _ := n.AppendTime(s.ID); {
+		case !n.Reachable(s.ID):
 			silent = append(silent, s)
+		case takes > n.config.Heartbeat/5:
+			slow = append(slow, s)
+		default:
+			up = append(up, s)
 		}
 	}
-	return append(up, silent...)
+	return slices.Concat(up, slow, silent)
 }
 
 // stoppedTimer returns a timer that waits for Reset.

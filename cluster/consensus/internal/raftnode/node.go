@@ -36,6 +36,8 @@ type Env struct {
 	Stretch func(time.Duration) time.Duration
 	// Timeout returns how long one step among voters may take.
 	Timeout func() time.Duration
+	// Election returns how long this voter waits for a leader, for votes, or for its followers.
+	Election func() time.Duration
 
 	// CheckCampaign returns an error while this voter must not stand for election.
 	CheckCampaign func() error

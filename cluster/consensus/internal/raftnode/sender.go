@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -39,10 +40,18 @@ type sender struct {
 	// stored is how far each server has confirmed this leader's log. installed is the end of the
 	// last snapshot that it got.
 	stored, installed map[serverid.ID]raftstore.Position
+	appends           map[serverid.ID]appends
+}
+
+// appends are the times that a server takes to confirm entries.
+type appends struct {
+	recent health.Recent
+	began  time.Time // of the request under way, or zero
 }
 
 func newSender(n *Node) *sender {
 	return &sender{Transport: n.network, n: n, reached: map[string]time.Time{},
+		appends:   map[serverid.ID]appends{},
 		stored:    map[serverid.ID]raftstore.Position{},
 		installed: map[serverid.ID]raftstore.Position{}}
 }
@@ -65,6 +74,9 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 		}
 		return t.Transport.AppendEntries(to, at, req, resp)
 	}
+	if len(req.Entries) > 0 {
+		defer t.timeAppend(id)()
+	}
 	err := send()
 	// The pauses between heartbeats are short anyway.
 	end := endOf(req)
@@ -85,6 +97,19 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 		t.stored[id] = end
 	}
 	return nil
+}
+
+// timeAppend notes that entries are on their way to a server, until the returned function is called.
+func (t *sender) timeAppend(id serverid.ID) (end func()) {
+	began := time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.appends[id] = appends{t.appends[id].recent, began}
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.appends[id] = appends{recent: t.appends[id].recent.With(time.Since(began))}
+	}
 }
 
 func (t *sender) lastReached(id serverid.ID) time.Time {

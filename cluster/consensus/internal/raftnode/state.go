@@ -90,3 +90,17 @@ func (n *Node) HasStored(id serverid.ID, entry raftstore.Position) bool {
 	defer t.mu.Unlock()
 	return t.stored[id].Term == entry.Term && t.stored[id].Index >= entry.Index
 }
+
+// AppendTime returns how long a server takes to confirm this leader's entries. It returns false if
+// the server has never been sent any.
+func (n *Node) AppendTime(id serverid.ID) (time.Duration, bool) {
+	t := n.sender
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	a, known := t.appends[id]
+	takes := max(a.recent[0], a.recent.Median()) // a successor must be quick now
+	if !a.began.IsZero() {
+		takes = max(takes, time.Since(a.began))
+	}
+	return takes, known
+}

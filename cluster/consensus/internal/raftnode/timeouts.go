@@ -13,13 +13,17 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-// StretchTimeouts keeps Raft's time-outs in line with the delays, until the voter closes. When a
-// load begins, it has to act before the first of them is over. So its period must not keep step
-// with Badger's timers of 50 ms: of two timers that are due together, the first loses a turn of the
-// scheduler.
-func (n *Node) StretchTimeouts() {
-	sched.Every(n.env.Context, n.config.Heartbeat/13, func(time.Time) {
-		r, want := n.raft(), n.env.Stretch(n.config.Heartbeat)
+// StretchTimeouts keeps Raft's time-outs in line with Env.Election, until the voter closes. When a
+// load begins, it has to act before the first of them is over. So if delays are reported, it looks
+// often, and its period must not keep step with Badger's timers of 50 ms: of two timers that are due
+// together, the first loses a turn of the scheduler.
+func (n *Node) StretchTimeouts(delays bool) {
+	period := n.config.Heartbeat
+	if delays {
+		period /= 13
+	}
+	sched.Every(n.env.Context, period, func(time.Time) {
+		r, want := n.raft(), n.env.Election()
 		is := r.ReloadableConfig().HeartbeatTimeout
 		if want > is || want < is*3/4 || want < is && want == n.config.Heartbeat {
 			n.timingMu.Lock()
@@ -35,7 +39,7 @@ func (n *Node) StretchTimeouts() {
 func (n *Node) WatchLeader() {
 	base := n.config.Heartbeat
 	for pause := base; wait.Sleep(n.env.Context, pause) == nil; {
-		r, limit := n.raft(), n.env.Stretch(base)
+		r, limit := n.raft(), n.env.Election()
 		left := limit - time.Since(r.LastContact())
 		// The random part keeps two followers from standing at the same moment.
 		pause = min(left, base) + rand.N(base/2)

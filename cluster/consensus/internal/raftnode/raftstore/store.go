@@ -16,6 +16,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hessonite/kv/internal/boltcheck"
+	"github.com/hessonite/kv/internal/health"
 )
 
 // Store keeps Raft's log and its few durable values in one bbolt file, with a complete copy in
@@ -34,6 +35,9 @@ type Store struct {
 	file   *os.File                // the file of db
 	broken atomic.Pointer[failure] // the first write that failed; nothing is written after it
 	began  atomic.Int64            // when the write that is under way began; 0: there is none
+	// writes are the times of the last ones, guarded by writing. writeTime is their median.
+	writes    health.Recent
+	writeTime atomic.Int64
 
 	// writing holds a token during a write, including its I/O. It ensures that nothing is written
 	// after a write has failed, and that memory changes in the same order as the disk. It is taken

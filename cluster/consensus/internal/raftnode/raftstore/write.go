@@ -39,8 +39,13 @@ func (s *Store) update(change func(writer) error, keep func()) error {
 	if f := s.broken.Load(); f != nil {
 		return f.err
 	}
-	s.began.Store(time.Now().UnixNano())
-	defer s.began.Store(0)
+	began := time.Now()
+	s.began.Store(began.UnixNano())
+	defer func() {
+		s.writes = s.writes.With(time.Since(began))
+		s.writeTime.Store(int64(s.writes.Median()))
+		s.began.Store(0)
+	}()
 	err := CatchPanic(func() error {
 		if err := s.BeforeWrite(); err != nil {
 			return err
@@ -71,6 +76,9 @@ func (s *Store) WritingSince() (time.Time, bool) {
 	began := s.began.Load()
 	return time.Unix(0, began), began != 0
 }
+
+// WriteTime returns how long a write usually takes.
+func (s *Store) WriteTime() time.Duration { return time.Duration(s.writeTime.Load()) }
 
 // SkipFlushes is for tests: with true, writes are not flushed.
 func (s *Store) SkipFlushes(skip bool) { s.db.NoSync, s.db.NoGrowSync = skip, skip }

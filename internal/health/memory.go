@@ -1,0 +1,112 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+)
+
+// Memory is what Judge remembers from one look to the next. The zero value is that of a node that
+// has just started. Judge never changes one that it is given.
+type Memory struct {
+	looked  time.Time
+	blind   bool // the last look came late, and judged nothing
+	epoch   cluster.Epoch
+	primary cluster.NodeID
+	members map[cluster.MemberID]history // with the node itself
+	probed  time.Time
+
+	hung   time.Time // when the own disk was last seen to hang
+	pauses tally     // of this process
+	// gaveUp runs after this node has given up the role. moved runs after the role has left a starved
+	// host or the primary zone. Every member keeps that one, so it goes with the role.
+	gaveUp, moved HoldDown
+	yielding      bool      // it has tried to give up the role in this term
+	cutOff        time.Time // since when it has asked for a failover because it reaches nobody
+	refused       time.Time // when a hand-over last failed
+}
+
+// history is what Judge remembers of one member.
+type history struct {
+	// Of the present term.
+	held    tally // how long it has held writers up
+	hiccups tally // its link has broken or stalled
+	stalled bool  // at the last look
+	kept    time.Duration
+	// Since when it has been so; zero if it is not.
+	starved, far, behind, apart time.Time
+
+	process   cluster.Incarnation // at the last look at which it was not kept out
+	changed   time.Time           // when its absence last got another cause
+	seenOut   time.Time           // when it was last kept out
+	probation time.Duration       // the last one
+}
+
+// since returns from when a condition has held, or the zero time if it does not hold now.
+func since(from time.Time, holds bool, now time.Time) time.Time {
+	switch {
+	case !holds:
+		return time.Time{}
+	case from.IsZero():
+		return now
+	}
+	return from
+}
+
+// lasted reports whether a condition that since has noted has held for d.
+func lasted(from time.Time, d time.Duration, now time.Time) bool {
+	return !from.IsZero() && now.Sub(from) >= d
+}
+
+// tally holds amounts of time, each with the moment at which it was noted.
+type tally []entry
+
+type entry struct {
+	at     time.Time
+	amount time.Duration
+}
+
+// add returns the tally with a positive amount added, and without what is older than window.
+func (t tally) add(amount time.Duration, now time.Time, window time.Duration) tally {
+	for len(t) > 0 && now.Sub(t[0].at) >= window {
+		t = t[1:]
+	}
+	if amount > 0 {
+		t = append(slices.Clip(t), entry{now, amount})
+	}
+	return t
+}
+
+func (t tally) sum() (sum time.Duration) {
+	for _, e := range t {
+		sum += e.amount
+	}
+	return sum
+}
+
+// The shortest and the longest hold-down.
+const (
+	HoldMin = time.Minute
+	holdMax = time.Hour
+)
+
+// HoldDown keeps a role from going back and forth. Each one lasts twice as long as the one before,
+// unless that has been over for an hour. The zero value does not run.
+type HoldDown struct {
+	length time.Duration
+	until  time.Time
+}
+
+// Start returns the next hold-down, which begins now.
+func (h HoldDown) Start(now time.Time) HoldDown {
+	if now.Sub(h.until) > holdMax {
+		h.length = 0
+	}
+	h.length = min(max(2*h.length, HoldMin), holdMax)
+	h.until = now.Add(h.length)
+	return h
+}
+
+// Runs reports whether the hold-down has yet to end.
+func (h HoldDown) Runs(now time.Time) bool { return now.Before(h.until) }

@@ -1,0 +1,226 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/sched"
+)
+
+const (
+	// hungLimit is how long the disk of a host's replica may make no progress before it says so. A
+	// primary waits twice as long. So if all disks hang, it knows that nobody would do better.
+	hungLimit = time.Second
+	// hungFor is how long a member goes on saying so, or a slow disk would cause two decisions for
+	// each commit.
+	hungFor = 3 * time.Second
+	// reliefAfter is how long a primary must be slow or starved before it hands over. If starved, it
+	// also waits for reliefTurns turns of its scheduler, because the others' reports reach it late.
+	reliefAfter = 3 * time.Second
+	reliefTurns = 3
+	// detourAfter is how long a link of the primary must be bad while a replica's is good.
+	detourAfter = 4 * time.Second
+	// retryAfter is the pause after a hand-over that has failed.
+	retryAfter = 30 * time.Second
+	// failoverLeases is for how many leases a primary that reaches nobody waits to be replaced.
+	failoverLeases = 3
+)
+
+// beginTerm starts the hold-downs that a change of primary calls for.
+func (l *look) beginTerm() {
+	old, primary := l.primary, l.Group.Primary.Node
+	if l.yielding {
+		l.gaveUp = l.gaveUp.Start(l.Now)
+	}
+	l.epoch, l.primary = l.Group.Epoch, primary
+	l.yielding, l.cutOff, l.refused = false, time.Time{}, time.Time{}
+	i := slices.IndexFunc(l.all, func(m *member) bool { return m.Node == old })
+	if i >= 0 && old != primary && (l.all[i].Delay >= sched.CalmBelow ||
+		l.all[i].host.Preferred && !l.View.Hosts[primary.Host()].Preferred) {
+		l.moved = l.moved.Start(l.Now)
+	}
+}
+
+// judgeSelf decides what the node says about itself, and whether it gives up the primary's role.
+func (l *look) judgeSelf() {
+	leads := l.Group.Primary == l.Self.MemberID
+	l.verdict.Trouble = l.diagnoseStore(leads)
+	if l.self.ailment = l.verdict.Trouble; !leads {
+		l.verdict.Declines = l.gaveUp.Runs(l.Now)
+		return
+	}
+	if l.Serves {
+		l.self.ailment = max(l.self.ailment, l.diagnosePrimary())
+	}
+	if l.HandOverFailed {
+		l.refused = l.Now
+	}
+	if l.Group.Transition.Kind == cluster.Failover { // what it has said counts until that ends
+		l.verdict.Trouble = max(l.verdict.Trouble, l.Self.Health.Trouble)
+		l.verdict.Declines = l.Self.Health.Declines
+	} else if !l.HandingOver {
+		l.giveWay()
+	}
+}
+
+// diagnoseStore returns what is wrong with the node's own store.
+func (l *look) diagnoseStore(leads bool) cluster.Ailment {
+	limit := l.LagTimeout / 2
+	if l.Hosted {
+		limit = min(limit, hungLimit)
+	}
+	if leads {
+		limit *= 2
+	}
+	if l.self.Stall >= sched.Stretch(limit, l.self.Delay) {
+		l.hung = l.Now
+	}
+	switch {
+	case l.Failed:
+		return cluster.FailedStore
+	case l.Now.Sub(l.hung) < hungFor:
+		return cluster.HungDisk
+	case l.Full:
+		return cluster.FullDisk
+	}
+	return cluster.Well
+}
+
+// diagnosePrimary returns what only a primary can find wrong with itself.
+func (l *look) diagnosePrimary() cluster.Ailment {
+	switch self := l.self; {
+	case l.reachesTooFew():
+		return cluster.Unreachable
+	case !l.Hosted: // whoever drives nodes by hand decides which one leads
+	case lasted(self.starved, max(reliefAfter, reliefTurns*self.Delay), l.Now),
+		len(l.pauses) >= hiccupLimit:
+		return cluster.Starved
+	case self.held.sum() >= reliefAfter && self.starved.IsZero():
+		return cluster.SlowDisk
+	case l.allHiccup() || slices.ContainsFunc(l.others, l.isDetour):
+		return cluster.SlowLink
+	}
+	return cluster.Well
+}
+
+// reachesTooFew reports whether the set is about to become too small, although enough other members
+// are well by all that the coordinator knows, one of them in sync. The fault may be this node's.
+func (l *look) reachesTooFew() bool {
+	well := func(m *member) bool {
+		return m != l.self && !m.Gone && !m.Joining && m.Health.Trouble < cluster.Unreachable &&
+			!l.View.Leaving(m.Member.Member)
+	}
+	silent := func(m *member) bool { // one that syncs acknowledges nothing yet
+		return m != l.self && (m.Stall >= l.graveLimit(m) || l.isLost(m)) &&
+			(m.CaughtUp || !m.Connected)
+	}
+	reached := func(m *member) bool { return (l.stays(m) || m.Out.StandsIn) && !silent(m) }
+	return l.hosts(reached) < l.least && l.hosts(well) >= l.least &&
+		slices.ContainsFunc(l.others, func(m *member) bool {
+			return l.stays(m) && well(m) && m.Stall >= l.Lease*3/2 && silent(m)
+		})
+}
+
+// allHiccup reports whether the links of so many replicas break or stall that the fault is probably
+// this node's.
+func (l *look) allHiccup() bool {
+	return l.hosts(func(m *member) bool {
+		return m != l.self && len(m.hiccups) >= hiccupLimit && m.Health.Trouble == cluster.Well
+	}) >= l.least
+}
+
+// isDetour reports whether a member has a good link to a third one, to which this node has none. As
+// the primary, it could serve both.
+func (l *look) isDetour(m *member) bool {
+	return slices.ContainsFunc(l.others, func(third *member) bool {
+		return third.Link.BadFor >= detourAfter && slices.Contains(third.Link.Detours, m.Node.Host())
+	})
+}
+
+// giveWay gives up the primary's role if a member in sync would do better.
+func (l *look) giveWay() {
+	cause := l.self.ailment
+	heir := l.heir(cause)
+	if heir == nil || cause == cluster.FailedStore || !l.mayGiveWay(cause, heir) {
+		return
+	}
+	failed := l.Now.Sub(l.refused) < retryAfter
+	switch {
+	case cause >= cluster.Unreachable, failed && cause != cluster.Well:
+		// A hand-over needs this node's disk and links. A failover does not.
+		if feature.Health.OpenAt(l.View.Level) {
+			l.verdict.Trouble, l.verdict.Declines, l.yielding = cause, true, true
+		}
+		if cause == cluster.Unreachable && l.Now.Sub(l.cutOff) > HoldMin {
+			l.cutOff = l.Now
+		}
+	case l.Hosted && l.Serves && !failed:
+		l.verdict.HandOver, l.verdict.Because = heir.Node, cause
+		l.yielding = cause != cluster.Well
+	}
+}
+
+// mayGiveWay applies the hold-downs. A sick primary may always give way to a member that has not
+// given up the role lately. To any other, it does so once in its own hold-down. So two sick hosts
+// pass the role on ever more rarely.
+func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
+	switch g := l.Group; {
+	case cause > cluster.Starved:
+	case l.moved.Runs(l.Now): // the load may follow the role, and the zone may fail again
+		return false
+	case l.View.Placement.Paused || !g.Move.IsZero() || !g.Splitting.IsZero():
+		return false
+	}
+	return !l.gaveUp.Runs(l.Now) || feature.Health.OpenAt(l.View.Level) && !heir.Health.Declines ||
+		cause == cluster.HungDisk && l.self.Stall >= l.gaveUp.length/8
+}
+
+// awaitsFailover reports whether the node has just asked for a failover because it reaches too few.
+// It removes nobody meanwhile: only members in sync can take over.
+func (l *look) awaitsFailover() bool {
+	return l.verdict.Declines &&
+		l.Now.Sub(l.cutOff) < sched.Stretch(failoverLeases*l.Lease, l.self.Delay)
+}
+
+// heir returns the member that should lead in place of this node, or nil. Without a cause, only a
+// member in the primary zone should.
+func (l *look) heir(cause cluster.Ailment) *member {
+	heirs := slices.DeleteFunc(slices.Clone(l.others), func(m *member) bool {
+		return !l.stays(m) || m.Gone || m.Node.Host() == l.self.Node.Host() || !l.doesBetter(m, cause)
+	})
+	if len(heirs) == 0 {
+		return nil
+	}
+	last := func(b bool) int {
+		if b {
+			return 1
+		}
+		return 0
+	}
+	return slices.MinFunc(heirs, func(a, b *member) int {
+		return cmp.Or(cmp.Compare(a.ailment, b.ailment),
+			last(a.Health.Declines)-last(b.Health.Declines),
+			last(!a.host.Preferred)-last(!b.host.Preferred), cmp.Compare(lag(a), lag(b)))
+	})
+}
+
+func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
+	fit := m.CaughtUp && m.host.Trouble == ""
+	switch cause {
+	case cluster.Well:
+		return fit && m.host.Preferred && !l.self.host.Preferred && !m.host.Draining &&
+			m.ailment == cluster.Well && !m.Health.Declines && m.Delay < sched.CalmBelow
+	case cluster.Starved:
+		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well && m.Delay < sched.CalmBelow
+	case cluster.SlowLink: // what this node finds wrong with m may be its own fault
+		return m.Health.Trouble == cluster.Well && (l.allHiccup() || l.isDetour(m))
+	case cluster.SlowDisk:
+		return fit && m.ailment == cluster.Well
+	case cluster.FullDisk:
+		return fit && m.ailment < cause
+	}
+	return m.Health.Trouble < cause
+}

@@ -1,0 +1,214 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
+)
+
+const (
+	// The first probation is LagTimeout, but at most probationMin. It doubles with each relapse.
+	probationMin = 5 * time.Second
+	probationMax = time.Minute
+	// StarvedProbation is the least for a starved member, because loads come in bursts.
+	StarvedProbation = 2 * probationMin
+	// forgiveAfter is how long a member must have been back for its next absence to be no relapse.
+	forgiveAfter = time.Minute
+	// causeEvery is how often the cause of an absence may change. Each change is a decision.
+	causeEvery = 3 * time.Second
+	// probeEvery is how often an idle group writes a record for a member on probation. It does so ten
+	// times more rarely while the member is slow.
+	probeEvery = time.Second
+)
+
+// judgeReplicas decides which members writers wait for.
+func (l *look) judgeReplicas() {
+	for _, m := range l.others {
+		next := m.Out
+		if m.Out.IsZero() {
+			m.process, m.kept = l.View.Nodes[m.Node].Incarnation, 0
+			next = l.dismiss(m)
+		} else if m.seenOut = l.Now; l.mayReturn(m) {
+			next = Absence{}
+		} else {
+			next = l.review(m)
+			l.probe(m)
+		}
+		if next != m.Out {
+			l.rule(m, next)
+		}
+		if l.stays(m) && l.isFar(m) {
+			l.verdict.Far = append(l.verdict.Far, m.MemberID)
+		}
+	}
+}
+
+func (l *look) rule(m *member, a Absence) {
+	if l.verdict.Absences == nil {
+		l.verdict.Absences = map[cluster.MemberID]Absence{}
+	}
+	if a.Cause != m.Out.Cause {
+		m.changed = l.Now
+	}
+	l.verdict.Absences[m.MemberID], m.Out = a, a
+}
+
+// dismiss returns why a member that is not kept out should be, or the zero Absence.
+func (l *look) dismiss(m *member) Absence {
+	m.far = since(m.far, l.sparesFar(m) && l.isFar(m) && !l.slowerThan(m), l.Now)
+	switch {
+	case l.View.Leaving(m.Member.Member):
+	case m.Required && l.isLost(m):
+		if m.Gone || m.Health.Trouble == cluster.FailedStore || !l.awaitsFailover() {
+			return l.sentence(m, cmp.Or(m.ailment, cluster.Unreachable))
+		}
+	case m.Recalled:
+	case !m.Required && !m.Connected:
+		// It costs nothing. The record only tells the operator why it is missing.
+		if !m.Joining && lasted(m.apart, l.LagTimeout, l.Now) {
+			return Absence{Cause: max(m.ailment, cluster.Unreachable)}
+		}
+	case m.ailment != cluster.Well && l.Patient:
+	case m.ailment != cluster.Well && l.spares(m):
+		a := l.sentence(m, m.ailment)
+		a.StandsIn = l.follows(m)
+		return a
+	case m.ailment != cluster.Well && m.Stall >= l.graveLimit(m) && l.hasStandIn():
+		return l.sentence(m, m.ailment)
+	case m.CaughtUp && lasted(m.far, l.relapse(m, 0)/2, l.Now):
+		m.probation = l.relapse(m, probationMin/2)
+		return Absence{Cause: cluster.Far, StandsIn: true}
+	}
+	return Absence{}
+}
+
+// sentence returns the absence of a member that was found sick.
+func (l *look) sentence(m *member, cause cluster.Ailment) Absence {
+	first := min(l.LagTimeout, probationMin)
+	if cause == cluster.Starved {
+		first = StarvedProbation
+	}
+	m.probation, m.kept = l.relapse(m, first), 0
+	return Absence{Cause: cause, Probation: m.probation}
+}
+
+// relapse returns twice a member's last probation if it was out a short while ago, or else first.
+func (l *look) relapse(m *member, first time.Duration) time.Duration {
+	if l.Now.Sub(m.seenOut) > forgiveAfter {
+		return first
+	}
+	return min(max(first, 2*m.probation), probationMax)
+}
+
+// spares reports whether enough members stay that are better off than m.
+func (l *look) spares(m *member) bool {
+	return !m.InSync && l.hosts(l.stays) >= l.least || l.hosts(func(o *member) bool {
+		return l.stays(o) && o.ailment < m.ailment && o.Stall <= max(m.Stall, stallLimit)/2 &&
+			(o == l.self || o.CaughtUp)
+	}) >= l.least
+}
+
+func (l *look) hasStandIn() bool {
+	return slices.ContainsFunc(l.others, func(m *member) bool { return m.Out.StandsIn })
+}
+
+// sparesFar reports whether a member may be sidelined for its distance. A copy must stay outside the
+// primary's zone. The member must not be needed in sync either: to split, to move, or to lead.
+func (l *look) sparesFar(m *member) bool {
+	if !l.SidelineFar || !l.Group.Splitting.IsZero() || slices.Contains(l.Group.Move.To, m.Node) ||
+		m.host.Preferred && !l.self.host.Preferred {
+		return false
+	}
+	return slices.ContainsFunc(l.others, func(o *member) bool {
+		return o != m && l.stays(o) && o.Node.Host() != l.self.Node.Host() &&
+			(o.host.Zone == "" || o.host.Zone != l.self.host.Zone)
+	})
+}
+
+// slowerThan reports whether writers wait longer for the others than they would for a far member.
+func (l *look) slowerThan(m *member) bool {
+	rest, _ := l.without(m, lag)
+	return rest > max(lag(m), m.Link.Distance)
+}
+
+// mayReturn counts the time for which a member that is kept out has kept pace. It reports whether
+// the member may enter the set again.
+func (l *look) mayReturn(m *member) bool {
+	switch {
+	case !l.follows(m), m.Broke, !m.starved.IsZero(), l.quick() && m.slow && lag(m) >= stallLimit:
+		m.kept = 0
+	case l.quick() && m.slow, m.Out.Cause == cluster.Starved && m.Delay >= sched.CalmBelow:
+		m.kept = max(0, m.kept-4*l.passed)
+	default:
+		m.kept += l.passed
+	}
+	process := l.View.Nodes[m.Node].Incarnation
+	m.process = cmp.Or(m.process, process)
+	switch {
+	case m.InSync: // its removal is not decided yet
+		return !m.Out.StandsIn && !l.isLost(m) && m.Stall < stallLimit && l.hosts(l.stays) < l.least
+	case l.hosts(l.stays) < l.MinInSync && l.follows(m):
+		return true // writes are refused without it
+	case m.Health.Trouble != cluster.Well:
+		return false
+	case m.Out.Cause == cluster.Far:
+		return m.CaughtUp && (!l.sparesFar(m) || !l.isFar(m) || l.otherIsSick() && l.slowerThan(m))
+	case m.Out.Probation == 0:
+		return m.Connected
+	case process != m.process && m.Out.Probation <= StarvedProbation:
+		return true // a restart is the usual end of an absence, unless there were many
+	case m.Out.Cause == cluster.Starved && m.Delay >= sched.StarvedFrom && m.starved.IsZero():
+		return m.CaughtUp // others are starved too
+	case l.otherIsSick():
+		return m.kept >= m.Out.Probation/4
+	}
+	return m.kept >= m.Out.Probation
+}
+
+// otherIsSick reports whether a member stays only because the set cannot spare it.
+func (l *look) otherIsSick() bool {
+	return slices.ContainsFunc(l.all,
+		func(o *member) bool { return l.stays(o) && o.ailment != cluster.Well })
+}
+
+// review returns the absence of a member that stays out, as it is now.
+func (l *look) review(m *member) Absence {
+	a := m.Out
+	switch due := l.Now.Sub(m.changed) >= causeEvery; {
+	case m.ailment == cluster.Well || m.ailment == a.Cause:
+	case a.Cause == cluster.Far:
+		a = l.sentence(m, m.ailment)
+		a.StandsIn = m.Out.StandsIn
+	case due || m.ailment == m.Health.Trouble && m.ailment > a.Cause:
+		a.Cause = m.ailment
+	}
+	switch {
+	case m.InSync:
+		a.StandsIn = a.StandsIn && !l.isLost(m)
+	case l.follows(m) && m.Health.Trouble < cluster.HungDisk:
+		// It begins to stand in only while it is not needed. Otherwise it would serve no probation.
+		a.StandsIn = a.StandsIn || l.hosts(l.stays) >= l.least
+	case m.Gone, m.Health.Trouble >= cluster.HungDisk, lasted(m.behind, l.graveLimit(m), l.Now),
+		m.Lag >= l.stretch(l.LagTimeout, m):
+		a.StandsIn = false
+	}
+	return a
+}
+
+// probe asks for a record if a member's disk has had nothing to commit for a while.
+func (l *look) probe(m *member) {
+	every := probeEvery
+	if m.slow || m.Health.Trouble != cluster.Well {
+		every *= 10
+	}
+	switch {
+	case m.Kind != cluster.DiskStore || !m.CaughtUp || m.Out.Probation == 0 || !m.starved.IsZero():
+	case m.Busy > 0:
+		l.probed = l.Now
+	case l.Now.Sub(l.probed) >= every:
+		l.probed, l.verdict.Probe = l.Now, true
+	}
+}

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/replica"
+)
+
+const (
+	// readyStall is how long the disk of a sidelined replica may stall while it counts as following.
+	readyStall = time.Second
+	// excusedFor is how long after its load a replica may be out of the set because of it.
+	excusedFor = 30 * time.Second
+)
+
+// standsBy reports whether this replica is sidelined, and would serve if it were recalled now.
+func (w *healthWatch) standsBy(v cluster.View, g cluster.Group, m replica.Machine) bool {
+	me, listed := g.Member(w.n.cfg.ID)
+	found := w.found.Load()
+	if !listed || me.InSync || me.Joining || insync.Hosts(g) < health.Least(g, w.n.cfg.Need()) {
+		return false
+	}
+	if !feature.Health.OpenAt(v.Level) { // the view does not say why, so this is an estimate
+		return time.Since(found.starved) < excusedFor &&
+			(m.State == replica.Following || m.State == replica.Resyncing)
+	}
+	// A starved process loses its link now and then.
+	follows := m.State == replica.Following ||
+		m.State == replica.Resyncing && me.Health.Sidelined == cluster.Starved
+	return follows && insync.MayStandIn(me.Health.Sidelined) && found.Trouble < cluster.HungDisk &&
+		found.stall < w.n.cfg.Stretch(readyStall)
+}
+
+// hasStandIn reports whether a replica is sidelined, and probably still follows. The primary recalls
+// it when another member leaves.
+func hasStandIn(g cluster.Group, d cluster.Delays) bool {
+	return slices.ContainsFunc(g.Members, func(m cluster.Member) bool {
+		return !m.InSync && !m.Joining &&
+			(insync.MayStandIn(m.Health.Sidelined) || d.Hosts[m.Node.Host()] > 0)
+	})
+}

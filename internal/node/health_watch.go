@@ -1,0 +1,169 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/sender"
+	"github.com/hessonite/kv/replica"
+)
+
+// healthWatch gathers the signs that package health judges. Its goroutine waits for nothing but its
+// timer, because the disk may hang, and the driver with it. health_act.go carries the verdicts out.
+type healthWatch struct {
+	n    *Node
+	wake chan struct{}
+	disk health.Meter // of the commits of the node's own store
+
+	found atomic.Pointer[findings]
+	errands
+
+	// Only run uses the rest.
+	memory   health.Memory
+	sessions map[cluster.MemberID]*sender.Session // at the last look
+	base     cluster.LSN                          // committed at the last look
+	pending  time.Time                            // since when more has waited in vain
+	starved  time.Time                            // when this process last was, having been in sync
+	inSync   bool                                 // this process has been
+}
+
+// findings are what Status shows of the last look.
+type findings struct {
+	health.Verdict
+	stall   time.Duration // of the node's own disk
+	starved time.Time     // see healthWatch
+}
+
+func newHealthWatch(n *Node) *healthWatch {
+	w := &healthWatch{n: n, wake: make(chan struct{}, 1)}
+	w.found.Store(&findings{})
+	return w
+}
+
+// kick asks for a look now.
+func (w *healthWatch) kick() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// run looks again and again, until ctx ends.
+func (w *healthWatch) run(ctx context.Context) error {
+	t := time.NewTimer(health.IdlePeriod)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+		case <-w.wake:
+		case <-ctx.Done():
+			return nil
+		}
+		period := health.IdlePeriod
+		if w.look() {
+			period = health.Period
+		}
+		t.Reset(min(period, max(w.n.cfg.LagTimeout/4, w.n.cfg.RetryMin)))
+	}
+}
+
+// look judges once. It reports whether any replica has records under way.
+func (w *healthWatch) look() (busy bool) {
+	n := w.n
+	v, state := n.coord.View(), n.state.Load()
+	g, me, listed := routing.Membership(v, n.state.Member())
+	if !listed || !n.state.AnnouncedIn(v) {
+		w.found.Store(&findings{})
+		w.memory = health.Memory{}
+		return false
+	}
+	delays := n.cfg.Delays()
+	s := health.Signs{
+		Now: time.Now(), Options: n.cfg.Health, Hosted: n.cfg.Hosted, MinInSync: n.cfg.Need(),
+		Lease: n.cfg.Lease(), LagTimeout: n.cfg.LagTimeout, View: v, Group: g,
+		Self:        health.Member{Member: me, Delay: delays.Own},
+		Failed:      state.Machine.State == replica.Failed,
+		HandingOver: w.handing.Load(), HandOverFailed: w.handOverFailed.Swap(false),
+	}
+	w.lookAtDisk(&s)
+	for _, m := range g.Members {
+		if m.MemberID != me.MemberID {
+			delay := insync.HostDelays{Self: n.cfg.ID.Host(), Delays: delays}.Of(m.Node)
+			s.Others = append(s.Others, health.Member{Member: m, Delay: delay})
+		}
+	}
+	term := state.Term
+	if s.Serves = state.Machine.State == replica.Primary && term != nil && term.Group == g.ID &&
+		term.Epoch == g.Epoch; s.Serves {
+		busy = w.lookAtReplicas(&s, term)
+	} else {
+		w.sessions = nil
+	}
+	if w.inSync = w.inSync || me.InSync; w.inSync && delays.Own >= StarvedFrom/2 {
+		w.starved = s.Now
+	}
+	var verdict health.Verdict
+	verdict, w.memory = health.Judge(w.memory, s)
+	w.found.Store(&findings{verdict, s.Self.Stall, w.starved})
+	w.carryOut(verdict, &s, term)
+	return busy
+}
+
+// lookAtDisk adds the signs of the node's own disk. It makes no progress if applied records wait in
+// vain for their commit, or if the driver waits for it.
+func (w *healthWatch) lookAtDisk(s *health.Signs) {
+	n := w.n
+	if n.disk == nil {
+		return
+	}
+	last, base := n.ring.Last(), n.engine.Base().LSN
+	switch {
+	case last <= base:
+		w.pending = time.Time{}
+	case base != w.base || w.pending.IsZero():
+		w.pending = s.Now
+	default:
+		s.Self.Stall = s.Now.Sub(w.pending)
+	}
+	if began := n.drv.stepBegan.Load(); began != nil {
+		s.Self.Stall = max(s.Self.Stall, s.Now.Sub(*began))
+	}
+	w.base, s.Self.Pace, s.Full = base, w.disk.Read(s.Now), n.engine.Stats().DiskFull
+}
+
+// lookAtReplicas adds what a primary knows of its replicas. It reports whether any has records under
+// way.
+func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy bool) {
+	old := w.sessions
+	w.sessions = map[cluster.MemberID]*sender.Session{}
+	for _, session := range w.n.sender.Sessions() {
+		if session.Term == term {
+			w.sessions[session.Member] = session
+		}
+	}
+	for i := range s.Others {
+		m := &s.Others[i]
+		term.Describe(m, s.Now)
+		session := w.sessions[m.MemberID]
+		if session != nil {
+			m.Connected, m.CaughtUp, m.Pace = true, session.CaughtUp(), session.Pace.Read(s.Now)
+		}
+		m.Broke = old[m.MemberID] != nil && old[m.MemberID] != session
+		m.Link = w.n.linkTo(m.Node)
+		busy = busy || m.Required && (m.Busy > 0 || !term.Reached(m.MemberID, w.n.ring.Last()))
+	}
+	return busy
+}
+
+// linkTo returns what this node's host knows about its link to the host of another.
+func (n *Node) linkTo(id cluster.NodeID) health.Link {
+	if n.cfg.Link == nil {
+		return health.Link{}
+	}
+	return n.cfg.Link(id.Host())
+}
