@@ -143,6 +143,7 @@ func TestSidelinedReplicaStandsIn(t *testing.T) {
 				break
 			}
 		}
+		c.lags.Store(false) // two such acknowledgements in a row take longer than LagTimeout
 		c.count(primary, 1)
 		c.inSync(primary, slow)
 	})

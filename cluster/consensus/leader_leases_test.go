@@ -272,9 +272,11 @@ func TestStarvedLeaderKeepsLeading(t *testing.T) {
 			l := newLessor(t, "")
 			id := l.leaderOf(t)
 			c, term := l.members[id], l.members[id].Status().Term
-			for _, p := range l.peers { // or it would hand the lead to one that is better off
-				l.starve(p.ID, reported)
+			all := map[string]time.Duration{} // or it would hand the lead to one that is better off
+			for _, p := range l.peers {
+				all[p.ID] = reported
 			}
+			l.delays.Store(&all)
 			time.Sleep(100 * time.Millisecond)
 			for _, p := range l.peers {
 				l.network.Delay(cluster.NodeID(id), cluster.NodeID(p.ID), time.Second)

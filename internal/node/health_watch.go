@@ -37,6 +37,8 @@ type findings struct {
 	health.Verdict
 	stall   time.Duration // of the node's own disk
 	starved time.Time     // see healthWatch
+	// sickDisk means that this replica's disk hangs, or that its primary has found it slow.
+	sickDisk bool
 }
 
 func newHealthWatch(n *Node) *healthWatch {
@@ -109,7 +111,9 @@ func (w *healthWatch) look() (busy bool) {
 	}
 	var verdict health.Verdict
 	verdict, w.memory = health.Judge(w.memory, s)
-	w.found.Store(&findings{verdict, s.Self.Stall, w.starved})
+	sickDisk := g.Primary != me.MemberID &&
+		(verdict.Trouble == cluster.HungDisk || me.Health.Sidelined == cluster.SlowDisk)
+	w.found.Store(&findings{verdict, s.Self.Stall, w.starved, sickDisk})
 	w.carryOut(verdict, &s, term)
 	return busy
 }

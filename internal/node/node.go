@@ -199,7 +199,8 @@ func (n *Node) openRequests() {
 	n.Requests = serve.New(serve.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,
 		Table: table, Fault: n.fault, Tidied: n.tidied, Split: n.Operator.splitHere,
-		Pinned: func() cluster.LSN { return n.sender.Pinned() },
+		SickDisk: func() bool { return n.health.found.Load().sickDisk },
+		Pinned:   func() cluster.LSN { return n.sender.Pinned() },
 		Answer: func(ctx context.Context, s *state.Ownership, m serve.Message) ([]byte, error) {
 			return n.Transactions.Answer(ctx, s, m)
 		},

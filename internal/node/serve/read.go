@@ -200,6 +200,9 @@ func (srv *Server) readsHere(
 		if !o.LocalOnly && srv.link.LacksEpoch(o.AtLeast) || srv.mayBeSplitOff(slot, o) {
 			return false, nil // the primary knows whether there is such a version
 		}
+		if srv.leavesToPrimary(o) {
+			return false, nil
+		}
 		err := srv.link.WaitApplied(ctx, o.AtLeast, func() bool { return srv.replicates(slot, o) })
 		if err == kverr.ErrLookAgain {
 			return srv.readsHere(ctx, slot, o)
@@ -212,6 +215,11 @@ func (srv *Server) readsHere(
 		return true, nil
 	}
 	return waitYoung(ctx, srv, slot, o)
+}
+
+// leavesToPrimary reports whether a replica forwards a read rather than wait for its sick disk.
+func (srv *Server) leavesToPrimary(o request.ReadOptions) bool {
+	return !o.LocalOnly && srv.env.SickDisk()
 }
 
 // replicates reports whether this node's own copy of the slot may answer the read: the node is a
@@ -299,6 +307,9 @@ func waitYoung(
 		age, unseen, known := srv.link.Age()
 		if known && age <= o.Stale {
 			return true, nil
+		}
+		if srv.leavesToPrimary(o) {
+			return false, nil
 		}
 		moved, applied := srv.state.Moved.Wait(), srv.link.Applied.Wait()
 		err := srv.link.WaitFresh(ctx, max(0, o.Stale-unseen))

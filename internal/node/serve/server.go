@@ -28,6 +28,8 @@ type Env struct {
 	Link   *uplink.Tracker
 	Tasks  *wait.Tasks
 	Table  *conflict.Table
+	// SickDisk reports whether this node's disk hangs, or was found slow. It must not wait.
+	SickDisk func() bool
 	// Fault ends the node's service after its storage has failed. It must not wait.
 	Fault func(error)
 	// Tidied takes the outcome of a clean-up in the store, and calls Fault if that has failed.
