@@ -125,6 +125,7 @@ func TestViewCodec(t *testing.T) {
 	t.Run("format1", func(t *testing.T) { testViewCodec(t, exampleView(t)) })
 	t.Run("format2", func(t *testing.T) { testViewCodec(t, viewWithEnds(t)) })
 	t.Run("format3", func(t *testing.T) { testViewCodec(t, viewWithSplits(t)) })
+	t.Run("format4", func(t *testing.T) { testViewCodec(t, viewWithHealth(t)) })
 }
 
 func testViewCodec(t *testing.T, v View) {
@@ -163,14 +164,14 @@ func fuzzFrugal(t *testing.T, b []byte, decode func()) {
 }
 
 func FuzzDecodeCommand(f *testing.F) {
-	for _, c := range append(exampleCommands(), splitCommands()...) {
+	for _, c := range slices.Concat(exampleCommands(), splitCommands(), healthCommands(f)) {
 		b, err := EncodeCommand(c)
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(b)
 	}
-	views := []View{exampleView(f), viewWithSplits(f)}
+	views := []View{exampleView(f), viewWithSplits(f), viewWithHealth(f)}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var c Command
 		var err error
@@ -196,6 +197,7 @@ func FuzzDecodeCommand(f *testing.F) {
 func FuzzDecodeView(f *testing.F) {
 	f.Add(EncodeView(View{}))
 	f.Add(EncodeView(viewWithSplits(f)))
+	f.Add(EncodeView(viewWithHealth(f)))
 	f.Add(EncodeView(exampleView(f)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var v View

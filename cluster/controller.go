@@ -368,13 +368,13 @@ func (c *Controller) permitLoss(v, next View, now time.Duration) error {
 
 // sealed returns the members in sync that have sealed themselves for the open transition, with
 // their seals, in the order of their node IDs. patience is until when it is worth waiting for
-// others: a member may still answer unless it has been silent for a lease, or its disk hangs. It is
+// others: a member may still answer unless it has been silent for a lease, or its store cannot. It is
 // zero if there is no such member.
 func (c *Controller) sealed(g Group, r *groupRecord, now time.Duration) (out []sealedMember, patience time.Duration) {
 	for _, m := range g.InSync() {
 		if s, ok := r.seals[m]; ok {
 			out = append(out, sealedMember{m, s})
-		} else if c.alive(m.Node, now) && g.healthOf(m).Trouble != HungDisk {
+		} else if c.alive(m.Node, now) && g.healthOf(m).Trouble < HungDisk {
 			patience = max(patience, c.nodes[m.Node].last+c.patience(m.Node))
 		}
 	}

@@ -60,6 +60,7 @@ type Coordinator struct {
 	// server ID.
 	putBack    atomic.Pointer[putBackFinding]
 	logReports logReports
+	marked     sync.Map // the IDs of the voters that have answered the last mark
 	// removed is ErrRemoved, or nil.
 	removed atomic.Pointer[error]
 	// unlistedAt is when a leader last said that this voter, which stands by, is not listed.
@@ -89,6 +90,7 @@ type Coordinator struct {
 	voters  atomic.Pointer[[]Peer]         // the voters to ask
 	leader  atomic.Pointer[transport.Peer] // the leader, according to others
 	turn    atomic.Uint64                  // which voter to ask first while the leader is unknown
+	elected wait.Event                     // Raft has learned of a leader
 	linksMu sync.Mutex
 	links   map[transport.Peer]*wire.Link
 	remove  func()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -99,6 +100,11 @@ func (c *Coordinator) ask(ctx context.Context, k wire.Kind, body []byte,
 // askPeer asks one peer. final is true if the request was carried out, or may have been.
 func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kind,
 	body []byte) (b []byte, final bool, err error) {
+	if c.raft() != nil && (k == wire.AskBeat || k == wire.AskAlive) {
+		var stop func()
+		ctx, stop = c.whileLeads(ctx, to.ID)
+		defer stop()
+	}
 	dctx, cancel := context.WithTimeout(ctx, c.silenceTimeout())
 	l, err := c.link(dctx, to)
 	cancel()
@@ -130,6 +136,29 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kin
 		c.leader.CompareAndSwap(nil, &to)
 	}
 	return rep.Body, true, nil
+}
+
+// whileLeads returns a context that ends when another node is elected. Only that one can answer a
+// heartbeat, and the wait for a leader that is gone may be as long as a lease, or longer.
+func (c *Coordinator) whileLeads(ctx context.Context, id cluster.NodeID) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	elected := c.elected.Wait()
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer cancel()
+		for {
+			select {
+			case <-elected:
+			case <-ctx.Done():
+				return
+			}
+			elected = c.elected.Wait()
+			if _, leader := c.raft().Leader(); leader != "" && leader.Node() != string(id) {
+				return
+			}
+		}
+	})
+	return ctx, func() { cancel(); watching.Wait() }
 }
 
 // target returns the peer to ask: the leader if it is known, otherwise one voter after the other.

@@ -155,7 +155,15 @@ func (w *logReports) hasHeard(h reportKey) bool {
 func (c *Coordinator) exchangeMarks() {
 	for c.ctx.Err() == nil && c.fsm.halted() == nil && c.store.WriteNotes() == nil {
 		if _, listed := c.own(); listed && !c.fsm.current().IsZero() && c.removed.Load() == nil {
-			fanout.All(c.others(), c.tellMark)
+			fanout.All(c.others(), func(p Peer) error {
+				err := c.tellMark(p)
+				if err == nil {
+					c.marked.Store(p.ID, true)
+				} else {
+					c.marked.Delete(p.ID)
+				}
+				return err
+			})
 		}
 		c.sleep(2 * c.opts.Timing.Heartbeat)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -36,7 +37,7 @@ func (c *Coordinator) majorityDelay() time.Duration {
 		if !s.Votes {
 			continue
 		}
-		if voters++; s.ID.Node() == c.opts.ID || c.raft().Reachable(s.ID) {
+		if voters++; c.isUp(s.ID) {
 			answering = append(answering, d.With(cluster.NodeID(s.ID.Node())))
 		}
 	}
@@ -47,11 +48,20 @@ func (c *Coordinator) majorityDelay() time.Duration {
 	return answering[voters/2]
 }
 
+// isUp reports whether a voter is this one, or has answered it lately.
+func (c *Coordinator) isUp(id serverid.ID) bool {
+	if c.raft().IsLeader() {
+		return id.Node() == c.opts.ID || c.raft().Reachable(id)
+	}
+	_, marked := c.marked.Load(id.Node())
+	return id.Node() == c.opts.ID || marked
+}
+
 // electionTimeout returns how long this voter waits for a leader, or as a candidate for votes. An
 // election takes several writes in a row, so the time grows with them. That also keeps a voter with
 // a slow disk from standing for election while a quicker one can.
 func (c *Coordinator) electionTimeout() time.Duration {
-	timeout := c.stretch(c.opts.Timing.Heartbeat)
+	timeout := sched.Stretch(c.opts.Timing.Heartbeat, c.majorityDelay())
 	if c.store == nil {
 		return timeout
 	}

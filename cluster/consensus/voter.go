@@ -122,7 +122,11 @@ func (c *Coordinator) raftEnv() raftnode.Env {
 			c.noteMark(mark{leader, end}) // a leader sends only what it has stored
 		},
 		OnSnapshot: func() { c.inherited.gotEntries(c.clock.Now()) },
-		OnLeader:   func(node string, term uint64) { c.polls.leaders.note(node, term) },
+		OnLeader: func(node string, term uint64) {
+			if c.polls.leaders.note(node, term); node != "" {
+				c.elected.Notify()
+			}
+		},
 	}
 }
 

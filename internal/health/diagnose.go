@@ -88,7 +88,8 @@ func (l *look) diagnose(m *member) cluster.Ailment {
 	case lasted(m.starved, starvedLimit, l.Now):
 		return cluster.Starved
 	case !l.Hosted:
-	case slow && m.Link.Silent, m.Required && m.slow && m.Stall >= limit && !slow:
+	case slow && (m.Link.Silent || m.Quiet >= l.graveLimit(m)),
+		m.Required && m.slow && m.Stall >= limit && !slow:
 		return l.blame(m, cluster.Unreachable)
 	case len(m.hiccups) >= hiccupLimit && !slow, slow && !m.CaughtUp,
 		slow && m.Link.RoundTrip-m.Link.Distance >= (m.Lag-m.Link.Distance)/2:
@@ -125,7 +126,8 @@ func (l *look) graveLimit(m *member) time.Duration {
 
 // follows reports whether a member takes the log, at whatever pace.
 func (l *look) follows(m *member) bool {
-	return m.CaughtUp && !m.Gone && lag(m) < l.graveLimit(m)
+	return m.CaughtUp && !m.Gone && m.Health.Trouble != cluster.FailedStore &&
+		lag(m) < l.graveLimit(m)
 }
 
 // isFar reports whether writes would be clearly quicker without a member, because of its distance.

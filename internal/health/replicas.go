@@ -78,8 +78,8 @@ func (l *look) dismiss(m *member) Absence {
 		return a
 	case m.ailment != cluster.Well && m.Stall >= l.graveLimit(m) && l.hasStandIn():
 		return l.sentence(m, m.ailment)
-	case m.CaughtUp && lasted(m.far, l.relapse(m, 0)/2, l.Now):
-		m.probation = l.relapse(m, probationMin/2)
+	case m.CaughtUp && lasted(m.far, l.relapse(m, probationMin)/2, l.Now):
+		m.probation = l.relapse(m, probationMin) // none is served: it delays the next such verdict
 		return Absence{Cause: cluster.Far, StandsIn: true}
 	}
 	return Absence{}

@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+	"time"
+)
+
+// viewWithHealth has a sidelined member, one with trouble, and a preferred host.
+func viewWithHealth(tb testing.TB) View {
+	v := applied(tb, viewOfSix(tb), SetLevel{MaxLevel})
+	g := v.Groups[GroupID{9}]
+	v = applied(tb, v, Sideline{g.On(), g.Primary, g.Members[1].MemberID, SlowDisk, time.Minute})
+	v = applied(tb, v, SetTrouble{g.Members[2].MemberID, 1, FullDisk, true})
+	return applied(tb, v, SetHost{New: HostInfo{ID: "a", Zone: "z", Preferred: true}})
+}
+
+// healthCommands each fit viewWithHealth.
+func healthCommands(tb testing.TB) []Command {
+	g := viewWithHealth(tb).Groups[GroupID{9}]
+	return []Command{
+		Sideline{g.On(), g.Primary, g.Members[3].MemberID, Far, 0},
+		Sideline{g.On(), g.Primary, g.Members[1].MemberID, Well, 0},
+		SetTrouble{g.Primary, 1, HungDisk, true},
+		SetHost{New: HostInfo{ID: "b", Preferred: true}},
+	}
+}
+
+func TestHealthCommandsNeedTheirLevelAndFormat(t *testing.T) {
+	for _, c := range healthCommands(t) {
+		v := viewWithHealth(t)
+		if err := applied(t, v, c).Check(); err != nil {
+			t.Error(err)
+		}
+		v.Level = ServiceLevel
+		if _, err := v.Apply(c); !errors.Is(err, ErrFeatureLevel) {
+			t.Errorf("%s below its level: %v", c.Name(), err)
+		}
+		b, _ := EncodeCommand(c)
+		if back, err := DecodeCommand(b); err != nil || !reflect.DeepEqual(back, c) {
+			t.Errorf("%#v is read as %#v, %v", c, back, err)
+		}
+		for b[0] = formatVersion; b[0] < formatHealth; b[0]++ {
+			if _, err := DecodeCommand(b); !errors.Is(err, ErrFormat) {
+				t.Errorf("%s in format %d: %v", c.Name(), b[0], err)
+			}
+		}
+	}
+}
+
+func sickStory(t *testing.T) *story {
+	s := newStory(t, "p", "r", "s")
+	s.do(SetLevel{MaxLevel})
+	s.open("p", "r", "s")
+	return s
+}
+
+func (s *story) says(id NodeID, trouble Ailment, declines bool) {
+	s.t.Helper()
+	s.do(SetTrouble{s.member(id), s.v.Nodes[id].Incarnation, trouble, declines})
+}
+
+func TestRecordsOfHealthEnd(t *testing.T) {
+	s := sickStory(t)
+	p, r := s.member("p"), s.member("r")
+	s.refused(Sideline{s.on(), r, r, SlowDisk, 0}, ErrRefused)
+	s.refused(Sideline{s.on(), p, p, SlowDisk, 0}, ErrRefused)
+	s.refused(Sideline{s.on(), p, r, FailedStore + 1, 0}, ErrInvalid)
+	s.do(Sideline{s.on(), p, r, SlowDisk, time.Second})
+	s.says("r", FullDisk, true)
+	if m, _ := s.group().Member("r"); m.InSync || m.Health != (Health{FullDisk, true, SlowDisk, 1e9}) {
+		t.Fatalf("%+v", m)
+	}
+	s.do(Confirm{s.on(), p, r})
+	before := s.v.Nodes["r"]
+	again := before
+	again.Incarnation++
+	s.do(Announce{again})
+	s.refused(SetTrouble{r, before.Incarnation, HungDisk, false}, ErrStaleCommand)
+	if m, _ := s.group().Member("r"); !m.InSync || m.Health != (Health{}) {
+		t.Errorf("after its return and a restart: %+v", m)
+	}
+}
+
+// The primary asks for a failover, and holds one record more than the replicas.
+func TestPrimaryThatDeclines(t *testing.T) {
+	sound, putBack := Seal{LSN: 10}, Seal{LSN: 3, Restarted: true}
+	for _, c := range []struct {
+		name   string
+		r, s   Seal // zero: it does not answer
+		rSays  Ailment
+		leader NodeID
+		inSync int
+	}{
+		{"a replica takes over", sound, sound, Well, "r", 2},
+		{"the healthier one", sound, sound, SlowDisk, "s", 2},
+		{"it stays in a set that needs it", sound, Seal{}, Well, "r", 2},
+		{"its answer shows that a disk was put back", putBack, Seal{}, Well, "p", 1},
+		{"nobody else answers", Seal{}, Seal{}, Well, "p", 1},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
+			if d.says("p", Unreachable, true); c.rSays != Well {
+				d.says("r", c.rSays, false)
+			}
+			cmds, _ := d.c.Step(d.v, d.now)
+			if len(cmds) != 1 {
+				t.Fatalf("no failover begins: %#v", cmds)
+			}
+			d.do(cmds[0])
+			for id, seal := range map[NodeID]Seal{"p": {LSN: 11}, "r": c.r, "s": c.s} {
+				if seal.LSN != 0 {
+					seal.Transition = d.group().Transition.ID
+					_, _ = d.beat(id, false, seal)
+				}
+			}
+			d.now += lease
+			d.promoted(c.leader, c.inSync)
+		})
+	}
+}
+
+func TestPrimaryThatDeclinesStays(t *testing.T) {
+	for name, auto := range map[string]bool{"manual failover": false, "nobody is better": true} {
+		d := newDesk(t, Options{Lease: lease, AutoFailover: auto}, sickStory(t))
+		if d.says("p", FullDisk, true); auto {
+			d.says("r", FullDisk, false)
+			d.says("s", HungDisk, false)
+		}
+		if cmds, _ := d.c.Step(d.v, d.now); len(cmds) != 0 {
+			t.Errorf("%s: %#v", name, cmds)
+		}
+	}
+}
+
+func TestLeaseFitsItsRenewals(t *testing.T) {
+	d := newDesk(t, Options{Lease: time.Second, AutoFailover: true}, sickStory(t))
+	n := d.v.Nodes["p"]
+	b := Beat{Node: n.MemberID(), Incarnation: n.Incarnation, Group: groupOne, Epoch: 1,
+		WantLease: true}
+	for _, c := range []struct{ allowed, renewal, want time.Duration }{
+		{0, 600, 1000}, {9000, 200, 1000}, {9000, 600, 2400}, {9000, 1 << 40, 4000},
+	} {
+		d.c.AllowLease(c.allowed * time.Millisecond)
+		b.Renewal = c.renewal * time.Millisecond
+		g, err := d.c.Beat(d.v, b, d.now)
+		if err != nil || g.For != c.want*time.Millisecond || d.c.LeaseEnd(groupOne) < g.For {
+			t.Errorf("%+v: %+v, %v, over at %v", c, g, err, d.c.LeaseEnd(groupOne))
+		}
+	}
+}
