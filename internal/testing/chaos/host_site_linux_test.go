@@ -30,8 +30,9 @@ type site struct {
 	last    netip.Addr   // that was given out
 	domains int          // that were given out
 	clients *clients
-	peers   int           // the first so many hosts
-	cpus    []unix.CPUSet // of each host; nil: all share all
+	peers   int             // the first so many hosts
+	cpus    []unix.CPUSet   // of each host; nil: all share all
+	volumes map[int]*volume // of the hosts that have a file system of their own
 }
 
 // newSite prepares n hosts, all of them peers, and starts none. It fills in the Peers and the
@@ -128,6 +129,9 @@ func (s *site) start(hosts ...int) {
 
 // launch starts a host on its processors. A process inherits those of the thread that starts it.
 func (s *site) launch(i int) error {
+	if v := s.volumes[i]; v != nil {
+		return v.inside(s.procs[i].start)
+	}
 	if s.cpus == nil {
 		return s.procs[i].start()
 	}
