@@ -161,7 +161,7 @@ func (n *Node) HandOver(ctx context.Context, toID string) error {
 // set, as with Close. ctx bounds the hand-over, which waits for no key index.
 //
 // The node is closed when Shutdown returns, whatever the error. An error means that there were
-// replicas and none took over, or that closing failed.
+// replicas and none took over, or that closing failed. Close says how long that waits for a disk.
 func (n *Node) Shutdown(ctx context.Context) error {
 	err := exported(n.n.Operator.HandOverAll(ctx))
 	return errors.Join(err, n.Close())

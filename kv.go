@@ -149,9 +149,11 @@ func (n *Node) closeOwned() {
 // A replica also asks to leave the in-sync set, for a bounded time. Close does not hand over to
 // another member; Shutdown does.
 //
-// When Close returns, nothing of the node is running. The exception is a disk that does not take
-// what was committed: Close then gives up after a while with ErrDisk, and Options.Dir stays locked
-// until the disk works again or the process ends.
+// When Close returns, nothing of the node is running. The exception is a disk that hangs or refuses
+// writes. Close gives up when the disk has taken nothing for 10 s, or for longer if the process is
+// starved. A large store may take longer than that in all. The error then matches ErrStorage and
+// ErrDisk. The lease is released, but Options.Dir stays locked, and some goroutines stay, until the
+// disk answers or the process ends.
 //
 // Close is idempotent. It leaves the transport and the coordinator open: close the node first, then
 // those.

@@ -3,16 +3,28 @@ package kvhost
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/wait"
 )
 
+// These times are not stretched, because supervisors wait for a fixed time.
 const (
-	handOverTimeout = 10 * time.Second // not stretched: supervisors wait for a fixed time
-	signOffTimeout  = 2 * time.Second
+	handOverTimeout = 10 * time.Second
+	// loopsGrace is how long the hand-over waits for the host's loops, which may wait for the disk.
+	// loopsTimeout is when Close gives them up. Both count from its call.
+	loopsGrace   = 2 * time.Second
+	loopsTimeout = 20 * time.Second
+	// hangUpTimeout is for the transport, if handlers may wait for the disk.
+	hangUpTimeout = time.Second
 )
+
+const signOffTimeout = 2 * time.Second
 
 // Close stops the host. Its primaries first hand over, for at most 10 s. Then the nodes, the
 // coordinator and the host's own transport close. Close takes no context, because that of a signal
@@ -21,31 +33,79 @@ const (
 //
 // It is no error if no other host takes over, as when all stop together: the data is on the disk.
 // Close is idempotent. When it returns, nothing of the host is running.
+//
+// The exception is a disk that hangs. Close then returns within 30 s, unless the process is starved
+// too, with an error that matches kv.ErrStorage and kv.ErrDisk. The leases are released and the
+// host's own transport is closed. Options.Dir stays locked, and some goroutines stay, until the
+// disk answers or the process ends. Close does wait for a disk that is only slow.
 func (h *Host) Close() error {
 	h.closing.Do(func() { h.closeErr = h.shutdown() })
 	return h.closeErr
 }
 
 func (h *Host) shutdown() error {
-	h.end()
-	h.loops.Wait()
-	last := h.node.Status()
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
-	h.loops.Go(func() {
+	h.end()
+	loops := wait.Start(func() error { h.loops.Wait(); return nil })
+	loops.Ends(loopsGrace)
+	last := h.node.Status()
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
 		h.waitLeaderless(ctx)
 		cancel()
 	})
 	handErr := h.shutNodesDown(ctx)
 	cancel()
-	h.loops.Wait()
+	watcher.Wait()
 	err := inParallel(h.Nodes(), (*kv.Node).Close) // repeats the outcome of closing alone
 	if handErr != nil && err == nil {
 		h.cfg.Logger.Warn("no other host took over", "error", handErr)
 	}
+	err = errors.Join(err, h.closeLateNodes(loops, max(loopsTimeout-time.Since(began), 0)))
 	h.signOff(last)
 	h.leaveView()
-	return errors.Join(err, h.coord.Close(), h.closeTransport())
+	if stuck := h.coord.Close(); errors.Is(stuck, consensus.ErrDisk) {
+		err = errors.Join(err, fmt.Errorf("%w: %w", kv.ErrStorage, alias{stuck, kv.ErrDisk}))
+	} else {
+		err = errors.Join(err, stuck)
+	}
+	if errors.Is(err, kv.ErrDisk) {
+		return errors.Join(err, h.hangUp())
+	}
+	return errors.Join(err, h.closeTransport())
+}
+
+// closeLateNodes waits for the host's loops, and closes a node that they have opened meanwhile.
+func (h *Host) closeLateNodes(loops *wait.Job, limit time.Duration) error {
+	closeAll := func() error {
+		_ = loops.Err()
+		return inParallel(h.Nodes(), (*kv.Node).Close)
+	}
+	if loops.Ends(limit) {
+		_ = closeAll() // the others have told their errors, and such a node holds nothing yet
+		return nil
+	}
+	return wait.Start(closeAll).GiveUp(fmt.Errorf("%w: %w: the disk of %s does not answer; the "+
+		"directory stays locked until it does, or the process ends",
+		kv.ErrStorage, kv.ErrDisk, h.cfg.Dir))
+}
+
+// hangUp is closeTransport for a host whose handlers may wait for the disk. Closing a transport
+// ends its connections first, and only then waits for them.
+func (h *Host) hangUp() error {
+	job := wait.Start(func() error {
+		steps := []func() error{h.closeTransport}
+		if h.ownsTransport {
+			steps = append(steps, h.transport.Close)
+		}
+		return inParallel(steps, func(step func() error) error { return step() })
+	})
+	if !job.Ends(hangUpTimeout) {
+		return nil
+	}
+	return job.Err()
 }
 
 // shutNodesDown hands all groups over at once. Before a split, a primary may have a replica on its

@@ -54,6 +54,11 @@ func (d *device) hangs() bool {
 	return s.hung
 }
 
+func (d *device) isSick() bool {
+	s, _ := d.look()
+	return s.hung || s.full || s.delay > 0
+}
+
 // freeze holds the writes of the present process, and unmount makes them fail.
 func (d *device) freeze()  { d.change(func(s *diskState) { s.frozen = true }) }
 func (d *device) unmount() { d.change(func(s *diskState) { s.dead = true }) }

@@ -2,6 +2,7 @@ package kvtest
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/transport"
 )
@@ -242,8 +244,9 @@ func (c *Hosts) takeOut(m *machine) (end transport.Transport) {
 }
 
 // Stop closes a host in order, as a deployment does: its primaries hand over first. The test fails
-// if Close returns an error, or takes a minute. Close waits for a disk that hangs, so end such a
-// host with Kill. Stop does nothing if the host does not run.
+// if Close returns an error, or takes a minute. If Close gives up on a disk that a test has made
+// sick, that is no failure: the process then ends, as it would in production, and the writes that
+// hang are lost. Stop does nothing if the host does not run.
 func (c *Hosts) Stop(i int) {
 	c.t.Helper()
 	m := c.machine(i)
@@ -251,23 +254,17 @@ func (c *Hosts) Stop(i int) {
 	if end == nil {
 		return
 	}
-	defer end.Close()
-	closed := make(chan error, 1)
-	go func() { closed <- m.host.Close() }()
-	select {
-	case err := <-closed:
-		if err != nil {
-			c.t.Errorf("stop %s: %v", m.id, err)
-		}
-	case <-time.After(patience):
-		if m.disk.hangs() {
-			c.t.Errorf("stop %s: Close waits for its disk; call HealDisk first, or Kill", m.id)
-		} else {
-			c.t.Errorf("stop %s: Close has not returned within %v", m.id, patience)
-		}
-		m.disk.unmount()
-		<-closed
+	sick := m.disk.isSick()
+	job := wait.Start(m.host.Close)
+	if !job.Ends(patience) {
+		c.t.Errorf("stop %s: Close has not returned within %v", m.id, patience)
+	} else if err := job.Err(); err == nil {
+		_ = end.Close()
+		return
+	} else if !sick || !errors.Is(err, kv.ErrDisk) {
+		c.t.Errorf("stop %s: %v", m.id, err)
 	}
+	c.kill(m, end)
 }
 
 // Kill ends a host as kill -9 would. Its connections break, it tells nobody, and its directory
@@ -276,10 +273,13 @@ func (c *Hosts) Stop(i int) {
 func (c *Hosts) Kill(i int) {
 	c.t.Helper()
 	m := c.machine(i)
-	end := c.takeOut(m)
-	if end == nil {
-		return
+	if end := c.takeOut(m); end != nil {
+		c.kill(m, end)
 	}
+}
+
+func (c *Hosts) kill(m *machine, end transport.Transport) {
+	c.t.Helper()
 	c.freeze(m)
 	if m.dir == "" {
 		m.bury(end)
@@ -328,6 +328,7 @@ func (m *machine) bury(end transport.Transport) {
 	time.Sleep(moment) // callers learn that their node is closed, and not that its disk has failed
 	m.disk.unmount()
 	closing.Wait()
+	wait.ForGivenUp(m.host.Close())
 	_ = end.Close()
 }
 

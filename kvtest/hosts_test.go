@@ -200,6 +200,19 @@ func TestHungDiskStopsItsVoter(t *testing.T) {
 	})
 }
 
+func TestStopOutlastsAHungDisk(t *testing.T) {
+	onHosts(t, func(t *testing.T, c *kvtest.Hosts, primary, second, _ int) {
+		count(t, c.Node(second), 1)
+		c.HangDisk(primary)
+		_ = c.Node(primary).Set(tc.Within(t, time.Millisecond), []byte("k"), nil)
+		c.Stop(primary)
+		count(t, c.Node(second), 2)
+		c.HealDisk(primary)
+		c.Restart(primary)
+		count(t, c.Node(primary), 3)
+	})
+}
+
 // A test must see what production sees, whichever way it has made its groups.
 func TestWatchCoversAllGroups(t *testing.T) {
 	for name, open := range map[string]func(*testing.T) *kv.Node{
@@ -297,12 +310,6 @@ func TestSlipsEndTheTestAndSayWhy(t *testing.T) {
 		},
 		"it is running": func(t testing.TB) { kvtest.NewHosts(t, 1).Start(0) },
 		"nowhere to go": func(t testing.TB) { kvtest.NewHosts(t, 1).Drain(0) },
-		"Close waits for its disk": func(t testing.TB) {
-			c := kvtest.NewHosts(t, 1)
-			c.HangDisk(0)
-			_ = c.Host(0).Pause(context.Background()) // the voter begins a write
-			c.Stop(0)
-		},
 		"call HealDisk": func(t testing.TB) {
 			c := kvtest.NewHosts(t, 1)
 			c.HangDisk(0)

@@ -2,37 +2,80 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
+// closeTimeout is how long Close waits for a disk that takes nothing.
+const closeTimeout = 10 * time.Second
+
 // Close ends the node. A primary releases its lease and hands nothing over. A replica asks to leave
 // the in-sync set, and waits for that no longer than a lease. Close is idempotent. When it has
-// returned, nothing of the node is running.
+// returned, nothing of the node is running, unless it has given up on the disk.
 func (n *Node) Close() error {
 	n.closing.Do(func() {
 		defer close(n.closed)
-		ctx, cancel := n.cfg.WithTimeout(context.Background(), n.cfg.Lease())
+		close(n.leaving)
 		n.drv.post(replica.Event{Kind: replica.Close}, nil)
-		<-n.drv.done
-		// The link must be gone by now. On a link that is up, the node reports that it has caught
-		// up, and the primary would take it back into the set.
-		n.leaveSet(ctx)
-		if !n.cfg.Worker {
-			n.lease.Goodbye(ctx)
+		if n.disk == nil {
+			n.closeErr = n.stop()
+			return
 		}
-		cancel()
-		n.stop()
+		job := wait.Start(n.stop)
+		if job.Advances(func() time.Duration { return n.cfg.Stretch(closeTimeout) }, n.disk.Steps) {
+			n.closeErr = job.Err()
+			return
+		}
+		n.abandon()
+		n.closeErr = job.GiveUp(fmt.Errorf("%w: %w: the disk of node %q has taken nothing for %v; "+
+			"its directory stays locked until the disk answers, or the process ends",
+			kverr.ErrStorage, storage.ErrDisk, n.cfg.ID, closeTimeout))
 	})
-	<-n.closed
 	return n.closeErr
 }
 
-func (n *Node) stop() {
+// abandon ends all requests when Close gives up. The driver may be stuck, so abandon publishes what
+// the driver will publish when it gets to the event Close.
+func (n *Node) abandon() {
+	n.tasks.Cancel()
+	s := n.state.Load()
+	if s.Machine.State == replica.Closed {
+		return
+	}
+	if s.Term != nil {
+		s.Term.Fence()
+	}
+	closed := &state.Snapshot{Machine: s.Machine, Since: time.Now()}
+	closed.Machine.State, closed.Machine.Phase = replica.Closed, replica.NoPhase
+	n.state.Serving.Store(nil)
+	n.state.Store(closed)
+	n.state.Moved.Notify()
+}
+
+// wantsNoLease reports whether the node is being reset or closed.
+func (n *Node) wantsNoLease() bool {
+	select {
+	case <-n.leaving:
+		return true
+	default:
+		return n.Operator.resetting.Load() != nil
+	}
+}
+
+// stop takes the node out of its group, and then waits for all its parts. It may wait for the disk
+// for ever.
+func (n *Node) stop() error {
+	n.signOff()
+	<-n.drv.done
 	n.tasks.Cancel()
 	n.Requests.Close()
 	for _, r := range n.remove {
@@ -42,7 +85,31 @@ func (n *Node) stop() {
 	n.tasks.Wait()
 	n.observers.close()
 	if err := n.engine.Close(); err != nil {
-		n.closeErr = kverr.Both(kverr.ErrStorage, err)
+		return kverr.Both(kverr.ErrStorage, err)
+	}
+	return nil
+}
+
+// signOff tells the coordinator that the node is closing. It does not wait for the disk.
+func (n *Node) signOff() {
+	ctx, cancel := n.cfg.WithTimeout(context.Background(), n.cfg.Lease())
+	defer cancel()
+	driver, stop := n.cfg.WithTimeout(ctx, n.cfg.Lease()/2)
+	defer stop()
+	select {
+	case <-n.drv.done:
+		// The link must be gone by now. On a link that is up, the node reports that it has caught
+		// up, and the primary would take it back into the set.
+		n.leaveSet(ctx)
+	case <-driver.Done():
+		// The driver waits for the disk. No later heartbeat asks for the lease (wantsNoLease), and
+		// after the release no earlier one gets it.
+		if s := n.state.Load(); s.Machine.Info().Role == replica.RolePrimary {
+			n.lease.Release(s.Machine)
+		}
+	}
+	if !n.cfg.Worker {
+		n.lease.Goodbye(ctx)
 	}
 }
 

@@ -79,6 +79,7 @@ type Node struct {
 	loops    errgroup.Group
 	remove   []func()
 	closing  wait.Once
+	leaving  chan struct{} // closed when Close begins
 	closed   chan struct{}
 	closeErr error // written before closed is closed
 }
@@ -98,7 +99,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	cfg.Keeper = keeper
 	n := &Node{
 		cfg: &cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
-		closed: make(chan struct{}),
+		leaving: make(chan struct{}), closed: make(chan struct{}),
 	}
 	n.Operator = newOperator(n)
 	n.engine = cfg.Engine
@@ -127,7 +128,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	})
 	n.lease = lease.New(lease.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Post: n.drv.post,
-		Resetting: func() bool { return n.Operator.resetting.Load() != nil },
+		Resetting: n.wantsNoLease,
 		Granted:   func() { n.link.NoteLease(n.lease) },
 	})
 	n.openRequests()

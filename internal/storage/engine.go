@@ -339,6 +339,9 @@ type Durable interface {
 	MayExpire() bool
 	// Damage returns the damage that Open found and went on from, or nil.
 	Damage() error
+	// Steps returns a number that changes whenever the disk has taken a piece of work, also during
+	// Close. It tells a long wait from one for a disk that hangs.
+	Steps() uint64
 }
 
 // CommitPoint says that the primary of an epoch had committed the group's log up to an LSN.

@@ -62,7 +62,7 @@ func New(cfg *config.Config) *Shared {
 // Load returns the driver's last snapshot.
 func (sh *Shared) Load() *Snapshot { return sh.snapshot.Load() }
 
-// Store replaces the snapshot. Only the driver calls it.
+// Store replaces the snapshot. Only the driver calls it, or a Close that has given the driver up.
 func (sh *Shared) Store(s *Snapshot) { sh.snapshot.Store(s) }
 
 // Ownership is what this node has to know to serve a key at once: its term and its slots. It is

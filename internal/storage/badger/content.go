@@ -343,6 +343,7 @@ func (b *batch) commit() error {
 		return c.failed
 	}
 	c.seq++
+	c.steps.Add(1)
 	c.formatNumber = max(c.formatNumber, b.formatNumber)
 	return nil
 }

@@ -381,9 +381,10 @@ func (e *Engine) giveCommitter(f func() error) (late <-chan struct{}, err error)
 // Close implements storage.Engine. It commits what was applied, and returns when no goroutine of
 // the engine is running any more.
 //
-// If the disk accepts no writes, Close still returns in bounded time, with an error that matches
+// If the disk refuses writes, Close still returns in bounded time, with an error that matches
 // storage.ErrDisk. The remaining goroutines then keep trying until the disk accepts the writes, or
-// the process ends. The directory stays locked until then.
+// the process ends. The directory stays locked until then. Close does wait for a disk that hangs:
+// the node notices that by Steps.
 func (e *Engine) Close() error {
 	e.ending.Do(func() {
 		e.closed.Store(true)

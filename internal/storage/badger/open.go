@@ -64,6 +64,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 	}
 	e.space = diskspace.New(o.Dir, d.Path, o.MinFree, o.Logger, o.Hooks.Free)
 	e.stalls = guard.NewStalls(o.Dir, e.stalled)
+	d.FS = countedFS{d.FS, &e.stalls.Steps}
 	e.files = &guard.Descriptors{File: d.Lock, Log: o.Logger}
 	late, err := e.stalls.Bounded(func() error { return e.open(ctx) })
 	if late != nil { // the directory stays locked until the disk accepts what was committed

@@ -226,6 +226,9 @@ func (r *Reopener) Compact(target, percent int64) error {
 	return r.cur.Load().Compact(target, percent)
 }
 
+// Steps calls Engine.Steps.
+func (r *Reopener) Steps() uint64 { return r.cur.Load().Steps() }
+
 // Stats calls Engine.Stats.
 func (r *Reopener) Stats() storage.Stats { return r.cur.Load().Stats() }
 

@@ -46,6 +46,7 @@ type store struct {
 	inMemory bool
 	pins     pins.Counter
 	monitor  *guard.Monitor
+	steps    *atomic.Uint64   // see guard.Stalls
 	memtable *guard.Memtable  // may be nil
 	progress *progress.Writer // nil in memory
 	always   bool             // each commit is flushed
@@ -101,6 +102,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		drained:  make(chan struct{}),
 		inMemory: dir == "",
 		monitor:  w,
+		steps:    &e.stalls.Steps,
 		always:   e.o.Sync.Mode == SyncAlways,
 		member:   e.o.Member,
 

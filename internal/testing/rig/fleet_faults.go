@@ -149,10 +149,9 @@ func (f *Fleet) Crash(r *rand.Rand, i int) {
 	f.lasts(r, "kill", " "+kvtest.ID(i), func() { f.revive(i) })
 }
 
-// redeploy stops a host in order, and starts it again later. Close waits for the host's disk.
+// redeploy stops a host in order, and starts it again later. Close may give up on its disk.
 func (f *Fleet) redeploy(r *rand.Rand, i int) {
 	f.lasts(r, "stop", " "+kvtest.ID(i), func() { f.revive(i) })
-	f.healDisk(i)
 	f.ending(i)
 	f.Stop(i)
 }

@@ -42,6 +42,9 @@ func (l Logger) Infof(f string, args ...any) {
 
 // Debugf implements Badger's Logger.
 func (l Logger) Debugf(f string, args ...any) {
+	if f == MsgAdded && l.Stalls != nil {
+		l.Stalls.Steps.Add(1)
+	}
 	l.Monitor.observe(f, args)
 	if l.IsTrace() {
 		l.Trace(l.format(f, args))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/internal/storage"
@@ -15,6 +16,9 @@ import (
 type Stalls struct {
 	dir    string
 	report func(error)
+	// Steps counts the commits, tables and flushes that the disk has taken. A disk that hangs
+	// reports no stall, but the number stands still.
+	Steps atomic.Uint64
 
 	mu   sync.Mutex
 	over chan struct{} // closed at the first stall; see seen

@@ -1,0 +1,21 @@
+package badger
+
+import (
+	"sync/atomic"
+
+	"github.com/hessonite/kv/internal/disk"
+)
+
+// Steps implements storage.Durable.
+func (e *Engine) Steps() uint64 { return e.stalls.Steps.Load() }
+
+// countedFS counts each flush as a step. Close flushes the files of the base one by one.
+type countedFS struct {
+	disk.FS
+	steps *atomic.Uint64
+}
+
+func (f countedFS) Sync(path string) error {
+	defer f.steps.Add(1)
+	return f.FS.Sync(path)
+}
