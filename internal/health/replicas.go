@@ -117,9 +117,10 @@ func (l *look) hasStandIn() bool {
 
 // sparesFar reports whether a member may be sidelined for its distance. A copy must stay outside the
 // primary's zone. The member must not be needed in sync either: to split, to move, or to lead.
+// One that joins must enter the set once, because only then does the view count it as a copy.
 func (l *look) sparesFar(m *member) bool {
 	if !l.SidelineFar || !l.Group.Splitting.IsZero() || slices.Contains(l.Group.Move.To, m.Node) ||
-		m.host.Preferred && !l.self.host.Preferred {
+		m.host.Preferred && !l.self.host.Preferred || m.Joining || m.Unsure {
 		return false
 	}
 	return slices.ContainsFunc(l.others, func(o *member) bool {
