@@ -84,10 +84,10 @@ func (c *reportBuilder) noteDistances() {
 	}
 	c.note("distance", waitedFor, "Every write waits for a replica that is much farther away than "+
 		"the others: %s, with a round trip of %s. The option SidelineFar of kvhost can spare that, "+
-		"at the price of one copy in sync.", c.list(waitedFor), millis(cost))
+		"at the price of one copy in sync.", c.list(hostsOf(waitedFor)), millis(cost))
 	c.note("far", spared, "Writes do not wait for %s, with a round trip of %s, as SidelineFar "+
 		"asks. If all members in sync lose their last writes together, as in a loss of power, "+
-		"only a forced failover helps.", c.list(spared), millis(saving))
+		"only a forced failover helps.", c.list(hostsOf(spared)), millis(saving))
 }
 
 // noteDeclines tells of replicas that were sick as primaries. Some faults show only in that role.
@@ -96,7 +96,7 @@ func (c *reportBuilder) noteDeclines() {
 		return c.health(id).Declines && c.groupOf[id].Primary.Node != id
 	})
 	c.note("declines", ids, "Sick as primary, and not given that role back for a minute or more: "+
-		"%s. The log of that host has the cause.", c.list(ids))
+		"%s. The log of that host has the cause.", c.list(hostsOf(ids)))
 }
 
 // note adds a notice, unless it is about nobody.

@@ -19,9 +19,9 @@ const (
 // findProblems lists causes before their effects, as far as they are equally bad.
 func (c *reportBuilder) findProblems() {
 	c.checkForeign()
+	c.checkSick()
 	c.checkQuorum()
 	c.checkUnowned()
-	c.checkSick()
 	c.checkRenewals()
 	for _, g := range c.groups {
 		c.checkResigned(g)
@@ -121,6 +121,15 @@ func (c *reportBuilder) foldProblems() {
 // nodes returns the nodes for which ok is true.
 func (c *reportBuilder) nodes(ok func(cluster.NodeID) bool) []cluster.NodeID {
 	return slices.DeleteFunc(slices.Clone(c.ids), func(id cluster.NodeID) bool { return !ok(id) })
+}
+
+// hostsOf returns the hosts of nodes, in order.
+func hostsOf(ids []cluster.NodeID) (hosts []cluster.NodeID) {
+	for _, id := range ids {
+		hosts = append(hosts, cluster.NodeID(id.Host()))
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
 }
 
 // voters returns the voters for which ok is true.

@@ -46,20 +46,17 @@ func (c *reportBuilder) far(g cluster.Group, m cluster.Member) bool {
 	return m.IsFar() && c.link(g, m).Linked && c.runs(m.Node) && c.is(m.Node, replica.Following)
 }
 
-// sickHosts returns the hosts that have a sick node.
-func (c *reportBuilder) sickHosts() (hosts []cluster.NodeID) {
-	for _, id := range c.nodes(c.sick) {
-		if host := cluster.NodeID(id.Host()); !slices.Contains(hosts, host) {
-			hosts = append(hosts, host)
-		}
-	}
-	return hosts
+// sickHosts returns the hosts that are sick, whichever problem tells of it.
+func (c *reportBuilder) sickHosts() []cluster.NodeID {
+	return hostsOf(c.nodes(func(id cluster.NodeID) bool {
+		return c.sick(id) || c.Answers[id].DiskFull || c.is(id, replica.Failed)
+	}))
 }
 
 // checkSick makes one problem of each sick host, by the worst ailment of its nodes.
 func (c *reportBuilder) checkSick() {
 	sick := c.nodes(c.sick)
-	for _, host := range c.sickHosts() {
+	for _, host := range hostsOf(sick) {
 		ids := slices.DeleteFunc(slices.Clone(sick),
 			func(id cluster.NodeID) bool { return id.Host() != string(host) })
 		var worst cluster.Health

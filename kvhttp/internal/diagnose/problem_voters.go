@@ -125,6 +125,11 @@ func (c *reportBuilder) voterShort(v cluster.Voter, margin string) {
 			says("Voter %s has lost its disk. %s", id, margin).
 			advises("Remove it. Then add a voter with another ID and an empty directory:").
 			run("voters remove", id)
+	case v.Answers && c.health(id).Trouble == cluster.HungDisk:
+		c.problem(report.VerdictWatch, "voter_short", id).
+			says("Voter %s does not vote while its disk hangs. %s", id, margin).
+			advises("It goes on by itself when its disk does. Stop no other voter:").
+			run("status -wait healthy")
 	case v.Answers:
 		c.problem(report.VerdictWatch, "voter_short", id).
 			says("Voter %s runs, but does not vote. %s", id, margin).because(survey.Text(v.Err)).
