@@ -31,8 +31,9 @@ func (c *reportBuilder) sick(id cluster.NodeID) bool {
 	switch a := c.health(id).Ailment(); {
 	case c.is(id, replica.Failed):
 		return false
-	case a == cluster.Unreachable, a == cluster.FailedStore: // it is dead, or on its way back
-		return c.runs(id) && !c.syncs(id)
+	case a == cluster.Unreachable, a == cluster.FailedStore:
+		// The record outlasts a restart until the member is back, and only a primary clears it.
+		return c.runs(id) && !c.syncs(id) && c.runs(c.groupOf[id].Primary.Node)
 	case a == cluster.FullDisk:
 		return !c.Answers[id].DiskFull
 	default:
