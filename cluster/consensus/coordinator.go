@@ -60,6 +60,7 @@ type Coordinator struct {
 	// server ID.
 	putBack    atomic.Pointer[putBackFinding]
 	logReports logReports
+	asked      sync.Map // from the ID of a voter to when its last request arrived
 	marked     sync.Map // the IDs of the voters that have answered the last mark
 	// removed is ErrRemoved, or nil.
 	removed atomic.Pointer[error]

@@ -20,6 +20,7 @@ func (c *Coordinator) watchHealth() {
 		if c.leading.Load() == nil && !c.raft().IsLeader() {
 			select {
 			case <-began:
+				c.asked.Clear()
 				continue
 			case <-c.ctx.Done():
 				return
@@ -77,10 +78,27 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 		}
 	}
 	for _, v := range c.raft().Servers() {
+		id := v.ID.Node()
 		takes, known := c.raft().AppendTime(v.ID)
-		if id := v.ID.Node(); known && v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
-			s.Followers = append(s.Followers, health.Follower{ID: id, Append: takes, Delay: d.Hosts[id]})
+		if known && v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
+			s.Followers = append(s.Followers, health.Follower{ID: id, Append: takes,
+				Delay: d.Hosts[id], Mute: c.isMute(id, takes)})
 		}
 	}
 	return s
+}
+
+// noteRequest notes that a request has arrived, if it is from a voter that isMute has asked about.
+func (c *Coordinator) noteRequest(from cluster.NodeID) {
+	if _, watched := c.asked.Load(string(from)); watched {
+		c.asked.Store(string(from), time.Now())
+	}
+}
+
+// isMute reports whether no request of a voter has arrived for too long. Its node sends heartbeats,
+// and a voter with a disk also sends its marks.
+func (c *Coordinator) isMute(id string, roundTrip time.Duration) bool {
+	last, _ := c.asked.LoadOrStore(id, time.Now())
+	limit := max(c.silenceTimeout(), cluster.DefaultLease)*5/4 + 4*roundTrip
+	return c.store != nil && time.Since(last.(time.Time)) > limit
 }

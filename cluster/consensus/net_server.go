@@ -33,6 +33,7 @@ func (c *Coordinator) serve(s transport.Stream) {
 		if err != nil {
 			return
 		}
+		c.noteRequest(s.Peer().ID)
 		r, err := wire.DecodeRequest(f.Head)
 		if err != nil {
 			c.log.Warn("a peer sent a malformed request", "peer", s.Peer().ID, "error", err)

@@ -356,6 +356,8 @@ func TestJudgeLeader(t *testing.T) {
 		{"starved", LeaderSigns{Delay: 200 * ms, Followers: quick}, "3s b starved"},
 		{"all are slow", LeaderSigns{Write: 600 * ms, Stall: 600 * ms,
 			Followers: []Follower{{ID: "a", Append: 600 * ms}}}, ""},
+		{"its port is closed", LeaderSigns{Followers: []Follower{{ID: "a", Mute: true}}},
+			"0s a unreachable"},
 		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
 	} {
 		var memory LeaderMemory

@@ -33,6 +33,9 @@ type Follower struct {
 	// Append is how long it usually takes to confirm an entry: a round trip and a write.
 	Append time.Duration
 	Delay  time.Duration
+	// Mute means that its own requests do not arrive. It has to dial the leader for those, while the
+	// leader dials it for Raft.
+	Mute bool
 }
 
 // LeaderMemory is what JudgeLeader remembers from one look to the next.
@@ -64,7 +67,10 @@ func JudgeLeader(past LeaderMemory, s LeaderSigns) (string, cluster.Ailment, Lea
 		cause = cluster.HungDisk
 	case s.Write > max(sched.Stretch(leaderWrite, s.Delay), rest):
 		cause = cluster.SlowDisk
-	case lasted(past.starved, reliefAfter, s.Now) && !past.gaveUp.Runs(s.Now):
+	case past.gaveUp.Runs(s.Now):
+	case !slices.ContainsFunc(s.Followers, func(f Follower) bool { return !f.Mute }):
+		cause, past.gaveUp = cluster.Unreachable, past.gaveUp.Start(s.Now)
+	case lasted(past.starved, reliefAfter, s.Now):
 		cause, past.gaveUp = cluster.Starved, past.gaveUp.Start(s.Now)
 	}
 	if cause == cluster.Well {
