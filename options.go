@@ -80,7 +80,8 @@ type Options struct {
 	SyncPatience time.Duration
 	// LagTimeout is how long a live member of the in-sync set may keep writers waiting without
 	// progress. Then the primary proposes to remove it from the set. A member that is gone is
-	// removed after about one lease. Default 5 s.
+	// removed after about one lease. A primary whose own disk makes no progress for that long asks
+	// for a failover. Package kvhost acts sooner where it can. Default 5 s.
 	LagTimeout time.Duration
 	// LinkTimeout is the silence after which the link between a replica and its primary counts as
 	// lost. A primary sends a heartbeat every quarter of its own LinkTimeout, so all members of a

@@ -289,6 +289,10 @@ func (c *Controller) Permit(v, next View, cmd Command, now time.Duration) error 
 		if g, _ := v.GroupOf(cmd.Node.Node); g.Primary == cmd.Node && now < c.leaseEnd(g.ID) {
 			return fmt.Errorf("%w: the lease of %q is not over", ErrAlive, cmd.Node.Node)
 		}
+	case Begin:
+		if cmd.Kind == HandOver && !c.alive(cmd.To, now) { // it would get no lease
+			return fmt.Errorf("%w: the coordinator does not hear from %q", ErrRefused, cmd.To)
+		}
 	case Promote:
 		if err := v.Groups[cmd.Group].Dispute(); err != nil && !cmd.Force {
 			return fmt.Errorf("%w: %w", ErrRefused, err)

@@ -22,8 +22,8 @@ const (
 
 // Ready waits until the host serves or forwards reads and writes. It must also have all its copies
 // in sync, and its vote if it is to have one. So once a restarted host is ready, the next one may
-// stop. A copy that is still moving in does not count, nor does one that is sidelined because the
-// host is starved. After a change of Options.Peers, the host that restarts last also waits until
+// stop. A copy that is still moving in does not count, nor does one that is sidelined and still
+// follows. After a change of Options.Peers, the host that restarts last also waits until
 // the votes have moved, and the hosts that leave are empty.
 //
 // If ctx ends first, the error says what the host waits for. It names each peer that is missing,

@@ -34,8 +34,8 @@ func (c *Hosts) SlowDisk(i int, d time.Duration) {
 }
 
 // HangDisk makes the commits of a host's nodes, and the writes of its voter, wait until HealDisk.
-// Reads go on, as they do from the operating system's cache. A primary keeps its role meanwhile, as
-// it does in production, so give each write a deadline.
+// Reads go on, as they do from the operating system's cache. The other hosts take over its roles
+// within a few seconds.
 func (c *Hosts) HangDisk(i int) { c.machine(i).disk.change(func(s *diskState) { s.hung = true }) }
 
 // FillDisk leaves a host's nodes that many free bytes, as if another program had filled the disk.

@@ -133,6 +133,9 @@ func (l *leadership) step() (time.Duration, bool) {
 	cmds, next := l.ctl.Step(v, now)
 	lease := l.ctl.Lease()
 	l.mu.Unlock()
+	if len(cmds) > 0 && l.c.isDeaf() {
+		cmds, next = nil, min(next, now+lease/20)
+	}
 	for _, cmd := range cmds {
 		if until := l.from + recoveryTimeout; now < until && l.awaited(v, cmd) {
 			next = min(next, until)

@@ -1,10 +1,12 @@
 package consensus
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -68,7 +70,7 @@ func (c *Coordinator) hasYielded() bool {
 func (c *Coordinator) leaderSigns() health.LeaderSigns {
 	d := c.Delays()
 	s := health.LeaderSigns{Now: time.Now(), Delay: d.Own}
-	if !c.raft().IsLeader() || c.hasYielded() {
+	if s.Leads = c.raft().IsLeader() && !c.hasYielded(); !s.Leads {
 		return s
 	}
 	if c.store != nil {
@@ -82,7 +84,8 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 		takes, known := c.raft().AppendTime(v.ID)
 		if known && v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
 			s.Followers = append(s.Followers, health.Follower{ID: id, Append: takes,
-				Delay: d.Hosts[id], Mute: c.isMute(id, takes)})
+				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID),
+				Mute: c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4+4*takes)})
 		}
 	}
 	return s
@@ -95,10 +98,19 @@ func (c *Coordinator) noteRequest(from cluster.NodeID) {
 	}
 }
 
-// isMute reports whether no request of a voter has arrived for too long. Its node sends heartbeats,
-// and a voter with a disk also sends its marks.
-func (c *Coordinator) isMute(id string, roundTrip time.Duration) bool {
+// isMute reports whether no request of a voter has arrived for some time, although the view knows its
+// node. That node sends heartbeats, and a voter with a disk also sends its marks.
+func (c *Coordinator) isMute(id string, limit time.Duration) bool {
 	last, _ := c.asked.LoadOrStore(id, time.Now())
-	limit := max(c.silenceTimeout(), cluster.DefaultLease)*5/4 + 4*roundTrip
-	return c.store != nil && time.Since(last.(time.Time)) > limit
+	_, beats := c.fsm.latest().Nodes[cluster.NodeID(id)]
+	return beats && c.store != nil && time.Since(last.(time.Time)) > sched.Stretch(limit, c.Delays().With(cluster.NodeID(id)))
+}
+
+// isDeaf reports whether all other voters that answer this leader have missed a heartbeat. The fault
+// is then probably its own, such as a closed port. A failover would make a node of its own host the
+// primary, with nobody else in sync.
+func (c *Coordinator) isDeaf() bool {
+	others := c.leaderSigns().Followers
+	return len(others) > 0 && !slices.ContainsFunc(others,
+		func(f health.Follower) bool { return !c.isMute(f.ID, c.Lease()*2/3) })
 }

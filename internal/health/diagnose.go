@@ -33,6 +33,9 @@ func standsOut(slow, other time.Duration) bool { return slow > 2*other+lagFloor 
 func (l *look) measure() {
 	for _, m := range l.all {
 		m.starved = since(m.starved, l.isStarved(m), l.Now)
+		if m.Delay >= sched.StarvedFrom {
+			m.delayed = l.Now
+		}
 		if l.Serves {
 			l.measurePace(m)
 		}
@@ -102,7 +105,7 @@ func (l *look) diagnose(m *member) cluster.Ailment {
 
 // blame returns a cause, unless the member's processors explain its signs better.
 func (l *look) blame(m *member, cause cluster.Ailment) cluster.Ailment {
-	if !m.starved.IsZero() {
+	if !m.starved.IsZero() || l.Now.Sub(m.delayed) < window && l.Now.Sub(l.self.delayed) >= window {
 		return cluster.Starved
 	}
 	return cause

@@ -59,13 +59,15 @@ type member struct {
 // recall brings the memory up to this look.
 func (l *look) recall() {
 	if !l.looked.IsZero() {
-		l.passed = l.Now.Sub(l.looked)
+		l.passed = max(0, l.Clock-l.clock)
 	}
 	// After a stop of this process, the answers of the others still wait to be read. So one look is
 	// left out, but never two in a row: in a starved process all of them come late.
 	late := l.passed >= lateLook
-	l.looked, l.blind = l.Now, late && !l.blind
-	l.pauses = l.pauses.add(l.passed-lateLook, l.Now, 2*window)
+	l.looked, l.clock, l.blind = l.Now, l.Clock, late && !l.blind
+	if l.pauses = l.pauses.add(0, l.Now, pauseWindow); late {
+		l.pauses = l.pauses.add(l.passed-IdlePeriod, l.Now, pauseWindow)
+	}
 	if l.blind {
 		return
 	}
@@ -75,8 +77,8 @@ func (l *look) recall() {
 		m := &member{Member: signs, history: old[signs.MemberID]}
 		m.host = l.View.Hosts[m.Node.Host()]
 		if h := m.history; newTerm {
-			m.history = history{starved: h.starved, process: h.process, seenOut: h.seenOut,
-				probation: h.probation}
+			m.history = history{starved: h.starved, delayed: h.delayed, process: h.process,
+				seenOut: h.seenOut, probation: h.probation}
 		}
 		l.all = append(l.all, m)
 	}

@@ -85,7 +85,7 @@ func play(t *testing.T, stage func(scene)) string {
 }
 
 func signsAt(at time.Duration, out map[cluster.NodeID]Absence) Signs {
-	s := Signs{Now: start.Add(at), Hosted: true, MinInSync: 2, Lease: time.Second,
+	s := Signs{Now: start.Add(at), Clock: at, Hosted: true, MinInSync: 2, Lease: time.Second,
 		LagTimeout: 5 * time.Second, Serves: true, Group: cluster.Group{Epoch: 1},
 		View: cluster.View{Level: cluster.MaxLevel, Hosts: map[string]cluster.HostInfo{},
 			Nodes: map[cluster.NodeID]cluster.NodeInfo{}}}
@@ -215,6 +215,7 @@ func TestJudgeDistance(t *testing.T) {
 }
 
 func TestJudgePrimary(t *testing.T) {
+	stops := func(s scene) { s.Clock += s.at / (5 * time.Second) * time.Second }
 	cutOff := func(s scene) {
 		s.stalls(s.b, 1, 60)
 		s.stalls(s.c, 1, 60)
@@ -225,7 +226,7 @@ func TestJudgePrimary(t *testing.T) {
 		{"all disks are full", func(s scene) {
 			s.Full, s.b.Health.Trouble, s.c.Health.Trouble = true, cluster.FullDisk, cluster.FullDisk
 		}, "0.0 says full disk"},
-		{"its disk is slow", func(s scene) { s.p.Lag = 50 * ms }, "3.1 hands over to B: slow disk"},
+		{"its disk is slow", func(s scene) { s.p.Lag = 50 * ms }, "2.1 hands over to B: slow disk"},
 		{"a slow disk that is needed anyway", func(s scene) { s.p.Lag, s.c.Gone = 50*ms, true },
 			"0.0 C out: unreachable, 5s"},
 		{"its disk stalls for a moment", func(s scene) { s.stalls(s.p, 1, 2.9) }, ""},
@@ -253,6 +254,12 @@ func TestJudgePrimary(t *testing.T) {
 		}, "2.0 hands over to B: slow link"},
 		{"it is starved", func(s scene) { s.p.Delay, s.b.Delay = 200*ms, 60*ms },
 			"3.0 hands over to C: starved"},
+		{"it stops now and then", stops, "10.1 hands over to B: starved"},
+		{"the whole machine stops now and then", func(s scene) {
+			if stops(s); s.at%(5*time.Second) == Period {
+				s.b.Delay, s.c.Delay = time.Second, time.Second
+			}
+		}, ""},
 		{"the primary zone", func(s scene) { s.host(s.c, cluster.HostInfo{Preferred: true}) },
 			"0.0 hands over to C: well"},
 		{"health comes before the zone", func(s scene) {
@@ -346,24 +353,30 @@ func TestIdleGroupProbes(t *testing.T) {
 func TestJudgeLeader(t *testing.T) {
 	quick := []Follower{{ID: "a", Append: 30 * ms}, {ID: "b", Append: 5 * ms}}
 	for _, c := range []struct {
-		name string
-		s    LeaderSigns
-		want string
+		name   string
+		s      LeaderSigns
+		want   string
+		breaks int
 	}{
-		{"well", LeaderSigns{Write: 20 * ms, Stall: 300 * ms, Followers: quick}, ""},
-		{"slow", LeaderSigns{Write: 150 * ms, Followers: quick}, "0s b slow disk 2s b slow disk"},
-		{"hung", LeaderSigns{Stall: 400 * ms, Followers: quick}, "0s b hung disk 2s b hung disk"},
-		{"starved", LeaderSigns{Delay: 200 * ms, Followers: quick}, "3s b starved"},
+		{"well", LeaderSigns{Write: 20 * ms, Stall: 300 * ms, Followers: quick}, "", 0},
+		{"slow", LeaderSigns{Write: 150 * ms, Followers: quick}, "0s b slow disk 2s b slow disk", 0},
+		{"hung", LeaderSigns{Stall: 400 * ms, Followers: quick}, "0s b hung disk 2s b hung disk", 0},
+		{"starved", LeaderSigns{Delay: 200 * ms, Followers: quick}, "3s b starved", 0},
 		{"all are slow", LeaderSigns{Write: 600 * ms, Stall: 600 * ms,
-			Followers: []Follower{{ID: "a", Append: 600 * ms}}}, ""},
+			Followers: []Follower{{ID: "a", Append: 600 * ms}}}, "", 0},
 		{"its port is closed", LeaderSigns{Followers: []Follower{{ID: "a", Mute: true}}},
-			"0s a unreachable"},
-		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
+			"0s a unreachable 2s a unreachable", 0},
+		{"its links break", LeaderSigns{Followers: slices.Clone(quick)},
+			"200ms b slow link 2.2s b slow link", 1},
+		{"nobody answers", LeaderSigns{Stall: time.Minute}, "", 0},
 	} {
 		var memory LeaderMemory
 		var story []string
 		for at := time.Duration(0); at < 4*time.Second; at += Period {
-			c.s.Now = start.Add(at)
+			c.s.Now, c.s.Leads = start.Add(at), len(story) == 0 || c.name != "starved"
+			for i := range c.s.Followers {
+				c.s.Followers[i].Breaks += c.breaks
+			}
 			to, cause, next := JudgeLeader(memory, c.s)
 			if memory = next; to != "" {
 				story = append(story, fmt.Sprint(at, " ", to, " ", cause))

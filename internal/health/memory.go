@@ -11,7 +11,8 @@ import (
 // has just started. Judge never changes one that it is given.
 type Memory struct {
 	looked  time.Time
-	blind   bool // the last look came late, and judged nothing
+	clock   time.Duration // Signs.Clock at that look
+	blind   bool          // the last look came late, and judged nothing
 	epoch   cluster.Epoch
 	primary cluster.NodeID
 	members map[cluster.MemberID]history // with the node itself
@@ -23,7 +24,7 @@ type Memory struct {
 	// host or the primary zone. Every member keeps that one, so it goes with the role.
 	gaveUp, moved HoldDown
 	yielding      bool      // it has tried to give up the role in this term
-	cutOff        time.Time // since when it has asked for a failover because it reaches nobody
+	resigned      time.Time // since when it has asked for a failover
 	refused       time.Time // when a hand-over last failed
 }
 
@@ -37,10 +38,11 @@ type history struct {
 	// Since when it has been so; zero if it is not.
 	starved, far, behind, apart time.Time
 
-	process   cluster.Incarnation // at the last look at which it was not kept out
-	changed   time.Time           // when its absence last got another cause
-	seenOut   time.Time           // when it was last kept out
-	probation time.Duration       // the last one
+	delayed        time.Time           // when its process last had a long scheduling delay
+	process        cluster.Incarnation // at the last look at which it was not kept out
+	began, changed time.Time           // when its absence began, and when that last got another cause
+	seenOut        time.Time           // when it was last kept out
+	probation      time.Duration       // the last one
 }
 
 // since returns from when a condition has held, or the zero time if it does not hold now.

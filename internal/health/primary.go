@@ -17,7 +17,13 @@ const (
 	// hungFor is how long a member goes on saying so, or a slow disk would cause two decisions for
 	// each commit.
 	hungFor = 3 * time.Second
-	// reliefAfter is how long a primary must be slow or starved before it hands over. If starved, it
+	// slowLimit is for how long within a window the own disk of a primary may hold writers up.
+	slowLimit = 2 * heldLimit
+	// A primary also counts as starved if its process was stopped more than once within pauseWindow,
+	// for pauseLimit in all.
+	pauseWindow = 30 * time.Second
+	pauseLimit  = 700 * time.Millisecond
+	// reliefAfter is how long a primary must be starved before it hands over. It
 	// also waits for reliefTurns turns of its scheduler, because the others' reports reach it late.
 	reliefAfter = 3 * time.Second
 	reliefTurns = 3
@@ -25,18 +31,19 @@ const (
 	detourAfter = 4 * time.Second
 	// retryAfter is the pause after a hand-over that has failed.
 	retryAfter = 30 * time.Second
-	// failoverLeases is for how many leases a primary that reaches nobody waits to be replaced.
+	// failoverLeases is for how many leases a primary waits to be replaced.
 	failoverLeases = 3
 )
 
 // beginTerm starts the hold-downs that a change of primary calls for.
 func (l *look) beginTerm() {
 	old, primary := l.primary, l.Group.Primary.Node
-	if l.yielding {
+	// A primary that a failover has replaced while it ran was sick too, whether or not it knew.
+	if l.yielding || old == l.Self.Node && old != primary && l.HandedOver != l.epoch {
 		l.gaveUp = l.gaveUp.Start(l.Now)
 	}
 	l.epoch, l.primary = l.Group.Epoch, primary
-	l.yielding, l.cutOff, l.refused = false, time.Time{}, time.Time{}
+	l.yielding, l.resigned, l.refused = false, time.Time{}, time.Time{}
 	i := slices.IndexFunc(l.all, func(m *member) bool { return m.Node == old })
 	if i >= 0 && old != primary && (l.all[i].Delay >= sched.CalmBelow ||
 		l.all[i].host.Preferred && !l.View.Hosts[primary.Host()].Preferred) {
@@ -58,9 +65,11 @@ func (l *look) judgeSelf() {
 	if l.HandOverFailed {
 		l.refused = l.Now
 	}
-	if l.Group.Transition.Kind == cluster.Failover { // what it has said counts until that ends
-		l.verdict.Trouble = max(l.verdict.Trouble, l.Self.Health.Trouble)
-		l.verdict.Declines = l.Self.Health.Declines
+	// What it has said counts until the failover ends. It may hear of that late, and lose its lease
+	// and its signs before.
+	if said := l.Self.Health; l.Group.Transition.Kind == cluster.Failover ||
+		said.Declines && l.hasJustResigned() {
+		l.verdict.Trouble, l.verdict.Declines = max(l.verdict.Trouble, said.Trouble), said.Declines
 	} else if !l.HandingOver {
 		l.giveWay()
 	}
@@ -96,15 +105,17 @@ func (l *look) diagnosePrimary() cluster.Ailment {
 		return cluster.Unreachable
 	case !l.Hosted: // whoever drives nodes by hand decides which one leads
 	case lasted(self.starved, max(reliefAfter, reliefTurns*self.Delay), l.Now),
-		len(l.pauses) >= hiccupLimit:
+		l.stopsNowAndThen():
 		return cluster.Starved
-	case self.held.sum() >= reliefAfter && self.starved.IsZero():
+	case self.held.sum() >= slowLimit && self.slow && self.starved.IsZero():
 		return cluster.SlowDisk
 	case l.allHiccup() || slices.ContainsFunc(l.others, l.isDetour):
 		return cluster.SlowLink
 	}
 	return cluster.Well
 }
+
+func (l *look) stopsNowAndThen() bool { return len(l.pauses) > 1 && l.pauses.sum() >= pauseLimit }
 
 // reachesTooFew reports whether the set is about to become too small, although enough other members
 // are well by all that the coordinator knows, one of them in sync. The fault may be this node's.
@@ -149,13 +160,14 @@ func (l *look) giveWay() {
 	}
 	failed := l.Now.Sub(l.refused) < retryAfter
 	switch {
-	case cause >= cluster.Unreachable, failed && cause != cluster.Well:
+	case cause >= cluster.Unreachable, failed && cause != cluster.Well,
+		cause == cluster.SlowDisk && l.self.Lag > l.Lease/5 && feature.Health.OpenAt(l.View.Level):
 		// A hand-over needs this node's disk and links. A failover does not.
 		if feature.Health.OpenAt(l.View.Level) {
 			l.verdict.Trouble, l.verdict.Declines, l.yielding = cause, true, true
 		}
-		if cause == cluster.Unreachable && l.Now.Sub(l.cutOff) > HoldMin {
-			l.cutOff = l.Now
+		if l.Now.Sub(l.resigned) > HoldMin {
+			l.resigned = l.Now
 		}
 	case l.Hosted && l.Serves && !failed:
 		l.verdict.HandOver, l.verdict.Because = heir.Node, cause
@@ -178,11 +190,12 @@ func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 		cause == cluster.HungDisk && l.self.Stall >= l.gaveUp.length/8
 }
 
-// awaitsFailover reports whether the node has just asked for a failover because it reaches too few.
-// It removes nobody meanwhile: only members in sync can take over.
-func (l *look) awaitsFailover() bool {
-	return l.verdict.Declines &&
-		l.Now.Sub(l.cutOff) < sched.Stretch(failoverLeases*l.Lease, l.self.Delay)
+// awaitsFailover reports whether the node has just asked for a failover. It removes nobody that lives
+// meanwhile: only members in sync can take over.
+func (l *look) awaitsFailover() bool { return l.verdict.Declines && l.hasJustResigned() }
+
+func (l *look) hasJustResigned() bool {
+	return l.Now.Sub(l.resigned) < sched.Stretch(failoverLeases*l.Lease, l.self.Delay)
 }
 
 // heir returns the member that should lead in place of this node, or nil. Without a cause, only a
@@ -202,7 +215,7 @@ func (l *look) heir(cause cluster.Ailment) *member {
 	}
 	return slices.MinFunc(heirs, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(a.ailment, b.ailment),
-			last(a.Health.Declines)-last(b.Health.Declines),
+			last(a.Health.Declines)-last(b.Health.Declines), last(a.host.Draining)-last(b.host.Draining),
 			last(!a.host.Preferred)-last(!b.host.Preferred), cmp.Compare(lag(a), lag(b)))
 	})
 }
@@ -214,7 +227,9 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 		return fit && m.host.Preferred && !l.self.host.Preferred && !m.host.Draining &&
 			m.ailment == cluster.Well && !m.Health.Declines && m.Delay < sched.CalmBelow
 	case cluster.Starved:
-		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well && m.Delay < sched.CalmBelow
+		// If the whole machine has stopped, the other hosts on it have had their delays too.
+		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well &&
+			m.Delay < sched.CalmBelow && (!l.self.starved.IsZero() || l.Now.Sub(m.delayed) > pauseWindow)
 	case cluster.SlowLink: // what this node finds wrong with m may be its own fault
 		return m.Health.Trouble == cluster.Well && (l.allHiccup() || l.isDetour(m))
 	case cluster.SlowDisk:

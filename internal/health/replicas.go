@@ -17,7 +17,7 @@ const (
 	StarvedProbation = 2 * probationMin
 	// forgiveAfter is how long a member must have been back for its next absence to be no relapse.
 	forgiveAfter = time.Minute
-	// causeEvery is how often the cause of an absence may change. Each change is a decision.
+	// causeEvery is how often the cause of an absence may change at first. Each change is a decision.
 	causeEvery = 3 * time.Second
 	// probeEvery is how often an idle group writes a record for a member on probation. It does so ten
 	// times more rarely while the member is slow.
@@ -49,6 +49,9 @@ func (l *look) judgeReplicas() {
 func (l *look) rule(m *member, a Absence) {
 	if l.verdict.Absences == nil {
 		l.verdict.Absences = map[cluster.MemberID]Absence{}
+	}
+	if m.Out.IsZero() {
+		m.began = l.Now
 	}
 	if a.Cause != m.Out.Cause {
 		m.changed = l.Now
@@ -178,7 +181,8 @@ func (l *look) otherIsSick() bool {
 // review returns the absence of a member that stays out, as it is now.
 func (l *look) review(m *member) Absence {
 	a := m.Out
-	switch due := l.Now.Sub(m.changed) >= causeEvery; {
+	every := min(max(causeEvery, m.changed.Sub(m.began)), probationMax)
+	switch due := l.Now.Sub(m.changed) >= every; {
 	case m.ailment == cluster.Well || m.ailment == a.Cause:
 	case a.Cause == cluster.Far:
 		a = l.sentence(m, m.ailment)

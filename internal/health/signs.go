@@ -18,6 +18,8 @@ type Options struct {
 // Signs are what one member of a group sees at one moment.
 type Signs struct {
 	Now time.Time
+	// Clock is the node's clock for leases, which also runs while the machine is suspended.
+	Clock time.Duration
 	Options
 	Hosted            bool // package kvhost runs the node
 	MinInSync         int
@@ -36,6 +38,8 @@ type Signs struct {
 	// HandingOver means that the hand-over of the last verdict still runs. HandOverFailed means that
 	// it has failed since the last look.
 	HandingOver, HandOverFailed bool
+	// HandedOver is the last epoch that the node has tried to end by a hand-over, for any reason.
+	HandedOver cluster.Epoch
 }
 
 // Member holds the signs of one member.

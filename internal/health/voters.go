@@ -20,7 +20,8 @@ const (
 
 // LeaderSigns are what the voters' leader sees at one moment.
 type LeaderSigns struct {
-	Now time.Time
+	Now   time.Time
+	Leads bool // otherwise the rest is zero
 	// Write is how long a write to its log usually takes. Stall is how long the one under way has.
 	Write, Stall time.Duration
 	Delay        time.Duration // the scheduling delay of its process
@@ -33,6 +34,7 @@ type Follower struct {
 	// Append is how long it usually takes to confirm an entry: a round trip and a write.
 	Append time.Duration
 	Delay  time.Duration
+	Breaks int // how often the link to it has broken, in all
 	// Mute means that its own requests do not arrive. It has to dial the leader for those, while the
 	// leader dials it for Raft.
 	Mute bool
@@ -42,6 +44,9 @@ type Follower struct {
 type LeaderMemory struct {
 	starved time.Time // since when
 	tried   time.Time
+	counted time.Time      // when breaks was noted
+	breaks  map[string]int // Follower.Breaks at that time
+	asked   bool           // it has asked another to take over, for a cause that may follow the lead
 	gaveUp  HoldDown
 }
 
@@ -49,8 +54,11 @@ type LeaderMemory struct {
 // returns its next memory.
 //
 // A voter that has given up the lead gets it back only if the next leader fails, or is sick in turn.
-// The latter needs no hold-down for disks, because a disk that stands out is slow whoever leads.
+// A hold-down limits the latter, except for a disk or a closed port, which are sick whoever leads.
 func JudgeLeader(past LeaderMemory, s LeaderSigns) (string, cluster.Ailment, LeaderMemory) {
+	if !s.Leads && past.asked { // a request over a bad link may have to be repeated
+		past.asked, past.gaveUp = false, past.gaveUp.Start(s.Now)
+	}
 	if len(s.Followers) == 0 {
 		past.starved = time.Time{}
 		return "", cluster.Well, past
@@ -59,6 +67,16 @@ func JudgeLeader(past LeaderMemory, s LeaderSigns) (string, cluster.Ailment, Lea
 		return cmp.Compare(a.Append+a.Delay, b.Append+b.Delay)
 	})
 	past.starved = since(past.starved, sched.StandsOut(s.Delay, best.Delay), s.Now)
+	if s.Now.Sub(past.counted) >= window {
+		past.counted, past.breaks = s.Now, map[string]int{}
+		for _, f := range s.Followers {
+			past.breaks[f.ID] = f.Breaks
+		}
+	}
+	holds := func(f Follower) bool {
+		before, known := past.breaks[f.ID]
+		return !known || f.Breaks-before < 2
+	}
 	rest := 2 * max(best.Append, best.Delay)
 	cause := cluster.Well
 	switch {
@@ -67,16 +85,20 @@ func JudgeLeader(past LeaderMemory, s LeaderSigns) (string, cluster.Ailment, Lea
 		cause = cluster.HungDisk
 	case s.Write > max(sched.Stretch(leaderWrite, s.Delay), rest):
 		cause = cluster.SlowDisk
-	case past.gaveUp.Runs(s.Now):
 	case !slices.ContainsFunc(s.Followers, func(f Follower) bool { return !f.Mute }):
-		cause, past.gaveUp = cluster.Unreachable, past.gaveUp.Start(s.Now)
+		cause = cluster.Unreachable
+	case past.gaveUp.Runs(s.Now):
+	case len(s.Followers) > 1 && !slices.ContainsFunc(s.Followers, holds):
+		cause = cluster.SlowLink
 	case lasted(past.starved, reliefAfter, s.Now):
-		cause, past.gaveUp = cluster.Starved, past.gaveUp.Start(s.Now)
+		cause = cluster.Starved
 	}
 	if cause == cluster.Well {
 		return "", cause, past
 	}
-	past.tried = s.Now
+	if past.tried = s.Now; cause < cluster.SlowDisk {
+		past.asked = true
+	}
 	return best.ID, cause, past
 }
 

@@ -77,6 +77,7 @@ func (w *healthWatch) run(ctx context.Context) error {
 // look judges once. It reports whether any replica has records under way.
 func (w *healthWatch) look() (busy bool) {
 	n := w.n
+	clock := n.cfg.Clock.Now()
 	v, state := n.coord.View(), n.state.Load()
 	g, me, listed := routing.Membership(v, n.state.Member())
 	if !listed || !n.state.AnnouncedIn(v) {
@@ -86,6 +87,7 @@ func (w *healthWatch) look() (busy bool) {
 	}
 	delays := n.cfg.Delays()
 	s := health.Signs{
+		Clock: clock, HandedOver: cluster.Epoch(n.Operator.handed.Load()),
 		Now: time.Now(), Options: n.cfg.Health, Hosted: n.cfg.Hosted, MinInSync: n.cfg.Need(),
 		Lease: n.cfg.Lease(), LagTimeout: n.cfg.LagTimeout, View: v, Group: g,
 		Self:        health.Member{Member: me, Delay: delays.Own},

@@ -71,6 +71,7 @@ func (op *operator) handOver(ctx context.Context, to cluster.NodeID) error {
 		return err
 	}
 	op.handing.Store(h)
+	op.handed.Store(uint64(h.epoch))
 	err = op.carryOver(ctx, h)
 	op.handing.Store(nil)
 	op.drv.kick()

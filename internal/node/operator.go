@@ -19,6 +19,7 @@ type operator struct {
 	restoring atomic.Pointer[chan struct{}]
 	resetting atomic.Pointer[resetOrder] // the reset that was ordered, until it is done or refused
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
+	handed    atomic.Uint64              // the epoch of the last hand-over that was begun
 
 	// failedPlan is the plan of a split that has failed, until it is withdrawn.
 	failedPlan atomic.Pointer[cluster.PlanSplit]

@@ -41,6 +41,7 @@ type sender struct {
 	// last snapshot that it got.
 	stored, installed map[serverid.ID]raftstore.Position
 	appends           map[serverid.ID]appends
+	links             map[serverid.ID]link
 }
 
 // appends are the times that a server takes to confirm entries.
@@ -49,9 +50,16 @@ type appends struct {
 	began  time.Time // of the request under way, or zero
 }
 
+// link tells how often requests to a server have begun to fail.
+type link struct {
+	breaks int
+	works  bool
+}
+
 func newSender(n *Node) *sender {
 	return &sender{Transport: n.network, n: n, reached: map[string]time.Time{},
 		appends:   map[serverid.ID]appends{},
+		links:     map[serverid.ID]link{},
 		stored:    map[serverid.ID]raftstore.Position{},
 		installed: map[serverid.ID]raftstore.Position{}}
 }
@@ -72,7 +80,9 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 		if err := t.n.env.CheckSend(id.Node(), req.Term); err != nil {
 			return err
 		}
-		return t.Transport.AppendEntries(to, at, req, resp)
+		err := t.Transport.AppendEntries(to, at, req, resp)
+		t.noteOutcome(id, err)
+		return err
 	}
 	if len(req.Entries) > 0 {
 		defer t.timeAppend(id)()
@@ -97,6 +107,16 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 		t.stored[id] = end
 	}
 	return nil
+}
+
+func (t *sender) noteOutcome(id serverid.ID, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.links[id]
+	if l.works && err != nil {
+		l.breaks++
+	}
+	t.links[id] = link{l.breaks, err == nil}
 }
 
 // timeAppend notes that entries are on their way to a server, until the returned function is called.

@@ -104,3 +104,10 @@ func (n *Node) AppendTime(id serverid.ID) (time.Duration, bool) {
 	}
 	return takes, known
 }
+
+// Breaks returns how often this voter's requests to a server have begun to fail.
+func (n *Node) Breaks(id serverid.ID) int {
+	n.sender.mu.Lock()
+	defer n.sender.mu.Unlock()
+	return n.sender.links[id].breaks
+}
