@@ -100,7 +100,7 @@ func (c *Coordinator) ask(ctx context.Context, k wire.Kind, body []byte,
 // askPeer asks one peer. final is true if the request was carried out, or may have been.
 func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kind,
 	body []byte) (b []byte, final bool, err error) {
-	if c.raft() != nil && (k == wire.AskBeat || k == wire.AskAlive) {
+	if c.raft() != nil {
 		var stop func()
 		ctx, stop = c.whileLeads(ctx, to.ID)
 		defer stop()
@@ -138,8 +138,8 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kin
 	return rep.Body, true, nil
 }
 
-// whileLeads returns a context that ends when another node is elected. Only that one can answer a
-// heartbeat, and the wait for a leader that is gone may be as long as a lease, or longer.
+// whileLeads returns a context that ends soon after another node is elected. A former leader that
+// lives has answered by then. The wait for one that is gone or starved could take many leases.
 func (c *Coordinator) whileLeads(ctx context.Context, id cluster.NodeID) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	elected := c.elected.Wait()
@@ -154,6 +154,7 @@ func (c *Coordinator) whileLeads(ctx context.Context, id cluster.NodeID) (contex
 			}
 			elected = c.elected.Wait()
 			if _, leader := c.raft().Leader(); leader != "" && leader.Node() != string(id) {
+				_ = wait.Sleep(ctx, c.opts.Timing.Heartbeat/10)
 				return
 			}
 		}

@@ -4,10 +4,14 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -16,7 +20,8 @@ import (
 // that names one.
 type passiveWatch struct {
 	c     *Coordinator
-	named Peer // the leader that was named last, perhaps by a host without a vote
+	named Peer      // the leader that was named last, perhaps by a host without a vote
+	fled  time.Time // when it last left a starved voter
 }
 
 func (c *Coordinator) watchPassively() {
@@ -65,6 +70,11 @@ func (w *passiveWatch) watchAt(p transport.Peer) error {
 		return err
 	}
 	defer s.Close()
+	watching, stop := context.WithCancel(c.ctx)
+	var guard sync.WaitGroup
+	guard.Go(func() { w.awaitStarved(watching, p); stop() })
+	defer guard.Wait()
+	defer stop()
 	watcher, ours := wire.NewWatcher(s, c.silenceTimeout), false
 	var leader *transport.Peer
 	watcher.OnPing = func(code wire.Code, body []byte) {
@@ -78,7 +88,7 @@ func (w *passiveWatch) watchAt(p transport.Peer) error {
 	ask := wire.Request{Kind: wire.AskWatch, ID: wire.WatchID, Generation: c.generation()}
 	for err = s.Send(ctx, transport.Frame{Head: ask.Head()}); err == nil; ours = true {
 		var f transport.Frame
-		if f, err = watcher.Next(c.ctx); err != nil {
+		if f, err = watcher.Next(watching); err != nil {
 			break
 		}
 		if err = c.publishFrame(p, f); err == nil {
@@ -86,6 +96,19 @@ func (w *passiveWatch) watchAt(p transport.Peer) error {
 		}
 	}
 	return err
+}
+
+// awaitStarved returns when ctx ends, or when the voter is starved and this process is not. That
+// voter passes views on late, and is slow to notice that it has lost touch. The next one may be no
+// better, so this happens only now and then.
+func (w *passiveWatch) awaitStarved(ctx context.Context, p transport.Peer) {
+	for wait.Sleep(ctx, w.c.Lease()) == nil {
+		d := w.c.Delays()
+		if sched.StandsOut(d.Hosts[p.ID.Host()], d.Own) && time.Since(w.fled) > health.HoldMin {
+			w.fled = time.Now()
+			return
+		}
+	}
 }
 
 // leaderIn returns the leader that the answer to a ping names, or nil.

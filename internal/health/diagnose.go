@@ -83,14 +83,14 @@ func (l *look) measurePace(m *member) {
 
 // diagnose returns what the primary finds wrong with a replica.
 func (l *look) diagnose(m *member) cluster.Ailment {
-	limit := stallLimit + 4*m.Link.Distance
+	limit := sched.Stretch(stallLimit, l.self.Delay) + 4*m.Link.Distance
 	switch slow := m.held.sum() >= heldLimit; {
 	case m.Gone, !m.Out.IsZero() && lasted(m.apart, limit, l.Now):
 		return cluster.Unreachable
 	case l.Patient:
 	case lasted(m.starved, starvedLimit, l.Now):
 		return cluster.Starved
-	case !l.Hosted:
+	case !l.Hosted, !l.self.starved.IsZero(): // a starved primary reads all answers late
 	case slow && (m.Link.Silent || m.Quiet >= l.graveLimit(m)),
 		m.Required && m.slow && m.Stall >= limit && !slow:
 		return l.blame(m, cluster.Unreachable)

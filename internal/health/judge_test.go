@@ -246,7 +246,7 @@ func TestJudgePrimary(t *testing.T) {
 			}
 		}, "6.0 B out: hung disk, 5s; 6.0 C out: hung disk, 5s"},
 		{"a replica reaches one that it does not", func(s scene) {
-			s.c.Link = Link{BadFor: s.at, Detours: []string{"B"}}
+			s.c.Link = Link{BadFor: s.at, Silent: true, Detours: []string{"B"}}
 		}, "4.0 hands over to B: slow link"},
 		{"all its links break", func(s scene) {
 			s.b.Broke = s.at%time.Second == 0

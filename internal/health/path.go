@@ -17,7 +17,7 @@ type Link struct {
 
 // slowLinkFloor is how much longer than twice its distance a round trip may take. An exchange also
 // waits for the processors of both hosts.
-const slowLinkFloor = 40 * time.Millisecond
+const slowLinkFloor = 25 * time.Millisecond
 
 // Path follows the exchanges of a host with another. The zero value has seen none.
 type Path struct {

@@ -147,7 +147,9 @@ func (l *look) allHiccup() bool {
 // the primary, it could serve both.
 func (l *look) isDetour(m *member) bool {
 	return slices.ContainsFunc(l.others, func(third *member) bool {
-		return third.Link.BadFor >= detourAfter && slices.Contains(third.Link.Detours, m.Node.Host())
+		link := third.Link
+		shows := link.Silent || !third.CaughtUp || lag(third) >= link.RoundTrip/2 // in the log too
+		return shows && link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host())
 	})
 }
 
@@ -183,7 +185,9 @@ func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 	case cause > cluster.Starved:
 	case l.moved.Runs(l.Now): // the load may follow the role, and the zone may fail again
 		return false
-	case l.View.Placement.Paused || !g.Move.IsZero() || !g.Splitting.IsZero():
+	case l.View.Placement.Paused:
+		return false
+	case cause == cluster.Well && !(g.Move.IsZero() && g.Splitting.IsZero()):
 		return false
 	}
 	return !l.gaveUp.Runs(l.Now) || feature.Health.OpenAt(l.View.Level) && !heir.Health.Declines ||

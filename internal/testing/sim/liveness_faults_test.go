@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/testing/rig"
 )
 
@@ -49,7 +50,8 @@ type sickHost struct {
 	*host
 	r     *rand.Rand
 	core  rig.Core
-	story string // its faults, for messages
+	story string        // its faults, for messages
+	lease time.Duration // if its faults stretch its leases
 	harms bool
 	cured bool
 }
@@ -85,10 +87,10 @@ func (p *sickHost) spread(least, most time.Duration) time.Duration {
 }
 
 func (p *sickHost) slowDisk() (string, bool) {
-	d := p.spread(20*time.Millisecond, 2*time.Second)
+	d := p.spread(max(20*time.Millisecond, p.w.plan.promptly()), 2*time.Second)
 	p.w.fleet.HarmDisk(p.i, false)
 	p.w.fleet.SlowDisk(p.i, d)
-	return fmt.Sprintf(" (%v)", d), d > p.w.plan.promptly()
+	return fmt.Sprintf(" (%v)", d), true
 }
 
 func (p *sickHost) hungDisk() (string, bool) {
@@ -179,6 +181,7 @@ func (p *sickHost) starving() (string, bool) {
 	most := p.spread(100*time.Millisecond, 3*time.Second)
 	p.scheduler.starve(time.Hour, most, rand.New(rand.NewPCG(p.r.Uint64(), 0)))
 	p.report(most, time.Hour)
+	p.lease = sched.Stretch(0, most)
 	return fmt.Sprintf(" (up to %v late)", most), true
 }
 

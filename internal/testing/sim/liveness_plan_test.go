@@ -31,6 +31,10 @@ func (p *plan) sicken(seed uint64) {
 	if r.IntN(16) == 0 { // a role may also swing slowly
 		p.live.quiet = 65 * time.Second
 	}
+	// A starved primary stays while the planner is paused, or for a hold-down after an earlier one.
+	if a := p.live.ailments; slices.Contains(a, "starving") || slices.Contains(a, "stopping") {
+		p.live.calm, p.starve = true, false
+	}
 	p.fleet.Copies, p.fleet.Archive = 0, false
 	p.fleet.Spread, p.fleet.Grows = r.IntN(4) == 0, r.IntN(6) == 0
 	p.split, p.more = p.fleet.Spread, p.fleet.Hosts()-simNodes

@@ -40,6 +40,7 @@ func (w *trial) outlast() {
 	for _, i := range sick[1:] {
 		s.sick = append(s.sick, w.fallSick(i, drawAilments(w.rng(13100)), core))
 	}
+	from = from.Add(s.sick[0].lease) // the promise begins after the present lease
 	w.trace.add("for good: %v; the core must serve in %v", s, time.Until(from))
 	s.probes = w.startProbes(core, from)
 	if err := s.observe(); err != nil {
