@@ -130,7 +130,7 @@ func (l *look) graveLimit(m *member) time.Duration {
 // follows reports whether a member takes the log, at whatever pace.
 func (l *look) follows(m *member) bool {
 	return m.CaughtUp && !m.Gone && m.Health.Trouble != cluster.FailedStore &&
-		lag(m) < l.graveLimit(m)
+		(m.Busy == 0 || lag(m) < l.graveLimit(m))
 }
 
 // isFar reports whether writes would be clearly quicker without a member, because of its distance.

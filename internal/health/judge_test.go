@@ -134,6 +134,11 @@ func TestJudgeReplicas(t *testing.T) {
 		},
 			"1.5 C out: unreachable, 5s; 6.9 C returns; 10.5 C out: unreachable, 10s; " +
 				"20.9 C returns; 25.5 C out: unreachable, 20s; 45.9 C returns"},
+		{"it has caught up, and nothing is written", func(s scene) {
+			if s.stalls(s.c, 1, 4); s.during(4, 60) {
+				s.Hosted, s.c.Pace = false, Pace{Lag: time.Minute}
+			}
+		}, "1.5 C out: unreachable, 5s; 8.9 C returns"},
 		{"a restart", func(s scene) {
 			s.c.Gone, s.c.Connected, s.c.CaughtUp = s.during(1, 3), !s.during(1, 3), !s.during(1, 3)
 			if s.during(3, 60) {
