@@ -30,6 +30,7 @@ type leadership struct {
 	// deciding is the view as it will be if the command that is being decided is committed.
 	deciding *cluster.View
 	wants    []*want
+	waiting  map[*want]bool // whose senders still wait for the answer
 	want     chan struct{}
 	// knows holds the feature levels that the other voters have reported.
 	knows map[string]uint32
@@ -64,7 +65,7 @@ func (c *Coordinator) lead(ctx context.Context) error {
 	now := c.clock.Now()
 	l := &leadership{c: c, ctx: ctx, term: term, from: now, turn: make(chan struct{}, 1),
 		kick: make(chan struct{}, 1), want: make(chan struct{}, 1), knows: map[string]uint32{},
-		ctl: c.newController(now)}
+		waiting: map[*want]bool{}, ctl: c.newController(now)}
 	c.leading.Store(l)
 	defer c.leading.CompareAndSwap(l, nil)
 	var wg sync.WaitGroup
@@ -130,6 +131,9 @@ func (l *leadership) run() {
 func (l *leadership) step() (time.Duration, bool) {
 	l.mu.Lock()
 	now, v := l.c.clock.Now(), l.c.fsm.latest()
+	for w := range l.waiting { // a node sends no other heartbeat meanwhile
+		l.ctl.Hear(v, w.beat, now)
+	}
 	cmds, next := l.ctl.Step(v, now)
 	lease := l.ctl.Lease()
 	l.mu.Unlock()
@@ -266,8 +270,13 @@ func (l *leadership) beat(ctx context.Context, b cluster.Beat) (cluster.Grant, e
 func (l *leadership) awaitTick(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
 	w, interrupted := &want{beat: b, done: make(chan struct{})}, l.c.interrupted.Wait()
 	l.mu.Lock()
-	l.wants = append(l.wants, w)
+	l.wants, l.waiting[w] = append(l.wants, w), true
 	l.mu.Unlock()
+	defer func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.waiting, w)
+	}()
 	select {
 	case l.want <- struct{}{}:
 	default:

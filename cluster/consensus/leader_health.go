@@ -1,10 +1,15 @@
 package consensus
 
 import (
+	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
+	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
@@ -20,6 +25,7 @@ func (c *Coordinator) watchHealth() {
 	for {
 		began := c.began.Wait()
 		if c.leading.Load() == nil && !c.raft().IsLeader() {
+			_, memory = health.JudgeLeader(memory, c.leaderSigns())
 			select {
 			case <-began:
 				c.asked.Clear()
@@ -31,17 +37,49 @@ func (c *Coordinator) watchHealth() {
 		if wait.Sleep(c.ctx, health.Period) != nil {
 			return
 		}
-		var to string
-		var cause cluster.Ailment
-		if to, cause, memory = health.JudgeLeader(memory, c.leaderSigns()); to != "" {
-			c.log.Warn("the voters' leader is sick, it hands the lead over",
-				"to", to, "cause", cause.String())
-			c.yield(to)
+		var v health.LeaderVerdict
+		if v, memory = health.JudgeLeader(memory, c.leaderSigns()); len(v.To) > 0 {
+			if to, found := c.findSuccessor(v); found {
+				c.log.Warn("the voters' leader is sick, it hands the lead over",
+					"to", to.ID.Node(), "cause", v.Cause.String())
+				c.yield(to)
+			}
 		}
 		if c.stalls() {
 			c.interrupted.Notify()
 		}
 	}
+}
+
+// findSuccessor returns the voter that first completes a write on trial. A voter of an older release
+// refuses the request.
+func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server, found bool) {
+	ctx, cancel := context.WithTimeout(c.ctx, v.Within)
+	defer cancel()
+	var first sync.Once
+	fanout.All(c.raft().Servers(), func(s raftnode.Server) error {
+		if !s.Votes || !slices.Contains(v.To, s.ID.Node()) {
+			return nil
+		}
+		l, err := c.link(ctx, s.Address.Peer())
+		if err != nil {
+			return err
+		}
+		rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskTrial, Generation: c.generation()}, nil)
+		if rep.Err == nil && rep.Code == wire.CodeOK {
+			first.Do(func() { to, found = s, true; cancel() })
+		}
+		return rep.Err
+	})
+	return to, found
+}
+
+// answerTrial is the other side of findSuccessor.
+func (c *Coordinator) answerTrial() wire.Code {
+	if c.raft() == nil || c.stalls() || c.store != nil && c.store.SetAll(nil) != nil {
+		return wire.CodeOf(cluster.ErrUnavailable)
+	}
+	return wire.CodeOK
 }
 
 // yielded is a term that this voter has handed over. If it still leads in it at the time until, the
@@ -53,9 +91,9 @@ type yielded struct {
 
 // yield hands the lead over. Raft's main loop may wait for the disk, and learn only much later that
 // the term is over. So the coordinator stops acting as the leader by itself.
-func (c *Coordinator) yield(to string) {
+func (c *Coordinator) yield(to raftnode.Server) {
 	term := c.raft().Term()
-	if c.raft().HandOverTo(to) {
+	if c.raft().AskToLead(to) {
 		c.yielded.Store(&yielded{term, time.Now().Add(c.silenceTimeout())})
 		c.interrupted.Notify()
 	}
@@ -81,11 +119,10 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 	}
 	for _, v := range c.raft().Servers() {
 		id := v.ID.Node()
-		takes, known := c.raft().AppendTime(v.ID)
-		if known && v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
-			s.Followers = append(s.Followers, health.Follower{ID: id, Append: takes,
+		if v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
+			s.Followers = append(s.Followers, health.Follower{ID: id,
 				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID),
-				Mute: c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4+4*takes)})
+				Mute: c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4)})
 		}
 	}
 	return s

@@ -86,6 +86,9 @@ func (c *Coordinator) answer(ctx context.Context, r wire.Request, body []byte) (
 	if r.Kind == wire.AskMark {
 		return c.answerMark(r.Generation, body)
 	}
+	if r.Kind == wire.AskTrial {
+		return c.answerTrial(), nil
+	}
 	if r.Kind == wire.AskProbe {
 		b, err := c.answerProbe(body)
 		if err != nil {

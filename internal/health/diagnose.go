@@ -64,9 +64,9 @@ func (l *look) isStarved(m *member) bool {
 }
 
 func (l *look) measurePace(m *member) {
-	rest, enough := l.without(m, lag)
+	rest, enough := l.without(m, func(o *member) bool { return l.stays(o) || l.follows(o) }, lag)
 	rest = max(rest, m.Link.Distance)
-	m.slow = standsOut(lag(m), rest) && (enough || m != l.self)
+	m.slow = enough && standsOut(lag(m), rest)
 	held := time.Duration(0)
 	if busy := min(max(m.Busy, m.Stall), l.passed); m.slow {
 		held = time.Duration(float64(busy) * float64(lag(m)-rest) / float64(lag(m)))
@@ -78,6 +78,12 @@ func (l *look) measurePace(m *member) {
 		hiccup = 1
 	}
 	m.hiccups, m.stalled = m.hiccups.add(time.Duration(hiccup), l.Now, 2*window), stalled
+	if m.Stall > stallLimit/2 {
+		m.waited = l.Now
+	}
+	if m.Gone {
+		m.missed = l.Now
+	}
 	m.behind, m.apart = since(m.behind, !m.CaughtUp, l.Now), since(m.apart, !m.Connected, l.Now)
 }
 
@@ -135,6 +141,6 @@ func (l *look) follows(m *member) bool {
 
 // isFar reports whether writes would be clearly quicker without a member, because of its distance.
 func (l *look) isFar(m *member) bool {
-	near, enough := l.without(m, func(o *member) time.Duration { return o.Link.Distance })
+	near, enough := l.without(m, l.stays, func(o *member) time.Duration { return o.Link.Distance })
 	return enough && m.Link.Distance > near*5/4+lagFloor
 }

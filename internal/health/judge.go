@@ -102,14 +102,14 @@ func (l *look) hosts(ok func(*member) bool) int {
 	return len(hosts)
 }
 
-// without returns how long a write would take without m, if each other member that stays takes as
-// long as the function says. enough is false if the set would then be too small.
+// without returns how long a write would take without m, if it waited for as few of the members that
+// count as it may, and each took as long as the function says. enough is false if too few count.
 func (l *look) without(
-	m *member, takes func(*member) time.Duration,
+	m *member, counts func(*member) bool, takes func(*member) time.Duration,
 ) (write time.Duration, enough bool) {
 	var rest []*member
 	for _, o := range l.all {
-		if o != m && l.stays(o) {
+		if o != m && counts(o) {
 			rest = append(rest, o)
 		}
 	}

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -161,13 +162,17 @@ func TestJudgeReplicas(t *testing.T) {
 				s.c.Delay = 200 * ms
 			}
 		}, "3.0 C out: starved, 10s; 14.9 C returns"},
+		{"slow, and more starved than the others", func(s scene) {
+			s.b.Delay, s.c.Delay, s.c.Lag = 60*ms, 200*ms, 200*ms
+		}, "1.1 C out: starved, 10s"},
 		{"the set cannot spare a slow one", func(s scene) { s.b.Gone, s.c.Lag = true, 200*ms },
 			"0.0 B out: unreachable, 5s"},
 		{"MinInSync cannot spare it", func(s scene) { s.MinInSync, s.c.Lag = 3, 200*ms }, ""},
 		{"writes need it back", func(s scene) {
-			s.stalls(s.c, 1, 2)
+			s.stalls(s.c, 1, 4)
+			s.c.CaughtUp = !s.during(1, 4)
 			s.b.Gone = s.during(3, 60)
-		}, "1.5 C out: unreachable, 5s; 3.0 B out: unreachable, 5s; 3.0 C returns"},
+		}, "1.5 C out: unreachable, 5s; 3.0 B out: unreachable, 5s; 4.0 C returns"},
 		{"another falls sick during its probation", func(s scene) {
 			if s.stalls(s.c, 1, 2); s.during(2, 60) {
 				s.b.Lag = 200 * ms
@@ -206,9 +211,9 @@ func TestJudgeDistance(t *testing.T) {
 		{"a move needs it", far(func(s scene) { s.Group.Move.To = []cluster.NodeID{"C"} }), ""},
 		{"the near one gets slower still", far(func(s scene) {
 			if s.during(5, 60) {
-				s.b.Lag = 200 * ms
+				s.b.Lag = 400 * ms
 			}
-		}), "2.5 C out: far, 0s; 6.1 C returns; 6.2 B out: slow disk, 5s; 11.2 B returns"},
+		}), "2.5 C out: far, 0s; 6.5 C returns; 6.6 B out: slow disk, 5s"},
 		{"the near one gets slow, but not that slow", far(func(s scene) {
 			if s.during(5, 60) {
 				s.b.Lag = 100 * ms
@@ -356,38 +361,44 @@ func TestIdleGroupProbes(t *testing.T) {
 }
 
 func TestJudgeLeader(t *testing.T) {
-	quick := []Follower{{ID: "a", Append: 30 * ms}, {ID: "b", Append: 5 * ms}}
+	two := func(f Follower) []Follower {
+		a, b := f, f
+		a.ID, b.ID = "a", "b"
+		return []Follower{a, b}
+	}
 	for _, c := range []struct {
-		name   string
-		s      LeaderSigns
-		want   string
-		breaks int
+		name string
+		s    LeaderSigns
+		want string
 	}{
-		{"well", LeaderSigns{Write: 20 * ms, Stall: 300 * ms, Followers: quick}, "", 0},
-		{"slow", LeaderSigns{Write: 150 * ms, Followers: quick}, "0s b slow disk 2s b slow disk", 0},
-		{"hung", LeaderSigns{Stall: 400 * ms, Followers: quick}, "0s b hung disk 2s b hung disk", 0},
-		{"starved", LeaderSigns{Delay: 200 * ms, Followers: quick}, "3s b starved", 0},
-		{"all are slow", LeaderSigns{Write: 600 * ms, Stall: 600 * ms,
-			Followers: []Follower{{ID: "a", Append: 600 * ms}}}, "", 0},
-		{"its port is closed", LeaderSigns{Followers: []Follower{{ID: "a", Mute: true}}},
-			"0s a unreachable 2s a unreachable", 0},
-		{"its links break", LeaderSigns{Followers: slices.Clone(quick)},
-			"200ms b slow link 2.2s b slow link", 1},
-		{"nobody answers", LeaderSigns{Stall: time.Minute}, "", 0},
+		{"well", LeaderSigns{Write: 20 * ms, Stall: 300 * ms, Followers: two(Follower{})}, ""},
+		{"slow", LeaderSigns{Write: 150 * ms, Followers: two(Follower{})},
+			"{slow disk [a b] 75ms} at 0s 1s 2s 4s"},
+		{"hung", LeaderSigns{Stall: 400 * ms, Followers: []Follower{{ID: "a", Delay: 1e9}, {ID: "b"}}},
+			"{hung disk [b] 200ms} at 0s 1s 2s 4s"},
+		{"starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{})},
+			"{starved [a b] 3.2s} at 3s 4s"},
+		{"all are starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{Delay: 1e8})}, ""},
+		{"its port is closed", LeaderSigns{Followers: two(Follower{Mute: true})},
+			"{unreachable [a b] 1s} at 0s 1s 2s 4s"},
+		{"its links break", LeaderSigns{Followers: two(Follower{Breaks: 1})},
+			"{slow link [a b] 1s} at 200ms 1.2s 2.2s 4.2s"},
+		{"one link breaks", LeaderSigns{Followers: []Follower{{ID: "a", Breaks: 1}, {ID: "b"}}}, ""},
+		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
 	} {
 		var memory LeaderMemory
-		var story []string
-		for at := time.Duration(0); at < 4*time.Second; at += Period {
-			c.s.Now, c.s.Leads = start.Add(at), len(story) == 0 || c.name != "starved"
-			for i := range c.s.Followers {
-				c.s.Followers[i].Breaks += c.breaks
+		got := ""
+		for at := time.Duration(0); at < 5*time.Second; at += Period {
+			c.s.Now, c.s.Leads = start.Add(at), true
+			for i, f := range c.s.Followers {
+				c.s.Followers[i].Breaks += min(f.Breaks, 1)
 			}
-			to, cause, next := JudgeLeader(memory, c.s)
-			if memory = next; to != "" {
-				story = append(story, fmt.Sprint(at, " ", to, " ", cause))
+			var v LeaderVerdict
+			if v, memory = JudgeLeader(memory, c.s); len(v.To) > 0 {
+				got = fmt.Sprint(cmp.Or(got, fmt.Sprint(v, " at")), " ", at)
 			}
 		}
-		if got := strings.Join(story, " "); got != c.want {
+		if got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}

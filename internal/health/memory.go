@@ -31,10 +31,11 @@ type Memory struct {
 // history is what Judge remembers of one member.
 type history struct {
 	// Of the present term.
-	held    tally // how long it has held writers up
-	hiccups tally // its link has broken or stalled
-	stalled bool  // at the last look
-	kept    time.Duration
+	held           tally     // how long it has held writers up
+	hiccups        tally     // its link has broken or stalled
+	stalled        bool      // at the last look
+	waited, missed time.Time // when it last stalled for a while, and when it was last gone
+	kept           time.Duration
 	// Since when it has been so; zero if it is not.
 	starved, far, behind, apart time.Time
 

@@ -121,8 +121,9 @@ func (l *look) stopsNowAndThen() bool { return len(l.pauses) > 1 && l.pauses.sum
 // are well by all that the coordinator knows, one of them in sync. The fault may be this node's.
 func (l *look) reachesTooFew() bool {
 	well := func(m *member) bool {
-		return m != l.self && !m.Gone && !m.Joining && m.Health.Trouble < cluster.Unreachable &&
-			!l.View.Leaving(m.Member.Member)
+		// A new leader of the voters takes everybody for alive.
+		return m != l.self && l.Now.Sub(m.missed) > failoverLeases*l.Lease && !m.Joining &&
+			m.Health.Trouble < cluster.Unreachable && !l.View.Leaving(m.Member.Member)
 	}
 	silent := func(m *member) bool { // one that syncs acknowledges nothing yet
 		return m != l.self && (m.Stall >= l.graveLimit(m) || l.isLost(m)) &&

@@ -32,7 +32,7 @@ func (l *look) judgeReplicas() {
 			m.process, m.kept = l.View.Nodes[m.Node].Incarnation, 0
 			next = l.dismiss(m)
 		} else if m.seenOut = l.Now; l.mayReturn(m) {
-			next = Absence{}
+			next, m.held, m.hiccups = Absence{}, nil, nil // only new signs count against it
 		} else {
 			next = l.review(m)
 			l.probe(m)
@@ -109,8 +109,8 @@ func (l *look) relapse(m *member, first time.Duration) time.Duration {
 // spares reports whether enough members stay that are better off than m.
 func (l *look) spares(m *member) bool {
 	return !m.InSync && l.hosts(l.stays) >= l.least || l.hosts(func(o *member) bool {
-		return l.stays(o) && o.ailment < m.ailment && o.Stall <= max(m.Stall, stallLimit)/2 &&
-			(o == l.self || o.CaughtUp)
+		return l.stays(o) && o.ailment < m.ailment && (o == l.self || o.CaughtUp) &&
+			(l.Now.Sub(o.waited) >= stallLimit || m.Stall > 2*max(lag(o), l.graveLimit(m)))
 	}) >= l.least
 }
 
@@ -134,7 +134,7 @@ func (l *look) sparesFar(m *member) bool {
 
 // slowerThan reports whether writers wait longer for the others than they would for a far member.
 func (l *look) slowerThan(m *member) bool {
-	rest, _ := l.without(m, lag)
+	rest, _ := l.without(m, l.stays, lag)
 	return rest > max(lag(m), m.Link.Distance)
 }
 
@@ -155,7 +155,7 @@ func (l *look) mayReturn(m *member) bool {
 	case m.InSync: // its removal is not decided yet
 		return !m.Out.StandsIn && !l.isLost(m) && m.Stall < stallLimit && l.hosts(l.stays) < l.least
 	case l.hosts(l.stays) < l.MinInSync && l.follows(m):
-		return true // writes are refused without it
+		return !m.Out.StandsIn // writes are refused without it; one that stands in is recalled
 	case m.Health.Trouble != cluster.Well:
 		return false
 	case m.Out.Cause == cluster.Far:
@@ -164,7 +164,8 @@ func (l *look) mayReturn(m *member) bool {
 		return m.Connected
 	case process != m.process && m.Out.Probation <= StarvedProbation:
 		return true // a restart is the usual end of an absence, unless there were many
-	case m.Out.Cause == cluster.Starved && m.Delay >= sched.StarvedFrom && m.starved.IsZero():
+	case m.Out.Cause == cluster.Starved && m.Delay >= sched.StarvedFrom && m.starved.IsZero() &&
+		m.ailment == cluster.Well && !m.slow:
 		return m.CaughtUp // others are starved too
 	case l.otherIsSick():
 		return m.kept >= m.Out.Probation/4

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -14,11 +13,13 @@ const (
 	// With the former, a primary still gets its lease from the next leader in time.
 	leaderStall = 350 * time.Millisecond
 	leaderWrite = 100 * time.Millisecond
-	// leaderRetry is the pause after the leader has asked another voter to take over.
-	leaderRetry = 2 * time.Second
+	// The pause between two searches for a successor grows while the leader stays sick.
+	searchPauseMin, searchPauseMax = time.Second, 16 * time.Second
+	// trialLimit is how long a successor may take for its trial if the leader's disk is well.
+	trialLimit = time.Second
 )
 
-// LeaderSigns are what the voters' leader sees at one moment.
+// LeaderSigns are what a voter sees at one moment.
 type LeaderSigns struct {
 	Now   time.Time
 	Leads bool // otherwise the rest is zero
@@ -30,9 +31,7 @@ type LeaderSigns struct {
 
 // Follower is another voter as its leader sees it.
 type Follower struct {
-	ID string
-	// Append is how long it usually takes to confirm an entry: a round trip and a write.
-	Append time.Duration
+	ID     string
 	Delay  time.Duration
 	Breaks int // how often the link to it has broken, in all
 	// Mute means that its own requests do not arrive. It has to dial the leader for those, while the
@@ -40,66 +39,85 @@ type Follower struct {
 	Mute bool
 }
 
-// LeaderMemory is what JudgeLeader remembers from one look to the next.
-type LeaderMemory struct {
-	starved time.Time // since when
-	tried   time.Time
-	counted time.Time      // when breaks was noted
-	breaks  map[string]int // Follower.Breaks at that time
-	asked   bool           // it has asked another to take over, for a cause that may follow the lead
-	gaveUp  HoldDown
+// LeaderVerdict tells a sick leader to hand the lead to the first of some voters that completes a
+// write on trial, if any does so in time. What they took for earlier writes proves nothing: all disks
+// may have become slow at once, and an election would then only add seconds.
+type LeaderVerdict struct {
+	Cause  cluster.Ailment
+	To     []string
+	Within time.Duration
 }
 
-// JudgeLeader returns the voter to which the leader should hand the lead and why, or "". It also
-// returns its next memory.
+// LeaderMemory is what JudgeLeader remembers from one look to the next.
+type LeaderMemory struct {
+	starved, sick time.Time // since when
+	next          time.Time // of the searches for a successor
+	counted       time.Time
+	breaks        map[string]int // Follower.Breaks at the time counted
+	searched      bool           // for a cause that may follow the lead
+	gaveUp        HoldDown
+}
+
+// JudgeLeader returns what the voters' leader should do, and its next memory.
 //
 // A voter that has given up the lead gets it back only if the next leader fails, or is sick in turn.
 // A hold-down limits the latter, except for a disk or a closed port, which are sick whoever leads.
-func JudgeLeader(past LeaderMemory, s LeaderSigns) (string, cluster.Ailment, LeaderMemory) {
-	if !s.Leads && past.asked { // a request over a bad link may have to be repeated
-		past.asked, past.gaveUp = false, past.gaveUp.Start(s.Now)
+func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
+	if !s.Leads {
+		if m.searched {
+			m.gaveUp = m.gaveUp.Start(s.Now)
+		}
+		return LeaderVerdict{}, LeaderMemory{gaveUp: m.gaveUp}
 	}
-	if len(s.Followers) == 0 {
-		past.starved = time.Time{}
-		return "", cluster.Well, past
-	}
-	best := slices.MinFunc(s.Followers, func(a, b Follower) int {
-		return cmp.Compare(a.Append+a.Delay, b.Append+b.Delay)
-	})
-	past.starved = since(past.starved, sched.StandsOut(s.Delay, best.Delay), s.Now)
-	if s.Now.Sub(past.counted) >= window {
-		past.counted, past.breaks = s.Now, map[string]int{}
+	if s.Now.Sub(m.counted) >= window {
+		m.counted, m.breaks = s.Now, map[string]int{}
 		for _, f := range s.Followers {
-			past.breaks[f.ID] = f.Breaks
+			m.breaks[f.ID] = f.Breaks
 		}
 	}
-	holds := func(f Follower) bool {
-		before, known := past.breaks[f.ID]
-		return !known || f.Breaks-before < 2
+	var v LeaderVerdict
+	for _, f := range s.Followers {
+		if !sched.StandsOut(f.Delay, s.Delay) && (f.Delay < sched.CalmBelow || m.starved.IsZero()) {
+			v.To = append(v.To, f.ID)
+		}
 	}
-	rest := 2 * max(best.Append, best.Delay)
-	cause := cluster.Well
+	m.starved = since(m.starved, slices.ContainsFunc(s.Followers,
+		func(f Follower) bool { return sched.StandsOut(s.Delay, f.Delay) }), s.Now)
+	v.Cause, v.Within = m.diagnose(s), sched.Stretch(trialLimit, s.Delay)
+	if m.sick = since(m.sick, v.Cause != cluster.Well, s.Now); m.sick.IsZero() ||
+		len(v.To) == 0 || s.Now.Before(m.next) {
+		return LeaderVerdict{}, m
+	}
+	if v.Cause == cluster.SlowDisk || v.Cause == cluster.HungDisk {
+		v.Within = max(s.Write, s.Stall) / 2
+	}
+	m.next = s.Now.Add(min(max(searchPauseMin, s.Now.Sub(m.sick)), searchPauseMax))
+	m.searched = v.Cause < cluster.SlowDisk
+	return v, m
+}
+
+func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
+	all := func(holds func(Follower) bool) bool {
+		return !slices.ContainsFunc(s.Followers, func(f Follower) bool { return !holds(f) })
+	}
+	breaks := func(f Follower) bool {
+		before, known := m.breaks[f.ID]
+		return known && f.Breaks-before > 1
+	}
 	switch {
-	case s.Now.Sub(past.tried) < leaderRetry:
-	case s.Stall > max(sched.Stretch(leaderStall, s.Delay), rest):
-		cause = cluster.HungDisk
-	case s.Write > max(sched.Stretch(leaderWrite, s.Delay), rest):
-		cause = cluster.SlowDisk
-	case !slices.ContainsFunc(s.Followers, func(f Follower) bool { return !f.Mute }):
-		cause = cluster.Unreachable
-	case past.gaveUp.Runs(s.Now):
-	case len(s.Followers) > 1 && !slices.ContainsFunc(s.Followers, holds):
-		cause = cluster.SlowLink
-	case lasted(past.starved, reliefAfter, s.Now):
-		cause = cluster.Starved
+	case s.Stall > sched.Stretch(leaderStall, s.Delay):
+		return cluster.HungDisk
+	case s.Write > sched.Stretch(leaderWrite, s.Delay):
+		return cluster.SlowDisk
+	case all(func(f Follower) bool { return f.Mute }):
+		return cluster.Unreachable
+	case m.gaveUp.Runs(s.Now):
+	case len(s.Followers) > 1 && all(breaks):
+		return cluster.SlowLink
+	case lasted(m.starved, reliefAfter, s.Now):
+		return cluster.Starved
 	}
-	if cause == cluster.Well {
-		return "", cause, past
-	}
-	if past.tried = s.Now; cause < cluster.SlowDisk {
-		past.asked = true
-	}
-	return best.ID, cause, past
+	return cluster.Well
 }
 
 // Recent holds the last three of some durations. Their median ignores one outlier, and follows a

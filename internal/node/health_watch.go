@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/sender"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -55,6 +56,9 @@ func (w *healthWatch) kick() {
 	}
 }
 
+// minPause keeps a run of new views from causing as many looks, each of which may cause another.
+const minPause = 5 * time.Millisecond
+
 // run looks again and again, until ctx ends.
 func (w *healthWatch) run(ctx context.Context) error {
 	t := time.NewTimer(health.IdlePeriod)
@@ -70,7 +74,10 @@ func (w *healthWatch) run(ctx context.Context) error {
 		if w.look() {
 			period = health.Period
 		}
-		t.Reset(min(period, max(w.n.cfg.LagTimeout/4, w.n.cfg.RetryMin)))
+		if wait.Sleep(ctx, minPause) != nil {
+			return nil
+		}
+		t.Reset(min(period, max(w.n.cfg.LagTimeout/4, w.n.cfg.RetryMin)) - minPause)
 	}
 }
 

@@ -141,6 +141,12 @@ func (g *Term) Fence() {
 func (g *Term) Unfence() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	_, end := g.Log.Bounds()
+	for _, r := range g.required {
+		if r.acked >= end { // Describe was not called meanwhile
+			r.since = time.Time{}
+		}
+	}
 	g.Fenced.Store(false)
 	g.Log.OpenGate(g.Epoch, g.first)
 }

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -33,7 +32,7 @@ func (n *Node) HandOver() {
 	timer := stoppedTimer()
 	defer timer.Stop()
 	for _, s := range n.successors() {
-		if !n.askToLead(s) {
+		if !n.AskToLead(s) {
 			continue
 		}
 		timer.Reset(n.env.Stretch(n.config.Heartbeat / 4))
@@ -45,15 +44,9 @@ func (n *Node) HandOver() {
 	}
 }
 
-// HandOverTo asks the voter of a node to stand for election, and reports whether it will. That ends
-// this leader's term. It needs nothing of Raft's main loop, which may wait for the disk.
-func (n *Node) HandOverTo(node string) bool {
-	return slices.ContainsFunc(n.Servers(),
-		func(s Server) bool { return s.ID.Node() == node && n.askToLead(s) })
-}
-
-// askToLead asks another voter to stand for election at once, and reports whether it has answered.
-func (n *Node) askToLead(s Server) bool {
+// AskToLead asks another voter to stand for election at once, and reports whether it has answered.
+// That ends this leader's term. It needs nothing of Raft's main loop, which may wait for the disk.
+func (n *Node) AskToLead(s Server) bool {
 	me := raft.ServerID(n.env.ServerID())
 	if raft.ServerID(s.ID) == me || !s.Votes {
 		return false
@@ -68,21 +61,17 @@ func (n *Node) askToLead(s Server) bool {
 	return err == nil
 }
 
-// successors returns the voters, with those last that are slow or have not answered lately: they may
-// hang.
+// successors returns the voters, with those last that have not answered lately: they may hang.
 func (n *Node) successors() []Server {
-	var up, slow, silent []Server
+	var up, silent []Server
 	for _, s := range n.Servers() {
-		switch takes, _ := n.AppendTime(s.ID); {
-		case !n.Reachable(s.ID):
-			silent = append(silent, s)
-		case takes > n.config.Heartbeat/5:
-			slow = append(slow, s)
-		default:
+		if n.Reachable(s.ID) {
 			up = append(up, s)
+		} else {
+			silent = append(silent, s)
 		}
 	}
-	return slices.Concat(up, slow, silent)
+	return append(up, silent...)
 }
 
 // stoppedTimer returns a timer that waits for Reset.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
-	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -40,14 +39,7 @@ type sender struct {
 	// stored is how far each server has confirmed this leader's log. installed is the end of the
 	// last snapshot that it got.
 	stored, installed map[serverid.ID]raftstore.Position
-	appends           map[serverid.ID]appends
 	links             map[serverid.ID]link
-}
-
-// appends are the times that a server takes to confirm entries.
-type appends struct {
-	recent health.Recent
-	began  time.Time // of the request under way, or zero
 }
 
 // link tells how often requests to a server have begun to fail.
@@ -58,7 +50,6 @@ type link struct {
 
 func newSender(n *Node) *sender {
 	return &sender{Transport: n.network, n: n, reached: map[string]time.Time{},
-		appends:   map[serverid.ID]appends{},
 		links:     map[serverid.ID]link{},
 		stored:    map[serverid.ID]raftstore.Position{},
 		installed: map[serverid.ID]raftstore.Position{}}
@@ -83,9 +74,6 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 		err := t.Transport.AppendEntries(to, at, req, resp)
 		t.noteOutcome(id, err)
 		return err
-	}
-	if len(req.Entries) > 0 {
-		defer t.timeAppend(id)()
 	}
 	err := send()
 	// The pauses between heartbeats are short anyway.
@@ -117,19 +105,6 @@ func (t *sender) noteOutcome(id serverid.ID, err error) {
 		l.breaks++
 	}
 	t.links[id] = link{l.breaks, err == nil}
-}
-
-// timeAppend notes that entries are on their way to a server, until the returned function is called.
-func (t *sender) timeAppend(id serverid.ID) (end func()) {
-	began := time.Now()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.appends[id] = appends{t.appends[id].recent, began}
-	return func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.appends[id] = appends{recent: t.appends[id].recent.With(time.Since(began))}
-	}
 }
 
 func (t *sender) lastReached(id serverid.ID) time.Time {

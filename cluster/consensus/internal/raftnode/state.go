@@ -91,20 +91,6 @@ func (n *Node) HasStored(id serverid.ID, entry raftstore.Position) bool {
 	return t.stored[id].Term == entry.Term && t.stored[id].Index >= entry.Index
 }
 
-// AppendTime returns how long a server takes to confirm this leader's entries. It returns false if
-// the server has never been sent any.
-func (n *Node) AppendTime(id serverid.ID) (time.Duration, bool) {
-	t := n.sender
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	a, known := t.appends[id]
-	takes := max(a.recent[0], a.recent.Median()) // a successor must be quick now
-	if !a.began.IsZero() {
-		takes = max(takes, time.Since(a.began))
-	}
-	return takes, known
-}
-
 // Breaks returns how often this voter's requests to a server have begun to fail.
 func (n *Node) Breaks(id serverid.ID) int {
 	n.sender.mu.Lock()
