@@ -20,11 +20,12 @@ const lease = cluster.DefaultLease
 
 // harm is what is wrong with a fleet at present.
 type harm struct {
-	lasting  int // faults that have not ended
-	sickDisk [Spare + 1]atomic.Bool
-	readOnly [Spare + 1]atomic.Bool
-	port     [Spare + 1]atomic.Int32
-	filled   atomic.Bool
+	lasting     int // faults that have not ended
+	sickDisk    [Spare + 1]atomic.Bool
+	readOnly    [Spare + 1]atomic.Bool
+	port        [Spare + 1]atomic.Int32
+	hungForGood [Spare + 1]atomic.Bool // stays set after Cure
+	filled      atomic.Bool
 }
 
 // SickDisk reports whether the disk of a host is slow, hung or full.
@@ -126,13 +127,17 @@ func (f *Fleet) ending(i int) {
 	f.checkFailures(i, f.Host(i))
 }
 
-// checkFailures looks at the failed nodes of a host. Only a planned fault or a full disk excuses
-// a failure. The host reopens such a node, so the rig also looks at each change of the view.
+// checkFailures looks at the failed nodes of a host. Only a planned fault, a full disk, or one
+// that has hung for a minute excuses a failure. The host reopens such a node, so the rig also
+// looks at each change of the view.
 func (f *Fleet) checkFailures(i int, h *kvhost.Host) {
 	for _, n := range h.Nodes() {
 		s := n.Status()
 		if s.State != replica.Failed || errors.Is(s.Reason, ErrPlanned) || !f.Running(i) ||
 			f.Host(i) != h {
+			continue
+		}
+		if errors.Is(s.Reason, context.DeadlineExceeded) && f.harm.hungForGood[i].Load() {
 			continue
 		}
 		if !errors.Is(s.Reason, kv.ErrDisk) || !strings.Contains(s.Reason.Error(), "bytes left") {

@@ -19,6 +19,12 @@ func (f *Fleet) HarmDisk(i int, full bool) {
 	}
 }
 
+// HangForGood lets the disk of a host hang.
+func (f *Fleet) HangForGood(i int) {
+	f.harm.hungForGood[i].Store(true)
+	f.HangDisk(i)
+}
+
 // MakeReadOnly lets each commit of a host's nodes fail, and each write of its voter.
 func (f *Fleet) MakeReadOnly(i int) { f.harm.readOnly[i].Store(true) }
 

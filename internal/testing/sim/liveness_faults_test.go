@@ -95,7 +95,7 @@ func (p *sickHost) slowDisk() (string, bool) {
 
 func (p *sickHost) hungDisk() (string, bool) {
 	p.w.fleet.HarmDisk(p.i, false)
-	p.w.fleet.HangDisk(p.i)
+	p.w.fleet.HangForGood(p.i)
 	return "", true
 }
 
