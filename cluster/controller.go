@@ -372,13 +372,20 @@ func (c *Controller) permitLoss(v, next View, now time.Duration) error {
 
 // sealed returns the members in sync that have sealed themselves for the open transition, with
 // their seals, in the order of their node IDs. patience is until when it is worth waiting for
-// others: a member may still answer unless it has been silent for a lease, or its store cannot. It is
-// zero if there is no such member.
+// others: a member may still answer unless it has been silent for a lease. It is zero if there is
+// no such member.
+//
+// A member whose store hangs or has failed is not waited for, if one that has stayed up has answered.
+// Otherwise its answer may be the only one to show that a disk was put back.
 func (c *Controller) sealed(g Group, r *groupRecord, now time.Duration) (out []sealedMember, patience time.Duration) {
+	sound := slices.ContainsFunc(g.InSync(), func(m MemberID) bool {
+		s, ok := r.seals[m]
+		return ok && !s.Restarted
+	})
 	for _, m := range g.InSync() {
 		if s, ok := r.seals[m]; ok {
 			out = append(out, sealedMember{m, s})
-		} else if c.alive(m.Node, now) && g.healthOf(m).Trouble < HungDisk {
+		} else if c.alive(m.Node, now) && !(sound && g.healthOf(m).Trouble >= HungDisk) {
 			patience = max(patience, c.nodes[m.Node].last+c.patience(m.Node))
 		}
 	}

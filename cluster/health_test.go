@@ -150,3 +150,20 @@ func TestLeaseFitsItsRenewals(t *testing.T) {
 		}
 	}
 }
+
+// The primary is back with a disk that was put back. r holds all writes, and answers a moment later.
+func TestFailoverWaitsForASoundMemberWithTrouble(t *testing.T) {
+	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
+	d.do(Shrink{On: d.on(), By: d.member("p"), Member: d.member("s")})
+	d.says("r", HungDisk, false)
+	n := d.v.Nodes["p"]
+	n.Incarnation++
+	d.do(Announce{n})
+	cmds, _ := d.c.Step(d.v, d.now)
+	d.do(cmds[0])
+	id := d.group().Transition.ID
+	_, _ = d.beat("p", false, Seal{Transition: id, LSN: 3, Restarted: true})
+	d.step(lease / 2)
+	_, _ = d.beat("r", false, Seal{Transition: id, LSN: 10})
+	d.promoted("r", 1)
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -18,8 +19,9 @@ type path struct {
 	health.Path
 	zone string // a host that changes its zone has a new distance
 	// theirs are the good links of that host, as of a question at the time asked.
-	theirs map[string]health.Good
-	asked  time.Time
+	theirs  map[string]health.Good
+	asked   time.Time
+	shutOut bool // it has answered that it does not reach this host
 }
 
 // notePath notes an exchange with a host that began at the given time, and has ended now.
@@ -27,7 +29,7 @@ func (h *Host) notePath(id string, began time.Time, r report, err error) {
 	if id == h.cfg.ID || errors.Is(err, context.Canceled) {
 		return
 	}
-	took, hosts := time.Since(began), h.coord.View().Hosts
+	hosts := h.coord.View().Hosts
 	delay := cluster.DelaysOf(h.transport).With(cluster.NodeID(id))
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -35,22 +37,25 @@ func (h *Host) notePath(id string, began time.Time, r report, err error) {
 	if zone := hosts[id].Zone; zone != p.zone {
 		p = path{zone: zone}
 	}
-	p.Path, p.theirs, p.asked = p.Note(began, took, err != nil, delay), r.Links, began
+	p.Path, p.theirs, p.asked = p.Note(began, r.took, err != nil, delay), r.Links, began
+	p.shutOut = slices.Contains(r.Silent, h.cfg.ID)
 	h.paths[id] = p
 	maps.DeleteFunc(h.paths, func(_ string, p path) bool { return began.Sub(p.asked) > reportIdle })
 }
 
-// goodLinks returns report.Links.
-func (h *Host) goodLinks() map[string]health.Good {
+// describeLinks returns report.Links and report.Silent.
+func (h *Host) describeLinks() (links map[string]health.Good, silent []string) {
 	now, links := time.Now(), map[string]health.Good{}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for id, p := range h.paths {
 		if good, ok := p.Good(now); ok {
 			links[id] = good
+		} else if p.Link(now).Silent {
+			silent = append(silent, id)
 		}
 	}
-	return links
+	return links, silent
 }
 
 // link returns what this host knows about its link to another.
@@ -60,7 +65,7 @@ func (h *Host) link(to string) health.Link {
 	defer h.mu.Unlock()
 	direct := h.paths[to]
 	l := direct.Link(now)
-	if l.BadFor == 0 {
+	if l.ShutOut = direct.shutOut; l.BadFor == 0 {
 		return l
 	}
 	for id, other := range h.paths {

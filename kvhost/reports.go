@@ -21,6 +21,7 @@ const protoReport transport.Protocol = "report"
 
 const (
 	askTimeout     = 2 * time.Second
+	redialEvery    = 2500 * time.Millisecond
 	reportIdle     = time.Minute // then a stream or an answer that nobody uses is dropped
 	maxReportBytes = 1 << 20
 	maxShardBytes  = 1 << 48 // so that the planner's sums cannot overflow
@@ -35,8 +36,11 @@ type report struct {
 	SetsCopies bool   `json:",omitempty"` // Options.Copies is not the default
 	Changing   bool   `json:",omitempty"` // it has not seen the cluster follow its Peers yet
 	Unlisted   bool   `json:",omitempty"` // see settings.unlisted
-	// Links has the hosts to which its links are good.
-	Links map[string]health.Good `json:",omitempty"`
+	// Links has the hosts to which its links are good, and Silent those that it does not reach.
+	Links  map[string]health.Good `json:",omitempty"`
+	Silent []string               `json:",omitempty"`
+
+	took time.Duration // the exchange, without a dial
 }
 
 func decodeReport(b []byte) (r report, err error) {
@@ -69,7 +73,8 @@ func (h *Host) measure() report {
 	}
 	r := report{Report: kvbalance.Measure(nodes, space), Copying: copying,
 		Peers: h.cfg.peerIDs(), SetsCopies: h.cfg.Copies != 0, Unlisted: h.cfg.unlisted,
-		Changing: h.changing(), Links: h.goodLinks()}
+		Changing: h.changing()}
+	r.Links, r.Silent = h.describeLinks()
 	r.Limit = h.cfg.Node.MaxMemory
 	return r
 }
@@ -96,9 +101,10 @@ func (h *Host) serveReport(s transport.Stream) error {
 
 // contact is what this host knows of another from asking it.
 type contact struct {
-	report                  // the last one
-	asked  time.Time        // when the last call ended
-	silent time.Time        // since when all calls have failed; zero if the last one did not
+	report           // the last one
+	asked  time.Time // when the last call ended
+	silent time.Time // since when all calls have failed; zero if the last one did not
+	dialed time.Time
 	idle   transport.Stream // kept for the next call, which saves a handshake
 }
 
@@ -161,7 +167,9 @@ func (h *Host) fetch(ctx context.Context, id, addr string) (report, error) {
 	case addr == "":
 		return report{}, fmt.Errorf("%w: host %q has no address", transport.ErrUnreachable, id)
 	}
-	if s := h.swapIdle(id, nil); s != nil {
+	if s := h.swapIdle(id, nil); s != nil && h.triesPort(id) {
+		_ = s.Close()
+	} else if s != nil {
 		if r, err := h.exchange(ctx, id, s); err == nil { // otherwise the host may have restarted
 			return r, nil
 		}
@@ -170,12 +178,29 @@ func (h *Host) fetch(ctx context.Context, id, addr string) (report, error) {
 	if err != nil {
 		return report{}, err
 	}
+	h.mu.Lock()
+	c := h.contacts[id]
+	c.dialed = time.Now()
+	h.contacts[id] = c
+	h.mu.Unlock()
 	return h.exchange(ctx, id, s)
+}
+
+// triesPort reports whether it is time to dial a host anew. If the port of a primary takes no new
+// connections, nothing else would show that while the old ones stand.
+func (h *Host) triesPort(id string) bool {
+	for _, g := range h.coord.View().Groups {
+		if g.Primary.Node.Host() == id {
+			return time.Since(h.contact(id).dialed) >= redialEvery
+		}
+	}
+	return false
 }
 
 // exchange asks for one report. It keeps the stream for the next, or closes it.
 func (h *Host) exchange(ctx context.Context, id string, s transport.Stream) (report, error) {
 	var f transport.Frame
+	began := time.Now()
 	err := s.Send(ctx, f)
 	if err == nil {
 		f, err = s.Recv(ctx)
@@ -185,10 +210,13 @@ func (h *Host) exchange(ctx context.Context, id string, s transport.Stream) (rep
 		return report{}, err
 	}
 	defer f.Release()
+	took := time.Since(began)
 	if other := h.swapIdle(id, s); other != nil {
 		_ = other.Close()
 	}
-	return decodeReport(f.Body)
+	r, err := decodeReport(f.Body)
+	r.took = took
+	return r, err
 }
 
 func (h *Host) swapIdle(id string, s transport.Stream) (old transport.Stream) {

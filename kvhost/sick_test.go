@@ -262,3 +262,20 @@ func TestOptionsForSickHosts(t *testing.T) {
 		}
 	})
 }
+
+// A replica whose link is too narrow falls ever farther behind. Writers would wait long for it.
+func TestHostThatFallsBehindIsNotReady(t *testing.T) {
+	inWard(t, nil, func(t *testing.T, w ward) {
+		primary, _, sick := w.apart()
+		w.Network.Rate(cluster.NodeID(kvtest.ID(primary)), cluster.NodeID(kvtest.ID(sick)), 100<<10)
+		for range 80 {
+			if err := w.Node(primary).Set(t.Context(), sickKey, make([]byte, 30<<10)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		if w.isReady(sick) {
+			t.Errorf("it is ready: %v", w.group(primary))
+		}
+	})
+}

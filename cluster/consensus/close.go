@@ -25,9 +25,8 @@ func (c *Coordinator) Close() error {
 		}
 		c.views.Close()
 		c.cancel()
-		limit := func() time.Duration { return sched.Stretch(closeTimeout, c.Delays().Own) }
 		job := wait.Start(c.end)
-		if c.store == nil || job.Advances(limit, c.lastWrite) {
+		if c.store == nil || job.Advances(c.closeLimit, c.closeSteps) {
 			c.endErr = job.Err()
 			return
 		}
@@ -38,9 +37,22 @@ func (c *Coordinator) Close() error {
 	return c.endErr
 }
 
-// lastWrite returns a number that changes with each write to the log.
-func (c *Coordinator) lastWrite() uint64 {
-	began, _ := c.store.WritingSince()
+// closeLimit returns how long Close waits without a further write. A leader without a majority waits
+// for no disk: it answers its calls only when it steps down. Its time-out may have been stretched.
+func (c *Coordinator) closeLimit() time.Duration {
+	limit := sched.Stretch(closeTimeout, c.Delays().Own)
+	if _, writes := c.store.WritingSince(); !writes && c.raft().IsLeader() {
+		return max(limit, 2*sched.MaxWait)
+	}
+	return limit
+}
+
+// closeSteps returns a number that changes with each write to the log, and when a leader steps down.
+func (c *Coordinator) closeSteps() uint64 {
+	began, writes := c.store.WritingSince()
+	if !writes && c.raft().IsLeader() {
+		return 1
+	}
 	return uint64(began.UnixNano())
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -137,7 +138,8 @@ func (l *leadership) step() (time.Duration, bool) {
 	cmds, next := l.ctl.Step(v, now)
 	lease := l.ctl.Lease()
 	l.mu.Unlock()
-	if len(cmds) > 0 && l.c.isDeaf() {
+	// An older voter would not take the lead over.
+	if len(cmds) > 0 && feature.Health.OpenAt(v.Level) && l.c.isDeaf() {
 		cmds, next = nil, min(next, now+lease/20)
 	}
 	for _, cmd := range cmds {

@@ -84,6 +84,7 @@ func (l *look) measurePace(m *member) {
 	if m.Gone {
 		m.missed = l.Now
 	}
+	m.shutOut = since(m.shutOut, m.Link.ShutOut, l.Now)
 	m.behind, m.apart = since(m.behind, !m.CaughtUp, l.Now), since(m.apart, !m.Connected, l.Now)
 }
 

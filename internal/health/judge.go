@@ -38,9 +38,10 @@ func Judge(past Memory, s Signs) (Verdict, Memory) {
 type look struct {
 	Signs
 	Memory
-	verdict Verdict
-	least   int
-	passed  time.Duration // since the last look
+	verdict   Verdict
+	least     int
+	postponed bool          // it will ask for a failover when a hold-down allows
+	passed    time.Duration // since the last look
 
 	self   *member
 	others []*member
@@ -79,6 +80,9 @@ func (l *look) recall() {
 		if h := m.history; newTerm {
 			m.history = history{starved: h.starved, delayed: h.delayed, process: h.process,
 				seenOut: h.seenOut, probation: h.probation}
+		}
+		if newTerm || m.CaughtUp {
+			m.checked = l.View.Nodes[m.Node].Incarnation
 		}
 		l.all = append(l.all, m)
 	}

@@ -87,7 +87,8 @@ func play(t *testing.T, stage func(scene)) string {
 
 func signsAt(at time.Duration, out map[cluster.NodeID]Absence) Signs {
 	s := Signs{Now: start.Add(at), Clock: at, Hosted: true, MinInSync: 2, Lease: time.Second,
-		LagTimeout: 5 * time.Second, Serves: true, Group: cluster.Group{Epoch: 1},
+		LagTimeout: 5 * time.Second, Serves: true, Leased: true,
+		Group: cluster.Group{Epoch: 1},
 		View: cluster.View{Level: cluster.MaxLevel, Hosts: map[string]cluster.HostInfo{},
 			Nodes: map[cluster.NodeID]cluster.NodeInfo{}}}
 	for _, id := range []cluster.NodeID{"P", "B", "C"} {
@@ -154,6 +155,11 @@ func TestJudgeReplicas(t *testing.T) {
 		{"two full disks", func(s scene) {
 			s.b.Health.Trouble, s.c.Health.Trouble = cluster.FullDisk, cluster.FullDisk
 		}, ""},
+		{"disks fill one after the other", func(s scene) {
+			if s.c.Health.Trouble = cluster.FullDisk; s.during(10, 60) {
+				s.b.Health.Trouble = cluster.FullDisk
+			}
+		}, "0.0 C out: full disk, 5s; 10.0 C returns"},
 		{"a failed store leaves however few stay", func(s scene) {
 			s.b.Gone, s.c.Health.Trouble = true, cluster.FailedStore
 		}, "0.0 B out: unreachable, 5s; 0.0 C out: failed store, 5s"},
@@ -200,6 +206,7 @@ func TestJudgeDistance(t *testing.T) {
 	playAll(t, []row{
 		{"far is not sick", regions, ""},
 		{"SidelineFar", far(func(scene) {}), "2.5 C out: far, 0s"},
+		{"below its level", far(func(s scene) { s.View.Level = cluster.ServiceLevel }), ""},
 		{"equally far", far(func(s scene) { s.distant(s.b, 140*ms) }), ""},
 		{"the last copy in another zone", far(func(s scene) {
 			s.host(s.p, cluster.HostInfo{Zone: "x"})
@@ -241,9 +248,29 @@ func TestJudgePrimary(t *testing.T) {
 			"0.0 C out: unreachable, 5s"},
 		{"its disk stalls for a moment", func(s scene) { s.stalls(s.p, 1, 2.9) }, ""},
 		{"its disk hangs", func(s scene) { s.stalls(s.p, 1, 60) }, "3.0 says hung disk, declines"},
+		{"all disks hang, so it has no lease", func(s scene) {
+			s.stalls(s.p, 1, 5)
+			s.Leased = !s.during(2, 5)
+		}, "3.0 says hung disk; 7.9 says well"},
+		{"its disk hangs, and the replicas may have been put back", func(s scene) {
+			if s.stalls(s.p, 1, 60); s.during(1, 60) {
+				s.View.Nodes["B"], s.b.CaughtUp = cluster.NodeInfo{Incarnation: 2}, false
+				s.View.Nodes["C"], s.c.CaughtUp = cluster.NodeInfo{Incarnation: 2}, false
+			}
+		}, "3.0 says hung disk"},
 		{"the hand-over fails", func(s scene) { s.Full, s.HandOverFailed = true, s.at == 0 },
 			"0.0 says full disk, declines; 30.0 says full disk; " +
 				"30.0 hands over to B: full disk"},
+		{"it reaches nobody, and all have given up the role lately", func(s scene) {
+			if s.at == Period {
+				s.Group.Epoch, s.Group.Primary = 2, s.b.MemberID
+			} else if s.at > Period {
+				s.Group.Epoch = 3
+			}
+			s.b.Health.Declines, s.c.Health.Declines = true, true
+			cutOff(s)
+		}, "0.1 says well, declines; 0.2 says well; 8.5 says unreachable, declines; " +
+			"11.5 B out: unreachable, 5s; 11.5 C out: unreachable, 5s; 11.6 says well"},
 		{"it reaches nobody, and nobody replaces it", cutOff,
 			"2.5 says unreachable, declines; 6.0 B out: unreachable, 5s; " +
 				"6.0 C out: unreachable, 5s; 6.1 says well"},
@@ -258,6 +285,8 @@ func TestJudgePrimary(t *testing.T) {
 		{"a replica reaches one that it does not", func(s scene) {
 			s.c.Link = Link{BadFor: s.at, Silent: true, Detours: []string{"B"}}
 		}, "4.0 hands over to B: slow link"},
+		{"nobody can dial it", func(s scene) { s.b.Link.ShutOut, s.c.Link.ShutOut = true, true },
+			"2.5 hands over to B: slow link"},
 		{"all its links break", func(s scene) {
 			s.b.Broke = s.at%time.Second == 0
 			s.c.Broke = s.b.Broke
@@ -296,7 +325,9 @@ func TestSickHostsPassTheRoleOnEverMoreRarely(t *testing.T) {
 			}
 			s.Self, s.Others = all[i], slices.Delete(slices.Clone(all), i, i+1)
 			s.Group.Primary.Node, s.Group.Epoch = primary, epoch
-			s.Serves, s.Full = s.Self.Node == primary, s.Self.Node == primary
+			if s.Serves = s.Self.Node == primary; s.Serves {
+				s.Self.Pace = Pace{Lag: 100 * ms, Busy: IdlePeriod}
+			}
 			var v Verdict
 			v, memories[s.Self.Node] = Judge(memories[s.Self.Node], s)
 			if declines[s.Self.Node] = v.Declines; v.HandOver != "" {

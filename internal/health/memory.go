@@ -37,13 +37,19 @@ type history struct {
 	waited, missed time.Time // when it last stalled for a while, and when it was last gone
 	kept           time.Duration
 	// Since when it has been so; zero if it is not.
-	starved, far, behind, apart time.Time
+	starved, far, behind, apart, shutOut time.Time
 
 	delayed        time.Time           // when its process last had a long scheduling delay
 	process        cluster.Incarnation // at the last look at which it was not kept out
 	began, changed time.Time           // when its absence began, and when that last got another cause
-	seenOut        time.Time           // when it was last kept out
-	probation      time.Duration       // the last one
+	seenOut        time.Time           // when it was last kept out as sick
+	// checked is its process when the term began, or when it last caught up. A later one may have a
+	// disk that was put back.
+	checked cluster.Incarnation
+	// farDelay is how long it must be far before it is sidelined, and seenFar when it last was.
+	farDelay  time.Duration
+	seenFar   time.Time
+	probation time.Duration // the last one
 }
 
 // since returns from when a condition has held, or the zero time if it does not hold now.

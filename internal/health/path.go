@@ -11,6 +11,8 @@ type Link struct {
 	BadFor time.Duration
 	// Silent means that the last exchange has failed.
 	Silent bool
+	// ShutOut means that the other host answers, and says that it does not reach this one.
+	ShutOut bool
 	// Detours are the hosts whose own links to that host have been good all the while.
 	Detours []string
 }

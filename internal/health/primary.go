@@ -12,7 +12,7 @@ import (
 
 const (
 	// hungLimit is how long the disk of a host's replica may make no progress before it says so. A
-	// primary waits twice as long. So if all disks hang, it knows that nobody would do better.
+	// primary waits twice as long, so that the replicas of a group whose disks all stall say so first.
 	hungLimit = time.Second
 	// hungFor is how long a member goes on saying so, or a slow disk would cause two decisions for
 	// each commit.
@@ -29,6 +29,8 @@ const (
 	reliefTurns = 3
 	// detourAfter is how long a link of the primary must be bad while a replica's is good.
 	detourAfter = 4 * time.Second
+	// shutOutAfter is how long other hosts must say that they cannot dial the primary's.
+	shutOutAfter = 2500 * time.Millisecond
 	// retryAfter is the pause after a hand-over that has failed.
 	retryAfter = 30 * time.Second
 	// failoverLeases is for how many leases a primary waits to be replaced.
@@ -77,14 +79,7 @@ func (l *look) judgeSelf() {
 
 // diagnoseStore returns what is wrong with the node's own store.
 func (l *look) diagnoseStore(leads bool) cluster.Ailment {
-	limit := l.LagTimeout / 2
-	if l.Hosted {
-		limit = min(limit, hungLimit)
-	}
-	if leads {
-		limit *= 2
-	}
-	if l.self.Stall >= sched.Stretch(limit, l.self.Delay) {
+	if l.hangs(leads) {
 		l.hung = l.Now
 	}
 	switch {
@@ -98,6 +93,18 @@ func (l *look) diagnoseStore(leads bool) cluster.Ailment {
 	return cluster.Well
 }
 
+// hangs reports whether the node's disk has made no progress for too long.
+func (l *look) hangs(leads bool) bool {
+	limit := l.LagTimeout / 2
+	if l.Hosted {
+		limit = min(limit, hungLimit)
+	}
+	if leads {
+		limit *= 2
+	}
+	return l.self.Stall >= sched.Stretch(limit, l.self.Delay)
+}
+
 // diagnosePrimary returns what only a primary can find wrong with itself.
 func (l *look) diagnosePrimary() cluster.Ailment {
 	switch self := l.self; {
@@ -109,7 +116,7 @@ func (l *look) diagnosePrimary() cluster.Ailment {
 		return cluster.Starved
 	case self.held.sum() >= slowLimit && self.slow && self.starved.IsZero():
 		return cluster.SlowDisk
-	case l.allHiccup() || slices.ContainsFunc(l.others, l.isDetour):
+	case l.allLinksAreBad() || slices.ContainsFunc(l.others, l.isDetour):
 		return cluster.SlowLink
 	}
 	return cluster.Well
@@ -136,11 +143,12 @@ func (l *look) reachesTooFew() bool {
 		})
 }
 
-// allHiccup reports whether the links of so many replicas break or stall that the fault is probably
-// this node's.
-func (l *look) allHiccup() bool {
+// allLinksAreBad reports whether so many replicas have links that break or stall, or cannot dial this
+// host, that the fault is probably its own.
+func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
-		return m != l.self && len(m.hiccups) >= hiccupLimit && m.Health.Trouble == cluster.Well
+		return m != l.self && m.Health.Trouble == cluster.Well &&
+			(len(m.hiccups) >= hiccupLimit || lasted(m.shutOut, shutOutAfter, l.Now))
 	}) >= l.least
 }
 
@@ -158,7 +166,13 @@ func (l *look) isDetour(m *member) bool {
 func (l *look) giveWay() {
 	cause := l.self.ailment
 	heir := l.heir(cause)
-	if heir == nil || cause == cluster.FailedStore || !l.mayGiveWay(cause, heir) {
+	switch {
+	case heir == nil || cause == cluster.FailedStore:
+		return
+	case cause == cluster.HungDisk && !(l.hangs(true) && l.Leased):
+		return // it is over; or the voters' disks hang too, and so do those of the replicas
+	case !l.mayGiveWay(cause, heir):
+		l.postponed = cause == cluster.Unreachable
 		return
 	}
 	failed := l.Now.Sub(l.refused) < retryAfter
@@ -180,7 +194,8 @@ func (l *look) giveWay() {
 
 // mayGiveWay applies the hold-downs. A sick primary may always give way to a member that has not
 // given up the role lately. To any other, it does so once in its own hold-down. So two sick hosts
-// pass the role on ever more rarely.
+// pass the role on ever more rarely. One that serves no write at all waits for a part of that time
+// only, and a full one not at all, since the heir has said that it has space.
 func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 	switch g := l.Group; {
 	case cause > cluster.Starved:
@@ -191,13 +206,16 @@ func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 	case cause == cluster.Well && !(g.Move.IsZero() && g.Splitting.IsZero()):
 		return false
 	}
-	return !l.gaveUp.Runs(l.Now) || feature.Health.OpenAt(l.View.Level) && !heir.Health.Declines ||
-		cause == cluster.HungDisk && l.self.Stall >= l.gaveUp.length/8
+	reports := feature.Health.OpenAt(l.View.Level)
+	return !l.gaveUp.Runs(l.Now) || reports && (!heir.Health.Declines || cause == cluster.FullDisk) ||
+		cause >= cluster.Unreachable && max(l.self.Stall, heir.Stall) >= l.gaveUp.length/8
 }
 
-// awaitsFailover reports whether the node has just asked for a failover. It removes nobody that lives
-// meanwhile: only members in sync can take over.
-func (l *look) awaitsFailover() bool { return l.verdict.Declines && l.hasJustResigned() }
+// awaitsFailover reports whether the node has just asked for a failover, or is about to. It removes
+// nobody that lives meanwhile: only members in sync can take over.
+func (l *look) awaitsFailover() bool {
+	return l.postponed || l.verdict.Declines && l.hasJustResigned()
+}
 
 func (l *look) hasJustResigned() bool {
 	return l.Now.Sub(l.resigned) < sched.Stretch(failoverLeases*l.Lease, l.self.Delay)
@@ -236,11 +254,13 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well &&
 			m.Delay < sched.CalmBelow && (!l.self.starved.IsZero() || l.Now.Sub(m.delayed) > pauseWindow)
 	case cluster.SlowLink: // what this node finds wrong with m may be its own fault
-		return m.Health.Trouble == cluster.Well && (l.allHiccup() || l.isDetour(m))
+		return m.Health.Trouble == cluster.Well && (l.allLinksAreBad() || l.isDetour(m))
 	case cluster.SlowDisk:
 		return fit && m.ailment == cluster.Well
 	case cluster.FullDisk:
 		return fit && m.ailment < cause
+	case cluster.HungDisk: // this node cannot answer in the failover, to show that m lacks writes
+		return m.Health.Trouble < cause && m.checked == l.View.Nodes[m.Node].Incarnation
 	}
 	return m.Health.Trouble < cause
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -31,7 +32,7 @@ func (l *look) judgeReplicas() {
 		if m.Out.IsZero() {
 			m.process, m.kept = l.View.Nodes[m.Node].Incarnation, 0
 			next = l.dismiss(m)
-		} else if m.seenOut = l.Now; l.mayReturn(m) {
+		} else if l.noteOut(m); l.mayReturn(m) {
 			next, m.held, m.hiccups = Absence{}, nil, nil // only new signs count against it
 		} else {
 			next = l.review(m)
@@ -43,6 +44,14 @@ func (l *look) judgeReplicas() {
 		if l.stays(m) && l.isFar(m) {
 			l.verdict.Far = append(l.verdict.Far, m.MemberID)
 		}
+	}
+}
+
+func (l *look) noteOut(m *member) {
+	if m.Out.Cause == cluster.Far {
+		m.seenFar = l.Now
+	} else {
+		m.seenOut = l.Now
 	}
 }
 
@@ -81,8 +90,8 @@ func (l *look) dismiss(m *member) Absence {
 		return a
 	case m.ailment != cluster.Well && m.Stall >= l.graveLimit(m) && l.hasStandIn():
 		return l.sentence(m, m.ailment)
-	case m.CaughtUp && lasted(m.far, l.relapse(m, probationMin)/2, l.Now):
-		m.probation = l.relapse(m, probationMin) // none is served: it delays the next such verdict
+	case m.CaughtUp && lasted(m.far, l.nextFarDelay(m), l.Now):
+		m.farDelay = l.nextFarDelay(m)
 		return Absence{Cause: cluster.Far, StandsIn: true}
 	}
 	return Absence{}
@@ -94,21 +103,27 @@ func (l *look) sentence(m *member, cause cluster.Ailment) Absence {
 	if cause == cluster.Starved {
 		first = StarvedProbation
 	}
-	m.probation, m.kept = l.relapse(m, first), 0
+	m.probation, m.kept = l.relapse(m.probation, first, m.seenOut), 0
 	return Absence{Cause: cause, Probation: m.probation}
 }
 
-// relapse returns twice a member's last probation if it was out a short while ago, or else first.
-func (l *look) relapse(m *member, first time.Duration) time.Duration {
-	if l.Now.Sub(m.seenOut) > forgiveAfter {
+// nextFarDelay returns how long a member must be far before it is sidelined. The first round trips
+// may be slow, and the near replica may fail again.
+func (l *look) nextFarDelay(m *member) time.Duration {
+	return l.relapse(m.farDelay, probationMin/2, m.seenFar)
+}
+
+// relapse returns twice the last time if what it was for ended a short while ago, or else first.
+func (l *look) relapse(last, first time.Duration, ended time.Time) time.Duration {
+	if l.Now.Sub(ended) > forgiveAfter {
 		return first
 	}
-	return min(max(first, 2*m.probation), probationMax)
+	return min(max(first, 2*last), probationMax)
 }
 
 // spares reports whether enough members stay that are better off than m.
 func (l *look) spares(m *member) bool {
-	return !m.InSync && l.hosts(l.stays) >= l.least || l.hosts(func(o *member) bool {
+	return l.hosts(func(o *member) bool {
 		return l.stays(o) && o.ailment < m.ailment && (o == l.self || o.CaughtUp) &&
 			(l.Now.Sub(o.waited) >= stallLimit || m.Stall > 2*max(lag(o), l.graveLimit(m)))
 	}) >= l.least
@@ -122,7 +137,8 @@ func (l *look) hasStandIn() bool {
 // primary's zone. The member must not be needed in sync either: to split, to move, or to lead.
 // One that joins must enter the set once, because only then does the view count it as a copy.
 func (l *look) sparesFar(m *member) bool {
-	if !l.SidelineFar || !l.Group.Splitting.IsZero() || slices.Contains(l.Group.Move.To, m.Node) ||
+	if !l.SidelineFar || !feature.Health.OpenAt(l.View.Level) ||
+		!l.Group.Splitting.IsZero() || slices.Contains(l.Group.Move.To, m.Node) ||
 		m.host.Preferred && !l.self.host.Preferred || m.Joining || m.Unsure {
 		return false
 	}
@@ -156,8 +172,9 @@ func (l *look) mayReturn(m *member) bool {
 		return !m.Out.StandsIn && !l.isLost(m) && m.Stall < stallLimit && l.hosts(l.stays) < l.least
 	case l.hosts(l.stays) < l.MinInSync && l.follows(m):
 		return !m.Out.StandsIn // writes are refused without it; one that stands in is recalled
-	case m.Health.Trouble != cluster.Well:
-		return false
+	case m.Health.Trouble != cluster.Well: // disks often fill one after the other
+		return m.ailment == cluster.FullDisk && m.kept >= m.Out.Probation && l.hosts(
+			func(o *member) bool { return l.stays(o) && o.ailment < cluster.FullDisk }) < l.least
 	case m.Out.Cause == cluster.Far:
 		return m.CaughtUp && (!l.sparesFar(m) || !l.isFar(m) || l.otherIsSick() && l.slowerThan(m))
 	case m.Out.Probation == 0:

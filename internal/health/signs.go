@@ -33,6 +33,8 @@ type Signs struct {
 	// Serves means that the node is the group's primary, and has its lease. Only then does it know
 	// more of the others than the view and the delays say.
 	Serves bool
+	// Leased means that it has the lease, even if its driver hangs and it does not serve.
+	Leased bool
 
 	Failed, Full bool // the node's own store
 	// HandingOver means that the hand-over of the last verdict still runs. HandOverFailed means that

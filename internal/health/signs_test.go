@@ -32,7 +32,7 @@ func TestPath(t *testing.T) {
 	at := func(s time.Duration) time.Time { return start.Add(s * time.Second) }
 	var direct, other Path
 	for s := range time.Duration(5) {
-		direct = direct.Note(at(s), 90*ms/(1+s), false, 0) // the first also dials
+		direct = direct.Note(at(s), 90*ms/(1+s), false, 0)
 		other = other.Note(at(s), ms, false, 0)
 	}
 	direct = direct.Note(at(5), 300*ms, false, 0)

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// readyStall is how long the disk of a sidelined replica may stall while it counts as following.
-	readyStall = time.Second
+	// readyAge is how old the data of a sidelined replica may be while it counts as following. The
+	// time between two heartbeats of the primary is added, because it learns its age only with those.
+	readyAge = 1500 * time.Millisecond
 	// excusedFor is how long after its load a replica may be out of the set because of it.
 	excusedFor = 30 * time.Second
 )
@@ -32,8 +33,9 @@ func (w *healthWatch) standsBy(v cluster.View, g cluster.Group, m replica.Machin
 	// A starved process loses its link now and then.
 	follows := m.State == replica.Following ||
 		m.State == replica.Resyncing && me.Health.Sidelined == cluster.Starved
-	return follows && insync.MayStandIn(me.Health.Sidelined) && found.Trouble < cluster.HungDisk &&
-		found.stall < w.n.cfg.Stretch(readyStall)
+	cfg := w.n.cfg
+	limit := cfg.Stretch(readyAge) + cfg.LinkTimeout/4 + 2*w.n.linkTo(g.Primary.Node).Distance
+	return follows && insync.MayStandIn(me.Health.Sidelined) && w.n.link.Allows(limit)
 }
 
 // hasStandIn reports whether a replica is sidelined, and probably still follows. The primary recalls

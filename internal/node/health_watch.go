@@ -36,8 +36,7 @@ type healthWatch struct {
 // findings are what Status shows of the last look.
 type findings struct {
 	health.Verdict
-	stall   time.Duration // of the node's own disk
-	starved time.Time     // see healthWatch
+	starved time.Time // see healthWatch
 	// sickDisk means that this replica's disk hangs, or that its primary has found it slow.
 	sickDisk bool
 }
@@ -98,6 +97,7 @@ func (w *healthWatch) look() (busy bool) {
 		Now: time.Now(), Options: n.cfg.Health, Hosted: n.cfg.Hosted, MinInSync: n.cfg.Need(),
 		Lease: n.cfg.Lease(), LagTimeout: n.cfg.LagTimeout, View: v, Group: g,
 		Self:        health.Member{Member: me, Delay: delays.Own},
+		Leased:      n.lease.Valid(),
 		Failed:      state.Machine.State == replica.Failed,
 		HandingOver: w.handing.Load(), HandOverFailed: w.handOverFailed.Swap(false),
 	}
@@ -122,7 +122,7 @@ func (w *healthWatch) look() (busy bool) {
 	verdict, w.memory = health.Judge(w.memory, s)
 	sickDisk := g.Primary != me.MemberID &&
 		(verdict.Trouble == cluster.HungDisk || me.Health.Sidelined == cluster.SlowDisk)
-	w.found.Store(&findings{verdict, s.Self.Stall, w.starved, sickDisk})
+	w.found.Store(&findings{verdict, w.starved, sickDisk})
 	w.carryOut(verdict, &s, term)
 	return busy
 }

@@ -127,7 +127,9 @@ func (d *driver) sealIfAsked(v cluster.View) {
 		}
 		return
 	}
-	if d.seal.Transition == g.Transition.ID || d.m.State == replica.Joining {
+	// The store of a failed node is not what its log says, and may be reopened at any moment.
+	if d.seal.Transition == g.Transition.ID || d.m.State == replica.Joining ||
+		d.m.State == replica.Failed {
 		return
 	}
 	// The coordinator would keep a seal for records that a reopened store lacks.
