@@ -65,7 +65,7 @@ func (h *Host) link(to string) health.Link {
 	defer h.mu.Unlock()
 	direct := h.paths[to]
 	l := direct.Link(now)
-	if l.ShutOut = direct.shutOut; l.BadFor == 0 {
+	if l.ShutOut = direct.shutOut; l.BadFor == 0 && !l.Flaps {
 		return l
 	}
 	for id, other := range h.paths {

@@ -285,6 +285,13 @@ func TestJudgePrimary(t *testing.T) {
 		{"a replica reaches one that it does not", func(s scene) {
 			s.c.Link = Link{BadFor: s.at, Silent: true, Detours: []string{"B"}}
 		}, "4.0 hands over to B: slow link"},
+		{"a replica reaches a host without a copy that it does not", func(s scene) {
+			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
+		}, "4.0 hands over to C: slow link"},
+		{"all its links flap", func(s scene) {
+			s.b.Link = Link{Flaps: true, Detours: []string{"C"}}
+			s.c.Link = Link{Flaps: s.during(1, 60), Detours: []string{"B"}}
+		}, "1.0 hands over to B: slow link"},
 		{"nobody can dial it", func(s scene) { s.b.Link.ShutOut, s.c.Link.ShutOut = true, true },
 			"2.5 hands over to B: slow link"},
 		{"all its links break", func(s scene) {

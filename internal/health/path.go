@@ -9,6 +9,8 @@ type Link struct {
 	Distance, RoundTrip time.Duration
 	// BadFor is how long all exchanges have failed or been much slower than Distance.
 	BadFor time.Duration
+	// Flaps means that two exchanges within pauseWindow have failed or stalled.
+	Flaps bool
 	// Silent means that the last exchange has failed.
 	Silent bool
 	// ShutOut means that the other host answers, and says that it does not reach this one.
@@ -21,12 +23,16 @@ type Link struct {
 // waits for the processors of both hosts.
 const slowLinkFloor = 25 * time.Millisecond
 
+// spikeFloor is how much longer than twice its distance an exchange takes that counts as a stall.
+const spikeFloor = 100 * time.Millisecond
+
 // Path follows the exchanges of a host with another. The zero value has seen none.
 type Path struct {
 	distance, last time.Duration
 	known, failed  bool
-	bad            bool      // the last exchange was
-	first, latest  time.Time // when the exchanges began that have all been bad, or all good
+	bad            bool         // the last exchange was
+	first, latest  time.Time    // when the exchanges began that have all been bad, or all good
+	spikes         [2]time.Time // when the last two began that failed or stalled, oldest first
 }
 
 // Note returns the path after an exchange. delay is the scheduling delay of the two processes.
@@ -40,13 +46,16 @@ func (p Path) Note(began time.Time, took time.Duration, failed bool, delay time.
 	if bad != p.bad || p.first.IsZero() {
 		p.bad, p.first = bad, began
 	}
-	p.latest = began
+	if p.latest = began; failed || took > 2*p.distance+spikeFloor+4*delay {
+		p.spikes = [2]time.Time{p.spikes[1], began}
+	}
 	return p
 }
 
 // Link returns what the path shows, without Detours.
 func (p Path) Link(now time.Time) Link {
-	l := Link{Distance: p.distance, RoundTrip: p.last, Silent: p.failed}
+	l := Link{Distance: p.distance, RoundTrip: p.last, Silent: p.failed,
+		Flaps: now.Sub(p.spikes[0]) < pauseWindow}
 	if p.bad && p.first != p.latest { // one exchange proves nothing
 		l.BadFor = now.Sub(p.first)
 	}
@@ -67,5 +76,8 @@ func (p Path) Good(now time.Time) (Good, bool) {
 func (p Path) IsDetour(g Good, asked time.Time) bool {
 	const proof = 2 * time.Second // of a good link, beside a bad one
 	first, latest := asked.Add(-g.First), asked.Add(-g.Latest)
+	if p.Link(asked).Flaps && first.Before(p.spikes[0]) && latest.After(p.spikes[1]) {
+		return true
+	}
 	return p.bad && latest.Sub(p.first) >= proof && latest.Sub(first) >= 2*proof
 }

@@ -148,18 +148,22 @@ func (l *look) reachesTooFew() bool {
 func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
 		return m != l.self && m.Health.Trouble == cluster.Well &&
-			(len(m.hiccups) >= hiccupLimit || lasted(m.shutOut, shutOutAfter, l.Now))
+			(len(m.hiccups) >= hiccupLimit || lasted(m.shutOut, shutOutAfter, l.Now) ||
+				m.Link.Flaps && len(m.Link.Detours) > 0)
 	}) >= l.least
 }
 
-// isDetour reports whether a member has a good link to a third one, to which this node has none. As
+// isDetour reports whether a member has a good link to a third host, to which this node has none. As
 // the primary, it could serve both.
 func (l *look) isDetour(m *member) bool {
+	through := func(link Link) bool {
+		return link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host())
+	}
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
 		shows := link.Silent || !third.CaughtUp || lag(third) >= link.RoundTrip/2 // in the log too
-		return shows && link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host())
-	})
+		return shows && through(link)
+	}) || slices.ContainsFunc(l.Outsiders, func(link Link) bool { return link.Silent && through(link) })
 }
 
 // giveWay gives up the primary's role if a member in sync would do better.

@@ -30,6 +30,8 @@ type Signs struct {
 
 	Self   Member
 	Others []Member
+	// Outsiders are the links to the hosts that have no copy of the group. They send it requests.
+	Outsiders []Link
 	// Serves means that the node is the group's primary, and has its lease. Only then does it know
 	// more of the others than the view and the delays say.
 	Serves bool

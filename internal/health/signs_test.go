@@ -50,6 +50,11 @@ func TestPath(t *testing.T) {
 	if good, ok := other.Good(at(9)); !ok || !direct.IsDetour(good, at(9)) {
 		t.Error("a link that has been good all the while does not")
 	}
+	healed := direct.Note(at(7), 20*ms, false, 0)
+	if good, _ := other.Good(at(9)); !healed.Link(at(9)).Flaps || !healed.IsDetour(good, at(9)) ||
+		healed.Link(at(40)).Flaps {
+		t.Errorf("after two stalls: %+v", healed.Link(at(9)))
+	}
 	if _, ok := direct.Note(at(9), 300*ms, false, 100*ms).Good(at(10)); !ok {
 		t.Error("the link is blamed for a starved process")
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -157,6 +158,12 @@ func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy b
 	for _, session := range w.n.sender.Sessions() {
 		if session.Term == term {
 			w.sessions[session.Member] = session
+		}
+	}
+	for host := range s.View.Hosts {
+		if !slices.ContainsFunc(s.Group.Members,
+			func(m cluster.Member) bool { return m.Node.Host() == host }) {
+			s.Outsiders = append(s.Outsiders, w.n.linkTo(cluster.NodeID(host)))
 		}
 	}
 	for i := range s.Others {

@@ -85,6 +85,7 @@ func TestSeeds(t *testing.T) {
 	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
 	if !seedsAreSelected() {
 		runSeeds(t, firstOf("hosts", defaultFirst), defaultHosts)
+		runSeeds(t, firstOf("liveness", defaultFirst), 2)
 		runSeeds(t, firstOf("split", defaultFirst), defaultSplits)
 		runSeeds(t, firstOf("starved", defaultFirst), defaultStarved)
 	}
