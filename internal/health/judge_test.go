@@ -274,6 +274,11 @@ func TestJudgePrimary(t *testing.T) {
 		{"it reaches nobody, and nobody replaces it", cutOff,
 			"2.5 says unreachable, declines; 6.0 B out: unreachable, 5s; " +
 				"6.0 C out: unreachable, 5s; 6.1 says well"},
+		{"neither replicas nor writers get through", func(s scene) {
+			for _, m := range []*Member{s.b, s.c} {
+				m.Connected, m.CaughtUp, m.Busy = s.during(0, 1), s.during(0, 1), 0
+			}
+		}, "2.5 says unreachable, declines"},
 		{"bare, it reaches nobody", func(s scene) { s.Hosted = false; cutOff(s) },
 			"6.0 says unreachable, declines; 9.0 B out: unreachable, 5s; " +
 				"9.0 C out: unreachable, 5s; 9.1 says well"},

@@ -133,14 +133,23 @@ func (l *look) reachesTooFew() bool {
 			m.Health.Trouble < cluster.Unreachable && !l.View.Leaving(m.Member.Member)
 	}
 	silent := func(m *member) bool { // one that syncs acknowledges nothing yet
-		return m != l.self && (m.Stall >= l.graveLimit(m) || l.isLost(m)) &&
+		return m != l.self && (l.silence(m) >= l.graveLimit(m) || l.isLost(m)) &&
 			(m.CaughtUp || !m.Connected)
 	}
 	reached := func(m *member) bool { return (l.stays(m) || m.Out.StandsIn) && !silent(m) }
 	return l.hosts(reached) < l.least && l.hosts(well) >= l.least &&
 		slices.ContainsFunc(l.others, func(m *member) bool {
-			return l.stays(m) && well(m) && m.Stall >= l.Lease*3/2 && silent(m)
+			return l.stays(m) && well(m) && l.silence(m) >= l.Lease*3/2 && silent(m)
 		})
+}
+
+// silence returns how long a replica has stalled, or has had no link. It need not lack anything: the
+// writers may not get through to this node either.
+func (l *look) silence(m *member) time.Duration {
+	if m.apart.IsZero() {
+		return m.Stall
+	}
+	return max(m.Stall, l.Now.Sub(m.apart))
 }
 
 // allLinksAreBad reports whether so many replicas have links that break or stall, or cannot dial this
@@ -179,7 +188,7 @@ func (l *look) giveWay() {
 		l.postponed = cause == cluster.Unreachable
 		return
 	}
-	failed := l.Now.Sub(l.refused) < retryAfter
+	failed := l.hasFailedToHandOver()
 	switch {
 	case cause >= cluster.Unreachable, failed && cause != cluster.Well,
 		cause == cluster.SlowDisk && l.self.Lag > l.Lease/5 && feature.Health.OpenAt(l.View.Level):
@@ -195,6 +204,8 @@ func (l *look) giveWay() {
 		l.yielding = cause != cluster.Well
 	}
 }
+
+func (l *look) hasFailedToHandOver() bool { return l.Now.Sub(l.refused) < retryAfter }
 
 // mayGiveWay applies the hold-downs. A sick primary may always give way to a member that has not
 // given up the role lately. To any other, it does so once in its own hold-down. So two sick hosts
@@ -212,7 +223,7 @@ func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 	}
 	reports := feature.Health.OpenAt(l.View.Level)
 	return !l.gaveUp.Runs(l.Now) || reports && (!heir.Health.Declines || cause == cluster.FullDisk) ||
-		cause >= cluster.Unreachable && max(l.self.Stall, heir.Stall) >= l.gaveUp.length/8
+		cause >= cluster.Unreachable && max(l.self.Stall, l.silence(heir)) >= l.gaveUp.length/8
 }
 
 // awaitsFailover reports whether the node has just asked for a failover, or is about to. It removes
@@ -248,7 +259,8 @@ func (l *look) heir(cause cluster.Ailment) *member {
 }
 
 func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
-	fit := m.CaughtUp && m.host.Trouble == ""
+	// After a hand-over has failed, the link to m may be down by this node's own fault.
+	fit := (m.CaughtUp || l.hasFailedToHandOver()) && m.host.Trouble == ""
 	switch cause {
 	case cluster.Well:
 		return fit && m.host.Preferred && !l.self.host.Preferred && !m.host.Draining &&
