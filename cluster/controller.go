@@ -375,8 +375,8 @@ func (c *Controller) permitLoss(v, next View, now time.Duration) error {
 // others: a member may still answer unless it has been silent for a lease. It is zero if there is
 // no such member.
 //
-// A member whose store hangs or has failed is not waited for, if one that has stayed up has answered.
-// Otherwise its answer may be the only one to show that a disk was put back.
+// A member whose store hangs or has failed is not waited for, if one that has stayed up has
+// answered. Otherwise its answer may be the only one to show that a disk was put back.
 func (c *Controller) sealed(g Group, r *groupRecord, now time.Duration) (out []sealedMember, patience time.Duration) {
 	sound := slices.ContainsFunc(g.InSync(), func(m MemberID) bool {
 		s, ok := r.seals[m]

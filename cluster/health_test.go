@@ -69,7 +69,8 @@ func TestRecordsOfHealthEnd(t *testing.T) {
 	s.refused(Sideline{s.on(), p, r, FailedStore + 1, 0}, ErrInvalid)
 	s.do(Sideline{s.on(), p, r, SlowDisk, time.Second})
 	s.says("r", FullDisk, true)
-	if m, _ := s.group().Member("r"); m.InSync || m.Health != (Health{FullDisk, true, SlowDisk, 1e9}) {
+	if m, _ := s.group().Member("r"); m.InSync ||
+		m.Health != (Health{FullDisk, true, SlowDisk, 1e9}) {
 		t.Fatalf("%+v", m)
 	}
 	s.do(Confirm{s.on(), p, r})
@@ -151,7 +152,8 @@ func TestLeaseFitsItsRenewals(t *testing.T) {
 	}
 }
 
-// The primary is back with a disk that was put back. r holds all writes, and answers a moment later.
+// The primary is back with a disk that was put back. r holds all writes, and answers a moment
+// later.
 func TestFailoverWaitsForASoundMemberWithTrouble(t *testing.T) {
 	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
 	d.do(Shrink{On: d.on(), By: d.member("p"), Member: d.member("s")})

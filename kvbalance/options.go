@@ -31,8 +31,8 @@ type Local interface {
 type Options struct {
 	ID   string // of this host; required
 	Zone string
-	// PrimaryZone is the zone in which primaries should be, or "". A host of that zone is entered as
-	// cluster.HostInfo.Preferred, from feature level 6 on.
+	// PrimaryZone is the zone in which primaries should be, or "". A host of that zone is entered
+	// as cluster.HostInfo.Preferred, from feature level 6 on.
 	PrimaryZone string
 	Coordinator cluster.Coordinator // required
 	// Peers are the IDs of the hosts that found the cluster, the same on every host.

@@ -141,8 +141,8 @@ func (r *runner) callRoll(ctx context.Context) {
 			func(id string, _ answer) bool { return !slices.Contains(ids, id) })
 		r.roll.mu.Unlock()
 		signal(r.wake)
-		// Everybody asks everybody, so a large cluster does it less often. The random part keeps the
-		// calls from falling into step with a link that comes and goes.
+		// Everybody asks everybody, so a large cluster does it less often. The random part keeps
+		// the calls from falling into step with a link that comes and goes.
 		pause := max(time.Second, time.Duration(len(ids))*time.Second/10)
 		pause -= rand.N(pause / 2)
 		if wait.SleepOrWake(ctx, pause, r.newHost) != nil {

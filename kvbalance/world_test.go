@@ -264,7 +264,8 @@ func (w *world) take(s Step) {
 	for _, id := range []cluster.GroupID{g.ID, born} {
 		now, ok := w.v.Groups[id]
 		if ok && (countHosts(w.copies(now)) < min(before, copies) ||
-			s.Kind == Propose && countHosts(w.alive(now)) < min(countHosts(w.alive(g)), copies, 2)) {
+			s.Kind == Propose &&
+				countHosts(w.alive(now)) < min(countHosts(w.alive(g)), copies, 2)) {
 			w.t.Fatalf("%v has cost a copy:\n%v\n%v", s, g, now)
 		}
 	}

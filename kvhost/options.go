@@ -84,15 +84,15 @@ type Options struct {
 	// It needs feature level 6. Default: any zone. See docs/run/regions.md.
 	PrimaryZone string
 	// SidelineFar lets writers go on without a replica that is much farther from the primary than
-	// the others. A write in three regions then takes one round trip to the nearest. The far replica
-	// still follows, but is not in sync: if the two others lose their last writes together, as in a
-	// loss of power, only a forced failover helps. Give all hosts the same value.
+	// the others. A write in three regions then takes one round trip to the nearest. The far
+	// replica still follows, but is not in sync: if the two others lose their last writes together,
+	// as in a loss of power, only a forced failover helps. Give all hosts the same value.
 	SidelineFar bool
 	// KeepSlowReplicas turns sidelining off. Writers then wait for a replica however slow it is,
 	// until it has made no progress for Node.LagTimeout. It excludes SidelineFar.
 	KeepSlowReplicas bool
-	// Lease is the shortest lease of a primary, and so about how long a failover takes. Heartbeat is
-	// how long a voter hears nothing from its leader before it stands for election. Both grow by
+	// Lease is the shortest lease of a primary, and so about how long a failover takes. Heartbeat
+	// is how long a voter hears nothing from its leader before it stands for election. Both grow by
 	// themselves beside slow disks, and a lease also over long distances. Give all hosts the same
 	// values. Default: 1 s and 500 ms.
 	Lease, Heartbeat time.Duration

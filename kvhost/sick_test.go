@@ -90,8 +90,8 @@ func (w ward) isReady(i int) bool {
 	return w.Host(i).Ready(ctx) == nil
 }
 
-// A rolling update goes on beside a slow replica, which can stand in, and stops at a hung one. In an
-// idle group the replica returns only once its disk has proved to be well.
+// A rolling update goes on beside a slow replica, which can stand in, and stops at a hung one. In
+// an idle group the replica returns only once its disk has proved to be well.
 func TestSidelinedHostIsReadyWhileItFollows(t *testing.T) {
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
@@ -163,7 +163,8 @@ func TestEquallySickHostsGoOn(t *testing.T) {
 			before := w.group(primary)
 			if longest, _ := w.write(primary, 8*time.Second); longest > 500*time.Millisecond ||
 				w.group(primary).Version != before.Version || len(before.InSync()) != 3 {
-				t.Errorf("%s: a write took %v; from %v to %v", name, longest, before, w.group(primary))
+				t.Errorf("%s: a write took %v; from %v to %v",
+					name, longest, before, w.group(primary))
 			}
 			w.Kill(w.leader(leader))
 			if !w.Running(third) {
@@ -192,7 +193,8 @@ func TestThreeRegions(t *testing.T) {
 		settles := func(length time.Duration) {
 			t.Helper()
 			time.Sleep(length)
-			if _, last := w.write(home, time.Second); last != 30*time.Millisecond || !w.isReady(far) {
+			if _, last := w.write(home, time.Second); last != 30*time.Millisecond ||
+				!w.isReady(far) {
 				t.Fatalf("a write takes %v; ready: %v; %v", last, w.isReady(far), w.group(home))
 			}
 			w.has(far, cluster.Far)
@@ -228,7 +230,8 @@ func regions() *transport.Network {
 // The replicas hold every write, so a primary that reaches neither must not remove them.
 func TestCutOffPrimaryGivesWay(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
-		c := kvtest.NewGroup(t, 3, kvtest.WithOptions(func(_ int, o *kv.Options) { o.MinInSync = 2 }))
+		c := kvtest.NewGroup(t, 3,
+			kvtest.WithOptions(func(_ int, o *kv.Options) { o.MinInSync = 2 }))
 		c.Network.Partition("n1", "n2", "n3")
 		c.Network.Partition("n2", "n1")
 		c.Network.Partition("n3", "n1")
@@ -248,7 +251,8 @@ func TestCutOffPrimaryGivesWay(t *testing.T) {
 
 func TestOptionsForSickHosts(t *testing.T) {
 	for _, o := range []kvhost.Options{
-		{PrimaryZone: "a"}, {Zone: "a", PrimaryZone: "a\n"}, {Lease: -1}, {Heartbeat: time.Millisecond},
+		{PrimaryZone: "a"}, {Zone: "a", PrimaryZone: "a\n"}, {Lease: -1},
+		{Heartbeat: time.Millisecond},
 		{SidelineFar: true, KeepSlowReplicas: true},
 	} {
 		o.Cluster, o.ID, o.Dir, o.Peers = "c", "a", t.TempDir(), []string{"a=127.0.0.1:0"}
@@ -256,7 +260,8 @@ func TestOptionsForSickHosts(t *testing.T) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	inWard(t, func(_ int, o *kvhost.Options) { o.Lease = 3 * time.Second }, func(t *testing.T, w ward) {
+	long := func(_ int, o *kvhost.Options) { o.Lease = 3 * time.Second }
+	inWard(t, long, func(t *testing.T, w ward) {
 		if got := w.Host(0).Coordinator().Lease(); got != 3*time.Second {
 			t.Errorf("the lease is %v", got)
 		}

@@ -37,8 +37,9 @@ func (c *Coordinator) Close() error {
 	return c.endErr
 }
 
-// closeLimit returns how long Close waits without a further write. A leader without a majority waits
-// for no disk: it answers its calls only when it steps down. Its time-out may have been stretched.
+// closeLimit returns how long Close waits without a further write. A leader without a majority
+// waits for no disk: it answers its calls only when it steps down. Its time-out may have been
+// stretched.
 func (c *Coordinator) closeLimit() time.Duration {
 	limit := sched.Stretch(closeTimeout, c.Delays().Own)
 	if _, writes := c.store.WritingSince(); !writes && c.raft().IsLeader() {
@@ -47,7 +48,8 @@ func (c *Coordinator) closeLimit() time.Duration {
 	return limit
 }
 
-// closeSteps returns a number that changes with each write to the log, and when a leader steps down.
+// closeSteps returns a number that changes with each write to the log, and when a leader steps
+// down.
 func (c *Coordinator) closeSteps() uint64 {
 	began, writes := c.store.WritingSince()
 	if !writes && c.raft().IsLeader() {

@@ -74,8 +74,8 @@ type Coordinator struct {
 	// heard is Options.Generation, or else the generation of the voter that was watched first.
 	heard   atomic.Pointer[cluster.ID]
 	leading atomic.Pointer[leadership]
-	// began is notified when Raft makes this voter the leader. interrupted is notified when it cannot
-	// go on leading, although Raft may not know that yet.
+	// began is notified when Raft makes this voter the leader. interrupted is notified when it
+	// cannot go on leading, although Raft may not know that yet.
 	began, interrupted wait.Event
 	yielded            atomic.Pointer[yielded]
 	missing            missing // missing voters, and why they are missing

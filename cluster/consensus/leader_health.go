@@ -51,8 +51,8 @@ func (c *Coordinator) watchHealth() {
 	}
 }
 
-// findSuccessor returns the voter that first completes a write on trial. A voter of an older release
-// refuses the request.
+// findSuccessor returns the voter that first completes a write on trial. A voter of an older
+// release refuses the request.
 func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server, found bool) {
 	ctx, cancel := context.WithTimeout(c.ctx, v.Within)
 	defer cancel()
@@ -135,17 +135,18 @@ func (c *Coordinator) noteRequest(from cluster.NodeID) {
 	}
 }
 
-// isMute reports whether no request of a voter has arrived for some time, although the view knows its
-// node. That node sends heartbeats, and a voter with a disk also sends its marks.
+// isMute reports whether no request of a voter has arrived for some time, although the view knows
+// its node. That node sends heartbeats, and a voter with a disk also sends its marks.
 func (c *Coordinator) isMute(id string, limit time.Duration) bool {
 	last, _ := c.asked.LoadOrStore(id, time.Now())
 	_, beats := c.fsm.latest().Nodes[cluster.NodeID(id)]
-	return beats && c.store != nil && time.Since(last.(time.Time)) > sched.Stretch(limit, c.Delays().With(cluster.NodeID(id)))
+	limit = sched.Stretch(limit, c.Delays().With(cluster.NodeID(id)))
+	return beats && c.store != nil && time.Since(last.(time.Time)) > limit
 }
 
-// isDeaf reports whether all other voters that answer this leader have missed a heartbeat. The fault
-// is then probably its own, such as a closed port. A failover would make a node of its own host the
-// primary, with nobody else in sync.
+// isDeaf reports whether all other voters that answer this leader have missed a heartbeat. The
+// fault is then probably its own, such as a closed port. A failover would make a node of its own
+// host the primary, with nobody else in sync.
 func (c *Coordinator) isDeaf() bool {
 	others := c.leaderSigns().Followers
 	return len(others) > 0 && !slices.ContainsFunc(others,

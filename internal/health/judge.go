@@ -77,9 +77,8 @@ func (l *look) recall() {
 	for _, signs := range append([]Member{l.Self}, l.Others...) {
 		m := &member{Member: signs, history: old[signs.MemberID]}
 		m.host = l.View.Hosts[m.Node.Host()]
-		if h := m.history; newTerm {
-			m.history = history{starved: h.starved, delayed: h.delayed, process: h.process,
-				seenOut: h.seenOut, probation: h.probation}
+		if newTerm {
+			m.history = history{lasting: m.lasting}
 		}
 		if newTerm || m.CaughtUp {
 			m.checked = l.View.Nodes[m.Node].Incarnation
@@ -106,8 +105,9 @@ func (l *look) hosts(ok func(*member) bool) int {
 	return len(hosts)
 }
 
-// without returns how long a write would take without m, if it waited for as few of the members that
-// count as it may, and each took as long as the function says. enough is false if too few count.
+// without returns how long a write would take without m, if it waited for as few of the members
+// that count as it may, and each took as long as the function says. enough is false if too few
+// count.
 func (l *look) without(
 	m *member, counts func(*member) bool, takes func(*member) time.Duration,
 ) (write time.Duration, enough bool) {

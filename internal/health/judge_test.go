@@ -94,7 +94,8 @@ func signsAt(at time.Duration, out map[cluster.NodeID]Absence) Signs {
 	for _, id := range []cluster.NodeID{"P", "B", "C"} {
 		in := out[id].IsZero()
 		m := Member{Pace: Pace{Lag: ms, Busy: Period}, Required: in, Out: out[id], Connected: true,
-			CaughtUp: true, Member: cluster.Member{MemberID: cluster.MemberID{Node: id}, InSync: in}}
+			CaughtUp: true,
+			Member:   cluster.Member{MemberID: cluster.MemberID{Node: id}, InSync: in}}
 		s.Others, s.Group.Members = append(s.Others, m), append(s.Group.Members, m.Member)
 		s.View.Nodes[id] = cluster.NodeInfo{Incarnation: 1}
 	}
@@ -241,7 +242,8 @@ func TestJudgePrimary(t *testing.T) {
 		{"its disk is full", func(s scene) { s.Full, s.b.Lag = true, 2*ms },
 			"0.0 says full disk; 0.0 hands over to C: full disk"},
 		{"all disks are full", func(s scene) {
-			s.Full, s.b.Health.Trouble, s.c.Health.Trouble = true, cluster.FullDisk, cluster.FullDisk
+			s.Full = true
+			s.b.Health.Trouble, s.c.Health.Trouble = cluster.FullDisk, cluster.FullDisk
 		}, "0.0 says full disk"},
 		{"its disk is slow", func(s scene) { s.p.Lag = 50 * ms }, "2.1 hands over to B: slow disk"},
 		{"a slow disk that is needed anyway", func(s scene) { s.p.Lag, s.c.Gone = 50*ms, true },
@@ -417,7 +419,8 @@ func TestJudgeLeader(t *testing.T) {
 		{"well", LeaderSigns{Write: 20 * ms, Stall: 300 * ms, Followers: two(Follower{})}, ""},
 		{"slow", LeaderSigns{Write: 150 * ms, Followers: two(Follower{})},
 			"{slow disk [a b] 75ms} at 0s 1s 2s 4s"},
-		{"hung", LeaderSigns{Stall: 400 * ms, Followers: []Follower{{ID: "a", Delay: 1e9}, {ID: "b"}}},
+		{"hung", LeaderSigns{Stall: 400 * ms,
+			Followers: []Follower{{ID: "a", Delay: 1e9}, {ID: "b"}}},
 			"{hung disk [b] 200ms} at 0s 1s 2s 4s"},
 		{"starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{})},
 			"{starved [a b] 3.2s} at 3s 4s"},
@@ -426,7 +429,8 @@ func TestJudgeLeader(t *testing.T) {
 			"{unreachable [a b] 1s} at 0s 1s 2s 4s"},
 		{"its links break", LeaderSigns{Followers: two(Follower{Breaks: 1})},
 			"{slow link [a b] 1s} at 200ms 1.2s 2.2s 4.2s"},
-		{"one link breaks", LeaderSigns{Followers: []Follower{{ID: "a", Breaks: 1}, {ID: "b"}}}, ""},
+		{"one link breaks",
+			LeaderSigns{Followers: []Follower{{ID: "a", Breaks: 1}, {ID: "b"}}}, ""},
 		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
 	} {
 		var memory LeaderMemory

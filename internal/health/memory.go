@@ -20,8 +20,8 @@ type Memory struct {
 
 	hung   time.Time // when the own disk was last seen to hang
 	pauses tally     // of this process
-	// gaveUp runs after this node has given up the role. moved runs after the role has left a starved
-	// host or the primary zone. Every member keeps that one, so it goes with the role.
+	// gaveUp runs after this node has given up the role. moved runs after the role has left a
+	// starved host or the primary zone. Every member keeps that one, so it goes with the role.
 	gaveUp, moved HoldDown
 	yielding      bool      // it has tried to give up the role in this term
 	resigned      time.Time // since when it has asked for a failover
@@ -30,26 +30,33 @@ type Memory struct {
 
 // history is what Judge remembers of one member.
 type history struct {
-	// Of the present term.
-	held           tally     // how long it has held writers up
-	hiccups        tally     // its link has broken or stalled
-	stalled        bool      // at the last look
-	waited, missed time.Time // when it last stalled for a while, and when it was last gone
-	kept           time.Duration
-	// Since when it has been so; zero if it is not.
-	starved, far, behind, apart, shutOut time.Time
+	lasting
+	held    tally         // how long it has held writers up
+	hiccups tally         // its link has broken or stalled
+	stalled bool          // at the last look
+	kept    time.Duration // how long it has kept pace while it was kept out
 
-	delayed        time.Time           // when its process last had a long scheduling delay
-	process        cluster.Incarnation // at the last look at which it was not kept out
-	began, changed time.Time           // when its absence began, and when that last got another cause
-	seenOut        time.Time           // when it was last kept out as sick
+	// Since when it has been far, has not caught up, has had no link, and has been unable to dial
+	// this host. Each is zero if that is not so now.
+	far, behind, apart, shutOut time.Time
+	// When it last stalled for a while, was last gone, and was last kept out as far.
+	waited, missed, seenFar time.Time
+	// When its absence began, and when that last got another cause.
+	began, changed time.Time
+	farDelay       time.Duration // how long it had to be far before it was last sidelined
+
 	// checked is its process when the term began, or when it last caught up. A later one may have a
 	// disk that was put back.
 	checked cluster.Incarnation
-	// farDelay is how long it must be far before it is sidelined, and seenFar when it last was.
-	farDelay  time.Duration
-	seenFar   time.Time
-	probation time.Duration // the last one
+}
+
+// lasting is the part of a history that outlasts a term.
+type lasting struct {
+	starved   time.Time           // since when it stands out as starved, or zero
+	delayed   time.Time           // when its process last had a long scheduling delay
+	process   cluster.Incarnation // at the last look at which it was not kept out
+	seenOut   time.Time           // when it was last kept out as sick
+	probation time.Duration       // the last one
 }
 
 // since returns from when a condition has held, or the zero time if it does not hold now.

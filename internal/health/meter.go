@@ -9,8 +9,8 @@ import (
 
 // Pace is what a Meter has measured since it was last read.
 type Pace struct {
-	// Lag is how long a record takes, from when it is sent to a member until the member has it. It is
-	// the last known value if no record was under way.
+	// Lag is how long a record takes, from when it is sent to a member until the member has it. It
+	// is the last known value if no record was under way.
 	Lag time.Duration
 	// Busy is for how long any record was under way.
 	Busy time.Duration

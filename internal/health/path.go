@@ -62,8 +62,9 @@ func (p Path) Link(now time.Time) Link {
 	return l
 }
 
-// Good is a time in which all exchanges of a path were good. It tells how long ago the first and the
-// last of them began, so the hosts' clocks need not agree. The names of the fields are a wire format.
+// Good is a time in which all exchanges of a path were good. It tells how long ago the first and
+// the last of them began, so the hosts' clocks need not agree. The names of the fields are a wire
+// format.
 type Good struct{ First, Latest time.Duration }
 
 // Good returns that time, or false if the last exchange was bad.

@@ -12,15 +12,16 @@ import (
 
 const (
 	// hungLimit is how long the disk of a host's replica may make no progress before it says so. A
-	// primary waits twice as long, so that the replicas of a group whose disks all stall say so first.
+	// primary waits twice as long, so that the replicas of a group whose disks all stall say so
+	// first.
 	hungLimit = time.Second
 	// hungFor is how long a member goes on saying so, or a slow disk would cause two decisions for
 	// each commit.
 	hungFor = 3 * time.Second
 	// slowLimit is for how long within a window the own disk of a primary may hold writers up.
 	slowLimit = 2 * heldLimit
-	// A primary also counts as starved if its process was stopped more than once within pauseWindow,
-	// for pauseLimit in all.
+	// A primary also counts as starved if its process was stopped more than once within
+	// pauseWindow, for pauseLimit in all.
 	pauseWindow = 30 * time.Second
 	pauseLimit  = 700 * time.Millisecond
 	// reliefAfter is how long a primary must be starved before it hands over. It
@@ -143,8 +144,8 @@ func (l *look) reachesTooFew() bool {
 		})
 }
 
-// silence returns how long a replica has stalled, or has had no link. It need not lack anything: the
-// writers may not get through to this node either.
+// silence returns how long a replica has stalled, or has had no link. It need not lack anything:
+// the writers may not get through to this node either.
 func (l *look) silence(m *member) time.Duration {
 	if m.apart.IsZero() {
 		return m.Stall
@@ -152,8 +153,8 @@ func (l *look) silence(m *member) time.Duration {
 	return max(m.Stall, l.Now.Sub(m.apart))
 }
 
-// allLinksAreBad reports whether so many replicas have links that break or stall, or cannot dial this
-// host, that the fault is probably its own.
+// allLinksAreBad reports whether so many replicas have links that break or stall, or cannot dial
+// this host, that the fault is probably its own.
 func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
 		return m != l.self && m.Health.Trouble == cluster.Well &&
@@ -162,8 +163,8 @@ func (l *look) allLinksAreBad() bool {
 	}) >= l.least
 }
 
-// isDetour reports whether a member has a good link to a third host, to which this node has none. As
-// the primary, it could serve both.
+// isDetour reports whether a member has a good link to a third host, to which this node has none.
+// As the primary, it could serve both.
 func (l *look) isDetour(m *member) bool {
 	through := func(link Link) bool {
 		return link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host())
@@ -172,7 +173,8 @@ func (l *look) isDetour(m *member) bool {
 		link := third.Link
 		shows := link.Silent || !third.CaughtUp || lag(third) >= link.RoundTrip/2 // in the log too
 		return shows && through(link)
-	}) || slices.ContainsFunc(l.Outsiders, func(link Link) bool { return link.Silent && through(link) })
+	}) || slices.ContainsFunc(l.Outsiders,
+		func(link Link) bool { return link.Silent && through(link) })
 }
 
 // giveWay gives up the primary's role if a member in sync would do better.
@@ -222,7 +224,8 @@ func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 		return false
 	}
 	reports := feature.Health.OpenAt(l.View.Level)
-	return !l.gaveUp.Runs(l.Now) || reports && (!heir.Health.Declines || cause == cluster.FullDisk) ||
+	return !l.gaveUp.Runs(l.Now) ||
+		reports && (!heir.Health.Declines || cause == cluster.FullDisk) ||
 		cause >= cluster.Unreachable && max(l.self.Stall, l.silence(heir)) >= l.gaveUp.length/8
 }
 
@@ -240,7 +243,8 @@ func (l *look) hasJustResigned() bool {
 // member in the primary zone should.
 func (l *look) heir(cause cluster.Ailment) *member {
 	heirs := slices.DeleteFunc(slices.Clone(l.others), func(m *member) bool {
-		return !l.stays(m) || m.Gone || m.Node.Host() == l.self.Node.Host() || !l.doesBetter(m, cause)
+		return !l.stays(m) || m.Gone || m.Node.Host() == l.self.Node.Host() ||
+			!l.doesBetter(m, cause)
 	})
 	if len(heirs) == 0 {
 		return nil
@@ -253,7 +257,8 @@ func (l *look) heir(cause cluster.Ailment) *member {
 	}
 	return slices.MinFunc(heirs, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(a.ailment, b.ailment),
-			last(a.Health.Declines)-last(b.Health.Declines), last(a.host.Draining)-last(b.host.Draining),
+			last(a.Health.Declines)-last(b.Health.Declines),
+			last(a.host.Draining)-last(b.host.Draining),
 			last(!a.host.Preferred)-last(!b.host.Preferred), cmp.Compare(lag(a), lag(b)))
 	})
 }
@@ -268,7 +273,8 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 	case cluster.Starved:
 		// If the whole machine has stopped, the other hosts on it have had their delays too.
 		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well &&
-			m.Delay < sched.CalmBelow && (!l.self.starved.IsZero() || l.Now.Sub(m.delayed) > pauseWindow)
+			m.Delay < sched.CalmBelow &&
+			(!l.self.starved.IsZero() || l.Now.Sub(m.delayed) > pauseWindow)
 	case cluster.SlowLink: // what this node finds wrong with m may be its own fault
 		return m.Health.Trouble == cluster.Well && (l.allLinksAreBad() || l.isDetour(m))
 	case cluster.SlowDisk:

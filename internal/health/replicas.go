@@ -18,10 +18,11 @@ const (
 	StarvedProbation = 2 * probationMin
 	// forgiveAfter is how long a member must have been back for its next absence to be no relapse.
 	forgiveAfter = time.Minute
-	// causeEvery is how often the cause of an absence may change at first. Each change is a decision.
+	// causeEvery is how often the cause of an absence may change at first. Each change is a
+	// decision.
 	causeEvery = 3 * time.Second
-	// probeEvery is how often an idle group writes a record for a member on probation. It does so ten
-	// times more rarely while the member is slow.
+	// probeEvery is how often an idle group writes a record for a member on probation. It does so
+	// ten times more rarely while the member is slow.
 	probeEvery = time.Second
 )
 
@@ -72,12 +73,11 @@ func (l *look) rule(m *member, a Absence) {
 func (l *look) dismiss(m *member) Absence {
 	m.far = since(m.far, l.sparesFar(m) && l.isFar(m) && !l.slowerThan(m), l.Now)
 	switch {
-	case l.View.Leaving(m.Member.Member):
 	case m.Required && l.isLost(m):
 		if m.Gone || m.Health.Trouble == cluster.FailedStore || !l.awaitsFailover() {
 			return l.sentence(m, cmp.Or(m.ailment, cluster.Unreachable))
 		}
-	case m.Recalled:
+	case m.Recalled, l.View.Leaving(m.Member.Member):
 	case !m.Required && !m.Connected:
 		// It costs nothing. The record only tells the operator why it is missing.
 		if !m.Joining && lasted(m.apart, l.LagTimeout, l.Now) {
@@ -133,8 +133,8 @@ func (l *look) hasStandIn() bool {
 	return slices.ContainsFunc(l.others, func(m *member) bool { return m.Out.StandsIn })
 }
 
-// sparesFar reports whether a member may be sidelined for its distance. A copy must stay outside the
-// primary's zone. The member must not be needed in sync either: to split, to move, or to lead.
+// sparesFar reports whether a member may be sidelined for its distance. A copy must stay outside
+// the primary's zone. The member must not be needed in sync either: to split, to move, or to lead.
 // One that joins must enter the set once, because only then does the view count it as a copy.
 func (l *look) sparesFar(m *member) bool {
 	if !l.SidelineFar || !feature.Health.OpenAt(l.View.Level) ||

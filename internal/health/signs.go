@@ -39,8 +39,8 @@ type Signs struct {
 	Leased bool
 
 	Failed, Full bool // the node's own store
-	// HandingOver means that the hand-over of the last verdict still runs. HandOverFailed means that
-	// it has failed since the last look.
+	// HandingOver means that the hand-over of the last verdict still runs. HandOverFailed means
+	// that it has failed since the last look.
 	HandingOver, HandOverFailed bool
 	// HandedOver is the last epoch that the node has tried to end by a hand-over, for any reason.
 	HandedOver cluster.Epoch

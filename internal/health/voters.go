@@ -34,14 +34,14 @@ type Follower struct {
 	ID     string
 	Delay  time.Duration
 	Breaks int // how often the link to it has broken, in all
-	// Mute means that its own requests do not arrive. It has to dial the leader for those, while the
-	// leader dials it for Raft.
+	// Mute means that its own requests do not arrive. It has to dial the leader for those, while
+	// the leader dials it for Raft.
 	Mute bool
 }
 
 // LeaderVerdict tells a sick leader to hand the lead to the first of some voters that completes a
-// write on trial, if any does so in time. What they took for earlier writes proves nothing: all disks
-// may have become slow at once, and an election would then only add seconds.
+// write on trial, if any does so in time. What they took for earlier writes proves nothing: all
+// disks may have become slow at once, and an election would then only add seconds.
 type LeaderVerdict struct {
 	Cause  cluster.Ailment
 	To     []string
@@ -60,8 +60,9 @@ type LeaderMemory struct {
 
 // JudgeLeader returns what the voters' leader should do, and its next memory.
 //
-// A voter that has given up the lead gets it back only if the next leader fails, or is sick in turn.
-// A hold-down limits the latter, except for a disk or a closed port, which are sick whoever leads.
+// A voter that has given up the lead gets it back only if the next leader fails, or is sick in
+// turn. A hold-down limits the latter, except for a disk or a closed port, which are sick whoever
+// leads.
 func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	if !s.Leads {
 		if m.searched {

@@ -13,7 +13,8 @@ import (
 
 const (
 	// readyAge is how old the data of a sidelined replica may be while it counts as following. The
-	// time between two heartbeats of the primary is added, because it learns its age only with those.
+	// time between two heartbeats of the primary is added, because it learns its age only with
+	// those.
 	readyAge = 1500 * time.Millisecond
 	// excusedFor is how long after its load a replica may be out of the set because of it.
 	excusedFor = 30 * time.Second
@@ -38,8 +39,8 @@ func (w *healthWatch) standsBy(v cluster.View, g cluster.Group, m replica.Machin
 	return follows && insync.MayStandIn(me.Health.Sidelined) && w.n.link.Allows(limit)
 }
 
-// hasStandIn reports whether a replica is sidelined, and probably still follows. The primary recalls
-// it when another member leaves.
+// hasStandIn reports whether a replica is sidelined, and probably still follows. The primary
+// recalls it when another member leaves.
 func hasStandIn(g cluster.Group, d cluster.Delays) bool {
 	return slices.ContainsFunc(g.Members, func(m cluster.Member) bool {
 		return !m.InSync && !m.Joining &&

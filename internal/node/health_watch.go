@@ -150,8 +150,8 @@ func (w *healthWatch) lookAtDisk(s *health.Signs) {
 	w.base, s.Self.Pace, s.Full = base, w.disk.Read(s.Now), n.engine.Stats().DiskFull
 }
 
-// lookAtReplicas adds what a primary knows of its replicas. It reports whether any has records under
-// way.
+// lookAtReplicas adds what a primary knows of its replicas. It reports whether any has records
+// under way.
 func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy bool) {
 	old := w.sessions
 	w.sessions = map[cluster.MemberID]*sender.Session{}

@@ -112,7 +112,7 @@ type Status struct {
 	ViewVersion   uint64
 	WriteRate     int64           // bytes per second that writers are limited to; 0: no limit
 	Delay         time.Duration   // the scheduling delay of this process
-	Sidelined     bool            // this replica is kept out of the set, and would serve if recalled
+	Sidelined     bool            // it is kept out of the set, and would serve if recalled
 	Trouble       cluster.Ailment // of this node, also if the view does not show it
 	Renewal       time.Duration   // how long a renewal of the lease usually takes
 	SplitStatus

@@ -14,7 +14,7 @@ type required struct {
 	acked cluster.LSN
 	heard bool      // it has sent an acknowledgement in this term
 	lacks bool      // see FindLacking
-	since time.Time // last sign of progress, or when it became required; zero while it lacks nothing
+	since time.Time // its last sign of progress; zero while it lacks nothing
 	// growing means that the member has caught up and is on its way into the set. It has yet to be
 	// proposed, or to be proposed again if that was refused.
 	growing bool
@@ -221,8 +221,8 @@ func (g *Term) Entering() bool {
 }
 
 // FindLacking reports whether a required member holds less than it has acknowledged, or less than
-// earlier terms have committed. Its acknowledgements then count no more, and it leaves the set until
-// it has caught up. A member outside the set, such as a recalled one, need not hold what was
+// earlier terms have committed. Its acknowledgements then count no more, and it leaves the set
+// until it has caught up. A member outside the set, such as a recalled one, need not hold what was
 // committed without it.
 func (g *Term) FindLacking(id cluster.MemberID, holds, committed cluster.LSN) bool {
 	g.mu.Lock()

@@ -20,7 +20,7 @@ import (
 // absence is what a term knows of a member that it keeps out.
 type absence struct {
 	health.Absence
-	least    int    // if it stands in, it is recalled when fewer hosts than this are left in the set
+	least    int    // if it stands in, it is recalled when the set has fewer hosts than this
 	version  uint64 // of the group, on which its removal was last proposed
 	recalled bool
 }

@@ -39,7 +39,8 @@ func (k *Holder) ask(ctx context.Context, b cluster.Beat) (cluster.Grant, error)
 			b.Renewal = k.Renewal()
 		}
 	}
-	ctx, cancel := sched.WithTimeout(ctx, wait, func() time.Duration { return k.cfg.Delays().Max() })
+	ctx, cancel := sched.WithTimeout(ctx, wait,
+		func() time.Duration { return k.cfg.Delays().Max() })
 	defer cancel()
 	g, err := k.cfg.Keeper.Beat(ctx, b)
 	switch took := time.Since(began); {

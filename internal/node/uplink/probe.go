@@ -94,8 +94,8 @@ func (p *Prober) Echo(n uint64, end cluster.LSN) bool {
 			continue
 		}
 		p.sent = append(p.sent[:0], p.sent[i+1:]...)
-		// If the disk hangs, the list fills up. The latest answer must be in it all the same, or its
-		// reader would ask again at once, and for ever.
+		// If the disk hangs, the list fills up. The latest answer must be in it all the same, or
+		// its reader would ask again at once, and for ever.
 		p.answered = append(p.answered[:min(len(p.answered), maxProbes-1)], freshness{pr.at, end})
 		return true
 	}

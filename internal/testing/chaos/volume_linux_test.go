@@ -68,7 +68,8 @@ func (v *volume) mount(t *testing.T, image, dir string) (err error) {
 		}
 	}
 	var inner, outer unix.Stat_t
-	if err := errors.Join(unix.Stat(dir, &inner), unix.Stat(filepath.Dir(dir), &outer)); err != nil {
+	err := errors.Join(unix.Stat(dir, &inner), unix.Stat(filepath.Dir(dir), &outer))
+	if err != nil {
 		return err
 	}
 	if inner.Dev == outer.Dev { // nothing else must ever be frozen or filled

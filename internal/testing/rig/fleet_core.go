@@ -79,7 +79,8 @@ func (f *Fleet) Lags(c Core) bool {
 // Idle reports whether a host has no copy and no vote, and the plan gives it none.
 func (f *Fleet) Idle(i int) bool {
 	for _, g := range f.View().Groups { // the planner moves a copy whose node has failed
-		if slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return Index(m.Node) == i }) {
+		if slices.ContainsFunc(g.Members,
+			func(m cluster.Member) bool { return Index(m.Node) == i }) {
 			return false
 		}
 	}

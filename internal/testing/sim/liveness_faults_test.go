@@ -65,6 +65,8 @@ func (w *trial) fallSick(i int, names []string, core rig.Core) *sickHost {
 		all, p.harms = append(all, name+details), p.harms || harms
 		w.tally(name)
 	}
+	// A host that does not reach the voters' leader cannot say that its disk is full.
+	p.harms = p.harms && !slices.Contains(names, "dead-pair")
 	p.story = fmt.Sprintf("%s has %s", p.id(), strings.Join(all, " and "))
 	return p
 }

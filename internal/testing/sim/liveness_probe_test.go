@@ -22,10 +22,11 @@ func (p plan) promptly() time.Duration { return max(2*4*p.latency, 15*time.Milli
 
 // probes write and read through the hosts of the core, one probe for each group.
 type probes struct {
-	core rig.Core
-	from time.Time // requests that begin before this may fail or be slow
-	stop func()
-	all  []*probe
+	core   rig.Core
+	from   time.Time // requests that begin before this may fail or be slow
+	stop   func()
+	all    []*probe
+	groups map[cluster.GroupID]bool // that have one
 
 	mu      sync.Mutex
 	failure string // of the first request that has failed
@@ -45,6 +46,7 @@ func (w *trial) startProbes(core rig.Core, from time.Time) *probes {
 			running.Go(func() { one.run(ctx) })
 		}
 	}
+	p.groups = probed
 	return p
 }
 

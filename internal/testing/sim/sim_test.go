@@ -36,8 +36,9 @@ var (
 	simLocks = flag.Bool("locks", false, "of the clients, run only those that contend for a lock")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
-		"cache, restore, starve, starved, misreport, hosts, grows, archive, liveness; and of liveness "+
-		"runs: sick-primary, sick-leader, calm, small-log, long, one-fault, or a fault as hung-disk")
+		"cache, restore, starve, starved, misreport, hosts, grows, archive, liveness; "+
+		"and of liveness runs: sick-primary, sick-leader, calm, small-log, long, one-fault, "+
+		"or a fault as hung-disk")
 )
 
 // regressions are seeds that failed once, with what they found. They run first. A seed fixes what

@@ -83,7 +83,8 @@ func (c *reportBuilder) noteDistances() {
 		}
 	}
 	c.note("distance", waitedFor, "Every write waits for a replica that is much farther away than "+
-		"the others: %s, with a round trip of %s. The option SidelineFar of kvhost can spare that, "+
+		"the others: %s, with a round trip of %s. "+
+		"The option SidelineFar of kvhost can spare that, "+
 		"at the price of one copy in sync.", c.list(hostsOf(waitedFor)), millis(cost))
 	c.note("far", spared, "Writes do not wait for %s, with a round trip of %s, as SidelineFar "+
 		"asks. If all members in sync lose their last writes together, as in a loss of power, "+

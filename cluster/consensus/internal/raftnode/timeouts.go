@@ -15,8 +15,8 @@ import (
 
 // StretchTimeouts keeps Raft's time-outs in line with Env.Election, until the voter closes. When a
 // load begins, it has to act before the first of them is over. So if delays are reported, it looks
-// often, and its period must not keep step with Badger's timers of 50 ms: of two timers that are due
-// together, the first loses a turn of the scheduler.
+// often, and its period must not keep step with Badger's timers of 50 ms: of two timers that are
+// due together, the first loses a turn of the scheduler.
 func (n *Node) StretchTimeouts(delays bool) {
 	period := n.config.Heartbeat
 	if delays {
