@@ -172,7 +172,8 @@ func (l *look) isDetour(m *member) bool {
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
 		shows := link.Silent || !third.CaughtUp || lag(third) >= link.RoundTrip/2 // in the log too
-		return shows && through(link)
+		// Exchanges with a starved host succeed or fail by chance.
+		return shows && through(link) && l.Now.Sub(third.delayed) > window
 	}) || slices.ContainsFunc(l.Outsiders,
 		func(link Link) bool { return link.Silent && through(link) })
 }
@@ -276,7 +277,7 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 			m.Delay < sched.CalmBelow &&
 			(!l.self.starved.IsZero() || l.Now.Sub(m.delayed) > pauseWindow)
 	case cluster.SlowLink: // what this node finds wrong with m may be its own fault
-		return m.Health.Trouble == cluster.Well && (l.allLinksAreBad() || l.isDetour(m))
+		return m.Health.Trouble == cluster.Well && (l.allLinksAreBad() || fit && l.isDetour(m))
 	case cluster.SlowDisk:
 		return fit && m.ailment == cluster.Well
 	case cluster.FullDisk:

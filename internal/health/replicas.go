@@ -29,7 +29,7 @@ const (
 // judgeReplicas decides which members writers wait for.
 func (l *look) judgeReplicas() {
 	for _, m := range l.others {
-		next := m.Out
+		var next Absence
 		if m.Out.IsZero() {
 			m.process, m.kept = l.View.Nodes[m.Node].Incarnation, 0
 			next = l.dismiss(m)

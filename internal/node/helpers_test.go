@@ -80,8 +80,8 @@ func mid(name string) cluster.MemberID {
 }
 
 var (
-	mP, mR, mS = mid("P"), mid("R"), mid("S")
-	epoch0     = time.Unix(1000, 0)
+	mP     = mid("P")
+	epoch0 = time.Unix(1000, 0)
 )
 
 // groupOf is a group at a version whose in-sync set is P and the others.
