@@ -295,6 +295,10 @@ func TestJudgePrimary(t *testing.T) {
 		{"a replica reaches a host without a copy that it does not", func(s scene) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 		}, "4.0 hands over to C: slow link"},
+		{"only a starved replica reaches that host", func(s scene) {
+			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
+			s.c.Delay = 200 * ms
+		}, "2.0 C out: starved, 10s"},
 		{"all its links flap", func(s scene) {
 			s.b.Link = Link{Flaps: true, Detours: []string{"C"}}
 			s.c.Link = Link{Flaps: s.during(1, 60), Detours: []string{"B"}}

@@ -167,7 +167,8 @@ func (l *look) allLinksAreBad() bool {
 // As the primary, it could serve both.
 func (l *look) isDetour(m *member) bool {
 	through := func(link Link) bool {
-		return link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host())
+		return link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host()) &&
+			l.stays(m) && m.Health.Trouble == cluster.Well && m.Delay < sched.CalmBelow
 	}
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
