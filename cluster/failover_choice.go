@@ -12,6 +12,9 @@ import (
 
 // successors returns the member to promote, and the new in-sync set. sealed has at least one.
 func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedMember, []MemberID) {
+	silent := slices.DeleteFunc(g.InSync(), func(m MemberID) bool {
+		return slices.ContainsFunc(sealed, func(s sealedMember) bool { return s.MemberID == m })
+	})
 	sealed = complete(g, sealed)
 	candidates := sealed
 	if c.replacesRestarted(v) {
@@ -24,6 +27,11 @@ func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedM
 		if !s.Restarted && g.healthOf(s.MemberID).Trouble == Well || !best.before(s) {
 			ready = append(ready, s.MemberID)
 		}
+	}
+	// A primary that has declined in vain goes on as before, and waits for the same members. Its
+	// own links may have kept them from answering, and alone in the set it could never be replaced.
+	if best.MemberID == g.Primary && !best.Restarted && g.healthOf(g.Primary).Declines {
+		return best, append(all, silent...)
 	}
 	// A member that is ahead gets whole shards anew. Writers wait for that only if the new primary
 	// would be alone otherwise.

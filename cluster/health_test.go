@@ -97,8 +97,8 @@ func TestPrimaryThatDeclines(t *testing.T) {
 		{"a replica takes over", sound, sound, Well, "r", 2},
 		{"the healthier one", sound, sound, SlowDisk, "s", 2},
 		{"it stays in a set that needs it", sound, Seal{}, Well, "r", 2},
-		{"its answer shows that a disk was put back", putBack, Seal{}, Well, "p", 1},
-		{"nobody else answers", Seal{}, Seal{}, Well, "p", 1},
+		{"its answer shows that a disk was put back", putBack, Seal{}, Well, "p", 2},
+		{"nobody else answers", Seal{}, Seal{}, Well, "p", 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))

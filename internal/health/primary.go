@@ -176,7 +176,7 @@ func (l *look) isDetour(m *member) bool {
 		// Exchanges with a starved host succeed or fail by chance.
 		return shows && through(link) && l.Now.Sub(third.delayed) > window
 	}) || slices.ContainsFunc(l.Outsiders,
-		func(link Link) bool { return link.Silent && through(link) })
+		func(link Link) bool { return link.Silent && m.Link.BadFor == 0 && through(link) })
 }
 
 // giveWay gives up the primary's role if a member in sync would do better.

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,11 +23,10 @@ func (p plan) promptly() time.Duration { return max(2*4*p.latency, 15*time.Milli
 
 // probes write and read through the hosts of the core, one probe for each group.
 type probes struct {
-	core   rig.Core
-	from   time.Time // requests that begin before this may fail or be slow
-	stop   func()
-	all    []*probe
-	groups map[cluster.GroupID]bool // that have one
+	core rig.Core
+	from time.Time // requests that begin before this may fail or be slow
+	stop func()
+	all  []*probe
 
 	mu      sync.Mutex
 	failure string // of the first request that has failed
@@ -46,8 +46,13 @@ func (w *trial) startProbes(core rig.Core, from time.Time) *probes {
 			running.Go(func() { one.run(ctx) })
 		}
 	}
-	p.groups = probed
 	return p
+}
+
+// writeTo reports whether a probe's key is in a group.
+func (p *probes) writeTo(g cluster.Group) bool {
+	return slices.ContainsFunc(p.all,
+		func(one *probe) bool { return g.Slots.Has(cluster.KeySlot(one.key)) })
 }
 
 // seen returns the first failure, the longest time that one probe has spent in slow requests, and

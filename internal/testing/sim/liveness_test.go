@@ -202,7 +202,7 @@ func (s *sickness) named() error {
 	v := s.w.fleet.Host(s.core[0]).Coordinator().View()
 	for _, p := range s.sick {
 		for _, g := range v.Groups {
-			if !s.probes.groups[g.ID] { // it is younger than the probes, and may be idle
+			if !s.probes.writeTo(g) { // it has split since they began, and may be idle
 				continue
 			}
 			for _, m := range g.Members {
