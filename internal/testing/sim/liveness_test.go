@@ -40,7 +40,9 @@ func (w *trial) outlast() {
 	for _, i := range sick[1:] {
 		s.sick = append(s.sick, w.fallSick(i, drawAilments(w.rng(13100)), core))
 	}
-	from = from.Add(s.sick[0].lease) // the promise begins after the present lease
+	// The promise begins after the present lease. If the host has a further fault, its hand-over
+	// may first fail, which takes as long.
+	from = from.Add(s.sick[0].lease * time.Duration(min(len(w.plan.live.ailments), 2)))
 	w.trace.add("for good: %v; the core must serve in %v", s, time.Until(from))
 	s.probes = w.startProbes(core, from)
 	if err := s.observe(); err != nil {
