@@ -112,13 +112,14 @@ func (l *look) diagnosePrimary() cluster.Ailment {
 	case l.reachesTooFew():
 		return cluster.Unreachable
 	case !l.Hosted: // whoever drives nodes by hand decides which one leads
-	case lasted(self.starved, max(reliefAfter, reliefTurns*self.Delay), l.Now),
-		l.stopsNowAndThen():
+	case lasted(self.starved, max(reliefAfter, reliefTurns*self.Delay), l.Now):
 		return cluster.Starved
 	case self.held.sum() >= slowLimit && self.slow && self.starved.IsZero():
 		return cluster.SlowDisk
 	case l.allLinksAreBad() || slices.ContainsFunc(l.others, l.isDetour):
 		return cluster.SlowLink
+	case l.stopsNowAndThen(): // it may be over, and must not hide the causes above
+		return cluster.Starved
 	}
 	return cluster.Well
 }
@@ -168,7 +169,7 @@ func (l *look) allLinksAreBad() bool {
 func (l *look) isDetour(m *member) bool {
 	through := func(link Link) bool {
 		return link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host()) &&
-			l.stays(m) && m.Health.Trouble == cluster.Well && m.Delay < sched.CalmBelow
+			l.stays(m) && m.Health == (cluster.Health{}) && m.Delay < sched.CalmBelow
 	}
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
