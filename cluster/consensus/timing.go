@@ -65,7 +65,8 @@ func (c *Coordinator) electionTimeout() time.Duration {
 	if c.store == nil {
 		return timeout
 	}
-	return max(timeout, min(electionWrites*c.store.WriteTime(), cluster.MaxFittedLease))
+	write := c.store.WriteTime() - sched.Stretch(0, c.Delays().Own)/4 // without its turns
+	return max(timeout, min(electionWrites*write, cluster.MaxFittedLease))
 }
 
 // electionWrites is how many writes an election may take: three of the candidate, three of a voter,

@@ -35,8 +35,9 @@ func (k *Holder) ask(ctx context.Context, b cluster.Beat) (cluster.Grant, error)
 	wait := max(k.cfg.Lease()/2, 10*time.Millisecond)
 	if b.WantLease {
 		wait = max(wait, min(max(r.wait, 2*k.Renewal()), cluster.MaxFittedLease*3/4))
-		if k.Renewal() > k.cfg.Lease()/4 {
-			b.Renewal = k.Renewal()
+		// A lease stretches for scheduling delays anyway. They must not count twice.
+		if rest := k.Renewal() - sched.Stretch(0, k.cfg.Delays().Max())/2; rest > k.cfg.Lease()/4 {
+			b.Renewal = rest
 		}
 	}
 	ctx, cancel := sched.WithTimeout(ctx, wait,
