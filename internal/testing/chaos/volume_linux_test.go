@@ -68,7 +68,7 @@ func (v *volume) mount(t *testing.T, image, dir string) (err error) {
 		}
 	}
 	var inner, outer unix.Stat_t
-	err := errors.Join(unix.Stat(dir, &inner), unix.Stat(filepath.Dir(dir), &outer))
+	err = errors.Join(unix.Stat(dir, &inner), unix.Stat(filepath.Dir(dir), &outer))
 	if err != nil {
 		return err
 	}
