@@ -338,6 +338,9 @@ func TestScenario08StaleMessagesAreCounted(t *testing.T) {
 		before := p.Status().StaleMessages
 		c.Network.Cut("n1", "n2")
 		c.WaitStatus(1, "following again", func(s kv.Status) bool { return s.State == replica.Following && s.Sync.Attempt > 1 })
+		// Let the new attempt settle. Otherwise the first report of the replica may cover the
+		// writes below, and then it sends no acknowledgement that the test could replace.
+		synctest.Wait()
 		mu.Lock()
 		replay = true
 		mu.Unlock()
