@@ -10,7 +10,8 @@ import (
 )
 
 // slowFlushes delays every flush that this process begins from now on. A seccomp filter hands the
-// calls to a goroutine, so it works for any store, and needs no privilege.
+// calls to a goroutine, so it works for any store, and needs no privilege. Package unix has no
+// function for seccomp or its two ioctls, which is why this file needs raw calls and unsafe.
 func slowFlushes(by time.Duration) error {
 	runtime.LockOSThread() // both calls must be made by one thread
 	defer runtime.UnlockOSThread()
