@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/replica"
@@ -112,7 +113,8 @@ func (h *Host) unready() error {
 	case !announced(v, s) && known:
 		return fmt.Errorf("%w: the cluster still knows another process under this ID; "+
 			"if that lasts, two hosts have the same ID", kv.ErrRecovering)
-	case !announced(v, s), h.cfg.Dir != "" && v.Placement.Copies != 0 && v.Hosts[s.ID].ID == "":
+	case !announced(v, s),
+		h.cfg.Dir != "" && feature.Placement.OpenAt(v.Level) && v.Hosts[s.ID].ID == "":
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
 	case h.awaitsVote(v, voter):
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
