@@ -86,6 +86,9 @@
 //     cluster.
 //  3. A certificate without either names the node whose ID is its common name, in any cluster.
 //
+// By rules 2 and 3, every certificate of the authority names some node. If the authority signs for
+// others too, such as web servers, set [TLSFiles].RequireURI. It leaves only rule 1.
+//
 // A dial to Peer{ID: "b"} succeeds only if the certificate of the answering peer names b. This is
 // checked before any data is sent. In the same way, a peer that introduces itself as a is accepted
 // only if its certificate names a. So the key of one node cannot be used to impersonate another.

@@ -107,6 +107,20 @@ func names(cert *x509.Certificate, clusterID string, id cluster.NodeID) error {
 		certNames(cert), id, NodeURI(clusterID, id))
 }
 
+// checkName is names for this transport's cluster, and enforces TLSFiles.RequireURI.
+func (o *TCPOptions) checkName(cert *x509.Certificate, id cluster.NodeID) error {
+	if o.TLSFiles.RequireURI && !slices.ContainsFunc(cert.URIs, isNodeURI) {
+		return misnamed(ErrWrongPeer, "the certificate names %s, and lacks the URI %s, "+
+			"which TLSFiles.RequireURI demands", certNames(cert), NodeURI(o.ClusterID, id))
+	}
+	return names(cert, o.ClusterID, id)
+}
+
+func isNodeURI(u *url.URL) bool {
+	_, _, ok := parseNodeURI(u)
+	return ok
+}
+
 // nameError is about the name in a certificate. It matches ErrWrongPeer or ErrWrongCluster, and
 // leaves out their texts. Those blame the peer, but the certificate may be this node's own.
 type nameError struct {
@@ -128,7 +142,7 @@ const maxShownNames = 3
 func certNames(cert *x509.Certificate) string {
 	var all []string
 	for _, u := range cert.URIs {
-		if _, _, ok := parseNodeURI(u); ok {
+		if isNodeURI(u) {
 			all = append(all, u.String())
 		}
 	}

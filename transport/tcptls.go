@@ -44,7 +44,7 @@ func (t *tcpTransport) secureClient(ctx context.Context, raw net.Conn, to Peer) 
 	if t.tls == nil {
 		return raw, nil
 	}
-	conn := tls.Client(raw, clientConfig(t.tls(), t.o.ClusterID, to.ID))
+	conn := tls.Client(raw, t.o.clientConfig(t.tls(), to.ID))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		if isIdentityError(err) {
 			return nil, err
@@ -62,7 +62,7 @@ func (t *tcpTransport) secureClient(ctx context.Context, raw net.Conn, to Peer) 
 // runs. So clientConfig switches the standard verification off, and verifies everything itself. If
 // id is "", the certificate may name any node: which one it must name is known only when the peer
 // has said which node it is.
-func clientConfig(base *tls.Config, clusterID string, id cluster.NodeID) *tls.Config {
+func (o *TCPOptions) clientConfig(base *tls.Config, id cluster.NodeID) *tls.Config {
 	c := base.Clone()
 	if c.ServerName == "" && hostLike(string(id)) {
 		c.ServerName = string(id)
@@ -78,7 +78,7 @@ func clientConfig(base *tls.Config, clusterID string, id cluster.NodeID) *tls.Co
 			cs.VerifiedChains = chains
 		}
 		if id != "" {
-			if err := certified(cs, clusterID, id); err != nil {
+			if err := o.certified(cs, id); err != nil {
 				// It is the peer's certificate, so the text of the kind is right.
 				return fmt.Errorf("%w: %w", errors.Unwrap(err), err)
 			}
@@ -162,14 +162,14 @@ func (t *tcpTransport) identify(conn net.Conn, id cluster.NodeID) error {
 	if !ok {
 		return nil
 	}
-	return certified(c.ConnectionState(), t.o.ClusterID, id)
+	return t.o.certified(c.ConnectionState(), id)
 }
 
-func certified(cs tls.ConnectionState, clusterID string, id cluster.NodeID) error {
+func (o *TCPOptions) certified(cs tls.ConnectionState, id cluster.NodeID) error {
 	if len(cs.PeerCertificates) == 0 {
 		return nil // a dialler that was not asked for a certificate
 	}
-	return names(cs.PeerCertificates[0], clusterID, id)
+	return o.checkName(cs.PeerCertificates[0], id)
 }
 
 // warnAboutTLS logs what is not protected, and returns it for Stats.Unprotected.

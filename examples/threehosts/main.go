@@ -105,6 +105,8 @@ func (c config) tlsFiles() transport.TLSFiles {
 		CAFile:   filepath.Join(c.tls, "ca.pem"),
 		CertFile: filepath.Join(c.tls, c.id+".pem"),
 		KeyFile:  filepath.Join(c.tls, c.id+".key"),
+		// Otherwise every certificate of the authority gives access, even a web server's.
+		RequireURI: true,
 	}
 }
 
