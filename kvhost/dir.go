@@ -9,9 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
@@ -28,6 +31,9 @@ const (
 	adoptingDir = "adopting"
 	// leavingDir is the directory of the node that Standalone is moving up.
 	leavingDir = "leaving"
+	// voterMark is a file that package consensus puts into voterDir at its first start. The log
+	// proves nothing: other programs keep a raft/raft.db too.
+	voterMark = "raft.origin"
 )
 
 // owner is the content of ownerFile. The voter opens before the node and does not know whose
@@ -117,6 +123,10 @@ func (c *settings) checkDir() error {
 		return fmt.Errorf("%w: %w: a restore into %s has not finished; repeat it",
 			kv.ErrStorage, kv.ErrDamaged, c.Dir)
 	}
+	if name := foreignEntry(c.Dir); name != "" {
+		return fmt.Errorf("%w: %w: %s holds %q; name a directory for this host alone",
+			kv.ErrStorage, kv.ErrForeign, c.Dir, name)
+	}
 	o, err := readOwner(c.Dir)
 	if errors.Is(err, kv.ErrDamaged) { // as without the file, the node checks whose data it has
 		c.Logger.Warn("the file that names this directory's owner is damaged", "error", err)
@@ -128,6 +138,49 @@ func (c *settings) checkDir() error {
 			kv.ErrStorage, kv.ErrForeign, c.Dir, o.ID, o.Cluster, c.ID, c.Cluster)
 	}
 	return err
+}
+
+// foreignEntry returns the name of something in dir that no host has made, or "". A directory that
+// a host or a standalone node has used may hold anything: earlier releases did not mind.
+func foreignEntry(dir string) (name string) {
+	if holds(dir, ownerFile) || holds(dir, adoptingDir) || badger.Exists(dir) ||
+		holds(filepath.Join(dir, voterDir), voterMark) {
+		return ""
+	}
+	files, _ := os.ReadDir(dir) // the voter reports a faulty disk
+	for _, f := range files {
+		path := filepath.Join(dir, f.Name())
+		info, err := os.Stat(path) // follows a link to another volume
+		isFile := err == nil && !info.IsDir()
+		switch stem, _ := mux.Parse(cluster.NodeID(f.Name())); {
+		case stem == nodeDir && badger.Exists(path):
+			return ""
+		case stem == nodeDir && !isFile:
+			// The node would refuse it too, but only after the voter has made its files.
+			inner, _ := os.ReadDir(path)
+			for _, g := range inner {
+				if known, _ := datadir.ParseName(g.Name()); !known && !isLeftover(g.Name()) {
+					name = filepath.Join(f.Name(), g.Name())
+				}
+			}
+		case (stem == voterDir || stem == retiredDir) && !isFile, isLeftover(f.Name()):
+		default:
+			name = f.Name()
+		}
+	}
+	return name
+}
+
+// isLeftover reports whether a name may be in a directory that counts as empty. The file system
+// has made it, or a start that did not finish, or it was put aside.
+func isLeftover(name string) bool {
+	switch name {
+	case "lost+found", datadir.LockFile, datadir.MetaFile + disk.TempSuffix,
+		ownerFile + disk.TempSuffix:
+		return true
+	}
+	return strings.HasPrefix(name, datadir.AsidePrefix) ||
+		strings.HasPrefix(name, datadir.FormerHostPrefix)
 }
 
 // holds reports whether a directory has an entry of that name.
