@@ -30,6 +30,9 @@ func (c *settings) checkTransport() error {
 	return nil
 }
 
+// ClusterName returns Options.Cluster, which is also the transport's ClusterID.
+func (h administered) ClusterName() string { return h.cfg.Cluster }
+
 // listen returns Options.Transport, or else starts the host's own.
 func (c *settings) listen() (transport.Transport, error) {
 	if c.Transport != nil {

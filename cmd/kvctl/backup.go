@@ -72,6 +72,9 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 			return fmt.Errorf("-since: %w", err)
 		}
 	}
+	if err := b.cl.oneCluster(ctx); err != nil {
+		return fmt.Errorf("no backup was made: %w", err)
+	}
 	s, err := b.write(ctx, c, target)
 	if err != nil {
 		return fmt.Errorf("no backup was made: %w", err)

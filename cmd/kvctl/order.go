@@ -25,6 +25,7 @@ type errand struct {
 	client   *client
 	order    admin.Order // its Basis is what the operator has agreed to
 	dryRun   bool
+	readOnly bool // the order only asks
 	patience time.Duration
 	giveUp   time.Time
 }
@@ -47,6 +48,7 @@ func ordering(
 			if err := fill(&e.order, args); err != nil {
 				return err
 			}
+			e.readOnly = e.order.Name == "level" // with an argument it is "level raise"
 			return e.run(ctx, c)
 		}
 	}
@@ -57,7 +59,8 @@ func ordering(
 func asking(cmd command) command {
 	cmd.online = true
 	cmd.setup = only(func(ctx context.Context, c *console, _ []string) error {
-		return (&errand{order: admin.Order{Name: cmd.name}, dryRun: true}).run(ctx, c)
+		e := &errand{order: admin.Order{Name: cmd.name}, dryRun: true, readOnly: true}
+		return e.run(ctx, c)
 	})
 	return cmd
 }
@@ -88,6 +91,11 @@ func (e *errand) run(ctx context.Context, c *console) (err error) {
 }
 
 func (e *errand) attempt(ctx context.Context) error {
+	if err := e.client.oneCluster(ctx); err != nil && e.readOnly {
+		e.complain(err.Error())
+	} else if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
 	addr, check, err := e.check(ctx)
 	switch {
 	case err != nil:

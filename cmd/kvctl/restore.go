@@ -205,6 +205,9 @@ func (r *restoreJob) intoNodes(ctx context.Context, c *console) error {
 	if err != nil {
 		return err
 	}
+	if err := cl.oneCluster(ctx); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
 	uploads, effects, err := r.planUploads(ctx, cl, nodes)
 	if err == nil {
 		err = c.confirm(ctx, effects...)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ const (
 
 const statusAbout = `Shows the whole cluster, by the answers of its nodes and voters: problems and
 their remedies, work in progress, groups and voters. It needs no quorum.
+Addresses that belong to different clusters are a problem, and no wait succeeds.
 
 -wait waits for one of these. Each includes the one before it.
   serving   all slots take reads and writes
@@ -118,11 +120,30 @@ type statusAnswer struct {
 	err    error
 	denied bool // asking again will not help
 	from   int  // index of the address
+	mixed  bool // the addresses belong to different clusters
 }
 
-// fetch returns the first report of a node that finds a quorum, or else the one with the latest
-// view. A node that is cut off would call a cluster dead that serves.
+// fetch returns a report, with a problem added if the addresses belong to different clusters. No
+// host may know of that: it sees only those that it talks to.
 func (s *statusRun) fetch(ctx context.Context) statusAnswer {
+	found := s.client.clusters(ctx)
+	a := s.fetchReport(ctx)
+	switch a.mixed = len(found) > 1; {
+	case !a.mixed:
+	case a.err != nil:
+		a.err = errors.Join(a.err, found.refusal())
+	default:
+		a.Problems = slices.Insert(a.Problems, 0, found.problem())
+		a.Verdict, a.Healthy, a.Settled = kvhttp.VerdictAct, false, false
+		a.Text = fmt.Sprintf("The addresses belong to %d clusters. This report is only of that "+
+			"at %s.", len(found), s.client.addrs[a.from])
+	}
+	return a
+}
+
+// fetchReport returns the first report of a node that finds a quorum, or else the one with the
+// latest view. A node that is cut off would call a cluster dead that serves.
+func (s *statusRun) fetchReport(ctx context.Context) statusAnswer {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)

@@ -41,7 +41,7 @@ func (g *statusGoal) set(name string) error {
 }
 
 func (g *statusGoal) reachedBy(a statusAnswer) bool {
-	if g.met == nil || a.err != nil || !g.met(a) {
+	if g.met == nil || a.err != nil || a.mixed || !g.met(a) {
 		g.since = time.Time{}
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 
 // Host is a kvhost.Host as the handler sees it.
 type Host interface {
+	ClusterName() string
 	Nodes() []*kv.Node
 	Drain(ctx context.Context, id string) error
 	Undrain(ctx context.Context, id string) error

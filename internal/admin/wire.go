@@ -8,6 +8,8 @@ import (
 	"io"
 	"strings"
 	"time"
+
+	"github.com/hessonite/kv/cluster"
 )
 
 const (
@@ -66,6 +68,14 @@ type Check struct {
 // Result is the answer to an order that has succeeded.
 type Result struct {
 	Text string `json:"text"`
+}
+
+// Identity is the answer to "GET identity": the cluster that a process belongs to. v0.3 and earlier
+// releases lack the route.
+type Identity struct {
+	Cluster string `json:"cluster"` // the transport's ClusterID
+	// Generation is zero until the process has found a cluster, or if its coordinator has none.
+	Generation cluster.ID `json:"generation"`
 }
 
 // Kind tells the client what to do about an Error.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +26,7 @@ type Handler struct {
 	node *kv.Node
 	log  hclog.Logger
 	gate *gate
+	name atomic.Pointer[string] // of the cluster, once a survey has told it
 }
 
 // NewHandler returns the handler for the operators of a node. It admits a request that has the
@@ -45,6 +47,8 @@ func (a *Handler) Routes() map[string]routeFunc {
 		"GET nodes":  a.serveNodes,
 		"POST check": a.serveCheck,
 		"POST run":   a.serveRun,
+
+		"GET identity": a.serveIdentity,
 
 		"GET groups":  a.serveGroups,
 		"GET backup":  a.serveBackup,
