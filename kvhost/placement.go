@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/kvbalance"
 )
 
@@ -84,8 +85,10 @@ func (h *Host) decide(ctx context.Context, build func(cluster.View) (cluster.Com
 				return voterError(err)
 			}
 		case v.Version > 0 && !feature.Placement.OpenAt(v.Level):
-			err = invalid("placement needs feature level %d, and the cluster is at level %d; "+
-				"an upgraded cluster gets there by cluster.SetLevel", feature.Placement, v.Level)
+			err = state.LevelError("placement", feature.Placement, v.Level)
+			if v.Level > 0 && announced(v, h.node.Status()) { // no new cluster, and no old view
+				return err
+			}
 		}
 		if !sleep(ctx, 50*time.Millisecond) {
 			return alias{err, ctx.Err()}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/replica"
@@ -15,26 +16,46 @@ func (sh *Shared) Has(g feature.Gate) bool {
 	return g.OpenAt(sh.Routes.Load().Level) || g.OpenAt(sh.cfg.Coordinator.View().Level)
 }
 
-// Need returns ErrInvalid unless a gate is open. what names the call or option. A new cluster
-// raises its level by itself just after its bootstrap, and a node that has just started may have no
-// view yet. So Need waits for as long as a request waits for a primary.
+// Need returns ErrInvalid unless a gate is open. what names the call or option. It fails at once,
+// unless the level may be about to change. Then it waits as long as a request waits for a primary.
 func (sh *Shared) Need(ctx context.Context, g feature.Gate, what string) error {
 	if sh.Has(g) {
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, sh.RequestTimeout(false))
 	defer cancel()
-	err := sh.Wait(waiting, func(*Snapshot) bool { return sh.Has(g) })
-	v := sh.cfg.Coordinator.View()
+	var v cluster.View
+	err := sh.Wait(waiting, func(*Snapshot) bool {
+		v = sh.cfg.Coordinator.View()
+		return g.OpenAt(v.Level) || sh.levelStands(v)
+	})
 	switch {
-	case err == nil || errors.Is(err, kverr.ErrClosed):
+	case g.OpenAt(v.Level):
+		return nil
+	case errors.Is(err, kverr.ErrClosed):
 		return err
 	case len(v.Nodes) == 0:
 		return errNoView
 	}
-	return kverr.Both(fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; "+
-		"a new cluster gets there once all its hosts run, an upgraded one by cluster.SetLevel",
-		kverr.ErrInvalid, what, g, v.Level), ctx.Err())
+	return kverr.Both(LevelError(what, g, v.Level), ctx.Err())
+}
+
+// levelStands reports whether it is of no use to wait for a higher level than that of a view. A new
+// cluster leaves level 0 by itself, and a node that has just started may have an old view or none.
+// The cluster does not list a worker, which goes by whether it reaches the voters.
+func (sh *Shared) levelStands(v cluster.View) bool {
+	return v.Level > 0 && (sh.AnnouncedIn(v) || sh.cfg.Worker && sh.Explain() == nil)
+}
+
+// LevelError is the error of a call that needs a gate which the cluster's level has not opened.
+func LevelError(what string, g feature.Gate, level uint32) error {
+	advice := "once all hosts and workers run this release, raise it with `kvctl level max` or " +
+		"cluster.SetLevel, or let kvhost.Options.RaiseLevelAfter do that"
+	if level == 0 {
+		advice = "a new cluster gets there once all its hosts run; if it was upgraded: " + advice
+	}
+	return fmt.Errorf("%w: %s needs feature level %d, and the cluster is at level %d; %s",
+		kverr.ErrInvalid, what, g, level, advice)
 }
 
 // SpansGroups is Config.SpansGroups for a call that begins. A host that has just started has no
