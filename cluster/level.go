@@ -47,6 +47,7 @@ import (
 //   - The health of members in the view (Member.Health), and the commands that set it.
 //   - Hosts on which primaries should be (HostInfo.Preferred).
 //   - Longer leases for primaries whose renewals take long (Beat.Renewal).
+//   - Nodes refuse the requests of all programs that do not know the cluster's level.
 const MaxLevel uint32 = 6
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/kvbalance"
 	"github.com/hessonite/kv/transport"
@@ -39,6 +40,8 @@ type report struct {
 	// Links has the hosts to which its links are good, and Silent those that it does not reach.
 	Links  map[string]health.Good `json:",omitempty"`
 	Silent []string               `json:",omitempty"`
+	// MaxLevel is the feature level that it knows. Releases before feature.NamedLevels name none.
+	MaxLevel uint32 `json:",omitempty"`
 
 	took time.Duration // the exchange, without a dial
 }
@@ -73,7 +76,7 @@ func (h *Host) measure() report {
 	}
 	r := report{Report: kvbalance.Measure(nodes, space), Copying: copying,
 		Peers: h.cfg.peerIDs(), SetsCopies: h.cfg.Copies != 0, Unlisted: h.cfg.unlisted,
-		Changing: h.changing()}
+		Changing: h.changing(), MaxLevel: cluster.MaxLevel}
 	r.Links, r.Silent = h.describeLinks()
 	r.Limit = h.cfg.Node.MaxMemory
 	return r
@@ -145,6 +148,12 @@ func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, erro
 	began := time.Now()
 	r, err := h.fetch(ctx, id, addr)
 	h.notePath(id, began, r, err)
+	// A host that is too old counts as silent, so it gets no copy and no vote, and is replaced.
+	if level := h.coord.View().Level; err == nil && feature.NamedLevels.OpenAt(level) &&
+		r.MaxLevel < level {
+		r, err = report{}, fmt.Errorf("%w: host %q runs a release that does not know level %d",
+			cluster.ErrFeatureLevel, id, level)
+	}
 	r.Leaving = r.Unlisted && r.Peers == h.cfg.peerIDs() && h.change.state().agreed
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -115,4 +115,7 @@ const (
 	// FittedLeases lets a heartbeat say how long renewals take, so that the lease fits that.
 	// An older leader would refuse such a heartbeat.
 	FittedLeases Gate = 6
+	// NamedLevels refuses requests that do not name the level which their sender knows.
+	// An older program names none.
+	NamedLevels Gate = 6
 )

@@ -3,7 +3,19 @@ package conn
 import (
 	"maps"
 	"slices"
+
+	"github.com/hessonite/kv/cluster"
 )
+
+// The highest byte of a request's ID is the feature level that its sender knows. Every release
+// only sends IDs back, so this needs no new format. Those before feature.NamedLevels count from 1.
+const (
+	levelShift = 56
+	firstID    = uint64(cluster.MaxLevel) << levelShift
+)
+
+// SenderLevel returns the feature level that the sender of a request knows, or 0 if it names none.
+func SenderLevel(id uint64) uint32 { return uint32(id >> levelShift) }
 
 // pending numbers the requests of a Client, and holds those that wait for an answer. Most are
 // answered soon, so they stay in an array, which costs much less than a map.

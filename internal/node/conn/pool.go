@@ -98,7 +98,7 @@ func (c *Pool) dial(ctx context.Context, t routing.Target, d *pendingDial) {
 		return
 	}
 	d.client = &Client{cfg: c.cfg, state: c.state, to: t, took: took,
-		stream: s, out: NewSender(s, func() {}),
+		stream: s, out: NewSender(s, func() {}), pending: pending{last: firstID},
 		gone: make(chan struct{}), asked: make(chan struct{}, 1)}
 	c.m[t] = d.client
 	c.tasks.Go(d.client.run)

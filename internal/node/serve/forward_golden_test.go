@@ -183,7 +183,11 @@ func goldenAsk(
 	to.Handle(wire.ProtoRequest, func(s transport.Stream) {
 		f, err := s.Recv(ctx)
 		if err == nil {
-			err = s.Send(ctx, answer(f))
+			// The record is from before IDs began with the sender's level.
+			level := f.Head[requestHead-1]
+			f.Head[requestHead-1] = 0
+			a := answer(f)
+			err = s.Send(ctx, frame(append(a.Head[:7:7], level), a.Body))
 		}
 		if err != nil {
 			t.Error(err)

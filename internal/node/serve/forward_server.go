@@ -46,14 +46,19 @@ func (srv *Server) Handle(stream transport.Stream) {
 			srv.served.End()
 		}
 	}}
-	quick := &atOnce{srv: srv}
+	quick, from := &atOnce{srv: srv}, &caller{srv: srv, peer: stream.Peer()}
+	defer from.leave()
 	for {
 		f, err := stream.Recv(ctx)
 		if err != nil {
 			break
 		}
 		srv.served.Begin()
-		answer, j, ok := quick.try(ctx, f)
+		var j job
+		answer, ok := from.refuse(ctx, f)
+		if !ok {
+			answer, j, ok = quick.try(ctx, f)
+		}
 		if ok {
 			f.Release()
 			if !out.Send(ctx, nil, answer) {

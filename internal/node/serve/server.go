@@ -62,6 +62,7 @@ type Server struct {
 	freeing  chan struct{} // holds a token while a goroutine frees space
 	evict    evictor
 	indexUse indexUse
+	older    olderCallers
 	expired  atomic.Int64 // entries that this node has deleted because they had expired
 
 	_        [64]byte // each forwarded request writes what follows, and reads what precedes
