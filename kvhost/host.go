@@ -32,6 +32,7 @@ type Host struct {
 	node      *kv.Node  // the first
 	round     atomic.Pointer[round]
 	served    atomic.Pointer[time.Time] // when only the feature level was first seen lacking
+	upgrade   atomic.Pointer[string]    // see Status.Upgrade
 	change    change                    // of the peers
 
 	mu       sync.Mutex
@@ -109,6 +110,9 @@ func (h *Host) startLoops() {
 	}
 	if !h.cfg.isWorker() {
 		h.loops.Go(h.tendVotes)
+	}
+	if h.cfg.isPeer && h.cfg.RaiseLevelAfter > 0 {
+		h.loops.Go(h.raiseLevel)
 	}
 	h.loops.Go(h.warnOfOptions)
 	h.loops.Go(h.logObstacles)

@@ -99,6 +99,15 @@ type Options struct {
 	// GoneAfter is how long another host may be silent before its copies and its vote are replaced.
 	// It should be longer than a reboot. Default: 10 minutes.
 	GoneAfter time.Duration
+	// RaiseLevelAfter finishes an upgrade: the peers raise the cluster's feature level once all
+	// hosts have run this release for that long without a break. A host that restarts, is silent or
+	// runs an older release starts the time anew, and so does a worker of an older release that
+	// makes requests. Until the level rises, hosts can go back. Afterwards older releases are
+	// refused, for good. Status.Upgrade says what the level waits for.
+	//
+	// If the peers have different values, the shortest applies. Default: only an operator raises
+	// the level, with `kvctl level max`. A new cluster needs neither.
+	RaiseLevelAfter time.Duration
 	// TLSFiles turns on mutual TLS between the hosts. Without it, whoever reaches Listen can pass
 	// for a host. Workers may share a certificate, whatever name of this cluster it has.
 	TLSFiles transport.TLSFiles
@@ -298,6 +307,8 @@ func (c *settings) checkGrowth() error {
 		return invalid("Options.ID is %q, which names a node of host %q", c.ID, host)
 	case c.SplitFloor < 0 || c.GoneAfter < 0:
 		return invalid("Options.SplitFloor or Options.GoneAfter is negative")
+	case c.RaiseLevelAfter < 0:
+		return invalid("Options.RaiseLevelAfter is negative")
 	case len(c.Zone) > cluster.MaxName || names.Check(c.Zone) != nil:
 		return invalid("Options.Zone is %.300q; give a name of at most %d bytes", c.Zone,
 			cluster.MaxName)

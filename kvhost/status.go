@@ -21,6 +21,9 @@ type Status struct {
 	// is empty when nothing is left to do.
 	Steps []kvbalance.Step
 	Err   error // why steps of this host have failed in the last round; they are tried again
+	// Upgrade says what the feature level waits for, or when it will rise. It is empty at the
+	// highest level, and unless the host is a peer with Options.RaiseLevelAfter.
+	Upgrade string
 }
 
 // HostStatus describes a host by the view and by its last report.
@@ -47,7 +50,8 @@ type Move struct {
 // those are about a second old. The caller must not change the moves and steps.
 func (h *Host) Status() Status {
 	v, last := h.coord.View(), h.round.Load()
-	s := Status{Placement: v.Placement, Moves: h.moves(v), Steps: last.steps, Err: last.err}
+	s := Status{Placement: v.Placement, Moves: h.moves(v), Steps: last.steps, Err: last.err,
+		Upgrade: h.upgradeState()}
 	for _, n := range h.Nodes() {
 		s.Nodes = append(s.Nodes, n.Status())
 	}

@@ -20,7 +20,7 @@ func (h *Host) planSummary() (p survey.Plan) {
 			p.Gone = append(p.Gone, id)
 		}
 	}
-	p.Err, p.Next = survey.Text(last.err), h.openChange()
+	p.Err, p.Next, p.Upgrade = survey.Text(last.err), h.openChange(), h.upgradeState()
 	for _, s := range last.steps {
 		if isStranded(s) {
 			p.Stranded = s.Reason

@@ -81,6 +81,11 @@ type Node struct {
 	Transactions *Transactions // nil from a release that has none
 	Archive      *Archive      `json:",omitempty"`
 
+	// OlderCaller is a program of an older release that has sent it requests. OlderAge is for how
+	// long no such program has been connected.
+	OlderCaller cluster.NodeID `json:",omitempty"`
+	OlderAge    time.Duration  `json:",omitempty"`
+
 	Changes []Change
 	Plan    Plan // only from the first node of a host
 }
@@ -142,6 +147,7 @@ type Plan struct {
 	Stranded string   // why a copy has no place
 	Err      string   // why a step has failed
 	Gone     []string `json:",omitempty"` // hosts that have been silent for GoneAfter
+	Upgrade  string   `json:",omitempty"` // see kvhost.Status
 }
 
 // IsLink reports whether a page may link to s, and show it to anybody.

@@ -152,9 +152,15 @@ func (c *reportBuilder) checkReleases() {
 		level = min(level, a.MaxLevel)
 	}
 	if level > c.View.Level && len(c.groups) > 0 && !c.leaderless() {
+		advice := "Raise it once you will not go back to the older release:"
+		for _, id := range c.nodes(func(id cluster.NodeID) bool {
+			return c.Answers[id].Plan.Upgrade != ""
+		}) {
+			advice = "With RaiseLevelAfter, " + c.Answers[id].Plan.Upgrade + ". To raise it now:"
+		}
 		c.problem(report.VerdictWatch, "low_level").
 			says("The cluster is at feature level %d, and all its nodes know level %d.",
 				c.View.Level, level).
-			advises("Raise it once you will not go back to the older release:").run("level max")
+			advises("%s", advice).run("level max")
 	}
 }

@@ -77,6 +77,9 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"move_failed":        func(c c) { c.b.Plan.Err = "why" },
 		"low_level":          func(c c) { c.a.MaxLevel, c.b.MaxLevel = 1, 1 },
 		"Host:b Addr: URL: ": func(c c) { c.b.URL = "javascript:alert(1)" },
+		`With RaiseLevelAfter, it waits\. To raise it now`: func(c c) {
+			c.a.MaxLevel, c.b.MaxLevel, c.b.Plan.Upgrade = 1, 1, "it waits"
+		},
 		`Verdict:ok.*Problems:\[\].*unprotected Text:a is open. Not protected either: b\.`: func(c c) {
 			c.a.Unprotected, c.b.Unprotected = "is open", "is open"
 			c.Answers["b#2"] = survey.Answer{Node: survey.Node{Unprotected: "is open"}}
