@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
@@ -22,7 +23,8 @@ func ExampleOpen() {
 		Peers:   []string{"a=a.example:7000", "b=b.example:7000", "c=c.example:7000"},
 		Logger:  kv.SlogLogger(slog.Default()),
 
-		WaitForAllPeers: true, // so that peers that lose their disks found no second cluster
+		WaitForAllPeers: true,      // so that peers that lose their disks found no second cluster
+		RaiseLevelAfter: time.Hour, // so that an upgrade finishes by itself
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -40,7 +40,7 @@ func main() {
 	if err == nil {
 		err = run(ctx, clients, kvhost.Options{
 			Cluster: "shop", ID: *id, Dir: *dir, Peers: strings.Split(*peers, ","),
-			WaitForAllPeers: true, Logger: kv.SlogLogger(slog.Default()),
+			WaitForAllPeers: true, RaiseLevelAfter: time.Hour, Logger: kv.SlogLogger(slog.Default()),
 		})
 	}
 	if err != nil {

@@ -17,6 +17,7 @@ func main() {
 	ctx, id, peers := context.Background(), os.Args[1], os.Args[2:]
 	h, err := kvhost.Open(ctx, kvhost.Options{
 		Cluster: "bank", ID: id, Dir: "data/" + id, Peers: peers, WaitForAllPeers: true,
+		RaiseLevelAfter: time.Hour, // an upgrade becomes final by itself
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -32,6 +32,8 @@ func main() {
 		Node: kv.Options{Sync: kv.SyncAlways, Patience: requestTimeout},
 		// Two pods that have lost their volumes must not bootstrap a cluster without the third.
 		WaitForAllPeers: true,
+		// For an hour after an update to a new release of Hessonite, the pods can go back.
+		RaiseLevelAfter: time.Hour,
 	}
 	flag.StringVar(&o.Listen, "listen", ":7000", "address for the other hosts")
 	flag.StringVar(&o.Dir, "dir", "", "directory for this host's data")

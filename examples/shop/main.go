@@ -26,6 +26,7 @@ import (
 func main() {
 	o := kvhost.Options{
 		Cluster: "shop", Spread: true, WaitForAllPeers: true, Logger: kv.SlogLogger(slog.Default()),
+		RaiseLevelAfter: time.Hour,
 	}
 	flag.StringVar(&o.ID, "id", "", "this host, by its ID in -peers")
 	flag.StringVar(&o.Dir, "dir", "", "directory for this host's data")

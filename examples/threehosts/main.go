@@ -76,7 +76,7 @@ func main() {
 func run(ctx context.Context, c config) error {
 	h, err := kvhost.Open(ctx, c.tuned(kvhost.Options{
 		Cluster: "orders", Peers: strings.Split(c.peers, ","), WaitForAllPeers: true,
-		ID: c.id, Dir: c.dir, Listen: c.listen,
+		ID: c.id, Dir: c.dir, Listen: c.listen, RaiseLevelAfter: time.Hour,
 		TLSFiles: c.tlsFiles(), Logger: kv.SlogLogger(slog.Default()),
 	}))
 	if err != nil {
