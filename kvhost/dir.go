@@ -1,6 +1,7 @@
 package kvhost
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,12 +10,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
@@ -123,8 +121,9 @@ func (c *settings) checkDir() error {
 		return fmt.Errorf("%w: %w: a restore into %s has not finished; repeat it",
 			kv.ErrStorage, kv.ErrDamaged, c.Dir)
 	}
-	if name := foreignEntry(c.Dir); name != "" {
-		return fmt.Errorf("%w: %w: %s holds %q; name a directory for this host alone",
+	if name := foreignDatabase(c.Dir); name != "" {
+		return fmt.Errorf("%w: %w: %s holds %q of another database; "+
+			"name a directory for this host alone",
 			kv.ErrStorage, kv.ErrForeign, c.Dir, name)
 	}
 	o, err := readOwner(c.Dir)
@@ -140,47 +139,36 @@ func (c *settings) checkDir() error {
 	return err
 }
 
-// foreignEntry returns the name of something in dir that no host has made, or "". A directory that
-// a host or a standalone node has used may hold anything: earlier releases did not mind.
-func foreignEntry(dir string) (name string) {
+// foreignDatabase returns a file of another program's Badger or bbolt database in dir, or "".
+// Other files, such as certificates, do no harm. A directory that a host or a standalone node has
+// used may hold anything: earlier releases did not mind.
+func foreignDatabase(dir string) string {
 	if holds(dir, ownerFile) || holds(dir, adoptingDir) || badger.Exists(dir) ||
-		holds(filepath.Join(dir, voterDir), voterMark) {
+		holds(filepath.Join(dir, voterDir), voterMark) || badger.Exists(filepath.Join(dir, nodeDir)) {
 		return ""
 	}
-	files, _ := os.ReadDir(dir) // the voter reports a faulty disk
-	for _, f := range files {
-		path := filepath.Join(dir, f.Name())
-		info, err := os.Stat(path) // follows a link to another volume
-		isFile := err == nil && !info.IsDir()
-		switch stem, _ := mux.Parse(cluster.NodeID(f.Name())); {
-		case stem == nodeDir && badger.Exists(path):
-			return ""
-		case stem == nodeDir && !isFile:
-			// The node would refuse it too, but only after the voter has made its files.
-			inner, _ := os.ReadDir(path)
-			for _, g := range inner {
-				if known, _ := datadir.ParseName(g.Name()); !known && !isLeftover(g.Name()) {
-					name = filepath.Join(f.Name(), g.Name())
-				}
+	for _, folder := range []string{"", nodeDir} {
+		files, _ := os.ReadDir(filepath.Join(dir, folder)) // the voter reports a faulty disk
+		for _, f := range files {
+			name := filepath.Join(folder, f.Name())
+			if f.Name() == "MANIFEST" || f.Type().IsRegular() && isBolt(filepath.Join(dir, name)) {
+				return name
 			}
-		case (stem == voterDir || stem == retiredDir) && !isFile, isLeftover(f.Name()):
-		default:
-			name = f.Name()
 		}
 	}
-	return name
+	return ""
 }
 
-// isLeftover reports whether a name may be in a directory that counts as empty. The file system
-// has made it, or a start that did not finish, or it was put aside.
-func isLeftover(name string) bool {
-	switch name {
-	case "lost+found", datadir.LockFile, datadir.MetaFile + disk.TempSuffix,
-		ownerFile + disk.TempSuffix:
-		return true
+// isBolt reports whether a file has the magic number of bbolt after the head of its first page.
+func isBolt(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
 	}
-	return strings.HasPrefix(name, datadir.AsidePrefix) ||
-		strings.HasPrefix(name, datadir.FormerHostPrefix)
+	defer f.Close()
+	var magic [4]byte
+	_, err = f.ReadAt(magic[:], 16)
+	return err == nil && binary.NativeEndian.Uint32(magic[:]) == 0xED0CDAED
 }
 
 // holds reports whether a directory has an entry of that name.

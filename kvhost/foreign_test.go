@@ -8,16 +8,23 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
+
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
 )
 
 // scatter makes empty files in dir, and directories for the names that end in a slash.
+// A name that ends in .bolt becomes a database of bbolt.
 func scatter(t *testing.T, dir, names string) {
 	for name := range strings.FieldsSeq(names) {
 		folder, file := filepath.Split(name)
 		must(t, os.MkdirAll(filepath.Join(dir, folder), 0o700))
-		if file != "" {
+		if strings.HasSuffix(file, ".bolt") {
+			db, err := bbolt.Open(filepath.Join(dir, name), 0o600, nil)
+			must(t, err)
+			must(t, db.Close())
+		} else if file != "" {
 			must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 		}
 	}
@@ -25,12 +32,10 @@ func scatter(t *testing.T, dir, names string) {
 
 func TestForeignFilesAreRefused(t *testing.T) {
 	for what, names := range map[string]string{
-		"Badger":                 "000001.vlog DISCARD KEYREGISTRY LOCK MANIFEST",
-		"Badger in data":         "data/000001.vlog data/LOCK data/MANIFEST",
-		"bbolt":                  "lost+found/ app.db",
-		"bbolt called data":      "data",
-		"another user of Raft":   "node-id raft/raft.db",
-		"a store without a META": "CURRENT store-1/MANIFEST",
+		"Badger":         "000001.vlog DISCARD KEYREGISTRY LOCK MANIFEST",
+		"Badger in data": "data/000001.vlog data/LOCK data/MANIFEST",
+		"bbolt":          "lost+found/ app.bolt",
+		"bbolt in data":  "data/app.bolt",
 	} {
 		t.Run(what, func(t *testing.T) {
 			o := alone(t)
@@ -63,7 +68,8 @@ func TestOwnDirectoryOpensWhateverItHolds(t *testing.T) {
 		must(t, h.Close())
 	}
 	for _, names := range []string{
-		"lost+found/", "raft/raft.db data/LOCK data/lost+found/ host.json" + disk.TempSuffix,
+		"lost+found/", "ca.pem tls/node.key service.log",
+		"raft/raft.db data/LOCK data/lost+found/ host.json" + disk.TempSuffix,
 	} {
 		t.Run("new with "+names, func(t *testing.T) {
 			o := alone(t)
@@ -76,7 +82,7 @@ func TestOwnDirectoryOpensWhateverItHolds(t *testing.T) {
 		t.Run("only "+kept+" is left", func(t *testing.T) {
 			o := alone(t)
 			opens(t, o)
-			scatter(t, o.Dir, "app.db MANIFEST tls/ca.pem")
+			scatter(t, o.Dir, "app.bolt MANIFEST tls/ca.pem")
 			for _, name := range all {
 				if name != kept {
 					must(t, os.RemoveAll(filepath.Join(o.Dir, name)))
