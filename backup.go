@@ -74,7 +74,7 @@ func (n *Node) BackupCluster(
 	create func(cluster.GroupID) (io.WriteCloser, error),
 ) (map[cluster.GroupID]Version, error) {
 	versions, err := n.n.Backups.BackupCluster(ctx, since, create)
-	return versions, exported(err)
+	return versions, n.failed(err)
 }
 
 // Backup writes the group that this node belongs to, with all its slots, to w. The entries are one
@@ -112,7 +112,7 @@ func (n *Node) BackupCluster(
 // closes w. Several backups may run at a time.
 func (n *Node) Backup(ctx context.Context, w io.Writer, since Version) (Version, error) {
 	v, err := n.n.Backups.Backup(ctx, w, since)
-	return v, exported(err)
+	return v, n.failed(err)
 }
 
 // BackupGroup is Backup for any group of the view, through any node. A node that is not in sync
@@ -124,7 +124,7 @@ func (n *Node) BackupGroup(
 	ctx context.Context, w io.Writer, group cluster.GroupID, since Version,
 ) (Version, error) {
 	v, err := n.n.Backups.BackupGroup(ctx, w, group, since, false)
-	return v, exported(err)
+	return v, n.failed(err)
 }
 
 // BackupStale is Node.BackupGroup, but also accepts the copy of a replica that has lost its
@@ -134,5 +134,5 @@ func BackupStale(
 	ctx context.Context, n *Node, w io.Writer, group cluster.GroupID, since Version,
 ) (Version, error) {
 	v, err := n.n.Backups.BackupGroup(ctx, w, group, since, true)
-	return v, exported(err)
+	return v, n.failed(err)
 }

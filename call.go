@@ -9,6 +9,7 @@ import (
 
 // call is the memory of one write. It is pooled.
 type call struct {
+	node   *Node
 	ops    [1]request.Op
 	config writeConfig
 	meter  metered
@@ -19,7 +20,7 @@ var callPool = sync.Pool{New: func() any { return new(call) }}
 // newCall begins a write. The caller calls ends once, and then recycle.
 func (n *Node) newCall() *call {
 	c := callPool.Get().(*call)
-	c.meter = n.meter.Load().begin(aWrite)
+	c.node, c.meter = n, n.meter.Load().begin(aWrite)
 	return c
 }
 
@@ -34,7 +35,7 @@ func (c *call) ends(v Version, err error) (Version, error) {
 	if c.config.version != nil {
 		*c.config.version = v
 	}
-	return v, exported(err)
+	return v, c.node.failed(err)
 }
 
 // recycle clears the call and returns its memory to the pool.

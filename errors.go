@@ -149,6 +149,14 @@ func (e *OpError) Error() string { return (*kverr.OpError)(e).Error() }
 // Unwrap returns the cause.
 func (e *OpError) Unwrap() error { return e.Err }
 
+// failed is exported for the error of a request. It adds why no node has served it.
+func (n *Node) failed(err error) error {
+	if err == nil || err == ErrNotFound { //nolint:errorlint // the most common error costs nothing
+		return err
+	}
+	return exported(n.n.Explained(err))
+}
+
 // exported converts the error types of the inner packages to those of this package.
 func exported(err error) error {
 	if err == nil || err == ErrNotFound { //nolint:errorlint // the most common error costs nothing

@@ -28,7 +28,7 @@ func (n *Node) Touch(ctx context.Context, key []byte, d time.Duration) (Item, er
 	it, err := n.n.Requests.Touch(ctx, key, millis(d))
 	r.end(err)
 	if err != nil {
-		return Item{}, exported(err)
+		return Item{}, n.failed(err)
 	}
 	return item(it), nil
 }

@@ -20,7 +20,7 @@ func (n *Node) GetMany(ctx context.Context, keys [][]byte, opts ...ReadOption) (
 	found, err := n.n.Requests.GetMany(ctx, keys, readOptions(opts))
 	r.end(err)
 	if err != nil {
-		return nil, exported(err)
+		return nil, n.failed(err)
 	}
 	return itemsFor(keys, found), nil
 }

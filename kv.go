@@ -97,6 +97,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Plan:               host.Plan,
 		Health:             host.Health,
 		Link:               host.Link,
+		Refusal:            host.Refusal,
 		StatusURL:          o.StatusURL,
 		MinInSync:          o.MinInSync,
 		Lowered:            host.MinInSync,
@@ -170,7 +171,7 @@ func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte,
 	v, err := n.n.Requests.Value(ctx, key, nil, readOptions(opts))
 	r.end(err)
 	if err != nil {
-		return nil, exported(err)
+		return nil, n.failed(err)
 	}
 	if v == nil {
 		return []byte{}, nil
@@ -186,7 +187,7 @@ func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOptio
 	v, err := n.n.Requests.Value(ctx, key, spare, readOptions(opts))
 	r.end(err)
 	if err != nil {
-		return dst, exported(err)
+		return dst, n.failed(err)
 	}
 	if len(v) <= cap(spare) && len(v) > 0 && &v[0] == &spare[:1][0] {
 		return dst[:len(dst)+len(v)], nil
@@ -201,7 +202,7 @@ func (n *Node) Lookup(ctx context.Context, key []byte, opts ...ReadOption) (Item
 	it, err := n.n.Requests.Get(ctx, key, nil, readOptions(opts))
 	r.end(err)
 	if err != nil {
-		return Item{}, exported(err)
+		return Item{}, n.failed(err)
 	}
 	return item(it), nil
 }

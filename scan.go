@@ -31,7 +31,7 @@ func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter
 		n.n.Requests.Scan(ctx, prefix, o, func(it request.Item, err error) bool {
 			if err != nil {
 				r.end(err)
-				return yield(Item{}, exported(err))
+				return yield(Item{}, n.failed(err))
 			}
 			out := item(it)
 			if o.KeysOnly {
@@ -58,7 +58,7 @@ func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (in
 	r := n.meter.Load().begin(aScan)
 	count, err := n.n.Requests.Count(ctx, prefix, scanOptions(opts))
 	r.end(err)
-	return count, exported(err)
+	return count, n.failed(err)
 }
 
 // DeletePrefix deletes the entries that Scan would yield with the same arguments, and returns how
@@ -74,7 +74,7 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, opts ...ScanOpti
 	r := n.meter.Load().begin(aScan)
 	count, err := n.deletePrefix(ctx, prefix, opts)
 	r.end(err)
-	return count, exported(err)
+	return count, n.failed(err)
 }
 
 func (n *Node) deletePrefix(ctx context.Context, prefix []byte, opts []ScanOption) (int, error) {

@@ -86,7 +86,7 @@ func (n *Node) readWith(
 	}
 	return own.or(err, func(err error) error {
 		r.end(err)
-		return exported(err)
+		return n.failed(err)
 	})
 }
 

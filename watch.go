@@ -182,7 +182,7 @@ func (n *Node) Watch(
 	if err != nil {
 		return noEvents(err)
 	}
-	return events(n.n.Watches.Watch(ctx, prefix, p, o), o.KeysOnly)
+	return n.events(n.n.Watches.Watch(ctx, prefix, p, o), o.KeysOnly)
 }
 
 // Follow yields the entries with a prefix and then their changes, for a caller that keeps a copy:
@@ -207,20 +207,20 @@ func (n *Node) Follow(
 	if err != nil {
 		return noEvents(err)
 	}
-	return events(n.n.Watches.Follow(ctx, prefix, o), o.KeysOnly)
+	return n.events(n.n.Watches.Follow(ctx, prefix, o), o.KeysOnly)
 }
 
 func noEvents(err error) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) { yield(Event{}, err) }
 }
 
-func events(inner iter.Seq2[watch.Event, error], keysOnly bool) iter.Seq2[Event, error] {
+func (n *Node) events(inner iter.Seq2[watch.Event, error], keysOnly bool) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		for e, err := range inner {
 			if s, ok := errors.AsType[*watch.SplitError](err); ok {
 				err = &SplitError{s.Group, s.Slots, position(s.Resume), position(s.There)}
 			}
-			if !yield(event(e, keysOnly), exported(err)) {
+			if !yield(event(e, keysOnly), n.failed(err)) {
 				return
 			}
 		}

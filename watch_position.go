@@ -40,7 +40,7 @@ func (n *Node) Position(ctx context.Context, opts ...WatchOption) (Position, err
 	}
 	p, err := n.n.Watches.Position(ctx, watch.Options{AllGroups: len(opts) > 0})
 	if err != nil {
-		return "", exported(err)
+		return "", n.failed(err)
 	}
 	return position(p), nil
 }

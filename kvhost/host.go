@@ -53,6 +53,9 @@ type Host struct {
 // Open listens, loads Options.Dir, and returns. It waits for no other host. In the background the
 // host votes, joins and syncs, for as long as that takes. ctx bounds only the call to Open.
 //
+// A peer whose Dir holds a standalone store first asks the other peers, for a second at most. If
+// they have a cluster already, Open fails with consensus.ErrOtherCluster, and changes nothing.
+//
 // Wrong options match kv.ErrInvalid. After an error nothing is left open.
 func Open(ctx context.Context, o Options) (*Host, error) {
 	cfg, err := newConfig(o)
@@ -60,6 +63,9 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 		return nil, err
 	}
 	if err := errors.Join(ctx.Err(), cfg.checkDir()); err != nil {
+		return nil, err
+	}
+	if err := cfg.dropFormerVote(); err != nil {
 		return nil, err
 	}
 	if err := cfg.checkOldPeer(); err != nil {
@@ -77,7 +83,10 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	h.ownsTransport = cfg.Transport == nil
 	h.mux = mux.New(h.transport, cluster.NodeID(cfg.ID))
 	// New peers found no cluster while this host listens.
-	if err := h.cfg.adopt(ctx); err != nil {
+	if err = h.checkNoCluster(ctx); err == nil {
+		err = h.cfg.adopt(ctx)
+	}
+	if err != nil {
 		return nil, errors.Join(err, h.closeTransport())
 	}
 	h.change.begin(&h.cfg)

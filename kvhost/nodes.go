@@ -57,14 +57,13 @@ func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 	if most := h.cfg.defaultMinInSync(countIDs(h.cfg.noted.Settled)); h.cfg.followsPeers {
 		o.MinInSync, set.Host.MinInSync = max(o.MinInSync, most), h.minInSync
 	}
-	o.Transport, o.Coordinator = h.mux.Node(number), h.coord
+	set.Host.Refusal = h.refusal
+	o.Transport, o.Coordinator = loyal{h.mux.Node(number).(port), h}, h.coord
 	if number > 1 {
 		o.Logger = o.Logger.Named("node" + strconv.Itoa(number))
 	}
 	if h.cfg.Dir != "" {
 		o.Dir = h.cfg.dirOf(number)
-	} else {
-		o.Transport = loyal{o.Transport.(port), h.coord}
 	}
 	n, err := kv.Open(ctx, o)
 	if err == nil {

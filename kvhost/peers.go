@@ -193,6 +193,7 @@ func (h *Host) followOnce(v cluster.View) {
 	if err != nil {
 		return // the next round asks again
 	}
+	h.cfg.noteLeft(indexOf(voters, h.cfg.ID) < 0 && !h.isMember(v))
 	a := h.accord(v, voters)
 	if h.outgrown(v) && !a.setsCopies && a.certain {
 		h.change.lists.Store(&lists{Settled: h.cfg.ID, Tried: h.cfg.peerIDs()})
@@ -262,10 +263,32 @@ func (h *Host) copiesToSet(v cluster.View) int {
 	l := h.change.lists.Load()
 	from, via := h.cfg.defaultCopies(countIDs(l.Settled)), h.cfg.defaultCopies(countIDs(l.Tried))
 	to, now := h.cfg.defaultCopies(len(h.cfg.peers)), v.Placement.Copies
-	if !h.cfg.isPeer || now == to || now < min(from, via, to) || now > max(from, via, to) {
+	switch undone := l.Settled == h.cfg.peerIDs(); {
+	case !h.cfg.isPeer || now < min(from, via, to) || now > max(from, via, to):
+		return 0
+	case undone && now != via: // the change has not set this number
+		return 0
+	case undone: // an operator may have set it all the same, so it stays as far as hosts do
+		to = max(to, min(now, h.hostsThatStay(v)))
+	}
+	if now == to {
 		return 0
 	}
 	return to
+}
+
+// hostsThatStay counts the hosts that can hold copies when a change is undone. A peer of the list
+// that was tried counts only if it runs on as another kind of host.
+func (h *Host) hostsThatStay(v cluster.View) (n int) {
+	tried := strings.Split(h.change.lists.Load().Tried, ",")
+	for id, info := range v.Hosts {
+		c := h.contact(id)
+		stopped := !c.answers() && slices.Contains(tried, id) && !h.cfg.listsPeer(id)
+		if !info.Draining && !c.Unlisted && !stopped {
+			n++
+		}
+	}
+	return n
 }
 
 // copiesToMove returns what the planner has left to do for a change of the peers.
@@ -336,6 +359,9 @@ func (h *Host) leaveView() {
 			return
 		}
 		steps = append(steps, cluster.Forget{Node: v.Nodes[cluster.NodeID(s.ID)].MemberID()})
+	}
+	if err == nil {
+		h.cfg.noteLeft(indexOf(voters, h.cfg.ID) < 0)
 	}
 	for _, c := range append(steps, cluster.SetHost{Old: v.Hosts[h.cfg.ID]}) {
 		if err == nil && indexOf(voters, h.cfg.ID) < 0 {

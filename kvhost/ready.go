@@ -34,7 +34,8 @@ const (
 //   - consensus.ErrRemoved: this peer runs with a disk that was replaced.
 //   - consensus.ErrDiverged: a disk was put back, and the voters have decided differently since.
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is. For a host
-//     without Dir, a cluster that was restored or recovered since is another one.
+//     without Dir, a cluster that was restored or recovered since is another one. If the error also
+//     matches consensus.ErrOtherCluster, the host serves nothing, and its requests say why.
 //   - kv.ErrStorage: a write of the voter has failed, or a store is damaged and cannot be replaced.
 //     For other faults of its disk Ready waits, because the host reopens its nodes.
 //   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes.
@@ -255,15 +256,15 @@ func (h *Host) obstacle() error {
 	}
 	switch err := h.coord.Status().Err; {
 	case errors.Is(err, consensus.ErrOtherCluster) && h.cfg.Dir == "":
-		return alias{restartAdvice(err), kv.ErrInvalid}
+		return alias{h.advised(err), kv.ErrInvalid}
 	case errors.Is(err, consensus.ErrDisk), errors.Is(err, consensus.ErrLaterRelease):
 		return alias{err, kv.ErrStorage}
 	case errors.Is(err, consensus.ErrRemoved), errors.Is(err, consensus.ErrDiverged):
 		return err
 	}
-	switch err := h.coord.Explain(); {
+	switch err := h.advised(h.coord.Explain()); {
 	case errors.Is(err, consensus.ErrMajorityLost):
-		return fmt.Errorf("%w; the command is `kvctl recover -dir DIR`, with that host's Dir", err)
+		return err
 	case errors.Is(err, cluster.ErrInvalid):
 		return voterError(err)
 	case errors.Is(err, consensus.ErrOtherCluster):

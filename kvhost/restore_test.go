@@ -101,7 +101,7 @@ func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
 		must(c.T, Restore(c.Context(), c.options("a"), backup()...))
 		c.start("b", "c") // Restore was not called for them
 		err := c.open(c.options("a")).Ready(c.within(time.Minute))
-		fails(c.T, err, consensus.ErrOtherCluster, `["b" "c"]`, "restored")
+		fails(c.T, err, consensus.ErrOtherCluster, `["b" "c"]`, "the cluster that has your data")
 		c.loseDisk("b", "c")
 		c.start("b", "c")
 		c.count("b", 2)

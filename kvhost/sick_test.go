@@ -145,6 +145,29 @@ func TestSlowLeaderHandsTheLeadOver(t *testing.T) {
 	}
 }
 
+// Every renewal of a lease would cross the leader's slow links twice.
+func TestFarLeaderHandsTheLeadOver(t *testing.T) {
+	inWard(t, nil, func(t *testing.T, w ward) {
+		primary, sick, third := w.apart()
+		slow := func(a, b int) {
+			w.SlowLink(a, b, 100*time.Millisecond)
+			w.SlowLink(b, a, 100*time.Millisecond)
+		}
+		slow(sick, primary)
+		slow(sick, third)
+		w.write(primary, 4*time.Second)
+		if w.leader(primary) == sick {
+			t.Fatal("the far voter still leads")
+		}
+		slow(primary, third) // now no voter is nearer than another
+		term := w.Host(primary).Coordinator().Status().Term
+		w.write(primary, 10*time.Second)
+		if now := w.Host(primary).Coordinator().Status().Term; now != term {
+			t.Errorf("term %d has become %d", term, now)
+		}
+	})
+}
+
 // Nobody would do better, so nothing changes. The leases grow, and a failover still works.
 func TestEquallySickHostsGoOn(t *testing.T) {
 	for name, harm := range map[string]func(ward, int){

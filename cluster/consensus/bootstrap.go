@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/transport"
 )
@@ -84,7 +85,7 @@ func (c *Coordinator) bootstrapOrJoin() error {
 		return c.requestJoin()
 	case c.idNamesDisk(), !c.storedID(seenKey).IsZero() && len(n.either) < all:
 		return errors.New("waiting for all peers, because one may have the log of a cluster")
-	case !c.isFirstVoter() || ready <= all/2:
+	case !c.life().May().Has(membership.Found) || !c.isFirstVoter() || ready <= all/2:
 		return errors.New("a majority of the first voters has to be up to bootstrap a cluster")
 	case n.opening && c.opts.StandBy: // a host may be taking over the data of a standalone node
 		return errors.New("waiting for a peer that is opening its directory")
@@ -116,7 +117,7 @@ func (c *Coordinator) bootstrap(n peerReport) error {
 			"kvhost.Options.WaitForAllPeers or consensus.Options.Returning",
 			"voters", peerNames(absent))
 	}
-	c.reportedLoss.Store(nil)
+	c.evidence.noteLoss(nil)
 	c.layer.Admit()
 	return nil
 }
@@ -148,4 +149,18 @@ func (c *Coordinator) othersCome() bool {
 		c.enough = time.Now()
 	}
 	return time.Since(c.enough) < c.stepTimeout()
+}
+
+// checkFindable refuses to run a recovered stand-in. Empty peers ask only each other, and would
+// bootstrap a second cluster.
+func (c *Coordinator) checkFindable() error {
+	if !c.opts.StandBy || lists(c.opts.Peers, c.opts.ID) || c.storedID(recoveredKey).IsZero() {
+		return nil
+	}
+	if _, listed := c.own(); !listed || len(c.raft().Servers()) > 1 {
+		return nil
+	}
+	return fmt.Errorf("%w: %q was recovered, but Peers lists only %s, which would bootstrap an "+
+		"empty cluster without it; on every host, put it into Peers in place of a lost peer",
+		cluster.ErrInvalid, c.opts.ID, peerNames(c.opts.Peers))
 }

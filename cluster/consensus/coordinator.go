@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
@@ -50,25 +51,17 @@ type Coordinator struct {
 	enough time.Time
 	// led is set once a leader has answered this voter's claim.
 	led atomic.Bool
-	// reportedLoss is the ErrMajorityLost that a voter with state has reported, or nil.
-	reportedLoss atomic.Pointer[error]
-	// outside is why this voter is not let in, or nil.
-	outside atomic.Pointer[error]
-	// damage is ErrDamaged while this voter recovers from damage, or nil.
-	damage atomic.Pointer[error]
-	// putBack is set from when this voter learns that it was put back until it has dropped its
-	// server ID.
-	putBack    atomic.Pointer[putBackFinding]
+	// condition is read by life, and changed by notice alone. changed is notified then.
+	condition atomic.Pointer[membership.Life]
+	changed   wait.Event
+	evidence  evidence
+	claims    claims
+
 	logReports logReports
 	asked      sync.Map // from the ID of a voter to when its last request arrived
 	marked     sync.Map // the IDs of the voters that have answered the last mark
-	// removed is ErrRemoved, or nil.
-	removed atomic.Pointer[error]
 	// unlistedAt is when a leader last said that this voter, which stands by, is not listed.
 	unlistedAt atomic.Pointer[time.Time]
-	// otherCluster is the error to report while voters of another cluster answer and none of the
-	// right one does, or nil.
-	otherCluster atomic.Pointer[error]
 	// young is the generation in which no older release has ever decided anything, or nil.
 	young atomic.Pointer[cluster.ID]
 	// heard is Options.Generation, or else the generation of the voter that was watched first.
@@ -79,12 +72,6 @@ type Coordinator struct {
 	began, interrupted wait.Event
 	yielded            atomic.Pointer[yielded]
 	missing            missing // missing voters, and why they are missing
-
-	// stopped is closed when this voter has to stop, because its fsm has halted or its disk has
-	// failed.
-	stopped  chan struct{}
-	stop     func()
-	lostDisk atomic.Pointer[error] // ErrDisk, or nil
 
 	seedsMu sync.Mutex                     // held to change voters, but never across a wait
 	seeds   []Peer                         // nodes that answered at Options.Seeds
@@ -124,8 +111,8 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	}
 	o = o.withDefaults()
 	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(),
-		links: map[transport.Peer]*wire.Link{}, stopped: make(chan struct{})}
-	c.stop = sync.OnceFunc(func() { close(c.stopped) })
+		links: map[transport.Peer]*wire.Link{}}
+	c.claims.opened, c.claims.last = time.Now(), map[Peer]heardClaim{}
 	c.restarted, c.changes, c.wake = make(chan struct{}, 1), make(chan struct{}, 1),
 		make(chan struct{}, 1)
 	c.logReports.heard, c.logReports.decided = map[reportKey]bool{}, map[string]decision{}
@@ -136,18 +123,22 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.fsm = &fsm{views: &c.views, keep: func(cluster.ID) error { return nil },
 		fault: func(err error) { c.log.Error("storage fault", "error", err) },
-		later: o.later, stop: c.stop}
+		later: o.later, stop: c.halt}
 	if o.votes() {
 		if err := c.openVoter(); err != nil {
 			c.cancel()
 			return nil, fmt.Errorf("open voter %q: %w", o.ID, errors.Join(err, c.closeStore()))
 		}
 	}
+	c.review()
 	c.answerSurveys() // first, or this voter would look like one of an older release
 	c.remove = o.Transport.Handle(wire.Protocol, c.serve)
+	c.wg.Go(c.followLife)
+	if c.seeksRivals() {
+		c.wg.Go(c.callRivals)
+	}
 	if c.raft() != nil {
 		c.wg.Go(c.followLeadership)
-		c.wg.Go(c.retire)
 		c.wg.Go(c.runMembership)
 		c.wg.Go(c.pollLoss)
 		c.wg.Go(c.raft().WatchLeader)
@@ -169,30 +160,6 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		c.wg.Go(c.searchSeeds)
 	}
 	return c, nil
-}
-
-// retire shuts Raft down on this voter once the log holds an entry that this program cannot read,
-// or lacks a decision, or the disk has failed. The voter must not lead then. The others notice its
-// absence as if it had died. The process goes on.
-func (c *Coordinator) retire() {
-	select {
-	case <-c.stopped:
-	case <-c.ctx.Done():
-		return
-	}
-	if err := c.diskFault(); err != nil {
-		c.log.Error("this voter has stopped; free space on its disk or repair it, "+
-			"and restart its process", "dir", c.opts.Dir, "error", err)
-		c.remove()
-	} else if err := c.fsm.halted(); errors.Is(err, ErrDiverged) {
-		c.log.Error("this voter has stopped, so that no decision is overwritten", "error", err)
-	} else {
-		c.log.Error("this voter has stopped; start a newer program on its directory",
-			"error", c.fsm.halted())
-	}
-	if err := c.raft().Retire(); err != nil {
-		c.log.Error("cannot end Raft", "error", err)
-	}
 }
 
 // raft returns this voter's Raft, or nil if this is no voter.
@@ -277,6 +244,9 @@ func (c *Coordinator) Lease() time.Duration { return c.opts.Cluster.Lease }
 // Beat implements cluster.Keeper.
 func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, error) {
 	var g cluster.Grant
+	if err := c.Refusal(); err != nil && b.WantLease {
+		return g, unavailable(err)
+	}
 	b = c.readable(b)
 	body, err := c.ask(ctx, wire.AskBeat, encodeBeat(b), func(l *leadership) (_ []byte, err error) {
 		g, err = l.beat(ctx, b)

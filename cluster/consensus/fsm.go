@@ -37,7 +37,7 @@ type fsm struct {
 	decided    func(raftnode.Entry) // called for each command that took effect; may be nil
 
 	stopped atomic.Pointer[error] // why no entry is applied any more; nil while all is well
-	stop    func()                // called once when stopped is set; nil: nobody is told
+	stop    func(error)           // called once when stopped is set; nil: nobody is told
 	// later is for tests: a kind of entry from a later release, which is read like a command.
 	later byte
 }
@@ -85,7 +85,7 @@ func unread(format string, args ...any) outcome {
 // halt stops applying entries for good.
 func (f *fsm) halt(err error) {
 	if f.stopped.CompareAndSwap(nil, &err) && f.stop != nil {
-		f.stop()
+		f.stop(err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/wait"
@@ -138,6 +139,9 @@ func (l *leadership) step() (time.Duration, bool) {
 	cmds, next := l.ctl.Step(v, now)
 	lease := l.ctl.Lease()
 	l.mu.Unlock()
+	if l.c.lacks(membership.Serve) != nil { // no new primary would get a lease either
+		cmds, next = nil, now+lease/4
+	}
 	// An older voter would not take the lead over.
 	if len(cmds) > 0 && feature.Health.OpenAt(v.Level) && l.c.isDeaf() {
 		cmds, next = nil, min(next, now+lease/20)
@@ -265,6 +269,9 @@ func (l *leadership) beat(ctx context.Context, b cluster.Beat) (cluster.Grant, e
 	l.mu.Lock()
 	l.ctl.Hear(l.c.fsm.latest(), b, l.c.clock.Now())
 	l.mu.Unlock()
+	if err := l.c.lacks(membership.Serve); err != nil {
+		return cluster.Grant{}, unavailable(err)
+	}
 	return l.awaitTick(ctx, b)
 }
 

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -65,7 +66,8 @@ func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server,
 		if err != nil {
 			return err
 		}
-		rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskTrial, Generation: c.generation()}, nil)
+		rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskTrial, Generation: c.generation()},
+			binary.AppendUvarint(nil, uint64(v.Reach)))
 		if rep.Err == nil && rep.Code == wire.CodeOK {
 			first.Do(func() { to, found = s, true; cancel() })
 		}
@@ -75,11 +77,32 @@ func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server,
 }
 
 // answerTrial is the other side of findSuccessor.
-func (c *Coordinator) answerTrial() wire.Code {
-	if c.raft() == nil || c.stalls() || c.store != nil && c.store.SetAll(nil) != nil {
+func (c *Coordinator) answerTrial(body []byte) wire.Code {
+	reach, _ := binary.Uvarint(body)
+	if c.raft() == nil || c.stalls() || c.store != nil && c.store.SetAll(nil) != nil ||
+		reach > 0 && !c.reachesMajority(time.Duration(min(reach, uint64(c.stepTimeout())))) {
 		return wire.CodeOf(cluster.ErrUnavailable)
 	}
 	return wire.CodeOK
+}
+
+// reachesMajority reports whether enough voters answer this one in time for it to decide.
+func (c *Coordinator) reachesMajority(within time.Duration) bool {
+	ctx, cancel := context.WithTimeout(c.ctx, within)
+	defer cancel()
+	voters := slices.DeleteFunc(c.raft().Servers(), func(s raftnode.Server) bool { return !s.Votes })
+	answers := fanout.All(voters, func(s raftnode.Server) bool {
+		if s.ID == c.serverID() {
+			return true
+		}
+		l, err := c.link(ctx, s.Address.Peer())
+		if err != nil {
+			return false
+		}
+		rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskLoss, Generation: c.generation()}, nil)
+		return rep.Err == nil && rep.Code == wire.CodeOK
+	})
+	return len(slices.DeleteFunc(answers, func(ok bool) bool { return !ok })) > len(voters)/2
 }
 
 // yielded is a term that this voter has handed over. If it still leads in it at the time until, the
@@ -121,7 +144,7 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 		id := v.ID.Node()
 		if v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
 			s.Followers = append(s.Followers, health.Follower{ID: id,
-				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID),
+				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID), RoundTrip: c.raft().RoundTrip(v.ID),
 				Mute: c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4)})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
@@ -45,42 +46,51 @@ const probeInterval = 5 * time.Second
 // runMembership gets this voter its vote. After that it keeps telling the others about this voter's
 // disk.
 func (c *Coordinator) runMembership() {
-	for c.ctx.Err() == nil && c.fsm.halted() == nil && c.diskFault() == nil {
-		pause := c.opts.Timing.Heartbeat / 4
-		err := c.settleDamage()
-		switch s, listed := c.own(); {
-		case c.opts.old:
-			return
-		case c.putBack.Load() != nil:
-			err = c.dropServerID(c.putBack.Load())
-		case c.wasPutBack() && !listed:
-			err = c.regainServerID()
-		case c.store == nil: // nothing that it promises survives anyway
-			pause = c.takePart(s, listed, pause)
-		case c.standsBy():
-			pause, err = 2*c.opts.Timing.Heartbeat, c.lookForServerID()
-		case !c.hasState():
-			err = c.bootstrapOrJoin()
-		case c.idNamesDisk() && (!listed || !s.Votes) && c.removed.Load() == nil:
-			err = c.earnVote(listed)
-		case c.leftOut():
-			c.introduce(false)
-			err = c.requestAdmission(true)
-		case listed && !s.Votes &&
-			!c.idNamesDisk(): // it has the log up to where it lost its vote
-			err = c.requestJoin()
-		default:
-			pause = c.takePart(s, listed, pause)
+	for damaged := c.hasDamage(); c.ctx.Err() == nil && !c.stopped() && !c.opts.old; {
+		life := c.review()
+		damaged = damaged || c.wasPutBack()
+		if damaged && (life.May().Has(membership.Vote) || c.sitsOut()) {
+			damaged = c.settleDamage() != nil // the next round tries again
 		}
-		if errors.Is(err, ErrStateLost) || errors.Is(err, errClusterName) {
-			c.log.Warn("this voter does not vote", "error", err)
-			c.outside.Store(&err)
+		pause, err := c.nextStep(life)
+		switch {
+		case errors.Is(err, ErrStateLost):
+			c.notice(membership.StateLost, err)
 			return
-		}
-		if err != nil {
+		case errors.Is(err, errClusterName):
+			c.notice(membership.BadName, err)
+			return
+		case err != nil:
 			c.log.Debug("this voter has no vote yet", "error", err)
 		}
 		c.idle(pause)
+	}
+}
+
+// nextStep takes one step towards a vote, or does the periodic tasks of a voter. It returns when to
+// call it again.
+func (c *Coordinator) nextStep(life membership.Life) (time.Duration, error) {
+	pause := c.opts.Timing.Heartbeat / 4
+	switch s, listed := c.own(); {
+	case life.Seat == membership.PutBack:
+		return pause, c.dropServerID(life.SeatErr)
+	case c.wasPutBack() && !listed:
+		return pause, c.regainServerID()
+	case c.store == nil: // nothing that it promises survives anyway
+		return c.takePart(s, listed, pause), nil
+	case standsBy(life.Seat):
+		return 2 * c.opts.Timing.Heartbeat, c.lookForServerID()
+	case !c.hasState():
+		return pause, c.bootstrapOrJoin()
+	case c.idNamesDisk() && (!listed || !s.Votes) && !life.Seat.Unlisted():
+		return pause, c.earnVote(listed)
+	case c.leftOut():
+		c.introduce(false)
+		return pause, c.requestAdmission(true)
+	case listed && !s.Votes && !c.idNamesDisk(): // it has the log up to where it lost its vote
+		return pause, c.requestJoin()
+	default:
+		return c.takePart(s, listed, pause), nil
 	}
 }
 
@@ -105,7 +115,7 @@ func (c *Coordinator) idle(d time.Duration) {
 func (c *Coordinator) takePart(self raftnode.Server, listed bool,
 	pause time.Duration) time.Duration {
 	if c.inTouch() {
-		c.outside.Store(nil)
+		c.notice(membership.Admitted, nil)
 	}
 	if c.introduce(listed) && !c.levelIsDue() {
 		pause = probeInterval
@@ -127,10 +137,10 @@ func (c *Coordinator) takePart(self raftnode.Server, listed bool,
 // from the leader any more, so its own log may never show that.
 func (c *Coordinator) noticeRemoval() {
 	if c.inTouch() {
-		c.removed.Store(nil)
+		c.notice(membership.Listed, nil)
 		return
 	}
-	if !c.hasState() || c.removed.Load() != nil {
+	if !c.hasState() || c.life().Seat.Unlisted() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
@@ -139,8 +149,7 @@ func (c *Coordinator) noticeRemoval() {
 	switch {
 	case err != nil:
 	case !lists(list, c.opts.ID):
-		c.noteUnlisted("its node goes on; for another voter, start one with another ID and an " +
-			"empty directory")
+		c.noteUnlisted()
 	case c.store != nil && !c.inTouch() &&
 		(c.opts.Readmit || feature.DiskIDs.OpenAt(c.View().Level)):
 		// the node may be listed with another disk; the next round asks again
@@ -148,15 +157,9 @@ func (c *Coordinator) noticeRemoval() {
 	}
 }
 
-func (c *Coordinator) noteRemoval(advice string) {
-	err := fmt.Errorf("%w: %s", ErrRemoved, advice)
-	c.removed.Store(&err)
-	c.log.Warn("this voter was removed, and does not vote", "id", c.opts.ID, "error", err)
-}
-
 func stateLost(id string) error {
-	return fmt.Errorf("%w: voter %q has voted with another disk; call RemoveVoter for it, "+
-		"then AddVoter for one with another ID and an empty directory", ErrStateLost, id)
+	return fmt.Errorf("%w: voter %q has voted with another disk; %s", ErrStateLost, id,
+		membership.Refused.Row().Remedy)
 }
 
 // requestJoin asks the leader to let this voter in, or to give it its vote.
@@ -186,6 +189,9 @@ func (c *Coordinator) requestJoin() error {
 func (c *Coordinator) serveJoin(ctx context.Context, body []byte) error {
 	i, err := decodeIntroduction(body)
 	if err != nil {
+		return err
+	}
+	if err := c.Refusal(); err != nil {
 		return err
 	}
 	if level := c.fsm.latest().Level; i.level < level {

@@ -167,9 +167,9 @@ func (c *Coordinator) companion(i introduction) bool {
 
 // introduce tells all other voters about this voter's disk, and reports whether all have heard it.
 func (c *Coordinator) introduce(votes bool) bool {
-	others, few := c.others(), c.outnumbered()
+	others := c.others()
 	answers := c.probeAll(slices.DeleteFunc(slices.Clone(c.known()), func(p Peer) bool {
-		return !lists(others, p.ID) && (!c.readmits() || c.inTouch() && !few)
+		return !lists(others, p.ID) && (!c.readmits() || c.inTouch())
 	}), votes)
 	all := true
 	for _, p := range others {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/codec"
@@ -77,8 +78,8 @@ func (c *Coordinator) requestAdmission(again bool) error {
 		return err
 	}
 	if c.opts.StandBy && !c.hasState() && feature.StandIns.OpenAt(c.View().Level) {
-		c.outside.Store(nil)
-		c.noteUnlisted("the leader lacks it in its Peers")
+		c.notice(membership.Admitted, nil)
+		c.noteUnlisted()
 		return nil
 	}
 	// The leader gives no server IDs. A voter that starts for the first time needs none.
@@ -87,10 +88,8 @@ func (c *Coordinator) requestAdmission(again bool) error {
 			return err
 		}
 	}
-	why := fmt.Errorf("%w: voter %q is not admitted yet: %w", ErrStateLost, c.opts.ID, err)
-	if c.outside.Swap(&why) == nil {
-		c.log.Warn("this voter does not vote", "error", why)
-	}
+	c.notice(membership.NotAdmitted,
+		fmt.Errorf("%w: voter %q is not admitted yet: %w", ErrStateLost, c.opts.ID, err))
 	c.sleep(c.opts.Timing.Heartbeat)
 	return nil
 }
@@ -132,16 +131,16 @@ func (c *Coordinator) claim(w wish) error {
 		return err
 	case s.server == serverid.WithDisk(m.ID, m.disk) && s.generation != c.storedID(serverIDKey) &&
 		(!c.idNamesDisk() || c.fsm.current().IsZero()):
-		c.outside.Store(nil)
+		c.notice(membership.Admitted, nil)
 		return c.takeServerID(s.generation)
 	case s.server == c.serverID() || w == wishServerID:
 	case s.server == "":
-		c.noteUnlisted("its node goes on; AddVoter gives it its vote back")
+		c.noteUnlisted()
 	case c.opts.comesBack() && bytes.Equal(originOf(s.server.Disk()), originOf(m.disk)):
 		return c.notePutBack(s.generation, c.serverID())
 	default:
-		c.noteRemoval("another disk has taken its place; start with that one, " +
-			"or an empty directory")
+		c.notice(membership.OtherDiskListed,
+			fmt.Errorf("%w: another disk has taken its place", ErrRemoved))
 	}
 	return nil
 }
@@ -157,6 +156,9 @@ func (l *leadership) assignServerID(ctx context.Context, body []byte) ([]byte, e
 	s, _ := c.listed(m.ID)
 	isNew := m.wish == wishServerID && s.ID != server
 	if isNew {
+		if err := c.Refusal(); err != nil { // a further voter could tip the balance by chance
+			return nil, err
+		}
 		if err := l.permitServerID(m); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/internal/feature"
@@ -29,7 +30,8 @@ var errStandsBy = errors.New("it stands by")
 // Options.Peers gets a vote when it is able, however it lost its own. So at rest there are as many
 // votes as Peers. The leader goes by its own list: do not call MoveVotes while that may be wrong.
 func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Peer) error {
-	if c.leads() == nil || !feature.StandIns.OpenAt(c.fsm.latest().Level) {
+	if c.leads() == nil || c.lacks(membership.Serve) != nil ||
+		!feature.StandIns.OpenAt(c.fsm.latest().Level) {
 		return nil
 	}
 	before := c.raft().Servers()
@@ -110,9 +112,9 @@ func (c *Coordinator) leastNeeded(servers []serverid.ID) serverid.ID {
 }
 
 // standsBy reports whether this voter waits to be given a server ID.
-func (c *Coordinator) standsBy() bool {
-	return c.opts.StandBy && (c.opts.Voter && !c.hasState() || c.removed.Load() == &errStandsBy)
-}
+func (c *Coordinator) standsBy() bool { return standsBy(c.life().Seat) }
+
+func standsBy(s membership.Seat) bool { return s == membership.Spare || s == membership.StandingBy }
 
 // isStandbyOrUnlisted reports whether this voter stands by, or will once it has noticed its
 // removal. Raft does not tell it who leads.
@@ -148,8 +150,8 @@ func (c *Coordinator) lookForServerID() error {
 	if err := c.claim(wishNothing); err != nil {
 		return err
 	}
-	if c.inTouch() {
-		c.removed.CompareAndSwap(&errStandsBy, nil)
+	if c.inTouch() && c.standsBy() {
+		c.notice(membership.Listed, nil)
 	}
 	return nil
 }
@@ -163,15 +165,15 @@ func (c *Coordinator) sitsOut() bool {
 }
 
 // noteUnlisted notes that this node is not listed. With Options.StandBy that is no fault.
-func (c *Coordinator) noteUnlisted(advice string) {
+func (c *Coordinator) noteUnlisted() {
 	if !c.opts.StandBy {
-		c.noteRemoval(advice)
+		c.notice(membership.NotListed, ErrRemoved)
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
 	defer cancel()
 	if list, err := c.Voters(ctx); err == nil { // otherwise the next round asks again
-		c.removed.Store(&errStandsBy)
+		c.notice(membership.NotNeeded, nil)
 		c.log.Info("this voter stands by, because others have the votes", "voters", peerNames(list))
 	}
 }

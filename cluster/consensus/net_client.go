@@ -70,7 +70,7 @@ func (c *Coordinator) ask(ctx context.Context, k wire.Kind, body []byte,
 		if err := c.ctx.Err(); err != nil {
 			return nil, cluster.ErrClosed
 		}
-		if err := cmp.Or(c.fsm.halted(), c.onlyVoterLost()); err != nil {
+		if err := cmp.Or(c.halted(), c.onlyVoterLost()); err != nil {
 			return nil, unavailable(err)
 		}
 		if l := c.leads(); l != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/transport"
 )
@@ -50,6 +51,9 @@ func (c *Coordinator) dial(ctx context.Context, to transport.Peer) (transport.St
 	s, err := c.opts.Transport.Dial(ctx, to, wire.Protocol)
 	if to.ID != "" && !errors.Is(err, context.Canceled) && !errors.Is(err, transport.ErrClosed) {
 		c.noteDial(to, err)
+		if wrong(err) || c.life().Standing == membership.Misdirected {
+			c.review()
+		}
 	}
 	return s, err
 }
@@ -181,18 +185,46 @@ func remedy(err error) string {
 // Explain implements cluster.Explainer. On a voter, the error matches ErrMajorityLost if too many
 // voters have lost their disks, and ErrOtherCluster if they belong to another cluster now.
 func (c *Coordinator) Explain() error {
-	if err := cmp.Or(c.fsm.halted(), c.onlyVoterLost()); err != nil {
+	l := c.review()
+	if err := cmp.Or(c.halted(), c.onlyVoterLost()); err != nil {
 		return err
 	}
-	if c.inTouch() {
-		return c.secondCluster()
+	switch {
+	case l.Seat == membership.BadlyNamed && !c.inTouch():
+		return l.SeatErr
+	case l.StandingErr != nil && l.Standing != membership.LeftBehind: // its voters may yet start
+		return l.StandingErr
+	case c.inTouch():
+		return nil
 	}
-	if err := c.outside.Load(); err != nil && errors.Is(*err, errClusterName) {
-		return *err
+	gone, _ := c.absences()
+	if doubt := c.bootstrapDoubt(); doubt != "" {
+		gone = slices.Insert(gone, 0, doubt)
 	}
-	if err := c.lossHeard(); err != nil {
-		return err
+	if len(gone) == 0 {
+		return nil
 	}
+	return errors.New(strings.Join(gone, "; "))
+}
+
+// misdirection returns an error if no voter has ever answered, and too many never will.
+func (c *Coordinator) misdirection() error {
+	c.missing.mu.Lock()
+	anyone := c.missing.anyone || len(c.missing.why) == 0
+	c.missing.mu.Unlock()
+	if anyone {
+		return nil
+	}
+	if gone, hopeless := c.absences(); hopeless {
+		return fmt.Errorf("%w: no majority of the voters can be reached: %s", cluster.ErrInvalid,
+			strings.Join(gone, "; "))
+	}
+	return nil
+}
+
+// absences describes the voters that are missing. hopeless means that mistakes in the options leave
+// no majority.
+func (c *Coordinator) absences() (gone []string, hopeless bool) {
 	all := c.known()
 	var ids []cluster.NodeID
 	for _, p := range all {
@@ -200,11 +232,7 @@ func (c *Coordinator) Explain() error {
 			ids = append(ids, id)
 		}
 	}
-	var gone []string
-	if doubt := c.bootstrapDoubt(); doubt != "" {
-		gone = append(gone, doubt)
-	}
-	hopeless := 0
+	mistakes := 0
 	c.missing.mu.Lock()
 	defer c.missing.mu.Unlock()
 	for _, id := range ids {
@@ -217,19 +245,11 @@ func (c *Coordinator) Explain() error {
 		if a, missing := c.missing.absent(addrs); missing && string(id) != c.opts.ID {
 			gone = append(gone, a.Error())
 			if c.misconfigured(a.err) {
-				hopeless++
+				mistakes++
 			}
 		}
 	}
-	switch err := errors.New(strings.Join(gone, "; ")); {
-	case len(gone) == 0:
-		return nil
-	case len(ids)-hopeless <= len(ids)/2 && !c.missing.anyone:
-		return fmt.Errorf("%w: no majority of the voters can be reached: %w", cluster.ErrInvalid,
-			err)
-	default:
-		return err
-	}
+	return gone, len(ids)-mistakes <= len(ids)/2
 }
 
 // misconfigured reports whether a failed dial shows a mistake in the options.

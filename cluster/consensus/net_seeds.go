@@ -21,7 +21,7 @@ const maxSeedPause = 30 * time.Second
 // searchSeeds asks at the seeds which nodes are there. A voter does so only while it does not hear
 // from its leader.
 func (c *Coordinator) searchSeeds() {
-	for pause := c.stepTimeout(); c.ctx.Err() == nil && c.fsm.halted() == nil; c.sleep(pause) {
+	for pause := c.stepTimeout(); c.ctx.Err() == nil && c.halted() == nil; c.sleep(pause) {
 		if c.inTouch() {
 			pause = c.stepTimeout()
 			continue

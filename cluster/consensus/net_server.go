@@ -55,19 +55,23 @@ func (c *Coordinator) serve(s transport.Stream) {
 				}
 			}
 			if r.Kind == wire.AskWatch {
-				c.serveWatch(ctx, answer)
+				c.serveWatch(ctx, r, answer)
 				cancel() // the watching coordinator then tries another voter
 				return
 			}
-			answer(c.answer(ctx, r, f.Body))
+			answer(c.answer(ctx, s.Peer().ID, r, f.Body))
 		})
 	}
 }
 
 // answer handles a request. Only the leader carries out most of them.
-func (c *Coordinator) answer(ctx context.Context, r wire.Request, body []byte) (wire.Code, []byte) {
-	if c.fsm.halted() != nil {
+func (c *Coordinator) answer(ctx context.Context, from cluster.NodeID, r wire.Request,
+	body []byte) (wire.Code, []byte) {
+	if c.halted() != nil {
 		return wire.CodeNotLeader, nil
+	}
+	if r.Kind == wire.AskClaim && c.seeksRivals() {
+		return reply(c.answerClaim(from, body))
 	}
 	if ours := c.generation(); !ours.IsZero() && !r.Generation.IsZero() && ours != r.Generation {
 		err := fmt.Errorf("%w: the request is of generation %s, this voter of %s",
@@ -87,14 +91,10 @@ func (c *Coordinator) answer(ctx context.Context, r wire.Request, body []byte) (
 		return c.answerMark(r.Generation, body)
 	}
 	if r.Kind == wire.AskTrial {
-		return c.answerTrial(), nil
+		return c.answerTrial(body), nil
 	}
 	if r.Kind == wire.AskProbe {
-		b, err := c.answerProbe(body)
-		if err != nil {
-			return wire.CodeOf(err), []byte(err.Error())
-		}
-		return wire.CodeOK, b
+		return reply(c.answerProbe(body))
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(r.Timeout, time.Millisecond))
 	defer cancel()
@@ -103,10 +103,14 @@ func (c *Coordinator) answer(ctx context.Context, r wire.Request, body []byte) (
 		return wire.CodeNotLeader, c.leaderHint()
 	}
 	b, err := c.carryOut(ctx, l, r.Kind, body)
-	switch {
-	case errors.Is(err, errNotLeader):
+	if errors.Is(err, errNotLeader) {
 		return wire.CodeNotLeader, c.leaderHint()
-	case err != nil:
+	}
+	return reply(b, err)
+}
+
+func reply(b []byte, err error) (wire.Code, []byte) {
+	if err != nil {
 		return wire.CodeOf(err), []byte(err.Error())
 	}
 	return wire.CodeOK, b
@@ -176,7 +180,14 @@ func (c *Coordinator) carryOut(ctx context.Context, l *leadership, k wire.Kind,
 }
 
 // serveWatch sends each new view for as long as this voter hears from its leader.
-func (c *Coordinator) serveWatch(ctx context.Context, answer func(wire.Code, []byte) bool) {
+func (c *Coordinator) serveWatch(ctx context.Context, r wire.Request,
+	answer func(wire.Code, []byte) bool) {
+	// A newcomer stays with the cluster whose view it gets first.
+	if err := c.Refusal(); err != nil && r.Generation.IsZero() {
+		answer(reply(nil, err))
+		c.sleep(askPause) // the stream ends with this call, and the answer may still be on its way
+		return
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -204,8 +215,7 @@ func (c *Coordinator) serveWatch(ctx context.Context, answer func(wire.Code, []b
 // inTouch reports whether this voter leads or has heard from its leader recently, and can write
 // down what it hears.
 func (c *Coordinator) inTouch() bool {
-	if c.raft() == nil || c.fsm.halted() != nil || c.diskFault() != nil || c.stalls() ||
-		c.hasYielded() {
+	if c.raft() == nil || c.stopped() || c.stalls() || c.hasYielded() {
 		return false
 	}
 	return c.leading.Load() != nil || c.raft().IsLeader() ||

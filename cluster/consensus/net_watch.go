@@ -20,7 +20,7 @@ func (c *Coordinator) watch() {
 		c.sleep(c.stepTimeout()) // it may be in touch by then
 	}
 	began := time.Now()
-	for try := 0; c.ctx.Err() == nil && c.fsm.halted() == nil; try++ {
+	for try := 0; c.ctx.Err() == nil && c.halted() == nil; try++ {
 		if c.getsTheLog() {
 			c.sleep(c.opts.Timing.Heartbeat / 4) // well within a lease
 			began = time.Now()
@@ -83,7 +83,12 @@ func (c *Coordinator) watchAt(p transport.Peer) error {
 
 // publishFrame handles a frame from the voter that is being watched, and publishes the view in it.
 func (c *Coordinator) publishFrame(p transport.Peer, f transport.Frame) error {
-	if _, code, err := wire.DecodeAnswer(f.Head); err != nil || code != wire.CodeOK {
+	defer c.review()
+	if _, code, err := wire.DecodeAnswer(f.Head); code == wire.CodeOf(ErrOtherCluster) {
+		err = wire.ErrorOf(code, string(f.Body))
+		c.evidence.noteView(err)
+		return err
+	} else if err != nil || code != wire.CodeOK {
 		return errors.Join(fmt.Errorf("%s", f.Body), err)
 	}
 	g, v, err := decodeSnapshot(f.Body)
@@ -93,10 +98,7 @@ func (c *Coordinator) publishFrame(p transport.Peer, f transport.Frame) error {
 	if now := c.generation(); !now.IsZero() && !g.IsZero() && now != g {
 		err := fmt.Errorf("%w: voter %q is of generation %s, this node of %s",
 			ErrOtherCluster, p.ID, g, now)
-		if c.otherCluster.Swap(&err) == nil {
-			c.log.Warn("this node does not follow another cluster; "+
-				"start the voters of its own, or correct the addresses", "error", err)
-		}
+		c.evidence.noteView(err)
 		return err
 	}
 	if g.IsZero() && !c.generation().IsZero() {
@@ -106,7 +108,7 @@ func (c *Coordinator) publishFrame(p transport.Peer, f transport.Frame) error {
 	if c.bootstrapping() && !c.led.Load() && c.diskFault() == nil && !c.knowsDiskIn(g) {
 		return fmt.Errorf("voter %q: %w", p.ID, errUnknownPeer)
 	}
-	c.otherCluster.Store(nil)
+	c.evidence.noteView(nil)
 	if !g.IsZero() {
 		c.heard.CompareAndSwap(nil, &g)
 	}

@@ -46,9 +46,9 @@ func (c *Coordinator) answerSurveys() {
 }
 
 func (c *Coordinator) describe() voterState {
-	s := c.Status()
+	s, l := c.Status(), c.life()
 	d := voterState{Generation: s.Generation, Term: s.Term, Last: s.Last, Committed: s.Committed,
-		Votes: s.Votes, Emptied: errors.Is(s.Err, ErrStateLost), Err: survey.Text(s.Err)}
+		Votes: s.Votes, Emptied: errors.Is(l.SeatErr, ErrStateLost), Err: survey.Text(l.SeatErr)}
 	if c.raft() == nil {
 		d.Err = "it was not started as a voter"
 		return d
@@ -59,8 +59,8 @@ func (c *Coordinator) describe() voterState {
 	if c.stalls() {
 		d.Err = "its disk does not answer"
 	}
-	if err := c.lossHeard(); errors.Is(err, ErrMajorityLost) {
-		d.Lost = survey.Text(err)
+	if errors.Is(l.StandingErr, ErrMajorityLost) {
+		d.Lost = survey.Text(l.StandingErr)
 	}
 	for _, v := range c.raft().Servers() {
 		d.Seats = append(d.Seats,

@@ -3,6 +3,7 @@ package consensus
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -61,7 +62,7 @@ func (t tally) blocks(ids []string) bool { return len(ids) > 0 && t.voters-len(i
 // loss returns why the voters in this voter's log can form no majority even if all hosts run, or
 // nil.
 func (c *Coordinator) loss() error {
-	if c.store == nil || c.fsm.current().IsZero() || c.inTouch() || c.removed.Load() != nil {
+	if c.store == nil || c.fsm.current().IsZero() || c.inTouch() || c.life().Seat.Unlisted() {
 		return nil
 	}
 	t := c.tally()
@@ -72,9 +73,7 @@ func (c *Coordinator) loss() error {
 	switch {
 	case moved && (t.blocks(t.foreign) || t.blocks(t.lost)):
 		return fmt.Errorf("%w: voters %q were recovered, or have bootstrapped a cluster, "+
-			"without %q, whose state is untouched; "+
-			"empty the directories on the side that you give up",
-			ErrOtherCluster, t.foreign, t.kept)
+			"without %q, whose state is untouched", ErrOtherCluster, t.foreign, t.kept)
 	case !t.blocks(t.lost):
 		return nil
 	}
@@ -88,21 +87,12 @@ func (c *Coordinator) loss() error {
 		advice += fmt.Sprintf(" (%q do not answer, and may have state too)", t.silent)
 	}
 	if len(t.foreign) > 0 {
-		return fmt.Errorf("%w: voters %q lost their disks, and %q have bootstrapped %w since, "+
-			"which lacks the data of this one; to go on with this one, stop them and "+
-			"empty only their voters' directories; %s",
-			ErrMajorityLost, t.lost, t.foreign, ErrOtherCluster, advice)
+		return fmt.Errorf("%w: voters %q lost their disks, and %q have bootstrapped %w since; "+
+			"only if you keep this one, %s", ErrMajorityLost, t.lost, t.foreign, ErrOtherCluster,
+			advice)
 	}
 	return fmt.Errorf("%w: of %d voters, %q have empty disks, or damaged ones; %s",
 		ErrMajorityLost, t.voters, t.lost, advice)
-}
-
-// lossHeard returns the loss that this voter sees, or that it was told of while it has no state.
-func (c *Coordinator) lossHeard() error {
-	if err := c.reportedLoss.Load(); err != nil && c.fsm.current().IsZero() {
-		return *err
-	}
-	return c.loss()
 }
 
 // pollLoss asks the voters with state whether the majority is lost, while this voter is outside
@@ -115,16 +105,16 @@ func (c *Coordinator) pollLoss() {
 				holders = append(holders, p)
 			}
 		}
-		if !c.readmits() && c.outside.Load() == nil {
+		if !c.readmits() && !errors.Is(c.life().SeatErr, ErrStateLost) {
 			continue
 		}
 		replies := fanout.All(holders, c.askLoss)
 		if i := slices.IndexFunc(replies,
 			func(r wire.Reply) bool { return r.Code == wire.CodeOK && len(r.Body) > 0 }); i >= 0 {
-			var err error = &wire.RemoteError{Text: string(replies[i].Body), Cause: ErrMajorityLost}
-			c.reportedLoss.Store(&err)
+			c.evidence.noteLoss(
+				&wire.RemoteError{Text: string(replies[i].Body), Cause: ErrMajorityLost})
 		} else if slices.ContainsFunc(replies, func(r wire.Reply) bool { return r.Err == nil }) {
-			c.reportedLoss.Store(nil)
+			c.evidence.noteLoss(nil)
 		}
 	}
 }

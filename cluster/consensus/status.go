@@ -1,10 +1,11 @@
 package consensus
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 )
 
 // Status describes a coordinator for an operator.
@@ -28,37 +29,24 @@ type Status struct {
 	View uint64
 	// Err is nil while all is well. ErrLaterRelease, ErrStateLost, ErrRemoved, ErrDiverged or
 	// ErrDisk tell why a voter no longer takes part. ErrDamaged lasts until it has a new vote.
-	// ErrOtherCluster means that only voters of another cluster answer.
+	// ErrOtherCluster means that this host doubts its cluster, and serves nothing: see Refusal.
 	Err error
 }
 
 // Status returns the coordinator's current status.
 func (c *Coordinator) Status() Status {
+	l := c.review()
 	s := Status{State: "Watcher", Generation: c.generation(), View: c.views.View().Version,
-		Err: cmp.Or(c.fsm.halted(), c.diskFault())}
-	if err := c.otherCluster.Load(); err != nil && s.Err == nil {
-		s.Err = *err
+		Votes: l.May().Has(membership.Vote), StandsBy: standsBy(l.Seat)}
+	// The doubt says more than any fault of a voter that still runs.
+	if s.Err = l.SeatErr; errors.Is(l.StandingErr, ErrOtherCluster) && !l.Seat.Stopped() {
+		s.Err = l.StandingErr
 	}
 	if c.raft() == nil {
 		if p := c.leader.Load(); p != nil {
 			s.Leader = string(p.ID)
 		}
 		return s
-	}
-	if err := c.outside.Load(); err != nil && s.Err == nil {
-		s.Err = *err
-	}
-	if own, listed := c.own(); listed && c.hasState() && c.diskFault() == nil {
-		s.Votes = own.Votes && c.outside.Load() == nil
-	}
-	if s.StandsBy = c.standsBy(); s.StandsBy {
-		s.Votes = false
-	} else if err := c.removed.Load(); err != nil && err != &errStandsBy {
-		s.Votes, s.Err = false, cmp.Or(s.Err, *err)
-	}
-	s.Votes = s.Votes && c.putBack.Load() == nil
-	if err := c.damage.Load(); err != nil && !s.Votes && !s.StandsBy {
-		s.Err = cmp.Or(s.Err, *err)
 	}
 	_, id := c.raft().Leader()
 	s.State, s.Leader, s.Term = c.raft().State(), id.Node(), c.raft().Term()

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 )
@@ -46,7 +47,7 @@ func (c *Coordinator) openSoundStorage() (raftnode.Storage, error) {
 	storage, err := c.openStorage()
 	if !errors.Is(err, ErrDamaged) {
 		if err == nil && dir != "" && raftstore.Exists(dir, raftstore.DamagedDir) {
-			c.damage.Store(new(errAside(dir, ErrDamaged)))
+			c.notice(membership.FoundDamage, errAside(dir, ErrDamaged))
 		}
 		return storage, err
 	}
@@ -56,7 +57,7 @@ func (c *Coordinator) openSoundStorage() (raftnode.Storage, error) {
 	if fault := errors.Join(c.closeStore(), raftstore.SetAside(c.opts.fs(), dir)); fault != nil {
 		return raftnode.Storage{}, errors.Join(err, fault)
 	}
-	c.damage.Store(new(errAside(dir, err)))
+	c.notice(membership.FoundDamage, errAside(dir, err))
 	c.log.Warn("this voter's files are damaged; it has set them aside, and asks the other voters "+
 		"for a new vote", "dir", filepath.Join(dir, raftstore.DamagedDir), "error", err)
 	return c.openStorage()
@@ -67,11 +68,13 @@ func errAside(dir string, cause error) error {
 		cause, filepath.Join(dir, raftstore.DamagedDir))
 }
 
-// settleDamage ends the state of damage once this voter has a vote again, or needs none.
+// hasDamage reports whether the directory still has a note of damage.
+func (c *Coordinator) hasDamage() bool {
+	return c.wasPutBack() || c.store != nil && raftstore.Exists(c.opts.Dir, raftstore.DamagedDir)
+}
+
+// settleDamage drops the notes of damage. Call it once this voter has a vote again, or needs none.
 func (c *Coordinator) settleDamage() error {
-	if c.damage.Load() == nil || c.putBack.Load() != nil || !c.Status().Votes && !c.sitsOut() {
-		return nil
-	}
 	if c.wasPutBack() {
 		if err := c.store.Set(putBackKey, nil); err != nil {
 			return err
@@ -85,7 +88,6 @@ func (c *Coordinator) settleDamage() error {
 			return err
 		}
 	}
-	c.damage.Store(nil)
 	c.log.Info("this voter has recovered from the damage to its files")
 	return nil
 }

@@ -73,11 +73,8 @@ func (c *Coordinator) checkDecided(voter string, term uint64) error {
 }
 
 func (c *Coordinator) diverge(finding string) error {
-	err := fmt.Errorf("%w: %s, because the directory of a voter was put back; stop all voters, "+
-		"recover on the one whose decisions you keep, "+
-		"and empty the voter's directory on the others",
-		ErrDiverged, finding)
 	c.layer.Silence()
-	c.fsm.halt(err)
-	return err
+	c.fsm.halt(fmt.Errorf("%w: %s, because the directory of a voter was put back",
+		ErrDiverged, finding))
+	return c.fsm.halted()
 }

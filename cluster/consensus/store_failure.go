@@ -3,6 +3,7 @@ package consensus
 import (
 	"time"
 
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -16,15 +17,14 @@ import (
 // loseDisk ends this voter because its disk has failed.
 func (c *Coordinator) loseDisk(err error) {
 	c.layer.Silence()
-	c.lostDisk.Store(&err)
-	c.stop()
+	c.notice(membership.WriteFailed, err)
 }
 
 // diskFault returns ErrDisk once this voter's disk has failed. From then on this coordinator is no
 // voter.
 func (c *Coordinator) diskFault() error {
-	if err := c.lostDisk.Load(); err != nil {
-		return *err
+	if l := c.life(); l.Seat == membership.DiskFailed {
+		return l.SeatErr
 	}
 	return nil
 }

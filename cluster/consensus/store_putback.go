@@ -2,9 +2,11 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 )
 
@@ -17,9 +19,12 @@ var putBackKey = []byte("hessonite/put-back")
 
 // putBackFinding is the finding that this voter was put back.
 type putBackFinding struct {
+	error
 	generation cluster.ID
 	server     serverid.ID // that it had
 }
+
+func (f putBackFinding) Unwrap() error { return f.error }
 
 func (c *Coordinator) wasPutBack() bool { return !c.storedID(putBackKey).IsZero() }
 
@@ -34,28 +39,28 @@ func (c *Coordinator) errPutBack() error {
 // notePutBack silences this voter at once, until dropServerID has run.
 func (c *Coordinator) notePutBack(g cluster.ID, server serverid.ID) error {
 	err := c.errPutBack()
-	if c.putBack.CompareAndSwap(nil, &putBackFinding{g, server}) {
+	before, after := c.notice(membership.FoundPutBack, putBackFinding{err, g, server})
+	if after.Seat != before.Seat {
 		c.log.Warn("this voter has stored more than its directory holds, and gives up its vote",
 			"error", err)
-		c.damage.Store(&err)
 		notify(c.wake)
 	}
 	return err
 }
 
 // dropServerID starts Raft anew, under a server ID that no log lists yet.
-func (c *Coordinator) dropServerID(e *putBackFinding) error {
+func (c *Coordinator) dropServerID(finding error) error {
+	e, _ := errors.AsType[putBackFinding](finding)
 	if e.server != c.serverID() { // two voters reported it at the same time
-		c.putBack.Store(nil)
+		c.notice(membership.DroppedID, e.error)
 		return nil
 	}
 	return c.restartRaft(func() error {
 		disk := newDisk(originOf(c.disk()))
 		err := c.store.SetAll(map[string][]byte{string(diskKey): disk[:],
 			string(serverIDKey): e.generation[:], string(putBackKey): disk[:]})
-		c.removed.Store(nil)
 		c.unlistedAt.Store(nil)
-		c.putBack.Store(nil)
+		c.notice(membership.DroppedID, e.error)
 		return err
 	})
 }

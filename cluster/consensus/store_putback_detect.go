@@ -153,8 +153,8 @@ func (w *logReports) hasHeard(h reportKey) bool {
 // exchangeMarks tells the other voters this one's mark, until it stops. Followers have no
 // connection of Raft's with each other.
 func (c *Coordinator) exchangeMarks() {
-	for c.ctx.Err() == nil && c.fsm.halted() == nil && c.store.WriteNotes() == nil {
-		if _, listed := c.own(); listed && !c.fsm.current().IsZero() && c.removed.Load() == nil {
+	for c.ctx.Err() == nil && !c.stopped() && c.store.WriteNotes() == nil {
+		if _, listed := c.own(); listed && !c.fsm.current().IsZero() && !c.life().Seat.Unlisted() {
 			fanout.All(c.others(), func(p Peer) error {
 				err := c.tellMark(p)
 				if err == nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
@@ -29,7 +30,7 @@ func (c *Coordinator) openVoter() error {
 	self := serverid.ID(c.opts.ID).At(c.opts.Transport.Addr())
 	c.layer = raftnet.New(c.opts.Transport, self, c.layerEnv(timeout))
 	if c.wasPutBack() {
-		c.damage.Store(new(c.errPutBack()))
+		c.notice(membership.FoundDamage, c.errPutBack())
 	}
 	if c.store != nil {
 		c.store.OnFailure, c.fsm.decided = c.loseDisk, c.noteDecided
@@ -85,7 +86,7 @@ func (c *Coordinator) layerEnv(timeout time.Duration) raftnet.Env {
 		Level:       func() uint32 { return c.fsm.latest().Level },
 		ServerID:    c.serverID,
 		Addresses:   c.addresses,
-		Stalled:     func() bool { return c.stalls() || c.putBack.Load() != nil },
+		Stalled:     func() bool { return c.stalls() || c.life().Seat == membership.PutBack },
 		Delay:       c.delay,
 		PartTimeout: timeout,
 		Authorize:   c.authorize,
@@ -133,7 +134,7 @@ func (c *Coordinator) raftEnv() raftnode.Env {
 // noteOptions stores what keeps a voter without state from bootstrapping a cluster.
 func (c *Coordinator) noteOptions() error {
 	switch {
-	case c.opts.NeverFound, c.damage.Load() != nil:
+	case c.opts.NeverFound, c.life().Seat == membership.Mending:
 		return c.store.Set(neverBootstrapKey, c.store.Value(diskKey))
 	case c.opts.Returning && c.store != nil:
 		return c.sawCluster(cluster.NewID()) // which one it was is not known

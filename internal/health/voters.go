@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -17,6 +18,10 @@ const (
 	searchPauseMin, searchPauseMax = time.Second, 16 * time.Second
 	// trialLimit is how long a successor may take for its trial if the leader's disk is well.
 	trialLimit = time.Second
+	// A leader is far if the round trip to its nearest follower takes leaderFar. A renewal of a lease
+	// takes two of those. It then looks for a follower that is leaderNearer times nearer to another.
+	leaderFar    = 100 * time.Millisecond
+	leaderNearer = 4
 )
 
 // LeaderSigns are what a voter sees at one moment.
@@ -34,6 +39,8 @@ type Follower struct {
 	ID     string
 	Delay  time.Duration
 	Breaks int // how often the link to it has broken, in all
+	// RoundTrip is how long it usually takes to answer a heartbeat, for which it writes nothing.
+	RoundTrip time.Duration
 	// Mute means that its own requests do not arrive. It has to dial the leader for those, while
 	// the leader dials it for Raft.
 	Mute bool
@@ -46,16 +53,18 @@ type LeaderVerdict struct {
 	Cause  cluster.Ailment
 	To     []string
 	Within time.Duration
+	// Reach, if it is not zero, is the time in which the voter must also hear from a majority.
+	Reach time.Duration
 }
 
 // LeaderMemory is what JudgeLeader remembers from one look to the next.
 type LeaderMemory struct {
-	starved, sick time.Time // since when
-	next          time.Time // of the searches for a successor
-	counted       time.Time
-	breaks        map[string]int // Follower.Breaks at the time counted
-	searched      bool           // for a cause that may follow the lead
-	gaveUp        HoldDown
+	starved, far, sick time.Time // since when
+	next               time.Time // of the searches for a successor
+	counted            time.Time
+	breaks             map[string]int // Follower.Breaks at the time counted
+	searched           bool           // for a cause that may follow the lead
+	gaveUp             HoldDown
 }
 
 // JudgeLeader returns what the voters' leader should do, and its next memory.
@@ -84,7 +93,12 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	}
 	m.starved = since(m.starved, slices.ContainsFunc(s.Followers,
 		func(f Follower) bool { return sched.StandsOut(s.Delay, f.Delay) }), s.Now)
+	nearest := s.nearest()
+	m.far = since(m.far, nearest > 0, s.Now)
 	v.Cause, v.Within = m.diagnose(s), sched.Stretch(trialLimit, s.Delay)
+	if v.Cause == cluster.Well && !m.gaveUp.Runs(s.Now) && lasted(m.far, reliefAfter/2, s.Now) {
+		v.Cause, v.Within, v.Reach = cluster.SlowLink, v.Within+2*nearest, nearest/leaderNearer
+	}
 	if m.sick = since(m.sick, v.Cause != cluster.Well, s.Now); m.sick.IsZero() ||
 		len(v.To) == 0 || s.Now.Before(m.next) {
 		return LeaderVerdict{}, m
@@ -95,6 +109,20 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	m.next = s.Now.Add(min(max(searchPauseMin, s.Now.Sub(m.sick)), searchPauseMax))
 	m.searched = v.Cause < cluster.SlowDisk
 	return v, m
+}
+
+// nearest returns the shortest round trip to a follower if the leader is far, and otherwise zero.
+func (s LeaderSigns) nearest() (d time.Duration) {
+	if len(s.Followers) < 2 { // no other voter has a majority without this one
+		return 0
+	}
+	for _, f := range s.Followers {
+		if f.RoundTrip <= sched.Stretch(leaderFar, max(s.Delay, f.Delay)) {
+			return 0
+		}
+		d = min(cmp.Or(d, f.RoundTrip), f.RoundTrip)
+	}
+	return d
 }
 
 func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {

@@ -41,4 +41,5 @@ type Host struct {
 	MinInSync func() int
 	Health    health.Options
 	Link      func(host string) health.Link // see config.Config.Link
+	Refusal   func() error                  // see config.Config.Refusal
 }

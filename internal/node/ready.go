@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -30,6 +31,22 @@ func (n *Node) Ready(ctx context.Context) error {
 		return n.state.Explained(fmt.Errorf("%w: %w", err, why))
 	}
 	return err
+}
+
+// Explained adds the cause to the error of a request that has found nobody to serve it. The request
+// itself knows only that it has waited in vain.
+func (n *Node) Explained(err error) error {
+	if !n.cfg.Hosted || !errors.Is(err, kverr.ErrNoOwner) && !errors.Is(err, kverr.ErrFenced) {
+		return err
+	}
+	why := n.state.Refusal()
+	switch {
+	case why == nil:
+		return n.state.Explained(err)
+	case strings.Contains(err.Error(), why.Error()):
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, why)
 }
 
 // unready returns why a request to this node would not be answered now, or nil if it would. The

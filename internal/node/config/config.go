@@ -53,6 +53,10 @@ type Config struct {
 	Health health.Options
 	Link   func(host string) health.Link
 
+	// Refusal returns why the host takes no request, or nil. It does not wait. It is nil without a
+	// host.
+	Refusal func() error
+
 	// Lowered, if set, returns what a write needs now. That is never more than MinInSync.
 	Lowered func() int
 

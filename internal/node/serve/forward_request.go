@@ -56,6 +56,9 @@ func (srv *Server) forwardTo(
 	if s.Machine.State == replica.Closed {
 		return routing.Target{}, kverr.ErrClosed
 	}
+	if err := srv.state.Refusal(); err != nil {
+		return routing.Target{}, err
+	}
 	r := srv.state.Routes.Load()
 	t, ok := r.To(slot)
 	if !ok {

@@ -196,6 +196,9 @@ func (srv *Server) readsHere(
 	if !srv.replicates(slot, o) {
 		return false, nil
 	}
+	if err := srv.state.Refusal(); err != nil {
+		return false, err
+	}
 	if !o.AtLeast.IsZero() {
 		if !o.LocalOnly && srv.link.LacksEpoch(o.AtLeast) || srv.mayBeSplitOff(slot, o) {
 			return false, nil // the primary knows whether there is such a version

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
@@ -93,6 +94,18 @@ func (sh *Shared) Explained(err error) error {
 		return fmt.Errorf("%w: %w", err, why)
 	}
 	return err
+}
+
+// Refusal returns an error while the host takes no request, because it doubts its cluster. A
+// primary need not ask: it has lost its lease by then, or is about to.
+func (sh *Shared) Refusal() error {
+	if sh.cfg.Refusal == nil {
+		return nil
+	}
+	if err := sh.cfg.Refusal(); err != nil {
+		return fmt.Errorf("%w: %w", kverr.ErrNoOwner, err)
+	}
+	return nil
 }
 
 // Announced reports whether the view lists this process. Then it shows at least what there was when

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,7 @@ var errCopyInDoubt = errors.New("the primary of a slot has changed while the key
 // Follow yields the entries with a prefix and then their changes. It begins again after a gap.
 func (svc *Service) Follow(ctx context.Context, prefix []byte, o Options) iter.Seq2[Event, error] {
 	return svc.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
-		if err := checkPrefix(prefix); err != nil {
+		if err := cmp.Or(checkPrefix(prefix), svc.state.Refusal()); err != nil {
 			return err
 		}
 		prefix := bytes.Clone(prefix)

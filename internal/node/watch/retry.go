@@ -31,6 +31,9 @@ func (p *backoff) after(ctx context.Context, cause error, moved <-chan struct{})
 	if _, ok := errors.AsType[permanent](cause); ok {
 		return cause
 	}
+	if err := p.svc.state.Refusal(); err != nil {
+		return permanent{err}
+	}
 	if p.refusedForGood(cause) {
 		return permanent{kverr.Both(kverr.ErrNoOwner, cause)}
 	}

@@ -163,6 +163,9 @@ func (svc *Service) Watch(
 	ctx context.Context, prefix []byte, from Position, o Options,
 ) iter.Seq2[Event, error] {
 	return svc.events(ctx, func(ctx context.Context, yield func(Event) bool) error {
+		if err := svc.state.Refusal(); err != nil {
+			return err
+		}
 		prefix, from := bytes.Clone(prefix), from
 		spans, err := svc.state.SpansGroups(ctx)
 		if err != nil {

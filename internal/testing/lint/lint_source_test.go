@@ -250,7 +250,7 @@ func TestLintTestsAreNotSkipped(t *testing.T) {
 func TestLintPurePartsHaveNoClock(t *testing.T) {
 	pure := func(s *lintSource, file string) bool {
 		switch s.name() {
-		case "replica":
+		case "replica", "cluster/consensus/internal/membership":
 			return true
 		case "cluster":
 			return slices.Contains([]string{"view.go", "history.go", "version.go", "slots.go", "slotset.go", "keyslot.go", "ids.go",

@@ -21,13 +21,21 @@ func (c *reportBuilder) checkForeign() {
 	if ids = slices.Compact(ids); len(ids) > 0 {
 		c.problem(report.VerdictAct, "two_clusters", ids...).
 			says("There are two clusters: that of %s, and that of %s. One was recovered or "+
-				"bootstrapped without the other.", c.By, c.list(ids)).
+				"bootstrapped without the other.", c.By, c.list(ids)).because(c.doubt()).
 			advises("Keep the one that has the data. Stop the hosts of the other, move their " +
 				"directories away, and start them again. If the one that you keep has no leader, " +
 				`follow "A quorum that is lost" in docs/run/operations.md instead. ` +
 				`To compare, ask a host of each:`).
 			run("status -addr ADDRESS")
 	}
+}
+
+// doubt returns what the coordinator of the node that reports says about its cluster.
+func (c *reportBuilder) doubt() string {
+	if c.Quorum == nil {
+		return ""
+	}
+	return survey.Text(c.Quorum.Err)
 }
 
 func (c *reportBuilder) checkQuorum() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
+	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -42,10 +43,11 @@ type sender struct {
 	links             map[serverid.ID]link
 }
 
-// link tells how often requests to a server have begun to fail.
+// link tells how often requests to a server have begun to fail, and how long they take.
 type link struct {
 	breaks int
 	works  bool
+	beats  health.Recent // how long heartbeats have taken
 }
 
 func newSender(n *Node) *sender {
@@ -75,6 +77,7 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 		t.noteOutcome(id, err)
 		return err
 	}
+	began := time.Now()
 	err := send()
 	// The pauses between heartbeats are short anyway.
 	end := endOf(req)
@@ -91,6 +94,10 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.reached[id.Node()] = time.Now()
+	if l := t.links[id]; heartbeat {
+		l.beats = l.beats.With(time.Since(began))
+		t.links[id] = l
+	}
 	if resp.Success && !heartbeat {
 		t.stored[id] = end
 	}
@@ -104,7 +111,8 @@ func (t *sender) noteOutcome(id serverid.ID, err error) {
 	if l.works && err != nil {
 		l.breaks++
 	}
-	t.links[id] = link{l.breaks, err == nil}
+	l.works = err == nil
+	t.links[id] = l
 }
 
 func (t *sender) lastReached(id serverid.ID) time.Time {

@@ -97,3 +97,10 @@ func (n *Node) Breaks(id serverid.ID) int {
 	defer n.sender.mu.Unlock()
 	return n.sender.links[id].breaks
 }
+
+// RoundTrip returns how long a server usually takes to answer a heartbeat of this leader.
+func (n *Node) RoundTrip(id serverid.ID) time.Duration {
+	n.sender.mu.Lock()
+	defer n.sender.mu.Unlock()
+	return n.sender.links[id].beats.Median()
+}

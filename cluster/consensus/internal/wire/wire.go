@@ -39,7 +39,8 @@ const (
 	AskServerID // body: a claim; answer: an assignment
 	AskLoss     // answer, by every coordinator: the text of its ErrMajorityLost, or nothing
 	AskMark     // body: a mark; answer, by every voter of the generation: a log report
-	AskTrial    // answer, by every voter: nothing, once it has written to its disk
+	AskTrial    // body: health.LeaderVerdict.Reach; answer, by every voter: nothing, if it passes
+	AskClaim    // body and answer, by every host: which cluster it is in
 )
 
 // Code says how a request has ended.

@@ -1,0 +1,165 @@
+package membership
+
+// State is where a voter is in its life. The zero value is a coordinator that is no voter, and has
+// no reason to doubt its cluster.
+type State struct {
+	Seat     Seat
+	Standing Standing
+}
+
+func (s State) String() string { return s.Seat.Row().Name + ", " + s.Standing.Row().Name }
+
+// May returns what a host in this state may do: all that both parts allow.
+func (s State) May() Rights { return s.Seat.Row().May & s.Standing.Row().May }
+
+// Rights is a set of things that a host may do.
+type Rights uint8
+
+const (
+	// Found lets it found a cluster, if enough of its peers are empty too.
+	Found Rights = 1 << iota
+	// Vote lets it count for the majority.
+	Vote
+	// Serve lets it, as the leader, grant leases and fail groups over. No write is acknowledged
+	// without a lease.
+	Serve
+	// Forward lets its nodes take requests, and lets newcomers follow it into its cluster.
+	Forward
+
+	everything = Found | Vote | Serve | Forward
+)
+
+// Has reports whether r includes all of want.
+func (r Rights) Has(want Rights) bool { return r&want == want }
+
+// Row describes a seat or a standing.
+type Row struct {
+	Name, Doc string
+	May       Rights
+	// Fault means that something is wrong, and that the host has an error that says what.
+	Fault bool
+	// Remedy is what an operator does about the fault. It is empty if the fault passes by itself.
+	Remedy string
+}
+
+// Seat is a voter's own place in its cluster.
+type Seat uint8
+
+// The seats. Their rows say what they mean.
+const (
+	Watching Seat = iota
+	Asking
+	Founding
+	Joining
+	Voting
+	Spare
+	StandingBy
+	Mending
+	PutBack
+	Unadmitted
+	Removed
+	Replaced
+	Refused
+	BadlyNamed
+	DiskFailed
+	Outdated
+	Diverged
+	NumSeats
+)
+
+// Row returns the seat's description.
+func (s Seat) Row() Row { return seats[s] }
+
+// Stopped reports whether the voter has stopped its Raft for as long as the process runs.
+func (s Seat) Stopped() bool { return stopped.has(s) }
+
+// Unlisted reports whether a leader has said that it does not list the voter's disk.
+func (s Seat) Unlisted() bool { return unlisted.has(s) }
+
+// runs is what a host may do whatever has happened to its vote: the other voters serve it.
+const runs = Serve | Forward
+
+var seats = [NumSeats]Row{
+	Watching: {Name: "watching", May: runs, Doc: "It is no voter, and follows the voters."},
+	Asking: {Name: "asking its peers", May: runs | Found,
+		Doc: "Its directory is empty. It founds a cluster, or asks to be let into one."},
+	Founding: {Name: "founding", May: runs | Vote,
+		Doc: "It has founded a cluster, which has had no leader yet."},
+	Joining: {Name: "joining", May: runs, Doc: "It has some of the log, and no vote yet."},
+	Voting:  {Name: "voting", May: runs | Vote, Doc: "Its log gives it a vote."},
+	Spare:   {Name: "spare", May: runs, Doc: "It is no peer, and has never been given a vote."},
+	StandingBy: {Name: "standing by", May: runs,
+		Doc: "Others have the votes. It can be given one again."},
+	Mending: {Name: "mending", May: runs, Fault: true,
+		Doc: "Its files were damaged or put back. It comes in as a new disk does."},
+	PutBack: {Name: "put back", May: runs, Fault: true,
+		Doc: "It has just learned that its directory is an earlier copy, and is silent."},
+	Unadmitted: {Name: "not admitted yet", May: runs | Found, Fault: true,
+		Doc: "Its disk is new, and the leader cannot let it in yet. It goes on asking."},
+	Removed: {Name: "removed", May: runs, Fault: true, Doc: "The leader does not list it.",
+		Remedy: "its node goes on; AddVoter gives it its vote back"},
+	Replaced: {Name: "replaced", May: runs, Fault: true,
+		Doc:    "The leader lists another disk under its ID.",
+		Remedy: "start with that one, or an empty directory"},
+	Refused: {Name: "refused", May: runs, Fault: true,
+		Doc: "It has voted with another disk, and the cluster admits no new ones.",
+		Remedy: "call RemoveVoter for it, " +
+			"then AddVoter for one with another ID and an empty directory"},
+	BadlyNamed: {Name: "badly named", May: runs, Fault: true,
+		Doc:    "It would found a cluster under a name that people confuse with others.",
+		Remedy: "correct the name, and start again"},
+	DiskFailed: {Name: "disk failed", May: runs, Fault: true,
+		Doc:    "A write has failed, so it cannot know what it has promised.",
+		Remedy: "free space on its disk or repair it, and restart its process"},
+	Outdated: {Name: "outdated", May: Forward, Fault: true,
+		Doc:    "The log has an entry that this program cannot read.",
+		Remedy: "start a newer program on its directory"},
+	Diverged: {Name: "diverged", May: Forward, Fault: true,
+		Doc: "Its log contradicts another voter's.",
+		Remedy: "stop all voters, recover on the one whose decisions you keep, " +
+			"and empty the voter's directory on the others"},
+}
+
+// Standing is what a host knows of its cluster as a whole.
+type Standing uint8
+
+// The standings. Their rows say what they mean.
+const (
+	Trusted Standing = iota
+	Listening
+	NoMajority
+	Superseded
+	Beside
+	LeftBehind
+	Misdirected
+	NumStandings
+)
+
+// Row returns the standing's description.
+func (s Standing) Row() Row { return standings[s] }
+
+// keepOne is the way out of two clusters. No host can know which one has the data that matters.
+const keepOne = "keep the cluster that has your data (`kvctl status` shows the keys of each): " +
+	"stop all hosts of the other, move their directories away, and start them with the Peers of " +
+	"the one that you keep; what only the other holds is lost"
+
+var standings = [NumStandings]Row{
+	Trusted: {Name: "trusted", May: everything, Doc: "It has no reason to doubt its cluster."},
+	Listening: {Name: "listening", May: Found | Vote | Forward,
+		Doc: "It has just started, and finds out whether another cluster has its name."},
+	NoMajority: {Name: "without a majority", May: Found | Vote | Forward, Fault: true,
+		Doc:    "Most voters have lost their disks.",
+		Remedy: `see "A quorum that is lost" in docs/run/operations.md`},
+	Superseded: {Name: "superseded", May: Found | Vote, Fault: true,
+		Doc:    "Its cluster has no majority, and some of the voters are in another one now.",
+		Remedy: keepOne},
+	Beside: {Name: "beside another cluster", May: Found | Vote, Fault: true,
+		Doc:    "Another cluster of its name runs, and its own gives way.",
+		Remedy: keepOne + "; if the other is gone for good, restart the hosts of this one"},
+	LeftBehind: {Name: "left behind", May: Found | Vote, Fault: true,
+		Doc:    "It hears nothing of its cluster, and a voter of another one answers.",
+		Remedy: "start the voters of its own cluster, or correct the addresses"},
+	Misdirected: {Name: "misdirected", May: Found | Vote, Fault: true,
+		Doc:    "The hosts at most of its peers' addresses have another cluster's name.",
+		Remedy: "correct the cluster's name, or the addresses in Peers"},
+}

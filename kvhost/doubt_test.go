@@ -1,0 +1,205 @@
+package kvhost
+
+import (
+	"errors"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster/consensus"
+)
+
+// refuses checks that each kind of request through a host fails, and says why.
+func (c *hosts) refuses(h *Host, want error, words ...string) {
+	c.Helper()
+	n, key := h.Node(), []byte("n")
+	errOf := func(_ any, err error) error { return err }
+	for _, request := range []func() error{
+		func() error { return n.Set(c.Context(), key, nil) },
+		func() error { return errOf(n.Get(c.Context(), key)) },
+		func() error { return errOf(n.Get(c.Context(), key, kv.Stale(time.Hour))) },
+		func() error { return errOf(n.Add(c.Context(), key, 1)) },
+		func() error { return errOf(n.Count(c.Context(), nil)) },
+		func() error {
+			return n.Transact(c.Context(), func(tx *kv.Tx) error { return errOf(tx.Get(key)) })
+		},
+		func() error {
+			for _, err := range n.Watch(c.within(time.Minute), nil, kv.Now) {
+				return err
+			}
+			return nil
+		},
+	} {
+		err := request()
+		fails(c.T, err, want, words...)
+		fails(c.T, err, kv.ErrNoOwner)
+	}
+}
+
+// spare returns the options of a host with a directory that is no peer.
+func (c *hosts) spare(id, peers string) Options {
+	o := c.listing(id, peers)
+	o.Advertise = id + ":1"
+	return o
+}
+
+func TestStandaloneDirectoryAsksThePeers(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.countAlone(c.options("a").Dir, 1)
+		must(c.T, os.CopyFS(c.options("b").Dir, os.DirFS(c.options("a").Dir)))
+		c.start("a")
+		_, err := c.try(c.Context(), c.options("b"))
+		fails(c.T, err, consensus.ErrOtherCluster, `["a"]`, "move this directory away")
+		c.countAlone(c.options("b").Dir, 2)
+		c.count("a", 2)
+	})
+}
+
+// The copies start while they cannot reach each other, so asking does not help.
+func TestCopiesOfAStandaloneDirectoryServeNothing(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		for _, id := range []string{"a", "b", "c"} {
+			c.countAlone(c.options(id).Dir, 1)
+			c.start(id)
+			c.stop(id)
+		}
+		for _, id := range []string{"a", "b", "c"} {
+			c.open(c.options(id))
+		}
+		time.Sleep(3 * time.Second)
+		for _, h := range c.up {
+			c.refuses(h, consensus.ErrOtherCluster, "move their directories away")
+		}
+		worker := c.options("w")
+		worker.Dir = ""
+		c.refuses(c.open(worker), consensus.ErrOtherCluster)
+
+		// An empty host must not decide the matter by joining one of the two that are left.
+		c.loseDisk("b")
+		c.open(c.options("b"))
+		time.Sleep(10 * time.Second)
+		c.refuses(c.up["c"], consensus.ErrOtherCluster)
+		c.loseDisk("c")
+		c.open(c.options("c"))
+		c.follows("abc", 3, 2)
+		c.count("c", 2)
+	})
+}
+
+func TestSpareForwardsToNoOtherCluster(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("a")
+		spare := c.open(c.spare("b", "a"))
+		must(c.T, spare.Ready(c.within(time.Minute)))
+		c.count("b", 1)
+		c.loseDisk("a")
+		c.roll("a", "a")
+		c.refuses(spare, consensus.ErrOtherCluster)
+		c.count("a", 1) // the spare is a stray to it
+	})
+}
+
+func TestLonePeerBesideItsClusterServesNothing(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
+		c.found("abc")
+		c.count("a", 1)
+		c.loseDisk("a")
+		time.Sleep(5 * time.Second)
+		a := c.open(c.listing("a", "a"))
+		c.refuses(a, consensus.ErrOtherCluster, `["b" "c"]`) // from its first moment on
+		fails(c.T, a.Ready(c.within(time.Minute)), kv.ErrInvalid)
+		c.finds("a", "two_clusters.*that of b and c")
+		c.count("b", 2)
+
+		c.kill("b", "c") // for all that it knows, they are only cut off
+		time.Sleep(2 * time.Minute)
+		c.refuses(a, consensus.ErrOtherCluster)
+	})
+}
+
+// The leader lists no host of the other cluster. It learns of it from a follower.
+func TestDoubtReachesTheLeader(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("abc")
+		c.found("def")
+		follower := "a"
+		if c.up["a"].coord.Status().Leader == "a" {
+			follower = "b"
+		}
+		c.stop(follower)
+		c.open(c.listing(follower, "abcd"))
+		time.Sleep(5 * time.Second)
+		c.refuses(c.up["c"], consensus.ErrOtherCluster)
+		c.count("d", 1)
+		c.stop(follower)
+		c.open(c.options(follower))
+		time.Sleep(5 * time.Second)
+		c.count("c", 1)
+	})
+}
+
+func TestStrayHostsStopNoCluster(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("abc")
+		c.count("a", 1)
+		c.kill("a", "b", "c")
+		must(c.T, Recover(c.Context(), c.options("a").Dir))
+		c.countAlone(c.options("d").Dir, 1)
+		c.roll("d", "ade")
+		c.open(c.options("b")) // with its old log
+		c.roll("a", "a")
+		time.Sleep(time.Minute)
+		c.count("a", 2)
+		c.refuses(c.up["d"], consensus.ErrOtherCluster)
+		c.refuses(c.up["b"], consensus.ErrOtherCluster)
+	})
+}
+
+func TestHostsThatHaveLeftReturnAsEmptyOnes(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("abc")
+		c.count("a", 1)
+		c.roll("abc", "a")
+		time.Sleep(3 * time.Second)
+		c.kill("c")
+		c.stop("cba")
+		must(c.T, Standalone(c.Context(), c.options("a").Dir))
+		c.start("b", "c", "a")
+		c.count("c", 2)
+	})
+}
+
+func TestUndoneChangeKeepsTheCopies(t *testing.T) {
+	for _, copies := range []int{2, 3} {
+		withHosts(t, func(c *hosts) {
+			c.found("a")
+			c.open(c.spare("x", "a"))
+			c.open(c.spare("y", "a"))
+			must(c.T, c.up["a"].SetCopies(c.Context(), copies))
+			time.Sleep(5 * time.Second)
+			c.roll("a", "abc")
+			time.Sleep(3 * time.Second)
+			c.roll("a", "a")
+			time.Sleep(15 * time.Second)
+			if got := c.up["a"].Node().View().Placement.Copies; got != copies || c.up["a"].changing() {
+				c.Errorf("%d copies have become %d", copies, got)
+			}
+		})
+	}
+}
+
+func TestRequestsNameAWrongClusterName(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("a")
+		o := c.listing("w", "a")
+		o.Cluster, o.Dir = "order", ""
+		began, w := time.Now(), c.open(o)
+		_, err := w.Node().Get(c.Context(), []byte("k"))
+		if errors.As(err, new(*kv.MovedError)) || time.Since(began) > time.Second {
+			c.Errorf("after %v: %v", time.Since(began), err)
+		}
+		c.refuses(w, kv.ErrNoOwner, `"orders"`)
+	})
+}
