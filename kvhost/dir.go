@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
@@ -65,7 +66,10 @@ func (o owner) summed() owner {
 }
 
 const (
-	ownerFormat   = 1
+	ownerFormat = 1
+	// leveledFormat has the same fields. It marks the directory of a cluster that has reached
+	// feature.NamedLevels, so that earlier releases refuse it.
+	leveledFormat = 2
 	maxOwnerBytes = 16 << 10
 )
 
@@ -95,7 +99,7 @@ func decodeOwner(r io.Reader) (o owner, err error) {
 		return o, fmt.Errorf("%w: %w", kv.ErrDisk, err)
 	}
 	switch sound := o.Sum == "" || o == o.summed(); {
-	case sound && o.Format > ownerFormat:
+	case sound && o.Format > leveledFormat:
 		return o, fmt.Errorf("%w: a later release wrote it, in format %d", kv.ErrForeign, o.Format)
 	case !sound || err != nil || o.Format < 1 || o.Cluster == "" || o.ID == "":
 		return o, fmt.Errorf("%w; the host writes it anew when it starts", kv.ErrDamaged)
@@ -185,14 +189,24 @@ func (c *settings) lostVotes() bool {
 
 // claimDir notes the owner of the directory. The node must be open: it has then locked the
 // directory, and has checked the owner of one that was made without this package.
-func (c *settings) claimDir(peers lists) error {
+func (c *settings) claimDir(peers lists) error { return c.claimDirAs(ownerFormat, peers) }
+
+// noteLevel keeps releases out of the directory that do not know the cluster's level. A failed
+// write is tried again with the next call.
+func (h *Host) noteLevel(level uint32) (done bool) {
+	return feature.NamedLevels.OpenAt(level) &&
+		h.cfg.claimDirAs(leveledFormat, *h.change.lists.Load()) == nil
+}
+
+// claimDirAs is claimDir with that format, or the higher one that the file has.
+func (c *settings) claimDirAs(format int, peers lists) error {
 	if c.Dir == "" {
 		return nil
 	}
 	me := c.owner()
-	me.lists = peers
-	me = me.summed()
 	old, err := readOwner(c.Dir)
+	me.Format, me.lists = max(format, old.Format), peers
+	me = me.summed()
 	if old == me || err != nil && !errors.Is(err, kv.ErrDamaged) {
 		return err // without a write, a host can start on a full disk
 	}
