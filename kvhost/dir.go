@@ -148,7 +148,8 @@ func (c *settings) checkDir() error {
 // used may hold anything: earlier releases did not mind.
 func foreignDatabase(dir string) string {
 	if holds(dir, ownerFile) || holds(dir, adoptingDir) || badger.Exists(dir) ||
-		holds(filepath.Join(dir, voterDir), voterMark) || badger.Exists(filepath.Join(dir, nodeDir)) {
+		holds(filepath.Join(dir, voterDir), voterMark) ||
+		badger.Exists(filepath.Join(dir, nodeDir)) {
 		return ""
 	}
 	for _, folder := range []string{"", nodeDir} {

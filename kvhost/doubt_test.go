@@ -183,7 +183,8 @@ func TestUndoneChangeKeepsTheCopies(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			c.roll("a", "a")
 			time.Sleep(15 * time.Second)
-			if got := c.up["a"].Node().View().Placement.Copies; got != copies || c.up["a"].changing() {
+			a := c.up["a"]
+			if got := a.Node().View().Placement.Copies; got != copies || a.changing() {
 				c.Errorf("%d copies have become %d", copies, got)
 			}
 		})

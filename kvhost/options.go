@@ -37,8 +37,9 @@ type Options struct {
 	// leave it empty: it then keeps its last address, and gives all its copies away.
 	Advertise string
 	// Dir is the directory for the host's data and votes. A peer needs one. It belongs to one ID in
-	// one cluster: Open refuses another's with kv.ErrForeign. Any host with a Dir can be given
-	// copies, and the vote of a peer that is drained or gone.
+	// one cluster: Open refuses another's, or one with another program's database, with
+	// kv.ErrForeign. Any host with a Dir can be given copies, and the vote of a peer that is
+	// drained or gone.
 	//
 	// It may be the directory of a standalone node: a peer then founds the cluster with its data.
 	// Standalone is the way back.
@@ -109,7 +110,8 @@ type Options struct {
 	// the level, with `kvctl level max`. A new cluster needs neither.
 	RaiseLevelAfter time.Duration
 	// TLSFiles turns on mutual TLS between the hosts. Without it, whoever reaches Listen can pass
-	// for a host. Workers may share a certificate, whatever name of this cluster it has.
+	// for a host. Workers may share a certificate, whatever name of this cluster it has. Set
+	// RequireURI, or every certificate of the authority gives access.
 	TLSFiles transport.TLSFiles
 	// Transport connects the host to the others, in place of TCP. It must answer as ID, belong to
 	// Cluster, and have the address that Peers or Advertise gives. Listen and TLSFiles must be

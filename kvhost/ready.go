@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -31,6 +32,7 @@ const (
 // and why. The host goes on trying. Ready returns early if only an operator can help:
 //
 //   - consensus.ErrMajorityLost: most peers have lost their disks. The error names the command.
+//   - consensus.ErrNoState: all voters have lost their disks, and this host never had a vote.
 //   - consensus.ErrRemoved: this peer runs with a disk that was replaced.
 //   - consensus.ErrDiverged: a disk was put back, and the voters have decided differently since.
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is. For a host
@@ -56,6 +58,10 @@ func (h *Host) Ready(ctx context.Context) error {
 		return nil
 	case absent != nil && !errors.Is(why, kv.ErrClosed) && !errors.Is(why, kv.ErrInvalid):
 		why = fmt.Errorf("%w: %w", why, absent)
+	}
+	if ids := h.coord.OtherLists(); len(ids) > 0 && !h.coord.Status().Votes && ctx.Err() != nil &&
+		!strings.Contains(why.Error(), "other Peers") {
+		why = fmt.Errorf("%w; %s", why, h.otherLists(ids))
 	}
 	if ctx.Err() != nil {
 		why = alias{why, ctx.Err()}
@@ -105,7 +111,8 @@ func (h *Host) unready() error {
 	switch _, known := v.Nodes[cluster.NodeID(s.ID)]; {
 	case voter.Err != nil:
 		return voter.Err
-	case voter.Leader == "" && h.cfg.noted.Tried != "" && h.changing():
+	case voter.Leader == "" && h.cfg.noted.Tried != "" && h.changing() &&
+		(voter.Last > 0 || !s.Holds.IsZero()): // otherwise it may never have had a cluster
 		return fmt.Errorf("%w: Peers has changed, and most of the earlier peers must run until "+
 			"the votes have moved; start them with the new Peers; if their disks are gone, the "+
 			"command is `kvctl recover -dir DIR`", kv.ErrNoQuorum)
@@ -263,7 +270,7 @@ func (h *Host) obstacle() error {
 		return err
 	}
 	switch err := h.advised(h.coord.Explain()); {
-	case errors.Is(err, consensus.ErrMajorityLost):
+	case errors.Is(err, consensus.ErrMajorityLost), errors.Is(err, consensus.ErrNoState):
 		return err
 	case errors.Is(err, cluster.ErrInvalid):
 		return voterError(err)

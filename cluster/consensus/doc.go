@@ -3,10 +3,12 @@
 //
 // # Where things are
 //
-// The prefix of a file names its task: bootstrap (a new cluster), member (voters that join and
-// leave), leader (commands, leases, the feature level), net (requests between coordinators), store
-// (the voter's directory) and quorum (reports). Package internal/raftnode runs Raft, and voter.go
-// lists all that it may use of a Coordinator. Package internal/wire is the protocol of requests.
+// The prefix of a file names its task: life (the voter's condition), bootstrap (a new cluster),
+// member (voters that join and leave), leader (commands, leases, the feature level), net (requests
+// between coordinators), store (the voter's directory) and quorum (reports). Package
+// internal/membership is the table of a voter's life. Package internal/raftnode runs Raft, and
+// voter.go lists all that it may use of a Coordinator. Package internal/wire is the protocol of
+// requests.
 //
 // # What is in the log
 //
@@ -68,4 +70,7 @@
 // any other, so two clusters that were bootstrapped separately never merge. Until a voter knows its
 // generation, the IDs of the disks keep the clusters apart. Recover is the way out when a majority
 // of the voters is lost for ever. It begins a new generation.
+//
+// With Options.Readmit, hosts also tell each other which cluster they are in. Of two clusters that
+// have met, at least one gives way: it grants no lease, and Refusal says why.
 package consensus

@@ -46,6 +46,7 @@ var (
 	// ErrRemoved means that this voter was removed while it was away, or that another disk has
 	// taken its place. It does not vote. Its coordinator serves its node as one that is no voter.
 	ErrRemoved = errors.New("removed from the voters")
-	// ErrNoState means that Recover found nothing to recover in the directory.
+	// ErrNoState means that Recover found nothing to recover in the directory. From Explain and
+	// Refusal it means that no directory is left that holds the voters' log.
 	ErrNoState = errors.New("no state")
 )

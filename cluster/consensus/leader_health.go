@@ -144,8 +144,9 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 		id := v.ID.Node()
 		if v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
 			s.Followers = append(s.Followers, health.Follower{ID: id,
-				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID), RoundTrip: c.raft().RoundTrip(v.ID),
-				Mute: c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4)})
+				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID),
+				RoundTrip: c.raft().RoundTrip(v.ID),
+				Mute:      c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4)})
 		}
 	}
 	return s

@@ -131,6 +131,7 @@ func (c *Coordinator) lacks(r membership.Rights) error {
 }
 
 // Refusal returns why the nodes of this coordinator must take no request, or nil. The error matches
-// ErrOtherCluster if this host has reason to doubt its cluster, and cluster.ErrInvalid if its peers
-// have another cluster's name. Refusal does not wait. Nodes call it for their requests.
+// ErrOtherCluster if this host has reason to doubt its cluster, ErrNoState if all voters have lost
+// their logs, and cluster.ErrInvalid if its peers have another cluster's name. Refusal does not
+// wait. Package kvhost calls it for the requests that its nodes do not answer under a lease.
 func (c *Coordinator) Refusal() error { return c.lacks(membership.Forward) }

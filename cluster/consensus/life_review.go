@@ -18,6 +18,7 @@ type evidence struct {
 	// otherView says that only another cluster has offered its view, since otherSince.
 	otherView  error
 	otherSince time.Time
+	ownViewAt  time.Time // when its own cluster last did
 }
 
 func (e *evidence) noteLoss(err error) {
@@ -33,7 +34,9 @@ func (e *evidence) noteView(other error) {
 	if e.otherView == nil {
 		e.otherSince = time.Now()
 	}
-	e.otherView = other
+	if e.otherView = other; other == nil {
+		e.ownViewAt = time.Now()
+	}
 }
 
 // review brings the coordinator's condition up to date, and returns it. It does not wait.
@@ -78,6 +81,9 @@ func (c *Coordinator) standing() (membership.Event, error) {
 	}
 	if errors.Is(loss, ErrOtherCluster) {
 		return membership.VotersMovedOn, loss
+	}
+	if err := c.orphanhood(e.ownViewAt); err != nil {
+		return membership.AllLogsLost, err
 	}
 	if err := c.rivalry(); err != nil {
 		return membership.GivesWay, err

@@ -3,101 +3,16 @@ package consensus
 import (
 	"context"
 	"fmt"
-	"maps"
-	"sync"
+	"slices"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/membership"
-	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
 
-// Hosts tell each other which cluster they are in, so that two clusters of one name find each
-// other. Each asks the hosts that it lists, and those of other clusters that it has heard of.
-// Request and answer carry the same message, so a host also learns of a cluster that only calls it.
-// membership.Rivals decides which cluster gives way.
-
-// claimMessage is the body of AskClaim and of its answer, as JSON.
-type claimMessage struct {
-	membership.Claim
-	Addr string
-	// Servers are those of its log, for a host of another cluster to ask.
-	Servers []Peer `json:",omitempty"`
-	// Others are the hosts of other clusters that it has heard, for its own leader to ask.
-	Others []Peer `json:",omitempty"`
-}
-
-func decodeClaimMessage(b []byte) (claimMessage, error) {
-	m, err := survey.Decode[claimMessage](b)
-	if err != nil {
-		return m, fmt.Errorf("%w: %w", ErrProtocol, err)
-	}
-	if max(len(m.Voters), len(m.Peers), len(m.Servers), len(m.Others)) > maxPeers ||
-		len(m.Addr) > cluster.MaxAddr {
-		return claimMessage{}, fmt.Errorf("%w: a claim with too many hosts", ErrProtocol)
-	}
-	return m, nil
-}
-
-const (
-	// claimsLast is how long the claim of a host counts that has fallen silent.
-	claimsLast = 30 * time.Second
-	maxClaims  = 1024
-)
-
-// unknownGeneration stands for that of a host of an earlier release, which only says that it
-// belongs to another cluster.
-func unknownGeneration() cluster.ID { return cluster.ID{0: 1} }
-
-// claims holds what other hosts have last said about their clusters.
-type claims struct {
-	opened time.Time
-
-	mu     sync.Mutex // never held across a wait
-	last   map[Peer]heardClaim
-	called bool // the first round is over
-}
-
-type heardClaim struct {
-	claimMessage
-	at time.Time
-}
-
-func (h *claims) note(from Peer, m claimMessage) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	old, known := h.last[from]
-	if !known && len(h.last) >= maxClaims {
-		return
-	}
-	// A cluster that elects a leader must not let another one serve for that moment.
-	m.ID, m.Living = from.ID, m.Living || old.Living && old.Generation == m.Generation
-	maps.DeleteFunc(h.last, func(p Peer, c heardClaim) bool { // the host has moved
-		return p.ID == from.ID && time.Since(c.at) > claimsLast
-	})
-	h.last[from] = heardClaim{m, time.Now()}
-}
-
-func (h *claims) all() map[Peer]heardClaim {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return maps.Clone(h.last)
-}
-
-// endRound drops old claims, except those that keep says to keep.
-func (h *claims) endRound(keep func(heardClaim) bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.called = true
-	maps.DeleteFunc(h.last,
-		func(_ Peer, c heardClaim) bool { return time.Since(c.at) > claimsLast && !keep(c) })
-}
-
-// seeksRivals reports whether this coordinator exchanges claims.
-func (c *Coordinator) seeksRivals() bool { return c.opts.Readmit && c.store != nil && !c.opts.old }
+// This file draws conclusions from what other hosts say about their clusters: see life_claims.go.
 
 // listens reports whether this voter has just started, and may yet hear of another cluster. A
 // single peer has nobody to ask. If it may have been part of a cluster, it waits to be called.
@@ -110,111 +25,6 @@ func (c *Coordinator) listens() bool {
 	defer c.claims.mu.Unlock()
 	return !c.claims.called && len(c.raft().Servers()) <= len(c.opts.Peers)/2 ||
 		c.opts.Returning && len(c.opts.Peers) == 1 && len(c.raft().Servers()) <= 1
-}
-
-// callRivals exchanges claims until the coordinator closes.
-func (c *Coordinator) callRivals() {
-	for ; c.ctx.Err() == nil && !c.stopped(); c.sleep(2 * c.opts.Timing.Heartbeat) {
-		ours, list := c.generation(), c.known()
-		for p, m := range c.claims.all() {
-			if list = union(list, m.Others); m.isForeign(ours) {
-				list = union(union(list, []Peer{p}), m.Servers)
-			}
-		}
-		fanout.All(list[:min(len(list), maxClaims)], c.exchangeClaims)
-		// Silence may be a partition. So a host that has given way goes on only when the others say
-		// that they have left their cluster, or when it is restarted.
-		doubts := c.life().Standing == membership.Beside
-		c.claims.endRound(func(m heardClaim) bool { return doubts && m.isForeign(ours) })
-		c.review()
-	}
-}
-
-func (m claimMessage) isForeign(ours cluster.ID) bool {
-	return !ours.IsZero() && !m.Generation.IsZero() && m.Generation != ours
-}
-
-func (c *Coordinator) exchangeClaims(p Peer) error {
-	if p.ID == c.opts.ID {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
-	defer cancel()
-	l, err := c.link(ctx, p.transportPeer())
-	if err != nil {
-		return err
-	}
-	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskClaim, Generation: c.generation()},
-		survey.Encode(c.claimMessage()))
-	var m claimMessage // an earlier release refuses the request
-	switch {
-	case rep.Err != nil:
-		return rep.Err
-	case rep.Code == wire.CodeOf(ErrOtherCluster):
-		m.Generation = unknownGeneration()
-	case rep.Code == wire.CodeOK:
-		if m, err = decodeClaimMessage(rep.Body); err != nil {
-			return err
-		}
-	}
-	c.hearClaim(p, m)
-	return nil
-}
-
-// answerClaim is the other side of exchangeClaims.
-func (c *Coordinator) answerClaim(from cluster.NodeID, body []byte) ([]byte, error) {
-	m, err := decodeClaimMessage(body)
-	if err != nil {
-		return nil, err
-	}
-	if string(from) != c.opts.ID {
-		c.hearClaim(Peer{string(from), m.Addr}, m)
-	}
-	return survey.Encode(c.claimMessage()), nil
-}
-
-func (c *Coordinator) hearClaim(from Peer, m claimMessage) {
-	if c.claims.note(from, m); m.isForeign(c.generation()) {
-		c.review()
-	}
-}
-
-// ownClaim returns what this host knows of its cluster from its own log.
-func (c *Coordinator) ownClaim() membership.Claim {
-	m := membership.Claim{ID: c.opts.ID, Generation: c.generation()}
-	for _, p := range c.opts.Peers {
-		m.Peers = append(m.Peers, p.ID)
-	}
-	if c.life().Seat == membership.Voting {
-		for _, s := range c.raft().Servers() {
-			if s.Votes {
-				m.Voters = append(m.Voters, s.ID.Node())
-			}
-		}
-		m.Living = c.inTouch() || len(m.Voters) == 1
-	}
-	return m
-}
-
-func (c *Coordinator) claimMessage() claimMessage {
-	c.review()
-	m := claimMessage{Claim: c.ownClaim(), Addr: c.opts.Transport.Addr(), Others: c.foreignHosts()}
-	if m.Servers = c.configuration(); len(m.Voters) == 0 {
-		m.Peers = nil
-	}
-	m.Others = m.Others[:min(len(m.Others), maxPeers)]
-	return m
-}
-
-// foreignHosts returns the hosts that have last said that they belong to another cluster.
-func (c *Coordinator) foreignHosts() (list []Peer) {
-	ours := c.generation()
-	for p, m := range c.claims.all() {
-		if m.isForeign(ours) {
-			list = append(list, p)
-		}
-	}
-	return list
 }
 
 // rivals returns the hosts of the clusters to which this one gives way.
@@ -238,13 +48,52 @@ func (c *Coordinator) rivalry() error {
 	return nil
 }
 
+// orphanhood returns an error if this host has only watched its cluster, and nobody is left of it.
+func (c *Coordinator) orphanhood(lastView time.Time) error {
+	ours := c.generation()
+	if !c.seeksRivals() || ours.IsZero() || !c.fsm.current().IsZero() {
+		return nil
+	}
+	heard, cause := c.claims.all(), ErrNoState
+	for _, m := range heard {
+		if m.Generation == ours && len(m.Servers) > 0 {
+			return nil
+		}
+	}
+	for _, p := range c.known() {
+		switch m := heard[p]; {
+		case p.ID == c.opts.ID:
+		case m.Addr == "", m.at.Sub(lastView) < c.stepTimeout(): // it may have the log by now
+			return nil
+		case m.isForeign(ours):
+			cause = ErrOtherCluster
+		}
+	}
+	return fmt.Errorf("%w: no voter has the log of its cluster any more: %s have other directories",
+		cause, peerNames(c.others()))
+}
+
+// OtherLists returns the IDs of the hosts that this one has lately talked to, and that were opened
+// with other Options.Peers. It needs Options.Readmit and Options.Dir, but no leader.
+func (c *Coordinator) OtherLists() (ids []string) {
+	own := c.ownClaim().Peers
+	for _, m := range c.claims.all() {
+		if m.Addr != "" && !slices.Equal(m.List, own) && time.Since(m.at) < 2*c.stepTimeout() {
+			ids = append(ids, m.ID)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
 // Find asks peers whether they belong to a cluster that has a leader, or needs no other voter for
 // one. It returns the IDs of those that do, once all have answered or ctx has ended. Call it before
 // you found a cluster around existing data, which Open cannot do on its own.
 func Find(ctx context.Context, t transport.Transport, peers []Peer) (ids []string) {
 	for i, lives := range fanout.All(peers, func(p Peer) bool {
 		s, err := survey.Ask(ctx, t, p.transportPeer(), protoSurvey, survey.Decode[voterState])
-		return err == nil && !s.Generation.IsZero() && s.Votes && (s.Leader != "" || len(s.Seats) == 1)
+		return err == nil && !s.Generation.IsZero() && s.Votes &&
+			(s.Leader != "" || len(s.Seats) == 1)
 	}) {
 		if lives {
 			ids = append(ids, peers[i].ID)

@@ -78,6 +78,12 @@ func (c *Coordinator) ask(ctx context.Context, k wire.Kind, body []byte,
 			if !errors.Is(err, errNotLeader) {
 				return b, err
 			}
+		} else if k == wire.AskPropose && c.opts.Readmit && c.generation().IsZero() {
+			// The answer is a view. That of a cluster which this host does not end up in would hide
+			// the views of its own for good.
+			if err := c.Refusal(); errors.Is(err, cluster.ErrInvalid) {
+				return nil, err
+			}
 		} else if to, ok := c.target(try); ok {
 			b, final, err := c.askPeer(ctx, to, k, body)
 			if final {

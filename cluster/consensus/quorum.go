@@ -71,8 +71,8 @@ func (c *Coordinator) pollVoters(ctx context.Context) (cluster.Quorum, int) {
 	q.LeaderChanges, q.Err = c.polls.leaders.note(q.Leader, q.Term), c.Status().Err
 	rivals := c.rivals()
 	for _, peer := range c.foreignHosts() { // they were to be voters, or list this one as theirs
-		listed := slices.ContainsFunc(q.Voters, func(v cluster.Voter) bool { return v.ID == peer.ID })
-		if !listed && slices.Contains(rivals, peer.ID) {
+		same := func(v cluster.Voter) bool { return v.ID == peer.ID }
+		if !slices.ContainsFunc(q.Voters, same) && slices.Contains(rivals, peer.ID) {
 			q.Voters = append(q.Voters, cluster.Voter{ID: peer.ID, Addr: peer.Addr, Joining: true,
 				Answers: true, Foreign: true, Err: ErrOtherCluster})
 		}

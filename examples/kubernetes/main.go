@@ -46,7 +46,9 @@ func main() {
 	key := flag.String("key", "", "file with its key")
 	flag.Parse()
 	o.Peers = strings.Split(*peers, ",")
-	o.TLSFiles = transport.TLSFiles{CAFile: *ca, CertFile: *cert, KeyFile: *key, RequireURI: *ca != ""}
+	o.TLSFiles = transport.TLSFiles{
+		CAFile: *ca, CertFile: *cert, KeyFile: *key, RequireURI: *ca != "",
+	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

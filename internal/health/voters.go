@@ -18,8 +18,8 @@ const (
 	searchPauseMin, searchPauseMax = time.Second, 16 * time.Second
 	// trialLimit is how long a successor may take for its trial if the leader's disk is well.
 	trialLimit = time.Second
-	// A leader is far if the round trip to its nearest follower takes leaderFar. A renewal of a lease
-	// takes two of those. It then looks for a follower that is leaderNearer times nearer to another.
+	// A leader is far if the round trip to its nearest follower takes leaderFar. A renewal takes
+	// two of those. It then looks for a follower that is leaderNearer times nearer to another.
 	leaderFar    = 100 * time.Millisecond
 	leaderNearer = 4
 )

@@ -100,7 +100,7 @@ var seats = [NumSeats]Row{
 		Remedy: "its node goes on; AddVoter gives it its vote back"},
 	Replaced: {Name: "replaced", May: runs, Fault: true,
 		Doc:    "The leader lists another disk under its ID.",
-		Remedy: "start with that one, or an empty directory"},
+		Remedy: "start with that one, or an empty directory; keep this one until all is well"},
 	Refused: {Name: "refused", May: runs, Fault: true,
 		Doc: "It has voted with another disk, and the cluster admits no new ones.",
 		Remedy: "call RemoveVoter for it, " +
@@ -130,6 +130,7 @@ const (
 	NoMajority
 	Superseded
 	Beside
+	Orphaned
 	LeftBehind
 	Misdirected
 	NumStandings
@@ -156,6 +157,11 @@ var standings = [NumStandings]Row{
 	Beside: {Name: "beside another cluster", May: Found | Vote, Fault: true,
 		Doc:    "Another cluster of its name runs, and its own gives way.",
 		Remedy: keepOne + "; if the other is gone for good, restart the hosts of this one"},
+	Orphaned: {Name: "orphaned", May: Found | Vote, Fault: true,
+		Doc: "It has no log itself, and all voters of its cluster have lost theirs.",
+		Remedy: "if this host has data that you need, save it with `kvctl backup -stale`, and " +
+			"restore the cluster from that; then stop it, move its directory away, and start it " +
+			"again; what only it holds is lost"},
 	LeftBehind: {Name: "left behind", May: Found | Vote, Fault: true,
 		Doc:    "It hears nothing of its cluster, and a voter of another one answers.",
 		Remedy: "start the voters of its own cluster, or correct the addresses"},

@@ -35,6 +35,7 @@ const (
 	NotHeardYet
 	MajorityLost
 	VotersMovedOn
+	AllLogsLost
 	GivesWay
 	OnlyOthersAnswer
 	WrongName
@@ -122,6 +123,8 @@ var table = [NumEvents]Rule{
 		in: anySeat, standing: NoMajority},
 	VotersMovedOn: {Name: "voters moved on", Doc: "Too many voters are lost, or in another cluster.",
 		in: anySeat, standing: Superseded},
+	AllLogsLost: {Name: "all logs lost", Doc: "Every voter answers, and none has the log.",
+		in: anySeat, standing: Orphaned},
 	GivesWay: {Name: "gives way", Doc: "Its cluster must stop for another one.",
 		in: anySeat, standing: Beside},
 	OnlyOthersAnswer: {Name: "only others answer", Doc: "Only another cluster offers its view.",

@@ -22,7 +22,7 @@ func TestEveryPair(t *testing.T) {
 	eachPair(func(s State, e Event) {
 		next, taken := Next(s, e)
 		life := Life{State: s}.After(e, finding)
-		fail := func(why string) { t.Errorf("%v, on %q, becomes %v: %s", s, e.Rule().Name, next, why) }
+		fail := func(why string) { t.Errorf("%v + %s = %v: %s", s, e.Rule().Name, next, why) }
 		row, err := next.Standing.Row(), life.StandingErr
 		if e.OfSeat() {
 			row, err = next.Seat.Row(), life.SeatErr

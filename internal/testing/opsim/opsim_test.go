@@ -1,0 +1,129 @@
+package opsim
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/rig"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsetup"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/transport"
+)
+
+var (
+	seeds = flag.Int("seeds", testsize.Pick(4, 4, 200), "how many seeds to run, from -first on")
+	first = flag.Uint64("first", testsize.Pick[uint64](1, 5, 1), "the first seed")
+	only  = flag.Uint64("seed", 0, "the one seed to run; 0: all")
+	logs  = flag.Bool("logs", false, "add the logs of the hosts to the story of a failure")
+)
+
+func TestMain(m *testing.M) {
+	testsetup.ManyStores()
+	os.Exit(m.Run())
+}
+
+func TestSeeds(t *testing.T) {
+	from, count := *first, uint64(*seeds)
+	if *only != 0 {
+		from, count = *only, 1
+	}
+	for seed := from; seed < from+count; seed++ {
+		runSeed(t, seed)
+	}
+}
+
+// These seeds have failed once.
+func TestRegressions(t *testing.T) {
+	runSeed(t, 241) // hosts that had only watched a lost cluster waited without a word
+	runSeed(t, 297) // an empty host kept the view of a cluster that it never joined
+}
+
+func runSeed(t *testing.T, seed uint64) {
+	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { run(t, seed) })
+	})
+}
+
+// talk is how long hosts get to find each other, and a lease to end.
+const talk = 6 * time.Second
+
+func run(t *testing.T, seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 0))
+	s := &site{t: t, r: r, net: transport.NewNetwork(), root: t.TempDir(), acked: keys{},
+		waitForAll: r.IntN(2) == 0}
+	for id := range strings.SplitSeq("abcde", "") {
+		s.hosts = append(s.hosts, &host{id: id})
+	}
+	s.trace.Begin(nil)
+	s.trace.Add("WaitForAllPeers is %v", s.waitForAll)
+	defer func() {
+		if t.Failed() {
+			s.trace.Print(t)
+		}
+		for _, h := range s.hosts {
+			s.close(h)
+		}
+	}()
+	o := &operator{site: s}
+	o.setUp()
+	for range 1 + r.IntN(3) {
+		o.split()
+		o.err()
+		o.pass(rig.Pick(r, time.Second, 4*time.Second))
+	}
+	s.trace.Add("the network is whole")
+	s.net.Heal()
+	time.Sleep(talk)
+	s.checkOneAcknowledges()
+	o.repair()
+	s.checkAllIsThere()
+}
+
+// checkOneAcknowledges fails if two clusters that have met both take a write.
+func (s *site) checkOneAcknowledges() {
+	took := s.write(2 * time.Second)
+	for _, h := range took {
+		for _, other := range took {
+			if h.generation() == other.generation() || !h.Coordinator().Status().Votes {
+				continue
+			}
+			if strings.Contains(h.peers, other.id) || s.votesWith(h, other) {
+				s.describe()
+				s.fail("%s lists %s, and the clusters of both acknowledge writes", h.id, other.id)
+			}
+		}
+	}
+}
+
+func (s *site) votesWith(h, other *host) bool {
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+	defer cancel()
+	voters, _ := h.Coordinator().Voters(ctx) // without a leader, its writes have ended too
+	return slices.ContainsFunc(voters, func(p consensus.Peer) bool { return p.ID == other.id })
+}
+
+// checkAllIsThere reads, through each host, every key that any directory holds.
+func (s *site) checkAllIsThere() {
+	if took := s.write(10 * time.Second); len(took) != len(s.inUse()) {
+		s.fail("all hosts are ready, and %d of %d take a write", len(took), len(s.inUse()))
+	}
+	for _, h := range s.running() {
+		for _, key := range slices.Sorted(maps.Keys(s.held())) {
+			if _, err := h.Node().Get(s.t.Context(), []byte(key), kv.Linearizable()); err != nil {
+				s.describe()
+				s.fail("a directory holds %s, and a read through %s: %v", key, h.id, err)
+			}
+		}
+	}
+}
