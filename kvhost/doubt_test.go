@@ -1,13 +1,17 @@
 package kvhost
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/transport"
 )
 
 // refuses checks that each kind of request through a host fails, and says why.
@@ -79,6 +83,7 @@ func TestCopiesOfAStandaloneDirectoryServeNothing(t *testing.T) {
 		c.loseDisk("b")
 		c.open(c.options("b"))
 		time.Sleep(10 * time.Second)
+		c.refuses(c.up["a"], consensus.ErrOtherCluster)
 		c.refuses(c.up["c"], consensus.ErrOtherCluster)
 		c.loseDisk("c")
 		c.open(c.options("c"))
@@ -91,12 +96,33 @@ func TestSpareForwardsToNoOtherCluster(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		spare := c.open(c.spare("b", "a"))
-		must(c.T, spare.Ready(c.within(time.Minute)))
+		must(c.T, spare.SetCopies(c.within(time.Minute), 2))
+		time.Sleep(5 * time.Second)
 		c.count("b", 1)
 		c.loseDisk("a")
+		// The spare hears nothing of the voters, so it has no doubt yet.
+		c.net.Intercept(func(_, _ cluster.NodeID, p transport.Protocol,
+			_ *transport.Frame) transport.Verdict {
+			if p == "coordinate" {
+				return transport.Break
+			}
+			return transport.Pass
+		})
 		c.roll("a", "a")
-		c.refuses(spare, consensus.ErrOtherCluster)
+		_, err := spare.Node().Get(c.Context(), []byte("n"), kv.Linearizable())
+		fails(c.T, err, consensus.ErrOtherCluster)
+		c.net.Intercept(nil)
 		c.count("a", 1) // the spare is a stray to it
+
+		time.Sleep(5 * time.Second)
+		c.refuses(spare, consensus.ErrOtherCluster, "backup -stale")
+		var file bytes.Buffer
+		_, err = kv.BackupStale(c.Context(), spare.Node(), &file, c.status("b").Holds, kv.Version{})
+		must(c.T, err)
+		c.loseDisk("a", "b")
+		must(c.T, Restore(c.Context(), c.listing("a", "a"), GroupBackup{Files: []io.Reader{&file}}))
+		c.roll("a", "a")
+		c.count("a", 2)
 	})
 }
 
@@ -119,7 +145,18 @@ func TestLonePeerBesideItsClusterServesNothing(t *testing.T) {
 	})
 }
 
-// The leader lists no host of the other cluster. It learns of it from a follower.
+func TestLonePeerWaitsToBeCalled(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
+		began := time.Now()
+		c.roll("a", "a")
+		if took := time.Since(began); took < 1500*time.Millisecond || took > 2500*time.Millisecond {
+			c.Errorf("it serves after %v", took)
+		}
+	})
+}
+
+// The leader lists no host of the other cluster. Only a follower does.
 func TestDoubtReachesTheLeader(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.found("abc")

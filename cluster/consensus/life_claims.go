@@ -26,10 +26,9 @@ type claimMessage struct {
 	Addr string // empty for an earlier release
 	// List has the IDs of its Options.Peers in order, also if it has no vote.
 	List []string
-	// Servers are those of its log, for a host of another cluster to ask.
+	// Servers are those of its log, for a host of another cluster to ask. So the leaders of both
+	// clusters hear of each other, whichever hosts have met first.
 	Servers []Peer `json:",omitempty"`
-	// Others are the hosts of other clusters that it has heard, for its own leader to ask.
-	Others []Peer `json:",omitempty"`
 }
 
 func decodeClaimMessage(b []byte) (claimMessage, error) {
@@ -37,7 +36,7 @@ func decodeClaimMessage(b []byte) (claimMessage, error) {
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	if max(len(m.Voters), len(m.Peers), len(m.List), len(m.Servers), len(m.Others)) > maxPeers ||
+	if max(len(m.Voters), len(m.Peers), len(m.List), len(m.Servers)) > maxPeers ||
 		len(m.Addr) > cluster.MaxAddr {
 		return claimMessage{}, fmt.Errorf("%w: a claim with too many hosts", ErrProtocol)
 	}
@@ -106,7 +105,7 @@ func (c *Coordinator) callRivals() {
 	for ; c.ctx.Err() == nil && !c.stopped(); c.sleep(2 * c.opts.Timing.Heartbeat) {
 		ours, list := c.generation(), c.known()
 		for p, m := range c.claims.all() {
-			if list = union(list, m.Others); m.isForeign(ours) {
+			if m.isForeign(ours) {
 				list = union(union(list, []Peer{p}), m.Servers)
 			}
 		}
@@ -188,11 +187,10 @@ func (c *Coordinator) ownClaim() membership.Claim {
 
 func (c *Coordinator) claimMessage() claimMessage {
 	c.review()
-	m := claimMessage{Claim: c.ownClaim(), Addr: c.opts.Transport.Addr(), Others: c.foreignHosts()}
+	m := claimMessage{Claim: c.ownClaim(), Addr: c.opts.Transport.Addr()}
 	if m.List, m.Servers = m.Peers, c.configuration(); len(m.Voters) == 0 {
 		m.Peers = nil
 	}
-	m.Others = m.Others[:min(len(m.Others), maxPeers)]
 	return m
 }
 

@@ -19,10 +19,10 @@ func FuzzVoterState(f *testing.F) {
 }
 
 func FuzzClaimMessage(f *testing.F) {
-	f.Add([]byte(`{"ID":"a","Living":true,"Voters":["a"],"Addr":"a:1","Others":[{"ID":"b"}]}`))
+	f.Add([]byte(`{"ID":"a","Living":true,"Voters":["a"],"Addr":"a:1","Servers":[{"ID":"b"}]}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := decodeClaimMessage(b)
-		if len(m.Servers)+len(m.Others) > 2*maxPeers || err != nil && m.Addr != "" {
+		if len(m.Servers) > maxPeers || err != nil && m.Addr != "" {
 			t.Errorf("%+v, %v", m, err)
 		}
 	})
