@@ -49,7 +49,7 @@ type Coordinator struct {
 	alone  time.Time
 	placed time.Time
 	enough time.Time
-	// led is set once a leader has answered this voter's claim.
+	// led is set once a leader has answered this voter's claim, or has said that it is not listed.
 	led atomic.Bool
 	// condition is read by life, and changed by notice alone. changed is notified then.
 	condition atomic.Pointer[membership.Life]

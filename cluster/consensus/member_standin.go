@@ -173,6 +173,7 @@ func (c *Coordinator) noteUnlisted() {
 	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
 	defer cancel()
 	if list, err := c.Voters(ctx); err == nil { // otherwise the next round asks again
+		c.led.Store(true) // if it has founded a cluster, that has come to nothing
 		c.notice(membership.NotNeeded, nil)
 		c.log.Info("this voter stands by, because others have the votes", "voters", peerNames(list))
 	}
