@@ -19,9 +19,9 @@ type path struct {
 	health.Path
 	zone string // a host that changes its zone has a new distance
 	// theirs are the good links of that host, as of a question at the time asked.
-	theirs  map[string]health.Good
-	asked   time.Time
-	shutOut bool // it has answered that it does not reach this host
+	theirs map[string]health.Good
+	asked  time.Time
+	silent []string // the hosts that it has said it does not reach
 }
 
 // notePath notes an exchange with a host that began at the given time, and has ended now.
@@ -37,8 +37,8 @@ func (h *Host) notePath(id string, began time.Time, r report, err error) {
 	if zone := hosts[id].Zone; zone != p.zone {
 		p = path{zone: zone}
 	}
-	p.Path, p.theirs, p.asked = p.Note(began, r.took, err != nil, delay), r.Links, began
-	p.shutOut = slices.Contains(r.Silent, h.cfg.ID)
+	p.Path, p.asked = p.Note(began, r.took, err != nil, delay), began
+	p.theirs, p.silent = r.Links, r.Silent
 	h.paths[id] = p
 	maps.DeleteFunc(h.paths, func(_ string, p path) bool { return began.Sub(p.asked) > reportIdle })
 }
@@ -65,7 +65,11 @@ func (h *Host) link(to string) health.Link {
 	defer h.mu.Unlock()
 	direct := h.paths[to]
 	l := direct.Link(now)
-	if l.ShutOut = direct.shutOut; l.BadFor == 0 && !l.Flaps {
+	l.SeesLess = slices.ContainsFunc(direct.silent, func(id string) bool {
+		_, good := h.paths[id].Good(now)
+		return good
+	})
+	if l.ShutOut = slices.Contains(direct.silent, h.cfg.ID); l.BadFor == 0 && !l.Flaps {
 		return l
 	}
 	for id, other := range h.paths {

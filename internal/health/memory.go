@@ -23,6 +23,7 @@ type Memory struct {
 	// gaveUp runs after this node has given up the role. moved runs after the role has left a
 	// starved host or the primary zone. Every member keeps that one, so it goes with the role.
 	gaveUp, moved HoldDown
+	hasLed        bool      // it has served as primary in this process
 	yielding      bool      // it has tried to give up the role in this term
 	resigned      time.Time // since when it has asked for a failover
 	refused       time.Time // when a hand-over last failed

@@ -15,6 +15,8 @@ type Link struct {
 	Silent bool
 	// ShutOut means that the other host answers, and says that it does not reach this one.
 	ShutOut bool
+	// SeesLess means that it says that it does not reach a third host, which this one does.
+	SeesLess bool
 	// Detours are the hosts whose own links to that host have been good all the while.
 	Detours []string
 }

@@ -42,7 +42,8 @@ const (
 func (l *look) beginTerm() {
 	old, primary := l.primary, l.Group.Primary.Node
 	// A primary that a failover has replaced while it ran was sick too, whether or not it knew.
-	if l.yielding || old == l.Self.Node && old != primary && l.HandedOver != l.epoch {
+	// One that was restarted only finds the view of its earlier process.
+	if l.yielding || l.hasLed && old == l.Self.Node && old != primary && l.HandedOver != l.epoch {
 		l.gaveUp = l.gaveUp.Start(l.Now)
 	}
 	l.epoch, l.primary = l.Group.Epoch, primary
@@ -63,7 +64,9 @@ func (l *look) judgeSelf() {
 		return
 	}
 	if l.Serves {
-		l.self.ailment = max(l.self.ailment, l.diagnosePrimary())
+		l.self.ailment, l.hasLed = max(l.self.ailment, l.diagnosePrimary()), true
+		// If it removed its last replica now, nobody could take over once the fault is clear.
+		l.postponed = l.self.ailment != cluster.Unreachable && l.reachesTooFew(Period)
 	}
 	if l.HandOverFailed {
 		l.refused = l.Now
@@ -109,7 +112,7 @@ func (l *look) hangs(leads bool) bool {
 // diagnosePrimary returns what only a primary can find wrong with itself.
 func (l *look) diagnosePrimary() cluster.Ailment {
 	switch self := l.self; {
-	case l.reachesTooFew():
+	case l.reachesTooFew(failoverLeases * l.Lease): // a new leader takes everybody for alive
 		return cluster.Unreachable
 	case !l.Hosted: // whoever drives nodes by hand decides which one leads
 	case lasted(self.starved, max(reliefAfter, reliefTurns*self.Delay), l.Now):
@@ -128,10 +131,10 @@ func (l *look) stopsNowAndThen() bool { return len(l.pauses) > 1 && l.pauses.sum
 
 // reachesTooFew reports whether the set is about to become too small, although enough other members
 // are well by all that the coordinator knows, one of them in sync. The fault may be this node's.
-func (l *look) reachesTooFew() bool {
+// A member counts as well once it has not been missed for proof.
+func (l *look) reachesTooFew(proof time.Duration) bool {
 	well := func(m *member) bool {
-		// A new leader of the voters takes everybody for alive.
-		return m != l.self && l.Now.Sub(m.missed) > failoverLeases*l.Lease && !m.Joining &&
+		return m != l.self && l.Now.Sub(m.missed) > proof && !m.Joining &&
 			m.Health.Trouble < cluster.Unreachable && !l.View.Leaving(m.Member.Member)
 	}
 	silent := func(m *member) bool { // one that syncs acknowledges nothing yet
@@ -176,7 +179,7 @@ func (l *look) isDetour(m *member) bool {
 		shows := link.Silent || !third.CaughtUp || lag(third) >= link.RoundTrip/2 // in the log too
 		// Exchanges with a starved host succeed or fail by chance.
 		return shows && through(link) && l.Now.Sub(third.delayed) > window
-	}) || slices.ContainsFunc(l.Outsiders,
+	}) || !m.Link.SeesLess && slices.ContainsFunc(l.Outsiders,
 		func(link Link) bool { return link.Silent && m.Link.BadFor == 0 && through(link) })
 }
 
