@@ -241,3 +241,80 @@ func TestRequestsNameAWrongClusterName(t *testing.T) {
 		c.refuses(w, kv.ErrNoOwner, `"orders"`)
 	})
 }
+
+// A second cluster has the same name and IDs at other addresses, as in two environments. One of its
+// hosts gets one wrong address, and then the right one again.
+func TestWrongAddressStopsOnlyItsOwnCluster(t *testing.T) {
+	for _, peers := range []string{"a", "abc"} {
+		withHosts(t, func(c *hosts) {
+			c.found(peers)
+			first := c.up["a"]
+			c.up = map[string]*Host{}
+			twin := func(id, a string) {
+				o := c.options(id)
+				o.Dir, o.Peers = o.Dir+"-twin", []string{"a=" + a, "b=b:2", "c=c:2"}
+				c.stop(id)
+				c.open(o)
+			}
+			for _, id := range []string{"a", "b", "c"} {
+				twin(id, "a:2")
+			}
+			c.count("b", 1)
+			twin("c", "a:1")
+			time.Sleep(5 * time.Second)
+			c.refuses(c.up["b"], consensus.ErrOtherCluster)
+			must(c.T, first.Node().Set(c.Context(), []byte("k"), nil))
+			twin("c", "a:2")
+			time.Sleep(5 * time.Second)
+			c.count("b", 2)
+		})
+	}
+}
+
+func TestClustersMeetAtASpare(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("a")
+		must(c.T, c.open(c.spare("x", "a")).Ready(c.within(time.Minute)))
+		c.stop("x")
+		c.open(c.listing("d", "dex"))
+		c.open(c.listing("e", "dex"))
+		time.Sleep(10 * time.Second)
+		c.open(c.spare("x", "a"))
+		time.Sleep(5 * time.Second)
+		c.refuses(c.up["d"], consensus.ErrOtherCluster)
+		c.count("x", 1)
+	})
+}
+
+func TestHostThatHasLeftCanBeRecovered(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("abc")
+		c.roll("abc", "a")
+		time.Sleep(3 * time.Second)
+		c.stop("cba")
+		must(c.T, Recover(c.Context(), c.options("c").Dir))
+		h := c.open(c.options("c"))
+		time.Sleep(3 * time.Second)
+		if s := h.coord.Status(); s.Leader != "c" {
+			c.Error(s)
+		}
+	})
+}
+
+func TestWorkerWaitsForItsClusterBesideAStray(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.found("abc")
+		o := c.options("w")
+		o.Dir = ""
+		w := c.open(o)
+		c.count("w", 1)
+		c.loseDisk("c")
+		c.open(c.listing("c", "c"))
+		time.Sleep(5 * time.Second)
+		c.stop("b")
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			must(c.T, w.refusal())
+		}
+	})
+}

@@ -56,6 +56,7 @@ func (c *settings) dropFormerVote() error {
 		if err != nil {
 			return diskError(err)
 		}
+		c.Logger.Info("this host had left its cluster, and returns without its votes", "dir", aside)
 	}
 	return diskError(errors.Join(c.fs.Remove(filepath.Join(c.Dir, leftDir)), c.fs.Sync(c.Dir)))
 }

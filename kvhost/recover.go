@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger"
 )
@@ -54,6 +55,16 @@ func Recover(ctx context.Context, dir string) error {
 		return err
 	}
 	defer t.Close()
+	// The log is about to count again, so the next start must not put it aside.
+	if holds(dir, leftDir) {
+		if _, err := consensus.Inspect(filepath.Join(dir, voterDir)); err != nil {
+			return voterError(err)
+		}
+		err := errors.Join(os.Remove(filepath.Join(dir, leftDir)), disk.OS{}.Sync(dir))
+		if err != nil {
+			return diskError(err)
+		}
+	}
 	return voterError(consensus.Recover(ctx, consensus.Options{
 		ID: o.ID, Dir: filepath.Join(dir, voterDir), Transport: t, Readmit: true,
 		Peers: []consensus.Peer{{ID: o.ID, Addr: o.Addr}},

@@ -16,19 +16,22 @@ import (
 )
 
 // Hosts tell each other which cluster they are in, so that two clusters of one name find each
-// other. Each asks the hosts that it lists, and those of other clusters that it has heard of.
-// Request and answer carry the same message, so a host also learns of a cluster that only calls it.
-// membership.Rivals decides which cluster gives way.
+// other. Each asks the hosts that it lists, and those of the clusters that its own has met. Request
+// and answer carry the same message, so a host also learns of a cluster that only calls it.
 
 // claimMessage is the body of AskClaim and of its answer, as JSON.
 type claimMessage struct {
 	membership.Claim
-	Addr string // empty for an earlier release
+	Addr   string // empty for an earlier release
+	HasLog bool   `json:",omitempty"`
 	// List has the IDs of its Options.Peers in order, also if it has no vote.
 	List []string
-	// Servers are those of its log, for a host of another cluster to ask. So the leaders of both
-	// clusters hear of each other, whichever hosts have met first.
-	Servers []Peer `json:",omitempty"`
+	// Known are the voters that it knows, for a host of another cluster to ask. So the leaders of
+	// both clusters hear of each other, whichever hosts have met first.
+	Known []Peer
+	// ListsYou is set in a request if the sender lists the receiver. It cannot name the generation
+	// that it finds there before the answer, and a host that starts may not have one yet.
+	ListsYou bool `json:",omitempty"`
 }
 
 func decodeClaimMessage(b []byte) (claimMessage, error) {
@@ -36,11 +39,28 @@ func decodeClaimMessage(b []byte) (claimMessage, error) {
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	if max(len(m.Voters), len(m.Peers), len(m.List), len(m.Servers)) > maxPeers ||
+	if max(len(m.Voters), len(m.Peers), len(m.List), len(m.Known)) > maxPeers ||
 		len(m.Addr) > cluster.MaxAddr {
 		return claimMessage{}, fmt.Errorf("%w: a claim with too many hosts", ErrProtocol)
 	}
 	return m, nil
+}
+
+func (m claimMessage) isForeign(ours cluster.ID) bool {
+	return !ours.IsZero() && !m.Generation.IsZero() && m.Generation != ours
+}
+
+// heardBy returns the claim, with what the receiver knows about itself.
+func (m claimMessage) heardBy(own membership.Claim) membership.Claim {
+	complete := func(list []membership.Entry) []membership.Entry {
+		if i := slices.Index(list, membership.Entry{ID: own.ID}); i >= 0 && m.ListsYou {
+			list = slices.Clone(list)
+			list[i].Found = own.Generation
+		}
+		return list
+	}
+	m.Voters, m.Peers = complete(m.Voters), complete(m.Peers)
+	return m.Claim
 }
 
 const (
@@ -65,9 +85,14 @@ type claims struct {
 type heardClaim struct {
 	claimMessage
 	at time.Time
+	// found is the generation that answers at this address, if this host has dialled it. A caller
+	// that names the address proves nothing: another cluster may use the same names.
+	found   cluster.ID
+	dialled bool
 }
 
-func (h *claims) note(from Peer, m claimMessage) {
+// note stores the claim of a host. answered is false if that host has called this one.
+func (h *claims) note(from Peer, m claimMessage, answered bool, ours cluster.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	old, known := h.last[from]
@@ -76,10 +101,14 @@ func (h *claims) note(from Peer, m claimMessage) {
 	}
 	// A cluster that elects a leader must not let another one serve for that moment.
 	m.ID, m.Living = from.ID, m.Living || old.Living && old.Generation == m.Generation
+	now := heardClaim{m, time.Now(), old.found, old.dialled || answered}
+	if answered || old.dialled && old.found.IsZero() || !m.isForeign(ours) {
+		now.found = m.Generation
+	}
 	maps.DeleteFunc(h.last, func(p Peer, c heardClaim) bool { // the host has moved
-		return p.ID == from.ID && time.Since(c.at) > claimsLast
+		return p.ID == from.ID && c.Generation == m.Generation && time.Since(c.at) > claimsLast
 	})
-	h.last[from] = heardClaim{m, time.Now()}
+	h.last[from] = now
 }
 
 func (h *claims) all() map[Peer]heardClaim {
@@ -103,27 +132,26 @@ func (c *Coordinator) seeksRivals() bool { return c.opts.Readmit && c.store != n
 // callRivals exchanges claims until the coordinator closes.
 func (c *Coordinator) callRivals() {
 	for ; c.ctx.Err() == nil && !c.stopped(); c.sleep(2 * c.opts.Timing.Heartbeat) {
-		ours, list := c.generation(), c.known()
+		// An entry with this host's own ID is this host, at an address that it has or once had.
+		list := slices.DeleteFunc(slices.Clone(c.known()),
+			func(p Peer) bool { return p.ID == c.opts.ID })
+		met, _ := c.judge()
 		for p, m := range c.claims.all() {
-			if m.isForeign(ours) {
-				list = union(union(list, []Peer{p}), m.Servers)
+			if slices.Contains(met, m.Generation) {
+				list = union(union(list, []Peer{p}), m.Known)
 			}
 		}
 		fanout.All(list[:min(len(list), maxClaims)], c.exchangeClaims)
 		// Silence may be a partition. So a host that has given way goes on only when the others say
 		// that they have left their cluster, or when it is restarted.
-		doubts := c.life().Standing == membership.Beside
+		doubts, ours := c.life().Standing == membership.Beside, c.generation()
 		c.claims.endRound(func(m heardClaim) bool { return doubts && m.isForeign(ours) })
 		c.review()
 	}
 }
 
-func (m claimMessage) isForeign(ours cluster.ID) bool {
-	return !ours.IsZero() && !m.Generation.IsZero() && m.Generation != ours
-}
-
 func (c *Coordinator) exchangeClaims(p Peer) error {
-	if p.ID == c.opts.ID {
+	if p == (Peer{c.opts.ID, c.opts.Transport.Addr()}) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
@@ -132,8 +160,10 @@ func (c *Coordinator) exchangeClaims(p Peer) error {
 	if err != nil {
 		return err
 	}
-	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskClaim, Generation: c.generation()},
-		survey.Encode(c.claimMessage()))
+	own := c.claimMessage()
+	own.ListsYou = slices.Contains(own.Known, p)
+	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskClaim, Generation: own.Generation},
+		survey.Encode(own))
 	var m claimMessage // an earlier release refuses the request
 	switch {
 	case rep.Err != nil:
@@ -145,7 +175,7 @@ func (c *Coordinator) exchangeClaims(p Peer) error {
 			return err
 		}
 	}
-	c.hearClaim(p, m)
+	c.hearClaim(p, m, true)
 	return nil
 }
 
@@ -155,52 +185,57 @@ func (c *Coordinator) answerClaim(from cluster.NodeID, body []byte) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	if string(from) != c.opts.ID {
-		c.hearClaim(Peer{string(from), m.Addr}, m)
-	}
+	c.hearClaim(Peer{string(from), m.Addr}, m, false)
 	return survey.Encode(c.claimMessage()), nil
 }
 
-func (c *Coordinator) hearClaim(from Peer, m claimMessage) {
-	if c.claims.note(from, m); m.isForeign(c.generation()) {
+func (c *Coordinator) hearClaim(from Peer, m claimMessage, answered bool) {
+	ours := c.generation()
+	if c.claims.note(from, m, answered, ours); m.isForeign(ours) {
 		c.review()
 	}
 }
 
-// ownClaim returns what this host knows of its cluster from its own log.
-func (c *Coordinator) ownClaim() membership.Claim {
+// ownClaim returns what this host knows of its cluster from its own log and its own calls.
+func (c *Coordinator) ownClaim(heard map[Peer]heardClaim) membership.Claim {
 	m := membership.Claim{ID: c.opts.ID, Generation: c.generation()}
 	for _, p := range c.opts.Peers {
-		m.Peers = append(m.Peers, p.ID)
+		m.Peers = append(m.Peers, membership.Entry{ID: p.ID, Found: heard[p].found})
 	}
-	slices.Sort(m.Peers)
-	if c.life().Seat == membership.Voting {
-		for _, s := range c.raft().Servers() {
-			if s.Votes {
-				m.Voters = append(m.Voters, s.ID.Node())
+	if c.life().Seat != membership.Voting {
+		return m
+	}
+	for _, s := range c.raft().Servers() {
+		e := membership.Entry{ID: s.ID.Node()}
+		for _, at := range c.addresses(s.Address.Peer()) { // as Raft looks for it
+			if e.Found.IsZero() && e.ID != c.opts.ID {
+				e.Found = heard[Peer{e.ID, at.Addr}].found
 			}
 		}
-		m.Living = c.inTouch() || len(m.Voters) == 1
+		if s.Votes {
+			m.Voters = append(m.Voters, e)
+		}
 	}
+	m.Living = c.inTouch() || len(m.Voters) == 1
 	return m
 }
 
 func (c *Coordinator) claimMessage() claimMessage {
 	c.review()
-	m := claimMessage{Claim: c.ownClaim(), Addr: c.opts.Transport.Addr()}
-	if m.List, m.Servers = m.Peers, c.configuration(); len(m.Voters) == 0 {
+	known := c.known()
+	m := claimMessage{Claim: c.ownClaim(c.claims.all()), Addr: c.opts.Transport.Addr(),
+		HasLog: c.hasState(), List: c.peerIDs(), Known: known[:min(len(known), maxPeers)]}
+	if len(m.Voters) == 0 {
 		m.Peers = nil
 	}
 	return m
 }
 
-// foreignHosts returns the hosts that have last said that they belong to another cluster.
-func (c *Coordinator) foreignHosts() (list []Peer) {
-	ours := c.generation()
-	for p, m := range c.claims.all() {
-		if m.isForeign(ours) {
-			list = append(list, p)
-		}
+// peerIDs returns the IDs of Options.Peers, in order.
+func (c *Coordinator) peerIDs() (ids []string) {
+	for _, p := range c.opts.Peers {
+		ids = append(ids, p.ID)
 	}
-	return list
+	slices.Sort(ids)
+	return ids
 }

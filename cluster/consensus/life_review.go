@@ -39,6 +39,12 @@ func (e *evidence) noteView(other error) {
 	}
 }
 
+func (e *evidence) sawOtherView() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.otherView != nil
+}
+
 // review brings the coordinator's condition up to date, and returns it. It does not wait.
 func (c *Coordinator) review() membership.Life {
 	c.evidence.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/internal/survey"
@@ -27,21 +28,34 @@ func (c *Coordinator) listens() bool {
 		c.opts.Returning && len(c.opts.Peers) == 1 && len(c.raft().Servers()) <= 1
 }
 
-// rivals returns the hosts of the clusters to which this one gives way.
-func (c *Coordinator) rivals() []string {
+// foreignHosts returns the hosts that have last said that they belong to another cluster.
+func (c *Coordinator) foreignHosts() (list []Peer) {
+	ours := c.generation()
+	for p, m := range c.claims.all() {
+		if m.isForeign(ours) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// judge returns the clusters that this one has met, and the hosts of those to which it gives way.
+func (c *Coordinator) judge() (met []cluster.ID, rivals []string) {
 	if len(c.foreignHosts()) == 0 {
-		return nil
+		return nil, nil
 	}
-	var heard []membership.Claim
-	for _, m := range c.claims.all() {
-		heard = append(heard, m.Claim)
+	heard := c.claims.all()
+	own := c.ownClaim(heard)
+	var others []membership.Claim
+	for _, m := range heard {
+		others = append(others, m.heardBy(own))
 	}
-	return membership.Rivals(c.ownClaim(), heard)
+	return membership.Judge(own, others)
 }
 
 // rivalry returns an error if this cluster gives way to another.
 func (c *Coordinator) rivalry() error {
-	if rivals := c.rivals(); len(rivals) > 0 {
+	if _, rivals := c.judge(); len(rivals) > 0 {
 		return fmt.Errorf("%w: hosts %.300q run a cluster without %q, under the same name, so the "+
 			"cluster of %[3]q serves nothing", ErrOtherCluster, rivals, c.opts.ID)
 	}
@@ -56,7 +70,7 @@ func (c *Coordinator) orphanhood(lastView time.Time) error {
 	}
 	heard, cause := c.claims.all(), ErrNoState
 	for _, m := range heard {
-		if m.Generation == ours && len(m.Servers) > 0 {
+		if m.Generation == ours && m.HasLog {
 			return nil
 		}
 	}
@@ -76,7 +90,7 @@ func (c *Coordinator) orphanhood(lastView time.Time) error {
 // OtherLists returns the IDs of the hosts that this one has lately talked to, and that were opened
 // with other Options.Peers. It needs Options.Readmit and Options.Dir, but no leader.
 func (c *Coordinator) OtherLists() (ids []string) {
-	own := c.ownClaim().Peers
+	own := c.peerIDs()
 	for _, m := range c.claims.all() {
 		if m.Addr != "" && !slices.Equal(m.List, own) && time.Since(m.at) < 2*c.stepTimeout() {
 			ids = append(ids, m.ID)

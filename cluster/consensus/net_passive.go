@@ -82,7 +82,9 @@ func (w *passiveWatch) watchAt(p transport.Peer) error {
 			c.leader.Store(leader)
 		}
 	}
-	if err := watcher.Greet(ctx); err != nil {
+	// A voter without a leader is of no use, except to show that the right cluster is still there.
+	if err := watcher.Greet(ctx); err != nil &&
+		(ctx.Err() != nil || c.generation().IsZero() || !c.evidence.sawOtherView()) {
 		return err
 	}
 	ask := wire.Request{Kind: wire.AskWatch, ID: wire.WatchID, Generation: c.generation()}

@@ -188,6 +188,13 @@ func (c *Coordinator) serveWatch(ctx context.Context, r wire.Request,
 		c.sleep(askPause) // the stream ends with this call, and the answer may still be on its way
 		return
 	}
+	// One view shows the caller that its cluster is still there, and only lacks a leader.
+	if ours := c.generation(); !ours.IsZero() && r.Generation == ours && !c.inTouch() &&
+		c.hasState() {
+		answer(wire.CodeOK, encodeSnapshot(ours, c.views.View()))
+		c.sleep(askPause)
+		return
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg sync.WaitGroup

@@ -69,7 +69,7 @@ func (c *Coordinator) pollVoters(ctx context.Context) (cluster.Quorum, int) {
 	c.polls.servers = c.serversBy(p)
 	q := p.quorum(c.polls.servers)
 	q.LeaderChanges, q.Err = c.polls.leaders.note(q.Leader, q.Term), c.Status().Err
-	rivals := c.rivals()
+	_, rivals := c.judge()
 	for _, peer := range c.foreignHosts() { // they were to be voters, or list this one as theirs
 		same := func(v cluster.Voter) bool { return v.ID == peer.ID }
 		if !slices.ContainsFunc(q.Voters, same) && slices.Contains(rivals, peer.ID) {

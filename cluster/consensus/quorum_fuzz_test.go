@@ -19,10 +19,10 @@ func FuzzVoterState(f *testing.F) {
 }
 
 func FuzzClaimMessage(f *testing.F) {
-	f.Add([]byte(`{"ID":"a","Living":true,"Voters":["a"],"Addr":"a:1","Servers":[{"ID":"b"}]}`))
+	f.Add([]byte(`{"ID":"a","Living":true,"Voters":[{"ID":"a"}],"Addr":"a:1","Known":[{"ID":"b"}]}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := decodeClaimMessage(b)
-		if len(m.Servers) > maxPeers || err != nil && m.Addr != "" {
+		if len(m.Known) > maxPeers || err != nil && m.Addr != "" {
 			t.Errorf("%+v, %v", m, err)
 		}
 	})

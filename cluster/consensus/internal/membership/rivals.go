@@ -8,17 +8,18 @@ import (
 )
 
 // Two clusters of one name can come about whenever hosts found one while they cannot reach the
-// other. Once they have met, at most one may go on. But a stray host must not be able to stop a
-// cluster by calling it, or one typing mistake would cause an outage. So:
+// other. Once they have met, at most one may go on. But a mistake in one cluster must not stop
+// another that has no part in it. So:
 //
-//   - Only a living cluster counts: one that has had a leader since this host has known of it.
-//   - Clusters have met if one of them lists a host of the other, in its log or in the Peers of a
-//     voter. The one that lists gives way, because it is the one whose picture is wrong.
-//   - The exception is a cluster that outweighs the other: it has more voters, and lists most of
-//     the other's. Then the other is a part of it that has gone astray, and gives way.
+//   - Only a living cluster can stop another: one that has had a leader since it was heard of.
+//   - Clusters have met if one lists a host of the other, in its log or in the Peers of a voter.
+//     The one that lists gives way, because it is the one whose picture is wrong.
+//   - If one has more voters, and its log has most voters of the other, the other is a part of it
+//     that has gone astray. Then that one gives way instead.
+//   - If each lists the other, only the one with fewer voters gives way. With equally many, both do.
 //
-// Both clusters apply this rule to the same claims. Two cannot outweigh each other, so at least one
-// gives way. Both do if they list each other, and neither outweighs.
+// Both clusters apply this rule to the same claims. IDs alone prove nothing, because two clusters
+// often use the same ones. What counts is who has answered at the address that a host lists.
 
 // Claim is what a host says about its cluster. The names of its fields are the wire format.
 type Claim struct {
@@ -26,18 +27,28 @@ type Claim struct {
 	Generation cluster.ID // zero: it belongs to none
 	// Living means that it hears from a leader, or is the only voter.
 	Living bool `json:",omitempty"`
-	// Voters have a vote in its log. Peers are those of its options. Both are empty unless it has a
-	// vote itself: what other hosts list must not stop a cluster.
-	Voters, Peers []string `json:",omitempty"`
+	// Voters have a vote in its log. Peers are those of its options. Others get both only if it has
+	// a vote itself: what a spare lists must not stop a cluster.
+	Voters, Peers []Entry `json:",omitempty"`
 }
+
+// Entry is a host that another lists.
+type Entry struct {
+	ID    string
+	Found cluster.ID `json:",omitzero"` // the generation that has answered at its address, if any
+}
+
+type idSet = map[string]bool
 
 // party is one cluster, as the claims of its hosts show it.
 type party struct {
-	living               bool
-	hosts, voters, lists map[string]bool
+	generation    cluster.ID
+	living        bool
+	hosts, voters idSet
+	// inLog and inPeers are the hosts of other clusters that it lists.
+	inLog, inPeers map[Entry]bool
 }
 
-// partiesOf sorts claims by cluster. A voter that has answered for another cluster does not count.
 func partiesOf(claims []Claim) map[cluster.ID]*party {
 	all := map[cluster.ID]*party{}
 	for _, c := range claims {
@@ -46,69 +57,87 @@ func partiesOf(claims []Claim) map[cluster.ID]*party {
 		}
 		p := all[c.Generation]
 		if p == nil {
-			p = &party{hosts: map[string]bool{}, voters: map[string]bool{}, lists: map[string]bool{}}
+			p = &party{c.Generation, false, idSet{}, idSet{}, map[Entry]bool{}, map[Entry]bool{}}
 			all[c.Generation] = p
 		}
 		p.living, p.hosts[c.ID] = p.living || c.Living, true
-		for _, id := range c.Voters {
-			p.voters[id], p.lists[id] = true, true
+		for _, l := range c.Voters {
+			if p.voters[l.ID] = true; l.isOutside(c.Generation) {
+				p.inLog[l] = true
+			}
 		}
-		for _, id := range c.Peers {
-			p.lists[id] = true
+		for _, l := range c.Peers {
+			if l.isOutside(c.Generation) {
+				p.inPeers[l] = true
+			}
 		}
 	}
 	for _, p := range all {
-		for _, other := range all {
-			maps.DeleteFunc(p.voters,
-				func(id string, _ bool) bool { return other.hosts[id] && !p.hosts[id] })
+		for l := range p.inLog {
+			delete(p.voters, l.ID)
 		}
 	}
 	return all
 }
 
-// count returns how many of the IDs p lists.
-func (p *party) count(ids map[string]bool) (n int) {
-	for id := range ids {
-		if p.lists[id] {
-			n++
+func (l Entry) isOutside(g cluster.ID) bool { return !l.Found.IsZero() && l.Found != g }
+
+func (p *party) lists(other *party) bool {
+	for _, entries := range []map[Entry]bool{p.inLog, p.inPeers} {
+		for l := range entries {
+			if l.Found == other.generation {
+				return true
+			}
 		}
 	}
-	return n
+	return false
 }
 
-func (p *party) outweighs(other *party) bool {
-	return len(p.voters) > len(other.voters) && p.count(other.voters) > len(other.voters)/2
+// contains reports whether the other cluster is a part of this one that has gone astray.
+func (p *party) contains(other *party) bool {
+	ours := 0
+	for id := range other.voters {
+		if p.inLog[Entry{id, other.generation}] {
+			ours++
+		}
+	}
+	return len(p.voters) > len(other.voters) && ours > len(other.voters)/2
 }
 
 func (p *party) givesWayTo(other *party) bool {
-	return other.living && (other.outweighs(p) || p.count(other.hosts) > 0 && !p.outweighs(other))
+	prevails := p.contains(other) || other.lists(p) && len(p.voters) > len(other.voters)
+	return other.living && (other.contains(p) || p.lists(other) && !prevails)
 }
 
-// Rivals returns the hosts of the clusters to which that of a host gives way, in order, or nil.
-// own is that host's claim, and heard are the claims of others.
+// Judge returns the other clusters that a host's has met, and the hosts of those to which it gives
+// way, in order. own is that host's claim, and heard are the claims of others.
 //
 // A cluster also gives way if it has too few voters to be the one that its Peers describe, and most
 // of those are in other clusters, living or not.
-func Rivals(own Claim, heard []Claim) []string {
+func Judge(own Claim, heard []Claim) (met []cluster.ID, rivals []string) {
 	if own.Generation.IsZero() {
-		return nil
+		return nil, nil
 	}
 	parties := partiesOf(append(slices.Clip(heard), own))
 	ours := parties[own.Generation]
-	var rivals, foreign []string
-	for _, p := range parties {
-		for id := range p.hosts {
-			if p != ours && ours.givesWayTo(p) {
-				rivals = append(rivals, id)
-			}
-			if !ours.hosts[id] && slices.Contains(own.Peers, id) && !slices.Contains(foreign, id) {
-				foreign = append(foreign, id)
-			}
+	delete(parties, own.Generation)
+	for g, p := range parties {
+		if ours.lists(p) || p.lists(ours) {
+			met = append(met, g)
+		}
+		if ours.givesWayTo(p) {
+			rivals = slices.AppendSeq(rivals, maps.Keys(p.hosts))
+		}
+	}
+	var foreign []string
+	for _, l := range own.Peers {
+		if l.isOutside(own.Generation) {
+			foreign = append(foreign, l.ID)
 		}
 	}
 	if half := len(own.Peers) / 2; len(own.Voters) <= half && len(foreign) > half {
 		rivals = append(rivals, foreign...)
 	}
 	slices.Sort(rivals)
-	return slices.Compact(rivals)
+	return met, slices.Compact(rivals)
 }

@@ -11,16 +11,33 @@ import (
 
 // clusterOf returns the claims of a cluster's hosts. Each letter is a host.
 func clusterOf(living bool, hosts, voters, peers string) (all []Claim) {
+	entries := func(ids string) (list []Entry) {
+		for id := range strings.SplitSeq(ids, "") {
+			list = append(list, Entry{ID: id})
+		}
+		return list
+	}
 	g := cluster.NewID()
 	for id := range strings.SplitSeq(hosts, "") {
-		all = append(all, Claim{ID: id, Generation: g, Living: living,
-			Voters: strings.Split(voters, ""), Peers: strings.Split(peers, "")})
+		all = append(all, Claim{id, g, living, entries(voters), entries(peers)})
 	}
 	return all
 }
 
+// stops reports whether the first cluster gives way, once each host has dialled those that it lists.
 func stops(ours, theirs []Claim) bool {
-	return Rivals(ours[0], slices.Concat(ours[1:], theirs)) != nil
+	all := slices.Concat(ours, theirs)
+	for _, c := range all {
+		for _, list := range [][]Entry{c.Voters, c.Peers} {
+			for i, e := range list {
+				if at := slices.IndexFunc(all, func(c Claim) bool { return c.ID == e.ID }); at >= 0 {
+					list[i].Found = all[at].Generation
+				}
+			}
+		}
+	}
+	_, rivals := Judge(all[0], all[1:])
+	return rivals != nil
 }
 
 func TestWhoGivesWay(t *testing.T) {
@@ -44,6 +61,8 @@ func TestWhoGivesWay(t *testing.T) {
 			clusterOf(true, "abc", "abc", "abc"), clusterOf(true, "defg", "adefg", "adefg"), "y"},
 		"new peers have founded their own": {
 			clusterOf(true, "abc", "abc", "ade"), clusterOf(true, "de", "ade", "ade"), "y"},
+		"a larger cluster has a single peer in one list": {
+			clusterOf(true, "a", "a", "a"), clusterOf(true, "bcd", "bcd", "abc"), "y"},
 		"they have not met": {
 			clusterOf(true, "a", "a", "a"), clusterOf(true, "bcd", "bcd", "bcd"), ""},
 	} {
@@ -78,7 +97,8 @@ func TestOfTwoThatHaveMetOneGivesWay(t *testing.T) {
 		xs, ys := all[:border], all[border:]
 		x, y := clusterOf(true, xs, with(xs), with(xs)), clusterOf(true, ys, with(ys), with(ys))
 		lists := func(c Claim, ids string) bool {
-			return strings.ContainsAny(strings.Join(slices.Concat(c.Voters, c.Peers), ""), ids)
+			return slices.ContainsFunc(slices.Concat(c.Voters, c.Peers),
+				func(e Entry) bool { return strings.Contains(ids, e.ID) })
 		}
 		if met := lists(x[0], ys) || lists(y[0], xs); met != (stops(x, y) || stops(y, x)) {
 			t.Fatalf("have met: %v\n%+v\n%+v", met, x[0], y[0])

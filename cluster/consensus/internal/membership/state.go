@@ -155,13 +155,14 @@ var standings = [NumStandings]Row{
 		Doc:    "Its cluster has no majority, and some of the voters are in another one now.",
 		Remedy: keepOne},
 	Beside: {Name: "beside another cluster", May: Found | Vote, Fault: true,
-		Doc:    "Another cluster of its name runs, and its own gives way.",
-		Remedy: keepOne + "; if the other is gone for good, restart the hosts of this one"},
+		Doc: "Another cluster of its name runs, and its own gives way.",
+		Remedy: "correct Peers if they lead to the other by mistake; otherwise " + keepOne +
+			"; if the other is gone for good, restart the hosts of this one"},
 	Orphaned: {Name: "orphaned", May: Found | Vote, Fault: true,
 		Doc: "It has no log itself, and all voters of its cluster have lost theirs.",
-		Remedy: "if this host has data that you need, save it with `kvctl backup -stale`, and " +
-			"restore the cluster from that; then stop it, move its directory away, and start it " +
-			"again; what only it holds is lost"},
+		Remedy: "if the cluster was recovered, restart this host; otherwise save its data with " +
+			"`kvctl backup -stale` to restore from, and then move its directory away; " +
+			"what only it holds is lost"},
 	LeftBehind: {Name: "left behind", May: Found | Vote, Fault: true,
 		Doc:    "It hears nothing of its cluster, and a voter of another one answers.",
 		Remedy: "start the voters of its own cluster, or correct the addresses"},
