@@ -295,6 +295,19 @@ func TestJudgePrimary(t *testing.T) {
 		{"a replica reaches a host without a copy that it does not", func(s scene) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 		}, "4.0 hands over to C: slow link"},
+		{"only a replica that has given up the role reaches the other", func(s scene) {
+			s.c.Link = Link{BadFor: s.at, Silent: true, Detours: []string{"B"}}
+			s.b.Health.Declines = true
+		}, "4.0 hands over to B: slow link"},
+		{"the replica that reaches that host misses another", func(s scene) {
+			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
+			s.c.Link.SeesLess = true
+		}, ""},
+		{"it was restarted, and a failover replaces its earlier process", func(s scene) {
+			if s.Serves, s.Leased = false, false; s.at > 0 {
+				s.Group.Epoch, s.Group.Primary = 2, s.b.MemberID
+			}
+		}, ""},
 		{"only a starved replica reaches that host", func(s scene) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 			s.c.Delay = 200 * ms

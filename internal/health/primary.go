@@ -168,18 +168,20 @@ func (l *look) allLinksAreBad() bool {
 }
 
 // isDetour reports whether a member has a good link to a third host, to which this node has none.
-// As the primary, it could serve both.
+// As the primary, it could serve both. For the sake of a member it gets the role even if it has
+// lately given that up: mayGiveWay limits how often.
 func (l *look) isDetour(m *member) bool {
 	through := func(link Link) bool {
 		return link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host()) &&
-			l.stays(m) && m.Health == (cluster.Health{}) && m.Delay < sched.CalmBelow
+			l.stays(m) && m.Health == cluster.Health{Declines: m.Health.Declines} &&
+			m.Delay < sched.CalmBelow
 	}
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
 		shows := link.Silent || !third.CaughtUp || lag(third) >= link.RoundTrip/2 // in the log too
 		// Exchanges with a starved host succeed or fail by chance.
 		return shows && through(link) && l.Now.Sub(third.delayed) > window
-	}) || !m.Link.SeesLess && slices.ContainsFunc(l.Outsiders,
+	}) || !m.Link.SeesLess && !m.Health.Declines && slices.ContainsFunc(l.Outsiders,
 		func(link Link) bool { return link.Silent && m.Link.BadFor == 0 && through(link) })
 }
 
