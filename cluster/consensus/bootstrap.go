@@ -18,7 +18,9 @@ import (
 func (c *Coordinator) isFirstVoter() bool { return c.raft() != nil && c.mayBootstrap() }
 
 func (c *Coordinator) mayBootstrap() bool {
-	return !c.opts.Voter && c.storedID(neverBootstrapKey).IsZero()
+	// The view of a cluster that it has watched would hide those of the new one.
+	watched := c.opts.Readmit && c.heard.Load() != nil && c.opts.Generation.IsZero()
+	return !c.opts.Voter && !watched && c.storedID(neverBootstrapKey).IsZero()
 }
 
 // peerReport is what the other voters tell one without state. It goes by ID, because one voter may

@@ -24,6 +24,7 @@ type claimMessage struct {
 	membership.Claim
 	Addr   string // empty for an earlier release
 	HasLog bool   `json:",omitempty"`
+	View   uint64 // the version of its view
 	// List has the IDs of its Options.Peers in order, also if it has no vote.
 	List []string
 	// Known are the voters that it knows, for a host of another cluster to ask. So the leaders of
@@ -142,6 +143,7 @@ func (c *Coordinator) callRivals() {
 			}
 		}
 		fanout.All(list[:min(len(list), maxClaims)], c.exchangeClaims)
+		c.checkViews()
 		// Silence may be a partition. So a host that has given way goes on only when the others say
 		// that they have left their cluster, or when it is restarted.
 		doubts, ours := c.life().Standing == membership.Beside, c.generation()
@@ -222,11 +224,15 @@ func (c *Coordinator) ownClaim(heard map[Peer]heardClaim) membership.Claim {
 
 func (c *Coordinator) claimMessage() claimMessage {
 	c.review()
-	known := c.known()
-	m := claimMessage{Claim: c.ownClaim(c.claims.all()), Addr: c.opts.Transport.Addr(),
-		HasLog: c.hasState(), List: c.peerIDs(), Known: known[:min(len(known), maxPeers)]}
+	known, view := c.known(), c.View().Version
+	m := claimMessage{View: view, Claim: c.ownClaim(c.claims.all()),
+		Addr: c.opts.Transport.Addr(), HasLog: c.hasState(), List: c.peerIDs(),
+		Known: known[:min(len(known), maxPeers)]}
 	if len(m.Voters) == 0 {
 		m.Peers = nil
+	}
+	if g := c.heard.Load(); g != nil && *g != m.Generation {
+		m.View = 0 // it may be of a cluster that this host watched before it was added to this one
 	}
 	return m
 }

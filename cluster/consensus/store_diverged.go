@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 
@@ -70,6 +71,24 @@ func (c *Coordinator) checkDecided(voter string, term uint64) error {
 	}
 	return c.diverge(fmt.Sprintf("%q was elected without entry %d, which %q has applied",
 		c.opts.ID, d.Index, voter))
+}
+
+// checkViews stops this voter if it leads, and another host has seen a later view than its log has.
+// A host without a vote may be the only one that knows that all voters were put back.
+func (c *Coordinator) checkViews() {
+	for _, m := range c.claims.all() {
+		if c.leads() == nil || m.Generation != c.fsm.current() || m.View <= c.fsm.latest().Version {
+			continue
+		}
+		// After a barrier, it has applied all that was decided before the claim was made.
+		ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
+		err := c.raft().Barrier(ctx)
+		cancel()
+		if err == nil && c.leads() != nil && m.View > c.fsm.latest().Version {
+			_ = c.diverge(fmt.Sprintf("%q leads without view %d, which %q has seen",
+				c.opts.ID, m.View, m.ID))
+		}
+	}
 }
 
 func (c *Coordinator) diverge(finding string) error {

@@ -39,6 +39,7 @@ func advices() []advice {
 		{`voter "(\w)" at|dial (\w) at`, (*operator).startMissing},
 		{`start them with the new Peers; if their disks are gone`, (*operator).finishChange},
 		{`kvctl reset ([\w#]+)`, (*operator).reset},
+		{`raise it to \d`, (*operator).raiseLevel},
 		{`kvctl copies (\d)`, (*operator).setCopies},
 		{`kvctl failover -force|call Failover with Force`, (*operator).force},
 	}
@@ -283,6 +284,12 @@ func (o *operator) reset(h *host, found []string) {
 		}
 	}
 	o.lookAgain()
+}
+
+func (o *operator) raiseLevel(h *host, _ []string) {
+	_, err := h.Coordinator().Propose(o.within(10*time.Second),
+		cluster.SetLevel{Level: cluster.MaxLevel})
+	o.trace.Add("level: %v", err)
 }
 
 func (o *operator) setCopies(h *host, found []string) {
