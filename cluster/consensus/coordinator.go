@@ -58,7 +58,7 @@ type Coordinator struct {
 	claims    claims
 
 	logReports logReports
-	asked      sync.Map // from the ID of a voter to when its last request arrived
+	asked      sync.Map // from the ID of a voter to its lastRequest
 	marked     sync.Map // the IDs of the voters that have answered the last mark
 	// unlistedAt is when a leader last said that this voter, which stands by, is not listed.
 	unlistedAt atomic.Pointer[time.Time]

@@ -146,33 +146,43 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 			s.Followers = append(s.Followers, health.Follower{ID: id,
 				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID),
 				RoundTrip: c.raft().RoundTrip(v.ID),
-				Mute:      c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4)})
+				Mute:      c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4, false)})
 		}
 	}
 	return s
 }
 
+// lastRequest is when the last request of a voter arrived. If none has since this voter began to
+// lead, it is when isMute first asked about that voter.
+type lastRequest struct {
+	at      time.Time
+	arrived bool
+}
+
 // noteRequest notes that a request has arrived, if it is from a voter that isMute has asked about.
 func (c *Coordinator) noteRequest(from cluster.NodeID) {
 	if _, watched := c.asked.Load(string(from)); watched {
-		c.asked.Store(string(from), time.Now())
+		c.asked.Store(string(from), lastRequest{time.Now(), true})
 	}
 }
 
 // isMute reports whether no request of a voter has arrived for some time, although the view knows
-// its node. That node sends heartbeats, and a voter with a disk also sends its marks.
-func (c *Coordinator) isMute(id string, limit time.Duration) bool {
-	last, _ := c.asked.LoadOrStore(id, time.Now())
+// its node. That node sends heartbeats, and a voter with a disk also sends its marks. With proof
+// set, a voter counts as mute until its first request.
+func (c *Coordinator) isMute(id string, limit time.Duration, proof bool) bool {
+	v, _ := c.asked.LoadOrStore(id, lastRequest{at: time.Now()})
+	last := v.(lastRequest)
 	_, beats := c.fsm.latest().Nodes[cluster.NodeID(id)]
 	limit = sched.Stretch(limit, c.Delays().With(cluster.NodeID(id)))
-	return beats && c.store != nil && time.Since(last.(time.Time)) > limit
+	return beats && c.store != nil && (time.Since(last.at) > limit || proof && !last.arrived)
 }
 
-// isDeaf reports whether all other voters that answer this leader have missed a heartbeat. The
-// fault is then probably its own, such as a closed port. A failover would make a node of its own
-// host the primary, with nobody else in sync.
+// isDeaf reports whether all other voters that answer this leader have missed a heartbeat, or have
+// sent none yet. The fault is then probably its own, such as a closed port. A failover would make a
+// node of its own host the primary, with nobody else in sync. A leader that has yielded has sent
+// the heartbeats elsewhere itself.
 func (c *Coordinator) isDeaf() bool {
 	others := c.leaderSigns().Followers
-	return len(others) > 0 && !slices.ContainsFunc(others,
-		func(f health.Follower) bool { return !c.isMute(f.ID, c.Lease()*2/3) })
+	return c.hasYielded() || len(others) > 0 && !slices.ContainsFunc(others,
+		func(f health.Follower) bool { return !c.isMute(f.ID, c.Lease()*2/3, true) })
 }

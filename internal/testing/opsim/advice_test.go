@@ -176,7 +176,7 @@ func (o *operator) keepAPeer(h *host, found []string) {
 		o.startEmpty(h, nil)
 		return
 	}
-	h.peers, h.stays = found[1], true
+	h.peers = strings.Join(slices.Sorted(strings.SplitSeq(h.peers+found[1], "")), "")
 	o.start(h)
 }
 
@@ -231,7 +231,7 @@ func (o *operator) recoverBest(_ *host, found []string) {
 	o.must(kvhost.Recover(o.t.Context(), o.dir(best)))
 	peers := best.peers
 	if !best.isPeer() {
-		peers = best.id + peers[1:]
+		peers = strings.Join(slices.Sorted(strings.SplitSeq(best.id+peers[1:], "")), "")
 	}
 	for _, h := range all {
 		if h != best {
