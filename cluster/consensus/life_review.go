@@ -18,7 +18,7 @@ type evidence struct {
 	// otherView says that only another cluster has offered its view, since otherSince.
 	otherView  error
 	otherSince time.Time
-	ownViewAt  time.Time // when its own cluster last did
+	newViewAt  time.Time // when it last got a later view of its own cluster
 }
 
 func (e *evidence) noteLoss(err error) {
@@ -34,9 +34,13 @@ func (e *evidence) noteView(other error) {
 	if e.otherView == nil {
 		e.otherSince = time.Now()
 	}
-	if e.otherView = other; other == nil {
-		e.ownViewAt = time.Now()
-	}
+	e.otherView = other
+}
+
+func (e *evidence) noteNewView() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.newViewAt = time.Now()
 }
 
 func (e *evidence) sawOtherView() bool {
@@ -88,7 +92,7 @@ func (c *Coordinator) standing() (membership.Event, error) {
 	if errors.Is(loss, ErrOtherCluster) {
 		return membership.VotersMovedOn, loss
 	}
-	if err := c.orphanhood(e.ownViewAt); err != nil {
+	if err := c.orphanhood(e.newViewAt); err != nil {
 		return membership.AllLogsLost, err
 	}
 	if err := c.rivalry(); err != nil {

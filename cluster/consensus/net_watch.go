@@ -109,6 +109,9 @@ func (c *Coordinator) publishFrame(p transport.Peer, f transport.Frame) error {
 		return fmt.Errorf("voter %q: %w", p.ID, errUnknownPeer)
 	}
 	c.evidence.noteView(nil)
+	if v.Version > c.View().Version || c.generation().IsZero() {
+		c.evidence.noteNewView() // hosts without a log may pass an old one on for ever
+	}
 	if !g.IsZero() {
 		c.heard.CompareAndSwap(nil, &g)
 	}

@@ -82,7 +82,7 @@ func (c *Coordinator) startRaft(node *raftnode.Node, storage raftnode.Storage) e
 // layerEnv returns all that Raft's connections may use of this voter.
 func (c *Coordinator) layerEnv(timeout time.Duration) raftnet.Env {
 	return raftnet.Env{
-		Generation:  func() cluster.ID { return cmp.Or(c.fsm.current(), c.storedID(serverIDKey)) },
+		Generation:  c.raftGeneration,
 		Level:       func() uint32 { return c.fsm.latest().Level },
 		ServerID:    c.serverID,
 		Addresses:   c.addresses,
@@ -99,6 +99,16 @@ func (c *Coordinator) layerEnv(timeout time.Duration) raftnet.Env {
 			}
 		},
 	}
+}
+
+// raftGeneration returns the only generation whose log this voter takes, or zero for any. With
+// Options.Readmit that may be one that it has only watched, because it keeps that one's view.
+func (c *Coordinator) raftGeneration() cluster.ID {
+	g := cmp.Or(c.fsm.current(), c.storedID(serverIDKey))
+	if g.IsZero() && c.opts.Readmit && !c.hasState() {
+		return c.generation()
+	}
+	return g
 }
 
 // raftEnv returns all that Raft may use of this voter.

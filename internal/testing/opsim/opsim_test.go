@@ -45,11 +45,12 @@ func TestSeeds(t *testing.T) {
 
 // These seeds have failed once.
 func TestRegressions(t *testing.T) {
-	runSeed(t, 241) // hosts that had only watched a lost cluster waited without a word
-	runSeed(t, 297) // an empty host kept the view of a cluster that it never joined
-	runSeed(t, 439) // a host that had begun to found a cluster followed no other as a spare
-	runSeed(t, 924) // the only voter was put back, and only a spare knew better
-	runSeed(t, 927) // a host that had watched a lost cluster helped to found the next one
+	runSeed(t, 241)  // hosts that had only watched a lost cluster waited without a word
+	runSeed(t, 297)  // an empty host kept the view of a cluster that it never joined
+	runSeed(t, 439)  // a host that had begun to found a cluster followed no other as a spare
+	runSeed(t, 924)  // the only voter was put back, and only a spare knew better
+	runSeed(t, 927)  // a host that had watched a lost cluster helped to found the next one
+	runSeed(t, 2106) // and such a host took the log of the next one
 }
 
 func runSeed(t *testing.T, seed uint64) {
