@@ -134,7 +134,7 @@ func (c *Coordinator) seeksRivals() bool { return c.opts.Readmit && c.store != n
 func (c *Coordinator) callRivals() {
 	for ; c.ctx.Err() == nil && !c.stopped(); c.sleep(2 * c.opts.Timing.Heartbeat) {
 		// An entry with this host's own ID is this host, at an address that it has or once had.
-		list := slices.DeleteFunc(slices.Clone(c.known()),
+		list := slices.DeleteFunc(slices.Clone(c.possibleVoters()),
 			func(p Peer) bool { return p.ID == c.opts.ID })
 		met, _ := c.judge()
 		for p, m := range c.claims.all() {
@@ -150,6 +150,21 @@ func (c *Coordinator) callRivals() {
 		c.claims.endRound(func(m heardClaim) bool { return doubts && m.isForeign(ours) })
 		c.review()
 	}
+}
+
+// possibleVoters returns the voters that this host knows. Without a log, it may have got its view
+// from another host without one, so it adds those that its cluster's hosts know.
+func (c *Coordinator) possibleVoters() []Peer {
+	list, ours := c.known(), c.generation()
+	if ours.IsZero() || c.hasState() {
+		return list
+	}
+	for _, m := range c.claims.all() {
+		if m.Generation == ours {
+			list = union(list, m.Known)
+		}
+	}
+	return list
 }
 
 func (c *Coordinator) exchangeClaims(p Peer) error {

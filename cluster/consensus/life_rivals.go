@@ -74,7 +74,7 @@ func (c *Coordinator) orphanhood(lastView time.Time) error {
 			return nil
 		}
 	}
-	for _, p := range c.known() {
+	for _, p := range c.possibleVoters() {
 		switch m := heard[p]; {
 		case p.ID == c.opts.ID:
 		case m.Addr == "", m.at.Sub(lastView) < c.stepTimeout(): // it may have the log by now

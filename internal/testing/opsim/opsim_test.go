@@ -51,6 +51,7 @@ func TestRegressions(t *testing.T) {
 	runSeed(t, 924)  // the only voter was put back, and only a spare knew better
 	runSeed(t, 927)  // a host that had watched a lost cluster helped to found the next one
 	runSeed(t, 2106) // and such a host took the log of the next one
+	runSeed(t, 1505) // a new host took a cluster for lost, of which it knew no voter
 }
 
 func runSeed(t *testing.T, seed uint64) {

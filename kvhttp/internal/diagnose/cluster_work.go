@@ -28,7 +28,8 @@ func (c *reportBuilder) listWork() {
 			c.listDrain(id)
 		}
 	}
-	for _, id := range c.voters(func(v cluster.Voter) bool { return v.Joining && v.Answers }) {
+	joins := func(v cluster.Voter) bool { return v.Joining && v.Answers && !v.Foreign }
+	for _, id := range c.voters(joins) {
 		c.work("voter", cluster.Group{}, id, -1, "%s gets the voters' log", id)
 	}
 	// While a member is away, the planner only waits for it, and the problems say more.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/survey"
@@ -35,7 +36,8 @@ func (c *reportBuilder) doubt() string {
 	if c.Quorum == nil {
 		return ""
 	}
-	return survey.Text(c.Quorum.Err)
+	finding, _, _ := strings.Cut(survey.Text(c.Quorum.Err), "; ") // the problem has the remedy
+	return finding
 }
 
 func (c *reportBuilder) checkQuorum() {
