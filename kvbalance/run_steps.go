@@ -17,7 +17,7 @@ func (r *runner) takeOne(ctx context.Context, v cluster.View, hosts Hosts, steps
 		if s.Kind == Wait || s.Host != r.ID {
 			return false
 		}
-		if r.awaitsIndex(v, s) {
+		if r.awaitsIndex(v, s) || r.awaitsWord(v, hosts, s) {
 			r.rest = min(r.rest, indexPause)
 			return false
 		}
@@ -44,6 +44,20 @@ func (r *runner) awaitsIndex(v cluster.View, s Step) bool {
 			(s.Kind == HandOver && s.Node == id ||
 				s.Kind == Split && slices.Contains(g.Move.To, id))
 	})
+}
+
+// firstWord is how long a member gets to reach a new primary.
+const firstWord = 3 * time.Second
+
+// awaitsWord reports whether a step would remove a member that is not in sync, just after a node of
+// this host has taken over. If a disk was put back, that member may be the only one that has some
+// acknowledged writes. It stops the group once it has compared its log with the primary's.
+func (r *runner) awaitsWord(v cluster.View, hosts Hosts, s Step) bool {
+	leave, leaves := s.Command.(cluster.Leave)
+	g := v.Groups[s.Group]
+	m, _ := g.Member(leave.Member.Node)
+	return leaves && !m.InSync && !m.Joining && !hosts[m.Node.Host()].Away &&
+		time.Since(r.status[g.Primary.Node].Since) < firstWord
 }
 
 // confirm asks the hosts that a step relies on once more, and plans again with their answers. The
