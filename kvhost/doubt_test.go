@@ -99,6 +99,7 @@ func TestSpareForwardsToNoOtherCluster(t *testing.T) {
 		must(c.T, spare.SetCopies(c.within(time.Minute), 2))
 		time.Sleep(5 * time.Second)
 		c.count("b", 1)
+		time.Sleep(2 * time.Second) // a backup needs the copy to know that the write is committed
 		c.loseDisk("a")
 		// The spare hears nothing of the voters, so it has no doubt yet.
 		c.net.Intercept(func(_, _ cluster.NodeID, p transport.Protocol,

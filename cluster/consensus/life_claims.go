@@ -142,7 +142,7 @@ func (c *Coordinator) callRivals() {
 				list = union(union(list, []Peer{p}), m.Known)
 			}
 		}
-		fanout.All(list[:min(len(list), maxClaims)], c.exchangeClaims)
+		fanout.All(list[:min(len(list), maxClaims)], c.callHost)
 		c.checkViews()
 		// Silence may be a partition. So a host that has given way goes on only when the others say
 		// that they have left their cluster, or when it is restarted.
@@ -165,6 +165,17 @@ func (c *Coordinator) possibleVoters() []Peer {
 		}
 	}
 	return list
+}
+
+// callHost exchanges claims with a host. If that one has left the cluster in which it was found
+// before, the request was out of date. It gets another at once, because it may be about to serve.
+func (c *Coordinator) callHost(p Peer) error {
+	before := c.claims.all()[p].found
+	err := c.exchangeClaims(p)
+	if err == nil && !before.IsZero() && c.claims.all()[p].found != before {
+		return c.exchangeClaims(p)
+	}
+	return err
 }
 
 func (c *Coordinator) exchangeClaims(p Peer) error {
