@@ -129,7 +129,8 @@ func (n *Node) BackupGroup(
 
 // BackupStale is Node.BackupGroup, but also accepts the copy of a replica that has lost its
 // primary. Use it to save what may be the last copy. The file may lack writes of any age, because
-// the group may have gone on without this replica.
+// the group may have gone on without this replica. If the node's host serves nothing because it
+// doubts its cluster, the file may also hold last writes that were never acknowledged.
 func BackupStale(
 	ctx context.Context, n *Node, w io.Writer, group cluster.GroupID, since Version,
 ) (Version, error) {

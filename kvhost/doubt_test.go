@@ -99,7 +99,6 @@ func TestSpareForwardsToNoOtherCluster(t *testing.T) {
 		must(c.T, spare.SetCopies(c.within(time.Minute), 2))
 		time.Sleep(5 * time.Second)
 		c.count("b", 1)
-		time.Sleep(2 * time.Second) // a backup needs the copy to know that the write is committed
 		c.loseDisk("a")
 		// The spare hears nothing of the voters, so it has no doubt yet.
 		c.net.Intercept(func(_, _ cluster.NodeID, p transport.Protocol,
@@ -124,6 +123,22 @@ func TestSpareForwardsToNoOtherCluster(t *testing.T) {
 		must(c.T, Restore(c.Context(), c.listing("a", "a"), GroupBackup{Files: []io.Reader{&file}}))
 		c.roll("a", "a")
 		c.count("a", 2)
+	})
+}
+
+func TestSpareSaysThatAllVotersAreLost(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
+		c.found("ab")
+		spare := c.open(c.spare("s", "ab"))
+		must(c.T, spare.Ready(c.within(time.Minute)))
+		c.loseDisk("a", "b")
+		c.open(c.listing("a", "abc")) // c never comes, so they found no other cluster
+		c.open(c.listing("b", "abc"))
+		time.Sleep(20 * time.Second)
+		c.refuses(spare, consensus.ErrNoState, "backup -stale")
+		fails(c.T, spare.Coordinator().Status().Err, consensus.ErrNoState)
+		c.finds("s", "majority_lost.*nothing to recover.*backup -stale")
 	})
 }
 

@@ -29,7 +29,8 @@ type Status struct {
 	View uint64
 	// Err is nil while all is well. ErrLaterRelease, ErrStateLost, ErrRemoved, ErrDiverged or
 	// ErrDisk tell why a voter no longer takes part. ErrDamaged lasts until it has a new vote.
-	// ErrOtherCluster means that this host doubts its cluster, and serves nothing: see Refusal.
+	// ErrOtherCluster and ErrNoState mean that this host doubts its cluster, and serves nothing: see
+	// Refusal.
 	Err error
 }
 
@@ -39,7 +40,8 @@ func (c *Coordinator) Status() Status {
 	s := Status{State: "Watcher", Generation: c.generation(), View: c.views.View().Version,
 		Votes: l.May().Has(membership.Vote), StandsBy: standsBy(l.Seat)}
 	// The doubt says more than any fault of a voter that still runs.
-	if s.Err = l.SeatErr; errors.Is(l.StandingErr, ErrOtherCluster) && !l.Seat.Stopped() {
+	doubts := errors.Is(l.StandingErr, ErrOtherCluster) || l.Standing == membership.Orphaned
+	if s.Err = l.SeatErr; doubts && !l.Seat.Stopped() {
 		s.Err = l.StandingErr
 	}
 	if c.raft() == nil {

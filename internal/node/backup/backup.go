@@ -40,7 +40,9 @@ import (
 //
 // A failover may drop records that are not on every member in sync. Such records must not be in a
 // backup, but the captures may hold some. So the end of the file is written only when the commit
-// point has passed the captures. A file without its end is no backup.
+// point has passed the captures. A file without its end is no backup. The exception is a stale
+// backup on a host that doubts its cluster: no primary may ever tell it of a commit point again,
+// and its copy may be the last.
 
 // Backup writes the data of the node's group, as this node has it, to w. If since is not zero, it
 // writes only what has changed since that version. It returns the version of the backup. After an
@@ -71,7 +73,7 @@ func (svc *Service) backup(
 			return cluster.Version{}, err
 		}
 	}
-	b, err := svc.captureGroup(ctx, r.Since)
+	b, err := svc.captureGroup(ctx, r.Since, r.stale && svc.state.Refusal() != nil)
 	if err != nil {
 		return cluster.Version{}, err
 	}
@@ -88,8 +90,10 @@ func (svc *Service) backup(
 }
 
 // captureGroup captures all shards, and finds out which slots the group had at that moment. If the
-// slots change meanwhile, it starts again.
-func (svc *Service) captureGroup(ctx context.Context, since cluster.Version) (*file, error) {
+// slots change meanwhile, it starts again. For rescue, see file.
+func (svc *Service) captureGroup(
+	ctx context.Context, since cluster.Version, rescue bool,
+) (*file, error) {
 	for {
 		slots, err := svc.slots(svc.state.Load())
 		if err != nil {
@@ -99,7 +103,7 @@ func (svc *Service) captureGroup(ctx context.Context, since cluster.Version) (*f
 		if err != nil {
 			return nil, err
 		}
-		if svc.state.Load().Term == nil {
+		if b.rescue = rescue; !rescue && svc.state.Load().Term == nil {
 			err = svc.coversSlots(ctx, b.sum.Version())
 		}
 		now := cluster.SlotSet{}
@@ -183,6 +187,7 @@ type file struct {
 	svc      *Service
 	sum      checkpoint.Summary
 	captures []storage.Capture // nil once closed
+	rescue   bool              // the captures count, even if they are not known to be committed
 }
 
 // capture captures all shards.
@@ -269,8 +274,10 @@ func (b *file) write(ctx context.Context, out *bufio.Writer) error {
 			return fmt.Errorf("shard %d: %w", i, err)
 		}
 	}
-	if err := svc.waitCommitted(ctx, b.sum.Version()); err != nil {
-		return err
+	if !b.rescue {
+		if err := svc.waitCommitted(ctx, b.sum.Version()); err != nil {
+			return err
+		}
 	}
 	if err := w.Close(); err != nil {
 		return err

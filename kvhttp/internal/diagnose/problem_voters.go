@@ -50,6 +50,13 @@ func (c *reportBuilder) checkQuorum() {
 	switch {
 	case q.Leader != "":
 		c.checkVoters()
+	case c.allLogsLost():
+		c.problem(report.VerdictAct, "majority_lost", c.voters(hasNoLog)...).
+			says("All voters have lost their disks, so there is nothing to recover the cluster " +
+				"from. Waiting does not help.").
+			advises("Bring those disks back if you can. Otherwise save each group from a host " +
+				`that holds a copy, and restore. Follow "Two clusters" in docs/run/peers.md:`).
+			run("backup -stale FILE")
 	case q.Lost != nil || len(emptied) > 0 && all-len(emptied) <= all/2:
 		c.problem(report.VerdictAct, "majority_lost", emptied...).
 			says("The majority of the %s is lost for good: too many have lost their disks (%s). "+
@@ -67,6 +74,15 @@ func (c *reportBuilder) checkQuorum() {
 	default:
 		c.noQuorum(voting, all)
 	}
+}
+
+func hasNoLog(v cluster.Voter) bool { return v.Answers && !v.Older && !v.Foreign && v.Last == 0 }
+
+// allLogsLost reports whether a host that is no voter remembers a cluster that no voter does.
+func (c *reportBuilder) allLogsLost() bool {
+	q := c.Quorum
+	return q.Err != nil && len(c.View.Groups) > 0 && len(q.Voters) > 0 &&
+		len(c.voters(hasNoLog)) == len(q.Voters)
 }
 
 func (c *reportBuilder) noQuorum(voting, all int) {
