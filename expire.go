@@ -25,7 +25,7 @@ func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) err
 // expire. It may be repeated after any error.
 func (n *Node) Touch(ctx context.Context, key []byte, d time.Duration) (Item, error) {
 	r := n.meter.Load().begin(aRead)
-	it, err := n.n.Requests.Touch(ctx, key, millis(d))
+	it, err := n.n.Reads.Touch(ctx, key, millis(d))
 	r.end(err)
 	if err != nil {
 		return Item{}, n.failed(err)

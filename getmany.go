@@ -17,7 +17,7 @@ import (
 // more than 64 MiB. GetMany needs feature level 3, and fails with ErrInvalid below it.
 func (n *Node) GetMany(ctx context.Context, keys [][]byte, opts ...ReadOption) ([]Item, error) {
 	r := n.meter.Load().begin(aRead)
-	found, err := n.n.Requests.GetMany(ctx, keys, readOptions(opts))
+	found, err := n.n.Reads.GetMany(ctx, keys, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return nil, n.failed(err)

@@ -168,7 +168,7 @@ func (n *Node) Close() error {
 // and belongs to the caller.
 func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte, error) {
 	r := n.meter.Load().begin(aRead)
-	v, err := n.n.Requests.Value(ctx, key, nil, readOptions(opts))
+	v, err := n.n.Reads.Value(ctx, key, nil, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return nil, n.failed(err)
@@ -184,7 +184,7 @@ func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte,
 func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOption) ([]byte, error) {
 	spare := dst[len(dst):]
 	r := n.meter.Load().begin(aRead)
-	v, err := n.n.Requests.Value(ctx, key, spare, readOptions(opts))
+	v, err := n.n.Reads.Value(ctx, key, spare, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return dst, n.failed(err)
@@ -199,7 +199,7 @@ func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOptio
 // passed.
 func (n *Node) Lookup(ctx context.Context, key []byte, opts ...ReadOption) (Item, error) {
 	r := n.meter.Load().begin(aRead)
-	it, err := n.n.Requests.Get(ctx, key, nil, readOptions(opts))
+	it, err := n.n.Reads.Get(ctx, key, nil, readOptions(opts))
 	r.end(err)
 	if err != nil {
 		return Item{}, n.failed(err)
@@ -266,7 +266,7 @@ func (n *Node) one(ctx context.Context, op request.Op, opts []WriteOption, fits 
 		}
 		c.ops[0] = c.config.op
 	}
-	_, err := c.ends(n.n.Requests.Write(ctx, c.ops[:], c.config.opts))
+	_, err := c.ends(n.n.Writes.Write(ctx, c.ops[:], c.config.opts))
 	return err
 }
 
@@ -289,7 +289,7 @@ func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Versio
 	if err != nil {
 		return c.ends(Version{}, err)
 	}
-	return c.ends(n.n.Requests.Write(ctx, b.ops, c.config.opts))
+	return c.ends(n.n.Writes.Write(ctx, b.ops, c.config.opts))
 }
 
 // Ready waits until the node can be expected to answer requests, itself or by forwarding them. So

@@ -86,7 +86,7 @@ func (n *Node) Add(ctx context.Context, key []byte, delta int64, opts ...WriteOp
 		w.request.Source = request.DrawnID
 	}
 	c.ops[0], w.opts.Request = w.op, &w.request
-	if _, err := c.ends(n.n.Requests.Write(ctx, c.ops[:], w.opts)); err != nil {
+	if _, err := c.ends(n.n.Writes.Write(ctx, c.ops[:], w.opts)); err != nil {
 		return 0, err
 	}
 	return w.request.Sum, nil

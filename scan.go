@@ -28,7 +28,7 @@ func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter
 	return func(yield func(Item, error) bool) {
 		o := scanOptions(opts)
 		r := n.meter.Load().begin(aScan)
-		n.n.Requests.Scan(ctx, prefix, o, func(it request.Item, err error) bool {
+		n.n.Reads.Scan(ctx, prefix, o, func(it request.Item, err error) bool {
 			if err != nil {
 				r.end(err)
 				return yield(Item{}, n.failed(err))
@@ -56,7 +56,7 @@ func scanOptions(opts []ScanOption) request.ScanOptions {
 // Count needs feature level 3, and fails with ErrInvalid below it.
 func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
 	r := n.meter.Load().begin(aScan)
-	count, err := n.n.Requests.Count(ctx, prefix, scanOptions(opts))
+	count, err := n.n.Reads.Count(ctx, prefix, scanOptions(opts))
 	r.end(err)
 	return count, n.failed(err)
 }
@@ -85,7 +85,7 @@ func (n *Node) deletePrefix(ctx context.Context, prefix []byte, opts []ScanOptio
 				ErrInvalid)
 		}
 	}
-	return n.n.Requests.DeletePrefix(ctx, prefix, scanOptions(opts))
+	return n.n.Reads.DeletePrefix(ctx, prefix, scanOptions(opts))
 }
 
 type sorted struct{}

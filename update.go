@@ -108,7 +108,7 @@ func (u *update) read(ctx context.Context, needsCommit bool) (_ Item, committed 
 	}
 	if !committed && err == nil {
 		committed = needsCommit
-		it, err = u.n.n.Requests.Get(ctx, u.key, nil,
+		it, err = u.n.n.Reads.Get(ctx, u.key, nil,
 			request.ReadOptions{Linearizable: committed, LocalOnly: u.localOnly})
 	}
 	if errors.Is(err, ErrNotFound) || err == nil && it.Version.IsZero() {
@@ -122,7 +122,7 @@ func (u *update) write(
 	ctx context.Context, ops []request.Op, o request.WriteOptions,
 ) (Version, error) {
 	if u.lock == nil {
-		return u.n.n.Requests.Write(ctx, ops, o)
+		return u.n.n.Writes.Write(ctx, ops, o)
 	}
 	return u.lock.Write(ctx, ops, o)
 }

@@ -108,7 +108,7 @@ func Both(kind, cause error) error {
 // requests and does not answer them.
 var ErrHangs = errors.New("its process does not answer")
 
-// ErrNoPrimary marks the error of a request that did not reach a serving primary. Package serve
+// ErrNoPrimary marks the error of a request that did not reach a serving primary. Package forward
 // waits for one and tries again.
 var ErrNoPrimary = errors.New("no primary can be reached")
 

@@ -77,7 +77,7 @@ func (n *Node) stop() error {
 	n.signOff()
 	<-n.drv.done
 	n.tasks.Cancel()
-	n.Requests.Close()
+	n.Peers.Close()
 	for _, r := range n.remove {
 		r()
 	}

@@ -20,7 +20,10 @@
 // Each part is a package below this one. It gets what it needs as a small Env struct, and never
 // sees the Node.
 //
-//   - serve: reads, writes and scans, here or forwarded to another node.
+//   - write: writes, and the deletions of expired and evicted entries.
+//   - read: reads and scans.
+//   - txn: transactions and snapshots.
+//   - forward: brings the requests of these three to the primary of their slot.
 //   - watch: streams of changes.
 //   - backup: backups. A restore is an operator's command.
 //   - sender: the primary's end of a sync.
@@ -35,6 +38,7 @@
 //   - insync: the in-sync set of one term, and the commit point. A term is the time of one primary;
 //     package cluster calls it a Reign.
 //   - uplink: what a replica knows of its primary.
+//   - conflict: what open transactions have read or hold.
 //   - routing: which node serves a slot.
 //   - request: the types of a request.
 //   - wire: the messages between nodes.

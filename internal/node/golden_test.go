@@ -65,7 +65,7 @@ func TestGolden(t *testing.T) {
 		line(fmt.Sprintf("error %d", i),
 			encoded(func(e *codec.Encoder) { wire.PutError(e, worded{err}) }))
 	}
-	// Forwarded requests come last in the file. Package serve checks them.
+	// Forwarded requests come last in the file. Package read checks them.
 	if old, err := os.ReadFile(goldenFile); err == nil {
 		now.Write(old[bytes.Index(old, []byte("\nwrite, head: "))+1:])
 	}

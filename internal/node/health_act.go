@@ -53,7 +53,7 @@ func (w *healthWatch) carryOut(v health.Verdict, s *health.Signs, term *insync.T
 		}
 	}
 	if v.Probe {
-		w.start(&w.probing, func(context.Context) { n.Requests.Probe() })
+		w.start(&w.probing, func(context.Context) { n.Writes.Probe() })
 	}
 	if v.HandOver != "" {
 		w.start(&w.handing, func(ctx context.Context) { w.handOver(ctx, v.HandOver, v.Because) })

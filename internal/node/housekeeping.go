@@ -14,7 +14,7 @@ import (
 // housekeep expires entries while this node is primary, drops old tombstones, and frees memory that
 // only bursts of writes need. It also starts eviction, and keeps track of starvation.
 func (n *Node) housekeep(ctx context.Context) error {
-	n.tasks.Go(n.Requests.KeepSpace)
+	n.tasks.Go(n.Writes.KeepSpace)
 	const every = 250 * time.Millisecond
 	var rest time.Time // no search for expired entries before this time
 	passed := 0
@@ -40,7 +40,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 		case replica.Primary:
 			if s.Term != nil {
 				if now := time.Now(); !now.Before(rest) {
-					passed = n.Requests.ExpireDue(ctx, s.Term, passed)
+					passed = n.Writes.ExpireDue(ctx, s.Term, passed)
 					rest = now.Add(time.Duration(passed) * lookCost)
 				}
 				limit := min(s.Term.Committed(), n.sender.Pinned())

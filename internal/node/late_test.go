@@ -111,7 +111,7 @@ func TestClearingSparesWhatIsServed(t *testing.T) {
 			false); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Requests.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil ||
+		if v, err := n.Reads.Value(t.Context(), key, nil, request.ReadOptions{}); err != nil ||
 			string(v) != "v" {
 			t.Errorf("an acknowledged write is gone: %q, %v", v, err)
 		}
@@ -151,7 +151,7 @@ func TestLateOpeningKeepsItsData(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if v, err := n.Requests.Value(t.Context(), []byte("k"), nil,
+		if v, err := n.Reads.Value(t.Context(), []byte("k"), nil,
 			request.ReadOptions{}); err != nil || string(v) != "v" {
 			t.Errorf("%q, %v; the node has failed: %v", v, err, n.state.Load().Cause)
 		}

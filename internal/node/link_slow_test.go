@@ -33,7 +33,7 @@ func (g *nodePair) put(values ...[]byte) {
 	for i, v := range values {
 		ops = append(ops, request.Op{Key: fmt.Appendf(nil, "{k}%d", i), Value: v})
 	}
-	if _, err := g.primary.Requests.Write(ctx, ops, request.WriteOptions{}); err != nil {
+	if _, err := g.primary.Writes.Write(ctx, ops, request.WriteOptions{}); err != nil {
 		g.Errorf("write: %v", err)
 	}
 }
@@ -174,11 +174,11 @@ func TestSlowLinkForwardsLargeValues(t *testing.T) {
 		slow()
 		moves, version := g.replica.Status().Transitions, g.coordinator.View().Version
 		key, value := []byte("k"), make([]byte, 12_000_000)
-		if _, err := g.replica.Requests.Write(t.Context(), []request.Op{{Key: key, Value: value}},
+		if _, err := g.replica.Writes.Write(t.Context(), []request.Op{{Key: key, Value: value}},
 			request.WriteOptions{}); err != nil {
 			t.Errorf("forwarded write: %v", err)
 		}
-		it, err := g.replica.Requests.Get(t.Context(), key, nil,
+		it, err := g.replica.Reads.Get(t.Context(), key, nil,
 			request.ReadOptions{Linearizable: true})
 		if err != nil || len(it.Value) != len(value) {
 			t.Errorf("forwarded read: %d bytes, %v", len(it.Value), err)
@@ -228,7 +228,7 @@ func TestWritersAreSlowedForAReplicaThatChasesTheLog(t *testing.T) {
 		go func() {
 			defer close(written)
 			for i := 0; ctx.Err() == nil; i++ { // a little more than the link takes
-				_, _ = g.primary.Requests.Write(ctx, []request.Op{{Key: fmt.Appendf(nil, "{k}%d",
+				_, _ = g.primary.Writes.Write(ctx, []request.Op{{Key: fmt.Appendf(nil, "{k}%d",
 					i%50), Value: make([]byte, 110_000)}}, request.WriteOptions{})
 				time.Sleep(100 * time.Millisecond)
 			}

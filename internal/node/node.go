@@ -15,18 +15,20 @@ import (
 	"github.com/hessonite/kv/internal/node/backup"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/pull"
+	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/receiver"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/sender"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/watch"
 	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/node/write"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
@@ -59,7 +61,9 @@ type Node struct {
 	absences  survey.Absences // used only by the rounds of surveys
 
 	Operator     *operator
-	Requests     *serve.Server
+	Peers        *forward.Server
+	Writes       *write.Server
+	Reads        *read.Server
 	Transactions *txn.Service
 	Watches      *watch.Service
 	Backups      *backup.Service
@@ -134,12 +138,12 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.openRequests()
 	n.sender = sender.New(sender.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Log: n.ring, Lease: n.lease, Link: n.link,
-		Limit: n.sendLimit, IndexUsed: n.Requests.IndexUsedSince, Lacking: n.drv.kick,
+		Limit: n.sendLimit, IndexUsed: n.Reads.IndexUsedSince, Lacking: n.drv.kick,
 		CaughtUp: n.proposals.caughtUp, Acked: n.proposals.acked, Gone: n.proposals.gone,
 	})
 	n.Watches = watch.New(watch.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Engine: n.engine, Lease: n.lease, Link: n.link,
-		Tasks: n.tasks, Scan: n.Requests.Scan,
+		Tasks: n.tasks, Scan: n.Reads.Scan,
 	})
 	n.Backups = backup.New(backup.Env{
 		Config: n.cfg, State: n.state, Lease: n.lease, Link: n.link, Tasks: n.tasks,
@@ -153,7 +157,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 			t.Handle(wire.ProtoReplicate, n.sender.ServeReplica),
 			t.Handle(wire.ProtoCheckpoint, n.sender.ServeCheckpoint),
 			t.Handle(wire.ProtoWatch, n.servePull),
-			t.Handle(wire.ProtoRequest, n.Requests.Handle),
+			t.Handle(wire.ProtoRequest, n.Peers.Handle),
 			endSurveys)
 	}
 	if n.disk != nil {
@@ -186,7 +190,7 @@ func (n *Node) startMemberLoops() {
 	if !n.cfg.Standalone {
 		n.loops.Go(func() error { return n.health.run(n.tasks.Context()) })
 	}
-	n.loops.Go(func() error { return n.Requests.SweepReceipts(n.tasks.Context()) })
+	n.loops.Go(func() error { return n.Writes.SweepReceipts(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.Transactions.Sweep(n.tasks.Context()) })
 	n.loops.Go(func() error { return n.Operator.dropShards(n.tasks.Context()) })
 }
@@ -197,18 +201,21 @@ func (n *Node) openRequests() {
 		Stretch: n.cfg.Stretch, SnapshotBytes: n.cfg.SnapshotBytes,
 		Patience: func() time.Duration { return n.state.RequestTimeout(false) },
 	})
-	n.Requests = serve.New(serve.Env{
+	n.Peers = forward.New(forward.Env{Config: n.cfg, State: n.state, Lease: n.lease, Tasks: n.tasks})
+	n.Peers.Register(forward.Handler{Answer: n.Operator.answerSplit}, forward.Split)
+	n.Writes = write.New(write.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,
-		Table: table, Fault: n.fault, Tidied: n.tidied, Split: n.Operator.splitHere,
+		Table: table, Peers: n.Peers, Fault: n.fault, Tidied: n.tidied,
+		Pinned: func() cluster.LSN { return n.sender.Pinned() },
+	})
+	n.Reads = read.New(read.Env{
+		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Table: table,
+		Peers: n.Peers, Writes: n.Writes,
 		SickDisk: func() bool { return n.health.found.Load().sickDisk },
-		Pinned:   func() cluster.LSN { return n.sender.Pinned() },
-		Answer: func(ctx context.Context, s *state.Ownership, m serve.Message) ([]byte, error) {
-			return n.Transactions.Answer(ctx, s, m)
-		},
 	})
 	n.Transactions = txn.New(txn.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Tasks: n.tasks, Table: table,
-		Server: n.Requests,
+		Peers: n.Peers, Writes: n.Writes, Reads: n.Reads,
 		Capture: func(slots cluster.SlotSet, since txn.Since) (txn.Capture, error) {
 			return n.Backups.Capture(slots, since)
 		},

@@ -376,5 +376,5 @@ func (op *operator) heirComes(
 func (op *operator) drainRequests(ctx context.Context) {
 	ctx, cancel := op.cfg.WithTimeout(ctx, op.cfg.Lease())
 	defer cancel()
-	op.Requests.Drain(ctx)
+	op.Peers.Drain(ctx)
 }

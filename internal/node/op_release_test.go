@@ -63,7 +63,7 @@ func alone(t *testing.T) (*lossy, *Node) {
 
 func set(t *testing.T, n *Node, key string, ttl int64) {
 	t.Helper()
-	if _, err := n.Requests.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte(key),
+	if _, err := n.Writes.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte(key),
 		Value: []byte("v"), TTL: ttl}}, request.WriteOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +206,7 @@ func TestLocalWriteOfAnOverdueLease(t *testing.T) {
 		}
 		synctest.Wait() // a beat that is under way would be answered after the jump
 		c.Jump(time.Minute)
-		_, err := n.Requests.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte("k"),
+		_, err := n.Writes.Write(t.Context(), []request.Op{{Kind: request.OpSet, Key: []byte("k"),
 			Value: []byte("v")}}, request.WriteOptions{Local: true})
 		if !errors.Is(err, kverr.ErrUnconfirmed) || !errors.Is(err, kverr.ErrFenced) {
 			t.Errorf("acknowledged: %v", err)

@@ -10,7 +10,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
-	"github.com/hessonite/kv/internal/node/serve"
+	"github.com/hessonite/kv/internal/node/read"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -170,7 +171,7 @@ func (op *operator) clearSlots(ctx context.Context, r *insync.Term, slots cluste
 			}
 			recs, err := op.someDeletions(slot, txnKeys)
 			if err != nil {
-				return serve.ReadFault(err)
+				return request.ReadFault(err)
 			}
 			if len(recs) == 0 {
 				break
@@ -182,7 +183,7 @@ func (op *operator) clearSlots(ctx context.Context, r *insync.Term, slots cluste
 			// If somebody has written to the slot since the scan, that writer knew that the slot
 			// was assigned. Then the view shows it here too.
 			if err = errOwned; !op.coord.View().Groups[r.Group].Slots.Has(slot) {
-				last, err = op.Requests.CommitLocked(r, recs)
+				last, err = op.Writes.CommitLocked(r, recs)
 			}
 			op.engine.Unlock(slot.Shard())
 			if err == nil {
@@ -209,7 +210,7 @@ func (op *operator) someDeletions(
 ) (recs []record.Record, err error) {
 	var keys [][]byte
 	if op.engine.Count(slot) > 0 {
-		entries, _, err := op.engine.Scan(slot, nil, nil, mostDeletions, serve.PageBytes)
+		entries, _, err := op.engine.Scan(slot, nil, nil, mostDeletions, read.PageBytes)
 		if err != nil {
 			return nil, err
 		}

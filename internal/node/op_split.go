@@ -50,7 +50,7 @@ func (op *operator) Split(
 	case g.Primary == op.state.Member():
 		id, err = op.splitHere(ctx, g.ID, plan)
 	default:
-		id, err = op.Requests.ForwardSplit(ctx, g, plan, 2*op.splitTimeout())
+		id, err = op.forwardSplit(ctx, g, plan, 2*op.splitTimeout())
 	}
 	if err == nil {
 		err = op.waitBorn(ctx, id)

@@ -28,7 +28,7 @@ func TestHoldWaitsForAWriterBehindTheGate(t *testing.T) {
 		for range 1000 { // a bubble cannot wait for a goroutine that waits for a mutex
 			runtime.Gosched()
 		}
-		lsn, err := n.Requests.ApplyLocked(r, []record.Record{{Slot: slot, Key: key, Value: key}},
+		lsn, err := n.Writes.ApplyLocked(r, []record.Record{{Slot: slot, Key: key, Value: key}},
 			nil)
 		n.engine.Unlock(slot.Shard())
 		if end := <-ended; err != nil || end != lsn {

@@ -175,7 +175,7 @@ func (d *dropper) write(ctx context.Context, v cluster.View, recs []record.Recor
 	shards.Each(op.engine.Lock)
 	lsn, dropped, err := d.writeLocked(v, c, recs)
 	shards.Each(op.engine.Unlock)
-	op.Requests.FaultOfStore(err)
+	op.Writes.FaultOfStore(err)
 	if err == nil && !dropped.IsEmpty() {
 		op.log.Info("shards that another group has taken up were dropped",
 			"slots", dropped.String())
@@ -203,7 +203,7 @@ func (d *dropper) writeLocked(
 		}
 	}
 	if len(recs) > 0 {
-		lsn, err = d.op.Requests.ApplyLocked(d.term, recs, nil)
+		lsn, err = d.op.Writes.ApplyLocked(d.term, recs, nil)
 	}
 	return lsn, dropped, err
 }

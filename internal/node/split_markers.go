@@ -8,8 +8,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/replica"
@@ -63,7 +63,7 @@ func unionOf(list []state.GivenSlots) (out cluster.SlotSet) {
 func (op *operator) marked(slots cluster.SlotSet) (cluster.SlotSet, error) {
 	list, err := op.givenAway(slots)
 	if err != nil {
-		return cluster.SlotSet{}, serve.ReadFault(err)
+		return cluster.SlotSet{}, request.ReadFault(err)
 	}
 	return unionOf(list), nil
 }
@@ -162,9 +162,9 @@ func (op *operator) clearMarked(
 	}
 	shards := routing.ShardsOf(recs)
 	shards.Each(op.engine.Lock)
-	lsn, err := op.Requests.ApplyLocked(r, recs, nil)
+	lsn, err := op.Writes.ApplyLocked(r, recs, nil)
 	shards.Each(op.engine.Unlock)
-	op.Requests.FaultOfStore(err)
+	op.Writes.FaultOfStore(err)
 	if err != nil {
 		return marked, err
 	}

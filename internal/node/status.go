@@ -157,7 +157,7 @@ func (n *Node) Status() Status {
 	s.SyncsLog, s.SyncsDelta, s.SyncsFull = sent.Log.Load(), sent.Delta.Load(), sent.Full.Load()
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
-	s.Evicted, s.Expired = n.Requests.Evicted(), n.Requests.Expired()
+	s.Evicted, s.Expired = n.Writes.Evicted(), n.Writes.Expired()
 	s.CertExpires, s.Transactions = n.certExpires(), n.Transactions.Stats()
 	s.Archive = n.Archives.worst()
 	s.Trouble, s.Renewal = n.health.found.Load().Trouble, n.lease.Renewal()

@@ -46,7 +46,7 @@ func (n *Node) describe() survey.Node {
 		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,
 	}
 	n.describeService(&d)
-	d.OlderCaller, d.OlderAge = n.Requests.OlderCaller()
+	d.OlderCaller, d.OlderAge = n.Peers.OlderCaller()
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {
 		d.Unprotected = t.Stats().Unprotected
 	}

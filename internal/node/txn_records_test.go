@@ -26,7 +26,7 @@ func commitRecords(t *testing.T, n *Node, recs ...record.Record) cluster.Version
 	t.Helper()
 	term, shards := n.state.Load().Term, routing.ShardsOf(recs)
 	shards.Each(n.engine.Lock)
-	lsn, err := n.Requests.CommitLocked(term, recs)
+	lsn, err := n.Writes.CommitLocked(term, recs)
 	shards.Each(n.engine.Unlock)
 	if err == nil {
 		err = term.Wait(t.Context(), lsn)

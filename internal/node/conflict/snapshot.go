@@ -111,7 +111,7 @@ func (t *Table) RestoreKeys(r *Run, keys []storage.Key, entries []storage.Entry)
 	}
 	for i, k := range keys {
 		if old, ok := r.saved.tree.Get(&storage.Entry{Key: k.Key}); ok {
-			entries[i] = *old
+			entries[i] = copyOf(old)
 		}
 	}
 	return nil
@@ -131,10 +131,17 @@ func (t *Table) RestorePage(r *Run, q scan.KeyQuery, p scan.KeyPage) (scan.KeyPa
 	}
 	m := merging{q: q, stored: p.Entries, page: scan.KeyPage{Cursor: p.Cursor}}
 	r.saved.each(passed, q.Reverse, func(old *storage.Entry) bool {
-		return !q.Slots.Has(cluster.KeySlot(old.Key)) || m.upTo(old.Key) && m.add(*old)
+		return !q.Slots.Has(cluster.KeySlot(old.Key)) || m.upTo(old.Key) && m.add(copyOf(old))
 	})
 	m.upTo(nil)
 	return m.page, nil
+}
+
+// copyOf returns a saved entry for a reader, who may change it.
+func copyOf(saved *storage.Entry) storage.Entry {
+	e := *saved
+	e.Key, e.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
+	return e
 }
 
 // each calls f with the saved entries of a range in order, until f returns false.

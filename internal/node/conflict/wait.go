@@ -3,7 +3,6 @@ package conflict
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
@@ -199,24 +198,27 @@ func (t *Table) leave(a *asker) {
 	}
 }
 
+// Seats limits how many requests wait in a table at a time. The requests of one stream share one.
+type Seats interface {
+	// Take reports whether one more may wait. If so, Leave follows.
+	Take() bool
+	Leave()
+}
+
 type seatsKey struct{}
 
-// LimitWaiters returns a context of which at most n requests wait in a table at a time. Requests
-// of one stream share one. Otherwise waiters could fill the stream, and keep out the commit that
-// would free them.
-func LimitWaiters(ctx context.Context, n int32) context.Context {
-	seats := new(atomic.Int32)
-	seats.Store(n)
-	return context.WithValue(ctx, seatsKey{}, seats)
+// WithSeats returns a context whose requests wait only if they get a seat.
+func WithSeats(ctx context.Context, s Seats) context.Context {
+	return context.WithValue(ctx, seatsKey{}, s)
 }
 
 // Await waits until the request should ask again. The caller holds no lock.
 func (t *Table) Await(ctx context.Context, w *Wait) error {
-	if seats, ok := ctx.Value(seatsKey{}).(*atomic.Int32); ok {
-		defer seats.Add(1)
-		if seats.Add(-1) < 0 {
+	if seats, ok := ctx.Value(seatsKey{}).(Seats); ok {
+		if !seats.Take() {
 			return ErrCrowded
 		}
+		defer seats.Leave()
 	}
 	pause := t.o.Patience()
 	if !w.since.IsZero() {

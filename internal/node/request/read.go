@@ -1,6 +1,7 @@
 package request
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // ReadOptions tell what a read promises, and which node may answer it.
@@ -82,4 +84,12 @@ func (o *ScanOptions) Most() int {
 		return math.MaxInt
 	}
 	return o.Limit
+}
+
+// ReadFault returns the error for a caller whose read has failed in the store.
+func ReadFault(err error) error {
+	if errors.Is(err, storage.ErrClosed) {
+		return kverr.ErrClosed
+	}
+	return kverr.Both(kverr.ErrStorage, err)
 }

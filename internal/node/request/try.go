@@ -3,7 +3,6 @@ package request
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
@@ -22,8 +21,6 @@ type Try struct {
 	Own      cluster.Version   // of one whose version is known
 	Lost     []cluster.Version // for each term that may have got one: the lowest After
 	LastLost uint64            // number of the last one
-
-	Waiting time.Time // since when Options.Patience counts; zero: anew for each try
 }
 
 // MaxLost limits the terms in which a write may be lost. Then its sender gives up.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -151,4 +152,19 @@ func stopped(v cluster.View) error {
 		}
 	}
 	return nil
+}
+
+// WaitServing waits until this node publishes a new ownership in the place of s. The term may know
+// of the change earlier, but only what is published counts.
+func (sh *Shared) WaitServing(ctx context.Context, s *Ownership) error {
+	moved := sh.Moved.Wait()
+	if sh.Serving.Load() != s {
+		return nil
+	}
+	select {
+	case <-moved:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

@@ -10,26 +10,11 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Answer carries out a message for a slot that this node serves.
-func (svc *Service) Answer(
-	ctx context.Context, s *state.Ownership, sent serve.Message,
-) ([]byte, error) {
-	m, err := decodeMessage(sent.Body)
-	if err != nil {
-		return nil, err
-	}
-	a, err := svc.answer(ctx, s, m)
-	if err != nil {
-		return nil, err
-	}
-	return a.encode(), nil
-}
-
+// answer carries out a message for a slot that this node serves. It may change m.
 func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) (answer, error) {
 	switch m.kind {
 	case msgRead, msgPage:
@@ -38,7 +23,7 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 		if _, err := svc.Table.Check(m.run.ID, m.run.Tokens, s); err != nil {
 			return answer{}, err
 		}
-		return answer{}, svc.Server.ConfirmRead(ctx, s, 0)
+		return answer{}, svc.Reads.ConfirmRead(ctx, s, 0)
 	case msgEnd:
 		svc.Table.End(m.run.ID)
 	case msgRenew:
@@ -88,9 +73,9 @@ func (svc *Service) answerRead(
 	}
 	run := svc.Table.Begin(m.run.ID, m.mode, 0, s)
 	if a.token = run.Token; m.kind == msgRead {
-		a.items, err = svc.Server.ReadKeys(ctx, s, run, m.keys)
+		a.items, err = svc.Reads.ReadKeys(ctx, s, run, m.keys)
 	} else {
-		a.items, a.cursor, err = svc.Server.ReadPage(ctx, s, run, m.query)
+		a.items, a.cursor, err = svc.Reads.ReadPage(ctx, s, run, m.query)
 	}
 	if err == nil { // the run may have been broken while the read waited for the commit point
 		_, err = svc.Table.Check(m.run.ID, []uint64{a.token}, s)
@@ -110,9 +95,9 @@ func (svc *Service) readSnapshot(
 	switch {
 	case err != nil:
 	case m.kind == msgRead:
-		a.items, err = svc.Server.SnapshotKeys(s, run, m.keys)
+		a.items, err = svc.Reads.SnapshotKeys(s, run, m.keys)
 	default:
-		a.items, a.cursor, err = svc.Server.SnapshotPage(ctx, s, run, m.query)
+		a.items, a.cursor, err = svc.Reads.SnapshotPage(ctx, s, run, m.query)
 	}
 	if svc.State.Serving.Load() != s {
 		return a, conflict.ErrSnapshotGone
@@ -125,7 +110,7 @@ func (svc *Service) answerLock(
 ) (answer, error) {
 	run := svc.Table.Begin(m.run.ID, conflict.Cut, m.hold, s)
 	a := answer{token: run.Token, served: m.query.Slots.Intersect(s.Set)}
-	err := svc.Server.LockRange(ctx, s, run, m.query.Range)
+	err := svc.Reads.LockRange(ctx, s, run, m.query.Range)
 	if err == nil && m.yes && a.served.Equal(m.query.Slots) {
 		err = svc.pin(ctx, s, m.run.ID, []uint64{a.token})
 	}
@@ -147,7 +132,7 @@ func (svc *Service) pin(
 	if err != nil {
 		return err
 	}
-	return svc.Server.ConfirmRead(ctx, s, svc.Log.Last())
+	return svc.Reads.ConfirmRead(ctx, s, svc.Log.Last())
 }
 
 // answerOps carries out the operations of a prepare or of the last agent, as the Stager of m says.
@@ -171,7 +156,7 @@ func (svc *Service) answerOps(
 			svc.Table.Begin(m.run.ID, conflict.Optimistic, 0, s) // the first renewal
 		}
 	}
-	err := svc.Server.Prepare(ctx, s.Term, m.ops, &m.run)
+	err := svc.Writes.Prepare(ctx, s.Term, m.ops, &m.run)
 	if errors.Is(err, kverr.ErrCrossGroup) {
 		return answer{}, kverr.ErrLookAgain
 	}
@@ -184,7 +169,7 @@ func (svc *Service) wantedTime(m *message) int64 {
 	q := receiptOf(m.txn)
 	q.Sent = false
 	svc.Config.Engine.Lock(m.home.Shard())
-	cutoff := svc.Server.CutoffLocked(m.home)
+	cutoff := svc.Writes.CutoffLocked(m.home)
 	svc.Config.Engine.Unlock(m.home.Shard())
 	now := svc.Config.Wall()
 	if q.CheckAge(now, cutoff) == nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node/conflict"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
@@ -57,7 +56,7 @@ func answerAll(t *testing.T, svc *txn.Service, messages ...[]byte) {
 	last := uint64(txn.SampleToken)
 	for _, b := range messages {
 		b = bytes.ReplaceAll(b, code(txn.SampleToken), code(last))
-		answer, err := svc.Answer(ctx, svc.State.Serving.Load(), serve.Message{Body: b})
+		answer, err := svc.Answer(ctx, b)
 		if err != nil {
 			continue
 		}

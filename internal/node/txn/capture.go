@@ -100,7 +100,7 @@ func (svc *Service) answerCapture(
 	if svc.hasOwner(cluster.AllSlots().Minus(m.query.Slots)) {
 		err = conflict.ErrBroken // the caller's view is old, so its cut lacks a group
 	} else if a, err = svc.captureUnder(run, s, m.since); err == nil {
-		err = svc.Server.ConfirmRead(ctx, s, a.version.LSN())
+		err = svc.Reads.ConfirmRead(ctx, s, a.version.LSN())
 	}
 	if err != nil {
 		svc.Table.End(m.run.ID)

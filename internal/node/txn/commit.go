@@ -65,7 +65,7 @@ func (tx *Tx) commitInOne() (cluster.Version, error) {
 	for _, t := range tx.tokens {
 		run.Tokens = append(run.Tokens, t.value)
 	}
-	v, err := tx.svc.Server.Write(tx.ctx, tx.writes.ops,
+	v, err := tx.svc.Writes.Write(tx.ctx, tx.writes.ops,
 		request.WriteOptions{Run: run, Request: &request.Request{Source: request.DrawnID}})
 	for _, t := range tx.tokens {
 		t.ends = err == nil

@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/write"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -46,10 +46,10 @@ func (svc *Service) write(
 	var shards routing.ShardMask
 	for _, slot := range slots {
 		if shards.Add(slot.Shard()); !s.Write || !s.Writable.Has(slot) {
-			return 0, serve.ErrHeld
+			return 0, write.ErrHeld
 		}
 	}
-	defer func() { svc.Server.FaultOfStore(err) }()
+	defer func() { svc.Writes.FaultOfStore(err) }()
 	shards.Each(svc.Config.Engine.Lock)
 	defer shards.Each(svc.Config.Engine.Unlock)
 	if svc.State.Serving.Load() != s {
@@ -59,7 +59,7 @@ func (svc *Service) write(
 	if err := build(&c); err != nil || len(c.recs) == 0 {
 		return c.seen, err
 	}
-	if lsn, err = svc.Server.ResolveLocked(s.Term, c.recs); lsn == 0 {
+	if lsn, err = svc.Writes.ResolveLocked(s.Term, c.recs); lsn == 0 {
 		return 0, err
 	}
 	svc.ledger.note(&c, s.Term, lsn)
@@ -72,7 +72,7 @@ func (svc *Service) write(
 // confirm waits for the commit point, and lets go of the keys that it has freed.
 func (svc *Service) confirm(ctx context.Context, s *state.Ownership, lsn cluster.LSN) error {
 	defer svc.ledger.release(svc.State)
-	return svc.Server.Confirm(ctx, s.Term, lsn)
+	return svc.Writes.Confirm(ctx, s.Term, lsn)
 }
 
 // answerCommit decides a transaction, unless it was aborted. The same entry resolves the intents
@@ -108,7 +108,7 @@ func (svc *Service) answerCommit(
 // recall returns what the receipt of a transaction says, and its LSN. Without a receipt, the error
 // is request.ErrTooOld if it may have been dropped. The caller holds the home's lock.
 func (svc *Service) recall(s *state.Ownership, m *message) (outcome, cluster.LSN, error) {
-	lsn, err := svc.Server.RecallLocked(s.Term, m.home, receiptOf(m.txn))
+	lsn, err := svc.Writes.RecallLocked(s.Term, m.home, receiptOf(m.txn))
 	switch {
 	case errors.Is(err, kverr.ErrConflict):
 		return aborted, lsn, nil
@@ -203,7 +203,7 @@ func (svc *Service) answerAsk(
 			return err
 		case !m.yes && svc.Table.HeardWithin(m.run.ID, askAfter):
 			return nil
-		case m.txn.Time() <= svc.Server.CutoffLocked(m.home): // a commit is too old now
+		case m.txn.Time() <= svc.Writes.CutoffLocked(m.home): // a commit is too old now
 			a.outcome = forgotten
 		default:
 			refusal := &kverr.ConflictError{}

@@ -19,6 +19,6 @@
 //	ledger.go     knows the intents and decisions of the slots that the node serves
 //	sweep.go      finishes what callers have left behind
 //
-// Package conflict decides what waits and what breaks, and package serve touches the store.
+// Package conflict decides what waits and what breaks, and packages read and write touch the store.
 // docs/internals/transactions.md says why the protocol is right.
 package txn

@@ -74,7 +74,7 @@ func (svc *Service) answerForget(s *state.Ownership, m *message) (answer, error)
 				continue
 			}
 			c.forgets, c.recs = append(c.forgets, d), append(c.recs, d.tombstone())
-			if f.unheard && f.txn.Time() > svc.Server.CutoffLocked(f.home) {
+			if f.unheard && f.txn.Time() > svc.Writes.CutoffLocked(f.home) {
 				c.recs = append(c.recs, receiptOf(f.txn).Receipt([]request.Op{{Slot: f.home}}, nil))
 			}
 		}

@@ -75,7 +75,7 @@ func (l *KeyLock) Write(
 	ctx context.Context, ops []request.Op, o request.WriteOptions,
 ) (cluster.Version, error) {
 	if l.since.IsZero() {
-		return l.svc.Server.Write(ctx, ops, o)
+		return l.svc.Writes.Write(ctx, ops, o)
 	}
 	defer l.End()
 	if time.Since(l.since) >= l.svc.Config.Stretch(conflict.LockLimit)/2 {
@@ -89,7 +89,7 @@ func (l *KeyLock) Write(
 		return cluster.Version{}, err
 	}
 	o.Run = &request.Run{ID: l.id}
-	v, err := l.svc.Server.Write(ctx, ops, o)
+	v, err := l.svc.Writes.Write(ctx, ops, o)
 	l.open = err != nil // a commit has ended the run
 	return v, err
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/scan"
@@ -85,34 +85,37 @@ type answer struct {
 	left    []cluster.Slot  // whose intents a commit has not resolved
 }
 
-func (m *message) encode() []byte {
+// size is about how many bytes put needs.
+func (m *message) size() int {
 	size := 80
 	for i := range m.ops {
 		size += request.OpSize + len(m.ops[i].Key) + len(m.ops[i].Value)
 	}
-	e := codec.Encoder{B: make([]byte, 0, size)}
+	return size
+}
+
+func (m *message) put(e *codec.Encoder) {
 	e.U8(uint8(m.kind))
-	request.PutRun(&e, &m.run)
+	request.PutRun(e, &m.run)
 	e.U8(uint8(m.mode))
 	e.Bool(m.yes)
 	switch m.kind {
 	case msgRead:
-		request.PutKeys(&e, m.keys)
+		request.PutKeys(e, m.keys)
 	case msgPage, msgLock:
-		putQuery(&e, &m.query)
+		putQuery(e, &m.query)
 		e.Uvarint(uint64(m.hold))
 	case msgCapture:
 		e.Text(m.query.Slots.String())
-		putSince(&e, m.since)
+		putSince(e, m.since)
 	case msgForget:
-		putFinished(&e, m.done)
+		putFinished(e, m.done)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:
 		e.ID(m.txn)
 		e.U16(uint16(m.home))
-		putSlots(&e, m.slots)
-		request.PutShortOps(&e, m.ops, true)
+		putSlots(e, m.slots)
+		request.PutShortOps(e, m.ops, true)
 	}
-	return e.B
 }
 
 // decodeMessage decodes a message. Keys and values are parts of b.
@@ -165,7 +168,7 @@ func readQuery(d *codec.Decoder) (q scan.KeyQuery) {
 		q.Range = q.Between(nil, append([]byte{}, d.Bytes()...))
 	}
 	q.Reverse, q.KeysOnly = d.Bool(), d.Bool()
-	q.Limit, q.Bytes = int(min(max(d.Uvarint(), 1), pageItems)), serve.PageBytes
+	q.Limit, q.Bytes = int(min(max(d.Uvarint(), 1), pageItems)), read.PageBytes
 	return q
 }
 
@@ -196,8 +199,7 @@ func readSlots(d *codec.Decoder) (slots []cluster.Slot) {
 	return slots
 }
 
-func (a *answer) encode() []byte {
-	e := codec.Encoder{B: make([]byte, 0, 16)} // enough for most answers without items
+func (a *answer) put(e *codec.Encoder) {
 	e.Bool(a.moved)
 	if e.Bool(!a.served.IsEmpty()); !a.served.IsEmpty() {
 		e.Text(a.served.String())
@@ -207,11 +209,10 @@ func (a *answer) encode() []byte {
 	e.Uvarint(uint64(a.wanted))
 	e.U8(uint8(a.outcome))
 	if e.Bool(!a.version.IsZero()); !a.version.IsZero() {
-		wire.PutVersion(&e, a.version)
+		wire.PutVersion(e, a.version)
 	}
-	putSlots(&e, a.left)
-	request.PutItems(&e, a.items)
-	return e.B
+	putSlots(e, a.left)
+	request.PutItems(e, a.items)
 }
 
 // decodeAnswer decodes an answer. Its items are parts of b.

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
@@ -68,7 +68,7 @@ func sampleMessages() (list []sample) {
 	add := func(name string, m *message) { list = append(list, sample{name, m, m.encode()}) }
 	keys := []storage.Key{{Slot: sampleSlot, Key: sampleKey}}
 	q := scan.KeyQuery{Slots: cluster.AllSlots()}
-	q.Range, q.Limit, q.Bytes = storage.PrefixRange([]byte("{g}")), pageItems, serve.PageBytes
+	q.Range, q.Limit, q.Bytes = storage.PrefixRange([]byte("{g}")), pageItems, read.PageBytes
 	narrow := q
 	narrow.Slots, narrow.Range = cluster.Slots(64, 8191), q.Between([]byte("{g}b"), []byte("{g}y"))
 	narrow.Reverse, narrow.KeysOnly, narrow.Limit = true, true, 2
@@ -218,4 +218,13 @@ func SampleMessages() map[string][]byte {
 func TokenOf(b []byte) (uint64, error) {
 	a, err := decodeAnswer(b)
 	return a.token, err
+}
+
+func (m *message) encode() []byte { return encoded(m.put) }
+func (a *answer) encode() []byte  { return encoded(a.put) }
+
+func encoded(f func(*codec.Encoder)) []byte {
+	var e codec.Encoder
+	f(&e)
+	return e.B
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
@@ -148,7 +149,8 @@ func (s *scanning) Ask(
 	_ context.Context, slots cluster.SlotSet, r storage.Range, limit int,
 ) (scan.Answer[request.Item], error) {
 	m := &message{kind: msgPage, query: s.q}
-	m.query.Slots, m.query.Range, m.query.Limit = slots, r, limit
+	m.query.Slots, m.query.Range = slots, r
+	m.query.Limit, m.query.Bytes = min(max(limit, 1), pageItems), read.PageBytes
 	a, err := s.tx.read(cluster.Slot(routing.FirstSlot(slots)), m)
 	if err == nil && (!a.covers(slots) || a.cursor != nil && !r.Has(a.cursor)) {
 		err = fmt.Errorf("%w: a page that makes no progress", codec.ErrMalformed)

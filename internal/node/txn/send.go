@@ -2,39 +2,17 @@ package txn
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/serve"
 )
 
 // groupsAtOnce is how many groups a call asks at the same time.
 const groupsAtOnce = 16
-
-// send brings a message to the primary of a slot. Operations that may have arrived are never sent
-// again: a late copy would be applied twice. A commit without them is sent again only by a caller
-// that knows of it.
-func (svc *Service) send(ctx context.Context, slot cluster.Slot, m *message) (answer, error) {
-	once := m.kind == msgPrepare || m.kind == msgCommit
-	b, err := svc.Server.Send(ctx, serve.Message{Slot: slot, Body: m.encode(), Once: once})
-	if err != nil {
-		return answer{}, err
-	}
-	a, err := decodeAnswer(b)
-	if err == nil && a.moved && !a.served.Has(slot) {
-		err = codec.ErrMalformed
-	}
-	if err != nil && once {
-		err = kverr.Both(kverr.ErrUnconfirmed, err)
-	}
-	return a, err
-}
 
 // isNear reports whether the primary of a slot is on this host.
 func (svc *Service) isNear(slot cluster.Slot) bool {

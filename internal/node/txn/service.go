@@ -9,9 +9,11 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/forward"
+	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/replog"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/write"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -22,7 +24,9 @@ type Env struct {
 	Log    *replog.Log
 	Tasks  *wait.Tasks
 	Table  *conflict.Table
-	Server *serve.Server
+	Peers  *forward.Server
+	Writes *write.Server
+	Reads  *read.Server
 	// Capture captures the store for a backup of these slots.
 	Capture func(cluster.SlotSet, Since) (Capture, error)
 }
@@ -37,10 +41,13 @@ type Service struct {
 	calls, conflicts, retries atomic.Uint64
 }
 
-// New returns a service. It starts no goroutine; see Sweep.
+// New returns a service, and registers it for the messages of other nodes. It starts no goroutine;
+// see Sweep.
 func New(env Env) *Service {
 	svc := &Service{Env: env}
 	svc.ledger.init(env.Table)
+	svc.Peers.Register(forward.Handler{Answer: svc.answerForwarded},
+		forward.Message, forward.MessageOnce)
 	return svc
 }
 

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/node/serve"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -145,7 +144,7 @@ func (s *faultyStream) deliverLate(fault *messageFault, f transport.Frame) {
 		select {
 		case <-fault.open:
 			svc := hook.NodeOf(r.Node(fault.to)).Transactions
-			_, _ = svc.Answer(r.ctx, svc.State.Serving.Load(), serve.Message{Body: body})
+			_, _ = svc.Answer(r.ctx, body)
 		case <-r.ctx.Done():
 		}
 	})

@@ -38,7 +38,8 @@ type lintPlace struct {
 }
 
 // lintBubbles are the calls that run their arguments in a bubble.
-var lintBubbles = []string{"synctest.Test", "kvtest.Bubble", "bubble", "failover.Test"}
+var lintBubbles = []string{"synctest.Test", "kvtest.Bubble", "bubble", "failover.Test",
+	"testnode.WithPrimary"}
 
 func newLintTime() *lintTime {
 	return &lintTime{fset: token.NewFileSet(), uses: map[types.Object][]lintPlace{},

@@ -31,7 +31,7 @@ const (
 	stepForget
 )
 
-// The layout of forwarded requests, as package serve sends them.
+// The layout of forwarded requests, as package forward sends them.
 const (
 	requestHead, answerHead = 25, 8 // both end with the request's ID
 	reqWrite                = 2

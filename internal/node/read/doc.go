@@ -1,0 +1,13 @@
+// Package read carries out the reads and scans of a node. A [Server] answers from the node's own
+// store where it may, and forwards everything else to the primary of the slot.
+//
+// A primary reads first, and checks afterwards that it may answer: it may have been stopped in
+// between. Nobody may see an entry as gone before the log says so. So a read that finds an expired
+// entry has package write append its deletion.
+//
+//	get.go, many.go  reads of keys, and the rules for replicas
+//	scan files       pages, counts, and DeletePrefix, which deletes what a scan yields
+//	touch.go         a read that prolongs its entry
+//	forward files    both ends of a forwarded read
+//	run.go           where reads meet the conflict table
+package read

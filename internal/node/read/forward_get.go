@@ -1,0 +1,90 @@
+package read
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/forward"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+)
+
+func (srv *Server) forwardGet(
+	ctx context.Context, slot cluster.Slot, key []byte, o request.ReadOptions,
+) (request.Item, error) {
+	t, err := srv.peers.Target(slot, o.Hops, o.LocalOnly)
+	if err != nil {
+		return request.Item{}, err
+	}
+	o.Hops++
+	e := forward.NewRequest(len(key))
+	request.PutReadOptions(e, o)
+	e.Bytes(key)
+	d, err := srv.peers.Call(ctx, t, forward.Get, e)
+	defer d.Release()
+	if err != nil {
+		return request.Item{}, err
+	}
+	it := request.ReadItem(&d.Decoder)
+	if err := d.End(); err != nil {
+		return request.Item{}, err
+	}
+	it.Value = append([]byte{}, it.Value...)
+	it.Key = key
+	return it, nil
+}
+
+func (srv *Server) answerGet(
+	ctx context.Context, _ forward.Kind, d *codec.Decoder, e *codec.Encoder,
+) error {
+	o := request.ReadReadOptions(d)
+	key := d.Bytes()
+	if err := d.End(); err != nil {
+		return err
+	}
+	it, err := srv.Get(ctx, key, nil, o)
+	if forward.PutOutcome(e, err) {
+		it.Key = nil
+		e.B = slices.Grow(e.B, len(it.Value)+itemSize)
+		request.PutItem(e, &it)
+	}
+	return nil
+}
+
+// itemSize is enough for an encoded item without its key and value.
+const itemSize = 64
+
+// atOnce answers the reads of one stream that need not wait.
+type atOnce struct {
+	srv   *Server
+	value []byte // is used again for the next one
+}
+
+// get answers a read of a slot that this node serves, unless it asks for Linearizable or AtLeast.
+func (a *atOnce) get(
+	ctx context.Context, s *state.Ownership, d *codec.Decoder, q *forward.Quick,
+) forward.Rest {
+	o, key := request.ReadReadOptions(d), d.Bytes()
+	if d.End() != nil || request.CheckKey(key) != nil || o.Linearizable || !o.AtLeast.IsZero() {
+		return nil
+	}
+	slot := cluster.KeySlot(key)
+	if !s.Slots.Has(slot) {
+		return nil
+	}
+	it, err := a.srv.getHere(ctx, s, slot, key, a.value, o)
+	if err != nil && err != kverr.ErrNotFound {
+		return nil
+	}
+	if err == nil && cap(it.Value) <= forward.QuickBytes {
+		a.value = it.Value[:0]
+	}
+	if e := q.Answer(len(it.Value) + itemSize); forward.PutOutcome(e, err) {
+		it.Key = nil
+		request.PutItem(e, &it)
+	}
+	return nil
+}

@@ -1,0 +1,345 @@
+package read
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/forward"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/write"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/replica"
+)
+
+// Value is Get without version and expiry. Most reads are default reads of an entry that has not
+// expired, at the primary. They take a short path. Get answers all others.
+func (srv *Server) Value(
+	ctx context.Context, key, dst []byte, o request.ReadOptions,
+) ([]byte, error) {
+	if len(key) > 0 && len(key) <= record.MaxKey &&
+		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
+		slot := cluster.KeySlot(key)
+		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+			switch e, ok, err := srv.engine.Get(slot, key, dst); {
+			case err != nil || !srv.stillServes(s):
+			case !ok || e.Tombstone:
+				return nil, kverr.ErrNotFound
+			case e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Wall():
+			default:
+				return e.Value, nil
+			}
+		}
+	}
+	it, err := srv.Get(ctx, key, dst, o)
+	return it.Value, err
+}
+
+// stillServes reports whether a value that was read from a slot of s may be returned. It is called
+// after the read. If the primary was stopped in between, others may have overwritten the value. If
+// the slot was given away, and perhaps came back, it may have been empty for a moment.
+func (srv *Server) stillServes(s *state.Ownership) bool {
+	return srv.state.Serving.Load() == s && srv.lease.Holds()
+}
+
+// Get reads a key. The value is stored in dst if it fits.
+func (srv *Server) Get(
+	ctx context.Context, key, dst []byte, o request.ReadOptions,
+) (request.Item, error) {
+	if err := request.CheckKey(key); err != nil {
+		return request.Item{}, err
+	}
+	if err := o.Check(); err != nil {
+		return request.Item{}, err
+	}
+	slot := cluster.KeySlot(key)
+	p := srv.peers.NewRetry(o.Hops)
+	it, err := srv.getOnce(ctx, &p, slot, key, dst, o)
+	if err == nil || err == kverr.ErrNotFound {
+		return it, err
+	}
+	for {
+		if again, err := p.Again(ctx, err); !again {
+			return it, err
+		}
+		if it, err = srv.getOnce(ctx, &p, slot, key, dst, o); err == nil {
+			return it, nil
+		}
+	}
+}
+
+func (srv *Server) getOnce(
+	ctx context.Context, p *forward.Retry, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+) (request.Item, error) {
+	for {
+		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+			it, err := srv.getHere(ctx, s, slot, key, dst, o)
+			if err == kverr.ErrLookAgain {
+				continue
+			}
+			return it, err
+		}
+		if here, err := srv.readsHere(ctx, slot, o); err != nil {
+			return request.Item{}, err
+		} else if !here {
+			p.Away()
+			return srv.forwardGet(ctx, slot, key, o)
+		}
+		if it, err := srv.getReplica(slot, key, dst); srv.replicates(slot, o) {
+			return it, err
+		}
+	}
+}
+
+// getHere reads a key as primary.
+func (srv *Server) getHere(
+	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte,
+	o request.ReadOptions,
+) (request.Item, error) {
+	r := s.Term
+	if !o.AtLeast.IsZero() {
+		if err := srv.servesVersion(ctx, s, o.AtLeast); err != nil {
+			return request.Item{}, err
+		}
+	}
+	if srv.meetsIntents(o) {
+		rd := srv.table.ReadKeys(nil, []storage.Key{{Slot: slot, Key: bytes.Clone(key)}})
+		if err := rd.AwaitIntents(ctx); err != nil {
+			return request.Item{}, err
+		}
+	}
+	e, ok, err := srv.engine.Get(slot, key, dst)
+	if err != nil {
+		return request.Item{}, request.ReadFault(err)
+	}
+	seen := e.LSN
+	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Wall() {
+		// It is gone for the reader, so its deletion goes into the log first.
+		lsn, gone, err := srv.writes.Expire(r, slot, key)
+		switch {
+		case write.StaysVisible(err):
+		case err != nil:
+			return request.Item{}, err
+		case !gone: // the key was overwritten meanwhile
+			if err := r.WaitHere(ctx, lsn); err != nil {
+				return request.Item{}, err
+			}
+			return srv.getHere(ctx, s, slot, key, dst, o)
+		default:
+			seen, ok = lsn, false
+			// No reader may see the entry as gone while a crash could undo the deletion.
+			if err := r.WaitHere(ctx, lsn); err != nil {
+				return request.Item{}, err
+			}
+		}
+	}
+	if err := srv.answers(ctx, s, seen, o); err != nil {
+		return request.Item{}, err
+	}
+	if !ok || e.Tombstone {
+		return request.Item{}, kverr.ErrNotFound
+	}
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(srv.engine, r, e.LSN),
+		ExpiresAt: e.ExpiresAt}, nil
+}
+
+// answers decides whether a primary may return what it has read. seen is the highest LSN that the
+// answer depends on. Stale and Linearizable reads check the lease by the exact clock, others by the
+// cheaper one.
+func (srv *Server) answers(
+	ctx context.Context, s *state.Ownership, seen cluster.LSN, o request.ReadOptions,
+) error {
+	if o.Linearizable {
+		if err := srv.lease.Confirm(ctx, s.Term, seen); err != nil {
+			return err
+		}
+	}
+	switch {
+	case o.Foreign: // it does not matter who serves the slot
+		return nil
+	case srv.state.Serving.Load() != s:
+		return kverr.ErrLookAgain
+	case o.Stale > 0 && !srv.lease.HeldBy(s.Term) || !srv.lease.Holds():
+		return kverr.ErrLapsed
+	}
+	return nil
+}
+
+// readsHere decides whether this node answers a read from its own store although it does not serve
+// the slot. A replica does so if the options allow it. readsHere then waits until the replica is
+// fresh enough and has the version that was asked for.
+func (srv *Server) readsHere(
+	ctx context.Context, slot cluster.Slot, o request.ReadOptions,
+) (bool, error) {
+	s := srv.state.Load()
+	if s.Machine.State == replica.Closed {
+		return false, kverr.ErrClosed
+	}
+	if o.Foreign && o.LocalOnly {
+		return true, nil
+	}
+	if !srv.replicates(slot, o) {
+		return false, nil
+	}
+	if err := srv.state.Refusal(); err != nil {
+		return false, err
+	}
+	if !o.AtLeast.IsZero() {
+		if !o.LocalOnly && srv.link.LacksEpoch(o.AtLeast) || srv.mayBeSplitOff(slot, o) {
+			return false, nil // the primary knows whether there is such a version
+		}
+		if srv.leavesToPrimary(o) {
+			return false, nil
+		}
+		err := srv.link.WaitApplied(ctx, o.AtLeast, func() bool { return srv.replicates(slot, o) })
+		if err == kverr.ErrLookAgain {
+			return srv.readsHere(ctx, slot, o)
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	if o.Stale <= 0 {
+		return true, nil
+	}
+	return waitYoung(ctx, srv, slot, o)
+}
+
+// leavesToPrimary reports whether a replica forwards a read rather than wait for its sick disk.
+func (srv *Server) leavesToPrimary(o request.ReadOptions) bool {
+	return !o.LocalOnly && srv.env.SickDisk()
+}
+
+// replicates reports whether this node's own copy of the slot may answer the read: the node is a
+// replica of the slot's group, or the read asks for earlier data. It is called again after the
+// read, because the slot may have gone to another group meanwhile.
+//
+// From feature level 1 on, the primary reports the version of the view by which it serves. A
+// replica that knows only an older view, or has not heard that version yet, cannot tell whether the
+// slot has gone.
+//
+// A primary that has lost its lease or its role counts as a replica while its data is young enough.
+func (srv *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
+	if o.Foreign && o.LocalOnly {
+		return true
+	}
+	if o.Linearizable || (o.Stale <= 0 && o.AtLeast.IsZero()) {
+		return false
+	}
+	if o.Hops > 0 && o.Stale > 0 {
+		return false // a forwarded read does not say how old the answer may be
+	}
+	s := srv.state.Load()
+	switch s.Machine.State {
+	case replica.Following, replica.Resyncing, replica.Stale:
+	case replica.Fenced:
+		if !srv.link.Allows(o.Stale) {
+			return false
+		}
+	default:
+		return false
+	}
+	r := srv.state.Routes.Load()
+	if t, ok := r.To(slot); !ok || t.Group != s.Machine.Group || len(srv.state.BarredSlots()) > 0 {
+		return false
+	}
+	served, heard := srv.link.ServedBy()
+	if !heard {
+		// A former primary has served by its own view.
+		heard = srv.link.Parted.Load() == nil && srv.link.Allows(o.Stale)
+	}
+	return !feature.ViewInLog.OpenAt(r.Level) ||
+		heard && max(served, srv.state.Held.SettledBy()) <= r.Version
+}
+
+// getReplica reads a key from the base. A replica does not check expiry: it shows an entry until
+// the deletion arrives.
+func (srv *Server) getReplica(slot cluster.Slot, key, dst []byte) (request.Item, error) {
+	e, ok, err := srv.engine.Get(slot, key, dst)
+	if err != nil {
+		return request.Item{}, request.ReadFault(err)
+	}
+	if !ok || e.Tombstone {
+		return request.Item{}, kverr.ErrNotFound
+	}
+	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(srv.engine, nil, e.LSN),
+		ExpiresAt: e.ExpiresAt}, nil
+}
+
+// servesVersion returns an error unless this primary's history contains v. A primary that was
+// stopped may know nothing of the version, because it comes from the node that has taken over. Then
+// the error says that this node no longer serves. A replica may show a version before this node's
+// disk has committed it, so servesVersion waits for that.
+func (srv *Server) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
+	if err := srv.link.Holds(v); err != nil {
+		return cmp.Or(srv.answers(ctx, s, 0, request.ReadOptions{}), err)
+	}
+	if srv.disk == nil || v.LSN() <= srv.engine.Base().LSN {
+		return nil
+	}
+	if s.Term.WaitHere(ctx, min(v.LSN(), srv.ring.Last())) != nil {
+		return cmp.Or(ctx.Err(), kverr.ErrFenced) // a read is never unconfirmed
+	}
+	return nil
+}
+
+// waitYoung waits until a replica's data is young enough for a Stale read. It returns false and no
+// error if the node may not answer the read any more.
+//
+// A link that was just lost is often back soon, as on a busy host or after a failover. So a read
+// waits for it, until the data is too old by more than the time that requests wait for a primary.
+func waitYoung(
+	ctx context.Context, srv *Server, slot cluster.Slot, o request.ReadOptions,
+) (bool, error) {
+	for group := srv.state.Load().Machine.Group; ; {
+		age, unseen, known := srv.link.Age()
+		if known && age <= o.Stale {
+			return true, nil
+		}
+		if srv.leavesToPrimary(o) {
+			return false, nil
+		}
+		moved, applied := srv.state.Moved.Wait(), srv.link.Applied.Wait()
+		err := srv.link.WaitFresh(ctx, max(0, o.Stale-unseen))
+		if err == nil {
+			return true, nil
+		}
+		if !srv.replicates(slot, o) || srv.link.Parted.Load() != nil ||
+			srv.state.Load().Machine.Group != group {
+			return false, nil // a split or a promotion has ended the link
+		}
+		age, _, known = srv.link.Age()
+		left := srv.state.RequestTimeout(o.Hops > 0) - max(0, age-o.Stale)
+		if !errors.Is(err, kverr.ErrRecovering) || !known || left <= 0 {
+			return false, err
+		}
+		select {
+		case <-moved:
+		case <-applied:
+		case <-time.After(left):
+			return false, srv.link.ErrNoLink()
+		case <-ctx.Done():
+			return false, kverr.Both(err, ctx.Err())
+		}
+	}
+}
+
+// mayBeSplitOff reports whether a version may be of a group that has taken the slot along in a
+// split, of which this replica's store knows nothing yet. Only a primary can tell.
+func (srv *Server) mayBeSplitOff(slot cluster.Slot, o request.ReadOptions) bool {
+	h := srv.engine.Base().History
+	if o.AtLeast.Group() == h.Group || replog.IsPartOf(h, o.AtLeast) {
+		return false
+	}
+	g := srv.coord.View().Groups[h.Group]
+	return !o.LocalOnly || g.Splitting.Slots.Has(slot) || !g.Slots.Has(slot)
+}

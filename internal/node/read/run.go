@@ -1,0 +1,231 @@
+package read
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// This file is where reads meet the conflict table.
+
+// maxLooks is how often a read looks at the store before writes to its keys break its run.
+const maxLooks = 3
+
+// meetsIntents reports whether a read may have to wait for intents. Another group may show its
+// part of their transaction already.
+func (srv *Server) meetsIntents(o request.ReadOptions) bool {
+	_, some := srv.table.Intents()
+	return some && o.Linearizable && !o.PastIntents
+}
+
+// getManyAmongIntents is a linearizable GetMany while transactions span groups. It must read at a
+// moment at which none of its keys has an intent. So it is a run of its own.
+func (srv *Server) getManyAmongIntents(
+	ctx context.Context, s *state.Ownership, keys []storage.Key,
+) ([]request.Item, error) {
+	id := request.RunID{Age: request.Age{Time: time.Now().UnixNano(), Random: rand.Uint64()}}
+	for mode := conflict.Optimistic; ctx.Err() == nil; mode, id.N = conflict.Shared, id.N+1 {
+		items, err := srv.ReadKeys(ctx, s, srv.table.Begin(id, mode, 0, s), keys)
+		if srv.table.End(id); !errors.Is(err, conflict.ErrBroken) {
+			return items, err
+		}
+		if srv.state.Serving.Load() != s {
+			return nil, kverr.ErrLookAgain
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// ReadKeys reads keys for a run, as a linearizable GetMany does. From then on a write to one of
+// them breaks the run, or waits for it.
+func (srv *Server) ReadKeys(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, keys []storage.Key,
+) ([]request.Item, error) {
+	var shards routing.ShardMask
+	for _, k := range keys {
+		shards.Add(k.Slot.Shard())
+	}
+	var entries []storage.Entry
+	now := srv.cfg.Wall()
+	err := srv.readInTable(ctx, s, srv.table.ReadKeys(run, keys), &shards,
+		func() (_ []byte, again bool, err error) {
+			if entries, err = srv.readEntries(keys); err == nil {
+				now = min(now, srv.cfg.Wall())
+				again, err = srv.expireAmong(ctx, s.Term, keys, entries, now)
+			}
+			return nil, again, err
+		})
+	if err != nil {
+		return nil, err
+	}
+	seen := cluster.LSN(0)
+	for i := range entries {
+		seen = max(seen, entries[i].LSN)
+	}
+	return srv.itemsOf(s.Term, entries), srv.ConfirmRead(ctx, s, seen)
+}
+
+// ReadPage is ReadKeys for a page in key order, of slots that the node serves.
+func (srv *Server) ReadPage(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery,
+) (items []request.Item, cursor []byte, err error) {
+	var page scan.KeyPage
+	now := srv.cfg.Wall()
+	err = srv.readInTable(ctx, s, srv.table.ReadRange(run, q.Range, q.Reverse), shardsOf(q.Slots),
+		func() (_ []byte, again bool, err error) {
+			if page, err = srv.storedPage(ctx, q); err == nil {
+				now = min(now, srv.cfg.Wall())
+				again, err = srv.expireAmong(ctx, s.Term, keysOf(page.Entries), page.Entries, now)
+			}
+			return page.Cursor, again, err
+		})
+	if err != nil {
+		return nil, nil, err
+	}
+	return srv.pageItems(s, page), bytes.Clone(page.Cursor), srv.ConfirmRead(ctx, s, srv.ring.Last())
+}
+
+// LockRange holds off writes to a range for a cut, and waits until no intent is left in it.
+func (srv *Server) LockRange(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, r storage.Range,
+) error {
+	return srv.readInTable(ctx, s, srv.table.ReadRange(run, r, false), shardsOf(s.Set), nil)
+}
+
+// readInTable takes the steps of a conflict.Read. look reads the store, and may be nil. It returns
+// the cursor of a page, and whether it has had expired entries deleted. That does not count against
+// the read.
+func (srv *Server) readInTable(
+	ctx context.Context, s *state.Ownership, rd *conflict.Read, shards *routing.ShardMask,
+	look func() (cursor []byte, again bool, err error),
+) (err error) {
+	closed := false
+	err = rd.Enter(ctx)
+	for looks := 0; err == nil; rd.Again() {
+		// A write that has passed the table without meeting the read holds one of these locks.
+		shards.Each(func(shard cluster.Shard) {
+			srv.engine.Lock(shard)
+			srv.engine.Unlock(shard)
+		})
+		var cursor []byte
+		again := false
+		if err = rd.AwaitIntents(ctx); err == nil && look != nil {
+			if err = srv.awaitDisk(ctx, s, shards); err == nil {
+				cursor, again, err = look()
+			}
+		}
+		if err != nil || again {
+			continue
+		}
+		if closed, err = rd.Close(cursor); closed {
+			return nil
+		}
+		if looks++; looks == maxLooks {
+			err = conflict.ErrBroken
+		}
+	}
+	rd.Fail()
+	return unconfirmedRead(err)
+}
+
+// awaitDisk waits until the store shows all that the log has for some shards. Under load the end of
+// the log is never committed, but most shards have nothing pending.
+func (srv *Server) awaitDisk(
+	ctx context.Context, s *state.Ownership, shards *routing.ShardMask,
+) error {
+	if srv.disk == nil {
+		return ctx.Err()
+	}
+	last := cluster.LSN(0)
+	shards.Each(func(shard cluster.Shard) { last = max(last, srv.disk.Applied(shard)) })
+	return s.Term.WaitHere(ctx, last)
+}
+
+// ConfirmRead returns nil once no failover can undo the log up to seen, and this node has been the
+// primary of its slots until now.
+func (srv *Server) ConfirmRead(ctx context.Context, s *state.Ownership, seen cluster.LSN) error {
+	return unconfirmedRead(srv.answers(ctx, s, seen, request.ReadOptions{Linearizable: true}))
+}
+
+// unconfirmedRead removes ErrUnconfirmed from the error of a wait: a read has no outcome.
+func unconfirmedRead(err error) error { return kverr.Without(err, kverr.ErrUnconfirmed) }
+
+// SnapshotKeys returns what keys held when a snapshot was pinned.
+func (srv *Server) SnapshotKeys(
+	s *state.Ownership, run *conflict.Run, keys []storage.Key,
+) ([]request.Item, error) {
+	entries, err := srv.readEntries(keys)
+	if err == nil {
+		err = srv.table.RestoreKeys(run, keys, entries)
+	}
+	size := 0
+	for i := 0; err == nil && i < len(entries); i++ {
+		if size += len(entries[i].Value); size > maxManyBytes {
+			err = errManyBytes
+		}
+	}
+	return srv.itemsOf(s.Term, entries), err
+}
+
+// SnapshotPage is SnapshotKeys for a page in key order.
+func (srv *Server) SnapshotPage(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery,
+) (items []request.Item, cursor []byte, err error) {
+	page, err := srv.storedPage(ctx, q)
+	if err == nil {
+		page, err = srv.table.RestorePage(run, q, page)
+	}
+	return srv.pageItems(s, page), bytes.Clone(page.Cursor), err
+}
+
+// storedPage reads a page in key order. One slot needs no key index.
+func (srv *Server) storedPage(ctx context.Context, q scan.KeyQuery) (p scan.KeyPage, err error) {
+	more := false
+	if q.Slots.Len() > 1 {
+		p, err = scan.ByKey(ctx, srv.scanned, q)
+	} else {
+		p.Entries, more, err = srv.engine.Select(cluster.Slot(routing.FirstSlot(q.Slots)), q.Query)
+	}
+	if more {
+		p.Cursor = p.Entries[len(p.Entries)-1].Key
+	}
+	if err != nil && !errors.Is(err, ctx.Err()) {
+		err = request.ReadFault(err)
+	}
+	return p, err
+}
+
+func (srv *Server) pageItems(s *state.Ownership, p scan.KeyPage) []request.Item {
+	items := srv.itemsOf(s.Term, p.Entries)
+	for i := range items {
+		items[i].Key = p.Entries[i].Key
+	}
+	return items
+}
+
+func keysOf(entries []storage.Entry) []storage.Key {
+	keys := make([]storage.Key, len(entries))
+	for i := range entries {
+		keys[i] = storage.Key{Slot: cluster.KeySlot(entries[i].Key), Key: entries[i].Key}
+	}
+	return keys
+}
+
+func shardsOf(slots cluster.SlotSet) *routing.ShardMask {
+	var m routing.ShardMask
+	for s := range slots.Shards() {
+		m.Add(s)
+	}
+	return &m
+}

@@ -1,0 +1,126 @@
+package txn
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/forward"
+	"github.com/hessonite/kv/internal/node/replog"
+)
+
+// send brings a message to the primary of a slot, on this node or another one, and returns the
+// answer. It waits for a primary as other requests do.
+func (svc *Service) send(ctx context.Context, slot cluster.Slot, m *message) (answer, error) {
+	return svc.deliver(ctx, slot, m, 0)
+}
+
+// deliver is send for a message that was forwarded so often.
+func (svc *Service) deliver(
+	ctx context.Context, slot cluster.Slot, m *message, hops uint8,
+) (answer, error) {
+	for p := svc.Peers.NewRetry(hops); ; {
+		a, err := svc.try(ctx, &p, slot, m, hops)
+		if err == nil {
+			return a, nil
+		}
+		if again, err := p.Again(ctx, err); !again {
+			return answer{}, err
+		}
+	}
+}
+
+func (svc *Service) try(
+	ctx context.Context, p *forward.Retry, slot cluster.Slot, m *message, hops uint8,
+) (answer, error) {
+	for ctx.Err() == nil {
+		s := svc.State.Serving.Load()
+		if s == nil || !s.Slots.Has(slot) {
+			return svc.forward(ctx, p, slot, m, hops)
+		}
+		a, err := svc.answer(ctx, s, new(*m))
+		switch {
+		case err == kverr.ErrLookAgain:
+		case errors.Is(err, replog.ErrGateClosed) && (!s.Write || *s.Writable != *s.Slots):
+			_ = svc.State.WaitServing(ctx, s) // a hand-over or a split holds writes
+		default:
+			return a, err
+		}
+	}
+	return answer{}, ctx.Err()
+}
+
+// forward sends a message to another node. Operations that may have arrived are never sent again:
+// a late copy would be applied twice. A commit without them is sent again only by a caller that
+// knows of it. For both, the error of a lost answer matches ErrUnconfirmed.
+func (svc *Service) forward(
+	ctx context.Context, p *forward.Retry, slot cluster.Slot, m *message, hops uint8,
+) (a answer, err error) {
+	p.Away()
+	if err := p.Connect(ctx, slot, hops); err != nil {
+		return a, err
+	}
+	t, err := svc.Peers.Target(slot, hops, false)
+	if err != nil {
+		return a, err
+	}
+	kind, e := forward.Message, forward.NewRequest(m.size())
+	if m.kind == msgPrepare || m.kind == msgCommit {
+		kind = forward.MessageOnce
+	}
+	e.U8(hops + 1)
+	e.U16(uint16(slot))
+	m.put(e)
+	d, err := svc.Peers.Call(ctx, t, kind, e) // not released: the items are parts of its frame
+	if err != nil && d.Err == nil {
+		return a, err
+	}
+	if err == nil {
+		a, err = decodeAnswer(d.B)
+	}
+	if err == nil && a.moved && !a.served.Has(slot) {
+		err = codec.ErrMalformed
+	}
+	if err != nil && kind == forward.MessageOnce { // such an answer may have said anything
+		err = kverr.Both(kverr.ErrUnconfirmed, err)
+	}
+	return a, err
+}
+
+// answerForwarded answers a message of another node.
+func (svc *Service) answerForwarded(
+	ctx context.Context, _ forward.Kind, d *codec.Decoder, e *codec.Encoder,
+) error {
+	hops, slot := d.U8(), cluster.Slot(d.U16())
+	body := d.Take(len(d.B))
+	if slot >= cluster.NumSlots || hops == 0 {
+		d.Fail("slot or hops out of range")
+	}
+	if err := d.End(); err != nil {
+		return err
+	}
+	var a answer
+	m, err := decodeMessage(body)
+	if err == nil {
+		a, err = svc.deliver(ctx, slot, m, hops)
+	}
+	if forward.PutOutcome(e, err) {
+		a.put(e)
+	}
+	return nil
+}
+
+// Answer carries out an encoded message, as if another node had sent it to this primary. It is for
+// tests that deliver messages late, or make them up.
+func (svc *Service) Answer(ctx context.Context, body []byte) ([]byte, error) {
+	m, err := decodeMessage(body)
+	if err != nil {
+		return nil, err
+	}
+	a, err := svc.answer(ctx, svc.State.Serving.Load(), m)
+	var e codec.Encoder
+	a.put(&e)
+	return e.B, err
+}

@@ -1,0 +1,106 @@
+package write
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// ExpireDue appends the deletions of entries that have expired. It does so in several steps, so
+// that writers get their turn.
+//
+// It passes over entries that a transaction holds, or whose slots this node does not serve. The
+// engine returns these each time, perhaps before others, so ExpireDue has to ask for more. passed
+// is how many of them the last call found. ExpireDue returns how many it found this time.
+func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
+	const run = 256
+	begun := srv.cfg.Wall() // what expires later is for the next turn
+	for ctx.Err() == nil && !r.Fenced.Load() {
+		want := run + passed
+		keys, _ := srv.engine.Due(min(begun, srv.cfg.Wall()), want)
+		s := srv.state.Serving.Load()
+		if s == nil || s.Term != r {
+			return passed
+		}
+		last := cluster.LSN(0)
+		passed = 0
+		for _, k := range keys {
+			if !s.Writable.Has(k.Slot) {
+				passed++
+				continue
+			}
+			lsn, _, err := srv.Expire(r, k.Slot, k.Key)
+			if err == errHeld {
+				passed++
+			} else if err != nil {
+				return passed
+			}
+			last = max(last, lsn)
+		}
+		// Before the deletions are committed, the engine would return the same entries again. It
+		// may return fewer than asked for although there are more, so go on until none is deleted.
+		if len(keys) < want && last == 0 || r.WaitHere(ctx, last) != nil {
+			return passed
+		}
+		if passed == want {
+			passed *= 2 // only such entries so far: look further
+		}
+	}
+	return passed
+}
+
+// Expire appends the deletion of an entry that has expired. gone is false if the key holds
+// something else now. lsn is the LSN of the key's newest record in the log.
+func (srv *Server) Expire(
+	r *insync.Term, slot cluster.Slot, key []byte,
+) (lsn cluster.LSN, gone bool, err error) {
+	shard := slot.Shard()
+	srv.engine.Lock(shard)
+	defer func() {
+		srv.engine.Unlock(shard)
+		srv.FaultOfStore(err)
+	}()
+	cur, ok := srv.engine.Current(slot, key)
+	if !ok || cur.Tombstone {
+		return cur.LSN, true, nil
+	}
+	if cur.ExpiresAt == 0 || cur.ExpiresAt > srv.cfg.Wall() {
+		return cur.LSN, false, nil
+	}
+	// Readers must not keep an entry alive for long: it may be that of a lock.
+	if held := srv.table.Holds(slot, key); held == conflict.Prepared ||
+		held == conflict.Locked && srv.cfg.Wall()-cur.ExpiresAt < conflict.LockLimit.Milliseconds() {
+		return 0, false, errHeld
+	}
+	// A commit on a full disk would fail the node.
+	if err := srv.engine.Reserve(0); err != nil && (srv.disk == nil || !srv.disk.MayExpire()) {
+		return 0, false, kverr.Both(kverr.ErrFull, err)
+	}
+	lsn, err = srv.CommitLocked(r, []record.Record{srv.expiryOf(slot, key)})
+	if err == nil && !record.Hidden(slot, key) {
+		srv.expired.Add(1)
+	}
+	return lsn, err == nil, err
+}
+
+// expiryOf returns the tombstone of an entry that has expired. It says so if all hosts understand.
+func (srv *Server) expiryOf(slot cluster.Slot, key []byte) record.Record {
+	return record.Record{Slot: slot, Key: key, Tombstone: true,
+		Expired: feature.ExpiryMarks.OpenAt(srv.state.Routes.Load().Level)}
+}
+
+var errHeld = errors.New("a transaction holds the key")
+
+// StaysVisible reports whether Expire could not append the deletion, because the key or all writes
+// are held, or the disk is full. Readers still get the entry then: nobody may see it as gone before
+// the log says so.
+func StaysVisible(err error) bool {
+	return err == errHeld || errors.Is(err, replog.ErrGateClosed) || errors.Is(err, kverr.ErrFull)
+}

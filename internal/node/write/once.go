@@ -1,0 +1,59 @@
+package write
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// This file is the caller's side of a write that happens once: it repeats the write until a primary
+// tells the outcome. receipt.go is the primary's side.
+
+// prepareTry names the receipt of the next try. A first try on this node needs none: if its outcome
+// is unknown, its version tells the next primary what to look for.
+func (srv *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bool) {
+	q.Wanted = 0
+	switch {
+	case q.Source == request.GivenID:
+		id := record.ReceiptID(q.ID)
+		q.Name = id.At(id.Time() + request.KeptGiven.Milliseconds())
+	case q.Sent:
+	case !forwarded && !q.Unsure:
+		q.Name = record.ReceiptID{}
+		return
+	case q.Shift != 0 || !feature.ReceiptReuse.OpenAt(srv.state.Routes.Load().Level):
+		q.Name = request.NewID(srv.cfg.Wall() + q.Shift + request.KeptDrawn.Milliseconds())
+	default:
+		srv.writeIDs.names.give(ops[0].Slot, q)
+		q.Name = srv.writeIDs.names.take(ops[0].Slot, srv.cfg.Wall())
+	}
+	switch {
+	case q.Hash != 0:
+	case q.Source == request.GivenID:
+		q.Hash = request.HashOps(ops)
+	default:
+		q.Hash = srv.writeIDs.last.Add(1)
+	}
+}
+
+// repeatsByReceipt notes a try that has failed, and reports whether the write is sent again.
+func (c *call) repeatsByReceipt(err error) (bool, error) {
+	switch q := c.o.Request; {
+	case errors.Is(err, kverr.ErrUnconfirmed):
+		q.Unsure, q.Sent = true, q.LeavesReceipt()
+	case q.Wanted != 0:
+		q.Shift += q.Wanted - q.Name.Time()
+	case q.Source == request.DrawnID && !q.Unsure:
+		return false, err
+	}
+	if c.began.IsZero() {
+		c.began = time.Now()
+	} else if time.Since(c.began) > request.KeptGiven {
+		return false, kverr.Both(request.ErrTooOld, err)
+	}
+	return true, err
+}
