@@ -12,7 +12,8 @@ import (
 // Errors of this package. Match them with errors.Is.
 //
 // An operation that failed has not happened, and may be repeated as it is. The exceptions are
-// errors that also match ErrUnconfirmed, and those whose comment says otherwise.
+// errors that also match ErrUnconfirmed, and those whose comment says otherwise. Retryable tells
+// whether that is worth a try.
 //
 // Reads and writes return the same errors whether this node served the request or forwarded it.
 // Only the cause of an ErrStorage is not forwarded. docs/use/errors.md describes each error in
@@ -23,7 +24,8 @@ var (
 	// ErrConflict means that a condition was not met. errors.As finds a *ConflictError. Look at the
 	// key and decide again. From Failover and HandOver it means that another node has become the
 	// primary, or that the hand-over was cancelled. From Transact and ReadTransact it means that
-	// the function is too slow for keys that others keep writing. There is no *ConflictError then.
+	// the function is too slow for keys that others keep writing, or, with a *ConflictError, that a
+	// guard was not met.
 	ErrConflict = kverr.ErrConflict
 	// ErrNotInteger means that Add found something other than a decimal int64. Do not retry.
 	ErrNotInteger = kverr.ErrNotInteger
@@ -103,6 +105,23 @@ var (
 	// what to do first. Do not retry as it is.
 	ErrInvalid = kverr.ErrInvalid
 )
+
+// Retryable reports whether a call that has failed with err is worth another try, as it is and
+// after a pause: it has not happened, and the cause usually passes by itself, as a failover does.
+//
+// It is false for ErrUnconfirmed, because the call may have happened. A read, or a write with Once
+// or IfVersion, may be repeated all the same. It is also false if only the context has ended.
+func Retryable(err error) bool {
+	is := func(target error) bool { return errors.Is(err, target) }
+	if is(ErrUnconfirmed) || is(ErrClosed) || is(ErrInvalid) {
+		return false
+	}
+	if op, ok := errors.AsType[*OpError](err); ok && op.Heals {
+		return true
+	}
+	return is(ErrNoOwner) || is(ErrRecovering) || is(ErrFenced) || is(ErrNoQuorum) || is(ErrBusy) ||
+		is(ErrNotEnoughReplicas)
+}
 
 // The types below have the same fields as those of package node, which defines their texts and what
 // they match. The conversions between them compile only while the fields are the same. They are not

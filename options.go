@@ -62,7 +62,8 @@ type Options struct {
 	// before entries are evicted. Default 16 MiB.
 	TombstoneBytes int64
 	// SnapshotBytes limits the old entries that a primary keeps in memory for running Snapshots.
-	// Above it, the oldest of them fails with ErrVersionGone. Default 64 MiB.
+	// Each counts once, and so does each new key. Above it, the oldest snapshot fails with
+	// ErrVersionGone. Default 64 MiB.
 	SnapshotBytes int64
 	// SyncBytesPerSecond limits syncs, backups and restores together, in each direction. The log to
 	// replicas that have caught up is not limited, because writers wait for it. 0 means no limit.

@@ -48,6 +48,7 @@ import (
 //   - Hosts on which primaries should be (HostInfo.Preferred).
 //   - Longer leases for primaries whose renewals take long (Beat.Renewal).
 //   - Nodes refuse the requests of all programs that do not know the cluster's level.
+//   - Intents of additions and of guards, and reads that share some of their locks.
 const MaxLevel uint32 = 6
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

@@ -90,10 +90,12 @@ func (l *Lock) Token() uint64 { return l.claim.token }
 // Guard adds a condition to b: the batch is applied only while the lock is held, and fails with
 // kv.ErrConflict otherwise. It may be written through any node. Give its keys the {tag} of the
 // lock's name: "{jobs}next" for a lock named "jobs" or "{jobs}leader".
-//
-// A transaction has no guard. Its writes show in one group after the other, so the next holder
-// could read an old value and overwrite them. A transaction checks its reads, so it needs no lock.
 func (l *Lock) Guard(b *kv.Batch) { b.RequireValue(l.claim.keys.lock, l.claim.value) }
+
+// GuardTx is Guard for a transaction, whose keys may be anywhere: it commits only while the lock is
+// held, and fails with kv.ErrConflict otherwise. The next holder gets the lock only when all its
+// writes show, and Release waits for that too. It needs feature level 6.
+func (l *Lock) GuardTx(tx *kv.Tx) { tx.Guard(l.claim.keys.lock, l.claim.value) }
 
 // Release ends the lock's context and its renewals, then frees the lock for others. It returns nil
 // also if the lock was lost, and may be called again. Call it before the node is closed.

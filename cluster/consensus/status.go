@@ -29,8 +29,8 @@ type Status struct {
 	View uint64
 	// Err is nil while all is well. ErrLaterRelease, ErrStateLost, ErrRemoved, ErrDiverged or
 	// ErrDisk tell why a voter no longer takes part. ErrDamaged lasts until it has a new vote.
-	// ErrOtherCluster and ErrNoState mean that this host doubts its cluster, and serves nothing: see
-	// Refusal.
+	// ErrOtherCluster and ErrNoState mean that this host doubts its cluster, and serves nothing:
+	// see Refusal.
 	Err error
 }
 

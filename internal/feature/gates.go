@@ -118,4 +118,10 @@ const (
 	// NamedLevels refuses requests that do not name the level which their sender knows.
 	// An older program names none.
 	NamedLevels Gate = 6
+	// SharedIntents lets transactions prepare additions and guards that do not exclude each other.
+	// An older node cannot read such intents.
+	SharedIntents Gate = 6
+	// SharedLocks lets a read of a run say which of its keys the run is not expected to write.
+	// An older primary cannot decode such a request.
+	SharedLocks Gate = 6
 )

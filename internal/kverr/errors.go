@@ -108,6 +108,10 @@ func Both(kind, cause error) error {
 // requests and does not answer them.
 var ErrHangs = errors.New("its process does not answer")
 
+// ErrOverdue marks the conflict of a transaction that was still reading when a plain write had
+// waited long enough for its lock.
+var ErrOverdue = errors.New("a write has waited too long for its lock")
+
 // ErrNoPrimary marks the error of a request that did not reach a serving primary. Package forward
 // waits for one and tries again.
 var ErrNoPrimary = errors.New("no primary can be reached")

@@ -201,7 +201,8 @@ func (n *Node) openRequests() {
 		Stretch: n.cfg.Stretch, SnapshotBytes: n.cfg.SnapshotBytes,
 		Patience: func() time.Duration { return n.state.RequestTimeout(false) },
 	})
-	n.Peers = forward.New(forward.Env{Config: n.cfg, State: n.state, Lease: n.lease, Tasks: n.tasks})
+	n.Peers = forward.New(forward.Env{Config: n.cfg, State: n.state, Lease: n.lease,
+		Tasks: n.tasks})
 	n.Peers.Register(forward.Handler{Answer: n.Operator.answerSplit}, forward.Split)
 	n.Writes = write.New(write.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,

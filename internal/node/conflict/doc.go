@@ -5,9 +5,12 @@
 //	Entry of    Made by                        A write to it
 //	a reader    a read of a run                goes ahead, and breaks the run
 //	a lock      a run that has lost; a cut     waits, or breaks the run (wait.go)
-//	a waiter    a request that waits           waits, if it is younger
+//	a waiter    a request that waits           waits, if that is an older write
 //	an intent   a prepare                      waits
-//	a snapshot  a cut that was pinned          first saves the old entry
+//	a steadier  a Linearizable read            waits, if it is an addition
+//
+// Each entry has a request.Use. Requests whose use goes with it pass the entry: additions pass
+// additions, for instance. The table also keeps what snapshots need of overwritten entries.
 //
 // Lock order: the locks of shards, then Table.mu, then the log's. A write calls Admit, Break and
 // Save while it holds the locks of its shards. A read enters the table first, and then takes each

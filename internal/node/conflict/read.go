@@ -3,9 +3,11 @@ package conflict
 import (
 	"bytes"
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -30,7 +32,7 @@ type Read struct {
 	hit     []byte // the first key in the read's direction that was written since it began
 }
 
-// ReadKeys begins a read of keys. Without a run, only AwaitIntents may be called.
+// ReadKeys begins a read of keys. Without a run, only AwaitIntents, Steady and Fail may be called.
 func (t *Table) ReadKeys(run *Run, keys []storage.Key) *Read {
 	return t.newRead(run, scope{keys: keys}, false)
 }
@@ -46,6 +48,18 @@ func (t *Table) newRead(run *Run, s scope, reverse bool) *Read {
 	rd := &Read{t: t, run: run, scope: s, reverse: reverse}
 	if rd.plain = run == nil; run != nil {
 		rd.id = run.id
+	}
+	return rd
+}
+
+// Share says that the run is not expected to write the last n keys of the read, or to write into
+// its range. Other readers may then lock them too.
+func (rd *Read) Share(n int) *Read {
+	if s := &rd.scope; n >= len(s.keys) && n > 0 {
+		s.use = request.Shares
+	} else if n > 0 {
+		s.uses = append(make([]request.Use, len(s.keys)-n, len(s.keys)),
+			slices.Repeat([]request.Use{request.Shares}, n)...)
 	}
 	return rd
 }
@@ -67,18 +81,21 @@ func (rd *Read) tryEnter() (*Wait, error) {
 	t := rd.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if rd.mode = rd.run.mode; rd.mode == snapshot { // only End may take its range away
+	if rd.mode = rd.run.mode; rd.mode == snapshot { // a late copy of its lock
 		return nil, ErrBroken
 	}
 	if rd.scope.span != nil && len(t.ranges) >= MaxRanges && rd.place == nil || rd.isCopy() {
 		t.breakAll([]*holder{&rd.run.holder})
 	}
 	if rd.run.broken {
-		return nil, ErrBroken
+		return nil, rd.run.loss()
 	}
 	var w *Wait
 	switch rd.mode {
-	case Shared, Exclusive:
+	case Shared:
+		rd.scope.use, rd.scope.uses = request.Shares, nil
+		fallthrough
+	case Exclusive:
 		w = t.admit(&rd.asker, rd.scope, rd.run)
 	case Cut:
 		w = t.giveWay(&rd.asker, rd.scope, rd.run)
@@ -126,10 +143,10 @@ func (rd *Read) nextIntent(upTo uint64) (w *Wait, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if rd.run != nil && rd.run.broken {
-		return nil, ErrBroken
+		return nil, rd.run.loss()
 	}
 	for e := range t.overlapping(rd.scope) {
-		if e.of.mode != intent || e.of.number > upTo {
+		if e.of.mode != intent || e.of.number > upTo || e.use == request.Guards {
 			continue
 		}
 		if w == nil {
@@ -142,6 +159,35 @@ func (rd *Read) nextIntent(upTo uint64) (w *Wait, err error) {
 		t.woundIfOlder(&rd.asker, e.of)
 	}
 	return w, nil
+}
+
+// Steady waits until no addition to the read's keys or range is prepared, and holds off further
+// ones until Fail. Additions are resolved in any order, so in between a key may show one without
+// another that has come before it. The read queues as a lock does, or additions would starve it.
+func (rd *Read) Steady(ctx context.Context) error {
+	rd.mode, rd.scope.use, rd.id.Age.Random = steady, request.Steadies, rand.Uint64()
+	for {
+		w := rd.trySteady()
+		if w == nil {
+			return nil
+		}
+		if err := rd.t.Await(ctx, w); err != nil {
+			return err
+		}
+	}
+}
+
+func (rd *Read) trySteady() *Wait {
+	t := rd.t
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := t.admit(&rd.asker, rd.scope, nil)
+	if w == nil {
+		t.leave(&rd.asker)
+		rd.place = &holder{id: rd.id, mode: steady}
+		t.enter(rd.place, rd.scope, nil)
+	}
+	return w
 }
 
 // note records a write to a key of the read.
@@ -166,7 +212,7 @@ func (rd *Read) Close(cursor []byte) (bool, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if rd.run.broken {
-		return false, ErrBroken
+		return false, rd.run.loss()
 	}
 	span := rd.scope.span
 	if cursor != nil {
@@ -205,7 +251,7 @@ func (t *Table) join(e *entry) {
 		return a.To == nil || bytes.Compare(a.To, b.From) >= 0
 	}
 	for _, o := range t.ranges {
-		if o == e || o.of != e.of || o.read != nil ||
+		if o == e || o.of != e.of || o.read != nil || o.use != e.use ||
 			!reaches(o.span, e.span) || !reaches(e.span, o.span) {
 			continue
 		}
@@ -227,7 +273,7 @@ func (rd *Read) Fail() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.leave(&rd.asker)
-	if len(rd.own()) > 0 && t.runs[rd.id] == rd.run {
+	if rd.run != nil && len(rd.own()) > 0 && t.runs[rd.id] == rd.run {
 		t.end(rd.run)
 	}
 }

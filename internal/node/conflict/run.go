@@ -3,7 +3,6 @@ package conflict
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
@@ -16,6 +15,16 @@ const Silence = 10 * time.Second
 // ErrBroken means that what a run has read may have changed, or that the run has lost its locks.
 var ErrBroken = fmt.Errorf("%w: the transaction has lost to another writer", kverr.ErrConflict)
 
+var errOverdue = fmt.Errorf("%w: %w", ErrBroken, kverr.ErrOverdue)
+
+// loss returns the error of a run that is broken. It matches ErrBroken.
+func (h *holder) loss() error {
+	if h.overdue {
+		return errOverdue
+	}
+	return ErrBroken
+}
+
 // Run is what a primary knows of a run of a transaction, or of a snapshot.
 type Run struct {
 	holder
@@ -25,7 +34,7 @@ type Run struct {
 
 	owner any
 	heard time.Time
-	saved savedEntries // of a snapshot
+	view  *view // of a snapshot
 }
 
 // Begin returns a run, which it creates if need be. owner stands for the slots and the term that
@@ -34,6 +43,9 @@ type Run struct {
 func (t *Table) Begin(id request.RunID, mode Mode, limit time.Duration, owner any) *Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.gone.has(id) {
+		return &Run{holder: holder{id: id, mode: mode, broken: true}}
+	}
 	r := t.runs[id]
 	if r == nil || r.owner != owner {
 		t.end(r)
@@ -47,6 +59,21 @@ func (t *Table) Begin(id request.RunID, mode Mode, limit time.Duration, owner an
 	return r
 }
 
+// Locks reports whether the reads of a run take locks.
+func (t *Table) Locks(r *Run) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return r.mode == Shared || r.mode == Exclusive
+}
+
+// KeepLocks notes that the function of a run has taken little time of its own so far. The run
+// spends its time on reads, so other runs go on waiting for its locks.
+func (t *Table) KeepLocks(r *Run) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r.active = time.Now()
+}
+
 // Check returns ErrBroken unless all tokens of a run are intact. It counts as hearing from the
 // caller. Without tokens the run may be nil.
 func (t *Table) Check(id request.RunID, tokens []uint64, owner any) (*Run, error) {
@@ -57,12 +84,17 @@ func (t *Table) Check(id request.RunID, tokens []uint64, owner any) (*Run, error
 
 func (t *Table) check(id request.RunID, tokens []uint64, owner any) (*Run, error) {
 	r := t.runs[id]
-	if r != nil {
+	if r == nil && t.gone.has(id) {
+		return nil, ErrBroken
+	} else if r != nil {
 		r.heard = time.Now()
 	}
 	for _, token := range tokens {
-		if r == nil || r.broken || r.Token != token || r.owner != owner {
+		if r == nil || r.Token != token || r.owner != owner {
 			return nil, ErrBroken
+		}
+		if r.broken {
+			return nil, r.loss()
 		}
 	}
 	return r, nil
@@ -83,17 +115,48 @@ func (t *Table) End(id request.RunID) {
 	t.end(t.runs[id])
 }
 
+// Abandon is End for a run of which a request may still be on its way, or wait here. That request
+// is refused. Otherwise it would take locks or prepare intents that nobody ends.
+func (t *Table) Abandon(id request.RunID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.end(t.runs[id])
+	t.gone.add(id)
+	ring(t.busy)
+}
+
+// goneRuns remembers each abandoned run for at least half of Silence. A request that comes even
+// later is cleared up as that of a dead caller is.
+type goneRuns struct {
+	recent, older map[request.RunID]bool
+	since         time.Time // of recent
+}
+
+func (g *goneRuns) add(id request.RunID) {
+	if g.recent == nil {
+		g.recent, g.since = map[request.RunID]bool{}, time.Now()
+	}
+	g.recent[id] = true
+}
+
+func (g *goneRuns) has(id request.RunID) bool { return g.recent[id] || g.older[id] }
+
+// sweep reports whether any is left.
+func (g *goneRuns) sweep() bool {
+	if time.Since(g.since) >= Silence/2 {
+		g.recent, g.older, g.since = nil, g.recent, time.Now()
+	}
+	return g.recent != nil || g.older != nil
+}
+
 func (t *Table) end(r *Run) {
 	if r == nil {
 		return
 	}
 	delete(t.runs, r.id)
 	t.breakAll([]*holder{&r.holder})
-	if i := slices.Index(t.pinned, r); i >= 0 {
-		t.pinned = slices.Delete(t.pinned, i, i+1)
-		t.saved -= r.saved.bytes
-		r.saved = savedEntries{}
-		t.snapshots.Add(-1)
+	if r.view != nil {
+		t.unpin(r)
 	}
 }
 
@@ -103,7 +166,7 @@ func (t *Table) Sweep(owner any) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.runs) == 0 {
-		return false
+		return t.gone.sweep()
 	}
 	since := time.Now().Add(-t.o.Stretch(Silence))
 	for _, r := range t.runs {
@@ -111,5 +174,5 @@ func (t *Table) Sweep(owner any) bool {
 			t.end(r)
 		}
 	}
-	return len(t.runs) > 0
+	return t.gone.sweep() || len(t.runs) > 0
 }

@@ -3,6 +3,7 @@ package conflict
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -10,7 +11,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -19,15 +19,39 @@ import (
 
 // ErrSnapshotGone means that a primary no longer has a snapshot.
 var ErrSnapshotGone = fmt.Errorf("%w: the snapshot has ended: the primary or its slots have "+
-	"changed, or more than Options.SnapshotBytes were overwritten", kverr.ErrVersionGone)
+	"changed, or the writes since need more than Options.SnapshotBytes", kverr.ErrVersionGone)
 
-// savedOverhead is about how many bytes a saved entry takes besides its key and value.
-const savedOverhead = 96
+// A saved entry takes about savedOverhead bytes besides its key and value, and viewOverhead more
+// for each further view that has it.
+const (
+	savedOverhead = 96
+	viewOverhead  = 8
+)
 
-// savedEntries are what keys held at the pin. A tombstone stands for a key that held nothing.
-type savedEntries struct {
-	tree  *btree.BTreeG[*storage.Entry]
-	bytes int64
+// savedEntry is what a key held before a write. A tombstone stands for a key that held nothing.
+type savedEntry struct {
+	storage.Entry
+	views int // that have it
+}
+
+func (e *savedEntry) size() int64 { return int64(len(e.Key) + len(e.Value) + savedOverhead) }
+
+func probe(key []byte) *savedEntry { return &savedEntry{Entry: storage.Entry{Key: key}} }
+
+// view has what the keys of a prefix held at a pin. Snapshots share one if no write to the prefix
+// has come between their pins.
+type view struct {
+	prefix string
+	saved  *btree.BTreeG[*savedEntry]
+	runs   map[*Run]bool
+}
+
+// pinned are the views of a table.
+type pinned struct {
+	all      []*view            // the oldest first
+	byPrefix map[string][]*view // likewise
+	lengths  []int              // of the prefixes, in ascending order
+	bytes    int64              // of the saved entries
 }
 
 // Pin turns a cut into a snapshot, if no write has broken it. It may be called again.
@@ -37,17 +61,84 @@ func (t *Table) Pin(r *Run) error {
 	switch {
 	case r.mode == snapshot && !r.broken:
 		return nil
-	case r.broken || r.mode != Cut || len(r.entries) != 1 || r.entries[0].read != nil:
+	case r.broken || r.mode != Cut || len(r.entries) != 1 || r.entries[0].read != nil ||
+		r.entries[0].span == nil:
 		return ErrBroken
 	}
-	r.mode = snapshot
-	r.saved.tree = btree.NewBTreeGOptions(
-		func(a, b *storage.Entry) bool { return bytes.Compare(a.Key, b.Key) < 0 },
-		btree.Options{NoLocks: true})
-	t.pinned = append(t.pinned, r)
-	t.snapshots.Add(1)
-	r.wake()
+	r.mode, r.view = snapshot, t.pinned.viewOf(string(r.entries[0].span.From))
+	r.view.runs[r] = true
+	t.snapshots.Add(1) // before the lock goes: a write must meet one of the two
+	t.release(&r.holder)
 	return nil
+}
+
+// viewOf returns a view of a prefix as it is now.
+func (p *pinned) viewOf(prefix string) *view {
+	list := p.byPrefix[prefix]
+	if n := len(list); n > 0 && list[n-1].saved.Len() == 0 {
+		return list[n-1]
+	}
+	v := &view{prefix: prefix, runs: map[*Run]bool{}, saved: btree.NewBTreeGOptions(
+		func(a, b *savedEntry) bool { return bytes.Compare(a.Key, b.Key) < 0 },
+		btree.Options{NoLocks: true})}
+	if p.byPrefix == nil {
+		p.byPrefix = map[string][]*view{}
+	}
+	p.all, p.byPrefix[prefix] = append(p.all, v), append(list, v)
+	if i, known := slices.BinarySearch(p.lengths, len(prefix)); !known {
+		p.lengths = slices.Insert(p.lengths, i, len(prefix))
+	}
+	return v
+}
+
+// unpin ends a snapshot, and its view if no other one has that.
+func (t *Table) unpin(r *Run) {
+	p, v := &t.pinned, r.view
+	r.view = nil
+	t.snapshots.Add(-1)
+	if delete(v.runs, r); len(v.runs) > 0 {
+		return
+	}
+	is := func(other *view) bool { return other == v }
+	p.all = slices.DeleteFunc(p.all, is)
+	p.byPrefix[v.prefix] = slices.DeleteFunc(p.byPrefix[v.prefix], is)
+	if len(p.byPrefix[v.prefix]) == 0 {
+		delete(p.byPrefix, v.prefix)
+	}
+	if !slices.ContainsFunc(p.all, func(o *view) bool { return len(o.prefix) == len(v.prefix) }) {
+		p.lengths = slices.DeleteFunc(p.lengths, func(n int) bool { return n == len(v.prefix) })
+	}
+	if len(p.all) == 0 {
+		p.bytes = 0
+		return
+	}
+	v.saved.Scan(func(e *savedEntry) bool {
+		if e.views--; e.views == 0 {
+			p.bytes -= e.size()
+		} else {
+			p.bytes -= viewOverhead
+		}
+		return true
+	})
+}
+
+// lacking yields the views that have a key in their prefix, and have not saved it. Among those of
+// one prefix, an older one has saved all that a younger one has.
+func (p *pinned) lacking(key []byte) iter.Seq[*view] {
+	return func(yield func(*view) bool) {
+		for _, n := range p.lengths {
+			if n > len(key) {
+				return
+			}
+			for _, v := range slices.Backward(p.byPrefix[string(key[:n])]) {
+				if _, saved := v.saved.Get(probe(key)); saved {
+					break
+				} else if !yield(v) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Log is what Save needs of a store.
@@ -67,134 +158,36 @@ func (t *Table) Save(recs []record.Record, store Log) {
 		old, ok := store.Current(r.Slot, r.Key) // it may read the disk, so not under t.mu
 		old.Key, old.Value = bytes.Clone(r.Key), bytes.Clone(old.Value)
 		old.Tombstone = old.Tombstone || !ok
-		t.save(&old)
+		t.save(&savedEntry{Entry: old})
 	}
 }
 
 func (t *Table) wantsSaved(key []byte) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.ContainsFunc(t.pinned, func(r *Run) bool { return r.lacks(key) })
-}
-
-// lacks reports whether a key is of the snapshot, and has not been written since the pin.
-func (r *Run) lacks(key []byte) bool {
-	if !r.entries[0].span.Has(key) {
-		return false
-	}
-	_, saved := r.saved.tree.Get(&storage.Entry{Key: key})
-	return !saved
-}
-
-func (t *Table) save(e *storage.Entry) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	size := int64(len(e.Key) + len(e.Value) + savedOverhead)
-	for _, r := range t.pinned {
-		if r.lacks(e.Key) {
-			r.saved.tree.Set(e)
-			r.saved.bytes += size
-			t.saved += size
-		}
-	}
-	for t.saved > t.o.SnapshotBytes {
-		t.end(t.pinned[slices.IndexFunc(t.pinned, func(r *Run) bool { return r.saved.bytes > 0 })])
-	}
-}
-
-// RestoreKeys replaces entries that were just read from the store by those of a snapshot.
-func (t *Table) RestoreKeys(r *Run, keys []storage.Key, entries []storage.Entry) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if r.saved.tree == nil {
-		return ErrSnapshotGone
-	}
-	for i, k := range keys {
-		if old, ok := r.saved.tree.Get(&storage.Entry{Key: k.Key}); ok {
-			entries[i] = copyOf(old)
-		}
-	}
-	return nil
-}
-
-// RestorePage is RestoreKeys for a page. Saved entries bring back deleted keys, and hide new ones.
-// The page may then be empty, and yet have a cursor.
-func (t *Table) RestorePage(r *Run, q scan.KeyQuery, p scan.KeyPage) (scan.KeyPage, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if r.saved.tree == nil {
-		return p, ErrSnapshotGone
-	}
-	passed := q.Range
-	if p.Cursor != nil {
-		passed = q.Through(p.Cursor, q.Reverse)
-	}
-	m := merging{q: q, stored: p.Entries, page: scan.KeyPage{Cursor: p.Cursor}}
-	r.saved.each(passed, q.Reverse, func(old *storage.Entry) bool {
-		return !q.Slots.Has(cluster.KeySlot(old.Key)) || m.upTo(old.Key) && m.add(copyOf(old))
-	})
-	m.upTo(nil)
-	return m.page, nil
-}
-
-// copyOf returns a saved entry for a reader, who may change it.
-func copyOf(saved *storage.Entry) storage.Entry {
-	e := *saved
-	e.Key, e.Value = bytes.Clone(e.Key), bytes.Clone(e.Value)
-	return e
-}
-
-// each calls f with the saved entries of a range in order, until f returns false.
-func (s *savedEntries) each(r storage.Range, reverse bool, f func(*storage.Entry) bool) {
-	visit := func(e *storage.Entry) bool {
-		return bytes.Equal(e.Key, r.To) && reverse || r.Has(e.Key) && f(e)
-	}
-	switch {
-	case !reverse:
-		s.tree.Ascend(&storage.Entry{Key: r.From}, visit)
-	case r.To == nil:
-		s.tree.Reverse(visit)
-	default:
-		s.tree.Descend(&storage.Entry{Key: r.To}, visit)
-	}
-}
-
-// merging is a page of a snapshot that is being filled.
-type merging struct {
-	q      scan.KeyQuery // its Limit and Bytes are what is left
-	stored []storage.Entry
-	page   scan.KeyPage
-}
-
-func (m *merging) full() bool { return m.q.Limit <= 0 || m.q.Bytes <= 0 }
-
-// upTo adds the stored entries before a key, or all for nil, and drops that of the key itself. It
-// reports whether the page has space for more.
-func (m *merging) upTo(key []byte) bool {
-	for ; len(m.stored) > 0 && !m.full(); m.stored = m.stored[1:] {
-		order := bytes.Compare(m.stored[0].Key, key)
-		if key != nil && order != 0 && order > 0 != m.q.Reverse {
-			break
-		}
-		if order != 0 {
-			m.add(m.stored[0])
-		}
-	}
-	return !m.full()
-}
-
-// add adds an entry, and reports whether the page has space for more.
-func (m *merging) add(e storage.Entry) bool {
-	if e.Tombstone {
+	for range t.pinned.lacking(key) {
 		return true
 	}
-	if m.q.KeysOnly {
-		e.Value = nil
+	return false
+}
+
+// save adds an entry to the views that lack it. If that takes too much, the oldest ones end.
+func (t *Table) save(e *savedEntry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := &t.pinned
+	for v := range p.lacking(e.Key) {
+		v.saved.Set(e)
+		if e.views++; e.views == 1 {
+			p.bytes += e.size()
+		} else {
+			p.bytes += viewOverhead
+		}
 	}
-	m.page.Entries = append(m.page.Entries, e)
-	m.q.Limit, m.q.Bytes = m.q.Limit-1, m.q.Bytes-len(e.Key)-len(e.Value)
-	if m.full() {
-		m.page.Cursor = e.Key
+	for p.bytes > t.o.SnapshotBytes {
+		oldest := slices.IndexFunc(p.all, func(v *view) bool { return v.saved.Len() > 0 })
+		for r := range p.all[oldest].runs {
+			t.end(r)
+		}
 	}
-	return !m.full()
 }

@@ -29,7 +29,9 @@ type Table struct {
 	spans     atomic.Int32
 	intents   atomic.Int32
 	snapshots atomic.Int32
+	adding    atomic.Int32  // intents with additions
 	prepared  atomic.Uint64 // how many intents there have been
+	added     atomic.Uint64 // likewise for those with additions
 
 	o     Options
 	busy  chan struct{}
@@ -39,8 +41,8 @@ type Table struct {
 	keys    map[string][]*entry
 	ranges  []*entry
 	runs    map[request.RunID]*Run
-	pinned  []*Run // the snapshots, the oldest first
-	saved   int64  // bytes of their saved entries
+	gone    goneRuns
+	pinned  pinned
 	wounded []request.RunID
 }
 
@@ -60,6 +62,7 @@ const (
 	Exclusive              // locks of a run that may write
 	Cut                    // holds off writes for a moment, until Pin
 	snapshot
+	steady // of a read that holds off additions while it looks
 	intent
 	write
 	prepare
@@ -74,7 +77,11 @@ type holder struct {
 	stalled time.Time     // of a waiter: since when only cuts hold it up; otherwise zero
 	number  uint64        // of an intent: its place in Table.prepared
 	wounded bool          // of an intent: an older request waits for it
+	adds    bool          // of an intent: it has additions
 	broken  bool          // of a run
+	overdue bool          // of a run: a plain write has broken it, although it kept reading
+	wanted  time.Time     // of a run: when a request first waited for one of its locks
+	active  time.Time     // of a run: when its caller last said that the function is quick
 	entries []*entry
 	changed chan struct{} // closed when it lets go of something; nil while nobody waits
 }
@@ -85,6 +92,7 @@ type entry struct {
 	key   string
 	shard cluster.Shard
 	span  *storage.Range // nil for a key
+	use   request.Use
 	since time.Time
 	// read is set until the read that has made the entry has its answer. Until then a write does
 	// not break the run. The read looks again instead.
@@ -95,6 +103,15 @@ type entry struct {
 type scope struct {
 	keys []storage.Key
 	span *storage.Range
+	use  request.Use   // of the range, and of all keys if uses is nil
+	uses []request.Use // of each key
+}
+
+func (s *scope) useOf(i int) request.Use {
+	if s.uses == nil {
+		return s.use
+	}
+	return s.uses[i]
 }
 
 func (h *holder) signal() <-chan struct{} {
@@ -129,21 +146,26 @@ func ring(bell chan struct{}) {
 	}
 }
 
-// enter gives a holder the entries of a scope. It leaves out keys that the holder has already.
+// enter gives a holder the entries of a scope. A key that the holder has already gets no second
+// entry. If its use differs, the holder owns it from now on.
 func (t *Table) enter(h *holder, s scope, rd *Read) {
 	now := time.Now()
 	if s.span != nil {
 		span := *s.span
-		e := &entry{of: h, span: &span, since: now, read: rd}
+		e := &entry{of: h, span: &span, use: s.use, since: now, read: rd}
 		h.entries, t.ranges = append(h.entries, e), append(t.ranges, e)
 		t.spans.Add(1)
 	}
-	for _, k := range s.keys {
-		list := t.keys[string(k.Key)]
-		if slices.ContainsFunc(list, func(e *entry) bool { return e.of == h }) {
+	for i, k := range s.keys {
+		list, use := t.keys[string(k.Key)], s.useOf(i)
+		if j := slices.IndexFunc(list, func(e *entry) bool { return e.of == h }); j >= 0 {
+			if list[j].use != use {
+				list[j].use = request.Owns
+			}
 			continue
 		}
-		e := &entry{of: h, key: string(k.Key), shard: k.Slot.Shard(), since: now, read: rd}
+		e := &entry{of: h, key: string(k.Key), shard: k.Slot.Shard(), use: use, since: now,
+			read: rd}
 		h.entries, t.keys[e.key] = append(h.entries, e), append(list, e)
 		t.inShard[e.shard].Add(1)
 	}
@@ -198,11 +220,12 @@ func (t *Table) at(key []byte, yield func(*entry) bool) bool {
 	return true
 }
 
-// overlapping yields the entries that share a key with a scope, some of them several times.
-func (t *Table) overlapping(s scope) iter.Seq[*entry] {
-	return func(yield func(*entry) bool) {
-		for _, k := range s.keys {
-			if !t.at(k.Key, yield) {
+// overlapping yields the entries that share a key with a scope, some of them several times. Each
+// comes with the scope's use of that key.
+func (t *Table) overlapping(s scope) iter.Seq2[*entry, request.Use] {
+	return func(yield func(*entry, request.Use) bool) {
+		for i, k := range s.keys {
+			if !t.at(k.Key, func(e *entry) bool { return yield(e, s.useOf(i)) }) {
 				return
 			}
 		}
@@ -210,7 +233,8 @@ func (t *Table) overlapping(s scope) iter.Seq[*entry] {
 			return
 		}
 		for _, e := range t.ranges {
-			if both := e.span.Between(s.span.From, s.span.To); !both.IsEmpty() && !yield(e) {
+			both := e.span.Between(s.span.From, s.span.To)
+			if !both.IsEmpty() && !yield(e, s.use) {
 				return
 			}
 		}
@@ -219,7 +243,7 @@ func (t *Table) overlapping(s scope) iter.Seq[*entry] {
 				continue
 			}
 			for _, e := range list {
-				if !yield(e) {
+				if !yield(e, s.use) {
 					return
 				}
 			}

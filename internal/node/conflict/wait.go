@@ -1,6 +1,7 @@
 package conflict
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -13,12 +14,14 @@ import (
 // intents aborted. It waits for older ones, and for older requests that wait. So every wait leads
 // to an older call, and there is no deadlock.
 
-// LockLimit is how long a request waits for a lock before it breaks it.
+// LockLimit is how long a lock may keep requests waiting before they break it.
 const LockLimit = time.Second
 
 var (
 	errBlocked = fmt.Errorf("%w: a transaction holds the key, and has not been decided in time; "+
 		"see Status.Transactions", kverr.ErrNoOwner)
+	errLate = fmt.Errorf("%w: a transaction holds the key, and too little time is left to wait "+
+		"for it", context.DeadlineExceeded)
 	// ErrCrowded means that a request did not wait, because too many others of its stream do.
 	ErrCrowded = fmt.Errorf("%w: %w: too many requests wait for transactions",
 		kverr.ErrNoOwner, kverr.ErrBusy)
@@ -39,17 +42,30 @@ type Wait struct {
 	own      <-chan struct{} // its run was broken; may be nil
 	until    time.Time       // it may break the obstacle from then on; zero: never
 	since    time.Time       // Options.Patience counts from here; zero: it does not count
+	first    time.Time       // when the request began to wait
 }
 
-// meets reports whether a request conflicts with a lock or a waiter.
-func (a *asker) meets(h *holder) bool {
-	switch {
-	case h.id == a.id || h.mode == Optimistic || h.mode == snapshot:
+// A request leaves its queue when one part in spareShare of its time is left, or maxSpare. So its
+// answer arrives in time, and tells the caller that nothing has happened. And the head of a long
+// queue does not consist of runs that get their locks too late to use them.
+const (
+	spareShare = 8
+	maxSpare   = 100 * time.Millisecond
+)
+
+func (m Mode) writes() bool { return m == write || m == prepare }
+
+// meets reports whether a request that has a use for a key conflicts with an entry of that key.
+func (a *asker) meets(e *entry, use request.Use) bool {
+	switch h := e.of; {
+	case h.id == a.id || h.mode == Optimistic:
 		return false
 	case h.mode == Cut:
-		return a.mode == write || a.mode == prepare
+		return a.mode.writes()
+	case h.waits && !h.mode.writes() && a.mode == write:
+		return false // the write holds nothing afterwards, so the read waits no longer for that
 	}
-	return a.mode != Shared || h.mode != Shared
+	return !use.GoesWith(e.use)
 }
 
 // breaksAt returns from when on a request may break a lock, or pass a waiter. Zero means never.
@@ -63,15 +79,30 @@ func (t *Table) breaksAt(a *asker, e *entry, now time.Time) time.Time {
 		}
 		// The cuts of a caller whose clock is behind do not give way.
 		return earlier(at, a.place.stalled.Add(t.o.Stretch(LockLimit)))
+	case h.mode == steady && !h.waits:
+		return time.Time{} // it only looks at the store
 	case a.id.Beats(h.id):
 		return now
-	case a.plain:
+	case h.waits && a.plain:
 		return a.since.Add(t.o.Stretch(LockLimit))
 	case h.waits:
 		return time.Time{}
 	}
-	// A long queue must not make a run break each lock as soon as it is granted.
-	return later(a.since, e.since).Add(t.o.Stretch(LockLimit))
+	// The time counts from the lock's first waiter. Each of them may have a shorter deadline.
+	h := e.of
+	if h.wanted.IsZero() {
+		h.wanted = now
+	}
+	if a.plain {
+		return earlier(a.since, h.wanted).Add(t.o.Stretch(LockLimit))
+	}
+	return later(h.active, h.wanted).Add(t.o.Stretch(LockLimit))
+}
+
+// isOverdue reports whether a lock has lasted too long only because its run reads so much.
+func (t *Table) isOverdue(h *holder, now time.Time) bool {
+	limit := t.o.Stretch(LockLimit)
+	return !h.wanted.IsZero() && now.Sub(h.wanted) >= limit && now.Sub(h.active) < limit/2
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -95,9 +126,9 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	var losers []*holder
 	var now, until time.Time
 	onlyCuts := true
-	for e := range t.overlapping(s) {
+	for e, use := range t.overlapping(s) {
 		h := e.of
-		if h == a.place || !a.meets(h) {
+		if h == a.place || !a.meets(e, use) {
 			continue
 		}
 		if now.IsZero() {
@@ -120,12 +151,17 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		}
 	}
 	if obstacle == nil {
+		for _, h := range losers {
+			h.overdue = a.plain && t.isOverdue(h, now)
+		}
 		t.breakAll(losers)
 		return nil
 	}
 	if a.place == nil {
 		a.place = &holder{id: a.id, mode: a.mode, waits: true}
 		t.enter(a.place, s, nil)
+	} else if s.span == nil {
+		t.enter(a.place, s, nil) // its uses depend on what the keys hold, so they may have changed
 	}
 	a.place.noteStall(onlyCuts, now)
 	return a.waitFor(obstacle, until, run)
@@ -178,7 +214,7 @@ func (t *Table) woundIfOlder(a *asker, in *holder) {
 }
 
 func (a *asker) waitFor(e *entry, until time.Time, run *Run) *Wait {
-	w := &Wait{obstacle: e.of.signal(), until: until}
+	w := &Wait{obstacle: e.of.signal(), until: until, first: a.since}
 	if run != nil {
 		w.own = run.signal()
 	}
@@ -225,6 +261,13 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 		if pause -= time.Since(w.since); pause <= 0 {
 			return errBlocked
 		}
+	}
+	if end, ok := ctx.Deadline(); ok {
+		left := time.Until(end) - min(end.Sub(w.first)/spareShare, maxSpare)
+		if left <= 0 {
+			return cmp.Or(ctx.Err(), errLate)
+		}
+		pause = min(pause, left)
 	}
 	if !w.until.IsZero() {
 		pause = min(pause, time.Until(w.until))

@@ -13,6 +13,9 @@ import (
 // Writer is a write on its way through the table. The zero value is a plain write.
 type Writer struct {
 	Run *request.Run // the run that it commits or prepares; nil for a plain write
+	// Uses has the use of each operation's key, or is nil if the write owns them all. Admit changes
+	// Adds to Owns for the keys that the run has read: its intents have to protect these reads.
+	Uses []request.Use
 	asker
 }
 
@@ -38,7 +41,18 @@ func (t *Table) Admit(w *Writer, ops []request.Op, owner any) (*Wait, error) {
 			return nil, err
 		}
 	}
-	return t.admit(&w.asker, scope{keys: keys}, run), nil
+	for i, use := range w.Uses {
+		if use == request.Adds && run != nil && t.hasRead(run, keys[i].Key) {
+			w.Uses[i] = request.Owns
+		}
+	}
+	return t.admit(&w.asker, scope{keys: keys, uses: w.Uses}, run), nil
+}
+
+func (t *Table) hasRead(r *Run, key []byte) bool {
+	return slices.ContainsFunc(t.keys[string(key)], func(e *entry) bool {
+		return e.of == &r.holder
+	})
 }
 
 func (w *Writer) introduce() {
@@ -61,7 +75,7 @@ func (t *Table) Allows(slot cluster.Slot, key []byte) bool {
 func (t *Table) allows(key []byte) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.at(key, func(e *entry) bool { return e.of.mode == Optimistic || e.of.mode == snapshot })
+	return t.at(key, func(e *entry) bool { return e.of.mode == Optimistic })
 }
 
 // Leave gives up the write's place in the queues.

@@ -62,7 +62,9 @@ func (q *Quick) Answer(size int) *codec.Encoder {
 }
 
 // try returns the answer to a request, or else the job that a worker has to do for it.
-func (q *Quick) try(ctx context.Context, f transport.Frame) (answer transport.Frame, j job, ok bool) {
+func (q *Quick) try(
+	ctx context.Context, f transport.Frame,
+) (answer transport.Frame, j job, ok bool) {
 	srv, j := q.srv, job{frame: f}
 	h, err := decodeRequestHead(f.Head)
 	s := srv.state.Serving.Load()

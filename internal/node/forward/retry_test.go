@@ -69,7 +69,8 @@ func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
 			forward.NotServing(kverr.ErrFenced, n.State.Load())); !again || time.Since(began) != 0 {
 			t.Errorf("after %v: given up: %v", time.Since(began), why)
 		}
-		if again, _ := p.Again(t.Context(), forward.NotServing(kverr.ErrFenced, n.State.Load())); again {
+		fenced := forward.NotServing(kverr.ErrFenced, n.State.Load())
+		if again, _ := p.Again(t.Context(), fenced); again {
 			t.Error("tried again though nothing has changed")
 		}
 	})

@@ -9,12 +9,13 @@ import (
 )
 
 const (
-	// maxServed is how many forwarded requests of one peer are carried out at the same time. Further
-	// ones wait in the peer's stream.
+	// maxServed is how many forwarded requests of one peer are carried out at the same time.
+	// Further ones wait in the peer's stream.
 	maxServed = 256
-	// Requests that wait for a transaction do not count against maxServed. Otherwise they could fill
-	// the stream, and keep out the commit that would free them. So many of them may wait while the
-	// requests of the stream are no larger than maxWaitingBytes in all. Half of maxServed always may.
+	// Requests that wait for a transaction do not count against maxServed. Otherwise they could
+	// fill the stream, and keep out the commit that would free them. So many of them may wait while
+	// the requests of the stream are no larger than maxWaitingBytes in all. Half of maxServed
+	// always may.
 	maxWaiting      = 16384
 	maxWaitingBytes = 64 << 20
 	// idleWorkers is how many workers stay and wait for further requests of a stream.
@@ -88,7 +89,8 @@ func (w *workers) work(j job) {
 
 // Take lets a worker wait for a transaction, if there is room.
 func (w *workers) Take() bool {
-	if n := w.waiting.Add(1); n > maxWaiting || n > maxServed/2 && w.bytes.Load() > maxWaitingBytes {
+	n := w.waiting.Add(1)
+	if n > maxWaiting || n > maxServed/2 && w.bytes.Load() > maxWaitingBytes {
 		w.Leave()
 		return false
 	}

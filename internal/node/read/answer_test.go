@@ -70,7 +70,12 @@ func frame(head, body []byte) transport.Frame { return transport.Frame{Head: hea
 func TestRequestsOutOfRange(t *testing.T) {
 	n := testnode.Bare(nil)
 	head := func(k forward.Kind) []byte {
-		return testnode.Encoded(func(e *codec.Encoder) { e.U8(uint8(k)); e.U64(0); e.U64(0); e.U64(7) })
+		return testnode.Encoded(func(e *codec.Encoder) {
+			e.U8(uint8(k))
+			e.U64(0)
+			e.U64(0)
+			e.U64(7)
+		})
 	}
 	scan := func(slot, last, limit uint16) []byte {
 		return testnode.Encoded(func(e *codec.Encoder) {
@@ -96,7 +101,8 @@ func TestRequestsOutOfRange(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := n.Peers.Answer(t.Context(), frame(head(forward.Scan), scan(0, 1, read.PageItems))); err != nil {
+	if _, err := n.Peers.Answer(t.Context(),
+		frame(head(forward.Scan), scan(0, 1, read.PageItems))); err != nil {
 		t.Errorf("a request in range: %v", err)
 	}
 }

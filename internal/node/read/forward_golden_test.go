@@ -71,7 +71,9 @@ type goldenExchange struct {
 	want string // the sentinels by number, if it is an error
 }
 
-func goldenGet(key string, o request.ReadOptions) func(context.Context, *testnode.Node) (string, error) {
+func goldenGet(
+	key string, o request.ReadOptions,
+) func(context.Context, *testnode.Node) (string, error) {
 	return func(ctx context.Context, n *testnode.Node) (string, error) {
 		it, err := read.ForwardGet(n.Reads, ctx, cluster.KeySlot([]byte(key)), []byte(key), o)
 		return goldenItem(it), err
@@ -235,7 +237,8 @@ func TestGoldenRequests(t *testing.T) {
 		server := goldenServer(t)
 		defer server.Close()
 		for _, x := range goldenExchanges() {
-			f, err := server.Peers.Answer(t.Context(), frame(was[x.name+", head"], was[x.name+", body"]))
+			f, err := server.Peers.Answer(t.Context(),
+				frame(was[x.name+", head"], was[x.name+", body"]))
 			if err != nil || !bytes.Equal(f.Head, was[x.name+", answer's head"]) ||
 				!bytes.Equal(steady(t, server, f.Body), was[x.name+", answer"]) {
 				t.Errorf("%s is answered %x, %x, %v", x.name, f.Head, f.Body, err)

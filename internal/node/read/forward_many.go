@@ -22,7 +22,8 @@ func (srv *Server) forwardGetMany(
 	e := forward.NewRequest(keysSize(keys) + 3*len(keys))
 	request.PutReadOptions(e, o)
 	request.PutKeys(e, keys)
-	d, err := srv.peers.Call(ctx, t, forward.GetMany, e) // not released: the values are parts of its frame
+	// It is not released: the values are parts of its frame.
+	d, err := srv.peers.Call(ctx, t, forward.GetMany, e)
 	if err != nil {
 		return nil, err
 	}

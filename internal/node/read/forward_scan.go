@@ -13,8 +13,8 @@ import (
 	"github.com/hessonite/kv/internal/node/wire"
 )
 
-// forwardScan asks the primary for a page. It sends forward.Scan where that is enough, and for KeysOnly
-// while some node may know nothing else.
+// forwardScan asks the primary for a page. It sends forward.Scan where that is enough, and for
+// KeysOnly while some node may know nothing else.
 func (srv *Server) forwardScan(ctx context.Context, asked *pageQuery) (pageResult, error) {
 	q := *asked
 	t, err := srv.peers.Target(cluster.Slot(q.slot), q.read.Hops, q.read.LocalOnly)

@@ -66,7 +66,8 @@ func sortedMessages() []readMessage {
 }
 
 func TestGoldenReads(t *testing.T) {
-	checkGoldenReads(t, "testdata/wire1-level3-reads.txt", readMessages(), forward.Select, forward.GetMany)
+	checkGoldenReads(t, "testdata/wire1-level3-reads.txt", readMessages(), forward.Select,
+		forward.GetMany)
 	checkGoldenReads(t, "testdata/wire1-level5-sorted.txt", sortedMessages(), forward.Sorted)
 }
 

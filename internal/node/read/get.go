@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
@@ -78,7 +79,8 @@ func (srv *Server) Get(
 }
 
 func (srv *Server) getOnce(
-	ctx context.Context, p *forward.Retry, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+	ctx context.Context, p *forward.Retry, slot cluster.Slot, key, dst []byte,
+	o request.ReadOptions,
 ) (request.Item, error) {
 	for {
 		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
@@ -111,15 +113,9 @@ func (srv *Server) getHere(
 			return request.Item{}, err
 		}
 	}
-	if srv.meetsIntents(o) {
-		rd := srv.table.ReadKeys(nil, []storage.Key{{Slot: slot, Key: bytes.Clone(key)}})
-		if err := rd.AwaitIntents(ctx); err != nil {
-			return request.Item{}, err
-		}
-	}
-	e, ok, err := srv.engine.Get(slot, key, dst)
+	e, ok, err := srv.getStored(ctx, slot, key, dst, o)
 	if err != nil {
-		return request.Item{}, request.ReadFault(err)
+		return request.Item{}, err
 	}
 	seen := e.LSN
 	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Wall() {
@@ -150,6 +146,26 @@ func (srv *Server) getHere(
 	}
 	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(srv.engine, r, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
+}
+
+// getStored returns what the store of a primary holds for a key.
+func (srv *Server) getStored(
+	ctx context.Context, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+) (e storage.Entry, ok bool, err error) {
+	look := func() (err error) {
+		if e, ok, err = srv.engine.Get(slot, key, dst); err != nil {
+			return request.ReadFault(err)
+		}
+		return nil
+	}
+	if !waitsForIntents(o) {
+		err = look()
+		return e, ok, err
+	}
+	err = srv.afterIntents(ctx, func() *conflict.Read {
+		return srv.table.ReadKeys(nil, []storage.Key{{Slot: slot, Key: bytes.Clone(key)}})
+	}, look)
+	return e, ok, err
 }
 
 // answers decides whether a primary may return what it has read. seen is the highest LSN that the

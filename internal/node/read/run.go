@@ -22,11 +22,32 @@ import (
 // maxLooks is how often a read looks at the store before writes to its keys break its run.
 const maxLooks = 3
 
-// meetsIntents reports whether a read may have to wait for intents. Another group may show its
-// part of their transaction already.
-func (srv *Server) meetsIntents(o request.ReadOptions) bool {
-	_, some := srv.table.Intents()
-	return some && o.Linearizable && !o.PastIntents
+// waitsForIntents reports whether a read has to. Another group may show its part of their
+// transaction already.
+func waitsForIntents(o request.ReadOptions) bool { return o.Linearizable && !o.PastIntents }
+
+// afterIntents calls look, which reads the store, once the intents that there are now in the scope
+// of a read have ended. It may call look again. begin returns that read.
+func (srv *Server) afterIntents(
+	ctx context.Context, begin func() *conflict.Read, look func() error,
+) error {
+	if _, some := srv.table.Intents(); some {
+		if err := begin().AwaitIntents(ctx); err != nil {
+			return err
+		}
+	}
+	if before, some := srv.table.Additions(); !some {
+		err := look()
+		if after, _ := srv.table.Additions(); err != nil || after == before {
+			return err
+		}
+	}
+	rd := begin()
+	defer rd.Fail()
+	if err := rd.Steady(ctx); err != nil {
+		return err
+	}
+	return look()
 }
 
 // getManyAmongIntents is a linearizable GetMany while transactions span groups. It must read at a
@@ -36,7 +57,7 @@ func (srv *Server) getManyAmongIntents(
 ) ([]request.Item, error) {
 	id := request.RunID{Age: request.Age{Time: time.Now().UnixNano(), Random: rand.Uint64()}}
 	for mode := conflict.Optimistic; ctx.Err() == nil; mode, id.N = conflict.Shared, id.N+1 {
-		items, err := srv.ReadKeys(ctx, s, srv.table.Begin(id, mode, 0, s), keys)
+		items, err := srv.ReadKeys(ctx, s, srv.table.Begin(id, mode, 0, s), keys, 0)
 		if srv.table.End(id); !errors.Is(err, conflict.ErrBroken) {
 			return items, err
 		}
@@ -48,9 +69,9 @@ func (srv *Server) getManyAmongIntents(
 }
 
 // ReadKeys reads keys for a run, as a linearizable GetMany does. From then on a write to one of
-// them breaks the run, or waits for it.
+// them breaks the run, or waits for it. For shared, see conflict.Read.Share.
 func (srv *Server) ReadKeys(
-	ctx context.Context, s *state.Ownership, run *conflict.Run, keys []storage.Key,
+	ctx context.Context, s *state.Ownership, run *conflict.Run, keys []storage.Key, shared int,
 ) ([]request.Item, error) {
 	var shards routing.ShardMask
 	for _, k := range keys {
@@ -58,7 +79,7 @@ func (srv *Server) ReadKeys(
 	}
 	var entries []storage.Entry
 	now := srv.cfg.Wall()
-	err := srv.readInTable(ctx, s, srv.table.ReadKeys(run, keys), &shards,
+	err := srv.readInTable(ctx, s, srv.table.ReadKeys(run, keys).Share(shared), &shards,
 		func() (_ []byte, again bool, err error) {
 			if entries, err = srv.readEntries(keys); err == nil {
 				now = min(now, srv.cfg.Wall())
@@ -78,22 +99,59 @@ func (srv *Server) ReadKeys(
 
 // ReadPage is ReadKeys for a page in key order, of slots that the node serves.
 func (srv *Server) ReadPage(
-	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery,
+	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, shared int,
 ) (items []request.Item, cursor []byte, err error) {
-	var page scan.KeyPage
-	now := srv.cfg.Wall()
-	err = srv.readInTable(ctx, s, srv.table.ReadRange(run, q.Range, q.Reverse), shardsOf(q.Slots),
-		func() (_ []byte, again bool, err error) {
-			if page, err = srv.storedPage(ctx, q); err == nil {
-				now = min(now, srv.cfg.Wall())
-				again, err = srv.expireAmong(ctx, s.Term, keysOf(page.Entries), page.Entries, now)
-			}
-			return page.Cursor, again, err
-		})
-	if err != nil {
-		return nil, nil, err
+	for {
+		part := q
+		end, err := srv.likelyEnd(ctx, run, q)
+		if err != nil {
+			return nil, nil, err
+		} else if end != nil {
+			part.Range = q.Through(end, q.Reverse)
+		}
+		page, err := srv.pageInTable(ctx, s, run, part, shared)
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(page.Entries) == 0 && end != nil { // others have taken them meanwhile
+			q.Range = q.After(end, q.Reverse)
+			continue
+		}
+		if page.Cursor == nil {
+			page.Cursor = end
+		}
+		err = srv.ConfirmRead(ctx, s, srv.ring.Last())
+		return srv.pageItems(s, page), bytes.Clone(page.Cursor), err
 	}
-	return srv.pageItems(s, page), bytes.Clone(page.Cursor), srv.ConfirmRead(ctx, s, srv.ring.Last())
+}
+
+// likelyEnd returns the key with which a page would end now, if the read may have to wait. It then
+// asks for no more than that. Otherwise the consumers of a queue, while they wait for its head,
+// would hold up its producers, and wait for them. It returns nil for the whole range.
+func (srv *Server) likelyEnd(
+	ctx context.Context, run *conflict.Run, q scan.KeyQuery,
+) ([]byte, error) {
+	if _, some := srv.table.Intents(); !some && !srv.table.Locks(run) {
+		return nil, nil
+	}
+	q.KeysOnly = true
+	page, err := srv.storedPage(ctx, q)
+	return page.Cursor, err
+}
+
+func (srv *Server) pageInTable(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, shared int,
+) (page scan.KeyPage, err error) {
+	now := srv.cfg.Wall()
+	rd := srv.table.ReadRange(run, q.Range, q.Reverse).Share(shared)
+	err = srv.readInTable(ctx, s, rd, shardsOf(q.Slots), func() (_ []byte, again bool, err error) {
+		if page, err = srv.storedPage(ctx, q); err == nil {
+			now = min(now, srv.cfg.Wall())
+			again, err = srv.expireAmong(ctx, s.Term, keysOf(page.Entries), page.Entries, now)
+		}
+		return page.Cursor, again, err
+	})
+	return page, err
 }
 
 // LockRange holds off writes to a range for a cut, and waits until no intent is left in it.
@@ -189,7 +247,8 @@ func (srv *Server) SnapshotPage(
 	return srv.pageItems(s, page), bytes.Clone(page.Cursor), err
 }
 
-// storedPage reads a page in key order. One slot needs no key index.
+// storedPage reads a page in key order. One slot needs no key index. A full page always has a
+// cursor: that nothing follows it would be a read of its own, which later writes would break.
 func (srv *Server) storedPage(ctx context.Context, q scan.KeyQuery) (p scan.KeyPage, err error) {
 	more := false
 	if q.Slots.Len() > 1 {
@@ -197,7 +256,7 @@ func (srv *Server) storedPage(ctx context.Context, q scan.KeyQuery) (p scan.KeyP
 	} else {
 		p.Entries, more, err = srv.engine.Select(cluster.Slot(routing.FirstSlot(q.Slots)), q.Query)
 	}
-	if more {
+	if more || len(p.Entries) == q.Limit && p.Cursor == nil {
 		p.Cursor = p.Entries[len(p.Entries)-1].Key
 	}
 	if err != nil && !errors.Is(err, ctx.Err()) {

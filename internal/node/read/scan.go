@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
@@ -150,12 +151,18 @@ func (srv *Server) scanHere(
 			return pageResult{}, err
 		}
 	}
-	if srv.meetsIntents(q.read) {
-		if err := srv.table.ReadRange(nil, q.keys(), false).AwaitIntents(ctx); err != nil {
-			return pageResult{}, err
-		}
+	var p pageResult
+	var err error
+	look := func() (err error) {
+		p, err = srv.page(ctx, s.Term, s.Set, q)
+		return err
 	}
-	p, err := srv.page(ctx, s.Term, s.Set, q)
+	if waitsForIntents(q.read) {
+		err = srv.afterIntents(ctx,
+			func() *conflict.Read { return srv.table.ReadRange(nil, q.keys(), false) }, look)
+	} else {
+		err = look()
+	}
 	if err != nil {
 		return pageResult{}, err
 	}

@@ -55,7 +55,8 @@ func TestForwardedStaleReadIsForPrimaries(t *testing.T) {
 		g.Follow()
 		o := request.ReadOptions{Stale: time.Second}
 		// Its link tells by which view the primary serves.
-		if _, err := g.Replica.Reads.Get(t.Context(), []byte("k"), nil, o); err != kverr.ErrNotFound {
+		_, err := g.Replica.Reads.Get(t.Context(), []byte("k"), nil, o)
+		if err != kverr.ErrNotFound {
 			t.Fatal(err)
 		}
 		synctest.Wait() // the replica may not have that view yet

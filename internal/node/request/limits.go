@@ -57,6 +57,14 @@ func (s *Size) Add(op *Op) error {
 // Bytes returns the size of the operations' records at most.
 func (s *Size) Bytes() int { return s.encoded }
 
+// Left returns how many more operations fit, and how many bytes of keys and values they may have in
+// all, if their records may take most bytes together with the earlier ones.
+func (s *Size) Left(most int) (ops, bytes int) {
+	ops = MaxBatchOps - s.ops
+	headers := ops * (record.HeaderSize + record.ExpirySize)
+	return ops, max(0, min(MaxBatchBytes-s.cost, most-s.encoded-headers))
+}
+
 func (s *Size) count(op *Op) error {
 	s.ops++
 	if len(op.Key) == 0 {

@@ -39,8 +39,9 @@ type Run struct {
 // Stager turns the records of a prepare into intents, or adds the decision to those of a last
 // agent. Its caller holds the locks of their shards.
 type Stager interface {
-	// Stage returns what to append in the place of the records.
-	Stage([]record.Record) ([]record.Record, error)
+	// Stage returns what to append in the place of the records. sums has what the operations add
+	// to each key whose use is Adds.
+	Stage(recs []record.Record, sums map[string]int64) ([]record.Record, error)
 	// Staged reports that this is in the log.
 	Staged()
 }

@@ -20,12 +20,20 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 	case msgRead, msgPage:
 		return svc.answerRead(ctx, s, m)
 	case msgCheck:
-		if _, err := svc.Table.Check(m.run.ID, m.run.Tokens, s); err != nil {
+		run, err := svc.Table.Check(m.run.ID, m.run.Tokens, s)
+		if err != nil {
 			return answer{}, err
+		}
+		if m.yes && run != nil {
+			svc.Table.KeepLocks(run)
 		}
 		return answer{}, svc.Reads.ConfirmRead(ctx, s, 0)
 	case msgEnd:
-		svc.Table.End(m.run.ID)
+		if m.yes {
+			svc.Table.Abandon(m.run.ID)
+		} else {
+			svc.Table.End(m.run.ID)
+		}
 	case msgRenew:
 		svc.Table.Begin(m.run.ID, conflict.Optimistic, 0, s)
 	case msgLock:
@@ -35,7 +43,8 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 	case msgCapture:
 		return svc.answerCapture(ctx, s, m)
 	case msgPrepare:
-		m.run.Stager = &staging{ledger: &svc.ledger, head: intentHead{m.txn, m.run.ID, m.home}}
+		m.run.Stager = &staging{ledger: &svc.ledger, head: intentHead{m.txn, m.run.ID, m.home},
+			guards: m.ops[0].IsGuard()}
 		return svc.answerOps(ctx, s, m)
 	case msgCommit:
 		if len(m.ops) > 0 {
@@ -72,10 +81,13 @@ func (svc *Service) answerRead(
 		return svc.readSnapshot(ctx, s, m, a)
 	}
 	run := svc.Table.Begin(m.run.ID, m.mode, 0, s)
+	if m.yes {
+		svc.Table.KeepLocks(run)
+	}
 	if a.token = run.Token; m.kind == msgRead {
-		a.items, err = svc.Reads.ReadKeys(ctx, s, run, m.keys)
+		a.items, err = svc.Reads.ReadKeys(ctx, s, run, m.keys, m.shared)
 	} else {
-		a.items, a.cursor, err = svc.Reads.ReadPage(ctx, s, run, m.query)
+		a.items, a.cursor, err = svc.Reads.ReadPage(ctx, s, run, m.query, m.shared)
 	}
 	if err == nil { // the run may have been broken while the read waited for the commit point
 		_, err = svc.Table.Check(m.run.ID, []uint64{a.token}, s)
@@ -108,6 +120,8 @@ func (svc *Service) readSnapshot(
 func (svc *Service) answerLock(
 	ctx context.Context, s *state.Ownership, m *message,
 ) (answer, error) {
+	// Nothing expires in a snapshot, so what has expired before the call must be deleted first.
+	svc.Writes.ExpireDue(ctx, s.Term, 0)
 	run := svc.Table.Begin(m.run.ID, conflict.Cut, m.hold, s)
 	a := answer{token: run.Token, served: m.query.Slots.Intersect(s.Set)}
 	err := svc.Reads.LockRange(ctx, s, run, m.query.Range)

@@ -19,21 +19,32 @@ import (
 // MaxSpanBytes limits the writes of a transaction that spans groups. An intent is one value.
 const MaxSpanBytes = 32 << 20
 
-// maxRepeatPause is the longest pause before a commit or a resolve is sent again.
-const maxRepeatPause = 250 * time.Millisecond
+const (
+	// maxRepeatPause is the longest pause before a commit or a resolve is sent again.
+	maxRepeatPause = 250 * time.Millisecond
+	// abortWait is how long a run waits for its abort.
+	abortWait = conflict.LockLimit / 10
+)
 
 // commit makes the run's writes happen. Without writes there is nothing to do: each read has
 // checked the earlier ones.
 func (tx *Tx) commit() (cluster.Version, error) {
-	ops := tx.writes.ops
-	if len(ops) == 0 {
+	switch {
+	case len(tx.guards) > 0:
+		return tx.commitGuarded()
+	case len(tx.writes.ops) == 0:
 		return cluster.Version{}, nil
 	}
+	return tx.commitOps(tx.writes.ops)
+}
+
+// commitOps commits the run's guards and writes.
+func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 	if err := request.CheckOps(ops, request.MaxReceipt); err != nil {
 		return cluster.Version{}, err
 	}
-	if tx.isInOneGroup() {
-		if v, err := tx.commitInOne(); !errors.Is(err, kverr.ErrCrossGroup) ||
+	if tx.isInOneGroup(ops) {
+		if v, err := tx.commitInOne(ops); !errors.Is(err, kverr.ErrCrossGroup) ||
 			errors.Is(err, kverr.ErrUnconfirmed) {
 			return v, err
 		}
@@ -44,31 +55,33 @@ func (tx *Tx) commit() (cluster.Version, error) {
 	}
 	// The ID is new in each run, so that the abort of one run says nothing about the next.
 	id := request.NewID(tx.svc.Config.Wall() + tx.shift + request.KeptDrawn.Milliseconds())
-	c := twoPhases{Tx: tx, txn: id, home: ops[0].Slot}
+	c := twoPhases{Tx: tx, txn: id, shifted: tx.shift, home: tx.writes.ops[0].Slot}
 	return c.commit()
 }
 
 // isInOneGroup reports whether this node's view has all that the run has touched in one group. The
 // primary has the last word.
-func (tx *Tx) isInOneGroup() bool {
+func (tx *Tx) isInOneGroup(ops []request.Op) bool {
 	r := tx.svc.State.Routes.Load()
-	owner := r.Owner[tx.writes.ops[0].Slot]
+	owner := r.Owner[ops[0].Slot]
 	readApart := func(t *token) bool { return r.Owner[t.slot] != owner }
 	writtenApart := func(op request.Op) bool { return r.Owner[op.Slot] != owner }
-	return !slices.ContainsFunc(tx.tokens, readApart) &&
-		!slices.ContainsFunc(tx.writes.ops, writtenApart)
+	return !slices.ContainsFunc(tx.tokens, readApart) && !slices.ContainsFunc(ops, writtenApart)
 }
 
 // commitInOne commits with one write, which happens once as that of an Update does.
-func (tx *Tx) commitInOne() (cluster.Version, error) {
+func (tx *Tx) commitInOne(ops []request.Op) (cluster.Version, error) {
 	run := &request.Run{ID: tx.id, Reads: len(tx.tokens) > 0}
 	for _, t := range tx.tokens {
 		run.Tokens = append(run.Tokens, t.value)
 	}
-	v, err := tx.svc.Writes.Write(tx.ctx, tx.writes.ops,
+	v, err := tx.svc.Writes.Write(tx.ctx, ops,
 		request.WriteOptions{Run: run, Request: &request.Request{Source: request.DrawnID}})
 	for _, t := range tx.tokens {
 		t.ends = err == nil
+	}
+	if errors.Is(err, kverr.ErrUnconfirmed) { // it may still wait for a lock
+		tx.giveUp(ops[0].Slot)
 	}
 	return v, err
 }
@@ -76,9 +89,10 @@ func (tx *Tx) commitInOne() (cluster.Version, error) {
 // twoPhases is the commit of a run that spans groups.
 type twoPhases struct {
 	*Tx
-	txn   record.ReceiptID
-	home  cluster.Slot   // decides the transaction
-	slots []cluster.Slot // all that may have intents, in ascending order
+	txn     record.ReceiptID
+	shifted int64          // Tx.shift when that was drawn
+	home    cluster.Slot   // decides the transaction
+	slots   []cluster.Slot // all that may have intents with writes, in ascending order
 }
 
 func (c *twoPhases) message(k kind) *message {
@@ -87,24 +101,67 @@ func (c *twoPhases) message(k kind) *message {
 
 func (c *twoPhases) commit() (cluster.Version, error) {
 	a, err := c.decide()
-	if errors.Is(err, kverr.ErrUnconfirmed) {
-		return cluster.Version{}, err // the primaries find out
-	} else if err != nil {
+	if err != nil && !errors.Is(err, kverr.ErrUnconfirmed) {
 		c.abort()
 		return cluster.Version{}, err
 	}
-	// A default read after the call must see all writes, so every slot has to be resolved first.
-	err = c.repeat(func() (bool, error) {
-		err := c.svc.resolve(c.ctx, c.message(msgResolve), a.left, committed)
-		return err != nil, err
-	})
+	if err == nil {
+		// A default read after the call must see all writes, so every slot has to be resolved
+		// first.
+		err = c.repeat(func() (bool, error) {
+			err := c.svc.resolve(c.ctx, c.message(msgResolve), a.left, committed)
+			return err != nil, err
+		})
+	}
 	if err != nil {
+		c.svc.background(c.finish)
 		return cluster.Version{}, unconfirmed(err)
 	}
-	if len(a.left) > 0 {
-		c.svc.forgetSoon(finished{txn: c.txn, home: c.home})
+	if len(a.left)+len(c.guards) > 0 {
+		c.tidy()
 	}
 	return a.version, nil
+}
+
+// finish goes on with a commit whose caller has stopped waiting. The primaries would do the same,
+// but they have to give the caller a second first.
+func (c *twoPhases) finish(ctx context.Context) {
+	m := c.message(msgAsk)
+	m.yes = true
+	a, err := c.svc.send(ctx, c.home, m)
+	if err != nil {
+		return
+	}
+	if a.outcome != committed {
+		c.drop(ctx)
+	} else if c.svc.resolve(ctx, m, c.slots, committed) == nil {
+		c.tidy()
+	}
+}
+
+// tidy ends the decision and the guards of a transaction whose writes are all resolved.
+func (c *twoPhases) tidy() {
+	c.svc.forgetSoon(finished{txn: c.txn, home: c.home})
+	if len(c.guards) > 0 {
+		c.svc.background(func(ctx context.Context) {
+			_ = c.svc.resolve(ctx, c.message(msgResolve), withSlots(nil, c.guards), aborted)
+		})
+	}
+}
+
+// drop ends all intents of a transaction that will never commit.
+func (c *twoPhases) drop(ctx context.Context) {
+	_ = c.svc.resolve(ctx, c.message(msgResolve), withSlots(c.slots, c.guards), aborted)
+}
+
+// withSlots returns some slots together with those of operations, in ascending order.
+func withSlots(slots []cluster.Slot, ops []request.Op) []cluster.Slot {
+	slots = slices.Clone(slots)
+	for i := range ops {
+		slots = append(slots, ops[i].Slot)
+	}
+	slices.Sort(slots)
+	return slices.Compact(slots)
 }
 
 // decide prepares, checks and commits. After an error other than ErrUnconfirmed, the transaction
@@ -131,20 +188,20 @@ func (c *twoPhases) decide() (a answer, err error) {
 func (c *twoPhases) prepareAndCommit(
 	first, last []request.Op, uncovered []*token,
 ) (a answer, err error) {
-	if err := c.prepareAll(first); err != nil {
+	if err := c.prepareAll(first, c.guards); err != nil {
 		return a, err
 	}
 	if len(last) > 0 {
 		if a, err = c.commitWith(last, uncovered); err != nil || !a.moved {
 			return a, err
 		}
-		if err := c.prepareAll(last); err != nil {
+		if err := c.prepareAll(last, nil); err != nil {
 			return a, err
 		}
 	}
 	// Only now: two runs could pass an earlier check together, and then write what the other one
 	// has read.
-	if err := inParallel(uncovered, func(t *token) error { return c.check(c.ctx, t) }); err != nil {
+	if err := c.checkAll(func(t *token) bool { return slices.Contains(uncovered, t) }); err != nil {
 		return a, err
 	}
 	m := c.message(msgCommit)
@@ -152,13 +209,16 @@ func (c *twoPhases) prepareAndCommit(
 	return c.askHome(m, false)
 }
 
-// prepareAll appends the intents of operations, in all their groups.
-func (c *twoPhases) prepareAll(ops []request.Op) error {
-	for i := range ops {
-		c.slots = append(c.slots, ops[i].Slot)
+// prepareAll appends the intents of writes and of guards, in all their groups.
+func (c *twoPhases) prepareAll(writes, guards []request.Op) error {
+	c.slots = withSlots(c.slots, writes)
+	if len(guards) == 0 {
+		return c.prepare(writes)
 	}
-	slices.Sort(c.slots)
-	c.slots = slices.Compact(c.slots)
+	return inParallel([][]request.Op{writes, guards}, c.prepare)
+}
+
+func (c *twoPhases) prepare(ops []request.Op) error {
 	return spread(c.svc, ops, func(op request.Op) cluster.Slot { return op.Slot },
 		func(part []request.Op) (answer, error) {
 			a, err := c.sendOps(c.message(msgPrepare), part, nil)
@@ -173,7 +233,8 @@ func (c *twoPhases) prepareAll(ops []request.Op) error {
 // those that are given.
 func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answer, error) {
 	for i := range ops {
-		if t := c.keys[string(ops[i].Key)]; t != nil && !slices.Contains(tokens, t) {
+		t := c.keys[string(ops[i].Key)].token
+		if t != nil && !ops[i].IsGuard() && !slices.Contains(tokens, t) {
 			tokens = append(tokens, t)
 		}
 	}
@@ -181,11 +242,11 @@ func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answ
 	for _, t := range tokens {
 		m.run.Tokens = append(m.run.Tokens, t.value)
 	}
-	a, err := c.svc.send(c.ctx, ops[0].Slot, m)
+	a, err := c.send(ops[0].Slot, m)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil && a.wanted != 0 {
-		c.shift += a.wanted - c.txn.Time()
+		c.shift = c.shifted + a.wanted - c.txn.Time()
 		return a, conflict.ErrBroken
 	}
 	for _, t := range tokens {
@@ -198,9 +259,9 @@ func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answ
 // protects these reads.
 func (c *twoPhases) uncovered() []*token {
 	open, written := map[*token]bool{}, c.writes.index()
-	for key, t := range c.keys {
+	for key, k := range c.keys {
 		if written[key] == nil {
-			open[t] = true
+			open[k.token] = true
 		}
 	}
 	tokens, _ := divide(c.known(), func(t *token) bool { return t.ranges || open[t] })
@@ -253,9 +314,9 @@ func (c *twoPhases) abort() {
 	done := make(chan struct{})
 	c.svc.background(func(ctx context.Context) {
 		defer close(done)
-		_ = c.svc.resolve(ctx, c.message(msgResolve), c.slots, aborted)
+		c.drop(ctx)
 	})
-	t := time.NewTimer(longWait)
+	t := time.NewTimer(abortWait)
 	defer t.Stop()
 	select {
 	case <-done:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -119,10 +120,12 @@ func (svc *Service) recall(s *state.Ownership, m *message) (outcome, cluster.LSN
 }
 
 // addResolves adds the end of a transaction's intents in some slots, which are in ascending order.
+// A commit leaves those of guards: see guard.go.
 func (svc *Service) addResolves(
 	c *change, txn record.ReceiptID, slots []cluster.Slot, o outcome,
 ) error {
-	c.resolved = svc.ledger.intentsIn(txn, slots)
+	c.resolved = slices.DeleteFunc(svc.ledger.intentsIn(txn, slots),
+		func(in *intent) bool { return in.guard && o == committed })
 	for _, in := range c.resolved {
 		if o == committed {
 			if err := svc.addWrites(c, txn, in); err != nil {
@@ -145,20 +148,41 @@ func (svc *Service) addWrites(c *change, txn record.ReceiptID, in *intent) error
 	if err != nil || head.txn != txn {
 		return fmt.Errorf("%w: an intent in slot %d cannot be read", kverr.ErrStorage, in.slot)
 	}
-	svc.addRecords(c, recs)
+	for _, r := range recs {
+		if r.use == request.Adds {
+			svc.addSum(c, r.Record)
+		} else {
+			svc.addRecord(c, r.Record)
+		}
+	}
 	return nil
 }
 
-// addRecords adds records, without deletions of keys that hold nothing.
-func (svc *Service) addRecords(c *change, recs []record.Record) {
-	for _, r := range recs {
-		if r.Tombstone {
-			if old, ok := svc.Config.Engine.Current(r.Slot, r.Key); !ok || old.Tombstone {
-				continue
-			}
+// addRecord adds a record, unless it deletes a key that holds nothing.
+func (svc *Service) addRecord(c *change, r record.Record) {
+	if r.Tombstone {
+		if old, ok := svc.Config.Engine.Current(r.Slot, r.Key); !ok || old.Tombstone {
+			return
 		}
-		c.recs = append(c.recs, r)
 	}
+	c.recs = append(c.recs, r)
+}
+
+// addSum adds the record that follows from a prepared addition. Since the prepare, only additions
+// have changed the key, and its entry has not been deleted, even if its time is over.
+func (svc *Service) addSum(c *change, r record.Record) {
+	sum, err := request.AddTo(r.Value, 0)
+	if cur, ok := svc.Config.Engine.Current(r.Slot, r.Key); ok && !cur.Tombstone && err == nil {
+		sum, err = request.AddTo(cur.Value, sum)
+		r.ExpiresAt, r.Evictable = cur.ExpiresAt, cur.Evictable
+	}
+	if err != nil { // only in a damaged store; an error would block the key for good
+		svc.Config.Logger.Error("a prepared addition cannot be applied, and is dropped",
+			"slot", r.Slot, "error", err)
+		return
+	}
+	r.Value = strconv.AppendInt(nil, sum, 10)
+	c.recs = append(c.recs, r)
 }
 
 func (svc *Service) answerResolve(
@@ -167,9 +191,10 @@ func (svc *Service) answerResolve(
 	if !serves(s, m.slots) {
 		return moved(s), nil
 	}
-	o := aborted
-	if m.yes {
-		o = committed
+	o := committed
+	if !m.yes {
+		o = aborted
+		svc.Table.Abandon(m.run.ID) // first: a prepare either sees that, or is in the ledger below
 	}
 	lsn, err := svc.write(s, m.slots, func(c *change) error {
 		if err := svc.addResolves(c, m.txn, m.slots, o); err != nil || len(c.recs) > 0 || !m.yes {
@@ -188,13 +213,15 @@ func (svc *Service) answerResolve(
 }
 
 // answerAsk tells a participant or the caller the outcome of a transaction. If there is none yet,
-// it aborts the transaction, unless only a timer asks and the caller is alive.
+// it aborts the transaction, unless only a timer asks and the caller is alive. The answer to a
+// committed one names the slots whose intents may be left.
 func (svc *Service) answerAsk(
 	ctx context.Context, s *state.Ownership, m *message,
 ) (a answer, err error) {
 	lsn, err := svc.write(s, []cluster.Slot{m.home}, func(c *change) (err error) {
-		if c.seen = svc.Log.Last(); svc.ledger.decisionOf(m.txn) != nil {
-			a.outcome = committed
+		c.seen = svc.Log.Last()
+		if d := svc.ledger.decisionOf(m.txn); d != nil {
+			a.outcome, a.left = committed, d.slots
 			return nil
 		}
 		a.outcome, _, err = svc.recall(s, m)

@@ -3,17 +3,20 @@
 // The caller's side is on the node that has the call:
 //
 //	transact.go   runs the function until a run succeeds
+//	turns.go      tells the function's time from that of its reads, and refuses a second goroutine
 //	read.go       reads, and checks that all reads are of one state
 //	scan.go       the same for scans
 //	writes.go     collects the writes, and shows them to the run's reads
 //	commit.go     commits in one group, or in two phases across groups
 //	last_agent.go lets the home's group commit without a prepare
+//	guard.go      keeps the key of a lock as it is until all writes show
 //	snapshot.go   makes a cut of all groups
 //	keylock.go    lends the lock of a run to an Update that has lost
 //
-// The primary's side answers its messages (message.go):
+// The primary's side answers its messages (message.go, forward.go):
 //
 //	answer.go     reads, checks, cuts and prepares
+//	staging.go    turns the records of a prepare into intents
 //	decide.go     commits, aborts and resolves
 //	forget.go     deletes decisions, many at a time
 //	ledger.go     knows the intents and decisions of the slots that the node serves

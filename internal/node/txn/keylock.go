@@ -103,8 +103,6 @@ func (l *KeyLock) End() {
 	case l.isHere():
 		l.svc.Table.End(l.id)
 	default:
-		svc, slot := l.svc, cluster.KeySlot(l.key)
-		m := &message{kind: msgEnd, run: request.Run{ID: l.id}}
-		svc.background(func(ctx context.Context) { _, _ = svc.send(ctx, slot, m) })
+		l.svc.abandon(cluster.KeySlot(l.key), l.id)
 	}
 }

@@ -29,7 +29,7 @@ func (c *twoPhases) chooseHome(uncovered []*token) (last, first []request.Op) {
 	}
 	last, first = divide(ops, func(op request.Op) bool { return r.Owner[op.Slot] == r.Owner[slot] })
 	apart := func(t *token) bool { return r.Owner[t.slot] != r.Owner[slot] }
-	if len(last) == 0 || len(first) == 0 || slices.ContainsFunc(uncovered, apart) {
+	if len(last) == 0 || len(first)+len(c.guards) == 0 || slices.ContainsFunc(uncovered, apart) {
 		return nil, ops
 	}
 	c.home = last[0].Slot
@@ -59,7 +59,9 @@ type lastCommit struct {
 	decision *decision
 }
 
-func (l *lastCommit) Stage(recs []record.Record) (_ []record.Record, err error) {
+func (l *lastCommit) Stage(
+	recs []record.Record, _ map[string]int64,
+) (_ []record.Record, err error) {
 	// Somebody has aborted it, or may have. No other copy exists, so the caller may run it again.
 	if o, _, err := l.svc.recall(l.s, l.m); o != undecided || err != nil {
 		return nil, conflict.ErrBroken
@@ -68,7 +70,9 @@ func (l *lastCommit) Stage(recs []record.Record) (_ []record.Record, err error) 
 		return nil, err
 	}
 	c := change{recs: make([]record.Record, 0, len(recs)+1)}
-	l.svc.addRecords(&c, recs)
+	for _, r := range recs {
+		l.svc.addRecord(&c, r)
+	}
 	return append(c.recs, l.decision.record()), nil
 }
 

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -44,6 +44,7 @@ type prepared struct {
 type intent struct {
 	place
 	txn   record.ReceiptID
+	guard bool // it writes nothing, and ends only after all other intents of its transaction
 	hold  *conflict.Intent
 	value []byte // as it is stored; nil if it is longer than keptIntent
 }
@@ -86,12 +87,12 @@ func (l *ledger) free(slot cluster.Slot, kind record.TxnKind) (place, error) {
 }
 
 // addIntent enters an intent with its records. value is what the store has for it.
-func (l *ledger) addIntent(p place, head intentHead, recs []record.Record, value []byte) {
-	keys := make([]storage.Key, len(recs))
+func (l *ledger) addIntent(p place, head intentHead, recs []held, value []byte) {
+	keys, uses := make([]storage.Key, len(recs)), make([]request.Use, len(recs))
 	for i := range recs {
-		keys[i] = storage.Key{Slot: p.slot, Key: recs[i].Key}
+		keys[i], uses[i] = storage.Key{Slot: p.slot, Key: recs[i].Key}, recs[i].use
 	}
-	in := &intent{place: p, txn: head.txn}
+	in := &intent{place: p, txn: head.txn, guard: slices.Contains(uses, request.Guards)}
 	if len(value) <= keptIntent {
 		in.value = bytes.Clone(value)
 	}
@@ -105,7 +106,7 @@ func (l *ledger) addIntent(p place, head intentHead, recs []record.Record, value
 		t = &prepared{intentHead: head, chore: newChore()}
 		l.prepared[head.txn] = t
 	}
-	l.taken[p], in.hold = true, l.table.AddIntent(head.run, keys)
+	l.taken[p], in.hold = true, l.table.AddIntent(head.run, keys, uses)
 	t.intents = append(t.intents, in)
 }
 
@@ -272,43 +273,4 @@ func (svc *Service) load(k storage.Key) error {
 func (svc *Service) Unload(now *state.Ownership) {
 	svc.ledger.drop(func(slot cluster.Slot) bool { return now == nil || !now.Slots.Has(slot) })
 	svc.Table.Sweep(now)
-}
-
-// staging turns the records of a prepare into one intent for each slot. It implements
-// request.Stager.
-type staging struct {
-	ledger *ledger
-	head   intentHead
-	parts  []stagedIntent
-}
-
-type stagedIntent struct {
-	place place
-	recs  []record.Record
-	value []byte
-}
-
-func (st *staging) Stage(recs []record.Record) (intents []record.Record, err error) {
-	recs = slices.Clone(recs)
-	slices.SortFunc(recs, func(a, b record.Record) int { return cmp.Compare(a.Slot, b.Slot) })
-	for st.parts = nil; len(recs) > 0; {
-		n := 1
-		for n < len(recs) && recs[n].Slot == recs[0].Slot {
-			n++
-		}
-		p, err := st.ledger.free(recs[0].Slot, record.Intent)
-		if err != nil {
-			return nil, err
-		}
-		value := encodeIntent(st.head, recs[:n])
-		intents = append(intents, record.Record{Slot: p.slot, Key: p.key(), Value: value})
-		st.parts, recs = append(st.parts, stagedIntent{p, recs[:n], value}), recs[n:]
-	}
-	return intents, nil
-}
-
-func (st *staging) Staged() {
-	for _, p := range st.parts {
-		st.ledger.addIntent(p.place, st.head, p.recs, p.value)
-	}
 }

@@ -44,8 +44,11 @@ type message struct {
 	mode  conflict.Mode
 	keys  []storage.Key
 	query scan.KeyQuery
-	hold  time.Duration // for how long a cut holds off writes
-	since Since         // of a backup; query.Slots are all that it has locked
+	// shared is how many of the last keys need only a shared lock, or 1 for such a page. It is left
+	// out if it is 0, and needs feature.SharedLocks otherwise.
+	shared int
+	hold   time.Duration // for how long a cut holds off writes
+	since  Since         // of a backup; query.Slots are all that it has locked
 
 	txn   record.ReceiptID // names the commit of a run
 	home  cluster.Slot
@@ -54,7 +57,8 @@ type message struct {
 	done  []finished
 
 	// yes means: pin at once (msgLock), it has committed (msgResolve), abort it even if the caller
-	// is alive (msgAsk).
+	// is alive (msgAsk), the function has been quick so far (msgRead, msgPage, msgCheck), a request
+	// of the run may be under way (msgEnd). Primaries below feature level 6 ignore the last two.
 	yes bool
 }
 
@@ -116,6 +120,9 @@ func (m *message) put(e *codec.Encoder) {
 		putSlots(e, m.slots)
 		request.PutShortOps(e, m.ops, true)
 	}
+	if m.shared > 0 {
+		e.Uvarint(uint64(m.shared))
+	}
 }
 
 // decodeMessage decodes a message. Keys and values are parts of b.
@@ -138,10 +145,17 @@ func decodeMessage(b []byte) (*message, error) {
 	default:
 		d.Fail("unknown kind of message")
 	}
+	if (m.kind == msgRead || m.kind == msgPage) && len(d.B) > 0 {
+		m.shared = int(min(d.Uvarint(), request.MaxManyKeys))
+	}
+	guards, writes := divide(m.ops, func(op request.Op) bool { return op.IsGuard() })
+	if len(guards) > 0 && (len(writes) > 0 || m.kind != msgPrepare) {
+		d.Fail("guards are prepared apart")
+	}
 	ofCut := m.kind == msgPin || m.kind == msgCapture ||
 		m.kind == msgRead && m.mode == conflict.Cut
 	if m.mode > conflict.Cut || m.kind == msgPrepare && len(m.ops) == 0 ||
-		(m.kind == msgCommit || m.kind == msgResolve) && len(m.slots) == 0 ||
+		(m.kind == msgCommit && len(m.ops) == 0 || m.kind == msgResolve) && len(m.slots) == 0 ||
 		ofCut && len(m.run.Tokens) == 0 {
 		d.Fail("an incomplete message")
 	}

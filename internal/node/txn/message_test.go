@@ -107,6 +107,22 @@ func sampleMessages() (list []sample) {
 	return list
 }
 
+// sharingMessages are those that feature level 6 adds.
+func sharingMessages() (list []sample) {
+	run, none := request.Run{ID: sampleRun}, []byte{}
+	add := func(name string, m *message) { list = append(list, sample{name, m, m.encode()}) }
+	add("read with a shared lock", &message{kind: msgRead, run: run, mode: conflict.Exclusive,
+		keys: []storage.Key{{Slot: sampleSlot, Key: sampleKey}}, shared: 1, yes: true})
+	add("abandon", &message{kind: msgEnd, run: run, yes: true})
+	add("prepare of a guard", &message{kind: msgPrepare, run: run, txn: sampleTxn, home: 1,
+		ops: []request.Op{{Kind: request.OpRequire, Cond: request.CondValue, Key: sampleKey,
+			Value: none, Old: []byte("holder")}}})
+	add("commit beside a guard",
+		&message{kind: msgCommit, run: run, txn: sampleTxn, home: sampleSlot,
+			ops: []request.Op{{Kind: request.OpDelete, Key: sampleKey, Value: none, Old: none}}})
+	return list
+}
+
 func sampleAnswers() (list []sample) {
 	add := func(name string, a answer) { list = append(list, sample{name, a, a.encode()}) }
 	v, none := cluster.NewVersion(cluster.GroupID{1, 2}, 3, 4), []request.Item{}
@@ -144,6 +160,7 @@ func checkGolden(t *testing.T, file string, decode format, samples []sample) {
 
 func TestGoldenMessages(t *testing.T) {
 	checkGolden(t, "testdata/wire1-level5-messages.txt", messageFormat, sampleMessages())
+	checkGolden(t, "testdata/wire1-level6-messages.txt", messageFormat, sharingMessages())
 	checkGolden(t, "testdata/wire1-level5-answers.txt", answerFormat, sampleAnswers())
 }
 
@@ -195,7 +212,9 @@ func fuzzFormat(f *testing.F, decode format, samples []sample) {
 	})
 }
 
-func FuzzMessage(f *testing.F) { fuzzFormat(f, messageFormat, sampleMessages()) }
+func FuzzMessage(f *testing.F) {
+	fuzzFormat(f, messageFormat, append(sampleMessages(), sharingMessages()...))
+}
 
 func FuzzAnswer(f *testing.F) { fuzzFormat(f, answerFormat, sampleAnswers()) }
 

@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -22,25 +22,49 @@ const (
 	MaxScans    = 64
 )
 
-var errOver = fmt.Errorf("%w: the transaction's function has returned", kverr.ErrInvalid)
+// maxCached is how many bytes of values a run keeps, so that it need not read their keys again.
+const maxCached = 8 << 20
 
-// Get reads keys. The items have no Key. A key that holds nothing gets the zero Item.
-func (tx *Tx) Get(keys [][]byte) ([]request.Item, error) {
-	if err := tx.usable(); err != nil {
+// readKey is a key that a run has asked for.
+type readKey struct {
+	token  *token // nil until the answer has come
+	item   request.Item
+	cached bool // item is set
+}
+
+// Get reads keys. The items have no Key. A key that holds nothing gets the zero Item. With peek,
+// the read is a default one, and no later write to its keys breaks the run.
+func (tx *Tx) Get(keys [][]byte, peek bool) (items []request.Item, err error) {
+	if err := tx.enter(); err != nil {
 		return nil, err
 	}
-	items, err := tx.get(keys)
+	defer tx.leave()
+	if peek && !tx.isSnapshot() {
+		items, err = tx.svc.Reads.GetMany(tx.ctx, keys, request.ReadOptions{})
+	} else {
+		items, err = tx.get(keys)
+	}
+	for i := 0; err == nil && i < len(keys); i++ {
+		items[i], err = tx.writes.upTo(len(tx.writes.ops), keys[i], items[i], tx.svc.Config.Wall)
+	}
 	if err != nil {
 		return nil, tx.Spoil(err)
 	}
 	return items, nil
 }
 
-func (tx *Tx) usable() error {
-	if tx.over {
-		return errOver
+// Room is how much more a run may do.
+type Room struct{ Writes, WriteBytes, Keys, KeyBytes, Scans int }
+
+// Room returns what is left. It is zero if the run has failed or ended.
+func (tx *Tx) Room() (r Room) {
+	if tx.enter() != nil {
+		return r
 	}
-	return tx.spoiled
+	defer tx.leave()
+	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes)
+	r.Keys, r.KeyBytes, r.Scans = MaxKeys-len(tx.keys), MaxKeyBytes-tx.keyBytes, MaxScans-tx.scans
+	return r
 }
 
 // wantedKey is a key that has to be read at its primary, and its place in the call.
@@ -49,12 +73,17 @@ type wantedKey struct {
 	place int
 }
 
+// get returns what the store holds, without the run's own writes.
 func (tx *Tx) get(keys [][]byte) ([]request.Item, error) {
-	wanted, err := tx.want(keys)
+	if len(keys) > request.MaxManyKeys {
+		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys),
+			request.MaxManyKeys)
+	}
+	items := make([]request.Item, len(keys))
+	wanted, err := tx.want(keys, items)
 	if err != nil {
 		return nil, err
 	}
-	items := make([]request.Item, len(keys))
 	// The last read needs no check, and a check on this host costs little. So its keys come first.
 	near, far := divide(wanted, func(k wantedKey) bool { return tx.svc.isNear(k.Slot) })
 	for _, round := range [...][]wantedKey{near, far} {
@@ -67,18 +96,12 @@ func (tx *Tx) get(keys [][]byte) ([]request.Item, error) {
 	if err == nil {
 		err = tx.verify()
 	}
-	for i := 0; err == nil && i < len(keys); i++ {
-		items[i], err = tx.writes.upTo(len(tx.writes.ops), keys[i], items[i], tx.svc.Config.Wall)
-	}
 	return items, err
 }
 
-// want checks the keys of a read, and returns those that the run's own writes do not answer.
-func (tx *Tx) want(keys [][]byte) (wanted []wantedKey, err error) {
-	if len(keys) > request.MaxManyKeys {
-		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys),
-			request.MaxManyKeys)
-	}
+// want checks the keys of a read. It returns those that neither the run's own writes nor its
+// earlier reads answer, and stores the items of the latter.
+func (tx *Tx) want(keys [][]byte, items []request.Item) (wanted []wantedKey, err error) {
 	for i, key := range keys {
 		if err := request.CheckKey(key); err != nil {
 			return nil, err
@@ -89,12 +112,17 @@ func (tx *Tx) want(keys [][]byte) (wanted []wantedKey, err error) {
 		if tx.writes.replaces(key) {
 			continue
 		}
+		if known := tx.keys[string(key)]; known.cached {
+			items[i] = known.item
+			items[i].Value = bytes.Clone(known.item.Value)
+			continue
+		}
 		if err := tx.countKey(key); err != nil {
 			return nil, err
 		}
 		wanted = append(wanted, wantedKey{storage.Key{Slot: cluster.KeySlot(key), Key: key}, i})
 	}
-	return wanted, nil
+	return wanted, tx.ctx.Err() // a function that polls a key must end too
 }
 
 func (tx *Tx) checkPrefix(key []byte) error {
@@ -114,15 +142,19 @@ func (tx *Tx) countKey(key []byte) error {
 			"scan, or use Snapshot", kverr.ErrTooLarge, MaxKeys, MaxKeyBytes)
 	}
 	if tx.keys == nil {
-		tx.keys = map[string]*token{}
+		tx.keys = map[string]readKey{}
 	}
-	tx.keys[string(key)] = nil
+	tx.keys[string(key)] = readKey{}
 	return nil
 }
 
 // getPart reads keys of one group, and stores the items in their places.
 func (tx *Tx) getPart(part []wantedKey, items []request.Item) (answer, error) {
 	m := &message{kind: msgRead, keys: make([]storage.Key, len(part))}
+	if tx.sharesLocks() {
+		own, shared := divide(part, func(k wantedKey) bool { return tx.wrote[string(k.Key.Key)] })
+		part, m.shared = slices.Concat(own, shared), len(shared)
+	}
 	for i := range part {
 		m.keys[i] = part[i].Key
 	}
@@ -133,10 +165,29 @@ func (tx *Tx) getPart(part []wantedKey, items []request.Item) (answer, error) {
 	if len(a.items) != len(part) {
 		return a, fmt.Errorf("%w: fewer items than keys", codec.ErrMalformed)
 	}
+	tx.cache(m.keys, a.items)
 	for i, k := range part {
 		items[k.place] = a.items[i]
 	}
 	return a, nil
+}
+
+// sharesLocks reports whether the run says which of its locks are shared, although it may write.
+func (tx *Tx) sharesLocks() bool {
+	return tx.mode == conflict.Exclusive &&
+		feature.SharedLocks.OpenAt(tx.svc.State.Routes.Load().Level)
+}
+
+// cache keeps copies of what a run has read, as far as they fit.
+func (tx *Tx) cache(keys []storage.Key, items []request.Item) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	for i, it := range items {
+		if k, ok := tx.keys[string(keys[i].Key)]; ok && tx.cached+len(it.Value) <= maxCached {
+			it.Value, tx.cached = bytes.Clone(it.Value), tx.cached+len(it.Value)
+			tx.keys[string(keys[i].Key)] = readKey{k.token, it, true}
+		}
+	}
 }
 
 // read sends a read, and notes its token with each key. If the token went by group, a new group
@@ -146,25 +197,19 @@ func (tx *Tx) read(slot cluster.Slot, m *message) (answer, error) {
 	if tx.isSnapshot() {
 		return tx.readSnapshot(slot, m)
 	}
-	began := time.Now()
-	a, err := tx.svc.send(tx.ctx, slot, m)
-	tx.mu.Lock()
-	defer tx.mu.Unlock()
-	if tx.noteWait(began); err != nil || a.moved {
+	m.yes = tx.isQuick()
+	a, err := tx.send(slot, m)
+	if err != nil || a.moved {
 		return a, err
 	}
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
 	t := tx.tokenFor(a.token, slot)
 	t.ranges, tx.unchecked = t.ranges || m.kind == msgPage, append(tx.unchecked, t)
 	for _, k := range m.keys {
-		tx.keys[string(k.Key)] = t
+		tx.keys[string(k.Key)] = readKey{token: t}
 	}
 	return a, nil
-}
-
-func (tx *Tx) noteWait(began time.Time) {
-	if took := time.Since(began); took > longWait {
-		tx.waited += took
-	}
 }
 
 // tokenFor returns the token with a value, which it adds if it is new. The caller holds mu.
@@ -184,18 +229,18 @@ func (tx *Tx) verify() error {
 	if tx.unchecked = fresh[:0]; len(fresh) == 0 || len(tx.tokens) == 1 {
 		return nil
 	}
-	defer tx.noteWait(time.Now())
 	return tx.checkAll(func(t *token) bool { return len(fresh) > 1 || t != fresh[0] })
 }
 
 // checkAll checks the tokens for which due is true.
 func (tx *Tx) checkAll(due func(*token) bool) error {
 	tokens, _ := divide(tx.known(), due)
-	return inParallel(tokens, func(t *token) error { return tx.check(tx.ctx, t) })
+	return inParallel(tokens, func(t *token) error { return tx.check(tx.ctx, t, tx.isQuick()) })
 }
 
-func (tx *Tx) check(ctx context.Context, t *token) error {
-	m := &message{kind: msgCheck, run: request.Run{ID: tx.id, Tokens: []uint64{t.value}}}
+func (tx *Tx) check(ctx context.Context, t *token, quick bool) error {
+	m := &message{kind: msgCheck, run: request.Run{ID: tx.id, Tokens: []uint64{t.value}},
+		yes: quick}
 	_, err := tx.svc.send(ctx, t.slot, m)
 	return err
 }

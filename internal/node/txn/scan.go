@@ -17,15 +17,26 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Scan yields entries in key order. It shows the writes that the run had made when it began.
-func (tx *Tx) Scan(prefix []byte, o request.ScanOptions, yield func(request.Item) bool) error {
-	if err := tx.usable(); err != nil {
+// Scan yields entries in key order. It shows the writes that the run had made when it began. For
+// peek, see Get.
+func (tx *Tx) Scan(
+	prefix []byte, o request.ScanOptions, peek bool, yield func(request.Item) bool,
+) error {
+	if err := tx.enter(); err != nil {
 		return err
 	}
-	s, err := tx.newScan(prefix, &o)
+	peek = peek && !tx.isSnapshot()
+	s, err := tx.newScan(prefix, &o, peek)
 	if err == nil {
 		s.yield = yield
-		err = s.run()
+		if peek {
+			err = s.run(s.peekPages(bytes.Clone(prefix), o))
+		} else {
+			err = s.run(s.readPages)
+		}
+	}
+	if s == nil || !s.away {
+		tx.leave()
 	}
 	if err != nil {
 		return tx.Spoil(err)
@@ -41,9 +52,11 @@ type scanning struct {
 	ops   int           // how many of the run's operations count
 	yield func(request.Item) bool
 	err   error
+	away  bool // the scan has not got its turn back from the function
+	wrote bool // an earlier run has written into the range
 }
 
-func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions) (*scanning, error) {
+func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions, peek bool) (*scanning, error) {
 	switch {
 	case o.Clash:
 		return nil, o.Check()
@@ -53,11 +66,13 @@ func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions) (*scanning, error) 
 	case max(len(prefix), len(o.After), len(o.From), len(o.To)) > record.MaxKey ||
 		o.Slot >= cluster.NumSlots:
 		return nil, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", kverr.ErrInvalid)
-	case tx.scans == MaxScans && !tx.isSnapshot():
+	case tx.scans == MaxScans && !tx.isSnapshot() && !peek:
 		return nil, fmt.Errorf("%w: a transaction has at most %d scans; use Snapshot",
 			kverr.ErrTooLarge, MaxScans)
 	}
-	tx.scans++
+	if !peek {
+		tx.scans++
+	}
 	s := &scanning{tx: tx, ops: len(tx.writes.ops), q: scan.KeyQuery{Slots: slotsOf(prefix)}}
 	if o.Slot >= 0 {
 		s.q.Slots = s.q.Slots.Intersect(cluster.Slots(cluster.Slot(o.Slot), cluster.Slot(o.Slot)))
@@ -67,6 +82,11 @@ func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions) (*scanning, error) 
 		Between(bytes.Clone(o.From), bytes.Clone(o.To)).After(bytes.Clone(o.After), o.Reverse)
 	s.q.Reverse, s.q.KeysOnly, s.q.Limit = o.Reverse, o.KeysOnly, o.Most()
 	s.own = tx.writes.keysIn(&s.q)
+	if tx.sharesLocks() {
+		for key := range tx.wrote {
+			s.wrote = s.wrote || s.q.Has([]byte(key))
+		}
+	}
 	return s, tx.checkPrefix(prefix)
 }
 
@@ -78,15 +98,33 @@ func slotsOf(prefix []byte) cluster.SlotSet {
 	return cluster.AllSlots()
 }
 
-func (s *scanning) run() error {
+// pages calls take with the stored entries of a scan, at most limit in all, until it returns false.
+type pages func(limit int, take func([]request.Item) bool) error
+
+func (s *scanning) readPages(limit int, take func([]request.Item) bool) error {
+	q := scan.MergeQuery{Range: s.q.Range, Reverse: s.q.Reverse, Page: pageItems, Limit: limit}
+	return scan.Merge(s.tx.ctx, s, q, take)
+}
+
+func (s *scanning) peekPages(prefix []byte, o request.ScanOptions) pages {
+	return func(limit int, take func([]request.Item) bool) (failed error) {
+		o.Sorted, o.Limit = true, limit
+		s.tx.svc.Reads.Scan(s.tx.ctx, prefix, o, func(it request.Item, err error) bool {
+			failed = err
+			return err == nil && take([]request.Item{it})
+		})
+		return failed
+	}
+}
+
+func (s *scanning) run(stored pages) error {
 	if s.q.IsEmpty() {
 		return nil
 	}
-	// Each of the run's own deletions may hide a stored entry.
-	q := scan.MergeQuery{Range: s.q.Range, Reverse: s.q.Reverse, Page: pageItems,
-		Limit: min(s.q.Limit, math.MaxInt-len(s.own)) + len(s.own)}
 	more := true
-	err := scan.Merge(s.tx.ctx, s, q, func(items []request.Item) bool {
+	// Each of the run's own deletions may hide a stored entry.
+	limit := min(s.q.Limit, math.MaxInt-len(s.own)) + len(s.own)
+	err := stored(limit, func(items []request.Item) bool {
 		more = s.verify()
 		for i := 0; more && i < len(items); i++ {
 			more = s.showOwnBefore(items[i].Key) && s.show(items[i].Key, items[i])
@@ -132,11 +170,15 @@ func (s *scanning) show(key []byte, stored request.Item) bool {
 		return err == nil
 	}
 	it.Key = key
-	if s.q.Limit--; !s.yield(it) {
-		return false
+	s.q.Limit--
+	s.tx.leave()
+	more := s.yield(it)
+	if s.err = s.tx.enter(); s.err != nil {
+		if s.away = true; !more {
+			s.err = nil // the function wants nothing more, not even an error
+		}
 	}
-	s.err = s.tx.usable()
-	return s.q.Limit > 0 && s.err == nil
+	return more && s.q.Limit > 0 && s.err == nil
 }
 
 func (s *scanning) Key(it *request.Item) []byte { return it.Key }
@@ -151,6 +193,9 @@ func (s *scanning) Ask(
 	m := &message{kind: msgPage, query: s.q}
 	m.query.Slots, m.query.Range = slots, r
 	m.query.Limit, m.query.Bytes = min(max(limit, 1), pageItems), read.PageBytes
+	if s.tx.sharesLocks() && !s.wrote {
+		m.shared = 1
+	}
 	a, err := s.tx.read(cluster.Slot(routing.FirstSlot(slots)), m)
 	if err == nil && (!a.covers(slots) || a.cursor != nil && !r.Has(a.cursor)) {
 		err = fmt.Errorf("%w: a page that makes no progress", codec.ErrMalformed)

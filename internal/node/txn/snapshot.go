@@ -41,7 +41,7 @@ func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) err
 	}
 	tx, err := svc.cut(ctx, prefix, nil)
 	if err == nil {
-		_, _, err = tx.run(f)
+		_, err = tx.run(f)
 	}
 	return err
 }
@@ -113,7 +113,7 @@ func (tx *Tx) lock(slots cluster.SlotSet, hold time.Duration, alone bool) error 
 	m.query.Range = storage.PrefixRange(tx.prefix)
 	for m.yes = alone; !slots.IsEmpty(); m.yes = false {
 		m.query.Slots = slots
-		a, err := tx.svc.send(tx.ctx, firstOf(slots), m)
+		a, err := tx.send(firstOf(slots), m)
 		if err != nil {
 			return err
 		} else if !a.covers(slots) {

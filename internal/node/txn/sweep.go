@@ -103,8 +103,14 @@ func (svc *Service) settle(ctx context.Context, t *prepared, force bool) {
 	defer svc.ledger.tried(&t.chore)
 	m := t.message(msgAsk)
 	m.yes = force
-	if a, err := svc.send(ctx, t.home, m); err == nil && a.outcome != undecided {
-		_ = svc.resolve(ctx, m, svc.ledger.slotsOf(t), a.outcome)
+	a, err := svc.send(ctx, t.home, m)
+	if err != nil || a.outcome == undecided {
+		return
+	}
+	writes, guards := svc.ledger.slotsOf(t)
+	err = svc.resolve(ctx, m, writes, a.outcome)
+	if err == nil && len(a.left) == 0 {
+		_ = svc.resolve(ctx, m, guards, aborted)
 	}
 }
 
@@ -127,12 +133,17 @@ func (l *ledger) tried(c *chore) {
 }
 
 // slotsOf returns the slots in which a transaction has intents here, in ascending order.
-func (l *ledger) slotsOf(t *prepared) (slots []cluster.Slot) {
+func (l *ledger) slotsOf(t *prepared) (writes, guards []cluster.Slot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, in := range t.intents {
-		slots = append(slots, in.slot)
+		if in.guard {
+			guards = append(guards, in.slot)
+		} else {
+			writes = append(writes, in.slot)
+		}
 	}
-	slices.Sort(slots)
-	return slots
+	slices.Sort(writes)
+	slices.Sort(guards)
+	return writes, guards
 }

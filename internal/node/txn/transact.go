@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,16 +24,20 @@ const (
 	// maxSlowRuns is how often a call may lose its locks by holding them for too long. A slow
 	// function would stall writers again in every run.
 	maxSlowRuns = 2
-	// A request that takes longer than longWait has waited for others. That does not make its run a
-	// slow one.
-	longWait = conflict.LockLimit / 10
 	// From quickRuns on, a call pauses between runs, for up to maxPause.
 	quickRuns = 4
 	maxPause  = 100 * time.Millisecond
 )
 
-var errSlow = fmt.Errorf("%w: the transaction has lost its locks twice, because it held them for "+
-	"more than %v; make it shorter, or read with Snapshot", kverr.ErrConflict, conflict.LockLimit)
+var (
+	errSlow = fmt.Errorf("%w: the transaction has lost its locks twice, because its function kept "+
+		"others waiting for %v; if it writes through the node, it waits for its own lock, and "+
+		"that write happens in every run: write through tx; otherwise make it shorter, or read "+
+		"with Snapshot", kverr.ErrConflict, conflict.LockLimit)
+	errLong = fmt.Errorf("%w: the transaction has lost its locks twice, because its reads kept a "+
+		"write waiting for %v; read many keys at a time with GetMany, or with Snapshot",
+		kverr.ErrConflict, conflict.LockLimit)
+)
 
 // Tx is one run of a transaction, or a snapshot. It is for one goroutine.
 type Tx struct {
@@ -42,18 +47,22 @@ type Tx struct {
 	mode   conflict.Mode
 	prefix []byte // of a snapshot
 	shift  int64  // by how many ms the home's clock is ahead, as far as it has said so
+	// wrote has the keys that earlier runs of the call have written. The run expects to write only
+	// these, so it shares its locks on all others.
+	wrote map[string]bool
 
-	spoiled error // the first failure of a read or a write
-	over    bool  // the function has returned
-	scans   int
-	writes  writes
+	turns  turns
+	scans  int
+	writes writes
+	guards []request.Op
 
-	mu        sync.Mutex // for requests in parallel, and for renewals
-	tokens    []*token
-	keys      map[string]*token // that were read
-	keyBytes  int
-	unchecked []*token // of the last round of reads, until verify
-	waited    time.Duration
+	mu         sync.Mutex // for requests in parallel, and for renewals
+	tokens     []*token
+	keys       map[string]readKey
+	keyBytes   int
+	cached     int            // bytes of the values in keys
+	unchecked  []*token       // of the last round of reads, until verify
+	unanswered []cluster.Slot // their primaries may have a request that the run has given up
 }
 
 // token stands for what a run has read at one primary.
@@ -75,23 +84,25 @@ func (svc *Service) Transact(
 	}
 	svc.calls.Add(1)
 	id, shift, slow, pause := request.RunID{Age: svc.newAge()}, int64(0), 0, time.Duration(0)
-	for ; ctx.Err() == nil; id.N++ {
-		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: modeOf(id, readOnly), shift: shift}
+	for wrote := map[string]bool(nil); ctx.Err() == nil; id.N++ {
+		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: modeOf(id, readOnly), shift: shift,
+			wrote: wrote}
 		if id.N > 0 {
 			svc.retries.Add(1)
 		}
-		v, took, err := tx.run(f)
-		if !isLoss(tx.spoiled) {
+		v, err := tx.run(f)
+		if !isLoss(tx.spoiled()) {
 			return v, err
 		}
-		if errors.Is(tx.spoiled, kverr.ErrConflict) {
+		if errors.Is(tx.spoiled(), kverr.ErrConflict) {
 			svc.conflicts.Add(1)
 		}
-		if tx.mode != conflict.Optimistic && took >= svc.Config.Stretch(conflict.LockLimit)/2 {
+		if why := tx.tooSlow(); why != nil {
 			if slow++; slow == maxSlowRuns {
-				return cluster.Version{}, errSlow
+				return cluster.Version{}, why
 			}
 		}
+		wrote = tx.writes.addKeysTo(wrote)
 		if shift = tx.shift; id.N >= quickRuns {
 			pause = wait.Double(pause, time.Millisecond, maxPause)
 			if err := svc.Tasks.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
@@ -122,29 +133,52 @@ func modeOf(id request.RunID, readOnly bool) conflict.Mode {
 	return conflict.Exclusive
 }
 
-// run calls f, and commits what it has written. took is how long f has taken, without its waits for
-// others. The run ends also if f panics.
-func (tx *Tx) run(f func(*Tx) error) (v cluster.Version, took time.Duration, err error) {
+// run calls f, and commits what it has written. The run ends also if f panics.
+func (tx *Tx) run(f func(*Tx) error) (v cluster.Version, err error) {
 	defer tx.end()
 	defer every(conflict.Silence/4, tx.renew)()
-	began := time.Now()
+	tx.beginFunction()
 	err = f(tx)
-	tx.over, took = true, time.Since(began)-tx.waited
-	if err == nil && tx.spoiled == nil {
-		v, tx.spoiled = tx.commit()
+	if tx.endFunction(); err == nil && tx.spoiled() == nil {
+		if v, err = tx.commit(); err != nil {
+			_ = tx.Spoil(err)
+		}
 	}
-	if err == nil {
-		err = tx.spoiled
-	}
-	return v, took, err
+	return v, cmp.Or(err, tx.spoiled())
 }
 
-// Spoil makes the run fail with an error, unless it has failed before. It returns the first error.
-func (tx *Tx) Spoil(err error) error {
-	if tx.spoiled == nil {
-		tx.spoiled = err
+// isQuick reports whether the run takes locks, and its function has taken little time of its own.
+func (tx *Tx) isQuick() bool {
+	return tx.locks() && tx.turns.own < tx.svc.Config.Stretch(conflict.LockLimit)/2
+}
+
+func (tx *Tx) locks() bool { return tx.mode == conflict.Shared || tx.mode == conflict.Exclusive }
+
+// tooSlow returns why a run that has lost would stall writers in the same way again, or nil.
+func (tx *Tx) tooSlow() error {
+	switch {
+	case tx.locks() && !tx.isQuick():
+		return errSlow
+	case errors.Is(tx.spoiled(), kverr.ErrOverdue):
+		return errLong
 	}
-	return tx.spoiled
+	return nil
+}
+
+// send is Service.send for a request that may leave something at its primary.
+func (tx *Tx) send(slot cluster.Slot, m *message) (answer, error) {
+	a, err := tx.svc.send(tx.ctx, slot, m)
+	if err != nil && !isLoss(err) {
+		tx.giveUp(slot)
+	}
+	return a, err
+}
+
+// giveUp notes that the primary of a slot may have a request of the run, or get one.
+func (tx *Tx) giveUp(slot cluster.Slot) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	tx.unanswered = append(tx.unanswered, slot)
 }
 
 // known returns the tokens so far.
@@ -157,13 +191,19 @@ func (tx *Tx) known() []*token {
 // renew tells the primaries that the caller is alive.
 func (tx *Tx) renew() {
 	for _, t := range tx.known() {
-		tx.svc.background(func(ctx context.Context) { _ = tx.check(ctx, t) })
+		tx.svc.background(func(ctx context.Context) { _ = tx.check(ctx, t, false) })
 	}
 }
 
 // end lets the primaries forget the run. It does not wait for other nodes.
 func (tx *Tx) end() {
-	tx.over = true
+	tx.turns.state.Store(over)
+	tx.mu.Lock()
+	unanswered := slices.Clip(tx.unanswered)
+	tx.mu.Unlock()
+	for _, slot := range unanswered {
+		tx.svc.abandon(slot, tx.id)
+	}
 	m := &message{kind: msgEnd, run: request.Run{ID: tx.id}}
 	for _, t := range tx.known() {
 		if s := tx.svc.State.Serving.Load(); s != nil && s.Slots.Has(t.slot) && !t.ends {
@@ -172,4 +212,11 @@ func (tx *Tx) end() {
 			tx.svc.background(func(ctx context.Context) { _, _ = tx.svc.send(ctx, t.slot, m) })
 		}
 	}
+}
+
+// abandon ends a run at the primary of a slot, also if a request of the run arrives there later. It
+// does not wait.
+func (svc *Service) abandon(slot cluster.Slot, id request.RunID) {
+	m := &message{kind: msgEnd, run: request.Run{ID: id}, yes: true}
+	svc.background(func(ctx context.Context) { _, _ = svc.send(ctx, slot, m) })
 }

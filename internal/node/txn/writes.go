@@ -27,19 +27,36 @@ type writes struct {
 
 // Write adds an operation, and copies its key and value. A fault spoils the run.
 func (tx *Tx) Write(op request.Op) {
-	if tx.over {
+	if err := tx.enter(); err == errOver {
 		panic("kv: a write to a transaction whose function has returned") // it would be lost
-	}
-	if tx.spoiled != nil {
+	} else if err != nil {
 		return
 	}
+	defer tx.leave()
 	if err := tx.writes.size.Add(&op); err != nil {
-		tx.spoiled = err
+		_ = tx.Spoil(err)
+		return
+	}
+	if op.IsGuard() {
+		op.Key, op.Old = bytes.Clone(op.Key), bytes.Clone(op.Old)
+		tx.guards = append(tx.guards, op)
 		return
 	}
 	both := slices.Concat(op.Key, op.Value)
 	op.Key, op.Value = both[:len(op.Key):len(op.Key)], both[len(op.Key):]
 	tx.writes.ops = append(tx.writes.ops, op)
+}
+
+// addKeysTo adds the written keys to a set, which may be nil. Each run may write others, so it
+// begins anew when the set gets larger than one run can make it.
+func (w *writes) addKeysTo(keys map[string]bool) map[string]bool {
+	if keys == nil || len(keys)+len(w.ops) > request.MaxBatchOps {
+		keys = make(map[string]bool, len(w.ops))
+	}
+	for i := range w.ops {
+		keys[string(w.ops[i].Key)] = true
+	}
+	return keys
 }
 
 func (w *writes) index() map[string][]int {

@@ -20,7 +20,7 @@ var Sentinels = [...]error{
 	kverr.ErrEmptyKey, kverr.ErrFull, kverr.ErrStorage,
 	kverr.ErrVersionGone, kverr.ErrClosed, kverr.ErrInvalid,
 	context.Canceled, context.DeadlineExceeded, storage.ErrDisk, storage.ErrDamaged,
-	kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced,
+	kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced, kverr.ErrOverdue,
 }
 
 // remoteError is an error that another node returned. It matches the sentinels that the original

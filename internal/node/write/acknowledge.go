@@ -49,8 +49,8 @@ func (srv *Server) stillEnough(r *insync.Term, o request.WriteOptions) error {
 	return nil
 }
 
-// answerAppended answers a write that is in the log at lsn. failed is the error of this node's store
-// if that could not apply it. Replicas may have the write all the same.
+// answerAppended answers a write that is in the log at lsn. failed is the error of this node's
+// store if that could not apply it. Replicas may have the write all the same.
 func (srv *Server) answerAppended(
 	ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions, failed error,
 ) (cluster.Version, error) {
@@ -79,8 +79,8 @@ func (srv *Server) answerUnchanged(
 	return v, srv.stillEnough(r, o)
 }
 
-// answerRefused returns a refusal. It tells what a key holds, or that it holds nothing. So it has to
-// be as reliable as a linearizable read.
+// answerRefused returns a refusal. It tells what a key holds, or that it holds nothing. So it has
+// to be as reliable as a linearizable read.
 func (srv *Server) answerRefused(
 	ctx context.Context, r *insync.Term, seen cluster.LSN, refusal error,
 ) error {

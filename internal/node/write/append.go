@@ -138,7 +138,7 @@ func (srv *Server) carryOutLocked(
 	defer srv.engine.Release(size)
 	if run == nil {
 		lsn, err = commitTryLocked(sc.try, srv, r, sc.recs)
-	} else if lsn, err = srv.commitRunLocked(s, sc); err == conflict.ErrBroken {
+	} else if lsn, err = srv.commitRunLocked(s, ops, sc); errors.Is(err, conflict.ErrBroken) {
 		return srv.turnAwayLocked(r, ops, sc, err)
 	}
 	if lsn > 0 && q.HasID() && !q.LeavesReceipt() {

@@ -20,7 +20,7 @@ import (
 func (srv *Server) decideLocked(
 	r *insync.Term, ops []request.Op, sc *scratch,
 ) (seen cluster.LSN, refusal error) {
-	now := int64(0)
+	now := sc.now
 	sc.reset()
 	for i := range ops {
 		op := &ops[i]

@@ -8,11 +8,11 @@
 // primary of the slot: this node (here.go), or another one (forward.go), which runs the same loop
 // for it.
 //
-// The primary takes the locks of the shards. Under them it asks whether an earlier try has happened,
-// and whether the conflict table lets the write pass (run.go). Then it turns the operations into
-// records (decide.go), appends these to the log, and applies them (append.go). It never waits under
-// these locks. To wait for a transaction or for space (space.go), it lets go of them, and begins
-// again. A single Set in memory skips the steps that cannot concern it (short.go).
+// The primary takes the locks of the shards. Under them it asks whether an earlier try has
+// happened, and whether the conflict table lets the write pass (run.go). Then it turns the
+// operations into records (decide.go), appends these to the log, and applies them (append.go). It
+// never waits under these locks. To wait for a transaction or for space (space.go), it lets go of
+// them, and begins again. A single Set in memory skips the steps that cannot concern it (short.go).
 //
 // # When a write is acknowledged
 //

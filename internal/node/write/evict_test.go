@@ -54,7 +54,8 @@ func untilChosen(t *testing.T, chosen func(*testnode.Node, []storage.Victim) err
 		}
 		op := request.Op{Key: fmt.Appendf(nil, "{t}%d", i), Value: make([]byte, 200),
 			Evictable: true}
-		if _, err := n.Writes.Write(t.Context(), []request.Op{op}, request.WriteOptions{}); err != nil &&
+		if _, err := n.Writes.Write(t.Context(), []request.Op{op},
+			request.WriteOptions{}); err != nil &&
 			!errors.Is(err, kverr.ErrUnconfirmed) {
 			t.Fatal(err)
 		}
@@ -83,7 +84,9 @@ func TestKeyWrittenAfterItWasChosenStays(t *testing.T) {
 
 func TestFaultWhileVictimsAreChosen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := untilChosen(t, func(*testnode.Node, []storage.Victim) error { return storage.ErrCorrupt })
+		n := untilChosen(t, func(*testnode.Node, []storage.Victim) error {
+			return storage.ErrCorrupt
+		})
 		if s := n.State.Load(); s.Machine.State != replica.Failed ||
 			!errors.Is(s.Cause, kverr.ErrStorage) {
 			t.Errorf("the node is %v: %v", s.Machine.State, s.Cause)

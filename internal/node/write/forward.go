@@ -22,9 +22,7 @@ func (srv *Server) forwardWrite(
 		i = firstApart(srv.state.LatestRoutes(), ops)
 	}
 	if i > 0 {
-		return cluster.Version{}, fmt.Errorf(
-			"%w: slots %d and %d; use Transact, or give the keys one {tag}",
-			kverr.ErrCrossGroup, ops[0].Slot, ops[i].Slot)
+		return cluster.Version{}, crossGroup(ops, i)
 	}
 	t, err := srv.peers.Target(ops[0].Slot, o.Hops, o.LocalOnly)
 	if err != nil {
@@ -101,4 +99,14 @@ func firstApart(r *routing.Routes, ops []request.Op) int {
 		t, _ := r.To(op.Slot)
 		return t != first
 	}))
+}
+
+// crossGroup returns the error of a write whose operation i is in another group than its first.
+func crossGroup(ops []request.Op, i int) error {
+	advice := "give the keys one {tag}, or use Transact"
+	if slices.ContainsFunc(ops, func(op request.Op) bool { return op.IsGuard() }) {
+		advice += ", where a lock needs GuardTx"
+	}
+	return fmt.Errorf("%w: %.64q is in slot %d, and %.64q in slot %d; %s", kverr.ErrCrossGroup,
+		ops[0].Key, ops[0].Slot, ops[i].Key, ops[i].Slot, advice)
 }

@@ -18,7 +18,8 @@ func TestMalformedAnswerToAWrite(t *testing.T) {
 		if !a.Bool() {
 			err = wire.ReadError(a)
 		}
-		if v, err := write.ReadWritten(a, err, nil); !errors.Is(err, kverr.ErrUnconfirmed) || !v.IsZero() {
+		if v, err := write.ReadWritten(a, err, nil); !errors.Is(err, kverr.ErrUnconfirmed) ||
+			!v.IsZero() {
 			t.Errorf("%v: %v, %v", b, v, err)
 		}
 	}

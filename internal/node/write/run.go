@@ -62,6 +62,8 @@ func (srv *Server) admitLocked(s *state.Ownership, ops []request.Op, sc *scratch
 		}
 		return kverr.ErrCrossGroup
 	}
+	sc.now = 0
+	sc.writer.Uses = srv.usesLocked(ops, sc)
 	if sc.wait, err = srv.table.Admit(&sc.writer, ops, s); sc.wait != nil {
 		return errWaits
 	}
@@ -72,11 +74,15 @@ func (srv *Server) admitLocked(s *state.Ownership, ops []request.Op, sc *scratch
 func (srv *Server) turnAwayLocked(
 	r *insync.Term, ops []request.Op, sc *scratch, why error,
 ) (lsn, seen cluster.LSN, err error) {
-	if why != conflict.ErrBroken {
+	if !errors.Is(why, conflict.ErrBroken) {
 		return 0, 0, why
 	}
+	var refusal error = &kverr.ConflictError{}
+	if errors.Is(why, kverr.ErrOverdue) {
+		refusal = kverr.Both(refusal, kverr.ErrOverdue)
+	}
 	sc.reset()
-	seen, err = srv.refuseLocked(r, ops, sc, 0, &kverr.ConflictError{})
+	seen, err = srv.refuseLocked(r, ops, sc, 0, refusal)
 	return 0, seen, err
 }
 
@@ -98,10 +104,12 @@ func (sc *scratch) addAbsent(ops []request.Op) {
 
 // commitRunLocked appends the records of a commit, or what its Stager makes of them, if the run is
 // intact.
-func (srv *Server) commitRunLocked(s *state.Ownership, sc *scratch) (lsn cluster.LSN, err error) {
+func (srv *Server) commitRunLocked(
+	s *state.Ownership, ops []request.Op, sc *scratch,
+) (lsn cluster.LSN, err error) {
 	recs, stager := sc.recs, sc.writer.Run.Stager
 	if stager != nil {
-		recs, err = stager.Stage(recs)
+		recs, err = stager.Stage(recs, sc.sums(ops))
 		if err = cmp.Or(srv.misread(), err); err != nil { // Stage may read the store
 			return 0, err
 		}
@@ -110,7 +118,11 @@ func (srv *Server) commitRunLocked(s *state.Ownership, sc *scratch) (lsn cluster
 	if !srv.state.MayAppend(s.Term, recs) {
 		return 0, ErrHeld
 	}
-	if err := srv.table.BeginCommit(&sc.writer, sc.recs, s); err != nil {
+	changed := sc.recs
+	if stager != nil && ops[0].IsGuard() { // guards are prepared apart, and change nothing
+		changed = nil
+	}
+	if err := srv.table.BeginCommit(&sc.writer, changed, s); err != nil {
 		return 0, err
 	}
 	lsn, err = srv.logLocked(s.Term, recs, nil)

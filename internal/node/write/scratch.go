@@ -15,6 +15,7 @@ type scratch struct {
 	one     [1]record.Record
 	index   map[string]int   // of recs by key, in large batches
 	need    int              // how many bytes the records took or needed
+	now     int64            // the time by which its uses were found, or 0
 	request *request.Request // of the write; may be nil
 	try     *request.Try     // likewise
 	writer  conflict.Writer

@@ -60,6 +60,7 @@ func (srv *Server) appendPlain(
 	if srv.state.Serving.Load() == s && fitsLocked(t, s.Term) &&
 		srv.table.Allows(op.Slot, op.Key) && srv.engine.Reserve(size) == nil {
 		if srv.table.Idle(shard) { // the gate is passed: s is current, and has the slot
+			srv.table.Save(sc.one[:], srv.engine)
 			lsn, failed = srv.logLocked(s.Term, sc.one[:], t)
 		} else {
 			lsn, failed = commitTryLocked(t, srv, s.Term, sc.one[:])

@@ -99,7 +99,8 @@ func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 	testnode.WithPrimary(t, func(t *testing.T, n *testnode.Node, at cluster.Version) {
 		tr := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
 		_, err := tryAt(t, n, tr, "v")
-		v, more := n.Writes.Write(t.Context(), []request.Op{{Kind: request.OpDelete, Key: []byte("k")}},
+		v, more := n.Writes.Write(t.Context(),
+			[]request.Op{{Kind: request.OpDelete, Key: []byte("k")}},
 			request.WriteOptions{})
 		if err := errors.Join(err, more, n.Config.Engine.Purge(v.LSN(), 0)); err != nil {
 			t.Fatal(err)

@@ -32,7 +32,7 @@ func (srv *Server) Write(
 	if len(ops) == 0 {
 		return cluster.Version{}, nil
 	}
-	if gate, what := gateOf(ops, o.Request); what != "" && o.Hops == 0 { // or the sender has checked
+	if gate, what := gateOf(ops, o.Request); what != "" && o.Hops == 0 { // senders check it
 		if err := srv.state.Need(ctx, gate, what); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}

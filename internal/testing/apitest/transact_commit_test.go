@@ -94,7 +94,7 @@ func TestContextEndsDuringACommit(t *testing.T) {
 		has string
 	}{
 		homePrepare: {context.Canceled, "- -"}, otherPrepare: {context.Canceled, "- -"},
-		commitAtHome: {kv.ErrUnconfirmed, "10 10"}, otherResolve: {kv.ErrUnconfirmed, "10 10"},
+		commitAtHome: {kv.ErrUnconfirmed, "- -"}, otherResolve: {kv.ErrUnconfirmed, "10 10"},
 	} {
 		step.run(t, func(t *testing.T, r *txRig) {
 			ctx, cancel := context.WithCancel(r.ctx)
@@ -104,7 +104,7 @@ func TestContextEndsDuringACommit(t *testing.T) {
 			c.ends(want.err).after(0, time.Millisecond)
 			time.Sleep(time.Millisecond)
 			held.release()
-			r.rests(11 * time.Second)
+			r.rests(0)
 			r.has(caller, want.has)
 		})
 	}
@@ -153,8 +153,8 @@ func TestOlderCallAbortsAnIntent(t *testing.T) {
 func TestCrossedPreparesDoNotDeadlock(t *testing.T) {
 	txSetup{}.withoutLastAgent(t, func(t *testing.T, r *txRig) {
 		toB, toA := r.hold(aPrepare, caller, primaryB), r.hold(aPrepare, replicaB, primaryA)
-		older := r.transact(r.ctx, caller, r.addToBoth)
-		younger := r.transact(r.ctx, replicaB, r.addToBoth)
+		older := r.transact(r.ctx, caller, r.ownBoth)
+		younger := r.transact(r.ctx, replicaB, r.ownBoth)
 		toA.release()
 		toB.release()
 		older.ends(nil).ran(1).after(0, 100*time.Millisecond)

@@ -196,7 +196,7 @@ func (r *txRig) loseTwice(tx *kv.ReadTx, run int) (lost bool) {
 	bait := []byte("bait")
 	_, _ = tx.Get(bait)
 	_ = r.Node(primaryA).Set(r.ctx, bait, nil)
-	_, _ = tx.Get(bait)
+	_, _ = tx.Get([]byte("{bait}notices it"))
 	return true
 }
 
@@ -212,7 +212,10 @@ func TestPanicInTheFunctionLeavesNothingLocked(t *testing.T) {
 							return nil
 						}
 						_, _ = scanAll(tx, "k/")
-						held = txStats(r.Node(primaryA)).Entries + txStats(r.Node(primaryB)).Entries
+						a, b := txStats(r.Node(primaryA)), txStats(r.Node(primaryB))
+						if held = a.Entries + b.Entries; name == "Snapshot" { // it has no lock
+							held = a.Runs + b.Runs
+						}
 						leave()
 						return nil
 					})

@@ -131,15 +131,22 @@ func TestStrictReadsWaitForAnIntent(t *testing.T) {
 
 func TestWritesWaitForAnIntent(t *testing.T) {
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
+		waitsFor := func(f func(*kv.Tx, int) error, w laterWrite) {
+			t.Helper()
+			r.set("1", r.b)
+			p := r.prepare(f)
+			c := r.start(w.do)
+			c.waits()
+			p.commit()
+			c.ends(w.want).after(0, 10*time.Millisecond)
+			r.has(caller, w.leaves, r.b)
+		}
 		for _, node := range []int{primaryB, caller} {
-			for _, w := range writesAfterAnIntent(r, r.Node(node)) {
-				r.set("1", r.b)
-				p := r.prepare(r.addToBoth)
-				c := r.start(w.do)
-				c.waits()
-				p.commit()
-				c.ends(w.want).after(0, 10*time.Millisecond)
-				r.has(caller, w.leaves, r.b)
+			writes := writesAfterAnIntent(r, r.Node(node))
+			for i, w := range writes {
+				if waitsFor(r.ownBoth, w); i < len(writes)-1 { // the last one is an addition too
+					waitsFor(r.addToBoth, w)
+				}
 			}
 		}
 		r.rests(0)

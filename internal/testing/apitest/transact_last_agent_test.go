@@ -67,8 +67,8 @@ func TestLastAgentChecksItsReads(t *testing.T) {
 // Each has prepared the key that the other one's last agent waits for.
 func TestCrossedLastAgentsDoNotDeadlock(t *testing.T) {
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
-		older := r.prepare(r.addToBoth)
-		younger := r.transact(r.ctx, primaryA, r.addToBoth)
+		older := r.prepare(r.ownBoth)
+		younger := r.transact(r.ctx, primaryA, r.ownBoth)
 		younger.waits()
 		older.commit()
 		younger.ends(nil).ran(2).after(0, 100*time.Millisecond)

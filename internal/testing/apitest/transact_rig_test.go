@@ -231,6 +231,15 @@ func (r *txRig) addToBoth(tx *kv.Tx, _ int) error {
 	return nil
 }
 
+// ownBoth is addToBoth in steps so large that its intents exclude other additions.
+func (r *txRig) ownBoth(tx *kv.Tx, run int) error {
+	for _, delta := range []int64{1 << 50, -1 << 50} {
+		tx.Add(r.a, delta)
+		tx.Add(r.b, delta)
+	}
+	return r.addToBoth(tx, run)
+}
+
 func (c *txCall) waits() {
 	c.t.Helper()
 	synctest.Wait()

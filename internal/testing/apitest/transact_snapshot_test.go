@@ -112,6 +112,8 @@ func TestSnapshotBytesEndTheOldestSnapshot(t *testing.T) {
 			r.sees(older, large+" "+large)
 			r.snapshot(nil, func(younger *kv.ReadTx) {
 				r.set("", r.b)
+				r.sees(older, large+" "+large) // both have the one copy of b
+				r.set(large, r.a)
 				r.sees(younger, large+" "+large)
 			})
 			wantOutcome(t, errorOf(older.Get(r.a)), kv.ErrVersionGone)
@@ -190,5 +192,42 @@ func TestCutDoesNotHoldWritesForASlowReplica(t *testing.T) {
 		c.waits()
 		r.Network.Heal()
 		c.ends(nil)
+	})
+}
+
+func TestSnapshotLacksWhatHadExpired(t *testing.T) {
+	inOneAndTwoGroups(t, func(t *testing.T, r *txRig) {
+		for range 10 { // at any moment between two sweeps
+			must(t, r.Node(caller).Set(r.ctx, r.b, nil, kv.TTL(10*time.Millisecond)))
+			time.Sleep(30 * time.Millisecond)
+			r.snapshot(nil, func(tx *kv.ReadTx) {
+				wantOutcome(t, errorOf(tx.Get(r.b)), kv.ErrNotFound)
+			})
+		}
+	})
+}
+
+// Each snapshot has its own prefix and moment, and its readers change what they get.
+func TestNestedSnapshotsShareWhatIsSaved(t *testing.T) {
+	txSetup{groups: 1}.run(t, func(t *testing.T, r *txRig) {
+		var open func(depth int)
+		open = func(depth int) {
+			want := fmt.Sprint(depth/2, " ", depth/2) // every other one follows no write
+			if depth%2 == 0 {
+				r.set(fmt.Sprint(depth/2), r.a, r.b)
+			}
+			must(t, r.Node(primaryA).Snapshot(r.ctx, []byte("k/")[:depth/3%3],
+				func(tx *kv.ReadTx) error {
+					if depth < 12 {
+						open(depth + 1)
+					}
+					r.sees(tx, want)
+					value, err := tx.Get(r.a)
+					clear(value)
+					return err
+				}))
+		}
+		open(0)
+		r.rests(0)
 	})
 }

@@ -29,7 +29,8 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// Node is an inner node, with what its parts share. After Bare, only the parts for requests are set.
+// Node is an inner node, with what its parts share. After Bare, only the parts for requests are
+// set.
 type Node struct {
 	*node.Node
 	Config *config.Config

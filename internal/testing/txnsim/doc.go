@@ -1,13 +1,16 @@
 // Package txnsim checks transactions and snapshots on whole clusters, under seeded faults in
 // virtual time. It has only tests.
 //
-// A seed is a short run with dense faults. It has one of three workloads:
+// A seed is a short run with dense faults. It has one of four workloads:
 //
 //   - Lists, as in Elle. Calls read lists and append unique numbers, by transactions, snapshots,
 //     plain writes and Linearizable reads. Their dependencies and their order in time form no
 //     cycle. Failed runs count as readers. Nothing appears twice, or after a refusal.
 //   - A bank whose accounts open and close. The sum is right in every run and in every snapshot.
 //   - Phantoms. A call inserts a key only if its scan finds too few, and otherwise deletes one.
+//   - Counters. Each call adds a bit of its own, some under the guard of a key that changes hands.
+//     No read shows a bit without those that its call has seen, and a new holder sees all bits of
+//     the earlier ones.
 //
 // Each fault waits for a step of the protocol on the network, such as a prepare. It then cuts or
 // slows a link, cancels or kills the caller, kills or isolates a primary, freezes a view, splits a
@@ -23,6 +26,11 @@
 //	go test -run Seeds -first 1 -seeds 10000 -cpu 1 -timeout 0 -v    on bare nodes
 //	go test -run Seeds -hosts -seeds 2000 -cpu 1 -timeout 0 -v       on kvhost
 //	go test -run Seeds -seed 17 -count 20                            one of them
+//
+// TestProgress has seeds of its own. Their callers have short deadlines, are cancelled, hang and
+// die on a sound cluster, and the test checks what that costs the others:
+//
+//	go test -run Progress -seeds 1000 -cpu 1 -timeout 0
 //
 // A seed fixes what everybody draws, but not how goroutines take turns. So repeat a failed seed.
 //

@@ -88,6 +88,10 @@ func (w *world) newWorkload() workload {
 		return newPhantoms(w.r)
 	case 1:
 		return newBank(w.r)
+	case 4:
+		if w.seed%2 == 0 {
+			return newCounters(w.r)
+		}
 	}
 	return newLists(w.r)
 }

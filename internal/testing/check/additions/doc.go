@@ -1,8 +1,8 @@
 // Package additions visits every state of one counter to which three transactions add.
 //
-// A transaction prepares its addition and is decided later, or commits in one step. Its addition may
-// ask for an expiry, which counts if it makes the key. It may have read, under other keys, all that
-// was decided before it began. A plain write sets the counter to text, or to a number near the
+// A transaction prepares its addition and is decided later, or commits in one step. Its addition
+// may ask for an expiry, which counts if it makes the key. It may have read, under other keys, all
+// that was decided before it began. A plain write sets the counter to text, or to a number near the
 // limit, with or without an expiry. Time passes, and expired entries are deleted. One Linearizable
 // read looks at the counter.
 //

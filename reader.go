@@ -1,0 +1,51 @@
+package kv
+
+import (
+	"context"
+	"iter"
+	"slices"
+)
+
+// Reader reads keys. It is for code that should work in a transaction, in a snapshot, and outside
+// both. *ReadTx and *Tx are Readers, and Node.Reader returns one.
+type Reader interface {
+	// Get returns the value of a key, or ErrNotFound.
+	Get(key []byte) ([]byte, error)
+	// Lookup returns the value of a key with its version and expiry, or ErrNotFound.
+	Lookup(key []byte) (Item, error)
+	// GetMany reads up to 8,192 keys. For a key that holds nothing, Item.Exists is false.
+	GetMany(keys [][]byte) ([]Item, error)
+	// Scan yields the entries whose keys have the prefix, always in key order. It accepts Between,
+	// After, Reverse, Limit, KeysOnly and InSlot.
+	Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error]
+}
+
+// Reader returns a Reader that calls the methods of the node with ctx and opts. Its reads are
+// independent of each other: for reads of one moment, use ReadTransact or Snapshot. It is safe for
+// concurrent use.
+func (n *Node) Reader(ctx context.Context, opts ...ReadScanOption) Reader {
+	r := &nodeReader{n: n, ctx: ctx, scan: []ScanOption{Sorted()}}
+	for _, o := range opts {
+		r.read, r.scan = append(r.read, o), append(r.scan, o)
+	}
+	return r
+}
+
+type nodeReader struct {
+	n    *Node
+	ctx  context.Context
+	read []ReadOption
+	scan []ScanOption
+}
+
+func (r *nodeReader) Get(key []byte) ([]byte, error) { return r.n.Get(r.ctx, key, r.read...) }
+
+func (r *nodeReader) Lookup(key []byte) (Item, error) { return r.n.Lookup(r.ctx, key, r.read...) }
+
+func (r *nodeReader) GetMany(keys [][]byte) ([]Item, error) {
+	return r.n.GetMany(r.ctx, keys, r.read...)
+}
+
+func (r *nodeReader) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {
+	return r.n.Scan(r.ctx, prefix, slices.Concat(r.scan, opts)...)
+}
