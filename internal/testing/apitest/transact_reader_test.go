@@ -43,8 +43,8 @@ func TestEveryReaderShowsTheSame(t *testing.T) {
 				return errors.Join(check(tx), check(tx.Peek()))
 			}))
 		}
-		if _,
-			err := n.Reader(r.ctx, kv.LocalOnly()).Get(r.b); !errors.As(err, new(*kv.MovedError)) {
+		_, err := n.Reader(r.ctx, kv.LocalOnly()).Get(r.b)
+		if !errors.As(err, new(*kv.MovedError)) {
 			t.Errorf("the options do not count: %v", err)
 		}
 	})
