@@ -178,6 +178,11 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 			}
 			r.seals[b.Node] = s
 		}
+		// A primary seals only after it has left its epoch for good. Unlike a release, that cannot
+		// be older than any lease, so it also ends those of earlier coordinators.
+		if g.Transition.Kind == Failover && feature.Health.OpenAt(v.Level) && r.lease.heldBy(g, b) {
+			r.lease.forget(true)
+		}
 	}
 	if !b.asksFor(g) {
 		return Grant{}, nil

@@ -122,6 +122,28 @@ func TestPrimaryThatDeclines(t *testing.T) {
 	}
 }
 
+// A coordinator takes over during the failover. It must wait for the longest lease that its
+// predecessor could grant, unless the holder has sealed.
+func TestSealEndsAnInheritedLease(t *testing.T) {
+	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
+	d.says("p", Starved, true)
+	cmds, _ := d.c.Step(d.v, d.now)
+	d.do(cmds[0])
+	d.c = NewController(Options{Lease: lease, AutoFailover: true}, d.v, d.now)
+	d.c.Inherit(d.now, MaxStretchedLease)
+	open := d.group().Transition.ID
+	for _, c := range []struct {
+		from NodeID
+		seal Seal
+		ends bool
+	}{{"r", Seal{Transition: open}, false}, {"p", Seal{}, false},
+		{"p", Seal{Transition: TransitionID{99}}, false}, {"p", Seal{Transition: open}, true}} {
+		if _, _ = d.beat(c.from, false, c.seal); (d.c.LeaseEnd(groupOne) == 0) != c.ends {
+			t.Errorf("after %+v, the lease ends at %v", c, d.c.LeaseEnd(groupOne))
+		}
+	}
+}
+
 func TestPrimaryThatDeclinesStays(t *testing.T) {
 	for name, auto := range map[string]bool{"manual failover": false, "nobody is better": true} {
 		d := newDesk(t, Options{Lease: lease, AutoFailover: auto}, sickStory(t))

@@ -143,10 +143,11 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 	for _, v := range c.raft().Servers() {
 		id := v.ID.Node()
 		if v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
+			silence := c.stretchFor(id, max(c.Lease(), cluster.DefaultLease)*5/4)
 			s.Followers = append(s.Followers, health.Follower{ID: id,
 				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID),
 				RoundTrip: c.raft().RoundTrip(v.ID),
-				Mute:      c.isMute(id, max(c.Lease(), cluster.DefaultLease)*5/4, false)})
+				Mute:      c.isMute(id, silence, false)})
 		}
 	}
 	return s
@@ -173,7 +174,6 @@ func (c *Coordinator) isMute(id string, limit time.Duration, proof bool) bool {
 	v, _ := c.asked.LoadOrStore(id, lastRequest{at: time.Now()})
 	last := v.(lastRequest)
 	_, beats := c.fsm.latest().Nodes[cluster.NodeID(id)]
-	limit = sched.Stretch(limit, c.Delays().With(cluster.NodeID(id)))
 	return beats && c.store != nil && (time.Since(last.at) > limit || proof && !last.arrived)
 }
 
@@ -184,5 +184,12 @@ func (c *Coordinator) isMute(id string, limit time.Duration, proof bool) bool {
 func (c *Coordinator) isDeaf() bool {
 	others := c.leaderSigns().Followers
 	return c.hasYielded() || len(others) > 0 && !slices.ContainsFunc(others,
-		func(f health.Follower) bool { return !c.isMute(f.ID, c.Lease()*2/3, true) })
+		func(f health.Follower) bool {
+			return !c.isMute(f.ID, c.stretchFor(f.ID, c.Lease())*2/3, true)
+		})
+}
+
+// stretchFor returns a time-out for an exchange with one voter.
+func (c *Coordinator) stretchFor(id string, d time.Duration) time.Duration {
+	return sched.Stretch(d, c.Delays().With(cluster.NodeID(id)))
 }

@@ -16,10 +16,13 @@ import (
 // itself does so only while it gets no log: because it waits to be added, was removed, or cannot
 // reach the leader. Its node continues to work in the meantime.
 func (c *Coordinator) watch() {
-	if c.raft() != nil && c.raft().LastIndex() > 0 {
-		c.sleep(c.stepTimeout()) // it may be in touch by then
-	}
 	began := time.Now()
+	// It may be in touch after a step. That time shrinks again when a delay ends.
+	for c.raft() != nil && c.raft().LastIndex() > 0 && c.ctx.Err() == nil &&
+		time.Since(began) < c.stepTimeout() {
+		c.sleep(c.opts.Timing.Heartbeat)
+	}
+	began = time.Now()
 	for try := 0; c.ctx.Err() == nil && c.halted() == nil; try++ {
 		if c.getsTheLog() {
 			c.sleep(c.opts.Timing.Heartbeat / 4) // well within a lease

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -90,7 +91,7 @@ func (l *look) measurePace(m *member) {
 
 // diagnose returns what the primary finds wrong with a replica.
 func (l *look) diagnose(m *member) cluster.Ailment {
-	limit := sched.Stretch(stallLimit, l.self.Delay) + 4*m.Link.Distance
+	limit := sched.Stretch(l.longestStall(m), l.self.Delay) + 4*m.Link.Distance
 	switch slow := m.held.sum() >= heldLimit; {
 	case m.Gone, !m.Out.IsZero() && lasted(m.apart, limit, l.Now):
 		return cluster.Unreachable
@@ -108,6 +109,16 @@ func (l *look) diagnose(m *member) cluster.Ailment {
 		return l.blame(m, cluster.SlowDisk)
 	}
 	return cluster.Well
+}
+
+// longestStall returns how long one stall of a replica may last. That is shorter if exchanges with
+// its host fail or stall now and then, and those with the others do not: no flush explains that.
+func (l *look) longestStall(m *member) time.Duration {
+	flapsToo := func(o *member) bool { return o.Node.Host() != m.Node.Host() && o.Link.Flaps }
+	if m.Link.Flaps && !m.Link.Silent && !slices.ContainsFunc(l.others, flapsToo) {
+		return stallLimit / 2
+	}
+	return stallLimit
 }
 
 // blame returns a cause, unless the member's processors explain its signs better.

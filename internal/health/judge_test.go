@@ -121,6 +121,10 @@ func TestJudgeReplicas(t *testing.T) {
 	playAll(t, []row{
 		{"all are well", func(scene) {}, ""},
 		{"a short stall", func(s scene) { s.stalls(s.c, 1, 1.4) }, ""},
+		{"a short stall on a link that flaps", func(s scene) {
+			s.stalls(s.c, 1, 1.4)
+			s.c.Link.Flaps = true
+		}, "1.3 C out: unreachable, 5s; 6.3 C returns"},
 		{"a little slower", func(s scene) { s.c.Lag = 11 * ms }, ""},
 		{"all are slow", func(s scene) { s.p.Lag, s.b.Lag, s.c.Lag = 700*ms, 700*ms, 900*ms }, ""},
 		{"a long stall", func(s scene) { s.stalls(s.c, 1, 2) },
@@ -312,6 +316,27 @@ func TestJudgePrimary(t *testing.T) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 			s.c.Delay = 200 * ms
 		}, "2.0 C out: starved, 10s"},
+		{"it is so starved that a hand-over would fail", func(s scene) { s.p.Delay = 600 * ms },
+			"3.0 says starved, declines"},
+		{"its leases come too late because of that", func(s scene) {
+			s.p.Delay, s.Serves = 600*ms, s.at == 0
+			s.b.CaughtUp, s.c.CaughtUp = s.Serves, s.Serves
+		}, "3.0 says starved, declines"},
+		{"it was stopped twice before it led", func(s scene) {
+			if s.Clock += min(s.at/(2*time.Second), 2) * time.Second; s.during(0, 10) {
+				s.Serves, s.Group.Primary = false, s.b.MemberID
+			} else {
+				s.Group.Epoch = 2
+			}
+		}, ""},
+		{"both replicas seem gone at once", func(s scene) {
+			cutOff(s)
+			s.b.Gone, s.c.Gone = s.during(2, 60), s.during(2, 60)
+		}, "2.0 B out: unreachable, 5s; 16.0 C out: unreachable, 5s"},
+		{"its links break in turns", func(s scene) {
+			s.b.Broke = s.during(0, 3) && s.at%time.Second == 0
+			s.c.Broke = s.during(20, 23) && s.at%time.Second == 0
+		}, "2.0 B out: slow link, 5s; 7.0 B returns; 22.0 hands over to B: slow link"},
 		{"all its links flap", func(s scene) {
 			s.b.Link = Link{Flaps: true, Detours: []string{"C"}}
 			s.c.Link = Link{Flaps: s.during(1, 60), Detours: []string{"B"}}

@@ -48,6 +48,9 @@ func (l *look) beginTerm() {
 	}
 	l.epoch, l.primary = l.Group.Epoch, primary
 	l.yielding, l.resigned, l.refused = false, time.Time{}, time.Time{}
+	if old != primary {
+		l.pauses = nil // those of a replica may be long over
+	}
 	i := slices.IndexFunc(l.all, func(m *member) bool { return m.Node == old })
 	if i >= 0 && old != primary && (l.all[i].Delay >= sched.CalmBelow ||
 		l.all[i].host.Preferred && !l.View.Hosts[primary.Host()].Preferred) {
@@ -67,6 +70,8 @@ func (l *look) judgeSelf() {
 		l.self.ailment, l.hasLed = max(l.self.ailment, l.diagnosePrimary()), true
 		// If it removed its last replica now, nobody could take over once the fault is clear.
 		l.postponed = l.self.ailment != cluster.Unreachable && l.reachesTooFew(Period)
+	} else if l.hasLed && l.isStarvedPrimary() { // its leases may come too late to be of use
+		l.self.ailment = max(l.self.ailment, cluster.Starved)
 	}
 	if l.HandOverFailed {
 		l.refused = l.Now
@@ -115,7 +120,7 @@ func (l *look) diagnosePrimary() cluster.Ailment {
 	case l.reachesTooFew(failoverLeases * l.Lease): // a new leader takes everybody for alive
 		return cluster.Unreachable
 	case !l.Hosted: // whoever drives nodes by hand decides which one leads
-	case lasted(self.starved, max(reliefAfter, reliefTurns*self.Delay), l.Now):
+	case l.isStarvedPrimary():
 		return cluster.Starved
 	case self.held.sum() >= slowLimit && self.slow && self.starved.IsZero():
 		return cluster.SlowDisk
@@ -125,6 +130,10 @@ func (l *look) diagnosePrimary() cluster.Ailment {
 		return cluster.Starved
 	}
 	return cluster.Well
+}
+
+func (l *look) isStarvedPrimary() bool {
+	return l.Hosted && lasted(l.self.starved, max(reliefAfter, reliefTurns*l.self.Delay), l.Now)
 }
 
 func (l *look) stopsNowAndThen() bool { return len(l.pauses) > 1 && l.pauses.sum() >= pauseLimit }
@@ -163,7 +172,7 @@ func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
 		return m != l.self && m.Health.Trouble == cluster.Well &&
 			(len(m.hiccups) >= hiccupLimit || lasted(m.shutOut, shutOutAfter, l.Now) ||
-				m.Link.Flaps && len(m.Link.Detours) > 0)
+				m.Link.Flaps && len(m.Link.Detours) > 0 || l.Now.Sub(m.cutOff) < pauseWindow)
 	}) >= l.least
 }
 
@@ -201,8 +210,9 @@ func (l *look) giveWay() {
 	failed := l.hasFailedToHandOver()
 	switch {
 	case cause >= cluster.Unreachable, failed && cause != cluster.Well,
-		cause == cluster.SlowDisk && l.self.Lag > l.Lease/5 && feature.Health.OpenAt(l.View.Level):
-		// A hand-over needs this node's disk and links. A failover does not.
+		l.isTooSlowToHandOver(cause) && feature.Health.OpenAt(l.View.Level):
+		// A hand-over needs this node's disk, links and processors, many times. A failover does
+		// not.
 		if feature.Health.OpenAt(l.View.Level) {
 			l.verdict.Trouble, l.verdict.Declines, l.yielding = cause, true, true
 		}
@@ -213,6 +223,11 @@ func (l *look) giveWay() {
 		l.verdict.HandOver, l.verdict.Because = heir.Node, cause
 		l.yielding = cause != cluster.Well
 	}
+}
+
+func (l *look) isTooSlowToHandOver(cause cluster.Ailment) bool {
+	return cause == cluster.SlowDisk && l.self.Lag > l.Lease/5 ||
+		cause == cluster.Starved && !l.self.starved.IsZero() && l.self.Delay > l.Lease/2
 }
 
 func (l *look) hasFailedToHandOver() bool { return l.Now.Sub(l.refused) < retryAfter }
@@ -272,8 +287,9 @@ func (l *look) heir(cause cluster.Ailment) *member {
 }
 
 func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
-	// After a hand-over has failed, the link to m may be down by this node's own fault.
-	fit := (m.CaughtUp || l.hasFailedToHandOver()) && m.host.Trouble == ""
+	// After a hand-over has failed, the link to m may be down by this node's own fault. Without
+	// a lease it has no link.
+	fit := (m.CaughtUp || !l.Serves || l.hasFailedToHandOver()) && m.host.Trouble == ""
 	switch cause {
 	case cluster.Well:
 		return fit && m.host.Preferred && !l.self.host.Preferred && !m.host.Draining &&

@@ -18,6 +18,8 @@ const (
 	StarvedProbation = 2 * probationMin
 	// forgiveAfter is how long a member must have been back for its next absence to be no relapse.
 	forgiveAfter = time.Minute
+	// deafFor is how long the voters may take to find a leader that hears the others.
+	deafFor = 15 * time.Second
 	// causeEvery is how often the cause of an absence may change at first. Each change is a
 	// decision.
 	causeEvery = 3 * time.Second
@@ -54,6 +56,9 @@ func (l *look) noteOut(m *member) {
 	} else {
 		m.seenOut = l.Now
 	}
+	if m.Out.Cause == cluster.SlowLink && !m.began.IsZero() && l.Now.Sub(m.missed) > forgiveAfter {
+		m.cutOff = l.Now
+	}
 }
 
 func (l *look) rule(m *member, a Absence) {
@@ -74,6 +79,9 @@ func (l *look) dismiss(m *member) Absence {
 	m.far = since(m.far, l.sparesFar(m) && l.isFar(m) && !l.slowerThan(m), l.Now)
 	switch {
 	case m.Required && l.isLost(m):
+		if l.mayBeDeaf(m) {
+			break
+		}
 		if m.Gone || m.Health.Trouble == cluster.FailedStore || !l.awaitsFailover() {
 			return l.sentence(m, cmp.Or(m.ailment, cluster.Unreachable))
 		}
@@ -95,6 +103,15 @@ func (l *look) dismiss(m *member) Absence {
 		return Absence{Cause: cluster.Far, StandsIn: true}
 	}
 	return Absence{}
+}
+
+// mayBeDeaf reports whether a member that seems gone is the last that could take over, and half of
+// all hosts seem gone with it. The voters could hardly decide its removal then, unless it lives and
+// only this host does not hear it. Without that member, nobody could replace this node.
+func (l *look) mayBeDeaf(m *member) bool {
+	gone := l.hosts(func(o *member) bool { return o != l.self && (o.Gone || !o.Connected) })
+	return l.Hosted && m.Gone && m.InSync && l.silence(m) < deafFor && gone >= l.least &&
+		2*gone >= len(l.View.Hosts) && l.hosts(l.stays) <= l.least
 }
 
 // sentence returns the absence of a member that was found sick.
@@ -158,7 +175,8 @@ func (l *look) slowerThan(m *member) bool {
 // the member may enter the set again.
 func (l *look) mayReturn(m *member) bool {
 	switch {
-	case !l.follows(m), m.Broke, !m.starved.IsZero(), l.quick() && m.slow && lag(m) >= stallLimit:
+	case !l.follows(m), m.Broke, !m.starved.IsZero(),
+		l.quick() && m.slow && lag(m) >= l.longestStall(m):
 		m.kept = 0
 	case l.quick() && m.slow, m.Out.Cause == cluster.Starved && m.Delay >= sched.CalmBelow:
 		m.kept = max(0, m.kept-4*l.passed)

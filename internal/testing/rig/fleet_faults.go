@@ -137,7 +137,9 @@ func (f *Fleet) checkFailures(i int, h *kvhost.Host) {
 			f.Host(i) != h {
 			continue
 		}
-		if errors.Is(s.Reason, context.DeadlineExceeded) && f.harm.hungForGood[i].Load() {
+		timedOut := errors.Is(s.Reason, context.DeadlineExceeded) ||
+			strings.Contains(s.Reason.Error(), "no progress for")
+		if timedOut && f.harm.hungForGood[i].Load() {
 			continue
 		}
 		if !errors.Is(s.Reason, kv.ErrDisk) || !strings.Contains(s.Reason.Error(), "bytes left") {

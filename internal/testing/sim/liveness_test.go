@@ -72,8 +72,18 @@ func (w *trial) chooseSick() (sick []int) {
 	if w.plan.live.calm {
 		w.fleet.Rest()
 	}
-	r, arranged := w.rng(13200), false
+	r, arranged, starved := w.rng(13200), false, time.Time{}
 	w.await(200*time.Millisecond, func() error {
+		// The promise begins after the present lease. Those of an earlier starvation last for up to
+		// half a minute, until its reports have ended and some heartbeats have shortened them.
+		for _, h := range w.hosts {
+			if d := h.reports.Delays(); d.Own > 0 || len(d.Hosts) > 0 {
+				starved = time.Now()
+			}
+		}
+		if time.Since(starved) < 2*w.plan.lease {
+			return errors.New("a host has only just counted as starved")
+		}
 		hosts := slices.DeleteFunc(w.fleet.CoreWithout(),
 			func(i int) bool { return isWorker(i) || w.fleet.Idle(i) })
 		r.Shuffle(len(hosts), func(a, b int) { hosts[a], hosts[b] = hosts[b], hosts[a] })
