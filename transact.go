@@ -15,9 +15,9 @@ import (
 //
 // After a conflict or a failover, f runs again. So it must have no effect except on tx, and on
 // variables that it sets anew each time. Above all, it must not write through the node. After two
-// lost runs its reads take locks, so every call gets its turn. Plain writes wait a second for such
-// locks, and other transactions for as long as f spends its time on reads. A call that is too slow
-// for that twice fails with ErrConflict.
+// lost runs its reads take locks, so every call gets its turn. A plain write breaks such locks
+// after a second. Another transaction does so only if f takes time of its own, besides that of its
+// reads. A call whose locks are broken in this way twice fails with ErrConflict.
 //
 // When ctx ends, the call returns at once, and the node frees its keys within a few round trips.
 //

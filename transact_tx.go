@@ -12,7 +12,7 @@ import (
 // ErrInvalid. The caller owns what it returns.
 //
 // A run of a transaction keeps the values that it has read, up to 8 MiB. Reading such a key again
-// costs no request.
+// costs no request, and shows the same.
 type ReadTx struct {
 	t    *txn.Tx
 	peek bool
@@ -83,13 +83,13 @@ func (tx *ReadTx) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error]
 // In a snapshot, which has no conflicts, they are reads like any other.
 func (tx *ReadTx) Peek() Reader { return &ReadTx{t: tx.t, peek: true} }
 
-// Room is how much more a transaction may do. Whatever stays within it does not fail with
-// ErrTooLarge. More may fit: values above 4 KiB count little, and the first write may have any
-// size.
+// Room is how much more a transaction may do before it fails with ErrTooLarge. The limits of a
+// single key, value or GetMany still apply. More may fit than it says, because values above 4 KiB
+// count little.
 type Room struct {
 	Writes     int // calls of Set, Add, Delete and Guard
 	WriteBytes int // of their keys and values together; the value of an Add counts as 20
-	Keys       int // that it has not read yet
+	Keys       int // further keys to read; one that was read before does not count again
 	KeyBytes   int // of these keys together
 	Scans      int
 }
@@ -98,13 +98,14 @@ type Room struct {
 // It is zero once the run is spoiled.
 func (tx *Tx) Room() Room { return Room(tx.t.Room()) }
 
-// Guard lets the transaction commit only while a key holds exactly value. Otherwise the call fails
-// with a *ConflictError for that key, and the function does not run again. The transaction's own
-// writes do not count for it. For a lock of package kvlock, use Lock.GuardTx.
+// Guard lets the transaction commit only while a key exists and holds exactly value. Otherwise the
+// call fails with a *ConflictError for that key. The transaction's own writes do not count for it.
+// For a lock of package kvlock, use Lock.GuardTx.
 //
-// Unlike a read, it keeps the key from getting another value until every group shows the
-// transaction's writes. So whoever replaces the value, and then reads with Get, sees them all. And
-// writes that only give the key a new expiry cause no conflict. Guard needs feature level 6.
+// Unlike a read, it keeps the key from changing until every group shows the transaction's writes.
+// So whoever replaces the value, and then reads with Get, sees them all. Only renewals pass
+// meanwhile: a CompareAndSet to the same value, of up to 4 KiB, with an expiry. Guard needs feature
+// level 6.
 func (tx *Tx) Guard(key, value []byte) {
 	tx.write(request.Op{Kind: request.OpRequire, Cond: request.CondValue, Key: key, Old: value},
 		nil)
@@ -119,8 +120,9 @@ func (tx *Tx) Set(key, value []byte, opts ...WriteOption) {
 // does not read the key, so transactions that only add to a counter do not conflict. If the key
 // holds no integer, Transact fails with ErrNotInteger.
 //
-// They do not wait for each other either, unless the counter is beyond ±2⁶², the transaction
-// changes it by more than 2⁴⁵, or the addition makes an entry that expires or is evictable.
+// From feature level 6 on, they do not wait for each other either. They still take turns on a
+// counter that is beyond ±2⁶² or has expired, and so does one that has read the counter, changes it
+// by more than 2⁴⁵, or makes it with an expiry or as evictable.
 func (tx *Tx) Add(key []byte, delta int64, opts ...WriteOption) {
 	tx.write(request.Op{Kind: request.OpAdd, Key: key, Delta: delta}, opts)
 }

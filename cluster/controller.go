@@ -178,10 +178,10 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 			}
 			r.seals[b.Node] = s
 		}
-		// A primary seals only after it has left its epoch for good. Unlike a release, that cannot
-		// be older than any lease, so it also ends those of earlier coordinators.
-		if g.Transition.Kind == Failover && feature.Health.OpenAt(v.Level) && r.lease.heldBy(g, b) {
-			r.lease.forget(true)
+		// No lease is granted during a transition, so no grant can be newer than this heartbeat. It
+		// therefore shortens the leases of earlier coordinators too.
+		if g.Transition.Kind == Failover && b.Unstretched && r.lease.heldBy(g, b) {
+			r.lease.endBy(now + c.opts.wait())
 		}
 	}
 	if !b.asksFor(g) {

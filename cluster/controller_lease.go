@@ -30,6 +30,11 @@ func (l *leaseRecord) forget(all bool) {
 	l.held, l.end = l.inherited > 0, l.inherited
 }
 
+// endBy records that all leases are over at a time, if not before.
+func (l *leaseRecord) endBy(end time.Duration) {
+	l.end, l.inherited = min(l.end, end), min(l.inherited, end)
+}
+
 // grantedTo reports whether this controller made the last grant to the sender, for its epoch.
 func (l *leaseRecord) grantedTo(b Beat) bool {
 	return l.holder == b.Node && l.incarnation == b.Incarnation && l.epoch == b.Epoch

@@ -123,8 +123,8 @@ func TestPrimaryThatDeclines(t *testing.T) {
 }
 
 // A coordinator takes over during the failover. It must wait for the longest lease that its
-// predecessor could grant, unless the holder has sealed.
-func TestSealEndsAnInheritedLease(t *testing.T) {
+// predecessor could grant, unless the holder says during the failover that it has no such lease.
+func TestSealShortensAnInheritedLease(t *testing.T) {
 	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
 	d.says("p", Starved, true)
 	cmds, _ := d.c.Step(d.v, d.now)
@@ -133,13 +133,16 @@ func TestSealEndsAnInheritedLease(t *testing.T) {
 	d.c.Inherit(d.now, MaxStretchedLease)
 	open := d.group().Transition.ID
 	for _, c := range []struct {
-		from NodeID
-		seal Seal
-		ends bool
-	}{{"r", Seal{Transition: open}, false}, {"p", Seal{}, false},
-		{"p", Seal{Transition: TransitionID{99}}, false}, {"p", Seal{Transition: open}, true}} {
-		if _, _ = d.beat(c.from, false, c.seal); (d.c.LeaseEnd(groupOne) == 0) != c.ends {
-			t.Errorf("after %+v, the lease ends at %v", c, d.c.LeaseEnd(groupOne))
+		from               NodeID
+		seal               TransitionID
+		unstretched, short bool
+	}{{"r", open, true, false}, {"p", TransitionID{}, true, false}, {"p", open, false, false},
+		{"p", TransitionID{99}, true, false}, {"p", open, true, true}} {
+		_, _ = d.c.Beat(d.v, Beat{Node: d.member(c.from), Group: groupOne,
+			Incarnation: d.v.Nodes[c.from].Incarnation, Sealed: Seal{Transition: c.seal},
+			Unstretched: c.unstretched}, d.now)
+		if left := d.c.LeaseEnd(groupOne) - d.now; (left == wait) != c.short {
+			t.Errorf("after %+v, the lease lasts %v", c, left)
 		}
 	}
 }

@@ -331,8 +331,12 @@ func TestJudgePrimary(t *testing.T) {
 		}, ""},
 		{"both replicas seem gone at once", func(s scene) {
 			cutOff(s)
-			s.b.Gone, s.c.Gone = s.during(2, 60), s.during(2, 60)
+			s.b.Gone, s.c.Gone, s.c.Link.Silent = s.during(2, 60), s.during(2, 60), true
 		}, "2.0 B out: unreachable, 5s; 16.0 C out: unreachable, 5s"},
+		{"the same, but their hosts answer", func(s scene) {
+			cutOff(s)
+			s.b.Gone, s.c.Gone = s.during(2, 60), s.during(2, 60)
+		}, "2.0 B out: unreachable, 5s; 4.0 C out: unreachable, 5s"},
 		{"its links break in turns", func(s scene) {
 			s.b.Broke = s.during(0, 3) && s.at%time.Second == 0
 			s.c.Broke = s.during(20, 23) && s.at%time.Second == 0

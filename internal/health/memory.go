@@ -42,7 +42,8 @@ type history struct {
 	far, behind, apart, shutOut time.Time
 	// When it last stalled for a while, was last gone, and was last kept out as far.
 	waited, missed, seenFar time.Time
-	cutOff                  time.Time // when this primary last kept it out for its link, and it was not gone
+	// When this primary last kept it out for its link, although it was not gone.
+	cutOff time.Time
 	// When its absence began, and when that last got another cause.
 	began, changed time.Time
 	farDelay       time.Duration // how long it had to be far before it was last sidelined

@@ -110,7 +110,11 @@ func (l *look) dismiss(m *member) Absence {
 // only this host does not hear it. Without that member, nobody could replace this node.
 func (l *look) mayBeDeaf(m *member) bool {
 	gone := l.hosts(func(o *member) bool { return o != l.self && (o.Gone || !o.Connected) })
-	return l.Hosted && m.Gone && m.InSync && l.silence(m) < deafFor && gone >= l.least &&
+	limit := deafFor
+	if link := m.Link; !link.Silent && !link.Flaps && !link.ShutOut { // its host answers well
+		limit /= 5
+	}
+	return l.Hosted && m.Gone && m.InSync && l.silence(m) < limit && gone >= l.least &&
 		2*gone >= len(l.View.Hosts) && l.hosts(l.stays) <= l.least
 }
 

@@ -121,6 +121,9 @@ func (t *Table) Abandon(id request.RunID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.end(t.runs[id])
+	if place := t.queued[id]; place != nil {
+		t.release(place)
+	}
 	t.gone.add(id)
 	ring(t.busy)
 }

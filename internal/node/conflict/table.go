@@ -41,6 +41,7 @@ type Table struct {
 	keys    map[string][]*entry
 	ranges  []*entry
 	runs    map[request.RunID]*Run
+	queued  map[request.RunID]*holder // waiting writes of runs that are not in runs
 	gone    goneRuns
 	pinned  pinned
 	wounded []request.RunID
@@ -49,7 +50,8 @@ type Table struct {
 // New returns an empty table.
 func New(o Options) *Table {
 	return &Table{o: o, busy: make(chan struct{}, 1), wound: make(chan struct{}, 1),
-		keys: map[string][]*entry{}, runs: map[request.RunID]*Run{}}
+		keys: map[string][]*entry{}, runs: map[request.RunID]*Run{},
+		queued: map[request.RunID]*holder{}}
 }
 
 // Mode tells what the reads of a run do to writers.

@@ -39,7 +39,7 @@ type asker struct {
 // Wait is what a request has to wait for before it asks the table again.
 type Wait struct {
 	obstacle <-chan struct{}
-	own      <-chan struct{} // its run was broken; may be nil
+	own      <-chan struct{} // its run was broken or abandoned; may be nil
 	until    time.Time       // it may break the obstacle from then on; zero: never
 	since    time.Time       // Options.Patience counts from here; zero: it does not count
 	first    time.Time       // when the request began to wait
@@ -164,7 +164,11 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		t.enter(a.place, s, nil) // its uses depend on what the keys hold, so they may have changed
 	}
 	a.place.noteStall(onlyCuts, now)
-	return a.waitFor(obstacle, until, run)
+	w := a.waitFor(obstacle, until, run)
+	if run == nil && !a.plain { // so that Abandon finds it
+		t.queued[a.id], w.own = a.place, a.place.signal()
+	}
+	return w
 }
 
 // noteStall notes whether only cuts hold up a waiter. A change wakes those who wait for it.
@@ -229,7 +233,9 @@ func (a *asker) waitFor(e *entry, until time.Time, run *Run) *Wait {
 
 func (t *Table) leave(a *asker) {
 	if a.place != nil {
-		t.release(a.place)
+		if t.release(a.place); t.queued[a.id] == a.place {
+			delete(t.queued, a.id)
+		}
 		a.place = nil
 	}
 }

@@ -113,12 +113,12 @@ func (srv *Server) ReadPage(
 		if err != nil {
 			return nil, nil, err
 		}
-		if len(page.Entries) == 0 && end != nil { // others have taken them meanwhile
-			q.Range = q.After(end, q.Reverse)
-			continue
-		}
 		if page.Cursor == nil {
 			page.Cursor = end
+		}
+		if len(page.Entries) == 0 && end != nil { // others have taken them meanwhile
+			q.Range = q.After(page.Cursor, q.Reverse)
+			continue
 		}
 		err = srv.ConfirmRead(ctx, s, srv.ring.Last())
 		return srv.pageItems(s, page), bytes.Clone(page.Cursor), err

@@ -2,14 +2,12 @@ package txn
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/request"
 )
 
 // A guard makes a transaction depend on a key that keeps its value, such as that of a lock.
@@ -25,33 +23,39 @@ import (
 
 var errUnguarded = errors.New("the guard of the transaction is not met")
 
-// checkGuards returns an error that ends the call, unless all guarded keys have their values. A
-// conflict in the commit does not tell that: it may come from a receipt, which names any key.
-func (tx *Tx) checkGuards() error {
+// commitGuarded is commit for a run with guards.
+//
+// A refusal of the commit does not end the call. The run may have taken the guarded value from a
+// read that is no longer so, and a refusal that comes from a receipt may name any key. So the next
+// run reads the guarded keys, as a run without writes does.
+func (tx *Tx) commitGuarded() (cluster.Version, error) {
+	err := tx.svc.State.Need(tx.ctx, feature.SharedIntents, "Guard")
+	if err == nil && (tx.refused || len(tx.writes.ops) == 0) {
+		err = tx.readGuards()
+	}
+	if err != nil || len(tx.writes.ops) == 0 {
+		return cluster.Version{}, err
+	}
+	return tx.commitOps(slices.Concat(tx.guards, tx.writes.ops))
+}
+
+// readGuards returns an error that ends the call, unless all guarded keys have their values.
+func (tx *Tx) readGuards() error {
 	keys := make([][]byte, len(tx.guards))
 	for i := range keys {
 		keys[i] = tx.guards[i].Key
 	}
-	items, err := tx.svc.Reads.GetMany(tx.ctx, keys, request.ReadOptions{Linearizable: true})
-	for i, it := range items {
-		if it.Version.IsZero() || !bytes.Equal(it.Value, tx.guards[i].Old) {
-			return kverr.Both(errUnguarded, &kverr.ConflictError{Key: keys[i], Current: it.Version})
+	items, err := tx.get(keys, new(writes))
+	for i := 0; err == nil && i < len(keys); i++ {
+		if it := items[i]; it.Version.IsZero() || !bytes.Equal(it.Value, tx.guards[i].Old) {
+			err = kverr.Both(errUnguarded, &kverr.ConflictError{Key: keys[i], Current: it.Version})
 		}
 	}
 	return err
 }
 
-// commitGuarded is commit for a run with guards.
-func (tx *Tx) commitGuarded() (cluster.Version, error) {
-	if err := tx.svc.State.Need(tx.ctx, feature.SharedIntents, "Guard"); err != nil {
-		return cluster.Version{}, err
-	}
-	if len(tx.writes.ops) == 0 {
-		return cluster.Version{}, tx.checkGuards()
-	}
-	v, err := tx.commitOps(slices.Concat(tx.guards, tx.writes.ops))
-	if c, ok := errors.AsType[*kverr.ConflictError](err); ok && len(c.Key) > 0 && isLoss(err) {
-		err = cmp.Or(tx.checkGuards(), err)
-	}
-	return v, err
+// namesAKey reports whether a run has lost because a condition on a key was not met.
+func namesAKey(loss error) bool {
+	c, ok := errors.AsType[*kverr.ConflictError](loss)
+	return ok && len(c.Key) > 0
 }

@@ -39,10 +39,10 @@ func (tx *Tx) Get(keys [][]byte, peek bool) (items []request.Item, err error) {
 		return nil, err
 	}
 	defer tx.leave()
-	if peek && !tx.isSnapshot() {
+	if tx.turns.peeks = peek && !tx.isSnapshot(); tx.turns.peeks {
 		items, err = tx.svc.Reads.GetMany(tx.ctx, keys, request.ReadOptions{})
 	} else {
-		items, err = tx.get(keys)
+		items, err = tx.get(keys, &tx.writes)
 	}
 	for i := 0; err == nil && i < len(keys); i++ {
 		items[i], err = tx.writes.upTo(len(tx.writes.ops), keys[i], items[i], tx.svc.Config.Wall)
@@ -73,14 +73,14 @@ type wantedKey struct {
 	place int
 }
 
-// get returns what the store holds, without the run's own writes.
-func (tx *Tx) get(keys [][]byte) ([]request.Item, error) {
+// get returns what the store holds. It leaves out the keys that own replaces.
+func (tx *Tx) get(keys [][]byte, own *writes) ([]request.Item, error) {
 	if len(keys) > request.MaxManyKeys {
 		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys),
 			request.MaxManyKeys)
 	}
 	items := make([]request.Item, len(keys))
-	wanted, err := tx.want(keys, items)
+	wanted, err := tx.want(keys, own, items)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,9 @@ func (tx *Tx) get(keys [][]byte) ([]request.Item, error) {
 
 // want checks the keys of a read. It returns those that neither the run's own writes nor its
 // earlier reads answer, and stores the items of the latter.
-func (tx *Tx) want(keys [][]byte, items []request.Item) (wanted []wantedKey, err error) {
+func (tx *Tx) want(
+	keys [][]byte, own *writes, items []request.Item,
+) (wanted []wantedKey, err error) {
 	for i, key := range keys {
 		if err := request.CheckKey(key); err != nil {
 			return nil, err
@@ -109,7 +111,7 @@ func (tx *Tx) want(keys [][]byte, items []request.Item) (wanted []wantedKey, err
 		if err := tx.checkPrefix(key); err != nil {
 			return nil, err
 		}
-		if tx.writes.replaces(key) {
+		if own.replaces(key) {
 			continue
 		}
 		if known := tx.keys[string(key)]; known.cached {
@@ -122,7 +124,10 @@ func (tx *Tx) want(keys [][]byte, items []request.Item) (wanted []wantedKey, err
 		}
 		wanted = append(wanted, wantedKey{storage.Key{Slot: cluster.KeySlot(key), Key: key}, i})
 	}
-	return wanted, tx.ctx.Err() // a function that polls a key must end too
+	if len(wanted) == 0 && tx.broken.Load() { // a function that polls a key must end too
+		return nil, conflict.ErrBroken
+	}
+	return wanted, tx.ctx.Err()
 }
 
 func (tx *Tx) checkPrefix(key []byte) error {

@@ -28,7 +28,7 @@ func (tx *Tx) Scan(
 	peek = peek && !tx.isSnapshot()
 	s, err := tx.newScan(prefix, &o, peek)
 	if err == nil {
-		s.yield = yield
+		s.yield, s.peeks, tx.turns.peeks = yield, peek, peek
 		if peek {
 			err = s.run(s.peekPages(bytes.Clone(prefix), o))
 		} else {
@@ -52,6 +52,7 @@ type scanning struct {
 	ops   int           // how many of the run's operations count
 	yield func(request.Item) bool
 	err   error
+	peeks bool
 	away  bool // the scan has not got its turn back from the function
 	wrote bool // an earlier run has written into the range
 }
@@ -177,8 +178,10 @@ func (s *scanning) show(key []byte, stored request.Item) bool {
 		if s.away = true; !more {
 			s.err = nil // the function wants nothing more, not even an error
 		}
+		return false
 	}
-	return more && s.q.Limit > 0 && s.err == nil
+	s.tx.turns.peeks = s.peeks
+	return more && s.q.Limit > 0
 }
 
 func (s *scanning) Key(it *request.Item) []byte { return it.Key }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -49,9 +50,11 @@ type Tx struct {
 	shift  int64  // by how many ms the home's clock is ahead, as far as it has said so
 	// wrote has the keys that earlier runs of the call have written. The run expects to write only
 	// these, so it shares its locks on all others.
-	wrote map[string]bool
+	wrote   map[string]bool
+	refused bool // the commit of an earlier run has not met a condition: see commitGuarded
 
 	turns  turns
+	broken atomic.Bool // a renewal has found that out
 	scans  int
 	writes writes
 	guards []request.Op
@@ -84,9 +87,10 @@ func (svc *Service) Transact(
 	}
 	svc.calls.Add(1)
 	id, shift, slow, pause := request.RunID{Age: svc.newAge()}, int64(0), 0, time.Duration(0)
-	for wrote := map[string]bool(nil); ctx.Err() == nil; id.N++ {
+	wrote, refused := map[string]bool(nil), false
+	for ; ctx.Err() == nil; id.N++ {
 		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: modeOf(id, readOnly), shift: shift,
-			wrote: wrote}
+			wrote: wrote, refused: refused}
 		if id.N > 0 {
 			svc.retries.Add(1)
 		}
@@ -102,7 +106,7 @@ func (svc *Service) Transact(
 				return cluster.Version{}, why
 			}
 		}
-		wrote = tx.writes.addKeysTo(wrote)
+		wrote, refused = tx.writes.addKeysTo(wrote), refused || namesAKey(tx.spoiled())
 		if shift = tx.shift; id.N >= quickRuns {
 			pause = wait.Double(pause, time.Millisecond, maxPause)
 			if err := svc.Tasks.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
@@ -191,7 +195,11 @@ func (tx *Tx) known() []*token {
 // renew tells the primaries that the caller is alive.
 func (tx *Tx) renew() {
 	for _, t := range tx.known() {
-		tx.svc.background(func(ctx context.Context) { _ = tx.check(ctx, t, false) })
+		tx.svc.background(func(ctx context.Context) {
+			if errors.Is(tx.check(ctx, t, false), kverr.ErrConflict) {
+				tx.broken.Store(true)
+			}
+		})
 	}
 }
 

@@ -31,6 +31,7 @@ type turns struct {
 	// Only runs with locks read the clock.
 	own   time.Duration // that the function has taken before its present turn
 	since time.Time     // when that turn began
+	peeks bool          // the method peeks; no primary hears of that, so it is own time
 }
 
 func (tx *Tx) beginFunction() {
@@ -63,13 +64,17 @@ func (tx *Tx) takeTurn(next uint32) error {
 		return errShared
 	}
 	if tx.locks() {
-		t.own += time.Since(t.since)
+		now := time.Now()
+		t.own, t.since = t.own+now.Sub(t.since), now
 	}
+	t.peeks = false
 	return nil
 }
 
 func (tx *Tx) leave() {
-	tx.beginFunction()
+	if !tx.turns.peeks {
+		tx.beginFunction()
+	}
 	tx.turns.state.CompareAndSwap(inMethod, inFunction)
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -184,6 +185,7 @@ func TestPreparedAdditionsOutlastTheirPrimary(t *testing.T) {
 		first, second := r.transact(r.ctx, caller, r.addToBoth),
 			r.transact(r.ctx, caller, r.adding(1))
 		must(t, r.Node(primaryB).HandOver(r.ctx, kvtest.ID(replicaB)))
+		testcluster.Settle(t, r.Cluster)
 		r.wantIntents(replicaB, 2)
 		held.release()
 		first.ends(nil)

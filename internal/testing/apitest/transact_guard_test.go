@@ -44,7 +44,8 @@ func TestGuardedTransactionNeedsItsLock(t *testing.T) {
 			}
 			must(t, l.Release(r.ctx))
 			for _, keys := range sets {
-				c := r.transact(r.ctx, caller, r.guarded(l, keys...)).ends(kv.ErrConflict).ran(1)
+				c := r.transact(r.ctx, caller,
+					r.guarded(l, keys...)).ends(kv.ErrConflict).ran(min(len(keys)+1, 2))
 				if e, ok := errors.AsType[*kv.ConflictError](c.err); !ok ||
 					!strings.Contains(string(e.Key), name) {
 					t.Errorf("the error does not name the lock: %v", c.err)
@@ -146,5 +147,29 @@ func TestNoSharedIntentsBelowTheirLevel(t *testing.T) {
 			tx.Guard(r.a, []byte("40"))
 			return nil
 		}).ends(kv.ErrInvalid)
+	})
+}
+
+// a and b always hold the same. They change after the first run has read a.
+func TestGuardFitsTheReadsOfItsRun(t *testing.T) {
+	inOneAndTwoGroups(t, func(t *testing.T, r *txRig) {
+		for _, writes := range []bool{false, true} {
+			for _, fromRead := range []bool{false, true} {
+				r.set("old", r.a, r.b)
+				r.transact(r.ctx, caller, func(tx *kv.Tx, run int) error {
+					value, _ := tx.Get(r.a)
+					if run == 1 {
+						r.set("new", r.a, r.b)
+					}
+					if !fromRead {
+						value = []byte("new")
+					}
+					if tx.Guard(r.b, value); writes {
+						tx.Set(r.key(0, "out"), value)
+					}
+					return nil
+				}).ends(nil).ran(2)
+			}
+		}
 	})
 }

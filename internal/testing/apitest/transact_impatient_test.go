@@ -253,3 +253,42 @@ func TestCrowdOnOneKeyKeepsNoOtherCallFromWaiting(t *testing.T) {
 		}
 	})
 }
+
+// The call has read nothing, so its primary knows it only as a waiter.
+func TestCancelledWriteLeavesItsQueues(t *testing.T) {
+	inTwoGroups(t, func(t *testing.T, r *txRig) {
+		p, free := r.prepare(r.ownBoth), r.key(1, "free")
+		for _, more := range [][]byte{free, r.key(0, "elsewhere")} {
+			ctx, cancel := context.WithCancel(r.ctx)
+			c := r.transact(ctx, replicaB, func(tx *kv.Tx, _ int) error {
+				for _, key := range [][]byte{more, r.b, free} {
+					tx.Set(key, nil)
+				}
+				return nil
+			})
+			cancel()
+			<-c.done
+			r.start(func() error {
+				return r.Node(primaryB).Delete(r.ctx, free)
+			}).ends(nil).after(0, 0)
+		}
+		p.commit()
+	})
+}
+
+func TestTimeOfPeeksIsTheFunctions(t *testing.T) {
+	inTwoGroups(t, func(t *testing.T, r *txRig) {
+		r.Network.Delay("n2", "n3", 50*time.Millisecond)
+		long := r.lockThen(r.a, func(tx *kv.Tx) {
+			_, _ = tx.Get(r.b)
+			for range 40 {
+				_, _ = tx.Peek().Get(r.b)
+			}
+		})
+		stop := r.repeat(1, 100*time.Millisecond, func(int) error {
+			return r.Node(primaryB).Set(r.ctx, r.b, nil)
+		})
+		long.ends(kv.ErrConflict).ran(4)
+		stop()
+	})
+}

@@ -94,6 +94,20 @@ func TestRunReadsAKeyOnce(t *testing.T) {
 	})
 }
 
+func TestFunctionThatPollsAKeyRunsAgain(t *testing.T) {
+	inTwoGroups(t, func(t *testing.T, r *txRig) {
+		c := r.transact(r.ctx, caller, func(tx *kv.Tx, _ int) error {
+			for ; ; time.Sleep(10 * time.Millisecond) {
+				if _, err := tx.Get(r.b); err != kv.ErrNotFound {
+					return err
+				}
+			}
+		})
+		r.set("there", r.b)
+		c.ends(nil).ran(2).after(0, 3*time.Second)
+	})
+}
+
 func TestWhatFitsIntoRoomCommits(t *testing.T) {
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
 		for _, size := range []int{0, 4000, 300 << 10} {
