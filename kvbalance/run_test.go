@@ -123,9 +123,10 @@ func TestScenario64OneHostComes(t *testing.T) {
 		f.rest()
 		verify := f.load(300)
 		f.start(3)
-		f.kill(f.midMove(target))
+		killed := f.midMove(target) // mostly the new host, but a move may also go to another one
+		f.kill(killed)
 		time.Sleep(2 * time.Second)
-		f.start(3)
+		f.start(killed)
 		f.even(3, 4)
 		verify()
 	})
