@@ -116,7 +116,7 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 // open starts the pass.
 func (p *capture) open() {
 	p.txn = p.c.read(p.seq)
-	p.it = p.c.iterate(p.txn, p.shard, badger.IteratorOptions{Prefix: layout.ShardPrefix(p.shard)})
+	p.it = p.txn.NewIterator(p.c.within(p.txn, p.shard, layout.ShardPrefix(p.shard)))
 	p.it.Seek(layout.ShardFirst(p.shard))
 }
 

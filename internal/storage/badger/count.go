@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cursor"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -30,7 +31,7 @@ type counting struct {
 	watched [cluster.SlotsPerShard]bool
 	due     bool // an entry of the shard may have expired
 
-	it     *badger.Iterator
+	it     *cursor.Forward
 	sought bool // it stands before or at the first key of the next slot
 	keys   keyRange
 }
@@ -54,7 +55,7 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	}
 	txn := c.read(seq)
 	defer txn.Discard()
-	n.it = c.iterate(txn, q.Shard, badger.IteratorOptions{Prefix: layout.ShardPrefix(q.Shard)})
+	n.it = cursor.NewForward(txn, c.within(txn, q.Shard, layout.ShardPrefix(q.Shard)))
 	defer n.it.Close()
 	for slot := range q.Slots() {
 		if err := n.slot(slot); err != nil {
@@ -97,7 +98,7 @@ func (n *counting) slot(slot cluster.Slot) error {
 		return n.c.visit(slot, &n.q.Range, false, n.add)
 	}
 	dead := 0
-	for n.advance(n.keys.from); before(n.it, n.keys.to); {
+	for n.advance(n.keys.from); n.it.Before(n.keys.to); {
 		switch x := n.it.Item(); {
 		case layout.IsHidden(x.Key()):
 			n.advance(layout.PrefixEnd(layout.HiddenPrefix(slot)))
@@ -132,7 +133,7 @@ func (n *counting) add(x *badger.Item) (goOn bool, err error) {
 // advance moves the iterator forward, to the first key that is not less than key.
 func (n *counting) advance(key []byte) {
 	for i := 0; n.sought && i < seekSteps; i++ {
-		if !before(n.it, key) {
+		if !n.it.Before(key) {
 			return
 		}
 		n.it.Next()
@@ -148,7 +149,7 @@ func (n *counting) outside(slot cluster.Slot) (count int, ok bool) {
 	whole.set(slot, &storage.Range{})
 	steps := 0
 	for _, k := range [...]keyRange{{whole.from, n.keys.from}, {n.keys.to, whole.to}} {
-		for n.it.Seek(k.from); before(n.it, k.to); steps++ {
+		for n.it.Seek(k.from); n.it.Before(k.to); steps++ {
 			switch x := n.it.Item(); {
 			case steps == fewOutside:
 				return 0, false

@@ -101,6 +101,7 @@
 //	statecache  what each key holds, without its value
 //	scancache   small entries that scans have read
 //	indexmerge  the differences between the key index and the slots
+//	cursor      iterators that do not step through old versions
 //	gaps        ranges without live keys
 //	pins        the short reads that are running
 //	bulkload    a full sync, written into tables

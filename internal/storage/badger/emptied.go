@@ -54,13 +54,10 @@ func (c *content) find(txn *badger.Txn, key []byte) (*badger.Item, error) {
 	return it, err
 }
 
-// iterate returns an iterator for the keys of one shard, without leftovers. Beyond the shard it may
-// leave out any key.
-func (c *content) iterate(
-	txn *badger.Txn, s cluster.Shard, o badger.IteratorOptions,
-) *badger.Iterator {
-	o.SinceTs = c.emptiedUpTo(txn, s)
-	return txn.NewIterator(o)
+// within returns the options of an iterator for the keys of one shard that have a prefix, without
+// leftovers. Beyond the shard it may leave out any key.
+func (c *content) within(txn *badger.Txn, s cluster.Shard, prefix []byte) badger.IteratorOptions {
+	return badger.IteratorOptions{Prefix: prefix, SinceTs: c.emptiedUpTo(txn, s)}
 }
 
 // empty adds a change that empties its shard. The batch must have no other change of that shard.

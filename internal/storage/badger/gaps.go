@@ -17,7 +17,7 @@ import (
 // report each key that comes to life in such a slot. The key index has deletion marks too, and is
 // watched like one more slot (index_scan.go).
 //
-// Badger passes its own marks unseen, so only a scan's time tells of them. But a scan also takes
+// A cursor passes Badger's marks unseen, so only a scan's time tells of them. But a scan also takes
 // long if it loses its processor. So any busy slot may be watched, and that must cost little: a
 // scan shares the content's lock for a moment when it begins, and locks it only to note a gap.
 

@@ -1,8 +1,6 @@
 package badger
 
 import (
-	"github.com/dgraph-io/badger/v4"
-
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
@@ -21,7 +19,7 @@ func (c *content) mergeShard(r *indexmerge.Round, s cluster.Shard) (err error) {
 	}
 	txn := c.read(seq)
 	defer txn.Discard()
-	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: layout.ShardPrefix(s)})
+	it := txn.NewIterator(c.within(txn, s, layout.ShardPrefix(s)))
 	defer it.Close()
 	r.ReadShard(it, s, counts[:])
 	return nil

@@ -243,7 +243,7 @@ func (c *content) eachWith(
 	defer c.guard(faults(), &err)
 	txn := c.read(seq)
 	defer txn.Discard()
-	it := c.iterate(txn, s, badger.IteratorOptions{Prefix: prefix})
+	it := txn.NewIterator(c.within(txn, s, prefix))
 	defer it.Close()
 	if from == nil {
 		from = layout.ShardFirst(s)

@@ -7,7 +7,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cursor"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -89,14 +91,13 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 	defer p.end()
 	txn := c.read(p.seq)
 	defer txn.Discard()
-	o := badger.IteratorOptions{Prefix: layout.Key(nil, slot, prefix), Reverse: reverse}
-	it := c.iterate(txn, slot.Shard(), o)
-	defer it.Close()
-	return run(p, it, k, f)
+	return run(p, txn, c.within(txn, slot.Shard(), layout.Key(nil, slot, prefix)), k, f)
 }
 
-func (p *passing) ascend(it *badger.Iterator, k keyRange, f visitor) error {
-	for it.Seek(p.next(k.from)); before(it, k.to); {
+func (p *passing) ascend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, f visitor) error {
+	it := cursor.NewForward(txn, o)
+	defer it.Close()
+	for it.Seek(p.next(k.from)); it.Before(k.to); {
 		switch x := it.Item(); {
 		case layout.IsHidden(x.Key()):
 			it.Seek(layout.PrefixEnd(layout.HiddenPrefix(p.slot)))
@@ -120,15 +121,17 @@ func (p *passing) ascend(it *badger.Iterator, k keyRange, f visitor) error {
 	return nil
 }
 
-func (p *passing) descend(it *badger.Iterator, k keyRange, f visitor) error {
+func (p *passing) descend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, f visitor) error {
+	it := cursor.NewBackward(txn, o, layout.SlotSize+record.MaxKey)
+	defer it.Close()
 	if from := p.jumpBack(k.to); from != nil {
 		k.to = from
 	}
-	for seekBelow(it, k.to); it.Valid() && bytes.Compare(it.Item().Key(), k.from) >= 0; {
+	for it.SeekBelow(k.to); it.From(k.from); {
 		x := it.Item()
 		switch {
 		case layout.IsHidden(x.Key()):
-			seekBelow(it, layout.HiddenPrefix(p.slot))
+			it.SeekBelow(layout.HiddenPrefix(p.slot))
 			continue
 		case x.UserMeta()&layout.FlagTombstone != 0:
 			p.skip()
@@ -142,25 +145,13 @@ func (p *passing) descend(it *badger.Iterator, k keyRange, f visitor) error {
 			p.beginBelow(x.Key())
 		}
 		if from := p.jumpBack(x.Key()); from != nil {
-			seekBelow(it, from)
+			it.SeekBelow(from)
 		} else {
 			it.Next()
 		}
 	}
-	if p.long() {
+	if it.Err() == nil && p.long() {
 		p.note(string(k.from), string(p.from))
 	}
-	return nil
-}
-
-// before reports whether an iterator stands at a key that is less than end.
-func before(it *badger.Iterator, end []byte) bool {
-	return it.Valid() && bytes.Compare(it.Item().Key(), end) < 0
-}
-
-// seekBelow moves a reverse iterator to the greatest key that is less than end.
-func seekBelow(it *badger.Iterator, end []byte) {
-	if it.Seek(end); it.Valid() && bytes.Equal(it.Item().Key(), end) {
-		it.Next()
-	}
+	return it.Err()
 }

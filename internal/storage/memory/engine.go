@@ -36,7 +36,7 @@ func (o Options) settings() settings {
 	}
 	return settings{
 		seed: maphash.MakeSeed(), blockSize: size, budget: storage.NewBudget(o.MaxMemory),
-		txnHints: new(txnHints),
+		txnHints: new(txnHints), indexes: new(atomic.Int64),
 	}
 }
 
@@ -146,7 +146,8 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	return entry(raw), true
 }
 
-// Reserve implements storage.Engine.
+// Reserve implements storage.Engine. The indexes of scans take no space from a writer, or a read
+// could make writes fail. Settle drops those that do not fit once nobody uses them.
 func (e *Engine) Reserve(bytes int) error {
 	if e.max == 0 || bytes == 0 {
 		return nil
@@ -154,6 +155,7 @@ func (e *Engine) Reserve(bytes int) error {
 	// Add first: of two concurrent writers, at least one then sees what the other has reserved.
 	reserved := e.reserved.Add(int64(bytes))
 	held := e.held.Load() + e.cfg.budget.Staged(e.staged.Load()) + reserved - int64(bytes)
+	held -= e.cfg.indexes.Load()
 	if held+int64(bytes)+int64(e.cfg.blockSize) > e.max {
 		e.reserved.Add(-int64(bytes))
 		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; "+

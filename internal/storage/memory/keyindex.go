@@ -184,6 +184,7 @@ func (x *keyIndex) replaced(s cluster.Shard, lost, gained bool) {
 // grow counts a change of the tree's size.
 func (x *keyIndex) grow(n int64) {
 	if n != 0 {
+		x.e.cfg.indexes.Add(n)
 		x.e.held.Add(n)
 	}
 }

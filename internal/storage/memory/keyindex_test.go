@@ -2,6 +2,7 @@ package memory
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -53,8 +54,13 @@ func checkKeyIndex(t *testing.T, e *Engine, want []string) {
 		t.Fatalf("at rest the index has %d keys, want %d", len(got), len(want))
 	}
 	held := e.keys.current.Load().tree.Bytes()
+	indexes := held
 	for i := range e.shards {
 		held += e.shards[i].held
+		indexes += e.shards[i].sortedBytes()
+	}
+	if got := e.cfg.indexes.Load(); got != indexes {
+		t.Fatalf("the engine counts %d bytes of indexes, and holds %d", got, indexes)
 	}
 	if got := e.Stats().Bytes; got != held {
 		t.Fatalf("the engine counts %d bytes, and holds %d", got, held)
@@ -242,6 +248,41 @@ func TestIdleIndexIsDropped(t *testing.T) {
 		after(9*time.Minute, storage.IndexReady)
 		after(time.Minute, storage.IndexNone)
 		checkKeyIndex(t, w.e, append(keys, w.setAll("later", 100)...))
+	})
+}
+
+func TestIndexesThatDoNotFitStopNoWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 4 << 20
+		w := &writer{t: t, e: New(Options{MaxMemory: limit})}
+		defer w.e.Close()
+		var keys []string
+		for w.e.Held() < limit*7/8 {
+			keys = append(keys, fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, len(keys)))))
+			w.set(keys[len(keys)-1], 1)
+		}
+		before := w.e.Held()
+		for range 3 { // while scans use them, they stay
+			checkKeyIndex(t, w.e, keys)
+			scanAll(t, w.e)
+			time.Sleep(idleLook * time.Second / 2)
+			noError(t, w.e.Settle())
+			if w.e.Held() <= limit {
+				t.Fatalf("the engine holds only %d bytes with its indexes", w.e.Held())
+			}
+			noError(t, w.e.Reserve(1000))
+			w.e.Release(1000)
+			if err := w.e.Reserve(limit / 4); !errors.Is(err, storage.ErrFull) {
+				t.Fatalf("a write that does not fit without the indexes: %v", err)
+			}
+		}
+		time.Sleep(idleLook * time.Second)
+		if noError(t, w.e.Settle()); w.e.Held() != before {
+			t.Fatalf("idle indexes keep %d bytes", w.e.Held()-before)
+		}
+		scanAll(t, w.e)
+		noError(t, w.e.Reset())
+		checkKeyIndex(t, w.e, nil)
 	})
 }
 

@@ -31,6 +31,7 @@ func (sh *shard) replace(t table) {
 	if len(t.hidden.txns) > 0 { // TxnKeys may have cleared the hint while the table was staged
 		t.cfg.txnHints.set(sh.number)
 	}
+	sh.cfg.indexes.Add(-sh.sortedBytes())
 	sh.discard()
 	sh.table = t
 }

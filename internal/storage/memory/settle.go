@@ -50,6 +50,9 @@ func (e *Engine) Settle() error {
 	s := &e.settler
 	if now := time.Now().Unix(); now/idleLook != s.idleAt/idleLook {
 		s.idleAt = now
+		if e.max > 0 && e.held.Load() > e.max {
+			now += idleSeconds - idleLook // what does not fit counts as idle much sooner
+		}
 		e.dropIdle(now)
 	}
 	if lsn := e.lsn.Load(); lsn != s.at || s.stirred.Load() {

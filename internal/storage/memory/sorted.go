@@ -52,7 +52,7 @@ func (t *table) died(slot cluster.Slot, key []byte) {
 	t.counts[slot%cluster.SlotsPerShard]--
 	if t.bySlot != nil {
 		var buf keyBuffer
-		t.grow(t.bySlot.tree.Remove(buf.slotKey(slot, key)))
+		t.growOrder(t.bySlot.tree.Remove(buf.slotKey(slot, key)))
 	}
 	if x := t.byKey; x != nil {
 		x.grow(x.tree.Remove(key))
@@ -63,8 +63,14 @@ func (t *table) died(slot cluster.Slot, key []byte) {
 func (t *table) sort(slot cluster.Slot, key []byte) {
 	var buf keyBuffer
 	if n := t.bySlot.tree.Add(buf.slotKey(slot, key)); n != 0 {
-		t.grow(n)
+		t.growOrder(n)
 	}
+}
+
+// growOrder counts a change of the size of the table's order.
+func (t *table) growOrder(n int64) {
+	t.cfg.indexes.Add(n)
+	t.grow(n)
 }
 
 // sorted returns the table's order, or nil if none is ready. That counts as a use.
@@ -115,7 +121,7 @@ func (sh *shard) dropIdleOrder(now int64) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if o := sh.bySlot; o != nil && o.ready && o.used.idle(now) {
-		sh.grow(-o.tree.Bytes())
+		sh.growOrder(-o.tree.Bytes())
 		sh.bySlot = nil
 	}
 }

@@ -16,6 +16,7 @@ type settings struct {
 	blockSize int
 	budget    *storage.Budget
 	txnHints  *txnHints
+	indexes   *atomic.Int64 // bytes of the key index and of the orders of shards
 }
 
 // table is the content of one shard, in the base or in a staging store. It has no lock of its own:

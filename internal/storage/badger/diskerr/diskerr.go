@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -41,6 +42,9 @@ func Explain(dir string, err error) error {
 	case says(syscall.EMFILE), says(syscall.ENFILE):
 		return fmt.Errorf("%w: too many open files; raise the limit (ulimit -n): %w",
 			storage.ErrDisk, err)
+	case says(syscall.ENOMEM) && strconv.IntSize == 32:
+		return fmt.Errorf("%w: a 32-bit process cannot map the files of %s, which it can up to "+
+			"about 1 GiB; open the directory with a 64-bit build: %w", storage.ErrDisk, dir, err)
 	case says(syscall.ENOMEM), says(syscall.EAGAIN):
 		return fmt.Errorf("%w: this process cannot map the files of %s; raise its limits of "+
 			"memory (ulimit -v, vm.max_map_count): %w", storage.ErrDisk, dir, err)

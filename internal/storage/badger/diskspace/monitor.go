@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -160,7 +160,8 @@ func (s *Monitor) ReadFree() (int64, error) {
 // Badger makes files longer than their content.
 func (s *Monitor) measure() {
 	sum := int64(0)
-	_ = filepath.WalkDir(s.path, func(_ string, f fs.DirEntry, err error) error {
+	// Unlike filepath.WalkDir, this follows a path that is itself a symbolic link.
+	_ = fs.WalkDir(os.DirFS(s.path), ".", func(_ string, f fs.DirEntry, err error) error {
 		if err != nil || f.IsDir() {
 			return nil // it was removed meanwhile
 		}
