@@ -14,9 +14,10 @@ import (
 
 // Options configures an engine. The zero value is ready to use.
 type Options struct {
-	// MaxMemory limits how many bytes the engine holds. Blocks and indexes count, and so do dead
-	// records and staging stores. Zero means no limit. The engine can exceed the limit by one block
-	// for each concurrent writer, and by deletions, which need space before they free any.
+	// MaxMemory limits how many bytes the engine holds. Blocks and hash tables count, and so do
+	// dead records and staging stores. Zero means no limit. The engine can exceed the limit by one
+	// block for each concurrent writer, by deletions, which need space before they free any, and
+	// by the indexes of scans while those are used.
 	MaxMemory int64
 	// BlockSize is the size of the blocks of large shards, in bytes. It is a power of two from 4
 	// KiB to 256 KiB. Zero means 256 KiB. With a small MaxMemory, blocks are smaller.
