@@ -22,6 +22,7 @@ func ExampleOpen() {
 		Dir:     "/var/lib/orders",
 		Peers:   []string{"a=a.example:7000", "b=b.example:7000", "c=c.example:7000"},
 		Logger:  kv.SlogLogger(slog.Default()),
+		Node:    kv.Options{Sync: kv.SyncAlways}, // so that a loss of power takes nothing
 
 		WaitForAllPeers: true,      // so that peers that lose their disks found no second cluster
 		RaiseLevelAfter: time.Hour, // so that an upgrade finishes by itself

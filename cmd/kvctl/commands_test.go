@@ -15,6 +15,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"join n1": "needs NODE GROUP", "reset n1 n2": `not expect "n2"`, "reset ": "is empty",
 		"reset n1 -- -yes": `not expect "-yes"`, "reset n1 -force": "not defined",
 		"handover n1 -to": "needs an argument", "failover n1 -assert-dead": "needs -force",
+		"failover -all": "needs -force", "failover n1 -all -force": "either", "failover": "either",
 		"release n1 9-1": "write slots as", "split 0-8191": "either", "spread yes": "on or off",
 		"copies many": "no number", "voters drop": "not expect", "help me": "unknown command",
 		"pause": "no address", "plan -timeout -1s": "negative", "completion csh": "no completion",

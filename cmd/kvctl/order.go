@@ -30,6 +30,15 @@ type errand struct {
 	giveUp   time.Time
 }
 
+// newErrand returns the errand of an order, and defines the flags that all orders have.
+func newErrand(name string, f *flag.FlagSet) *errand {
+	e := &errand{order: admin.Order{Name: name}}
+	f.BoolVar(&e.dryRun, "dry-run", false, "only check, and say what would happen")
+	timeflag.Var(f, &e.patience, "patience", 30*time.Second,
+		"`TIME` to wait for an obstacle that may pass")
+	return e
+}
+
 // ordering completes a command that sends an order. fill puts the arguments into the order, and
 // flags, if not nil, binds flags to it.
 func ordering(
@@ -37,10 +46,7 @@ func ordering(
 ) command {
 	cmd.online, cmd.asks = true, true
 	cmd.setup = func(f *flag.FlagSet) action {
-		e := &errand{order: admin.Order{Name: cmd.name}}
-		f.BoolVar(&e.dryRun, "dry-run", false, "only check, and say what would happen")
-		timeflag.Var(f, &e.patience, "patience", 30*time.Second,
-			"`TIME` to wait for an obstacle that may pass")
+		e := newErrand(cmd.name, f)
 		if flags != nil {
 			flags(&e.order, f)
 		}
@@ -65,12 +71,16 @@ func asking(cmd command) command {
 	return cmd
 }
 
-// run repeats the order only while the handler says that it has not happened.
 func (e *errand) run(ctx context.Context, c *console) (err error) {
 	if e.client, err = c.connect(); err != nil {
 		return err
 	}
 	e.console, e.giveUp = c, time.Now().Add(e.patience)
+	return e.repeat(ctx)
+}
+
+// repeat tries the order again only while the handler says that it has not happened.
+func (e *errand) repeat(ctx context.Context) error {
 	for told := ""; ; {
 		err := e.attempt(ctx)
 		kind := admin.KindOf(err)
@@ -79,7 +89,7 @@ func (e *errand) run(ctx context.Context, c *console) (err error) {
 		}
 		if err.Error() != told {
 			told = err.Error()
-			c.complain(fmt.Sprintf("%s (trying again for %v)",
+			e.complain(fmt.Sprintf("%s (trying again for %v)",
 				told, time.Until(e.giveUp).Round(time.Second)))
 		}
 		select {

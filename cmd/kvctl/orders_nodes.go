@@ -92,27 +92,6 @@ already has nothing to do. So you can run it before you stop any member.`,
 	})
 }
 
-func failoverCommand() command {
-	return ordering(command{
-		name: "failover", args: "NODE", min: 1, max: 1,
-		summary: "let a replica take over from a dead primary",
-		about: `A replica in sync has every acknowledged write. If none can come back, -force
-promotes a node with what it has. kvctl first says what may be lost, and which
-member holds more. While the primary answers, use handover.`,
-		examples: `kvctl failover n2
-# No member in sync is left. See what would be lost:
-kvctl failover n3 -force -dry-run`,
-	}, func(o *admin.Order, args []string) error {
-		if o.AssertDead && !o.Force {
-			return usagef("-assert-dead needs -force")
-		}
-		return atNode(o, args)
-	}, func(o *admin.Order, f *flag.FlagSet) {
-		f.BoolVar(&o.Force, "force", false, "accept that acknowledged writes may be lost")
-		f.BoolVar(&o.AssertDead, "assert-dead", false, "do not wait for the old primary's lease")
-	})
-}
-
 func assignCommand() command {
 	return ordering(command{
 		name: "assign", args: "NODE SLOTS", min: 2, max: 2,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -105,6 +106,36 @@ func TestFailoverSaysWhatIsLost(t *testing.T) {
 		c.Kill(2)
 		d.kvctl("failover n4 -yes", 0, "No acknowledged write was lost")
 		d.kvctl("failover n4", 0, "already")
+	})
+}
+
+func TestOneCommandForcesAllGroups(t *testing.T) {
+	atDesk(t, kvtest.NewCluster, 6, func(d *desk, c *kvtest.Cluster) {
+		d.kvctl("assign n1 0-8191 -name low", 0)
+		d.kvctl("assign n4 unowned -name high", 0)
+		for _, line := range []string{"n2 n1", "n3 n1", "n5 n4", "n6 n4"} {
+			d.kvctl("replicate "+line, 0)
+		}
+		d.kvctl("failover -force -all", 0, "nothing was changed")
+		keys := []string{"a", "b"} // one in each group
+		for i, cut := range [][2]cluster.NodeID{{"n2", "n6"}, {"n3", "n5"}} {
+			c.Network.Partition("n1", cut[0])
+			c.Network.Partition("n4", cut[1])
+			d.set(c.Node(0), fmt.Sprint("{b}", i))
+			d.set(c.Node(3), fmt.Sprint("{a}", i))
+		}
+		c.Kill(0)
+		c.Kill(3)
+		c.Network.Heal()
+		time.Sleep(10 * time.Second)
+		d.kvctl("status", 1, "kvctl failover -force -all")
+		d.kvctl("failover -force -all -dry-run", 0, "n3 will take over", "n5 will take over")
+		d.kvctl("failover -force -all", 1, "MAY BE LOST") // nobody agrees
+		d.typing(strings.NewReader("yes\n"), "failover -force -all", 0, "n3 leads", "n5 leads")
+		for _, tag := range keys {
+			d.reads(c.Node(2), "{"+tag+"}0", nil)
+			d.reads(c.Node(2), "{"+tag+"}1", kv.ErrNotFound)
+		}
 	})
 }
 

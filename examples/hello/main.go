@@ -17,7 +17,8 @@ func main() {
 	ctx, id, peers := context.Background(), os.Args[1], os.Args[2:]
 	h, err := kvhost.Open(ctx, kvhost.Options{
 		Cluster: "bank", ID: id, Dir: "data/" + id, Peers: peers, WaitForAllPeers: true,
-		RaiseLevelAfter: time.Hour, // an upgrade becomes final by itself
+		RaiseLevelAfter: time.Hour,                       // an upgrade becomes final by itself
+		Node:            kv.Options{Sync: kv.SyncAlways}, // a loss of power takes nothing
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -92,6 +92,9 @@ type ClusterGroup struct {
 	Copies     int      `json:"copies"`      // members that answer and are in sync
 	Keys       int64    `json:"keys"`        // as the primary counts them
 	Bytes      int64    `json:"bytes"`
+	// BestCopy is set while no member in sync is there to take over. It names the running member
+	// with the latest data, from which a forced failover loses least.
+	BestCopy string `json:"best_copy,omitempty"`
 }
 
 // ClusterNode is a node of a ClusterReport.

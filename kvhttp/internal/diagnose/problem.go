@@ -27,6 +27,7 @@ func (c *reportBuilder) findProblems() {
 		c.checkResigned(g)
 		c.checkService(g)
 	}
+	c.adviseOneForce()
 	c.checkSilent()
 	for _, id := range c.ids {
 		c.checkNode(id)

@@ -146,36 +146,6 @@ func (c *reportBuilder) furthest(
 	return best
 }
 
-// failoverWaits completes the problem of a group in which no member in sync runs.
-func (c *reportBuilder) failoverWaits(g cluster.Group, p *problem) {
-	p.Kind = "failover_waits"
-	p.Text += " No member in sync is there to take over."
-	if id := g.UnsureCopy(); id != "" {
-		p.Text += fmt.Sprintf(" The directory of %s is a copy that may be out of date.", id)
-	}
-	var awaited []cluster.NodeID
-	for _, m := range g.InSync() {
-		awaited = append(awaited, m.Node)
-	}
-	first := "Start all its members, so that they can be compared. Then"
-	if len(awaited) > 0 {
-		first = fmt.Sprintf("Bring back a member in sync (%s) with its data: then nothing is "+
-			"lost. If none can return,", c.list(awaited))
-	}
-	best := c.furthest(g, func(m cluster.Member) bool { return c.Answers[m.Node].Holds == g.ID })
-	empty := c.furthest(g, func(cluster.Member) bool { return true })
-	switch {
-	case best != "":
-		p.advises("%s force the one with the latest data. Acknowledged writes may be lost:", first).
-			run("failover -force", best)
-	case empty != "":
-		p.advises("%s restore a backup, or let the group begin again without its data:", first).
-			run("failover -force", empty)
-	default:
-		p.advises("%s restore a backup:", first).run("help restore")
-	}
-}
-
 // lacksCopies reports whether hosts have yet to make a copy of a group.
 func (c *reportBuilder) lacksCopies(g cluster.Group) bool {
 	return !g.Slots.IsEmpty() && memberHosts(g) < c.View.Placement.Copies

@@ -43,6 +43,15 @@ func (c *clusterCase) report() report.ClusterReport {
 	return ClusterReport(c.Result)
 }
 
+// losePower has both members come back unsure of their last writes. b has more of them.
+func (c *clusterCase) losePower() {
+	c.g.Primary = cluster.MemberID{}
+	for i := range c.g.Members {
+		c.g.Members[i].InSync, c.g.Members[i].Unsure = false, true
+	}
+	c.a.Holds, c.b.Holds, c.b.LSN = c.g.ID, c.g.ID, 1
+}
+
 // These states are too short, or too rare, to be caught in a running cluster.
 func TestProblemsOfRareStates(t *testing.T) {
 	type c = *clusterCase
@@ -72,6 +81,11 @@ func TestProblemsOfRareStates(t *testing.T) {
 			c.g.Primary, c.g.Members = cluster.MemberID{}, c.g.Members[1:]
 			m := &c.g.Members[0]
 			m.InSync, m.Unsure, m.Store = false, true, cluster.NewCopyID(m.Store, 0)
+		},
+		"failover_waits.*of power.* a and b.*All members run.*-force b.*BestCopy:b": c.losePower,
+		"failover_waits.*loss of power.*Start b, so.*-force a.*BestCopy:a": func(c c) {
+			c.losePower()
+			c.b = survey.Answer{Err: os.ErrClosed}
 		},
 		"few_voters":         func(c c) { c.Quorum.Voters = c.Quorum.Voters[:2] },
 		"move_failed":        func(c c) { c.b.Plan.Err = "why" },
