@@ -30,6 +30,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
+	guard.WarnOfOtherBadger(o.Logger)
 	e, err := openEngine(ctx, o, nil)
 	if !o.SetAside || !errors.Is(err, storage.ErrDamaged) || errors.Is(err, storage.ErrDisk) {
 		return e, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,8 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/logpages"
@@ -46,11 +49,12 @@ type store struct {
 	inMemory bool
 	pins     pins.Counter
 	monitor  *guard.Monitor
-	steps    *atomic.Uint64   // see guard.Stalls
-	memtable *guard.Memtable  // may be nil
-	progress *progress.Writer // nil in memory
-	always   bool             // each commit is flushed
-	member   bool             // see Options.Member
+	free     func(dir string) (int64, error) // bytes of the disk
+	steps    *atomic.Uint64                  // see guard.Stalls
+	memtable *guard.Memtable                 // may be nil
+	progress *progress.Writer                // nil in memory
+	always   bool                            // each commit is flushed
+	member   bool                            // see Options.Member
 	// named is the time of the directory's last change, as it was at the last flush of the
 	// directory. Only the writer uses it.
 	named time.Time
@@ -102,6 +106,7 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		drained:  make(chan struct{}),
 		inMemory: dir == "",
 		monitor:  w,
+		free:     datadir.FreeBytes,
 		steps:    &e.stalls.Steps,
 		always:   e.o.Sync.Mode == SyncAlways,
 		member:   e.o.Member,
@@ -114,6 +119,9 @@ func (e *Engine) openStore(dir string) (*store, error) {
 			return nil, err
 		}
 		if err := guard.RenewDiscard(dir); err != nil {
+			return nil, err
+		}
+		if err := s.roomForMemtables(); err != nil {
 			return nil, err
 		}
 	}
@@ -153,9 +161,30 @@ func (s *store) release() {
 	}
 }
 
-// close closes the database. Nobody may use it any more.
+// roomForMemtables returns an error if the disk has no space for the tables that Badger makes of
+// its write-ahead logs when it opens or closes. A table is somewhat larger than its log.
+func (s *store) roomForMemtables() error {
+	if s.inMemory {
+		return nil
+	}
+	need := int64(0)
+	files, _ := os.ReadDir(s.dir) // Badger reports a directory that cannot be read
+	for _, f := range files {
+		if info, err := f.Info(); err == nil && filepath.Ext(f.Name()) == ".mem" {
+			need += 2 * min(datadir.TakenBytes(info), memTableSize)
+		}
+	}
+	if free, err := s.free(s.dir); err == nil && free < need {
+		return fmt.Errorf("%w: the disk of %s has only %d bytes left, and %d are needed to store "+
+			"the last writes in tables; free some space", storage.ErrDisk, s.dir, free, need)
+	}
+	return nil
+}
+
+// close closes the database, once the disk has space for that. Nobody may use it any more.
 func (s *store) close() error {
 	s.monitor.Close()
+	s.monitor.AwaitSpace(s.roomForMemtables)
 	if err := errors.Join(s.db.Close(), s.progress.Close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)
 	}

@@ -9,6 +9,11 @@
 //     though the file may name them.
 //   - value.go, valueLog.write: a flush of the value log that fails does not fail the commit.
 //
+// It also makes Close wait for space ([Monitor.AwaitSpace]):
+//
+//   - db.go, close: Badger writes its memtables into mapped files. On a full disk that ends the
+//     process.
+//
 // [Stalls] bounds the waits of callers:
 //
 //   - db.go, flushMemtable: Badger tries for ever to write a memtable, and writers wait meanwhile.

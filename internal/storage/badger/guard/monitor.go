@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -206,6 +207,18 @@ func (w *Monitor) Err() error {
 		return *err
 	}
 	return nil
+}
+
+// AwaitSpace waits until space returns nil. If it has to wait, it reports a stall, so that callers
+// give up in time.
+func (w *Monitor) AwaitSpace(space func() error) {
+	err := space()
+	if err != nil {
+		w.stuck(err)
+	}
+	for ; err != nil; err = space() {
+		time.Sleep(filesPause)
+	}
 }
 
 // Close ends all waiting. It is called before the database is closed.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/skl"
+	"github.com/hashicorp/go-hclog"
 )
 
 // The source of this release was read for what its private fields mean. Even a patch may change
@@ -18,6 +19,16 @@ const (
 	badgerModule  = "github.com/dgraph-io/badger/v4"
 	badgerRelease = "v4.9.6"
 )
+
+// WarnOfOtherBadger logs a warning if the program was built with a Badger that the guards were not
+// tested with.
+func WarnOfOtherBadger(log hclog.Logger) {
+	if !knownBadger() {
+		log.Warn("this program has another Badger than the tested one: a node takes more memory, "+
+			"flushes take longer, and some faults of the disk may go unnoticed",
+			"tested", badgerModule+" "+badgerRelease)
+	}
+}
 
 // knownBadger reports whether Badger has the release and the fields that this package expects. A
 // test's binary may not name its modules.
