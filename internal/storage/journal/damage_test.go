@@ -1,0 +1,174 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// change replaces the content of a file. If f returns nil, it removes the file.
+func change(t testing.TB, path string, f func([]byte) []byte) {
+	t.Helper()
+	b, err := os.ReadFile(path)
+	check(t, err)
+	if b = f(b); b == nil {
+		check(t, os.Remove(path))
+	} else {
+		check(t, os.WriteFile(path, b, 0o600))
+	}
+}
+
+// TestDamageAnywhere changes each byte of each segment, cuts each segment at each length, and
+// removes each. Before the safe position that shortens the tail. Behind it the witness notices.
+func TestDamageAnywhere(t *testing.T) {
+	const last = 12
+	dir := t.TempDir()
+	j := open(t, dir, Start(1, 0), small)
+	safe := appendUpTo(t, j, 7)
+	end := appendUpTo(t, j, last)
+	sound := map[string][]byte{}
+	for number := range end.Segment {
+		b, err := os.ReadFile(j.path(number + 1))
+		check(t, err)
+		sound[j.path(number+1)] = b
+	}
+	try := func(what string, number uint64, harmless bool, damage func([]byte) []byte) {
+		check(t, os.RemoveAll(dir))
+		check(t, os.Mkdir(dir, 0o700))
+		for path, b := range sound {
+			check(t, os.WriteFile(path, b, 0o600))
+		}
+		change(t, j.path(number), damage)
+		before, _ := os.ReadDir(dir)
+		o := small
+		o.Reached = last
+		got, err := Open(dir, safe, o)
+		after, _ := os.ReadDir(dir)
+		if harmless && err != nil ||
+			!harmless && (!errors.Is(err, storage.ErrDamaged) || len(after) != len(before)) {
+			t.Fatalf("segment %d %s: Open leaves %d files of %d: %v",
+				number, what, len(after), len(before), err)
+		}
+		if !harmless {
+			got, err = Open(dir, safe, small)
+			check(t, err)
+		}
+		defer got.Close()
+		if _, err := read(t, got, got.Floor()); err != nil && !errors.Is(err, storage.ErrDamaged) {
+			t.Fatalf("segment %d %s: the tail: %v", number, what, err)
+		}
+		if got.Floor() == 0 && harmless || got.Floor() > safe.LSN {
+			t.Fatalf("segment %d %s: the floor is %d", number, what, got.Floor())
+		}
+		appendUpTo(t, got, last+1)
+		expectRuns(t, got, got.Floor(), last+1)
+	}
+	for number := uint64(1); number <= end.Segment; number++ {
+		inTail := number < safe.Segment
+		try("is gone", number, inTail, func([]byte) []byte { return nil })
+		for i := range len(sound[j.path(number)]) {
+			harmless := inTail || number == safe.Segment && int64(i) < safe.Offset
+			try(fmt.Sprint("differs at ", i), number, harmless,
+				func(b []byte) []byte { b[i] ^= 1 << (i % 8); return b })
+			try(fmt.Sprint("ends at ", i), number, inTail, func(b []byte) []byte { return b[:i] })
+		}
+	}
+}
+
+// failingFS fails one operation. A write that fails writes its first half.
+type failingFS struct {
+	quickFS
+	left int // operations before it
+}
+
+func (f *failingFS) next() error {
+	if f.left--; f.left == -1 {
+		return syscall.ENOSPC
+	}
+	return nil
+}
+
+func (f *failingFS) Sync(string) error { return f.next() }
+
+func (f *failingFS) OpenFile(path string, flag int) (disk.File, error) {
+	if err := f.next(); err != nil {
+		return nil, err
+	}
+	file, err := f.quickFS.OpenFile(path, flag)
+	return failingFile{file, f}, err
+}
+
+type failingFile struct {
+	disk.File
+	fs *failingFS
+}
+
+func (f failingFile) Sync() error { return f.fs.next() }
+
+func (f failingFile) WriteAt(b []byte, offset int64) (int, error) {
+	if err := f.fs.next(); err != nil {
+		n, _ := f.File.WriteAt(b[:len(b)/2], offset)
+		return n, err
+	}
+	return f.File.WriteAt(b, offset)
+}
+
+// After a failed flush the operating system may have dropped the data, and the next flush would
+// succeed without it. So the journal stays failed.
+func TestFailureLastsUntilTheNextOpen(t *testing.T) {
+	for n := 1; ; n++ { // the first operation is Open's
+		dir := t.TempDir()
+		j := open(t, dir, Start(1, 0), Options{SegmentBytes: 250, FS: &failingFS{left: n}})
+		var err error
+		for lsn := cluster.LSN(1); lsn <= 7 && err == nil; lsn++ {
+			if _, err = j.Append(runAt(lsn)); err == nil {
+				_, err = j.Flush()
+			}
+		}
+		if err == nil {
+			return
+		}
+		_, appendErr := j.Append(runAt(8))
+		_, flushErr := j.Flush()
+		for _, err := range []error{err, appendErr, flushErr} {
+			if !errors.Is(err, storage.ErrDisk) || !errors.Is(err, syscall.ENOSPC) {
+				t.Fatalf("operation %d has failed: %v", n, err)
+			}
+		}
+		again := open(t, dir, Start(1, 0), Options{Reached: j.End().LSN, FS: quickFS{}})
+		appendUpTo(t, again, 9)
+		expectRuns(t, again, 0, 9)
+	}
+}
+
+func FuzzSegment(f *testing.F) {
+	b, h := appendHeader(nil, Start(1, 0), 0)
+	b, end := appendFrame(b, h.start, runAt(1))
+	b, _ = appendFrame(b, end, runAt(5))
+	f.Add(b)
+	f.Add(b[:len(b)-1])
+	f.Fuzz(func(t *testing.T, b []byte) {
+		dir := t.TempDir()
+		check(t, os.WriteFile((&Journal{dir: dir, generation: 1}).path(1), b, 0o600))
+		j, err := Open(dir, Start(1, 0), small)
+		if errors.Is(err, storage.ErrForeign) {
+			return
+		}
+		check(t, err)
+		defer j.Close()
+		last, size := cluster.LSN(0), 0
+		for run, err := range j.Runs(0) {
+			check(t, err)
+			last, size = run.Last, size+len(run.Entries)
+		}
+		if last != j.End().LSN || size > len(b) {
+			t.Fatalf("%d bytes of runs up to %d; the journal ends at %d", size, last, j.End().LSN)
+		}
+	})
+}

@@ -1,0 +1,168 @@
+package journal
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+const (
+	format     = 1
+	headerSize = 1 + 8 + 8 + 8 + 4 + 8 + 4
+	frameSize  = 4 + 4 + 8 + len(cluster.GroupID{}) + 8 + 8 // without the entries
+	nameFormat = "%016x-%010d.journal"
+
+	// MaxRun is the most bytes of entries that a run may have.
+	MaxRun = 1 << 30
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	le         = binary.LittleEndian
+
+	// errBreak says that the chain of checksums ends here.
+	errBreak = errors.New("no whole frame")
+)
+
+// Run is a row of whole log entries, which are written together.
+type Run struct {
+	Entries []byte
+	Last    cluster.LSN         // of the last entry
+	Point   storage.CommitPoint // as the node knew it when it wrote the run
+}
+
+// Position is a place between two frames.
+type Position struct {
+	Generation uint64
+	Segment    uint64 // 0: before the first segment
+	Offset     int64
+	Sum        uint32      // the checksum before it
+	LSN        cluster.LSN // of the entry before it
+}
+
+// Start returns the position at which a generation begins, whose first entry comes after lsn. A
+// directory must not have had that generation before.
+func Start(generation uint64, lsn cluster.LSN) Position {
+	return Position{Generation: generation, LSN: lsn}
+}
+
+// header is the beginning of a segment.
+type header struct {
+	start  Position // of its first frame
+	before uint32   // the last checksum of the segment before
+	made   int64
+}
+
+// follows reports whether the segment goes on where an earlier one ends.
+func (h header) follows(end Position) bool {
+	return h.start.Segment == end.Segment+1 && h.start.LSN == end.LSN && h.before == end.Sum
+}
+
+// appendHeader encodes the header of the segment that follows end.
+func appendHeader(b []byte, end Position, made int64) ([]byte, header) {
+	from := len(b)
+	b = append(b, format)
+	b = le.AppendUint64(b, end.Generation)
+	b = le.AppendUint64(b, end.Segment+1)
+	b = le.AppendUint64(b, uint64(end.LSN))
+	b = le.AppendUint32(b, end.Sum)
+	b = le.AppendUint64(b, uint64(made))
+	sum := crc32.Checksum(b[from:], castagnoli)
+	start := Position{end.Generation, end.Segment + 1, headerSize, sum, end.LSN}
+	return le.AppendUint32(b, sum), header{start, end.Sum, made}
+}
+
+// appendFrame encodes the frame of a run that is written at a position. It returns the frame's end.
+func appendFrame(b []byte, at Position, r Run) ([]byte, Position) {
+	from := len(b)
+	b = le.AppendUint32(b, 0)
+	b = le.AppendUint32(b, uint32(len(r.Entries)))
+	b = le.AppendUint64(b, uint64(r.Last))
+	b = append(b, r.Point.Group[:]...)
+	b = le.AppendUint64(b, uint64(r.Point.Epoch))
+	b = le.AppendUint64(b, uint64(r.Point.LSN))
+	b = append(b, r.Entries...)
+	at.Sum = crc32.Update(at.Sum, castagnoli, b[from+4:])
+	at.Offset, at.LSN = at.Offset+int64(len(b)-from), r.Last
+	le.PutUint32(b[from:], at.Sum)
+	return b, at
+}
+
+// segmentFile is a segment that is open for reading.
+type segmentFile struct {
+	*os.File
+	size int64  // when it was last looked at; the newest segment grows
+	buf  []byte // has the last run
+}
+
+// readAt fills b. It returns errBreak if the file is too short.
+func (f *segmentFile) readAt(b []byte, offset int64) error {
+	_, err := f.ReadAt(b, offset)
+	if errors.Is(err, io.EOF) {
+		return errBreak
+	}
+	return err
+}
+
+// header reads the header of the segment that the file's name promises, or returns errBreak.
+func (f *segmentFile) header(generation, number uint64) (header, error) {
+	var b [headerSize]byte
+	if err := f.readAt(b[:], 0); err != nil {
+		return header{}, err
+	}
+	start := Position{le.Uint64(b[1:]), le.Uint64(b[9:]), headerSize, le.Uint32(b[headerSize-4:]),
+		cluster.LSN(le.Uint64(b[17:]))}
+	switch {
+	case start.Sum != crc32.Checksum(b[:headerSize-4], castagnoli):
+		return header{}, errBreak
+	case b[0] != format:
+		return header{}, fmt.Errorf("%w: %s has format %d, this release knows %d; use a newer one",
+			storage.ErrForeign, f.Name(), b[0], format)
+	case start.Generation != generation || start.Segment != number:
+		return header{}, errBreak
+	}
+	return header{start, le.Uint32(b[25:]), int64(le.Uint64(b[29:]))}, nil
+}
+
+// frame reads the frame at a position and returns its end, or errBreak. The run's entries are valid
+// until the next call.
+func (f *segmentFile) frame(at Position) (Run, Position, error) {
+	var b [frameSize]byte
+	if err := f.readAt(b[:], at.Offset); err != nil {
+		return Run{}, at, err
+	}
+	length, last := int64(le.Uint32(b[4:])), cluster.LSN(le.Uint64(b[8:]))
+	end := at.Offset + int64(frameSize) + length
+	if end > f.size {
+		info, err := f.Stat()
+		if err != nil {
+			return Run{}, at, err
+		}
+		f.size = info.Size()
+	}
+	// A damaged length must not make it allocate more than the file has.
+	if last <= at.LSN || length > MaxRun || end > f.size {
+		return Run{}, at, errBreak
+	}
+	f.buf = slices.Grow(f.buf[:0], int(length))[:length]
+	if err := f.readAt(f.buf, end-length); err != nil {
+		return Run{}, at, err
+	}
+	sum := crc32.Update(crc32.Update(at.Sum, castagnoli, b[4:]), castagnoli, f.buf)
+	if sum != le.Uint32(b[:]) {
+		return Run{}, at, errBreak
+	}
+	at.Offset, at.Sum, at.LSN = end, sum, last
+	return Run{f.buf, last, storage.CommitPoint{
+		Group: cluster.GroupID(b[16:32]),
+		Epoch: cluster.Epoch(le.Uint64(b[32:])),
+		LSN:   cluster.LSN(le.Uint64(b[40:])),
+	}}, at, nil
+}

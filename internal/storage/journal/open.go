@@ -1,0 +1,140 @@
+package journal
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// Open opens the journal in a directory, which may have other files too. It verifies what follows
+// the safe position, and reads only the headers of the tail. All that the journal holds afterwards
+// is flushed. Segments that are no part of it are removed.
+func Open(dir string, safe Position, o Options) (*Journal, error) {
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes)
+	if o.FS == nil {
+		o.FS = disk.OS{}
+	}
+	j := &Journal{dir: dir, generation: safe.Generation, o: o, marks: []Position{safe}, end: safe}
+	err := j.findTail(safe)
+	if err == nil {
+		err = j.findEnd()
+	}
+	if err == nil && j.end.LSN < o.Reached {
+		err = fmt.Errorf("%w: it ends at LSN %d, and had reached %d",
+			storage.ErrDamaged, j.end.LSN, o.Reached)
+	}
+	if err == nil {
+		err = j.tidy(safe)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open the journal in %s: %w", dir, err)
+	}
+	j.named, j.flushed = j.end.Segment, j.end
+	return j, nil
+}
+
+// isMissing reports whether an error says that the chain has no more links. Any other error says
+// nothing about what the files hold.
+func isMissing(err error) bool { return errors.Is(err, errBreak) || errors.Is(err, fs.ErrNotExist) }
+
+// inspect reads the header of a segment. It describes the file even if the header is damaged.
+func (j *Journal) inspect(number uint64) (segment, header, error) {
+	f, err := os.Open(j.path(number))
+	if err != nil {
+		return segment{}, header{}, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return segment{}, header{}, err
+	}
+	h, err := (&segmentFile{File: f}).header(j.generation, number)
+	return segment{number, h.made, info.Size()}, h, err
+}
+
+// findTail lists the segment of the safe position, and those before it back to the first that is
+// missing or damaged.
+func (j *Journal) findTail(safe Position) error {
+	for number := safe.Segment; number > 0; number-- {
+		s, h, err := j.inspect(number)
+		if err == nil || number == safe.Segment && errors.Is(err, errBreak) {
+			j.segments = append(j.segments, s) // what follows the safe position needs no header
+		}
+		if isMissing(err) {
+			break
+		} else if err != nil {
+			return err
+		}
+		j.marks = append(j.marks, h.start)
+	}
+	slices.Reverse(j.segments)
+	slices.Reverse(j.marks)
+	return nil
+}
+
+// findEnd follows the chain from the safe position for as long as it is whole.
+func (j *Journal) findEnd() error {
+	for {
+		if err := j.passFrames(); !isMissing(err) {
+			return err
+		}
+		s, h, err := j.inspect(j.end.Segment + 1)
+		if isMissing(err) || err == nil && !h.follows(j.end) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		j.segments = append(j.segments, s)
+		j.advance(h.start)
+	}
+}
+
+// passFrames moves the end over the frames of its segment. It returns why there are no more.
+func (j *Journal) passFrames() error {
+	file, err := os.Open(j.path(j.end.Segment))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	for f := (segmentFile{File: file}); ; {
+		_, end, err := f.frame(j.end)
+		if err != nil {
+			return err
+		}
+		j.advance(end)
+	}
+}
+
+// tidy flushes what a killed process has left to the operating system, and removes the segments
+// that are no part of the journal. They must not come back, because their numbers are used again.
+func (j *Journal) tidy(safe Position) error {
+	kept := map[string]bool{}
+	for _, s := range j.segments {
+		path := j.path(s.number)
+		if kept[path] = true; s.number >= safe.Segment {
+			if err := j.o.FS.Sync(path); err != nil {
+				return err
+			}
+		}
+	}
+	files, err := os.ReadDir(j.dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		path := filepath.Join(j.dir, f.Name())
+		if filepath.Ext(path) == filepath.Ext(nameFormat) && !kept[path] {
+			if err := j.o.FS.Remove(path); err != nil {
+				return err
+			}
+		}
+	}
+	return j.o.FS.Sync(j.dir)
+}
