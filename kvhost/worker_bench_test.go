@@ -20,7 +20,7 @@ import (
 //	go test ./kvhost -run NONE -bench ImpatientWorker -benchtime 4x -count 5
 func BenchmarkImpatientWorker(b *testing.B) {
 	n := openWorkerOverTCP(b)
-	for _, callers := range []int{16, 256} {
+	for _, callers := range []int{16, 64, 256} {
 		b.Run(fmt.Sprint("callers=", callers), func(b *testing.B) {
 			var patient, impatient float64
 			for b.Loop() {

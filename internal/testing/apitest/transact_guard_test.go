@@ -59,13 +59,16 @@ func TestGuardedTransactionNeedsItsLock(t *testing.T) {
 
 // The transaction is committed, but one group does not show it yet. The caller may die then.
 func TestNextHolderSeesGuardedWrites(t *testing.T) {
-	for _, dies := range []bool{false, true} {
+	for _, c := range []struct{ dies, sameSlot bool }{{}, {dies: true}, {sameSlot: true}} {
 		inBothCommits(t, func(t *testing.T, r *txRig) {
 			l, name := r.lockIn(0, time.Minute)
+			if c.sameSlot { // the commit resolves a write in the slot of the guard
+				r.a = []byte(name + "a")
+			}
 			resolves := []*messageFault{r.hold(aResolve, caller, primaryB),
 				r.hold(aResolve, primaryA, primaryB), r.hold(anAsk, primaryB, primaryA)}
-			c := r.transact(r.ctx, caller, r.guarded(l, r.a, r.b))
-			if r.has(primaryA, "10 -"); dies {
+			call := r.transact(r.ctx, caller, r.guarded(l, r.a, r.b))
+			if r.has(primaryA, "10 -"); c.dies {
 				r.Kill(caller)
 			}
 			released := r.start(func() error { return l.Release(r.ctx) })
@@ -84,7 +87,7 @@ func TestNextHolderSeesGuardedWrites(t *testing.T) {
 			for _, held := range resolves {
 				held.release()
 			}
-			<-c.done
+			<-call.done
 			released.ends(nil)
 			next.ends(nil).after(3*time.Second, 7*time.Second)
 		})

@@ -202,7 +202,8 @@ func TestRunsThatWaitForTheHeadOfAQueueHoldOnlyThat(t *testing.T) {
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
 		head, tail := r.key(1, "job/1"), r.key(1, "job/9")
 		r.set("", head, r.key(1, "job/2"), r.key(1, "job/3"))
-		open := make(chan struct{})
+		waiting, goOn := context.WithTimeout(r.ctx, time.Second) // so that a failure ends too
+		defer goOn()
 		var calls []*txCall
 		for range 3 {
 			calls = append(calls, r.transact(r.ctx, caller, func(tx *kv.Tx, run int) error {
@@ -212,7 +213,7 @@ func TestRunsThatWaitForTheHeadOfAQueueHoldOnlyThat(t *testing.T) {
 					return nil
 				}
 				jobs, err := scanAll(&tx.ReadTx, "job/", kv.Limit(1))
-				if <-open; err == nil {
+				if <-waiting.Done(); err == nil {
 					tx.Delete(jobs[0].Key)
 				}
 				return err
@@ -223,7 +224,7 @@ func TestRunsThatWaitForTheHeadOfAQueueHoldOnlyThat(t *testing.T) {
 			tx.Set(tail, []byte("new"))
 			return nil
 		}).ends(nil).ran(1).after(0, 0)
-		close(open)
+		goOn()
 		for _, c := range calls {
 			c.ends(nil)
 		}

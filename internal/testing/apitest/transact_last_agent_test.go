@@ -150,15 +150,20 @@ func TestCallerAsksTheLastAgentLate(t *testing.T) {
 	}
 }
 
-// The caller gives its commit up for lost, asks, and runs again. Only then the commit arrives.
+// The caller gives its commit up for lost, asks, and runs again. Only then the commit arrives:
+// while the home remembers the abandoned run, or when only the receipt is left. After 15 s the home
+// would refuse it for the age of its ID.
 func TestCommitAfterTheCallersAskIsRefused(t *testing.T) {
-	inTwoGroups(t, func(t *testing.T, r *txRig) {
-		late := r.delayForGood(aCommit, caller, primaryA)
-		r.transact(r.ctx, caller, r.addToBoth).ends(nil).ran(2)
-		late.release()
-		r.rests(0)
-		r.has(caller, "10 10")
-	})
+	for _, delay := range []time.Duration{0, 13 * time.Second} {
+		inTwoGroups(t, func(t *testing.T, r *txRig) {
+			late := r.delayForGood(aCommit, caller, primaryA)
+			r.transact(r.ctx, caller, r.addToBoth).ends(nil).ran(2)
+			time.Sleep(delay)
+			late.release()
+			r.rests(0)
+			r.has(caller, "10 10")
+		})
+	}
 }
 
 func TestSnapshotHasWhatALastAgentOverwrites(t *testing.T) {
