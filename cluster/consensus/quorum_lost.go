@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/wait"
@@ -78,10 +79,15 @@ func (c *Coordinator) loss() error {
 		return nil
 	}
 	advice := fmt.Sprintf("the state is on %q: stop that host and recover there", t.kept[0])
-	if len(t.kept) > 1 {
-		advice = fmt.Sprintf("the state is on %q: stop those hosts, recover on the one whose log "+
-			"ends in the highest term, and then at the highest entry, "+
-			"and empty the voter's directory on the others", t.kept)
+	const choose = "recover on the one whose log ends in the highest term, and then at the " +
+		"highest entry, and empty the voter's directory on the others"
+	switch {
+	case len(t.kept) > 1:
+		advice = fmt.Sprintf("the state is on %q: stop those hosts, %s", t.kept, choose)
+	case t.kept[0] == c.opts.ID && c.wasPutBack(): // its log does not list later voters
+		advice = fmt.Sprintf("the directory of %q was put back, and any other host may have a "+
+			"later state: stop all hosts, %s; if both have taken writes since, those of one side "+
+			"are lost", c.opts.ID, choose)
 	}
 	if len(t.silent) > 0 {
 		advice += fmt.Sprintf(" (%q do not answer, and may have state too)", t.silent)
@@ -96,13 +102,20 @@ func (c *Coordinator) loss() error {
 }
 
 // pollLoss asks the voters with state whether the majority is lost, while this voter is outside
-// their cluster. Their last word stands while they are down, as they are for Recover.
+// their cluster. Their last word stands while they are down, as they are for Recover, but not when
+// they come back without that state.
 func (c *Coordinator) pollLoss() {
+	var teller Peer
+	var toldOf cluster.ID // the generation that the teller had
 	for c.fsm.current().IsZero() && wait.Sleep(c.ctx, c.opts.Timing.Heartbeat) == nil {
 		var holders []Peer
-		for p, v := range c.probes.latest() {
+		answers := c.probes.latest()
+		for p, v := range answers {
 			if v.err == nil && !v.generation.IsZero() {
 				holders = append(holders, p)
+			}
+			if v.err == nil && p == teller && v.generation != toldOf {
+				c.evidence.noteLoss(nil)
 			}
 		}
 		if !c.readmits() && !errors.Is(c.life().SeatErr, ErrStateLost) {
@@ -111,6 +124,7 @@ func (c *Coordinator) pollLoss() {
 		replies := fanout.All(holders, c.askLoss)
 		if i := slices.IndexFunc(replies,
 			func(r wire.Reply) bool { return r.Code == wire.CodeOK && len(r.Body) > 0 }); i >= 0 {
+			teller, toldOf = holders[i], answers[holders[i]].generation
 			c.evidence.noteLoss(
 				&wire.RemoteError{Text: string(replies[i].Body), Cause: ErrMajorityLost})
 		} else if slices.ContainsFunc(replies, func(r wire.Reply) bool { return r.Err == nil }) {

@@ -2,6 +2,7 @@ package opsim
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -35,7 +36,8 @@ func advices() []advice {
 		{`have other Peers.*one list`, (*operator).useOneList},
 		{`start with that one, or an empty directory`, (*operator).startEmpty},
 		{`the state is on \[?([" \w]+?)\]?:.*kvctl recover`, (*operator).recoverBest},
-		{`recover on the one whose decisions you keep()`, (*operator).recoverBest},
+		{`may have a later state: stop all hosts.*one side are lost`, (*operator).keepOneHistory},
+		{`the one whose decisions you keep.*one side are lost`, (*operator).keepOneHistory},
 		{`voter "(\w)" at|dial (\w) at`, (*operator).startMissing},
 		{`start them with the new Peers; if their disks are gone`, (*operator).finishChange},
 		{`kvctl reset ([\w#]+)`, (*operator).reset},
@@ -213,14 +215,28 @@ func (o *operator) keepOneCluster(*host, []string) {
 }
 
 // recoverBest follows "For good" in docs/run/operations.md.
-func (o *operator) recoverBest(_ *host, found []string) {
-	candidates := o.named(found[1])
-	if found[1] == "" {
-		candidates = o.running()
+func (o *operator) recoverBest(_ *host, found []string) { o.recoverOneOf(o.named(found[1])) }
+
+// keepOneHistory recovers after a directory was put back. A host gives up its own writes only if it
+// also lacks some of the recovered one: then there are two sides.
+func (o *operator) keepOneHistory(*host, []string) {
+	best := o.recoverOneOf(o.running())
+	for _, h := range o.running() {
+		lacks := func(key string) bool { return !h.holds[key] }
+		if slices.ContainsFunc(slices.Collect(maps.Keys(best.holds)), lacks) {
+			maps.DeleteFunc(o.acked, func(key string, _ bool) bool {
+				return h.holds[key] && !best.holds[key]
+			})
+		}
 	}
+	o.lookAgain()
+}
+
+// recoverOneOf recovers the host with the latest log, and returns it, or nil if none runs.
+func (o *operator) recoverOneOf(candidates []*host) *host {
 	candidates = slices.DeleteFunc(candidates, func(h *host) bool { return h.Host == nil })
 	if len(candidates) == 0 {
-		return
+		return nil
 	}
 	all := o.running()
 	for _, h := range all {
@@ -245,6 +261,7 @@ func (o *operator) recoverBest(_ *host, found []string) {
 			o.start(h)
 		}
 	}
+	return best
 }
 
 // latestLog returns the stopped host whose log ends in the highest term, and then highest entry.
@@ -268,7 +285,7 @@ func (o *operator) finishChange(h *host, _ []string) {
 		o.startWith(h.peers, others)
 		return
 	}
-	o.recoverBest(h, []string{"", ""})
+	o.recoverOneOf(o.running())
 }
 
 func (o *operator) within(d time.Duration) context.Context {

@@ -53,6 +53,10 @@ func TestRegressions(t *testing.T) {
 	runSeed(t, 927)  // a host that had watched a lost cluster helped to found the next one
 	runSeed(t, 2106) // and such a host took the log of the next one
 	runSeed(t, 1505) // a new host took a cluster for lost, of which it knew no voter
+
+	runSeed(t, 100280) // a voter that was put back advised to recover from its own, older log
+	runSeed(t, 100489) // and had taken writes of its own since
+	runSeed(t, 100454) // hosts advised to recover on one whose directory had been replaced since
 }
 
 func runSeed(t *testing.T, seed uint64) {

@@ -117,7 +117,8 @@ var seats = [NumSeats]Row{
 	Diverged: {Name: "diverged", May: Forward, Fault: true,
 		Doc: "Its log contradicts another voter's.",
 		Remedy: "stop all voters, recover on the one whose decisions you keep, " +
-			"and empty the voter's directory on the others"},
+			"and empty the voter's directory on the others; if both have taken writes since, " +
+			"those of one side are lost"},
 }
 
 // Standing is what a host knows of its cluster as a whole.
