@@ -46,7 +46,7 @@ type Options struct {
 	MinInSync int
 	// MaxMemory limits the bytes that entries and their index take. Above it, writes fail with
 	// ErrFull, but deletions succeed. With Dir it limits the entries on the disk. LogBytes come on
-	// top, and so do the indexes of scans in memory while scans use them. 0 means no limit.
+	// top, and so do the indexes that scans build in memory. 0 means no limit.
 	//
 	// From 15/16 of the limit on, a primary deletes entries that were written with Evictable. Such
 	// entries fill any limit, so a node that has them may exceed it during a sync or a Restore: it

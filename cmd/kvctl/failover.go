@@ -5,9 +5,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"time"
 
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvhttp"
 )
 
 func failoverCommand() command {
@@ -61,25 +61,11 @@ func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
 	if status.err != nil {
 		return status.err
 	}
-	var orders []admin.Order
-	var text []string
-	var errs []error
-	for _, g := range status.Groups {
-		if e.order.Node = g.BestCopy; g.BestCopy == "" {
-			continue
-		}
-		_, check, err := e.check(ctx)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", g.BestCopy, err))
-			continue
-		}
-		orders, text = append(orders, e.order), append(text, check.Text...)
-		orders[len(orders)-1].Basis = check.Basis
-	}
+	orders, text, left := e.checkAll(ctx, status.Groups)
 	switch {
-	case orders == nil && errs == nil && !status.Serving:
+	case orders == nil && left == nil && !status.Serving:
 		return errors.New("the status names no copy to force; `kvctl status` says what to do")
-	case orders == nil && errs == nil:
+	case orders == nil && left == nil:
 		fmt.Fprintln(e.out, "All groups serve: nothing was changed.")
 	case orders == nil:
 	case e.dryRun:
@@ -89,11 +75,48 @@ func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
 			return err
 		}
 		for _, e.order = range orders {
-			e.giveUp = time.Now().Add(e.patience)
-			if err := e.repeat(ctx); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", e.order.Node, err))
+			if err := e.forceAgreed(ctx); err != nil {
+				left = append(left, fmt.Errorf("%s: %w", e.order.Node, err))
 			}
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(left...)
+}
+
+// checkAll returns the orders for the groups that can be forced, with what the operator is to read.
+// left says why other groups will stay dead.
+func (e *errand) checkAll(
+	ctx context.Context, groups []kvhttp.ClusterGroup,
+) (orders []admin.Order, text []string, left []error) {
+	for _, g := range groups {
+		var check admin.Check
+		err := errors.New("it has no copy to force now; see `kvctl status`")
+		if e.order.Node = g.BestCopy; g.BestCopy != "" {
+			_, check, err = e.check(ctx)
+		} else if g.State != "dead" {
+			continue
+		}
+		if err != nil {
+			err = fmt.Errorf("the group of slots %s is left out: %w", g.SlotRanges, err)
+			text, left = append(text, "WARNING: "+err.Error()), append(left, err)
+			continue
+		}
+		order := e.order
+		order.Basis = check.Basis
+		orders, text = append(orders, order), append(text, check.Text...)
+	}
+	return orders, text, left
+}
+
+// forceAgreed carries out an order, unless its facts have changed since the operator saw them. A
+// member with later data may have come up, and it was kvctl that chose the copy.
+func (e *errand) forceAgreed(ctx context.Context) error {
+	addr, check, err := e.check(ctx)
+	if err != nil {
+		return err
+	}
+	if check.Basis != e.order.Basis {
+		return errors.New("its group has changed meanwhile, and was not forced; run this again")
+	}
+	return e.finish(ctx, addr, check)
 }

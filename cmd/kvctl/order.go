@@ -71,16 +71,12 @@ func asking(cmd command) command {
 	return cmd
 }
 
+// run repeats the order only while the handler says that it has not happened.
 func (e *errand) run(ctx context.Context, c *console) (err error) {
 	if e.client, err = c.connect(); err != nil {
 		return err
 	}
 	e.console, e.giveUp = c, time.Now().Add(e.patience)
-	return e.repeat(ctx)
-}
-
-// repeat tries the order again only while the handler says that it has not happened.
-func (e *errand) repeat(ctx context.Context) error {
 	for told := ""; ; {
 		err := e.attempt(ctx)
 		kind := admin.KindOf(err)
@@ -126,6 +122,11 @@ func (e *errand) attempt(ctx context.Context) error {
 	default:
 		printParagraphs(e.errs, check.Text)
 	}
+	return e.finish(ctx, addr, check)
+}
+
+// finish carries out an order that has passed its check, and prints the outcome.
+func (e *errand) finish(ctx context.Context, addr string, check admin.Check) error {
 	e.order.Basis = check.Basis
 	result, err := e.carryOut(ctx, addr, check.Limit+2*checkTimeout)
 	if err == nil {

@@ -131,7 +131,9 @@ func TestOneCommandForcesAllGroups(t *testing.T) {
 		d.kvctl("status", 1, "kvctl failover -force -all")
 		d.kvctl("failover -force -all -dry-run", 0, "n3 will take over", "n5 will take over")
 		d.kvctl("failover -force -all", 1, "MAY BE LOST") // nobody agrees
-		d.typing(strings.NewReader("yes\n"), "failover -force -all", 0, "n3 leads", "n5 leads")
+		d.typing(yesAfter(func() { c.Kill(5) }), "failover -force -all", 1, "n3 leads",
+			"n5: its group has changed")
+		d.kvctl("failover -force -all -yes", 0, "n5 leads")
 		for _, tag := range keys {
 			d.reads(c.Node(2), "{"+tag+"}0", nil)
 			d.reads(c.Node(2), "{"+tag+"}1", kv.ErrNotFound)

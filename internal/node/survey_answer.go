@@ -62,7 +62,7 @@ func (n *Node) describe() survey.Node {
 	if c, ok := n.cfg.Cache(); ok {
 		u := c.Usage()
 		if d.Kept, d.Limit = u.Kept, c.Budget().Limit(); u.Evictable == 0 {
-			d.Kept = c.Held() - u.Tombstones // with the index
+			d.Kept = c.Held() - u.Tombstones - u.ScanIndexes // with the hash table
 		}
 	}
 	if n.cfg.Plan != nil && n.cfg.ID.Host() == string(n.cfg.ID) {

@@ -48,6 +48,8 @@ type Usage struct {
 	Evictable  int64
 	Tombstones int64
 	Kept       int64 // all other records
+	// ScanIndexes are no records. Held counts them, but they take no space from writers.
+	ScanIndexes int64
 }
 
 // Budget is the limit of an engine. It wakes whoever frees space before the limit is reached.

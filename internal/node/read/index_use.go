@@ -10,7 +10,7 @@ import (
 )
 
 // indexUseLasts is how long after a scan the key index counts as in use. An engine in memory keeps
-// its index for as long.
+// its index for as long, if that fits.
 const indexUseLasts = 10 * time.Minute
 
 // indexUse knows when scans have read this node's key index. The engine cannot tell: it has an

@@ -2,6 +2,7 @@ package badger
 
 import (
 	"errors"
+	"os"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -25,5 +26,26 @@ func TestCloseOnAFullDiskWaitsForSpace(t *testing.T) {
 		time.Sleep(time.Minute)
 		l.e = openTest(t, Options{Dir: l.e.o.Dir})
 		l.first("a")
+	})
+}
+
+func TestReplacedDatabaseWaitsForNoSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
+		bulk(t, e, 0, 1000)
+		old := e.cur.Load()
+		var free atomic.Int64
+		free.Store(32 << 10)
+		old.free = func(string) (int64, error) { return free.Load(), nil }
+		if old.roomForMemtables() == nil {
+			t.Error("the disk has space")
+		}
+		check(t, e.Reset())
+		time.Sleep(time.Minute)
+		if _, err := os.Stat(old.dir); err == nil || e.queue.Err() != nil {
+			t.Errorf("the old database is still there, or the engine has failed: %v", e.queue.Err())
+		}
+		free.Store(1 << 30)
+		check(t, e.Close())
 	})
 }

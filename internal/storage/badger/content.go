@@ -97,6 +97,16 @@ func (c *content) format(d *stats.Delta) error {
 	return b.commitBase(0)
 }
 
+// destroy closes the database and removes it, unless CURRENT may name it. It does not wait for
+// space to store what it is about to remove, because its own files may be what fills the disk.
+func (c *content) destroy() (err error) {
+	if !c.kept.Load() && c.roomForMemtables() != nil {
+		c.monitor.Close()
+		err = c.db.DropAll()
+	}
+	return errors.Join(err, c.close(), c.remove())
+}
+
 // remove deletes the closed database's files, unless CURRENT may name it.
 func (c *content) remove() error {
 	if c.dir == "" || c.kept.Load() {

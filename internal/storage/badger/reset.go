@@ -24,7 +24,7 @@ func (e *Engine) Reset() error {
 			return err
 		}
 		if err := e.switchTo(c, name); err != nil {
-			return errors.Join(fmt.Errorf("reset: %w", err), c.close(), c.remove())
+			return errors.Join(fmt.Errorf("reset: %w", err), c.destroy())
 		}
 		e.stalls.Reset()
 		e.queue.Revive()
@@ -83,11 +83,10 @@ func (e *Engine) switchTo(c *content, name string) error {
 
 // discard closes a content that was the base, and removes it or sets it aside.
 func (e *Engine) discard(old *content) error {
-	err := old.close()
 	if e.setsAside(old) {
-		return errors.Join(err, e.dir.KeepAside(filepath.Base(old.dir)))
+		return errors.Join(old.close(), e.dir.KeepAside(filepath.Base(old.dir)))
 	}
-	return errors.Join(err, old.remove())
+	return old.destroy()
 }
 
 func (e *Engine) setsAside(c *content) bool {

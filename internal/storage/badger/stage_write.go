@@ -272,7 +272,7 @@ func (s *staging) discard() error {
 	switch b := s.build.Load(); {
 	case s.fresh != nil:
 		s.b.discard()
-		err = errors.Join(err, s.fresh.close(), s.fresh.remove())
+		err = errors.Join(err, s.fresh.destroy())
 	case b != nil:
 		err = errors.Join(err, b.Discard(s.e.checkDisk() == nil),
 			s.e.o.Hooks.fs().RemoveAll(s.e.storePath(s.name)))

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -145,6 +146,63 @@ func TestFailureLastsUntilTheNextOpen(t *testing.T) {
 		appendUpTo(t, again, 9)
 		expectRuns(t, again, 0, 9)
 	}
+}
+
+// forgetfulFS has files that reach the disk only with a flush that succeeds. One that fails drops
+// the writes before it, although reads still show them.
+type forgetfulFS struct {
+	quickFS
+	fails bool
+	disk  map[string][]byte
+}
+
+type forgetfulFile struct {
+	disk.File
+	fs    *forgetfulFS
+	path  string
+	dirty map[int64][]byte // by offset
+}
+
+func (f *forgetfulFS) OpenFile(path string, flag int) (disk.File, error) {
+	file, err := f.quickFS.OpenFile(path, flag)
+	return forgetfulFile{file, f, path, map[int64][]byte{}}, err
+}
+
+func (f forgetfulFile) WriteAt(b []byte, offset int64) (int, error) {
+	f.dirty[offset] = bytes.Clone(b)
+	return f.File.WriteAt(b, offset)
+}
+
+func (f forgetfulFile) Sync() error {
+	defer clear(f.dirty)
+	if f.fs.fails {
+		return syscall.EIO
+	}
+	if f.fs.disk[f.path] == nil {
+		f.fs.disk[f.path] = make([]byte, 1000)
+	}
+	for offset, b := range f.dirty {
+		copy(f.fs.disk[f.path][offset:], b)
+	}
+	return nil
+}
+
+func TestRunsOfAFailedFlushAreWrittenAgain(t *testing.T) {
+	dir, fs := t.TempDir(), &forgetfulFS{fails: true, disk: map[string][]byte{}}
+	j := open(t, dir, Start(1, 0), Options{FS: fs})
+	appendUpTo(t, j, 3)
+	if _, err := j.Flush(); err == nil {
+		t.Fatal("the flush has succeeded")
+	}
+	fs.fails = false
+	j = open(t, dir, Start(1, 0), Options{FS: fs})
+	appendUpTo(t, j, 5)
+	_, err := j.Flush()
+	check(t, err)
+	for _, path := range []string{j.path(1), j.path(2)} { // the power fails
+		change(t, path, func([]byte) []byte { return fs.disk[path] })
+	}
+	expectRuns(t, open(t, dir, Start(1, 0), small), 0, 5)
 }
 
 func FuzzSegment(f *testing.F) {

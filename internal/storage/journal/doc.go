@@ -10,7 +10,7 @@
 // that position to [Open], and replays the runs behind it.
 //
 // What lies before the safe position is the tail. It serves readers that are behind, and nothing
-// depends on it. So Open does not read it, damage there only shortens it, and [Journal.Trim]
+// depends on it. So Open reads only its headers, damage there only shortens it, and [Journal.Trim]
 // removes it. To begin anew, the owner records the [Start] of another generation and opens that.
 //
 // # After a crash

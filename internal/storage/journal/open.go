@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
@@ -67,7 +69,7 @@ func (j *Journal) findTail(safe Position) error {
 		if err == nil || number == safe.Segment && errors.Is(err, errBreak) {
 			j.segments = append(j.segments, s) // what follows the safe position needs no header
 		}
-		if isMissing(err) {
+		if isMissing(err) || number < safe.Segment && errors.Is(err, syscall.EIO) {
 			break
 		} else if err != nil {
 			return err
@@ -118,10 +120,15 @@ func (j *Journal) tidy(safe Position) error {
 	kept := map[string]bool{}
 	for _, s := range j.segments {
 		path := j.path(s.number)
-		if kept[path] = true; s.number >= safe.Segment {
-			if err := j.o.FS.Sync(path); err != nil {
-				return err
-			}
+		if kept[path] = true; s.number < safe.Segment {
+			continue
+		}
+		from := int64(0)
+		if s.number == safe.Segment {
+			from = safe.Offset
+		}
+		if err := j.writeAgain(path, from, s.bytes); err != nil {
+			return err
 		}
 	}
 	files, err := os.ReadDir(j.dir)
@@ -137,4 +144,18 @@ func (j *Journal) tidy(safe Position) error {
 		}
 	}
 	return j.o.FS.Sync(j.dir)
+}
+
+// writeAgain writes a part of a file as it is, and flushes it. A flush alone would not do. After
+// one that has failed, Linux may still show the bytes from its cache, and take them for flushed.
+func (j *Journal) writeAgain(path string, from, to int64) error {
+	f, err := j.o.FS.OpenFile(path, os.O_RDWR)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.NewOffsetWriter(f, from), io.NewSectionReader(f, from, max(0, to-from)))
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
 }

@@ -72,6 +72,7 @@ func (e *Engine) Usage() (u storage.Usage) {
 		u.Kept += sh.live - sh.cached.bytes - sh.tombBytes
 		sh.mu.RUnlock()
 	}
+	u.ScanIndexes = e.cfg.indexes.Load()
 	return u
 }
 

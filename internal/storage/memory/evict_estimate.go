@@ -13,7 +13,7 @@ func (e *Engine) CouldFit(slots *storage.SlotMask, size int) bool {
 		sh.mu.RLock()
 		need -= sh.freeable(slots[i])
 		sh.mu.RUnlock()
-		if e.held.Load()+need <= e.max {
+		if e.held.Load()-e.cfg.indexes.Load()+need <= e.max {
 			return true
 		}
 	}
@@ -40,7 +40,7 @@ func (t *table) freeable(slots uint64) int64 {
 	}
 	tombstones := tombstoneRefSize * int64(t.tombstones.n)
 	if evictable+t.tombBytes == t.live {
-		return all + tombstones + t.sortedBytes()
+		return all + tombstones
 	}
 	// The cleaner moves what stays to blocks that it does not fill.
 	return whole + tombstones + max(0, parts-int64(t.blockSize()))

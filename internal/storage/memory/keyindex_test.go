@@ -272,6 +272,10 @@ func TestIndexesThatDoNotFitStopNoWriter(t *testing.T) {
 			}
 			noError(t, w.e.Reserve(1000))
 			w.e.Release(1000)
+			if u := w.e.Usage(); !w.e.CouldFit(new(storage.SlotMask), 1000) ||
+				w.e.Held()-u.ScanIndexes != before {
+				t.Fatalf("the estimate counts the indexes, or the usage does not: %+v", u)
+			}
 			if err := w.e.Reserve(limit / 4); !errors.Is(err, storage.ErrFull) {
 				t.Fatalf("a write that does not fit without the indexes: %v", err)
 			}
