@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
@@ -43,7 +44,8 @@ func (c *Coordinator) tally() (t tally) {
 			t.silent = append(t.silent, id)
 		case s.generation == ours:
 			t.kept = append(t.kept, id)
-		case s.disk != cmp.Or(disk, c.firstDisk(id)), !s.disk.IsZero() && s.bootstraps && !s.blank:
+		case s.disk != cmp.Or(disk, c.firstDisk(id)), !s.disk.IsZero() && s.bootstraps && !s.blank,
+			s.generation.IsZero() && c.saysNoLog(id):
 			t.lost = append(t.lost, id)
 		}
 		if !s.generation.IsZero() && s.generation != ours {
@@ -55,6 +57,17 @@ func (c *Coordinator) tally() (t tally) {
 	}
 	slices.Sort(t.kept)
 	return t
+}
+
+// saysNoLog reports whether a voter has lately said that it has no log. Its probe does not tell
+// that once it has watched a cluster, but it too can take part only if a leader admits it.
+func (c *Coordinator) saysNoLog(id string) bool {
+	for _, m := range c.claims.all() {
+		if m.ID == id && m.Addr != "" && !m.HasLog && time.Since(m.at) < 2*c.stepTimeout() {
+			return true
+		}
+	}
+	return false
 }
 
 // blocks reports whether the voters other than these are no majority.
