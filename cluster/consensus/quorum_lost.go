@@ -44,6 +44,9 @@ func (c *Coordinator) tally() (t tally) {
 			t.silent = append(t.silent, id)
 		case s.generation == ours:
 			t.kept = append(t.kept, id)
+			if !disk.IsZero() && s.disk != disk { // it has a log, but the vote is another disk's
+				t.lost = append(t.lost, id)
+			}
 		case s.disk != cmp.Or(disk, c.firstDisk(id)), !s.disk.IsZero() && s.bootstraps && !s.blank,
 			s.generation.IsZero() && c.saysNoLog(id):
 			t.lost = append(t.lost, id)
