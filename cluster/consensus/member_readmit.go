@@ -132,6 +132,7 @@ func (c *Coordinator) claim(w wish) error {
 	case s.server == serverid.WithDisk(m.ID, m.disk) && s.generation != c.storedID(serverIDKey) &&
 		(!c.idNamesDisk() || c.fsm.current().IsZero()):
 		c.notice(membership.Admitted, nil)
+		c.notice(membership.Listed, nil) // it may have stood by so far
 		return c.takeServerID(s.generation)
 	case s.server == c.serverID() || w == wishServerID:
 	case s.server == "":

@@ -59,6 +59,7 @@ func TestRegressions(t *testing.T) {
 	runSeed(t, 100454) // hosts advised to recover on one whose directory had been replaced since
 	runSeed(t, 100813) // a founder that never got the log did not count as lost
 	runSeed(t, 102443) // nor did an old directory whose vote had gone to another disk
+	runSeed(t, 101902) // a host that was admitted still stood by, and so did not report the loss
 }
 
 func runSeed(t *testing.T, seed uint64) {
