@@ -12,7 +12,7 @@ import (
 func TestDirectoryBehindALinkIsMeasured(t *testing.T) {
 	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 	if err := os.Symlink(dir, link); err != nil {
-		t.Skip("no symbolic links here:", err)
+		t.Fatal(err)
 	}
 	data := make([]byte, 1<<20)
 	rand.Read(data) // a file system may compress
