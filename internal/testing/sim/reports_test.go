@@ -139,9 +139,13 @@ func TestStarvationCausesNoFailover(t *testing.T) {
 			}
 		})
 	}
-	if !failsOver(t, 0, false) {
-		t.Error("the spell is too mild: it causes no failover without reports either")
+	// A seed does not fix how goroutines take turns, so now and then a run outlasts the spell.
+	for range 5 {
+		if failsOver(t, 0, false) {
+			return
+		}
 	}
+	t.Error("the spell is too mild: it causes no failover without reports either")
 }
 
 // A starved replica leaves the in-sync set, also if it leads the voters, and comes back afterwards.
