@@ -155,6 +155,26 @@ func TestLongLeaseOutlastsItsLeader(t *testing.T) {
 	}
 }
 
+// A primary that answers a failover asks for no lease. Its word that it has given up the long one
+// must reach the leader all the same.
+func TestAnswerToAFailoverEndsALongLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLessor(t, t.TempDir())
+		l.holdLong()
+		id := cluster.NewTransitionID()
+		on := l.leader().View().Groups[l.beat.Group].On()
+		decide(t, l.leader(), cluster.Begin{On: on, Kind: cluster.Failover, ID: id})
+		l.beat.Seq++
+		l.beat.WantLease, l.beat.Unstretched, l.beat.Sealed.Transition = false, true, id
+		_, err := l.members[l.follower()].Beat(within(t, time.Minute), l.beat)
+		must(t, err)
+		l.expiry = time.Now().Add(cluster.DefaultLease)
+		if late := l.beyondLease(); late > cluster.DefaultLease/2 {
+			t.Errorf("the leader has waited %v too long", late)
+		}
+	})
+}
+
 // A voter learns of the lease from a snapshot alone.
 func TestInstalledSnapshotTellsOfLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -23,14 +23,16 @@ func encodeBeat(v cluster.Beat) []byte {
 	b = binary.AppendUvarint(b, uint64(v.Incarnation))
 	b = append(b, v.Group[:]...)
 	b = binary.AppendUvarint(b, uint64(v.Epoch))
-	want := byte(0)
-	if v.WantLease {
+	want := byte(0) // a release reads the values that it does not know as 0
+	switch {
+	case v.WantLease && v.Unstretched:
+		want = 2
+	case v.WantLease:
 		want = 1
-		if v.Unstretched {
-			want = 2
-		}
-	} else if v.Sealed.Restarted {
-		want = 3 // earlier releases read this as 0
+	case v.Sealed.Restarted: // such a process has held no lease
+		want = 3
+	case v.Unstretched:
+		want = 4
 	}
 	b = append(b, want)
 	b = append(b, v.Sealed.Transition[:]...)
@@ -55,7 +57,7 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 	v.Group = r.ID()
 	v.Epoch = cluster.Epoch(r.Uvarint())
 	want := r.U8()
-	v.WantLease, v.Unstretched = want == 1 || want == 2, want == 2
+	v.WantLease, v.Unstretched = want == 1 || want == 2, want == 2 || want == 4
 	v.Sealed.Restarted = want == 3
 	v.Sealed.Transition = r.ID()
 	v.Sealed.Last = cluster.Epoch(r.Uvarint())
