@@ -72,6 +72,8 @@ type Coordinator struct {
 	began, interrupted wait.Event
 	yielded            atomic.Pointer[yielded]
 	missing            missing // missing voters, and why they are missing
+	// followed is when this voter last learned that another one leads.
+	followed atomic.Pointer[time.Time]
 
 	seedsMu sync.Mutex                     // held to change voters, but never across a wait
 	seeds   []Peer                         // nodes that answered at Options.Seeds

@@ -134,6 +134,9 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 	if s.Leads = c.raft().IsLeader() && !c.hasYielded(); !s.Leads {
 		return s
 	}
+	if at := c.followed.Load(); at != nil {
+		s.Followed = *at
+	}
 	if c.store != nil {
 		s.Write = c.store.WriteTime()
 		if began, writes := c.store.WritingSince(); writes {

@@ -134,6 +134,9 @@ func (c *Coordinator) raftEnv() raftnode.Env {
 		},
 		OnSnapshot: func() { c.inherited.gotEntries(c.clock.Now()) },
 		OnLeader: func(node string, term uint64) {
+			if node != "" && node != c.opts.ID {
+				c.followed.Store(new(time.Now()))
+			}
 			if c.polls.leaders.note(node, term); node != "" {
 				c.elected.Notify()
 			}

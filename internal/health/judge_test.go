@@ -345,6 +345,10 @@ func TestJudgePrimary(t *testing.T) {
 			s.b.Link = Link{Flaps: true, Detours: []string{"C"}}
 			s.c.Link = Link{Flaps: s.during(1, 60), Detours: []string{"B"}}
 		}, "1.0 hands over to B: slow link"},
+		{"its links are too slow for a hand-over", func(s scene) {
+			s.b.Link = Link{ShutOut: true, Distance: ms, RoundTrip: 300 * ms}
+			s.c.Link = s.b.Link
+		}, "2.5 says slow link, declines"},
 		{"nobody can dial it", func(s scene) { s.b.Link.ShutOut, s.c.Link.ShutOut = true, true },
 			"2.5 hands over to B: slow link"},
 		{"all its links break", func(s scene) {
@@ -472,9 +476,9 @@ func TestJudgeLeader(t *testing.T) {
 			"{starved [a b] 3.2s 0s} at 3s 4s"},
 		{"all are starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{Delay: 1e8})}, ""},
 		{"its port is closed", LeaderSigns{Followers: two(Follower{Mute: true})},
-			"{unreachable [a b] 1s 0s} at 0s 1s 2s 4s"},
+			"{unreachable [a b] 1s 0s} at 0s 200ms 400ms 600ms"},
 		{"its links break", LeaderSigns{Followers: two(Follower{Breaks: 1})},
-			"{slow link [a b] 1s 0s} at 200ms 1.2s 2.2s 4.2s"},
+			"{slow link [a b] 1s 0s} at 200ms 400ms 600ms 800ms"},
 		{"one link breaks",
 			LeaderSigns{Followers: []Follower{{ID: "a", Breaks: 1}, {ID: "b"}}}, ""},
 		{"it is far", LeaderSigns{Followers: two(Follower{RoundTrip: 400 * ms})},
@@ -486,8 +490,8 @@ func TestJudgeLeader(t *testing.T) {
 		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
 	} {
 		var memory LeaderMemory
-		got := ""
-		for at := time.Duration(0); at < 5*time.Second; at += Period {
+		got, searches := "", 0
+		for at := time.Duration(0); at < 5*time.Second && searches < 4; at += Period {
 			c.s.Now, c.s.Leads = start.Add(at), true
 			for i, f := range c.s.Followers {
 				c.s.Followers[i].Breaks += min(f.Breaks, 1)
@@ -495,10 +499,35 @@ func TestJudgeLeader(t *testing.T) {
 			var v LeaderVerdict
 			if v, memory = JudgeLeader(memory, c.s); len(v.To) > 0 {
 				got = fmt.Sprint(cmp.Or(got, fmt.Sprint(v, " at")), " ", at)
+				searches++
 			}
 		}
 		if got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestLeaderIsHeldDownOnlyIfAnotherHasLed(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		var memory LeaderMemory
+		s := LeaderSigns{Now: start, Delay: 200 * ms, Followers: []Follower{{ID: "a"}, {ID: "b"}}}
+		searches := func(leads bool) (found bool) {
+			for range 2 * reliefAfter / Period {
+				var v LeaderVerdict
+				s.Now, s.Leads = s.Now.Add(Period), leads
+				v, memory = JudgeLeader(memory, s)
+				found = found || len(v.To) > 0
+			}
+			return found
+		}
+		searches(true)
+		searches(false)
+		if replaced {
+			s.Followed = s.Now
+		}
+		if again := searches(true); again == replaced {
+			t.Errorf("another has led: %v; it searches again: %v", replaced, again)
 		}
 	}
 }

@@ -210,7 +210,7 @@ func (l *look) giveWay() {
 	failed := l.hasFailedToHandOver()
 	switch {
 	case cause >= cluster.Unreachable, failed && cause != cluster.Well,
-		l.isTooSlowToHandOver(cause) && feature.Health.OpenAt(l.View.Level):
+		l.isTooSlowToHandOver(cause, heir) && feature.Health.OpenAt(l.View.Level):
 		// A hand-over needs this node's disk, links and processors, many times. A failover does
 		// not.
 		if feature.Health.OpenAt(l.View.Level) {
@@ -225,8 +225,9 @@ func (l *look) giveWay() {
 	}
 }
 
-func (l *look) isTooSlowToHandOver(cause cluster.Ailment) bool {
+func (l *look) isTooSlowToHandOver(cause cluster.Ailment, heir *member) bool {
 	return cause == cluster.SlowDisk && l.self.Lag > l.Lease/5 ||
+		cause == cluster.SlowLink && heir.Link.RoundTrip-heir.Link.Distance > l.Lease/5 ||
 		cause == cluster.Starved && !l.self.starved.IsZero() && l.self.Delay > l.Lease/2
 }
 

@@ -14,8 +14,10 @@ const (
 	// With the former, a primary still gets its lease from the next leader in time.
 	leaderStall = 350 * time.Millisecond
 	leaderWrite = 100 * time.Millisecond
-	// The pause between two searches for a successor grows while the leader stays sick.
+	// The pause between two searches for a successor grows while the leader stays sick. It does
+	// not if the leader's links fail, because most searches then fail by chance.
 	searchPauseMin, searchPauseMax = time.Second, 16 * time.Second
+	searchPauseLinks               = 2 * Period
 	// trialLimit is how long a successor may take for its trial if the leader's disk is well.
 	trialLimit = time.Second
 	// A leader is far if the round trip to its nearest follower takes leaderFar. A renewal takes
@@ -28,6 +30,8 @@ const (
 type LeaderSigns struct {
 	Now   time.Time
 	Leads bool // otherwise the rest is zero
+	// Followed is when it last learned that another voter leads.
+	Followed time.Time
 	// Write is how long a write to its log usually takes. Stall is how long the one under way has.
 	Write, Stall time.Duration
 	Delay        time.Duration // the scheduling delay of its process
@@ -63,7 +67,8 @@ type LeaderMemory struct {
 	next               time.Time // of the searches for a successor
 	counted            time.Time
 	breaks             map[string]int // Follower.Breaks at the time counted
-	searched           bool           // for a cause that may follow the lead
+	searched           time.Time      // the last search, if its cause may follow the lead
+	paused             bool           // it did not lead at the last look
 	gaveUp             HoldDown
 }
 
@@ -71,13 +76,16 @@ type LeaderMemory struct {
 //
 // A voter that has given up the lead gets it back only if the next leader fails, or is sick in
 // turn. A hold-down limits the latter, except for a disk or a closed port, which are sick whoever
-// leads.
+// leads. A voter that has won the very election that was to replace it has no hold-down.
 func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	if !s.Leads {
-		if m.searched {
-			m.gaveUp = m.gaveUp.Start(s.Now)
+		return LeaderVerdict{}, LeaderMemory{gaveUp: m.gaveUp, searched: m.searched, paused: true}
+	}
+	if m.paused {
+		if !m.searched.IsZero() && s.Followed.After(m.searched) {
+			m.gaveUp = m.gaveUp.Start(s.Followed)
 		}
-		return LeaderVerdict{}, LeaderMemory{gaveUp: m.gaveUp}
+		m.searched, m.paused = time.Time{}, false
 	}
 	if s.Now.Sub(m.counted) >= window {
 		m.counted, m.breaks = s.Now, map[string]int{}
@@ -107,7 +115,12 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 		v.Within = max(s.Write, s.Stall) / 2
 	}
 	m.next = s.Now.Add(min(max(searchPauseMin, s.Now.Sub(m.sick)), searchPauseMax))
-	m.searched = v.Cause < cluster.SlowDisk
+	if v.Cause == cluster.Unreachable || v.Cause == cluster.SlowLink && v.Reach == 0 {
+		m.next = s.Now.Add(searchPauseLinks)
+	}
+	if m.searched = (time.Time{}); v.Cause < cluster.SlowDisk {
+		m.searched = s.Now
+	}
 	return v, m
 }
 
