@@ -106,6 +106,8 @@ func (p *planner) addHosts(hosts Hosts) {
 		p.byID[id] = &host{HostInfo: info, Host: h}
 		if h.Starved {
 			p.byID[id].sick = "is starved"
+		} else if h.Unsteady {
+			p.byID[id].sick = "comes and goes"
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.byID)) {

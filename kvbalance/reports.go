@@ -167,7 +167,7 @@ func (r *runner) inputs(v cluster.View) (Hosts, Sizes) {
 				sizes[s] = max(sizes[s], bytes)
 			}
 		}
-		h.Starved = r.starved(id)
+		h.Starved, h.Unsteady = r.starved(id), r.returns.unsteady(id, h, time.Now())
 		hosts[id] = h
 	}
 	me := hosts[r.ID]

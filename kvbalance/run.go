@@ -41,7 +41,7 @@ func Run(ctx context.Context, l Local, o Options) error {
 	r := &runner{
 		Options: o, local: l, roll: roll{answers: map[string]answer{}},
 		wake: make(chan struct{}, 1), newHost: make(chan struct{}, 1),
-		failures: map[string]failure{}, starvedAt: map[string]time.Time{},
+		failures: map[string]failure{}, starvedAt: map[string]time.Time{}, returns: returns{},
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -67,6 +67,7 @@ type runner struct {
 	health   health
 	// starvedAt is when hosts last stood out as starved.
 	starvedAt map[string]time.Time
+	returns   returns
 
 	// Of the present round.
 	nodes  map[cluster.NodeID]*kv.Node

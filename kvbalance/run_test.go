@@ -198,6 +198,26 @@ func TestScenario65HostReturnsTooLate(t *testing.T) {
 	})
 }
 
+func TestHostThatComesAndGoesGetsNoLoad(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		f := founded(t, true)
+		f.load(500)
+		needed := func(v cluster.View) bool { return Needed(v, "h03") }
+		for range 2 {
+			f.start(3)
+			f.until("it gets a copy", needed)
+			f.rest()
+			f.kill(3)
+			f.until("it is replaced", func(v cluster.View) bool { return !needed(v) })
+		}
+		back := time.Now()
+		f.start(3)
+		if f.until("it gets a copy again", needed); time.Since(back) < time.Minute {
+			t.Errorf("it got a copy after %v", time.Since(back))
+		}
+	})
+}
+
 func TestRunKeepsDataOfAnUnknownGroup(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()

@@ -38,6 +38,9 @@ type Host struct {
 	// group to lead, because it would hand that over again. From feature level 6 on, the view also
 	// tells which hosts are sick.
 	Starved bool
+	// Unsteady means that it has lately come back after it was gone, and not for the first time. It
+	// counts as sick.
+	Unsteady bool
 }
 
 // Hosts are the hosts by their IDs. A host of the view that is missing here is away.
