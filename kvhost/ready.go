@@ -53,6 +53,9 @@ func (h *Host) Ready(ctx context.Context) error {
 	why := h.await(ctx)
 	stop()
 	absent := <-missing
+	if absent == nil && why == kv.ErrNoQuorum { //nolint:errorlint // it has no reason yet
+		absent = h.coord.Explain()
+	}
 	switch {
 	case why == nil:
 		return nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -92,6 +93,48 @@ func (c *Coordinator) bootstrapDoubt() string {
 		}
 	}
 	return ""
+}
+
+// blankDisks returns the disks of the other first voters, if all of them answer with the same
+// Peers, and no voter has more than the first entry. Otherwise it returns nil.
+func (c *Coordinator) blankDisks() map[string]cluster.ID {
+	if !c.bootstrapping() || c.raft().LastIndex() != 1 || len(c.OtherLists()) > 0 {
+		return nil
+	}
+	answers, disks := c.probes.latest(), map[string]cluster.ID{}
+	for _, server := range c.raft().Servers() {
+		id := server.ID.Node()
+		if s, answered := answerOf(answers, id); answered && (s.blank || s.bootstraps) {
+			disks[id] = s.disk
+		} else if id != c.opts.ID {
+			return nil
+		}
+	}
+	delete(disks, c.opts.ID)
+	return disks
+}
+
+// renewCompanions lets a bootstrap go on whose voters have lost their disks before the first
+// election. Those that are left would refuse the new disks for ever. It waits until no vote of a
+// former disk can be under way.
+func (c *Coordinator) renewCompanions() error {
+	disks := c.blankDisks()
+	if disks == nil || !maps.Equal(disks, c.blank) {
+		c.blank, c.blankSince = disks, time.Now()
+	}
+	if time.Since(c.blankSince) < c.stepTimeout() {
+		return nil
+	}
+	for id, disk := range disks {
+		for _, prefix := range []string{fellowKey, companionKey} {
+			if key := []byte(prefix + id); c.storedID(key) != disk {
+				if err := c.store.Set(key, disk[:]); err != nil {
+					return fmt.Errorf("note with whom it bootstraps: %w", err)
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // leftOut reports whether this first voter has heard nothing for a while from a cluster that

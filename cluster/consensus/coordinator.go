@@ -45,10 +45,13 @@ type Coordinator struct {
 	layer *raftnet.Layer   // nil if this is no voter
 	// placed is when this voter last compared its entry with the others'. enough is when a majority
 	// of the first voters was first seen ready to bootstrap the cluster. alone is since when it has
-	// been left out. Only the goroutine of runMembership uses the three.
+	// been left out. Only the goroutine of runMembership uses the three, and the next two.
 	alone  time.Time
 	placed time.Time
 	enough time.Time
+	// blank is the last result of blankDisks, which has been the same since blankSince.
+	blank      map[string]cluster.ID
+	blankSince time.Time
 	// led is set once a leader has answered this voter's claim, or has said that it is not listed.
 	led atomic.Bool
 	// condition is read by life, and changed by notice alone. changed is notified then.

@@ -87,6 +87,29 @@ func (c *Coordinator) orphanhood(lastView time.Time) error {
 		cause, peerNames(c.others()))
 }
 
+// unlistedVoters explains why this host finds no cluster although a peer is in one, or returns "".
+// All its peers answer, but they only watch voters which this host does not list.
+func (c *Coordinator) unlistedVoters() (why string) {
+	if !c.generation().IsZero() {
+		return ""
+	}
+	heard := c.claims.all()
+	for _, p := range c.opts.Peers {
+		m := heard[p]
+		missed := slices.DeleteFunc(slices.Clone(m.Known),
+			func(v Peer) bool { return lists(c.opts.Peers, v.ID) })
+		switch {
+		case p.ID == c.opts.ID:
+		case time.Since(m.at) >= 2*c.stepTimeout(), m.HasLog && !m.Generation.IsZero():
+			return ""
+		case !m.Generation.IsZero() && len(missed) > 0:
+			why = fmt.Sprintf("peer %q is in a cluster with %.300s, which have other Peers than "+
+				"this host (start all hosts with one list)", p.ID, peerNames(missed))
+		}
+	}
+	return why
+}
+
 // OtherLists returns the IDs of the hosts that this one has lately talked to, and that were opened
 // with other Options.Peers. It needs Options.Readmit and Options.Dir, but no leader.
 func (c *Coordinator) OtherLists() (ids []string) {

@@ -89,6 +89,8 @@ func (c *Coordinator) nextStep(life membership.Life) (time.Duration, error) {
 		return pause, c.requestAdmission(true)
 	case listed && !s.Votes && !c.idNamesDisk(): // it has the log up to where it lost its vote
 		return pause, c.requestJoin()
+	case c.readmits() && c.fsm.current().IsZero():
+		return c.takePart(s, listed, pause), c.renewCompanions()
 	default:
 		return c.takePart(s, listed, pause), nil
 	}

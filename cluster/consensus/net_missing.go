@@ -198,7 +198,7 @@ func (c *Coordinator) Explain() error {
 		return nil
 	}
 	gone, _ := c.absences()
-	if doubt := c.bootstrapDoubt(); doubt != "" {
+	if doubt := cmp.Or(c.bootstrapDoubt(), c.unlistedVoters()); doubt != "" {
 		gone = slices.Insert(gone, 0, doubt)
 	}
 	if len(gone) == 0 {

@@ -60,6 +60,9 @@ func TestRegressions(t *testing.T) {
 	runSeed(t, 100813) // a founder that never got the log did not count as lost
 	runSeed(t, 102443) // nor did an old directory whose vote had gone to another disk
 	runSeed(t, 101902) // a host that was admitted still stood by, and so did not report the loss
+	runSeed(t, 200851) // a host that listed only spares of its cluster waited without a word
+	runSeed(t, 202129) // and so did one that had begun to found a cluster with them
+	runSeed(t, 202161) // two founders refused each other, after each had lost its companion
 }
 
 func runSeed(t *testing.T, seed uint64) {
