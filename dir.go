@@ -20,8 +20,8 @@ import (
 type SyncPolicy time.Duration
 
 const (
-	// SyncNever leaves flushing to the operating system. An acknowledged write survives the death
-	// of the process (kill -9), but not a loss of power. It is the default.
+	// SyncNever lets no write wait for a flush. An acknowledged write survives the death of the
+	// process (kill -9). A loss of power takes about the last second. It is the default.
 	SyncNever SyncPolicy = 0
 	// SyncAlways flushes to the disk before a write is acknowledged. Writers that arrive together
 	// share a flush.
@@ -29,7 +29,7 @@ const (
 )
 
 // SyncEvery flushes to the disk at an interval, which must be above zero. A loss of power takes
-// what was acknowledged since the last flush.
+// what was acknowledged since the last flush. An interval above a second counts as a second.
 func SyncEvery(d time.Duration) SyncPolicy { return SyncPolicy(d) }
 
 // String returns the policy's name.
@@ -88,7 +88,7 @@ func (o *Options) openStore(
 	}
 	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
 		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: set.SetAside,
-		Hooks: set.Disk}
+		JournalBytes: o.JournalBytes, Hooks: set.Disk}
 	if b.Member {
 		b.Incarnation = inc
 	}

@@ -26,7 +26,7 @@ type Options struct {
 	// process.
 	Dir string
 	// Sync says when data is flushed to the disk, and so what an acknowledged write survives there.
-	// Default SyncNever: it survives kill -9, but not a loss of power.
+	// Default SyncNever: it survives kill -9, and a loss of power after about a second.
 	Sync SyncPolicy
 	// Transport connects the node to others. The node does not close it. Set it together with
 	// Coordinator.
@@ -52,10 +52,15 @@ type Options struct {
 	// entries fill any limit, so a node that has them may exceed it during a sync or a Restore: it
 	// then holds the old and the new data, at most three times the limit.
 	MaxMemory int64
-	// LogBytes is the size of the log that replicas catch up from. A replica that is further behind
-	// gets a delta. With Dir, records that are not committed yet come on top. After a write of more
-	// than a quarter of the log, twice its size comes on top for LinkTimeout. Default 16 MiB.
+	// LogBytes is the size of the log in memory, which replicas catch up from. A replica that is
+	// further behind than this and JournalBytes gets a delta. With Dir, records that are not
+	// committed yet come on top. After a write of more than a quarter of the log, twice its size
+	// comes on top for LinkTimeout. Default 16 MiB.
 	LogBytes int64
+	// JournalBytes is how much of the log a node with Dir keeps on its disk, for up to a day.
+	// Watches and replicas go on from there, also after a restart. It keeps less while the disk is
+	// nearly full. Default 64 MiB. If it is negative, only the log in memory serves them.
+	JournalBytes int64
 	// TombstoneBytes limits the space for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
 	// early if a write would find no space in MaxMemory otherwise, and down to 1/64 of MaxMemory

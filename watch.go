@@ -53,8 +53,8 @@ func (e Event) Position() Position {
 // GapError ends a Watch that cannot continue without leaving changes out, because they are not in
 // the node's log any more. The causes are:
 //
-//   - The consumer was slower than the log is long (Options.LogBytes).
-//   - The node has restarted, with an empty log.
+//   - The consumer was slower than the log is long (Options.LogBytes, Options.JournalBytes).
+//   - A node without Dir has restarted, with an empty log.
 //   - The node has replaced its data by that of another node.
 //   - A forced failover has dropped the position.
 //   - With AllGroups: a group has ended, or slots were released and assigned to another group.

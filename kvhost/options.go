@@ -127,8 +127,8 @@ type Options struct {
 	// second copy is in sync.
 	//
 	// SyncBytesPerSecond limits all nodes of the host together. MaxMemory, LogBytes,
-	// TombstoneBytes and SnapshotBytes apply to each node, so to each copy of a group. The host as a
-	// whole is limited by its disk.
+	// JournalBytes, TombstoneBytes and SnapshotBytes apply to each node, so to each copy of a
+	// group. The host as a whole is limited by its disk.
 	Node kv.Options
 }
 

@@ -119,6 +119,13 @@ func MkdirAll(fsys FS, path string) error {
 	return nil
 }
 
+// CouldNotOpen reports whether an operation has failed before it had its file. Unlike a flush that
+// has failed, that has lost nothing.
+func CouldNotOpen(err error) bool {
+	var pe *fs.PathError
+	return errors.As(err, &pe) && pe.Op == "open"
+}
+
 // UnsureError says that it is not known whether a file was replaced. After a loss of power, either
 // the old or the new file is there.
 type UnsureError struct{ Err error }

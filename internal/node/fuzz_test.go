@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
@@ -160,14 +160,14 @@ func FuzzEntry(f *testing.F) {
 			var lsn cluster.LSN
 			var n int
 			var err error
-			fuzzFrugal(t, len(b), func() { lsn, recs, n, err = replog.DecodeEntry(b, recs[:0]) })
+			fuzzFrugal(t, len(b), func() { lsn, recs, n, err = logentry.Decode(b, recs[:0]) })
 			if err != nil {
-				if !errors.Is(err, replog.ErrCorrupt) {
+				if !errors.Is(err, logentry.ErrCorrupt) {
 					t.Fatalf("an error of no type: %v", err)
 				}
 				return
 			}
-			if n < replog.EntryHeader || n > len(b) || len(recs) == 0 || cap(recs) > len(b)+16 {
+			if n < logentry.HeaderSize || n > len(b) || len(recs) == 0 || cap(recs) > len(b)+16 {
 				t.Fatalf("after %d: %d bytes of %d, %d records with room for %d", last, n, len(b),
 					len(recs), cap(recs))
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/transport"
@@ -88,7 +88,7 @@ func TestGolden(t *testing.T) {
 			t.Errorf("%s is read as %+v, %v; want %+v", m.name, got, err, m.value)
 		}
 	}
-	lsn, recs, n, err := replog.DecodeEntry(was["log entry"], nil)
+	lsn, recs, n, err := logentry.Decode(was["log entry"], nil)
 	if err != nil || lsn != 43 || n != len(was["log entry"]) ||
 		!reflect.DeepEqual(recs, goldenRecords(43)) {
 		t.Errorf("the log entry is read as %d, %+v, %v", lsn, recs, err)

@@ -122,6 +122,9 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 		return nil, errors.Join(err, n.engine.Close())
 	}
 	n.ring = replog.New(cfg.LogBytes, cfg.Engine.Base().LSN, n.disk != nil)
+	if n.disk != nil {
+		n.ring.UseTail(n.disk)
+	}
 	n.sendLimit, n.syncLimit = cfg.Limits()
 	n.health = newHealthWatch(n)
 	n.drv = newDriver(n)

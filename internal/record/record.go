@@ -36,10 +36,18 @@ type Record struct {
 	Slot      cluster.Slot
 	Tombstone bool
 	Evictable bool  // the primary may delete the entry to make room. Never set for a tombstone
-	Expired   bool  // a tombstone of an entry that had expired. Only the log keeps this (replog)
+	Expired   bool  // a tombstone of an entry that had expired. Only the log keeps this
 	ExpiresAt int64 // Unix time in ms; 0: never. Always 0 for a tombstone
 	Key       []byte
 	Value     []byte // nil for a tombstone
+	// Write is the ID of the write, in the first record of a log entry. Only the log keeps this.
+	Write WriteID
+}
+
+// WriteID names a write in the log. The zero value is none.
+type WriteID struct {
+	Sender uint64 // drawn by each node when it opens
+	Number uint64 // of the write's first try with an ID
 }
 
 // Size returns the length of the record's encoding.

@@ -295,6 +295,7 @@ type Opening struct {
 // a reader only once it is committed.
 type Durable interface {
 	Engine
+	Tail
 
 	// Sight announces a write that does not depend on what the key holds. A record of the key will
 	// be applied before the shard's lock is released. The engine can look up what it needs for its
@@ -349,4 +350,14 @@ type CommitPoint struct {
 	Group cluster.GroupID
 	Epoch cluster.Epoch
 	LSN   cluster.LSN
+}
+
+// Tail is the end of the log that an engine keeps on its disk, also through a restart. It has the
+// entries that were applied to the present data, in the encoding of package logentry.
+type Tail interface {
+	// TailFloor returns the LSN before the oldest entry. It returns false if there is no tail.
+	TailFloor() (cluster.LSN, bool)
+	// ReadTail returns the next committed entries above after and up to last, of about size bytes.
+	// It returns none if there are none, and false if the tail does not reach back so far.
+	ReadTail(after, last cluster.LSN, size int) ([]byte, bool)
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/read"
-	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testnode"
@@ -261,7 +261,7 @@ func TestGoldenTry(t *testing.T) {
 	const want = "01" + "400000016b017600" + // one operation
 		"80" + "0700000000000000" + "0201" + "01000000000000000000000000000000" + "0405" + "00"
 	ops := []request.Op{{Key: []byte("k"), Value: []byte("v"), Old: []byte{}}}
-	sent := &request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 3,
+	sent := &request.Try{ID: record.WriteID{Sender: 7, Number: 2}, Number: 3,
 		After: cluster.NewVersion(cluster.GroupID{1}, 4, 5)}
 	b := testnode.Encoded(func(e *codec.Encoder) {
 		request.PutShortOps(e, ops, true)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -33,7 +33,7 @@ func (r *entryBatch) decode(
 	r.recs, r.ends = r.recs[:0], r.ends[:0]
 	size := 0
 	for size < len(b) && len(r.recs) < batchRecords && size < batchBytes {
-		lsn, recs, n, err := replog.DecodeEntry(b[size:], r.recs)
+		lsn, recs, n, err := logentry.Decode(b[size:], r.recs)
 		if err == nil {
 			err = follows(at, lsn)
 		}

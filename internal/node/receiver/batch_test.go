@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
@@ -81,7 +82,7 @@ func entries(t *testing.T, value int, counts ...int) []byte {
 
 func inOrder(last, lsn cluster.LSN) error {
 	if lsn != last+1 {
-		return replog.ErrCorrupt
+		return logentry.ErrCorrupt
 	}
 	return nil
 }
@@ -135,10 +136,10 @@ func TestRunFails(t *testing.T) {
 		fails: 3}
 	b := entries(t, 10, 1, 1, 1, 1)
 	var r entryBatch
-	if _, err := r.decode(b, 1, inOrder); !errors.Is(err, replog.ErrCorrupt) {
+	if _, err := r.decode(b, 1, inOrder); !errors.Is(err, logentry.ErrCorrupt) {
 		t.Errorf("a run that does not follow: %v, want errEntry", err)
 	}
-	if _, err := r.decode(b[:len(b)-1], 0, inOrder); !errors.Is(err, replog.ErrCorrupt) {
+	if _, err := r.decode(b[:len(b)-1], 0, inOrder); !errors.Is(err, logentry.ErrCorrupt) {
 		t.Errorf("a run that is cut off: %v, want errEntry", err)
 	}
 	if _, err := r.decode(b, 0, inOrder); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
@@ -96,7 +97,7 @@ func (a *Attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 		}
 		size := len(body)
 		for len(body) > 0 {
-			lsn, rs, used, err := replog.DecodeEntry(body, recs[:0])
+			lsn, rs, used, err := logentry.Decode(body, recs[:0])
 			recs = rs
 			if err != nil {
 				return at, err
@@ -167,7 +168,7 @@ func (a *Attempt) continues(last, lsn cluster.LSN) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: LSN %d after %d", replog.ErrCorrupt, lsn, last)
+	return fmt.Errorf("%w: LSN %d after %d", logentry.ErrCorrupt, lsn, last)
 }
 
 // applyToBase applies entries to the base, in order, and copies them into the node's own log.

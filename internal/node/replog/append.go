@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -50,7 +51,7 @@ func (r *Log) Append(epoch cluster.Epoch, recs []record.Record) (cluster.LSN, er
 
 // Tag is the ID that an entry carries, and the LSN above which it must lie. The zero value is none.
 type Tag struct {
-	ID    WriteID
+	ID    record.WriteID
 	After cluster.LSN
 }
 
@@ -58,19 +59,16 @@ func (t Tag) hasID() bool { return t.ID.Sender != 0 }
 
 // AppendTagged is Append for a write that may be repeated.
 func (r *Log) AppendTagged(epoch cluster.Epoch, recs []record.Record, t Tag) (cluster.LSN, error) {
-	size := EntryHeader
-	if t.hasID() {
-		size += entryIDSize
+	if len(recs) > 0 {
+		recs[0].Write = t.ID // the engine gets these records too, for its journal
 	}
-	for i := range recs {
-		size += recs[i].Size()
-	}
+	size := logentry.SizeOf(recs)
 	p, err := r.place(epoch, recs, size, t)
 	if err != nil {
 		return 0, err
 	}
 	if p.fill != nil {
-		putRecords(p.entry, recs, p.lsn)
+		logentry.PutRecords(p.entry, recs, p.lsn)
 		p.fill.mu.Unlock()
 	}
 	if p.restock {
@@ -111,12 +109,9 @@ func (r *Log) place(
 	c.buf, c.last = c.buf[:off+size], p.lsn
 	p.entry = c.buf[off : off+size : off+size]
 	p.restock = off == 0 && cap(c.buf) == chunkSize && r.spare == nil
-	putEntryHeader(p.entry, len(recs), p.lsn)
-	if t.hasID() {
-		putEntryID(p.entry, t.ID)
-	}
+	logentry.PutHeader(p.entry, recs, p.lsn)
 	if size < largeEntry {
-		putRecords(p.entry, recs, p.lsn)
+		logentry.PutRecords(p.entry, recs, p.lsn)
 	} else {
 		p.fill = c.beginFill()
 	}
@@ -177,7 +172,7 @@ func (r *Log) chunkFor(size int, own *chunk) *chunk {
 		}
 	}
 	// A new chunk must not push out most of a small log.
-	size = max(size, int(min(chunkSize, max(4<<10, min(r.bytes, r.limit/8)))))
+	size = max(size, int(min(chunkSize, max(minChunk, min(r.bytes, r.limit/8)))))
 	c := own
 	switch {
 	case c != nil:

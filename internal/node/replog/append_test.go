@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -41,7 +42,7 @@ func TestRingReadersWaitForLargeEntries(t *testing.T) {
 		for err == nil && len(b) > 0 {
 			var recs []record.Record
 			var size int
-			if at, recs, size, err = DecodeEntry(b, nil); err != nil {
+			if at, recs, size, err = logentry.Decode(b, nil); err != nil {
 				break
 			}
 			got := recs[0]
@@ -64,7 +65,7 @@ func TestRingGoesOnBesideASlowCopy(t *testing.T) {
 		mustAppend(t, r, large)
 	}
 	slow := []record.Record{rec("s", 10<<10)}
-	p, err := r.place(testEpoch, slow, EntryHeader+slow[0].Size(), Tag{})
+	p, err := r.place(testEpoch, slow, logentry.HeaderSize+slow[0].Size(), Tag{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +88,7 @@ func BenchmarkLogLock(b *testing.B) {
 		b.Run(fmt.Sprintf("%d/locked", size), func(b *testing.B) {
 			r := openRing(16<<20, 0, 1)
 			for b.Loop() {
-				if p, _ := r.place(testEpoch, recs, EntryHeader+recs[0].Size(),
+				if p, _ := r.place(testEpoch, recs, logentry.HeaderSize+recs[0].Size(),
 					Tag{}); p.fill != nil {
 					p.fill.mu.Unlock()
 				}

@@ -9,7 +9,8 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-const chunkSize = 256 << 10
+// A small log has smaller chunks, down to minChunk.
+const chunkSize, minChunk = 256 << 10, 4 << 10
 
 var (
 	// ErrMisplaced refuses a try that is not meant for this place in the log. Nothing has happened.
@@ -18,7 +19,7 @@ var (
 	// ErrGateClosed refuses an append of another epoch, or while the gate is closed.
 	ErrGateClosed = errors.New("log: not accepting writes in this epoch")
 	// ErrBehind means that the log has dropped the entries that a reader asks for.
-	ErrBehind = errors.New("log: position is no longer in memory")
+	ErrBehind = errors.New("log: position is no longer kept")
 )
 
 // chunk holds consecutive entries. Its bytes never change once written, and buf never grows beyond
@@ -72,7 +73,7 @@ type Log struct {
 	early cluster.LSN // see ShipEarly
 
 	Commits wait.Event // for watches: the commit point has moved; has a lock of its own
-	_       [8]byte    // Go puts an object of three cache lines at the start of one
+	tail    *tail      // may be nil; with it, Go puts the log at the start of a cache line
 }
 
 // New returns an empty log of about limit bytes, whose first entry will come after end. With held,
@@ -132,6 +133,7 @@ func (r *Log) Restart(end cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.chunks, r.bytes, r.spare = nil, 0, nil
+	r.tail.forget()
 	r.end, r.floor, r.shipped, r.early = end, end, end, 0
 	r.wake(true, true)
 }
@@ -229,6 +231,9 @@ func (r *Log) Distance(after cluster.LSN) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var n int64
+	if r.tail != nil && after < r.floor {
+		n = int64(min(r.floor-after, 1<<32)) * guessedEntry
+	}
 	for i := len(r.chunks) - 1; i >= 0; i-- {
 		c := r.chunks[i]
 		if c.last <= after {

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -42,7 +43,7 @@ func lsns(t testing.TB, b []byte) []cluster.LSN {
 	t.Helper()
 	var out []cluster.LSN
 	for len(b) > 0 {
-		lsn, _, n, err := DecodeEntry(b, nil)
+		lsn, _, n, err := logentry.Decode(b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -297,7 +298,7 @@ func TestRingDistance(t *testing.T) {
 	var total int64
 	for i := range 100 {
 		k := rec(fmt.Sprintf("k%02d", i), 100)
-		total += int64(EntryHeader + k.Size())
+		total += int64(logentry.HeaderSize + k.Size())
 		mustAppend(t, r, k)
 	}
 	if got := r.Distance(0); got != total {
@@ -340,7 +341,7 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 					continue
 				}
 				for len(b) > 0 {
-					lsn, recs, size, err := DecodeEntry(b, nil)
+					lsn, recs, size, err := logentry.Decode(b, nil)
 					if err != nil || lsn != at+1 || string(recs[0].Key) != fmt.Sprintf("k%d", lsn) {
 						t.Errorf("after %d: LSN %d, %v", at, lsn, err)
 						return
@@ -469,12 +470,12 @@ func TestDecodeEntryRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lsn, recs, n, err := DecodeEntry(good, nil)
+	lsn, recs, n, err := logentry.Decode(good, nil)
 	if err != nil || lsn != 42 || len(recs) != 3 || n != len(good) || !recs[2].Tombstone {
 		t.Fatalf("%d, %d records, %d bytes, %v", lsn, len(recs), n, err)
 	}
 	for i := range good {
-		if _, _, _, err := DecodeEntry(good[:i], nil); !errors.Is(err, ErrCorrupt) {
+		if _, _, _, err := logentry.Decode(good[:i], nil); !errors.Is(err, logentry.ErrCorrupt) {
 			t.Fatalf("cut at %d: %v", i, err)
 		}
 	}
@@ -486,15 +487,15 @@ func TestDecodeEntryRefuses(t *testing.T) {
 		"more records":      func(b []byte) { b[4] = 4 },
 		"millions":          func(b []byte) { b[7] = 0xff },
 		"LSN of the entry":  func(b []byte) { b[8]++ },
-		"LSN of a record":   func(b []byte) { b[EntryHeader+8]++ },
-		"slot of a record":  func(b []byte) { b[EntryHeader]++ },
-		"key of a record":   func(b []byte) { b[EntryHeader+record.HeaderSize]++ },
-		"empty key":         func(b []byte) { b[EntryHeader+2] = 0 },
+		"LSN of a record":   func(b []byte) { b[logentry.HeaderSize+8]++ },
+		"slot of a record":  func(b []byte) { b[logentry.HeaderSize]++ },
+		"key of a record":   func(b []byte) { b[logentry.HeaderSize+record.HeaderSize]++ },
+		"empty key":         func(b []byte) { b[logentry.HeaderSize+2] = 0 },
 		"size of the entry": func(b []byte) { b[3] = 0x7f },
 	} {
 		b := bytes.Clone(good)
 		change(b)
-		if _, _, _, err := DecodeEntry(b, nil); !errors.Is(err, ErrCorrupt) {
+		if _, _, _, err := logentry.Decode(b, nil); !errors.Is(err, logentry.ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -544,7 +545,7 @@ func TestRingUsesChunksAgain(t *testing.T) {
 }
 
 func TestEntryWithAnID(t *testing.T) {
-	r, id := openRing(1<<20, 41, 42), WriteID{Sender: 7, Number: 1}
+	r, id := openRing(1<<20, 41, 42), record.WriteID{Sender: 7, Number: 1}
 	if _, err := r.AppendTagged(testEpoch, []record.Record{rec("a", 3)}, Tag{ID: id}); err != nil {
 		t.Fatal(err)
 	}
@@ -554,13 +555,13 @@ func TestEntryWithAnID(t *testing.T) {
 	b, _, _ := r.Read(41, 1<<20, nil)
 	head := []byte{52, 0, 0, 0, 1, 0, 0, 0x80, 42, 0, 0, 0, 0, 0, 0, 0,
 		7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0}
-	if _, recs, _, err := DecodeEntry(b, nil); err != nil || len(recs) != 1 ||
+	if _, recs, _, err := logentry.Decode(b, nil); err != nil || len(recs) != 1 ||
 		!bytes.HasPrefix(b, head) {
 		t.Errorf("%x is read as %v, %v", b, recs, err)
 	}
 	for size := range len(head) {
 		b := append([]byte{byte(size)}, b[1:]...)
-		if _, _, _, err := DecodeEntry(b, nil); !errors.Is(err, ErrCorrupt) {
+		if _, _, _, err := logentry.Decode(b, nil); !errors.Is(err, logentry.ErrCorrupt) {
 			t.Errorf("an entry of %d bytes: %v", size, err)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/logentry"
+	"github.com/hessonite/kv/internal/record"
 )
 
 // Reader lets a goroutine wait for the next entry.
@@ -66,13 +68,18 @@ func (r *Log) wake(early, others bool) {
 }
 
 // Read returns the entries above after, up to about size bytes, and the LSN of the last of them.
-// The bytes are those of the log. If there are no such entries yet, Read returns nil and arranges
-// that the reader, if any, is woken. If they are gone, it returns ErrBehind.
+// The bytes may be those of the log. If there are no such entries yet, Read returns nil and
+// arranges that the reader, if any, is woken. If they are gone, it returns ErrBehind.
 func (r *Log) Read(after cluster.LSN, size int, reader *Reader) ([]byte, cluster.LSN, error) {
 	r.mu.Lock()
-	if after < r.floor {
+	if floor := r.floor; after < floor {
+		size = int(min(int64(size), max(minChunk, r.limit/8))) // it may go into a replica's log
 		r.mu.Unlock()
-		return nil, 0, ErrBehind
+		b, last, err := r.tail.read(after, floor, size)
+		if err == nil && len(b) == 0 { // these LSNs have no entries
+			return r.Read(floor, size, reader)
+		}
+		return b, last, err
 	}
 	limit := r.shipped
 	if reader != nil && reader.Early {
@@ -124,8 +131,8 @@ func (c *chunk) seek(after cluster.LSN) int {
 	if lo > 0 {
 		off = c.marks[lo-1].off
 	}
-	for off < len(c.buf) && EntryLSN(c.buf[off:]) <= after {
-		off += entrySize(c.buf[off:])
+	for off < len(c.buf) && logentry.LSN(c.buf[off:]) <= after {
+		off += logentry.Size(c.buf[off:])
 	}
 	return off
 }
@@ -138,23 +145,23 @@ func (c *chunk) cut(off, max int, limit cluster.LSN) ([]byte, cluster.LSN) {
 	}
 	end, last := off, cluster.LSN(0)
 	for end < len(c.buf) {
-		n := entrySize(c.buf[end:])
-		if end > off && (end+n-off > max || EntryLSN(c.buf[end:]) > limit) {
+		n := logentry.Size(c.buf[end:])
+		if end > off && (end+n-off > max || logentry.LSN(c.buf[end:]) > limit) {
 			break
 		}
-		last = EntryLSN(c.buf[end:])
+		last = logentry.LSN(c.buf[end:])
 		end += n
 	}
 	return c.buf[off:end:end], last
 }
 
 // Find returns the LSN of the entry above after that has an ID, or 0. It includes entries that may
-// not be read yet. complete tells whether the log still holds all entries above after. It reads
-// only headers, so it waits for no fill.
-func (r *Log) Find(id WriteID, after cluster.LSN) (lsn cluster.LSN, complete bool) {
+// not be read yet. If there is none, complete tells whether it has seen all entries above after. It
+// reads only headers, so it waits for no fill.
+func (r *Log) Find(id record.WriteID, after cluster.LSN) (lsn cluster.LSN, complete bool) {
 	var parts [][]byte
 	r.mu.Lock()
-	complete = after >= r.floor
+	floor := r.floor
 	for i := len(r.chunks) - 1; i >= 0 && r.chunks[i].last > after; i-- {
 		c := r.chunks[i]
 		c.lent = true
@@ -162,11 +169,11 @@ func (r *Log) Find(id WriteID, after cluster.LSN) (lsn cluster.LSN, complete boo
 	}
 	r.mu.Unlock()
 	for _, b := range slices.Backward(parts) {
-		for ; len(b) > 0; b = b[entrySize(b):] {
-			if entryID(b) == id {
-				return EntryLSN(b), complete
+		for ; len(b) > 0; b = b[logentry.Size(b):] {
+			if logentry.ID(b) == id {
+				return logentry.LSN(b), after >= floor
 			}
 		}
 	}
-	return 0, complete
+	return r.findInTail(id, after, floor)
 }

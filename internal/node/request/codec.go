@@ -6,8 +6,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/record"
 )
 
 // PutItem encodes an Item.
@@ -185,7 +185,7 @@ func ReadTry(d *codec.Decoder, t *Try, o *WriteOptions) {
 		return
 	}
 	d.U8()
-	*t = Try{ID: replog.WriteID{Sender: d.U64(), Number: d.Uvarint()}}
+	*t = Try{ID: record.WriteID{Sender: d.U64(), Number: d.Uvarint()}}
 	t.Number = t.ID.Number + d.Uvarint()
 	t.After = cluster.NewVersion(d.ID(), cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
 	o.Try, o.Repeats = t, true

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -37,7 +37,7 @@ func CheckOps(ops []Op, extra int) error {
 			return err
 		}
 	}
-	return checkSize(s.ops, s.cost, replog.EntryHeader+s.encoded)
+	return checkSize(s.ops, s.cost, logentry.HeaderSize+s.encoded)
 }
 
 // Size adds up the operations of one write.
@@ -51,7 +51,7 @@ func (s *Size) Add(op *Op) error {
 	if err := s.count(op); err != nil {
 		return err
 	}
-	return checkSize(s.ops, s.cost, replog.EntryHeader+s.encoded)
+	return checkSize(s.ops, s.cost, logentry.HeaderSize+s.encoded)
 }
 
 // Bytes returns the size of the operations' records at most.
@@ -120,7 +120,7 @@ func checkSize(ops, total, encoded int) error {
 // CheckRecords checks the size of the records that operations have led to. They may be larger than
 // the operations: a new expiry is written together with the value that the key holds.
 func CheckRecords(recs []record.Record, extra int) error {
-	total, encoded := 0, replog.EntryHeader+extra
+	total, encoded := 0, logentry.HeaderSize+extra
 	for i := range recs {
 		total += batchCost(recs[i].Key, recs[i].Value)
 		encoded += recs[i].Size()

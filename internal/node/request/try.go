@@ -7,12 +7,13 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/record"
 )
 
 // Try is one try of a write, with what is known of the earlier ones.
 type Try struct {
 	// ID is zero in a first try on this node. If its outcome is unknown, its version is known.
-	ID     replog.WriteID
+	ID     record.WriteID
 	Number uint64
 	// After confines the try: only that term may carry it out, and only above that LSN.
 	After cluster.Version
@@ -55,7 +56,7 @@ func (t *Try) Tag() replog.Tag {
 func (t *Try) Begin(sender, number uint64, after cluster.Version) {
 	t.Number, t.After = number, after
 	if !t.HasID() {
-		t.ID = replog.WriteID{Sender: sender, Number: t.Number}
+		t.ID = record.WriteID{Sender: sender, Number: t.Number}
 	}
 }
 

@@ -42,7 +42,8 @@ type round struct {
 // there is something to stream.
 func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
 	src := &syncSource{base: snd.engine.Base(), horizons: snd.engine.Horizons()}
-	src.floor, src.end = snd.ring.Bounds()
+	src.floor = snd.ring.Reach()
+	_, src.end = snd.ring.Bounds()
 	a, kind := planSync(src, o)
 	a.Stamp = s.stamp
 	s.pin(a.LogFrom)

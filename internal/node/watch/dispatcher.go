@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
@@ -183,8 +184,8 @@ func (d *dispatcher) stop() {
 // dispatch reads whole entries up to limit, and wakes the watches that they concern.
 func (d *dispatcher) dispatch(b []byte, limit cluster.LSN) error {
 	r := d.reader
-	for len(b) > 0 && replog.EntryLSN(b) <= limit {
-		lsn, recs, size, err := replog.DecodeEntry(b, r.recs[:0])
+	for len(b) > 0 && logentry.LSN(b) <= limit {
+		lsn, recs, size, err := logentry.Decode(b, r.recs[:0])
 		if r.recs = recs; err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
@@ -98,10 +99,10 @@ func (w *watch) read(waits *replog.Reader) (b []byte, limit cluster.LSN, err err
 		return nil, 0, w.gap(fmt.Sprintf("record %d is no longer in the log", w.at+1), h, limit)
 	}
 	w.readState = readState{s, h, limit}
-	if len(b) > 0 && replog.EntryLSN(b) > limit {
+	if len(b) > 0 && logentry.LSN(b) > limit {
 		// If only this node is required, the commit point is the end of the log, and nothing
 		// announces that it moves. So if it has moved since it was read, look again.
-		if limit, ok = w.limit(s); ok && replog.EntryLSN(b) <= limit {
+		if limit, ok = w.limit(s); ok && logentry.LSN(b) <= limit {
 			w.again()
 		}
 		return nil, 0, nil
@@ -126,8 +127,8 @@ func (w *watch) holdsLease() bool {
 
 // decode turns whole entries into events, up to limit. It stops after the marker of a split.
 func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Event, err error) {
-	for from := w.at; len(b) > 0 && replog.EntryLSN(b) <= limit && w.split.to.IsZero(); {
-		lsn, recs, size, err := replog.DecodeEntry(b, w.recs[:0])
+	for from := w.at; len(b) > 0 && logentry.LSN(b) <= limit && w.split.to.IsZero(); {
+		lsn, recs, size, err := logentry.Decode(b, w.recs[:0])
 		w.recs = recs
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", kverr.ErrStorage, err)

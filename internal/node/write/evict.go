@@ -114,8 +114,7 @@ func (srv *Server) relieve(ctx context.Context, c cache) bool {
 
 // waitForLog waits until all that is in the log is committed.
 func (srv *Server) waitForLog(ctx context.Context, r *insync.Term) error {
-	_, end := srv.ring.Bounds()
-	return r.Wait(ctx, end)
+	return r.Wait(ctx, srv.ring.Last())
 }
 
 // trimTombstones drops the tombstones up to an LSN that are too many for a full cache.

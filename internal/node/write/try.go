@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/record"
 )
 
 // This file is the caller's side of a write that outlasts a failover. If the outcome of a try is
@@ -68,7 +69,7 @@ func (srv *Server) tryHere(
 	if o.Try.Repeated() {
 		o.Try.Begin(srv.writeIDs.sender, srv.writeIDs.last.Add(1), r.Version(srv.ring.Last()))
 	} else {
-		o.Try.ID = replog.WriteID{}
+		o.Try.ID = record.WriteID{}
 	}
 	v, err := srv.writeHere(ctx, r, ops, o)
 	if errors.Is(err, replog.ErrMisplaced) {

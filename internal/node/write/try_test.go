@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/write"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/testing/testnode"
 )
 
@@ -22,7 +23,7 @@ func tryAt(t *testing.T, n *testnode.Node, tr request.Try, value string) (cluste
 
 func TestLateTryIsRefused(t *testing.T) {
 	testnode.WithPrimary(t, func(t *testing.T, n *testnode.Node, at cluster.Version) {
-		first := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
+		first := request.Try{ID: record.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
 		second := first
 		second.Lose()
 		second.Number = 2
@@ -49,7 +50,7 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 			"another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 			"ahead":         cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()+1),
 		} {
-			v, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1,
+			v, err := tryAt(t, n, request.Try{ID: record.WriteID{Sender: 7, Number: 1}, Number: 1,
 				After: after}, "v")
 			if !errors.Is(err, replog.ErrMisplaced) || v != at {
 				t.Errorf("%s: %v, %v; want a refusal with %v", name, v, err, at)
@@ -62,13 +63,13 @@ func TestTryIsConfinedToItsPosition(t *testing.T) {
 func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 	testnode.WithPrimary(t, func(t *testing.T, n *testnode.Node, at cluster.Version) {
 		slot := cluster.KeySlot([]byte("k"))
-		_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 2}, Number: 2,
+		_, err := tryAt(t, n, request.Try{ID: record.WriteID{Sender: 7, Number: 2}, Number: 2,
 			After: at}, "v")
 		err = errors.Join(err, n.Operator.ReleaseSlots(t.Context(), cluster.Slots(slot, slot)))
 		if more := n.Assign(t.Context(), cluster.Slots(slot, slot)); more != nil || err != nil {
 			t.Fatal(err, more)
 		}
-		_, err = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1,
+		_, err = tryAt(t, n, request.Try{ID: record.WriteID{Sender: 7, Number: 1}, Number: 1,
 			After: at}, "v")
 		if !errors.Is(err, replog.ErrMisplaced) {
 			t.Errorf("got %v, want a refusal", err)
@@ -78,14 +79,14 @@ func TestTryFromBeforeItsSlotCameBack(t *testing.T) {
 
 func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 	testnode.WithPrimary(t, func(t *testing.T, n *testnode.Node, at cluster.Version) {
-		at, _ = tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1,
+		at, _ = tryAt(t, n, request.Try{ID: record.WriteID{Sender: 7, Number: 1}, Number: 1,
 			After: at}, "v")
 		n.Log.Restart(at.LSN()) // as after a restart or a full sync
 		for name, lost := range map[string]cluster.Version{
 			"before the log":   cluster.NewVersion(at.Group(), at.Epoch(), at.LSN()-1),
 			"in another group": cluster.NewVersion(cluster.GroupID{1}, at.Epoch(), at.LSN()),
 		} {
-			_, err := tryAt(t, n, request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 2,
+			_, err := tryAt(t, n, request.Try{ID: record.WriteID{Sender: 7, Number: 1}, Number: 2,
 				After: at,
 				Lost:  []cluster.Version{at, lost}, LastLost: 1}, "v")
 			if !errors.Is(err, kverr.ErrUnconfirmed) || n.Log.Last() != at.LSN() {
@@ -97,7 +98,7 @@ func TestPrimaryThatCannotTellDoesNotWrite(t *testing.T) {
 
 func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 	testnode.WithPrimary(t, func(t *testing.T, n *testnode.Node, at cluster.Version) {
-		tr := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
+		tr := request.Try{ID: record.WriteID{Sender: 7, Number: 1}, Number: 1, After: at}
 		_, err := tryAt(t, n, tr, "v")
 		v, more := n.Writes.Write(t.Context(),
 			[]request.Op{{Kind: request.OpDelete, Key: []byte("k")}},
@@ -116,7 +117,7 @@ func TestKeyWithoutATombstoneMayHaveChanged(t *testing.T) {
 
 func FuzzTry(f *testing.F) {
 	v := cluster.NewVersion(cluster.GroupID{1}, 2, 3)
-	first := request.Try{ID: replog.WriteID{Sender: 7, Number: 1}, Number: 1, After: v}
+	first := request.Try{ID: record.WriteID{Sender: 7, Number: 1}, Number: 1, After: v}
 	f.Add(testnode.Encoded(func(e *codec.Encoder) { request.PutTry(e, &first) }))
 	first.Own, first.Lost = v, []cluster.Version{v, v}
 	f.Add(testnode.Encoded(func(e *codec.Encoder) { request.PutTry(e, &first) }))

@@ -54,7 +54,7 @@ var (
 
 // Capture implements storage.Engine. It reads at the sequence number of the last run.
 func (e *Engine) Capture(shard cluster.Shard, req storage.CaptureRequest) (storage.Capture, error) {
-	c, err := e.use()
+	c, err := e.useStored()
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (e *Engine) Capture(shard cluster.Shard, req storage.CaptureRequest) (stora
 // Snapshot implements storage.Snapshotter. All captures read at the sequence number of the last
 // run, so they hold up nobody.
 func (e *Engine) Snapshot(above cluster.LSN) (storage.Base, []storage.Capture, error) {
-	c, err := e.use()
+	c, err := e.useStored()
 	if err != nil {
 		return storage.Base{}, nil, err
 	}

@@ -25,7 +25,8 @@ func openCheap(ctx context.Context, o Options) (*Engine, error) {
 // smallSizes shrinks what Badger allocates for each database and each table. The memtable still
 // holds all that a script writes, so no table appears while a test copies the directory.
 func smallSizes(o badger.Options) badger.Options {
-	return o.WithMemTableSize(4 << 20).WithBaseTableSize(o.BaseTableSize / 16)
+	return o.WithMemTableSize(4 << 20).WithBaseTableSize(o.BaseTableSize / 16).
+		WithNumLevelZeroTables(4)
 }
 
 // realSizes keeps the sizes that users get.

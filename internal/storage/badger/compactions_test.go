@@ -64,7 +64,7 @@ func deletedKeyStaysAway(t *testing.T) bool {
 	o := Options{Dir: t.TempDir(), MinFree: -1}
 	o.Hooks.Badger = func(o badger.Options) badger.Options {
 		l.Logger = o.Logger
-		return o.WithMemTableSize(2 << 20).WithLogger(l)
+		return o.WithMemTableSize(2 << 20).WithNumLevelZeroTables(4).WithLogger(l)
 	}
 	e, lsn, key := openAt(t, o), cluster.LSN(0), []byte("victim")
 	fill := func(tables int) {

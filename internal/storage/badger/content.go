@@ -30,6 +30,11 @@ type content struct {
 	// readSeq is the sequence number at which readers read: that of the last transaction that moved
 	// the base.
 	readSeq atomic.Uint64
+	// head is the LSN that is committed. storedLSN is the one that the database has. It changes
+	// before readSeq does.
+	head, storedLSN atomic.Uint64
+
+	safety
 
 	emptied [cluster.NumShards]atomic.Pointer[emptying] // the last emptying of each shard
 
@@ -46,8 +51,9 @@ type content struct {
 	seq        uint64 // of the last transaction
 	run        uint64 // number of the last entry in the ring
 	watermarks []layout.Watermark
-	unset      int  // runs since the last watermark
-	staged     bool // a staging store, whose base is at no LSN yet: no watermarks
+	letGoAt    uint64 // the run at which a stored one last called letGo
+	unset      int    // runs since the last watermark
+	staged     bool   // a staging store, whose base is at no LSN yet: no watermarks
 	// touched notes the changes that are made while long values are renewed; nil: nobody asks
 	touched *touched
 	// grounded is set when a level below 0 holds keys of the engine's own; see ground
@@ -57,10 +63,11 @@ type content struct {
 	leftovers    layout.Voided // as in emptiedKey
 	removal      removal
 	removing     bool // a remover is running
+	valuesRead   bool // Open has read all long values
 
 	mu        sync.RWMutex
 	stats     stats.Store
-	base      storage.Base
+	base      storage.Base          // as the database has it
 	shown     []layout.Watermark    // as readers see them; the slice is never changed
 	ended     atomic.Pointer[error] // why no new captures are allowed; set under mu
 	captures  map[*capture]uint64   // with the sequence number at which each of them reads
@@ -78,6 +85,7 @@ const watermarkEvery = 4096
 func newContent(s *store, h *Hooks) *content {
 	c := &content{store: s, hooks: h, captures: map[*capture]uint64{}}
 	c.index.built = make(chan struct{})
+	c.securing.turn, c.flushing.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	return c
 }
 
@@ -112,11 +120,11 @@ func (c *content) remove() error {
 	if c.dir == "" || c.kept.Load() {
 		return nil
 	}
-	return c.hooks.fs().RemoveAll(c.dir)
+	return c.fs.RemoveAll(c.dir)
 }
 
-// batch is a transaction that is being put together. publish shows its stats to readers, possibly
-// several transactions later.
+// batch is a change of the database that is being put together. It takes as many transactions as it
+// needs. Readers see it when commitBase publishes it, and a crash before that undoes it.
 type batch struct {
 	c        *content
 	txn      *badger.Txn
@@ -129,10 +137,13 @@ type batch struct {
 
 	leftovers    layout.Voided // are written when the base moves; nil: they stay
 	formatNumber byte          // to which it raises the format; 0: that stays
+
+	journaled bool // it stores what is committed already
+	ending    bool // the transaction takes its last keys, for which it has kept space
 }
 
-// maxLong is how many bytes of long values a transaction takes. It takes more only if a single log
-// entry has more.
+// maxLong is how many bytes of long values a transaction takes. It takes more only for a single
+// value.
 const maxLong = 8 << 20
 
 // begin starts a transaction. It reads everything that was committed, even what readers do not see
@@ -149,7 +160,7 @@ func (c *content) beginWith(d *stats.Delta) *batch {
 
 func (b *batch) renew() {
 	b.txn = b.c.db.NewTransactionAt(b.c.seq, true)
-	b.count, b.size, b.long = 1, 32, 0
+	b.count, b.size, b.long, b.ending = 1, 32, 0, false
 }
 
 func (b *batch) discard() { b.txn.Discard() }
@@ -170,7 +181,18 @@ func (b *batch) fits(count int, cost, long int64) bool {
 		(b.long == 0 || b.long+long <= maxLong)
 }
 
+// makeRoom commits the transaction if it has no space for one more entry.
+func (b *batch) makeRoom(key, value []byte) error {
+	if b.ending || b.fits(1, b.c.cost(key, value), int64(len(value))) {
+		return nil
+	}
+	return b.flush()
+}
+
 func (b *batch) enter(e *badger.Entry) error {
+	if err := b.makeRoom(e.Key, e.Value); err != nil {
+		return err
+	}
 	b.c.noteWrite(e.Key)
 	b.count++
 	b.size += b.c.cost(e.Key, e.Value)
@@ -228,6 +250,9 @@ func (b *batch) remove(key []byte, prev layout.State) error {
 
 // erase deletes a key, and leaves the stats as they are.
 func (b *batch) erase(key []byte) error {
+	if err := b.makeRoom(key, nil); err != nil {
+		return err
+	}
 	b.c.noteWrite(key)
 	b.count++
 	b.size += b.c.cost(key, nil)
@@ -314,6 +339,7 @@ func (b *batch) flush() error {
 	if b.count == 1 {
 		return nil
 	}
+	b.ending = true
 	if err := b.anchor(); err != nil {
 		return err
 	}
@@ -326,7 +352,11 @@ func (b *batch) flush() error {
 
 func (b *batch) commit() error {
 	c := b.c
-	if err := c.hooks.commit(); err != nil {
+	hook := c.hooks.commit
+	if b.journaled {
+		hook = func() error { return c.hooks.at("store") }
+	}
+	if err := hook(); err != nil {
 		return err
 	}
 	if c.failed != nil {
@@ -334,25 +364,19 @@ func (b *batch) commit() error {
 	}
 	err := c.monitor.Files.ForCommit()
 	if err == nil {
-		c.memtable.MakeRoom(b.count, b.size)
-		c.valueFlush.Set(b.long > 0)
 		err = b.txn.CommitAt(c.seq+1, nil)
 	}
-	if err == nil && c.always && !c.inMemory {
-		err = c.flushNames(c.hooks.fs())
-		_, _ = c.writeAhead.Appended(b.size), c.values.Appended(b.long) // they only save time
-	}
 	if err == nil {
-		err = c.monitor.Err() // for example, a flush that failed
-	}
-	if err == nil {
-		err = c.progress.Write(c.seq + 1)
+		err = c.monitor.Err() // for example, a compaction that has lost a table
 	}
 	if err != nil {
 		c.failed = fmt.Errorf("commit %d entries: %w", b.count-1, err)
 		return c.failed
 	}
 	c.seq++
+	if !b.journaled { // runs count with their size in the journal
+		c.unsafeBytes += b.size + b.long
+	}
 	c.steps.Add(1)
 	c.formatNumber = max(c.formatNumber, b.formatNumber)
 	return nil
@@ -362,6 +386,7 @@ func (b *batch) commit() error {
 // was committed.
 func (b *batch) commitBase(lsn cluster.LSN) error {
 	c := b.c
+	b.ending = true
 	// Only this goroutine changes the stats that are read here. But other goroutines fill
 	// indexes.
 	c.mu.RLock()
@@ -424,8 +449,10 @@ func (c *content) publish(d *stats.Delta, lsn cluster.LSN, h *cluster.History) {
 	c.stats.Apply(d)
 	c.live(d)
 	c.base.LSN = lsn
-	if h != nil {
+	c.storedLSN.Store(uint64(lsn))
+	if h != nil { // nothing is committed meanwhile
 		c.base.History = *h
+		c.head.Store(uint64(lsn))
 	}
 	c.shown = c.watermarks
 	c.readSeq.Store(c.seq)
@@ -434,8 +461,8 @@ func (c *content) publish(d *stats.Delta, lsn cluster.LSN, h *cluster.History) {
 // discardEvery is the number of runs from one call of letGo to the next.
 const discardEvery = 16
 
-// letGo allows Badger to discard versions that no reader needs any more. The writer calls it now
-// and then.
+// letGo allows Badger to discard versions that neither a reader nor a recovery needs any more. The
+// writer calls it now and then.
 func (c *content) letGo() {
 	if !c.pins.OlderEmpty() {
 		return
@@ -446,11 +473,15 @@ func (c *content) letGo() {
 		at = min(at, seq)
 	}
 	c.discardAt = c.readSeq.Load()
+	kept := at
+	if c.journal.Load() != nil {
+		kept = min(at, c.safe.Seq)
+	}
 	c.mu.Unlock()
 	c.pins.Turn()
 	if at > 0 {
 		if c.ground() {
-			c.db.SetDiscardTs(at)
+			c.db.SetDiscardTs(kept)
 		}
 		c.readersAt.Store(at)
 	}

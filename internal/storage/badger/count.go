@@ -38,7 +38,7 @@ type counting struct {
 
 // Tally implements storage.Queries.
 func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
-	c, err := e.use()
+	c, err := e.useShard(q.Shard)
 	if err != nil {
 		return storage.Tally{}, err
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
-// A write-ahead log that ends anywhere, even in the middle of a transaction, is read up to there:
-// the store then holds the first transactions, each of them whole. It knows that the others are
-// missing.
+// A write-ahead log that ends anywhere before the safe position, even in the middle of a
+// transaction, is read up to there: the store then holds the first transactions, each of them
+// whole. It knows that the others are missing.
 func TestWriteAheadLogIsCutShort(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
@@ -42,6 +42,7 @@ func TestWriteAheadLogIsCutShort(t *testing.T) {
 		check(t, applyEntry(e, lsn, recs))
 		check(t, e.Flush(t.Context()))
 	}
+	check(t, e.secure(e.cur.Load()))
 	id := e.StoreID()
 	reached := map[cluster.LSN]bool{}
 	for range 8 {

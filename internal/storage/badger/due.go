@@ -26,7 +26,7 @@ type duePass struct {
 // Due implements storage.Engine. Only one goroutine at a time calls it. It may have to fill an
 // index first.
 func (e *Engine) Due(now int64, max int) (keys []storage.DueKey, overdue int64) {
-	c, err := e.use()
+	c, err := e.useStored()
 	if err != nil {
 		return nil, 0
 	}
@@ -145,7 +145,7 @@ const purgeStep = 512
 // drops tombstones. Others can commit between two steps.
 func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 	for more := true; more; {
-		c, err := e.use()
+		c, err := e.useStored()
 		if err != nil {
 			return err
 		}

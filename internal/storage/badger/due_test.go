@@ -78,7 +78,7 @@ func TestManyExpire(t *testing.T) {
 	}
 }
 
-// Who looks for what has expired does not wait for the committer, nor the committer for that; and
+// Who looks for what has expired does not wait for the writer, nor the writer for that; and
 // what is committed meanwhile is not forgotten.
 func TestDueWhileTheCommitterIsBusy(t *testing.T) {
 	e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})

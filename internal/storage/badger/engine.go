@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -14,9 +14,9 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/storage/badger/statecache"
@@ -30,18 +30,26 @@ type Engine struct {
 	log hclog.Logger
 	dir *datadir.Dir // has no path in memory
 
-	shards [cluster.NumShards]shardLock
-	known  *statecache.Cache
-	queue  queue.Queue
-	work   chan func() // jobs that the committer does between two runs
-	wake   chan struct{}
-	quit   chan struct{}
-	done   chan struct{} // closed when the committer has ended
-	wg     sync.WaitGroup
+	shards  [cluster.NumShards]shardLock
+	known   *statecache.Cache
+	queue   queue.Queue
+	backlog *queue.Backlog
+	// pen holds a token while a run is committed, or the writer does a job. Its holder may write to
+	// the journal.
+	pen       chan struct{}
+	work      chan func()   // jobs for the writer
+	wake      chan struct{} // for the committer
+	unflushed chan struct{} // tells the flusher that the journal has grown
+	changed   chan struct{} // tells the securer that something is not safe yet
+	safeDue   chan struct{} // tells it not to wait
+	quit      chan struct{}
+	drained   chan struct{} // closed when the committer has ended
+	done      chan struct{} // closed when the writer has ended
+	wg        sync.WaitGroup
 
 	announce atomic.Pointer[func(cluster.LSN)] // see BeforeCommit
 
-	// cur is the content that readers see. The committer replaces it.
+	// cur is the content that readers see. The writer replaces it.
 	cur    atomic.Pointer[content]
 	closed atomic.Bool
 	// makesWay is set before the engine is closed so that another one can be opened in its place.
@@ -64,13 +72,14 @@ type Engine struct {
 	overdue   atomic.Int64
 	installNS atomic.Int64
 	space     *diskspace.Monitor
-	writeBack writeBack
 
-	// Only the committer uses the following fields.
+	delta *stats.Delta // of the writer; empty between two transactions, which share its memory
+
+	// Only the holder of the pen uses the following fields.
 
 	spaceSample diskspace.Sample
-	taken       int          // entries in the last run
-	delta       *stats.Delta // empty between two runs, which share its memory
+	taken       []*queue.Entry // as long as the last run
+	encoder     queue.Encoder
 }
 
 var _ storage.Durable = (*Engine)(nil)
@@ -174,22 +183,16 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if e.closed.Load() {
 		return e.errClosed()
 	}
-	empties, err := storage.Empties(recs)
+	entry, err := queue.NewEntry(lsn, recs)
 	if err != nil {
 		return err
 	}
-	entry := queue.NewEntry(lsn, len(recs))
-	entry.Empties = empties
 	for i := range recs {
 		sh := &e.shards[recs[i].Slot.Shard()]
 		if last := cluster.LSN(sh.last.Load()); lsn < last {
 			return fmt.Errorf("%w: LSN %d after %d in shard %d",
 				storage.ErrCorrupt, lsn, last, recs[i].Slot.Shard())
 		}
-		ch := &entry.Changes[i]
-		*ch = layout.NewChange(lsn, &recs[i])
-		entry.Cost += int64(len(ch.Key) + len(ch.Value) + 24)
-		entry.Size += int64(ch.Size)
 		if recs[i].Evictable {
 			e.budget.SawEvictable()
 		}
@@ -200,28 +203,23 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 		sh.add(&entry.Changes[i], e.known)
 	}
 	if err := e.queue.Push(entry); err != nil {
-		for i := range recs {
+		if entry.Empties {
+			_ = e.catchUp() // the pending changes of its shards are gone
+		}
+		for i := range slices.Backward(recs) {
 			e.shards[recs[i].Slot.Shard()].drop(&entry.Changes[i])
 		}
 		return err
 	}
 	e.written.Add(entry.Size)
-	e.rouse()
+	signal(e.wake)
 	return nil
 }
 
 // Skip implements storage.Engine.
 func (e *Engine) Skip(lsn cluster.LSN) {
 	e.queue.Skip(lsn)
-	e.rouse()
-}
-
-// rouse wakes the committer.
-func (e *Engine) rouse() {
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
+	signal(e.wake)
 }
 
 // OnCommit implements storage.Durable. f runs on the committer, so it must be quick, and must not
@@ -233,18 +231,28 @@ func (e *Engine) OnCommit(f func(committed cluster.LSN, fault error)) { e.queue.
 func (e *Engine) BeforeCommit(f func(cluster.LSN)) { e.announce.Store(&f) }
 
 // Flush implements storage.Durable. If a lower LSN was neither applied nor skipped, Flush waits for
-// that one, too.
+// that one, too. It also waits until the database has all of that.
 func (e *Engine) Flush(ctx context.Context) error {
 	ch, err := e.queue.Flushed()
-	if ch == nil {
+	if ch != nil {
+		select {
+		case <-ch:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	} else if err != nil {
 		return err
 	}
-	select {
-	case <-ch:
-		return e.queue.Err()
-	case <-ctx.Done():
-		return ctx.Err()
+	if l := e.backlog.Hurry(); l != nil && e.queue.Err() == nil {
+		select {
+		case <-l.Stored:
+		case <-e.stalls.Seen():
+			return e.stalls.Err()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
+	return e.queue.Err()
 }
 
 // Pace waits while Options.MaxPending bytes or more wait for their commit. Apply itself never
@@ -268,26 +276,42 @@ func (e *Engine) Base() storage.Base {
 	c := e.cur.Load()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.base
+	return storage.Base{History: c.base.History, LSN: cluster.LSN(c.head.Load())}
 }
 
-// SetHistory implements storage.Engine. It returns when the history is committed.
+// SetHistory implements storage.Engine. It returns when the history is committed. For that it goes
+// into the journal, as a note.
 func (e *Engine) SetHistory(h cluster.History) error {
+	note, err := h.AppendBinary(nil)
+	if err != nil {
+		return fmt.Errorf("encode the history: %w", err)
+	}
 	return e.do(func(c *content) error {
-		b := c.begin()
-		defer b.discard()
-		b.history = &h
-		if err := b.commitBase(c.base.LSN); err != nil {
+		at, err := e.append(c, note, c.base.LSN)
+		if err == nil {
+			err = c.storeHistory(h)
+		}
+		if err != nil {
+			err = fmt.Errorf("commit the history: %w", diskerr.Explain(e.o.Dir, err))
+			e.fail(err)
 			return err
 		}
+		c.at = at
 		e.queue.Follow(h)
 		return nil
 	})
 }
 
+func (c *content) storeHistory(h cluster.History) error {
+	b := c.begin()
+	defer b.discard()
+	b.history, b.journaled = &h, true
+	return b.commitBase(c.base.LSN)
+}
+
 // Changed implements storage.Engine.
 func (e *Engine) Changed() storage.ShardLSNs {
-	c := e.cur.Load()
+	c := e.stored()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.stats.Changed()
@@ -295,7 +319,7 @@ func (e *Engine) Changed() storage.ShardLSNs {
 
 // Horizons implements storage.Engine.
 func (e *Engine) Horizons() storage.ShardLSNs {
-	c := e.cur.Load()
+	c := e.stored()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.stats.Horizons()
@@ -304,7 +328,7 @@ func (e *Engine) Horizons() storage.ShardLSNs {
 // Stats implements storage.Engine. Bytes does not include what else is on the disk: older versions,
 // indexes and free space.
 func (e *Engine) Stats() storage.Stats {
-	c := e.cur.Load()
+	c, behind := e.counted()
 	s := storage.Stats{
 		Written:   e.written.Load(),
 		Overdue:   e.overdue.Load(),
@@ -325,57 +349,11 @@ func (e *Engine) Stats() storage.Stats {
 		s.MarkBytes += sh.TombstoneBytes
 	}
 	c.mu.RUnlock()
+	if s.Entries == 0 && behind { // callers decide by this whether there is data to lose
+		s.Entries = 1
+	}
 	s.Bytes += e.staged.Load() + e.queue.Pending()
 	return s
-}
-
-// do runs f on the committer, between two runs, and returns its error. If the engine has a fault,
-// do returns that instead and does not run f.
-func (e *Engine) do(f func(c *content) error) error {
-	return e.onCommitter(func() error {
-		if err := e.queue.Err(); err != nil {
-			return err
-		}
-		return f(e.cur.Load())
-	})
-}
-
-// onCommitter runs f on the committer, between two runs, and returns its error. If the disk stalls,
-// onCommitter stops waiting after StallTimeout, and f may still be carried out.
-func (e *Engine) onCommitter(f func() error) error {
-	_, err := e.giveCommitter(f)
-	return err
-}
-
-// giveCommitter is onCommitter for callers that must know when f has ended. If giveCommitter has
-// given up f and f is still running, late is closed when f ends.
-func (e *Engine) giveCommitter(f func() error) (late <-chan struct{}, err error) {
-	if e.closed.Load() {
-		return nil, e.errClosed()
-	}
-	var ferr error
-	done := make(chan struct{})
-	job := func() {
-		ferr = f()
-		close(done)
-	}
-	work, quit, stalled := e.work, e.quit, e.stalls.Seen()
-	var give <-chan time.Time
-	for {
-		select {
-		case work <- job:
-			// The committer has the job, and finishes it before it ends.
-			work, quit, late = nil, nil, done
-		case <-done:
-			return nil, ferr
-		case <-quit:
-			return nil, e.errClosed()
-		case <-stalled:
-			stalled, give = nil, time.After(guard.StallTimeout)
-		case <-give:
-			return late, e.stalls.Err()
-		}
-	}
 }
 
 // Close implements storage.Engine. It commits what was applied, and returns when no goroutine of
@@ -406,7 +384,7 @@ func (e *Engine) end() error {
 	<-c.drained
 	e.wg.Wait()
 	fault := e.queue.Close()
-	err := c.close()
+	err := e.leave(c, fault)
 	clean := err == nil && fault == nil
 	return errors.Join(err, e.dir.Close(clean))
 }
@@ -416,3 +394,17 @@ func (e *Engine) MayExpire() bool { return e.space.Need(e.o.MinFree/4*3) == nil 
 
 // checkDisk verifies that the disk has space for a sync. Committing what a log brings needs less.
 func (e *Engine) checkDisk() error { return e.space.Need(e.o.MinFree) }
+
+// leave flushes and closes the base. Without a fault, the next Open has nothing to replay.
+func (e *Engine) leave(c *content, fault error) (err error) {
+	e.savePoint()
+	if fault == nil {
+		err = diskerr.Explain(e.o.Dir, c.secure())
+	} else {
+		_ = c.flushJournal() // the fault is known already
+	}
+	if errors.Is(c.monitor.Err(), storage.ErrDamaged) {
+		c.suspect()
+	}
+	return errors.Join(err, c.close())
+}

@@ -92,7 +92,7 @@ type candidate struct {
 // Victims implements storage.Evicter. It chooses what expires first, as far as the indexes know it.
 // After that it chooses old entries. Reads make no difference.
 func (e *Engine) Victims(slots *storage.SlotMask, want int64) (out []storage.Victim, err error) {
-	c, err := e.use()
+	c, err := e.useStored()
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package badger
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -49,14 +50,14 @@ func TestFlushWithTooManyFiles(t *testing.T) {
 	o := Options{Dir: t.TempDir(), MinFree: -1}
 	o.Hooks.Step = func(step string) error {
 		if step == "flushed" && many.Load() {
-			return syscall.EMFILE
+			return &os.PathError{Op: "open", Err: syscall.EMFILE}
 		}
 		return nil
 	}
 	e := openAt(t, o)
 	defer e.Close()
 	many.Store(true)
-	if err := e.flush(e.cur.Load()); !errors.Is(err, syscall.EMFILE) {
+	if err := e.secure(e.cur.Load()); !errors.Is(err, syscall.EMFILE) {
 		t.Errorf("flush: %v", err)
 	}
 	many.Store(false)

@@ -90,10 +90,10 @@ func (b *batch) fitsKey(key, value []byte) bool {
 	return b.fits(2, b.c.cost(key, value)+b.c.cost(key, nil), int64(len(value)))
 }
 
-// loadIndex finds out how far the index can be trusted. Open calls it last.
+// loadIndex finds out how far the index can be trusted.
 func (e *Engine) loadIndex(c *content) (err error) {
 	defer c.guard(faults(), &err)
-	txn := c.read(latest)
+	txn := c.read(c.seq)
 	defer txn.Discard()
 	run, err := txn.Get(layout.RingKey(c.run))
 	if err != nil {

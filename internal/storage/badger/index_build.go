@@ -18,7 +18,7 @@ import (
 const indexRetry = time.Second
 
 // indexer builds the key index of a content, or corrects the one that is there. It reads beside the
-// committer, and has that commit the differences in small steps. Writers keep the index meanwhile.
+// writer, and has that commit the differences in small steps. Writers keep the index meanwhile.
 type indexer struct {
 	e       *Engine
 	c       *content
@@ -28,7 +28,7 @@ type indexer struct {
 }
 
 // setBase makes a content the base, and returns the one before it. It starts to build the index if
-// there is none. The committer calls it, or Open before that runs.
+// there is none. The writer calls it, or Open before that runs.
 func (e *Engine) setBase(c *content) (old *content) {
 	x := &c.index
 	x.total.Store(c.visible())
@@ -78,7 +78,7 @@ func (ix *indexer) run() {
 	}
 }
 
-// advance does the next step. It returns how long that has kept the committer from the writers.
+// advance does the next step. It returns how long that has kept the writer from the writers.
 func (ix *indexer) advance() (took time.Duration, err error) {
 	// The build must not take the space that writes need.
 	if err := ix.e.space.Need(ix.e.o.MinFree / 4 * 9); err != nil {
@@ -115,7 +115,7 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 // readRound reads the keys of a round. It holds on to old versions for one shard at a time.
 func (ix *indexer) readRound() error {
 	c, r := ix.c, ix.r
-	err := ix.onCommitter(func() error {
+	err := ix.onWriter(func() error {
 		c.index.touched = &touched{seed: maphash.MakeSeed()}
 		return nil
 	})
@@ -159,8 +159,8 @@ func (ix *indexer) reading(f func() error) error {
 	return f()
 }
 
-// onCommitter runs f between two runs, where readers see all that is committed.
-func (ix *indexer) onCommitter(f func() error) error {
+// onWriter runs f between two runs, where readers see all that is committed.
+func (ix *indexer) onWriter(f func() error) error {
 	return ix.e.do(func(base *content) error {
 		if base != ix.c {
 			return errQuit
@@ -172,7 +172,7 @@ func (ix *indexer) onCommitter(f func() error) error {
 // commit commits a run that fill has filled. That run and all later ones have the flag.
 func (ix *indexer) commit(flag byte, fill func(*batch) error) error {
 	c := ix.c
-	return ix.onCommitter(func() error {
+	return ix.onWriter(func() error {
 		if err := c.hooks.at("index: step"); err != nil {
 			return err
 		}

@@ -32,6 +32,7 @@ func asEarlierRelease(t testing.TB, e *Engine) {
 // restarted closes or kills an engine, and opens what it has left.
 func restarted(t *testing.T, e *Engine, kill bool) *Engine {
 	t.Helper()
+	check(t, e.secure(e.cur.Load())) // a kill would undo the steps of the index
 	o := e.o
 	if kill {
 		o.Dir = copyOf(t, o.Dir)
@@ -148,7 +149,6 @@ func TestPowerLostAtEachStepOfABuild(t *testing.T) {
 		}
 		return nil
 	}
-	m.whole.Store(true)
 	awaitIndex(t, openTest(t, m.o))
 	cut(theEnd)
 	m.comeBack(func(t testing.TB, e *Engine) {

@@ -19,7 +19,7 @@ const maxCachedLookup = 128
 func (e *Engine) Lookup(
 	keys []storage.Key, keysOnly bool, size int,
 ) (out []storage.Entry, read int, err error) {
-	c, err := e.use()
+	c, err := e.useKeys(keys)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -20,7 +20,7 @@ const gapPiece = 16 * gapKeys
 func (e *Engine) Keys(
 	_ context.Context, r storage.Range, reverse bool, f func(key []byte) bool,
 ) (err error) {
-	c, err := e.use()
+	c, err := e.useStored()
 	if err != nil {
 		return err
 	}

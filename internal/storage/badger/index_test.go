@@ -196,7 +196,7 @@ func TestLargestBatchFitsWithItsIndex(t *testing.T) {
 	}
 }
 
-// The committer trusts a look that has found nothing, but only for the first change after it.
+// The writer trusts a look that has found nothing, but only for the first change after it.
 func TestSightCountsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := openTest(t, Options{MinFree: -1})

@@ -56,13 +56,13 @@ func verifyValues(dir string) (err error) {
 			err = diskerr.Damaged("%s: %v", dir, r)
 		}
 	}()
-	db, err := badger.OpenManaged(databaseOptions(dir, SyncNever, nil).WithReadOnly(true))
+	db, err := badger.OpenManaged(databaseOptions(dir, nil).WithReadOnly(true))
 	if err != nil {
 		return fmt.Errorf("open %s: %w", dir, diskerr.FromOpen(dir, err))
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	c := newContent(&store{db: db, dir: dir}, &Hooks{})
-	if _, err := c.loadFacts(true); err != nil {
+	if _, err := c.loadFacts(latest, true); err != nil {
 		return err
 	}
 	holes, err := c.holes()

@@ -38,7 +38,7 @@ func TestKnownInEngine(t *testing.T) {
 		e.Unlock(slot.Shard())
 		check(t, err)
 		check(t, e.Flush(t.Context()))
-		// The committer releases writers first, and notes their keys before it takes a job.
+		// The writer releases writers first, and notes their keys before it takes a job.
 		check(t, e.do(func(*content) error { return nil }))
 	}
 	expect := func(when string, kind layout.Kind, entries, tombs int64) {

@@ -17,7 +17,7 @@ import (
 const (
 	// removeStep is how many keys one step looks at. Writers can commit between two steps.
 	removeStep = 256
-	// After a step, the committer is left alone removeRest times as long as the step took.
+	// After a step, the writer is left alone removeRest times as long as the step took.
 	removeRest  = 3
 	removeRetry = 10 * time.Second
 )
@@ -29,7 +29,7 @@ type removal struct {
 	from  []byte // nil: no shard has been begun
 }
 
-// startRemover starts to delete the base's leftovers, unless that is under way. The committer calls
+// startRemover starts to delete the base's leftovers, unless that is under way. The writer calls
 // it.
 func (e *Engine) startRemover() {
 	if c := e.cur.Load(); len(c.leftovers) > 0 && !c.removing {
@@ -70,7 +70,7 @@ func (e *Engine) remover(c *content) {
 	}
 }
 
-// removeSome commits one step. The committer calls it.
+// removeSome commits one step. The writer calls it.
 func (e *Engine) removeSome(c *content) error {
 	if err := e.o.Hooks.at("leftovers: remove"); err != nil {
 		return err
@@ -124,13 +124,18 @@ func (b *batch) removeLeftovers(r removal) (next []byte, err error) {
 			return key, nil
 		}
 		if x.Version() <= r.upTo && !x.IsDeletedOrExpired() {
-			if err = b.erase(key); err == nil && x.UserMeta()&layout.FlagTombstone == 0 {
-				err = b.reindex(key, layout.KindEntry, layout.KindNone)
-			}
-			if err != nil {
+			if err := b.removeLeftover(key, x); err != nil {
 				return nil, err
 			}
 		}
 	}
 	return nil, nil
+}
+
+// removeLeftover deletes a key that holds a leftover. The stats no longer count it.
+func (b *batch) removeLeftover(key []byte, leftover *badger.Item) error {
+	if err := b.erase(key); err != nil || leftover.UserMeta()&layout.FlagTombstone != 0 {
+		return err
+	}
+	return b.reindex(key, layout.KindEntry, layout.KindNone)
 }

@@ -21,7 +21,7 @@ const loadWorkers = 4
 // load reads what the database knows about itself, and counts its entries in one pass over the
 // keys. The result must match the stats that the last runs wrote.
 func (c *content) load() error {
-	base, err := c.loadFacts(false)
+	base, err := c.loadFacts(latest, false)
 	if err != nil {
 		return err
 	}
@@ -34,12 +34,12 @@ func (c *content) load() error {
 	return c.count()
 }
 
-// loadFacts reads everything except the entries. gaps is for loadRing.
-func (c *content) loadFacts(gaps bool) (base layout.RingEntry, err error) {
+// loadFacts reads everything except the entries, up to a sequence number. gaps is for loadRing.
+func (c *content) loadFacts(upTo uint64, gaps bool) (base layout.RingEntry, err error) {
 	defer c.guard(faults(), &err)
-	c.seq = c.db.MaxVersion()
+	c.seq = min(upTo, c.db.MaxVersion())
 	c.readSeq.Store(c.seq)
-	txn := c.read(latest)
+	txn := c.read(c.seq)
 	defer txn.Discard()
 	if err := c.loadID(txn); err != nil {
 		return base, err

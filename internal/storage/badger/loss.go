@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
@@ -17,9 +16,10 @@ import (
 
 // loss is what an open database lacks.
 type loss struct {
-	tail  uint64   // transactions at the end, according to FileName
-	gap   bool     // transactions in the middle
-	holes [][]byte // keys whose long values cannot be read
+	tail    uint64   // transactions at the end, according to FileName
+	journal bool     // the end of the journal, or the place from which that is replayed
+	gap     bool     // transactions in the middle
+	holes   [][]byte // keys whose long values cannot be read
 	// unfinished means that transactions follow the last one that moved the base, and that they are
 	// no part of an install.
 	unfinished bool
@@ -36,6 +36,9 @@ func (l *loss) String() string {
 	if l.tail > 0 {
 		parts = append(parts, fmt.Sprintf("its last %d transactions", l.tail))
 	}
+	if l.journal {
+		parts = append(parts, "the end of its journal")
+	}
 	if l.gap || l.unfinished {
 		parts = append(parts, "transactions in the middle")
 	}
@@ -45,26 +48,29 @@ func (l *loss) String() string {
 	return strings.Join(parts, " and ")
 }
 
-// findLoss changes nothing. It reads every long value.
-func findLoss(d *datadir.Dir, c *content) (l loss, err error) {
-	if l.base, err = c.loadFacts(true); err != nil {
+// findLoss looks at the state up to a sequence number, and changes nothing. No transaction may be
+// missing after above. values says whether to read every long value.
+func (e *Engine) findLoss(c *content, upTo, above uint64, values bool) (l loss, err error) {
+	if l.base, err = c.loadFacts(upTo, true); err != nil {
 		return l, err
 	}
 	if l.installing, err = c.installing(); err != nil {
 		return l, err
 	}
 	l.unfinished = l.base.Seq != c.seq && !l.installing
-	l.tail = max(c.progress.Found.Seq, c.seq) - c.seq
-	if l.gap = d.Left.Mixed; !l.gap && !d.Left.Closed {
-		if l.gap, err = c.hasGap(d.Tabled); err != nil {
+	if !e.dir.Left.Closed {
+		if l.gap, err = c.hasGap(above); err != nil {
 			return l, err
 		}
 	}
-	l.holes, err = c.holes()
+	if c.valuesRead = values; values {
+		l.holes, err = c.holes()
+	}
 	return l, err
 }
 
-// repair finds out what a database has lost, and salvages the rest.
+// repair finds out what a database has lost, and salvages the rest. It is for one that was closed,
+// and for one that cannot be recovered from a safe position.
 //
 // A standalone node does not check a directory that was closed: it could not replace a damaged
 // value, and the read of that value reports it.
@@ -73,12 +79,14 @@ func (e *Engine) repair(c *content) error {
 	if d.Left.Closed && !e.o.Member {
 		return nil
 	}
-	l, err := findLoss(d, c)
+	l, err := e.findLoss(c, latest, d.Tabled, !d.Left.Closed || e.checksValues(c))
 	if err != nil {
 		return err
 	}
+	l.tail = max(c.progress.Found.Seq, c.seq) - c.seq
+	l.gap, l.journal = l.gap || d.Left.Mixed, d.Left.Journaled
 	switch {
-	case d.Left.Whole && (l.tail > 0 || l.mixes()):
+	case d.Left.Whole && (l.tail > 0 || l.journal || l.mixes()):
 		err = e.admit(c, &l)
 	case len(l.holes) > 0:
 		e.log.Warn("values are missing, because of a loss of power or because the directory was "+

@@ -112,7 +112,7 @@ func (k killedStore) checkDamaged(t *testing.T, e *Engine) (noticed bool) {
 func TestStandaloneStoreThatLostItsEnd(t *testing.T) {
 	k := newKilledStore(t)
 	o := k.copied(t)
-	check(t, os.Truncate(files(t, o.Dir, "*.mem")[0], 2000))
+	check(t, os.Truncate(files(t, o.Dir, "*.journal")[1], 2000))
 	note := files(t, o.Dir, progress.FileName)[0]
 	for range 2 {
 		_, err := openCheap(t.Context(), o)
@@ -131,7 +131,7 @@ func TestStandaloneStoreThatLostItsEnd(t *testing.T) {
 // One bit makes META name another node, or a later format. Neither is a mistake of the operator.
 func TestFlippedBitInMeta(t *testing.T) {
 	k := newKilledStore(t)
-	for from, to := range map[string]string{`"node"`: `"nod%"`, `"Format": 1`: `"Format": 3`} {
+	for from, to := range map[string]string{`"node"`: `"nod%"`, `"Format": 2`: `"Format": 3`} {
 		o := k.copied(t)
 		edit(t, filepath.Join(o.Dir, datadir.MetaFile), func(b []byte) []byte {
 			return bytes.Replace(b, []byte(from), []byte(to), 1)
@@ -209,8 +209,8 @@ func TestProgressIsFlushed(t *testing.T) {
 		script{seed: 1, keys: 10}.fill(t, e, stepsHistory(t, 1), 20)
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if n := len(flushes); n == 0 || n > 2 || (<-flushes).Seq != c.readSeq.Load() {
-			t.Errorf("%d flushes; want one or two, with the last transaction", n)
+		if n := len(flushes); n == 0 || n > 2 || (<-flushes).Reached.LSN != 20 {
+			t.Errorf("%d flushes; want one or two, with the last run", n)
 		}
 	})
 }

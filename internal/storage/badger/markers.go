@@ -12,7 +12,7 @@ import (
 
 // Signs implements storage.Engine. It reads the database only if the shard has a marker.
 func (e *Engine) Signs(shard cluster.Shard) (storage.Signs, error) {
-	c := e.cur.Load()
+	c := e.stored()
 	c.mu.RLock()
 	none := c.stats.Shards[shard].Hidden.Markers == 0
 	c.mu.RUnlock()
@@ -24,7 +24,7 @@ func (e *Engine) Signs(shard cluster.Shard) (storage.Signs, error) {
 
 // ShardBytes implements storage.Engine.
 func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
-	c := e.cur.Load()
+	c, _ := e.counted()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for i := range out {

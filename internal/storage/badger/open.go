@@ -12,12 +12,14 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
+	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
+	"github.com/hessonite/kv/internal/storage/journal"
 )
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
 // install was decided but not finished, Open finishes it first. It looks at all keys, which takes
-// about a second for a million. Unless a standalone node was closed, it reads all values too.
+// about a second for a million. It reads the long values only if they are few (scrub.go).
 //
 // Errors match storage.ErrOptions, ErrLocked, ErrForeign, ErrDamaged or ErrDisk. After an error,
 // the data in the directory is as it was.
@@ -50,18 +52,24 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{
-		budget:   o.budget,
-		reserved: o.reserved,
-		o:        o,
-		log:      o.Logger,
-		dir:      d,
-		known:    newKnown(),
-		point:    progress.NewCommitPoint(),
-		damage:   damage,
-		work:     make(chan func()),
-		wake:     make(chan struct{}, 1),
-		quit:     make(chan struct{}),
-		done:     make(chan struct{}),
+		budget:    o.budget,
+		reserved:  o.reserved,
+		o:         o,
+		log:       o.Logger,
+		dir:       d,
+		known:     newKnown(),
+		point:     progress.NewCommitPoint(),
+		damage:    damage,
+		work:      make(chan func()),
+		backlog:   queue.NewBacklog(),
+		pen:       make(chan struct{}, 1),
+		wake:      make(chan struct{}, 1),
+		unflushed: make(chan struct{}, 1),
+		changed:   make(chan struct{}, 1),
+		safeDue:   make(chan struct{}, 1),
+		drained:   make(chan struct{}),
+		quit:      make(chan struct{}),
+		done:      make(chan struct{}),
 	}
 	e.space = diskspace.New(o.Dir, d.Path, o.MinFree, o.Logger, o.Hooks.Free)
 	e.stalls = guard.NewStalls(o.Dir, e.stalled)
@@ -102,19 +110,6 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// From here on, META may say that a loss of power takes nothing. So flush what a former process
-	// has left to the operating system. And META forgets that there was something to salvage, so
-	// flush what was salvaged.
-	stricter := e.o.Sync.Mode == SyncAlways && d.Meta.Sync != SyncAlways.String()
-	if d.Path != "" && (stricter || d.Left.Torn) {
-		if err := c.syncFiles(); err != nil {
-			return errors.Join(fmt.Errorf("flush %s: %w", d.Path, diskerr.Explain(d.Path, err)),
-				c.close())
-		}
-	}
-	if err := c.progress.Restart(c.seq); err != nil {
-		return errors.Join(diskerr.Explain(d.Path, err), c.close())
-	}
 	kept, err := d.Started(e.o.Sync.Mode.String())
 	if err != nil {
 		return errors.Join(err, c.close())
@@ -138,15 +133,17 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	}
 	e.setBase(c)
 	e.restart(c.base)
-	e.delta, e.writeBack.due = stats.NewDelta(), make(chan struct{}, 1)
+	e.delta = stats.NewDelta()
 	go e.committer()
+	go e.writer()
 	if d.Path != "" {
 		e.wg.Go(e.sweeper)
 		e.wg.Go(func() { e.space.Run(e.quit) })
-		e.wg.Go(e.writeBackLogs)
+		e.wg.Go(e.flusher)
+		e.wg.Go(e.securer)
 	}
-	if d.Path != "" && e.o.Sync.Mode == SyncAlways {
-		e.wg.Go(e.flushProgress)
+	if d.Path != "" && e.o.Member && !c.valuesRead {
+		e.wg.Go(func() { e.scrub(c) })
 	}
 	return nil
 }
@@ -179,38 +176,92 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	if err := d.NoteTabled(); err != nil {
 		return nil, err
 	}
-	s, err := e.openStore(d.File(name))
+	var s *store
+	if !d.Left.Journaled {
+		err = e.emptyOldLogs(d.File(name))
+	}
+	if err == nil {
+		s, err = e.openStore(d.File(name))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", d.File(name), diskerr.FromOpen(d.Path, err))
 	}
-	c := newContent(s, &e.o.Hooks)
 	e.point.Restore(s.progress.Found.Point)
-	err = e.repair(c)
+	c, err := e.loadBase(ctx, s)
 	if err == nil {
-		err = c.load()
-	}
-	if err == nil {
-		err = e.rollForward(c)
-	}
-	if err == nil && d.Left.Mixed {
-		err = c.leaveHistory()
-	}
-	if err == nil {
-		err = e.loadIndex(c)
-	}
-	if err == nil && d.HasSpool() {
-		// tidy removes the staging files. A loss of power must not bring back an install that has
-		// ended and needs one.
-		err = c.syncFiles()
-	}
-	if err == nil {
-		err = d.Tidy(name)
+		c.head.Store(uint64(c.base.LSN))
+		c.storedLSN.Store(uint64(c.base.LSN))
+		c.clearSuspicion()
+		err = d.Tidy(name) // the safe position needs no staging file
 	}
 	if err != nil {
 		err = fmt.Errorf("open %s: %w", d.File(name), diskerr.Explain(d.Path, err))
-		return nil, errors.Join(err, s.close())
+		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
+}
+
+// loadBase loads a database, and makes its state safe. It returns a content also with an error.
+func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error) {
+	c, err = newContent(s, &e.o.Hooks), errUnsafe
+	if e.dir.Left.Journaled {
+		err = e.recover(ctx, c)
+	}
+	if errors.Is(err, errUnsafe) {
+		c = newContent(s, &e.o.Hooks)
+		err = e.loadAsItIs(c)
+	}
+	switch {
+	case err != nil:
+		return c, err
+	case e.dir.Left.Mixed:
+		if err := c.leaveHistory(); err != nil {
+			return c, err
+		}
+		return c, c.beginJournal()
+	case c.tail.Load() == nil:
+		return c, c.beginJournal()
+	}
+	c.offer()
+	if err := c.secure(); err != nil {
+		return c, err
+	}
+	return c, c.progress.Restart(c.seq, c.at)
+}
+
+// loadAsItIs loads the last state that a database has. If that is the one in which it was closed,
+// the journal goes on. An earlier release may have written to it since.
+func (e *Engine) loadAsItIs(c *content) error {
+	if err := e.repair(c); err != nil {
+		return err
+	}
+	if err := c.load(); err != nil {
+		return err
+	}
+	c.since = c.seq
+	if err := e.finishInstall(c); err != nil {
+		return err
+	}
+	safe := c.safeFile.Found
+	if !e.dir.Left.Closed || safe.Seq != c.seq || safe.At.LSN != c.base.LSN {
+		return nil
+	}
+	if err := c.openJournal(safe, journal.Position{}); err != nil {
+		return err
+	}
+	if c.found = c.journal.Load().End(); c.found != safe.At {
+		c.tail.Store(nil)
+	}
+	return nil
+}
+
+// finishInstall completes an install, if one was decided, and then loads the key index.
+func (e *Engine) finishInstall(c *content) error {
+	c.tail.Store(nil)
+	if err := e.rollForward(c); err != nil {
+		return err
+	}
+	return e.loadIndex(c)
 }
 
 // firstBase creates the first database. It removes what an earlier attempt has left, in which
@@ -244,7 +295,11 @@ func (e *Engine) firstBase() (*content, error) {
 func (e *Engine) newContent(dir string) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
 		c.index.complete()
-		return c.format(stats.NewDelta())
+		c.valuesRead = true
+		if err := c.format(stats.NewDelta()); err != nil {
+			return err
+		}
+		return c.beginJournal() // CURRENT may name it before anything else is flushed
 	})
 }
 
@@ -263,13 +318,9 @@ func (e *Engine) makeContent(dir string, format func(*content) error) (*content,
 		return nil, fmt.Errorf("make a database in %s: %w", e.o.Dir, diskerr.Explain(e.o.Dir, err))
 	}
 	c := newContent(s, &e.o.Hooks)
-	err = format(c)
-	if err == nil {
-		err = c.syncFiles() // CURRENT may name it before anything else is flushed
-	}
-	if err != nil {
+	if err := format(c); err != nil {
 		err = fmt.Errorf("make a database in %s: %w", e.o.Dir, diskerr.Explain(e.o.Dir, err))
-		return nil, errors.Join(err, s.close())
+		return nil, errors.Join(err, c.close())
 	}
 	return c, nil
 }

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -18,11 +19,10 @@ import (
 type SyncMode uint8
 
 const (
-	// SyncNever leaves it to the operating system. A commit survives the death of the process, but
-	// not a loss of power.
+	// SyncNever lets no commit wait for a flush. A commit survives the death of the process, and
+	// after about a second a loss of power.
 	SyncNever SyncMode = iota
-	// SyncEvery flushes at an interval. A loss of power takes what was committed since the last
-	// flush.
+	// SyncEvery is SyncNever with a shorter time.
 	SyncEvery
 	// SyncAlways flushes each run before it counts as committed.
 	SyncAlways
@@ -56,8 +56,9 @@ type Options struct {
 	Node cluster.NodeID
 	// Cluster is the name of the cluster. It must be the one in the directory. "" is not checked.
 	Cluster string
-	// Member says that the node belongs to a cluster, which can replace what is damaged. Open then
-	// verifies all values, and goes on with what is sound. Damage that a read finds is a fault.
+	// Member says that the node belongs to a cluster, which can replace what is damaged. The engine
+	// then verifies all values, and Open goes on with what is sound. Damage that a read finds is a
+	// fault.
 	Member bool
 	// Incarnation is that of a Member. With it, a copy of the closed directory can show the cluster
 	// that it is complete.
@@ -72,6 +73,9 @@ type Options struct {
 	// MaxBytes is how many bytes of encoded records the engine may hold. Staging stores and records
 	// that wait for their commit count, too. Zero: as many as the disk has space for.
 	MaxBytes int64
+	// JournalBytes is how much of the journal stays for storage.Tail. Zero: 64 MiB; negative: there
+	// is no tail.
+	JournalBytes int64
 	// MaxPending is how many bytes may wait for their commit before Pace holds writers up. Zero: 16
 	// MiB.
 	MaxPending int64
@@ -96,16 +100,17 @@ type Options struct {
 
 // Hooks are the places where tests inject faults.
 type Hooks struct {
-	Commit  func() error             // before each transaction
+	Commit  func() error             // before each run, and each transaction that is of no run
 	Step    func(step string) error  // in Install, Reset and Open; an error stands for a crash
 	Free    func() (int64, error)    // instead of the disk's free bytes
 	BootID  func() string            // instead of the machine's
 	FileID  func(path string) string // instead of the file system's
 	OpenErr func() error             // instead of making the directory
 	FS      disk.FS                  // instead of the operating system's
-	// Small gives the databases small memtables and tables, which makes them much cheaper to open
-	// and close. A write of more than about 200 KiB of keys and short values may then be refused.
-	// So tests of size limits must not set it.
+	// QuickValues is up to how many bytes of value logs Open reads, in place of quickValues.
+	QuickValues int64
+	// Small gives the databases small memtables and tables, which makes them cheaper to open and
+	// close.
 	Small bool
 	// Badger changes the settings of the databases, after Small.
 	Badger func(badger.Options) badger.Options
@@ -143,6 +148,7 @@ func (o Options) withDefaults() Options {
 	if o.MaxPending == 0 {
 		o.MaxPending = defaultPending
 	}
+	o.JournalBytes = cmp.Or(o.JournalBytes, defaultJournalBytes)
 	if o.MinFree == 0 {
 		o.MinFree = defaultMinFree
 	}

@@ -7,11 +7,11 @@ import (
 )
 
 // The engine's own keys begin with MetaPrefix, and lie beside the entries. The longest histories,
-// and the stats of all shards, are so long that Badger puts them into the value log. After a loss
-// of power, the key may be on the disk and the value not. So such a value is written a second time,
-// in parts that are short enough to lie beside their keys.
+// and the stats of all shards, are so long that Badger puts them into the value log. Releases
+// without a journal could lose such a value with the power. So they wrote it a second time, in
+// parts that lie beside their keys.
 
-// partSize keeps a part below ValueThreshold, together with what Badger adds.
+// partSize is the length of all parts but the last.
 const partSize = 900
 
 func partKey(key []byte, n byte) []byte {
@@ -23,17 +23,7 @@ func (b *batch) set(key, value []byte) error { return b.setFlagged(key, value, 0
 
 // setFlagged is set with a meta byte.
 func (b *batch) setFlagged(key, value []byte, meta byte) error {
-	err := b.enter(badger.NewEntry(key, value).WithMeta(meta))
-	if len(value) < layout.ValueThreshold {
-		return err
-	}
-	// The last part is shorter than partSize.
-	for n, size := byte(0), partSize; err == nil && size == partSize; n++ {
-		size = min(partSize, len(value))
-		err = b.enter(badger.NewEntry(partKey(key, n), value[:size]))
-		value = value[size:]
-	}
-	return err
+	return b.enter(badger.NewEntry(key, value).WithMeta(meta))
 }
 
 // ownValue returns the value of one of the engine's own keys. It is empty if it was lost.

@@ -63,7 +63,8 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 	}
 }
 
-// A value that is written twice in one transaction has no parts of the first one left behind it.
+// Earlier releases wrote a long value of their own a second time, in parts. Those stand in for it,
+// without the parts of a longer value before it.
 func TestPartsOfAShorterValue(t *testing.T) {
 	e := openTest(t, Options{Dir: t.TempDir(), MinFree: -1})
 	key := []byte{layout.MetaPrefix, 't'}
@@ -71,8 +72,10 @@ func TestPartsOfAShorterValue(t *testing.T) {
 	check(t, e.do(func(c *content) error {
 		b := c.begin()
 		defer b.discard()
-		return errors.Join(b.set(key, make([]byte, 6*partSize)), b.set(key, want),
-			b.enter(badger.NewEntry(key, nil)), b.commitBase(c.base.LSN)) // the value is lost
+		for n, size := range []int{partSize, partSize, partSize, 0, partSize} {
+			check(t, b.set(partKey(key, byte(n)), want[:size]))
+		}
+		return errors.Join(b.set(key, nil), b.commitBase(c.base.LSN)) // the value is lost
 	}))
 	txn := e.cur.Load().read(latest)
 	defer txn.Discard()

@@ -12,12 +12,12 @@ import (
 )
 
 // shardLock is the lock of a shard that callers take. It also holds what was applied to the shard
-// and is not committed yet.
+// and is not in the database yet.
 type shardLock struct {
 	mu    sync.Mutex
 	last  atomic.Uint64 // LSN of the last Apply
 	buf   []byte        // for encoding keys
-	seen  []lookedUp    // found by Current and Sight since Lock: the committer need not look again
+	seen  []lookedUp    // found by Current and Sight since Lock: the writer need not look again
 	pends pends
 
 	cutoffs cutoffCache
@@ -36,12 +36,12 @@ const (
 	keptKey = 128
 )
 
-// pends are the changes of a shard that are not committed. It has a lock of its own, because the
-// committer never takes a lock that callers hold.
+// pends are the changes of a shard that are not stored. It has a lock of its own, because the
+// writer never takes a lock that callers hold.
 type pends struct {
 	mu sync.Mutex
 	m  map[string]*layout.Change
-	// emptying is the last change that empties the shard, until it is committed. Meanwhile, what
+	// emptying is the last change that empties the shard, until it is stored. Meanwhile, what
 	// the database and known say about the shard is void.
 	emptying atomic.Pointer[layout.Change]
 	// txns is set while m may hold an intent or a decision. It is written under mu.
@@ -52,6 +52,22 @@ func (p *pends) get(key []byte) *layout.Change {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.m[string(key)]
+}
+
+// committed returns the last change of a key up to an LSN, or nil if the database has that. It
+// returns false if it cannot tell, because the shard is being emptied.
+func (p *pends) committed(key []byte, lsn cluster.LSN) (*layout.Change, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.emptying.Load() != nil {
+		return nil, false
+	}
+	for ch := p.m[string(key)]; ch != nil && !ch.Stored; ch = ch.Older {
+		if ch.LSN <= lsn {
+			return ch, true
+		}
+	}
+	return nil, true
 }
 
 // Lock takes the lock of a shard. Readers do not need it.
@@ -98,7 +114,7 @@ func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 	}
 	sighted := sh.takeLookedUp(ch.Key)
 	if old := sh.pends.m[string(ch.Key)]; old != nil {
-		ch.Prev = old.State()
+		ch.Prev, ch.Older = old.State(), old
 	} else if sh.pends.emptying.Load() == nil {
 		ch.Prev = sighted
 		if ch.Prev.Kind == layout.KindUnknown && !isSwept(ch.Key) {
@@ -108,7 +124,7 @@ func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
 	if layout.IsTxnKey(ch.Key) {
 		sh.pends.txns.Store(true)
 	}
-	if isSwept(ch.Key) { // that may happen before the commit, so the committer looks for itself
+	if isSwept(ch.Key) { // that may happen before the commit, so the writer looks for itself
 		ch.Prev = layout.State{}
 	}
 	if sh.pends.m == nil {
@@ -136,12 +152,16 @@ func (sh *shardLock) drop(ch *layout.Change) {
 	sh.pends.emptying.CompareAndSwap(ch, nil)
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
-	if sh.pends.m[string(ch.Key)] == ch {
-		delete(sh.pends.m, string(ch.Key))
+	switch key := string(ch.Key); {
+	case sh.pends.m[key] != ch:
+	case ch.Older != nil && !ch.Older.Stored:
+		sh.pends.m[key] = ch.Older
+	default:
+		delete(sh.pends.m, key)
 	}
 }
 
-// settle removes a committed change from pends, unless a later change has taken its place. In the
+// settle removes a stored change from pends, unless a later change has taken its place. In the
 // same step it notes the change in known, so that a later change finds it in one place or the
 // other.
 func (sh *shardLock) settle(ch *layout.Change, known *statecache.Cache) {
@@ -154,7 +174,7 @@ func (sh *shardLock) settle(ch *layout.Change, known *statecache.Cache) {
 	if sh.pends.m[string(ch.Key)] == ch {
 		delete(sh.pends.m, string(ch.Key))
 	}
-	if !isSwept(ch.Key) {
+	if ch.Stored, ch.Older = true, nil; !ch.Replaced && !isSwept(ch.Key) {
 		known.Put(ch.Key, ch.State())
 	}
 }
@@ -220,11 +240,12 @@ func (e *Engine) restart(base storage.Base) {
 		sh.pends.emptying.Store(nil)
 		sh.pends.mu.Unlock()
 	}
+	e.backlog.Forget()
 	e.queue.Restart(base.LSN, base.History)
 	e.noteBase()
 }
 
-// Sight implements storage.Durable. The committer does not have to look up what Sight has found.
+// Sight implements storage.Durable. The writer does not have to look up what Sight has found.
 func (e *Engine) Sight(slot cluster.Slot, key []byte) {
 	sh := &e.shards[slot.Shard()]
 	sh.buf = layout.Key(sh.buf[:0], slot, key)

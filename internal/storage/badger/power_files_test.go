@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/testing/powerloss"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -24,15 +25,12 @@ import (
 // machine loses its power before each change that the engine makes to its files, and each time
 // comes back in every way that is possible.
 type machine struct {
-	t   *testing.T
-	o   Options
-	d   *powerloss.Disk
-	rnd *rand.Rand
-	e   atomic.Pointer[Engine] // open
-	// whole says that no value may be missing from now on, even in a store that counts as another
-	// one.
-	whole atomic.Bool
-	over  atomic.Bool // the power stays on
+	t    *testing.T
+	o    Options
+	d    *powerloss.Disk
+	rnd  *rand.Rand
+	e    atomic.Pointer[Engine] // open
+	over atomic.Bool            // the power stays on
 
 	// every says at which changes and steps the power is lost: at each one, each second, and so on.
 	every int64
@@ -50,7 +48,6 @@ type lostPower struct {
 	floor  cluster.LSN     // committed under that ID
 	always bool
 	closed bool // the engine was closed
-	whole  bool
 }
 
 var ways = flag.Int("ways", testsize.Pick(2, 2, 4),
@@ -74,8 +71,8 @@ func newMachine(t *testing.T, mode SyncMode) *machine {
 			return strings.HasPrefix(filepath.Base(dir), datadir.StorePrefix)
 		},
 		Flushed: func(name string) bool {
-			ext := filepath.Ext(name)
-			return ext != ".mem" && ext != ".vlog" || mode == SyncAlways
+			return !slices.Contains([]string{".mem", ".vlog", ".journal"}, filepath.Ext(name)) &&
+				name != progress.SafeName
 		},
 		Before: m.cut,
 	}, t.TempDir())
@@ -92,10 +89,7 @@ func (m *machine) cut(op string) {
 	if m.over.Load() || op != theEnd && m.cuts.Add(1)%m.every != 0 {
 		return
 	}
-	l := lostPower{
-		before: op, always: m.o.Sync.Mode == SyncAlways, whole: m.whole.Load() ||
-			m.o.Sync.Mode == SyncAlways,
-	}
+	l := lostPower{before: op, always: m.o.Sync.Mode == SyncAlways}
 	if e := m.e.Load(); e != nil {
 		l.id, l.floor, l.closed = e.StoreID(), e.Base().LSN, e.closed.Load()
 	}
@@ -128,9 +122,6 @@ func (m *machine) cutAtSteps(e *Engine) {
 			if err := before(s); err != nil {
 				return err
 			}
-		}
-		if s == "install: decided" || s == "switch: decided" {
-			m.whole.Store(true)
 		}
 		if seen[s]++; seen[s] <= 2 {
 			m.cut(s)
@@ -167,8 +158,7 @@ func (m *machine) comeBack(same func(t testing.TB, e *Engine)) {
 		case e.StoreID() == l.id && b.LSN < l.floor:
 			m.t.Errorf("the power was lost before %s, with %s: the store is at %d, %d was "+
 				"committed", l.before, l.What, b.LSN, l.floor)
-		// In others values may be missing.
-		case e.StoreID() == l.id || l.whole || len(b.History.Reigns) > 0:
+		default:
 			same(m.t, e)
 			kept++
 		}
@@ -268,6 +258,7 @@ func TestPowerLostInAnInstall(t *testing.T) {
 				c.old.fill(t, m.open(), stepsHistory(t, byte(c.old.seed)), stepsOld)
 				// An install may lead back: what it stands on is what is promised.
 				e := m.e.Swap(nil)
+				check(t, e.secure(e.cur.Load()))
 				st := script{seed: 1, keys: 200, long: true}.stage(t, e, stepsHistory(t, 1), c.full,
 					c.mixed)
 				m.every = (m.every + 1) / 2 // an install has fewer changes

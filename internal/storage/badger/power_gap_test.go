@@ -1,10 +1,12 @@
 package badger
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,7 +14,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
@@ -37,9 +41,26 @@ func copyOf(t *testing.T, dir string) string {
 	return to
 }
 
-// A loss of power takes the end of one memtable's log, and leaves the next log. The store may hold
-// outdated values, so it is no prefix of any history any more. It can be opened, also a second
-// time.
+// withoutJournal makes a directory that was not closed one of a release without a journal.
+func withoutJournal(t *testing.T, dir string) {
+	t.Helper()
+	for _, path := range slices.Concat(files(t, dir, "*.journal"), files(t, dir, progress.SafeName)) {
+		check(t, os.Remove(path))
+	}
+	edit(t, filepath.Join(dir, datadir.MetaFile), func(b []byte) []byte {
+		var m datadir.Meta
+		check(t, json.Unmarshal(b, &m))
+		m.Format = datadir.Format
+		m.Sum = m.Checksum()
+		b, err := json.Marshal(m)
+		check(t, err)
+		return b
+	})
+}
+
+// Under an earlier release, a loss of power takes the end of one memtable's log, and leaves the
+// next log. The store may hold outdated values, so it is no prefix of any history any more. It can
+// be opened, also a second time.
 func TestPowerLostBetweenTwoLogs(t *testing.T) {
 	for _, more := range []int{5, 2 * layout.RingSize} {
 		t.Run(fmt.Sprint(more), func(t *testing.T) {
@@ -63,6 +84,7 @@ func TestPowerLostBetweenTwoLogs(t *testing.T) {
 			to := filepath.Join(filepath.Dir(files(t, left, "*.mem")[0]),
 				filepath.Base(logs[len(logs)-1]))
 			check(t, dircopy.File(logs[len(logs)-1], to))
+			withoutJournal(t, left)
 			died := afterPowerLoss(o, left)
 			died.Hooks.Step = func(step string) error {
 				if step == "salvage: dropped" {

@@ -34,7 +34,7 @@ func newPower(t testing.TB, sync Sync) *power {
 // watch keeps how the files are at each step of the engine.
 func (p *power) watch() {
 	p.o.Hooks.Step = func(step string) error {
-		if step == "flushed" {
+		if step == "safe" {
 			p.flushes++
 			p.images = nil
 		}

@@ -14,7 +14,8 @@ import (
 )
 
 // Of what was written since the last flush the machine kept the memtable's log and not the value
-// log: what can be read is kept, and is a base of nothing.
+// log. The journal has the value. Of the directory of an earlier release, what can be read is kept,
+// and is a base of nothing.
 func TestPowerLostWithValues(t *testing.T) {
 	p := newPower(t, Sync{})
 	e := openTest(t, p.o)
@@ -39,6 +40,11 @@ func TestPowerLostWithValues(t *testing.T) {
 		check(t, os.Remove(to))
 		check(t, dircopy.File(f, to))
 	}
+	recovered := openTest(t, p.after(copyOf(t, lost)))
+	if got, _, err := recovered.Get(slot, key, nil); len(got.Value) != 10000 {
+		t.Errorf("with a journal, the value has %d bytes: %v", len(got.Value), err)
+	}
+	withoutJournal(t, lost)
 	o := p.after(lost)
 	died := errors.New("died")
 	o.Hooks.Step = func(step string) error {

@@ -19,11 +19,35 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 	}
 	defer c.release()
 	var buf [128]byte
-	out, state, err := c.get(layout.Key(buf[:0], slot, key), dst)
+	full := layout.Key(buf[:0], slot, key)
+	if e.backlog.Lags() {
+		ch, known := e.shards[slot.Shard()].pends.committed(full, cluster.LSN(c.head.Load()))
+		if ch != nil {
+			return copyOfEntry(ch, dst), true, nil
+		}
+		if !known || e.backlog.Err() != nil {
+			if err := e.catchUp(); err != nil {
+				return storage.Entry{}, false, err
+			}
+		}
+	}
+	out, state, err := c.get(full, dst)
 	if err != nil {
 		return storage.Entry{}, false, err
 	}
 	return out, state.Kind != layout.KindNone, nil
+}
+
+// copyOfEntry returns the entry of a change as entryOf does.
+func copyOfEntry(ch *layout.Change, dst []byte) storage.Entry {
+	out := ch.Entry()
+	if out.Key = nil; !out.Tombstone {
+		if dst == nil {
+			dst = []byte{}
+		}
+		out.Value = append(dst[:0], out.Value...)
+	}
+	return out
 }
 
 // get reads a key of data. It copies the value into dst, if that is large enough.
@@ -94,7 +118,7 @@ func (c *content) entryOf(
 	return out, state, errors.Join(verr, err)
 }
 
-// GetMany implements storage.Queries. It reads all keys in one transaction.
+// GetMany implements storage.Queries. It reads all keys at one moment.
 func (e *Engine) GetMany(keys []storage.Key, bytes int) (_ []storage.Entry, err error) {
 	c, err := e.use()
 	if err != nil {
@@ -103,17 +127,28 @@ func (e *Engine) GetMany(keys []storage.Key, bytes int) (_ []storage.Entry, err 
 	defer c.release()
 	defer c.guard(faults(), &err)
 	defer c.pins.End(c.pins.Begin())
-	txn := c.read(c.readSeq.Load())
+	seq, changes, ok := e.moment(c, keys)
+	if !ok || e.backlog.Err() != nil {
+		if err := e.catchUp(); err != nil {
+			return nil, err
+		}
+		seq, changes = c.readSeq.Load(), nil
+	}
+	txn := c.read(seq)
 	defer txn.Discard()
 	out := make([]storage.Entry, len(keys))
 	var full []byte
 	for i, k := range keys {
-		full = layout.Key(full[:0], k.Slot, k.Key)
-		var state layout.State
-		if out[i], state, err = c.getIn(txn, full, nil); err != nil {
-			return nil, fmt.Errorf("read a key of slot %d: %w", k.Slot, err)
+		if changes != nil && changes[i] != nil {
+			out[i] = copyOfEntry(changes[i], nil)
+		} else {
+			full = layout.Key(full[:0], k.Slot, k.Key)
+			var state layout.State
+			if out[i], state, err = c.getIn(txn, full, nil); err != nil {
+				return nil, fmt.Errorf("read a key of slot %d: %w", k.Slot, err)
+			}
+			out[i].Tombstone = state.Kind != layout.KindEntry
 		}
-		out[i].Tombstone = state.Kind != layout.KindEntry
 		if bytes -= len(out[i].Value); bytes < 0 {
 			return nil, storage.ErrTooMuch
 		}
@@ -121,9 +156,30 @@ func (e *Engine) GetMany(keys []storage.Key, bytes int) (_ []storage.Entry, err 
 	return out, nil
 }
 
+// moment returns a sequence number, and for each key the committed change that the database lacks
+// there, or nil. Together they show one moment. It returns false if it has found none.
+func (e *Engine) moment(c *content, keys []storage.Key) (uint64, []*layout.Change, bool) {
+	if !e.backlog.Lags() {
+		return c.readSeq.Load(), nil, true
+	}
+	var buf [128]byte
+	head, changes := c.head.Load(), make([]*layout.Change, len(keys))
+	for i, k := range keys {
+		pends, known := &e.shards[k.Slot.Shard()].pends, false
+		changes[i], known = pends.committed(layout.Key(buf[:0], k.Slot, k.Key), cluster.LSN(head))
+		if !known {
+			return 0, nil, false
+		}
+	}
+	// What has left the pending changes meanwhile is in the database at this number. But that must
+	// not be ahead of the changes that were found.
+	seq := c.readSeq.Load()
+	return seq, changes, c.storedLSN.Load() <= head
+}
+
 // Count implements storage.Engine.
 func (e *Engine) Count(slot cluster.Slot) int {
-	c := e.cur.Load()
+	c := e.stored()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return int(c.stats.Counts[slot])

@@ -17,7 +17,7 @@ import (
 
 // DueReceipts implements storage.Receipts.
 func (e *Engine) DueReceipts(now int64) (due []storage.DueSlot) {
-	c := e.cur.Load()
+	c := e.stored()
 	c.mu.RLock()
 	for i := range c.stats.Shards {
 		for slot, p := range c.stats.Shards[i].Hidden.Periods {
@@ -102,7 +102,7 @@ func receiptKeys(slot cluster.Slot, p stats.Period) (first, prefix []byte) {
 
 // ReceiptKeys implements storage.Receipts.
 func (e *Engine) ReceiptKeys(slot cluster.Slot, max int) (keys [][]byte, err error) {
-	c, err := e.use()
+	c, err := e.useStored()
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // When an index has run empty, a pass over its shard fills it again. That may take as long as a
-// second, and the committer does not wait for it. The pass reads at one sequence number. What is
+// second, and the writer does not wait for it. The pass reads at one sequence number. What is
 // committed meanwhile is noted, and applied to the indexes at the end.
 
 // indexShare bounds the number of passes. Each pass keeps at least one in indexShare of the shard's

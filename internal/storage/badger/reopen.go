@@ -84,7 +84,8 @@ func (e *Engine) mayReopen() error {
 // cannot know that if the file system has dropped what was not flushed, without a new boot.
 func (e *Engine) lacksPartOf(old *Engine) bool {
 	now, was := e.cur.Load(), old.cur.Load()
-	return now.id != was.id || now.readSeq.Load() < was.readSeq.Load()
+	j := was.journal.Load()
+	return now.id != was.id || j != nil && now.found.Before(j.End())
 }
 
 // Lock implements storage.Engine. The engine is not replaced while anybody holds a shard's lock.

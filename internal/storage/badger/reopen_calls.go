@@ -234,3 +234,11 @@ func (r *Reopener) Stats() storage.Stats { return r.cur.Load().Stats() }
 
 // Close calls Engine.Close.
 func (r *Reopener) Close() error { return r.cur.Load().Close() }
+
+// TailFloor calls Engine.TailFloor.
+func (r *Reopener) TailFloor() (cluster.LSN, bool) { return r.cur.Load().TailFloor() }
+
+// ReadTail calls Engine.ReadTail.
+func (r *Reopener) ReadTail(after, last cluster.LSN, size int) ([]byte, bool) {
+	return r.cur.Load().ReadTail(after, last, size)
+}

@@ -17,7 +17,7 @@ import (
 // Reset implements storage.Engine. An empty database replaces the present one, which is removed.
 // That also ends a fault, unless the disk does not even accept the empty database.
 func (e *Engine) Reset() error {
-	return e.onCommitter(func() error {
+	return e.onWriter(func() error {
 		name := e.dir.NewName(datadir.StorePrefix)
 		c, err := e.newContent(e.storePath(name))
 		if err != nil {
@@ -39,7 +39,7 @@ func (e *Engine) storePath(name string) string {
 	return e.dir.File(name)
 }
 
-// switchTo durably makes another content the base, and releases the old one. The committer calls
+// switchTo durably makes another content the base, and releases the old one. The writer calls
 // it.
 func (e *Engine) switchTo(c *content, name string) error {
 	if err := e.o.Hooks.at("switch: before"); err != nil {
@@ -102,6 +102,11 @@ func (e *Engine) DropSlots(slots cluster.SlotSet) error {
 		if err := c.dropSlots(slots); err != nil {
 			return fmt.Errorf("drop slots: %w", diskerr.Explain(e.o.Dir, err))
 		}
+		if err := c.beginJournal(); err != nil {
+			err = fmt.Errorf("drop slots: %w", diskerr.Explain(e.o.Dir, err))
+			e.fail(err) // the next Open may find either journal
+			return err
+		}
 		return nil
 	})
 }
@@ -133,7 +138,7 @@ func (c *content) dropSlots(slots cluster.SlotSet) error {
 	return nil
 }
 
-// dropStep is how many keys one transaction drops.
+// dropStep is how many keys one step drops. It drops fewer if they have safeBytes.
 const dropStep = 4096
 
 // drop removes keys of a shard, in several transactions.
@@ -141,8 +146,18 @@ func (c *content) drop(s cluster.Shard, which func(key []byte) bool) error {
 	b := c.begin()
 	defer func() { b.discard() }()
 	return b.dropShard(s, which, func() error {
+		before := c.stats.Shards[s].Live
 		err := b.commitBase(c.base.LSN)
 		*b = *c.begin() // dropShard continues with it
+		// An undo would have to copy all that was dropped since the safe position.
+		if c.unsafeBytes += before - c.stats.Shards[s].Live; err == nil &&
+			c.unsafeBytes >= safeBytes {
+			c.unsafeBytes = 0
+			c.offer()
+			if err = c.secure(); err != nil {
+				c.monitor.Fail(err) // the next flush may succeed without the data
+			}
+		}
 		return err
 	})
 }
@@ -153,18 +168,18 @@ func (b *batch) dropShard(s cluster.Shard, which func(key []byte) bool, full fun
 	var from []byte
 	for more := true; more; {
 		more = false
-		n := 0
+		n, size := 0, 0
 		var failed error
 		err := c.eachUntil(s, from, c.seq, func(key []byte, st layout.State) bool {
 			if !which(key) {
 				return true
 			}
-			if n == dropStep || !b.fitsKey(key, nil) {
+			if n == dropStep || size >= safeBytes || !b.fitsKey(key, nil) {
 				more, from = true, bytes.Clone(key)
 				return false
 			}
 			failed = b.remove(bytes.Clone(key), st)
-			n++
+			n, size = n+1, size+st.Size
 			return failed == nil
 		})
 		if err = errors.Join(err, failed); err == nil && n > 0 {

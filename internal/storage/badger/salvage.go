@@ -1,7 +1,6 @@
 package badger
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -13,23 +12,18 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
-// After a loss of power, the disk may have the log of a memtable without the value log that it
-// points into. Then there are entries whose long values are missing (holes), and the store is no
-// prefix of any history. The engine keeps what can be read, with a history without terms. A
-// standalone node continues with that in a new group. A node of a cluster has no base then, and
-// syncs anew. Damage to these files has the same effects (loss.go).
+// Damage can take values out of a value log (holes), or transactions out of the middle (a gap). A
+// loss of power did the same to releases without a journal. The store is then no prefix of any
+// history. The engine keeps what can be read, with a history without terms. A standalone node
+// continues with that in a new group. A node of a cluster has no base then, and syncs anew.
 //
 // In the middle of an install it is different. The base was flushed before the install was decided
 // (installOver). So only copied data can lack values, and it is copied again.
 
-// Badger begins the log of the next memtable before the last one is on the disk. So a loss of power
-// may also take a piece out of the middle, of which the entries show nothing (hasGap). Some keys
-// may then hold outdated values.
-
 // A copy of a directory that was made while the node ran (mixed) may lack anything, even without a
 // trace. For example, it may have a log as it was before a record was written there, and lack the
 // table to which the record went, because another table had replaced that one by then. So such a
-// copy is treated as a store with holes, whether any are found or not. So is a store with a gap.
+// copy leaves its history, whether anything is found or not.
 
 // salvage drops the entries whose values cannot be read. It does not trust the stats in the
 // database.
@@ -77,7 +71,7 @@ func (c *content) salvage(l *loss) error {
 func (c *content) hasGap(above uint64) (gap bool, err error) {
 	defer c.guard(faults(), &err)
 	above = max(above, bulkload.Seq) // a store that was built begins after that
-	txn := c.read(latest)
+	txn := c.read(c.seq)
 	defer txn.Discard()
 	return c.gapAmong([]byte{layout.MetaPrefix}, txn, above) && c.gapAmong(nil, txn, above), nil
 }
@@ -115,14 +109,7 @@ func (c *content) leaveHistory() error {
 // so an old pointer may lead to the value of another key.
 func (b *batch) dropHoles(holes [][]byte) error {
 	for _, key := range holes {
-		if !b.fits(1, b.c.cost(key, nil), 0) {
-			if err := b.flush(); err != nil {
-				return err
-			}
-		}
-		b.count++
-		b.size += b.c.cost(key, nil)
-		if err := b.txn.Delete(key); err != nil {
+		if err := b.erase(key); err != nil {
 			return fmt.Errorf("drop an entry without its value: %w", err)
 		}
 	}
@@ -134,7 +121,7 @@ func (b *batch) dropHoles(holes [][]byte) error {
 
 // installing reports whether an install was decided and is not finished.
 func (c *content) installing() (bool, error) {
-	txn := c.read(latest)
+	txn := c.read(c.seq)
 	defer txn.Discard()
 	_, err := txn.Get(layout.InstallKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
@@ -146,26 +133,28 @@ func (c *content) installing() (bool, error) {
 // holes returns the keys whose long values cannot be read.
 func (c *content) holes() (keys [][]byte, err error) {
 	defer c.guard(faults(), &err)
-	txn := c.read(latest)
+	txn := c.read(c.seq)
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{})
 	defer it.Close()
 	for it.Seek(layout.DataStart); it.Valid(); it.Next() {
-		item := it.Item()
-		if key := item.Key(); key[0] == layout.MetaPrefix || item.UserMeta()&layout.FlagLong == 0 {
-			continue
-		}
-		if c.leftOver(txn, item) { // its value log may have been removed
-			continue
-		}
-		err := item.Value(func(v []byte) error {
-			// Badger returns an empty value if it cannot find the value.
-			_, _, _, err := layout.DecodeHeader(item.UserMeta(), v)
-			return err
-		})
-		if err != nil {
-			keys = append(keys, bytes.Clone(item.Key()))
+		if c.isHole(txn, it.Item()) {
+			keys = append(keys, it.Item().KeyCopy(nil))
 		}
 	}
 	return keys, nil
+}
+
+// isHole reports whether an item has a long value that cannot be read. The value log of a leftover
+// may have been removed.
+func (c *content) isHole(txn *badger.Txn, item *badger.Item) bool {
+	if item.Key()[0] == layout.MetaPrefix || item.UserMeta()&layout.FlagLong == 0 ||
+		c.leftOver(txn, item) {
+		return false
+	}
+	return item.Value(func(v []byte) error {
+		// Badger returns an empty value if it cannot find the value.
+		_, _, _, err := layout.DecodeHeader(item.UserMeta(), v)
+		return err
+	}) != nil
 }

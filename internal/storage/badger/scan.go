@@ -24,7 +24,7 @@ func (e *Engine) Scan(
 func (e *Engine) Select(
 	slot cluster.Slot, q storage.Query,
 ) (out []storage.Entry, more bool, err error) {
-	c, err := e.use()
+	c, err := e.useShard(slot.Shard())
 	if err != nil {
 		return nil, false, err
 	}

@@ -13,7 +13,7 @@ func (e *Engine) newBuilder(dir string) (*bulkload.Builder, error) {
 		return nil, err
 	}
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
-	o := databaseOptions(dir, SyncNever, log).
+	o := databaseOptions(dir, log).
 		WithBaseTableSize(bulkload.BaseTableSize).WithNumCompactors(0)
 	o = e.o.Hooks.adjust(o)
 	db, err := badger.OpenManaged(o)

@@ -37,10 +37,10 @@ func (s *staging) Install(lsn cluster.LSN) error {
 	s.at.Spread()
 	e := s.e
 	s.fate.Store(undecided) // an earlier try may have failed
-	late, err := e.giveCommitter(func() error {
-		for e.run() { // everything that was applied belongs to the base
+	late, err := e.giveWriter(func() error {
+		for e.run(e.store) { // everything that was applied belongs to the base
 		}
-		if err := e.queue.Err(); err != nil {
+		if err := e.store(); err != nil {
 			return err
 		}
 		if err := s.fits(lsn); err != nil {
@@ -69,7 +69,7 @@ func (s *staging) Install(lsn cluster.LSN) error {
 	return nil
 }
 
-// Whether an install happens is decided once: by the committer, or by a caller that gives up.
+// Whether an install happens is decided once: by the writer, or by a caller that gives up.
 const (
 	undecided = iota
 	decided
@@ -143,7 +143,7 @@ func (s *staging) installFresh(lsn cluster.LSN) error {
 	}
 	c.staged = true // until it is the base: another try may follow, and write more before
 	s.b = c.begin()
-	if err := c.syncFiles(); err != nil { // the next flush may succeed without the data
+	if err := c.beginJournal(); err != nil { // the next flush may succeed without the data
 		return s.spoiled("flush what was staged", err)
 	}
 	if err := s.decide(); err != nil {
@@ -169,9 +169,8 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	if err := e.o.Hooks.at("install: spooled"); err != nil {
 		return err
 	}
-	// Flush the base before the install is decided. A loss of power in the middle can then take
-	// only what was copied, and that is copied again.
-	if err := e.flush(s.on); err != nil {
+	// A flush that fails should do so before the install is decided.
+	if err := e.secure(s.on); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -198,30 +197,25 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 		e.fail(err)
 		return err
 	}
-	// From here on there is no way back. The marker has to be on the disk before anything is
-	// copied: without it, a loss of power could leave a mixture.
-	err = e.o.Hooks.at("install: decided")
-	if err == nil {
-		err = s.on.syncFiles()
+	// From here on there is no way back. The safe position has the marker. So after a crash, Open
+	// undoes what was copied and copies it again, until the end of the install is safe too.
+	s.on.tail.Store(nil)
+	s.on.offer()
+	if err = s.on.secure(); err == nil {
+		err = e.o.Hooks.at("install: decided")
 	}
 	if err == nil {
 		err = b.carryOut(p, s.spool, b.conclude)
+	}
+	if err == nil {
+		err = s.on.beginJournal()
 	}
 	if err != nil {
 		err = fmt.Errorf("carry it out: %w", diskerr.Explain(e.o.Dir, err))
 		e.fail(err)
 		return err
 	}
-	// A loss of power may leave the marker on the disk, but not the end of the install. So the
-	// staging file is needed until the end is on the disk, too.
-	if err := e.flush(s.on); e.queue.Err() != nil {
-		return err
-	} else if err != nil {
-		e.log.Warn("cannot flush what was installed; the staging file stays until the next start",
-			"dir", e.o.Dir, "error", err)
-	} else {
-		s.spool.Kept.Store(false)
-	}
+	s.spool.Kept.Store(false)
 	e.restart(e.Base())
 	e.installNS.Store(max(1, time.Since(began).Nanoseconds()))
 	return e.o.Hooks.at("install: done")
@@ -291,7 +285,8 @@ func (b *batch) carryOut(p *spool.Plan, from *spool.File, conclude func(*spool.P
 	if err := b.step(); err != nil {
 		return err
 	}
-	// The end of the install must not be on the disk before the copied values are.
+	// Without a safe position, as in the directory of an earlier release, the end of the install
+	// must not be on the disk before the copied values are.
 	if err := b.c.syncFiles(); err != nil {
 		return fmt.Errorf("flush %s: %w", b.c.dir, err)
 	}
@@ -377,10 +372,7 @@ func (e *Engine) rollForward(c *content) error {
 		return err
 	}
 	e.log.Info("finishing an install that was decided before the last shutdown", "dir", e.o.Dir)
-	if err = c.rollForward(from, m); err == nil {
-		err = c.syncFiles()
-	}
-	return errors.Join(err, from.F.Close())
+	return errors.Join(c.rollForward(from, m), from.F.Close())
 }
 
 func (c *content) rollForward(from *spool.File, m spool.Install) error {

@@ -73,7 +73,7 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 	}
 	s := &staging{
 		e:    e,
-		on:   e.cur.Load(),
+		on:   e.stored(),
 		at:   stage.Store{History: p.History},
 		turn: make(chan struct{}, 1),
 	}

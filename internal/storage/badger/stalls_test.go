@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
-// A disk that takes nothing holds the committer up in the middle of a write, for ever. That is told
+// A disk that takes nothing holds the writer up in the middle of a write, for ever. That is told
 // as a fault, nothing waits for it without bound, and when the disk is back all ends.
 func TestStalledDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestStalledDisk(t *testing.T) {
 		synctest.Wait()
 		blocked = true
 		check(t, s.apply(e, 11))
-		synctest.Wait() // the committer is stuck
+		synctest.Wait() // the writer is stuck
 		l := guard.Logger{Logger: e.log, Stalls: e.stalls}
 		for range 3 {
 			l.Errorf("error flushing memtable to disk: %v, retrying", errors.New("no such device"))

@@ -14,7 +14,7 @@ func TestFiguresOfAKeyThatIsSetAndDeletedInOneRun(t *testing.T) {
 	check(t, e.SetHistory(stepsHistory(t, 1)))
 	key := []byte("lock")
 	slot := cluster.KeySlot(key)
-	check(t, e.do(func(*content) error { // the committer waits: what is applied here is one run
+	check(t, e.do(func(*content) error { // the writer waits: what is applied here is one run
 		for lsn := cluster.LSN(1); lsn <= 1000; lsn++ {
 			r := record.Record{LSN: lsn, Slot: slot, Key: key, Tombstone: lsn%2 == 0}
 			if !r.Tombstone {

@@ -19,3 +19,21 @@ func (f countedFS) Sync(path string) error {
 	defer f.steps.Add(1)
 	return f.FS.Sync(path)
 }
+
+func (f countedFS) OpenFile(path string, flag int) (disk.File, error) {
+	file, err := f.FS.OpenFile(path, flag)
+	if err != nil {
+		return nil, err
+	}
+	return countedFile{file, f.steps}, nil
+}
+
+type countedFile struct {
+	disk.File
+	steps *atomic.Uint64
+}
+
+func (f countedFile) Sync() error {
+	defer f.steps.Add(1)
+	return f.File.Sync()
+}

@@ -6,8 +6,8 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -17,18 +17,18 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/logpages"
 	"github.com/hessonite/kv/internal/storage/badger/pins"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
-// Sizes of a database. They suit one that is a guest in somebody's process. Each memtable of a busy
-// database takes 24 MiB of heap. An idle one has a small memtable (calm.go), and 200 MiB of sparse
-// files.
+// Sizes of a database. They suit one that is a guest in somebody's process. Each memtable takes
+// 8 MiB of heap. An idle database has one, and 170 MiB of sparse files.
 const (
-	// memTableSize also bounds a transaction, to 15 % of it. That has space for two of the largest
-	// batches, and for what a run adds to each. The largest commit across groups nearly fills it.
-	memTableSize = 18 << 20
+	// memTableSize also bounds a transaction, to 15 % of it. Earlier releases had oldMemTableSize.
+	memTableSize, oldMemTableSize = 6 << 20, 18 << 20
+	// levelZeroTables is how many tables gather for a compaction. With fewer, writes take more
+	// processor time. With more, reads and scans do.
+	levelZeroTables = 8
 	// valueLogSize is more than one transaction writes to the value log: a value of 64 MiB, or 8
 	// MiB of shorter ones. Badger maps twice that size, so the mapping never has to grow while
 	// others read.
@@ -50,20 +50,15 @@ type store struct {
 	pins     pins.Counter
 	monitor  *guard.Monitor
 	free     func(dir string) (int64, error) // bytes of the disk
-	steps    *atomic.Uint64                  // see guard.Stalls
-	memtable *guard.Memtable                 // may be nil
-	progress *progress.Writer                // nil in memory
-	always   bool                            // each commit is flushed
-	member   bool                            // see Options.Member
-	// named is the time of the directory's last change, as it was at the last flush of the
-	// directory. Only the writer uses it.
-	named time.Time
-	// With always, these keep the writer's flushes short.
-	writeAhead, values logpages.Log
-	valueFlush         guard.ValueFlush
+	fs       disk.FS
+	steps    *atomic.Uint64     // see guard.Stalls
+	progress *progress.Writer   // nil in memory
+	safeFile *progress.SafeFile // likewise
+	always   bool               // each run is flushed
+	member   bool               // see Options.Member
 }
 
-func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Options {
+func databaseOptions(dir string, log badger.Logger) badger.Options {
 	threshold := int64(layout.ValueThreshold)
 	if dir == "" {
 		threshold = 256 << 10 // there is no value log, so Badger takes only shorter values
@@ -76,16 +71,16 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 		// a process that was forked a moment ago may still hold it.
 		WithBypassLockGuard(true).
 		WithDetectConflicts(false).
-		WithSyncWrites(sync == SyncAlways).
+		WithSyncWrites(false). // the journal makes writes durable
 		// Without compression, tables are mapped and need no cache of blocks, which would cost
 		// memory.
 		WithCompression(options.None).
 		WithBlockCacheSize(0).
 		WithIndexCacheSize(0).
 		WithMemTableSize(memTableSize).
-		WithNumMemtables(2).
-		WithNumLevelZeroTables(4).
-		WithNumLevelZeroTablesStall(8).
+		WithNumMemtables(3).
+		WithNumLevelZeroTables(levelZeroTables).
+		WithNumLevelZeroTablesStall(2 * levelZeroTables).
 		WithBaseLevelSize(baseLevelSize).
 		WithNumCompactors(2).
 		WithNumGoroutines(1).
@@ -99,7 +94,26 @@ func databaseOptions(dir string, sync SyncMode, log badger.Logger) badger.Option
 
 // openStore opens the database in a directory, or creates it. If dir is "", the database is in
 // memory.
-func (e *Engine) openStore(dir string) (*store, error) {
+func (e *Engine) openStore(dir string) (*store, error) { return e.openStoreWith(dir, 0) }
+
+// emptyOldLogs turns the write-ahead logs of an earlier release into tables. Badger ends the
+// process if such a log does not fit into a memtable.
+func (e *Engine) emptyOldLogs(dir string) error {
+	files, _ := os.ReadDir(dir) // Badger reports a directory that cannot be read
+	if !slices.ContainsFunc(files, func(f os.DirEntry) bool { return isWriteAheadLog(f.Name()) }) {
+		return nil
+	}
+	s, err := e.openStoreWith(dir, oldMemTableSize)
+	if err != nil {
+		return err
+	}
+	return s.close()
+}
+
+func isWriteAheadLog(name string) bool { return filepath.Ext(name) == ".mem" }
+
+// openStoreWith is openStore with memtables of at least that size.
+func (e *Engine) openStoreWith(dir string, memTable int64) (*store, error) {
 	w := guard.NewMonitor(dir, e.files, e.stalls, e.space.CheckCompaction, e.stalled)
 	s := &store{
 		dir:      dir,
@@ -107,12 +121,10 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		inMemory: dir == "",
 		monitor:  w,
 		free:     datadir.FreeBytes,
+		fs:       countedFS{e.o.Hooks.fs(), &e.stalls.Steps},
 		steps:    &e.stalls.Steps,
 		always:   e.o.Sync.Mode == SyncAlways,
 		member:   e.o.Member,
-
-		writeAhead: logpages.WriteAhead(dir),
-		values:     logpages.Values(dir),
 	}
 	if !s.inMemory {
 		if err := e.files.ForOpening(dir); err != nil {
@@ -126,16 +138,19 @@ func (e *Engine) openStore(dir string) (*store, error) {
 		}
 	}
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls, Monitor: w}
-	o := e.o.Hooks.adjust(databaseOptions(dir, e.o.Sync.Mode, log))
+	o := e.o.Hooks.adjust(databaseOptions(dir, log))
+	o.MemTableSize = max(o.MemTableSize, memTable)
 	var err error
 	if s.db, err = badger.OpenManaged(o); err != nil {
 		return nil, err
 	}
 	w.Opened(s.db)
-	s.memtable, s.valueFlush = guard.NewMemtable(s.db), guard.NewValueFlush(s.db)
 	s.refs.Store(1)
 	if !s.inMemory {
-		if s.progress, err = progress.Open(dir, e.point); err != nil {
+		if s.progress, err = progress.Open(dir, e.point); err == nil {
+			s.safeFile, err = progress.OpenSafe(s.fs, dir)
+		}
+		if err != nil {
 			return nil, errors.Join(err, s.close())
 		}
 	}
@@ -170,8 +185,8 @@ func (s *store) roomForMemtables() error {
 	need := int64(0)
 	files, _ := os.ReadDir(s.dir) // Badger reports a directory that cannot be read
 	for _, f := range files {
-		if info, err := f.Info(); err == nil && filepath.Ext(f.Name()) == ".mem" {
-			need += 2 * min(datadir.TakenBytes(info), memTableSize)
+		if info, err := f.Info(); err == nil && isWriteAheadLog(f.Name()) {
+			need += 2 * min(datadir.TakenBytes(info), oldMemTableSize)
 		}
 	}
 	if free, err := s.free(s.dir); err == nil && free < need {
@@ -185,29 +200,11 @@ func (s *store) roomForMemtables() error {
 func (s *store) close() error {
 	s.monitor.Close()
 	s.monitor.AwaitSpace(s.roomForMemtables)
-	if err := errors.Join(s.db.Close(), s.progress.Close()); err != nil {
+	if err := errors.Join(s.db.Close(), s.progress.Close(), s.safeFile.Close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)
 	}
 	return nil
 }
-
-// flushNames flushes the directory, unless no file can have been added since its last flush. Badger
-// writes to a new file, and flushes it, before it makes sure that the file will be found again.
-func (s *store) flushNames(d disk.FS) error {
-	info, err := os.Stat(s.dir)
-	if err != nil {
-		return err
-	}
-	changed := info.ModTime()
-	if changed.Equal(s.named) && time.Since(changed) > clockTick {
-		return nil
-	}
-	s.named = changed
-	return d.Sync(s.dir)
-}
-
-// clockTick is longer than the resolution of a file system's times.
-const clockTick = 50 * time.Millisecond
 
 // read begins a read at a sequence number.
 func (s *store) read(seq uint64) *badger.Txn { return s.db.NewTransactionAt(seq, false) }

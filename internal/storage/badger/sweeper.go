@@ -9,11 +9,12 @@ import (
 const forgetEvery = 60
 
 // sweeper frees the space of long values that nobody needs any more. It also fills the state
-// cache, clears it while nothing is written, and frees an idle scan cache and a calm memtable.
+// cache, clears it while nothing is written, frees an idle scan cache, and has the journal trimmed.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
 	var r renewal
+	wasFull := false
 	for n, idle := 1, (idleness{}); ; n++ {
 		select {
 		case <-e.quit:
@@ -27,9 +28,10 @@ func (e *Engine) sweeper() {
 				"dir", e.o.Dir, "error", err)
 			r.again = time.Now().Add(forgetEvery * renewEvery)
 		}
-		if n%calmEvery == 0 {
-			e.shrinkIfCalm()
+		if full := e.space.Full.Load(); full && !wasFull || n%forgetEvery == 0 {
+			e.hurrySecurer()
 		}
+		wasFull = e.space.Full.Load()
 		if n%forgetEvery != 0 {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// Values that were read to be renewed, and were replaced or deleted before the committer wrote them
+// Values that were read to be renewed, and were replaced or deleted before the writer wrote them
 // again, do not come back. That also holds if readers had not seen the last change when the reading
 // began.
 func TestRenewedValuesDoNotComeBack(t *testing.T) {

@@ -67,6 +67,8 @@ func TestIntentsAreListedAfterOpenAndSalvage(t *testing.T) {
 	o := afterPowerLoss(l.o, copyOf(t, l.o.Dir))
 	store := filepath.Join(o.Dir, filepath.Base(storeDir(l.Engine)))
 	check(t, os.Truncate(vlog.Path(store, 1), valueLogHeader))
+	wantIntents(t, openTest(t, afterPowerLoss(o, copyOf(t, o.Dir))), 0, 2)
+	withoutJournal(t, o.Dir)
 	salvaged := openTest(t, o)
 	wantIntents(t, salvaged, 0)
 	wantFormat(t, salvaged, txnFormat)

@@ -125,7 +125,12 @@ func (e *Engine) renew(r *renewal) error {
 	if err := e.renewUpTo(r, end.Seq); err != nil {
 		return err
 	}
-	if err := e.flush(c); err != nil { // before the old values go
+	// A recovery must not need the old values. After a job, the writer has offered all that is
+	// stored.
+	if err := e.onWriter(func() error { return nil }); err != nil {
+		return err
+	}
+	if err := e.secure(c); err != nil {
 		return err
 	}
 	r.left, r.dead = total, dead
@@ -248,7 +253,7 @@ func (e *Engine) renewUpTo(r *renewal, seq uint64) error {
 			return nil
 		}
 		bytes := size
-		batch := found // if the disk stalls, the committer may still be at it when this returns
+		batch := found // if the disk stalls, the writer may still be at it when this returns
 		err := onWriter(func() error {
 			// Renewing takes space before it frees any, and others may have taken it meanwhile.
 			if err := e.space.Need(e.o.MinFree*3/4 + bytes); err != nil {
@@ -314,7 +319,7 @@ func (c *content) longEntry(it *badger.Item) (*badger.Entry, error) {
 }
 
 // renewSome writes some entries again, except for those that were replaced since they were read.
-// The committer calls it.
+// The writer calls it.
 func (c *content) renewSome(found []*badger.Entry, seq uint64) (err error) {
 	defer c.guard(faults(), &err)
 	b := c.begin()
@@ -329,7 +334,7 @@ func (c *content) renewSome(found []*badger.Entry, seq uint64) (err error) {
 			return err
 		}
 	}
-	if b.count == 1 {
+	if b.count == 1 && c.seq == c.readSeq.Load() {
 		return nil
 	}
 	return b.commitBase(c.base.LSN)
@@ -404,7 +409,7 @@ const valueLogHeader = 20
 // tables, with their old versions. If a deletion was compacted away further below, the deleted key
 // would be back. So dropLog blanks the first entry of the log: there, Badger stops reading.
 //
-// The committer calls dropLog, because Badger reads here, without a lock, what a commit writes.
+// The writer calls dropLog, because Badger reads here, without a lock, what a commit writes.
 func (c *content) dropLog(id uint64) (err error) {
 	defer c.guard(faults(), &err)
 	f, err := os.OpenFile(vlog.Path(c.dir, id), os.O_WRONLY, 0)

@@ -217,6 +217,7 @@ func TestKilledWhileAValueLogGoes(t *testing.T) {
 	e, err := openCheap(t.Context(), o) // META lists the value log
 	check(t, err)
 	put(t, e, &lsn, "k", 9000) // nothing lives in the first one
+	check(t, e.secure(e.cur.Load()))
 	for _, cut := range []bool{false, true} {
 		died := filepath.Join(t.TempDir(), "died")
 		check(t, dircopy.Copy(o.Dir, died))

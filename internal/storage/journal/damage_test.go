@@ -48,7 +48,7 @@ func TestDamageAnywhere(t *testing.T) {
 		change(t, j.path(number), damage)
 		before, _ := os.ReadDir(dir)
 		o := small
-		o.Reached = last
+		o.Reached = j.End()
 		got, err := Open(dir, safe, o)
 		after, _ := os.ReadDir(dir)
 		if harmless && err != nil ||
@@ -142,7 +142,7 @@ func TestFailureLastsUntilTheNextOpen(t *testing.T) {
 				t.Fatalf("operation %d has failed: %v", n, err)
 			}
 		}
-		again := open(t, dir, Start(1, 0), Options{Reached: j.End().LSN, FS: quickFS{}})
+		again := open(t, dir, Start(1, 0), Options{Reached: j.End(), FS: quickFS{}})
 		appendUpTo(t, again, 9)
 		expectRuns(t, again, 0, 9)
 	}

@@ -1,13 +1,14 @@
-// Package journal keeps a node's replication log on disk. No engine uses it yet.
+// Package journal keeps a node's replication log on disk.
 //
 // A journal is a row of segment files. Each holds frames, and each frame one run of log entries
 // with the commit point of that moment. The package does not look into the entries.
+// A frame that leaves the LSN as it is holds a note of the owner instead.
 //
 // # The safe position
 //
 // The owner of a journal also keeps a store, which follows the journal. Now and then the owner
 // flushes both, and then records a [Position] elsewhere: the safe position. After a crash it gives
-// that position to [Open], and replays the runs behind it.
+// that position to [Open], and replays the runs behind it ([Journal.Behind]).
 //
 // What lies before the safe position is the tail. It serves readers that are behind, and nothing
 // depends on it. So Open reads only its headers, damage there only shortens it, and [Journal.Trim]

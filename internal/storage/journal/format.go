@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -38,6 +39,11 @@ type Run struct {
 	Point   storage.CommitPoint // as the node knew it when it wrote the run
 }
 
+// mayFollow reports whether a run with so many bytes may come after an LSN.
+func (r Run) mayFollow(lsn cluster.LSN, length int64) bool {
+	return length <= MaxRun && (r.Last > lsn || r.Last == lsn && length > 0)
+}
+
 // Position is a place between two frames.
 type Position struct {
 	Generation uint64
@@ -45,6 +51,12 @@ type Position struct {
 	Offset     int64
 	Sum        uint32      // the checksum before it
 	LSN        cluster.LSN // of the entry before it
+}
+
+// Before reports whether p comes before q. Generations count upwards.
+func (p Position) Before(q Position) bool {
+	return cmp.Or(cmp.Compare(p.Generation, q.Generation), cmp.Compare(p.Segment, q.Segment),
+		cmp.Compare(p.Offset, q.Offset)) < 0
 }
 
 // Start returns the position at which a generation begins, whose first entry comes after lsn. A
@@ -100,11 +112,31 @@ type segmentFile struct {
 	*os.File
 	size int64  // when it was last looked at; the newest segment grows
 	buf  []byte // has the last run
+
+	window   []byte // what was read ahead, because most frames are short
+	windowAt int64
 }
+
+const windowSize = 64 << 10
 
 // readAt fills b. It returns errBreak if the file is too short.
 func (f *segmentFile) readAt(b []byte, offset int64) error {
-	_, err := f.ReadAt(b, offset)
+	if len(b) >= windowSize {
+		_, err := f.ReadAt(b, offset)
+		return breakAtEnd(err)
+	}
+	if offset < f.windowAt || offset+int64(len(b)) > f.windowAt+int64(len(f.window)) {
+		f.window = slices.Grow(f.window[:0], windowSize)[:windowSize]
+		n, err := f.ReadAt(f.window, offset)
+		if f.window, f.windowAt = f.window[:n], offset; n < len(b) {
+			return breakAtEnd(err)
+		}
+	}
+	copy(b, f.window[offset-f.windowAt:])
+	return nil
+}
+
+func breakAtEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return errBreak
 	}
@@ -134,6 +166,15 @@ func (f *segmentFile) header(generation, number uint64) (header, error) {
 // frame reads the frame at a position and returns its end, or errBreak. The run's entries are valid
 // until the next call.
 func (f *segmentFile) frame(at Position) (Run, Position, error) {
+	run, end, err := f.decodeFrame(at)
+	if errors.Is(err, errBreak) { // the frame may have been written since the window was read
+		f.window = f.window[:0]
+		return f.decodeFrame(at)
+	}
+	return run, end, err
+}
+
+func (f *segmentFile) decodeFrame(at Position) (Run, Position, error) {
 	var b [frameSize]byte
 	if err := f.readAt(b[:], at.Offset); err != nil {
 		return Run{}, at, err
@@ -148,7 +189,7 @@ func (f *segmentFile) frame(at Position) (Run, Position, error) {
 		f.size = info.Size()
 	}
 	// A damaged length must not make it allocate more than the file has.
-	if last <= at.LSN || length > MaxRun || end > f.size {
+	if !(Run{Last: last}).mayFollow(at.LSN, length) || end > f.size {
 		return Run{}, at, errBreak
 	}
 	f.buf = slices.Grow(f.buf[:0], int(length))[:length]

@@ -9,17 +9,16 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 )
 
 // Options configures a journal.
 type Options struct {
-	// Reached is an LSN that the journal is known to have had, from a witness outside it. If the
-	// journal ends before, Open fails with storage.ErrDamaged and changes nothing. To accept the
-	// loss, open it with zero.
-	Reached cluster.LSN
+	// Reached is a position that the journal is known to have had, from a witness outside it. If
+	// the journal ends before, Open fails with storage.ErrDamaged and changes nothing. To accept
+	// the loss, open it with zero.
+	Reached Position
 	// Prefill writes zeros ahead of the frames. A flush then seldom has to note a new length of the
 	// file, which pays if each run is flushed.
 	Prefill bool
@@ -84,7 +83,7 @@ func (j *Journal) Append(r Run) (Position, error) {
 	switch {
 	case err != nil:
 		return at, err
-	case r.Last <= at.LSN || len(r.Entries) > MaxRun:
+	case !r.mayFollow(at.LSN, int64(len(r.Entries))):
 		return at, fmt.Errorf("a run of %d bytes up to LSN %d cannot follow LSN %d",
 			len(r.Entries), r.Last, at.LSN)
 	case j.file == nil || at.Offset >= j.o.SegmentBytes:
@@ -154,7 +153,9 @@ func (j *Journal) Flush() (Position, error) {
 		}
 	}
 	if named < end.Segment {
-		if err := j.o.FS.Sync(j.dir); err != nil {
+		if err := j.o.FS.Sync(j.dir); disk.CouldNotOpen(err) {
+			return flushed, err
+		} else if err != nil {
 			return flushed, j.fail(err)
 		}
 	}

@@ -96,9 +96,11 @@ func TestRunsAreReadFromAnyLSN(t *testing.T) {
 	j := open(t, dir, Start(1, 5), o)
 	safe := appendUpTo(t, j, last-100)
 	appendUpTo(t, j, last)
-	if _, err := j.Append(runAt(last)); err == nil {
+	if _, err := j.Append(runAt(last - 1)); err == nil {
 		t.Error("an LSN was taken twice")
 	}
+	_, err := j.Append(Run{Entries: []byte("a note, which no reader gets"), Last: last})
+	check(t, err)
 	for _, j := range []*Journal{j, open(t, dir, safe, o)} {
 		for _, after := range []cluster.LSN{5, 6, 9000, safe.LSN - 1, safe.LSN, last} {
 			expectRuns(t, j, after, last)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,9 +29,9 @@ func Open(dir string, safe Position, o Options) (*Journal, error) {
 	if err == nil {
 		err = j.findEnd()
 	}
-	if err == nil && j.end.LSN < o.Reached {
-		err = fmt.Errorf("%w: it ends at LSN %d, and had reached %d",
-			storage.ErrDamaged, j.end.LSN, o.Reached)
+	if err == nil && j.end.Before(o.Reached) {
+		err = fmt.Errorf("%w: it ends at LSN %d, before its last frame at %d",
+			storage.ErrDamaged, j.end.LSN, o.Reached.LSN)
 	}
 	if err == nil {
 		err = j.tidy(safe)
@@ -158,4 +159,43 @@ func (j *Journal) writeAgain(path string, from, to int64) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
+}
+
+// LastGeneration returns the highest generation of which a directory has a segment, or zero.
+func LastGeneration(dir string) (last uint64, err error) {
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		var generation, number uint64
+		if _, err := fmt.Sscanf(f.Name(), nameFormat, &generation, &number); err == nil {
+			last = max(last, generation)
+		}
+	}
+	return last, err
+}
+
+// Behind yields all runs and notes from a position up to the end, for recovery. Nothing may be
+// appended meanwhile. A run's entries are valid until the next one is yielded.
+func (j *Journal) Behind(at Position) iter.Seq2[Run, error] {
+	return func(yield func(Run, error) bool) {
+		r := reader{j: j, at: at}
+		defer r.close()
+		for r.at != j.End() {
+			run, err := r.read()
+			if isMissing(err) && r.at.Segment < j.End().Segment {
+				var h header
+				if _, h, err = j.inspect(r.at.Segment + 1); err == nil && h.follows(r.at) {
+					r.close()
+					r.at = h.start
+					continue
+				}
+				err = cmp.Or(err, errBreak)
+			}
+			if isMissing(err) {
+				err = j.brokenAt(r.at)
+			}
+			if !yield(run, err) || err != nil {
+				return
+			}
+		}
+	}
 }

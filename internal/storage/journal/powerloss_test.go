@@ -27,7 +27,7 @@ type owner struct {
 	o       Options
 	base    cluster.LSN // where the generation began
 	runs    []Run       // of the generation, including one that is being appended
-	flushed cluster.LSN
+	flushed Position
 	safe    Position
 	losses  int
 }
@@ -77,7 +77,7 @@ func (w *owner) live(dir, top string) string {
 		default: // the process is killed, or the owner begins anew
 			check(w.t, j.Close())
 			if n == 39 {
-				w.base, w.runs, w.flushed = cluster.LSN(w.r.IntN(100)), nil, 0
+				w.base, w.runs, w.flushed = cluster.LSN(w.r.IntN(100)), nil, Position{}
 				w.safe = Start(w.safe.Generation+1, w.base)
 			}
 			j = w.open(dir)
@@ -92,8 +92,8 @@ func (w *owner) open(dir string) *Journal {
 	o.Reached = w.flushed
 	j, err := Open(dir, w.safe, o)
 	check(w.t, err)
-	w.flushed = j.End().LSN
-	w.runs = slices.DeleteFunc(w.runs, func(r Run) bool { return r.Last > w.flushed })
+	w.flushed = j.End()
+	w.runs = slices.DeleteFunc(w.runs, func(r Run) bool { return r.Last > w.flushed.LSN })
 	return j
 }
 
@@ -112,7 +112,7 @@ func (w *owner) append(j *Journal) {
 func (w *owner) flush(j *Journal, becomeSafe bool) {
 	end, err := j.Flush()
 	check(w.t, err)
-	if w.flushed = end.LSN; becomeSafe {
+	if w.flushed = end; becomeSafe {
 		w.safe = end
 		check(w.t, j.Trim(end, w.r.Int64N(2000), time.Time{}))
 	}

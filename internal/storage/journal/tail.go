@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sort"
+	"syscall"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -58,7 +59,7 @@ func (r *reader) close() {
 	if r.file.File != nil {
 		_ = r.file.Close() // it was only read
 	}
-	r.file = segmentFile{buf: r.file.buf}
+	r.file = segmentFile{buf: r.file.buf, window: r.file.window[:0]}
 }
 
 // next reads the next frame on the way to the entries above after. ok is false at the end.
@@ -70,15 +71,37 @@ func (r *reader) next(after cluster.LSN) (run Run, ok bool, err error) {
 	if r.file.File == nil || mark.Segment != r.at.Segment {
 		r.close()
 		r.at = mark
-		r.file.File, err = os.Open(r.j.path(mark.Segment))
 	}
-	if err == nil {
-		run, r.at, err = r.file.frame(r.at)
-	}
-	if isMissing(err) {
+	// A reader that would fail here again and again must learn to go without this part.
+	run, err = r.read()
+	if err != nil && !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
 		err = r.j.cutAt(r.at)
+	} else if err == nil && r.at.Offset-mark.Offset >= markBytes {
+		r.j.addMark(r.at)
 	}
 	return run, err == nil, err
+}
+
+// read reads the frame at which the reader stands, and moves past it.
+func (r *reader) read() (run Run, err error) {
+	if r.file.File == nil {
+		if r.file.File, err = os.Open(r.j.path(r.at.Segment)); err != nil {
+			return run, err
+		}
+	}
+	run, r.at, err = r.file.frame(r.at)
+	return run, err
+}
+
+// addMark marks a position that a reader has passed. Open marks only where the tail's segments
+// begin, and each reader would have to start there.
+func (j *Journal) addMark(at Position) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	i := j.marksUpTo(at.LSN)
+	if i > 0 && j.marks[i-1].Segment == at.Segment && at.Offset-j.marks[i-1].Offset >= markBytes {
+		j.marks = slices.Insert(j.marks, i, at)
+	}
 }
 
 // markFor returns the last mark before the entries above after, if the journal has any of those.
@@ -108,6 +131,10 @@ func (j *Journal) cutAt(at Position) error {
 	if j.marks = j.marks[i:]; len(j.marks) == 0 {
 		j.marks = []Position{j.end}
 	}
+	return j.brokenAt(at)
+}
+
+func (j *Journal) brokenAt(at Position) error {
 	return fmt.Errorf("%w: %s has no whole frame at offset %d",
 		storage.ErrDamaged, j.path(at.Segment), at.Offset)
 }

@@ -19,7 +19,7 @@ const cacheLimit = 1 << 20
 // The group holds entries without the mark, which must all be there at the end.
 func inCaches(t *testing.T, nodes int, f func(t *testing.T, c *kvtest.Cluster)) {
 	limit := kvtest.WithOptions(func(_ int, o *kv.Options) {
-		o.MaxMemory, o.LogBytes = cacheLimit, cacheLimit
+		o.MaxMemory, o.LogBytes, o.JournalBytes = cacheLimit, cacheLimit, -1
 	})
 	for name, opts := range map[string][]kvtest.Option{
 		"memory": {limit}, "disk": {limit, kvtest.OnDisk()},

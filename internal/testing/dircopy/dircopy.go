@@ -96,7 +96,7 @@ func copyDir(from, to string) error {
 // during the copy would otherwise look damaged.
 func turn(name string) int {
 	switch filepath.Ext(name) {
-	case ".mem", ".db":
+	case ".mem", ".db", ".journal":
 		return 1
 	case ".vlog", ".sst":
 		return 2

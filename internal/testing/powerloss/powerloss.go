@@ -262,6 +262,11 @@ func (d *Disk) Mkdir(path string) error {
 // OpenFile implements disk.FS.
 func (d *Disk) OpenFile(path string, flag int) (f disk.File, err error) {
 	err = d.change("open", path, func(dir *inode, base string) error {
+		if dir.foreign {
+			file, err := disk.OS{}.OpenFile(path, flag)
+			f = &foreignFile{File: file, d: d, path: path}
+			return err
+		}
 		n := dir.names[base]
 		if n != nil && n.now() != nil && n.now().other { // from now on, the disk sees all writes to it
 			b, err := os.ReadFile(path)
@@ -377,6 +382,26 @@ func (d *Disk) keepAll(in *inode, path string) error {
 	in.removed = filepath.Join(d.kept, strconv.Itoa(d.n))
 	return dircopy.Copy(path, in.removed)
 }
+
+// foreignFile is a file of a foreign directory that was opened through this disk. Like the others
+// there, it is found either as it is or as it was flushed.
+type foreignFile struct {
+	disk.File
+	d    *Disk
+	path string
+}
+
+// WriteAt implements io.WriterAt.
+func (f *foreignFile) WriteAt(b []byte, off int64) (n int, err error) {
+	err = f.d.change("write", f.path, func(*inode, string) error {
+		n, err = f.File.WriteAt(b, off)
+		return err
+	})
+	return n, err
+}
+
+// Sync implements disk.File.
+func (f *foreignFile) Sync() error { return f.d.Sync(f.path) }
 
 // opened is a file that was opened through this disk.
 type opened struct {

@@ -116,7 +116,8 @@ func TestScenario17FlappingLink(t *testing.T) {
 // proportional to what has changed, deletions included.
 func TestScenario18LongerThanTheLog(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) { o.LogBytes = 16 << 10 }))
+		shortLog := func(i int, o *kv.Options) { o.LogBytes, o.JournalBytes = 16<<10, -1 }
+		c := newCluster(t, 2, kvtest.WithOptions(shortLog))
 		p := primary(t, c, 0)
 		const count = 10_000
 		fill(t, p, "a", count, 1000)
@@ -160,7 +161,7 @@ func TestScenario19SlowReplica(t *testing.T) {
 				var slow atomic.Bool
 				const logBytes = 256 << 10
 				c := newCluster(t, 1+replicas, kvtest.WithOptions(func(i int, o *kv.Options) {
-					o.LogBytes = logBytes
+					o.LogBytes, o.JournalBytes = logBytes, -1
 					if i == 1 {
 						testcluster.SetStep(o, func(s string) error {
 							if s == "entries" && slow.Load() {
@@ -202,7 +203,8 @@ func TestScenario19SlowReplica(t *testing.T) {
 func TestScenario20Extremes(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) { o.LogBytes = 1 << 20 }))
+		shortLog := func(i int, o *kv.Options) { o.LogBytes, o.JournalBytes = 1<<20, -1 }
+		c := newCluster(t, 2, kvtest.WithOptions(shortLog))
 		p := primary(t, c, 0)
 		r := follow(t, c, 1, 0)
 		ctx := within(t, 10*time.Minute)
@@ -268,7 +270,7 @@ func TestRandomCatchUp(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(seed, 1))
 				c := newCluster(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) {
-					o.LogBytes, o.TombstoneBytes = 8<<10, 4<<10
+					o.LogBytes, o.JournalBytes, o.TombstoneBytes = 8<<10, -1, 4<<10
 				}))
 				p := primary(t, c, 0)
 				fill(t, p, "a", 500, 50)

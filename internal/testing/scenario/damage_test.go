@@ -73,13 +73,13 @@ func (b *badDisk) holds(want int64) {
 	}
 }
 
-// A primary whose write-ahead log has lost its end does not lead, although it is back first.
+// A primary whose journal has lost its end does not lead, although it is back first.
 func TestDamagedPrimaryWaitsForTheOthers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := newBadDisk(t)
-		logs, err := filepath.Glob(filepath.Join(b.dir, "store-*", "*.mem"))
+		logs, err := filepath.Glob(filepath.Join(b.dir, "store-*", "*.journal"))
 		must(t, err)
-		must(t, os.Truncate(logs[0], 3000))
+		must(t, os.Truncate(logs[len(logs)-1], 300))
 		b.Restart(0)
 		time.Sleep(10 * time.Second)
 		s := b.Node(0).Status()

@@ -120,7 +120,8 @@ func TestScenario22ReplicaRestarts(t *testing.T) {
 }
 
 func scenario22(t *testing.T, how string, away bool) {
-	c := newCluster(t, 2, onDisk(func(i int, o *kv.Options) { o.LogBytes = 64 << 10 }))
+	shortLog := func(i int, o *kv.Options) { o.LogBytes, o.JournalBytes = 64<<10, -1 }
+	c := newCluster(t, 2, onDisk(shortLog))
 	p := primary(t, c, 0)
 	fill(t, p, "a", 1000, 100)
 	follow(t, c, 1, 0)
@@ -421,7 +422,7 @@ func TestScenario43ExpiredAndAClockBehind(t *testing.T) {
 	t.Parallel()
 	bothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
 		opts = append(opts, kvtest.WithOptions(func(i int, o *kv.Options) {
-			o.LogBytes = 8 << 10
+			o.LogBytes, o.JournalBytes = 8<<10, -1
 			if i == 2 {
 				testcluster.SetWall(o, func() time.Time { return time.Now().Add(-2 * time.Second) })
 			}
@@ -476,7 +477,7 @@ func TestScenario45DeltaCutByDeath(t *testing.T) {
 		g := newGate()
 		var armed atomic.Bool
 		opts = append(opts, kvtest.WithCoordinator(cluster.WithAutoFailover(false)), kvtest.WithOptions(func(i int, o *kv.Options) {
-			o.LogBytes = 8 << 10
+			o.LogBytes, o.JournalBytes = 8<<10, -1
 			if i == 1 {
 				var blocks atomic.Int32
 				testcluster.SetStep(o, func(s string) error {

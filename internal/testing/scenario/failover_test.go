@@ -43,7 +43,7 @@ func TestScenario23PromoteFromEveryState(t *testing.T) {
 				g := newGate()
 				armed := from == "joining"
 				c := newCluster(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) {
-					o.LogBytes = 8 << 10
+					o.LogBytes, o.JournalBytes = 8<<10, -1
 					if i == 1 {
 						testcluster.SetStep(o, func(s string) error {
 							if s == "block" && armed {

@@ -24,7 +24,7 @@ import (
 func TestScenario63ClientsDuringGrowth(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 12, kvtest.WithOptions(func(_ int, o *kv.Options) {
-			o.LogBytes = 1 << 20
+			o.LogBytes, o.JournalBytes = 1<<20, -1
 		}))
 		delayLinks(c, 500*time.Microsecond) // so that a step lasts for several requests
 		cr := newClientele(t, c, primary(t, c, 0))

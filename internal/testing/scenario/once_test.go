@@ -178,7 +178,8 @@ func TestAddWithClocksThatDiffer(t *testing.T) {
 // A receipt goes where its data goes: into a sync, and away with a slot that is emptied.
 func TestReceiptsGoWithTheirData(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 3, kvtest.WithOptions(func(_ int, o *kv.Options) { o.LogBytes = 1 << 20 }))
+		shortLog := func(_ int, o *kv.Options) { o.LogBytes, o.JournalBytes = 1<<20, -1 }
+		c := newCluster(t, 3, kvtest.WithOptions(shortLog))
 		once, ctx := kv.Once(kv.NewRequestID()), within(t, time.Minute)
 		addOne(t, primary(t, c, 0), 1, once)
 		fill(t, c.Node(0), "pushes it out of the log", 30, 100<<10)

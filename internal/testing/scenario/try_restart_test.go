@@ -17,12 +17,14 @@ import (
 )
 
 // acrossARestart sends a write through n2, a replica, or n3, which is no member. The primary n1 is
-// killed before it has answered, and leads again with its disk and an empty log. arrives tells
-// whether it has got the write.
+// killed before it has answered, and leads again with its disk and an empty log in memory. arrives
+// tells whether it has got the write.
 func acrossARestart(
-	t *testing.T, through int, arrives bool, write func(context.Context, *kv.Node) error,
+	t *testing.T, through int, arrives bool, journal int64,
+	write func(context.Context, *kv.Node) error,
 ) (*kv.Node, error) {
-	c := newCluster(t, 3, onDisk(), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
+	keep := func(_ int, o *kv.Options) { o.JournalBytes = journal }
+	c := newCluster(t, 3, onDisk(keep), kvtest.WithCoordinator(cluster.WithAutoFailover(false)))
 	primary(t, c, 0)
 	follow(t, c, 1, 0)
 	time.Sleep(time.Second) // every node learns of the feature level
@@ -66,16 +68,18 @@ func TestWritesOutlastARestart(t *testing.T) {
 		write   func(context.Context, *kv.Node) error
 		through int
 		arrives bool
+		journal int64
 		want    error
 	}{
-		"an Add that has happened":          {add, 2, true, nil},
-		"a write that has not happened":     {swap, 2, false, nil},
-		"a write in the sender's log":       {swap, 1, true, nil},
-		"a write that is in no log at hand": {swap, 2, true, kv.ErrUnconfirmed},
+		"an Add that has happened":          {add, 2, true, -1, nil},
+		"a write that has not happened":     {swap, 2, false, -1, nil},
+		"a write in the sender's log":       {swap, 1, true, -1, nil},
+		"a write that is in no log at hand": {swap, 2, true, -1, kv.ErrUnconfirmed},
+		"a write in the primary's journal":  {swap, 2, true, 0, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				p, err := acrossARestart(t, test.through, test.arrives, test.write)
+				p, err := acrossARestart(t, test.through, test.arrives, test.journal, test.write)
 				got, _ := p.Get(t.Context(), k, kv.Linearizable())
 				if !errors.Is(err, test.want) || string(got) != "2" {
 					t.Errorf("got %v and %q, want %v and 2", err, got, test.want)

@@ -140,7 +140,9 @@ func TestWriteWakesOnlyTheReadsOfItsVersion(t *testing.T) {
 func TestIdleWatchOutlastsTheLog(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 2,
-			kvtest.WithOptions(func(_ int, o *kv.Options) { o.LogBytes = 64 << 10 }))
+			kvtest.WithOptions(func(_ int, o *kv.Options) {
+				o.LogBytes, o.JournalBytes = 64<<10, -1
+			}))
 		n, ctx := c.Node(0), tc.Within(t, time.Minute)
 		var wg sync.WaitGroup
 		defer wg.Wait()

@@ -201,7 +201,8 @@ func TestWatchShowsWhatIsCommitted(t *testing.T) {
 // and a watch from the position in that error, then show everything.
 func TestWatchGap(t *testing.T) {
 	bothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
-		c := newCluster(t, 1, append(opts, kvtest.WithOptions(func(_ int, o *kv.Options) { o.LogBytes = 16 << 10 }))...)
+		shortLog := func(_ int, o *kv.Options) { o.LogBytes, o.JournalBytes = 16<<10, -1 }
+		c := newCluster(t, 1, append(opts, kvtest.WithOptions(shortLog))...)
 		p, ctx := primary(t, c, 0), within(t, time.Hour)
 		must(t, p.Set(ctx, key("a", 0), []byte("first")))
 		var slow kv.Position
@@ -315,7 +316,8 @@ func TestWatchThatSawWhatIsDropped(t *testing.T) {
 // same.
 func TestWatchProgress(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 1, kvtest.WithOptions(func(_ int, o *kv.Options) { o.LogBytes = 16 << 10 }))
+		shortLog := func(_ int, o *kv.Options) { o.LogBytes, o.JournalBytes = 16<<10, -1 }
+		c := newCluster(t, 1, kvtest.WithOptions(shortLog))
 		p, ctx := primary(t, c, 0), within(t, time.Hour)
 		w := startWatch(t, p, "a", kv.Now, kv.Progress(time.Second))
 		synctest.Wait()

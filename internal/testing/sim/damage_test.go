@@ -55,9 +55,9 @@ func (w *trial) killAll(n, i int, what string, change func(dir string)) (changed
 	return changed
 }
 
-// damageFile prefers the write-ahead log: Badger takes damage there for the end of the log.
+// damageFile prefers the journal and Badger's write-ahead log: damage there looks like their end.
 func (w *trial) damageFile(r *rand.Rand, dir string) {
-	logs, err := filepath.Glob(filepath.Join(dir, "store-*", "*.mem"))
+	logs, err := filepath.Glob(filepath.Join(dir, "store-*", pick(r, "*.journal", "*.mem")))
 	must(w.t, err)
 	var done damage.Done
 	if r.IntN(2) == 0 && len(logs) > 0 {

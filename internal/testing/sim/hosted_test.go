@@ -64,7 +64,7 @@ func (w *trial) openFleet() {
 				w.hurry(&o.Node)
 			}
 			if l := w.plan.live; l != nil && l.smallLog {
-				o.Node.LogBytes = 8 << 10
+				o.Node.LogBytes, o.Node.JournalBytes = 8<<10, -1
 			}
 			h.hook(&o.Node)
 			h.end.Store(new(o.Transport))

@@ -216,6 +216,9 @@ func (w *trial) configure(i int, o *kv.Options) {
 // hurry gives a node small logs and short time-outs, so that more happens in a run.
 func (w *trial) hurry(o *kv.Options) {
 	o.LogBytes, o.TombstoneBytes = w.plan.logBytes, w.plan.tombs
+	if w.seed%3 != 0 { // with the journal's tail, replicas would hardly ever need a delta
+		o.JournalBytes = -1
+	}
 	o.LinkTimeout = 500 * time.Millisecond
 	o.StallTimeout, o.ConnectTimeout = stallTimeout, connectTimeout
 	o.SyncPatience, o.LagTimeout = syncPatience, lagTimeout

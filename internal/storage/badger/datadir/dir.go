@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,8 +34,14 @@ const (
 	SpoolPrefix = "staging-"
 )
 
-// Format is the version of this layout. A release reads all versions up to its own.
-const Format = 1
+// The versions of this layout. A release reads all versions up to its own.
+const (
+	// Format is that of a directory whose database has all that was committed.
+	Format = 1
+	// JournalFormat is that of a directory that is open, or was not closed. A release that knows no
+	// journal would lose the last writes.
+	JournalFormat = 2
+)
 
 // Meta is what META holds.
 type Meta struct {
@@ -84,9 +91,11 @@ func (m Meta) Checksum() string {
 // isDamaged reports whether META differs from its checksum. A later format may have another kind of
 // checksum, so it counts as damaged only if the number of the format is all that is wrong.
 func (m Meta) isDamaged() bool {
-	if m.Format > Format {
-		m.Format = Format
-		return m.Sum == m.Checksum()
+	if m.Format > JournalFormat {
+		return slices.ContainsFunc([]int{Format, JournalFormat}, func(known int) bool {
+			m.Format = known
+			return m.Sum == m.Checksum()
+		})
 	}
 	return m.Sum != "" && m.Sum != m.Checksum()
 }
@@ -241,7 +250,7 @@ func (d *Dir) Close(clean bool) error {
 			err = d.flush(files)
 		}
 		if err == nil {
-			err = d.ChangeMeta(func(m *Meta) { m.Clean, m.Files = true, files })
+			err = d.ChangeMeta(func(m *Meta) { m.Format, m.Clean, m.Files = Format, true, files })
 		}
 	}
 	return errors.Join(err, Unlock(d.Lock))

@@ -158,9 +158,9 @@ func (d *Dir) ReadMeta(o *Options) error {
 	switch {
 	case m.isDamaged():
 		return diskerr.Damaged("%s does not match its checksum", d.File(MetaFile))
-	case m.Format > Format:
+	case m.Format > JournalFormat:
 		return foreign("%s has format %d, this release knows %d; use a newer release",
-			d.Path, m.Format, Format)
+			d.Path, m.Format, JournalFormat)
 	case m.Format < 1 || m.Node == "" || len(m.Node) > cluster.MaxNodeID || m.Store.IsZero():
 		return diskerr.Damaged("%s is not complete", d.File(MetaFile))
 	case o.Node != "" && o.Node != m.Node:
@@ -192,6 +192,8 @@ func (d *Dir) ReadMeta(o *Options) error {
 type left struct {
 	// Closed says that the last process closed the directory.
 	Closed bool
+	// Journaled says that the last process had a journal, and did not close the directory.
+	Journaled bool
 	// Copied says that the directory is a copy. Its original may have been used since.
 	Copied bool
 	// Claims says that the directory is a copy of one that a member had closed. It lacks nothing if
@@ -212,7 +214,7 @@ type left struct {
 }
 
 func (m *Meta) left(boot string, inc cluster.Incarnation) left {
-	l := left{Closed: m.Clean, Copied: m.File == isCopy}
+	l := left{Closed: m.Clean, Journaled: m.Format == JournalFormat, Copied: m.File == isCopy}
 	l.Mixed = l.Copied && !m.Clean
 	l.Torn = l.Mixed || !m.Clean && (m.Boot == "" || m.Boot != boot)
 	l.Claims = l.Copied && m.Clean && m.Incarnation != 0 && inc != 0
@@ -271,7 +273,7 @@ func (d *Dir) Started(syncMode string) (kept bool, err error) {
 		if !d.Left.Whole {
 			m.Store = d.NewStoreID()
 		}
-		m.File, m.Tabled, m.Incarnation = "", nil, d.inc
+		m.Format, m.File, m.Tabled, m.Incarnation = JournalFormat, "", nil, d.inc
 		if d.Left.Torn { // the number of a value log that was lost is used again
 			m.Ends = nil
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/hessonite/kv/internal/disk"
@@ -31,14 +30,6 @@ func (d *Dir) SweepEmpty(name string) error {
 		}
 	}
 	return nil
-}
-
-// HasSpool reports whether the directory may hold a staging file.
-func (d *Dir) HasSpool() bool {
-	list, err := os.ReadDir(d.Path)
-	return err != nil || slices.ContainsFunc(list, func(f os.DirEntry) bool {
-		return strings.HasPrefix(f.Name(), SpoolPrefix)
-	})
 }
 
 // Tidy removes all databases except keep, all staging files, and the temporary files of META and

@@ -7,7 +7,6 @@
 //     the table's keys.
 //   - levels.go, runCompactDef: a compaction that cannot write MANIFEST removes its new tables,
 //     though the file may name them.
-//   - value.go, valueLog.write: a flush of the value log that fails does not fail the commit.
 //
 // It also makes Close wait for space ([Monitor.AwaitSpace]):
 //
@@ -34,15 +33,9 @@
 //   - db.go, Open: it refuses a file that claims to be encrypted, but leaves goroutines behind.
 //   - discard.go, InitDiscardStats: it takes the length and the numbers of DISCARD as they are.
 //
-// [Memtable] saves memory, and [ValueFlush] saves time. They use private fields, and so do nothing
-// with another release of Badger:
-//
-//   - memtable.go, openMemTable: it allocates a whole memtable, even if nothing is ever written.
-//   - value.go, valueLog.write: it flushes the value log, even if nothing was written.
-//
 // [MarkDead] steers value.go, pickLog, which has no way to ask for a certain value log. [Logger]
 // feeds Monitor and Stalls with Badger's messages.
 //
-// Package progress answers one more defect: memtable.go, logFile.iterate takes damage in a
+// The safe position answers one more defect: memtable.go, logFile.iterate takes damage in a
 // write-ahead log for its end.
 package guard

@@ -20,7 +20,6 @@ import (
 //     compaction, it checks that all its tables are there.
 //   - If a compaction cannot write the list of tables, it removes its new tables, and the list may
 //     name them.
-//   - With SyncAlways, a flush of the value log that fails is only logged.
 //
 // Badger calls the logger on the goroutine that does the work, so the monitor can make that
 // goroutine wait.
@@ -102,11 +101,10 @@ func (w *Monitor) Compactions() int {
 // Format strings of messages that Badger logs. TestBadgerSays fails if a later release changes
 // them.
 const (
-	MsgAdded    = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
-	MsgDone     = "[Compactor: %d] Compaction for level: %d DONE"
-	msgFailed   = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v"
-	MsgUnsynced = "Error while curlf sync: %v\n"
-	msgNotOpen  = "Received err: %v. Cleaning up..."
+	MsgAdded   = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
+	MsgDone    = "[Compactor: %d] Compaction for level: %d DONE"
+	msgFailed  = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v"
+	msgNotOpen = "Received err: %v. Cleaning up..."
 )
 
 // observe looks at a message before it is formatted.
@@ -131,9 +129,6 @@ func (w *Monitor) observe(format string, args []any) {
 		}
 	case msgNotOpen: // Badger waits for its compactions, which may wait for space
 		w.Close()
-	case MsgUnsynced:
-		w.Fail(fmt.Errorf("%w: values could not be flushed to %s: %v",
-			storage.ErrDisk, w.dir, args[0]))
 	}
 }
 

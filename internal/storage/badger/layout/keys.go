@@ -60,7 +60,14 @@ type Change struct {
 	Meta      byte
 	Marker    bool  // does not count as a change of the shard
 	Empties   bool  // as a part of the log, it empties the shard
+	expired   bool  // see record.Record
 	Prev      State // what it replaces, if that is known
+
+	// Older is the change of the same key that was pending when this one was applied. Once a change
+	// is in the database, it is Stored and has no Older. It is Replaced if it never goes there,
+	// because a later one is stored in the same step.
+	Older            *Change
+	Stored, Replaced bool
 }
 
 // HeaderSize returns the length of the header in front of a value.
@@ -73,7 +80,7 @@ func HeaderSize(meta byte) int {
 
 // NewChange encodes a record. It copies the key and the value.
 func NewChange(lsn cluster.LSN, r *record.Record) Change {
-	c := Change{LSN: lsn, expiresAt: r.ExpiresAt, Size: r.Size()}
+	c := Change{LSN: lsn, expiresAt: r.ExpiresAt, expired: r.Expired, Size: r.Size()}
 	c.Marker, c.Empties = r.IsNote(), r.Empties()
 	if r.Tombstone {
 		c.Meta = FlagTombstone
@@ -115,6 +122,13 @@ func (c *Change) Entry() storage.Entry {
 		e.Value = c.Value[HeaderSize(c.Meta):]
 	}
 	return e
+}
+
+// Record returns the record from which the change was made. It shares the change's memory.
+func (c *Change) Record() record.Record {
+	e := c.Entry()
+	return record.Record{LSN: c.LSN, Slot: SlotOf(c.Key), Key: e.Key, Value: e.Value,
+		Tombstone: e.Tombstone, Evictable: e.Evictable, Expired: c.expired, ExpiresAt: c.expiresAt}
 }
 
 // State returns the state of the key after the change.

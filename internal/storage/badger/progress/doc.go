@@ -1,10 +1,11 @@
-// Package progress keeps the file that names the last transaction of a database.
+// Package progress keeps two small files that say how far a database has come.
 //
-// Badger takes damage in a write-ahead log for the end of that log, and then opens as if the later
-// transactions had never been. So each database has a small file that names its last transaction.
-// The engine writes it after each commit, before anything is acknowledged.
+// SAFE has the safe position: a state of the database that is flushed, and the place in the journal
+// from which a recovery goes on.
 //
-// No commit waits for a flush of the file, because that would double the cost of SyncAlways. After
-// a loss of power it may be behind or unreadable. It then reveals less, but never accuses a sound
-// store. Earlier releases ignore it.
+// PROGRESS names the journal's last frame, because a journal that was cut short by damage looks
+// like one that ends there. The engine writes it after each commit, before anything is
+// acknowledged. No commit waits for its flush, because that would double the cost of SyncAlways.
+// After a loss of power it may be behind or unreadable. It then reveals less, but never accuses a
+// sound store. Releases without a journal noted their last transaction there.
 package progress

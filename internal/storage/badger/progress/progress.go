@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/journal"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -24,12 +25,16 @@ const FileName = "PROGRESS"
 type Position struct {
 	Seq   uint64 // of the last transaction; 0: not known
 	Point storage.CommitPoint
+	// Reached is the end of the journal's last frame. Earlier releases neither write nor read it.
+	Reached journal.Position
 }
 
-// The file has a format byte, seq, the group, the epoch, the LSN, and a CRC-32C of all these.
+// The file has a format byte, seq, the group, the epoch, the LSN, and a CRC-32C of all these. Then
+// follow Reached and a CRC-32C of that.
 const (
-	format = 1
-	Size   = 1 + 8 + len(cluster.GroupID{}) + 8 + 8 + 4
+	format  = 1
+	oldSize = 1 + 8 + len(cluster.GroupID{}) + 8 + 8 + 4
+	Size    = oldSize + placeSize + 4
 )
 
 func (p Position) append(b []byte) []byte {
@@ -38,27 +43,32 @@ func (p Position) append(b []byte) []byte {
 	b = append(b, p.Point.Group[:]...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Point.Epoch))
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.Point.LSN))
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = seal(b)
+	return append(b, seal(appendPlace(b[len(b):], p.Reached))...)
 }
 
 // Decode returns the zero progress for anything that append has not made.
 func Decode(b []byte) Position {
 	le := binary.LittleEndian
-	if len(b) != Size || b[0] != format ||
-		le.Uint32(b[Size-4:]) != crc32.Checksum(b[:Size-4], castagnoli) {
+	if len(b) != oldSize && len(b) != Size || b[0] != format || !isSealed(b[:oldSize]) {
 		return Position{}
 	}
-	return Position{Seq: le.Uint64(b[1:]), Point: storage.CommitPoint{
+	p := Position{Seq: le.Uint64(b[1:]), Point: storage.CommitPoint{
 		Group: cluster.GroupID(b[9:25]),
 		Epoch: cluster.Epoch(le.Uint64(b[25:])),
 		LSN:   cluster.LSN(le.Uint64(b[33:])),
 	}}
+	if len(b) == Size && isSealed(b[oldSize:]) {
+		p.Reached = decodePlace(b[oldSize:])
+	}
+	return p
 }
 
-// Writer is an open FileName. Only the writer of the database uses it.
+// Writer is an open FileName. One goroutine at a time writes it.
 type Writer struct {
 	File  disk.File
 	Found Position // when the file was opened
+	last  Position
 	point *CommitPoint
 	buf   [Size]byte
 }
@@ -76,34 +86,35 @@ func Open(dir string, point *CommitPoint) (*Writer, error) {
 		return nil, err
 	}
 	w.Found = Decode(w.buf[:n])
+	w.last = w.Found
 	return w, nil
 }
 
-// Write notes the last transaction. A database in memory has a nil writer, which does nothing.
-func (w *Writer) Write(seq uint64) error {
-	if w == nil {
-		return nil
-	}
-	if _, err := w.File.WriteAt(Position{seq, w.point.Get()}.append(w.buf[:0]), 0); err != nil {
-		return fmt.Errorf("note the last transaction: %w", err)
-	}
-	select {
-	case w.point.Written <- struct{}{}:
-	default:
+// Write notes the last transaction, and the end of the journal.
+func (w *Writer) Write(seq uint64, reached journal.Position) error {
+	w.last = Position{Seq: seq, Reached: reached}
+	return w.Rewrite()
+}
+
+// Rewrite writes the same again, with the present commit point.
+func (w *Writer) Rewrite() error {
+	w.last.Point = w.point.Get()
+	if _, err := w.File.WriteAt(w.last.append(w.buf[:0]), 0); err != nil {
+		return fmt.Errorf("note the last commit: %w", err)
 	}
 	return nil
 }
 
 // Restart notes where a database ends that was just opened. If the file was ahead of that, a loss
 // of power must not bring its old content back.
-func (w *Writer) Restart(seq uint64) error {
-	if w == nil || w.Found.Seq == seq {
-		return nil
-	}
-	if err := w.Write(seq); err != nil || w.Found.Seq < seq {
+func (w *Writer) Restart(seq uint64, reached journal.Position) error {
+	if err := w.Write(seq, reached); err != nil {
 		return err
 	}
-	return w.File.Sync()
+	if w.Found.Seq > seq || reached.Before(w.Found.Reached) {
+		return w.File.Sync()
+	}
+	return nil
 }
 
 // Close closes the file. It accepts a nil writer.
@@ -117,8 +128,7 @@ func (w *Writer) Close() error {
 // CommitPoint is the group's commit point as the node last heard of it. Each commit writes it into
 // FileName. The last one of a burst comes after the last commit, so a timer covers that.
 type CommitPoint struct {
-	Due     *time.Timer   // the committer writes the point when it fires
-	Written chan struct{} // holds a token if the file has changed since its last flush began
+	Due *time.Timer // the committer writes the point when it fires
 
 	mu    sync.Mutex // taken alone
 	point storage.CommitPoint
@@ -130,7 +140,7 @@ const PointDelay = 10 * time.Millisecond
 
 // NewCommitPoint returns a zero point whose timer is stopped.
 func NewCommitPoint() *CommitPoint {
-	p := &CommitPoint{Due: time.NewTimer(time.Hour), Written: make(chan struct{}, 1)}
+	p := &CommitPoint{Due: time.NewTimer(time.Hour)}
 	p.Due.Stop()
 	return p
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
@@ -14,22 +15,34 @@ import (
 type Entry struct {
 	LSN     cluster.LSN
 	Changes []layout.Change
-	Cost    int64 // roughly what Badger counts for it
 	Size    int64 // of the encoded records
-	Empties bool  // it empties shards, and is a run by itself
+	Empties bool  // it empties shards
+	Write   record.WriteID
 }
 
-// NewEntry returns an entry with that many empty changes.
-func NewEntry(lsn cluster.LSN, changes int) *Entry {
-	if changes != 1 {
-		return &Entry{LSN: lsn, Changes: make([]layout.Change, changes)}
+// NewEntry returns the entry that has these records. It copies their keys and values.
+func NewEntry(lsn cluster.LSN, recs []record.Record) (*Entry, error) {
+	empties, err := storage.Empties(recs)
+	if err != nil {
+		return nil, err
 	}
-	both := new(struct { // saves an allocation: most entries have one change
-		Entry
-		one [1]layout.Change
-	})
-	both.LSN, both.Changes = lsn, both.one[:]
-	return &both.Entry
+	var e *Entry
+	if len(recs) == 1 {
+		both := new(struct { // saves an allocation: most entries have one change
+			Entry
+			one [1]layout.Change
+		})
+		e, both.Changes = &both.Entry, both.one[:]
+	} else {
+		e = &Entry{Changes: make([]layout.Change, len(recs))}
+	}
+	e.LSN, e.Empties = lsn, empties
+	for i := range recs {
+		e.Changes[i] = layout.NewChange(lsn, &recs[i])
+		e.Size += int64(e.Changes[i].Size)
+		e.Write = recs[0].Write
+	}
+	return e, nil
 }
 
 // Queue holds what was applied and is not committed yet. Many goroutines add entries, nearly in the

@@ -1,4 +1,3 @@
 // Package vlog knows Badger's value logs as files: their names, which versions they hold, and when
-// it pays to rewrite their live values. It also has the system calls that write them back early and
-// free their blocks.
+// it pays to rewrite their live values. It also has the system call that frees their blocks.
 package vlog

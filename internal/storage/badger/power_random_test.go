@@ -1,0 +1,282 @@
+package badger
+
+import (
+	"flag"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
+	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
+)
+
+var crashes = flag.Int("crashes", testsize.Pick(12, 6, 450),
+	"TestCrashesAtRandomMoments: how many crashes there are under each sync policy")
+
+// A store is killed, or loses its power, at random moments: also while it recovers, compacts or
+// becomes safe. It always opens as a prefix of its log, with all that was promised.
+func TestCrashesAtRandomMoments(t *testing.T) {
+	for _, policy := range []Sync{{}, {SyncEvery, 100 * time.Millisecond}, {Mode: SyncAlways}} {
+		t.Run(policy.Mode.String(), func(t *testing.T) {
+			t.Parallel()
+			seed := rand.Uint64()
+			t.Log("seed", seed)
+			synctest.Test(t, func(t *testing.T) {
+				c := &crasher{t: t, policy: policy, r: rand.New(rand.NewPCG(seed, 0)),
+					script: script{seed: seed, keys: 300, long: true}, top: t.TempDir()}
+				for range *crashes {
+					c.liveAndCrash()
+				}
+				t.Logf("%d losses of power, %d compactions, LSN %d", c.boots, c.compactions,
+					c.floor)
+			})
+		})
+	}
+}
+
+// crasher runs one process after the other, each on what the one before has left.
+type crasher struct {
+	t      *testing.T
+	policy Sync
+	r      *rand.Rand
+	script script
+	top    string
+
+	lives, boots, compactions int
+	floor                     cluster.LSN     // the next process must have this
+	id                        cluster.StoreID // and this, unless it is zero
+}
+
+func (c *crasher) dir() string { return filepath.Join(c.top, strconv.Itoa(c.lives)) }
+
+func (c *crasher) liveAndCrash() {
+	d := &pagedDisk{flushed: map[string][]byte{}, named: map[string]bool{},
+		stopped: make(chan struct{}), resume: make(chan struct{})}
+	d.adopt(c.t, c.dir())
+	d.left.Store(1 + c.r.Int64N(testsize.Pick[int64](3, 3, 5)<<c.r.IntN(9)))
+	if c.lives == 0 {
+		d.left.Add(100) // other tests are about the first Open
+	}
+	var acked, flushed atomic.Uint64
+	var life sync.WaitGroup
+	r, floor, id := rand.New(rand.NewPCG(c.r.Uint64(), 0)), c.floor, c.id
+	o := c.options(d)
+	var opened atomic.Pointer[Engine]
+	life.Go(func() {
+		e, err := Open(c.t.Context(), o)
+		if err != nil {
+			c.t.Errorf("life %d: %v", c.lives, err)
+			d.left.Store(1)
+			d.step()
+			return
+		}
+		if e.Base().LSN < floor || !id.IsZero() && e.StoreID() != id || e.Damage() != nil {
+			c.t.Errorf("the store %v is at %d, and was %v at %d; damage: %v",
+				e.StoreID(), e.Base().LSN, id, floor, e.Damage())
+		}
+		opened.Store(e)
+		e.OnCommit(func(lsn cluster.LSN, _ error) { acked.Store(uint64(lsn)) })
+		c.work(e, r, d, &flushed)
+	})
+	<-d.stopped
+	synctest.Wait()
+	killed, from := c.r.IntN(4) == 0, c.dir()
+	next := filepath.Join(c.top, strconv.Itoa(c.lives+1))
+	check(c.t, dircopy.Copy(from, next))
+	promised := cluster.LSN(acked.Load())
+	if e := opened.Load(); e != nil {
+		id = e.StoreID()
+	}
+	if !killed {
+		d.losePower(c.t, c.r, from, next)
+	}
+	if !killed && c.policy.Mode != SyncAlways {
+		promised, id = cluster.LSN(flushed.Load()), cluster.StoreID{}
+	}
+	close(d.resume)
+	if life.Wait(); c.t.Failed() {
+		c.t.FailNow()
+	}
+	check(c.t, os.RemoveAll(from))
+	// What a killed process has left is flushed by the next one, and adopt counts it as flushed.
+	c.lives, c.floor, c.id = c.lives+1, max(floor, promised), id
+	if !killed {
+		c.boots++
+	}
+}
+
+func (c *crasher) options(d *pagedDisk) Options {
+	boot := strconv.Itoa(c.boots)
+	return Options{Dir: c.dir(), Node: "node", MinFree: -1, Sync: c.policy, Member: true,
+		JournalBytes: 1 << 20, Hooks: Hooks{
+			FS: d, BootID: func() string {
+				return boot
+			}, FileID: func(string) string {
+				return "f"
+			},
+			Step: func(string) error { d.step(); return nil },
+			Badger: func(o badger.Options) badger.Options {
+				return smallSizes(o).WithMemTableSize(1 << 20).WithValueLogFileSize(1 << 20).
+					WithNumLevelZeroTables(2)
+			},
+		}}
+}
+
+// work checks what a process has found, and writes until the crash.
+func (c *crasher) work(e *Engine, r *rand.Rand, d *pagedDisk, flushed *atomic.Uint64) {
+	t := c.t
+	defer func() {
+		c.compactions += e.cur.Load().monitor.Compactions()
+		d.left.Store(min(1, d.left.Load()))
+		d.step() // if a check has failed
+		check(t, e.Close())
+	}()
+	if !e.cur.Load().index.ready() {
+		t.Error("the key index is no longer trusted")
+	}
+	c.script.model().check(t, e)
+	if e.Base().LSN > 0 && len(e.Base().History.Reigns) == 0 {
+		t.Error("the history is gone")
+	}
+	check(t, e.SetHistory(stepsHistory(t, 1)))
+	for lsn := e.Base().LSN; d.left.Load() > 0; {
+		for range 1 + r.IntN(1<<r.IntN(7)) {
+			lsn++
+			check(t, c.script.apply(e, lsn))
+		}
+		switch n := r.IntN(40); {
+		case n < 2:
+			check(t, e.Purge(lsn, 0))
+		case n < 4:
+			time.Sleep(e.o.Sync.flushEvery() + time.Millisecond)
+			flushed.Store(uint64(lsn))
+		case n < 5:
+			time.Sleep(safeAfter)
+		default:
+			time.Sleep(time.Duration(r.IntN(4000)) * time.Microsecond)
+		}
+	}
+}
+
+// pagedDisk is a disk that stops at some step. If it then loses its power, each page of a log is
+// either as it was flushed, or as it is. Badger flushes its other files itself.
+type pagedDisk struct {
+	unflushed
+	left            atomic.Int64 // steps
+	stopped, resume chan struct{}
+
+	mu      sync.Mutex
+	flushed map[string][]byte
+	named   map[string]bool // their directory was flushed
+}
+
+func (d *pagedDisk) step() {
+	n := d.left.Add(-1)
+	if n == 0 {
+		close(d.stopped)
+	}
+	if n <= 0 {
+		<-d.resume
+	}
+}
+
+func (d *pagedDisk) logs(t *testing.T, dir string) (paths []string) {
+	for _, pattern := range []string{"*.mem", "*.vlog", "*.journal", progress.SafeName} {
+		list, err := filepath.Glob(filepath.Join(dir, "store-*", pattern))
+		check(t, err)
+		paths = append(paths, list...)
+	}
+	return paths
+}
+
+// adopt counts all files as flushed.
+func (d *pagedDisk) adopt(t *testing.T, dir string) {
+	for _, path := range d.logs(t, dir) {
+		d.named[path] = true
+		check(t, d.keep(path))
+	}
+}
+
+func (d *pagedDisk) Sync(path string) error {
+	d.step()
+	return d.keep(path)
+}
+
+func (d *pagedDisk) keep(path string) error {
+	list, err := os.ReadDir(path)
+	var content []byte
+	if err != nil {
+		if content, err = os.ReadFile(path); err != nil {
+			return err
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.flushed[path] = content
+	for _, f := range list {
+		d.named[filepath.Join(path, f.Name())] = true
+	}
+	return nil
+}
+
+func (d *pagedDisk) OpenFile(path string, flag int) (disk.File, error) {
+	f, err := d.unflushed.OpenFile(path, flag)
+	if err != nil {
+		return nil, err
+	}
+	if flag&os.O_EXCL != 0 { // the name may have been that of another file
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.flushed[path], d.named[path] = nil, false
+	}
+	return pagedFile{f, d, path}, nil
+}
+
+type pagedFile struct {
+	disk.File
+	d    *pagedDisk
+	path string
+}
+
+func (f pagedFile) Sync() error { return f.d.Sync(f.path) }
+
+func (f pagedFile) WriteAt(b []byte, at int64) (int, error) {
+	f.d.step()
+	return f.File.WriteAt(b, at)
+}
+
+// losePower takes from a copy of a directory some of what was not flushed.
+func (d *pagedDisk) losePower(t *testing.T, r *rand.Rand, from, to string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, path := range d.logs(t, from) {
+		copied := to + strings.TrimPrefix(path, from)
+		if !d.named[path] && r.IntN(4) == 0 {
+			check(t, os.Remove(copied))
+			continue
+		}
+		b, err := os.ReadFile(path)
+		check(t, err)
+		const page = 4096
+		old, share := d.flushed[path], []float64{0, 0.02, 0.5, 1}[r.IntN(4)]
+		for at := 0; at < len(b); at += page {
+			if lost := b[at:min(at+page, len(b))]; r.Float64() < share {
+				clear(lost)
+				copy(lost, old[min(at, len(old)):])
+			}
+		}
+		check(t, os.WriteFile(copied, b, 0o600))
+	}
+}

@@ -1,0 +1,46 @@
+package badger
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/synctest"
+)
+
+// A member with many long values opens without reading them. Its scrub finds the damage, and the
+// next Open drops what is lost.
+func TestScrubFindsWhatOpenHasNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := beforePowerLoss(t)
+		o.Member, o.Hooks.QuickValues = true, 1
+		e, lsn := openAt(t, o), cluster.LSN(0)
+		for i := range 30 {
+			put(t, e, &lsn, fmt.Sprint("k", i), scrubStep/10)
+		}
+		check(t, e.Close())
+		e = openAt(t, o)
+		if time.Sleep(2 * scrubAfter); e.Fault() != nil {
+			t.Fatalf("a sound store: %v", e.Fault())
+		}
+		check(t, e.Close())
+		edit(t, files(t, o.Dir, "*.vlog")[0], func(b []byte) []byte { b[len(b)/2]++; return b })
+		e = openAt(t, o)
+		id := e.StoreID()
+		if e.Damage() != nil {
+			t.Fatalf("Open has read the values: %v", e.Damage())
+		}
+		if time.Sleep(2 * scrubAfter); !errors.Is(e.Fault(), storage.ErrDamaged) {
+			t.Errorf("after the scrub: %v", e.Fault())
+		}
+		_ = e.Close()
+		e = openTest(t, o)
+		if e.Damage() == nil || e.StoreID() == id || e.Stats().Entries != 29 {
+			t.Errorf("the next Open has %d entries, and has found: %v", e.Stats().Entries,
+				e.Damage())
+		}
+	})
+}

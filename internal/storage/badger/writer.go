@@ -1,0 +1,190 @@
+package badger
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/queue"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
+)
+
+// writer is the only goroutine that writes to the base's database. It stores what is committed. In
+// between it carries out jobs that change the base in other ways.
+func (e *Engine) writer() {
+	defer close(e.done)
+	e.startRemover()
+	for {
+		select {
+		case <-e.backlog.Urgent:
+		case <-e.backlog.Due.C:
+		case job := <-e.work:
+			e.alone(job)
+		case <-e.drained:
+			_ = e.store() // it has reported its fault
+			return
+		}
+		_ = e.store()
+	}
+}
+
+// alone runs a job while nothing is committed, and the database has all that was.
+func (e *Engine) alone(job func()) {
+	for has := false; !has; _ = e.store() {
+		select {
+		case e.pen <- struct{}{}:
+			has = true
+		case <-e.backlog.Urgent: // the committer may wait for this
+		}
+	}
+	defer func() { <-e.pen }()
+	job()
+}
+
+// do runs f on the writer, between two runs, and returns its error. If the engine has a fault,
+// do returns that instead and does not run f.
+func (e *Engine) do(f func(c *content) error) error {
+	return e.onWriter(func() error {
+		if err := e.queue.Err(); err != nil {
+			return err
+		}
+		return f(e.cur.Load())
+	})
+}
+
+// onWriter runs f on the writer, between two runs, and returns its error. If the disk stalls,
+// onWriter stops waiting after StallTimeout, and f may still be carried out.
+func (e *Engine) onWriter(f func() error) error {
+	_, err := e.giveWriter(f)
+	return err
+}
+
+// giveWriter is onWriter for callers that must know when f has ended. If giveWriter has
+// given up f and f is still running, late is closed when f ends.
+func (e *Engine) giveWriter(f func() error) (late <-chan struct{}, err error) {
+	if e.closed.Load() {
+		return nil, e.errClosed()
+	}
+	var ferr error
+	done := make(chan struct{})
+	job := func() {
+		ferr = f()
+		e.offer(e.cur.Load())
+		close(done)
+	}
+	work, quit, stalled := e.work, e.quit, e.stalls.Seen()
+	var give <-chan time.Time
+	for {
+		select {
+		case work <- job:
+			// The writer has the job, and finishes it before it ends.
+			work, quit, late = nil, nil, done
+		case <-done:
+			return nil, ferr
+		case <-quit:
+			return nil, e.errClosed()
+		case <-stalled:
+			stalled, give = nil, time.After(guard.StallTimeout)
+		case <-give:
+			return late, e.stalls.Err()
+		}
+	}
+}
+
+// store stores the backlog. It returns the engine's fault, if there is one.
+func (e *Engine) store() error {
+	e.backlog.Store(func(l *queue.Load) error {
+		c := e.cur.Load()
+		if err := c.storeEntries(l.Entries, l.LSN, e.delta, e.settle); err != nil {
+			err = fmt.Errorf("store up to record %d: %w", l.LSN, diskerr.Explain(e.o.Dir, err))
+			e.stalled(err)
+			return err
+		}
+		c.at, c.unsafeBytes = l.At, c.unsafeBytes+l.Bytes
+		e.offer(c)
+		// A replay lets nothing go: after another crash, Open would take that for a gap.
+		if c.run-c.letGoAt >= discardEvery {
+			c.letGoAt = c.run
+			c.letGo()
+		}
+		e.startRemover()
+		return nil
+	})
+	return e.queue.Err()
+}
+
+// settle takes stored entries out of the pending changes.
+func (e *Engine) settle(stored []*queue.Entry) {
+	for _, entry := range stored {
+		for i := range entry.Changes {
+			ch := &entry.Changes[i]
+			e.shards[layout.SlotOf(ch.Key).Shard()].settle(ch, e.known)
+		}
+	}
+}
+
+// storeEntries moves the base to lsn, by these entries. It calls stored with those that readers
+// have just got. An entry that empties shards goes alone.
+func (c *content) storeEntries(
+	entries []*queue.Entry, lsn cluster.LSN, d *stats.Delta, stored func([]*queue.Entry),
+) error {
+	for {
+		n, to := len(entries), lsn
+		if i := slices.IndexFunc(entries, func(e *queue.Entry) bool { return e.Empties }); i >= 0 {
+			n = max(i, 1)
+		}
+		if n < len(entries) {
+			to = entries[n-1].LSN
+		}
+		if err := c.storeTogether(entries[:n], to, d); err != nil {
+			return err
+		}
+		stored(entries[:n])
+		if entries = entries[n:]; len(entries) == 0 {
+			return nil
+		}
+	}
+}
+
+// storeTogether stores entries that readers get in one step. Of several changes of a key, only the
+// last one goes into the database.
+func (c *content) storeTogether(entries []*queue.Entry, lsn cluster.LSN, d *stats.Delta) error {
+	b := c.beginWith(d)
+	defer func() { b.discard(); d.Reset() }()
+	b.journaled = true
+	for _, entry := range entries {
+		for i := range entry.Changes {
+			if ch := &entry.Changes[i]; ch.Older != nil && !ch.Older.Stored && !entry.Empties {
+				ch.Older.Replaced, ch.Prev = true, ch.Older.Prev
+			}
+		}
+	}
+	for _, entry := range entries {
+		for i := range entry.Changes {
+			if err := b.log(&entry.Changes[i]); err != nil {
+				return fmt.Errorf("add record %d to a transaction: %w", entry.LSN, err)
+			}
+		}
+	}
+	return b.commitBase(lsn)
+}
+
+// log adds a change of the log.
+func (b *batch) log(ch *layout.Change) error {
+	if !ch.Marker {
+		b.d.Shard(layout.SlotOf(ch.Key).Shard()).Changed = &ch.LSN
+	}
+	switch {
+	case ch.Replaced:
+		return nil
+	case ch.Empties:
+		return b.empty(ch)
+	case b.c.lacksReceipt(ch.Key, b.d):
+		ch.Prev.Kind = layout.KindNone
+	}
+	return b.put(ch, false)
+}
