@@ -132,6 +132,37 @@ func TestReadersSeeWholeEntries(t *testing.T) {
 	}
 }
 
+// GetMany has found its first key among the pending changes. Before it reads the last one from the
+// database, a later entry with both keys is stored.
+func TestGetManyIsOvertaken(t *testing.T) {
+	e, release := heldWriter(t)
+	defer e.Close()
+	var keys []storage.Key
+	for _, key := range []string{"a", "b", "c"} {
+		keys = append(keys, storage.Key{Slot: cluster.KeySlot([]byte(key)), Key: []byte(key)})
+	}
+	write := func(lsn cluster.LSN) {
+		check(t, applyEntry(e, lsn, []record.Record{valueAt("a", lsn), valueAt("c", lsn)}))
+	}
+	for write(1); e.Base().LSN < 1; {
+		runtime.Gosched()
+	}
+	middle := &e.shards[keys[1].Slot.Shard()].pends.mu
+	middle.Lock()
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		if got, err := e.GetMany(keys, 100); err != nil || got[0].LSN != got[2].LSN {
+			t.Errorf("GetMany has %v: %v", got, err)
+		}
+	})
+	time.Sleep(50 * time.Millisecond) // if the reader is late, the test only proves less
+	write(2)
+	release()
+	check(t, e.Flush(t.Context()))
+	middle.Unlock()
+	reader.Wait()
+}
+
 // The database fails to take a committed run. Reads must not go back to what it has.
 func TestNoStaleReadAfterTheDatabaseHasFailed(t *testing.T) {
 	var broken atomic.Bool

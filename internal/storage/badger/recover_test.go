@@ -12,9 +12,29 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/journal"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
+
+// The power takes the end of the journal, and leaves all that Badger has got.
+func TestDatabaseAheadOfItsJournalIsUndone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, s := beforePowerLoss(t), script{seed: 1, keys: 50, long: true}
+		e := openTest(t, o)
+		s.fill(t, e, stepsHistory(t, 1), 30)
+		time.Sleep(2 * safeAfter)
+		var flushed journal.Position
+		for lsn := cluster.LSN(31); lsn <= 90; lsn++ {
+			if check(t, errors.Join(s.apply(e, lsn), e.Flush(t.Context()))); lsn == 40 {
+				flushed = e.cur.Load().journal.Load().End()
+			}
+		}
+		o = afterPowerLoss(o, copyOf(t, o.Dir))
+		check(t, os.Truncate(files(t, o.Dir, "*.journal")[0], flushed.Offset))
+		checkState(t, openTest(t, o), s.model().at(40), s.keys)
+	})
+}
 
 // Badger compacts what was written after the safe position, and then the process is killed.
 func TestCompactionsKeepTheSafeState(t *testing.T) {

@@ -105,10 +105,11 @@ func TestDirectoryThatAnEarlierReleaseHasUsed(t *testing.T) {
 	put(t, e, &lsn, "k", 20)
 	killed := copyOf(t, o.Dir)
 	check(t, e.Close())
+	withoutJournal(t, killed)
+	for _, path := range files(t, o.Dir, "*.journal") {
+		check(t, os.Remove(path))
+	}
 	for _, dir := range []string{o.Dir, killed} {
-		if dir == killed {
-			withoutJournal(t, dir)
-		}
 		for _, path := range slices.Concat(files(t, before, "*.journal"), files(t, before, "SAFE")) {
 			to := dir + strings.TrimPrefix(path, before)
 			check(t, errors.Join(os.RemoveAll(to), dircopy.File(path, to)))
