@@ -118,3 +118,15 @@ func (d *device) await() error {
 type unflushed struct{ disk.OS }
 
 func (unflushed) Sync(string) error { return nil }
+
+func (u unflushed) OpenFile(path string, flag int) (disk.File, error) {
+	f, err := u.OS.OpenFile(path, flag)
+	if err != nil {
+		return nil, err
+	}
+	return unflushedFile{f}, nil
+}
+
+type unflushedFile struct{ disk.File }
+
+func (unflushedFile) Sync() error { return nil }
