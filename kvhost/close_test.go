@@ -55,6 +55,7 @@ func TestCloseReleasesTheLeaseOfAStuckDriver(t *testing.T) {
 				}
 			}
 		}))
+		time.Sleep(15 * time.Second) // the engine has flushed all, so the disk shows no more steps
 		p := c.Primary([]byte("n"))
 		hung.Store(int64(p))
 		n, closed := c.Node(p), make(chan struct{})

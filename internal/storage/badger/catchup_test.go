@@ -3,6 +3,7 @@ package badger
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"runtime"
 	"slices"
 	"sync"
@@ -132,6 +133,8 @@ func TestReadersSeeWholeEntries(t *testing.T) {
 	}
 }
 
+var waitsInGetMany = regexp.MustCompile(`\[sync\.\w*Mutex\.\w*Lock.*\n(.+\n)*.*\.GetMany\(`)
+
 // GetMany has found its first key among the pending changes. Before it reads the last one from the
 // database, a later entry with both keys is stored.
 func TestGetManyIsOvertaken(t *testing.T) {
@@ -155,7 +158,11 @@ func TestGetManyIsOvertaken(t *testing.T) {
 			t.Errorf("GetMany has %v: %v", got, err)
 		}
 	})
-	time.Sleep(50 * time.Millisecond) // if the reader is late, the test only proves less
+	for stacks := make([]byte, 1<<20); ; runtime.Gosched() { // a bubble cannot wait for a lock
+		if waitsInGetMany.Match(stacks[:runtime.Stack(stacks, true)]) {
+			break
+		}
+	}
 	write(2)
 	release()
 	check(t, e.Flush(t.Context()))

@@ -238,6 +238,7 @@ func TestFullDiskRenewsMore(t *testing.T) {
 		l := &longValues{t: t, e: openAt(t, o), want: map[string][]byte{}}
 		for i := range 170 {
 			l.write(fmt.Sprint("k", i), largeValue)
+			synctest.Wait() // a value log ends only between batches, so each value gets its own
 		}
 		for i := range 170 {
 			if i%12 >= 5 { // 42 % are live
