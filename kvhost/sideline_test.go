@@ -71,6 +71,10 @@ func withLoadedHosts(t *testing.T, adjust func(*Options), f func(*loaded)) {
 			})
 		}
 		c.finds("a", allIsWell)
+		c.until("each host sees all three in sync", func() bool {
+			return len(c.group("a").InSync())+len(c.group("b").InSync())+
+				len(c.group("c").InSync()) == 9
+		})
 		f(c)
 	})
 }
