@@ -13,10 +13,11 @@ import (
 const (
 	MaxKeySize   = 32 << 10 // in bytes; a key has at least one
 	MaxValueSize = 64 << 20 // in bytes
-	// MaxBatchOps is the largest number of operations in a batch.
+	// MaxBatchOps is the largest number of operations in a batch. They may have 64 MiB in all.
 	MaxBatchOps = request.MaxBatchOps
-	// MaxBatchSize is the largest size of a batch: the bytes of its keys and values, where a value
-	// above 4 KiB counts as 32 bytes. Independent of that, a batch has at most 64 MiB in all.
+	// MaxBatchSize is how many bytes of keys and values fit into a batch in every cluster. It is a
+	// limit only until an upgrade to this release is finished (below feature level 6). A value above
+	// 4 KiB then counts as 32 bytes.
 	MaxBatchSize = request.MaxBatchBytes
 )
 

@@ -124,4 +124,7 @@ const (
 	// SharedLocks lets a read of a run say which of its keys the run is not expected to write.
 	// An older primary cannot decode such a request.
 	SharedLocks Gate = 6
+	// LargeBatches lifts the limit of 1 MiB from the keys and short values of one write.
+	// An older node stores a log entry in one transaction of Badger, which would not take it.
+	LargeBatches Gate = 6
 )

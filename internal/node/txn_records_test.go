@@ -2,14 +2,12 @@ package node
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"slices"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/watch"
@@ -159,18 +157,20 @@ func TestLargestTransactionIsReplicated(t *testing.T) {
 	}
 }
 
-// wantAtTheLimits checks that a batch may have these writes, and neither one more nor a byte more.
+// wantAtTheLimits checks that a batch may have these writes at any feature level, and neither one
+// more nor a byte more.
 func wantAtTheLimits(t *testing.T, recs []record.Record) {
 	t.Helper()
 	var ops []request.Op
 	for _, r := range recs {
 		ops = append(ops, request.Op{Kind: request.OpSet, Key: r.Key, Value: r.Value})
 	}
-	if err := request.CheckOps(ops, 0); err != nil || len(ops) != request.MaxBatchOps {
+	if err := request.CheckOps(ops, 0); err != nil || len(ops) != request.MaxBatchOps ||
+		request.IsLarge(ops) {
 		t.Fatalf("a batch of %d operations: %v", len(ops), err)
 	}
 	ops[0].Key = slices.Concat(ops[0].Key, []byte("x"))
-	if err := request.CheckOps(ops, 0); !errors.Is(err, kverr.ErrTooLarge) {
-		t.Fatalf("a batch may be larger: %v", err)
+	if err := request.CheckOps(ops, 0); err == nil && !request.IsLarge(ops) {
+		t.Fatal("a batch may be larger")
 	}
 }

@@ -11,15 +11,33 @@ import (
 
 // Limits of one write, the same for every engine and node.
 const (
-	MaxBatchOps   = 8192
-	MaxBatchBytes = 1 << 20
-	// A value larger than bigValue counts as bigValueCost bytes in a batch.
-	bigValue     = 4 << 10
-	bigValueCost = 32
+	MaxBatchOps = 8192
 	// maxEntry bounds the encoding of one entry of the log, which has to travel in one frame. The
 	// largest record fits.
 	maxEntry = record.MaxSize + 64<<10
 )
+
+// Below feature.LargeBatches there is another limit, because an older node stores a log entry in
+// one transaction of Badger. A batch that is above it is called large.
+const (
+	MaxBatchBytes = 1 << 20
+	// A value larger than bigValue counts as bigValueCost bytes, because Badger stores it apart.
+	bigValue     = 4 << 10
+	bigValueCost = 32
+)
+
+// ErrLarge is the error of a large batch below feature.LargeBatches.
+var ErrLarge = fmt.Errorf("%w: more than %d bytes of keys and of values up to %d bytes",
+	kverr.ErrTooLarge, MaxBatchBytes, bigValue)
+
+// IsLarge reports whether the operations need feature.LargeBatches.
+func IsLarge(ops []Op) bool {
+	cost := 0
+	for i := range ops {
+		cost += opCost(&ops[i])
+	}
+	return len(ops) > 1 && cost > MaxBatchBytes
+}
 
 // CheckOps checks the limits and sets the Slot of each operation. extra is how many bytes the log
 // entry needs besides the operations.
@@ -37,7 +55,7 @@ func CheckOps(ops []Op, extra int) error {
 			return err
 		}
 	}
-	return checkSize(s.ops, s.cost, logentry.HeaderSize+s.encoded)
+	return checkSize(logentry.HeaderSize + s.encoded)
 }
 
 // Size adds up the operations of one write.
@@ -51,18 +69,22 @@ func (s *Size) Add(op *Op) error {
 	if err := s.count(op); err != nil {
 		return err
 	}
-	return checkSize(s.ops, s.cost, logentry.HeaderSize+s.encoded)
+	return checkSize(logentry.HeaderSize + s.encoded)
 }
 
 // Bytes returns the size of the operations' records at most.
 func (s *Size) Bytes() int { return s.encoded }
 
 // Left returns how many more operations fit, and how many bytes of keys and values they may have in
-// all, if their records may take most bytes together with the earlier ones.
-func (s *Size) Left(most int) (ops, bytes int) {
+// all, if their records may take most bytes together with the earlier ones. mayBeLarge says whether
+// feature.LargeBatches is open.
+func (s *Size) Left(most int, mayBeLarge bool) (ops, bytes int) {
 	ops = MaxBatchOps - s.ops
-	headers := ops * (record.HeaderSize + record.ExpirySize)
-	return ops, max(0, min(MaxBatchBytes-s.cost, most-s.encoded-headers))
+	bytes = most - s.encoded - ops*(record.HeaderSize+record.ExpirySize)
+	if !mayBeLarge {
+		bytes = min(bytes, MaxBatchBytes-s.cost)
+	}
+	return ops, max(0, bytes)
 }
 
 func (s *Size) count(op *Op) error {
@@ -86,16 +108,22 @@ func (s *Size) count(op *Op) error {
 		return fmt.Errorf("%w: expected value of %d bytes, at most %d",
 			kverr.ErrTooLarge, len(op.Old), record.MaxValue)
 	}
-	s.cost += batchCost(op.Key, op.Value)
+	s.cost += opCost(op)
 	if op.Kind == OpAdd {
-		s.cost, s.encoded = s.cost+MaxDigits, s.encoded+MaxDigits
+		s.encoded += MaxDigits
 	}
 	op.Slot = cluster.KeySlot(op.Key)
 	return nil
 }
 
-// batchCost returns what an operation or a record adds to the size of a batch. Large values are
-// stored apart, and count little.
+func opCost(op *Op) int {
+	if op.Kind == OpAdd {
+		return batchCost(op.Key, op.Value) + MaxDigits
+	}
+	return batchCost(op.Key, op.Value)
+}
+
+// batchCost returns how much a key and its value count against MaxBatchBytes.
 func batchCost(key, value []byte) int {
 	if len(value) > bigValue {
 		return len(key) + bigValueCost
@@ -103,29 +131,27 @@ func batchCost(key, value []byte) int {
 	return len(key) + len(value)
 }
 
-// checkSize returns ErrTooLarge if the operations are too large for one entry of the log. total
-// is their cost, and encoded what they take in a frame.
-func checkSize(ops, total, encoded int) error {
+// checkSize returns ErrTooLarge if operations of that encoded size do not fit into one log entry.
+func checkSize(encoded int) error {
 	if encoded > maxEntry {
 		return fmt.Errorf("%w: operations of %d bytes in all, at most %d",
 			kverr.ErrTooLarge, encoded, maxEntry)
-	}
-	if ops > 1 && total > MaxBatchBytes {
-		return fmt.Errorf("%w: batch of %d bytes, at most %d",
-			kverr.ErrTooLarge, total, MaxBatchBytes)
 	}
 	return nil
 }
 
 // CheckRecords checks the size of the records that operations have led to. They may be larger than
 // the operations: a new expiry is written together with the value that the key holds.
-func CheckRecords(recs []record.Record, extra int) error {
+func CheckRecords(recs []record.Record, extra int, mayBeLarge bool) error {
 	total, encoded := 0, logentry.HeaderSize+extra
 	for i := range recs {
 		total += batchCost(recs[i].Key, recs[i].Value)
 		encoded += recs[i].Size()
 	}
-	return checkSize(len(recs), total, encoded)
+	if !mayBeLarge && len(recs) > 1 && total > MaxBatchBytes {
+		return ErrLarge
+	}
+	return checkSize(encoded)
 }
 
 // MaxDigits is the length of the longest int64 in decimal.

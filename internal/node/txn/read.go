@@ -62,7 +62,8 @@ func (tx *Tx) Room() (r Room) {
 		return r
 	}
 	defer tx.leave()
-	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes)
+	mayBeLarge := tx.svc.State.Has(feature.LargeBatches)
+	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes, mayBeLarge)
 	r.Keys, r.KeyBytes, r.Scans = MaxKeys-len(tx.keys), MaxKeyBytes-tx.keyBytes, MaxScans-tx.scans
 	return r
 }

@@ -32,8 +32,8 @@ func (srv *Server) Write(
 	if len(ops) == 0 {
 		return cluster.Version{}, nil
 	}
-	if gate, what := gateOf(ops, o.Request); what != "" && o.Hops == 0 { // senders check it
-		if err := srv.state.Need(ctx, gate, what); err != nil {
+	if o.Hops == 0 { // senders check it
+		if err := srv.CheckLevel(ctx, ops, o.Request); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}
 	}
@@ -58,6 +58,21 @@ func (srv *Server) Write(
 		q.Sum = q.TriedSum
 	}
 	return v, nil
+}
+
+// CheckLevel returns an error if a write needs a higher feature level than the cluster has.
+func (srv *Server) CheckLevel(ctx context.Context, ops []request.Op, q *request.Request) error {
+	if request.IsLarge(ops) {
+		err := srv.state.Need(ctx, feature.LargeBatches, "a write of that size")
+		if errors.Is(err, kverr.ErrInvalid) {
+			return kverr.Both(request.ErrLarge, err)
+		}
+		return err
+	}
+	if gate, what := gateOf(ops, q); what != "" {
+		return srv.state.Need(ctx, gate, what)
+	}
+	return nil
 }
 
 // gateOf names a part of a write that is behind a gate, or returns "" if there is none. The first

@@ -223,13 +223,18 @@ func TestBatchLimits(t *testing.T) {
 		})
 		w.has(t, "k0", "v")
 		w.has(t, fmt.Sprintf("k%d", kv.MaxBatchOps-1), "v")
-		big := bytes.Repeat([]byte("x"), 4<<10)
-		fits("as many bytes as can be", func(b *kv.Batch) {
-			for i := range kv.MaxBatchSize / (4<<10 + 4) {
-				b.Set(fmt.Appendf(nil, "%04d", i), big)
+		fits("more short values than one transaction of Badger takes", func(b *kv.Batch) {
+			for i := range 3000 {
+				b.Set(fmt.Appendf(nil, "%04d", i), make([]byte, 900))
 			}
 		})
-		fits("large values count little", func(b *kv.Batch) {
+		fits("and more keys", func(b *kv.Batch) {
+			for _, k := range numberedKeys(80, kv.MaxKeySize) {
+				b.Set(k, nil)
+			}
+		})
+		gives(t, 80, nil)(w.n.Count(w.ctx, []byte("{t}")))
+		fits("large values", func(b *kv.Batch) {
 			for i := range 8 {
 				b.Set(fmt.Appendf(nil, "%04d", i), bytes.Repeat([]byte("y"), 1<<20))
 			}
@@ -243,8 +248,8 @@ func TestBatchLimits(t *testing.T) {
 			},
 			"bytes too many": func(b *kv.Batch) {
 				b.Delete([]byte("small"))
-				for i := range kv.MaxBatchSize/(4<<10) + 1 {
-					b.Set(fmt.Appendf(nil, "%04d", i), big)
+				for range 2 {
+					b.Set([]byte("half"), make([]byte, kv.MaxValueSize/2+1<<20))
 				}
 			},
 			"a key too long": func(b *kv.Batch) {
@@ -263,6 +268,36 @@ func TestBatchLimits(t *testing.T) {
 			t.Fatalf("something happened: %+v, %v", it, err)
 		}
 	})
+}
+
+// An older replica could not store a large batch.
+func TestLargeBatchesNeedTheirLevel(t *testing.T) {
+	keys, value := numberedKeys(300, 8), make([]byte, 4000)
+	for level, want := range map[uint32]error{5: kv.ErrTooLarge, 6: nil} {
+		bubble(t, func(t *testing.T) {
+			c, ctx := groupAtLevel(t, level), t.Context()
+			var sets, expires kv.Batch
+			for _, k := range keys {
+				sets.Set(k, value)
+				expires.Expire(k, time.Hour)
+				must(t, c.Node(0).Set(ctx, k, value))
+			}
+			for i := range 2 {
+				n := c.Node(i)
+				wantOutcome(t, errorOf(n.Write(ctx, &sets)), want)
+				wantOutcome(t, errorOf(n.Write(ctx, &expires)), want)
+				wantOutcome(t, n.Transact(ctx, func(tx *kv.Tx) error {
+					if fits := tx.Room().WriteBytes > kv.MaxBatchSize; fits != (want == nil) {
+						t.Errorf("level %d leaves %+v", level, tx.Room())
+					}
+					for _, k := range keys {
+						tx.Set(k, value)
+					}
+					return nil
+				}), want)
+			}
+		})
+	}
 }
 
 func TestBatchReset(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// Expire and Persist write the value that a key holds once more. A batch of them that is too large
-// for the disk is refused, and the node goes on.
+// Expire and Persist write the value that a key holds once more. A batch of them may be more than
+// one transaction of Badger takes.
 func TestExpireOfManyValuesOnDisk(t *testing.T) {
 	ctx := within(t, time.Minute)
 	n, err := kv.Open(ctx, kv.Options{Dir: t.TempDir()})
@@ -23,8 +23,9 @@ func TestExpireOfManyValuesOnDisk(t *testing.T) {
 		must(t, n.Set(ctx, key("k", i), make([]byte, 900), kv.AckLocal()))
 		b.Expire(key("k", i), time.Hour)
 	}
-	if _, err := n.Write(ctx, &b); !errors.Is(err, kv.ErrTooLarge) {
-		t.Errorf("%v, want ErrTooLarge", err)
+	must(t, errorOf(n.Write(ctx, &b)))
+	if it, err := n.Lookup(ctx, key("k", 3999)); err != nil || it.ExpiresAt.IsZero() {
+		t.Errorf("it expires at %v: %v", it.ExpiresAt, err)
 	}
 	must(t, n.Set(ctx, []byte("next"), nil))
 }

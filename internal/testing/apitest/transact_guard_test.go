@@ -3,6 +3,7 @@ package apitest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -150,6 +151,12 @@ func TestNoSharedIntentsBelowTheirLevel(t *testing.T) {
 			tx.Guard(r.a, []byte("40"))
 			return nil
 		}).ends(kv.ErrInvalid)
+		r.transact(r.ctx, caller, func(tx *kv.Tx, _ int) error {
+			for i := range 300 { // each group's half would fit
+				tx.Set(r.key(i%2, fmt.Sprint(i)), make([]byte, 4000))
+			}
+			return nil
+		}).ends(kv.ErrTooLarge)
 	})
 }
 

@@ -99,7 +99,6 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 		for _, c := range []struct{ count, size, mostBytes int }{
 			{request.MaxBatchOps + 1, 1, 16 << 20},
 			{20 * request.MaxBatchOps, 1, 16 << 20},
-			{request.MaxBatchOps, 4000, 2 * request.MaxBatchBytes},
 			{1, record.MaxValue + 1, 0},
 			{testsize.Pick(0, 1000, 1000), 1 << 20, record.MaxValue + 2<<20},
 		} {
@@ -139,10 +138,10 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 }
 
 // From the medium size on it has as many operations as fit, in thousands of slots, and nearly all
-// in one group. At the long size it is near both limits of bytes too, and the nodes are on disk.
+// in one group. At the long size it is near the limit of bytes too, and the nodes are on disk.
 func TestLargestTransactionAcrossGroups(t *testing.T) {
-	const large = 4<<10 + 1 // such a value counts as 32 bytes in a batch
-	size, big := testsize.Pick(10, 10, 128), testsize.Pick(0, 0, 7700)
+	const large = 4000
+	size, big := testsize.Pick(10, 10, 128), testsize.Pick(300, 300, 7700)
 	count := testsize.Pick(request.MaxBatchOps/8, request.MaxBatchOps, request.MaxBatchOps)
 	for _, c := range []struct {
 		home       int

@@ -110,7 +110,7 @@ func TestFunctionThatPollsAKeyRunsAgain(t *testing.T) {
 
 func TestWhatFitsIntoRoomCommits(t *testing.T) {
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
-		for _, size := range []int{0, 4000, 300 << 10} {
+		for _, size := range []int{0, 4000, 3 << 20} {
 			value, written := make([]byte, size), 0
 			must(t, r.Node(caller).Transact(r.ctx, func(tx *kv.Tx) error {
 				for ; ; written++ {
@@ -121,7 +121,7 @@ func TestWhatFitsIntoRoomCommits(t *testing.T) {
 					tx.Set(k, value)
 				}
 			}))
-			if written < 8192 && written*size < 1000<<10 {
+			if written < 8192 && written*size < 29<<20 {
 				t.Errorf("only %d values of %d bytes fit", written, size)
 			}
 		}
