@@ -76,6 +76,8 @@ type content struct {
 	dead      atomic.Int64  // bytes of long values that were replaced or deleted
 	visited   atomic.Int64  // keys seen to fill indexes, and dead keys that scans have passed
 	readersAt atomic.Uint64 // nobody reads below this sequence number
+	freed     int64         // by how many bytes the short entries have shrunk; see shrink.go
+	freedAt   uint64        // the sequence number of the last such transaction
 	discardAt uint64        // no short read is below this once the older half of the pins is empty
 }
 
@@ -110,6 +112,7 @@ func (c *content) format(d *stats.Delta) error {
 func (c *content) destroy() (err error) {
 	if !c.kept.Load() && c.roomForMemtables() != nil {
 		c.monitor.Close()
+		c.monitor.AwaitFlatten()
 		err = c.db.DropAll()
 	}
 	return errors.Join(err, c.close(), c.remove())
@@ -131,6 +134,7 @@ type batch struct {
 	count    int64
 	size     int64
 	long     int64 // bytes that go to the value log
+	freed    int64 // see content
 	d        *stats.Delta
 	history  *cluster.History // is written when the base moves; nil: it stays
 	horizons bool             // the horizons are written when the base moves
@@ -236,6 +240,7 @@ func (b *batch) replace(key []byte, prev, now layout.State) error {
 	if prev.Kind == layout.KindEntry && prev.Size >= layout.ValueThreshold {
 		b.c.dead.Add(int64(prev.Size))
 	}
+	b.freed += shortSize(prev) - shortSize(now)
 	b.d.Replace(key, prev, now)
 	return b.reindex(key, prev.Kind, now.Kind)
 }
@@ -438,20 +443,23 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 	if b.leftovers != nil {
 		c.setLeftovers(b.leftovers)
 	}
-	c.publish(b.d, lsn, b.history)
+	c.publish(b, lsn)
 	return nil
 }
 
 // publish shows readers everything that was committed.
-func (c *content) publish(d *stats.Delta, lsn cluster.LSN, h *cluster.History) {
+func (c *content) publish(b *batch, lsn cluster.LSN) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stats.Apply(d)
-	c.live(d)
+	c.stats.Apply(b.d)
+	c.live(b.d)
+	if c.freed = max(0, c.freed+b.freed); b.freed > 0 {
+		c.freedAt = c.seq
+	}
 	c.base.LSN = lsn
 	c.storedLSN.Store(uint64(lsn))
-	if h != nil { // nothing is committed meanwhile
-		c.base.History = *h
+	if b.history != nil { // nothing is committed meanwhile
+		c.base.History = *b.history
 		c.head.Store(uint64(lsn))
 	}
 	c.shown = c.watermarks

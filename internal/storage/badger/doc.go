@@ -98,6 +98,9 @@
 // and the journal with a file that names its last frame (package progress, loss.go). The long
 // values of a large store are read in the background (scrub.go).
 //
+// Badger frees space only when writes cause compactions. So the engine frees that of long values
+// (vlog_renew.go) and of deleted keys (shrink.go) itself.
+//
 // # Memory
 //
 // A host may have nine engines, so memtables are small. The state cache and the scan cache are

@@ -134,6 +134,9 @@ func (b *batch) removeLeftovers(r removal) (next []byte, err error) {
 
 // removeLeftover deletes a key that holds a leftover. The stats no longer count it.
 func (b *batch) removeLeftover(key []byte, leftover *badger.Item) error {
+	if !inValueLog(leftover) {
+		b.freed += leftover.EstimatedSize()
+	}
 	if err := b.erase(key); err != nil || leftover.UserMeta()&layout.FlagTombstone != 0 {
 		return err
 	}

@@ -106,6 +106,34 @@ func (e *Engine) secure(c *content) error {
 	return e.flushed(c, c.secure())
 }
 
+// letGoUpTo reports whether neither a reader nor a recovery needs the states before a sequence
+// number any more, and lets Badger discard them. It waits for a flush, but not for readers.
+func (e *Engine) letGoUpTo(c *content, seq uint64) (bool, error) {
+	// After a job, the writer has offered all that is stored.
+	if err := e.doOn(c, func() error { return nil }); err != nil {
+		return false, err
+	}
+	if c.safeSeq() < seq {
+		if err := e.secure(c); err != nil {
+			return false, err
+		}
+	}
+	err := e.doOn(c, func() error {
+		// Each call has an effect only if the reads that ran at the call before have ended.
+		for range 3 {
+			c.letGo()
+		}
+		return nil
+	})
+	return err == nil && min(c.readersAt.Load(), c.safeSeq()) >= seq, err
+}
+
+func (c *content) safeSeq() uint64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.safe.Seq
+}
+
 // flushed deals with the outcome of a flush. If that has failed, data may be lost, and the next
 // flush may succeed all the same. So nothing more is committed, unless the content has been
 // replaced meanwhile. A file that could not even be opened can be flushed later.

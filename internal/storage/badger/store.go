@@ -199,6 +199,7 @@ func (s *store) roomForMemtables() error {
 // close closes the database, once the disk has space for that. Nobody may use it any more.
 func (s *store) close() error {
 	s.monitor.Close()
+	s.monitor.AwaitFlatten()
 	s.monitor.AwaitSpace(s.roomForMemtables)
 	if err := errors.Join(s.db.Close(), s.progress.Close(), s.safeFile.Close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)

@@ -8,12 +8,13 @@ import (
 // The sweeper checks once in forgetEvery turns whether anything was written since the last check.
 const forgetEvery = 60
 
-// sweeper frees the space of long values that nobody needs any more. It also fills the state
+// sweeper frees the space of values that nobody needs any more. It also fills the state
 // cache, clears it while nothing is written, frees an idle scan cache, and has the journal trimmed.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
 	var r renewal
+	var s shrinking
 	wasFull := false
 	for n, idle := 1, (idleness{}); ; n++ {
 		select {
@@ -22,12 +23,14 @@ func (e *Engine) sweeper() {
 		case <-t.C:
 		}
 		e.learnIfDue()
-		if err := e.renew(&r); err != nil && !errors.Is(err, errQuit) &&
-			!e.closed.Load() && e.queue.Err() == nil {
-			e.log.Warn("cannot free the space of values that were replaced",
-				"dir", e.o.Dir, "error", err)
-			r.again = time.Now().Add(forgetEvery * renewEvery)
-		}
+		e.withBase(func(c *content) {
+			if e.warnOfSpace(e.renew(&r, c)) {
+				r.again = time.Now().Add(forgetEvery * renewEvery)
+			}
+			if e.warnOfSpace(e.shrink(&s, c)) {
+				s.past, s.again = 0, time.Now().Add(forgetEvery*renewEvery)
+			}
+		})
 		if full := e.space.Full.Load(); full && !wasFull || n%forgetEvery == 0 {
 			e.hurrySecurer()
 		}
@@ -41,6 +44,17 @@ func (e *Engine) sweeper() {
 			e.clearCaches()
 		}
 	}
+}
+
+// warnOfSpace logs an error that kept space from being freed, and reports whether there was one.
+// The end of the engine and its fault do not count.
+func (e *Engine) warnOfSpace(err error) bool {
+	if err == nil || errors.Is(err, errQuit) || e.closed.Load() || e.queue.Err() != nil {
+		return false
+	}
+	e.log.Warn("cannot free the space of values that were replaced or deleted",
+		"dir", e.o.Dir, "error", err)
+	return true
 }
 
 // idleness finds out whether anything was written between two checks.

@@ -66,12 +66,7 @@ type renewal struct {
 }
 
 // renew does the next part of the work, if any is due.
-func (e *Engine) renew(r *renewal) error {
-	c, err := e.use()
-	if err != nil {
-		return nil
-	}
-	defer c.release()
+func (e *Engine) renew(r *renewal, c *content) error {
 	if r.of != c {
 		*r = renewal{of: c, ends: vlog.DecodeEnds(c.id, e.dir.Ends()), dropped: map[uint64]bool{}}
 	}
@@ -123,14 +118,6 @@ func (e *Engine) renew(r *renewal) error {
 		return nil
 	}
 	if err := e.renewUpTo(r, end.Seq); err != nil {
-		return err
-	}
-	// A recovery must not need the old values. After a job, the writer has offered all that is
-	// stored.
-	if err := e.onWriter(func() error { return nil }); err != nil {
-		return err
-	}
-	if err := e.secure(c); err != nil {
 		return err
 	}
 	r.left, r.dead = total, dead
@@ -240,21 +227,13 @@ func (e *Engine) renewUpTo(r *renewal, seq uint64) error {
 	c := r.of
 	var found []*badger.Entry
 	size := int64(0)
-	onWriter := func(f func() error) error {
-		return e.do(func(now *content) error {
-			if now != c {
-				return errQuit
-			}
-			return f()
-		})
-	}
 	some := func() error {
 		if len(found) == 0 {
 			return nil
 		}
 		bytes := size
 		batch := found // if the disk stalls, the writer may still be at it when this returns
-		err := onWriter(func() error {
+		err := e.doOn(c, func() error {
 			// Renewing takes space before it frees any, and others may have taken it meanwhile.
 			if err := e.space.Need(e.o.MinFree*3/4 + bytes); err != nil {
 				return err
@@ -267,10 +246,10 @@ func (e *Engine) renewUpTo(r *renewal, seq uint64) error {
 		}
 		return e.noteNext(r)
 	}
-	if err := onWriter(func() error { c.watchWrites(); return nil }); err != nil {
+	if err := e.doOn(c, func() error { c.watchWrites(); return nil }); err != nil {
 		return err
 	}
-	defer func() { _ = onWriter(func() error { c.touched = nil; return nil }) }()
+	defer func() { _ = e.doOn(c, func() error { c.touched = nil; return nil }) }()
 	err := c.eachLong(e.quit, func(it *badger.Item) error {
 		if it.Version() > seq {
 			return nil
@@ -369,14 +348,7 @@ func (b *batch) renewNow(key []byte, seq uint64) error {
 // dropSpent removes the value logs without live values. It leaves them as long as somebody reads at
 // a sequence number at which they had some.
 func (e *Engine) dropSpent(r *renewal, c *content) error {
-	err := e.do(func(*content) error {
-		// Each call has an effect only if the reads that ran at the call before have ended.
-		for range 3 {
-			c.letGo()
-		}
-		return nil
-	})
-	if err != nil || c.readersAt.Load() < r.past {
+	if ok, err := e.letGoUpTo(c, r.past); !ok {
 		return err
 	}
 	end := *r.spent

@@ -56,6 +56,16 @@ func (e *Engine) do(f func(c *content) error) error {
 	})
 }
 
+// doOn is do for a job on one content. It returns errQuit if that is no longer the base.
+func (e *Engine) doOn(c *content, f func() error) error {
+	return e.do(func(base *content) error {
+		if base != c {
+			return errQuit
+		}
+		return f()
+	})
+}
+
 // onWriter runs f on the writer, between two runs, and returns its error. If the disk stalls,
 // onWriter stops waiting after StallTimeout, and f may still be carried out.
 func (e *Engine) onWriter(f func() error) error {

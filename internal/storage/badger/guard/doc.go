@@ -13,6 +13,11 @@
 //   - db.go, close: Badger writes its memtables into mapped files. On a full disk that ends the
 //     process.
 //
+// And it can end a flattening ([Monitor.Flatten]):
+//
+//   - db.go, Flatten: it cannot be cancelled, heeds no limit of space, and need not end while
+//     somebody writes.
+//
 // [Stalls] bounds the waits of callers:
 //
 //   - db.go, flushMemtable: Badger tries for ever to write a memtable, and writers wait meanwhile.

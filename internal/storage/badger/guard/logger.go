@@ -35,6 +35,7 @@ func (l Logger) Warningf(f string, args ...any) {
 
 // Infof implements Badger's Logger.
 func (l Logger) Infof(f string, args ...any) {
+	l.Monitor.observe(f, args)
 	if l.IsTrace() {
 		l.Trace(l.format(f, args))
 	}

@@ -34,6 +34,9 @@ type Monitor struct {
 	db      atomic.Pointer[badger.DB] // nil while it is being opened
 	fault   atomic.Pointer[error]
 
+	flattening atomic.Pointer[flattening] // nil: none is under way
+	flattener  sync.WaitGroup
+
 	mu      sync.Mutex // not held while anything waits
 	running map[int]*compaction
 	checked int // number of compactions
@@ -127,6 +130,8 @@ func (w *Monitor) observe(format string, args []any) {
 				"tables that are gone: %w",
 				storage.ErrDisk, w.dir, err))
 		}
+	case msgFlattens:
+		w.beforeStep()
 	case msgNotOpen: // Badger waits for its compactions, which may wait for space
 		w.Close()
 	}

@@ -41,7 +41,7 @@ func TestBadgerSays(t *testing.T) {
 		check(t, err)
 		source = append(source, b...)
 	}
-	for _, says := range []string{MsgAdded, MsgDone, msgFailed, msgNotOpen, msgStall} {
+	for _, says := range []string{MsgAdded, MsgDone, msgFailed, msgNotOpen, msgStall, msgFlattens} {
 		if !bytes.Contains(source, []byte(strings.TrimSuffix(strconv.Quote(says), `"`))) {
 			t.Errorf("Badger does not say %q any more", says)
 		}

@@ -30,6 +30,7 @@ var (
 	HorizonsKey   = []byte("\xffhorizons") // horizon and generation of each shard
 	WatermarksKey = []byte("\xffmarks")    // the watermarks
 	InstallKey    = []byte("\xffmarker")   // an install that has to be finished
+	PadPrefix     = []byte("\xffpad")      // of keys that are only ever deleted, to fill a memtable
 )
 
 // RingKey returns the key of the ring that a run writes.
