@@ -63,7 +63,9 @@ type content struct {
 	leftovers    layout.Voided // as in emptiedKey
 	removal      removal
 	removing     bool // a remover is running
+	doubted      bool // Open checks everything, however long that takes
 	valuesRead   bool // Open has read all long values
+	uncounted    bool // Open has not counted the keys
 
 	mu        sync.RWMutex
 	stats     stats.Store

@@ -41,8 +41,9 @@
 //
 // The engine keeps stats in memory, such as the number of entries in each slot, and the LSN of
 // each shard's last change. Some of them cannot be counted again. These are also in the database,
-// in a ring of small keys, of which each published transaction replaces one. Open counts all
-// entries and compares the result with the ring.
+// in a ring of small keys, of which each published transaction replaces one. All entries are counted
+// once after Open, and the result is compared with the ring. Open waits for that only in a small
+// store. A large one saves its stats with each safe position (saved_counts.go).
 //
 // To keep the stats exact, the engine has to know what each change replaces. It remembers the
 // size and expiry of entries, up to a limit (package statecache). Any other key has to be looked
@@ -60,7 +61,7 @@
 // (index.go). A transaction changes it when a key is born or dies, so an overwrite pays nothing.
 // Captures do not hold it, and earlier releases ignore it.
 //
-// The ring says whether the index can be trusted, and Open counts its keys. It is built anew if an
+// The ring says whether the index can be trusted, and its keys are counted, too. It is built anew if an
 // earlier release has written last, after a salvage or an install that Open has finished, if the
 // count is wrong, and after a full sync. A goroutine merges the slots in rounds of bounded memory
 // (package indexmerge), and has the writer correct the index in small steps (index_build.go). It
@@ -93,10 +94,10 @@
 //
 // Badger writes through memory maps, so a full disk would end the process. The engine stops before
 // that (Options.MinFree). Badger also treats a block that it cannot read as if its keys did not
-// exist. So Open verifies the files and counts the keys, and each capture counts them again.
+// exist. So Open verifies the files, the keys are counted, and each capture counts them again.
 // Damage in a log looks like that log's end. So Open compares the database with its safe position,
-// and the journal with a file that names its last frame (package progress, loss.go). The long
-// values of a large store are read in the background (scrub.go).
+// and the journal with a file that names its last frame (package progress, loss.go). The keys and
+// long values of a large store are checked in the background (scrub.go).
 //
 // Badger frees space only when writes cause compactions. So the engine frees that of long values
 // (vlog_renew.go) and of deleted keys (shrink.go) itself.

@@ -291,3 +291,25 @@ func FuzzChange(f *testing.F) {
 		}
 	})
 }
+
+func FuzzCounts(f *testing.F) {
+	var some stats.Store
+	some.Shards[1].Hidden.Txns.Note(64, record.TxnKey(64, record.Intent, 1), 1)
+	some.Shards[1].Hidden.Periods = map[cluster.Slot]stats.Period{65: {First: 1, Last: 2}}
+	some.Shards[2].Evictable.Slots = new([cluster.SlotsPerShard]int64)
+	f.Add(some.AppendCounted(nil))
+	f.Add(bytes.Repeat([]byte{layout.MetaFormat}, 100))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		var got *stats.Store
+		var err error
+		bounded(t, len(b), 2*int(reflect.TypeFor[stats.Store]().Size()), func() {
+			got, err = stats.DecodeCounted(b)
+		})
+		if err == nil {
+			_, err = stats.DecodeCounted(got.AppendCounted(nil))
+			check(t, err)
+		} else if !errors.Is(err, storage.ErrDamaged) {
+			t.Fatal(err)
+		}
+	})
+}

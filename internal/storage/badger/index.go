@@ -103,8 +103,10 @@ func (e *Engine) loadIndex(c *content) (err error) {
 	case layout.RunIndexing:
 		return c.index.loadCursor(txn)
 	case layout.RunIndexed:
-		if sound, err := e.checkIndex(c); !sound {
-			return err
+		if !c.uncounted {
+			if sound, err := e.checkIndex(c); !sound {
+				return err
+			}
 		}
 		c.index.complete()
 	}

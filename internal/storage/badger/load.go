@@ -18,8 +18,7 @@ import (
 // loadWorkers is how many goroutines count the entries when a database is opened.
 const loadWorkers = 4
 
-// load reads what the database knows about itself, and counts its entries in one pass over the
-// keys. The result must match the stats that the last runs wrote.
+// load reads what the database knows about itself, and counts its entries.
 func (c *content) load() error {
 	base, err := c.loadFacts(latest, false)
 	if err != nil {
@@ -149,23 +148,41 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, e
 	return last, nil
 }
 
-// count makes a pass over all keys. It fills in the stats that are not kept, and verifies the
-// others.
-func (c *content) count() error {
-	f, err := c.recount(c.readSeq.Load())
-	if err != nil {
-		return err
+// count fills in the stats that the ring does not have. Unless they were saved, it makes a pass over
+// all keys, and verifies the others.
+func (c *content) count() (err error) {
+	var f *stats.Store
+	if !c.doubted {
+		f = c.savedCounts()
 	}
-	for i := range f.Shards {
-		got, want := &f.Shards[i], &c.stats.Shards[i]
-		if got.Entries != want.Entries || got.Tombstones != want.Tombstones {
-			return diskerr.Damaged("shard %d has %d entries and %d tombstones, it should have %d "+
-				"and %d",
-				i, got.Entries, got.Tombstones, want.Entries, want.Tombstones)
+	if c.uncounted = f != nil; f == nil {
+		if f, err = c.recount(c.readSeq.Load()); err == nil {
+			err = c.takeStored(f)
 		}
-		got.Changed, got.Horizon, got.Generation = want.Changed, want.Horizon, want.Generation
 	}
-	c.stats = *f
+	if err == nil {
+		c.stats = *f
+	}
+	return err
+}
+
+// takeStored compares counted stats with those of the ring, and adds what cannot be counted.
+func (c *content) takeStored(f *stats.Store) error {
+	for i := range f.Shards {
+		got, want := &f.Shards[i].Stored, c.stats.Shards[i].Stored
+		if err := sameCounts(i, *got, want); err != nil {
+			return err
+		}
+		*got = want
+	}
+	return nil
+}
+
+func sameCounts(shard int, got, want stats.Stored) error {
+	if got.Entries != want.Entries || got.Tombstones != want.Tombstones {
+		return diskerr.Damaged("shard %d has %d entries and %d tombstones, it should have %d "+
+			"and %d", shard, got.Entries, got.Tombstones, want.Entries, want.Tombstones)
+	}
 	return nil
 }
 

@@ -79,7 +79,7 @@ func (e *Engine) repair(c *content) error {
 	if d.Left.Closed && !e.o.Member {
 		return nil
 	}
-	l, err := e.findLoss(c, latest, d.Tabled, !d.Left.Closed || e.checksValues(c))
+	l, err := e.findLoss(c, latest, d.Tabled, c.checksValues())
 	if err != nil {
 		return err
 	}

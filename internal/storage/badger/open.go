@@ -18,8 +18,8 @@ import (
 )
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
-// install was decided but not finished, Open finishes it first. It looks at all keys, which takes
-// about a second for a million. It reads the long values only if they are few (scrub.go).
+// install was decided but not finished, Open finishes it first. It verifies all tables. It counts
+// the keys and reads the long values only if they are few (scrub.go).
 //
 // Errors match storage.ErrOptions, ErrLocked, ErrForeign, ErrDamaged or ErrDisk. After an error,
 // the data in the directory is as it was.
@@ -142,8 +142,8 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		e.wg.Go(e.flusher)
 		e.wg.Go(e.securer)
 	}
-	if d.Path != "" && e.o.Member && !c.valuesRead {
-		e.wg.Go(func() { e.scrub(c) })
+	if values := d.Path != "" && e.o.Member && !c.valuesRead; values || c.uncounted {
+		e.wg.Go(func() { e.scrub(c, c.uncounted, values) })
 	}
 	return nil
 }
@@ -204,11 +204,14 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 // loadBase loads a database, and makes its state safe. It returns a content also with an error.
 func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error) {
 	c, err = newContent(s, &e.o.Hooks), errUnsafe
+	c.doubted = e.dir.Left.Copied || c.isSuspect()
 	if e.dir.Left.Journaled {
 		err = e.recover(ctx, c)
 	}
 	if errors.Is(err, errUnsafe) {
+		doubted := c.doubted || !e.dir.Left.Closed
 		c = newContent(s, &e.o.Hooks)
+		c.doubted = doubted
 		err = e.loadAsItIs(c)
 	}
 	switch {

@@ -126,7 +126,8 @@ func (c *crasher) options(d *pagedDisk) Options {
 			}, FileID: func(string) string {
 				return "f"
 			},
-			Step: func(string) error { d.step(); return nil },
+			QuickKeys: int64(1 - c.lives%3/2), // most lives take the saved counts
+			Step:      func(string) error { d.step(); return nil },
 			Badger: func(o badger.Options) badger.Options {
 				return smallSizes(o).WithMemTableSize(1 << 20).WithValueLogFileSize(1 << 20).
 					WithNumLevelZeroTables(2)
@@ -147,6 +148,7 @@ func (c *crasher) work(e *Engine, r *rand.Rand, d *pagedDisk, flushed *atomic.Ui
 		t.Error("the key index is no longer trusted")
 	}
 	c.script.model().check(t, e)
+	recounted(t, e)
 	if e.Base().LSN > 0 && len(e.Base().History.Reigns) == 0 {
 		t.Error("the history is gone")
 	}
@@ -193,7 +195,8 @@ func (d *pagedDisk) step() {
 }
 
 func (d *pagedDisk) logs(t *testing.T, dir string) (paths []string) {
-	for _, pattern := range []string{"*.mem", "*.vlog", "*.journal", progress.SafeName} {
+	for _, pattern := range []string{"*.mem", "*.vlog", "*.journal", progress.SafeName,
+		progress.CountsName} {
 		list, err := filepath.Glob(filepath.Join(dir, "store-*", pattern))
 		check(t, err)
 		paths = append(paths, list...)

@@ -66,7 +66,7 @@ func (e *Engine) loadSafe(c *content) (loss, error) {
 	if safe.Seq == 0 {
 		return loss{}, errUnsafe
 	}
-	l, err := e.findLoss(c, safe.Seq, max(e.dir.Tabled, safe.Since), e.checksValues(c))
+	l, err := e.findLoss(c, safe.Seq, max(e.dir.Tabled, safe.Since), c.checksValues())
 	switch {
 	case err != nil:
 		return l, err

@@ -35,6 +35,7 @@ type safety struct {
 	// securing runs while the safe position moves or the journal is trimmed, and flushing while
 	// another than the committer flushes the journal. They are begun in this order, after the pen.
 	securing, flushing chore
+	counted            progress.Safe    // whose stats are saved; only used while securing
 	found              journal.Position // where Open has found the journal's end
 
 	// content.mu guards these. offered is the state that becomes safe next.
@@ -73,15 +74,21 @@ func (c *content) offer() bool {
 func (c *content) secure() error {
 	defer c.securing.begin()()
 	c.mu.RLock()
-	offered, safe := c.offered, c.safe
+	offered, safe, counts := c.offered, c.safe, c.countsLocked(c.offered)
 	c.mu.RUnlock()
-	if c.journal.Load() == nil || offered == safe {
+	if c.journal.Load() == nil {
 		return nil
 	}
-	if err := c.flushJournal(); err != nil {
-		return err
+	if offered != safe {
+		if err := c.flushJournal(); err != nil {
+			return err
+		}
+		if err := c.record(offered); err != nil {
+			return err
+		}
 	}
-	return c.record(offered)
+	c.saveCounts(offered, counts)
+	return nil
 }
 
 // record flushes the database, and records a safe position. The caller has begun securing.
@@ -173,6 +180,10 @@ func (c *content) beginJournal() error {
 	if err := c.openJournal(start, journal.Position{}); err != nil {
 		return err
 	}
+	c.mu.RLock()
+	counts := c.countsLocked(start)
+	c.mu.RUnlock()
+	c.saveCounts(start, counts)
 	return c.progress.Restart(c.seq, c.at)
 }
 

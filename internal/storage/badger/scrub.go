@@ -2,46 +2,54 @@ package badger
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
-// Open verifies all tables. But reading all long values of a large store would take too long. So a
-// member does that afterwards, slowly. If it finds damage, it fails, and the next Open reads them
-// all and salvages the rest.
+// Open verifies all tables. But counting the keys of a large store and reading its long values would
+// take too long. So the scrub does that afterwards, slowly; the values only in a member. If it finds
+// damage, the engine fails, and the next Open checks everything and salvages the rest.
 
 const (
 	// Open itself reads value logs of up to quickValues bytes.
 	quickValues = 64 << 20
-	// The scrub begins after scrubAfter. It pauses for scrubPause after each scrubStep bytes.
+	// The scrub begins after scrubAfter. It pauses for scrubPause after each shard that it has
+	// counted, and after each scrubStep bytes of values.
 	scrubAfter = 10 * time.Second
 	scrubStep  = 1 << 20
 	scrubPause = 50 * time.Millisecond
-	// suspectFile in the directory of a database makes Open read all its values.
+	// suspectFile in the directory of a database makes Open check everything.
 	suspectFile = "SUSPECT"
 )
 
 // checksValues reports whether Open reads all long values.
-func (e *Engine) checksValues(c *content) bool {
-	_, err := os.Stat(filepath.Join(c.dir, suspectFile))
-	logs, listErr := vlog.List(c.dir)
+func (c *content) checksValues() bool {
+	logs, err := vlog.List(c.dir)
 	total := int64(0)
 	for _, info := range logs {
 		total += datadir.TakenBytes(info)
 	}
-	return err == nil || listErr != nil || e.dir.Left.Copied ||
-		total <= cmp.Or(c.hooks.QuickValues, quickValues)
+	return c.doubted || err != nil || total <= cmp.Or(c.hooks.QuickValues, quickValues)
 }
 
-// suspect makes the next Open read all values. If that fails, the scrub finds the damage again.
+func (c *content) isSuspect() bool {
+	_, err := os.Stat(filepath.Join(c.dir, suspectFile))
+	return err == nil
+}
+
+// suspect makes the next Open check everything. If that fails, the scrub finds the damage again.
 func (c *content) suspect() {
 	if c.inMemory {
 		return
@@ -52,30 +60,75 @@ func (c *content) suspect() {
 	}
 }
 
-// clearSuspicion undoes suspect, once all values have been read. If that fails, the next Open only
+// clearSuspicion undoes suspect, once everything is checked. If that fails, the next Open only
 // takes longer.
 func (c *content) clearSuspicion() {
-	path := filepath.Join(c.dir, suspectFile)
-	if _, err := os.Stat(path); err == nil {
-		_ = c.fs.Remove(path)
+	if c.isSuspect() {
+		_ = c.fs.Remove(filepath.Join(c.dir, suspectFile))
 	}
 }
 
-// scrub reads all long values of a content once, while that is the base.
-func (e *Engine) scrub(c *content) {
-	from := layout.DataStart
-	for pause := scrubAfter; from != nil; pause = scrubPause {
-		select {
-		case <-time.After(pause):
-		case <-e.quit:
-			return
+// scrub checks the keys or the long values of a content once, while that is the base.
+func (e *Engine) scrub(c *content, keys, values bool) {
+	pause := scrubAfter
+	step := func(f func() error) bool {
+		if !e.await(nil, time.After(pause)) || e.cur.Load() != c || !c.acquire() {
+			return false
 		}
-		if e.cur.Load() != c || !c.acquire() {
-			return
+		defer c.release()
+		pause = scrubPause
+		err := f()
+		if errors.Is(err, storage.ErrDamaged) {
+			c.monitor.Fail(err)
 		}
-		from, _ = c.scrubSome(from) // guard has reported the damage
-		c.release()
+		return err == nil
 	}
+	for s := 0; keys && s < cluster.NumShards; s++ {
+		if !step(func() error { return c.scrubShard(cluster.Shard(s)) }) {
+			return
+		}
+	}
+	if keys && !step(func() error { return e.scrubIndex(c) }) {
+		return
+	}
+	for from := layout.DataStart; values && from != nil; {
+		values = step(func() (err error) { from, err = c.scrubSome(from); return err })
+	}
+}
+
+// scrubShard counts the keys of a shard. It also fills the indexes that Open has left empty.
+func (c *content) scrubShard(s cluster.Shard) error {
+	defer c.pins.End(c.pins.Begin())
+	c.mu.RLock()
+	seq, want := c.readSeq.Load(), c.stats.Shards[s].Stored
+	_, _, spent := c.stats.Shards[s].DueIndex.First()
+	c.mu.RUnlock()
+	var got stats.Stored
+	if err := c.eachState(s, seq, func(_ []byte, st layout.State) {
+		if st.Kind == layout.KindTombstone {
+			got.Tombstones++
+		} else {
+			got.Entries++
+		}
+	}); err != nil {
+		return err
+	}
+	if spent {
+		_, _ = c.refill(s, nil, nil) // whoever needs them tries again
+	}
+	return sameCounts(int(s), got, want)
+}
+
+// scrubIndex counts the keys of the key index, unless a build is going to.
+func (e *Engine) scrubIndex(c *content) error {
+	if !c.index.ready() {
+		return nil
+	}
+	sound, err := e.checkIndex(c)
+	if err == nil && !sound {
+		err = diskerr.Damaged("%s: the key index does not match the data", c.dir)
+	}
+	return err
 }
 
 // scrubSome reads the values of one step. It returns the key at which the next begins, or nil.

@@ -33,6 +33,7 @@ type shrinking struct {
 	seen    int64        // content.freed at the last turn
 	done    bool         // one has succeeded. Nobody knows what was deleted before Open.
 	again   time.Time    // when there may be another try
+	rested  time.Time    // likewise, unless the disk is full
 	past    uint64       // the deletions have sequence numbers up to this one; 0: none is under way
 	takes   int64        // the part of content.freed that it is about
 	padded  bool         // the memtable was filled
@@ -75,7 +76,8 @@ func (e *Engine) beginShrink(s *shrinking, c *content) bool {
 	grown, full := freed-s.seen, e.space.Full.Load()
 	s.seen = freed
 	blind := full && !s.done
-	if freed < shrinkLeast && !blind || grown >= busyBytes || time.Now().Before(s.again) {
+	if freed < shrinkLeast && !blind || grown >= busyBytes || time.Now().Before(s.again) ||
+		!full && time.Now().Before(s.rested) {
 		return false
 	}
 	_, size, merged := c.tables()
@@ -105,11 +107,7 @@ func (e *Engine) endShrink(s *shrinking, c *content) (err error) {
 		s.done = true
 		return nil
 	}
-	pause := shrinkRetry
-	if !e.space.Full.Load() {
-		pause = max(pause, lookShare*time.Since(s.began))
-	}
-	s.again = time.Now().Add(pause)
+	s.again, s.rested = time.Now().Add(shrinkRetry), time.Now().Add(lookShare*time.Since(s.began))
 	if errors.Is(err, guard.ErrNoSpace) || errors.Is(err, guard.ErrOutpaced) {
 		e.log.Debug("the space of deleted keys is freed later", "dir", e.o.Dir, "cause", err)
 		return nil

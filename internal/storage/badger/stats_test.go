@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
@@ -64,8 +65,16 @@ func recounted(t *testing.T, e *Engine) {
 	c := e.cur.Load()
 	f, err := c.recount(c.readSeq.Load())
 	check(t, err)
+	if c.stats.Counts != f.Counts {
+		t.Error("the counts of the slots are wrong")
+	}
 	for i := range f.Shards {
 		has, there := &c.stats.Shards[i], &f.Shards[i]
+		if a, b := has.Hidden, there.Hidden; a.Count != b.Count || a.Bytes != b.Bytes ||
+			a.Markers != b.Markers || a.Receipts != b.Receipts || a.Deleted != b.Deleted ||
+			!slices.Equal(a.Txns, b.Txns) || b.SawTxn && !a.SawTxn || len(a.Periods) < len(b.Periods) {
+			t.Errorf("shard %d: hidden entries are %+v, want %+v", i, a, b)
+		}
 		if a, b := has.Evictable, there.Evictable; a.Count != b.Count || a.Bytes != b.Bytes ||
 			a.Expiring != b.Expiring || b.Slots != nil && *a.Slots != *b.Slots {
 			t.Errorf("shard %d: evictable entries are %+v, want %+v", i, a, b)

@@ -114,18 +114,21 @@ func isWriteAheadLog(name string) bool { return filepath.Ext(name) == ".mem" }
 
 // openStoreWith is openStore with memtables of at least that size.
 func (e *Engine) openStoreWith(dir string, memTable int64) (*store, error) {
-	w := guard.NewMonitor(dir, e.files, e.stalls, e.space.CheckCompaction, e.stalled)
 	s := &store{
 		dir:      dir,
 		drained:  make(chan struct{}),
 		inMemory: dir == "",
-		monitor:  w,
 		free:     datadir.FreeBytes,
 		fs:       countedFS{e.o.Hooks.fs(), &e.stalls.Steps},
 		steps:    &e.stalls.Steps,
 		always:   e.o.Sync.Mode == SyncAlways,
 		member:   e.o.Member,
 	}
+	w := guard.NewMonitor(dir, e.files, e.stalls, e.space.CheckCompaction, func(fault error) {
+		e.stalled(fault)
+		s.dropCounts()
+	})
+	s.monitor = w
 	if !s.inMemory {
 		if err := e.files.ForOpening(dir); err != nil {
 			return nil, err

@@ -109,13 +109,18 @@ func (e *Engine) giveWriter(f func() error) (late <-chan struct{}, err error) {
 func (e *Engine) store() error {
 	e.backlog.Store(func(l *queue.Load) error {
 		c := e.cur.Load()
-		if err := c.storeEntries(l.Entries, l.LSN, e.delta, e.settle); err != nil {
+		stored := func(entries []*queue.Entry) {
+			if c.base.LSN == l.LSN { // at once, or the stats would rarely be those of the offer
+				c.at, c.unsafeBytes = l.At, c.unsafeBytes+l.Bytes
+				e.offer(c)
+			}
+			e.settle(entries)
+		}
+		if err := c.storeEntries(l.Entries, l.LSN, e.delta, stored); err != nil {
 			err = fmt.Errorf("store up to record %d: %w", l.LSN, diskerr.Explain(e.o.Dir, err))
 			e.stalled(err)
 			return err
 		}
-		c.at, c.unsafeBytes = l.At, c.unsafeBytes+l.Bytes
-		e.offer(c)
 		// A replay lets nothing go: after another crash, Open would take that for a gap.
 		if c.run-c.letGoAt >= discardEvery {
 			c.letGoAt = c.run
