@@ -13,7 +13,8 @@
 // new addresses, an empty disk. It runs on Linux, where all of 127.0.0.0/8 is at hand.
 // TestHostsGrow takes such a cluster from three hosts to five and back, and kills hosts meanwhile.
 // TestBusyService keeps the processors of such hosts busy. TestSickDisk freezes or fills the file
-// system of one. It needs the right to mount a loop device, and otherwise only logs why it cannot.
+// system of one. TestPowerLoss shuts that of a single node down without a flush. Both need the
+// right to mount a loop device, and otherwise only log why they cannot.
 //
 // The processes are this package's own test binary. Everything that is drawn at random comes from
 // one seed, which is printed; what the processes' schedulers make of it is not repeated by it.
@@ -31,6 +32,7 @@
 //	go test -run TestBusyService -busy 1m -v         each kind of load; add -timeout 30m
 //	go test -run TestSaturated -saturate 10m -v      load must cause no failover; add -timeout 20m
 //	go test -run TestDamagedHosts -damages 200 -v    a file of one host is damaged; add -timeout 2h
+//	go test -run TestPowerLoss -outages 90 -v        as many losses of power
 //	go test -run TestSickDisk -sick 1m -v            each kind of sick disk; add -timeout 30m
 //	go test -run TestRequestsOutlast -outlast 20 -v  how long requests wait; add -timeout 3h
 //	go test -run '^$' -bench Spread -benchtime 10s   writes per second with and without Spread

@@ -14,16 +14,20 @@ import (
 )
 
 const (
-	volumeBytes = 4 << 30    // of a sparse file, so it takes only what is written
-	fiFreeze    = 0xc0045877 // the requests FIFREEZE and FITHAW
-	fiThaw      = 0xc0045878
+	volumeBytes  = 4 << 30    // of a sparse file, so it takes only what is written
+	fiFreeze     = 0xc0045877 // the requests FIFREEZE and FITHAW
+	fiThaw       = 0xc0045878
+	fsShutdown   = 0x8004587d // EXT4_IOC_SHUTDOWN
+	noLogFlush   = 2
+	mountOptions = "loop,noinit_itable" // the device is freed with the mount
 )
 
 // volume is an ext4 file system on a loop device. It is mounted in a namespace that only one thread
 // has, and the processes which that thread starts.
 type volume struct {
-	jobs chan func()
-	root *os.File // of the file system; every thread can use it
+	image, dir string
+	jobs       chan func()
+	root       *os.File // of the file system; every thread can use it
 }
 
 // newVolume mounts a new file system at dir, until the test ends. An error means that this machine
@@ -33,7 +37,7 @@ func newVolume(t *testing.T, dir string) (*volume, error) {
 	must(t, os.MkdirAll(dir, 0o700))
 	must(t, os.WriteFile(image, nil, 0o600))
 	must(t, os.Truncate(image, volumeBytes))
-	v := &volume{jobs: make(chan func())}
+	v := &volume{image: image, dir: dir, jobs: make(chan func())}
 	go func() {
 		runtime.LockOSThread() // for good, so that the thread ends with this goroutine
 		for job := range v.jobs {
@@ -41,7 +45,7 @@ func newVolume(t *testing.T, dir string) (*volume, error) {
 		}
 	}()
 	t.Cleanup(func() { close(v.jobs) })
-	return v, v.inside(func() error { return v.mount(t, image, dir) })
+	return v, v.inside(func() error { return v.mount(t) })
 }
 
 // inside runs f on the thread that sees the file system.
@@ -51,7 +55,8 @@ func (v *volume) inside(f func() error) error {
 	return <-done
 }
 
-func (v *volume) mount(t *testing.T, image, dir string) (err error) {
+func (v *volume) mount(t *testing.T) (err error) {
+	image, dir := v.image, v.dir
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("make a mount namespace: %w", err)
 	}
@@ -61,7 +66,7 @@ func (v *volume) mount(t *testing.T, image, dir string) (err error) {
 	for _, args := range [][]string{
 		{"fsfreeze", "--version"},
 		{"mkfs.ext4", "-q", "-m0", "-N4096", "-Jsize=16", "-Elazy_journal_init,nodiscard", image},
-		{"mount", "-o", "loop,noinit_itable", image, dir}, // the device is freed with the mount
+		{"mount", "-o", mountOptions, image, dir},
 	} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w: %s", args[0], err, out)
@@ -109,6 +114,26 @@ func startJanitor(t *testing.T, dir string) error {
 // freeze makes every write wait, also those to mapped files.
 func (v *volume) freeze() error { return unix.IoctlSetInt(int(v.root.Fd()), fiFreeze, 0) }
 func (v *volume) thaw() error   { return unix.IoctlSetInt(int(v.root.Fd()), fiThaw, 0) }
+
+// cutPower stops the file system at once, and flushes nothing.
+func (v *volume) cutPower() error {
+	return unix.IoctlSetPointerInt(int(v.root.Fd()), fsShutdown, noLogFlush)
+}
+
+// remount drops all that was only in memory. No process may use the file system.
+func (v *volume) remount() error {
+	return v.inside(func() (err error) {
+		if err := errors.Join(v.root.Close(), unix.Unmount(v.dir, 0)); err != nil {
+			return err
+		}
+		out, err := exec.Command("mount", "-o", mountOptions, v.image, v.dir).CombinedOutput()
+		if err != nil {
+			return fmt.Errorf("mount: %w: %s", err, out)
+		}
+		v.root, err = os.Open(v.dir)
+		return err
+	})
+}
 
 const ballast = "ballast"
 
