@@ -16,8 +16,8 @@ const (
 	// MaxBatchOps is the largest number of operations in a batch. They may have 64 MiB in all.
 	MaxBatchOps = request.MaxBatchOps
 	// MaxBatchSize is how many bytes of keys and values fit into a batch in every cluster. It is a
-	// limit only until an upgrade to this release is finished (below feature level 6). A value above
-	// 4 KiB then counts as 32 bytes.
+	// limit only until an upgrade to this release is finished (below feature level 6). A value
+	// above 4 KiB then counts as 32 bytes.
 	MaxBatchSize = request.MaxBatchBytes
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
-	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
 	"github.com/hessonite/kv/internal/storage/journal"
 	"github.com/hessonite/kv/internal/yield"
@@ -120,7 +120,7 @@ func (e *Engine) commitRun(
 		if err := e.space.Need(e.o.MinFree / 2); err != nil {
 			return at, err
 		}
-		e.spaceSample = diskspace.Sample{At: time.Now(), Free: e.space.Free.Load()}
+		e.spaceSample = datadir.SpaceSample{At: time.Now(), Free: e.space.Free.Load()}
 	}
 	if announce := e.announce.Load(); announce != nil {
 		(*announce)(lsn)

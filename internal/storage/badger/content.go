@@ -14,9 +14,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/gaps"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/scancache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -39,7 +38,7 @@ type content struct {
 	emptied [cluster.NumShards]atomic.Pointer[emptying] // the last emptying of each shard
 
 	index keyIndex
-	cache scancache.Cache
+	cache cache.Scans
 
 	kept atomic.Bool // its files must stay: CURRENT may name it, and only the next Open can tell
 
@@ -73,7 +72,7 @@ type content struct {
 	shown     []layout.Watermark    // as readers see them; the slice is never changed
 	ended     atomic.Pointer[error] // why no new captures are allowed; set under mu
 	captures  map[*capture]uint64   // with the sequence number at which each of them reads
-	gaps      map[cluster.Slot]*gaps.Slot
+	gaps      map[cluster.Slot]*cache.SlotGaps
 	watches   atomic.Bool   // gaps is not empty
 	dead      atomic.Int64  // bytes of long values that were replaced or deleted
 	visited   atomic.Int64  // keys seen to fill indexes, and dead keys that scans have passed

@@ -23,7 +23,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
-	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
@@ -433,12 +432,12 @@ func TestRoomComesBack(t *testing.T) {
 		free.Store(150)
 		check(t, s.apply(e, 11))
 		check(t, e.Flush(t.Context()))
-		time.Sleep(10 * diskspace.CheckEvery)
+		time.Sleep(10 * datadir.SpaceEvery)
 		if err := e.Reserve(1); !errors.Is(err, storage.ErrFull) {
 			t.Fatalf("room with %d bytes left: %v", free.Load(), err)
 		}
 		free.Store(1000)
-		time.Sleep(2 * diskspace.CheckEvery)
+		time.Sleep(2 * datadir.SpaceEvery)
 		check(t, e.Reserve(1))
 		check(t, e.Close())
 	})

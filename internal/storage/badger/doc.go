@@ -41,19 +41,19 @@
 //
 // The engine keeps stats in memory, such as the number of entries in each slot, and the LSN of
 // each shard's last change. Some of them cannot be counted again. These are also in the database,
-// in a ring of small keys, of which each published transaction replaces one. All entries are counted
-// once after Open, and the result is compared with the ring. Open waits for that only in a small
-// store. A large one saves its stats with each safe position (saved_counts.go).
+// in a ring of small keys, of which each published transaction replaces one. All entries are
+// counted once after Open, and the result is compared with the ring. Open waits for that only in a
+// small store. A large one saves its stats with each safe position (saved_counts.go).
 //
 // To keep the stats exact, the engine has to know what each change replaces. It remembers the
-// size and expiry of entries, up to a limit (package statecache). Any other key has to be looked
+// size and expiry of entries, up to a limit (cache.States). Any other key has to be looked
 // up: by the caller, under the shard's lock (Current, Sight), or else when it is stored. After many
 // lookups, a pass reads all keys if they fit (known.go). From then on no write needs a lookup. The
 // stats also list the keys of intents and decisions (txnkeys.go).
 //
 // For each shard, two indexes in memory hold a few thousand entries: those that expire first, and
 // the oldest tombstones. When an index is used up, a pass over the shard fills it again, beside the
-// writer. Scans remember ranges without live keys (gaps), and small entries (package scancache).
+// writer. Scans remember ranges without live keys (gaps), and small entries (cache.Scans).
 //
 // # The key index
 //
@@ -61,11 +61,12 @@
 // (index.go). A transaction changes it when a key is born or dies, so an overwrite pays nothing.
 // Captures do not hold it, and earlier releases ignore it.
 //
-// The ring says whether the index can be trusted, and its keys are counted, too. It is built anew if an
-// earlier release has written last, after a salvage or an install that Open has finished, if the
-// count is wrong, and after a full sync. A goroutine merges the slots in rounds of bounded memory
-// (package indexmerge), and has the writer correct the index in small steps (index_build.go). It
-// goes on after a restart. Until it has ended, [Engine.Keys] returns storage.ErrNoIndex.
+// The ring says whether the index can be trusted, and its keys are counted, too. It is built anew
+// if an earlier release has written last, after a salvage or an install that Open has finished, if
+// the count is wrong, and after a full sync. A goroutine merges the slots in rounds of bounded
+// memory (package indexmerge), and has the writer correct the index in small steps
+// (index_build.go). It goes on after a restart. Until it has ended, [Engine.Keys] returns
+// storage.ErrNoIndex.
 //
 // # Emptied shards
 //
@@ -80,9 +81,9 @@
 //
 //   - If all shards are sent in full, the staging store is a database in a directory of its own. It
 //     becomes the base when the file CURRENT names it. While records arrive in the order of their
-//     keys, as a capture of this engine sends them, they go directly into tables (package
-//     bulkload). Once one does not, the database continues with transactions.
-//   - Any other staging store is a file (package spool). When it is complete, a marker in the
+//     keys, as a capture of this engine sends them, they go directly into tables
+//     (stagefile.Builder). Once one does not, the database continues with transactions.
+//   - Any other staging store is a file (stagefile.Spool). When it is complete, a marker in the
 //     database decides the install. The file is then copied over the base, while readers still see
 //     the old state. If the process dies, the next Open finishes the install.
 //
@@ -112,18 +113,13 @@
 //	layout      how keys and values are encoded
 //	queue       log entries that wait for their commit, or for the database
 //	stats       counts, sizes and small indexes in memory
-//	statecache  what each key holds, without its value
-//	scancache   small entries that scans have read
-//	indexmerge  the differences between the key index and the slots
+//	cache       what spares reads: the states of keys, scanned entries, and gaps
 //	cursor      iterators that do not step through old versions
-//	gaps        ranges without live keys
-//	pins        the short reads that are running
-//	bulkload    a full sync, written into tables
-//	spool       the staging file of any other sync
-//	datadir     the node's directory
+//	indexmerge  the differences between the key index and the slots
+//	stagefile   a sync on the disk, before it is installed
+//	datadir     the node's directory, and the free space of its disk
 //	progress    the files that name the safe position and the journal's end
 //	vlog        the files of the value log
-//	diskspace   the free space on the disk
 //	diskerr     errors with a remedy
 //	guard       guards against Badger's defects
 //

@@ -8,9 +8,9 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -169,7 +169,7 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 
 // purge does one step, and reports whether there is more to do.
 func (c *content) purge(
-	limit cluster.LSN, keep int64, known *statecache.Cache,
+	limit cluster.LSN, keep int64, known *cache.States,
 ) (more bool, err error) {
 	c.mu.RLock()
 	tombstones := c.oldest(limit, keep)

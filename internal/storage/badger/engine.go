@@ -13,13 +13,12 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
-	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
-	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -31,7 +30,7 @@ type Engine struct {
 	dir *datadir.Dir // has no path in memory
 
 	shards  [cluster.NumShards]shardLock
-	known   *statecache.Cache
+	known   *cache.States
 	queue   queue.Queue
 	backlog *queue.Backlog
 	// pen holds a token while a run is committed, or the writer does a job. Its holder may write to
@@ -71,13 +70,13 @@ type Engine struct {
 	reserved  *atomic.Int64 // bytes of records that are about to be applied; 0 without MaxBytes
 	overdue   atomic.Int64
 	installNS atomic.Int64
-	space     *diskspace.Monitor
+	space     *datadir.Space
 
 	delta *stats.Delta // of the writer; empty between two transactions, which share its memory
 
 	// Only the holder of the pen uses the following fields.
 
-	spaceSample diskspace.Sample
+	spaceSample datadir.SpaceSample
 	taken       []*queue.Entry // as long as the last run
 	encoder     queue.Encoder
 }

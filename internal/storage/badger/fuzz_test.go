@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/spool"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/testing/alloc"
 )
@@ -61,7 +61,9 @@ func (c codec[T]) try(t *testing.T, b []byte) {
 	t.Helper()
 	var v T
 	var err error
-	bounded(t, len(b), 2*int(reflect.TypeFor[spool.Plan]().Size()), func() { v, err = c.decode(b) })
+	bounded(t, len(b), 2*int(reflect.TypeFor[stagefile.Plan]().Size()), func() {
+		v, err = c.decode(b)
+	})
 	if err != nil {
 		if !errors.Is(err, c.fault) {
 			t.Fatalf("%v, want %v", err, c.fault)
@@ -167,36 +169,36 @@ var marksCodec = codec[[]layout.Watermark]{
 
 func FuzzMarks(f *testing.F) { marksCodec.fuzz(f) }
 
-var planCodec = codec[*spool.Plan]{
+var planCodec = codec[*stagefile.Plan]{
 	fault:  storage.ErrDamaged,
-	decode: spool.DecodePlan,
-	encode: func(p *spool.Plan) []byte {
+	decode: stagefile.DecodePlan,
+	encode: func(p *stagefile.Plan) []byte {
 		b, err := p.Encode()
 		if err != nil {
 			panic(err)
 		}
 		return b
 	},
-	samples: []*spool.Plan{samplePlan()},
+	samples: []*stagefile.Plan{samplePlan()},
 }
 
-func samplePlan() *spool.Plan {
+func samplePlan() *stagefile.Plan {
 	h, err := cluster.History{
 		Group: cluster.GroupID{1},
 	}.Append(cluster.Reign{Epoch: 1, ID: cluster.ReignID{2}, First: 3})
 	if err != nil {
 		panic(err)
 	}
-	p := &spool.Plan{
-		LSN: 900, History: h, Log: []spool.Segment{
+	p := &stagefile.Plan{
+		LSN: 900, History: h, Log: []stagefile.Segment{
 			{Offset: 20, Size: 30, Sum: 1 << 31, Above: 0}, {Offset: 50, Size: 1, Sum: 2, Above: 0},
 		},
 	}
 	for i := range p.Shards {
-		p.Shards[i].Segs = []spool.Segment{} // as they are decoded
+		p.Shards[i].Segs = []stagefile.Segment{} // as they are decoded
 	}
-	p.Shards[5] = spool.PlanShard{
-		Full: true, Changed: 899, Horizon: 7, Segs: []spool.Segment{
+	p.Shards[5] = stagefile.PlanShard{
+		Full: true, Changed: 899, Horizon: 7, Segs: []stagefile.Segment{
 			{
 				Offset: 51, Size: 6, Sum: 7, Above: 8,
 			}, {Offset: 57, Size: 1 << 40, Sum: 0, Above: 1 << 60},
@@ -208,12 +210,12 @@ func samplePlan() *spool.Plan {
 
 func FuzzPlan(f *testing.F) { planCodec.fuzz(f) }
 
-var markerCodec = codec[spool.Install]{
+var markerCodec = codec[stagefile.Install]{
 	fault:  storage.ErrDamaged,
-	decode: spool.DecodeInstall,
-	encode: func(m spool.Install) []byte { return m.Encode() },
-	samples: []spool.Install{
-		{Spool: "staging-7", Plan: spool.Segment{Offset: 1, Size: 2, Sum: 3, Above: 4}},
+	decode: stagefile.DecodeInstall,
+	encode: func(m stagefile.Install) []byte { return m.Encode() },
+	samples: []stagefile.Install{
+		{Spool: "staging-7", Plan: stagefile.Segment{Offset: 1, Size: 2, Sum: 3, Above: 4}},
 	},
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/storage/badger/gaps"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
@@ -70,9 +70,10 @@ func (c *content) watchSlot(slot cluster.Slot) {
 		return
 	}
 	if c.gaps == nil || len(c.gaps) == gapSlots {
-		c.gaps = map[cluster.Slot]*gaps.Slot{} // running scans keep theirs, which nobody else sees
+		// Running scans keep theirs, which nobody else sees.
+		c.gaps = map[cluster.Slot]*cache.SlotGaps{}
 	}
-	g := &gaps.Slot{}
+	g := &cache.SlotGaps{}
 	if slot == indexSlot {
 		g.Limit = maxIndexGaps
 	}
@@ -103,9 +104,9 @@ type passing struct {
 	slot cluster.Slot
 	seq  uint64 // the scan reads at this sequence number
 
-	g      *gaps.Slot // nil: the slot is not watched
-	gaps   gaps.List  // g.list at seq
-	births int        // g.births at seq
+	g      *cache.SlotGaps // nil: the slot is not watched
+	gaps   cache.GapList   // g.list at seq
+	births int             // g.births at seq
 
 	from  []byte    // where the present series of dead keys began; backwards, its upper end
 	since time.Time // when it began
@@ -190,7 +191,7 @@ func (p *passing) note(from, to string) {
 	}
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
-	n := gaps.Range{From: from, To: to}
+	n := cache.Gap{From: from, To: to}
 	born, known := p.g.BornSince(p.births)
 	for _, key := range born {
 		if key >= n.From {

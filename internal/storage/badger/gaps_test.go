@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/gaps"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -276,7 +276,7 @@ func TestKeyBornInGapDuringScan(t *testing.T) {
 		}
 		return keys
 	}
-	for _, others := range []int{0, gaps.MaxBorn, 2 * gaps.MaxBorn, 3 * gaps.MaxBorn} {
+	for _, others := range []int{0, cache.MaxBorn, 2 * cache.MaxBorn, 3 * cache.MaxBorn} {
 		t.Run(fmt.Sprint(others), func(t *testing.T) {
 			l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: -1})}
 			defer l.e.Close()

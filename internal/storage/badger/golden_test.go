@@ -18,7 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/spool"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 )
 
 // What any released version has written is read for ever, and means the same. A change of a format
@@ -113,7 +113,7 @@ func goldenValues(t *testing.T) []goldenValue {
 	readSpool := func(b []byte) error {
 		d := &datadir.Dir{FS: disk.OS{}, Path: t.TempDir()}
 		check(t, os.WriteFile(d.File("staging-1"), append(bytes.Clone(b), "run"...), 0o600))
-		s, err := spool.Open(d, "staging-1")
+		s, err := stagefile.OpenSpool(d, "staging-1")
 		if err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func goldenValues(t *testing.T) []goldenValue {
 		{"keys/marker", layout.InstallKey, isKey(layout.InstallKey)},
 		{"keys/run/65", layout.RingKey(65), isKey(layout.RingKey(65))},
 		{"content", binary.LittleEndian.AppendUint64([]byte{layout.MetaFormat}, id), content},
-		{"staging/begin", spool.Magic, readSpool},
+		{"staging/begin", stagefile.SpoolMagic, readSpool},
 	}
 	all = append(all, ringCodec.golden("ring")...)
 	all = append(all, horizonsCodec.golden("horizons")...)

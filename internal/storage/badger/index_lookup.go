@@ -7,8 +7,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/scancache"
 )
 
 // maxCachedLookup is the most keys of a Lookup that uses the scan cache. A long scan would only
@@ -28,7 +28,7 @@ func (e *Engine) Lookup(
 	defer c.pins.End(c.pins.Begin())
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
-	var cache scancache.View
+	var cache cache.ScanView
 	if !keysOnly && len(keys) <= maxCachedLookup {
 		cache = c.cache.At(txn.ReadTs())
 	}

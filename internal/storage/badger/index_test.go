@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/gaps"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsize"
@@ -216,7 +216,7 @@ func TestSightCountsOnce(t *testing.T) {
 
 // Both ends of many queues are found without passing the keys that were there before.
 func TestIndexOfQueuesHasGaps(t *testing.T) {
-	const queues, dead = gaps.MaxRanges + 2, gapKeys / 2
+	const queues, dead = cache.MaxGaps + 2, gapKeys / 2
 	e := openTest(t, Options{})
 	name := func(q int) string { return fmt.Sprintf("{%d}/", q) }
 	for q := range queues {

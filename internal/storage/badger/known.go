@@ -4,8 +4,8 @@ import (
 	"runtime/debug"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/yield"
 )
 
@@ -14,7 +14,7 @@ import (
 const knownShare = 16
 
 // newKnown returns the state cache of an engine. It holds all keys but the swept ones.
-func newKnown() *statecache.Cache { return statecache.New(debug.SetMemoryLimit(-1) / knownShare) }
+func newKnown() *cache.States { return cache.NewStates(debug.SetMemoryLimit(-1) / knownShare) }
 
 // forget clears the caches, because the content was replaced or has just been opened. Only the
 // writer calls it.

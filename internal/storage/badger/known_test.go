@@ -9,8 +9,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/statecache"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -150,12 +150,12 @@ func knownKeys(t *testing.T, e *Engine, keys int) (n int) {
 
 // Passes run beside writes and purges, with a cache that is large enough and with one that is not.
 func TestKnownBesideWrites(t *testing.T) {
-	for _, bytes := range []int64{statecache.MaxBytes, 0} {
+	for _, bytes := range []int64{cache.MaxStateBytes, 0} {
 		s, lsn := script{seed: rand.Uint64(), keys: 2000}, cluster.LSN(0)
 		t.Logf("seed %d", s.seed)
 		e := openAt(t, Options{InMemory: true})
 		t.Cleanup(func() { check(t, e.Close()) })
-		check(t, e.do(func(*content) error { e.known = statecache.New(bytes); return nil }))
+		check(t, e.do(func(*content) error { e.known = cache.NewStates(bytes); return nil }))
 		for range testsize.Pick(3, 3, 100) {
 			e.known.Clear()
 			passed := make(chan error, 1)

@@ -148,8 +148,8 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, e
 	return last, nil
 }
 
-// count fills in the stats that the ring does not have. Unless they were saved, it makes a pass over
-// all keys, and verifies the others.
+// count fills in the stats that the ring does not have. Unless they were saved, it makes a pass
+// over all keys, and verifies the others.
 func (c *content) count() (err error) {
 	var f *stats.Store
 	if !c.doubted {

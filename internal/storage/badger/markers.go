@@ -7,7 +7,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/spool"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 )
 
 // Signs implements storage.Engine. It reads the database only if the shard has a marker.
@@ -35,7 +35,7 @@ func (e *Engine) ShardBytes() (out [cluster.NumShards]int64) {
 }
 
 // dropPartedMarkers removes the shard markers of the base that the plan's history does not have.
-func (b *batch) dropPartedMarkers(p *spool.Plan) error {
+func (b *batch) dropPartedMarkers(p *stagefile.Plan) error {
 	base := b.c.base
 	common := min(p.LSN, base.LSN, p.History.Common(base.History, math.MaxUint64, base.LSN))
 	for i := range p.Shards {

@@ -6,13 +6,12 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
-	"github.com/hessonite/kv/internal/storage/badger/diskspace"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/storage/journal"
 )
@@ -71,7 +70,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		quit:      make(chan struct{}),
 		done:      make(chan struct{}),
 	}
-	e.space = diskspace.New(o.Dir, d.Path, o.MinFree, o.Logger, o.Hooks.Free)
+	e.space = datadir.NewSpace(o.Dir, d.Path, o.MinFree, o.Logger, o.Hooks.Free)
 	e.stalls = guard.NewStalls(o.Dir, e.stalled)
 	d.FS = countedFS{d.FS, &e.stalls.Steps}
 	e.files = &guard.Descriptors{File: d.Lock, Log: o.Logger}
@@ -310,7 +309,7 @@ func (e *Engine) newContent(dir string) (*content, error) {
 // this one.
 func (e *Engine) openBuilt(dir string, d *stats.Delta) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
-		c.seq, c.staged, c.index.off = bulkload.Seq, true, true
+		c.seq, c.staged, c.index.off = stagefile.BuiltSeq, true, true
 		return c.format(d)
 	})
 }

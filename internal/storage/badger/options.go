@@ -80,7 +80,7 @@ type Options struct {
 	// MiB.
 	MaxPending int64
 	// MinFree is how many bytes must be free on the disk for normal work. Below twice that, Reserve
-	// refuses writes. Below half of it, nothing is committed. Package diskspace lists all the
+	// refuses writes. Below half of it, nothing is committed. datadir/space.go lists all the
 	// steps. The reason is that Badger writes through memory maps: a disk that is really full would
 	// end the process. Zero: 256 MiB; negative: not checked.
 	MinFree int64

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/statecache"
 )
 
 // shardLock is the lock of a shard that callers take. It also holds what was applied to the shard
@@ -101,7 +101,7 @@ func (sh *shardLock) see(state layout.State) {
 }
 
 // add makes a change pending. The caller holds the shard's lock.
-func (sh *shardLock) add(ch *layout.Change, known *statecache.Cache) {
+func (sh *shardLock) add(ch *layout.Change, known *cache.States) {
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
 	sh.cutoffs.changes(ch)
@@ -164,7 +164,7 @@ func (sh *shardLock) drop(ch *layout.Change) {
 // settle removes a stored change from pends, unless a later change has taken its place. In the
 // same step it notes the change in known, so that a later change finds it in one place or the
 // other.
-func (sh *shardLock) settle(ch *layout.Change, known *statecache.Cache) {
+func (sh *shardLock) settle(ch *layout.Change, known *cache.States) {
 	if ch.Empties {
 		known.Clear()
 		sh.pends.emptying.CompareAndSwap(ch, nil)

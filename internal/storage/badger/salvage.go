@@ -7,8 +7,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -70,7 +70,7 @@ func (c *content) salvage(l *loss) error {
 // releases. So all keys are looked at only if there seems to be a gap.
 func (c *content) hasGap(above uint64) (gap bool, err error) {
 	defer c.guard(faults(), &err)
-	above = max(above, bulkload.Seq) // a store that was built begins after that
+	above = max(above, stagefile.BuiltSeq) // a store that was built begins after that
 	txn := c.read(c.seq)
 	defer txn.Discard()
 	return c.gapAmong([]byte{layout.MetaPrefix}, txn, above) && c.gapAmong(nil, txn, above), nil

@@ -35,7 +35,8 @@ func (c *content) countsLocked(s progress.Safe) []byte {
 
 // saveCounts writes what countsLocked has returned, once that state is safe.
 func (c *content) saveCounts(s progress.Safe, counts []byte) {
-	if counts != nil && c.monitor.Err() == nil && progress.WriteCounts(c.fs, c.dir, s, counts) == nil {
+	if counts != nil && c.monitor.Err() == nil &&
+		progress.WriteCounts(c.fs, c.dir, s, counts) == nil {
 		c.counted = s
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
-// Open verifies all tables. But counting the keys of a large store and reading its long values would
-// take too long. So the scrub does that afterwards, slowly; the values only in a member. If it finds
-// damage, the engine fails, and the next Open checks everything and salvages the rest.
+// Open verifies all tables. But counting the keys of a large store and reading its long values
+// would take too long. So the scrub does that afterwards, slowly; the values only in a member. If
+// it finds damage, the engine fails, and the next Open checks everything and salvages the rest.
 
 const (
 	// Open itself reads value logs of up to quickValues bytes.

@@ -125,8 +125,8 @@ func (c *content) tables() (seq uint64, size int64, merged bool) {
 	return seq, size, merged
 }
 
-// padKeySize is long, so that few keys fill a memtable. They differ only at their ends, so they take
-// little space in a table.
+// padKeySize is long, so that few keys fill a memtable. They differ only at their ends, so they
+// take little space in a table.
 const padKeySize = 1000
 
 // padMemtable makes Badger begin another memtable, for which it has no call. It deletes keys that

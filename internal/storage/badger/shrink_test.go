@@ -119,20 +119,19 @@ func TestShrinkingOfAFullDiskWaitsForSpace(t *testing.T) {
 }
 
 func TestFlattenEndsEarly(t *testing.T) {
-	for want, meanwhile := range map[error]func(*shortValues){
-		guard.ErrClosing: func(s *shortValues) { s.e.cur.Load().monitor.Close() },
-		guard.ErrOutpaced: func(s *shortValues) {
-			check(s.t, s.e.padMemtable(s.e.cur.Load()))
-			time.Sleep(time.Millisecond)
-		},
-	} {
+	for _, want := range []error{guard.ErrClosing, guard.ErrOutpaced} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShortValues(t)
 			c := s.e.cur.Load()
-			check(t, s.e.padMemtable(c))
-			time.Sleep(time.Millisecond)
+			addTable := func() {
+				check(t, s.e.padMemtable(c))
+				time.Sleep(time.Millisecond)
+			}
+			addTable()
 			if err := <-c.monitor.Flatten(func() int64 {
-				meanwhile(s)
+				if addTable(); want == guard.ErrClosing {
+					c.monitor.Close()
+				}
 				return maxShrinkStep
 			}); !errors.Is(err, want) {
 				t.Errorf("%v, want %v", err, want)

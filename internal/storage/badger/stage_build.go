@@ -3,22 +3,22 @@ package badger
 import (
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 )
 
 // newBuilder creates a database for a build. What goes into it is flushed only when it is closed.
-func (e *Engine) newBuilder(dir string) (*bulkload.Builder, error) {
+func (e *Engine) newBuilder(dir string) (*stagefile.Builder, error) {
 	if err := e.files.ForOpening(dir); err != nil {
 		return nil, err
 	}
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
 	o := databaseOptions(dir, log).
-		WithBaseTableSize(bulkload.BaseTableSize).WithNumCompactors(0)
+		WithBaseTableSize(stagefile.BaseTableSize).WithNumCompactors(0)
 	o = e.o.Hooks.adjust(o)
 	db, err := badger.OpenManaged(o)
 	if err != nil {
 		return nil, err
 	}
-	return bulkload.New(db, e.o.Hooks.commit)
+	return stagefile.NewBuilder(db, e.o.Hooks.commit)
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -141,7 +141,7 @@ func TestBuild(t *testing.T) {
 func TestBuildOfTheLongestKeys(t *testing.T) {
 	e := openTest(t, Options{Hooks: realSizes})
 	var shards [cluster.NumShards][]record.Record
-	const twoTablesEach = bulkload.ChunkSize / record.MaxKey * 5 / 4 // a key counts twice
+	const twoTablesEach = stagefile.ChunkSize / record.MaxKey * 5 / 4 // a key counts twice
 	keys := testsize.Pick(twoTablesEach, twoTablesEach, 2000)
 	for i := range keys {
 		key := fmt.Appendf(nil, "{%04d}%s", i, strings.Repeat("k", record.MaxKey-6))

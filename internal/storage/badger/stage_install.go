@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/spool"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -223,13 +223,13 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 
 // writePlan appends the plan to the spool and flushes the spool. It returns the marker that names
 // the plan, and the plan.
-func (s *staging) writePlan(lsn cluster.LSN) (*spool.Install, *spool.Plan, error) {
+func (s *staging) writePlan(lsn cluster.LSN) (*stagefile.Install, *stagefile.Plan, error) {
 	s.logMu.Lock()
 	defer s.logMu.Unlock()
 	if err := s.flushLog(); err != nil {
 		return nil, nil, err
 	}
-	p := &spool.Plan{LSN: lsn, History: s.at.History, Log: s.log}
+	p := &stagefile.Plan{LSN: lsn, History: s.at.History, Log: s.log}
 	for i := range s.shards {
 		sh := &s.shards[i]
 		ps := &p.Shards[i]
@@ -240,7 +240,7 @@ func (s *staging) writePlan(lsn cluster.LSN) (*spool.Install, *spool.Plan, error
 	if err != nil {
 		return nil, nil, fmt.Errorf("encode the plan: %w", err)
 	}
-	m := &spool.Install{Spool: s.spool.Name}
+	m := &stagefile.Install{Spool: s.spool.Name}
 	if m.Plan, err = s.spool.Append(b, 0); err == nil {
 		err = s.spool.Sync()
 	}
@@ -249,7 +249,9 @@ func (s *staging) writePlan(lsn cluster.LSN) (*spool.Install, *spool.Plan, error
 
 // carryOut copies what the plan names over the base, in transactions that readers do not see. Then
 // conclude moves the base. If carryOut is interrupted, it can be repeated from the start.
-func (b *batch) carryOut(p *spool.Plan, from *spool.File, conclude func(*spool.Plan) error) error {
+func (b *batch) carryOut(
+	p *stagefile.Plan, from *stagefile.Spool, conclude func(*stagefile.Plan) error,
+) error {
 	all := func([]byte) bool { return true }
 	var buf []byte
 	err := b.dropPartedMarkers(p)
@@ -330,7 +332,7 @@ func (b *batch) copy(data []byte, counts func(*record.Record) bool) error {
 }
 
 // conclude moves the base to where the plan leads, and removes the marker, in one transaction.
-func (b *batch) conclude(p *spool.Plan) error {
+func (b *batch) conclude(p *stagefile.Plan) error {
 	c := b.c
 	for i := range p.Shards {
 		sd := b.d.Shard(cluster.Shard(i))
@@ -357,17 +359,17 @@ func (e *Engine) rollForward(c *content) error {
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil
 	}
-	var m spool.Install
+	var m stagefile.Install
 	if err == nil {
 		err = it.Value(func(v []byte) (err error) {
-			m, err = spool.DecodeInstall(v)
+			m, err = stagefile.DecodeInstall(v)
 			return err
 		})
 	}
 	if err != nil {
 		return err
 	}
-	from, err := spool.Open(e.dir, m.Spool)
+	from, err := stagefile.OpenSpool(e.dir, m.Spool)
 	if err != nil {
 		return err
 	}
@@ -375,18 +377,18 @@ func (e *Engine) rollForward(c *content) error {
 	return errors.Join(c.rollForward(from, m), from.F.Close())
 }
 
-func (c *content) rollForward(from *spool.File, m spool.Install) error {
+func (c *content) rollForward(from *stagefile.Spool, m stagefile.Install) error {
 	raw, err := from.Read(m.Plan, nil)
 	if err != nil {
 		return err
 	}
-	p, err := spool.DecodePlan(raw)
+	p, err := stagefile.DecodePlan(raw)
 	if err != nil {
 		return err
 	}
 	b := c.begin()
 	defer b.discard()
-	return b.carryOut(p, from, func(p *spool.Plan) error {
+	return b.carryOut(p, from, func(p *stagefile.Plan) error {
 		// Some of the plan may have been copied before. Then what was counted now is not the
 		// difference to the base, so everything is counted anew.
 		f, err := c.recount(c.seq)

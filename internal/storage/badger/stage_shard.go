@@ -3,7 +3,7 @@ package badger
 import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/storage/badger/spool"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/stage"
 )
 
@@ -12,7 +12,7 @@ type stagedShard struct {
 	stage.Shard
 	s *staging
 
-	segs    []spool.Segment
+	segs    []stagefile.Segment
 	done    int   // how many of them are from finished streams
 	logFrom int   // the first segment of the log that concerns the shard
 	held    int64 // bytes of records
@@ -65,7 +65,7 @@ func (sh *stagedShard) block(data, token []byte) error {
 		if sh.direct() {
 			err = sh.s.enterShard(sh.Number, data)
 		} else {
-			var seg spool.Segment
+			var seg stagefile.Segment
 			if seg, err = sh.s.spool.Append(data, uint64(sh.End)); err == nil {
 				sh.segs = append(sh.segs, seg)
 			}

@@ -9,10 +9,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
-	"github.com/hessonite/kv/internal/storage/badger/spool"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/stage"
 )
 
@@ -23,7 +22,7 @@ type staging struct {
 	e     *Engine
 	on    *content // the base on which it builds
 	name  string   // name of the database of its own; "": it goes on top of the base
-	spool *spool.File
+	spool *stagefile.Spool
 
 	// life is held for writing by what ends the staging store: Install, Drop and the engine's
 	// Close.
@@ -39,7 +38,7 @@ type staging struct {
 	at stage.Store
 
 	logMu   sync.Mutex
-	log     []spool.Segment // only on top of the base: records of all shards
+	log     []stagefile.Segment // only on top of the base: records of all shards
 	logBuf  []byte
 	logHeld int64
 
@@ -49,7 +48,7 @@ type staging struct {
 	// turn holds the token of the goroutine that writes, or ends the build. It is not a mutex,
 	// because that goroutine may wait for the disk (see builder.share).
 	turn  chan struct{}
-	build atomic.Pointer[bulkload.Builder]
+	build atomic.Pointer[stagefile.Builder]
 	fresh *content // the database; nil during the build
 	b     *batch   // what is not committed in fresh
 
@@ -89,7 +88,7 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 		return nil, err
 	}
 	var err error
-	if s.spool, err = spool.Create(e.dir); err != nil {
+	if s.spool, err = stagefile.CreateSpool(e.dir); err != nil {
 		return nil, diskerr.Explain(e.o.Dir, err)
 	}
 	if full {

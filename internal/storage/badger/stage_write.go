@@ -8,9 +8,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/bulkload"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
 
@@ -123,7 +123,7 @@ func (s *staging) enterShard(shard cluster.Shard, data []byte) error {
 		switch err := b.Add(shard, data); {
 		case err == nil:
 			return nil
-		case !errors.Is(err, bulkload.ErrOrder):
+		case !errors.Is(err, stagefile.ErrOrder):
 			return s.spoiled("build", err)
 		}
 	}

@@ -72,7 +72,8 @@ func recounted(t *testing.T, e *Engine) {
 		has, there := &c.stats.Shards[i], &f.Shards[i]
 		if a, b := has.Hidden, there.Hidden; a.Count != b.Count || a.Bytes != b.Bytes ||
 			a.Markers != b.Markers || a.Receipts != b.Receipts || a.Deleted != b.Deleted ||
-			!slices.Equal(a.Txns, b.Txns) || b.SawTxn && !a.SawTxn || len(a.Periods) < len(b.Periods) {
+			!slices.Equal(a.Txns, b.Txns) || b.SawTxn && !a.SawTxn ||
+			len(a.Periods) < len(b.Periods) {
 			t.Errorf("shard %d: hidden entries are %+v, want %+v", i, a, b)
 		}
 		if a, b := has.Evictable, there.Evictable; a.Count != b.Count || a.Bytes != b.Bytes ||

@@ -17,7 +17,6 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/storage/badger/pins"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
@@ -47,7 +46,7 @@ type store struct {
 	refs     atomic.Int64
 	drained  chan struct{} // closed when refs has reached zero
 	inMemory bool
-	pins     pins.Counter
+	pins     pins
 	monitor  *guard.Monitor
 	free     func(dir string) (int64, error) // bytes of the disk
 	fs       disk.FS

@@ -105,7 +105,7 @@ func (f *Fleet) harmDisk(r *rand.Rand, i int) {
 		name, details = "slow disk", fmt.Sprintf("%s by %v", details, d)
 		f.SlowDisk(i, d)
 	default:
-		free := Pick[int64](r, 0, 200<<20, 400<<20) // the steps of package diskspace
+		free := Pick[int64](r, 0, 200<<20, 400<<20) // the steps of datadir.Space
 		name, details = "full disk", fmt.Sprintf("%s with %d MiB", details, free>>20)
 		f.harm.filled.Store(true)
 		f.FillDisk(i, free)

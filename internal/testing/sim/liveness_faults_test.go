@@ -102,7 +102,7 @@ func (p *sickHost) hungDisk() (string, bool) {
 }
 
 func (p *sickHost) fullDisk() (string, bool) {
-	free := pick[int64](p.r, 0, 100, 160, 220, 400) // one in each step of package diskspace
+	free := pick[int64](p.r, 0, 100, 160, 220, 400) // one in each step of datadir.Space
 	p.w.fleet.HarmDisk(p.i, true)
 	p.w.fleet.FillDisk(p.i, free<<20)
 	return fmt.Sprintf(" (%d MiB free)", free), true

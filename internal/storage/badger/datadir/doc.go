@@ -1,5 +1,6 @@
 // Package datadir manages a node's directory around its Badger databases. It locks the directory,
-// says whose it is and how the last process left it, and verifies the files. The directory holds:
+// says whose it is and how the last process left it, verifies the files, and follows the free
+// space ([Space]). The directory holds:
 //
 //	META         owner, store ID, and how the directory was left (JSON; replaced as a whole)
 //	CURRENT      the name of the database that is the base

@@ -12,7 +12,8 @@ import (
 )
 
 // CountsName is the name of the file with the counts of a safe position, in the directory of its
-// database. It has a format byte, the position's Seq and At, the counts, and a CRC-32C of all these.
+// database. It has a format byte, the position's Seq and At, the counts, and a CRC-32C of all
+// these.
 const CountsName = "COUNTS"
 
 // maxCounts is far more than any counts take.

@@ -7,8 +7,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// The encoding of what a pass over all keys would count: a format byte, the shards, and the count of
-// each slot. All numbers are unsigned varints. A shard has:
+// The encoding of what a pass over all keys would count: a format byte, the shards, and the count
+// of each slot. All numbers are unsigned varints. A shard has:
 //
 //   - the numbers of Shard.numbers, and its flags
 //   - how many slots have a period of receipts, and for each its number and both times

@@ -1,4 +1,4 @@
-package bulkload
+package stagefile
 
 import (
 	"bytes"
@@ -57,8 +57,8 @@ type buildRun struct {
 }
 
 const (
-	// Seq is the sequence number of everything that is built.
-	Seq = 1
+	// BuiltSeq is the sequence number of everything that is built.
+	BuiltSeq = 1
 	// ChunkSize is how many bytes go into one table. For the StreamWriter, each table is a stream
 	// of its own. If it had to begin another table in the middle of a stream, and could not make
 	// one, it would panic in its own goroutine and end the process.
@@ -78,9 +78,9 @@ const (
 // ErrOrder reports that records cannot be added to a build.
 var ErrOrder = errors.New("not in the order of the keys")
 
-// New takes over a new database, and closes it if it fails. The builder calls hook before
+// NewBuilder takes over a new database, and closes it if it fails. The builder calls hook before
 // it adds records; an error ends the build.
-func New(db *badger.DB, hook func() error) (*Builder, error) {
+func NewBuilder(db *badger.DB, hook func() error) (*Builder, error) {
 	b := &Builder{
 		db:    db,
 		sw:    db.NewStreamWriter(),
@@ -175,7 +175,7 @@ func (b *Builder) Add(shard cluster.Shard, data []byte) error {
 			Key:      ch.Key,
 			Value:    ch.Value,
 			UserMeta: []byte{ch.Meta},
-			Version:  Seq,
+			Version:  BuiltSeq,
 			StreamId: r.chunk,
 		}, r.buf)
 		r.last = ch.Key

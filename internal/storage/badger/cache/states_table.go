@@ -1,4 +1,4 @@
-package statecache
+package cache
 
 import (
 	"math/bits"
@@ -8,8 +8,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// table is a hash table with linear probing. It can have any length, so it grows in small steps.
-type table struct {
+// stateTable is a hash table with linear probing. It can have any length, so it grows in small
+// steps.
+type stateTable struct {
 	slots []slot
 	// extra has the expiry of each entry, or the LSN of a tombstone. It is nil while all are zero.
 	extra []int64
@@ -41,12 +42,12 @@ const (
 func capacity(slots int) int { return slots * 7 / 8 }
 
 // home returns the slot at which the search for a hash begins.
-func (t *table) home(hash uint64) int {
+func (t *stateTable) home(hash uint64) int {
 	i, _ := bits.Mul64(hash, uint64(len(t.slots)))
 	return int(i)
 }
 
-func (t *table) next(i int) int {
+func (t *stateTable) next(i int) int {
 	if i++; i == len(t.slots) {
 		return 0
 	}
@@ -54,7 +55,7 @@ func (t *table) next(i int) int {
 }
 
 // find returns the slot of a key, or else the free slot that it would get.
-func (t *table) find(key tag) (i int, ok bool) {
+func (t *stateTable) find(key tag) (i int, ok bool) {
 	if len(t.slots) == 0 {
 		return 0, false
 	}
@@ -66,7 +67,7 @@ func (t *table) find(key tag) (i int, ok bool) {
 	return i, false
 }
 
-func (t *table) state(i int) layout.State {
+func (t *stateTable) state(i int) layout.State {
 	size, extra := t.slots[i].size, int64(0)
 	if t.extra != nil {
 		extra = t.extra[i]
@@ -82,7 +83,7 @@ func (t *table) state(i int) layout.State {
 	}
 }
 
-func (t *table) setState(i int, st layout.State) {
+func (t *stateTable) setState(i int, st layout.State) {
 	size, extra := uint32(st.Size), st.ExpiresAt
 	if st.Kind == layout.KindTombstone {
 		size, extra = size|tombstoneBit, int64(st.LSN)
@@ -99,7 +100,7 @@ func (t *table) setState(i int, st layout.State) {
 }
 
 // insert adds a key that is not here. There must be room.
-func (t *table) insert(key tag, st layout.State) {
+func (t *stateTable) insert(key tag, st layout.State) {
 	i, _ := t.find(key)
 	t.slots[i].hash, t.slots[i].check = key.hash, key.check
 	t.setState(i, st)
@@ -107,10 +108,10 @@ func (t *table) insert(key tag, st layout.State) {
 }
 
 // makeRoom reports whether one more key fits. The table grows for that, up to maxSlots.
-func (t *table) makeRoom(maxSlots int) bool {
+func (t *stateTable) makeRoom(maxSlots int) bool {
 	if n := len(t.slots); t.used == capacity(n) && n < maxSlots {
 		old := *t
-		*t = table{slots: make([]slot, min(n+max(n/4, minSlots), maxSlots))}
+		*t = stateTable{slots: make([]slot, min(n+max(n/4, minSlots), maxSlots))}
 		for i, s := range old.slots {
 			if s.size != 0 {
 				t.insert(tag{s.hash, s.check}, old.state(i))
@@ -122,7 +123,7 @@ func (t *table) makeRoom(maxSlots int) bool {
 
 // random returns a slot that is used. Each is equally likely: any other choice would let the free
 // slots gather in one place, and searches elsewhere would be long.
-func (t *table) random() int {
+func (t *stateTable) random() int {
 	for {
 		if i := rand.IntN(len(t.slots)); t.slots[i].size != 0 {
 			return i
@@ -131,7 +132,7 @@ func (t *table) random() int {
 }
 
 // remove frees a slot. Later keys move up if their search would otherwise end there.
-func (t *table) remove(free int) {
+func (t *stateTable) remove(free int) {
 	for i := t.next(free); t.slots[i].size != 0; i = t.next(i) {
 		if t.distance(t.home(t.slots[i].hash), i) < t.distance(free, i) {
 			continue
@@ -147,7 +148,7 @@ func (t *table) remove(free int) {
 }
 
 // distance returns how many steps lead from one slot to another.
-func (t *table) distance(from, to int) int {
+func (t *stateTable) distance(from, to int) int {
 	if to < from {
 		to += len(t.slots)
 	}

@@ -1,4 +1,4 @@
-package gaps
+package cache
 
 import (
 	"slices"
@@ -7,16 +7,16 @@ import (
 
 // A running scan keeps the gaps that it began with, whatever is learned meanwhile.
 func TestGapListIsNeverChanged(t *testing.T) {
-	var g Slot
+	var g SlotGaps
 	for _, step := range []struct {
 		do   func()
-		want List
+		want GapList
 	}{
-		{func() { g.Add(Range{"m", "p"}) }, List{{"m", "p"}}},
-		{func() { g.Add(Range{"a", "c"}) }, List{{"a", "c"}, {"m", "p"}}},
-		{func() { g.Add(Range{"c", "e"}) }, List{{"a", "e"}, {"m", "p"}}},
-		{func() { g.Born("n") }, List{{"a", "e"}, {"m", "n"}}},
-		{func() { g.Born("a") }, List{{"m", "n"}}},
+		{func() { g.Add(Gap{"m", "p"}) }, GapList{{"m", "p"}}},
+		{func() { g.Add(Gap{"a", "c"}) }, GapList{{"a", "c"}, {"m", "p"}}},
+		{func() { g.Add(Gap{"c", "e"}) }, GapList{{"a", "e"}, {"m", "p"}}},
+		{func() { g.Born("n") }, GapList{{"a", "e"}, {"m", "n"}}},
+		{func() { g.Born("a") }, GapList{{"m", "n"}}},
 	} {
 		kept, was := g.List, slices.Clone(g.List)
 		if step.do(); !slices.Equal(g.List, step.want) || !slices.Equal(kept, was) {

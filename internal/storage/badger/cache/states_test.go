@@ -1,4 +1,4 @@
-package statecache
+package cache
 
 import (
 	"errors"
@@ -14,11 +14,11 @@ import (
 
 func keyOf(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
 
-func entry(size int) layout.State { return layout.State{Kind: layout.KindEntry, Size: size} }
+func stateEntry(size int) layout.State { return layout.State{Kind: layout.KindEntry, Size: size} }
 
 // database changes its keys at random, and tells its cache.
 type database struct {
-	*Cache
+	*States
 	t      *testing.T
 	rnd    *rand.Rand
 	states []layout.State
@@ -27,7 +27,7 @@ type database struct {
 func newDatabase(t *testing.T, bytes int64, keys int) *database {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	d := &database{New(bytes), t, rand.New(rand.NewPCG(seed, 0)), make([]layout.State, keys)}
+	d := &database{NewStates(bytes), t, rand.New(rand.NewPCG(seed, 0)), make([]layout.State, keys)}
 	for i := range d.states {
 		d.states[i].Kind = layout.KindNone
 	}
@@ -35,7 +35,7 @@ func newDatabase(t *testing.T, bytes int64, keys int) *database {
 }
 
 func (d *database) change(i int) {
-	st := entry(1 + d.rnd.IntN(65<<20))
+	st := stateEntry(1 + d.rnd.IntN(65<<20))
 	switch n := d.rnd.IntN(8); {
 	case n < 4 && d.states[i].Kind == layout.KindTombstone:
 		d.states[i] = layout.State{Kind: layout.KindNone}
@@ -94,7 +94,7 @@ func (d *database) pass(meanwhile func()) {
 
 func TestCompleteWhileKeysFit(t *testing.T) {
 	keys := testsize.Pick(10_000, 10_000, 200_000)
-	d := newDatabase(t, MaxBytes, keys)
+	d := newDatabase(t, MaxStateBytes, keys)
 	if n := d.known(); n != 0 {
 		t.Errorf("a new cache knows %d keys", n)
 	}
@@ -120,7 +120,7 @@ func TestCompleteWhileKeysFit(t *testing.T) {
 
 // A cache that is too small says less, but nothing wrong.
 func TestExactWhenFull(t *testing.T) {
-	const keys, bytes = 10_000, numParts * 30 * slotBytes
+	const keys, bytes = 10_000, stateParts * 30 * slotBytes
 	d := newDatabase(t, bytes, keys)
 	d.Emptied()
 	for range 3 {
@@ -132,14 +132,14 @@ func TestExactWhenFull(t *testing.T) {
 		d.known()
 	}
 	taken := 0
-	d.each(func(p *part) { taken += cap(p.slots)*int(unsafe.Sizeof(slot{})) + cap(p.extra)*8 })
+	d.each(func(p *statePart) { taken += cap(p.slots)*int(unsafe.Sizeof(slot{})) + cap(p.extra)*8 })
 	if taken > bytes {
 		t.Errorf("%d bytes are taken, not %d", taken, bytes)
 	}
 }
 
 func TestPassInVain(t *testing.T) {
-	d := newDatabase(t, MaxBytes, 1000)
+	d := newDatabase(t, MaxStateBytes, 1000)
 	d.churn(2000)
 	d.Clear()
 	broken := errors.New("broken")
@@ -157,7 +157,7 @@ func TestPassInVain(t *testing.T) {
 }
 
 func TestWantsPass(t *testing.T) {
-	k := New(numParts * minSlots * slotBytes)
+	k := NewStates(stateParts * minSlots * slotBytes)
 	if k.WantsPass(0) {
 		t.Error("a pass is wanted, though nothing was looked up")
 	}
@@ -170,10 +170,10 @@ func TestWantsPass(t *testing.T) {
 	for i := range 1000 {
 		k.Get(keyOf(i))
 	}
-	if k.WantsPass(numParts * minSlots) {
+	if k.WantsPass(stateParts * minSlots) {
 		t.Error("a pass is wanted, though the keys do not fit")
 	}
-	if n := numParts * capacity(New(1<<40).maxSlots); n/100_000 != 18 {
+	if n := stateParts * capacity(NewStates(1<<40).maxSlots); n/100_000 != 18 {
 		t.Errorf("the largest cache holds %d keys", n)
 	}
 }

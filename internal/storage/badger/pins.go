@@ -1,12 +1,12 @@
-package pins
+package badger
 
 import "sync/atomic"
 
-// Counter counts the short reads that run, so that versions which one of them may need are not
-// discarded. It counts in two halves: the reads that began before the last call of turn, and those
+// pins counts the short reads that run, so that versions which one of them may need are not
+// discarded. It counts in two halves: the reads that began before the last call of Turn, and those
 // that began after it. When the older half is empty, everybody reads at or above the sequence
 // number that was current at that call.
-type Counter struct {
+type pins struct {
 	epoch  atomic.Uint64
 	counts [2]struct {
 		n atomic.Int64
@@ -14,9 +14,9 @@ type Counter struct {
 	}
 }
 
-// Begin counts a read, and returns what end needs. The reader must choose its sequence number after
+// Begin counts a read, and returns what End needs. The reader must choose its sequence number after
 // Begin.
-func (p *Counter) Begin() uint64 {
+func (p *pins) Begin() uint64 {
 	for {
 		e := p.epoch.Load()
 		p.counts[e&1].n.Add(1)
@@ -28,10 +28,10 @@ func (p *Counter) Begin() uint64 {
 }
 
 // End ends the read for which Begin has returned e.
-func (p *Counter) End(e uint64) { p.counts[e&1].n.Add(-1) }
+func (p *pins) End(e uint64) { p.counts[e&1].n.Add(-1) }
 
 // Turn makes the present half the older one. The other half must be empty.
-func (p *Counter) Turn() { p.epoch.Add(1) }
+func (p *pins) Turn() { p.epoch.Add(1) }
 
 // OlderEmpty reports whether all reads of the older half have ended.
-func (p *Counter) OlderEmpty() bool { return p.counts[(p.epoch.Load()+1)&1].n.Load() == 0 }
+func (p *pins) OlderEmpty() bool { return p.counts[(p.epoch.Load()+1)&1].n.Load() == 0 }

@@ -1,4 +1,4 @@
-package statecache
+package cache
 
 import (
 	"hash/maphash"
@@ -7,53 +7,63 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// Cache holds only what is committed. The caller reports each change with Put or Purged, or else
+// The state cache remembers what the keys of the disk engine hold: the size and expiry of an
+// entry, or the size and LSN of a tombstone. So a write learns what it replaces without a lookup in
+// the database, which would search its memtables and several tables.
+//
+// A key takes 16 bytes, and 8 more if entries expire or are deleted. Keys are told apart by 104
+// bits of hashes, whose seeds are random and secret.
+//
+// While the cache has all keys it is complete, and also knows that a key is absent. That ends when
+// it has to displace a key, or is cleared. A pass over all keys makes it complete again.
+
+// States holds only what is committed. The caller reports each change with Put or Purged, or else
 // calls Clear after it. The cache may keep a tombstone that was purged, so the caller compares its
 // LSN with the horizon.
-type Cache struct {
+type States struct {
 	seeds    [2]maphash.Seed
 	maxSlots int // of a part
-	parts    [numParts]part
+	parts    [stateParts]statePart
 }
 
 const (
-	numParts = 256
+	stateParts = 256
 
-	// MaxBytes is the most that a cache takes. It then holds 1.8 million keys.
-	MaxBytes = 48 << 20
+	// MaxStateBytes is the most that a cache takes. It then holds 1.8 million keys.
+	MaxStateBytes = 48 << 20
 	// lookupCost is about how many keys a pass reads in the time of one lookup.
 	lookupCost = 8
 )
 
-// part holds the keys that share some bits of a hash. Its lock is the last to be taken.
-type part struct {
+// statePart holds the keys that share some bits of a hash. Its lock is the last to be taken.
+type statePart struct {
 	mu sync.Mutex
-	table
+	stateTable
 	complete bool  // a key that is not here is absent
 	filling  bool  // a pass is running, and no key has gone since it began
 	misses   int64 // since the last pass began, or the cache was cleared
 }
 
-// New returns an empty cache that is not complete. It takes at most about so many bytes, and never
-// more than MaxBytes.
-func New(bytes int64) *Cache {
-	return &Cache{
+// NewStates returns an empty cache that is not complete. It takes at most about so many bytes, and
+// never more than MaxBytes.
+func NewStates(bytes int64) *States {
+	return &States{
 		seeds:    [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
-		maxSlots: max(minSlots, int(min(bytes, MaxBytes)/numParts/slotBytes)),
+		maxSlots: max(minSlots, int(min(bytes, MaxStateBytes)/stateParts/slotBytes)),
 	}
 }
 
 // lock returns the part to which a key belongs, locked, and the key's tag.
-func (k *Cache) lock(key []byte) (*part, tag) {
+func (k *States) lock(key []byte) (*statePart, tag) {
 	second := maphash.Bytes(k.seeds[1], key)
 	t := tag{maphash.Bytes(k.seeds[0], key), uint32(second >> 32)}
-	p := &k.parts[second%numParts]
+	p := &k.parts[second%stateParts]
 	p.mu.Lock()
 	return p, t
 }
 
 // each calls f with each part, locked.
-func (k *Cache) each(f func(*part)) {
+func (k *States) each(f func(*statePart)) {
 	for i := range k.parts {
 		p := &k.parts[i]
 		p.mu.Lock()
@@ -64,7 +74,7 @@ func (k *Cache) each(f func(*part)) {
 
 // Get returns the state of a key (with its slot). Only a tombstone has its LSN. If the cache cannot
 // tell, the kind is KindUnknown.
-func (k *Cache) Get(key []byte) layout.State {
+func (k *States) Get(key []byte) layout.State {
 	p, t := k.lock(key)
 	defer p.mu.Unlock()
 	if i, ok := p.find(t); ok {
@@ -78,7 +88,7 @@ func (k *Cache) Get(key []byte) layout.State {
 }
 
 // Put notes the entry or the tombstone that was committed for a key.
-func (k *Cache) Put(key []byte, st layout.State) {
+func (k *States) Put(key []byte, st layout.State) {
 	p, t := k.lock(key)
 	defer p.mu.Unlock()
 	if i, ok := p.find(t); ok {
@@ -89,7 +99,7 @@ func (k *Cache) Put(key []byte, st layout.State) {
 }
 
 // add adds a key that is not here. If the part is full, another key goes.
-func (p *part) add(t tag, st layout.State, maxSlots int) {
+func (p *statePart) add(t tag, st layout.State, maxSlots int) {
 	if !p.makeRoom(maxSlots) {
 		p.remove(p.random())
 		p.complete, p.filling = false, false
@@ -98,7 +108,7 @@ func (p *part) add(t tag, st layout.State, maxSlots int) {
 }
 
 // Purged notes that the tombstone of a key has gone.
-func (k *Cache) Purged(key []byte) {
+func (k *States) Purged(key []byte) {
 	p, t := k.lock(key)
 	defer p.mu.Unlock()
 	// During a pass the tombstone stays. Otherwise the pass could add what the key held before.
@@ -108,32 +118,32 @@ func (k *Cache) Purged(key []byte) {
 }
 
 // Clear drops everything and releases the memory. A pass that is running is in vain.
-func (k *Cache) Clear() { k.clear(false) }
+func (k *States) Clear() { k.clear(false) }
 
 // Emptied is Clear for a database that has no keys. The cache is then complete.
-func (k *Cache) Emptied() { k.clear(true) }
+func (k *States) Emptied() { k.clear(true) }
 
-func (k *Cache) clear(complete bool) {
-	k.each(func(p *part) {
-		p.table, p.complete, p.filling, p.misses = table{}, complete, false, 0
+func (k *States) clear(complete bool) {
+	k.each(func(p *statePart) {
+		p.stateTable, p.complete, p.filling, p.misses = stateTable{}, complete, false, 0
 	})
 }
 
 // WantsPass reports whether a pass over so many keys is worth it: they fit, and the lookups that
 // the cache could not save have already cost as much.
-func (k *Cache) WantsPass(keys int64) bool {
+func (k *States) WantsPass(keys int64) bool {
 	misses := int64(0)
-	k.each(func(p *part) { misses += p.misses })
+	k.each(func(p *statePart) { misses += p.misses })
 	// Some parts get more keys than others.
-	fits := keys <= int64(numParts*capacity(k.maxSlots))/10*9
+	fits := keys <= int64(stateParts*capacity(k.maxSlots))/10*9
 	return fits && misses > 0 && misses*lookupCost >= keys
 }
 
 // Pass makes the cache complete, unless it is cleared meanwhile or the keys do not fit. read has to
 // call add for each key, with a state that the key has had since Pass was called. Other methods may
 // run meanwhile, but no second Pass.
-func (k *Cache) Pass(read func(add func(key []byte, st layout.State)) error) error {
-	k.each(func(p *part) { p.filling, p.misses = !p.complete, 0 })
+func (k *States) Pass(read func(add func(key []byte, st layout.State)) error) error {
+	k.each(func(p *statePart) { p.filling, p.misses = !p.complete, 0 })
 	err := read(func(key []byte, st layout.State) {
 		p, t := k.lock(key)
 		defer p.mu.Unlock()
@@ -141,7 +151,7 @@ func (k *Cache) Pass(read func(add func(key []byte, st layout.State)) error) err
 			p.add(t, st, k.maxSlots)
 		}
 	})
-	k.each(func(p *part) {
+	k.each(func(p *statePart) {
 		if p.filling && err == nil {
 			p.complete, p.misses = true, 0
 		}

@@ -1,4 +1,4 @@
-package diskspace
+package datadir
 
 import (
 	"errors"
@@ -11,11 +11,22 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
-// Monitor is what the engine knows about the disk.
-type Monitor struct {
+// This file follows the free space on a node's disk.
+//
+// A disk that is really full ends the process, because Badger writes through memory maps. So the
+// engine stops long before that, in steps. These depend on the free bytes, in multiples of
+// Options.MinFree:
+//
+//	below 2     writes are refused; deletions are accepted, and free space
+//	below 1     deletions are refused, too
+//	below 3/4   entries no longer expire
+//	below 1/2   nothing is committed any more: a replica that applies a log is Failed
+//	below 1/4   compactions wait, because they need space before they free any
+
+// Space is what the engine knows about the disk.
+type Space struct {
 	dir     string // as the options name it, for messages
 	path    string // absolute
 	minFree int64  // negative: not checked
@@ -28,22 +39,24 @@ type Monitor struct {
 	exhausted atomic.Bool  // deletions are refused, too
 }
 
-// New returns the monitor of the disk that has path. Messages call that directory dir. Tests
+// NewSpace returns the monitor of the disk that has path. Messages call that directory dir. Tests
 // may pass free, which stands in for the disk.
-func New(dir, path string, minFree int64, log hclog.Logger, free func() (int64, error)) *Monitor {
-	return &Monitor{dir: dir, path: path, minFree: minFree, log: log, hook: free}
+func NewSpace(
+	dir, path string, minFree int64, log hclog.Logger, free func() (int64, error),
+) *Space {
+	return &Space{dir: dir, path: path, minFree: minFree, log: log, hook: free}
 }
 
 const (
-	// CheckEvery is how often the engine looks at the free bytes, even if nobody writes.
-	CheckEvery = time.Second
+	// SpaceEvery is how often the engine looks at the free bytes, even if nobody writes.
+	SpaceEvery = time.Second
 	// takenEvery is the number of such looks from one measurement of the directory to the next.
 	takenEvery = 30
 )
 
 // Run keeps space up to date.
-func (s *Monitor) Run(quit <-chan struct{}) {
-	t := time.NewTicker(CheckEvery)
+func (s *Space) Run(quit <-chan struct{}) {
+	t := time.NewTicker(SpaceEvery)
 	defer t.Stop()
 	for n := 0; ; n++ {
 		if n%takenEvery == 0 {
@@ -61,7 +74,7 @@ func (s *Monitor) Run(quit <-chan struct{}) {
 }
 
 // noteFree notes the free bytes. It logs when writes begin to be refused, and when that ends.
-func (s *Monitor) noteFree(free int64) {
+func (s *Space) noteFree(free int64) {
 	s.Free.Store(free)
 	if s.minFree <= 0 {
 		return
@@ -83,7 +96,7 @@ func (s *Monitor) noteFree(free int64) {
 }
 
 // Need returns an error if the disk has fewer than least bytes left.
-func (s *Monitor) Need(least int64) error {
+func (s *Space) Need(least int64) error {
 	if s.minFree < 0 {
 		return nil
 	}
@@ -104,9 +117,9 @@ func (s *Monitor) Need(least int64) error {
 	return nil
 }
 
-// Sample is the committer's last look at the free bytes of the disk. A look before each commit took
-// a twentieth of the processor time of writes of 1 KiB.
-type Sample struct {
+// SpaceSample is the committer's last look at the free bytes of the disk. A look before each commit
+// took a twentieth of the processor time of writes of 1 KiB.
+type SpaceSample struct {
 	At      time.Time
 	Free    int64
 	written int64 // since then
@@ -118,14 +131,14 @@ const sampleFor = 10 * time.Millisecond
 // Due reports whether the committer has to look before it writes that many bytes. What it writes
 // between two looks is a small part of what is kept free. So is what others can write in such a
 // short time.
-func (g *Sample) Due(bytes, minFree int64) bool {
+func (g *SpaceSample) Due(bytes, minFree int64) bool {
 	g.written += bytes
 	return g.Free < 4*minFree || g.written > minFree/16 || time.Since(g.At) > sampleFor
 }
 
 // CheckCompaction returns an error if the disk lacks space for a compaction, which writes its
 // tables before it removes the old ones.
-func (s *Monitor) CheckCompaction() error {
+func (s *Space) CheckCompaction() error {
 	if free, err := s.ReadFree(); err == nil && s.minFree > 0 && free < s.minFree/4 {
 		return fmt.Errorf("%w: the disk of %s has only %d bytes left", storage.ErrDisk, s.dir, free)
 	}
@@ -134,7 +147,7 @@ func (s *Monitor) CheckCompaction() error {
 
 // CheckWrite returns ErrFull if the disk has no space for a write, or, if bytes is 0, for a
 // deletion.
-func (s *Monitor) CheckWrite(bytes int) error {
+func (s *Space) CheckWrite(bytes int) error {
 	if bytes == 0 && s.exhausted.Load() {
 		return fmt.Errorf("%w: the disk of %s has less than %d bytes left, too few even for "+
 			"deletions; free some",
@@ -149,16 +162,16 @@ func (s *Monitor) CheckWrite(bytes int) error {
 }
 
 // ReadFree asks the disk for its free bytes.
-func (s *Monitor) ReadFree() (int64, error) {
+func (s *Space) ReadFree() (int64, error) {
 	if s.hook != nil {
 		return s.hook()
 	}
-	return datadir.FreeBytes(s.path)
+	return FreeBytes(s.path)
 }
 
 // measure adds up what the directory's files take on the disk. Their lengths would not do, because
 // Badger makes files longer than their content.
-func (s *Monitor) measure() {
+func (s *Space) measure() {
 	sum := int64(0)
 	// Unlike filepath.WalkDir, this follows a path that is itself a symbolic link.
 	_ = fs.WalkDir(os.DirFS(s.path), ".", func(_ string, f fs.DirEntry, err error) error {
@@ -166,7 +179,7 @@ func (s *Monitor) measure() {
 			return nil // it was removed meanwhile
 		}
 		if info, err := f.Info(); err == nil {
-			sum += datadir.TakenBytes(info)
+			sum += TakenBytes(info)
 		}
 		return nil
 	})

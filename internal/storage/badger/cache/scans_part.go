@@ -1,4 +1,4 @@
-package scancache
+package cache
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package spool
+package stagefile
 
 import (
 	"bytes"
@@ -18,9 +18,9 @@ import (
 // FuzzSpool: a staging file, and a part of it as a marker or a plan names it.
 func FuzzSpool(f *testing.F) {
 	run := record.Append(nil, &record.Record{LSN: 5, Key: []byte("k"), Value: []byte("v")})
-	file := append(bytes.Clone(Magic), run...)
-	f.Add(file, int64(len(Magic)), int64(len(run)), crc32.Checksum(run, castagnoli))
-	f.Add(file, int64(len(Magic)), int64(len(run))+1, uint32(0))
+	file := append(bytes.Clone(SpoolMagic), run...)
+	f.Add(file, int64(len(SpoolMagic)), int64(len(run)), crc32.Checksum(run, castagnoli))
+	f.Add(file, int64(len(SpoolMagic)), int64(len(run))+1, uint32(0))
 	f.Add(file, int64(-1), int64(1), uint32(0))
 	f.Add(file, int64(math.MaxInt64), int64(math.MaxInt64), uint32(0))
 	f.Add(file, int64(0), int64(math.MaxInt64), uint32(0))
@@ -33,8 +33,8 @@ func FuzzSpool(f *testing.F) {
 		var got []byte
 		var err error
 		bounded(t, len(b), func() {
-			var s *File
-			if s, err = Open(d, name); err == nil {
+			var s *Spool
+			if s, err = OpenSpool(d, name); err == nil {
 				got, err = s.Read(Segment{Offset: off, Size: size, Sum: sum}, nil)
 				err = errors.Join(err, s.F.Close())
 			}
@@ -45,7 +45,7 @@ func FuzzSpool(f *testing.F) {
 			}
 			return
 		}
-		if !bytes.HasPrefix(b, Magic) || !bytes.Equal(got, b[off:off+size]) ||
+		if !bytes.HasPrefix(b, SpoolMagic) || !bytes.Equal(got, b[off:off+size]) ||
 			crc32.Checksum(got, castagnoli) != sum {
 			t.Fatalf("%d bytes at %d of %q are read as %q", size, off, b, got)
 		}

@@ -1,4 +1,4 @@
-package bulkload
+package stagefile
 
 import (
 	"testing"
@@ -16,7 +16,7 @@ func TestDiscardTwice(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := New(db, func() error { return nil })
+	b, err := NewBuilder(db, func() error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

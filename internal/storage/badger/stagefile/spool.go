@@ -1,4 +1,4 @@
-package spool
+package stagefile
 
 import (
 	"bytes"
@@ -17,10 +17,10 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// File is a staging file. Many goroutines append encoded records to it. At its end is the plan,
+// Spool is a staging file. Many goroutines append encoded records to it. At its end is the plan,
 // which says which of these records count. The file means nothing unless a marker in the database
 // names the plan.
-type File struct {
+type Spool struct {
 	Name string
 	path string // "" in memory
 	F    disk.File
@@ -34,8 +34,8 @@ type File struct {
 	mem map[int64][]byte // in memory
 }
 
-// Magic is how a staging file begins.
-var Magic = []byte("hessonite staging 1\n")
+// SpoolMagic is how a staging file begins.
+var SpoolMagic = []byte("hessonite staging 1\n")
 
 // Segment is a part of a spool: encoded records, or the plan.
 type Segment struct {
@@ -46,9 +46,9 @@ type Segment struct {
 	Above uint64
 }
 
-// Create creates a staging file with a new name in the directory.
-func Create(d *datadir.Dir) (*File, error) {
-	s := &File{Name: d.NewName(datadir.SpoolPrefix)}
+// CreateSpool creates a staging file with a new name in the directory.
+func CreateSpool(d *datadir.Dir) (*Spool, error) {
+	s := &Spool{Name: d.NewName(datadir.SpoolPrefix)}
 	if d.Path == "" {
 		s.mem = map[int64][]byte{}
 		return s, nil
@@ -59,15 +59,15 @@ func Create(d *datadir.Dir) (*File, error) {
 		return nil, fmt.Errorf("make a staging file: %w", diskerr.Explain(d.Path, err))
 	}
 	s.F = f
-	if _, err := s.Append(Magic, 0); err != nil {
+	if _, err := s.Append(SpoolMagic, 0); err != nil {
 		return nil, errors.Join(err, s.Drop())
 	}
 	return s, nil
 }
 
-// Open opens the spool that a marker names.
-func Open(d *datadir.Dir, name string) (*File, error) {
-	s := &File{Name: name, path: d.File(name), fs: d.FS}
+// OpenSpool opens the spool that a marker names.
+func OpenSpool(d *datadir.Dir, name string) (*Spool, error) {
+	s := &Spool{Name: name, path: d.File(name), fs: d.FS}
 	f, err := d.FS.OpenFile(s.path, os.O_RDONLY)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, diskerr.Damaged("%s is missing, which an unfinished install needs", s.path)
@@ -82,8 +82,8 @@ func Open(d *datadir.Dir, name string) (*File, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	s.End.Store(info.Size())
-	magic := make([]byte, len(Magic))
-	if _, err := f.ReadAt(magic, 0); err != nil || !bytes.Equal(magic, Magic) {
+	magic := make([]byte, len(SpoolMagic))
+	if _, err := f.ReadAt(magic, 0); err != nil || !bytes.Equal(magic, SpoolMagic) {
 		return nil, errors.Join(diskerr.Damaged("%s does not begin like a staging file", s.path),
 			f.Close())
 	}
@@ -91,7 +91,7 @@ func Open(d *datadir.Dir, name string) (*File, error) {
 }
 
 // Append writes data as a new segment at the end.
-func (s *File) Append(data []byte, above uint64) (Segment, error) {
+func (s *Spool) Append(data []byte, above uint64) (Segment, error) {
 	seg := Segment{Size: int64(len(data)), Sum: crc32.Checksum(data, castagnoli), Above: above}
 	seg.Offset = s.End.Add(seg.Size) - seg.Size
 	if s.F == nil {
@@ -108,7 +108,7 @@ func (s *File) Append(data []byte, above uint64) (Segment, error) {
 }
 
 // Read reads a segment and verifies it. It uses buf if that is large enough.
-func (s *File) Read(seg Segment, buf []byte) ([]byte, error) {
+func (s *Spool) Read(seg Segment, buf []byte) ([]byte, error) {
 	if s.F == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -135,7 +135,7 @@ func (s *File) Read(seg Segment, buf []byte) ([]byte, error) {
 }
 
 // Sync flushes the file and its name.
-func (s *File) Sync() error {
+func (s *Spool) Sync() error {
 	if s.F == nil {
 		return nil
 	}
@@ -147,8 +147,8 @@ func (s *File) Sync() error {
 }
 
 // Drop removes the file. If an install that was decided may need it, drop leaves it for the next
-// Open.
-func (s *File) Drop() error {
+// OpenSpool.
+func (s *Spool) Drop() error {
 	s.mu.Lock()
 	s.mem = nil
 	s.mu.Unlock()

@@ -1,4 +1,4 @@
-package gaps
+package cache
 
 import (
 	"slices"
@@ -8,33 +8,33 @@ import (
 )
 
 const (
-	// MaxRanges is how many ranges are remembered for a slot.
-	MaxRanges = 64
+	// MaxGaps is how many ranges are remembered for a slot.
+	MaxGaps = 64
 	// MaxBorn is how many keys may come to life during a scan that still notes a range.
 	MaxBorn = 1024
 )
 
-// Range is a range of keys (with their slot) without a live key. to itself is not in it.
-type Range struct{ From, To string }
+// Gap is a range of keys (with their slot) without a live key. to itself is not in it.
+type Gap struct{ From, To string }
 
-// List holds gaps in order. They neither overlap nor touch. Scans read a list without a lock, so
+// GapList holds gaps in order. They neither overlap nor touch. Scans read a list without a lock, so
 // it is replaced, and never changed.
-type List []Range
+type GapList []Gap
 
-// Slot is what is known about a slot that is watched.
-type Slot struct {
+// SlotGaps is what is known about a slot that is watched.
+type SlotGaps struct {
 	Scans atomic.Int32 // that are running; it rises only under the content's lock
 	Used  atomic.Int64 // when the last one began, in Unix nanoseconds
-	Limit int          // of the list's length; 0: MaxRanges
+	Limit int          // of the list's length; 0: MaxGaps
 
 	// The content's lock protects the rest.
-	List   List
+	List   GapList
 	Births int      // counts the keys that have come to life
 	Recent []string // the last of those keys; they are kept only for running scans
 }
 
 // End returns the end of the gap that contains the key, or nil.
-func (l List) End(key []byte) []byte {
+func (l GapList) End(key []byte) []byte {
 	i := sort.Search(len(l), func(i int) bool { return l[i].To > string(key) })
 	if i == len(l) || l[i].From > string(key) {
 		return nil
@@ -43,7 +43,7 @@ func (l List) End(key []byte) []byte {
 }
 
 // Start returns the start of the gap that reaches up to the key, or nil.
-func (l List) Start(key []byte) []byte {
+func (l GapList) Start(key []byte) []byte {
 	i := sort.Search(len(l), func(i int) bool { return l[i].To >= string(key) })
 	if i == len(l) || l[i].From >= string(key) {
 		return nil
@@ -52,24 +52,24 @@ func (l List) Start(key []byte) []byte {
 }
 
 // Add adds a gap, and joins it with those that it overlaps or touches.
-func (g *Slot) Add(n Range) {
-	if len(g.List) == max(g.Limit, MaxRanges) {
+func (g *SlotGaps) Add(n Gap) {
+	if len(g.List) == max(g.Limit, MaxGaps) {
 		g.List = nil
 	}
-	g.List = slices.DeleteFunc(slices.Clone(g.List), func(x Range) bool {
+	g.List = slices.DeleteFunc(slices.Clone(g.List), func(x Gap) bool {
 		if x.To < n.From || n.To < x.From {
 			return false
 		}
-		n = Range{min(n.From, x.From), max(n.To, x.To)}
+		n = Gap{min(n.From, x.From), max(n.To, x.To)}
 		return true
 	})
 	i, _ := slices.BinarySearchFunc(g.List, n.From,
-		func(x Range, from string) int { return strings.Compare(x.From, from) })
+		func(x Gap, from string) int { return strings.Compare(x.From, from) })
 	g.List = slices.Insert(g.List, i, n)
 }
 
 // Born notes that a key has come to life.
-func (g *Slot) Born(key string) {
+func (g *SlotGaps) Born(key string) {
 	g.Births++
 	if len(g.Recent) == 2*MaxBorn {
 		g.Recent = slices.Delete(g.Recent, 0, MaxBorn)
@@ -91,13 +91,13 @@ func (g *Slot) Born(key string) {
 }
 
 // BornUnseen notes that keys have come to life, and that it is not known which.
-func (g *Slot) BornUnseen() {
+func (g *SlotGaps) BornUnseen() {
 	g.Births++
 	g.List, g.Recent = nil, nil
 }
 
 // BornSince returns the keys that have come to life since g.births was births, if all are known.
-func (g *Slot) BornSince(births int) (keys []string, known bool) {
+func (g *SlotGaps) BornSince(births int) (keys []string, known bool) {
 	first := len(g.Recent) - (g.Births - births)
 	if first < 0 {
 		return nil, false

@@ -1,4 +1,4 @@
-package scancache
+package cache
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ var (
 	entry = storage.Entry{Value: []byte("value"), LSN: 1 << 60, ExpiresAt: 1 << 41, Evictable: true}
 )
 
-func wantHit(t *testing.T, v View, want bool) {
+func wantHit(t *testing.T, v ScanView, want bool) {
 	t.Helper()
 	if e, ok := v.Get(key); ok != want || ok && !reflect.DeepEqual(e, entry) {
 		t.Fatalf("Get = %+v, %v; want a hit: %v", e, ok, want)
@@ -26,13 +26,13 @@ func wantHit(t *testing.T, v View, want bool) {
 
 // A reader below a change may neither keep what it has read, nor see what later readers have kept.
 func TestReadersBelowAChange(t *testing.T) {
-	for name, change := range map[string]func(*Cache){
-		"before the first scan": func(c *Cache) { c.Invalidate(key, 2) },
-		"of the key":            func(c *Cache) { c.At(1).Put(key, &entry); c.Invalidate(key, 2) },
-		"of all keys":           func(c *Cache) { c.At(1).Put(key, &entry); c.InvalidateAll(2) },
+	for name, change := range map[string]func(*Scans){
+		"before the first scan": func(c *Scans) { c.Invalidate(key, 2) },
+		"of the key":            func(c *Scans) { c.At(1).Put(key, &entry); c.Invalidate(key, 2) },
+		"of all keys":           func(c *Scans) { c.At(1).Put(key, &entry); c.InvalidateAll(2) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var c Cache
+			var c Scans
 			change(&c)
 			c.At(1).Put(key, &entry)
 			wantHit(t, c.At(2), false)
@@ -44,7 +44,7 @@ func TestReadersBelowAChange(t *testing.T) {
 }
 
 func TestSweepFreesAnIdleCache(t *testing.T) {
-	var c Cache
+	var c Scans
 	c.At(1).Put(key, &entry)
 	c.Sweep()
 	wantHit(t, c.At(1), true)
@@ -98,7 +98,7 @@ func TestPartIsBounded(t *testing.T) {
 
 // Each transaction changes the key, so a reader may only find the entry of its own sequence number.
 func TestReadersBesideAWriter(t *testing.T) {
-	var c Cache
+	var c Scans
 	var committed atomic.Uint64
 	var wg sync.WaitGroup
 	for reader := range 3 {

@@ -1,4 +1,4 @@
-package spool
+package stagefile
 
 import (
 	"encoding/binary"

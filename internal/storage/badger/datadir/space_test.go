@@ -1,4 +1,4 @@
-package diskspace
+package datadir
 
 import (
 	"crypto/rand"
@@ -19,7 +19,7 @@ func TestDirectoryBehindALinkIsMeasured(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "file"), data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := New(link, link, -1, hclog.NewNullLogger(), nil)
+	s := NewSpace(link, link, -1, hclog.NewNullLogger(), nil)
 	if s.measure(); s.Taken.Load() == 0 {
 		t.Error("a directory with 1 MiB takes no space")
 	}
