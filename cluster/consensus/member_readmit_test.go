@@ -11,7 +11,9 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/transport"
 )
 
 func readmit(o *consensus.Options) { o.Readmit, o.Timing = true, consensus.ForLAN() }
@@ -250,5 +252,29 @@ func TestTwoFoundersRaiseTheLevel(t *testing.T) {
 		g.opts = readmit
 		g.open("v3")
 		g.allVote(3 * time.Second)
+	})
+}
+
+// An empty voter may yet end up in another cluster, whose views a view of this one would hide.
+func TestEmptyVoterTakesNoViewBeforeItBelongs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := readmitting(t, 3)
+		g.kill("v1")
+		g.lose("v1")
+		time.Sleep(5 * time.Second)
+		g.network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
+			f *transport.Frame) transport.Verdict {
+			if from == "v1" && (p != wire.Protocol || wire.Kind(f.Head[0]) != wire.AskPropose) {
+				return transport.Lose
+			}
+			return transport.Pass
+		})
+		c := g.open("v1")
+		if _, err := c.Propose(within(t, 5*time.Second), announce("b")); err == nil ||
+			c.View().Version != 0 {
+			t.Errorf("it has view %d: %v", c.View().Version, err)
+		}
+		g.network.Intercept(nil)
+		g.allVote(time.Minute)
 	})
 }
