@@ -13,7 +13,8 @@ import (
 const (
 	MaxKeySize   = 32 << 10 // in bytes; a key has at least one
 	MaxValueSize = 64 << 20 // in bytes
-	// MaxBatchOps is the largest number of operations in a batch. They may have 64 MiB in all.
+	// MaxBatchOps is the largest number of operations in a batch. They may have 64 MiB in all, and
+	// their keys 8 MiB.
 	MaxBatchOps = request.MaxBatchOps
 	// MaxBatchSize is how many bytes of keys and values fit into a batch in every cluster. It is a
 	// limit only until an upgrade to this release is finished (below feature level 6). A value

@@ -84,8 +84,8 @@ func (tx *ReadTx) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error]
 func (tx *ReadTx) Peek() Reader { return &ReadTx{t: tx.t, peek: true} }
 
 // Room is how much more a transaction may do before it fails with ErrTooLarge. The limits of a
-// single key, value or GetMany still apply. More may fit than it says, for example if all keys
-// are in one group.
+// single key, value or GetMany still apply. More may fit than it says, because it must allow
+// for long keys, and for keys in several groups.
 type Room struct {
 	Writes     int // calls of Set, Add, Delete and Guard
 	WriteBytes int // of their keys and values together; the value of an Add counts as 20

@@ -12,6 +12,9 @@ import (
 // Limits of one write, the same for every engine and node.
 const (
 	MaxBatchOps = 8192
+	// maxKeyBytes bounds the keys together. On disk, long keys take up to eight times their size for
+	// a while, also when they are deleted. That must fit into the space that is kept free.
+	maxKeyBytes = 8 << 20
 	// maxEntry bounds the encoding of one entry of the log, which has to travel in one frame. The
 	// largest record fits.
 	maxEntry = record.MaxSize + 64<<10
@@ -59,7 +62,7 @@ func CheckOps(ops []Op, extra int) error {
 }
 
 // Size adds up the operations of one write.
-type Size struct{ ops, cost, encoded int }
+type Size struct{ ops, cost, keys, encoded int }
 
 // Add is CheckOps for operations that come one by one.
 func (s *Size) Add(op *Op) error {
@@ -80,7 +83,7 @@ func (s *Size) Bytes() int { return s.encoded }
 // feature.LargeBatches is open.
 func (s *Size) Left(most int, mayBeLarge bool) (ops, bytes int) {
 	ops = MaxBatchOps - s.ops
-	bytes = most - s.encoded - ops*(record.HeaderSize+record.ExpirySize)
+	bytes = min(maxKeyBytes-s.keys, most-s.encoded-ops*(record.HeaderSize+record.ExpirySize))
 	if !mayBeLarge {
 		bytes = min(bytes, MaxBatchBytes-s.cost)
 	}
@@ -95,6 +98,9 @@ func (s *Size) count(op *Op) error {
 	if len(op.Key) > record.MaxKey {
 		return fmt.Errorf("%w: key of %d bytes, at most %d",
 			kverr.ErrTooLarge, len(op.Key), record.MaxKey)
+	}
+	if s.keys += len(op.Key); s.keys > maxKeyBytes {
+		return fmt.Errorf("%w: keys of more than %d bytes in all", kverr.ErrTooLarge, maxKeyBytes)
 	}
 	if len(op.Value) > record.MaxValue {
 		return fmt.Errorf("%w: value of %d bytes, at most %d",

@@ -149,7 +149,7 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 		if err != nil {
 			return err
 		}
-		err = c.fillTombstoneIndexes()
+		err = e.fillTombstoneIndexes(c)
 		c.release()
 		if err != nil {
 			return fmt.Errorf("purge: %w", err)

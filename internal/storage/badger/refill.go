@@ -74,9 +74,13 @@ func (c *content) refill(
 // errOvertaken says that too much was written during a pass. Another pass follows soon.
 var errOvertaken = errors.New("too much was written meanwhile")
 
-// fillTombstoneIndexes fills the indexes in which Purge looks for the oldest tombstones.
-func (c *content) fillTombstoneIndexes() error {
+// fillTombstoneIndexes fills the indexes in which Purge looks for the oldest tombstones. After
+// Open that may be a pass over all keys.
+func (e *Engine) fillTombstoneIndexes(c *content) error {
 	for i := range c.stats.Shards {
+		if e.closed.Load() {
+			return e.errClosed()
+		}
 		c.mu.RLock()
 		_, _, spent := c.stats.Shards[i].TombstoneIndex.First()
 		c.mu.RUnlock()

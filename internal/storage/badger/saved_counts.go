@@ -51,7 +51,7 @@ func (s *store) dropCounts() {
 
 // savedCounts returns the stats that were saved for the state that is being loaded, or nil.
 func (c *content) savedCounts() *stats.Store {
-	if c.inMemory || c.safeFile.Found.Seq != c.readSeq.Load() {
+	if c.inMemory || c.monitor.Unchecked() || c.safeFile.Found.Seq != c.readSeq.Load() {
 		return nil
 	}
 	f, err := stats.DecodeCounted(progress.ReadCounts(c.dir, c.safeFile.Found))

@@ -3,6 +3,7 @@ package badger
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"time"
@@ -126,7 +127,8 @@ func (e *Engine) scrubIndex(c *content) error {
 	}
 	sound, err := e.checkIndex(c)
 	if err == nil && !sound {
-		err = diskerr.Damaged("%s: the key index does not match the data", c.dir)
+		err = fmt.Errorf("%w: %s: the key index does not match the data; open the node again, "+
+			"which builds it anew", storage.ErrDamaged, c.dir)
 	}
 	return err
 }

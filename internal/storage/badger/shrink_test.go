@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
-// shortValues is a store of 14 MB in short values, on three levels.
+// shortValues is a store of 14 MB in short values, on several levels.
 type shortValues struct {
 	longValues
 	o    Options

@@ -252,6 +252,11 @@ func TestBatchLimits(t *testing.T) {
 					b.Set([]byte("half"), make([]byte, kv.MaxValueSize/2+1<<20))
 				}
 			},
+			"keys too long together": func(b *kv.Batch) {
+				for _, k := range numberedKeys(257, kv.MaxKeySize) {
+					b.Delete(k)
+				}
+			},
 			"a key too long": func(b *kv.Batch) {
 				b.Delete([]byte("small"))
 				b.Set(make([]byte, kv.MaxKeySize+1), nil)

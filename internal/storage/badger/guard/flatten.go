@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
@@ -75,7 +76,7 @@ func (w *Monitor) beforeStep() {
 		return
 	}
 	db := w.db.Load()
-	level, bytes := nextStep(db.Tables(), db.Opts())
+	level, bytes := nextStep(db.Levels(), db.Tables())
 	if level == 0 {
 		f.topSteps++
 	}
@@ -95,23 +96,22 @@ func (w *Monitor) beforeStep() {
 }
 
 // nextStep returns the level that Flatten compacts next, and how many bytes of tables it merges at
-// most. The tables are in the order of their levels, and there is one at least.
-func nextStep(tables []badger.TableInfo, o badger.Options) (level int, bytes int64) {
-	levels := make([][]badger.TableInfo, o.MaxLevels+1)
-	for _, t := range tables {
-		levels[t.Level] = append(levels[t.Level], t)
+// most. The database has a table.
+func nextStep(levels []badger.LevelInfo, all []badger.TableInfo) (level int, bytes int64) {
+	tables := make([][]badger.TableInfo, len(levels)+1)
+	for _, t := range all {
+		tables[t.Level] = append(tables[t.Level], t)
 	}
-	if level = tables[0].Level; level > 0 {
-		return level, oldestWithOverlap(levels[level], levels[level+1])
+	level = slices.IndexFunc(tables, func(list []badger.TableInfo) bool { return len(list) > 0 })
+	if level > 0 {
+		return level, oldestWithOverlap(tables[level], tables[level+1])
 	}
-	// Level 0 goes into the highest level that has tables. If that is larger than a base level, and
-	// the last one, it goes into the empty level above.
-	for i := 1; i < o.MaxLevels && bytes == 0; i++ {
-		if bytes = sizeOf(levels[i]); i == o.MaxLevels-1 && bytes > o.BaseLevelSize {
-			bytes = 0
+	for _, l := range levels {
+		if l.Level == 0 || l.IsBaseLevel {
+			bytes += l.Size
 		}
 	}
-	return 0, bytes + sizeOf(levels[0])
+	return 0, bytes
 }
 
 // oldestWithOverlap returns the size of the upper table that Badger picks, together with the lower
@@ -136,11 +136,4 @@ func oldestWithOverlap(upper, lower []badger.TableInfo) (most int64) {
 		most = max(most, sum)
 	}
 	return most
-}
-
-func sizeOf(tables []badger.TableInfo) (sum int64) {
-	for _, t := range tables {
-		sum += int64(t.OnDiskSize)
-	}
-	return sum
 }

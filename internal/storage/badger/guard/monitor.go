@@ -34,6 +34,8 @@ type Monitor struct {
 	db      atomic.Pointer[badger.DB] // nil while it is being opened
 	fault   atomic.Pointer[error]
 
+	unchecked atomic.Bool
+
 	flattening atomic.Pointer[flattening] // nil: none is under way
 	flattener  sync.WaitGroup
 
@@ -93,6 +95,10 @@ func NewMonitor(
 
 // Opened gives the monitor its database, once that is open.
 func (w *Monitor) Opened(db *badger.DB) { w.db.Store(db) }
+
+// Unchecked reports whether a compaction has ended while the database was being opened. Only a
+// count of the keys can tell whether it has lost a table.
+func (w *Monitor) Unchecked() bool { return w.unchecked.Load() }
 
 // Compactions returns how many compactions have ended.
 func (w *Monitor) Compactions() int {
@@ -179,7 +185,10 @@ func (w *Monitor) done(compactor int) {
 	delete(w.running, compactor)
 	w.checked++
 	w.mu.Unlock()
-	if c == nil || db == nil { // while the database is being opened, Open counts what is there
+	if c != nil && db == nil {
+		w.unchecked.Store(true)
+	}
+	if c == nil || db == nil {
 		return
 	}
 	if lost := c.lost(); lost > 0 {
