@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -79,8 +80,8 @@ func TestPowerLoss(t *testing.T) {
 func liveOnce(
 	t *testing.T, v *volume, policy int, rnd *rand.Rand,
 ) (found, acked [powerWriters]int) {
-	ctx, kill := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer kill()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
 	node := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestPowerLoss$",
 		"-power.dir", filepath.Join(v.dir, "node"), "-power.policy", strconv.Itoa(policy))
 	var said bytes.Buffer
@@ -117,12 +118,11 @@ func liveOnce(
 		}
 	})
 	err = v.inside(func() error { return writeSomeBack(v.dir, rnd) })
-	cutErr := v.cutPower()
-	kill()
+	// The process must not outlive its disk: a flush that the shutdown cuts short may succeed.
+	err = errors.Join(err, node.Process.Kill(), v.cutPower())
 	rest.Wait()
 	_ = node.Wait() // it was killed
 	must(t, err)
-	must(t, cutErr)
 	return found, acked
 }
 
