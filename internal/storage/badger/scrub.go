@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
@@ -35,8 +36,12 @@ const (
 	suspectFile = "SUSPECT"
 )
 
-// checksValues reports whether Open reads all long values.
+// checksValues reports whether Open reads all long values. That takes a pass over the keys, however
+// few the values are.
 func (c *content) checksValues() bool {
+	if !c.doubted && progress.ReadCounts(c.dir, c.safeFile.Found) != nil {
+		return false
+	}
 	logs, err := vlog.List(c.dir)
 	total := int64(0)
 	for _, info := range logs {
