@@ -17,7 +17,7 @@ const (
 
 	discarded = "EXECABORT Transaction discarded because of"
 	tooMuch   = "too much for one atomic step: at most 8192 reads and writes of keys, " +
-		"1 MiB of keys and small values, and 64 MiB in all"
+		"8 MiB of keys, and 64 MiB in all"
 )
 
 var transactionCommands = []command{

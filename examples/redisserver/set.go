@@ -156,7 +156,7 @@ func cmdMSet(c *client, args [][]byte) {
 	}
 	keys := func() [][]byte { return commands["mset"].keys(args) }
 	if err := c.setKeys(&b, keys); errors.Is(err, kv.ErrTooLarge) {
-		c.Fail("ERR too much for one atomic command: at most 8192 keys and 1 MiB, " +
+		c.Fail("ERR too much for one atomic command: at most 8192 keys and 64 MiB, " +
 			"or keys and values that are too long")
 	} else {
 		c.setDone(err)

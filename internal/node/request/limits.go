@@ -12,8 +12,8 @@ import (
 // Limits of one write, the same for every engine and node.
 const (
 	MaxBatchOps = 8192
-	// maxKeyBytes bounds the keys together. On disk, long keys take up to eight times their size for
-	// a while, also when they are deleted. That must fit into the space that is kept free.
+	// maxKeyBytes bounds the keys together. On disk, long keys take up to eight times their size
+	// for a while, also when they are deleted. That must fit into the space that is kept free.
 	maxKeyBytes = 8 << 20
 	// maxEntry bounds the encoding of one entry of the log, which has to travel in one frame. The
 	// largest record fits.
