@@ -117,7 +117,7 @@ func (e *Engine) commitRun(
 	c *content, run []*queue.Entry, bytes int64, lsn cluster.LSN,
 ) (at journal.Position, err error) {
 	if e.spaceSample.Due(2*bytes, e.o.MinFree) { // it goes into the database too
-		if err := e.space.Need(max(e.o.MinFree/2, e.o.MinFree/4+2*bytes)); err != nil {
+		if err := e.space.Need(e.o.MinFree/2 + 2*max(0, bytes-maxRun)); err != nil {
 			return at, err
 		}
 		e.spaceSample = datadir.SpaceSample{At: time.Now(), Free: e.space.Free.Load()}

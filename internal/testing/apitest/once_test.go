@@ -186,7 +186,10 @@ func TestReceiptsAreHiddenAndBackedUp(t *testing.T) {
 	})
 }
 
-func TestOnceOutlastsARestart(t *testing.T) {
+// It runs in virtual time, because Status waits only half a second for a store that is behind.
+func TestOnceOutlastsARestart(t *testing.T) { bubble(t, testOnceOutlastsARestart) }
+
+func testOnceOutlastsARestart(t *testing.T) {
 	dir, once := t.TempDir(), kv.Once(kv.NewRequestID())
 	var b kv.Batch
 	for i := range kv.MaxBatchOps { // the receipt has room beside the largest batch

@@ -22,8 +22,8 @@ import (
 //	below 2     writes are refused; deletions are accepted, and free space
 //	below 1     deletions are refused, too
 //	below 3/4   entries no longer expire
-//	below 1/2   nothing is committed any more: a replica that applies a log is Failed. For a
-//	            very large entry that comes earlier: it must leave 1/4
+//	below 1/2   nothing is committed any more: a replica that applies a log is Failed. An
+//	            entry of more than a MiB needs twice its size on top
 //	below 1/4   compactions wait, because they need space before they free any
 
 // Space is what the engine knows about the disk.
