@@ -103,12 +103,15 @@ func TestDamageInARunningHost(t *testing.T) {
 		must(c.T, n.Set(c.Context(), key, value))
 		time.Sleep(time.Second) // until the store has noted the commit point
 		flipByte(c.T, c.storeFile(bad, "*.vlog"))
-		_, err := n.Get(c.Context(), key)
-		fails(c.T, err, kv.ErrDamaged)
+		// If the failover is quick, the new primary answers this very read.
+		got, err := n.Get(c.Context(), key)
+		if err != nil || !bytes.Equal(got, value) {
+			fails(c.T, err, kv.ErrDamaged)
+		}
 		time.Sleep(10 * time.Second)
 		c.hasAsides(bad, 1)
 		must(c.T, c.up[bad].Ready(c.within(5*time.Minute)))
-		got, err := n.Get(c.Context(), key)
+		got, err = n.Get(c.Context(), key)
 		if err != nil || !bytes.Equal(got, value) {
 			c.Fatalf("the value has %d bytes: %v", len(got), err)
 		}

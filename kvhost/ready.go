@@ -141,7 +141,8 @@ func (h *Host) unready() error {
 			return err
 		}
 	}
-	return cmp.Or(h.awaitsLevel(v), h.awaitsPeers(v))
+	// Some obstacles show only in a view that knows this process, and v may be the first such view.
+	return cmp.Or(h.obstacle(), h.awaitsLevel(v), h.awaitsPeers(v))
 }
 
 // awaitsVote reports whether this is a peer that is about to get a vote. A new peer gets none while

@@ -210,7 +210,9 @@ func TestStarvedHostIsGivenNoGroupBack(t *testing.T) {
 func TestSidelinedReplicaOutlastsAHandOver(t *testing.T) {
 	withLoadedHosts(t, nil, func(c *loaded) {
 		primary, other, slow := c.roles()
-		c.lasts(3*time.Second, delayOf{slow: starvedDelay})
+		// A starved host that leads the voters gives that up after 3 s. A hand-over at the same
+		// moment would be cancelled, because the new leader has not seen the lease come back.
+		c.lasts(5*time.Second, delayOf{slow: starvedDelay})
 		must(c.T, c.up[primary].Node().HandOver(c.within(time.Minute), other))
 		time.Sleep(time.Second)
 		c.inSync(other, primary)
