@@ -9,8 +9,8 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// The database lags behind the journal by some milliseconds. Get and GetMany make up for that with
-// the pending changes. All other readers have the writer catch up first.
+// The database lags behind the journal by about 50 ms. Get and GetMany make up for that with the
+// pending changes. All other readers have the writer catch up first.
 
 // catchUp returns when the database has all that was committed before the call.
 func (e *Engine) catchUp() error { return e.catchUpUntil(nil) }

@@ -13,7 +13,7 @@
 // database's directory. The run is then committed. Meanwhile the next run gathers, so many writers
 // share a commit.
 //
-// Another goroutine, the writer, stores what is committed in the database, after some milliseconds
+// Another goroutine, the writer, stores what is committed in the database, after 50 ms
 // or a megabyte. Until then, a change is also in a map of its shard. [Engine.Current] and point
 // reads look there. All other readers have the writer catch up first (catchup.go). The writer also
 // does the jobs that change the database without a log entry, while nothing is committed.

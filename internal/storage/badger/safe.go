@@ -21,6 +21,8 @@ const (
 	// A new safe position is due after safeBytes, or after safeAfter.
 	safeBytes = 16 << 20
 	safeAfter = 10 * time.Second
+	// A change counts as at least changeBytes, because a recovery looks up its key several times.
+	changeBytes = 512
 	// journalFlushEvery is the longest that the journal stays unflushed.
 	journalFlushEvery = time.Second
 	// progressFlushEvery bounds how far PROGRESS is behind after a loss of power, with SyncAlways.

@@ -109,9 +109,13 @@ func (e *Engine) giveWriter(f func() error) (late <-chan struct{}, err error) {
 func (e *Engine) store() error {
 	e.backlog.Store(func(l *queue.Load) error {
 		c := e.cur.Load()
+		changes := int64(0)
+		for _, entry := range l.Entries {
+			changes += int64(len(entry.Changes))
+		}
 		stored := func(entries []*queue.Entry) {
 			if c.base.LSN == l.LSN { // at once, or the stats would rarely be those of the offer
-				c.at, c.unsafeBytes = l.At, c.unsafeBytes+l.Bytes
+				c.at, c.unsafeBytes = l.At, c.unsafeBytes+max(l.Bytes, changes*changeBytes)
 				e.offer(c)
 			}
 			e.settle(entries)

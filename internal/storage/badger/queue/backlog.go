@@ -12,7 +12,8 @@ import (
 
 const (
 	// storeAfter and storeBytes are for how long and how much may gather before it is stored.
-	storeAfter = 5 * time.Millisecond
+	// Large loads take less processor time. But a scan waits for the load that has gathered.
+	storeAfter = 50 * time.Millisecond
 	storeBytes = 1 << 20
 	// With maxBytes the backlog is full, and after maxAge it is overdue.
 	maxBytes = 4 << 20
