@@ -25,7 +25,7 @@ func BackupDir(ctx context.Context, n *Node, dir string, opts ...BackupOption) (
 		}
 	}
 	fill := func(d *backupset.Draft) error {
-		d.Cut = true
+		d.Cut, d.Placement = true, n.View().Placement
 		_, err := n.BackupCluster(ctx, d.Since(), func(id cluster.GroupID) (io.WriteCloser, error) {
 			return d.Create(id, n.View().Groups[id].Name)
 		})

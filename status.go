@@ -204,8 +204,11 @@ type TransactionStatus struct {
 	OldestHome   cluster.Slot
 }
 
-// ArchiveStatus is the state of the cluster's continuous backup. It is zero unless kvarchive.Run
-// was called with this node. Of several archives, it shows the one that is most overdue.
+// ArchiveStatus is the state of the cluster's continuous backup. A node knows it if kvarchive.Run
+// was called with it, or if it is the primary that has the archive's keys. Otherwise it is zero. Of
+// several archives, it shows the one that most needs an operator.
+//
+// The archive is good while Age is at most WarnAfter, and Trouble is empty.
 type ArchiveStatus struct {
 	Name    string
 	LastCut time.Time // when the last good cut began; zero: there was none
@@ -214,7 +217,12 @@ type ArchiveStatus struct {
 	Age       time.Duration
 	WarnAfter time.Duration // the Age from which the archive is late
 	Holder    string        // the node that made the last attempt
-	Failure   string        // why that has failed; "" if it has not
+	Failure   string        // why that has failed; otherwise the same as Trouble
+	// Trouble says what is wrong apart from the cuts: files were lost or damaged, or a check, a
+	// drill, a merge or the removal of old cuts fails.
+	Trouble string
+	Checked time.Time // when all files of the latest cut were last read back and found intact
+	Drilled time.Time // when a drill last restored a cut: see kvarchive.Options.DrillDir
 }
 
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/packed"
 )
 
 // Summary says what a backup is of, and how large it is. While the backup is being read, it holds
@@ -77,11 +78,26 @@ func (c *counter) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// NewBackupReader returns a reader for the backup in r, which it reads to the end. It ignores
+// unpacked gives the faults of a packed file the errors of this package.
+type unpacked struct{ r io.Reader }
+
+func (u unpacked) Read(b []byte) (int, error) {
+	n, err := u.r.Read(b)
+	switch {
+	case errors.Is(err, packed.ErrDamaged):
+		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+	case err == packed.ErrKey: //nolint:errorlint // a wrong key of the caller's reader is no fault
+		err = fmt.Errorf("%w: %w", ErrFormat, err)
+	}
+	return n, err
+}
+
+// NewBackupReader returns a reader for the backup in r, which it reads to the end. The backup may
+// be compressed with zstd. Sizes and offsets are then those of its content. The reader ignores
 // Limits.Tag, because files may have any tag.
 func NewBackupReader(r io.Reader, l Limits) *BackupReader {
 	l.AnyTag = true
-	b := &BackupReader{in: counter{r: bufio.NewReaderSize(r, 64<<10)}}
+	b := &BackupReader{in: counter{r: bufio.NewReaderSize(unpacked{packed.Open(r, nil)}, 64<<10)}}
 	b.r = NewReader(NewFileSource(&b.in, l), l)
 	return b
 }
@@ -133,7 +149,8 @@ func (b *BackupReader) check(s *Section) error {
 	case HeaderSection:
 		h := &s.Header
 		b.sum.Cluster, b.sum.History, b.sum.Since, b.sum.Bytes, b.sum.Entries = h.Cluster, h.History, h.Since, h.Bytes, h.Entries
-		if len(h.Shards) != cluster.NumShards || len(h.History.Reigns) == 0 {
+		if len(h.Shards) == 0 || h.Since == 0 && len(h.Shards) != cluster.NumShards ||
+			len(h.History.Reigns) == 0 {
 			return fmt.Errorf("%w: it is of %d shards and %d terms", ErrNotBackup, len(h.Shards),
 				len(h.History.Reigns))
 		}
@@ -151,16 +168,16 @@ func (b *BackupReader) checkShard(h *ShardHeader) error {
 	if b.shards++; b.shards == 1 {
 		b.sum.LSN = h.LSN
 	}
-	kind := Full
-	if b.sum.Since > 0 {
-		kind = Delta
+	kind, above := Full, cluster.LSN(0)
+	if b.sum.Since > 0 && h.Kind == Delta {
+		kind, above = Delta, b.sum.Since
 	}
 	switch {
 	case !b.slotted:
 		return fmt.Errorf("%w: it does not say which slots the group held", ErrNotBackup)
 	case h.LSN != b.sum.LSN:
 		return fmt.Errorf("%w: shard %d is at LSN %d, the first one at %d", ErrNotBackup, h.Shard, h.LSN, b.sum.LSN)
-	case h.Kind != kind || h.Above != b.sum.Since || h.LSN < h.Above || h.Resume:
+	case h.Kind != kind || h.Above != above || h.LSN < b.sum.Since || h.Resume:
 		return fmt.Errorf("%w: shard %d is %s from LSN %d to %d, in a backup since %d", ErrNotBackup, h.Shard, h.Kind, h.Above, h.LSN, b.sum.Since)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -227,10 +228,18 @@ func TestNotABackup(t *testing.T) {
 		return plan{header: checkpoint.Header{History: history(), Since: 50, Shards: all}, slots: true, shard: func(*checkpoint.ShardHeader) {}}
 	}
 	for name, change := range map[string]func(p *plan){
-		"good":           func(*plan) {},
-		"without slots":  func(p *plan) { p.slots = false },
-		"no history":     func(p *plan) { p.header.History = cluster.History{} },
-		"shard missing":  func(p *plan) { p.header.Shards = all[:255] },
+		"good":                  func(*plan) {},
+		"without slots":         func(p *plan) { p.slots = false },
+		"no history":            func(p *plan) { p.header.History = cluster.History{} },
+		"no shard":              func(p *plan) { p.header.Shards = nil },
+		"good, with few shards": func(p *plan) { p.header.Shards = all[7:9] },
+		"good, with a full shard": func(p *plan) {
+			p.shard = func(h *checkpoint.ShardHeader) { h.Kind, h.Above = checkpoint.Full, 0 }
+		},
+		"shard missing in a full one": func(p *plan) {
+			p.header.Since, p.header.Shards = 0, all[:255]
+			p.shard = func(h *checkpoint.ShardHeader) { h.Kind, h.Above = checkpoint.Full, 0 }
+		},
 		"another LSN":    func(p *plan) { p.shard = func(h *checkpoint.ShardHeader) { h.LSN += cluster.LSN(h.Shard / 255) } },
 		"full shard":     func(p *plan) { p.shard = func(h *checkpoint.ShardHeader) { h.Kind = checkpoint.Full } },
 		"other mark":     func(p *plan) { p.shard = func(h *checkpoint.ShardHeader) { h.Above-- } },
@@ -260,7 +269,7 @@ func TestNotABackup(t *testing.T) {
 			if _, err := readFile(file.Bytes(), checkpoint.Limits{AnyTag: true}); err != nil {
 				t.Fatalf("not even a checkpoint: %v", err)
 			}
-			if name == "good" {
+			if strings.HasPrefix(name, "good") {
 				_, err := verifyFile(file.Bytes())
 				must(t, err)
 				return

@@ -77,11 +77,15 @@
 //
 // A backup is a checkpoint file that meets further conditions, which a [BackupReader] checks:
 //
-//   - It holds every shard, all of them at one LSN.
+//   - It holds every shard, all of them at one LSN. An incremental one of an archive leaves out
+//     shards without changes, but not all.
 //   - It is full or incremental. In a full backup, the header's "LSN that the receiver has to hold
-//     already" is 0. An incremental one holds, for every shard, a delta above that LSN.
+//     already" is 0. An incremental one holds a delta above that LSN for each shard. From
+//     feature level 6 on, it may hold a shard in full instead, which replaces what was there.
 //   - It names the slots of the group.
 //   - Nothing follows its end.
+//
+// The whole file may be compressed with zstd, with a window of at most 8 MiB.
 //
 // [Verify] reads a backup and reports what it is of, or where the first damage lies.
 //

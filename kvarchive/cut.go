@@ -1,17 +1,20 @@
 package kvarchive
 
 import (
-	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/packed"
 )
 
 const (
@@ -19,41 +22,59 @@ const (
 	// So the usual cut lets go of the primaries' captures before it calls the store.
 	cutBuffer  = 16 << 20
 	fileBuffer = 256 << 10
-
-	restFactor = 20
-	// A full file is rare, and a long rest after it would be a long gap in the archive.
-	maxRestAfterFull = time.Minute
+	// parallelPuts is how many of these files are stored at a time.
+	parallelPuts = 8
 )
+
+// errNewGroup ends a cut whose view was too old. With the next one, the group's file is a step.
+var errNewGroup = errors.New("the groups have changed during the cut")
 
 // cut is one attempt.
 type cut struct {
 	*holder
 	earlier map[cluster.GroupID]chain // on which its files may build
+	since   map[cluster.GroupID]kv.Version
 	uploads []*upload
-	puts    sync.WaitGroup
-	held    int // bytes in the buffers of uploads
 
 	captured time.Time     // a moment after that of the cut; zero if there was none
 	pinned   time.Duration // for which the primaries kept their captures
-	waited   time.Duration // for the store, of that time
-	full     bool          // a file is full
+	changed  bool          // it differs from the last cut
+	merged   bool          // it has dealt with the merge that has ended
 }
 
 func newCut(h *holder) *cut {
-	c := &cut{holder: h, earlier: map[cluster.GroupID]chain{}}
-	groups := h.node.View().Groups
-	for _, old := range h.chains {
-		if groups[old.Group].Slots.Equal(old.Slots) && !old.spent() {
-			c.earlier[old.Group] = old
+	c := &cut{holder: h, earlier: map[cluster.GroupID]chain{},
+		since: map[cluster.GroupID]kv.Version{}, merged: h.merge.hasEnded()}
+	for id, g := range h.node.View().Groups {
+		if old, ok := h.chainFor(g.Slots); ok {
+			c.earlier[id], c.since[id] = old, old.Version
+			if v, ok := h.seen[old.Group]; ok && v.LSN() > old.Version.LSN() {
+				c.since[id] = v
+			}
 		}
 	}
 	return c
 }
 
+// chainFor returns the chain that a group with these slots may continue: its own, or after a split
+// that of its parent. The primary finds out whether that is a part of its history.
+func (h *holder) chainFor(slots cluster.SlotSet) (chain, bool) {
+	for _, old := range h.last.Chains {
+		if !slots.IsEmpty() && slots.Minus(old.Slots).IsEmpty() {
+			return old, !old.isEnded() && !slices.Contains(h.state.Broken, old.Group) &&
+				h.last.Key == packed.KeyOf(h.Cipher)
+		}
+	}
+	return chain{}, false
+}
+
 // make stores the files of the cut, and returns its manifest.
 func (c *cut) make(ctx context.Context) (m manifest, err error) {
-	m = manifest{Format: manifestFormat, Began: time.Now().UTC(),
-		cutName: cutName{Timeline: c.state.Timeline, Number: c.last.Number + 1, Attempt: c.attempt}}
+	p := c.node.View().Placement
+	m = manifest{Format: manifestFormat, Began: time.Now().UTC(), origin: c.state.origin,
+		cutName: cutName{Timeline: c.state.Timeline, Number: c.last.Number + 1, Attempt: c.attempt},
+		Before:  c.news.LastCut, Key: packed.KeyOf(c.Cipher),
+		Placement: placement{p.Copies, p.Spread, p.Floor}}
 	if err := c.capture(ctx); err != nil {
 		return m, err
 	}
@@ -65,33 +86,53 @@ func (c *cut) make(ctx context.Context) (m manifest, err error) {
 	if restored != c.state.Restored {
 		return m, errRestored
 	}
+	if err := c.storeBuffered(ctx); err != nil {
+		return m, err
+	}
 	for _, u := range c.uploads {
-		next, err := c.finish(ctx, u)
-		if err != nil {
-			return m, err
-		}
-		next.Name = u.groupName
-		m.Chains, m.Cluster = append(m.Chains, next), u.head.Cluster
+		m.Chains, m.Cluster = append(m.Chains, c.chainAfter(u)), u.head.Cluster
+	}
+	c.changed = c.changed || len(m.Chains) != len(c.last.Chains) ||
+		m.Placement != c.last.Placement
+	m.Stretch = stretch{m.Number, m.Time}
+	if m.Number > 1 && onlyAdds(m, c.last) {
+		m.Stretch = c.last.Stretch
 	}
 	return m, nil
 }
 
+// onlyAdds reports whether a cut has all files of the one before.
+func onlyAdds(m, before manifest) bool {
+	has := runsOf(m.Chains)
+	return !slices.ContainsFunc(before.Chains, func(c chain) bool {
+		return slices.ContainsFunc(c.Runs, func(r run) bool { return !has.holds(r) })
+	})
+}
+
 func (c *cut) capture(ctx context.Context) error {
-	defer c.puts.Wait()
+	var puts sync.WaitGroup
+	defer puts.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	since := map[cluster.GroupID]kv.Version{}
-	for id, old := range c.earlier {
-		since[id] = old.Version
-	}
-	_, err := c.node.BackupCluster(ctx, since, func(id cluster.GroupID) (io.WriteCloser, error) {
+	space := cutBuffer
+	_, err := c.node.BackupCluster(ctx, c.since, func(id cluster.GroupID) (io.WriteCloser, error) {
 		if c.captured.IsZero() {
 			c.captured = time.Now()
 		}
-		u := &upload{cut: c, ctx: ctx, groupName: c.node.View().Groups[id].Name}
-		u.fileID = fileID{id, c.attempt}
+		g := c.node.View().Groups[id]
+		if _, could := c.chainFor(g.Slots); could && c.since[id].IsZero() {
+			return nil, errNewGroup
+		}
+		u := &upload{store: c.store, timeline: c.state.Timeline, packer: &c.packer, space: &space,
+			group: id, groupName: g.Name, on: c.earlier[id], since: c.since[id],
+			name: func(isFull bool) file {
+				if isFull {
+					return c.nextFile(id, full)
+				}
+				return c.nextFile(id, step)
+			}}
 		c.uploads = append(c.uploads, u)
-		return u, nil
+		return u.begin(ctx, &puts), nil
 	})
 	if !c.captured.IsZero() {
 		c.pinned = time.Since(c.captured)
@@ -99,56 +140,63 @@ func (c *cut) capture(ctx context.Context) error {
 	return err
 }
 
-// finish stores a file that is still in memory, if it is needed. It returns the group's chain.
-func (c *cut) finish(ctx context.Context, u *upload) (chain, error) {
-	next := c.earlier[u.group]
-	if u.stream == nil {
-		if err := u.readHead(); err != nil {
-			return next, err
-		}
-		if u.head.Since > 0 && u.head.Slots.Equal(next.Slots) && u.head.Cluster == c.last.Cluster &&
-			!hasChanges(u.buffer) {
-			return next, nil
-		}
-		err := c.store.Put(ctx, u.object(c.state.Timeline), bytes.NewReader(u.buffer))
-		if err != nil {
-			return next, err
-		}
-	}
-	if u.head.Since == 0 {
-		next = chain{Group: u.group, First: c.attempt, FullBytes: u.size}
-	}
-	next.Slots, next.Version, next.Last = u.head.Slots, u.head.Version(), c.attempt
-	next.Files, next.Bytes = next.Files+1, next.Bytes+u.size
-	return next, nil
+// isNeeded reports whether a file that is complete changes what its chain restores.
+func (c *cut) isNeeded(u *upload) bool {
+	on, head := u.on, u.head
+	return u.isStreamed() || on.Group != u.group || !head.Slots.Equal(on.Slots) ||
+		head.Cluster != c.last.Cluster || u.changes && head.Version() != on.Version
 }
 
-// hasChanges reports whether an incremental file holds more than the archive itself has written:
-// its keys, its lock, and the receipts of these writes.
-func hasChanges(content []byte) bool {
-	ownSlot := cluster.KeySlot([]byte(ownTag))
-	for in := checkpoint.NewBackupReader(bytes.NewReader(content), checkpoint.Limits{}); ; {
-		s, err := in.Next()
-		if err != nil {
-			return err != io.EOF
-		}
-		for data := s.Data; len(data) > 0; {
-			r, size, err := record.Decode(data)
-			own := isOwnKey(r.Key) || record.Hidden(r.Slot, r.Key)
-			if err != nil || r.Slot != ownSlot || !own {
-				return true
-			}
-			data = data[size:]
+// storeBuffered stores the files that are still in memory, and are needed.
+func (c *cut) storeBuffered(ctx context.Context) error {
+	for _, u := range c.uploads {
+		// The chain may hold old data of these slots, which would count again.
+		if gained := u.head.Slots.Minus(u.on.Slots); !u.isFull() && !gained.IsEmpty() {
+			return fmt.Errorf("%w: one has got the slots %s", errNewGroup, gained)
 		}
 	}
+	puts, ctx := errgroup.WithContext(ctx)
+	puts.SetLimit(parallelPuts)
+	for _, u := range c.uploads {
+		if u.needed = c.isNeeded(u); u.needed && !u.isStreamed() {
+			u.file = u.name(u.isFull())
+			puts.Go(func() error { return u.putBuffer(ctx) })
+		}
+	}
+	return puts.Wait()
 }
 
-// rest returns how long the cluster is left alone after the cut. Waiting for the store is no work
-// for the cluster. But the primaries keep their captures for half of the time at most.
-func (c *cut) rest(failure error) time.Duration {
-	rest := restFactor * (c.pinned - c.waited)
-	if c.full && failure == nil {
-		rest = min(rest, maxRestAfterFull)
+// chainAfter returns the chain of a group in this cut.
+func (c *cut) chainAfter(u *upload) chain {
+	next := u.on
+	var added []run
+	if u.needed {
+		added, c.changed = []run{u.run()}, true
+		next.Excess = next.Excess || !u.head.Slots.Equal(next.Slots)
+		next = next.with(added...)
 	}
-	return max(rest, c.pinned)
+	if c.merged {
+		if runs, ok := c.merge.replacement(u, added); ok {
+			excess := next.Excess && runs[0] == next.Runs[0]
+			next, c.changed = chain{}.with(runs...), true
+			next.Excess = excess
+		}
+	}
+	next.Group, next.Name, next.Slots = u.group, u.groupName, u.head.Slots
+	return next
+}
+
+// settle tells the holder of a cut that counts.
+func (c *cut) settle() {
+	clear(c.seen)
+	for _, u := range c.uploads {
+		if u.needed {
+			c.merge.note(u.run())
+		} else if u.on.Version.LSN() > 0 { // a file since LSN 0 is a full one
+			c.seen[u.group] = u.head.Version()
+		}
+	}
+	if c.merged {
+		c.endMerge()
+	}
 }

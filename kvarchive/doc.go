@@ -3,18 +3,26 @@
 //
 // Call [Run] on each host. One of them saves a cut every few seconds: all groups as they were at
 // one moment. [Dir] is the [Store] for a directory, and package archivetest checks other stores.
-// [Moments] lists the cuts, [Find] chooses one, and [Fetch] writes it as a backup for kvctl.
+// [Moments] lists the cuts, [Find] chooses one, [Verify] checks it, and [Fetch] writes it as a
+// backup for kvctl. Package kvage encrypts an archive.
 //
 // # What is stored
 //
 //	cuts/TIMELINE/TIME_NUMBER_ATTEMPT.json     the manifest of a cut
-//	data/TIMELINE/GROUP_ATTEMPT_PREVIOUS       a checkpoint file of one group
+//	cuts/TIMELINE/last.json                    the number of the last cut, and until when it held
+//	data/TIMELINE/GROUP_ATTEMPT_KIND           a checkpoint file of one group, compressed with zstd
 //
-// A timeline is the life of a cluster from its first cut, or from a restore. A cluster touches only
-// its present timeline. An attempt is the token of the lock, a random word, and a count. So no two
-// files ever get the same name. PREVIOUS is the attempt of the file that this one continues, or
-// "full". A manifest names only the ends of each chain, so its size does not depend on their
-// length. It is JSON, in format 1.
+// A timeline is the life of a cluster from its first cut, or from a restore. An attempt is the
+// token of the lock, a random word, and a count. So no two files ever get the same name.
+//
+// A cut has a chain of files for each group: a full file, a few merged ones, and then a step for
+// each cut in which the group has changed. A manifest lists runs of consecutive files, each with
+// one checksum, so it stays small. It is JSON in format 2, and ends with a checksum of its own.
+// Format 1 is still read.
+//
+// When a chain has grown long, the holder saves the group again beside the cuts: in full, or since
+// an earlier file of the chain. A later cut takes that file in place of those that it covers. The
+// data comes from the cluster and not from the store, so hosts need no key to decrypt.
 //
 // In the cluster, the archive has keys that begin with "kvarchive:" and "kvlock:{kvarchive}".
 //

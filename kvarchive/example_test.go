@@ -3,9 +3,11 @@ package kvarchive_test
 import (
 	"context"
 	"log"
+	"os"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 )
 
@@ -33,4 +35,14 @@ func ExampleFetch() {
 	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+func ExampleCipher() {
+	var n *kv.Node
+	ctx, store := context.Background(), kvarchive.Dir("/mnt/archive")
+	cipher, err := kvage.New(kvage.Keys{Public: os.Getenv("BACKUP_PUBLIC_KEY")})
+	if err != nil {
+		log.Fatal(err)
+	}
+	go kvarchive.Run(ctx, n, store, kvarchive.Options{Cipher: cipher})
 }

@@ -1,6 +1,7 @@
 package kvarchive
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -13,13 +14,14 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvtest"
 )
 
 func away(context.Context, string, string) error { return errAway }
 
 // atStep returns a fault that calls f at the step-th half of a Put from now on, once. A cut of two
-// groups has six.
+// groups has eight.
 func atStep(step int, f fault) fault {
 	var steps atomic.Int64
 	return func(ctx context.Context, op, name string) error {
@@ -36,7 +38,7 @@ func TestFailureAtEachStep(t *testing.T) {
 		r.options.Keep = 20 * every
 		r.run(0)
 		r.work(0, 1)
-		for step := 1; step <= 6; step++ {
+		for step := 1; step <= 8; step++ {
 			r.store.setFault(atStep(step, away))
 			r.work(0, 3)
 			r.checkNow()
@@ -53,7 +55,7 @@ func TestFailureAtEachStep(t *testing.T) {
 // The holder is stuck in a call of the store, and loses its lock. The call takes effect when the
 // next holder has swept.
 func TestFormerHolderStillWrites(t *testing.T) {
-	for _, step := range testsize.Pick([]int{3, 5}, []int{3, 5}, []int{1, 2, 3, 4, 5, 6}) {
+	for _, step := range testsize.Pick([]int{3, 7}, []int{3, 7}, []int{1, 2, 3, 4, 5, 6, 7, 8}) {
 		inRig(t, 1, 2, func(r *rig) {
 			r.options.Keep = 30 * every
 			stuck, resume := context.WithCancel(r.Context())
@@ -71,7 +73,7 @@ func TestFormerHolderStillWrites(t *testing.T) {
 			resume()
 			r.work(0, 2)
 			r.checkTidy()
-			for _, m := range r.moments()[1:4] {
+			for _, m := range r.moments() {
 				r.checkAt(m.Time, 0)
 			}
 			if n := len(timelinesOf(r.moments())); n != 1 {
@@ -82,7 +84,7 @@ func TestFormerHolderStillWrites(t *testing.T) {
 }
 
 func TestKillAtEachStep(t *testing.T) {
-	for _, step := range testsize.Pick([]int{2, 5}, []int{2, 5}, []int{1, 2, 3, 4, 5, 6}) {
+	for _, step := range testsize.Pick([]int{2, 7}, []int{2, 7}, []int{1, 2, 3, 4, 5, 6, 7, 8}) {
 		kvtest.Bubble(t, func(t *testing.T) {
 			r := newRig(t, newStore(t), 2, kvtest.Split(2))
 			r.run(1) // a replica
@@ -97,7 +99,8 @@ func TestKillAtEachStep(t *testing.T) {
 			r.Kill(1)
 			r.awaitCut(0, 2*lockTTL)
 			r.checkTidy()
-			for _, m := range r.moments()[:3] {
+			r.checkNow()
+			for _, m := range r.moments() {
 				r.checkAt(m.Time, 0)
 			}
 		})
@@ -154,10 +157,11 @@ func TestLastCutOutlivesKeep(t *testing.T) {
 // A cut finds room for only one of its files. That file goes, and later the expired cuts do.
 func TestFullStoreGetsRoomAgain(t *testing.T) {
 	inRig(t, 1, 2, func(r *rig) {
-		r.options.Keep = 10 * every
+		r.options.Keep, r.options.maxSteps = 10*every, 2
 		r.run(0)
-		r.work(0, 5)
-		r.store.locked(func() { r.store.space = r.store.used() + 60_000 })
+		r.work(0, 9)
+		step := r.store.names("_step")[0]
+		r.store.locked(func() { r.store.space = r.store.used() + len(r.store.objects[step])*3/2 })
 		r.work(0, 3)
 		if a := r.Node(0).Status().Archive; !strings.Contains(a.Failure, "full") {
 			r.Errorf("the status shows %+v", a)
@@ -185,19 +189,6 @@ func TestFailedDeletionsAreRepeated(t *testing.T) {
 			r.Errorf("%d cuts are left", len(r.moments()))
 		}
 		r.checkTidy()
-	})
-}
-
-func TestLostFileIsNoticed(t *testing.T) {
-	inRig(t, 1, 1, func(r *rig) {
-		r.pad(20, 50_000)
-		r.options.Keep = 20 * every
-		r.run(0)
-		r.work(0, 3)
-		full := r.store.names("_full")[0]
-		r.store.locked(func() { r.store.damaged = true; delete(r.store.objects, full) })
-		r.work(0, 6)
-		r.checkNow()
 	})
 }
 
@@ -266,7 +257,7 @@ func TestLargeFileAndASlowStore(t *testing.T) {
 				r.Errorf("%s: the Puts took %v; %+v", test.mode, s.pinned, a)
 			}
 		}
-		if names := r.store.names(""); len(names) > 0 {
+		if names := r.store.files(); len(names) > 0 {
 			r.Errorf("the store has %q", names)
 		}
 		s.mode.Store("deaf")
@@ -293,5 +284,44 @@ func TestOwnKeysAreThoseOfTheLock(t *testing.T) {
 		if len(own) != 3 || slices.Contains(own, false) {
 			r.Errorf("own: %v", own)
 		}
+	})
+}
+
+// S3 may take minutes to complete a large upload.
+func TestStoreThatIsSlowToComplete(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		runOn(r.T, r.Node(0), slowToComplete{r.store}, Options{Every: 20 * time.Second})
+		r.awaitCut(0, 6*time.Minute)
+	})
+}
+
+type slowToComplete struct{ Store }
+
+func (s slowToComplete) Put(ctx context.Context, name string, r io.Reader) error {
+	content, err := io.ReadAll(r)
+	if err == nil && strings.HasSuffix(name, "_full") {
+		err = wait.Sleep(ctx, 90*time.Second)
+	}
+	if err != nil {
+		return err
+	}
+	return s.Store.Put(ctx, name, bytes.NewReader(content))
+}
+
+func TestNewHolderListsNothingBeforeItsFirstCut(t *testing.T) {
+	inRig(t, 1, 2, func(r *rig) {
+		stop := r.run(0)
+		r.work(0, 3)
+		stop()
+		r.store.setFault(func(ctx context.Context, op, _ string) error {
+			if op == "list" {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		r.run(1)
+		r.work(0, 2)
+		r.store.setFault(nil)
+		r.checkNow()
 	})
 }

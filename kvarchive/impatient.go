@@ -2,21 +2,38 @@ package kvarchive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"sync/atomic"
 	"time"
 )
 
 // stallLimit is how long a store may make no progress.
 const stallLimit = time.Minute
 
-var errStalled = fmt.Errorf("%w: the store has stood still for %v",
+var errStalled = fmt.Errorf("%w: the store has stood still for %v or longer",
 	context.DeadlineExceeded, stallLimit)
 
-// impatient is a Store whose calls end when they make no progress. Get is for manifests only: all
-// of the object must arrive within the limit.
-type impatient struct{ Store }
+// impatient is a Store whose calls end when they make no progress.
+type impatient struct {
+	Store
+	// completion is how long Put may take after it has read all. Some stores then take minutes, so
+	// it doubles each time that it was too short.
+	completion *atomic.Int64
+}
+
+func newImpatient(s Store) impatient {
+	if already, ok := s.(impatient); ok {
+		return already
+	}
+	out := impatient{s, new(atomic.Int64)}
+	out.completion.Store(int64(stallLimit))
+	return out
+}
+
+const maxCompletion = time.Hour
 
 // stallWatch ends its context unless it is told of progress.
 type stallWatch struct {
@@ -28,12 +45,6 @@ type stallWatch struct {
 func watchStall(ctx context.Context) stallWatch {
 	ctx, cancel := context.WithCancelCause(ctx)
 	return stallWatch{ctx, cancel, time.AfterFunc(stallLimit, func() { cancel(errStalled) })}
-}
-
-// Write notes progress.
-func (w stallWatch) Write(b []byte) (int, error) {
-	w.timer.Reset(stallLimit)
-	return len(b), nil
 }
 
 func (w stallWatch) stop() {
@@ -55,7 +66,31 @@ func (w stallWatch) explain(call, name string, err error) error {
 func (s impatient) Put(ctx context.Context, name string, r io.Reader) error {
 	w := watchStall(ctx)
 	defer w.stop()
-	return w.explain("put", name, s.Store.Put(w.ctx, name, io.TeeReader(r, w)))
+	content := &putReader{r: r, timer: w.timer, completion: time.Duration(s.completion.Load())}
+	err := w.explain("put", name, s.Store.Put(w.ctx, name, content))
+	if errors.Is(err, errStalled) && content.ended.Load() {
+		s.completion.Store(int64(min(2*content.completion, maxCompletion)))
+	}
+	return err
+}
+
+// putReader stops the timer while the store waits for it.
+type putReader struct {
+	r          io.Reader
+	timer      *time.Timer
+	completion time.Duration
+	ended      atomic.Bool
+}
+
+func (p *putReader) Read(b []byte) (int, error) {
+	p.timer.Stop()
+	n, err := p.r.Read(b)
+	if p.ended.Store(err == io.EOF); err == io.EOF {
+		p.timer.Reset(p.completion)
+	} else {
+		p.timer.Reset(stallLimit)
+	}
+	return n, err
 }
 
 func (s impatient) Get(ctx context.Context, name string) (io.ReadCloser, error) {
@@ -65,12 +100,29 @@ func (s impatient) Get(ctx context.Context, name string) (io.ReadCloser, error) 
 		defer w.stop()
 		return nil, w.explain("get", name, err)
 	}
-	return watchedReader{r, w}, nil
+	w.timer.Stop()
+	return watchedReader{r, w, name}, nil
 }
 
+// watchedReader runs the timer only while it waits for the store.
 type watchedReader struct {
 	io.ReadCloser
 	watch stallWatch
+	name  string
+}
+
+func (r watchedReader) Read(b []byte) (int, error) {
+	r.watch.timer.Reset(stallLimit)
+	defer r.watch.timer.Stop()
+	n, err := r.ReadCloser.Read(b)
+	switch {
+	case err == nil, err == io.EOF:
+		return n, err
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		// Only the text: a connection that breaks must not look like a file that is too short.
+		err = fmt.Errorf("the download has broken off: %v", err)
+	}
+	return n, r.watch.explain("get", r.name, err)
 }
 
 func (r watchedReader) Close() error {

@@ -7,66 +7,74 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"io/fs"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/packed"
 )
 
 const (
-	manifestFormat = 1
+	manifestFormat = 2
 	maxManifest    = 4 << 20
-	maxChain       = 1000 // files
 )
 
-// manifest describes a cut.
+// manifest describes a cut. Format 1 has only the fields up to Chains.
 type manifest struct {
 	Format int `json:"format"`
 	cutName
 	Cluster string    `json:"cluster"`
 	Began   time.Time `json:"began"` // the cut holds all that was acknowledged before
-	Chains  []chain   `json:"groups"`
+	Chains  chainList `json:"groups"`
+
+	origin
+	// Before is the last time at which the cut before this one was known to be up to date.
+	Before    time.Time `json:"before,omitzero"`
+	Stretch   stretch   `json:"stretch,omitzero"`
+	Key       string    `json:"key,omitempty"` // Cipher.ID
+	Placement placement `json:"placement,omitzero"`
 }
 
-// chain is a full file of one group, and the incremental ones on top.
-type chain struct {
-	Group     cluster.GroupID `json:"id"`
-	Name      string          `json:"name"`
-	Slots     cluster.SlotSet `json:"slots"`
-	Version   kv.Version      `json:"version"` // of the last file
-	First     attempt         `json:"first"`
-	Last      attempt         `json:"last"`
-	Files     int             `json:"files"`
-	FullBytes int64           `json:"full_bytes"`
-	Bytes     int64           `json:"bytes"` // of all files
+// origin says how a timeline has begun. It is zero if the cluster knew of no earlier one.
+type origin struct {
+	Restored int64  `json:"restored,omitempty"` // node.RestoredAt, when it began
+	Follows  string `json:"follows,omitempty"`  // the timeline of which the cluster knew
+	// Upgrades is a timeline in format 1 of the same life of the cluster. Hosts of an earlier
+	// release go on with that one.
+	Upgrades string `json:"upgrades,omitempty"`
 }
 
-// spent reports whether the next file of the group is to be a full one.
-func (c chain) spent() bool { return c.Files >= maxChain || c.Bytes-c.FullBytes > c.FullBytes }
-
-// spans reports whether f may be a part of the chain.
-func (c chain) spans(f file) bool {
-	return f.group == c.Group && c.First.compare(f.attempt) <= 0 && f.attempt.compare(c.Last) <= 0
+// stretch names the first of a row of cuts that have only added files. So the last cut of a stretch
+// needs all files that the others need.
+type stretch struct {
+	Number uint64    `json:"number"`
+	Time   time.Time `json:"time"`
 }
 
-// resolve picks the chain's files, the full one first.
-func (c chain) resolve(listed map[fileID]file) ([]file, error) {
-	var files []file
-	var size int64
-	for at := c.Last; at != (attempt{}) && len(files) <= c.Files; {
-		f, ok := listed[fileID{c.Group, at}]
-		if !ok {
-			return nil, fmt.Errorf("%w: the file %s_%s is missing", kv.ErrBadBackup, c.Group, at)
-		}
-		files, size, at = append(files, f), size+f.size, f.previous
+// placement is what a restore keeps of a cluster.Placement.
+type placement struct {
+	Copies int   `json:"copies"`
+	Spread bool  `json:"spread"`
+	Floor  int64 `json:"floor"`
+}
+
+// seal returns the JSON of an object, with a checksum as its last field.
+func seal(object any) ([]byte, error) {
+	text, err := json.Marshal(object)
+	if err != nil {
+		return nil, err
 	}
-	if len(files) != c.Files || size != c.Bytes {
-		return nil, fmt.Errorf("%w: group %s has %d files of %d bytes, not %d of %d",
-			kv.ErrBadBackup, c.Group, len(files), size, c.Files, c.Bytes)
-	}
-	slices.Reverse(files)
-	return files, nil
+	return appendSeal(text[:len(text)-1]), nil
+}
+
+func appendSeal(open []byte) []byte {
+	return fmt.Appendf(open[:len(open):len(open)], `,"seal":"%x"}`, packed.SumOf(open))
+}
+
+func isSealed(text []byte) bool {
+	open := len(text) - len(appendSeal(nil))
+	return open > 0 && bytes.Equal(appendSeal(text[:open]), text)
 }
 
 // decodeManifest fails with kv.ErrBadBackup.
@@ -74,19 +82,21 @@ func decodeManifest(text []byte) (m manifest, err error) {
 	if len(text) > maxManifest {
 		return m, fmt.Errorf("%w: a manifest has at most %d bytes", kv.ErrBadBackup, maxManifest)
 	}
-	var outer struct {
-		manifest
-		Chains chainList `json:"groups"`
-	}
-	err = json.Unmarshal(text, &outer)
-	m = outer.manifest
-	m.Chains = outer.Chains
+	err = json.Unmarshal(text, &m)
 	_, named := parseCutName(m.object())
 	switch {
 	case m.Format > manifestFormat:
 		err = fmt.Errorf("a later release wrote it, in format %d", m.Format)
-	case err == nil && (m.Format < 1 || !named || len(m.Chains) == 0):
+	case err != nil:
+	case m.Format < 1 || !named || len(m.Chains) == 0:
 		err = errors.New("it lacks its format, name or groups")
+	case m.Format > 1 && !isSealed(text):
+		err = errors.New("its checksum is wrong")
+	}
+	for i, c := range m.Chains {
+		if err == nil && (m.Format == 1) != (len(c.Runs) == 0) {
+			err = fmt.Errorf("group %d is of another format", i+1)
+		}
 	}
 	if err != nil {
 		return manifest{}, fmt.Errorf("%w: manifest: %w", kv.ErrBadBackup, err)
@@ -110,8 +120,9 @@ func (l *chainList) UnmarshalJSON(text []byte) error {
 		if err := d.Decode(&c); err != nil {
 			return err
 		}
+		begins := len(c.Runs) > 0 && c.Runs[0].Kind == full || len(c.Runs) == 0 && c.links.valid()
 		if c.Slots.IsEmpty() || c.Slots.Overlaps(held) || seen[c.Group] || c.Version.IsZero() ||
-			c.Files < 1 || c.Files > maxChain || c.Last == (attempt{}) {
+			!begins {
 			return fmt.Errorf("group %d is malformed", len(*l)+1)
 		}
 		*l, held, seen[c.Group] = append(*l, c), held.Union(c.Slots), true
@@ -119,15 +130,19 @@ func (l *chainList) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-func readManifest(ctx context.Context, s Store, name string) (manifest, error) {
+func readSmall(ctx context.Context, s Store, name string) ([]byte, error) {
 	r, err := s.Get(ctx, name)
 	if err != nil {
-		return manifest{}, err
+		return nil, err
 	}
 	defer r.Close()
-	text, err := io.ReadAll(io.LimitReader(r, maxManifest+1))
+	return io.ReadAll(io.LimitReader(r, maxManifest+1))
+}
+
+func readManifest(ctx context.Context, s Store, name string) (manifest, error) {
+	text, err := readSmall(ctx, s, name)
 	if err != nil {
-		return manifest{}, fmt.Errorf("%s: %w", name, err)
+		return manifest{}, err
 	}
 	m, err := decodeManifest(text)
 	if err == nil && m.object() != name {
@@ -135,6 +150,34 @@ func readManifest(ctx context.Context, s Store, name string) (manifest, error) {
 	}
 	if err != nil {
 		return manifest{}, fmt.Errorf("%s: %w", name, err)
+	}
+	return m, nil
+}
+
+// isLost reports whether an error says that an object is damaged or missing. Otherwise the store
+// has failed.
+func isLost(err error) bool {
+	return errors.Is(err, kv.ErrBadBackup) || errors.Is(err, fs.ErrNotExist)
+}
+
+// marker is the one object of a timeline that is overwritten. It names the last cut, so that a new
+// holder need not list the others. And it shows that a cluster without writes is still alive.
+type marker struct {
+	Number  uint64    `json:"number"`
+	Attempt attempt   `json:"attempt"`
+	Until   time.Time `json:"until"` // the cut was up to date then
+}
+
+func markerObject(timeline string) string { return cutsFolder + timeline + "/last.json" }
+
+// readMarker returns zero if the marker is damaged or missing.
+func readMarker(ctx context.Context, s Store, timeline string) (m marker, _ error) {
+	text, err := readSmall(ctx, s, markerObject(timeline))
+	if err != nil && !isLost(err) {
+		return m, err
+	}
+	if !isSealed(text) || json.Unmarshal(text, &m) != nil {
+		return marker{}, nil
 	}
 	return m, nil
 }

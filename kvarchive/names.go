@@ -16,11 +16,19 @@ const (
 	dataFolder = "data/"
 	timeLayout = "20060102-150405.000"
 	noAttempt  = "full"
+
+	timelineLayout = "20060102-150405-"
 )
 
 func randomWord() string { return strings.ToLower(rand.Text()[:8]) }
 
-func newTimeline() string { return time.Now().UTC().Format("20060102-150405-") + randomWord() }
+func newTimeline() string { return time.Now().UTC().Format(timelineLayout) + randomWord() }
+
+// begunBy returns a time by which a timeline had begun, according to its name.
+func begunBy(timeline string) (time.Time, bool) {
+	t, err := time.Parse(timelineLayout, timeline[:min(len(timeline), len(timelineLayout))])
+	return t.Add(time.Second), err == nil
+}
 
 func validPart(s string) bool { return validName(s) && !strings.Contains(s, "/") }
 
@@ -99,33 +107,47 @@ func parseCutName(name string) (c cutName, ok bool) {
 	return c, ok && c.object() == name
 }
 
-// fileID tells a file from the others of its timeline.
-type fileID struct {
-	group   cluster.GroupID
-	attempt attempt
-}
+// kind says what a file of a group holds.
+type kind string
 
-// file is a checkpoint file in the store.
+const (
+	full   kind = "full"   // all entries
+	merged kind = "merged" // what has changed since a full or merged file
+	step   kind = "step"   // what has changed since the cut before
+)
+
+// file names a checkpoint file. The count of its attempt numbers the files of a holder: the steps
+// of each group by themselves, and all other files together.
 type file struct {
-	fileID
-	previous attempt // zero: the file is full
-	size     int64
+	Group   cluster.GroupID `json:"group"`
+	Attempt attempt         `json:"from"`
+	Kind    kind            `json:"kind"`
 }
 
 func filePrefix(timeline string) string { return dataFolder + timeline + "/" }
 
+// object pads the count, so that files with consecutive numbers share a prefix.
 func (f file) object(timeline string) string {
-	return fmt.Sprintf("%s%s_%s_%s", filePrefix(timeline), f.group, f.attempt, f.previous)
+	a := f.Attempt
+	return fmt.Sprintf("%s%s_%d-%s-%09d_%s", filePrefix(timeline), f.Group, a.token, a.writer,
+		a.count, f.Kind)
 }
 
+func (k kind) valid() bool { return k == full || k == merged || k == step }
+
 // parseFile accepts only what file.object returns for that timeline.
-func parseFile(timeline string, o Object) (f file, ok bool) {
-	_, fields, ok := splitName(o.Name)
-	if !ok || f.group.UnmarshalText([]byte(fields[0])) != nil {
+func parseFile(timeline, name string) (f file, ok bool) {
+	_, fields, ok := splitName(name)
+	if !ok || f.Group.UnmarshalText([]byte(fields[0])) != nil {
 		return f, false
 	}
-	f.attempt, ok = parseAttempt(fields[1])
-	f.previous, _ = parseAttempt(fields[2])
-	f.size = o.Size
-	return f, ok && f.previous.compare(f.attempt) < 0 && f.object(timeline) == o.Name
+	f.Attempt, _ = parseAttempt(fields[1])
+	f.Kind = kind(fields[2])
+	return f, f.Kind.valid() && f.Attempt.writer != "" && f.object(timeline) == name
+}
+
+// series returns what a file has in common with those before and after it.
+func (f file) series() file {
+	f.Attempt.count = 0
+	return f
 }

@@ -3,39 +3,31 @@ package kvarchive
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
 )
 
 // news is what the holder tells the other hosts, in a key of the cluster.
-type news struct {
-	Restored int64     `json:"restored"` // as in state
-	Since    time.Time `json:"since"`    // of the timeline, so that a restart hides no failure
-	LastCut  time.Time `json:"last_cut"` // when the last good cut began
-	Holder   string    `json:"holder"`
-	Failure  string    `json:"failure"` // of the last attempt
-}
+type news = node.Archive
 
-// restoredAt returns when data of the cluster was last restored, in Unix milliseconds, or 0.
-func (a *archive) restoredAt() (latest int64) {
-	for id, g := range a.node.View().Groups {
-		if !g.Slots.IsEmpty() {
-			latest = max(latest, groupid.RestoredAt(id))
-		}
-	}
-	return latest
+func (a *archive) restoredAt() int64 { return node.RestoredAt(a.node.View()) }
+
+// read decodes one of the archive's keys, and reports whether it has succeeded.
+func (a *archive) read(ctx context.Context, suffix string, into any) bool {
+	ctx, cancel := context.WithTimeout(ctx, lockTTL)
+	defer cancel()
+	text, err := a.node.Get(ctx, a.key(suffix))
+	return err == nil && json.Unmarshal(text, into) == nil
 }
 
 // readNews ignores what a restore has brought back.
 func (a *archive) readNews(ctx context.Context) (n news, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, lockTTL)
-	defer cancel()
-	text, err := a.node.Get(ctx, a.key("news"))
-	if err != nil || json.Unmarshal(text, &n) != nil || n.Restored != a.restoredAt() {
+	if !a.read(ctx, node.NewsSuffix, &n) || n.Restored != a.restoredAt() {
 		return news{}, false
 	}
 	return n, true
@@ -54,6 +46,37 @@ func (a *archive) show(n news) {
 	if n.Since.IsZero() {
 		n.Since = a.began
 	}
-	hook.NodeOf(a.node).Archives.Note(node.Archive{Name: a.Name, Since: n.Since,
-		LastCut: n.LastCut, WarnAfter: a.WarnAfter, Holder: n.Holder, Failure: n.Failure})
+	n.WarnAfter = a.WarnAfter
+	hook.NodeOf(a.node).Archives.Note(a.Name, n)
+}
+
+// tell lets all hosts know how an attempt has ended, and what else is wrong.
+func (h *holder) tell(ctx context.Context, failure error) {
+	n := &h.news
+	n.Holder, n.Failure, n.WarnAfter = h.node.Status().ID, survey.Text(failure), h.WarnAfter
+	if n.Restored = h.restoredAt(); h.plan.Load() != nil {
+		n.Restored, n.Since, n.Checked = h.state.Restored, h.state.Since, h.state.Checked
+		if n.CheckBy = n.Checked; n.Checked.IsZero() {
+			n.CheckBy = n.Since
+		}
+		n.CheckBy, n.Trouble = n.CheckBy.Add(2*h.CheckEvery), h.trouble(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, lockTTL)
+	defer cancel()
+	_ = h.write(ctx, node.NewsSuffix, n) // otherwise the age grows, which is the alarm
+}
+
+// trouble returns all that is wrong apart from the cuts, or "". It also notes the last drill.
+func (h *holder) trouble(ctx context.Context) string {
+	all := h.findings.troubles()
+	if s := h.state; len(s.Broken) > 0 || time.Now().Before(s.DamageUntil) {
+		all = append([]string{s.Damage}, all...)
+	}
+	var d drillResult
+	if h.read(ctx, drillSuffix, &d) && d.Restored == h.state.Restored {
+		if h.news.Drilled = d.Succeeded; d.Failure != "" && time.Now().Before(d.FailureUntil) {
+			all = append(all, "a drill has failed: "+d.Failure)
+		}
+	}
+	return strings.Join(all, "; ")
 }

@@ -5,64 +5,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvlock"
 )
 
-// Options configures Run. Give all hosts the same. Each zero field has a default.
-type Options struct {
-	// Every is the time from one cut to the next. Default 10 s, at least 100 ms. After a cut that
-	// gave the cluster much work, the archive rests for 20 times as long as that took.
-	Every time.Duration
-	// Keep is how long each moment stays restorable. Default 7 days. The last cut always stays. A
-	// gap between two cuts counts for a quarter of Keep at most, or twice Every if that is longer.
-	// So a host whose clock is far ahead does not empty the archive.
-	Keep time.Duration
-	// Timeout bounds one cut, and so how long the primaries keep overwritten entries for a slow
-	// store. It must allow for a full backup. Default 15 minutes.
-	Timeout time.Duration
-	// WarnAfter is the age of the last good cut from which the status reports a problem. Default 10
-	// minutes, or three times Every if that is longer.
-	WarnAfter time.Duration
-	// Name tells the archives of one cluster apart, if it has several. It is a part of a name as in
-	// Store. Default "main".
-	Name string
-	// Logger gets failures, and changes of the holder. Default: the node's logger.
-	Logger hclog.Logger
-}
-
 const (
-	minEvery = 100 * time.Millisecond
 	// lockTTL outlasts a failover. When the holder dies, the cuts pause for so long.
 	lockTTL = 10 * time.Second
 	// yieldFor lets other hosts take the lock first.
 	yieldFor = time.Second
 )
-
-func (o Options) withDefaults() (Options, error) {
-	o.Every = cmp.Or(o.Every, 10*time.Second)
-	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
-	o.Timeout = cmp.Or(o.Timeout, 15*time.Minute)
-	o.WarnAfter = cmp.Or(o.WarnAfter, max(10*time.Minute, 3*o.Every))
-	o.Name = cmp.Or(o.Name, "main")
-	switch {
-	case o.Every < minEvery:
-		return o, fmt.Errorf("%w: Every is %v, at least %v", kv.ErrInvalid, o.Every, minEvery)
-	case min(o.Keep, o.Timeout, o.WarnAfter) < time.Second:
-		return o, fmt.Errorf("%w: Keep, Timeout and WarnAfter are a second or more", kv.ErrInvalid)
-	case !validPart(o.Name):
-		return o, fmt.Errorf("%w: %.40q is no name of an archive", kv.ErrInvalid, o.Name)
-	}
-	return o, nil
-}
 
 // Run archives the cluster of n in s, until ctx ends or n is closed. Call it on each host, with the
 // same store. The host that holds a lock does the work, and all show the age of the last good cut
@@ -70,7 +33,7 @@ func (o Options) withDefaults() (Options, error) {
 //
 // Run goes on through all failures of the store and the cluster. A host whose cuts fail for a
 // minute lets another one try. Run returns the error of ctx, kv.ErrClosed, or at once kv.ErrInvalid
-// for bad options. After that, the age in the node's status only grows.
+// for bad options. If no host runs the archive any more, it becomes late: see Retire.
 //
 // For a planned stop, end ctx and wait for Run before the node is closed. Another host then takes
 // over at once.
@@ -79,22 +42,28 @@ func Run(ctx context.Context, n *kv.Node, s Store, o Options) error {
 	if err == nil && (n == nil || s == nil) {
 		err = fmt.Errorf("%w: Run needs a node and a store", kv.ErrInvalid)
 	}
+	if err == nil && o.Cipher != nil {
+		_, err = o.Cipher.Encrypt(io.Discard)
+	}
 	if err != nil {
 		return fmt.Errorf("kvarchive: %w", err)
 	}
 	if o.Logger == nil {
 		o.Logger = hook.NodeOf(n).Logger()
 	}
-	a := &archive{Options: o, node: n, store: impatient{s}, began: time.Now(),
+	a := &archive{Options: o, node: n, store: newImpatient(s), began: time.Now(),
 		log: o.Logger.With("archive", o.Name)}
 	a.show(news{})
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	watcher.Go(func() { a.followNews(ctx) })
+	tasks.Go(func() { a.followNews(ctx) })
+	if o.DrillDir != "" {
+		tasks.Go(func() { a.keepDrilling(ctx) })
+	}
 	for {
-		l, err := kvlock.Acquire(ctx, n, ownTag+o.Name, lockTTL)
+		l, err := kvlock.Acquire(ctx, n, node.ArchiveTag+o.Name, lockTTL)
 		if err != nil {
 			return cmp.Or(ctx.Err(), err)
 		}
@@ -107,23 +76,45 @@ func Run(ctx context.Context, n *kv.Node, s Store, o Options) error {
 	}
 }
 
+// Retire makes the cluster forget an archive that no host runs any more, so that its status stops
+// calling it late. name is Options.Name. The store stays as it is. Other processes that have run the
+// archive show it until they restart.
+//
+// Retire fails with kvlock.ErrHeld while a host runs the archive.
+func Retire(ctx context.Context, n *kv.Node, name string) error {
+	a := archive{Options: Options{Name: cmp.Or(name, defaultName)}}
+	l, err := kvlock.TryAcquire(ctx, n, node.ArchiveTag+a.Name, lockTTL)
+	if err != nil {
+		return fmt.Errorf("kvarchive: %w", err)
+	}
+	var b kv.Batch
+	l.Guard(&b)
+	for _, suffix := range []string{node.NewsSuffix, stateSuffix, state1Suffix, drillSuffix} {
+		b.Delete(a.key(suffix))
+	}
+	if _, err = n.Write(ctx, &b); err == nil {
+		hook.NodeOf(n).Archives.Forget(a.Name)
+	}
+	if err = errors.Join(err, l.Release(ctx)); err != nil {
+		return fmt.Errorf("kvarchive: %w", err)
+	}
+	return nil
+}
+
 // archive is one call of Run.
 type archive struct {
 	Options
 	node  *kv.Node
-	store Store
+	store impatient
 	log   hclog.Logger
 	began time.Time
+
+	foreign atomic.Pointer[foreignTimeline] // for the next takeover
 }
 
-// ownTag puts the keys of all archives and of their locks into one slot.
-const ownTag = "{kvarchive}"
-
-func (a *archive) key(what string) []byte {
-	return []byte("kvarchive:" + ownTag + a.Name + ":" + what)
-}
+func (a *archive) key(suffix string) []byte { return []byte(node.ArchivePrefix + a.Name + suffix) }
 
 func isOwnKey(key []byte) bool {
-	return strings.HasPrefix(string(key), "kvarchive:"+ownTag) ||
-		strings.HasPrefix(string(key), "kvlock:"+ownTag+ownTag)
+	return strings.HasPrefix(string(key), node.ArchivePrefix) ||
+		strings.HasPrefix(string(key), "kvlock:"+node.ArchiveTag+node.ArchiveTag)
 }

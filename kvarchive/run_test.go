@@ -1,7 +1,9 @@
 package kvarchive
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,13 +13,15 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvtest"
 )
 
 func TestRunRefusesBadOptions(t *testing.T) {
 	inRig(t, 1, 1, func(r *rig) {
 		for _, o := range []Options{{Every: 10}, {Keep: 7}, {Keep: -time.Hour}, {Timeout: -1},
-			{WarnAfter: 1}, {Name: "a/b"}} {
+			{WarnAfter: 1}, {Name: "a/b"}, {ThinAfter: -1}, {CheckEvery: time.Second},
+			{Cipher: cipherOf(r.T, kvage.Keys{Private: newKeys(r.T).Private})}} {
 			if err := Run(r.Context(), r.Node(0), r.store, o); !errors.Is(err, kv.ErrInvalid) {
 				r.Errorf("%+v: %v, want ErrInvalid", o, err)
 			}
@@ -28,24 +32,25 @@ func TestRunRefusesBadOptions(t *testing.T) {
 	})
 }
 
-// With little data, the increments soon outgrow the full file. With more, the chains are long.
+// With little data, the first full file is soon replaced. With more, merges build on it.
 func TestEachMomentWithinKeepIsRestorable(t *testing.T) {
 	for _, padding := range []int{0, 400} {
 		inRig(t, 1, 2, func(r *rig) {
 			r.pad(padding, 1000)
-			r.options.Keep = 5 * every
+			r.options.Keep, r.options.maxSteps = 5*every, 3
 			r.run(0)
 			r.run(1)
 			r.work(0, 16)
-			for age := time.Duration(0); age <= r.options.Keep; age += r.options.Keep / 2 {
+			for age := time.Duration(0); age <= r.options.Keep; age += r.options.Keep / 5 {
 				r.checkAt(time.Now().Add(-age), every)
 			}
-			fulls := len(r.store.names("_full"))
-			if n := len(r.moments()); n > 9 || fulls > 4 == (padding > 0) {
-				r.Errorf("with padding %d: %d cuts, %d full files", padding, n, fulls)
+			first, merges := r.store.names("0001_full"), r.store.names("_merged")
+			if n := len(r.moments()); n > 9 || len(first) > 0 != (padding > 0) ||
+				padding > 0 && len(merges) == 0 {
+				r.Errorf("with padding %d: %d cuts, the files %q and %q", padding, n, first, merges)
 			}
-			if first := r.store.names("-1_full"); len(first) > 0 {
-				r.Errorf("the first files are still there: %q", first)
+			if steps := r.store.names("0001_step"); len(steps) > 0 {
+				r.Errorf("the first steps are still there: %q", steps)
 			}
 			r.checkTidy()
 		})
@@ -60,77 +65,114 @@ func TestUnchangedGroupsGetNoFiles(t *testing.T) {
 			r.work(0, 1)
 			r.run(holder)
 			pass(12*every + every/2)
-			if files := r.store.names(dataFolder); len(files) != 2 {
-				r.Errorf("an idle cluster has written %q", files)
+			if all := r.store.names(""); len(all) != 4 { // with a manifest and the marker
+				r.Errorf("an idle cluster has written %q", all)
 			}
 			r.checkNow()
 			must(r, r.Node(0).Delete(r.Context(), []byte("a")))
 			pass(every)
 			all := r.moments()
 			got, _ := r.restore(all[len(all)-1])
-			if files := r.store.names(dataFolder); len(files) != 3 || got != "0 1" {
+			if files := r.store.files(); len(files) != 3 || got != "0 1" {
 				r.Errorf("after a deletion in one group: %s, from %q", got, files)
 			}
 		})
 	}
 }
 
-func TestChainBeginsAnewAtItsLimit(t *testing.T) {
-	c := chain{Files: maxChain - 1, FullBytes: 100, Bytes: 200}
-	longer, larger := c, c
-	longer.Files++
-	larger.Bytes++
-	if c.spent() || !longer.spent() || !larger.spent() {
-		t.Errorf("spent: %v, %v, %v", c.spent(), longer.spent(), larger.spent())
-	}
-}
-
 func TestManifestsDoNotGrow(t *testing.T) {
 	inRig(t, 1, 1, func(r *rig) {
-		cuts := testsize.Pick(12, 12, maxChain+5)
+		cuts := testsize.Pick(12, 12, 1005)
 		r.pad(cuts, 50_000)
 		r.run(0)
 		r.work(0, cuts)
 		r.checkNow()
 		for _, name := range r.store.names(cutsFolder) {
 			r.store.locked(func() {
-				if size := len(r.store.objects[name]); size > 500 {
+				if size := len(r.store.objects[name]); size > 1500 {
 					r.Errorf("%s has %d bytes", name, size)
 				}
 			})
 		}
-		if fulls := r.store.names("_full"); len(fulls) != 1+cuts/maxChain {
-			r.Errorf("%d cuts have the full files %q", cuts, fulls)
+		r.store.locked(func() {
+			for name, content := range r.store.objects {
+				if strings.HasSuffix(name, "_step") && len(content) > 2000 {
+					r.Errorf("%s has %d bytes for two changes", name, len(content))
+				}
+			}
+		})
+		fulls, merges := r.store.names("_full"), r.store.names("_merged")
+		if len(fulls) != 1 || len(merges) != cuts/1000 {
+			r.Errorf("%d cuts have the files %q and %q", cuts, fulls, merges)
 		}
 	})
 }
 
-func TestRest(t *testing.T) {
-	const s = time.Second
-	for _, test := range []struct {
-		cut     *cut
-		failure error
-		want    time.Duration
-	}{
-		{&cut{pinned: 5 * s}, nil, 100 * s},
-		{&cut{pinned: 5 * s, waited: 4 * s}, nil, 20 * s},
-		{&cut{pinned: 90 * s, waited: 90 * s}, errAway, 90 * s},
-		{&cut{pinned: 5 * s, full: true}, nil, 60 * s},
-		{&cut{pinned: 5 * s, full: true}, errAway, 100 * s},
-	} {
-		if got := test.cut.rest(test.failure); got != test.want {
-			t.Errorf("after %v, %v of it for the store: %v, want %v",
-				test.cut.pinned, test.cut.waited, got, test.want)
-		}
-	}
+// A cut that waits for the limit on copying is no reason to wait for longer.
+func TestSlowCutIsFollowedAtOnce(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
-		slow := kvtest.WithOptions(func(_ int, o *kv.Options) { o.SyncBytesPerSecond = 1 << 20 })
+		slow := kvtest.WithOptions(func(_ int, o *kv.Options) { o.SyncBytesPerSecond = 1 << 18 })
 		r := newRig(t, newStore(t), 1, slow)
 		r.pad(10, 60_000)
 		r.run(0)
-		pass(8 * s)
-		if n := len(r.moments()); n != 1 {
-			t.Errorf("%d cuts in 8 s, though the first has taken half a second", n)
+		r.work(0, 5)
+		r.checkNow()
+	})
+}
+
+// The store has forgotten the deletions, and the log has not.
+func TestStepsComeFromTheLog(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, newStore(t), 1,
+			kvtest.WithOptions(func(_ int, o *kv.Options) { o.TombstoneBytes = 1 }))
+		r.pad(30, 1000)
+		r.run(0)
+		for i := range 4 {
+			pass(every / 10)
+			must(r, r.Node(0).Delete(r.Context(), fmt.Append(nil, "pad", i)))
+			pass(every - every/10)
+		}
+		pass(every / 2)
+		all := r.moments()
+		found, _, err := entriesOf(r.Context(), r.store, all[len(all)-1])
+		if fulls := r.store.names("_full"); err != nil || len(found) != 26 || len(fulls) != 1 {
+			r.Errorf("%d entries are restored from %q: %v", len(found), fulls, err)
+		}
+	})
+}
+
+// No full file of a merge ever arrives. So both parts of a split have only the parent's.
+func TestCutsGoOnThroughASplitWithoutFullFiles(t *testing.T) {
+	inRig(t, 2, 1, func(r *rig) {
+		r.pad(100, 100)
+		r.options.Timeout = 3 * every
+		r.run(0)
+		r.work(0, 2)
+		r.store.setFault(func(ctx context.Context, op, name string) error {
+			if op == "put" && strings.HasSuffix(name, "_full") {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		_, err := r.Node(0).Split(r.Context(), cluster.Slots(8192, 16383), []string{"n2"})
+		must(r, err)
+		pass(time.Until(r.moments()[0].Time.Add(5 * every)))
+		r.work(0, 18) // each part drops the other's shards
+		r.checkNow()
+		r.awaitTrouble(0, 10*every, "cannot be merged", "Options.Timeout")
+		last := r.moments()[len(r.moments())-1]
+		c, err := Describe(r.Context(), r.store, last)
+		found := map[string]string{}
+		for _, files := range c.Open(r.Context(), r.store, nil) {
+			err = errors.Join(err, restoreEntries(r.Context(), kv.Options{Dir: r.TempDir()}, files, found))
+		}
+		if err != nil || len(found) != 102 || len(c.Groups) != 2 {
+			r.Errorf("%d entries of %d groups are restored on disk: %v", len(found), len(c.Groups), err)
+		}
+		r.store.setFault(nil)
+		r.awaitTrouble(0, 20*every)
+		if fulls := r.store.names("_full"); len(fulls) != 3 {
+			r.Errorf("the full files are %q", fulls)
 		}
 	})
 }
@@ -148,7 +190,7 @@ func TestSplitFailoverAndNewHolder(t *testing.T) {
 		must(r, err)
 		r.work(1, 2)
 		r.checkNow()
-		pass(10 * time.Second) // each part drops the other's shards, which ends its chain
+		pass(10 * time.Second) // each part drops the other's shards, and its chain goes on
 		r.work(1, 1)
 		r.checkNow()
 		fulls, killed := r.store.names("_full"), time.Now()
@@ -256,7 +298,7 @@ func TestRestoreBeginsATimeline(t *testing.T) {
 		r.store.setFault(nil)
 		pass(10 * every)
 		check()
-		for at, same := range map[time.Time]bool{old[2].Time: true, time.Now(): false} {
+		for at, same := range map[time.Time]bool{old[len(old)-1].Time: true, time.Now(): false} {
 			m, err := Find(ctx, r.store, at, "")
 			if err != nil || (m.Timeline == old[0].Timeline) != same {
 				t.Errorf("for %v: %+v, %v", at, m, err)
@@ -268,7 +310,7 @@ func TestRestoreBeginsATimeline(t *testing.T) {
 // An older copy of a cluster has an older state, and the same groups.
 func TestOlderCopyBeginsATimeline(t *testing.T) {
 	inRig(t, 1, 1, func(r *rig) {
-		key := []byte("kvarchive:{kvarchive}main:state")
+		key := []byte("kvarchive:{kvarchive}main:state2")
 		stop := r.run(0)
 		r.work(0, 2)
 		older, err := r.Node(0).Get(r.Context(), key)
@@ -306,28 +348,4 @@ func TestJumpOfTheClockKeepsEarlierCuts(t *testing.T) {
 			r.Error("the first cut does not expire")
 		}
 	})
-}
-
-func TestCutoffOverGaps(t *testing.T) {
-	const keep, maxGap = 40, 10
-	for _, test := range []struct {
-		times []int64 // by the numbers of the cuts; the last one is now
-		want  int64
-	}{
-		{[]int64{0, 10, 20, 30, 40, 50}, 10},
-		{[]int64{0, 10, 20, 30, 40, 1050}, 10},       // the clock is ahead
-		{[]int64{0, 10, 20, 1030, 40, 50}, 0},        // it was ahead
-		{[]int64{0, 10, 20, -970, 40, 50}, 0},        // it was behind
-		{[]int64{-900, 0, 10, 20, 30, 40, 50}, 10},   // the gap has expired
-		{[]int64{0, 10, 20, 30, 40, 50, -940}, -980}, // it is behind
-	} {
-		var cuts []cutName
-		for _, at := range test.times {
-			cuts = append(cuts, cutName{Time: time.Unix(at, 0)})
-		}
-		cutoff := cuts[len(cuts)-1].Time.Add(-keep * time.Second)
-		if got := overGaps(cuts, cutoff, maxGap*time.Second).Unix(); got != test.want {
-			t.Errorf("%v: the cutoff is %d, want %d", test.times, got, test.want)
-		}
-	}
 }

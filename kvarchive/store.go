@@ -46,3 +46,22 @@ type Object struct {
 	Name string // the whole name, as Put got it
 	Size int64  // in bytes
 }
+
+// Advisor is a Store that knows of settings which defeat an archive. The holder asks it before it
+// removes old cuts, and shows an error as trouble.
+type Advisor interface {
+	Advise(ctx context.Context) error
+}
+
+// Cipher encrypts the files of an archive, which hold all keys and values. Package kvage has one.
+// It must be safe for concurrent use.
+type Cipher interface {
+	// ID names the keys with which it encrypts, and is not empty. It is stored in the open. When it
+	// changes, all groups are saved in full.
+	ID() string
+	// Encrypt returns a writer that encrypts into dst. Its Close does not close dst.
+	Encrypt(dst io.Writer) (io.WriteCloser, error)
+	// Decrypt returns the content of src, and fails if that is not whole. If the cipher has no key
+	// for it, the error matches ErrKey.
+	Decrypt(src io.Reader) (io.Reader, error)
+}

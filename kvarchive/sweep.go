@@ -8,21 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/wait"
 )
 
-var errForeignCut = errors.New("the store has a cut that this cluster has not made")
-
-// plan is what a sweep knows of the holder. Later cuts only build on its chains, and their files
-// are of later attempts. So a plan stays safe while the holder goes on, and after it was deposed.
-type plan struct {
-	timeline string
-	last     manifest      // zero before the first cut
-	chains   []chain       // that the next cut continues
-	done     attempt       // none up to this one can become a cut any more
-	maxGap   time.Duration // see overGaps
-}
+// listDelay is for how long a sweep allows that a list lacks a new manifest.
+const listDelay = time.Minute
 
 func (h *holder) keepSweeping(ctx context.Context) {
 	every := min(max(h.Keep/10, h.Every), time.Hour)
@@ -33,64 +23,72 @@ func (h *holder) keepSweeping(ctx context.Context) {
 		if p == nil {
 			continue
 		}
-		switch err := p.sweep(ctx, h.store, time.Now().Add(-h.Keep)); {
-		case errors.Is(err, errForeignCut), errors.Is(err, errChainBroken):
-			h.end(err) // the next holder finds that too, and begins anew
-		case err != nil && ctx.Err() == nil:
+		s := sweep{Options: h.Options, plan: p, store: h.store, now: time.Now(),
+			manifests: map[uint64]manifest{p.last.Number: p.last}}
+		err := s.run(ctx)
+		if errors.Is(err, errForeignCut) {
+			h.foreign.Store(new(foreignTimeline(p.timeline)))
+			h.end(err) // the next holder begins anew
+		}
+		if h.findings.report("old cuts are not removed", err); err != nil && ctx.Err() == nil {
 			h.log.Warn("old cuts of the archive were not removed", "error", err)
+			signal(h.untidy)
 		}
 		_ = wait.Sleep(ctx, least)
 	}
 }
 
-// inventory is what the store has of a timeline.
-type inventory struct {
-	kept, expired []cutName // by their numbers
-	// files lacks most of those that kept cuts have written: there may be millions. It has all that
-	// can be garbage, and all of the plan's chains.
-	files  map[fileID]file
-	needed []fileID // files that are needed, with all that they continue
+// sweep is one pass that deletes expired cuts, and the files that no cut needs. It uses nothing that
+// the holder changes.
+type sweep struct {
+	Options
+	*plan
+	store     impatient
+	now       time.Time
+	manifests map[uint64]manifest // that it has read, by their numbers; zero if one is lost
 }
 
-// inspect lists the timeline. Each moment from the cutoff on is to stay restorable.
-func (p *plan) inspect(ctx context.Context, s Store, cutoff time.Time) (in inventory, _ error) {
-	cuts, err := p.listCuts(ctx, s)
+func (s *sweep) run(ctx context.Context) error {
+	// A store that refuses deletions shows now, and not only when the first cut expires.
+	if err := s.store.Delete(ctx, filePrefix(s.timeline)+"none"); err != nil {
+		return err
+	}
+	cuts, err := s.listCuts(ctx, s.store)
 	if err != nil {
-		return in, err
+		return err
 	}
-	cutoff = overGaps(cuts, cutoff, p.maxGap)
-	keeps := map[attempt]bool{}
-	for i, c := range cuts {
-		if i == len(cuts)-1 || c.Time.After(cutoff) || cuts[i+1].Time.After(cutoff) {
-			in.kept, keeps[c.Attempt] = append(in.kept, c), true
-		} else {
-			in.expired = append(in.expired, c)
-		}
+	kept, err := s.thin(ctx, cuts[s.olderThan(cuts, s.Keep):])
+	if err != nil {
+		return err
 	}
-	chains := map[cluster.GroupID]chain{}
-	for _, c := range p.chains {
-		chains[c.Group] = c
-	}
-	in.files = map[fileID]file{}
-	for o, err := range s.List(ctx, filePrefix(p.timeline)) {
-		if err != nil {
-			return in, err
-		}
-		f, ok := parseFile(p.timeline, o)
-		if !ok || !p.covers(f.attempt) {
+	for _, c := range cuts {
+		if _, stays := slices.BinarySearchFunc(kept, c.Number, byNumber); stays {
 			continue
 		}
-		inChain := chains[f.group].spans(f)
-		if inChain || !keeps[f.attempt] {
-			in.files[f.fileID] = f
-		}
-		if keeps[f.attempt] && inChain {
-			in.needed = append(in.needed, f.fileID)
-		} else if keeps[f.attempt] && !keeps[f.previous] {
-			in.needed = append(in.needed, fileID{f.group, f.previous})
+		if err := s.store.Delete(ctx, c.object()); err != nil {
+			return err
 		}
 	}
-	return in, nil
+	if err = s.removeFiles(ctx, cuts, kept); err == nil {
+		err = s.removeTimelines(ctx)
+	}
+	if advisor, ok := s.store.Store.(Advisor); ok && err == nil {
+		ctx, cancel := context.WithTimeout(ctx, stallLimit)
+		defer cancel()
+		err = advisor.Advise(ctx)
+	}
+	return err
+}
+
+func byNumber(c cutName, number uint64) int { return cmp.Compare(c.Number, number) }
+
+// olderThan returns how many of the first cuts no moment up to that age needs.
+func (s *sweep) olderThan(cuts []cutName, age time.Duration) (n int) {
+	cutoff := overGaps(cuts, s.now.Add(-age), max(age/4, 2*s.Every))
+	for n < len(cuts)-1 && !cuts[n].Time.After(cutoff) && !cuts[n+1].Time.After(cutoff) {
+		n++
+	}
+	return n
 }
 
 // overGaps moves a cutoff back, so that no gap between two cuts counts for more than maxGap.
@@ -108,11 +106,6 @@ func overGaps(cuts []cutName, cutoff time.Time, maxGap time.Duration) time.Time 
 	return moved
 }
 
-// covers reports whether an attempt is over.
-func (p *plan) covers(a attempt) bool {
-	return a.token < p.done.token || a.sameHolder(p.done) && a.count <= p.done.count
-}
-
 // listCuts returns the cuts up to the plan's last one, by their numbers.
 func (p *plan) listCuts(ctx context.Context, s Store) (cuts []cutName, _ error) {
 	for o, err := range s.List(ctx, cutsFolder+p.timeline+"/") {
@@ -120,7 +113,7 @@ func (p *plan) listCuts(ctx context.Context, s Store) (cuts []cutName, _ error) 
 			return nil, err
 		}
 		switch c, ok := parseCutName(o.Name); {
-		case !ok, c.Number > p.last.Number && c.Attempt.sameHolder(p.done):
+		case !ok, c.Number > p.last.Number && c.Attempt.sameHolder(p.holder):
 		case c.Number > p.last.Number, c.Number == p.last.Number && c.Attempt != p.last.Attempt:
 			return nil, fmt.Errorf("%w: %s", errForeignCut, o.Name)
 		default:
@@ -136,58 +129,76 @@ func (p *plan) listCuts(ctx context.Context, s Store) (cuts []cutName, _ error) 
 	return cuts, nil
 }
 
-var errChainBroken = errors.New("somebody has changed the files of the last cut")
-
-// sweep deletes expired cuts, and the files that no cut needs.
-func (p *plan) sweep(ctx context.Context, s Store, cutoff time.Time) error {
-	in, err := p.inspect(ctx, s, cutoff)
-	if err != nil {
-		return err
-	}
-	for _, c := range p.chains {
-		if _, err := c.resolve(in.files); err != nil {
-			return fmt.Errorf("%w: %w", errChainBroken, err)
+// eachStretch calls f with the last manifest of each stretch among some cuts, and with the index of
+// its first cut. It begins with the newest. A cut whose manifest is lost belongs to none.
+func (s *sweep) eachStretch(ctx context.Context, cuts []cutName, f func(manifest, int)) error {
+	for last := len(cuts) - 1; last >= 0; last-- {
+		m, known := s.manifests[cuts[last].Number]
+		if !known {
+			var err error
+			if m, err = readManifest(ctx, s.store, cuts[last].object()); err != nil && !isLost(err) {
+				return err
+			}
+			s.manifests[cuts[last].Number] = m
 		}
-	}
-	for _, c := range in.expired {
-		if err := s.Delete(ctx, c.object()); err != nil {
-			return err
-		}
-	}
-	inherited, err := p.inherited(ctx, s, in.kept)
-	if err != nil {
-		return err
-	}
-	for _, id := range append(in.needed, inherited...) {
-		for f, ok := in.files[id]; ok; f, ok = in.files[fileID{f.group, f.previous}] {
-			delete(in.files, f.fileID)
-		}
-	}
-	for _, f := range in.files {
-		if err := s.Delete(ctx, f.object(p.timeline)); err != nil {
-			return err
+		if m.Number > 0 {
+			last, _ = slices.BinarySearchFunc(cuts[:last], m.Stretch.Number, byNumber)
+			f(m, last)
 		}
 	}
 	return nil
 }
 
-// inherited returns the last files of the chains that the kept cuts may have from other cuts. A cut
-// has each chain from the cut before it, or has written its last file itself. So only a cut whose
-// predecessor is not kept has to be read.
-func (p *plan) inherited(ctx context.Context, s Store, kept []cutName) (ids []fileID, _ error) {
-	chains := slices.Clone(p.last.Chains)
-	for i, c := range kept {
-		if c.Number == p.last.Number || i > 0 && kept[i-1].Number == c.Number-1 {
-			continue
+// thin returns the cuts that Options.ThinAfter keeps. Of the old ones it takes only the first of a
+// stretch, because the others need all the steps before them.
+func (s *sweep) thin(ctx context.Context, cuts []cutName) (kept []cutName, _ error) {
+	if s.ThinAfter == 0 {
+		return cuts, nil
+	}
+	hourly, daily := s.olderThan(cuts, s.ThinAfter), s.olderThan(cuts, 7*s.ThinAfter)
+	var firsts []int
+	err := s.eachStretch(ctx, cuts[:hourly], func(_ manifest, i int) { firsts = append(firsts, i) })
+	var last time.Time
+	for _, i := range slices.Backward(firsts) {
+		period := time.Hour
+		if i < daily {
+			period = 24 * time.Hour
 		}
-		m, err := readManifest(ctx, s, c.object())
+		if !cuts[i].Time.Truncate(period).Equal(last.Truncate(period)) {
+			kept, last = append(kept, cuts[i]), cuts[i].Time
+		}
+	}
+	return append(kept, cuts[hourly:]...), err
+}
+
+// removeFiles deletes the files that no kept cut needs.
+func (s *sweep) removeFiles(ctx context.Context, listed, kept []cutName) error {
+	needed, unsure := runSet{}, false
+	need := func(m manifest, _ int) {
+		needed.add(m.Chains)
+		// The cut before a new stretch may be in the store, and not in its lists yet.
+		_, found := slices.BinarySearchFunc(listed, m.Stretch.Number-1, byNumber)
+		unsure = unsure || m.Stretch.Number > 1 && !found &&
+			s.now.Sub(m.Stretch.Time).Abs() < min(listDelay, s.Keep/2)
+	}
+	need(s.last, 0)
+	if err := s.eachStretch(ctx, kept, need); err != nil || unsure {
+		return err
+	}
+	var garbage []file
+	for o, err := range s.store.List(ctx, filePrefix(s.timeline)) {
 		if err != nil {
-			return nil, err // if it is damaged, all files stay until it has expired
+			return err
 		}
-		chains = append(chains, m.Chains...)
+		f, ok := parseFile(s.timeline, o.Name)
+		if ok && s.covers(f) && !needed.holds(run{file: f, Files: 1}) {
+			garbage = append(garbage, f)
+		}
 	}
-	for _, c := range chains {
-		ids = append(ids, fileID{c.Group, c.Last})
+	for _, f := range garbage {
+		if err := s.store.Delete(ctx, f.object(s.timeline)); err != nil {
+			return err
+		}
 	}
-	return ids, nil
+	return nil
 }

@@ -7,103 +7,230 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
+	"slices"
+	"sync"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/packed"
+	"github.com/hessonite/kv/internal/record"
 )
 
-// upload takes the file of one group from BackupCluster. A small file stays in the buffer. A large
-// one streams to the store.
+// upload takes the file of one group from a backup, checks it and packs it. A small file stays in
+// the buffer. A large one streams to the store.
 type upload struct {
-	file
-	cut       *cut
-	ctx       context.Context
-	groupName string
+	store    Store
+	timeline string
+	packer   *packed.Packer
+	space    *int // what the buffers of all uploads may still take
+	name     func(isFull bool) file
 
-	buffer []byte
-	head   checkpoint.Summary // what the start of the file says
-	stream *io.PipeWriter     // nil while all is in the buffer
-	stored chan error         // the result of the stream's Put
+	group     cluster.GroupID
+	groupName string
+	on        chain      // that an incremental file continues
+	since     kv.Version // that the backup was asked for; from the end of on to there, nothing counts
+
+	// These are known once the writer is closed.
+	head    checkpoint.Summary // what the start of the file says
+	changes bool               // it holds more than the archive itself has written
+	records int64
+	measure packed.Measure
+	file    file // zero until it streams, or is stored
+	needed  bool // the cut has it
+	buffer  []byte
+	stream  *io.PipeWriter // nil while all is in the buffer
+	stored  chan error     // the result of the stream's Put
 }
 
-func (u *upload) Write(b []byte) (int, error) {
-	u.size += int64(len(b))
-	if u.stream != nil {
-		defer u.noteWait(time.Now())
-		return u.stream.Write(b)
+func (u *upload) isFull() bool     { return u.head.Since == 0 }
+func (u *upload) isStreamed() bool { return u.stream != nil }
+
+func (u *upload) run() run {
+	return run{file: u.file, Files: 1, Version: u.head.Version(), Records: u.records,
+		Measure: measureOf(u.file, u.measure)}
+}
+
+// backupWriter is the end of an upload to which the backup writes. Both ways to close it wait for
+// the upload's goroutine.
+type backupWriter struct {
+	*io.PipeWriter
+	done chan error
+}
+
+func (w backupWriter) Close() error {
+	w.PipeWriter.Close()
+	return <-w.done
+}
+
+func (w backupWriter) CloseWithError(err error) error {
+	// Only the text: a store could take a wrapped io.EOF for the end.
+	w.PipeWriter.CloseWithError(errors.New(err.Error()))
+	<-w.done
+	return nil
+}
+
+// begin returns the writer for the backup. The caller ends ctx, and then waits for puts.
+func (u *upload) begin(ctx context.Context, puts *sync.WaitGroup) backupWriter {
+	r, w := io.Pipe()
+	done := make(chan error, 1)
+	go func() {
+		err := u.take(r, spill{u, ctx, puts})
+		if u.isStreamed() {
+			if u.stream.CloseWithError(err); err == nil {
+				err = u.awaitPut(ctx)
+			}
+		}
+		r.CloseWithError(err)
+		done <- err
+	}()
+	return backupWriter{w, done}
+}
+
+func (u *upload) awaitPut(ctx context.Context) error {
+	select {
+	case err := <-u.stored:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
-	u.buffer = append(u.buffer, b...)
-	if u.cut.held += len(b); u.cut.held > cutBuffer && len(u.buffer) > fileBuffer {
-		return len(b), u.beginStream()
+}
+
+// take reads the backup, and packs it into out.
+func (u *upload) take(r io.Reader, out io.Writer) (err error) {
+	in := checkpoint.NewBackupReader(r, checkpoint.Limits{})
+	start, err := readAhead(in)
+	if err != nil {
+		return err
+	}
+	if u.head = in.Summary(); !u.isFull() && u.head.Since != u.since.LSN() {
+		return fmt.Errorf("the file of group %s does not continue %v", u.group, u.since)
+	}
+	u.measure, err = u.packer.Pack(out, func(plain io.Writer) (err error) {
+		w := checkpoint.NewWriter(checkpoint.NewFileSink(plain), uint64(cluster.NewIncarnation()))
+		for err == nil {
+			var s checkpoint.Section
+			if len(start) > 0 {
+				s, start = start[0], start[1:]
+			} else if s, err = in.Next(); err == io.EOF {
+				return w.Close()
+			} else if err != nil {
+				return err
+			}
+			err = u.copy(w, s)
+		}
+		return err
+	})
+	return err
+}
+
+// maxAhead is up to how many bytes of records a file is made smaller by leaving out shards.
+const maxAhead = 1 << 20
+
+// readAhead returns the first sections of a file, at least up to that which tells its version. If
+// these are the whole of an incremental file, it leaves out the shards without changes. They would
+// take most of a small step.
+func readAhead(in *checkpoint.BackupReader) (start []checkpoint.Section, _ error) {
+	var changed [cluster.NumShards]bool
+	for size := 0; size < maxAhead; {
+		s, err := in.Next()
+		if err == io.EOF {
+			changed[0] = true // one shard tells the version
+			h := &start[0].Header
+			h.Shards = slices.DeleteFunc(h.Shards, func(s cluster.Shard) bool { return !changed[s] })
+			return slices.DeleteFunc(start, func(s checkpoint.Section) bool {
+				ofShard := s.Kind == checkpoint.ShardSection || s.Kind == checkpoint.ShardEndSection
+				return ofShard && !changed[s.Shard.Shard]
+			}), nil
+		} else if err != nil {
+			return nil, err
+		}
+		if s.Kind == checkpoint.BlockSection ||
+			s.Kind == checkpoint.ShardSection && s.Shard.Kind == checkpoint.Full {
+			changed[s.Shard.Shard] = true
+		}
+		start, size = append(start, s), size+len(s.Data)
+	}
+	return start, nil
+}
+
+// copy writes a section again. An incremental file now begins where its chain ends.
+func (u *upload) copy(w *checkpoint.Writer, s checkpoint.Section) error {
+	switch s.Kind {
+	case checkpoint.HeaderSection:
+		if !u.isFull() {
+			s.Header.Since = u.on.Version.LSN()
+		}
+		return w.Header(s.Header)
+	case checkpoint.SlotsSection:
+		return w.Slots(s.Slots)
+	case checkpoint.ShardSection:
+		if s.Shard.Kind == checkpoint.Delta {
+			s.Shard.Above = u.on.Version.LSN()
+		} else {
+			u.changes = true
+		}
+		return w.BeginShard(s.Shard)
+	case checkpoint.BlockSection:
+		u.changes = u.changes || !isOwnBlock(s.Data)
+		u.records += int64(s.Entries)
+		return w.Block(s.Data, s.Entries, nil)
+	case checkpoint.ShardEndSection:
+		return w.EndShard()
+	}
+	return nil
+}
+
+// isOwnBlock reports whether a block holds only what the archive itself has written: its keys, its
+// lock, and the receipts of these writes.
+func isOwnBlock(data []byte) bool {
+	ownSlot := cluster.KeySlot([]byte(node.ArchiveTag))
+	for len(data) > 0 {
+		r, size, err := record.Decode(data)
+		if err != nil || r.Slot != ownSlot || !isOwnKey(r.Key) && !record.Hidden(r.Slot, r.Key) {
+			return false
+		}
+		data = data[size:]
+	}
+	return true
+}
+
+func (u *upload) putBuffer(ctx context.Context) error {
+	return u.store.Put(ctx, u.file.object(u.timeline), bytes.NewReader(u.buffer))
+}
+
+// spill takes the packed bytes of an upload.
+type spill struct {
+	*upload
+	ctx  context.Context
+	puts *sync.WaitGroup
+}
+
+func (s spill) Write(b []byte) (int, error) {
+	if s.isStreamed() {
+		return s.stream.Write(b)
+	}
+	s.buffer = append(s.buffer, b...)
+	if *s.space -= len(b); *s.space < 0 && len(s.buffer) > fileBuffer {
+		s.beginStream()
 	}
 	return len(b), nil
 }
 
-func (u *upload) noteWait(since time.Time) { u.cut.waited += time.Since(since) }
-
-// readHead finds out what the file is of. That decides its name.
-func (u *upload) readHead() error {
-	in := checkpoint.NewBackupReader(bytes.NewReader(u.buffer), checkpoint.Limits{})
-	for kind := checkpoint.HeaderSection; kind != checkpoint.ShardSection; {
-		s, err := in.Next()
-		if err != nil {
-			return err
-		}
-		kind = s.Kind
-	}
-	u.head = in.Summary()
-	switch old := u.cut.earlier[u.group]; u.head.Since {
-	case 0:
-		u.cut.full = true
-	case old.Version.LSN():
-		u.previous = old.Last
-	default:
-		return fmt.Errorf("the file of group %s does not continue %v", u.group, old.Version)
-	}
-	return nil
-}
-
 var errPutEnded = errors.New("the store has not read the whole file")
 
-func (u *upload) beginStream() error {
-	if err := u.readHead(); err != nil {
-		return err
-	}
+func (s spill) beginStream() {
 	r, w := io.Pipe()
-	content := io.MultiReader(bytes.NewReader(u.buffer), r)
-	name := u.object(u.cut.state.Timeline)
-	u.cut.held -= len(u.buffer)
-	u.buffer, u.stream, u.stored = nil, w, make(chan error, 1)
-	u.cut.puts.Go(func() {
+	content := io.MultiReader(bytes.NewReader(slices.Clip(s.buffer)), r)
+	*s.space += len(s.buffer)
+	s.file, s.buffer, s.stream, s.stored = s.name(s.isFull()), nil, w, make(chan error, 1)
+	name := s.file.object(s.timeline)
+	s.puts.Go(func() {
 		// Both ends return when the cut ends, even if the store is stuck.
-		defer context.AfterFunc(u.ctx, func() { r.CloseWithError(context.Cause(u.ctx)) })()
-		err := u.cut.store.Put(u.ctx, name, content)
+		defer context.AfterFunc(s.ctx, func() { r.CloseWithError(context.Cause(s.ctx)) })()
+		err := s.store.Put(s.ctx, name, content)
 		r.CloseWithError(cmp.Or(err, errPutEnded))
-		u.stored <- err
+		s.stored <- err
 	})
-	return nil
-}
-
-// Close waits until a file that streams is stored.
-func (u *upload) Close() error {
-	if u.stream == nil {
-		return nil
-	}
-	defer u.noteWait(time.Now())
-	u.stream.Close()
-	select {
-	case err := <-u.stored:
-		return err
-	case <-u.ctx.Done():
-		return context.Cause(u.ctx)
-	}
-}
-
-// CloseWithError makes the Put fail. BackupCluster calls it for a file that is not whole.
-func (u *upload) CloseWithError(err error) error {
-	if u.stream != nil {
-		// Only the text: a store could take a wrapped io.EOF for the end.
-		u.stream.CloseWithError(errors.New(err.Error()))
-	}
-	return nil
 }

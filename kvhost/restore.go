@@ -2,6 +2,7 @@ package kvhost
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -29,8 +30,11 @@ type GroupBackup struct {
 //
 // The peer whose ID sorts first gets all groups, and needs space for them. They must be of one
 // cluster, and their slots must add up to all. The other peers read no file. They note that they
-// must found no cluster, so the hosts may start in any order. These then place the copies as their
-// options say.
+// must found no cluster, so the hosts may start in any order. It is also enough to call Restore on
+// that one peer, if it then runs before the others start with empty directories.
+//
+// If Options.Copies is set, the new cluster gets these Copies, Spread and SplitFloor. Otherwise it
+// gets those with which the hosts start.
 //
 // If Restore fails or is killed half-way, Open refuses the directory. Call Restore again, and empty
 // the directory first if it asks for that. The new cluster is at the highest feature level that the
@@ -58,10 +62,31 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 	if cfg.peers[0].ID == cfg.ID {
 		fill = func(h *Host) error { return h.restoreGroups(ctx, groups) }
 	}
-	if err := cfg.runAlone(ctx, fill); err != nil {
+	if err = cfg.runAlone(ctx, fill); err == nil && o.Copies > 0 {
+		err = notePlacement(cfg.Dir, cfg.placement())
+	}
+	if err != nil {
 		return errors.Join(err, emptyDir(cfg.Dir))
 	}
 	return diskError(moveUp(cfg.Dir))
+}
+
+func notePlacement(dir string, p cluster.Placement) error {
+	text, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	return diskError(disk.Replace(disk.OS{}, filepath.Join(dir, placementFile), text))
+}
+
+// notedPlacement returns what notePlacement has written, or zero. If the file is damaged, the
+// host's options count.
+func notedPlacement(dir string) (p cluster.Placement) {
+	text, err := os.ReadFile(filepath.Join(dir, placementFile))
+	if err != nil || json.Unmarshal(text, &p) != nil || p.Copies > cluster.MaxCopies || p.Floor < 0 {
+		return cluster.Placement{}
+	}
+	return p
 }
 
 // beginRestore leaves an empty restoringDir in dir, which must hold nothing else.

@@ -195,3 +195,23 @@ func TestRestoreIntoRunningHosts(t *testing.T) {
 		c.count(primary, 2)
 	})
 }
+
+// Only the first peer is restored. The others start later, with empty directories.
+func TestRestoreOnOneHostKeepsThePlacement(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.start("a", "b", "c")
+		c.count("a", 1)
+		backup, o := c.backUp("a"), c.options("a")
+		c.loseDisk("a", "b", "c")
+		o.Copies, o.Spread = 2, true
+		must(c.T, Restore(c.Context(), o, backup()...))
+		c.open(c.options("a"))
+		time.Sleep(time.Second)
+		c.start("b", "c")
+		c.count("c", 2)
+		time.Sleep(10 * time.Second)
+		if p := c.up["b"].Node().View().Placement; p.Copies != 2 || !p.Spread {
+			c.Errorf("the placement is %+v", p)
+		}
+	})
+}

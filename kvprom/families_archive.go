@@ -2,7 +2,7 @@ package kvprom
 
 import "github.com/hessonite/kv"
 
-const withArchive = "once kvarchive.Run was called"
+const withArchive = "if it knows of an archive"
 
 func hasArchive(s *kv.Status) bool { return s.Archive.Name != "" }
 
@@ -16,4 +16,9 @@ var archiveFamilies = []family{
 		Only: withArchive,
 		Help: "The age from which that is a problem: kvarchive.Options.WarnAfter."},
 		when(hasArchive, func(s *kv.Status) float64 { return s.Archive.WarnAfter.Seconds() })},
+	{Definition{Topic: "Archive", Name: "hessonite_archive_trouble", Type: Gauge,
+		Only: withArchive,
+		Help: "1 if the archive has lost files, or a check, a drill, a merge or the removal of " +
+			"old cuts fails."},
+		when(hasArchive, func(s *kv.Status) float64 { return float64(min(len(s.Archive.Trouble), 1)) })},
 }

@@ -3,6 +3,7 @@
 package kvprom_test
 
 import (
+	"context"
 	"crypto/rand"
 	"os"
 	"path/filepath"
@@ -179,6 +180,19 @@ func noArchive(j *job) {
 	store := kvarchive.Dir(filepath.Join(os.DevNull, "archive"))
 	j.keeps(func() {
 		_ = kvarchive.Run(j.Context(), n, store, kvarchive.Options{WarnAfter: time.Second})
+	})
+}
+
+// undeletable is a store that refuses deletions.
+type undeletable struct{ kvarchive.Store }
+
+func (undeletable) Delete(context.Context, string) error { return os.ErrPermission }
+
+func writeOnceArchive(j *job) {
+	n, store := j.group(1, 1).Node(0), undeletable{kvarchive.Dir(j.TempDir())}
+	j.keeps(func() {
+		_ = kvarchive.Run(j.Context(), n, store,
+			kvarchive.Options{Every: 500 * time.Millisecond, Keep: time.Second})
 	})
 }
 

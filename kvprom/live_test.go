@@ -39,6 +39,7 @@ var incidents = map[string]struct {
 	"lost-writes":  {lostWrites, "DroppedTail"},
 	"lost-home":    {lostHome, "StuckIntent"},
 	"no-archive":   {noArchive, "ArchiveLate"},
+	"write-once":   {writeOnceArchive, "ArchiveTrouble"},
 	"old-view":     {oldView, "ViewBehind"},
 	"filling-disk": {diskWith(700 << 20), "DiskLow DiskSpaceLow"},
 	"full-disk":    {diskWith(400 << 20), "DiskFull"},

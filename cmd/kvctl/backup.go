@@ -18,11 +18,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/kvarchive"
 )
 
 const (
@@ -39,21 +39,28 @@ that fails, or with -stale, each is saved at a moment of its own, and kvctl says
 so. BACKUP appears only when it is complete, checked and flushed to the disk.
 
 With -since, only changes are fetched where that is possible. The earlier files
-are linked or copied into BACKUP, so any backup can be deleted at any time.`,
-		examples: "kvctl backup monday\nkvctl backup -since monday tuesday",
+are linked or copied into BACKUP, so any backup can be deleted at any time.
+
+With -encrypt, the files are encrypted for a public key of kvctl keygen. Only
+its private key restores them. -since and kvctl verify work without it.`,
+		examples: "kvctl backup monday\nkvctl backup -since monday tuesday\n" +
+			"kvctl backup -encrypt age1ql3z… monday",
 		setup: func(f *flag.FlagSet) action {
 			var b backupJob
 			f.StringVar(&b.since, "since", "", "build on the earlier backup in `DIR`")
 			f.BoolVar(&b.stale, "stale", false, "accept replicas that have lost their primary")
+			f.BoolVar(&b.compress, "compress", false, "compress the files with zstd")
+			f.StringVar(&b.encrypt, "encrypt", "", "compress, and encrypt for these public `KEYS`")
 			return b.run
 		},
 	}
 }
 
 type backupJob struct {
-	since string
-	stale bool
+	since, encrypt  string
+	stale, compress bool
 
+	cipher  kvarchive.Cipher
 	cl      *client
 	earlier backupset.Set
 }
@@ -63,6 +70,9 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 	if pathExists(target) {
 		return fmt.Errorf("%s exists, and a backup overwrites nothing; name a new directory",
 			target)
+	}
+	if b.cipher, err = publicKeys(b.encrypt); err != nil {
+		return err
 	}
 	if b.cl, err = c.connect(); err != nil {
 		return err
@@ -115,6 +125,9 @@ func (e cutError) Unwrap() error { return e.error }
 
 func (b *backupJob) fetch(ctx context.Context, d *backupset.Draft, whyNoCut string) error {
 	d.Stale, d.Cut, d.WhyNoCut = b.stale, whyNoCut == "", whyNoCut
+	if b.compress || b.cipher != nil {
+		d.Pack(b.cipher)
+	}
 	var groups []admin.Group
 	addr, err := b.cl.getAny(ctx, b.route("groups", url.Values{}), &groups)
 	if err != nil {
@@ -167,7 +180,7 @@ func savePart(d *backupset.Draft, part *multipart.Part) error {
 	if err = errors.Join(badID, err); err != nil {
 		return err
 	}
-	return saveFile(d, cluster.GroupID(id), name, part)
+	return d.Save(cluster.GroupID(id), name, part)
 }
 
 // fetchEach fetches one group after the other, each from the first address that has it.
@@ -175,7 +188,7 @@ func (b *backupJob) fetchEach(ctx context.Context, d *backupset.Draft, groups []
 	since := d.Since()
 	for _, g := range groups {
 		q := url.Values{"group": {g.ID.String()}, "since": {since[g.ID].String()}}
-		save := func(_ http.Header, body io.Reader) error { return saveFile(d, g.ID, g.Name, body) }
+		save := func(_ http.Header, body io.Reader) error { return d.Save(g.ID, g.Name, body) }
 		_, err := b.cl.first(ctx, func(addr string) error {
 			return b.download(ctx, http.MethodGet, addr, b.route("backup", q), nil, save)
 		})
@@ -184,16 +197,6 @@ func (b *backupJob) fetchEach(ctx context.Context, d *backupset.Draft, groups []
 		}
 	}
 	return nil
-}
-
-// saveFile checks a file while it arrives, so that a transfer that fails can be repeated.
-func saveFile(d *backupset.Draft, id cluster.GroupID, name string, content io.Reader) error {
-	out, err := d.Create(id, name)
-	if err != nil {
-		return err
-	}
-	_, err = checkpoint.Verify(io.TeeReader(content, out), checkpoint.Limits{})
-	return errors.Join(err, out.Close())
 }
 
 // brokenOff is the error of a transfer that had begun.

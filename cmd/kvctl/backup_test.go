@@ -265,3 +265,36 @@ func TestStandaloneNodeAndItsDirectory(t *testing.T) {
 		d.kvctl("verify "+t.TempDir(), 1, "no node")
 	})
 }
+
+func TestPackedBackups(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
+		n := c.Node(0)
+		public := strings.TrimSpace(d.kvctl("keygen key", 0))
+		d.kvctl("keygen key", 1, "exists")
+		d.kvctl("keygen other", 0)
+		d.kvctl("backup -encrypt nonsense out", 2, "age1")
+		d.set(n, "a")
+		d.kvctl("backup -compress small", 0)
+		d.kvctl("backup -since small plain", 0, "1 incremental")
+		d.kvctl("verify plain", 0, "intact")
+		if text := d.kvctl("backup -since plain -encrypt "+public+" one", 0); strings.Contains(text,
+			"incremental") {
+			d.Errorf("an encrypted backup builds on files that are not:\n%s", text)
+		}
+		d.set(n, "b")
+		d.kvctl("backup -since one -encrypt "+public+" two", 0, "1 incremental", "encrypted")
+		d.kvctl("verify two", 0, "intact", "give -decrypt")
+		d.kvctl("verify -decrypt other two", 1, "no key")
+		last := d.glob("two/*.1.backup", 1)[0]
+		d.kvctl("verify "+last, 1, "encrypted")
+		d.flip(last)
+		d.kvctl("verify two", 1, "has changed")
+		d.flip(last)
+
+		d.kvctl("reset n1 -yes", 0)
+		d.kvctl("restore -to n1 -yes two", 1, "-decrypt FILE")
+		d.kvctl("restore -to n1 -yes -decrypt key two", 0)
+		d.holds(n, 2)
+	})
+}

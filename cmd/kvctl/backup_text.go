@@ -20,7 +20,11 @@ func describeBackup(s backupset.Set) []string {
 	for _, g := range s.Groups {
 		var size int64
 		for _, f := range g.Files {
-			size += f.Summary.Size
+			if f.Packed != nil {
+				size += f.Packed.Stored
+			} else {
+				size += f.Summary.Size
+			}
 		}
 		line := fmt.Sprintf("  slots %s: LSN %d, %s, full", g.Last().Slots, g.Last().LSN,
 			statusSize(size))
@@ -37,6 +41,9 @@ func describeBackup(s backupset.Set) []string {
 			line += ": " + s.WhyNoCut
 		}
 		text = append(text, line+".")
+	}
+	if s.Key != "" {
+		text = append(text, "It is encrypted.")
 	}
 	if s.Stale {
 		text = append(text, "It was made with -stale, so its data may be older.")

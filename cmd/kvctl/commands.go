@@ -19,8 +19,8 @@ func commands() []command {
 		votersCommand(), addVoterCommand(), removeVoterCommand(), levelCommand(),
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
-		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), recoverCommand(),
-		standaloneCommand(),
+		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),
+		recoverCommand(), standaloneCommand(),
 		helpCommand(), completionCommand(), versionCommand(),
 	}
 }

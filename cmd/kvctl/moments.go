@@ -2,16 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/kvarchive"
 )
 
@@ -98,67 +94,4 @@ func describeTimeline(cuts []kvarchive.Moment) []string {
 			gap.Round(100*time.Millisecond), after.Format(momentLayout)))
 	}
 	return text
-}
-
-// parseMoment needs a zone. A guess would restore the data of another hour, unnoticed.
-func parseMoment(text string) (time.Time, error) {
-	if text == "latest" {
-		return time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC), nil
-	}
-	plain := strings.Replace(text, " UTC", "Z", 1)
-	plain = strings.Replace(strings.Replace(plain, " ", "T", 1), " ", "", 1)
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00"} {
-		if t, err := time.Parse(layout, plain); err == nil {
-			return t, nil
-		}
-	}
-	return time.Time{}, usagef("-at needs \"latest\", or a time with its zone, such as " +
-		"2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00")
-}
-
-// readMoment checks every byte of the cut that -at names. The files stay where they are.
-func readMoment(
-	ctx context.Context, c *console, dir string, at time.Time, timeline string,
-) (s backupset.Set, _ error) {
-	store, err := openArchive(dir)
-	if err != nil {
-		return s, err
-	}
-	m, err := kvarchive.Find(ctx, store, at, timeline)
-	if errors.Is(err, kvarchive.ErrAmbiguous) {
-		return s, fmt.Errorf("%w; give -timeline, as `kvctl moments` shows it", err)
-	} else if err != nil {
-		return s, err
-	}
-	printParagraphs(c.errs, []string{fmt.Sprintf("The cut is of %s, in timeline %s.",
-		m.Time.Format(momentLayout), m.Timeline)})
-	content, err := kvarchive.Describe(ctx, store, m)
-	if err != nil {
-		return s, err
-	}
-	s = backupset.Set{Format: backupset.Format, Made: content.Began, Cut: true,
-		Slots: content.Slots}
-	for _, g := range content.Groups {
-		chain, err := readChain(ctx, dir, g)
-		if err != nil {
-			return s, err
-		}
-		s.Groups = append(s.Groups, chain)
-	}
-	return s, s.Arrange()
-}
-
-func readChain(ctx context.Context, dir string, g kvarchive.Group) (backupset.Chain, error) {
-	paths := slices.Clone(g.Objects)
-	for i, name := range paths {
-		paths[i] = filepath.Join(dir, filepath.FromSlash(name))
-	}
-	found, err := backupset.Read(ctx, paths...)
-	if err != nil {
-		return backupset.Chain{}, err
-	}
-	if len(found.Groups) != 1 || found.Groups[0].Last().Version() != g.Version {
-		return backupset.Chain{}, fmt.Errorf("%s belongs to another backup", paths[len(paths)-1])
-	}
-	return backupset.Chain{Name: g.Name, Files: found.Groups[0].Files}, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -49,10 +50,12 @@ func TestRestoreToAMoment(t *testing.T) {
 		d.kvctl(restore+"-at 2000-01-01T00:01", 2, "zone")
 		d.kvctl(restore+"-at 2000-01-01T00:00Z", 1, "the first cut is of 2000-01-01T00:00:45")
 		d.kvctl(restore+"-at latest -timeline other", 1, "no cut")
-		fulls := d.glob("archive/data/*/*_full", 2)
+		fulls := d.glob("archive/data/*/*_full", 1)
 		d.flip(fulls[0])
-		d.kvctl(restore+"-at 2000-01-01T00:01Z", 1, "at byte")
+		d.kvctl(restore+"-at 2000-01-01T00:01Z", 1, "_full", "bad backup")
+		d.kvctl("verify archive", 1, "_full")
 		d.flip(fulls[0])
+		d.kvctl("verify archive", 0, "00:01:15.000Z", "intact and complete")
 		d.kvctl(restore+"-at 2000-01-01T01:01+01:00 -timeline "+timeline, 0, "00:00:55.000Z")
 		d.reads(n, "a", nil)
 		d.reads(n, "b", kv.ErrNotFound)
@@ -63,22 +66,29 @@ func TestRestoreToAMoment(t *testing.T) {
 		if text := d.kvctl("moments archive", 0); strings.Count(text, "Timeline") != 2 {
 			d.Errorf("want two timelines:\n%s", text)
 		}
-		d.must(os.Remove(fulls[1]))
+		d.must(os.Remove(fulls[0]))
 		d.kvctl(restore+"-at 2000-01-01T00:01:15Z", 1, "is missing")
 	})
 }
 
-func TestParseMoment(t *testing.T) {
-	want := time.Date(2027, 1, 31, 14, 5, 0, 0, time.UTC)
-	for text, valid := range map[string]bool{
-		"2027-01-31T14:05Z": true, "2027-01-31 14:05:00 UTC": true, "2027-01-31 15:05 +01:00": true,
-		"2027-01-31T14:05:00.000Z": true, "2027-01-31 14:05": false, "2027-01-31": false,
-		"2027-01-31 15:05 CET": false,
-	} {
-		if got, err := parseMoment(text); valid != (err == nil) || valid && !got.Equal(want) {
-			t.Errorf("%q: %v, %v", text, got, err)
-		}
-	}
+func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
+		n := c.Node(0)
+		cipher, err := kvage.New(kvage.Keys{Public: d.kvctl("keygen key", 0)})
+		d.must(err)
+		d.set(n, "a")
+		ctx, cancel := context.WithTimeout(d.Context(), 15*time.Second)
+		defer cancel()
+		_ = kvarchive.Run(ctx, n, kvarchive.Dir("archive"), kvarchive.Options{Cipher: cipher})
+		time.Sleep(20 * time.Minute)
+		d.kvctl("verify archive", 0, "intact", "give -decrypt")
+		d.kvctl("verify -decrypt key archive", 0, "intact")
+		const restore = "restore -standalone -dir data -at 2000-01-01T00:19Z archive"
+		d.kvctl(restore, 1, "-decrypt FILE")
+		d.kvctl(restore+" -decrypt key", 1, "nothing of the 19m", "keys in its full files")
+		d.kvctl(restore+" -decrypt key -yes", 0, "has the data")
+	})
 }
 
 func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {

@@ -32,7 +32,8 @@ before anything changes. Write into directories as the user of the service.
 
 Hosts of kvhost: stop all, and run it on every peer, with an empty -dir. The
 peer whose ID sorts first gets all the data, and the others will wait for it.
-With -cluster, those need no BACKUP. Then start the hosts in any order.
+With -cluster, those need no BACKUP. Then start the hosts in any order. Or run
+it only on that first peer, and start that one before the others.
 
 Nodes that you place: -to names a running node without a group for each group,
 in the order that kvctl verify shows. "-" leaves a group out.
@@ -40,7 +41,8 @@ in the order that kvctl verify shows. "-" leaves a group out.
 A standalone node: give -id if it has one in its options.
 
 With -at, BACKUP is the directory of a continuous backup. kvctl takes its last
-cut at or before TIME, which needs a zone, or is "latest".`,
+cut at or before TIME, which needs a zone, or is "latest" or "5m ago". It asks
+if the archive has nothing of the 15 minutes before TIME.`,
 		examples: `kvctl restore -id n1 -peers n1=a:7001,n2=b:7001,n3=c:7001 -dir data monday
 kvctl restore -to n1,n4 monday
 kvctl restore -standalone -dir data monday
@@ -53,8 +55,7 @@ kvctl restore -standalone -dir data -at 2027-01-31T14:05Z /mnt/archive`,
 			f.StringVar(&r.cluster, "cluster", "", "the cluster's `NAME` (default: as in BACKUP)")
 			f.BoolVar(&r.standalone, "standalone", false, "-dir is that of a standalone node")
 			f.StringVar(&r.to, "to", "", "restore into these running `NODES`")
-			f.StringVar(&r.at, "at", "", "restore an archive as it was at `TIME`")
-			f.StringVar(&r.timeline, "timeline", "", "with -at: look only in the timeline `NAME`")
+			r.choice.define(f, "restore an archive as it was at `TIME`")
 			return r.run
 		},
 	}
@@ -65,8 +66,8 @@ const restoringDir = "restoring"
 
 type restoreJob struct {
 	dir, id, peers, cluster, to string
-	at, timeline                string
-	standalone                  bool
+	choice
+	standalone bool
 
 	set backupset.Set
 }
@@ -102,16 +103,20 @@ func (r *restoreJob) read(ctx context.Context, c *console, args []string) (backu
 	switch {
 	case r.at == "" && (r.timeline != "" || isArchive(args[0])):
 		return backupset.Set{}, usagef("to restore from an archive, give -at TIME or -at latest")
-	case r.at == "":
-		return backupset.Read(ctx, args...)
-	case len(args) > 1:
+	case r.at != "" && len(args) > 1:
 		return backupset.Set{}, usagef("-at needs one directory")
 	}
-	at, err := parseMoment(r.at)
-	if err != nil {
+	if err := r.load(); err != nil {
 		return backupset.Set{}, err
 	}
-	return readMoment(ctx, c, args[0], at, r.timeline)
+	if r.at != "" {
+		return r.readMoment(ctx, c, args[0])
+	}
+	s, err := backupset.ReadWith(ctx, r.cipher, args...)
+	if err == nil && s.Sealed {
+		err = errNeedsKey
+	}
+	return s, err
 }
 
 func (r *restoreJob) firstPeer() string {
@@ -132,14 +137,12 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 	}
 	var groups []kvhost.GroupBackup
 	for _, g := range r.set.Groups {
-		files, err := g.Open(ctx)
-		if err != nil {
-			return err
-		}
-		groups = append(groups, kvhost.GroupBackup{Name: g.Name, Files: files})
+		groups = append(groups, kvhost.GroupBackup{Name: g.Name, Files: g.Open(ctx)})
 	}
 	o := kvhost.Options{Cluster: r.cluster, ID: r.id, Dir: r.dir,
 		Peers: strings.Split(r.peers, ",")}
+	p := r.set.Placement
+	o.Copies, o.Spread, o.SplitFloor = min(p.Copies, len(o.Peers)), p.Spread, p.Floor
 	if err := kvhost.Restore(ctx, o, groups...); err != nil {
 		return err
 	}
@@ -155,10 +158,7 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error)
 	if len(r.set.Groups) > 1 {
 		return errors.New("a standalone node holds one group, and the backup has more")
 	}
-	files, err := r.set.Groups[0].Open(ctx)
-	if err != nil {
-		return err
-	}
+	files := r.set.Groups[0].Open(ctx)
 	if holdsNode(r.dir) { // it may be a member of a cluster, which must not be opened alone
 		return fmt.Errorf("%s holds a node, and a restore overwrites nothing; "+
 			"stop the node, and move the directory away", r.dir)
@@ -269,11 +269,7 @@ const restoreStall = 30 * time.Minute
 func (u upload) send(ctx context.Context, cl *client) (result admin.Result, err error) {
 	ctx, progress, stop := untilStalled(ctx, restoreStall)
 	defer stop()
-	files, err := u.Open(ctx)
-	if err != nil {
-		return result, err
-	}
-	body := io.TeeReader(io.MultiReader(files...), progress)
+	body := io.TeeReader(io.MultiReader(u.Open(ctx)...), progress)
 	answer, err := cl.send(ctx, http.MethodPut, u.addr, u.route, body)
 	if err == nil {
 		defer answer.Body.Close()

@@ -185,9 +185,18 @@ func (p *statusPage) archive() {
 	} else {
 		p.heading("Archive: the last good cut is %v old", age)
 	}
-	if a.Failure != "" {
+	if a.Failure != a.Trouble {
 		p.paragraph("  ",
 			fmt.Sprintf("The last attempt, by %s, has failed: %s", a.Holder, a.Failure))
+	}
+	if a.Trouble != "" {
+		p.paragraph("  ", "Trouble: "+a.Trouble)
+	}
+	if a.Checked != nil {
+		p.paragraph("  ", "Its files were read back at "+a.Checked.UTC().Format(time.RFC3339)+".")
+	}
+	if a.Drilled != nil {
+		p.paragraph("  ", "A drill has restored it at "+a.Drilled.UTC().Format(time.RFC3339)+".")
 	}
 }
 

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,42 +15,59 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/kvarchive"
 )
 
 func verifyCommand() command {
 	return command{
 		name: "verify", args: "PATH...", min: 1, max: -1, files: true,
-		summary: "check a backup, or the directory of a stopped process",
+		summary: "check a backup, an archive or a data directory",
 		about: `For a backup, it reads every byte, and checks that no file and no slot is
 missing. Single files count together as one backup, which must hold all slots.
+
+For an archive, it checks the last cut of each timeline, or the one of -at.
+
+Without -decrypt, it checks that encrypted files are still as they were written.
+That does not show that your key opens them.
 
 For the directory of a host, a node or a voter, it checks the checksums, and
 shows how far the voter's log goes. It changes no data.`,
 		examples: "kvctl verify monday\nkvctl verify /var/lib/orders",
-		setup:    only(verifyPaths),
+		setup: func(f *flag.FlagSet) action {
+			var v verifyJob
+			v.choice.define(f, "check an archive as it was at `TIME`")
+			return v.run
+		},
 	}
 }
 
-func verifyPaths(ctx context.Context, c *console, paths []string) (err error) {
+type verifyJob struct{ choice }
+
+func (v *verifyJob) run(ctx context.Context, c *console, paths []string) (err error) {
+	if err := v.load(); err != nil {
+		return err
+	}
 	var files []string
 	for _, path := range paths {
 		switch {
 		case !isDir(path):
 			files = append(files, path)
 		case pathExists(path, backupset.ManifestName):
-			err = errors.Join(err, verifyBackup(ctx, c, path))
+			err = errors.Join(err, v.verifyBackup(ctx, c, path))
+		case isArchive(path):
+			err = errors.Join(err, v.verifyArchive(ctx, c, path))
 		default:
 			err = errors.Join(err, verifyStopped(ctx, c, path))
 		}
 	}
 	if len(files) > 0 {
-		err = errors.Join(err, verifyBackup(ctx, c, files...))
+		err = errors.Join(err, v.verifyBackup(ctx, c, files...))
 	}
 	return err
 }
 
-func verifyBackup(ctx context.Context, c *console, paths ...string) error {
-	s, err := backupset.Read(ctx, paths...)
+func (v *verifyJob) verifyBackup(ctx context.Context, c *console, paths ...string) error {
+	s, err := backupset.ReadWith(ctx, v.cipher, paths...)
 	if err != nil {
 		return err
 	}
@@ -56,8 +75,42 @@ func verifyBackup(ctx context.Context, c *console, paths ...string) error {
 	if s.Format == 0 && s.Slots.Len() < cluster.NumSlots {
 		return errors.New("the files are intact, but do not hold all slots")
 	}
-	fmt.Fprintln(c.out, "It is intact and complete.")
+	sayIntact(c, s.Sealed)
 	return nil
+}
+
+func sayIntact(c *console, sealed bool) {
+	fmt.Fprintln(c.out, "It is intact and complete.")
+	if sealed {
+		fmt.Fprintln(c.out, "To check that your key opens it, give -decrypt FILE.")
+	}
+}
+
+func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (all error) {
+	store, timelines := kvarchive.Dir(dir), []string{v.timeline}
+	if v.at == "" && v.timeline == "" {
+		moments, err := kvarchive.Moments(ctx, store)
+		if err != nil || len(moments) == 0 {
+			return cmp.Or(err, fmt.Errorf("%s has no cut", dir))
+		}
+		timelines = nil
+		for _, m := range moments {
+			if !slices.Contains(timelines, m.Timeline) {
+				timelines = append(timelines, m.Timeline)
+			}
+		}
+	}
+	for _, timeline := range timelines {
+		m, content, err := v.find(ctx, store, timeline)
+		if err == nil {
+			printParagraphs(c.out, describeCut(m, content))
+			err = kvarchive.Verify(ctx, store, m)
+		}
+		if all = errors.Join(all, err); err == nil {
+			sayIntact(c, content.Encrypted && v.cipher == nil)
+		}
+	}
+	return all
 }
 
 // A part of the files is enough to tell a directory's kind, because the others may be lost.

@@ -3,6 +3,7 @@ package s3archive
 import (
 	"bytes"
 	"context"
+	"crypto/fips140"
 	"crypto/md5"
 	"encoding/base64"
 	"fmt"
@@ -59,9 +60,11 @@ func (p *parts) next() error {
 // reader can seek. The library repeats no other request.
 func (p *parts) reader() io.Reader { return bytes.NewReader(p.data) }
 
-// checksum lets the server refuse a part that was damaged on its way. Every service knows MD5.
+// checksum lets the server refuse a part that was damaged on its way. Every service knows MD5. It
+// protects nothing here, so GODEBUG=fips140=only need not forbid it.
 func (p *parts) checksum() string {
-	sum := md5.Sum(p.data)
+	var sum [md5.Size]byte
+	fips140.WithoutEnforcement(func() { sum = md5.Sum(p.data) })
 	return base64.StdEncoding.EncodeToString(sum[:])
 }
 

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -108,20 +107,13 @@ func (s *server) restoreMoments(t *testing.T) {
 
 // checkMoments takes the way of an operator: the command s3fetch, and then the directory.
 func (s *server) checkMoments(t *testing.T, archive string, moments []moment) {
-	tool := filepath.Join(t.TempDir(), "s3fetch")
-	run := func(cmd *exec.Cmd) string {
-		out, err := cmd.CombinedOutput()
+	tool := buildTool(t)
+	fetch := func(args ...string) string {
+		out, err := s.command(t, tool, args...).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%v: %v\n%s", cmd, err, out)
+			t.Fatalf("%v: %v\n%s", args, err, out)
 		}
 		return string(out)
-	}
-	run(exec.CommandContext(t.Context(), "go", "build", "-o", tool, "./cmd/s3fetch"))
-	fetch := func(args ...string) string {
-		cmd := exec.CommandContext(within(t), tool,
-			append([]string{"-endpoint", "http://" + s.addr}, args...)...)
-		cmd.Env = []string{"AWS_ACCESS_KEY_ID=" + accessKey, "AWS_SECRET_ACCESS_KEY=" + secretKey}
-		return run(cmd)
 	}
 	listed := fetch(archive)
 	for _, m := range moments {
@@ -147,13 +139,12 @@ func restore(t *testing.T, dir string) (groups int, sum, transfers int64) {
 	must(t, err)
 	defer n.Close()
 	for _, g := range set.Groups {
-		files, err := g.Open(ctx)
-		must(t, err)
+		files := g.Open(ctx)
 		var later []kv.RestoreOption
 		for _, f := range files[1:] {
 			later = append(later, kv.Incremental(f))
 		}
-		_, err = kv.Restore(ctx, n, files[0], later...)
+		_, err := kv.Restore(ctx, n, files[0], later...)
 		must(t, err)
 		for item, err := range n.Scan(ctx, nil) {
 			must(t, err)

@@ -33,6 +33,8 @@ func TestOnSeaweedFS(t *testing.T) {
 		archivetest.Run(t, func(t *testing.T) kvarchive.Store { return s.open(t, nil) })
 	})
 	t.Run("RestoreMoments", s.restoreMoments)
+	t.Run("EncryptedRestore", s.encryptedRestore)
+	t.Run("VersionedBucket", s.versionedBucket)
 	t.Run("PagedList", s.pagedList)
 	t.Run("LargeObject", s.largeObject)
 	t.Run("Retries", s.retries)

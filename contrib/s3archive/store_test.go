@@ -1,7 +1,10 @@
 package s3archive
 
 import (
+	"crypto/fips140"
 	"errors"
+	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -25,5 +28,18 @@ func TestBadOptionsAreRefused(t *testing.T) {
 		if _, err := New(new(minio.Client), o); !errors.Is(err, kv.ErrInvalid) {
 			t.Errorf("%+v: %v", o, err)
 		}
+	}
+}
+
+// The test runs itself again, because a process gets its mode when it starts.
+func TestChecksumInFIPSOnlyMode(t *testing.T) {
+	if fips140.Enforced() {
+		new(parts).checksum()
+		return
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), "GODEBUG=fips140=only")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -430,6 +430,17 @@ groups:
             A restore would lose all that was written since. `kvctl status` shows why the last
             attempt has failed. See that the archive's store is there and has space.
 
+      - alert: HessoniteArchiveTrouble
+        expr: max by (job) (hessonite_archive_trouble) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The continuous backup of {{ $labels.job }} cannot be relied on.
+          description: >-
+            Files were lost or damaged, or a check, a drill, a merge or the removal of old cuts
+            fails. `kvctl status` says which. Look at the archive's store.
+
       - alert: HessoniteExpiryLag
         expr: hessonite_expiry_lag_seconds > 300 and hessonite_can_write == 1
         for: 10m

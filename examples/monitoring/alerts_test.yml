@@ -306,6 +306,19 @@ tests:
           - {labels: 'ALERTS{alertname="HessoniteArchiveLate", alertstate="firing", severity="warning", job="h"}', value: 1}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 42m, exp_samples: []}
 
+  # The archive has trouble from the fifth minute to the tenth. One host hears nothing of it.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_archive_trouble{job="h", node="n1"}', values: '0x60'}
+      - {series: 'hessonite_archive_trouble{job="h", node="n2"}', values: '0x19 1x19 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m30s, exp_samples: []}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 7m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HessoniteArchiveTrouble", alertstate="firing", severity="warning", job="h"}', value: 1}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 12m, exp_samples: []}
+
   # The only target of a job with any name goes down. Jobs without nodes do not count.
   - interval: 15s
     input_series:

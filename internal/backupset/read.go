@@ -8,12 +8,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/hessonite/kv/internal/packed"
 )
 
 // Read checks every byte of a backup: one directory, or the files of Node.BackupGroup.
-func Read(ctx context.Context, paths ...string) (s Set, err error) {
+func Read(ctx context.Context, paths ...string) (Set, error) { return ReadWith(ctx, nil, paths...) }
+
+// ReadWith is Read with the cipher for a directory that is encrypted. Without one, it compares only
+// the checksums of such files, and the set is Sealed.
+func ReadWith(ctx context.Context, c packed.Cipher, paths ...string) (s Set, err error) {
 	if len(paths) == 1 && isDir(paths[0]) {
-		s, err = readDir(ctx, paths[0])
+		s, err = readDir(ctx, c, paths[0])
 	} else {
 		s, err = readFiles(ctx, paths)
 	}
@@ -28,7 +34,7 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-func readDir(ctx context.Context, dir string) (Set, error) {
+func readDir(ctx context.Context, c packed.Cipher, dir string) (Set, error) {
 	in, err := openInside(filepath.Join(dir, ManifestName))
 	if err != nil {
 		return Set{}, fmt.Errorf("no finished backup: %w", err)
@@ -38,14 +44,24 @@ func readDir(ctx context.Context, dir string) (Set, error) {
 	if err != nil {
 		return s, fmt.Errorf("%s: %w", in.Name(), err)
 	}
+	if s.Sealed = s.Key != "" && c == nil; s.Key == "" {
+		c = nil
+	}
 	for _, g := range s.Groups {
 		for i, listed := range g.Files {
-			f := File{Path: filepath.Join(dir, listed.Name), listed: true}
-			if g.Files[i], err = f.read(ctx); err != nil {
+			f := listed
+			f.Path, f.listed, f.cipher = filepath.Join(dir, f.Name), true, c
+			if f.Packed != nil {
+				f.Summary, err = f.summary(), f.compare(ctx)
+			}
+			if err == nil && !s.Sealed {
+				f, err = f.read(ctx)
+			}
+			if g.Files[i] = f; err != nil {
 				return s, err
 			}
-			if g.Files[i].Version != listed.Version {
-				return s, fmt.Errorf("%s belongs to another backup", g.Files[i].Path)
+			if f.Version != listed.Version {
+				return s, fmt.Errorf("%s belongs to another backup", f.Path)
 			}
 		}
 	}
@@ -82,12 +98,38 @@ func (f File) read(ctx context.Context) (File, error) {
 	}
 	defer in.Close()
 	defer context.AfterFunc(ctx, func() { in.Close() })()
-	found, err := Scan(f.Path, in)
+	found, err := Scan(f.Path, f.content(in))
 	if err != nil {
 		return f, fmt.Errorf("%s: %w", f.Path, cmp.Or(ctx.Err(), err))
 	}
-	found.listed = f.listed
+	found.listed, found.Packed, found.cipher = f.listed, f.Packed, f.cipher
 	return found, nil
+}
+
+// content unpacks the file.
+func (f File) content(stored io.Reader) io.Reader {
+	if f.Packed == nil {
+		return packed.Open(stored, nil)
+	}
+	return packed.Bounded(packed.Open(stored, f.cipher), new(f.Packed.Plain))
+}
+
+// compare checks the stored bytes of a packed file.
+func (f File) compare(ctx context.Context) error {
+	in, err := f.open()
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	defer context.AfterFunc(ctx, func() { in.Close() })()
+	var meter packed.Meter
+	if _, err := io.Copy(&meter, io.LimitReader(in, f.Packed.Stored+1)); err != nil {
+		return fmt.Errorf("%s: %w", f.Path, cmp.Or(ctx.Err(), err))
+	}
+	if meter.Bytes != f.Packed.Stored || meter.Sum() != f.Packed.Sum {
+		return fmt.Errorf("%s has changed since it was written", f.Path)
+	}
+	return nil
 }
 
 func (f File) open() (*os.File, error) {
@@ -110,15 +152,40 @@ func openInside(path string) (*os.File, error) {
 	return nil, fmt.Errorf("%s: %w", path, err)
 }
 
-// Open opens the files of the chain until ctx ends.
-func (g Chain) Open(ctx context.Context) (files []io.Reader, err error) {
-	for _, f := range g.Files {
-		in, err := f.open()
-		if err != nil {
-			return nil, err
-		}
-		context.AfterFunc(ctx, func() { in.Close() })
-		files = append(files, in)
+// Open returns the contents of the chain's files. Each is open only from its first Read to its end,
+// or until ctx ends.
+func (g Chain) Open(ctx context.Context) (files []io.Reader) {
+	if g.Source != nil {
+		return g.Source(ctx)
 	}
-	return files, nil
+	for _, f := range g.Files {
+		files = append(files, &lazyFile{ctx: ctx, file: f})
+	}
+	return files
+}
+
+type lazyFile struct {
+	ctx     context.Context
+	file    File
+	content io.Reader // nil while it is not open
+	close   func()
+	err     error
+}
+
+func (l *lazyFile) Read(b []byte) (n int, _ error) {
+	if l.content == nil && l.err == nil {
+		var in *os.File
+		if in, l.err = l.file.open(); l.err == nil {
+			stop := context.AfterFunc(l.ctx, func() { in.Close() })
+			l.content, l.close = l.file.content(in), func() { stop(); in.Close() }
+		}
+	}
+	if l.err != nil {
+		return 0, l.err
+	}
+	if n, l.err = l.content.Read(b); l.err != nil {
+		l.close()
+		l.content = nil
+	}
+	return n, l.err
 }

@@ -2,6 +2,7 @@ package backupset
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,13 +15,16 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/internal/packed"
 )
 
 const (
 	// ManifestName is the name of the manifest in a directory.
 	ManifestName = "backup.json"
-	// Format is the version of the manifest.
-	Format = 1
+	// A manifest has PlainFormat unless a file is packed. Releases before feature level 6 know only
+	// that one.
+	PlainFormat  = 1
+	packedFormat = 2
 
 	maxManifest = 16 << 20
 	// maxCommas bounds the number of files and groups, which take far more memory than their text.
@@ -37,24 +41,53 @@ type Set struct {
 	WhyNoCut string          `json:"why_no_cut,omitempty"`
 	Slots    cluster.SlotSet `json:"slots"` // that had an owner
 	Groups   []Chain         `json:"groups"`
+	// Placement is that of the cluster's hosts, or zero.
+	Placement cluster.Placement `json:"placement,omitzero"`
+	// Key is the ID of the cipher, if the files are encrypted.
+	Key string `json:"key,omitempty"`
+
+	// Sealed means that the files are encrypted and were checked without a key.
+	Sealed bool `json:"-"`
 }
 
 // Chain is a full backup of one group, and the incremental ones on top.
 type Chain struct {
 	Name  string `json:"name"`
 	Files []File `json:"files"`
+
+	// Source, if not nil, opens the files in place of their paths.
+	Source func(context.Context) []io.Reader `json:"-"`
 }
 
 // File is a checkpoint file.
 type File struct {
 	Name    string          `json:"name"`
 	Version cluster.Version `json:"version"` // tells it from a file of another backup
+	Packed  *Packed         `json:"packed,omitempty"`
 
 	// These are known only once the file has been read.
 	Path    string             `json:"-"`
 	Summary checkpoint.Summary `json:"-"`
 
 	listed bool // by a manifest; otherwise the operator has named it
+	cipher packed.Cipher
+}
+
+// Packed is what a manifest says of a packed file, so that it can be checked, described and built
+// on without a key.
+type Packed struct {
+	packed.Measure
+	Cluster string          `json:"cluster"`
+	Group   cluster.GroupID `json:"group"`
+	Slots   cluster.SlotSet `json:"slots"`
+	Since   cluster.LSN     `json:"since"`
+}
+
+// summary returns what is known of a packed file without a key. Its history has no terms.
+func (f File) summary() checkpoint.Summary {
+	p := f.Packed
+	return checkpoint.Summary{Cluster: p.Cluster, History: cluster.History{Group: p.Group},
+		Since: p.Since, LSN: f.Version.LSN(), Slots: p.Slots, Size: p.Plain}
 }
 
 // Last describes the newest file of the chain.
@@ -80,7 +113,7 @@ func Decode(r io.Reader) (s Set, err error) {
 	}
 	err = json.NewDecoder(bytes.NewReader(text)).Decode(&s)
 	switch {
-	case s.Format > Format:
+	case s.Format > packedFormat:
 		return s, fmt.Errorf("a later release wrote it, in format %d", s.Format)
 	case err != nil:
 		return s, err
@@ -93,6 +126,9 @@ func Decode(r io.Reader) (s Set, err error) {
 	for i, g := range s.Groups {
 		if len(g.Files) == 0 || slices.ContainsFunc(g.Files, foreign) {
 			return s, fmt.Errorf("group %d has no file, or one outside the directory", i+1)
+		}
+		if s.Key != "" && slices.ContainsFunc(g.Files, func(f File) bool { return f.Packed == nil }) {
+			return s, fmt.Errorf("group %d has a file without a checksum", i+1)
 		}
 	}
 	return s, nil
@@ -136,12 +172,13 @@ func (s *Set) Arrange() error {
 func (g Chain) check() error {
 	var last checkpoint.Summary
 	for i, f := range g.Files {
+		open := len(f.Summary.History.Reigns) > 0 && len(last.History.Reigns) > 0
 		switch {
 		case f.Summary.Since > last.LSN:
 			return fmt.Errorf("%s is intact, but incremental: the file up to LSN %d is missing",
 				f.Path, f.Summary.Since)
 		case i > 0 && (f.Summary.LSN < last.LSN ||
-			f.Summary.History.Common(last.History, math.MaxUint64, last.LSN) < last.LSN):
+			open && f.Summary.History.Common(last.History, math.MaxUint64, last.LSN) < last.LSN):
 			return fmt.Errorf("%s does not continue %s", f.Path, g.Files[i-1].Path)
 		}
 		last = f.Summary

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/packed"
 )
 
 // maxChain is how many files a group has in a directory at most. Then comes a full one.
@@ -22,13 +23,16 @@ const maxChain = 32
 var ErrMisfit = errors.New("the groups have changed meanwhile")
 
 // Draft is a directory that is being written. Its writer sets Stale, Cut and WhyNoCut. It sets
-// Slots if it knows which ones the files must hold.
+// Slots if it knows which ones the files must hold, and Placement if it knows that.
 type Draft struct {
 	Set
-	fs      disk.FS
-	dir     string
-	earlier map[cluster.GroupID]Chain
-	names   map[cluster.GroupID]string // of the groups that have a new file
+	fs         disk.FS
+	dir        string
+	earlier    map[cluster.GroupID]Chain
+	earlierKey string
+	names      map[cluster.GroupID]string // of the groups that have a new file
+	packer     *packed.Packer             // nil: new files are plain
+	packed     map[cluster.GroupID]File   // the new files that are packed
 }
 
 // Write makes a new directory, with the files that fill creates. They may build on earlier, a set
@@ -42,9 +46,10 @@ func Write(
 			target, os.ErrExist)
 	}
 	above := filepath.Dir(target)
-	d := &Draft{Set: Set{Format: Format, Made: time.Now().UTC()}, fs: fsys,
+	d := &Draft{Set: Set{Format: PlainFormat, Made: time.Now().UTC()}, fs: fsys,
 		dir:     filepath.Join(above, ".partial-backup-"+rand.Text()),
-		earlier: map[cluster.GroupID]Chain{}, names: map[cluster.GroupID]string{}}
+		earlier: map[cluster.GroupID]Chain{}, names: map[cluster.GroupID]string{},
+		earlierKey: earlier.Key, packed: map[cluster.GroupID]File{}}
 	for _, g := range earlier.Groups {
 		if len(g.Files) < maxChain {
 			d.earlier[g.Last().History.Group] = g
@@ -73,9 +78,37 @@ func Write(
 func (d *Draft) Since() map[cluster.GroupID]cluster.Version {
 	since := map[cluster.GroupID]cluster.Version{}
 	for id, g := range d.earlier {
-		since[id] = g.Last().Version()
+		if d.earlierKey == d.Key {
+			since[id] = g.Files[len(g.Files)-1].Version
+		}
 	}
 	return since
+}
+
+// Pack makes Save compress the files, and encrypt them if c is not nil. Call it before Since: no
+// file builds on one with another key.
+func (d *Draft) Pack(c packed.Cipher) { d.packer, d.Key = &packed.Packer{Cipher: c}, packed.KeyOf(c) }
+
+// Save is Create for a file that arrives. It checks that on the way, so that a transfer that fails
+// can be repeated.
+func (d *Draft) Save(id cluster.GroupID, name string, content io.Reader) error {
+	out, err := d.Create(id, name)
+	if err != nil {
+		return err
+	}
+	var f File
+	scan := func(w io.Writer) (err error) {
+		f, err = Scan(d.newPath(id), io.TeeReader(content, w))
+		return err
+	}
+	if d.packer == nil {
+		return errors.Join(scan(out), out.Close())
+	}
+	m, err := d.packer.Pack(out, scan)
+	s := f.Summary
+	f.Packed = &Packed{m, s.Cluster, s.History.Group, s.Slots, s.Since}
+	d.packed[id] = f
+	return errors.Join(err, out.Close())
 }
 
 // Create creates or replaces the new file of a group. The caller closes it. Write flushes it later,
@@ -98,7 +131,10 @@ func (d *Draft) finish(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.Groups = append(d.Groups, Chain{name, files})
+		d.Groups = append(d.Groups, Chain{Name: name, Files: files})
+		if slices.ContainsFunc(files, func(f File) bool { return f.Packed != nil }) {
+			d.Format = packedFormat
+		}
 	}
 	if err := d.Arrange(); err != nil {
 		return fmt.Errorf("%w: %w", ErrMisfit, err)
@@ -112,7 +148,13 @@ func (d *Draft) finish(ctx context.Context) error {
 
 // finishGroup checks a new file, and puts the earlier ones that it needs beside it.
 func (d *Draft) finishGroup(ctx context.Context, id cluster.GroupID) (files []File, _ error) {
-	f, err := File{Path: d.newPath(id)}.read(ctx)
+	var err error
+	f, isPacked := d.packed[id]
+	if isPacked {
+		err = f.compare(ctx)
+	} else {
+		f, err = File{Path: d.newPath(id)}.read(ctx)
+	}
 	if err == nil {
 		err = d.fs.Sync(f.Path)
 	}

@@ -127,4 +127,7 @@ const (
 	// LargeBatches lifts the limit of 1 MiB from the keys and short values of one write.
 	// An older node stores a log entry in one transaction of Badger, which would not take it.
 	LargeBatches Gate = 6
+	// EmptiedShards lets an incremental file of a cut hold some shards in full, as after a split.
+	// An older program refuses such a file.
+	EmptiedShards Gate = 6
 )

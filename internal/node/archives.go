@@ -1,51 +1,134 @@
 package node
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"sync"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/survey"
 )
 
-// Archive is what package kvarchive has last heard of a continuous backup.
+// The keys of package kvarchive are ArchivePrefix, the name of an archive, and a suffix.
+const (
+	ArchiveTag    = "{kvarchive}" // puts the keys of all archives and their locks into one slot
+	ArchivePrefix = "kvarchive:" + ArchiveTag
+	NewsSuffix    = ":news"
+)
+
+// Archive is what the holder of a continuous backup tells the other hosts, as JSON in a key of the
+// cluster. Releases before feature level 6 write only the fields up to Failure.
 type Archive struct {
-	Name      string
-	Since     time.Time // from when the age counts while there is no cut
-	LastCut   time.Time
-	WarnAfter time.Duration
-	Holder    string
-	Failure   string
+	Restored int64     `json:"restored"` // RestoredAt, when the timeline began
+	Since    time.Time `json:"since"`    // from when the age counts while there is no cut
+	LastCut  time.Time `json:"last_cut"` // when the last good cut began
+	Holder   string    `json:"holder"`
+	Failure  string    `json:"failure"` // of the last attempt
+
+	WarnAfter time.Duration `json:"warn_after,omitempty"`
+	Trouble   string        `json:"trouble,omitempty"`
+	Checked   time.Time     `json:"checked,omitzero"`
+	CheckBy   time.Time     `json:"check_by,omitzero"` // after this, Checked is too old
+	Drilled   time.Time     `json:"drilled,omitzero"`
 }
 
-// archives are those that run on this node. The node only shows them in its status.
+// RestoredAt returns when data of a cluster was last restored, in Unix milliseconds, or 0.
+func RestoredAt(v cluster.View) (latest int64) {
+	for id, g := range v.Groups {
+		if !g.Slots.IsEmpty() {
+			latest = max(latest, groupid.RestoredAt(id))
+		}
+	}
+	return latest
+}
+
+// archives are the continuous backups of which a node knows. It only shows them in its status.
 type archives struct {
 	mu     sync.Mutex
-	byName map[string]Archive
+	noted  map[string]Archive // by package kvarchive, in this process
+	stored map[string]Archive // in this node's store
 }
 
 // Note replaces what is known of an archive.
-func (all *archives) Note(a Archive) {
+func (all *archives) Note(name string, a Archive) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if all.byName == nil {
-		all.byName = map[string]Archive{}
+	if all.noted == nil {
+		all.noted = map[string]Archive{}
 	}
-	all.byName[a.Name] = a
+	all.noted[name] = a
 }
 
-// worst returns the archive that is closest to its warning, or furthest beyond. nil means none.
+// Forget drops what is known of an archive.
+func (all *archives) Forget(name string) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	delete(all.noted, name)
+	delete(all.stored, name)
+}
+
+// archivesEvery is how often readArchives is due.
+const archivesEvery = 10 * time.Second
+
+// readArchives lets the primary that has the archives' keys show them. So an archive that nobody
+// runs any more still becomes late.
+func (n *Node) readArchives() {
+	stored := map[string]Archive{}
+	slot, v := cluster.KeySlot([]byte(ArchiveTag)), n.coord.View()
+	if g, _ := v.GroupOf(n.cfg.ID); g.Primary.Node == n.cfg.ID && g.Slots.Has(slot) {
+		entries, _, err := n.engine.Scan(slot, []byte(ArchivePrefix), nil, 100, 8<<20)
+		if err != nil {
+			return // the node hears of a fault of its store anyway
+		}
+		for _, e := range entries {
+			var a Archive
+			name, isNews := bytes.CutSuffix(e.Key[len(ArchivePrefix):], []byte(NewsSuffix))
+			if isNews && json.Unmarshal(e.Value, &a) == nil && a.WarnAfter > 0 &&
+				a.Restored == RestoredAt(v) {
+				stored[string(name)] = a
+			}
+		}
+	}
+	n.Archives.mu.Lock()
+	defer n.Archives.mu.Unlock()
+	n.Archives.stored = stored
+}
+
+// worst returns the archive that most needs an operator. nil means that there is none.
 func (all *archives) worst() (worst *survey.Archive) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	for _, a := range all.byName {
-		if !a.LastCut.IsZero() {
-			a.Since = a.LastCut
+	known := maps.Clone(all.noted)
+	for name, a := range all.stored {
+		if noted, ok := known[name]; ok && !a.LastCut.After(noted.LastCut) {
+			continue
+		} else if known == nil {
+			known = map[string]Archive{}
 		}
-		s := &survey.Archive{Name: a.Name, LastCut: a.LastCut, Age: max(time.Since(a.Since), 0),
-			WarnAfter: a.WarnAfter, Holder: a.Holder, Failure: a.Failure}
-		if worst == nil || s.Overdue() > worst.Overdue() {
-			worst = s
+		known[name] = a
+	}
+	for name, a := range known {
+		if s := a.status(name); worst == nil || s.IsWorseThan(*worst) {
+			worst = &s
 		}
 	}
 	return worst
+}
+
+func (a Archive) status(name string) survey.Archive {
+	if !a.LastCut.IsZero() {
+		a.Since = a.LastCut
+	}
+	if a.Trouble == "" && !a.CheckBy.IsZero() && time.Now().After(a.CheckBy) {
+		a.Trouble = fmt.Sprintf("its files were to be read back by %s; if it is large, raise "+
+			"CheckBytesPerSecond or CheckEvery", a.CheckBy.UTC().Format(time.RFC3339))
+	}
+	return survey.Archive{Name: name, LastCut: a.LastCut, Age: max(time.Since(a.Since), 0),
+		WarnAfter: a.WarnAfter, Holder: a.Holder, Failure: cmp.Or(a.Failure, a.Trouble),
+		Trouble: a.Trouble, Checked: a.Checked, Drilled: a.Drilled}
 }

@@ -17,7 +17,7 @@ func (n *Node) housekeep(ctx context.Context) error {
 	n.tasks.Go(n.Writes.KeepSpace)
 	const every = 250 * time.Millisecond
 	var rest time.Time // no search for expired entries before this time
-	passed := 0
+	passed, archivesRead := 0, time.Now()
 	var starvation starvationLog
 	t := time.NewTimer(every)
 	defer t.Stop()
@@ -51,6 +51,10 @@ func (n *Node) housekeep(ctx context.Context) error {
 		}
 		if e, ok := n.engine.(storage.Settler); ok {
 			n.tidied(e.Settle())
+		}
+		if time.Since(archivesRead) >= archivesEvery {
+			archivesRead = time.Now()
+			n.readArchives()
 		}
 	}
 }

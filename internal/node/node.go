@@ -150,7 +150,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	})
 	n.Backups = backup.New(backup.Env{
 		Config: n.cfg, State: n.state, Lease: n.lease, Link: n.link, Tasks: n.tasks,
-		SendLimit: n.sendLimit, CaptureAll: n.Transactions.CaptureAll,
+		Log: n.ring, SendLimit: n.sendLimit, CaptureAll: n.Transactions.CaptureAll,
 	})
 	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {

@@ -66,6 +66,7 @@ type restoring struct {
 	op      *operator
 	staging storage.Staging
 	last    checkpoint.Summary // of the last file that was read
+	at      storage.ShardLSNs  // of the last file that has each shard
 	result  RestoreResult
 }
 
@@ -85,6 +86,9 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 			}
 			return err
 		}
+	}
+	if err := op.tasks.Do(rs.catchUpShards); err != nil {
+		return restoreFault(err)
 	}
 	// A view from before this process may lack the node's membership.
 	if err := op.state.WaitView(ctx, op.state.AnnouncedIn); err != nil {
@@ -217,11 +221,27 @@ func (rs *restoring) take(sec *checkpoint.Section, sum *checkpoint.Summary) erro
 		if sec.Shard.Kind == checkpoint.Delta {
 			kind = storage.StageDelta
 		}
+		rs.at[sec.Shard.Shard] = sec.Shard.LSN
 		return rs.staging.Begin(sec.Shard.Shard, kind, sec.Shard.LSN, sec.Shard.Horizon, false)
 	case checkpoint.BlockSection:
 		return rs.staging.Block(sec.Shard.Shard, sec.Data, nil)
 	case checkpoint.ShardEndSection:
 		return rs.staging.End(sec.Shard.Shard)
+	}
+	return nil
+}
+
+// catchUpShards brings the shards to the last file's LSN that it has left out, as unchanged.
+func (rs *restoring) catchUpShards() error {
+	for i, lsn := range rs.at {
+		if shard := cluster.Shard(i); lsn < rs.last.LSN {
+			if err := rs.staging.Begin(shard, storage.StageDelta, rs.last.LSN, 0, false); err != nil {
+				return err
+			}
+			if err := rs.staging.End(shard); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -118,6 +118,17 @@ type Archive struct {
 	LastCut         time.Time
 	Age, WarnAfter  time.Duration
 	Holder, Failure string
+	Trouble         string    `json:",omitempty"`
+	Checked         time.Time `json:",omitzero"`
+	Drilled         time.Time `json:",omitzero"`
+}
+
+// IsWorseThan orders archives: first those that are late, then those with trouble.
+func (a Archive) IsWorseThan(b Archive) bool {
+	if max(a.Overdue(), b.Overdue()) <= 0 && (a.Trouble == "") != (b.Trouble == "") {
+		return a.Trouble != ""
+	}
+	return a.Overdue() > b.Overdue()
 }
 
 // Overdue returns for how long the age has been a problem. Before that it is negative.

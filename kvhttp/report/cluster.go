@@ -40,7 +40,7 @@ type ClusterReport struct {
 	// Transactions adds up those of Nodes, and has the oldest intent of all. It is null if no node
 	// has told of them.
 	Transactions *TransactionReport `json:"transactions"`
-	// Archive is null unless a node that answers runs a continuous backup.
+	// Archive is null unless a node that answers knows of a continuous backup.
 	Archive *ArchiveReport `json:"archive"`
 	// Notices is missing if there are none.
 	Notices []Notice `json:"notices,omitempty"`

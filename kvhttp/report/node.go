@@ -36,7 +36,7 @@ type Report struct {
 	WatchedSince    time.Time          `json:"watched_since"` // when kvhttp.Status was called
 
 	Transactions TransactionReport `json:"transactions"`
-	// Archive is null unless the node runs a continuous backup.
+	// Archive is null unless the node knows of a continuous backup.
 	Archive *ArchiveReport `json:"archive"`
 	// Sick lists the sick members of all groups, ordered by ID: see kv.Status.
 	Sick []SickReport `json:"sick"`
@@ -230,6 +230,9 @@ type ArchiveReport struct {
 	WarnAfterSeconds float64    `json:"warn_after_seconds"`
 	Holder           string     `json:"holder"`
 	Failure          string     `json:"failure"`
+	Trouble          string     `json:"trouble"`
+	Checked          *time.Time `json:"checked"`
+	Drilled          *time.Time `json:"drilled"`
 }
 
 // CounterReport counts events since the node was opened.

@@ -8,6 +8,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -188,6 +190,8 @@ type file struct {
 	sum      checkpoint.Summary
 	captures []storage.Capture // nil once closed
 	rescue   bool              // the captures count, even if they are not known to be committed
+	// emptied marks the shards that are full in an incremental file, because the log has emptied them.
+	emptied [cluster.NumShards]bool
 }
 
 // capture captures all shards.
@@ -285,8 +289,11 @@ func (b *file) write(ctx context.Context, out *bufio.Writer) error {
 	if err := out.Flush(); err != nil {
 		return err
 	}
-	t := w.Totals()
-	svc.log.Info("backup written", "version", b.sum.Version().String(),
+	t, level := w.Totals(), hclog.Info
+	if b.sum.Since > 0 { // an archive may write one each second
+		level = hclog.Debug
+	}
+	svc.log.Log(level, "backup written", "version", b.sum.Version().String(),
 		"since", uint64(b.sum.Since), "entries", t.Entries, "bytes", t.Bytes)
 	return nil
 }
@@ -295,10 +302,9 @@ func (b *file) writeShard(
 	ctx context.Context, w *checkpoint.Writer, shard cluster.Shard,
 ) error {
 	c := b.captures[shard]
-	h := checkpoint.ShardHeader{Shard: shard, LSN: c.LSN(), Horizon: c.Horizon(),
-		Above: b.sum.Since}
-	if b.sum.Since > 0 {
-		h.Kind = checkpoint.Delta
+	h := checkpoint.ShardHeader{Shard: shard, LSN: c.LSN(), Horizon: c.Horizon()}
+	if b.sum.Since > 0 && !b.emptied[shard] {
+		h.Kind, h.Above = checkpoint.Delta, b.sum.Since
 	}
 	h.Bytes, h.Entries = c.Extent()
 	if err := w.BeginShard(h); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/txn"
 )
 
@@ -22,6 +23,7 @@ var errCutGone = &kverr.OpError{Op: "backup", Heals: true, Hint: "back up again"
 // kept is a file that waits to be written. Whoever takes it from the shelf closes it.
 type kept struct {
 	*file
+	since cluster.LSN // that the caller has, if that is a part of the history; otherwise 0
 	ended <-chan struct{}
 }
 
@@ -49,9 +51,10 @@ func (s *shelf) take(token uint64) *kept {
 }
 
 // Capture captures the store of a primary that serves slots. The file is incremental if the store
-// can continue the version that since has for its group.
+// or the log can continue the version that since has for its group.
 func (svc *Service) Capture(slots cluster.SlotSet, since txn.Since) (txn.Capture, error) {
-	b, err := svc.snapshot(since[svc.engine.Base().History.Group])
+	earlier := since[svc.engine.Base().History.Group]
+	b, err := svc.snapshot(earlier)
 	if errors.Is(err, kverr.ErrVersionGone) {
 		b, err = svc.snapshot(cluster.Version{})
 	}
@@ -59,7 +62,11 @@ func (svc *Service) Capture(slots cluster.SlotSet, since txn.Since) (txn.Capture
 		return nil, err
 	}
 	b.sum.Slots = slots
-	return &kept{file: b}, nil
+	k := &kept{file: b}
+	if earlier.LSN() <= b.sum.LSN && replog.IsPartOf(b.sum.History, earlier) {
+		k.since = earlier.LSN()
+	}
+	return k, nil
 }
 
 func (k *kept) Group() cluster.GroupID { return k.sum.History.Group }
@@ -103,6 +110,7 @@ func (svc *Service) sendKept(
 		case <-ctx.Done():
 		}
 	})
+	k.useLog(ctx, k.since)
 	k.leaveOutSplits(svc.coord.View())
 	return k.Version(), k.write(ctx, bufio.NewWriterSize(sender{ctx, frames}, 64<<10))
 }

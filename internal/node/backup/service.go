@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/lease"
+	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/node/uplink"
@@ -19,6 +20,7 @@ import (
 type Env struct {
 	Config *config.Config // its Engine is what is backed up
 	State  *state.Shared
+	Log    *replog.Log
 	Lease  *lease.Holder
 	Link   *uplink.Tracker
 	Tasks  *wait.Tasks
@@ -35,6 +37,7 @@ type Service struct {
 	coord     cluster.Coordinator
 	engine    storage.Engine
 	state     *state.Shared
+	ring      *replog.Log
 	lease     *lease.Holder
 	link      *uplink.Tracker
 	tasks     *wait.Tasks
@@ -50,6 +53,6 @@ func New(env Env) *Service {
 	return &Service{
 		cfg: cfg, log: cfg.Logger, coord: cfg.Coordinator, engine: cfg.Engine, state: env.State,
 		lease: env.Lease, link: env.Link, tasks: env.Tasks, sendLimit: env.SendLimit,
-		captureAll: env.CaptureAll,
+		ring: env.Log, captureAll: env.CaptureAll,
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/journal"
 	"github.com/hessonite/kv/internal/testing/dircopy"
@@ -130,4 +131,22 @@ func TestDamagedValueCostsNoLaterWrites(t *testing.T) {
 		t.Errorf("the base is %v, with %d entries; damage: %v", b, e.Stats().Entries, e.Damage())
 	}
 	checkIndexed(t, e)
+}
+
+// Short values would put many more changes between two safe positions, and a recovery looks up
+// each.
+func TestManyShortChangesBecomeSafeAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := openTest(t, beforePowerLoss(t))
+		before := e.cur.Load().safeSeq()
+		recs := make([]record.Record, safeBytes/changeBytes)
+		for i := range recs {
+			k := fmt.Append(nil, i)
+			recs[i] = record.Record{Slot: cluster.KeySlot(k), Key: k}
+		}
+		check(t, errors.Join(applyEntry(e, 1, recs), e.Flush(t.Context())))
+		if time.Sleep(safeAfter / 20); e.cur.Load().safeSeq() == before {
+			t.Error("the safe position has not moved")
+		}
+	})
 }

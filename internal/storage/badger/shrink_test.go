@@ -140,3 +140,20 @@ func TestFlattenEndsEarly(t *testing.T) {
 		})
 	}
 }
+
+func TestCloseWhileTheTablesShrink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShortValues(t)
+		s.deleteMost()
+		c := s.e.cur.Load()
+		before := c.monitor.Compactions()
+		for began := time.Now(); c.monitor.Compactions() == before; time.Sleep(time.Millisecond) {
+			if time.Since(began) > time.Minute {
+				t.Fatal("nothing is compacted")
+			}
+		}
+		check(t, s.e.Close())
+		s.e = openAt(t, s.o)
+		s.verify()
+	})
+}

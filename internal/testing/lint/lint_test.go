@@ -37,6 +37,8 @@ var lintDirect = map[string]string{
 	"github.com/hashicorp/go-hclog":     "the logger of the API",
 	"github.com/hashicorp/raft":         "cluster/consensus, and only its importers compile it",
 	"github.com/tidwall/btree":          "the order of keys in memory",
+	"github.com/klauspost/compress":     "zstd, for archives and backups",
+	"filippo.io/age":                    "kvage, and only its importers compile it",
 	"go.etcd.io/bbolt":                  "cluster/consensus: Raft's log",
 	"golang.org/x/sync":                 "errgroup, semaphore",
 	"golang.org/x/sys":                  "a clock that runs through suspend",

@@ -13,7 +13,8 @@ func archiveReport(a survey.Archive) *report.ArchiveReport {
 	}
 	return &report.ArchiveReport{Name: a.Name, LastCut: known(a.LastCut),
 		AgeSeconds: a.Age.Seconds(), WarnAfterSeconds: a.WarnAfter.Seconds(),
-		Holder: a.Holder, Failure: a.Failure}
+		Holder: a.Holder, Failure: a.Failure, Trouble: a.Trouble, Checked: known(a.Checked),
+		Drilled: known(a.Drilled)}
 }
 
 // archive returns the worst archive of the cluster, and a node that tells of it. For each archive,
@@ -29,7 +30,7 @@ func (c *reportBuilder) archive() (worst survey.Archive, by cluster.NodeID) {
 	}
 	for _, id := range c.ids {
 		if a := c.Answers[id].Archive; a != nil && latest[a.Name] == id &&
-			(by == "" || a.Overdue() > worst.Overdue()) {
+			(by == "" || a.IsWorseThan(worst)) {
 			worst, by = *a, id
 		}
 	}
@@ -45,6 +46,12 @@ func isLater(a, b survey.Archive) bool {
 // checkArchive only warns, so that a store that is away holds up no rolling restart.
 func (c *reportBuilder) checkArchive() {
 	a, by := c.archive()
+	if a.Overdue() <= 0 && a.Trouble != "" {
+		c.problem(report.VerdictWatch, "archive_trouble", by).
+			says("The archive %s cannot be relied on.", a.Name).because(a.Trouble).
+			advises("Look at its store. The archive saves anew what the next cut needs, but " +
+				"earlier moments may be lost. To check one:").run("verify -at TIME ARCHIVE")
+	}
 	if a.Overdue() <= 0 {
 		return
 	}
@@ -55,5 +62,5 @@ func (c *reportBuilder) checkArchive() {
 	c.problem(report.VerdictWatch, "archive_late", by).
 		says(text, a.Name, words.Duration(a.Age.Seconds())).because(a.Failure).
 		advises("See that its store is there and has space, that all groups take writes, and " +
-			"that a host calls kvarchive.Run:").run("status -watch")
+			"that a host calls kvarchive.Run. If it is no longer wanted, call kvarchive.Retire:").run("status -watch")
 }

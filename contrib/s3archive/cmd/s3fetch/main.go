@@ -1,7 +1,8 @@
-// Command s3fetch lists the moments of an archive in S3, or downloads one as a directory that
-// `kvctl verify` and `kvctl restore` accept.
+// Command s3fetch lists the moments of an archive in S3, restores one into the directory of a host,
+// or downloads one as a directory that `kvctl verify` and `kvctl restore` accept.
 //
 //	s3fetch -endpoint https://s3.example.com backups/shop
+//	s3fetch -endpoint https://s3.example.com -at latest -id a -peers a=a:7000,… -dir data backups/shop
 //	s3fetch -endpoint https://s3.example.com -at 2027-01-31T14:05:00Z backups/shop before-deploy
 //
 // It takes its credentials from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, and
@@ -16,6 +17,7 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -24,27 +26,44 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/hessonite/kv/contrib/s3archive"
+	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 )
 
 const usage = `usage: s3fetch -endpoint URL BUCKET/PREFIX                list the moments
        s3fetch -endpoint URL -at TIME BUCKET/PREFIX DIR   download one into a new directory
+       s3fetch -endpoint URL -at TIME -id ID -peers LIST -dir DIR BUCKET/PREFIX
+                                                          restore one into a host's directory
 It needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`
 
-type job struct{ endpoint, region, at, timeline string }
+type job struct {
+	endpoint, region, at, timeline, keyFile string
+	id, peers, dir, cluster                 string
+	yes                                     bool
+}
 
 func main() {
 	var j job
 	flag.StringVar(&j.endpoint, "endpoint", "", "the `URL` of the service")
 	flag.StringVar(&j.region, "region", "", "the bucket's `REGION` (default: ask the service)")
-	flag.StringVar(&j.at, "at", "", "the last cut at or before `TIME` (RFC 3339), or \"latest\"")
+	flag.StringVar(&j.at, "at", "", "the last cut at or before `TIME`, \"5m ago\" or \"latest\"")
 	flag.StringVar(&j.timeline, "timeline", "", "with -at: look only in the timeline `NAME`")
+	flag.StringVar(&j.keyFile, "decrypt", "", "decrypt with the private key in `FILE`")
+	flag.StringVar(&j.dir, "dir", "", "restore into the empty `DIR` of a host")
+	flag.StringVar(&j.id, "id", "", "with -dir: the `ID` of this peer")
+	flag.StringVar(&j.peers, "peers", "", "with -dir: the `LIST` of all peers, as the hosts have it")
+	flag.StringVar(&j.cluster, "cluster", "", "with -dir: the cluster's `NAME` (default: as before)")
+	flag.BoolVar(&j.yes, "yes", false, "with -dir: accept a cut that is much older than TIME")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, usage)
 		flag.PrintDefaults()
 	}
 	flag.Parse()
-	if j.at == "" && flag.NArg() != 1 || j.at != "" && flag.NArg() != 2 {
+	args, restores := 1, j.id+j.peers+j.dir+j.cluster != ""
+	if j.at != "" && !restores {
+		args = 2
+	}
+	if flag.NArg() != args || restores && slices.Contains([]string{j.at, j.id, j.peers, j.dir}, "") {
 		flag.Usage()
 		os.Exit(2)
 	}
@@ -93,13 +112,20 @@ func (j job) open(archive string) (kvarchive.Store, error) {
 }
 
 func (j job) fetch(ctx context.Context, store kvarchive.Store, dir string) error {
-	at, err := time.Parse(time.RFC3339, j.at)
-	if j.at == "latest" {
-		at = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
-	} else if err != nil {
-		return errors.New(`-at needs "latest", or a time such as 2027-01-31T14:05:00Z`)
+	at, err := kvarchive.ParseTime(j.at)
+	if err != nil {
+		return fmt.Errorf("-at: %w", err)
 	}
 	m, err := kvarchive.Find(ctx, store, at, j.timeline)
+	if errors.Is(err, kvarchive.ErrAmbiguous) {
+		return fmt.Errorf("%w; give -timeline", err)
+	}
+	if err == nil && j.keyFile != "" {
+		m, err = withKey(m, j.keyFile)
+	}
+	if err == nil && j.dir != "" {
+		return j.restore(ctx, store, m, at)
+	}
 	if err == nil {
 		err = kvarchive.Fetch(ctx, store, m, dir)
 	}
@@ -108,4 +134,13 @@ func (j job) fetch(ctx context.Context, store kvarchive.Store, dir string) error
 			dir, m.Time.Format(time.RFC3339Nano), m.Timeline)
 	}
 	return err
+}
+
+func withKey(m kvarchive.Moment, path string) (kvarchive.Moment, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return m, err
+	}
+	c, err := kvage.New(kvage.Keys{Private: string(text)})
+	return m.WithCipher(c), err
 }

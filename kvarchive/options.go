@@ -1,0 +1,92 @@
+package kvarchive
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv"
+)
+
+// Options configures Run. Give all hosts the same, except for DrillDir. Each zero field has a
+// default.
+type Options struct {
+	// Every is the time from one cut to the next. Default 10 s, at least 100 ms. A cut that finds
+	// no change stores nothing.
+	Every time.Duration
+	// Keep is how long each moment stays restorable. Default 7 days. The last cut always stays. A
+	// gap between two cuts counts for a quarter of Keep at most, or twice Every if that is longer.
+	// So a host whose clock is far ahead does not empty the archive.
+	Keep time.Duration
+	// ThinAfter is the age from which only about one moment of each hour is kept, and from seven
+	// times that age on one of each day. Default: all are kept.
+	ThinAfter time.Duration
+	// ExpireOtherTimelines applies Keep to the other timelines of clusters of this name too, such
+	// as the one before a restore. Set it only if no other cluster of that name uses the store.
+	ExpireOtherTimelines bool
+	// Timeout bounds one cut or merge, and so how long the nodes keep overwritten entries for a
+	// slow store. It must allow for a full backup. Default 15 minutes.
+	Timeout time.Duration
+	// WarnAfter is the age of the last good cut from which the status reports a problem. Default 10
+	// minutes, or three times Every if that is longer.
+	WarnAfter time.Duration
+
+	// CheckEvery is how often the holder reads back all files that the latest cut needs. If that
+	// has not succeeded for twice as long, the status reports a problem. Default 4 hours, or three
+	// times Every if that is longer.
+	CheckEvery time.Duration
+	// CheckBytesPerSecond limits how fast it reads them. Default 4 MiB, enough for 56 GiB.
+	CheckBytesPerSecond int64
+	// DrillDir makes this host restore the latest cut into a folder of that directory now and then,
+	// and remove it again. It needs space for the largest group, and a Cipher that decrypts if the
+	// archive is encrypted. Set it on one host.
+	DrillDir string
+	// DrillEvery is the time from one drill to the next. Default 24 hours.
+	DrillEvery time.Duration
+
+	// Cipher encrypts all files with keys and values. Once an archive is encrypted, a host without
+	// a Cipher makes no cuts for it.
+	Cipher Cipher
+	// Name tells the archives of one cluster apart, if it has several. It is a part of a name as in
+	// Store. Default "main".
+	Name string
+	// Logger gets failures, and changes of the holder. Default: the node's logger.
+	Logger hclog.Logger
+
+	maxSteps int // of a chain before it is merged; tests lower it
+}
+
+const (
+	minEvery    = 100 * time.Millisecond
+	defaultName = "main"
+)
+
+func (o Options) withDefaults() (Options, error) {
+	o.Every = cmp.Or(o.Every, 10*time.Second)
+	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
+	o.Timeout = cmp.Or(o.Timeout, 15*time.Minute)
+	o.WarnAfter = cmp.Or(o.WarnAfter, max(10*time.Minute, 3*o.Every))
+	o.CheckEvery = cmp.Or(o.CheckEvery, max(4*time.Hour, 3*o.Every))
+	o.CheckBytesPerSecond = cmp.Or(o.CheckBytesPerSecond, 4<<20)
+	o.DrillEvery = cmp.Or(o.DrillEvery, 24*time.Hour)
+	o.Name = cmp.Or(o.Name, defaultName)
+	o.maxSteps = cmp.Or(o.maxSteps, 1000)
+	var fault string
+	switch {
+	case o.Every < minEvery:
+		fault = fmt.Sprintf("Every is %v, at least %v", o.Every, minEvery)
+	case min(o.Keep, o.Timeout, o.WarnAfter, o.DrillEvery, cmp.Or(o.ThinAfter, o.Keep)) < time.Second:
+		fault = "Keep, ThinAfter, Timeout, WarnAfter and DrillEvery are a second or more"
+	case o.CheckEvery < 3*o.Every || o.CheckBytesPerSecond < 0:
+		fault = "CheckEvery is at least three times Every, and CheckBytesPerSecond is not negative"
+	case !validPart(o.Name):
+		fault = fmt.Sprintf("%.40q is no name of an archive", o.Name)
+	case o.Cipher != nil && o.Cipher.ID() == "":
+		fault = "the Cipher has no ID"
+	default:
+		return o, nil
+	}
+	return o, fmt.Errorf("%w: %s", kv.ErrInvalid, fault)
+}
