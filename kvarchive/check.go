@@ -101,7 +101,8 @@ func (h *holder) heed(ctx context.Context) error {
 		counts := d.cut == h.last.Number
 		h.unsent = h.unsent || counts
 		for _, c := range h.last.Chains {
-			if slices.ContainsFunc(c.Runs, d.files.overlaps) && !slices.Contains(s.Broken, c.Group) {
+			if slices.ContainsFunc(c.Runs, d.files.overlaps) &&
+				!slices.Contains(s.Broken, c.Group) {
 				s.Broken, counts = append(s.Broken, c.Group), true
 			}
 		}
@@ -115,7 +116,8 @@ func (h *holder) heed(ctx context.Context) error {
 		}
 		s.Damage = fmt.Sprintf(text, time.Now().UTC().Format(time.RFC3339), survey.Text(d.err))
 		s.DamageUntil, changed = time.Now().Add(shown), true
-		h.log.Error("the archive is damaged; what the next cut needs is saved again", "error", d.err)
+		h.log.Error("the archive is damaged; what the next cut needs is saved again", "error",
+			d.err)
 	}
 	if !changed {
 		return nil
@@ -177,7 +179,8 @@ func errMissing(name string) error {
 
 func (h *holder) keepChecking(ctx context.Context) {
 	limit := wait.NewLimiter(h.CheckBytesPerSecond)
-	// After damage or a failure the next check comes soon, but a bad store is not read all the time.
+	// After damage or a failure the next check comes soon, but a bad store is not read all the
+	// time.
 	retry := min(h.CheckEvery/8, 10*time.Minute)
 	var checked time.Time
 	for pause := h.Every / 2; wait.Sleep(ctx, pause) == nil; {

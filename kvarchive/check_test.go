@@ -33,13 +33,15 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 			r.store.harm(names[len(names)-1], test.at)
 			r.awaitTrouble(1, r.options.CheckEvery+every, "damage was found", test.says)
 			report, err := kvhttp.Survey(r.Context(), r.Node(1))
-			if must(r, err); len(report.Problems) != 1 || report.Problems[0].Kind != "archive_trouble" {
+			if must(r, err); len(report.Problems) != 1 ||
+				report.Problems[0].Kind != "archive_trouble" {
 				r.Errorf("%+v: the problems are %+v", test, report.Problems)
 			}
 			r.options.Cipher = cipherOf(r.T, keys)
 			r.checkNow()
 			r.awaitTrouble(1, r.options.CheckEvery+2*every)
-			if a := r.Node(1).Status().Archive; time.Since(a.Checked) > r.options.CheckEvery+2*every {
+			a := r.Node(1).Status().Archive
+			if time.Since(a.Checked) > r.options.CheckEvery+2*every {
 				r.Errorf("%+v: %+v", test, a)
 			}
 		})

@@ -51,7 +51,8 @@ func TestEncryptedArchive(t *testing.T) {
 		}
 		private := m.WithCipher(cipherOf(r.T, keys))
 		found, _, err := entriesOf(ctx, r.store, private)
-		if must(r, errors.Join(err, Verify(ctx, r.store, m))); found[string(secret)] != string(secret) {
+		if must(r,
+			errors.Join(err, Verify(ctx, r.store, m))); found[string(secret)] != string(secret) {
 			r.Errorf("it restores %q", found)
 		}
 		r.store.harm(r.store.names("0001_step")[0], 900)

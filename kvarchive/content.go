@@ -80,7 +80,8 @@ func describe(ctx context.Context, s Store, at Moment) (out Content, _ error) {
 			if err != nil {
 				return out, err
 			}
-			if g.Objects, out.Bytes = append(g.Objects, names...), out.Bytes+r.Stored; r.Kind == full {
+			if g.Objects, out.Bytes = append(g.Objects, names...),
+				out.Bytes+r.Stored; r.Kind == full {
 				out.Entries += r.Records
 			} else {
 				out.Changes += r.Records

@@ -73,8 +73,8 @@ func TestFetch(t *testing.T) {
 	})
 }
 
-// timelinesFor makes a cut for each letter, one a second. Capitals are of another cluster. An "e" is
-// of one that has begun empty, and a "u" upgrades "a". A dot is a second without a cut.
+// timelinesFor makes a cut for each letter, one a second. Capitals are of another cluster. An "e"
+// is of one that has begun empty, and a "u" upgrades "a". A dot is a second without a cut.
 func timelinesFor(cuts string) map[string]*timeline {
 	all := map[string]*timeline{}
 	for i, name := range strings.Split(cuts, "") {
@@ -146,7 +146,8 @@ func TestParseTime(t *testing.T) {
 		want := time.Date(2027, 1, 31, 14, 5, 0, 0, time.UTC)
 		pass(time.Until(want.Add(48 * time.Hour)))
 		for text, valid := range map[string]bool{
-			"2027-01-31T14:05Z": true, "2027-01-31 14:05:00 UTC": true, "2027-01-31 15:05 +01:00": true,
+			"2027-01-31T14:05Z": true, "2027-01-31 14:05:00 UTC": true,
+			"2027-01-31 15:05 +01:00":  true,
 			"2027-01-31T14:05:00.000Z": true, "2027-01-31T15:05+0100": true,
 			"2027-01-31 15:05:00+01": true, "2027-01-31 14:05:00 +0000 UTC": true,
 			"2027-01-31 15:05:00 +0100 CET": true, "2d ago": true, "47h60m ago": true,
@@ -184,7 +185,8 @@ func TestBrokenDownloadIsNoDamage(t *testing.T) {
 		stop()
 		for want, cause := range map[string]error{"broken off": io.ErrUnexpectedEOF, "stood still": nil} {
 			err := Verify(r.Context(), brokenDownloads{r.store, cause}, r.moments()[0])
-			if err == nil || errors.Is(err, kv.ErrBadBackup) || !strings.Contains(err.Error(), want) {
+			if err == nil || errors.Is(err, kv.ErrBadBackup) ||
+				!strings.Contains(err.Error(), want) {
 				r.Errorf("%v, want %q", err, want)
 			}
 		}
@@ -228,12 +230,14 @@ const (
 		`"began":"2027-01-31T14:05:10.12Z","groups":[{"id":"` + goldenGroup + `","name":"main",` +
 		`"slots":"0-16383","version":"` + goldenGroup + `-1-9","runs":[{"group":"` + goldenGroup +
 		`","from":"6-stuv2345-1","kind":"full","files":1,"version":"` + goldenGroup + `-1-4",` +
-		`"records":3,"stored":100,"plain":200,"sum":"` + goldenGroup + `"},{"group":"` + goldenGroup +
+		`"records":3,"stored":100,"plain":200,"sum":"` + goldenGroup +
+		`"},{"group":"` + goldenGroup +
 		`","from":"7-wxyz2345-1","kind":"step","files":2,"version":"` + goldenGroup + `-1-9",` +
 		`"records":5,"stored":50,"plain":90,"sum":"` + goldenGroup + `"}],"excess":true}],` +
 		`"restored":5,"follows":"a","upgrades":"b","before":"2027-01-31T14:05:00Z",` +
 		`"stretch":{"number":1,"time":"2027-01-31T14:05:00Z"},"key":"age-1",` +
-		`"placement":{"copies":3,"spread":true,"floor":7},"seal":"7990e5a4bcb7f19ff9b4ecf56426604b"}`
+		`"placement":{"copies":3,"spread":true,"floor":7},` +
+		`"seal":"7990e5a4bcb7f19ff9b4ecf56426604b"}`
 	goldenFile2 = "data/20270131-140500-abcd2345/" + goldenGroup + "_7-wxyz2345-000000002_step"
 )
 
@@ -258,7 +262,8 @@ func TestFormat2(t *testing.T) {
 func FuzzParseTime(f *testing.F) {
 	f.Add("2027-01-31 15:05:00 +0100 CET")
 	f.Fuzz(func(t *testing.T, text string) {
-		if at, err := ParseTime(text); err != nil && (!at.IsZero() || !errors.Is(err, kv.ErrInvalid)) {
+		if at, err := ParseTime(text); err != nil &&
+			(!at.IsZero() || !errors.Is(err, kv.ErrInvalid)) {
 			t.Fatal(at, err)
 		}
 	})

@@ -125,8 +125,8 @@ func (h *holder) withTimeout(ctx context.Context) (context.Context, context.Canc
 		"%w: a cut or a merge may take %v (Options.Timeout)", context.DeadlineExceeded, h.Timeout))
 }
 
-// try makes one cut, after all that must precede it. It returns for how long the primaries have kept
-// their captures.
+// try makes one cut, after all that must precede it. It returns for how long the primaries have
+// kept their captures.
 func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 	defer time.AfterFunc(h.Timeout+stallLimit, func() { h.end(errHangs) }).Stop()
 	ctx, cancel := h.withTimeout(ctx)

@@ -168,7 +168,8 @@ func livesOf(all map[string]*timeline) (lives []*timeline) {
 	return lives
 }
 
-// rivals returns an error if a cut of t might be the wrong one, because there is the other timeline.
+// rivals returns an error if a cut of t might be the wrong one, because there is the other
+// timeline.
 func (t *timeline) rivals(other *timeline) error {
 	switch {
 	case !other.began().After(t.ended()) && !t.cuts[0].Time.After(other.ended()):

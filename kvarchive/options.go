@@ -77,7 +77,8 @@ func (o Options) withDefaults() (Options, error) {
 	switch {
 	case o.Every < minEvery:
 		fault = fmt.Sprintf("Every is %v, at least %v", o.Every, minEvery)
-	case min(o.Keep, o.Timeout, o.WarnAfter, o.DrillEvery, cmp.Or(o.ThinAfter, o.Keep)) < time.Second:
+	case min(o.Keep, o.Timeout, o.WarnAfter, o.DrillEvery,
+		cmp.Or(o.ThinAfter, o.Keep)) < time.Second:
 		fault = "Keep, ThinAfter, Timeout, WarnAfter and DrillEvery are a second or more"
 	case o.CheckEvery < 3*o.Every || o.CheckBytesPerSecond < 0:
 		fault = "CheckEvery is at least three times Every, and CheckBytesPerSecond is not negative"

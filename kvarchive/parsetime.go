@@ -31,7 +31,8 @@ func ParseTime(text string) (time.Time, error) {
 			return time.Now().Add(-d), nil
 		}
 	}
-	form := regexp.MustCompile(`^(\S{10})[T ]([\d:.]+) ?(?:Z|UTC|([+-][\d:]+)(?: [A-Z+\-\d]{3,5})?)$`)
+	form := regexp.MustCompile(
+		`^(\S{10})[T ]([\d:.]+) ?(?:Z|UTC|([+-][\d:]+)(?: [A-Z+\-\d]{3,5})?)$`)
 	if m := form.FindStringSubmatch(text); m != nil {
 		zone := strings.Replace(m[3], ":", "", 1)
 		if zone == "" {
@@ -43,6 +44,7 @@ func ParseTime(text string) (time.Time, error) {
 			}
 		}
 	}
-	return time.Time{}, fmt.Errorf(`%w: a time is "latest", a span such as "5m ago", or a date and `+
-		"time with its zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00", kv.ErrInvalid)
+	return time.Time{},
+		fmt.Errorf(`%w: a time is "latest", a span such as "5m ago", or a date and `+
+			"time with its zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00", kv.ErrInvalid)
 }

@@ -77,8 +77,8 @@ func Run(ctx context.Context, n *kv.Node, s Store, o Options) error {
 }
 
 // Retire makes the cluster forget an archive that no host runs any more, so that its status stops
-// calling it late. name is Options.Name. The store stays as it is. Other processes that have run the
-// archive show it until they restart.
+// calling it late. name is Options.Name. The store stays as it is. Other processes that have run
+// the archive show it until they restart.
 //
 // Retire fails with kvlock.ErrHeld while a host runs the archive.
 func Retire(ctx context.Context, n *kv.Node, name string) error {

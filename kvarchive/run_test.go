@@ -164,10 +164,12 @@ func TestCutsGoOnThroughASplitWithoutFullFiles(t *testing.T) {
 		c, err := Describe(r.Context(), r.store, last)
 		found := map[string]string{}
 		for _, files := range c.Open(r.Context(), r.store, nil) {
-			err = errors.Join(err, restoreEntries(r.Context(), kv.Options{Dir: r.TempDir()}, files, found))
+			err = errors.Join(err,
+				restoreEntries(r.Context(), kv.Options{Dir: r.TempDir()}, files, found))
 		}
 		if err != nil || len(found) != 102 || len(c.Groups) != 2 {
-			r.Errorf("%d entries of %d groups are restored on disk: %v", len(found), len(c.Groups), err)
+			r.Errorf("%d entries of %d groups are restored on disk: %v", len(found), len(c.Groups),
+				err)
 		}
 		r.store.setFault(nil)
 		r.awaitTrouble(0, 20*every)

@@ -161,7 +161,8 @@ func (w *world) disturb() {
 		w.stops[i]()
 		w.stops[i] = w.run(i)
 	case 9, 10:
-		if g, _ := w.Node(0).View().GroupOf(cluster.NodeID(kvtest.ID(victim))); len(g.InSync()) > 1 {
+		if g,
+			_ := w.Node(0).View().GroupOf(cluster.NodeID(kvtest.ID(victim))); len(g.InSync()) > 1 {
 			w.Kill(victim)
 			w.stops[victim]()
 			pass(3 * every)

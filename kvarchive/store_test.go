@@ -114,7 +114,9 @@ func (s *memoryStore) List(ctx context.Context, prefix string) iter.Seq2[Object,
 		var all map[string][]byte
 		s.locked(func() {
 			all = maps.Clone(s.objects)
-			maps.DeleteFunc(all, func(name string, _ []byte) bool { return s.listed[name].After(time.Now()) })
+			maps.DeleteFunc(all, func(name string, _ []byte) bool {
+				return s.listed[name].After(time.Now())
+			})
 		})
 		if err := s.enter(ctx, "list", prefix); err != nil {
 			yield(Object{}, err)

@@ -38,8 +38,8 @@ func (h *holder) keepSweeping(ctx context.Context) {
 	}
 }
 
-// sweep is one pass that deletes expired cuts, and the files that no cut needs. It uses nothing that
-// the holder changes.
+// sweep is one pass that deletes expired cuts, and the files that no cut needs. It uses nothing
+// that the holder changes.
 type sweep struct {
 	Options
 	*plan
@@ -136,7 +136,8 @@ func (s *sweep) eachStretch(ctx context.Context, cuts []cutName, f func(manifest
 		m, known := s.manifests[cuts[last].Number]
 		if !known {
 			var err error
-			if m, err = readManifest(ctx, s.store, cuts[last].object()); err != nil && !isLost(err) {
+			if m, err = readManifest(ctx, s.store, cuts[last].object()); err != nil &&
+				!isLost(err) {
 				return err
 			}
 			s.manifests[cuts[last].Number] = m

@@ -80,7 +80,8 @@ func TestOtherTimelinesExpireOnlyIfAsked(t *testing.T) {
 			_, n = standalone(t, store)
 			runOn(t, n, store, o)
 			if pass(o.Keep / 2); len(store.names(old)) != 3 {
-				t.Errorf("the timeline before has only %q, though it was the latest", store.names(old))
+				t.Errorf("the timeline before has only %q, though it was the latest",
+					store.names(old))
 			}
 			if pass(o.Keep); len(store.names(old)) == 0 != expire {
 				t.Errorf("asked: %v; the timeline before has %q", expire, store.names(old))
@@ -98,7 +99,8 @@ func TestTimelineOfFormat1IsFollowed(t *testing.T) {
 		r.store.objects[old.Replace(goldenName)] = []byte(old.Replace(goldenManifest))
 		r.store.objects[old.Replace(goldenFile)] = []byte("a file")
 		must(t, n.Set(t.Context(), []byte("kvarchive:{kvarchive}main:state"),
-			fmt.Appendf(nil, `{"timeline":%q,"manifest":%s}`, timeline, old.Replace(goldenManifest))))
+			fmt.Appendf(nil, `{"timeline":%q,"manifest":%s}`, timeline,
+				old.Replace(goldenManifest))))
 		runOn(t, n, r.store, Options{Every: every, Keep: 5 * every})
 		pass(2 * every)
 		m, err := Find(t.Context(), r.store, time.Now(), "")

@@ -96,7 +96,8 @@ func (s *sweep) removeTimelines(ctx context.Context) error {
 	cutoff := s.now.Add(-s.Keep)
 	isReplaced := func(old *timeline) bool {
 		for _, t := range all {
-			if t.cluster == old.cluster && t.began().Before(cutoff) && t.ended().After(old.ended()) {
+			if t.cluster == old.cluster && t.began().Before(cutoff) &&
+				t.ended().After(old.ended()) {
 				return true
 			}
 		}

@@ -29,8 +29,10 @@ type upload struct {
 
 	group     cluster.GroupID
 	groupName string
-	on        chain      // that an incremental file continues
-	since     kv.Version // that the backup was asked for; from the end of on to there, nothing counts
+	on        chain // that an incremental file continues
+	// since is what the backup was asked for. From the end of on to there, only the archive's own
+	// keys have changed.
+	since kv.Version
 
 	// These are known once the writer is closed.
 	head    checkpoint.Summary // what the start of the file says
@@ -138,7 +140,9 @@ func readAhead(in *checkpoint.BackupReader) (start []checkpoint.Section, _ error
 		if err == io.EOF {
 			changed[0] = true // one shard tells the version
 			h := &start[0].Header
-			h.Shards = slices.DeleteFunc(h.Shards, func(s cluster.Shard) bool { return !changed[s] })
+			h.Shards = slices.DeleteFunc(h.Shards, func(s cluster.Shard) bool {
+				return !changed[s]
+			})
 			return slices.DeleteFunc(start, func(s checkpoint.Section) bool {
 				ofShard := s.Kind == checkpoint.ShardSection || s.Kind == checkpoint.ShardEndSection
 				return ofShard && !changed[s.Shard.Shard]

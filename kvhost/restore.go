@@ -83,7 +83,8 @@ func notePlacement(dir string, p cluster.Placement) error {
 // host's options count.
 func notedPlacement(dir string) (p cluster.Placement) {
 	text, err := os.ReadFile(filepath.Join(dir, placementFile))
-	if err != nil || json.Unmarshal(text, &p) != nil || p.Copies > cluster.MaxCopies || p.Floor < 0 {
+	if err != nil || json.Unmarshal(text, &p) != nil || p.Copies > cluster.MaxCopies ||
+		p.Floor < 0 {
 		return cluster.Placement{}
 	}
 	return p

@@ -20,5 +20,6 @@ var archiveFamilies = []family{
 		Only: withArchive,
 		Help: "1 if the archive has lost files, or a check, a drill, a merge or the removal of " +
 			"old cuts fails."},
-		when(hasArchive, func(s *kv.Status) float64 { return float64(min(len(s.Archive.Trouble), 1)) })},
+		when(hasArchive,
+			func(s *kv.Status) float64 { return float64(min(len(s.Archive.Trouble), 1)) })},
 }

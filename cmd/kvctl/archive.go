@@ -49,7 +49,8 @@ func (ch *choice) find(
 }
 
 func describeCut(m kvarchive.Moment, content kvarchive.Content) []string {
-	text := fmt.Sprintf("The cut is of %s, in timeline %s.", m.Time.Format(momentLayout), m.Timeline)
+	text := fmt.Sprintf("The cut is of %s, in timeline %s.", m.Time.Format(momentLayout),
+		m.Timeline)
 	if m.Until.Sub(m.Time) > time.Second {
 		text += fmt.Sprintf(" Nothing had changed by %s.", m.Until.UTC().Format(momentLayout))
 	}
@@ -114,8 +115,8 @@ func scanCut(
 	return s, s.Arrange()
 }
 
-// progress returns a function that prints, every few seconds, how many bytes were read. total may be
-// zero.
+// progress returns a function that prints, every few seconds, how many bytes were read. total may
+// be zero.
 func (c *console) progress(what string, total int64) func(read int64) {
 	printed := time.Now()
 	return func(read int64) {

@@ -48,7 +48,8 @@ func archiveSecrets(t *testing.T, st *store, o kvhost.Options, public string) ma
 	defer running.Wait()
 	defer stop()
 	running.Go(func() {
-		_ = kvarchive.Run(ctx, h.Node(), st, kvarchive.Options{Every: time.Second / 10, Cipher: cipher})
+		_ = kvarchive.Run(ctx, h.Node(), st,
+			kvarchive.Options{Every: time.Second / 10, Cipher: cipher})
 	})
 	secrets := map[string]string{}
 	for range 3 {
@@ -91,7 +92,8 @@ func (s *server) encryptedRestore(t *testing.T) {
 		keyFile := filepath.Join(dir, "key")
 		must(t, os.WriteFile(keyFile, []byte(private), 0o600))
 		out, _ := s.command(t, tool, "-at", "latest", "-decrypt", keyFile, "-id", "a",
-			"-peers", o.Peers[0], "-dir", filepath.Join(dir, "data"), bucket+"/"+st.Prefix).CombinedOutput()
+			"-peers", o.Peers[0], "-dir", filepath.Join(dir, "data"),
+			bucket+"/"+st.Prefix).CombinedOutput()
 		if !strings.Contains(string(out), says) {
 			t.Fatalf("want %q:\n%s", says, out)
 		}
@@ -166,7 +168,8 @@ func (s *server) versionedBucket(t *testing.T) {
 		st := s.open(t, func(r *http.Request, _ http.RoundTripper) (*http.Response, error) {
 			answer := "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 			if r.URL.Query().Has("lifecycle") {
-				answer = fmt.Sprintf("<LifecycleConfiguration>"+rule+"</LifecycleConfiguration>", prefix)
+				answer = fmt.Sprintf("<LifecycleConfiguration>"+rule+"</LifecycleConfiguration>",
+					prefix)
 			}
 			return &http.Response{StatusCode: http.StatusOK, Request: r,
 				Body: io.NopCloser(strings.NewReader(answer))}, nil

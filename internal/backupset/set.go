@@ -127,7 +127,8 @@ func Decode(r io.Reader) (s Set, err error) {
 		if len(g.Files) == 0 || slices.ContainsFunc(g.Files, foreign) {
 			return s, fmt.Errorf("group %d has no file, or one outside the directory", i+1)
 		}
-		if s.Key != "" && slices.ContainsFunc(g.Files, func(f File) bool { return f.Packed == nil }) {
+		if s.Key != "" &&
+			slices.ContainsFunc(g.Files, func(f File) bool { return f.Packed == nil }) {
 			return s, fmt.Errorf("group %d has a file without a checksum", i+1)
 		}
 	}

@@ -87,7 +87,9 @@ func (d *Draft) Since() map[cluster.GroupID]cluster.Version {
 
 // Pack makes Save compress the files, and encrypt them if c is not nil. Call it before Since: no
 // file builds on one with another key.
-func (d *Draft) Pack(c packed.Cipher) { d.packer, d.Key = &packed.Packer{Cipher: c}, packed.KeyOf(c) }
+func (d *Draft) Pack(c packed.Cipher) {
+	d.packer, d.Key = &packed.Packer{Cipher: c}, packed.KeyOf(c)
+}
 
 // Save is Create for a file that arrives. It checks that on the way, so that a transfer that fails
 // can be repeated.

@@ -235,7 +235,8 @@ func (rs *restoring) take(sec *checkpoint.Section, sum *checkpoint.Summary) erro
 func (rs *restoring) catchUpShards() error {
 	for i, lsn := range rs.at {
 		if shard := cluster.Shard(i); lsn < rs.last.LSN {
-			if err := rs.staging.Begin(shard, storage.StageDelta, rs.last.LSN, 0, false); err != nil {
+			if err := rs.staging.Begin(shard, storage.StageDelta, rs.last.LSN, 0,
+				false); err != nil {
 				return err
 			}
 			if err := rs.staging.End(shard); err != nil {

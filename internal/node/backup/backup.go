@@ -190,7 +190,8 @@ type file struct {
 	sum      checkpoint.Summary
 	captures []storage.Capture // nil once closed
 	rescue   bool              // the captures count, even if they are not known to be committed
-	// emptied marks the shards that are full in an incremental file, because the log has emptied them.
+	// emptied marks the shards that are full in an incremental file, because the log has emptied
+	// them.
 	emptied [cluster.NumShards]bool
 }
 

@@ -62,5 +62,6 @@ func (c *reportBuilder) checkArchive() {
 	c.problem(report.VerdictWatch, "archive_late", by).
 		says(text, a.Name, words.Duration(a.Age.Seconds())).because(a.Failure).
 		advises("See that its store is there and has space, that all groups take writes, and " +
-			"that a host calls kvarchive.Run. If it is no longer wanted, call kvarchive.Retire:").run("status -watch")
+			"that a host calls kvarchive.Run. If it is no longer wanted, call kvarchive.Retire:").
+		run("status -watch")
 }

@@ -2,7 +2,7 @@
 // or downloads one as a directory that `kvctl verify` and `kvctl restore` accept.
 //
 //	s3fetch -endpoint https://s3.example.com backups/shop
-//	s3fetch -endpoint https://s3.example.com -at latest -id a -peers a=a:7000,… -dir data backups/shop
+//	s3fetch -endpoint https://s3.example.com -at latest -id a -peers … -dir data backups/shop
 //	s3fetch -endpoint https://s3.example.com -at 2027-01-31T14:05:00Z backups/shop before-deploy
 //
 // It takes its credentials from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, and
@@ -51,8 +51,10 @@ func main() {
 	flag.StringVar(&j.keyFile, "decrypt", "", "decrypt with the private key in `FILE`")
 	flag.StringVar(&j.dir, "dir", "", "restore into the empty `DIR` of a host")
 	flag.StringVar(&j.id, "id", "", "with -dir: the `ID` of this peer")
-	flag.StringVar(&j.peers, "peers", "", "with -dir: the `LIST` of all peers, as the hosts have it")
-	flag.StringVar(&j.cluster, "cluster", "", "with -dir: the cluster's `NAME` (default: as before)")
+	flag.StringVar(&j.peers, "peers", "",
+		"with -dir: the `LIST` of all peers, as the hosts have it")
+	flag.StringVar(&j.cluster, "cluster", "",
+		"with -dir: the cluster's `NAME` (default: as before)")
 	flag.BoolVar(&j.yes, "yes", false, "with -dir: accept a cut that is much older than TIME")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, usage)
@@ -63,7 +65,8 @@ func main() {
 	if j.at != "" && !restores {
 		args = 2
 	}
-	if flag.NArg() != args || restores && slices.Contains([]string{j.at, j.id, j.peers, j.dir}, "") {
+	if flag.NArg() != args || restores &&
+		slices.Contains([]string{j.at, j.id, j.peers, j.dir}, "") {
 		flag.Usage()
 		os.Exit(2)
 	}

@@ -48,7 +48,8 @@ func (j job) restore(
 		groups = append(groups, kvhost.GroupBackup{Name: c.Groups[i].Name, Files: files})
 	}
 	o := kvhost.Options{Cluster: cmp.Or(j.cluster, m.Cluster), ID: j.id, Dir: j.dir,
-		Peers: strings.Split(j.peers, ","), Spread: c.Placement.Spread, SplitFloor: c.Placement.Floor}
+		Peers: strings.Split(j.peers, ","), Spread: c.Placement.Spread,
+		SplitFloor: c.Placement.Floor}
 	o.Copies = min(c.Placement.Copies, len(o.Peers))
 	if err := kvhost.Restore(ctx, o, groups...); err != nil {
 		return err
@@ -56,7 +57,8 @@ func (j job) restore(
 	if downloaded == 0 {
 		fmt.Printf("Peer %q will get the data from the peer whose ID sorts first.\n", j.id)
 	} else {
-		fmt.Printf("Peer %q has the data. Start it before any peer on which this has not run.\n", j.id)
+		fmt.Printf("Peer %q has the data. Start it before any peer on which this has not run.\n",
+			j.id)
 	}
 	return nil
 }
