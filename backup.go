@@ -20,7 +20,10 @@ import (
 func BackupDir(ctx context.Context, n *Node, dir string, opts ...BackupOption) (err error) {
 	var earlier backupset.Set
 	for _, o := range opts {
-		if earlier, err = backupset.Read(ctx, o.earlierDir()); err != nil {
+		if earlier, err = backupset.Read(ctx, o.earlierDir()); err == nil && earlier.Key != "" {
+			err = fmt.Errorf("%w: %w", ErrInvalid, backupset.ErrPlain)
+		}
+		if err != nil {
 			return fmt.Errorf("kv: the backup to build on: %w", err)
 		}
 	}

@@ -42,15 +42,16 @@ func New(k Keys) (*Cipher, error) {
 	for i, line := range public {
 		list, err := age.ParseRecipients(strings.NewReader(line))
 		if err != nil {
-			return nil, fmt.Errorf("kvage: %w: public key %d is malformed; it begins with \"age1\"",
-				kv.ErrInvalid, i+1)
+			return nil,
+				fmt.Errorf("kvage: %w: public key %d must be whole, and begin with \"age1\"",
+					kv.ErrInvalid, i+1)
 		}
 		c.recipients = append(c.recipients, list...)
 	}
 	for i, line := range private {
 		list, err := age.ParseIdentities(strings.NewReader(line))
 		if err != nil {
-			return nil, fmt.Errorf("kvage: %w: private key %d is malformed; it begins with "+
+			return nil, fmt.Errorf("kvage: %w: private key %d must be whole, and begin with "+
 				"\"AGE-SECRET-KEY-\"", kv.ErrInvalid, i+1)
 		}
 		c.identities = append(c.identities, list...)

@@ -18,15 +18,12 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-// The holder looks at its store in two ways. A glance opens the full files, and so soon notices a
-// store that was emptied. A check reads every byte that the last cut needs, and compares checksums.
-// Neither needs a key. The files were checked as backups before they were packed.
+// The holder looks at its store in three ways. A glance opens the full files, and so soon notices a
+// store that was emptied. A sweep lists all files anyway. A check reads every byte that the last
+// cut needs, and compares checksums. None needs a key. The files were checked as backups before
+// they were packed.
 
-const (
-	glanceEvery = time.Minute
-	// damageShown is how long damage is shown after it was found, so that an alert can fire.
-	damageShown = time.Hour
-)
+const glanceEvery = time.Minute
 
 // damage is a loss that a glance or a check has found.
 type damage struct {
@@ -109,7 +106,7 @@ func (h *holder) heed(ctx context.Context) error {
 		if !counts {
 			continue
 		}
-		text, shown := "damage was found at %s: %s", min(damageShown, h.CheckEvery)
+		text, shown := "damage was found at %s: %s", h.damageShown
 		if d.allLost {
 			text, shown = "at %s the store had lost all earlier cuts, as if its volume were not "+
 				"mounted: %s", h.Keep
@@ -183,6 +180,7 @@ func (h *holder) keepChecking(ctx context.Context) {
 	// time.
 	retry := min(h.CheckEvery/8, 10*time.Minute)
 	var checked time.Time
+	unreadable := map[file]int{}
 	for pause := h.Every / 2; wait.Sleep(ctx, pause) == nil; {
 		p := h.plan.Load()
 		if pause = h.Every; p == nil || !p.whole {
@@ -195,7 +193,7 @@ func (h *holder) keepChecking(ctx context.Context) {
 		if pause = h.CheckEvery - time.Since(checked); pause > 0 && pause <= h.CheckEvery {
 			continue
 		}
-		intact, err := h.check(ctx, p, limit)
+		intact, err := h.check(ctx, p, limit, unreadable)
 		h.findings.report("its files cannot be read back", err)
 		if pause = retry; intact && err == nil {
 			checked = p.made
@@ -206,8 +204,14 @@ func (h *holder) keepChecking(ctx context.Context) {
 	}
 }
 
+// maxUnreadable is after how many checks in a row a run that cannot be read counts as damaged.
+const maxUnreadable = 3
+
 // check reads back what the last cut of a plan needs. It stops at the first damage of each chain.
-func (h *holder) check(ctx context.Context, p *plan, limit *wait.Limiter) (intact bool, _ error) {
+// unreadable counts those checks, by the first file of the run.
+func (h *holder) check(
+	ctx context.Context, p *plan, limit *wait.Limiter, unreadable map[file]int,
+) (intact bool, _ error) {
 	_, err := readManifest(ctx, h.store, p.last.object())
 	if intact = err == nil; isLost(err) {
 		h.reportDamage(ctx, p, damage{cut: p.last.Number, err: err})
@@ -217,11 +221,14 @@ func (h *holder) check(ctx context.Context, p *plan, limit *wait.Limiter) (intac
 	for _, c := range p.last.Chains {
 		for _, r := range c.Runs {
 			bad, err := checkRun(ctx, h.store, p.timeline, r, limit)
-			if errors.Is(err, kv.ErrBadBackup) {
+			if unreadable[r.file]++; err == nil {
+				delete(unreadable, r.file)
+			} else if errors.Is(err, kv.ErrBadBackup) || unreadable[r.file] >= maxUnreadable {
+				delete(unreadable, r.file)
 				h.reportDamage(ctx, p, damage{files: bad, err: err})
 				intact = false
 				break
-			} else if err != nil {
+			} else {
 				return false, err
 			}
 		}

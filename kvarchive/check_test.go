@@ -155,3 +155,32 @@ func TestDrill(t *testing.T) {
 		}
 	})
 }
+
+func TestNewHolderNoticesAMissingStep(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		stop := r.run(0)
+		r.work(0, 3)
+		stop()
+		r.store.harm(r.store.names("_step")[0], -1)
+		r.run(0)
+		r.awaitTrouble(0, 2*every, "is missing")
+		r.checkNow()
+	})
+}
+
+func TestFileThatCannotBeReadIsReplaced(t *testing.T) {
+	inRig(t, 1, 1, func(r *rig) {
+		r.options.CheckEvery = 4 * every
+		stop := r.run(0)
+		r.work(0, 2)
+		stop()
+		full := r.store.names("_full")[0]
+		r.store.setFault(func(_ context.Context, op, name string) error {
+			return map[bool]error{true: errAway}[op == "get" && name == full]
+		})
+		r.run(0)
+		r.awaitCut(0, 2*every)
+		r.awaitTrouble(0, 12*every, "damage was found", errAway.Error())
+		r.checkNow()
+	})
+}

@@ -28,8 +28,8 @@ type Content struct {
 	// Placement is that of the cluster's hosts. It is zero if it had none, or in a cut of a release
 	// before feature level 6.
 	Placement cluster.Placement
-	// Entries counts the records of the full files, and Changes those of the others. Both include
-	// deletions and the archive's own keys. They are -1 in a cut of such a release.
+	// Entries counts the keys in the full files, and Changes the writes and deletions in the
+	// others. They are -1 in a cut of such a release.
 	Entries, Changes int64
 
 	manifest manifest
@@ -67,6 +67,7 @@ func describe(ctx context.Context, s Store, at Moment) (out Content, _ error) {
 	p := m.Placement
 	out = Content{Began: m.Began, Encrypted: m.Key != "", manifest: m, cipher: at.cipher,
 		Placement: cluster.Placement{Copies: p.Copies, Spread: p.Spread, Floor: p.Floor}}
+	counted := map[file]bool{}
 	for _, c := range m.Chains {
 		g := Group{Name: c.Name, Version: c.Version}
 		if m.Format == 1 {
@@ -80,12 +81,15 @@ func describe(ctx context.Context, s Store, at Moment) (out Content, _ error) {
 			if err != nil {
 				return out, err
 			}
-			if g.Objects, out.Bytes = append(g.Objects, names...),
-				out.Bytes+r.Stored; r.Kind == full {
+			g.Objects, out.Bytes = append(g.Objects, names...), out.Bytes+r.Stored
+			switch {
+			case counted[r.file]: // the parts of a split share their files
+			case r.Kind == full:
 				out.Entries += r.Records
-			} else {
+			default:
 				out.Changes += r.Records
 			}
+			counted[r.file] = true
 		}
 		out.Slots, out.Groups = out.Slots.Union(c.Slots), append(out.Groups, g)
 	}

@@ -31,6 +31,9 @@ func TestFetch(t *testing.T) {
 		m := r.moments()[2]
 		c, err := Describe(ctx, r.store, m)
 		must(r, err)
+		if c.Entries != 400 || c.Changes != 4 {
+			r.Errorf("%d entries and %d changes", c.Entries, c.Changes)
+		}
 		files, whole := c.Groups[1].Objects, r.store.objects
 		flipped := slices.Clone(whole[files[0]])
 		flipped[len(flipped)/2] ^= 1
@@ -125,6 +128,21 @@ func TestDrillIsNotTakenForProduction(t *testing.T) {
 	}
 	if c, err := choose(expired, time.Unix(7, 0)); err != nil || c.Timeline != "a" {
 		t.Errorf("long after the drill: %+v, %v", c, err)
+	}
+}
+
+func TestNoOtherTimelineStandsIn(t *testing.T) {
+	expired := timelinesFor("aa....bb")
+	expired["b"].name = "19700101-000002-abcd2345"
+	if c, err := choose(expired, time.Unix(4, 0)); !errors.Is(err, ErrNoMoment) {
+		t.Errorf("for an expired moment of the second timeline: %+v, %v", c, err)
+	}
+	for cuts, want := range map[string]error{"aaeeff": ErrAmbiguous, "..eeff": nil} {
+		all := timelinesFor(cuts)
+		all["f"].origin = origin{Follows: "e", Root: all["e"].origin.rootOf("e")}
+		if c, err := choose(all, time.Unix(5, 0)); !errors.Is(err, want) {
+			t.Errorf("%s, after a forced failover of an empty cluster: %+v, %v", cuts, c, err)
+		}
 	}
 }
 

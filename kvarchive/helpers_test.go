@@ -35,7 +35,7 @@ const every = time.Second
 
 func newRig(t *testing.T, store *memoryStore, nodes int, opts ...kvtest.Option) *rig {
 	r := &rig{T: t, Cluster: kvtest.NewGroup(t, nodes, opts...), store: store,
-		options: Options{Every: every, Keep: time.Hour}}
+		options: Options{Every: every, Keep: time.Hour, damageShown: 6 * every}}
 	r.WaitStatus(0, "at level 5", func(kv.Status) bool {
 		return r.Node(0).View().Level >= cluster.ServiceLevel
 	})

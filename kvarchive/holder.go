@@ -75,7 +75,10 @@ func (a *archive) hold(ctx context.Context, l *kvlock.Lock) error {
 		}
 		_ = l.Release(ctx) // or it expires
 	})
-	h.news, _ = a.readNews(ctx)
+	// The cuts of an earlier release are of another timeline. Its news have no WarnAfter.
+	if n, _ := a.readNews(ctx); n.WarnAfter > 0 {
+		h.news = n
+	}
 	h.tasks.Go(func() { h.keepSweeping(ctx) })
 	h.tasks.Go(func() { h.keepGlancing(ctx) })
 	h.tasks.Go(func() { h.keepChecking(ctx) })

@@ -43,6 +43,16 @@ type origin struct {
 	// Upgrades is a timeline in format 1 of the same life of the cluster. Hosts of an earlier
 	// release go on with that one.
 	Upgrades string `json:"upgrades,omitempty"`
+	// Root is an earlier timeline in which the cluster began empty, if no restore lies in between.
+	Root string `json:"root,omitempty"`
+}
+
+// rootOf returns the timeline in which the cluster began empty, or "". own has this origin.
+func (o origin) rootOf(own string) string {
+	if o == (origin{}) {
+		return own
+	}
+	return o.Root
 }
 
 // stretch names the first of a row of cuts that have only added files. So the last cut of a stretch

@@ -135,6 +135,11 @@ func choose(all map[string]*timeline, at time.Time) (found cutName, _ error) {
 		if err := own.rivals(other); other != own && err != nil {
 			return found, err
 		}
+		if began := other.began(); began.After(own.ended()) && !began.After(at) &&
+			other.cuts[0].Number > 1 {
+			return found, fmt.Errorf("%w: the cuts of timeline %s before %s have expired",
+				ErrNoMoment, other.name, other.cuts[0].Time.Format(time.RFC3339Nano))
+		}
 	}
 	if at.After(time.Now()) && !own.cuts[len(own.cuts)-1].Time.After(at) {
 		for _, c := range own.cuts {
@@ -174,7 +179,7 @@ func (t *timeline) rivals(other *timeline) error {
 	switch {
 	case !other.began().After(t.ended()) && !t.cuts[0].Time.After(other.ended()):
 		return fmt.Errorf("%w: the timelines %s and %s overlap", ErrAmbiguous, t.name, other.name)
-	case t.origin == (origin{}) && other.began().Before(t.began()):
+	case t.origin == (origin{}) && other.began().Before(t.began()), other.name < t.origin.Root:
 		return fmt.Errorf("%w: the cluster of timeline %s began empty, and not with the data of %s",
 			ErrAmbiguous, t.name, other.name)
 	}

@@ -55,7 +55,9 @@ type Options struct {
 	// Logger gets failures, and changes of the holder. Default: the node's logger.
 	Logger hclog.Logger
 
-	maxSteps int // of a chain before it is merged; tests lower it
+	// Tests lower these.
+	maxSteps    int           // of a chain before it is merged
+	damageShown time.Duration // after it was found, so that an alert can fire
 }
 
 const (
@@ -72,7 +74,7 @@ func (o Options) withDefaults() (Options, error) {
 	o.CheckBytesPerSecond = cmp.Or(o.CheckBytesPerSecond, 4<<20)
 	o.DrillEvery = cmp.Or(o.DrillEvery, 24*time.Hour)
 	o.Name = cmp.Or(o.Name, defaultName)
-	o.maxSteps = cmp.Or(o.maxSteps, 1000)
+	o.maxSteps, o.damageShown = cmp.Or(o.maxSteps, 1000), cmp.Or(o.damageShown, time.Hour)
 	var fault string
 	switch {
 	case o.Every < minEvery:

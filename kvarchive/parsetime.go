@@ -46,5 +46,6 @@ func ParseTime(text string) (time.Time, error) {
 	}
 	return time.Time{},
 		fmt.Errorf(`%w: a time is "latest", a span such as "5m ago", or a date and `+
-			"time with its zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00", kv.ErrInvalid)
+			"time with its zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00",
+			kv.ErrInvalid)
 }

@@ -71,7 +71,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		}))
 	r.options = Options{Every: every, Keep: time.Duration(5+random.IntN(40)) * every,
 		WarnAfter: 4 * every, CheckEvery: 4 * every, Timeout: 8 * every,
-		maxSteps: 2 << random.IntN(6)}
+		maxSteps: 2 << random.IntN(6), damageShown: 2 * every}
 	if random.IntN(4) == 0 {
 		r.options.ThinAfter = 3 * every
 	}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/packed"
+	"github.com/hessonite/kv/kvlock"
 )
 
 const stateSuffix = ":state2"
@@ -79,13 +81,12 @@ func (h *holder) takeOver(ctx context.Context) (err error) {
 	}
 	if h.foreign.Swap(nil).is(h.state.Timeline) || m.Number > h.last.Number ||
 		m.Number == h.last.Number && m.Attempt != h.last.Attempt {
-		return h.beginTimeline(ctx, origin{Follows: h.state.Timeline}, errForeignCut.Error())
+		from := origin{Follows: h.state.Timeline, Root: h.state.rootOf(h.state.Timeline)}
+		return h.beginTimeline(ctx, from, errForeignCut.Error())
 	}
 	// Even a manifest that is there is stored again. That makes it durable, and updates the news.
 	h.unsent = h.last.Number > 0
-	if err := h.glance(ctx, h.newPlan()); err != nil {
-		return err
-	}
+	_ = h.glance(ctx, h.newPlan()) // a file that cannot be opened must not stop the cuts
 	return h.heed(ctx)
 }
 
@@ -105,7 +106,8 @@ func (h *holder) beginFirstTimeline(ctx context.Context) error {
 	case old.Restored != h.restoredAt():
 		return h.beginTimeline(ctx, origin{Follows: old.Timeline}, errRestored.Error())
 	}
-	return h.beginTimeline(ctx, origin{Upgrades: old.Timeline}, "the last one is in format 1")
+	from := origin{Upgrades: old.Timeline, Root: old.rootOf(old.Timeline)}
+	return h.beginTimeline(ctx, from, "the last one is in format 1")
 }
 
 // beginTimeline leaves all that the store has as it is.
@@ -139,6 +141,14 @@ func (h *holder) saveState(ctx context.Context) error {
 		h.end(err)
 	}
 	return err
+}
+
+// hasLock asks the cluster.
+func (h *holder) hasLock(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, lockTTL)
+	defer cancel()
+	info, err := kvlock.Holder(ctx, h.node, node.ArchiveTag+h.Name)
+	return err == nil && info.Token == h.lock.Token()
 }
 
 func (h *holder) write(ctx context.Context, suffix string, value any) error {

@@ -17,16 +17,17 @@ const listDelay = time.Minute
 func (h *holder) keepSweeping(ctx context.Context) {
 	every := min(max(h.Keep/10, h.Every), time.Hour)
 	// A sweep lists the whole timeline, so failures bring it forward only so far.
-	least := min(every, time.Minute)
+	least, began := min(every, time.Minute), time.Now()
 	for wait.SleepOrWake(ctx, every-least+h.Every, h.untidy) == nil {
 		p := h.plan.Load()
 		if p == nil {
 			continue
 		}
-		s := sweep{Options: h.Options, plan: p, store: h.store, now: time.Now(),
-			manifests: map[uint64]manifest{p.last.Number: p.last}}
+		s := h.newSweep(p, time.Now(), time.Since(began))
 		err := s.run(ctx)
-		if errors.Is(err, errForeignCut) {
+		h.reportDamage(ctx, p, s.missing...)
+		// A holder that was deposed would take its successor's cuts for foreign ones.
+		if errors.Is(err, errForeignCut) && h.hasLock(ctx) {
 			h.foreign.Store(new(foreignTimeline(p.timeline)))
 			h.end(err) // the next holder begins anew
 		}
@@ -46,7 +47,22 @@ type sweep struct {
 	store     impatient
 	now       time.Time
 	manifests map[uint64]manifest // that it has read, by their numbers; zero if one is lost
+	missing   []damage            // files of the last cut
 }
+
+// newSweep does not trust the clock beyond what it has seen pass: the time since the last cut
+// counts like a gap between two cuts, plus the time for which the holder has run.
+func (a *archive) newSweep(p *plan, now time.Time, heldFor time.Duration) *sweep {
+	s := &sweep{Options: a.Options, plan: p, store: a.store, now: now,
+		manifests: map[uint64]manifest{p.last.Number: p.last}}
+	if most := p.last.Time.Add(s.maxGap(s.Keep) + heldFor); most.Before(now) {
+		s.now = most
+	}
+	return s
+}
+
+// maxGap is for how much of an age one gap between two cuts counts at most.
+func (s *sweep) maxGap(age time.Duration) time.Duration { return max(age/4, 2*s.Every) }
 
 func (s *sweep) run(ctx context.Context) error {
 	// A store that refuses deletions shows now, and not only when the first cut expires.
@@ -70,7 +86,7 @@ func (s *sweep) run(ctx context.Context) error {
 		}
 	}
 	if err = s.removeFiles(ctx, cuts, kept); err == nil {
-		err = s.removeTimelines(ctx)
+		err = s.removeTimelines(ctx, kept)
 	}
 	if advisor, ok := s.store.Store.(Advisor); ok && err == nil {
 		ctx, cancel := context.WithTimeout(ctx, stallLimit)
@@ -84,7 +100,7 @@ func byNumber(c cutName, number uint64) int { return cmp.Compare(c.Number, numbe
 
 // olderThan returns how many of the first cuts no moment up to that age needs.
 func (s *sweep) olderThan(cuts []cutName, age time.Duration) (n int) {
-	cutoff := overGaps(cuts, s.now.Add(-age), max(age/4, 2*s.Every))
+	cutoff := overGaps(cuts, s.now.Add(-age), s.maxGap(age))
 	for n < len(cuts)-1 && !cuts[n].Time.After(cutoff) && !cuts[n+1].Time.After(cutoff) {
 		n++
 	}
@@ -172,7 +188,7 @@ func (s *sweep) thin(ctx context.Context, cuts []cutName) (kept []cutName, _ err
 	return append(kept, cuts[hourly:]...), err
 }
 
-// removeFiles deletes the files that no kept cut needs.
+// removeFiles deletes the files that no kept cut needs, and notes those that the last cut lacks.
 func (s *sweep) removeFiles(ctx context.Context, listed, kept []cutName) error {
 	needed, unsure := runSet{}, false
 	need := func(m manifest, _ int) {
@@ -183,17 +199,32 @@ func (s *sweep) removeFiles(ctx context.Context, listed, kept []cutName) error {
 			s.now.Sub(m.Stretch.Time).Abs() < min(listDelay, s.Keep/2)
 	}
 	need(s.last, 0)
-	if err := s.eachStretch(ctx, kept, need); err != nil || unsure {
+	if err := s.eachStretch(ctx, kept, need); err != nil {
 		return err
 	}
 	var garbage []file
+	lacks := map[file]bool{}
+	for _, c := range s.last.Chains {
+		for _, r := range c.Runs {
+			for f := range r.all() {
+				lacks[f] = true
+			}
+		}
+	}
 	for o, err := range s.store.List(ctx, filePrefix(s.timeline)) {
 		if err != nil {
 			return err
 		}
 		f, ok := parseFile(s.timeline, o.Name)
-		if ok && s.covers(f) && !needed.holds(run{file: f, Files: 1}) {
+		delete(lacks, f)
+		if ok && !unsure && s.covers(f) && !needed.holds(run{file: f, Files: 1}) {
 			garbage = append(garbage, f)
+		}
+	}
+	for f := range lacks { // the list may be late
+		if _, err := readSize(ctx, s.store, f.object(s.timeline), 0); isLost(err) {
+			s.missing = append(s.missing, damage{files: run{file: f, Files: 1}, err: err})
+			break
 		}
 	}
 	for _, f := range garbage {

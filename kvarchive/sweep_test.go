@@ -1,7 +1,9 @@
 package kvarchive
 
 import (
+	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 	"time"
@@ -111,4 +113,58 @@ func TestTimelineOfFormat1IsFollowed(t *testing.T) {
 			t.Errorf("the store has %q", r.store.names(timeline))
 		}
 	})
+}
+
+// The cluster is idle, so no cut has the time of the holder.
+func TestClockThatIsAheadRemovesNothing(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		store, o := newStore(t), Options{Every: every, Keep: time.Hour, ExpireOtherTimelines: true}
+		for range 2 {
+			_, n := standalone(t, store)
+			stop := runOn(t, n, store, o)
+			for i := range 3 {
+				must(t, n.Set(t.Context(), []byte("a"), fmt.Append(nil, i)))
+				pass(every + every/10)
+			}
+			stop()
+		}
+		cuts := store.cuts()
+		last, err := readManifest(t.Context(), store, cuts[len(cuts)-1])
+		must(t, err)
+		a := &archive{Options: o, store: newImpatient(store)}
+		p := &plan{timeline: last.Timeline, since: last.Time, last: last, whole: true}
+		must(t, a.newSweep(p, time.Now().AddDate(1, 0, 0), time.Minute).run(t.Context()))
+		if now := store.cuts(); len(now) != len(cuts) {
+			t.Errorf("of %d cuts, %q are left", len(cuts), now)
+		}
+	})
+}
+
+// A list of the first holder returns when the second one has made cuts.
+func TestDeposedHolderBeginsNoTimeline(t *testing.T) {
+	inRig(t, 2, 1, func(r *rig) {
+		r.options.Keep = 10 * every
+		late := &lateList{Store: r.store, until: time.Now().Add(8 * every)}
+		runOn(r.T, r.Node(0), late, r.options)
+		r.work(0, 1)
+		must(r, r.Node(0).Delete(r.Context(), []byte("kvlock:{kvarchive}{kvarchive}main:lock")))
+		stop := r.run(1)
+		r.work(0, 9)
+		stop()
+		r.work(0, 3)
+		if r.checkNow(); len(timelinesOf(r.moments())) != 1 {
+			r.Errorf("the timelines are %q", timelinesOf(r.moments()))
+		}
+	})
+}
+
+// lateList lists only from some time on, and ignores its context.
+type lateList struct {
+	Store
+	until time.Time
+}
+
+func (s *lateList) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+	pass(time.Until(s.until))
+	return s.Store.List(context.WithoutCancel(ctx), prefix)
 }

@@ -79,7 +79,7 @@ func (t *timeline) describe(ctx context.Context, s Store) (err error) {
 // removeTimelines deletes the other timelines that have expired: the one that this one upgrades,
 // and with Options.ExpireOtherTimelines all of this cluster. Like a cut, a timeline stays until
 // what came after it is older than Keep.
-func (s *sweep) removeTimelines(ctx context.Context) error {
+func (s *sweep) removeTimelines(ctx context.Context, own []cutName) error {
 	prefix := s.origin.Upgrades + "/"
 	if s.ExpireOtherTimelines {
 		prefix = ""
@@ -93,7 +93,14 @@ func (s *sweep) removeTimelines(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cutoff := s.now.Add(-s.Keep)
+	times := append(slices.Clone(own), cutName{Time: s.since})
+	for _, t := range all {
+		if t.name != s.timeline {
+			times = append(times, cutName{Time: t.began()}, cutName{Time: t.ended()})
+		}
+	}
+	slices.SortFunc(times, cutName.compare)
+	cutoff := overGaps(times, s.now.Add(-s.Keep), s.maxGap(s.Keep))
 	isReplaced := func(old *timeline) bool {
 		for _, t := range all {
 			if t.cluster == old.cluster && t.began().Before(cutoff) &&

@@ -37,7 +37,7 @@ type upload struct {
 	// These are known once the writer is closed.
 	head    checkpoint.Summary // what the start of the file says
 	changes bool               // it holds more than the archive itself has written
-	records int64
+	records int64              // keys of a full file, or changes of keys
 	measure packed.Measure
 	file    file // zero until it streams, or is stored
 	needed  bool // the cut has it
@@ -177,8 +177,7 @@ func (u *upload) copy(w *checkpoint.Writer, s checkpoint.Section) error {
 		}
 		return w.BeginShard(s.Shard)
 	case checkpoint.BlockSection:
-		u.changes = u.changes || !isOwnBlock(s.Data)
-		u.records += int64(s.Entries)
+		u.look(s.Data)
 		return w.Block(s.Data, s.Entries, nil)
 	case checkpoint.ShardEndSection:
 		return w.EndShard()
@@ -186,18 +185,23 @@ func (u *upload) copy(w *checkpoint.Writer, s checkpoint.Section) error {
 	return nil
 }
 
-// isOwnBlock reports whether a block holds only what the archive itself has written: its keys, its
-// lock, and the receipts of these writes.
-func isOwnBlock(data []byte) bool {
+// look counts the records of a block. It passes over what the archive itself has written: its keys,
+// its lock, and the receipts of these writes.
+func (u *upload) look(data []byte) {
 	ownSlot := cluster.KeySlot([]byte(node.ArchiveTag))
 	for len(data) > 0 {
 		r, size, err := record.Decode(data)
-		if err != nil || r.Slot != ownSlot || !isOwnKey(r.Key) && !record.Hidden(r.Slot, r.Key) {
-			return false
+		if err != nil {
+			u.changes = true
+			return
+		}
+		hidden := record.Hidden(r.Slot, r.Key)
+		own := r.Slot == ownSlot && (hidden || isOwnKey(r.Key))
+		if u.changes = u.changes || !own; !own && !hidden && !(r.Tombstone && u.isFull()) {
+			u.records++
 		}
 		data = data[size:]
 	}
-	return true
 }
 
 func (u *upload) putBuffer(ctx context.Context) error {

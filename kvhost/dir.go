@@ -26,8 +26,6 @@ const (
 	retiredDir = "retired" // of a node, while it is being removed
 	// restoringDir holds what Restore has made so far.
 	restoringDir = "restoring"
-	// placementFile has the placement that Restore was given. It counts until the cluster has one.
-	placementFile = "placement.json"
 	// adoptingDir is empty. It stands until the data of a standalone node is that of a cluster.
 	adoptingDir = "adopting"
 	// leavingDir is the directory of the node that Standalone is moving up.

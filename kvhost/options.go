@@ -149,8 +149,6 @@ type settings struct {
 	// unlisted means that the host was taken out of Peers, and has no Advertise to stay by.
 	unlisted bool
 	noted    lists // as of Open
-	// restored is the placement that Restore has noted, or zero.
-	restored cluster.Placement
 	// followsPeers means that Node.MinInSync is the default.
 	followsPeers bool
 	fs           disk.FS // for adopt; tests make it fail
@@ -203,7 +201,6 @@ func (c *settings) recall() {
 	if c.noted.Settled = c.peerIDs(); c.Dir == "" {
 		return
 	}
-	c.restored = notedPlacement(c.Dir)
 	if o, err := readOwner(c.Dir); err == nil && o.ID == c.ID {
 		c.note(cmp.Or(o.Settled, c.peerIDs()), o.Tried)
 		c.unlisted, c.Advertise = c.Advertise == "", cmp.Or(c.Advertise, o.Addr)
@@ -350,10 +347,6 @@ func (c *settings) checkCopies(copies int) error {
 
 // placement returns what this host gives a cluster that it bootstraps.
 func (c *settings) placement() cluster.Placement {
-	if p := c.restored; p.Copies > 0 {
-		p.Copies = max(p.Copies, c.Node.MinInSync)
-		return p
-	}
 	copies := cmp.Or(c.Copies, c.defaultCopies(len(c.peers)))
 	return cluster.Placement{Copies: copies, Spread: c.Spread, Floor: c.SplitFloor}
 }

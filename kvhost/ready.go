@@ -133,8 +133,7 @@ func (h *Host) unready() error {
 	if err := h.unserved(v); err != nil {
 		return err
 	}
-	if h.cfg.placement().Spread && v.Placement.Copies == 0 && len(v.Former) == 0 &&
-		!v.Unowned().IsEmpty() {
+	if h.cfg.Spread && v.Placement.Copies == 0 && len(v.Former) == 0 && !v.Unowned().IsEmpty() {
 		return fmt.Errorf("%w: the peers have not opened all groups yet", kv.ErrNoOwner)
 	}
 	for _, id := range v.GroupIDs() {

@@ -2,7 +2,6 @@ package kvhost
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -60,34 +59,18 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 	}
 	var fill func(*Host) error
 	if cfg.peers[0].ID == cfg.ID {
-		fill = func(h *Host) error { return h.restoreGroups(ctx, groups) }
+		fill = func(h *Host) error {
+			err := h.restoreGroups(ctx, groups)
+			if err == nil && o.Copies > 0 {
+				_, err = h.coord.Propose(ctx, cluster.SetPlacement{New: cfg.placement()})
+			}
+			return err
+		}
 	}
-	if err = cfg.runAlone(ctx, fill); err == nil && o.Copies > 0 {
-		err = notePlacement(cfg.Dir, cfg.placement())
-	}
-	if err != nil {
+	if err := cfg.runAlone(ctx, fill); err != nil {
 		return errors.Join(err, emptyDir(cfg.Dir))
 	}
 	return diskError(moveUp(cfg.Dir))
-}
-
-func notePlacement(dir string, p cluster.Placement) error {
-	text, err := json.Marshal(p)
-	if err != nil {
-		return err
-	}
-	return diskError(disk.Replace(disk.OS{}, filepath.Join(dir, placementFile), text))
-}
-
-// notedPlacement returns what notePlacement has written, or zero. If the file is damaged, the
-// host's options count.
-func notedPlacement(dir string) (p cluster.Placement) {
-	text, err := os.ReadFile(filepath.Join(dir, placementFile))
-	if err != nil || json.Unmarshal(text, &p) != nil || p.Copies > cluster.MaxCopies ||
-		p.Floor < 0 {
-		return cluster.Placement{}
-	}
-	return p
 }
 
 // beginRestore leaves an empty restoringDir in dir, which must hold nothing else.

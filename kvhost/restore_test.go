@@ -206,7 +206,6 @@ func TestRestoreOnOneHostKeepsThePlacement(t *testing.T) {
 		o.Copies, o.Spread = 2, true
 		must(c.T, Restore(c.Context(), o, backup()...))
 		c.open(c.options("a"))
-		time.Sleep(time.Second)
 		c.start("b", "c")
 		c.count("c", 2)
 		time.Sleep(10 * time.Second)

@@ -55,7 +55,7 @@ func describeCut(m kvarchive.Moment, content kvarchive.Content) []string {
 		text += fmt.Sprintf(" Nothing had changed by %s.", m.Until.UTC().Format(momentLayout))
 	}
 	if content.Entries >= 0 {
-		text += fmt.Sprintf(" It has about %d keys in its full files, and %d later changes.",
+		text += fmt.Sprintf(" Its full files have %d keys. %d writes and deletions follow.",
 			content.Entries, content.Changes)
 	}
 	return []string{text}
@@ -102,7 +102,9 @@ func scanCut(
 		}}
 		for j, r := range files {
 			f, err := backupset.Scan(g.Objects[j], r)
-			if err != nil {
+			if errors.Is(err, kvarchive.ErrKey) {
+				return s, kvarchive.ErrKey
+			} else if err != nil {
 				return s, fmt.Errorf("%s: %w", g.Objects[j], err)
 			}
 			chain.Files = append(chain.Files, f)

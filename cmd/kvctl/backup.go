@@ -81,6 +81,9 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 		if b.earlier, err = backupset.Read(ctx, b.since); err != nil {
 			return fmt.Errorf("-since: %w", err)
 		}
+		if b.earlier.Key != "" && b.cipher == nil {
+			return usagef("-since: %v; give -encrypt", backupset.ErrPlain)
+		}
 	}
 	if err := b.cl.oneCluster(ctx); err != nil {
 		return fmt.Errorf("no backup was made: %w", err)

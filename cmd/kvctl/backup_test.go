@@ -284,6 +284,7 @@ func TestPackedBackups(t *testing.T) {
 		}
 		d.set(n, "b")
 		d.kvctl("backup -since one -encrypt "+public+" two", 0, "1 incremental", "encrypted")
+		d.kvctl("backup -since two three", 2, "give -encrypt")
 		d.kvctl("verify two", 0, "intact", "give -decrypt")
 		d.kvctl("verify -decrypt other two", 1, "no key")
 		last := d.glob("two/*.1.backup", 1)[0]

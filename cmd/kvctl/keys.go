@@ -60,6 +60,9 @@ func privateKeys(path string) (kvarchive.Cipher, error) {
 	if path == "" {
 		return nil, nil
 	}
+	if strings.HasPrefix(path, "AGE-SECRET-KEY-") { // an error would print it
+		return nil, usagef("-decrypt takes the file with the key, not the key")
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -90,7 +90,7 @@ func describeTimeline(cuts []kvarchive.Moment) []string {
 		}
 	}
 	if gap > 0 {
-		text = append(text, fmt.Sprintf("  longest gap: %v, after %s",
+		text = append(text, fmt.Sprintf("  longest gap: %v, after %s (idle, or stopped)",
 			gap.Round(100*time.Millisecond), after.Format(momentLayout)))
 	}
 	return text

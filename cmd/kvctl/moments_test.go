@@ -86,7 +86,7 @@ func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
 		d.kvctl("verify -decrypt key archive", 0, "intact")
 		const restore = "restore -standalone -dir data -at 2000-01-01T00:19Z archive"
 		d.kvctl(restore, 1, "-decrypt FILE")
-		d.kvctl(restore+" -decrypt key", 1, "nothing of the 19m", "keys in its full files")
+		d.kvctl(restore+" -decrypt key", 1, "nothing of the 19m", "full files have 1 keys")
 		d.kvctl(restore+" -decrypt key -yes", 0, "has the data")
 	})
 }

@@ -150,7 +150,8 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 	if r.id != r.firstPeer() {
 		done = fmt.Sprintf("Peer %q will get the data from %q.", r.id, r.firstPeer())
 	}
-	printParagraphs(c.out, []string{done + " Start the hosts when this has run on every peer."})
+	printParagraphs(c.out, []string{done +
+		" Start the hosts when this has run on every peer, or the one with the data first."})
 	return nil
 }
 

@@ -3,6 +3,7 @@ package backupset
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -99,6 +100,9 @@ func (f File) read(ctx context.Context) (File, error) {
 	defer in.Close()
 	defer context.AfterFunc(ctx, func() { in.Close() })()
 	found, err := Scan(f.Path, f.content(in))
+	if errors.Is(err, packed.ErrKey) {
+		err = packed.ErrKey // it is no fault of the file
+	}
 	if err != nil {
 		return f, fmt.Errorf("%s: %w", f.Path, cmp.Or(ctx.Err(), err))
 	}

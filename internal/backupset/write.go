@@ -22,6 +22,9 @@ const maxChain = 32
 // ErrMisfit means that each file is intact, but together they are no backup.
 var ErrMisfit = errors.New("the groups have changed meanwhile")
 
+// ErrPlain refuses a backup that would follow an encrypted one in the open, probably by mistake.
+var ErrPlain = errors.New("it is encrypted, and the new backup would not be")
+
 // Draft is a directory that is being written. Its writer sets Stale, Cut and WhyNoCut. It sets
 // Slots if it knows which ones the files must hold, and Placement if it knows that.
 type Draft struct {

@@ -49,8 +49,8 @@ func (c *reportBuilder) checkArchive() {
 	if a.Overdue() <= 0 && a.Trouble != "" {
 		c.problem(report.VerdictWatch, "archive_trouble", by).
 			says("The archive %s cannot be relied on.", a.Name).because(a.Trouble).
-			advises("Look at its store. The archive saves anew what the next cut needs, but " +
-				"earlier moments may be lost. To check one:").run("verify -at TIME ARCHIVE")
+			advises("Correct what the cause names. After damage, the archive saves anew what the " +
+				"next cut needs, but earlier moments may be lost. To check one:").run("verify -at TIME ARCHIVE")
 	}
 	if a.Overdue() <= 0 {
 		return

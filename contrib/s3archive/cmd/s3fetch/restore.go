@@ -28,7 +28,7 @@ func (j job) restore(
 	fmt.Fprintf(os.Stderr, "The cut is of %s, in timeline %s.\n",
 		m.Time.Format(time.RFC3339Nano), m.Timeline)
 	if c.Entries >= 0 {
-		fmt.Fprintf(os.Stderr, "It has about %d keys in its full files, and %d later changes.\n",
+		fmt.Fprintf(os.Stderr, "Its full files have %d keys. %d writes and deletions follow.\n",
 			c.Entries, c.Changes)
 	}
 	if gap := at.Sub(m.Until); gap > staleAfter && at.Before(time.Now()) && !j.yes {
