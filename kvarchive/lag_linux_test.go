@@ -2,6 +2,7 @@ package kvarchive
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -31,9 +32,10 @@ var (
 )
 
 // BenchmarkLag runs three processes on disk, which archive each second under 2,000 writes a second.
-// After a third of the time it kills the primary, which also holds the archive. After half of it,
-// the cluster splits. It reports how old the latest cut in the store is, and the archive's share of
-// the processes' profiles. The garbage collector does not count for the archive.
+// The cluster gets Spread at once, and so splits. After four fifths of the time, the host that holds
+// the archive is killed, which is the primary of a group. The benchmark reports how old the latest
+// cut in the store is, and the archive's share of the processes' profiles. The garbage collector
+// does not count for the archive.
 func BenchmarkLag(b *testing.B) {
 	dir, ids := b.TempDir(), []string{"a", "b", "c"}
 	var peers []string
@@ -56,14 +58,16 @@ func BenchmarkLag(b *testing.B) {
 		hosts[id].ask("write")
 	}
 	began := time.Now()
-	pass(*lagFor / 3)
+	hosts["a"].ask("spread")
+	for range 8 {
+		pass(*lagFor / 10)
+		b.Log(hosts[primary].ask("status"))
+	}
 	hosts[primary].kill()
 	pass(15 * time.Second)
 	hosts[primary] = startLagHost(b, primary, peers, dir)
 	hosts[primary].ask("archive")
 	hosts[primary].ask("write")
-	pass(time.Until(began.Add(*lagFor / 2)))
-	hosts["a"].ask("spread")
 	pass(time.Until(began.Add(*lagFor)))
 	ended := time.Now()
 	for _, id := range ids {
@@ -82,7 +86,11 @@ func BenchmarkLag(b *testing.B) {
 func agesOfCuts(b *testing.B, s Store, dir string, from, to time.Time) (ages []time.Duration) {
 	all, err := Moments(b.Context(), s)
 	must(b, err)
-	must(b, Verify(b.Context(), s, all[len(all)-1]))
+	last, err := Describe(b.Context(), s, all[len(all)-1])
+	must(b, cmp.Or(err, Verify(b.Context(), s, all[len(all)-1])))
+	if len(last.Groups) == 1 {
+		b.Error("the cluster has not split in time")
+	}
 	var latest time.Time
 	for at := from; at.Before(to); at = at.Add(100 * time.Millisecond) {
 		for ; len(all) > 0; all = all[1:] {
@@ -180,8 +188,9 @@ func TestLagHost(t *testing.T) {
 		case "spread":
 			must(t, h.SetSpread(ctx, true))
 		case "status":
-			answer = fmt.Sprintf("%d writes, %d groups, %+v",
-				writes.Load(), len(n.View().Groups), n.Status().Archive)
+			answer = fmt.Sprintf("%d writes, %d groups, this one %v, held by %s, moves %+v",
+				writes.Load(), len(n.View().Groups), n.Status().State, n.Status().Archive.Holder,
+				h.Status().Moves)
 		}
 		fmt.Println(answer)
 	}

@@ -1,6 +1,7 @@
 package kvarchive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -73,7 +74,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		WarnAfter: 4 * every, CheckEvery: 4 * every, Timeout: 8 * every,
 		maxSteps: 2 << random.IntN(6), damageShown: 2 * every}
 	if random.IntN(4) == 0 {
-		r.options.ThinAfter = 3 * every
+		r.options.ThinAfter = r.options.Keep / 2
 	}
 	w := &world{rig: r, seed: seed, random: random, stops: map[int]func(){}}
 	if random.IntN(3) == 0 {
@@ -153,7 +154,8 @@ func (w *world) disturb() {
 	case 3, 4:
 		w.store.setFault(nil)
 	case 5:
-		w.store.locked(func() { w.store.lag = w.options.Keep / 3 })
+		// In place of listDelay, a sweep allows for half of the time for which all cuts are kept.
+		w.store.locked(func() { w.store.lag = cmp.Or(w.options.ThinAfter, w.options.Keep) * 4 / 10 })
 	case 6, 7:
 		w.harm()
 	case 8:

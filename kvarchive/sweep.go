@@ -188,16 +188,23 @@ func (s *sweep) thin(ctx context.Context, cuts []cutName) (kept []cutName, _ err
 	return append(kept, cuts[hourly:]...), err
 }
 
+// mayLackCuts reports whether a list lacks a number just before a recent cut. That cut may be in the
+// store, and not in its lists yet.
+func (s *sweep) mayLackCuts(listed []cutName) bool {
+	recent, before := min(listDelay, s.Keep/2, cmp.Or(s.ThinAfter, s.Keep)/2), uint64(0)
+	for _, c := range append(slices.Clip(listed), s.last.cutName) {
+		if c.Number > before+1 && s.now.Sub(c.Time).Abs() < recent {
+			return true
+		}
+		before = c.Number
+	}
+	return false
+}
+
 // removeFiles deletes the files that no kept cut needs, and notes those that the last cut lacks.
 func (s *sweep) removeFiles(ctx context.Context, listed, kept []cutName) error {
-	needed, unsure := runSet{}, false
-	need := func(m manifest, _ int) {
-		needed.add(m.Chains)
-		// The cut before a new stretch may be in the store, and not in its lists yet.
-		_, found := slices.BinarySearchFunc(listed, m.Stretch.Number-1, byNumber)
-		unsure = unsure || m.Stretch.Number > 1 && !found &&
-			s.now.Sub(m.Stretch.Time).Abs() < min(listDelay, s.Keep/2)
-	}
+	needed, unsure := runSet{}, s.mayLackCuts(listed)
+	need := func(m manifest, _ int) { needed.add(m.Chains) }
 	need(s.last, 0)
 	if err := s.eachStretch(ctx, kept, need); err != nil {
 		return err

@@ -50,7 +50,8 @@ func (c *reportBuilder) checkArchive() {
 		c.problem(report.VerdictWatch, "archive_trouble", by).
 			says("The archive %s cannot be relied on.", a.Name).because(a.Trouble).
 			advises("Correct what the cause names. After damage, the archive saves anew what the " +
-				"next cut needs, but earlier moments may be lost. To check one:").run("verify -at TIME ARCHIVE")
+				"next cut needs, but earlier moments may be lost. To check one:").
+			run("verify -at TIME ARCHIVE")
 	}
 	if a.Overdue() <= 0 {
 		return
