@@ -42,14 +42,19 @@ type mergePart struct {
 // mergeEvery is how often chains are merged for Options.ThinAfter, which keeps the cuts just after.
 const mergeEvery = time.Hour
 
+const mergeFails = "its files cannot be merged"
+
 // beginMerge begins a merge if one is due, and none is under way.
 func (h *holder) beginMerge(ctx context.Context) {
 	thin := h.ThinAfter > 0 && time.Since(h.last.Stretch.Time) >= mergeEvery
 	due := func(maxSteps int) func(chain) bool {
 		return func(c chain) bool { return c.isDue(maxSteps) || thin && c.steps() > 0 }
 	}
-	if h.merge != nil || time.Now().Before(h.mergeDue) ||
-		!slices.ContainsFunc(h.last.Chains, due(h.maxSteps)) {
+	if !slices.ContainsFunc(h.last.Chains, due(h.maxSteps)) {
+		h.findings.report(mergeFails, nil) // a cut may have saved the group in full
+		return
+	}
+	if h.merge != nil || time.Now().Before(h.mergeDue) {
 		return
 	}
 	m := &merge{began: time.Now(), after: h.counts.others, ended: make(chan struct{}),
@@ -155,7 +160,7 @@ func (m *merge) replacement(u *upload, added []run) ([]run, bool) {
 func (h *holder) endMerge() {
 	m := h.merge
 	h.merge = nil
-	h.findings.report("its files cannot be merged", m.err)
+	h.findings.report(mergeFails, m.err)
 	if m.err != nil {
 		h.log.Warn("a merge of the archive has failed", "error", m.err)
 		h.mergeDue = time.Now().Add(wait.Double(time.Since(m.began), 6*h.Every, time.Hour))

@@ -42,6 +42,11 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// In this seed, a cut saved a group in full after its merges had failed, and the trouble stayed.
+func TestSeedThatHasFailed(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) { newWorld(t, 2628).live() })
+}
+
 // world is one seed. One goroutine writes, and the test's own does all else.
 type world struct {
 	*rig
