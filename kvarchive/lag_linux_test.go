@@ -188,9 +188,9 @@ func TestLagHost(t *testing.T) {
 		case "spread":
 			must(t, h.SetSpread(ctx, true))
 		case "status":
-			answer = fmt.Sprintf("%d writes, %d groups, this one %v, held by %s, moves %+v",
+			answer = fmt.Sprintf("%d writes, %d groups, this one %v, held by %s, plan %v",
 				writes.Load(), len(n.View().Groups), n.Status().State, n.Status().Archive.Holder,
-				h.Status().Moves)
+				h.Status().Steps)
 		}
 		fmt.Println(answer)
 	}
