@@ -281,7 +281,7 @@ func TestOwnKeysAreThoseOfTheLock(t *testing.T) {
 			must(r, err)
 			own = append(own, isOwnKey(it.Key))
 		}
-		if len(own) != 3 || slices.Contains(own, false) {
+		if len(own) != 4 || slices.Contains(own, false) {
 			r.Errorf("own: %v", own)
 		}
 	})

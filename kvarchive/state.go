@@ -116,6 +116,9 @@ func (h *holder) beginTimeline(ctx context.Context, from origin, why string) err
 	h.state = state{Timeline: newTimeline(), Since: time.Now(), origin: from,
 		Encrypted: h.Cipher != nil}
 	h.last, h.unsent, h.news = manifest{}, false, news{}
+	if err := h.node.Set(ctx, []byte(node.ArchivePrefix), nil); err != nil {
+		return err
+	}
 	if err := h.saveState(ctx); err != nil {
 		return err
 	}

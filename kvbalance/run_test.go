@@ -209,6 +209,7 @@ func TestHostThatComesAndGoesGetsNoLoad(t *testing.T) {
 			f.rest()
 			f.kill(3)
 			f.until("it is replaced", func(v cluster.View) bool { return !needed(v) })
+			time.Sleep(3 * time.Second) // until all hosts count it as gone, not only the first
 		}
 		back := time.Now()
 		f.start(3)

@@ -200,7 +200,7 @@ func TestRetiredNodeLeavesItsDamagedStore(t *testing.T) {
 		_, err = n.AssignSlots(c.Context(), cluster.Slots(1, cluster.NumSlots-1))
 		must(c.T, err)
 		must(c.T, n.Set(c.Context(), key, bytes.Repeat([]byte("v"), 5000)))
-		time.Sleep(10 * time.Millisecond) // until then it is only in the journal
+		time.Sleep(100 * time.Millisecond) // until then it is only in the journal
 		logs, _ := filepath.Glob(filepath.Join(h.cfg.dirOf(2), "store-*", "*.vlog"))
 		flipByte(c.T, logs[0])
 		_, err = n.Get(c.Context(), key)

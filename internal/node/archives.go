@@ -15,6 +15,7 @@ import (
 )
 
 // The keys of package kvarchive are ArchivePrefix, the name of an archive, and a suffix.
+// ArchivePrefix alone is a key too, once the cluster has had an archive.
 const (
 	ArchiveTag    = "{kvarchive}" // puts the keys of all archives and their locks into one slot
 	ArchivePrefix = "kvarchive:" + ArchiveTag
@@ -81,6 +82,10 @@ func (n *Node) readArchives() {
 	stored := map[string]Archive{}
 	slot, v := cluster.KeySlot([]byte(ArchiveTag)), n.coord.View()
 	if g, _ := v.GroupOf(n.cfg.ID); g.Primary.Node == n.cfg.ID && g.Slots.Has(slot) {
+		// A scan would make a store in memory keep the slot sorted.
+		if _, found, _ := n.engine.Get(slot, []byte(ArchivePrefix), nil); !found {
+			return
+		}
 		entries, _, err := n.engine.Scan(slot, []byte(ArchivePrefix), nil, 100, 8<<20)
 		if err != nil {
 			return // the node hears of a fault of its store anyway

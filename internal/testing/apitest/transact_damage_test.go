@@ -19,7 +19,7 @@ import (
 // damageValue changes a byte of a large value in the value log of an open node.
 func damageValue(t *testing.T, dir string, value []byte) {
 	t.Helper()
-	time.Sleep(10 * time.Millisecond) // until then it is only in the journal
+	time.Sleep(100 * time.Millisecond) // until then it is only in the journal
 	logs, err := filepath.Glob(filepath.Join(dir, "store-*", "*.vlog"))
 	must(t, err)
 	f, err := os.OpenFile(logs[len(logs)-1], os.O_RDWR, 0)
