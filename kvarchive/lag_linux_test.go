@@ -32,10 +32,10 @@ var (
 )
 
 // BenchmarkLag runs three processes on disk, which archive each second under 2,000 writes a second.
-// The cluster gets Spread at once, and so splits. After four fifths of the time, the host that holds
-// the archive is killed, which is the primary of a group. The benchmark reports how old the latest
-// cut in the store is, and the archive's share of the processes' profiles. The garbage collector
-// does not count for the archive.
+// The cluster gets Spread at once, and so splits. After four fifths of the time, the host that
+// holds the archive is killed, which is the primary of a group. The benchmark reports how old the
+// latest cut in the store is, and the archive's share of the processes' profiles. The garbage
+// collector does not count for the archive.
 func BenchmarkLag(b *testing.B) {
 	dir, ids := b.TempDir(), []string{"a", "b", "c"}
 	var peers []string

@@ -160,7 +160,9 @@ func (w *world) disturb() {
 		w.store.setFault(nil)
 	case 5:
 		// In place of listDelay, a sweep allows for half of the time for which all cuts are kept.
-		w.store.locked(func() { w.store.lag = cmp.Or(w.options.ThinAfter, w.options.Keep) * 4 / 10 })
+		w.store.locked(func() {
+			w.store.lag = cmp.Or(w.options.ThinAfter, w.options.Keep) * 4 / 10
+		})
 	case 6, 7:
 		w.harm()
 	case 8:

@@ -188,8 +188,8 @@ func (s *sweep) thin(ctx context.Context, cuts []cutName) (kept []cutName, _ err
 	return append(kept, cuts[hourly:]...), err
 }
 
-// mayLackCuts reports whether a list lacks a number just before a recent cut. That cut may be in the
-// store, and not in its lists yet.
+// mayLackCuts reports whether a list lacks a number just before a recent cut. That cut may be in
+// the store, and not in its lists yet.
 func (s *sweep) mayLackCuts(listed []cutName) bool {
 	recent, before := min(listDelay, s.Keep/2, cmp.Or(s.ThinAfter, s.Keep)/2), uint64(0)
 	for _, c := range append(slices.Clip(listed), s.last.cutName) {

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
@@ -47,5 +49,27 @@ func TestReplacedDatabaseWaitsForNoSpace(t *testing.T) {
 		}
 		free.Store(1 << 30)
 		check(t, e.Close())
+	})
+}
+
+// The disk becomes full after a commit, and before Badger has got that.
+func TestBadgerGetsNothingOnAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, lsn, k := beforePowerLoss(t), cluster.LSN(1), []byte("k")
+		e := openAt(t, o)
+		var free atomic.Int64
+		check(t, e.do(func(c *content) error {
+			c.free = func(string) (int64, error) { return free.Load(), nil }
+			return nil
+		}))
+		check(t, applyEntry(e, lsn, []record.Record{{Slot: cluster.KeySlot(k), Key: k}}))
+		if time.Sleep(time.Second); !errors.Is(e.Fault(), storage.ErrDisk) {
+			t.Errorf("the fault is %v", e.Fault())
+		}
+		free.Store(1 << 40)
+		_ = e.Close()
+		if got := openTest(t, o).Base().LSN; got != lsn {
+			t.Errorf("the store opens at %d, want %d", got, lsn)
+		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -194,6 +195,19 @@ func (s *store) roomForMemtables() error {
 	if free, err := s.free(s.dir); err == nil && free < need {
 		return fmt.Errorf("%w: the disk of %s has only %d bytes left, and %d are needed to store "+
 			"the last writes in tables; free some space", storage.ErrDisk, s.dir, free, need)
+	}
+	return nil
+}
+
+// roomForLoad returns an error if another program has filled the disk since the journal took so
+// many bytes. Badger writes into mapped files, so it would end the process.
+func (s *store) roomForLoad(bytes int64) error {
+	if s.inMemory || bytes == 0 {
+		return nil
+	}
+	if free, err := s.free(s.dir); err == nil && free < 2*bytes+64<<10 {
+		return fmt.Errorf("%w: the disk of %s has only %d bytes left: %w",
+			storage.ErrDisk, s.dir, free, syscall.ENOSPC)
 	}
 	return nil
 }
