@@ -146,6 +146,12 @@ func (n *Node) closeOwned() {
 	}
 }
 
+// Go runs f in a goroutine that belongs to the node, such as the workers of a queue. Close and
+// Shutdown first end f's context, and wait until f has returned. The node still serves meanwhile,
+// so f can put its work in order. If f takes more than 10 s for that, the node closes without it.
+// Once the node has begun to close, Go starts nothing.
+func (n *Node) Go(f func(ctx context.Context)) { hook.Go(n, f) }
+
 // Close stops the node. Requests that wait fail, and links are closed. The node releases its lease.
 // A replica also asks to leave the in-sync set, for a bounded time. Close does not hand over to
 // another member; Shutdown does.
@@ -159,6 +165,7 @@ func (n *Node) closeOwned() {
 // Close is idempotent. It leaves the transport and the coordinator open: close the node first, then
 // those.
 func (n *Node) Close() error {
+	hook.EndTasks(n)
 	err := n.n.Close()
 	n.closeOwned()
 	return err

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -26,10 +27,10 @@ const (
 
 const signOffTimeout = 2 * time.Second
 
-// Close stops the host. Its primaries first hand over, for at most 10 s. Then the nodes, the
-// coordinator and the host's own transport close. Close takes no context, because that of a signal
-// has ended by now. Requests that are under way through this host fail, so stop your own server
-// first.
+// Close stops the host. It first ends the functions that Node().Go has started. Then its primaries
+// hand over, for at most 10 s, and the nodes, the coordinator and the host's own transport close.
+// Close takes no context, because that of a signal has ended by now. Requests that are under way
+// through this host fail, so stop your own server first.
 //
 // It is no error if no other host takes over, as when all stop together: the data is on the disk.
 // Close is idempotent. When it returns, nothing of the host is running.
@@ -44,6 +45,7 @@ func (h *Host) Close() error {
 }
 
 func (h *Host) shutdown() error {
+	hook.EndTasks(h.node)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // Inside is embedded in kv.Node. It has no exported member, so it adds nothing to the API.
@@ -11,10 +12,13 @@ type Inside struct {
 	node     *node.Node
 	host     *Host     // a pointer keeps kv.Node comparable
 	attached *sync.Map // from a nil *T to the *T
+	tasks    *tasks
 }
 
 // NewInside returns the Inside of a node.
-func NewInside(n *node.Node, h Host) Inside { return Inside{n, &h, new(sync.Map)} }
+func NewInside(n *node.Node, h Host) Inside {
+	return Inside{n, &h, new(sync.Map), &tasks{Tasks: wait.NewTasks()}}
+}
 
 func (i Inside) inner() Inside { return i }
 
