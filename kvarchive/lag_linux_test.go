@@ -36,6 +36,9 @@ var (
 // holds the archive is killed, which is the primary of a group. The benchmark reports how old the
 // latest cut in the store is, and the archive's share of the processes' profiles. The garbage
 // collector does not count for the archive.
+//
+// The hosts share one machine, so an unlimited copy would make them all sick, and sick hosts do not
+// split. That is why they limit their syncs, and keep slow replicas.
 func BenchmarkLag(b *testing.B) {
 	dir, ids := b.TempDir(), []string{"a", "b", "c"}
 	var peers []string
@@ -98,6 +101,10 @@ func agesOfCuts(b *testing.B, s Store, dir string, from, to time.Time) (ages []t
 			}
 			m, err := readManifest(b.Context(), s, all[0].cut.object())
 			must(b, err)
+			if age := at.Sub(latest); age > 5*time.Second && !latest.IsZero() {
+				b.Logf("at %s, %v into the run, the latest cut was %v old", at.Format(time.TimeOnly),
+					at.Sub(from), age.Round(time.Second))
+			}
 			latest = m.Began
 		}
 		ages = append(ages, at.Sub(latest))
@@ -159,7 +166,8 @@ func TestLagHost(t *testing.T) {
 	}
 	ctx, id, dir := t.Context(), args[0], args[2]
 	h, err := kvhost.Open(ctx, kvhost.Options{Cluster: "lag", ID: id, Dir: filepath.Join(dir, id),
-		Peers: strings.Split(args[1], ","), Node: kv.Options{Patience: time.Minute}})
+		Peers: strings.Split(args[1], ","), KeepSlowReplicas: true,
+		Node: kv.Options{Patience: time.Minute, SyncBytesPerSecond: 16 << 20}})
 	must(t, err)
 	n, writes := h.Node(), new(atomic.Int64)
 	archive := sync.OnceFunc(func() {
@@ -188,7 +196,7 @@ func TestLagHost(t *testing.T) {
 		case "status":
 			answer = fmt.Sprintf("%d writes, %d groups, this one %v, held by %s, plan %v",
 				writes.Load(), len(n.View().Groups), n.Status().State, n.Status().Archive.Holder,
-				h.Status().Steps)
+				fmt.Sprint(h.Status().Steps, n.Status().Sick))
 		}
 		fmt.Println(answer)
 	}
