@@ -37,5 +37,6 @@
 //     [Node.Reset], [BackupDir], [Node.Backup], [Restore].
 //   - Inspect a node: [Node.Ready], [Node.Status], [Node.View], [Node.Wait], [Node.Observe].
 //
+// Package kvtable has typed records with indexes, and kvqueue background jobs.
 // Package kvlock has locks and elections, kvcache a typed cache, and kvtest clusters for tests.
 package kv

@@ -16,7 +16,7 @@ func page() string {
 	var b strings.Builder
 	b.WriteString(intro)
 	topic := ""
-	for _, d := range kvprom.Definitions() {
+	for _, d := range append(kvprom.Definitions(), kvprom.QueueDefinitions()...) {
 		if d.Topic != topic {
 			topic = d.Topic
 			fmt.Fprintf(&b, "\n## %s\n\n| Metric | Type | Labels | What it is | Only |\n"+

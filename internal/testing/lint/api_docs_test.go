@@ -82,7 +82,7 @@ func compiled(t *testing.T) string {
 	for _, pattern := range []string{
 		"example*_test.go", "kvtest/example_test.go", "kvhttp/example_test.go", "kvprom/example_test.go", "examples/*/main.go",
 		"kvcache/example_test.go", "kvlock/example_test.go", "kvhost/example*_test.go",
-		"kvarchive/example_test.go",
+		"kvarchive/example_test.go", "kvtable/example_test.go", "kvqueue/example_test.go",
 		"internal/testing/scenario/operations_steps_test.go",
 		"examples/recipes/*/recipe.go",
 	} {
@@ -255,7 +255,8 @@ func TestDocumentsNameEveryError(t *testing.T) {
 	if found < 20 {
 		t.Errorf("only %d errors were looked for, want at least 20", found)
 	}
-	for _, dir := range []string{"cluster", "cluster/consensus", "transport", "checkpoint"} {
+	for _, dir := range []string{"cluster", "cluster/consensus", "transport", "checkpoint",
+		"kvtable", "kvqueue"} {
 		docNames(t, dir, func(name string) {
 			if full := filepath.Base(dir) + "." + name; !strings.Contains(string(b), "`"+full+"`") && !strings.Contains(string(b), "`*"+full+"`") {
 				t.Errorf("%s does not mention %s", page, full)

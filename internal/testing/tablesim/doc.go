@@ -1,0 +1,19 @@
+// Package tablesim checks kvtable and kvqueue on whole clusters, under seeded faults in virtual
+// time. It has only tests.
+//
+// Old and new programs write one table side by side, while the new ones build, drop and rebuild
+// their indexes. Each transaction also writes a plain key, which is the model of its record. Every
+// query must agree with those keys, and no unique key may be taken twice.
+//
+// Producers put jobs, and consumers on all nodes fail, panic, stall and stop. In the end, what each
+// job has written with Done is there exactly once, and no period has completed twice.
+//
+// The faults are kills, cut links, splits and cancelled callers. Seeds from 2,000,000 on run on
+// package kvhost, with the faults of rig.Fleet. In this directory:
+//
+//	go test                                            a few seeds of both kinds
+//	go test -first 1 -seeds 3000 -cpu 1 -timeout 0 -v  many
+//	go test -first 17 -seeds 1 -count 20               one of them
+//
+// A seed fixes what everybody draws, but not how goroutines take turns. So repeat a failed seed.
+package tablesim

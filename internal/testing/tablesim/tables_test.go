@@ -1,0 +1,274 @@
+package tablesim
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvtable"
+)
+
+const (
+	exactQueries   = "queries in a transaction"
+	looseQueries   = "queries outside one"
+	refusedAsTaken = "keys that were taken"
+)
+
+// oldRow is what the old programs know of a row.
+type oldRow struct {
+	ID, Email, Age, Nick int
+	Write                uint64 // tells it from every other value of the record
+}
+
+type row struct {
+	oldRow
+	Tags []int
+}
+
+// tables are the programs of a seed. The oldest has a unique index of Email. The next adds a plain
+// one of Nick, and the new ones add Age and Tags. The newest makes Nick unique.
+type tables struct {
+	olds      [2]*kvtable.Table[oldRow]
+	news      [2]*kvtable.Table[row]
+	indexes   map[string]*kvtable.Index[row]
+	confirmed sync.Map  // the writes whose transactions have returned nil
+	nickSince time.Time // when Nick became unique; only deploy and checkTable use it
+}
+
+func (r row) keys(index string) []int {
+	return map[string][]int{"email": {r.Email}, "nick": {r.Nick}, "age": {r.Age},
+		"tags": r.Tags}[index]
+}
+
+func (s *tables) declareTables() {
+	for i := range s.olds {
+		t := kvtable.New("rows", func(r oldRow) kvtable.Key { return kvtable.K(r.ID) })
+		if t.Unique("email", func(r oldRow) kvtable.Key { return kvtable.K(r.Email) }); i > 0 {
+			t.Index("nick", func(r oldRow) kvtable.Key { return kvtable.K(r.Nick) })
+		}
+		s.olds[i] = t
+	}
+	for i := range s.news {
+		t := kvtable.New("rows", func(r row) kvtable.Key { return kvtable.K(r.ID) })
+		declareNick := t.Index
+		if i > 0 {
+			declareNick = t.Unique
+		}
+		s.news[i], s.indexes = t, map[string]*kvtable.Index[row]{
+			"email": t.Unique("email", func(r row) kvtable.Key { return kvtable.K(r.Email) }),
+			"nick":  declareNick("nick", func(r row) kvtable.Key { return kvtable.K(r.Nick) }),
+			"age":   t.Index("age", func(r row) kvtable.Key { return kvtable.K(r.Age) }),
+			"tags": t.Multi("tags", func(r row) (keys []kvtable.Key) {
+				for _, tag := range r.Tags {
+					keys = append(keys, kvtable.K(tag))
+				}
+				return keys
+			}),
+		}
+	}
+}
+
+func modelKey(id int) []byte { return fmt.Appendf(nil, "model/%02d", id) }
+
+func readModel(r kv.Reader) (rows []row, _ error) {
+	for it, err := range r.Scan([]byte("model/")) {
+		var v row
+		if err := cmp.Or(err, json.Unmarshal(it.Value, &v)); err != nil {
+			return nil, err
+		}
+		rows = append(rows, v)
+	}
+	return rows, nil
+}
+
+// write changes one record with one of the programs, and its model with it.
+func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
+	drawn := row{oldRow{r.IntN(12), r.IntN(20), r.IntN(6), r.IntN(150), r.Uint64()},
+		r.Perm(5)[:r.IntN(3)]}
+	program, deletes := r.IntN(4), r.IntN(6) == 0
+	err := n.Transact(ctx, func(tx *kv.Tx) (err error) {
+		v := drawn
+		switch {
+		case deletes:
+			tx.Delete(modelKey(v.ID))
+			return w.olds[0].Delete(tx, kvtable.K(v.ID))
+		case program < len(w.olds):
+			var before row
+			raw, _ := tx.Get(modelKey(v.ID))
+			_ = json.Unmarshal(raw, &before)
+			v.Tags, err = before.Tags, w.olds[program].Put(tx, v.oldRow)
+		default:
+			err = w.news[program-len(w.olds)].Put(tx, v)
+		}
+		if taken, ok := errors.AsType[*kvtable.TakenError](err); ok {
+			w.checkTaken(tx, taken.Index, v)
+		}
+		raw, _ := json.Marshal(v)
+		tx.Set(modelKey(v.ID), raw)
+		return err
+	})
+	if w.trace.Add("program %d writes %v (deletes: %v): %v", program, drawn, deletes, err); err == nil {
+		w.confirmed.Store(drawn.Write, nil)
+	} else if errors.Is(err, kvtable.ErrSchema) && program > 0 {
+		w.t.Errorf("program %d has all unique indexes, and is refused: %v", program, err)
+	}
+}
+
+func (w *world) checkTaken(tx *kv.Tx, index string, v row) {
+	rows, err := readModel(tx)
+	if w.count(refusedAsTaken); err == nil && !slices.ContainsFunc(rows, func(other row) bool {
+		return other.ID != v.ID && other.keys(index)[0] == v.keys(index)[0]
+	}) {
+		w.t.Errorf("%v is refused for its %s, which is free: %v", v, index, rows)
+	}
+}
+
+// deploy starts a new program, or drops one of its indexes.
+func (w *world) deploy(ctx context.Context, n *kv.Node, r *rand.Rand) {
+	switch what := r.IntN(20); {
+	case what == 0:
+		w.trace.Add("drop age: %v", w.olds[0].DropIndex(ctx, n, "age"))
+	case what == 1:
+		err := w.news[1].Prepare(ctx, n)
+		if w.trace.Add("prepare the newest: %v", err); err == nil {
+			w.nickSince = time.Now()
+			w.count("indexes that became unique")
+		}
+	case what < 6:
+		err := w.news[0].Prepare(ctx, n)
+		if w.trace.Add("prepare: %v", err); errors.Is(err, kvtable.ErrSchema) {
+			w.t.Error(err)
+		}
+	}
+}
+
+// question is a query, in a form that the model can answer too.
+type question struct {
+	index           string
+	from, to, limit int
+	reverse         bool
+}
+
+func (q question) ofModel(rows []row) (answer []row) {
+	for key := q.from; key < q.to; key++ {
+		for _, v := range rows {
+			if slices.Contains(v.keys(q.index), key) {
+				answer = append(answer, v)
+			}
+		}
+	}
+	if q.reverse {
+		slices.Reverse(answer)
+	}
+	return answer
+}
+
+func (w *world) ask(r kv.Reader, q question) (answer []row, _ error) {
+	query := kvtable.Query{From: kvtable.K(q.from), To: kvtable.K(q.to), Reverse: q.reverse,
+		Limit: q.limit}
+	for {
+		page, err := w.indexes[q.index].List(r, query)
+		if answer, query.After = append(answer, page.Items...), page.Next; page.Next == "" {
+			return answer, err
+		}
+	}
+}
+
+func same(a, b row) bool { return a.oldRow == b.oldRow && slices.Equal(a.Tags, b.Tags) }
+
+func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
+	q := question{[]string{"email", "nick", "age", "tags"}[r.IntN(4)], r.IntN(3), 3 + r.IntN(150),
+		3 + r.IntN(12), r.IntN(2) == 0}
+	if r.IntN(2) == 0 {
+		_ = n.ReadTransact(ctx, func(tx *kv.ReadTx) error { return w.compare(tx, q) })
+		return
+	}
+	// Outside a transaction, a query must show what nobody has changed meanwhile.
+	before, err := readModel(n.Reader(ctx, kv.Linearizable()))
+	before = slices.DeleteFunc(before, func(v row) bool {
+		_, confirmed := w.confirmed.Load(v.Write)
+		return !confirmed
+	})
+	got, askErr := w.ask(n.Reader(ctx), q)
+	after, afterErr := readModel(n.Reader(ctx, kv.Linearizable()))
+	if cmp.Or(err, askErr, afterErr) != nil {
+		return
+	}
+	changed := func(v row) bool {
+		is := func(other row) bool { return same(v, other) }
+		return !slices.ContainsFunc(before, is) || !slices.ContainsFunc(after, is)
+	}
+	want := slices.DeleteFunc(q.ofModel(before), changed)
+	if w.count(looseQueries); !slices.EqualFunc(slices.DeleteFunc(slices.Clone(got), changed), want,
+		same) || slices.ContainsFunc(got, func(v row) bool { return q.ofModel([]row{v}) == nil }) {
+		w.t.Errorf("outside a transaction, %+v shows %v, want %v among them", q, got, want)
+	}
+}
+
+// compare checks a query against the model. That holds even in a run that is repeated.
+func (w *world) compare(tx *kv.ReadTx, q question) error {
+	rows, err := readModel(tx)
+	got, askErr := w.ask(tx, q)
+	if err = cmp.Or(err, askErr); err != nil {
+		return err
+	}
+	if w.count(exactQueries); !slices.EqualFunc(got, q.ofModel(rows), same) {
+		w.t.Errorf("%+v shows %v, want %v", q, got, q.ofModel(rows))
+	}
+	w.checkUnique(rows, "email")
+	for _, v := range rows[:min(len(rows), 2)] {
+		if found, err := w.indexes["email"].Get(tx, kvtable.K(v.Email)); errors.Is(err,
+			kv.ErrNotFound) || err == nil && !same(found, v) {
+			w.t.Errorf("the email of %v finds %v, %v", v, found, err)
+		}
+	}
+	return nil
+}
+
+func (w *world) checkUnique(rows []row, index string) {
+	seen := map[int]bool{}
+	for _, v := range rows {
+		if seen[v.keys(index)[0]] {
+			w.t.Errorf("a key of %s is taken twice: %v", index, rows)
+		}
+		seen[v.keys(index)[0]] = true
+	}
+}
+
+// checkTable looks at the table after the faults. No mark is left, and nothing needs a repair.
+func (w *world) checkTable(n *kv.Node) {
+	ctx := w.t.Context()
+	if err := w.news[0].Prepare(ctx, n); err != nil {
+		w.t.Fatal(err)
+	}
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+		if count, err := n.Count(ctx, []byte("kvtable/rows/m/")); count == len(w.indexes) {
+			break
+		} else if time.Since(began) > 20*time.Second {
+			w.t.Fatalf("%d keys are left among the marks: %v", count, err)
+		}
+	}
+	for index := range w.indexes {
+		if err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
+			return w.compare(tx, question{index: index, to: 1000})
+		}); err != nil {
+			w.t.Error(err)
+		}
+	}
+	if rows, _ := readModel(n.Reader(ctx)); !w.nickSince.IsZero() {
+		w.checkUnique(rows, "nick")
+	}
+	// If Nick is on its way to being unique, some records have no claims yet.
+	if w.news[1].Prepare(ctx, n) == nil {
+		if report, err := w.news[1].Check(ctx, n); report.Repaired+report.Removed > 0 || err != nil {
+			w.t.Errorf("Check finds %+v: %v", report, err)
+		}
+	}
+}

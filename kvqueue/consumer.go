@@ -1,0 +1,185 @@
+package kvqueue
+
+import (
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+const (
+	// retryPause is about how long a consumer rests after an error of the store.
+	retryPause = 200 * time.Millisecond
+	// finishGrace is how long a consumer that stops tries to store the outcome of a job.
+	finishGrace = 5 * time.Second
+	// patrolEvery is how often a consumer looks for strays in its mirror, while any job runs.
+	patrolEvery = 500 * time.Millisecond
+	never       = time.Duration(math.MaxInt64)
+)
+
+// consumer is one call of Work. Its loop owns the fields below the channels. The loop itself only
+// scans; claims, tries and renewals run in goroutines, and report through the channels.
+type consumer struct {
+	*queue
+	node    *kv.Node
+	workers int
+	try     func(context.Context, claimed, *ending)
+	tasks   sync.WaitGroup
+
+	ended   chan string      // the token of each job that is over
+	claimed chan claimResult // of the one claim that is under way
+	nudge   chan struct{}    // the lease has changed
+	rescued chan struct{}    // the one rescue that is under way is over
+
+	mirror   *mirror
+	session  *session
+	endLease func()              // stops the renewals of the session
+	held     map[string]*session // by token
+	sequence uint64              // of claims
+	claiming bool
+	rescuing bool
+	patrolAt time.Time
+}
+
+func newConsumer(
+	q *queue, n *kv.Node, workers int, try func(context.Context, claimed, *ending),
+) *consumer {
+	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*session{},
+		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
+		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1)}
+}
+
+func (c *consumer) run(ctx context.Context) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer c.shutDown()
+	for {
+		var err error
+		if c.mirror, err = c.openMirror(ctx); err == nil {
+			err = c.serve(ctx)
+			c.mirror.stop()
+		}
+		// ErrInvalid says that the cluster's feature level has no transactions.
+		if errors.Is(err, kv.ErrInvalid) || !c.restAfter(ctx, "read the queue", err) {
+			if ctx.Err() != nil {
+				err = ctx.Err()
+			}
+			stop(err)
+			return err
+		}
+	}
+}
+
+// serve is the consumer's loop. It returns when its mirror cannot go on.
+func (c *consumer) serve(ctx context.Context) error {
+	m, timer := c.mirror, time.NewTimer(never)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		if m.needsMore() {
+			names, err := c.names(ctx, waiting, kv.After(c.keys.key(waiting, m.horizon)),
+				kv.Limit(headSize))
+			if err != nil {
+				return err
+			}
+			m.load(names)
+		}
+		if c.session == nil || c.session.isLost() {
+			c.beginSession(ctx)
+		}
+		if next := sooner(c.dispatch(), c.patrol(ctx)); next.IsZero() {
+			timer.Stop()
+		} else {
+			timer.Reset(min(time.Until(next), time.Minute)) // the clock may be set meanwhile
+		}
+		select {
+		case e, open := <-m.events:
+			if !open {
+				return m.err
+			}
+			c.apply(e)
+			for range len(m.events) {
+				c.apply(<-m.events)
+			}
+		case token := <-c.ended:
+			c.forget(token)
+			for range len(c.ended) {
+				c.forget(<-c.ended)
+			}
+		case result := <-c.claimed:
+			c.start(result)
+		case <-c.rescued:
+			c.rescuing = false
+		case <-c.nudge:
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+func (c *consumer) apply(e kv.Event) {
+	key := string(e.Key[len(c.keys):])
+	if c.mirror.apply(key, e.Deleted); e.Deleted && key == consumers+c.session.id {
+		c.session.lose(ErrLeaseLost) // the primary's clock has run ahead of this one
+	}
+}
+
+func (c *consumer) forget(token string) {
+	c.held[token].release(1)
+	delete(c.held, token)
+}
+
+// beginSession replaces a session that has lost its lease. The jobs of that one keep their workers
+// until they return.
+func (c *consumer) beginSession(ctx context.Context) {
+	if c.session != nil {
+		c.options.Logger.Warn("the lease is lost; running jobs will be tried again")
+		c.endLease()
+	}
+	// After ctx has ended, the lease is still needed until the last job has returned.
+	leasing, end := context.WithCancel(context.WithoutCancel(ctx))
+	s := newSession(ctx)
+	c.session, c.endLease = s, end
+	c.tasks.Go(func() {
+		c.keepLease(leasing, s)
+		<-leasing.Done()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = c.node.Delete(ctx, c.keys.key(consumers, s.id)) // or else it expires
+	})
+}
+
+// shutDown waits for the jobs, whose contexts have ended, and gives the lease up.
+func (c *consumer) shutDown() {
+	for c.claiming || len(c.held) > 0 {
+		select {
+		case token := <-c.ended:
+			c.forget(token)
+		case result := <-c.claimed:
+			c.start(result)
+		}
+	}
+	if c.session != nil {
+		c.endLease()
+	}
+	c.tasks.Wait()
+}
+
+// restAfter logs an error of the store, and pauses. It reports whether to try again.
+func (c *consumer) restAfter(ctx context.Context, what string, err error) bool {
+	if ctx.Err() != nil || errors.Is(err, kv.ErrClosed) {
+		return false
+	}
+	c.options.Logger.Info("the store has failed; trying again", "to", what, "error", err)
+	timer := time.NewTimer(min(retryPause, c.options.Lease/10) + rand.N(retryPause/4))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

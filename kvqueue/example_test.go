@@ -1,0 +1,75 @@
+package kvqueue_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvqueue"
+)
+
+type Mail struct{ To string }
+
+var mails = kvqueue.New[Mail]("mails", kvqueue.Options{Timeout: time.Minute})
+
+func Example() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+	sent := make(chan string, 1)
+	send := func(_ context.Context, _ string, m Mail) error { sent <- m.To; return nil }
+
+	err = n.Transact(ctx, func(tx *kv.Tx) error {
+		tx.Set([]byte("signed-up/ann"), nil)
+		return mails.Put(tx, Mail{To: "ann@example.com"})
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	n.Go(func(ctx context.Context) { // ctx ends when the node or its host closes
+		_ = mails.Work(ctx, n, 8, func(ctx context.Context, j *kvqueue.Job[Mail]) error {
+			return send(ctx, j.ID, j.Value)
+		})
+	})
+	fmt.Println(<-sent)
+	// Output: ann@example.com
+}
+
+func ExampleJob_Done() {
+	var n *kv.Node
+	count := func(ctx context.Context, j *kvqueue.Job[Mail]) error {
+		return n.Transact(ctx, func(tx *kv.Tx) error {
+			tx.Add([]byte("mails-to/"+j.Value.To), 1) // happens exactly once
+			return j.Done(tx)
+		})
+	}
+	_ = mails.Work(context.Background(), n, 8, count)
+}
+
+func ExampleQueue_Repeat() {
+	var n *kv.Node
+	ctx := context.Background()
+	nightly := kvqueue.Schedule{Every: 24 * time.Hour, Offset: 3 * time.Hour} // 03:00 UTC
+	err := mails.Repeat(ctx, n, "report", nightly, Mail{To: "boss@example.com"})
+	fmt.Println(err)
+}
+
+func ExampleQueue_Dead() {
+	var n *kv.Node
+	ctx := context.Background()
+	for j, err := range mails.Dead(n.Reader(ctx), "") {
+		if err == nil {
+			log.Printf("trying %s again, which has failed with %q", j.ID, j.Error)
+			err = n.Transact(ctx, func(tx *kv.Tx) error { return mails.Retry(tx, j.ID) })
+		}
+		if err != nil {
+			log.Fatal(err)
+		}
+	}
+}

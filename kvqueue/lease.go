@@ -1,0 +1,135 @@
+package kvqueue
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// idleLease is the lease of a consumer without jobs. It only keeps the consumer's share, so it can
+// be long, and an empty queue causes next to no writes.
+const idleLease = 5 * time.Minute
+
+// session is one life of a consumer's key. It ends when the lease may be lost, and never comes
+// back. So whoever finds that key missing may take the session's jobs.
+type session struct {
+	id   string
+	jobs context.Context // of the tries; ends with the cause ErrLeaseLost, or with Work's context
+	lose context.CancelCauseFunc
+	wake chan struct{} // the consumer wants the short lease
+
+	mu      sync.Mutex
+	holding int       // jobs, and claims that are under way
+	used    time.Time // when it last held any
+	short   bool      // the key has the short lease, and will keep it while holding > 0
+}
+
+func newSession(ctx context.Context) *session {
+	s := &session{id: rand.Text()[:16], wake: make(chan struct{}, 1), used: time.Now()}
+	s.jobs, s.lose = context.WithCancelCause(ctx)
+	return s
+}
+
+func (s *session) isLost() bool { return errors.Is(context.Cause(s.jobs), ErrLeaseLost) }
+
+// hold reports whether the session may claim jobs. If so, release must follow. If not, the session
+// gets the short lease, and then wakes the consumer. Otherwise the jobs of a host that dies would
+// wait for idleLease.
+func (s *session) hold(count int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.used = time.Now(); s.short {
+		s.holding += count
+	} else {
+		signal(s.wake)
+	}
+	return s.short
+}
+
+func (s *session) release(count int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holding, s.used = s.holding-count, time.Now()
+}
+
+// isBusy reports whether the next renewal must be a short one. If not, claims wait from now on.
+func (s *session) isBusy(lease time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	busy := s.holding > 0 || time.Since(s.used) < lease
+	s.short = s.short && busy
+	return busy
+}
+
+func (s *session) noteRenewal(short bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.short = short
+}
+
+// keepLease makes the session's key, and renews it until ctx ends or the lease may be lost. The
+// lease counts from before each write, so it ends here before it does in the store.
+func (c *consumer) keepLease(ctx context.Context, s *session) {
+	defer signal(c.nudge)
+	defer s.lose(ErrLeaseLost)
+	key := c.keys.key(consumers, s.id)
+	var version kv.Version // zero: the key must not exist yet
+	for until := time.Now().Add(c.options.Lease); ; {
+		busy, lease := s.isBusy(c.options.Lease), c.options.Lease
+		if !busy {
+			lease = max(lease, idleLease)
+		}
+		sent := time.Now()
+		write, cancel := context.WithDeadline(ctx, until)
+		var written kv.Version
+		err := c.node.Set(write, key, nil, kv.IfVersion(version), kv.TTL(lease),
+			kv.WriteVersion(&written))
+		if errors.Is(err, kv.ErrConflict) {
+			// An earlier write has arrived after all, or the key has expired.
+			var it kv.Item
+			if it, err = c.node.Lookup(write, key, kv.Linearizable()); err == nil {
+				version, err = it.Version, kv.ErrConflict
+			}
+		}
+		again := err != nil && !errors.Is(err, kv.ErrNotFound) && c.restAfter(write, "renew", err)
+		if cancel(); again {
+			continue
+		} else if err != nil {
+			return
+		}
+		version, until = written, sent.Add(lease)
+		s.noteRenewal(busy)
+		signal(c.nudge)
+		if !s.awaitRenewal(ctx, busy, sent.Add(lease/3)) {
+			return
+		}
+	}
+}
+
+func (s *session) awaitRenewal(ctx context.Context, busy bool, at time.Time) bool {
+	timer := time.NewTimer(time.Until(at))
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-timer.C:
+			return true
+		case <-s.wake:
+			if !busy {
+				return true
+			}
+		}
+	}
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

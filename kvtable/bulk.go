@@ -1,0 +1,105 @@
+package kvtable
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+)
+
+// DeleteAll deletes the records that a query selects, such as those of a tenant, and returns their
+// number. It works in small transactions, so records that are written meanwhile may be left. After
+// an error, call it again to delete the rest. A step that a failover interrupts may not be counted.
+//
+// A query without Prefix, From and To would delete everything, and fails with kv.ErrInvalid.
+func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
+	return t.deleteAll(ctx, n, t, q, func(schema, span, *record) (bool, error) { return true, nil })
+}
+
+// DeleteAll is Table.DeleteAll for the records whose keys a query selects.
+func (x *Index[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
+	return x.table.deleteAll(ctx, n, x, q, func(s schema, in span, rec *record) (bool, error) {
+		keys, err := x.presentKeys(rec, s.named(x.name).Number)
+		return slices.ContainsFunc(keys, func(k Key) bool { return in.has(place(k, rec.id)) }), err
+	})
+}
+
+// deleteAll lists records outside a transaction, and then deletes those that still match.
+func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
+	matches func(schema, span, *record) (bool, error),
+) (deleted int, _ error) {
+	whole, err := q.span()
+	if err != nil {
+		return 0, err
+	} else if q.Prefix.IsZero() && q.From.IsZero() && q.To.IsZero() {
+		return 0, fmt.Errorf("%w: DeleteAll needs a Prefix, From or To", kv.ErrInvalid)
+	}
+	for left := whole; q.Limit == 0 || deleted < q.Limit; {
+		size := readAtOnce * 2
+		if q.Limit > 0 {
+			size = min(size, q.Limit-deleted)
+		}
+		ids, places, err := nextHits(ctx, n, from, left, size)
+		if err != nil || len(ids) == 0 {
+			return deleted, err
+		}
+		passed, count, err := t.step(ctx, n, ids, func(tx *kv.Tx, s schema, rec *record) (bool, error) {
+			match, err := matches(s, whole, rec)
+			if match {
+				t.remove(tx, s, rec)
+			}
+			return match, err
+		})
+		if deleted += count; err != nil {
+			return deleted, err
+		}
+		left = left.after(places[passed-1])
+	}
+	return deleted, nil
+}
+
+// nextHits returns the IDs of the first records in a span, each once, and their places.
+func nextHits(
+	ctx context.Context, n *kv.Node, from source, s span, size int,
+) (ids []Key, places []string, err error) {
+	err = persist(ctx, func() error {
+		ids, places = nil, nil
+		for h, err := range from.walk(n.Reader(ctx, kv.Linearizable()), s, size) {
+			if err != nil {
+				return err
+			} else if !slices.Contains(ids, h.id) {
+				ids, places = append(ids, h.id), append(places, h.place)
+			}
+			if len(ids) == size {
+				break
+			}
+		}
+		return nil
+	})
+	return ids, places, err
+}
+
+// Rewrite stores all records of lower versions in the present one, and returns their number. After
+// that, Options.Upgrade may forget those versions. So call it when no older program runs any more.
+// It works in small transactions. After an error, call it again.
+func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err error) {
+	err = eachStep(ctx, n, t.keys.records(), func(ids []Key) (int, error) {
+		passed, count, err := t.step(ctx, n, ids, func(tx *kv.Tx, _ schema, rec *record) (bool, error) {
+			if rec.version >= t.options.Version {
+				return false, nil
+			}
+			v, err := t.decode(rec)
+			if err == nil {
+				err = t.checkKeys(schema{}, rec, v)
+			}
+			if err != nil {
+				return false, err
+			}
+			return true, t.Put(tx, v)
+		})
+		rewritten += count
+		return passed, err
+	})
+	return rewritten, err
+}

@@ -1,0 +1,125 @@
+package kvtable
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hessonite/kv"
+)
+
+// Report is what Check has found.
+type Report struct {
+	Records  int // that it has compared
+	Repaired int // records whose index keys were wrong or missing
+	Removed  int // index entries that belonged to no record, which may have expired just now
+}
+
+// Check compares every record with the indexes that this program declares, and repairs them. Only
+// raw writes to the table's keys, and an index function that has changed, make that necessary. It
+// works in small transactions, beside other writers.
+//
+// It fails with ErrSchema for a record that it cannot decode, and with a *TakenError if two records
+// have the same key in a unique index. Delete or change such a record, and call it again.
+func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
+	var report Report
+	err := t.mendSchema(ctx, n, true)
+	if err == nil {
+		err = eachStep(ctx, n, t.keys.records(), func(ids []Key) (int, error) {
+			passed, repaired, err := t.step(ctx, n, ids, t.repair)
+			report.Records, report.Repaired = report.Records+passed, report.Repaired+repaired
+			return passed, err
+		})
+	}
+	for _, x := range t.indexes {
+		for _, claims := range []bool{false, true} {
+			if err == nil {
+				err = x.removeStrays(ctx, n, claims, &report.Removed)
+			}
+		}
+	}
+	return report, err
+}
+
+// repair reindexes a record, unless it has the right keys, and each has its entry and claim.
+func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
+	v, err := t.decode(rec)
+	if err == nil {
+		err = t.checkKeys(schema{}, rec, v)
+	}
+	if err != nil {
+		return false, err
+	}
+	sound, old := true, *rec
+	old.indexed = slices.Clone(rec.indexed)
+	var keys [][]byte
+	for _, x := range t.indexes {
+		stored := s.named(x.name)
+		in := old.in(stored.Number)
+		if !stored.kept() {
+			continue
+		} else if in == nil {
+			sound = false
+			continue
+		}
+		sound = sound && !in.marked && in.claimed == stored.Unique &&
+			slices.Equal(in.keys, x.keysOf(v))
+		for _, key := range in.keys {
+			if keys = append(keys, t.keys.entry(x.name, key, rec.id)); in.claimed {
+				keys = append(keys, t.keys.claim(x.name, key))
+			}
+		}
+		// So reindex writes all entries again, and deletes no claim that may be another record's.
+		in.marked, in.claimed = true, false
+	}
+	items, err := tx.GetMany(keys)
+	if err != nil || sound && !slices.ContainsFunc(items, func(it kv.Item) bool {
+		return !it.Exists() || len(it.Value) > 0 && string(it.Value) != rec.id.text
+	}) {
+		return false, err
+	}
+	return true, t.reindex(tx, s, &old)
+}
+
+// removeStrays deletes the entries, or the claims, whose records do not have their keys.
+func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, removed *int) error {
+	t := x.table
+	base := t.keys.entries(x.name)
+	if claims {
+		base = t.keys.claims(x.name)
+	}
+	return eachStep(ctx, n, base, func(found []Key) (int, error) {
+		var strays int
+		err := transact(ctx, n, func(tx *kv.Tx) error {
+			stored, err := t.storedIndex(tx, x.name)
+			keys, ids := make([]Key, len(found)), make([]Key, len(found))
+			full := make([][]byte, len(found))
+			for i, at := range found {
+				keys[i], ids[i] = parsePlace(at.text)
+				full[i] = []byte(base + at.text)
+			}
+			items, readErr := tx.GetMany(full)
+			for i, it := range items {
+				if claims {
+					ids[i] = Key{string(it.Value)}
+				}
+			}
+			records, recordErr := t.readMany(tx, ids)
+			if err = errors.Join(err, readErr, recordErr); err != nil {
+				return err
+			}
+			strays = 0
+			for i, rec := range records {
+				if items[i].Exists() && !rec.in(stored.Number).has(keys[i]) {
+					tx.Delete(full[i])
+					strays++
+				}
+			}
+			return nil
+		})
+		if err == nil {
+			*removed += strays
+		}
+		return len(found), err
+	})
+}

@@ -1,0 +1,53 @@
+package kvtable
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Errors of this package. Match them with errors.Is. A call that fails has written nothing to its
+// transaction, so the transaction may go on.
+//
+// A record that does not exist is kv.ErrNotFound. A value or a query that can never be right is
+// kv.ErrInvalid, and one above the limits is kv.ErrTooLarge.
+var (
+	// ErrExists means that Insert has found a record with the same ID.
+	ErrExists = errors.New("kvtable: the record exists")
+	// ErrTaken means that another record has the same key in a unique index. errors.As finds a
+	// *TakenError.
+	ErrTaken = errors.New("kvtable: the key is taken")
+	// ErrSchema means that this program does not fit what is stored. It lacks a unique index, would
+	// erase a part of a record that it does not know, cannot decode a record, or has changed the
+	// function of an index. Run a program that fits.
+	ErrSchema = errors.New("kvtable: the program does not fit the table")
+	// ErrBuilding means that an index cannot answer yet. Prepare has not built it, or programs that
+	// lack it have just written many records. Retry after a pause.
+	ErrBuilding = errors.New("kvtable: the index is being built")
+)
+
+// Duplicate is a key of an index that several records have, or would have.
+type Duplicate struct {
+	Key Key
+	IDs []Key
+}
+
+// TakenError names the keys that keep an index from being unique. From a write it has one
+// duplicate, and the record that has the key comes first. From Prepare it has up to 100. It matches
+// ErrTaken.
+type TakenError struct {
+	Table, Index string
+	Duplicates   []Duplicate
+}
+
+func (e *TakenError) Error() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%v: index %q of table %q", ErrTaken, e.Index, e.Table)
+	for _, d := range e.Duplicates {
+		fmt.Fprintf(&b, "; key %q of the records %q", d.Key, d.IDs)
+	}
+	return b.String()
+}
+
+// Is makes a TakenError match ErrTaken.
+func (e *TakenError) Is(target error) bool { return target == ErrTaken }

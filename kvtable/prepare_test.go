@@ -1,0 +1,142 @@
+package kvtable
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvtest"
+)
+
+func TestBuildContinuesAndIsShared(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewGroup(t, 1, kvtest.Split(3))
+		n := c.Node(0)
+		must(t, put(t, n, New("users", userID), manyUsers(4*stepSize)...))
+		users := New("users", userID)
+		ctx, crash := context.WithCancel(t.Context())
+		defer crash()
+		byAge := users.Index("age", func(u user) Key {
+			if u.ID == "u00600" {
+				crash()
+			}
+			return age(u)
+		})
+		if users.Prepare(ctx, n) == nil || countKeys(t, n, "kvtable/users/b/") != 1 {
+			t.Fatal("the build was not interrupted, or has noted no progress")
+		}
+		_, err := byAge.List(n.Reader(t.Context()), Query{})
+		is(t, err, ErrBuilding)
+		var wg sync.WaitGroup
+		for i := range c.Len() {
+			wg.Go(func() {
+				if err := users.Prepare(t.Context(), c.Node(i)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		count, err := byAge.Count(n.Reader(t.Context()), Query{})
+		if count != 4*stepSize || countKeys(t, n, "kvtable/users/b/") != 0 {
+			t.Fatal(count, err)
+		}
+	})
+}
+
+// withoutSweeper prepares a table, and leaves its marks alone.
+func withoutSweeper(t *testing.T, n *kv.Node, users *Table[user]) {
+	users.sweeping.Store(n, nil)
+	must(t, users.Prepare(t.Context(), n))
+	time.Sleep(time.Second)
+	users.sweeping.Delete(n)
+}
+
+func TestWritersThatLackAnIndex(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		old, users := New("users", userID), New("users", userID)
+		byAge := users.Index("age", age)
+		withoutSweeper(t, n, users)
+		must(t, put(t, n, users, user{ID: "a", Age: 1}, user{ID: "b", Age: 2}, user{ID: "c", Age: 3},
+			user{ID: "d", Age: 4}))
+		must(t, put(t, n, old, user{ID: "a", Age: 9}, user{ID: "c", Age: 3}, user{ID: "e", Age: 0}))
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { return old.Delete(tx, K("d")) }))
+		for limit := range 4 {
+			lists(t, n, byAge, Query{Limit: limit}, "e", "b", "c", "a")
+			lists(t, n, byAge, Query{Limit: limit, Reverse: true, To: K(9)}, "c", "b", "e")
+		}
+
+		must(t, put(t, n, old, manyUsers(maxMarks)...))
+		_, err := byAge.List(n.Reader(t.Context()), Query{})
+		is(t, err, ErrBuilding)
+		must(t, users.Prepare(t.Context(), n))
+		time.Sleep(time.Second)
+		must(t, put(t, n, old, user{ID: "b", Age: 200})) // this one needs no further call
+		time.Sleep(time.Second)
+		marks, entries := countKeys(t, n, "kvtable/users/m/"), countKeys(t, n, "kvtable/users/i/")
+		if marks != 1 || entries != maxMarks+4 {
+			t.Fatalf("%d keys among the marks, and %d entries", marks, entries)
+		}
+		lists(t, n, byAge, Query{From: K(100)}, "b")
+	})
+}
+
+func TestAnIndexBecomesUniqueAndIsDropped(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx := t.Context()
+		without, plain, unique := New("users", userID), New("users", userID), New("users", userID)
+		byEmail := plain.Index("email", email)
+		unique.Unique("email", email)
+		must(t, put(t, n, without, user{ID: "a", Email: "1"}, user{ID: "b", Email: "1"}))
+		taken, _ := errors.AsType[*TakenError](unique.Prepare(ctx, n))
+		if taken == nil || len(taken.Duplicates) != 1 || taken.Duplicates[0].IDs[1] != K("b") {
+			t.Fatal(taken)
+		}
+		must(t, put(t, n, without, user{ID: "b", Email: "2"})) // nobody is refused yet
+		must(t, unique.Prepare(ctx, n))
+		is(t, put(t, n, without, user{ID: "c"}), ErrSchema)
+		is(t, put(t, n, plain, user{ID: "c", Email: "2"}), ErrTaken)
+
+		must(t, without.DropIndex(ctx, n, "email"))
+		must(t, put(t, n, without, user{ID: "c", Email: "2"}))
+		must(t, put(t, n, unique, user{ID: "d", Email: "2"}))
+		_, err := byEmail.List(n.Reader(ctx), Query{})
+		is(t, err, ErrBuilding)
+		if left := countKeys(t, n, "kvtable/users/i/") + countKeys(t, n, "kvtable/users/u/"); left > 0 {
+			t.Errorf("%d entries are left", left)
+		}
+		must(t, plain.Prepare(ctx, n)) // a still has the keys of the dropped index
+		lists(t, n, byEmail, Query{}, "a", "b", "c", "d")
+	})
+}
+
+func TestChangedFunctionsAndRawWrites(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		users, ctx := New("users", userID), t.Context()
+		byAge := users.Index("age", age)
+		users.Unique("email", email)
+		must(t, users.Prepare(ctx, n))
+		must(t, put(t, n, users, manyUsers(3)...))
+		changed := New("users", userID)
+		changed.Index("age", func(u user) Key { return K(-u.Age) })
+		is(t, changed.Prepare(ctx, n), ErrSchema)
+		is(t, New("users", email).Prepare(ctx, n), ErrSchema)
+
+		must(t, errors.Join(n.Delete(ctx, users.keys.entry("age", K(0), K("u00000"))),
+			n.Delete(ctx, users.keys.claim("email", K("1@x"))), n.Delete(ctx, users.schemas[0]),
+			n.Delete(ctx, users.keys.built("age")), n.Delete(ctx, users.keys.record(K("u00002"))),
+			n.Set(ctx, users.keys.record(K("raw")), []byte(`1 0 $ {"ID":"raw","Age":5}`))))
+		for _, want := range []Report{{3, 3, 3}, {3, 0, 0}} {
+			if report, err := users.Check(ctx, n); report != want || err != nil {
+				t.Fatal(report, err)
+			}
+		}
+		lists(t, n, byAge, Query{}, "u00000", "u00001", "raw")
+		is(t, put(t, n, users, user{ID: "x", Email: "1@x"}), ErrTaken)
+		if copies := countKeys(t, n, "kvtable/users/s/"); copies != len(users.schemas) {
+			t.Errorf("%d copies of the schema", copies)
+		}
+	})
+}

@@ -1,0 +1,151 @@
+package kvtable
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// This file has what the calls on a whole table share. They work in small transactions, each of
+// which may be repeated, so that writers hardly wait and a failover does not end the call.
+
+const (
+	// stepSize is how many records one transaction looks at.
+	stepSize = 4 * readAtOnce
+	// stepBytes is how much one transaction writes before it leaves the rest to the next.
+	stepBytes = 2 << 20
+	// stepPatience is how long a step is repeated while the store cannot serve it.
+	stepPatience = time.Minute
+	pause        = 100 * time.Millisecond
+)
+
+// persist calls f until it succeeds, fails for a reason that does not pass, or has failed for
+// stepPatience.
+func persist(ctx context.Context, f func() error) error {
+	for began := time.Now(); ; {
+		err := f()
+		passes := kv.Retryable(err) || errors.Is(err, kv.ErrUnconfirmed) ||
+			errors.Is(err, kv.ErrConflict) || errors.Is(err, ErrBuilding)
+		if !passes || time.Since(began) > stepPatience || !sleep(ctx, pause) {
+			return err
+		}
+	}
+}
+
+func transact(ctx context.Context, n *kv.Node, f func(*kv.Tx) error) error {
+	return persist(ctx, func() error { return n.Transact(ctx, f) })
+}
+
+// sleep reports whether d has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// nextKeys returns up to stepSize keys of the store that follow base+after, without base. The scan
+// is linearizable: it waits for writers that have read an earlier schema, and are still committing.
+func nextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []Key, err error) {
+	err = persist(ctx, func() error {
+		keys = nil
+		for it, err := range n.Reader(ctx, kv.Linearizable()).Scan([]byte(base), kv.KeysOnly(),
+			kv.After([]byte(base+after)), kv.Limit(stepSize)) {
+			if err != nil {
+				return err
+			}
+			keys = append(keys, Key{string(it.Key[len(base):])})
+		}
+		return nil
+	})
+	return keys, err
+}
+
+// eachStep calls step with the keys that follow base, some at a time, until none is left. step
+// returns how many of them it has dealt with, which is at least one.
+func eachStep(ctx context.Context, n *kv.Node, base string, step func([]Key) (int, error)) error {
+	for after := ""; ; {
+		keys, err := nextKeys(ctx, n, base, after)
+		if err != nil || len(keys) == 0 {
+			return err
+		}
+		passed, err := step(keys)
+		if err != nil {
+			return err
+		}
+		after = keys[passed-1].text
+	}
+}
+
+// visit calls f with the records of some IDs, as far as they exist. It stops early if tx has
+// written much, and returns how many IDs it has passed.
+func (t *Table[T]) visit(tx *kv.Tx, ids []Key, f func(schema, *record) error) (int, error) {
+	_, s, err := t.withSchema(tx, t.keys.record(ids[0]))
+	if err != nil {
+		return 0, err
+	}
+	var records []*record
+	began := tx.Room()
+	for i := range ids {
+		if room := tx.Room(); began.WriteBytes-room.WriteBytes > stepBytes ||
+			began.Writes-room.Writes > 8*stepSize || began.Keys-room.Keys > 8*stepSize {
+			return max(i, 1), nil // a run that is spoiled has no room, and fails anyway
+		}
+		if len(records) == 0 {
+			if records, err = t.readMany(tx, ids[i:min(i+readAtOnce, len(ids))]); err != nil {
+				return 0, err
+			}
+		}
+		if records[0] != nil {
+			if err := f(s, records[0]); err != nil {
+				return 0, err
+			}
+		}
+		records = records[1:]
+	}
+	return len(ids), nil
+}
+
+// step is visit in a transaction of its own. It also returns for how many records f has said that
+// it has changed them.
+func (t *Table[T]) step(
+	ctx context.Context, n *kv.Node, ids []Key, f func(*kv.Tx, schema, *record) (bool, error),
+) (passed, changed int, err error) {
+	err = transact(ctx, n, func(tx *kv.Tx) (err error) {
+		changed = 0
+		passed, err = t.visit(tx, ids, func(s schema, rec *record) error {
+			did, err := f(tx, s, rec)
+			if did {
+				changed++
+			}
+			return err
+		})
+		return err
+	})
+	if err != nil {
+		return 0, 0, err
+	}
+	return passed, changed, nil
+}
+
+// reindex brings the entries of a record up to date, in all indexes that this program knows. The
+// value stays as it is.
+func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record) error {
+	v, err := t.decode(old)
+	if err != nil {
+		return err
+	}
+	next := *old
+	next.indexed = nil
+	c := change[T]{table: t, tx: tx, old: old, next: &next}
+	if err := c.plan(s, v, true); err != nil {
+		return err
+	}
+	return c.write()
+}

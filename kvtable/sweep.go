@@ -1,0 +1,112 @@
+package kvtable
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// This file works off the marks that writers leave for indexes which they lack.
+
+// sweepRest is the pause after a sweep that has failed.
+const sweepRest = time.Second
+
+// startSweeping starts the table's one sweeper on a node.
+func (t *Table[T]) startSweeping(n *kv.Node) {
+	if len(t.indexes) == 0 {
+		return
+	}
+	n.Go(func(ctx context.Context) {
+		if _, running := t.sweeping.LoadOrStore(n, nil); running {
+			return
+		}
+		defer t.sweeping.Delete(n)
+		for ctx.Err() == nil {
+			if t.sweepAndWait(ctx, n) != nil {
+				sleep(ctx, sweepRest)
+			}
+		}
+	})
+}
+
+// sweepAndWait works off the marks that there are, and waits for a new one.
+func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node) error {
+	from, err := n.Position(ctx, kv.AllGroups())
+	if err != nil {
+		return err
+	}
+	for _, x := range t.indexes {
+		err = errors.Join(err, x.sweep(ctx, n))
+	}
+	if err != nil {
+		return err
+	}
+	base := t.keys.allMarks()
+	for e, err := range n.Watch(ctx, []byte(base), from, kv.AllGroups(), kv.KeysOnly()) {
+		if err != nil {
+			return err
+		}
+		if name, _, _ := strings.Cut(string(e.Key[len(base):]), "/"); !e.Deleted &&
+			t.index(name) != nil {
+			break
+		}
+	}
+	sleep(ctx, rand.N(pause/5)) // so that more marks gather, and processes begin at other moments
+	return nil
+}
+
+// sweep works off the marks of the index. A record that this program cannot index keeps its mark,
+// and does not hold up the others.
+func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
+	t := x.table
+	err := eachStep(ctx, n, t.keys.marks(x.name), func(ids []Key) (int, error) {
+		passed, _, err := t.step(ctx, n, ids, func(tx *kv.Tx, s schema, rec *record) (bool, error) {
+			if in := rec.in(s.named(x.name).Number); in != nil && in.marked {
+				if err := t.reindex(tx, s, rec); err != nil {
+					unfit = err // an error of the store fails the transaction by itself
+				}
+			}
+			return false, nil
+		})
+		if err != nil {
+			return 0, err
+		}
+		return passed, transact(ctx, n, func(tx *kv.Tx) error { return x.unmark(tx, ids[:passed]) })
+	})
+	return errors.Join(err, unfit)
+}
+
+// unmark deletes the marks of records that have their entries. It is a transaction of its own, and
+// reads those entries. So they are visible in their groups before the marks go in theirs.
+func (x *Index[T]) unmark(tx *kv.Tx, ids []Key) error {
+	t := x.table
+	stored, err := t.storedIndex(tx, x.name)
+	if err != nil {
+		return err
+	}
+	records, err := t.readMany(tx, ids)
+	if err != nil {
+		return err
+	}
+	var entries [][]byte
+	for i, rec := range records {
+		if in := rec.in(stored.Number); in == nil || !in.marked {
+			if tx.Delete(t.keys.mark(x.name, ids[i])); in != nil {
+				for _, key := range in.keys {
+					entries = append(entries, t.keys.entry(x.name, key, rec.id))
+				}
+			}
+		}
+	}
+	for some := range slices.Chunk(entries, 4096) {
+		if _, err := tx.GetMany(some); err != nil {
+			return err
+		}
+	}
+	return nil
+}

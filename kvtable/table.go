@@ -1,0 +1,177 @@
+package kvtable
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// Options configure a table. The zero value stores JSON that never expires.
+type Options[T any] struct {
+	// Codec encodes the values in place of encoding/json. It must itself keep the fields that this
+	// program does not know, as protocol buffers do, or Version must rise with each new field.
+	Codec Codec[T]
+	// Version is the version of the records that this program writes. Raise it when a field goes,
+	// or changes its meaning. A program reads records of a higher version as if they were of its
+	// own, and refuses to overwrite them. New fields at the top of a JSON record need no version.
+	Version int
+	// Upgrade makes a value of a record with a lower version, each time that one is read. It must
+	// keep the record's ID and index keys. Without it, the record is decoded as it is. Rewrite
+	// stores all records in the present version.
+	Upgrade func(version int, data []byte) (T, error)
+	// Expires returns when a record is to vanish, or the zero time for never. Without it, Put keeps
+	// the expiry that a record has.
+	Expires func(T) time.Time
+}
+
+// Codec converts values to bytes and back. It must be safe for concurrent use.
+type Codec[T any] interface {
+	Encode(T) ([]byte, error)
+	Decode([]byte) (T, error)
+}
+
+// Table describes records of type T. It holds no data and belongs to no node, so it suits a
+// package-level variable. Once its indexes are declared, it is safe for concurrent use.
+type Table[T any] struct {
+	name    string
+	id      func(T) Key
+	options Options[T]
+	indexes []*Index[T]
+
+	keys       layout
+	schemas    [][]byte // the keys of the schema's copies, by shard
+	lastSchema atomic.Pointer[parsedSchema]
+	sweeping   sync.Map // the nodes on which marks are worked off
+}
+
+// Index finds the records of a table by another key than their ID.
+type Index[T any] struct {
+	table  *Table[T]
+	name   string
+	keys   func(T) []Key
+	unique bool
+}
+
+var validName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
+
+func mustBeName(name string) {
+	if !validName.MatchString(name) {
+		panic(fmt.Sprintf(`kvtable: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
+	}
+}
+
+// New declares a table. id returns the ID of a record. Like the functions of indexes, it must
+// depend on nothing but the value.
+//
+// A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics for any other name, and
+// for more than one Options.
+func New[T any](name string, id func(T) Key, opts ...Options[T]) *Table[T] {
+	if mustBeName(name); id == nil || len(opts) > 1 {
+		panic("kvtable: New takes a function for the ID, and at most one Options")
+	}
+	t := &Table[T]{name: name, id: id, keys: layout("kvtable/" + name + "/")}
+	if t.schemas = t.keys.schemas(); len(opts) == 1 {
+		t.options = opts[0]
+	}
+	return t
+}
+
+// Index declares an index. A record for which key returns the zero Key is not in it. Declare all
+// indexes before the table is used. Index panics if the name is invalid, or in use in this table.
+func (t *Table[T]) Index(name string, key func(T) Key) *Index[T] {
+	return t.Multi(name, func(v T) []Key { return []Key{key(v)} })
+}
+
+// Unique declares an index in which no two records have the same key.
+func (t *Table[T]) Unique(name string, key func(T) Key) *Index[T] {
+	x := t.Index(name, key)
+	x.unique = true
+	return x
+}
+
+// Multi declares an index in which a record has any number of keys, such as its tags. A query
+// yields the record once for each of its keys that matches.
+func (t *Table[T]) Multi(name string, keys func(T) []Key) *Index[T] {
+	if mustBeName(name); t.index(name) != nil {
+		panic(fmt.Sprintf("kvtable: table %q has two indexes named %q", t.name, name))
+	}
+	x := &Index[T]{table: t, name: name, keys: keys}
+	t.indexes = append(t.indexes, x)
+	return x
+}
+
+// Prefix returns the prefix of all keys that the table has in the store, for Node.Snapshot.
+func (t *Table[T]) Prefix() []byte { return []byte(t.keys) }
+
+// index returns the declared index with a name, or nil.
+func (t *Table[T]) index(name string) *Index[T] {
+	for _, x := range t.indexes {
+		if x.name == name {
+			return x
+		}
+	}
+	return nil
+}
+
+// keysOf returns the keys that a value has in the index, sorted.
+func (x *Index[T]) keysOf(v T) []Key {
+	keys := slices.DeleteFunc(slices.Clone(x.keys(v)), Key.IsZero)
+	slices.SortFunc(keys, func(a, b Key) int { return strings.Compare(a.text, b.text) })
+	return slices.Compact(keys)
+}
+
+// Get returns the record with an ID, or kv.ErrNotFound.
+func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
+	rec, err := t.read(r, id)
+	if err != nil {
+		return v, err
+	} else if rec == nil {
+		return v, kv.ErrNotFound
+	}
+	return t.decode(rec)
+}
+
+// read returns the record with an ID, or nil.
+func (t *Table[T]) read(r kv.Reader, id Key) (*record, error) {
+	if len(id.text) > MaxKeySize {
+		return nil, nil
+	}
+	it, err := r.Lookup(t.keys.record(id))
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return nil, err
+	}
+	return t.keys.parse(it)
+}
+
+// readAtOnce is how many of the largest records fit into the answer to one GetMany.
+const readAtOnce = kv.MaxValueSize/MaxRecordSize - 4
+
+// readMany returns the record for each ID, or nil.
+func (t *Table[T]) readMany(r kv.Reader, ids []Key) ([]*record, error) {
+	records := make([]*record, 0, len(ids))
+	for some := range slices.Chunk(ids, readAtOnce) {
+		keys := make([][]byte, len(some))
+		for i, id := range some {
+			keys[i] = t.keys.record(id)
+		}
+		items, err := r.GetMany(keys)
+		if err != nil {
+			return nil, err
+		}
+		for _, it := range items {
+			rec, err := t.keys.parse(it)
+			if err != nil {
+				return nil, err
+			}
+			records = append(records, rec)
+		}
+	}
+	return records, nil
+}

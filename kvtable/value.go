@@ -1,0 +1,106 @@
+package kvtable
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hessonite/kv"
+)
+
+// decode returns the value of a record, upgraded if it is older.
+func (t *Table[T]) decode(r *record) (v T, err error) {
+	if r.version < t.options.Version && t.options.Upgrade != nil {
+		v, err = t.options.Upgrade(r.version, r.data)
+	} else {
+		v, err = t.decodeData(r.data)
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: record %q of table %q, version %d, cannot be decoded: %w",
+			ErrSchema, r.id, t.name, r.version, err)
+	}
+	return v, err
+}
+
+func (t *Table[T]) decodeData(data []byte) (v T, err error) {
+	if t.options.Codec != nil {
+		return t.options.Codec.Decode(data)
+	}
+	err = json.Unmarshal(data, &v)
+	return v, err
+}
+
+// encode returns the bytes of a value. It refuses one that would come back with other keys, because
+// nobody could find that record, or mend its indexes.
+func (t *Table[T]) encode(v T) (data []byte, err error) {
+	if t.options.Codec != nil {
+		data, err = t.options.Codec.Encode(v)
+	} else {
+		data, err = json.Marshal(v)
+	}
+	if len(data) > MaxRecordSize {
+		return nil, t.tooLarge(t.id(v), "bytes", MaxRecordSize)
+	}
+	var back T
+	if err == nil {
+		back, err = t.decodeData(data)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: a value of table %q: %w", kv.ErrInvalid, t.name, err)
+	}
+	differs := func(x *Index[T]) bool { return !slices.Equal(x.keysOf(v), x.keysOf(back)) }
+	if t.id(v) != t.id(back) || slices.ContainsFunc(t.indexes, differs) {
+		return nil, fmt.Errorf("%w: the keys of record %q of table %q change when it is encoded; "+
+			"is a field not exported, or a string no UTF-8?", kv.ErrInvalid, t.id(v), t.name)
+	}
+	return data, nil
+}
+
+func (t *Table[T]) tooLarge(id Key, what string, limit int) error {
+	return fmt.Errorf("%w: record %.100q of table %q has more than %d %s",
+		kv.ErrTooLarge, id, t.name, limit, what)
+}
+
+// keepUnknown adds to data the fields of the old record that T does not have. It fails if
+// overwriting that record would erase anything else that this program does not know.
+func (t *Table[T]) keepUnknown(old *record, data []byte) ([]byte, error) {
+	switch {
+	case old == nil || old.version < t.options.Version:
+		return data, nil
+	case old.version > t.options.Version:
+		return nil, fmt.Errorf("%w: record %q of table %q has version %d, and this program %d",
+			ErrSchema, old.id, t.name, old.version, t.options.Version)
+	case t.options.Codec != nil || fits[T](old.data):
+		return data, nil
+	}
+	unfit := func(what string) error {
+		return fmt.Errorf("%w: this program would erase a part of %s of record %q of table %q; if "+
+			"that is meant, raise Options.Version", ErrSchema, what, old.id, t.name)
+	}
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(old.data, &fields) != nil || data[0] != '{' {
+		return nil, unfit("the value")
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		quoted, _ := json.Marshal(name)
+		switch {
+		case fits[T](fmt.Appendf(nil, "{%s:%s}", quoted, fields[name])):
+		case fits[T](fmt.Appendf(nil, "{%s:null}", quoted)): // so T has the field
+			return nil, unfit(fmt.Sprintf("field %q", name))
+		case len(data) == len("{}"):
+			data = fmt.Appendf(nil, "{%s:%s}", quoted, fields[name])
+		default:
+			data = fmt.Appendf(data[:len(data)-1], ",%s:%s}", quoted, fields[name])
+		}
+	}
+	return data, nil
+}
+
+// fits reports whether T has a place for everything in a JSON text.
+func fits[T any](data []byte) bool {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	return d.Decode(new(T)) == nil
+}
