@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvqueue"
+	"github.com/hessonite/kv/kvtable"
+)
+
+// Tenant is a customer of the service. The IDs of all its records begin with its own.
+type Tenant struct{ ID, Name string }
+
+// Endpoint is where a tenant wants its events. This is version 1 of the record.
+type Endpoint struct {
+	Tenant, ID, Name, URL string
+	Status                string // active or paused
+}
+
+// Event is something that a tenant's endpoints are told of.
+type Event struct {
+	Tenant, ID string
+	Body       json.RawMessage
+	Made       time.Time
+}
+
+// Address names a delivery. It is also the job that makes it.
+type Address struct{ Tenant, Event, Endpoint string }
+
+// Delivery is one event on its way to one endpoint.
+type Delivery struct {
+	Address
+	Status string // pending, delivered, dead or cancelled
+	Tries  int
+	Error  string `json:",omitempty"`
+	Made   time.Time
+}
+
+// Chore is a job that deletes: all that a tenant had, or with no tenant all that is old.
+type Chore struct{ Tenant string }
+
+type key = kvtable.Key
+
+var k = kvtable.K
+
+func (a Address) key() key { return k(a.Tenant, a.Event, a.Endpoint) }
+
+var (
+	tenants       = kvtable.New("tenants", func(t Tenant) key { return k(t.ID) })
+	tenantsByName = tenants.Unique("name", func(t Tenant) key { return k(t.Name) })
+
+	endpoints = kvtable.New("endpoints", func(e Endpoint) key { return k(e.Tenant, e.ID) },
+		kvtable.Options[Endpoint]{Version: 1, Upgrade: upgradeEndpoint})
+	endpointsByName   = endpoints.Unique("name", func(e Endpoint) key { return k(e.Tenant, e.Name) })
+	endpointsByStatus = endpoints.Index("status", func(e Endpoint) key { return k(e.Tenant, e.Status) })
+
+	events      = kvtable.New("events", func(e Event) key { return k(e.Tenant, e.ID) })
+	eventsByAge = events.Index("age", func(e Event) key { return k(e.Made) })
+
+	deliveries         = kvtable.New("deliveries", Delivery.key)
+	deliveriesByAge    = deliveries.Index("age", func(d Delivery) key { return k(d.Made) })
+	deliveriesByStatus = deliveries.Index("status", func(d Delivery) key {
+		return k(d.Tenant, d.Status, d.Made)
+	})
+
+	outbox = kvqueue.New[Address]("outbox", kvqueue.Options{Tries: 8, Timeout: time.Minute})
+	chores = kvqueue.New[Chore]("chores", kvqueue.Options{})
+)
+
+// upgradeEndpoint reads version 0, which had a flag in place of the status.
+func upgradeEndpoint(_ int, data []byte) (Endpoint, error) {
+	var old struct {
+		Endpoint
+		Paused bool
+	}
+	err := json.Unmarshal(data, &old)
+	if old.Status = "active"; old.Paused {
+		old.Status = "paused"
+	}
+	return old.Endpoint, err
+}
+
+// start prepares the tables, and runs the jobs until the node closes. Every host calls it.
+func (s Service) start(ctx context.Context) error {
+	nightly := kvqueue.Schedule{Every: 24 * time.Hour, Offset: 3 * time.Hour}
+	if err := errors.Join(tenants.Prepare(ctx, s.n), endpoints.Prepare(ctx, s.n),
+		events.Prepare(ctx, s.n), deliveries.Prepare(ctx, s.n),
+		chores.Repeat(ctx, s.n, "clean-up", nightly, Chore{})); err != nil {
+		return err
+	}
+	s.n.Go(func(ctx context.Context) { _ = outbox.Work(ctx, s.n, 32, s.deliver) })
+	s.n.Go(func(ctx context.Context) { _ = chores.Work(ctx, s.n, 1, s.tidy) })
+	return nil
+}
+
+// Service is the logic of the program.
+type Service struct {
+	n    *kv.Node
+	post func(ctx context.Context, url, id string, body []byte) error
+}

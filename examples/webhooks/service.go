@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/url"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvqueue"
+	"github.com/hessonite/kv/kvtable"
+)
+
+const (
+	maxEndpoints = 100 // of a tenant, so that one transaction can queue an event for all
+	keep         = 7 * 24 * time.Hour
+)
+
+// AddTenant fails if the name is taken.
+func (s Service) AddTenant(ctx context.Context, name string) (Tenant, error) {
+	t := Tenant{ID: rand.Text(), Name: name}
+	return t, s.n.Transact(ctx, func(tx *kv.Tx) error { return tenants.Insert(tx, t) })
+}
+
+// ofTenant runs a transaction that cannot commit after the tenant's deletion.
+func (s Service) ofTenant(ctx context.Context, name string, f func(*kv.Tx, Tenant) error) error {
+	return s.n.Transact(ctx, func(tx *kv.Tx) error {
+		t, err := tenantsByName.Get(tx, k(name))
+		if err != nil {
+			return err
+		}
+		return f(tx, t)
+	})
+}
+
+// DeleteTenant frees the name at once. A job deletes the rest, however much that is.
+func (s Service) DeleteTenant(ctx context.Context, name string) error {
+	return s.ofTenant(ctx, name, func(tx *kv.Tx, t Tenant) error {
+		return errors.Join(tenants.Delete(tx, k(t.ID)), chores.Put(tx, Chore{t.ID}))
+	})
+}
+
+// PutEndpoint adds an endpoint, or changes the one with the same ID.
+func (s Service) PutEndpoint(ctx context.Context, tenant string, e Endpoint) error {
+	if u, err := url.Parse(e.URL); err != nil || u.Scheme != "http" && u.Scheme != "https" ||
+		e.Name == "" || e.Status != "active" && e.Status != "paused" {
+		return fmt.Errorf("%w: an endpoint needs a Name, a URL, and the Status active or paused",
+			kv.ErrInvalid)
+	}
+	return s.ofTenant(ctx, tenant, func(tx *kv.Tx, t Tenant) error {
+		e.Tenant = t.ID
+		if err := endpoints.Put(tx, e); err != nil {
+			return err
+		}
+		count, err := endpoints.Count(tx, kvtable.Query{Prefix: k(t.ID)})
+		if count > maxEndpoints {
+			return fmt.Errorf("%w: a tenant has at most %d endpoints", kv.ErrTooLarge, maxEndpoints)
+		}
+		return err
+	})
+}
+
+// Publish stores an event, and queues its deliveries in the same transaction. A second call with
+// the event's ID does nothing, so a client may repeat it after any error.
+func (s Service) Publish(ctx context.Context, tenant string, e Event) error {
+	return s.ofTenant(ctx, tenant, func(tx *kv.Tx, t Tenant) error {
+		e.Tenant, e.Made = t.ID, time.Now()
+		if err := events.Insert(tx, e); errors.Is(err, kvtable.ErrExists) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		for to, err := range endpointsByStatus.All(tx, kvtable.Query{Prefix: k(t.ID, "active")}) {
+			if err != nil {
+				return err
+			}
+			d := Delivery{Address: Address{t.ID, e.ID, to.ID}, Status: "pending", Made: e.Made}
+			if err := errors.Join(deliveries.Insert(tx, d), outbox.Put(tx, d.Address)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// deliver is one try of a delivery. The endpoint may get an event twice, if a host dies just after
+// the request. The job's ID lets it notice that.
+func (s Service) deliver(ctx context.Context, j *kvqueue.Job[Address]) error {
+	a, r := j.Value, s.n.Reader(ctx, kv.Linearizable())
+	event, eventErr := events.Get(r, k(a.Tenant, a.Event))
+	to, toErr := endpoints.Get(r, k(a.Tenant, a.Endpoint))
+	status, failure := "cancelled", errors.Join(eventErr, toErr)
+	if failure == nil {
+		status, failure = "delivered", s.post(ctx, to.URL, j.ID, event.Body)
+	} else if errors.Is(failure, kv.ErrNotFound) {
+		failure = nil
+	}
+	return errors.Join(failure, s.n.Transact(ctx, func(tx *kv.Tx) error {
+		d, err := deliveries.Get(tx, a.key())
+		if errors.Is(err, kv.ErrNotFound) { // it was deleted meanwhile
+			return j.Done(tx)
+		} else if err != nil {
+			return err
+		}
+		if d.Tries++; failure == nil {
+			d.Status, d.Error = status, ""
+			return errors.Join(deliveries.Put(tx, d), j.Done(tx))
+		}
+		if d.Error = failure.Error(); j.Last {
+			d.Status = "dead"
+		}
+		return deliveries.Put(tx, d)
+	}))
+}
+
+// tidy does a chore. If it is interrupted, its next try deletes the rest.
+func (s Service) tidy(ctx context.Context, j *kvqueue.Job[Chore]) error {
+	if j.Value.Tenant == "" {
+		old := kvtable.Query{To: k(j.Period.Add(-keep))}
+		_, err1 := deliveriesByAge.DeleteAll(ctx, s.n, old)
+		_, err2 := eventsByAge.DeleteAll(ctx, s.n, old)
+		return errors.Join(err1, err2)
+	}
+	all := kvtable.Query{Prefix: k(j.Value.Tenant)}
+	_, err1 := endpoints.DeleteAll(ctx, s.n, all)
+	_, err2 := deliveries.DeleteAll(ctx, s.n, all)
+	_, err3 := events.DeleteAll(ctx, s.n, all)
+	return errors.Join(err1, err2, err3)
+}

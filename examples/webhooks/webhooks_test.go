@@ -1,0 +1,182 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvqueue"
+	"github.com/hessonite/kv/kvtable"
+	"github.com/hessonite/kv/kvtest"
+)
+
+// trial is the service on three hosts. An endpoint takes a second to answer, and one whose URL is
+// http://down fails until it is mended.
+type trial struct {
+	*testing.T
+	*kvtest.Hosts
+	mended   sync.Map
+	received sync.Map // by URL and body
+}
+
+func run3(t *testing.T, f func(*trial)) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := &trial{T: t, Hosts: kvtest.NewHosts(t, 3)}
+		for i := range 3 {
+			if err := c.service(i).start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.call(0, "PUT /tenants/acme", "", 200)
+		f(c)
+	})
+}
+
+func (c *trial) service(i int) Service {
+	return Service{c.Node(i), func(ctx context.Context, url, _ string, body []byte) error {
+		time.Sleep(time.Second)
+		if _, mended := c.mended.Load(url); url == "http://down" && !mended {
+			return errors.New("it is down")
+		}
+		c.received.Store(url+" "+string(body), nil)
+		return ctx.Err()
+	}}
+}
+
+func (c *trial) call(host int, line, body string, want int) string {
+	c.Helper()
+	method, path, _ := strings.Cut(line, " ")
+	w := httptest.NewRecorder()
+	c.service(host).api().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
+	if w.Code != want {
+		c.Fatalf("%s: %d %s, want %d", line, w.Code, w.Body, want)
+	}
+	return w.Body.String()
+}
+
+// count returns how many records all pages of a list have.
+func (c *trial) count(host int, path string) (count int) {
+	for page := (kvtable.Page[struct{}]{}); ; {
+		text := c.call(host, "GET /tenants/acme/"+path+"&limit=7&after="+page.Next, "", 200)
+		_ = json.Unmarshal([]byte(text), &page)
+		if count += len(page.Items); page.Next == "" {
+			return count
+		}
+	}
+}
+
+func TestEveryEventArrivesThoughAHostDies(t *testing.T) {
+	run3(t, func(c *trial) {
+		c.call(1, "PUT /tenants/acme", "", 409)
+		c.call(1, "PUT /tenants/acme/endpoints/1", `{"Name":"a","URL":"http://a"}`, 200)
+		c.call(2, "PUT /tenants/acme/endpoints/2", `{"Name":"a","URL":"http://b"}`, 409)
+		c.call(2, "PUT /tenants/acme/endpoints/2", `{"Name":"b","URL":"file:///b"}`, 400)
+		c.call(2, "PUT /tenants/acme/endpoints/2", `{"Name":"b","URL":"http://b","Status":"paused"}`, 200)
+		for i := range 40 {
+			c.call(i%3, fmt.Sprint("PUT /tenants/acme/events/", i%20), fmt.Sprint(i%20), 200)
+		}
+		time.Sleep(time.Second / 2)
+		dead := c.Primary([]byte("any"))
+		c.Kill(dead)
+		time.Sleep(40 * time.Second)
+		for i := range 20 {
+			if _, ok := c.received.Load(fmt.Sprint("http://a ", i)); !ok {
+				c.Errorf("event %d has not arrived", i)
+			}
+		}
+		live := (dead + 1) % 3
+		if all, done := c.count(live, "deliveries?"), c.count(live, "deliveries?status=delivered"); all !=
+			20 || done != 20 || c.count(live, "endpoints?status=paused") != 1 {
+			c.Errorf("%d of %d deliveries are done", done, all)
+		}
+
+		c.call(live, "DELETE /tenants/acme", "", 200)
+		c.call(live, "PUT /tenants/acme/events/late", "1", 404)
+		time.Sleep(time.Second)
+		for _, table := range []string{"tenants", "endpoints", "events", "deliveries"} {
+			for _, kind := range []string{"/r/", "/i/", "/u/"} {
+				if left, err := c.Node(live).Count(c.Context(), []byte("kvtable/"+table+kind)); left > 0 {
+					c.Errorf("%d keys are left in %s%s (%v)", left, table, kind, err)
+				}
+			}
+		}
+	})
+}
+
+func TestDeadLettersTheFeedAndTheCleanUp(t *testing.T) {
+	run3(t, func(c *trial) {
+		c.call(0, "PUT /tenants/acme/endpoints/1", `{"Name":"a","URL":"http://down"}`, 200)
+		ctx, hangUp := context.WithCancel(c.Context())
+		feed := httptest.NewRecorder()
+		var reader sync.WaitGroup
+		reader.Go(func() {
+			c.service(2).api().ServeHTTP(feed,
+				httptest.NewRequestWithContext(ctx, "GET", "/tenants/acme/feed", nil))
+		})
+		time.Sleep(time.Second)
+		c.call(0, "PUT /tenants/acme/events/1", `{}`, 200)
+		time.Sleep(3 * time.Minute)
+		var dead []kvqueue.DeadJob[Address]
+		_ = json.Unmarshal([]byte(c.call(1, "GET /dead", "", 200)), &dead)
+		if len(dead) != 1 || dead[0].Error != "it is down" || c.count(1, "deliveries?status=dead") != 1 {
+			c.Fatalf("the dead letters are %+v", dead)
+		}
+		c.mended.Store("http://down", nil)
+		c.call(1, "POST /dead/"+dead[0].ID+"/retry", "", 200)
+		time.Sleep(2 * time.Second)
+		hangUp()
+		reader.Wait()
+		if text := feed.Body.String(); strings.Count(text, "id: ") != 10 ||
+			!strings.Contains(text, `"Status":"delivered","Tries":9`) {
+			c.Errorf("the feed has shown:\n%s", text)
+		}
+
+		for days, want := range []int{6: 1, 7: 0}[6:] {
+			night := &kvqueue.Job[Chore]{Period: time.Now().AddDate(0, 0, 6+days)}
+			if err := c.service(0).tidy(c.Context(), night); c.count(0, "deliveries?") != want {
+				c.Errorf("after %d days, not %d deliveries are left: %v", 6+days, want, err)
+			}
+		}
+	})
+}
+
+func TestEndpointsOfTheFirstVersion(t *testing.T) {
+	run3(t, func(c *trial) {
+		type first struct {
+			Tenant, ID, Name, URL string
+			Paused                bool
+		}
+		table := kvtable.New("endpoints", func(e first) key { return k(e.Tenant, e.ID) })
+		table.Unique("name", func(e first) key { return k(e.Tenant, e.Name) })
+		if err := c.service(0).ofTenant(c.Context(), "acme", func(tx *kv.Tx, t Tenant) error {
+			return table.Put(tx, first{t.ID, "1", "old", "http://a", true})
+		}); err != nil {
+			c.Fatal(err)
+		}
+		if c.count(1, "endpoints?status=paused") != 1 {
+			c.Error(c.call(1, "GET /tenants/acme/endpoints", "", 200))
+		}
+	})
+}
+
+func TestPost(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); string(body) != r.Header.Get("Idempotency-Key") {
+			http.Redirect(w, r, "/elsewhere", http.StatusFound)
+		}
+	}))
+	defer server.Close()
+	if good, bad := post(t.Context(), server.URL, "1", []byte("1")),
+		post(t.Context(), server.URL, "1", nil); good != nil || bad == nil {
+		t.Error(good, bad)
+	}
+}
