@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"context"
 	"errors"
 	"sync"
 
@@ -13,15 +14,17 @@ type call struct {
 	ops    [1]request.Op
 	config writeConfig
 	meter  metered
+	trace  *tracing
 }
 
 var callPool = sync.Pool{New: func() any { return new(call) }}
 
 // newCall begins a write. The caller calls ends once, and then recycle.
-func (n *Node) newCall() *call {
+func (n *Node) newCall(ctx context.Context, op string, key []byte) (context.Context, *call) {
 	c := callPool.Get().(*call)
 	c.node, c.meter = n, n.meter.Load().begin(aWrite)
-	return c
+	ctx, c.trace = n.traced(ctx, op, key)
+	return ctx, c
 }
 
 // ends returns the result of a write. It also stores the version where WriteVersion asked for it,
@@ -29,6 +32,7 @@ func (n *Node) newCall() *call {
 // one's. A write that is known not to have happened has no version.
 func (c *call) ends(v Version, err error) (Version, error) {
 	c.meter.end(err)
+	c.trace.end(err)
 	if err != nil && !errors.Is(err, ErrUnconfirmed) {
 		v = Version{}
 	}

@@ -11,12 +11,13 @@ import (
 // with ErrNotFound if the key holds nothing.
 func (n *Node) Expire(ctx context.Context, key []byte, d time.Duration, opts ...WriteOption) error {
 	op := request.Op{Kind: request.OpExpire, Key: key, TTL: max(millis(d), 1)}
-	return n.one(ctx, op, opts, ofCalls|aCondition)
+	return n.one(ctx, "Expire", op, opts, ofCalls|aCondition)
 }
 
 // Persist removes the expiry of a key. It fails with ErrNotFound if the key holds nothing.
 func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) error {
-	return n.one(ctx, request.Op{Kind: request.OpExpire, Key: key}, opts, ofCalls|aCondition)
+	op := request.Op{Kind: request.OpExpire, Key: key}
+	return n.one(ctx, "Persist", op, opts, ofCalls|aCondition)
 }
 
 // Touch is a linearizable Lookup that prolongs the entry, as a session with a sliding expiry needs
@@ -24,9 +25,11 @@ func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) err
 // calls write nothing. Touch never shortens the life of an entry, and leaves one alone that does not
 // expire. It may be repeated after any error.
 func (n *Node) Touch(ctx context.Context, key []byte, d time.Duration) (Item, error) {
+	ctx, t := n.traced(ctx, "Touch", key)
 	r := n.meter.Load().begin(aRead)
 	it, err := n.n.Reads.Touch(ctx, key, millis(d))
 	r.end(err)
+	t.end(err)
 	if err != nil {
 		return Item{}, n.failed(err)
 	}

@@ -21,7 +21,9 @@ type Node struct {
 	owned cluster.Coordinator // only in a standalone node
 	turns *turns              // of Updates
 
-	meter atomic.Pointer[meter] // nil until Requests is called
+	meter atomic.Pointer[meter]       // nil until Requests is called
+	trace func(context.Context, Call) // may be nil
+	id    string
 }
 
 // inside keeps the name of the embedded field unexported.
@@ -63,7 +65,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	if err != nil {
 		return nil, exported(err)
 	}
-	n := &Node{turns: new(turns)}
+	n := &Node{turns: new(turns), trace: o.Trace, id: string(me.Node)}
 	c := o.Coordinator
 	if c == nil {
 		info := cluster.NodeInfo{
@@ -174,9 +176,11 @@ func (n *Node) Close() error {
 // Get returns the value of a key, or ErrNotFound if the key holds nothing. The value is never nil,
 // and belongs to the caller.
 func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte, error) {
+	ctx, t := n.traced(ctx, "Get", key)
 	r := n.meter.Load().begin(aRead)
 	v, err := n.n.Reads.Value(ctx, key, nil, readOptions(opts))
 	r.end(err)
+	t.end(err)
 	if err != nil {
 		return nil, n.failed(err)
 	}
@@ -190,9 +194,11 @@ func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte,
 // buffer, which grows if it has no space. After an error it returns dst as it was.
 func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOption) ([]byte, error) {
 	spare := dst[len(dst):]
+	ctx, t := n.traced(ctx, "AppendGet", key)
 	r := n.meter.Load().begin(aRead)
 	v, err := n.n.Reads.Value(ctx, key, spare, readOptions(opts))
 	r.end(err)
+	t.end(err)
 	if err != nil {
 		return dst, n.failed(err)
 	}
@@ -205,9 +211,11 @@ func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOptio
 // Lookup returns the value of a key with its version and expiry. Item.Key is the key that was
 // passed.
 func (n *Node) Lookup(ctx context.Context, key []byte, opts ...ReadOption) (Item, error) {
+	ctx, t := n.traced(ctx, "Lookup", key)
 	r := n.meter.Load().begin(aRead)
 	it, err := n.n.Reads.Get(ctx, key, nil, readOptions(opts))
 	r.end(err)
+	t.end(err)
 	if err != nil {
 		return Item{}, n.failed(err)
 	}
@@ -241,13 +249,14 @@ func readOptions(opts []ReadOption) request.ReadOptions {
 // existing expiry, unless KeepTTL is given.
 func (n *Node) Set(ctx context.Context, key, value []byte, opts ...WriteOption) error {
 	op := request.Op{Kind: request.OpSet, Key: key, Value: value}
-	return n.one(ctx, op, opts, ofCalls|aCondition|ofValues)
+	return n.one(ctx, "Set", op, opts, ofCalls|aCondition|ofValues)
 }
 
 // Delete deletes a key. It is not an error if the key holds nothing, unless a condition requires
 // something there.
 func (n *Node) Delete(ctx context.Context, key []byte, opts ...WriteOption) error {
-	return n.one(ctx, request.Op{Kind: request.OpDelete, Key: key}, opts, ofCalls|aCondition)
+	op := request.Op{Kind: request.OpDelete, Key: key}
+	return n.one(ctx, "Delete", op, opts, ofCalls|aCondition)
 }
 
 // CompareAndSet sets a key to new if it holds exactly old. If old is nil, it sets the key only if
@@ -257,12 +266,14 @@ func (n *Node) CompareAndSet(ctx context.Context, key, old, new []byte, opts ...
 	if old == nil {
 		op.Cond = request.CondAbsent
 	}
-	return n.one(ctx, op, opts, ofCalls|ofValues)
+	return n.one(ctx, "CompareAndSet", op, opts, ofCalls|ofValues)
 }
 
 // one runs a single operation. The call that holds it is pooled, so that a write allocates nothing.
-func (n *Node) one(ctx context.Context, op request.Op, opts []WriteOption, fits choices) error {
-	c := n.newCall()
+func (n *Node) one(
+	ctx context.Context, name string, op request.Op, opts []WriteOption, fits choices,
+) error {
+	ctx, c := n.newCall(ctx, name, op.Key)
 	defer c.recycle()
 	c.ops[0] = op
 	if len(opts) > 0 {
@@ -287,8 +298,11 @@ func (n *Node) one(ctx context.Context, op request.Op, opts []WriteOption, fits 
 // Write accepts the options AckInSync, AckLocal, LocalOnly, Once and WriteVersion. Conditions and
 // expiries are options of the batch's operations.
 func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Version, error) {
-	c := n.newCall()
+	ctx, c := n.newCall(ctx, "Write", nil)
 	defer c.recycle()
+	if len(b.ops) > 0 {
+		c.trace.uses(b.ops[0].Key)
+	}
 	err := c.config.apply(opts, ofCalls)
 	if err == nil {
 		err = b.fault

@@ -74,7 +74,7 @@ func Once(id RequestID) WriteOption { return once(id) }
 // ErrUnconfirmed it has counted once or not at all; pass Once to be able to find out. With AckLocal
 // it draws no ID and is sent once, which is cheaper.
 func (n *Node) Add(ctx context.Context, key []byte, delta int64, opts ...WriteOption) (int64, error) {
-	c := n.newCall()
+	ctx, c := n.newCall(ctx, "Add", key)
 	defer c.recycle()
 	w := &c.config
 	w.op = request.Op{Kind: request.OpAdd, Key: key, Delta: delta}

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -37,6 +38,11 @@ type Options struct {
 	// Logger receives every change of state and, at most once a second, the progress of a sync. If
 	// it is nil, the node logs nothing. SlogLogger adapts a logger of log/slog.
 	Logger hclog.Logger
+	// Trace is called when a read, write, scan or transaction of the node has ended, with the
+	// caller's context and where the time went. That includes the calls that kvtable, kvlock and
+	// the adapters make. It runs on the caller's goroutine, so it must be quick and safe for
+	// concurrent use. SlowLog and package contrib/kvotel return such hooks.
+	Trace func(context.Context, Call)
 	// StatusURL is where a browser finds this node's status page, if it has one. The page of the
 	// whole cluster links to it. It begins with http:// or https://, and has no user or password.
 	StatusURL string

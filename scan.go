@@ -27,9 +27,11 @@ import (
 func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		o := scanOptions(opts)
+		ctx, t := n.traced(ctx, "Scan", prefix)
 		r := n.meter.Load().begin(aScan)
+		var failure error
 		n.n.Reads.Scan(ctx, prefix, o, func(it request.Item, err error) bool {
-			if err != nil {
+			if failure = err; err != nil {
 				r.end(err)
 				return yield(Item{}, n.failed(err))
 			}
@@ -39,6 +41,7 @@ func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter
 			}
 			return yield(out, nil)
 		})
+		t.end(failure)
 	}
 }
 
@@ -55,9 +58,11 @@ func scanOptions(opts []ScanOption) request.ScanOptions {
 //
 // Count needs feature level 3, and fails with ErrInvalid below it.
 func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
+	ctx, t := n.traced(ctx, "Count", prefix)
 	r := n.meter.Load().begin(aScan)
 	count, err := n.n.Reads.Count(ctx, prefix, scanOptions(opts))
 	r.end(err)
+	t.end(err)
 	return count, n.failed(err)
 }
 
@@ -71,9 +76,11 @@ func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (in
 // The primary decides what is deleted, so Stale, AtLeast and EarlierData are ErrInvalid. So is an
 // empty prefix, which would delete everything.
 func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
+	ctx, t := n.traced(ctx, "DeletePrefix", prefix)
 	r := n.meter.Load().begin(aScan)
 	count, err := n.deletePrefix(ctx, prefix, opts)
 	r.end(err)
+	t.end(err)
 	return count, n.failed(err)
 }
 

@@ -36,7 +36,7 @@ import (
 // Transact accepts WriteVersion. Writes in several groups get the zero version, for which AtLeast
 // reads at the primary. It needs feature level 5, and fails with ErrInvalid below it.
 func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOption) error {
-	c := n.newCall()
+	ctx, c := n.newCall(ctx, "Transact", nil)
 	defer c.recycle()
 	if err := errors.Join(c.config.apply(opts, aVersion), needFunction(f == nil)); err != nil {
 		_, err = c.ends(Version{}, err)
@@ -44,7 +44,8 @@ func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOpt
 	}
 	var own ownError
 	v, err := n.n.Transactions.Transact(ctx, false, func(t *txn.Tx) error {
-		return own.note(f(&Tx{ReadTx{t: t}}))
+		c.trace.runs()
+		return own.note(f(&Tx{ReadTx{t: t, trace: c.trace}}))
 	})
 	return own.or(err, func(err error) error {
 		_, err = c.ends(v, err)
@@ -55,7 +56,8 @@ func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOpt
 // ReadTransact is Transact for a function that only reads. All its reads are of one moment. It
 // suits a few keys. For many, or for a slow f, use Snapshot.
 func (n *Node) ReadTransact(ctx context.Context, f func(*ReadTx) error) error {
-	return n.readWith(aRead, f, func(f func(*txn.Tx) error) error {
+	ctx, t := n.traced(ctx, "ReadTransact", nil)
+	return n.readWith(aRead, t, f, func(f func(*txn.Tx) error) error {
 		_, err := n.n.Transactions.Transact(ctx, true, f)
 		return err
 	})
@@ -71,22 +73,27 @@ func (n *Node) ReadTransact(ctx context.Context, f func(*ReadTx) error) error {
 // if it finds no moment at which all groups hold their writes. Errors of f and of its reads are
 // returned as Transact does.
 func (n *Node) Snapshot(ctx context.Context, prefix []byte, f func(*ReadTx) error) error {
-	return n.readWith(aScan, f, func(f func(*txn.Tx) error) error {
+	ctx, t := n.traced(ctx, "Snapshot", prefix)
+	return n.readWith(aScan, t, f, func(f func(*txn.Tx) error) error {
 		return n.n.Transactions.Snapshot(ctx, prefix, f)
 	})
 }
 
 func (n *Node) readWith(
-	as requestSort, f func(*ReadTx) error, run func(func(*txn.Tx) error) error,
+	as requestSort, trace *tracing, f func(*ReadTx) error, run func(func(*txn.Tx) error) error,
 ) error {
 	r := n.meter.Load().begin(as)
 	var own ownError
 	err := needFunction(f == nil)
 	if err == nil {
-		err = run(func(t *txn.Tx) error { return own.note(f(&ReadTx{t: t})) })
+		err = run(func(t *txn.Tx) error {
+			trace.runs()
+			return own.note(f(&ReadTx{t: t, trace: trace}))
+		})
 	}
 	return own.or(err, func(err error) error {
 		r.end(err)
+		trace.end(err)
 		return n.failed(err)
 	})
 }

@@ -14,8 +14,9 @@ import (
 // A run of a transaction keeps the values that it has read, up to 8 MiB. Reading such a key again
 // costs no request, and shows the same.
 type ReadTx struct {
-	t    *txn.Tx
-	peek bool
+	t     *txn.Tx
+	peek  bool
+	trace *tracing
 }
 
 // Tx is a ReadTx that can write. Its writes wait at the caller until the function returns. Its
@@ -33,6 +34,7 @@ func (tx *ReadTx) Get(key []byte) ([]byte, error) {
 
 // Lookup returns the value of a key with its version and expiry, or ErrNotFound.
 func (tx *ReadTx) Lookup(key []byte) (Item, error) {
+	tx.trace.uses(key)
 	found, err := tx.t.Get([][]byte{key}, tx.peek)
 	switch {
 	case err != nil:
@@ -46,6 +48,7 @@ func (tx *ReadTx) Lookup(key []byte) (Item, error) {
 
 // GetMany reads up to 8,192 keys at a time, as Node.GetMany does. It asks their groups in parallel.
 func (tx *ReadTx) GetMany(keys [][]byte) ([]Item, error) {
+	tx.trace.uses(firstOf(keys))
 	found, err := tx.t.Get(keys, tx.peek)
 	if err != nil {
 		return nil, exported(err)
@@ -61,6 +64,7 @@ func (tx *ReadTx) GetMany(keys [][]byte) ([]Item, error) {
 // included. It reads whole pages of up to 256 entries, so pass Limit if it needs fewer.
 func (tx *ReadTx) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
+		tx.trace.uses(prefix)
 		o := scanOptions(opts)
 		err := tx.t.Scan(prefix, o, tx.peek, func(it request.Item) bool {
 			out := item(it)
@@ -81,7 +85,7 @@ func (tx *ReadTx) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error]
 // what to do, and then read what the writes depend on.
 //
 // In a snapshot, which has no conflicts, they are reads like any other.
-func (tx *ReadTx) Peek() Reader { return &ReadTx{t: tx.t, peek: true} }
+func (tx *ReadTx) Peek() Reader { return &ReadTx{t: tx.t, peek: true, trace: tx.trace} }
 
 // Room is how much more a transaction may do before it fails with ErrTooLarge. The limits of a
 // single key, value or GetMany still apply. More may fit than it says, because it must allow
@@ -138,5 +142,6 @@ func (tx *Tx) write(op request.Op, opts []WriteOption) {
 		}
 		op = w.op
 	}
+	tx.trace.uses(op.Key)
 	tx.t.Write(op)
 }

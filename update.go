@@ -35,7 +35,7 @@ import (
 func (n *Node) Update(
 	ctx context.Context, key []byte, f func(old Item, b *Batch) error, opts ...WriteOption,
 ) (Version, error) {
-	c := n.newCall()
+	ctx, c := n.newCall(ctx, "Update", key)
 	defer c.recycle()
 	if err := c.config.apply(opts, ofCalls&^anID); err != nil {
 		return c.ends(Version{}, err)
@@ -56,6 +56,7 @@ func (n *Node) Update(
 			return c.ends(Version{}, err)
 		}
 		b.Reset()
+		c.trace.runs()
 		err = f(old, &b)
 		if !committed && (err != nil || b.Len() == 0) {
 			needsCommit = true // no write confirms what f has seen, and a failover could undo it

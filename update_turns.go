@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/hessonite/kv/internal/trace"
 )
 
 // turns lets the Updates of one key on one node run one after the other, once they have got in each
@@ -42,6 +44,7 @@ func (t *turn) wait(ctx context.Context, lost bool) {
 	if t.has || t.queue == nil && !t.join(lost) {
 		return
 	}
+	defer trace.Begin(ctx).End(trace.Lock)
 	timer := time.NewTimer(turnTimeout)
 	defer timer.Stop()
 	select {

@@ -38,8 +38,9 @@ func (n *Node) Position(ctx context.Context, opts ...WatchOption) (Position, err
 			return "", fmt.Errorf("%w: the only option of Position is AllGroups", ErrInvalid)
 		}
 	}
+	ctx, t := n.traced(ctx, "Position", nil)
 	p, err := n.n.Watches.Position(ctx, watch.Options{AllGroups: len(opts) > 0})
-	if err != nil {
+	if t.end(err); err != nil {
 		return "", n.failed(err)
 	}
 	return position(p), nil

@@ -130,4 +130,7 @@ const (
 	// EmptiedShards lets an incremental file of a cut hold some shards in full, as after a split.
 	// An older program refuses such a file.
 	EmptiedShards Gate = 6
+	// Traces lets a forwarded request ask what it has waited for at the other node.
+	// An older node would end the stream.
+	Traces Gate = 6
 )

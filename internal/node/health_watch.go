@@ -168,13 +168,13 @@ func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy b
 	}
 	for i := range s.Others {
 		m := &s.Others[i]
+		m.Link = w.n.linkTo(m.Node)
 		term.Describe(m, s.Now)
 		session := w.sessions[m.MemberID]
 		if session != nil {
 			m.Connected, m.CaughtUp, m.Pace = true, session.CaughtUp(), session.Pace.Read(s.Now)
 		}
 		m.Broke = old[m.MemberID] != nil && old[m.MemberID] != session
-		m.Link = w.n.linkTo(m.Node)
 		busy = busy || m.Required && (m.Busy > 0 || !term.Reached(m.MemberID, w.n.ring.Last()))
 	}
 	return busy

@@ -2,15 +2,23 @@ package wait
 
 import (
 	"container/heap"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 )
 
 // Waiter waits for the commit point, or for what this node's own store has committed, to reach LSN.
 type Waiter struct {
-	LSN   cluster.LSN
-	Index int // in its heap; -1: in none
-	Done  chan error
+	LSN    cluster.LSN
+	Index  int // in its heap; -1: in none
+	Done   chan error
+	Holder Holder // whom it has waited for in the end
+}
+
+// Holder is a replica that holds the commit point back.
+type Holder struct {
+	Node cluster.NodeID
+	Link time.Duration // the last round trip to its host; endless if that does not answer
 }
 
 // LSNHeap orders waiters by LSN.
@@ -34,9 +42,14 @@ func (h *LSNHeap) Pop() any {
 }
 
 // Wake ends every wait for lsn or less, without an error.
-func (h *LSNHeap) Wake(lsn cluster.LSN) {
+func (h *LSNHeap) Wake(lsn cluster.LSN) { h.WakeAfter(lsn, Holder{}) }
+
+// WakeAfter is Wake that tells the waiters whom they have waited for.
+func (h *LSNHeap) WakeAfter(lsn cluster.LSN, by Holder) {
 	for len(*h) > 0 && (*h)[0].LSN <= lsn {
-		heap.Pop(h).(*Waiter).Done <- nil
+		w := heap.Pop(h).(*Waiter)
+		w.Holder = by
+		w.Done <- nil
 	}
 }
 

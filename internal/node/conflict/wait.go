@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/trace"
 )
 
 // Conflicts are settled by wound-wait. A request breaks the locks of younger runs, and has their
@@ -278,6 +279,7 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 	if !w.until.IsZero() {
 		pause = min(pause, time.Until(w.until))
 	}
+	defer trace.Begin(ctx).End(trace.Lock)
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {

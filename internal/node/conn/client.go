@@ -172,8 +172,8 @@ func (c *Client) receive(ctx context.Context) error {
 		}
 		c.heard.Add(1)
 		h := codec.Decoder{B: f.Head}
-		id := h.U64()
-		if h.End() != nil {
+		id := h.U64() // the waits of a traced request may follow
+		if h.Err != nil {
 			return h.Err
 		}
 		c.mu.Lock()

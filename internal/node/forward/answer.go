@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -78,11 +79,13 @@ type requestHeader struct {
 	timeout time.Duration // 0: none
 	view    uint64        // the version by which the sender chose this node
 	id      uint64
+	traced  bool
 }
 
 func decodeRequestHead(b []byte) (requestHeader, error) {
 	d := codec.Decoder{B: b}
-	h := requestHeader{Kind(d.U8()), time.Duration(d.U64()), d.U64(), d.U64()}
+	h := requestHeader{Kind(d.U8()), time.Duration(d.U64()), d.U64(), d.U64(), false}
+	h.kind, h.traced = h.kind&^traced, h.kind&traced != 0
 	return h, d.End()
 }
 
@@ -115,6 +118,11 @@ func (srv *Server) answerRequest(
 	}
 	ctx, release := timeouts.After(h.timeout)
 	defer release()
+	var waits *trace.Waits
+	if h.traced {
+		waits = new(trace.Waits)
+		ctx = trace.With(ctx, waits)
+	}
 	srv.state.CatchUp(ctx, h.view)
 	*x = exchange{codec.Decoder{B: j.frame.Body}, newAnswer(h.id, 0)}
 	defer func() { *x = exchange{} }() // an idle worker must not keep a large request alive
@@ -128,7 +136,13 @@ func (srv *Server) answerRequest(
 	default:
 		err = srv.handlers[h.kind].Answer(ctx, h.kind, &x.d, &x.e)
 	}
-	return answerFrame(&x.e), err
+	answer := answerFrame(&x.e)
+	if h.traced {
+		head := codec.Encoder{B: answer.Head}
+		waits.Put(&head)
+		answer.Head = head.B
+	}
+	return answer, err
 }
 
 // refusal returns the answer to a request that no handler has seen.

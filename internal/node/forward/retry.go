@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
@@ -128,6 +129,7 @@ func (p *Retry) Again(ctx context.Context, err error) (bool, error) {
 			max(srv.cfg.Lease()/2, time.Millisecond))
 		pause = min(p.pause, left)
 	}
+	defer trace.Begin(ctx).End(trace.Primary)
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	for {

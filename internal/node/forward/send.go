@@ -8,9 +8,11 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -46,6 +48,9 @@ const (
 	MessageOnce // likewise, and not sent again if it may have arrived
 	kinds
 )
+
+// traced is a flag beside the kind. The head of the answer then goes on with the request's waits.
+const traced Kind = 0x80
 
 // isSentOnce reports whether a request whose answer is lost is unconfirmed. Others are sent again.
 func (k Kind) isSentOnce() bool { return k == Write || k == MessageOnce }
@@ -146,6 +151,13 @@ func (srv *Server) Call(
 	if err := ctx.Err(); err != nil {
 		return d, err // not a byte of it was sent
 	}
+	var flags Kind
+	if timer := trace.Begin(ctx); timer.On() {
+		defer func() { timer.EndAt(string(t.Node), d.frame.Head[min(8, len(d.frame.Head)):]) }()
+		if feature.Traces.OpenAt(srv.state.Routes.Load().Level) {
+			flags = traced
+		}
+	}
 	c, err := srv.conns.Get(ctx, t)
 	if err != nil {
 		return d, notDialled(t, err)
@@ -157,7 +169,7 @@ func (srv *Server) Call(
 		}
 	}
 	h := codec.Encoder{B: e.B[:0:requestHead]}
-	h.U8(uint8(kind))
+	h.U8(uint8(kind | flags))
 	h.U64(uint64(timeout))
 	h.U64(srv.state.Routes.Load().Version)
 	w, err := c.Send(ctx, h, e.B[requestHead:])

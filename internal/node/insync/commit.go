@@ -6,15 +6,17 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/internal/wait"
 )
 
 // advance computes the commit point, and wakes the requests whose LSN it has reached. The caller
 // holds mu.
 func (g *Term) advance() {
+	waitedFor := g.last
 	if len(g.required) == 0 && !g.durable {
 		g.Solo.Store(true)
-		g.waiters.End(nil)
+		g.waiters.WakeAfter(1<<63-1, waitedFor)
 		g.Log.Commits.Notify()
 		return
 	}
@@ -28,14 +30,18 @@ func (g *Term) advance() {
 	if g.durable {
 		low = g.own
 	}
-	for _, r := range g.required {
-		low = min(low, r.acked)
+	furthestBehind := cluster.LSN(1<<63 - 1)
+	for id, r := range g.required {
+		if r.acked < furthestBehind {
+			furthestBehind, g.last = r.acked, wait.Holder{Node: id.Node, Link: r.link}
+		}
 	}
+	low = min(low, furthestBehind)
 	if uint64(low) <= g.commit.Load() {
 		return
 	}
 	g.commit.Store(uint64(low))
-	g.waiters.Wake(low)
+	g.waiters.WakeAfter(low, waitedFor)
 	g.Log.Commits.Notify()
 }
 
@@ -72,6 +78,9 @@ func (g *Term) Wait(ctx context.Context, lsn cluster.LSN) error {
 	lsn = max(lsn, g.Inherited)
 	if cluster.LSN(g.commit.Load()) >= lsn {
 		return g.live(lsn)
+	}
+	if g.durable && trace.Of(ctx) != nil {
+		_ = g.WaitHere(ctx, lsn) // only to tell this node's disk from the replicas
 	}
 	g.mu.Lock()
 	if err := g.live(lsn); err != nil {
@@ -112,28 +121,39 @@ func (g *Term) WaitHere(ctx context.Context, lsn cluster.LSN) error {
 // await waits for lsn in one of the heaps. The caller holds mu, and await releases it.
 func (g *Term) await(ctx context.Context, lsn cluster.LSN, in *wait.LSNHeap) error {
 	w := g.waiter()
-	w.LSN = lsn
+	w.LSN, w.Holder = lsn, g.last
 	heap.Push(in, w)
 	g.mu.Unlock()
+	defer g.spare.Put(w)
+	if timer := trace.Begin(ctx); timer.On() && in == &g.locals {
+		defer timer.End(trace.Disk)
+	} else if timer.On() {
+		defer func() { blame(timer, w.Holder) }()
+	}
 	select {
 	case err := <-w.Done:
-		g.spare.Put(w)
 		return err
 	case <-ctx.Done():
 	}
 	g.mu.Lock()
 	if w.Index >= 0 {
 		heap.Remove(in, w.Index)
+		w.Holder = g.last
 	}
 	g.mu.Unlock()
 	select {
 	case err := <-w.Done: // it was woken at the same moment
-		g.spare.Put(w)
 		return err
 	default:
 	}
-	g.spare.Put(w)
 	return kverr.Both(kverr.ErrUnconfirmed, ctx.Err())
+}
+
+// blame divides a wait for a replica between its link and the replica itself.
+func blame(t trace.Timer, h wait.Holder) {
+	took := t.Took()
+	t.Add(trace.Wait{Cause: trace.Network, Node: string(h.Node), Took: min(took, h.Link)})
+	t.Add(trace.Wait{Cause: trace.Replica, Node: string(h.Node), Took: took - h.Link})
 }
 
 // ErrFencedWait is the error of a wait that Fence has ended.

@@ -1,6 +1,7 @@
 package insync
 
 import (
+	"math"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -12,9 +13,10 @@ import (
 // refused, or it is about to be proposed.
 type required struct {
 	acked cluster.LSN
-	heard bool      // it has sent an acknowledgement in this term
-	lacks bool      // see FindLacking
-	since time.Time // its last sign of progress; zero while it lacks nothing
+	heard bool          // it has sent an acknowledgement in this term
+	lacks bool          // see FindLacking
+	since time.Time     // its last sign of progress; zero while it lacks nothing
+	link  time.Duration // see wait.Holder
 	// growing means that the member has caught up and is on its way into the set. It has yet to be
 	// proposed, or to be proposed again if that was refused.
 	growing bool
@@ -196,6 +198,14 @@ func (g *Term) Describe(m *health.Member, now time.Time) {
 	r := g.required[m.MemberID]
 	m.Required, m.Recalled = r != nil, g.sidelined[m.MemberID].recalled
 	m.Out, m.Gone = g.absenceLocked(m.MemberID), g.gone[m.MemberID]
+	if r != nil {
+		if r.link = m.Link.RoundTrip; m.Link.Silent || m.Gone {
+			r.link = math.MaxInt64
+		}
+		if g.last.Node == m.Node {
+			g.last.Link = r.link
+		}
+	}
 	switch {
 	case r == nil:
 	case r.acked >= end:

@@ -58,6 +58,7 @@ type Term struct {
 	sidelined map[cluster.MemberID]absence   // see sideline.go
 	slowFor   any                            // the sync that WriteLimit is for; nil without one
 	waiters   wait.LSNHeap                   // requests that wait for the commit point
+	last      wait.Holder                    // the replica that is furthest behind
 	spare     sync.Pool                      // of *wait.Waiter
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -22,6 +23,7 @@ func (sh *Shared) Need(ctx context.Context, g feature.Gate, what string) error {
 	if sh.Has(g) {
 		return nil
 	}
+	defer trace.Begin(ctx).End(trace.Primary)
 	waiting, cancel := context.WithTimeout(ctx, sh.RequestTimeout(false))
 	defer cancel()
 	var v cluster.View

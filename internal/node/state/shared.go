@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
@@ -161,6 +162,7 @@ func (sh *Shared) WaitServing(ctx context.Context, s *Ownership) error {
 	if sh.Serving.Load() != s {
 		return nil
 	}
+	defer trace.Begin(ctx).End(trace.Primary)
 	select {
 	case <-moved:
 		return nil

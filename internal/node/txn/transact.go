@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -109,7 +110,9 @@ func (svc *Service) Transact(
 		wrote, refused = tx.writes.addKeysTo(wrote), refused || namesAKey(tx.spoiled())
 		if shift = tx.shift; id.N >= quickRuns {
 			pause = wait.Double(pause, time.Millisecond, maxPause)
-			if err := svc.Tasks.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
+			pausing := trace.Begin(ctx)
+			err := svc.Tasks.Sleep(ctx, pause/2+rand.N(pause/2))
+			if pausing.End(trace.Lock); err != nil {
 				return cluster.Version{}, err
 			}
 		}

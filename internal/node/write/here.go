@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/trace"
 )
 
 // writeHere carries out operations on this node as primary.
@@ -29,7 +30,9 @@ func (srv *Server) writeHere(
 		return cluster.Version{}, errUnheard
 	}
 	if l := r.WriteLimit.Load(); l != nil {
-		if err := l.Wait(ctx, opsSize(ops)); err != nil {
+		throttled := trace.Begin(ctx)
+		err := l.Wait(ctx, opsSize(ops))
+		if throttled.End(trace.Replica); err != nil {
 			return cluster.Version{}, err
 		}
 	}
@@ -61,6 +64,7 @@ func (srv *Server) enoughMembers(ctx context.Context, r *insync.Term) error {
 	if srv.cfg.Enough(r.Copies(srv.cfg.Hosted)) {
 		return nil
 	}
+	defer trace.Begin(ctx).End(trace.Replica)
 	need := srv.cfg.Need()
 	wctx, cancel := srv.cfg.WithTimeout(ctx, srv.cfg.Lease())
 	defer cancel()

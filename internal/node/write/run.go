@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/trace"
 )
 
 // This file is where writes meet the conflict table. Within one group, the commit of a run is a
@@ -40,7 +41,12 @@ func (srv *Server) appendInTurn(
 	ctx context.Context, r *insync.Term, ops []request.Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	for {
-		if lsn, seen, err = srv.appendOps(ctx, r, ops, sc); err != errWaits {
+		var appending trace.Timer
+		if srv.disk != nil { // the store holds writers up while its disk is behind
+			appending = trace.Begin(ctx)
+		}
+		lsn, seen, err = srv.appendOps(ctx, r, ops, sc)
+		if appending.End(trace.Disk); err != errWaits {
 			break
 		}
 		if err = srv.table.Await(ctx, sc.wait); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/trace"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -199,6 +200,7 @@ func (c *call) again(ctx context.Context, v cluster.Version, err error) (bool, e
 	if !again || c.srv.isLasting(err) {
 		return false, err
 	}
+	defer trace.Begin(ctx).End(trace.Primary)
 	if why := c.srv.tasks.Sleep(ctx, c.pause); why != nil {
 		return false, also(err, why)
 	}

@@ -1,0 +1,145 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/internal/trace"
+)
+
+// Call describes a call of a Node that has ended, for Options.Trace. It belongs to the receiver.
+type Call struct {
+	// Op is the name of the method, such as "Get" or "Transact". The reads and writes within a
+	// transaction are part of its Call.
+	Op string
+	// Key is the key or the prefix. Of several keys it is the first. It may be empty.
+	Key   []byte
+	Began time.Time
+	// Took includes the caller's own time in a function or in the loop over a scan.
+	Took time.Duration
+	// Runs is how often the function of a transaction or an Update has run. More than one run means
+	// conflicts or a failover.
+	Runs int
+	// Waits says where the time went, with the longest first. It includes the waits at the nodes
+	// that the call was forwarded to. The rest of Took was work, which includes reading from a
+	// disk. A call that asks several groups waits for them at once, so the sum may exceed Took.
+	Waits []Wait
+	// Err is the store's error, and nil if the caller's own function has failed. Its text may
+	// contain keys. Failure never does: it is the error's kind, as in RequestStats.Errors.
+	Err     error
+	Failure string
+}
+
+// Wait is the time that a call has waited for one cause on one node.
+type Wait struct {
+	For  WaitCause
+	Node string
+	Took time.Duration
+}
+
+// WaitCause is what a call has waited for. Later releases may add causes.
+type WaitCause string
+
+const (
+	// WaitPrimary means that no primary has served the key: a failover, a hand-over or a split was
+	// under way. Wait.Node is the node that has waited.
+	WaitPrimary WaitCause = "primary"
+	// WaitLock means that a transaction, a snapshot or another Update has held a key.
+	WaitLock WaitCause = "lock"
+	// WaitDisk is the time that the primary has taken to store a write on its own disk.
+	WaitDisk WaitCause = "disk"
+	// WaitReplica is the further time that the slowest replica has taken to store a write. The way
+	// there and back counts for WaitNetwork, so the replica's disk was slow, or its processors. If
+	// Wait.Node is the primary itself, it has waited for a replica to catch up.
+	WaitReplica WaitCause = "replica"
+	// WaitNetwork is the way to another node and back. For a forwarded request it includes the work
+	// at that node, and all the time if no answer came. For a replica it is the last round trip
+	// that package kvhost has measured.
+	WaitNetwork WaitCause = "network"
+)
+
+var waitCauses = [...]WaitCause{
+	trace.Primary: WaitPrimary, trace.Lock: WaitLock, trace.Disk: WaitDisk,
+	trace.Replica: WaitReplica, trace.Network: WaitNetwork,
+}
+
+// tracing is a call that Options.Trace is going to see. It is nil if there is no such hook.
+type tracing struct {
+	node  *Node
+	ctx   context.Context // the caller's
+	call  Call
+	key   atomic.Pointer[[]byte]
+	waits trace.Waits
+}
+
+// traced begins to trace a call. It and the methods of tracing are small enough to be inlined.
+func (n *Node) traced(ctx context.Context, op string, key []byte) (context.Context, *tracing) {
+	if n.trace == nil {
+		return ctx, nil
+	}
+	return n.beginTrace(ctx, op, key)
+}
+
+func (n *Node) beginTrace(ctx context.Context, op string, key []byte) (context.Context, *tracing) {
+	t := &tracing{node: n, ctx: ctx, call: Call{Op: op, Began: time.Now()}}
+	t.uses(key)
+	return trace.With(ctx, &t.waits), t
+}
+
+// uses notes the call's first key.
+func (t *tracing) uses(key []byte) {
+	if t != nil {
+		t.keep(key)
+	}
+}
+
+func (t *tracing) keep(key []byte) {
+	if len(key) > 0 && t.key.Load() == nil {
+		t.key.Store(new(bytes.Clone(key[:min(len(key), MaxKeySize)])))
+	}
+}
+
+func firstOf(keys [][]byte) []byte {
+	if len(keys) == 0 {
+		return nil
+	}
+	return keys[0]
+}
+
+// runs counts a run of the caller's function.
+func (t *tracing) runs() {
+	if t != nil {
+		t.call.Runs++
+	}
+}
+
+// end calls the hook. err is as the inner packages return it.
+func (t *tracing) end(err error) {
+	if t != nil {
+		t.report(err)
+	}
+}
+
+func (t *tracing) report(err error) {
+	c := t.call
+	if c.Took = time.Since(c.Began); err != nil {
+		c.Err, c.Failure = t.node.failed(err), errorKinds[kindOf(err)].name
+	}
+	if key := t.key.Load(); key != nil {
+		c.Key = *key
+	}
+	var named trace.Waits // so that the waits on this node add up, whoever has noted them
+	for _, w := range t.waits.List() {
+		w.Node = cmp.Or(w.Node, t.node.id)
+		named.Add(w)
+	}
+	for _, w := range named.List() {
+		c.Waits = append(c.Waits, Wait{waitCauses[w.Cause], w.Node, w.Took})
+	}
+	slices.SortStableFunc(c.Waits, func(a, b Wait) int { return cmp.Compare(b.Took, a.Took) })
+	t.node.trace(t.ctx, c)
+}
