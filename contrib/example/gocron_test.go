@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/contrib/kvgocron"
+	"github.com/hessonite/kv/kvtest"
 )
 
 // interval is longer than a failover, so the time of a run tells which one it is.
@@ -79,6 +82,46 @@ func TestLockerLetsNoRunsOverlap(t *testing.T) {
 		is(t, long.Unlock(ctx), nil)
 		time.Sleep(time.Second)
 		is(t, result(b.Lock(ctx, "job")).of(t).Unlock(ctx), nil)
+	})
+}
+
+// Even with a tolerance of half a day, a run by hand does not stand in for the scheduled one.
+func TestARunByHandLeavesTheScheduleAlone(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		n := kvtest.NewGroup(t, 1).Node(0)
+		tonight := gocron.WithStartAt(gocron.WithStartDateTime(time.Now().Add(90 * time.Second)))
+		var runs atomic.Int64
+		var job gocron.Job
+		for range 3 {
+			locker := kvgocron.NewLocker(n, "shop", 12*time.Hour)
+			s := result(gocron.NewScheduler(gocron.WithDistributedLocker(locker))).of(t)
+			defer s.Shutdown()
+			count := gocron.NewTask(func() { runs.Add(1) })
+			job = result(s.NewJob(gocron.DurationJob(24*time.Hour), count, tonight)).of(t)
+			s.Start()
+		}
+		is(t, job.RunNow(), nil)
+		time.Sleep(time.Second)
+		equal(t, "runs by hand", runs.Swap(0), 1)
+		time.Sleep(90 * time.Second)
+		equal(t, "scheduled runs", runs.Load(), 1)
+	})
+}
+
+// The runs that were due in an outage do not pile up, and the schedule goes on after it.
+func TestLockerInAnOutage(t *testing.T) {
+	onSplit(t, func(t *testing.T, c *split) {
+		c.outage()
+		for _, h := range c.hosts {
+			defer result(withLocker(h)).of(t)()
+		}
+		time.Sleep(40 * time.Second)
+		c.SetQuorum(true)
+		time.Sleep(10 * time.Second)
+		count := result(c.Node(1).Get(t.Context(), []byte("runs/locker"))).of(t)
+		if runs := result(strconv.Atoi(string(count))).of(t); runs < 5 || runs > 13 {
+			t.Errorf("%d runs in the ten seconds after the outage", runs)
+		}
 	})
 }
 

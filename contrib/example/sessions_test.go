@@ -132,6 +132,32 @@ func TestSCSIterates(t *testing.T) {
 	})
 }
 
+// The README warns of this bug of scs, and gives the way around it. If the first half fails, scs
+// has mended it: drop the warning.
+func TestSCSIteratesOverHashedTokens(t *testing.T) {
+	manager := scsManagers()
+	onSplit(t, func(t *testing.T, c *split) {
+		sessions, b := manager(c.hosts[0]), newBrowser()
+		sessions.HashTokenInStore = true
+		service := countVisits(sessions)
+		b.get(service, "/")
+		is(t, sessions.Iterate(t.Context(), sessions.Destroy), nil)
+		_, body := b.get(service, "/")
+		equal(t, "answer after Destroy", body, "visit 2")
+
+		is(t, endAll(t.Context(), sessions), nil)
+		_, body = b.get(service, "/")
+		equal(t, "answer after Delete", body, "visit 1")
+	})
+}
+
+func endAll(ctx context.Context, sessions *scs.SessionManager) error {
+	err := sessions.Iterate(ctx, func(ctx context.Context) error {
+		return sessions.Store.Delete(sessions.Token(ctx))
+	})
+	return err
+}
+
 func TestFiberContract(t *testing.T) {
 	onSplit(t, func(t *testing.T, c *split) {
 		a, b := kvfiber.New(c.Node(1), "{app}"), kvfiber.New(c.Node(4), "{app}")

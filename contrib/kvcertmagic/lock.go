@@ -24,6 +24,9 @@ type turn struct {
 
 // Lock waits until it has the lock with that name, or ctx ends. The lock is renewed until Unlock.
 func (s *Storage) Lock(ctx context.Context, name string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	t, mine := s.beginTurn(name)
 	for !mine {
 		select {
@@ -40,6 +43,9 @@ func (s *Storage) Lock(ctx context.Context, name string) error {
 
 // TryLock takes the lock with that name if it is free, and reports whether it has.
 func (s *Storage) TryLock(ctx context.Context, name string) (bool, error) {
+	if err := ctx.Err(); err != nil {
+		return false, err
+	}
 	t, mine := s.beginTurn(name)
 	if !mine {
 		return false, nil

@@ -29,6 +29,8 @@ const (
 type Storage struct {
 	node   *kv.Node
 	prefix string
+	// The gates are for calls within handshakes: those that certmagic needs, and the others.
+	needed, optional *adapt.Gate
 
 	mu    sync.Mutex
 	turns map[string]*turn // by the name of the lock
@@ -43,7 +45,10 @@ var _ interface {
 // New returns a storage. All storages of a cluster that have the same name share their files and
 // locks.
 func New(n *kv.Node, name string) *Storage {
-	return &Storage{node: n, prefix: adapt.Prefix("certmagic", name), turns: map[string]*turn{}}
+	return &Storage{
+		node: n, prefix: adapt.Prefix("certmagic", name), turns: map[string]*turn{},
+		needed: adapt.NewGate(n), optional: adapt.NewBriefGate(n, briefWait),
+	}
 }
 
 // String names the storage in certmagic's log.
@@ -66,11 +71,19 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	if slices.Equal(s.file(key), s.dir(key)) {
 		return fmt.Errorf("%w: a file needs a name", kv.ErrInvalid)
 	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	header := binary.BigEndian.AppendUint64([]byte{format}, uint64(time.Now().UnixNano()))
+	set := func(ctx context.Context) error { // Once makes the node repeat it until the deadline
+		return s.node.Set(ctx, s.file(key), append(header, value...), kv.Once(kv.NewRequestID()))
+	}
+	if inHandshake(ctx) && isStaple(key) {
+		return s.optional.Write(ctx, s.file(key), set)
+	}
 	ctx, cancel := adapt.Bound(ctx)
 	defer cancel()
-	header := binary.BigEndian.AppendUint64([]byte{format}, uint64(time.Now().UnixNano()))
-	// Once makes the node repeat the write until the deadline.
-	return s.node.Set(ctx, s.file(key), append(header, value...), kv.Once(kv.NewRequestID()))
+	return set(ctx)
 }
 
 // Load returns the content of a file. If there is none, the error matches fs.ErrNotExist.
@@ -81,10 +94,19 @@ func (s *Storage) Load(ctx context.Context, key string) ([]byte, error) {
 
 func (s *Storage) read(ctx context.Context, key string) (_ []byte, modified time.Time, _ error) {
 	var value []byte
-	err := adapt.Retry(ctx, func(ctx context.Context) (err error) {
+	get := func(ctx context.Context) (err error) {
 		value, err = s.node.Get(ctx, s.file(key), kv.Linearizable())
 		return err
-	})
+	}
+	var err error
+	switch {
+	case !inHandshake(ctx):
+		err = adapt.Retry(ctx, get)
+	case isStaple(key):
+		err = s.optional.Read(ctx, s.file(key), get)
+	default:
+		err = s.needed.Read(ctx, s.file(key), get)
+	}
 	switch {
 	case errors.Is(err, kv.ErrNotFound):
 		return nil, time.Time{}, notExist("read", key)
@@ -108,7 +130,18 @@ func (s *Storage) Delete(ctx context.Context, key string) error {
 }
 
 // Exists reports whether there is a file or a directory. It returns false if it cannot tell.
+//
+// The exception is a certificate's file within a handshake, which then counts as there, as it does
+// in certmagic's FileStorage. So certmagic serves the certificate that it has, and renews it in the
+// background. Otherwise it would make the handshake wait for a new one.
 func (s *Storage) Exists(ctx context.Context, key string) bool {
+	if inHandshake(ctx) && isOfCertificate(key) {
+		err := s.optional.Read(ctx, s.file(key), func(ctx context.Context) error {
+			_, err := s.node.Get(ctx, s.file(key), kv.Linearizable())
+			return err
+		})
+		return !errors.Is(err, kv.ErrNotFound)
+	}
 	_, err := s.Stat(ctx, key)
 	return err == nil
 }

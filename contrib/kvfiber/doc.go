@@ -3,7 +3,7 @@
 //	app.Use(session.New(session.Config{Storage: kvfiber.New(h.Node(), "sessions")}))
 //
 // Reads are linearizable. A call waits through a failover. If its context has no deadline, it ends
-// after 30 seconds at the latest.
+// after 30 seconds at the latest. Once an outage is known, calls fail at once until it is over.
 //
 // A value is stored under "fiber/NAME/KEY".
 package kvfiber

@@ -13,12 +13,15 @@ import (
 // value that they are given, so Fiber may reuse its buffers.
 type Storage struct {
 	node   *kv.Node
+	gate   *adapt.Gate
 	prefix string
 }
 
 // New returns a storage. All storages of a cluster that have the same name share their keys. Give
 // each middleware a name of its own.
-func New(n *kv.Node, name string) *Storage { return &Storage{n, adapt.Prefix("fiber", name)} }
+func New(n *kv.Node, name string) *Storage {
+	return &Storage{n, adapt.NewGate(n), adapt.Prefix("fiber", name)}
+}
 
 func (s *Storage) key(key string) []byte { return []byte(s.prefix + key) }
 
@@ -30,9 +33,12 @@ func (s *Storage) GetWithContext(ctx context.Context, key string) ([]byte, error
 	if !s.fits(key) {
 		return nil, nil
 	}
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	value, err := s.node.Get(ctx, s.key(key), kv.Linearizable())
+	var value []byte
+	stored := s.key(key)
+	err := s.gate.Read(ctx, stored, func(ctx context.Context) (err error) {
+		value, err = s.node.Get(ctx, stored, kv.Linearizable())
+		return err
+	})
 	if errors.Is(err, kv.ErrNotFound) {
 		return nil, nil
 	}
@@ -50,12 +56,13 @@ func (s *Storage) SetWithContext(
 	if ttl < 0 {
 		return s.DeleteWithContext(ctx, key)
 	}
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	if ttl == 0 {
-		return s.node.Set(ctx, s.key(key), value)
-	}
-	return s.node.Set(ctx, s.key(key), value, kv.TTL(ttl))
+	stored := s.key(key)
+	return s.gate.Write(ctx, stored, func(ctx context.Context) error {
+		if ttl == 0 {
+			return s.node.Set(ctx, stored, value)
+		}
+		return s.node.Set(ctx, stored, value, kv.TTL(ttl))
+	})
 }
 
 // DeleteWithContext deletes the value of a key, if it has one.
@@ -63,14 +70,18 @@ func (s *Storage) DeleteWithContext(ctx context.Context, key string) error {
 	if !s.fits(key) {
 		return nil
 	}
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	return s.node.Delete(ctx, s.key(key))
+	stored := s.key(key)
+	return s.gate.Write(ctx, stored, func(ctx context.Context) error {
+		return s.node.Delete(ctx, stored)
+	})
 }
 
 // ResetWithContext deletes all keys of this name, and no others. What is set meanwhile may stay.
 // After an error some keys may be left: call it again.
 func (s *Storage) ResetWithContext(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	ctx, cancel := adapt.Bound(ctx)
 	defer cancel()
 	_, err := s.node.DeletePrefix(ctx, []byte(s.prefix))

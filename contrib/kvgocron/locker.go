@@ -20,6 +20,9 @@ var ErrTaken = errors.New("kvgocron: the run is taken")
 
 const (
 	defaultTolerance = 500 * time.Millisecond
+	// maxTolerance keeps a run by hand from standing in for a scheduled run that is hours away.
+	// gocron does not tell a locker which kind it asks for.
+	maxTolerance = time.Minute
 	// remember is how long the store knows of a run beyond the tolerance. It covers a call that
 	// waits until its deadline, on a host whose clock is as much behind.
 	remember = 2 * adapt.Timeout
@@ -37,18 +40,22 @@ var _ gocron.Locker = (*Locker)(nil)
 // NewLocker returns a locker. All lockers of a cluster that have the same name share their jobs.
 //
 // Timers that fire less than tolerance apart, each by its own host's clock, are for the same run.
-// Choose half of the shortest interval between two runs of a job. Zero or less counts as half a
-// second.
+// So is a run by hand within that time. Choose five seconds, or half of the shortest interval
+// between two runs of a job if that is less. Zero or less counts as half a second, and more than a
+// minute as a minute.
 func NewLocker(n *kv.Node, name string, tolerance time.Duration) *Locker {
 	if tolerance <= 0 {
 		tolerance = defaultTolerance
 	}
-	return &Locker{n, adapt.Prefix("gocron", name), tolerance}
+	return &Locker{n, adapt.Prefix("gocron", name), min(tolerance, maxTolerance)}
 }
 
 // Lock takes the run of a job that is due now, or fails with ErrTaken. It waits through a failover.
 // If ctx has no deadline, it ends after 30 seconds at the latest.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	due := time.Now()
 	ctx, cancel := adapt.Bound(ctx)
 	defer cancel()

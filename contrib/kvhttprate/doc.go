@@ -8,6 +8,7 @@
 // let one request too many pass, and a limiter handles one request at a time.
 //
 // A call waits through a failover, and ends after 30 seconds at the latest.
+// Once an outage is known, calls fail at once until it is over.
 //
 // A count is stored under "httprate/NAME/{DIGEST}/LENGTH/START". DIGEST is that of the client's
 // key. The length and the Unix time of the window's start are in nanoseconds.

@@ -6,6 +6,7 @@
 //
 // The limit is exact, also in a failover. A window begins with a client's first request. A call
 // waits through a failover. If its context has no deadline, it ends after 30 seconds at the latest.
+// Once an outage is known, calls fail at once until it is over.
 //
 // A count is stored under "limiter/NAME/DIGEST". DIGEST is that of the client's key.
 package kvlimiter

@@ -17,13 +17,16 @@ import (
 // Store implements limiter.Store. Its methods are safe for concurrent use.
 type Store struct {
 	node   *kv.Node
+	gate   *adapt.Gate
 	prefix string
 }
 
 var _ limiter.Store = (*Store)(nil)
 
 // New returns a store. All stores of a cluster that have the same name share their counts.
-func New(n *kv.Node, name string) *Store { return &Store{n, adapt.Prefix("limiter", name)} }
+func New(n *kv.Node, name string) *Store {
+	return &Store{n, adapt.NewGate(n), adapt.Prefix("limiter", name)}
+}
 
 func (s *Store) key(client string) []byte { return []byte(s.prefix + adapt.Digest(client)) }
 
@@ -42,7 +45,11 @@ func (w window) report(rate limiter.Rate) limiter.Context {
 }
 
 func (s *Store) read(ctx context.Context, key []byte) (window, error) {
-	it, err := s.node.Lookup(ctx, key)
+	var it kv.Item
+	err := s.gate.Read(ctx, key, func(ctx context.Context) (err error) {
+		it, err = s.node.Lookup(ctx, key)
+		return err
+	})
 	if errors.Is(err, kv.ErrNotFound) {
 		return window{}, nil
 	}
@@ -67,7 +74,7 @@ func (s *Store) Get(ctx context.Context, key string, rate limiter.Rate) (limiter
 func (s *Store) Increment(
 	ctx context.Context, key string, count int64, rate limiter.Rate,
 ) (limiter.Context, error) {
-	ctx, cancel := adapt.Bound(ctx)
+	bounded, cancel := adapt.Bound(ctx) // for the read and the write together
 	defer cancel()
 	stored := s.key(key)
 	w, err := s.read(ctx, stored) // Add does not tell when the window ends
@@ -81,7 +88,11 @@ func (s *Store) Increment(
 	if rate.Period > 0 {
 		expiry = append(expiry, kv.TTL(rate.Period))
 	}
-	if w.count, err = s.node.Add(ctx, stored, count, expiry...); err != nil {
+	err = s.gate.Write(ctx, stored, func(context.Context) (err error) {
+		w.count, err = s.node.Add(bounded, stored, count, expiry...)
+		return err
+	})
+	if err != nil {
 		return limiter.Context{}, err
 	}
 	if w.end.Before(time.Now()) { // it has ended since the read, so this count is of a new one
@@ -92,8 +103,6 @@ func (s *Store) Increment(
 
 // Peek returns the state of a client, and counts nothing.
 func (s *Store) Peek(ctx context.Context, key string, rate limiter.Rate) (limiter.Context, error) {
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
 	w, err := s.read(ctx, s.key(key))
 	if err != nil {
 		return limiter.Context{}, err
@@ -103,9 +112,11 @@ func (s *Store) Peek(ctx context.Context, key string, rate limiter.Rate) (limite
 
 // Reset ends the window of a client.
 func (s *Store) Reset(ctx context.Context, key string, rate limiter.Rate) (limiter.Context, error) {
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	if err := s.node.Delete(ctx, s.key(key)); err != nil {
+	stored := s.key(key)
+	err := s.gate.Write(ctx, stored, func(ctx context.Context) error {
+		return s.node.Delete(ctx, stored)
+	})
+	if err != nil {
 		return limiter.Context{}, err
 	}
 	return window{}.report(rate), nil

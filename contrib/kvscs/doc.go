@@ -5,6 +5,10 @@
 //
 // Reads are linearizable, so a logout holds on every host at once. A call waits through a failover.
 // If its context has no deadline, it ends after 30 seconds at the latest.
+// Once an outage is known, calls fail at once until it is over.
+//
+// With HashTokenInStore, scs v2.9.0 hashes a token twice within Iterate, so Destroy there logs
+// nobody out. Call sessions.Store.Delete(sessions.Token(ctx)) in its place.
 //
 // A session is stored under "scs/NAME/TOKEN".
 package kvscs

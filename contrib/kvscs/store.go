@@ -13,11 +13,14 @@ import (
 // are safe for concurrent use.
 type Store struct {
 	node   *kv.Node
+	gate   *adapt.Gate
 	prefix string
 }
 
 // New returns a store. All stores of a cluster that have the same name share their sessions.
-func New(n *kv.Node, name string) *Store { return &Store{n, adapt.Prefix("scs", name)} }
+func New(n *kv.Node, name string) *Store {
+	return &Store{n, adapt.NewGate(n), adapt.Prefix("scs", name)}
+}
 
 func (s *Store) key(token string) []byte { return []byte(s.prefix + token) }
 
@@ -29,9 +32,11 @@ func (s *Store) FindCtx(ctx context.Context, token string) (data []byte, found b
 	if !s.fits(token) {
 		return nil, false, nil
 	}
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	data, err = s.node.Get(ctx, s.key(token), kv.Linearizable())
+	key := s.key(token)
+	err = s.gate.Read(ctx, key, func(ctx context.Context) (err error) {
+		data, err = s.node.Get(ctx, key, kv.Linearizable())
+		return err
+	})
 	if errors.Is(err, kv.ErrNotFound) {
 		return nil, false, nil
 	}
@@ -44,9 +49,10 @@ func (s *Store) CommitCtx(ctx context.Context, token string, data []byte, expiry
 	if !expiry.After(time.Now()) {
 		return s.DeleteCtx(ctx, token)
 	}
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	return s.node.Set(ctx, s.key(token), data, kv.ExpireAt(expiry))
+	key := s.key(token)
+	return s.gate.Write(ctx, key, func(ctx context.Context) error {
+		return s.node.Set(ctx, key, data, kv.ExpireAt(expiry))
+	})
 }
 
 // DeleteCtx ends a session, if there is one.
@@ -54,14 +60,18 @@ func (s *Store) DeleteCtx(ctx context.Context, token string) error {
 	if !s.fits(token) {
 		return nil
 	}
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	return s.node.Delete(ctx, s.key(token))
+	key := s.key(token)
+	return s.gate.Write(ctx, key, func(ctx context.Context) error {
+		return s.node.Delete(ctx, key)
+	})
 }
 
 // AllCtx returns the data of all sessions by their tokens. Without sessions the map is empty, and
 // not nil. It is no snapshot: a session that begins or ends meanwhile may be in it or not.
 func (s *Store) AllCtx(ctx context.Context) (map[string][]byte, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := adapt.Bound(ctx)
 	defer cancel()
 	all := map[string][]byte{}

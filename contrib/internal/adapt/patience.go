@@ -26,8 +26,12 @@ func Bound(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 // Retry calls f again while its error is that of an outage, until Bound(ctx) ends. It is for calls
-// that may be repeated, and whose failure costs more than a wait.
+// that may be repeated, and whose failure costs more than a wait. If ctx has ended, it does not
+// call f at all.
 func Retry(ctx context.Context, f func(context.Context) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	ctx, cancel := Bound(ctx)
 	defer cancel()
 	for {
