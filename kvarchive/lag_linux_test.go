@@ -102,8 +102,8 @@ func agesOfCuts(b *testing.B, s Store, dir string, from, to time.Time) (ages []t
 			m, err := readManifest(b.Context(), s, all[0].cut.object())
 			must(b, err)
 			if age := at.Sub(latest); age > 5*time.Second && !latest.IsZero() {
-				b.Logf("at %s, %v into the run, the latest cut was %v old", at.Format(time.TimeOnly),
-					at.Sub(from), age.Round(time.Second))
+				b.Logf("at %s, %v into the run, the latest cut was %v old",
+					at.Format(time.TimeOnly), at.Sub(from), age.Round(time.Second))
 			}
 			latest = m.Began
 		}

@@ -61,7 +61,10 @@ func TestHostsShareTheJobs(t *testing.T) {
 func TestABusyConsumerHoldsNoJobUp(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[int]("q", Options{})
-		work(n, q, 1, func(ctx context.Context, _ *Job[int]) error { <-ctx.Done(); return ctx.Err() })
+		work(n, q, 1, func(ctx context.Context, _ *Job[int]) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
 		put(t, n, q, 0)
 		time.Sleep(time.Second)
 		for i := range 3 * headSize {
@@ -75,7 +78,8 @@ func TestABusyConsumerHoldsNoJobUp(t *testing.T) {
 		})
 		time.Sleep(20 * time.Second)
 		if started.Load() != 3*headSize || overtaken.Load() > 100 {
-			t.Fatalf("%d jobs have started, one of them %d places late", started.Load(), overtaken.Load())
+			t.Fatalf("%d jobs have started, one of them %d places late",
+				started.Load(), overtaken.Load())
 		}
 	})
 }

@@ -103,7 +103,8 @@ func TestJobsStartWhenTheyAreDue(t *testing.T) {
 
 func TestFailuresAndDeadJobs(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		q, d := New[string]("q", Options{Tries: 4, Backoff: steady, Timeout: time.Second}), newDiary()
+		q := New[string]("q", Options{Tries: 4, Backoff: steady, Timeout: time.Second})
+		d := newDiary()
 		put(t, n, New[int]("q", Options{}), 7)
 		put(t, n, q, "hopeless")
 		put(t, n, q, "bad")
@@ -249,7 +250,8 @@ func TestWorkEndsWithTheNode(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		})
-		if !errors.Is(err, kv.ErrClosed) || !errors.Is(q.Work(t.Context(), n, 0, nil), kv.ErrInvalid) {
+		if !errors.Is(err, kv.ErrClosed) ||
+			!errors.Is(q.Work(t.Context(), n, 0, nil), kv.ErrInvalid) {
 			t.Fatal(err)
 		}
 	})

@@ -45,7 +45,8 @@ const maxEvery = 50 * 365 * 24 * time.Hour
 // left out. A name follows the rule for that of a queue.
 func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedule, v T) error {
 	if !validName.MatchString(name) || s.Every < time.Millisecond || s.Every > maxEvery {
-		return fmt.Errorf("%w: Repeat needs a name, and a period from 1 ms to 50 years", kv.ErrInvalid)
+		return fmt.Errorf("%w: Repeat needs a name, and a period from 1 ms to 50 years",
+			kv.ErrInvalid)
 	}
 	data, err := q.encode(v)
 	if err != nil {

@@ -56,7 +56,8 @@ func (q *Queue[T]) try(
 	e, known := decodeEntry(c.raw)
 	j := &Job[T]{ID: idOf(c.token), Try: e.Failed + 1, Last: e.Failed+1 >= q.options.Tries,
 		Period: e.Period, queue: q.queue, token: c.token}
-	end.err, end.plain = errors.New("the job has ended its goroutine"), len(e.Unique)+len(e.Schedule) == 0
+	end.err = errors.New("the job has ended its goroutine")
+	end.plain = len(e.Unique)+len(e.Schedule) == 0
 	defer func() {
 		if end.calledDone = j.done.Load(); end.calledDone && end.err == nil {
 			end.err = errNotCommitted // if it has, settling finds no job

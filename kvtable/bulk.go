@@ -35,6 +35,13 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 	} else if q.Prefix.IsZero() && q.From.IsZero() && q.To.IsZero() {
 		return 0, fmt.Errorf("%w: DeleteAll needs a Prefix, From or To", kv.ErrInvalid)
 	}
+	remove := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
+		match, err := matches(s, whole, rec)
+		if match {
+			t.remove(tx, s, rec)
+		}
+		return match, err
+	}
 	for left := whole; q.Limit == 0 || deleted < q.Limit; {
 		size := readAtOnce * 2
 		if q.Limit > 0 {
@@ -44,13 +51,7 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 		if err != nil || len(ids) == 0 {
 			return deleted, err
 		}
-		passed, count, err := t.step(ctx, n, ids, func(tx *kv.Tx, s schema, rec *record) (bool, error) {
-			match, err := matches(s, whole, rec)
-			if match {
-				t.remove(tx, s, rec)
-			}
-			return match, err
-		})
+		passed, count, err := t.step(ctx, n, ids, remove)
 		if deleted += count; err != nil {
 			return deleted, err
 		}
@@ -85,21 +86,23 @@ func nextHits(
 // It works in small transactions. After an error, call it again.
 func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err error) {
 	err = eachStep(ctx, n, t.keys.records(), func(ids []Key) (int, error) {
-		passed, count, err := t.step(ctx, n, ids, func(tx *kv.Tx, _ schema, rec *record) (bool, error) {
-			if rec.version >= t.options.Version {
-				return false, nil
-			}
-			v, err := t.decode(rec)
-			if err == nil {
-				err = t.checkKeys(schema{}, rec, v)
-			}
-			if err != nil {
-				return false, err
-			}
-			return true, t.Put(tx, v)
-		})
+		passed, count, err := t.step(ctx, n, ids, t.rewrite)
 		rewritten += count
 		return passed, err
 	})
 	return rewritten, err
+}
+
+func (t *Table[T]) rewrite(tx *kv.Tx, _ schema, rec *record) (bool, error) {
+	if rec.version >= t.options.Version {
+		return false, nil
+	}
+	v, err := t.decode(rec)
+	if err == nil {
+		err = t.checkKeys(schema{}, rec, v)
+	}
+	if err != nil {
+		return false, err
+	}
+	return true, t.Put(tx, v)
 }

@@ -20,7 +20,9 @@ type User struct {
 var (
 	users    = kvtable.New("users", func(u User) kvtable.Key { return kvtable.K(u.Team, u.ID) })
 	byEmail  = users.Unique("email", func(u User) kvtable.Key { return kvtable.K(u.Email) })
-	byJoined = users.Index("joined", func(u User) kvtable.Key { return kvtable.K(u.Team, u.Joined) })
+	byJoined = users.Index("joined", func(u User) kvtable.Key {
+		return kvtable.K(u.Team, u.Joined)
+	})
 )
 
 func Example() {

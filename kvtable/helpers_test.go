@@ -74,7 +74,8 @@ func put[T any](t testing.TB, n *kv.Node, table *Table[T], values ...T) error {
 
 func manyUsers(count int) (all []user) {
 	for i := range count {
-		all = append(all, user{ID: fmt.Sprintf("u%05d", i), Email: fmt.Sprint(i, "@x"), Age: i % 90})
+		id := fmt.Sprintf("u%05d", i)
+		all = append(all, user{ID: id, Email: fmt.Sprint(i, "@x"), Age: i % 90})
 	}
 	return all
 }
@@ -110,4 +111,9 @@ func countKeys(t *testing.T, n *kv.Node, prefix string) int {
 	count, err := n.Count(t.Context(), []byte(prefix))
 	must(t, err)
 	return count
+}
+
+// countEntries counts the entries and claims of all indexes of the table "users".
+func countEntries(t *testing.T, n *kv.Node) int {
+	return countKeys(t, n, "kvtable/users/i/") + countKeys(t, n, "kvtable/users/u/")
 }

@@ -104,7 +104,8 @@ func appendPart(b []byte, part any) []byte {
 		return hex.AppendEncode(append(b, tagged, tagUUID), id[:])
 	case v.CanConvert(reflect.TypeFor[time.Time]()):
 		t := v.Convert(reflect.TypeFor[time.Time]()).Interface().(time.Time).UTC()
-		b = appendInteger(append(b, tagged, tagTime), t.Year() < 0, uint64(max(t.Year(), -t.Year())))
+		year := t.Year()
+		b = appendInteger(append(b, tagged, tagTime), year < 0, uint64(max(year, -year)))
 		return t.AppendFormat(b, timeOfYear)
 	}
 	panic(fmt.Sprintf("kvtable: a key cannot have a part of type %T", part))

@@ -77,8 +77,8 @@ func (t *Table[T]) checkKeys(s schema, rec *record, v T) error {
 		stored := s.named(x.name)
 		in := rec.in(stored.Number)
 		if stored.kept() && in != nil && !in.marked && !slices.Equal(in.keys, x.keysOf(v)) {
-			return fmt.Errorf("%w: record %q of table %q has %q in index %q, and would get %q; give "+
-				"a changed index a new name, or call Check if a raw write has changed the record",
+			return fmt.Errorf("%w: record %q of table %q has %q in index %q, and would get %q; "+
+				"give a changed index a new name, or call Check after a raw write to the record",
 				ErrSchema, rec.id, t.name, in.keys, x.name, x.keysOf(v))
 		}
 	}
@@ -219,8 +219,8 @@ func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error
 		} else if x.Dropped {
 			return t.clear(ctx, n, x)
 		}
-		if err := t.advance(ctx, n, x, storedIndex{Name: name, Number: x.Number, Dropped: true}); err !=
-			nil {
+		dropped := storedIndex{Name: name, Number: x.Number, Dropped: true}
+		if err := t.advance(ctx, n, x, dropped); err != nil {
 			return err
 		}
 	}
@@ -230,7 +230,8 @@ func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error
 // may register a new index with the same name.
 func (t *Table[T]) clear(ctx context.Context, n *kv.Node, x storedIndex) error {
 	replaced := errors.New("the index was registered again")
-	for _, base := range []string{t.keys.entries(x.Name), t.keys.claims(x.Name), t.keys.marks(x.Name)} {
+	bases := []string{t.keys.entries(x.Name), t.keys.claims(x.Name), t.keys.marks(x.Name)}
+	for _, base := range bases {
 		if err := eachStep(ctx, n, base, func(keys []Key) (int, error) {
 			return len(keys), transact(ctx, n, func(tx *kv.Tx) error {
 				if now, err := t.storedIndex(tx, x.Name); now != x {

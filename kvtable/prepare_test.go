@@ -59,8 +59,8 @@ func TestWritersThatLackAnIndex(t *testing.T) {
 		old, users := New("users", userID), New("users", userID)
 		byAge := users.Index("age", age)
 		withoutSweeper(t, n, users)
-		must(t, put(t, n, users, user{ID: "a", Age: 1}, user{ID: "b", Age: 2}, user{ID: "c", Age: 3},
-			user{ID: "d", Age: 4}))
+		must(t, put(t, n, users, user{ID: "a", Age: 1}, user{ID: "b", Age: 2},
+			user{ID: "c", Age: 3}, user{ID: "d", Age: 4}))
 		must(t, put(t, n, old, user{ID: "a", Age: 9}, user{ID: "c", Age: 3}, user{ID: "e", Age: 0}))
 		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { return old.Delete(tx, K("d")) }))
 		for limit := range 4 {
@@ -104,7 +104,7 @@ func TestAnIndexBecomesUniqueAndIsDropped(t *testing.T) {
 		must(t, put(t, n, unique, user{ID: "d", Email: "2"}))
 		_, err := byEmail.List(n.Reader(ctx), Query{})
 		is(t, err, ErrBuilding)
-		if left := countKeys(t, n, "kvtable/users/i/") + countKeys(t, n, "kvtable/users/u/"); left > 0 {
+		if left := countEntries(t, n); left > 0 {
 			t.Errorf("%d entries are left", left)
 		}
 		must(t, plain.Prepare(ctx, n)) // a still has the keys of the dropped index

@@ -50,7 +50,9 @@ type parsedSchema struct {
 	schema
 }
 
-func (t *Table[T]) schemaBeside(key []byte) []byte { return t.schemas[cluster.KeySlot(key).Shard()] }
+func (t *Table[T]) schemaBeside(key []byte) []byte {
+	return t.schemas[cluster.KeySlot(key).Shard()]
+}
 
 // parseSchema returns a schema that the caller must not change.
 func (t *Table[T]) parseSchema(it kv.Item) (schema, error) {

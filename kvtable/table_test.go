@@ -32,7 +32,8 @@ func TestWritesKeepTheIndexes(t *testing.T) {
 			is(t, users.Put(tx, user{ID: "c\xff"}), kv.ErrInvalid)
 			is(t, users.Put(tx, user{ID: "c", Tags: []string{"\xff"}}), kv.ErrInvalid)
 			is(t, users.Put(tx, user{ID: strings.Repeat("c", MaxKeySize)}), kv.ErrTooLarge)
-			is(t, users.Put(tx, user{ID: "c", Email: strings.Repeat("c", MaxKeySize)}), kv.ErrTooLarge)
+			long := strings.Repeat("c", MaxKeySize)
+			is(t, users.Put(tx, user{ID: "c", Email: long}), kv.ErrTooLarge)
 			if tx.Room().Writes != room {
 				t.Error("a call that failed has written")
 			}
@@ -50,7 +51,7 @@ func TestWritesKeepTheIndexes(t *testing.T) {
 		}
 		_, err := users.Get(n.Reader(ctx), K("a"))
 		is(t, err, kv.ErrNotFound)
-		if got := countKeys(t, n, "kvtable/users/i/") + countKeys(t, n, "kvtable/users/u/"); got != 8 {
+		if got := countEntries(t, n); got != 8 {
 			t.Errorf("%d entries and claims, want 8", got)
 		}
 	})
@@ -74,8 +75,11 @@ func TestQueriesStayInTheirBounds(t *testing.T) {
 		lists(t, n, x, Query{Prefix: ann, After: forge("\x00")}, "1", "2", "3", "4")
 		lists(t, n, x, Query{Prefix: ann, After: forge("\xff"), Reverse: true}, "4", "3", "2", "1")
 		r := n.Reader(t.Context())
-		for q, want := range map[Query]error{{After: "?"}: kv.ErrInvalid, {Limit: -1}: kv.ErrInvalid,
-			{Limit: MaxLimit + 1}: kv.ErrTooLarge, {After: strings.Repeat("A", 1<<20)}: kv.ErrTooLarge} {
+		for q, want := range map[Query]error{
+			{After: "?"}: kv.ErrInvalid, {Limit: -1}: kv.ErrInvalid,
+			{Limit: MaxLimit + 1}:               kv.ErrTooLarge,
+			{After: strings.Repeat("A", 1<<20)}: kv.ErrTooLarge,
+		} {
 			_, err := x.List(r, q)
 			is(t, err, want)
 		}
@@ -140,7 +144,8 @@ func (textCodec) Decode(b []byte) (u user, err error) {
 func TestVersions(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		ctx := t.Context()
-		must(t, put(t, n, New("users", userID, Options[user]{Codec: textCodec{}}), manyUsers(300)...))
+		asText := New("users", userID, Options[user]{Codec: textCodec{}})
+		must(t, put(t, n, asText, manyUsers(300)...))
 		_, err := New("users", userID).Get(n.Reader(ctx), K("u00007"))
 		is(t, err, ErrSchema)
 		users := New("users", userID, Options[user]{Version: 1,
@@ -167,8 +172,9 @@ func TestExpiry(t *testing.T) {
 		}})
 		byEmail := users.Unique("email", email)
 		must(t, users.Prepare(t.Context(), n))
-		must(t, put(t, n, users, user{"a", "1", 5, nil}, user{"b", "2", 5, nil}, user{"c", "3", 5, nil},
-			user{"d", "4", 5, nil}, user{"e", "5", 200, nil}, user{"d", "4", 200, nil}))
+		must(t, put(t, n, users, user{"a", "1", 5, nil}, user{"b", "2", 5, nil},
+			user{"c", "3", 5, nil}, user{"d", "4", 5, nil}, user{"e", "5", 200, nil},
+			user{"d", "4", 200, nil}))
 		lacking := New("users", userID) // a program without the option keeps the expiry
 		lacking.Unique("email", email)
 		must(t, put(t, n, lacking, user{"c", "3", 5, []string{"changed"}}))
@@ -180,7 +186,7 @@ func TestExpiry(t *testing.T) {
 		time.Sleep(2 * outlive)
 		lists(t, n, byEmail, Query{}, "f", "d", "e", "a")
 		time.Sleep(3 * outlive)
-		if left := countKeys(t, n, "kvtable/users/i/") + countKeys(t, n, "kvtable/users/u/"); left > 0 {
+		if left := countEntries(t, n); left > 0 {
 			t.Errorf("%d entries are left", left)
 		}
 	})
@@ -198,8 +204,8 @@ func TestDeleteAll(t *testing.T) {
 		some, err2 := users.DeleteAll(ctx, n, Query{From: K("u00450"), Limit: 130})
 		rest, err3 := users.DeleteAll(ctx, n, Query{From: K("u00450")})
 		must(t, errors.Join(err, err2, err3))
-		if left := countKeys(t, n, "kvtable/users/i/"); young != 300 || some != 130 || rest != 170 ||
-			left != 300 {
+		left := countKeys(t, n, "kvtable/users/i/")
+		if young != 300 || some != 130 || rest != 170 || left != 300 {
 			t.Fatal(young, some, rest, left)
 		}
 	})

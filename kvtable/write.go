@@ -26,7 +26,8 @@ func (t *Table[T]) Put(tx *kv.Tx, v T) error { return t.put(tx, v, true) }
 func (t *Table[T]) put(tx *kv.Tx, v T, replace bool) error {
 	id := t.id(v)
 	if id.IsZero() {
-		return fmt.Errorf("%w: a record of table %q has the zero Key as its ID", kv.ErrInvalid, t.name)
+		return fmt.Errorf("%w: a record of table %q has the zero Key as its ID",
+			kv.ErrInvalid, t.name)
 	} else if len(id.text) > MaxKeySize {
 		return t.tooLarge(id, "bytes in its ID", MaxKeySize)
 	}

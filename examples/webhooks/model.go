@@ -54,8 +54,12 @@ var (
 
 	endpoints = kvtable.New("endpoints", func(e Endpoint) key { return k(e.Tenant, e.ID) },
 		kvtable.Options[Endpoint]{Version: 1, Upgrade: upgradeEndpoint})
-	endpointsByName   = endpoints.Unique("name", func(e Endpoint) key { return k(e.Tenant, e.Name) })
-	endpointsByStatus = endpoints.Index("status", func(e Endpoint) key { return k(e.Tenant, e.Status) })
+	endpointsByName = endpoints.Unique("name", func(e Endpoint) key {
+		return k(e.Tenant, e.Name)
+	})
+	endpointsByStatus = endpoints.Index("status", func(e Endpoint) key {
+		return k(e.Tenant, e.Status)
+	})
 
 	events      = kvtable.New("events", func(e Event) key { return k(e.Tenant, e.ID) })
 	eventsByAge = events.Index("age", func(e Event) key { return k(e.Made) })

@@ -94,8 +94,8 @@ func TestEveryEventArrivesThoughAHostDies(t *testing.T) {
 			}
 		}
 		live := (dead + 1) % 3
-		if all, done := c.count(live, "deliveries?"), c.count(live, "deliveries?status=delivered"); all !=
-			20 || done != 20 || c.count(live, "endpoints?status=paused") != 1 {
+		all, done := c.count(live, "deliveries?"), c.count(live, "deliveries?status=delivered")
+		if all != 20 || done != 20 || c.count(live, "endpoints?status=paused") != 1 {
 			c.Errorf("%d of %d deliveries are done", done, all)
 		}
 
@@ -104,7 +104,8 @@ func TestEveryEventArrivesThoughAHostDies(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, table := range []string{"tenants", "endpoints", "events", "deliveries"} {
 			for _, kind := range []string{"/r/", "/i/", "/u/"} {
-				if left, err := c.Node(live).Count(c.Context(), []byte("kvtable/"+table+kind)); left > 0 {
+				left, err := c.Node(live).Count(c.Context(), []byte("kvtable/"+table+kind))
+				if left > 0 {
 					c.Errorf("%d keys are left in %s%s (%v)", left, table, kind, err)
 				}
 			}
@@ -127,7 +128,8 @@ func TestDeadLettersTheFeedAndTheCleanUp(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		var dead []kvqueue.DeadJob[Address]
 		_ = json.Unmarshal([]byte(c.call(1, "GET /dead", "", 200)), &dead)
-		if len(dead) != 1 || dead[0].Error != "it is down" || c.count(1, "deliveries?status=dead") != 1 {
+		if len(dead) != 1 || dead[0].Error != "it is down" ||
+			c.count(1, "deliveries?status=dead") != 1 {
 			c.Fatalf("the dead letters are %+v", dead)
 		}
 		c.mended.Store("http://down", nil)

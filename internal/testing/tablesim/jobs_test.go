@@ -57,9 +57,10 @@ func (w *world) consume(n *kv.Node) {
 	n.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			term, stop := context.WithTimeout(ctx, rig.Between(r, time.Second, 20*time.Second))
-			_ = w.queue.Work(term, n, 1+r.IntN(3), func(ctx context.Context, j *kvqueue.Job[string]) error {
-				return w.try(ctx, n, j)
-			})
+			_ = w.queue.Work(term, n, 1+r.IntN(3),
+				func(ctx context.Context, j *kvqueue.Job[string]) error {
+					return w.try(ctx, n, j)
+				})
 			stop()
 		}
 	})

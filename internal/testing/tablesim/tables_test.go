@@ -114,7 +114,8 @@ func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
 		tx.Set(modelKey(v.ID), raw)
 		return err
 	})
-	if w.trace.Add("program %d writes %v (deletes: %v): %v", program, drawn, deletes, err); err == nil {
+	w.trace.Add("program %d writes %v (deletes: %v): %v", program, drawn, deletes, err)
+	if err == nil {
 		w.confirmed.Store(drawn.Write, nil)
 	} else if errors.Is(err, kvtable.ErrSchema) && program > 0 {
 		w.t.Errorf("program %d has all unique indexes, and is refused: %v", program, err)
@@ -267,7 +268,8 @@ func (w *world) checkTable(n *kv.Node) {
 	}
 	// If Nick is on its way to being unique, some records have no claims yet.
 	if w.news[1].Prepare(ctx, n) == nil {
-		if report, err := w.news[1].Check(ctx, n); report.Repaired+report.Removed > 0 || err != nil {
+		report, err := w.news[1].Check(ctx, n)
+		if report.Repaired+report.Removed > 0 || err != nil {
 			w.t.Errorf("Check finds %+v: %v", report, err)
 		}
 	}
