@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/transport"
 )
@@ -86,9 +87,13 @@ func (o *Options) openStore(
 		me := identity{MemberID: cluster.MemberID{Node: o.id, Store: cluster.NewStoreID()}}
 		return wrap(memory.New(memory.Options{MaxMemory: o.MaxMemory})), me, nil
 	}
+	keys, err := crypt.NewKeys(append([][]byte{o.EncryptionKey}, o.OldEncryptionKeys...)...)
+	if err != nil {
+		return nil, identity{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
 		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: set.SetAside,
-		JournalBytes: o.JournalBytes, Hooks: set.Disk}
+		JournalBytes: o.JournalBytes, Keys: keys, Hooks: set.Disk}
 	if b.Member {
 		b.Incarnation = inc
 	}

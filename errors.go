@@ -74,12 +74,15 @@ var (
 	// matches too. After a failed Reset or Restore it is not known how far it came.
 	ErrStorage = kverr.ErrStorage
 	// ErrLocked means that another process has Options.Dir open. Nothing was touched. Stop that
-	// process, or name another directory. ErrLocked and the three errors below always come with
+	// process, or name another directory. ErrLocked and the four errors below always come with
 	// ErrStorage. A node reports them of its own directory only, and never forwards them.
 	ErrLocked = storage.ErrLocked
 	// ErrForeign means that Options.Dir holds something else, or the data of another node or
 	// cluster, or of a newer release. Nothing was touched. Name the right directory.
 	ErrForeign = storage.ErrForeign
+	// ErrEncryptionKey means that Options.Dir is encrypted, and that its key is neither
+	// Options.EncryptionKey nor one of OldEncryptionKeys. Nothing was touched. Give the right key.
+	ErrEncryptionKey = storage.ErrKey
 	// ErrDamaged means that a file in Options.Dir is missing, cut short or fails verification.
 	// Restore a backup into an empty directory, or open an empty one and let the node follow the
 	// primary.

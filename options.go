@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -29,6 +30,16 @@ type Options struct {
 	// Sync says when data is flushed to the disk, and so what an acknowledged write survives there.
 	// Default SyncNever: it survives kill -9, and a loss of power after about a second.
 	Sync SyncPolicy
+	// EncryptionKey encrypts all keys and values in Dir. It must be 32 random bytes, or nil for no
+	// encryption. Without it the data cannot be read: Open fails with ErrEncryptionKey, and changes
+	// nothing. It does not cover backups and archives. Without Dir it has no effect.
+	//
+	// If Dir is not encrypted yet, or with one of OldEncryptionKeys, Open first writes all its data
+	// anew. That takes time and free space, and loses nothing if it is interrupted. Afterwards only
+	// this key opens the directory. See docs/run/encryption.md.
+	EncryptionKey []byte
+	// OldEncryptionKeys are keys that Dir may still have, to change from them to EncryptionKey.
+	OldEncryptionKeys [][]byte
 	// Transport connects the node to others. The node does not close it. Set it together with
 	// Coordinator.
 	Transport transport.Transport
@@ -151,6 +162,15 @@ func (o Options) Validate() error {
 	}
 	if o.Sync != SyncNever && o.Dir == "" {
 		fault("Options.Sync is set, but not Options.Dir; nothing is kept in memory")
+	}
+	if _, err := crypt.New(o.EncryptionKey); err != nil {
+		fault("Options.EncryptionKey: %w", err)
+	}
+	if _, err := crypt.NewKeys(o.OldEncryptionKeys...); err != nil {
+		fault("Options.OldEncryptionKeys holds %w", err)
+	}
+	if len(o.OldEncryptionKeys) > 0 && o.EncryptionKey == nil {
+		fault("Options.OldEncryptionKeys is set, but not Options.EncryptionKey")
 	}
 	if o.StatusURL != "" && !survey.IsLink(o.StatusURL) {
 		fault("Options.StatusURL must look like https://host/path/, without user or password")

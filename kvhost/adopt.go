@@ -78,12 +78,13 @@ func (c *settings) checkStandalone(ctx context.Context) error {
 		dir = c.dirOf(1)
 	}
 	// Open finds what is missing after a crash. Inspect reads the long values of a closed store.
-	e, err := badger.Open(ctx, badger.Options{Dir: dir, Logger: c.Logger.Named("badger")})
+	e, err := badger.Open(ctx,
+		badger.Options{Dir: dir, Keys: c.keys, Logger: c.Logger.Named("badger")})
 	if err == nil {
 		err = e.Close()
 	}
 	if err == nil {
-		if _, err = badger.Inspect(ctx, dir); errors.Is(err, kv.ErrDamaged) {
+		if _, err = badger.Inspect(ctx, dir, c.secrets()...); errors.Is(err, kv.ErrDamaged) {
 			err = fmt.Errorf("%w; or write or delete the damaged keys through kv.Open", err)
 		}
 	}

@@ -65,6 +65,9 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	if err := errors.Join(ctx.Err(), cfg.checkDir()); err != nil {
 		return nil, err
 	}
+	if err := cfg.checkKeys(); err != nil {
+		return nil, err
+	}
 	if err := cfg.dropFormerVote(); err != nil {
 		return nil, err
 	}

@@ -83,10 +83,20 @@ func (h *Host) reopenNodes(ctx context.Context) error {
 	if err = errors.Join(err, os.RemoveAll(filepath.Join(h.cfg.Dir, retiredDir))); err != nil {
 		return diskError(err)
 	}
-	return inParallel(files, func(f os.DirEntry) (err error) {
-		if stem, number := mux.Parse(cluster.NodeID(f.Name())); stem == nodeDir && number > 1 {
-			_, err = h.openNode(ctx, number)
+	var numbers []int
+	for _, f := range files {
+		switch stem, number := mux.Parse(cluster.NodeID(f.Name())); {
+		case stem != nodeDir || number <= 1:
+		case h.cfg.needsRekey(number): // in turn, so that the disk needs space for one copy only
+			if _, err := h.openNode(ctx, number); err != nil {
+				return err
+			}
+		default:
+			numbers = append(numbers, number)
 		}
+	}
+	return inParallel(numbers, func(number int) error {
+		_, err := h.openNode(ctx, number)
 		return err
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -129,6 +130,9 @@ type Options struct {
 	// SyncBytesPerSecond limits all nodes of the host together. MaxMemory, LogBytes,
 	// JournalBytes, TombstoneBytes and SnapshotBytes apply to each node, so to each copy of a
 	// group. The host as a whole is limited by its disk.
+	//
+	// EncryptionKey encrypts the data of all nodes of this host. Hosts need not have the same key,
+	// so restarting them in turn encrypts a cluster, or changes its key: docs/run/encryption.md.
 	Node kv.Options
 }
 
@@ -151,7 +155,8 @@ type settings struct {
 	noted    lists // as of Open
 	// followsPeers means that Node.MinInSync is the default.
 	followsPeers bool
-	fs           disk.FS // for adopt; tests make it fail
+	keys         crypt.Keys // see checkKeys
+	fs           disk.FS    // for adopt; tests make it fail
 }
 
 func invalid(format string, args ...any) error {
@@ -161,6 +166,7 @@ func invalid(format string, args ...any) error {
 // newConfig checks the options, and reports all faults at once.
 func newConfig(o Options) (c settings, err error) {
 	c.Options, c.fs = o, disk.OS{}
+	ownKeys(&c.Node)
 	if t, ok := c.Transport.(transport.Identified); ok && c.ID == "" {
 		c.ID = string(t.NodeID())
 	}

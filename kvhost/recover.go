@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // Recover is the way out when a majority of the peers has lost its disks for good. It makes the
@@ -39,7 +40,16 @@ import (
 // no other survivor, move that node's directory away for the call, and back before the host starts.
 // If the store cannot be opened then, the host moves it into data/damaged-TIME and starts an empty
 // one. That folder stays until you remove it. Prefer a backup to forcing the empty node.
-func Recover(ctx context.Context, dir string) error {
+//
+// For an encrypted directory, the error matches kv.ErrEncryptionKey. Call RecoverEncrypted.
+func Recover(ctx context.Context, dir string) error { return RecoverEncrypted(ctx, dir) }
+
+// RecoverEncrypted is Recover for a directory that may be encrypted with any of the keys. It needs
+// them to check the data, and neither encrypts a directory nor changes its key.
+func RecoverEncrypted(ctx context.Context, dir string, keys ...[]byte) error {
+	if _, err := crypt.NewKeys(keys...); err != nil {
+		return invalid("%w", err)
+	}
 	o, err := readOwner(dir)
 	if err != nil {
 		return err
@@ -47,7 +57,7 @@ func Recover(ctx context.Context, dir string) error {
 	if dir == "" || o == (owner{}) {
 		return fmt.Errorf("%w: %q is not the directory of a host", consensus.ErrNoState, dir)
 	}
-	if err := checkStores(ctx, dir); err != nil {
+	if err := checkStores(ctx, dir, keys); err != nil {
 		return err
 	}
 	t, err := o.unreachable()
@@ -72,7 +82,7 @@ func Recover(ctx context.Context, dir string) error {
 }
 
 // checkStores verifies the data of all nodes in the directory of a closed host.
-func checkStores(ctx context.Context, dir string) error {
+func checkStores(ctx context.Context, dir string, keys [][]byte) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return diskError(err)
@@ -82,7 +92,7 @@ func checkStores(ctx context.Context, dir string) error {
 		if stem, _ := mux.Parse(cluster.NodeID(f.Name())); stem != nodeDir || !badger.Exists(path) {
 			continue
 		}
-		switch _, err := badger.Inspect(ctx, path); {
+		switch _, err := badger.Inspect(ctx, path, keys...); {
 		case errors.Is(err, kv.ErrDamaged):
 			return fmt.Errorf("%w: %w; recover another survivor; if there is none, "+
 				"move %s away, recover, and move it back; if it cannot be opened then, the host "+

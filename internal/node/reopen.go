@@ -27,7 +27,7 @@ import (
 // decide about data that is in the wrong place.
 func Reopens(cause error) bool {
 	return !errors.Is(cause, kverr.ErrInvalid) && !errors.Is(cause, storage.ErrForeign) &&
-		!errors.Is(cause, storage.ErrDamaged)
+		!errors.Is(cause, storage.ErrDamaged) && !errors.Is(cause, storage.ErrKey)
 }
 
 // Reopen opens the store of a failed node again, and lets the node go on as after a restart. After

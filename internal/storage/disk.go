@@ -12,6 +12,8 @@ var (
 	ErrLocked = errors.New("directory is in use")
 	// ErrForeign: the directory holds something else, or the data of another node or cluster.
 	ErrForeign = errors.New("directory of somebody else")
+	// ErrKey: the directory is encrypted, and its key was not given.
+	ErrKey = errors.New("wrong or missing encryption key")
 	// ErrDamaged: a file is missing or cut short, or its content fails verification.
 	ErrDamaged = errors.New("damaged data")
 	// ErrDisk: the disk is full, read-only or broken, or the process may not write there.

@@ -19,7 +19,7 @@ func openCheap(ctx context.Context, o Options) (*Engine, error) {
 	if o.Hooks.FS == nil {
 		o.Hooks.FS = unflushed{}
 	}
-	return Open(ctx, o)
+	return Open(ctx, keyed(o))
 }
 
 // smallSizes shrinks what Badger allocates for each database and each table. The memtable still

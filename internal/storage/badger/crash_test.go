@@ -44,7 +44,7 @@ func child(arg string) {
 		panic(err)
 	}
 	out := bufio.NewWriter(os.Stdout)
-	e, err := Open(context.Background(), a.options())
+	e, err := Open(context.Background(), keyed(a.options()))
 	if err != nil {
 		fmt.Println("error", err)
 		os.Exit(1)
@@ -194,7 +194,7 @@ func testKill(t *testing.T, a childArg, rnd *rand.Rand) {
 		check(t, dircopy.Copy(a.Dir, copied.Dir))
 		for _, b := range []childArg{copied, a} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			e, err := Open(ctx, b.options())
+			e, err := Open(ctx, keyed(b.options()))
 			cancel()
 			if err != nil {
 				t.Fatalf("kill %d: open: %v", k, err)

@@ -103,6 +103,12 @@
 // Badger frees space only when writes cause compactions. So the engine frees that of long values
 // (vlog_renew.go) and of deleted keys (shrink.go) itself.
 //
+// # Encryption
+//
+// With Options.Keys, Badger encrypts its tables and logs (encrypted.go), and the engine seals the
+// journal, staging files and saved stats (package crypt). No other file holds keys or values. To
+// give a directory a key, or another one, Open copies the base (rekey.go).
+//
 // # Memory
 //
 // A host may have nine engines, so memtables are small. The state cache and the scan cache are

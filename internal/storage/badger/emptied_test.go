@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/testing/synctest"
@@ -225,7 +226,7 @@ func TestDroppedValuesAreNotRenewed(t *testing.T) {
 	// Nor is it a hole after a loss of power, if its value log has been removed.
 	o := afterPowerLoss(l.o, copyOf(t, l.o.Dir))
 	check(t, os.Truncate(vlog.Path(filepath.Join(o.Dir, filepath.Base(c.dir)), 1),
-		valueLogHeader))
+		guard.LogHeader))
 	if got := openTest(t, o).Base(); got.LSN != l.lsn || len(got.History.Reigns) == 0 {
 		t.Fatalf("the base is %+v after a loss of power", got)
 	}

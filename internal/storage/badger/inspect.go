@@ -8,8 +8,10 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // Inspection is what Inspect has found.
@@ -22,12 +24,16 @@ type Inspection struct {
 }
 
 // Inspect checks the directory of a store that is not open, and changes nothing in it. Its errors
-// are those of Open.
-func Inspect(ctx context.Context, dir string) (found Inspection, err error) {
+// are those of Open. If the directory is encrypted, its key must be among the secrets.
+func Inspect(ctx context.Context, dir string, secrets ...[]byte) (found Inspection, err error) {
+	keys, err := crypt.NewKeys(secrets...)
+	if err != nil {
+		return found, fmt.Errorf("%w: %w", storage.ErrOptions, err)
+	}
 	if !Exists(dir) {
 		return found, diskerr.Damaged("%s has no %s", dir, datadir.MetaFile)
 	}
-	d, err := datadir.Open((&Options{Dir: dir}).directory())
+	d, err := datadir.Open((&Options{Dir: dir, Keys: keys}).directory())
 	if err != nil {
 		return found, err
 	}
@@ -44,19 +50,19 @@ func Inspect(ctx context.Context, dir string) (found Inspection, err error) {
 		err = d.Verify(ctx, name)
 	}
 	if err == nil && found.Closed {
-		err = verifyValues(d.File(name))
+		err = verifyValues(d.File(name), d.Key)
 	}
 	return found, err
 }
 
 // verifyValues reads the values that are too long for the tables.
-func verifyValues(dir string) (err error) {
+func verifyValues(dir string, key *crypt.Key) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = diskerr.Damaged("%s: %v", dir, r)
 		}
 	}()
-	db, err := badger.OpenManaged(databaseOptions(dir, nil).WithReadOnly(true))
+	db, err := badger.OpenManaged(withKey(databaseOptions(dir, nil), key).WithReadOnly(true))
 	if err != nil {
 		return fmt.Errorf("open %s: %w", dir, diskerr.FromOpen(dir, err))
 	}

@@ -131,7 +131,12 @@ func TestStandaloneStoreThatLostItsEnd(t *testing.T) {
 // One bit makes META name another node, or a later format. Neither is a mistake of the operator.
 func TestFlippedBitInMeta(t *testing.T) {
 	k := newKilledStore(t)
-	for from, to := range map[string]string{`"node"`: `"nod%"`, `"Format": 2`: `"Format": 3`} {
+	flips := map[string]string{`"node"`: `"nod%"`, `"Format": 2`: `"Format": 6`}
+	if id := keyed(Options{}).Keys.Wanted().ID(); id != "" {
+		flips = map[string]string{id: string(id[0]^1) + id[1:], `"Key"`: `"Kex"`,
+			`"Format": 4`: `"Format": 5`}
+	}
+	for from, to := range flips {
 		o := k.copied(t)
 		edit(t, filepath.Join(o.Dir, datadir.MetaFile), func(b []byte) []byte {
 			return bytes.Replace(b, []byte(from), []byte(to), 1)
@@ -222,7 +227,7 @@ func TestWrongHeaderLeavesNoGoroutine(t *testing.T) {
 		o := k.copied(t)
 		f, err := os.OpenFile(files(t, o.Dir, pattern)[0], os.O_WRONLY, 0)
 		check(t, err)
-		_, err = f.WriteAt([]byte{1}, int64(at))
+		_, err = f.WriteAt([]byte{2}, int64(at))
 		check(t, errors.Join(err, f.Close()))
 		synctest.Test(t, func(t *testing.T) {
 			if _, err := openCheap(t.Context(), o); !errors.Is(err, storage.ErrDamaged) {

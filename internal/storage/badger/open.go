@@ -20,8 +20,8 @@ import (
 // install was decided but not finished, Open finishes it first. It verifies all tables. It counts
 // the keys and reads the long values only if they are few (scrub.go).
 //
-// Errors match storage.ErrOptions, ErrLocked, ErrForeign, ErrDamaged or ErrDisk. After an error,
-// the data in the directory is as it was.
+// Errors match storage.ErrOptions, ErrLocked, ErrForeign, ErrKey, ErrDamaged or ErrDisk. After an
+// error, the data in the directory is as it was.
 //
 // Open may have to write what a former process has committed. If the disk does not accept that,
 // Open gives up after a moment, with an error that matches storage.ErrDisk. As after Close, the
@@ -130,6 +130,11 @@ func (e *Engine) open(ctx context.Context) (err error) {
 			"may be missing, so the data gets a new identity",
 			"dir", e.o.Dir, "store", d.StoreID(), "sync", e.o.Sync.Mode)
 	}
+	if e.needsRekey() {
+		if c, err = e.rekey(ctx, c); err != nil {
+			return err
+		}
+	}
 	e.setBase(c)
 	e.restart(c.base)
 	e.delta = stats.NewDelta()
@@ -164,6 +169,9 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 		return nil, diskerr.Damaged("%s has no %s", d.Path, datadir.CurrentFile)
 	}
 	if err := d.Verify(ctx, name); err != nil {
+		return nil, err
+	}
+	if err := d.FinishSwitch(); err != nil {
 		return nil, err
 	}
 	if err := d.Starting(name); err != nil {
@@ -203,7 +211,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 // loadBase loads a database, and makes its state safe. It returns a content also with an error.
 func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error) {
 	c, err = newContent(s, &e.o.Hooks), errUnsafe
-	c.doubted = e.dir.Left.Copied || c.isSuspect()
+	c.doubted = e.dir.Left.Copied || c.isSuspect() || e.needsRekey()
 	if e.dir.Left.Journaled {
 		err = e.recover(ctx, c)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // SyncMode says when commits are flushed to the disk.
@@ -68,6 +69,9 @@ type Options struct {
 	SetAside bool
 	// Sync says when commits are flushed to the disk.
 	Sync Sync
+	// Keys are those with which the directory may be encrypted. Open gives it the first one, if it
+	// has another one or none (rekey.go).
+	Keys crypt.Keys
 	// Logger gets the engine's and Badger's messages. nil: none.
 	Logger hclog.Logger
 	// MaxBytes is how many bytes of encoded records the engine may hold. Staging stores and records
@@ -158,7 +162,7 @@ func (o Options) withDefaults() Options {
 		o.budget, o.reserved = storage.NewBudget(o.MaxBytes), new(atomic.Int64)
 	}
 	if o.InMemory {
-		o.Dir, o.MinFree = "", -1
+		o.Dir, o.MinFree, o.Keys = "", -1, nil
 	}
 	return o
 }
@@ -186,7 +190,7 @@ func (h *Hooks) adjust(o badger.Options) badger.Options {
 func (o *Options) directory() *datadir.Options {
 	return &datadir.Options{
 		Dir: o.Dir, InMemory: o.InMemory, Node: o.Node, Cluster: o.Cluster,
-		Sync: o.Sync.Mode.String(), Incarnation: o.Incarnation,
+		Sync: o.Sync.Mode.String(), Incarnation: o.Incarnation, Keys: o.Keys,
 		FS: o.Hooks.FS, BootID: o.Hooks.BootID, FileID: o.Hooks.FileID, OpenErr: o.Hooks.OpenErr,
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 )
@@ -44,7 +45,7 @@ func TestLongHistorySurvivesALossOfPower(t *testing.T) {
 	for _, l := range logs {
 		f, err := os.OpenFile(l, os.O_WRONLY, 0)
 		check(t, err)
-		_, err = f.WriteAt(make([]byte, 1<<20), valueLogHeader)
+		_, err = f.WriteAt(make([]byte, 1<<20), guard.LogHeader)
 		check(t, err)
 		check(t, f.Close())
 	}

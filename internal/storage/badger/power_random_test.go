@@ -75,7 +75,7 @@ func (c *crasher) liveAndCrash() {
 	o := c.options(d)
 	var opened atomic.Pointer[Engine]
 	life.Go(func() {
-		e, err := Open(c.t.Context(), o)
+		e, err := Open(c.t.Context(), keyed(o))
 		if err != nil {
 			c.t.Errorf("life %d: %v", c.lives, err)
 			d.left.Store(1)

@@ -192,8 +192,8 @@ func (c *content) beginJournal() error {
 // openJournal opens the journal of a safe position, in place of an earlier one. See
 // journal.Options for reached.
 func (c *content) openJournal(safe progress.Safe, reached journal.Position) error {
-	j, err := journal.Open(c.dir, safe.At,
-		journal.Options{Reached: reached, Prefill: c.always, FS: c.fs})
+	j, err := journal.Open(c.dir, safe.At, journal.Options{Reached: reached, Prefill: c.always,
+		FS: c.fs, Key: c.key.For(fmt.Sprintf("journal %016x", c.id))})
 	if err != nil {
 		return err
 	}

@@ -2,10 +2,12 @@ package badger
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // To count the keys of a large store would be most of Open's time. So each safe position of such a
@@ -36,10 +38,13 @@ func (c *content) countsLocked(s progress.Safe) []byte {
 // saveCounts writes what countsLocked has returned, once that state is safe.
 func (c *content) saveCounts(s progress.Safe, counts []byte) {
 	if counts != nil && c.monitor.Err() == nil &&
-		progress.WriteCounts(c.fs, c.dir, s, counts) == nil {
+		progress.WriteCounts(c.fs, c.dir, s, c.countsKey().Seal(nil, counts, nil)) == nil {
 		c.counted = s
 	}
 }
+
+// countsKey returns the key that seals the counts. They list the keys of open transactions.
+func (c *content) countsKey() *crypt.Key { return c.key.For(fmt.Sprintf("counts %016x", c.id)) }
 
 // dropCounts makes the next Open count, because keys may be lost. That needs neither space nor a
 // file descriptor. If it fails all the same, the scrub finds the loss.
@@ -54,7 +59,11 @@ func (c *content) savedCounts() *stats.Store {
 	if c.inMemory || c.monitor.Unchecked() || c.safeFile.Found.Seq != c.readSeq.Load() {
 		return nil
 	}
-	f, err := stats.DecodeCounted(progress.ReadCounts(c.dir, c.safeFile.Found))
+	b, err := c.countsKey().Open(progress.ReadCounts(c.dir, c.safeFile.Found), nil)
+	if err != nil {
+		return nil
+	}
+	f, err := stats.DecodeCounted(b)
 	if err != nil || c.takeStored(f) != nil {
 		return nil
 	}

@@ -1,14 +1,13 @@
 package badger
 
 import (
-	"github.com/dgraph-io/badger/v4"
-
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/stagefile"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // newBuilder creates a database for a build. What goes into it is flushed only when it is closed.
-func (e *Engine) newBuilder(dir string) (*stagefile.Builder, error) {
+func (e *Engine) newBuilder(dir string, key *crypt.Key) (*stagefile.Builder, error) {
 	if err := e.files.ForOpening(dir); err != nil {
 		return nil, err
 	}
@@ -16,7 +15,7 @@ func (e *Engine) newBuilder(dir string) (*stagefile.Builder, error) {
 	o := databaseOptions(dir, log).
 		WithBaseTableSize(stagefile.BaseTableSize).WithNumCompactors(0)
 	o = e.o.Hooks.adjust(o)
-	db, err := badger.OpenManaged(o)
+	db, err := openDatabase(o, key)
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (s *staging) make() (err error) {
 		}
 		return err
 	}
-	b, err := e.newBuilder(e.storePath(s.name))
+	b, err := e.newBuilder(e.storePath(s.name), e.dir.Key)
 	if err != nil {
 		return fmt.Errorf("make a database in %s: %w", e.o.Dir, diskerr.Explain(e.o.Dir, err))
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // Sizes of a database. They suit one that is a guest in somebody's process. Each memtable takes
@@ -47,6 +48,7 @@ type store struct {
 	refs     atomic.Int64
 	drained  chan struct{} // closed when refs has reached zero
 	inMemory bool
+	key      *crypt.Key // nil: it is not encrypted
 	pins     pins
 	monitor  *guard.Monitor
 	free     func(dir string) (int64, error) // bytes of the disk
@@ -94,7 +96,9 @@ func databaseOptions(dir string, log badger.Logger) badger.Options {
 
 // openStore opens the database in a directory, or creates it. If dir is "", the database is in
 // memory.
-func (e *Engine) openStore(dir string) (*store, error) { return e.openStoreWith(dir, 0) }
+func (e *Engine) openStore(dir string) (*store, error) {
+	return e.openStoreWith(dir, e.dir.Key, 0)
+}
 
 // emptyOldLogs turns the write-ahead logs of an earlier release into tables. Badger ends the
 // process if such a log does not fit into a memtable.
@@ -103,7 +107,7 @@ func (e *Engine) emptyOldLogs(dir string) error {
 	if !slices.ContainsFunc(files, func(f os.DirEntry) bool { return isWriteAheadLog(f.Name()) }) {
 		return nil
 	}
-	s, err := e.openStoreWith(dir, oldMemTableSize)
+	s, err := e.openStoreWith(dir, e.dir.Key, oldMemTableSize)
 	if err != nil {
 		return err
 	}
@@ -112,12 +116,13 @@ func (e *Engine) emptyOldLogs(dir string) error {
 
 func isWriteAheadLog(name string) bool { return filepath.Ext(name) == ".mem" }
 
-// openStoreWith is openStore with memtables of at least that size.
-func (e *Engine) openStoreWith(dir string, memTable int64) (*store, error) {
+// openStoreWith is openStore with a key, and with memtables of at least that size.
+func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*store, error) {
 	s := &store{
 		dir:      dir,
 		drained:  make(chan struct{}),
 		inMemory: dir == "",
+		key:      key,
 		free:     datadir.FreeBytes,
 		fs:       countedFS{e.o.Hooks.fs(), &e.stalls.Steps},
 		steps:    &e.stalls.Steps,
@@ -144,7 +149,7 @@ func (e *Engine) openStoreWith(dir string, memTable int64) (*store, error) {
 	o := e.o.Hooks.adjust(databaseOptions(dir, log))
 	o.MemTableSize = max(o.MemTableSize, memTable)
 	var err error
-	if s.db, err = badger.OpenManaged(o); err != nil {
+	if s.db, err = openDatabase(o, key); err != nil {
 		return nil, err
 	}
 	w.Opened(s.db)

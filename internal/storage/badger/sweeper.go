@@ -24,6 +24,7 @@ func (e *Engine) sweeper() {
 		}
 		e.learnIfDue()
 		e.withBase(func(c *content) {
+			_ = c.fitIndexCache() // the monitor has heard of a fault
 			if e.warnOfSpace(e.renew(&r, c)) {
 				r.again = time.Now().Add(forgetEvery * renewEvery)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
@@ -66,7 +67,7 @@ func TestIntentsAreListedAfterOpenAndSalvage(t *testing.T) {
 	check(t, l.Flush(t.Context()))
 	o := afterPowerLoss(l.o, copyOf(t, l.o.Dir))
 	store := filepath.Join(o.Dir, filepath.Base(storeDir(l.Engine)))
-	check(t, os.Truncate(vlog.Path(store, 1), valueLogHeader))
+	check(t, os.Truncate(vlog.Path(store, 1), guard.LogHeader))
 	wantIntents(t, openTest(t, afterPowerLoss(o, copyOf(t, o.Dir))), 0, 2)
 	withoutJournal(t, o.Dir)
 	salvaged := openTest(t, o)

@@ -116,20 +116,23 @@ func (b *batch) restore(earlier *badger.Txn, key []byte, doomed bool) error {
 			return err
 		}
 		return b.remove(key, st)
-	case key[0] == layout.MetaPrefix:
-		value, err := ownValue(earlier, it)
-		if err != nil {
-			return err
-		}
-		return b.setFlagged(key, value, it.UserMeta())
 	}
-	entry, err := b.c.longEntry(it)
+	entry, err := b.c.itemAgain(earlier, it)
 	if err != nil {
 		return err
 	}
-	// Earlier releases kept longer values in their tables.
-	if key[0] != layout.IndexPrefix && len(entry.Value) >= layout.ValueThreshold {
-		entry.UserMeta |= layout.FlagLong
-	}
 	return b.enter(entry)
+}
+
+// itemAgain returns what writes an item again, which a transaction has read.
+func (c *content) itemAgain(txn *badger.Txn, it *badger.Item) (*badger.Entry, error) {
+	entry, err := c.longEntry(it)
+	switch {
+	case err != nil:
+	case entry.Key[0] == layout.MetaPrefix:
+		entry.Value, err = ownValue(txn, it)
+	case entry.Key[0] != layout.IndexPrefix && len(entry.Value) >= layout.ValueThreshold:
+		entry.UserMeta |= layout.FlagLong // earlier releases kept longer values in their tables
+	}
+	return entry, err
 }

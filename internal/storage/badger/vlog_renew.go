@@ -371,9 +371,6 @@ func (e *Engine) dropSpent(r *renewal, c *content) error {
 	return nil
 }
 
-// valueLogHeader is the length of the header of a value log. The first entry follows it.
-const valueLogHeader = 20
-
 // dropLog lets Badger remove a value log without live values.
 //
 // Badger would first write again what it finds in the log, because it takes versions that were
@@ -388,7 +385,7 @@ func (c *content) dropLog(id uint64) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteAt(make([]byte, 64), valueLogHeader); err == nil {
+	if _, err = f.WriteAt(make([]byte, 64), guard.LogHeader); err == nil {
 		vlog.FreeBlocks(f) // Badger may keep the file as long as somebody reads
 	}
 	if err = errors.Join(err, f.Close()); err != nil {

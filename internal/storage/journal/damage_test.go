@@ -206,9 +206,9 @@ func TestRunsOfAFailedFlushAreWrittenAgain(t *testing.T) {
 }
 
 func FuzzSegment(f *testing.F) {
-	b, h := appendHeader(nil, Start(1, 0), 0)
-	b, end := appendFrame(b, h.start, runAt(1))
-	b, _ = appendFrame(b, end, runAt(5))
+	b, h := appendHeader(nil, Start(1, 0), 0, nil)
+	b, end := appendFrame(b, h.start, runAt(1), nil)
+	b, _ = appendFrame(b, end, runAt(5), nil)
 	f.Add(b)
 	f.Add(b[:len(b)-1])
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -39,4 +39,9 @@
 //	        the commit point (16 bytes group, uint64 epoch, uint64 LSN), the entries
 //
 // Zeros may follow the last frame.
+//
+// With [Options.Key] the format is 2. The entries of each frame are then sealed, with a key for the
+// segment's name, and for their place: the frame's fields after the checksum, its offset (uint64),
+// and the checksum before it. Length and checksum are those of the sealed bytes. So a torn frame
+// ends the chain as before, and a whole one that fails authentication is damage.
 package journal

@@ -12,10 +12,12 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 const (
-	format     = 1
+	plainFormat, sealedFormat = 1, 2
+
 	headerSize = 1 + 8 + 8 + 8 + 4 + 8 + 4
 	frameSize  = 4 + 4 + 8 + len(cluster.GroupID{}) + 8 + 8 // without the entries
 	nameFormat = "%016x-%010d.journal"
@@ -77,10 +79,24 @@ func (h header) follows(end Position) bool {
 	return h.start.Segment == end.Segment+1 && h.start.LSN == end.LSN && h.before == end.Sum
 }
 
+// formatOf returns the format of the segments that have a key, or none.
+func formatOf(key *crypt.Key) byte {
+	if key == nil {
+		return plainFormat
+	}
+	return sealedFormat
+}
+
+// placeOf returns the place for which the entries of a frame are sealed.
+func placeOf(frame []byte, at Position) []byte {
+	b := append(make([]byte, 0, frameSize+8), frame[4:frameSize]...)
+	return le.AppendUint32(le.AppendUint64(b, uint64(at.Offset)), at.Sum)
+}
+
 // appendHeader encodes the header of the segment that follows end.
-func appendHeader(b []byte, end Position, made int64) ([]byte, header) {
+func appendHeader(b []byte, end Position, made int64, key *crypt.Key) ([]byte, header) {
 	from := len(b)
-	b = append(b, format)
+	b = append(b, formatOf(key))
 	b = le.AppendUint64(b, end.Generation)
 	b = le.AppendUint64(b, end.Segment+1)
 	b = le.AppendUint64(b, uint64(end.LSN))
@@ -92,15 +108,19 @@ func appendHeader(b []byte, end Position, made int64) ([]byte, header) {
 }
 
 // appendFrame encodes the frame of a run that is written at a position. It returns the frame's end.
-func appendFrame(b []byte, at Position, r Run) ([]byte, Position) {
+func appendFrame(b []byte, at Position, r Run, key *crypt.Key) ([]byte, Position) {
 	from := len(b)
 	b = le.AppendUint32(b, 0)
-	b = le.AppendUint32(b, uint32(len(r.Entries)))
+	b = le.AppendUint32(b, uint32(len(r.Entries)+key.Overhead()))
 	b = le.AppendUint64(b, uint64(r.Last))
 	b = append(b, r.Point.Group[:]...)
 	b = le.AppendUint64(b, uint64(r.Point.Epoch))
 	b = le.AppendUint64(b, uint64(r.Point.LSN))
-	b = append(b, r.Entries...)
+	if key == nil {
+		b = append(b, r.Entries...)
+	} else {
+		b = key.Seal(b, r.Entries, placeOf(b[from:], at))
+	}
 	at.Sum = crc32.Update(at.Sum, castagnoli, b[from+4:])
 	at.Offset, at.LSN = at.Offset+int64(len(b)-from), r.Last
 	le.PutUint32(b[from:], at.Sum)
@@ -110,8 +130,9 @@ func appendFrame(b []byte, at Position, r Run) ([]byte, Position) {
 // segmentFile is a segment that is open for reading.
 type segmentFile struct {
 	*os.File
-	size int64  // when it was last looked at; the newest segment grows
-	buf  []byte // has the last run
+	key  *crypt.Key // of the segment
+	size int64      // when it was last looked at; the newest segment grows
+	buf  []byte     // has the last run
 
 	window   []byte // what was read ahead, because most frames are short
 	windowAt int64
@@ -154,9 +175,12 @@ func (f *segmentFile) header(generation, number uint64) (header, error) {
 	switch {
 	case start.Sum != crc32.Checksum(b[:headerSize-4], castagnoli):
 		return header{}, errBreak
-	case b[0] != format:
+	case b[0] > sealedFormat:
 		return header{}, fmt.Errorf("%w: %s has format %d, this release knows %d; use a newer one",
-			storage.ErrForeign, f.Name(), b[0], format)
+			storage.ErrForeign, f.Name(), b[0], sealedFormat)
+	case b[0] != formatOf(f.key):
+		return header{}, fmt.Errorf("%w: %s has format %d, and should have %d",
+			storage.ErrDamaged, f.Name(), b[0], formatOf(f.key))
 	case start.Generation != generation || start.Segment != number:
 		return header{}, errBreak
 	}
@@ -189,7 +213,8 @@ func (f *segmentFile) decodeFrame(at Position) (Run, Position, error) {
 		f.size = info.Size()
 	}
 	// A damaged length must not make it allocate more than the file has.
-	if !(Run{Last: last}).mayFollow(at.LSN, length) || end > f.size {
+	plain := length - int64(f.key.Overhead())
+	if plain < 0 || !(Run{Last: last}).mayFollow(at.LSN, plain) || end > f.size {
 		return Run{}, at, errBreak
 	}
 	f.buf = slices.Grow(f.buf[:0], int(length))[:length]
@@ -200,8 +225,16 @@ func (f *segmentFile) decodeFrame(at Position) (Run, Position, error) {
 	if sum != le.Uint32(b[:]) {
 		return Run{}, at, errBreak
 	}
+	entries := f.buf
+	if f.key != nil {
+		var err error
+		if entries, err = f.key.Open(f.buf, placeOf(b[:], at)); err != nil {
+			return Run{}, at, fmt.Errorf("%w: the frame at offset %d of %s: %w",
+				storage.ErrDamaged, at.Offset, f.Name(), err)
+		}
+	}
 	at.Offset, at.Sum, at.LSN = end, sum, last
-	return Run{f.buf, last, storage.CommitPoint{
+	return Run{entries, last, storage.CommitPoint{
 		Group: cluster.GroupID(b[16:32]),
 		Epoch: cluster.Epoch(le.Uint64(b[32:])),
 		LSN:   cluster.LSN(le.Uint64(b[40:])),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // Options configures a journal.
@@ -24,6 +25,8 @@ type Options struct {
 	Prefill bool
 	// SegmentBytes is the size from which on a segment takes no more frames. Zero: 8 MiB.
 	SegmentBytes int64
+	// Key encrypts the entries. nil: they are stored as they are.
+	Key *crypt.Key
 	// FS changes the files. nil: the operating system's.
 	FS disk.FS
 }
@@ -49,8 +52,9 @@ type Journal struct {
 	o          Options
 
 	// Only Append uses these.
-	file   disk.File // the newest segment; nil until this process has begun one
-	filled int64     // its length
+	file   disk.File  // the newest segment; nil until this process has begun one
+	key    *crypt.Key // its key
+	filled int64      // its length
 	buf    []byte
 
 	mu       sync.Mutex // is not held during I/O
@@ -74,6 +78,11 @@ func (j *Journal) path(number uint64) string {
 	return filepath.Join(j.dir, fmt.Sprintf(nameFormat, j.generation, number))
 }
 
+// keyOf returns the key of a segment. It does not depend on the header, which may be damaged.
+func (j *Journal) keyOf(number uint64) *crypt.Key {
+	return j.o.Key.For(fmt.Sprintf(nameFormat, j.generation, number))
+}
+
 // Append writes a run, and returns the journal's new end. The run then survives the death of the
 // process, and after a Flush also a loss of power.
 func (j *Journal) Append(r Run) (Position, error) {
@@ -91,7 +100,7 @@ func (j *Journal) Append(r Run) (Position, error) {
 			return at, j.fail(err)
 		}
 	}
-	b, end := appendFrame(j.buf[:0], at, r)
+	b, end := appendFrame(j.buf[:0], at, r, j.key)
 	if j.o.Prefill && end.Offset > j.filled {
 		b = append(b, make([]byte, max(0, min(prefillBytes, j.o.SegmentBytes-end.Offset)))...)
 	}
@@ -116,7 +125,8 @@ func (j *Journal) beginSegment(end Position) (Position, error) {
 	if err != nil {
 		return end, err
 	}
-	b, h := appendHeader(nil, end, time.Now().Unix())
+	j.key = j.keyOf(end.Segment + 1)
+	b, h := appendHeader(nil, end, time.Now().Unix(), j.key)
 	if _, err := f.WriteAt(b, 0); err != nil {
 		return end, errors.Join(err, f.Close())
 	}

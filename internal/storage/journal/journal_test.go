@@ -164,7 +164,7 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	j := open(t, dir, Start(1, 0), small)
 	appendUpTo(t, j, 1)
 	change(t, j.path(1), func(b []byte) []byte {
-		b[0]++
+		b[0] = sealedFormat + 1
 		le.PutUint32(b[headerSize-4:], crc32.Checksum(b[:headerSize-4], castagnoli))
 		return b
 	})

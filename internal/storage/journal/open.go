@@ -58,7 +58,7 @@ func (j *Journal) inspect(number uint64) (segment, header, error) {
 	if err != nil {
 		return segment{}, header{}, err
 	}
-	h, err := (&segmentFile{File: f}).header(j.generation, number)
+	h, err := (&segmentFile{File: f, key: j.keyOf(number)}).header(j.generation, number)
 	return segment{number, h.made, info.Size()}, h, err
 }
 
@@ -106,7 +106,7 @@ func (j *Journal) passFrames() error {
 		return err
 	}
 	defer file.Close()
-	for f := (segmentFile{File: file}); ; {
+	for f := (segmentFile{File: file, key: j.keyOf(j.end.Segment)}); ; {
 		_, end, err := f.frame(j.end)
 		if err != nil {
 			return err

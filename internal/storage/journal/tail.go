@@ -88,6 +88,7 @@ func (r *reader) read() (run Run, err error) {
 		if r.file.File, err = os.Open(r.j.path(r.at.Segment)); err != nil {
 			return run, err
 		}
+		r.file.key = r.j.keyOf(r.at.Segment)
 	}
 	run, r.at, err = r.file.frame(r.at)
 	return run, err

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -41,6 +41,7 @@ const (
 	// JournalFormat is that of a directory that is open, or was not closed. A release that knows no
 	// journal would lose the last writes.
 	JournalFormat = 2
+	lastFormat    = JournalFormat + encryptedFormats
 )
 
 // Meta is what META holds.
@@ -76,12 +77,17 @@ type Meta struct {
 	Ends []byte `json:",omitempty"`
 	// Openings are the last notes about groups that the node was about to open.
 	Openings []storage.Opening `json:",omitempty"`
+	// Key is the ID of the key with which the directory is encrypted, or "".
+	Key string `json:",omitempty"`
+	// Base names the base in place of CURRENT, from SwitchKey to FinishSwitch.
+	Base string `json:",omitempty"`
 	// Sum is the checksum (sum). Earlier releases have none. In memory it is "".
 	Sum string `json:",omitempty"`
 }
 
 // Checksum returns the checksum of META. It leaves out Boot, File and Incarnation: wrong ones only
-// cost the data its identity. A later release must leave out the fields that it adds.
+// cost the data its identity. A later release must leave out the fields that it adds to a
+// format.
 func (m Meta) Checksum() string {
 	m.Boot, m.File, m.Incarnation, m.Sum = "", "", 0, ""
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
@@ -91,11 +97,13 @@ func (m Meta) Checksum() string {
 // isDamaged reports whether META differs from its checksum. A later format may have another kind of
 // checksum, so it counts as damaged only if the number of the format is all that is wrong.
 func (m Meta) isDamaged() bool {
-	if m.Format > JournalFormat {
-		return slices.ContainsFunc([]int{Format, JournalFormat}, func(known int) bool {
-			m.Format = known
-			return m.Sum == m.Checksum()
-		})
+	if m.Format > lastFormat {
+		for m.Format = Format; m.Format <= lastFormat; m.Format++ {
+			if m.Sum == m.Checksum() {
+				return true
+			}
+		}
+		return false
 	}
 	return m.Sum != "" && m.Sum != m.Checksum()
 }
@@ -106,12 +114,14 @@ const isCopy = "copy"
 // Dir is a node's open directory. An engine in memory has one without a path. Its methods are
 // safe for concurrent use.
 type Dir struct {
-	Path string // "" in memory
-	FS   disk.FS
-	boot string // the machine's boot ID; "" if the system has none
-	inc  cluster.Incarnation
-	Lock *os.File
-	Left left
+	Path  string // "" in memory
+	FS    disk.FS
+	boot  string // the machine's boot ID; "" if the system has none
+	inc   cluster.Incarnation
+	Lock  *os.File
+	Left  left
+	Key   *crypt.Key // of the base and of staging files; nil: they are not encrypted
+	blank []string   // see guard.VerifyLogs
 	// Tabled is the highest version in the tables that Open has found. What is above it comes from
 	// the logs of memtables.
 	Tabled uint64
@@ -183,6 +193,9 @@ func (d *Dir) WriteMeta(m Meta) error {
 		if m.File == "" && d.fileID != nil {
 			m.File = d.fileID(temp)
 		}
+		if m.Key != "" {
+			m.Format += encryptedFormats
+		}
 		m.Sum = m.Checksum()
 		b, err := json.MarshalIndent(m, "", "  ")
 		if err != nil {
@@ -215,6 +228,12 @@ func (d *Dir) File(name string) string { return filepath.Join(d.Path, name) }
 
 // Current returns the name of the database that is the base, or "" if there is none.
 func (d *Dir) Current() (string, error) {
+	d.mu.Lock()
+	base := d.Meta.Base
+	d.mu.Unlock()
+	if base != "" {
+		return base, nil
+	}
 	b, err := os.ReadFile(d.File(CurrentFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -232,10 +251,17 @@ func (d *Dir) Current() (string, error) {
 // SetCurrent makes a database the base. The caller has flushed the database.
 func (d *Dir) SetCurrent(name string) error {
 	// Flush the database's own name first. Writing it into CURRENT does not do that.
+	if err := d.syncNames(); err != nil {
+		return err
+	}
+	return d.replace(CurrentFile, func(string) ([]byte, error) { return []byte(name + "\n"), nil })
+}
+
+func (d *Dir) syncNames() error {
 	if err := d.FS.Sync(d.Path); err != nil {
 		return fmt.Errorf("flush %s: %w", d.Path, diskerr.Explain(d.Path, err))
 	}
-	return d.replace(CurrentFile, func(string) ([]byte, error) { return []byte(name + "\n"), nil })
+	return nil
 }
 
 // Close notes how the directory was left, and unlocks it.
@@ -245,15 +271,21 @@ func (d *Dir) Close(clean bool) error {
 	}
 	var err error
 	if clean {
-		var files map[string]int64
-		if files, err = d.sizes(true); err == nil {
-			err = d.flush(files)
-		}
-		if err == nil {
-			err = d.ChangeMeta(func(m *Meta) { m.Format, m.Clean, m.Files = Format, true, files })
-		}
+		err = d.NoteClosed()
 	}
 	return errors.Join(err, Unlock(d.Lock))
+}
+
+// NoteClosed notes that the base is closed, with all that was committed.
+func (d *Dir) NoteClosed() error {
+	files, err := d.sizes(true)
+	if err == nil {
+		err = d.flush(files)
+	}
+	if err != nil {
+		return err
+	}
+	return d.ChangeMeta(func(m *Meta) { m.Format, m.Clean, m.Files = Format, true, files })
 }
 
 // flush flushes the closed base, because META is about to say that all of it is there.
@@ -302,6 +334,10 @@ func (d *Dir) sizes(all bool) (map[string]int64, error) {
 	if err != nil {
 		return nil, err
 	}
+	return d.sizesOf(name, all)
+}
+
+func (d *Dir) sizesOf(name string, all bool) (map[string]int64, error) {
 	tables, _, err := guard.ReadManifest(filepath.Join(d.File(name), guard.ManifestFile))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w",

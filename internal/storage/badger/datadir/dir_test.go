@@ -62,7 +62,7 @@ func FuzzDirectory(f *testing.F) {
 			}
 		})
 		if err != nil && !errors.Is(err, storage.ErrDamaged) &&
-			!errors.Is(err, storage.ErrForeign) {
+			!errors.Is(err, storage.ErrForeign) && !errors.Is(err, storage.ErrKey) {
 			t.Fatal(err)
 		}
 		if d == nil {
@@ -92,7 +92,7 @@ func TestMetaOfALaterRelease(t *testing.T) {
 	if err := read(bytes.Replace(b, []byte("{"), []byte(`{"Added":[1],`), 1)); err != nil {
 		t.Errorf("with a field more: %v", err)
 	}
-	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":3`), 1)); !errors.Is(err,
+	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":5`), 1)); !errors.Is(err,
 		storage.ErrForeign) {
 		t.Errorf("with a later format: %v", err)
 	}

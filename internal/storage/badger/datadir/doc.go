@@ -2,7 +2,7 @@
 // says whose it is and how the last process left it, verifies the files, and follows the free
 // space ([Space]). The directory holds:
 //
-//	META         owner, store ID, and how the directory was left (JSON; replaced as a whole)
+//	META         owner, store ID, key, and how the directory was left (JSON; replaced as a whole)
 //	CURRENT      the name of the database that is the base
 //	store-<n>/   a Badger database: the base, or a leftover of a sync, which Open removes
 //	staging-<n>  a staging store that is incomplete, or is being copied over the base

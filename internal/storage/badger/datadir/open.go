@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // Options say which directory to open, and for whom.
@@ -23,6 +24,7 @@ type Options struct {
 	Node     cluster.NodeID // "": the one in the directory, or a new one
 	Cluster  string         // "" is not checked
 	Sync     string         // the name of the sync mode
+	Keys     crypt.Keys     // one of them must be that of an encrypted directory
 	// Incarnation is that of the node, if it belongs to a cluster.
 	Incarnation cluster.Incarnation
 
@@ -97,6 +99,9 @@ func Open(o *Options) (d *Dir, err error) {
 	if err := d.ReadMeta(o); err != nil {
 		return nil, err
 	}
+	if err := d.findKey(o.Keys); err != nil {
+		return nil, err
+	}
 	return d, nil
 }
 
@@ -158,10 +163,11 @@ func (d *Dir) ReadMeta(o *Options) error {
 	switch {
 	case m.isDamaged():
 		return diskerr.Damaged("%s does not match its checksum", d.File(MetaFile))
-	case m.Format > JournalFormat:
+	case m.Format > lastFormat:
 		return foreign("%s has format %d, this release knows %d; use a newer release",
-			d.Path, m.Format, JournalFormat)
-	case m.Format < 1 || m.Node == "" || len(m.Node) > cluster.MaxNodeID || m.Store.IsZero():
+			d.Path, m.Format, lastFormat)
+	case m.Format < 1 || m.Node == "" || len(m.Node) > cluster.MaxNodeID || m.Store.IsZero(),
+		(m.Format > JournalFormat) != (m.Key != ""), m.Base != "" && !IsDatabase(m.Base):
 		return diskerr.Damaged("%s is not complete", d.File(MetaFile))
 	case o.Node != "" && o.Node != m.Node:
 		return foreign("%s belongs to node %q, this is node %q; name the directory of this one, "+
@@ -176,6 +182,9 @@ func (d *Dir) ReadMeta(o *Options) error {
 		if !listed.MatchString(name) {
 			return diskerr.Damaged("%s names the file %q", d.File(MetaFile), name)
 		}
+	}
+	if m.Key != "" {
+		m.Format -= encryptedFormats
 	}
 	m.Cluster, m.Sum = cmp.Or(m.Cluster, o.Cluster), ""
 	if m.File == isCopy || d.fileID != nil && disk.OtherFile(m.File, d.fileID(d.File(MetaFile))) {

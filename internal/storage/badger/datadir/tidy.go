@@ -8,11 +8,25 @@ import (
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 )
 
 // SweepEmpty removes empty logs of Badger's. Badger creates a log first, and then gives it its
 // size. If the process dies in between, Badger cannot open that log again.
+//
+// It also empties the value logs that Verify has found without a header. They stay, so that their
+// numbers are not used again.
 func (d *Dir) SweepEmpty(name string) error {
+	for _, log := range d.blank {
+		path := filepath.Join(d.File(name), log)
+		err := os.Truncate(path, guard.LogHeader)
+		if err == nil {
+			err = d.FS.Sync(path)
+		}
+		if err != nil {
+			return fmt.Errorf("empty a log without a header: %w", diskerr.Explain(d.Path, err))
+		}
+	}
 	list, err := os.ReadDir(d.File(name))
 	if err != nil {
 		return fmt.Errorf("list %s: %w", d.File(name), diskerr.Explain(d.Path, err))

@@ -31,8 +31,17 @@ func (d *Dir) Verify(ctx context.Context, name string) error {
 	if err := d.verifySizes(); err != nil {
 		return err
 	}
-	if err := guard.VerifyHeaders(dir); err != nil {
+	dk, err := guard.ReadDataKey(dir, d.Key)
+	if err == nil {
+		d.blank, err = guard.VerifyLogs(dir, dk)
+	}
+	if err != nil {
 		return diskerr.Explain(d.Path, err)
+	}
+	for _, log := range d.blank {
+		if d.Meta.Files[name+"/"+log] > guard.LogHeader { // its header was flushed
+			return diskerr.Damaged("%s has no header", filepath.Join(dir, log))
+		}
 	}
 	path := filepath.Join(dir, guard.ManifestFile)
 	tables, torn, err := guard.ReadManifest(path)
@@ -42,7 +51,7 @@ func (d *Dir) Verify(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, diskerr.Explain(d.Path, err))
 	}
-	d.Tabled, err = guard.VerifyTables(ctx, dir, tables)
+	d.Tabled, err = guard.VerifyTables(ctx, dir, tables, dk)
 	return err
 }
 

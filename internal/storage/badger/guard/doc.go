@@ -28,15 +28,23 @@
 //     and the next read panics.
 //   - value.go, valueLog.init: if it cannot open DISCARD, it ends the process.
 //
-// [ReadManifest], [VerifyHeaders], [VerifyTables] and [RenewDiscard] check files that Badger
-// trusts:
+// [ReadManifest], [ReadDataKey], [VerifyLogs], [VerifyTables] and [RenewDiscard] check files that
+// Badger trusts:
 //
 //   - manifest.go, applyManifestChange: it allocates as many levels as an entry names.
 //   - levels.go, revertToManifest: it removes the tables that a damaged MANIFEST does not name.
 //   - table/table.go, initIndex: it reads the footer of a table without a check of its lengths.
 //   - level_handler.go, levelHandler.get: it takes a block that it cannot read for absent keys.
-//   - db.go, Open: it refuses a file that claims to be encrypted, but leaves goroutines behind.
+//   - db.go, Open: it refuses a file that names an unknown key, but leaves goroutines behind.
+//   - key_registry.go: it makes a new key in place of a lost one, and allocates any length.
+//   - value.go, valueLog.Read: after damage to the header of an encrypted log it returns noise.
 //   - discard.go, InitDiscardStats: it takes the length and the numbers of DISCARD as they are.
+//
+// [MakeDataKey] and [WithKey] keep Badger from making data keys:
+//
+//   - options.go, buildTableOptions: if a new key is due and cannot be stored, it ends the process.
+//   - key_registry.go, LatestDataKey: it makes no first key, and then does not encrypt, if less
+//     time has passed since 1970 than a key may last.
 //
 // [MarkDead] steers value.go, pickLog, which has no way to ask for a certain value log. [Logger]
 // feeds Monitor and Stalls with Badger's messages.

@@ -112,7 +112,7 @@ func sampleTable(f *testing.F) (blocks, index []byte) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	if err := verifyBlocks(data, index, 1, badger.TableManifest{}); err != nil {
+	if err := verifyBlocks(data, index, 1, badger.TableManifest{}, nil); err != nil {
 		f.Fatal(err)
 	}
 	return data[:bytes.Index(data, index)], index
@@ -146,7 +146,7 @@ func FuzzTable(f *testing.F) {
 		}
 		check(t, os.WriteFile(path, data, 0o600))
 		var err error
-		bounded(t, len(data), func() { _, err = verifyTable(path, 1, badger.TableManifest{}) })
+		bounded(t, len(data), func() { _, err = verifyTable(path, 1, badger.TableManifest{}, nil) })
 		if err != nil && !errors.Is(err, storage.ErrDamaged) {
 			t.Fatal(err)
 		}

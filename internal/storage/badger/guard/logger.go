@@ -29,6 +29,10 @@ func (l Logger) Errorf(f string, args ...any) {
 
 // Warningf implements Badger's Logger.
 func (l Logger) Warningf(f string, args ...any) {
+	if strings.HasPrefix(f, "%s might be too small") || strings.HasPrefix(f, "Cache life") {
+		l.Infof(f, args...) // it says so each minute, of caches that the operator cannot set
+		return
+	}
 	l.Monitor.observe(f, args)
 	l.Info(l.format(f, args))
 }

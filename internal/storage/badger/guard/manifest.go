@@ -50,7 +50,7 @@ func ReadManifest(path string) (tables map[uint64]badger.TableManifest, torn boo
 		return nil, false, diskerr.Damaged("%w", err)
 	}
 	for id, t := range m.Tables {
-		if t.Compression != options.None || t.KeyID != 0 {
+		if t.Compression != options.None || t.KeyID > dataKeyID {
 			return nil, false, diskerr.Damaged("table %d is compressed or encrypted (%d, key "+
 				"%d), as no release writes them",
 				id, t.Compression, t.KeyID)

@@ -2,15 +2,15 @@ package guard
 
 import (
 	"context"
+	"crypto/aes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"io/fs"
 	"maps"
+	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,7 +18,10 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+	"github.com/dgraph-io/ristretto/v2"
 
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 )
@@ -26,46 +29,10 @@ import (
 // verifyWorkers is how many tables are read at the same time.
 const verifyWorkers = 2
 
-// VerifyHeaders checks that no file claims to be encrypted. Badger refuses such a file, but leaves
-// goroutines behind when it does.
-func VerifyHeaders(dir string) error {
-	list, err := os.ReadDir(dir)
-	if err != nil {
-		return err
-	}
-	for _, f := range list {
-		ext, path := filepath.Ext(f.Name()), filepath.Join(dir, f.Name())
-		isLog := ext == ".mem" || ext == ".vlog"
-		if !isLog && f.Name() != badger.KeyRegistryFileName {
-			continue
-		}
-		// A log begins with the number of its key. The registry of keys has 16 random bytes, a
-		// greeting, and then the keys.
-		head, err := readHead(path, 32)
-		switch {
-		case err != nil:
-			return err
-		case isLog && len(head) >= 8 && binary.BigEndian.Uint64(head) != 0,
-			!isLog && string(head[min(len(head), 16):]) != "Hello Badger":
-			return diskerr.Damaged("%s has a wrong header", path)
-		}
-	}
-	return nil
-}
-
-func readHead(path string, size int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, size))
-}
-
 // VerifyTables reads every table and checks all its checksums. It returns the highest version in
-// them.
+// them. dk is the database's data key, or nil.
 func VerifyTables(
-	ctx context.Context, dir string, tables map[uint64]badger.TableManifest,
+	ctx context.Context, dir string, tables map[uint64]badger.TableManifest, dk *pb.DataKey,
 ) (highest uint64, err error) {
 	ids := slices.Sorted(maps.Keys(tables))
 	var next atomic.Int64
@@ -82,7 +49,7 @@ func VerifyTables(
 				if errs[w] = ctx.Err(); errs[w] == nil {
 					high := uint64(0)
 					high, errs[w] = verifyTable(table.NewFilename(ids[i], dir), ids[i],
-						tables[ids[i]])
+						tables[ids[i]], dk)
 					highs[w] = max(highs[w], high)
 				}
 				if errs[w] != nil {
@@ -96,7 +63,12 @@ func VerifyTables(
 	return slices.Max(highs[:]), errors.Join(errs[:]...)
 }
 
-func verifyTable(path string, id uint64, m badger.TableManifest) (highest uint64, err error) {
+func verifyTable(
+	path string, id uint64, m badger.TableManifest, dk *pb.DataKey,
+) (highest uint64, err error) {
+	if m.KeyID != dk.GetKeyId() {
+		return 0, diskerr.Damaged("table %s has key %d, not %d", path, m.KeyID, dk.GetKeyId())
+	}
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, diskerr.Damaged("table %s is missing", path)
@@ -105,8 +77,11 @@ func verifyTable(path string, id uint64, m badger.TableManifest) (highest uint64
 		return 0, fmt.Errorf("read a table: %w", diskerr.Explain(path, err))
 	}
 	index, err := verifyFooter(data)
+	if err == nil && dk != nil {
+		index, err = decryptIndex(index, dk)
+	}
 	if err == nil {
-		err = verifyBlocks(data, index, id, m)
+		err = verifyBlocks(data, index, id, m, dk)
 	}
 	if err != nil {
 		return 0, diskerr.Damaged("table %s: %w", path, err)
@@ -114,9 +89,20 @@ func verifyTable(path string, id uint64, m badger.TableManifest) (highest uint64
 	return fb.GetRootAsTableIndex(index, 0).MaxVersion(), nil
 }
 
+// decryptIndex decrypts the index of a table, which ends with its IV.
+func decryptIndex(index []byte, dk *pb.DataKey) ([]byte, error) {
+	n := len(index) - aes.BlockSize
+	if n <= 0 {
+		return nil, errors.New("the index is too short")
+	}
+	return y.XORBlockAllocate(index[:n], dk.Data, index[n:])
+}
+
 // verifyBlocks checks the blocks of a table whose footer is sound. On a bad block, Badger returns
 // an error or panics. On an index without blocks, it ends the process.
-func verifyBlocks(data, index []byte, id uint64, m badger.TableManifest) (err error) {
+func verifyBlocks(
+	data, index []byte, id uint64, m badger.TableManifest, dk *pb.DataKey,
+) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("a block does not decode: %v", r)
@@ -125,9 +111,19 @@ func verifyBlocks(data, index []byte, id uint64, m badger.TableManifest) (err er
 	if fb.GetRootAsTableIndex(index, 0).OffsetsLength() == 0 {
 		return errors.New("the index names no blocks")
 	}
-	t, err := table.OpenInMemoryTable(data, id, &table.Options{
-		ChkMode: options.NoVerification, Compression: m.Compression,
-	})
+	o := &table.Options{ChkMode: options.NoVerification, Compression: m.Compression, DataKey: dk}
+	if dk != nil { // Badger looks for the index in a cache, and else decrypts it for each block
+		o.IndexCache, err = ristretto.NewCache(&ristretto.Config[uint64, *fb.TableIndex]{
+			NumCounters: 16, MaxCost: math.MaxInt32, BufferItems: 64,
+		})
+		if err != nil {
+			return err
+		}
+		defer o.IndexCache.Close()
+		o.IndexCache.Set(id, fb.GetRootAsTableIndex(index, 0), 1)
+		o.IndexCache.Wait()
+	}
+	t, err := table.OpenInMemoryTable(data, id, o)
 	if err != nil {
 		return err
 	}

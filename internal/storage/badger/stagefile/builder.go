@@ -168,32 +168,50 @@ func (b *Builder) Add(shard cluster.Shard, data []byte) error {
 		off += n
 		ch := layout.NewChange(rec.LSN, &rec)
 		r.d.Replace(ch.Key, layout.State{Kind: layout.KindNone}, ch.State())
-		if r.chunk == 0 {
-			r.chunk, r.size = b.nextChunk(), 0
-		}
-		badger.KVToBuffer(&pb.KV{
-			Key:      ch.Key,
-			Value:    ch.Value,
-			UserMeta: []byte{ch.Meta},
-			Version:  BuiltSeq,
-			StreamId: r.chunk,
-		}, r.buf)
-		r.last = ch.Key
-		r.size += tableCost(&ch)
-		if r.size >= ChunkSize {
-			if err := b.write(r, true); err != nil {
-				return err
-			}
+		if err := b.put(r, &ch, BuiltSeq); err != nil {
+			return err
 		}
 	}
 	return b.write(r, false)
+}
+
+// Copy adds a key of another database with its version, in place of all calls of Add. One goroutine
+// calls it, in the order of the keys.
+func (b *Builder) Copy(e *badger.Entry, version uint64) error {
+	r, err := b.run(0)
+	if err == nil {
+		err = b.put(r, &layout.Change{Key: e.Key, Value: e.Value, Meta: e.UserMeta}, version)
+	}
+	if err == nil && r.buf.LenNoPadding() >= bufferSize/2 {
+		err = b.write(r, false)
+	}
+	return err
+}
+
+// put gathers a change, and ends its table if that is full.
+func (b *Builder) put(r *buildRun, ch *layout.Change, version uint64) error {
+	if r.chunk == 0 {
+		r.chunk, r.size = b.nextChunk(), 0
+	}
+	badger.KVToBuffer(&pb.KV{
+		Key:      ch.Key,
+		Value:    ch.Value,
+		UserMeta: []byte{ch.Meta},
+		Version:  version,
+		StreamId: r.chunk,
+	}, r.buf)
+	r.last = ch.Key
+	if r.size += tableCost(ch); r.size >= ChunkSize {
+		return b.write(r, true)
+	}
+	return nil
 }
 
 // tableCost returns the most bytes that a change takes in a table. Its key may also be in the
 // index.
 func tableCost(ch *layout.Change) int {
 	n := 2*len(ch.Key) + 64
-	if ch.Meta&layout.FlagLong != 0 {
+	if len(ch.Value) >= layout.ValueThreshold {
 		return n
 	}
 	return n + len(ch.Value)

@@ -2,6 +2,7 @@ package stagefile
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -13,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -25,6 +27,7 @@ type Spool struct {
 	path string // "" in memory
 	F    disk.File
 	fs   disk.FS
+	key  *crypt.Key // seals each segment for its offset
 	End  atomic.Int64
 	// Kept says that a marker may name the file. It then stays until the install is known to be
 	// done.
@@ -37,13 +40,18 @@ type Spool struct {
 // SpoolMagic is how a staging file begins.
 var SpoolMagic = []byte("hessonite staging 1\n")
 
-// Segment is a part of a spool: encoded records, or the plan.
+// Segment is a part of a spool: encoded records, or the plan. Size and Sum are those of the data
+// before it is sealed; but sealed data needs no Sum, and has 0.
 type Segment struct {
 	Offset int64
 	Size   int64
 	Sum    uint32
 	// Above: the shard already has records with this LSN or a lower one, or they were deleted.
 	Above uint64
+}
+
+func (seg Segment) place() []byte {
+	return binary.LittleEndian.AppendUint64(nil, uint64(seg.Offset))
 }
 
 // CreateSpool creates a staging file with a new name in the directory.
@@ -62,12 +70,13 @@ func CreateSpool(d *datadir.Dir) (*Spool, error) {
 	if _, err := s.Append(SpoolMagic, 0); err != nil {
 		return nil, errors.Join(err, s.Drop())
 	}
+	s.key = d.Key.For(s.Name)
 	return s, nil
 }
 
 // OpenSpool opens the spool that a marker names.
 func OpenSpool(d *datadir.Dir, name string) (*Spool, error) {
-	s := &Spool{Name: name, path: d.File(name), fs: d.FS}
+	s := &Spool{Name: name, path: d.File(name), fs: d.FS, key: d.Key.For(name)}
 	f, err := d.FS.OpenFile(s.path, os.O_RDONLY)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, diskerr.Damaged("%s is missing, which an unfinished install needs", s.path)
@@ -92,8 +101,13 @@ func OpenSpool(d *datadir.Dir, name string) (*Spool, error) {
 
 // Append writes data as a new segment at the end.
 func (s *Spool) Append(data []byte, above uint64) (Segment, error) {
-	seg := Segment{Size: int64(len(data)), Sum: crc32.Checksum(data, castagnoli), Above: above}
-	seg.Offset = s.End.Add(seg.Size) - seg.Size
+	seg := Segment{Size: int64(len(data)), Above: above}
+	stored := seg.Size + int64(s.key.Overhead())
+	if seg.Offset = s.End.Add(stored) - stored; s.key == nil {
+		seg.Sum = crc32.Checksum(data, castagnoli)
+	} else {
+		data = s.key.Seal(nil, data, seg.place())
+	}
 	if s.F == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -114,20 +128,22 @@ func (s *Spool) Read(seg Segment, buf []byte) ([]byte, error) {
 		defer s.mu.Unlock()
 		return s.mem[seg.Offset], nil
 	}
+	extra := int64(s.key.Overhead())
 	if end := s.End.Load(); seg.Offset < 0 || seg.Size < 0 || seg.Offset > end ||
-		seg.Size > end-seg.Offset {
+		seg.Size > end-seg.Offset-extra {
 		return nil, diskerr.Damaged("%s has %d bytes, it should hold %d at %d",
 			s.path, end, seg.Size, seg.Offset)
 	}
-	if int64(cap(buf)) < seg.Size {
-		buf = make([]byte, seg.Size)
+	if int64(cap(buf)) < seg.Size+extra {
+		buf = make([]byte, seg.Size+extra)
 	}
-	buf = buf[:seg.Size]
+	buf = buf[:seg.Size+extra]
 	if _, err := s.F.ReadAt(buf, seg.Offset); err != nil {
 		return nil, diskerr.Damaged("read %d bytes at %d of %s: %w",
 			seg.Size, seg.Offset, s.path, err)
 	}
-	if crc32.Checksum(buf, castagnoli) != seg.Sum {
+	buf, err := s.key.Open(buf, seg.place())
+	if err != nil || s.key == nil && crc32.Checksum(buf, castagnoli) != seg.Sum {
 		return nil, diskerr.Damaged("%d bytes at %d of %s fail verification",
 			seg.Size, seg.Offset, s.path)
 	}
