@@ -164,7 +164,7 @@ func (n *Node) HandOver(ctx context.Context, toID string) error {
 // The node is closed when Shutdown returns, whatever the error. An error means that there were
 // replicas and none took over, or that closing failed. Close says how long that waits for a disk.
 func (n *Node) Shutdown(ctx context.Context) error {
-	hook.EndTasks(n)
+	hook.EndTasks(ctx, n)
 	err := exported(n.n.Operator.HandOverAll(ctx))
 	return errors.Join(err, n.Close())
 }

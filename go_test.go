@@ -34,3 +34,15 @@ func TestCloseEndsWhatGoHasStarted(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+func TestSlowTaskLeavesTimeForTheHandOver(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		n, ended := kvtest.NewGroup(t, 3).Node(0), false
+		n.Go(func(context.Context) { time.Sleep(6 * time.Second); ended = true })
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := n.Shutdown(ctx); err != nil || !ended {
+			t.Fatal(ended, err)
+		}
+	})
+}

@@ -167,7 +167,7 @@ func (n *Node) Go(f func(ctx context.Context)) { hook.Go(n, f) }
 // Close is idempotent. It leaves the transport and the coordinator open: close the node first, then
 // those.
 func (n *Node) Close() error {
-	hook.EndTasks(n)
+	hook.EndTasks(context.Background(), n)
 	err := n.n.Close()
 	n.closeOwned()
 	return err

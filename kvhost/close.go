@@ -45,7 +45,7 @@ func (h *Host) Close() error {
 }
 
 func (h *Host) shutdown() error {
-	hook.EndTasks(h.node)
+	hook.EndTasks(context.Background(), h.node)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()

@@ -129,6 +129,12 @@ func TestLeases(t *testing.T) {
 			start(i + 1)
 			c.Kill(worker[i])
 			time.Sleep(5 * time.Second)
+			for range 48 { // the longest pause after a loss
+				if stats(t, c.Node(0), q).Scheduled > 0 {
+					time.Sleep(time.Second)
+				}
+			}
+			time.Sleep(time.Second)
 		}
 		check(0, 6, Stats{Dead: 1, Losses: maxLosses})
 	})
@@ -143,12 +149,39 @@ func TestAJobThatItsConsumerDoesNotHold(t *testing.T) {
 		base := q.keys.key(consumers, "")
 		for it, err := range n.Scan(t.Context(), base) {
 			must(t, err)
-			token := runningName(string(it.Key[len(base):]), 99, q.newID())
+			token := runningName(string(it.Key[len(base):]), 99, q.newID(time.Now()))
 			must(t, n.Set(t.Context(), q.keys.key(running, token), []byte("1 {} 0")))
 		}
 		time.Sleep(3 * time.Second)
 		d.has(t, "2s 1")
 		if s := stats(t, n, q); s != (Stats{Consumers: 1}) {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+func TestJobThatEndsItsHostsDiesAlone(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c, q := kvtest.NewHosts(t, 1), New[int]("q", Options{Lease: 500 * time.Millisecond})
+		for i := range 8 {
+			put(t, c.Node(0), q, i)
+		}
+		for range maxLosses + 1 {
+			w, crash := c.AddWorker(), make(chan bool, 1)
+			work(c.Node(w), q, 8, func(_ context.Context, j *Job[int]) error {
+				if j.Value == 0 {
+					crash <- true
+				}
+				time.Sleep(20 * time.Millisecond)
+				return nil
+			})
+			select {
+			case <-crash:
+				c.Kill(w)
+			case <-time.After(10 * time.Second):
+			}
+		}
+		if s := stats(t, c.Node(0), q); s.Dead != 1 || s.Due+s.Scheduled+s.Running > 0 {
 			t.Errorf("%+v", s)
 		}
 	})

@@ -67,8 +67,8 @@ type DeadJob[T any] struct {
 	Died  time.Time
 }
 
-// Dead yields the dead jobs, in the order in which they were put. It begins behind the job with the
-// ID after, or with the first if that is empty. An error is the last thing that it yields.
+// Dead yields the dead jobs, in the order in which they were first due. It begins behind the job
+// with the ID after, or with the first if that is empty. An error is the last thing that it yields.
 func (q *Queue[T]) Dead(r kv.Reader, after string) iter.Seq2[DeadJob[T], error] {
 	return func(yield func(DeadJob[T], error) bool) {
 		for it, err := range r.Scan(q.keys.key(dead, ""), kv.After(q.keys.dead(cut(after)))) {

@@ -3,6 +3,7 @@ package kvqueue
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -86,7 +87,10 @@ func (q *queue) settle(tx *kv.Tx, token string, o outcome) error {
 		text := o.err.Error()
 		e.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorSize)], "?")
 	}
-	due, dies := q.firstDue(id, now), false
+	due, dies := now, false
+	if e.Failed == 0 {
+		due = q.firstDue(id, now)
+	}
 	switch o.verdict {
 	case finished:
 		if err := q.end(tx, id, e); err != nil {
@@ -103,6 +107,9 @@ func (q *queue) settle(tx *kv.Tx, token string, o outcome) error {
 	case lost:
 		if e.Lost++; e.Lost >= maxLosses {
 			dies, e.Error = true, fmt.Sprintf("its lease was lost %d times", e.Lost)
+		} else if e.Lost > 1 {
+			// One of the lost jobs may end its hosts. They come back apart, or all would die.
+			due = now.Add(rand.N(min(q.options.Lease, time.Hour) << e.Lost))
 		}
 		tx.Add(q.keys.key(losses, ""), 1)
 	}
@@ -115,8 +122,8 @@ func (q *queue) settle(tx *kv.Tx, token string, o outcome) error {
 	return q.end(tx, id, e)
 }
 
-// firstDue returns when a job was put. A job that comes back without a fault of its own waits with
-// that time, so it does not queue again behind all others.
+// firstDue returns when a job was first due. A job that comes back without a fault of its own
+// waits with that time, so it does not queue again behind all others.
 func (q *queue) firstDue(id string, now time.Time) time.Time {
 	var millis int64
 	if _, err := fmt.Sscanf(id, "%11x", &millis); err != nil || millis > now.UnixMilli() {

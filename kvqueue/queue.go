@@ -59,12 +59,12 @@ type queue struct {
 var validName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
 
 // New declares a queue. A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics
-// for any other name, and for a negative Lease, Tries or Timeout.
+// for any other name, for a Lease below 100 ms, and for negative Tries or Timeout.
 func New[T any](name string, o Options) *Queue[T] {
 	if !validName.MatchString(name) {
 		panic(fmt.Sprintf(`kvqueue: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
-	} else if o.Lease < 0 || o.Tries < 0 || o.Timeout < 0 {
-		panic("kvqueue: Lease, Tries and Timeout must not be negative")
+	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || o.Tries < 0 || o.Timeout < 0 {
+		panic("kvqueue: Lease must be at least 100 ms, and Tries and Timeout not negative")
 	}
 	o.Lease, o.Tries = cmp.Or(o.Lease, 30*time.Second), cmp.Or(o.Tries, 20)
 	if o.Remember = cmp.Or(o.Remember, time.Hour); o.Backoff == nil {
@@ -115,7 +115,7 @@ func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
 	if err != nil {
 		return err
 	}
-	e, id := entry{data: data}, q.newID()
+	e, id := entry{data: data}, q.newID(c.due)
 	if c.unique != nil {
 		if e.Unique = []byte(*c.unique); len(e.Unique) == 0 {
 			return fmt.Errorf("%w: the key of Unique is empty", kv.ErrInvalid)
@@ -144,7 +144,9 @@ func (q *Queue[T]) encode(v T) ([]byte, error) {
 	return data, nil
 }
 
-// newID returns IDs that sort as they were drawn, so jobs with one due time keep their order.
-func (q *queue) newID() string {
-	return fmt.Sprintf("%011x%06x%.12s", time.Now().UnixMilli(), q.puts.Add(1)%(1<<24), rand.Text())
+// newID returns an ID that begins with the time at which the job is due. IDs with one time sort as
+// they were drawn, so those jobs keep their order.
+func (q *queue) newID(due time.Time) string {
+	millis := min(max(due.UnixMilli(), time.Now().UnixMilli()), 1<<44-1)
+	return fmt.Sprintf("%011x%06x%.12s", millis, q.puts.Add(1)%(1<<24), rand.Text())
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -106,6 +107,7 @@ func TestFailuresAndDeadJobs(t *testing.T) {
 		q := New[string]("q", Options{Tries: 4, Backoff: steady, Timeout: time.Second})
 		d := newDiary()
 		put(t, n, New[int]("q", Options{}), 7)
+		time.Sleep(time.Millisecond) // so that its ID sorts first
 		put(t, n, q, "hopeless")
 		put(t, n, q, "bad")
 		work(n, q, 1, func(ctx context.Context, j *Job[string]) error {
@@ -287,5 +289,40 @@ func FuzzEntry(f *testing.F) {
 			t.Fatalf("%q loses its value: %+v", b, back)
 		}
 		_, _ = dueOf(string(b)), idOf(string(b))
+	})
+}
+
+func TestRunsDoNotOverlapAfterStopRepeating(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, s := New[int]("q", Options{}), Schedule{Every: time.Second}
+		var running, most atomic.Int64
+		work(n, q, 4, func(context.Context, *Job[int]) error {
+			most.Store(max(most.Load(), running.Add(1)))
+			time.Sleep(5 * time.Second)
+			running.Add(-1)
+			return nil
+		})
+		must(t, q.Repeat(t.Context(), n, "p", s, 0))
+		time.Sleep(2 * time.Second)
+		must(t, q.StopRepeating(t.Context(), n, "p"))
+		must(t, q.Repeat(t.Context(), n, "p", s, 0))
+		if time.Sleep(10 * time.Second); most.Load() != 1 {
+			t.Errorf("%d runs at once", most.Load())
+		}
+	})
+}
+
+func TestReleasedJobKeepsItsDueTime(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q := New[int]("q", Options{})
+		put(t, n, q, 0, Delay(time.Hour))
+		ctx, cancel := context.WithCancel(t.Context())
+		_ = q.Work(ctx, n, 1, func(ctx context.Context, _ *Job[int]) error {
+			cancel()
+			return ctx.Err()
+		})
+		if s := stats(t, n, q); s.OldestDue > time.Minute {
+			t.Errorf("due just now, but OldestDue is %v", s.OldestDue)
+		}
 	})
 }

@@ -2,6 +2,7 @@ package kvqueue
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,6 +33,8 @@ type series struct {
 	Job    string          `json:"job"`    // the ID of the present one
 	Period time.Time       `json:"period"` // of that job
 	Ended  time.Time       `json:"ended,omitzero"`
+	// Stopped series are kept, so that a later Repeat knows the last run.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 const maxEvery = 50 * 365 * 24 * time.Hour
@@ -54,7 +57,7 @@ func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedu
 	}
 	return n.Transact(ctx, func(tx *kv.Tx) error {
 		p, err := q.series(tx, name)
-		if err != nil || p.Schedule == s && bytes.Equal(p.Value, data) {
+		if err != nil || p.Schedule == s && bytes.Equal(p.Value, data) && !p.Stopped {
 			return err
 		}
 		withdrawn, err := q.withdraw(tx, p)
@@ -62,10 +65,10 @@ func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedu
 			return err
 		}
 		period := p.Period
-		if p.Schedule != s {
+		if p.Schedule != s || p.Stopped {
 			period = s.next(later(time.Now(), p.Ended))
 		}
-		if p.Schedule, p.Value = s, data; withdrawn || p.Job == "" {
+		if p.Schedule, p.Value, p.Stopped = s, data, false; withdrawn || p.Job == "" {
 			return q.begin(tx, name, p, period)
 		}
 		return q.writeSeries(tx, name, p) // the job has begun, and its end will put the next
@@ -77,11 +80,14 @@ func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedu
 func (q *Queue[T]) StopRepeating(ctx context.Context, n *kv.Node, name string) error {
 	return n.Transact(ctx, func(tx *kv.Tx) error {
 		p, err := q.series(tx, name)
-		if err == nil {
-			_, err = q.withdraw(tx, p)
-			tx.Delete(q.keys.key(schedules, name))
+		if err != nil || p.Job == "" {
+			return err
 		}
-		return err
+		withdrawn, err := q.withdraw(tx, p)
+		if p.Stopped, p.Value = true, nil; withdrawn {
+			p.Job = ""
+		}
+		return cmp.Or(err, q.writeSeries(tx, name, p))
 	})
 }
 
@@ -108,7 +114,7 @@ func (q *queue) withdraw(tx *kv.Tx, p series) (bool, error) {
 
 // begin puts the job of a period.
 func (q *queue) begin(tx *kv.Tx, name string, p series, period time.Time) error {
-	p.Job, p.Period = q.newID(), period
+	p.Job, p.Period = q.newID(period), period
 	q.wait(tx, p.Job, entry{history{Schedule: name, Period: period}, p.Value}, period)
 	return q.writeSeries(tx, name, p)
 }
@@ -126,7 +132,9 @@ func (q *queue) repeatAfter(tx *kv.Tx, id string, e entry) error {
 	if err != nil || p.Job != id {
 		return err
 	}
-	p.Ended = p.Period
+	if p.Ended, p.Job = p.Period, ""; p.Stopped {
+		return q.writeSeries(tx, e.Schedule, p)
+	}
 	return q.begin(tx, e.Schedule, p, p.next(later(time.Now(), p.Ended)))
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hessonite/kv"
 )
@@ -12,22 +13,23 @@ import (
 // number. It works in small transactions, so records that are written meanwhile may be left. After
 // an error, call it again to delete the rest. A step that a failover interrupts may not be counted.
 //
-// A query without Prefix, From and To would delete everything, and fails with kv.ErrInvalid.
+// A query without Prefix, From and To would delete everything, and fails with kv.ErrInvalid. So
+// does one whose From or To lacks the parts of Prefix.
 func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
-	return t.deleteAll(ctx, n, t, q, func(schema, span, *record) (bool, error) { return true, nil })
+	return t.deleteAll(ctx, n, t, q, func(schema, span, *record) bool { return true })
 }
 
 // DeleteAll is Table.DeleteAll for the records whose keys a query selects.
 func (x *Index[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
-	return x.table.deleteAll(ctx, n, x, q, func(s schema, in span, rec *record) (bool, error) {
-		keys, err := x.presentKeys(rec, s.named(x.name).Number)
-		return slices.ContainsFunc(keys, func(k Key) bool { return in.has(place(k, rec.id)) }), err
+	return x.table.deleteAll(ctx, n, x, q, func(s schema, in span, rec *record) bool {
+		keys := x.presentKeys(rec, s.named(x.name).Number)
+		return slices.ContainsFunc(keys, func(k Key) bool { return in.has(place(k, rec.id)) })
 	})
 }
 
 // deleteAll lists records outside a transaction, and then deletes those that still match.
 func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
-	matches func(schema, span, *record) (bool, error),
+	matches func(schema, span, *record) bool,
 ) (deleted int, _ error) {
 	whole, err := q.span()
 	if err != nil {
@@ -35,12 +37,18 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 	} else if q.Prefix.IsZero() && q.From.IsZero() && q.To.IsZero() {
 		return 0, fmt.Errorf("%w: DeleteAll needs a Prefix, From or To", kv.ErrInvalid)
 	}
+	for _, bound := range []string{q.From.text, q.To.text} {
+		if bound != "" && !strings.HasPrefix(bound, whole.prefix) {
+			return 0, fmt.Errorf("%w: From and To are whole keys, so they begin with the parts of "+
+				"Prefix", kv.ErrInvalid)
+		}
+	}
 	remove := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
-		match, err := matches(s, whole, rec)
+		match := matches(s, whole, rec)
 		if match {
 			t.remove(tx, s, rec)
 		}
-		return match, err
+		return match, nil
 	}
 	for left := whole; q.Limit == 0 || deleted < q.Limit; {
 		size := readAtOnce * 2

@@ -17,7 +17,7 @@ type Report struct {
 
 // Check compares every record with the indexes that this program declares, and repairs them. Only
 // raw writes to the table's keys, and an index function that has changed, make that necessary. It
-// works in small transactions, beside other writers.
+// works in small transactions, beside other writers, and leaves records of higher versions alone.
 //
 // It fails with ErrSchema for a record that it cannot decode, and with a *TakenError if two records
 // have the same key in a unique index. Delete or change such a record, and call it again.
@@ -43,6 +43,9 @@ func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 
 // repair reindexes a record, unless it has the right keys, and each has its entry and claim.
 func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
+	if rec.version > t.options.Version {
+		return false, nil
+	}
 	v, err := t.decode(rec)
 	if err == nil {
 		err = t.checkKeys(schema{}, rec, v)

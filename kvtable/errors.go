@@ -7,7 +7,8 @@ import (
 )
 
 // Errors of this package. Match them with errors.Is. A call that fails has written nothing to its
-// transaction, so the transaction may go on.
+// transaction, so the transaction may go on. Only an error of the store ends that, as always:
+// a failed read, or more than a transaction may hold (kv.Tx.Room).
 //
 // A record that does not exist is kv.ErrNotFound. A value or a query that can never be right is
 // kv.ErrInvalid, and one above the limits is kv.ErrTooLarge.
@@ -22,8 +23,9 @@ var (
 	// function of an index. Run a program that fits.
 	ErrSchema = errors.New("kvtable: the program does not fit the table")
 	// ErrBuilding means that an index cannot answer yet. Prepare has not built it, or programs that
-	// lack it have just written many records. Retry after a pause.
-	ErrBuilding = errors.New("kvtable: the index is being built")
+	// lack it have just written many records. Retry after a pause; kv.Retryable does not know this
+	// error. A write gets it if the table has a unique index, and Prepare was never called.
+	ErrBuilding = errors.New("kvtable: the index is not ready")
 )
 
 // Duplicate is a key of an index that several records have, or would have.
@@ -44,7 +46,10 @@ func (e *TakenError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%v: index %q of table %q", ErrTaken, e.Index, e.Table)
 	for _, d := range e.Duplicates {
-		fmt.Fprintf(&b, "; key %q of the records %q", d.Key, d.IDs)
+		fmt.Fprintf(&b, "; key %s of the records", d.Key.quoted())
+		for _, id := range d.IDs {
+			b.WriteString(" " + id.quoted())
+		}
 	}
 	return b.String()
 }

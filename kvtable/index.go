@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -72,7 +73,13 @@ func (x *Index[T]) notBuilt() error {
 
 func (x *Index[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
-		w := walker[T]{Index: x, r: r, span: s, yield: yield}
+		w := walker[T]{Index: x, r: r, span: s, yield: func(h hit, _ error) bool {
+			if len(h.place)-len(place(Key{}, h.id)) > MaxKeySize { // only a marked record has that
+				yield(hit{}, x.table.tooLarge(h.id, "bytes in an index key", MaxKeySize))
+				return false
+			}
+			return yield(h, nil)
+		}}
 		if err := w.run(want); err != nil {
 			yield(hit{}, err)
 		}
@@ -106,6 +113,14 @@ func (w *walker[T]) run(want int) error {
 	for err == nil && !w.done && len(w.marked) > 0 {
 		w.done, w.marked = !w.yield(w.marked[0], nil), w.marked[1:]
 	}
+	if err != nil || w.done {
+		return err
+	}
+	// DropIndex may have deleted the entries during the walk.
+	built, err := w.r.Get(w.table.keys.built(w.name))
+	if errors.Is(err, kv.ErrNotFound) || err == nil && string(built) != strconv.Itoa(w.number) {
+		return w.notBuilt()
+	}
 	return err
 }
 
@@ -126,18 +141,15 @@ func (w *walker[T]) readMarks() error {
 		return w.notBuilt()
 	} else if len(ids) > maxMarks {
 		return fmt.Errorf("%w: programs without index %q have written more than %d records of "+
-			"table %q", ErrBuilding, w.name, maxMarks, t.name)
+			"table %q; if that lasts, Check names those that this program cannot index",
+			ErrBuilding, w.name, maxMarks, t.name)
 	}
 	records, err := t.readMany(w.r, ids)
 	if err != nil {
 		return err
 	}
 	for _, rec := range records {
-		keys, err := w.presentKeys(rec, w.number)
-		if err != nil {
-			return err
-		}
-		for _, key := range keys {
+		for _, key := range w.presentKeys(rec, w.number) {
 			if at := place(key, rec.id); w.span.has(at) {
 				w.marked = append(w.marked, hit{at, rec})
 			}
@@ -147,18 +159,18 @@ func (w *walker[T]) readMarks() error {
 	return nil
 }
 
-// presentKeys returns the keys that a record has in the index. The record may be nil.
-func (x *Index[T]) presentKeys(rec *record, number int) ([]Key, error) {
-	if in := rec.in(number); in == nil {
-		return nil, nil
-	} else if !in.marked {
-		return in.keys, nil
+// presentKeys returns the keys that a record has in the index. The record may be nil. One that this
+// program cannot decode keeps its earlier keys, so it fails only the queries that reach those.
+func (x *Index[T]) presentKeys(rec *record, number int) []Key {
+	in := rec.in(number)
+	if in == nil {
+		return nil
+	} else if in.marked {
+		if v, err := x.table.decode(rec); err == nil {
+			return x.keysOf(v)
+		}
 	}
-	v, err := x.table.decode(rec)
-	if err != nil {
-		return nil, err
-	}
-	return x.keysOf(v), nil
+	return in.keys
 }
 
 // readEntries passes up to limit entries, and reports whether there were that many.
@@ -191,11 +203,7 @@ func (w *walker[T]) pass(places []string) error {
 		return err
 	}
 	for i, at := range places {
-		keys, err := w.presentKeys(records[i], w.number)
-		if err != nil {
-			return err
-		}
-		shown := false
+		keys, shown := w.presentKeys(records[i], w.number), false
 		for !w.done && len(w.marked) > 0 && w.span.compare(w.marked[0].place, at) <= 0 {
 			shown = w.marked[0].place == at
 			w.done, w.marked = !w.yield(w.marked[0], nil), w.marked[1:]

@@ -79,3 +79,15 @@ func parseInteger(text string) any {
 		return amount
 	}
 }
+
+// quoted returns the key for a message, such as ("rock night", 12).
+func (k Key) quoted() string {
+	var words []string
+	for _, part := range k.Parts() {
+		if text, is := part.(string); is {
+			part = strconv.Quote(text)
+		}
+		words = append(words, fmt.Sprint(part))
+	}
+	return "(" + strings.Join(words, ", ") + ")"
+}

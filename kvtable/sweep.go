@@ -3,8 +3,8 @@ package kvtable
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +66,11 @@ func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 	t := x.table
 	err := eachStep(ctx, n, t.keys.marks(x.name), func(ids []Key) (int, error) {
 		passed, _, err := t.step(ctx, n, ids, func(tx *kv.Tx, s schema, rec *record) (bool, error) {
+			defer func() { // it would end the process, and again at each start
+				if p := recover(); p != nil {
+					unfit = fmt.Errorf("%w: record %q: panic: %v", ErrSchema, rec.id, p)
+				}
+			}()
 			if in := rec.in(s.named(x.name).Number); in != nil && in.marked {
 				if err := t.reindex(tx, s, rec); err != nil {
 					unfit = err // an error of the store fails the transaction by itself
@@ -76,37 +81,42 @@ func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 		if err != nil {
 			return 0, err
 		}
-		return passed, transact(ctx, n, func(tx *kv.Tx) error { return x.unmark(tx, ids[:passed]) })
+		ids = ids[:passed]
+		err = transact(ctx, n, func(tx *kv.Tx) (err error) {
+			passed, err = x.unmark(tx, ids)
+			return err
+		})
+		return passed, err
 	})
 	return errors.Join(err, unfit)
 }
 
 // unmark deletes the marks of records that have their entries. It is a transaction of its own, and
-// reads those entries. So they are visible in their groups before the marks go in theirs.
-func (x *Index[T]) unmark(tx *kv.Tx, ids []Key) error {
+// reads those entries. So they are visible in their groups before the marks go in theirs. It
+// returns how many of the IDs it has had room for.
+func (x *Index[T]) unmark(tx *kv.Tx, ids []Key) (passed int, _ error) {
 	t := x.table
 	stored, err := t.storedIndex(tx, x.name)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	records, err := t.readMany(tx, ids)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	var entries [][]byte
-	for i, rec := range records {
-		if in := rec.in(stored.Number); in == nil || !in.marked {
-			if tx.Delete(t.keys.mark(x.name, ids[i])); in != nil {
-				for _, key := range in.keys {
-					entries = append(entries, t.keys.entry(x.name, key, rec.id))
-				}
+	for size := 0; passed < len(ids) && size < stepBytes && len(entries) < 4096; passed++ {
+		id, in := ids[passed], records[passed].in(stored.Number)
+		if in != nil && in.marked {
+			continue
+		}
+		if tx.Delete(t.keys.mark(x.name, id)); in != nil {
+			for _, key := range in.keys {
+				entry := t.keys.entry(x.name, key, id)
+				entries, size = append(entries, entry), size+len(entry)
 			}
 		}
 	}
-	for some := range slices.Chunk(entries, 4096) {
-		if _, err := tx.GetMany(some); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err = tx.GetMany(entries)
+	return passed, err
 }

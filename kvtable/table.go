@@ -27,7 +27,8 @@ type Options[T any] struct {
 	// stores all records in the present version.
 	Upgrade func(version int, data []byte) (T, error)
 	// Expires returns when a record is to vanish, or the zero time for never. Without it, Put keeps
-	// the expiry that a record has.
+	// the expiry that a record has. If the function changes, raise Version: an old program would
+	// give a record its old expiry again.
 	Expires func(T) time.Time
 }
 

@@ -232,3 +232,21 @@ func TestChanges(t *testing.T) {
 		}
 	})
 }
+
+func TestRecordIsGoneAtItsExpiry(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		end := time.Now().Add(1500 * time.Microsecond)
+		users := New("u", userID, Options[user]{Expires: func(user) time.Time { return end }})
+		must(t, put(t, n, users, user{ID: "a"}))
+		time.Sleep(time.Until(end))
+		_, err := users.Get(n.Reader(t.Context()), K("a"))
+		is(t, err, kv.ErrNotFound)
+	})
+}
+
+func TestDeleteAllRefusesABoundWithoutThePrefix(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		_, err := New("u", userID).DeleteAll(t.Context(), n, Query{Prefix: K("e"), From: K(7)})
+		is(t, err, kv.ErrInvalid)
+	})
+}

@@ -1,10 +1,8 @@
 package kvtable
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -61,46 +59,4 @@ func (t *Table[T]) encode(v T) (data []byte, err error) {
 func (t *Table[T]) tooLarge(id Key, what string, limit int) error {
 	return fmt.Errorf("%w: record %.100q of table %q has more than %d %s",
 		kv.ErrTooLarge, id, t.name, limit, what)
-}
-
-// keepUnknown adds to data the fields of the old record that T does not have. It fails if
-// overwriting that record would erase anything else that this program does not know.
-func (t *Table[T]) keepUnknown(old *record, data []byte) ([]byte, error) {
-	switch {
-	case old == nil || old.version < t.options.Version:
-		return data, nil
-	case old.version > t.options.Version:
-		return nil, fmt.Errorf("%w: record %q of table %q has version %d, and this program %d",
-			ErrSchema, old.id, t.name, old.version, t.options.Version)
-	case t.options.Codec != nil || fits[T](old.data):
-		return data, nil
-	}
-	unfit := func(what string) error {
-		return fmt.Errorf("%w: this program would erase a part of %s of record %q of table %q; if "+
-			"that is meant, raise Options.Version", ErrSchema, what, old.id, t.name)
-	}
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(old.data, &fields) != nil || data[0] != '{' {
-		return nil, unfit("the value")
-	}
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		quoted, _ := json.Marshal(name)
-		switch {
-		case fits[T](fmt.Appendf(nil, "{%s:%s}", quoted, fields[name])):
-		case fits[T](fmt.Appendf(nil, "{%s:null}", quoted)): // so T has the field
-			return nil, unfit(fmt.Sprintf("field %q", name))
-		case len(data) == len("{}"):
-			data = fmt.Appendf(nil, "{%s:%s}", quoted, fields[name])
-		default:
-			data = fmt.Appendf(data[:len(data)-1], ",%s:%s}", quoted, fields[name])
-		}
-	}
-	return data, nil
-}
-
-// fits reports whether T has a place for everything in a JSON text.
-func fits[T any](data []byte) bool {
-	d := json.NewDecoder(bytes.NewReader(data))
-	d.DisallowUnknownFields()
-	return d.Decode(new(T)) == nil
 }

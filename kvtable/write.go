@@ -39,7 +39,7 @@ func (t *Table[T]) put(tx *kv.Tx, v T, replace bool) error {
 	if err != nil {
 		return err
 	} else if old != nil && !replace {
-		return fmt.Errorf("%w: %q in table %q", ErrExists, id, t.name)
+		return fmt.Errorf("%w: %s in table %q", ErrExists, id.quoted(), t.name)
 	}
 	for _, x := range t.indexes {
 		if x.unique && s.named(x.name).Number == 0 {
@@ -51,7 +51,7 @@ func (t *Table[T]) put(tx *kv.Tx, v T, replace bool) error {
 		return err
 	}
 	if t.options.Expires != nil {
-		next.expires = t.options.Expires(v)
+		next.expires = t.options.Expires(v).Truncate(time.Millisecond) // the store would round up
 	} else if old != nil {
 		next.expires = old.expires
 	}
@@ -116,7 +116,11 @@ func (c *change[T]) plan(s schema, v T, upkeep bool) error {
 		switch known := t.index(x.Name); {
 		case !x.kept():
 		case known != nil:
-			if err := c.setKeys(x, had, known.keysOf(v)); err != nil {
+			keys := known.keysOf(v)
+			if had != nil && !had.marked && c.old.version > t.options.Version {
+				keys = had.keys // this program may misread the value
+			}
+			if err := c.setKeys(x, had, keys); err != nil {
 				return err
 			}
 		case upkeep:
@@ -131,6 +135,11 @@ func (c *change[T]) plan(s schema, v T, upkeep bool) error {
 			now := indexed{number: x.Number, marked: true}
 			if had != nil {
 				now.keys = had.keys
+			}
+			for _, key := range now.keys {
+				if !c.old.expires.Equal(c.next.expires) { // or the entry could outlive the mark
+					c.sets = append(c.sets, kv.Item{Key: t.keys.entry(x.Name, key, id)})
+				}
 			}
 			c.next.indexed = append(c.next.indexed, now)
 			c.sets = append(c.sets, kv.Item{Key: t.keys.mark(x.Name, id)})
