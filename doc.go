@@ -1,25 +1,30 @@
-// Package kv is a key-value store that a Go service embeds. It is sharded, and keeps its data in
-// memory or on disk. A primary replicates to its replicas by streamed checkpoints and a log, in
-// process or over TCP.
+// Package kv is a key-value store with transactions that a Go service embeds. It keeps its data in
+// memory or on disk, and replicates it to the service's other hosts. When a host dies, another
+// takes over with every acknowledged write.
 //
-// A node opened without options is a standalone store:
+// Open a host with package kvhost. Each process of the service runs the same lines, with one peer
+// or with three:
 //
-//	n, err := kv.Open(ctx, kv.Options{})
+//	h, err := kvhost.Open(ctx, kvhost.Options{
+//		Cluster: "bank", ID: id, Dir: dir, Peers: peers, WaitForAllPeers: true,
+//		RaiseLevelAfter: time.Hour, Node: kv.Options{Sync: kv.SyncAlways},
+//	})
 //	if err != nil { … }
-//	defer n.Close()
-//	err = n.Set(ctx, []byte("greeting"), []byte("hello"))
-//	value, err := n.Get(ctx, []byte("greeting"))
+//	defer h.Close()
 //
-// Nodes with a transport.Transport and a cluster.Coordinator form a cluster. Every key belongs to
-// one of 16,384 slots, as in Redis Cluster. Slots belong to groups, and a group is a primary and
-// its replicas. AssignSlots makes a node the primary of a group. Replicate makes it a replica. Join
-// does either, whichever is needed. Any node accepts any request, and forwards it to the slot's
-// primary.
+// Its [Node] takes any request, and forwards it to the host that has the key:
 //
-// A replica always gets out of recovery. What a node is doing is one typed value, a replica.State,
-// and one table defines every transition between states. Every state that waits has a deadline and
-// a way out. If a primary dies before its checkpoint has arrived, the replica is again what it was
-// before, with the data that it had. It can then be assigned slots, read and written.
+//	err = h.Node().Transact(ctx, func(tx *kv.Tx) error { // all or nothing
+//		tx.Add([]byte("balance/ann"), -7)
+//		tx.Add([]byte("balance/bob"), 7)
+//		return nil
+//	})
+//
+// A write that has failed has not happened, unless its error matches [ErrUnconfirmed].
+//
+// For typed records with indexes, use package kvtable, and for background jobs kvqueue. Package
+// kvlock has locks and elections, kvcache a typed cache, kvarchive continuous backups, and kvtest
+// clusters for tests. [Open] gives a node without a cluster, in memory by default.
 //
 // # Calls by task
 //
@@ -32,11 +37,18 @@
 //   - Let entries go: [TTL], [Node.Expire], [Node.Persist], [Node.Touch], [Evictable].
 //   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix]. [Sorted] gives key order.
 //   - Hear of changes: [Node.Follow], [Node.Watch], [Node.Position].
+//   - Inspect a node: [Node.Ready], [Node.Status], [Node.View], [Node.Wait], [Node.Observe].
+//   - Find out why a call was slow: [Options.Trace], [SlowLog].
+//   - Back up: [BackupDir], [Node.Backup], [Restore].
+//
+// # Without kvhost
+//
+// Package kvhost places the data and repairs the cluster by itself. The following calls are for
+// programs that do that on their own, with a transport.Transport and a cluster.Coordinator.
+//
 //   - Build a cluster: [Node.Join], [Node.AssignSlots], [Node.ReleaseSlots], [Node.Replicate].
 //   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],
-//     [Node.Reset], [BackupDir], [Node.Backup], [Restore].
-//   - Inspect a node: [Node.Ready], [Node.Status], [Node.View], [Node.Wait], [Node.Observe].
+//     [Node.Reset].
 //
-// Package kvtable has typed records with indexes, and kvqueue background jobs.
-// Package kvlock has locks and elections, kvcache a typed cache, and kvtest clusters for tests.
+// docs/concepts.md explains hosts, groups and slots, and docs/use/guide.md is the guide.
 package kv

@@ -2,6 +2,8 @@
 // section is one frame. In a backup file each section is preceded by the lengths of its head and
 // its body, two uint32.
 //
+// It is for tools that read backups. A service does not need it.
+//
 // # Idea
 //
 // A checkpoint is a sequence of sections, each with a small head and a body:

@@ -2,6 +2,9 @@
 // that all nodes agree on, and the Coordinator that decides how the view changes. The package moves
 // no data. Package replica decides what a node does about a view, and the store's own code does it.
 //
+// Most programs meet it only in what a node returns. The rest is for those that bring their own
+// coordinator, in place of package kvhost.
+//
 // # Vocabulary
 //
 //   - Group: a replica set. One node is its primary (leader), the others are replicas (followers).

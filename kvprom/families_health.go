@@ -13,8 +13,7 @@ var healthFamilies = []family{
 	{Definition{Topic: "Health", Name: "hessonite_member_sick", Type: Gauge,
 		Labels: []string{"member", "cause"}, Only: "for members that are sick",
 		Help: "1 for each sick member of any group, with the cause: starved, slow_link, " +
-			"unreachable, slow_disk, full_disk, hung_disk or failed_store. Below feature " +
-			"level 6, a node knows that only of itself and its replicas."},
+			"unreachable, slow_disk, full_disk, hung_disk or failed_store."},
 		func(s *kv.Status, put put) {
 			for _, m := range s.Sick {
 				put(1, m.ID, causeLabel(m.Ailment))

@@ -10,7 +10,7 @@ type viewFamily struct {
 
 func placement(name, help string, value func(cluster.View) float64) viewFamily {
 	return viewFamily{Definition{Topic: "Placement", Name: "hessonite_placement_" + name,
-		Type: Gauge, Help: help, Only: "in a cluster of hosts, from feature level 4 on"}, value}
+		Type: Gauge, Help: help, Only: "in a cluster of hosts"}, value}
 }
 
 func tally[K comparable, V any](all map[K]V, counts func(V) bool) (n float64) {

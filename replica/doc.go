@@ -1,6 +1,8 @@
 // Package replica is the state machine of a node. It defines what a node can be doing, and how
 // events change that. The package is pure: it has no clock, no network and no goroutine.
 //
+// A service needs it only to name the State in a kv.Status.
+//
 // A [Machine] is the node's whole state, as one comparable value. Only [Next] produces new ones:
 //
 //	machine, actions, err := replica.Next(machine, event)

@@ -1,6 +1,9 @@
 // Package transport connects nodes by streams of frames. All traffic between nodes goes through it:
 // the replication log, checkpoints, forwarded requests and, through an adapter, Raft.
 //
+// Package kvhost sets one up, and needs only TLSFiles from here. The rest is for programs that put
+// hosts together themselves, or bring a transport of their own.
+//
 // # Streams
 //
 // Each node has one [Transport]. It dials a [Peer] for a [Protocol], and the peer's handler for

@@ -1,6 +1,8 @@
 // Package consensus is a cluster.Coordinator that is replicated with Raft (hashicorp/raft). Three
 // or five voters make the decisions. Any number of other nodes follows them.
 //
+// Package kvhost runs it. Use it directly only if you put hosts together yourself.
+//
 // # Where things are
 //
 // The prefix of a file names its task: life (the voter's condition), bootstrap (a new cluster),

@@ -84,7 +84,8 @@ func compiled(t *testing.T) string {
 		"kvcache/example_test.go", "kvlock/example_test.go", "kvhost/example*_test.go",
 		"kvarchive/example_test.go", "kvtable/example_test.go", "kvqueue/example_test.go",
 		"internal/testing/scenario/operations_steps_test.go",
-		"examples/recipes/*/recipe.go",
+		"examples/recipes/*/recipe.go", "examples/signup/main_test.go", "trace_test.go",
+		"contrib/kvotel/kvotel_test.go",
 	} {
 		files, err := filepath.Glob(pattern)
 		must(t, err)
