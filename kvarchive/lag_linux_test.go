@@ -34,8 +34,8 @@ var (
 // BenchmarkLag runs three processes on disk, which archive each second under 2,000 writes a second.
 // The cluster gets Spread at once, and so splits. After four fifths of the time, the host that
 // holds the archive is killed, which is the primary of a group. The benchmark reports how old the
-// latest cut in the store is, and the archive's share of the processes' profiles. The garbage
-// collector does not count for the archive.
+// latest cut in the store is, from the second cut on, and the archive's share of the processes'
+// profiles. The garbage collector does not count for the archive.
 //
 // The hosts share one machine, so an unlimited copy would make them all sick, and sick hosts do not
 // split. That is why they limit their syncs, and keep slow replicas.
@@ -60,6 +60,7 @@ func BenchmarkLag(b *testing.B) {
 		hosts[id].ask("archive")
 		hosts[id].ask("write")
 	}
+	pass(3 * time.Second) // the first cut is a full copy, and so is old when it is done
 	began := time.Now()
 	hosts["a"].ask("spread")
 	for range 8 {
@@ -101,7 +102,7 @@ func agesOfCuts(b *testing.B, s Store, dir string, from, to time.Time) (ages []t
 			}
 			m, err := readManifest(b.Context(), s, all[0].cut.object())
 			must(b, err)
-			if age := at.Sub(latest); age > 5*time.Second && !latest.IsZero() {
+			if age := at.Sub(latest); age > 5*time.Second && at.After(from) {
 				b.Logf("at %s, %v into the run, the latest cut was %v old",
 					at.Format(time.TimeOnly), at.Sub(from), age.Round(time.Second))
 			}
