@@ -38,7 +38,7 @@ func (c *content) emptiedUpTo(txn *badger.Txn, s cluster.Shard) uint64 {
 // leftOver reports whether an item is a leftover for the transaction that has read it.
 func (c *content) leftOver(txn *badger.Txn, it *badger.Item) bool {
 	key := it.Key()
-	if key[0] == layout.MetaPrefix || len(key) < layout.SlotSize {
+	if key[0] == layout.MetaPrefix || key[0] == layout.IndexPrefix || len(key) < layout.SlotSize {
 		return false
 	}
 	upTo := c.emptiedUpTo(txn, layout.SlotOf(key).Shard())

@@ -283,3 +283,30 @@ func TestStagedDropSurvivesACrash(t *testing.T) {
 		l.has(0)
 	}
 }
+
+// The first two bytes of a key of the index look like a slot. A recovery must not take such a key
+// for a leftover of that slot's shard.
+func TestIndexKeysAreNoLeftovers(t *testing.T) {
+	l := newLeaving(t, beforePowerLoss(t), 1, 10)
+	kept := l.entry(0, 10)
+	shard := layout.SlotOf(layout.IndexKey(kept.Key)).Shard()
+	for i := 0; ; i++ {
+		if key := fmt.Append(nil, i); cluster.KeySlot(key).Shard() == shard {
+			l.write(record.Record{Slot: cluster.KeySlot(key), Key: key})
+			break
+		}
+	}
+	check(t, l.Flush(t.Context()))
+	l.write(record.NewMark(shard, cluster.GroupID{1}, cluster.GroupID{2}))
+	check(t, l.Flush(t.Context()))
+	check(t, l.secure(l.cur.Load()))
+	safe := l.cur.Load().journal.Load().End()
+	l.write(record.Record{Slot: kept.Slot, Key: kept.Key, Tombstone: true})
+	check(t, l.Flush(t.Context()))
+	o := afterPowerLoss(l.o, copyOf(t, l.o.Dir))
+	check(t, os.Truncate(files(t, o.Dir, "*.journal")[0], safe.Offset))
+	e := openTest(t, o)
+	if got := indexed(t, e, storage.PrefixRange(kept.Key), false, -1); len(got) != 1 {
+		t.Errorf("the deletion was undone, and the index has %q", got)
+	}
+}

@@ -131,7 +131,10 @@ func (e *Engine) open(ctx context.Context) (err error) {
 			"dir", e.o.Dir, "store", d.StoreID(), "sync", e.o.Sync.Mode)
 	}
 	if e.needsRekey() {
-		if c, err = e.rekey(ctx, c); err != nil {
+		c, err = e.rekey(ctx, c)
+		if e.o.SetAside && errors.Is(err, storage.ErrDamaged) { // the base has passed all checks
+			return fmt.Errorf("%w: %w", storage.ErrDisk, err)
+		} else if err != nil {
 			return err
 		}
 	}
@@ -211,7 +214,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 // loadBase loads a database, and makes its state safe. It returns a content also with an error.
 func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error) {
 	c, err = newContent(s, &e.o.Hooks), errUnsafe
-	c.doubted = e.dir.Left.Copied || c.isSuspect() || e.needsRekey()
+	c.doubted = e.dir.Left.Copied || c.isSuspect() || e.o.Member && e.needsRekey()
 	if e.dir.Left.Journaled {
 		err = e.recover(ctx, c)
 	}

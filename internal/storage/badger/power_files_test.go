@@ -140,7 +140,8 @@ func (m *machine) comeBack(same func(t testing.TB, e *Engine)) {
 	m.mu.Unlock()
 	kept := 0
 	for _, l := range lost {
-		o := Options{Dir: filepath.Join(l.Dir, "of", "node"), Node: "node", MinFree: -1}
+		o := Options{Dir: filepath.Join(l.Dir, "of", "node"), Node: "node", MinFree: -1,
+			Keys: m.o.Keys}
 		o.Hooks.BootID = func() string { return "second" }
 		o.Hooks.FileID = m.o.Hooks.FileID
 		e, err := openCheap(context.Background(), o)

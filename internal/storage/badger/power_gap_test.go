@@ -50,7 +50,7 @@ func withoutJournal(t *testing.T, dir string) {
 	edit(t, filepath.Join(dir, datadir.MetaFile), func(b []byte) []byte {
 		var m datadir.Meta
 		check(t, json.Unmarshal(b, &m))
-		m.Format = datadir.Format
+		m.Format -= datadir.JournalFormat - datadir.Format
 		m.Sum = m.Checksum()
 		b, err := json.Marshal(m)
 		check(t, err)

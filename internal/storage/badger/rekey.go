@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/storage/journal"
@@ -41,7 +42,7 @@ func (e *Engine) rekey(ctx context.Context, old *content) (*content, error) {
 	c, err := e.copyBase(ctx, old, d.File(name), key)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("encrypt it (the data and its key are as before): %w",
-			diskerr.Explain(d.Path, err)), d.FS.RemoveAll(d.File(name)), e.keepBase(old, err))
+			diskerr.Explain(d.Path, err)), d.FS.RemoveAll(d.File(name)), e.keepBase(old))
 	}
 	if err = d.SwitchKey(name, key); err == nil {
 		err = e.o.Hooks.at("rekey: decided")
@@ -66,11 +67,8 @@ func (e *Engine) rekey(ctx context.Context, old *content) (*content, error) {
 
 // keepBase closes the directory after a copy has failed. Otherwise a restart of the machine would
 // cost the data its identity.
-func (e *Engine) keepBase(old *content, cause error) error {
+func (e *Engine) keepBase(old *content) error {
 	fault := old.monitor.Err()
-	if errors.Is(cause, storage.ErrDamaged) {
-		old.suspect()
-	}
 	if err := old.close(); err != nil || fault != nil {
 		return err
 	}
@@ -102,7 +100,6 @@ func (e *Engine) copyBase(
 	}
 	c := newContent(s, &e.o.Hooks)
 	if err = e.loadCopy(ctx, c, old, seed, sum); errors.Is(err, storage.ErrDamaged) {
-		// The base is sound, and must not be set aside for that.
 		err = fmt.Errorf("%w: the copy is not what was written: %s", storage.ErrDisk, err.Error())
 	}
 	if err == nil {
@@ -148,7 +145,8 @@ func (e *Engine) eachEntry(
 	for it.Rewind(); it.Valid(); it.Next() {
 		x := it.Item()
 		entry := &badger.Entry{Key: x.KeyCopy(nil), UserMeta: x.UserMeta()}
-		if !c.leftOver(txn, x) { // only the key of a leftover counts, and its value may be gone
+		// The long value of a leftover may be gone. Its key stays, for the remover and the index.
+		if !c.leftOver(txn, x) || !inValueLog(x) && x.ValueSize() < layout.ValueThreshold {
 			if entry, err = c.itemAgain(txn, x); err != nil {
 				return 0, err
 			}
@@ -198,5 +196,8 @@ func (c *content) takeJournal(tail *journal.Journal) error {
 		return err
 	}
 	c.offer()
-	return c.secure()
+	if err := c.secure(); err != nil {
+		return err
+	}
+	return c.fs.Sync(c.dir) // the file with the safe position is new
 }

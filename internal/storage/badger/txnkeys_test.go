@@ -75,7 +75,7 @@ func TestIntentsAreListedAfterOpenAndSalvage(t *testing.T) {
 	wantFormat(t, salvaged, txnFormat)
 
 	check(t, l.Close())
-	_, err := Inspect(t.Context(), l.o.Dir)
+	_, err := Inspect(t.Context(), l.o.Dir, secret(1))
 	check(t, err)
 	wantIntents(t, openTest(t, l.o), 0, 2)
 }

@@ -76,7 +76,7 @@ func ReadDataKey(dir string, key *crypt.Key) (*pb.DataKey, error) {
 		return nil, err
 	case key == nil && string(b[min(len(b), 16):]) == greeting:
 		return nil, nil
-	case key == nil, len(b) < registryHeader+8,
+	case key == nil, len(b) < registryHeader+8, len(b) == maxRegistry,
 		int64(binary.BigEndian.Uint32(b[registryHeader:])) != int64(len(b)-registryHeader-8):
 		return nil, diskerr.Damaged("%s has a wrong header", path)
 	}
