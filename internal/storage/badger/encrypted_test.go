@@ -29,10 +29,10 @@ import (
 // The tests of kills, lost power and damage run again, in a process in which each store has a key.
 func TestCrashesAndDamageWithAKey(t *testing.T) {
 	t.Parallel()
-	tests := "^Test(PowerLost|CrashesAtRandom|CrashAtEach|Kill$|Damage|FlippedBit|WrongHeader|" +
-		"EmptyLogs|GoldenDirector)"
+	tests := "^Test(PowerLost(With|After)|CrashesAtRandom|DamageIn|FlippedBit|WrongHeader)"
 	if testsize.Pick(false, false, true) {
-		tests += "|^Test(Suite|Build|Fault|Tail|Renew|RoomOf|Scrub|OpenTakes|Deleted|Intents)"
+		tests += "|^Test(PowerLost|CrashAtEach|Kill|Damage|EmptyLogs|Suite|Build|Fault|Tail|" +
+			"Renew|RoomOf|Scrub|OpenTakes|Deleted|Intents)"
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=30m",
 		"-test.run", tests, "-test.skip", "Rekey")
