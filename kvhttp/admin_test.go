@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,6 +71,45 @@ func TestAdminAdmitsOnlyOperators(t *testing.T) {
 				t.Errorf("%s, %s: %d %s", name, route, w.Code, w.Body)
 			}
 		}
+	}
+}
+
+func TestTheReadTokenAdmitsOnlyReading(t *testing.T) {
+	n := adminNode(t)
+	for _, token := range []string{"", "secret", "look"} {
+		h := Admin(n, AdminOptions{Token: token, ReadToken: "look\n"})
+		var refused []string
+		for route := range h.(*orders.Handler).Routes() {
+			method, path, _ := strings.Cut(route, " ")
+			if code := adminCall(h, method, admin.Prefix+path, "look", "").Code; code == 403 {
+				refused = append(refused, route)
+			} else if code == 401 || adminCall(h, method, admin.Prefix+path, "", "").Code != 401 {
+				t.Errorf("beside the token %q: %s", token, route)
+			}
+		}
+		slices.Sort(refused)
+		if got := strings.Join(refused, ","); got != "GET restore,POST run,POST write,PUT restore" {
+			t.Errorf("beside the token %q, it refuses %s", token, got)
+		}
+	}
+}
+
+func TestOnlyTheAdminHandlerShowsKeys(t *testing.T) {
+	n := adminNode(t)
+	if err := n.Set(t.Context(), []byte("key"), []byte("value")); err != nil {
+		t.Fatal(err)
+	}
+	shows := func(h http.Handler, method string) bool {
+		return strings.Contains(adminCall(h, method, "/v1/read", "secret", "{}").Body.String(),
+			"a2V5")
+	}
+	for _, h := range []http.Handler{Status(n), Health(n), Admin(n, AdminOptions{})} {
+		if shows(h, "GET") || shows(h, "POST") {
+			t.Errorf("%T shows keys", h)
+		}
+	}
+	if !shows(Admin(n, AdminOptions{Token: "secret"}), "POST") {
+		t.Error("an operator sees no key")
 	}
 }
 

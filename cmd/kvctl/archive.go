@@ -13,9 +13,11 @@ import (
 	"github.com/hessonite/kv/kvarchive"
 )
 
-// choice has the flags that choose a cut of an archive, and the key for it or for a backup.
+// choice has the flags that choose a cut of an archive, the key for it or for a backup, and that
+// of a data directory.
 type choice struct {
 	at, timeline, keyFile string
+	dirKeys               dirKeys
 
 	time   time.Time
 	cipher kvarchive.Cipher
@@ -25,6 +27,7 @@ func (ch *choice) define(f *flag.FlagSet, atUsage string) {
 	f.StringVar(&ch.at, "at", "", atUsage)
 	f.StringVar(&ch.timeline, "timeline", "", "look only in the archive's timeline `NAME`")
 	f.StringVar(&ch.keyFile, "decrypt", "", privateKeyUsage)
+	ch.dirKeys.define(f)
 }
 
 func (ch *choice) load() (err error) {
@@ -59,6 +62,29 @@ func describeCut(m kvarchive.Moment, content kvarchive.Content) []string {
 			content.Entries, content.Changes)
 	}
 	return []string{text}
+}
+
+// readBackup checks every byte of a backup, or of the chosen cut of an archive.
+func (ch *choice) readBackup(
+	ctx context.Context, c *console, args []string,
+) (backupset.Set, error) {
+	switch {
+	case ch.at == "" && (ch.timeline != "" || isArchive(args[0])):
+		return backupset.Set{}, usagef("for an archive, give -at TIME or -at latest")
+	case ch.at != "" && len(args) > 1:
+		return backupset.Set{}, usagef("-at needs one directory")
+	}
+	if err := ch.load(); err != nil {
+		return backupset.Set{}, err
+	}
+	if ch.at != "" {
+		return ch.readMoment(ctx, c, args[0])
+	}
+	s, err := backupset.ReadWith(ctx, ch.cipher, args...)
+	if err == nil && s.Sealed {
+		err = errNeedsKey
+	}
+	return s, err
 }
 
 // staleAfter is how much older than the time of -at a cut may be before kvctl asks.
@@ -120,12 +146,12 @@ func scanCut(
 // progress returns a function that prints, every few seconds, how many bytes were read. total may
 // be zero.
 func (c *console) progress(what string, total int64) func(read int64) {
-	printed := time.Now()
+	due := everyFewSeconds()
 	return func(read int64) {
-		if time.Since(printed) < 5*time.Second {
+		if !due() {
 			return
 		}
-		if printed = time.Now(); total > 0 {
+		if total > 0 {
 			fmt.Fprintf(c.errs, "%s: %s of %s\n", what, statusSize(read), statusSize(total))
 		} else {
 			fmt.Fprintf(c.errs, "%s: %s\n", what, statusSize(read))

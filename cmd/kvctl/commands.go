@@ -19,6 +19,8 @@ func commands() []command {
 		votersCommand(), addVoterCommand(), removeVoterCommand(), levelCommand(),
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
+		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
+		jobsCommand(), retryJobsCommand(), deleteJobsCommand(), exportCommand(), importCommand(),
 		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),
 		recoverCommand(), standaloneCommand(),
 		helpCommand(), completionCommand(), versionCommand(),
@@ -35,6 +37,7 @@ type command struct {
 	online   bool // it has the flags of a connection
 	asks     bool // it has -yes
 	files    bool // its arguments are files
+	onKeys   bool // it writes keys, so the status does not tell its outcome
 	// setup defines the command's own flags, and does nothing else.
 	setup func(*flag.FlagSet) action
 }
@@ -108,6 +111,12 @@ func unknownCommand(args []string, word string) error {
 	if i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") {
 		return usagef("unknown command after %s, or that flag does not exist", args[i-1])
 	}
+	// These are the words of etcdctl and redis-cli.
+	theirs := map[string]string{"put": "set", "del": "delete", "keys": "scan", "ls": "scan",
+		"dbsize": "count", "ttl": "get -long", "monitor": "watch"}
+	if ours := theirs[strings.ToLower(word)]; ours != "" {
+		return usagef("unknown command %q; here it is `kvctl %s`", word, ours)
+	}
 	return usagef("unknown command %q", word)
 }
 
@@ -154,6 +163,8 @@ func (c *console) execute(ctx context.Context, cmd command, line []string) error
 		return showHelp(ctx, c, words)
 	case err != nil:
 		return usageError{err}
+	case dirKeysError(f) != nil:
+		return dirKeysError(f)
 	case len(args) < cmd.min:
 		return usagef("%s needs %s", cmd.name, cmd.args)
 	case cmd.max >= 0 && len(args) > cmd.max:

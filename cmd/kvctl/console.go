@@ -25,6 +25,8 @@ type console struct {
 	access  access
 	yes     bool
 	answers *bufio.Scanner // of in
+	// inputTaken says that in carries data, and so no answers.
+	inputTaken bool
 }
 
 var errDeclined = errors.New("nothing was changed; to go on, type yes or give -yes")
@@ -34,6 +36,9 @@ func (c *console) confirm(ctx context.Context, paragraphs ...string) error {
 	printParagraphs(c.errs, paragraphs)
 	if c.yes {
 		return nil
+	}
+	if c.inputTaken {
+		return errors.New("nothing was changed; the input carries data, so give -yes to go on")
 	}
 	if c.answers == nil {
 		c.answers = bufio.NewScanner(c.in)

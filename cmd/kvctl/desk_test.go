@@ -99,11 +99,7 @@ func (d *desk) kvctl(line string, status int, says ...string) string {
 func (d *desk) typing(in io.Reader, line string, status int, says ...string) string {
 	d.Helper()
 	var out strings.Builder
-	c := &console{in: in, out: &out, errs: &out, getenv: func(k string) string { return d.env[k] }}
-	if d.servers != nil {
-		c.dial = d.dial
-	}
-	got := c.run(d.Context(), strings.Split(line, " "))
+	got := d.console(in, &out, &out).run(d.Context(), strings.Split(line, " "))
 	d.Logf("$ kvctl %s\n%s", line, &out)
 	if got != status {
 		d.Fatalf("exit status %d, want %d", got, status)
@@ -114,6 +110,14 @@ func (d *desk) typing(in io.Reader, line string, status int, says ...string) str
 		}
 	}
 	return out.String()
+}
+
+func (d *desk) console(in io.Reader, out, errs io.Writer) *console {
+	c := &console{in: in, out: out, errs: errs, getenv: func(k string) string { return d.env[k] }}
+	if d.servers != nil {
+		c.dial = d.dial
+	}
+	return c
 }
 
 // meanwhile is an input that is empty, and calls a function when it is read.

@@ -20,7 +20,8 @@ Examples:
   kvctl status
   kvctl help failover
 
-Exit status: 0 done, 1 failed or refused, 2 wrong arguments, 3 outcome unknown.
+Exit status: 0 done, 1 failed or refused, 2 wrong arguments, 3 outcome unknown,
+4 a key was not found, or entries were left out.
 `
 
 func helpCommand() command {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 )
 
@@ -69,9 +70,15 @@ func (c *console) exit(cmd command, err error) int {
 	case errors.As(err, new(usageError)):
 		fmt.Fprintf(c.errs, "%s\n`kvctl help %s` has examples.\n", cmd.usage(), cmd.name)
 		return 2
+	case errors.Is(err, kv.ErrEncryptionKey):
+		fmt.Fprintf(c.errs, "Give the directory's key with -%s FILE.\n", dirKeyFlag)
 	case admin.KindOf(err) == admin.Unknown:
+		where := "`kvctl status`"
+		if cmd.onKeys {
+			where = "the keys"
+		}
 		fmt.Fprint(c.errs, wrap("THE OUTCOME IS UNKNOWN: it may have happened, or may still "+
-			"happen. Look at `kvctl status` before you repeat it.", ""))
+			"happen. Look at "+where+" before you repeat it.", ""))
 		return 3
 	}
 	return 1

@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/kvhost"
@@ -27,6 +29,7 @@ DIR is the directory of a kvhost host, of a redisserver, or of a voter alone.`,
 			var r recovery
 			f.StringVar(&r.dir, "dir", "", "the survivor's `DIR`")
 			f.StringVar(&r.id, "id", "", "the voter's `ID`, if the directory does not tell it")
+			r.keys.define(f)
 			return r.run
 		},
 	}
@@ -34,6 +37,7 @@ DIR is the directory of a kvhost host, of a redisserver, or of a voter alone.`,
 
 type recovery struct {
 	dir, id string
+	keys    dirKeys
 
 	voterDir string
 	stored   consensus.Stored
@@ -68,7 +72,7 @@ func (r *recovery) run(ctx context.Context, c *console, args []string) error {
 	}
 	next := hostRecovered
 	if r.ofHost() {
-		err = kvhost.Recover(ctx, r.dir)
+		err = kvhost.RecoverEncrypted(ctx, r.dir, r.keys...)
 	} else {
 		next, err = voterRecovered, r.recoverVoter(ctx)
 	}
@@ -93,7 +97,10 @@ func (r *recovery) inspect(ctx context.Context) (text []string, err error) {
 	if r.stored, err = consensus.Inspect(r.voterDir); err != nil {
 		return nil, err
 	}
-	if r.nodes, text, err = inspectNodes(ctx, nodes); err != nil {
+	r.nodes, text, err = inspectNodes(ctx, nodes, r.keys)
+	if errors.Is(err, kv.ErrEncryptionKey) { // that is no damage
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("%w\nrecover another survivor; if there is none, "+
 			"move that node's data away, recover, and move it back\n"+
 			"if it cannot be opened then, a host keeps it in a folder damaged-TIME and starts "+

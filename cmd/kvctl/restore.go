@@ -40,6 +40,9 @@ in the order that kvctl verify shows. "-" leaves a group out.
 
 A standalone node: give -id if it has one in its options.
 
+If the service has an encryption key, give -encryption-key-file. Otherwise the
+data lies in -dir unencrypted, until the service starts.
+
 With -at, BACKUP is the directory of a continuous backup. kvctl takes its last
 cut at or before TIME, which needs a zone, or is "latest" or "5m ago". It asks
 if the archive has nothing of the 15 minutes before TIME.`,
@@ -75,6 +78,8 @@ type restoreJob struct {
 func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err error) {
 	var restore func(context.Context, *console) error
 	switch ofHost := r.id + r.peers + r.cluster; {
+	case r.to != "" && r.dirKeys != nil:
+		return usagef("running nodes have their own keys; -%s is for -dir", dirKeyFlag)
 	case r.to != "" && ofHost+r.dir == "" && !r.standalone:
 		restore = r.intoNodes
 	case r.to == "" && r.dir != "" && r.standalone && r.peers+r.cluster == "":
@@ -85,7 +90,7 @@ func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err er
 		return usagef("give -id, -peers and -dir; or -to; or -standalone and -dir")
 	}
 	if len(args) > 0 {
-		if r.set, err = r.read(ctx, c, args); err != nil {
+		if r.set, err = r.readBackup(ctx, c, args); err != nil {
 			return err
 		}
 		r.cluster = cmp.Or(r.cluster, r.set.Cluster())
@@ -96,27 +101,6 @@ func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err er
 	ctx, closeFiles := context.WithCancel(ctx)
 	defer closeFiles()
 	return restore(ctx, c)
-}
-
-// read checks every byte of the backup.
-func (r *restoreJob) read(ctx context.Context, c *console, args []string) (backupset.Set, error) {
-	switch {
-	case r.at == "" && (r.timeline != "" || isArchive(args[0])):
-		return backupset.Set{}, usagef("to restore from an archive, give -at TIME or -at latest")
-	case r.at != "" && len(args) > 1:
-		return backupset.Set{}, usagef("-at needs one directory")
-	}
-	if err := r.load(); err != nil {
-		return backupset.Set{}, err
-	}
-	if r.at != "" {
-		return r.readMoment(ctx, c, args[0])
-	}
-	s, err := backupset.ReadWith(ctx, r.cipher, args...)
-	if err == nil && s.Sealed {
-		err = errNeedsKey
-	}
-	return s, err
 }
 
 func (r *restoreJob) firstPeer() string {
@@ -140,7 +124,7 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 		groups = append(groups, kvhost.GroupBackup{Name: g.Name, Files: g.Open(ctx)})
 	}
 	o := kvhost.Options{Cluster: r.cluster, ID: r.id, Dir: r.dir,
-		Peers: strings.Split(r.peers, ",")}
+		Peers: strings.Split(r.peers, ","), Node: kv.Options{EncryptionKey: r.dirKeys.first()}}
 	p := r.set.Placement
 	o.Copies, o.Spread, o.SplitFloor = min(p.Copies, len(o.Peers)), p.Spread, p.Floor
 	if err := kvhost.Restore(ctx, o, groups...); err != nil {
@@ -164,7 +148,7 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error)
 		return fmt.Errorf("%s holds a node, and a restore overwrites nothing; "+
 			"stop the node, and move the directory away", r.dir)
 	}
-	n, err := kv.Open(ctx, kv.Options{ID: r.id, Dir: r.dir})
+	n, err := kv.Open(ctx, kv.Options{ID: r.id, Dir: r.dir, EncryptionKey: r.dirKeys.first()})
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func (v *verifyJob) run(ctx context.Context, c *console, paths []string) (err er
 		case isArchive(path):
 			err = errors.Join(err, v.verifyArchive(ctx, c, path))
 		default:
-			err = errors.Join(err, verifyStopped(ctx, c, path))
+			err = errors.Join(err, verifyStopped(ctx, c, path, v.dirKeys))
 		}
 	}
 	if len(files) > 0 {
@@ -143,7 +143,7 @@ func storesIn(dir string) (voters, nodes []string, err error) {
 	return voters, nodes, err
 }
 
-func verifyStopped(ctx context.Context, c *console, dir string) error {
+func verifyStopped(ctx context.Context, c *console, dir string, keys dirKeys) error {
 	voters, nodes, err := storesIn(dir)
 	if err == nil && len(voters)+len(nodes) == 0 {
 		return fmt.Errorf("%s holds no finished backup, no node and no voter", dir)
@@ -161,7 +161,7 @@ func verifyStopped(ctx context.Context, c *console, dir string) error {
 			printParagraphs(c.out, []string{path + ": intact. " + describeVoter(s)})
 		}
 	}
-	_, text, fault := inspectNodes(ctx, nodes)
+	_, text, fault := inspectNodes(ctx, nodes, keys)
 	printParagraphs(c.out, text)
 	return errors.Join(err, fault)
 }
@@ -181,10 +181,10 @@ func storedVoters(s consensus.Stored) (ids []string) {
 
 // inspectNodes returns the nodes whose directories are intact, and a paragraph for each.
 func inspectNodes(
-	ctx context.Context, dirs []string,
+	ctx context.Context, dirs []string, keys dirKeys,
 ) (ids []cluster.NodeID, text []string, err error) {
 	for _, dir := range dirs {
-		found, fault := badger.Inspect(ctx, dir)
+		found, fault := badger.Inspect(ctx, dir, keys...)
 		if fault != nil {
 			err = errors.Join(err, fault)
 			continue

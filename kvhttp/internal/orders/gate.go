@@ -15,6 +15,7 @@ import (
 // gate decides who is an operator.
 type gate struct {
 	token    []byte // its hash, so that a comparison does not tell its length; nil: there is none
+	reader   []byte // likewise, of the token that admits only reading
 	operator func(*x509.Certificate) bool
 
 	mu      sync.Mutex
@@ -22,34 +23,58 @@ type gate struct {
 	logged  time.Time
 }
 
-func newGate(token string, isOperator func(*x509.Certificate) bool) *gate {
-	g := &gate{operator: isOperator}
-	if token = admin.TokenIn(token); token != "" {
-		sum := sha256.Sum256([]byte(token))
-		g.token = sum[:]
-	}
-	return g
+// Access says whom a handler admits. Each part may be missing.
+type Access struct {
+	Token, ReadToken string
+	IsOperator       func(*x509.Certificate) bool // sees only verified certificates
 }
 
-// admit returns an *admin.Error unless the request is an operator's.
-func (g *gate) admit(r *http.Request) error {
+func newGate(a Access) *gate {
+	return &gate{token: hashOf(a.Token), reader: hashOf(a.ReadToken), operator: a.IsOperator}
+}
+
+func hashOf(token string) []byte {
+	if token = admin.TokenIn(token); token == "" {
+		return nil
+	}
+	sum := sha256.Sum256([]byte(token))
+	return sum[:]
+}
+
+// admit returns an *admin.Error unless the request is an operator's or a reader's. If both tokens
+// are the same by mistake, it is a reader's.
+func (g *gate) admit(r *http.Request) (mayWrite bool, _ error) {
 	why := "neither the token nor a client certificate is an operator's"
 	switch {
-	case g.token == nil && g.operator == nil:
+	case g.token == nil && g.reader == nil && g.operator == nil:
 		why = "the service was started without an admin token, so it refuses all"
 	case r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "":
 		why = "browsers are refused; use kvctl"
-	case g.hasToken(r) || g.hasCertificate(r):
-		return nil
+	case g.hasCertificate(r):
+		return true, nil
+	case hasToken(r, g.reader):
+		return false, nil
+	case hasToken(r, g.token):
+		return true, nil
 	}
-	return admin.Errorf(admin.Denied, "access denied: %s", why)
+	return false, admin.Errorf(admin.Denied, "access denied: %s", why)
 }
 
-func (g *gate) hasToken(r *http.Request) bool {
+// onlyReads lists the routes that the reader's token admits. A new route is closed to it.
+func onlyReads(route string) bool {
+	switch route {
+	case "GET status", "GET nodes", "GET identity", "POST check",
+		"GET groups", "GET backup", "POST cut", "GET data", "POST read", "POST watch":
+		return true
+	}
+	return false
+}
+
+func hasToken(r *http.Request, hash []byte) bool {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	// An earlier kvctl sends the byte-order mark of its file.
 	sum := sha256.Sum256([]byte(strings.TrimPrefix(token, "\ufeff")))
-	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(sum[:], g.token) == 1
+	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(sum[:], hash) == 1
 }
 
 // hasCertificate also requires the header, because a browser shows its certificate unasked.

@@ -1,7 +1,6 @@
 package orders
 
 import (
-	"crypto/x509"
 	"errors"
 	"net/http"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvhttp/internal/data"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/reply"
 	"github.com/hessonite/kv/kvhttp/internal/words"
@@ -29,12 +29,9 @@ type Handler struct {
 	name atomic.Pointer[string] // of the cluster, once a survey has told it
 }
 
-// NewHandler returns the handler for the operators of a node. It admits a request that has the
-// token, or a verified certificate that isOperator accepts. Either may be missing.
-func NewHandler(
-	n *kv.Node, token string, isOperator func(*x509.Certificate) bool, log hclog.Logger,
-) *Handler {
-	return &Handler{node: n, log: log, gate: newGate(token, isOperator)}
+// NewHandler returns the handler for the operators of a node.
+func NewHandler(n *kv.Node, access Access, log hclog.Logger) *Handler {
+	return &Handler{node: n, log: log, gate: newGate(access)}
 }
 
 // routeFunc serves an operator. It returns an error only if it has written nothing.
@@ -55,6 +52,11 @@ func (a *Handler) Routes() map[string]routeFunc {
 		"POST cut":    a.serveCut,
 		"GET restore": a.serveRestoreCheck,
 		"PUT restore": a.serveRestore,
+
+		"GET data":   a.serveData,
+		"POST read":  a.servePages(data.Read),
+		"POST watch": a.servePages(data.Watch),
+		"POST write": a.serveWrite,
 	}
 }
 
@@ -62,15 +64,21 @@ func (a *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(admin.Header, "1")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if err := a.gate.admit(r); err != nil {
+	name, code := r.Method+" "+routeName(r.URL.Path), http.StatusUnauthorized
+	route := a.Routes()[name]
+	mayWrite, err := a.gate.admit(r)
+	if err == nil && route != nil && !mayWrite && !onlyReads(name) {
+		code = http.StatusForbidden
+		err = admin.Errorf(admin.Denied, "access denied: this token admits only reading")
+	}
+	if err != nil {
 		if refused, due := a.gate.countRefusal(); due {
 			a.logger(r).Warn("refused an admin request", "reason", err, "total", refused)
 		}
 		w.Header().Set("WWW-Authenticate", "Bearer")
-		respond(w, r, http.StatusUnauthorized, err)
+		respond(w, r, code, err)
 		return
 	}
-	route := a.Routes()[r.Method+" "+routeName(r.URL.Path)]
 	if route == nil {
 		respond(w, r, http.StatusNotFound, admin.Errorf(admin.Failed,
 			"this release does not serve %.20s %.200q", r.Method, r.URL.Path))

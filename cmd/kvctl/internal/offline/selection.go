@@ -1,0 +1,156 @@
+package offline
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/hessonite/kv/checkpoint"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/record"
+)
+
+// Selection collects the records that a query covers. Fill it from one source, call Pages, and
+// close it.
+type Selection struct {
+	query   admin.Query
+	sorter  sorter
+	places  uint64 // records so far
+	slots   [cluster.NumSlots]slotState
+	schemas map[rawtable.Table]schemaAt
+}
+
+type slotState struct {
+	first   uint64           // records before this place were replaced by a full shard
+	history *cluster.History // nil: versions are not known
+}
+
+type schemaAt struct {
+	place uint64
+	slot  cluster.Slot
+	names map[int]string
+}
+
+// Select returns an empty selection.
+func Select(q admin.Query) *Selection {
+	return &Selection{query: q, sorter: sorter{runBytes: 24 << 20},
+		schemas: map[rawtable.Table]schemaAt{}}
+}
+
+// Close removes the temporary file.
+func (s *Selection) Close() { s.sorter.close() }
+
+// replace notes that the whole content of some slots follows.
+func (s *Selection) replace(slots cluster.SlotSet, h *cluster.History) {
+	for slot := range slots.All() {
+		s.slots[slot] = slotState{s.places, h}
+	}
+}
+
+// add takes the records of a block that lie in the slots.
+func (s *Selection) add(block []byte, slots cluster.SlotSet) error {
+	for ; len(block) > 0; s.places++ {
+		r, size, err := record.Decode(block)
+		if err != nil {
+			return err
+		}
+		if slots.Has(r.Slot) && !record.Hidden(r.Slot, r.Key) {
+			if t, _ := rawtable.Locate(r.Key); t != "" && bytes.Equal(r.Key, t.SchemaKey()) {
+				// Without names, an import marks the records.
+				schema, _ := rawtable.DecodeSchema(r.Value)
+				s.schemas[t] = schemaAt{s.places, r.Slot, schema.Names()}
+			}
+			if s.query.Covers(r.Key) {
+				err = s.sorter.add(s.places, block[:size])
+			}
+		}
+		if err != nil {
+			return err
+		}
+		block = block[size:]
+	}
+	return nil
+}
+
+// ReadBackup fills the selection from a backup that has been checked.
+func (s *Selection) ReadBackup(ctx context.Context, set backupset.Set) error {
+	ctx, closeFiles := context.WithCancel(ctx)
+	defer closeFiles()
+	for _, g := range set.Groups {
+		for _, file := range g.Open(ctx) {
+			if err := s.readFile(ctx, file, g.Last()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *Selection) readFile(ctx context.Context, file io.Reader, last checkpoint.Summary) error {
+	for r := checkpoint.NewBackupReader(file, checkpoint.Limits{}); ctx.Err() == nil; {
+		section, err := r.Next()
+		switch {
+		case err == io.EOF:
+			return nil
+		case err != nil:
+		case section.Kind == checkpoint.ShardSection && section.Shard.Kind == checkpoint.Full:
+			s.replace(section.Shard.Shard.Slots().Intersect(last.Slots), &last.History)
+		case section.Kind == checkpoint.BlockSection:
+			err = s.add(section.Data, last.Slots)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+var errEnough = errors.New("the limit is reached")
+
+// Pages answers the query as a running cluster would have at that time.
+func (s *Selection) Pages(ctx context.Context, at time.Time, send func(admin.Page) error) error {
+	var page admin.Page
+	q, found := s.query, 0
+	err := s.sorter.each(func(it item) error {
+		r, _, err := record.Decode(it.record())
+		if err != nil || it.place() < s.slots[r.Slot].first || r.Tombstone ||
+			r.ExpiresAt != 0 && r.ExpiresAt <= at.UnixMilli() || !q.Accepts(r.Key, r.Value) {
+			return err
+		}
+		if q.Count {
+			page.Count++
+		} else if page.Add(s.entry(r)) {
+			err, page = errors.Join(send(page), ctx.Err()), admin.Page{}
+		}
+		if found++; err == nil && found == q.Limit {
+			return errEnough
+		}
+		return err
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	return send(page)
+}
+
+func (s *Selection) entry(r record.Record) admin.Entry {
+	e := admin.Entry{Key: r.Key, Expires: r.ExpiresAt}
+	if !s.query.KeysOnly {
+		e.Value = r.Value
+	}
+	// The copy of a directory that was not closed has left its history, and so has no epochs.
+	if h := s.slots[r.Slot].history; h != nil && !s.query.Export && h.VersionAt(r.LSN).Epoch() > 0 {
+		e.Version = h.VersionAt(r.LSN).String()
+	}
+	if t, id := rawtable.Locate(r.Key); id != "" && s.query.Export {
+		if schema := s.schemas[t]; schema.place >= s.slots[schema.slot].first {
+			e.Indexes = schema.names
+		}
+	}
+	return e
+}

@@ -1,0 +1,190 @@
+package source
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+)
+
+// maxLine has room for the largest value, even if each of its bytes needs a backslash.
+const maxLine = 2*kv.MaxValueSize + 1<<20
+
+// line is an entry as JSON Lines have it. docs/run/data.md describes the format.
+type line struct {
+	Key         *string        `json:"key,omitempty"`
+	KeyBase64   []byte         `json:"key_base64,omitempty"`
+	Value       *string        `json:"value,omitempty"`
+	ValueBase64 []byte         `json:"value_base64,omitempty"`
+	Expires     string         `json:"expires,omitempty"`
+	Indexes     map[int]string `json:"indexes,omitempty"`
+	Version     string         `json:"version,omitempty"` // an import ignores it
+	Deleted     bool           `json:"deleted,omitempty"` // only from a watch
+	Expired     bool           `json:"expired,omitempty"`
+}
+
+// lastTime is the last millisecond that RFC 3339 has digits for.
+const lastTime = 253402300799999
+
+// FormatTime returns an expiry as lines have it.
+func FormatTime(millis int64) string {
+	return time.UnixMilli(min(millis, lastTime)).UTC().Format("2006-01-02T15:04:05.000Z")
+}
+
+// WriteLine writes an entry as one line, which has only printable characters.
+func WriteLine(w io.Writer, e admin.Entry, withValue bool) error {
+	l := line{Indexes: e.Indexes, Version: e.Version, Deleted: e.Deleted, Expired: e.Expired}
+	l.Key, l.KeyBase64 = textOrBytes(e.Key)
+	if withValue && !e.Deleted {
+		l.Value, l.ValueBase64 = textOrBytes(e.Value)
+	}
+	if e.Expires != 0 {
+		l.Expires = FormatTime(e.Expires)
+	}
+	out := json.NewEncoder(w)
+	out.SetEscapeHTML(false)
+	return out.Encode(l)
+}
+
+// IsText reports whether a terminal shows the bytes as they are, in lines.
+func IsText(b []byte) bool {
+	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool {
+		return !unicode.IsPrint(r) && r != '\n' && r != '\t'
+	})
+}
+
+func textOrBytes(b []byte) (*string, []byte) {
+	if IsText(b) {
+		return new(string(b)), nil
+	}
+	return nil, b
+}
+
+// Lines reads JSON Lines. It stops at the first bad line, and names it.
+func Lines(file io.Reader, to Sink) error {
+	r, err := text(file)
+	if err != nil {
+		return err
+	}
+	var b []byte
+	for number := 1; err == nil; number++ {
+		b, err = readLine(r, b[:0])
+		if err != nil && err != io.EOF {
+			return fmt.Errorf("line %d: %w", number, err)
+		}
+		// Files that were joined have a byte-order mark within, and DOS ends a file with Ctrl-Z.
+		content := bytes.TrimFunc(b, func(r rune) bool {
+			return unicode.IsSpace(r) || r == '\ufeff' || r == '\x1a'
+		})
+		if len(content) == 0 {
+			continue
+		}
+		e, fault := parseLine(content)
+		if fault != nil {
+			return fmt.Errorf("line %d: %w", number, fault)
+		} else if err := to.Put(e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readLine appends the next line to b. It ends with LF, CRLF or CR, or with io.EOF.
+func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
+	for {
+		if _, err := r.Peek(1); err != nil {
+			return b, err
+		}
+		part, _ := r.Peek(r.Buffered())
+		end := bytes.IndexAny(part, "\r\n")
+		if end >= 0 {
+			part = part[:end]
+		}
+		if len(b)+len(part) > maxLine {
+			return b, fmt.Errorf("it has more than %d MiB", maxLine>>20)
+		}
+		b = append(b, part...)
+		// A file of another kind may have no line end for a long time.
+		if start := bytes.TrimLeft(b, " \t"); len(b) > 1<<20 && len(start) > 0 && start[0] != '{' &&
+			start[0] != byteOrderMark[0] {
+			return b, errNoObject
+		}
+		if _, _ = r.Discard(len(part)); end < 0 {
+			continue
+		}
+		if c, _ := r.ReadByte(); c == '\r' {
+			if next, _ := r.Peek(1); string(next) == "\n" {
+				_, _ = r.Discard(1)
+			}
+		}
+		return b, nil
+	}
+}
+
+var errNoObject = errors.New(`it is not one whole JSON object, such as {"key":"a","value":"b"}; ` +
+	"`jq -c` puts each object on a line, and -from reads other formats")
+
+func parseLine(b []byte) (e admin.Entry, err error) {
+	if !utf8.Valid(b) { // the decoder would replace those bytes
+		return e, errors.New("it is not UTF-8; save the file as that, or give -from for " +
+			"another format")
+	}
+	var l line
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	err = d.Decode(&l)
+	wrong, isWrong := errors.AsType[*json.UnmarshalTypeError](err)
+	switch {
+	case b[0] != '{' || err == io.ErrUnexpectedEOF || err == nil && d.InputOffset() < int64(len(b)):
+		return e, errNoObject
+	case isWrong:
+		return e, fmt.Errorf("the field %q cannot be a JSON %.40s; keys, values and times "+
+			"are strings",
+			wrong.Field, wrong.Value)
+	case err != nil && bytes.HasPrefix(b, []byte(`{"header"`)):
+		return e, errors.New("this looks like the JSON of etcdctl; give -from etcd")
+	case err != nil:
+		return e, fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
+	case l.Deleted || l.Expired:
+		return e, errors.New("it is a deletion, and an import only adds")
+	}
+	e.Indexes = l.Indexes
+	var badKey, badValue error
+	e.Key, badKey = oneOf(b, "key", l.Key, l.KeyBase64)
+	e.Value, badValue = oneOf(b, "value", l.Value, l.ValueBase64)
+	if err := cmp.Or(badKey, badValue); err != nil || l.Expires == "" {
+		return e, err
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
+		if t, err := time.Parse(layout, strings.Replace(l.Expires, " ", "T", 1)); err == nil {
+			e.Expires = max(t.UnixMilli(), 1)
+			return e, nil
+		}
+	}
+	return e, fmt.Errorf(`"expires" is %.60q, and not a time such as 2027-01-31T14:05:00Z`,
+		l.Expires)
+}
+
+func oneOf(whole []byte, name string, text *string, binary []byte) ([]byte, error) {
+	const replacement = "\ufffd"
+	switch {
+	case (text == nil) == (binary == nil):
+		return nil, fmt.Errorf(`it needs either "%s" or "%[1]s_base64"`, name)
+	case text == nil:
+		return binary, nil
+	case strings.Contains(*text, replacement) && !bytes.Contains(whole, []byte(replacement)) &&
+		!bytes.Contains(bytes.ToLower(whole), []byte(`\ufffd`)):
+		return nil, fmt.Errorf(`"%s" has half of a \u pair; put bytes into "%[1]s_base64"`, name)
+	}
+	return []byte(*text), nil
+}
