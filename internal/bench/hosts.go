@@ -52,8 +52,8 @@ func (o *options) measureHosts(ctx context.Context, list []hostWork, kept *resul
 func (o *options) chosenStores() ([]string, error) {
 	stores := strings.Split(o.stores, ",")
 	for _, store := range stores {
-		if !slices.Contains([]string{laneKV, laneEtcd, laneNATS}, store) {
-			return nil, fmt.Errorf("no store is named %q; there are kv, etcd and nats", store)
+		if !slices.Contains(allStores(), store) {
+			return nil, fmt.Errorf("no store is named %q; there are %q", store, allStores())
 		}
 	}
 	return stores, nil
@@ -114,9 +114,12 @@ func (t *turn) take(
 	ctx, cancel := context.WithTimeout(ctx, turnTimeout)
 	defer cancel()
 	u := group[0].setup
-	t.entries = (&env{scale: t.scale}).n(u.entries) / 10 * 10
+	if u.entries > 0 {
+		t.entries = (&env{scale: t.scale}).n(u.entries) / 10 * 10
+	}
 	t.hosts, err = s.start(ctx, member.Config{
-		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size})
+		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size,
+		Records: u.records, Alone: u.alone})
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +175,7 @@ func (t *turn) do(ctx context.Context, h *hostWork) (figures, error) {
 
 func (t *turn) order(h *hostWork) member.Order {
 	return member.Order{Do: h.do, Clients: cmp.Or(h.clients, clientsPerHost),
-		Keys:    cmp.Or(h.keys, t.entries),
+		Keys: cmp.Or(h.keys, t.entries, 1), Paced: h.paced,
 		Lasting: time.Duration(t.seconds * float64(max(h.longer, 1)) * float64(time.Second))}
 }
 
@@ -198,7 +201,8 @@ func (t *turn) calls(h *hostWork, members []*process) (figures, error) {
 		fmt.Printf("%s had %d errors, such as: %s\n", t.store, r.Errors, r.Error)
 	}
 	f := reportFigures(r)
-	if h.busy.goroutines == 0 && r.Calls > 0 { // or it would be the time of the service
+	// It would be the time of a busy service, and would lack that of PostgreSQL.
+	if h.busy.goroutines == 0 && r.Calls > 0 && t.store != lanePostgres {
 		f["cpu µs/op"] = cpu * 1e6 / float64(r.Calls)
 	}
 	return f, nil

@@ -15,6 +15,7 @@ import (
 type kvMember struct {
 	host   *kvhost.Host
 	spread bool
+	kvService
 }
 
 func openMember(ctx context.Context, c member.Config) (member.Store, error) {
@@ -32,11 +33,18 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	if c.Flush {
 		o.Node.Sync = kv.SyncAlways
 	}
+	if c.Alone {
+		return openStandalone(ctx, c, o.Node)
+	}
 	h, err := kvhost.Open(ctx, o)
+	if err == nil {
+		err = h.Ready(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return kvMember{h, c.Spread}, h.Ready(ctx)
+	s, err := openService(ctx, c, h.Node())
+	return kvMember{h, c.Spread, s}, err
 }
 
 func (m kvMember) Set(ctx context.Context, key string, value []byte) error {

@@ -6,7 +6,7 @@ import "testing"
 
 // TestPeers has a tag, because etcd and NATS take minutes to compile.
 func TestPeers(t *testing.T) {
-	for _, store := range []string{laneEtcd, laneNATS} {
+	for _, store := range []string{laneEtcd, laneNATS, lanePostgres} {
 		t.Run(store, func(t *testing.T) { smokeHosts(t, store) })
 	}
 	t.Run("etcd with faults", func(t *testing.T) { smokeFaults(t, laneEtcd) })

@@ -30,7 +30,8 @@ func (r *results) lead(f ref) (float64, bool) {
 	}
 	var ratios []float64
 	for run := range m.Samples[f.lane] {
-		if best := max(merit(laneEtcd, run), merit(laneNATS, run)); best > 0 {
+		if best := max(merit(laneEtcd, run), merit(laneNATS, run),
+			merit(lanePostgres, run)); best > 0 {
 			ratios = append(ratios, merit(f.lane, run)/best)
 		}
 	}
@@ -57,7 +58,7 @@ func (r *results) hostsTable() string {
 	scale := 1.0
 	for _, h := range hostWorks() {
 		m := r.Works[h.name]
-		if m == nil {
+		if m == nil || h.peers != nil {
 			continue
 		}
 		runs, scale = append(runs, m.Runs), min(scale, m.Scale)
@@ -140,11 +141,15 @@ func (r *results) renderPage(file string) error {
 		return fmt.Errorf("%s lacks the lines %q and %q", file, tableBegins, tableEnds)
 	}
 	text := before + tableBegins + r.hostsTable() + tableEnds + after
-	if before, rest, wanted := strings.Cut(text, faultsBegin); wanted {
-		if _, after, ok = strings.Cut(rest, tableEnds); !ok {
-			return fmt.Errorf("%s lacks the line %q after %q", file, tableEnds, faultsBegin)
+	for begin, table := range map[string]func() string{
+		faultsBegin: r.faultsTable, servicesBegin: r.servicesTable,
+	} {
+		if before, rest, wanted := strings.Cut(text, begin); wanted {
+			if _, after, ok = strings.Cut(rest, tableEnds); !ok {
+				return fmt.Errorf("%s lacks the line %q after %q", file, tableEnds, begin)
+			}
+			text = before + begin + table() + tableEnds + after
 		}
-		text = before + faultsBegin + r.faultsTable() + tableEnds + after
 	}
 	return os.WriteFile(file, []byte(text), 0o644)
 }

@@ -35,8 +35,10 @@ func smokeHosts(t *testing.T, store string) {
 	defer cancel()
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
+	must(t, os.Chmod(filepath.Dir(tmp), 0o711)) // PostgreSQL does not run as root
 	o := options{what: "hosts,local,list,transfer.,failover.", stores: store, runs: 1, scale: 0.001,
 		seconds: 0.02, results: filepath.Join(t.TempDir(), "results.json")}
+	o.what, o.seconds = o.what+",records-write.,records-list,jobs-rate.", 0.1
 	long := testsize.Pick(false, false, true)
 	if long {
 		o.what, o.profiles = o.what+",flushed,large,transfer,busy-light", t.TempDir()
@@ -44,7 +46,7 @@ func smokeHosts(t *testing.T, store string) {
 	_, list, _, err := o.chosen()
 	must(t, err)
 	for i := range list {
-		if !long {
+		if !long && list[i].peers == nil {
 			list[i].setup = setup{entries: 1, size: 100}
 			list[i].clients = 2
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/hessonite/kv/internal/bench/member"
 )
@@ -18,9 +19,10 @@ const clientsPerHost = 16
 
 // setup is a loaded cluster. In each run, the works with equal setups share one for each store.
 type setup struct {
-	entries, size int
-	flush, spread bool
-	only          string // the name of a work that leaves the cluster unfit for others
+	entries, size  int
+	flush, spread  bool
+	records, alone bool   // as in member.Config
+	only           string // the name of a work that leaves the cluster unfit for others
 }
 
 // where selects hosts by their role.
@@ -42,9 +44,11 @@ type hostWork struct {
 	keys        int // how many keys the clients choose from; 0: all entries
 	longer      int // a multiple of -seconds, if that is too short for this work
 	busy        burden
-	noNATS      bool    // it has no such call
-	want        float64 // the target for the lead over the better peer, if there is one
-	wantP99     bool    // p99 must be no higher than the better peer's
+	paced       bool     // the clients rest, and the figure is the median latency
+	peers       []string // that have this work; nil: etcd and NATS
+	noNATS      bool     // it has no such call
+	want        float64  // the target for the lead over the better peer, if there is one
+	wantP99     bool     // p99 must be no higher than the better peer's
 	chart       panel
 }
 
@@ -90,7 +94,7 @@ func hostWorks() []hostWork {
 		{name: "large", title: "overwrite 1.5 million entries of 1 KB", setup: large,
 			do: member.Overwrite, longer: 5, want: 2, wantP99: true},
 	}
-	return append(append(all, transferWorks()...), troubleWorks()...)
+	return slices.Concat(all, transferWorks(), troubleWorks(), serviceWorks())
 }
 
 func transferWorks() []hostWork {
@@ -136,11 +140,20 @@ func troubleWorks() []hostWork {
 	return all
 }
 
-func (h *hostWork) has(store string) bool { return store != laneNATS || !h.noNATS }
+func allStores() []string { return []string{laneKV, laneEtcd, laneNATS, lanePostgres} }
+
+func (h *hostWork) has(store string) bool {
+	if h.peers != nil {
+		return store == laneKV || slices.Contains(h.peers, store)
+	}
+	return store != lanePostgres && (store != laneNATS || !h.noNATS)
+}
 
 func (h *hostWork) figure() string {
 	if h.do == member.Outlast {
 		return pauseFigure
+	} else if h.paced {
+		return "p50 µs"
 	}
 	return rateFigure
 }
@@ -148,7 +161,7 @@ func (h *hostWork) figure() string {
 // work describes h for the results. Its lanes cannot run by themselves.
 func (h *hostWork) work() *work {
 	w := &work{name: h.name, title: h.title}
-	for _, store := range []string{laneKV, laneEtcd, laneNATS} {
+	for _, store := range allStores() {
 		if h.has(store) {
 			w.lanes = append(w.lanes, lane{name: store})
 		}

@@ -56,7 +56,8 @@ func main() {
 		"those of lanes that are measured again are replaced")
 	flag.BoolVar(&o.add, "add", false, "add the runs to those in -results, and replace none")
 	flag.StringVar(&o.merge, "merge", "", "measure nothing: take this file's figures into -results")
-	flag.StringVar(&o.stores, "stores", "kv,etcd,nats", "on three hosts: the stores to measure")
+	flag.StringVar(&o.stores, "stores", strings.Join(allStores(), ","),
+		"on three hosts: the stores to measure")
 	flag.Float64Var(&o.seconds, "seconds", 4, "on three hosts: how long a work lasts")
 	flag.DurationVar(&o.lasting, "lasting", 0,
 		"with faults: how long a work lasts (default: a minute, and an hour for healthy)")

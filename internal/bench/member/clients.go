@@ -41,6 +41,12 @@ func (r *Report) Add(o Report) {
 	}
 }
 
+// note keeps eight bits of a latency. They are exact to 1 %, and keep the report small.
+func (r *Report) note(took time.Duration) {
+	drop := max(bits.Len64(uint64(took))-8, 0)
+	r.Latencies[took>>drop<<drop]++
+}
+
 // client is one goroutine of the service. It makes one call after the other.
 type client struct {
 	*service
@@ -91,7 +97,10 @@ func (s *service) drive(o Order) (Report, error) {
 func (c *client) load(next *atomic.Int64) error {
 	for {
 		i := int(next.Add(1)-1)*Hosts + c.Host
-		if i >= c.Entries {
+		if c.Alone {
+			i /= Hosts
+		}
+		if i >= c.Entries || c.Alone && c.Host > 0 {
 			return nil
 		}
 		for began := time.Now(); ; {
@@ -112,10 +121,7 @@ func (c *client) timed(o Order, i int) error {
 	defer cancel()
 	began := time.Now()
 	err := c.call(ctx, o, i)
-	took := time.Since(began)
-	// Eight bits are exact to 1 %, and keep the report small.
-	drop := max(bits.Len64(uint64(took))-8, 0)
-	c.report.Latencies[took>>drop<<drop]++
+	c.report.note(time.Since(began))
 	if err != nil {
 		c.report.Errors, c.report.Error = c.report.Errors+1, err.Error()
 		time.Sleep(10 * time.Millisecond) // or a call that fails at once would take a processor
@@ -127,7 +133,14 @@ func (c *client) timed(o Order, i int) error {
 
 func (c *client) call(ctx context.Context, o Order, i int) error {
 	switch o.Do {
+	case PutJobs:
+		return c.putJob(ctx, o)
+	case ListRecords:
+		return c.listRecords(ctx, i)
 	case Load, Overwrite:
+		if c.Records {
+			return c.store.(Table).PutRecord(ctx, c.record(i))
+		}
 		return c.store.Set(ctx, key(i), c.value())
 	case Read, ReadLocal:
 		return c.store.Get(ctx, key(i), o.Do == ReadLocal)

@@ -26,6 +26,8 @@ type Config struct {
 	Spread     bool // every host leads a part of the keys, if the store can do that
 	Entries    int  // a multiple of ten
 	Size       int  // the mean size of a value
+	Records    bool // the entries are the records of a Table
+	Alone      bool // only host 0 has clients, and the store is not replicated
 
 	OwnDisk     bool // Dir is a file system of its own, in memory; the process needs OwnMounts
 	Regions     bool // each host is a zone, and the leader should be in that of host 0
@@ -75,6 +77,9 @@ const (
 	ListSorted Kind = "list sorted"
 	Count      Kind = "count"
 	Transfer   Kind = "transfer"
+
+	ListRecords Kind = "list records" // needs Config.Records
+	PutJobs     Kind = "put jobs"     // needs a Queue; the Report counts the jobs that have started
 )
 
 // The other kinds.
@@ -180,6 +185,7 @@ func obey(
 type service struct {
 	Config
 	store Store
+	jobs  jobs
 }
 
 func (s *service) profiled(o Order) (Report, error) {
@@ -226,6 +232,8 @@ func (s *service) do(o Order) (Report, error) {
 		return Report{}, fillDisk(s.Dir)
 	}
 	switch {
+	case o.Do == PutJobs:
+		return s.runJobs(o)
 	case o.Paced:
 		return s.paced(o), nil
 	case o.Watch:

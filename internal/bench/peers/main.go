@@ -1,5 +1,5 @@
-// Peers is a member of the benchmark's service that embeds etcd or NATS. The benchmark builds and
-// starts it. It is a module of its own, because these two take minutes to compile.
+// Peers is a member of the benchmark's service that embeds etcd or NATS, or uses PostgreSQL. The
+// benchmark builds and starts it. It is a module of its own, because it takes minutes to compile.
 package main
 
 import (
@@ -23,6 +23,8 @@ func open(ctx context.Context, c member.Config) (member.Store, error) {
 		return openEtcd(ctx, c)
 	case "nats":
 		return openNATS(ctx, c)
+	case "postgres":
+		return openPostgres(ctx, c)
 	}
 	return nil, fmt.Errorf("no store is named %q", c.Store)
 }

@@ -52,11 +52,11 @@ func openNATS(ctx context.Context, c member.Config) (member.Store, error) {
 	if s.js, err = jetstream.New(s.conn); err != nil {
 		return nil, err
 	}
-	return s, member.Await(ctx, func() error { return s.create(ctx) })
+	return s, member.Await(ctx, func() error { return s.create(ctx, c.Entries == 0) })
 }
 
 // create gives up soon, because a request gets no answer while the servers have no leader.
-func (s *natsStore) create(ctx context.Context) (err error) {
+func (s *natsStore) create(ctx context.Context, queue bool) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	s.bucket, err = s.js.CreateKeyValue(ctx,
@@ -66,6 +66,9 @@ func (s *natsStore) create(ctx context.Context) (err error) {
 	}
 	_, err = s.js.CreateStream(ctx, jetstream.StreamConfig{Name: "counters", Replicas: member.Hosts,
 		Subjects: []string{"count.*"}, AllowMsgCounter: true, MaxMsgsPerSubject: 1})
+	if err == nil && queue {
+		err = s.createQueue(ctx)
+	}
 	return err
 }
 

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hessonite/kv/internal/bench/member"
+)
+
+// lanePostgres is one server on loopback, with River for jobs and pgx for records.
+const lanePostgres = "postgres"
+
+// serviceWorks measure kvqueue and kvtable, with and without flushes.
+func serviceWorks() (all []hostWork) {
+	for _, flush := range []bool{false, true} {
+		name, note := "", ""
+		if flush {
+			name, note = "-flushed", ", flushed"
+		}
+		jobs := setup{size: 100, flush: flush}
+		records := setup{entries: 100_000, size: 100, flush: flush, records: true, alone: true}
+		queues, tables := []string{lanePostgres, laneNATS}, []string{lanePostgres}
+		all = append(all,
+			hostWork{name: "jobs-start" + name, title: "from a job's commit to its start" + note,
+				setup: jobs, do: member.PutJobs, clients: 1, paced: true, peers: queues},
+			hostWork{name: "jobs-rate" + name, title: "put and run jobs on three hosts" + note,
+				setup: jobs, do: member.PutJobs, peers: queues},
+			hostWork{name: "records-write" + name, setup: records, do: member.Overwrite,
+				title: "replace a record with two indexes, in one process" + note, at: atLeader,
+				peers: tables, want: 2})
+		if !flush {
+			all = append(all, hostWork{name: "records-list", title: "list 20 of them by an index",
+				setup: records, do: member.ListRecords, at: atLeader, peers: tables, want: 2})
+		}
+	}
+	return all
+}
+
+const servicesBegin = "<!-- internal/bench -render writes this table of records and jobs -->\n"
+
+func (r *results) servicesTable() string {
+	rows := [][]string{{"Work", "Hessonite", "PostgreSQL", "NATS"}}
+	for _, h := range serviceWorks() {
+		row := []string{sentence(h.title)}
+		for _, store := range []string{laneKV, lanePostgres, laneNATS} {
+			row = append(row, r.serviceCell(&h, store))
+		}
+		rows = append(rows, row)
+	}
+	var b strings.Builder
+	table(&b, rows)
+	return b.String()
+}
+
+// serviceCell has the median of the runs, and their range.
+func (r *results) serviceCell(h *hostWork, store string) string {
+	s, ok := r.of(ref{h.name, store, h.figure()})
+	if !ok {
+		return "–"
+	} else if h.paced {
+		return fmt.Sprintf("%s ms (%s–%s)", rate(s.median/1e3), rate(s.min/1e3), rate(s.max/1e3))
+	}
+	return fmt.Sprintf("%s (%s–%s)", rate(s.median), rate(s.min), rate(s.max))
+}
