@@ -87,9 +87,8 @@ func TestRekeyKeepsEverything(t *testing.T) {
 	for i, killed := range []bool{false, true, false} {
 		facts, key := describe(t, e), byte(i+1)
 		tail, _ := tailOf(t, e, 0)
-		check(t, e.dir.ChangeMeta(func(m *datadir.Meta) {
-			m.Ends = vlog.EncodeEnds(e.cur.Load().id, []vlog.End{{Last: 1, Seq: 1}})
-		}))
+		ends := vlog.EncodeEnds(e.cur.Load().id, []vlog.End{{Last: 1, Seq: 1}}) // of the old logs
+		check(t, e.dir.ChangeMeta(func(m *datadir.Meta) { m.Ends = ends }))
 		if killed {
 			o.Dir = copyOf(t, o.Dir)
 		}
@@ -102,7 +101,8 @@ func TestRekeyKeepsEverything(t *testing.T) {
 		if got, _ := tailOf(t, e, 0); len(tail) < 60 || !reflect.DeepEqual(got, tail) {
 			t.Errorf("key %d: the tail has %d records, and had %d", key, len(got), len(tail))
 		}
-		if e.CommitPoint() != point || e.dir.Ends() != nil || !e.cur.Load().index.ready() {
+		if e.CommitPoint() != point || bytes.Equal(e.dir.Ends(), ends) ||
+			!e.cur.Load().index.ready() {
 			t.Errorf("key %d: commit point %v, ends %v, or no index", key, e.CommitPoint(),
 				e.dir.Ends())
 		}
