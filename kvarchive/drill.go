@@ -2,6 +2,7 @@ package kvarchive
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"io"
@@ -96,7 +97,9 @@ func (a *archive) drill(ctx context.Context) error {
 }
 
 func restoreInto(ctx context.Context, dir string, files []io.Reader) error {
-	n, err := kv.Open(ctx, kv.Options{Dir: dir})
+	key := make([]byte, 32) // nobody keeps it, so a drill leaves nothing readable on the disk
+	_, _ = rand.Read(key)   // cannot fail
+	n, err := kv.Open(ctx, kv.Options{Dir: dir, EncryptionKey: key})
 	if err != nil {
 		return err
 	}

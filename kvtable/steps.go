@@ -138,6 +138,9 @@ func (t *Table[T]) step(
 // value stays as it is.
 func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record) error {
 	v, err := t.decode(old)
+	if err == nil && old.version <= t.options.Version {
+		err = t.checkKeys(schema{}, old, v) // kvctl takes back a change that stays marked
+	}
 	if err != nil {
 		return err
 	}

@@ -87,11 +87,17 @@ func (o *origin) readDir(ctx context.Context, c *console, s *offline.Selection) 
 	if len(voters) == 1 {
 		view = offline.ViewOf(ctx, voters[0])
 	}
+	if len(view.Groups) == 0 && len(voters) > 0 {
+		c.complain(o.dir + " does not tell which slots its nodes have, so keys may be missing")
+	}
 	var slots cluster.SlotSet
 	for _, dir := range nodes {
 		found, err := s.ReadNode(ctx, dir, view, o.dirKeys)
 		if err != nil {
 			return err
+		}
+		if found.Behind {
+			c.complain(dir + " was not in sync, so it may lack many keys; read another host")
 		}
 		if slots = slots.Union(found.Slots); found.Undecided {
 			c.complain(dir + " has stopped during a transaction across groups, whose writes " +

@@ -222,3 +222,32 @@ func TestDeadJobsAreListedRetriedAndDeleted(t *testing.T) {
 		d.prints("jobs mails", "")
 	})
 }
+
+func TestRecordsThatWouldHarmTheirTableAreRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n, ctx := c.Node(1), d.Context()
+		want := func(status int, line, text string) {
+			var b strings.Builder
+			got := d.console(strings.NewReader(""), &b, &b).run(ctx, strings.Split(line, " "))
+			if got != status || !strings.Contains(b.String(), text) {
+				t.Errorf("%s: exit status %d, and\n%s", line, got, &b)
+			}
+		}
+		s := d.staff(n, "staff", "age")
+		d.hire(n, s, "red", 2)
+		want(0, "export -out staff.jsonl kvtable/staff/r/", "")
+		const set = "set -record kvtable/staff/r/red#1# "
+		want(1, set+`{"Team":"red","ID":"7","Email":"x","Age":1}`, "taken back")
+		want(1, set+`{"Team":"red","ID":"1","Email":"x","Age":1.5}`, "another JSON type")
+
+		// Since the export, the table has got a unique index, and another record has the key.
+		want(0, "delete -record kvtable/staff/r/red#1#", "")
+		s = d.staff(n, "staff", "age", "email")
+		d.must(n.Transact(ctx, func(tx *kv.Tx) error {
+			return s.Put(tx, person{"blue", "1", "1@red", 1})
+		}))
+		want(4, "import staff.jsonl", "Left out: 1")
+		d.sound(n, s, 2)
+	})
+}

@@ -149,3 +149,10 @@ func (p *Place) mark(x index) []byte              { return p.key("m/", x, p.id) 
 func (p *Place) key(kind string, x index, rest string) []byte {
 	return []byte(string(p.table) + kind + x.Name + "/" + rest)
 }
+
+// MayBeDuplicate reports whether a record is marked for a unique index, and so has claimed no key.
+func (p *Place) MayBeDuplicate(r Record) bool {
+	return slices.ContainsFunc(p.schema, func(x index) bool {
+		return x.Unique && r.in(x.Number).marked
+	})
+}

@@ -103,7 +103,9 @@ func (e *Engine) copyBase(
 		err = fmt.Errorf("%w: the copy is not what was written: %s", storage.ErrDisk, err.Error())
 	}
 	if err == nil {
-		err = c.takeJournal(old.tail.Load())
+		err = c.takeJournal(old.tail.Load(), func() bool {
+			return ctx.Err() != nil || e.checkDisk() != nil
+		})
 	}
 	if err = cmp.Or(err, old.monitor.Err(), c.monitor.Err()); err != nil {
 		return nil, errors.Join(err, c.destroy())
@@ -169,8 +171,8 @@ func (e *Engine) eachEntry(
 }
 
 // takeJournal makes the state of a copy safe. Its journal gets the tail of the original's, so that
-// watches and replicas go on. If that cannot be read, it begins empty.
-func (c *content) takeJournal(tail *journal.Journal) error {
+// watches and replicas go on. If that cannot be read, or time or space run out, it begins empty.
+func (c *content) takeJournal(tail *journal.Journal, mustStop func() bool) error {
 	floor := tail.Floor()
 	if err := c.openJournal(progress.Safe{At: journal.Start(1, floor)},
 		journal.Position{}); err != nil {
@@ -178,7 +180,7 @@ func (c *content) takeJournal(tail *journal.Journal) error {
 	}
 	j := c.journal.Load()
 	for run, err := range tail.Runs(floor) {
-		if err != nil {
+		if err != nil || mustStop() {
 			break
 		}
 		if _, err := j.Append(run); err != nil {

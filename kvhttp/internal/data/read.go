@@ -29,7 +29,11 @@ func Read(ctx context.Context, n *kv.Node, q admin.Query, send Send) error {
 			err = r.add(nil, it)
 		}
 	case q.Export:
-		err = n.Snapshot(ctx, q.Common(), func(tx *kv.ReadTx) error { return r.scan(tx) })
+		prefix := q.Common()
+		if table, _ := rawtable.Locate(prefix); table != "" {
+			prefix = []byte(table) // with the names of its indexes
+		}
+		err = n.Snapshot(ctx, prefix, func(tx *kv.ReadTx) error { return r.scan(tx) })
 		if errors.Is(err, kv.ErrVersionGone) {
 			err = fmt.Errorf("%w; try again, or export from a backup", err)
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -34,11 +35,13 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 	case w.Overwrite || !p.Item.Exists():
 		if r, err = p.Put(r, e.Indexes, expiry(e)); err == nil {
 			if s.Done++; r.Marked() {
-				s.marked = append(s.marked, e.Key)
+				s.marked = append(s.marked, tentative{p, r})
 			}
 		}
 	case p.Old.SameValue(r):
-		s.Same++
+		if s.Same++; p.Old.Marked() {
+			s.Unindexed++
+		}
 	default:
 		s.LeftOut = append(s.LeftOut, admin.LeftOut{Key: e.Key, Why: otherValue})
 	}
@@ -48,22 +51,62 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 	return err
 }
 
-// awaitIndexes returns how many of the records are still marked after indexPatience. The wait keeps
-// an import from outrunning the programs that index.
-func (w *writing) awaitIndexes(ctx context.Context, keys [][]byte) (left int) {
-	w.noIndexer = w.noIndexer || len(keys) > 0 && !eventually(ctx, func() bool {
-		items, err := w.n.GetMany(ctx, keys)
-		if err == nil {
-			keys = nil
+// tentative is a record that was written with a mark.
+type tentative struct {
+	before  *rawtable.Place
+	written rawtable.Record
+}
+
+// untouched reports whether no program has indexed the record. A program rewrites it with all the
+// indexes that it has. The table may have others.
+func (t tentative) untouched(it kv.Item) bool {
+	return t.written.Marked() && t.written.Is(it.Value)
+}
+
+// takeBack restores what the key has held, and reports whether the record was still untouched.
+func (w *writing) takeBack(ctx context.Context, t tentative) (undone bool, _ error) {
+	err := w.n.Transact(ctx, func(tx *kv.Tx) error {
+		p, err := rawtable.Open(tx, t.before.Item.Key)
+		if undone = err == nil && t.untouched(p.Item); undone && t.before.Item.Exists() {
+			_, err = p.Put(t.before.Old, t.before.Indexes(), t.before.Item.ExpiresAt)
+		} else if undone {
+			p.Delete()
 		}
-		for _, it := range items {
-			if r, _ := rawtable.Decode(it.Value); r.Marked() {
-				keys = append(keys, it.Key)
-			}
-		}
-		return len(keys) == 0
+		return err
 	})
-	return len(keys)
+	return undone, err
+}
+
+const notProvenUnique = "another record may have its key in a unique index that is newer than " +
+	"the export, or no running program has that index"
+
+// awaitIndexes waits until programs have indexed the records, so that an import does not outrun
+// them. It takes back those that could be duplicates, and counts the others.
+func (w *writing) awaitIndexes(ctx context.Context, left []tentative) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	risky := func(t tentative) bool { return t.before.MayBeDuplicate(t.written) }
+	if len(left) > 0 && (!w.noIndexer || slices.ContainsFunc(left, risky)) {
+		w.noIndexer = !eventually(ctx, func() bool {
+			left = slices.DeleteFunc(left, func(t tentative) bool {
+				it, err := w.n.Lookup(ctx, t.before.Item.Key)
+				return errors.Is(err, kv.ErrNotFound) || err == nil && !t.untouched(it)
+			})
+			return len(left) == 0
+		})
+	}
+	for _, t := range left {
+		if !risky(t) {
+			w.outcome.Unindexed++
+		} else if undone, err := w.takeBack(ctx, t); err != nil {
+			return err
+		} else if undone {
+			w.outcome.Done--
+			w.outcome.LeftOut = append(w.outcome.LeftOut,
+				admin.LeftOut{Key: t.before.Item.Key, Why: notProvenUnique})
+		}
+	}
+	return nil
 }
 
 func eventually(ctx context.Context, holds func() bool) bool {
@@ -104,27 +147,18 @@ func (w *writing) correct(ctx context.Context, e admin.Entry) error {
 	if err != nil {
 		return err
 	}
-	// A program rewrites the record with all the indexes that it has. The table may have others.
-	untouched := func(it kv.Item) bool { return written.Marked() && written.Is(it.Value) }
+	t := tentative{before, written}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	w.outcome.Done = 1
 	if eventually(ctx, func() bool {
 		it, err := w.n.Lookup(ctx, e.Key, kv.Linearizable())
 		w.outcome.Version = it.Version
-		return err == nil && !untouched(it)
+		return err == nil && !t.untouched(it)
 	}) {
 		return nil
 	}
-	var undone bool
-	err = w.n.Transact(ctx, func(tx *kv.Tx) error {
-		p, err := rawtable.Open(tx, e.Key)
-		if undone = err == nil && untouched(p.Item); undone {
-			_, err = p.Put(before.Old, before.Indexes(), before.Item.ExpiresAt)
-		}
-		return err
-	})
-	switch {
+	switch undone, err := w.takeBack(ctx, t); {
 	case err != nil:
 		return admin.Errorf(admin.Unknown,
 			"the record is changed, but not indexed, and that could "+
@@ -146,6 +180,11 @@ func checkValue(key, old, next []byte) error {
 	}
 	if !json.Valid(next) {
 		return errors.New("nothing was changed: the record is JSON, and the new value is not")
+	}
+	var before, after any
+	_, _ = json.Unmarshal(old, &before), json.Unmarshal(next, &after) // both are valid
+	if !sameTypes(before, after) {
+		return errors.New("nothing was changed: a field would get another JSON type than it has")
 	}
 	had, has := leaves(old), leaves(next)
 	_, id := rawtable.Locate(key)
@@ -170,4 +209,24 @@ func leaves(text []byte) (all []string) {
 		all = append(all, fmt.Sprint(token))
 	}
 	return all
+}
+
+// sameTypes compares the types of two JSON values, as far as both have them. null fits any type.
+func sameTypes(a, b any) bool {
+	if a == nil || b == nil {
+		return true
+	} else if reflect.TypeOf(a) != reflect.TypeOf(b) {
+		return false
+	}
+	switch a := a.(type) {
+	case map[string]any:
+		for name, v := range a {
+			if !sameTypes(v, b.(map[string]any)[name]) {
+				return false
+			}
+		}
+	case []any:
+		return len(a) == 0 || len(b.([]any)) == 0 || sameTypes(a[0], b.([]any)[0])
+	}
+	return true
 }

@@ -98,7 +98,7 @@ func (w *writing) delete(tx *kv.Tx, e admin.Entry, s *step) error {
 // step is what one transaction has done.
 type step struct {
 	admin.Outcome
-	marked [][]byte // keys of records
+	marked []tentative
 }
 
 // stepSize is how many entries a transaction takes at first. It is below the number of marked
@@ -128,7 +128,10 @@ func (w *writing) inSteps(
 		entries = entries[len(some):]
 		w.outcome.Done, w.outcome.Same = w.outcome.Done+s.Done, w.outcome.Same+s.Same
 		w.outcome.LeftOut = append(w.outcome.LeftOut, s.LeftOut...)
-		w.outcome.Unindexed += w.awaitIndexes(ctx, s.marked)
+		w.outcome.Unindexed += s.Unindexed
+		if err := w.awaitIndexes(ctx, s.marked); err != nil {
+			return err
+		}
 	}
 	return nil
 }

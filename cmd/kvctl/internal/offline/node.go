@@ -21,6 +21,7 @@ import (
 // Node is what the directory of a node has turned out to hold.
 type Node struct {
 	Slots     cluster.SlotSet // that were read
+	Behind    bool            // the view does not list it as in sync
 	Undecided bool            // it holds parts of transactions across groups
 }
 
@@ -67,8 +68,8 @@ func (s *Selection) ReadNode(
 		found.Slots = cluster.SlotSet{}
 	}
 	for _, g := range view.Groups {
-		if _, ok := g.Member(e.NodeID()); ok {
-			found.Slots = g.Slots
+		if m, ok := g.Member(e.NodeID()); ok {
+			found.Slots, found.Behind = g.Slots, !m.InSync
 		}
 	}
 	history := e.Base().History
