@@ -85,7 +85,7 @@ func TestARecordIsCorrectedWithItsIndexes(t *testing.T) {
 		for line, says := range map[string]string{
 			value("1", "x", "1") + " -if-version " + seen: "is at version",
 			value("1", "2@red", "31"):                     "taken back",
-			value("1", "x", `"old"`):                      "taken back",
+			value("1", "x", "1.5"):                        "taken back",
 			value("7", "x", "31"):                         `lacks "1"`,
 			"{":                                           "the new value is not",
 		} {
@@ -239,7 +239,7 @@ func TestRecordsThatWouldHarmTheirTableAreRefused(t *testing.T) {
 		want(0, "export -out staff.jsonl kvtable/staff/r/", "")
 		const set = "set -record kvtable/staff/r/red#1# "
 		want(1, set+`{"Team":"red","ID":"7","Email":"x","Age":1}`, "taken back")
-		want(1, set+`{"Team":"red","ID":"1","Email":"x","Age":1.5}`, "another JSON type")
+		want(1, set+`{"Team":"red","ID":"1","Email":"x","Age":"old"}`, "another JSON type")
 
 		// Since the export, the table has got a unique index, and another record has the key.
 		want(0, "delete -record kvtable/staff/r/red#1#", "")

@@ -91,7 +91,8 @@ func TestHandshakesWithoutACertificateFailInAnOutage(t *testing.T) {
 // certmagic refreshes an OCSP staple within a handshake, and can do without the stored one.
 func TestStaplesHoldUpNoHandshake(t *testing.T) {
 	onSplit(t, func(t *testing.T, c *split) {
-		ctx := context.WithValue(t.Context(), certmagic.ClientHelloInfoCtxKey, &tls.ClientHelloInfo{})
+		ctx := context.WithValue(t.Context(), certmagic.ClientHelloInfoCtxKey,
+			&tls.ClientHelloInfo{})
 		s, staple := kvcertmagic.New(c.Node(1), "shop"), certmagic.StorageKeys.OCSPStaple(
 			&certmagic.Certificate{Names: []string{domain}}, nil)
 		is(t, s.Store(ctx, staple, []byte("good")), nil)
@@ -99,7 +100,8 @@ func TestStaplesHoldUpNoHandshake(t *testing.T) {
 		c.outage()
 		began := time.Now()
 		for range 10 {
-			for _, err := range []error{result(s.Load(ctx, staple)).err, s.Store(ctx, staple, nil)} {
+			for _, err := range []error{result(s.Load(ctx, staple)).err,
+				s.Store(ctx, staple, nil)} {
 				if err == nil || errors.Is(err, fs.ErrNotExist) {
 					t.Errorf("in an outage: %v", err)
 				}

@@ -114,7 +114,9 @@ func (e *Engine) copyBase(
 }
 
 // loadCopy loads a copy, and verifies that it has all entries that old has counted and yielded.
-func (e *Engine) loadCopy(ctx context.Context, c, old *content, seed maphash.Seed, sum uint64) error {
+func (e *Engine) loadCopy(
+	ctx context.Context, c, old *content, seed maphash.Seed, sum uint64,
+) error {
 	if err := c.load(); err != nil {
 		return err
 	}
