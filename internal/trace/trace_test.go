@@ -22,7 +22,7 @@ func TestAnswerExplainsAPartOfTheWait(t *testing.T) {
 		w := new(Waits)
 		for range 2 {
 			timer := Begin(With(t.Context(), w))
-			time.Sleep(10)
+			time.Sleep(10 * time.Nanosecond)
 			timer.EndAt("n1", encoded(Wait{Lock, "", 3}, Wait{Replica, "n3", 4}, Wait{99, "", 1}))
 		}
 		want := []Wait{{Lock, "n1", 6}, {Replica, "n3", 8}, {Network, "n1", 6}}
