@@ -81,7 +81,7 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 	}) {
 		return false, err
 	}
-	return true, t.reindex(tx, s, &old)
+	return true, t.reindex(tx, s, &old, "")
 }
 
 // removeStrays deletes the entries, or the claims, whose records do not have their keys.

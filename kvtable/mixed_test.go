@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -179,5 +180,30 @@ func TestMarkedRecordsThatCannotBeIndexed(t *testing.T) {
 		if marks := countKeys(t, n, "kvtable/u/m/email/") - 1; marks != 1 {
 			t.Errorf("%d marks", marks)
 		}
+	})
+}
+
+// A duplicate may be written just after Prepare has looked for them. A program that is rolled back
+// must be able to start all the same.
+func TestDuplicatesHoldUpNoOtherIndex(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, users := t.Context(), New("u", userID)
+		users.Index("email", email)
+		must(t, users.Prepare(ctx, n))
+		must(t, put(t, n, users, user{ID: "a", Email: "e"}, user{ID: "b", Email: "e"}))
+		plain, err := users.lookUp(ctx, n, "email")
+		unique := plain
+		unique.Unique = true
+		must(t, cmp.Or(err, users.advance(ctx, n, plain, unique)))
+
+		next := New("u", userID)
+		next.Index("email", email)
+		byAge := next.Index("age", age)
+		must(t, next.Prepare(ctx, n))
+		lists(t, n, byAge, Query{}, "a", "b")
+
+		strict := New("u", userID)
+		strict.Unique("email", email)
+		is(t, strict.Prepare(ctx, n), ErrTaken)
 	})
 }

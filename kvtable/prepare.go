@@ -157,7 +157,7 @@ func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 				if in := rec.in(x.Number); in != nil && !in.marked && in.claimed == x.Unique {
 					return nil
 				}
-				return t.reindex(tx, s, rec)
+				return t.reindex(tx, s, rec, x.Name)
 			})
 			if err == nil {
 				reached = ids[passed-1].text

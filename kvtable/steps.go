@@ -135,8 +135,8 @@ func (t *Table[T]) step(
 }
 
 // reindex brings the entries of a record up to date, in all indexes that this program knows. The
-// value stays as it is.
-func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record) error {
+// value stays as it is. about names the index that needs it, or is empty for all.
+func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record, about string) error {
 	v, err := t.decode(old)
 	if err == nil && old.version <= t.options.Version {
 		err = t.checkKeys(schema{}, old, v) // kvctl takes back a change that stays marked
@@ -146,7 +146,7 @@ func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record) error {
 	}
 	next := *old
 	next.indexed = nil
-	c := change[T]{table: t, tx: tx, old: old, next: &next}
+	c := change[T]{table: t, tx: tx, old: old, next: &next, about: about}
 	if err := c.plan(s, v, true); err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 				}
 			}()
 			if in := rec.in(s.named(x.name).Number); in != nil && in.marked {
-				if err := t.reindex(tx, s, rec); err != nil {
+				if err := t.reindex(tx, s, rec, x.name); err != nil {
 					unfit = err // an error of the store fails the transaction by itself
 				}
 			}

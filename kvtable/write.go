@@ -103,6 +103,7 @@ type change[T any] struct {
 	table     *Table[T]
 	tx        *kv.Tx
 	old, next *record // old may be nil
+	about     string  // the index whose upkeep this is; empty for a write, and for all indexes
 	sets      []kv.Item
 	deletes   [][]byte
 }
@@ -115,6 +116,9 @@ func (c *change[T]) plan(s schema, v T, upkeep bool) error {
 		had := c.old.in(x.Number)
 		switch known := t.index(x.Name); {
 		case !x.kept():
+		case c.about != "" && c.about != x.Name && x.Unique && !x.Claimed && had != nil:
+			// That index may still have duplicates, which must not hold up this one.
+			c.next.indexed = append(c.next.indexed, *had)
 		case known != nil:
 			keys := known.keysOf(v)
 			if had != nil && !had.marked && c.old.version > t.options.Version {
