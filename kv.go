@@ -21,8 +21,8 @@ type Node struct {
 	owned cluster.Coordinator // only in a standalone node
 	turns *turns              // of Updates
 
-	meter atomic.Pointer[meter]       // nil until Requests is called
-	trace func(context.Context, Call) // may be nil
+	meter atomic.Pointer[meter]        // nil until Requests is called
+	trace *func(context.Context, Call) // may be nil; a pointer keeps Node comparable
 	id    string
 }
 
@@ -65,7 +65,10 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 	if err != nil {
 		return nil, exported(err)
 	}
-	n := &Node{turns: new(turns), trace: o.Trace, id: string(me.Node)}
+	n := &Node{turns: new(turns), id: string(me.Node)}
+	if o.Trace != nil {
+		n.trace = new(o.Trace)
+	}
 	c := o.Coordinator
 	if c == nil {
 		info := cluster.NodeInfo{

@@ -141,5 +141,5 @@ func (t *tracing) report(err error) {
 		c.Waits = append(c.Waits, Wait{waitCauses[w.Cause], w.Node, w.Took})
 	}
 	slices.SortStableFunc(c.Waits, func(a, b Wait) int { return cmp.Compare(b.Took, a.Took) })
-	t.node.trace(t.ctx, c)
+	(*t.node.trace)(t.ctx, c)
 }

@@ -19,13 +19,14 @@ type Counter struct {
 	prefix  string
 	limit   int
 	length  time.Duration // of a window
-	refused refused
+	refused *refused
 }
 
 // New returns a counter. All counters of a cluster that have the same name and length of window
 // share their counts.
 func New(n *kv.Node, name string) *Counter {
-	return &Counter{node: n, gate: adapt.NewGate(n), prefix: adapt.Prefix("httprate", name)}
+	return &Counter{node: n, gate: adapt.NewGate(n), prefix: adapt.Prefix("httprate", name),
+		refused: new(refused)}
 }
 
 // Config sets the limit and the length of a window. httprate calls it when it makes the limiter.
