@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hessonite/kv => ../../
 
 require (
-	github.com/hessonite/kv v0.0.0-20261230103649-b3a4340c630e
+	github.com/hessonite/kv v0.0.0-20261230115222-134ab57140c8
 	github.com/minio/minio-go/v7 v7.4.1
 )
 
