@@ -48,8 +48,8 @@ func (x *Index[T]) holder(r kv.Reader, claim kv.Item, number int, key Key) (v T,
 	return v, kv.ErrNotFound
 }
 
-// List returns a page of the records, in the order of their keys. Its cost does not depend on the
-// size of the table. In a transaction it takes two or three of the 64 scans.
+// List returns a page of the records, in the order of their keys. It reads only that page, however
+// large the table is. In a transaction it takes two or three of the 64 scans.
 func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) { return x.table.page(x, r, q) }
 
 // All yields the records in the order of their keys. An error is the last thing that it yields.

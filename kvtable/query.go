@@ -105,8 +105,8 @@ type source interface {
 	walk(r kv.Reader, s span, want int) iter.Seq2[hit, error]
 }
 
-// List returns a page of the records, in the order of their IDs. Its cost does not depend on the
-// size of the table.
+// List returns a page of the records, in the order of their IDs. It reads only that page, however
+// large the table is.
 func (t *Table[T]) List(r kv.Reader, q Query) (Page[T], error) { return t.page(t, r, q) }
 
 // All yields the records in the order of their IDs. An error is the last thing that it yields.
