@@ -112,7 +112,11 @@ func TestBackupsAndArchivesAnswerAsTheClusterDid(t *testing.T) {
 		d.must(os.RemoveAll(d.glob("host/data?*", 1)[0]))
 		d.kvctl("count -dir host", 0, "lacks the keys of slots 8192-16383")
 		d.kvctl("export -backup archive -at latest none", 4, "Exported: 0")
-		d.flip(d.glob("archive/data/*/*_full", 2)[0])
+		// A group whose random writes were large has a second full file, and needs only that.
+		fulls, _ := filepath.Glob("archive/data/*/*_full")
+		for _, full := range fulls {
+			d.flip(full)
+		}
 		d.kvctl("export -backup archive -at latest -out f", 1, "has failed", "_full")
 		d.glob("f*", 0)
 	})
