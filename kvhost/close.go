@@ -63,7 +63,8 @@ func (h *Host) shutdown() error {
 	watcher.Wait()
 	err := inParallel(h.Nodes(), (*kv.Node).Close) // repeats the outcome of closing alone
 	if handErr != nil && err == nil {
-		h.cfg.Logger.Warn("no other host took over", "error", handErr)
+		// That is ordinary when all hosts stop. Otherwise the next primary warns of the failover.
+		h.cfg.Logger.Info("no other host took over", "error", handErr)
 	}
 	err = errors.Join(err, h.closeLateNodes(loops, max(loopsTimeout-time.Since(began), 0)))
 	h.signOff(last)

@@ -112,9 +112,15 @@ func (l *refusalLog) log(to hclog.Logger, from net.Addr, reason Refusal, why err
 	l.mu.Lock()
 	more, ok := l.limits[reason].allow()
 	l.mu.Unlock()
-	if ok {
-		to.Warn("refused a connection", "from", from.String(), "reason", reason.String(), "error", why, "more", more)
+	if !ok {
+		return
 	}
+	level := hclog.Warn
+	if reason == RefusedNoHandler { // every host listens a moment before it serves
+		level = hclog.Info
+	}
+	to.Log(level, "refused a connection", "from", from.String(), "reason", reason.String(),
+		"error", why, "more", more)
 }
 
 // logLimit allows one line every refusalLogEvery.

@@ -59,8 +59,8 @@ func (c *Coordinator) dial(ctx context.Context, to transport.Peer) (transport.St
 }
 
 // missingLogDelay is how long a voter may be missing before that is logged, because hosts are
-// started one after the other. A problem that does not go away by itself is logged at once.
-const missingLogDelay = 2 * time.Second
+// started and restarted one after the other. A mistake in the options is logged at once.
+const missingLogDelay = 30 * time.Second
 
 func (c *Coordinator) noteDial(to transport.Peer, err error) {
 	addrs := c.addresses(to)
@@ -115,7 +115,7 @@ func (c *Coordinator) noteDial(to transport.Peer, err error) {
 func (c *Coordinator) checkPeerAddresses() {
 	left := slices.DeleteFunc(slices.Clone(c.opts.Peers),
 		func(p Peer) bool { return p.ID == c.opts.ID })
-	for ; len(left) > 0 && c.ctx.Err() == nil; c.sleep(missingLogDelay / 2) {
+	for ; len(left) > 0 && c.ctx.Err() == nil; c.sleep(time.Second) {
 		left = slices.DeleteFunc(left, func(p Peer) bool {
 			ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
 			defer cancel()

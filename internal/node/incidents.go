@@ -3,6 +3,8 @@ package node
 import (
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/replica"
 )
@@ -12,6 +14,7 @@ import (
 // changes are logged at INFO, and the steps of a sync at DEBUG. Only the driver uses it.
 type incidents struct {
 	sealed bool          // a failover has begun, and is not over for this node
+	served bool          // this node has led or followed since it was opened
 	out    time.Time     // since when this replica has been behind; zero: it has caught up
 	next   time.Duration // how long it must be behind before the next line about that
 }
@@ -29,7 +32,9 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 	case replica.Following, replica.Unassigned, replica.Primary:
 		i.out = time.Time{}
 	}
-	took := i.sealed && to == replica.Primary
+	// When all hosts start, the first primary comes by a failover too, though none has failed.
+	took := i.sealed && i.served && to == replica.Primary
+	i.served = i.served || to == replica.Following || to == replica.Primary
 	if to == replica.Following || to == replica.Unassigned || to == replica.Primary {
 		i.sealed = false
 	}
@@ -69,6 +74,15 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 	return "", ""
 }
 
+// incidentLevel is the level of an incident that other hosts cause. A node that is shutting down
+// expects such incidents, because the others may be stopping too.
+func (n *Node) incidentLevel() hclog.Level {
+	if n.Operator.shuttingDown.Load() {
+		return hclog.Info
+	}
+	return hclog.Warn
+}
+
 func (n *Node) logTransition(t replica.Transition) {
 	args := []any{"from", t.From.State.String(), "event", t.Event.Kind.String(),
 		"to", t.To.State.String(), "attempt", uint64(t.To.Attempt), "epoch", uint64(t.To.Epoch)}
@@ -90,7 +104,7 @@ func (n *Node) logTransition(t replica.Transition) {
 	case msg != "" && t.To.State == replica.Failed:
 		n.log.Error(msg, append(args, "remedy", remedy)...)
 	case msg != "":
-		n.log.Warn(msg, append(args, "remedy", remedy)...)
+		n.log.Log(n.incidentLevel(), msg, append(args, "remedy", remedy)...)
 	case t.From.State == t.To.State || trying:
 		n.log.Debug("state changed", args...)
 	default:

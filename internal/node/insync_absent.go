@@ -84,8 +84,8 @@ func (c *rollCall) look(ctx context.Context, r *insync.Term) time.Duration {
 			delete(c.silent, id)
 			r.SetGone(id, true)
 			if r.Requires(id) {
-				c.n.log.Warn("a member of the in-sync set is gone, it is proposed out",
-					"member", id.Node)
+				c.n.log.Log(c.n.incidentLevel(),
+					"a member of the in-sync set is gone, it is proposed out", "member", id.Node)
 			}
 			c.n.health.kick()
 		}

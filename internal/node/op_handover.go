@@ -282,11 +282,13 @@ func (op *operator) abandoned(g cluster.Group) cluster.Command {
 	return cluster.Cancel{On: g.On(), ID: g.Transition.ID}
 }
 
-// HandOverAll hands over to one of the replicas in sync. It tries them in turn, the one with the
-// longest log first, until one takes over. If no other replica is left, it waits once, for at most
-// a lease, for one that has just begun to follow, or that has yet to find this new primary.
+// HandOverAll begins the node's shutdown: it hands over to one of the replicas in sync. It tries
+// them in turn, the one with the longest log first, until one takes over. If no other replica is
+// left, it waits once, for at most a lease, for one that has just begun to follow, or that has yet
+// to find this new primary.
 // It is no error if a primary has no replica in sync, or if this node does not serve.
 func (op *operator) HandOverAll(ctx context.Context) error {
+	op.shuttingDown.Store(true)
 	select {
 	case op.admin <- struct{}{}:
 		defer func() { <-op.admin }()

@@ -71,7 +71,8 @@ var reworded = map[string]struct {
 	text  string
 }{
 	"entering leader state": {hclog.Info, "this voter leads the voters now"},
-	"failed to contact quorum of nodes, stepping down": {hclog.Warn,
+	// This is ordinary when all hosts stop. Otherwise the primaries warn of their leases.
+	"failed to contact quorum of nodes, stepping down": {hclog.Info,
 		"this voter reaches no majority of the voters and no longer leads them; " +
 			"nothing is decided without a majority: start the missing voters"},
 }

@@ -34,7 +34,7 @@ func TestRaftLog(t *testing.T) {
 		want := []string{
 			`[ERROR] raft: failed to persist vote: error=disk`,
 			`[ERROR] raft: failed to persist vote: k=1 left_out=3`,
-			`[WARN]  raft: ` + reworded["failed to contact quorum of nodes, stepping down"].text,
+			`[INFO]  raft: ` + reworded["failed to contact quorum of nodes, stepping down"].text,
 			`[INFO]  raft: this voter leads the voters now`,
 		}
 		if got := run(hclog.Info); strings.Join(got, "\n") != strings.Join(want, "\n") {
