@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -35,13 +36,38 @@ func grow(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
 	}
 }
 
+// pour stores what grow would, but in batches and without a read. That is several times as fast.
+func pour(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
+	it, err := n.Lookup(b.Context(), users.schemas[0])
+	must(b, err)
+	s, err := users.parseSchema(it)
+	must(b, err)
+	var batch kv.Batch
+	for i := from; i < to; i++ {
+		u := numbered(i)
+		c := change[user]{table: users, next: &record{id: userID(u)}}
+		c.next.data, err = users.encode(u)
+		must(b, errors.Join(err, c.plan(s, u, false)))
+		batch.Set(users.keys.record(c.next.id), c.next.encode())
+		for _, entry := range c.sets {
+			batch.Set(entry.Key, entry.Value)
+		}
+		if batch.Len() >= 4000 || i == to-1 {
+			_, err = n.Write(b.Context(), &batch)
+			must(b, err)
+			batch.Reset()
+		}
+	}
+}
+
 // BenchmarkPage lists 20 records at a random place of an index, while the table grows.
 func BenchmarkPage(b *testing.B) {
 	n, users := openOnDisk(b), New("users", userID)
 	byAge := users.Index("age", age)
 	must(b, users.Prepare(b.Context(), n))
 	for had, size := 0, 10_000; size <= *costRecords; had, size = size, size*10 {
-		grow(b, n, users, had, size)
+		pour(b, n, users, had, size)
+		sleep(b.Context(), time.Duration(size)*5*time.Microsecond) // for Badger's compactions
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			for b.Loop() {
 				page, err := byAge.List(n.Reader(b.Context()),
