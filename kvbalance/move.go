@@ -35,6 +35,13 @@ func (p *planner) advance(g *group) {
 		p.end(g, "withdrawn: "+why)
 		return
 	}
+	if why := p.sickens(g); why != "" {
+		p.end(g, "withdrawn: "+why)
+		if !m.Slots.IsEmpty() || m.From != "" { // its copies would be lost
+			p.steps[len(p.steps)-1].mayPass = why
+		}
+		return
+	}
 	if p.copyNext(g) {
 		return
 	}
@@ -92,9 +99,6 @@ func (p *planner) copyNext(g *group) bool {
 func (p *planner) stuck(g *group) string {
 	for _, id := range g.Move.To {
 		m, member := g.Member(id)
-		if m.Health.Sidelined > cluster.Far && !isNew(m) {
-			return fmt.Sprintf("node %q %s", id, sickness(m))
-		}
 		m.Node, m.Joining, m.Restarted = id, true, false // nobody waits for a target to come back
 		if why := p.unwanted(m); why != "" {
 			return why
@@ -108,8 +112,6 @@ func (p *planner) stuck(g *group) string {
 		}
 	}
 	switch to, first := g.Move.To, p.hostOf(g.Move.To[0]); {
-	case g.Move.Lead && to[0] != g.Primary.Node && first.sick != "":
-		return fmt.Sprintf("host %q %s", first.ID, first.sick)
 	case g.Move.Lead && to[0] != g.Primary.Node && p.leavesZone(g, first):
 		return fmt.Sprintf("host %q is outside the preferred zone", first.ID)
 	case g.Move.Slots.IsEmpty():
@@ -117,10 +119,35 @@ func (p *planner) stuck(g *group) string {
 		return "moves are paused"
 	case !p.view.Placement.Spread || len(to) != p.copies || g.Move.Slots.Equal(g.Slots):
 		return "the split is no longer wanted"
-	case len(p.healthyHosts(g.Group, to...)) < p.copies:
-		return "the part that stays would lack a copy"
+	case len(p.hostsWith(g.Group, p.hopeful, to)) < p.copies:
+		return lacksCopy
 	case p.overshoots(g):
 		return "the sizes have changed, and the split would not help"
+	}
+	return ""
+}
+
+const lacksCopy = "the part that stays would lack a copy"
+
+// hopeful reports whether the member is a copy, or can become one again without a repair.
+func (p *planner) hopeful(m cluster.Member) bool {
+	h := p.hostOf(m.Node)
+	return p.healthy(m) || h != nil && !h.Away && !h.ailing() && !m.Joining
+}
+
+// sickens returns which sickness keeps a move from going on, or "".
+func (p *planner) sickens(g *group) string {
+	to := g.Move.To
+	for _, id := range to {
+		if m, _ := g.Member(id); m.Health.Sidelined > cluster.Far && !isNew(m) {
+			return fmt.Sprintf("node %q %s", id, sickness(m))
+		}
+	}
+	switch first := p.hostOf(to[0]); {
+	case g.Move.Lead && to[0] != g.Primary.Node && first.sick != "":
+		return fmt.Sprintf("host %q %s", first.ID, first.sick)
+	case !g.Move.Slots.IsEmpty() && len(p.healthyHosts(g.Group, to...)) < p.copies:
+		return lacksCopy
 	}
 	return ""
 }

@@ -68,6 +68,8 @@ type runner struct {
 	// starvedAt is when hosts last stood out as starved.
 	starvedAt map[string]time.Time
 	returns   returns
+	// sickSince is since when a sickness has held up the move of a group.
+	sickSince map[cluster.GroupID]time.Time
 
 	// Of the present round.
 	nodes  map[cluster.NodeID]*kv.Node
@@ -114,7 +116,7 @@ func (r *runner) round(ctx context.Context) {
 	maps.DeleteFunc(r.failures,
 		func(_ string, f failure) bool { return time.Since(f.until) > retryMax+stepTimeout })
 	hosts, sizes := r.inputs(v)
-	steps := Plan(v, hosts, sizes)
+	steps := r.awaitRecovery(Plan(v, hosts, sizes))
 	if r.enlist(ctx, v) || r.tendNodes(ctx, v) || r.bootstrap(ctx, v) ||
 		r.takeOne(ctx, v, hosts, steps) {
 		r.rest = retryMin // most steps bring a new view before that

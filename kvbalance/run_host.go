@@ -19,6 +19,7 @@ import (
 const (
 	retireAfter = 30 * time.Second // until then an empty node waits for the next copy
 	stallAfter  = 2 * time.Minute  // a copy that has not advanced for so long is given up
+	sickGrace   = 5 * time.Minute  // a move that a sickness has held up for so long is given up
 	// A host in trouble takes no copy for a time that doubles, since each try may copy a whole
 	// group.
 	shunMin = 30 * time.Second
@@ -49,7 +50,8 @@ type health struct {
 type progress struct {
 	mark   [2]int64
 	since  time.Time
-	failed uint64 // the node's count of failed syncs before this copy
+	well   time.Time // when the node was last seen without a sickness
+	failed uint64    // the node's count of failed syncs before this copy
 }
 
 // trouble returns the text for the view. It outlasts the fault, which ends with the move.
@@ -89,11 +91,18 @@ func (r *runner) fault(v cluster.View) error {
 		if !known || mark != p.mark || s.Phase == replica.Installing {
 			p.mark, p.since = mark, time.Now()
 		}
-		r.health.incoming[id] = p
 		g, _ := v.GroupOf(id)
 		m, _ := g.Member(id)
+		sick := m.Health.Sidelined > cluster.Far && !isNew(m) && !g.Move.Slots.IsEmpty()
+		if !known || !sick {
+			p.well = time.Now()
+		}
+		if sick {
+			p.since = time.Now() // it has all data, so it need not advance
+		}
+		r.health.incoming[id] = p
 		switch err := s.Sync.Err; {
-		case m.Health.Sidelined > cluster.Far && !isNew(m) && !g.Move.Slots.IsEmpty():
+		case time.Since(p.well) > sickGrace:
 			// The split is withdrawn and the copy dropped, so the view forgets the reason.
 			fault = fmt.Errorf("node %q %s", id, sickness(m))
 		case s.SyncsFailed > p.failed &&

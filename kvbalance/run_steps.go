@@ -1,6 +1,7 @@
 package kvbalance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,6 +29,26 @@ func (r *runner) takeOne(ctx context.Context, v cluster.View, hosts Hosts, steps
 			return r.take(ctx, v, s)
 		})
 	})
+}
+
+// awaitRecovery puts a wait in the place of each withdrawal whose cause may still pass. A large
+// group takes many minutes to copy, and that work itself can make a host sick for a moment. If each
+// such moment dropped the copies, the group would never split.
+func (r *runner) awaitRecovery(steps []Step) []Step {
+	before := r.sickSince
+	r.sickSince = map[cluster.GroupID]time.Time{}
+	for i, s := range steps {
+		if s.mayPass == "" {
+			continue
+		}
+		since := cmp.Or(before[s.Group], time.Now())
+		r.sickSince[s.Group] = since
+		if time.Since(since) < sickGrace+2*retryMax { // the sick host notes its trouble first
+			steps[i] = Step{Kind: Wait, Group: s.Group,
+				Reason: s.mayPass + "; the move goes on if that passes soon"}
+		}
+	}
+	return steps
 }
 
 // indexPause is how soon a step is looked at again that waits for a key index.

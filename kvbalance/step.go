@@ -76,6 +76,9 @@ type Step struct {
 	Node    cluster.NodeID  // "" if it concerns no node
 	Command cluster.Command // for Propose
 	Reason  string          // for people
+
+	// mayPass is the sickness for which this step withdraws a move. Run gives that time to pass.
+	mayPass string
 }
 
 // String describes the step for people, in one line.
