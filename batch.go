@@ -68,7 +68,7 @@ func (b *Batch) Set(key, value []byte, opts ...WriteOption) {
 }
 
 // Add adds an operation that adds delta to the integer that a key holds, as Node.Add does. It
-// accepts the same options as Set. Write does not repeat a batch by itself: give it Once for that.
+// accepts the same options as Set. If you may repeat the batch yourself, give Once to Write.
 func (b *Batch) Add(key []byte, delta int64, opts ...WriteOption) {
 	b.with(request.Op{Kind: request.OpAdd, Key: key, Delta: delta}, opts, aCondition|ofValues)
 }

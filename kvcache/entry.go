@@ -10,7 +10,7 @@ import (
 // What a key holds in the store begins with one of these bytes. Anything else counts as a miss.
 // Numbers are uint64, big endian. Times are Unix ms.
 //
-// The last two need feature.CacheShapes. Release 532478a would take them for a miss.
+// The last two need feature.CacheShapes. v0.2 would take them for a miss.
 //
 // All that belongs to a key stands in that one entry. So whoever deletes it, a host of any release,
 // takes away the value, the old value and the claim in one step.

@@ -24,7 +24,7 @@ func ExampleOpen() {
 		Logger:  kv.SlogLogger(slog.Default()),
 		Node:    kv.Options{Sync: kv.SyncAlways}, // so that a loss of power takes nothing
 
-		WaitForAllPeers: true,      // so that peers that lose their disks found no second cluster
+		WaitForAllPeers: true,      // so that peers with emptied disks never create a second cluster
 		RaiseLevelAfter: time.Hour, // so that an upgrade finishes by itself
 	})
 	if err != nil {

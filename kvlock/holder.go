@@ -19,10 +19,10 @@ const followLook = 5 * time.Second
 type Info struct {
 	Held bool
 	// Node is the ID of the node through which the lock was acquired, and Since the time of that by
-	// the holder's clock. Both are zero for a holder of commit 532478a.
+	// the holder's clock. Both are zero for a holder of v0.2.
 	Node  string
 	Since time.Time
-	// Token is the holder's Lock.Token. For a holder of 532478a it is the lock's counter, which a
+	// Token is the holder's Lock.Token. For a holder of v0.2 it is the lock's counter, which a
 	// failed try of another such process may have raised.
 	Token uint64
 }

@@ -20,7 +20,7 @@ func tokenAt(v kv.Version) uint64 {
 	return 1e6*uint64(groupid.RestoredAt(v.Group())) + uint64(v.LSN())
 }
 
-// nextCount returns the token that commit 532478a would draw from a lock's counter.
+// nextCount returns the token that v0.2 would draw from a lock's counter.
 func nextCount(counter kv.Item) (uint64, error) {
 	if !counter.Exists() {
 		return 1, nil
@@ -41,7 +41,7 @@ func nextCount(counter kv.Item) (uint64, error) {
 func othersCount(n *kv.Node) bool { return !feature.LocksWithoutCounters.OpenAt(n.View().Level) }
 
 // DeleteCounters deletes the key that each lock's name has left behind below feature level 5, and
-// returns how many it has deleted. Call it once after an upgrade from commit 532478a, if that has
+// returns how many it has deleted. Call it once after an upgrade from v0.2, if that has
 // used many names. Locks may be in use meanwhile, and their tokens go on rising. It scans the keys
 // under "kvlock:". Below level 5 it fails with kv.ErrInvalid.
 func DeleteCounters(ctx context.Context, n *kv.Node) (deleted int, _ error) {

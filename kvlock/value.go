@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// The lock's key holds one of these. Commit 532478a only compares values, so it accepts them all.
+// The lock's key holds one of these. v0.2 only compares values, so it accepts them all.
 //
-//	RANDOM                         a holder of 532478a
+//	RANDOM                         a holder of v0.2
 //	?RANDOM                        a claim that has no token yet
 //	+RANDOM TOKEN UNIX-MILLI NODE  a holder
 //	-RANDOM TOKEN UNIX-MILLI NODE  a holder that has called ReleaseAt

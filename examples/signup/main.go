@@ -62,7 +62,7 @@ func main() {
 	defer stop()
 	h, err := kvhost.Open(ctx, kvhost.Options{
 		Cluster: "signup", ID: *id, Dir: "data/" + *id, Peers: strings.Split(*peers, ","),
-		WaitForAllPeers: true,                            // emptied peers make no second cluster
+		WaitForAllPeers: true,                            // never creates a second cluster
 		RaiseLevelAfter: time.Hour,                       // an upgrade becomes final by itself
 		Node:            kv.Options{Sync: kv.SyncAlways}, // a loss of power takes nothing
 	})

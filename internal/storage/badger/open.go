@@ -137,6 +137,8 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		} else if err != nil {
 			return err
 		}
+	} else if d.Key != nil {
+		e.log.Info("the store is encrypted", "dir", e.o.Dir, "key_id", d.Key.ID())
 	}
 	e.setBase(c)
 	e.restart(c.base)

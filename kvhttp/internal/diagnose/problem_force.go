@@ -39,7 +39,7 @@ func (c *reportBuilder) whyUnsure(g cluster.Group) string {
 		return ""
 	}
 	return fmt.Sprintf(" A loss of power, a crash of the machine or damage may have taken the "+
-		"last writes from %s. Without SyncAlways, that can be half a minute of them.",
+		"last writes from %s. Only SyncAlways keeps them through a loss of power.",
 		c.list(unsure))
 }
 
