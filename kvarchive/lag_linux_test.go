@@ -33,9 +33,9 @@ var (
 
 // BenchmarkLag runs three processes on disk, which archive each second under 2,000 writes a second.
 // The cluster gets Spread at once, and so splits. After four fifths of the time, the host that
-// holds the archive is killed, which is the primary of a group. The benchmark reports how old the
-// latest cut in the store is, from the second cut on, and the archive's share of the processes'
-// profiles. The garbage collector does not count for the archive.
+// holds the archive is killed. It is the first primary, unless it was starved and has handed over.
+// The benchmark reports how old the latest cut in the store is, from the second cut on, and the
+// archive's share of the processes' profiles. The garbage collector does not count for the archive.
 //
 // The hosts share one machine, so an unlimited copy would make them all sick, and sick hosts do not
 // split. That is why they limit their syncs, and keep slow replicas.

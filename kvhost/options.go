@@ -96,7 +96,8 @@ type Options struct {
 	// Lease is the shortest lease of a primary, and so about how long a failover takes. Heartbeat
 	// is how long a voter hears nothing from its leader before it stands for election. Both grow by
 	// themselves beside slow disks, and a lease also over long distances. Give all hosts the same
-	// values. Default: 1 s and 500 ms.
+	// values. To change Lease, stop all hosts for longer than the old lease: voters that differ in
+	// it can let two primaries serve. Default: 1 s and 500 ms.
 	Lease, Heartbeat time.Duration
 	// GoneAfter is how long another host may be silent before its copies and its vote are replaced.
 	// It should be longer than a reboot. Default: 10 minutes.
