@@ -12,13 +12,15 @@ import (
 // and then a group's home. A primary goes by the first two itself, and would undo a step that
 // ignores them.
 
+const declined = "has lately declined to lead"
+
 // sickness returns what the view records against a member, or "". Distance is no sickness.
 func sickness(m cluster.Member) string {
 	switch h := m.Health; {
 	case h.Ailment() > cluster.Far:
 		return fmt.Sprintf("is sick (%v)", h.Ailment())
 	case h.Declines:
-		return "has lately declined to lead"
+		return declined
 	}
 	return ""
 }

@@ -36,10 +36,12 @@ func (p *planner) advance(g *group) {
 		return
 	}
 	if why := p.sickens(g); why != "" {
-		p.end(g, "withdrawn: "+why)
-		if !m.Slots.IsEmpty() || m.From != "" { // its copies would be lost
-			p.steps[len(p.steps)-1].mayPass = why
+		if m.Slots.IsEmpty() && m.From == "" { // no copy is lost
+			p.end(g, "withdrawn: "+why)
+			return
 		}
+		p.end(g, "withdrawn if this lasts: "+why)
+		p.steps[len(p.steps)-1].mayPass = true
 		return
 	}
 	if p.copyNext(g) {
@@ -112,6 +114,8 @@ func (p *planner) stuck(g *group) string {
 		}
 	}
 	switch to, first := g.Move.To, p.hostOf(g.Move.To[0]); {
+	case g.Move.Lead && to[0] != g.Primary.Node && (first.Unsteady || first.sick == declined):
+		return fmt.Sprintf("host %q %s", first.ID, first.sick) // that may last for an hour
 	case g.Move.Lead && to[0] != g.Primary.Node && p.leavesZone(g, first):
 		return fmt.Sprintf("host %q is outside the preferred zone", first.ID)
 	case g.Move.Slots.IsEmpty():
@@ -132,7 +136,7 @@ const lacksCopy = "the part that stays would lack a copy"
 // hopeful reports whether the member is a copy, or can become one again without a repair.
 func (p *planner) hopeful(m cluster.Member) bool {
 	h := p.hostOf(m.Node)
-	return p.healthy(m) || h != nil && !h.Away && !h.ailing() && !m.Joining
+	return p.healthy(m) || h != nil && h.active() && !h.ailing() && !m.Joining
 }
 
 // sickens returns which sickness keeps a move from going on, or "".

@@ -50,7 +50,7 @@ type health struct {
 type progress struct {
 	mark   [2]int64
 	since  time.Time
-	well   time.Time // when the node was last seen without a sickness
+	well   time.Time // when no sickness of the node held up a split
 	failed uint64    // the node's count of failed syncs before this copy
 }
 
@@ -92,13 +92,13 @@ func (r *runner) fault(v cluster.View) error {
 			p.mark, p.since = mark, time.Now()
 		}
 		g, _ := v.GroupOf(id)
-		m, _ := g.Member(id)
-		sick := m.Health.Sidelined > cluster.Far && !isNew(m) && !g.Move.Slots.IsEmpty()
-		if !known || !sick {
+		m, member := g.Member(id)
+		sick, limit := m.Health.Sidelined > cluster.Far && !isNew(m), stallAfter
+		if !known || !sick || g.Move.Slots.IsEmpty() {
 			p.well = time.Now()
 		}
-		if sick {
-			p.since = time.Now() // it has all data, so it need not advance
+		if sick || !member { // nothing is copied while the move waits for a sickness to pass
+			limit += sickGrace
 		}
 		r.health.incoming[id] = p
 		switch err := s.Sync.Err; {
@@ -108,8 +108,8 @@ func (r *runner) fault(v cluster.View) error {
 		case s.SyncsFailed > p.failed &&
 			(errors.Is(err, kv.ErrFull) || errors.Is(err, kv.ErrStorage)):
 			fault = fmt.Errorf("node %q: %w", id, err)
-		case time.Since(p.since) > stallAfter:
-			fault = fmt.Errorf("the copy to node %q has not advanced for %v", id, stallAfter)
+		case time.Since(p.since) > limit:
+			fault = fmt.Errorf("the copy to node %q has not advanced for %v", id, limit)
 		}
 	}
 	return fault

@@ -38,14 +38,13 @@ func (r *runner) awaitRecovery(steps []Step) []Step {
 	before := r.sickSince
 	r.sickSince = map[cluster.GroupID]time.Time{}
 	for i, s := range steps {
-		if s.mayPass == "" {
+		if !s.mayPass {
 			continue
 		}
 		since := cmp.Or(before[s.Group], time.Now())
 		r.sickSince[s.Group] = since
 		if time.Since(since) < sickGrace+2*retryMax { // the sick host notes its trouble first
-			steps[i] = Step{Kind: Wait, Group: s.Group,
-				Reason: s.mayPass + "; the move goes on if that passes soon"}
+			steps[i] = Step{Kind: Wait, Group: s.Group, Reason: s.Reason}
 		}
 	}
 	return steps

@@ -77,8 +77,9 @@ type Step struct {
 	Command cluster.Command // for Propose
 	Reason  string          // for people
 
-	// mayPass is the sickness for which this step withdraws a move. Run gives that time to pass.
-	mayPass string
+	// mayPass means that the step withdraws a move because of a sickness. Run first gives the
+	// sickness time to pass.
+	mayPass bool
 }
 
 // String describes the step for people, in one line.

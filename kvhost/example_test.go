@@ -22,7 +22,7 @@ func ExampleOpen() {
 		Dir:     "/var/lib/orders",
 		Peers:   []string{"a=a.example:7000", "b=b.example:7000", "c=c.example:7000"},
 		Logger:  kv.SlogLogger(slog.Default()),
-		Node:    kv.Options{Sync: kv.SyncAlways}, // so that a loss of power takes nothing
+		Node:    kv.Options{Sync: kv.SyncAlways}, // so that writes survive a loss of power
 
 		WaitForAllPeers: true,      // so that peers with emptied disks never create a second cluster
 		RaiseLevelAfter: time.Hour, // so that an upgrade finishes by itself

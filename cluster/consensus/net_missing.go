@@ -24,7 +24,7 @@ import (
 type missing struct {
 	mu     sync.Mutex // never held across a wait or while something is logged
 	why    map[transport.Peer]error
-	since  map[cluster.NodeID]time.Time // when the voter was first missed, or began to start
+	since  map[cluster.NodeID]time.Time // when the voter was first missed
 	told   map[cluster.NodeID]string    // the cause that was last logged
 	anyone bool                         // a voter of this cluster has answered
 }
@@ -85,19 +85,18 @@ func (c *Coordinator) noteDial(to transport.Peer, err error) {
 		}
 		return
 	}
-	// A host listens before it opens its coordinator, and gets time for that step too.
-	starts := errors.Is(err, transport.ErrNoHandler) &&
-		!errors.Is(m.why[to], transport.ErrNoHandler)
 	// A dial that ran out of time learned nothing new.
 	if m.why[to] == nil || !errors.Is(err, context.DeadlineExceeded) {
 		m.why[to] = err
 	}
-	if starts || m.since[to.ID].IsZero() {
+	if m.since[to.ID].IsZero() {
 		m.since[to.ID] = time.Now()
 	}
 	a, all := m.absent(addrs)
 	cause := remedy(a.err)
-	tell := all && m.told[to.ID] != cause &&
+	// A host listens before it opens its coordinator. That step of its return is no news.
+	returns := m.told[to.ID] != "" && errors.Is(a.err, transport.ErrNoHandler)
+	tell := all && m.told[to.ID] != cause && !returns &&
 		(wrong(a.err) || time.Since(m.since[to.ID]) >= missingLogDelay)
 	if tell {
 		m.told[to.ID] = cause

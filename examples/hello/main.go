@@ -18,7 +18,7 @@ func main() {
 	h, err := kvhost.Open(ctx, kvhost.Options{
 		Cluster: "bank", ID: id, Dir: "data/" + id, Peers: peers, WaitForAllPeers: true,
 		RaiseLevelAfter: time.Hour,                       // an upgrade becomes final by itself
-		Node:            kv.Options{Sync: kv.SyncAlways}, // a loss of power takes nothing
+		Node:            kv.Options{Sync: kv.SyncAlways}, // writes survive a loss of power
 	})
 	if err != nil {
 		log.Fatal(err)

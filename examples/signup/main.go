@@ -64,7 +64,7 @@ func main() {
 		Cluster: "signup", ID: *id, Dir: "data/" + *id, Peers: strings.Split(*peers, ","),
 		WaitForAllPeers: true,                            // never creates a second cluster
 		RaiseLevelAfter: time.Hour,                       // an upgrade becomes final by itself
-		Node:            kv.Options{Sync: kv.SyncAlways}, // a loss of power takes nothing
+		Node:            kv.Options{Sync: kv.SyncAlways}, // writes survive a loss of power
 	})
 	if err != nil {
 		log.Fatal(err)
