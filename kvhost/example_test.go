@@ -24,7 +24,7 @@ func ExampleOpen() {
 		Logger:  kv.SlogLogger(slog.Default()),
 		Node:    kv.Options{Sync: kv.SyncAlways}, // so that writes survive a loss of power
 
-		WaitForAllPeers: true,      // so that peers with emptied disks never create a second cluster
+		WaitForAllPeers: true,      // so that emptied peers never create a second cluster
 		RaiseLevelAfter: time.Hour, // so that an upgrade finishes by itself
 	})
 	if err != nil {
