@@ -145,10 +145,12 @@ func everything() *results {
 	r := &results{Works: map[string]*measured{
 		"growth-entries": of("1e4", "1e5"), "growth-size": of("16 B", "1 KiB"), "latency": of("kv", "map"), "writes-growth": of("kv TCP", "raft TCP"),
 		"memory": of("kv", "map"), "hosts-overwrite": of(laneKV, laneEtcd),
+		"primary-hung": of(laneKV, laneEtcd),
 	}}
 	for _, m := range r.Works {
 		for i, l := range m.Order {
 			f := figures{rateFigure: 1e4, "seconds": float64(i + 1), "bytes/entry": 100, "ops/s w=1": 1e4, "ops/s w=64": 1e5}
+			f[longestFigure] = 2
 			for _, phase := range []string{phaseBefore, phaseDuring, phaseAfter} {
 				tell(f, "", phase, &latencies{n: 1, max: 1e6})
 				tell(f, "probe ", phase, &latencies{n: 1, max: 1e6})
