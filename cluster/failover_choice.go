@@ -83,14 +83,19 @@ func withLog(g Group, sealed []sealedMember) []sealedMember {
 
 // willing leaves out the members that are too sick to lead, unless all are. A primary that declines
 // would win otherwise, because it has the longest log. What only it holds was never confirmed.
+// Another member on its host has that log too, and the same disk, links and processors.
 func willing(g Group, sealed []sealedMember) []sealedMember {
+	own := g.healthOf(g.Primary)
 	return lowest(sealed, func(s sealedMember) int {
-		h := g.healthOf(s.MemberID)
-		if named := s.Node == g.Transition.To && s.MemberID != g.Primary; named ||
-			h.Trouble < FullDisk && !(h.Declines && s.MemberID == g.Primary) {
+		switch h := g.healthOf(s.MemberID); {
+		case s.Node == g.Transition.To && s.MemberID != g.Primary:
 			return 0
+		case own.Declines && s.Node.Host() == g.Primary.Node.Host():
+			return int(max(h.Trouble, own.Trouble))
+		case h.Trouble >= FullDisk:
+			return int(h.Trouble)
 		}
-		return int(h.Trouble)
+		return 0
 	})
 }
 

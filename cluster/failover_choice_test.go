@@ -53,3 +53,19 @@ func TestSuccessors(t *testing.T) {
 		}
 	}
 }
+
+// During a split or a move a host may hold two members of a group. They must not pass the role to
+// each other while their host is sick.
+func TestSuccessorIsOnAnotherHost(t *testing.T) {
+	primary, sibling, other := MemberID{Node: "a"}, MemberID{Node: "a#2"}, MemberID{Node: "b"}
+	g := Group{Primary: primary, Members: []Member{
+		{MemberID: primary, InSync: true, Health: Health{Trouble: Unreachable, Declines: true}},
+		{MemberID: sibling, InSync: true}, {MemberID: other, InSync: true},
+	}}
+	sealed := []sealedMember{{primary, Seal{Last: 1, LSN: 9}}, {sibling, Seal{Last: 1, LSN: 9}},
+		{other, Seal{Last: 1, LSN: 7}}}
+	ctl := NewController(Options{AutoFailover: true}, View{}, 0)
+	if best, _ := ctl.successors(View{Level: MaxLevel}, g, sealed); best.MemberID != other {
+		t.Errorf("%s is promoted, want %s", best.Node, other.Node)
+	}
+}
