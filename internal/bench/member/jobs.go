@@ -50,6 +50,13 @@ func (j *jobs) measure(r *Report) time.Time {
 	return j.last
 }
 
+// counted is how many jobs have started since measure got a report.
+func (j *jobs) counted() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.report.Calls
+}
+
 // runJobs reports the jobs that start while the clients put them, and how long each has waited. It
 // returns when the backlog is gone too.
 func (s *service) runJobs(o Order) (Report, error) {
@@ -63,6 +70,13 @@ func (s *service) runJobs(o Order) (Report, error) {
 	started := Report{Latencies: map[time.Duration]int{}}
 	s.jobs.measure(&started)
 	put, err := s.drive(o)
+	// A very short order may end before the first job starts, which would give no rate at all.
+	for err == nil && s.jobs.counted() == 0 && put.Took < patience {
+		var more Report
+		more, err = s.drive(o)
+		more.Took += put.Took
+		put.Add(more)
+	}
 	for last := time.Now(); time.Since(last) < time.Second; time.Sleep(100 * time.Millisecond) {
 		last = s.jobs.measure(nil)
 	}
