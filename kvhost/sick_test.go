@@ -145,6 +145,23 @@ func TestSlowLeaderHandsTheLeadOver(t *testing.T) {
 	}
 }
 
+// A follower's disk is better although the way to it takes longer than the leader's flush.
+func TestSlowLeaderHandsTheLeadToAnotherRegion(t *testing.T) {
+	inWard(t, nil, func(t *testing.T, w ward) {
+		primary, _, _ := w.apart()
+		for i := range 3 {
+			w.SlowLink(i, (i+1)%3, 75*time.Millisecond)
+			w.SlowLink(i, (i+2)%3, 75*time.Millisecond)
+		}
+		w.write(primary, 4*time.Second)
+		sick := w.leader(primary)
+		w.SlowDisk(sick, 130*time.Millisecond)
+		if w.write(primary, 8*time.Second); w.leader(primary) == sick {
+			t.Error("the voter with the slow disk still leads")
+		}
+	})
+}
+
 // Every renewal of a lease would cross the leader's slow links twice.
 func TestFarLeaderHandsTheLeadOver(t *testing.T) {
 	inWard(t, nil, func(t *testing.T, w ward) {

@@ -55,13 +55,15 @@ func (c *Coordinator) watchHealth() {
 // findSuccessor returns the voter that first completes a write on trial. A voter of an older
 // release refuses the request.
 func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server, found bool) {
-	ctx, cancel := context.WithTimeout(c.ctx, v.Within)
+	search, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	var first sync.Once
 	fanout.All(c.raft().Servers(), func(s raftnode.Server) error {
 		if !s.Votes || !slices.Contains(v.To, s.ID.Node()) {
 			return nil
 		}
+		ctx, end := context.WithTimeout(search, v.Within+c.raft().RoundTrip(s.ID))
+		defer end()
 		l, err := c.link(ctx, s.Address.Peer())
 		if err != nil {
 			return err

@@ -54,8 +54,9 @@ type Follower struct {
 // write on trial, if any does so in time. What they took for earlier writes proves nothing: all
 // disks may have become slow at once, and an election would then only add seconds.
 type LeaderVerdict struct {
-	Cause  cluster.Ailment
-	To     []string
+	Cause cluster.Ailment
+	To    []string
+	// Within does not include the round trip to the voter, which says nothing about its disk.
 	Within time.Duration
 	// Reach, if it is not zero, is the time in which the voter must also hear from a majority.
 	Reach time.Duration
