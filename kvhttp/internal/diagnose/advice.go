@@ -81,7 +81,7 @@ func withDisk(s kv.Status, out summary) summary {
 	case s.DiskFull && s.Role == replica.RolePrimary:
 		return says(report.VerdictAct, full+"writes are refused.", s.ID, free).
 			advise(report.HealsNo,
-				"Free space on the disk, or delete keys: deletions are taken. "+
+				"Free space on the disk, or delete keys if it still takes deletions. "+
 					"It goes on by itself within a second or two. Under kvhost, a member in sync "+
 					"that has space takes over meanwhile.")
 	case s.DiskFull:

@@ -113,7 +113,8 @@ func (c *reportBuilder) checkSpace(id cluster.NodeID) {
 		}
 		c.problem(report.VerdictAct, "disk_full", id).
 			says("The disk of %s is full: %s free. %s", id, words.Bytes(a.DiskFree), effect).
-			advises("Free space on the disk, or delete keys. It notices that within seconds:").
+			advises("Free space on the disk, or delete keys if it still takes deletions. " +
+				"It notices that within seconds:").
 			run("status -wait healthy")
 	case a.DiskLow && (id == host || !first.DiskLow):
 		c.problem(report.VerdictWatch, "disk_low", id).
