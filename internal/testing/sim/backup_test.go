@@ -77,17 +77,19 @@ func (w *trial) prove(files [][]byte, end kv.Version) error {
 		return err
 	}
 	for _, b := range []bank{spreadBank, slotBank} {
-		sum := 0
+		sum, count := 0, 0
 		for i := range bankAccounts {
-			v, err := n.Get(ctx, b.account(i))
-			if err != nil {
-				w.fail("a backup that ends at %v has no account %d of %q: %v", end, i, b, err)
+			if v, err := n.Get(ctx, b.account(i)); err == nil {
+				x, _ := strconv.Atoi(string(v))
+				sum, count = sum+x, count+1
 			}
-			x, _ := strconv.Atoi(string(v))
-			sum += x
 		}
-		if sum != bankTotal {
-			w.fail("in a backup that ends at %v bank %q holds %d instead of %d", end, b, sum, bankTotal)
+		if count == 0 && w.plan.lossy {
+			continue // an operator has promoted an empty store by force
+		}
+		if count != bankAccounts || sum != bankTotal {
+			w.fail("in a backup that ends at %v bank %q holds %d in %d accounts, not %d in %d",
+				end, b, sum, count, bankTotal, bankAccounts)
 		}
 	}
 	for key, v := range w.history.ledger.acked() {
