@@ -79,6 +79,9 @@ func (l *look) measurePace(m *member) {
 		hiccup = 1
 	}
 	m.hiccups, m.stalled = m.hiccups.add(time.Duration(hiccup), l.Now, 2*window), stalled
+	if m.breaks = m.breaks.add(0, l.Now, pauseWindow); m.Broke {
+		m.breaks = m.breaks.add(1, l.Now, pauseWindow)
+	}
 	if m.Stall > stallLimit/2 {
 		m.waited = l.Now
 	}

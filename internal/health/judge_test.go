@@ -355,6 +355,17 @@ func TestJudgePrimary(t *testing.T) {
 			s.b.Broke = s.at%time.Second == 0
 			s.c.Broke = s.b.Broke
 		}, "2.0 hands over to B: slow link"},
+		{"all its links break every six seconds", func(s scene) {
+			s.b.Broke = s.at%(6*time.Second) == 0
+			s.c.Broke = s.b.Broke
+		}, "12.0 hands over to B: slow link"},
+		{"it is cut off while a replica is sidelined", func(s scene) {
+			s.c.Lag, s.b.Broke = 20*ms, s.during(3, 3.3)
+			s.stalls(s.b, 3, 60)
+			s.b.Connected, s.b.CaughtUp = s.during(0, 3), s.during(0, 3)
+			s.c.Connected, s.c.CaughtUp = s.during(0, 3.3), s.during(0, 3.3)
+		}, "1.1 C out: slow disk, 5s; 4.1 C out: unreachable, 5s; 4.8 says unreachable, declines; " +
+			"8.0 B out: slow link, 5s; 8.1 says well; 11.0 B out: unreachable, 5s"},
 		{"it is starved", func(s scene) { s.p.Delay, s.b.Delay = 200*ms, 60*ms },
 			"3.0 hands over to C: starved"},
 		{"it stops now and then", stops, "10.1 hands over to B: starved"},

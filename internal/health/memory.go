@@ -34,6 +34,7 @@ type history struct {
 	lasting
 	held    tally         // how long it has held writers up
 	hiccups tally         // its link has broken or stalled
+	breaks  tally         // its link has broken, within the longer pauseWindow
 	stalled bool          // at the last look
 	kept    time.Duration // how long it has kept pace while it was kept out
 

@@ -171,7 +171,8 @@ func (l *look) silence(m *member) time.Duration {
 func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
 		return m != l.self && m.Health.Trouble == cluster.Well &&
-			(len(m.hiccups) >= hiccupLimit || lasted(m.shutOut, shutOutAfter, l.Now) ||
+			(max(len(m.hiccups), len(m.breaks)) >= hiccupLimit ||
+				lasted(m.shutOut, shutOutAfter, l.Now) ||
 				m.Link.Flaps && len(m.Link.Detours) > 0 || l.Now.Sub(m.cutOff) < pauseWindow)
 	}) >= l.least
 }

@@ -96,7 +96,8 @@ func (l *look) dismiss(m *member) Absence {
 		a := l.sentence(m, m.ailment)
 		a.StandsIn = l.follows(m)
 		return a
-	case m.ailment != cluster.Well && m.Stall >= l.graveLimit(m) && l.hasStandIn():
+	case m.ailment != cluster.Well && m.Stall >= l.graveLimit(m) && l.hasStandIn() &&
+		!l.awaitsFailover():
 		return l.sentence(m, m.ailment)
 	case m.CaughtUp && lasted(m.far, l.nextFarDelay(m), l.Now):
 		m.farDelay = l.nextFarDelay(m)
@@ -150,8 +151,11 @@ func (l *look) spares(m *member) bool {
 	}) >= l.least
 }
 
+// hasStandIn reports whether a sidelined member could take the place of another now. If that one
+// has lost its link too, the fault may be this node's, and only the other could take over.
 func (l *look) hasStandIn() bool {
-	return slices.ContainsFunc(l.others, func(m *member) bool { return m.Out.StandsIn })
+	return slices.ContainsFunc(l.others,
+		func(m *member) bool { return m.Out.StandsIn && l.follows(m) })
 }
 
 // sparesFar reports whether a member may be sidelined for its distance. A copy must stay outside
