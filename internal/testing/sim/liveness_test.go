@@ -71,6 +71,9 @@ func (w *trial) chooseSick() (sick []int) {
 	}
 	if w.plan.live.calm {
 		w.fleet.Rest()
+	} else if slices.Contains(w.plan.live.ailments, "slow-link") {
+		// A host that has just restarted must see its links first, or it takes them for long ones.
+		time.Sleep(3 * time.Second)
 	}
 	r, arranged, starved := w.rng(13200), false, time.Time{}
 	w.await(200*time.Millisecond, func() error {
@@ -167,7 +170,9 @@ func (s *sickness) String() (text string) {
 // with the name of its check.
 func (s *sickness) observe() error {
 	quiet := s.w.plan.live.quiet
-	limit := quiet + overtime
+	// Over a link that seldom loses a frame, a member passes its probation by chance, and relapses.
+	// That gets rarer as the probation doubles, so a long rest takes several minutes to come.
+	limit := quiet + max(overtime, 8*quiet)
 	for {
 		s.w.schedule.Pass(250 * time.Millisecond)
 		changed, watched := s.lastChange(), time.Since(s.probes.from)
