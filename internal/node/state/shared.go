@@ -124,11 +124,11 @@ func (sh *Shared) AnnouncedIn(v cluster.View) bool {
 // Member returns this node's ID and that of its store.
 func (sh *Shared) Member() cluster.MemberID { return *sh.Identity.Load() }
 
-// HasSuccessor reports whether another member can take over the group of which the view names this
-// node as primary.
+// HasSuccessor reports whether another member can take over the group that this node has led, or
+// has done so already. A request may find the node as primary just before the view replaces it.
 func (sh *Shared) HasSuccessor() bool {
 	g, ok := sh.cfg.Coordinator.View().GroupOf(sh.cfg.ID)
-	return ok && g.Primary.Node == sh.cfg.ID && len(g.InSync()) > 1
+	return ok && !g.Primary.IsZero() && (g.Primary.Node != sh.cfg.ID || len(g.InSync()) > 1)
 }
 
 // BarredSlots returns the slots of this node's group that its store has given away.
