@@ -84,6 +84,7 @@ type Coordinator struct {
 	leader  atomic.Pointer[transport.Peer] // the leader, according to others
 	turn    atomic.Uint64                  // which voter to ask first while the leader is unknown
 	elected wait.Event                     // Raft has learned of a leader
+	served  wait.Event                     // the peer in leader has carried out a request
 	linksMu sync.Mutex
 	links   map[transport.Peer]*wire.Link
 	remove  func()

@@ -140,6 +140,7 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kin
 	// One that asked the leader first gets no hint.
 	if c.raft() == nil || c.isStandbyOrUnlisted() || c.stalls() || c.hasYielded() {
 		c.leader.CompareAndSwap(nil, &to)
+		c.served.Notify()
 	}
 	return rep.Body, true, nil
 }
@@ -226,7 +227,7 @@ func (c *Coordinator) addresses(p transport.Peer) []transport.Peer {
 }
 
 // learn stores the list of voters that a leader sent. It keeps the order of the options, which
-// spreads the watching coordinators over the voters.
+// spreads the watching coordinators of a large cluster over the voters.
 func (c *Coordinator) learn(list []Peer) {
 	c.seedsMu.Lock()
 	defer c.seedsMu.Unlock()

@@ -45,6 +45,36 @@ func TestLargeViewOnASlowLink(t *testing.T) {
 	})
 }
 
+// A coordinator without a vote gets each view promptly, whichever follower has a slow link to it.
+func TestSlowFollowerDelaysNoView(t *testing.T) {
+	const delay = 200 * time.Millisecond
+	for _, slow := range []string{"v1", "v2", "v3"} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
+			g.all()
+			f := g.open("f")
+			decide(t, f, announce("a"))
+			leader := g.leaderOf(t)
+			if leader == slow {
+				return
+			}
+			g.network.Partition("f", cluster.NodeID(leader)) // for a while, f watches at a follower
+			time.Sleep(5 * time.Second)
+			g.network.Heal()
+			time.Sleep(15 * time.Second)
+			g.network.Delay("f", cluster.NodeID(slow), delay)
+			decide(t, f, announce("b"))
+			time.Sleep(time.Second)
+
+			decide(t, g.members[leader], announce("c"))
+			time.Sleep(delay / 2)
+			if _, known := f.View().Nodes["c"]; !known {
+				t.Errorf("beside a slow link to %s, the view is late", slow)
+			}
+		})
+	}
+}
+
 // snapshotOnItsWay adds a voter v4 that needs a large snapshot over a slow link.
 func snapshotOnItsWay(t *testing.T, nodes int, rate int64) (g *group, v4 *consensus.Coordinator) {
 	g = newGroup(t, 3, "", func(o *consensus.Options) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -23,6 +24,7 @@ func (c *Coordinator) watch() {
 		c.sleep(c.opts.Timing.Heartbeat)
 	}
 	began = time.Now()
+	var failed failedWatch
 	for try := 0; c.ctx.Err() == nil && c.halted() == nil; try++ {
 		if c.getsTheLog() {
 			c.sleep(c.opts.Timing.Heartbeat / 4) // well within a lease
@@ -36,18 +38,77 @@ func (c *Coordinator) watch() {
 		}
 		version := c.views.View().Version
 		peers := c.known()
-		p := peers[try%len(peers)]
-		if p.ID != c.opts.ID {
-			err := c.watchAt(transport.Peer{ID: cluster.NodeID(p.ID), Addr: p.Addr})
-			if err != nil {
+		p, leads := c.leaderToWatch(failed)
+		if !leads {
+			p = peers[try%len(peers)].transportPeer()
+		}
+		if string(p.ID) != c.opts.ID {
+			ctx, stop := c.untilOtherLeads(p.ID, failed)
+			if err := c.watchAt(ctx, p); err != nil && ctx.Err() == nil {
 				c.log.Debug("cannot watch the view at a voter", "peer", p.ID, "error", err)
+				if leads {
+					failed = failedWatch{p.ID, time.Now().Add(leaderRetry)}
+				}
 			}
+			stop()
 		}
 		if c.views.View().Version != version {
 			began = time.Now()
 		}
 		c.sleep(c.pauseAfter(began))
 	}
+}
+
+const (
+	// leaderRetry is how long a coordinator watches at other voters after the leader has failed it.
+	leaderRetry = 10 * time.Second
+	// leaderAudience is the most nodes to which one voter can send a view in a tenth of a second, at
+	// 1 Gbit/s. In a larger cluster, the voters have to share that work.
+	leaderAudience = 300
+)
+
+// failedWatch names the leader at which a watch has last failed, and when to try it again.
+type failedWatch struct {
+	id    cluster.NodeID
+	retry time.Time
+}
+
+// leaderToWatch returns the leader, if a coordinator without a vote should watch there. A sick
+// leader gives way, but a sick follower stays, and passes each view on late. A node that hears late
+// of its promotion asks for no lease in time, and is replaced again.
+//
+// A voter watches only while it lacks the leader's log, so it has to turn to the others.
+func (c *Coordinator) leaderToWatch(failed failedWatch) (transport.Peer, bool) {
+	p := c.leader.Load()
+	if p == nil || c.generation().IsZero() || c.raft() != nil && !c.isStandbyOrUnlisted() ||
+		p.ID == failed.id && time.Now().Before(failed.retry) ||
+		len(c.View().Nodes) > leaderAudience {
+		return transport.Peer{}, false
+	}
+	return *p, true
+}
+
+// untilOtherLeads returns a context that ends when leaderToWatch names another voter than id.
+func (c *Coordinator) untilOtherLeads(
+	id cluster.NodeID, failed failedWatch,
+) (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(c.ctx)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		defer cancel()
+		for {
+			served := c.served.Wait()
+			if p, leads := c.leaderToWatch(failed); leads && p.ID != id {
+				return
+			}
+			select {
+			case <-served:
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return ctx, func() { cancel(); waiting.Wait() }
 }
 
 // getsTheLog reports whether Raft keeps this voter's view up to date. A leader stops sending to a
@@ -60,8 +121,8 @@ func (c *Coordinator) getsTheLog() bool {
 // sleep waits for d, or until the coordinator closes.
 func (c *Coordinator) sleep(d time.Duration) { _ = wait.Sleep(c.ctx, d) }
 
-func (c *Coordinator) watchAt(p transport.Peer) error {
-	dctx, cancel := context.WithTimeout(c.ctx, c.silenceTimeout())
+func (c *Coordinator) watchAt(ctx context.Context, p transport.Peer) error {
+	dctx, cancel := context.WithTimeout(ctx, c.silenceTimeout())
 	defer cancel()
 	s, err := c.dial(dctx, p)
 	if err != nil {
@@ -73,7 +134,7 @@ func (c *Coordinator) watchAt(p transport.Peer) error {
 		return err
 	}
 	for w := wire.NewWatcher(s, c.silenceTimeout); !c.getsTheLog(); {
-		f, err := w.Next(c.ctx)
+		f, err := w.Next(ctx)
 		if err != nil {
 			return err
 		}
