@@ -316,6 +316,10 @@ func TestJudgePrimary(t *testing.T) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 			s.c.Delay = 200 * ms
 		}, "2.0 C out: starved, 10s"},
+		{"only a replica with a slow disk reaches that host", func(s scene) {
+			s.Outsiders = []Link{{BadFor: time.Minute, Silent: true, Detours: []string{"C"}}}
+			s.c.Lag = 90 * ms
+		}, "1.1 C out: slow disk, 5s"},
 		{"it is so starved that a hand-over would fail", func(s scene) { s.p.Delay = 600 * ms },
 			"3.0 says starved, declines"},
 		{"its leases come too late because of that", func(s scene) {

@@ -184,7 +184,7 @@ func (l *look) isDetour(m *member) bool {
 	through := func(link Link) bool {
 		return link.BadFor >= detourAfter && slices.Contains(link.Detours, m.Node.Host()) &&
 			l.stays(m) && m.Health == cluster.Health{Declines: m.Health.Declines} &&
-			m.Delay < sched.CalmBelow
+			m.Delay < sched.CalmBelow && !m.slow
 	}
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
