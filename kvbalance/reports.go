@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -129,7 +128,9 @@ func (r *roll) note(id string, report Report, err error) {
 
 // callRoll asks all hosts again and again, and wakes the runner after each round.
 func (r *runner) callRoll(ctx context.Context) {
+	var pace rollPace
 	for {
+		began := time.Now()
 		v := r.Coordinator.View()
 		ids := slices.AppendSeq(slices.Clone(r.Peers), maps.Keys(v.Hosts))
 		slices.Sort(ids)
@@ -141,11 +142,7 @@ func (r *runner) callRoll(ctx context.Context) {
 			func(id string, _ answer) bool { return !slices.Contains(ids, id) })
 		r.roll.mu.Unlock()
 		signal(r.wake)
-		// Everybody asks everybody, so a large cluster does it less often. The random part keeps
-		// the calls from falling into step with a link that comes and goes.
-		pause := max(time.Second, time.Duration(len(ids))*time.Second/10)
-		pause -= rand.N(pause / 2)
-		if wait.SleepOrWake(ctx, pause, r.newHost) != nil {
+		if wait.SleepOrWake(ctx, pace.pauseAfter(began, len(ids)), r.newHost) != nil {
 			return
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/hessonite/kv/internal/health"
 )
 
-// Each host asks every other for its report about once a second. These exchanges also show how far
-// away that host is, and whether the link to it has become bad. No disk takes part in them.
+// Each host asks every other for its report about once a second, and twice as often after a stall.
+// These exchanges also show how far away that host is, and whether the link to it has become bad.
+// No disk takes part in them.
 
 // path is what the exchanges with one host have shown.
 type path struct {
